@@ -13,6 +13,7 @@
 #include "daemon/answers/answers.h"
 #include "daemon/answers/archive.h"
 #include "daemon/attempts/attempts.h"
+#include "daemon/attempts/units.h"
 #include "daemon/cards/cards.h"
 #include "daemon/changes/changes.h"
 #include "daemon/changes/mode_services.h"
@@ -385,6 +386,7 @@ static int on_look(sd_event_source *s, uint64_t usec, void *user)
         if (i <= jobs_active_count(d))
             attempt_look(jobs_active(d, i - 1));
     recover_strays(d);
+    units_poll(d);
     prune(d);
     int64_t stalled_us = commit_stalled_us(d); /* until then no attempt is looked at */
     set_timer(s,

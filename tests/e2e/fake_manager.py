@@ -5,7 +5,7 @@ FOLDER/mode says what becomes of StartUnit: "start" runs the program that
 FOLDER/supervisor names on the job's folder, "refuse NAME" answers with that
 D-Bus error, "fail" queues it and then says that it failed, "silent" says
 nothing. FOLDER/asked gets a line for each call; FOLDER/ready is there once it
-listens.
+listens. SystemState is "stopping" while FOLDER/stopping exists.
 """
 import pathlib
 import subprocess
@@ -50,6 +50,11 @@ class Manager(dbus.service.Object):
                 subprocess.Popen([(self.folder / "supervisor").read_text(), f"/var/lib/divvy/jobs/{job}"],
                                  start_new_session=True)
             GLib.idle_add(self.JobRemoved, self.number, path, unit, "done" if what == "start" else "failed")
+
+    @dbus.service.method(dbus.PROPERTIES_IFACE, in_signature="ss", out_signature="v")
+    def Get(self, interface, name):
+        assert (interface, name) == (MANAGER, "SystemState")
+        return "stopping" if (self.folder / "stopping").exists() else "running"
 
     @dbus.service.signal(MANAGER, signature="uoss")
     def JobRemoved(self, number, job, unit, result):

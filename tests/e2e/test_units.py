@@ -175,3 +175,30 @@ def test_a_bus_that_goes_away_with_its_manager_loses_no_job(room):
     seen = room.ended(job)
     assert seen["state"] == "completed", (seen, room.said())
     assert room.asked()[-1] == f"StartUnit divvy-job@{job}.1.service fail"
+
+
+@pytest.mark.parametrize("shutdown", [True, False])
+def test_an_interrupted_job_gets_no_new_attempt_during_a_shutdown(room, shutdown):
+    def shown():
+        seen = json.loads(room.divvy("show", "--json", str(job)).stdout)
+        return seen["state"], seen["attempt"]
+
+    room.manager_up("start")
+    room.daemon_up()
+    job = room.submit("--slice", "1g.10gb", "--requeue-on-fault", "--", "sleep", "1000")
+    until(lambda: shown() == ("running", 1), "the job runs")
+    if shutdown:
+        (room.folder / "stopping").touch()
+    with open(f"/proc/{room.holder.pid}/root/var/lib/divvy/jobs/{job}.1/started") as started:
+        os.kill(json.load(started)["supervisor"]["pid"], signal.SIGTERM)
+    if shutdown:
+        until(lambda: "is shutting down" in room.said() and shown()[0] == "pending", "the job is requeued")
+        room.daemon.terminate()
+        room.daemon.wait()
+        assert room.asked() == ["Subscribe", f"StartUnit divvy-job@{job}.1.service fail"]
+        harness.run(harness.PROGRAMS / "divvy-sim", "reboot", "--kill", env=room.env)
+        (room.folder / "stopping").unlink()
+        room.daemon_up()
+    until(lambda: shown() == ("running", 2), "the second attempt runs")
+    room.divvy("cancel", str(job))
+    room.ended(job)

@@ -409,6 +409,8 @@ static void take_end(struct job *j, int dir)
         return;
     }
     KILLPOINT(EXIT_READ);
+    if (x.job.kind == EXIT_INTERRUPTED)
+        units_suspect_shutdown(j->daemon);
     judge_cards(j, &x);
     j->attempt->later = x.later && j->verdict != JOB_CANCELLED;
     j->attempt->requeue = j->attempt->requeue || j->attempt->later;

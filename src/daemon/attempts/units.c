@@ -24,6 +24,9 @@
 struct units {
     sd_bus *bus;      /* NULL: not connected yet */
     bool unreachable; /* the log says so already */
+    bool paused;      /* no attempt is created until the manager says that it is not stopping */
+    bool stopping;    /* its last reply */
+    sd_bus_slot *state_query; /* in flight, or NULL */
 };
 
 /* What a call was about; the job may be gone when its answer comes. */
@@ -79,6 +82,7 @@ static void hang_up(struct units *u)
 {
     if (!u->bus)
         return;
+    u->state_query = sd_bus_slot_unref(u->state_query);
     (void)sd_bus_detach_event(u->bus); /* it is attached */
     u->bus = sd_bus_close_unref(u->bus);
 }
@@ -143,6 +147,7 @@ static int on_answer(sd_bus_message *m, void *user, sd_bus_error *ret_error)
     if (is_for_later(error->name)) {
         j->attempt->launched_boot_us = 0;
         log_line(LOG_WARN, "%s; tried again", e.text);
+        call->daemon->units->paused = true; /* until units_poll has learned why */
     } else {
         attempt_start_failed(j, &e);
     }
@@ -266,4 +271,55 @@ void units_start(struct job *j)
     if (r < 0 && !d->units->unreachable)
         log_line(LOG_ERROR, "%s; tried again every few seconds", e.text);
     d->units->unreachable = r < 0;
+}
+
+/* ---- shutdown ---- */
+
+static int on_system_state(sd_bus_message *m, void *user, sd_bus_error *ret_error)
+{
+    struct daemon *d = user;
+    struct units *u = d->units;
+    const sd_bus_error *error = sd_bus_message_get_error(m);
+    const char *state = "";
+    (void)ret_error; /* a reply */
+    u->state_query = sd_bus_slot_unref(u->state_query);
+    if (error && is_for_later(error->name))
+        return 0; /* a shutdown stops the bus too; no unit can be started without it */
+    bool stopping =
+        !error && sd_bus_message_read(m, "v", "s", &state) > 0 && text_same(state, "stopping");
+    if (stopping && !u->stopping)
+        log_line(LOG_NOTE, "the machine is shutting down; queued jobs start after the next boot");
+    u->paused = u->stopping = stopping;
+    d->schedule = true;
+    return 0;
+}
+
+void units_poll(struct daemon *d)
+{
+    struct err e = ERR_INIT;
+    struct units *u = d->units;
+    if (!units_paused(d))
+        return;
+    int r = connect_bus(d, &e);
+    if (r < 0 && !u->unreachable)
+        log_line(LOG_ERROR, "%s; tried again every few seconds", e.text);
+    u->unreachable = r < 0;
+    if (r == 0 && !u->state_query) /* after a failure the next poll tries again */
+        (void)sd_bus_call_method_async(u->bus, &u->state_query, MANAGER, MANAGER_PATH,
+                                       "org.freedesktop.DBus.Properties", "Get", on_system_state, d,
+                                       "ss", MANAGER_INTERFACE, "SystemState");
+}
+
+void units_suspect_shutdown(struct daemon *d)
+{
+    if (!d->units)
+        return;
+    d->units->paused = true;
+    d->units->state_query = sd_bus_slot_unref(d->units->state_query); /* its reply may be stale */
+    units_poll(d);
+}
+
+bool units_paused(const struct daemon *d)
+{
+    return d->units && d->units->paused;
 }

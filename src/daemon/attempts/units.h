@@ -15,6 +15,8 @@
 #ifndef DIVVY_DAEMON_ATTEMPTS_UNITS_H
 #define DIVVY_DAEMON_ATTEMPTS_UNITS_H
 
+#include <stdbool.h>
+
 #include "base/err.h"
 
 struct daemon;
@@ -33,6 +35,15 @@ void units_close(struct daemon *d);
  * being restarted) the log says so, and attempt_look has it asked again.
  */
 void units_start(struct job *j);
+
+/*
+ * A shutdown stops the jobs' units before divvyd. An attempt created then cannot start, and loses
+ * its slice in the reboot. So when a unit is stopped from outside or refused, scheduling pauses
+ * until the manager's SystemState is known not to be "stopping". units_poll repeats the query.
+ */
+void units_suspect_shutdown(struct daemon *d);
+bool units_paused(const struct daemon *d);
+void units_poll(struct daemon *d);
 
 /* The root of the attempts' cgroups as their spec names it (cgroup.h). Borrowed. */
 const char *units_cgroup_root(const struct daemon *d);

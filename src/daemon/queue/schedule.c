@@ -4,6 +4,7 @@
 #include <inttypes.h>
 
 #include "base/log.h"
+#include "daemon/attempts/units.h"
 #include "daemon/cards/cards.h"
 #include "daemon/changes/obstacles.h"
 #include "daemon/daemon.h"
@@ -52,6 +53,8 @@ static void start_jobs(struct daemon *d)
     d->schedule = false;
     windows_close(d, now);
     sched_cycle(d->sched, now);
+    if (units_paused(d))
+        return;
     for (bool going = true; going && started < STARTS_A_TURN; started += going) {
         struct sched_decision s;
         if (sched_next(d->sched, cards_inventory(d), now, &s) <= 0)
