@@ -1,0 +1,79 @@
+"""scripts/prepare on each distribution, with a substituted os-release and mock package tools."""
+import pathlib
+import shutil
+import subprocess
+
+import pytest
+
+ROOT = pathlib.Path(__file__).resolve().parents[2]
+JAMMY = 'ID=ubuntu\nID_LIKE=debian\nVERSION_ID="22.04"\n'
+MINT = 'ID=linuxmint\nID_LIKE="ubuntu debian"\nVERSION_CODENAME=vera\nUBUNTU_CODENAME=jammy\n'
+
+
+@pytest.fixture
+def prepare(tmp_path):
+    """Returns the finished process and the words of the privileged commands that it ran."""
+    for name in ("env", "fmt", "grep", "sed", "sort", "tr"):
+        (tmp_path / name).symlink_to(shutil.which(name))
+
+    def run(release, task="check", installed=(), uid=0, apt_status=0):
+        calls = tmp_path / "calls"
+        calls.write_text("")
+        (tmp_path / "os-release").write_text(release)
+        for name, body in {"id": f"echo {uid}", "sudo": f'echo sudo >>{calls}; exec "$@"',
+                           "apt-get": f'echo "$@" >>{calls}; exit {apt_status}',
+                           "dpkg-query": "\n".join(f"echo '{line}'" for line in installed)}.items():
+            (tmp_path / name).write_text(f"#!/bin/sh\n{body}\n")
+            (tmp_path / name).chmod(0o755)
+        done = subprocess.run([ROOT / "scripts/prepare", task], text=True, capture_output=True, check=False,
+                              env={"PATH": tmp_path, "OS_RELEASE": tmp_path / "os-release"})
+        return done, calls.read_text().split()
+    return run
+
+
+@pytest.mark.parametrize("release, wanted, unwanted", [
+    ('ID=debian\nVERSION_ID="12"\n', {"libclang-rt-dev", "dbus-daemon"}, {"sudo"}),
+    ("ID=debian\nVERSION_CODENAME=forky\n", {"libclang-rt-dev"}, set()),
+    (JAMMY, {"dbus"}, {"libclang-rt-dev", "dbus-daemon"}),
+    (MINT, {"dbus"}, {"libclang-rt-dev", "dbus-daemon"}),
+    ('ID=ubuntu\nVERSION_ID="24.04"\n', {"clang-format-14", "clang-tidy-14"}, {"clang-format"}),
+    ('ID=ubuntu\nVERSION_ID="26.04"\n', {"clang-format", "libclang-rt-dev"}, set()),
+])
+def test_packages_are_installed_under_the_names_of_the_release(prepare, release, wanted, unwanted):
+    done, words = prepare(release)
+    assert (done.returncode, done.stderr) == (0, "")
+    assert wanted | {"update", "install", "meson", "python3-typeshed"} <= set(words)
+    assert not unwanted & set(words)
+
+
+def test_the_demo_installs_no_test_tools_and_uses_sudo(prepare):
+    done, words = prepare(JAMMY, "demo", uid=1000)
+    assert done.returncode == 0 and "meson" in done.stdout
+    assert words.count("sudo") == 2 and "meson" in words and "podman" not in words
+
+
+def test_only_missing_packages_are_installed(prepare):
+    _, words = prepare(JAMMY, installed=["hold ok installed,gcc,c-compiler", "deinstall ok config-files,meson,",
+                                         "install ok installed,containerd.io,containerd (= 1.7), runc"])
+    assert {"gcc", "meson", "runc"} & set(words) == {"meson"}
+
+
+def test_apt_is_not_run_when_nothing_is_missing(prepare):
+    done, words = prepare(JAMMY, installed=[f"install ok installed,{name}," for name in prepare(JAMMY)[1]])
+    assert (done.returncode, done.stdout, words) == (0, "", [])
+
+
+def test_a_failed_installation_fails_with_advice(prepare):
+    done, _ = prepare(JAMMY, apt_status=100)
+    assert done.returncode == 1 and "add-apt-repository universe" in done.stdout
+
+
+@pytest.mark.parametrize("release, reason", [
+    ('ID=rocky\nID_LIKE="rhel fedora"\nVERSION_ID=9.4\n', "this is rocky-9.4"),
+    ('ID=ubuntu\nVERSION_ID="20.04"\n', "meson 0.56"),
+    ("", "this is unknown"),
+])
+def test_other_systems_get_a_list(prepare, release, reason):
+    done, words = prepare(release)
+    assert (done.returncode, words) == (1, [])
+    assert reason in done.stdout and "libjansson-dev" in done.stdout
