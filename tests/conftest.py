@@ -4,6 +4,7 @@ import os
 import pytest
 
 import harness
+import host
 
 
 def pytest_collection_modifyitems(items):
@@ -21,6 +22,12 @@ def pytest_runtest_makereport(item, call):
         report.sections += said
         item.user_properties += said  # in JUnit's reports, where scripts/again looks for crashes
         report.user_properties = list(item.user_properties)
+
+
+@pytest.fixture
+def device_filter():
+    """Skips unless the host can keep a job from opening other jobs' GPUs."""
+    host.require("device filter", "device nodes")
 
 
 @pytest.fixture

@@ -7,6 +7,7 @@ import pytest
 
 import harness
 from harness import until
+from host import require
 
 USER = 65534
 
@@ -125,8 +126,8 @@ def test_only_the_owner_and_root_get_in(divvy, out):
 
 @pytest.mark.root
 def test_the_gate_holds_inside(divvy, out, job):
-    if divvy.show(job).get("isolation") != "bpf":
-        pytest.skip("no device gate here")
+    require("BPF device filter")
+    assert divvy.show(job).get("isolation") == "bpf"
     # The nodes of simulated cards have no driver behind them: what may be opened is ENXIO.
     tried = attach(divvy, job, sys.executable, "-c", """
 import errno, glob, os, sys

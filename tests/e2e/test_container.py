@@ -16,6 +16,7 @@ import pytest
 
 import harness
 from harness import run, until
+from host import require
 
 USER = "games"  # a user that every Debian has, without subordinate ids and without a home
 IMAGE = "localhost/divvy-test"
@@ -130,8 +131,8 @@ def test_it_runs_in_the_image_and_in_the_working_directory(user):
 def test_it_gets_its_slice_and_no_other(user, box):
     """Two jobs on one card: each container has the parent's node and its own two capabilities."""
     script = "ls /dev /dev/nvidia-caps; echo $CUDA_VISIBLE_DEVICES $NVIDIA_VISIBLE_DEVICES"
-    if not (box.machine.folder / "root/dev/nvidia0").is_char_device():
-        pytest.skip("needs device nodes that can be opened (root, and no nodev on /tmp)")
+    require("device nodes")
+    assert (box.machine.folder / "root/dev/nvidia0").is_char_device()
     other = user.submit("--slice", "1g.10gb", "--", "sleep", "100")
     user.divvy.wait_state(other, "running")
     said = user.run("--slice", "2g.20gb", "--", "sh", "-c", script).stdout
@@ -146,8 +147,8 @@ def test_it_gets_its_slice_and_no_other(user, box):
 @needs_root
 def test_it_gets_its_slice_where_jobs_are_not_kept_apart(user, box):
     """A container has the nodes that it is given and no others, so a slice needs its two here too."""
-    if not (box.machine.folder / "root/dev/nvidia0").is_char_device():
-        pytest.skip("needs device nodes that can be opened (root, and no nodev on /tmp)")
+    require("device nodes")
+    assert (box.machine.folder / "root/dev/nvidia0").is_char_device()
     user.divvy.stop()
     user.divvy.configure("mode_hold: 0s\nisolation: none\n")
     user.divvy.start()
@@ -167,8 +168,8 @@ def test_limits_and_gate_are_around_it(user):
                             in pathlib.Path(f"/proc/{pid}/environ").read_bytes()],
                    "the container's process is seen")
     started = json.loads((user.divvy.root / f"var/lib/divvy/jobs/{job}.1/started").read_text())
-    if started["tracking"] == "none":
-        pytest.skip(f"no cgroups for jobs here: {started['tracking_reason']}")
+    require("cgroups")
+    assert started["tracking"] != "none"
     for pid in inside:
         assert f"/{job}.1/payload/task-0" in pathlib.Path(f"/proc/{pid}/cgroup").read_text()
         status = pathlib.Path(f"/proc/{pid}/status").read_text()
@@ -255,8 +256,6 @@ def test_an_image_that_is_not_there_ends_the_job_with_podmans_words(user):
 
 @needs_root
 def test_attach_goes_into_the_container(user):
-    if "attach" not in user.divvy.run("help").stdout:
-        pytest.skip("this divvy has no attach")
     job = user.submit("--", "sleep", "100")
     user.divvy.wait_state(job, "running")
     until(lambda: user.podman.containers(), "podman has made the container")
@@ -421,8 +420,8 @@ def test_podman_takes_a_slice_by_its_name(box, machine, podman):
     store = box.folder / "podman"
     box.divvy.configure("mode_hold: 0s\n")
     box.divvy.start()
-    if not (box.machine.folder / "root/dev/nvidia0").is_char_device():
-        pytest.skip("needs device nodes that can be opened (root, and no nodev on /tmp)")
+    require("device nodes")
+    assert (box.machine.folder / "root/dev/nvidia0").is_char_device()
     spec = pathlib.Path("/var/run/cdi/divvy-test.json")
     spec.parent.mkdir(exist_ok=True)
     try:

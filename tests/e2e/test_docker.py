@@ -18,6 +18,7 @@ import pytest
 
 import harness
 from harness import run, until
+from host import require
 from invariants import fnv
 from test_container import make_image
 
@@ -204,8 +205,8 @@ def test_it_lives_in_the_jobs_cgroup_and_leaves_none(user, docker):
 
 
 def test_it_gets_its_slice_and_no_other(user, box):
-    if not (box.machine.folder / "root/dev/nvidia0").is_char_device():
-        pytest.skip("needs device nodes that can be opened (root, and no nodev on /tmp)")
+    require("device nodes")
+    assert (box.machine.folder / "root/dev/nvidia0").is_char_device()
     for card in range(2):
         user.divvy.run("pool", f"gpu{card}", "queue")
         user.divvy.run("mode", f"gpu{card}", "auto")
@@ -359,8 +360,8 @@ def begin(box, stand_in, text="docker: on\n", grace="1s"):
     box.machine.up("a100-80gb:1")
     box.divvy.configure(f"kill_wait: {grace}\n" + text)
     box.divvy.start(env=stand_in.env)
-    if box.divvy.json("status")["isolation"] == "none":
-        pytest.skip("no unified cgroup hierarchy for jobs here")
+    require("BPF device filter")
+    assert box.divvy.json("status")["isolation"] != "none"
     return box.divvy
 
 

@@ -34,6 +34,6 @@ def test_without_its_other_half_it_says_what_is_missing(box):
     alone = box.folder / "divvy"
     shutil.copy(harness.PROGRAMS / "divvy", alone)
     done = subprocess.run([alone, "no-such-verb"], capture_output=True, text=True, check=False)
-    if done.returncode == 2:
+    if os.path.exists("/usr/local/libexec/divvy/divvy-all"):
         pytest.skip("another Divvy is installed here, and was called")
     assert done.returncode == 1 and "divvy-all" in done.stderr and not done.stdout

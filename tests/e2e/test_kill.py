@@ -89,8 +89,9 @@ def died():
 
 @pytest.fixture(scope="module", autouse=True)
 def kill_points_are_built():
-    if not in_peace("cut"):
+    if b"DIVVY_KILL" not in (harness.PROGRAMS / "divvyd").read_bytes():
         pytest.skip("this build has no kill points (meson: -Dkillpoints=true)")
+    assert in_peace("cut")
 
 
 @pytest.mark.parametrize("story", STORIES)
@@ -100,8 +101,8 @@ def test_killed_anywhere(story, tellings, died):
     assert not failures, "\n\n".join(failures)
 
 
-def test_every_point_was_killed_at(died):
-    if len(died) == 0:
+def test_every_point_was_killed_at(tellings, died):
+    if not tellings:
         pytest.skip("the stories were not told in this run")
     elsewhere = {name for name in points() if name.startswith("APPLY_")}  # test_layout_kill.py
     assert sorted(set(points()) - died - elsewhere) == []

@@ -4,6 +4,7 @@ import signal
 
 import pytest
 
+import harness
 from kill_world import points
 
 POINTS = [name for name in points() if name.startswith("APPLY_")]
@@ -83,9 +84,10 @@ class Killing:
 @pytest.fixture
 def killing(box, machine):
     killing = Killing(box)
-    if killing.run("layout", "apply", box.folder / "before.yaml", "--yes",
-                   armed=("APPLY_PLANNED", 1)).returncode != -signal.SIGKILL:
+    if b"DIVVY_KILL" not in (harness.PROGRAMS / "divvyd").read_bytes():
         pytest.skip("this build has no kill points (meson: -Dkillpoints=true)")
+    assert killing.run("layout", "apply", box.folder / "before.yaml", "--yes",
+                       armed=("APPLY_PLANNED", 1)).returncode == -signal.SIGKILL
     return killing
 
 

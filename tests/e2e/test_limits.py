@@ -6,6 +6,7 @@ import re
 import pytest
 
 import harness
+from host import has, require
 
 
 @pytest.fixture
@@ -47,8 +48,8 @@ def test_what_was_asked_for_is_shown_with_what_holds(divvy, out):
 @pytest.mark.root
 def test_a_task_that_uses_too_much_memory_is_oom(divvy, out):
     _, seen = running(divvy, out, "--mem", "512M")
-    if "memory" not in seen["enforced"]:
-        pytest.skip("no memory controller here")
+    require("memory controller")
+    assert "memory" in seen["enforced"]
     job = divvy.submit("--mem", "64M", "--output", out / "eat", "--", "python3", "-c",
                        "x = bytearray(512 << 20); print(len(x))")
     ended = divvy.wait(job)
@@ -59,8 +60,8 @@ def test_a_task_that_uses_too_much_memory_is_oom(divvy, out):
 def test_cpus_are_those_near_the_card_where_they_are_enough(divvy, out):
     """The simulated machine tells of CPUs that this one may lack: then there is no set."""
     _, seen = running(divvy, out, "--slice", "1g.10gb", "--cpus", "1")
-    if "cpu" not in seen["enforced"]:
-        pytest.skip("no cpu controller here")
+    require("cpu controller")
+    assert "cpu" in seen["enforced"]
     root = pathlib.Path(divvy.machine.env["DIVVY_DRIVER_ROOT"])
     lists = [path.read_text().strip()
              for path in (root / "sys/bus/pci/devices").glob("*/local_cpulist")]
@@ -99,8 +100,8 @@ def test_a_job_is_warned_before_its_limit(divvy, out):
 def test_a_task_is_limited_by_its_share(box, machine, out):
     divvy = limited(box, "{memory: share, cpu: share, cpuset: near, pids: 300}")
     job, seen = running(divvy, out, "--slice", "3g.40gb")
-    if not {"memory", "cpu", "pids"} <= set(seen["enforced"]):
-        pytest.skip(f"only {seen['enforced']} can be limited here")
+    require("memory controller", "cpu controller", "pids controller")
+    assert {"memory", "cpu", "pids"} <= set(seen["enforced"])
     whole = os.sysconf("SC_PHYS_PAGES") * os.sysconf("SC_PAGESIZE")
     assert 0.2 < seen["mem_bytes"] / whole < 0.25  # half of one of two cards, of 95%
     assert seen["cpu_milli"] == max(1000, int(1000 * len(os.sched_getaffinity(0)) * 3 / 7 / 2))
@@ -118,8 +119,8 @@ def test_a_task_is_limited_by_its_share(box, machine, out):
 def test_its_share_is_the_default_and_none_takes_it_away(box, machine, out):
     divvy = limited(box, "{}")
     _, seen = running(divvy, out, "--slice", "1g.10gb")
-    if not {"memory", "cpu", "pids"} <= set(seen["enforced"]):
-        pytest.skip(f"only {seen['enforced']} can be limited here")
+    require("memory controller", "cpu controller", "pids controller")
+    assert {"memory", "cpu", "pids"} <= set(seen["enforced"])
     assert seen["cpu_milli"] == max(1000, int(1000 * len(os.sched_getaffinity(0)) / 7 / 2))
     assert seen["pids"] == 16384
     assert seen["mem_bytes"] >= 1 << 30
@@ -164,7 +165,7 @@ def test_limits_of_tasks_that_make_no_sense_are_refused(box, machine, words, sai
 def test_a_slice_without_capabilities_is_given_out_only_where_nothing_is_closed(divvy, box):
     (box.machine.folder / "root/proc/driver/nvidia-caps/mig-minors").unlink()
     words = ("run", "--slice", "2g.20gb", "--", "sh", "-c", "echo $CUDA_VISIBLE_DEVICES")
-    if divvy.json("status")["isolation"] != "none":
+    if has("device filter"):
         refused = divvy.run(*words, check=False)
         assert refused.returncode != 0 and refused.stdout == ""
         assert re.search(r"the driver lists no capability gpu\d+/gi\d+/access", refused.stderr)

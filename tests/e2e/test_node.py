@@ -5,6 +5,7 @@ import pytest
 
 import harness
 from harness import until
+from host import require
 
 GIB = 1 << 30
 
@@ -98,8 +99,8 @@ def test_who_says_nothing_counts_for_his_part_of_the_cards(box, machine):
     job = sleeper(divvy, "--slice", "1g.10gb")
     divvy.wait_state(job, "running")
     seen = divvy.show(job)
-    if "memory" not in (seen["enforced"] or ()):
-        pytest.skip("no memory controller here")
+    require("memory controller")
+    assert "memory" in (seen["enforced"] or ())
     assert seen["needs_mem_bytes"] == 8 * GIB // 16
     assert seen["needs_cpu_milli"] in (999, 1000)  # a seventh of half, in whole parts of a million
     assert seen["mem_bytes"] == GIB  # the least that a task gets is not counted

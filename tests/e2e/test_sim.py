@@ -10,6 +10,7 @@ import sys
 import pytest
 
 import harness
+from host import require
 
 # Tests marked smoke run on sanitized builds too, whose libraries python3 cannot
 # load: they make no NVML calls.
@@ -212,8 +213,8 @@ def test_what_a_killed_writer_left_is_mended(machine):
 def test_nodes_have_the_numbers_of_proc_devices(machine):
     root = machine.folder / "root"
     node = (root / "dev/nvidiactl").stat()
-    if not stat.S_ISCHR(node.st_mode):
-        pytest.skip("device nodes cannot be made and opened here: plain files stand in")
+    require("device nodes")
+    assert stat.S_ISCHR(node.st_mode)
     majors = dict(reversed(line.split()) for line in (root / "proc/devices").read_text().split(
         "Block devices")[0].splitlines() if line[:1] == " " or line[:1].isdigit())
     assert os.major(node.st_rdev) == int(majors["nvidia"]) and os.minor(node.st_rdev) == 255
@@ -432,7 +433,7 @@ def test_a_cut_again_slice_has_its_old_uuid(cut):
 def test_the_probe_says_what_is_missing(machine):
     env = {name: value for name, value in machine.env.items() if name != "LD_LIBRARY_PATH"}
     done = harness.run(harness.PROGRAMS / "divvy-probe", env=env, check=False)
-    if done.returncode == 0:
+    if "libcuda.so.1 " in harness.run("/sbin/ldconfig", "-p").stdout:
         pytest.skip("a real libcuda.so.1 is installed here")
     assert done.returncode == 4 and "libcuda.so.1" in done.stderr
     assert "Exit: 0 done" in harness.run(harness.PROGRAMS / "divvy-probe", "--help").stdout

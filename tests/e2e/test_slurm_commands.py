@@ -10,6 +10,7 @@ import pytest
 
 import harness
 from harness import run, until
+from host import require
 
 HOST = socket.gethostname()
 
@@ -220,8 +221,8 @@ def test_sacct_knows_the_cpus_of_a_job_that_had_a_share_of_them(slurm, divvy):
     divvy.start()
     job = submitted(slurm, "--gres=gpu:1 --wrap 'sleep 60'")
     divvy.wait_state(job, "running")
-    if "cpu" not in (divvy.show(job)["enforced"] or ()):
-        pytest.skip("no CPU controller here")
+    require("cpu controller")
+    assert "cpu" in (divvy.show(job)["enforced"] or ())
     assert slurm(f"squeue -h -j {job} -o %C").stdout == "8\n"
     slurm(f"scancel {job}")
     divvy.wait(job)

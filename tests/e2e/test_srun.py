@@ -3,9 +3,8 @@
 import re
 import sys
 
-import pytest
-
 from harness import until
+from host import require
 
 
 def submit(divvy, box, text, *options):
@@ -38,8 +37,8 @@ def test_each_process_is_in_the_cgroup_of_its_slice(divvy, box):
     job, log = submit(divvy, box, text)
     shown = divvy.wait(job)
     assert shown["state"] == "completed"
-    if "task-" not in log.read_text():
-        pytest.skip("this host holds no job in cgroups")
+    require("cgroups")
+    assert "task-" in log.read_text()
     for i in range(4):
         assert f"task-{i}" in log.read_text()
 

@@ -17,6 +17,7 @@ import pytest
 
 import harness
 from harness import until
+from host import require
 
 SUPERVISE = harness.PROGRAMS / "divvy-supervise"
 UNIFIED = next((p for p in (pathlib.Path("/sys/fs/cgroup/unified"), pathlib.Path("/sys/fs/cgroup"))
@@ -518,15 +519,8 @@ for path in sys.argv[1:]:
 
 def must_be_bpf(started):
     """A kernel that has device programs must take ours; one that has not, says so."""
-    if started["isolation"] != "bpf":
-        probe = "import ctypes, os, sys; " \
-            "insns = (ctypes.c_uint64 * 2)(0x1000000b7, 0x95); " \
-            "attr = (ctypes.c_uint64 * 16)(2 << 32 | 15, ctypes.addressof(insns)); " \
-            "name = ctypes.create_string_buffer(b'GPL'); attr[2] = ctypes.addressof(name); " \
-            "sys.exit(ctypes.CDLL(None).syscall(321, 5, attr, 128) < 0)"
-        if subprocess.run(["/usr/bin/python3", "-c", probe], check=False).returncode == 0:
-            raise harness.Failed(f"no bpf gate here: {started['isolation_reason']}")
-        pytest.skip(f"this kernel takes no device program; isolation is {started['isolation']}")
+    require("BPF device filter")
+    assert started["isolation"] == "bpf", started["isolation_reason"]
 
 
 @needs_tree

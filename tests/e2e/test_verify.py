@@ -10,6 +10,7 @@ import threading
 import pytest
 
 import harness
+from host import require
 
 PROMISES = ["sees", "memory", "no-more", "neighbour", "waits", "back"]
 
@@ -32,8 +33,8 @@ def is_quiet(divvy):
 
 @pytest.fixture
 def gated(divvy):
-    if divvy.json("status")["isolation"] == "none":
-        pytest.skip("jobs cannot be kept from other cards here")
+    require("device filter")
+    assert divvy.json("status")["isolation"] != "none"
     return divvy
 
 
@@ -55,8 +56,9 @@ def test_an_ordinary_user_proves_it_with_jobs_of_his_own(gated):
 def test_the_only_card_can_be_proved_too(box):
     box.machine.up("a100-80gb:1")
     box.divvy.configure("cards: {default: {pool: queue}}\n")
-    if box.divvy.start().json("status")["isolation"] == "none":
-        pytest.skip("jobs cannot be kept from other cards here")
+    box.divvy.start()
+    require("device filter")
+    assert box.divvy.json("status")["isolation"] != "none"
     assert verify(box.divvy)[0] == 0
 
 

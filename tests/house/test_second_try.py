@@ -31,8 +31,8 @@ def check(tmp_path):
     assert mark
     for folder in ("scripts", "tests", "build/check"):
         (tmp_path / folder).mkdir(parents=True)
-    for name in ("pytest.ini", "conftest.py", "harness.py"):
-        shutil.copy(ROOT / "tests" / name, tmp_path / "tests")
+    for path in filter(pathlib.Path.is_file, (ROOT / "tests").iterdir()):
+        shutil.copy(path, tmp_path / "tests")
     for name in ("again", "count"):
         shutil.copy(ROOT / "scripts" / name, tmp_path / "scripts")
 

@@ -1,0 +1,95 @@
+"""host.py - the features of the host that runs the tests, probed without any of Divvy's code.
+
+A test that skips on Divvy's own answer also skips when Divvy is broken. Ask the kernel instead:
+
+    require("device filter", "memory controller")   # skips unless the host has both
+    assert divvy.json("status")["isolation"] != "none"
+
+FEATURES has the names. Each probe runs once per process and leaves nothing behind.
+"""
+import ctypes
+import functools
+import os
+import pathlib
+import platform
+import stat
+import subprocess
+import tempfile
+from collections.abc import Callable
+
+import pytest
+
+SYS_BPF = {"x86_64": 321, "aarch64": 280, "riscv64": 280, "ppc64le": 361}
+BPF_PROG_LOAD, BPF_PROG_TYPE_CGROUP_DEVICE = 5, 15
+TEST_DIR = os.environ.get("DIVVY_TEST_DIR", "/tmp")
+
+
+def succeeds(*command: str) -> bool:
+    return subprocess.run(command, stdin=subprocess.DEVNULL, capture_output=True, check=False).returncode == 0
+
+
+def writable_mount(filesystem: str, option: str = "rw") -> "pathlib.Path | None":
+    for line in pathlib.Path("/proc/self/mounts").read_text().splitlines():
+        _, path, kind, options = line.split()[:4]
+        if kind == filesystem and option in options.split(",") and os.getuid() == 0 and os.access(path, os.W_OK):
+            return pathlib.Path(path)
+    return None
+
+
+def controller(name: str) -> bool:
+    if writable_mount("cgroup", name):
+        return True
+    top = writable_mount("cgroup2")
+    if not top:
+        return False
+    # A container's top cgroup has processes, so it cannot enable further controllers.
+    listing = "cgroup.subtree_control" if (top / "cgroup.type").exists() else "cgroup.controllers"
+    return name in (top / listing).read_text().split()
+
+
+def loads_device_program() -> bool:
+    allow_all = (ctypes.c_uint64 * 2)(0x1000000b7, 0x95)  # r0 = 1; exit
+    licence = ctypes.create_string_buffer(b"GPL")
+    attr = (ctypes.c_uint64 * 16)(len(allow_all) << 32 | BPF_PROG_TYPE_CGROUP_DEVICE,
+                                  ctypes.addressof(allow_all), ctypes.addressof(licence))
+    fd = ctypes.CDLL(None).syscall(SYS_BPF[platform.machine()], BPF_PROG_LOAD, attr, ctypes.sizeof(attr))
+    if fd >= 0:
+        os.close(fd)
+    return bool(fd >= 0)
+
+
+def opens_device_nodes() -> bool:
+    """Uses a major number reserved for local use: containers allow /dev/null, but not this."""
+    with tempfile.TemporaryDirectory(dir=TEST_DIR) as directory:
+        try:
+            os.mknod(f"{directory}/node", stat.S_IFCHR | 0o600, os.makedev(60, 253))
+            os.close(os.open(f"{directory}/node", os.O_RDWR | os.O_NONBLOCK))
+        except OSError as error:
+            return not isinstance(error, PermissionError)  # ENXIO: allowed, and there is no driver
+    return True
+
+
+FEATURES: dict[str, Callable[[], object]] = {
+    "cgroups": lambda: has("cgroup v2") or any(map(controller, ("devices", "memory", "pids"))),
+    "cgroup v2": lambda: writable_mount("cgroup2"),
+    **{f"{name} controller": functools.partial(controller, name) for name in ("memory", "cpu", "cpuset", "pids")},
+    "device filter": lambda: has("BPF device filter") or writable_mount("cgroup", "devices"),
+    "BPF device filter": lambda: has("cgroup v2") and loads_device_program(),
+    "device nodes": opens_device_nodes,
+    "mounts": lambda: succeeds("unshare", "--mount", "mount", "-t", "tmpfs", "none", TEST_DIR),
+    "PID namespaces": lambda: succeeds("unshare", "--pid", "--fork", "--mount-proc", "true"),
+    "user namespaces": lambda: succeeds("unshare", "--user", "--map-root-user", "true"),
+    "initial PID namespace": lambda: os.readlink("/proc/self/ns/pid") == "pid:[4026531836]",
+}
+
+
+@functools.lru_cache(maxsize=None)
+def has(feature: str) -> bool:
+    return bool(FEATURES[feature]())
+
+
+def require(*features: str) -> None:
+    """Skips the calling test or fixture unless this user has all the features on this host."""
+    missing = [feature for feature in features if not has(feature)]
+    if missing:
+        pytest.skip(f"the host lacks: {', '.join(missing)}")
