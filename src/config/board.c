@@ -372,6 +372,8 @@ static const struct field board_fields[] = {
     { "fan", field_bool, offsetof(struct board, fan) },
     { "min_driver", field_chars, offsetof(struct board, min_driver), .size = 24 },
     { "mig", read_mig, 0 },
+    { "answers", later, 0 },     /* read by divvy-sim */
+    { "memory_kind", later, 0 }, /* read by divvy-sim */
     { "unconfirmed", read_unconfirmed, offsetof(struct board, unconfirmed) },
     { NULL },
 };
@@ -496,21 +498,17 @@ int board_keys(struct field_words *ret, struct err *e)
 
 struct wanted {
     const char *key;
-    struct board *ret;
+    char **ret_path;
 };
 
 static int find_in(const char *dir, void *arg, struct err *e)
 {
+    (void)e;
     const struct wanted *w = arg;
     auto_free char *path = text_fmt("%s/%s.yaml", dir, w->key);
     if (access(path, F_OK) < 0)
         return 0;
-    int r = board_read(path, w->ret, e);
-    if (r < 0)
-        return r;
-    if (strcmp(w->ret->key, w->key) != 0)
-        return err_set(e, -EINVAL, "%s: the board inside is called %s; file and board must agree",
-                       path, w->ret->key);
+    *w->ret_path = take_ptr(path);
     return 1;
 }
 
@@ -533,15 +531,29 @@ static int fail_unknown(const char *key, struct err *e)
     return r;
 }
 
-int board_find(const char *key, struct board *ret, struct err *e)
+int board_path(const char *key, char **ret_path, struct err *e)
 {
-    struct wanted w = { .key = key, .ret = ret };
+    struct wanted w = { .key = key, .ret_path = ret_path };
     if (!*key || strchr(key, '/') || key[0] == '.')
         return fail_unknown(key, e);
     int r = each_dir(find_in, &w, e);
     if (r < 0)
         return r;
     return r == 0 ? fail_unknown(key, e) : 0;
+}
+
+int board_find(const char *key, struct board *ret, struct err *e)
+{
+    auto_free char *path = NULL;
+    int r = board_path(key, &path, e);
+    if (r >= 0)
+        r = board_read(path, ret, e);
+    if (r < 0)
+        return r;
+    if (strcmp(ret->key, key) != 0)
+        return err_set(e, -EINVAL, "%s: the board inside is called %s; file and board must agree",
+                       path, ret->key);
+    return 0;
 }
 
 static bool same_device(const struct board *b, const char *name, uint32_t pci_device_id)

@@ -35,6 +35,9 @@ int board_parse(const char *file, const char *text, size_t len, struct board *re
  */
 int board_find(const char *key, struct board *ret, struct err *e);
 
+/* The file that board_find reads; the caller frees the path. -ENOENT as above. */
+int board_path(const char *key, char **ret_path, struct err *e);
+
 /*
  * The board of a card that is there, by its PCI device id (device << 16 |
  * vendor, as NVML gives it) or by its name as NVML writes it, with or without

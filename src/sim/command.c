@@ -98,6 +98,10 @@ static const struct verb verbs[] = {
       "  extra-memory     programs get twice its memory\n"
       "  no-events        NVML reports no events of it; set it before programs look\n"
       "  none             repair everything" },
+    { "answer", command_answer, plain_options, "GPU|all FUNCTION=ANSWER...",
+      "Make an NVML or CUDA function fail, take longer, or be missing.\v"
+      "ANSWER is an error (NOT_SUPPORTED, NO_PERMISSION, 999), delay:MS, both with a comma between "
+      "them, missing, or default. To remove all answers: divvy-sim answer all none" },
     { "reboot", command_reboot, reboot_options, "",
       "Reboot the machine.\v"
       "Instances, faults and processes are gone; Ampere cards keep their MIG mode, later ones come "

@@ -33,6 +33,7 @@ int command_status(const struct call *c, struct err *e);
 int command_boards(const struct call *c, struct err *e);
 int command_env(const struct call *c, struct err *e);
 int command_fault(const struct call *c, struct err *e);
+int command_answer(const struct call *c, struct err *e);
 int command_reboot(const struct call *c, struct err *e);
 int command_install(const struct call *c, struct err *e);
 int command_reload(const struct call *c, struct err *e);
@@ -46,5 +47,14 @@ int command_compile_board(const struct board *b, struct sim_board *ret, struct e
 
 /* "gpu0", "0" or its UUID: a card of the machine. -EINVAL with the cards there are. */
 int command_card(const struct machine *m, const char *word, uint32_t *ret_card, struct err *e);
+/* The same, or "all", as a mask of ordinals. */
+int command_gpus(const struct machine *m, const char *word, uint32_t *ret_gpus, struct err *e);
+
+/* Adds a board file's `answers:` (NULL: none) for these GPUs. -EINVAL with file:line:column. */
+int command_read_answers(const struct yaml_node *map, uint32_t gpus, struct sim_answers *all,
+                         struct err *e);
+
+/* The directory of the simulated libraries. The caller frees it. */
+char *command_library_dir(void);
 
 #endif

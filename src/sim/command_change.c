@@ -29,6 +29,16 @@ int command_card(const struct machine *m, const char *word, uint32_t *ret_card, 
     return 0;
 }
 
+int command_gpus(const struct machine *m, const char *word, uint32_t *ret_gpus, struct err *e)
+{
+    uint32_t card = 0;
+    bool all = text_same(word, "all");
+    int rc = all ? 0 : command_card(m, word, &card, e);
+    if (rc >= 0)
+        *ret_gpus = all ? SIM_ALL_GPUS : 1u << card;
+    return rc;
+}
+
 static int need_card(const struct call *c, const struct machine *m, uint32_t *ret_card,
                      struct err *e)
 {
@@ -184,7 +194,7 @@ int command_reset(const struct call *c, struct err *e)
 }
 
 /* Beside the program in a build tree, else where they are installed. */
-static char *library_dir(void)
+char *command_library_dir(void)
 {
     const char *env = getenv("DIVVY_SIM_LIB");
     if (env && *env)
@@ -220,7 +230,7 @@ int command_env(const struct call *c, struct err *e)
     if (rc < 0)
         return rc;
     auto_free char *dir = realpath(machine_dir(m), NULL);
-    auto_free char *lib = library_dir();
+    auto_free char *lib = command_library_dir();
     auto_free char *self = realpath("/proc/self/exe", NULL);
     if (!dir)
         return err_sys(e, "cannot find %s", machine_dir(m));

@@ -97,6 +97,30 @@ static void print_limits(const struct view *v, uint32_t card)
                                                    : "");
 }
 
+static json_t *json_answers(const struct view *v, uint32_t card)
+{
+    json_t *map = json_object();
+    for (uint32_t i = 0; i < v->state->answers.count; i++) {
+        const struct sim_answer *a = &v->state->answers.list[i];
+        AUTO(text) struct text answer = TEXT_INIT;
+        sim_answer_format(a, &answer);
+        if (a->gpus & 1u << card)
+            json_object_set_new(map, a->function, json_string(answer.buf));
+    }
+    return map;
+}
+
+static void print_answers(const struct view *v, uint32_t card)
+{
+    AUTO_PTR(json_decref) json_t *map = json_answers(v, card);
+    const char *function;
+    json_t *answer;
+    json_object_foreach(map, function, answer)
+    {
+        printf("      %s=%s\n", function, json_string_value(answer));
+    }
+}
+
 static void print_card(const struct view *v, uint32_t card)
 {
     const struct sim_card *c = &v->state->cards[card];
@@ -107,6 +131,7 @@ static void print_card(const struct view *v, uint32_t card)
     bus_id(c, bus);
     printf("gpu%-2u %-15s %-16s %s  %s\n", card, b->key, bus, c->uuid, b->name);
     printf("      MIG %s%s%s\n", mig_word(b, c), faults.len ? ", FAULT " : "", faults.buf);
+    print_answers(v, card);
     print_procs(v, card, SIM_NO_INSTANCE, SIM_NO_INSTANCE);
     print_limits(v, card);
     for (uint32_t gi = 0; gi < SIM_GI_MAX; gi++)
@@ -188,12 +213,13 @@ static json_t *json_card(const struct view *v, uint32_t card)
     sim_fault_tell(c, &faults);
     char bus[32];
     bus_id(c, bus);
-    return json_pack("{s:i, s:s, s:s, s:s, s:s, s:i, s:b, s:b, s:b, s:s, s:i, s:o, s:o, s:o}",
+    return json_pack("{s:i, s:s, s:s, s:s, s:s, s:i, s:b, s:b, s:b, s:s, s:i, s:o, s:o, s:o, s:o}",
                      "ordinal", card, "board", b->key, "name", b->name, "uuid", c->uuid, "bus_id",
                      bus, "minor", c->minor, "mig_capable", b->mig_enable != SIM_MIG_NONE,
                      "mig_current", c->mig_current, "mig_pending", c->mig_pending, "faults",
                      faults.buf, "last_xid", c->last_xid, "gpu_instances", json_slices(v, card),
-                     "processes", json_procs(v, card), "memory_limits", json_limits(v, card));
+                     "processes", json_procs(v, card), "memory_limits", json_limits(v, card),
+                     "answers", json_answers(v, card));
 }
 
 static void print_json(const struct view *v)

@@ -90,6 +90,7 @@ struct order {
     uint32_t cards[SIM_CARDS_MAX];
     uint32_t card_count;
     char driver[24];
+    struct sim_answers answers;
 };
 
 /* Without --driver the machine gets the oldest that all its boards work with, from the default up. */
@@ -150,6 +151,22 @@ static int add_cards(struct order *o, const struct call *c, const char *word, st
     return 0;
 }
 
+/* Reads the keys of a board file that only the simulator uses. */
+static int read_behavior(struct order *o, uint32_t board, struct err *e)
+{
+    AUTO_PTR(yaml_tree_free) struct yaml_tree *t = NULL;
+    auto_free char *path = NULL;
+    uint32_t gpus = o->board_count == 1 ? SIM_ALL_GPUS : 0;
+    for (uint32_t i = 0; i < o->card_count; i++)
+        gpus |= o->cards[i] == board ? 1u << i : 0;
+    int rc = board_path(o->boards[board].key, &path, e);
+    if (rc >= 0)
+        rc = yaml_tree_read(path, &t, e);
+    if (rc < 0)
+        return rc;
+    return command_read_answers(yaml_node_get(t->root, "answers"), gpus, &o->answers, e);
+}
+
 static int read_order(struct order *o, const struct call *c, struct err *e)
 {
     if (c->count == 0)
@@ -164,6 +181,8 @@ static int read_order(struct order *o, const struct call *c, struct err *e)
     (void)snprintf(o->driver, sizeof o->driver, "%s", driver); /* 20 bytes at most, just checked */
     for (size_t i = 0; i < c->count && rc >= 0; i++)
         rc = add_cards(o, c, c->words[i], e);
+    for (uint32_t i = 0; i < o->board_count && rc >= 0; i++)
+        rc = read_behavior(o, i, e);
     return rc;
 }
 
@@ -253,6 +272,7 @@ int command_up(const struct call *c, struct err *e)
         .driver_version = o->driver,
         .cuda_version = cuda_version(o->driver),
         .seed = c->seed,
+        .answers = &o->answers,
     };
     rc = machine_make(dir, &plan, e);
     if (rc < 0)

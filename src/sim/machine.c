@@ -172,6 +172,17 @@ void machine_card(const struct machine *m, uint32_t ordinal, struct sim_card *re
               ret_card);
 }
 
+struct sim_answers *machine_answers(const struct machine *m)
+{
+    uint32_t count;
+    read_slot(m, offsetof(struct sim_state, answers.count), sizeof count, &count);
+    if (count == 0)
+        return NULL;
+    struct sim_answers *all = mem_new(sizeof *all);
+    read_slot(m, offsetof(struct sim_state, answers), sizeof *all, all);
+    return all;
+}
+
 uint32_t machine_branch(const struct machine *m)
 {
     char version[sizeof((struct sim_state *)0)->driver_version];
@@ -233,7 +244,7 @@ void machine_wait(const struct machine *m, uint64_t version, uint32_t timeout_ms
     (void)syscall(SYS_futex, &m->file->active, FUTEX_WAIT, (uint32_t)version, &t, NULL, 0);
 }
 
-static void sleep_ms(uint32_t ms)
+void machine_sleep(uint32_t ms)
 {
     struct timespec t = { .tv_sec = ms / 1000, .tv_nsec = (ms % 1000) * 1000000L };
     while (nanosleep(&t, &t) < 0 && errno == EINTR)
@@ -245,7 +256,7 @@ void machine_gate(const struct machine *m, uint32_t ordinal, struct sim_card *re
     uint64_t version = machine_version(m);
     machine_card(m, ordinal, ret_card);
     if (ret_card->slow_ms > 0)
-        sleep_ms(ret_card->slow_ms);
+        machine_sleep(ret_card->slow_ms);
     while ((ret_card->faults & SIM_FAULT_HANG) && !machine_is_gone(m)) {
         machine_wait(m, version, HANG_LOOK_MS);
         version = machine_version(m);

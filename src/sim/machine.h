@@ -95,6 +95,9 @@ void machine_read(const struct machine *m, struct sim_state *ret_state);
 /* A consistent copy of one card; ordinal < machine_card_count(). */
 void machine_card(const struct machine *m, uint32_t ordinal, struct sim_card *ret_card);
 
+/* A copy of the answers, which the caller frees; NULL when there are none. */
+struct sim_answers *machine_answers(const struct machine *m);
+
 /* Single numbers of the state, without a copy of it all. */
 uint32_t machine_branch(const struct machine *m); /* sim_branch() */
 uint32_t machine_boot(const struct machine *m);
@@ -111,6 +114,9 @@ bool machine_library_fits(const struct machine *m, const char *version);
 uint64_t machine_version(const struct machine *m);
 /* Sleeps until the state is no longer `version`, at most timeout_ms; may also wake early. */
 void machine_wait(const struct machine *m, uint64_t version, uint32_t timeout_ms);
+
+/* Sleeps for the whole time, as a slow driver call does, even if signals arrive. */
+void machine_sleep(uint32_t ms);
 
 /*
  * What every driver call on a card passes first: sleeps slow_ms, and while the
@@ -140,9 +146,10 @@ struct machine_plan {
     uint32_t board_count;
     const uint32_t *cards; /* for each card, in PCI order, the position of its board */
     uint32_t card_count;
-    const char *driver_version; /* NULL: 550.163.01 */
-    uint32_t cuda_version;      /* 0: 12040 */
-    uint64_t seed;              /* UUIDs and serials follow from this and the ordinal */
+    const char *driver_version;        /* NULL: 550.163.01 */
+    uint32_t cuda_version;             /* 0: 12040 */
+    uint64_t seed;                     /* UUIDs and serials follow from this and the ordinal */
+    const struct sim_answers *answers; /* NULL: none */
 };
 
 /*

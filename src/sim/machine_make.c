@@ -73,6 +73,8 @@ static void fill(struct sim_file *f, const struct machine_plan *p)
     memcpy(st->installed.version, st->driver_version, sizeof st->installed.version);
     st->installed.cuda_version = st->cuda_version;
     st->boot = 1;
+    if (p->answers)
+        st->answers = *p->answers;
     st->card_count = p->card_count;
     for (uint32_t i = 0; i < p->card_count; i++)
         plug_card(&st->cards[i], p, i);

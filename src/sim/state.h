@@ -15,6 +15,7 @@
 #define DIVVY_SIM_STATE_H
 
 #include "base/text.h"
+#include "sim/answer.h"
 #include "sim/board.h"
 
 #define SIM_CARDS_MAX 32
@@ -136,6 +137,7 @@ struct sim_state {
         installed;       /* another version: libraries refuse to start until it is loaded */
     uint64_t last_event; /* seq of the newest event, 0 while there is none */
     struct sim_event events[SIM_EVENTS_MAX]; /* event `seq` lies at seq % SIM_EVENTS_MAX */
+    struct sim_answers answers;
     uint32_t card_count;
     struct sim_card cards[SIM_CARDS_MAX]; /* by ordinal, in PCI order */
 };

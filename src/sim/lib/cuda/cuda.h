@@ -17,6 +17,7 @@
 #define DIVVY_SIM_CUDA_CUDA_H
 
 #include "sim/lib/cuda/visible.h"
+#include "sim/lib/entry.h"
 #include "sim/machine.h"
 #include "sim/process.h"
 
@@ -48,12 +49,15 @@ enum {
     CUDA_ERROR_NOT_FOUND = 500,
     CUDA_ERROR_ILLEGAL_ADDRESS = 700,
     CUDA_ERROR_LAUNCH_FAILED = 719,
+    CUDA_ERROR_NOT_PERMITTED = 800,
     CUDA_ERROR_NOT_SUPPORTED = 801,
+    CUDA_ERROR_SYSTEM_NOT_READY = 802,
     CUDA_ERROR_UNKNOWN = 999,
 };
 
 #define CUDA(name, ...)                                                                            \
-    __attribute__((visibility("default"))) CUresult name(__VA_ARGS__);                             \
+    ENTRY_BODY(CUresult, name, __VA_ARGS__);                                                       \
+    ENTRY(name, name)                                                                              \
     CUresult name(__VA_ARGS__)
 
 struct device {

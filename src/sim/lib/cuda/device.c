@@ -153,6 +153,7 @@ static CUresult enumerate(const struct sim_state *st)
     count = add_seen_by_all(st, found, count);
     if (count == 0)
         return CUDA_ERROR_NO_DEVICE;
+    free(cuda.devices); /* of a cuInit that failed */
     cuda.devices = mem_new(count * sizeof *cuda.devices);
     cuda.count = count;
     for (size_t i = 0; i < count; i++)
@@ -171,6 +172,26 @@ static CUresult initialise(void)
     cuda.boot = st->boot;
     cuda.cuda_version = st->cuda_version;
     return enumerate(st);
+}
+
+struct machine *entry_machine(void)
+{
+    return cuda.machine;
+}
+
+/* A CUDA call concerns every GPU that the process can see. */
+uint32_t entry_gpus(const struct entry_call *call)
+{
+    uint32_t gpus = 0;
+    device_lock();
+    if (!cuda.ready && text_same(call->function, "cuInit"))
+        (void)initialise(); /* cuInit reports the error */
+    for (size_t i = 0; i < cuda.count; i++)
+        gpus |= 1u << cuda.devices[i].place.ordinal;
+    if (!cuda.ready)
+        cuda.count = 0;
+    device_unlock();
+    return gpus;
 }
 
 CUDA(cuInit, unsigned int flags)

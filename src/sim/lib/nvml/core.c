@@ -137,6 +137,28 @@ bool handle_is_device(const void *value)
     return unpack(value, &h) && (h.kind == KIND_CARD || h.kind == KIND_MIG);
 }
 
+struct machine *entry_machine(void)
+{
+    return core_machine();
+}
+
+uint32_t entry_gpus(const struct entry_call *call)
+{
+    struct meaning h;
+    void *handle = call->args[0];
+    if (text_starts(call->function, "nvmlInit") || text_same(call->function, "nvmlShutdown"))
+        return SIM_ALL_GPUS; /* no argument: the register may still hold a handle */
+    if (text_starts(call->function, "nvmlDeviceGetHandleBy")) {
+        nvmlDevice_t found = NULL;
+        struct entry_call lookup = *call;
+        lookup.args[1] = &found;
+        if (entry_run(&lookup) != NVML_SUCCESS)
+            return 0;
+        handle = found;
+    }
+    return unpack(handle, &h) && h.card < SIM_CARDS_MAX ? 1u << h.card : SIM_ALL_GPUS;
+}
+
 /* ---- views ---- */
 
 static bool is_current(const struct meaning *h, const struct sim_card *c)

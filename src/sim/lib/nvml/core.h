@@ -23,16 +23,17 @@
 #define DIVVY_SIM_NVML_CORE_H
 
 #include "nvml/nvml.h"
+#include "sim/lib/entry.h"
 #include "sim/mig.h"
 #include "sim/process.h"
 
 #define NVML(name, ...)                                                                            \
-    __attribute__((visibility("default"))) nvmlReturn_t name(__VA_ARGS__);                         \
+    ENTRY_BODY(nvmlReturn_t, name, __VA_ARGS__);                                                   \
+    ENTRY(name, name)                                                                              \
     nvmlReturn_t name(__VA_ARGS__)
 
 /* An older name with the same ABI. Must follow the newer one in the same file. */
-#define NVML_ALSO(newer, older)                                                                    \
-    extern __typeof__(newer) older __attribute__((visibility("default"), alias(#newer)))
+#define NVML_ALSO(newer, older) ENTRY(older, newer) extern __typeof__(newer) newer
 
 struct view {
     struct machine *machine;

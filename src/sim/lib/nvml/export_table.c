@@ -50,13 +50,12 @@ struct process_row {
 NVML_SIZE(struct process_row, 4128);
 NVML_AT(struct process_row, name, 32);
 
-__attribute__((visibility("default"))) nvmlReturn_t
-nvmlDeviceGetHandleByIndex_v2(unsigned int index, nvmlDevice_t *device);
-__attribute__((visibility("default"))) nvmlReturn_t
-nvmlDeviceGetMaxPcieLinkGeneration(nvmlDevice_t device, unsigned int *generation);
+ENTRY_BODY(nvmlReturn_t, nvmlDeviceGetHandleByIndex_v2, unsigned int index, nvmlDevice_t *device);
+ENTRY_BODY(nvmlReturn_t, nvmlDeviceGetMaxPcieLinkGeneration, nvmlDevice_t device,
+           unsigned int *generation);
 
-__attribute__((visibility("default"))) nvmlReturn_t
-nvmlDeviceGetPowerManagementLimit(nvmlDevice_t device, unsigned int *milliwatts);
+ENTRY_BODY(nvmlReturn_t, nvmlDeviceGetPowerManagementLimit, nvmlDevice_t device,
+           unsigned int *milliwatts);
 
 static nvmlReturn_t slot_processes(nvmlDevice_t device, enum sim_use_kind kind, unsigned int *count,
                                    struct process_row *rows)
