@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "base/text.h"
+#include "driver/record.h"
 #include "driver/state.h"
 
 #define INDEX_MAX 64 /* profile indexes asked for; libraries know 10 to 18 */
@@ -231,6 +232,16 @@ static void ask_capability(const struct library *lib, nvmlDevice_t dev, struct b
     }
 }
 
+/* Only a board file that is generated from the recording needs these results. */
+static void query_for_recording(const struct library *lib, nvmlDevice_t dev)
+{
+    unsigned int unused;
+    if (lib->nvmlDeviceGetBrand)
+        (void)lib->nvmlDeviceGetBrand(dev, &unused);
+    if (lib->nvmlDeviceGetNumGpuCores)
+        (void)lib->nvmlDeviceGetNumGpuCores(dev, &unused);
+}
+
 const struct board *driver_board(struct driver *d, nvmlDevice_t dev, struct known_card *k,
                                  bool mig_on)
 {
@@ -241,6 +252,8 @@ const struct board *driver_board(struct driver *d, nvmlDevice_t dev, struct know
     b->pci_device_id = k->pci_device_id;
     b->activation = activation(&d->lib, dev);
     ask_capability(&d->lib, dev, b);
+    if (record_active())
+        query_for_recording(&d->lib, dev);
     if (b->activation != MIG_NONE) {
         ask_profiles(d, dev, b);
         if (!b->profile_count)

@@ -9,6 +9,7 @@
 #include "base/cleanup.h"
 #include "base/file.h"
 #include "base/text.h"
+#include "driver/record.h"
 
 #define LIBRARY_NAME "libnvidia-ml.so.1"
 
@@ -158,7 +159,9 @@ int library_open(struct library *lib, const char *path, const char *driver_root,
             err_set(e, -ELIBBAD,
                     "%s is not an NVIDIA management library of driver 470 or later: it has no %s",
                     path ? path : LIBRARY_NAME, missing);
-    nvmlReturn_t started = missing ? NVML_SUCCESS : fresh.nvmlInit_v2();
+    else
+        code = record_attach(&fresh, e);
+    nvmlReturn_t started = code < 0 ? NVML_SUCCESS : fresh.nvmlInit_v2();
     if (started != NVML_SUCCESS)
         code = start_failed(&fresh, started, driver_root, e);
     if (code < 0)

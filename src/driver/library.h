@@ -2,8 +2,9 @@
  * library.h - libnvidia-ml.so.1 as a table of functions.
  *
  * Each pointer carries the exact suffixed name of the library's symbol and is
- * NULL where the library lacks it; the first list below must be there. The
+ * NULL where the library lacks it; LIBRARY_REQUIRED must be there. The
  * unsuffixed name of a function that has suffixes is the version-1 ABI.
+ * List parameter types without names: driver/record.c generates wrappers from them.
  */
 #ifndef DIVVY_DRIVER_LIBRARY_H
 #define DIVVY_DRIVER_LIBRARY_H
@@ -16,9 +17,13 @@
 #define U unsigned int
 #define ULL unsigned long long
 
-#define LIBRARY_REQUIRED(F)                                                                        \
+#define LIBRARY_REQUIRED(F) LIBRARY_LIFECYCLE(F) LIBRARY_IDENTITY(F)
+
+#define LIBRARY_LIFECYCLE(F)                                                                       \
     F(nvmlInit_v2, (void))                                                                         \
-    F(nvmlShutdown, (void))                                                                        \
+    F(nvmlShutdown, (void))
+
+#define LIBRARY_IDENTITY(F)                                                                        \
     F(nvmlSystemGetDriverVersion, (char *, U))                                                     \
     F(nvmlDeviceGetCount_v2, (U *))                                                                \
     F(nvmlDeviceGetHandleByIndex_v2, (U, nvmlDevice_t *))                                          \
@@ -30,6 +35,8 @@
 #define LIBRARY_OPTIONAL(F)                                                                        \
     F(nvmlSystemGetNVMLVersion, (char *, U))                                                       \
     F(nvmlSystemGetCudaDriverVersion_v2, (int *))                                                  \
+    F(nvmlDeviceGetBrand, (nvmlDevice_t, U *))                                                     \
+    F(nvmlDeviceGetNumGpuCores, (nvmlDevice_t, U *))                                               \
     F(nvmlDeviceGetCudaComputeCapability, (nvmlDevice_t, int *, int *))                            \
     F(nvmlDeviceGetMinorNumber, (nvmlDevice_t, U *))                                               \
     F(nvmlDeviceGetMemoryInfo, (nvmlDevice_t, nvmlMemory_t *))                                     \
