@@ -12,6 +12,7 @@
 #include "driver/record.h"
 
 #define LIBRARY_NAME "libnvidia-ml.so.1"
+#define STUB_BYTES_MAX (512u << 10) /* a real library is larger */
 
 const char *library_words(const struct library *lib, nvmlReturn_t code)
 {
@@ -79,10 +80,37 @@ static char *kernel_version(const char *driver_root)
     return data;
 }
 
+/*
+ * The path of the loaded file if it is the CUDA toolkit's link-time stub, else NULL. The stub
+ * returns DRIVER_NOT_LOADED like a real library without its kernel module. A copy outside its
+ * directory is recognized by the warning that it contains.
+ */
+static char *stub_path(const struct library *lib)
+{
+    static const char warning[] = "is a stub library";
+    Dl_info info;
+    auto_free char *data = NULL;
+    size_t len = 0;
+    if (!dladdr(dlsym(lib->so, "nvmlInit_v2"), &info))
+        return NULL;
+    auto_free char *path = realpath(info.dli_fname, NULL);
+    if (!path || strstr(path, "/stubs/lib"))
+        return take_ptr(path);
+    if (file_read(AT_FDCWD, path, STUB_BYTES_MAX, &data, &len, NULL) < 0)
+        return NULL;
+    return memmem(data, len, warning, strlen(warning)) ? take_ptr(path) : NULL;
+}
+
 static int start_failed(struct library *lib, nvmlReturn_t code, const char *driver_root,
                         struct err *e)
 {
     auto_free char *kernel = kernel_version(driver_root);
+    auto_free char *stub = stub_path(lib);
+    if (stub)
+        return err_set(e, -ELIBBAD,
+                       "%s is the CUDA toolkit's stub, which is only for linking; remove it from "
+                       "the library path, so that the driver's " LIBRARY_NAME " is loaded",
+                       stub);
     switch (code) {
     case NVML_ERROR_DRIVER_NOT_LOADED:
         return err_set(e, -ENODEV,
