@@ -25,7 +25,7 @@ mig:
   profiles:
   - {name: 1g.23gb,    id: 19, index: 0,  slices: 1, units: 1, memory_mib:  22528, sms: 18,  engines: [2, 1, 0, 1, 0], max: 7, starts: [0, 1, 2, 3, 4, 5, 6], order: [6, 4, 5, 0, 1, 2, 3], compute: [[1, 18, 1]], unconfirmed: [compute]}
   - {name: 1g.23gb+me, id: 20, index: 7,  slices: 1, units: 1, memory_mib:  22528, sms: 18,  engines: [2, 1, 0, 1, 1], max: 1, starts: [0, 1, 2, 3, 4, 5, 6], compute: [[1, 18, 1]], unconfirmed: [compute]}
-  - {name: 1g.45gb,    id: 15, index: 9,  slices: 1, units: 2, memory_mib:  45312, sms: 30,  engines: [2, 1, 0, 1, 0], max: 4, starts: [0, 2, 4, 6], compute: [[1, 30, 1]], unconfirmed: [compute]}
+  - {name: 1g.45gb,    id: 15, index: 9,  slices: 1, units: 2, memory_mib:  45312, sms: 30,  engines: [2, 1, 0, 1, 0], max: 4, starts: [0, 2, 4, 6], compute: [[1, 18, 1], [1, 30, 1, rev1]], unconfirmed: [compute]}
   - {name: 2g.45gb,    id: 14, index: 1,  slices: 2, units: 2, memory_mib:  45312, sms: 36,  engines: [4, 2, 0, 2, 0], max: 3, starts: [0, 2, 4], order: [4, 0, 2], compute: [[1, 18, 2], [2, 36, 1]], unconfirmed: [compute]}
   - {name: 3g.90gb,    id: 9,  index: 2,  slices: 3, units: 4, memory_mib:  90880, sms: 54,  engines: [6, 3, 0, 3, 0], max: 2, starts: [0, 4], order: [4, 0], compute: [[1, 18, 3], [2, 36, 1], [3, 54, 1]], unconfirmed: [compute, engines, memory_mib, sms]}
   - {name: 4g.90gb,    id: 5,  index: 3,  slices: 4, units: 4, memory_mib:  90880, sms: 72,  engines: [8, 4, 0, 4, 0], max: 1, starts: [0], compute: [[1, 18, 4], [2, 36, 2], [4, 72, 1]], unconfirmed: [compute, engines, memory_mib, sms]}

@@ -30,7 +30,7 @@ mig:
   profiles:
   - {name: 1g.12gb,    id: 19, index: 0,  slices: 1, units: 1, memory_mib:  11264, sms: 16,  engines: [1, 1, 0, 1, 0], max: 7, starts: [0, 1, 2, 3, 4, 5, 6], order: [6, 4, 5, 0, 1, 2, 3], compute: [[1, 16, 1]], unconfirmed: [engines, id, memory_mib, sms]}
   - {name: 1g.12gb+me, id: 20, index: 7,  slices: 1, units: 1, memory_mib:  11264, sms: 16,  engines: [1, 1, 0, 1, 1], max: 1, starts: [0, 1, 2, 3, 4, 5, 6], compute: [[1, 16, 1]], unconfirmed: [engines, id, memory_mib, sms]}
-  - {name: 1g.24gb,    id: 15, index: 9,  slices: 1, units: 2, memory_mib:  23552, sms: 26,  engines: [1, 1, 0, 1, 0], max: 4, starts: [0, 2, 4, 6], compute: [[1, 26, 1]], unconfirmed: [engines, id, memory_mib, sms]}
+  - {name: 1g.24gb,    id: 15, index: 9,  slices: 1, units: 2, memory_mib:  23552, sms: 26,  engines: [1, 1, 0, 1, 0], max: 4, starts: [0, 2, 4, 6], compute: [[1, 16, 1], [1, 26, 1, rev1]], unconfirmed: [compute, engines, id, memory_mib, sms]}
   - {name: 2g.24gb,    id: 14, index: 1,  slices: 2, units: 2, memory_mib:  23552, sms: 32,  engines: [2, 2, 0, 2, 0], max: 3, starts: [0, 2, 4], order: [4, 0, 2], compute: [[1, 16, 2], [2, 32, 1]], unconfirmed: [compute, engines, id, memory_mib, sms]}
   - {name: 3g.48gb,    id: 9,  index: 2,  slices: 3, units: 4, memory_mib:  47616, sms: 60,  engines: [3, 3, 0, 3, 0], max: 2, starts: [0, 4], order: [4, 0], compute: [[1, 16, 3], [2, 32, 1], [3, 60, 1]], unconfirmed: [engines, id, memory_mib, sms]}
   - {name: 4g.48gb,    id: 5,  index: 3,  slices: 4, units: 4, memory_mib:  47616, sms: 64,  engines: [4, 4, 0, 4, 0], max: 1, starts: [0], compute: [[1, 16, 4], [2, 32, 2], [4, 64, 1]], unconfirmed: [compute, engines, id, memory_mib, sms]}

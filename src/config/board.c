@@ -219,7 +219,7 @@ static int name_cis(const struct yaml_node *n, struct profile *p, struct err *e)
         if (ci->slices < p->slices)
             text_addf(&name, "%uc.", ci->slices);
         text_add(&name, p->name);
-        if (ci->index == CI_REV1_INDEX)
+        if (ci->index == CI_REV1_INDEX && ci != profile_full_ci(p))
             text_add(&name, " (REV1)");
         if (name.len >= sizeof ci->name)
             return yaml_node_fail(n, e, "name: '%s' is too long", p->name);

@@ -314,36 +314,35 @@ static void add_ci(struct profile *p, unsigned int index, const struct told *t)
         name_part(ci->name, t->slices, p->name);
 }
 
+static void list_cis(const struct library *lib, nvmlGpuInstance_t gi, struct profile *p)
+{
+    p->ci_count = 0;
+    for (unsigned int index = 0; index < INDEX_MAX && p->ci_count < PROFILE_CI_MAX; index++) {
+        struct told t = { .id = 0 };
+        nvmlReturn_t r = ask_ci_profile(lib, gi, index, &t);
+        if (r == NVML_SUCCESS)
+            add_ci(p, index, &t);
+        else if (library_try_older(r) && index >= NVML_COMPUTE_INSTANCE_PROFILE_1_SLICE_REV1)
+            break;
+    }
+}
+
 void driver_learn_cis(struct driver *d, struct known_card *k, nvmlGpuInstance_t gi,
                       uint32_t profile_id)
 {
     struct board *b = k->boards[1];
-    for (uint32_t i = 0; b && i < b->profile_count; i++) {
-        struct profile *p = &b->profiles[i];
-        if (p->id != profile_id || p->ci_count)
-            continue;
-        for (unsigned int index = 0; index < INDEX_MAX && p->ci_count < PROFILE_CI_MAX; index++) {
-            struct told t = { .id = 0 };
-            nvmlReturn_t r = ask_ci_profile(&d->lib, gi, index, &t);
-            if (r == NVML_SUCCESS)
-                add_ci(p, index, &t);
-            else if (library_try_older(r))
-                break;
-        }
-    }
+    for (uint32_t i = 0; b && i < b->profile_count; i++)
+        if (b->profiles[i].id == profile_id && !b->profiles[i].ci_count)
+            list_cis(&d->lib, gi, &b->profiles[i]);
 }
 
-bool driver_full_ci(struct driver *d, nvmlGpuInstance_t gi, uint32_t slices, uint32_t *ret_id)
+bool driver_full_ci(struct driver *d, nvmlGpuInstance_t gi, const struct profile *p,
+                    uint32_t *ret_id)
 {
-    for (unsigned int index = 0; index < INDEX_MAX; index++) {
-        struct told t = { .id = 0 };
-        nvmlReturn_t r = ask_ci_profile(&d->lib, gi, index, &t);
-        if (r == NVML_SUCCESS && t.slices == slices) {
-            *ret_id = t.id;
-            return true;
-        }
-        if (r != NVML_SUCCESS && library_try_older(r))
-            return false;
-    }
-    return false;
+    struct profile current = *p;
+    list_cis(&d->lib, gi, &current);
+    const struct ci_profile *full = profile_full_ci(&current);
+    if (full)
+        *ret_id = full->id;
+    return full != NULL;
 }

@@ -89,7 +89,8 @@ const struct board *driver_board(struct driver *d, nvmlDevice_t dev, struct know
 void driver_learn_cis(struct driver *d, struct known_card *k, nvmlGpuInstance_t gi,
                       uint32_t profile_id);
 /* The id of the compute instance profile that fills it; false: not told. */
-bool driver_full_ci(struct driver *d, nvmlGpuInstance_t gi, uint32_t slices, uint32_t *ret_id);
+bool driver_full_ci(struct driver *d, nvmlGpuInstance_t gi, const struct profile *p,
+                    uint32_t *ret_id);
 
 /* topology.c: asks for a card's links, once for each MIG mode. */
 void driver_learn_links(struct driver *d, nvmlDevice_t dev, struct known_card *k, bool mig_on);

@@ -176,7 +176,7 @@ static int choose_ci_profile(struct doing *w, nvmlGpuInstance_t gi, struct err *
     if (w->s.ci_slices && (!p || w->s.ci_slices != p->slices))
         return 0;
     /* All of it: the id is asked of the driver, since a plan made without hardware guessed it. */
-    if (!p || !driver_full_ci(w->d, gi, p->slices, &w->s.ci_profile_id))
+    if (!p || !driver_full_ci(w->d, gi, p, &w->s.ci_profile_id))
         return refuse_words(w, -ENOTSUP, e, "the driver tells no compute instance that fills it");
     w->s.ci_slices = p->slices;
     w->s.ci_start = 0;

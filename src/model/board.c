@@ -28,12 +28,18 @@ const struct profile *board_profile_by_name(const struct board *b, const char *n
     return NULL;
 }
 
+/* Several profiles can span all slices: take the most multiprocessors that the instance has. */
 const struct ci_profile *profile_full_ci(const struct profile *p)
 {
-    for (uint32_t i = 0; i < p->ci_count; i++)
-        if (p->cis[i].slices == p->slices)
-            return &p->cis[i];
-    return NULL;
+    const struct ci_profile *best = NULL;
+    for (uint32_t i = 0; i < p->ci_count; i++) {
+        const struct ci_profile *ci = &p->cis[i];
+        if (ci->slices != p->slices)
+            continue;
+        if (!best || (ci->sms <= p->sms && (ci->sms > best->sms || best->sms > p->sms)))
+            best = ci;
+    }
+    return best;
 }
 
 const struct ci_profile *profile_ci_by_id(const struct profile *p, uint32_t id)

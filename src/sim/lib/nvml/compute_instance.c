@@ -11,13 +11,13 @@ static uint32_t known_indexes(uint32_t branch)
 }
 
 /*
- * Two profiles that take the whole instance would leave nvidia-smi -C to pick
+ * Two equal profiles that take the whole instance would leave nvidia-smi -C to pick
  * either; real logs always show the plain one, so its REV1 twin is not offered.
  */
 static bool is_twin(const struct sim_profile *p, const struct sim_ci_profile *c)
 {
     for (const struct sim_ci_profile *one = p->ci; one < c; one++)
-        if (one->slices == p->slices && c->slices == p->slices)
+        if (one->slices == p->slices && c->slices == p->slices && one->sm == c->sm)
             return true;
     return false;
 }
