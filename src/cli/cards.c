@@ -11,20 +11,7 @@
 static bool board_by_name(const char *name, uint32_t pci_device_id, struct board *ret, void *arg)
 {
     (void)arg; /* none is needed */
-    AUTO(field_words) struct field_words keys = { .words = NULL };
-    if (board_keys(&keys, NULL) < 0)
-        return false;
-    for (size_t i = 0; i < keys.count; i++) {
-        struct board b;
-        if (board_find(keys.words[i], &b, NULL) < 0)
-            continue;
-        bool same_id = pci_device_id && b.pci_device_id == pci_device_id;
-        if (same_id || strcmp(b.name, name) == 0) {
-            *ret = b;
-            return true;
-        }
-    }
-    return false;
+    return board_find_device(name, pci_device_id, ret, NULL) == 0;
 }
 
 const struct driver_options cards_driver = { .board = board_by_name };

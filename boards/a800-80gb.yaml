@@ -1,0 +1,34 @@
+# NVIDIA A800 SXM4 80GB
+# Memory and power: published nvidia-smi output. The rest is that of the A100 80GB,
+# whose board file also lists this device ID.
+board: a800-80gb
+name: NVIDIA A800-SXM4-80GB
+pci_device: 0x20F3
+arch: ampere
+compute_capability: 8.0
+memory_mib: 81920
+sms: 108
+power_w: {idle: 60, limit: 400}
+engines: {copy: 7, decoders: 5, encoders: 0, jpegs: 1, ofas: 1}
+brand: nvidia
+reserved_mib: 653
+cores_per_sm: 64
+clock_mhz: {idle: 210, max: 1410, memory: 1593}
+temperature_c: {slowdown: 89, shutdown: 92}
+pcie: {gen: 4, width: 16}
+ecc: true
+fan: false
+min_driver: "515.86.01"
+unconfirmed: [mig, min_driver, reserved_mib, clock_mhz, temperature_c]
+mig:
+  activation: gpu_reset
+  units: 8
+  slices: 7
+  profiles:
+  - {name: 1g.10gb,    id: 19, index: 0,  slices: 1, units: 1, memory_mib:   9728, sms: 14,  engines: [1, 0, 0, 0, 0], max: 7, starts: [0, 1, 2, 3, 4, 5, 6], order: [6, 4, 5, 0, 1, 2, 3], compute: [[1, 14, 1], [1, 14, 1, rev1]], unconfirmed: [memory_mib]}
+  - {name: 1g.10gb+me, id: 20, index: 7,  slices: 1, units: 1, memory_mib:   9728, sms: 14,  engines: [1, 1, 0, 1, 1], max: 1, starts: [0, 1, 2, 3, 4, 5, 6], compute: [[1, 14, 1], [1, 14, 1, rev1]], unconfirmed: [memory_mib]}
+  - {name: 1g.20gb,    id: 15, index: 9,  slices: 1, units: 2, memory_mib:  19968, sms: 14,  engines: [1, 1, 0, 0, 0], max: 4, starts: [0, 2, 4, 6], compute: [[1, 14, 1], [1, 14, 1, rev1]], unconfirmed: [memory_mib]}
+  - {name: 2g.20gb,    id: 14, index: 1,  slices: 2, units: 2, memory_mib:  19968, sms: 28,  engines: [2, 1, 0, 0, 0], max: 3, starts: [0, 2, 4], order: [4, 0, 2], compute: [[1, 14, 2], [2, 28, 1], [1, 14, 2, rev1]], unconfirmed: [memory_mib]}
+  - {name: 3g.40gb,    id: 9,  index: 2,  slices: 3, units: 4, memory_mib:  40192, sms: 42,  engines: [3, 2, 0, 0, 0], max: 2, starts: [0, 4], order: [4, 0], compute: [[1, 14, 3], [2, 28, 1], [3, 42, 1], [1, 14, 3, rev1]], unconfirmed: [memory_mib]}
+  - {name: 4g.40gb,    id: 5,  index: 3,  slices: 4, units: 4, memory_mib:  40192, sms: 56,  engines: [4, 2, 0, 0, 0], max: 1, starts: [0], compute: [[1, 14, 4], [2, 28, 2], [4, 56, 1], [1, 14, 4, rev1]], unconfirmed: [memory_mib]}
+  - {name: 7g.80gb,    id: 0,  index: 4,  slices: 7, units: 8, memory_mib:  80896, sms: 98,  engines: [7, 5, 0, 1, 1], max: 1, starts: [0], compute: [[1, 14, 7], [2, 28, 3], [3, 42, 2], [4, 56, 1], [7, 98, 1], [1, 14, 7, rev1]], unconfirmed: [memory_mib]}
