@@ -1,8 +1,8 @@
 """What was released stays: programs, scripts, files and stored data of before go on working.
 
-`record` made what lies here, with the programs of 64b4e49. The first tests hold
-today's programs against the lists; a new key, word or option is fine, a missing
-one is a failure. The last ones open the release's store and take up its job.
+Each release has a directory with the baseline that `record` made from its programs. A new key,
+word or option is fine; a missing one or a changed value fails, unless changes.yaml of that
+release lists it. The last test opens the release's database and adopts its running job.
 """
 import fcntl
 import json
@@ -19,11 +19,14 @@ import pytest
 import harness
 
 HERE = pathlib.Path(__file__).resolve().parent
-pytest.importorskip("yaml", reason="needs python3-yaml")
+yaml = pytest.importorskip("yaml", reason="needs python3-yaml")
+import abbreviations  # noqa: E402
+import behaviour  # noqa: E402  (needs yaml)
 import surface  # noqa: E402  (needs yaml)
 
-SURFACE = json.loads((HERE / "surface.json").read_text())
-RELEASED_API = (HERE / "openapi.yaml").read_text()
+RELEASES = [HERE / "64b4e49", HERE / "25951cfe"]
+SURFACE = json.loads((RELEASES[0] / "surface.json").read_text())
+RELEASED_API = (RELEASES[0] / "openapi.yaml").read_text()
 API = (harness.SOURCE / "docs/openapi.yaml").read_text()
 
 
@@ -32,26 +35,83 @@ def none(wrong):
     assert not wrong, "\n" + "\n".join(wrong)
 
 
+def recorded(release, part):
+    return json.loads((release / f"{part}.json").read_text())
+
+
+def expected(release, part):
+    """The recorded values, with the intended changes in their place."""
+    values = recorded(release, part)[part]
+    for name, value in yaml.safe_load((release / "changes.yaml").read_text()).get(part, {}).items():
+        assert list(behaviour.differences(value, values[name])), f"{name} is not a change"
+        values[name] = value
+    return values
+
+
+@pytest.fixture(params=RELEASES, ids=lambda path: path.name)
+def release(request):
+    return request.param
+
+
+@pytest.fixture(scope="module")
+def todays_surface():
+    return surface.read()
+
+
+@pytest.fixture(scope="module")
+def todays_inputs():
+    with harness.Box() as box:
+        return behaviour.inputs(box)
+
+
 # ---- the lists ---------------------------------------------------------------------
 
 @pytest.mark.root
-def test_commands_take_and_print_what_they_did():
-    none(surface.lost(SURFACE, surface.read()))
+def test_commands_take_and_print_what_they_did(release, todays_surface):
+    none(surface.lost(recorded(release, "surface"), todays_surface))
 
 
-def test_routes_keys_types_and_words_of_the_api_are_there():
-    none(surface.lost_api(RELEASED_API, API))
+@pytest.mark.parametrize("release", RELEASES[1:])
+def test_abbreviated_options_keep_their_meaning(release, tmp_path):
+    released = recorded(release, "surface")
+    none(abbreviations.lost({**released["options"], **released.get("getopt", {})},
+                            {**surface.read_options(), **abbreviations.getopt_options()}, tmp_path))
 
 
-def test_a_divvy_of_the_release_can_read_every_answer():
-    closed = SURFACE["closed"]
-    assert "GET /v1/jobs 200.jobs[].request" in closed["keys"]
-    assert "GET /v1/inventory 200.cards[].mode" in closed["words"]
-    none(surface.lost_reader(closed, RELEASED_API, API))
+@pytest.mark.parametrize("release", RELEASES[1:])
+def test_input_gives_the_same_job(release, todays_inputs):
+    """Refusals are compared with the latest release only: it has options that earlier ones lack."""
+    cases = {name: result for name, result in expected(release, "inputs").items()
+             if result["status"] == 0 or release == RELEASES[-1]}
+    none(behaviour.differences(cases, todays_inputs))
 
 
-def test_divvy_yaml_and_layout_files_are_taken_with_each_key(tmp_path):
-    none(surface.refused_files(HERE, tmp_path))
+@pytest.mark.root
+def test_scripts_read_the_same_values(box):
+    none(behaviour.differences(expected(RELEASES[-1], "outputs"), behaviour.outputs(box)))
+
+
+def test_routes_keys_types_and_words_of_the_api_are_there(release):
+    none(surface.lost_api((release / "openapi.yaml").read_text(), API))
+
+
+def test_a_divvy_of_the_release_can_read_every_answer(release):
+    closed = recorded(release, "surface")["closed"]
+    assert closed["keys"] or closed["words"]
+    none(surface.lost_reader(closed, (release / "openapi.yaml").read_text(), API))
+
+
+def test_divvy_yaml_and_layout_files_are_taken_with_each_key(release, tmp_path):
+    none(surface.refused_files(release, tmp_path))
+
+
+def test_a_changed_value_or_ambiguous_abbreviation_is_detected(tmp_path):
+    before = behaviour.table([["ID"], ["1.1"]])
+    assert not list(behaviour.differences(before, behaviour.table([["ID", "NEW"], ["1.1", "x"]])))
+    assert list(behaviour.differences(before, behaviour.table([["ID"], ["1"]]))) == [
+        '[row 1][0] is "1", was "1.1"']
+    assert list(abbreviations.lost({"divvy queue": ["--all"]}, {"divvy queue": ["--all", "--account"]},
+                                   tmp_path)) == ["divvy queue --a no longer means --all"]
 
 
 def test_a_loss_is_seen():
@@ -65,6 +125,7 @@ def test_a_loss_is_seen():
     assert without("options", "divvy submit", "--slice") == ["divvy submit --slice is gone"]
     assert without("answers", "show.state") == ["show.state is gone"]
     assert without("statuses", "run: not found") == ["'run: not found' ends with None, did with 127"]
+    assert "GET /v1/jobs 200.jobs[].request" in SURFACE["closed"]["keys"]
     shorter = RELEASED_API.replace("enum: [whole, slices, auto]", "enum: [whole, slices]")
     assert "GET /v1/inventory 200.cards[].mode lacks auto" in surface.lost_api(RELEASED_API, shorter)
     longer = RELEASED_API.replace("enum: [whole, slices, auto]", "enum: [whole, slices, auto, shared]")
@@ -130,12 +191,13 @@ def move_to_this_boot(path):
 
 
 @pytest.fixture
-def kept(box):
+def kept(box, release):
     """A Divvy that was upgraded while job 1 runs: the release's state, in this boot."""
     box.machine.up("a100-80gb:2")
-    box.divvy.configure("mode_hold: 0s\nqos:\n  urgent: {priority: 10}\n")
+    box.divvy.configure("mode_hold: 0s\nretention: 3650d\nusage_retention: 3650d\n"
+                        "qos:\n  urgent: {priority: 10}\n")
     lib = box.divvy.root / "var/lib/divvy"
-    shutil.copytree(HERE / "state", lib)
+    shutil.copytree(release / "state", lib)
     lib.chmod(0o755)
     (lib / "jobs").chmod(0o700)
     (lib / "divvy.db").chmod(0o600)
@@ -169,7 +231,11 @@ def test_the_store_opens_whole_and_its_job_goes_on(kept):
                 del place[name]  # a later release says more
         assert facts(now[job["id"]]) == facts(job)
     assert now[1]["state"] == "running"
-    assert len(divvy.json("history")["jobs"]) == 6
+    month = time.strftime("%Y-%m", time.localtime(told[0]["submit_wall_us"] / 1e6))
+    assert len(divvy.json("history", "--month", month)["jobs"]) == 6
+    if "leases" in before:
+        assert "gpu1/2g.20gb@4" in divvy.run("lease", "list").stdout
+        assert "sick" in divvy.run("health", "gpu0", check=False).stdout
     kept_layout, = divvy.json("layout", "status")["kept"]
     assert [piece["slice"] for piece in kept_layout["slices"]] == ["2g.20gb@4", "1g.10gb@6"]
     supervisor.end()

@@ -1,0 +1,77 @@
+# Input for behaviour.py, on a server with one A100-80GB and one A100-40GB.
+# After adding a line, record each release again.
+submit: # arguments of divvy submit
+  - --gpus 1 --time 90 -- true
+  - -G1 -t 1-12:00:00 --mem 1.5G --cpus 0.5 -- true
+  - --gpus 1 --time 2h30m --signal USR1@60 --begin now+2h -- true
+  - --gpus 1 --or-7g --bind index --array 1,3,5-9:2%2 -- true
+  - --gpus 1 --dependency afterok:1,afterany:2 -- ./missing
+  - --gpus 1 --dependency singleton -- bash missing.sh
+  - --gpus 1 --card a100-40gb --nice 5 -- true
+  - --gpus 1 --m 1G -- true
+  - --gpus 1 --mem 512 -- true
+  - --gpus 1 -- ./missing
+  - --gpus 1 -- missing
+  - --gpus 1 -- /usr/bin/python3 missing.py
+  - --gpus 1 -- /etc/passwd
+  - --gpus 1 -- source venv/bin/activate
+  - --gpus 1 --mail-type ERROR -- true
+  - --gpus 2 -- true
+  - --gpus 2 --card a100 -- true
+  - --gpus 2 --card a100-80gb,a100-40gb -- true
+  - --gpus 3 -- true
+  - --slice 1g.10gb:3 -- true
+  - --slice 1g.10gb:9 -- true
+  - --slice 1g.10gb:2 --spread -- true
+  - --slice 1c.3g.40gb -- true
+  - --slice 9g.90gb -- true
+  - --gpu-mem 18G --tasks 2 -- true
+  - --gpu-mem 30G --tasks 3 -- true
+  - --gpu-mem 10GiB --gpu-compute 1/4 --exact -- true
+  - --gpu-mem 80G -- true
+  - --gpu-mem 500G -- true
+batch: # lines of a --batch file
+  - --time 5m -- echo 'a | b' "c d" e\ f
+  - find in.txt -exec cat {} ;
+  - find in.txt -exec cat {} \;
+  - cut -d | -f2 in.txt
+  - cut -d ; -f2 in.txt
+  - cut -d; -f2 in.txt
+  - sed -e s/a/b/; in.txt
+  - echo --eos <eos>
+  - echo <s> text </s>
+  - echo “quoted” —dash
+  - "echo 10\u00a0km"
+  - echo a | cat
+  - echo a > b
+  - echo a && echo b
+  - echo a; echo b
+  - echo $HOME
+sbatch: # options of an #SBATCH line
+  - --gres=gpu:1 --time=1:30:00 --mem=2000 -c 1
+  - --gres=gpu:2g.20gb:2
+  - --gres=gpu:a100:1
+  - --gres=gpu:a100:2
+  - --gres=gpu:v100:1
+  - --gres=gpu:1 --gpu_cmode=shared
+  - --gpu_cmode=shared --gres=gpu:1
+  - --gres=gpu:1 --mail-type=ERROR
+  - --gres=gpu:1 --mail-type=END --mail-user=<address>
+  - --gres=gpu:1 --nice=high
+  - --gres=gpu:1 --nice 10
+  - --gres=gpu:1 --exclusive --partition=gpu --constraint=a100
+  - --gres=gpu:1 --extra-node-info=*:2
+  - --gres=gpu:1 --get-user-env L
+  - --gres=gpu:1 --profile
+  - --gres=gpu:1 --comment=“test”
+  - --gres=gpu:1 --job-name “test”
+  - --gres=gpu:1 --mem-per-gpu=1G --cpus-per-gpu=1
+  - --gpus=1 --gres=gpumem:20g
+  - --gpus=1 --gres=gpu_mem:20g
+  - --gpus=1 --gres=mps:100
+  - --gpus=1 --gpus-per-socket=1
+  - --gpus-per-task=1 --ntasks=1
+  - --constraint=gpu
+  - --gres=shard:1
+  - --gpu=1
+  - --nodes=2
