@@ -134,6 +134,26 @@ paths:
           description: it is on disk
           content: {application/json: {schema: {$ref: "#/components/schemas/Health"}}}
         default: {$ref: "#/components/responses/Error"}
+  /v1/reload:
+    post:
+      operationId: reload
+      summary: Apply a changed divvy.yaml (operators)
+      description: |
+        An invalid file is refused with 400. Otherwise divvyd finishes the requests in progress and
+        closes all connections; new ones are served after the reload. If the file cannot be applied
+        on this machine, the previous configuration stays in force, and `GET /v1/daemon` has the
+        warning `config_changed` with the reason.
+      responses:
+        "200":
+          description: the reload has started, or the file is unchanged
+          content:
+            application/json:
+              schema:
+                type: object
+                required: [changed]
+                properties:
+                  changed: {type: boolean}
+        default: {$ref: "#/components/responses/Error"}
   /v1/leases:
     get:
       operationId: listLeases

@@ -16,6 +16,8 @@
     (8u * 1024u * 1024u) /* read, so that who sends first and reads then sees the refusal */
 #define TOO_LARGE "the request is larger than 1 MiB"
 #define ROUNDS_MAX 8
+#define IDLE_US                                                                                    \
+    (3 * CLOCK_SECOND) /* clients send no change on a connection that was idle this long */
 
 struct now api_now(const struct api *api)
 {
@@ -184,6 +186,8 @@ static enum MHD_Result send_answer(struct api_request *req)
     patience_phase(req->from, PHASE_TAKES);
     (void)MHD_add_response_header(response, "Content-Type",
                                   req->content_type ? req->content_type : "application/json");
+    if (req->api->draining)
+        (void)MHD_add_response_header(response, "Connection", "close");
     if (req->allow)
         (void)MHD_add_response_header(response, "Allow", req->allow);
     enum MHD_Result r = MHD_queue_response(req->mhd, req->status, response);
@@ -402,6 +406,19 @@ int api_fd(const struct api *api)
 bool api_owes(const struct api *api)
 {
     return api->owed > 0;
+}
+
+bool api_drain(struct api *api)
+{
+    (void)epoll_ctl(api->epoll_fd, EPOLL_CTL_DEL, api->cfg.listen_fd, NULL); /* or done before */
+    int64_t now_us = api_now(api).boot_us;
+    size_t idle = 0;
+    api->draining = true;
+    for (const struct api_request *req = api->suspended; req; req = req->next)
+        idle += req->waits;
+    for (const struct api_connection *c = api->open; c; c = c->next)
+        idle += c->phase == PHASE_ASKS && !c->held && now_us - c->since_boot_us > IDLE_US;
+    return idle >= api->connections && !api->owed;
 }
 
 /* Somebody who waited has left: a long poll ends, a commit that is under way does not. */

@@ -168,6 +168,8 @@ struct api_ops {
                           const struct health_order *o);
     /* New reference; never NULL. */
     json_t *(*health)(void *ctx);
+    /* Starts a reload of the configuration. 1: started; 0: the file is unchanged. */
+    int (*reload)(void *ctx, struct err *e);
 
     /* A lease (model/lease.h). Answer: api_answer_json with it when its slice is there, or an error. */
     void (*make_lease)(void *ctx, struct api_request *req, const struct api_caller *who,
@@ -272,6 +274,11 @@ void api_run(struct api *api);
 int64_t api_timeout_us(const struct api *api, struct now now);
 /* Requests that are owed an answer: true while a turn has something to commit for. */
 bool api_owes(const struct api *api);
+/*
+ * Stops accepting connections for good; new clients wait in the socket's backlog. True once only
+ * long polls and idle connections are left, whose clients reconnect by themselves.
+ */
+bool api_drain(struct api *api);
 
 /* A job's state changed: long polls on it are looked at in the next api_run. */
 void api_job_changed(struct api *api, uint64_t id);

@@ -80,7 +80,7 @@ struct api {
     struct map told; /* uid -> boot µs of the last answer that was his alone, as a pointer value */
     struct api_request *suspended;
     size_t owed;
-    bool closing;
+    bool draining, closing;
 };
 
 /* Fills in the answer (JSON, taken) and resumes the connection if it was suspended. */

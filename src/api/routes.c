@@ -164,6 +164,17 @@ static int post_health(struct route_call *c, struct err *e)
     return 0;
 }
 
+static int post_reload(struct route_call *c, struct err *e)
+{
+    if (!c->who->is_operator)
+        return err_set(e, -EPERM, "only operators may reload the configuration: sudo divvy reload");
+    int r = c->ops->reload(c->ctx, e);
+    if (r < 0)
+        return r;
+    request_reply(c->req, 200, json_pack("{sb}", "changed", r));
+    return 0;
+}
+
 static int get_leases(struct route_call *c, struct err *e)
 {
     (void)e; /* cannot fail: it is what the daemon remembers */
@@ -497,6 +508,7 @@ static const struct route routes[] = {
     { "GET", "/v1/history", ANYBODY, true, list_history },
     { "GET", "/v1/jobs", ANYBODY, true, list_jobs },
     { "POST", "/v1/jobs", ANYBODY, false, post_job },
+    { "POST", "/v1/reload", ANYBODY, false, post_reload },
     { "POST", "/v1/batch", ANYBODY, false, post_batch },
     { "PATCH", "/v1/jobs/{}", OWNER, false, change_job },
     { "GET", "/v1/jobs/{}", ANYBODY, false, get_job },

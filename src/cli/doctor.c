@@ -8,6 +8,7 @@
 #include "cli/cards.h"
 #include "cli/doctor_bundle.h"
 #include "cli/doctor_draw.h"
+#include "cli/reload.h"
 #include "config/board.h"
 #include "doctor/gather.h"
 #include "doctor/paste.h"
@@ -80,6 +81,7 @@ static void ask_state(struct client *c, struct facts *f)
         return;
     f->jobs_wait = v.jobs[JOB_PENDING] > 0;
     f->daemon_trouble = text_dup(v.driver_trouble);
+    f->config_warning = text_dup(reload_warning(&v));
     daemon_view_done(&v);
 }
 

@@ -11,12 +11,14 @@
 #include "base/cleanup.h"
 #include "base/file.h"
 #include "base/places.h"
+#include "cli/reload.h"
 
 #define OPERATORS "divvy"
 
 static const char doc[] =
     "Makes a machine ready for Divvy: group, folders, units and a first divvy.yaml, each only "
-    "where it is missing. No card is touched: all are in pool off until 'divvy pool' changes that. "
+    "where it is missing. A running divvyd applies the file. No card is touched: all are in pool "
+    "off until 'divvy pool' changes that. "
     "With --root DIR everything is made below DIR, for a trial.";
 
 static const struct argp_option options[] = {
@@ -150,6 +152,20 @@ static int make_folders(struct setup *s, struct err *e)
     return 0;
 }
 
+/* The package starts divvyd before there is a divvy.yaml. */
+static int apply_config(struct setup *s, struct err *e)
+{
+    int r = s->dry ? -EHOSTDOWN : reload_daemon(s->root, e);
+    s->running = r != -EHOSTDOWN;
+    if (r > 0)
+        setup_tell(s, SETUP_DONE, "configuration active", "divvyd reloaded divvy.yaml");
+    else if (r == -ENOTSUP)
+        setup_tell(s, SETUP_SKIP, "reload", "%s", e->text);
+    else if (s->running)
+        return r;
+    return 0;
+}
+
 static int carry_out(struct setup *s, struct err *e)
 {
     if (s->whole && !s->dry && geteuid() != 0)
@@ -164,7 +180,9 @@ static int carry_out(struct setup *s, struct err *e)
         r = make_folders(s, e);
     if (r == 0)
         r = setup_config(s, e);
-    return r < 0 ? r : setup_units(s, e);
+    if (r == 0)
+        r = setup_units(s, e);
+    return r < 0 ? r : apply_config(s, e);
 }
 
 /* ---- telling ---- */
@@ -204,7 +222,6 @@ static void next_root(const char *root, char ***ret)
     text_add(&t, "export DIVVY_ROOT=");
     add_shell(&t, root);
     strv_add(ret, t.buf);
-    next_start(ret);
 }
 
 static void next_steps(const struct setup *s, char ***ret)
@@ -212,10 +229,10 @@ static void next_steps(const struct setup *s, char ***ret)
     bool units = s->whole && access("/run/systemd/system", F_OK) == 0;
     if (units)
         strv_add(ret, "systemctl enable --now divvyd");
-    else if (s->whole)
-        next_start(ret);
-    else
+    else if (!s->whole)
         next_root(s->root, ret);
+    if (!units && !s->running)
+        next_start(ret);
     strv_add(ret, "divvy gpus              the cards; all are in pool off: watched, not touched");
     strv_add(ret, "divvy pool gpu0 queue   hand a card to the queue");
     strv_add(ret, "divvy mode gpu0 slices  and say what it may become: whole, slices, auto or "

@@ -29,6 +29,7 @@ struct setup {
     char *root; /* "/" or a root for a trial */
     bool whole; /* root is "/" */
     bool dry;
+    bool running;  /* divvyd answers at this root */
     char **groups; /* --group */
     struct setup_line *lines;
     size_t count, alloc;

@@ -199,8 +199,7 @@ static int add_groups(struct setup *s, const struct divvyd_config *c, const char
     if (added.len)
         r = write_config(s, groups, file, e);
     if (added.len && r == 0) {
-        setup_tell(s, SETUP_DONE, file, "%s added under accounts:; restart divvyd if it is running",
-                   added.buf);
+        setup_tell(s, SETUP_DONE, file, "%s added under accounts:", added.buf);
         r = 1;
     }
     strv_free(groups);

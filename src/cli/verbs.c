@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "cli/reload.h"
 #include "config/nearest.h"
 
 const struct verb verbs[] = {
@@ -40,6 +41,7 @@ const struct verb verbs[] = {
     { "kubernetes", verb_kubernetes, "what keeps pods of this node from its cards" },
     { "verify", verb_verify, "prove that jobs get exactly their GPU, and nobody else's" },
     { "setup", verb_setup, "make this machine ready: group, folders, units, divvy.yaml" },
+    { "reload", verb_reload, "apply a changed divvy.yaml; jobs keep running" },
     { "version", verb_version, "the version of this command" },
     { "help", verb_help, "this list, or the options of a verb" },
     { NULL, NULL, NULL },
@@ -176,9 +178,10 @@ const char *verb_advice(const char *name)
 /* A guess leads to these only from a word that is all but theirs: they end or change something. */
 static bool does_harm(const char *verb)
 {
-    static const char *const names[] = { "cancel", "release", "requeue",    "hold",   "maintenance",
-                                         "lease",  "slice",   "layout",     "health", "mode",
-                                         "pool",   "setup",   "mig-parted", "signal", "change" };
+    static const char *const names[] = { "cancel",      "release", "requeue", "hold",
+                                         "maintenance", "lease",   "slice",   "layout",
+                                         "health",      "mode",    "pool",    "setup",
+                                         "mig-parted",  "signal",  "change",  "reload" };
     for (size_t i = 0; i < sizeof names / sizeof *names; i++)
         if (strcmp(names[i], verb) == 0)
             return true;

@@ -82,6 +82,7 @@ struct daemon {
     struct obstacles *obstacles; /* NULL: none were met */
     struct mode_services *mode_services;
     struct changes *changes;
+    struct reload *reload;
 
     char *cdi_written;            /* what the specification was made of; NULL: it is not there */
     struct times cycles, commits; /* how long they took, since the start */

@@ -13,7 +13,6 @@
 #include "base/killpoint.h"
 #include "base/log.h"
 #include "base/places.h"
-#include "base/secure.h"
 #include "config/board.h"
 #include "daemon/answers/answers.h"
 #include "daemon/answers/archive.h"
@@ -32,6 +31,7 @@
 #include "daemon/notify/notify.h"
 #include "daemon/people/lookup.h"
 #include "daemon/people/people.h"
+#include "daemon/reload/reload.h"
 #include "daemon/shares/shares.h"
 #include "driver/memory_limit.h"
 
@@ -39,6 +39,7 @@ const char *argp_program_version = "divvyd " DIVVY_VERSION;
 
 struct arguments {
     const char *root, *config, *child, *alive, *driver_root, *nvml;
+    const char *self; /* resolved once: an upgrade replaces the file */
     bool verbose, no_activity, card_activity, check;
 };
 
@@ -124,7 +125,8 @@ static const struct argp argp = {
     .parser = parse,
     .doc = "Shares the GPUs of this machine among the people and jobs that use it.\v"
            "With --root DIR an ordinary user can run a private Divvy, for their own jobs only. "
-           "divvyd stays in the foreground; SIGTERM stops it, and jobs keep running.",
+           "divvyd stays in the foreground; SIGHUP reloads divvy.yaml, SIGTERM stops it, and jobs "
+           "keep running.",
 };
 
 /* ---- a child that holds the driver ---- */
@@ -266,7 +268,7 @@ static int paths_open(struct paths *p, const struct arguments *a, struct err *e)
     p->run = file_under(p->root, PLACE_RUN);
     p->attach = file_under(p->root, PLACE_ATTACH);
     p->socket = file_under(p->root, PLACE_SOCKET);
-    p->self = own_path();
+    p->self = text_dup(a->self);
     p->supervisor = sibling(p->self, "divvy-supervise");
     p->srun = srun_folder(p->self);
     r = make_state(p, e);
@@ -275,25 +277,6 @@ static int paths_open(struct paths *p, const struct arguments *a, struct err *e)
     if (r == 0)
         r = file_mkdirs(p->run, 0755, e);
     return r == 0 ? file_mkdirs(p->attach, 0755, e) : r;
-}
-
-/*
- * Who can write there can be root, or this user. A private root is held to it
- * from its own folder down; with root's powers over the machine, from / down.
- */
-static int paths_secure(const struct paths *p, struct err *e)
-{
-    const char *const kept[] = { p->config, p->state, p->jobs, p->run, p->attach };
-    bool whole = text_same(p->root, "/");
-    struct secure s = { .owner = geteuid(),
-                        .refused = geteuid() == 0 ? 022 : 002,
-                        .top = whole ? NULL : p->root };
-    for (size_t i = 0; i < sizeof kept / sizeof *kept; i++) {
-        int r = secure_check(&s, kept[i], e);
-        if (r < 0 && r != -ENOENT)
-            return r;
-    }
-    return 0;
 }
 
 static void paths_close(struct paths *p)
@@ -314,11 +297,8 @@ static void paths_close(struct paths *p)
 /* Without a file the defaults hold: a fresh installation watches and touches nothing. */
 static int config_open(struct daemon *d, const struct arguments *a, struct err *e)
 {
-    int r = divvyd_config_read(d->paths.config, &d->config, e);
-    struct stat link;
-    if (r == -ENOENT && !a->config && lstat(d->paths.config, &link) < 0)
-        divvyd_config_init(&d->config);
-    else if (r < 0)
+    int r = reload_read_config(d, e);
+    if (r < 0)
         return r;
     const char *driver_root =
         first_of(a->driver_root, d->config.driver_root, getenv("DIVVY_DRIVER_ROOT"));
@@ -398,7 +378,7 @@ static int pam_possible(const char *config, const char *self, const char *root, 
 
 static int api_start(struct daemon *d, struct err *e)
 {
-    int fd = api_listen(d->paths.socket, d->private_root ? 0600 : 0666, e);
+    int fd = reload_listen(d, e);
     if (fd < 0)
         return fd;
     struct api_config c = {
@@ -516,10 +496,11 @@ static int loop_open(struct daemon *d, struct err *e)
     (void)sigemptyset(&blocked);        /* cannot fail */
     (void)sigaddset(&blocked, SIGTERM); /* nor these */
     (void)sigaddset(&blocked, SIGINT);
+    (void)sigaddset(&blocked, SIGHUP);
     (void)sigprocmask(SIG_BLOCK, &blocked, NULL);
     (void)signal(SIGCHLD, SIG_IGN); /* the kernel reaps supervisors and children */
     (void)signal(SIGPIPE, SIG_IGN); /* a client that left is an error code */
-    int r = sd_event_default(&d->event);
+    int r = sd_event_new(&d->event);
     return r < 0 ? err_set(e, r, "cannot make an event loop: %s", strerror(-r)) : 0;
 }
 
@@ -531,8 +512,6 @@ static int daemon_open(struct daemon *d, const struct arguments *a, struct err *
     d->started_wall_us = clock_now().wall_us;
     d->serve_boot_us = clock_now().boot_us + SERVE_US;
     int r = paths_open(&d->paths, a, e);
-    if (r == 0)
-        r = paths_secure(&d->paths, e);
     if (r == 0)
         r = config_open(d, a, e);
     if (r == 0)
@@ -577,6 +556,8 @@ static int daemon_open(struct daemon *d, const struct arguments *a, struct err *
     if (r == 0)
         r = bin_open(&d->bin, d->event, d->paths.jobs, attempt_gone, d, e);
     if (r == 0)
+        r = reload_open(d, e);
+    if (r == 0)
         attempts_sweep(d);
     KILLPOINT(SWEPT);
     return r;
@@ -584,6 +565,7 @@ static int daemon_open(struct daemon *d, const struct arguments *a, struct err *
 
 static void daemon_close(struct daemon *d)
 {
+    reload_close(d);
     children_close(cards_children(d));
     shares_close(d);
     mode_services_close(d);
@@ -620,6 +602,25 @@ static void daemon_close(struct daemon *d)
     paths_close(&d->paths);
 }
 
+/* Runs the daemon with one configuration. Returns the exit status, or RELOAD_EXIT. */
+static int serve(const struct arguments *a, struct reload *reload)
+{
+    struct err e = ERR_INIT;
+    struct daemon *d = mem_new(sizeof *d);
+    d->launcher.fd = -1;
+    d->reload = reload;
+    int status = EXIT_FAILURE;
+    if (daemon_open(d, a, &e) >= 0)
+        status = sd_event_loop(d->event);
+    else if (reload_roll_back(reload, &e))
+        status = RELOAD_EXIT;
+    else
+        log_line(LOG_ERROR, "%s", e.text);
+    daemon_close(d);
+    free(d);
+    return status < 0 ? EXIT_FAILURE : status;
+}
+
 int main(int argc, char **argv)
 {
     struct arguments a = { .root = NULL };
@@ -630,23 +631,19 @@ int main(int argc, char **argv)
     (void)unsetenv("ARGP_HELP_FMT");
     if (a.child)
         return child_main(&a);
+    auto_free char *self = own_path();
+    a.self = self;
     auto_free char *config = a.check ? config_path(&a, root_of(&a)) : NULL;
     auto_free char *state = file_under(root_of(&a), PLACE_STATE);
     if (config) {
         bool alone = geteuid() != 0 && !text_same(root_of(&a), "/");
-        auto_free char *self = own_path();
         int pam = pam_possible(config, self, root_of(&a), alone, &e);
         return check_main(config, state, alone, pam < 0 ? e.text : NULL);
     }
-    struct daemon *d = mem_new(sizeof *d);
-    d->launcher.fd = -1;
-    int status = EXIT_FAILURE;
-    if (daemon_open(d, &a, &e) < 0) {
-        log_line(LOG_ERROR, "%s", e.text);
-    } else {
-        status = sd_event_loop(d->event) == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
-    }
-    daemon_close(d);
-    free(d);
+    struct reload *reload = reload_new(a.config != NULL);
+    int status = RELOAD_EXIT;
+    while (status == RELOAD_EXIT)
+        status = serve(&a, reload);
+    reload_free(reload);
     return status;
 }

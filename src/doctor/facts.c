@@ -22,6 +22,7 @@ void facts_done(struct facts *f)
     strv_free(f->programs);
     strv_free(f->tools);
     free(f->daemon_trouble);
+    free(f->config_warning);
     free(f->cdi);
     free(f->cdi_path);
     strv_free(f->slurm.files);

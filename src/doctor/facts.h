@@ -104,6 +104,7 @@ struct facts {
     enum fact daemon;     /* divvyd answers */
     enum fact configured; /* and somebody has set it up */
     bool jobs_wait;       /* in its queue */
+    char *config_warning; /* why divvy.yaml is not in force; NULL */
     char *daemon_trouble; /* why it has no driver; NULL */
 
     char **programs; /* that run, as /proc/PID/comm has them */

@@ -142,6 +142,16 @@ static void daemon_down(const struct facts *f, struct findings *ret)
     finding_next(x, "journalctl -u divvyd -n 20");
 }
 
+static void config_changed(const struct facts *f, struct findings *ret)
+{
+    if (!f->config_warning)
+        return;
+    struct finding *x = finding_add(ret, "divvy.yaml differs from the configuration in force");
+    finding_why(x, "divvyd says: %s.", f->config_warning);
+    finding_next(x, "sudo divvyd --check");
+    finding_next(x, "sudo divvy reload");
+}
+
 static void daemon_blind(const struct facts *f, struct findings *ret)
 {
     if (!f->daemon_trouble || !f->asked || f->driver_code)
@@ -240,6 +250,7 @@ const struct rule scheduler_rules[] = {
     { "two-schedulers", SEVERITY_TROUBLE, two_schedulers },
     { "divvyd-down", SEVERITY_TROUBLE, daemon_down },
     { "divvyd-without-driver", SEVERITY_TROUBLE, daemon_blind },
+    { "config-changed", SEVERITY_TROUBLE, config_changed },
     { "quarantined", SEVERITY_TROUBLE, quarantined },
     { "unhealthy", SEVERITY_TROUBLE, unhealthy },
     { "no-pool", SEVERITY_TROUBLE, no_pool },

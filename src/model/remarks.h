@@ -18,6 +18,8 @@
 
 #include "base/text.h"
 
+#define REMARK_CONFIG_CHANGED "config_changed" /* divvy.yaml is not in force */
+
 struct remark {
     char *code; /* "time_without_unit": lower case, digits and _ */
     char *text; /* one sentence, without a newline */

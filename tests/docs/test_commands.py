@@ -34,6 +34,7 @@ LINES = {
     "sudo usermod": "the same",
     "sudo divvy setup": "the same; tests/e2e/test_setup.py does it in a folder",
     "sudo systemctl": "needs systemd; tests/vm has it",
+    "sudo sh -c 'setsid divvyd": "writes to /var/log; the fixture starts divvyd",
     "sudo apt install": "changes the machine; tests/vm installs the packages",
     "scripts/prepare package": "builds packages, as scripts/check does",
     "meson setup": "builds all of it once more, as scripts/check does",

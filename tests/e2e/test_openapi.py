@@ -146,6 +146,7 @@ def test_answers_are_as_the_document_says(api):
     assert expect(api, "GET", "/v1/maintenance")["phase"] == "none"
     assert expect(api, "POST", "/v1/health", {"action": "out", "gpus": [1]})["cards"][1]["state"] == "sick"
     assert expect(api, "POST", "/v1/health", {"action": "clear", "gpus": [1]})["cards"][1]["state"] == "ok"
+    assert expect(api, "POST", "/v1/reload") == {"changed": False}
     assert expect(api, "GET", "/v1/health")["cards"][1]["events"][0]["kind"] == "by_hand"
     assert expect(api, "GET", "/v1/layout")["outcome"] is None
     wish = {"text": "cards: [{card: gpu1, slices: [7g.80gb]}]", "agreed": True}

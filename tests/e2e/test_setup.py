@@ -138,7 +138,7 @@ def units(tmp_path):
         pytest.skip("systemd-analyze is not here")
     for unit in UNITS.iterdir():
         if unit.suffix in (".service", ".slice"):
-            text = re.sub(r"^(ExecStart=)\S*/([\w-]+)", lambda found: found[1] + str(program(found[2])),
+            text = re.sub(r"^(ExecStart=|ExecReload=)\S*/([\w-]+)", lambda found: found[1] + str(program(found[2])),
                           unit.read_text(), flags=re.M)
             (tmp_path / unit.name).write_text(re.sub(r"^Documentation=.*\n", "", text, flags=re.M))
     return tmp_path

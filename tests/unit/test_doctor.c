@@ -466,6 +466,11 @@ static void divvyd_without_driver(struct facts *f, bool wrong)
     f->driver_code = wrong ? 0 : -ENOENT;
 }
 
+static void config_changed(struct facts *f, bool wrong)
+{
+    f->config_warning = wrong ? text_dup("divvy.yaml has changed") : NULL;
+}
+
 static void quarantined(struct facts *f, bool wrong)
 {
     manage(f)->quarantined = wrong;
@@ -543,6 +548,7 @@ static const struct example {
     { "two-schedulers", two_schedulers },
     { "divvyd-down", divvyd_down },
     { "divvyd-without-driver", divvyd_without_driver },
+    { "config-changed", config_changed },
     { "quarantined", quarantined },
     { "unhealthy", unhealthy },
     { "no-pool", no_pool },

@@ -19,6 +19,7 @@
 #include "daemon/offers/offers.h"
 #include "daemon/people/people.h"
 #include "daemon/queue/queue.h"
+#include "daemon/reload/reload.h"
 #include "daemon/shares/shares.h"
 #include "daemon/strangers/strangers.h"
 #include "model/sharing.h"
@@ -386,4 +387,5 @@ const struct api_ops daemon_api_ops = {
     .maintenance = maintenance_op_show,
     .change_health = health_op_change,
     .health = health_op_show,
+    .reload = reload_request,
 };

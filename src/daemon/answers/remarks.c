@@ -12,6 +12,7 @@
 #include "daemon/cards/cards.h"
 #include "daemon/changes/mode_services.h"
 #include "daemon/health/health.h"
+#include "daemon/reload/reload.h"
 #include "metrics/dcgm.h"
 
 #define ROOM_LEAST (UINT64_C(32) << 20) /* the store's journal takes some of it at any time */
@@ -48,8 +49,11 @@ void remarks_now(const struct daemon *d, struct remarks *ret)
     uint64_t cards = 0;
     for (size_t i = 0; i < cards_count(d); i++)
         cards += cards_at(d, i)->row.pool == POOL_QUEUE;
+    size_t before = ret->count;
+    reload_add_warning(d, ret);
+    bool current = ret->count == before; /* otherwise the file may already have the advised lines */
     remarks_add_all(ret, &d->config.remarks);
-    if (!d->private_root) /* there nobody else could wait */
+    if (current && !d->private_root) /* there nobody else could wait */
         doubts_add(&d->config, cards, ret);
     for (size_t i = 0; i < cards_count(d); i++)
         card_file_doubts(&d->config, &cards_at(d, i)->row, &cards_at(d, i)->said, ret);

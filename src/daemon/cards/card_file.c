@@ -82,8 +82,8 @@ int card_file_check(const struct daemon *d, const struct card_memory *m, int poo
         return 0;
     bool is_pool = pool >= 0 && pool != c.pool;
     return err_set(e, -EPERM,
-                   "gpu%u has %s %s by %s (cards: managed: yes); change it there and restart "
-                   "divvyd (running jobs continue)",
+                   "gpu%u has %s %s by %s (cards: managed: yes); change it there and run "
+                   "divvy reload (running jobs continue)",
                    m->row.ordinal, is_pool ? "pool" : "mode",
                    is_pool ? card_pool_word((enum card_pool)c.pool)
                            : card_mode_word((enum card_mode)c.mode),
