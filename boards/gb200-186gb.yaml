@@ -8,6 +8,7 @@ pci_device: 0x2941
 arch: blackwell
 compute_capability: 10.0
 memory_mib: 189471
+memory_kind: numa
 sms: 152
 power_w: {idle: 150, limit: 1200}
 engines: {copy: 16, decoders: 7, encoders: 0, jpegs: 7, ofas: 1}

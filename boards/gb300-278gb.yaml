@@ -7,6 +7,7 @@ pci_device: 0x31C2
 arch: blackwell
 compute_capability: 10.3
 memory_mib: 284208
+memory_kind: numa
 sms: 152
 power_w: {idle: 170, limit: 1400}
 engines: {copy: 16, decoders: 7, encoders: 0, jpegs: 7, ofas: 1}

@@ -5,6 +5,7 @@ pci_device: 0x2348
 arch: hopper
 compute_capability: 9.0
 memory_mib: 147456
+memory_kind: numa
 sms: 132
 power_w: {idle: 90, limit: 1000}
 engines: {copy: 8, decoders: 7, encoders: 0, jpegs: 7, ofas: 1}

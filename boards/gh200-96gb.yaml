@@ -10,6 +10,7 @@ also: [0x233D]
 arch: hopper
 compute_capability: 9.0
 memory_mib: 97871
+memory_kind: numa
 sms: 132
 power_w: {idle: 90, limit: 900}
 engines: {copy: 8, decoders: 7, encoders: 0, jpegs: 7, ofas: 1}

@@ -158,6 +158,7 @@ class Machine:
 
     def __init__(self, folder):
         self.folder = folder
+        self.programs = []
         self.env = {**os.environ, "DIVVY_SIM": str(folder),
                     "PATH": f"{PROGRAMS}:{os.environ['PATH']}", "LC_ALL": "C.UTF-8"}
         for name in ("DIVVY_ROOT", "DIVVY_NVML", "DIVVY_DRIVER_ROOT", "LD_LIBRARY_PATH"):
@@ -174,10 +175,25 @@ class Machine:
         self.env = dict(entry.split("=", 1) for entry in shown.split("\0") if entry)
         return self
 
+    def program(self, name, *options, kind="compute", gpu=0, user=None):
+        """Runs divvy-probe OPTIONS as `name`, outside Divvy, until the machine goes down; gives its Popen."""
+        path = pathlib.Path(tempfile.mkdtemp(dir=self.folder.parent), name)
+        path.parent.chmod(0o755)
+        shutil.copy(PROGRAMS / "divvy-probe", path)
+        env = {**self.env, "DIVVY_SIM_PROCESS": kind, "CUDA_VISIBLE_DEVICES": self.status()["cards"][gpu]["uuid"]}
+        process = subprocess.Popen([path, "--quiet", "--seconds", "600", *options], env=env, user=user, group=user)
+        self.programs.append(process)
+        until(lambda: process.pid in [p["pid"] for p in self.status()["cards"][gpu]["processes"]],
+              f"{name} uses gpu{gpu}")
+        return process
+
     def status(self):
         return json.loads(self.sim("status", "--json").stdout)
 
     def down(self):
+        for process in self.programs:
+            process.kill()
+            process.wait()
         if self.folder.exists():
             self.sim("down", check=False)
 

@@ -71,6 +71,12 @@ enum sim_mig_enable {
     SIM_MIG_IMMEDIATE, /* Hopper and later: at once; the mode is lost on reboot */
 };
 
+enum sim_memory_kind {
+    SIM_MEMORY_DEDICATED,
+    SIM_MEMORY_NUMA,   /* Linux manages it as a NUMA node: sim/page_cache.h */
+    SIM_MEMORY_SYSTEM, /* the GPU uses system memory, and NVML reports no total */
+};
+
 struct sim_board {
     char key[32];       /* "a100-80gb" */
     char name[64];      /* "NVIDIA A100-SXM4-80GB" */
@@ -89,6 +95,7 @@ struct sim_board {
     uint32_t slices;            /* compute slices; 0 without MIG */
     struct sim_engines engines; /* all there are; sim_board_check fills 0s from the profiles */
     enum sim_mig_enable mig_enable;
+    enum sim_memory_kind memory_kind;
     bool ecc;               /* memory with ECC */
     bool passive;           /* no fan of its own */
     bool unconfirmed;       /* some figure of this board has only weak sources */

@@ -21,6 +21,8 @@ enum option_key {
     OPT_DRIVER = 0x100,
     OPT_SEED,
     OPT_OWNER,
+    OPT_SERVER,
+    OPT_WITH,
     OPT_FORCE,
     OPT_KILL,
 };
@@ -49,6 +51,11 @@ static const struct argp_option up_options[] = {
     { "driver", OPT_DRIVER, "VERSION", 0,
       "the driver's version, like 535.309.01 (default: 550.163.01, or what the boards need)", 0 },
     { "seed", OPT_SEED, "N", 0, "another seed gives the cards other UUIDs and serials", 0 },
+    { "s", OPT_SEED, "N", OPTION_HIDDEN, NULL, 0 }, /* abbreviations older than --server */
+    { "se", OPT_SEED, "N", OPTION_HIDDEN, NULL, 0 },
+    { "server", OPT_SERVER, "NAME", 0,
+      "a reference server instead of boards: hgx, lab, rented or unified", 0 },
+    { "with", OPT_WITH, "LIST", 0, "host features, separated by commas: drm, wsl2, minor:N", 0 },
     { "owner", OPT_OWNER, "USER", 0, "who may change the machine (default: you)", 0 },
     HELP_LETTER,
     { 0 }
@@ -97,7 +104,8 @@ static const struct verb verbs[] = {
       "  half-memory      programs get half of its memory\n"
       "  extra-memory     programs get twice its memory\n"
       "  no-events        NVML reports no events of it; set it before programs look\n"
-      "  none             repair everything" },
+      "  none             repair everything\n"
+      "divvy-sim(1) lists more. CARD can be all." },
     { "answer", command_answer, plain_options, "GPU|all FUNCTION=ANSWER...",
       "Make an NVML or CUDA function fail, take longer, or be missing.\v"
       "ANSWER is an error (NOT_SUPPORTED, NO_PERMISSION, 999), delay:MS, both with a comma between "
@@ -141,6 +149,12 @@ static error_t take_option(int key, char *arg, struct argp_state *state)
         return 0;
     case OPT_OWNER:
         c->owner = arg;
+        return 0;
+    case OPT_SERVER:
+        c->server = arg;
+        return 0;
+    case OPT_WITH:
+        c->with = arg;
         return 0;
     case OPT_FORCE:
         c->force = true;

@@ -19,6 +19,8 @@ struct call {
     const char *dir;    /* --dir, else NULL */
     const char *driver; /* --driver, else NULL */
     const char *owner;  /* --owner, else NULL */
+    const char *server; /* --server, else NULL */
+    const char *with;   /* --with, else NULL */
     uint64_t seed;
     bool json;
     bool force;

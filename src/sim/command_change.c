@@ -51,10 +51,11 @@ int command_fault(const struct call *c, struct err *e)
 {
     AUTO_PTR(machine_close) struct machine *m = NULL;
     AUTO(machine_edit) struct machine_edit edit = MACHINE_EDIT_INIT;
-    uint32_t card;
+    uint32_t gpus = 0;
     int rc = machine_open(c->dir, &m, e);
     if (rc >= 0)
-        rc = need_card(c, m, &card, e);
+        rc = c->count ? command_gpus(m, c->words[0], &gpus, e)
+                      : err_set(e, -EINVAL, "say which card: gpu0, or all");
     if (rc >= 0 && c->count < 2)
         rc = err_set(e, -EINVAL, "say which fault; there are " SIM_FAULT_WORDS);
     if (rc >= 0)
@@ -63,8 +64,9 @@ int command_fault(const struct call *c, struct err *e)
         return rc;
     auto_free struct sim_state *before = mem_new(sizeof *before);
     *before = *edit.state;
-    for (size_t i = 1; i < c->count && rc >= 0; i++)
-        rc = sim_fault_set(edit.state, card, c->words[i], e);
+    for (uint32_t card = 0; card < before->card_count; card++)
+        for (size_t i = 1; (gpus & 1u << card) && i < c->count && rc >= 0; i++)
+            rc = sim_fault_set(edit.state, card, c->words[i], e);
     if (rc >= 0)
         rc = kernel_log_faults(m, before, edit.state, e);
     if (rc >= 0)

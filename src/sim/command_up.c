@@ -12,6 +12,7 @@
 #include "config/nearest.h"
 #include "sim/command.h"
 #include "sim/root.h"
+#include "sim/server.h"
 
 #define DEFAULT_DRIVER "550.163.01"
 
@@ -91,6 +92,8 @@ struct order {
     uint32_t card_count;
     char driver[24];
     struct sim_answers answers;
+    const struct sim_server *server; /* NULL: none */
+    struct sim_host host;
 };
 
 /* Without --driver the machine gets the oldest that all its boards work with, from the default up. */
@@ -151,6 +154,13 @@ static int add_cards(struct order *o, const struct call *c, const char *word, st
     return 0;
 }
 
+static const struct field_choice memory_kinds[] = { { "dedicated", SIM_MEMORY_DEDICATED },
+                                                    { "numa", SIM_MEMORY_NUMA },
+                                                    { "system", SIM_MEMORY_SYSTEM },
+                                                    { NULL } };
+static const struct field memory_kind_field = { "memory_kind", field_choice_word,
+                                                .choices = memory_kinds };
+
 /* Reads the keys of a board file that only the simulator uses. */
 static int read_behavior(struct order *o, uint32_t board, struct err *e)
 {
@@ -164,16 +174,31 @@ static int read_behavior(struct order *o, uint32_t board, struct err *e)
         rc = yaml_tree_read(path, &t, e);
     if (rc < 0)
         return rc;
+    const struct yaml_node *kind = yaml_node_get(t->root, "memory_kind");
+    if (kind)
+        rc = field_choice_word(kind, &memory_kind_field, &o->boards[board].memory_kind, e);
+    if (rc < 0)
+        return rc;
     return command_read_answers(yaml_node_get(t->root, "answers"), gpus, &o->answers, e);
+}
+
+static int read_host(struct order *o, const struct call *c, struct err *e)
+{
+    if (c->server && c->count)
+        return err_set(e, -EINVAL, "--server has its own GPUs; give either a server or boards");
+    int rc = c->server ? sim_server_find(c->server, &o->server, e) : 0;
+    if (o->server)
+        o->host = o->server->host;
+    return rc >= 0 && c->with ? sim_host_parse(c->with, &o->host, e) : rc;
 }
 
 static int read_order(struct order *o, const struct call *c, struct err *e)
 {
-    if (c->count == 0)
+    if (c->count == 0 && !o->server)
         return err_set(e, -EINVAL,
                        "say which cards: divvy-sim up a100-80gb:2 rtx4090; divvy-sim boards lists "
                        "them");
-    const char *driver = c->driver ? c->driver : DEFAULT_DRIVER;
+    const char *driver = c->driver ? c->driver : o->server ? o->server->driver : DEFAULT_DRIVER;
     struct version v;
     int rc = parse_version(driver, &v, e);
     if (rc < 0)
@@ -181,6 +206,8 @@ static int read_order(struct order *o, const struct call *c, struct err *e)
     (void)snprintf(o->driver, sizeof o->driver, "%s", driver); /* 20 bytes at most, just checked */
     for (size_t i = 0; i < c->count && rc >= 0; i++)
         rc = add_cards(o, c, c->words[i], e);
+    for (size_t i = 0; o->server && o->server->boards[i] && rc >= 0; i++)
+        rc = add_cards(o, c, o->server->boards[i], e);
     for (uint32_t i = 0; i < o->board_count && rc >= 0; i++)
         rc = read_behavior(o, i, e);
     return rc;
@@ -232,10 +259,22 @@ static int clear_away(const char *dir, struct err *e)
     return rc;
 }
 
-static int finish(const char *dir, const struct call *c, uid_t uid, gid_t gid, struct err *e)
+static int apply_server(struct machine *m, const struct sim_server *server, struct err *e)
+{
+    AUTO(machine_edit) struct machine_edit edit = MACHINE_EDIT_INIT;
+    int rc = machine_edit_begin(m, &edit, e);
+    if (rc >= 0)
+        rc = sim_server_apply(server, edit.state, e);
+    return rc < 0 ? rc : machine_edit_commit(&edit);
+}
+
+static int finish(const char *dir, const struct order *o, const struct call *c, uid_t uid,
+                  gid_t gid, struct err *e)
 {
     struct machine *m = NULL;
     int rc = machine_open(dir, &m, e);
+    if (rc >= 0 && o->server)
+        rc = apply_server(m, o->server, e);
     if (rc >= 0)
         rc = sim_root_make(m, e);
     if (rc >= 0 && c->owner)
@@ -259,7 +298,9 @@ int command_up(const struct call *c, struct err *e)
     auto_free char *dir = c->dir ? text_dup(c->dir) : machine_default_dir();
     uid_t uid = 0;
     gid_t gid = 0;
-    int rc = read_order(o, c, e);
+    int rc = read_host(o, c, e);
+    if (rc >= 0)
+        rc = read_order(o, c, e);
     if (rc >= 0 && c->owner)
         rc = find_owner(c->owner, &uid, &gid, e);
     if (rc < 0)
@@ -273,11 +314,12 @@ int command_up(const struct call *c, struct err *e)
         .cuda_version = cuda_version(o->driver),
         .seed = c->seed,
         .answers = &o->answers,
+        .host = o->host,
     };
     rc = machine_make(dir, &plan, e);
     if (rc < 0)
         return rc;
-    rc = finish(dir, c, uid, gid, e);
+    rc = finish(dir, o, c, uid, gid, e);
     if (rc < 0) {
         (void)clear_away(dir, NULL); /* the first error is the one to tell */
         return rc;

@@ -8,6 +8,9 @@
 #include "sim/state.h"
 
 #define XID_OFF_THE_BUS 79U
+#define PID_MAX 4194304U /* the kernel's limit */
+
+enum { RECOVERY_IMEX = 5, RECOVERY_BUS_RESET, RECOVERY_SYSTEM_REBOOT };
 
 static const struct {
     const char *word;
@@ -32,6 +35,10 @@ static const struct {
     { "no-events", SIM_FAULT_NO_EVENTS },
     { "no-memory-limits", SIM_FAULT_NO_LIMITS },
     { "no-process-memory", SIM_FAULT_NO_COUNT },
+    { "host-pids", SIM_FAULT_HOST_PIDS },
+    { "no-admin", SIM_FAULT_NO_ADMIN },
+    { "nvswitch", SIM_FAULT_NVSWITCH },
+    { "retire-pending", SIM_FAULT_RETIRE_PENDING },
 };
 
 static const char *const recovery_words[] = {
@@ -40,12 +47,23 @@ static const char *const recovery_words[] = {
     [NVML_GPU_RECOVERY_REBOOT] = "reboot",
     [NVML_GPU_RECOVERY_DRAIN_P2P] = "drain-p2p",
     [NVML_GPU_RECOVERY_DRAIN_AND_RESET] = "drain-and-reset",
+    [RECOVERY_IMEX] = "imex",
+    [RECOVERY_BUS_RESET] = "bus-reset",
+    [RECOVERY_SYSTEM_REBOOT] = "system-reboot",
+};
+
+static const char *const fabric_words[] = {
+    [SIM_FABRIC_READY] = "fabric:ready",
+    [SIM_FABRIC_NOT_STARTED] = "fabric:not-started",
+    [SIM_FABRIC_IN_PROGRESS] = "fabric:in-progress",
+    [SIM_FABRIC_FAILED] = "fabric:failed",
 };
 
 /* Where an error was, and whose: "@3.0,pid=4711" behind its number. */
 struct victim {
     uint32_t gi, ci; /* SIM_NO_INSTANCE: the whole card, the whole GPU instance */
     uint32_t pid;
+    enum sim_severity severity;
 };
 
 static int unknown_fault(const char *words, struct err *e)
@@ -87,6 +105,10 @@ static bool takes_number(const char *words, const char *word, uint32_t max, uint
         return false;
     if (ret_victim && take_word(&words, ",pid=") && !take_number(&words, INT32_MAX, &v.pid))
         return false;
+    if (ret_victim && take_word(&words, ",fatal"))
+        v.severity = SIM_SEVERITY_FATAL;
+    else if (ret_victim && take_word(&words, ",nonfatal"))
+        v.severity = SIM_SEVERITY_NONFATAL;
     if (*words)
         return false;
     *ret_n = n;
@@ -120,6 +142,7 @@ static int raise_xid(struct sim_state *st, uint32_t card, uint32_t xid, const st
     c->last_xid = xid;
     sim_event_add(st, card, nvmlEventTypeXidCriticalError, xid, v->gi, v->ci);
     st->events[st->last_event % SIM_EVENTS_MAX].pid = v->pid;
+    st->events[st->last_event % SIM_EVENTS_MAX].severity = v->severity;
     if (xid == XID_OFF_THE_BUS)
         c->faults |= SIM_FAULT_LOST;
     return 0;
@@ -150,6 +173,17 @@ static bool set_recovery(struct sim_card *c, const char *words)
     return false;
 }
 
+static bool set_fabric(struct sim_card *c, const char *words)
+{
+    for (uint32_t i = 0; i < sizeof fabric_words / sizeof *fabric_words; i++)
+        if (strcmp(words, fabric_words[i]) == 0) {
+            c->fabric = i;
+            c->faults |= SIM_FAULT_NVSWITCH;
+            return true;
+        }
+    return false;
+}
+
 static bool set_bit(struct sim_card *c, const char *words)
 {
     for (size_t i = 0; i < sizeof fault_words / sizeof fault_words[0]; i++)
@@ -167,6 +201,9 @@ static void clear(struct sim_card *c)
     c->slow_ms = 0;
     c->fail_create_nth = 0;
     c->leak_mib = 0;
+    c->slow_start_ms = 0;
+    c->host_pid = 0;
+    c->fabric = SIM_FABRIC_READY;
     c->errors = (struct sim_errors){ 0 };
     for (uint32_t i = 0; i < SIM_GI_MAX; i++)
         c->gi[i].sram_errors = 0;
@@ -177,7 +214,7 @@ int sim_fault_set(struct sim_state *st, uint32_t card, const char *words, struct
     struct sim_card *c = &st->cards[card];
     struct victim v;
     uint32_t n;
-    if (set_bit(c, words) || set_recovery(c, words))
+    if (set_bit(c, words) || set_recovery(c, words) || set_fabric(c, words))
         return 0;
     if (takes_number(words, "xid", 100000, &n, &v))
         return raise_xid(st, card, n, &v, e);
@@ -194,6 +231,13 @@ int sim_fault_set(struct sim_state *st, uint32_t card, const char *words, struct
         c->fail_create_nth = n;
     } else if (takes_number(words, "slow", 3600000, &n, NULL)) {
         c->slow_ms = n;
+    } else if (takes_number(words, "slow-start", 3600000, &n, NULL)) {
+        c->slow_start_ms = n;
+    } else if (takes_number(words, "host-pids", PID_MAX, &n, NULL)) {
+        c->host_pid = n;
+    } else if (takes_number(words, "sxid", 100000, &n, &v)) {
+        sim_event_add(st, card, SIM_EVENT_SXID, n, SIM_NO_INSTANCE, SIM_NO_INSTANCE);
+        st->events[st->last_event % SIM_EVENTS_MAX].severity = v.severity;
     } else {
         return unknown_fault(words, e);
     }
@@ -216,20 +260,36 @@ void sim_fault_tell(const struct sim_card *c, struct text *ret)
     tell_number(ret, "create-fails", c->fail_create_nth);
     tell_number(ret, "ecc", c->errors.memory);
     tell_number(ret, "sram", c->errors.sram);
+    tell_number(ret, "slow-start", c->slow_start_ms);
+    tell_number(ret, "host-pids", c->host_pid);
+    if (c->fabric)
+        text_addf(ret, "%s%s", ret->len ? " " : "", fabric_words[c->fabric]);
     if (c->errors.recovery)
         text_addf(ret, "%srecovery:%s", ret->len ? " " : "", recovery_words[c->errors.recovery]);
+}
+
+uint32_t sim_reported_pid(const struct sim_card *c, uint32_t pid)
+{
+    if (c->host_pid)
+        return c->host_pid;
+    return c->faults & SIM_FAULT_HOST_PIDS ? (pid + PID_MAX / 2) % PID_MAX : pid;
 }
 
 void sim_fault_mend(struct sim_card *c, enum sim_mends how)
 {
     c->errors.memory = c->errors.sram = 0;
+    c->faults &= ~(uint32_t)SIM_FAULT_RETIRE_PENDING;
+    if (how == SIM_MENDS_REBOOT)
+        c->fabric = SIM_FABRIC_READY;
     if (how == SIM_MENDS_RESET)
         c->faults &=
             ~(uint32_t)(SIM_FAULT_LOST | SIM_FAULT_RESET_REQUIRED | SIM_FAULT_REMAP_PENDING);
     if (how == SIM_MENDS_REBOOT) /* how the machine is made, and what only a hand can mend */
         c->faults &= SIM_FAULT_PASSTHROUGH | SIM_FAULT_NVLINK | SIM_FAULT_REMAP_FAILED |
-                     SIM_FAULT_HOT | SIM_FAULT_POWER_BRAKE;
+                     SIM_FAULT_HOT | SIM_FAULT_POWER_BRAKE | SIM_FAULT_HOST_PIDS |
+                     SIM_FAULT_NO_ADMIN | SIM_FAULT_NVSWITCH;
     if (how == SIM_MENDS_REBOOT ||
-        (how == SIM_MENDS_RESET && c->errors.recovery != NVML_GPU_RECOVERY_REBOOT))
+        (how == SIM_MENDS_RESET && c->errors.recovery != NVML_GPU_RECOVERY_REBOOT &&
+         c->errors.recovery < RECOVERY_IMEX))
         c->errors.recovery = NVML_GPU_RECOVERY_NONE;
 }

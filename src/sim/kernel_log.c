@@ -51,22 +51,30 @@ struct writing {
     off_t size; /* of the file, before what is in `t` */
 };
 
-static void begin(struct writing *w)
+static void begin(struct writing *w, const char *module)
 {
-    text_addf(&w->t, "4,%" PRId64 ",%" PRId64 ",-;NVRM: ", (int64_t)w->size + (int64_t)w->t.len + 1,
-              clock_now().boot_us);
+    text_addf(&w->t, "4,%" PRId64 ",%" PRId64 ",-;%s: ", (int64_t)w->size + (int64_t)w->t.len + 1,
+              clock_now().boot_us, module);
 }
 
 static void add_xid(struct writing *w, const struct sim_card *c, const struct sim_event *ev)
 {
     auto_free char *name = name_of(ev->pid);
-    begin(w);
+    begin(w, "NVRM");
     text_addf(&w->t, "Xid (PCI:%04x:%02x:%02x", c->pci_domain, c->pci_bus, c->pci_device);
     if (ev->gi != SIM_NO_INSTANCE)
         text_addf(&w->t, " GPU-I:%02u", ev->gi);
     if (ev->ci != SIM_NO_INSTANCE)
         text_addf(&w->t, " GPU-CI:%02u", ev->ci);
     text_addf(&w->t, "): %" PRIu64 ", ", ev->data);
+    if (ev->severity) {
+        text_addf(&w->t,
+                  "%s XC0 i0 Link 00 (0x00000000 0x00000000 0x00000000 0x00000000 0x00000000 "
+                  "0x00000000)\n",
+                  ev->severity == SIM_SEVERITY_FATAL ? "NETIR_LINK_EVT Fatal"
+                                                     : "RLW_RXPIPE Nonfatal");
+        return;
+    }
     if (ev->pid)
         text_addf(&w->t, "pid=%" PRIu32, ev->pid);
     else
@@ -74,9 +82,16 @@ static void add_xid(struct writing *w, const struct sim_card *c, const struct si
     text_addf(&w->t, ", name=%s, %s\n", name, words_of(ev->data));
 }
 
+static void add_sxid(struct writing *w, const struct sim_event *ev)
+{
+    begin(w, "nvidia-nvswitch0");
+    text_addf(&w->t, "SXid (PCI:0000:f0:00.0): %" PRIu64 ", %s, Link %02u simulated error\n",
+              ev->data, ev->severity == SIM_SEVERITY_FATAL ? "Fatal" : "Non-fatal", ev->card);
+}
+
 static void add_lost(struct writing *w, const struct sim_card *c)
 {
-    begin(w);
+    begin(w, "NVRM");
     text_addf(&w->t, "GPU %04x:%02x:%02x.0: GPU has fallen off the bus.\n", c->pci_domain,
               c->pci_bus, c->pci_device);
 }
@@ -88,6 +103,8 @@ static void add_all(struct writing *w, const struct sim_state *before,
         const struct sim_event *ev = &after->events[seq % SIM_EVENTS_MAX];
         if (ev->seq == seq && ev->type == nvmlEventTypeXidCriticalError)
             add_xid(w, &after->cards[ev->card], ev);
+        if (ev->seq == seq && ev->type == SIM_EVENT_SXID)
+            add_sxid(w, ev);
     }
     for (uint32_t i = 0; i < after->card_count; i++)
         if (after->cards[i].faults & ~before->cards[i].faults & SIM_FAULT_LOST)

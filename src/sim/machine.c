@@ -200,6 +200,13 @@ uint32_t machine_timeslice(const struct machine *m, uint32_t ordinal)
     return timeslice;
 }
 
+bool machine_is_wsl2(const struct machine *m)
+{
+    bool wsl2;
+    read_slot(m, offsetof(struct sim_state, host.wsl2), sizeof wsl2, &wsl2);
+    return wsl2;
+}
+
 uint32_t machine_boot(const struct machine *m)
 {
     uint32_t boot;

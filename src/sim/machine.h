@@ -100,6 +100,7 @@ struct sim_answers *machine_answers(const struct machine *m);
 
 /* Single numbers of the state, without a copy of it all. */
 uint32_t machine_branch(const struct machine *m); /* sim_branch() */
+bool machine_is_wsl2(const struct machine *m);
 uint32_t machine_boot(const struct machine *m);
 /* That of a card; sim/turns.h has its lengths. */
 uint32_t machine_timeslice(const struct machine *m, uint32_t ordinal);
@@ -150,6 +151,7 @@ struct machine_plan {
     uint32_t cuda_version;             /* 0: 12040 */
     uint64_t seed;                     /* UUIDs and serials follow from this and the ordinal */
     const struct sim_answers *answers; /* NULL: none */
+    struct sim_host host;
 };
 
 /*

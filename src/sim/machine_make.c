@@ -24,6 +24,9 @@ static int check_plan(const struct machine_plan *p, struct err *e)
     if (p->card_count == 0 || p->card_count > SIM_CARDS_MAX)
         return err_set(e, -EINVAL, "a simulated machine has 1 to %d cards, not %u", SIM_CARDS_MAX,
                        p->card_count);
+    if (p->host.first_minor + p->card_count > SIM_CARDS_MAX)
+        return err_set(e, -EINVAL, "the highest minor number is %d; start at a lower one",
+                       SIM_CARDS_MAX - 1);
     if (p->board_count == 0 || p->board_count > SIM_BOARDS_MAX)
         return err_set(e, -EINVAL, "a simulated machine has 1 to %d kinds of boards, not %u",
                        SIM_BOARDS_MAX, p->board_count);
@@ -53,8 +56,8 @@ static void name_card(struct sim_card *c, uint64_t seed, uint32_t ordinal)
 static void plug_card(struct sim_card *c, const struct machine_plan *p, uint32_t ordinal)
 {
     c->board = p->cards[ordinal];
-    c->minor = ordinal;
-    c->pci_bus = FIRST_BUS + BUS_STEP * ordinal;
+    c->minor = p->host.first_minor + ordinal;
+    c->pci_bus = FIRST_BUS + BUS_STEP * c->minor;
     name_card(c, p->seed, ordinal);
 }
 
@@ -73,6 +76,7 @@ static void fill(struct sim_file *f, const struct machine_plan *p)
     memcpy(st->installed.version, st->driver_version, sizeof st->installed.version);
     st->installed.cuda_version = st->cuda_version;
     st->boot = 1;
+    st->host = p->host;
     if (p->answers)
         st->answers = *p->answers;
     st->card_count = p->card_count;

@@ -1,7 +1,8 @@
 # What the driver libraries and divvy-sim share: libc only, so that it can be
 # linked into libnvidia-ml.so.1 and libcuda.so.1.
 sim_machine = static_library('sim_machine',
-  'answer.c', 'board.c', 'fault.c', 'limits.c', 'machine.c', 'machine_make.c', 'mig.c', 'process.c', 'root.c', 'state.c', 'turns.c', 'uuid.c',
+  'answer.c', 'board.c', 'fault.c', 'limits.c', 'machine.c', 'machine_make.c', 'mig.c',
+  'page_cache.c', 'process.c', 'root.c', 'root_host.c', 'state.c', 'turns.c', 'uuid.c',
   include_directories: src_inc, gnu_symbol_visibility: 'hidden', pic: true,
   dependencies: base_dep)
 sim_machine_dep = declare_dependency(link_with: sim_machine, include_directories: src_inc,
@@ -11,7 +12,7 @@ sim_machine_dep = declare_dependency(link_with: sim_machine, include_directories
 sim_libdir = get_option('prefix') / get_option('libdir') / 'divvy' / 'sim'
 sim_command = static_library('sim_command',
   'command_answer.c', 'command_board.c', 'command_change.c', 'command_status.c', 'command_up.c',
-  'kernel_log.c',
+  'kernel_log.c', 'server.c',
   include_directories: src_inc, c_args: '-DDIVVY_SIM_LIBDIR="@0@"'.format(sim_libdir),
   dependencies: [sim_machine_dep, config_dep, jansson_dep])
 sim_command_dep = declare_dependency(link_with: sim_command,

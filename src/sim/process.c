@@ -15,6 +15,7 @@
 #include "base/text.h"
 #include "nvml/nvml.h"
 #include "sim/limits.h"
+#include "sim/page_cache.h"
 
 #define RECORD_MAGIC 0x31434f5250565644ULL /* "DVVPROC1" */
 
@@ -328,6 +329,8 @@ int sim_use_set(struct machine *m, const struct sim_use *uses, uint32_t count, s
     for (uint32_t i = 0; i < count; i++)
         if (r.uses[i].since_us == 0)
             r.uses[i].since_us = clock_now().boot_us;
+    for (uint32_t i = 0; i < count; i++)
+        page_cache_fill(m, &uses[i]);
     return write_record(procs_fd, &r, e);
 }
 

@@ -11,6 +11,7 @@
 #include "base/cleanup.h"
 #include "base/file.h"
 #include "base/text.h"
+#include "sim/root_host.h"
 
 #define CAP_MINORS                                                                                 \
     4324u /* config, monitor and 32 cards of 15 instances with 8 parts each, from 0 */
@@ -383,6 +384,10 @@ static int put_all(int root, const struct machine *m, const struct sim_state *st
         if (rc >= 0)
             rc = put_sysfs(root, &st->cards[i], b, e);
     }
+    for (uint32_t i = 0; i < st->host.first_minor && rc >= 0; i++) {
+        const struct sim_card other = { .pci_bus = i + 1 }; /* another container's GPU */
+        rc = put_sysfs(root, &other, machine_boards(m), e);
+    }
     return rc;
 }
 
@@ -416,7 +421,10 @@ int sim_root_make(const struct machine *m, struct err *e)
     auto_close int root = openat(dir, "root.new", O_DIRECTORY | O_RDONLY | O_CLOEXEC);
     if (root < 0)
         return err_sys(e, "cannot open %s/root.new", machine_dir(m));
+    auto_free char *path = text_fmt("%s/root.new", machine_dir(m));
     rc = put_all(root, m, st, e);
+    if (rc >= 0)
+        rc = sim_root_adapt(path, st, machine_boards(m), e);
     if (rc < 0)
         return rc;
     rc = put_root_in_place(dir, m, e);
@@ -559,6 +567,8 @@ int sim_root_sync(const struct machine *m, struct err *e)
         if (errno != EINTR)
             return err_sys(e, "cannot lock %s", path);
     machine_read(m, st);
+    if (st->host.wsl2)
+        return 0;
     w->root = root;
     w->caps[SIM_CAP_CONFIG] = w->caps[SIM_CAP_MONITOR] = true;
     for (uint32_t i = 0; i < st->card_count; i++)
@@ -577,7 +587,7 @@ int sim_root_version(const struct machine *m, struct err *e)
     if (root < 0)
         return err_sys(e, "cannot open %s", path);
     machine_read(m, st);
-    return put_version(root, st, e);
+    return st->host.wsl2 ? 0 : put_version(root, st, e);
 }
 
 /* ---- asking ---- */
@@ -592,7 +602,11 @@ int sim_root_may_open(const char *root, const char *node)
 {
     auto_free char *path = text_fmt("%s/%s", strcmp(root, "/") == 0 ? "" : root, node);
     bool capability = strstr(node, "nvidia-caps/") != NULL;
-    return try_open(AT_FDCWD, path, capability ? O_RDONLY : O_RDWR);
+    int rc = try_open(AT_FDCWD, path, capability ? O_RDONLY : O_RDWR);
+    if (rc != -ENOENT)
+        return rc;
+    auto_free char *dxg = text_fmt("%s/dev/dxg", root); /* WSL2 has one node for everything */
+    return try_open(AT_FDCWD, dxg, O_RDWR);
 }
 
 int sim_root_may_use_card(const char *root, uint32_t card_minor)

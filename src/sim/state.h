@@ -41,25 +41,50 @@ struct sim_gi {
 };
 
 enum sim_fault {
-    SIM_FAULT_LOST = 1 << 0,           /* fell off the bus: every call says GPU_IS_LOST */
-    SIM_FAULT_IN_USE = 1 << 1,         /* an unnamed client holds it: no mode change, no reset */
-    SIM_FAULT_RESET_REQUIRED = 1 << 2, /* mode changes stay pending until a reset */
-    SIM_FAULT_DESTROY_LIES = 1 << 3,   /* destroying says SUCCESS and leaves the instance */
-    SIM_FAULT_HANG = 1 << 4,           /* calls block until the fault is cleared */
-    SIM_FAULT_PASSTHROUGH = 1 << 5,    /* a guest's card: a reset does nothing, a reboot does */
-    SIM_FAULT_NVLINK = 1 << 6,         /* linked: reset only together with all that have this */
-    SIM_FAULT_SLICES_IN_USE = 1 << 7,  /* an unnamed client holds its instances: none goes */
-    SIM_FAULT_REMAP_PENDING = 1 << 8,  /* a row of memory is replaced with the next reset */
-    SIM_FAULT_REMAP_FAILED = 1 << 9,   /* and one could not be: for good */
-    SIM_FAULT_HOT = 1 << 10,           /* slowed down, because it is too hot */
-    SIM_FAULT_POWER_BRAKE = 1 << 11,   /* slowed down by the machine's power supply */
-    SIM_FAULT_SEEN_BY_ALL = 1 << 12,   /* CUDA programs see all of it, whatever they were given */
-    SIM_FAULT_OPEN_TO_ALL = 1 << 13,   /* its device nodes are plain files: no gate closes them */
-    SIM_FAULT_HALF_MEMORY = 1 << 14,   /* programs get half of its memory, and of each slice's */
-    SIM_FAULT_EXTRA_MEMORY = 1 << 15,  /* programs get twice as much */
-    SIM_FAULT_NO_EVENTS = 1 << 16,     /* its errors are in the kernel's log alone */
-    SIM_FAULT_NO_LIMITS = 1 << 17,     /* a driver without limits for cgroups (sim/limits.h) */
-    SIM_FAULT_NO_COUNT = 1 << 18,      /* it does not tell how much memory each process has */
+    SIM_FAULT_LOST = 1 << 0,            /* fell off the bus: every call says GPU_IS_LOST */
+    SIM_FAULT_IN_USE = 1 << 1,          /* an unnamed client holds it: no mode change, no reset */
+    SIM_FAULT_RESET_REQUIRED = 1 << 2,  /* mode changes stay pending until a reset */
+    SIM_FAULT_DESTROY_LIES = 1 << 3,    /* destroying says SUCCESS and leaves the instance */
+    SIM_FAULT_HANG = 1 << 4,            /* calls block until the fault is cleared */
+    SIM_FAULT_PASSTHROUGH = 1 << 5,     /* a guest's card: a reset does nothing, a reboot does */
+    SIM_FAULT_NVLINK = 1 << 6,          /* linked: reset only together with all that have this */
+    SIM_FAULT_SLICES_IN_USE = 1 << 7,   /* an unnamed client holds its instances: none goes */
+    SIM_FAULT_REMAP_PENDING = 1 << 8,   /* a row of memory is replaced with the next reset */
+    SIM_FAULT_REMAP_FAILED = 1 << 9,    /* and one could not be: for good */
+    SIM_FAULT_HOT = 1 << 10,            /* slowed down, because it is too hot */
+    SIM_FAULT_POWER_BRAKE = 1 << 11,    /* slowed down by the machine's power supply */
+    SIM_FAULT_SEEN_BY_ALL = 1 << 12,    /* CUDA programs see all of it, whatever they were given */
+    SIM_FAULT_OPEN_TO_ALL = 1 << 13,    /* its device nodes are plain files: no gate closes them */
+    SIM_FAULT_HALF_MEMORY = 1 << 14,    /* programs get half of its memory, and of each slice's */
+    SIM_FAULT_EXTRA_MEMORY = 1 << 15,   /* programs get twice as much */
+    SIM_FAULT_NO_EVENTS = 1 << 16,      /* its errors are in the kernel's log alone */
+    SIM_FAULT_NO_LIMITS = 1 << 17,      /* a driver without limits for cgroups (sim/limits.h) */
+    SIM_FAULT_NO_COUNT = 1 << 18,       /* it does not tell how much memory each process has */
+    SIM_FAULT_HOST_PIDS = 1 << 19,      /* NVML reports the PIDs of another namespace */
+    SIM_FAULT_NO_ADMIN = 1 << 20,       /* no CAP_SYS_ADMIN: privileged calls are refused */
+    SIM_FAULT_NVSWITCH = 1 << 21,       /* its NVLinks go to NVSwitches */
+    SIM_FAULT_RETIRE_PENDING = 1 << 22, /* a memory page is retired at the next reset */
+};
+
+/* Registration with the fabric manager. CUDA starts only when it is ready. */
+enum sim_fabric {
+    SIM_FABRIC_READY,
+    SIM_FABRIC_NOT_STARTED,
+    SIM_FABRIC_IN_PROGRESS,
+    SIM_FABRIC_FAILED
+};
+
+/* What the kernel log says of an NVLink or NVSwitch error. */
+enum sim_severity { SIM_SEVERITY_UNSTATED, SIM_SEVERITY_NONFATAL, SIM_SEVERITY_FATAL };
+
+/* The type of an NVSwitch error. NVML has no such event: it is in the kernel log only. */
+#define SIM_EVENT_SXID 0
+
+/* The host around the GPUs; fixed when the machine is created. */
+struct sim_host {
+    uint32_t first_minor; /* GPUs with lower minors belong to other containers */
+    bool drm;             /* the nvidia-drm module is loaded */
+    bool wsl2;
 };
 
 /* What a card has counted. Errors are those that could not be corrected. */
@@ -105,6 +130,9 @@ struct sim_card {
     uint32_t slow_ms;         /* every call takes this much longer; 0: no */
     uint32_t fail_create_nth; /* the Nth next create fails; 0: none */
     uint32_t leak_mib;        /* memory in use on it and on each of its slices, by no process */
+    uint32_t slow_start_ms;   /* nvmlInit waits so long for it while persistence is off */
+    uint32_t host_pid;        /* reported for every process; 0: see sim_reported_pid */
+    uint32_t fabric;          /* enum sim_fabric */
     uint32_t last_xid;        /* 0: none yet */
     uint32_t uuid_series;     /* of the driver that is loaded */
 
@@ -124,7 +152,8 @@ struct sim_event {
     uint32_t card; /* ordinal */
     uint32_t gi;   /* SIM_NO_INSTANCE: the whole card */
     uint32_t ci;
-    uint32_t pid; /* that the kernel's log names; 0: none */
+    uint32_t pid;      /* that the kernel's log names; 0: none */
+    uint32_t severity; /* enum sim_severity */
 };
 
 struct sim_state {
@@ -137,6 +166,7 @@ struct sim_state {
         installed;       /* another version: libraries refuse to start until it is loaded */
     uint64_t last_event; /* seq of the newest event, 0 while there is none */
     struct sim_event events[SIM_EVENTS_MAX]; /* event `seq` lies at seq % SIM_EVENTS_MAX */
+    struct sim_host host;
     struct sim_answers answers;
     uint32_t card_count;
     struct sim_card cards[SIM_CARDS_MAX]; /* by ordinal, in PCI order */
@@ -192,7 +222,8 @@ void sim_reload(struct sim_state *st, const struct sim_board *boards);
     "passthrough, nvlink, leak:MIB, ecc:N, sram:N, sram:N@INSTANCE, remap-pending, "               \
     "remap-failed, recovery:reset, recovery:reboot, recovery:drain-p2p, "                          \
     "recovery:drain-and-reset, hot, power-brake, seen-by-all, open-to-all, half-memory, "          \
-    "extra-memory, no-events, no-memory-limits, no-process-memory, xid:N, xid:N@INSTANCE and none"
+    "extra-memory, no-events, no-memory-limits, no-process-memory, xid:N, xid:N@INSTANCE, none, "  \
+    "and more in divvy-sim(1)"
 
 /*
  * Puts a fault on a card, in the words of `divvy-sim fault`; divvy-sim(1) has them all. An "xid"
@@ -209,6 +240,9 @@ void sim_fault_tell(const struct sim_card *c, struct text *ret);
 /* What is gone, as on real cards, with a driver loaded anew, a reset, a reboot. */
 enum sim_mends { SIM_MENDS_RELOAD, SIM_MENDS_RESET, SIM_MENDS_REBOOT };
 void sim_fault_mend(struct sim_card *c, enum sim_mends how);
+
+/* The PID that NVML reports for a process on this GPU. */
+uint32_t sim_reported_pid(const struct sim_card *c, uint32_t pid);
 
 /* Counts one attempt to create an instance; true when create-fails:N wants it to fail. */
 bool sim_create_fails(struct sim_card *c);

@@ -36,7 +36,8 @@ int entry_dispatch(const struct entry_call *call)
         a = sim_answers_find(all, call->function, entry_gpus(call));
     if (a && a->delay_ms)
         machine_sleep(a->delay_ms);
-    return a && a->code ? (int)a->code : entry_run(call);
+    int code = a && a->code ? (int)a->code : entry_refusal(call);
+    return code ? code : entry_run(call);
 }
 
 /*

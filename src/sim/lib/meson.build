@@ -1,7 +1,7 @@
 # libnvidia-ml.so.1: libc only, and nothing visible but nvml*.
 nvidia_ml = shared_library('nvidia-ml',
   'entry.c', 'nvml/access.c', 'nvml/compute_instance.c', 'nvml/core.c', 'nvml/errors.c',
-  'nvml/events.c',
+  'nvml/events.c', 'nvml/fabric.c',
   'nvml/export_table.c', 'nvml/fields.c', 'nvml/gpm.c', 'nvml/gpu_instance.c',
   'nvml/hardware.c', 'nvml/identity.c', 'nvml/limits.c', 'nvml/memory.c', 'nvml/mig_device.c', 'nvml/mode.c',
   'nvml/processes.c', 'nvml/rest.c', 'nvml/sensor.c', 'nvml/system.c',

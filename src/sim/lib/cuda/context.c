@@ -31,6 +31,15 @@ static CUdeviceptr next_address = UINT64_C(0x7f0000000000);
 
 /* ---- registering ---- */
 
+/* OpenGL, Vulkan and MPS are not simulated: a CUDA program stands in for their clients. */
+static enum sim_use_kind process_kind(void)
+{
+    const char *kind = getenv("DIVVY_SIM_PROCESS");
+    return text_same(kind, "graphics") ? SIM_USE_GRAPHICS
+           : text_same(kind, "mps")    ? SIM_USE_MPS
+                                       : SIM_USE_COMPUTE;
+}
+
 static struct sim_use *use_of(struct sim_use *uses, uint32_t *count, const struct cuda_context *c)
 {
     const struct device *d = device_at(c->device);
@@ -42,7 +51,7 @@ static struct sim_use *use_of(struct sim_use *uses, uint32_t *count, const struc
         .card = d->place.ordinal,
         .gi = d->place.gi,
         .ci = d->place.ci,
-        .kind = SIM_USE_COMPUTE,
+        .kind = process_kind(),
         .load_percent = run_load(c->device),
     };
     return &uses[(*count)++];
@@ -139,7 +148,7 @@ static CUresult make_locked(CUdevice device, struct cuda_context **ret)
         return device_count() ? CUDA_ERROR_INVALID_DEVICE : CUDA_ERROR_NOT_INITIALIZED;
     struct cuda_context *c = mem_new(sizeof *c);
     c->device = device;
-    c->memory_bytes = CONTEXT_BYTES;
+    c->memory_bytes = process_kind() == SIM_USE_GRAPHICS ? PAGE_BYTES : CONTEXT_BYTES;
     c->next = contexts;
     contexts = c;
     CUresult rc = context_check_locked(c);

@@ -153,6 +153,9 @@ static CUresult enumerate(const struct sim_state *st)
     count = add_seen_by_all(st, found, count);
     if (count == 0)
         return CUDA_ERROR_NO_DEVICE;
+    for (size_t i = 0; i < count; i++)
+        if (st->cards[found[i].ordinal].fabric != SIM_FABRIC_READY)
+            return CUDA_ERROR_SYSTEM_NOT_READY;
     free(cuda.devices); /* of a cuInit that failed */
     cuda.devices = mem_new(count * sizeof *cuda.devices);
     cuda.count = count;
@@ -192,6 +195,12 @@ uint32_t entry_gpus(const struct entry_call *call)
         cuda.count = 0;
     device_unlock();
     return gpus;
+}
+
+int entry_refusal(const struct entry_call *call)
+{
+    (void)call; /* no CUDA call is privileged */
+    return CUDA_SUCCESS;
 }
 
 CUDA(cuInit, unsigned int flags)
@@ -354,22 +363,22 @@ static bool attribute(const struct device *d, int which, uint32_t *ret)
         int which;
         uint32_t value;
     } known[] = {
-        { 1, 1024 },                               /* MAX_THREADS_PER_BLOCK */
-        { 10, 32 },                                /* WARP_SIZE */
-        { 13, d->board->clock_sm_max_mhz * 1000 }, /* CLOCK_RATE, kHz */
-        { 16, multiprocessors(d) },                /* MULTIPROCESSOR_COUNT */
-        { 18, 0 },                                 /* INTEGRATED */
-        { 20, d->card.compute_mode },              /* COMPUTE_MODE */
-        { 32, d->board->ecc },                     /* ECC_ENABLED */
-        { 33, d->card.pci_bus },                   /* PCI_BUS_ID */
-        { 34, d->card.pci_device },                /* PCI_DEVICE_ID */
-        { 35, 0 },                                 /* TCC_DRIVER */
-        { 36, d->board->clock_mem_mhz * 1000 },    /* MEMORY_CLOCK_RATE, kHz */
-        { 39, 2048 },                              /* MAX_THREADS_PER_MULTIPROCESSOR */
-        { 41, 1 },                                 /* UNIFIED_ADDRESSING */
-        { 50, d->card.pci_domain },                /* PCI_DOMAIN_ID */
-        { 75, d->board->cc_major },                /* COMPUTE_CAPABILITY_MAJOR */
-        { 76, d->board->cc_minor },                /* COMPUTE_CAPABILITY_MINOR */
+        { 1, 1024 },                                        /* MAX_THREADS_PER_BLOCK */
+        { 10, 32 },                                         /* WARP_SIZE */
+        { 13, d->board->clock_sm_max_mhz * 1000 },          /* CLOCK_RATE, kHz */
+        { 16, multiprocessors(d) },                         /* MULTIPROCESSOR_COUNT */
+        { 18, d->board->memory_kind == SIM_MEMORY_SYSTEM }, /* INTEGRATED */
+        { 20, d->card.compute_mode },                       /* COMPUTE_MODE */
+        { 32, d->board->ecc },                              /* ECC_ENABLED */
+        { 33, d->card.pci_bus },                            /* PCI_BUS_ID */
+        { 34, d->card.pci_device },                         /* PCI_DEVICE_ID */
+        { 35, 0 },                                          /* TCC_DRIVER */
+        { 36, d->board->clock_mem_mhz * 1000 },             /* MEMORY_CLOCK_RATE, kHz */
+        { 39, 2048 },                                       /* MAX_THREADS_PER_MULTIPROCESSOR */
+        { 41, 1 },                                          /* UNIFIED_ADDRESSING */
+        { 50, d->card.pci_domain },                         /* PCI_DOMAIN_ID */
+        { 75, d->board->cc_major },                         /* COMPUTE_CAPABILITY_MAJOR */
+        { 76, d->board->cc_minor },                         /* COMPUTE_CAPABILITY_MINOR */
     };
     for (size_t i = 0; i < sizeof known / sizeof *known; i++) {
         if (known[i].which == which) {

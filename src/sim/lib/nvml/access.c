@@ -54,3 +54,38 @@ bool access_monitor(const struct machine *m)
     (void)snprintf(node, sizeof node, "dev/nvidia-caps/nvidia-cap%u", SIM_CAP_MONITOR); /* fits */
     return !is_refusal(sim_root_may_open(root, node));
 }
+
+/* The calls that nvml.h reserves for root or a privileged user. */
+static bool is_privileged(const char *function)
+{
+    static const char *const prefixes[] = {
+        "nvmlDeviceSet",
+        "nvmlDeviceReset",
+        "nvmlDeviceCreateGpuInstance",
+        "nvmlDeviceGetGpuInstances",
+        "nvmlDeviceGetGpuInstanceById",
+        "nvmlDeviceGetGpuInstancePossiblePlacements",
+        "nvmlDeviceGetGpuInstanceRemainingCapacity",
+        "nvmlGpuInstanceCreate",
+        "nvmlGpuInstanceDestroy",
+        "nvmlGpuInstanceGetComputeInstances",
+        "nvmlGpuInstanceGetComputeInstanceById",
+        "nvmlComputeInstanceDestroy",
+    };
+    for (size_t i = 0; i < sizeof prefixes / sizeof *prefixes; i++)
+        if (text_starts(function, prefixes[i]))
+            return true;
+    return false;
+}
+
+int entry_refusal(const struct entry_call *call)
+{
+    const struct machine *m = is_privileged(call->function) ? core_machine() : NULL;
+    for (uint32_t i = 0; m && i < machine_card_count(m); i++) {
+        struct sim_card c;
+        machine_card(m, i, &c);
+        if ((c.faults & SIM_FAULT_NO_ADMIN) && (entry_gpus(call) & 1u << i))
+            return NVML_ERROR_NO_PERMISSION;
+    }
+    return NVML_SUCCESS;
+}

@@ -24,6 +24,17 @@ static nvmlReturn_t open_machine(void)
     return NVML_SUCCESS;
 }
 
+/* Without persistence mode, the driver initializes each unused GPU again, one after another. */
+static void start_gpus(void)
+{
+    for (uint32_t i = 0; i < machine_card_count(machine); i++) {
+        struct sim_card c;
+        machine_card(machine, i, &c);
+        if (c.slow_start_ms && !c.persistence && !sim_card_busy(machine, i))
+            machine_sleep(c.slow_start_ms);
+    }
+}
+
 nvmlReturn_t core_init(void)
 {
     (void)pthread_mutex_lock(&init_lock); /* a plain mutex: cannot fail */
@@ -35,6 +46,8 @@ nvmlReturn_t core_init(void)
     nvmlReturn_t rc = open_machine();
     if (rc == NVML_SUCCESS && !machine_library_fits(machine, library_version))
         rc = NVML_ERROR_LIB_RM_VERSION_MISMATCH;
+    if (rc == NVML_SUCCESS && init_count == 0)
+        start_gpus();
     init_count += rc == NVML_SUCCESS;
     (void)pthread_mutex_unlock(&init_lock);
     return rc;

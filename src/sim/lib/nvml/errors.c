@@ -103,6 +103,20 @@ NVML(nvmlDeviceGetSramEccErrorStatus, nvmlDevice_t device, nvmlEccSramErrorStatu
     return NVML_SUCCESS;
 }
 
+/* GPUs before Ampere retire pages instead of remapping rows. */
+static nvmlReturn_t ask_retirement(const struct view *v, unsigned int *ret)
+{
+    if (!v->board->ecc || errors_remaps_rows(v))
+        return NVML_ERROR_NOT_SUPPORTED;
+    *ret = v->card.faults & SIM_FAULT_RETIRE_PENDING ? 1 : 0;
+    return NVML_SUCCESS;
+}
+
+NVML(nvmlDeviceGetRetiredPagesPendingStatus, nvmlDevice_t device, unsigned int *pending)
+{
+    return view_number(device, pending, ask_retirement);
+}
+
 /* ---- rows that are replaced ---- */
 
 bool errors_remaps_rows(const struct view *v)

@@ -66,6 +66,8 @@ NVML(nvmlDeviceGetIndex, nvmlDevice_t device, unsigned int *index)
 
 static nvmlReturn_t ask_minor(const struct view *v, unsigned int *ret)
 {
+    if (machine_is_wsl2(v->machine))
+        return NVML_ERROR_NOT_SUPPORTED;
     *ret = v->card.minor;
     return NVML_SUCCESS;
 }
@@ -343,6 +345,6 @@ NVML(nvmlDeviceGetC2cModeInfoV, nvmlDevice_t device, nvmlC2cModeInfo_v1_t *info)
         return rc;
     if (!info)
         return NVML_ERROR_INVALID_ARGUMENT;
-    info->isC2cEnabled = 0;
+    info->isC2cEnabled = v.board->memory_kind != SIM_MEMORY_DEDICATED;
     return NVML_SUCCESS;
 }

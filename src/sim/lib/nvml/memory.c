@@ -5,6 +5,7 @@
 #include "base/cleanup.h"
 #include "sim/lib/nvml/access.h"
 #include "sim/lib/nvml/core.h"
+#include "sim/page_cache.h"
 
 struct amounts {
     uint64_t total;
@@ -20,6 +21,8 @@ static nvmlReturn_t ask_memory(nvmlDevice_t device, struct amounts *ret)
     nvmlReturn_t rc = view_any(device, &v);
     if (rc == NVML_SUCCESS && v.card.mig_current && !v.is_mig && !access_monitor(v.machine))
         return NVML_ERROR_NO_PERMISSION;
+    if (rc == NVML_SUCCESS && v.board->memory_kind == SIM_MEMORY_SYSTEM)
+        return NVML_ERROR_NOT_SUPPORTED;
     if (rc == NVML_SUCCESS)
         rc = core_procs(&v, &list, &count);
     if (rc != NVML_SUCCESS)
@@ -28,6 +31,10 @@ static nvmlReturn_t ask_memory(nvmlDevice_t device, struct amounts *ret)
     uint64_t usable = sim_memory_usable(v.board, &v.card, v.gi);
     uint64_t used =
         sim_memory_used(procs, count, v.ordinal, v.gi) + ((uint64_t)v.card.leak_mib << 20);
+    uint64_t cached = v.board->memory_kind == SIM_MEMORY_NUMA && !v.is_mig
+                          ? page_cache_bytes(v.machine, v.ordinal)
+                          : 0;
+    used = used > cached ? used : cached;
     ret->reserved = v.is_mig ? 0 : (uint64_t)v.board->reserved_mib << 20;
     ret->total = usable + ret->reserved;
     ret->used = used < usable ? used : usable;
@@ -64,6 +71,19 @@ NVML(nvmlDeviceGetMemoryInfo_v2, nvmlDevice_t device, nvmlMemory_v2_t *memory)
     memory->used = a.used;
     memory->free = a.total - a.reserved - a.used;
     return NVML_SUCCESS;
+}
+
+static nvmlReturn_t ask_numa_node(const struct view *v, unsigned int *ret)
+{
+    if (v->board->memory_kind != SIM_MEMORY_NUMA)
+        return NVML_ERROR_NOT_SUPPORTED;
+    *ret = 1 + v->ordinal; /* node 0 has the CPUs */
+    return NVML_SUCCESS;
+}
+
+NVML(nvmlDeviceGetNumaNodeId, nvmlDevice_t device, unsigned int *node)
+{
+    return view_parent_number(device, node, ask_numa_node);
 }
 
 /* Data-centre boards since Ampere map all their memory: the next power of two. */
@@ -194,9 +214,10 @@ static nvmlReturn_t sample_processes(nvmlDevice_t device, struct process_sample 
         if (used == 0 && load == 0)
             continue;
         if (n < room)
-            ret[n] = (struct process_sample){ .pid = (unsigned int)procs[i].pid,
-                                              .load = load,
-                                              .memory_load = memory_load(&v, load, used) };
+            ret[n] =
+                (struct process_sample){ .pid = sim_reported_pid(&v.card, (uint32_t)procs[i].pid),
+                                         .load = load,
+                                         .memory_load = memory_load(&v, load, used) };
         n++;
     }
     *ret_count = n;

@@ -27,6 +27,7 @@ nvmlReturn_t list_processes(nvmlDevice_t device, enum sim_use_kind kind, struct 
     if (rc != NVML_SUCCESS)
         return rc;
     auto_free struct sim_proc *procs = list;
+    bool uncounted = (v.card.faults & SIM_FAULT_NO_COUNT) || machine_is_wsl2(v.machine);
     unsigned int n = 0;
     for (uint32_t i = 0; i < count; i++)
         for (uint32_t j = 0; j < procs[i].use_count; j++) {
@@ -34,12 +35,12 @@ nvmlReturn_t list_processes(nvmlDevice_t device, enum sim_use_kind kind, struct 
             if (!belongs(&v, u, kind))
                 continue;
             if (n < room) {
-                ret[n] = (struct listed_process){ .pid = (unsigned int)procs[i].pid,
-                                                  .memory_bytes = v.card.faults & SIM_FAULT_NO_COUNT
-                                                                      ? NVML_VALUE_NOT_AVAILABLE
-                                                                      : u->memory_bytes,
-                                                  .gi = u->gi,
-                                                  .ci = u->ci };
+                ret[n] = (struct listed_process){
+                    .pid = sim_reported_pid(&v.card, (uint32_t)procs[i].pid),
+                    .memory_bytes = uncounted ? NVML_VALUE_NOT_AVAILABLE : u->memory_bytes,
+                    .gi = u->gi,
+                    .ci = u->ci
+                };
                 memcpy(ret[n].name, procs[i].name, sizeof ret[n].name);
             }
             n++;

@@ -1,0 +1,17 @@
+/*
+ * root_host.h - the files of sim/root.h that only some hosts have:
+ *
+ *     dev/dri/cardN renderDN, sys/class/drm/   with the nvidia-drm module
+ *     proc/meminfo                             with a GPU that uses system memory
+ *     dev/dxg, proc/sys/kernel/osrelease       under WSL2, which has no NVIDIA kernel module
+ */
+#ifndef DIVVY_SIM_ROOT_HOST_H
+#define DIVVY_SIM_ROOT_HOST_H
+
+#include "sim/state.h"
+
+/* Adapts the otherwise complete directory `root` to the host. */
+int sim_root_adapt(const char *root, const struct sim_state *st, const struct sim_board *boards,
+                   struct err *e);
+
+#endif

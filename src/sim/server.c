@@ -1,0 +1,77 @@
+#include "sim/server.h"
+
+#include <errno.h>
+#include <string.h>
+
+#include "base/cleanup.h"
+
+static const struct sim_server servers[] = {
+    { .name = "hgx",
+      .driver = "570.133.20",
+      .boards = { "h100-80gb-sxm:8" },
+      .faults = { "nvswitch" },
+      .mig_gpus = 1u << 6 | 1u << 7,
+      .persistence = true },
+    { .name = "lab",
+      .driver = "535.161.08",
+      .boards = { "a100-80gb", "a100-40gb", "rtx4090:2" },
+      .faults = { "slow-start:50" },
+      .host = { .drm = true } },
+    { .name = "rented",
+      .driver = "550.163.01",
+      .boards = { "h100-80gb-sxm" },
+      .faults = { "no-admin", "host-pids" },
+      .host = { .first_minor = 3 },
+      .persistence = true },
+    { .name = "unified",
+      .driver = "580.95.05",
+      .boards = { "gb10", "gh200-96gb" },
+      .persistence = true },
+};
+
+int sim_server_find(const char *name, const struct sim_server **ret, struct err *e)
+{
+    AUTO(text) struct text names = TEXT_INIT;
+    for (size_t i = 0; i < sizeof servers / sizeof *servers; i++) {
+        if (text_same(servers[i].name, name)) {
+            *ret = &servers[i];
+            return 0;
+        }
+        text_addf(&names, "%s%s", i ? ", " : "", servers[i].name);
+    }
+    return err_set(e, -EINVAL, "unknown server '%.64s'; choose one of %s", name, names.buf);
+}
+
+int sim_server_apply(const struct sim_server *s, struct sim_state *st, struct err *e)
+{
+    int rc = 0;
+    for (uint32_t i = 0; i < st->card_count; i++) {
+        struct sim_card *c = &st->cards[i];
+        c->persistence = s->persistence;
+        c->mig_current = c->mig_pending = s->mig_gpus & 1u << i;
+        for (const char *const *fault = s->faults; *fault && rc >= 0; fault++)
+            rc = sim_fault_set(st, i, *fault, e);
+    }
+    return rc;
+}
+
+int sim_host_parse(const char *list, struct sim_host *host, struct err *e)
+{
+    auto_free char *copy = text_dup(list);
+    uint64_t minor = host->first_minor;
+    int rc = 0;
+    for (char *rest = copy; rest && rc >= 0;) {
+        const char *word = strsep(&rest, ",");
+        if (text_same(word, "drm"))
+            host->drm = true;
+        else if (text_same(word, "wsl2"))
+            host->wsl2 = true;
+        else if (text_starts(word, "minor:"))
+            rc = text_parse_u64(word + strlen("minor:"), 0, SIM_CARDS_MAX - 1, "minor", &minor, e);
+        else
+            rc = err_set(e, -EINVAL, "--with: unknown feature '%.64s'; use drm, wsl2 or minor:N",
+                         word);
+    }
+    host->first_minor = (uint32_t)minor;
+    return rc;
+}
