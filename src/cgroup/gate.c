@@ -44,17 +44,29 @@ int gate_close_major(struct gate *g, uint32_t major, struct err *e)
     return 0;
 }
 
+static bool listed(const struct gate_device *list, size_t count, uint32_t major, uint32_t minor)
+{
+    for (size_t i = 0; i < count; i++)
+        if (list[i].major == major && list[i].minor <= minor && minor <= list[i].last)
+            return true;
+    return false;
+}
+
 static int add_node(struct gate_device *list, size_t *count, size_t max, uint32_t major,
                     uint32_t minor, struct err *e)
 {
-    for (size_t i = 0; i < *count; i++)
-        if (list[i].major == major && list[i].minor == minor)
-            return 0;
+    if (listed(list, *count, major, minor))
+        return 0;
     if (major > MAJOR_LIMIT || minor > MINOR_LIMIT)
         return err_set(e, -EINVAL, "%" PRIu32 ":%" PRIu32 " is not a device number", major, minor);
+    for (size_t i = 0; i < *count; i++)
+        if (list[i].major == major && list[i].last + 1 == minor) {
+            list[i].last = minor;
+            return 0;
+        }
     if (*count == max)
         return err_set(e, -E2BIG, "more than %zu devices in a gate", max);
-    list[(*count)++] = (struct gate_device){ .major = major, .minor = minor };
+    list[(*count)++] = (struct gate_device){ .major = major, .minor = minor, .last = minor };
     return 0;
 }
 
@@ -162,14 +174,6 @@ int gate_close_driver(struct gate *g, const char *driver_root, struct err *e)
         return err_wrap(e, r, "%s", path);
     r = gate_close_major(g, NVIDIA_MAJOR, e);
     return r < 0 ? r : close_drm(g, driver_root, e);
-}
-
-static bool listed(const struct gate_device *list, size_t count, uint32_t major, uint32_t minor)
-{
-    for (size_t i = 0; i < count; i++)
-        if (list[i].major == major && list[i].minor == minor)
-            return true;
-    return false;
 }
 
 bool gate_allows(const struct gate *g, uint32_t major, uint32_t minor, bool make)

@@ -35,11 +35,11 @@ enum isolation { ISOLATION_NONE = 0, ISOLATION_V1, ISOLATION_BPF };
 const char *isolation_word(enum isolation i); /* "none", "v1", "bpf" */
 
 #define GATE_MAJORS_MAX 16
-#define GATE_NODES_MAX 64
-#define GATE_GRANTS_MAX 256
+#define GATE_NODES_MAX 256  /* ranges of consecutive minors */
+#define GATE_GRANTS_MAX 512 /* the same */
 
 struct gate_device {
-    uint32_t major, minor;
+    uint32_t major, minor, last; /* minors from `minor` to `last` */
 };
 
 struct gate {
@@ -93,7 +93,7 @@ enum isolation gate_attach(const struct gate *g, const struct cgroup *c, unsigne
 /*
  * The same for a cgroup that somebody else made: the last folder whose name begins with `stem`
  * ("step_") on the way to a process, whose /proc/PID/cgroup is `proc_cgroup`. What that somebody
- * closed there stays closed. With v1 it must have no children yet. -ENOENT: there is no such folder.
+ * closed there stays closed. -ENOENT: there is no such folder.
  */
 enum isolation gate_attach_to(const struct gate *g, const struct cgroup_host *h,
                               const char *proc_cgroup, const char *stem, struct err *e);

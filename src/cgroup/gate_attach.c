@@ -103,7 +103,8 @@ static int attach_v1(const struct gate *g, const char *dir, struct err *e)
         return err_set(e, r, "cannot close devices in %s: %s", dir, strerror(-r));
     open_others(g, allow);
     for (size_t i = 0; r == 0 && i < g->grant_count; i++)
-        r = rule(allow, "c ", g->grants[i].major, (int)g->grants[i].minor, "rw");
+        for (uint32_t minor = g->grants[i].minor; r == 0 && minor <= g->grants[i].last; minor++)
+            r = rule(allow, "c ", g->grants[i].major, (int)minor, "rw");
     return r < 0 ? err_set(e, r, "cannot open a granted device in %s: %s", dir, strerror(-r)) : 0;
 }
 
@@ -208,6 +209,32 @@ char *gate_group_of(const struct cgroup_host *h, const char *proc_cgroup, const 
     return NULL;
 }
 
+static bool allows_by_default(const char *dir)
+{
+    auto_free char *path = text_fmt("%s/devices.list", dir);
+    auto_free char *list = NULL;
+    return file_read(AT_FDCWD, path, 4096, &list, NULL, NULL) == 0 && text_starts(list, "a *:*");
+}
+
+/*
+ * Slurm's v1 groups are deny lists, so ours is appended. Replacing the list would reopen what
+ * Slurm denied to this step, and the kernel refuses to allow a whole major again once a parent
+ * denies one of its minors.
+ */
+static int narrow_v1(const struct gate *g, const char *dir, struct err *e)
+{
+    if (g->major_count || !allows_by_default(dir))
+        return attach_v1(g, dir, e);
+    auto_free char *path = text_fmt("%s/devices.deny", dir);
+    auto_close int deny = open(path, O_WRONLY | O_CLOEXEC);
+    int r = deny < 0 ? -errno : 0;
+    for (const struct gate_device *n = g->nodes; n < g->nodes + g->node_count; n++)
+        for (uint32_t minor = n->minor; r == 0 && minor <= n->last; minor++)
+            if (!gate_allows(g, n->major, minor, false))
+                r = rule(deny, "c ", n->major, (int)minor, "rwm");
+    return r < 0 ? err_set(e, r, "cannot deny devices in %s: %s", dir, strerror(-r)) : 0;
+}
+
 enum isolation gate_attach_to(const struct gate *g, const struct cgroup_host *h,
                               const char *proc_cgroup, const char *stem, struct err *e)
 {
@@ -218,7 +245,7 @@ enum isolation gate_attach_to(const struct gate *g, const struct cgroup_host *h,
     auto_close int target = unified ? open(unified, O_RDONLY | O_DIRECTORY | O_CLOEXEC) : -1;
     if (target >= 0 && attach_bpf(g, target, &first) == 0)
         return ISOLATION_BPF;
-    if (devices && attach_v1(g, devices, &second) == 0)
+    if (devices && narrow_v1(g, devices, &second) == 0)
         return ISOLATION_V1;
     if (!unified && !devices)
         err_set(e, -ENOENT, "this process is in no cgroup called %s…", stem);

@@ -9,10 +9,10 @@
  *
  *         not a character device: allow
  *         each closed major:      if r4 == M goto closed
- *         each closed node:       if r4 == M and r5 == m goto closed
+ *         each closed node:       if r4 == M and r5 in its range goto closed
  * allow:  r0 = 1; exit
  * closed: if access has MKNOD goto deny
- *         each grant:             if r4 == M and r5 == m goto allow
+ *         each grant:             if r4 == M and r5 in its range goto allow
  * deny:   r0 = 0; exit
  */
 struct program {
@@ -52,11 +52,17 @@ static void give(struct program *p, int verdict)
     emit(p, BPF_JMP | BPF_EXIT, 0, 0, 0, 0);
 }
 
-/* Returns the jump taken when the node is that one; falls through otherwise. */
+static size_t jump_range(struct program *p, const struct gate_device *d)
+{
+    emit(p, BPF_JMP | BPF_JGT | BPF_K, BPF_REG_5, 0, 1, (int32_t)d->last);
+    return emit(p, BPF_JMP | BPF_JGE | BPF_K, BPF_REG_5, 0, 0, (int32_t)d->minor);
+}
+
+/* Returns the jump taken when the node is in the range; falls through otherwise. */
 static size_t jump_node(struct program *p, const struct gate_device *d)
 {
     size_t other = emit(p, BPF_JMP | BPF_JNE | BPF_K, BPF_REG_4, 0, 0, (int32_t)d->major);
-    size_t same = jump_equal(p, BPF_REG_5, d->minor);
+    size_t same = d->minor == d->last ? jump_equal(p, BPF_REG_5, d->minor) : jump_range(p, d);
     land(p, other, p->count);
     return same;
 }

@@ -50,6 +50,12 @@ static int run(const struct bpf_insn *insns, size_t count, const struct bpf_cgro
         case BPF_JMP | BPF_JNE | BPF_K:
             pc += r[i->dst_reg] != (uint64_t)i->imm ? (size_t)i->off : 0;
             break;
+        case BPF_JMP | BPF_JGT | BPF_K:
+            pc += r[i->dst_reg] > (uint64_t)i->imm ? (size_t)i->off : 0;
+            break;
+        case BPF_JMP | BPF_JGE | BPF_K:
+            pc += r[i->dst_reg] >= (uint64_t)i->imm ? (size_t)i->off : 0;
+            break;
         case BPF_JMP | BPF_EXIT:
             return (int)r[0];
         default:
@@ -175,10 +181,23 @@ static void largest_gate_still_jumps_right(void **state)
     assert_int_equal(gate_close_major(&g, 511, NULL), 0);
     for (uint32_t minor = 0; minor < GATE_GRANTS_MAX; minor++)
         assert_int_equal(gate_grant(&g, 511, minor * 2, NULL), 0);
-    assert_int_equal(gate_grant(&g, 511, 7, NULL), -E2BIG);
+    assert_int_equal(gate_grant(&g, 510, 7, NULL), -E2BIG);
     for (uint32_t minor = 0; minor < 2 * GATE_GRANTS_MAX; minor++)
         assert_int_equal(opens(&g, 511, minor), minor % 2 == 0);
     assert_int_equal(opens(&g, 511, 2 * GATE_GRANTS_MAX), 0);
+}
+
+static void capabilities_of_sixteen_gpus_fit(void **state)
+{
+    (void)state;
+    struct gate g = GATE_INIT;
+    for (uint32_t minor = 3; minor < 3 + 16 * 135; minor++)
+        assert_int_equal(gate_close_node(&g, 511, minor, NULL), 0);
+    assert_int_equal(gate_grant(&g, 511, 1200, NULL), 0);
+    assert_int_equal(gate_grant(&g, 511, 1201, NULL), 0);
+    for (uint32_t minor = 0; minor < 2200; minor++)
+        assert_int_equal(opens(&g, 511, minor),
+                         minor < 3 || minor >= 2163 || minor == 1200 || minor == 1201);
 }
 
 /* The verifier refuses a program with an instruction that nothing leads to. */
@@ -333,6 +352,7 @@ int main(void)
         cmocka_unit_test(job_without_a_gpu_opens_none),
         cmocka_unit_test(program_equals_the_policy_everywhere),
         cmocka_unit_test(largest_gate_still_jumps_right),
+        cmocka_unit_test(capabilities_of_sixteen_gpus_fit),
         cmocka_unit_test(no_instruction_is_out_of_reach),
         cmocka_unit_test(golden_program),
         cmocka_unit_test(majors_that_everybody_needs_are_not_closed),
