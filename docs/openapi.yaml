@@ -190,11 +190,11 @@ paths:
       summary: Keep the caller's own Slurm step from cards that Divvy gives out, but for its own slices
       description: |
         For the start of a job that another scheduler runs: the caller must be a process of its
-        step, before the step's tasks exist. Without a lease of that kind and id all of these cards
+        step, before the user's code runs. Without a lease of that kind and id all of these cards
         are closed to it. What the scheduler itself has closed stays closed.
       requestBody:
         required: true
-        content: {application/json: {schema: {$ref: "#/components/schemas/LeaseKey"}}}
+        content: {application/json: {schema: {$ref: "#/components/schemas/LeaseStep"}}}
       responses:
         "200":
           description: it holds from now on
@@ -208,6 +208,10 @@ paths:
                   env: {type: array, items: {type: string}, description: what its tasks are told}
                   isolation: {type: string, enum: [bpf, v1, none]}
                   isolation_why: {type: string, nullable: true, description: why it is none}
+                  other_gpus:
+                    type: array
+                    description: the GPUs that Divvy leaves to the scheduler
+                    items: {type: object, required: [minor, uuid], properties: {minor: {type: integer}, uuid: {type: string}}}
         default: {$ref: "#/components/responses/Error"}
   /v1/leases/return:
     post:
@@ -1031,6 +1035,14 @@ components:
       properties:
         kind: {type: string, example: slurm}
         id: {type: string, example: "4711"}
+    LeaseStep:
+      type: object
+      required: [kind, id]
+      additionalProperties: false
+      properties:
+        kind: {type: string, example: slurm}
+        id: {type: string, example: "4711"}
+        parts: {type: array, maxItems: 128, items: {type: integer, minimum: 0, maximum: 127}, description: "indexes of the lease's parts that this step gets; by default all"}
     Offer:
       type: object
       required: [kind, parts]
@@ -1060,6 +1072,9 @@ components:
         part: {type: string, nullable: true, maxLength: 63, description: "gpu3, gpu0/2g.20gb@4"}
         request: {allOf: [{$ref: "#/components/schemas/Request"}], nullable: true}
         card: {type: string, nullable: true, maxLength: 63, description: kinds of card that will do}
+        also: {type: array, maxItems: 7, items: {$ref: "#/components/schemas/Request"}, description: "Slurm slices only: further profiles, granted together with `request`; parts are listed in the order of the requests"}
+        wait: {type: boolean, default: false, description: "Slurm slices only: if they are not free, the lease is returned in state `waiting` and granted in order of arrival. It is dropped when no GPU has been able to serve it for a minute"}
+        expected_us: {type: integer, minimum: 0, description: "Slurm slices only: the job's time limit, used to choose the placement that a waiting lease reserves"}
         until_wall_us: {type: integer, nullable: true, minimum: 1, maximum: 31556952000000000}
         end: {type: boolean, default: false, description: its user's programs on it are ended when its time is over; only operators say so for others}
         while:
@@ -1108,6 +1123,9 @@ components:
         request: {allOf: [{$ref: "#/components/schemas/Request"}], nullable: true}
         card: {type: string, nullable: true}
         parts: {type: array, items: {$ref: "#/components/schemas/Placed"}}
+        also: {type: array, items: {$ref: "#/components/schemas/Request"}}
+        wait: {type: boolean}
+        expected_us: {type: integer, description: "0: no time limit is known"}
         trouble: {type: string, nullable: true, description: why it has no slice}
     Grant:
       type: object

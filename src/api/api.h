@@ -182,7 +182,7 @@ struct api_ops {
     int (*lease)(void *ctx, uint64_t id, json_t **ret, struct err *e);
     int (*grant)(void *ctx, const struct api_caller *who, uint64_t id, json_t **ret, struct err *e);
     /* The caller's own step is kept to the parts of that job. New reference. */
-    int (*confine)(void *ctx, const struct api_caller *who, const struct lease_key *key,
+    int (*confine)(void *ctx, const struct api_caller *who, const struct lease_step *step,
                    json_t **ret, struct err *e);
     /* As end_lease. */
     void (*return_lease)(void *ctx, struct api_request *req, const struct api_caller *who,

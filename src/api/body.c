@@ -259,6 +259,17 @@ int api_read_lease_key(const char *body, size_t len, struct lease_key *ret, stru
     return r;
 }
 
+int api_read_lease_step(const char *body, size_t len, struct lease_step *ret, struct err *e)
+{
+    auto_json json_t *json = NULL;
+    int r = json_parse(body, len, "the body", &json, e);
+    if (r == 0)
+        r = lease_step_from_json(json, ret, e);
+    if (r == 0)
+        text_make_printable(ret->key.ref); /* as in the lease */
+    return r;
+}
+
 int api_read_offer(const char *body, size_t len, struct offer *ret, struct err *e)
 {
     auto_json json_t *json = NULL;

@@ -40,6 +40,9 @@ int api_read_lease(const char *body, size_t len, struct lease_order *ret, struct
 /* {"kind": "slurm", "id": "4711"}. -EINVAL. */
 int api_read_lease_key(const char *body, size_t len, struct lease_key *ret, struct err *e);
 
+/* POST /v1/leases/confine. -EINVAL. */
+int api_read_lease_step(const char *body, size_t len, struct lease_step *ret, struct err *e);
+
 /* POST /v1/offers; `ret` is for offer_done then. -EINVAL. */
 int api_read_offer(const char *body, size_t len, struct offer *ret, struct err *e);
 

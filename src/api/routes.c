@@ -213,11 +213,11 @@ static int post_lease(struct route_call *c, struct err *e)
 
 static int post_confine(struct route_call *c, struct err *e)
 {
-    struct lease_key key;
+    struct lease_step step;
     json_t *j = NULL;
-    int r = api_read_lease_key(c->req->body.buf, c->req->body.len, &key, e);
+    int r = api_read_lease_step(c->req->body.buf, c->req->body.len, &step, e);
     if (r == 0)
-        r = c->ops->confine(c->ctx, c->who, &key, &j, e);
+        r = c->ops->confine(c->ctx, c->who, &step, &j, e);
     if (r == 0)
         request_reply(c->req, 200, j);
     return r;

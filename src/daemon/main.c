@@ -28,6 +28,7 @@
 #include "daemon/health/health.h"
 #include "daemon/layouts/layouts.h"
 #include "daemon/maintenance/maintenance.h"
+#include "daemon/leases/leases.h"
 #include "daemon/notify/notify.h"
 #include "daemon/people/lookup.h"
 #include "daemon/people/people.h"
@@ -157,6 +158,8 @@ static int child_main(const struct arguments *a)
         return admin_hook_main(a->child + 5);
     if (strncmp(a->child, "archive:", 8) == 0)
         return archive_child_main(a->child + 8, STDIN_FILENO);
+    if (text_starts(a->child, LEASES_CONFINE_CHILD))
+        return leases_confine_child_main(a->child + strlen(LEASES_CONFINE_CHILD));
     if (text_starts(a->child, MEMORY_LIMIT_CHILD))
         return limit_memory(a, a->child + strlen(MEMORY_LIMIT_CHILD));
     if (driver_child_parse(a->child, &kind, &e) < 0) {

@@ -50,19 +50,57 @@ static int read_holder(json_t *j, enum fields_rule strict, struct lease_order *o
     return fields_close(&f, strict);
 }
 
+static void read_key(struct fields *f, struct lease_key *k)
+{
+    fields_copy(f, "kind", FIELD_REQUIRED, k->kind, sizeof k->kind);
+    fields_copy(f, "id", FIELD_REQUIRED, k->ref, sizeof k->ref);
+    if (!is_kind(k->kind) || !k->ref[0])
+        fields_fail(f, "'kind' and 'id' name a job of another scheduler, as slurm and 4711");
+}
+
 int lease_key_from_json(json_t *j, struct lease_key *ret, struct err *e)
 {
     struct fields f;
     struct lease_key k = { .ref = "" };
     fields_open(&f, j, "the body", e);
-    fields_copy(&f, "kind", FIELD_REQUIRED, k.kind, sizeof k.kind);
-    fields_copy(&f, "id", FIELD_REQUIRED, k.ref, sizeof k.ref);
-    if (!is_kind(k.kind) || !k.ref[0])
-        fields_fail(&f, "'kind' and 'id' name a job of another scheduler, as slurm and 4711");
+    read_key(&f, &k);
     int r = fields_close(&f, FIELDS_STRICT);
     if (r == 0)
         *ret = k;
     return r;
+}
+
+int lease_step_from_json(json_t *j, struct lease_step *ret, struct err *e)
+{
+    struct fields f;
+    struct lease_step s = { .key.ref = "" };
+    fields_open(&f, j, "the body", e);
+    read_key(&f, &s.key);
+    json_t *parts = fields_array(&f, "parts", FIELD_OPTIONAL, REQUEST_TASKS_MAX);
+    for (size_t i = 0; i < REQUEST_TASKS_MAX; i++)
+        s.parts[i] = !parts;
+    for (size_t i = 0; i < json_array_size(parts); i++) {
+        json_t *item = json_array_get(parts, i);
+        json_int_t index = json_is_integer(item) ? json_integer_value(item) : -1;
+        if (index < 0 || index >= REQUEST_TASKS_MAX)
+            fields_fail(&f, "'parts' lists indexes from 0 to %d", REQUEST_TASKS_MAX - 1);
+        else
+            s.parts[index] = true;
+    }
+    int r = fields_close(&f, FIELDS_STRICT);
+    if (r == 0)
+        *ret = s;
+    return r;
+}
+
+size_t lease_requests(const struct lease_order *o, struct request ret[LEASE_REQUESTS_MAX])
+{
+    ret[0] = o->request;
+    for (size_t i = 0; i < o->also_count; i++) {
+        ret[i + 1] = o->also[i];
+        memcpy(ret[i + 1].card, o->request.card, sizeof o->request.card);
+    }
+    return o->also_count + 1;
 }
 
 static int read_while(json_t *j, enum fields_rule strict, struct lease_while *w, struct err *e)
@@ -98,6 +136,9 @@ static int read_order(struct fields *f, enum fields_rule strict, struct lease_or
     o->until_wall_us =
         (int64_t)fields_u64(f, "until_wall_us", FIELD_OPTIONAL, 1, FIELD_WALL_MAX_US, 0);
     o->end = fields_bool(f, "end", false);
+    o->wait = fields_bool(f, "wait", false);
+    o->expected_us = fields_i64(f, "expected_us", FIELD_OPTIONAL, 0, FIELD_WALL_MAX_US, 0);
+    json_t *also = fields_array(f, "also", FIELD_OPTIONAL, LEASE_REQUESTS_MAX - 1);
     o->uid = (uid_t)-1;
     int r = fields_close(f, strict);
     if (r == 0)
@@ -106,6 +147,8 @@ static int read_order(struct fields *f, enum fields_rule strict, struct lease_or
         r = read_while(lives, strict, &o->lives, e);
     if (r == 0 && request)
         r = request_from_json(request, &o->request, e);
+    for (; r == 0 && o->also_count < json_array_size(also); o->also_count++)
+        r = request_from_json(json_array_get(also, o->also_count), &o->also[o->also_count], e);
     if (r == 0)
         memcpy(o->request.card, card, sizeof card);
     return r;
@@ -130,6 +173,28 @@ static int check(const struct lease_order *o, struct err *e)
     return request_check(&o->request, e);
 }
 
+static int check_slurm_slices(const struct lease_order *o, struct err *e)
+{
+    struct request all[LEASE_REQUESTS_MAX];
+    size_t count = lease_requests(o, all), slices = 0;
+    for (size_t i = 0; i < count; i++) {
+        if (strcmp(o->kind, "slurm") != 0 || !o->ref[0] || all[i].kind != REQUEST_SLICES)
+            return err_set(e, -EINVAL,
+                           "'wait', 'also' and 'expected_us' need a holder of kind slurm with an "
+                           "id, and requests of kind slices");
+        for (size_t k = 0; k < i; k++)
+            if (strcmp(all[k].profile, all[i].profile) == 0)
+                return err_set(e, -EINVAL, "%s is requested twice; use 'count'", all[i].profile);
+        int r = request_check(&all[i], e);
+        if (r < 0)
+            return r;
+        slices += all[i].count;
+    }
+    if (slices > REQUEST_TASKS_MAX)
+        return err_set(e, -EINVAL, "a lease has at most %d slices", REQUEST_TASKS_MAX);
+    return 0;
+}
+
 int lease_order_from_json(json_t *j, struct lease_order *ret, struct err *e)
 {
     struct fields f;
@@ -138,6 +203,8 @@ int lease_order_from_json(json_t *j, struct lease_order *ret, struct err *e)
     int r = read_order(&f, FIELDS_STRICT, &o, e);
     if (r == 0)
         r = check(&o, e);
+    if (r == 0 && (o.wait || o.also_count || o.expected_us))
+        r = check_slurm_slices(&o, e);
     if (r == 0)
         *ret = o;
     return r;
@@ -207,6 +274,12 @@ json_t *lease_to_json(const struct lease *l)
     json_put(j, "request",
              l->request.kind == REQUEST_NOTHING ? json_null() : request_to_json(&l->request));
     put_text(j, "card", l->request.card);
+    json_t *also = json_array();
+    for (size_t i = 0; i < l->also_count; i++)
+        json_add(also, request_to_json(&l->also[i]));
+    json_put(j, "also", also);
+    json_put_bool(j, "wait", l->wait);
+    json_put_i64(j, "expected_us", l->expected_us);
     json_put(j, "parts", parts_json(&l->place));
     return j;
 }

@@ -21,6 +21,7 @@
 #define LEASE_REASON_SIZE 201u
 #define LEASE_PART_SIZE 64u /* an address */
 #define LEASE_CGROUP_SIZE 1025u
+#define LEASE_REQUESTS_MAX 8u /* different profiles in one lease */
 
 #define LEASE_BY_HAND "hand" /* the kind of one that a person asked for */
 
@@ -53,12 +54,24 @@ struct lease_order {
     char part[LEASE_PART_SIZE]; /* "gpu3", "gpu0/2g.20gb@4"; "": any that will do */
     struct lease_while lives;
     bool end; /* when its time is over, its user's programs on it are ended */
+
+    /* For slices of kind "slurm" only: */
+    struct request also[LEASE_REQUESTS_MAX - 1]; /* further profiles, granted with `request` */
+    size_t also_count;
+    bool wait;           /* if the slices are not free, queue the lease instead of refusing it */
+    int64_t expected_us; /* the job's time limit, for planning; it ends nothing. 0: none */
+};
+
+/* A job step that asks to be confined: the body of POST /v1/leases/confine. */
+struct lease_step {
+    struct lease_key key;
+    bool parts[REQUEST_TASKS_MAX]; /* which parts of the lease it gets; by default all */
 };
 
 enum lease_state {
     LEASE_PREPARING = 0, /* its slice is being cut */
     LEASE_HELD,
-    LEASE_WAITING, /* its slice went away, as with a reboot, and is not there again */
+    LEASE_WAITING, /* queued, or its slice went away (as with a reboot) and is not back yet */
 };
 
 struct lease {
@@ -82,6 +95,12 @@ const char *lease_state_word(enum lease_state s);
 
 /* {"kind": "slurm", "id": "4711"}, strictly; both are needed. -EINVAL. */
 int lease_key_from_json(json_t *j, struct lease_key *ret, struct err *e);
+
+/* The same with an optional list "parts" of indexes. -EINVAL. */
+int lease_step_from_json(json_t *j, struct lease_step *ret, struct err *e);
+
+/* Copies `request` and `also` into one array, and returns their number. */
+size_t lease_requests(const struct lease_order *o, struct request ret[LEASE_REQUESTS_MAX]);
 
 /* A body of POST /v1/leases, strictly. -EINVAL with a sentence. */
 int lease_order_from_json(json_t *j, struct lease_order *ret, struct err *e);

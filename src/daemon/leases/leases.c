@@ -94,6 +94,7 @@ static void leasing_free(struct daemon *d, struct leasing *l)
     cut_forget(d, &l->cut);
     apply_done(&l->cut.apply);
     lease_done(&l->lease);
+    place_done(&l->reserved);
     free(l->askers);
     free(l);
 }
@@ -165,6 +166,8 @@ static void keep_place(struct daemon *d, struct leasing *l)
         struct now now = clock_now();
         l->lease.charged_wall_us = now.wall_us;
         l->charged_boot_us = now.boot_us;
+        if (l->lease.wait && !l->lease.used) /* time in the queue does not count */
+            l->lease.since_wall_us = now.wall_us;
     }
     l->lease.state = LEASE_HELD;
     l->trouble[0] = '\0';
@@ -259,10 +262,13 @@ void leasing_seek(struct daemon *d, struct leasing *l)
     struct plan plan;
     if (clock_now().boot_us < l->again_boot_us || l->cut.open || !turn_write(d))
         return;
-    if (leases_place_again(d, &l->lease, &place, &plan, &e) < 0)
-        memcpy(l->trouble, e.text, sizeof l->trouble);
-    else
+    if (leases_place_again(d, &l->lease, &place, &plan, &e) == 0) {
         (void)leasing_take_place(d, l, &place, &plan); /* a failed store starts over */
+        return;
+    }
+    memcpy(l->trouble, e.text, sizeof l->trouble);
+    if (l->lease.wait)
+        leasing_reserve(d, l);
 }
 
 /* ---- for everybody ---- */
@@ -292,6 +298,8 @@ void leases_hold(struct daemon *d)
         h.since_boot_us = h.since_boot_us > 0 ? h.since_boot_us : 1;
         if (x->until_wall_us > now.wall_us) /* else it is overdue, and nobody can say */
             h.until_boot_us = now.boot_us + (x->until_wall_us - now.wall_us);
+        else if (x->expected_us && h.since_boot_us + x->expected_us > now.boot_us)
+            h.until_boot_us = h.since_boot_us + x->expected_us;
         for (size_t k = 0; k < x->place.count; k++)
             inventory_hold(cards_inventory(d), &x->place.items[k], &h);
     }
@@ -338,8 +346,10 @@ void leases_done(struct daemon *d)
 {
     for (size_t i = 0; d->leases && i < d->leases->count; i++)
         leasing_free(d, d->leases->list[i]);
-    if (d->leases)
+    if (d->leases) {
         free(d->leases->list);
+        free(d->leases->fallback_minors);
+    }
     free(d->leases);
     d->leases = NULL;
 }

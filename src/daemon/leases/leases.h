@@ -7,6 +7,8 @@
  * Queue, layouts and maintenance see whoever has it as they see a job; no start that was
  * promised to a job comes later for it.
  *
+ * A lease with `wait` is queued instead of refused, and answered in state "waiting" (queued.c).
+ *
  * It ends when it is given back, when what it was to live with has ended, or when its time
  * is over; but never while something uses its parts: then it is overdue, and is charged
  * on. Only one that was made with `end` has programs ended, those of its user alone; and only
@@ -45,6 +47,14 @@ int64_t leases_next_us(const struct daemon *d);
 /* Each in turn; begin with *i 0, NULL ends. */
 const struct lease *leases_next(const struct daemon *d, size_t *i);
 
+/*
+ * `divvyd --child confine:195:0,195:1` closes these devices to the Slurm step that runs it. The
+ * Slurm plugin does so while divvyd is down; RUN/slurm-fallback holds the program and the argument.
+ * Returns an exit status.
+ */
+#define LEASES_CONFINE_CHILD "confine:"
+int leases_confine_child_main(const char *devices);
+
 /* ---- for the API ---- */
 void leases_op_make(void *ctx, struct api_request *req, const struct api_caller *who,
                     const struct lease_order *o);
@@ -60,7 +70,7 @@ int leases_op_grant(void *ctx, const struct api_caller *who, uint64_t id, json_t
  * Keeps the caller's own Slurm step from the cards that Divvy gives out, but for what the lease of
  * that job has. -EPERM: it is somebody else's; -ENOENT: the caller is in no step; -EAGAIN.
  */
-int leases_op_confine(void *ctx, const struct api_caller *who, const struct lease_key *key,
+int leases_op_confine(void *ctx, const struct api_caller *who, const struct lease_step *step,
                       json_t **ret, struct err *e);
 /* As leases_op_end, by its kind and id; one that is not there was given back. */
 void leases_op_return(void *ctx, struct api_request *req, const struct api_caller *who,

@@ -168,6 +168,7 @@ void leases_seek(struct daemon *d)
 {
     if (!d->leases->seen || cards_trouble(d) || cuts_unsure(d))
         return;
+    leases_write_fallback(d);
     for (size_t i = 0; i < d->leases->count; i++)
         if (d->leases->list[i]->lease.state == LEASE_WAITING)
             leasing_seek(d, d->leases->list[i]);

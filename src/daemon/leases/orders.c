@@ -73,6 +73,22 @@ static int prepare(struct daemon *d, const struct api_caller *who, struct lease 
     return r < 0 ? r : find_payer(d, who, l, e);
 }
 
+/* `e` comes with the reason why the slices are not free. */
+static int enqueue(struct daemon *d, struct api_request *req, struct lease *new, struct err *e)
+{
+    struct err why = *e;
+    new->state = LEASE_WAITING;
+    int r = turn_write(d) ? store_add_lease(d->store, new, e) : turn_refused(d, e);
+    if (r < 0)
+        return r;
+    struct leasing *l = leasing_enter(d, new);
+    memcpy(l->trouble, why.text, sizeof l->trouble);
+    leasing_reserve(d, l);
+    leasing_add_asker(l, req);
+    leasing_answer(d, l, NULL);
+    return 0;
+}
+
 static int make(struct daemon *d, struct api_request *req, const struct api_caller *who,
                 const struct lease_order *o, struct err *e)
 {
@@ -81,7 +97,12 @@ static int make(struct daemon *d, struct api_request *req, const struct api_call
     struct plan plan;
     int r = prepare(d, who, &new, e);
     if (r == 0)
-        r = leases_place(d, o, &place, &plan, e);
+        r = leases_check_mix(d, o, e);
+    if (r < 0)
+        return r;
+    r = leases_place(d, o, &place, &plan, e);
+    if (r == -EBUSY && o->wait)
+        return enqueue(d, req, &new, e);
     if (r < 0)
         return r;
     if (!turn_write(d))

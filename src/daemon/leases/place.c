@@ -8,6 +8,7 @@
 #include "daemon/offers/offers.h"
 #include "model/address.h"
 #include "model/sharing.h"
+#include "plan/mixed.h"
 #include "sched/sched.h"
 #include "words/reason.h"
 
@@ -286,6 +287,20 @@ static int refuse_pool(const struct inventory *inv, const struct lease_order *o,
                    pool);
 }
 
+/* -EBUSY with the reason. */
+static int place_once(struct daemon *d, const struct inventory *inv, struct asked *a,
+                      struct place *ret_place, struct plan *ret_plan, struct err *e)
+{
+    struct request all[LEASE_REQUESTS_MAX];
+    struct mixed m = { all, lease_requests(a->order, all), &a->rules };
+    if (m.count == 1)
+        return ask(d, inv, a, ret_place, ret_plan, e) == PLACE_NOW ? 0 : refuse(inv, a, e);
+    a->rules.slices_of_all = true;
+    if (!mixed_place(inv, &m, ret_place, ret_plan))
+        return err_set(e, -EBUSY, "the requested slices do not all fit beside those in use");
+    return 0;
+}
+
 static int find_place(struct daemon *d, const struct lease_order *o, bool beside,
                       struct place *ret_place, struct plan *ret_plan, struct err *e)
 {
@@ -313,9 +328,11 @@ static int find_place(struct daemon *d, const struct lease_order *o, bool beside
         r = refuse_pool(inv, o, e);
     if (r < 0)
         return r;
+    leases_keep_reserved(d, &o->key, inv, kept);
     for (;;) { /* each time one card more is known to be in use, so this ends */
-        if (ask(d, inv, &a, ret_place, ret_plan, e) != PLACE_NOW)
-            return refuse(inv, &a, e);
+        r = place_once(d, inv, &a, ret_place, ret_plan, e);
+        if (r < 0)
+            return r;
         if (!obstacles_ahead(d, ret_plan))
             break;
         place_done(ret_place);

@@ -5,6 +5,7 @@
 #include "daemon/changes/changes.h"
 #include "daemon/daemon.h"
 #include "daemon/leases/leases.h"
+#include "plan/place.h"
 
 struct leasing {
     struct lease lease;
@@ -17,13 +18,16 @@ struct leasing {
     int64_t told_boot_us;       /* TERM was sent to what uses it; 0: not */
     bool over_seen;             /* it was looked at since its time was over */
     int64_t again_boot_us;      /* a cut failed: its slice is not sought before */
+    struct place reserved;      /* while queued: the placement that later leases must avoid */
+    int64_t unservable_boot_us; /* since when no placement could be reserved; 0: one is */
     char trouble[ERR_TEXT_MAX]; /* why it has no slice; "" */
 };
 
 struct leases {
     struct leasing **list; /* by number */
     size_t count, alloc;
-    bool seen; /* at least one snapshot came */
+    char *fallback_minors; /* the GPUs that RUN/slurm-fallback names; NULL: not written yet */
+    bool seen;             /* at least one snapshot came */
 };
 
 /* ---- leases.c: one of them ---- */
@@ -59,6 +63,21 @@ void leasing_call_off(struct daemon *d, struct leasing *l);
 
 /* Is the process or cgroup there? */
 bool leasing_lives(const struct daemon *d, const struct lease_while *w);
+
+/* ---- confine.c ---- */
+
+/* Keeps RUN/slurm-fallback in step with the pools and modes. */
+void leases_write_fallback(struct daemon *d);
+
+/* ---- queued.c ---- */
+
+/* -EINVAL if each profile of the order could be served here, but never all of them together. */
+int leases_check_mix(struct daemon *d, const struct lease_order *o, struct err *e);
+/* Updates the reservation of a queued lease. After a minute without one, the lease is dropped. */
+void leasing_reserve(struct daemon *d, struct leasing *l);
+/* Adds to `kept` (one per GPU of `inv`) the reservations of all leases older than that of `key`. */
+void leases_keep_reserved(const struct daemon *d, const struct lease_key *key,
+                          const struct inventory *inv, struct place_kept *kept);
 
 /* ---- place.c ---- */
 

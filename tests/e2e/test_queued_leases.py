@@ -1,0 +1,71 @@
+"""Leases of Slurm jobs: several profiles at once, and waiting in order of arrival."""
+import pytest
+
+from harness import until
+
+HOUR_US = 3600 * 10**6
+
+
+def start(box, gpus):
+    box.machine.up(f"a100-80gb:{gpus}")
+    box.divvy.configure("cards: {default: {pool: slurm, mode: slices}}\n")
+    return box.divvy.start()
+
+
+def order(divvy, job, *wanted, **more):
+    first, *also = ({"kind": "slices", "profile": word.split(":")[0], "count": int(f"{word}:1".split(":")[1])}
+                    for word in wanted)
+    return divvy.ask("POST", "/v1/leases", {"holder": {"kind": "slurm", "id": job}, "request": first,
+                                            "also": also, "wait": True, **more})
+
+
+def lease(divvy, job, *wanted, **more):
+    """The addresses that it holds; empty while it waits. Asking again returns the same lease."""
+    status, answer = order(divvy, job, *wanted, **more)
+    assert status == 200, answer
+    return [part["address"] for part in answer["parts"]] if answer["state"] == "held" else []
+
+
+def release(divvy, job):
+    assert divvy.ask("POST", "/v1/leases/return", {"kind": "slurm", "id": job})[0] == 200
+
+
+@pytest.mark.smoke
+def test_a_large_slice_reserves_the_gpu_that_is_free_first(box):
+    divvy = start(box, 2)
+    assert lease(divvy, "short", "4g.40gb", expected_us=HOUR_US) == ["gpu0/4g.40gb@0"]
+    assert lease(divvy, "long", "4g.40gb", expected_us=9 * HOUR_US) == ["gpu1/4g.40gb@0"]
+    assert lease(divvy, "large", "7g.80gb") == []
+    assert lease(divvy, "passes", "3g.40gb") == ["gpu1/3g.40gb@4"]
+    divvy.kill()
+    divvy.start()
+    assert lease(divvy, "later", "1g.10gb") == []
+    assert "large" in [one["holder"]["id"] for one in divvy.json("lease")["leases"]]
+    release(divvy, "short")
+    assert until(lambda: lease(divvy, "large", "7g.80gb"), "it is granted") == ["gpu0/7g.80gb@0"]
+    assert lease(divvy, "later", "1g.10gb") == []
+    release(divvy, "large")
+    until(lambda: lease(divvy, "later", "1g.10gb"), "the next one is granted")
+
+
+@pytest.mark.smoke
+def test_several_profiles_are_granted_together_or_not_at_all(box):
+    divvy = start(box, 1)
+    first = {"holder": {"kind": "slurm", "id": "first"}, "part": "gpu0/3g.40gb@0"}
+    assert divvy.ask("POST", "/v1/leases", first)[0] == 200
+    assert lease(divvy, "mixed", "2g.20gb:2", "3g.40gb") == []
+    release(divvy, "first")  # reusing this idle slice would leave no space for the other two
+    got = until(lambda: lease(divvy, "mixed", "2g.20gb:2", "3g.40gb"), "it is granted")
+    assert (sorted(got[:2]), got[2:]) == (["gpu0/2g.20gb@0", "gpu0/2g.20gb@2"], ["gpu0/3g.40gb@4"])
+
+
+def test_impossible_orders_are_refused(box):
+    divvy = start(box, 1)
+    for (status, answer), reason in (
+            (order(divvy, "1", "4g.40gb", "2g.20gb:2"), "do not fit together"),
+            (order(divvy, "1", "1g.10gb", "1g.10gb"), "requested twice"),
+            (order(divvy, "1", "1g.10gb:100", "2g.20gb:100"), "at most 128"),
+            (order(divvy, "1", "1g.10gb", holder={"kind": "vm", "id": "1"}), "kind slurm"),
+            (divvy.ask("POST", "/v1/leases/confine", {"kind": "slurm", "id": "1", "parts": [128]}), "0 to 127")):
+        assert status == 400 and reason in str(answer)
+    assert not divvy.json("lease")["leases"]
