@@ -479,6 +479,8 @@ static void add_trouble(const struct drawing *d)
     } else if (d->c->no_turn) {
         add_line(d, COLOUR_WAIT, "MIG can be turned here only with a reboot of this machine");
     }
+    if (c->slices_fixed)
+        add_line(d, COLOUR_DIM, "slice placements are inferred: the driver does not report them");
     if (d->c->in_the_way[0]) {
         AUTO(text) struct text line = TEXT_INIT;
         add_in_the_way(&line, d->c);

@@ -252,21 +252,14 @@ static void compute_exclusive(const struct facts *f, struct findings *ret)
     finding_next(x, "sudo nvidia-smi -i %s -c DEFAULT", s.numbers.buf);
 }
 
-/* Memory of these boards is also the machine's, and the kernel keeps files in it. */
-static bool shares_memory(const struct card *c)
-{
-    return strstr(c->board.name, "GH200") || strstr(c->board.name, "GB200") ||
-           strstr(c->board.name, "GB300") || strstr(c->board.name, "GB10");
-}
-
 static bool leaks(const struct facts *f, size_t i)
 {
     const struct card *c = card_at(f, i);
     const struct keepers *k = f->keepers ? &f->keepers[i] : NULL;
     unsigned need = KNOW_MEMORY | KNOW_PROCESSES;
     return k && k->seen && !k->count && !k->drm && (c->known & need) == need &&
-           c->health == CARD_OK && !c->process_count && !c->mig_now && !shares_memory(c) &&
-           c->mem_used_bytes > UINT64_C(2) << 30;
+           c->health == CARD_OK && !c->process_count && !c->mig_now &&
+           card_memory_attributable(c) && c->mem_used_bytes > UINT64_C(2) << 30;
 }
 
 static void memory_leak(const struct facts *f, struct findings *ret)

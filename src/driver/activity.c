@@ -107,7 +107,8 @@ static bool between(const struct library *lib, nvmlGpmSample_t first, nvmlGpmSam
                     struct meters *ret)
 {
     uint64_t busy;
-    auto_free nvmlGpmMetricsGet_t *get = mem_new(sizeof *get);
+    /* NVIDIA extends the array without a new version number: NVML 13.5 has 477 entries. */
+    auto_free nvmlGpmMetricsGet_t *get = mem_new(4 * sizeof *get);
     get->version = NVML_GPM_METRICS_GET_VERSION;
     get->numMetrics = ASKED;
     get->sample1 = first;

@@ -2,6 +2,7 @@
 
 #include <errno.h>
 #include <string.h>
+#include <unistd.h>
 
 #include "base/text.h"
 #include "driver/state.h"
@@ -127,6 +128,18 @@ nvmlReturn_t driver_heard(struct driver *d, nvmlReturn_t code)
 {
     d->unloaded = d->unloaded || code == NVML_ERROR_DRIVER_NOT_LOADED;
     return code;
+}
+
+bool driver_refused(nvmlReturn_t code)
+{
+    return code == NVML_ERROR_NO_PERMISSION || code == NVML_ERROR_NOT_SUPPORTED ||
+           code == NVML_ERROR_FUNCTION_NOT_FOUND;
+}
+
+const char *driver_missing_privilege(void)
+{
+    return geteuid() ? "this needs root"
+                     : "this needs CAP_SYS_ADMIN, which root in a container usually lacks";
 }
 
 struct known_card *driver_known_at(struct driver *d, const char *bus_id, int64_t index)

@@ -58,6 +58,8 @@
     F(nvmlDeviceGetFieldValues, (nvmlDevice_t, int, nvmlFieldValue_t *))                           \
     F(nvmlDeviceGetTotalEccErrors, (nvmlDevice_t, U, U, ULL *))                                    \
     F(nvmlDeviceGetMemoryErrorCounter, (nvmlDevice_t, U, U, U, ULL *))                             \
+    F(nvmlDeviceGetNumaNodeId, (nvmlDevice_t, U *))                                                \
+    F(nvmlDeviceGetAttributes_v2, (nvmlDevice_t, nvmlDeviceAttributes_t *))                        \
     F(nvmlDeviceGetRemappedRows, (nvmlDevice_t, U *, U *, U *, U *))                               \
     F(nvmlDeviceGetCurrentClocksEventReasons, (nvmlDevice_t, ULL *))                               \
     F(nvmlDeviceGetCurrentClocksThrottleReasons, (nvmlDevice_t, ULL *))                            \

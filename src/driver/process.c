@@ -24,23 +24,6 @@ struct records {
     bool has_instances;
 };
 
-/*
- * The v2 and v3 functions give the same records, so v2 is preferred: v3 of some 535 drivers writes
- * 32 bytes a record. Those are told by the presence of one function and the absence of another.
- */
-static struct records choose(const struct library *lib, const struct lists *l)
-{
-    bool wide =
-        lib->nvmlDeviceGetConfComputeMemSizeInfo && !lib->nvmlDeviceGetRunningProcessDetailList;
-    if (l->v2)
-        return (struct records){ l->v2, sizeof(nvmlProcessInfo_v2_t), true };
-    if (l->v3)
-        return (struct records){
-            l->v3, wide ? sizeof(nvmlProcessDetail_v1_t) : sizeof(nvmlProcessInfo_v2_t), true
-        };
-    return (struct records){ l->v1, sizeof(nvmlProcessInfo_v1_t), false };
-}
-
 /* Name, owner and start: what makes a pid one process. Gone or hidden: left as not readable. */
 static void look_up(struct gpu_process *p)
 {
@@ -96,10 +79,8 @@ static void add_record(struct card *c, const unsigned char *at, const struct rec
 }
 
 /* Processes appear between asking how many there are and listing them: ask again with room. */
-static bool add_list(const struct library *lib, nvmlDevice_t dev, const struct lists *l,
-                     struct card *c)
+static bool add_records(nvmlDevice_t dev, struct records rec, bool graphics, struct card *c)
 {
-    struct records rec = choose(lib, l);
     if (!rec.list)
         return false;
     unsigned int room = 32;
@@ -114,9 +95,30 @@ static bool add_list(const struct library *lib, nvmlDevice_t dev, const struct l
         if (r != NVML_SUCCESS)
             return false;
         for (unsigned int i = 0; i < n && i < room; i++)
-            add_record(c, list + (size_t)i * rec.size, &rec, l->graphics);
+            add_record(c, list + (size_t)i * rec.size, &rec, graphics);
         return true;
     }
+    return false;
+}
+
+/*
+ * The v2 and v3 functions give the same records, so v2 is preferred: v3 of some 535 drivers writes
+ * 32 bytes a record. Those are told by the presence of one function and the absence of another.
+ * A library may export a version without implementing it, so each is tried in turn.
+ */
+static bool add_list(const struct library *lib, nvmlDevice_t dev, const struct lists *l,
+                     struct card *c)
+{
+    bool wide =
+        lib->nvmlDeviceGetConfComputeMemSizeInfo && !lib->nvmlDeviceGetRunningProcessDetailList;
+    const struct records versions[] = {
+        { l->v2, sizeof(nvmlProcessInfo_v2_t), true },
+        { l->v3, wide ? sizeof(nvmlProcessDetail_v1_t) : sizeof(nvmlProcessInfo_v2_t), true },
+        { l->v1, sizeof(nvmlProcessInfo_v1_t), false },
+    };
+    for (size_t i = 0; i < sizeof versions / sizeof *versions; i++)
+        if (add_records(dev, versions[i], l->graphics, c))
+            return true;
     return false;
 }
 
@@ -133,7 +135,8 @@ bool driver_add_processes(struct driver *d, nvmlDevice_t dev, struct card *c)
                                lib->nvmlDeviceGetMPSComputeRunningProcesses_v2,
                                lib->nvmlDeviceGetMPSComputeRunningProcesses_v3, false };
     bool told = add_list(lib, dev, &compute, c);
-    (void)add_list(lib, dev, &graphics, c); /* not told on compute cards, and nothing is missed */
+    if (!add_list(lib, dev, &graphics, c) && !c->mig_now)
+        c->mem_unattributed = true;
     (void)add_list(lib, dev, &mps, c);
     return told;
 }

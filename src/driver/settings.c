@@ -20,7 +20,7 @@ static int failed(const struct library *lib, nvmlReturn_t code, const char *what
 {
     int number = library_errno(code);
     if (number == -EACCES)
-        return err_set(e, number, "%s: this needs root", what);
+        return err_set(e, number, "%s: %s", what, driver_missing_privilege());
     return err_set(e, number, "%s: the driver says: %s", what, library_words(lib, code));
 }
 
@@ -65,8 +65,7 @@ static int unlock_clocks(const struct library *lib, nvmlDevice_t dev, struct err
                                                    lib->nvmlDeviceResetMemoryLockedClocks };
     for (size_t i = 0; i < sizeof lift / sizeof *lift; i++) {
         nvmlReturn_t r = lift[i] ? lift[i](dev) : NVML_ERROR_NOT_SUPPORTED;
-        if (r != NVML_SUCCESS && r != NVML_ERROR_NOT_SUPPORTED &&
-            r != NVML_ERROR_FUNCTION_NOT_FOUND)
+        if (r != NVML_SUCCESS && !driver_refused(r)) /* if refused, so was locking them */
             return failed(lib, r, "locked clocks of it cannot be lifted", e);
     }
     return 0;

@@ -2,6 +2,7 @@
 #include <string.h>
 
 #include "base/text.h"
+#include "driver/infer.h"
 #include "driver/state.h"
 
 #define INSTANCES_MAX 64u /* some drivers report too small a number of instances */
@@ -36,36 +37,63 @@ nvmlReturn_t driver_each_gi(struct driver *d, nvmlDevice_t dev, const struct boa
 struct mig_device {
     uint32_t gi, ci;
     nvmlDevice_t handle;
+    char uuid[CARD_UUID_SIZE];
 };
 
-static size_t list_mig_devices(const struct library *lib, nvmlDevice_t dev,
-                               struct mig_device list[INSTANCES_MAX])
+struct mig_devices {
+    struct mig_device list[INSTANCES_MAX];
+    size_t count;
+};
+
+static nvmlReturn_t read_mig_device(const struct library *lib, nvmlDevice_t dev, unsigned int slot,
+                                    struct mig_device *m)
+{
+    nvmlReturn_t r = lib->nvmlDeviceGetMigDeviceHandleByIndex(dev, slot, &m->handle);
+    if (r == NVML_SUCCESS)
+        r = lib->nvmlDeviceGetGpuInstanceId(m->handle, &m->gi);
+    if (r == NVML_SUCCESS)
+        r = lib->nvmlDeviceGetComputeInstanceId(m->handle, &m->ci);
+    return r == NVML_SUCCESS ? lib->nvmlDeviceGetUUID(m->handle, m->uuid, sizeof m->uuid) : r;
+}
+
+/* Lists the devices that can be read. A failure means that there may be others. */
+static nvmlReturn_t list_mig_devices(const struct library *lib, nvmlDevice_t dev,
+                                     struct mig_devices *all)
 {
     unsigned int slots = 0;
-    size_t n = 0;
+    all->count = 0;
     if (!lib->nvmlDeviceGetMaxMigDeviceCount || !lib->nvmlDeviceGetMigDeviceHandleByIndex ||
-        !lib->nvmlDeviceGetGpuInstanceId || !lib->nvmlDeviceGetComputeInstanceId ||
-        lib->nvmlDeviceGetMaxMigDeviceCount(dev, &slots) != NVML_SUCCESS)
-        return 0;
-    for (unsigned int i = 0; i < slots && n < INSTANCES_MAX; i++) {
-        struct mig_device *m = &list[n];
-        if (lib->nvmlDeviceGetMigDeviceHandleByIndex(dev, i, &m->handle) != NVML_SUCCESS)
-            continue; /* slots have gaps */
-        if (lib->nvmlDeviceGetGpuInstanceId(m->handle, &m->gi) == NVML_SUCCESS &&
-            lib->nvmlDeviceGetComputeInstanceId(m->handle, &m->ci) == NVML_SUCCESS)
-            n++;
+        !lib->nvmlDeviceGetGpuInstanceId || !lib->nvmlDeviceGetComputeInstanceId)
+        return NVML_ERROR_FUNCTION_NOT_FOUND;
+    nvmlReturn_t result = lib->nvmlDeviceGetMaxMigDeviceCount(dev, &slots);
+    for (unsigned int i = 0; i < slots && i < INSTANCES_MAX; i++) {
+        nvmlReturn_t r = read_mig_device(lib, dev, i, &all->list[all->count]);
+        if (r == NVML_SUCCESS)
+            all->count++;
+        else if (r != NVML_ERROR_NOT_FOUND && r != NVML_ERROR_INVALID_ARGUMENT) /* empty slot */
+            result = r;
     }
-    return n;
+    /* A container may be granted only some of them. */
+    return result == NVML_ERROR_NO_PERMISSION && all->count ? NVML_SUCCESS : result;
+}
+
+bool driver_has_mig_devices(const struct library *lib, nvmlDevice_t dev)
+{
+    struct mig_devices all;
+    (void)list_mig_devices(lib, dev, &all); /* one is enough */
+    return all.count > 0;
 }
 
 bool driver_mig_uuid(struct driver *d, nvmlDevice_t dev, uint32_t gi, uint32_t ci,
                      char uuid[CARD_UUID_SIZE])
 {
-    struct mig_device list[INSTANCES_MAX];
-    size_t n = list_mig_devices(&d->lib, dev, list);
-    for (size_t i = 0; i < n; i++)
-        if (list[i].gi == gi && list[i].ci == ci)
-            return d->lib.nvmlDeviceGetUUID(list[i].handle, uuid, CARD_UUID_SIZE) == NVML_SUCCESS;
+    struct mig_devices all;
+    (void)list_mig_devices(&d->lib, dev, &all); /* the others do not matter */
+    for (size_t i = 0; i < all.count; i++)
+        if (all.list[i].gi == gi && all.list[i].ci == ci) {
+            memcpy(uuid, all.list[i].uuid, CARD_UUID_SIZE);
+            return true;
+        }
     return false;
 }
 
@@ -99,8 +127,7 @@ struct listing {
     struct driver *d;
     struct known_card *known;
     struct card *card;
-    struct mig_device devices[INSTANCES_MAX];
-    size_t count;
+    struct mig_devices devices;
 };
 
 static struct slice *add_slice(struct card *c, const nvmlGpuInstanceInfo_t *info)
@@ -114,6 +141,15 @@ static struct slice *add_slice(struct card *c, const nvmlGpuInstanceInfo_t *info
     return s;
 }
 
+static void read_device(const struct library *lib, const struct mig_device *m, struct slice *s)
+{
+    s->gi = m->gi;
+    s->ci = m->ci;
+    memcpy(s->uuid, m->uuid, sizeof s->uuid);
+    read_memory(lib, m->handle, s);
+    driver_read_sram(lib, m->handle, s);
+}
+
 static bool add_gi(nvmlGpuInstance_t gi, const nvmlGpuInstanceInfo_t *info, void *arg)
 {
     struct listing *l = arg;
@@ -121,21 +157,47 @@ static bool add_gi(nvmlGpuInstance_t gi, const nvmlGpuInstanceInfo_t *info, void
     driver_learn_cis(l->d, l->known, gi, info->profileId);
     const struct profile *p =
         l->known->boards[1] ? board_profile_by_id(l->known->boards[1], info->profileId) : NULL;
-    for (size_t i = 0; i < l->count; i++) {
-        if (l->devices[i].gi != info->id)
+    for (size_t i = 0; i < l->devices.count; i++) {
+        if (l->devices.list[i].gi != info->id)
             continue;
         struct slice *s = add_slice(l->card, info);
-        s->ci = l->devices[i].ci;
+        read_device(&l->d->lib, &l->devices.list[i], s);
         read_ci(&l->d->lib, gi, p, s);
         s->full = p && s->ci_slices == p->slices;
-        (void)l->d->lib.nvmlDeviceGetUUID(l->devices[i].handle, s->uuid, sizeof s->uuid);
-        read_memory(&l->d->lib, l->devices[i].handle, s);
-        driver_read_sram(&l->d->lib, l->devices[i].handle, s);
         any = true;
     }
     if (!any)
         (void)add_slice(l->card, info);
     return false;
+}
+
+static bool has_all_devices(const struct listing *l)
+{
+    for (size_t i = 0; i < l->devices.count; i++)
+        if (!card_slice(l->card, l->devices.list[i].gi, l->devices.list[i].ci))
+            return false;
+    return true;
+}
+
+/* Listing GPU instances is privileged; querying MIG devices is not. */
+static bool add_fixed_slices(const struct listing *l)
+{
+    const struct library *lib = &l->d->lib;
+    struct card *c = l->card;
+    c->slice_count = 0;
+    for (size_t i = 0; i < l->devices.count; i++) {
+        const struct mig_device *m = &l->devices.list[i];
+        char name[NVML_DEVICE_NAME_V2_BUFFER_SIZE] = "";
+        nvmlDeviceAttributes_t attributes = { .gpuInstanceSliceCount = 0 };
+        struct slice *s = card_add_slice(c);
+        read_device(lib, m, s);
+        (void)lib->nvmlDeviceGetName(m->handle, name, sizeof name); /* either response will do */
+        if (lib->nvmlDeviceGetAttributes_v2)
+            (void)lib->nvmlDeviceGetAttributes_v2(m->handle, &attributes);
+        if (!infer_profile(&c->board, name, &attributes, s))
+            return false;
+    }
+    return c->slice_count && infer_placements(c);
 }
 
 nvmlReturn_t driver_add_slices(struct driver *d, nvmlDevice_t dev, struct known_card *k,
@@ -145,9 +207,17 @@ nvmlReturn_t driver_add_slices(struct driver *d, nvmlDevice_t dev, struct known_
     l->d = d;
     l->known = k;
     l->card = c;
-    l->count = list_mig_devices(&d->lib, dev, l->devices);
-    nvmlReturn_t r =
-        k->boards[1] ? driver_each_gi(d, dev, k->boards[1], add_gi, l) : NVML_ERROR_NOT_SUPPORTED;
+    nvmlReturn_t r = list_mig_devices(&d->lib, dev, &l->devices);
+    if (r != NVML_SUCCESS)
+        return r;
+    r = k->boards[1] ? driver_each_gi(d, dev, k->boards[1], add_gi, l) : NVML_ERROR_NOT_SUPPORTED;
+    if (r == NVML_SUCCESS && !has_all_devices(l))
+        r = NVML_ERROR_NOT_SUPPORTED;
+    c->slices_fixed = driver_refused(r) && add_fixed_slices(l);
+    if (c->slices_fixed)
+        r = NVML_SUCCESS;
+    if (r != NVML_SUCCESS)
+        c->slice_count = 0;
     card_sort_slices(c);
     return r;
 }

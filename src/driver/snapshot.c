@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
 
 #include "base/file.h"
 #include "base/text.h"
@@ -54,25 +55,42 @@ static int32_t numa_node(const struct driver *d, const char *bus_id)
     return (int32_t)strtol(data, NULL, 10);
 }
 
-static nvmlReturn_t identify(struct driver *d, nvmlDevice_t dev, struct card *c,
-                             struct known_card **ret)
+/* A refused query falls back to the earlier response, if the UUID shows that it is the same GPU. */
+static nvmlReturn_t read_pci(struct driver *d, nvmlDevice_t dev, uint32_t index, nvmlPciInfo_t *ret)
+{
+    char uuid[CARD_UUID_SIZE];
+    nvmlReturn_t r = d->lib.nvmlDeviceGetPciInfo_v3(dev, ret);
+    const struct known_card *k = driver_refused(r) ? driver_known_at(d, NULL, index) : NULL;
+    if (!k || d->lib.nvmlDeviceGetUUID(dev, uuid, sizeof uuid) != NVML_SUCCESS ||
+        strcmp(uuid, k->uuid) != 0)
+        return r;
+    text_fit(ret->busId, sizeof ret->busId, k->bus_id);
+    ret->pciDeviceId = k->pci_device_id;
+    return NVML_SUCCESS;
+}
+
+static nvmlReturn_t identify(struct driver *d, nvmlDevice_t dev, uint32_t pci_device_id,
+                             struct card *c, struct known_card **ret)
 {
     char uuid[CARD_UUID_SIZE] = "";
     char name[NVML_DEVICE_NAME_V2_BUFFER_SIZE] = "";
-    nvmlPciInfo_t pci = { .domain = 0 };
-    nvmlReturn_t r = d->lib.nvmlDeviceGetPciInfo_v3(dev, &pci);
-    if (r == NVML_SUCCESS)
-        r = d->lib.nvmlDeviceGetUUID(dev, uuid, sizeof uuid);
-    if (r == NVML_SUCCESS)
-        r = d->lib.nvmlDeviceGetName(dev, name, sizeof name);
-    if (r != NVML_SUCCESS)
+    const struct known_card *before = driver_known_at(d, c->bus_id, -1);
+    nvmlReturn_t r = d->lib.nvmlDeviceGetUUID(dev, uuid, sizeof uuid);
+    if (before && driver_refused(r))
+        text_fit(uuid, sizeof uuid, before->uuid);
+    else if (r != NVML_SUCCESS)
+        return r;
+    r = d->lib.nvmlDeviceGetName(dev, name, sizeof name);
+    if (driver_refused(r))
+        text_fit(name, sizeof name, before ? before->name : "NVIDIA GPU");
+    else if (r != NVML_SUCCESS)
         return r;
     struct known_card *k = driver_know(d, uuid, c->bus_id);
     if (!k->name[0])
         k->numa_node = numa_node(d, c->bus_id);
     (void)snprintf(k->name, sizeof k->name, "%s", name);
     (void)snprintf(k->bus_id, sizeof k->bus_id, "%s", c->bus_id);
-    k->pci_device_id = pci.pciDeviceId;
+    k->pci_device_id = pci_device_id;
     k->index = c->index;
     memcpy(c->uuid, k->uuid, sizeof c->uuid);
     *ret = k;
@@ -134,13 +152,33 @@ static void read_sensors(const struct library *lib, nvmlDevice_t dev, struct car
 static nvmlReturn_t read_mode(const struct library *lib, nvmlDevice_t dev, struct card *c)
 {
     unsigned int now = 0, pending = 0;
-    if (!lib->nvmlDeviceGetMigMode)
-        return NVML_SUCCESS;
-    nvmlReturn_t r = lib->nvmlDeviceGetMigMode(dev, &now, &pending);
+    nvmlReturn_t r = lib->nvmlDeviceGetMigMode ? lib->nvmlDeviceGetMigMode(dev, &now, &pending)
+                                               : NVML_ERROR_NOT_SUPPORTED;
+    if (r != NVML_SUCCESS && driver_has_mig_devices(lib, dev)) {
+        c->mig_capable = c->mig_now = c->mig_pending = true;
+        return r;
+    }
     c->mig_capable = r == NVML_SUCCESS;
     c->mig_now = now == NVML_DEVICE_MIG_ENABLE;
     c->mig_pending = pending == NVML_DEVICE_MIG_ENABLE;
     return r == NVML_ERROR_NOT_SUPPORTED ? NVML_SUCCESS : r;
+}
+
+/* See the note at nvmlDeviceGetMemoryInfo in NVIDIA's nvml.h. */
+static bool is_numa_node(const struct library *lib, nvmlDevice_t dev)
+{
+    unsigned int node;
+    return lib->nvmlDeviceGetNumaNodeId && lib->nvmlDeviceGetNumaNodeId(dev, &node) == NVML_SUCCESS;
+}
+
+/* The driver may omit the processes of other containers, and under WSL2 those of Windows. */
+static bool has_invisible_users(const struct driver *d)
+{
+    static const char initial[] = "pid:[4026531836]"; /* the kernel's PROC_PID_INIT_INO */
+    char own[64] = "";
+    auto_free char *dxg = file_under(d->driver_root, "/dev/dxg");
+    return access(dxg, F_OK) == 0 ||
+           (readlink("/proc/self/ns/pid", own, sizeof own - 1) > 0 && strcmp(own, initial) != 0);
 }
 
 static void read_card(struct driver *d, nvmlDevice_t dev, struct known_card *k, struct card *c)
@@ -160,6 +198,7 @@ static void read_card(struct driver *d, nvmlDevice_t dev, struct known_card *k, 
     driver_read_meters(&d->lib, dev, c);
     driver_learn_links(d, dev, k, c->mig_now);
     c->board.mem_bytes = c->mem_total_bytes;
+    c->mem_unattributed = is_numa_node(&d->lib, dev) || has_invisible_users(d);
     c->numa_node = k->numa_node;
     if (k->numa_node >= 0)
         c->known |= KNOW_NUMA;
@@ -224,7 +263,7 @@ static void add_card(struct driver *d, unsigned int index, const struct driver_s
     driver_at(d, at);
     nvmlReturn_t r = d->lib.nvmlDeviceGetHandleByIndex_v2(index, &dev);
     if (r == NVML_SUCCESS)
-        r = d->lib.nvmlDeviceGetPciInfo_v3(dev, &pci);
+        r = read_pci(d, dev, index, &pci);
     if (r != NVML_SUCCESS) {
         fail_card(d, c, r);
         return;
@@ -236,7 +275,7 @@ static void add_card(struct driver *d, unsigned int index, const struct driver_s
         skip_card(d, c, skip, n);
         return;
     }
-    r = identify(d, dev, c, &k);
+    r = identify(d, dev, pci.pciDeviceId, c, &k);
     if (r != NVML_SUCCESS)
         fail_card(d, c, r);
     else if (driver_skips(skip, n, k->uuid, NULL, index))

@@ -78,6 +78,11 @@ void driver_at(struct driver *d, const char *card);
 /* To be told each code that may say that the driver went away under us; gives it back. */
 nvmlReturn_t driver_heard(struct driver *d, nvmlReturn_t code);
 
+/* Whether a call was denied, unsupported or missing, which says nothing about the GPU's health. */
+bool driver_refused(nvmlReturn_t code);
+/* What the caller lacks after NO_PERMISSION: "this needs root", or the capability if it is root. */
+const char *driver_missing_privilege(void);
+
 /* The entry of a card, made when there is none. Valid until the next one is made. */
 struct known_card *driver_know(struct driver *d, const char *uuid, const char *bus_id);
 struct known_card *driver_known_at(struct driver *d, const char *bus_id, int64_t index);
@@ -115,7 +120,9 @@ void driver_read_sram(const struct library *lib, nvmlDevice_t mig, struct slice 
 /* meters.c: what of them the driver tells at once; activity.c has the others. */
 void driver_read_meters(const struct library *lib, nvmlDevice_t dev, struct card *c);
 
-/* slice.c: fills c->slices. Returns the first failure that says something of the card. */
+/* slice.c: whether the GPU has a MIG device, which proves that MIG is enabled. */
+bool driver_has_mig_devices(const struct library *lib, nvmlDevice_t dev);
+/* Fills c->slices; leaves it empty on failure, because a partial list would look like a removal. */
 nvmlReturn_t driver_add_slices(struct driver *d, nvmlDevice_t dev, struct known_card *k,
                                struct card *c);
 /* Calls `each` for every GPU instance until it returns true. */

@@ -21,14 +21,24 @@ struct doing {
     struct step s;             /* as asked; gi, ci and uuid are filled in */
 };
 
+static unsigned int virtualization_mode(const struct doing *w)
+{
+    unsigned int mode;
+    bool known = w->dev && w->lib->nvmlDeviceGetVirtualizationMode &&
+                 w->lib->nvmlDeviceGetVirtualizationMode(w->dev, &mode) == NVML_SUCCESS;
+    return known ? mode : NVML_GPU_VIRTUALIZATION_MODE_NONE;
+}
+
 /* "cannot create gpu0/2g.20gb@4: <why>", with the errno for an NVML code. */
 static int refuse(const struct doing *w, nvmlReturn_t code, struct err *e)
 {
     AUTO(text) struct text what = TEXT_INIT;
     step_add_text(&what, &w->s);
     int number = library_errno(driver_heard(w->d, code));
+    if (driver_refused(code) && virtualization_mode(w) == NVML_GPU_VIRTUALIZATION_MODE_VGPU)
+        return err_set(e, number, "cannot %s: only the hypervisor can partition a vGPU", what.buf);
     if (number == -EACCES)
-        return err_set(e, number, "cannot %s: this needs root", what.buf);
+        return err_set(e, number, "cannot %s: %s", what.buf, driver_missing_privilege());
     return err_set(e, number, "cannot %s: the driver says: %s", what.buf,
                    library_words(w->lib, code));
 }
@@ -376,11 +386,9 @@ static int store_mig(struct doing *w, struct err *e)
 
 static bool is_a_guest(const struct doing *w)
 {
-    unsigned int mode = NVML_GPU_VIRTUALIZATION_MODE_NONE;
-    return w->lib->nvmlDeviceGetVirtualizationMode &&
-           w->lib->nvmlDeviceGetVirtualizationMode(w->dev, &mode) == NVML_SUCCESS &&
-           (mode == NVML_GPU_VIRTUALIZATION_MODE_PASSTHROUGH ||
-            mode == NVML_GPU_VIRTUALIZATION_MODE_VGPU);
+    unsigned int mode = virtualization_mode(w);
+    return mode == NVML_GPU_VIRTUALIZATION_MODE_PASSTHROUGH ||
+           mode == NVML_GPU_VIRTUALIZATION_MODE_VGPU;
 }
 
 /* Where the links are known, by PCI address; those behind switches are not told apart. */
@@ -438,6 +446,7 @@ static int reset_card(struct doing *w, struct err *e)
     bool guest = is_a_guest(w);
     memcpy(bus_id, w->known->bus_id, sizeof bus_id);
     driver_release(w->d);
+    w->dev = NULL; /* handles end with the library */
     int code = driver_run_reset(w->d, w->s.card_uuid, bus_id, &failed);
     int back = driver_ready(w->d, e);
     if (back < 0)

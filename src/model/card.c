@@ -5,6 +5,16 @@
 
 #include "base/text.h"
 
+bool card_memory_attributable(const struct card *c)
+{
+    /* Older drivers cannot report that a GPU is a NUMA node. */
+    static const char *const coherent[] = { "GH200", "GB200", "GB300", "GB10" };
+    for (size_t i = 0; i < sizeof coherent / sizeof *coherent; i++)
+        if (strstr(c->board.name, coherent[i]))
+            return false;
+    return c->known & KNOW_PROCESSES && !c->mem_unattributed;
+}
+
 void card_done(struct card *c)
 {
     free(c->slices);

@@ -142,7 +142,10 @@ struct card {
     struct board board; /* geometry; profile_count 0 where the driver does not tell it now */
     bool mig_capable;
     bool mig_now, mig_pending; /* mode current, and after the next reset */
-    unsigned int known;        /* enum card_known bits */
+    /* Only its MIG devices can be listed: they cannot be changed, and placements are inferred. */
+    bool slices_fixed;
+    bool mem_unattributed; /* see card_memory_attributable */
+    unsigned int known;    /* enum card_known bits */
     uint64_t mem_total_bytes, mem_used_bytes;
     uint32_t temperature_c, power_mw, power_limit_mw, load_percent;
     struct card_settings settings;
@@ -157,6 +160,13 @@ struct card {
     struct card_peer peers[CARD_PEERS_MAX];
     uint64_t xid_last; /* last XID event seen on it; 0: none since the watch began */
 };
+
+/*
+ * Whether all memory in use belongs to listed processes, so that any other is a leak. False where
+ * Linux manages the GPU's memory and caches pages in it (GH200, GB200), and where some users of
+ * the GPU are invisible (containers, WSL2).
+ */
+bool card_memory_attributable(const struct card *c);
 
 /* What lies between two cards; an unknown pair counts as the farthest. */
 #define CARD_PATH_FARTHEST 50u

@@ -212,6 +212,8 @@ json_t *card_to_json(const struct card *c)
     json_put_bool(j, "mig_capable", c->mig_capable);
     json_put_bool(j, "mig_now", c->mig_now);
     json_put_bool(j, "mig_pending", c->mig_pending);
+    json_put_bool(j, "slices_fixed", c->slices_fixed);
+    json_put_bool(j, "mem_unattributed", c->mem_unattributed);
     put_readings(j, c);
     json_put(j, "signs", signs_to_json(c));
     json_put(j, "meters", meters_to_json(&c->meters));
@@ -268,6 +270,8 @@ static int read_card(json_t *j, struct card *c, struct err *e)
     c->mig_capable = fields_bool(&f, "mig_capable", false);
     c->mig_now = fields_bool(&f, "mig_now", false);
     c->mig_pending = fields_bool(&f, "mig_pending", false);
+    c->slices_fixed = fields_bool(&f, "slices_fixed", false);
+    c->mem_unattributed = fields_bool(&f, "mem_unattributed", false);
     c->xid_last = fields_u64(&f, "xid_last", FIELD_OPTIONAL, 0, INT64_MAX, 0);
     read_readings(&f, c);
     json_t *board = fields_object(&f, "board", FIELD_REQUIRED);
@@ -507,6 +511,7 @@ static json_t *inventory_card_to_json(const struct inventory_card *c)
     json_put_bool(j, "laid_out", c->laid_out);
     json_put_bool(j, "no_turn", c->no_turn);
     json_put_bool(j, "mode_stays", c->mode_stays);
+    json_put_bool(j, "mig_refused", c->mig_refused);
     json_put_bool(j, "changing", c->changing);
     json_put_bool(j, "no_cuts", c->no_cuts);
     json_put_text(j, "in_the_way", c->in_the_way[0] ? c->in_the_way : NULL);
@@ -579,6 +584,7 @@ static int inventory_card_from_json(json_t *j, struct inventory_card *c, struct 
     c->laid_out = fields_bool(&f, "laid_out", false);
     c->no_turn = fields_bool(&f, "no_turn", false);
     c->mode_stays = fields_bool(&f, "mode_stays", false);
+    c->mig_refused = fields_bool(&f, "mig_refused", false);
     c->changing = fields_bool(&f, "changing", false);
     c->no_cuts = fields_bool(&f, "no_cuts", false);
     fields_copy(&f, "in_the_way", FIELD_OPTIONAL, c->in_the_way, sizeof c->in_the_way);

@@ -74,11 +74,12 @@ struct inventory_card {
     bool owners_known; /* false without a daemon */
     bool quarantined;  /* takes nothing; `quarantine` says why */
     char quarantine[160];
-    bool laid_out;   /* its slices are an administrator's: jobs use them, and cut nothing */
-    bool no_turn;    /* its MIG mode changes with a reboot alone; till then it serves as it is */
-    bool mode_stays; /* the same for now: a process has it open, or a change failed */
-    bool changing;   /* its layout is being changed; what stays of it serves on */
-    bool no_cuts;    /* for a while nothing is cut: a new layout waits for it, or a cut failed */
+    bool laid_out;    /* its slices are an administrator's: jobs use them, and cut nothing */
+    bool no_turn;     /* its MIG mode changes with a reboot alone; till then it serves as it is */
+    bool mode_stays;  /* the same for now: a process has it open, or a change failed */
+    bool mig_refused; /* the driver denied or does not support the last MIG change */
+    bool changing;    /* its layout is being changed; what stays of it serves on */
+    bool no_cuts;     /* for a while nothing is cut: a new layout waits for it, or a cut failed */
     char in_the_way
         [200];          /* of a change that is not tried for now: who has it open, or what failed */
     char reserved[160]; /* why it takes nobody new for a while (maintenance, a new layout); "" */

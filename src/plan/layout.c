@@ -458,7 +458,7 @@ static bool refuse_card(struct planning *p, int mig)
         refuse(p, LAYOUT_UNREACHABLE, REASON_CARD_ILL, card_health_word(c->health), c->trouble);
     else if (mig == 1 && !c->mig_capable)
         refuse(p, LAYOUT_INVALID, REASON_CARD_NO_MIG, "", board_short_name(&c->board));
-    else if (mig == 1 && c->mig_now && !(c->known & KNOW_SLICES))
+    else if (mig == 1 && c->mig_now && (c->slices_fixed || !(c->known & KNOW_SLICES)))
         refuse(p, LAYOUT_UNREACHABLE, REASON_SLICES_HIDDEN, "", "");
     return p->ret->verdict != LAYOUT_AS_WANTED;
 }

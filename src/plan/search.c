@@ -260,7 +260,8 @@ static bool parts_are_enough(const struct stock *s, const struct request *r)
                      c->closed != CLOSED_QUARANTINE;
         if (there && !c->left_out && stock_card_gives_share(c, r))
             return true;
-        if (there && stock_card_gives_slices(c) && request_fits(r, c->board, fits) &&
+        bool fixed = c->whole_only || c->from->card.slices_fixed;
+        if (there && !fixed && stock_card_gives_slices(c) && request_fits(r, c->board, fits) &&
             fits[0].dominant_ppm < PPM)
             return true;
     }
@@ -372,13 +373,14 @@ static void offer_card(struct choice *best, struct stock_card *c, const struct r
         return;
     size_t n = request_fits(r, c->board, fits);
     size_t rank = 0;
+    bool whole_only = c->whole_only && r->kind == REQUEST_NEED;
     for (size_t i = 0; i < n; i++) {
         if (best->card && fits[i].dominant_ppm > best->dominant)
             return;
         if (fits[i].dominant_ppm < PPM || fits[rank].dominant_ppm < PPM)
             rank = i; /* all of a card is all of a card, in one piece or as a slice */
         struct choice whole;
-        if (fits[i].profile && !c->no_slices && stock_card_gives_slices(c)) {
+        if (fits[i].profile && !whole_only && !c->no_slices && stock_card_gives_slices(c)) {
             struct choice base = { .card = c,
                                    .profile = fits[i].profile,
                                    .ci = instance_part(r->profile, fits[i].profile),
@@ -387,7 +389,7 @@ static void offer_card(struct choice *best, struct stock_card *c, const struct r
                                    .fit = (uint32_t)rank,
                                    .ordinal = c->from->card.ordinal };
             offer_profile(best, &base);
-        } else if (!fits[i].profile && !parts_only && whole_choice(c, r, &whole)) {
+        } else if (!fits[i].profile && (whole_only || !parts_only) && whole_choice(c, r, &whole)) {
             whole.fit = (uint32_t)rank;
             offer(best, &whole);
         }

@@ -108,6 +108,8 @@ static void open_card(struct stock_card *c, const struct inventory *inv, size_t 
     c->closed = closed_for(c->from, rules, ban, view);
     c->no_cuts = ban == BAN_NEW_CUTS || c->from->laid_out || (c->from->no_cuts && !view.nobody);
     c->mig = c->from->card.mig_now;
+    c->whole_only = !view.nobody && !c->mig && c->from->mode == MODE_AUTO &&
+                    (c->from->mig_refused || c->from->no_turn);
     if (c->closed)
         return; /* nobody looks further */
     c->held = hold_counts(&c->from->holder, view);

@@ -45,6 +45,7 @@ struct stock_card {
     size_t index;             /* in the inventory */
     enum card_closed closed;  /* CLOSED_RESERVED: by the rules of this question, too */
     bool left_out;            /* not of the kind that the question is about: kinds.h */
+    bool whole_only;          /* MIG cannot be enabled: a request for memory gets the whole GPU */
     bool no_cuts;             /* BAN_NEW_CUTS, or an administrator's layout */
     bool no_whole, no_slices; /* kept for others: place_kept */
     bool keeps_more;

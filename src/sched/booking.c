@@ -567,6 +567,7 @@ static uint64_t room_key(const struct inventory *inv)
                                c->no_turn,
                                c->no_cuts,
                                c->mode_stays,
+                               c->mig_refused,
                                c->laid_out };
         for (size_t k = 0; k < sizeof facts / sizeof *facts; k++)
             h = h << 1 | (h >> 63 ^ facts[k]);

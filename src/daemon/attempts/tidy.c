@@ -18,6 +18,7 @@
 /* So much an empty slice or card may have in use: the driver's own, by generation and mode. */
 #define SLICE_OWN_BYTES (UINT64_C(512) << 20)
 #define CARD_OWN_BYTES (UINT64_C(1536) << 20)
+#define COMPUTE_PROHIBITED 2u
 #define MORE_BYTES (UINT64_C(256) << 20) /* than when it was seen empty */
 
 static bool is_on(const struct job *j, const char *uuid)
@@ -97,7 +98,10 @@ static uint64_t left_on_card(const struct card_memory *m)
 {
     const struct card *c = &m->last;
     uint64_t own = m->idle_known ? m->idle_used_bytes + MORE_BYTES : CARD_OWN_BYTES;
-    bool told = c->known & KNOW_MEMORY && c->known & KNOW_PROCESSES;
+    uint64_t reserved;
+    if (!meters_get(&c->meters, METER_MEM_RESERVED_BYTES, &reserved) && own < CARD_OWN_BYTES)
+        own = CARD_OWN_BYTES; /* the older query counts the driver's reserve as used */
+    bool told = c->known & KNOW_MEMORY && card_memory_attributable(c);
     return told && !c->process_count && c->mem_used_bytes > own ? c->mem_used_bytes : 0;
 }
 
@@ -106,7 +110,7 @@ static uint64_t left_on_slice(const struct card_memory *m, const struct placed *
 {
     const struct card *c = &m->last;
     const struct slice *s = card_slice(c, item->gi, item->ci);
-    if (!s || !s->mem_known || !(c->known & KNOW_PROCESSES) || !s->full)
+    if (!s || !s->mem_known || !card_memory_attributable(c) || !s->full)
         return 0;
     for (size_t i = 0; i < c->process_count; i++)
         if (c->processes[i].gi == item->gi)
@@ -181,8 +185,8 @@ static bool settings_wait(struct job *j, int64_t waited_us)
             continue;
         unsigned int differ = differing(m);
         bool unlock = may_have_locked(j, m->row.uuid);
-        if (!differ && !unlock)
-            continue;
+        if (!differ && (!unlock || waited_us > RESTORE_WAIT_US))
+            continue; /* unlocking is a precaution: nothing shows that clocks are locked */
         if (waited_us > RESTORE_WAIT_US) {
             auto_free char *why = text_fmt(
                 "#%" PRIu64 " changed its clocks or compute mode, and they could not be restored",
@@ -226,6 +230,17 @@ static void take_restored(struct daemon *d, struct card_memory *m,
         mark_unlocked(d, m->row.uuid);
 }
 
+/*
+ * A failed restore disables a GPU only if the job is known to have left it changed. A setting that
+ * divvyd may not change was not changed by its job either, but by the host's administrator.
+ */
+static bool failure_is_harmless(const struct card_memory *m, int code,
+                                const struct driver_restore *what)
+{
+    bool refused = code == -EACCES || code == -ENOTSUP;
+    return !what->known || (refused && m->last.settings.compute_mode != COMPUTE_PROHIBITED);
+}
+
 void tidy_restored(struct daemon *d, int code, const struct driver_restore *what,
                    const struct err *why)
 {
@@ -243,7 +258,11 @@ void tidy_restored(struct daemon *d, int code, const struct driver_restore *what
         children_refresh(cards_children(d));
         return;
     }
-    if (code < 0) {
+    if (code < 0 && failure_is_harmless(m, code, what)) {
+        log_line(LOG_WARN, "gpu%u keeps its current settings: %s", m->row.ordinal, why->text);
+        learn_settings(d, m);
+        mark_unlocked(d, m->row.uuid);
+    } else if (code < 0) {
         auto_free char *words = text_fmt("between two owners: %s", why->text);
         cards_quarantine(d, what->uuid, words);
     } else {

@@ -282,6 +282,35 @@ static struct card_memory *see_card(struct daemon *d, const struct card *c)
     return m;
 }
 
+/* A failed listing is no evidence that a slice is gone. */
+static void keep_last_slices(const struct card_memory *m, struct card *c)
+{
+    for (size_t i = 0; i < m->last.slice_count; i++) {
+        struct slice *s = card_add_slice(c);
+        *s = m->last.slices[i];
+        s->mem_known = s->load_known = false;
+        s->meters = (struct meters){ .known = 0 };
+    }
+}
+
+/* Prefers recorded placements to inferred ones; all or none, because a mix could overlap. */
+static void recall_placements(const struct daemon *d, struct card *c)
+{
+    for (size_t i = 0; i < c->slice_count; i++) {
+        const struct slice *s = &c->slices[i];
+        const struct slice_row *row = cards_slice(d, c->uuid, s->gi, s->ci);
+        if (!row || row->profile_id != s->profile_id || strcmp(row->uuid, s->uuid) != 0)
+            return;
+    }
+    for (size_t i = 0; i < c->slice_count; i++) {
+        struct slice *s = &c->slices[i];
+        const struct slice_row *row = cards_slice(d, c->uuid, s->gi, s->ci);
+        s->start = row->start;
+        s->ci_start = row->ci_start;
+    }
+    card_sort_slices(c);
+}
+
 /* Puts what one card showed into the picture, unless it is older than what we did to it. */
 static void take_card(struct daemon *d, struct card *c, struct now taken)
 {
@@ -298,6 +327,10 @@ static void take_card(struct daemon *d, struct card *c, struct now taken)
     c->xid_last = m->last.xid_last; /* no snapshot has it */
     if (c->health != CARD_OK)
         recall_board(m, c);
+    else if (c->slices_fixed)
+        recall_placements(d, c);
+    else if (c->mig_now && !(c->known & KNOW_SLICES))
+        keep_last_slices(m, c);
     card_done(&m->last);
     m->last = *c;
     memset(c, 0, sizeof *c);

@@ -16,6 +16,18 @@ static void expect_no_driver(const struct daemon *d, struct card *c)
     (void)snprintf(c->trouble, sizeof c->trouble, "%.159s", d->cards->trouble); /* cut */
 }
 
+/* Without the list of GPU instances, no placement is known to be free. */
+static void mark_fixed_slices(struct inventory_card *c)
+{
+    const struct card *gpu = &c->card;
+    if (gpu->health != CARD_OK || !gpu->mig_now || (gpu->known & KNOW_SLICES && !gpu->slices_fixed))
+        return;
+    c->no_cuts = true;
+    text_fit(c->in_the_way, sizeof c->in_the_way,
+             "the driver does not list its GPU instances; that needs CAP_SYS_ADMIN or the "
+             "mig/config capability");
+}
+
 static void fill_card(struct daemon *d, const struct card_memory *m, struct inventory_card *ret)
 {
     card_copy(&m->last, &ret->card);
@@ -25,6 +37,7 @@ static void fill_card(struct daemon *d, const struct card_memory *m, struct inve
     ret->mode = m->row.mode;
     ret->owners_known = true;
     ret->no_turn = m->row.no_turn;
+    mark_fixed_slices(ret);
     const char *why = m->row.quarantine[0] ? m->row.quarantine : m->lock_trouble;
     ret->quarantined = why[0] != '\0';
     memcpy(ret->quarantine, why, sizeof ret->quarantine);

@@ -24,6 +24,7 @@ struct obstacle {
     pid_t pid;         /* who has it open; 0: nobody was found, or it is something else */
     uint32_t looks;    /* at him, so far */
     uint32_t failures; /* of a change there, one after the other */
+    bool refused;      /* not permitted or not supported; remembered until a change succeeds */
     bool again;        /* it may be tried again; kept for `failures` */
     int64_t look_us;   /* CLOCK_BOOTTIME: the next look at him, or the next try */
     int64_t try_us;    /* tried again then, though he is there: he may be stopped by now; 0: not */
@@ -240,6 +241,7 @@ void obstacles_failed(struct daemon *d, const struct apply *a)
     uint32_t gi = what == OBSTACLE_SLICE ? s->gi : NOT_AN_INSTANCE;
     struct obstacle *o = find_or_add(d, s->card_uuid, what, gi);
     o->failures++;
+    o->refused = a->code == -EACCES || a->code == -ENOTSUP;
     int64_t again_us = clock_now().boot_us + obstacle_wait_us(o->failures);
     o->try_us = knows_ahead(d) ? 0 : again_us;
     if (a->code != -EBUSY || what == OBSTACLE_CUTS || !look_for_holder(d, o)) {
@@ -287,6 +289,8 @@ void obstacles_mark(struct daemon *d)
     for (size_t i = 0; d->obstacles && i < d->obstacles->count; i++) {
         const struct obstacle *o = &d->obstacles->list[i];
         struct inventory_card *c = inventory_uuid(cards_inventory(d), o->card_uuid);
+        if (c && o->refused)
+            c->mig_refused = true;
         if (c && !o->again)
             mark(c, o);
     }

@@ -11,6 +11,9 @@
  *     nobody was found          the change is tried again after 5 s, then 10 s, 20 s
  *     something else failed     and so on, up to 10 minutes; once it is done all is well
  *
+ * After a change that is not permitted or not supported (a container, a vGPU guest), only
+ * requests for a slice try again; requests for memory get the whole GPU.
+ *
  * With mode_services.h somebody who stays is met only when they are stopped, and may be
  * one of them: then it is tried again, too. Nothing of it is stored: a divvyd that starts
  * looks again.
