@@ -291,10 +291,42 @@ static const struct field maintenance_fields[] = {
     { NULL },
 };
 
+bool config_xids_has(const struct config_xids *xids, uint64_t number)
+{
+    for (size_t i = 0; i < xids->count; i++)
+        if (xids->numbers[i] == number)
+            return true;
+    return false;
+}
+
+static int read_xids(const struct yaml_node *n, const struct field *f, void *place, struct err *e)
+{
+    struct config_health *h = place;
+    bool fatal = strcmp(f->key, "fatal_xids") == 0;
+    struct config_xids *xids = fatal ? &h->fatal_xids : &h->ignore_xids;
+    if (n->kind != YAML_IS_LIST || n->count > CONFIG_XIDS_MAX)
+        return yaml_node_fail(n, e, "%s is a list of at most %u XID numbers, such as [109]", f->key,
+                              CONFIG_XIDS_MAX);
+    xids->count = 0;
+    for (const struct yaml_node *item = n->first; item; item = item->next) {
+        uint64_t number;
+        int r = yaml_node_u64(item, 1, 9999, &number, e);
+        if (r < 0)
+            return r;
+        if (config_xids_has(fatal ? &h->ignore_xids : &h->fatal_xids, number))
+            return yaml_node_fail(
+                item, e, "XID %s is in both ignore_xids and fatal_xids; remove one", item->text);
+        xids->numbers[xids->count++] = (uint32_t)number;
+    }
+    return 0;
+}
+
 static const struct field health_fields[] = {
     { "quarantine", read_either, offsetof(struct config_health, quarantine),
       .choices = switch_words },
     { "resets", read_either, offsetof(struct config_health, resets), .choices = switch_words },
+    { "ignore_xids", read_xids, 0 },
+    { "fatal_xids", read_xids, 0 },
     { NULL },
 };
 

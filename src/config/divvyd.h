@@ -110,10 +110,20 @@ enum config_docker {
     DOCKER_PULL, /* and it may fetch others */
 };
 
+#define CONFIG_XIDS_MAX 64u
+
+struct config_xids {
+    uint32_t numbers[CONFIG_XIDS_MAX];
+    size_t count;
+};
+
+bool config_xids_has(const struct config_xids *xids, uint64_t number);
+
 /* What follows when a card or a slice is ill; divvy.yaml's health. */
 struct config_health {
     bool quarantine; /* it takes no jobs; true */
     bool resets;     /* an empty card that wants a reset gets one; false */
+    struct config_xids ignore_xids, fatal_xids; /* overrides of the XID catalog; disjoint */
 };
 
 /* What `divvy maintenance` stops and starts again. */

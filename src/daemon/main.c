@@ -435,6 +435,8 @@ static void on_fault(struct daemon *d, const struct driver_event *ev)
                        .pid = ev->pid,
                        .wall_us = clock_now().wall_us };
     memcpy(f.card_uuid, ev->uuid, sizeof f.card_uuid);
+    if (xid_has_severity(ev->xid) && ev->severity != EVENT_ERROR)
+        f.action = XID_IGNORED; /* the driver's recovery action still applies */
     cards_note_xid(d, &f);
     cards_tell_fault(d, &f);
     health_fault(d, &f);
@@ -444,8 +446,12 @@ static void on_event(void *ctx, const struct driver_event *ev)
 {
     struct daemon *d = ctx;
     if (ev->xid)
-        log_line(LOG_WARN, "XID %llu on %s", (unsigned long long)ev->xid, ev->bus_id);
-    if (ev->xid)
+        log_line(LOG_WARN, "%s %llu on %s%s", ev->nvswitch ? "SXid" : "XID",
+                 (unsigned long long)ev->xid, ev->bus_id,
+                 ev->severity == EVENT_NONFATAL ? " (not fatal)" : "");
+    if (ev->nvswitch && ev->severity == EVENT_ERROR)
+        health_switch_fault(d, ev->xid);
+    else if (ev->xid && !ev->nvswitch)
         on_fault(d, ev);
     children_refresh(cards_children(d));
 }

@@ -144,10 +144,53 @@ static void recovery(const struct facts *f, struct findings *ret)
                                     ONE_OR_MORE(s.count, "has", "have"), t.buf);
     finding_why(x, "The kernel's log says what happened.");
     finding_next(x, LOG);
-    if (action == RECOVERY_REBOOT)
+    struct health h = { .cause = FAULT_RECOVERY, .number = action };
+    if (action == RECOVERY_IMEX_DOMAIN)
+        finding_next(x, "systemctl status nvidia-imex");
+    else if (health_cleared_by(&h) == CLEARED_BY_REBOOT)
         finding_next(x, "sudo reboot");
     else
         finding_next(x, "sudo nvidia-smi --gpu-reset -i %s", s.numbers.buf);
+}
+
+static bool is_outside_fabric(const struct facts *f, size_t i)
+{
+    enum card_fabric fabric = card_at(f, i)->signs.fabric;
+    return fabric == FABRIC_PENDING || fabric == FABRIC_FAILED;
+}
+
+static void fabric_not_ready(const struct facts *f, struct findings *ret)
+{
+    AUTO(some_cards) struct some_cards s = SOME_CARDS_INIT;
+    if (!some_cards(f, is_outside_fabric, &s))
+        return;
+    struct finding *x = finding_add(ret, "%s %s not joined the NVLink fabric", s.names.buf,
+                                    ONE_OR_MORE(s.count, "has", "have"));
+    finding_why(x,
+                "Registration %s, so CUDA fails with 'system not yet initialized' (802). The "
+                "fabric manager must run on the host and match the driver's version, %s.",
+                card_at(f, s.first)->signs.fabric == FABRIC_FAILED ? "failed" : "is in progress",
+                f->inv.driver_version);
+    finding_next(x, "systemctl status nvidia-fabricmanager");
+    finding_next(x, "sudo systemctl enable --now nvidia-fabricmanager");
+}
+
+static bool has_pending_pages(const struct facts *f, size_t i)
+{
+    const struct card *c = card_at(f, i);
+    return (c->known & KNOW_RETIRED) && c->signs.retire_pending;
+}
+
+static void pages_pending(const struct facts *f, struct findings *ret)
+{
+    AUTO(some_cards) struct some_cards s = SOME_CARDS_INIT;
+    if (!some_cards(f, has_pending_pages, &s))
+        return;
+    struct finding *x = finding_add(ret, "%s %s a reboot to retire faulty memory pages",
+                                    s.names.buf, ONE_OR_MORE(s.count, "needs", "need"));
+    finding_why(x, "Until then a program that uses one of these pages can fail.");
+    finding_next(x, "nvidia-smi -q -d PAGE_RETIREMENT -i %s", s.numbers.buf);
+    finding_next(x, "sudo reboot");
 }
 
 static bool has_errors(const struct facts *f, size_t i)
@@ -277,11 +320,13 @@ static void memory_leak(const struct facts *f, struct findings *ret)
 
 const struct rule card_rules[] = {
     { "cards-closed", SEVERITY_BROKEN, cards_closed },
+    { "fabric-not-ready", SEVERITY_BROKEN, fabric_not_ready },
     { "card-lost", SEVERITY_TROUBLE, card_lost },
     { "card-hangs", SEVERITY_TROUBLE, card_hangs },
     { "reset-required", SEVERITY_TROUBLE, reset_required },
     { "rows-failed", SEVERITY_TROUBLE, rows_failed },
     { "rows-pending", SEVERITY_TROUBLE, rows_pending },
+    { "pages-pending", SEVERITY_TROUBLE, pages_pending },
     { "compute-prohibited", SEVERITY_TROUBLE, compute_prohibited },
     { "memory-leak", SEVERITY_TROUBLE, memory_leak },
     { "recovery", SEVERITY_TROUBLE, recovery },

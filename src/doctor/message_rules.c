@@ -6,6 +6,7 @@
 #include "doctor/lines.h"
 #include "doctor/room.h"
 #include "doctor/shell.h"
+#include "driver/kernel_line.h"
 #include "health/xid.h"
 #include "words/health.h"
 
@@ -211,6 +212,16 @@ static const struct card *card_of(const struct facts *f, const char *line)
     return NULL;
 }
 
+static void add_switch_error(uint64_t number, struct findings *ret)
+{
+    AUTO(text) struct text t = TEXT_INIT;
+    words_add_fault(&t, FAULT_SXID, number);
+    struct finding *x = finding_add(ret, "%s", t.buf);
+    finding_why(x, "Jobs that use several GPUs can fail until the GPUs and NVSwitches are reset.");
+    finding_next(x, "sudo journalctl -u nvidia-fabricmanager");
+    finding_next(x, "sudo reboot");
+}
+
 /* "NVRM: Xid (PCI:0000:07:00): 79, pid=812, …" */
 SAYS(xid)
 {
@@ -219,6 +230,12 @@ SAYS(xid)
     const struct xid *known = xid_find(number);
     const struct card *c = card_of(f, l->text);
     AUTO(text) struct text t = TEXT_INIT;
+    enum event_severity severity = kernel_line_severity(l->text);
+    bool nvswitch = strstr(l->text, "SXid (") != NULL;
+    if (nvswitch && severity == EVENT_ERROR)
+        add_switch_error(number, ret);
+    if (nvswitch || (xid_has_severity(number) && severity == EVENT_NONFATAL))
+        return;
     if (!number || known->class == XID_NOTE)
         return; /* another one beside it says more */
     words_add_fault(&t, FAULT_XID, number);

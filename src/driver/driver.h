@@ -154,12 +154,20 @@ int driver_limit_memory(struct driver *d, const char *uuid, const char *cgroup, 
 /* Takes such limits away on all cards: before the cgroup goes, since later nobody can. */
 int driver_unlimit_memory(struct driver *d, const char *cgroup, struct err *e);
 
+enum event_severity {
+    EVENT_UNRATED = 0, /* from NVML, which reports only the number */
+    EVENT_NONFATAL,    /* the kernel log says so */
+    EVENT_ERROR,       /* any other line of the kernel log */
+};
+
 struct driver_event {
     char uuid[CARD_UUID_SIZE]; /* "" where it could not be told */
     char bus_id[CARD_BUS_ID_SIZE];
     uint64_t xid;    /* an XID error; 0: the MIG configuration changed */
     uint32_t gi, ci; /* NOT_AN_INSTANCE: the whole card */
     pid_t pid;       /* that the kernel's log names; 0: none */
+    enum event_severity severity;
+    bool nvswitch; /* `xid` is an SXid, and `bus_id` the address of an NVSwitch */
 };
 
 /*

@@ -72,6 +72,20 @@ static pid_t read_pid(const char *s)
     return take_number(&s, 10, INT32_MAX, &pid) ? (pid_t)pid : 0;
 }
 
+enum event_severity kernel_line_severity(const char *text)
+{
+    enum event_severity severity = EVENT_UNRATED;
+    /* The last word counts: a process name, which its user chooses, comes before it. */
+    for (const char *s = text; (s = strchr(s, ' '));) {
+        s++;
+        if (take(&s, "Nonfatal") || take(&s, "Non-fatal"))
+            severity = EVENT_NONFATAL;
+        else if (take(&s, "Fatal"))
+            severity = EVENT_ERROR;
+    }
+    return severity;
+}
+
 /* "(PCI:0000:01:00 GPU-I:05 GPU-CI:00): 94, pid=7194, …" */
 static bool read_xid(const char *s, struct driver_event *ev)
 {
@@ -83,7 +97,18 @@ static bool read_xid(const char *s, struct driver_event *ev)
         !take_number(&s, 10, XID_MAX, &ev->xid) || !ev->xid)
         return false;
     ev->pid = read_pid(s);
+    if (kernel_line_severity(s) == EVENT_NONFATAL)
+        ev->severity = EVENT_NONFATAL;
     return true;
+}
+
+/* "3: SXid (PCI:0000:05:00.0): 12028, Non-fatal, …"; lines without a severity only add data. */
+static bool read_sxid(const char *s, struct driver_event *ev)
+{
+    uint64_t index;
+    ev->nvswitch = true;
+    return take_number(&s, 10, UINT32_MAX, &index) && take(&s, ": SXid ") &&
+           kernel_line_severity(s) != EVENT_UNRATED && read_xid(s, ev);
 }
 
 static bool read_lost(const char *s, struct driver_event *ev)
@@ -100,15 +125,21 @@ bool kernel_line_number(const char *line, uint64_t *ret)
 
 bool kernel_line_fault(const char *line, struct driver_event *ret)
 {
-    struct driver_event ev = { .gi = NOT_AN_INSTANCE, .ci = NOT_AN_INSTANCE };
+    struct driver_event ev = { .gi = NOT_AN_INSTANCE,
+                               .ci = NOT_AN_INSTANCE,
+                               .severity = EVENT_ERROR };
     uint64_t level, number;
     const char *s = line;
     if (!take_head(&s, &level, &number) || level >= BY_PROGRAMS)
         return false;
     s += strcspn(s, ";");
-    if (!take(&s, ";NVRM: "))
-        return false;
-    bool is = take(&s, "Xid ") ? read_xid(s, &ev) : take(&s, "GPU ") && read_lost(s, &ev);
+    bool is = false;
+    if (take(&s, ";NVRM: Xid "))
+        is = read_xid(s, &ev);
+    else if (take(&s, ";NVRM: GPU "))
+        is = read_lost(s, &ev);
+    else if (take(&s, ";nvidia-nvswitch"))
+        is = read_sxid(s, &ev);
     if (is)
         *ret = ev;
     return is;

@@ -60,6 +60,9 @@
     F(nvmlDeviceGetMemoryErrorCounter, (nvmlDevice_t, U, U, U, ULL *))                             \
     F(nvmlDeviceGetNumaNodeId, (nvmlDevice_t, U *))                                                \
     F(nvmlDeviceGetAttributes_v2, (nvmlDevice_t, nvmlDeviceAttributes_t *))                        \
+    F(nvmlDeviceGetGpuFabricInfo, (nvmlDevice_t, nvmlGpuFabricInfo_t *))                           \
+    F(nvmlDeviceGetGpuFabricInfoV, (nvmlDevice_t, nvmlGpuFabricInfoV_t *))                         \
+    F(nvmlDeviceGetRetiredPagesPendingStatus, (nvmlDevice_t, U *))                                 \
     F(nvmlDeviceGetRemappedRows, (nvmlDevice_t, U *, U *, U *, U *))                               \
     F(nvmlDeviceGetCurrentClocksEventReasons, (nvmlDevice_t, ULL *))                               \
     F(nvmlDeviceGetCurrentClocksThrottleReasons, (nvmlDevice_t, ULL *))                            \

@@ -2,6 +2,8 @@
 
 #include <string.h>
 
+#include "model/health.h"
+
 static bool agree(uint64_t a, uint64_t b, uint64_t unknown)
 {
     return a == b || a == unknown || b == unknown;
@@ -11,12 +13,14 @@ static bool same(const struct driver_event *a, const struct driver_event *b)
 {
     return a->xid == b->xid && strcmp(a->bus_id, b->bus_id) == 0 &&
            agree((uint64_t)a->pid, (uint64_t)b->pid, 0) && agree(a->gi, b->gi, NOT_AN_INSTANCE) &&
-           agree(a->ci, b->ci, NOT_AN_INSTANCE);
+           agree(a->ci, b->ci, NOT_AN_INSTANCE) && agree(a->severity, b->severity, EVENT_UNRATED);
 }
 
 /* What one source did not know of it, the other may. */
 static void complete(struct driver_event *ev, const struct driver_event *more)
 {
+    if (ev->severity == EVENT_UNRATED)
+        ev->severity = more->severity;
     if (!ev->pid)
         ev->pid = more->pid;
     if (ev->gi == NOT_AN_INSTANCE)
@@ -42,11 +46,18 @@ void reports_add(struct reports *r, const struct driver_event *ev)
     r->waiting[r->count++] = *ev;
 }
 
+/* The log line that follows an NVML event decides whether an NVLink error is fatal. */
+static bool adds_severity(const struct driver_event *earlier, const struct driver_event *ev)
+{
+    return xid_has_severity(ev->xid) && earlier->severity == EVENT_UNRATED &&
+           ev->severity == EVENT_ERROR;
+}
+
 static bool is_new(struct reports *r, const struct driver_event *ev, int64_t now_boot_us)
 {
     for (size_t i = 0; i < REPORTS_MAX; i++)
         if (r->recent_boot_us[i] && now_boot_us - r->recent_boot_us[i] <= REPORTS_SAME_US &&
-            same(&r->recent[i], ev))
+            same(&r->recent[i], ev) && !adds_severity(&r->recent[i], ev))
             return false;
     r->recent[r->next] = *ev;
     r->recent_boot_us[r->next] = now_boot_us;

@@ -47,6 +47,8 @@ void event_put(json_t *j, const struct driver_event *ev)
     json_put_u64(j, "gi", ev->gi);
     json_put_u64(j, "ci", ev->ci);
     json_put_i64(j, "pid", ev->pid);
+    json_put_u64(j, "severity", ev->severity);
+    json_put_bool(j, "nvswitch", ev->nvswitch);
 }
 
 int event_from_json(json_t *j, struct driver_event *ret, struct err *e)
@@ -59,6 +61,9 @@ int event_from_json(json_t *j, struct driver_event *ret, struct err *e)
     ev.xid = fields_u64(&f, "xid", FIELD_OPTIONAL, 0, UINT64_MAX, 0);
     ev.gi = (uint32_t)fields_u64(&f, "gi", FIELD_OPTIONAL, 0, UINT32_MAX, NOT_AN_INSTANCE);
     ev.ci = (uint32_t)fields_u64(&f, "ci", FIELD_OPTIONAL, 0, UINT32_MAX, NOT_AN_INSTANCE);
+    ev.severity =
+        (enum event_severity)fields_u64(&f, "severity", FIELD_OPTIONAL, 0, EVENT_ERROR, 0);
+    ev.nvswitch = fields_bool(&f, "nvswitch", false);
     ev.pid = (pid_t)fields_i64(&f, "pid", FIELD_OPTIONAL, 0, INT32_MAX, 0);
     int code = fields_close(&f, FIELDS_OPEN);
     if (code == 0)

@@ -47,12 +47,22 @@ static bool came_with(const struct health_sight *s, const struct fault *f, uint6
     return false;
 }
 
+static enum xid_class own_class(const struct fault *f)
+{
+    enum xid_class class = xid_find(f->number)->class;
+    if (f->action == XID_IGNORED)
+        return XID_NOTE;
+    return f->action == XID_FORCED && class != XID_REBOOT ? XID_RESET : class;
+}
+
 /* An error of two bits is followed by what became of it. */
 static enum xid_class class_of(const struct health_sight *s, const struct fault *f)
 {
-    if (f->number == 48 && came_with(s, f, 94) && !came_with(s, f, 95) && !came_with(s, f, 64))
+    bool double_bit = f->number == 48 || (f->number == 171 && came_with(s, f, 48));
+    if (double_bit && f->action == XID_BY_CATALOG && came_with(s, f, 94) && !came_with(s, f, 95) &&
+        !came_with(s, f, 64))
         return XID_CONTAINED;
-    return xid_find(f->number)->class;
+    return own_class(f);
 }
 
 /* Did somebody's program meet one of its own kind of faults on the part of `of`, within a day? */
@@ -107,10 +117,14 @@ static enum health_state state_by(const struct health_sight *s, const struct hea
     case FAULT_HOT:
     case FAULT_POWER:
         return s->now_wall_us - f->fault.wall_us < HEALTH_SLOW_US ? HEALTH_OK : HEALTH_DEGRADED;
+    case FAULT_RETIRE_PENDING:
     case FAULT_REMAP_PENDING:
         return HEALTH_DEGRADED;
+    case FAULT_SXID: /* it names no GPU; those that lose a link report their own XID */
+        return HEALTH_SUSPECT;
     case FAULT_RECOVERY:
-        return f->fault.number <= RECOVERY_DRAIN_AND_RESET ? HEALTH_SICK : HEALTH_SUSPECT;
+        return health_recovery_disables(f->fault.number) ? HEALTH_SICK : HEALTH_SUSPECT;
+    case FAULT_FABRIC:
     case FAULT_REMAP_FAILED:
     case FAULT_BY_HAND:
         return HEALTH_SICK;
@@ -171,14 +185,21 @@ void health_judge(const struct health_sight *s, struct health *ret_card, struct 
 
 bool health_fault_lasts(const struct fault *f)
 {
-    enum xid_class class = xid_find(f->number)->class;
+    enum xid_class class = own_class(f);
     return f->kind != FAULT_XID || class == XID_RESET || class == XID_REBOOT || class == XID_LOOK;
 }
 
 bool health_fault_ends_with_reset(const struct fault *f)
 {
-    enum xid_class class = xid_find(f->number)->class;
-    return f->kind == FAULT_XID && (class == XID_RESET || class == XID_REBOOT);
+    enum xid_class class = f->action == XID_FORCED ? XID_RESET : xid_find(f->number)->class;
+    return f->kind == FAULT_SXID ||
+           (f->kind == FAULT_XID && (class == XID_RESET || class == XID_REBOOT));
+}
+
+bool health_recovery_disables(uint64_t action)
+{
+    return action != RECOVERY_NONE && action != RECOVERY_IMEX_DOMAIN &&
+           action <= RECOVERY_SYSTEM_REBOOT;
 }
 
 static enum health_cleared cleared_recovery(uint64_t action)
@@ -188,6 +209,8 @@ static enum health_cleared cleared_recovery(uint64_t action)
     case RECOVERY_DRAIN_AND_RESET:
         return CLEARED_BY_RESET;
     case RECOVERY_REBOOT:
+    case RECOVERY_BUS_RESET:
+    case RECOVERY_SYSTEM_REBOOT:
         return CLEARED_BY_REBOOT;
     default:
         return CLEARED_BY_ITSELF;
@@ -209,6 +232,10 @@ enum health_cleared health_cleared_by(const struct health *h)
     case FAULT_REMAP_FAILED:
     case FAULT_BY_HAND:
         return CLEARED_BY_HAND;
+    case FAULT_SXID:
+    case FAULT_RETIRE_PENDING:
+        return CLEARED_BY_REBOOT;
+    case FAULT_FABRIC:
     case FAULT_NONE:
     case FAULT_HOT:
     case FAULT_POWER:
@@ -219,6 +246,13 @@ enum health_cleared health_cleared_by(const struct health *h)
         break;
     }
     return CLEARED_BY_ITSELF;
+}
+
+bool health_fault_is_conclusive(const struct fault *f)
+{
+    return f->kind == FAULT_GONE || f->kind == FAULT_FABRIC ||
+           (f->kind == FAULT_XID && own_class(f) == XID_REBOOT) ||
+           (f->kind == FAULT_RECOVERY && cleared_recovery(f->number) == CLEARED_BY_REBOOT);
 }
 
 bool health_may_take_out(size_t others, size_t cards)

@@ -42,6 +42,9 @@ bool health_fault_lasts(const struct fault *f);
 /* Is it over when the card was reset? */
 bool health_fault_ends_with_reset(const struct fault *f);
 
+/* Whether this recovery action (enum card_recovery) takes a GPU out of service. */
+bool health_recovery_disables(uint64_t action);
+
 enum health_cleared {
     CLEARED_BY_ITSELF = 0, /* as soon as its sign is gone */
     CLEARED_BY_RESET,
@@ -57,6 +60,8 @@ enum health_cleared health_cleared_by(const struct health *h);
  * always; when more than a third would go at once, it is less likely that the cards are ill.
  */
 bool health_may_take_out(size_t others, size_t cards);
+/* Whether no job can run after this fault, so that the limit above does not apply. */
+bool health_fault_is_conclusive(const struct fault *f);
 
 /* Are these two reports of one event, as the driver and the kernel's log tell it? */
 bool health_same_event(const struct fault *a, const struct fault *b);

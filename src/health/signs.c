@@ -2,6 +2,8 @@
 
 #include <string.h>
 
+#include "health/judge.h"
+
 /* Bits of card_signs.slowdown, as NVML has them. */
 #define SLOW_BY_HEAT (0x20u | 0x40u)
 #define SLOW_BY_BRAKE 0x80u
@@ -61,6 +63,13 @@ static int ask(const struct card *c, const struct health_pardon *p, enum fault_k
         return told(c, KNOW_ECC, s->ecc_uncorrected > p->signs.ecc_uncorrected);
     case FAULT_UNREPORTED:
         return told(c, KNOW_REPORTS, s->unreported);
+    case FAULT_RETIRE_PENDING:
+        return told(c, KNOW_RETIRED, s->retire_pending);
+    case FAULT_FABRIC:
+        *ret_number = s->fabric;
+        return c->health != CARD_OK ? -1
+                                    : s->fabric == FABRIC_PENDING || s->fabric == FABRIC_FAILED;
+    case FAULT_SXID:
     case FAULT_NONE:
     case FAULT_XID:
     case FAULT_BY_HAND:
@@ -110,7 +119,8 @@ bool health_sign_over(const struct card *c, const struct health_pardon *p, const
         return c->health == CARD_OK && !(s && is_broken(s, p));
     }
     int now = ask(c, p, f->kind, &number);
-    bool other = f->kind == FAULT_RECOVERY ? number != f->number : number < f->number;
+    bool other = f->kind == FAULT_RECOVERY || f->kind == FAULT_FABRIC ? number != f->number
+                                                                      : number < f->number;
     return now == 0 || (now == 1 && other); /* fewer errors than before are new ones */
 }
 
@@ -119,5 +129,6 @@ bool health_sign_shows_reset(const struct fault *f)
     if (f->gi != NOT_AN_INSTANCE)
         return false;
     return f->kind == FAULT_GONE || f->kind == FAULT_REMAP_PENDING || f->kind == FAULT_ECC ||
-           (f->kind == FAULT_RECOVERY && f->number != RECOVERY_DRAIN_P2P);
+           (f->kind == FAULT_RECOVERY && f->number != RECOVERY_DRAIN_P2P &&
+            health_recovery_disables(f->number));
 }

@@ -63,9 +63,7 @@ static const struct xid list[] = {
     { 157, 157, XID_NOTE, .words = "" },
     { 158, 158, XID_RESET, false, true, "fatal timeout" },
     { 159, 159, XID_LOOK, .words = "" },
-    { 160, 160, XID_RESET, false, true, "" },
-    { 161, 161, XID_NOTE, .words = "" },
-    { 162, 162, XID_RESET, false, true, "" },
+    { 160, 162, XID_NOTE, .words = "" },
     { 171, 171, XID_RESET, true, true, "uncorrectable error in the GPU's memory" },
     { 172, 172, XID_RESET, true, true, "uncorrectable error inside the GPU" },
 };

@@ -50,6 +50,7 @@ enum card_known {
     KNOW_RECOVERY = 1 << 12,
     KNOW_SLOWDOWN = 1 << 13,
     KNOW_REPORTS = 1 << 14,
+    KNOW_RETIRED = 1 << 15,
 };
 
 /* What the driver wants done with a card after a fault, by its own numbers. */
@@ -59,6 +60,17 @@ enum card_recovery {
     RECOVERY_REBOOT,
     RECOVERY_DRAIN_P2P,
     RECOVERY_DRAIN_AND_RESET,
+    RECOVERY_IMEX_DOMAIN,
+    RECOVERY_BUS_RESET,
+    RECOVERY_SYSTEM_REBOOT,
+};
+
+/* Registration with an NVLink fabric. While it is pending or failed, CUDA fails with error 802. */
+enum card_fabric {
+    FABRIC_NONE = 0, /* no fabric, or not reported */
+    FABRIC_PENDING,
+    FABRIC_FAILED,
+    FABRIC_READY,
 };
 
 /* What a card says of its own health; each with a bit in `known`. */
@@ -66,9 +78,11 @@ struct card_signs {
     uint64_t ecc_uncorrected; /* errors since the driver was loaded, or the card was reset */
     uint32_t rows_correctable, rows_uncorrectable; /* rows of memory that were replaced */
     bool remap_pending, remap_failed;
-    uint32_t recovery; /* enum card_recovery; later drivers may have more */
-    uint64_t slowdown; /* why its clocks are low: bits as NVML's clocks event reasons */
-    bool unreported;   /* neither the driver nor the kernel's log would tell of an error */
+    bool retire_pending;     /* faulty pages await retirement (GPUs before Ampere) */
+    enum card_fabric fabric; /* needs no bit */
+    uint32_t recovery;       /* enum card_recovery; later drivers may have more */
+    uint64_t slowdown;       /* why its clocks are low: bits as NVML's clocks event reasons */
+    bool unreported;         /* neither the driver nor the kernel's log would tell of an error */
 };
 
 /* What was set on a card, and stays when the process that set it is gone. */

@@ -21,6 +21,9 @@ static const char *const fault_words[FAULT_KINDS] = {
     [FAULT_GONE] = "gone",
     [FAULT_BY_HAND] = "by_hand",
     [FAULT_UNREPORTED] = "unreported",
+    [FAULT_FABRIC] = "fabric",
+    [FAULT_SXID] = "sxid",
+    [FAULT_RETIRE_PENDING] = "retire_pending",
 };
 
 const char *health_state_word(enum health_state s)
@@ -48,4 +51,9 @@ enum fault_kind fault_of(const char *word)
 {
     int i = WORD_FIND(word, fault_words);
     return i >= 0 ? (enum fault_kind)i : FAULT_NONE;
+}
+
+bool xid_has_severity(uint64_t number)
+{
+    return number >= 144 && number <= 150;
 }

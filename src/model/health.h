@@ -32,21 +32,32 @@ enum fault_kind {
     FAULT_NONE = 0,
     FAULT_XID, /* number */
     FAULT_ECC, /* number: errors that could not be corrected, since the driver was loaded */
-    FAULT_REMAP_PENDING, /* rows of memory are replaced with the next reset */
-    FAULT_REMAP_FAILED,  /* and there are none left to replace them */
-    FAULT_RECOVERY,      /* number: what the driver asks for (enum card_recovery) */
-    FAULT_HOT,           /* slower, because it is too hot */
-    FAULT_POWER,         /* slower, because its power is braked from outside */
-    FAULT_SILENT,        /* the driver does not answer for it */
-    FAULT_GONE,          /* fell off the bus, or is not listed any more */
-    FAULT_BY_HAND,       /* an administrator took it out */
-    FAULT_UNREPORTED,    /* nobody would tell of its errors */
+    FAULT_REMAP_PENDING,  /* rows of memory are replaced with the next reset */
+    FAULT_REMAP_FAILED,   /* and there are none left to replace them */
+    FAULT_RECOVERY,       /* number: what the driver asks for (enum card_recovery) */
+    FAULT_HOT,            /* slower, because it is too hot */
+    FAULT_POWER,          /* slower, because its power is braked from outside */
+    FAULT_SILENT,         /* the driver does not answer for it */
+    FAULT_GONE,           /* fell off the bus, or is not listed any more */
+    FAULT_BY_HAND,        /* an administrator took it out */
+    FAULT_UNREPORTED,     /* nobody would tell of its errors */
+    FAULT_FABRIC,         /* number: FABRIC_PENDING or FABRIC_FAILED */
+    FAULT_SXID,           /* number: a fatal error of an NVSwitch in this machine */
+    FAULT_RETIRE_PENDING, /* faulty memory pages are retired with the next reboot */
     FAULT_KINDS,
+};
+
+/* How one XID report is handled. */
+enum xid_action {
+    XID_BY_CATALOG = 0,
+    XID_IGNORED, /* not fatal, or the administrator ignores this number */
+    XID_FORCED,  /* the administrator wants a reset after this number */
 };
 
 struct fault {
     enum fault_kind kind;
     uint64_t number;
+    enum xid_action action;
     char card_uuid[CARD_UUID_SIZE];
     uint32_t gi, ci; /* NOT_AN_INSTANCE: the whole card */
     pid_t pid;       /* of the process that it names; 0: none */
@@ -70,5 +81,8 @@ bool health_takes_jobs(enum health_state s);
 const char *fault_word(enum fault_kind k);
 /* NULL, or one of a later version: none. */
 enum fault_kind fault_of(const char *word);
+
+/* Whether this XID is a fault only if the kernel log marks the report as fatal (NVLink 5). */
+bool xid_has_severity(uint64_t number);
 
 #endif

@@ -74,6 +74,7 @@ struct inventory_card {
     bool owners_known; /* false without a daemon */
     bool quarantined;  /* takes nothing; `quarantine` says why */
     char quarantine[160];
+    bool undecided;   /* unhealthy, but in service because too many GPUs failed at once */
     bool laid_out;    /* its slices are an administrator's: jobs use them, and cut nothing */
     bool no_turn;     /* its MIG mode changes with a reboot alone; till then it serves as it is */
     bool mode_stays;  /* the same for now: a process has it open, or a change failed */

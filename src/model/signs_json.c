@@ -1,5 +1,14 @@
 #include "model/signs_json.h"
 
+#include "base/word.h"
+
+static const char *const fabric_words[] = {
+    [FABRIC_NONE] = "none",
+    [FABRIC_PENDING] = "pending",
+    [FABRIC_FAILED] = "failed",
+    [FABRIC_READY] = "ready",
+};
+
 static void put_flag(json_t *j, const char *key, bool known, bool value)
 {
     json_put(j, key, known ? json_boolean(value) : json_null());
@@ -23,6 +32,8 @@ json_t *signs_to_json(const struct card *c)
     put_number(j, "recovery", c->known & KNOW_RECOVERY, s->recovery);
     put_number(j, "slowdown", c->known & KNOW_SLOWDOWN, s->slowdown);
     put_flag(j, "unreported", c->known & KNOW_REPORTS, s->unreported);
+    put_flag(j, "retire_pending", c->known & KNOW_RETIRED, s->retire_pending);
+    json_put_text(j, "fabric", s->fabric ? fabric_words[s->fabric] : NULL);
     return j;
 }
 
@@ -57,6 +68,10 @@ int signs_from_json(json_t *j, struct card *c, struct err *e)
     uint64_t recovery = read_number(&f, "recovery", UINT32_MAX);
     uint64_t slowdown = read_number(&f, "slowdown", INT64_MAX);
     read_rows(&f, c);
+    int fabric = WORD_FIND(fields_text(&f, "fabric", FIELD_OPTIONAL, 32), fabric_words);
+    c->signs.fabric = fabric < 0 ? FABRIC_NONE : (enum card_fabric)fabric;
+    c->signs.retire_pending = fields_bool(&f, "retire_pending", false);
+    c->known |= json_is_boolean(json_object_get(j, "retire_pending")) ? KNOW_RETIRED : 0u;
     c->signs.unreported = fields_bool(&f, "unreported", false);
     c->known |= json_is_boolean(json_object_get(j, "unreported")) ? KNOW_REPORTS : 0u;
     c->known |= (ecc != UINT64_MAX ? KNOW_ECC : 0u) |

@@ -18,6 +18,9 @@ static void add_recovery(struct text *t, uint64_t action)
         [RECOVERY_REBOOT] = "a reboot of this machine",
         [RECOVERY_DRAIN_P2P] = "an end of all traffic between it and other cards",
         [RECOVERY_DRAIN_AND_RESET] = "a reset once it is empty",
+        [RECOVERY_IMEX_DOMAIN] = "a recovery of its IMEX domain",
+        [RECOVERY_BUS_RESET] = "a reset of its PCIe bus",
+        [RECOVERY_SYSTEM_REBOOT] = "a reboot of the whole system",
     };
     if (action < sizeof asks / sizeof *asks)
         text_addf(t, "the driver asks for %s", asks[action]);
@@ -38,11 +41,17 @@ void words_add_fault(struct text *t, enum fault_kind kind, uint64_t number)
         [FAULT_GONE] = "the driver has lost it",
         [FAULT_BY_HAND] = "an administrator took it out",
         [FAULT_UNREPORTED] = "neither the driver nor the kernel's log reports its errors",
+        [FAULT_RETIRE_PENDING] = "faulty pages of its memory are retired with the next reboot",
     };
     if (kind == FAULT_XID)
         add_xid(t, number);
     else if (kind == FAULT_RECOVERY)
         add_recovery(t, number);
+    else if (kind == FAULT_SXID)
+        text_addf(t, "SXid %" PRIu64 " (fatal NVSwitch error)", number);
+    else if (kind == FAULT_FABRIC)
+        text_addf(t, "its NVLink fabric registration %s (check nvidia-fabricmanager)",
+                  number == FABRIC_FAILED ? "failed" : "is in progress");
     else if (kind == FAULT_ECC)
         text_addf(t, "%" PRIu64 " memory error%s that could not be corrected", number,
                   number == 1 ? "" : "s");

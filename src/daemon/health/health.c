@@ -43,6 +43,28 @@ static void patient_free(struct daemon *d, struct patient *p)
     free(p);
 }
 
+static enum xid_action configured_action(const struct daemon *d, const struct fault *f)
+{
+    if (f->kind == FAULT_XID && config_xids_has(&d->config.health.ignore_xids, f->number))
+        return XID_IGNORED;
+    if (f->kind == FAULT_XID && config_xids_has(&d->config.health.fatal_xids, f->number))
+        return XID_FORCED;
+    return f->action;
+}
+
+/*
+ * Applies the current overrides to a recorded fault. They can return a GPU to service, but a
+ * report that was harmless when it arrived (not `lasts`) stays harmless.
+ */
+static void update_action(const struct daemon *d, struct fault_row *row)
+{
+    struct fault *f = &row->fault;
+    f->action = XID_BY_CATALOG;
+    f->action = configured_action(d, f);
+    if (!row->lasts && health_fault_lasts(f))
+        f->action = XID_IGNORED;
+}
+
 struct fault_row *patient_enter(struct patient *p, const struct fault_row *row)
 {
     ARRAY_ROOM(p->rows, p->alloc, p->count + 1);
@@ -205,6 +227,14 @@ static void count_others(const struct daemon *d, const struct patient *p, size_t
         *ret_cards += cards_at(d, i)->row.pool == POOL_QUEUE;
 }
 
+static bool has_conclusive_fault(const struct patient *p)
+{
+    for (size_t i = 0; i < p->count; i++)
+        if (health_fault_is_conclusive(&p->rows[i].fault))
+            return true;
+    return false;
+}
+
 /* A card that the driver has lost is gone, whoever decides what. */
 static void decide(struct daemon *d, struct patient *p, const struct card_memory *m)
 {
@@ -214,10 +244,15 @@ static void decide(struct daemon *d, struct patient *p, const struct card_memory
         p->asks = false;
         return;
     }
+    bool conclusive = has_conclusive_fault(p);
+    if (conclusive && p->asks) {
+        p->asks = false;
+        cards_changed(d);
+    }
     if (p->out_wall_us || p->asks)
         return;
     count_others(d, p, &others, &cards);
-    p->asks = m->last.health == CARD_OK && !health_may_take_out(others, cards);
+    p->asks = !conclusive && m->last.health == CARD_OK && !health_may_take_out(others, cards);
     if (!p->asks)
         p->out_wall_us = clock_now().wall_us;
     else
@@ -235,6 +270,8 @@ void patient_look(struct daemon *d, struct patient *p)
     const struct card *c = &m->last;
     struct health card, was = p->health;
     auto_free struct health *slices = mem_new((c->slice_count + 1) * sizeof *slices);
+    for (size_t i = 0; i < p->count; i++)
+        update_action(d, &p->rows[i]);
     judge(d, p, c, &card, slices);
     p->health = card;
     bool changed = take_slices(d, p, c, slices);
@@ -292,7 +329,7 @@ static bool is_known(struct daemon *d, struct patient *p, const struct fault_row
                      f->gi == new->fault.gi && f->ci == new->fault.ci &&
                      row->job_id == new->job_id &&llabs(new->fault.wall_us - f->wall_us) < AGAIN_US;
         bool others = row->job_id && new->job_id && row->job_id != new->job_id;
-        if (others || (!again && !health_same_event(f, &new->fault)))
+        if (others || row->lasts != new->lasts || (!again && !health_same_event(f, &new->fault)))
             continue;
         bool more = (f->gi == NOT_AN_INSTANCE && new->fault.gi != NOT_AN_INSTANCE) ||
                     (!f->pid && new->fault.pid) || (!row->job_id && new->job_id);
@@ -313,7 +350,6 @@ static bool is_known(struct daemon *d, struct patient *p, const struct fault_row
 static void add_row(struct daemon *d, struct patient *p, struct fault_row *row)
 {
     struct err e = ERR_INIT;
-    row->lasts = health_fault_lasts(&row->fault);
     if (turn_write(d))
         wrote(store_add_fault(d->store, row, &e), &e);
     (void)patient_enter(p, row);
@@ -336,17 +372,33 @@ void health_fault(struct daemon *d, const struct fault *f)
     if (!m)
         return; /* it was never seen */
     struct patient *p = patient_of(d, f->card_uuid);
+    row.fault.action = configured_action(d, f);
+    row.lasts = health_fault_lasts(&row.fault);
     find_place(d, m, &row);
     find_job(d, &row);
     bool whose = row.fault.gi != NOT_AN_INSTANCE || !m->last.mig_now ||
                  xid_find(f->number)->class != XID_CONTAINED; /* else it is not known */
-    if (f->kind == FAULT_XID && whose)
+    if (f->kind == FAULT_XID && whose && row.fault.action != XID_IGNORED)
         faults_note(d, &row.fault);
     if (!is_known(d, p, &row))
         add_row(d, p, &row);
     patient_look(d, p);
     record_log(d, true);
     record_save(d); /* with it: else it would be news again for the next divvyd */
+}
+
+void health_switch_fault(struct daemon *d, uint64_t number)
+{
+    struct fault f = { .kind = FAULT_SXID,
+                       .number = number,
+                       .gi = NOT_AN_INSTANCE,
+                       .ci = NOT_AN_INSTANCE,
+                       .wall_us = clock_now().wall_us };
+    for (size_t i = 0; i < cards_count(d); i++) {
+        text_fit(f.card_uuid, sizeof f.card_uuid, cards_at(d, i)->row.uuid);
+        if (cards_at(d, i)->present)
+            health_fault(d, &f);
+    }
 }
 
 /* ---- what the cards say ---- */
@@ -389,7 +441,7 @@ static void look_at(struct daemon *d, const struct card_memory *m)
     end_signs(d, p, &m->last);
     size_t n = health_signs(&m->last, &p->pardon, clock_now().wall_us, signs);
     for (size_t i = 0; i < n; i++) {
-        struct fault_row row = { .fault = signs[i], .uid = (uid_t)-1 };
+        struct fault_row row = { .fault = signs[i], .lasts = true, .uid = (uid_t)-1 };
         text_fit(row.fault.card_uuid, sizeof row.fault.card_uuid, m->row.uuid);
         row.generation = generation_of(d, &row.fault);
         if (!has_sign(p, &signs[i]))
@@ -465,7 +517,8 @@ void health_mark(struct daemon *d)
     for (size_t i = 0; d->health && i < inv->card_count; i++) {
         struct inventory_card *c = &inv->cards[i];
         const struct patient *p = patient_of(d, c->card.uuid);
-        bool stays_in = patient_stays_in(d, p);
+        bool stays_in = patient_stays_in(d, p) && c->card.health == CARD_OK;
+        c->undecided = p->asks;
         mark_part(&c->part, &p->health, stays_in);
         close_card(c);
         for (size_t k = 0; k < c->card.slice_count; k++) {
@@ -483,7 +536,7 @@ void health_mark(struct daemon *d)
 
 static int load_one(const struct fault_row *row, void *arg)
 {
-    (void)patient_enter(patient_of(arg, row->fault.card_uuid), row);
+    update_action(arg, patient_enter(patient_of(arg, row->fault.card_uuid), row));
     return 0;
 }
 

@@ -41,6 +41,8 @@ void health_restore(struct daemon *d, struct health_room *take);
 
 /* Something happened. Told by the driver and by the kernel's log it counts once. */
 void health_fault(struct daemon *d, const struct fault *f);
+/* A fatal NVSwitch error (SXid); it is recorded for every GPU, because it names none. */
+void health_switch_fault(struct daemon *d, uint64_t number);
 /* How far the kernel's log was read for them in this boot: what came since then is not known. */
 uint64_t health_logged(const struct daemon *d);
 /* A snapshot was taken into the picture: what do the cards say of themselves? */
