@@ -33,7 +33,8 @@ static const struct argp_option options[] = {
       "also write a tar archive for those who help you, without names of people", 1 },
     { "board", 'B', "NAME", 0, "judge commands for this kind of card, which need not be here", 1 },
     { "verbose", 'v', NULL, 0, "also list what could not be looked at", 1 },
-    { "wait", 'w', "TIME", 0, "how long the driver may take to answer (default 10s)", 1 },
+    { "wait", 'w', "TIME", 0,
+      "how long the driver may take to answer (default 10s per GPU, 2m to start)", 1 },
     { 0 },
 };
 
@@ -41,7 +42,7 @@ struct doctor_call {
     bool verbose;
     const char *bundle; /* a file to write; NULL */
     const char *board;  /* a board's key, for commands that are meant for another machine; NULL */
-    int64_t patience_us;
+    int64_t patience_us, start_us;
     char *const *words; /* what is to be judged instead of the machine; NULL: nothing is */
     bool quoted;        /* it came after --, and is a command */
 };
@@ -61,6 +62,7 @@ static error_t parse(int key, char *arg, struct argp_state *state)
         c->verbose = true;
         return 0;
     case 'w':
+        c->start_us = 0;
         if (text_parse_duration(arg, "--wait", &c->patience_us, &e) < 0)
             verb_refuse("%s", e.text);
         return 0;
@@ -128,7 +130,9 @@ static void look(const struct session *s, const struct doctor_call *c, struct fa
     ssize_t len = readlink("/proc/self/exe", self, sizeof self - 1);
     self[len > 0 ? len : 0] = '\0';
     char *child[] = { self, (char *)"doctor", (char *)CHILD, NULL };
-    struct gather_options o = { .child = child, .patience_us = c->patience_us };
+    struct gather_options o = { .child = child,
+                                .patience_us = c->patience_us,
+                                .start_us = c->start_us };
     gather(&o, ret);
     ask_daemon(s, ret);
     facts_name_cards(ret);
@@ -202,7 +206,7 @@ int verb_doctor(struct session *s, int argc, char **argv)
 {
     AUTO(facts) struct facts f = FACTS_INIT;
     AUTO(findings) struct findings found = FINDINGS_INIT;
-    struct doctor_call c = { .patience_us = 10 * CLOCK_SECOND };
+    struct doctor_call c = { .patience_us = 10 * CLOCK_SECOND, .start_us = DRIVER_START_US };
     struct verb_words words = { .options = options,
                                 .parser = parse,
                                 .args = "[FILE...]\n-- COMMAND...",

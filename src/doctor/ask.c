@@ -16,16 +16,22 @@ struct asking {
     const struct gather_options *options;
     struct driver_skip skips[HANGING_MAX];
     size_t skip_count;
+    int64_t limit_us; /* that applied to the last call */
 };
 
-static int wait_reply(struct driver_child *c, int64_t patience_us, struct driver_reply *ret,
-                      struct err *e)
+static int64_t limit_us(const struct driver_child *c, const struct gather_options *o)
 {
-    int64_t until = clock_now().boot_us + patience_us;
+    return driver_child_starting(c) && o->start_us > o->patience_us ? o->start_us : o->patience_us;
+}
+
+/* The limit applies to each GPU, not to all together. */
+static int wait_reply(struct driver_child *c, const struct gather_options *o,
+                      struct driver_reply *ret, struct err *e)
+{
     for (;;) {
         struct pollfd p = { .fd = driver_child_fd(c), .events = POLLIN };
         int n = driver_child_read(c, ret, e);
-        int64_t left = until - clock_now().boot_us;
+        int64_t left = driver_child_busy_since(c) + limit_us(c, o) - clock_now().boot_us;
         if (n)
             return n;
         if (left <= 0)
@@ -54,7 +60,8 @@ static int ask_once(struct asking *a, struct snapshot *ret, struct err *e)
         return -ECHILD;
     int r = driver_child_ask_snapshot(c, a->skips, a->skip_count, NULL, e);
     if (r == 0)
-        r = wait_reply(c, a->options->patience_us, &reply, e);
+        r = wait_reply(c, a->options, &reply, e);
+    a->limit_us = limit_us(c, a->options);
     const struct driver_skip *at = r == -ETIMEDOUT ? driver_child_at(c, NULL) : NULL;
     if (at && a->skip_count < HANGING_MAX) {
         a->skips[a->skip_count++] = *at;
@@ -97,7 +104,7 @@ void gather_driver(const struct gather_options *o, struct facts *f)
         return;
     }
     f->asked = true;
-    f->patience_us = o->patience_us;
+    f->patience_us = a.limit_us;
     f->driver_code = known_code(r);
     text_fit(f->driver_says, sizeof f->driver_says, e.text);
     if (r == 0)

@@ -49,6 +49,10 @@ static void card_hangs(const struct facts *f, struct findings *ret)
         return;
     struct finding *x = finding_add(ret, "the driver does not answer for %s", s.names.buf);
     finding_why(x, "Programs that ask for all cards, as nvidia-smi does, may hang, too.");
+    if (!facts_runs(f, "nvidia-persiste")) {
+        finding_why(x, "Without persistence mode a healthy GPU can be slow to start.");
+        finding_next(x, "sudo systemctl start nvidia-persistenced");
+    }
     finding_next(x, LOG);
     finding_next(x, "sudo reboot");
 }

@@ -190,9 +190,12 @@ static void driver_hangs(const struct facts *f, struct findings *ret)
         return;
     struct finding *x = finding_add(ret, "the NVIDIA driver does not answer");
     finding_why(x,
-                "A call had not come back after %" PRId64 " s. Other programs that ask it wait, "
-                "too; usually only a reboot helps.",
+                "A call had not come back after %" PRId64 " s. Without persistence mode a healthy "
+                "driver can be that slow to start. Reboot only if it also hangs with "
+                "nvidia-persistenced running.",
                 f->patience_us / CLOCK_SECOND);
+    if (!facts_runs(f, "nvidia-persiste"))
+        finding_next(x, "sudo systemctl start nvidia-persistenced");
     finding_next(x, LOG);
     finding_next(x, "sudo reboot");
 }

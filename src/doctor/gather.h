@@ -21,6 +21,7 @@ struct gather_options {
     const char *driver_root; /* NULL: DIVVY_DRIVER_ROOT, else "/" */
     char *const *child;      /* a command line that ends in driver_child_main */
     int64_t patience_us;     /* so long a call to the driver may take */
+    int64_t start_us;        /* limit for initializing NVML, if that is longer */
 };
 
 void gather(const struct gather_options *o, struct facts *ret);

@@ -151,7 +151,10 @@ int driver_child_read(struct driver_child *c, struct driver_reply *ret, struct e
  */
 const struct driver_skip *driver_child_at(const struct driver_child *c, int64_t *ret_since_boot_us);
 
-/* CLOCK_BOOTTIME µs when the oldest request without an answer was sent; 0: none is open. */
+/* Whether it is initializing NVML, which may take DRIVER_START_US. */
+bool driver_child_starting(const struct driver_child *c);
+
+/* CLOCK_BOOTTIME µs of the oldest open request, or of later progress on it; 0: it is idle. */
 int64_t driver_child_busy_since(const struct driver_child *c);
 
 /*

@@ -77,6 +77,14 @@ static void forget_boards(struct driver *d)
     d->path_count = 0;
 }
 
+static int start_library(struct driver *d, struct err *e)
+{
+    driver_at(d, DRIVER_AT_START);
+    int code = library_open(&d->lib, d->nvml, d->driver_root, e);
+    driver_at(d, NULL);
+    return code;
+}
+
 int driver_ready(struct driver *d, struct err *e)
 {
     char version[sizeof d->version] = "";
@@ -84,7 +92,7 @@ int driver_ready(struct driver *d, struct err *e)
         driver_release(d);
         forget_boards(d); /* another machine's, for all we know */
     }
-    int code = d->lib.so ? 0 : library_open(&d->lib, d->nvml, d->driver_root, e);
+    int code = d->lib.so ? 0 : start_library(d, e);
     if (code < 0)
         return code;
     /* Another driver since it was let go may tell other names and memory sizes. */

@@ -47,6 +47,11 @@ typedef bool (*driver_board_fn)(const char *name, uint32_t pci_device_id, struct
  */
 typedef void (*driver_at_fn)(const char *card, void *arg);
 
+/* Passed to driver_at_fn in place of a GPU while NVML initializes. */
+#define DRIVER_AT_START "start"
+/* Time limit for that: without persistence mode it takes several seconds per GPU. */
+#define DRIVER_START_US (120 * CLOCK_SECOND)
+
 struct driver_options {
     const char *nvml;        /* path of the library; NULL: DIVVY_NVML, else "libnvidia-ml.so.1" */
     const char *driver_root; /* where /proc and /sys stand; NULL: DIVVY_DRIVER_ROOT, else "/" */

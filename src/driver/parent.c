@@ -29,6 +29,7 @@ struct driver_child {
     struct open_request open[OPEN_MAX_REQUESTS];
     size_t open_count;
     bool at_card;
+    bool starting;
     struct driver_skip at;
     int64_t at_since_boot_us;
     uint64_t logged;
@@ -220,10 +221,11 @@ static int on_at(struct driver_child *c, json_t *j, struct err *e)
     int code = fields_close(&f, FIELDS_OPEN);
     if (code < 0)
         return code;
-    c->at_card = card != NULL;
+    c->starting = text_same(card, DRIVER_AT_START);
+    c->at_card = card && !c->starting;
     c->at = (struct driver_skip){ .index = -1 };
     c->at_since_boot_us = since;
-    if (!card)
+    if (!c->at_card)
         return 0;
     if (text_starts(card, "index:")) {
         c->at.index = strtol(card + strlen("index:"), NULL, 10);
@@ -371,7 +373,15 @@ const struct driver_skip *driver_child_at(const struct driver_child *c, int64_t 
 
 int64_t driver_child_busy_since(const struct driver_child *c)
 {
-    return c->open_count ? c->open[0].sent_boot_us : 0;
+    if (!c->open_count && !c->starting)
+        return 0;
+    int64_t sent = c->open_count ? c->open[0].sent_boot_us : 0;
+    return sent > c->at_since_boot_us ? sent : c->at_since_boot_us;
+}
+
+bool driver_child_starting(const struct driver_child *c)
+{
+    return c->starting;
 }
 
 static void free_child(struct driver_child *c)

@@ -451,6 +451,7 @@ static int reset_card(struct doing *w, struct err *e)
     int back = driver_ready(w->d, e);
     if (back < 0)
         return back;
+    driver_at(w->d, w->s.card_uuid);
     /* Another driver may have come, and forgotten what was known. */
     w->known = driver_know(w->d, w->s.card_uuid, bus_id);
     nvmlReturn_t r = w->lib->nvmlDeviceGetHandleByUUID(w->s.card_uuid, &w->dev);

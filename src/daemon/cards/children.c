@@ -278,6 +278,8 @@ static void slot_check(struct child_slot *slot, int64_t limit_us, int64_t now)
         return;
     const struct driver_skip *at = driver_child_at(slot->child, &since);
     int64_t busy = driver_child_busy_since(slot->child);
+    if (driver_child_starting(slot->child) && now - busy <= DRIVER_START_US)
+        return;
     bool stuck_at_card = at && now - since > limit_us;
     bool stuck = busy && now - busy > 4 * limit_us;
     if (!stuck_at_card && !stuck)
@@ -295,7 +297,8 @@ static void slot_check(struct child_slot *slot, int64_t limit_us, int64_t now)
 /* It hangs where it is at no card's calls, and nothing was asked of it. */
 static void watch_check(struct children *c, int64_t now)
 {
-    if (!c->watch.child || now - c->heard_boot_us <= SILENT_US)
+    if (!c->watch.child || driver_child_starting(c->watch.child) ||
+        now - c->heard_boot_us <= SILENT_US)
         return;
     log_line(LOG_ERROR, "the process that watches the driver does not respond; starting another");
     slot_lost(&c->watch, "it does not respond");
