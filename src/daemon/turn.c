@@ -279,6 +279,17 @@ static void set_timers(struct daemon *d)
 }
 
 /*
+ * A slow NVML start is normal without persistence mode, so it extends the wait, within systemd's
+ * default start timeout. Not while jobs run: their users must be able to stop them.
+ */
+static bool waits_for_driver_start(const struct daemon *d, int64_t now_us)
+{
+    int64_t starting_us = cards_children(d)->starting_boot_us;
+    return !cards_seen(d) && !jobs_active_count(d) && starting_us &&
+           now_us - starting_us < 3 * CLOCK_SECOND && now_us < d->serve_boot_us + CLOCK_MINUTE;
+}
+
+/*
  * Whoever asks before the cards are known waits in the socket's queue, rather
  * than being told that there are none. Not for long: a driver that hangs is
  * something to tell, too.
@@ -287,7 +298,8 @@ static void serve_when_known(struct daemon *d)
 {
     if (d->serves)
         return;
-    bool late = clock_now().boot_us > d->serve_boot_us;
+    int64_t now_us = clock_now().boot_us;
+    bool late = now_us > d->serve_boot_us && !waits_for_driver_start(d, now_us);
     bool known = people_groups_settled(d) && (cards_seen(d) || cards_trouble(d));
     if (!known && !late)
         return;

@@ -387,7 +387,9 @@ int cards_unknown(const struct daemon *d, struct err *e)
 {
     if (d->cards->trouble[0])
         return err_set(e, -EAGAIN, "the cards are not known yet: %s", d->cards->trouble);
-    return err_set(e, -EAGAIN, "the cards are not known yet; try again in a moment");
+    return err_set(e, -EAGAIN,
+                   "the cards are not known yet; try again in a moment (the driver starts faster "
+                   "with nvidia-persistenced)");
 }
 
 void cards_take(struct daemon *d, struct snapshot *take)

@@ -336,6 +336,8 @@ static int on_tick(sd_event_source *s, uint64_t usec, void *user)
     (void)usec; /* the boot clock is asked */
     slot_check(&c->watch, c->settings.call_limit_us, now);
     watch_check(c, now);
+    if (c->watch.child && driver_child_starting(c->watch.child))
+        c->starting_boot_us = now;
     bool is_long = c->step_open && c->step_is_long;
     slot_check(&c->act, is_long ? c->settings.step_limit_us : c->settings.call_limit_us, now);
     slot_check(&c->probe, c->settings.call_limit_us, now);

@@ -66,10 +66,11 @@ struct children {
     struct driver_skip probed; /* what `probe` is asking about */
     struct driver_skip *known; /* every card of the last snapshot, for the probe's skip list */
     size_t known_count;
-    int64_t probed_boot_us; /* last try */
-    int64_t heard_boot_us;  /* the last word of `watch` */
-    uint64_t logged;        /* so far the kernel's log was read */
-    bool skipped;           /* some of it was not, and is not to be */
+    int64_t probed_boot_us;   /* last try */
+    int64_t starting_boot_us; /* `watch` was last seen initializing NVML; 0: never */
+    int64_t heard_boot_us;    /* the last word of `watch` */
+    uint64_t logged;          /* so far the kernel's log was read */
+    bool skipped;             /* some of it was not, and is not to be */
     bool told_no_log;
     bool paused;             /* none runs, and none is started */
     bool step_open;          /* a step was sent and nothing came back yet */
