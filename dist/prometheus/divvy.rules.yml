@@ -71,6 +71,14 @@ groups:
           summary: "{{ $labels.instance }}: gpu{{ $labels.gpu }}{{ with $labels.GPU_I_ID }}, GPU instance {{ . }},{{ end }} is {{ $labels.state }} ({{ $labels.cause }}{{ with $labels.xid }} {{ . }}{{ end }}) and takes no jobs"
           action: "On the server: divvy health gpu{{ $labels.gpu }} says what happened and what clears it."
 
+      - alert: DivvyCardUndecided
+        expr: divvy_card_undecided == 1
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }}: gpu{{ $labels.gpu }} is sick and still takes jobs, because many GPUs failed at once"
+          action: "On the server: divvy health, then divvy health out or divvy health clear."
+
       - alert: DivvyCardSuspect
         expr: divvy_health_problem{state=~"unwatched|suspect|degraded"} == 1
         for: 1h

@@ -71,6 +71,7 @@ tests:
       - {series: 'divvy_health_problem{instance="a", gpu="7", UUID="GPU-7", state="lost", cause="gone"}', values: '1x400'}
       - {series: 'divvy_card_closed{instance="a", gpu="3", UUID="GPU-3", reason="reserved"}', values: '1x400'}
       - {series: 'divvy_card_closed{instance="a", gpu="4", UUID="GPU-4", reason="reset"}', values: '1x400'}
+      - {series: 'divvy_card_undecided{instance="a", gpu="8", UUID="GPU-8"}', values: '1x400'}
       - {series: 'divvy_stranger_seconds{instance="a", gpu="1", UUID="GPU-1"}', values: '0+60x400'}
       - {series: 'divvy_health_problem{instance="a", gpu="5", UUID="GPU-5", GPU_I_ID="3", state="sick", cause="xid", xid="94"}', values: '1x400'}
       - {series: 'divvy_health_problem{instance="a", gpu="6", UUID="GPU-6", state="degraded", cause="remap_pending"}', values: '1x400'}
@@ -110,6 +111,13 @@ tests:
             exp_annotations:
               summary: "a: gpu7 is lost (gone) and takes no jobs"
               action: "On the server: divvy health gpu7 says what happened and what clears it."
+      - eval_time: 10m
+        alertname: DivvyCardUndecided
+        exp_alerts:
+          - exp_labels: {severity: warning, instance: a, gpu: "8", UUID: GPU-8}
+            exp_annotations:
+              summary: "a: gpu8 is sick and still takes jobs, because many GPUs failed at once"
+              action: "On the server: divvy health, then divvy health out or divvy health clear."
       - eval_time: 70m
         alertname: DivvyCardSuspect
         exp_alerts:

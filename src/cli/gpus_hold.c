@@ -52,7 +52,10 @@ void hold_add(struct text *t, const struct inventory *inv, const struct inventor
     const struct gpu_process *p;
     switch (h->kind) {
     case HOLDER_NOBODY:
-        text_add(t, c->owners_known ? "idle" : "no process");
+        if (c->card.health == CARD_OK && !c->card.mig_now && !(c->card.known & KNOW_PROCESSES))
+            text_add(t, "processes not known");
+        else
+            text_add(t, c->owners_known ? "idle" : "no process");
         break;
     case HOLDER_JOB:
     case HOLDER_LEASE:

@@ -52,6 +52,19 @@ static void add_closed(struct metrics *m, const struct inventory *inv)
     }
 }
 
+static void add_undecided(struct metrics *m, const struct inventory *inv)
+{
+    metrics_family(m, "divvy_card_undecided", METRICS_GAUGE,
+                   "1 for a sick GPU that stays in service because too many failed at once.");
+    for (size_t i = 0; i < inv->card_count; i++) {
+        if (!inv->cards[i].undecided)
+            continue;
+        AUTO(text) struct text labels = TEXT_INIT;
+        card_labels(&inv->cards[i].card, &labels);
+        metrics_row(m, labels.buf, 1);
+    }
+}
+
 static void add_shared(struct metrics *m, const struct inventory *inv)
 {
     metrics_family(m, "divvy_card_shared_bytes", METRICS_GAUGE,
@@ -321,6 +334,7 @@ void cards_metrics(struct metrics *m, const struct divvy_facts *f)
         return;
     add_cards(m, f->inventory);
     add_closed(m, f->inventory);
+    add_undecided(m, f->inventory);
     add_shared(m, f->inventory);
     add_shared_used(m, f->inventory);
     metrics_family(m, "divvy_health_problem", METRICS_GAUGE,

@@ -9,6 +9,7 @@
 
 #include "daemon/answers/archive.h"
 #include "daemon/attempts/attempts.h"
+#include "daemon/attempts/faults.h"
 #include "daemon/cards/cards.h"
 #include "daemon/events/events.h"
 #include "daemon/layouts/layouts.h"
@@ -200,6 +201,9 @@ void answers_view_live(struct daemon *d, const struct job *j, bool explain, stru
     auto_free char *over = shares_words(j, clock_now().boot_us);
     if (idle || over)
         v->reason = answers_keep(d, over ? over : idle);
+    auto_free char *fault = faults_warning(j);
+    if (fault)
+        v->reason = answers_keep(d, fault);
     if (j->state == JOB_PENDING && explain)
         show_why(d, j, v);
     answers_show_preempted(d, j->id, v);

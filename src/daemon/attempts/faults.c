@@ -154,3 +154,31 @@ void faults_judge(struct job *j, struct reason *why)
         text_fit(a->exit.text, sizeof a->exit.text, words.buf);
     a->requeue = true;
 }
+
+/* The state of an allocation whose GPU or slice has failed, or NULL. */
+static const char *failed_state(const struct inventory_card *c, const struct placed *item)
+{
+    const struct slice *s =
+        item->kind == PART_SLICE ? card_slice(&c->card, item->gi, item->ci) : NULL;
+    const struct health *h = s ? &c->slices[s - c->card.slices].health : &c->health;
+    if (c->card.health == CARD_LOST || c->card.health == CARD_UNRESPONSIVE)
+        return card_health_word(c->card.health);
+    return health_takes_jobs(h->state) || h->cause == FAULT_BY_HAND ? NULL
+                                                                    : health_state_word(h->state);
+}
+
+char *faults_warning(const struct job *j)
+{
+    for (size_t i = 0; j->state == JOB_RUNNING && i < j->attempt->place.count; i++) {
+        const struct placed *item = &j->attempt->place.items[i];
+        const struct inventory_card *c =
+            inventory_uuid(cards_inventory(j->daemon), item->card_uuid);
+        const char *state = c ? failed_state(c, item) : NULL;
+        if (!state)
+            continue;
+        AUTO(text) struct text where = TEXT_INIT;
+        part_add_text(&where, &item->part);
+        return text_fmt("%s is %s; see divvy health gpu%u", where.buf, state, c->card.ordinal);
+    }
+    return NULL;
+}

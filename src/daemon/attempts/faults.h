@@ -51,4 +51,7 @@ void faults_note(struct daemon *d, const struct fault *f);
  */
 void faults_judge(struct job *j, struct reason *why);
 
+/* "gpu1 is lost; see divvy health gpu1" for a running job on a failed GPU, or NULL. Caller frees. */
+char *faults_warning(const struct job *j);
+
 #endif

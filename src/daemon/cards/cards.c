@@ -318,6 +318,7 @@ static void take_card(struct daemon *d, struct card *c, struct now taken)
     if (!m)
         return;
     m->present = true;
+    m->fell_off = c->health == CARD_LOST;
     if (m->changing)
         return; /* a snapshot is asked for when its step is answered */
     if (m->changed_boot_us && taken.boot_us <= m->changed_boot_us) {

@@ -35,6 +35,7 @@ struct card_memory {
     bool present;            /* in the last snapshot */
     bool seen;               /* `last` was filled at least once */
     bool silent;             /* does not answer the driver */
+    bool fell_off;           /* the driver reported it lost when it last listed it */
     bool changing;           /* a step on it is under way: what it shows may be half of it */
     int64_t changed_boot_us; /* a step on it was answered then: older snapshots say nothing of it */
     int64_t idle_since_boot_us; /* 0: somebody holds it */

@@ -50,10 +50,10 @@ static void fill_card(struct daemon *d, const struct card_memory *m, struct inve
     }
 }
 
-/* Vanished cards that nobody wanted are of no interest. */
+/* Vanished cards that nobody wanted are of no interest, unless they failed. */
 static bool shown(const struct card_memory *m)
 {
-    return m->seen && (m->present || m->row.pool != POOL_OFF);
+    return m->seen && (m->present || m->fell_off || m->silent || m->row.pool != POOL_OFF);
 }
 
 static void note_idle(struct card_memory *m, struct inventory_card *c, struct now now)
