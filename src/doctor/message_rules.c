@@ -91,6 +91,27 @@ SAYS(memory)
     finding_next(x, "divvy submit --gpu-mem %uG -- COMMAND", gib > 0 ? (unsigned)(gib * 2) : 40u);
 }
 
+/* "Free memory on device cuda:0 (3.25/23.43 GiB) on startup is less than desired …" */
+SAYS(vllm_memory)
+{
+    UNUSED(f, l);
+    const char *start = strcasestr(l->text, "Free memory on device");
+    const char *figures = start ? strchr(start, '(') : NULL;
+    char *end = NULL;
+    double free_gib = figures ? strtod(figures + 1, &end) : 0;
+    double total_gib = end && *end == '/' ? strtod(end + 1, NULL) : 0;
+    if (strstr(l->text, "on startup. Desired"))
+        return; /* the summary of a successful start begins with the same words */
+    struct finding *x = finding_add(ret, "vLLM wants more of the GPU's memory than is free");
+    finding_why(x, "Its --gpu-memory-utilization is a fraction of the whole GPU, also where other "
+                   "jobs share it. Set it to at most your --gpu-mem divided by the GPU's memory, "
+                   "or request a whole GPU.");
+    if (total_gib > 0 && free_gib <= total_gib && free_gib / total_gib >= 0.05)
+        finding_next(x, "vllm serve MODEL --gpu-memory-utilization %.2f",
+                     free_gib / total_gib - 0.02);
+    finding_next(x, "divvy submit --gpus 1 -- COMMAND");
+}
+
 SAYS(busy)
 {
     UNUSED(f, l);
@@ -282,6 +303,10 @@ const struct line_rule message_rules[] = {
     { "says-ordinal", SEVERITY_TROUBLE, ordinal, "invalid device ordinal" },
     { "says-insufficient", SEVERITY_TROUBLE, insufficient, "insufficient resources" },
     { "says-memory", SEVERITY_TROUBLE, memory, "CUDA out of memory" },
+    { "says-memory", SEVERITY_TROUBLE, memory, "CUDA error: out of memory" },
+    { "says-memory", SEVERITY_TROUBLE, memory, "CUDA_ERROR_OUT_OF_MEMORY" },
+    { "says-memory", SEVERITY_TROUBLE, memory, "RESOURCE_EXHAUSTED: Out of memory" },
+    { "says-vllm-memory", SEVERITY_TROUBLE, vllm_memory, "Free memory on device" },
     { "says-busy", SEVERITY_TROUBLE, busy, "CUDA-capable device(s) is/are busy" },
     { "says-busy", SEVERITY_TROUBLE, busy, "devices are busy or unavailable" },
     { "says-no-device", SEVERITY_TROUBLE, no_device, "no CUDA-capable device is detected" },
