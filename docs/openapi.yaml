@@ -803,7 +803,7 @@ components:
               gpu: {type: integer}
               uuid: {type: string}
               state: {$ref: "#/components/schemas/HealthState"}
-              cause: {type: string, nullable: true, description: "xid, ecc, remap_pending, remap_failed, recovery, hot, power, silent, gone, by_hand, unreported"}
+              cause: {type: string, nullable: true, description: "xid, ecc, remap_pending, remap_failed, recovery, hot, power, silent, gone, by_hand, unreported, fabric, sxid, retire_pending"}
               since_wall_us: {type: integer, nullable: true}
               reason: {type: string, nullable: true}
               cleared_by: {type: string, nullable: true, description: "the least that clears it"}
@@ -1911,6 +1911,9 @@ components:
         health_reason: {type: string, nullable: true}
         laid_out: {type: boolean, description: "its slices are those of a layout: jobs use them, and cut nothing"}
         no_turn: {type: boolean, description: "its MIG mode changes with a reboot alone; till then it serves as it is"}
+        slices_fixed: {type: boolean, description: "only its MIG devices can be listed: they cannot be changed, and placements are inferred"}
+        mem_unattributed: {type: boolean, description: "memory can be in use by no listed process (NUMA GPU, container, WSL2)"}
+        mig_refused: {type: boolean, description: the driver denied or does not support the last MIG change}
         mode_stays: {type: boolean, description: "its MIG mode cannot change for now; in_the_way says why"}
         changing: {type: boolean, description: its layout is being changed; the slices that stay serve on}
         no_cuts: {type: boolean, description: "a new layout waits for it, or a cut failed: nothing is cut meanwhile"}
@@ -2067,6 +2070,8 @@ components:
         remap_failed: {type: boolean, nullable: true, description: a row could not be replaced}
         recovery: {type: integer, nullable: true, description: "what the driver wants done: 0 nothing, 1 reset, 2 reboot, 3 drain peer-to-peer traffic, 4 drain and reset; from driver 570 on"}
         slowdown: {type: integer, nullable: true, description: "why its clocks are low: bits as nvmlDeviceGetCurrentClocksEventReasons has them"}
+        retire_pending: {type: boolean, nullable: true, description: faulty pages are retired with the next reboot}
+        fabric: {type: string, nullable: true, description: "NVLink fabric registration: pending, failed or ready"}
         unreported: {type: boolean, nullable: true, description: "neither the driver nor the kernel's log would tell divvyd of an error"}
     Inventory:
       type: object
