@@ -32,6 +32,7 @@ unit_tests = {
   'obstacles': daemon_dep,
   'mode_services': daemon_dep,
   'activity': driver_dep,
+  'infer': driver_dep,
   'kernel_line': driver_dep,
   'reports': driver_dep,
   'doctor': doctor_dep,

@@ -225,6 +225,17 @@ static void rows_failed(struct facts *f, bool wrong)
     card(f, 1)->known &= wrong ? ~0u : ~(unsigned)KNOW_REMAP;
 }
 
+static void fabric_not_ready(struct facts *f, bool wrong)
+{
+    card(f, 1)->signs.fabric = wrong ? FABRIC_PENDING : FABRIC_READY;
+}
+
+static void pages_pending(struct facts *f, bool wrong)
+{
+    card(f, 1)->known |= KNOW_RETIRED;
+    card(f, 1)->signs.retire_pending = wrong;
+}
+
 static void rows_pending(struct facts *f, bool wrong)
 {
     card(f, 1)->signs.remap_pending = wrong;
@@ -515,6 +526,8 @@ static const struct example {
     { "card-hangs", card_hangs },
     { "reset-required", reset_required },
     { "rows-failed", rows_failed },
+    { "fabric-not-ready", fabric_not_ready },
+    { "pages-pending", pages_pending },
     { "rows-pending", rows_pending },
     { "compute-prohibited", compute_prohibited },
     { "compute-exclusive", compute_exclusive },

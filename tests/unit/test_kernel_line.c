@@ -84,10 +84,40 @@ static void records_have_numbers(void **state)
     assert_false(kernel_line_number("6;x", &n));
 }
 
+static void severity_and_switch_errors_are_read(void **state)
+{
+    static const struct {
+        const char *line;
+        uint64_t number;
+        enum event_severity severity;
+        bool nvswitch;
+    } cases[] = {
+        { "4,1,1,-;NVRM: Xid (PCI:0000:07:00): 145, RLW_RXPIPE Nonfatal XC0", 145, EVENT_NONFATAL,
+          false },
+        { "4,1,1,-;NVRM: Xid (PCI:0000:07:00): 149, pid=7, name=a Nonfatal, NETIR Fatal XC0", 149,
+          EVENT_ERROR, false },
+        { "3,1,1,-;nvidia-nvswitch3: SXid (PCI:0000:05:00.0): 12028, Non-fatal, Link 32", 12028,
+          EVENT_NONFATAL, true },
+        { "3,1,1,-;nvidia-nvswitch1: SXid (PCI:0000:05:00.0): 20034, Fatal, Link 12", 20034,
+          EVENT_ERROR, true },
+    };
+    struct driver_event ev;
+    (void)state;
+    for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
+        assert_true(kernel_line_fault(cases[i].line, &ev));
+        assert_int_equal(ev.xid, cases[i].number);
+        assert_int_equal(ev.severity, cases[i].severity);
+        assert_int_equal(ev.nvswitch, cases[i].nvswitch);
+    }
+    assert_false(kernel_line_fault(
+        "3,1,1,-;nvidia-nvswitch3: SXid (PCI:0000:05:00.0): 12028, Data {0x0}", &ev));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(every_form_of_a_fault_is_read),
+        cmocka_unit_test(severity_and_switch_errors_are_read),
         cmocka_unit_test(other_lines_are_none),
         cmocka_unit_test(records_have_numbers),
     };

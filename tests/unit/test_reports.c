@@ -118,11 +118,27 @@ static void there_is_an_end_to_what_can_wait(void **state)
 
 #define STORY(f) cmocka_unit_test_setup_teardown(f, start, end)
 
+static void a_fatal_report_is_no_duplicate_of_a_milder_one(void **state)
+{
+    struct driver_event ev = xid(145, 0), out;
+    (void)state;
+    for (int milder = EVENT_UNRATED; milder <= EVENT_NONFATAL; milder++, ev.xid++) {
+        ev.severity = (enum event_severity)milder;
+        reports_add(r, &ev);
+        assert_true(reports_next(r, 1, &out));
+        ev.severity = EVENT_ERROR;
+        reports_add(r, &ev);
+        assert_true(reports_next(r, 2, &out));
+        assert_int_equal(out.severity, EVENT_ERROR);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         STORY(two_sources_make_one_report_with_all_that_is_known),
         STORY(the_second_source_may_be_two_seconds_late),
+        STORY(a_fatal_report_is_no_duplicate_of_a_milder_one),
         STORY(others_are_reports_of_their_own),
         STORY(changes_of_mig_are_all_given_out),
         STORY(there_is_an_end_to_what_can_wait),
