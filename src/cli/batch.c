@@ -10,6 +10,7 @@
 #include "config/script.h"
 
 #define BATCH_BYTES_MAX (64u * 1024u * 1024u)
+#define WARNINGS_MAX 5u /* printed for one file */
 
 struct batch {
     const struct session *session;
@@ -20,7 +21,15 @@ struct batch {
     unsigned queued_line;           /* up to here all are queued; 0: none is */
     unsigned open_line, open_until; /* of these nobody knows; 0: there are none */
     bool told;                      /* what is left out of everybody's environment */
+    bool checked;                   /* the first pass over the file is complete */
+    size_t warnings;
 };
+
+static void warn(struct batch *b, unsigned line, const char *text)
+{
+    if (!b->checked && b->warnings++ < WARNINGS_MAX)
+        verb_note("%s:%u: %s", b->name, line, text);
+}
 
 /* What stands in a line: options, and behind "--" a command; or a command alone. */
 static int read_words(const struct batch *b, unsigned line, const struct script_options *words,
@@ -47,16 +56,26 @@ static int read_line(struct batch *b, unsigned line, const char *text, size_t le
 {
     AUTO(script_options) struct script_options words = SCRIPT_OPTIONS_INIT;
     AUTO(job_options) struct job_options options = JOB_OPTIONS_INIT;
-    struct submission one = { .quoted = true, .quiet = b->told };
+    char **warnings = NULL;
+    struct submission one = { .quoted = true,
+                              .quiet = b->told,
+                              .follows_jobs = b->told,
+                              .checked = b->checked,
+                              .warnings = &warnings };
     int r = script_words(b->name, line, text, len, &words, e);
     if (r < 0 || !words.count)
         return r;
+    if (words.warning)
+        warn(b, line, words.warning);
     r = read_words(b, line, &words, &options, &one.command, e);
     if (r < 0)
         return r;
     one.options = options;
     job_options_merge(&one.options, &b->all->options);
     r = submission_make(b->session, &one, ret, e);
+    for (size_t i = 0; warnings && warnings[i]; i++)
+        warn(b, line, warnings[i]);
+    strv_free(warnings);
     if (r < 0 && !strstr(e->text, b->name)) /* an option's own place is told already */
         return err_wrap(e, r, "%s:%u", b->name, line);
     b->told = true;
@@ -91,6 +110,9 @@ static int check_all(struct batch *b, size_t *ret_jobs, struct err *e)
         r = next_job(b, &spec, &line, e);
         *ret_jobs += r > 0;
     }
+    if (b->warnings > WARNINGS_MAX)
+        verb_note("%s: %u of %zu warnings shown", b->name, WARNINGS_MAX, b->warnings);
+    b->checked = true;
     b->text = begin;
     b->line = 1;
     return r;

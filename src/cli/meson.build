@@ -46,7 +46,7 @@ cli = static_library('cli',
   'period.c',
   'profiles.c',
   'profiles_draw.c',
-  'program.c',
+  'preflight.c', 'program.c',
   'queue.c',
   'queue_draw.c',
   'queue_sums.c',
@@ -90,4 +90,4 @@ cli = static_library('cli',
 cli_dep = declare_dependency(link_with: cli, dependencies: [client_dep, config_dep, policy_dep, replay_dep, apply_dep, jobdir_dep, grant_dep, doctor_dep, slurm_dep, kubelet_dep])
 # What front.c needs of it: no driver, no YAML, no name service.
 cli_front_dep = declare_dependency(link_with: cli, dependencies: client_dep)
-cli_front_objects = config.extract_objects('moment.c', 'nearest.c', 'script.c')
+cli_front_objects = config.extract_objects('moment.c', 'nearest.c', 'script.c', 'shell_syntax.c')

@@ -143,7 +143,7 @@ static int key_of(const struct row *t)
 
 const struct argp_option *job_options_argp(void)
 {
-    static struct argp_option options[ROWS + 1];
+    static struct argp_option options[ROWS + 2];
     for (size_t i = 0; i < ROWS; i++) {
         const struct row *t = &table[i];
         options[i] = (struct argp_option){ .name = t->name,
@@ -151,6 +151,10 @@ const struct argp_option *job_options_argp(void)
                                            .arg = t->arg,
                                            .doc = t->doc,
                                            .group = t->group };
+        if (t->option == OPT_MEM) /* a released abbreviation that --mail-type made ambiguous */
+            options[ROWS] = (struct argp_option){
+                .name = "m", .key = key_of(t), .arg = t->arg, .flags = OPTION_HIDDEN
+            };
     }
     return options;
 }

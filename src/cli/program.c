@@ -337,7 +337,8 @@ int program_check(const struct program_call *c, struct err *e)
 /* Options that take no value, so that the word behind them is the script. */
 static const char *simple_letters(const char *interpreter)
 {
-    if (text_starts(interpreter, "python"))
+    if (text_starts(interpreter, "python") &&
+        !strpbrk(interpreter, "-_")) /* not python3-coverage */
         return "bBdEiIOPqsSuvx";
     return gpu_launcher_is_shell(interpreter) ? "aefhklnuvx" : NULL;
 }
@@ -350,7 +351,7 @@ static size_t script_at(char *const *argv)
     while (letters && argv[i] && argv[i][0] == '-' && argv[i][1] &&
            !argv[i][1 + strspn(argv[i] + 1, letters)])
         i++;
-    return letters && argv[i] && argv[i][0] != '-' && argv[i][0] ? i : 0;
+    return letters && argv[i] && argv[i][0] && !strchr("-+", argv[i][0]) ? i : 0;
 }
 
 /* "conda run --cwd DIR": a word that looks like a script may lie elsewhere. */
@@ -364,6 +365,19 @@ static size_t likely_script_at(char *const *argv)
     return at;
 }
 
+/* A shell also looks for its script in PATH, where it need not be executable. */
+static bool readable_in_path(const struct program_call *c, const char *name)
+{
+    auto_free char *search = search_path(c->cwd, c->env);
+    char *save = NULL;
+    for (char *dir = strtok_r(search, ":", &save); dir; dir = strtok_r(NULL, ":", &save)) {
+        auto_free char *path = below(dir, name);
+        if (access(path, R_OK) == 0)
+            return true;
+    }
+    return false;
+}
+
 int program_check_script(const struct program_call *c, struct err *e)
 {
     size_t sure = script_at(c->argv);
@@ -372,8 +386,9 @@ int program_check_script(const struct program_call *c, struct err *e)
     auto_free char *path = below(c->cwd, name);
     struct stat st;
     bool shell_finds = !text_starts(base_name(c->argv[0]), "python") && !strchr(name, '/') &&
-                       program_in_path(name, c->cwd, c->env);
-    if (!at || stat(path, &st) == 0 || (errno != ENOENT && errno != ENOTDIR) || shell_finds)
+                       readable_in_path(c, name);
+    /* ENOTDIR is no proof: Python runs app.zip/tool. */
+    if (!at || stat(path, &st) == 0 || errno != ENOENT || shell_finds)
         return 0;
     auto_free char *folder = text_fmt("%.*s", (int)(strrchr(path, '/') - path), path);
     auto_free char *near = near_file(folder, base_name(name));

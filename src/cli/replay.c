@@ -78,6 +78,8 @@ static const struct argp_option options[] = {
     { "inside", KEY_INSIDE, "users|fifo|las", 0, "the order inside accounts not in the file", 2 },
     { "no-shares", KEY_NO_SHARES, NULL, 0, "first come, first served over all accounts", 2 },
     { "strict", KEY_STRICT, NULL, 0, "nobody passes the first that does not fit", 2 },
+    { "s", KEY_STRICT, NULL, OPTION_HIDDEN, NULL, 2 }, /* abbreviations released before --starts */
+    { "st", KEY_STRICT, NULL, OPTION_HIDDEN, NULL, 2 },
     { "preempt", KEY_PREEMPT, "service,shares", 0,
       "stop jobs that had more service (las), or whose account has the larger share", 2 },
     { "layout", KEY_LAYOUT, "FILE", 0, "these slices are cut first, and kept", 2 },

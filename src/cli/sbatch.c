@@ -11,18 +11,12 @@
 #include "base/text.h"
 #include "cli/gres.h"
 #include "cli/line.h"
+#include "cli/mail.h"
 #include "cli/sbatch_amounts.h"
 #include "cli/sbatch_table.h"
 #include "cli/sbatch_translation.h"
 #include "cli/sbatch_values.h"
 #include "model/job.h"
-
-static void leave_out(struct translation *t, const char *word)
-{
-    text_addf(&t->left_out, "%s%.64s", t->left_out.len ? ", " : "", word);
-    if (t->line)
-        text_addf(&t->left_out, " (line %u)", t->line);
-}
 
 static bool is_number(const char *s)
 {
@@ -68,9 +62,9 @@ static int take_others(struct translation *t, const struct known *k, const char 
     if (is_misspelled_gpu(others)) {
         auto_free char *why = text_fmt(
             "%s names nothing that is here; to ask for a GPU write #SBATCH --gpus=1", word);
-        return translation_wrong(t, why);
+        return translation_unusable_gpu(t, word, why);
     }
-    leave_out(t, word);
+    translation_leave_out(t, word);
     return 0;
 }
 
@@ -85,8 +79,11 @@ static int take_gpus(struct translation *t, const struct known *k, const char *v
                             .per_socket = k->how == SOCKET_GPUS || k->how == SOCKET_GRES };
     if (t->own_gpu)
         return 0;
-    if (gres_read(value, list ? GRES_LIST : GRES_COUNT, &ask, &others, &e) < 0)
-        return translation_wrong(t, e.text);
+    if (gres_read(value, list ? GRES_LIST : GRES_COUNT, &ask, &others, &e) < 0) {
+        auto_free char *word = text_fmt("--%s=%.64s", k->name, value);
+        return list && !text_starts(value, "gpu:") ? translation_unusable_gpu(t, word, e.text)
+                                                   : translation_wrong(t, e.text);
+    }
     if (others.len && take_others(t, k, others.buf) < 0)
         return -EINVAL;
     ARRAY_ROOM(t->asks, t->ask_alloc, t->ask_count + 1);
@@ -176,7 +173,7 @@ static int take_tasks(struct translation *t, const struct known *k, const char *
 static int take_sockets(struct translation *t, const struct known *k, const char *value)
 {
     auto_free char *number = text_fmt("%.*s", (int)strcspn(value, ":-"), value);
-    return take_number(t, k, number, &t->sockets);
+    return is_number(number) ? take_number(t, k, number, &t->sockets) : 0; /* "*" means any */
 }
 
 static void take_time(struct translation *t, const struct known *k, const char *value)
@@ -190,13 +187,42 @@ static void take_time(struct translation *t, const struct known *k, const char *
 static int take_nothing(struct translation *t, const struct known *k, const char *value)
 {
     auto_free char *word = text_fmt("--%s", k->name);
-    if (k->how == FEATURE && gres_is_gpu(value, strlen(value))) {
-        t->feature = true;
-        t->feature_line = t->line;
-    }
-    if (k->how == LEFT_OUT && gres_is_gpu(value, strlen(value)))
+    if (value && k->how == LEFT_OUT && gres_is_gpu(value, strlen(value)))
         t->sounds_like_gpu = true;
-    leave_out(t, word);
+    translation_leave_out(t, word);
+    return 0;
+}
+
+static bool is_valid_mail(const char *types, const char *address)
+{
+    AUTO(job_spec) struct job_spec scratch = { .name = NULL };
+    return mail_take(types, address, &scratch, NULL) == 0;
+}
+
+/* A job runs correctly without its mail, so invalid items are left out. sbatch refuses them. */
+static int take_mail(struct translation *t, const struct known *k, const char *value)
+{
+    AUTO(text) struct text valid = TEXT_INIT;
+    auto_free char *copy = text_dup(value);
+    char *save = NULL;
+    for (char *item = strtok_r(copy, ",", &save); item; item = strtok_r(NULL, ",", &save)) {
+        auto_free char *word = text_fmt("--%s=%s", k->name, item);
+        if (t->by_sbatch ||
+            (k->how == MAIL_TYPE ? is_valid_mail(item, NULL) : is_valid_mail("", item)))
+            text_addf(&valid, "%s%s", valid.len ? "," : "", item);
+        else
+            translation_leave_out(t, word);
+    }
+    if (valid.len)
+        translation_emit(t, text_fmt("%s=%s", k->ours, valid.buf));
+    return 0;
+}
+
+static int take_nice(struct translation *t, const struct known *k, const char *value)
+{
+    if (value && (t->by_sbatch ? value[0] == '-' : !is_number(value)))
+        return take_nothing(t, k, value);
+    translation_emit(t, text_fmt("%s=%s", k->ours, value ? value : "100"));
     return 0;
 }
 
@@ -229,10 +255,10 @@ static int take_option(struct translation *t, const struct known *k, const char 
         t->requeue_line = t->line;
         return 0;
     case NICE:
-        if (value && value[0] == '-')
-            return take_nothing(t, k, value);
-        translation_emit(t, text_fmt("%s=%s", k->ours, value ? value : "100"));
-        return 0;
+        return take_nice(t, k, value);
+    case MAIL_TYPE:
+    case MAIL_USER:
+        return take_mail(t, k, value);
     case GPUS:
     case GRES:
     case TASK_GPUS:
@@ -264,7 +290,6 @@ static int take_option(struct translation *t, const struct known *k, const char 
         return take_either(t, k, value, "no", "yes");
     case SUBMITS:
         return t->by_sbatch ? 0 : take_nothing(t, k, value);
-    case FEATURE:
     case LEFT_OUT:
     case LEFT_OUT_FLAG:
         break;
@@ -295,11 +320,13 @@ static int take_unknown(struct translation *t, const struct script_options *foun
     bool apart = !inside && i + 1 < found->count && found->argv[i + 1][0] != '-' &&
                  found->lines[i + 1] == t->line;
     const char *value = inside ? inside + 1 : apart ? found->argv[i + 1] : NULL;
+    int r = 0;
     if (!t->own_gpu && unknown_asks_gpu(word, value))
-        return translation_wrong(
-            t, "this is not an option of sbatch; to ask for a GPU write #SBATCH --gpus=1");
-    leave_out(t, word);
-    return apart ? 2 : 1;
+        r = translation_unusable_gpu(
+            t, word, "this is not an option of sbatch; to ask for a GPU write #SBATCH --gpus=1");
+    else
+        translation_leave_out(t, word);
+    return r < 0 ? r : apart ? 2 : 1;
 }
 
 /* A script's option that sbatch itself was told, too. */
@@ -331,10 +358,15 @@ static int take_word(struct translation *t, const struct script_options *found, 
     const struct known *k = sbatch_find(word, &value);
     if (!k)
         return take_unknown(t, found, i);
-    if (sbatch_takes_value(k) && !value) {
-        if (i + 1 == found->count || found->lines[i + 1] != t->line)
+    const char *next =
+        i + 1 < found->count && found->lines[i + 1] == t->line ? found->argv[i + 1] : NULL;
+    /* Unlike sbatch, divvy submit accepts these options with or without a separate value. */
+    bool optional =
+        !t->by_sbatch && (k->how == NICE || k->how == LEFT_OUT || k->how == LEFT_OUT_FLAG);
+    if (!value && (optional ? next && next[0] != '-' : sbatch_takes_value(k))) {
+        if (!next)
             return translation_wrong(t, "this option needs a value");
-        value = found->argv[i + 1];
+        value = next;
         used = 2;
     }
     if (t->line && is_overridden(found, k))
@@ -411,6 +443,7 @@ int sbatch_words(const char *file, const struct script_options *found, bool own_
     text_done(&t.left_out);
     text_done(&t.told);
     free(t.asks);
+    free(t.gpu_error);
     if (r < 0)
         return r;
     *ret = ours;

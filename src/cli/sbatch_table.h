@@ -32,9 +32,10 @@ enum how {
     SOCKET_GPUS, /* and for each of those */
     SOCKET_GRES,
     SOCKETS, /* "2", "2:8:1" */
+    MAIL_TYPE,
+    MAIL_USER,
     OPEN_MODE,
     INVALID_DEPENDENCY,
-    FEATURE, /* LEFT_OUT, but "a100" asks for a machine with such a card */
     LEFT_OUT,
     LEFT_OUT_FLAG,
     SUBMITS, /* a flag for sbatch itself, which looks for it */

@@ -20,6 +20,25 @@ int translation_wrong(const struct translation *t, const char *why)
                    : err_set(t->e, -EINVAL, "%s", why); /* of the command line */
 }
 
+void translation_leave_out(struct translation *t, const char *word)
+{
+    text_addf(&t->left_out, "%s%.64s", t->left_out.len ? ", " : "", word);
+    if (t->line)
+        text_addf(&t->left_out, " (line %u)", t->line);
+}
+
+int translation_unusable_gpu(struct translation *t, const char *word, const char *why)
+{
+    if (t->by_sbatch)
+        return translation_wrong(t, why);
+    if (!t->gpu_error) {
+        t->gpu_error = text_dup(why);
+        t->gpu_error_line = t->line;
+    }
+    translation_leave_out(t, word);
+    return 0;
+}
+
 void translation_tell(struct translation *t, const char *name, const char *value)
 {
     text_addf(&t->told, "%cSLURM_%s=%s", t->told.len ? ',' : ':', name, value);
@@ -27,11 +46,9 @@ void translation_tell(struct translation *t, const char *name, const char *value
 
 static int emit_gpus(struct translation *t, const struct gres_ask *gpu)
 {
-    t->line = gpu->count ? gpu->line : t->feature_line;
-    if (!gpu->count && t->feature && !t->own_gpu && !t->ask_count)
-        return translation_wrong(
-            t, "--constraint names a GPU, but nothing asks for one; write #SBATCH --gpus=1, too, "
-               "or leave --constraint out");
+    t->line = gpu->count ? gpu->line : t->gpu_error_line;
+    if (!gpu->count && t->gpu_error)
+        return translation_wrong(t, t->gpu_error);
     if (!gpu->count && t->sounds_like_gpu && !t->own_gpu && !t->ask_count)
         text_addf(&t->left_out, "; the job gets no GPU, #SBATCH --gpus=1 asks for one");
     if (!gpu->count)
@@ -90,10 +107,12 @@ static int settle_sockets(struct translation *t)
     for (size_t i = 0; i < t->ask_count; i++) {
         struct gres_ask *a = &t->asks[i];
         t->line = a->line;
-        if (a->per_socket && !t->sockets)
-            return translation_wrong(
-                t, "GPUs for each socket need a number of sockets; write how many the job "
-                   "needs in all, as in #SBATCH --gpus=2");
+        if (a->per_socket && !t->sockets &&
+            translation_unusable_gpu(
+                t, "--gpus-per-socket",
+                "GPUs for each socket need a number of sockets; write how many the job "
+                "needs in all, as in #SBATCH --gpus=2") < 0)
+            return -EINVAL;
         a->count *= a->per_socket ? t->sockets : 1;
         if (a->count > REQUEST_TASKS_MAX)
             return translation_wrong(t, "these are too many GPUs");

@@ -32,9 +32,9 @@ struct translation {
     uint32_t gpus_per_task; /* 0: not said */
     uint32_t tasks_per_gpu; /* 0: not said */
     unsigned tasks_per_gpu_line;
-    bool feature;          /* a GPU is asked for as one of the machine */
-    unsigned feature_line; /* where */
-    bool sounds_like_gpu;  /* "--partition=gpu" */
+    char *gpu_error; /* see translation_unusable_gpu; owned; NULL: none */
+    unsigned gpu_error_line;
+    bool sounds_like_gpu; /* "--partition=gpu" */
     struct err *e;
 };
 
@@ -43,6 +43,15 @@ void translation_emit(struct translation *t, char *take_word);
 
 /* -EINVAL with the line, if it has one. */
 int translation_wrong(const struct translation *t, const char *why);
+
+/* Adds an option to the warning about ignored options. */
+void translation_leave_out(struct translation *t, const char *word);
+
+/*
+ * For an option that seems to request a GPU but cannot be translated. It is left out if another
+ * option requests one; otherwise translation_finish fails with `why`. sbatch fails immediately.
+ */
+int translation_unusable_gpu(struct translation *t, const char *word, const char *why);
 
 /* The job finds SLURM_NAME in its environment. Only what was asked for: programs go by that. */
 void translation_tell(struct translation *t, const char *name, const char *value);

@@ -10,15 +10,14 @@
 
 #include "base/file.h"
 #include "base/typed.h"
-#include "base/places.h"
 #include "cli/gpu_launcher.h"
 #include "cli/job_words.h"
 #include "cli/line.h"
+#include "cli/preflight.h"
 #include "cli/program.h"
 #include "cli/sbatch.h"
 #include "config/script.h"
 
-#define CONFIG_MAX (1024u * 1024u)
 #define SCRIPT_MAX (256u * 1024u) /* it travels as one JSON string in a body of 1 MiB at most */
 
 error_t submission_parse(struct submission *s, int key, char *arg, struct argp_state *state)
@@ -98,6 +97,8 @@ static int refuse_plain_text(char *const *command, const char *before, struct er
 
 static void tell_near(const char *path, const struct script_options *o, const char *mark)
 {
+    if (o->warning)
+        verb_note("%s:%u: %s", path, o->warning_line, o->warning);
     if (o->near_line)
         verb_note("%s:%u: this line is ignored; it has to begin with %s, in capital letters, and a "
                   "plain blank",
@@ -315,52 +316,40 @@ static int make_spec(const struct session *session, const struct submission *s, 
     return r;
 }
 
-/* Programs of the administrator may mount or install something before each job. */
-static bool may_have_prolog(const struct session *session)
+/* Prints the warning, or adds it to s->warnings. */
+static void warn(const struct submission *s, const char *text)
 {
-    auto_free char *root = client_root(session->root);
-    auto_free char *path = file_under(root, PLACE_CONFIG);
-    auto_free char *text = NULL;
-    int r = file_read(AT_FDCWD, path, CONFIG_MAX, &text, NULL, NULL);
-    return r == 0 ? strstr(text, "prolog:") != NULL : r != -ENOENT;
+    if (s->warnings)
+        strv_add(s->warnings, text);
+    else if (!s->quiet)
+        verb_note("%s", text);
 }
 
-/* Can something still bring the program before the job starts? */
-static bool may_come(const struct session *session, const struct job_spec *spec)
+/* The default name was the interpreter's in the first release, and is the script's now. */
+static void warn_of_singleton(const struct submission *s, const struct job_spec *spec)
 {
-    return spec->dependency || spec->begin_wall_us || spec->hold || spec->on_start ||
-           may_have_prolog(session);
+    if (spec->script || s->options.values[OPT_NAME].words || !spec->dependency ||
+        !strstr(spec->dependency, "singleton"))
+        return;
+    auto_free char *text = text_fmt("singleton waits only for your jobs named '%s'; to run "
+                                    "different commands in turn, give them the same --name",
+                                    spec->name);
+    warn(s, text);
 }
 
-/*
- * -ENOENT or -EACCES: the job could never run. `now`: it has to be there already, or a script
- * that was meant would be taken for a command.
- */
+/* -ENOENT or -EACCES: the job is certain to fail. */
 static int check_program(const struct session *session, const struct submission *s,
-                         const struct job_spec *spec, bool now, struct err *e)
+                         const struct job_spec *spec, bool must_exist, struct err *e)
 {
     auto_free char *before = typed_before(session, s);
-    struct program_call call = {
-        .argv = spec->argv, .cwd = spec->cwd, .env = spec->env, .before = before
-    };
-    struct err why = ERR_INIT;
-    bool inside = spec->container.image != NULL; /* what there is in it is not known here */
-    int r = 0;
-    if (spec->script)
-        r = inside ? 0 : program_check_interpreter(spec->argv[0], spec->script, &why);
-    else if (!spec->srun_tasks || strcmp(spec->argv[0], "srun") != 0) /* which comes with the job */
-        r = inside ? program_check_words(&call, &why) : program_check(&call, &why);
-    if (r == 0 && !spec->script && !inside) {
-        r = program_check_script(&call, &why);
-        now = now && r == 0; /* nobody takes it for another script */
-    }
-    if (r == 0)
-        return 0;
-    if (!inside && r != -EAGAIN && (now || !may_come(session, spec)))
-        return err_set(e, r, "%s", why.text);
-    if (!s->quiet)
-        verb_note("this job will fail when it starts, unless this changes: %s", why.text);
-    return 0;
+    struct preflight p = { .before = before,
+                           .must_exist = must_exist,
+                           .follows_jobs = s->follows_jobs };
+    struct err problem = ERR_INIT;
+    int r = preflight_check(session, &p, spec, &problem);
+    if (r > 0)
+        warn(s, problem.text);
+    return r < 0 ? err_set(e, r, "%s", problem.text) : 0;
 }
 
 /* In single quotes no shell has put it in, and none will. */
@@ -382,8 +371,9 @@ int submission_make(const struct session *session, const struct submission *s, s
                     struct err *e)
 {
     int r = make_spec(session, s, NULL, false, ret, e);
-    if (r < 0)
+    if (r < 0 || s->checked)
         return r;
+    warn_of_singleton(s, ret);
     r = check_program(session, s, ret, false, e);
     if (r < 0)
         job_spec_done(ret);
@@ -464,6 +454,8 @@ int submission_spec(const struct session *session, struct submission *s, bool ma
         return script.status;
     if (r == 0)
         r = make_spec(session, s, script.text, !may_be_script, ret, &e);
+    if (r == 0)
+        warn_of_singleton(s, ret);
     job_options_done(&s->options); /* the job has copies */
     if (r < 0)
         return verb_usage(session, "%s", e.text);

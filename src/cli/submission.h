@@ -14,6 +14,10 @@ struct submission {
     char **command; /* borrowed from them, NULL-terminated; NULL: none was given */
     bool quoted;    /* it stood behind "--": a command, not a script */
     bool quiet;     /* what was left out of its environment is not told */
+    /* For lines of a batch file: */
+    bool follows_jobs; /* not the first job */
+    bool checked;      /* an earlier pass has checked the command */
+    char ***warnings;  /* a string vector that collects warnings; NULL: print them */
     /* As sbatch has it; NULL otherwise: the text of the script, and options of sbatch's own line. */
     const char *text;
     const struct script_options *slurm;
@@ -25,7 +29,7 @@ error_t submission_parse(struct submission *s, int key, char *arg, struct argp_s
 /*
  * Makes the job. `may_be_script`: a first word that is not behind "--" and is a
  * file here is a script, whose text goes with the job; else it is a command. A
- * command that cannot run (cli/program.h) is refused, or only warned of where
+ * command that cannot run (cli/preflight.h) is refused, or only warned of where
  * something may still bring it. On failure prints, and returns the exit
  * status; STATUS_OK with `ret` for job_spec_done.
  */

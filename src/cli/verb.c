@@ -183,7 +183,7 @@ static const char *nearest_option(const struct argp_option *own, const char *wor
     for (const struct argp_option *o = own; o && (o->name || o->key || o->doc); o++) {
         if (o->name && slurms && strcmp(o->name, slurms) == 0)
             return slurms;
-        if (o->name && n < 90)
+        if (o->name && !(o->flags & OPTION_HIDDEN) && n < 90)
             names[n++] = o->name;
     }
     for (const struct argp_option *o = common_options; o->name || o->key || o->doc; o++)

@@ -14,7 +14,7 @@ board_table_c = custom_target('board-table-c',
   input: board_files, output: 'board_files.c', command: [board_table, '@INPUT@'], capture: true)
 config = static_library('config',
   board_table_c,
-  'board.c', 'board_known.c', 'config_map.c', 'divvyd.c', 'doubts.c', 'field.c', 'layout.c', 'mig_hooks.c', 'mig_parted.c', 'mig_state.c', 'nearest.c', 'script.c', 'shares.c', 'strangers.c',
+  'board.c', 'board_known.c', 'config_map.c', 'divvyd.c', 'doubts.c', 'field.c', 'layout.c', 'mig_hooks.c', 'mig_parted.c', 'mig_state.c', 'nearest.c', 'script.c', 'shell_syntax.c', 'shares.c', 'strangers.c',
   'moment.c',
   'yaml.c',
   include_directories: src_inc,

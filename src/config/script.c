@@ -1,12 +1,12 @@
 #include "config/script.h"
 
-#include <ctype.h>
 #include <stdlib.h>
 #include <string.h>
 #include <strings.h>
 
 #include "base/cleanup.h"
 #include "base/text.h"
+#include "config/shell_syntax.h"
 
 #define MARK "#DIVVY"
 #define SBATCH "#SBATCH"
@@ -44,6 +44,14 @@ static int fail(const struct reader *r, const char *at, struct err *e, const cha
 {
     return err_set(e, -EINVAL, "%s:%u:%zu: %s", r->file, r->line, (size_t)(at - r->begin) + 1,
                    sentence);
+}
+
+static void warn(const struct reader *r, const char *text)
+{
+    if (r->ret->warning)
+        return;
+    r->ret->warning = text;
+    r->ret->warning_line = r->line;
 }
 
 static bool is_blank(char c)
@@ -96,14 +104,23 @@ static int read_double(struct reader *r, struct text *word, struct err *e)
     return 0;
 }
 
+/* Is the no-break space at r->p directly before or after the name of an option? */
+static bool touches_option(const struct reader *r, const struct text *word)
+{
+    return (r->end - r->p > 2 && r->p[2] == '-') ||
+           (word->len && word->buf[0] == '-' && !strchr(word->buf, '='));
+}
+
 static int read_plain(struct reader *r, struct text *word, struct err *e)
 {
     if (expands(r))
         return fail_expansion(r, e);
-    if (is_hard_blank(r->p, r->end))
+    if (is_hard_blank(r->p, r->end) && touches_option(r, word))
         return fail(r, r->p, e,
                     "this blank is one of a web page or word processor, which separates no words; "
                     "type it again");
+    if (is_hard_blank(r->p, r->end))
+        warn(r, "a no-break space (U+00A0) does not separate words; retype it if it should");
     if (*r->p == '\\' && ++r->p == r->end)
         return fail(r, r->p - 1, e,
                     "a line of options cannot end with \\; begin the next line with #DIVVY or "
@@ -121,21 +138,50 @@ static bool is_typographic(const char *p, const char *end)
     return (dash && !is_blank(p[3])) || strchr("\x98\x99\x9c\x9d\x9e", p[2]);
 }
 
-/* "|", "&&", ">log", "2>&1", "a;": to a program they are words as any other. */
-static bool is_for_shell(const char *p, const char *end)
+static const char *skip_blanks(const char *p, const char *end)
 {
-    const char *at = p + (p < end && isdigit((unsigned char)*p));
-    return (at < end && strchr("|&<>;", *at)) || (end - p > 1 && end[-1] == ';' && end[-2] != '\\');
+    while (p < end && is_blank(*p))
+        p++;
+    return p;
+}
+
+/* Characters from a word processor break an option, but may be intended in a value or command. */
+static int check_typography(const struct reader *r, const char *begin, struct err *e)
+{
+    const struct script_options *o = r->ret;
+    const char *last = o->count && o->lines[o->count - 1] == r->line ? o->argv[o->count - 1] : "";
+    const char *next = skip_blanks(r->p, r->end);
+    bool is_value = last[0] == '-' && (next == r->end || *next == '-' || *next == '#');
+    if (!is_typographic(begin, r->end))
+        return 0;
+    if (!r->command && !is_value)
+        return fail(r, begin, e,
+                    "this quote or dash is one of a word processor, which no shell knows; write "
+                    "', \" or -");
+    warn(r, "a quote or dash from a word processor is kept as text; did you mean ', \" or -?");
+    return 0;
+}
+
+static int check_shell_syntax(const struct reader *r, const char *begin, struct err *e)
+{
+    auto_free char *typed = text_fmt("%.*s", (int)(r->p - begin), begin);
+    const char *next = skip_blanks(r->p, r->end);
+    enum shell_syntax syntax =
+        shell_syntax_of(typed, r->ret->argv, r->ret->count, *(next < r->end ? next : ""));
+    if (syntax == SHELL_SYNTAX_OPERATOR)
+        return fail(r, begin, e,
+                    "no shell reads this line; write bash -c 'first | second', or 'single quotes' "
+                    "around a literal |, &, ;, < or >");
+    if (syntax == SHELL_SYNTAX_POSSIBLE)
+        warn(r, "no shell reads this line, so the program gets |, &, ;, < or > as an argument; "
+                "quote it if that is intended, or write bash -c 'first | second'");
+    return 0;
 }
 
 static int read_word(struct reader *r, struct err *e)
 {
     AUTO(text) struct text word = TEXT_INIT;
     const char *begin = r->p;
-    if (is_typographic(begin, r->end))
-        return fail(r, begin, e,
-                    "this quote or dash is one of a word processor, which no shell knows; write "
-                    "', \" or -");
     while (r->p < r->end && !is_blank(*r->p)) {
         int rc = *r->p == '\''  ? read_single(r, &word, e)
                  : *r->p == '"' ? read_double(r, &word, e)
@@ -143,10 +189,8 @@ static int read_word(struct reader *r, struct err *e)
         if (rc < 0)
             return rc;
     }
-    if (r->command && is_for_shell(begin, r->p))
-        return fail(r, begin, e,
-                    "no shell reads this line; write bash -c 'first | second', or 'single quotes' "
-                    "around a literal |, &, ;, < or >");
+    if (check_typography(r, begin, e) < 0 || (r->command && check_shell_syntax(r, begin, e) < 0))
+        return -EINVAL;
     struct script_options *o = r->ret;
     if (o->count == SCRIPT_WORDS_MAX)
         return fail(r, begin, e, "too many options (more than 1024 words)");
@@ -173,13 +217,6 @@ static bool is_directive(const struct reader *r)
     size_t len = (size_t)(r->end - r->begin);
     return len >= mark && memcmp(r->begin, r->mark, mark) == 0 &&
            (len == mark || is_blank(r->begin[mark]));
-}
-
-static const char *skip_blanks(const char *p, const char *end)
-{
-    while (p < end && is_blank(*p))
-        p++;
-    return p;
 }
 
 /* "  #SBATCH --time 1h" and "# SBATCH --time 1h" */

@@ -33,9 +33,11 @@ struct script_options {
     size_t alloc;
     unsigned *lines; /* count of them: the line of each word, from 1 */
     size_t lines_alloc;
-    bool interpreter;   /* the first line is "#!..." */
-    unsigned near_line; /* the first that is nearly one, as "#divvy --gpus 1"; 0: none */
-    unsigned late_line; /* the first #DIVVY line that came too late to count; 0: none */
+    bool interpreter;    /* the first line is "#!..." */
+    unsigned near_line;  /* the first that is nearly one, as "#divvy --gpus 1"; 0: none */
+    unsigned late_line;  /* the first #DIVVY line that came too late to count; 0: none */
+    const char *warning; /* static text about the first suspicious word; NULL: none */
+    unsigned warning_line;
 };
 
 #define SCRIPT_OPTIONS_INIT                                                                        \

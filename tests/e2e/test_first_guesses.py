@@ -160,4 +160,4 @@ def test_a_prolog_may_bring_the_program(alone):
 
 def test_a_batch_names_the_line_whose_program_is_not_there(alone):
     (alone.root.parent / "jobs").write_text("./train.sh 1\n./trian.sh 2\n")
-    assert "jobs:2: there is no program ./trian.sh" in told(alone, ["submit", "--batch", "jobs"], 2)
+    assert "jobs:2: this job will fail when it starts" in told(alone, ["submit", "--batch", "jobs"], MOVED_ON)

@@ -201,7 +201,12 @@ static void no_gpu_is_left_out(void **state)
     says("--container-image=nvidia/gpu:1", "left out: --container-image=nvidia/gpu:1 (line 2)");
     says("--gres=gup:1", "s.sh:2: --gres=gup:1 names nothing that is here; to ask for a GPU write");
     says("--gres=ssd:1", "left out: --gres=ssd:1 (line 2)");
-    says("--constraint=a100", "#SBATCH --gpus=1, too");
+    says("--constraint=a100", "the job gets no GPU, #SBATCH --gpus=1 asks for one");
+    says("--gpu_cmode=shared --gres=gpu:1", "left out: --gpu_cmode=shared (line 2)");
+    says("--gpus=1 --gres=gpumem:20g", "left out: --gres=gpumem:20g (line 2)");
+    says("--mail-type=END,ERROR", "--mail-type=END [");
+    says("--mail-type=END,ERROR", "left out: --mail-type=ERROR (line 2)");
+    says("--nice 10", "--nice=10");
     says("--constraint=a100 --gpus=1", "--gpus=1 [");
     says("--partition=gpu", "the job gets no GPU, #SBATCH --gpus=1 asks for one");
     becomes("--gres=gpu:0", "");

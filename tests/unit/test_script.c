@@ -132,15 +132,18 @@ static void a_line_by_itself_is_split_alike(void **state)
 static void what_only_a_word_processor_or_a_shell_knows_is_refused(void **state)
 {
     (void)state;
-    static const char *const typographic[] = { "#DIVVY –time 2h", "#DIVVY --name “my run”",
-                                               "#DIVVY --name ‘x’" };
+    static const char *const typographic[] = { "#DIVVY –time 2h", "#DIVVY --name “my run”" };
     struct err e = ERR_INIT;
     for (size_t i = 0; i < sizeof typographic / sizeof *typographic; i++) {
         AUTO(script_options) struct script_options o = SCRIPT_OPTIONS_INIT;
         assert_int_equal(parse(typographic[i], &o, &e), -EINVAL);
         assert_non_null(strstr(e.text, "word processor"));
     }
-    static const char *const shell[] = { "a | b", "a > out", "a 2>&1", "a && b", "a; b", "a &" };
+    static const char *const shell[] = {
+        "a | b",      "a > out",           "a 2>&1",    "a && b", "a; b",       "a &",
+        "a -v > out", "a -v && b",         "a -v || b", "a -v &", "a -n 1 | b", "a -- | b",
+        "a -v 2>log", "find -exec a ; ; b"
+    };
     for (size_t i = 0; i < sizeof shell / sizeof *shell; i++) {
         AUTO(script_options) struct script_options o = SCRIPT_OPTIONS_INIT;
         assert_int_equal(script_words("jobs", 1, shell[i], strlen(shell[i]), &o, &e), -EINVAL);
@@ -150,6 +153,22 @@ static void what_only_a_word_processor_or_a_shell_knows_is_refused(void **state)
     AUTO(script_options) struct script_options o = SCRIPT_OPTIONS_INIT;
     assert_int_equal(script_words("jobs", 1, words, strlen(words), &o, &e), 0);
     assert_int_equal(o.count, 12);
+    assert_null(o.warning);
+}
+
+static void an_ambiguous_word_is_accepted_with_a_warning(void **state)
+{
+    (void)state;
+    static const char *const lines[] = { "cut -d | -f2", "cut -d ; f",    "cut -d; f",
+                                         "cut -d > -f2", "sed -e p; f",   "a <eos>",
+                                         "a >=1.2",      "a 1;2;3",       "a --min >0.5",
+                                         "a ‘x’",        "a 10\xc2\xa0km" };
+    for (size_t i = 0; i < sizeof lines / sizeof *lines; i++) {
+        AUTO(script_options) struct script_options o = SCRIPT_OPTIONS_INIT;
+        assert_int_equal(script_words("jobs", 7, lines[i], strlen(lines[i]), &o, NULL), 0);
+        assert_non_null(o.warning);
+        assert_int_equal(o.warning_line, 7);
+    }
 }
 
 static void what_is_nearly_a_mark_is_told(void **state)
@@ -186,6 +205,7 @@ int main(void)
         cmocka_unit_test(no_script_is_endless),
         cmocka_unit_test(a_line_by_itself_is_split_alike),
         cmocka_unit_test(what_only_a_word_processor_or_a_shell_knows_is_refused),
+        cmocka_unit_test(an_ambiguous_word_is_accepted_with_a_warning),
         cmocka_unit_test(what_is_nearly_a_mark_is_told),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

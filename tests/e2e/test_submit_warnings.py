@@ -1,0 +1,59 @@
+"""Submission refuses a job only if it is certain to fail; a guess is a warning."""
+import sys
+
+import pytest
+
+WARNING = "will fail when it starts, unless"
+
+
+@pytest.mark.parametrize("command", [["--", "./built"], ["job.sh"]], ids=["program", "interpreter"])
+def test_an_earlier_job_may_build_the_program(box, divvy, command):
+    (box.folder / "job.sh").write_text(f"#!{box.folder}/built\n")
+    (box.folder / "source").write_text("#!/bin/sh\nexec divvy-probe\n")
+    assert divvy.run("submit", "--gpus", "2", *command, check=False).returncode == 2, "it would start now"
+    divvy.submit("--gpus", "2", "--", "sh", "-c", "until [ -e go ]; do sleep 0.05; done; install source built")
+    queued = divvy.run("submit", "--gpus", "2", *command)
+    assert WARNING in queued.stderr
+    (box.folder / "go").touch()
+    assert divvy.wait(int(queued.stdout))["state"] == "completed"
+
+
+def test_a_program_may_appear_while_a_gpu_is_leased(divvy):
+    divvy.run("lease", "gpu0")
+    assert WARNING in divvy.run("submit", "--gpus", "2", "--", "./built").stderr
+
+
+def test_batch_lines_pass_punctuation_to_the_program(box, divvy):
+    (box.folder / "in").write_text("a|b\n")
+    (box.folder / "jobs").write_text("-o one -- find in -exec cat {} ;\n-o two -- cut -d | -f2 in\n"
+                                     "cp /bin/true built\n./built\n")
+    queued = divvy.run("submit", "--gpus", "2", "--batch", "jobs")
+    assert [line.split()[1] for line in queued.stderr.splitlines()] == ["jobs:2:", "jobs:4:"]
+    divvy.run("wait", *queued.stdout.split())
+    assert [(box.folder / name).read_text() for name in ("one", "two")] == ["a|b\n", "b\n"]
+
+
+def test_batch_warnings_are_limited(box, divvy):
+    (box.folder / "jobs").write_text("cut -d | -f2 in\n" * 20)
+    warnings = divvy.run("submit", "--hold", "--batch", "jobs").stderr.splitlines()
+    assert len(warnings) == 6 and "5 of 20 warnings" in warnings[-1]
+
+
+def test_singleton_without_a_name_warns(box, divvy):
+    (box.folder / "train.sh").touch()
+    options = "-d", "singleton", "--", "sh", "train.sh"
+    assert "singleton waits only for your jobs named 'train.sh'" in divvy.run("submit", *options).stderr
+    assert "singleton" not in divvy.run("submit", "--name", "chain", *options).stderr
+
+
+def test_run_exits_as_the_interpreter_does(divvy):
+    done = divvy.run("run", "--", sys.executable, "missing.py", check=False)
+    assert done.returncode == 2 and WARNING in done.stderr and "can't open file" in done.stderr
+
+
+def test_valid_interpreter_arguments_are_accepted(box, divvy):
+    (box.folder / "bin").mkdir()
+    (box.folder / "bin/tool.sh").write_text("exit 7\n")
+    env = {"PATH": f"{box.folder}/bin:{divvy.env['PATH']}"}
+    for arguments in ["tool.sh"], ["+x", "bin/tool.sh"]:
+        assert divvy.wait(divvy.submit("--", "bash", *arguments, env=env))["exit_status"] == 7
