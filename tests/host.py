@@ -77,6 +77,9 @@ FEATURES: dict[str, Callable[[], object]] = {
     "BPF device filter": lambda: has("cgroup v2") and loads_device_program(),
     "device nodes": opens_device_nodes,
     "mounts": lambda: succeeds("unshare", "--mount", "mount", "-t", "tmpfs", "none", TEST_DIR),
+    "overlay mounts": lambda: succeeds(
+        "unshare", "--mount", "sh", "-ec", 'mount -t tmpfs none "$0"; cd "$0"; mkdir upper work; '
+        "mount -t overlay -o lowerdir=/etc,upperdir=upper,workdir=work none /etc", TEST_DIR),
     "PID namespaces": lambda: succeeds("unshare", "--pid", "--fork", "--mount-proc", "true"),
     "user namespaces": lambda: succeeds("unshare", "--user", "--map-root-user", "true"),
     "initial PID namespace": lambda: os.readlink("/proc/self/ns/pid") == "pid:[4026531836]",
