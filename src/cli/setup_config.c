@@ -15,8 +15,10 @@
 
 static const char head[] =
     "# Divvy on this machine. divvy.yaml(5) explains every key and its default; lines\n"
-    "# with a # in front are examples. After a change: divvyd --check, then systemctl\n"
-    "# restart divvyd (jobs keep running).\n"
+    "# with a # in front are examples. After a change: divvyd --check, then ";
+
+static const char cards[] =
+    " (jobs keep running).\n"
     "\n"
     "# New cards are watched, not touched. To use one: 'divvy pool gpu0 queue', and\n"
     "# 'divvy mode gpu0 slices' to choose what it may become.\n"
@@ -44,6 +46,16 @@ static const char sharing[] =
     "# 'divvy queue' marks jobs that have not used their card for this long; most are\n"
     "# forgotten notebooks. 'then: end' would end the job.\n"
     "idle: {after: 30m, then: warn}\n"
+    "\n";
+
+static const char long_jobs[] =
+    "# One user's jobs with a time limit over 4h may hold half of the GPUs (at least one),\n"
+    "# even on an idle server, so that a sweep cannot lock others out for a week. A larger\n"
+    "# job still runs, as that user's only long job. With a single user, remove this line.\n"
+    "long_jobs: {over: 4h, per_user: 50%}\n"
+    "\n"
+    "# Exempts jobs with '--qos spot' from that; they are requeued when others need the GPU.\n"
+    "#qos: {normal: {priority: 1, preempts: [spot]}, spot: {preempt: requeue}}\n"
     "\n";
 
 static const char for_trial[] =
@@ -77,11 +89,16 @@ static void add_quoted(struct text *t, const char *word)
     text_add(t, quoted ? quoted : "\"\"");
 }
 
-char *setup_config_text(char *const *groups, bool shared)
+/* `legacy`: as earlier releases wrote it. Adding a group to such a file changes no other setting. */
+static char *config_text(char *const *groups, bool shared, bool legacy)
 {
     AUTO(text) struct text t = TEXT_INIT;
     text_add(&t, head);
+    text_add(&t, legacy ? "systemctl\n# restart divvyd" : "divvy\n# reload");
+    text_add(&t, cards);
     text_add(&t, shared ? sharing : for_trial);
+    if (shared && !legacy)
+        text_add(&t, long_jobs);
     text_add(&t, rest);
     if (!groups || !groups[0]) {
         text_add(&t, no_accounts);
@@ -96,6 +113,11 @@ char *setup_config_text(char *const *groups, bool shared)
         text_add(&t, "], share: 1}\n");
     }
     return text_take(&t);
+}
+
+char *setup_config_text(char *const *groups, bool shared)
+{
+    return config_text(groups, shared, false);
 }
 
 int setup_check_groups(char *const *groups, struct err *e)
@@ -122,9 +144,10 @@ static void add_monitors(struct text *t, const char *root)
             line);
 }
 
-static int write_config(const struct setup *s, char *const *groups, const char *file, struct err *e)
+static int write_config(const struct setup *s, char *const *groups, bool legacy, const char *file,
+                        struct err *e)
 {
-    auto_free char *text = setup_config_text(groups, s->whole);
+    auto_free char *text = config_text(groups, s->whole, legacy);
     struct divvyd_config c;
     AUTO(text) struct text all = TEXT_INIT;
     text_add(&all, text);
@@ -166,10 +189,10 @@ static void tell_missing(struct setup *s, const char *file, const struct divvyd_
 }
 
 /* Is the file still as an earlier setup wrote it for these groups? */
-static bool is_untouched(const struct setup *s, const char *file, char *const *groups)
+static bool is_untouched(const struct setup *s, const char *file, char *const *groups, bool legacy)
 {
     AUTO(text) struct text first = TEXT_INIT;
-    auto_free char *plain = setup_config_text(groups, s->whole);
+    auto_free char *plain = config_text(groups, s->whole, legacy);
     auto_free char *now = NULL;
     size_t len = 0;
     text_add(&first, plain);
@@ -189,7 +212,8 @@ static int add_groups(struct setup *s, const struct divvyd_config *c, const char
     int r = 0;
     for (size_t i = 0; i < c->account_count; i++)
         strv_add(&groups, c->accounts[i].name);
-    bool untouched = s->groups && is_untouched(s, file, groups);
+    bool legacy = is_untouched(s, file, groups, true);
+    bool untouched = s->groups && (legacy || is_untouched(s, file, groups, false));
     AUTO(text) struct text added = TEXT_INIT;
     for (size_t i = 0; untouched && s->groups[i]; i++)
         if (!divvyd_config_account(c, s->groups[i])) {
@@ -197,7 +221,7 @@ static int add_groups(struct setup *s, const struct divvyd_config *c, const char
             text_addf(&added, "%s%s", added.len ? ", " : "", s->groups[i]);
         }
     if (added.len)
-        r = write_config(s, groups, file, e);
+        r = write_config(s, groups, legacy, file, e);
     if (added.len && r == 0) {
         setup_tell(s, SETUP_DONE, file, "%s added under accounts:", added.buf);
         r = 1;
@@ -222,7 +246,7 @@ int setup_config(struct setup *s, struct err *e)
         return r < 0 ? r : 0;
     }
     if (r == -ENOENT)
-        r = write_config(s, s->groups, file, e);
+        r = write_config(s, s->groups, false, file, e);
     if (r == 0)
         setup_tell(s, SETUP_DONE, file, "%zu account%s, every card in pool off",
                    strv_count(s->groups), strv_count(s->groups) == 1 ? "" : "s");

@@ -372,6 +372,23 @@ static const struct field keep_fields[] = {
     { NULL },
 };
 
+/* The sign is required: a bare 1 could mean one GPU or all of them. */
+static int read_percent(const struct yaml_node *n, const struct field *f, void *place,
+                        struct err *e)
+{
+    if (n->kind != YAML_IS_SCALAR || !strchr(n->text, '%') ||
+        request_parse_fraction(n->text, f->key, place, NULL) < 0)
+        return yaml_node_fail(n, e, "%s must be a percentage above 0 and up to 100, like 50%%",
+                              f->key);
+    return 0;
+}
+
+static const struct field long_jobs_fields[] = {
+    { "over", field_duration, offsetof(struct config_long_jobs, over_us), .required = true },
+    { "per_user", read_percent, offsetof(struct config_long_jobs, per_user_ppm), .required = true },
+    { NULL },
+};
+
 #define AT(member) offsetof(struct divvyd_config, member)
 static const struct field config_fields[] = {
     { "driver_root", field_path, AT(driver_root) },
@@ -387,6 +404,7 @@ static const struct field config_fields[] = {
     { "prolog_time", field_duration, AT(prolog_time_us) },
     { "idle", field_map, AT(idle), .sub = idle_fields },
     { "keep", field_map, AT(keep), .sub = keep_fields },
+    { "long_jobs", field_map, AT(long_jobs), .sub = long_jobs_fields },
     { "strangers", strangers_read, AT(strangers) },
     { "operators", field_string, AT(operators) },
     { "lease_users", field_list_words, AT(lease_users) },

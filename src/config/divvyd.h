@@ -90,6 +90,12 @@ struct config_keep {
     int64_t for_us;    /* short: of at most this time limit */
 };
 
+/* The per-user limit on long jobs; divvy.yaml's long_jobs. */
+struct config_long_jobs {
+    uint32_t per_user_ppm; /* of all GPUs; 0: no limit */
+    int64_t over_us;       /* a job with a longer time limit is long */
+};
+
 /* What is done between two owners of a card; divvy.yaml's between_owners. */
 struct config_between {
     bool keep_settings; /* compute mode and clocks stay as the last one left them */
@@ -151,6 +157,7 @@ struct divvyd_config {
     struct config_idle idle;
     struct config_strangers strangers;
     struct config_keep keep;
+    struct config_long_jobs long_jobs;
     bool pam; /* a PAM session for each attempt; default off */
     struct config_task_limits task_limits;
     struct config_node node;

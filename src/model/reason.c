@@ -55,7 +55,7 @@ static const struct {
     [REASON_DEPENDENCY_ANY] = { "dependency_any", TEXT },
     [REASON_ARRAY] = { "array", MAX },
     [REASON_DEADLINE] = { "deadline", FROM | UNTIL | LENGTH },
-    [REASON_LIMIT] = { "limit", A_LIMIT },
+    [REASON_LIMIT] = { "limit", A_LIMIT | JOB },
     [REASON_OVER_LIMIT] = { "over_limit", A_LIMIT },
     [REASON_MEMORY] = { "memory", ASKS | USED | MAX },
     [REASON_CPUS] = { "cpus", ASKS | USED | MAX },

@@ -24,6 +24,9 @@ struct sched_policy policy_of(const struct divvyd_config *c)
                                     .age_max_us = c->order.age_max_us };
     p.keep_ppm = c->keep.part_ppm;
     p.keep_for_us = c->keep.for_us;
+    p.long_jobs.per_user_ppm = c->long_jobs.per_user_ppm;
+    p.long_jobs.over_us = c->long_jobs.over_us;
+    text_fit(p.long_jobs.default_qos, sizeof p.long_jobs.default_qos, c->default_qos);
     p.node = node_of(c);
     p.preempt_las = c->preempt_las;
     p.preempt_shares = c->preempt_shares;

@@ -1,10 +1,11 @@
 #include "sched/lend.h"
 
+#include "sched/long_jobs.h"
 #include "sched/queue.h"
 
 void lend_changed(struct sched *s)
 {
-    s->lend.looked = s->lend.open = false;
+    s->lend.looked = s->lend.open = s->lend.long_jobs_current = false;
 }
 
 void lend_look(struct sched *s, const struct inventory *inv)
@@ -13,6 +14,7 @@ void lend_look(struct sched *s, const struct inventory *inv)
     uint64_t max = part * meters_cards(inv, false);
     if (part)
         s->lend.max_ppm = max > PPM ? max : PPM;
+    long_jobs_update(s, inv);
 }
 
 /* What counts of its user, on the whole server. */

@@ -23,12 +23,13 @@ struct lend {
     uint64_t max_ppm;             /* a user's part of the cards there are; 0: not limited so */
     const struct meter *waits[2]; /* of two users with a job that waits within their parts */
     bool looked;                  /* `waits` is that of now */
+    bool long_jobs_current;       /* long_jobs_update has run since the last change */
     bool open;                    /* nobody else can start now: they may */
 };
 
 /* Somebody came, went, started or ended. */
 void lend_changed(struct sched *s);
-/* Measures the part by the cards that take jobs. */
+/* Measures the part by the cards that take jobs; calls long_jobs_update. */
 void lend_look(struct sched *s, const struct inventory *inv);
 /* Would one more job of this shape be over its user's part, while somebody else waits? */
 bool lend_stops(struct sched *s, const struct inventory *inv, const struct shape *sh,

@@ -3,6 +3,7 @@
 #include <stdlib.h>
 
 #include "model/charge.h"
+#include "sched/long_jobs.h"
 #include "sched/queue.h"
 
 /* ---- fences ---------------------------------------------------------------- */
@@ -112,8 +113,10 @@ struct meter **meters_find(struct sched *s, struct account *a, struct class *c,
     if (c)
         find_in(&found, &c->fence, job->uid, job->user);
     find_in(&found, &s->fence, job->uid, job->user);
-    if (is_long(s, job)) /* the last: what else stops a job is told first */
+    if (is_long(s, job)) /* these last: what else stops a job is told first */
         add(&found, &s->keep.meter);
+    if (long_jobs_counts(s, c, job))
+        add(&found, user_meter(&s->long_jobs, job->uid, job->user));
     *ret_count = found.count;
     return found.meters;
 }
@@ -180,6 +183,8 @@ static bool over(struct excess *x, const struct meter *m, enum limit_kind kind, 
 static bool check(const struct meter *m, const struct take *t, bool empty, struct excess *x)
 {
     const struct limits *l = m->limits;
+    if (m->fence->scope == SCOPE_LONG && m->user)
+        return !empty && long_jobs_exceeded(m, t->compute_ppm, x);
     if (over(x, m, LIMIT_RUNNING, empty ? 0 : m->running, 1, l->running) ||
         over(x, m, LIMIT_CARDS, empty ? 0 : m->cards, t->cards, l->cards) ||
         over(x, m, LIMIT_COMPUTE, empty ? 0 : m->compute_ppm, t->compute_ppm, l->compute_ppm) ||
@@ -403,6 +408,7 @@ struct clause excess_clause(const struct excess *x)
     const struct meter *m = x->meter;
     struct clause c = { .limit = x->kind,
                         .scope = m->fence->scope,
+                        .job = x->reserved_for,
                         .length_us = m->fence->over_us,
                         .asks = x->asks,
                         .used = x->used,

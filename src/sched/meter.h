@@ -29,6 +29,7 @@ struct meter {
     uint64_t compute_ppm, mem_ppm, cards, running, pending;
     uint64_t slices[LIMIT_SLICES_MAX]; /* by index in limits->slices */
     int64_t submits_until_us;          /* the allowance is used up to that time */
+    uint64_t first_job, first_ppm;     /* long_jobs.h: the first pending job, and its compute */
 };
 
 struct fence {
@@ -57,7 +58,8 @@ struct excess {
     enum limit_kind kind;
     uint32_t slice; /* LIMIT_SLICES: index in limits->slices */
     uint64_t used, asks, max;
-    const char *waits; /* it holds only while this user waits (lend.h); NULL: always */
+    const char *waits;     /* it holds only while this user waits (lend.h); NULL: always */
+    uint64_t reserved_for; /* the rest of the limit is reserved for this job; 0: none */
 };
 
 /* The meters of a user's jobs; account and class may be NULL. The list is the caller's. */

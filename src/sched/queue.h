@@ -180,8 +180,9 @@ struct sched {
     size_t leaf_count, leaf_alloc;
     struct class **classes; /* the first is the one of jobs that name none */
     size_t class_count, class_alloc;
-    struct fence fence; /* of the whole server */
-    struct fence keep;  /* around all that is neither short nor attached */
+    struct fence fence;     /* of the whole server */
+    struct fence keep;      /* around all that is neither short nor attached */
+    struct fence long_jobs; /* see long_jobs.h */
     struct lend lend;
     struct fairtree_node *tree; /* accounts, parents first, then leaves */
     size_t tree_alloc;

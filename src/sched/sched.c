@@ -16,6 +16,8 @@ struct sched *sched_new(const struct sched_policy *policy)
     s->crossing_us = INT64_MAX;
     fence_init(&s->fence, SCOPE_SERVER, NULL);
     keep_init(s);
+    fence_init(&s->long_jobs, SCOPE_LONG, NULL);
+    s->long_jobs.over_us = policy->long_jobs.over_us;
     (void)class_get(s, QOS_DEFAULT); /* the first */
     return s;
 }
@@ -40,6 +42,7 @@ void sched_free(struct sched *s)
         class_free(s->classes[i]);
     fence_done(&s->fence);
     fence_done(&s->keep);
+    fence_done(&s->long_jobs);
     for (struct question *q = s->questions, *next; q; q = next) {
         next = q->next;
         pile_done(&q->waiting);
@@ -74,6 +77,7 @@ void sched_set_policy(struct sched *s, const struct sched_policy *policy, struct
     s->policy = *policy;
     s->policy.keep_ppm = old.keep_ppm; /* shapes know whether it concerns them */
     s->policy.keep_for_us = old.keep_for_us;
+    s->policy.long_jobs = old.long_jobs;
     s->policy.node = old.node; /* questions know what is counted of them */
 }
 

@@ -108,6 +108,13 @@ struct sched_node {
     bool cpu_shares, mem_shares;   /* who says nothing needs his part, by his part of the cards */
 };
 
+/* The per-user limit on long jobs; see long_jobs.h. */
+struct sched_long_jobs {
+    uint32_t per_user_ppm;              /* of all GPUs; 0: no limit */
+    int64_t over_us;                    /* a job with a longer time limit is long */
+    char default_qos[QOS_NAME_MAX + 1]; /* classes that this one preempts are exempt */
+};
+
 struct sched_policy {
     int64_t half_life_us;  /* of usage; 0: no decay */
     int64_t advance_us;    /* what a running job counts for beyond what it has used */
@@ -126,6 +133,7 @@ struct sched_policy {
     uint32_t keep_ppm;   /* this part of all cards is kept for short and attached jobs */
     int64_t keep_for_us; /* short: of at most this limit */
     struct sched_node node;
+    struct sched_long_jobs long_jobs;
 };
 
 /* 7 days, 1 minute, 10 minutes, one reservation; shares alone decide; 1 and 10 card-hours. */

@@ -561,7 +561,7 @@ static void explain_limit(struct sched *s, const struct excess *over, struct now
                           struct sched_explanation *x)
 {
     uint64_t job = 0;
-    int64_t frees_us = excess_ends_us(s, over, &job);
+    int64_t frees_us = over->reserved_for ? INT64_MAX : excess_ends_us(s, over, &job);
     struct clause c = excess_clause(over);
     c.code = REASON_LIMIT;
     x->why = WHY_LIMIT;
@@ -596,8 +596,9 @@ static bool limited(struct sched *s, const struct inventory *inv, const struct e
     }
     if (over.meter)
         explain_limit(s, &over, now, x);
-    if (over.meter == &s->keep.meter && ask(s, inv, e, level, true, now, NULL) == PLACE_NOW)
-        x->short_limit_us = s->policy.keep_for_us;
+    if (over.meter && over.meter->fence->scope == SCOPE_LONG &&
+        ask(s, inv, e, level, true, now, NULL) == PLACE_NOW)
+        x->short_limit_us = over.meter->fence->over_us;
     return over.meter;
 }
 

@@ -210,8 +210,25 @@ static void add_counted(struct text *t, const struct clause *c, const char *what
         c->max, what, saying_many(c->max), c->profile[0] ? " " : "", c->profile, c->used, c->asks);
 }
 
+static void add_long_jobs(struct text *t, const struct clause *c)
+{
+    text_addf(t, "%s's jobs longer than ", c->user);
+    text_add_limit(t, c->length_us);
+    text_addf(t, " may use %.4g GPU%s in total (long_jobs)", (double)c->max / PPM,
+              c->max == PPM ? "" : "s");
+    if (c->job)
+        text_addf(t, ", and #%" PRIu64 " goes first", c->job);
+    else
+        text_addf(t, " and use %.4g; this one needs %.4g%s", (double)c->used / PPM,
+                  (double)c->asks / PPM, c->asks > c->max ? ", so it runs after them" : "");
+}
+
 static void add_limit(struct text *t, const struct clause *c)
 {
+    if (c->scope == SCOPE_LONG && c->user[0]) {
+        add_long_jobs(t, c);
+        return;
+    }
     add_scope(t, c);
     switch (c->limit) {
     case LIMIT_COMPUTE:

@@ -158,6 +158,7 @@ unit_tests = {
   'openers': driver_dep,
   'sched': [sched_dep, words_dep],
   'node_room': [sched_dep, words_dep],
+  'long_jobs': [sched_dep, words_dep],
   'lend': [sched_dep, words_dep],
   'foresee': [sched_dep, words_dep],
   'sched_share': [sched_dep, words_dep],

@@ -54,6 +54,8 @@ static void a_shared_server_has_limits_and_a_trial_has_none(void **state)
     assert_int_equal(c.max_time_us, 7 * CLOCK_DAY);
     assert_int_equal(c.user_limits.compute_part_ppm, PPM / 2);
     assert_int_equal(c.idle.after_us, 30 * CLOCK_MINUTE);
+    assert_int_equal(c.long_jobs.per_user_ppm, PPM / 2);
+    assert_int_equal(c.long_jobs.over_us, 4 * CLOCK_HOUR);
     assert_int_equal(c.idle.then, IDLE_WARN);
     doubts_add(&c, 0, &c.remarks);
     assert_int_equal(c.remarks.count, 0);

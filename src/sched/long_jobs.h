@@ -1,0 +1,24 @@
+/*
+ * long_jobs.h - inside sched/: the per-user limit on long jobs (divvy.yaml's long_jobs).
+ *
+ * A job is long if its time limit exceeds policy.long_jobs.over_us and an ordinary job cannot
+ * preempt it. One user's long jobs together hold at most a fraction of the GPUs (at least one GPU),
+ * even on an idle server, so whatever a user holds beyond that comes back soon.
+ *
+ * It is a meter like any other (meter.h), with two rules that prevent starvation:
+ *   - a user with no long job running may start one of any size;
+ *   - smaller jobs leave enough of the limit for the user's first pending long job.
+ */
+#ifndef DIVVY_SCHED_LONG_JOBS_H
+#define DIVVY_SCHED_LONG_JOBS_H
+
+#include "sched/meter.h"
+
+/* Does the job count against the limit? `c` may be NULL. */
+bool long_jobs_counts(const struct sched *s, const struct class *c, const struct sched_job *job);
+/* Sizes the limit for this inventory, and finds each user's first pending long job. */
+void long_jobs_update(struct sched *s, const struct inventory *inv);
+/* Would a job with so much compute exceed the user's meter `m`? Fills `ret` if so. */
+bool long_jobs_exceeded(const struct meter *m, uint64_t compute_ppm, struct excess *ret);
+
+#endif
