@@ -4,6 +4,7 @@ driver = static_library('driver',
   'process.c', 'reset.c', 'signs.c', 'slice.c', 'snapshot.c', 'step.c', 'topology.c', 'wire.c',
   'infer.c', 'settings.c',
   'kernel_line.c', 'kernel_log.c', 'memory_limit.c', 'reports.c',
+  'unified.c',
   include_directories: src_inc,
   dependencies: [grant_dep, model_dep, nvml_dep, dl_dep])
 driver_dep = declare_dependency(link_with: driver, dependencies: [grant_dep, model_dep, nvml_dep, dl_dep])

@@ -9,6 +9,7 @@
 #include "base/file.h"
 #include "base/text.h"
 #include "driver/state.h"
+#include "driver/unified.h"
 
 /* A code that says something of the whole card, however it came. True when the card is as good as gone. */
 static bool note(struct card *c, nvmlReturn_t code)
@@ -212,6 +213,7 @@ static void read_card(struct driver *d, nvmlDevice_t dev, struct known_card *k, 
     driver_add_activity(d, dev, k, c, clock_now().boot_us);
     if (c->health != CARD_LOST && driver_add_processes(d, dev, c))
         c->known |= KNOW_PROCESSES;
+    unified_read_memory(d->driver_root, c);
 }
 
 static void skip_card(struct driver *d, struct card *c, const struct driver_skip *skip, size_t n)

@@ -62,7 +62,7 @@ static const struct {
     [REASON_JOBS] = { "jobs", USED },
     [REASON_MEMORY_NEVER] = { "memory_never", ASKS | MAX },
     [REASON_CPUS_NEVER] = { "cpus_never", ASKS | MAX },
-    [REASON_MEMORY_ASKED] = { "memory_asked", ASKS | MAX | EACH | COUNT },
+    [REASON_MEMORY_ASKED] = { "memory_asked", USED | ASKS | MAX | EACH | COUNT },
     [REASON_CPUS_ASKED] = { "cpus_asked", ASKS | MAX | EACH | COUNT },
     [REASON_TO_START] = { "to_start", A_JOB },
     [REASON_TO_COMPLETE] = { "to_complete", A_JOB },

@@ -8,6 +8,7 @@ static struct sched_node node_of(const struct divvyd_config *c)
     return (struct sched_node){ .cpu_milli = n->cpus == COUNT_SAID ? n->cpu_milli : 0,
                                 .mem_bytes = n->memory == COUNT_SAID ? n->mem_bytes : 0,
                                 .jobs = n->jobs_count == COUNT_SAID ? n->jobs : 0,
+                                .shrink = true,
                                 .cpu_shares = c->task_limits.cpu != TASK_LIMIT_NONE,
                                 .mem_shares = c->task_limits.memory != TASK_LIMIT_NONE };
 }

@@ -4,6 +4,7 @@
 
 #include "model/instance_part.h"
 #include "model/sharing.h"
+#include "model/unified.h"
 
 static uint64_t mix(uint64_t h, uint64_t v)
 {
@@ -42,8 +43,8 @@ static uint64_t find_sense(const struct inventory *inv, const struct request *r)
     uint64_t h =
         mix(mix(r->kind, r->count), (uint64_t)(r->spread | r->or_7g << 1 | r->together << 2));
     for (size_t i = 0; i < inv->card_count; i++) {
-        if (sharing_gives(&inv->cards[i], r)) /* its size matters, and not only profiles */
-            h = mix(h, r->mem_bytes);
+        if (sharing_gives(&inv->cards[i], r) || board_is_unified(&inv->cards[i].card.board))
+            h = mix(h, r->mem_bytes); /* its size matters, and not only profiles */
         if (told_before(inv, i))
             continue;
         size_t n = request_fits(r, &inv->cards[i].card.board, fits);

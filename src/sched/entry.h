@@ -25,8 +25,9 @@ struct run {
     uint64_t share_ppm; /* of a card, as its account pays it */
     uint64_t held_ppm;  /* dominant share of what it holds: its service */
     int64_t since_us;
-    struct node_need need; /* of the machine */
-    bool leaving;          /* told to go for another */
+    struct node_need need;       /* of the machine */
+    struct sched_amount granted; /* upper bounds of its defaults in `need`; 0: none */
+    bool leaving;                /* told to go for another */
 };
 
 struct entry {

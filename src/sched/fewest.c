@@ -138,6 +138,7 @@ static void count_machine(struct asking *a)
     const struct sched_node *has = &a->s->policy.node;
     struct node_need used = node_without_leaving(a->s);
     struct node_need least = node_least(a->s, a->e->shape->question);
+    least = node_floor(a->s, &least);
     node_add(&used, &least);
     struct sched_amount sum = node_amount(a->s, &used), own = node_amount(a->s, &least);
     uint64_t *cpu = own.cpu_milli && sum.cpu_milli > has->cpu_milli

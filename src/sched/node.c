@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "base/text.h"
+#include "model/unified.h"
 #include "sched/queue.h"
 
 /* More than any machine has; sums of these stay in their type. */
@@ -16,11 +17,6 @@
 void node_done(struct node *n)
 {
     free(n->ends);
-}
-
-void node_look(struct sched *s, const struct inventory *inv)
-{
-    s->node.cards = inv->bulk ? inv->bulk->cards : (uint32_t)inv->card_count;
 }
 
 /* ---- needs ------------------------------------------------------------------- */
@@ -74,10 +70,19 @@ static bool by_part(uint64_t has, bool shares, uint64_t said)
     return has && shares && !said;
 }
 
+/* GPU memory of all its tasks, where that comes out of the machine's. */
+static uint64_t unified_bytes(const struct sched *s, const struct request *r)
+{
+    if (!s->node.unified_bytes || !s->policy.node.mem_bytes || r->kind != REQUEST_NEED)
+        return 0;
+    return times(r->mem_bytes, r->count, MOST_BYTES);
+}
+
 struct node_need node_least(const struct sched *s, const struct question *q)
 {
     const struct sched_node *has = &s->policy.node;
     struct node_need n = q->said;
+    n.mem_bytes += unified_bytes(s, &q->request);
     if (by_part(has->cpu_milli, has->cpu_shares, n.cpu_milli))
         n.cpu_ppm = q->need.compute_ppm;
     if (by_part(has->mem_bytes, has->mem_shares, n.mem_bytes))
@@ -89,6 +94,7 @@ struct node_need node_on(const struct sched *s, const struct question *q, const 
 {
     const struct sched_node *has = &s->policy.node;
     struct node_need n = q->said;
+    n.mem_bytes += unified_bytes(s, &q->request);
     bool cpu = by_part(has->cpu_milli, has->cpu_shares, n.cpu_milli);
     bool mem = by_part(has->mem_bytes, has->mem_shares, n.mem_bytes);
     for (size_t i = 0; p && i < p->count; i++) {
@@ -114,6 +120,98 @@ struct sched_amount node_amount(const struct sched *s, const struct node_need *n
         .mem_bytes = n->mem_bytes + sched_node_part(has->mem_bytes, n->mem_ppm, s->node.cards),
         .jobs = n->jobs,
     };
+}
+
+/* ---- defaults that shrink ---------------------------------------------------- */
+
+struct node_need node_floor(const struct sched *s, const struct node_need *n)
+{
+    struct node_need least = *n;
+    if (s->policy.node.shrink) {
+        least.cpu_ppm -= n->cpu_ppm / 2;
+        least.mem_ppm -= n->mem_ppm / 2;
+    }
+    return least;
+}
+
+/* The largest ppm in [low, high] that, added to `base`, amounts to at most `most`; else `low`. */
+static uint64_t largest_ppm(const struct sched *s, uint64_t whole, uint64_t most, uint64_t base,
+                            uint64_t low, uint64_t high)
+{
+    if (sched_node_part(whole, base + high, s->node.cards) <= most)
+        return high;
+    if (sched_node_part(whole, base + low, s->node.cards) > most)
+        return low;
+    while (high - low > 1) { /* a search rounds exactly as sched_node_part does */
+        uint64_t mid = low + (high - low) / 2;
+        if (sched_node_part(whole, base + mid, s->node.cards) <= most)
+            low = mid;
+        else
+            high = mid;
+    }
+    return low;
+}
+
+static uint64_t remaining(uint64_t whole, uint64_t used)
+{
+    return used < whole ? whole - used : 0;
+}
+
+struct node_need node_shrink(const struct sched *s, const struct node_need *n,
+                             const struct node_need *used)
+{
+    const struct sched_node *has = &s->policy.node;
+    struct node_need least = node_floor(s, n), got = *n;
+    if (used->cpu_milli)
+        got.cpu_ppm = largest_ppm(s, has->cpu_milli, remaining(has->cpu_milli, used->cpu_milli),
+                                  used->cpu_ppm, least.cpu_ppm, n->cpu_ppm);
+    if (used->mem_bytes)
+        got.mem_ppm = largest_ppm(s, has->mem_bytes, remaining(has->mem_bytes, used->mem_bytes),
+                                  used->mem_ppm, least.mem_ppm, n->mem_ppm);
+    return got;
+}
+
+/* After a restart, running jobs are loaded before the GPUs are known. */
+static void recount(struct sched *s)
+{
+    const struct sched_node *has = &s->policy.node;
+    s->node.held = (struct node_need){ .cpu_milli = 0 };
+    for (const struct entry *e = s->runs; e; e = e->right) {
+        struct run *r = e->run;
+        r->need = node_on(s, e->shape->question, &r->place);
+        if (r->granted.cpu_milli)
+            r->need.cpu_ppm =
+                largest_ppm(s, has->cpu_milli, r->granted.cpu_milli, 0, 0, r->need.cpu_ppm);
+        if (r->granted.mem_bytes)
+            r->need.mem_ppm =
+                largest_ppm(s, has->mem_bytes, r->granted.mem_bytes, 0, 0, r->need.mem_ppm);
+        node_add(&s->node.held, &r->need);
+    }
+    s->node.recount = false;
+    s->node.stale = true;
+}
+
+void node_look(struct sched *s, const struct inventory *inv)
+{
+    struct node *n = &s->node;
+    uint32_t cards = inv->bulk ? inv->bulk->cards : (uint32_t)inv->card_count;
+    uint64_t unified = unified_budget_bytes(inv);
+    bool changed = n->recount || cards != n->cards || unified != n->unified_bytes;
+    n->cards = cards;
+    n->unified_bytes = unified;
+    if (unified && s->policy.node.mem_auto)
+        s->policy.node.mem_bytes = unified;
+    if (changed)
+        recount(s);
+}
+
+void sched_node_restore(struct sched *s, uint64_t id, struct sched_amount granted)
+{
+    const struct entry *e = entries_get(&s->entries, id);
+    if (!e || e->state != ENTRY_RUNNING)
+        return;
+    e->run->granted = granted;
+    s->node.recount = true;
 }
 
 /* ---- room at a moment -------------------------------------------------------- */
@@ -160,7 +258,8 @@ bool node_over(const struct sched *s, const struct node_need *n)
 
 bool node_fits_now(const struct sched *s, const struct node_need *n)
 {
-    return !needs_any(n) || fits(s, n, &s->node.held);
+    struct node_need least = node_floor(s, n);
+    return !needs_any(n) || fits(s, &least, &s->node.held);
 }
 
 struct node_need node_without_leaving(const struct sched *s)
@@ -176,8 +275,8 @@ bool node_fits_without_leaving(const struct sched *s, const struct node_need *n)
 {
     if (!needs_any(n))
         return true;
-    struct node_need used = node_without_leaving(s);
-    return fits(s, n, &used);
+    struct node_need used = node_without_leaving(s), least = node_floor(s, n);
+    return fits(s, &least, &used);
 }
 
 static struct node_need kept_need(const struct sched *s)
@@ -204,6 +303,10 @@ static bool fits_beside_all(const struct sched *s, const struct node_need *n)
 
 void node_started(struct sched *s, const struct entry *e)
 {
+    struct node_need full = node_on(s, e->shape->question, &e->run->place);
+    e->run->need = node_shrink(s, &full, &s->node.held);
+    if (!node_same(&full, &e->run->need))
+        e->run->granted = node_amount(s, &e->run->need);
     node_add(&s->node.held, &e->run->need);
     s->node.stale = true;
 }
@@ -264,8 +367,8 @@ bool node_is_endless(struct sched *s, const struct node_need *n)
     if (!needs_any(n))
         return false;
     list_ends(s);
-    struct node_need used = running_at(s, INT64_MAX - 1);
-    return !fits(s, n, &used);
+    struct node_need used = running_at(s, INT64_MAX - 1), least = node_floor(s, n);
+    return !fits(s, &least, &used);
 }
 
 int64_t node_oldest_us(const struct sched *s, int64_t now_us)
@@ -372,11 +475,12 @@ int64_t node_most_us(struct sched *s, const struct node_need *n, struct node_vie
     if (fits_beside_all(s, n))
         return INT64_MAX;
     list_ends(s);
-    int64_t most = most_us(s, n, &v, true, now.boot_us);
+    struct node_need got = node_shrink(s, n, &s->node.held);
+    int64_t most = most_us(s, &got, &v, true, now.boot_us);
     if (!v.kept || !s->reservation.entry)
         return most;
     /* short ones may use what is kept for one of whom nobody knows */
-    int64_t shorter = most_us(s, n, &v, false, now.boot_us);
+    int64_t shorter = most_us(s, &got, &v, false, now.boot_us);
     if (shorter > s->reservation.short_us)
         shorter = s->reservation.short_us;
     return shorter > most ? shorter : most;
@@ -388,10 +492,11 @@ bool node_fits_from(struct sched *s, const struct node_need *n, struct node_view
     if (fits_beside_all(s, n))
         return true;
     list_ends(s);
-    struct node_need used = used_at(s, &v, at_us, at_us);
-    if (!fits(s, n, &used))
+    struct node_need used = used_at(s, &v, at_us, at_us), running = running_at(s, at_us);
+    struct node_need got = node_shrink(s, n, &running);
+    if (!fits(s, &got, &used))
         return false;
-    int64_t at = next_conflict_us(s, n, &v, at_us);
+    int64_t at = next_conflict_us(s, &got, &v, at_us);
     return at == INT64_MAX || at - at_us >= limit_us;
 }
 
@@ -420,7 +525,10 @@ int sched_node_check(const struct sched *s, const struct sched_job *job, struct 
 {
     const struct sched_node *node = &s->policy.node;
     struct node_need said = node_said(s, job);
+    uint64_t gpu_bytes = unified_bytes(s, &job->request);
+    said.mem_bytes += gpu_bytes;
     struct clause c = { .code = REASON_MEMORY_ASKED,
+                        .used = gpu_bytes,
                         .count = request_tasks(&job->request),
                         .asks = said.mem_bytes,
                         .each = job->mem_bytes,

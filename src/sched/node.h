@@ -7,6 +7,12 @@
  * counted, so that parts alone always add up to the machine at most. What all
  * that run need together never exceeds what the machine has.
  *
+ * A default that does not fit beside the running jobs shrinks to what is free, down to half.
+ * It never shrinks in order to backfill, and stays as it is while the job runs.
+ *
+ * With unified memory (model/unified.h), --gpu-mem counts as machine memory, in addition to --mem
+ * and in place of the default.
+ *
  * A job without a card needs a place instead: without a bound a crowd of them would
  * all start together. Attached ones and those that only tell their owner need none.
  *
@@ -40,6 +46,8 @@ struct node {
     struct node_need held;   /* by those that run */
     struct node_need booked; /* by those that have a start kept for them */
     uint32_t cards;          /* of the inventory that was looked at last */
+    uint64_t unified_bytes;  /* its unified_budget_bytes */
+    bool recount;            /* the needs of running jobs are out of date */
     bool stale;              /* `ends` is not of now */
     struct node_end *ends;   /* ascending */
     size_t end_count, end_alloc;
@@ -74,12 +82,18 @@ struct node_need node_least(const struct sched *s, const struct question *q);
 /* And what it needs on that place; NULL: none. */
 struct node_need node_on(const struct sched *s, const struct question *q, const struct place *p);
 
+/* The same need with its defaults at their minimum. */
+struct node_need node_floor(const struct sched *s, const struct node_need *n);
+/* And with its defaults reduced to what `used` leaves, but not below that minimum. */
+struct node_need node_shrink(const struct sched *s, const struct node_need *n,
+                             const struct node_need *used);
+
 /* What it comes to on this machine, now that its cards are known. */
 struct sched_amount node_amount(const struct sched *s, const struct node_need *n);
 /* Is that more than there is, or than there would be with nobody here? */
 bool node_over(const struct sched *s, const struct node_need *n);
 
-/* It runs from now on; it ran up to now. */
+/* It runs from now on, which sets run->need; it ran up to now. */
 void node_started(struct sched *s, const struct entry *e);
 void node_ended(struct sched *s, const struct entry *e);
 

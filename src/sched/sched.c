@@ -266,7 +266,6 @@ void sched_start(struct sched *s, uint64_t id, const struct place *place, uint64
     r->held_ppm = place ? charge_dominant_ppm(place) : share_ppm;
     r->share_ppm = (uint64_t)((double)share_ppm * e->shape->class->charge + 0.5);
     r->since_us = since_us;
-    r->need = node_on(s, e->shape->question, place);
     run_put(s, e, r);
     node_started(s, e);
     meters_take(e->shape, &r->place);
@@ -344,6 +343,7 @@ int sched_admit(struct sched *s, const struct inventory *inv, const struct sched
     auto_free struct meter **meters = meters_find(s, a, c, job, &sh.meter_count);
     int64_t frees_us = INT64_MAX;
     sh.meters = meters;
+    node_look(s, inv);
     int r = sched_node_check(s, job, ret_why);
     if (r < 0)
         return r;

@@ -106,6 +106,8 @@ struct sched_node {
     uint64_t cpu_milli, mem_bytes; /* 1000: one CPU; 0: not counted */
     uint64_t jobs;                 /* without a card, at once; 0: not counted */
     bool cpu_shares, mem_shares;   /* who says nothing needs his part, by his part of the cards */
+    bool shrink;                   /* such a default shrinks to what is free, down to half */
+    bool mem_auto; /* mem_bytes was not configured: a GPU with unified memory determines it */
 };
 
 /* The per-user limit on long jobs; see long_jobs.h. */
@@ -307,6 +309,9 @@ struct sched_amount sched_node_used(struct sched *s, const struct inventory *inv
 /* What a job needs: where it runs, else at least. False: it is not known here. */
 bool sched_node_needs(struct sched *s, const struct inventory *inv, uint64_t id,
                       struct sched_amount *ret);
+
+/* After a restart: a running job's defaults count no higher than sched_node_needs at its start. */
+void sched_node_restore(struct sched *s, uint64_t id, struct sched_amount granted);
 
 /* An administrator has the card in that time: nobody runs on it then who was not there before. */
 struct sched_closed {

@@ -145,7 +145,8 @@ static bool tell_waits(const struct sched *s, const struct inventory *inv,
                        const struct node_need *need, struct now now, struct sched_explanation *x)
 {
     struct lack p;
-    if (!too_small(s, need, &p))
+    struct node_need least = node_floor(s, need);
+    if (!too_small(s, &least, &p))
         return false;
     tell_too_small(s, inv, &p, now, x);
     return true;

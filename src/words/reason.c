@@ -372,6 +372,11 @@ static void say_machine_asked(struct saying *s, const struct clause *c)
     text_add(s->t, memory ? " of memory" : c->max == 1000 ? " CPU" : " CPUs");
     text_add(s->t, " for jobs, and this asks for ");
     add_amount(s->t, memory, c->asks);
+    if (memory && c->used) { /* of it, GPU memory */
+        text_add(s->t,
+                 " with --mem and --gpu-mem together, because the GPU uses the machine's memory");
+        return;
+    }
     if (c->count <= 1) {
         text_addf(s->t, " with %s", option);
         return;

@@ -173,6 +173,7 @@ static void world_init(struct world *w, uint64_t seed, bool loud)
                                               .cpu_shares = dice_bool(&d) };
     if (dice_bool(&d))
         w->policy.node.jobs = 1 + dice_below(&d, 4);
+    w->policy.node.shrink = w->policy.node.mem_bytes / GIB % 2;
     w->queue = sched_new(&w->policy);
     w->now = (struct now){ .boot_us = CLOCK_DAY, .wall_us = 100 * CLOCK_DAY };
     uint64_t cards = 2 + dice_below(&d, 7);
@@ -258,6 +259,24 @@ static struct sched_amount used(const struct world *w)
     return sum;
 }
 
+static uint64_t shrunk(uint64_t full, uint64_t whole, uint64_t taken)
+{
+    uint64_t left = taken < whole ? whole - taken : 0;
+    return left >= full ? full : left > full / 2 ? left : full / 2;
+}
+
+/* Defaults shrink to what is free, down to half. */
+static struct sched_amount granted_on(struct world *w, const struct job *j, const struct place *p)
+{
+    const struct sched_node *node = &w->policy.node;
+    struct sched_amount a = amount_on(w, j, p), taken = sched_node_used(w->queue, &w->inv);
+    if (node->shrink && !j->mem_bytes)
+        a.mem_bytes = shrunk(a.mem_bytes, node->mem_bytes, taken.mem_bytes);
+    if (node->shrink && !j->cpu_milli)
+        a.cpu_milli = shrunk(a.cpu_milli, node->cpu_milli, taken.cpu_milli);
+    return a;
+}
+
 /* Beside all that run, and all for whom something is kept. */
 static bool machine_has(const struct world *w, struct sched_amount n)
 {
@@ -291,8 +310,9 @@ static void check_machine(struct world *w, uint64_t id)
         wrong(w, id, "makes those that run need more than the machine has");
     if (node->jobs && mine.jobs > node->jobs)
         wrong(w, id, "is one more without a card than may run at once");
-    if (!near(told.mem_bytes, mine.mem_bytes) || !near(told.cpu_milli, mine.cpu_milli) ||
-        told.jobs != mine.jobs)
+    unsigned coarse = node->shrink ? 16 : 0; /* a default shrinks in millionths of a GPU's part */
+    if (!near(told.mem_bytes >> coarse, mine.mem_bytes >> coarse) ||
+        !near(told.cpu_milli, mine.cpu_milli) || told.jobs != mine.jobs)
         wrong(w, id, "is counted for another part of the machine than its own");
 }
 
@@ -372,7 +392,7 @@ static void start(struct world *w, const struct sched_decision *d)
         push_back(w, turn_of(w, j));
     j->phase = RUNS;
     j->ends_us = w->now.boot_us + j->runs_us;
-    j->has = amount_on(w, j, &d->place);
+    j->has = granted_on(w, j, &d->place);
     sched_start(w->queue, d->job_id, &d->place, charge_dominant_ppm(&d->place), w->now.boot_us);
     check_machine(w, d->job_id);
 }

@@ -466,6 +466,45 @@ static void on_counted_cards_it_is_the_same(void **state)
     inv = (struct inventory){ .cards = NULL };
 }
 
+static void assert_gets(uint64_t id, uint64_t gib, uint64_t cpus)
+{
+    struct sched_amount got;
+    assert_true(sched_node_needs(queue, &inv, id, &got));
+    assert_in_range(got.mem_bytes, gib * GIB - GIB / 1024, gib * GIB);
+    assert_int_equal(got.cpu_milli, cpus * 1000);
+}
+
+static void only_a_default_that_does_not_fit_shrinks(void **state)
+{
+    (void)state;
+    node.shrink = true;
+    make_queue();
+    submit(1, NOTHING, 10, 2, CLOCK_HOUR);
+    submit(2, ask_cards(1), 0, 0, CLOCK_HOUR);
+    submit(3, ask_cards(1), 0, 0, CLOCK_HOUR);
+    cycle();
+    assert_starts(1, 2, 3);
+    assert_gets(2, 50, 8);
+    assert_gets(3, 40, 6);
+}
+
+static void a_default_does_not_shrink_below_half(void **state)
+{
+    (void)state;
+    node.shrink = true;
+    make_queue();
+    submit(1, ask_cards(1), 75, 0, 2 * CLOCK_HOUR);
+    submit(2, NOTHING, 1, 0, CLOCK_HOUR);
+    submit(3, ask_cards(1), 0, 0, CLOCK_HOUR);
+    cycle();
+    assert_starts(1, 2);
+    assert_int_equal(booked_us(3), now.boot_us + CLOCK_HOUR);
+    end(2);
+    cycle();
+    assert_starts(3);
+    assert_gets(3, 25, 8);
+}
+
 #define test(f) cmocka_unit_test_setup_teardown(f, make_server, end_server)
 
 int main(void)
@@ -480,6 +519,8 @@ int main(void)
         test(who_is_waited_for_needs_no_place),
         test(each_task_needs_what_was_said),
         test(who_says_nothing_has_his_part_by_his_cards),
+        test(only_a_default_that_does_not_fit_shrinks),
+        test(a_default_does_not_shrink_below_half),
         test(parts_alone_always_fit),
         test(a_part_waits_where_others_have_said_more_than_theirs),
         test(a_start_that_was_promised_is_not_lost_at_the_next_look),

@@ -10,6 +10,8 @@
 #include "daemon/attempts/attempts.h"
 #include "daemon/cards/cards.h"
 #include "daemon/jobs/jobs.h"
+#include "model/charge.h"
+#include "model/unified.h"
 
 #define LIST_MAX 8192
 #define LEAST_BYTES (UINT64_C(1) << 30)
@@ -91,14 +93,26 @@ static uint64_t at_least(uint64_t n, uint64_t least)
     return n < least ? least : n;
 }
 
+/* A task's part of the machine, or of `granted` if the queue shrank the job's default to that. */
+static uint64_t default_of(const struct daemon *d, uint64_t whole, uint64_t granted,
+                           uint64_t task_ppm, uint64_t job_ppm)
+{
+    size_t cards = cards_inventory(d)->card_count; /* as the queue counts them */
+    if (granted && granted < sched_node_part(whole, job_ppm, cards))
+        return (uint64_t)((double)granted * ((double)task_ppm / (double)job_ppm));
+    return sched_node_part(whole, task_ppm, cards);
+}
+
 /* For what was not asked; a job without a card has no share to measure by. */
-static void fill_shares(struct daemon *d, struct jobdir_limits *l, uint32_t task,
-                        const struct place *p)
+static void fill_shares(struct daemon *d, const struct job *j, struct jobdir_limits *l,
+                        uint32_t task, const struct place *p)
 {
     const struct config_task_limits *c = &d->config.task_limits;
-    size_t cards = cards_inventory(d)->card_count; /* as the queue counts them */
-    uint64_t memory = sched_node_part(node_memory(d), part_ppm(p, task, true), cards);
-    uint64_t milli = sched_node_part(node_cpu_milli(d), part_ppm(p, task, false), cards);
+    bool counts_gpu_mem = j->request.mem_bytes && unified_budget_bytes(cards_inventory(d));
+    uint64_t memory = default_of(d, node_memory(d), counts_gpu_mem ? 0 : j->needs_mem_bytes,
+                                 part_ppm(p, task, true), charge_mem_ppm(p));
+    uint64_t milli = default_of(d, node_cpu_milli(d), j->needs_cpu_milli, part_ppm(p, task, false),
+                                charge_compute_ppm(p));
     if (memory && !l->mem_bytes && c->memory != TASK_LIMIT_NONE)
         l->mem_bytes = at_least(memory, LEAST_BYTES);
     if (milli && !l->cpu_milli && c->cpu != TASK_LIMIT_NONE)
@@ -117,5 +131,5 @@ void limits_bind(struct daemon *d, struct jobdir_spec *s, uint32_t task, const s
     if (l->cpu_milli && d->config.task_limits.cpuset != TASK_LIMIT_NONE)
         l->cpus = cpus_near(d, p, task, l->cpu_milli);
     if (d->cgroup_root[0])
-        fill_shares(d, l, task, p);
+        fill_shares(d, jobs_find(d, s->job_id), l, task, p);
 }

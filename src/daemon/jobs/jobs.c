@@ -122,6 +122,9 @@ static void load_attempt(struct job *j, const struct attempt_row *row)
     a->samples_peak_kept = row->samples.mem_peak_bytes;
     a->since_boot_us = paid_since(a, row->placed_wall_us, clock_now());
     sched_start(d->sched, j->id, &a->place, charge_of(d, &a->place), a->since_boot_us);
+    sched_node_restore(
+        d->sched, j->id,
+        (struct sched_amount){ .cpu_milli = j->needs_cpu_milli, .mem_bytes = j->needs_mem_bytes });
     if (j->state == JOB_ENDING)
         sched_leaving(d->sched, j->id);
 }

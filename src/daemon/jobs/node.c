@@ -6,22 +6,26 @@
 #include <unistd.h>
 
 #include "daemon/jobs/jobs.h"
+#include "model/unified.h"
 #include "policy/policy.h"
 
-#define JOBS_A_CPU 4     /* without a card, where divvy.yaml says nothing */
-#define KEPT_PERCENT 95u /* of the memory, for jobs: a part of it stays the system's */
+#define JOBS_A_CPU 4 /* without a card, where divvy.yaml says nothing */
 
 static uint64_t machine_memory(void)
 {
     long pages = sysconf(_SC_PHYS_PAGES);
     long size = sysconf(_SC_PAGESIZE);
-    return pages > 0 && size > 0 ? (uint64_t)pages / 100 * KEPT_PERCENT * (uint64_t)size : 0;
+    return pages > 0 && size > 0 ? (uint64_t)pages / 100 * MACHINE_MEMORY_PERCENT * (uint64_t)size
+                                 : 0;
 }
 
 uint64_t node_memory(const struct daemon *d)
 {
     const struct config_node *n = &d->config.node;
-    return n->memory == COUNT_SAID ? n->mem_bytes : machine_memory();
+    uint64_t unified = unified_budget_bytes(cards_inventory(d));
+    if (n->memory == COUNT_SAID)
+        return n->mem_bytes;
+    return unified ? unified : machine_memory();
 }
 
 uint64_t node_cpu_milli(const struct daemon *d)
@@ -38,6 +42,7 @@ void node_policy(const struct daemon *d, struct sched_policy *p)
     const struct config_node *n = &d->config.node;
     p->node.cpu_milli = n->cpus == COUNT_OFF ? 0 : node_cpu_milli(d);
     p->node.mem_bytes = n->memory == COUNT_OFF ? 0 : node_memory(d);
+    p->node.mem_auto = n->memory == COUNT_AUTO;
     if (n->jobs_count == COUNT_AUTO)
         p->node.jobs = node_cpu_milli(d) * JOBS_A_CPU / 1000;
     p->node.cpu_shares = p->node.cpu_shares && d->cgroup_root[0];

@@ -1,0 +1,57 @@
+"""Defaults that shrink, unified memory and the limit on long jobs, through the daemon."""
+import pytest
+
+GIB = 1 << 30
+HOLD = ("--", "sh", "-c", "divvy-probe && exec sleep 600")
+
+
+def serve(box, gpus, mode, config=""):
+    box.machine.up(gpus)
+    box.divvy.configure(f"cards: {{default: {{pool: queue, mode: {mode}}}}}\n{config}")
+    return box.divvy.start()
+
+
+def start(divvy, *words):
+    return divvy.wait_state(divvy.submit(*words), "running")
+
+
+@pytest.mark.usefixtures("device_filter")
+def test_a_small_job_keeps_no_gpu_empty(box):
+    divvy = serve(box, "l40s:2", "whole", "node: {memory: 8G}\n")
+    start(divvy, "--mem", "1G", "--", "sleep", "600")
+    first, second = (start(divvy, "--gpus", "1", *HOLD) for _ in range(2))
+    assert (first["mem_bytes"], second["mem_bytes"]) == (4 * GIB, 3 * GIB)
+    divvy.stop()
+    divvy.start()
+    assert divvy.show(second["id"])["needs_mem_bytes"] == 3 * GIB
+
+
+def test_unified_memory_is_one_budget(box):
+    divvy = serve(box, "gb10", "shared")
+    share = start(divvy, "--gpu-mem", "50G", "--mem", "10G", *HOLD)
+    assert share["needs_mem_bytes"] == 60 * GIB
+    start(divvy, "--gpu-mem", "40G", *HOLD)
+    divvy.stop()
+    divvy.start()
+    cpu_job = divvy.submit("--mem", "30G", "--", "true")
+    assert "30.0 GiB of the machine's memory" in divvy.show(cpu_job)["reason"]
+    divvy.run("cancel", share["id"])
+    divvy.wait_state(cpu_job, "completed")
+    refusal = divvy.run("submit", "--gpu-mem", "70G", "--mem", "70G", "--", "true", check=False)
+    assert refusal.returncode != 0 and "--mem and --gpu-mem" in refusal.stderr
+
+
+def test_a_refused_memory_query_does_not_mean_unified_memory(box):
+    box.machine.up("rtx4090")
+    box.machine.sim("answer", "all", "nvmlDeviceGetMemoryInfo=NOT_SUPPORTED",
+                    "nvmlDeviceGetMemoryInfo_v2=NOT_SUPPORTED")
+    assert box.divvy.start().json("gpus")["cards"][0]["mem_total_bytes"] is None
+
+
+def test_a_long_sweep_leaves_a_gpu_for_short_jobs(box):
+    divvy = serve(box, "l40s:2", "whole", "long_jobs: {over: 4h, per_user: 50%}\n")
+    start(divvy, "--gpus", "1", "--time", "7d", *HOLD)
+    second = divvy.submit("--gpus", "1", "--time", "7d", *HOLD)
+    assert "jobs longer than 4h may use 1 GPU in total" in " ".join(divvy.run("why", second).stdout.split())
+    divvy.run("change", second, "--time", "4h")
+    divvy.wait_state(second, "running")
