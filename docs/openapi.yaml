@@ -1245,7 +1245,7 @@ components:
               nullable: true
               items: {type: string}
               description: names of variables of env that go into the container
-        bind: {type: string, nullable: true, enum: [uuid, index, none, null], default: uuid}
+        bind: {type: string, nullable: true, enum: [uuid, index, none, null], description: "default: as `bind` in divvy.yaml, else uuid"}
         mem_bytes:
           type: integer
           nullable: true

@@ -44,8 +44,8 @@ static const struct row table[] = {
     { "or-7g", 0, NULL, OPT_OR_7G, NULL,
       "with --gpus: also accept a card in MIG mode, as one 7g slice", 1 },
     { "bind", 0, "HOW", OPT_BIND, NULL,
-      "how CUDA_VISIBLE_DEVICES names the GPU: uuid (default), index, or none for programs that "
-      "fail with UUIDs",
+      "how CUDA_VISIBLE_DEVICES names the GPU: uuid, or index or none for programs that "
+      "fail with UUIDs (default: as in divvy.yaml)",
       1 },
     { .doc = "When:", .group = 2 },
     { "array", 'a', "INDICES", OPT_ARRAY, "array",

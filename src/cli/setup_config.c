@@ -65,6 +65,12 @@ static const char for_trial[] =
     "#max_time: 7d\n"
     "\n";
 
+static const char binding[] =
+    "# auto: CUDA_VISIBLE_DEVICES is 0,1,... where a job cannot open other GPUs, as vLLM and\n"
+    "# DeepSpeed expect, and holds UUIDs elsewhere; uuid: always UUIDs.\n"
+    "bind: auto\n"
+    "\n";
+
 static const char rest[] =
     "# Members of this Unix group are operators: they may change all jobs and cards.\n"
     "#operators: divvy\n"
@@ -99,6 +105,8 @@ static char *config_text(char *const *groups, bool shared, bool legacy)
     text_add(&t, shared ? sharing : for_trial);
     if (shared && !legacy)
         text_add(&t, long_jobs);
+    if (!legacy)
+        text_add(&t, binding);
     text_add(&t, rest);
     if (!groups || !groups[0]) {
         text_add(&t, no_accounts);

@@ -31,6 +31,7 @@ static const struct field_choice switch_words[] = { { "off", false }, { "on", tr
 static const struct field_choice docker_words[] = {
     { "off", DOCKER_OFF }, { "on", DOCKER_ON }, { "pull", DOCKER_PULL }, { NULL }
 };
+static const struct field_choice bind_words[] = { { "uuid", false }, { "auto", true }, { NULL } };
 static const struct field_choice shm_words[] = { { "remove", false }, { "keep", true }, { NULL } };
 static const struct field_choice levels[] = { { "error", LOG_ERROR }, { "warn", LOG_WARN },
                                               { "note", LOG_NOTE },   { "info", LOG_INFO },
@@ -409,6 +410,7 @@ static const struct field config_fields[] = {
     { "operators", field_string, AT(operators) },
     { "lease_users", field_list_words, AT(lease_users) },
     { "isolation", field_choice_word, AT(isolation), .choices = isolations },
+    { "bind", read_either, AT(bind_auto), .choices = bind_words },
     { "pam", read_either, AT(pam), .choices = switch_words },
     { "task_limits", field_map, AT(task_limits), .sub = task_limits_fields },
     { "node", field_map, AT(node), .sub = node_fields },

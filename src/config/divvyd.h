@@ -158,7 +158,8 @@ struct divvyd_config {
     struct config_strangers strangers;
     struct config_keep keep;
     struct config_long_jobs long_jobs;
-    bool pam; /* a PAM session for each attempt; default off */
+    bool bind_auto; /* jobs without --bind get indexes behind a device filter; default: UUIDs */
+    bool pam;       /* a PAM session for each attempt; default off */
     struct config_task_limits task_limits;
     struct config_node node;
     int launch;              /* enum config_launch */

@@ -35,6 +35,7 @@
 #include "daemon/reload/reload.h"
 #include "daemon/shares/shares.h"
 #include "driver/memory_limit.h"
+#include "grant/graphics.h"
 
 const char *argp_program_version = "divvyd " DIVVY_VERSION;
 
@@ -340,6 +341,8 @@ static void isolation_open(struct daemon *d)
         d->cgroup_root = text_dup("");
     } else if (d->config.isolation == GATE_NEVER) {
         (void)err_set(&e, -ENOTSUP, "divvy.yaml says isolation: none");
+    } else if (grant_is_wsl2(d->paths.driver_root)) {
+        (void)err_set(&e, -ENOTSUP, "on WSL2 all GPUs are behind one device node, /dev/dxg");
     } else {
         d->isolation = gate_probe(&d->cgroup_host, d->cgroup_root, &e);
     }

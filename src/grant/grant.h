@@ -69,6 +69,8 @@ struct grant {
         .nodes = NULL                                                                              \
     }
 void grant_done(struct grant *g);
+/* Adds a node unless it is there. `path` must fit GRANT_PATH_SIZE. */
+void grant_add_node(struct grant *g, const char *path, uint32_t major, uint32_t minor, mode_t mode);
 
 /*
  * Adds the nodes of a part of `c`: all of them, or none. -ENODEV, with a sentence: the driver does

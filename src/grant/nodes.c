@@ -19,7 +19,7 @@ void grant_done(struct grant *g)
     *g = (struct grant)GRANT_INIT;
 }
 
-static void add_node(struct grant *g, const char *path, uint32_t major, uint32_t minor, mode_t mode)
+void grant_add_node(struct grant *g, const char *path, uint32_t major, uint32_t minor, mode_t mode)
 {
     for (size_t i = 0; i < g->count; i++)
         if (g->nodes[i].major == major && g->nodes[i].minor == minor)
@@ -33,13 +33,13 @@ static void add_node(struct grant *g, const char *path, uint32_t major, uint32_t
 static void add_card(struct grant *g, const struct grant_numbers *n, const struct card *c)
 {
     auto_free char *path = text_fmt("/dev/nvidia%" PRIu32, c->minor);
-    add_node(g, path, n->nvidia_major, c->minor, CARD_MODE);
+    grant_add_node(g, path, n->nvidia_major, c->minor, CARD_MODE);
 }
 
 static void add_capability(struct grant *g, const struct grant_numbers *n, uint32_t minor)
 {
     auto_free char *path = text_fmt("/dev/nvidia-caps/nvidia-cap%" PRIu32, minor);
-    add_node(g, path, n->caps_major, minor, CAPABILITY_MODE);
+    grant_add_node(g, path, n->caps_major, minor, CAPABILITY_MODE);
 }
 
 /* The number at the end of a line "gpu0/gi3/ci0/access 31"; what has none is not a capability. */
@@ -102,7 +102,7 @@ int grant_part(const struct grant_numbers *n, const struct card *c, const struct
         return r;
     add_card(g, n, c);
     if (!slice && n->imex)
-        add_node(g, "/dev/nvidia-caps-imex-channels/channel0", n->imex_major, 0, CARD_MODE);
+        grant_add_node(g, "/dev/nvidia-caps-imex-channels/channel0", n->imex_major, 0, CARD_MODE);
     for (size_t i = 0; slice && i < 2; i++)
         add_capability(g, n, capabilities[i]);
     return 0;
@@ -111,15 +111,15 @@ int grant_part(const struct grant_numbers *n, const struct card *c, const struct
 void grant_common(const struct grant_numbers *n, struct grant *g)
 {
     if (n->nvidia_major)
-        add_node(g, "/dev/nvidiactl", n->nvidia_major, CONTROL_MINOR, CARD_MODE);
+        grant_add_node(g, "/dev/nvidiactl", n->nvidia_major, CONTROL_MINOR, CARD_MODE);
     for (uint32_t i = 0; i < n->fs_count; i++) {
         auto_free char *path = text_fmt("/dev/nvidia-fs%" PRIu32, i);
-        add_node(g, path, n->fs_major, i, CARD_MODE);
+        grant_add_node(g, path, n->fs_major, i, CARD_MODE);
     }
     if (!n->uvm_major)
         return;
-    add_node(g, "/dev/nvidia-uvm", n->uvm_major, 0, CARD_MODE);
-    add_node(g, "/dev/nvidia-uvm-tools", n->uvm_major, 1, CARD_MODE);
+    grant_add_node(g, "/dev/nvidia-uvm", n->uvm_major, 0, CARD_MODE);
+    grant_add_node(g, "/dev/nvidia-uvm-tools", n->uvm_major, 1, CARD_MODE);
 }
 
 void grant_capabilities(const struct grant_numbers *n, const struct card *c, uint32_t gi,

@@ -147,7 +147,8 @@ enum job_action {
     JOB_ACTION_SIGNAL,       /* which one is told beside it */
 };
 
-enum job_bind { BIND_UUID = 0, BIND_INDEX, BIND_NONE };
+/* BIND_DEFAULT: as divvy.yaml says; it has no word, and is left out of JSON. */
+enum job_bind { BIND_DEFAULT = 0, BIND_UUID, BIND_INDEX, BIND_NONE };
 
 /*
  * What is known of a job from its first moment to its last, whoever tells it: embedded

@@ -13,7 +13,7 @@ static const char *const bind_words[] = { "uuid", "index", "none" };
 
 const char *job_bind_word(enum job_bind b)
 {
-    return bind_words[b];
+    return b == BIND_DEFAULT ? NULL : bind_words[b - BIND_UUID];
 }
 
 int job_bind_parse(const char *word, enum job_bind *ret, struct err *e)
@@ -21,7 +21,7 @@ int job_bind_parse(const char *word, enum job_bind *ret, struct err *e)
     int i = WORD_FIND(word, bind_words);
     if (i < 0)
         return err_set(e, -EINVAL, "'%.32s' is not a way to bind; it is uuid, index or none", word);
-    *ret = (enum job_bind)i;
+    *ret = (enum job_bind)(BIND_UUID + i);
     return 0;
 }
 
@@ -201,7 +201,8 @@ json_t *job_spec_to_json(const struct job_spec *s, bool with_env)
         json_put(j, "container", container_to_json(&s->container));
     if (s->hold)
         json_put_bool(j, "hold", true);
-    json_put_text(j, "bind", job_bind_word(s->bind));
+    if (s->bind != BIND_DEFAULT)
+        json_put_text(j, "bind", job_bind_word(s->bind));
     return j;
 }
 

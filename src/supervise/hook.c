@@ -51,8 +51,9 @@ static char **environment(const struct hook *h, const struct jobdir_spec *s)
     put(&env, "DIVVY_USER", s->user);
     put(&env, "DIVVY_ROOT", s->root);
     put(&env, "DIVVY_JOB_ID", value_of(s->tasks[0].env, "DIVVY_JOB_ID"));
-    put_joined(&env, s, "CUDA_VISIBLE_DEVICES");
     put_joined(&env, s, "NVIDIA_VISIBLE_DEVICES");
+    /* A hook runs outside the device filter, where the tasks' indexes select other GPUs. */
+    put(&env, "CUDA_VISIBLE_DEVICES", value_of(env, "NVIDIA_VISIBLE_DEVICES"));
     put_joined(&env, s, "DIVVY_SLICES");
     return env;
 }

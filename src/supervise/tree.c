@@ -57,6 +57,20 @@ static int make_gate(const struct jobdir_task *task, const struct gate *closed, 
 }
 
 /* The weakest of the tasks' gates is what the job has. */
+/* Without the filter that the daemon expected, index 0 would be another job's GPU. */
+static void bind_by_uuid(struct jobdir_task *t)
+{
+    const char *uuids = NULL;
+    for (char **v = t->env; v && *v; v++)
+        if (text_starts(*v, "NVIDIA_VISIBLE_DEVICES="))
+            uuids = *v + strlen("NVIDIA_VISIBLE_DEVICES=");
+    for (char **v = t->env; uuids && *v; v++)
+        if (text_starts(*v, "CUDA_VISIBLE_DEVICES=")) {
+            free(*v);
+            *v = text_fmt("CUDA_VISIBLE_DEVICES=%s", uuids);
+        }
+}
+
 static int close_gates(const struct jobdir_spec *s, struct tree *t, struct jobdir_started *ret,
                        struct err *e)
 {
@@ -74,6 +88,8 @@ static int close_gates(const struct jobdir_spec *s, struct tree *t, struct jobdi
         if (got < weakest)
             weakest = got;
     }
+    for (size_t i = 0; s->gate && weakest == ISOLATION_NONE && i < s->task_count; i++)
+        bind_by_uuid(&s->tasks[i]);
     FILL(ret->isolation, "%s", isolation_word(weakest));
     if (weakest == ISOLATION_NONE)
         FILL(ret->isolation_reason, "%s", why.text);

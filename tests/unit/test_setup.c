@@ -25,6 +25,7 @@ static void first_file_touches_no_card(void **state)
     read_back(NULL, &c);
     assert_int_equal(c.default_pool, POOL_OFF);
     assert_int_equal(c.account_count, 0);
+    assert_true(c.bind_auto);
     divvyd_config_done(&c);
 }
 

@@ -122,7 +122,7 @@ static void test_defaults(void **state)
     assert_string_equal(s.cwd, "/home/alice");
     assert_string_equal(s.output, "/home/alice/divvy-%j.out");
     assert_int_equal(s.limit_us, 0);
-    assert_int_equal(s.bind, BIND_UUID);
+    assert_int_equal(s.bind, BIND_DEFAULT);
     assert_int_equal(strv_count(s.argv), 2);
 }
 

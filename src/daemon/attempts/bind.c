@@ -14,10 +14,12 @@
 #include "base/file.h"
 #include "base/log.h"
 #include "daemon/attempts/attempts.h"
+#include "daemon/attempts/gpu_env.h"
 #include "daemon/cards/cards.h"
 #include "daemon/jobs/jobs.h"
 #include "driver/node.h"
 #include "grant/grant.h"
+#include "grant/graphics.h"
 
 /* Those of one task. */
 struct parts {
@@ -78,6 +80,8 @@ static int grant_one(struct daemon *d, const struct grant_numbers *n, const stru
     if (!m || !m->seen)
         return err_set(e, -ENODEV, "gpu%u is not there any more", p->ordinal);
     int r = grant_part(n, &m->last, p, g, needed ? e : NULL);
+    if (r == 0)
+        grant_graphics(d->paths.driver_root, &m->last, p, g);
     if (r == 0 || needed)
         return r;
     struct part card = part_of_card(&m->last);
@@ -119,19 +123,10 @@ static void tell_array(const struct job *j, struct jobdir_task *t)
     add_number(t, "DIVVY_ARRAY_MAX", a->indices[a->count - 1]);
 }
 
-static const char *find_env(char *const *env, const char *name)
-{
-    size_t len = strlen(name);
-    for (size_t i = 0; env && env[i]; i++)
-        if (strncmp(env[i], name, len) == 0 && env[i][len] == '=')
-            return env[i] + len + 1;
-    return NULL;
-}
-
 /* `srun` is found by such jobs alone: others may have Slurm's own. */
 static void add_srun(struct daemon *d, const struct job_spec *s, struct jobdir_task *t)
 {
-    const char *path = find_env(s->env, "PATH");
+    const char *path = gpu_env_find(s->env, "PATH");
     auto_free char *with =
         text_fmt("%s:%s", d->paths.srun, path && path[0] ? path : "/usr/local/bin:/usr/bin:/bin");
     if (!s->container.image)
@@ -169,7 +164,7 @@ static void tell_slurm_cpus(struct daemon *d, const struct jobdir_spec *s, struc
     uint64_t cpus = (milli + 999) / 1000;
     add_number(t, "SLURM_CPUS_ON_NODE", cpus ? cpus : 1);
     add_number(t, "SLURM_JOB_CPUS_PER_NODE", cpus ? cpus : 1);
-    if (s->job.cpu_milli && !find_env(s->job.env, "SLURM_CPUS_PER_GPU"))
+    if (s->job.cpu_milli && !gpu_env_find(s->job.env, "SLURM_CPUS_PER_GPU"))
         add_number(t, "SLURM_CPUS_PER_TASK",
                    (s->job.cpu_milli * tasks / s->job.srun_tasks + 999) / 1000);
 }
@@ -219,8 +214,8 @@ static void tell_slurm(struct daemon *d, const struct job *j, const struct jobdi
 /* One that somebody chose stays; that of a job which submitted this one does not. */
 static void tell_port(const struct job *j, const struct jobdir_spec *s, struct jobdir_task *t)
 {
-    const char *chosen = find_env(s->job.env, "MASTER_PORT");
-    const char *before = find_env(s->job.env, "DIVVY_PORT");
+    const char *chosen = gpu_env_find(s->job.env, "MASTER_PORT");
+    const char *before = gpu_env_find(s->job.env, "DIVVY_PORT");
     if (!j->port)
         return;
     add_number(t, "DIVVY_PORT", j->port);
@@ -238,12 +233,10 @@ static void tell_task(struct daemon *d, const struct job *j, struct jobdir_spec 
             text_add(&slices, ",");
         part_add_text(&slices, &parts->list[i]);
     }
-    grant_env(parts->list, parts->count, s->job.bind, &t->env);
+    gpu_env_add(d, s, parts->list, parts->count, &t->env);
     add_number(t, "DIVVY_JOB_ID", j->id);
     add_number(t, "DIVVY_TASK_ID", task);
     add_env(t, "DIVVY_SLICES", slices.buf);
-    if (parts->count && parts->list[0].kind == PART_SHARE)
-        add_number(t, "DIVVY_GPU_MEM_BYTES", parts->list[0].mem_bytes);
     add_env(t, "DIVVY_ROOT", d->paths.root);
     tell_port(j, s, t);
     if (j->waits && j->waits->array.count)
@@ -253,21 +246,6 @@ static void tell_task(struct daemon *d, const struct job *j, struct jobdir_spec 
         add_srun(d, &s->job, t);
         add_number(t, "DIVVY_SRUN_TASKS", request_tasks(&j->request));
     }
-}
-
-/* With --bind none the task must not see the submitter's own choice either. */
-static void drop_env(char **env, const char *name)
-{
-    size_t kept = 0;
-    size_t len = strlen(name);
-    for (size_t i = 0; env && env[i]; i++) {
-        if (strncmp(env[i], name, len) == 0 && env[i][len] == '=')
-            free(env[i]);
-        else
-            env[kept++] = env[i];
-    }
-    if (env)
-        env[kept] = NULL;
 }
 
 /* What is not known is not granted: a slice's task does not start behind a gate then. */
@@ -288,9 +266,8 @@ int bind_tasks(struct daemon *d, const struct job *j, struct jobdir_spec *s, str
     uint32_t tasks = request_tasks(&j->request);
     int r = 0;
     s->gate = d->isolation != ISOLATION_NONE;
-    if (s->job.bind == BIND_NONE)
-        drop_env(s->job.env, "CUDA_VISIBLE_DEVICES");
-    if (place->count)
+    gpu_env_prepare(d, s);
+    if (place->count && !grant_is_wsl2(d->paths.driver_root))
         read_numbers(d, &n);
     for (uint32_t i = 0; r == 0 && i < tasks; i++) {
         AUTO(parts) struct parts parts = parts_of(place, i);

@@ -6,6 +6,7 @@
 #include <stdlib.h>
 
 #include "daemon/attempts/attempts.h"
+#include "daemon/attempts/gpu_env.h"
 #include "daemon/cards/cards.h"
 #include "daemon/jobs/jobs.h"
 #include "daemon/people/people.h"
@@ -56,6 +57,9 @@ static char *notes_of(const struct daemon *d, const struct job_spec *s, uint64_t
         text_add(&t, rounded);
     if (limited)
         add_limit(&t, id, s->limit_us);
+    const char *advice = gpu_env_advice(d, s);
+    if (advice)
+        text_addf(&t, "%s%s", t.len ? ". " : "", advice);
     return t.len ? text_take(&t) : NULL;
 }
 
@@ -125,7 +129,10 @@ static void fit_machine(const struct daemon *d, struct job_spec *s)
 
 static int check_bind(const struct daemon *d, const struct job_spec *s, struct err *e)
 {
-    if (s->bind == BIND_UUID || d->isolation != ISOLATION_NONE)
+    bool has_index =
+        s->bind == BIND_INDEX && s->request.kind != REQUEST_SLICES && !s->container.image;
+    if (s->bind == BIND_DEFAULT || s->bind == BIND_UUID || has_index ||
+        d->isolation != ISOLATION_NONE)
         return 0;
     return err_set(
         e, -EINVAL,

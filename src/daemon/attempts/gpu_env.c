@@ -1,0 +1,174 @@
+#include "daemon/attempts/gpu_env.h"
+
+#include <inttypes.h>
+#include <string.h>
+#include <sys/stat.h>
+
+#include "base/file.h"
+#include "daemon/cards/cards.h"
+#include "grant/grant.h"
+#include "model/sharing.h"
+
+#define FRACTION "DIVVY_GPU_MEM_FRACTION"
+#define JAX_FRACTION "XLA_PYTHON_CLIENT_MEM_FRACTION" /* old and new versions read this name */
+#define JAX_NEW_FRACTION "XLA_CLIENT_MEM_FRACTION"    /* JAX fails if both are set */
+#define TF_GROWTH "TF_FORCE_GPU_ALLOW_GROWTH"
+#define CONTEXT_BYTES (UINT64_C(512) << 20) /* CUDA's own use, outside a framework's pool */
+
+const char *gpu_env_find(char *const *env, const char *name)
+{
+    size_t len = strlen(name);
+    for (size_t i = 0; env && env[i]; i++)
+        if (strncmp(env[i], name, len) == 0 && env[i][len] == '=')
+            return env[i] + len + 1;
+    return NULL;
+}
+
+static void unset(char **env, const char *name)
+{
+    size_t kept = 0;
+    size_t len = strlen(name);
+    for (size_t i = 0; env && env[i]; i++) {
+        if (strncmp(env[i], name, len) == 0 && env[i][len] == '=')
+            free(env[i]);
+        else
+            env[kept++] = env[i];
+    }
+    if (env)
+        env[kept] = NULL;
+}
+
+static void set(char ***env, const char *name, const char *value)
+{
+    auto_free char *entry = text_fmt("%s=%s", name, value);
+    strv_add(env, entry);
+}
+
+/* ---- which GPUs ---- */
+
+/* The filter acts on character devices only. */
+static bool filter_separates(const struct daemon *d, const struct jobdir_spec *s)
+{
+    struct stat st;
+    auto_free char *path = file_under(d->paths.driver_root, "/dev/nvidiactl");
+    return s->gate && stat(path, &st) == 0 && S_ISCHR(st.st_mode);
+}
+
+static enum job_bind resolve(const struct daemon *d, const struct jobdir_spec *s)
+{
+    size_t slices = 0;
+    for (size_t i = 0; i < s->place.count; i++)
+        slices += s->place.items[i].kind == PART_SLICE;
+    if (s->job.bind == BIND_DEFAULT) { /* an index selects a GPU, not one of several slices on it */
+        bool ambiguous = slices && s->place.count > request_tasks(&s->job.request);
+        return d->config.bind_auto && !ambiguous && filter_separates(d, s) ? BIND_INDEX : BIND_UUID;
+    }
+    if (s->gate || (s->job.bind == BIND_INDEX && !slices && !s->job.container.image))
+        return s->job.bind;
+    return BIND_UUID;
+}
+
+void gpu_env_prepare(const struct daemon *d, struct jobdir_spec *s)
+{
+    char **env = s->job.env;
+    s->job.bind = resolve(d, s);
+    if (s->job.bind == BIND_NONE)
+        unset(env, "CUDA_VISIBLE_DEVICES");
+    const char *inherited = gpu_env_find(env, FRACTION);
+    if (inherited && text_same(inherited, gpu_env_find(env, JAX_FRACTION)))
+        unset(env, JAX_FRACTION);
+    unset(env, FRACTION);
+    unset(env, "DIVVY_GPU_MEM_BYTES");
+}
+
+/* Its position in PCI order among the GPUs that CUDA can open: neither its minor nor its gpuN. */
+static size_t machine_index(const struct daemon *d, const char *uuid)
+{
+    const struct card_memory *own = cards_find(d, uuid);
+    size_t index = 0;
+    for (size_t i = 0; own && i < cards_count(d); i++) {
+        const struct card_memory *m = cards_at(d, i);
+        index += m->present && m->last.health != CARD_HIDDEN && m->last.health != CARD_LOST &&
+                 strcmp(m->last.bus_id, own->last.bus_id) < 0;
+    }
+    return index;
+}
+
+/* ---- how much memory ---- */
+
+static bool command_has(const struct job_spec *job, const char *word)
+{
+    for (char *const *arg = job->argv; arg && *arg; arg++)
+        if (strstr(*arg, word))
+            return true;
+    return job->script && strstr(job->script, word);
+}
+
+static bool user_sets(const struct job_spec *job, const char *name)
+{
+    return gpu_env_find(job->env, name) || command_has(job, name);
+}
+
+/* Without preallocation JAX takes only what it needs, and a fraction would just cap that. */
+static bool jax_is_configured(const struct job_spec *job)
+{
+    const char *preallocate = gpu_env_find(job->env, "XLA_PYTHON_CLIENT_PREALLOCATE");
+    return gpu_env_find(job->env, JAX_FRACTION) || user_sets(job, JAX_NEW_FRACTION) ||
+           text_same(preallocate, "false") || text_same(preallocate, "False") ||
+           text_same(preallocate, "0");
+}
+
+/* Three quarters, as JAX takes of a whole GPU; less of a small share, to leave room for CUDA. */
+static uint64_t pool_bytes(uint64_t share_bytes)
+{
+    uint64_t spare = share_bytes / 4 > CONTEXT_BYTES ? share_bytes / 4 : CONTEXT_BYTES;
+    return share_bytes > 2 * spare ? share_bytes - spare : share_bytes / 2;
+}
+
+static void add_share(const struct daemon *d, const struct job_spec *job, const struct part *share,
+                      char ***env)
+{
+    const struct card_memory *m = cards_find(d, share->card_uuid);
+    auto_free char *bytes = text_fmt("%" PRIu64, share->mem_bytes);
+    set(env, "DIVVY_GPU_MEM_BYTES", bytes);
+    if (!m || !m->last.board.mem_bytes)
+        return;
+    uint64_t visible = m->memory_held ? share->mem_bytes : m->last.board.mem_bytes;
+    auto_free char *fraction =
+        text_fmt("%.6f", (double)pool_bytes(share->mem_bytes) / (double)visible);
+    set(env, FRACTION, fraction);
+    if (m->memory_held)
+        return;
+    if (!jax_is_configured(job))
+        set(env, JAX_FRACTION, fraction);
+    if (!gpu_env_find(job->env, TF_GROWTH))
+        set(env, TF_GROWTH, "true");
+}
+
+void gpu_env_add(const struct daemon *d, const struct jobdir_spec *s, const struct part *parts,
+                 size_t count, char ***env)
+{
+    bool by_position = s->job.bind == BIND_INDEX && !s->gate;
+    if (by_position) {
+        AUTO(text) struct text indexes = TEXT_INIT;
+        for (size_t i = 0; i < count; i++)
+            text_addf(&indexes, "%s%zu", i ? "," : "", machine_index(d, parts[i].card_uuid));
+        set(env, "CUDA_VISIBLE_DEVICES", indexes.buf);
+    }
+    grant_env(parts, count, by_position ? BIND_NONE : s->job.bind, env);
+    if (count && parts[0].kind == PART_SHARE)
+        add_share(d, &s->job, &parts[0], env);
+}
+
+const char *gpu_env_advice(const struct daemon *d, const struct job_spec *job)
+{
+    const struct inventory *inv = cards_inventory(d);
+    if (!command_has(job, "vllm") || command_has(job, "utilization"))
+        return NULL;
+    for (size_t i = 0; i < inv->card_count; i++)
+        if (sharing_gives(&inv->cards[i], &job->request) && !inv->cards[i].memory_held)
+            return "on a shared GPU vLLM takes 90% of all memory and is killed; in a script or sh "
+                   "-c, add "
+                   "--gpu-memory-utilization ${" FRACTION ":-0.9}";
+    return NULL;
+}

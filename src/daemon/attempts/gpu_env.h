@@ -1,0 +1,34 @@
+/*
+ * gpu_env.h - the environment variables that tell CUDA programs which GPUs, and how much of
+ * their memory, a task has.
+ *
+ * CUDA_VISIBLE_DEVICES holds UUIDs or indexes. Behind a device filter CUDA finds only the task's
+ * GPUs, so they count from 0; without one they keep their position on the machine. Wherever an
+ * index could select another job's GPU, the task gets UUIDs.
+ *
+ * A share without a limit in the driver sees the whole GPU, so frameworks that preallocate a
+ * fraction of it are told a fraction that fits the share, unless the user has set one.
+ */
+#ifndef DIVVY_DAEMON_ATTEMPTS_GPU_ENV_H
+#define DIVVY_DAEMON_ATTEMPTS_GPU_ENV_H
+
+#include "daemon/daemon.h"
+#include "jobdir/jobdir.h"
+
+/*
+ * Once per attempt, after s->gate and s->place are set: resolves s->job.bind, and removes from the
+ * job's environment what was meant for the job that submitted it.
+ */
+void gpu_env_prepare(const struct daemon *d, struct jobdir_spec *s);
+
+/* Appends the variables of a task that holds `parts`. `env` as in strv_add. */
+void gpu_env_add(const struct daemon *d, const struct jobdir_spec *s, const struct part *parts,
+                 size_t count, char ***env);
+
+/* Advice for a command that preallocates and can only be limited by an option; NULL: none. */
+const char *gpu_env_advice(const struct daemon *d, const struct job_spec *job);
+
+/* The value of `name` in `env`, or NULL. Borrowed. */
+const char *gpu_env_find(char *const *env, const char *name);
+
+#endif
