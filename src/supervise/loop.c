@@ -147,6 +147,8 @@ static void take_attach(struct attempt *a, const struct pollfd *fds)
         attempt_pass(a, a->attach.signal);
     else if (ev == ATTACH_LOST && !a->spec->job.keep_on_hangup)
         attempt_begin_end(a, JOBDIR_STOP_CANCEL, SIGHUP);
+    if (ev == ATTACH_ASKED)
+        visits_signal_steps(&a->visits, a->attach.signal);
 }
 
 /* How many there are. */

@@ -280,6 +280,13 @@ bool visits_reaped(struct visits *v, pid_t pid, int status)
     return false;
 }
 
+void visits_signal_steps(const struct visits *v, int sig)
+{
+    for (size_t i = 0; i < v->count; i++)
+        if (v->all[i].process.pid && v->all[i].step)
+            (void)kill(-v->all[i].process.pid, sig); /* it may have ended */
+}
+
 void visits_end(const struct visits *v)
 {
     for (size_t i = 0; i < v->count; i++)

@@ -54,6 +54,9 @@ void visits_ready(struct visits *v, const struct pollfd *fds);
 /* True when `pid` was a visitor's: whoever attached is told how it ended. */
 bool visits_reaped(struct visits *v, pid_t pid, int status);
 
+/* Signals the processes of all steps. srun does not forward what the supervisor sends it. */
+void visits_signal_steps(const struct visits *v, int sig);
+
 /* The tasks have ended: kills what `divvy attach` runs. Steps of srun are the job's own, and go on. */
 void visits_end(const struct visits *v);
 
