@@ -1,10 +1,18 @@
 """Fixtures for end-to-end and peer tests; what they are made of is harness.py."""
 import os
+import signal
 
 import pytest
 
 import harness
 import host
+
+
+def pytest_sessionstart():
+    """Under nohup or &, programs would inherit ignored signals. A handler is not inherited."""
+    for number in signal.SIGHUP, signal.SIGINT, signal.SIGQUIT:
+        if signal.getsignal(number) == signal.SIG_IGN:
+            signal.signal(number, lambda *_: None)
 
 
 def pytest_collection_modifyitems(items):

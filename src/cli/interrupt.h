@@ -15,7 +15,7 @@
 /* The signal that came last; 0: none did. */
 extern volatile sig_atomic_t interrupted;
 
-/* From here on SIGINT, SIGTERM, SIGHUP and SIGQUIT are noted in `interrupted`. */
+/* From here on SIGINT, SIGTERM, SIGHUP and SIGQUIT are noted in `interrupted`, unless ignored. */
 void interrupt_note(void);
 
 /* From here on they end the program, as they usually do. */

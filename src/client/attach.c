@@ -14,6 +14,7 @@
 
 #include "base/cleanup.h"
 #include "base/file.h"
+#include "base/signals.h"
 #include "client/packet.h"
 
 #define RETRY_FIRST_NS 200000 /* a supervisor needs about a millisecond to be there */
@@ -88,7 +89,7 @@ int attach_open(const char *path, int64_t wait_us, int *ret_sock, struct err *e)
 
 bool attach_hung_up(void)
 {
-    return isatty(STDOUT_FILENO) == 0 && errno == EIO;
+    return !signal_is_ignored(SIGHUP) && isatty(STDOUT_FILENO) == 0 && errno == EIO;
 }
 
 static int open_signals(struct relay *r, struct err *e)
@@ -97,7 +98,8 @@ static int open_signals(struct relay *r, struct err *e)
     sigset_t set;
     sigemptyset(&set);
     for (size_t i = 0; i < sizeof relayed / sizeof *relayed; i++)
-        sigaddset(&set, relayed[i]);
+        if (!signal_is_ignored(relayed[i]))
+            sigaddset(&set, relayed[i]);
     r->signals = signalfd(-1, &set, SFD_CLOEXEC | SFD_NONBLOCK);
     if (r->signals < 0)
         return err_sys(e, "cannot make a signal descriptor");
@@ -290,10 +292,10 @@ static int turn(struct relay *r, struct job_exit *ret, struct err *e)
 
 static int relay(int sock, bool pty, const struct entry *entry, struct job_exit *ret, struct err *e)
 {
-    bool shown = isatty(STDOUT_FILENO) == 1 || attach_hung_up();
+    bool watched = !signal_is_ignored(SIGHUP) && (isatty(STDOUT_FILENO) == 1 || attach_hung_up());
     AUTO(relay)
     struct relay r = {
-        .sock = sock, .signals = -1, .terminal = shown ? STDOUT_FILENO : -1, .pty = pty
+        .sock = sock, .signals = -1, .terminal = watched ? STDOUT_FILENO : -1, .pty = pty
     };
     int code = open_signals(&r, e);
     if (code == 0 && pty)

@@ -29,6 +29,7 @@ int attach_open(const char *path, int64_t wait_us, int *ret_sock, struct err *e)
 /*
  * Standard output is a terminal that was closed. SIGHUP does not tell everybody:
  * below `su -` and `sudo -i` the terminal may belong to another session.
+ * Always false while SIGHUP is ignored.
  */
 bool attach_hung_up(void);
 

@@ -19,6 +19,7 @@
 #include "base/cleanup.h"
 #include "base/file.h"
 #include "base/places.h"
+#include "base/signals.h"
 #include "client/step.h"
 #include "srun/cards.h"
 #include "srun/env.h"
@@ -104,7 +105,8 @@ static int open_signals(struct step *s, struct err *e)
     sigset_t set;
     sigemptyset(&set);
     for (size_t i = 0; i < sizeof relayed / sizeof *relayed; i++)
-        sigaddset(&set, relayed[i]);
+        if (!signal_is_ignored(relayed[i]))
+            sigaddset(&set, relayed[i]);
     s->signals = signalfd(-1, &set, SFD_CLOEXEC | SFD_NONBLOCK);
     if (s->signals < 0 || sigprocmask(SIG_BLOCK, &set, NULL) < 0)
         return err_sys(e, "cannot watch for signals");
