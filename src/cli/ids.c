@@ -68,6 +68,7 @@ static int add_tasks(const struct id *id, const struct job_view *v, struct ids *
             return err_set(e, -ENOENT, "array %" PRIu64 " has no task %u; it has %s", id->id,
                            some.indices[i], v->array);
         ids_add(ret, id->id + (uint64_t)at);
+        ret->items[ret->count - 1].by_index = id->indices != NULL;
     }
     return r;
 }
@@ -124,7 +125,7 @@ int ids_each(struct session *s, int argc, char **argv, const char *verb, const c
     if (c)
         status = ids_resolve(s, c, false, &jobs);
     for (size_t i = 0; c && i < jobs.count; i++) {
-        int one = fn(s, c, jobs.items[i].id, &t);
+        int one = fn(s, c, &jobs.items[i], &t);
         status = status == STATUS_OK ? one : status;
     }
     int printed = t.len ? verb_print(&t) : STATUS_OK;

@@ -10,6 +10,7 @@
 struct id {
     uint64_t id;
     char *indices; /* of tasks, as in model/array.h; NULL: the job, or the whole array */
+    bool by_index; /* after ids_resolve: it was written as a task, as in 41_0 */
 };
 
 struct ids {
@@ -31,7 +32,8 @@ void ids_add(struct ids *l, uint64_t id);
 int ids_resolve(const struct session *s, struct client *c, bool whole, struct ids *l);
 
 /* What a verb does about one job: adds to `ret` or prints JSON. Gives the exit status. */
-typedef int (*ids_fn)(const struct session *s, struct client *c, uint64_t id, struct text *ret);
+typedef int (*ids_fn)(const struct session *s, struct client *c, const struct id *id,
+                      struct text *ret);
 
 /*
  * All of a verb that only takes jobs: reads them, calls `fn` for each, prints.

@@ -1,4 +1,5 @@
 cli = static_library('cli',
+  'array_summary.c',
   'attach.c',
   'batch.c',
   'batch_notes.c',

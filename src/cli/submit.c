@@ -166,10 +166,14 @@ static int submit_again(const struct session *s, struct submit_call *call)
         return verb_usage(s, "--again runs what the job ran: one number, and no command");
     if (change_is_relative(&call->submission.options))
         return verb_usage(s, "--time: write the whole limit, as in 4h");
+    const char *array = take_ptr(call->submission.options.values[OPT_ARRAY].words);
+    if (array && id->indices && array[0] != '%')
+        return verb_usage(s, "name the tasks either in --again or with --array, not both");
+    auto_free char *tasks = text_fmt("%s%s", id->indices ? id->indices : "", array ? array : "");
     if (change_make(&call->submission.options, 0, &change, &e) < 0)
         return verb_usage(s, "%s", e.text);
-    if (id->indices)
-        json_put_text(change, "array", id->indices);
+    if (id->indices || array)
+        json_put_text(change, "array", tasks);
     AUTO_PTR(client_close) struct client *c = verb_connect(s, &status);
     if (!c)
         return status;

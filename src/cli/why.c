@@ -1,3 +1,5 @@
+#include <string.h>
+
 #include "cli/ids.h"
 #include "cli/job_words.h"
 #include "cli/table.h"
@@ -16,7 +18,23 @@ static void draw_line(const char *words, const struct screen *s, struct text *re
     table_draw(&t, s, ret);
 }
 
-static void draw(const struct why_view *v, const struct screen *s, struct text *ret)
+/* The summary starts with the job ID; the queue shows an array task as 60_2. */
+static void draw_summary(struct client *c, const struct why_view *v, const struct screen *s,
+                         struct text *ret)
+{
+    AUTO(text) struct text t = TEXT_INIT;
+    struct job_view job = { .id = 0 };
+    if (v->summary[0] == '#' && client_job(c, v->id, &job, NULL) == 0) {
+        text_add(&t, "#");
+        job_view_add_id(&t, &job);
+        text_add(&t, v->summary + strcspn(v->summary, " "));
+    }
+    draw_line(t.len ? t.buf : v->summary, s, ret);
+    job_view_done(&job);
+}
+
+static void draw(struct client *c, const struct why_view *v, const struct screen *s,
+                 struct text *ret)
 {
     AUTO(table) struct table t = TABLE_INIT;
     AUTO(text) struct text sooner = TEXT_INIT;
@@ -24,7 +42,7 @@ static void draw(const struct why_view *v, const struct screen *s, struct text *
     table_column(&t, "", 0);
     table_column(&t, "", 0);
     table_column(&t, "", TABLE_WRAP);
-    draw_line(v->summary, s, ret);
+    draw_summary(c, v, s, ret);
     for (size_t i = 0; i < v->term_count; i++) {
         table_cell(&t, "");
         table_cell(&t, v->terms[i].what);
@@ -49,17 +67,17 @@ static void draw_started(struct client *c, const struct why_view *v, const struc
     job_view_done(&job);
 }
 
-static int tell(const struct session *s, struct client *c, uint64_t id, struct text *ret)
+static int tell(const struct session *s, struct client *c, const struct id *id, struct text *ret)
 {
     struct err e = ERR_INIT;
     struct why_view v = { .id = 0 };
-    if (client_why(c, id, &v, &e) < 0)
+    if (client_why(c, id->id, &v, &e) < 0)
         return verb_fail(s, &e);
     int status = STATUS_OK;
     if (s->json)
         status = verb_print_json(v.json);
     else if (v.term_count)
-        draw(&v, &s->screen, ret);
+        draw(c, &v, &s->screen, ret);
     else
         draw_started(c, &v, &s->screen, ret);
     why_view_done(&v);

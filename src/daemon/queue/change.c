@@ -194,9 +194,11 @@ static int make_again(struct daemon *d, uint64_t id, json_t *change, struct job_
     if (old.attached)
         return err_set(e, -EINVAL, "job %" PRIu64 " was started with divvy run; start it that way",
                        id);
-    if (array)
-        replace(&old.array, text_dup(array));
-    (void)json_object_del(change, "array"); /* it need not be there */
+    if (!array || array[0] != '%') { /* "%4" only changes the limit: job_change_apply does that */
+        if (array)
+            replace(&old.array, text_dup(array));
+        (void)json_object_del(change, "array"); /* it need not be there */
+    }
     replace(&old.dependency, NULL);
     old.begin_wall_us = old.deadline_wall_us = 0;
     old.hold = JOB_HOLD_NONE;

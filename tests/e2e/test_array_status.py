@@ -1,0 +1,23 @@
+"""Finding the failed tasks of an array, and submitting them again."""
+
+
+def test_failed_tasks_are_shown_and_can_be_resubmitted(box, divvy):
+    job = divvy.submit("--array", "0-5", "--name", "sweep", "--", "sh", "-c",
+                       "case $DIVVY_ARRAY_INDEX in 3|5) test -e fixed;; esac")
+    assert divvy.run("wait", job, check=False).returncode == 1
+    lines = divvy.run("show", job).stdout.splitlines()
+    assert lines[:6] == ["#1_[0-5] sweep  2 failed, 4 completed", "failed     3,5", "completed  0-2,4",
+                         "resubmit   divvy submit --again 1 --array 3,5", "", "#1_3 sweep  failed"]
+    assert divvy.run("show", "1_0").stdout.startswith("#1_0 sweep  completed\n")
+    (box.folder / "fixed").touch()
+    again = int(divvy.run(*lines[3].split()[2:], "--wait").stdout)
+    assert divvy.run("show", again).stdout.startswith("#7_[3,5] sweep  2 completed\n")
+
+
+def test_again_takes_tasks_and_a_limit(divvy):
+    divvy.submit("--array", "0-2", "--hold", "--", "true")
+    for job, array, result in ("1", "%2", "0-2%2"), ("1_[1-2]", "%1", "1-2%1"):
+        assert f"_[{result}] " in divvy.run("show", divvy.submit("--again", job, "--array", array)).stdout
+    for job, array in ("1_1", "2"), ("1", "x"), ("1", ""), ("1", "0-99999"):
+        refused = divvy.run("submit", "--again", job, "--array", array, check=False)
+        assert refused.returncode in (1, 2) and "array" in refused.stderr
