@@ -11,6 +11,7 @@ By hand, one of them:  tests/e2e/kill_one.py STORY POINT[:PASS]
 import concurrent.futures
 import functools
 import os
+import re
 import time
 
 import pytest
@@ -98,6 +99,8 @@ def kill_points_are_built():
 def test_killed_anywhere(story, tellings, died):
     failures, points_of_it = killed_everywhere(story, tellings[story])
     died |= points_of_it
+    if failures and all(re.match(r".*? killed at \S+ not within ", failure) for failure in failures):
+        raise TimeoutError("\n\n".join(failures))  # scripts/again retries timeouts only
     assert not failures, "\n\n".join(failures)
 
 

@@ -37,8 +37,7 @@ def symbols(paths, *options):
 def found():
     """What each object needs from others."""
     paths = list(objects())
-    if not any(path.name == "daemon_main.c.o" for path in paths):
-        pytest.skip(f"no build in {BUILD}")
+    assert any(path.name == "daemon_main.c.o" for path in paths), f"no build in {BUILD}"
     return symbols(paths, "--undefined-only")
 
 

@@ -1,8 +1,6 @@
 """The rooms inside the daemon: each calls and includes only those before it in ARCHITECTURE.md's list."""
 import re
 
-import pytest
-
 from test_includes import ROOT, includes
 from test_lookups import BUILD, symbols
 
@@ -50,8 +48,7 @@ def calls_up(needs, defines, order):
 def test_a_room_calls_none_below_it():
     paths = [path for path in sorted((BUILD / "src/daemon/libdaemon.a.p").glob("*.o"))
              if (DAEMON / path.name[:-2].replace("_", "/", 1)).exists()]
-    if not paths:
-        pytest.skip(f"no build in {BUILD}")
+    assert {path.name.split("_")[0] for path in paths} >= set(rooms()), f"objects are missing in {BUILD}"
     found = list(calls_up(symbols(paths, "--undefined-only"), symbols(paths, "--defined-only", "--extern-only"),
                           rooms()))
     assert not found, "\n".join(found)

@@ -1,4 +1,4 @@
-"""scripts/check gives stories that failed a second try, and says so; a fault gets none.
+"""scripts/check gives tests that timed out a second try, and says so; a fault gets none.
 
 Its functions run here on made-up stories, in a folder of their own.
 """
@@ -14,6 +14,12 @@ BUSY = '''
 import pathlib
 
 import pytest
+
+import harness
+
+
+def in_time(condition, what="it happens"):
+    harness.until(lambda: condition, what, patience=0)
 
 
 def first(name):
@@ -58,38 +64,70 @@ def test_a_story_that_passes_the_second_time_counts_as_passed_and_is_named_twice
     status, said = check(BESIDE, test_quick="def test_plain():\n    pass\n", test_luck='''
 @pytest.mark.parametrize("what", ["a / b::c [d]"])
 def test_busy(what):
-    assert not first("busy"), "too late"
+    in_time(not first("busy"), "too late")
 
 
 @pytest.fixture
 def tidy():
     yield
-    assert not first("tidy"), "left behind"
+    in_time(not first("tidy"), "left behind")
 
 
 def test_busy_and_untidy(tidy):
-    assert not first("untidy"), "not there"
+    in_time(not first("untidy"), "not there")
 ''')
     assert (status, last(said)) == (0, "3 passed, 0 failed, 0 skipped")
     lines = [line for line in said.splitlines() if "passed at the second try: " in line]
     assert len(lines) == 4 and lines[:2] == lines[2:]
-    assert "test_luck::test_busy[a / b::c [d]] (build/check/stories/test_luck.log): AssertionError: too late" in lines[0]
+    assert "test_luck::test_busy[a / b::c [d]] (build/check/stories/test_luck.log): harness.Failed: not within 0 s: too late" in lines[0]
     assert "too late" in (tmp_path / "build/check/stories/test_luck.log").read_text()
 
 
 def test_a_story_that_fails_twice_has_failed(check):
     status, said = check("py_tests stories none tests/test_wrong.py", test_wrong='''
 def test_wrong():
-    assert 1 == 2
+    in_time(1 == 2)
 
 
 def test_there_is_nothing_to_see_alone():
     if not first("alone"):
         pytest.skip("nothing to see")
-    assert False
+    in_time(False)
 ''')
     assert (status, last(said)) == (1, "0 passed, 2 failed, 0 skipped")
-    assert "failed twice: test_wrong.py::test_wrong" in said and "assert 1 == 2" in said
+    assert "failed twice: test_wrong.py::test_wrong" in said and "in_time(1 == 2)" in said
+
+
+def test_a_wrong_value_is_not_retried(check):
+    status, said = check(BESIDE, test_wrong='''
+def test_right_the_second_time():
+    assert not first("value")
+
+
+def test_quotes_a_timeout():
+    assert not first("quote"), "Failed: not within 30 s"
+
+
+@pytest.fixture
+def slow_teardown():
+    yield
+    in_time(not first("teardown"))
+
+
+def test_wrong_and_late(slow_teardown):
+    assert not first("both")
+''')
+    assert status == 1 and last(said).startswith("0 passed, ") and "second try" not in said
+
+
+def test_an_unlisted_skip_is_a_failure(check):
+    status, said = check(BESIDE, test_import='pytest.importorskip("absent", reason="absent is not here")', test_skips='''
+@pytest.mark.parametrize("reason", ["the host lacks: cgroup v1", "Divvy has no isolation"])
+def test_skip(reason):
+    pytest.skip(reason)
+''')
+    assert (status, last(said)) == (1, "0 passed, 2 failed, 1 skipped")
+    assert "this skip: Divvy has no isolation\n" in said and "this skip: absent is not here\n" in said
 
 
 def test_a_run_that_was_broken_off_has_failed(check):
@@ -124,7 +162,7 @@ def test_a_fault_gets_no_second_try(check):
 def test_fault(n, fault):
     if first(f"fault{{n}}"):
         print(fault if n % 2 else "")
-        pytest.fail("not within 30 s" if n % 2 else fault)
+        pytest.fail("not within 30 s" if n % 2 else "not within 30 s: " + fault)
 
 
 def test_log(box):
@@ -140,7 +178,7 @@ def test_a_run_gives_three_a_second_try(check):
     busy = '''
 @pytest.mark.parametrize("n", range({}))
 def test_busy(n):
-    assert not first(f"{}{{n}}")
+    in_time(not first(f"{}{{n}}"))
 '''
     two_stages = "py_tests one none tests/test_one.py; py_tests two none tests/test_two.py"
     status, said = check(two_stages, test_one=busy.format(2, "one"), test_two=busy.format(2, "two"))

@@ -2,8 +2,6 @@
 import pathlib
 import re
 
-import pytest
-
 from test_includes import ROOT
 
 NUMBERS = pathlib.Path("/usr/include/asm-generic/unistd.h")
@@ -11,8 +9,6 @@ LAST = 435  # clone3: what came after it, glibc 2.31 (Debian 11) does not know
 
 
 def test_new_calls_have_a_number() -> None:
-    if not NUMBERS.exists():
-        pytest.skip(f"{NUMBERS} is not here")
     new = {name for name, number in re.findall(r"^#define __NR_(\w+)\s+(\d+)", NUMBERS.read_text(), re.M)
            if int(number) > LAST}
     assert "openat2" in new

@@ -28,7 +28,7 @@ def program(name):
     installed = shutil.which(name)
     if installed:
         return pathlib.Path(installed)
-    pytest.skip(f"{name}: {why_missing(name)}")
+    pytest.skip(f"could not be downloaded: {name}: {why_missing(name)}")
 
 
 @pytest.fixture
@@ -69,7 +69,7 @@ def library_path():
 
 def python_env(machine, package, folder, brings):
     if not (folder / brings).exists():
-        pytest.skip(f"{package}: {why_missing(package)}")
+        pytest.skip(f"could not be downloaded: {package}: {why_missing(package)}")
     return {**machine.env, "PYTHONPATH": str(folder), "PYTHONDONTWRITEBYTECODE": "1"}
 
 

@@ -2,7 +2,7 @@
  * deathless.h - a program that KILL does not end, as one that hangs in the kernel.
  *
  *     struct deathless d;
- *     if (!deathless_begin(&d)) skip();      // only root can do that
+ *     assert_true(deathless_begin(&d));      // only root can do that
  *     run DEATHLESS("echo $$; exec sleep 60") …
  *     deathless_end(&d);                     // from here on it can be killed
  *

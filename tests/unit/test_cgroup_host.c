@@ -22,6 +22,7 @@
 #include "cgroup/cgroup.h"
 #include "cgroup/gate.h"
 #include "cgroup/stray.h"
+#include "host.h"
 
 static char root[64];
 
@@ -29,6 +30,9 @@ static char root[64];
 static struct cgroup_host host_as(bool v1)
 {
     struct cgroup_host h;
+    host_require_root();
+    host_require(host_has_mount("cgroup", "devices") || (!v1 && host_has_mount("cgroup2", "rw")),
+                 v1 ? "cgroup v1" : "cgroups");
     cgroup_host_detect(NULL, NULL, &h);
     if (v1 && h.kind == CGROUP_HYBRID) {
         free(h.mounts[CGROUP_UNIFIED]);
@@ -37,11 +41,9 @@ static struct cgroup_host host_as(bool v1)
     }
     snprintf(root, sizeof root, "/divvy-test-%d", (int)getpid());
     struct err e = ERR_INIT;
-    if (geteuid() != 0 || (v1 && h.kind != CGROUP_V1) || cgroup_root_check(&h, root, &e) < 0) {
-        print_message("not here: %s\n", e.code ? e.text : "needs root, and v1 controllers for v1");
-        cgroup_host_done(&h);
-        skip();
-    }
+    assert_true(!v1 || h.kind == CGROUP_V1);
+    if (cgroup_root_check(&h, root, &e) < 0)
+        fail_msg("%s", e.text);
     return h;
 }
 
@@ -129,12 +131,11 @@ static void tree_is_seen_and_killed_with_v1_alone(void **state)
 static void emptiness_is_told(void **state)
 {
     (void)state;
+    host_require(host_has_mount("cgroup2", "rw"), "cgroup v2");
     AUTO(cgroup_host) struct cgroup_host h = host_as(false);
     AUTO(cgroup) struct cgroup c = CGROUP_INIT;
     auto_close int events = -1;
     char bytes[256];
-    if (!h.mounts[CGROUP_UNIFIED])
-        skip();
     assert_int_equal(cgroup_create(&h, root, "1.1", 1, &c, NULL), 0);
     pid_t pid = start_inside(&c, 0, sleep_long);
     assert_int_equal(cgroup_events_fd(&c, &events, NULL), 0);
@@ -216,8 +217,7 @@ static void gate_holds(bool v1, enum isolation wanted)
     if (got != wanted) {
         assert_int_equal(cgroup_remove(&c, NULL), 0);
         remove_root(&h);
-        print_message("not here: %s, %s\n", isolation_word(got), e.text);
-        skip();
+        fail_msg("isolation is %s: %s", isolation_word(got), e.text);
     }
     make_nodes();
     int granted = result_of(&c, open_granted);
@@ -236,6 +236,7 @@ static void gate_holds(bool v1, enum isolation wanted)
 static void gate_holds_by_bpf(void **state)
 {
     (void)state;
+    host_require(host_has_bpf_device_filter(), "BPF device filter");
     gate_holds(false, ISOLATION_BPF);
 }
 

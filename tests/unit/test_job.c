@@ -179,8 +179,7 @@ static void the_page_shows_the_table_that_the_code_has(void **state)
     int r = file_read(AT_FDCWD, path, 1 << 20, &page, NULL, NULL);
     char *table = r == 0 ? strstr(page, "```state\n") : NULL;
     if (!table) {
-        print_message("# %s has no block headed by state (DIVVY_SOURCE names the tree)\n", path);
-        skip();
+        fail_msg("%s has no block headed by state (DIVVY_SOURCE names the tree)", path);
         return;
     }
     table += strlen("```state\n");

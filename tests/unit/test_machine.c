@@ -18,6 +18,7 @@
 #include "base/file.h"
 #include "sim/process.h"
 #include "sim_boards.h"
+#include "host.h"
 
 static char dir[64];
 static struct machine *machine;
@@ -241,8 +242,7 @@ static void a_hanging_card_holds_its_callers_until_it_is_let_go(void **state)
 static void strangers_may_look_and_not_change(void **state)
 {
     (void)state;
-    if (geteuid() != 0)
-        skip();
+    host_require_root();
     assert_int_equal(chmod(dir, 0755), 0);
     pid_t child = fork();
     assert_true(child >= 0);

@@ -229,7 +229,7 @@ static void the_files_of_others_give_what_they_mean(void **state)
     struct err e = ERR_INIT;
     size_t planned = 0;
     if (!folder) {
-        print_message("DIVVY_MIG_PARTED_FILES names no folder with config-default.yaml\n");
+        print_message("# DIVVY_MIG_PARTED_FILES names no folder with config-default.yaml\n");
         skip();
     }
     auto_free char *path = text_fmt("%s/config-default.yaml", folder);

@@ -68,7 +68,7 @@ static void need_mknod(void)
 {
     auto_free char *path = file_under(root, "/dev/trial");
     if (mknod(path, S_IFCHR, makedev(1, 3)) < 0) {
-        print_message("device nodes cannot be made here: %s\n", strerror(errno));
+        print_message("# device nodes cannot be made here: %s\n", strerror(errno));
         skip();
     }
     assert_int_equal(unlink(path), 0);

@@ -18,6 +18,7 @@
 #include "nvml/nvml.h"
 #include "sim/process.h"
 #include "sim_boards.h"
+#include "host.h"
 
 /* Calls the library's exact symbol, as every client does. */
 #define CALL(name, types, ...) (((nvmlReturn_t(*) types)symbol(#name))(__VA_ARGS__))
@@ -683,8 +684,7 @@ static void what_may_not_be_opened_does_not_show(void **state)
     (void)state;
     nvmlGpuInstance_t gi;
     nvmlComputeInstance_t ci;
-    if (geteuid() != 0)
-        skip();
+    host_require_root();
     (void)sliced(card(1), &gi, &ci);
     auto_free char *root = file_under(dir, "/closed");
     auto_free char *caps = file_under(dir, "/closed/dev/nvidia-caps");

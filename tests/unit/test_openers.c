@@ -20,6 +20,7 @@
 #include "base/cleanup.h"
 #include "base/file.h"
 #include "driver/openers.h"
+#include "host.h"
 
 static char root[] = "/tmp/divvy-holders-XXXXXX";
 
@@ -271,8 +272,7 @@ static int status_of(int look(void))
 static void what_may_not_be_looked_into_is_counted(void **state)
 {
     (void)state;
-    if (geteuid() != 0)
-        skip(); /* needs another user's process to be sure of one */
+    host_require_root(); /* needs another user's process to be sure of one */
     assert_int_equal(status_of(look_as_nobody), 0);
 }
 
@@ -303,8 +303,7 @@ static int look_without_ptrace(void)
 static void whom_root_cannot_look_into_may_be_a_holder(void **state)
 {
     (void)state;
-    if (geteuid() != 0)
-        skip(); /* for others it is the rule */
+    host_require_root(); /* for others it is the rule */
     pid_t other = start("python3", "/dev/nvidia4");
     int status = status_of(look_without_ptrace);
     AUTO(openers) struct openers h = OPENERS_INIT;

@@ -270,7 +270,7 @@ static void philly_comes_out_as_measured(void **state)
     size_t len;
     struct err e = ERR_INIT;
     if (!path) {
-        print_message("no Philly trace: DIVVY_PHILLY names none\n");
+        print_message("# no Philly trace: DIVVY_PHILLY names none\n");
         skip();
     }
     if (file_read(AT_FDCWD, path, TRACE_BYTES_MAX, &text, &len, &e) < 0)

@@ -22,6 +22,7 @@
 #include "base/run.h"
 #include "base/text.h"
 #include "deathless.h"
+#include "host.h"
 
 #define SH(script)                                                                                 \
     (char *const[])                                                                                \
@@ -202,8 +203,8 @@ static void one_that_hangs_in_the_kernel_is_left_and_told(void **state)
     AUTO(run_end) struct run_end end = RUN_END_INIT;
     char *const argv[] = { DEATHLESS("echo $$; exec sleep 60") };
     struct run r = { .argv = argv, .keep_bytes = 100 };
-    if (!deathless_begin(&d))
-        skip();
+    host_require_root();
+    assert_true(deathless_begin(&d));
     /* Until the machine is quick enough for it to become another user before its time is over. */
     for (r.limit_us = 100000; !end.said || !end.said[0]; r.limit_us *= 2) {
         run_end_done(&end);

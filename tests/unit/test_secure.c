@@ -13,6 +13,7 @@
 #include "base/file.h"
 #include "base/secure.h"
 #include "base/text.h"
+#include "host.h"
 
 static char box[64];
 
@@ -123,8 +124,7 @@ static void another_owner_is_named(void **state)
     struct err e = ERR_INIT;
     auto_free char *path = in_box("a");
     (void)state;
-    if (geteuid() != 0)
-        skip(); /* only root gives things away */
+    host_require_root(); /* only root gives things away */
     folder("a", 0755);
     folder("a/b", 0755);
     assert_int_equal(chown(path, 4321, 0), 0);
