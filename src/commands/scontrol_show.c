@@ -2,6 +2,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/arch.h"
 #include "commands/scontrol.h"
 #include "model/array.h"
 #include "slurm/words.h"
@@ -152,8 +153,8 @@ void scontrol_add_node(struct text *t, const struct slurm_node *n, bool one_line
     for (const char *p = slurm_node_state(n, false); *p; p++)
         text_addf(&state, "%c", *p - 'a' + 'A');
     text_addf(&r,
-              "NodeName=%s Arch=x86_64 CoresPerSocket=1 \n   CPUAlloc=%" PRIu64 " CPUEfctv=%" PRIu64
-              " CPUTot=%" PRIu64 " CPULoad=N/A\n   AvailableFeatures=(null)"
+              "NodeName=%s Arch=" ARCH_NAME " CoresPerSocket=1 \n   CPUAlloc=%" PRIu64
+              " CPUEfctv=%" PRIu64 " CPUTot=%" PRIu64 " CPULoad=N/A\n   AvailableFeatures=(null)"
               "\n   ActiveFeatures=(null)\n   Gres=%s\n   NodeAddr=%s NodeHostName=%s Version=%s",
               n->host, used, cpus, cpus, n->gres.len ? n->gres.buf : "(null)", n->host, n->host,
               SLURM_VERSION_LIKE);

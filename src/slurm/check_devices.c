@@ -5,6 +5,7 @@
 #include <string.h>
 #include <strings.h>
 
+#include "base/arch.h"
 #include "base/cleanup.h"
 #include "slurm/rules.h"
 
@@ -284,7 +285,7 @@ static void library_has_no_link(const struct look *l)
                     text_dup("Slurm opens libnvidia-ml.so, and here is only libnvidia-ml.so.1: it "
                              "finds no GPU"),
                     text_dup("sudo ln -s libnvidia-ml.so.1 "
-                             "/usr/lib/x86_64-linux-gnu/libnvidia-ml.so"));
+                             "/usr/lib/" ARCH_NAME "-linux-gnu/libnvidia-ml.so"));
 }
 
 slurm_rule *const slurm_device_rules[] = {

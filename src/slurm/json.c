@@ -3,6 +3,7 @@
 #include <inttypes.h>
 #include <string.h>
 
+#include "base/arch.h"
 #include "base/cleanup.h"
 #include "base/text.h"
 #include "model/fields.h"
@@ -259,7 +260,7 @@ json_t *slurm_json_node(const struct slurm_node *n)
     json_put_text(j, "name", n->host);
     json_put_text(j, "hostname", n->host);
     json_put_text(j, "address", n->host);
-    json_put_text(j, "architecture", "x86_64");
+    json_put_text(j, "architecture", ARCH_NAME);
     json_put_text(j, "slurmd_version", SLURM_VERSION_LIKE);
     json_put(j, "partitions", partitions);
     put_node_state(j, n);
