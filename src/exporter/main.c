@@ -148,13 +148,34 @@ static void tell(const struct web *w, unsigned port)
                                                        : "for everybody");
 }
 
-/* A full disk or an editor leaves a file empty; nobody opens the metrics to everybody by that. */
-static int check_emptied(const struct web *old, const struct web *new, const char *config,
-                         struct err *e)
+/* NULL if none is lost. Replacing passwords with client certificates, or the reverse, loses none. */
+static const char *lost_protection(const struct web *old, const struct web *new)
 {
-    if (!new->empty || old->empty)
-        return 0;
-    return err_set(e, -EINVAL, "%s is empty; to serve everybody, restart divvy-exporter", config);
+    bool gains_passwords = new->user_count && !old->user_count;
+    bool gains_certificates =
+        new->client_auth == WEB_CLIENTS_CERTIFIED && old->client_auth != WEB_CLIENTS_CERTIFIED;
+    if (old->cert && !new->cert)
+        return "TLS";
+    if (old->user_count && !new->user_count && !gains_certificates)
+        return "passwords";
+    if (new->client_auth < old->client_auth && !gains_passwords)
+        return "client certificates";
+    return NULL;
+}
+
+/* A full disk or an editor can truncate the file at any line; that must not expose the metrics. */
+static int check_protection(const struct web *old, const struct web *new, const char *config,
+                            struct err *e)
+{
+    const char *lost = lost_protection(old, new);
+    if (new->empty && !old->empty)
+        return err_set(e, -EINVAL, "%s is empty; to serve everybody, restart divvy-exporter",
+                       config);
+    if (lost)
+        return err_set(e, -EINVAL,
+                       "%s no longer requires %s; if that is intended, restart divvy-exporter",
+                       config, lost);
+    return 0;
 }
 
 /* What it runs with, by its files. */
@@ -170,7 +191,7 @@ static struct server *reload(struct server *old, const char *config, struct scra
     struct err e = ERR_INIT;
     struct server *s = NULL;
     AUTO(web) struct web w = { .cert_file = NULL };
-    if (web_read(config, &w, &e) < 0 || check_emptied(server_web(old), &w, config, &e) < 0 ||
+    if (web_read(config, &w, &e) < 0 || check_protection(server_web(old), &w, config, &e) < 0 ||
         server_check(&w, &e) < 0) {
         if (strcmp(state->trouble, e.text) != 0)
             log_line(LOG_ERROR, "goes on as before: %s", e.text);

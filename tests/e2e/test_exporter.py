@@ -149,6 +149,27 @@ def test_a_file_that_was_emptied_opens_nothing(stand_in, exporter):
         assert one.curl("/metrics", "--user", "prometheus:open sesame") == (200, PAGE)
 
 
+def test_a_truncated_file_removes_no_protection(stand_in, exporter, certificates):
+    tls = f"tls_server_config:\n  cert_file: {certificates}/server.crt\n  key_file: {certificates}/server.key\n"
+    clients = f"  client_auth_type: RequireAndVerifyClientCert\n  client_ca_file: {certificates}/ca.crt\n"
+    users = f"basic_auth_users:\n  prometheus: {HASH}\n"
+    one = exporter(users)
+
+    def reload(text, logged):
+        before = one.log.read_text().count(logged)
+        one.config.write_text(text)
+        one.process.send_signal(signal.SIGHUP)
+        harness.until(lambda: one.log.read_text().count(logged) > before, f"it logs '{logged}'")
+
+    reload("basic_auth_users:\n", "no longer requires passwords")
+    assert one.curl("/metrics")[0] == 401
+    reload(tls + clients, "HTTPS, for clients with a certificate")
+    reload(tls, "no longer requires client certificates")
+    reload(users + tls, "HTTPS, with a password")
+    reload(users, "no longer requires TLS")
+    assert "for everybody" not in one.log.read_text()
+
+
 def test_a_dead_or_slow_divvyd_is_told_of(box, exporter):
     one = exporter()
     status, body = one.curl()
