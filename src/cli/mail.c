@@ -41,6 +41,18 @@ static bool is_address(const char *s)
 }
 
 /*
+ * Shell code that turns $subject into a header value. A subject that is not ASCII, looks encoded,
+ * or nears the line limit of RFC 5322 becomes RFC 2047 encoded words, one per line. Such a line has
+ * at most 76 characters, which leaves 39 bytes: 36, and the rest of a UTF-8 sequence.
+ */
+static const char encode_subject[] =
+    "subject=$(export LC_ALL=C; s=$(printf %s \"$subject\" | tr '\\1-\\37' ' ')\n"
+    "if printf %s \"$s\" | grep -aqE '[^ -~]|=[?]|.{900}'; then\n"
+    "printf %s \"$s\" | grep -aoE \"$(printf '.{1,36}[\\200-\\277]{0,3}')\" | while IFS= read -r "
+    "w\n"
+    "do echo \" =?utf-8?B?$(printf %s \"$w\" | base64)?=\"; done; else printf ' %s' \"$s\"; fi)\n";
+
+/*
  * A head in ASCII, whatever the job is called. `what`: for the shell, what is the matter.
  * Of an array that is told as one, DIVVY_ARRAY_ID is there.
  */
@@ -48,12 +60,11 @@ static void add_mail(struct text *t, const char *to, const char *what)
 {
     text_addf(t,
               "id=${DIVVY_ARRAY_ID:-$DIVVY_JOB_ID}; subject=\"#$id $DIVVY_JOB_NAME %s\"\n"
-              "case $(printf %%s \"$subject\" | LC_ALL=C tr -d ' -~') in ?*) subject=\"=?utf-8?B?$("
-              "printf %%s \"$subject\" | base64 -w 0)?=\";; esac\n"
-              "{ printf 'To: %%s\\nSubject: %%s\\nContent-Type: text/plain; charset=utf-8\\n\\n' "
+              "%s{ printf 'To: %%s\\nSubject:%%s\\nMIME-Version: 1.0\\n"
+              "Content-Transfer-Encoding: 8bit\\nContent-Type: text/plain; charset=utf-8\\n\\n' "
               "\"%s\" \"$subject\"; divvy show \"$id\" | head -n 100; } | "
               "PATH=$PATH:/usr/sbin:/usr/lib sendmail -i -t\n",
-              what, to ? to : "$(id -un)");
+              what, encode_subject, to ? to : "$(id -un)");
 }
 
 static void put_before(const char **command, struct text *t)

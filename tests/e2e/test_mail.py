@@ -1,5 +1,8 @@
 """Mail to a job's owner, by a sendmail that keeps what it is given."""
+import base64
+import email.policy
 import os
+import re
 
 import pytest
 
@@ -46,6 +49,20 @@ def test_only_when_it_failed(divvy, mail):
     quiet(divvy)
     (told,) = mail(1)
     assert "Subject: =?utf-8?B?" in told and told.startswith(f"To: {os.popen('id -un').read().strip()}\n")
+
+
+def test_subjects_follow_rfc_2047_and_decode_to_the_name(divvy, mail):
+    names = ["训练" * 20, "ab" + "🚀" * 30, "é \\n %s  *" * 10, "=?utf-8?B?eA==?="]
+    jobs = [divvy.submit("--mail-type", "BEGIN", "--name", name, "--", "true", env=mail.env) for name in names]
+    subjects = set()
+    for text in mail(len(names)):
+        header = text.partition("\n\n")[0]
+        assert header.isascii() and max(map(len, header.splitlines())) <= 76
+        message = email.message_from_string(text, policy=email.policy.default)
+        words = [base64.b64decode(word).decode() for word in re.findall(r"\?B\?(.*?)\?=", header)]
+        assert message["Subject"] == "".join(words) and message["MIME-Version"] == "1.0"
+        subjects.add(message["Subject"])
+    assert subjects == {f"#{job} {name} has started" for job, name in zip(jobs, names)}
 
 
 def test_an_array_sends_one_for_all(divvy, mail, box):
