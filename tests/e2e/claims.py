@@ -17,7 +17,7 @@ import typing
 import grpc
 
 import apiserver
-from kubelet import pack, texts, unpack
+from kubelet import dial, pack, texts, unpack
 
 DRIVER, API = "gpu.divvy", "/apis/resource.k8s.io/v1"
 SLICES, CLAIMS = f"{API}/resourceslices", f"{API}/namespaces/ml/resourceclaims"
@@ -82,13 +82,13 @@ class Claims:
             return one.connect_ex(str(self.socket)) == 0
 
     def register(self, error: str = "") -> None:
-        with grpc.insecure_channel(f"unix:{self.socket}") as channel:
+        with dial(self.socket) as channel:
             def call(name: str, request: bytes) -> bytes:
                 return channel.unary_unary(f"/pluginregistration.Registration/{name}")(request, timeout=10)
             info = unpack(call("GetInfo", b""))
             assert [info[1], info[2]] == [[b"DRAPlugin"], [DRIVER.encode()]] and b"v1.DRAPlugin" in info[4]
             self.forget()
-            self.channel = grpc.insecure_channel(f"unix:{info[3][0].decode()}")
+            self.channel = dial(info[3][0].decode())
             grpc.channel_ready_future(self.channel).result(10)  # it stays connected, whether there are claims or not
             call("NotifyRegistrationStatus", pack((2, error)) if error else pack((1, 1)))
 

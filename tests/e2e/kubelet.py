@@ -65,13 +65,18 @@ def texts(message: bytes, number: int) -> list[str]:
     return [value.decode() for value in unpack(message).get(number, [])]
 
 
+def dial(path):
+    """A new connection, as a kubelet makes. By default grpc reuses one to the same path, even a dead one."""
+    return grpc.insecure_channel(f"unix:{path}", options=[("grpc.use_local_subchannel_pool", 1)])
+
+
 class Plugin:
     """One endpoint, as the kubelet has it."""
 
     def __init__(self, path: pathlib.Path, resource: str) -> None:
         self.resource, self.ended = resource, False
         self.devices: dict[str, bool] = {}  # healthy?
-        self.channel = grpc.insecure_channel(f"unix:{path}")
+        self.channel = dial(path)
         self.options = unpack(self.call("GetDevicePluginOptions"))
         self.stream = self.channel.unary_stream("/v1beta1.DevicePlugin/ListAndWatch")(b"")
         threading.Thread(target=self.watch, daemon=True).start()

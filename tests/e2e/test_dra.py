@@ -289,7 +289,7 @@ def test_what_is_deleted_before_its_making_was_answered_is_made_again(node: Node
 
 def test_a_socket_that_was_wiped_is_made_again(node: Node) -> None:
     node.kubelet.socket.unlink()
-    until(node.kubelet.socket.exists, "as before")
+    until(node.kubelet.finds, "it accepts connections")  # the file exists before listen() is called
     node.kubelet.register()
 
 

@@ -173,9 +173,12 @@ def test_pods_survive_whoever_is_killed(box: harness.Box, plugin: Plugin, divvy:
 
 def test_a_socket_that_was_wiped_is_made_again(plugin: Plugin, kubelet: stand_in.Kubelet) -> None:
     sockets = kubelet.folder / "device-plugins"
-    for path in sockets.glob("divvy-*.sock"):
+    before = dict(kubelet.plugins)
+    for path in list(sockets.glob("divvy-*.sock")):
         path.unlink()
-    until(lambda: len(list(sockets.glob("divvy-*.sock"))) == 2 and kubelet.counts(SMALL) == (2, 2), "as before")
+    until(lambda: all(kubelet.plugins[name] is not old for name, old in before.items()), "it registers again")
+    plugin.has_listed(kubelet)
+    assert len(list(sockets.glob("divvy-*.sock"))) == 2
 
 
 def test_it_serves_where_no_inotify_instance_is_left(box: harness.Box, divvy: harness.Divvy,
