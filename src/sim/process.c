@@ -44,7 +44,8 @@ static bool read_small(const char *path, char *buf, size_t size)
 bool sim_process_started(pid_t pid, uint64_t *ret_ticks)
 {
     char path[48], buf[1024];
-    (void)snprintf(path, sizeof path, "/proc/%d/stat", (int)pid); /* fits */
+    /* The main thread's file: qemu-user makes up the start time in a process's own stat. */
+    (void)snprintf(path, sizeof path, "/proc/%d/task/%d/stat", (int)pid, (int)pid); /* fits */
     if (!read_small(path, buf, sizeof buf))
         return false;
     char *at = strrchr(buf, ')'); /* the name in front may hold anything */

@@ -17,6 +17,7 @@
 #include "base/file.h"
 #include "grant/cdi.h"
 #include "model/fields.h"
+#include "host.h"
 
 /* ---- a machine: gpu0 is cut in two, gpu1 is whole ---- */
 
@@ -401,6 +402,10 @@ static void facts_are_read_below_the_drivers_root(void **state)
     assert_string_equal(f.files[1].path, "/usr/lib/libcuda.so.570.1");
     assert_string_equal(f.driver_root, folder);
     cdi_facts_done(&f);
+    bool has_openat2 = syscall(SYS_openat2, -1, "", NULL, 0) < 0 && errno != ENOSYS;
+    if (!has_openat2)
+        assert_int_equal(file_remove_tree(AT_FDCWD, folder, &e), 0);
+    host_require(has_openat2, "openat2");
     /* As a container sees the node: "/" in links is the node's, and so are paths of the file. */
     assert_int_equal(symlinkat("/usr/lib/libcuda.so.570.1", root, "usr/lib/libcuda.so"), 0);
     assert_int_equal(setenv("DIVVY_CDI_ROOT", "/", 1), 0);

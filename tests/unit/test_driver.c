@@ -527,8 +527,8 @@ static void test_geometry_that_is_not_told_is_asked_of_the_caller(void **state)
 
 static struct driver_child *start_child(enum driver_child_kind kind)
 {
-    char *const argv[] = { "/proc/self/exe", "--child", (char *)(uintptr_t)driver_child_word(kind),
-                           NULL };
+    char *const argv[] = { program_invocation_name, "--child",
+                           (char *)(uintptr_t)driver_child_word(kind), NULL };
     struct driver_child *c = NULL;
     struct err e = ERR_INIT;
     if (driver_child_start(argv, &c, &e) < 0)
@@ -863,8 +863,8 @@ int main(int argc, char **argv)
     if (argc == 3 && strcmp(argv[1], "--child") == 0)
         return child_main(argv[2]);
     if (set_up() < 0) {
-        printf("1..0 # SKIP the simulated driver is not built (DIVVY_TEST_BIN)\n");
-        return 0;
+        printf("Bail out! the simulated driver is not built (DIVVY_TEST_BIN)\n");
+        return 1;
     }
     int failed = cmocka_run_group_tests(tests, NULL, NULL);
     (void)file_remove_tree(AT_FDCWD, machine, NULL);

@@ -16,6 +16,7 @@
 #include <unistd.h>
 
 #include "base/fds.h"
+#include "host.h"
 
 #define CLOSE_RANGE 436
 
@@ -79,6 +80,7 @@ static void what_is_named_is_closed_and_nothing_else(void **state)
 static void an_old_kernel_does_the_same(void **state)
 {
     (void)state;
+    host_require(!getenv("DIVVY_TEST_EMULATOR"), "seccomp filters");
     assert_int_equal(status_of(true), 0);
 }
 

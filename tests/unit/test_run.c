@@ -322,6 +322,7 @@ static void one_that_is_left_alone_has_its_descriptors(void **state)
     assert_int_equal(session, pid);
     assert_int_equal(waitpid(pid, NULL, 0), pid);
 
+    host_require(!getenv("DIVVY_TEST_EMULATOR"), "vfork, through which posix_spawn reports errors");
     char *const none[] = { "/nowhere", NULL };
     assert_int_equal(run_spawn(none, NULL, (int[]){ -1, -1 }, 2, NULL, &e), -ENOENT);
     assert_string_equal(e.text, "cannot start /nowhere: No such file or directory");
