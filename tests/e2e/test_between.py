@@ -6,6 +6,7 @@ import sys
 import pytest
 
 import harness
+from host import require
 
 CALLS = pathlib.Path(__file__).with_name("nvml_calls.py")
 
@@ -85,6 +86,7 @@ def test_settings_are_kept_where_the_administrator_says_so(box, machine):
 
 @pytest.mark.root
 def test_memory_that_stays_in_use_drains_the_card(divvy, box):
+    require("initial PID namespace")
     job = divvy.submit("--slice", "2g.20gb", "--", "sleep", "1000")
     divvy.wait_state(job, "running")
     gpu = divvy.show(job)["place"][0]["gpu"]

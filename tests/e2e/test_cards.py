@@ -146,6 +146,7 @@ def test_a_card_says_what_is_wrong_with_it(box):
     def signs():
         return box.divvy.ask("GET", "/v1/inventory?fresh=true")[1]["cards"][0]["signs"]
     assert signs() == {"ecc_uncorrected": 0, "rows_correctable": 0, "rows_uncorrectable": 0,
+                       "fabric": None, "retire_pending": None,
                        "remap_pending": False, "remap_failed": False, "recovery": 0, "slowdown": 1,
                        "unreported": False}
     box.machine.sim("fault", "gpu0", "ecc:3", "remap-pending", "recovery:drain-and-reset", "hot")

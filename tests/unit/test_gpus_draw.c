@@ -343,6 +343,7 @@ static void test_owners_unknown(void **state)
     AUTO(inventory) struct inventory inv;
     struct card *c = snapshot_add_card(&s);
     name(c->board.name, BOARD_NAME_SIZE, "NVIDIA T4");
+    c->known = KNOW_PROCESSES;
     inventory_from_snapshot(&s, &inv);
     snapshot_done(&s);
     struct gpus_look look = { .screen = &terminal };

@@ -19,16 +19,17 @@ static void each_is(enum xid_class class, const uint64_t *numbers)
 static void every_number_has_the_class_of_what_is_to_be_done(void **state)
 {
     (void)state;
-    each_is(XID_NOTE, (const uint64_t[]){ 14,  37,  38,  43,  44,  45,  63,  66,  67,  92,  93, 106,
-                                          107, 108, 121, 137, 141, 152, 153, 154, 157, 161, 0 });
+    each_is(XID_NOTE,
+            (const uint64_t[]){ 14,  37,  38,  43,  44,  45,  63,  66,  67,  92,  93,  106, 107,
+                                108, 121, 137, 141, 152, 153, 154, 157, 160, 161, 162, 0 });
     each_is(XID_PROGRAM,
             (const uint64_t[]){ 8,  11, 13, 25, 31,  32,  39,  40,  41,  60,  68, 69, 70,
                                 71, 72, 75, 76, 77,  80,  82,  83,  84,  85,  86, 88, 89,
                                 96, 97, 98, 99, 100, 105, 126, 130, 135, 139, 0 });
     each_is(XID_CONTAINED, (const uint64_t[]){ 94, 0 });
-    each_is(XID_RESET, (const uint64_t[]){ 46,  48,  62,  64,  74,  95,  109, 110, 119, 120,
-                                           136, 140, 143, 144, 145, 146, 147, 148, 149, 150,
-                                           155, 156, 158, 160, 162, 171, 172, 0 });
+    each_is(XID_RESET,
+            (const uint64_t[]){ 46,  48,  62,  64,  74,  95,  109, 110, 119, 120, 136, 140, 143,
+                                144, 145, 146, 147, 148, 149, 150, 155, 156, 158, 171, 172, 0 });
     each_is(XID_REBOOT, (const uint64_t[]){ 79, 0 });
     each_is(XID_LOOK,
             (const uint64_t[]){ 1,   7,   9,   10,  12,  15,  24,  26,  30,  33,  36, 42,  47,
