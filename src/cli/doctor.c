@@ -4,6 +4,9 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "base/disk.h"
+#include "base/file.h"
+#include "base/places.h"
 #include "base/typed.h"
 #include "cli/cards.h"
 #include "cli/doctor_bundle.h"
@@ -100,6 +103,8 @@ static void ask_daemon(const struct session *s, struct facts *f)
     f->daemon = r == 0 ? FACT_YES : r == -EHOSTDOWN ? FACT_NO : FACT_UNKNOWN;
     client_close(c);
     auto_free char *root = client_root(s->root);
+    auto_free char *state = file_under(root, PLACE_STATE);
+    f->disk_shortage = disk_shortage(state);
     bool whole = !root[0] || strcmp(root, "/") == 0; /* a private one runs when its user likes */
     f->configured = whole && access("/etc/divvy/divvy.yaml", F_OK) == 0 ? FACT_YES : FACT_NO;
 }

@@ -83,6 +83,7 @@ struct daemon {
     struct mode_services *mode_services;
     struct changes *changes;
     struct reload *reload;
+    struct upkeep *upkeep;
 
     char *cdi_written;            /* what the specification was made of; NULL: it is not there */
     struct times cycles, commits; /* how long they took, since the start */
@@ -95,7 +96,7 @@ struct daemon {
     bool look_soon;       /* something of a dead supervisor is being killed */
     struct stray *strays; /* attempts that the store knows nothing of */
     size_t stray_count, stray_alloc;
-    int64_t prune_boot_us; /* old jobs are looked for again then */
+    const char *paused; /* why no job is started for now; static text, or NULL */
 };
 
 /* ---- turn.c ---- */

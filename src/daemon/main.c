@@ -34,6 +34,7 @@
 #include "daemon/people/people.h"
 #include "daemon/reload/reload.h"
 #include "daemon/shares/shares.h"
+#include "daemon/upkeep/upkeep.h"
 #include "driver/memory_limit.h"
 #include "grant/graphics.h"
 
@@ -534,6 +535,7 @@ static int daemon_open(struct daemon *d, const struct arguments *a, struct err *
         return r;
     KILLPOINT(STORE_OPENED);
     commit_open(d);
+    upkeep_open(d);
     events_open(d);
     answers_open(d);
     archive_check_store(d);
@@ -591,6 +593,7 @@ static void daemon_close(struct daemon *d)
         api_close(d->api);
     people_close(d);
     answers_close(d);
+    upkeep_close(d);
     store_close(d->store);
     bin_close(&d->bin);
     launcher_close(&d->launcher);

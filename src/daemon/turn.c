@@ -30,6 +30,7 @@
 #include "daemon/queue/queue.h"
 #include "daemon/shares/shares.h"
 #include "daemon/strangers/strangers.h"
+#include "daemon/upkeep/upkeep.h"
 
 #define ROUNDS_MAX 64
 static void answer(struct daemon *d, struct owed *o)
@@ -229,6 +230,7 @@ static bool round_done(struct daemon *d)
         notify_run(d->notify);
     bool answered = owed_count(d) > 0;
     owed_give(d, answer, NULL);
+    upkeep_before_launch(d);
     carry_out(d);
     if (cuts_prepared(d))
         cdi_follow(d); /* before a slice goes, nothing may name it any more */
@@ -361,25 +363,6 @@ static int on_moment(sd_event_source *s, uint64_t usec, void *user)
 
 #define LOOK_US (5 * CLOCK_SECOND)
 #define UNTOLD_US (CLOCK_SECOND / 2) /* while other programs have all inotify instances */
-#define PRUNE_US (10 * CLOCK_MINUTE)
-#define PRUNE_ROWS 200 /* so many a turn: nobody waits for it */
-
-/* Forgets jobs that ended longer ago than divvy.yaml's `retention`, a few at a time. */
-static void prune(struct daemon *d)
-{
-    struct err e = ERR_INIT;
-    struct now now = clock_now();
-    if (now.boot_us < d->prune_boot_us || !turn_write(d))
-        return;
-    struct now before = { .boot_us = now.boot_us - d->config.retention_us,
-                          .wall_us = now.wall_us - d->config.retention_us };
-    int n = store_prune(d->store, before, PRUNE_ROWS, &e);
-    int32_t day = day_of(now.wall_us - d->config.usage_retention_us);
-    int old = n < 0 ? n : store_prune_ledger(d->store, day, PRUNE_ROWS, &e);
-    if (n < 0 || old < 0)
-        log_line(LOG_ERROR, "cannot delete old jobs: %s", e.text);
-    d->prune_boot_us = now.boot_us + (n == PRUNE_ROWS || old >= PRUNE_ROWS ? 0 : PRUNE_US);
-}
 
 static bool is_untold(const struct daemon *d)
 {
@@ -399,7 +382,8 @@ static int on_look(sd_event_source *s, uint64_t usec, void *user)
             attempt_look(jobs_active(d, i - 1));
     recover_strays(d);
     units_poll(d);
-    prune(d);
+    upkeep_poll(d);
+    d->schedule = d->schedule || d->paused;
     int64_t stalled_us = commit_stalled_us(d); /* until then no attempt is looked at */
     set_timer(s,
               stalled_us ? stalled_us : clock_now().boot_us + (is_untold(d) ? UNTOLD_US : LOOK_US));

@@ -23,6 +23,7 @@ void facts_done(struct facts *f)
     strv_free(f->tools);
     free(f->daemon_trouble);
     free(f->config_warning);
+    free(f->disk_shortage);
     free(f->cdi);
     free(f->cdi_path);
     strv_free(f->slurm.files);

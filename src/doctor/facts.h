@@ -106,6 +106,7 @@ struct facts {
     bool jobs_wait;       /* in its queue */
     char *config_warning; /* why divvy.yaml is not in force; NULL */
     char *daemon_trouble; /* why it has no driver; NULL */
+    char *disk_shortage;  /* of its state directory (base/disk.h); NULL: none */
 
     char **programs; /* that run, as /proc/PID/comm has them */
     bool programs_known;

@@ -152,6 +152,16 @@ static void config_changed(const struct facts *f, struct findings *ret)
     finding_next(x, "sudo divvy reload");
 }
 
+static void disk_full(const struct facts *f, struct findings *ret)
+{
+    if (!f->disk_shortage)
+        return;
+    struct finding *x = finding_add(ret, "%s", f->disk_shortage);
+    finding_why(x, "While it is full, jobs cannot be submitted or started. Free some space, and "
+                   "cancel any job whose output is filling it.");
+    finding_next(x, "df -h --output=target,avail,iavail");
+}
+
 static void daemon_blind(const struct facts *f, struct findings *ret)
 {
     if (!f->daemon_trouble || !f->asked || f->driver_code)
@@ -248,6 +258,7 @@ const struct rule scheduler_rules[] = {
     { "kubelet-gone", SEVERITY_TROUBLE, kubelet_gone },
     { "kubelet-misses", SEVERITY_TROUBLE, kubelet_misses },
     { "two-schedulers", SEVERITY_TROUBLE, two_schedulers },
+    { "disk-full", SEVERITY_TROUBLE, disk_full },
     { "divvyd-down", SEVERITY_TROUBLE, daemon_down },
     { "divvyd-without-driver", SEVERITY_TROUBLE, daemon_blind },
     { "config-changed", SEVERITY_TROUBLE, config_changed },

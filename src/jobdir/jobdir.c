@@ -11,10 +11,12 @@
 #include <sys/inotify.h>
 #include <sys/stat.h>
 
+#include "base/disk.h"
 #include "base/file.h"
 #include "base/killpoint.h"
 #include "jobdir/mount.h"
 #include "jobdir/record.h"
+#include "jobdir/spare.h"
 #include "jobdir/spec.h"
 
 #define FILE_BYTES_MAX (4u << 20)
@@ -62,6 +64,25 @@ bool jobdir_parse_name(const char *name, uint64_t *ret_job_id, uint32_t *ret_att
     return true;
 }
 
+static int write_line(int fd, const char *data, struct err *e)
+{
+    int r = file_write_all(fd, data, strlen(data), e);
+    return r < 0 ? r : file_write_all(fd, "\n", 1, e);
+}
+
+/* Returns the open file, or -1. New attempts get no spare file. */
+static int write_spare(int dir, const char *name, const char *temporary, const char *data)
+{
+    size_t len = strlen(data) + 1;
+    bool state = text_same(name, "started") || text_same(name, "stop") || text_same(name, "exit");
+    if (len > SPARE_BYTES || text_same(name, SPEC))
+        return -1;
+    auto_close int fd = spare_take(dir, state ? SPARE_STATE : SPARE_MESSAGE, temporary);
+    if (fd < 0 || write_line(fd, data, NULL) < 0 || ftruncate(fd, (off_t)len) < 0)
+        return -1;
+    return take_fd(fd);
+}
+
 /*
  * Temporary file, then rename; the descriptor comes back so that syncing can
  * be left to the end, when one journal commit covers all of it.
@@ -75,11 +96,12 @@ static int publish(int dir, const char *name, json_t *take_json, int *ret_fd, st
     auto_free char *temporary = text_fmt(".%s.%d", name, (int)getpid());
     auto_close int fd =
         openat(dir, temporary, O_WRONLY | O_CREAT | O_TRUNC | O_NOFOLLOW | O_CLOEXEC, 0600);
-    if (fd < 0)
-        return err_sys(e, "cannot create %s", name);
-    int r = file_write_all(fd, data, strlen(data), e);
-    if (r == 0)
-        r = file_write_all(fd, "\n", 1, e);
+    int r = fd < 0 ? err_sys(e, "cannot create %s", name) : write_line(fd, data, e);
+    if (disk_is_full_error(r)) {
+        cleanup_close(&fd);
+        fd = write_spare(dir, name, temporary, data);
+        r = fd < 0 ? r : 0;
+    }
     if (r == 0 && renameat(dir, temporary, dir, name) < 0)
         r = err_sys(e, "cannot rename to %s", name);
     if (r < 0) {

@@ -25,14 +25,16 @@ enum store_tx { TX_NONE = 0, TX_OPEN, TX_GIVEN_UP };
 
 struct store {
     sqlite3 *db;
-    char *path;
+    char *dir, *path;
     int lock_fd;
     char boot_id[BOOT_ID_SIZE];
     int64_t boot;   /* its row in boots */
     bool unchecked; /* not read through at open */
     enum store_tx tx;
     struct err why_given_up;
-    struct map statements; /* by the address of their text */
+    struct map statements;     /* by the address of their text */
+    int64_t wal_reserve_bytes; /* 0: no space is reserved (reserve.h) */
+    int wal_pages;             /* in the log after the last commit */
 };
 
 struct query {

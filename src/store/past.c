@@ -25,6 +25,7 @@ int store_open_reader(const char *dir, struct store **ret, struct err *e)
 {
     AUTO_PTR(store_close) struct store *s = mem_new(sizeof *s);
     s->lock_fd = -1;
+    s->dir = text_dup(dir);
     s->path = text_fmt("%s/divvy.db", dir);
     int rc = sqlite3_open_v2(
         s->path, &s->db, SQLITE_OPEN_READONLY | SQLITE_OPEN_NOMUTEX | SQLITE_OPEN_NOFOLLOW, NULL);

@@ -12,6 +12,7 @@
 #include "base/text.h"
 #include "store/db.h"
 #include "store/migrate.h"
+#include "store/reserve.h"
 
 /*
  * After a crash the WAL is read again, and then a program that only looks (a
@@ -217,6 +218,7 @@ int store_open(const char *dir, const char *boot_id, struct store **ret, struct 
         return r;
     struct store *s = mem_new(sizeof *s);
     s->lock_fd = -1;
+    s->dir = text_dup(dir);
     s->path = text_fmt("%s/divvy.db", dir);
     memcpy(s->boot_id, boot_id, strnlen(boot_id, BOOT_ID_SIZE - 1));
     r = open_all(s, dir, e);
@@ -233,12 +235,14 @@ void store_close(struct store *s)
     if (!s)
         return;
     store_rollback(s);
+    reserve_before_close(s);
     void *statement;
     for (size_t i = 0; (statement = map_next(&s->statements, &i));)
         (void)sqlite3_finalize(statement); /* repeats failures that were told */
     map_done(&s->statements);
     (void)sqlite3_close(s->db); /* what was committed is on the disk */
     cleanup_close(&s->lock_fd);
+    free(s->dir);
     free(s->path);
     free(s);
 }
@@ -262,6 +266,8 @@ int store_commit(struct store *s, struct err *e)
     if (r < 0 && !sqlite3_get_autocommit(s->db))
         (void)sqlite3_exec(s->db, "ROLLBACK", NULL, NULL, NULL); /* the first failure is told */
     s->tx = TX_NONE;
+    if (r == 0)
+        reserve_after_commit(s);
     return r;
 }
 

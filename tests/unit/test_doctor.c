@@ -471,6 +471,11 @@ static void divvyd_down(struct facts *f, bool wrong)
     f->configured = wrong ? FACT_YES : FACT_NO;
 }
 
+static void disk_full(struct facts *f, bool wrong)
+{
+    f->disk_shortage = wrong ? text_dup("the disk of /var/lib/divvy has 0 KiB left") : NULL;
+}
+
 static void divvyd_without_driver(struct facts *f, bool wrong)
 {
     f->daemon_trouble = text_dup("no NVIDIA driver here");
@@ -560,6 +565,7 @@ static const struct example {
     { "kubelet-misses", kubelet_misses },
     { "two-schedulers", two_schedulers },
     { "divvyd-down", divvyd_down },
+    { "disk-full", disk_full },
     { "divvyd-without-driver", divvyd_without_driver },
     { "config-changed", config_changed },
     { "quarantined", quarantined },

@@ -11,6 +11,7 @@
 #include <sys/wait.h>
 
 #include "store/db.h"
+#include "store/reserve.h"
 #include "store_folder.h"
 
 static void what_was_committed_is_there_again(void **state)
@@ -282,11 +283,32 @@ static void fill_up(const char *path)
     assert_int_equal(errno, ENOSPC);
 }
 
+static void reserved_space_lasts_through_checkpoints_on_a_full_disk(void **state)
+{
+    (void)state;
+    if (!mount_small()) {
+        print_message("# needs root\n");
+        skip();
+    }
+    struct store *s = open_store();
+    store_reserve_space(s);
+    for (int i = 0; i < 600; i++) { /* ten times the log's size, and the database grows */
+        auto_free char *key = text_fmt("key%d", i), *ballast = text_fmt("%s/%s", folder, key);
+        fill_up(ballast);
+        ok(store_begin(s, &err));
+        ok(store_set_meta(s, key, "a value", &err));
+        ok(store_commit(s, &err));
+    }
+    store_close(s);
+    store_close(open_store());
+    assert_int_equal(umount(folder), 0);
+}
+
 static void a_full_file_system_undoes_the_turn_and_the_store_goes_on(void **state)
 {
     (void)state;
     if (!mount_small()) {
-        print_message("# mounting a small file system takes root\n");
+        print_message("# needs root\n");
         skip();
     }
     auto_free char *ballast = text_fmt("%s/ballast", folder);
@@ -331,6 +353,7 @@ int main(void)
         STORY(another_programs_database_is_refused),
         STORY(a_store_of_a_newer_sqlite_is_not_called_damaged),
         STORY(a_full_disk_undoes_the_turn_and_the_store_goes_on),
+        STORY(reserved_space_lasts_through_checkpoints_on_a_full_disk),
         STORY(a_full_file_system_undoes_the_turn_and_the_store_goes_on),
         STORY(a_turn_given_up_can_be_rolled_back_too),
     };

@@ -6,6 +6,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "base/disk.h"
 #include "daemon/cards/cards.h"
 #include "daemon/changes/changes.h"
 #include "daemon/leases/leases.h"
@@ -158,7 +159,7 @@ void metrics_op(void *ctx, bool dcgm, struct text *page)
                              .version = DIVVY_VERSION,
                              .started_wall_us = d->started_wall_us,
                              .driver_answers = cards_seen(d) && !cards_trouble(d),
-                             .store_writes = !commit_stalled_us(d),
+                             .store_writes = !commit_stalled_us(d) && !disk_is_full(d->paths.state),
                              .seen_boot_us = cards_seen(d) ? cards_taken(d).boot_us : 0,
                              .inventory = cards_now(d),
                              .holder = holder,

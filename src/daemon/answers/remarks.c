@@ -5,8 +5,7 @@
  */
 #include "daemon/answers/state.h"
 
-#include <sys/statvfs.h>
-
+#include "base/disk.h"
 #include "base/log.h"
 #include "config/doubts.h"
 #include "daemon/cards/cards.h"
@@ -15,19 +14,13 @@
 #include "daemon/reload/reload.h"
 #include "metrics/dcgm.h"
 
-#define ROOM_LEAST (UINT64_C(32) << 20) /* the store's journal takes some of it at any time */
-
 /* Nothing can be submitted or started any more when it is gone. */
 static void room_doubts(const struct daemon *d, struct remarks *ret)
 {
-    struct statvfs fs;
-    AUTO(text) struct text left = TEXT_INIT;
-    if (statvfs(d->paths.state, &fs) < 0 || (uint64_t)fs.f_bavail * fs.f_frsize >= ROOM_LEAST)
-        return;
-    text_add_size(&left, (uint64_t)fs.f_bavail * fs.f_frsize);
-    remarks_add(ret, "disk_full",
-                "the disk of %s has %s left; when it is full, jobs cannot be submitted or started",
-                d->paths.state, left.buf);
+    auto_free char *shortage = disk_shortage(d->paths.state);
+    if (shortage)
+        remarks_add(ret, "disk_full", "%s; when it is full, jobs cannot be submitted or started",
+                    shortage);
 }
 
 /* An operator set it by hand, or it was so before the card was shared. */

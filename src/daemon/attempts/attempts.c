@@ -10,6 +10,7 @@
 #include <string.h>
 #include <sys/inotify.h>
 
+#include "base/disk.h"
 #include "base/killpoint.h"
 #include "base/log.h"
 #include "cgroup/stray.h"
@@ -83,6 +84,8 @@ static int on_folder(sd_event_source *s, const struct inotify_event *ev, void *u
 {
     struct job *j = user;
     (void)s; /* the attempt's own */
+    if (ev->len && ev->name[0] == '.')
+        return 0; /* a temporary file; a write that keeps failing must not trigger itself */
     if (jobdir_lock_closed(ev))
         j->attempt->launched_boot_us = 0;
     attempt_look(j); /* whatever it was */
@@ -512,6 +515,8 @@ void attempt_look(struct job *j)
         break;
     case JOBDIR_STARTED_ALIVE:
         take_started(j, dir);
+        if (a->stop)
+            job_todo(j);
         break;
     case JOBDIR_STARTED_DEAD:
         take_started(j, dir);
@@ -539,6 +544,7 @@ static void write_stop(struct job *j)
     if (r == 0)
         r = jobdir_stop(dir, j->attempt->stop_reason, &notice, &e);
     KILLPOINT(STOP_WRITTEN);
+    j->attempt->stop = disk_is_full_error(r); /* attempt_look tries again */
     if (r < 0 && r != -ENOENT)
         log_line(LOG_ERROR, "job %" PRIu64 " cannot be stopped: %s", j->id, e.text);
 }
@@ -608,7 +614,8 @@ void attempt_carry_out(struct job *j)
         return;
     if (a->launch) {
         a->launch = false;
-        if (launch(j, &e) < 0) {
+        int r = launch(j, &e);
+        if (r < 0 && !disk_is_full_error(r)) { /* then attempt_look tries again */
             log_line(LOG_ERROR, "job %" PRIu64 ": %s", j->id, e.text);
             fail_start(j, &e);
             return;

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "api/api.h"
+#include "base/disk.h"
 #include "base/killpoint.h"
 #include "base/log.h"
 #include "daemon/daemon.h"
@@ -88,6 +89,15 @@ bool turn_write(struct daemon *d)
 int turn_refused(const struct daemon *d, struct err *e)
 {
     return err_set(e, -ENOSPC, "nothing can be changed at the moment: %s", d->commit->trouble);
+}
+
+int turn_admit(struct daemon *d, struct err *e)
+{
+    if (disk_is_full(d->paths.state))
+        return err_set(e, -ENOSPC,
+                       "no room left on the disk of %s; free some space or inodes there",
+                       d->paths.state);
+    return turn_write(d) ? 0 : err_set(e, -ENOSPC, "%s", d->commit->trouble);
 }
 
 const char *turn_trouble(const struct daemon *d)

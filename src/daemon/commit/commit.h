@@ -43,6 +43,11 @@ bool turn_write(struct daemon *d);
 bool turn_note(struct daemon *d);
 /* After turn_write said no: -ENOSPC, with a sentence for whoever asked. */
 int turn_refused(const struct daemon *d, struct err *e);
+/*
+ * turn_write for a new job or lease, which must not consume the space that is reserved for
+ * controlling running work. -ENOSPC, with the cause, also while the disk is full.
+ */
+int turn_admit(struct daemon *d, struct err *e);
 /* Why the store took no write the last time; "". */
 const char *turn_trouble(const struct daemon *d);
 

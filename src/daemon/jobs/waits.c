@@ -465,10 +465,13 @@ static void add_depend(struct reason *r, const struct waits *w)
 bool waits_reason(const struct job *j, struct reason *ret)
 {
     struct clause c = { .code = REASON_HELD_OPERATOR };
-    if (j->state != JOB_PENDING || !j->blocked)
+    if (j->state != JOB_PENDING || (!j->blocked && !j->daemon->paused))
         return false;
     ret->count = 0;
-    if (j->hold && j->hold != JOB_HOLD_OPERATOR) {
+    if (!j->blocked) {
+        c.code = REASON_TOLD;
+        text_fit(c.text, sizeof c.text, j->daemon->paused);
+    } else if (j->hold && j->hold != JOB_HOLD_OPERATOR) {
         c.code = REASON_HELD_OWNER;
         c.job = j->id;
     } else if (!j->hold && j->waits && j->waits->depend.count) {

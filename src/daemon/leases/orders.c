@@ -105,9 +105,8 @@ static int make(struct daemon *d, struct api_request *req, const struct api_call
         return enqueue(d, req, &new, e);
     if (r < 0)
         return r;
-    if (!turn_write(d))
-        r = turn_refused(d, e);
-    else
+    r = turn_admit(d, e);
+    if (r == 0)
         r = store_add_lease(d->store, &new, e);
     if (r < 0) {
         place_done(&place);

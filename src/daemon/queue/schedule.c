@@ -3,6 +3,7 @@
 
 #include <inttypes.h>
 
+#include "base/disk.h"
 #include "base/log.h"
 #include "daemon/attempts/units.h"
 #include "daemon/cards/cards.h"
@@ -44,6 +45,15 @@ bool jobs_start(struct daemon *d, const struct sched_decision *s)
     return true;
 }
 
+static const char *pause_reason(const struct daemon *d)
+{
+    if (units_paused(d))
+        return "the machine is shutting down, or systemd does not respond";
+    if (disk_is_full(d->paths.state))
+        return "the disk that holds Divvy's database is full; see divvy doctor";
+    return NULL;
+}
+
 static void start_jobs(struct daemon *d)
 {
     struct now now = clock_now();
@@ -53,7 +63,8 @@ static void start_jobs(struct daemon *d)
     d->schedule = false;
     windows_close(d, now);
     sched_cycle(d->sched, now);
-    if (units_paused(d))
+    d->paused = pause_reason(d);
+    if (d->paused)
         return;
     for (bool going = true; going && started < STARTS_A_TURN; started += going) {
         struct sched_decision s;

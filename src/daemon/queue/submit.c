@@ -238,8 +238,8 @@ static int enter_job(struct daemon *d, const struct api_caller *who, const struc
                              .user = user_name(d, who->uid),
                              .groups = who->groups,
                              .group_count = who->group_count };
-    if (!turn_write(d))
-        return err_set(e, -ENOSPC, "no job can be taken at the moment: %s", turn_trouble(d));
+    if (turn_admit(d, e) < 0)
+        return err_wrap(e, -ENOSPC, "no job can be taken at the moment");
     return submit_enter(d, &by, s, ret_id, e);
 }
 

@@ -169,7 +169,7 @@ static int validate(struct daemon *d, const struct text *file, struct err *e)
     if (r < 0)
         return r;
     divvyd_config_done(&c);
-    return turn_write(d) ? 0 : turn_refused(d, e); /* the database must open again */
+    return turn_admit(d, e); /* the database must open again */
 }
 
 static int begin(struct daemon *d, struct err *e)

@@ -1,0 +1,122 @@
+"""Running work stays under control while the state disk has no free blocks or inodes."""
+import contextlib
+import itertools
+import shutil
+import threading
+
+import pytest
+
+import harness
+from harness import until
+from host import require
+from test_share_memory import Clock
+
+pytestmark = pytest.mark.root
+PROBE = [str(harness.PROGRAMS / "divvy-probe"), "--seconds", "600", "--mem"]
+GPU = ["--gpus", "1", "--output", "/dev/null", "--"]
+
+
+@pytest.fixture
+def disk(box):
+    state = box.divvy.root / "var/lib/divvy"
+    state.mkdir(parents=True)
+    require("mounts")
+    harness.run("mount", "-t", "tmpfs", "-o", "size=8M,nr_inodes=400,mode=755", "none", state)
+    box.divvy.configure("cards: {default: {pool: queue, mode: whole}}\n")
+    try:
+        yield state
+    finally:
+        box.divvy.end()
+        harness.run("umount", "--lazy", state)
+
+
+@contextlib.contextmanager
+def exhausted(disk, resource, refill=True):
+    """Uses up all "blocks" or "inodes", and with `refill` every one that is freed later."""
+    junk, names, done = disk / "junk", itertools.count(), threading.Event()
+
+    def take():
+        with contextlib.suppress(OSError), open(junk / "log", "ab", buffering=0) as log:
+            while resource == "blocks":
+                log.write(b"x" * 4096)
+            for name in names:
+                (junk / str(name)).touch()
+
+    def keep_taking():
+        while refill and not done.wait(0.001):
+            take()
+
+    junk.mkdir()
+    take()
+    thread = threading.Thread(target=keep_taking)
+    thread.start()
+    try:
+        yield
+    finally:
+        done.set()
+        thread.join()
+        shutil.rmtree(junk)
+
+
+def gpu_processes(box):
+    return sum(len(card["processes"]) for card in box.machine.status()["cards"])
+
+
+@pytest.mark.parametrize("resource", ["blocks", "inodes"])
+def test_jobs_leases_and_gpus_can_be_controlled(box, disk, resource):
+    box.machine.up("a100-80gb:5")
+    divvy = box.divvy.start()
+    divvy.run("lease", "gpu4")
+    cancelled, requeued, signalled, limited = (divvy.submit(*GPU, *PROBE, "1G") for _ in range(4))
+    until(lambda: gpu_processes(box) == 4, "all jobs use their GPU")
+    with exhausted(disk, resource):
+        assert "no room left" in divvy.run("submit", "--", "true", check=False).stderr
+        divvy.run("cancel", cancelled)
+        divvy.run("requeue", requeued)
+        divvy.run("signal", "KILL", signalled)
+        divvy.limit(limited)
+        divvy.run("lease", "end", "1")
+        divvy.run("health", "out", "gpu4")
+        assert [divvy.wait(job)["state"] for job in (cancelled, signalled, limited)] == [
+            "cancelled", "failed", "timeout"]
+        assert "database is full" in divvy.wait_state(requeued, "pending")["reason"]
+        assert gpu_processes(box) == 0
+        assert divvy.json("lease")["leases"] == []
+        doctor = divvy.run("doctor", check=False)
+        assert doctor.returncode == 10
+        assert f"the disk of {disk} has" in " ".join(doctor.stdout.split())
+        assert ("inodes" in doctor.stdout) == (resource == "inodes")
+    assert divvy.wait_state(requeued, "running")["attempt"] == 2
+
+
+def test_a_job_can_be_cancelled_after_a_restart(box, machine, disk):
+    divvy = box.divvy.start()
+    job = divvy.submit(*GPU, *PROBE, "1G")
+    divvy.wait_state(job, "running")
+    with exhausted(disk, "blocks", refill=False):
+        divvy.stop()
+        assert "the disk of" in divvy.run("doctor", check=False).stdout
+        divvy.start()
+        divvy.run("cancel", job)
+        assert divvy.wait(job)["state"] == "cancelled"
+
+
+def test_the_gpu_memory_limit_is_enforced(box, disk):
+    box.machine.up("rtx4090:1")
+    clock = Clock(box)
+    box.divvy.configure("cards: {default: {pool: queue, mode: shared}}\n")
+    divvy = box.divvy.start()
+    job = divvy.submit("--gpu-mem", "2G", "--output", "/dev/null", "--", "sh", "-c",
+                       f'until [ -e {box.folder}/go ]; do sleep 0.05; done; exec "$@"', "sh", *PROBE, "10G")
+    divvy.wait_state(job, "running")
+
+    def stopped():
+        clock.move(1)
+        divvy.ask("GET", "/v1/inventory?fresh=true")
+        return divvy.show(job)["state"] != "running"
+    with exhausted(disk, "blocks"):
+        (box.folder / "go").touch()
+        until(lambda: gpu_processes(box) == 1, "the job exceeds its share")
+        until(stopped, "the job is stopped")
+        assert divvy.wait(job)["state"] == "oom"
+        assert gpu_processes(box) == 0
