@@ -43,6 +43,11 @@ static void run(const struct trace *t, const char *name, const struct replay_pol
     replay_run(t, &inv, policy, &res);
     replay_figures(t, &res, &f);
     print(name, &f, seconds_now() - begun);
+    if (res.preemptions && !policy->work_lost) {
+        struct replay_policy lost = *policy;
+        lost.work_lost = true;
+        run(t, "  if preempted jobs lose their work", &lost);
+    }
 }
 
 static struct replay_policy plain(void)

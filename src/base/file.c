@@ -111,6 +111,9 @@ int file_read(int dirfd, const char *path, size_t max, char **ret_data, size_t *
     auto_close int fd = openat(dirfd, path, O_RDONLY | O_CLOEXEC);
     if (fd < 0)
         return err_sys(e, "cannot open %s", path);
+    struct stat st; /* files in /sys report one page, whatever they hold */
+    if (fstat(fd, &st) == 0 && st.st_size > getpagesize() && (uint64_t)st.st_size > max)
+        return err_set(e, -EFBIG, "%s is larger than %zu bytes", path, max);
     AUTO(text) struct text t = TEXT_INIT;
     for (;;) {
         char chunk[8192];

@@ -69,3 +69,16 @@ int typed_read(int dirfd, const char *path, size_t max, char **ret_text, size_t 
         *ret_len = len;
     return 0;
 }
+
+unsigned typed_invalid_line(const char *text, size_t len)
+{
+    if (strlen(text) == len && text_is_utf8(text))
+        return 0;
+    for (unsigned line = 1;; line++) {
+        size_t n = strcspn(text, "\n");
+        auto_free char *one = text_fmt("%.*s", (int)n, text);
+        if (!text[n] || !text_is_utf8(one))
+            return line;
+        text += n + 1;
+    }
+}

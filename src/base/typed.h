@@ -20,4 +20,7 @@
 int typed_read(int dirfd, const char *path, size_t max, char **ret_text, size_t *ret_len,
                struct err *e);
 
+/* The first line, from 1, that has a NUL or is not UTF-8; 0: none. text[len] must be NUL. */
+unsigned typed_invalid_line(const char *text, size_t len);
+
 #endif

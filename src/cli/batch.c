@@ -67,6 +67,9 @@ static int read_line(struct batch *b, unsigned line, const char *text, size_t le
         return r;
     if (words.warning)
         warn(b, line, words.warning);
+    for (size_t i = 0; i < words.count; i++)
+        if (!text_is_utf8(words.argv[i]))
+            return err_set(e, -EINVAL, "%s:%u: not UTF-8 text; save it as UTF-8", b->name, line);
     r = read_words(b, line, &words, &options, &one.command, e);
     if (r < 0)
         return r;

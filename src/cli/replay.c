@@ -22,6 +22,7 @@ enum {
     KEY_PREEMPT,
     KEY_DEFAULT_TIME,
     KEY_LAYOUT,
+    KEY_WORK_LOST,
     KEY_GUESS,
     KEY_CSV,
     KEY_ACCOUNTS,
@@ -82,6 +83,8 @@ static const struct argp_option options[] = {
     { "st", KEY_STRICT, NULL, OPTION_HIDDEN, NULL, 2 },
     { "preempt", KEY_PREEMPT, "service,shares", 0,
       "stop jobs that had more service (las), or whose account has the larger share", 2 },
+    { "work-lost", KEY_WORK_LOST, NULL, 0, "preempted jobs start over: they have no checkpoints",
+      2 },
     { "layout", KEY_LAYOUT, "FILE", 0, "these slices are cut first, and kept", 2 },
     { NULL, 0, NULL, 0, "Other:", 3 },
     { "guess-limits", KEY_GUESS, "U", 0, "limits of run time x 1 to U, evenly", 3 },
@@ -246,6 +249,9 @@ static error_t parse(int key, char *arg, struct argp_state *state)
     case KEY_PREEMPT:
         take_preempt(c, arg);
         return 0;
+    case KEY_WORK_LOST:
+        changed(c, key, "work-lost", NULL)->work_lost = true;
+        return 0;
     case KEY_LAYOUT:
         (void)changed(c, key, "layout", arg); /* its name */
         c->variants[c->count - 1].layout = arg;
@@ -333,8 +339,13 @@ static int print(const struct session *s, const struct replay_call *c, const str
     text_addf(&out, "%zu jobs", t->count);
     if (t->left_out)
         text_addf(&out, " (%zu left out: never ran, or on no card)", t->left_out);
-    if (c->variants[0].figures.never)
-        text_addf(&out, ", %zu of them for cards that are not there", c->variants[0].figures.never);
+    const struct replay_figures *first = &c->variants[0].figures;
+    if (first->never > first->over_limit)
+        text_addf(&out, ", %zu of them for cards that are not there",
+                  first->never - first->over_limit);
+    if (first->over_limit)
+        text_addf(&out, ", %zu of them can never start under the limits of %s", first->over_limit,
+                  c->variants[0].name);
     text_add(&out, "\n");
     replay_draw(c->variants, c->count, &s->screen, c->tells, &out);
     return verb_print(&out);
@@ -361,7 +372,17 @@ static int run(const struct replay_call *c, const struct trace *t, struct varian
     v->policy.tells = c->tells.starts;
     replay_run(t, &inv, &v->policy, &res);
     replay_figures(t, &res, &v->figures);
+    if (res.preemptions && !v->policy.work_lost) {
+        struct replay_policy lost = v->policy;
+        lost.work_lost = true;
+        replay_result_done(&res);
+        replay_run(t, &inv, &lost, &res);
+        replay_figures(t, &res, &v->lost);
+    }
     inventory_done(&inv);
+    if (!v->figures.jobs && v->figures.over_limit)
+        return err_set(e, -ENOSPC, "none of the %zu jobs of %s can run under the limits of %s",
+                       t->count, c->trace, v->name);
     return v->figures.jobs
                ? 0
                : err_set(e, -ENOSPC, "none of the %zu jobs of %s can run on these cards", t->count,
@@ -377,6 +398,7 @@ static int replay(const struct session *s, struct replay_call *c)
     for (size_t i = 0; i < c->count; i++)
         if (run(c, &t, &c->variants[i], &e) < 0)
             return verb_fail(s, &e);
+    replay_report_caveats(&t, c->variants, c->count);
     return print(s, c, &t);
 }
 

@@ -19,7 +19,8 @@ struct variant {
     struct replay_policy policy; /* its branches borrow from `config` */
     struct policy_branches branches;
     struct replay_figures figures;
-    uint32_t changed; /* which options did: each once */
+    struct replay_figures lost; /* the same if preempted jobs start over; no jobs: not needed */
+    uint32_t changed;           /* which options did: each once */
 };
 
 /* The scheduling part of a divvy.yaml; path NULL: the defaults. */
@@ -38,5 +39,8 @@ void replay_draw(const struct variant *v, size_t count, const struct screen *s,
                  struct replay_tells tells, struct text *ret);
 void replay_csv(const struct variant *v, size_t count, struct replay_tells tells, struct text *ret);
 json_t *replay_json(const struct trace *t, const struct variant *v, size_t count);
+
+/* Reports on stderr what the figures leave out or assume, whatever their format. */
+void replay_report_caveats(const struct trace *t, const struct variant *v, size_t count);
 
 #endif

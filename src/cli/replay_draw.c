@@ -17,10 +17,9 @@ static double on_time(const struct replay_figures *f)
     return f->told ? 1 - (double)f->late / (double)f->told : -1;
 }
 
-static void row(struct table *t, const struct variant *v, bool starts)
+static void row(struct table *t, const char *name, const struct replay_figures *f, bool starts)
 {
-    const struct replay_figures *f = &v->figures;
-    table_cell(t, v->name);
+    table_cell(t, name);
     duration(t, f->wait_mean_s);
     duration(t, f->wait_p95_s);
     duration(t, f->completion_mean_s);
@@ -61,8 +60,8 @@ static void add_accounts(const struct variant *v, const struct screen *s, struct
     table_draw(&t, s, ret);
 }
 
-void replay_draw(const struct variant *v, size_t count, const struct screen *s,
-                 struct replay_tells tells, struct text *ret)
+static void add_policies(const struct variant *v, size_t count, const struct screen *s,
+                         struct replay_tells tells, bool lost, struct text *ret)
 {
     static const char *const titles[] = { "WAIT", "P95",  "DONE", "SLOW", "WORST",
                                           "JAIN", "COMP", "MEM",  "CUTS", "PREEMPT" };
@@ -73,8 +72,22 @@ void replay_draw(const struct variant *v, size_t count, const struct screen *s,
     if (tells.starts)
         table_column(&t, "ON TIME", TABLE_RIGHT);
     for (size_t i = 0; i < count; i++)
-        row(&t, &v[i], tells.starts);
+        if (!lost || v[i].lost.jobs)
+            row(&t, v[i].name, lost ? &v[i].lost : &v[i].figures, tells.starts);
     table_draw(&t, s, ret);
+}
+
+void replay_draw(const struct variant *v, size_t count, const struct screen *s,
+                 struct replay_tells tells, struct text *ret)
+{
+    bool lost = false;
+    add_policies(v, count, s, tells, false, ret);
+    for (size_t i = 0; i < count; i++)
+        lost = lost || v[i].lost.jobs;
+    if (lost) {
+        text_add(ret, "\nIf preempted jobs have no checkpoints, and their work is lost:\n");
+        add_policies(v, count, s, tells, true, ret);
+    }
     for (size_t i = 0; tells.accounts && i < count; i++)
         add_accounts(&v[i], s, ret);
 }
@@ -140,9 +153,8 @@ static json_t *accounts_json(const struct replay_figures *f)
     return list;
 }
 
-static json_t *figures_json(const struct variant *v)
+static json_t *figures_json(const struct variant *v, const struct replay_figures *f)
 {
-    const struct replay_figures *f = &v->figures;
     json_t *j = json_object();
     json_put_text(j, "policy", v->name);
     json_put_u64(j, "jobs", f->jobs);
@@ -179,8 +191,51 @@ json_t *replay_json(const struct trace *t, const struct variant *v, size_t count
     json_t *list = json_array();
     json_put_u64(j, "jobs", t->count);
     json_put_u64(j, "left_out", t->left_out);
-    for (size_t i = 0; i < count; i++)
-        (void)json_array_append_new(list, figures_json(&v[i])); /* out of memory: a short list */
+    json_put_u64(j, "steps", t->steps);
+    for (size_t i = 0; i < count; i++) {
+        json_t *one = figures_json(&v[i], &v[i].figures);
+        json_put(one, "work_lost", v[i].lost.jobs ? figures_json(&v[i], &v[i].lost) : json_null());
+        json_add(list, one);
+    }
     json_put(j, "policies", list);
     return j;
+}
+
+static const char *plural(size_t count)
+{
+    return count == 1 ? "" : "s";
+}
+
+static void report_policy(const struct variant *v)
+{
+    const struct replay_figures *f = &v->figures;
+    size_t too_large = f->never - f->over_limit;
+    if (too_large)
+        verb_note("%s: %zu job%s can never start on this server; left out of the figures", v->name,
+                  too_large, plural(too_large));
+    if (f->over_limit)
+        verb_note("%s: %zu job%s can never start under its limits; left out of the figures",
+                  v->name, f->over_limit, plural(f->over_limit));
+    if (f->cut_short)
+        verb_note("%s: %zu job%s hit the time limit; counted as ended then", v->name, f->cut_short,
+                  plural(f->cut_short));
+    if (v->lost.jobs)
+        verb_note(
+            "%s: the mean completion of %.0f s assumes that preempted jobs resume at no cost. "
+            "divvyd restarts them: it is %.0f s if their work is lost (--work-lost)",
+            v->name, f->completion_mean_s, v->lost.completion_mean_s);
+}
+
+void replay_report_caveats(const struct trace *t, const struct variant *v, size_t count)
+{
+    auto_free char *where = text_fmt(" (first in line %u)", t->left_out_line);
+    if (t->left_out)
+        verb_note("%zu row%s left out: no run time, or no valid GPU request%s", t->left_out,
+                  plural(t->left_out), t->left_out_line ? where : "");
+    if (t->no_requests)
+        verb_note("the trace has no column gpus, slice or gpu_mem; each job gets one GPU");
+    if (t->steps)
+        verb_note("%zu row%s skipped: job steps are not jobs", t->steps, plural(t->steps));
+    for (size_t i = 0; i < count; i++)
+        report_policy(&v[i]);
 }

@@ -42,4 +42,5 @@ void variant_done(struct variant *v)
     policy_branches_done(&v->branches);
     free(v->name);
     replay_figures_done(&v->figures);
+    replay_figures_done(&v->lost);
 }

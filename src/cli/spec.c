@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "base/cleanup.h"
+#include "base/typed.h"
 #include "cli/job_name.h"
 #include "cli/mail.h"
 #include "config/moment.h"
@@ -512,8 +513,9 @@ static int check_words(const struct job_spec *s, struct err *e)
                        "choose another with --chdir or --output");
     if (s->script && !is_utf8(s->script))
         return err_set(e, -EINVAL,
-                       "the script is not UTF-8 text; to convert it: iconv -f WINDOWS-1252 -t "
-                       "UTF-8 OLD > NEW");
+                       "the script is not UTF-8 text in line %u; save it as UTF-8, or convert it: "
+                       "iconv -f ENCODING -t UTF-8 OLD > NEW",
+                       typed_invalid_line(s->script, strlen(s->script)));
     return 0;
 }
 

@@ -122,14 +122,22 @@ static bool has_false_blank(const struct builder *b, yaml_mark_t mark, yaml_mark
     return false;
 }
 
+static unsigned line_at(const char *text, size_t offset)
+{
+    unsigned line = 1;
+    for (size_t i = 0; i < offset && text[i]; i++)
+        line += text[i] == '\n';
+    return line;
+}
+
 static int fail_parser(const struct builder *b, struct err *e)
 {
     const yaml_parser_t *p = &b->parser;
     const char *problem = p->problem ? p->problem : "out of memory";
     yaml_mark_t mark = p->problem_mark;
     if (p->error == YAML_READER_ERROR)
-        return err_set(e, -EINVAL, "%s: not UTF-8 text: %s at byte %zu", b->tree->file, problem,
-                       p->problem_offset);
+        return err_set(e, -EINVAL, "%s:%u: not UTF-8 text: %s; save it as UTF-8", b->tree->file,
+                       line_at(b->tree->text, p->problem_offset), problem);
     if (p->buffer.pointer < p->buffer.last && *p->buffer.pointer == '\t')
         return fail_mark(b, mark, e, "a tab; YAML is indented with spaces alone");
     if (has_false_blank(b, mark, &mark) || has_false_blank(b, p->context_mark, &mark))

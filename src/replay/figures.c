@@ -158,6 +158,7 @@ void replay_figures(const struct trace *t, const struct replay_result *r,
     int64_t last = t->count ? t->jobs[0].submit_us : 0;
     int64_t first = last;
     *ret = (struct replay_figures){ .account_count = t->accounts.count, .never = r->never };
+    ret->over_limit = r->over_limit;
     ret->recuts = r->recuts;
     ret->preemptions = r->preemptions;
     ret->told = promises_count(&r->told);

@@ -13,7 +13,7 @@
  *               Jain's index (Σx)² / (n Σx²) of what each account got, x being
  *               1 / slowdown: 1 is all alike, 1/n is one has all
  *
- * Jobs that no card of the server can serve are in none of them.
+ * Jobs that can never start are in none of them.
  */
 #ifndef DIVVY_REPLAY_FIGURES_H
 #define DIVVY_REPLAY_FIGURES_H
@@ -34,7 +34,7 @@ struct replay_account {
 };
 
 struct replay_figures {
-    size_t jobs, never, cut_short;
+    size_t jobs, never, over_limit, cut_short;
     double wait_mean_s, wait_p50_s, wait_p95_s, wait_max_s;
     double completion_mean_s, completion_p50_s, completion_p95_s;
     double slowdown_mean, slowdown_p95;

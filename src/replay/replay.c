@@ -196,7 +196,7 @@ static void starts(struct world *w)
         tell_starts(w);
 }
 
-/* Stopped at once, with its work kept; it goes back to its place in line. */
+/* Stopped at once; it goes back to its place in line. */
 static void stop(struct world *w, size_t job)
 {
     struct running *run = &w->running[job];
@@ -204,7 +204,8 @@ static void stop(struct world *w, size_t job)
     carry_end(&w->inv, job + 1, w->now.boot_us);
     sched_requeue(w->queue, job + 1, w->now.boot_us);
     run->attempt++;
-    run->left_us -= ran;
+    if (!w->policy->work_lost)
+        run->left_us -= ran;
     w->result->jobs[job].held_us += ran;
     w->result->jobs[job].preempted++;
     w->result->preemptions++;
@@ -285,5 +286,8 @@ void replay_run(const struct trace *t, const struct inventory *inv, const struct
         happen(&w, at);
         cycle(&w);
     }
+    for (size_t i = 0; i < t->count; i++) /* still queued, on an empty server */
+        ret->over_limit += w.running[i].left_us && ret->jobs[i].end_us < 0;
+    ret->never += ret->over_limit;
     world_done(&w);
 }

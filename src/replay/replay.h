@@ -22,6 +22,7 @@ struct replay_policy {
     bool pooled;              /* all jobs as if of one account: shares do not matter */
     enum sched_inside inside; /* of accounts that have no branch */
     int64_t default_time_us;  /* limit of jobs that name none; 0: none */
+    bool work_lost;           /* a preempted job starts over; else it resumes at no cost */
     bool tells;               /* starts are foreseen after each cycle, and counted; slower */
     const char *default_card; /* kind of card of those that name none; NULL: any */
     /* As for sched_set_account, sched_set_qos and sched_set_limits; borrowed. */
@@ -47,7 +48,8 @@ struct replay_result {
     struct replay_job *jobs; /* trace->count of them, in its order */
     uint32_t cards;          /* of the server */
     uint64_t cycles, starts, preemptions, recuts;
-    size_t never;         /* jobs that no card of the server can serve */
+    size_t never;         /* jobs that can never start */
+    size_t over_limit;    /* those of them that fit the server, but not the policy's limits */
     struct promises told; /* with `tells`: how far the start was off that each was told first */
 };
 

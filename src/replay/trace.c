@@ -9,6 +9,7 @@
 #include <time.h>
 
 #include "base/text.h"
+#include "base/typed.h"
 
 #define YEARS_MAX ((double)100 * 366 * 86400) /* seconds, and far from what µs overflow at */
 
@@ -181,10 +182,11 @@ static int by_submit(const void *a, const void *b)
 int trace_parse(const char *file, const char *text, size_t len, struct trace *ret, struct err *e)
 {
     AUTO(trace) struct trace t = TRACE_INIT;
-    if (memchr(text, '\0', len) || !text_is_utf8(text))
+    unsigned invalid = typed_invalid_line(text, len);
+    if (invalid)
         return err_set(e, -EINVAL,
-                       "%s is not UTF-8 text; save it as that, which spreadsheets call CSV UTF-8",
-                       file);
+                       "%s:%u: not UTF-8 text; save it as UTF-8 (in a spreadsheet: CSV UTF-8)",
+                       file, invalid);
     int r = read_form(file, text, len, &t, e);
     if (r < 0)
         return r;

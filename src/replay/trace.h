@@ -66,7 +66,10 @@ struct trace {
     struct trace_job *jobs; /* in the order of submission */
     size_t count, alloc;
     struct trace_names accounts, users, qos;
-    size_t left_out; /* never started, or asked for nothing that can be replayed */
+    size_t left_out;        /* never started, or asked for nothing that can be replayed */
+    unsigned left_out_line; /* of the first of these in a table; 0: unknown */
+    size_t steps;           /* rows for steps of Slurm jobs, which are not jobs */
+    bool no_requests;       /* a table without a column for GPUs: each job gets one */
 };
 
 #define TRACE_INIT                                                                                 \

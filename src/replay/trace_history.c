@@ -45,6 +45,8 @@ static int add_list(json_t *list, const char *file, struct trace *t, struct err 
 static int add_value(json_t *j, const char *file, unsigned line, struct trace *t, struct err *e)
 {
     json_t *jobs = json_is_array(j) ? j : json_object_get(j, "jobs");
+    if (jobs && !json_is_array(jobs))
+        return err_set(e, -EINVAL, "%s:%u: 'jobs' is not a list", file, line);
     if (jobs)
         return add_list(jobs, file, t, e);
     int r = add_job(j, t, e);

@@ -39,6 +39,7 @@ static const struct {
 } names[] = {
     { "id", COL_ID },
     { "jobid", COL_ID },
+    { "jobidraw", COL_ID },
     { "job_id", COL_ID },
     { "user", COL_USER },
     { "account", COL_ACCOUNT },
@@ -86,22 +87,25 @@ struct table {
     const char *cells[COLUMNS]; /* of this line; "" where there is none */
     double first, last;         /* of what stands under `submitted`, as numbers */
     bool fractions;
+    const char *last_id; /* of the last row that was a job; NULL: none */
 };
 
 /* The next line, ended with NUL; NULL: no more. A quoted cell may go over lines. */
-static char *next_line(char **at, char between, unsigned *line)
+static char *next_line(char **at, char between, unsigned *line, bool *ret_unclosed)
 {
     char *begin = *at;
-    bool quoted = false;
+    bool quoted = false, may_open = true; /* a quote inside an unquoted cell is text: 27" */
     if (!*begin)
         return NULL;
     for (char *p = begin;; p++) {
-        if (*p == '"' && between != '|')
-            quoted = !quoted;
+        bool quote = *p == '"' && between != '|' && (quoted || may_open);
+        quoted = quoted != quote;
+        may_open = quote || *p == between || (may_open && (*p == ' ' || *p == '\t'));
         if (*p == '\n')
             ++*line;
         if (*p == '\0' || (*p == '\n' && !quoted)) {
             *at = *p ? p + 1 : p;
+            *ret_unclosed = quoted;
             if (p > begin && p[-1] == '\r')
                 p--;
             *p = '\0';
@@ -154,17 +158,31 @@ static int column_named(const char *word)
     return -1;
 }
 
+static bool has_request(const struct table *t)
+{
+    return t->has[COL_GPUS] || t->has[COL_SLICE] || t->has[COL_MEM] || t->has[COL_COMPUTE] ||
+           t->has[COL_TRES];
+}
+
 /* Without a column that is known each job would ask for one card, whatever stands there. */
 static int check_asked(const struct table *t, const char *gpu_column, struct err *e)
 {
-    if (!gpu_column || t->has[COL_GPUS] || t->has[COL_SLICE] || t->has[COL_MEM] ||
-        t->has[COL_COMPUTE] || t->has[COL_TRES])
+    if (!gpu_column || has_request(t))
         return 0;
     return err_set(
         e, -EINVAL,
         "%s:%u: column '%.40s' is not known; call it gpus where it is a number of cards, "
         "slice, gpu_mem or gpu_compute",
         t->file, t->line, gpu_column);
+}
+
+static bool may_count_gpus(const char *column)
+{
+    static const char *const labels[] = { "type", "model", "name", "kind", "uuid", "util" };
+    for (size_t i = 0; i < sizeof labels / sizeof *labels; i++)
+        if (strcasestr(column, labels[i]))
+            return false;
+    return strcasestr(column, "gpu") || strcasestr(column, "card");
 }
 
 static int read_names(struct table *t, char *line, struct err *e)
@@ -179,7 +197,7 @@ static int read_names(struct table *t, char *line, struct err *e)
         t->column_of[n] = column;
         if (column >= 0)
             t->has[column] = true;
-        else if (strcasestr(cell, "gpu") || strcasestr(cell, "card"))
+        else if (may_count_gpus(cell))
             gpu_column = cell;
     }
     t->slurm = t->between == '|' || t->has[COL_TRES];
@@ -370,17 +388,43 @@ static int read_attached(const struct table *t, struct trace_job *job, struct er
     return 0;
 }
 
-static bool is_step(const char *id)
+/* 7.batch or 7.0. In other tables 7.0 may be a job ID written as a float, and 7.host is PBS's. */
+static bool is_step(const struct table *t)
 {
-    return strchr(id, '.') != NULL;
+    const char *id = t->cells[COL_ID], *dot = strchr(id, '.');
+    bool no_user = t->has[COL_USER] && !t->cells[COL_USER][0]; /* sacct prints none for a step */
+    if (!t->has[COL_ID])
+        return t->has[COL_TRES] && no_user;
+    if (!dot)
+        return false;
+    if (text_same(dot, ".batch") || text_same(dot, ".extern") || text_same(dot, ".interactive"))
+        return true;
+    auto_free char *parent = text_fmt("%.*s", (int)(dot - id), id);
+    bool follows_job = t->last_id && text_same(t->last_id, parent) && !t->cells[COL_USER][0];
+    return follows_job || (t->slurm && isdigit((unsigned char)dot[1]));
+}
+
+static void add_row(struct trace *t, const struct trace_job *job, unsigned line)
+{
+    trace_add(t, job);
+    if (t->left_out && !t->left_out_line)
+        t->left_out_line = line;
+}
+
+static int fail_unclosed(const char *file, unsigned line, struct err *e)
+{
+    return err_set(e, -EINVAL, "%s:%u: a quote is never closed; close or remove it", file, line);
 }
 
 static int read_job(struct table *t, struct trace *trace, struct err *e)
 {
     struct trace_job job = { .wait_us = -1, .qos = UINT32_MAX };
     const char *user = t->cells[COL_USER], *account = t->cells[COL_ACCOUNT];
-    if (t->between == '|' && is_step(t->cells[COL_ID]))
+    if (is_step(t)) {
+        trace->steps++;
         return 0;
+    }
+    t->last_id = t->cells[COL_ID];
     int r = read_request(t, &job.request, e);
     if (r >= 0)
         r = read_machine(t, &job, e);
@@ -399,7 +443,7 @@ static int read_job(struct table *t, struct trace *trace, struct err *e)
     job.account = trace_name(&trace->accounts, account[0] ? account : user[0] ? user : "-");
     if (t->cells[COL_QOS][0])
         job.qos = trace_name(&trace->qos, t->cells[COL_QOS]);
-    trace_add(trace, &job);
+    add_row(trace, &job, t->line);
     return 0;
 }
 
@@ -481,15 +525,22 @@ int trace_read_table(const char *file, char *text, struct trace *t, struct err *
     *table = (struct table){ .file = file, .line = 1, .between = ',', .first = HUGE_VAL };
     text = find_names(text, table);
     unsigned next = table->line;
-    char *line = text ? next_line(&text, table->between, &next) : NULL;
+    bool unclosed = false;
+    char *line = text ? next_line(&text, table->between, &next, &unclosed) : NULL;
+    if (unclosed)
+        return fail_unclosed(file, table->line, e);
     int r = line ? read_names(table, line, e) : 0;
-    for (table->line = next; line && r >= 0 && (line = next_line(&text, table->between, &next));
+    for (table->line = next;
+         line && r >= 0 && (line = next_line(&text, table->between, &next, &unclosed));
          table->line = next) {
+        if (unclosed)
+            return fail_unclosed(file, table->line, e);
         if (is_empty(line, table->between))
             continue;
         read_cells(table, line);
         r = read_job(table, t, e);
     }
+    t->no_requests = !has_request(table);
     return r < 0 ? r : check_dates(table, e);
 }
 
@@ -519,7 +570,7 @@ static int read_numbers(const char *file, unsigned number, char *line, struct tr
     job.request = (struct request){ .kind = REQUEST_CARDS, .count = (uint32_t)cards };
     job.account = trace_name(&t->accounts, words[3]);
     job.user = trace_name(&t->users, words[3]);
-    trace_add(t, &job);
+    add_row(t, &job, number);
     return 0;
 }
 
@@ -528,10 +579,11 @@ int trace_read_plain(const char *file, char *text, struct trace *t, struct err *
     unsigned next = 1;
     int r = 0;
     for (unsigned number = 1; r >= 0; number = next) {
-        char *line = next_line(&text, ' ', &next);
+        bool unclosed = false;
+        char *line = next_line(&text, ' ', &next, &unclosed);
         if (!line)
             break;
-        r = read_numbers(file, number, line, t, e);
+        r = unclosed ? fail_unclosed(file, number, e) : read_numbers(file, number, line, t, e);
     }
     return r;
 }

@@ -174,3 +174,56 @@ def test_what_jobs_asked_of_the_machine_counts_in_a_replay_too(divvy, tmp_path):
     both = json.dumps({"jobs": told["jobs"] * 2})
     assert wait(twice, large) == wait(both, large) == 0
     assert wait(twice, small) > 0.5 and wait(both, small) > 0.5
+
+
+def test_preemption_is_shown_with_and_without_lost_work():
+    jobs, policy = "0 36000 1 a\n18000 600 1 a\n", ["-", "--gpus", "1", "--inside", "las", "--preempt", "service"]
+    kept, = figures(*policy, stdin=jobs)
+    assert (kept["completion_s"], kept["work_lost"]["completion_s"]) == (18600, 27600)
+    assert figures(*policy, "--work-lost", stdin=jobs)[0]["completion_s"] == 27600
+    assert "7h40m" in replay(*policy, stdin=jobs).stdout.partition("work is lost")[2]
+    assert "27600 s if their work is lost" in replay(*policy, "--csv", stdin=jobs).stderr
+
+
+@pytest.mark.parametrize("separator", "|;,\t")
+@pytest.mark.parametrize("rows, jobs, steps", [
+    ("JobID AllocTRES Submit Elapsed/7 G 0 9/7.batch G 0 9/7.0 G 0 9/8_1 G 0 9/8_1.0 G 0 9", 2, 3),
+    ("JobIDRaw Submit Elapsed/7 0 9/7.extern 0 9/7.0 0 9/7.1 0 9", 1, 3),
+    ("User AllocTRES Submit Elapsed/u1 G 0 9/ G 0 9", 1, 1),
+    ("id submit run/7.head 0 9/8.head 0 9", 2, 0),
+    ('name submit run/27" 0 9/b 0 9/32" 0 9', 3, 0),
+])
+def test_every_row_is_a_job_or_a_step(separator, rows, jobs, steps):
+    table = rows.replace("/", "\n").replace(" ", separator).replace("G", "gres/gpu=1")
+    result = json.loads(replay("-", "--gpus", "1", "--json", stdin=table).stdout)
+    assert (result["jobs"], result["steps"], result["left_out"]) == (jobs, steps, 0)
+
+
+def test_an_unclosed_quote_does_not_swallow_rows():
+    done = replay("-", "--gpus", "1", stdin='submit,run,name\n0,9,"a\n0,9,b\n')
+    assert done.returncode and "-:2: a quote is never closed" in done.stderr
+
+
+@pytest.mark.parametrize("form", [[], ["--csv"], ["--csv", "--accounts"], ["--json"]])
+def test_rows_missing_from_the_figures_are_reported(tmp_path, form):
+    policy = tmp_path / "small.yaml"
+    policy.write_text('accounts: {lab: {users: ["*"], limits: {cards: 1}}}\n')
+    done = replay("-", "--node", "a100-80gb:4", "-p", "/dev/null", "-p", policy, *form,
+                  stdin="account,gpus,submitted,run\nlab,1,0,60\nlab,1,0,\nlab,2,0,60\nlab,5,0,60\n")
+    assert "1 row left out" in done.stderr and "line 3" in done.stderr
+    assert "/dev/null: 1 job can never start on this server" in done.stderr
+    assert f"{policy}: 1 job can never start under its limits" in done.stderr
+    if form == ["--json"]:
+        assert [(p["jobs"], p["never"]) for p in json.loads(done.stdout)["policies"]] == [(2, 1), (1, 2)]
+
+
+def test_a_huge_file_is_refused_without_reading_it(tmp_path):
+    with open(tmp_path / "weights.bin", "wb") as file:
+        file.truncate(3 << 30)
+    done = harness.run("prlimit", f"--as={512 << 20}", DIVVY, "replay", file.name, "--gpus", "1", check=False)
+    assert done.returncode in (1, 2) and "weights.bin is larger than" in done.stderr
+
+
+def test_a_gpu_model_column_is_not_taken_for_a_count():
+    done = replay("-", "--gpus", "1", stdin="gpu_type,submitted,run\nV100,0,60\n")
+    assert done.returncode == 0 and "each job gets one GPU" in done.stderr
