@@ -70,8 +70,10 @@ char *board_profiles_sentence(const struct board *b)
     if (!b->name[0])
         text_add(&t, " does not list its profiles");
     else if (!b->profile_count)
-        text_add(&t, b->activation == MIG_NONE ? " cannot be cut (no MIG)"
-                                               : " does not list its profiles while MIG is off");
+        text_add(&t, b->activation == MIG_NONE
+                         ? " cannot be cut (no MIG)"
+                         : " does not list its profiles while MIG is off; an operator can enable "
+                           "it with: divvy mode GPU slices");
     for (uint32_t i = 0; i < b->profile_count; i++)
         text_addf(&t, "%s%s", i ? ", " : " has ", b->profiles[i].name);
     return text_take(&t);

@@ -73,7 +73,8 @@ static void refusals_end_with_what_the_board_has(void **state)
     assert_profiles(b, "A100-SXM4-80GB has 1g.10gb, 1g.10gb+me, 1g.20gb, 2g.20gb, 3g.40gb, "
                        "4g.40gb, 7g.80gb");
     b->profile_count = 0;
-    assert_profiles(b, "A100-SXM4-80GB does not list its profiles while MIG is off");
+    assert_profiles(b, "A100-SXM4-80GB does not list its profiles while MIG is off; an operator "
+                       "can enable it with: divvy mode GPU slices");
     b->activation = MIG_NONE;
     assert_profiles(b, "A100-SXM4-80GB cannot be cut (no MIG)");
     memcpy(b->name, "Quadro", sizeof "Quadro");

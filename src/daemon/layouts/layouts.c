@@ -14,6 +14,7 @@
 
 /* In the place of a user's name, where nobody asked. */
 #define WHO_KEEPS "divvyd: layouts that are kept"
+#define WHO_DISCOVERY "divvyd: profile discovery"
 #define WHO_REBOOT "divvyd: what a reboot was waited for"
 
 /* There is one at a time; leases and resets have theirs, and say so. */
@@ -24,6 +25,7 @@ static bool is_of_layouts(const struct journal_row *row, void *arg)
         return false;
     l->work = strcmp(row->who, WHO_KEEPS) == 0             ? FOR_KEEPS
               : strcmp(row->who, LAYOUTS_WHO_JOURNAL) == 0 ? FOR_JOURNAL
+              : strcmp(row->who, WHO_DISCOVERY) == 0       ? FOR_DISCOVERY
               : strcmp(row->who, WHO_REBOOT) == 0          ? FOR_REBOOT
                                                            : FOR_ORDER;
     return true;
@@ -166,11 +168,16 @@ void layouts_turn(struct daemon *d)
     l->work = p.count ? FOR_REBOOT : FOR_KEEPS;
     if (!p.count)
         keeps_plan(d, &p);
+    const char *who = l->work == FOR_REBOOT ? WHO_REBOOT : WHO_KEEPS;
+    if (!p.count) {
+        discovery_plan(d, &p);
+        l->work = FOR_DISCOVERY;
+        who = WHO_DISCOVERY;
+    }
     if (!p.count)
         return;
     /* When it cannot begin it is tried again. */
-    (void)cut_begin_for(d, &l->cut, &p, l->work == FOR_REBOOT ? WHO_REBOOT : WHO_KEEPS,
-                        layouts_cut_over);
+    (void)cut_begin_for(d, &l->cut, &p, who, layouts_cut_over);
     cards_stale(d);
 }
 
@@ -184,6 +191,8 @@ void layouts_cut_over(struct daemon *d, struct cut *c)
     size_t aside = reboots_take(d, a, l->work);
     if (l->work == FOR_KEEPS)
         keeps_cut_over(d, a);
+    else if (l->work == FOR_DISCOVERY)
+        discovery_cut_over(a);
     else if (l->work == FOR_JOURNAL)
         journal_cut_over(a);
     else if (l->work == FOR_REBOOT)

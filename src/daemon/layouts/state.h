@@ -16,7 +16,7 @@
 #include "daemon/changes/changes.h"
 #include "model/layout_order.h"
 
-enum layout_work { FOR_ORDER = 0, FOR_KEEPS, FOR_JOURNAL, FOR_REBOOT };
+enum layout_work { FOR_ORDER = 0, FOR_KEEPS, FOR_JOURNAL, FOR_REBOOT, FOR_DISCOVERY };
 
 /* A card whose new MIG mode is stored and becomes current with a reboot. */
 struct waiting_card {
@@ -40,6 +40,9 @@ struct keep {
     bool was_away;              /* the card did not answer in the snapshot before */
     char trouble[ERR_TEXT_MAX]; /* why it has not got them back; "" */
     json_t *identities;         /* slices whose UUID changed when they were made again; or NULL */
+
+    bool discovering;              /* enabling MIG was tried, to query its profiles */
+    enum card_mode discovery_mode; /* its mode then; another mode gets another try */
 };
 
 struct layouts {
@@ -143,6 +146,12 @@ void reboots_committed(struct daemon *d);
 void reboots_mark(struct daemon *d);
 /* New reference. */
 json_t *reboots_json(const struct daemon *d);
+
+/* ---- discovery.c ---- */
+
+/* Steps that change the MIG mode of one GPU whose profiles are unknown. Empty: nothing to do. */
+void discovery_plan(struct daemon *d, struct plan *ret);
+void discovery_cut_over(const struct apply *a);
 
 /* ---- keeps.c ---- */
 
