@@ -8,6 +8,7 @@
 #include "base/file.h"
 #include "base/places.h"
 #include "cli/submission.h"
+#include "cli/verify_judge.h"
 #include "client/attach.h"
 
 #define LIMIT "60s"                   /* of each job; they end in a few seconds */
@@ -16,8 +17,7 @@
 
 /* ---- the program and the class ---- */
 
-/* Beside this one in a build tree, else where it is installed. */
-static char *find_probe(void)
+char *verify_probe_path(void)
 {
     char self[4096];
     ssize_t n = readlink("/proc/self/exe", self, sizeof self - 1);
@@ -36,7 +36,7 @@ void verify_client_init(struct verify_client *v, const struct session *s, struct
         divvyd_config_init(&config);
     *v = (struct verify_client){ .session = s,
                                  .client = c,
-                                 .probe = find_probe(),
+                                 .probe = verify_probe_path(),
                                  .qos = text_dup(verify_last_class(&config)) };
 }
 
@@ -81,7 +81,9 @@ static void forget(const char **text)
 static int make_spec(const struct verify_client *v, const struct request *r, struct job_spec *ret,
                      struct err *e)
 {
-    char *argv[] = { v->probe, "--check", "--seconds", "45", NULL };
+    char *argv[] = { v->probe, "--check", "--seconds",
+                     "45",     "--mem",   r->kind == REQUEST_NEED ? VERIFY_SHARE_TRIES : "0",
+                     NULL };
     struct submission one = { .command = argv, .quoted = true, .quiet = true };
     one.options = (struct job_options)JOB_OPTIONS_INIT;
     one.options.values[OPT_NAME].words = "verify";

@@ -24,6 +24,9 @@ struct verify_client {
     bool cut;    /* an empty card is cut into as many slices as it can have, and cleared again */
 };
 
+/* Beside this program in a build tree, else where it is installed. The caller frees it. */
+char *verify_probe_path(void);
+
 /* Finds the program and the class. `client` stays the caller's. */
 void verify_client_init(struct verify_client *v, const struct session *s, struct client *c);
 void verify_client_done(struct verify_client *v);

@@ -49,7 +49,7 @@ void verify_note(struct verify_finding *f, enum verify_result r, const char *tex
         if (strcmp((*list)[i], text) == 0)
             return;
     strv_add(list, text);
-    if (r > f->result)
+    if (r > f->result && !(r == VERIFY_PROVED && f->unenforced))
         f->result = r;
 }
 
@@ -86,7 +86,8 @@ static void notef(struct verify_finding *f, enum verify_result r, const char *fm
 
 struct report {
     json_t *devices, *nodes;
-    bool library, names_slices, refused;
+    bool library, names_slices, refused, system_memory;
+    uint32_t sms;        /* 0: not reported */
     const char *trouble; /* NULL */
     uint64_t taken_bytes;
 };
@@ -100,6 +101,8 @@ static int read_report(json_t *j, struct report *ret, struct err *e)
     ret->library = fields_bool(&f, "library", true);
     ret->names_slices = fields_bool(&f, "names_slices", true);
     ret->refused = fields_bool(&f, "refused", false);
+    ret->system_memory = fields_bool(&f, "system_memory", false);
+    ret->sms = (uint32_t)fields_u64(&f, "multiprocessors", FIELD_OPTIONAL, 0, UINT32_MAX, 0);
     ret->trouble = fields_text(&f, "trouble", FIELD_OPTIONAL, 1024);
     ret->taken_bytes = fields_u64(&f, "taken_bytes", FIELD_OPTIONAL, 0, INT64_MAX, 0);
     return fields_close(&f, FIELDS_OPEN);
@@ -136,6 +139,10 @@ static void judge_sight(const struct verify_given *g, const struct report *r,
     if (!own)
         notef(f, VERIFY_BROKEN, "a job on %s does not see it%s%s", g->address,
               r->trouble ? ": " : "", r->trouble ? r->trouble : "");
+    else if (r->sms && r->sms < g->sms)
+        notef(f, VERIFY_BROKEN,
+              "a job on %s sees %u of its %u multiprocessors; remove the slice and create it again",
+              g->address, r->sms, g->sms);
     else if (!others)
         verify_note(f, VERIFY_PROVED, g->address);
 }
@@ -147,8 +154,10 @@ static void judge_memory(const struct verify_given *g, const struct report *r,
     AUTO(text) struct text has = TEXT_INIT;
     text_add_size(&took, r->taken_bytes);
     text_add_size(&has, g->mem_bytes);
-    if (r->trouble || !g->mem_bytes) {
-        const char *why = r->trouble ? r->trouble : "its size is not known";
+    if (r->trouble || r->system_memory || !g->mem_bytes) {
+        const char *why = r->trouble         ? r->trouble
+                          : r->system_memory ? "it uses system memory, which is not safe to fill"
+                                             : "its size is not known";
         notef(gets, VERIFY_NOT_PROVED, "%s: %s", g->address, why);
         notef(no_more, VERIFY_NOT_PROVED, "%s: %s", g->address, why);
         return;
@@ -236,6 +245,32 @@ void verify_judge_report(const struct verify_given *g, json_t *report,
     }
     judge_sight(g, &r, &all[VERIFY_SEES]);
     judge_memory(g, &r, &all[VERIFY_MEMORY], &all[VERIFY_NO_MORE]);
+}
+
+void verify_judge_share(uint32_t gpu, bool enforced, json_t *report, struct verify_finding *f)
+{
+    struct err e = ERR_INIT;
+    struct report r = { .library = true };
+    AUTO(text) struct text seen = TEXT_INIT;
+    bool tried = report && read_report(report, &r, &e) == 0 && !r.trouble;
+    if (tried && r.taken_bytes > VERIFY_SHARE_BYTES) {
+        text_add(&seen, ": a share of ");
+        text_add_size(&seen, VERIFY_SHARE_BYTES);
+        text_add(&seen, " took ");
+        text_add_size(&seen, r.taken_bytes);
+    }
+    if (!enforced) {
+        f->unenforced = true;
+        f->result = f->result == VERIFY_BROKEN ? VERIFY_BROKEN : VERIFY_NOT_PROVED;
+        notef(f, VERIFY_NOT_PROVED, "not enforced by the driver for shares of gpu%u%s", gpu,
+              seen.buf);
+    } else if (seen.len) {
+        notef(f, VERIFY_BROKEN, "the driver's limit does not hold on gpu%u%s", gpu, seen.buf);
+    } else if (tried && r.refused) {
+        notef(f, VERIFY_PROVED, "a share of gpu%u", gpu);
+    } else {
+        notef(f, VERIFY_NOT_PROVED, "the limit of a share of gpu%u was not tried", gpu);
+    }
 }
 
 /* ---- the next job ---- */

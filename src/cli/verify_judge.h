@@ -40,9 +40,10 @@ const char *verify_result_word(enum verify_result r); /* "proved", "broken", "no
 
 struct verify_finding {
     enum verify_result result;
-    char **parts;  /* addresses for which it was proved; NULL: none */
-    char **broken; /* what broke it */
-    char **missed; /* why it could not be proved */
+    char **parts;    /* addresses for which it was proved; NULL: none */
+    char **broken;   /* what broke it */
+    char **missed;   /* why it could not be proved */
+    bool unenforced; /* on some GPU: the others cannot prove it for the machine */
 };
 void verify_finding_done(struct verify_finding *f);
 /* `text`: the part's address for VERIFY_PROVED, else a sentence. The same is told once. */
@@ -58,6 +59,7 @@ struct verify_given {
     const char *uuid;          /* of the part */
     const char *card_uuid;     /* older drivers name no slices, but their card */
     uint64_t mem_bytes;        /* of the part, as its owner is told; 0: not known */
+    uint32_t sms;              /* multiprocessors of its GPU instance; 0: not known */
     const char *isolation;     /* "bpf", "v1", "none" */
     const char *isolation_why; /* NULL */
     const struct grant *nodes; /* those that it may open; NULL: not known */
@@ -66,6 +68,16 @@ struct verify_given {
 /* The first four promises, by a probe's report. One that cannot be read proves nothing. */
 void verify_judge_report(const struct verify_given *g, json_t *report,
                          struct verify_finding all[VERIFY_PROMISES]);
+
+/* A share of a GPU's memory, whose probe tries to take more. */
+#define VERIFY_SHARE_BYTES (UINT64_C(2) << 30)
+#define VERIFY_SHARE_TRIES "3G"
+
+/*
+ * VERIFY_NO_MORE for the shares of a GPU. `enforced`: divvyd says that the driver limits them.
+ * `report` is that of a share of VERIFY_SHARE_BYTES, or NULL if none could be tried.
+ */
+void verify_judge_share(uint32_t gpu, bool enforced, json_t *report, struct verify_finding *f);
 
 /*
  * VERIFY_WAITS, by what became of a job that asked for what `held` has: `code` is why it waits

@@ -113,6 +113,22 @@ bool verify_parts_full(const struct inventory *inv, const struct inventory_card 
     return true;
 }
 
+bool verify_parts_share(const struct inventory *inv, const struct inventory_card *c, uint64_t bytes,
+                        struct request *ret)
+{
+    struct fit fits[BOARD_PROFILES_MAX + 1];
+    struct request r = { .kind = REQUEST_NEED, .count = 1, .mem_bytes = bytes };
+    name_kind(inv, &c->card.board, &r);
+    for (size_t i = 0; i < inv->card_count; i++) {
+        const struct inventory_card *other = &inv->cards[i];
+        if (other->mode == MODE_SHARED && request_fits(&r, &other->card.board, fits) &&
+            (other->card.mig_now || !inventory_card_free(other)))
+            return false;
+    }
+    *ret = r;
+    return true;
+}
+
 const char *verify_last_class(const struct divvyd_config *config)
 {
     const struct qos *usual = divvyd_config_qos(config, config->default_qos);

@@ -36,6 +36,13 @@ size_t verify_parts_cut(const struct inventory *inv, uint32_t gpu,
 bool verify_parts_full(const struct inventory *inv, const struct inventory_card *c,
                        struct request *ret);
 
+/*
+ * A request for `bytes` of shared GPU `c`. False if it could be placed beside a job, which the
+ * probe would disturb, or change a GPU's MIG mode.
+ */
+bool verify_parts_share(const struct inventory *inv, const struct inventory_card *c, uint64_t bytes,
+                        struct request *ret);
+
 /* The class that goes last; NULL: that of every job. Borrowed. */
 const char *verify_last_class(const struct divvyd_config *config);
 

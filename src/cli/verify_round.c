@@ -126,12 +126,19 @@ static uint64_t memory_of(const struct inventory_card *c, const struct part *p)
     return cut ? cut->mem_bytes : p->kind == PART_CARD ? c->card.mem_total_bytes : 0;
 }
 
-static void judge(struct round *r, const struct verify_job *j)
+/* While MIG is off, the profiles can be a board file's estimates. */
+static uint32_t multiprocessors_of(const struct inventory_card *c, const struct part *p)
+{
+    const struct profile *profile = board_profile_by_id(&c->card.board, p->profile_id);
+    return p->kind == PART_SLICE && c->card.mig_now && profile ? profile->sms : 0;
+}
+
+static void judge(struct round *r, const struct inventory *inv, const struct verify_job *j)
 {
     AUTO(text) struct text address = TEXT_INIT;
     AUTO(grant) struct grant nodes = GRANT_INIT;
     const struct part *p = j->view.place.count ? &j->view.place.items[0].part : NULL;
-    const struct inventory_card *c = p ? inventory_uuid(&r->inv, p->card_uuid) : NULL;
+    const struct inventory_card *c = p ? inventory_uuid(inv, p->card_uuid) : NULL;
     if (!c)
         return;
     part_add_text(&address, p);
@@ -140,6 +147,7 @@ static void judge(struct round *r, const struct verify_job *j)
                                   .uuid = p->uuid,
                                   .card_uuid = p->card_uuid,
                                   .mem_bytes = memory_of(c, p),
+                                  .sms = multiprocessors_of(c, p),
                                   .isolation = j->view.isolation,
                                   .isolation_why = j->view.isolation_why,
                                   .nodes = known ? &nodes : NULL };
@@ -320,6 +328,51 @@ static int clear_cut(struct round *r, struct err *e)
     return code;
 }
 
+/* ---- shares ---- */
+
+/* A round of one job. Its report counts only if it ran on `c`. 1: stopped. */
+static int try_share(struct round *r, const struct inventory_card *c, json_t **ret_report,
+                     struct err *e)
+{
+    struct request wish;
+    AUTO(inventory) struct inventory now = { .cards = NULL };
+    AUTO(round)
+    struct round one = { .v = r->v,
+                         .gpu = r->gpu,
+                         .stop = r->stop,
+                         .numbers = GRANT_NUMBERS_INIT,
+                         .next = VERIFY_JOB_INIT };
+    int code = client_inventory(r->v->client, &now, e);
+    if (code < 0 || !verify_parts_share(&now, c, VERIFY_SHARE_BYTES, &wish))
+        return code;
+    if (submit_all(&one, &wish, 1, e) < 0)
+        return 0; /* a limit refuses it: reported as not tried */
+    code = gather(&one, e);
+    r->others = one.others;
+    const struct verify_job *j = &one.jobs[0];
+    if (code != 0 || !j->report || !j->view.place.count)
+        return code;
+    const struct part *p = &j->view.place.items[0].part;
+    if (p->kind == PART_SHARE && strcmp(p->card_uuid, c->card.uuid) == 0)
+        *ret_report = json_incref(j->report);
+    return wait_until_clear(&one, e);
+}
+
+/* Every shared GPU is judged; none is tried once `code` says to stop. Returns the new code. */
+static int judge_shares(struct round *r, int code, struct err *e)
+{
+    for (size_t i = 0; r->gpu == VERIFY_ALL && code >= 0 && i < r->inv.card_count; i++) {
+        const struct inventory_card *c = &r->inv.cards[i];
+        auto_json json_t *report = NULL;
+        if (c->mode != MODE_SHARED || inventory_card_closed(c) != CARD_OPEN)
+            continue;
+        if (code == 0)
+            code = try_share(r, c, &report, e);
+        verify_judge_share(c->card.ordinal, c->memory_held, report, &r->all[VERIFY_NO_MORE]);
+    }
+    return code;
+}
+
 /* ---- all of it ---- */
 
 static int later(struct round *r, const char *why)
@@ -331,12 +384,15 @@ static int later(struct round *r, const char *why)
 
 static int try_parts(struct round *r, const struct request *wishes, size_t n, struct err *e)
 {
+    AUTO(inventory) struct inventory sliced = { .cards = NULL };
     int stop = submit_all(r, wishes, n, e);
     if (stop == 0)
         stop = gather(r, e);
+    if (stop == 0 && r->v->cut)
+        stop = client_look(r->v->client, &sliced, e);
     for (size_t i = 0; stop >= 0 && i < r->count; i++) {
         if (r->jobs[i].report)
-            judge(r, &r->jobs[i]);
+            judge(r, sliced.cards ? &sliced : &r->inv, &r->jobs[i]);
         else if (!stop && r->jobs[i].id)
             note_silent(r, &r->jobs[i]);
     }
@@ -379,6 +435,7 @@ int verify_round(struct verify_client *v, uint32_t gpu, const volatile int *stop
         return later(&r, "all cards are in use");
     if (code == 0)
         code = try_parts(&r, wishes, n, e);
+    code = judge_shares(&r, code, e);
     if (code < 0)
         return code;
     if (*stop)

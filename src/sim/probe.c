@@ -20,9 +20,11 @@ DEFINE_AUTO_PTR(json_t, json_decref);
 
 #define PERIOD_NS INT64_C(100000000) /* one turn of busy and idle */
 #define ATTRIBUTE_MULTIPROCESSORS 16
+#define ATTRIBUTE_INTEGRATED 18
 #define CUDA_OUT_OF_MEMORY 2
 #define CUDA_NO_DEVICE 100
 #define PIECE_MIN (UINT64_C(16) << 20) /* --check: what is smaller than this is not looked for */
+#define SYSTEM_MEMORY_TAKEN (UINT64_C(256) << 20) /* --check on a GPU that uses system memory */
 
 enum {
     EXIT_OTHER = 1,
@@ -334,18 +336,50 @@ static int own_device(const struct seen *seen, int count)
     return 0;
 }
 
+/* 0 if CUDA does not report it. */
+static int attribute_of(int ordinal, int attribute)
+{
+    int device, value;
+    return cuda.device_get(&device, ordinal) || cuda.device_attribute(&value, attribute, device)
+               ? 0
+               : value;
+}
+
 /*
- * Takes memory in ever smaller pieces until there is none left, or a quarter more than there is.
+ * Filling such a GPU (GB10, Jetson) can hang the machine instead of failing, so either sign is
+ * enough: CUDA calls it integrated, or it has as much memory as the machine.
+ */
+static bool uses_system_memory(int ordinal, uint64_t total_bytes)
+{
+    const char *root = getenv("DIVVY_DRIVER_ROOT");
+    auto_free char *path = text_fmt("%s/proc/meminfo", root ? root : "");
+    auto_file FILE *f = fopen(path, "re");
+    uint64_t kib = 0;
+    if (attribute_of(ordinal, ATTRIBUTE_INTEGRATED))
+        return true;
+    return f && fscanf(f, "MemTotal: %" SCNu64, &kib) == 1 &&
+           kib * 1024 + PIECE_MIN > total_bytes && kib * 1024 < total_bytes + PIECE_MIN;
+}
+
+/* --mem, or else enough above the total to show that a limit does not hold. */
+static uint64_t bytes_to_take(const struct options *o, uint64_t total_bytes, bool system_memory)
+{
+    uint64_t most = o->mem_bytes ? o->mem_bytes : total_bytes / 4 * 5;
+    return system_memory && most > SYSTEM_MEMORY_TAKEN ? SYSTEM_MEMORY_TAKEN : most;
+}
+
+/*
+ * Takes memory in ever smaller pieces until there is none left, or it has `most` bytes.
  * All of it stays taken until the process ends.
  */
-static int take_all(int ordinal, uint64_t total, uint64_t *ret_taken, bool *ret_refused)
+static int take_all(int ordinal, uint64_t most, uint64_t *ret_taken, bool *ret_refused)
 {
     int device;
     void *context;
     int rc = check(cuda.device_get(&device, ordinal), "opening the device");
     if (!rc)
         rc = check(cuda.context_create(&context, 0, device), "making a context");
-    for (uint64_t piece = total / 8; !rc && piece >= PIECE_MIN && *ret_taken <= total / 4 * 5;) {
+    for (uint64_t piece = most / 8; !rc && piece >= PIECE_MIN && *ret_taken + piece <= most;) {
         unsigned long long address;
         int error = cuda.memory_alloc(&address, piece);
         if (error == CUDA_OUT_OF_MEMORY) {
@@ -389,14 +423,20 @@ static int report(const struct options *o)
     uint64_t taken = 0;
     bool refused = false;
     int own = own_device(seen, count);
-    if (!rc && count)
-        rc = take_all(own, seen[own].total_bytes, &taken, &refused);
+    bool usable = !rc && count;
+    bool system_memory = usable && uses_system_memory(own, seen[own].total_bytes);
+    int multiprocessors = usable ? attribute_of(own, ATTRIBUTE_MULTIPROCESSORS) : 0;
+    if (usable)
+        rc =
+            take_all(own, bytes_to_take(o, seen[own].total_bytes, system_memory), &taken, &refused);
     AUTO_PTR(json_decref) json_t *all = seen_to_json(seen, count, o);
     json_object_set_new(all, "library", json_boolean(library));
     json_object_set_new(all, "names_slices", json_boolean(cuda.part_uuid != NULL));
     json_object_set_new(all, "trouble", rc ? json_string(trouble) : json_null());
     json_object_set_new(all, "taken_bytes", json_integer((json_int_t)taken));
     json_object_set_new(all, "refused", json_boolean(refused));
+    json_object_set_new(all, "system_memory", json_boolean(system_memory));
+    json_object_set_new(all, "multiprocessors", json_integer(multiprocessors));
     json_object_set_new(all, "nodes", probe_nodes(getenv("DIVVY_DRIVER_ROOT")));
     (void)json_dumpf(all, stdout, 0); /* main looks at standard output's error */
     putchar('\n');
@@ -427,7 +467,7 @@ static const struct argp_option option_table[] = {
     { "json", 'j', NULL, 0, "print JSON, one line", 0 },
     { "quiet", 'q', NULL, 0, "print nothing but errors", 0 },
     { "check", 'c', NULL, 0,
-      "take all memory there is, try to open every GPU, and print what came of it as JSON; then "
+      "take all memory (or --mem), try to open every GPU, and print what came of it as JSON; then "
       "hold the memory until the end of standard input or for --seconds",
       0 },
     { 0 }
