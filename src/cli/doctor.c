@@ -50,6 +50,9 @@ struct doctor_call {
     bool quoted;        /* it came after --, and is a command */
 };
 
+static const struct doctor_call defaults = { .patience_us = 10 * CLOCK_SECOND,
+                                             .start_us = DRIVER_START_US };
+
 static error_t parse(int key, char *arg, struct argp_state *state)
 {
     struct doctor_call *c = state->input;
@@ -144,6 +147,11 @@ static void look(const struct session *s, const struct doctor_call *c, struct fa
     know_orders(&ret->inv);
 }
 
+void doctor_collect(const struct session *s, struct facts *ret)
+{
+    look(s, &defaults, ret);
+}
+
 /* Nothing but one empty card of that board, in MIG mode where it has that. */
 static int imagine(const struct session *s, const char *key, struct facts *ret)
 {
@@ -211,7 +219,7 @@ int verb_doctor(struct session *s, int argc, char **argv)
 {
     AUTO(facts) struct facts f = FACTS_INIT;
     AUTO(findings) struct findings found = FINDINGS_INIT;
-    struct doctor_call c = { .patience_us = 10 * CLOCK_SECOND, .start_us = DRIVER_START_US };
+    struct doctor_call c = defaults;
     struct verb_words words = { .options = options,
                                 .parser = parse,
                                 .args = "[FILE...]\n-- COMMAND...",
@@ -226,6 +234,8 @@ int verb_doctor(struct session *s, int argc, char **argv)
                           "nvidia-smi mig -cgi 3g.40gb -C",
                           c.board);
     int status = c.board ? imagine(s, c.board, &f) : STATUS_OK;
+    if (c.bundle)
+        doctor_bundle_begin();
     if (!c.board)
         look(s, &c, &f);
     if (status == STATUS_OK && c.words)

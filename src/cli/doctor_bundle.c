@@ -2,15 +2,19 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <inttypes.h>
 #include <pwd.h>
 #include <string.h>
+#include <sys/mman.h>
 #include <unistd.h>
 
 #include "base/file.h"
 #include "base/run.h"
 #include "doctor/gather.h"
+#include "doctor/host.h"
 #include "doctor/mask.h"
 #include "doctor/tar.h"
+#include "driver/record.h"
 #include "model/card_json.h"
 
 #define FOLDER "divvy-doctor/"
@@ -18,7 +22,7 @@
 #define PEOPLE_TO 65533u
 #define CONFIG_MAX (1u << 20)
 
-#define FILES 8u
+#define FILES 12u
 
 /* All is read before the first name is replaced: one file may show whom another one names. */
 struct bundle {
@@ -115,6 +119,34 @@ static void add_file(struct bundle *b, const char *name, const char *text)
     b->files[b->count++].text = text_dup(text);
 }
 
+/* The recording is an anonymous file that stays open until exit; children open it through /proc. */
+void doctor_bundle_begin(void)
+{
+    int fd = memfd_create("divvy-recording", MFD_CLOEXEC);
+    auto_free char *self = realpath("/proc/self", NULL);
+    auto_free char *path = fd >= 0 && self ? text_fmt("%s/fd/%d", self, fd) : NULL;
+    if (!path || access(path, W_OK) < 0 || setenv(RECORD_VARIABLE, path, 1) < 0)
+        verb_note("cannot record driver calls for the bundle: %s", strerror(errno));
+}
+
+static void pack_recording(struct text *tar, int64_t now_s)
+{
+    const char *path = getenv(RECORD_VARIABLE);
+    auto_free char *calls = NULL;
+    if (!path || file_read(AT_FDCWD, path, RECORD_BYTES_MAX, &calls, NULL, NULL) < 0)
+        return;
+    auto_free char *all = text_fmt("{\"recording\":1,\"memory_bytes\":%" PRIu64 "}\n%s",
+                                   host_total_memory_bytes(), calls);
+    tar_add(tar, FOLDER "calls.jsonl", all, strlen(all), now_s);
+}
+
+static void add_host(struct bundle *b, const struct facts *f)
+{
+    AUTO(text) struct text t = TEXT_INIT;
+    host_describe(f, &t);
+    add_file(b, "host.txt", t.buf);
+}
+
 static void pack(struct bundle *b, struct text *tar)
 {
     int64_t now_s = clock_now().wall_us / CLOCK_SECOND;
@@ -125,6 +157,7 @@ static void pack(struct bundle *b, struct text *tar)
         tar_add(tar, path, masked.buf, masked.len, now_s);
         free(b->files[i].text);
     }
+    pack_recording(tar, now_s);
     tar_end(tar);
     masks_done(&b->masks);
 }
@@ -263,6 +296,7 @@ int doctor_bundle(const struct session *s, const char *path, const struct facts 
     learn_names(s, f, &b.masks);
     add_json(&b, "findings.json", findings_json(found));
     add_machine(&b, f);
+    add_host(&b, f);
     add_json(&b, "driver.json", inventory_to_json(&f->inv));
     add_managed(&b, f);
     add_config(s, &b);

@@ -6,10 +6,13 @@
 #include "cli/cards.h"
 #include "cli/interrupt.h"
 #include "cli/table.h"
+#include "cli/verify_record.h"
 #include "cli/verify_return.h"
 #include "cli/verify_round.h"
 
 #define AGAIN_S 2
+
+enum { KEY_RECORD = 0x200, KEY_ROOT_ABBREVIATION };
 
 static const char doc[] =
     "Proves on this machine what the manual promises about a job's GPU.\vIt runs jobs of a few "
@@ -24,13 +27,21 @@ static const struct argp_option options[] = {
       "for a new kind of card or a new driver: cut an idle card into slices, use all of them at "
       "once, and clear it again (operators); without CARD, one of each kind that is new here",
       1 },
-    { "yes", 'y', NULL, 0, "--first: do not ask", 1 },
+    { "record", KEY_RECORD, "FILE", 0,
+      "create each MIG profile once on an idle GPU, and write a bundle with the driver's responses "
+      "(root); without CARD, on one GPU of each model",
+      1 },
+    { "r", KEY_ROOT_ABBREVIATION, "DIR", OPTION_HIDDEN, NULL,
+      1 }, /* released as short for --root */
+    { "yes", 'y', NULL, 0, "--first, --record: do not ask", 1 },
     { 0 },
 };
 
 struct verify_call {
+    struct session *session;
     bool wait, yes, first;
-    const char *card; /* for `first`; NULL: those that are new here */
+    const char *record; /* the bundle to write, or NULL */
+    const char *card;   /* for `first`; NULL: those that are new here */
 };
 
 static error_t parse(int key, char *arg, struct argp_state *state)
@@ -45,6 +56,13 @@ static error_t parse(int key, char *arg, struct argp_state *state)
         return 0;
     case 'y':
         c->yes = true;
+        return 0;
+    case KEY_RECORD:
+        c->record = arg;
+        return 0;
+    case KEY_ROOT_ABBREVIATION:
+        free(c->session->root);
+        c->session->root = text_dup(arg);
         return 0;
     case ARGP_KEY_ARG:
         if (c->card)
@@ -217,15 +235,21 @@ static int try_new(const struct session *s, struct client *c, const struct verif
 
 int verb_verify(struct session *s, int argc, char **argv)
 {
-    struct verify_call call = { .wait = false };
+    struct verify_call call = { .session = s };
     struct verb_words words = { .options = options, .parser = parse, .args = "[CARD]", .doc = doc };
     int status = STATUS_OK;
-    uint32_t gpu = 0;
+    uint32_t gpu = VERIFY_ALL;
     verb_parse(s, &words, argc, argv, &call);
-    if (call.card && !call.first)
-        return verb_usage(s, "a card goes with --first; else all that are idle are tried");
+    if (call.record && (call.first || call.wait))
+        return verb_usage(s, "--record cannot be combined with --first or --wait");
+    if (call.card && !call.first && !call.record)
+        return verb_usage(s,
+                          "a card goes with --first or --record; else all that are idle are tried");
     if (call.card && !cards_parse(s, call.card, &gpu))
         return STATUS_USAGE;
+    if (call.record)
+        return verify_record(
+            s, &(struct record_request){ call.record, gpu, call.yes ? NULL : said_yes });
     AUTO_PTR(client_close) struct client *c = verb_connect(s, &status);
     if (!c)
         return status;

@@ -42,6 +42,10 @@ static const struct member *const layouts[RECORD_TYPES] = {
     [RECORD_OUT_CI_PROFILE] = LAYOUT(CI_PROFILE(nvmlComputeInstanceProfileInfo_t)),
     [RECORD_OUT_GI_INFO] = LAYOUT(INSTANCE(nvmlGpuInstanceInfo_t)),
     [RECORD_OUT_CI_INFO] = LAYOUT(INSTANCE(nvmlComputeInstanceInfo_t)),
+    [RECORD_OUT_ATTRIBUTES] =
+        LAYOUT(PAIR(nvmlDeviceAttributes_t, gpuInstanceSliceCount, computeInstanceSliceCount),
+               PAIR(nvmlDeviceAttributes_t, multiprocessorCount, memorySizeMB),
+               PAIR(nvmlDeviceAttributes_t, sharedDecoderCount, sharedOfaCount)),
     [RECORD_OUT_GPM_SUPPORT] = LAYOUT(M(nvmlGpmSupport_t, isSupportedDevice)),
     [RECORD_OUT_FABRIC] = LAYOUT(PAIR(nvmlGpuFabricInfo_t, state, status)),
     [RECORD_OUT_FABRIC_V] = LAYOUT(PAIR(nvmlGpuFabricInfoV_t, state, status)),

@@ -38,6 +38,7 @@ enum record_type {
     RECORD_OUT_CI_PROFILE,
     RECORD_OUT_GI_INFO,
     RECORD_OUT_CI_INFO,
+    RECORD_OUT_ATTRIBUTES,
     RECORD_OUT_GPM_SUPPORT,
     RECORD_OUT_FABRIC,
     RECORD_OUT_FABRIC_V,
@@ -75,6 +76,7 @@ enum record_type {
     nvmlComputeInstanceProfileInfo_t *: RECORD_OUT_CI_PROFILE,     \
     nvmlGpuInstanceInfo_t *: RECORD_OUT_GI_INFO,                   \
     nvmlComputeInstanceInfo_t *: RECORD_OUT_CI_INFO,               \
+    nvmlDeviceAttributes_t *: RECORD_OUT_ATTRIBUTES,               \
     nvmlGpmSupport_t *: RECORD_OUT_GPM_SUPPORT,                    \
     nvmlGpuFabricInfo_t *: RECORD_OUT_FABRIC,                      \
     nvmlGpuFabricInfoV_t *: RECORD_OUT_FABRIC_V,                   \

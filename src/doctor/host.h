@@ -1,0 +1,16 @@
+/*
+ * host.h - the driver's surroundings, for a support bundle. Only reads; /dev, /proc/devices and
+ * /proc/meminfo are looked up under DIVVY_DRIVER_ROOT.
+ */
+#ifndef DIVVY_DOCTOR_HOST_H
+#define DIVVY_DOCTOR_HOST_H
+
+#include "doctor/facts.h"
+
+/* Appends the architecture, container status, capabilities, device nodes and /proc/devices. */
+void host_describe(const struct facts *f, struct text *ret);
+
+/* MemTotal; 0 if it cannot be read. */
+uint64_t host_total_memory_bytes(void);
+
+#endif
