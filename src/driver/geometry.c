@@ -260,6 +260,8 @@ const struct board *driver_board(struct driver *d, nvmlDevice_t dev, struct know
             borrow_profiles(d, k, b);
     }
     k->boards[mig_on] = b;
+    if (mig_on && k->boards[0] && !k->boards[0]->profile_count)
+        borrow_profiles(d, k, k->boards[0]);
     return b;
 }
 

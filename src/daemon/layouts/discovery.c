@@ -8,6 +8,8 @@
 #include "base/log.h"
 
 #define HOPPER_CC_MAJOR 9
+#define DISCOVERIES_MAX                                                                            \
+    8 /* per GPU: a driver process that keeps restarting must not cause a loop */
 
 static bool is_idle(const struct inventory_card *c)
 {
@@ -43,13 +45,15 @@ void discovery_plan(struct daemon *d, struct plan *ret)
     for (size_t i = 0; i < inv->card_count && !ret->count; i++) {
         struct inventory_card *c = &inv->cards[i];
         struct keep *k = keeps_of(d, c->card.uuid);
-        bool tried = k->discovering && k->discovery_mode == c->mode;
+        bool tried =
+            (k->discovering && k->discovery_mode == c->mode) || k->discoveries == DISCOVERIES_MAX;
         if (k->discovering && c->card.board.profile_count) {
             k->discovering = false;
             if (c->mode == MODE_AUTO)
                 (void)plan_mode(d, c, MODE_WHOLE, ret); /* MIG stays on if a job came first */
         } else if (!tried && needs_discovery(c) && plan_mode(d, c, MODE_SLICES, ret)) {
             k->discovering = true;
+            k->discoveries++;
             k->discovery_mode = c->mode;
             log_line(LOG_NOTE, "gpu%u: enabling MIG to query its profiles", c->card.ordinal);
         }

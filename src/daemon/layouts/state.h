@@ -43,6 +43,7 @@ struct keep {
 
     bool discovering;              /* enabling MIG was tried, to query its profiles */
     enum card_mode discovery_mode; /* its mode then; another mode gets another try */
+    unsigned discoveries;
 };
 
 struct layouts {
