@@ -16,12 +16,12 @@ static const struct field_choice activations[] = { { "gpu_reset", MIG_BY_RESET }
                                                    { NULL } };
 
 /* NVML_DEVICE_ARCH_* */
-static const struct field_choice archs[] = { { "volta", 5 }, { "turing", 6 }, { "ampere", 7 },
-                                             { "ada", 8 },   { "hopper", 9 }, { "blackwell", 10 },
-                                             { NULL } };
+const struct field_choice board_archs[] = { { "volta", 5 }, { "turing", 6 }, { "ampere", 7 },
+                                            { "ada", 8 },   { "hopper", 9 }, { "blackwell", 10 },
+                                            { NULL } };
 
 /* NVML_BRAND_* */
-static const struct field_choice brands[] = {
+const struct field_choice board_brands[] = {
     { "tesla", 2 }, { "geforce", 5 }, { "nvidia_rtx", 13 }, { "nvidia", 14 }, { NULL }
 };
 
@@ -356,13 +356,14 @@ static const struct field board_fields[] = {
       .required = true },
     { "pci_device", read_pci, offsetof(struct board, pci_device_id), .required = true },
     { "also", read_also, 0 },
-    { "arch", field_choice_word, offsetof(struct board, arch), .choices = archs, .required = true },
+    { "arch", field_choice_word, offsetof(struct board, arch), .choices = board_archs,
+      .required = true },
     { "compute_capability", read_cc, 0, .required = true },
     { "memory_mib", field_mib, offsetof(struct board, mem_bytes), .min = 1, .required = true },
     { "sms", field_u32, offsetof(struct board, sms), .min = 1, .max = 10000, .required = true },
     { "power_w", field_map, 0, .sub = power_fields, .required = true },
     { "engines", field_map, 0, .sub = engine_fields, .required = true },
-    { "brand", field_choice_word, offsetof(struct board, brand), .choices = brands },
+    { "brand", field_choice_word, offsetof(struct board, brand), .choices = board_brands },
     { "reserved_mib", field_mib, offsetof(struct board, reserved_bytes) },
     { "cores_per_sm", field_u32, offsetof(struct board, cores_per_sm), .max = 1024 },
     { "clock_mhz", field_map, 0, .sub = clock_fields },

@@ -19,6 +19,9 @@
 #include "config/field.h"
 #include "model/board.h"
 
+/* The words of `arch` and `brand`. */
+extern const struct field_choice board_archs[], board_brands[];
+
 /*
  * Reads and checks one file: units, starts and orders lie within the card,
  * ids and names are single, compute instances fit. `ret` is written only on

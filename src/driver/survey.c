@@ -26,6 +26,7 @@ struct surveying {
 
 static void surveying_done(struct surveying *w)
 {
+    record_line(json_pack("{s:s}", "phase", ""));
     snapshot_done(&w->snapshot);
 }
 

@@ -18,11 +18,13 @@ struct verb {
 enum option_key {
     OPT_DIR = 'd',
     OPT_JSON = 'j',
+    OPT_OUTPUT = 'o',
     OPT_DRIVER = 0x100,
     OPT_SEED,
     OPT_OWNER,
     OPT_SERVER,
     OPT_WITH,
+    OPT_BUNDLE,
     OPT_FORCE,
     OPT_KILL,
 };
@@ -46,6 +48,12 @@ enum option_key {
 static const struct argp_option plain_options[] = { DIR_OPTION, HELP_LETTER, { 0 } };
 static const struct argp_option json_options[] = { DIR_OPTION, JSON_OPTION, HELP_LETTER, { 0 } };
 static const struct argp_option boards_options[] = { JSON_OPTION, HELP_LETTER, { 0 } };
+static const struct argp_option board_options[] = {
+    { "output", OPT_OUTPUT, "DIR", 0, "where to write the files (default: here)", 0 },
+    HELP_LETTER,
+    { 0 }
+};
+static const struct argp_option conform_options[] = { HELP_LETTER, { 0 } };
 static const struct argp_option up_options[] = {
     DIR_OPTION,
     { "driver", OPT_DRIVER, "VERSION", 0,
@@ -55,6 +63,7 @@ static const struct argp_option up_options[] = {
     { "se", OPT_SEED, "N", OPTION_HIDDEN, NULL, 0 },
     { "server", OPT_SERVER, "NAME", 0,
       "a reference server instead of boards: hgx, lab, rented or unified", 0 },
+    { "bundle", OPT_BUNDLE, "FILE", 0, "the machine of a support bundle instead of boards", 0 },
     { "with", OPT_WITH, "LIST", 0, "host features, separated by commas: drm, wsl2, minor:N", 0 },
     { "owner", OPT_OWNER, "USER", 0, "who may change the machine (default: you)", 0 },
     HELP_LETTER,
@@ -73,13 +82,19 @@ static const struct argp_option reboot_options[] = {
 };
 
 static const struct verb verbs[] = {
-    { "up", command_up, up_options, "BOARD[:N]...",
+    { "up", command_up_or_restore, up_options, "BOARD[:N]...",
       "Make a machine with these cards, in PCI order.\v"
       "divvy-sim boards lists the boards. Exits with 1 when one is up there already." },
     { "down", command_down, down_options, "", "Take the machine down and remove its files." },
     { "status", command_status, json_options, "",
       "Show cards, slices, processes and faults of the machine." },
     { "boards", command_boards, boards_options, "", "List the boards that can be simulated." },
+    { "board", command_board, board_options, "BUNDLE",
+      "Write board files for the GPUs of a recorded machine.\v"
+      "BUNDLE comes from divvy doctor --bundle or divvy verify --record." },
+    { "conform", command_conform, conform_options, "BUNDLE",
+      "Print where the simulated driver differs from a recorded one.\v"
+      "Exits with 10 if there are differences." },
     { "env", command_env, plain_options, "",
       "Print the shell commands that point NVML and CUDA programs at the machine.\v"
       "Use it as: eval \"$(divvy-sim env)\"" },
@@ -153,6 +168,12 @@ static error_t take_option(int key, char *arg, struct argp_state *state)
     case OPT_SERVER:
         c->server = arg;
         return 0;
+    case OPT_BUNDLE:
+        c->bundle = arg;
+        return 0;
+    case OPT_OUTPUT:
+        c->output = arg;
+        return 0;
     case OPT_WITH:
         c->with = arg;
         return 0;
@@ -217,11 +238,12 @@ static int run(const struct verb *v, int argc, char **argv)
         fprintf(stderr, "divvy-sim %s: unexpected argument '%.64s'\n", v->name, c.words[0]);
         return 2;
     }
-    if (v->run(&c, &e) < 0) {
+    int rc = v->run(&c, &e);
+    if (rc < 0) {
         fprintf(stderr, "divvy-sim: %s\n", e.text);
         return 1;
     }
-    return 0;
+    return rc == COMMAND_DIFFERENT ? rc : 0;
 }
 
 int main(int argc, char **argv)

@@ -14,6 +14,9 @@
 #include "sim/process.h"
 
 #define COMMAND_WORDS_MAX 64
+#define COMMAND_DIFFERENT 10 /* returned by conform, and its exit status */
+
+struct recording;
 
 struct call {
     const char *dir;    /* --dir, else NULL */
@@ -21,7 +24,11 @@ struct call {
     const char *owner;  /* --owner, else NULL */
     const char *server; /* --server, else NULL */
     const char *with;   /* --with, else NULL */
+    const char *bundle; /* --bundle, else NULL */
+    const char *output; /* --output, else NULL */
     uint64_t seed;
+    const struct recording *recording; /* up: the state to restore, else NULL */
+    bool quiet;                        /* up: print nothing */
     bool json;
     bool force;
     bool kill;
@@ -30,6 +37,10 @@ struct call {
 };
 
 int command_up(const struct call *c, struct err *e);
+/* As command_up; with --bundle, the machine is the recorded one. */
+int command_up_or_restore(const struct call *c, struct err *e);
+int command_board(const struct call *c, struct err *e);
+int command_conform(const struct call *c, struct err *e);
 int command_down(const struct call *c, struct err *e);
 int command_status(const struct call *c, struct err *e);
 int command_boards(const struct call *c, struct err *e);

@@ -11,6 +11,7 @@
 #include "base/text.h"
 #include "config/nearest.h"
 #include "sim/command.h"
+#include "sim/recorded/restore.h"
 #include "sim/root.h"
 #include "sim/server.h"
 
@@ -99,7 +100,7 @@ struct order {
 /* Without --driver the machine gets the oldest that all its boards work with, from the default up. */
 static int check_driver(struct order *o, const struct call *c, const struct board *b, struct err *e)
 {
-    if (!b->min_driver[0] || !is_older(o->driver, b->min_driver))
+    if (c->recording || !b->min_driver[0] || !is_older(o->driver, b->min_driver))
         return 0;
     if (c->driver)
         return err_set(e, -EINVAL, "driver %s does not know %s; it needs %s or newer", c->driver,
@@ -268,6 +269,16 @@ static int apply_server(struct machine *m, const struct sim_server *server, stru
     return rc < 0 ? rc : machine_edit_commit(&edit);
 }
 
+static int apply_recording(struct machine *m, const struct recording *r, struct err *e)
+{
+    AUTO(machine_edit) struct machine_edit edit = MACHINE_EDIT_INIT;
+    int rc = machine_edit_begin(m, &edit, e);
+    if (rc < 0)
+        return rc;
+    recording_restore(r, machine_boards(m), edit.state);
+    return machine_edit_commit(&edit);
+}
+
 static int finish(const char *dir, const struct order *o, const struct call *c, uid_t uid,
                   gid_t gid, struct err *e)
 {
@@ -275,6 +286,8 @@ static int finish(const char *dir, const struct order *o, const struct call *c, 
     int rc = machine_open(dir, &m, e);
     if (rc >= 0 && o->server)
         rc = apply_server(m, o->server, e);
+    if (rc >= 0 && c->recording)
+        rc = apply_recording(m, c->recording, e);
     if (rc >= 0)
         rc = sim_root_make(m, e);
     if (rc >= 0 && c->owner)
@@ -324,7 +337,8 @@ int command_up(const struct call *c, struct err *e)
         (void)clear_away(dir, NULL); /* the first error is the one to tell */
         return rc;
     }
-    print_up(dir, o);
+    if (!c->quiet)
+        print_up(dir, o);
     return 0;
 }
 

@@ -12,6 +12,8 @@ sim_machine_dep = declare_dependency(link_with: sim_machine, include_directories
 sim_libdir = get_option('prefix') / get_option('libdir') / 'divvy' / 'sim'
 sim_command = static_library('sim_command',
   'command_answer.c', 'command_board.c', 'command_change.c', 'command_status.c', 'command_up.c',
+  'command_bundle.c', 'recorded/archive.c', 'recorded/boards.c', 'recorded/compare.c',
+  'recorded/model.c', 'recorded/model_format.c', 'recorded/recording.c', 'recorded/restore.c',
   'kernel_log.c', 'server.c',
   include_directories: src_inc, c_args: '-DDIVVY_SIM_LIBDIR="@0@"'.format(sim_libdir),
   dependencies: [sim_machine_dep, config_dep, jansson_dep])

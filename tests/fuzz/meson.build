@@ -14,6 +14,7 @@ fuzz_targets = {
   'request': model_dep,
   'yaml': config_dep,
   'board': config_dep,
+  'recording': sim_command_dep,
   'script': config_dep,
   'layout': [config_dep, plan_dep],
   'mig_files': [config_dep, plan_dep],

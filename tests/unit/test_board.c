@@ -123,9 +123,23 @@ static void parts_side_by_side_are_at_most_a_card(void **state)
     }
 }
 
+static void the_largest_compute_profile_that_fits_is_chosen(void **state)
+{
+    (void)state;
+    struct profile p = { .slices = 1, .sms = 26, .ci_count = 2 };
+    p.cis[0] = (struct ci_profile){ .id = 0, .slices = 1, .sms = 16 };
+    p.cis[1] = (struct ci_profile){ .id = 7, .slices = 1, .sms = 26 };
+    assert_int_equal(profile_full_ci(&p)->id, 7);
+    p.sms = 16;
+    assert_int_equal(profile_full_ci(&p)->id, 0);
+    p.cis[1].sms = 16;
+    assert_int_equal(profile_full_ci(&p)->id, 0);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(the_largest_compute_profile_that_fits_is_chosen),
         cmocka_unit_test(profiles_are_found_by_id_and_by_name),
         cmocka_unit_test(only_another_spelling_is_the_same_name),
         cmocka_unit_test(the_full_compute_instance_has_all_slices),

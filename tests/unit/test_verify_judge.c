@@ -72,6 +72,30 @@ static void a_good_report_proves_all(void **state)
     assert_string_equal(t.buf, "gpu0/1g.10gb@0");
 }
 
+static void a_share_is_judged_by_its_enforcement(void **state)
+{
+    const struct {
+        bool enforced, refused;
+        json_int_t taken_mib;
+        enum verify_result result;
+    } cases[] = {
+        { true, true, 1600, VERIFY_PROVED },
+        { true, false, 3072, VERIFY_BROKEN },
+        { true, false, 256, VERIFY_NOT_PROVED },
+        { false, true, 1600, VERIFY_NOT_PROVED },
+    };
+    for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
+        auto_json json_t *report =
+            json_pack("{s:[], s:[], s:b, s:I}", "devices", "nodes", "refused", cases[i].refused,
+                      "taken_bytes", cases[i].taken_mib << 20);
+        forget(state);
+        verify_judge_share(1, cases[i].enforced, report, &all[VERIFY_NO_MORE]);
+        assert_int_equal(all[VERIFY_NO_MORE].result, cases[i].result);
+    }
+    judge("{" GOOD NODES "}"); /* another GPU does not outweigh an unenforced one */
+    assert_int_equal(all[VERIFY_NO_MORE].result, VERIFY_NOT_PROVED);
+}
+
 static void a_neighbour_in_sight_breaks_sight_alone(void **state)
 {
     (void)state;
@@ -175,6 +199,7 @@ static void the_next_job_has_to_wait_for_the_card(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test_teardown(a_share_is_judged_by_its_enforcement, forget),
         cmocka_unit_test_teardown(a_good_report_proves_all, forget),
         cmocka_unit_test_teardown(a_neighbour_in_sight_breaks_sight_alone, forget),
         cmocka_unit_test_teardown(half_of_the_memory_breaks_memory_alone, forget),

@@ -1,0 +1,36 @@
+/*
+ * boards.h - the board files of all GPUs of a recording. Equal GPUs share one file.
+ */
+#ifndef DIVVY_SIM_RECORDED_BOARDS_H
+#define DIVVY_SIM_RECORDED_BOARDS_H
+
+#include "model/board.h"
+#include "sim/recorded/recording.h"
+#include "sim/state.h"
+
+struct recorded_board {
+    char key[BOARD_KEY_SIZE];   /* "rec-h100-80gb-hbm3"; safe as a file name and in a shell */
+    char known[BOARD_KEY_SIZE]; /* the model's existing board file, or "" */
+    char *body;                 /* the file after its `board:` line */
+    bool lacks_profiles;        /* it supports MIG, but no profile is recorded or known */
+};
+
+struct recorded_boards {
+    struct recorded_board gpus[SIM_CARDS_MAX];
+    uint32_t count;
+};
+
+/*
+ * Reads the existing board files. `ret` starts zeroed and is ended by recorded_boards_done, also
+ * after a failure. -EINVAL: the recorded values describe no GPU that can be simulated.
+ */
+int recorded_boards_derive(const struct recording *r, struct recorded_boards *ret, struct err *e);
+void recorded_boards_done(struct recorded_boards *b);
+
+/* The whole file. The caller frees it. */
+char *recorded_board_text(const struct recorded_board *b);
+
+/* Creates `dir` and the files. -EEXIST, with nothing written, if one exists with other content. */
+int recorded_boards_write(const struct recorded_boards *b, const char *dir, struct err *e);
+
+#endif

@@ -1,0 +1,18 @@
+/*
+ * restore.h - the recorded state that belongs to a machine and not to a GPU model: PCI addresses,
+ * minor numbers, MIG modes, slices, compute modes, NVSwitch, health flags and host PIDs. Pure.
+ */
+#ifndef DIVVY_SIM_RECORDED_RESTORE_H
+#define DIVVY_SIM_RECORDED_RESTORE_H
+
+#include "sim/recorded/recording.h"
+#include "sim/state.h"
+
+/*
+ * `st` is a new machine with one GPU for each recorded one. State that the simulator cannot
+ * represent is left out; a comparison (compare.h) shows it.
+ */
+void recording_restore(const struct recording *r, const struct sim_board *boards,
+                       struct sim_state *st);
+
+#endif

@@ -1,0 +1,43 @@
+/* Bundles and recordings: whatever is accepted becomes a machine, and equals itself. */
+#include <assert.h>
+
+#include "fuzz.h"
+#include "sim/command.h"
+#include "sim/recorded/compare.h"
+#include "sim/recorded/model.h"
+#include "sim/recorded/restore.h"
+
+static void simulate(const struct recording *r)
+{
+    struct err e = ERR_INIT;
+    auto_free struct recorded_model *m = mem_new(sizeof *m);
+    auto_free struct sim_board *board = mem_new(sizeof *board);
+    auto_free struct sim_state *state = mem_new(sizeof *state);
+    AUTO(text) struct text file = TEXT_INIT;
+    recorded_model_derive(r, 0, NULL, m);
+    text_add(&file, "board: fuzz\n");
+    recorded_model_format(m, &file);
+    recorded_answers_format(r, 0, m, &file);
+    if (board_parse("fuzz.yaml", file.buf, file.len, &m->board, &e) < 0 ||
+        command_compile_board(&m->board, board, &e) < 0)
+        return;
+    state->card_count = r->gpu_count;
+    recording_restore(r, board, state);
+    for (uint32_t i = 0; i < state->card_count; i++)
+        assert(state->cards[i].minor < SIM_CARDS_MAX);
+}
+
+int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
+{
+    struct err e = ERR_INIT;
+    AUTO(recording) struct recording r = RECORDING_INIT;
+    AUTO(text) struct text report = TEXT_INIT;
+    if (recording_parse((const char *)data, size, &r, &e) < 0) {
+        assert(e.text[0]);
+        return 0;
+    }
+    simulate(&r);
+    size_t differences = recording_compare(&r, &r, &report);
+    assert(differences == 0);
+    return 0;
+}
