@@ -10,6 +10,6 @@ if slurm_found
   endif
   # Missing prototypes: the names of its hooks are Slurm's, and no header has them.
   shared_module('slice', 'slice.c', name_prefix: '', c_args: ['-Wno-missing-prototypes', '-Wno-conversion'],
-    include_directories: include_directories('../../src/libdivvy'), dependencies: libdivvy_dep,
+    include_directories: include_directories('../../src/libdivvy'), dependencies: [libdivvy_dep, dependency('threads')],
     install: true, install_dir: get_option('libexecdir') / 'divvy' / 'slurm' / release)
 endif

@@ -96,6 +96,7 @@ int slurm_conf(const struct session *s, const struct slurm_call *c)
     int status = cards_now(s, &inv);
     if (status != STATUS_OK)
         return status;
+    counts.constant = true;
     slurm_count(&inv, &counts);
     if (!has_card(&inv)) {
         err_set(&e, -ENOENT, "no card is in pool slurm; give it one: divvy pool gpu0 slurm");

@@ -159,6 +159,16 @@ static bool has_plugin(const struct slurm_site *s)
     return false;
 }
 
+bool slurm_jobs_wait(const struct slurm_site *s)
+{
+    for (size_t i = 0; i < s->plugstack.count; i++) {
+        const struct slurm_line *line = &s->plugstack.lines[i];
+        if (line->count > 1 && slurm_is_plugin(line->words[1].value))
+            return text_same(slurm_value(line, "busy"), "wait");
+    }
+    return false;
+}
+
 int slurm_check(const struct slurm_site *s, struct findings *ret, struct err *e)
 {
     struct look l = { .site = s, .node = slurm_node_line(s), .ret = ret };

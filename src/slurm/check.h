@@ -41,6 +41,12 @@ void slurm_site_done(struct slurm_site *s);
 /* The line of slurm.conf that has this node and its Gres=; NULL: none. */
 const struct slurm_line *slurm_node_line(const struct slurm_site *s);
 
+/* Does Divvy's plugin have busy=wait in plugstack.conf? */
+bool slurm_jobs_wait(const struct slurm_site *s);
+
+/* Is there a placeholder node that is always down and lists the possible slices? */
+bool slurm_has_could_be(const struct slurm_site *s);
+
 /* -ENOENT: slurm.conf has no line for this node, so nothing can be said of it. */
 int slurm_check(const struct slurm_site *s, struct findings *ret, struct err *e);
 

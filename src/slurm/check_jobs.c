@@ -155,13 +155,13 @@ static void plugin_can_take_the_node(const struct look *l)
     }
 }
 
-/* Is there a node that is always down and says what could be cut? */
-static bool has_could_be(const struct look *l)
+bool slurm_has_could_be(const struct slurm_site *s)
 {
-    for (size_t i = 0; i < l->site->conf.count; i++) {
-        const struct slurm_line *line = &l->site->conf.lines[i];
+    const struct slurm_line *own = slurm_node_line(s);
+    for (size_t i = 0; i < s->conf.count; i++) {
+        const struct slurm_line *line = &s->conf.lines[i];
         const char *gres = slurm_value(line, "Gres"), *state = slurm_value(line, "State");
-        if (line != l->node && gres && state && slurm_value(line, "NodeName") &&
+        if (line != own && gres && state && slurm_value(line, "NodeName") &&
             strncasecmp(state, "DOWN", 4) == 0 && slurm_gres_sum(gres, "mig", NULL))
             return true;
     }
@@ -172,7 +172,7 @@ static void slices_cannot_be_waited_for(const struct look *l)
 {
     if (!l->plugin || !slurm_gres_sum(l->has, "mig", NULL))
         return;
-    if (!has_could_be(l))
+    if (!slurm_has_could_be(l->site))
         slurm_found(
             l, SEVERITY_NOTE, "no_could_be", CONF, NULL,
             text_dup("a slice that is not cut now is refused, or waited for in vain: Slurm has "

@@ -31,10 +31,28 @@ static bool is_whole(const struct inventory_card *c)
     return !card_mode_cuts(c->mode) || !c->card.mig_capable;
 }
 
+static bool is_healthy(const struct inventory_card *c)
+{
+    return c->card.health == CARD_OK && !c->quarantined && health_takes_jobs(c->health.state);
+}
+
 static bool works(const struct inventory_card *c)
 {
-    return c->card.health == CARD_OK && !c->quarantined && health_takes_jobs(c->health.state) &&
-           !c->reserved[0];
+    return is_healthy(c) && !c->reserved[0];
+}
+
+void slurm_add_unhealthy(struct text *t, const struct inventory *inv)
+{
+    for (size_t i = 0; i < inv->card_count; i++) {
+        const struct inventory_card *c = &inv->cards[i];
+        if (c->pool == POOL_SLURM && is_whole(c) && !is_healthy(c))
+            text_addf(t, "%sgpu%u", t->len ? "," : "", c->card.ordinal);
+    }
+}
+
+static bool counts_as_free(const struct holder *h, bool constant)
+{
+    return h->kind == HOLDER_NOBODY || (constant && h->kind == HOLDER_LEASE);
 }
 
 static void count_whole(const struct inventory_card *c, struct slurm_counts *ret)
@@ -43,17 +61,17 @@ static void count_whole(const struct inventory_card *c, struct slurm_counts *ret
     slurm_add_type(&type, &c->card.board);
     struct slurm_count_row *row = row_of(ret, type.buf);
     row->max++;
-    row->now++; /* Slurm cannot take one of several away: who gets a sick one is requeued */
+    row->now++; /* Slurm cannot take one of several away: see slurm_add_unhealthy */
 }
 
 /* Idle slices are room, unless they are sick: then nobody gets what they lie on. */
-static struct occupancy held(const struct inventory_card *c)
+static struct occupancy held(const struct inventory_card *c, bool constant)
 {
     struct occupancy o = { .units = 0 };
     for (size_t i = 0; i < c->card.slice_count; i++) {
         const struct slice *s = &c->card.slices[i];
         const struct profile *p = board_profile_by_id(&c->card.board, s->profile_id);
-        bool free = c->slices[i].holder.kind == HOLDER_NOBODY &&
+        bool free = counts_as_free(&c->slices[i].holder, constant) &&
                     health_takes_jobs(c->slices[i].health.state);
         if (free || (i && c->card.slices[i - 1].gi == s->gi))
             continue;
@@ -106,9 +124,9 @@ static uint32_t would_fit(struct occupancy o, const struct board *b, const struc
 static void count_cut(const struct inventory_card *c, struct slurm_counts *ret)
 {
     const struct board *b = &c->card.board;
-    struct occupancy o = held(c);
+    struct occupancy o = held(c, ret->constant);
     bool ours = c->pool == POOL_SLURM;
-    bool open = ours && works(c) && c->holder.kind == HOLDER_NOBODY;
+    bool open = ours && works(c) && counts_as_free(&c->holder, ret->constant);
     ret->units_total += b->units;
     ret->units_max += ours ? b->units : 0;
     ret->units += units_of(c);
@@ -120,7 +138,8 @@ static void count_cut(const struct inventory_card *c, struct slurm_counts *ret)
         row->units = p->units;
         row->total += p->max;
         row->max += ours ? p->max : 0;
-        row->now += (ours ? in_use(c, p) : 0) + (open ? would_fit(o, b, p) : 0);
+        row->now +=
+            (ours && !(open && ret->constant) ? in_use(c, p) : 0) + (open ? would_fit(o, b, p) : 0);
     }
 }
 

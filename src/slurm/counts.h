@@ -1,11 +1,12 @@
 /*
  * counts.h - what Slurm may hand out of this node's cards, as it counts it.
  *
- * Slurm decides whose job starts by counts, and Divvy cuts for it. So each profile counts the
- * slices of it that are in use, and those that could be cut now, idle ones being room. They
- * overlap: a card that could give three of one or two of another counts both. Therefore each job
- * also asks for memory units (`unit`), of which there are as many as the cards have; else jobs
- * that start in the same moment would be given the same room.
+ * Each job asks for its profile and for memory units (`unit`). The profiles' counts overlap: a GPU
+ * that could give three of one or two of another counts both. The units prevent overbooking.
+ *
+ * With `constant`, a profile counts what would fit without Slurm's own jobs. Slurm can then plan
+ * ahead for a large slice, and a job whose units are fragmented waits on the node (busy=wait).
+ * Otherwise it counts the slices in use plus those that fit now.
  *
  * The sum of all counts never changes, since slurmctld would take the node out of service at the
  * next restart: `none` fills it up, also by what cards of other pools could give, so that a card may
@@ -32,6 +33,7 @@ struct slurm_count_row {
 };
 
 struct slurm_counts {
+    bool constant;                /* set by the caller, before slurm_count */
     struct slurm_count_row *rows; /* whole cards first, then profiles, in the boards' order */
     size_t count, alloc;
     uint32_t units, units_max, units_total; /* of cards that can be cut */
@@ -45,6 +47,9 @@ void slurm_counts_done(struct slurm_counts *c);
 
 /* Cards of pool slurm alone. Those in mode whole are Slurm's own GPUs, the others are cut. */
 void slurm_count(const struct inventory *inv, struct slurm_counts *ret);
+
+/* Adds the whole GPUs of pool slurm that must get no job: "gpu2,gpu5". */
+void slurm_add_unhealthy(struct text *t, const struct inventory *inv);
 
 /* The value of Gres= now; "" where no card could be Slurm's. */
 void slurm_add_gres(struct text *t, const struct slurm_counts *c);

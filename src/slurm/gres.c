@@ -74,6 +74,40 @@ bool slurm_gres_holds(const char *shown, const char *told)
     return true;
 }
 
+static bool is_divvys(const struct slurm_gres *g)
+{
+    return strcasecmp(g->name, "mig") == 0 || strcasecmp(g->name, "unit") == 0;
+}
+
+static void add_entry(struct text *t, const char *entry)
+{
+    entry += strspn(entry, ", ");
+    int len = (int)strcspn(entry, ",(");
+    if (len) /* scontrol shows an empty list as "(null)" */
+        text_addf(t, "%s%.*s", t->len ? "," : "", len, entry);
+}
+
+static void add_divvys(struct text *t, const char **counts)
+{
+    struct slurm_gres g;
+    for (const char *entry = *counts; slurm_gres_next(counts, &g); entry = *counts)
+        if (is_divvys(&g))
+            add_entry(t, entry);
+}
+
+char *slurm_gres_merge(const char *site, const char *counts)
+{
+    struct text t = TEXT_INIT;
+    struct slurm_gres g;
+    for (const char *entry = site; slurm_gres_next(&site, &g); entry = site)
+        if (is_divvys(&g))
+            add_divvys(&t, &counts); /* all of them, in place of the first */
+        else
+            add_entry(&t, entry);
+    add_divvys(&t, &counts);
+    return text_take(&t);
+}
+
 bool slurm_type_is_slice(const char *type)
 {
     for (const char *p = type; *p; p++) {

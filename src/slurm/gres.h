@@ -34,6 +34,12 @@ uint64_t slurm_gres_sum(const char *list, const char *name, const char *type);
 /* Does `shown` still have what was told? Whatever fills up to a constant total (`none`) is left out. */
 bool slurm_gres_holds(const char *shown, const char *told);
 
+/*
+ * The list `site` with its mig and unit entries, which are Divvy's, replaced by those of `counts`.
+ * Other entries keep their order and spelling, without scontrol's "(S:0-1)". Caller frees.
+ */
+char *slurm_gres_merge(const char *site, const char *counts);
+
 /* Does a type name a MIG profile: "1g.10gb", "a100_1g.10gb"? */
 bool slurm_type_is_slice(const char *type);
 

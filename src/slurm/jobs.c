@@ -1,5 +1,6 @@
 #include "slurm/jobs.h"
 
+#include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
 #include <strings.h>
@@ -8,6 +9,7 @@
 #include "base/text.h"
 
 #define SETTLED_US CLOCK_MINUTE /* until then a job may be on its way */
+#define UNCOUNTED_WAIT_US (10 * CLOCK_SECOND)
 
 void slurm_acts_done(struct slurm_acts *a)
 {
@@ -65,23 +67,57 @@ static bool has_ended(const char *state)
     return true;
 }
 
+uint64_t slurm_lease_job(json_t *lease)
+{
+    json_t *holder = json_object_get(lease, "holder");
+    const char *job = json_string_value(json_object_get(holder, "id"));
+    bool slurm = text_same(json_string_value(json_object_get(holder, "kind")), "slurm");
+    return slurm && job ? strtoull(job, NULL, 10) : 0;
+}
+
+char *slurm_job_name(const char *squeue, uint64_t job)
+{
+    auto_free char *id = text_fmt("%" PRIu64, job);
+    const char *line = find_line(squeue, id);
+    auto_free char *name = line ? field(line, 5) : NULL;
+    return name && name[0] && !strchr(name, '[') ? take_ptr(name) : take_ptr(id);
+}
+
+static bool is_waiting(json_t *lease)
+{
+    return text_same(json_string_value(json_object_get(lease, "state")), "waiting");
+}
+
+static int64_t minutes_due(int64_t waited_us)
+{
+    return waited_us < UNCOUNTED_WAIT_US ? 0 : (waited_us - UNCOUNTED_WAIT_US) / CLOCK_MINUTE + 1;
+}
+
+int64_t slurm_minutes_owed(json_t *lease, int64_t from_wall_us, int64_t to_wall_us)
+{
+    int64_t since = json_integer_value(json_object_get(lease, "since_wall_us"));
+    if (!is_waiting(lease) || json_is_true(json_object_get(lease, "used")) ||
+        !json_integer_value(json_object_get(lease, "expected_us")))
+        return 0;
+    return minutes_due(to_wall_us - since) - minutes_due(from_wall_us - since);
+}
+
 static void judge_lease(const char *squeue, json_t *lease, const char *node, int64_t now_wall_us,
                         struct slurm_acts *ret)
 {
-    json_t *holder = json_object_get(lease, "holder");
-    const char *kind = json_string_value(json_object_get(holder, "kind"));
-    const char *job = json_string_value(json_object_get(holder, "id"));
     int64_t since = json_integer_value(json_object_get(lease, "since_wall_us"));
-    uint64_t id = job ? strtoull(job, NULL, 10) : 0;
-    if (!text_same(kind, "slurm") || !id || now_wall_us - since < SETTLED_US)
+    uint64_t id = slurm_lease_job(lease);
+    auto_free char *job = text_fmt("%" PRIu64, id);
+    if (!id)
         return;
     const char *line = find_line(squeue, job);
     auto_free char *state = line ? field(line, 1) : NULL;
     auto_free char *host = line ? field(line, 4) : NULL;
-    if (!line || has_ended(state))
+    bool settled = now_wall_us - since >= SETTLED_US;
+    if (line ? has_ended(state) : settled)
         add(ret, SLURM_RETURN, id);
-    else if (strcmp(state, "RUNNING") == 0 && strcasecmp(host, node) == 0 &&
-             !json_is_true(json_object_get(lease, "used")))
+    else if (text_same(state, "RUNNING") && strcasecmp(host, node) == 0 && !is_waiting(lease) &&
+             settled && !json_is_true(json_object_get(lease, "used")))
         add(ret, SLURM_REQUEUE, id);
 }
 

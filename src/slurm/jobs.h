@@ -15,7 +15,7 @@
 #include <stdint.h>
 
 /* For squeue -o. */
-#define SLURM_JOBS_FORMAT "%A|%T|%r|%b|%B"
+#define SLURM_JOBS_FORMAT "%A|%T|%r|%b|%B|%i"
 
 enum slurm_act {
     SLURM_RETURN,  /* its job has ended: the lease is given back */
@@ -41,6 +41,18 @@ void slurm_acts_done(struct slurm_acts *a);
 
 /* "its lease is given back, since it has ended" */
 const char *slurm_act_word(enum slurm_act a);
+
+/* The ID of the Slurm job that holds a lease of GET /v1/leases; 0: it is not Slurm's. */
+uint64_t slurm_lease_job(json_t *lease);
+
+/* "40_2" for an array task, whose plain ID may mean the whole array to scontrol. Caller frees. */
+char *slurm_job_name(const char *squeue, uint64_t job);
+
+/*
+ * Minutes to add to the time limit of a job whose lease is queued, for its wait between the two
+ * times. Each minute is due ten seconds after it begins, so short waits change nothing.
+ */
+int64_t slurm_minutes_owed(json_t *lease, int64_t from_wall_us, int64_t to_wall_us);
 
 /*
  * `leases` as GET /v1/leases of the node has them. A job may have nodes on which it starts nothing,

@@ -7,11 +7,10 @@
 
 #include "base/cleanup.h"
 #include "slurm/gres.h"
+#include "slurm/job_submit.h"
 #include "slurm/lines.h"
 
 #define MADE "# made by divvy slurm conf\n"
-#define GRES_WITH_SLASH                                                                            \
-    2311u /* from this release on a plugin writes gres/mig, before it gres:mig */
 
 void slurm_files_done(struct slurm_file *files)
 {
@@ -70,46 +69,6 @@ static char *gres_file(const struct slurm_host *n, const struct inventory *inv)
     return text_take(&t);
 }
 
-/* Users write --slice or --gres=mig:…; what Slurm counts beside it is added here. */
-static char *submit_file(const struct slurm_host *n, const struct slurm_counts *c)
-{
-    struct text t = TEXT_INIT;
-    char sign = n->release >= GRES_WITH_SLASH ? '/' : ':';
-    text_add(&t,
-             "-- made by divvy slurm conf\n"
-             "-- Memory units of each profile: jobs that start in the same moment do not get the "
-             "same room.\nlocal units = {\n");
-    for (size_t i = 0; i < c->count; i++)
-        if (c->rows[i].units)
-            text_addf(&t, "  [\"%s\"] = %u,\n", c->rows[i].name, c->rows[i].units);
-    text_addf(
-        &t,
-        "}\nlocal option = \"_SLURM_SPANK_OPTION_slice_slice=\"\n\n"
-        "local function wanted(job)\n"
-        "  for i = 0, (job.spank_job_env_size or 0) - 1 do\n"
-        "    local line = job.spank_job_env[i] or \"\"\n"
-        "    if line:sub(1, #option) == option then return line:sub(#option + 1) end\n"
-        "  end\n"
-        "  return (job.tres_per_node or \"\"):match(\"mig:([^,;]+)\")\n"
-        "end\n\n"
-        "function slurm_job_submit(job, partitions, uid)\n"
-        "  local words = wanted(job)\n"
-        "  if not words then return slurm.SUCCESS end\n"
-        "  local profile, count = words:match(\"^([^:]+):?(%%d*)$\")\n"
-        "  count = tonumber(count) or 1\n"
-        "  if not units[profile] then\n"
-        "    slurm.log_user(\"there is no slice \" .. tostring(profile) .. \" here\")\n"
-        "    return slurm.ERROR\n"
-        "  end\n"
-        "  job.tres_per_node = string.format(\"gres%cmig:%%s:%%d,gres%cunit:mem:%%d\", profile, "
-        "count, count * units[profile])\n"
-        "  return slurm.SUCCESS\n"
-        "end\n\n"
-        "function slurm_job_modify(job, old, partitions, uid) return slurm.SUCCESS end\n",
-        sign, sign);
-    return text_take(&t);
-}
-
 void slurm_write_files(const struct slurm_host *n, const struct inventory *inv,
                        const struct slurm_counts *c, struct slurm_file *ret)
 {
@@ -125,10 +84,10 @@ void slurm_write_files(const struct slurm_host *n, const struct inventory *inv,
         ret[i++] = (struct slurm_file){
             "plugstack.conf",
             text_fmt(MADE "# Optional: a required plugin that fails would take the node out of "
-                          "service.\noptional %s refuse=requeue%s%s\n",
+                          "service.\noptional %s refuse=requeue%s%s busy=wait\n",
                      n->plugin, root ? " root=" : "", root ? root : "")
         };
-        ret[i++] = (struct slurm_file){ "job_submit.lua", submit_file(n, c) };
+        ret[i++] = (struct slurm_file){ "job_submit.lua", slurm_job_submit_script(n, c) };
     }
     ret[i] = (struct slurm_file){ .name = NULL };
 }
@@ -171,7 +130,7 @@ static const char *gres_of(const char *line, size_t len, const char *node)
         return NULL;
     for (const char *p = line; p + 5 < line + len; p++)
         if (strncasecmp(p, "Gres=", 5) == 0 && (p == line || strchr(" \t\r\n", p[-1])))
-            return p + 5;
+            return p + 5 + (p[5] == '"');
     return NULL;
 }
 
@@ -194,11 +153,15 @@ char *slurm_set_gres(const char *text, const char *node, const char *gres)
     for (const char *line = text; *line;) {
         size_t len = line_length(line);
         const char *value = gres_of(line, len, node);
-        size_t old = value ? strcspn(value, " \t\r\n\\") : 0;
-        if (value && old == strlen(gres) && strncmp(value, gres, old) == 0)
-            return NULL;
-        if (value)
-            return text_fmt("%.*s%s%s", (int)(value - text), text, gres, value + old);
+        if (value) {
+            size_t used = strcspn(value, " \t\r\n\\\"#");
+            auto_free char *old = text_fmt("%.*s", (int)used, value);
+            auto_free char *merged = slurm_gres_merge(old, gres);
+            bool continued = used && value[used - 1] == ',';
+            if (continued || strcmp(old, merged) == 0)
+                return NULL;
+            return text_fmt("%.*s%s%s", (int)(value - text), text, merged, value + used);
+        }
         line += len + (line[len] == '\n');
     }
     return NULL;

@@ -16,6 +16,7 @@ struct slurm_host {
     const char *plugin; /* path of slice.so */
     const char *root;   /* of a private Divvy; NULL: the machine's */
     uint32_t release;   /* 2205, 2411; 0: not known */
+    bool fixed_slices;  /* some node of the site has a type such as gpu:2g.20gb */
 };
 
 struct slurm_file {
@@ -33,8 +34,8 @@ void slurm_files_done(struct slurm_file *files);
 void slurm_add_conf_lines(struct text *t, const struct slurm_host *n, const struct slurm_counts *c);
 
 /*
- * The same text with another Gres= in the line of this node; NULL: it has none, or it is the same.
- * Everything else stays as it is, to the letter.
+ * The text with Divvy's counts from `gres` merged into Gres= of this node's line. Everything else
+ * stays as it is. NULL: nothing changes, there is no such value, or it spans several lines.
  */
 char *slurm_set_gres(const char *text, const char *node, const char *gres);
 

@@ -83,7 +83,7 @@ def test_no_job_of_a_busy_cluster_loses_its_slice(box: harness.Box, site: pathli
 def test_counts_are_written_where_the_file_is(box: harness.Box, site: pathlib.Path) -> None:
     """A link to a file that several nodes share, with a line that goes on."""
     shared = box.folder / "shared.conf"
-    shared.write_text(f"NodeName={NODE} CPUs=4 \\\n  Gres=gpu:1\n")
+    shared.write_text(f"NodeName={NODE} CPUs=4 \\\n  Gres=scratch:100,unit:mem:1\n")
     shared.chmod(0o640)
     (site / "nodes.conf").unlink()
     (site / "nodes.conf").symlink_to(shared)
@@ -91,11 +91,11 @@ def test_counts_are_written_where_the_file_is(box: harness.Box, site: pathlib.Pa
     (site / "squeue").write_text("#!/bin/sh\n")
     for name in ("scontrol", "squeue"):
         (site / name).chmod(0o755)
-    box.divvy.configure("cards: {default: {pool: slurm, mode: whole}}\n")
+    box.divvy.configure("cards: {default: {pool: slurm, mode: slices}}\n")
     box.divvy.start()
     box.divvy.run("slurm", "sync", "--once", "--dir", site, env={"PATH": f"{site}:{box.divvy.env['PATH']}"})
     assert (site / "nodes.conf").is_symlink() and shared.stat().st_mode & 0o777 == 0o640
-    assert shared.read_text() == f"NodeName={NODE} CPUs=4 \\\n  Gres=gpu:a100:2\n"
+    assert shared.read_text().startswith(f"NodeName={NODE} CPUs=4 \\\n  Gres=scratch:100,unit:mem:16,unit:none:0,mig:")
 
 
 def test_it_says_why_it_cannot_look(box: harness.Box, site: pathlib.Path) -> None:

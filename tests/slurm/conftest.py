@@ -12,13 +12,15 @@ def node(box: harness.Box, request: pytest.FixtureRequest) -> "typing.Iterator[N
     """Two H100: gpu0 is cut on demand, gpu1 is Slurm's as a whole, if the story wants no other modes."""
     if missing():
         pytest.skip(f"not here: {', '.join(missing())}")
-    box.machine.up("h100-80gb-sxm:2")
+    modes = getattr(request, "param", ("slices", "whole"))
+    box.machine.up(f"h100-80gb-sxm:{len(modes)}")
     box.divvy.configure("mode_hold: 0s\n")
     box.divvy.start()
-    for card, mode in enumerate(getattr(request, "param", ("slices", "whole"))):
+    for card, mode in enumerate(modes):
         box.divvy.run("pool", f"gpu{card}", "slurm")
         box.divvy.run("mode", f"gpu{card}", mode)
     made = Node(box)
+    made.jobs_wait = not getattr(request.module, "LIVE_COUNTS", False)
     try:
         yield made.up()
     finally:

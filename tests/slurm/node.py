@@ -84,6 +84,7 @@ class Place:
         self.first: "subprocess.Popen[bytes] | None" = None
         self.sync: "subprocess.Popen[bytes] | None" = None
         self.pid = 0
+        self.jobs_wait = True  # False: as a site that was set up before busy=wait existed
         self.started: "dict[str, tuple[object, ...]]" = {}
 
     def enter(self, beside: "Place | None" = None, divvy: bool = True) -> None:
@@ -173,6 +174,8 @@ class Place:
         if plugs.exists():  # where cards are cut
             own = plugs.read_text().split("optional ")[1].split()[0]
             plugs.write_text(plugs.read_text().replace(own, "/run/slurm/slice.so"))
+            if not self.jobs_wait:
+                plugs.write_text(plugs.read_text().replace(" busy=wait", ""))
         if pathlib.Path("/sys/fs/cgroup/devices").exists():
             (target / "cgroup.conf").write_text(CGROUP_V1)
 

@@ -12,7 +12,7 @@ WISHES = ("1g.10gb", "2g.20gb", "3g.40gb", "1g.10gb:3", "7g.80gb", "4g.40gb", "1
 
 
 @pytest.fixture
-def site(box: harness.Box) -> "typing.Iterator[Site]":
+def site(box: harness.Box, request: pytest.FixtureRequest) -> "typing.Iterator[Site]":
     """node1 and node2: gpu0 is cut on demand, gpu1 is Slurm's as a whole. node3 never hears of Divvy."""
     if missing():
         pytest.skip(f"not here: {', '.join(missing())}")
@@ -27,6 +27,7 @@ def site(box: harness.Box) -> "typing.Iterator[Site]":
                 one.divvy.run("pool", f"gpu{card}", "slurm")
                 one.divvy.run("mode", f"gpu{card}", mode)
         made = Site(boxes)
+        made.nodes[0].jobs_wait = getattr(request, "param", True)
         stack.callback(made.down)
         yield made.up()
 
@@ -54,6 +55,7 @@ def test_a_hundred_jobs_of_a_site(site: Site) -> None:
     site.settled()
 
 
+@pytest.mark.parametrize("site", [False], indirect=True, ids=["live counts"])
 def test_a_node_without_files_tells_its_counts_again(site: Site) -> None:
     control, node = site.control, site.nodes[1]
     node.follow()

@@ -2,6 +2,8 @@
 from harness import until
 from node import Node
 
+LIVE_COUNTS = True  # plugstack.conf without busy=wait; see conftest.py
+
 
 def test_a_job_sees_the_slice_that_was_cut_for_it(node: Node) -> None:
     said = node.run("srun", "--slice", "2g.20gb", "sh", "-c", "echo $CUDA_VISIBLE_DEVICES").stdout

@@ -6,6 +6,8 @@ import pytest
 from harness import until
 from node import Node
 
+LIVE_COUNTS = True  # plugstack.conf without busy=wait; see conftest.py
+
 
 def test_slurmd_is_killed_while_a_slice_is_cut(node: Node) -> None:
     node.follow()

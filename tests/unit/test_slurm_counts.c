@@ -197,9 +197,10 @@ static void its_line_may_go_on_in_the_next(void **state)
     auto_free char *second =
         slurm_set_gres("NodeName=n1 CPUs=4 \\\r\n\tGres=gpu:1\\\r\n State=UNKNOWN\r\n"
                        "NodeName=n2 Gres=gpu:1",
-                       "n1", "gpu:2");
-    assert_string_equal(second, "NodeName=n1 CPUs=4 \\\r\n\tGres=gpu:2\\\r\n State=UNKNOWN\r\n"
-                                "NodeName=n2 Gres=gpu:1");
+                       "n1", "gpu:2,mig:a:1");
+    assert_string_equal(second,
+                        "NodeName=n1 CPUs=4 \\\r\n\tGres=gpu:1,mig:a:1\\\r\n State=UNKNOWN\r\n"
+                        "NodeName=n2 Gres=gpu:1");
 }
 
 /* The lease of a job of Slurm's, as GET /v1/leases has it. */
@@ -243,9 +244,57 @@ static void a_crash_leaves_nothing_behind(void **state)
     }
 }
 
+static void constant_counts_ignore_the_jobs_of_slurm(void **state)
+{
+    (void)state;
+    AUTO(inventory) struct inventory inv;
+    AUTO(slurm_counts) struct slurm_counts c = { .constant = true };
+    AUTO(text) struct text t = TEXT_INIT;
+    make(&inv);
+    auto_free char *empty = gres_of(&inv);
+    lease(&inv.cards[0], "1g.10gb", 2);
+    slurm_count(&inv, &c);
+    slurm_add_gres(&t, &c);
+    assert_string_equal(t.buf, empty);
+}
+
+static void a_merge_keeps_the_gres_of_the_site(void **state)
+{
+    (void)state;
+    static const char *const cases[][2] = {
+        { "(null)", "unit:mem:8,mig:a:2" },
+        { "gpu:a100_mig:6(S:0,2-3),mig:b:1,bw:lustre:no_consume:4G,unit:mem:1,migrate:3",
+          "gpu:a100_mig:6,unit:mem:8,mig:a:2,bw:lustre:no_consume:4G,migrate:3" },
+    };
+    for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
+        auto_free char *merged = slurm_gres_merge(cases[i][0], "gpu:h100:1,unit:mem:8,mig:a:2");
+        assert_string_equal(merged, cases[i][1]);
+    }
+    auto_free char *quoted = slurm_set_gres("NodeName=n gres=\"ssd:1,mig:a:1\"#x", "n", "mig:a:2");
+    assert_string_equal(quoted, "NodeName=n gres=\"ssd:1,mig:a:2\"#x");
+}
+
+static void waiting_time_is_owed_once(void **state)
+{
+    (void)state;
+    auto_json json_t *l =
+        json_pack("{s:s, s:i, s:i}", "state", "waiting", "since_wall_us", 0, "expected_us", 1);
+    assert_int_equal(slurm_minutes_owed(l, 0, 9 * CLOCK_SECOND), 0);
+    assert_int_equal(slurm_minutes_owed(l, 9 * CLOCK_SECOND, 14 * CLOCK_SECOND), 1);
+    assert_int_equal(slurm_minutes_owed(l, 14 * CLOCK_SECOND, CLOCK_MINUTE), 0);
+    assert_int_equal(slurm_minutes_owed(l, CLOCK_MINUTE, CLOCK_HOUR), 59);
+    json_put_text(l, "state", "held");
+    assert_int_equal(slurm_minutes_owed(l, 0, CLOCK_HOUR), 0);
+    auto_free char *name = slurm_job_name("41|RUNNING|None||n|40_0\n40|RUNNING|None||n|40_1\n", 40);
+    assert_string_equal(name, "40_1");
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(constant_counts_ignore_the_jobs_of_slurm),
+        cmocka_unit_test(a_merge_keeps_the_gres_of_the_site),
+        cmocka_unit_test(waiting_time_is_owed_once),
         cmocka_unit_test(its_line_may_go_on_in_the_next),
         cmocka_unit_test(what_is_held_leaves_room_for_the_others),
         cmocka_unit_test(a_sick_card_has_nothing_to_give),
