@@ -42,18 +42,55 @@ static void copy_known(struct card *c, const struct known_card *k)
     c->mig_capable = c->board.activation != MIG_NONE;
 }
 
-/* sysfs has no eight-digit domains and no capitals. */
-static int32_t numa_node(const struct driver *d, const char *bus_id)
+/* DIR/BUS_ID/NAME, or NULL. The kernel's bus IDs have no eight-digit domains and no capitals. */
+static char *read_device_file(const struct driver *d, const char *dir, const char *bus_id,
+                              const char *name)
 {
     size_t skip = strlen(bus_id) > strlen("0000:00:00.0") ? 4 : 0;
-    auto_free char *tail = text_fmt("/sys/bus/pci/devices/%s/numa_node", bus_id + skip);
+    auto_free char *tail = text_fmt("%s/%s/%s", dir, bus_id + skip, name);
     auto_free char *path = file_under(d->driver_root, tail);
     for (char *p = path + strlen(path) - strlen(tail); *p; p++)
         *p = (char)tolower((unsigned char)*p);
-    auto_free char *data = NULL;
-    if (file_read(AT_FDCWD, path, 64, &data, NULL, NULL) < 0)
-        return -1;
-    return (int32_t)strtol(data, NULL, 10);
+    char *data = NULL;
+    return file_read(AT_FDCWD, path, 4096, &data, NULL, NULL) < 0 ? NULL : data;
+}
+
+static int32_t numa_node(const struct driver *d, const char *bus_id)
+{
+    auto_free char *data = read_device_file(d, "/sys/bus/pci/devices", bus_id, "numa_node");
+    return data ? (int32_t)strtol(data, NULL, 10) : -1;
+}
+
+/* A value from the kernel module's description of the GPU, for queries that NVML refuses. */
+static bool read_information(const struct driver *d, const char *bus_id, const char *key, char *ret,
+                             size_t size)
+{
+    auto_free char *data = read_device_file(d, "/proc/driver/nvidia/gpus", bus_id, "information");
+    char *value = data ? strstr(data, key) : NULL;
+    if (!value)
+        return false;
+    value += strlen(key);
+    value += strspn(value, " \t");
+    value[strcspn(value, "\n")] = '\0';
+    if (!value[0] || strchr(value, '?')) /* the module has not initialized the GPU */
+        return false;
+    text_fit(ret, size, value);
+    return true;
+}
+
+/* Without its minor number, the device filter would close a GPU to its own job. */
+static uint32_t read_minor(const struct driver *d, nvmlDevice_t dev, const char *bus_id)
+{
+    char text[16];
+    unsigned int minor;
+    uint64_t parsed;
+    if (d->lib.nvmlDeviceGetMinorNumber &&
+        d->lib.nvmlDeviceGetMinorNumber(dev, &minor) == NVML_SUCCESS)
+        return minor;
+    if (read_information(d, bus_id, "Device Minor:", text, sizeof text) &&
+        text_parse_u64(text, 0, UINT8_MAX, "minor", &parsed, NULL) == 0)
+        return (uint32_t)parsed;
+    return UINT32_MAX;
 }
 
 /* A refused query falls back to the earlier response, if the UUID shows that it is the same GPU. */
@@ -77,11 +114,15 @@ static nvmlReturn_t identify(struct driver *d, nvmlDevice_t dev, uint32_t pci_de
     char name[NVML_DEVICE_NAME_V2_BUFFER_SIZE] = "";
     const struct known_card *before = driver_known_at(d, c->bus_id, -1);
     nvmlReturn_t r = d->lib.nvmlDeviceGetUUID(dev, uuid, sizeof uuid);
+    if (driver_refused(r) && read_information(d, c->bus_id, "GPU UUID:", uuid, sizeof uuid))
+        r = NVML_SUCCESS;
     if (before && driver_refused(r))
         text_fit(uuid, sizeof uuid, before->uuid);
     else if (r != NVML_SUCCESS)
         return r;
     r = d->lib.nvmlDeviceGetName(dev, name, sizeof name);
+    if (driver_refused(r) && !before && read_information(d, c->bus_id, "Model:", name, sizeof name))
+        r = NVML_SUCCESS;
     if (driver_refused(r))
         text_fit(name, sizeof name, before ? before->name : "NVIDIA GPU");
     else if (r != NVML_SUCCESS)
@@ -189,9 +230,7 @@ static void read_card(struct driver *d, nvmlDevice_t dev, struct known_card *k, 
         copy_known(c, k);
         return;
     }
-    if (!d->lib.nvmlDeviceGetMinorNumber ||
-        d->lib.nvmlDeviceGetMinorNumber(dev, &c->minor) != NVML_SUCCESS)
-        c->minor = UINT32_MAX;
+    c->minor = read_minor(d, dev, c->bus_id);
     c->board = *driver_board(d, dev, k, c->mig_now);
     read_sensors(&d->lib, dev, c);
     driver_read_settings(&d->lib, dev, c);
