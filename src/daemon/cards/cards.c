@@ -340,8 +340,11 @@ static void take_card(struct daemon *d, struct card *c, struct now taken)
     free(take_ptr(m->owners)); /* its processes are others now: owners_claim */
 }
 
-/* A card that is not enumerated any more keeps its number. */
-static void miss_card(struct card_memory *m)
+/*
+ * A card that is not enumerated any more keeps its number. If the driver lists a GPU that it refuses
+ * to identify (`refused`, else NULL), that may be this one, so it does not count as lost.
+ */
+static void miss_card(struct card_memory *m, const struct card *refused)
 {
     struct card *c = &m->last;
     if (!m->seen) {
@@ -359,6 +362,10 @@ static void miss_card(struct card_memory *m)
                    m->silent ? "a call to the driver about it did not come back; it is left alone"
                    : m->seen ? "the driver does not list it any more"
                              : "the driver does not list it");
+    if (refused && !m->silent && !m->fell_off) {
+        c->health = refused->health;
+        memcpy(c->trouble, refused->trouble, sizeof c->trouble);
+    }
     m->seen = true;
 }
 
@@ -404,15 +411,17 @@ void cards_take(struct daemon *d, struct snapshot *take)
     memcpy(d->cards->cuda_version, take->cuda_version, sizeof d->cards->cuda_version);
     for (size_t i = 0; i < d->cards->count; i++)
         d->cards->list[i]->present = false;
+    const struct card *refused = NULL;
     for (size_t i = 0; i < take->card_count; i++) {
         name_lost_card(d, &take->cards[i]);
         if (take->cards[i].uuid[0])
             take_card(d, &take->cards[i], take->taken);
+        else if (take->cards[i].health == CARD_HIDDEN || take->cards[i].health == CARD_UNRESPONSIVE)
+            refused = &take->cards[i];
     }
-    snapshot_done(take);
     for (size_t i = 0; i < d->cards->count; i++) {
         if (!d->cards->list[i]->present)
-            miss_card(d->cards->list[i]);
+            miss_card(d->cards->list[i], refused);
         if (card_lock_is_lost(&d->cards->list[i]->lock)) { /* as with another driver's root */
             card_lock_done(&d->cards->list[i]->lock);
             lock_card(d, d->cards->list[i]);
@@ -420,6 +429,7 @@ void cards_take(struct daemon *d, struct snapshot *take)
         if (d->cards->list[i]->lock_trouble[0])
             lock_card(d, d->cards->list[i]); /* whoever has it may be gone */
     }
+    snapshot_done(take);
     for (size_t i = 0; i < d->cards->count; i++)
         tell_health(d->cards->list[i]);
     cards_changed(d);
