@@ -380,7 +380,7 @@ def lost_api(released, today):
             if side == "asked" and line["null"] and not now["null"]:
                 yield f"{where} may not be null"
     for where, line in today["asked"].items():
-        above = where.rpartition(".")[0]
+        above = where.removesuffix("[]") if where.endswith("[]") else where.rpartition(".")[0]
         if line["needed"] and where not in released["asked"] and above in released["asked"]:
             yield f"{where} must be given, and nobody knew it"
 
