@@ -108,6 +108,9 @@ static void each_cycle_ends(void **state)
         policy.node = (struct sched_node){
             .mem_bytes = 100 * GIB, .cpu_milli = 4000, .mem_shares = true, .cpu_shares = true
         };
+        policy.node.shrink = i % 2;
+        if (i % 3 == 0)
+            policy.long_jobs = (struct sched_long_jobs){ PPM / 2, CLOCK_HOUR / 2, QOS_DEFAULT };
         begin_server(&policy);
         for (uint64_t n = 1 + dice_below(&d, 3); n > 0; n--)
             (void)inventory_add(&inv, board_a100_80());
