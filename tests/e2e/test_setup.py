@@ -221,6 +221,7 @@ def test_a_configuration_named_from_here_is_read(box, machine, tmp_path):
 def test_the_first_file_of_a_server_leaves_nothing_to_ask(tmp_path):
     """Setup of the whole machine, on copies of what it changes."""
     room = ('cp -a /etc "$0"/etc && rm -rf "$0"/etc/divvy && mount --bind "$0"/etc /etc && '
+            'mount -t tmpfs none /run && '  # setup must not reload the host's own divvyd
             'mount -t tmpfs none /var/lib && unset DIVVY_ROOT && "$1"/divvy setup >&2 && '
             '"$1"/divvyd --check && grep -c "^user_limits: {compute: 50%}$" /etc/divvy/divvy.yaml')
     said = harness.run("unshare", "--mount", "--propagation", "private", "sh", "-c", room,

@@ -6,6 +6,7 @@
 
 #include "base/file.h"
 #include "daemon/cards/cards.h"
+#include "daemon/daemon.h"
 #include "grant/grant.h"
 #include "model/sharing.h"
 

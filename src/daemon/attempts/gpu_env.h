@@ -12,8 +12,9 @@
 #ifndef DIVVY_DAEMON_ATTEMPTS_GPU_ENV_H
 #define DIVVY_DAEMON_ATTEMPTS_GPU_ENV_H
 
-#include "daemon/daemon.h"
 #include "jobdir/jobdir.h"
+
+struct daemon;
 
 /*
  * Once per attempt, after s->gate and s->place are set: resolves s->job.bind, and removes from the

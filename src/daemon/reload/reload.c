@@ -10,6 +10,7 @@
 #include "base/secure.h"
 #include "base/typed.h"
 #include "daemon/attempts/attempts.h"
+#include "daemon/daemon.h"
 #include "daemon/strangers/strangers.h"
 
 #define POLL_US (CLOCK_SECOND / 50)

@@ -13,7 +13,10 @@
 #ifndef DIVVY_DAEMON_RELOAD_RELOAD_H
 #define DIVVY_DAEMON_RELOAD_RELOAD_H
 
-#include "daemon/daemon.h"
+#include "base/err.h"
+#include "model/remarks.h"
+
+struct daemon;
 
 #define RELOAD_EXIT 100 /* exit code of the event loop: close the daemon and open it again */
 
