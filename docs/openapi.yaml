@@ -1388,12 +1388,14 @@ components:
                  one_kind, kind, profiles, nearest, card_free, card_kept, card_fits, card_held,
                  card_health, card_closed, card_mig_on, card_mig_off, card_stuck, card_layout,
                  card_found, card_quarantine, card_reserved, card_promised, card_reset,
-                 card_taken, card_shared, card_used, card_keeps, card_fixed, card_uncut, card_stays_on,
+                 card_taken, card_shared, card_overused,
+                 card_used, card_keeps, card_fixed, card_uncut, card_stays_on,
                  card_stays_off, card_foreign, card_whole, card_passed, others, more_cards,
                  job_before, card_service, job_has, room_by, no_end, no_limit, shorter,
                  starts, expected, made_room, ahead, kept_for, uses, cancelled, requeued, preempted, retried,
                  retried_later, exit_code, signal, out_of_memory, over_share, time_limit, not_started, lost,
-                 interrupted, card_failed, slice_gone, program_fault, idle, never, deadline_lost, uncut, reboot,
+                 interrupted, card_failed, slice_gone, program_fault, crowded_out,
+                 idle, never, deadline_lost, uncut, reboot,
                  cut_busy, mig_on_busy, mig_off_busy, part_used, cut_never, sum, profile_max, overlap,
                  beside, arrangement, no_profile, ci_size, ci_whole, ci_start, ci_crowded,
                  profile_start, slice_unknown, reset_first, card_ill, card_no_mig, slices_hidden]
@@ -1810,6 +1812,7 @@ components:
         gi: {type: integer, nullable: true}
         ci: {type: integer, nullable: true}
         graphics: {type: boolean}
+        load_percent: {type: integer, description: "its GPU utilization; present if the GPU has several processes and the driver reports it"}
         stranger: {type: boolean, description: "no job, lease or line of divvy.yaml accounts for it; absent when nobody has decided"}
         job: {type: integer, description: "of a stranger: the job that started it, and does not have this card or slice"}
     Profile:

@@ -186,6 +186,20 @@ uint64_t inventory_promised(const struct inventory_card *c, int64_t at_boot_us)
     return sum;
 }
 
+uint64_t inventory_committed(const struct inventory_card *c, int64_t at_boot_us)
+{
+    uint64_t sum = 0;
+    for (size_t i = 0; i < c->share_count; i++)
+        if (holder_stays(&c->shares[i].holder, at_boot_us))
+            sum += c->shares[i].mem_bytes + c->shares[i].excess_bytes;
+    return sum;
+}
+
+uint64_t inventory_excess(const struct inventory_card *c)
+{
+    return inventory_committed(c, INT64_MIN) - inventory_promised(c, INT64_MIN);
+}
+
 void inventory_hold(struct inventory *inv, const struct placed *item, const struct holder *h)
 {
     struct inventory_card *c = inventory_uuid(inv, item->card_uuid);

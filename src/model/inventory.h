@@ -56,8 +56,9 @@ struct inventory_share {
         struct inventory_part;
         struct inventory_part part;
     };
-    uint64_t mem_bytes;  /* counts while there is a holder */
-    uint64_t used_bytes; /* that its holder's programs have of it; SHARE_USED_UNKNOWN */
+    uint64_t mem_bytes;    /* counts while there is a holder */
+    uint64_t used_bytes;   /* that its holder's programs have of it; SHARE_USED_UNKNOWN */
+    uint64_t excess_bytes; /* in use beyond mem_bytes, and so not available to new jobs */
 };
 
 /* Maintenance that is planned: from when to when an administrator has the card. */
@@ -96,6 +97,7 @@ struct inventory_card {
     struct inventory_share *shares;
     size_t share_count, share_alloc;
     bool memory_held; /* the driver holds each of them to his promise (model/sharing.h) */
+    bool busy;        /* its shares keep it under load: one more would slow them all down */
 };
 
 struct inventory {
@@ -129,6 +131,10 @@ enum card_closed inventory_card_closed_next(const struct inventory_card *c, enum
 void inventory_add_share(struct inventory_card *c, uint64_t mem_bytes, const struct holder *h);
 /* What those are promised who share it and are still there at that time; INT64_MIN: now. */
 uint64_t inventory_promised(const struct inventory_card *c, int64_t at_boot_us);
+/* The same plus their excess: the memory that a new share cannot have. */
+uint64_t inventory_committed(const struct inventory_card *c, int64_t at_boot_us);
+/* The excess of all current shares. */
+uint64_t inventory_excess(const struct inventory_card *c);
 /* He has that part. Where its slice vanished, as when the driver was loaded anew, he has the card. */
 void inventory_hold(struct inventory *inv, const struct placed *item, const struct holder *h);
 /* True while nobody holds the card or any slice of it. */

@@ -95,6 +95,7 @@ enum reason_code {
     REASON_CARD_RESET,      /* gpu: waits for one, for its MIG mode */
     REASON_CARD_TAKEN,      /* gpu, holder: as a whole */
     REASON_CARD_SHARED,     /* gpu, used, max: is shared, and so many bytes are promised */
+    REASON_CARD_OVERUSED,   /* gpu, used: bytes in use on a shared GPU beyond what was requested */
     REASON_CARD_USED,     /* gpu, holder, count: a slice or a share of it; there are more of them */
     REASON_CARD_KEEPS,    /* gpu: the slices of its layout, for now */
     REASON_CARD_FIXED,    /* gpu, text: free, and cannot be changed now */
@@ -139,6 +140,7 @@ enum reason_code {
     REASON_CARD_FAILED,   /* gpu, count: the driver's XID; 0: it named none */
     REASON_SLICE_GONE,    /* while it had it */
     REASON_PROGRAM_FAULT, /* count: the XID that its program caused */
+    REASON_CROWDED_OUT,   /* gpu, job, used, max: failed while that job exceeded its share */
     REASON_IDLE,          /* length, text: did nothing with what it had */
     REASON_NEVER,         /* text: the dependency that can never be met */
     REASON_DEADLINE_LOST, /* until: it could not end before */

@@ -46,6 +46,7 @@ struct place_rules {
     const enum card_ban *bans;     /* one per inventory card, in its order; NULL: none */
     const struct place_kept *kept; /* the same */
     bool no_shares;                /* leases: nobody could tell whose a program on the card is */
+    bool avoid_busy;               /* a share prefers a quiet GPU to the tightest fit */
     bool slices_of_all;            /* ignore pools (layout tools); false: POOL_QUEUE only */
 };
 

@@ -375,6 +375,10 @@ static void add_promised(struct reason *r, const struct stock_card *c)
                                     .gpu = c->from->card.ordinal,
                                     .used = promised,
                                     .max = sharing_room(&c->from->card) });
+    if (inventory_excess(c->from))
+        reason_add(r, &(struct clause){ .code = REASON_CARD_OVERUSED,
+                                        .gpu = c->from->card.ordinal,
+                                        .used = inventory_excess(c->from) });
 }
 
 static void add_state(struct reason *r, const struct stock_card *c, const struct request *asks)

@@ -405,6 +405,7 @@ static void offer_share(struct choice *best, struct stock_card *c, const struct 
         return;
     struct choice share = { .card = c,
                             .share = true,
+                            .dominant = c->avoided ? (uint32_t)c->from->share_count : 0,
                             .card_mib = least_card(r, c->board),
                             .way = c->mig ? WAY_TURN : WAY_REUSE,
                             .destroyed = (uint32_t)c->piece_count,

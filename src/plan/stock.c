@@ -81,9 +81,9 @@ static bool may_turn(const struct stock_card *c, struct stock_view view)
 static void add_shares(struct stock_card *c, struct stock_view view)
 {
     uint64_t room = c->from->mode == MODE_SHARED ? sharing_room(&c->from->card) : 0;
-    uint64_t promised = view.nobody ? 0 : inventory_promised(c->from, view.at_boot_us);
-    c->free = c->free && !promised;
-    c->left_bytes = room > promised ? room - promised : 0;
+    uint64_t committed = view.nobody ? 0 : inventory_committed(c->from, view.at_boot_us);
+    c->free = c->free && !committed;
+    c->left_bytes = room > committed ? room - committed : 0;
 }
 
 static void keep(struct stock_card *c, const struct place_kept *k)
@@ -105,6 +105,7 @@ static void open_card(struct stock_card *c, const struct inventory *inv, size_t 
     c->board = &c->from->card.board;
     c->index = index;
     c->no_share = rules && rules->no_shares;
+    c->avoided = rules && rules->avoid_busy && c->from->busy;
     c->closed = closed_for(c->from, rules, ban, view);
     c->no_cuts = ban == BAN_NEW_CUTS || c->from->laid_out || (c->from->no_cuts && !view.nobody);
     c->mig = c->from->card.mig_now;

@@ -59,6 +59,7 @@ struct stock_card {
     enum stock_turn turn; /* what this question does to its mode */
     uint32_t room;        /* occupancy_room of `busy` */
     bool no_share;        /* the question is not about shares */
+    bool avoided;         /* a share goes here only if no quieter GPU has room */
     uint64_t left_bytes;  /* of a card that is shared: what can still be promised */
     struct occupancy busy, all;
     size_t piece_count;

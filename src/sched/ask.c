@@ -5,6 +5,7 @@
 #include "model/instance_part.h"
 #include "model/sharing.h"
 #include "model/unified.h"
+#include "sched/balance.h"
 
 static uint64_t mix(uint64_t h, uint64_t v)
 {
@@ -177,7 +178,7 @@ static enum place_verdict ask(struct sched *s, const struct inventory *inv, stru
     if (known)
         return *known;
     /* no sentence: sched_explain asks again where somebody wants to read it */
-    enum place_verdict verdict = place_request(inv, &q->request, rules, ret_place, ret_plan, NULL);
+    enum place_verdict verdict = balance_place(s, inv, q, rules, ret_place, ret_plan);
     if (verdict != PLACE_NOW)
         map_put(&s->refused, key, (void *)&verdicts[verdict]); /* only ever read */
     return verdict;

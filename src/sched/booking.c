@@ -578,7 +578,7 @@ static uint64_t room_key(const struct inventory *inv)
                                     (uint32_t)c->slices[k].in_use << 1 | c->slices[k].leaving),
                          &c->slices[k].holder);
         for (size_t k = 0; k < c->share_count; k++)
-            h = hold_key(h, &c->shares[k].holder);
+            h = hold_key(mix(h, c->shares[k].excess_bytes), &c->shares[k].holder);
     }
     return h;
 }

@@ -2,6 +2,7 @@
 #include <string.h>
 
 #include "sched/queue.h"
+#include "sched/balance.h"
 
 #define ROUNDS_MAX 1000
 
@@ -298,7 +299,7 @@ static enum place_verdict ask_beside(struct sched *s, const struct inventory *in
     struct place_rules rules = reserve_rules(s, kept);
     struct node_view v = { .without = at, .first = only_before ? at : SIZE_MAX, .kept = kept };
     rules.kept = booking_kept_from(s, inv, at, only_before, now);
-    enum place_verdict verdict = place_request(inv, &q->request, &rules, &d->place, &d->plan, NULL);
+    enum place_verdict verdict = balance_place(s, inv, q, &rules, &d->place, &d->plan);
     if (verdict != PLACE_NOW || room_us(s, inv, q, &d->place, v, now) >= e->limit_us)
         return verdict;
     sched_decision_done(d);

@@ -90,10 +90,10 @@ static uint64_t promised_at(const struct sched *s, const struct span *sp,
                             const struct inventory_card *c, int64_t at_us)
 {
     bool all = sp->now && at_us == sp->from_us;
-    uint64_t sum = all ? inventory_promised(c, INT64_MIN) : 0;
+    uint64_t sum = all ? inventory_committed(c, INT64_MIN) : 0;
     for (size_t i = 0; !all && i < c->share_count; i++)
         if (stays_until_after(s, &c->shares[i].holder, at_us))
-            sum += c->shares[i].mem_bytes;
+            sum += c->shares[i].mem_bytes + c->shares[i].excess_bytes;
     for (size_t i = 0; i < s->bookings.count; i++) {
         const struct booking *b = counts(s, sp, i);
         if (!b || at_us < b->from_us || at_us >= b->until_us)
@@ -124,7 +124,7 @@ static void keep_promises(const struct sched *s, const struct span *sp,
                           const struct inventory_card *c, struct place_kept *kept)
 {
     uint64_t most = kept_promises(s, c, sp);
-    uint64_t there = inventory_promised(c, sp->now ? INT64_MIN : sp->from_us);
+    uint64_t there = inventory_committed(c, sp->now ? INT64_MIN : sp->from_us);
     kept->shared_bytes = most > there ? most - there : 0;
 }
 

@@ -46,6 +46,10 @@ static void add_card(struct reason *r, const struct inventory_card *c, const str
         clause.until_wall_us = reason_moment(h->until_boot_us, now);
     }
     reason_add(r, &clause);
+    if (inventory_excess(c) && sharing_gives(c, asks))
+        reason_add(r, &(struct clause){ .code = REASON_CARD_OVERUSED,
+                                        .gpu = c->card.ordinal,
+                                        .used = inventory_excess(c) });
 }
 
 static void add_cards(struct reason *r, const struct inventory *inv, const struct request *asks,

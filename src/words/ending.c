@@ -112,6 +112,16 @@ static void say_program_fault(struct saying *s, const struct clause *c)
     words_add_fault(s->t, FAULT_XID, c->count);
 }
 
+static void say_crowded_out(struct saying *s, const struct clause *c)
+{
+    (void)follows(s, c);
+    text_addf(s->t, "gpu%" PRIu64 " may have run out of memory: #%" PRIu64 " was using ", c->gpu,
+              c->job);
+    text_add_size(s->t, c->used);
+    text_add(s->t, " with a share of ");
+    text_add_size(s->t, c->max);
+}
+
 static void say_idle(struct saying *s, const struct clause *c)
 {
     (void)follows(s, c);
@@ -154,6 +164,7 @@ const say_fn ending_says[REASON_CODES] = {
     [REASON_CARD_FAILED] = say_card_failed,
     [REASON_SLICE_GONE] = say_slice_gone,
     [REASON_PROGRAM_FAULT] = say_program_fault,
+    [REASON_CROWDED_OUT] = say_crowded_out,
     [REASON_IDLE] = say_idle,
     [REASON_NEVER] = say_text,
     [REASON_DEADLINE_LOST] = say_deadline_lost,

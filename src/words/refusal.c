@@ -185,6 +185,14 @@ static void say_shared(struct saying *s, const struct clause *c)
     text_add_size(s->t, c->max);
 }
 
+static void say_overused(struct saying *s, const struct clause *c)
+{
+    saying_gpu(s, c);
+    text_add(s->t, " has ");
+    text_add_size(s->t, c->used);
+    text_add(s->t, " more memory in use than its jobs requested");
+}
+
 /* Those of one card follow each other. */
 static void say_holder(struct saying *s, const struct clause *c)
 {
@@ -208,21 +216,39 @@ static void say_others(struct saying *s, const struct clause *c)
 }
 
 const say_fn refusal_says[REASON_CODES] = {
-    [REASON_NO_CARD] = say_no_card,           [REASON_NO_CARD_OPEN] = say_no_card_open,
-    [REASON_UNKNOWN_CARD] = say_unknown_card, [REASON_UNKNOWN_PROFILE] = say_unknown_profile,
-    [REASON_NEAREST] = say_nearest,           [REASON_TOO_LARGE] = say_too_large,
-    [REASON_FEW_CARDS] = say_few_cards,       [REASON_FEW_WHOLE] = say_few_whole,
-    [REASON_FEW_ALIKE] = say_few_alike,       [REASON_FEW_SLICES] = say_few_slices,
-    [REASON_ONE_KIND] = say_one_kind,         [REASON_MODE] = say_mode,
-    [REASON_NO_SLICES] = say_no_slices,       [REASON_CARD_LAYOUT] = say_kept,
-    [REASON_CARD_FOUND] = say_kept,           [REASON_BUSY] = say_busy,
-    [REASON_BUSY_ALIKE] = say_busy,           [REASON_CARD_QUARANTINE] = say_state_why,
-    [REASON_CARD_RESERVED] = say_state_why,   [REASON_CARD_PROMISED] = say_state,
-    [REASON_CARD_RESET] = say_state,          [REASON_CARD_KEEPS] = say_state,
-    [REASON_CARD_FIXED] = say_state_why,      [REASON_CARD_UNCUT] = say_state,
-    [REASON_CARD_STAYS_ON] = say_state,       [REASON_CARD_STAYS_OFF] = say_state,
-    [REASON_CARD_FOREIGN] = say_state,        [REASON_CARD_WHOLE] = say_state,
-    [REASON_CARD_PASSED] = say_state,         [REASON_CARD_TAKEN] = say_holder,
-    [REASON_SHARE_MEMORY] = say_share_memory, [REASON_CARD_SHARED] = say_shared,
-    [REASON_CARD_USED] = say_holder,          [REASON_OTHERS] = say_others,
+    [REASON_NO_CARD] = say_no_card,
+    [REASON_NO_CARD_OPEN] = say_no_card_open,
+    [REASON_UNKNOWN_CARD] = say_unknown_card,
+    [REASON_UNKNOWN_PROFILE] = say_unknown_profile,
+    [REASON_NEAREST] = say_nearest,
+    [REASON_TOO_LARGE] = say_too_large,
+    [REASON_FEW_CARDS] = say_few_cards,
+    [REASON_FEW_WHOLE] = say_few_whole,
+    [REASON_FEW_ALIKE] = say_few_alike,
+    [REASON_FEW_SLICES] = say_few_slices,
+    [REASON_ONE_KIND] = say_one_kind,
+    [REASON_MODE] = say_mode,
+    [REASON_NO_SLICES] = say_no_slices,
+    [REASON_CARD_LAYOUT] = say_kept,
+    [REASON_CARD_FOUND] = say_kept,
+    [REASON_BUSY] = say_busy,
+    [REASON_BUSY_ALIKE] = say_busy,
+    [REASON_CARD_QUARANTINE] = say_state_why,
+    [REASON_CARD_RESERVED] = say_state_why,
+    [REASON_CARD_PROMISED] = say_state,
+    [REASON_CARD_RESET] = say_state,
+    [REASON_CARD_KEEPS] = say_state,
+    [REASON_CARD_FIXED] = say_state_why,
+    [REASON_CARD_UNCUT] = say_state,
+    [REASON_CARD_STAYS_ON] = say_state,
+    [REASON_CARD_STAYS_OFF] = say_state,
+    [REASON_CARD_FOREIGN] = say_state,
+    [REASON_CARD_WHOLE] = say_state,
+    [REASON_CARD_PASSED] = say_state,
+    [REASON_CARD_TAKEN] = say_holder,
+    [REASON_SHARE_MEMORY] = say_share_memory,
+    [REASON_CARD_SHARED] = say_shared,
+    [REASON_CARD_OVERUSED] = say_overused,
+    [REASON_CARD_USED] = say_holder,
+    [REASON_OTHERS] = say_others,
 };

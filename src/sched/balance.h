@@ -1,0 +1,17 @@
+/*
+ * balance.h - load balancing between shared GPUs.
+ *
+ * Shares are packed by tightest fit, which keeps whole GPUs free. Busy jobs on one GPU slow each
+ * other down, though, so a share goes to a quieter GPU unless a pending job needs that space.
+ */
+#ifndef DIVVY_SCHED_BALANCE_H
+#define DIVVY_SCHED_BALANCE_H
+
+#include "sched/queue.h"
+
+/* As place_request, and with the same verdict; only the GPU of a share may differ. */
+enum place_verdict balance_place(const struct sched *s, const struct inventory *inv,
+                                 const struct question *q, const struct place_rules *rules,
+                                 struct place *ret_place, struct plan *ret_plan);
+
+#endif
