@@ -46,6 +46,7 @@
     F(nvmlDeviceGetPowerUsage, (nvmlDevice_t, U *))                                                \
     F(nvmlDeviceGetEnforcedPowerLimit, (nvmlDevice_t, U *))                                        \
     F(nvmlDeviceGetUtilizationRates, (nvmlDevice_t, nvmlUtilization_t *))                          \
+    F(nvmlDeviceGetProcessUtilization, (nvmlDevice_t, nvmlProcessUtilizationSample_t *, U *, ULL)) \
     F(nvmlDeviceGetClockInfo, (nvmlDevice_t, U, U *))                                              \
     F(nvmlDeviceGetEncoderUtilization, (nvmlDevice_t, U *, U *))                                   \
     F(nvmlDeviceGetDecoderUtilization, (nvmlDevice_t, U *, U *))                                   \

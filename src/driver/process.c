@@ -5,6 +5,7 @@
 #include <sys/stat.h>
 
 #include "base/text.h"
+#include "driver/process_details.h"
 #include "driver/state.h"
 
 #define PROCESSES_MAX 65536u
@@ -138,5 +139,7 @@ bool driver_add_processes(struct driver *d, nvmlDevice_t dev, struct card *c)
     if (!add_list(lib, dev, &graphics, c) && !c->mig_now)
         c->mem_unattributed = true;
     (void)add_list(lib, dev, &mps, c);
+    processes_verify(c);
+    processes_add_load(lib, dev, c);
     return told;
 }

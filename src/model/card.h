@@ -108,6 +108,8 @@ struct gpu_process {
     uint64_t mem_bytes; /* UINT64_MAX: not told */
     uint32_t gi, ci;    /* NOT_AN_INSTANCE on a card without MIG */
     bool graphics;
+    bool load_known;
+    uint32_t load_percent;          /* its part of the GPU's utilization in the last few seconds */
     enum process_standing standing; /* as daemon/strangers/ decided */
     uint64_t
         job_id; /* of a stranger: the job that started it, and does not have this part; 0: none */

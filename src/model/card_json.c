@@ -98,6 +98,8 @@ static json_t *process_to_json(const struct gpu_process *p)
     json_put(j, "gi", p->gi == NOT_AN_INSTANCE ? json_null() : json_integer(p->gi));
     json_put(j, "ci", p->ci == NOT_AN_INSTANCE ? json_null() : json_integer(p->ci));
     json_put_bool(j, "graphics", p->graphics);
+    if (p->load_known)
+        json_put_u64(j, "load_percent", p->load_percent);
     if (p->standing != STANDING_UNKNOWN)
         json_put_bool(j, "stranger", p->standing == STANDING_STRANGER);
     if (p->job_id)
@@ -117,6 +119,8 @@ static int process_from_json(json_t *j, struct gpu_process *p, struct err *e)
     p->gi = (uint32_t)fields_u64(&f, "gi", FIELD_OPTIONAL, 0, UINT32_MAX, NOT_AN_INSTANCE);
     p->ci = (uint32_t)fields_u64(&f, "ci", FIELD_OPTIONAL, 0, UINT32_MAX, NOT_AN_INSTANCE);
     p->graphics = fields_bool(&f, "graphics", false);
+    p->load_known = json_is_integer(json_object_get(j, "load_percent"));
+    p->load_percent = (uint32_t)fields_u64(&f, "load_percent", FIELD_OPTIONAL, 0, 100, 0);
     if (json_object_get(j, "stranger"))
         p->standing = fields_bool(&f, "stranger", false) ? STANDING_STRANGER : STANDING_KNOWN;
     p->job_id = fields_u64(&f, "job", FIELD_OPTIONAL, 0, INT64_MAX, 0);
