@@ -1,2 +1,3 @@
-referee = static_library('referee', 'referee.c', include_directories: src_inc)
-referee_dep = declare_dependency(link_with: referee, include_directories: src_inc)
+referee = static_library('referee', 'attribution.c', 'referee.c',
+  include_directories: src_inc, dependencies: model_dep)
+referee_dep = declare_dependency(link_with: referee, include_directories: src_inc, dependencies: model_dep)

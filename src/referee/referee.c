@@ -69,6 +69,32 @@ static void make_room(struct referee_seat *seats, size_t count)
         worst->word = REFEREE_END;
 }
 
+static uint64_t growth(const struct referee_processes *before, const struct referee_process *p)
+{
+    for (size_t i = 0; i < before->count; i++) {
+        const struct referee_process *was = &before->list[i];
+        if (was->pid == p->pid && was->start_ticks == p->start_ticks)
+            return p->mem_bytes > was->mem_bytes ? p->mem_bytes - was->mem_bytes : 0;
+    }
+    return p->mem_bytes;
+}
+
+const struct referee_process *referee_grown(const struct referee_processes *before,
+                                            const struct referee_processes *now)
+{
+    const struct referee_process *worst = NULL;
+    uint64_t most = 0;
+    for (size_t i = 0; i < now->count; i++) {
+        const struct referee_process *p = &now->list[i];
+        uint64_t bytes = growth(before, p);
+        if (!worst || bytes > most || (bytes == most && p->start_ticks >= worst->start_ticks)) {
+            worst = p;
+            most = bytes;
+        }
+    }
+    return worst;
+}
+
 void referee_look(const struct referee_card *c, struct referee_seat *seats, size_t count,
                   int64_t now_us)
 {

@@ -22,6 +22,7 @@
 #include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
+#include <sys/types.h>
 
 enum referee_word {
     REFEREE_FINE = 0, /* within his promise, or nobody can say */
@@ -60,5 +61,24 @@ void referee_look(const struct referee_card *c, struct referee_seat *seats, size
 
 /* When a job that was told will be ended, if it gives nothing back. */
 int64_t referee_end_us(const struct referee_record *r);
+
+/* The GPU memory of one process of a job. */
+struct referee_process {
+    pid_t pid;
+    uint64_t start_ticks;
+    uint64_t mem_bytes;
+};
+
+struct referee_processes {
+    struct referee_process *list; /* owned */
+    size_t count, alloc;
+};
+
+/*
+ * The process of `now` that grew most since `before`, the last reading within the limit; of equal
+ * ones the newest. A process that is not in `before` grew from zero. NULL if `now` is empty.
+ */
+const struct referee_process *referee_grown(const struct referee_processes *before,
+                                            const struct referee_processes *now);
 
 #endif

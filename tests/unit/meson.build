@@ -173,6 +173,7 @@ unit_tests = {
   'machine': sim_machine_dep,
   'process': sim_machine_dep,
   'referee': referee_dep,
+  'attribution': referee_dep,
   'turns': sim_machine_dep,
   'sim_limits': sim_machine_dep,
   'cdi': grant_dep,

@@ -153,6 +153,23 @@ static void nobody_within_his_promise_is_ended(void **state)
     assert_true(ended > 100);
 }
 
+static void the_process_that_grew_is_picked_rather_than_the_largest(void **state)
+{
+    (void)state;
+    struct referee_process was[] = { { 10, 1, 3000 }, { 11, 2, 500 } };
+    struct referee_process is[] = { { 10, 1, 3000 }, { 11, 2, 1500 } };
+    struct referee_processes before = { was, 2, 2 }, now = { is, 2, 2 }, none = { NULL, 0, 0 };
+    assert_int_equal(referee_grown(&before, &now)->pid, 11);
+    assert_int_equal(referee_grown(&none, &now)->pid, 10);
+    assert_null(referee_grown(&before, &none));
+    is[0].mem_bytes = 4000; /* equal growth: the newer one */
+    assert_int_equal(referee_grown(&before, &now)->pid, 11);
+    is[0].mem_bytes = 2000; /* it shrank */
+    assert_int_equal(referee_grown(&before, &now)->pid, 11);
+    is[0].start_ticks = 3; /* the PID was reused */
+    assert_int_equal(referee_grown(&before, &now)->pid, 10);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -163,6 +180,7 @@ int main(void)
         cmocka_unit_test(a_full_card_is_nobodys_fault_who_kept_his_promise),
         cmocka_unit_test(what_was_not_seen_is_held_against_nobody),
         cmocka_unit_test(nobody_within_his_promise_is_ended),
+        cmocka_unit_test(the_process_that_grew_is_picked_rather_than_the_largest),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
