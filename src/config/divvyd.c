@@ -51,7 +51,7 @@ void divvyd_config_init(struct divvyd_config *c)
         .default_mode = MODE_AUTO,
         .mode_hold_us = 10 * CLOCK_MINUTE,
         .prolog_time_us = CLOCK_MINUTE,
-        .idle = { .grace_us = 10 * CLOCK_MINUTE, .load_percent = 1, .cpu_percent = 5 },
+        .idle = { .grace_us = 10 * CLOCK_MINUTE, .load_percent = 1, .cpu_percent = IDLE_CPU_UNSET },
         .strangers = { .end_after_us = 10 * CLOCK_MINUTE },
         .event_time_us = CLOCK_MINUTE,
         .kill_wait_us = 30 * CLOCK_SECOND,

@@ -69,13 +69,15 @@ struct config_node {
 
 enum config_idle_then { IDLE_WARN = 0, IDLE_END, IDLE_REQUEUE };
 
+#define IDLE_CPU_UNSET UINT32_MAX
+
 /* What follows when a job does nothing with what it holds; divvy.yaml's idle. */
 struct config_idle {
     int64_t after_us;          /* idle so long: its owner is warned; 0: nothing follows */
     int64_t grace_us;          /* from the warning to what follows; 10 min */
     int then;                  /* enum config_idle_then */
     uint32_t load_percent;     /* a card that is no busier does nothing; 1 */
-    uint32_t cpu_percent;      /* nor do processes that take less of one CPU; 5 */
+    uint32_t cpu_percent;      /* nor do processes that take less of one CPU; or IDLE_CPU_UNSET */
     struct field_words exempt; /* classes that are left alone */
 };
 

@@ -4,19 +4,10 @@
 #include "daemon/attempts/attempts.h"
 #include "daemon/cards/cards.h"
 #include "daemon/jobs/jobs.h"
+#include "referee/attribution.h"
 
 /* After a longer gap (a driver that was silent, a machine that slept) nothing is known of it. */
 #define GAP_US (30 * CLOCK_SECOND)
-
-static bool has_process(const struct card_memory *m, const struct placed *item, uint64_t job_id)
-{
-    for (size_t i = 0; i < m->last.process_count; i++) {
-        const struct gpu_process *p = &m->last.processes[i];
-        if (m->owners[i] == job_id && (item->kind != PART_SLICE || p->gi == item->gi))
-            return true;
-    }
-    return false;
-}
 
 static double share_of(const struct placed *item)
 {
@@ -43,9 +34,11 @@ static void look_at(struct daemon *d, struct job *j, int64_t since_us, int64_t u
         const struct card_memory *m = cards_find(d, item->card_uuid);
         if (!m || !m->present || !m->owners)
             continue;
-        a->samples.seen_card_us += share_of(item) * span;
         take_busy(j, item, share_of(item) * span);
-        if (!has_process(m, item, j->id))
+        enum presence presence = attribution_of(&m->last, m->owners, &item->part, j->id).presence;
+        if (presence != PRESENCE_UNKNOWN)
+            a->samples.seen_card_us += share_of(item) * span;
+        if (presence == PRESENCE_NONE)
             a->samples.idle_card_us += share_of(item) * span;
     }
 }

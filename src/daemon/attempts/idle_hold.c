@@ -13,11 +13,13 @@
 #include "daemon/attempts/attempts.h"
 #include "daemon/cards/cards.h"
 #include "daemon/jobs/jobs.h"
+#include "referee/attribution.h"
 #include "words/reason.h"
 
 #define PROC_FILE_MAX 65536
 /* One that was idle each time it ran is not put back for ever. */
 #define REQUEUES_MAX 3
+#define DEFAULT_CPU_PERCENT 5
 
 /* ---- is it idle? ---- */
 
@@ -82,6 +84,11 @@ static int64_t cpu_of_cgroup(const struct job *j)
     return sum_us;
 }
 
+static uint32_t cpu_threshold(const struct config_idle *c)
+{
+    return c->cpu_percent == IDLE_CPU_UNSET ? DEFAULT_CPU_PERCENT : c->cpu_percent;
+}
+
 /* Since the last look. Unknown counts as busy: it ends nobody. */
 static enum look look_at_cpu(struct job *j, int64_t span_us)
 {
@@ -93,52 +100,69 @@ static enum look look_at_cpu(struct job *j, int64_t span_us)
     h->cpu_us = now_us;
     if (now_us < 0 || before_us < 0 || now_us < before_us || span_us <= 0)
         return LOOK_NONE;
-    uint32_t percent = j->daemon->config.idle.cpu_percent;
+    uint32_t percent = cpu_threshold(&j->daemon->config.idle);
     bool low = (double)(now_us - before_us) * 100 < (double)percent * (double)span_us;
     return low ? LOOK_IDLE : LOOK_BUSY;
 }
 
-static bool has_process(const struct card_memory *m, const struct placed *item, uint64_t job_id)
+/* The video engines are not included in the GPU's utilization. */
+static bool codes_video(const struct card *c, uint32_t threshold)
 {
-    for (size_t i = 0; i < m->last.process_count; i++)
-        if (m->owners[i] == job_id &&
-            (item->kind != PART_SLICE || m->last.processes[i].gi == item->gi))
-            return true;
-    return false;
+    uint64_t percent = 0;
+    return (meters_get(&c->meters, METER_ENCODER_PERCENT, &percent) && percent > threshold) ||
+           (meters_get(&c->meters, METER_DECODER_PERCENT, &percent) && percent > threshold);
 }
 
-/* Then nobody who shares it does anything. */
-static bool rests(const struct card_memory *m, uint32_t load_percent)
+/* One allocation. Sets the flags of look_at_cards, and never clears them. */
+static enum look look_at_part(const struct job *j, const struct placed *item, bool *ask_cpu,
+                              bool *processes)
 {
-    return m->last.known & KNOW_LOAD && m->last.load_percent <= load_percent;
+    const struct card_memory *m = cards_find(j->daemon, item->card_uuid);
+    uint32_t threshold = j->daemon->config.idle.load_percent, percent = 0;
+    if (!m || !m->present || m->silent || !m->owners || !(m->last.known & KNOW_PROCESSES))
+        return LOOK_NONE;
+    enum presence presence = attribution_of(&m->last, m->owners, &item->part, j->id).presence;
+    bool measured = samples_load(j, item, &percent);
+    if (measured && percent > threshold)
+        return LOOK_BUSY;
+    if (presence == PRESENCE_NONE)
+        return LOOK_IDLE;
+    *processes = true;
+    if (codes_video(&m->last, threshold))
+        return LOOK_BUSY;
+    if (measured || (m->last.known & KNOW_LOAD && m->last.load_percent <= threshold))
+        return LOOK_IDLE;
+    if (item->kind != PART_SLICE || presence == PRESENCE_UNKNOWN)
+        return LOOK_NONE;
+    *ask_cpu = true;
+    return LOOK_IDLE;
 }
 
-/* What its cards alone can tell. *ret_ask_cpu: processes are on a part that tells no activity. */
+/* What its GPUs alone show. *ret_ask_cpu: it has processes on a slice that reports no activity. */
 static enum look look_at_cards(const struct job *j, bool *ret_ask_cpu, bool *ret_processes)
 {
     const struct place *p = &j->attempt->place;
     enum look look = p->count ? LOOK_IDLE : LOOK_BUSY;
     *ret_ask_cpu = *ret_processes = false;
-    for (size_t i = 0; i < p->count; i++) {
-        const struct card_memory *m = cards_find(j->daemon, p->items[i].card_uuid);
-        if (!m || !m->present || m->silent || !m->owners || !(m->last.known & KNOW_PROCESSES))
-            return LOOK_NONE;
-        if (!has_process(m, &p->items[i], j->id))
-            continue;
-        *ret_processes = true;
-        uint32_t percent = 0;
-        if (p->items[i].kind == PART_SHARE && rests(m, j->daemon->config.idle.load_percent))
-            continue;
-        if (!samples_load(j, &p->items[i], &percent))
-            *ret_ask_cpu = true;
-        else if (percent > j->daemon->config.idle.load_percent)
-            look = LOOK_BUSY;
-    }
+    for (size_t i = 0; look == LOOK_IDLE && i < p->count; i++)
+        look = look_at_part(j, &p->items[i], ret_ask_cpu, ret_processes);
     return look;
 }
 
 /* ---- what follows ---- */
 
+/*
+ * A program may sleep while its GPU works. Low CPU use therefore stops a job only where the
+ * administrator has set a threshold for it.
+ */
+static bool only_warns(const struct job *j)
+{
+    const struct config_idle *c = &j->daemon->config.idle;
+    return c->then == IDLE_WARN ||
+           (j->attempt->idle.how == IDLE_NO_CPU && c->cpu_percent == IDLE_CPU_UNSET);
+}
+
+/* These texts are part of `reason` in the API. */
 static const char *what_was_seen(const struct idle_hold *h)
 {
     static const char *const words[] = { [IDLE_NO_PROCESS] = "no process on what it holds",
@@ -165,7 +189,7 @@ char *idle_words(const struct job *j, int64_t now_us)
     text_add(&t, "idle for ");
     text_add_duration(&t, now_us > h->since_boot_us ? now_us - h->since_boot_us : 0);
     text_addf(&t, ": %s", what_was_seen(h));
-    if (c->then == IDLE_WARN)
+    if (only_warns(j))
         return text_take(&t);
     int64_t left = h->warned_boot_us + c->grace_us - now_us;
     text_addf(&t, "; it %s in ", h->goes_back ? "goes back to the queue" : "is ended");
@@ -174,12 +198,33 @@ char *idle_words(const struct job *j, int64_t now_us)
     return text_take(&t);
 }
 
+static void warn_in_output(const struct job *j, int64_t now_us)
+{
+    const struct config_idle *c = &j->daemon->config.idle;
+    const struct idle_hold *h = &j->attempt->idle;
+    AUTO(text) struct text t = TEXT_INIT;
+    text_add(&t, "this job has been idle for ");
+    text_add_duration(&t, now_us - h->since_boot_us);
+    if (h->how == IDLE_NO_CPU)
+        text_addf(&t, ": CPU use is below %" PRIu32 "%%", cpu_threshold(c));
+    else
+        text_add(&t,
+                 h->how == IDLE_NO_LOAD ? ": its GPU is idle" : ": no process is using its GPU");
+    if (!only_warns(j)) {
+        text_addf(&t, "; it will be %s in ", h->goes_back ? "requeued" : "cancelled");
+        text_add_duration(&t, c->grace_us);
+        text_add(&t, " unless it uses the GPU");
+    }
+    attempt_note(j, t.buf);
+}
+
 static void warn(struct job *j, int64_t now_us)
 {
     struct idle_hold *h = &j->attempt->idle;
     h->warned_boot_us = now_us;
     h->goes_back = j->daemon->config.idle.then == IDLE_REQUEUE && may_requeue(j);
     auto_free char *why = idle_words(j, now_us);
+    warn_in_output(j, now_us);
     job_tell(j, NEWS_IDLE, why);
     log_line(LOG_NOTE, "job %" PRIu64 " of %s is %s", j->id, j->user, why);
     api_job_changed(j->daemon->api, j->id);
@@ -218,7 +263,7 @@ static void follow(struct job *j, int64_t now_us)
     const struct idle_hold *h = &j->attempt->idle;
     if (!h->warned_boot_us && now_us - h->since_boot_us >= c->after_us)
         warn(j, now_us);
-    else if (h->warned_boot_us && c->then != IDLE_WARN && now_us - h->warned_boot_us >= c->grace_us)
+    else if (h->warned_boot_us && !only_warns(j) && now_us - h->warned_boot_us >= c->grace_us)
         end(j, now_us);
 }
 
@@ -253,7 +298,10 @@ void idle_hold_look(struct job *j, int64_t since_us, int64_t until_us, bool seen
         forget(j);
         return;
     }
+    bool only_warned = only_warns(j);
     h->how = !processes ? IDLE_NO_PROCESS : ask_cpu ? IDLE_NO_CPU : IDLE_NO_LOAD;
+    if (only_warned && !only_warns(j))
+        forget(j); /* the time so far proves nothing, and its warning named no deadline */
     if (!h->since_boot_us)
         h->since_boot_us = until_us;
     else if (follows)

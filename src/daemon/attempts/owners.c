@@ -11,6 +11,7 @@
 #include "daemon/attempts/attempts.h"
 #include "daemon/cards/cards.h"
 #include "daemon/jobs/jobs.h"
+#include "referee/attribution.h"
 
 #define ANCESTORS_MAX 64
 #define PROC_FILE_MAX 65536
@@ -57,7 +58,7 @@ static struct job *by_ancestors(const struct daemon *d, pid_t pid)
 
 static const struct job *owner_of(const struct daemon *d, const struct gpu_process *p)
 {
-    if (!jobs_active_count(d))
+    if (!jobs_active_count(d) || !process_is_resolved(p))
         return NULL;
     struct job *j = by_cgroup(d, p->pid);
     return j ? j : by_ancestors(d, p->pid);

@@ -8,24 +8,18 @@
 #include "daemon/attempts/attempts.h"
 #include "daemon/cards/cards.h"
 #include "daemon/jobs/jobs.h"
+#include "referee/attribution.h"
 
 /* A divvyd that is killed forgets what it saw since the last writing: that much, and no more. */
 #define KEEP_EVERY_US CLOCK_MINUTE
 
 bool samples_memory(const struct card_memory *m, uint64_t job_id, uint64_t *ret_bytes)
 {
-    uint64_t sum = 0;
-    if (!(m->last.known & KNOW_PROCESSES) || !m->owners)
-        return false;
-    for (size_t i = 0; i < m->last.process_count; i++) {
-        if (m->owners[i] != job_id)
-            continue;
-        if (m->last.processes[i].mem_bytes == UINT64_MAX)
-            return false;
-        sum += m->last.processes[i].mem_bytes;
-    }
-    *ret_bytes = sum;
-    return true;
+    const struct part whole = { .kind = PART_CARD };
+    struct attribution a = attribution_of(&m->last, m->owners, &whole, job_id);
+    if (a.mem_known)
+        *ret_bytes = a.mem_bytes;
+    return a.mem_known;
 }
 
 static bool seen_before(const struct place *p, size_t at)
@@ -58,15 +52,13 @@ bool samples_load(const struct job *j, const struct placed *item, uint32_t *ret_
     const struct card_memory *m = cards_find(j->daemon, item->card_uuid);
     if (!m || !m->present)
         return false;
-    if (item->kind == PART_CARD) {
-        *ret_percent = m->last.load_percent;
-        return m->last.known & KNOW_LOAD;
-    }
     const struct slice *s = card_slice(&m->last, item->gi, item->ci);
-    if (!s || !s->load_known || s->load_since_boot_us < j->attempt->started_boot_us)
-        return false; /* not told, or a part of it was somebody else's */
-    *ret_percent = s->load_percent;
-    return true;
+    if (s && s->load_since_boot_us < j->attempt->started_boot_us)
+        return false; /* the sample includes the previous job */
+    struct attribution a = attribution_of(&m->last, m->owners, &item->part, j->id);
+    if (a.load_known)
+        *ret_percent = a.load_percent;
+    return a.load_known;
 }
 
 /* Of all that it holds, or not at all: half of it would be no mean. */
