@@ -386,7 +386,10 @@ static void rows_end(struct table *t, const struct job_view *v)
 {
     AUTO(text) struct text end = TEXT_INIT;
     AUTO(text) struct text used = TEXT_INIT;
-    job_add_end(&end, v);
+    if (v->state == JOB_OOM && v->reason)
+        text_add(&end, "killed: GPU memory limit exceeded");
+    else
+        job_add_end(&end, v);
     if (end.len && v->tasks > 1 && v->exit.kind != EXIT_CANCELLED)
         text_addf(&end, " (task %d)", v->exit.task);
     row(t, "end", end.buf);

@@ -161,6 +161,18 @@ static void ask_and_tell(struct client *c, uint64_t id, const struct job_exit *x
     job_view_done(&v);
 }
 
+/* On a shared GPU, divvyd may know the cause: the job's memory limit, or a neighbour. */
+static void report_share_failure(struct client *c, uint64_t id, const struct job_exit *x)
+{
+    struct job_view v = { .id = 0 };
+    int r = client_wait(c, id, CLIENT_UNTIL_ENDED, QUIET_US, &v, NULL);
+    if (r == 0 && v.reason && (v.state == JOB_OOM || v.state == JOB_FAILED))
+        submission_tell_end(&v);
+    else
+        tell_exit(id, x);
+    job_view_done(&v);
+}
+
 /*
  * A supervisor that died before the job ran is followed by another, on the same socket. It counts
  * as running once that one has begun, which may be before we look, and it waits for us there.
@@ -196,6 +208,8 @@ static int attach(const struct session *s, struct client *c, const struct job_vi
     if (r == 0) {
         if (end.kind == EXIT_CANCELLED || end.kind == EXIT_OOM)
             ask_and_tell(c, v->id, &end);
+        else if (v->place.count && v->place.items[0].kind == PART_SHARE && job_exit_status(&end))
+            report_share_failure(c, v->id, &end);
         else
             tell_exit(v->id, &end);
         return job_exit_status(&end);

@@ -16,6 +16,7 @@ import harness
 PROBE = harness.PROGRAMS / "divvy-probe"
 CONFIG = "cards: {default: {pool: queue, mode: shared}}\n"
 DRIVER = "615.71.09"  # limits the memory of a cgroup
+WARNING = "divvy: this job is using 6.1 GiB of gpu0's memory; it will be killed in 10s unless it drops below 4.0 GiB"
 
 
 class Clock:
@@ -126,8 +127,8 @@ def test_its_output_says_once_that_it_has_too_much_and_how_it_ended(box: harness
     assert box.divvy.wait(over)["state"] == "oom"
     had = "6.1 GiB of gpu0's memory and was promised 4.0 GiB"
     assert out.read_text() == ("epoch 3\n"
-                               f"divvy: this job has {had}; it is ended in 10s unless it frees some\n"
-                               f"divvy: this job was ended: it had {had}\n")
+                               f"{WARNING}\n"
+                               f"divvy: this job was killed: GPU memory limit exceeded (it had {had})\n")
 
 
 @pytest.mark.parametrize("terminal", [False, True])
@@ -151,9 +152,9 @@ def test_who_is_attached_reads_it_where_he_is(box: harness.Box, terminal: bool) 
         follow(box.divvy, clock, lambda: box.divvy.show(1)["state"] != "running")
         said = client.result().splitlines()
     had = "6.1 GiB of gpu0's memory and was promised 4.0 GiB"
-    assert [line for line in said if "was promised" in line] == [
-        f"divvy: this job has {had}; it is ended in 10s unless it frees some",
-        f"divvy: #1 was ended: it had {had}"]
+    assert [line for line in said if "6.1 GiB of gpu0" in line] == [
+        WARNING,
+        f"divvy: #1 was killed: GPU memory limit exceeded (it had {had})"]
 
 
 def test_memory_that_is_not_known_is_held_against_nobody(box: harness.Box) -> None:

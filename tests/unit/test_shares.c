@@ -214,8 +214,9 @@ static void its_output_says_it_once_for_each_time(void **state)
         see(second, much, 1);
     auto_free char *told = read_note(&last_us);
     assert_non_null(told);
-    assert_string_equal(told, "this job has 9.0 GiB of gpu0's memory and was promised 6.0 GiB; "
-                              "it is ended in 10s unless it frees some");
+    assert_string_equal(told,
+                        "this job is using 9.0 GiB of gpu0's memory; it will be killed in 10s "
+                        "unless it drops below 6.0 GiB");
     shares_close(&d); /* as another divvyd would find it */
     ok(shares_open(&d, &err));
     changes = 0;

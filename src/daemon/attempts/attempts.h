@@ -151,8 +151,8 @@ char *idle_words(const struct job *j, int64_t now_us);
 
 /* Has the output of a running job say it: "divvy: TEXT". */
 void attempt_note(const struct job *j, const char *text);
-/* It was told, also by a divvyd before this one, and not dropped since. */
-bool attempt_has_note(const struct job *j);
+/* Does its last note, which may be from an earlier divvyd, contain the text `topic`? */
+bool attempt_has_note(const struct job *j, const char *topic);
 /* What it said is not true any more. */
 void attempt_drop_note(const struct job *j);
 /* What the output is to say of a job that is told to end; "": nothing. */

@@ -1,6 +1,7 @@
 #include "daemon/attempts/faults.h"
 
 #include <inttypes.h>
+#include <signal.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -11,6 +12,9 @@
 #include "daemon/jobs/jobs.h"
 #include "health/xid.h"
 #include "words/reason.h"
+
+/* How long a program may take to exit after it ran out of GPU memory or lost a process. */
+#define OVERUSE_WINDOW_US (30 * CLOCK_SECOND)
 
 bool faults_is_cards(uint64_t xid)
 {
@@ -126,6 +130,37 @@ static void add_own_fault(const struct job *j, struct reason *why)
         reason_add(why, &(struct clause){ .code = REASON_PROGRAM_FAULT, .count = a->fault.xid });
 }
 
+/* Adds it to the reason, if it happened during the attempt and shortly before its end. */
+static bool add_overuse(const struct attempt *a, const struct share_overuse *o,
+                        enum reason_code code, struct reason *why)
+{
+    if (!a->started_boot_us || o->boot_us < a->started_boot_us ||
+        a->exit_seen_boot_us - o->boot_us > OVERUSE_WINDOW_US)
+        return false;
+    reason_add(why, &(struct clause){ .code = code,
+                                      .gpu = o->ordinal,
+                                      .job = o->job_id,
+                                      .used = o->used_bytes,
+                                      .max = o->limit_bytes });
+    return true;
+}
+
+/* A failed job lost a process for exceeding its share, or a neighbour took its memory. */
+static void add_memory_cause(struct job *j, struct reason *why)
+{
+    struct attempt *a = j->attempt;
+    if (add_overuse(a, &a->gpu_oom, REASON_OVER_SHARE, why) &&
+        job_exit_status(&a->exit) == 128 + SIGKILL) {
+        j->verdict = JOB_OOM;
+        a->exit.kind = EXIT_OOM;
+    }
+    for (size_t i = 0; !why->count && i < a->place.count; i++) {
+        const struct card_memory *m = cards_find(j->daemon, a->place.items[i].card_uuid);
+        if (m && m->overuse.job_id != j->id && a->exit.kind != EXIT_NOT_STARTED)
+            (void)add_overuse(a, &m->overuse, REASON_CROWDED_OUT, why); /* ends the loop */
+    }
+}
+
 void faults_judge(struct job *j, struct reason *why)
 {
     struct err e = ERR_INIT;
@@ -138,6 +173,8 @@ void faults_judge(struct job *j, struct reason *why)
         failed && a->started_boot_us ? recover_gone(j->daemon, &a->place) : NULL;
     if (!m && !gone && a->exit.kind != EXIT_INTERRUPTED) {
         add_own_fault(j, why);
+        if (j->verdict == JOB_FAILED && !why->count)
+            add_memory_cause(j, why);
         return;
     }
     a->faulted = true;

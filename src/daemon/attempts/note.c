@@ -2,6 +2,7 @@
 #include "daemon/daemon.h"
 
 #include <inttypes.h>
+#include <string.h>
 
 #include "base/log.h"
 #include "daemon/attempts/attempts.h"
@@ -24,10 +25,14 @@ void attempt_note(const struct job *j, const char *text)
                  e.text);
 }
 
-bool attempt_has_note(const struct job *j)
+bool attempt_has_note(const struct job *j, const char *topic)
 {
     auto_close int dir = -1;
-    return open_folder(j, &dir, NULL) == 0 && jobdir_has_note(dir);
+    int64_t at_us = 0;
+    if (open_folder(j, &dir, NULL) < 0 || !jobdir_has_note(dir))
+        return false;
+    auto_free char *text = jobdir_read_note(dir, &at_us);
+    return text && strstr(text, topic);
 }
 
 void attempt_drop_note(const struct job *j)
@@ -42,6 +47,7 @@ void attempt_end_note(const struct job *j, struct jobdir_notice *n)
 {
     if (j->attempt->stop_reason != JOBDIR_STOP_MEMORY || !j->reason)
         return;
-    auto_free char *text = text_fmt("this job was ended: %s", j->reason);
+    auto_free char *text =
+        text_fmt("this job was killed: GPU memory limit exceeded (%s)", j->reason);
     text_fit(n->note, sizeof n->note, text);
 }

@@ -26,6 +26,14 @@ struct card_xid {
     uint64_t xid;        /* 0: none */
 };
 
+/* A job that used more than its share of a GPU's memory. */
+struct share_overuse {
+    int64_t boot_us; /* when it was last seen; 0: never */
+    uint64_t job_id;
+    uint32_t ordinal;
+    uint64_t used_bytes, limit_bytes;
+};
+
 /* What the daemon remembers of a card beside its last snapshot. */
 struct card_memory {
     struct card_row row;
@@ -51,6 +59,8 @@ struct card_memory {
     bool file_sought;
     enum card_health told;               /* what the log said of it last; CARD_OK at first */
     struct card_xid xids[CARD_XIDS_MAX]; /* the last of each part, newest first */
+    struct share_overuse overuse;        /* the last that left other jobs less than their shares */
+    int64_t busy_boot_us; /* when it was last seen under load while shared; 0: never */
 };
 
 /* Of an inventory that is made (turn.c): how the card will be, who has what, what else there is. */

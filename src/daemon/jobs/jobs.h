@@ -12,6 +12,7 @@
 #include "base/map.h"
 #include "daemon/changes/changes.h"
 #include "daemon/notify/notify.h"
+#include "daemon/cards/cards.h"
 #include "jobdir/jobdir.h"
 #include "model/array.h"
 #include "model/depend.h"
@@ -83,6 +84,7 @@ struct attempt {
     bool unwatched;         /* there was no room for it, which the log has */
     struct docker_clearing clearing;
     struct idle_hold idle;
+    struct share_overuse gpu_oom; /* for which one of its processes was last killed */
 };
 
 /* What the jobs of one submission wait for together: a job, or the tasks of an array. */

@@ -15,12 +15,13 @@
 #define LOOK_US CLOCK_SECOND
 /* Snapshots come for other reasons, too; one that is this young says nothing new. */
 #define NEAR_US (LOOK_US / 20)
+/* Distinguishes the memory warning from other notes. */
+#define WARNING_TOPIC "unless it drops below"
 
 /* ---- what is seen ---- */
 
 /* What was known of him stays, as long as he has that share. */
-static const struct sharer *find(const struct sharer *list, size_t count, const struct job *j,
-                                 const char *uuid)
+static struct sharer *find(struct sharer *list, size_t count, const struct job *j, const char *uuid)
 {
     for (size_t i = 0; i < count; i++)
         if (list[i].job_id == j->id && list[i].attempt == j->attempt->number &&
@@ -30,27 +31,39 @@ static const struct sharer *find(const struct sharer *list, size_t count, const 
 }
 
 static void add_sharer(struct shares *s, const struct job *j, const struct placed *item,
-                       const struct card_memory *m, const struct sharer *before)
+                       const struct card_memory *m, struct sharer *before)
 {
     struct sharer one = { .job_id = j->id,
                           .attempt = j->attempt->number,
                           .ordinal = item->ordinal,
-                          .noted = before ? before->noted : attempt_has_note(j),
+                          .noted = before ? before->noted : attempt_has_note(j, WARNING_TOPIC),
                           .seat = { .promised_bytes = item->mem_bytes,
                                     .ending = j->state == JOB_ENDING } };
-    if (before)
+    if (before) {
         one.seat.record = before->seat.record;
+        one.killed = before->killed;
+        one.baseline = before->baseline;
+        before->baseline = (struct referee_processes){ .list = NULL };
+    }
     memcpy(one.card_uuid, item->card_uuid, sizeof one.card_uuid);
     one.seat.known = m->present && !m->silent && m->last.health == CARD_OK &&
                      samples_memory(m, j->id, &one.seat.held_bytes);
+    interactive_discount(j, &one, s->looked_us);
     ARRAY_ROOM(s->list, s->alloc, s->count + 1);
     s->list[s->count++] = one;
+}
+
+static void free_sharers(struct sharer *list, size_t count)
+{
+    for (size_t i = 0; i < count; i++)
+        free(list[i].baseline.list);
+    free(list);
 }
 
 /* All who have a share, those of one card beside each other. */
 static void list_sharers(struct daemon *d, struct shares *s)
 {
-    auto_free struct sharer *before = take_ptr(s->list);
+    struct sharer *before = take_ptr(s->list);
     size_t count = s->count;
     s->count = s->alloc = 0;
     for (size_t c = 0; c < cards_count(d); c++) {
@@ -64,6 +77,7 @@ static void list_sharers(struct daemon *d, struct shares *s)
                     add_sharer(s, j, &p->items[k], m, find(before, count, j, m->row.uuid));
         }
     }
+    free_sharers(before, count);
 }
 
 /* ---- what follows ---- */
@@ -75,11 +89,12 @@ static void add_amounts(struct text *t, const struct sharer *s)
     text_add_size(t, s->seat.promised_bytes);
 }
 
-static char *say_over(const struct sharer *s, const char *who, int64_t now_us)
+/* This text is `reason` in the API. */
+static char *say_over(const struct sharer *s, int64_t now_us)
 {
     AUTO(text) struct text t = TEXT_INIT;
     int64_t left_us = referee_end_us(&s->seat.record) - now_us;
-    text_addf(&t, "%s has ", who);
+    text_add(&t, "it has ");
     add_amounts(&t, s);
     text_add(&t, "; it is ended in ");
     text_add_duration(&t, left_us > 0 ? left_us : 0);
@@ -92,27 +107,44 @@ char *shares_words(const struct job *j, int64_t now_us)
     const struct shares *s = j->daemon->shares;
     for (size_t i = 0; s && i < s->count; i++)
         if (s->list[i].job_id == j->id && s->list[i].seat.record.told_us && j->state == JOB_RUNNING)
-            return say_over(&s->list[i], "it", now_us);
+            return say_over(&s->list[i], now_us);
     return NULL;
+}
+
+static void warn_in_output(const struct job *j, const struct sharer *s, int64_t now_us)
+{
+    AUTO(text) struct text t = TEXT_INIT;
+    struct referee_process p;
+    text_add(&t, "this job is using ");
+    text_add_size(&t, s->seat.held_bytes);
+    text_addf(&t, " of gpu%u's memory; it will ", s->ordinal);
+    if (interactive_pick(j, s, &p))
+        text_addf(&t, "lose process %d in ", (int)p.pid);
+    else
+        text_add(&t, "be killed in ");
+    text_add_duration(&t, referee_end_us(&s->seat.record) - now_us);
+    text_add(&t, " " WARNING_TOPIC " ");
+    text_add_size(&t, s->seat.promised_bytes);
+    attempt_note(j, t.buf);
 }
 
 /* Once for each time that it takes too much, whatever becomes of this divvyd. */
 static void tell(struct job *j, struct sharer *s, int64_t now_us)
 {
-    auto_free char *why = say_over(s, "it", now_us);
-    auto_free char *note = say_over(s, "this job", now_us);
+    auto_free char *why = say_over(s, now_us);
     log_line(LOG_NOTE, "job %" PRIu64 " of %s: %s", j->id, j->user, why);
     api_job_changed(j->daemon->api, j->id);
     if (s->noted)
         return;
-    attempt_note(j, note);
+    warn_in_output(j, s, now_us);
     job_tell(j, NEWS_MEMORY, why);
     s->noted = true;
 }
 
 static void take_back(struct job *j, struct sharer *s)
 {
-    attempt_drop_note(j);
+    if (attempt_has_note(j, WARNING_TOPIC))
+        attempt_drop_note(j);
     s->noted = false;
     api_job_changed(j->daemon->api, j->id);
 }
@@ -135,27 +167,39 @@ static void follow(struct daemon *d, struct sharer *s, int64_t now_us)
     struct job *j = jobs_find(d, s->job_id);
     if (!j || j->state != JOB_RUNNING)
         return;
+    bool within = s->seat.word == REFEREE_FINE && s->seat.known && !s->seat.ending;
+    if (within)
+        interactive_set_baseline(j, s);
     if (s->seat.word == REFEREE_TELL)
         tell(j, s, now_us);
-    else if (s->seat.word == REFEREE_END)
+    else if (s->seat.word == REFEREE_END && !interactive_kill(j, s, now_us))
         end(j, s);
-    else if (s->seat.word == REFEREE_FINE && s->seat.known && s->noted)
+    else if (within && s->noted)
         take_back(j, s);
+}
+
+static struct referee_card capacity_of(const struct card *c)
+{
+    uint64_t reserved = 0;
+    if (!(c->known & KNOW_MEMORY))
+        return (struct referee_card){ .total_bytes = 0 };
+    /* Older drivers do not report it, and include it in the used memory. */
+    (void)meters_get(&c->meters, METER_MEM_RESERVED_BYTES, &reserved);
+    uint64_t used = c->mem_unattributed ? pressure_memory(c) : c->mem_used_bytes;
+    uint64_t total = c->mem_total_bytes, taken = used + reserved;
+    return (struct referee_card){ .total_bytes = total,
+                                  .free_bytes = total > taken ? total - taken : 0 };
 }
 
 /* Those of one card, from `first` on; returns where the next card's begin. */
 static size_t judge_card(struct daemon *d, struct shares *s, size_t first, int64_t now_us)
 {
     const struct card_memory *m = cards_find(d, s->list[first].card_uuid);
-    struct referee_card card = { .total_bytes = 0 };
+    struct referee_card card = capacity_of(&m->last);
     size_t count = 1;
     while (first + count < s->count &&
            strcmp(s->list[first + count].card_uuid, s->list[first].card_uuid) == 0)
         count++;
-    if (m->last.known & KNOW_MEMORY) {
-        card.total_bytes = m->last.mem_total_bytes;
-        card.free_bytes = card.total_bytes - m->last.mem_used_bytes;
-    }
     auto_free struct referee_seat *seats = mem_new(count * sizeof *seats);
     for (size_t i = 0; i < count; i++)
         seats[i] = s->list[first + i].seat;
@@ -182,6 +226,7 @@ void shares_snapshot(struct daemon *d)
     struct shares *s = d->shares;
     int64_t now_us = cards_taken(d).boot_us;
     trials_follow(d);
+    pressure_snapshot(d);
     if (now_us - s->looked_us < LOOK_US - NEAR_US)
         return;
     s->looked_us = now_us;
@@ -210,6 +255,6 @@ void shares_close(struct daemon *d)
         return;
     (void)sd_event_source_disable_unref(d->shares->next);
     trials_done(d->shares);
-    free(d->shares->list);
+    free_sharers(d->shares->list, d->shares->count);
     free(take_ptr(d->shares));
 }

@@ -4,6 +4,7 @@
  * Each second it is looked at what the programs of each job really have of a card that is
  * shared, by referee/: who takes more is told, and ended if he does not give it back, before
  * his neighbours fail. His owner reads it where he reads everything of his job.
+ * An interactive job loses only the process that grew.
  *
  * Drivers from 615 on hold a job to its promise themselves. Whether one does is tried on each
  * card that begins to be shared, never taken from its version: a limit is set on an empty

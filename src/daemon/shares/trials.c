@@ -162,6 +162,7 @@ void shares_mark(struct daemon *d)
         if (!m)
             continue;
         mark_used(m, c);
+        pressure_mark(d, m, c);
         /* Pods are in cgroups that are not ours, and have no limit. */
         c->memory_held = m->memory_held && m->row.pool == POOL_QUEUE && all_are_held(d, m);
     }
