@@ -559,6 +559,21 @@ static void cell_word(struct table *t, const char *s)
     table_cell(t, word);
 }
 
+/* Appends the unmanaged processes on a slice (NULL: on the GPU itself) that no row names. */
+static void add_unmanaged(struct text *t, const struct inventory *inv,
+                          const struct inventory_card *c, const struct slice *s,
+                          const struct gpus_look *look)
+{
+    for (size_t i = 0; i < c->card.process_count; i++) {
+        const struct gpu_process *p = &c->card.processes[i];
+        if (p->standing != STANDING_STRANGER || shown_by_hold(c, p) ||
+            card_slice(&c->card, p->gi, p->ci) != s)
+            continue;
+        text_add(t, "; ");
+        gpus_add_hold(t, inv, c, &(struct holder){ .kind = HOLDER_STRANGER, .pid = p->pid }, look);
+    }
+}
+
 static void cells_of_card(struct table *t, const struct inventory *inv,
                           const struct inventory_card *c, const struct gpus_look *look)
 {
@@ -591,6 +606,7 @@ static void cells_of_card(struct table *t, const struct inventory *inv,
         add_promises(&holder, c);
     else
         gpus_add_hold(&holder, inv, c, &c->holder, look);
+    add_unmanaged(&holder, inv, c, NULL, look);
     if (c->in_the_way[0]) {
         text_add(&holder, "; ");
         add_in_the_way(&holder, c);
@@ -608,6 +624,7 @@ static void cells_of_slice(struct table *t, const struct inventory *inv,
     address_add(&address, &c->card, s);
     slice_add_profile(&profile, &c->card, s);
     gpus_add_hold(&holder, inv, c, &c->slices[i].holder, look);
+    add_unmanaged(&holder, inv, c, s, look);
     table_cell(t, address.buf);
     cell_word(t, profile.buf);
     table_cell(t, pool_word(c));

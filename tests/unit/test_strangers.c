@@ -317,6 +317,39 @@ static void his_slice_is_his_and_a_monitor_has_none(void **state)
     cards_close(&d);
 }
 
+static void windows_and_mps_servers_are_tolerated_while_small(void **state)
+{
+    (void)state;
+    struct process_sight window = { .uid = ALICE, .graphics = true };
+    struct process_sight mps = { .uid = ALICE, .mps_server = true };
+    struct process_sight compute = { .uid = ALICE, .small = true };
+    assert_int_equal(process_whose(&window), WHOSE_STRANGER);
+    assert_int_equal(process_whose(&mps), WHOSE_STRANGER);
+    assert_int_equal(process_whose(&compute), WHOSE_STRANGER);
+    window.small = mps.small = true;
+    assert_int_equal(process_whose(&window), WHOSE_SERVICE);
+    assert_int_equal(process_whose(&mps), WHOSE_SERVICE);
+    window.leased = true;
+    assert_int_equal(process_whose(&window), WHOSE_LEASE);
+}
+
+static void a_lease_excludes_only_known_other_users(void **state)
+{
+    (void)state;
+    struct lease_order l = { .kind = LEASE_BY_HAND, .uid = ALICE };
+    assert_true(lease_admits(&l, ALICE, false));
+    assert_true(lease_admits(&l, ROOT, false));
+    assert_true(lease_admits(&l, (uid_t)-1, false));
+    assert_true(lease_admits(&l, BERT, true));
+    assert_false(lease_admits(&l, BERT, false));
+    assert_false(lease_admits(&l, GDM, false));
+    l = (struct lease_order){ .kind = "vm", .uid = ALICE };
+    assert_true(lease_admits(&l, GDM, false));
+    assert_false(lease_admits(&l, BERT, false));
+    l.uid = (uid_t)-1;
+    assert_true(lease_admits(&l, BERT, false));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -335,6 +368,8 @@ int main(void)
         cmocka_unit_test_teardown(the_next_divvyd_knows_them, forget),
         cmocka_unit_test(several_users_of_a_part_share_it),
         cmocka_unit_test(his_slice_is_his_and_a_monitor_has_none),
+        cmocka_unit_test(windows_and_mps_servers_are_tolerated_while_small),
+        cmocka_unit_test(a_lease_excludes_only_known_other_users),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

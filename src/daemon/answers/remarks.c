@@ -12,6 +12,7 @@
 #include "daemon/changes/mode_services.h"
 #include "daemon/health/health.h"
 #include "daemon/reload/reload.h"
+#include "daemon/strangers/strangers.h"
 #include "metrics/dcgm.h"
 
 /* Nothing can be submitted or started any more when it is gone. */
@@ -58,6 +59,7 @@ void remarks_now(const struct daemon *d, struct remarks *ret)
             dcgm_add_doubt(ret, inv->cards[i].card.ordinal, &inv->cards[i].card.board);
     room_doubts(d, ret);
     exclusive_doubts(inv, ret);
+    strangers_remarks(d, ret);
     mode_services_doubts(d, ret);
     health_doubts(d, ret);
 }

@@ -273,14 +273,15 @@ void leasing_seek(struct daemon *d, struct leasing *l)
 
 /* ---- for everybody ---- */
 
-bool leases_cover(const struct daemon *d, const char *card_uuid, const struct gpu_process *p)
+const struct lease *leases_next_under(const struct daemon *d, const char *card_uuid,
+                                      const struct gpu_process *p, size_t *at)
 {
-    for (size_t i = 0; d->leases && i < d->leases->count; i++) {
-        const struct lease *x = &d->leases->list[i]->lease;
+    while (d->leases && *at < d->leases->count) {
+        const struct lease *x = &d->leases->list[(*at)++]->lease;
         if (x->state == LEASE_HELD && cards_in_place(&x->place, card_uuid, p))
-            return true;
+            return x;
     }
-    return false;
+    return NULL;
 }
 
 void leases_hold(struct daemon *d)

@@ -33,8 +33,9 @@ void leases_unsaved(struct daemon *d, const struct err *why);
 
 /* Says in a new inventory who has what; before strangers are sought on what is left. */
 void leases_hold(struct daemon *d);
-/* Is a process of that card on a part that somebody leases? */
-bool leases_cover(const struct daemon *d, const char *card_uuid, const struct gpu_process *p);
+/* The next lease on whose allocation the process runs, from *at = 0; NULL after the last. */
+const struct lease *leases_next_under(const struct daemon *d, const char *card_uuid,
+                                      const struct gpu_process *p, size_t *at);
 /* A snapshot was taken into the picture: whose process is gone, whose slice? */
 void leases_clear(struct daemon *d);
 /* Those whose slices went away get them again, if they are to be had; right before jobs are scheduled. */

@@ -41,7 +41,7 @@ static bool is_on_lease(const struct card_memory *m, size_t process, const struc
 {
     const struct gpu_process *p = &m->last.processes[process];
     return item->kind != PART_SHARE && !m->owners[process] && p->standing != STANDING_BESIDE &&
-           cards_is_on(p, item);
+           p->standing != STANDING_STRANGER && cards_is_on(p, item);
 }
 
 /* By a snapshot that is younger than `since_us`; without one nobody can say. */

@@ -15,25 +15,37 @@
 
 /* ---- his terminals ---- */
 
+static void add_heading(struct text *t, const struct visitor *v)
+{
+    char host[65] = "this server";
+    (void)gethostname(host, sizeof host - 1); /* the other name does as well */
+    text_addf(t, "\r\n\aMessage from Divvy on %s:\r\n\r\nYour program %s (pid %d) ", host, v->name,
+              (int)v->pid);
+}
+
+static void add_command(struct text *t, const struct visitor *v)
+{
+    text_add(t, "\r\n\r\n    divvy run ");
+    if (v->part.kind == PART_SLICE)
+        text_addf(t, "--slice %s", v->part.profile);
+    else
+        text_add(t, "--gpus 1");
+    text_addf(t, " -- %s ...\r\n\r\n", v->name);
+}
+
 static void add_message(struct text *t, const struct visitor *v, int64_t left_us)
 {
     struct now now = clock_now();
-    char host[65] = "this server";
-    (void)gethostname(host, sizeof host - 1); /* the other name does as well */
-    text_addf(t, "\r\n\aMessage from Divvy on %s:\r\n\r\nYour program %s (pid %d) runs on ", host,
-              v->name, (int)v->pid);
+    add_heading(t, v);
+    text_add(t, "runs on ");
     part_add_text(t, &v->part);
     text_add(t,
              " without a job.\r\nThe GPUs here are shared by a queue, so it will be stopped in ");
     text_add_duration(t, left_us);
     text_add(t, " (at ");
     words_add_date(t, now.wall_us + left_us, now);
-    text_add(t, ").\r\nSave your work, and start it with Divvy:\r\n\r\n    divvy run ");
-    if (v->part.kind == PART_SLICE)
-        text_addf(t, "--slice %s", v->part.profile);
-    else
-        text_add(t, "--gpus 1");
-    text_addf(t, " -- %s ...\r\n\r\n", v->name);
+    text_add(t, ").\r\nSave your work, and start it with Divvy:");
+    add_command(t, v);
 }
 
 /* A terminal that takes nothing now is left out: nobody waits for whoever stopped his. */
@@ -62,12 +74,29 @@ static unsigned tell_terminals(const char *folder, const char *prefix, uid_t uid
     return told;
 }
 
+static unsigned write_to_user(uid_t uid, const struct text *message)
+{
+    return tell_terminals("/dev/pts", "", uid, message) +
+           tell_terminals("/dev", "tty", uid, message);
+}
+
 unsigned stranger_warn(const struct visitor *v, int64_t left_us)
 {
     AUTO(text) struct text message = TEXT_INIT;
     add_message(&message, v, left_us);
-    return tell_terminals("/dev/pts", "", v->uid, &message) +
-           tell_terminals("/dev", "tty", v->uid, &message);
+    return write_to_user(v->uid, &message);
+}
+
+void stranger_report_end(const struct visitor *v)
+{
+    AUTO(text) struct text message = TEXT_INIT;
+    add_heading(&message, v);
+    text_add(&message, "was terminated: it used ");
+    part_add_text(&message, &v->part);
+    text_add(&message, " without a job.\r\nRestarting it does not renew the grace period. "
+                       "Start it with Divvy:");
+    add_command(&message, v);
+    (void)write_to_user(v->uid, &message); /* the user may have no terminal */
 }
 
 /* ---- his program ---- */

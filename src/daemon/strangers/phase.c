@@ -24,10 +24,12 @@ static bool is_service(const struct process_sight *s)
 
 enum process_whose process_whose(const struct process_sight *s)
 {
+    bool harmless = s->small && (s->graphics || s->mps_server);
     return s->of_job       ? WHOSE_JOB
            : is_service(s) ? WHOSE_SERVICE
            : s->leased     ? WHOSE_LEASE
            : s->scheduled  ? WHOSE_SCHEDULER
+           : harmless      ? WHOSE_SERVICE
            : s->expected   ? WHOSE_EXPECTED
                            : WHOSE_STRANGER;
 }
@@ -36,6 +38,14 @@ enum process_standing process_standing(enum process_whose whose, bool much_memor
 {
     bool beside = whose == WHOSE_SERVICE || (whose == WHOSE_EXPECTED && !much_memory);
     return whose == WHOSE_STRANGER ? STANDING_STRANGER : beside ? STANDING_BESIDE : STANDING_KNOWN;
+}
+
+bool lease_admits(const struct lease_order *l, uid_t uid, bool container)
+{
+    bool for_anybody = l->uid == (uid_t)-1 || l->uid == 0;
+    if (for_anybody || uid == l->uid || uid == (uid_t)-1 || uid == 0 || container)
+        return true;
+    return strcmp(l->kind, LEASE_BY_HAND) != 0 && !is_persons(uid);
 }
 
 /* ---- cgroups ---- */

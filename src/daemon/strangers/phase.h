@@ -10,6 +10,7 @@
 
 #include "base/clock.h"
 #include "model/inventory.h"
+#include "model/lease.h"
 
 /* Who accounts for a process on a card. */
 enum process_whose {
@@ -17,7 +18,7 @@ enum process_whose {
     WHOSE_JOB,          /* a job, and it has the part */
     WHOSE_LEASE,
     WHOSE_SCHEDULER, /* the other one, to which the card was given */
-    WHOSE_SERVICE,   /* a display server, a monitor, divvyd */
+    WHOSE_SERVICE,   /* a display server, a window, a monitor, an MPS server, divvyd */
     WHOSE_EXPECTED,  /* divvy.yaml */
 };
 
@@ -28,7 +29,9 @@ struct process_sight {
     bool scheduled; /* the scheduler that has the card runs it */
     bool service;   /* it has the name of a display server or monitor */
     bool graphics;  /* it draws, and does not compute */
-    bool expected;  /* its user or its name is in divvy.yaml */
+    bool mps_server;
+    bool small;    /* it leaves nearly all of the GPU memory to jobs */
+    bool expected; /* its user or its name is in divvy.yaml */
     uid_t uid;
 };
 
@@ -41,6 +44,12 @@ enum process_standing process_standing(enum process_whose whose, bool much_memor
  * while, and that of nobody.
  */
 bool is_persons(uid_t uid);
+
+/*
+ * Could a process of `uid` (-1: unknown) be the lease holder's? Root and containers may act for
+ * anybody, and other schedulers run their workloads as system users, too.
+ */
+bool lease_admits(const struct lease_order *l, uid_t uid, bool container);
 
 /* By /proc/PID/cgroup. A service of the machine; cron and ssh start programs of persons. */
 bool cgroup_is_service(const char *cgroups);

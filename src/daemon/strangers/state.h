@@ -48,6 +48,8 @@ void tabs_done(struct strangers *s);
 
 /* On his terminals: what runs where, why it cannot stay, and how to start it. The number of them. */
 unsigned stranger_warn(const struct visitor *v, int64_t left_us);
+/* Reports the termination there, too: a restarted program gets no second warning. */
+void stranger_report_end(const struct visitor *v);
 /* That very process, if it is a person's still. False: it has ended, or is a service's. */
 bool stranger_end(const struct visitor *v, int signal);
 

@@ -20,6 +20,7 @@
 #include "daemon/strangers/state.h"
 #include "driver/openers.h"
 #include "model/sharing.h"
+#include "referee/attribution.h"
 
 #define BOOK_US CLOCK_MINUTE
 /* A name is waited for so long; then the number has to do. */
@@ -30,6 +31,8 @@
 #define YOUNG_US (10 * CLOCK_SECOND)
 /* Whom divvy.yaml expects has his part for himself when he uses more of its memory than this. */
 #define BESIDE_JOBS_PPM 50000
+/* A window or an MPS server may use this much even on a small GPU, or one of unknown size. */
+#define SMALL_BYTES (UINT64_C(512) << 20)
 
 /* ---- what is seen of a process ---- */
 
@@ -62,8 +65,8 @@ static void look_up(struct daemon *d, struct visitor *v)
         return;
     v->looked_up = true;
     v->uid = o.uid;
-    v->service = !is_persons(o.uid) || o.container || cgroup_is_container(o.cgroups) ||
-                 cgroup_is_service(o.cgroups);
+    v->container = o.container || cgroup_is_container(o.cgroups);
+    v->service = !is_persons(o.uid) || v->container || cgroup_is_service(o.cgroups);
     v->slurm = cgroup_is_of_pool(o.cgroups, POOL_SLURM);
     v->kubernetes = cgroup_is_of_pool(o.cgroups, POOL_KUBERNETES);
     memcpy(v->attempt, o.attempt, sizeof v->attempt);
@@ -105,28 +108,56 @@ static uint64_t memory_of(const struct card *c, const struct gpu_process *p)
     return c->known & KNOW_MEMORY ? c->mem_total_bytes : 0;
 }
 
+static bool is_leased(const struct daemon *d, const struct gpu_process *p, const struct visitor *v)
+{
+    size_t at = 0;
+    for (const struct lease *l; (l = leases_next_under(d, v->part.card_uuid, p, &at));)
+        if (lease_admits(&l->order, v->uid, v->container))
+            return true;
+    return false;
+}
+
 static void judge(struct daemon *d, const struct card_memory *m, struct gpu_process *p,
                   uint64_t owner, struct visitor *v)
 {
     uint64_t all = memory_of(&m->last, p);
     look_up(d, v);
     uint64_t job = owner ? owner : marked_job(d, v);
+    v->much_memory =
+        p->mem_bytes != UINT64_MAX && (double)p->mem_bytes > (double)all * BESIDE_JOBS_PPM / PPM;
     struct process_sight s = {
         .of_job = job_has(d, job, m->row.uuid, p),
-        .leased = leases_cover(d, m->row.uuid, p),
+        .leased = is_leased(d, p, v),
         .scheduled = (m->row.pool == POOL_SLURM && v->slurm) ||
                      (m->row.pool == POOL_KUBERNETES && v->kubernetes),
         .service = opener_service_of(v->name) || is_divvyd(v),
         .graphics = p->graphics,
+        .mps_server = process_is_mps_server(p),
+        .small = !v->much_memory || p->mem_bytes <= SMALL_BYTES,
         .expected = is_expected(d, v),
         .uid = v->uid,
     };
     v->whose = process_whose(&s);
     v->job_id = v->whose == WHOSE_JOB ? 0 : job;
-    v->much_memory =
-        p->mem_bytes != UINT64_MAX && (double)p->mem_bytes > (double)all * BESIDE_JOBS_PPM / PPM;
     p->standing = process_standing(v->whose, v->much_memory);
     p->job_id = v->job_id;
+}
+
+/*
+ * An unresolved process that appears on a job's allocation is most likely that job's. An MPS
+ * server of the job's user may be doing its work.
+ */
+static bool may_be_of_job(const struct daemon *d, const struct part *part,
+                          const struct gpu_process *p)
+{
+    bool anybodys = !process_is_resolved(p) && !visitors_has(&d->strangers->visitors, part, p);
+    for (size_t i = 0; (anybodys || process_is_mps_server(p)) && i < jobs_active_count(d); i++) {
+        const struct job *j = jobs_active(d, i);
+        if ((anybodys || j->uid == p->uid) &&
+            cards_in_place(&j->attempt->place, part->card_uuid, p))
+            return true;
+    }
+    return false;
 }
 
 static void look_at_card(struct daemon *d, struct card_memory *m, int64_t now_us)
@@ -137,6 +168,10 @@ static void look_at_card(struct daemon *d, struct card_memory *m, int64_t now_us
         if (m->owners[i] && job_has(d, m->owners[i], m->row.uuid, p))
             continue;
         struct part part = part_of(&m->last, p);
+        if (may_be_of_job(d, &part, p)) {
+            p->standing = STANDING_UNKNOWN;
+            continue;
+        }
         int64_t began = ticks_us(p->start_ticks);
         struct visitor *v = visitors_meet(&d->strangers->visitors, &part, p, began, now_us);
         judge(d, m, p, m->owners[i], v);
@@ -287,6 +322,8 @@ static bool may_end(struct daemon *d, const struct visitor *v)
 {
     if (d->config.strangers.action != STRANGERS_END || !v->looked_up || v->service)
         return false;
+    if (v->seen_us != d->strangers->visitors.looked_us)
+        return false; /* its GPU does not respond, so it may have left */
     const struct inventory_card *c = inventory_uuid(cards_now(d), v->part.card_uuid);
     /* In maintenance it is an administrator's. */
     return c && c->pool == POOL_QUEUE && !c->reserved[0];
@@ -334,8 +371,10 @@ static bool follow(struct daemon *d, struct visitor *v, int64_t now_us)
         break;
     case STRANGER_TERM:
         v->ended_us = now_us;
-        if (stranger_end(v, SIGTERM))
-            tell(d, v, "ended", "was sent SIGTERM: its time without a job is over");
+        if (!stranger_end(v, SIGTERM))
+            break;
+        stranger_report_end(v);
+        tell(d, v, "ended", "was sent SIGTERM: its time without a job is over");
         break;
     case STRANGER_KILL:
         v->killed_us = now_us;
@@ -397,6 +436,33 @@ struct stranger_view strangers_at(struct daemon *d, size_t i)
                                    .part = &v->part,
                                    .since_boot_us = v->since_us,
                                    .job_id = v->job_id };
+}
+
+void strangers_remarks(const struct daemon *d, struct remarks *ret)
+{
+    for (size_t i = 0; i < cards_count(d); i++) {
+        const struct card_memory *m = cards_at(d, i);
+        bool unresolved = false, mps = false;
+        if (m->row.pool != POOL_QUEUE || !m->owners)
+            continue;
+        for (size_t k = 0; k < m->last.process_count; k++) {
+            const struct gpu_process *p = &m->last.processes[k];
+            unresolved = unresolved || (!process_is_resolved(p) && !p->graphics);
+            mps = mps || (process_is_mps_server(p) && !m->owners[k]);
+        }
+        if (mps)
+            remarks_add(
+                ret, "mps_server",
+                "an MPS server runs on gpu%u outside any job. It serves one user at a time, "
+                "so other users' jobs may hang; to stop it: echo quit | "
+                "nvidia-cuda-mps-control",
+                m->row.ordinal);
+        if (unresolved && m->row.mode == MODE_SHARED && !m->memory_held)
+            remarks_add(ret, "unresolved_pids",
+                        "the driver lists PIDs on gpu%u that are not visible here, so --gpu-mem is "
+                        "not enforced for them; in a container, use the host's PID namespace",
+                        m->row.ordinal);
+    }
 }
 
 /* ---- the store ---- */

@@ -2,8 +2,8 @@
  * strangers.h - programs on the cards that nobody started with Divvy.
  *
  * With each snapshot every process is looked at that is not on a part of its own job. A lease
- * accounts for what is on its parts; display servers and known monitors need none, nor does
- * whom divvy.yaml expects. Whoever is left is a stranger:
+ * accounts for its holder's processes; display servers, small windows, MPS servers, known monitors
+ * and what divvy.yaml expects need none. Whoever is left is a stranger:
  *
  *     he is named        in the inventory, the log, the event hook, and here
  *     his part is his    no job starts there; the rest of the card is free
@@ -23,6 +23,7 @@
 
 #include "model/ledger.h"
 #include "model/part.h"
+#include "model/remarks.h"
 
 struct daemon;
 
@@ -39,6 +40,9 @@ void strangers_turn(struct daemon *d);
 void strangers_keep(struct daemon *d);
 /* Adds what is not in the store yet. */
 int strangers_usage(struct daemon *d, struct ledger *l, struct err *e);
+
+/* Warnings for `divvy status`: a system-wide MPS server, and PIDs that cannot be resolved. */
+void strangers_remarks(const struct daemon *d, struct remarks *ret);
 
 /* One of them, for metrics and lists. Borrowed until the next turn. */
 struct stranger_view {

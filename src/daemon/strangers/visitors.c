@@ -60,6 +60,11 @@ static struct visitor *find(const struct visitors *all, const struct part *part,
     return NULL;
 }
 
+bool visitors_has(const struct visitors *all, const struct part *part, const struct gpu_process *p)
+{
+    return find(all, part, p) != NULL;
+}
+
 /* Who has left, and starts it again. */
 static struct visitor *find_again(const struct visitors *all, const struct visitor *new)
 {

@@ -32,7 +32,7 @@ struct visitor {
     uint64_t job_id; /* that started it, and does not have this part; 0: none */
     bool looked_up;  /* what follows, and `uid` */
     bool service;    /* it belongs to a service: never ended */
-    bool slurm, kubernetes;
+    bool container, slurm, kubernetes;
     char attempt[32];  /* "41.1": the mark that it carries; "" */
     bool much_memory;  /* more than what runs beside a job */
     int64_t met_us;    /* by this divvyd */
@@ -57,6 +57,8 @@ void visitors_begin(struct visitors *all);
 /* `began_us` 0: not known. Valid until visitors_end. */
 struct visitor *visitors_meet(struct visitors *all, const struct part *part,
                               const struct gpu_process *p, int64_t began_us, int64_t now_us);
+/* Was the process on that allocation in the previous snapshot? */
+bool visitors_has(const struct visitors *all, const struct part *part, const struct gpu_process *p);
 /* Nothing is known of that card now: whoever was there is. */
 void visitors_stay(struct visitors *all, const char *card_uuid);
 /* True: a stranger has left. */
