@@ -161,6 +161,7 @@ void attempt_set_limit(struct attempt *a, int64_t limit_us)
     if (a->limit_us == limit_us)
         return;
     a->limit_us = limit_us;
+    a->reminded = false;
     a->warned =
         a->warned && (!limit_at(a) || limit_at(a) - a->spec->job.warning.before_us <= boot_us());
 }
@@ -174,6 +175,26 @@ static int64_t warning_at(const struct attempt *a)
         return 0;
     int64_t at = limit - w->before_us;
     return at > 0 ? at : 1;
+}
+
+/* When to warn an attached client of the time limit; 0: never, or it has been warned. */
+static int64_t reminder_at(const struct attempt *a)
+{
+    const int64_t longest_us = 5 * CLOCK_MINUTE;
+    int64_t lead_us = a->limit_us / 4 < longest_us ? a->limit_us / 4 : longest_us;
+    bool wanted = a->spec->job.attached && a->stage == STAGE_RUNNING && !a->reminded;
+    return wanted && limit_at(a) && lead_us >= CLOCK_SECOND ? limit_at(a) - lead_us : 0;
+}
+
+static void remind(struct attempt *a, int64_t now_us)
+{
+    AUTO(text) struct text t = TEXT_INIT;
+    int64_t left_us = limit_at(a) > now_us ? limit_at(a) - now_us : 0;
+    text_add(&t, "this job will be stopped at its time limit in ");
+    text_add_duration(&t, (left_us + CLOCK_SECOND - 1) / CLOCK_SECOND * CLOCK_SECOND);
+    text_add(&t, "; save your work");
+    attach_note(&a->attach, t.buf);
+    a->reminded = true;
 }
 
 static int64_t stage_deadline(const struct attempt *a)
@@ -200,7 +221,7 @@ static int64_t sooner(int64_t a_us, int64_t b_us)
 int64_t attempt_deadline(const struct attempt *a)
 {
     return sooner(sooner(sooner(stage_deadline(a), warning_at(a)), a->keepers.look_us),
-                  sooner(a->oom_us, a->door_us));
+                  sooner(sooner(a->oom_us, a->door_us), reminder_at(a)));
 }
 
 void attempt_oom(struct attempt *a)
@@ -282,6 +303,8 @@ void attempt_tick(struct attempt *a, int64_t now_us)
         look_for_oom(a);
     if (a->keepers.look_us && now_us >= a->keepers.look_us)
         keepers_look(&a->keepers, &a->tree, now_us);
+    if (reminder_at(a) && now_us >= reminder_at(a))
+        remind(a, now_us);
     if (warning_at(a) && now_us >= warning_at(a)) {
         warn(a);
     }

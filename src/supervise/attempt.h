@@ -43,6 +43,7 @@ struct attempt {
     struct attach attach; /* path NULL: nobody can attach (yet) */
     int64_t limit_us;     /* the time limit: the spec's, or the file `limit`'s; 0: none */
     bool warned;          /* the signal before the time limit was sent */
+    bool reminded;        /* the attached client was warned of the current time limit */
     bool cards_limited;   /* the driver was asked to hold it to its part of shared cards */
     struct ending ending; /* the signals of STAGE_ENDING and STAGE_CLEARING */
     struct ending_passed passed;
