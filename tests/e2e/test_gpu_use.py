@@ -1,0 +1,294 @@
+"""Policies that depend on what jobs and other processes actually do on a GPU."""
+import os
+import pty
+import select
+import signal
+import subprocess
+
+import pytest
+
+import harness
+from harness import until
+from test_share_memory import Clock, look
+
+PROBE = harness.PROGRAMS / "divvy-probe"
+IDLE = "idle: {after: 2m, grace: 1m, then: end}"
+END_UNMANAGED = "strangers: {end: {after: 1m}}"
+ANNA, BORIS = 23471, 23472
+
+
+class Server:
+    """divvyd on a clock that the test advances, and the processes that the test starts."""
+
+    def __init__(self, box):
+        self.box, self.divvy, self.sim = box, box.divvy, box.machine.sim
+        self.clock = Clock(box)
+        self.children = []
+
+    def start(self, gpus, mode, config=""):
+        self.box.machine.up(gpus)
+        self.divvy.configure(f"cards: {{default: {{pool: queue, mode: {mode}}}}}\n{config}\n")
+        return self.divvy.start()
+
+    def submit(self, request, probe=""):
+        return self.divvy.submit(*request.split(), "--output", self.box.folder / "out-%j", "--",
+                                 PROBE, "-q", "--seconds", "6000", *probe.split())
+
+    def spawn(self, *command, user=None, **streams):
+        streams.setdefault("stdin", subprocess.DEVNULL)
+        self.children.append(subprocess.Popen(command, env=self.divvy.env, user=user, group=user,
+                                              cwd=self.box.folder, **streams))
+        return self.children[-1]
+
+    def unmanaged(self, name, mem, **more):
+        return self.box.machine.program(name, "--mem", mem, **more)
+
+    def interactive(self, request, script):
+        """Starts job 1 with `divvy run`."""
+        with open(self.box.folder / "out-1", "w") as out:
+            return self.spawn(self.divvy.client, "run", *request.split(), "--", "sh", "-c", script,
+                              stdin=subprocess.PIPE, stdout=out, stderr=out, bufsize=0)
+
+    def output(self, job):
+        return (self.box.folder / f"out-{job}").read_text()
+
+    def await_use(self, processes, gib=0, load=0):
+        """Waits until divvyd has seen gpu0 in that state, and returns its processes."""
+        def reached():
+            gpu = look(self.divvy)[0]
+            return (len(gpu["processes"]) == processes and gpu["mem_used_bytes"] >= gib << 30
+                    and (gpu["load_percent"] or 0) >= load and gpu["processes"])
+        return until(reached, f"gpu0 has {processes} processes, {gib} GiB and {load} % load")
+
+    def advance(self, seconds, step=10):
+        for _ in range(seconds // step):
+            self.clock.move(step)
+            look(self.divvy)
+
+    def advance_until(self, condition, what, step=10):
+        until(lambda: self.advance(step, step) or condition(), what)
+
+    def gpu_of(self, job):
+        return self.divvy.wait_state(job, "running")["addresses"][0].split("/")[0]
+
+    def undisturbed(self, job):
+        shown = self.divvy.show(job)
+        return shown["state"] == "running" and shown["reason"] is None
+
+
+@pytest.fixture
+def server(box):
+    it = Server(box)
+    yield it
+    for child in it.children:
+        child.kill()
+        child.wait()
+
+
+@pytest.mark.parametrize("asks", ["--gpus 1", "--gpu-mem 6G"])
+def test_a_busy_job_with_host_pids_is_neither_idle_nor_unmanaged(server, asks):
+    divvy = server.start("rtx4090:1", "shared", IDLE)
+    server.sim("fault", "gpu0", "host-pids")
+    job = server.submit(asks, "--mem 4G --load 95")
+    server.await_use(1, load=90)
+    server.advance(240)
+    assert server.undisturbed(job)
+    assert "not a Divvy job" not in divvy.said() + divvy.run("gpus").stdout
+    assert "--gpu-mem is not enforced" in divvy.run("status", "--json").stdout
+
+
+@pytest.mark.root
+def test_a_local_process_with_a_host_pid_is_not_killed(server):
+    server.start("rtx4090:1", "whole", END_UNMANAGED)
+    bystander = server.spawn("sleep", "600", user=ANNA)
+    server.sim("fault", "gpu0", f"host-pids:{bystander.pid}")
+    server.unmanaged("train", "4G")
+    listed, = server.await_use(1)
+    assert (listed["pid"], listed["uid"], listed["name"]) == (bystander.pid, None, "")
+    server.advance(120)
+    assert bystander.poll() is None
+
+
+def test_a_job_is_not_charged_for_a_host_pid_that_equals_its_own(server):
+    divvy = server.start("rtx4090:1", "shared")
+    server.interactive("--gpu-mem 2G", "echo $$ > new; mv new pid; read line")
+    until((server.box.folder / "pid").exists, "the job runs")
+    server.sim("fault", "gpu0", f"host-pids:{int((server.box.folder / 'pid').read_text())}")
+    server.submit("--gpu-mem 12G", "--mem 11G")
+    server.await_use(1, gib=11)
+    server.advance(20, step=1)
+    assert server.undisturbed(1) and divvy.show(1)["share_used_bytes"] is None
+
+
+def test_idle_shares_are_found_by_the_load_of_their_processes(server):
+    divvy = server.start("rtx4090:1", "shared", IDLE)
+    busy = server.submit("--gpu-mem 4G", "--load 90")
+    server.await_use(1, load=85)
+    server.advance(600)
+    usage, = divvy.json("usage", "--by", "card")["lines"]
+    assert usage["busy_card_hours"] / usage["measured_card_hours"] == pytest.approx(0.9, abs=0.1)
+    server.sim("answer", "all", "nvmlDeviceGetProcessUtilization=NOT_SUPPORTED")
+    idle = server.submit("--gpu-mem 4G")
+    server.await_use(2)
+    server.advance(240)
+    assert server.undisturbed(busy) and server.undisturbed(idle), "the load cannot be attributed"
+    server.sim("answer", "all", "none")
+    server.advance_until(lambda: divvy.show(idle)["reason"], "the idle job is warned")
+    until(lambda: "its GPU is idle; it will be cancelled in 1m" in server.output(idle), "its output has the warning")
+    server.advance(80)
+    assert divvy.wait(idle)["state"] == "cancelled" and server.undisturbed(busy)
+
+
+def test_a_gpu_without_utilization_is_not_idle(server):
+    server.start("rtx4090:1", "whole", IDLE)
+    server.sim("answer", "all", "nvmlDeviceGetUtilizationRates=NOT_SUPPORTED")
+    job = server.submit("--gpus 1")
+    server.await_use(1)
+    server.advance(240)
+    assert server.undisturbed(job)
+
+
+def test_low_cpu_use_only_warns_unless_a_threshold_is_set(server):
+    divvy = server.start("a100-80gb:1", "auto", IDLE)
+    server.interactive("--slice 1g.10gb", f"exec {PROBE} -q --seconds 6000")
+    server.await_use(1)
+    server.advance_until(lambda: "CPU use is below 5%\n" in server.output(1), "the client prints the warning")
+    server.advance(120)
+    assert divvy.show(1)["state"] == "running"
+
+
+def test_an_interactive_job_is_warned_of_its_time_limit(server):
+    divvy = server.start("rtx4090:1", "whole")
+    client = server.interactive("--gpus 1 --time 4s", f"exec {PROBE} -q --seconds 6000")
+    assert client.wait(harness.PATIENCE) == 124 and divvy.wait(1)["state"] == "timeout"
+    assert server.output(1).count("this job will be stopped at its time limit in ") == 1
+
+
+def test_an_interactive_job_loses_only_the_process_that_grew(server):
+    divvy = server.start("rtx4090:1", "shared")
+    kernel = f"{PROBE} -q --seconds 6000 --mem"
+    client = server.interactive("--gpu-mem 4G", f"{kernel} 3G & read line; {kernel} 2G; read line")
+    first, = server.await_use(1, gib=3)
+    server.advance(2, step=1)
+    client.stdin.write(b"\n")
+    second, = {p["pid"] for p in server.await_use(2, gib=5)} - {first["pid"]}
+    server.advance_until(lambda: divvy.show(1)["reason"], "the job is warned", step=1)
+    until(lambda: f"it will lose process {second} in 10s" in server.output(1), "the warning names the process")
+    server.advance_until(lambda: f"process {second} was killed" in server.output(1), "it is killed", step=1)
+    server.advance(20, step=1)
+    assert server.await_use(1)[0]["pid"] == first["pid"] and server.undisturbed(1)
+    client.stdin.write(b"\n")
+    assert client.wait(harness.PATIENCE) == 0
+
+
+def test_memory_reserved_by_the_driver_is_not_free(server):
+    divvy = server.start("t4:1", "shared")
+    gpu = look(divvy)[0]
+    usable_mib = (gpu["mem_total_bytes"] - gpu["meters"]["mem_reserved_bytes"]) >> 20
+    client = server.interactive("--gpu-mem 2G", f"{PROBE} -q --seconds 6000 --mem {usable_mib - 200}M; exit $?")
+    assert client.wait(harness.PATIENCE) == 137
+    ended = divvy.wait(1)
+    assert (ended["state"], ended["reason_code"]) == ("oom", "over_share")
+    assert "unless it drops" not in server.output(1), "a full GPU allows no grace period"
+
+
+def test_jobs_do_not_start_in_memory_that_a_neighbour_took(server):
+    divvy = server.start("rtx4090:2", "shared")
+    server.sim("fault", "gpu0", "host-pids")  # so the neighbour is never killed
+    greedy = server.submit("--gpu-mem 4G", "--mem 18G")
+    server.await_use(1, gib=18)
+    first, second = (server.submit("--gpu-mem 12G", "--mem 11G") for _ in range(2))
+    assert server.gpu_of(first) == "gpu1"
+    assert divvy.show(second)["state"] == "pending"
+    divvy.run("cancel", greedy)
+    assert server.gpu_of(second) == "gpu0"
+
+
+def test_a_job_that_is_crowded_out_learns_the_cause(server):
+    divvy = server.start("rtx4090:1", "shared", "kill_wait: 10m")
+    client = server.interactive("--gpu-mem 12G", f"echo ready; read line; exec {PROBE} -q --mem 11G")
+    until(lambda: "ready" in server.output(1), "the job runs")
+    greedy = divvy.submit("--gpu-mem", "4G", "--", "sh", "-c",
+                          f"trap '' TERM; exec {PROBE} -q --mem 18G --seconds 6000")
+    server.await_use(1, gib=18)
+    client.stdin.write(b"\n")
+    ended = divvy.wait(1)
+    assert ended["state"] == "failed"
+    assert ended["reason"] == f"gpu0 may have run out of memory: #{greedy} was using 18.1 GiB with a share of 4.0 GiB"
+    waiting = divvy.show(server.submit("--gpu-mem 12G"))
+    assert waiting["state"] == "pending"
+    assert "gpu0 has 14.1 GiB more memory in use than its jobs requested" in waiting["reason"]
+
+
+@pytest.mark.parametrize("load, expected", [(100, "gpu1"), (0, "gpu0")])
+def test_a_share_avoids_a_busy_gpu(server, load, expected):
+    server.start("rtx4090:2", "shared")
+    server.submit("--gpu-mem 7G", f"--load {load}")
+    server.await_use(1, load=load * 0.9)
+    assert server.gpu_of(server.submit("--gpu-mem 7G")) == expected
+
+
+def test_a_share_leaves_the_empty_gpu_to_a_job_that_needs_it(server):
+    divvy = server.start("rtx4090:2", "shared")
+    server.submit("--gpu-mem 7G", "--load 100")
+    server.await_use(1, load=90)
+    before = divvy.submit("--gpus", "1", "--hold", "--", "true")
+    share, whole = (server.submit(f"{asks} --dependency afterany:{before}") for asks in ("--gpu-mem 7G", "--gpus 1"))
+    divvy.run("cancel", before)
+    assert (server.gpu_of(share), server.gpu_of(whole)) == ("gpu0", "gpu1")
+
+
+def test_array_tasks_spread_over_shared_gpus(server):
+    divvy = server.start("rtx4090:2", "shared")
+    server.submit("--gpu-mem 4G --array 0-3")
+    until(lambda: [len(gpu["processes"]) for gpu in look(divvy)] == [2, 2], "each GPU has two tasks")
+
+
+def test_jobs_run_beside_a_window_and_an_mps_server_but_not_its_clients(server):
+    divvy = server.start("rtx4090:1", "whole")
+    server.unmanaged("firefox", "40M", kind="graphics")
+    server.unmanaged("nvidia-cuda-mps-server", "30M")
+    assert not any(p["stranger"] for p in server.await_use(2))
+    assert "It serves one user at a time" in divvy.run("status", "--json").stdout
+    assert divvy.wait(divvy.submit("--gpus", "1", "--", PROBE))["state"] == "completed"
+    client = server.unmanaged("train", "100M", kind="mps")
+    assert [p["pid"] for p in server.await_use(3) if p["stranger"]] == [client.pid]
+    assert divvy.show(server.submit("--gpus 1"))["state"] == "pending"
+
+
+@pytest.mark.root
+def test_another_user_on_a_leased_gpu_is_reported(server):
+    divvy = server.start("rtx4090:1", "whole")
+    divvy.run("lease", "gpu0", "--for", "nobody", "--time", "1h")
+    server.unmanaged("holder", "1G", user=65534)
+    intruder = server.unmanaged("train", "8G", user=BORIS)
+    assert [p["pid"] for p in server.await_use(2) if p["stranger"]] == [intruder.pid]
+    assert f"; pid {intruder.pid} train" in divvy.run("gpus").stdout
+    until(lambda: f"pid {intruder.pid} train ({BORIS}) is not a Divvy job" in divvy.said(), "it is logged")
+
+
+@pytest.mark.parametrize("asks", ["--gpus 1", "--slice 1g.10gb"])
+def test_the_piped_table_shows_an_unmanaged_process_beside_a_job(server, asks):
+    divvy = server.start("a100-80gb:1", "auto")
+    job = server.submit(asks)
+    server.await_use(1)
+    process = server.unmanaged("train", "1G")
+    server.await_use(2)
+    row, = (line for line in divvy.run("gpus").stdout.splitlines() if f"pid {process.pid} train" in line)
+    assert f"#{job} " in row and row.endswith("is not a Divvy job")
+
+
+@pytest.mark.root
+def test_every_termination_of_an_unmanaged_process_is_reported_to_its_user(server):
+    divvy = server.start("rtx4090:1", "whole", "strangers: {end: {after: 1s}}")
+    master, slave = pty.openpty()
+    with open(master, "rb", buffering=0) as screen, open(slave, "rb"):
+        os.chown(os.ttyname(slave), BORIS, -1)
+        for _ in range(2):
+            process = server.spawn(PROBE, "-q", "--seconds", "600", user=BORIS)
+            until(lambda: look(divvy) and process.poll() == -signal.SIGTERM, "it is terminated")
+            look(divvy)
+            shown = b""
+            while f"(pid {process.pid}) was terminated: it used gpu0".encode() not in shown:
+                assert select.select([screen], [], [], harness.PATIENCE)[0], shown
+                shown += screen.read(4096)
