@@ -92,14 +92,6 @@ void replay_draw(const struct variant *v, size_t count, const struct screen *s,
         add_accounts(&v[i], s, ret);
 }
 
-static void csv_word(struct text *t, const char *s)
-{
-    text_add(t, "\"");
-    for (; *s; s++)
-        text_addf(t, *s == '"' ? "\"\"" : "%c", *s);
-    text_add(t, "\"");
-}
-
 void replay_csv(const struct variant *v, size_t count, struct replay_tells tells, struct text *ret)
 {
     bool accounts = tells.accounts;
@@ -112,15 +104,15 @@ void replay_csv(const struct variant *v, size_t count, struct replay_tells tells
         const struct replay_figures *f = &v[i].figures;
         for (size_t k = 0; accounts && k < f->account_count; k++) {
             const struct replay_account *a = &f->accounts[k];
-            csv_word(ret, v[i].name);
+            csv_add_quoted(ret, v[i].name);
             text_add(ret, ",");
-            csv_word(ret, a->name);
+            csv_add_quoted(ret, a->name);
             text_addf(ret, ",%zu,%.3f,%.3f,%.3f,%.4f\n", a->jobs, a->card_hours, a->wait_s,
                       a->completion_s, a->slowdown);
         }
         if (accounts)
             continue;
-        csv_word(ret, v[i].name);
+        csv_add_quoted(ret, v[i].name);
         text_addf(ret, ",%zu,%zu,%zu,%.3f,%.3f,%.3f,%.3f,%.3f,%.3f,%.3f,%.4f,%.4f,%.4f,%.6f,%.6f,",
                   f->jobs, f->never, f->cut_short, f->wait_mean_s, f->wait_p50_s, f->wait_p95_s,
                   f->wait_max_s, f->completion_mean_s, f->completion_p50_s, f->completion_p95_s,

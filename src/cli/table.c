@@ -305,17 +305,30 @@ void table_line_up(struct table *tables, size_t count)
         memcpy(tables[i].least, most, sizeof most);
 }
 
-void csv_add(struct text *t, const char *s)
+/* A lone "-" is the placeholder for "none", and no spreadsheet evaluates it. */
+static const char *formula_escape(const char *s)
 {
-    if (!s || !strpbrk(s, ",\"\n\r")) {
-        text_add(t, s ? s : "");
-        return;
-    }
-    text_add(t, "\"");
+    char first = s[strspn(s, " \n")];
+    return first && strchr("=+-@\t\r", first) && strcmp(s, "-") != 0 ? "'" : "";
+}
+
+void csv_add_quoted(struct text *t, const char *s)
+{
+    text_addf(t, "\"%s", formula_escape(s));
     for (; *s; s++) {
         if (*s == '"')
             text_add(t, "\"");
         text_addn(t, s, 1);
     }
     text_add(t, "\"");
+}
+
+void csv_add(struct text *t, const char *s)
+{
+    if (!s)
+        s = "";
+    if (strpbrk(s, ",\"\n\r"))
+        csv_add_quoted(t, s);
+    else
+        text_addf(t, "%s%s", formula_escape(s), s);
 }

@@ -68,8 +68,13 @@ size_t cells_wide(const char *s);
 void cells_add_cut(struct text *t, const char *s, size_t wide);
 /* Appends n times `s`. */
 void cells_add_times(struct text *t, const char *s, size_t n);
-/* Appends s (NULL: nothing) as a cell of comma-separated values, quoted where it must be. */
+/*
+ * Appends s (NULL: nothing) as a CSV text cell, quoted if necessary. Text that a spreadsheet would
+ * evaluate as a formula gets a leading apostrophe (CWE-1236), so do not pass numbers.
+ */
 void csv_add(struct text *t, const char *s);
+/* The same, always quoted; s must not be NULL. */
+void csv_add_quoted(struct text *t, const char *s);
 /* Copy in which control characters and broken UTF-8 are "?". Caller frees. */
 char *cells_clean(const char *s);
 

@@ -416,10 +416,16 @@ static int fail_unclosed(const char *file, unsigned line, struct err *e)
     return err_set(e, -EINVAL, "%s:%u: a quote is never closed; close or remove it", file, line);
 }
 
+/* Drops the apostrophe with which `divvy history --csv` keeps a name from being a formula. */
+static const char *unescaped(const char *cell)
+{
+    return cell[0] == '\'' && cell[1] && strchr("=+-@", cell[1]) ? cell + 1 : cell;
+}
+
 static int read_job(struct table *t, struct trace *trace, struct err *e)
 {
     struct trace_job job = { .wait_us = -1, .qos = UINT32_MAX };
-    const char *user = t->cells[COL_USER], *account = t->cells[COL_ACCOUNT];
+    const char *user = unescaped(t->cells[COL_USER]), *account = unescaped(t->cells[COL_ACCOUNT]);
     if (is_step(t)) {
         trace->steps++;
         return 0;
@@ -442,7 +448,7 @@ static int read_job(struct table *t, struct trace *trace, struct err *e)
     job.user = trace_name(&trace->users, user[0] ? user : "-");
     job.account = trace_name(&trace->accounts, account[0] ? account : user[0] ? user : "-");
     if (t->cells[COL_QOS][0])
-        job.qos = trace_name(&trace->qos, t->cells[COL_QOS]);
+        job.qos = trace_name(&trace->qos, unescaped(t->cells[COL_QOS]));
     add_row(trace, &job, t->line);
     return 0;
 }

@@ -122,6 +122,30 @@ static void test_how_wide_text_is(void **state)
     assert_string_equal(t.buf, "日…");
 }
 
+static void test_csv_text_is_never_a_formula(void **state)
+{
+    (void)state;
+    static const char *const cells[][2] = {
+        { "=1+1", "'=1+1" },
+        { "+1", "'+1" },
+        { "-2+3", "'-2+3" },
+        { "@SUM(1)", "'@SUM(1)" },
+        { " =1", "' =1" },
+        { "\t=1", "'\t=1" },
+        { "=F(\"a\",1)", "\"'=F(\"\"a\"\",1)\"" },
+        { "a,=1", "\"a,=1\"" },
+        { "lr=-1", "lr=-1" },
+        { "-", "-" },
+        { "", "" },
+        { NULL, "" },
+    };
+    for (size_t i = 0; i < sizeof cells / sizeof *cells; i++) {
+        AUTO(text) struct text t = TEXT_INIT;
+        csv_add(&t, cells[i][0]);
+        assert_string_equal(t.buf, cells[i][1]);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -132,6 +156,7 @@ int main(void)
         cmocka_unit_test(test_others_are_cut_where_that_is_not_enough),
         cmocka_unit_test(test_names_cannot_draw),
         cmocka_unit_test(test_colour_takes_no_room),
+        cmocka_unit_test(test_csv_text_is_never_a_formula),
         cmocka_unit_test(test_how_wide_text_is),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
