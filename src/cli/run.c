@@ -187,6 +187,26 @@ static bool starts_again(struct client *c, const struct job_view *was)
     return again;
 }
 
+/*
+ * attach_open, but -ENOENT as soon as divvyd reports that the attempt is over. A supervisor that
+ * cannot start the job (no PAM session, a failed prolog) may remove its socket before we connect.
+ */
+static int connect_to_attempt(struct client *c, const struct job_view *was, const char *path,
+                              int64_t wait_us, int *ret_sock, struct err *e)
+{
+    for (;; wait_us -= RETRY_US) {
+        struct job_view v = { .id = 0 };
+        int r = attach_open(path, RETRY_US, ret_sock, e);
+        if (r != -ENOENT || wait_us <= RETRY_US)
+            return r;
+        bool over = client_job(c, was->id, &v, NULL) == 0 &&
+                    (job_state_ended(v.state) || went_back(&v, was->attempt));
+        job_view_done(&v);
+        if (over)
+            return r;
+    }
+}
+
 static int attach(const struct session *s, struct client *c, const struct job_view *v, bool pty)
 {
     auto_free char *path = attach_path(s, v);
@@ -198,7 +218,7 @@ static int attach(const struct session *s, struct client *c, const struct job_vi
     do {
         auto_close int tried = take_fd(sock);
         (void)tried; /* closed here */
-        r = attach_open(path, wait_us, &sock, &e);
+        r = connect_to_attempt(c, v, path, wait_us, &sock, &e);
         wait_us = RETRY_US; /* from now on the end is looked for, too */
         if (r == 0) {
             interrupt_obey(); /* the relay takes them from here */

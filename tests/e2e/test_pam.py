@@ -2,6 +2,7 @@
 import json
 import os
 import pathlib
+import signal
 import subprocess
 
 import pytest
@@ -173,6 +174,23 @@ def test_divvy_run_stays_until_the_session_opens(pam, box):
     again(divvy, 1)
     said, _ = client.communicate(timeout=harness.PATIENCE)
     assert (said, client.returncode) == ("ran\n", 5)
+
+
+def test_divvy_run_follows_a_job_whose_first_attempt_it_missed(pam):
+    """The client is stopped while that attempt's socket appears and disappears."""
+    divvy = pam(AWAY)
+    client = subprocess.Popen(["setpriv", "--reuid=65534", "--regid=65534", "--clear-groups", divvy.client, "run",
+                               "--hold", "--", "echo", "ran"], env=divvy.env, cwd="/", stdin=subprocess.DEVNULL,
+                              stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True)
+    assert any("held" in line for line in client.stderr)
+    harness.until(lambda: ") S " in pathlib.Path(f"/proc/{client.pid}/stat").read_text(), "it waits for the start")
+    client.send_signal(signal.SIGSTOP)
+    divvy.run("release", 1)
+    waits(divvy, 1)
+    (divvy.root / "etc/pam.d/divvy").write_text(THERE)
+    again(divvy, 1)
+    client.send_signal(signal.SIGCONT)
+    assert (client.communicate(timeout=harness.PATIENCE)[0], client.returncode) == ("ran\n", 0)
 
 
 def test_cancel_does_not_wait_for_a_session(pam, box):
