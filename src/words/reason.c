@@ -216,7 +216,7 @@ static void add_long_jobs(struct text *t, const struct clause *c)
     text_add_limit(t, c->length_us);
     text_addf(t, " may use %.4g GPU%s in total (long_jobs)", (double)c->max / PPM,
               c->max == PPM ? "" : "s");
-    if (c->job)
+    if (c->code == REASON_LIMIT && c->job)
         text_addf(t, ", and #%" PRIu64 " goes first", c->job);
     else
         text_addf(t, " and use %.4g; this one needs %.4g%s", (double)c->used / PPM,
