@@ -8,21 +8,24 @@
 
 #define STATUS_FINDINGS 10 /* as `divvy layout plan`: there is something to do */
 
-static const char doc[] = "For a node whose jobs Slurm gives out.\v"
-                          "  check    what is wrong with Slurm's files for the GPUs of this node\n"
-                          "  conf     files with which Slurm's jobs get slices that Divvy cuts\n"
-                          "  sync     tell Slurm what can be cut, after every change\n"
-                          "\n"
-                          "check reads slurm.conf, gres.conf, cgroup.conf and plugstack.conf, with "
-                          "all that they include, "
-                          "and what the driver shows. Each finding names file and line, what "
-                          "happens, and what to write.\n"
-                          "\n"
-                          "conf prints the files for the cards of pool slurm (divvy pool gpu0 "
-                          "slurm), or writes them into "
-                          "an empty folder with --dir.\n"
-                          "\n"
-                          "Exit status of check: 0 nothing found, 10 findings.";
+static const char doc[] =
+    "For a node whose jobs Slurm gives out.\v"
+    "  check    what is wrong with Slurm's files for the GPUs of this node\n"
+    "  conf     files with which Slurm's jobs get slices that Divvy cuts\n"
+    "  sync     tell Slurm what can be cut, after every change\n"
+    "\n"
+    "check reads slurm.conf, gres.conf, cgroup.conf and plugstack.conf, with "
+    "all that they include, "
+    "and what the driver shows. Each finding names file and line, what "
+    "happens, and what to write.\n"
+    "\n"
+    "conf prints the files for the cards of pool slurm (divvy pool gpu0 "
+    "slurm), or writes them into "
+    "an empty folder with --dir. At a site that already runs Slurm, use --diff.\n"
+    "\n"
+    "Exit status of check: 0 nothing found, 10 findings.";
+
+enum { KEY_DIFF = 0x200, KEY_DIR };
 
 static const struct argp_option options[] = {
     { "dir", 'd', "DIR", 0, "where Slurm's files are; as a rule it is found", 1 },
@@ -31,6 +34,9 @@ static const struct argp_option options[] = {
       "with the same cards, as node[1-8]",
       1 },
     { "once", 'o', NULL, 0, "sync: tell it once, and end", 1 },
+    { "diff", KEY_DIFF, NULL, 0, "conf: print the changes to this site's files as a patch", 1 },
+    { "d", KEY_DIR, "DIR", OPTION_HIDDEN, NULL, 1 }, /* abbreviations released before --diff */
+    { "di", KEY_DIR, "DIR", OPTION_HIDDEN, NULL, 1 },
     { 0 },
 };
 
@@ -43,6 +49,10 @@ static error_t parse(int key, char *arg, struct argp_state *state)
 {
     struct slurm_call *c = state->input;
     switch (key) {
+    case KEY_DIFF:
+        c->diff = true;
+        return 0;
+    case KEY_DIR:
     case 'd':
         c->dir = arg;
         return 0;
@@ -62,6 +72,8 @@ static error_t parse(int key, char *arg, struct argp_state *state)
     case ARGP_KEY_END:
         if (!c->verb)
             verb_refuse("what is to be done? divvy slurm check looks at Slurm's files");
+        if (c->diff && !text_same(c->verb, "conf"))
+            verb_refuse("--diff is an option of divvy slurm conf");
         return 0;
     default:
         return ARGP_ERR_UNKNOWN;

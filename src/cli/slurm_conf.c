@@ -10,9 +10,8 @@
 #include "base/run.h"
 #include "cli/cards.h"
 #include "cli/slurm.h"
-#include "slurm/write.h"
+#include "slurm/read.h"
 
-#define PLUGINS "/usr/libexec/divvy/slurm"
 #define KEPT_MIB 1024u /* of the machine's memory, for the system itself */
 
 /* "slurm-wlm 22.05.8": 2205; 0: Slurm is not here. */
@@ -72,7 +71,7 @@ static void add_steps(const struct slurm_host *n, const struct slurm_counts *c, 
     if (access(plugin, F_OK) < 0)
         text_addf(t,
                   "There is no plugin for this Slurm yet. With its headers installed:\n"
-                  "    cc -shared -fPIC -O2 -o %s /usr/share/divvy/slurm/slice.c -ldivvy\n",
+                  "    cc -shared -fPIC -O2 -o %s " DIVVY_SLURM_SOURCE "/slice.c -ldivvy\n",
                   plugin);
 }
 
@@ -84,30 +83,75 @@ static bool has_card(const struct inventory *inv)
     return false;
 }
 
-int slurm_conf(const struct session *s, const struct slurm_call *c)
+static int print_files(const struct session *s, const struct slurm_call *c,
+                       const struct slurm_site *site, const struct slurm_host *n,
+                       const struct slurm_counts *counts)
 {
-    AUTO(slurm_counts) struct slurm_counts counts = SLURM_COUNTS_INIT;
-    AUTO(inventory) struct inventory inv = { .card_count = 0 };
     AUTO(text) struct text t = TEXT_INIT;
     struct slurm_file files[SLURM_FILES_MAX];
+    const struct slurm_line *old = n->node_lines ? slurm_node_line(site) : NULL;
+    slurm_write_files(n, &site->inv, counts, files);
+    int status = c->dir ? write_files(s, c->dir, files) : STATUS_OK;
+    for (size_t i = 0; !c->dir && files[i].name; i++)
+        text_addf(&t, "%s# ---- %s ----\n%s", i ? "\n" : "", files[i].name, files[i].text);
+    add_steps(n, counts, n->plugin, &t);
+    slurm_files_done(files);
+    if (old && !strstr(old->file, "divvy-node.conf"))
+        verb_note("%s:%u defines %s already, and Slurm does not start with two definitions. Drain "
+                  "the node and remove it there, or apply `divvy slurm conf --diff` instead",
+                  old->file, old->line, site->node);
+    return status == STATUS_OK ? verb_print(&t) : status;
+}
+
+/* Without --diff, a site that has no files or lacks the node yet gets them from scratch. */
+static int configure(const struct session *s, const struct slurm_call *c, struct slurm_site *site,
+                     struct slurm_host *n)
+{
+    AUTO(slurm_counts) struct slurm_counts counts = { .constant = true };
+    AUTO(slurm_adoption) struct slurm_adoption a = SLURM_ADOPTION_INIT;
+    struct err e = ERR_INIT;
+    char **names = slurm_expand(n->name);
+    int r = slurm_site_read(c->diff ? c->dir : NULL, names ? names[0] : "", site, &e);
+    strv_free(names);
+    slurm_count(&site->inv, &counts);
+    n->fixed_slices = slurm_has_fixed_slices(site);
+    if (r == 0)
+        r = slurm_adopt(site, n, &counts, &a, &e);
+    if (r == 0 && c->diff)
+        r = slurm_diff(site, &a, n, &counts, &e);
+    if (c->diff)
+        return r < 0 ? verb_fail(s, &e) : STATUS_OK;
+    if (r < 0 && r != -ENOENT)
+        verb_note("the site's files are not taken into account: %s", e.text);
+    const struct slurm_line *types = slurm_find(&site->conf, "GresTypes");
+    struct slurm_host with = *n;
+    with.gres_types = types ? slurm_value(types, "GresTypes") : NULL;
+    with.node_lines = r == 0 ? a.node_lines.buf : NULL;
+    with.gres_lines = r == 0 ? a.gres_lines.buf : NULL;
+    return print_files(s, c, site, &with, &counts);
+}
+
+int slurm_conf(const struct session *s, const struct slurm_call *c)
+{
+    AUTO(slurm_site) struct slurm_site site = SLURM_SITE_INIT;
     struct sysinfo machine;
     struct err e = ERR_INIT;
     char host[256] = "";
-    int status = cards_now(s, &inv);
+    int status = cards_now(s, &site.inv);
     if (status != STATUS_OK)
         return status;
-    counts.constant = true;
-    slurm_count(&inv, &counts);
-    if (!has_card(&inv)) {
+    if (!has_card(&site.inv)) {
         err_set(&e, -ENOENT, "no card is in pool slurm; give it one: divvy pool gpu0 slurm");
         return verb_fail(s, &e);
     }
+    const char *driver = getenv("DIVVY_DRIVER_ROOT");
+    (void)grant_numbers_read(driver ? driver : "/", &site.numbers, NULL); /* for fixed slices */
     (void)gethostname(host, sizeof host - 1); /* "" is seen in what is printed */
     host[strcspn(host, ".")] = '\0';
     uint32_t release = find_release();
     auto_free char *plugin =
-        release ? text_fmt(PLUGINS "/%u.%02u/slice.so", release / 100, release % 100)
-                : text_dup(PLUGINS "/slice.so");
+        release ? text_fmt("%s/%u.%02u/slice.so", DIVVY_SLURM_PLUGINS, release / 100, release % 100)
+                : text_dup(DIVVY_SLURM_PLUGINS "/slice.so");
     uint64_t mib = sysinfo(&machine) < 0 ? 0 : machine.totalram * machine.mem_unit >> 20;
     struct slurm_host n = { .name = c->node ? c->node : host,
                             .cpus = (uint32_t)sysconf(_SC_NPROCESSORS_ONLN),
@@ -115,12 +159,5 @@ int slurm_conf(const struct session *s, const struct slurm_call *c)
                             .plugin = plugin,
                             .root = s->root ? s->root : getenv("DIVVY_ROOT"),
                             .release = release };
-    slurm_write_files(&n, &inv, &counts, files);
-    if (c->dir)
-        status = write_files(s, c->dir, files);
-    for (size_t i = 0; !c->dir && files[i].name; i++)
-        text_addf(&t, "%s# ---- %s ----\n%s", i ? "\n" : "", files[i].name, files[i].text);
-    add_steps(&n, &counts, plugin, &t);
-    slurm_files_done(files);
-    return status == STATUS_OK ? verb_print(&t) : status;
+    return configure(s, c, &site, &n);
 }

@@ -197,7 +197,7 @@ static int find_file(struct sync *s, struct err *e)
     const struct slurm_line *line = slurm_node_line(&site);
     if (!line)
         return err_set(e, -ENOENT, "%s has no NodeName line for %s", site.conf_name, site.node);
-    bool copy = strstr(line->file, "/conf-cache/") || text_starts(line->file, "/run/slurm/");
+    bool copy = slurm_is_cached_copy(line->file);
     bool alone = text_same(slurm_value(line, "NodeName"), site.node);
     s->jobs_wait = slurm_jobs_wait(&site);
     bool sites = s->jobs_wait && !strstr(line->file, "divvy-node.conf");

@@ -84,6 +84,19 @@ bool slurm_is_cut(const struct inventory_card *c)
     return c->card.mig_capable && c->pool != POOL_OFF && card_mode_cuts(c->mode);
 }
 
+bool slurm_is_divvys(const struct inventory_card *c)
+{
+    return c->pool == POOL_SLURM ? slurm_is_cut(c) : c->pool != POOL_OFF;
+}
+
+const char *slurm_line_files(const struct slurm_line *line)
+{
+    for (size_t i = 0; i < line->count; i++)
+        if (slurm_list_has("File,Files,MultipleFiles", line->words[i].key))
+            return line->words[i].value;
+    return "";
+}
+
 static void add_slice_line(const struct look *l, const struct inventory_card *c, size_t i,
                            struct text *t)
 {
@@ -123,7 +136,7 @@ const struct slurm_line *slurm_node_line(const struct slurm_site *s)
 }
 
 /* What stands behind NodeName=DEFAULT holds for the lines after it. */
-static const char *gres_of(const struct slurm_site *s, const struct slurm_line *node)
+const char *slurm_node_gres(const struct slurm_site *s, const struct slurm_line *node)
 {
     const char *has = slurm_value(node, "Gres");
     for (const struct slurm_line *line = node; !has && line-- > s->conf.lines;) {
@@ -134,14 +147,15 @@ static const char *gres_of(const struct slurm_site *s, const struct slurm_line *
     return has ? has : "";
 }
 
-static const struct slurm_line *find_autodetect(const struct slurm_site *s)
+const struct slurm_line *slurm_autodetect_line(const struct slurm_site *s)
 {
     const struct slurm_line *found = NULL;
     for (size_t i = 0; i < s->gres.count; i++)
-        if (slurm_value(&s->gres.lines[i], "AutoDetect") && is_ours(&s->gres.lines[i], s->node))
+        if (slurm_value(&s->gres.lines[i], "AutoDetect") && is_ours(&s->gres.lines[i], s->node) &&
+            (!found || !slurm_value(found, "NodeName"))) /* which overrides the global one */
             found = &s->gres.lines[i];
     const char *how = found ? slurm_value(found, "AutoDetect") : "";
-    return strcasecmp(how, "nvml") == 0 ? found : NULL;
+    return slurm_list_has("nvml,nvidia", how) ? found : NULL;
 }
 
 bool slurm_is_plugin(const char *path)
@@ -150,23 +164,25 @@ bool slurm_is_plugin(const char *path)
     return strcmp(slash ? slash + 1 : path, "slice.so") == 0;
 }
 
-static bool has_plugin(const struct slurm_site *s)
-{
-    for (size_t i = 0; i < s->plugstack.count; i++)
-        for (size_t k = 1; k < s->plugstack.lines[i].count; k++)
-            if (slurm_is_plugin(s->plugstack.lines[i].words[k].value))
-                return true;
-    return false;
-}
-
-bool slurm_jobs_wait(const struct slurm_site *s)
+const struct slurm_line *slurm_plugin_line(const struct slurm_site *s)
 {
     for (size_t i = 0; i < s->plugstack.count; i++) {
         const struct slurm_line *line = &s->plugstack.lines[i];
         if (line->count > 1 && slurm_is_plugin(line->words[1].value))
-            return text_same(slurm_value(line, "busy"), "wait");
+            return line;
     }
-    return false;
+    return NULL;
+}
+
+bool slurm_jobs_wait(const struct slurm_site *s)
+{
+    const struct slurm_line *line = slurm_plugin_line(s);
+    return line && text_same(slurm_value(line, "busy"), "wait");
+}
+
+bool slurm_is_cached_copy(const char *path)
+{
+    return strstr(path, "/conf-cache/") || text_starts(path, "/run/slurm/");
 }
 
 int slurm_check(const struct slurm_site *s, struct findings *ret, struct err *e)
@@ -174,9 +190,9 @@ int slurm_check(const struct slurm_site *s, struct findings *ret, struct err *e)
     struct look l = { .site = s, .node = slurm_node_line(s), .ret = ret };
     if (!l.node)
         return err_set(e, -ENOENT, "%s has no NodeName line for %s", s->conf_name, s->node);
-    l.has = gres_of(s, l.node);
-    l.autodetect = find_autodetect(s);
-    l.plugin = has_plugin(s);
+    l.has = slurm_node_gres(s, l.node);
+    l.autodetect = slurm_autodetect_line(s);
+    l.plugin = slurm_plugin_line(s) != NULL;
     for (size_t i = 0; slurm_device_rules[i]; i++)
         slurm_device_rules[i](&l);
     for (size_t i = 0; slurm_job_rules[i]; i++)

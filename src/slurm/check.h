@@ -41,6 +41,12 @@ void slurm_site_done(struct slurm_site *s);
 /* The line of slurm.conf that has this node and its Gres=; NULL: none. */
 const struct slurm_line *slurm_node_line(const struct slurm_site *s);
 
+/* Is the file one that a configless slurmd fetched from its controller? */
+bool slurm_is_cached_copy(const char *path);
+
+/* The line of plugstack.conf that loads Divvy's plugin; NULL: none. */
+const struct slurm_line *slurm_plugin_line(const struct slurm_site *s);
+
 /* Does Divvy's plugin have busy=wait in plugstack.conf? */
 bool slurm_jobs_wait(const struct slurm_site *s);
 

@@ -11,8 +11,7 @@
 
 #define GRES l->site->gres_name
 
-/* What Slurm calls a card, or a slice of it, that it finds by itself. */
-static char *long_name(const struct card *c, const char *profile)
+char *slurm_detected_name(const struct card *c, const char *profile)
 {
     struct text t = TEXT_INIT;
     for (const char *p = c->board.name; *p; p++)
@@ -74,7 +73,7 @@ static char *wrong_slice(const struct look *l, const char *type)
         const struct card *c = &l->site->inv.cards[i].card;
         for (size_t k = 0; c->mig_now && k < c->slice_count; k++) {
             struct part p = part_of_slice(c, &c->slices[k], 0);
-            auto_free char *name = long_name(c, p.profile);
+            auto_free char *name = slurm_detected_name(c, p.profile);
             size_t len = strlen(name), own = strlen(type);
             bool ends = len >= own && strcasecmp(name + len - own, type) == 0;
             if (strcasestr(name, type) && !ends)
@@ -110,18 +109,17 @@ static bool count_name(const char *name, void *arg)
     return false;
 }
 
-/* GPUs of one line of gres.conf. */
-static uint64_t devices_of(const struct slurm_line *line)
+uint64_t slurm_line_devices(const struct slurm_line *line)
 {
-    const char *files = slurm_value(line, "File"), *count = slurm_value(line, "Count");
+    const char *files = slurm_line_files(line), *count = slurm_value(line, "Count");
     uint64_t n = 0;
     if (slurm_value(line, "MultipleFiles"))
         return 1;
-    if (files)
+    if (files[0])
         (void)slurm_each_name(files, count_name, &n); /* counts */
     else if (count)
         n = strtoull(count, NULL, 10);
-    return files || count ? n : 1;
+    return files[0] || count ? n : 1;
 }
 
 static uint64_t present(const struct look *l)
@@ -135,7 +133,7 @@ static uint64_t present(const struct look *l)
     }
     while (!l->autodetect && (line = slurm_gres_line(l, &i)))
         if (strcasecmp(slurm_value(line, "Name"), "gpu") == 0)
-            n += devices_of(line);
+            n += slurm_line_devices(line);
     return n;
 }
 

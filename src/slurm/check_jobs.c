@@ -172,7 +172,7 @@ static void slices_cannot_be_waited_for(const struct look *l)
 {
     if (!l->plugin || !slurm_gres_sum(l->has, "mig", NULL))
         return;
-    if (!slurm_has_could_be(l->site))
+    if (!slurm_has_could_be(l->site) && !slurm_jobs_wait(l->site))
         slurm_found(
             l, SEVERITY_NOTE, "no_could_be", CONF, NULL,
             text_dup("a slice that is not cut now is refused, or waited for in vain: Slurm has "

@@ -1,7 +1,12 @@
 #include "slurm/job_submit.h"
 
+#include <stdlib.h>
+#include <string.h>
+
 #include "base/cleanup.h"
 
+#define MARK "-- made by divvy slurm conf\n"
+#define ROW "\n  [\""
 #define GRES_WITH_SLASH 2311u /* from this release on a plugin writes gres/mig, not gres:mig */
 
 /* clang-format off */
@@ -76,19 +81,53 @@ static const char functions[] =
     "end\n";
 /* clang-format on */
 
-char *slurm_job_submit_script(const struct slurm_host *n, const struct slurm_counts *c)
+bool slurm_job_submit_is_generated(const char *script)
+{
+    return !script[0] || text_starts(script, MARK);
+}
+
+/* Lua allows nothing after a top-level return, and Slurm's example script ends with one. */
+char *slurm_job_submit_chain(const char *script)
+{
+    const char *tail = script + strlen(script);
+    if (strstr(script, SLURM_SUBMIT_MODULE))
+        return text_dup(script);
+    for (const char *p = script; (p = strstr(p, "\nreturn")); p++)
+        if (!strstr(p, "\nend"))
+            tail = p;
+    return text_fmt("%.*s\ndofile(debug.getinfo(1, 'S').source:match('@(.*/)') .. '%s')\n%s",
+                    (int)(tail - script), script, SLURM_SUBMIT_MODULE, tail);
+}
+
+/* Where GPU models disagree the smaller number counts: too few units delay a job, but too many waste a GPU. */
+static void add_profile(struct text *t, struct text *names, const struct slurm_counts *c,
+                        const char *name, unsigned long units)
+{
+    auto_free char *key = text_fmt("[\"%s\"]", name);
+    for (size_t i = 0; i < c->count; i++)
+        if (strcmp(c->rows[i].name, name) == 0 && c->rows[i].units < units)
+            units = c->rows[i].units;
+    if (!units || strstr(t->buf, key))
+        return;
+    text_addf(t, "  %s = %lu,\n", key, units);
+    text_addf(names, "%s%s", names->len ? ", " : "", name);
+}
+
+char *slurm_job_submit_script(const struct slurm_host *n, const struct slurm_counts *c,
+                              const char *previous)
 {
     struct text t = TEXT_INIT;
     AUTO(text) struct text names = TEXT_INIT;
-    text_add(&t, "-- made by divvy slurm conf\n"
-                 "-- Memory units of each profile. Slurm schedules slices by these.\n"
-                 "local units = {\n");
-    for (size_t i = 0; i < c->count; i++) {
-        if (!c->rows[i].units)
-            continue;
-        text_addf(&t, "  [\"%s\"] = %u,\n", c->rows[i].name, c->rows[i].units);
-        text_addf(&names, "%s%s", names.len ? ", " : "", c->rows[i].name);
+    text_add(&t, MARK "-- Memory units of each profile. Slurm schedules slices by these.\n"
+                      "local units = {\n");
+    for (const char *p = previous; (p = strstr(p, ROW));) {
+        p += strlen(ROW);
+        size_t len = strcspn(p, "\"'\\\n");
+        auto_free char *name = text_fmt("%.*s", (int)len, p);
+        add_profile(&t, &names, c, name, strtoul(p + len + strspn(p + len, "\"] ="), NULL, 10));
     }
+    for (size_t i = 0; i < c->count; i++)
+        add_profile(&t, &names, c, c->rows[i].name, c->rows[i].units);
     text_addf(&t,
               "}\nlocal names = '%s'\nlocal gres = 'gres%c'\n"
               "-- Must be false if other nodes have fixed slices, such as Gres=gpu:2g.20gb:3.\n"

@@ -1,5 +1,5 @@
 slurm = static_library('slurm', 'check.c', 'check_devices.c', 'check_jobs.c', 'columns.c', 'columns_rare.c', 'counts.c', 'form.c', 'gres.c', 'jobs.c',
-  'job_submit.c',
+  'adopt.c', 'adopt_gres.c', 'edit.c', 'job_submit.c',
   'json.c', 'order.c', 'json_accounts.c',
   'lines.c', 'node.c',
   'read.c', 'shares.c', 'words.c', 'write.c',

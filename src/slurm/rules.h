@@ -1,4 +1,4 @@
-/* rules.h - what the files of check.h's rules share. Nobody else includes it. */
+/* rules.h - queries shared by the rules of check.h and by adopt.h. */
 #ifndef DIVVY_SLURM_RULES_H
 #define DIVVY_SLURM_RULES_H
 
@@ -44,5 +44,21 @@ bool slurm_is_missing(const struct look *l, const char *path);
 
 /* Does Divvy cut this card for somebody? */
 bool slurm_is_cut(const struct inventory_card *c);
+
+/* Does Divvy allocate this GPU, so that it must not be in gres.conf? */
+bool slurm_is_divvys(const struct inventory_card *c);
+
+/* Gres= of a line of slurm.conf, or of the NodeName=DEFAULT before it; "" if there is none. */
+const char *slurm_node_gres(const struct slurm_site *s, const struct slurm_line *node);
+
+/* The line of gres.conf that makes slurmd detect this node's NVIDIA GPUs; NULL: none. */
+const struct slurm_line *slurm_autodetect_line(const struct slurm_site *s);
+
+/* AutoDetect's type for a GPU, or for its slice of `profile` if that is not NULL. Caller frees. */
+char *slurm_detected_name(const struct card *c, const char *profile);
+
+/* The device files of a line of gres.conf ("" if none), and the number of devices. */
+const char *slurm_line_files(const struct slurm_line *line);
+uint64_t slurm_line_devices(const struct slurm_line *line);
 
 #endif

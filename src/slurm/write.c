@@ -33,8 +33,11 @@ static char *node_file(const struct slurm_host *n, const struct slurm_counts *c)
     text_add(&t,
              MADE "# slurm.conf includes this file. `divvy slurm sync` keeps the counts of this "
                   "node right.\n");
-    text_addf(&t, "NodeName=%s CPUs=%u RealMemory=%" PRIu64 " Gres=%s\n", n->name, n->cpus,
-              n->mem_mib, now.buf);
+    if (n->node_lines)
+        text_add(&t, n->node_lines);
+    else
+        text_addf(&t, "NodeName=%s CPUs=%u RealMemory=%" PRIu64 " Gres=%s\n", n->name, n->cpus,
+                  n->mem_mib, now.buf);
     auto_free char *host = NULL;
     (void)slurm_each_name(n->name, take_name, &host);
     if (could.len)
@@ -57,7 +60,8 @@ static char *gres_file(const struct slurm_host *n, const struct inventory *inv)
               MADE "# Slurm would find slices only when slurmd starts.\nNodeName=%s "
                    "AutoDetect=off\n",
               n->name);
-    for (size_t i = 0; i < inv->card_count; i++) {
+    text_add(&t, n->gres_lines ? n->gres_lines : "");
+    for (size_t i = 0; !n->gres_lines && i < inv->card_count; i++) {
         const struct inventory_card *c = &inv->cards[i];
         if (c->pool != POOL_SLURM || (card_mode_cuts(c->mode) && c->card.mig_capable) ||
             c->card.minor == UINT32_MAX)
@@ -69,10 +73,17 @@ static char *gres_file(const struct slurm_host *n, const struct inventory *inv)
     return text_take(&t);
 }
 
+char *slurm_plugstack_line(const struct slurm_host *n)
+{
+    const char *root = n->root && strcmp(n->root, "/") != 0 ? n->root : NULL;
+    return text_fmt("optional %s refuse=requeue%s%s busy=wait\n", n->plugin, root ? " root=" : "",
+                    root ? root : "");
+}
+
 void slurm_write_files(const struct slurm_host *n, const struct inventory *inv,
                        const struct slurm_counts *c, struct slurm_file *ret)
 {
-    const char *root = n->root && strcmp(n->root, "/") != 0 ? n->root : NULL;
+    auto_free char *plugin = slurm_plugstack_line(n);
     size_t i = 0;
     ret[i++] = (struct slurm_file){ "divvy-node.conf", node_file(n, c) };
     ret[i++] = (struct slurm_file){ "gres.conf", gres_file(n, inv) };
@@ -84,10 +95,10 @@ void slurm_write_files(const struct slurm_host *n, const struct inventory *inv,
         ret[i++] = (struct slurm_file){
             "plugstack.conf",
             text_fmt(MADE "# Optional: a required plugin that fails would take the node out of "
-                          "service.\noptional %s refuse=requeue%s%s busy=wait\n",
-                     n->plugin, root ? " root=" : "", root ? root : "")
+                          "service.\n%s",
+                     plugin)
         };
-        ret[i++] = (struct slurm_file){ "job_submit.lua", slurm_job_submit_script(n, c) };
+        ret[i++] = (struct slurm_file){ "job_submit.lua", slurm_job_submit_script(n, c, "") };
     }
     ret[i] = (struct slurm_file){ .name = NULL };
 }
@@ -95,11 +106,15 @@ void slurm_write_files(const struct slurm_host *n, const struct inventory *inv,
 void slurm_add_conf_lines(struct text *t, const struct slurm_host *n, const struct slurm_counts *c)
 {
     bool cuts = c->units_max; /* else there is no job_submit.lua, and no could-be */
-    text_addf(t, "%s\n",
-              cuts ? "# GPUs, slices, and the memory units that keep two jobs from the same room\n"
-                     "GresTypes=gpu,mig,unit"
-                   : "GresTypes=gpu");
-    text_add(t, "# ConstrainDevices works with these alone\n"
+    struct slurm_gres g;
+    text_add(t, cuts
+                    ? "# GPUs, slices, and the memory units that keep two jobs from the same room\n"
+                      "GresTypes=gpu,mig,unit"
+                    : "GresTypes=gpu");
+    for (const char *at = n->gres_types; at && slurm_gres_next(&at, &g);)
+        if (!slurm_list_has(cuts ? "gpu,mig,unit" : "gpu", g.name))
+            text_addf(t, ",%s", g.name);
+    text_add(t, "\n# ConstrainDevices works with these alone\n"
                 "TaskPlugin=task/cgroup\nProctrackType=proctrack/cgroup\n"
                 "# --gpus and its kin need it\n"
                 "SelectType=select/cons_tres\n");

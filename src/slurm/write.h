@@ -17,6 +17,8 @@ struct slurm_host {
     const char *root;   /* of a private Divvy; NULL: the machine's */
     uint32_t release;   /* 2205, 2411; 0: not known */
     bool fixed_slices;  /* some node of the site has a type such as gpu:2g.20gb */
+    /* From the files of a site that has these nodes already (adopt.h); else NULL: */
+    const char *node_lines, *gres_lines, *gres_types;
 };
 
 struct slurm_file {
@@ -29,6 +31,9 @@ struct slurm_file {
 void slurm_write_files(const struct slurm_host *n, const struct inventory *inv,
                        const struct slurm_counts *c, struct slurm_file *ret);
 void slurm_files_done(struct slurm_file *files);
+
+/* The plugin's line for plugstack.conf. Caller frees. */
+char *slurm_plugstack_line(const struct slurm_host *n);
 
 /* What slurm.conf itself needs, for a person who puts it there. */
 void slurm_add_conf_lines(struct text *t, const struct slurm_host *n, const struct slurm_counts *c);

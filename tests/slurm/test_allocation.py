@@ -1,43 +1,10 @@
 """A job gets exactly the devices that it asked for, in Slurm's order, across divvyd restarts."""
-import json
-
 import pytest
 
 from harness import until
+from probe import PROBE, capabilities, finished, gpus, hold, seen
 
-PROBE = "divvy-probe --check"
 TWO_PARTITIONED = pytest.mark.parametrize("node", [("slices", "slices")], indirect=True)
-
-
-def seen(output):
-    """CUDA_VISIBLE_DEVICES and the device nodes that opened, from divvy-probe's first report."""
-    report = json.loads(next(line for line in output.splitlines() if line.startswith("{")))
-    visible = (report["cuda_visible_devices"] or "").split(",")
-    opened = {one["path"].rsplit("/", 1)[1] for one in report["nodes"] if not one["error"]}
-    if any(visible):
-        assert report["taken_bytes"] > 0, report
-    return list(filter(None, visible)), opened
-
-
-def gpus(opened):
-    return sorted(name for name in opened if name[len("nvidia"):].isdigit())
-
-
-def capabilities(opened):
-    return {name for name in opened if "cap" in name}
-
-
-def finished(node, job):
-    until(lambda: node.jobs()[job] not in ("PENDING", "RUNNING", "COMPLETING"), f"job {job} has ended", every=0.2)
-    assert (node.jobs()[job], node.restarts()[job]) == ("COMPLETED", 0), node.said(job)
-    return node.said(job)
-
-
-def hold(node, *options):
-    """A job that has opened its GPU and keeps running."""
-    job = node.submit(f"{PROBE}; sleep 600", *options)
-    until(lambda: "}\n" in node.said(job), f"job {job} runs")
-    return job
 
 
 @pytest.mark.parametrize("node", [("slices", "whole") * 8], indirect=True)

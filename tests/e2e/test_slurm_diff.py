@@ -1,0 +1,88 @@
+"""`divvy slurm conf --diff` on the files of sites that already run Slurm."""
+import pytest
+
+import harness
+
+SLICES = ("unit:mem:8,unit:none:24,mig:1g.10gb:7,mig:2g.20gb:3,mig:3g.40gb:2,mig:4g.40gb:1,mig:7g.80gb:1,"
+          "mig:1g.20gb:4,mig:none:54")
+
+
+@pytest.fixture
+def etc(box):
+    """Divvy partitions gpu1 of four."""
+    box.machine.up("a100-80gb:4")
+    box.divvy.start().run("pool", "gpu1", "slurm")
+    box.divvy.run("mode", "gpu1", "auto")
+    (box.folder / "etc").mkdir()
+    return box.folder / "etc"
+
+
+def contents(etc):
+    return {file.name: file.read_bytes().decode() for file in etc.iterdir()}
+
+
+def adopt(box, etc, node, files):
+    """The patched files. A second diff must be empty, and the patch must be reversible."""
+    for name, text in files.items():
+        (etc / name).write_text(text)
+    command = "slurm", "conf", "--diff", "--di", etc, "--node", node
+    patch = box.folder / "patch"
+    patch.write_text(box.divvy.run(*command).stdout)
+    assert contents(etc) == files
+    harness.run("patch", "-d", etc, "-p1", "-i", patch)
+    after = contents(etc)
+    assert box.divvy.run(*command).stdout == ""
+    harness.run("patch", "-R", "-d", etc, "-p1", "-i", patch)
+    assert contents(etc) == files
+    return after
+
+
+@pytest.mark.smoke
+def test_shared_lines_are_split_and_everything_else_stays(box, etc):
+    after = adopt(box, etc, "g02", {
+        "slurm.conf": "grestypes=gpu,ssd # ours\nTaskPlugin=affinity,cgroup\nJobSubmitPlugins=throttle\ninclude nodes",
+        "nodes": 'NodeName=g[01-04] NodeAddr=10.0.0.[8-11] \\\n Gres=gpu:big:4,ssd:no_consume:2T Reason="a b"\n'
+                 "NodeName=cpu1\n",
+        "gres.conf": "Name=gpu Type=big File=/dev/nvidia[0-3] Cores=0-7\nName=ssd Count=2T\n",
+        "cgroup.conf": "ConstrainDevices=true\n",
+        "job_submit.lua": "function slurm_job_submit()\nend\nreturn slurm.SUCCESS\n"})
+    assert after["slurm.conf"] == ("grestypes=gpu,ssd,mig,unit\n# ours\nTaskPlugin=affinity,cgroup\n"
+                                   "JobSubmitPlugins=throttle,lua\ninclude nodes")
+    assert after["nodes"].splitlines() == [
+        f'NodeName=g02 NodeAddr=10.0.0.9 Gres=gpu:big:3,ssd:no_consume:2T,{SLICES} Reason="a b"',
+        'NodeName=g[01,03-04] NodeAddr=10.0.0.[8,10-11] Gres=gpu:big:4,ssd:no_consume:2T Reason="a b"',
+        "NodeName=cpu1"]
+    assert after["gres.conf"].splitlines() == [
+        "NodeName=g[01,03-04] Name=gpu Type=big File=/dev/nvidia[0-3] Cores=0-7",
+        "NodeName=g02 Name=gpu Type=big File=/dev/nvidia[0,2-3] Cores=0-7", "Name=ssd Count=2T"]
+    assert after["cgroup.conf"] == "ConstrainDevices=true\n"
+    assert after["job_submit.lua"].endswith("'divvy_submit.lua')\n\nreturn slurm.SUCCESS\n")
+
+
+def test_detected_gpus_are_listed_under_the_type_of_the_site(box, etc):
+    after = adopt(box, etc, "n[1-2]", {"slurm.conf": "NodeName=DEFAULT Gres=gpu:a100-sxm4:4\nNodeName=n[1-3]\n",
+                                       "gres.conf": "AutoDetect=nvml\n"})
+    assert f"\nNodeName=n[1-2] Gres=gpu:a100-sxm4:3,{SLICES}\nNodeName=n3\n" in after["slurm.conf"]
+    assert after["gres.conf"].splitlines() == ["AutoDetect=nvml", "NodeName=n[1-2] AutoDetect=off", *(
+        f"NodeName=n[1-2] Name=gpu Type=a100-sxm4 File=/dev/nvidia{i}" for i in (0, 2, 3))]
+
+
+def test_an_older_setup_is_upgraded_and_keeps_the_profiles_of_other_nodes(box, etc):
+    after = adopt(box, etc, "n", {
+        "slurm.conf": f"NodeName=n Gres={SLICES}\n", "plugstack.conf": "optional /opt/slice.so refuse=fail\n",
+        "job_submit.lua": '-- made by divvy slurm conf\nlocal units = {\n  ["2g.12gb"] = 2,\n}\n'})
+    assert after["plugstack.conf"] == "optional /opt/slice.so refuse=fail busy=wait\n"
+    assert '["2g.12gb"] = 2' in after["job_submit.lua"] and '["7g.80gb"] = 8' in after["job_submit.lua"]
+
+
+def test_whole_files_start_from_the_site_and_conflicts_are_named(box, etc):
+    (etc / "slurm.conf").write_text("GresTypes=gpu,shard\nNodeName=n Sockets=2 Gres=gpu:4,shard:12\n")
+    (etc / "gres.conf").write_text("Name=gpu File=/dev/nvidia[0-3]\n")
+    done = box.divvy.run("slurm", "conf", "--node", "n", env={"SLURM_CONF": str(etc / "slurm.conf")})
+    assert {f"NodeName=n Sockets=2 Gres=gpu:3,shard:12,{SLICES}", "GresTypes=gpu,mig,unit,shard",
+            "NodeName=n Name=gpu File=/dev/nvidia[0,2-3]"} <= set(done.stdout.splitlines())
+    assert "slurm.conf:2 defines n already" in " ".join(done.stderr.split())
+    (etc / "gres.conf").write_text("Name=shard Count=12 File=/dev/nvidia[0-3]\n")
+    for node, reason in (("n", "gres.conf:1: shard uses a GPU"), ("n,m", "no NodeName line for m")):
+        done = box.divvy.run("slurm", "conf", "--diff", "--dir", etc, "--node", node, check=False)
+        assert done.returncode and not done.stdout and reason in " ".join(done.stderr.split())
