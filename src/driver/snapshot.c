@@ -191,12 +191,26 @@ static void read_sensors(const struct library *lib, nvmlDevice_t dev, struct car
     }
 }
 
-static nvmlReturn_t read_mode(const struct library *lib, nvmlDevice_t dev, struct card *c)
+/* The kernel module has a capability directory for each GPU instance. */
+static bool kernel_lists_instances(const struct driver *d, uint32_t minor)
 {
+    auto_free char *tail = text_fmt("/proc/driver/nvidia/capabilities/gpu%u/mig", minor);
+    auto_free char *path = file_under(d->driver_root, tail);
+    auto_dir DIR *dir = opendir(path);
+    for (const struct dirent *entry; dir && (entry = readdir(dir));)
+        if (text_starts(entry->d_name, "gi"))
+            return true;
+    return false;
+}
+
+static nvmlReturn_t read_mode(const struct driver *d, nvmlDevice_t dev, struct card *c)
+{
+    const struct library *lib = &d->lib;
     unsigned int now = 0, pending = 0;
     nvmlReturn_t r = lib->nvmlDeviceGetMigMode ? lib->nvmlDeviceGetMigMode(dev, &now, &pending)
                                                : NVML_ERROR_NOT_SUPPORTED;
-    if (r != NVML_SUCCESS && driver_has_mig_devices(lib, dev)) {
+    if (r != NVML_SUCCESS && (driver_has_mig_devices(lib, dev) ||
+                              (driver_refused(r) && kernel_lists_instances(d, c->minor)))) {
         c->mig_capable = c->mig_now = c->mig_pending = true;
         return r;
     }
@@ -225,12 +239,12 @@ static bool has_invisible_users(const struct driver *d)
 
 static void read_card(struct driver *d, nvmlDevice_t dev, struct known_card *k, struct card *c)
 {
-    nvmlReturn_t r = read_mode(&d->lib, dev, c);
+    c->minor = read_minor(d, dev, c->bus_id);
+    nvmlReturn_t r = read_mode(d, dev, c);
     if (r != NVML_SUCCESS && note(c, r)) {
         copy_known(c, k);
         return;
     }
-    c->minor = read_minor(d, dev, c->bus_id);
     c->board = *driver_board(d, dev, k, c->mig_now);
     read_sensors(&d->lib, dev, c);
     driver_read_settings(&d->lib, dev, c);

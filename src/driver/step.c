@@ -470,12 +470,11 @@ static int find_card(struct doing *w, struct err *e)
         return refuse_words(w, -ENODEV, e, "the card is not there");
     if (r == NVML_SUCCESS)
         r = w->lib->nvmlDeviceGetPciInfo_v3(w->dev, &pci);
-    if (r == NVML_SUCCESS)
-        r = w->lib->nvmlDeviceGetName(w->dev, name, sizeof name);
     if (r != NVML_SUCCESS)
         return refuse(w, r, e);
     w->known = driver_know(w->d, w->s.card_uuid, pci.busId);
-    (void)snprintf(w->known->name, sizeof w->known->name, "%s", name);
+    if (w->lib->nvmlDeviceGetName(w->dev, name, sizeof name) == NVML_SUCCESS)
+        text_fit(w->known->name, sizeof w->known->name, name);
     w->known->pci_device_id = pci.pciDeviceId;
     return 0;
 }
