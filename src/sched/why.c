@@ -126,6 +126,18 @@ static size_t add_trouble(struct reason *r, const struct inventory *inv, const s
     return told;
 }
 
+/* GPUs on which the driver refuses to create slices: their jobs alone do not explain the wait. */
+static void add_refusals(struct reason *r, const struct inventory *inv, const struct request *asks,
+                         const size_t *cards, size_t n)
+{
+    for (size_t i = 0; asks->kind != REQUEST_CARDS && i < n && i < CARDS_TOLD; i++) {
+        const struct inventory_card *c = &inv->cards[cards[i]];
+        struct clause clause = trouble_of(c, CARD_OPEN);
+        if (c->no_cuts && c->in_the_way[0])
+            reason_add(r, &clause);
+    }
+}
+
 static bool on_cards(const struct place *p, const struct place *q)
 {
     for (size_t i = 0; i < p->count; i++)
@@ -211,6 +223,7 @@ static void tell_wait(struct sched *s, const struct inventory *inv, const struct
                                     .request = *asks });
     list_cards(inv, cards, n, x);
     add_cards(r, inv, asks, cards, n, reserved, now);
+    add_refusals(r, inv, asks, cards, n);
     if (b || !reserved)
         add_jobs_before(r, s, b, x);
     if (b)
