@@ -42,11 +42,24 @@ static bool take_slice(const struct inventory *inv, const struct inventory_card 
     return true;
 }
 
+/* The scheduler packs small slices, so only the largest is sure to reach one of several GPUs. */
+static const struct profile *profile_for_empty(const struct inventory *inv,
+                                               const struct inventory_card *c)
+{
+    for (size_t i = 0; i < inv->card_count; i++) {
+        const struct inventory_card *other = &inv->cards[i];
+        if (other != c && other->card.mig_now && inventory_card_closed(other) == CARD_OPEN &&
+            text_same(other->card.board.name, c->card.board.name))
+            return largest(&c->card.board);
+    }
+    return smallest(&c->card.board);
+}
+
 static size_t take_slices(const struct inventory *inv, const struct inventory_card *c,
                           struct request *ret, size_t room)
 {
     size_t n = 0;
-    const struct profile *least = smallest(&c->card.board);
+    const struct profile *first = profile_for_empty(inv, c);
     for (size_t i = 0; i < c->card.slice_count && n < room; i++) {
         const struct slice *s = &c->card.slices[i];
         const struct inventory_part *p = &c->slices[i];
@@ -56,8 +69,8 @@ static size_t take_slices(const struct inventory *inv, const struct inventory_ca
         slice_add_profile(&name, &c->card, s);
         n += take_slice(inv, c, name.buf, &ret[n]);
     }
-    if (!c->card.slice_count && least && room)
-        n += take_slice(inv, c, least->name, &ret[n]);
+    if (!c->card.slice_count && first && room)
+        n += take_slice(inv, c, first->name, &ret[n]);
     return n;
 }
 

@@ -2,7 +2,8 @@
  * verify_parts.h - which cards and slices `divvy verify` tries, and as whom.
  *
  * Only what is idle and open to jobs, as it is: no card changes its MIG mode for it. Where a
- * card in MIG mode has no slice, its smallest one is tried.
+ * card in MIG mode has no slice, its smallest one is tried, or its largest if another GPU could
+ * take the smallest.
  *
  *     struct request parts[VERIFY_PARTS_MAX];
  *     size_t n = verify_parts_choose(&inv, VERIFY_ALL, parts, &busy);
