@@ -13,7 +13,7 @@
 #include "sim/machine.h"
 #include "sim/process.h"
 
-#define COMMAND_WORDS_MAX 64
+#define COMMAND_WORDS_MAX 512
 #define COMMAND_DIFFERENT 10 /* returned by conform, and its exit status */
 
 struct recording;
