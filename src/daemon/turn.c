@@ -37,6 +37,7 @@ static void answer(struct daemon *d, struct owed *o)
 {
     switch (o->kind) {
     case OWED_SUBMITTED:
+        notes_prepend_slice(d, o->id, &o->note);
         submit_note_share(d, o->id, &o->note);
         api_answer_submitted(o->request, o->id, submit_cards(d, o->id), o->note);
         break;

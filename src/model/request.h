@@ -3,7 +3,7 @@
  *
  * Three kinds: N whole cards for one task; N slices of a profile for N tasks, or for one;
  * or a need (memory, and a fraction of a card's compute), again for N tasks,
- * which is met by the smallest thing that is enough. Whatever it has, all of it
+ * which is met by the smallest thing that is enough. Where possible, all of it
  * is of cards of one kind (the same board); `card` says of which, where that
  * matters (model/board_word.h). Time limits are not part
  * of a request: requests that are equal here have the same shape, and a

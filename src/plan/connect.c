@@ -24,6 +24,7 @@ struct choosing {
     size_t n, want;
     uint32_t links[CONNECT_MAX], near[CONNECT_MAX]; /* of each card to all others */
     size_t chosen[CONNECT_MAX];
+    bool mixed; /* a set may combine models */
     bool any;
     struct score best;
     size_t best_chosen[CONNECT_MAX];
@@ -109,7 +110,7 @@ static void try_all(struct choosing *c, size_t from, size_t count, struct score 
     }
     for (size_t i = from; i + (c->want - count) <= c->n; i++) {
         struct score s = so_far;
-        if (count && !same_board(c, i, c->chosen[0]))
+        if (count && !c->mixed && !same_board(c, i, c->chosen[0]))
             continue;
         add_card(c, i, count, &s);
         if (c->any && !better(&s, &c->best))
@@ -137,7 +138,7 @@ static void grow_from(struct choosing *c, size_t first)
         size_t pick = c->n;
         for (size_t i = 0; i < c->n; i++) {
             struct score s = so_far;
-            if (has(c, i, count) || !same_board(c, i, first))
+            if (has(c, i, count) || (!c->mixed && !same_board(c, i, first)))
                 continue;
             add_card(c, i, count, &s);
             if (pick == c->n || better(&s, &next)) {
@@ -166,6 +167,10 @@ void connect_choose(const struct card *const *cards, const uint32_t *costs, size
     c->costs = costs;
     c->n = n < CONNECT_MAX ? n : CONNECT_MAX;
     c->want = want;
+    size_t alike = 0;
+    for (size_t i = 0; i < c->n; i++)
+        alike += same_board(c, i, 0);
+    c->mixed = alike < want;
     sum_links(c);
     if (c->n <= CONNECT_EXACT)
         try_all(c, 0, 0, (struct score){ .cost = 0 });

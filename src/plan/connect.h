@@ -6,7 +6,7 @@
  * what is torn from the cards that are left, so that one card is not taken out
  * of a bridged pair while a single one is free; then the first in the list. Exact up to CONNECT_EXACT cards; beyond that the set
  * is grown card by card from each possible first one. All cards of a set have the
- * same board.
+ * same board, unless no board has enough.
  */
 #ifndef DIVVY_PLAN_CONNECT_H
 #define DIVVY_PLAN_CONNECT_H
@@ -17,8 +17,9 @@
 #define CONNECT_MAX 64u
 
 /*
- * Chooses `want` (at least 1) of `n` cards, at most CONNECT_MAX, of which each
- * has that many of its board; `costs` has one number each. `ret_chosen` gets their positions, ascending.
+ * Chooses `want` (at least 1) of `n` cards, at most CONNECT_MAX. Either every board among them
+ * has that many cards, or none has. `costs` has one number each.
+ * `ret_chosen` gets their positions, ascending.
  */
 void connect_choose(const struct card *const *cards, const uint32_t *costs, size_t n, size_t want,
                     size_t *ret_chosen);

@@ -46,3 +46,17 @@ bool kinds_are_several(const struct stock *s)
     }
     return false;
 }
+
+bool kinds_installed_differ(const struct inventory *inv, const struct request *r)
+{
+    const struct board *first = NULL;
+    for (size_t i = 0; i < inv->card_count; i++) {
+        const struct board *b = &inv->cards[i].card.board;
+        if ((first && kind_same(first, b)) || !board_means(b, r->card))
+            continue;
+        if (first)
+            return true;
+        first = b;
+    }
+    return false;
+}

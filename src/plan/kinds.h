@@ -1,5 +1,5 @@
 /*
- * kinds.h - inside plan/: all that a job has is of cards of one kind.
+ * kinds.h - inside plan/: a job gets GPUs of one model where possible (see search_mixes).
  *
  * Programs split their work evenly over what they get, and a card that is
  * slower or smaller than the others holds all of them up. So one kind (the same
@@ -21,5 +21,7 @@ void kinds_drop(struct stock *s, const struct board *kind);
 
 /* Are cards of more than one kind open to the question? */
 bool kinds_are_several(const struct stock *s);
+/* True if the request matches installed GPUs of more than one model, free or not. */
+bool kinds_installed_differ(const struct inventory *inv, const struct request *r);
 
 #endif

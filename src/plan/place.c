@@ -34,12 +34,20 @@ enum place_verdict place_possible(const struct inventory *inv, const struct requ
     return PLACE_NEVER;
 }
 
+bool place_mixes(const struct inventory *inv, const struct request *r)
+{
+    return !inv->bulk && search_mixes(inv, r, NULL) &&
+           place_possible(inv, r, NULL, NULL) != PLACE_NEVER;
+}
+
 void place_default(const struct inventory *inv, const char *usual, struct request *r)
 {
     struct request with = *r;
     if (!usual || r->card[0] || r->kind == REQUEST_NOTHING || inv->bulk)
         return;
     (void)snprintf(with.card, sizeof with.card, "%s", usual); /* whoever reads it checks its size */
+    if (place_mixes(inv, &with) && !place_mixes(inv, r))
+        return; /* one model of another name is better than a mix */
     if (place_possible(inv, &with, NULL, NULL) != PLACE_NEVER)
         *r = with;
 }

@@ -18,7 +18,7 @@
  * or `whole` is only ever turned towards that mode. Who wants a card left in the
  * mode that it has says so by what is kept of it (struct place_kept). Of several
  * whole cards the best connected are taken (plan/connect.h). All that a request
- * gets is of one kind of card (plan/search.h).
+ * gets is of one kind of card, unless place_mixes.
  */
 #ifndef DIVVY_PLAN_PLACE_H
 #define DIVVY_PLAN_PLACE_H
@@ -84,6 +84,9 @@ uint32_t place_served(const struct inventory *inv, const struct request *r,
 enum place_verdict place_possible(const struct inventory *inv, const struct request *r,
                                   const struct place_rules *rules, struct reason *ret_why);
 
+/* True if the installed GPUs can serve the request only with a mix of models. */
+bool place_mixes(const struct inventory *inv, const struct request *r);
+
 /*
  * Names the usual kind of card (divvy.yaml's default_card; NULL: none) in a request that names
  * none. Where that can never serve it, any may: the request stays as it is.
@@ -93,7 +96,8 @@ void place_default(const struct inventory *inv, const char *usual, struct reques
 /*
  * The kinds of card of which one could serve the request if nobody used this
  * server, those with the least memory first: what it gets is of one of them.
- * `ret` has room for card_count, and borrows from `inv`. Returns how many; 0 for counted cards.
+ * `ret` has room for card_count, and borrows from `inv`. Returns how many; 0 for counted cards
+ * and for a mix.
  */
 size_t place_kinds(const struct inventory *inv, const struct request *r, const struct board **ret);
 

@@ -9,6 +9,7 @@
 #include "model/sharing.h"
 #include "model/instance_part.h"
 #include "plan/kinds.h"
+#include "plan/search.h"
 
 #define NAMED_MAX 4 /* cards, holders or boards that one reason names */
 
@@ -199,7 +200,7 @@ static void add_kinds(struct reason *r, const struct stock *s, const struct requ
     }
 }
 
-/* Do cards of more than one kind serve it? */
+/* Do cards of more than one kind serve it, of which it must choose one? */
 static bool kinds_serve(const struct stock *s, const struct request *r)
 {
     const struct board *first = NULL;
@@ -207,7 +208,7 @@ static bool kinds_serve(const struct stock *s, const struct request *r)
         if (is_out(&s->cards[i]) || !card_serves(&s->cards[i], r))
             continue;
         if (first && !kind_same(first, s->cards[i].board))
-            return true;
+            return !search_mixes(s->inventory, r, s->rules);
         first = s->cards[i].board;
     }
     return false;

@@ -529,18 +529,20 @@ static size_t only_first_kind(struct choice *list, size_t n)
     return kept;
 }
 
-static uint32_t take_cards(struct stock *s, const struct request *r)
+static uint32_t take_cards(struct stock *s, const struct request *r, bool mixed)
 {
     auto_free struct choice *list = mem_new((s->card_count + 1) * sizeof *list);
     size_t n = 0;
-    uint32_t most;
     for (size_t i = 0; i < s->card_count; i++)
         n += whole_choice(&s->cards[i], r, &list[n]);
-    n = drop_few(list, n, r->count, &most);
+    uint32_t most = (uint32_t)n;
+    if (!mixed)
+        n = drop_few(list, n, r->count, &most);
     if (n < r->count)
         return most;
     qsort(list, n, sizeof *list, by_merit);
-    if (r->card[0] || n > CONNECT_MAX) /* the least one that is named; too many to compare */
+    /* the least one that is named; too many to compare */
+    if (!mixed && (r->card[0] || n > CONNECT_MAX))
         n = only_first_kind(list, n);
     if (r->count < n && r->count <= CONNECT_MAX) {
         take_best_connected(s, list, n, r->count);
@@ -594,14 +596,29 @@ static uint32_t take_of_one_kind(struct stock *s, const struct request *r, bool 
     return most;
 }
 
-uint32_t search_take(struct stock *s, const struct request *r)
+static uint32_t take_request(struct stock *s, const struct request *r, bool mixed)
 {
     kinds_name(s, r);
     if (r->kind == REQUEST_NOTHING)
         return 0;
     if (r->kind == REQUEST_CARDS)
-        return r->or_7g && r->count == 1 ? take_card_or_7g(s, r) : take_cards(s, r);
+        return r->or_7g && r->count == 1 ? take_card_or_7g(s, r) : take_cards(s, r, mixed);
     bool parts_only = parts_are_enough(s, r);
-    return r->count > 1 && kinds_are_several(s) ? take_of_one_kind(s, r, parts_only)
-                                                : take_tasks(s, r, parts_only);
+    return !mixed && r->count > 1 && kinds_are_several(s) ? take_of_one_kind(s, r, parts_only)
+                                                          : take_tasks(s, r, parts_only);
+}
+
+bool search_mixes(const struct inventory *inv, const struct request *r,
+                  const struct place_rules *rules)
+{
+    if (search_wanted(r) < 2 || strchr(r->card, ',') || !kinds_installed_differ(inv, r))
+        return false;
+    AUTO(stock) struct stock idle = STOCK_INIT;
+    stock_init(&idle, inv, rules, (struct stock_view){ .nobody = true, .at_boot_us = INT64_MIN });
+    return take_request(&idle, r, false) < r->count;
+}
+
+uint32_t search_take(struct stock *s, const struct request *r)
+{
+    return take_request(s, r, search_mixes(s->inventory, r, s->rules));
 }

@@ -13,7 +13,7 @@
  * What needs memory alone can also have a share of a card that is shared (place.h): of those the
  * one with the least memory, then the one on which the least can be promised afterwards.
  *
- * All of it is of one kind of card (plan/kinds.h): the one on which the first
+ * Unless search_mixes, all of it is of one kind of card (plan/kinds.h): the one on which the first
  * task would go, or else the next that serves every task. Where the request
  * names several kinds, or says how much memory is enough, an equal part of the
  * card with the least memory goes first: what is small leaves the largest one.
@@ -30,5 +30,12 @@
  */
 uint32_t search_take(struct stock *s, const struct request *r);
 uint32_t search_wanted(const struct request *r);
+
+/*
+ * True if the request may combine GPU models: no single model could serve it even on an idle
+ * server. A list such as "a100,h100" names alternatives and is never combined.
+ */
+bool search_mixes(const struct inventory *inv, const struct request *r,
+                  const struct place_rules *rules);
 
 #endif

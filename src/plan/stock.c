@@ -127,7 +127,7 @@ static void open_card(struct stock_card *c, const struct inventory *inv, size_t 
 void stock_init(struct stock *s, const struct inventory *inv, const struct place_rules *rules,
                 struct stock_view view)
 {
-    *s = (struct stock){ .card_count = inv->card_count };
+    *s = (struct stock){ .inventory = inv, .rules = rules, .card_count = inv->card_count };
     s->cards = mem_new(inv->card_count * sizeof *s->cards);
     for (size_t i = 0; i < inv->card_count; i++)
         open_card(&s->cards[i], inv, i, rules, view);

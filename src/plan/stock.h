@@ -77,6 +77,8 @@ struct stock_taking {
 };
 
 struct stock {
+    const struct inventory *inventory; /* borrowed, as are the rules */
+    const struct place_rules *rules;
     struct stock_card *cards;
     size_t card_count;
     struct stock_taking *takings;

@@ -217,7 +217,7 @@ enum victims_answer preempt_fewest(struct sched *s, const struct inventory *inv,
     count_machine(&a);
     bool told = inv->bulk || begin_cards(&a);
     enum victims_answer answer = VICTIMS_DEAR;
-    if (told && a.problem.want > 1)
+    if (told && a.problem.want > 1 && !place_mixes(inv, &e->shape->question->request))
         answer = fewest_of_one_kind(&a, chosen, &n);
     else if (told)
         answer = victims_fewest(&a.problem, chosen, &n);

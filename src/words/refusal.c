@@ -79,7 +79,7 @@ static void say_few_alike(struct saying *s, const struct clause *c)
               c->max, saying_many(c->max), c->request.count);
     for (; (c = saying_next(s, c, REASON_KIND)); between = ", ")
         text_addf(s->t, "%s%" PRIu64 " x %s", between, c->count, c->text);
-    text_add(s->t, "); a job never gets cards of different kinds");
+    text_add(s->t, "); a list in --card selects one of its models; omit --card to allow a mix");
 }
 
 static void say_few_slices(struct saying *s, const struct clause *c)

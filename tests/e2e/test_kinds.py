@@ -1,4 +1,4 @@
-"""A server with two kinds of card: what a job has is of one of them."""
+"""A server with two kinds of card: a job gets one of them where possible."""
 import json
 import re
 
@@ -52,7 +52,7 @@ def test_two_cards_are_of_one_kind(mixed):
 
 def test_more_than_one_kind_has_is_refused(mixed):
     divvy = mixed()
-    refused = divvy.run("submit", "--gpus", "3", "--", "true", check=False)
+    refused = divvy.run("submit", "--gpus", "3", "--card", "a100,rtx4090", "--", "true", check=False)
     assert refused.returncode != 0
     assert f"at most 2 whole cards of one kind to a job, not 3 (2 x {A100}, 2 x {RTX})" in refused.stderr
     refused = divvy.run("submit", "--gpus", "1", "--card", "h100", "--", "true", check=False)
@@ -91,3 +91,19 @@ def test_what_a_job_names_outlives_divvyd(mixed):
     freed = divvy.show(str(first + 1))["addresses"]
     divvy.run("cancel", str(first + 1))
     assert cards(divvy, first + 2) == freed
+
+
+def test_models_are_mixed_with_a_warning_when_no_model_has_enough(box, mixed):
+    divvy = mixed()
+    blocker, _ = submit(divvy, "--gpus", "2")
+    queued = divvy.run("submit", "--gpus", "4", "-o", "out", "--", "divvy-probe")
+    assert "mix of GPU models" in queued.stderr
+    held = divvy.run("submit", "--hold", "--gpus", "2", "--", "true")
+    assert not held.stderr
+    assert "mix of GPU models" in divvy.run("change", "--gpus", "3", int(held.stdout)).stderr
+    divvy.stop()
+    divvy.start()
+    divvy.run("cancel", blocker)
+    assert divvy.wait(int(queued.stdout))["addresses"] == ["gpu0", "gpu1", "gpu2", "gpu3"]
+    seen = (box.folder / "out").read_text()
+    assert A100 in seen and RTX in seen

@@ -57,3 +57,16 @@ def test_valid_interpreter_arguments_are_accepted(box, divvy):
     env = {"PATH": f"{box.folder}/bin:{divvy.env['PATH']}"}
     for arguments in ["tool.sh"], ["+x", "bin/tool.sh"]:
         assert divvy.wait(divvy.submit("--", "bash", *arguments, env=env))["exit_status"] == 7
+
+
+def test_a_smaller_slice_is_announced_only_if_the_job_can_get_one(divvy):
+    whole = divvy.run("submit", "--gpu-mem", "80G", "--", "divvy-probe")
+    assert divvy.wait(int(whole.stdout))["addresses"] == ["gpu0"] and "slice" not in whole.stderr
+    assert "you may get a 7g.80gb" in divvy.run("submit", "--hold", "--gpu-mem", "80G", "--", "true").stderr
+    divvy.run("mode", "gpu0", "whole")
+    divvy.run("pool", "gpu1", "off")
+    assert not divvy.run("submit", "--hold", "--gpu-mem", "10G", "--", "true").stderr
+    divvy.run("mode", "gpu0", "slices")
+    sliced = divvy.run("submit", "--gpu-mem", "80G", "--", "divvy-probe")
+    assert "you get a 7g.80gb" in sliced.stderr
+    assert divvy.wait(int(sliced.stdout))["addresses"] == ["gpu0/7g.80gb@0"]

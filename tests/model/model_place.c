@@ -183,14 +183,18 @@ static void check_distinct(const struct place *place, const struct request *r)
         }
 }
 
-/* All that a job has is of one kind, and of one that it names. */
+/* A job gets only models that it names, and a mix only if no single model would do. */
 static void check_kind(const struct inventory *inv, const struct place *place,
                        const struct request *r)
 {
     const struct board *first = &inventory_card(inv, place->items[0].ordinal)->card.board;
     for (size_t i = 0; i < place->count; i++) {
         const struct board *b = &inventory_card(inv, place->items[i].ordinal)->card.board;
-        assert_string_equal(b->name, first->name);
+        if (strcmp(b->name, first->name) != 0) {
+            auto_free const struct board **models = mem_new(inv->card_count * sizeof(*models));
+            assert_null(strchr(r->card, ','));
+            assert_int_equal(place_kinds(inv, r, models), 0);
+        }
         assert_true(board_means(b, r->card));
     }
 }

@@ -385,6 +385,8 @@ static void start(struct world *w, const struct sched_decision *d)
     check_order(w, d->job_id);
     check_windows(w, d);
     pass_promises_on(w, d);
+    if (server_mixes(&w->inv, &d->place) && !place_mixes(&w->inv, &j->request))
+        wrong(w, d->job_id, "mixes GPU models although one model has enough");
     const char *bad = server_apply(&w->inv, d, j->limit_us, w->now);
     if (bad)
         wrong(w, d->job_id, bad);

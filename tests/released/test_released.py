@@ -71,18 +71,17 @@ def test_commands_take_and_print_what_they_did(release, todays_surface):
     none(surface.lost(recorded(release, "surface"), todays_surface))
 
 
-@pytest.mark.parametrize("release", RELEASES[1:])
 def test_abbreviated_options_keep_their_meaning(release, tmp_path):
     released = recorded(release, "surface")
     none(abbreviations.lost({**released["options"], **released.get("getopt", {})},
                             {**surface.read_options(), **abbreviations.getopt_options()}, tmp_path))
 
 
-@pytest.mark.parametrize("release", RELEASES[1:])
 def test_input_gives_the_same_job(release, todays_inputs):
     """Refusals are compared with the latest release only: it has options that earlier ones lack."""
+    original = recorded(release, "inputs")["inputs"]
     cases = {name: result for name, result in expected(release, "inputs").items()
-             if result["status"] == 0 or release == RELEASES[-1]}
+             if original[name]["status"] == 0 or release == RELEASES[-1]}
     none(behaviour.differences(cases, todays_inputs))
 
 

@@ -105,7 +105,7 @@ static inline const char *server_hold(struct inventory_card *c, const struct pla
     return NULL;
 }
 
-/* A job's cards are of one kind. */
+/* True if the allocation has GPUs of several models. */
 static inline bool server_mixes(const struct inventory *inv, const struct place *p)
 {
     for (size_t i = 1; i < p->count; i++) {
@@ -124,7 +124,7 @@ static inline const char *server_apply(struct inventory *inv, const struct sched
     struct holder hold = { .kind = HOLDER_JOB, .job_id = d->job_id, .since_boot_us = now.boot_us };
     hold.until_boot_us = limit_us ? now.boot_us + limit_us : 0;
     memcpy(hold.user, "carol", 6);
-    const char *wrong = server_mixes(inv, &d->place) ? "has cards of several kinds" : NULL;
+    const char *wrong = NULL;
     for (size_t i = 0; !wrong && i < d->plan.count; i++) {
         struct inventory_card *c = inventory_uuid(inv, d->plan.steps[i].card_uuid);
         wrong = c ? server_step(c, &d->plan.steps[i]) : "step on a card that is not there";

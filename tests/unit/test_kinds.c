@@ -77,7 +77,7 @@ static void goes(const struct inventory *inv, struct request r, const char *expe
     plan_done(&plan);
 }
 
-static void cards_of_two_kinds_are_never_put_together(void **state)
+static void one_model_is_preferred_to_a_free_mix(void **state)
 {
     (void)state;
     struct inventory inv;
@@ -93,17 +93,47 @@ static void cards_of_two_kinds_are_never_put_together(void **state)
     inventory_done(&inv);
 }
 
+static void models_are_mixed_when_no_model_has_enough(void **state)
+{
+    (void)state;
+    struct inventory inv;
+    make_mixed(&inv);
+    goes(&inv, cards(3), "gpu0, gpu1, gpu2");
+    goes(&inv, cards(5),
+         "this server gives 4 whole cards to jobs, not 5; several slices cannot be used as one "
+         "card");
+    card_hold(&inv.cards[1], 7, 0);
+    goes(&inv, cards(3), "gpu0, gpu2, gpu3");
+    goes(&inv, cards(4), "waits for 4 whole cards (3 free now): gpu1 is held by #7 carol");
+    inventory_done(&inv);
+}
+
+static void the_default_model_does_not_cause_a_mix(void **state)
+{
+    (void)state;
+    struct inventory inv;
+    struct request r = cards(2);
+    make_mixed(&inv);
+    snprintf(inv.cards[1].card.board.name, sizeof inv.cards[1].card.board.name,
+             "NVIDIA A100 80GB PCIe");
+    goes(&inv, named(r, "a100"), "gpu0, gpu1");
+    place_default(&inv, "a100", &r);
+    goes(&inv, r, "gpu2, gpu3");
+    inventory_done(&inv);
+}
+
 static void more_than_there_are_of_one_kind_is_refused(void **state)
 {
     (void)state;
     struct inventory inv;
     struct err e = ERR_INIT;
-    struct request r = cards(3);
+    struct request r = named(cards(3), "a100,rtx4090");
     make_mixed(&inv);
     assert_int_equal(possible(&inv, &r, &e), PLACE_NEVER);
-    assert_string_equal(
-        e.text, "this server gives at most 2 whole cards of one kind to a job, not 3 (2 x "
-                "A100-SXM4-80GB, 2 x GeForce RTX 4090); a job never gets cards of different kinds");
+    assert_string_equal(e.text,
+                        "this server gives at most 2 whole cards of one kind to a job, not 3 (2 x "
+                        "A100-SXM4-80GB, 2 x GeForce RTX 4090); a list in --card selects one of "
+                        "its models; omit --card to allow a mix");
     r = named(cards(2), "a100");
     assert_int_equal(possible(&inv, &r, &e), PLACE_LATER);
     inventory_done(&inv);
@@ -185,11 +215,13 @@ static void all_tasks_are_on_one_kind(void **state)
     struct inventory inv = { .cards = NULL };
     inventory_add(&inv, board_h100());
     inventory_add(&inv, board_a100_80());
-    struct request r = slices("3g.40gb", 3);
+    struct request r = named(slices("3g.40gb", 3), "a100,h100");
     struct err e = ERR_INIT;
     assert_int_equal(possible(&inv, &r, &e), PLACE_NEVER);
-    assert_string_equal(e.text, "this server has room for 2 x 3g.40gb at a time (gpu0, gpu1), not "
-                                "3; ask for fewer. All tasks of a job run on one kind of card");
+    assert_string_equal(
+        e.text, "this server has room for 2 x 3g.40gb (a100,h100) at a time (gpu0, gpu1), not "
+                "3; ask for fewer. All tasks of a job run on one kind of card");
+    goes(&inv, slices("3g.40gb", 3), "gpu0/3g.40gb@4, gpu0/3g.40gb@0, gpu1/3g.40gb@4");
     inventory_add(&inv, board_a100_80());
     goes(&inv, slices("3g.40gb", 3), "gpu1/3g.40gb@4, gpu1/3g.40gb@0, gpu2/3g.40gb@4");
     goes(&inv, slices("3g.40gb", 2), "gpu0/3g.40gb@4, gpu0/3g.40gb@0");
@@ -256,7 +288,9 @@ static void the_usual_card_is_for_those_that_it_can_serve(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(cards_of_two_kinds_are_never_put_together),
+        cmocka_unit_test(one_model_is_preferred_to_a_free_mix),
+        cmocka_unit_test(models_are_mixed_when_no_model_has_enough),
+        cmocka_unit_test(the_default_model_does_not_cause_a_mix),
         cmocka_unit_test(more_than_there_are_of_one_kind_is_refused),
         cmocka_unit_test(a_job_gets_the_card_that_it_names),
         cmocka_unit_test(of_several_named_the_smallest_that_is_free_is_taken),

@@ -166,6 +166,28 @@ static void those_go_whose_cards_are_of_one_kind(void **state)
     world_done(&w);
 }
 
+static void a_job_that_needs_two_models_preempts_on_both(void **state)
+{
+    (void)state;
+    struct sched_policy p = SCHED_POLICY_DEFAULT;
+    struct sched_preemption pre;
+    struct world w;
+    world_init(&w, 0, BRANCH_FIFO, &p); /* gpu0 is an A100 */
+    (void)inventory_add(&w.inv, board_rtx4090());
+    set_classes(&w);
+    submit(&w, 1, "a", "spare", ask_cards(1));
+    submit(&w, 2, "a", "spare", ask_cards(1));
+    assert_int_equal(cycle(&w), 2);
+    submit(&w, 3, "b", "urgent", ask_cards(2));
+    assert_true(preempt(&w, &pre));
+    assert_int_equal(pre.count, 2);
+    stop(&w, 1);
+    stop(&w, 2);
+    sched_preemption_done(&pre);
+    assert_int_equal(cycle(&w), 1);
+    world_done(&w);
+}
+
 static void nobody_goes_for_what_is_freed_anyway(void **state)
 {
     (void)state;
@@ -491,6 +513,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_class_pushes_out_the_youngest_of_those_it_may),
+        cmocka_unit_test(a_job_that_needs_two_models_preempts_on_both),
         cmocka_unit_test(those_go_whose_cards_are_of_one_kind),
         cmocka_unit_test(nobody_goes_for_what_is_freed_anyway),
         cmocka_unit_test(one_old_job_goes_rather_than_two_young_ones),

@@ -177,6 +177,9 @@ void op_change(void *ctx, struct api_request *req, const struct api_caller *who,
     struct owed o = { .request = req, .kind = OWED_OK, .err = ERR_INIT };
     if (change(ctx, who, id, words, &o.err) < 0)
         o.kind = OWED_ERROR;
+    const struct job *j = jobs_find(ctx, id);
+    if (o.kind == OWED_OK && j && j->state == JOB_PENDING)
+        o.note = notes_mixed_models(ctx, &j->request);
     turn_owe(ctx, &o);
 }
 

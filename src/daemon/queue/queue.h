@@ -81,4 +81,11 @@ void op_act_many(void *ctx, struct api_request *req, const struct api_caller *wh
 void op_signal(void *ctx, struct api_request *req, const struct api_caller *who, uint64_t id,
                const struct job_signal *s, const char *indices);
 
+/* ---- notes.c: warnings for the submitter. The caller frees them; NULL: none. ---- */
+
+/* Only a mix of GPU models can serve the request. */
+char *notes_mixed_models(const struct daemon *d, const struct request *r);
+/* The job has or may get a slice smaller than --gpu-mem. Replaces *note, which may be NULL. */
+void notes_prepend_slice(const struct daemon *d, uint64_t id, char **note);
+
 #endif

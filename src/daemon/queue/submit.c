@@ -16,25 +16,6 @@
 #include "model/sharing.h"
 #include "words/reason.h"
 
-/* "you get a 1g.10gb slice": said where a need was rounded down to a profile. */
-static char *note_of(const struct daemon *d, const struct request *r)
-{
-    for (size_t i = 0; r->kind == REQUEST_NEED && i < cards_inventory(d)->card_count; i++) {
-        const struct board *b = &cards_inventory(d)->cards[i].card.board;
-        struct fit fits[BOARD_PROFILES_MAX + 1];
-        size_t n = request_fits(r, b, fits);
-        if (!n || !fits[0].rounded || !fits[0].profile)
-            continue;
-        struct text t = TEXT_INIT;
-        text_addf(&t, "you get a %s slice, which has ", fits[0].profile->name);
-        text_add_size(&t, fits[0].profile->mem_bytes);
-        text_add(&t, "; add --exact if you need all ");
-        text_add_size(&t, r->mem_bytes);
-        return text_take(&t);
-    }
-    return NULL;
-}
-
 /* Before check_submit, which gives it. */
 static bool gets_limit(const struct daemon *d, const struct job_spec *s)
 {
@@ -52,9 +33,9 @@ static void add_limit(struct text *t, uint64_t id, int64_t limit_us)
 static char *notes_of(const struct daemon *d, const struct job_spec *s, uint64_t id, bool limited)
 {
     AUTO(text) struct text t = TEXT_INIT;
-    auto_free char *rounded = note_of(d, &s->request);
-    if (rounded)
-        text_add(&t, rounded);
+    auto_free char *mixed = notes_mixed_models(d, &s->request);
+    if (mixed)
+        text_add(&t, mixed);
     if (limited)
         add_limit(&t, id, s->limit_us);
     const char *advice = gpu_env_advice(d, s);
@@ -250,6 +231,11 @@ const char *submit_board(const struct daemon *d, const struct place *p)
     if (!p->count || boards_meant(inv, "", &one, 1) < 2)
         return NULL;
     const struct inventory_card *c = inventory_uuid(inv, p->items[0].card_uuid);
+    for (size_t i = 1; c && i < p->count; i++) {
+        const struct inventory_card *other = inventory_uuid(inv, p->items[i].card_uuid);
+        if (other && !text_same(other->card.board.name, c->card.board.name))
+            return NULL; /* a mix of models */
+    }
     return c ? board_short_name(&c->card.board) : NULL;
 }
 
@@ -364,6 +350,7 @@ static int enter_one(struct daemon *d, const struct api_caller *who, const struc
     if (r < 0)
         return r;
     auto_free char *note = notes_of(d, s, id, limited);
+    notes_prepend_slice(d, id, &note);
     (void)json_array_append_new(m->ids, json_integer((json_int_t)id)); /* memory ends the program */
     (void)json_array_append_new(m->notes, note ? json_string(note) : json_null()); /* the same */
     return 0;

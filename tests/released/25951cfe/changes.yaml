@@ -30,6 +30,13 @@ inputs:
   "sbatch --gpus=1 --gres=mps:100": {status: 0}
   "sbatch --gpus=1 --gpus-per-socket=1": {status: 0}
   "sbatch --constraint=gpu": {status: 0}
+  # Regressions: refused because only a mix of GPU models can run the job.
+  "submit --gpus 2 -- true": {status: 0}
+  "submit --gpus 2 --card a100 -- true": {status: 0}
+  "submit --slice 1g.10gb:9 -- true": {status: 0}
+  "submit --slice 1g.10gb:2 --spread -- true": {status: 0}
+  "submit --gpu-mem 30G --tasks 3 -- true": {status: 0}
+  "sbatch --gres=gpu:a100:2": {status: 0}
 outputs:
   # Regressions: Divvy's exit code replaced Python's.
   "exit code: run -- /usr/bin/python3 missing.py": 2
