@@ -1401,6 +1401,8 @@ components:
                  profile_start, slice_unknown, reset_first, card_ill, card_no_mig, slices_hidden]
         gpu: {type: integer, description: "of gpuN"}
         job: {type: integer, nullable: true, description: "whose it is; null: of others"}
+        array_id: {type: integer, description: "present if `job` or `holder` is an unfinished array task"}
+        array_index: {type: integer, description: "the index of that task"}
         count: {type: integer, description: "jobs that go before it; tasks; or so many more that are not listed; an exit code, a signal or an XID"}
         asks: {type: integer, description: "in bytes of memory, thousandths of a CPU, or as `limit` says"}
         used: {type: integer}

@@ -307,6 +307,10 @@ static json_t *clause_to_json(const struct clause *c)
     for (size_t i = 0; i < FACTS; i++)
         if (has & facts[i].bit)
             put_fact(j, c, &facts[i]);
+    if (c->array_id) {
+        json_put_u64(j, "array_id", c->array_id);
+        json_put_u64(j, "array_index", c->array_index);
+    }
     if (has & HOLDER)
         json_put(j, "holder", holder_to_json(&c->holder));
     if (has & REQUEST) {
@@ -371,6 +375,8 @@ static int read_clause(json_t *j, struct clause *c, struct err *e)
     for (size_t i = 0; i < FACTS; i++)
         if (has & facts[i].bit)
             read_fact(&f, c, &facts[i]);
+    c->array_id = fields_u64(&f, "array_id", FIELD_OPTIONAL, 0, INT64_MAX, 0);
+    c->array_index = (uint32_t)fields_u64(&f, "array_index", FIELD_OPTIONAL, 0, UINT32_MAX, 0);
     json_t *holder = has & HOLDER ? fields_object(&f, "holder", FIELD_REQUIRED) : NULL;
     json_t *request = has & REQUEST ? fields_object(&f, "request", FIELD_REQUIRED) : NULL;
     if (has & REQUEST) {

@@ -184,6 +184,8 @@ struct clause {
     enum reason_code code;
     uint64_t gpu; /* ordinal */
     uint64_t job;
+    uint64_t array_id; /* if `job` or the holder is an array task; 0: it is not, or unknown */
+    uint32_t array_index;
     uint64_t count;
     uint64_t asks, used, max, each; /* of a limit: ppm of a card, cards, slices, jobs, or µs */
     int64_t from_wall_us, until_wall_us; /* 0: nobody knows, or never */

@@ -22,7 +22,8 @@ static void say_retried(struct saying *s, const struct clause *c)
 
 static void say_preempted(struct saying *s, const struct clause *c)
 {
-    text_addf(s->t, "preempted for #%" PRIu64 "%s%s", c->job, c->user[0] ? " of " : "", c->user);
+    text_addf(s->t, "preempted for %s%s%s", saying_job(c, c->job).text, c->user[0] ? " of " : "",
+              c->user);
     if (c->text[0])
         text_addf(s->t, " (%s)", c->text);
 }
@@ -115,8 +116,8 @@ static void say_program_fault(struct saying *s, const struct clause *c)
 static void say_crowded_out(struct saying *s, const struct clause *c)
 {
     (void)follows(s, c);
-    text_addf(s->t, "gpu%" PRIu64 " may have run out of memory: #%" PRIu64 " was using ", c->gpu,
-              c->job);
+    text_addf(s->t, "gpu%" PRIu64 " may have run out of memory: %s was using ", c->gpu,
+              saying_job(c, c->job).text);
     text_add_size(s->t, c->used);
     text_add(s->t, " with a share of ");
     text_add_size(s->t, c->max);

@@ -26,14 +26,15 @@ static void say_made_room(struct saying *s, const struct clause *c)
     text_add(s->t, "at ");
     words_add_date(s->t, c->from_wall_us, s->now);
     if (c->job)
-        text_addf(s->t, " for #%" PRIu64 "%s%s", c->job, c->user[0] ? " of " : "", c->user);
+        text_addf(s->t, " for %s%s%s", saying_job(c, c->job).text, c->user[0] ? " of " : "",
+                  c->user);
 }
 
 /* "#41 (alice of nlp, train, 2g.20gb, about 16:40)" */
 static void say_ahead(struct saying *s, const struct clause *c)
 {
-    text_addf(s->t, "%s#%" PRIu64 " (%s%s%s, %s, ", c > s->reason->clauses ? ", " : "", c->job,
-              c->user, c->name[0] ? " of " : "", c->name, c->text);
+    text_addf(s->t, "%s%s (%s%s%s, %s, ", c > s->reason->clauses ? ", " : "",
+              saying_job(c, c->job).text, c->user, c->name[0] ? " of " : "", c->name, c->text);
     request_add(s->t, &c->request);
     if (c->from_wall_us > s->now.wall_us) {
         text_add(s->t, ", about ");
@@ -68,7 +69,7 @@ static void say_uses(struct saying *s, const struct clause *c)
     text_add(s->t, c > s->reason->clauses ? "; " : "");
     if (h->kind == HOLDER_JOB) {
         add_until(s, c);
-        text_addf(s->t, "#%" PRIu64 "%s%s (%s)", h->job_id, of, h->user, h->name);
+        text_addf(s->t, "%s%s%s (%s)", saying_job(c, h->job_id).text, of, h->user, h->name);
     } else if (h->kind == HOLDER_LEASE) {
         add_until(s, c);
         text_addf(s->t, "lease %" PRIu64 "%s%s", h->lease_id, of, h->user);

@@ -1,9 +1,21 @@
 #include "words/reason.h"
 
 #include <inttypes.h>
+#include <stdio.h>
 
 #include "words/moment.h"
 #include "words/saying.h"
+
+struct job_label saying_job(const struct clause *c, uint64_t id)
+{
+    struct job_label label; /* large enough for both forms */
+    if (c->array_id)
+        (void)snprintf(label.text, sizeof label.text, "#%" PRIu64 "_%" PRIu32, c->array_id,
+                       c->array_index);
+    else
+        (void)snprintf(label.text, sizeof label.text, "#%" PRIu64, id);
+    return label;
+}
 
 const char *saying_many(uint64_t n)
 {
@@ -61,12 +73,14 @@ static void say_kept(struct saying *s, const struct clause *c)
         return;
     }
     uint32_t cards = saying_fitting(s, c);
-    text_addf(s->t, " would do, but %s kept for #%" PRIu64, cards == 1 ? "is" : "are", c->job);
+    text_addf(s->t, " would do, but %s kept for %s", cards == 1 ? "is" : "are",
+              saying_job(c, c->job).text);
 }
 
 static void say_machine_kept(struct saying *s, const struct clause *c)
 {
-    text_addf(s->t, "the machine has room for it now, but that is kept for #%" PRIu64, c->job);
+    text_addf(s->t, "the machine has room for it now, but that is kept for %s",
+              saying_job(c, c->job).text);
 }
 
 static void say_maintenance(struct saying *s, const struct clause *c)
@@ -217,7 +231,7 @@ static void add_long_jobs(struct text *t, const struct clause *c)
     text_addf(t, " may use %.4g GPU%s in total (long_jobs)", (double)c->max / PPM,
               c->max == PPM ? "" : "s");
     if (c->code == REASON_LIMIT && c->job)
-        text_addf(t, ", and #%" PRIu64 " goes first", c->job);
+        text_addf(t, ", and %s goes first", saying_job(c, c->job).text);
     else
         text_addf(t, " and use %.4g; this one needs %.4g%s", (double)c->used / PPM,
                   (double)c->asks / PPM, c->asks > c->max ? ", so it runs after them" : "");
@@ -293,13 +307,13 @@ static void say_over_limit(struct saying *s, const struct clause *c)
 static void say_room_by(struct saying *s, const struct clause *c)
 {
     if (!c->until_wall_us) {
-        text_addf(s->t, "; #%" PRIu64 " has no time limit, so nobody can say when there is room",
-                  c->job);
+        text_addf(s->t, "; %s has no time limit, so nobody can say when there is room",
+                  saying_job(c, c->job).text);
         return;
     }
     text_add(s->t, "; room by ");
     words_add_moment(s->t, c->until_wall_us, s->now);
-    text_addf(s->t, ", when #%" PRIu64 " ends at the latest", c->job);
+    text_addf(s->t, ", when %s ends at the latest", saying_job(c, c->job).text);
 }
 
 /* ---- the machine's memory and CPUs --------------------------------------------- */
@@ -337,7 +351,7 @@ static void say_jobs(struct saying *s, const struct clause *c)
 static void say_job_has(struct saying *s, const struct clause *c)
 {
     enum reason_code of = c > s->reason->clauses ? c[-1].code : REASON_JOBS;
-    text_addf(s->t, "; #%" PRIu64, c->job);
+    text_addf(s->t, "; %s", saying_job(c, c->job).text);
     if (c->user[0])
         text_addf(s->t, " (%s)", c->user);
     text_add(s->t, of == REASON_JOBS ? " runs" : " has ");
@@ -425,8 +439,11 @@ static void add_holder(struct saying *s, const struct clause *c)
     }
     const char *whose =
         h->user[0] || h->kind == HOLDER_JOB ? h->user : h->name; /* a pod has no user */
-    text_addf(s->t, " (%s%" PRIu64 "%s%s)", h->kind == HOLDER_JOB ? "#" : "lease ", h->job_id,
-              whose[0] ? " " : "", whose);
+    if (h->kind == HOLDER_JOB)
+        text_addf(s->t, " (%s", saying_job(c, h->job_id).text);
+    else
+        text_addf(s->t, " (lease %" PRIu64, h->lease_id);
+    text_addf(s->t, "%s%s)", whose[0] ? " " : "", whose);
 }
 
 static void say_card_held(struct saying *s, const struct clause *c)
@@ -450,7 +467,7 @@ static void say_more_cards(struct saying *s, const struct clause *c)
 static void say_job_before(struct saying *s, const struct clause *c)
 {
     bool first = c == s->reason->clauses || c[-1].code != REASON_JOB_BEFORE;
-    text_addf(s->t, "%s #%" PRIu64, first ? ";" : ",", c->job);
+    text_addf(s->t, "%s %s", first ? ";" : ",", saying_job(c, c->job).text);
     if (saying_next(s, c, REASON_JOB_BEFORE))
         return;
     if (c->count)

@@ -205,7 +205,11 @@ static void say_holder(struct saying *s, const struct clause *c)
                        : c->code == REASON_CARD_TAKEN  ? " is held by "
                                                        : " is used by ");
     }
-    holder_add_text(s->t, &c->holder, (struct now){ .boot_us = 0 });
+    if (c->array_id)
+        text_addf(s->t, "%s %s %s", saying_job(c, c->holder.job_id).text, c->holder.user,
+                  c->holder.name);
+    else
+        holder_add_text(s->t, &c->holder, (struct now){ .boot_us = 0 });
     text_add(s->t, c->code == REASON_CARD_USED && c->count ? " …" : "");
 }
 

@@ -17,6 +17,13 @@ struct saying {
 /* `c` is one of the reason's, so those before and after it may be looked at. */
 typedef void (*say_fn)(struct saying *s, const struct clause *c);
 
+struct job_label {
+    char text[40];
+};
+
+/* "#62", or "#60_2" for an array task. `id` is the job that the clause or its holder names. */
+struct job_label saying_job(const struct clause *c, uint64_t id);
+
 /* "": 1 of them; else "s". */
 const char *saying_many(uint64_t n);
 /* The clause after that one, where it has this code; else NULL. */

@@ -1,4 +1,5 @@
 """Finding the failed tasks of an array, and submitting them again."""
+import re
 
 
 def test_failed_tasks_are_shown_and_can_be_resubmitted(box, divvy):
@@ -21,3 +22,14 @@ def test_again_takes_tasks_and_a_limit(divvy):
     for job, array in ("1_1", "2"), ("1", "x"), ("1", ""), ("1", "0-99999"):
         refused = divvy.run("submit", "--again", job, "--array", array, check=False)
         assert refused.returncode in (1, 2) and "array" in refused.stderr
+
+
+def test_reasons_name_tasks_as_the_queue_does(divvy):
+    divvy.submit("--array", "4-6", "--gpus", "1", "--time", "1h", "--", "sleep", "1000")
+    divvy.wait_state(2, "running")
+    waiting = divvy.submit("--gpus", "2", "--", "true")
+    for command in ["queue"], ["show", 3], ["why", waiting]:
+        output = divvy.run(*command).stdout
+        assert re.search("#1_[45]", output) and not re.search(r"#[123]\b", output), output
+    assert divvy.run("why", 3).stdout.startswith("#1_6 waits")
+    assert re.search("#[12] ", divvy.show(3)["reason"]), "the JSON text is a released interface"

@@ -206,6 +206,8 @@ void answers_view_live(struct daemon *d, const struct job *j, bool explain, stru
         v->reason = answers_keep(d, fault);
     if (j->state == JOB_PENDING && explain)
         show_why(d, j, v);
+    if (v->why)
+        why_add_array_tasks(d, &d->answers->why);
     answers_show_preempted(d, j->id, v);
 }
 

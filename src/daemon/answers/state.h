@@ -78,4 +78,10 @@ void why_line(const struct daemon *d, const struct job *j, const struct sched_ex
 /* A term for each card: who has it, until when, since when, as which process. */
 void why_cards(struct daemon *d, struct now now, struct why_view *v);
 
+/*
+ * Adds the array ID and index to clauses that name an unfinished array task, for clients to
+ * display. Call it after rendering the reason: the released JSON texts use plain job IDs.
+ */
+void why_add_array_tasks(const struct daemon *d, struct reason *r);
+
 #endif

@@ -125,6 +125,28 @@ static void why_before(struct daemon *d, const struct job *j, struct now now, st
         why_view_add(v, "last try", "%s", j->reason);
 }
 
+void why_add_array_tasks(const struct daemon *d, struct reason *r)
+{
+    for (struct clause *c = r->clauses; c < r->clauses + r->count; c++) {
+        uint64_t id = c->holder.kind == HOLDER_JOB ? c->holder.job_id : c->job;
+        const struct job *j = id ? jobs_find(d, id) : NULL;
+        if (!j)
+            continue;
+        c->array_id = j->array_id;
+        c->array_index = j->array_index;
+    }
+}
+
+static void add_array_facts(const struct daemon *d, json_t **facts)
+{
+    struct reason r;
+    if (reason_from_json(*facts, &r, NULL) < 0 || !r.count)
+        return;
+    why_add_array_tasks(d, &r);
+    json_decref(*facts);
+    *facts = reason_to_json(&r);
+}
+
 void why_pending(struct daemon *d, const struct job *j, struct why_view *v)
 {
     struct sched_explanation x;
@@ -136,6 +158,7 @@ void why_pending(struct daemon *d, const struct job *j, struct why_view *v)
     request_add(&asks, &j->request);
     words_add_wait(&summary, j->id, &x.reason, now);
     v->summary = answers_keep(d, summary.buf);
+    why_add_array_tasks(d, &x.reason);
     v->facts = reason_to_json(&x.reason);
     why_view_add(v, "asks", "%s", asks.buf);
     if (!late)
@@ -144,4 +167,6 @@ void why_pending(struct daemon *d, const struct job *j, struct why_view *v)
     why_before(d, j, now, v);
     why_cards(d, now, v);
     why_sooner(&x, v);
+    for (size_t i = 0; i < v->term_count; i++)
+        add_array_facts(d, &v->terms[i].facts);
 }
