@@ -9,6 +9,8 @@
 #include "around_jobs.h"
 #include "boards.h"
 #include "daemon/attempts/attempts.h"
+#include "daemon/attempts/gpu_env.h"
+#include "daemon/attempts/units.h"
 #include "daemon/cards/state.h"
 #include "daemon/changes/obstacles.h"
 #include "daemon/layouts/layouts.h"
@@ -37,6 +39,18 @@ int cards_unknown(const struct daemon *of, struct err *e)
 {
     (void)of;
     return err_set(e, -EAGAIN, "the cards are not known yet");
+}
+
+const char *gpu_env_advice(const struct daemon *of, const struct job_spec *job)
+{
+    (void)of, (void)job;
+    return NULL;
+}
+
+bool units_paused(const struct daemon *of)
+{
+    (void)of;
+    return false;
 }
 
 void cut_begin_job(struct daemon *of, struct cut *c, const struct plan *p, uint64_t job_id,
@@ -140,7 +154,8 @@ static struct {
 
 static void listen(struct daemon *of, struct owed *o)
 {
-    (void)of;
+    if (o->kind == OWED_SUBMITTED)
+        notes_prepend_slice(of, o->id, &o->note);
     const char *text = o->kind == OWED_ERROR ? o->err.text : o->note;
     json_decref(said.json);
     said.id = o->id;
