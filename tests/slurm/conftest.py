@@ -4,14 +4,13 @@ import typing
 import pytest
 
 import harness
-from node import Node, missing
+from node import Node, require_slurm
 
 
 @pytest.fixture
 def node(box: harness.Box, request: pytest.FixtureRequest) -> "typing.Iterator[Node]":
     """Two H100: gpu0 is cut on demand, gpu1 is Slurm's as a whole, if the story wants no other modes."""
-    if missing():
-        pytest.skip(f"not here: {', '.join(missing())}")
+    require_slurm()
     modes = getattr(request, "param", ("slices", "whole"))
     box.machine.up(f"h100-80gb-sxm:{len(modes)}")
     box.divvy.configure("mode_hold: 0s\n")

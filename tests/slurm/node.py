@@ -14,7 +14,10 @@ import shutil
 import subprocess
 import typing
 
+import pytest
+
 import harness
+import host
 
 ROOT = os.environ.get("DIVVY_SLURM_ROOT", "").rstrip("/")
 NEEDED = ("slurmctld", "slurmd", "munged", "srun")
@@ -45,6 +48,14 @@ def missing() -> "list[str]":
     path = f"{ROOT}/usr/bin:{ROOT}/usr/sbin" if ROOT else f"{os.environ['PATH']}:/usr/sbin:/sbin"
     return [name for name in NEEDED if not shutil.which(name, path=path)] + \
         [name for name in ("unshare", "nsenter", "cc") if not shutil.which(name)]
+
+
+def require_slurm() -> None:
+    host.require("mounts", "PID namespaces", "device nodes", "device filter")
+    if not (host.writable_mount("cgroup", "devices") or os.environ.get("DIVVY_SLURM_CGROUP_V2")):
+        pytest.skip("the host lacks: cgroup v1; on v2, slurmd would change the host's system.slice")
+    if missing():
+        pytest.skip(f"{missing()[0]} is not here")
 
 
 def build_plugin(target: pathlib.Path) -> None:

@@ -13,7 +13,7 @@ import pytest
 
 import harness
 from harness import until
-from node import BASICS, CGROUP_V1, HERE, PARTITION, Node, build_plugin, missing
+from node import BASICS, CGROUP_V1, HERE, PARTITION, Node, build_plugin, require_slurm
 from probe import PROBE, capabilities, finished, gpus, seen
 
 JOBS = int(os.environ.get("DIVVY_SLURM_JOBS", 20))
@@ -53,8 +53,7 @@ def install_plugin(node):
 
 @pytest.fixture
 def site(box):
-    if missing():
-        pytest.skip(f"not here: {', '.join(missing())}")
+    require_slurm()
     box.machine.up("a100-80gb:8")
     box.divvy.start()
     node = Node(box)

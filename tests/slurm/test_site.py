@@ -6,7 +6,7 @@ import pytest
 
 import harness
 from harness import until
-from node import Site, missing
+from node import Site, require_slurm
 
 WISHES = ("1g.10gb", "2g.20gb", "3g.40gb", "1g.10gb:3", "7g.80gb", "4g.40gb", "1g.20gb")
 
@@ -14,8 +14,7 @@ WISHES = ("1g.10gb", "2g.20gb", "3g.40gb", "1g.10gb:3", "7g.80gb", "4g.40gb", "1
 @pytest.fixture
 def site(box: harness.Box, request: pytest.FixtureRequest) -> "typing.Iterator[Site]":
     """node1 and node2: gpu0 is cut on demand, gpu1 is Slurm's as a whole. node3 never hears of Divvy."""
-    if missing():
-        pytest.skip(f"not here: {', '.join(missing())}")
+    require_slurm()
     with contextlib.ExitStack() as stack:
         boxes = [box, stack.enter_context(harness.Box()), stack.enter_context(harness.Box())]
         boxes[2].machine.up("h100-80gb-sxm")
