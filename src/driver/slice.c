@@ -12,12 +12,14 @@ nvmlReturn_t driver_each_gi(struct driver *d, nvmlDevice_t dev, const struct boa
 {
     const struct library *lib = &d->lib;
     nvmlReturn_t first = NVML_SUCCESS;
+    bool supported = b->profile_count == 0; /* for any profile; otherwise nothing is known */
     if (!lib->nvmlDeviceGetGpuInstances || !lib->nvmlGpuInstanceGetInfo)
         return NVML_ERROR_FUNCTION_NOT_FOUND;
     for (uint32_t i = 0; i < b->profile_count; i++) {
         nvmlGpuInstance_t list[INSTANCES_MAX];
         unsigned int n = INSTANCES_MAX;
         nvmlReturn_t r = lib->nvmlDeviceGetGpuInstances(dev, b->profiles[i].id, list, &n);
+        supported = supported || r != NVML_ERROR_NOT_SUPPORTED;
         if (r != NVML_SUCCESS) {
             if (first == NVML_SUCCESS && r != NVML_ERROR_NOT_SUPPORTED)
                 first = r;
@@ -30,7 +32,7 @@ nvmlReturn_t driver_each_gi(struct driver *d, nvmlDevice_t dev, const struct boa
                 return NVML_SUCCESS;
         }
     }
-    return first;
+    return supported ? first : NVML_ERROR_NOT_SUPPORTED;
 }
 
 /* A MIG device is a compute instance as CUDA sees it. */

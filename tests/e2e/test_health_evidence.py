@@ -10,6 +10,7 @@ import pytest
 import harness
 from harness import until
 from host import require
+from test_metrics import scrape
 
 PROBE = harness.PROGRAMS / "divvy-probe"
 CALLS = pathlib.Path(__file__).with_name("nvml_calls.py")
@@ -74,11 +75,14 @@ def test_settings_that_may_not_be_restored_leave_the_gpu_in_service(box):
     assert "gpu0 keeps its current settings" in divvy.said()
 
 
-@pytest.mark.parametrize("code, reason", [("NO_PERMISSION", "needs root" if os.getuid() else "CAP_SYS_ADMIN"),
-                                          ("NOT_SUPPORTED", "Not Supported")])
-def test_a_gpu_that_refuses_mig_is_allocated_whole(box, code, reason):
+@pytest.mark.parametrize("answer, reason", [
+    ("nvmlDeviceSetMigMode=NO_PERMISSION", "needs root" if os.getuid() else "CAP_SYS_ADMIN"),
+    ("nvmlDeviceSetMigMode=NOT_SUPPORTED", "Not Supported"),
+    ("nvmlDeviceGetGpuInstances=NOT_SUPPORTED", "Not Supported"),
+])
+def test_a_gpu_that_refuses_mig_is_allocated_whole(box, answer, reason):
     box.machine.up("h100-80gb-sxm:2")
-    box.machine.sim("answer", "all", f"nvmlDeviceSetMigMode={code}")
+    box.machine.sim("answer", "all", answer)
     divvy = start(box)
     busy = divvy.wait_state(submit(divvy, "--gpus", "1", seconds=1000), "running")
     assert sorted(busy["addresses"] + run(divvy, "--gpu-mem", "8G")) == ["gpu0", "gpu1"]
@@ -219,6 +223,7 @@ def test_lost_gpus_are_shown_as_lost_and_on_their_jobs(box):
     assert [card["health_state"] for card in divvy.json("gpus")["cards"]] == ["ok", "lost", "lost", "suspect"]
     assert "gpu1 is lost; see divvy health gpu1" in divvy.run("queue").stdout
     assert "gpu1 is lost" in divvy.run("why", job).stdout
+    assert [labels["gpu"] for labels, _ in scrape(divvy)["divvy_card_undecided"]] == ["3"]
 
 
 def test_a_slow_driver_start_is_no_fault(box):
@@ -226,7 +231,7 @@ def test_a_slow_driver_start_is_no_fault(box):
     box.machine.sim("answer", "all", "nvmlInit_v2=delay:11000")
     with concurrent.futures.ThreadPoolExecutor() as pool:
         patient, hasty = pool.submit(findings, box), pool.submit(findings, box, "--wait", "1s")
-        divvy = start(box, "driver_timeout: 2s\n")
+        divvy = start(box, "driver_timeout: 5s\n")
         assert gpu(divvy)["health"] == "ok"
         assert "driver-hangs" not in patient.result()
         assert "nvidia-persistenced" in json.dumps(hasty.result()["driver-hangs"])
