@@ -151,5 +151,6 @@ def test_a_card_says_what_is_wrong_with_it(box):
                        "unreported": False}
     box.machine.sim("fault", "gpu0", "ecc:3", "remap-pending", "recovery:drain-and-reset", "hot")
     assert signs() == {"ecc_uncorrected": 3, "rows_correctable": 0, "rows_uncorrectable": 1,
+                       "fabric": None, "retire_pending": None,
                        "remap_pending": True, "remap_failed": False, "recovery": 4,
                        "slowdown": 0x1 | 0x8 | 0x40, "unreported": False}
