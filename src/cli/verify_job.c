@@ -78,12 +78,20 @@ static void forget(const char **text)
     *text = NULL;
 }
 
-static int make_spec(const struct verify_client *v, const struct request *r, struct job_spec *ret,
-                     struct err *e)
+/* The probe's --mem; 0 is all that it can get. */
+static char *memory_to_take(const struct inventory *inv, const struct request *r)
 {
-    char *argv[] = { v->probe, "--check", "--seconds",
-                     "45",     "--mem",   r->kind == REQUEST_NEED ? VERIFY_SHARE_TRIES : "0",
-                     NULL };
+    if (!verify_parts_may_fill(inv, r))
+        return "256M";
+    return r->kind == REQUEST_NEED ? VERIFY_SHARE_TRIES : "0";
+}
+
+static int make_spec(const struct verify_client *v, const struct inventory *inv,
+                     const struct request *r, struct job_spec *ret, struct err *e)
+{
+    char *argv[] = {
+        v->probe, "--check", "--seconds", "45", "--mem", memory_to_take(inv, r), NULL
+    };
     struct submission one = { .command = argv, .quoted = true, .quiet = true };
     one.options = (struct job_options)JOB_OPTIONS_INIT;
     one.options.values[OPT_NAME].words = "verify";
@@ -125,12 +133,12 @@ static int start_on(struct verify_client *v, uint32_t gpu, struct verify_job *j,
     return r;
 }
 
-int verify_job_submit(struct verify_client *v, const struct request *r, uint32_t gpu,
-                      struct verify_job *ret, struct err *e)
+int verify_job_submit(struct verify_client *v, const struct inventory *inv, const struct request *r,
+                      uint32_t gpu, struct verify_job *ret, struct err *e)
 {
     AUTO(job_spec) struct job_spec spec = { .name = NULL };
     AUTO(client_submitted) struct client_submitted job = { .id = 0 };
-    int code = make_spec(v, r, &spec, e);
+    int code = make_spec(v, inv, r, &spec, e);
     if (code < 0)
         return code;
     spec.qos = text_dup(v->qos);

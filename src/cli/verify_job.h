@@ -5,7 +5,7 @@
  * ends with it, however that ends; and it has a short time limit.
  *
  *     AUTO(verify_job) struct verify_job j = VERIFY_JOB_INIT;
- *     verify_job_submit(&who, &request, VERIFY_ALL, &j, e);
+ *     verify_job_submit(&who, &inv, &request, VERIFY_ALL, &j, e);
  *     while (!j.report)
  *         verify_job_follow(&who, &j, e);           // returns at once
  *     verify_job_let_go(&j);
@@ -49,8 +49,8 @@ void verify_job_done(struct verify_job *j);
  * `gpu`: a card that is out after maintenance, where it starts at once (-EBUSY: it has no room);
  * VERIFY_ALL: it waits for its turn, wherever that is.
  */
-int verify_job_submit(struct verify_client *v, const struct request *r, uint32_t gpu,
-                      struct verify_job *ret, struct err *e);
+int verify_job_submit(struct verify_client *v, const struct inventory *inv, const struct request *r,
+                      uint32_t gpu, struct verify_job *ret, struct err *e);
 /* Looks how far it is, and reads what it says. Blocks no longer than an answer of divvyd takes. */
 int verify_job_follow(struct verify_client *v, struct verify_job *j, struct err *e);
 /* The probe ends now, as any program that has done its work. */

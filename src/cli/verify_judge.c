@@ -86,7 +86,8 @@ static void notef(struct verify_finding *f, enum verify_result r, const char *fm
 
 struct report {
     json_t *devices, *nodes;
-    bool library, names_slices, refused, system_memory;
+    bool library, names_slices, refused;
+    bool limited;        /* the probe did not try to take all memory */
     uint32_t sms;        /* 0: not reported */
     const char *trouble; /* NULL */
     uint64_t taken_bytes;
@@ -101,7 +102,8 @@ static int read_report(json_t *j, struct report *ret, struct err *e)
     ret->library = fields_bool(&f, "library", true);
     ret->names_slices = fields_bool(&f, "names_slices", true);
     ret->refused = fields_bool(&f, "refused", false);
-    ret->system_memory = fields_bool(&f, "system_memory", false);
+    ret->limited = fields_bool(&f, "system_memory", false) ||
+                   fields_u64(&f, "holds_bytes", FIELD_OPTIONAL, 0, INT64_MAX, 0);
     ret->sms = (uint32_t)fields_u64(&f, "multiprocessors", FIELD_OPTIONAL, 0, UINT32_MAX, 0);
     ret->trouble = fields_text(&f, "trouble", FIELD_OPTIONAL, 1024);
     ret->taken_bytes = fields_u64(&f, "taken_bytes", FIELD_OPTIONAL, 0, INT64_MAX, 0);
@@ -154,10 +156,10 @@ static void judge_memory(const struct verify_given *g, const struct report *r,
     AUTO(text) struct text has = TEXT_INIT;
     text_add_size(&took, r->taken_bytes);
     text_add_size(&has, g->mem_bytes);
-    if (r->trouble || r->system_memory || !g->mem_bytes) {
-        const char *why = r->trouble         ? r->trouble
-                          : r->system_memory ? "it uses system memory, which is not safe to fill"
-                                             : "its size is not known";
+    if (r->trouble || r->limited || !g->mem_bytes) {
+        const char *why = r->trouble   ? r->trouble
+                          : r->limited ? "it may use system memory, which is not safe to fill"
+                                       : "its size is not known";
         notef(gets, VERIFY_NOT_PROVED, "%s: %s", g->address, why);
         notef(no_more, VERIFY_NOT_PROVED, "%s: %s", g->address, why);
         return;

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "model/address.h"
+#include "model/unified.h"
 
 /* Where cards differ, the kind is named. */
 static void name_kind(const struct inventory *inv, const struct board *b, struct request *r)
@@ -139,6 +140,18 @@ bool verify_parts_share(const struct inventory *inv, const struct inventory_card
             return false;
     }
     *ret = r;
+    return true;
+}
+
+bool verify_parts_may_fill(const struct inventory *inv, const struct request *r)
+{
+    struct fit fits[BOARD_PROFILES_MAX + 1];
+    for (size_t i = 0; r->kind != REQUEST_SLICES && i < inv->card_count; i++) {
+        const struct card *c = &inv->cards[i].card;
+        bool no_total = c->health == CARD_OK && !c->mig_now && !c->mem_total_bytes;
+        if ((no_total || board_is_unified(&c->board)) && request_fits(r, &c->board, fits))
+            return false;
+    }
     return true;
 }
 

@@ -44,6 +44,9 @@ bool verify_parts_full(const struct inventory *inv, const struct inventory_card 
 bool verify_parts_share(const struct inventory *inv, const struct inventory_card *c, uint64_t bytes,
                         struct request *ret);
 
+/* False if `r` can get a whole GPU that uses system memory, or may: it reports no total. */
+bool verify_parts_may_fill(const struct inventory *inv, const struct request *r);
+
 /* The class that goes last; NULL: that of every job. Borrowed. */
 const char *verify_last_class(const struct divvyd_config *config);
 

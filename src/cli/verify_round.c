@@ -166,7 +166,7 @@ static int submit_all(struct round *r, const struct request *wishes, size_t n, s
 {
     for (size_t i = 0; i < n && !*r->stop; i++) {
         r->jobs[i] = (struct verify_job)VERIFY_JOB_INIT;
-        int code = verify_job_submit(r->v, &wishes[i], r->gpu, &r->jobs[i], e);
+        int code = verify_job_submit(r->v, &r->inv, &wishes[i], r->gpu, &r->jobs[i], e);
         r->count = i + 1;
         if (code < 0)
             return i && code != -EHOSTDOWN ? 0 : code; /* a limit on how many may wait */
@@ -226,7 +226,7 @@ static int try_next(struct round *r, struct err *e)
     int64_t until_us = clock_now().boot_us + PLACE_US;
     if (!c || !verify_parts_full(&r->inv, c, &wish))
         return 0;
-    if (verify_job_submit(r->v, &wish, r->gpu, &r->next, &why) < 0) {
+    if (verify_job_submit(r->v, &r->inv, &wish, r->gpu, &r->next, &why) < 0) {
         note_refused(r, held, &why);
         return 0;
     }
@@ -335,15 +335,14 @@ static int try_share(struct round *r, const struct inventory_card *c, json_t **r
                      struct err *e)
 {
     struct request wish;
-    AUTO(inventory) struct inventory now = { .cards = NULL };
     AUTO(round)
     struct round one = { .v = r->v,
                          .gpu = r->gpu,
                          .stop = r->stop,
                          .numbers = GRANT_NUMBERS_INIT,
                          .next = VERIFY_JOB_INIT };
-    int code = client_inventory(r->v->client, &now, e);
-    if (code < 0 || !verify_parts_share(&now, c, VERIFY_SHARE_BYTES, &wish))
+    int code = client_inventory(r->v->client, &one.inv, e);
+    if (code < 0 || !verify_parts_share(&one.inv, c, VERIFY_SHARE_BYTES, &wish))
         return code;
     if (submit_all(&one, &wish, 1, e) < 0)
         return 0; /* a limit refuses it: reported as not tried */

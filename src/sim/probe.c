@@ -346,22 +346,9 @@ static int attribute_of(int ordinal, int attribute)
 }
 
 /*
- * Filling such a GPU (GB10, Jetson) can hang the machine instead of failing, so either sign is
- * enough: CUDA calls it integrated, or it has as much memory as the machine.
+ * --mem, or else enough above the total to show that a limit does not hold. Filling system memory
+ * (GB10, Jetson) can hang the machine instead of failing.
  */
-static bool uses_system_memory(int ordinal, uint64_t total_bytes)
-{
-    const char *root = getenv("DIVVY_DRIVER_ROOT");
-    auto_free char *path = text_fmt("%s/proc/meminfo", root ? root : "");
-    auto_file FILE *f = fopen(path, "re");
-    uint64_t kib = 0;
-    if (attribute_of(ordinal, ATTRIBUTE_INTEGRATED))
-        return true;
-    return f && fscanf(f, "MemTotal: %" SCNu64, &kib) == 1 &&
-           kib * 1024 + PIECE_MIN > total_bytes && kib * 1024 < total_bytes + PIECE_MIN;
-}
-
-/* --mem, or else enough above the total to show that a limit does not hold. */
 static uint64_t bytes_to_take(const struct options *o, uint64_t total_bytes, bool system_memory)
 {
     uint64_t most = o->mem_bytes ? o->mem_bytes : total_bytes / 4 * 5;
@@ -424,7 +411,7 @@ static int report(const struct options *o)
     bool refused = false;
     int own = own_device(seen, count);
     bool usable = !rc && count;
-    bool system_memory = usable && uses_system_memory(own, seen[own].total_bytes);
+    bool system_memory = usable && attribute_of(own, ATTRIBUTE_INTEGRATED);
     int multiprocessors = usable ? attribute_of(own, ATTRIBUTE_MULTIPROCESSORS) : 0;
     if (usable)
         rc =

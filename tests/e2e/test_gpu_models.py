@@ -100,7 +100,15 @@ def test_verify_does_not_fill_system_memory(box):
     assert seen["taken_bytes"] == 256 << 20
     status, found = promises(divvy)
     assert (status, found["sees"]["result"], found["memory"]["result"]) == (17, "proved", "not proved")
-    assert "uses system memory" in found["no-more"]["seen"]
+    assert "system memory" in found["no-more"]["seen"]
+
+
+def test_verify_does_not_fill_a_gpu_of_unknown_size(box):
+    box.machine.up("rtx5090", "t4").sim("answer", "gpu0", "nvmlDeviceGetMemoryInfo=3", "nvmlDeviceGetMemoryInfo_v2=3")
+    box.divvy.configure("cards: {default: {pool: queue}}\n")
+    memory = promises(box.divvy.start())[1]["memory"]
+    assert memory["parts"] == ["gpu1"]
+    assert memory["not_proved"] == ["gpu0: it may use system memory, which is not safe to fill"]
 
 
 def test_verify_says_that_a_cooperative_share_is_not_enforced(box):

@@ -103,7 +103,7 @@ def test_a_container_is_reproduced_with_its_node_pids_and_refusals(box):
     (box.folder / "survey.tar").unlink()
     text = member(survey(box), "calls.jsonl")
     assert calls(text, "nvmlDeviceGetMinorNumber")[0]["out"] == [3]
-    assert calls(text, "nvmlDeviceSetMigMode")[0]["code"] == calls(text, "nvmlDeviceResetGpuLockedClocks")[0]["code"] == 4
+    assert {calls(text, name)[0]["code"] for name in ("nvmlDeviceSetMigMode", "nvmlDeviceResetGpuLockedClocks")} == {4}
     probe = calls(text, "divvy-probe")[0]["out"][0]
     assert (probe["multiprocessors"], probe["same_pid"], probe["left_bytes"]) == (132, False, 0)
 
@@ -151,11 +151,21 @@ def test_a_mode_change_that_needs_a_reset_is_withdrawn(box):
     assert box.machine.status()["cards"] == before
 
 
+def test_an_interrupted_recording_restores_the_gpu(box):
+    box.machine.up("h800").sim("answer", "all", "cuInit=delay:1000")
+    before, path = partitions(box), box.folder / "survey.tar"
+    with subprocess.Popen([box.divvy.client, "verify", "--yes", "--record", path], env=box.divvy.env) as command:
+        harness.until(lambda: partitions(box)[0][2], "a slice exists")
+        command.terminate()
+    assert command.returncode == 143 and partitions(box) == before and not path.exists()
+
+
 def test_a_slow_call_becomes_a_delay_and_edited_files_are_kept(box):
     box.machine.up("t4")
     lines = [json.loads(line) for line in member(bundle(box), "calls.jsonl").splitlines()]
     path, board = box.folder / "slow.jsonl", box.folder / "rec-tesla-t4.yaml"
-    path.write_text("\n".join(json.dumps({**one, "us": 25_040_000 * (one.get("call") == "nvmlInit_v2")}) for one in lines))
+    timed = [{**one, "us": 25_040_000 if one.get("call") == "nvmlInit_v2" else 1} for one in lines]
+    path.write_text("\n".join(map(json.dumps, timed)))
     box.machine.sim("board", path, "--output", box.folder)
     assert "  nvmlInit_v2: {code: SUCCESS, delay_ms: 25000}\n" in board.read_text()
     board.write_text("edited")
