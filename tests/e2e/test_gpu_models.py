@@ -34,6 +34,7 @@ def probe_slice(divvy, profile):
 
 
 def promises(divvy):
+    harness.until(lambda: not divvy.json("queue")["jobs"], "earlier jobs have released their GPUs")
     done = divvy.run("verify", "--json", check=False)
     return done.returncode, {one["id"]: one for one in json.loads(done.stdout)["promises"]}
 

@@ -91,6 +91,15 @@ def test_mixed_and_unknown_models_with_refusals_are_reproduced(box):
     assert probe_slice(box.divvy, "1g.20gb")["multiprocessors"] == 24
 
 
+@pytest.mark.parametrize("board", ["rtx-pro-6000", "rtx5090", "gb10"])
+def test_a_snapshot_alone_reproduces_an_unknown_model(box, board):
+    up_modified(box, board, UNKNOWN)
+    path = bundle(box)
+    assert_round_trip(box, path)
+    done = box.machine.sim("conform", path, check=False)
+    assert done.returncode == 10 and "NVIDIA X900: no board file" in done.stdout
+
+
 @pytest.mark.parametrize("server", ["hgx", "lab", "rented", "unified"])
 def test_reference_servers_are_reproduced(box, server):
     box.machine.up("--server", server)

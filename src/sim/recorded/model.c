@@ -87,6 +87,17 @@ static void derive_identity(const struct recording *r, uint32_t gpu, struct boar
         b->cores_per_sm = b->cc_major < 8 || (b->cc_major == 8 && !b->cc_minor) ? 64 : 128;
 }
 
+/* The simulator also decides by this clock whether the memory has a temperature sensor. */
+static void derive_memory_clock(const struct recording *r, uint32_t gpu, struct board *b)
+{
+    for (size_t i = 0; i < r->count; i++) {
+        const struct recorded_call *c = &r->calls[i];
+        if (c->gpu == gpu && text_same(c->name, "nvmlDeviceGetClockInfo") &&
+            recorded_u32(json_array_get(c->in, 0), NULL) == NVML_CLOCK_MEM)
+            b->clock_memory_mhz = recorded_u32(json_array_get(c->out, 0), NULL);
+    }
+}
+
 /* The probe's report of a whole GPU of the model, or NULL. */
 static json_t *find_probe(const struct recording *r, const struct recorded_model *m)
 {
@@ -298,6 +309,8 @@ void recorded_model_derive(const struct recording *r, uint32_t gpu, const struct
                                     .gpus = same_model(r, gpu) };
     json_t *probe = find_probe(r, ret);
     derive_identity(r, gpu, &ret->board);
+    if (!known)
+        derive_memory_clock(r, gpu, &ret->board);
     derive_memory(r, gpu, probe, ret);
     derive_mig(r, gpu, known, ret);
     derive_multiprocessors(r, gpu, probe, ret);

@@ -134,10 +134,11 @@ static void tally_calls(const struct recording *r, uint32_t gpu, uint32_t siblin
         if (!t->timed || c->us < t->shortest_us)
             t->shortest_us = c->us;
         t->timed = true;
+        bool mig_on = (mig_gpus & bit) || strstr(c->phase, " list profiles");
         if (c->gpu == gpu || !bit)
-            count_call(&t->own, c, mig_gpus & bit);
+            count_call(&t->own, c, mig_on);
         else if (siblings & bit)
-            count_call(&t->siblings, c, mig_gpus & bit);
+            count_call(&t->siblings, c, mig_on);
     }
 }
 

@@ -91,7 +91,7 @@ static void restore_gpu(const struct recording *r, uint32_t gpu, const struct si
     if (number(r, gpu, "nvmlDeviceGetVirtualizationMode", 0) ==
         NVML_GPU_VIRTUALIZATION_MODE_PASSTHROUGH)
         c->faults |= SIM_FAULT_PASSTHROUGH;
-    if (!recording_gpu_name(r, gpu))
+    if (!recording_pci_id(r, gpu))
         c->faults |= SIM_FAULT_LOST;
     restore_fabric(r, gpu, c);
 }
