@@ -1076,6 +1076,7 @@ components:
         wait: {type: boolean, default: false, description: "Slurm slices only: if they are not free, the lease is returned in state `waiting` and granted in order of arrival. It is dropped when no GPU has been able to serve it for a minute"}
         expected_us: {type: integer, minimum: 0, description: "Slurm slices only: the job's time limit, used to choose the placement that a waiting lease reserves"}
         until_wall_us: {type: integer, nullable: true, minimum: 1, maximum: 31556952000000000}
+        duration_us: {type: integer, nullable: true, minimum: 1, description: "instead of until_wall_us: elapsed time, which setting the clock does not change"}
         end: {type: boolean, default: false, description: its user's programs on it are ended when its time is over; only operators say so for others}
         while:
           type: object
@@ -1107,6 +1108,7 @@ components:
         by_uid: {type: integer}
         since_wall_us: {type: integer}
         until_wall_us: {type: integer, nullable: true}
+        duration_us: {type: integer, nullable: true, description: "if set, until_wall_us moves when the clock is set"}
         charged_wall_us: {type: integer, description: it was paid for up to then}
         overdue: {type: boolean, description: "its time is over, and something still uses it"}
         end: {type: boolean}

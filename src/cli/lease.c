@@ -21,7 +21,7 @@ static const char doc[] =
     "                    any slice of a profile (2g.20gb), or one with that\n"
     "                    much memory (18G)\n"
     "  list              all leases, as without any word\n"
-    "  env ID            shell commands, after which programs use it\n"
+    "  env ID...         shell commands, after which programs use them\n"
     "  end ID...         give them back\n"
     "\n"
     "No job starts there until the lease ends: when its time is over, when the process "
@@ -49,7 +49,7 @@ struct lease_call {
     size_t count;
     struct text reason;
     const char *user, *account;
-    int64_t until_wall_us;
+    int64_t until_wall_us, duration_us; /* the last option given counts */
     uint64_t pid;
     bool end;
 };
@@ -64,13 +64,14 @@ static error_t parse(int key, char *arg, struct argp_state *state)
         c->user = arg;
         return 0;
     case 'u':
+        c->duration_us = 0;
         if (moment_parse(arg, clock_now().wall_us, "--until", &c->until_wall_us, &e) < 0)
             verb_refuse("%s", e.text);
         return 0;
     case 't':
         if (text_parse_duration(arg, "--time", &span_us, &e) < 0 || span_us <= 0)
             verb_refuse("%s", e.text[0] ? e.text : "--time takes a time: 90m, 3h, 2d");
-        c->until_wall_us = clock_now().wall_us + span_us;
+        c->duration_us = span_us;
         return 0;
     case 'p':
         if (text_parse_u64(arg, 1, INT32_MAX, "--pid", &c->pid, &e) < 0)
@@ -177,7 +178,9 @@ static int make(const struct session *s, struct client *c, const struct lease_ca
         status = put_holder(s, call, body);
     if (status != STATUS_OK)
         return status;
-    if (call->until_wall_us)
+    if (call->duration_us)
+        json_put_i64(body, "duration_us", call->duration_us);
+    else if (call->until_wall_us)
         json_put_i64(body, "until_wall_us", call->until_wall_us);
     if (call->reason.len)
         json_put_text(body, "reason", call->reason.buf);
@@ -254,25 +257,53 @@ static int end_one(const struct session *s, struct client *c, uint64_t id)
     return client_delete(c, path, &e) < 0 ? verb_fail(s, &e) : STATUS_OK;
 }
 
-static int env_of(const struct session *s, struct client *c, uint64_t id)
+/* `all` maps names to values. Device lists are joined, without repeats. */
+static void merge_variable(json_t *all, const char *assignment)
+{
+    const char *value = assignment ? strchr(assignment, '=') : NULL;
+    if (!value)
+        return;
+    auto_free char *name = text_fmt("%.*s", (int)(value++ - assignment), assignment);
+    const char *before = strstr(name, "_VISIBLE_DEVICES") ? word_of(all, name) : NULL;
+    if (before && strstr(before, value))
+        return;
+    auto_free char *joined = before ? text_fmt("%s,%s", before, value) : text_dup(value);
+    json_put_text(all, name, joined);
+}
+
+static int print_env(json_t *all)
+{
+    AUTO(text) struct text t = TEXT_INIT;
+    const char *devices = word_of(all, "CUDA_VISIBLE_DEVICES");
+    if (devices && strchr(devices, ',') && strstr(devices, "MIG-"))
+        verb_note("a CUDA process may see only one of these devices, because they include a MIG "
+                  "slice; run one process for each");
+    /* UUIDs and plain words: nothing to quote */
+    for (void *at = json_object_iter(all); at; at = json_object_iter_next(all, at))
+        text_addf(&t, "export %s=%s\n", json_object_iter_key(at),
+                  json_string_value(json_object_iter_value(at)));
+    return verb_print(&t);
+}
+
+static int env_of(const struct session *s, struct client *c, uint64_t id, json_t *all)
 {
     struct err e = ERR_INIT;
     auto_free char *path = text_fmt("/v1/leases/%" PRIu64 "/grant", id);
     auto_json json_t *answer = NULL;
-    AUTO(text) struct text t = TEXT_INIT;
     if (client_get(c, path, &answer, &e) < 0)
         return verb_fail(s, &e);
     if (s->json)
         return verb_print_json(answer);
     json_t *env = json_object_get(answer, "env");
-    for (size_t i = 0; i < json_array_size(env); i++) /* UUIDs and plain words: nothing to quote */
-        text_addf(&t, "export %s\n", json_string_value(json_array_get(env, i)));
-    return verb_print(&t);
+    for (size_t i = 0; i < json_array_size(env); i++)
+        merge_variable(all, json_string_value(json_array_get(env, i)));
+    return STATUS_OK;
 }
 
 static int each(const struct session *s, struct client *c, const struct lease_call *call)
 {
     int status = STATUS_OK;
+    auto_json json_t *env = json_object();
     bool ends = strcmp(call->words[0], "end") == 0;
     if (call->count < 2)
         return verb_usage(s, "say which lease: divvy lease %s ID, as divvy lease lists them",
@@ -283,10 +314,11 @@ static int each(const struct session *s, struct client *c, const struct lease_ca
         int one = text_parse_u64(call->words[i], 1, INT64_MAX, "lease", &id, &e) < 0
                       ? verb_usage(s, "%s", e.text)
                   : ends ? end_one(s, c, id)
-                         : env_of(s, c, id);
+                         : env_of(s, c, id, env);
         status = status == STATUS_OK ? one : status;
     }
-    return status;
+    int printed = print_env(env);
+    return status == STATUS_OK ? printed : status;
 }
 
 static int call_it(const struct session *s, const struct lease_call *call)
@@ -311,7 +343,7 @@ int verb_lease(struct session *s, int argc, char **argv)
     struct lease_call call = { .reason = TEXT_INIT };
     struct verb_words words = { .options = options,
                                 .parser = parse,
-                                .args = "WHAT [-- REASON]\nlist\nenv ID\nend ID...",
+                                .args = "WHAT [-- REASON]\nlist\nenv ID...\nend ID...",
                                 .doc = doc,
                                 .flags = ARGP_IN_ORDER };
     verb_parse(s, &words, argc, argv, &call);

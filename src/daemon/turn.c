@@ -39,6 +39,7 @@ static void answer(struct daemon *d, struct owed *o)
     case OWED_SUBMITTED:
         notes_prepend_slice(d, o->id, &o->note);
         submit_note_share(d, o->id, &o->note);
+        submit_note_lease(d, o->id, &o->note);
         api_answer_submitted(o->request, o->id, submit_cards(d, o->id), o->note);
         break;
     case OWED_BATCH: /* which cards they have is known now */

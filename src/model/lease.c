@@ -2,6 +2,7 @@
 
 #include <errno.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include "base/word.h"
@@ -12,6 +13,24 @@
 void lease_done(struct lease *l)
 {
     place_done(&l->place);
+}
+
+static void shift(int64_t *wall_us, int64_t step_us)
+{
+    *wall_us = *wall_us + step_us > 0 ? *wall_us + step_us : 1;
+}
+
+bool lease_follow_clock(struct lease *l, struct now now, const char *boot_id)
+{
+    int64_t step_us = now.wall_us - now.boot_us - l->clock_offset_us;
+    if (!l->boot_id[0] || strcmp(l->boot_id, boot_id) != 0 || llabs(step_us) < CLOCK_SECOND)
+        return false;
+    l->clock_offset_us += step_us;
+    shift(&l->since_wall_us, step_us);
+    shift(&l->charged_wall_us, step_us);
+    if (l->duration_us)
+        shift(&l->until_wall_us, step_us);
+    return true;
 }
 
 static const char *const states[] = {
@@ -135,6 +154,7 @@ static int read_order(struct fields *f, enum fields_rule strict, struct lease_or
     fields_copy(f, "reason", FIELD_OPTIONAL, o->reason, sizeof o->reason);
     o->until_wall_us =
         (int64_t)fields_u64(f, "until_wall_us", FIELD_OPTIONAL, 1, FIELD_WALL_MAX_US, 0);
+    o->duration_us = fields_i64(f, "duration_us", FIELD_OPTIONAL, 1, TEXT_DURATION_MAX_US, 0);
     o->end = fields_bool(f, "end", false);
     o->wait = fields_bool(f, "wait", false);
     o->expected_us = fields_i64(f, "expected_us", FIELD_OPTIONAL, 0, FIELD_WALL_MAX_US, 0);
@@ -162,7 +182,9 @@ static int check(const struct lease_order *o, struct err *e)
         return err_set(e, -EINVAL, "a lease has 'part' or 'request', not both");
     if (o->request.card[0] && o->request.kind == REQUEST_NOTHING)
         return err_set(e, -EINVAL, "'card' goes with 'request'; 'part' names its card");
-    if (o->end && !o->until_wall_us)
+    if (o->until_wall_us && o->duration_us)
+        return err_set(e, -EINVAL, "a lease has 'until_wall_us' or 'duration_us', not both");
+    if (o->end && !o->until_wall_us && !o->duration_us)
         return err_set(e, -EINVAL, "to end what uses it when its time is over, it needs a time");
     if (o->part[0])
         return part_parse_share(o->part, &a.ordinal, &share) ? 0 : address_parse(o->part, &a, e);
@@ -266,6 +288,7 @@ json_t *lease_to_json(const struct lease *l)
     json_put_u64(j, "by_uid", l->by_uid);
     json_put_i64(j, "since_wall_us", l->since_wall_us);
     json_put_u64(j, "until_wall_us", l->until_wall_us ? (uint64_t)l->until_wall_us : UINT64_MAX);
+    json_put(j, "duration_us", l->duration_us ? json_integer(l->duration_us) : json_null());
     json_put_i64(j, "charged_wall_us", l->charged_wall_us);
     json_put_bool(j, "end", l->end);
     json_put_bool(j, "used", l->used);
@@ -300,6 +323,9 @@ int lease_from_json(json_t *j, struct lease *ret, struct err *e)
     fields_copy(&f, "by", FIELD_OPTIONAL, l.by, sizeof l.by);
     l.by_uid = (uid_t)fields_u64(&f, "by_uid", FIELD_OPTIONAL, 0, (uid_t)-2, 0);
     l.since_wall_us = fields_i64(&f, "since_wall_us", FIELD_REQUIRED, 0, INT64_MAX, 0);
+    fields_copy(&f, "boot_id", FIELD_OPTIONAL, l.boot_id, sizeof l.boot_id);
+    l.clock_offset_us =
+        fields_i64(&f, "clock_offset_us", FIELD_OPTIONAL, -FIELD_WALL_MAX_US, FIELD_WALL_MAX_US, 0);
     l.used = fields_bool(&f, "used", false);
     l.charged_wall_us = fields_i64(&f, "charged_wall_us", FIELD_OPTIONAL, 0, INT64_MAX, 0);
     json_t *parts = fields_array(&f, "parts", FIELD_REQUIRED, REQUEST_TASKS_MAX);

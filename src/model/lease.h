@@ -50,6 +50,7 @@ struct lease_order {
     char name[JOB_NAME_MAX + 1];       /* of the job or pod, for people */
     char reason[LEASE_REASON_SIZE];
     int64_t until_wall_us;      /* 0: without end */
+    int64_t duration_us;        /* elapsed time, from which divvyd derives until_wall_us; 0: none */
     struct request request;     /* what is wanted; kind REQUEST_NOTHING: `part` says it */
     char part[LEASE_PART_SIZE]; /* "gpu3", "gpu0/2g.20gb@4"; "": any that will do */
     struct lease_while lives;
@@ -85,11 +86,20 @@ struct lease {
     uid_t by_uid;
     int64_t since_wall_us;
     int64_t charged_wall_us; /* up to then it was paid for */
-    bool used;               /* a process of its holder was told of it */
-    struct place place;      /* owned */
+    /* Only in the database: the boot that it was created in, and wall minus boot time then. */
+    char boot_id[BOOT_ID_SIZE];
+    int64_t clock_offset_us;
+    bool used;          /* a process of its holder was told of it */
+    struct place place; /* owned */
 };
 
 void lease_done(struct lease *l);
+
+/*
+ * If the wall clock was set during the lease's boot, shifts the timestamps that measure elapsed
+ * time; an end that was given as a date stays. True: they were shifted.
+ */
+bool lease_follow_clock(struct lease *l, struct now now, const char *boot_id);
 
 const char *lease_state_word(enum lease_state s);
 

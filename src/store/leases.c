@@ -4,6 +4,7 @@
 #include <inttypes.h>
 #include <string.h>
 
+#include "model/fields.h"
 #include "store/db.h"
 
 int store_add_lease(struct store *s, struct lease *l, struct err *e)
@@ -20,7 +21,10 @@ int store_add_lease(struct store *s, struct lease *l, struct err *e)
 int store_set_lease(struct store *s, const struct lease *l, struct err *e)
 {
     AUTO(query) struct query q;
-    auto_free char *text = db_json(lease_to_json(l));
+    json_t *json = lease_to_json(l);
+    json_put_text(json, "boot_id", l->boot_id[0] ? l->boot_id : NULL);
+    json_put_i64(json, "clock_offset_us", l->clock_offset_us);
+    auto_free char *text = db_json(json);
     query_open(&q, s, "UPDATE leases SET lease = ? WHERE id = ?");
     query_bind_text(&q, text);
     query_bind_u64(&q, l->id);

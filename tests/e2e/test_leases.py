@@ -369,3 +369,17 @@ def test_a_name_does_not_pass_for_a_line_of_the_log(divvy):
     status, _ = divvy.ask("POST", "/v1/leases/return", {"kind": "vm", "id": "7\n8"})
     assert status == 200
     until(lambda: "of eve 00:00:00 divvyd: all is well was given back" in divvy.said(), "it is told in one line")
+
+
+def test_env_of_several_leases_shows_all_their_gpus(divvy: harness.Divvy) -> None:
+    uuids = ",".join(divvy.json("lease", gpu)["parts"][0]["uuid"] for gpu in ("gpu1", "gpu0"))
+    script = divvy.run("lease", "env", "1", "2", "1").stdout + "echo $CUDA_VISIBLE_DEVICES $NVIDIA_VISIBLE_DEVICES"
+    assert harness.run("sh", "-c", script).stdout.split() == [uuids, uuids]
+
+
+def test_a_holder_whose_job_waits_learns_how_to_use_the_lease(divvy: harness.Divvy) -> None:
+    divvy.run("lease", "gpu0")
+    submit = ("submit", "--output", "/dev/null", "--gpus")
+    assert "lease" not in divvy.run(*submit, "1", "--", "true").stderr
+    assert "divvy lease env 1" in divvy.run(*submit, "2", "--", "true").stderr
+    assert "divvy lease end 1" in " ".join(divvy.run("why", "2").stdout.split())

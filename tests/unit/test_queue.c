@@ -14,6 +14,7 @@
 #include "daemon/cards/state.h"
 #include "daemon/changes/obstacles.h"
 #include "daemon/layouts/layouts.h"
+#include "daemon/leases/leases.h"
 #include "daemon/maintenance/windows.h"
 #include "daemon/queue/queue.h"
 #include "store_folder.h"
@@ -44,6 +45,12 @@ int cards_unknown(const struct daemon *of, struct err *e)
 const char *gpu_env_advice(const struct daemon *of, const struct job_spec *job)
 {
     (void)of, (void)job;
+    return NULL;
+}
+
+char *leases_advice(const struct daemon *of, const struct job *j)
+{
+    (void)of, (void)j;
     return NULL;
 }
 

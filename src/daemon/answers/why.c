@@ -6,6 +6,7 @@
 #include <math.h>
 #include <stdlib.h>
 
+#include "daemon/leases/leases.h"
 #include "words/reason.h"
 
 void why_tell_all(struct why_view *v, const char *what, const struct reason *r, struct now now)
@@ -166,6 +167,9 @@ void why_pending(struct daemon *d, const struct job *j, struct why_view *v)
     why_place(d, j, &x, blocked, now, v);
     why_before(d, j, now, v);
     why_cards(d, now, v);
+    auto_free char *advice = leases_advice(d, j);
+    if (advice)
+        why_view_add(v, "lease", "%s", advice);
     why_sooner(&x, v);
     for (size_t i = 0; i < v->term_count; i++)
         add_array_facts(d, &v->terms[i].facts);

@@ -119,6 +119,7 @@ void leasing_charge(struct daemon *d, struct leasing *l, struct now now, bool en
 {
     struct err e = ERR_INIT;
     struct lease *x = &l->lease;
+    (void)lease_follow_clock(x, now, clock_boot_id()); /* usually nothing changes */
     int64_t span = l->charged_boot_us ? now.boot_us - l->charged_boot_us
                                       : now.wall_us - x->charged_wall_us; /* an earlier divvyd */
     span = span < 0 ? 0 : span > now.boot_us ? now.boot_us : span;        /* the clock was set */
@@ -280,6 +281,24 @@ const struct lease *leases_next_under(const struct daemon *d, const char *card_u
         const struct lease *x = &d->leases->list[(*at)++]->lease;
         if (x->state == LEASE_HELD && cards_in_place(&x->place, card_uuid, p))
             return x;
+    }
+    return NULL;
+}
+
+char *leases_advice(const struct daemon *d, const struct job *j)
+{
+    if (!d->leases || j->state != JOB_PENDING || j->blocked || j->request.kind == REQUEST_NOTHING)
+        return NULL;
+    for (size_t i = 0; i < d->leases->count; i++) {
+        const struct lease *x = &d->leases->list[i]->lease;
+        if (x->uid != j->uid || x->state != LEASE_HELD || !text_same(x->kind, LEASE_BY_HAND))
+            continue;
+        AUTO(text) struct text place = TEXT_INIT;
+        place_add_text(&place, &x->place);
+        return text_fmt("lease %" PRIu64 " keeps all jobs off %s, also its holder's: run the "
+                        "program directly after eval \"$(divvy lease env %" PRIu64 ")\", or end "
+                        "the lease with divvy lease end %" PRIu64,
+                        x->id, place.buf, x->id, x->id);
     }
     return NULL;
 }

@@ -25,6 +25,7 @@
 #define LEASES_MAX 1024u
 
 struct daemon;
+struct job;
 
 int leases_load(struct daemon *d, struct err *e);
 void leases_done(struct daemon *d);
@@ -44,6 +45,9 @@ void leases_seek(struct daemon *d);
 void leases_turn(struct daemon *d);
 /* The next moment of the wall clock at which the time of one is over; INT64_MAX: none. */
 int64_t leases_next_us(const struct daemon *d);
+
+/* For a job that waits while its owner holds a lease: how to use it. Or NULL. The caller frees. */
+char *leases_advice(const struct daemon *d, const struct job *j);
 
 /* Each in turn; begin with *i 0, NULL ends. */
 const struct lease *leases_next(const struct daemon *d, size_t *i);

@@ -163,6 +163,14 @@ static void look(struct daemon *d, struct leasing *l, struct now now)
 
 /* ---- in the turn ---- */
 
+/* The next charge stores the result; until then a restart derives the same one. */
+void leases_follow_clock(struct daemon *d, struct now now)
+{
+    for (size_t i = 0; i < d->leases->count; i++)
+        if (lease_follow_clock(&d->leases->list[i]->lease, now, clock_boot_id()))
+            cards_changed(d);
+}
+
 /* Whoever came first has the first choice. */
 void leases_seek(struct daemon *d)
 {
@@ -178,6 +186,7 @@ void leases_clear(struct daemon *d)
 {
     struct now now = clock_now();
     d->leases->seen = true;
+    leases_follow_clock(d, now);
     if (cuts_unsure(d))
         return; /* what became of its slice is not known yet */
     for (size_t i = d->leases->count; i > 0; i--)
@@ -200,6 +209,7 @@ int64_t leases_next_us(const struct daemon *d)
 void leases_turn(struct daemon *d)
 {
     struct now now = clock_now();
+    leases_follow_clock(d, now);
     if (!d->leases->seen || cards_trouble(d) || now.wall_us < leases_next_us(d))
         return;
     leases_clear(d);

@@ -67,6 +67,10 @@ static int prepare(struct daemon *d, const struct api_caller *who, struct lease 
     if (!cards_seen(d) || cards_trouble(d))
         return cards_unknown(d, e);
     l->since_wall_us = l->charged_wall_us = now.wall_us;
+    if (l->duration_us)
+        l->until_wall_us = now.wall_us + l->duration_us;
+    text_fit(l->boot_id, sizeof l->boot_id, clock_boot_id());
+    l->clock_offset_us = now.wall_us - now.boot_us;
     l->by_uid = who->uid;
     text_fit(l->by, sizeof l->by, user_name(d, who->uid));
     int r = find_life(d, &l->lives, e);
@@ -100,7 +104,7 @@ static int make(struct daemon *d, struct api_request *req, const struct api_call
         r = leases_check_mix(d, o, e);
     if (r < 0)
         return r;
-    r = leases_place(d, o, &place, &plan, e);
+    r = leases_place(d, &new.order, &place, &plan, e);
     if (r == -EBUSY && o->wait)
         return enqueue(d, req, &new, e);
     if (r < 0)
@@ -184,6 +188,7 @@ json_t *leases_op_list(void *ctx)
 {
     struct daemon *d = ctx;
     json_t *j = json_object(), *list = json_array();
+    leases_follow_clock(d, clock_now());
     for (size_t i = 0; i < d->leases->count; i++)
         json_add(list, shown(d->leases->list[i]));
     json_put(j, "leases", list);
@@ -196,6 +201,7 @@ int leases_op_show(void *ctx, uint64_t id, json_t **ret, struct err *e)
     const struct leasing *l = leasing_find(d, id);
     if (!l)
         return err_set(e, -ENOENT, "there is no lease %" PRIu64 "; divvy lease lists them", id);
+    leases_follow_clock(d, clock_now());
     *ret = shown(l);
     return 0;
 }

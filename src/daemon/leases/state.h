@@ -61,6 +61,8 @@ void leasing_call_off(struct daemon *d, struct leasing *l);
 
 /* ---- look.c ---- */
 
+/* lease_follow_clock for every lease; call it before their timestamps are compared with `now`. */
+void leases_follow_clock(struct daemon *d, struct now now);
 /* Is the process or cgroup there? */
 bool leasing_lives(const struct daemon *d, const struct lease_while *w);
 

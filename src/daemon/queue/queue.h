@@ -48,6 +48,8 @@ void submit_op_many(void *ctx, struct api_request *req, const struct api_caller 
 json_t *submit_cards(const struct daemon *d, uint64_t id);
 /* Adds to what its owner is told (or NULL; owned) that he has a share of a card, if it runs on one. */
 void submit_note_share(const struct daemon *d, uint64_t id, char **note);
+/* Appends leases_advice, if the job has to wait. */
+void submit_note_lease(const struct daemon *d, uint64_t id, char **note);
 /* The same of each of these, with [] for NULL. */
 json_t *submit_cards_of(const struct daemon *d, const json_t *ids);
 /* The kind that a place is of; NULL: none, or all cards are alike. Lives until the inventory changes. */

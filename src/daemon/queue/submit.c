@@ -9,6 +9,7 @@
 #include "daemon/attempts/gpu_env.h"
 #include "daemon/cards/cards.h"
 #include "daemon/jobs/jobs.h"
+#include "daemon/leases/leases.h"
 #include "daemon/people/people.h"
 #include "daemon/queue/queue.h"
 #include "model/array.h"
@@ -288,6 +289,16 @@ void submit_note_share(const struct daemon *d, uint64_t id, char **note)
               sharing_word(c->memory_held));
     free(*note);
     *note = text_take(&t);
+}
+
+void submit_note_lease(const struct daemon *d, uint64_t id, char **note)
+{
+    const struct job *j = jobs_find(d, id);
+    auto_free char *advice = j ? leases_advice(d, j) : NULL;
+    if (!advice)
+        return;
+    auto_free char *before = *note;
+    *note = before ? text_fmt("%s. %s", before, advice) : take_ptr(advice);
 }
 
 void submit_op(void *ctx, struct api_request *req, const struct api_caller *who,
