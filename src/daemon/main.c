@@ -162,6 +162,8 @@ static int child_main(const struct arguments *a)
         return archive_child_main(a->child + 8, STDIN_FILENO);
     if (text_starts(a->child, LEASES_CONFINE_CHILD))
         return leases_confine_child_main(a->child + strlen(LEASES_CONFINE_CHILD));
+    if (text_starts(a->child, UPKEEP_BACKUP_CHILD))
+        return upkeep_backup_main(a->child + strlen(UPKEEP_BACKUP_CHILD));
     if (text_starts(a->child, MEMORY_LIMIT_CHILD))
         return limit_memory(a, a->child + strlen(MEMORY_LIMIT_CHILD));
     if (driver_child_parse(a->child, &kind, &e) < 0) {

@@ -29,7 +29,7 @@ daemon = static_library('daemon',
   'shares/interactive.c', 'shares/pressure.c', 'shares/shares.c', 'shares/trials.c',
   'strangers/charge.c', 'strangers/end.c', 'strangers/origin.c', 'strangers/phase.c', 'strangers/strangers.c',
   'strangers/visitors.c',
-  'upkeep/upkeep.c',
+  'upkeep/backup.c', 'upkeep/date_check.c', 'upkeep/retention.c', 'upkeep/upkeep.c',
   include_directories: src_inc,
   dependencies: [api_dep, store_dep, policy_dep, sched_dep, apply_dep, driver_dep, cgroup_dep, jobdir_dep,
                  config_dep, grant_dep, words_dep, referee_dep, systemd_dep])

@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "base/text.h"
+#include "store/backup.h"
 
 static bool no_room(int system_errno)
 {
@@ -35,10 +36,7 @@ static int fail_by_content(const char *said, const char *path, struct err *e)
                        "%s was made with a newer SQLite than the %s of this system (%s); update "
                        "SQLite, or move the file away to start with an empty store",
                        path, sqlite3_libversion(), said);
-    return err_set(e, -EILSEQ,
-                   "%s is damaged (%s); move it away and put the newest file of backup/ in its "
-                   "place, or start with an empty store",
-                   path, said);
+    return backup_fail_damaged(path, said, e);
 }
 
 int db_failed(sqlite3 *db, const char *path, int rc, struct err *e)

@@ -21,6 +21,8 @@
 #include "base/map.h"
 #include "store/store.h"
 
+#define STORE_SEQUENCES 3
+
 enum store_tx { TX_NONE = 0, TX_OPEN, TX_GIVEN_UP };
 
 struct store {
@@ -32,9 +34,11 @@ struct store {
     bool unchecked; /* not read through at open */
     enum store_tx tx;
     struct err why_given_up;
-    struct map statements;     /* by the address of their text */
-    int64_t wal_reserve_bytes; /* 0: no space is reserved (reserve.h) */
-    int wal_pages;             /* in the log after the last commit */
+    struct map statements;           /* by the address of their text */
+    int64_t wal_reserve_bytes;       /* 0: no space is reserved (reserve.h) */
+    int wal_pages;                   /* in the log after the last commit */
+    int64_t issued[STORE_SEQUENCES]; /* last IDs, as divvy.lock has them (restore.c) */
+    bool restored;
 };
 
 struct query {

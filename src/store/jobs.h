@@ -32,6 +32,7 @@ struct job_submit {
     const gid_t *groups; /* supplementary ones, as the kernel told */
     size_t group_count;
     const char *reason; /* why it waits; "" or NULL: nothing said yet */
+    uint64_t id;        /* 0: the next one; else that of a recovered job, which is no array */
 };
 
 /* What was seen of an attempt on its cards so far. */

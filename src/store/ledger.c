@@ -228,10 +228,14 @@ int store_read_ledger(struct store *s, struct ledger *l, struct err *e)
 
 int store_prune_ledger(struct store *s, int32_t before_day, uint32_t max, struct err *e)
 {
+    /* A row written after the oldest one that stays may be misdated by a clock that was behind. */
     static const char *const old[] = {
-        "DELETE FROM history WHERE seq IN (SELECT seq FROM history WHERE ended_wall_us < ?"
-        " LIMIT ?)",
-        "DELETE FROM ledger WHERE rowid IN (SELECT rowid FROM ledger WHERE day < ? LIMIT ?)",
+        "DELETE FROM history WHERE seq IN (SELECT seq FROM history WHERE ended_wall_us < ?1"
+        " AND coalesce(seq < (SELECT seq FROM history WHERE ended_wall_us >= ?1"
+        "  ORDER BY ended_wall_us LIMIT 1), 1) LIMIT ?2)",
+        "DELETE FROM ledger WHERE rowid IN (SELECT rowid FROM ledger WHERE day < ?1"
+        " AND coalesce(rowid < (SELECT rowid FROM ledger WHERE day >= ?1 ORDER BY day LIMIT 1), 1)"
+        " LIMIT ?2)",
     };
     int sum = 0;
     for (size_t i = 0; i < sizeof old / sizeof *old; i++) {
@@ -245,4 +249,11 @@ int store_prune_ledger(struct store *s, int32_t before_day, uint32_t max, struct
         sum += r;
     }
     return sum;
+}
+
+int64_t store_newest_history_us(struct store *s)
+{
+    AUTO(query) struct query q;
+    query_open(&q, s, "SELECT max(ended_wall_us) FROM history");
+    return query_next(&q, NULL) > 0 ? query_int(&q) : 0;
 }

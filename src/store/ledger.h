@@ -56,4 +56,7 @@ int store_read_ledger(struct store *s, struct ledger *l, struct err *e);
 /* Forgets history and days before this one, at most `max` rows of each. The number of rows. */
 int store_prune_ledger(struct store *s, int32_t before_day, uint32_t max, struct err *e);
 
+/* When the newest attempt of the history ended (wall clock); 0: unknown. */
+int64_t store_newest_history_us(struct store *s);
+
 #endif

@@ -13,6 +13,7 @@
 #include "base/clock.h"
 #include "base/file.h"
 #include "base/text.h"
+#include "store/backup.h"
 #include "store/db.h"
 
 /*
@@ -318,10 +319,7 @@ int migrate_check_content(sqlite3 *db, const char *path, struct err *e)
     if (rc != SQLITE_ROW)
         code = db_failed(db, path, rc, e);
     else if (strcmp((const char *)sqlite3_column_text(statement, 0), "ok") != 0)
-        code = err_set(e, -EILSEQ,
-                       "%s is damaged (%.200s); move it away and put the newest file of backup/ in "
-                       "its place, or start with an empty store",
-                       path, (const char *)sqlite3_column_text(statement, 0));
+        code = backup_fail_damaged(path, (const char *)sqlite3_column_text(statement, 0), e);
     (void)sqlite3_finalize(statement); /* repeats the failure that was seen */
     return code;
 }
@@ -335,8 +333,8 @@ int migrate_check(sqlite3 *db, const char *path, int count, struct err *e)
     if (r == 0 && version > count)
         r = err_set(e, -EPROTO,
                     "%s was written by a newer Divvy (store version %" PRId64
-                    ", this one knows %d); install that one again, or put a file of backup/ in "
-                    "its place",
+                    ", this one knows %d); install that one again, or restore the copy from "
+                    "before the upgrade, backup/divvy.db.*, if there is one",
                     path, version, count);
     return r;
 }

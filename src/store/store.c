@@ -10,6 +10,7 @@
 
 #include "base/file.h"
 #include "base/text.h"
+#include "store/backup.h"
 #include "store/db.h"
 #include "store/migrate.h"
 #include "store/reserve.h"
@@ -141,10 +142,7 @@ static int check_not_emptied(const struct store *s, struct err *e)
     struct stat st;
     if (!was_made(s) || stat(s->path, &st) < 0 || st.st_size >= SMALLEST_DATABASE)
         return 0;
-    return err_set(e, -EILSEQ,
-                   "%s is damaged (there is nothing left in it); put the newest file of backup/ in "
-                   "its place, or remove it to start with an empty store",
-                   s->path);
+    return backup_fail_damaged(s->path, "there is nothing left in it", e);
 }
 
 /* ---- is it whole? ---- */
@@ -201,6 +199,8 @@ static int open_all(struct store *s, const char *dir, struct err *e)
     r = configure(s, e);
     if (r == 0)
         r = migrate(s->db, dir, s->path, store_migrations, store_version, e);
+    if (r == 0)
+        r = restore_detect(s, e);
     if (r == 0)
         r = find_boot(s, e);
     if (r == 0)
@@ -266,9 +266,11 @@ int store_commit(struct store *s, struct err *e)
     if (r < 0 && !sqlite3_get_autocommit(s->db))
         (void)sqlite3_exec(s->db, "ROLLBACK", NULL, NULL, NULL); /* the first failure is told */
     s->tx = TX_NONE;
-    if (r == 0)
-        reserve_after_commit(s);
-    return r;
+    if (r < 0)
+        return r;
+    restore_record_ids(s);
+    reserve_after_commit(s);
+    return 0;
 }
 
 void store_rollback(struct store *s)

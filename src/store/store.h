@@ -26,9 +26,9 @@
  * A callback may read the store, and may write only to what is not walked.
  *
  *     DIR/divvy.db (-wal, -shm)   0600: environments may hold secrets
- *     DIR/divvy.lock              who has it open
+ *     DIR/divvy.lock              who has it open; the last IDs issued
  *     DIR/divvy.suspect           it was found damaged while it was open
- *     DIR/backup/                 the last three from before a migration
+ *     DIR/backup/                 the last three from before a migration; daily ones (backup.h)
  *
  * The rows: jobs.h (jobs, attempts, specs), cards.h (cards, slices),
  * journal.h (steps of plans), usage.h (decayed usage), ledger.h (what was

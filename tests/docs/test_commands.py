@@ -24,6 +24,7 @@ time.sleep(600 if "1000" in sys.argv else 1)
 # A block with such a word is not run.
 BLOCKS = {
     "jupyter lab": "a server that runs until somebody stops it",
+    "daily.1.db": "needs a backup; tests/e2e/test_backup.py runs this block",
     "debugpy": "waits for an editor",
     "conda activate": "needs conda, which no package of Debian has",
     "--container": "needs an image from the internet; tests/e2e/test_container.py has one of its own",

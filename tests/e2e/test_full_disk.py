@@ -1,6 +1,7 @@
 """Running work stays under control while the state disk has no free blocks or inodes."""
 import contextlib
 import itertools
+import os
 import shutil
 import threading
 
@@ -120,3 +121,13 @@ def test_the_gpu_memory_limit_is_enforced(box, disk):
         until(stopped, "the job is stopped")
         assert divvy.wait(job)["state"] == "oom"
         assert gpu_processes(box) == 0
+
+
+def test_a_backup_does_not_fill_a_small_disk(box, machine, disk):
+    old = disk / "backup/daily.1.db"
+    old.parent.mkdir()
+    old.write_text("kept")
+    os.utime(old, (1, 1))
+    divvy = box.divvy.start()
+    until(lambda: "of free space" in " ".join(divvy.run("status").stdout.split()), "status reports it")
+    assert [path.read_text() for path in old.parent.iterdir()] == ["kept"]

@@ -371,8 +371,8 @@ def put_back(w, kept):
 
 def test_a_backup_that_is_put_back_starts_nothing_twice():
     """
-    Jobs that began after the backup was made run on as what they are; those that it does not
-    know at all are ended, and their numbers are not given to others.
+    Jobs that began after the backup was made run on as what they are, also those that it does
+    not know at all, and their numbers are not given to others.
     """
     with World("a100-80gb:1") as w:
         w.start()
@@ -386,11 +386,10 @@ def test_a_backup_that_is_put_back_starts_nothing_twice():
         keep_store(w, w.box.folder / "kept")
         go(w)
         w.reach(known, "running")
-        unknown = w.job("unknown", "--slice", "3g.40gb", body="sleep 600")
+        unknown = w.job("unknown", "--slice", "3g.40gb", body=f"until [ -e {w.out}/end ]; do sleep 0.02; done")
         w.reach(unknown, "running")
         w.kill_daemon()
         put_back(w, w.box.folder / "kept")
-        del w.jobs["unknown"]
         w.until(lambda: w.answering()[1]["cards"], "the cards are known")
         later = w.job("later", "--slice", "1g.10gb")
         assert later.id > unknown.id, "its number was given away again"

@@ -132,6 +132,8 @@ unit_tests = {
   'cgroup_host': cgroup_dep,
   'store': store_dep,
   'past': store_dep,
+  'backup': store_dep,
+  'date_check': daemon_dep,
   'store_jobs': store_dep,
   'environment': store_dep,
   'ledger': store_dep,

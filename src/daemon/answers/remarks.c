@@ -13,6 +13,7 @@
 #include "daemon/health/health.h"
 #include "daemon/reload/reload.h"
 #include "daemon/strangers/strangers.h"
+#include "daemon/upkeep/upkeep.h"
 #include "metrics/dcgm.h"
 
 /* Nothing can be submitted or started any more when it is gone. */
@@ -58,6 +59,7 @@ void remarks_now(const struct daemon *d, struct remarks *ret)
         if (card_mode_cuts(inv->cards[i].mode))
             dcgm_add_doubt(ret, inv->cards[i].card.ordinal, &inv->cards[i].card.board);
     room_doubts(d, ret);
+    upkeep_add_remarks(d, ret);
     exclusive_doubts(inv, ret);
     strangers_remarks(d, ret);
     mode_services_doubts(d, ret);

@@ -210,9 +210,11 @@ static void try_clear(struct job *j)
     int64_t waited = clock_now().boot_us - a->exit_seen_boot_us;
     if (j->state != JOB_ENDING || !a->exit_seen_boot_us)
         return;
-    if (!cards_clear(j->daemon, &a->place, j->id, a->exit_seen_boot_us) && waited <= CLEAR_WAIT_US)
+    bool superseded = recover_superseded(j);
+    if (!superseded && !cards_clear(j->daemon, &a->place, j->id, a->exit_seen_boot_us) &&
+        waited <= CLEAR_WAIT_US)
         children_refresh_since(cards_children(j->daemon), a->exit_seen_boot_us);
-    else if (tidy_cards(j, waited))
+    else if (superseded || tidy_cards(j, waited))
         clear(j);
 }
 
@@ -636,6 +638,7 @@ static int sweep_one(void *user, uint64_t job_id, uint32_t attempt, struct err *
     (void)e; /* one folder that cannot be looked at does not end the walk */
     if (j && j->attempt && j->attempt->number == attempt) {
         attempt_watch(j);
+        recover_limit(j);
         return 0;
     }
     recover_unknown(d, job_id, attempt);

@@ -51,9 +51,14 @@ void recover_slices(struct daemon *d);
 bool recover_torn_folder(struct daemon *d, uint64_t job_id, uint32_t attempt);
 /*
  * A folder of which the store knows nothing, as after an older store was put
- * back. A job that waits takes its attempt up; any other one is told to end.
+ * back. The job is recreated from the directory if necessary, and takes the attempt up. Only an
+ * attempt that contradicts the database, or cannot be read, is stopped.
  */
 void recover_unknown(struct daemon *d, uint64_t job_id, uint32_t attempt);
+/* After a restore, the time limit in the job's directory is newer than the database's. */
+void recover_limit(struct job *j);
+/* True for a vanished attempt whose GPU another job holds by now, so it must not be cleaned up. */
+bool recover_superseded(const struct job *j);
 /* Removes what recover_unknown told to end, once it has. */
 void recover_strays(struct daemon *d);
 /* Files of an attempt that is over; the folder last. */

@@ -10,6 +10,7 @@
 #include "daemon/cards/cards.h"
 #include "daemon/jobs/jobs.h"
 #include "model/charge.h"
+#include "store/backup.h"
 
 /* ---- a place that is gone ---- */
 
@@ -51,10 +52,60 @@ static void end_without_slice(struct job *j, const struct placed *gone)
     (void)job_stop(j, JOB_FAILED, JOBDIR_STOP_CANCEL, &why); /* a failed store starts over */
 }
 
+/* Slices created after the backup look like another program's, which Divvy never removes. */
+static void reclaim_slices(struct job *j)
+{
+    struct err e = ERR_INIT;
+    struct daemon *d = j->daemon;
+    struct place *p = &j->attempt->place;
+    for (size_t i = 0; i < p->count; i++) {
+        struct placed *item = &p->items[i];
+        const struct card_memory *m = cards_find(d, item->card_uuid);
+        uint64_t known = cards_generation(d, item->card_uuid, item->gi, item->ci);
+        if (!m || !known || known == item->generation || !is_there(m, item) || !turn_write(d))
+            continue;
+        cards_claim_slice(d, m, card_slice(&m->last, item->gi, item->ci), j->id);
+        item->generation = cards_generation(d, item->card_uuid, item->gi, item->ci);
+        if (store_set_place(d->store, j->id, j->attempt->number, p, &e) < 0)
+            log_line(LOG_ERROR, "job %" PRIu64 ": %s", j->id, e.text);
+    }
+}
+
+static bool items_conflict(const struct placed *a, const struct placed *b)
+{
+    if (!text_same(a->card_uuid, b->card_uuid))
+        return false;
+    if (a->kind != b->kind || a->kind == PART_CARD)
+        return true;
+    return a->kind == PART_SLICE && a->start < b->start + b->units &&
+           b->start < a->start + a->units;
+}
+
+static bool places_conflict(const struct place *a, const struct place *b)
+{
+    for (size_t i = 0; i < a->count; i++)
+        for (size_t k = 0; k < b->count; k++)
+            if (items_conflict(&a->items[i], &b->items[k]))
+                return true;
+    return false;
+}
+
+bool recover_superseded(const struct job *j)
+{
+    for (size_t i = 0; !j->attempt->supervisor && i < jobs_active_count(j->daemon); i++) {
+        const struct job *other = jobs_active(j->daemon, i);
+        if (other != j && places_conflict(&j->attempt->place, &other->attempt->place))
+            return true;
+    }
+    return false;
+}
+
 void recover_slices(struct daemon *d)
 {
     for (size_t i = jobs_active_count(d); i > 0; i--) {
         struct job *j = jobs_active(d, i - 1);
+        if (j->attempt->started_boot_us && store_was_restored(d->store))
+            reclaim_slices(j);
         const struct placed *gone =
             j->state == JOB_RUNNING ? recover_gone(d, &j->attempt->place) : NULL;
         const struct card_memory *m = gone ? cards_find(d, gone->card_uuid) : NULL;
@@ -118,18 +169,103 @@ static int take_up(struct job *j, uint32_t number, const struct place *place, st
     return 0;
 }
 
-/* True: the job has its attempt again. */
-static bool taken_up(struct job *j, int dir, uint32_t number)
+static int load_row(const struct job_row *row, void *arg)
+{
+    (void)jobs_add(arg, row); /* the caller looks it up */
+    return 0;
+}
+
+static int found_row(const struct job_row *row, void *arg)
+{
+    (void)row, (void)arg; /* only its existence matters */
+    return 1;
+}
+
+/* The array itself is lost. If the task is requeued, it must still see its index. */
+static void keep_array_variables(struct jobdir_spec *s)
+{
+    for (char **v = s->task_count ? s->tasks[0].env : NULL; v && *v; v++)
+        if (text_starts(*v, "DIVVY_ARRAY_") || text_starts(*v, "SLURM_ARRAY_"))
+            strv_add(&s->job.env, *v);
+}
+
+/* Recreates a job that was submitted after the backup. NULL: it is known to have ended. */
+static struct job *add_missing_job(struct daemon *d, int dir, uint64_t id, struct jobdir_spec *s)
 {
     struct err e = ERR_INIT;
-    struct jobdir_spec spec = { .job_id = 0 };
-    if (!j || j->state != JOB_PENDING || number <= j->attempts ||
-        jobdir_read_spec(dir, &spec, &e) < 0)
+    AUTO(jobdir_started) struct jobdir_started started = JOBDIR_STARTED_INIT;
+    struct job_query query = { .id = id };
+    struct now submitted = clock_now();
+    struct job_submit by = { .id = id,
+                             .uid = s->uid,
+                             .gid = s->gid,
+                             .user = s->user ? s->user : "",
+                             .groups = s->groups,
+                             .group_count = s->group_count };
+    if (store_each_job(d->store, &query, found_row, NULL, &e) != 0 || !turn_write(d))
+        return NULL;
+    if (jobdir_read_started(dir, &started, NULL) == 0)
+        submitted.wall_us = started.wall_us;
+    keep_array_variables(s);
+    struct job_spec job = s->job; /* it has started, so it waits for nothing */
+    job.dependency = job.array = NULL;
+    if (store_add_job(d->store, &by, &job, submitted, &id, &e) < 0 ||
+        store_each_job(d->store, &query, load_row, d, &e) < 0)
+        log_line(LOG_ERROR, "cannot recover job %" PRIu64 ": %s", id, e.text);
+    return jobs_find(d, id);
+}
+
+/* The job was requeued or released after the backup. False: it cannot take a new attempt. */
+static bool make_pending(struct job *j)
+{
+    struct daemon *d = j->daemon;
+    if (j->state == JOB_STARTING || j->state == JOB_RUNNING) {
+        j->verdict = JOB_LOST;
+        (void)job_move(j, JOB_EV_VANISHED, NULL); /* its state is checked below */
+    }
+    if (j->state == JOB_ENDING) {
+        j->attempt->faulted = true;              /* its end is unknown, so it is not charged */
+        (void)job_move(j, JOB_EV_REQUEUE, NULL); /* checked below too */
+    }
+    if (j->state != JOB_PENDING || !turn_write(d))
         return false;
-    int r = spec.uid == j->uid ? take_up(j, number, &spec.place, &e) : -EPERM;
-    jobdir_spec_done(&spec);
-    if (r < 0)
+    j->hold = JOB_HOLD_NONE;
+    waits_hold(j);
+    return store_set_hold(d->store, j->id, j->hold, NULL) == 0 &&
+           store_set_requeue(d->store, j->id, false, NULL) == 0;
+}
+
+/* `limit_us` applies if the directory has no later limit. */
+static void take_limit(struct job *j, int dir, int64_t limit_us)
+{
+    struct err e = ERR_INIT;
+    (void)jobdir_read_limit(dir, &limit_us); /* usually there is none */
+    if (limit_us != j->limit_us && turn_write(j->daemon) && job_set_limit(j, limit_us, &e) < 0)
+        log_line(LOG_ERROR, "job %" PRIu64 ": %s", j->id, e.text);
+}
+
+void recover_limit(struct job *j)
+{
+    auto_close int dir = -1;
+    if (store_was_restored(j->daemon->store) &&
+        jobdir_open(j->daemon->paths.jobs, j->id, j->attempt->number, &dir, NULL) == 0)
+        take_limit(j, dir, j->limit_us);
+}
+
+/* True: the job has its attempt again. */
+static bool taken_up(struct daemon *d, uint64_t id, int dir, uint32_t number)
+{
+    struct err e = ERR_INIT;
+    AUTO(jobdir_spec) struct jobdir_spec spec = { .job_id = 0 };
+    if (jobdir_read_spec(dir, &spec, &e) < 0)
         return false;
+    struct job *j = jobs_find(d, id);
+    if (!j)
+        j = add_missing_job(d, dir, id, &spec);
+    if (!j || number <= j->attempts || spec.uid != j->uid || !make_pending(j) ||
+        take_up(j, number, &spec.place, &e) < 0)
+        return false;
+    take_limit(j, dir, spec.job.limit_us);
     log_line(LOG_WARN,
              "%" PRIu64 ".%u is running but is not in the store: an older store was restored, or "
              "the disk lost data; divvyd adds it again",
@@ -163,7 +299,7 @@ void recover_unknown(struct daemon *d, uint64_t job_id, uint32_t attempt)
         return;
     int state = jobdir_state(dir, NULL);
     reserve_number(d, job_id);
-    if (state >= 0 && state != JOBDIR_NEW && taken_up(jobs_find(d, job_id), dir, attempt))
+    if (state >= 0 && state != JOBDIR_NEW && taken_up(d, job_id, dir, attempt))
         return;
     if (state == JOBDIR_STARTED_ALIVE || state == JOBDIR_STARTING) {
         tell_to_end(d, dir, job_id, attempt);

@@ -200,6 +200,17 @@ static void add_row(struct daemon *d, const struct card *c, const struct slice *
         (void)load_slice(&row, d); /* cannot fail */
 }
 
+void cards_claim_slice(struct daemon *d, const struct card_memory *m, const struct slice *s,
+                       uint64_t job_id)
+{
+    const struct slice_row *row = cards_slice(d, m->last.uuid, s->gi, s->ci);
+    if (!row || !row->adopted)
+        return;
+    end_row(d, &d->cards->slices[row - d->cards->slices]);
+    add_row(d, &m->last, s, false, job_id);
+    cards_changed(d);
+}
+
 static bool row_is(const struct slice_row *row, const struct slice *s)
 {
     return row->profile_id == s->profile_id && row->start == s->start &&

@@ -120,6 +120,9 @@ void cards_release(struct daemon *d, struct card_memory *m);
 void cards_no_turn(struct daemon *d, const char *uuid);
 /* Only who holds a card's lock changes it. -EBUSY: who else does. It is kept while needed. */
 int cards_lock(struct daemon *d, struct card_memory *m, struct err *e);
+/* Records that Divvy created this slice for a job, if it was taken for another program's. */
+void cards_claim_slice(struct daemon *d, const struct card_memory *m, const struct slice *s,
+                       uint64_t job_id);
 /* The generation of a living slice; 0: not known. */
 uint64_t cards_generation(const struct daemon *d, const char *card_uuid, uint32_t gi, uint32_t ci);
 /* Is a process of its card on that part? */

@@ -1,39 +1,13 @@
-#include "daemon/upkeep/upkeep.h"
+#include "daemon/upkeep/state.h"
 
 #include <stdlib.h>
 
 #include "base/disk.h"
 #include "base/log.h"
-#include "daemon/daemon.h"
 #include "daemon/jobs/jobs.h"
 #include "jobdir/spare.h"
+#include "store/backup.h"
 #include "store/reserve.h"
-
-struct upkeep {
-    int64_t prune_boot_us; /* next search for expired records */
-    size_t spare_attempts; /* attempts that the spare files were last created for */
-    bool disk_full;        /* as last logged */
-};
-
-#define PRUNE_US (10 * CLOCK_MINUTE)
-#define PRUNE_ROWS 200 /* so many a turn: nobody waits for it */
-
-/* Forgets jobs that ended longer ago than divvy.yaml's `retention`, a few at a time. */
-static void prune(struct daemon *d)
-{
-    struct err e = ERR_INIT;
-    struct now now = clock_now();
-    if (now.boot_us < d->upkeep->prune_boot_us || !turn_write(d))
-        return;
-    struct now before = { .boot_us = now.boot_us - d->config.retention_us,
-                          .wall_us = now.wall_us - d->config.retention_us };
-    int n = store_prune(d->store, before, PRUNE_ROWS, &e);
-    int32_t day = day_of(now.wall_us - d->config.usage_retention_us);
-    int old = n < 0 ? n : store_prune_ledger(d->store, day, PRUNE_ROWS, &e);
-    if (n < 0 || old < 0)
-        log_line(LOG_ERROR, "cannot delete old jobs: %s", e.text);
-    d->upkeep->prune_boot_us = now.boot_us + (n == PRUNE_ROWS || old >= PRUNE_ROWS ? 0 : PRUNE_US);
-}
 
 static void fill_spares(struct daemon *d)
 {
@@ -56,11 +30,17 @@ static void log_disk_change(struct daemon *d)
 void upkeep_open(struct daemon *d)
 {
     d->upkeep = mem_new(sizeof *d->upkeep);
+    if (store_was_restored(d->store))
+        log_line(LOG_WARN,
+                 "an older database was restored; running jobs continue. Check divvy queue: "
+                 "jobs that were waiting at the time of the backup are queued again");
     store_reserve_space(d->store);
 }
 
 void upkeep_close(struct daemon *d)
 {
+    if (d->upkeep)
+        backup_stop(d);
     free(take_ptr(d->upkeep));
 }
 
@@ -69,11 +49,18 @@ void upkeep_poll(struct daemon *d)
     store_reserve_space(d->store);
     fill_spares(d);
     log_disk_change(d);
-    prune(d);
+    retention_poll(d);
+    backup_poll(d);
 }
 
 void upkeep_before_launch(struct daemon *d)
 {
     if (jobs_active_count(d) > d->upkeep->spare_attempts)
         fill_spares(d);
+}
+
+void upkeep_add_remarks(const struct daemon *d, struct remarks *ret)
+{
+    if (d->upkeep && d->upkeep->backup_error.code < 0)
+        remarks_add(ret, "backup_failed", "%s", d->upkeep->backup_error.text);
 }

@@ -1,13 +1,14 @@
 /*
  * upkeep.h - periodic care of the state directory.
  *
- * Keeps disk space reserved for controlling running work (store/reserve.h, jobdir/spare.h) and
- * deletes records that are past their retention.
+ * Keeps disk space reserved for controlling running work (store/reserve.h, jobdir/spare.h),
+ * deletes records that are past their retention, and backs up the database daily (store/backup.h).
  */
 #ifndef DIVVY_DAEMON_UPKEEP_UPKEEP_H
 #define DIVVY_DAEMON_UPKEEP_UPKEEP_H
 
 struct daemon;
+struct remarks;
 
 /* Needs the open database. */
 void upkeep_open(struct daemon *d);
@@ -18,5 +19,12 @@ void upkeep_poll(struct daemon *d);
 
 /* Reserves the files that are needed to stop new attempts, before these can fill the disk. */
 void upkeep_before_launch(struct daemon *d);
+
+/* For `divvy status`: a backup that failed. */
+void upkeep_add_remarks(const struct daemon *d, struct remarks *ret);
+
+/* `divvyd --child backup:DIR`. Returns the exit status. */
+#define UPKEEP_BACKUP_CHILD "backup:"
+int upkeep_backup_main(const char *dir);
 
 #endif

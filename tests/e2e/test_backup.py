@@ -1,0 +1,88 @@
+"""The daily backup, and the manual's steps for restoring it."""
+import re
+
+import harness
+from harness import until
+from test_leases import WallClock
+
+PROBE = ["--output", "/dev/null", "--", harness.PROGRAMS / "divvy-probe", "--mem", "4G", "--seconds", "600"]
+
+
+def gpu_pids(box):
+    return sorted(process["pid"] for card in box.machine.status()["cards"] for process in card["processes"])
+
+
+def damage(divvy):
+    """Returns divvyd's message about it."""
+    divvy.stop()
+    state = divvy.root / "var/lib/divvy"
+    (state / "divvy.db").write_bytes(b"")
+    done = harness.run(harness.PROGRAMS / "divvyd", env=divvy.env, check=False)
+    assert done.returncode == 1
+    return done.stderr
+
+
+def restore_as_documented(divvy):
+    manual = (harness.SOURCE / "docs/running.md").read_text()
+    stop, *steps, start = re.search(r"### Restore the database\s+```sh\n(.*?)```", manual, re.S)[1].splitlines()
+    assert (stop, start) == ("sudo systemctl stop divvyd", "sudo systemctl start divvyd")
+    harness.run("sh", "-ec", "\n".join(steps).replace("sudo ", "").replace("/var/", f"{divvy.root}/var/"))
+    divvy.start()
+
+
+def test_a_restore_keeps_every_running_job_and_reuses_no_id(box):
+    box.machine.up("a100-80gb:4")
+    clock, divvy = WallClock(box), box.divvy
+    divvy.configure("mode_hold: 0s\ncards: {default: {pool: queue, mode: auto}}\n")
+    divvy.start()
+    ended, requeued, extended = (divvy.submit("--gpus", "1", "--time", "1h", *PROBE) for _ in range(3))
+    gate = divvy.submit(*PROBE[:3], "sh", "-c", f"until [ -e {box.folder}/go ]; do sleep 0.1; done")
+    divvy.wait_state(gate, "running")
+    released = divvy.submit("--hold", "--dependency", f"afterok:{gate}", "--slice", "1g.10gb", *PROBE)
+    until(lambda: len(gpu_pids(box)) == 3, "three jobs run")
+    backup = divvy.root / "var/lib/divvy/backup/daily.1.db"
+    clock.put_forward(120)
+    until(backup.exists, "divvyd makes a backup")
+
+    (box.folder / "go").touch()
+    divvy.run("release", released)
+    divvy.wait_state(released, "running")
+    array = divvy.submit("--array", "5-6", "--slice", "2g.20gb", *PROBE)
+    divvy.wait_state(array + 1, "running")
+    divvy.run("change", extended, "--time", "2h")
+    divvy.run("requeue", requeued)
+    until(lambda: divvy.show(requeued)["attempt"] == 2, "the job starts again")
+    divvy.run("cancel", ended)
+    successor = divvy.submit("--gpus", "1", *PROBE)
+    divvy.wait_state(successor, "running")
+    last = divvy.submit("--hold", *PROBE)
+    until(lambda: len(gpu_pids(box)) == 6, "six jobs run")
+    before = gpu_pids(box)
+
+    assert re.search(rf"{backup} \(\w+ old\)", damage(divvy))
+    restore_as_documented(divvy)
+    running = [requeued, extended, released, array, array + 1, successor]
+    assert divvy.wait(ended)["state"] == divvy.wait(gate)["state"] == "lost"
+    assert [divvy.show(job)["state"] for job in running] == ["running"] * 6
+    assert divvy.show(extended)["limit_us"] == 7200 * 10**6
+    whole_server = divvy.submit("--gpus", "4", *PROBE)
+    assert whole_server == last + 1
+    assert gpu_pids(box) == before
+    divvy.run("cancel", *running)
+    divvy.wait_state(whole_server, "running")  # so no GPU is quarantined, and no slice is left
+
+
+def test_without_a_backup_an_empty_database_keeps_running_jobs(box, machine):
+    box.divvy.configure("cards: {default: {pool: queue}}\n")
+    divvy = box.divvy.start()
+    output = box.folder / "index"
+    job = divvy.submit("--array", "7", "--gpus", "1", "--output", "/dev/null", "--", "sh", "-c",
+                       f'echo "$DIVVY_ARRAY_INDEX" >>{output}; exec "$@"', "sh", *PROBE[3:])
+    before = until(lambda: gpu_pids(box), "the job runs")
+    assert "there is no backup" in damage(divvy)
+    for path in divvy.root.glob("var/lib/divvy/divvy.db*"):
+        path.unlink()
+    divvy.start()
+    assert (divvy.show(job)["state"], gpu_pids(box)) == ("running", before)
+    divvy.run("requeue", job)
+    until(lambda: output.read_text() == "7\n7\n", "the task runs again with its index")
