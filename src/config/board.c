@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "base/file.h"
+#include "base/typed.h"
 #include "base/text.h"
 #include "config/board_known.h"
 #include "config/nearest.h"
@@ -402,7 +403,7 @@ int board_read(const char *path, struct board *ret, struct err *e)
 {
     auto_free char *text = NULL;
     size_t len = 0;
-    int r = file_read(AT_FDCWD, path, YAML_BYTES_MAX, &text, &len, e);
+    int r = typed_read(AT_FDCWD, path, YAML_BYTES_MAX, &text, &len, e);
     return r < 0 ? r : board_parse(path, text, len, ret, e);
 }
 
