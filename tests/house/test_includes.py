@@ -1,9 +1,10 @@
-"""Who may include whom: src/ held against the table in ARCHITECTURE.md."""
+"""Who may include whom: src/ and plugins/ held against the table in ARCHITECTURE.md."""
+import os
 import pathlib
 import re
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
-ROOMS = r"([a-z]+(?:, [a-z]+)*)"
+ROOMS = r"([a-z_/-]+(?:, [a-z_/-]+)*)"
 ENTRY = re.compile(rf"{ROOMS} +-> {ROOMS}")
 INCLUDE = re.compile(r'^\s*#\s*include\s*"([^"]+)"')
 
@@ -30,19 +31,38 @@ def reach(room, doors):
     return seen
 
 
-def includes():
-    for path in sorted((ROOT / "src").glob("*/**/*.[ch]")):
+def source_name(path, root):
+    """src/sim/lib is "sim/lib"; plugins/slurm keeps its prefix."""
+    return os.path.relpath(path, root).removeprefix("src/")
+
+
+def module_of(name, doors):
+    """The deepest directory above a file that the table names, or else its top directory."""
+    named = set(doors).union(*doors.values())
+    parents = [str(parent) for parent in pathlib.PurePath(name).parents if str(parent) not in (".", "plugins")]
+    return next((parent for parent in parents if parent in named), parents[-1])
+
+
+def includes(root=ROOT):
+    """(file, line, its module, header) for each include of the tree's own headers, however it is spelled."""
+    doors = table()
+    for path in sorted([*root.glob("src/*/**/*.[ch]"), *root.glob("plugins/*/**/*.[ch]")]):
+        module = module_of(source_name(path, root), doors)
         for number, line in enumerate(path.read_text().splitlines(), 1):
-            found = INCLUDE.match(line)
-            if found and "/" in found[1]:
-                yield path.relative_to(ROOT), number, path.relative_to(ROOT).parts[1], found[1]
+            found = re.match(r'\s*#\s*include\s*(["<])([^">]+)', line)
+            if not found:
+                continue
+            search = [path.parent] * (found[1] == '"') + [root / "src", root / "plugins", root / "src/libdivvy"]
+            header = next((place / found[2] for place in search if (place / found[2]).is_file()), None)
+            if header:
+                yield path.relative_to(root), number, module, source_name(header, root)
 
 
 def wrong(found, doors):
     """One sentence for each include that goes through a wall."""
     for path, number, room, header in found:
         allowed = reach(room, doors)
-        if header.split("/")[0] not in allowed:
+        if module_of(header, doors) not in allowed:
             yield (f'{path}:{number}: {room} may not include "{header}"; '
                    f"its doors are {', '.join(sorted(allowed - {room}))}")
 
@@ -50,7 +70,18 @@ def wrong(found, doors):
 def test_the_table_names_rooms_that_exist():
     doors = table()
     named = set(doors).union(*doors.values())
-    assert named and all((ROOT / "src" / room).is_dir() for room in named), sorted(named)
+    assert named and all((ROOT / "src" / room).is_dir() or (ROOT / room).is_dir() for room in named), sorted(named)
+
+
+def test_plugins_nested_directories_and_relative_paths_are_checked(tmp_path):
+    forbidden = {"plugins/slurm/a.c": "<store/store.h>", "plugins/kubernetes/a.c": '"dra/claims.h"',
+                 "src/sim/lib/nvml/a.c": '"../../../store/store.h"', "src/cli/a.c": '"kubernetes/loop.h"'}
+    allowed = {"src/store/store.h": "<stdio.h>", "plugins/kubernetes/loop.h": "<stdio.h>",
+               "plugins/kubernetes/dra/claims.h": '"kubernetes/loop.h"'}
+    for name, header in {**forbidden, **allowed}.items():
+        (tmp_path / name).parent.mkdir(parents=True, exist_ok=True)
+        (tmp_path / name).write_text(f"#include {header}\n")
+    assert {fault.split(":")[0] for fault in wrong(includes(tmp_path), table())} == set(forbidden)
 
 
 def test_the_table_is_strict():
@@ -62,7 +93,9 @@ def test_the_table_is_strict():
 
 
 def test_every_include_goes_through_a_door():
-    faults = list(wrong(includes(), table()))
+    found = list(includes())
+    assert {module for _, _, module, _ in found} >= set(table())
+    faults = list(wrong(found, table()))
     assert not faults, "\n" + "\n".join(faults)
 
 
