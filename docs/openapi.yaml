@@ -1767,6 +1767,7 @@ components:
         user: {type: string, nullable: true}
         job: {type: integer}
         attempt: {type: integer}
+        lease: {type: integer, description: "the lease's ID, if kind is lease"}
         task: {type: integer}
         since_boot_us: {type: integer, nullable: true}
         until_boot_us: {type: integer, nullable: true, description: by its time limit at the latest}

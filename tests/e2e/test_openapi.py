@@ -5,6 +5,7 @@ does not name; every path of the document is asked, and none that it lacks
 exists in the routes that the tests know.
 """
 import re
+import subprocess
 
 import pytest
 
@@ -233,3 +234,19 @@ def test_a_wrong_method_is_told_the_right_one(api):
     status, answer = api.ask("DELETE", "/v1/jobs/1")
     assert (status, answer["error"]["code"]) == (405, "method")
     assert "GET" in answer["error"]["message"]
+
+
+def test_every_kind_of_holder_is_documented(api, box):
+    lease = expect(api, "POST", "/v1/leases", {"part": "gpu0", "reason": "by hand"})["id"]
+    probe = subprocess.Popen(["divvy-probe", "--mem", "1G", "--seconds", "600"], stdout=subprocess.DEVNULL,
+                             env={**box.divvy.env, "CUDA_VISIBLE_DEVICES": "1"})
+
+    def holds():
+        return [card["hold"] for card in expect(api, "GET", "/v1/inventory")["cards"]]
+
+    harness.until(lambda: (holds()[1] or {}).get("pid") == probe.pid, "the process is seen")
+    assert holds()[0]["lease"] == lease
+    job = expect(api, "POST", "/v1/jobs", spec(request={"kind": "cards", "count": 2}), 201)["id"]
+    expect(api, "GET", "/v1/jobs/{id}/why", id=job)
+    for path in ("jobs", "leases", "status", "health", "shares", "maintenance"):
+        expect(api, "GET", f"/v1/{path}")
