@@ -1691,6 +1691,7 @@ components:
             properties:
               where: {type: string, description: "gpu0, or gpu0/2g.20gb@4"}
               job: {type: integer, nullable: true, description: "null: a process that does not belong to a job"}
+              lease: {type: integer, description: "the lease's ID, if a lease holds it"}
               user: {type: string, nullable: true}
               name: {type: string, description: of the job or of the process}
               since_wall_us: {type: integer, nullable: true}
