@@ -110,7 +110,24 @@ static void become(const struct maximal *m, void *arg)
     assert_string_equal(is, expected);
 }
 
-static bool walk_board(const char *key)
+/* Models such as the H100 and H800 have the same layouts: one of them is enough. */
+static bool is_new_geometry(const struct board *b, struct text *seen)
+{
+    AUTO(text) struct text t = TEXT_INIT;
+    text_addf(&t, "<%d", b->activation);
+    for (const struct profile *p = b->profiles; p < b->profiles + b->profile_count; p++) {
+        text_addf(&t, " %s %u %u %u %u %u %u %u", p->name, p->id, p->units, p->max, p->decoders,
+                  p->encoders, p->jpegs, p->ofas);
+        for (uint32_t i = 0; i < p->start_count; i++)
+            text_addf(&t, "@%u", p->starts[i]);
+    }
+    text_add(&t, ">");
+    bool is_new = !strstr(seen->buf, t.buf);
+    text_add(seen, t.buf);
+    return is_new;
+}
+
+static bool walk_board(const char *key, struct text *seen)
 {
     AUTO_PTR(driver_close) struct driver *d = NULL;
     struct walk w = { .done = 0 };
@@ -121,7 +138,7 @@ static bool walk_board(const char *key)
         fail_msg("%s: %s", key, e.text);
     w.driver = d;
     AUTO(snapshot) struct snapshot s = look(&w);
-    bool cut = s.cards[0].mig_capable;
+    bool cut = s.cards[0].mig_capable && is_new_geometry(&s.cards[0].board, seen);
     if (cut) {
         size_t found = maximal_each(&s.cards[0].board, become, &w);
         printf("# %s: %zu of %zu maximal layouts, %zu failures undone\n", key, w.done, found,
@@ -136,10 +153,11 @@ static void maximal_layouts_of_every_board_become_each_other(void **state)
 {
     (void)state;
     AUTO(field_words) struct field_words keys = { .words = NULL };
+    AUTO(text) struct text seen = TEXT_INIT;
     size_t cut = 0;
     assert_int_equal(board_keys(&keys, NULL), 0);
     for (size_t i = 0; i < keys.count; i++)
-        cut += walk_board(keys.words[i]);
+        cut += walk_board(keys.words[i], &seen);
     assert_true(cut >= 10);
 }
 
