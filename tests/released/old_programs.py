@@ -71,7 +71,7 @@ def test_the_release_can_have_its_server_back(box):
     divvy.start()
     divvy.stop()
     lib = divvy.root / "var/lib/divvy"
-    for backup in sorted((lib / "backup").glob("*"))[-1:]:
+    for backup in sorted((lib / "backup").glob("divvy.db.*"))[-1:]:
         backup.replace(lib / "divvy.db")
     divvy.programs = OLD
     divvy.start()
