@@ -1200,8 +1200,9 @@ components:
           nullable: true
           maxLength: 63
           description: >-
-            the kinds of card that it may run on: a100, or a100,h100-80gb. All that a job has is of
-            one kind. Null: divvy.yaml's default_card, else any
+            the kinds of card that it may run on: a100, or a100,h100-80gb. A job gets one model of
+            a list; otherwise models are mixed only if no single one has enough GPUs.
+            Null: divvy.yaml's default_card, else any
         together: {type: boolean, default: false, description: one task has all slices}
         limit_us: {type: integer, minimum: 0, maximum: 315619200000000, default: 0, description: "0: the default limit; ten years at most"}
         argv:
