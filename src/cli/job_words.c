@@ -56,7 +56,7 @@ void job_words_end(struct text *t, const struct job_view *v)
         add_time_limit(t, v);
     } else if (v->state == JOB_OOM) {
         if (v->reason) /* of a card: how much it had, and was promised */
-            text_addf(t, "was killed: GPU memory limit exceeded (%s)", v->reason);
+            text_addf(t, "was killed: %s", v->reason);
         else
             text_add(t, "used more memory than its limit and was ended");
     } else if (v->state != JOB_FAILED) {

@@ -154,7 +154,7 @@ def test_who_is_attached_reads_it_where_he_is(box: harness.Box, terminal: bool) 
     had = "6.1 GiB of gpu0's memory and was promised 4.0 GiB"
     assert [line for line in said if "6.1 GiB of gpu0" in line] == [
         WARNING,
-        f"divvy: #1 was killed: GPU memory limit exceeded (it had {had})"]
+        f"divvy: #1 was killed: it had {had}"]
 
 
 def test_memory_that_is_not_known_is_held_against_nobody(box: harness.Box) -> None:
