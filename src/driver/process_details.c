@@ -89,14 +89,15 @@ static void clear_identity(struct gpu_process *p)
 
 void processes_verify(struct card *c)
 {
-    bool mismatch = false;
-    for (size_t i = 0; i < c->process_count; i++)
-        if (check_client(&c->processes[i]) == CLIENT_NO) {
+    bool mismatch = false, container = c->process_count && !in_host_namespace();
+    for (size_t i = 0; i < c->process_count; i++) {
+        enum client client = check_client(&c->processes[i]);
+        if (client == CLIENT_NO || (client == CLIENT_UNKNOWN && container))
             clear_identity(&c->processes[i]);
-            mismatch = true;
-        }
+        mismatch = mismatch || client == CLIENT_NO;
+    }
     /* In a container, one mismatch suggests host PIDs; then any match is a coincidence. */
-    if (mismatch && !in_host_namespace())
+    if (mismatch && container)
         for (size_t i = 0; i < c->process_count; i++)
             clear_identity(&c->processes[i]);
 }
