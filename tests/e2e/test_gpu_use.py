@@ -120,6 +120,18 @@ def test_a_job_is_not_charged_for_a_host_pid_that_equals_its_own(server):
     assert server.undisturbed(1) and divvy.show(1)["share_used_bytes"] is None
 
 
+def test_an_unresolved_process_that_outlives_a_job_blocks_the_gpu(server):
+    divvy = server.start("rtx4090:1", "whole")
+    server.sim("fault", "gpu0", "host-pids")
+    first, second = (server.submit("--gpus 1") for _ in range(2))
+    server.await_use(1)
+    server.unmanaged("train", "8G")
+    server.await_use(2)
+    divvy.run("cancel", first)
+    divvy.wait(first)
+    assert look(divvy)[0]["hold"]["kind"] == "foreign" and divvy.show(second)["state"] == "pending"
+
+
 def test_idle_shares_are_found_by_the_load_of_their_processes(server):
     divvy = server.start("rtx4090:1", "shared", IDLE)
     busy = server.submit("--gpu-mem 4G", "--load 90")

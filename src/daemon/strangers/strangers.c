@@ -153,6 +153,9 @@ static bool may_be_of_job(const struct daemon *d, const struct part *part,
     bool anybodys = !process_is_resolved(p) && !visitors_has(&d->strangers->visitors, part, p);
     for (size_t i = 0; (anybodys || process_is_mps_server(p)) && i < jobs_active_count(d); i++) {
         const struct job *j = jobs_active(d, i);
+        int64_t exited_us = j->attempt->exit_seen_boot_us;
+        if (exited_us && exited_us < cards_taken(d).boot_us)
+            continue; /* the process has outlived this job */
         if ((anybodys || j->uid == p->uid) &&
             cards_in_place(&j->attempt->place, part->card_uuid, p))
             return true;
