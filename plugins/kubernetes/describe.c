@@ -15,6 +15,7 @@
 
 #define SETTLE_US (CLOCK_SECOND / 2) /* cards are cut in steps */
 #define AGAIN_US (600 * CLOCK_SECOND)
+#define DEPLOY_LABEL "nvidia.com/gpu.deploy.device-plugin"
 #define MACHINE "/sys/class/dmi/id/product_name"
 #define MACHINE_MAX 4096u
 
@@ -24,6 +25,8 @@ struct describe {
     struct timer timer;
     char *machine;
     json_t *labels;    /* as they should be; NULL: the cards are not known yet */
+    bool was_selected; /* DEPLOY_LABEL has selected this plugin */
+    bool retiring, retired;
     char trouble[256]; /* told already */
 };
 
@@ -39,6 +42,7 @@ static void fail(struct describe *d, int code, const char *why)
         log_line(LOG_WARN,
                  "the labels that describe the cards (--feature-labels) are not written: %s", why);
     }
+    d->retired = d->retiring && code != -EAGAIN;
     soon(d, code == -EAGAIN ? SETTLE_US : code == -EACCES ? AGAIN_US : 10 * CLOCK_SECOND);
 }
 
@@ -52,6 +56,7 @@ static void patched(void *arg, int code, json_t *node, const char *why)
         return;
     }
     d->trouble[0] = '\0';
+    d->retired = d->retiring;
     soon(d, AGAIN_US);
 }
 
@@ -63,7 +68,13 @@ static void told(void *arg, int code, json_t *node, const char *why)
         fail(d, code, why);
         return;
     }
+    const json_t *deploy = json_object_get(apiserver_value(node, "metadata.labels"), DEPLOY_LABEL);
+    bool selected = text_same(json_string_value(deploy), "divvy");
+    d->was_selected = d->was_selected || selected;
+    if (d->retiring && !selected)
+        (void)json_object_clear(d->labels); /* it is an object */
     auto_json json_t *patch = feature_labels_patch(node, d->labels);
+    d->retired = d->retiring && !patch;
     if (patch)
         d->asking =
             apiserver_ask(d->plugin->api, "PATCH", d->plugin->numbers.path, patch, patched, d);
@@ -82,7 +93,7 @@ static void look(void *arg)
 
 void describe_take(struct describe *d, const char *inventory)
 {
-    if (!d)
+    if (!d || d->retiring)
         return;
     const struct settings *s = &d->plugin->settings;
     const struct device *only =
@@ -94,6 +105,20 @@ void describe_take(struct describe *d, const char *inventory)
     d->labels = labels;
     if (!same)
         loop_after(d->plugin->loop, &d->timer, SETTLE_US);
+}
+
+void describe_retire(struct describe *d)
+{
+    if (!d || !d->was_selected || d->retiring)
+        return;
+    d->retiring = true;
+    apiserver_drop(take_ptr(d->asking));
+    loop_after(d->plugin->loop, &d->timer, 0);
+}
+
+bool describe_is_retired(const struct describe *d)
+{
+    return !d || !d->retiring || d->retired;
 }
 
 struct describe *describe_new(struct plugin *p)

@@ -7,6 +7,8 @@
 #ifndef DIVVY_KUBERNETES_DESCRIBE_H
 #define DIVVY_KUBERNETES_DESCRIBE_H
 
+#include <stdbool.h>
+
 struct describe;
 struct plugin;
 
@@ -16,5 +18,12 @@ void describe_free(struct describe *d);
 
 /* An answer to GET /v1/inventory, after the plugin has taken it. `d` NULL: nothing happens. */
 void describe_take(struct describe *d, const char *inventory);
+
+/*
+ * Called when the plugin shuts down. Removes its labels if the node's deployment label no longer
+ * selects it; a restart or an upgrade keeps them. `d` may be NULL for both.
+ */
+void describe_retire(struct describe *d);
+bool describe_is_retired(const struct describe *d);
 
 #endif

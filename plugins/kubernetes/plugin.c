@@ -134,13 +134,15 @@ bool plugin_is_lost(const struct plugin *p)
 void plugin_retire(struct plugin *p)
 {
     p->retired = true;
+    describe_retire(p->describe);
     devices_retire(&p->devices);
     cards_show(p);
 }
 
 bool plugin_is_retired(const struct plugin *p)
 {
-    return !p->numbers.busy && !devices_leaving(&p->devices) && !p->telling.asking;
+    return !p->numbers.busy && !devices_leaving(&p->devices) && !p->telling.asking &&
+           describe_is_retired(p->describe);
 }
 
 void plugin_close(struct plugin *p)
