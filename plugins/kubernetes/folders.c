@@ -6,7 +6,9 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "base/cleanup.h"
 #include "base/log.h"
+#include "base/text.h"
 
 #define LOOK_US CLOCK_SECOND
 
@@ -61,4 +63,21 @@ bool folder_is_at(int fd, const char *path)
     struct stat open, there;
     return fstat(fd, &open) == 0 && stat(path, &there) == 0 && open.st_nlink &&
            open.st_ino == there.st_ino && open.st_dev == there.st_dev;
+}
+
+/* When the kubelet created its socket in this directory; 0: there is none. */
+static time_t socket_time(const char *directory)
+{
+    struct stat st;
+    auto_free char *path = text_fmt("%s/kubelet.sock", directory);
+    return stat(path, &st) == 0 ? st.st_mtime : 0;
+}
+
+char *folders_device_plugins(const char *root, const char *standard)
+{
+    auto_free char *own = text_fmt("%s/device-plugins", root);
+    auto_free char *pods = text_fmt("%s/pod-resources", root);
+    bool absent = access(own, F_OK) < 0 && access(root, F_OK) == 0 && access(standard, F_OK) == 0;
+    bool stale = socket_time(pods) && socket_time(standard) > socket_time(own);
+    return absent || stale ? text_dup(standard) : take_ptr(own);
 }

@@ -29,4 +29,15 @@ void folders_leave(struct folders *f);
 /* Is the folder that is open at `fd` still the one at `path`? inotify is silent while it is open. */
 bool folder_is_at(int fd, const char *path);
 
+#define KUBELET_DEVICE_PLUGINS "/var/lib/kubelet/device-plugins"
+
+/*
+ * The device plugin directory of the kubelet whose root directory is `root`. Caller frees.
+ *
+ * The kubelet's --root-dir moves pod-resources and plugins_registry, but it keeps serving device
+ * plugins in `standard` (KUBELET_DEVICE_PLUGINS). So ROOT/device-plugins is used only if it exists
+ * and is not left over from copying the directory.
+ */
+char *folders_device_plugins(const char *root, const char *standard);
+
 #endif

@@ -90,7 +90,7 @@ int plugin_open(struct loop *l, struct settings *take, struct plugin **ret, stru
         .loop = l, .settings = *take, .lock = -1, .folder = { .changed = look_at_folder, .arg = p }
     };
     *take = (struct settings)SETTINGS_INIT;
-    p->sockets = text_fmt("%s/device-plugins", p->settings.kubelet);
+    p->sockets = folders_device_plugins(p->settings.kubelet, KUBELET_DEVICE_PLUGINS);
     p->pod_socket = text_fmt("%s/pod-resources/kubelet.sock", p->settings.kubelet);
     int r = take_folder(p, e);
     if (r == 0)

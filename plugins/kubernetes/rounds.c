@@ -12,6 +12,7 @@
 #include "base/log.h"
 #include "kubernetes/messages.h"
 #include "kubernetes/once.h"
+#include "kubernetes/once.h"
 #include "kubernetes/state.h"
 
 #define KUBELET_US (5 * CLOCK_SECOND)
@@ -252,8 +253,14 @@ static void begin(void *arg)
                                     .path = "/v1.PodResourcesLister/List",
                                     .message = "",
                                     .timeout_us = KUBELET_US };
-    if (grpc_ask(p->loop, &r, told_pods, p, &p->listing, &e) < 0)
-        end(p); /* the kubelet is away; it has all pods when it comes back */
+    if (grpc_ask(p->loop, &r, told_pods, p, &p->listing, &e) >= 0)
+        return;
+    if (once_new(p->silence, sizeof p->silence, e.text))
+        log_line(LOG_WARN,
+                 "cannot reach %s, so no container gets a GPU; if the kubelet runs with "
+                 "--root-dir, pass that directory as --kubelet",
+                 p->pod_socket);
+    end(p); /* the kubelet is away; it has all pods when it comes back */
 }
 
 void rounds_soon(struct plugin *p, int64_t span_us)

@@ -17,7 +17,6 @@
 #include "model/card_json.h"
 
 #define ANSWER_US (20 * CLOCK_SECOND)
-#define PLUGINS "%s/device-plugins"
 #define REGISTRY "%s/plugins_registry"
 #define FOLDER "%s/plugins/" DRA_DRIVER
 #define AWAY_US CLOCK_MINUTE /* longer than a restart, with a driver that is slow */
@@ -74,8 +73,7 @@ static void gone(void *arg)
 /* Else a card could be given out twice. */
 static void look_for_others(struct driver *d)
 {
-    auto_free char *plugins = text_fmt(PLUGINS, d->settings->kubelet);
-    bool taken = others_offer(plugins, NULL);
+    bool taken = others_offer(d->plugins, NULL);
     if (taken != d->taken)
         log_line(
             taken ? LOG_WARN : LOG_NOTE, "NVIDIA's device plugin %s",
@@ -197,9 +195,8 @@ static void look_at_folders(void *arg)
 {
     struct driver *d = arg;
     struct err e = ERR_INIT;
-    auto_free char *plugins = text_fmt(PLUGINS, d->settings->kubelet);
     auto_free char *registry = text_fmt(REGISTRY, d->settings->kubelet);
-    d->lost = !folder_is_at(d->lock, plugins) || access(registry, F_OK) < 0;
+    d->lost = !folder_is_at(d->lock, d->plugins) || access(registry, F_OK) < 0;
     if (d->lost)
         return;
     int r = serve(d, &e);
@@ -210,19 +207,21 @@ static void look_at_folders(void *arg)
 static int take_folder(struct driver *d, struct err *e)
 {
     const char *kubelet = d->settings->kubelet;
-    auto_free char *plugins = text_fmt(PLUGINS, kubelet);
     auto_free char *folder = text_fmt(FOLDER, kubelet);
     auto_free char *registry = text_fmt(REGISTRY, kubelet);
     d->calls = text_fmt("%s/dra.sock", folder);
     d->registry = text_fmt("%s/" DRA_DRIVER "-reg.sock", registry);
-    d->lock = open(plugins, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    d->plugins = folders_device_plugins(kubelet, KUBELET_DEVICE_PLUGINS);
+    d->lock = open(d->plugins, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     if (d->lock < 0)
-        return err_sys(e, "no kubelet has its folder at %s (--kubelet names another)", plugins);
+        return err_sys(e, "no kubelet has its folder at %s (--kubelet names another)", d->plugins);
     if (flock(d->lock, LOCK_EX | LOCK_NB) < 0)
         return err_set(
             e, -EBUSY,
             "divvy-device-plugin or another divvy-dra-driver already serves the kubelet at %s",
             kubelet);
+    if (access(registry, F_OK) < 0)
+        return err_sys(e, "cannot use %s (--kubelet must name the kubelet's --root-dir)", registry);
     int r = file_mkdirs(folder, 0750, e);
     if (r == 0)
         folders_watch(&d->folders, d->loop, (const char *const[]){ registry, folder, NULL });
@@ -292,5 +291,6 @@ void driver_close(struct driver *d)
     free(d->leases);
     free(d->registry);
     free(d->calls);
+    free(d->plugins);
     free(d);
 }

@@ -17,6 +17,7 @@ struct driver {
     int lock; /* the kubelet's folder for plugins, which only one of us has */
     struct folders folders;
     char *registry, *calls; /* paths of the sockets */
+    char *plugins;          /* the kubelet's device plugin directory */
     struct grpc_server *at_registry, *at_calls;
     bool lost, retired;
     char refusal[256]; /* the kubelet's, told already */
