@@ -22,6 +22,10 @@ static const struct argp_option options[] = {
     { "kubelet", 'k', "DIR", 0, "the kubelet's folder (default: /var/lib/kubelet)", 1 },
     { "node", 'n', "NAME", 0, "this node as Kubernetes calls it, if not by the name of the host",
       1 },
+    { "input", 'i', "FILE", 0,
+      "where there is no kubectl, as in a pod: the output of 'kubectl get node NAME -o json', then "
+      "of 'kubectl get --raw /metrics'; - is standard input",
+      1 },
     { 0 },
 };
 
@@ -36,6 +40,9 @@ static error_t parse(int key, char *arg, struct argp_state *state)
     switch (key) {
     case 'k':
         c->place.folder = arg;
+        return 0;
+    case 'i':
+        c->place.input = arg;
         return 0;
     case 'n':
         c->place.node = arg;

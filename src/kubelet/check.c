@@ -19,6 +19,9 @@ void kubelet_site_done(struct kubelet_site *s)
     free(s->runtime_config);
     free(s->runtime_file);
     free(s->cdi);
+    free(s->cdi_content);
+    free(s->root_dir);
+    free(s->allocatable);
     free(s->labels);
     free(s->version);
     free(s->gates);
@@ -125,6 +128,43 @@ static void no_specification(const struct kubelet_site *s, struct findings *ret)
     finding_next(x, "sudo systemctl restart divvyd");
 }
 
+static void incomplete_specification(const struct kubelet_site *s, struct findings *ret)
+{
+    struct finding *x;
+    if (!s->cdi_content || !kubelet_cards(s))
+        return;
+    if (!strstr(s->cdi_content, "\"/dev/nvidia-uvm\"")) {
+        x = kubelet_found(ret, SEVERITY_BROKEN, "no-uvm", "containers get no /dev/nvidia-uvm");
+        finding_why(x, "CUDA needs it. Load the module on the node, then restart the GPU pods:");
+        finding_next(x, "sudo modprobe nvidia-uvm");
+    }
+    if (!strstr(s->cdi_content, "/libcuda.so.1\"")) {
+        x = kubelet_found(ret, SEVERITY_TROUBLE, "no-libraries", "containers get no libcuda.so.1");
+        finding_why(
+            x, "No libcuda of the loaded driver's version was found. Install it, or reboot after a "
+               "driver upgrade. For the GPU Operator's driver container, use this Helm option:");
+        finding_next(x, "--set driverRoot=/run/nvidia/driver");
+    } else if (!strstr(s->cdi_content, "\"hooks\"")) {
+        x = kubelet_found(ret, SEVERITY_NOTE, "no-hook",
+                          "'ldconfig -p' in containers does not list libcuda, which Triton needs");
+        finding_why(x,
+                    "The node has no hook for the linker cache. Apply Divvy's current manifests; "
+                    "if /var/lib/divvy is mounted noexec, install NVIDIA's container toolkit.");
+    }
+}
+
+static void wrong_root(const struct kubelet_site *s, struct findings *ret)
+{
+    if (!s->root_dir || (!s->wrong_root && (s->plugin || s->driver)))
+        return;
+    struct finding *x = kubelet_found(
+        ret, s->wrong_root ? SEVERITY_BROKEN : SEVERITY_NOTE, "kubelet-root",
+        "the kubelet's root directory is %s, and no plugin of Divvy uses it", s->root_dir);
+    finding_why(x, "Pass the first option to Helm, or the second to the plugin or DRA driver:");
+    finding_next(x, "--set kubeletRoot=%s", s->root_dir);
+    finding_next(x, "--kubelet %s", s->root_dir);
+}
+
 static void old_runtime(const struct kubelet_site *s, struct findings *ret)
 {
     bool containerd = s->runtime == RUNTIME_CONTAINERD;
@@ -141,6 +181,41 @@ static void old_runtime(const struct kubelet_site *s, struct findings *ret)
     finding_next(x, "DEVICE_LIST_STRATEGY=envvar");
 }
 
+/* Where a containerd setting is kept. Several distributions generate the file at each start. */
+struct runtime_settings {
+    char *file;
+    char *create; /* a command that creates the file; NULL: none is needed */
+    const char *restart;
+};
+
+static void runtime_settings_done(struct runtime_settings *r)
+{
+    free(r->file);
+    free(r->create);
+}
+
+static struct runtime_settings runtime_settings_of(const struct kubelet_site *s)
+{
+    const char *file = s->runtime_file ? s->runtime_file : "/etc/containerd/config.toml";
+    struct runtime_settings r = { .restart = "sudo systemctl restart containerd" };
+    if (strstr(file, "/agent/etc/containerd/")) {
+        r.file = text_fmt("%.*s/config%s.toml.tmpl", (int)(strrchr(file, '/') - file), file,
+                          kubelet_is_older(s->runtime_version, 2, 0) ? "" : "-v3");
+        r.create = text_fmt("sudo cp -n %s %s", file, r.file);
+        r.restart = strstr(file, "rke2") ? "sudo systemctl try-restart 'rke2-*'"
+                                         : "sudo systemctl try-restart 'k3s*'";
+    } else if (text_starts(file, "/etc/k0s/")) {
+        r.file = text_dup("/etc/k0s/containerd.d/divvy.toml");
+        r.restart = "sudo systemctl try-restart 'k0s*'";
+    } else if (text_starts(file, "/var/snap/microk8s/")) {
+        r.file = text_dup("/var/snap/microk8s/current/args/containerd-template.toml");
+        r.restart = "sudo snap restart microk8s.daemon-containerd";
+    } else {
+        r.file = text_dup(file);
+    }
+    return r;
+}
+
 static void cdi_is_off(const struct kubelet_site *s, struct findings *ret)
 {
     if (s->runtime != RUNTIME_CONTAINERD || !s->runtime_config ||
@@ -150,17 +225,20 @@ static void cdi_is_off(const struct kubelet_site *s, struct findings *ret)
     /* Off by default before 2.0; and from 2.1 on it cannot be switched off. */
     if (on ? strcmp(on, "false") != 0 : !kubelet_is_older(s->runtime_version, 2, 0))
         return;
+    AUTO(runtime_settings) struct runtime_settings settings = runtime_settings_of(s);
     struct finding *x = kubelet_found(ret, SEVERITY_BROKEN, "cdi-off",
                                       "containerd gives no CDI devices to containers");
     finding_why(x,
                 "Pods stay in CreateContainerError: unresolvable CDI devices. Write this into %s, "
                 "and restart containerd; pods run on:",
-                s->runtime_file ? s->runtime_file : "/etc/containerd/config.toml");
+                settings.file);
+    if (settings.create)
+        finding_next(x, "%s", settings.create);
     finding_next(x, kubelet_is_older(s->runtime_version, 2, 0)
                         ? CONTAINERD_SETTINGS
                         : "[plugins.'io.containerd.cri.v1.runtime']");
     finding_next(x, "  enable_cdi = true");
-    finding_next(x, "sudo systemctl restart containerd");
+    finding_next(x, "%s", settings.restart);
 }
 
 /* /run and /var/run are one. */
@@ -194,9 +272,11 @@ static void other_folder(const struct kubelet_site *s, struct findings *ret)
                 list, s->runtime == RUNTIME_CRIO ? "CRI-O" : "containerd");
 }
 
-kubelet_rule *const kubelet_node_rules[] = { no_cards,    empty_cards, no_specification,
-                                             old_runtime, cdi_is_off,  other_folder,
-                                             NULL };
+kubelet_rule *const kubelet_node_rules[] = {
+    no_cards,   empty_cards,  no_specification,         old_runtime,
+    cdi_is_off, other_folder, incomplete_specification, wrong_root,
+    NULL
+};
 
 /* ---- all rules ---- */
 

@@ -26,6 +26,10 @@ struct kubelet_site {
     char *runtime_config;  /* all settings, as the runtime itself prints them (TOML) */
     char *runtime_file;    /* where people change them */
     char *cdi;             /* path of Divvy's CDI specification; NULL: there is none */
+    char *cdi_content;     /* of that file */
+    char *root_dir;        /* the kubelet's --root-dir, if it has that option */
+    bool wrong_root;       /* Divvy's plugin or driver uses another directory */
+    char *allocatable;     /* of the node, as JSON */
     bool theirs;           /* NVIDIA's device plugin runs */
     bool plugin, driver;   /* Divvy's device plugin, its DRA driver */
     char *labels;          /* of the node, as JSON */

@@ -124,5 +124,39 @@ static void gates(const struct kubelet_site *s, struct findings *ret)
     }
 }
 
+/* Before 1.35 a resource that the node lists, even as 0, is never left to DRA (kubernetes#133784). */
+static void stale_resources(const struct kubelet_site *s, struct findings *ret)
+{
+    if (!s->driver || s->theirs || !s->allocatable || !kubelet_is_older(s->version, 1, 35) ||
+        is_off(s, "DRAExtendedResource"))
+        return;
+    auto_json json_t *all = json_loads(s->allocatable, 0, NULL);
+    auto_json json_t *stale = json_object();
+    const char *name;
+    json_t *count;
+    json_object_foreach(all, name, count)
+    {
+        bool gpu = strcmp(name, "nvidia.com/gpu") == 0 || text_starts(name, "nvidia.com/mig-");
+        if (gpu && !strchr(name, '\'') && text_same(json_string_value(count), "0"))
+            json_put(stale, name, json_null());
+    }
+    if (!json_object_size(stale))
+        return;
+    auto_free char *patch = json_dumps(stale, JSON_COMPACT);
+    struct finding *x =
+        kubelet_found(ret, SEVERITY_TROUBLE, "stale-resources",
+                      "pods that request %s stay pending: a former device plugin left it at 0",
+                      json_object_iter_key(json_object_iter(stale)));
+    finding_why(x, "Before Kubernetes 1.35, DRA does not serve a resource that the node lists. Use "
+                   "claims, or drain the node and remove the old resources:");
+    finding_next(x, "sudo rm /var/lib/kubelet/device-plugins/kubelet_internal_checkpoint");
+    finding_next(x, "sudo systemctl restart kubelet");
+    finding_next(x,
+                 "kubectl patch node %s --subresource=status --type=merge -p "
+                 "'{\"status\":{\"capacity\":%s,\"allocatable\":%s}}'",
+                 s->node, patch, patch);
+}
+
 kubelet_rule *const kubelet_cluster_rules[] = { two_plugins, no_plugin, two_managers,
-                                                old_kubelet, gates,     NULL };
+                                                old_kubelet, gates,     stale_resources,
+                                                NULL };

@@ -13,9 +13,13 @@
 #include "base/cleanup.h"
 #include "base/file.h"
 #include "base/run.h"
+#include "model/fields.h"
 #include "model/job.h"
 
 #define FILE_MAX (4u << 20)
+#define INPUT_MAX (64u << 20)
+#define DEFAULT_ROOT "/var/lib/kubelet"
+#define K3S "/var/lib/rancher/k3s"
 #define PATIENCE_US (10 * CLOCK_SECOND)
 
 /* ---- programs ---- */
@@ -53,6 +57,8 @@ struct found {
     char *root;    /* its "/", where that is not ours: divvy may run in a container */
     bool kubelet;
     char *node; /* as the kubelet was told */
+    char *kubelet_pid, *plugin_pid;
+    bool k3s; /* its containerd hides its options */
 };
 
 static void found_done(struct found *f)
@@ -62,6 +68,8 @@ static void found_done(struct found *f)
     free(f->program);
     free(f->root);
     free(f->node);
+    free(f->kubelet_pid);
+    free(f->plugin_pid);
 }
 
 static char *read_of(const char *pid, const char *name, size_t *ret_len)
@@ -126,6 +134,9 @@ static void see_runtime_process(const char *pid, char **place, size_t *ret_len, 
     free(f->root);
     f->program = *place ? program_of(pid, *place) : NULL;
     f->root = root_of(pid);
+    char real[PATH_MAX] = "";
+    auto_free char *link = text_fmt("/proc/%s/exe", pid);
+    f->k3s = readlink(link, real, sizeof real - 1) > 0 && text_starts(real, K3S "/");
 }
 
 /* The kernel keeps 15 letters of a name. */
@@ -139,6 +150,8 @@ static void see_process(const char *pid, struct kubelet_site *s, struct found *f
     s->theirs = s->theirs || strcmp(name, "nvidia-device-p") == 0;
     s->plugin = s->plugin || strcmp(name, "divvy-device-pl") == 0;
     s->driver = s->driver || strcmp(name, "divvy-dra-drive") == 0;
+    if (!f->plugin_pid && (s->plugin || s->driver))
+        f->plugin_pid = text_dup(pid);
     if (name[0] == 'n' || name[0] == 'd' || !is_of_this_node(pid))
         return;
     if (strcmp(name, "containerd") == 0 && !f->crio) /* beside CRI-O it is docker's */
@@ -149,6 +162,9 @@ static void see_process(const char *pid, struct kubelet_site *s, struct found *f
         f->kubelet = true;
         auto_free char *words = read_of(pid, "cmdline", &len);
         f->node = text_dup(option(words, len, "--hostname-override"));
+        f->kubelet_pid = text_dup(pid);
+        const char *root = option(words, len, "--root-dir");
+        s->root_dir = text_same(root, DEFAULT_ROOT) ? NULL : text_dup(root);
     }
 }
 
@@ -158,6 +174,26 @@ static void see_processes(struct kubelet_site *s, struct found *f)
     for (struct dirent *entry; d && (entry = readdir(d));)
         if (isdigit((unsigned char)entry->d_name[0]))
             see_process(entry->d_name, s, f);
+}
+
+/* Compares inodes, because a pod can mount the right directory under any name. */
+static bool uses_wrong_root(const struct kubelet_site *s, const struct found *f)
+{
+    struct stat wanted, used;
+    size_t len = 0;
+    if (!s->root_dir || !f->plugin_pid)
+        return false;
+    auto_free char *words = read_of(f->plugin_pid, "cmdline", &len);
+    const char *given = option(words, len, "--kubelet");
+    const char *part = s->plugin ? "pod-resources" : "plugins_registry";
+    auto_free char *kubelets = text_fmt("/proc/%s/root/%s/%s", f->kubelet_pid, s->root_dir, part);
+    auto_free char *plugins =
+        text_fmt("/proc/%s/root/%s/%s", f->plugin_pid, given ? given : DEFAULT_ROOT, part);
+    if (!len || stat(kubelets, &wanted) < 0)
+        return false;
+    if (stat(plugins, &used) < 0)
+        return errno == ENOENT;
+    return used.st_dev != wanted.st_dev || used.st_ino != wanted.st_ino;
 }
 
 /* ---- the runtime ---- */
@@ -175,6 +211,8 @@ static void see_runtime(struct kubelet_site *s, const struct found *f)
     const char *file = option(f->containerd, f->containerd_len, "--config");
     if (!file)
         file = option(f->containerd, f->containerd_len, "-c");
+    if (!file && f->k3s)
+        file = K3S "/agent/etc/containerd/config.toml";
     s->runtime = crio ? RUNTIME_CRIO : RUNTIME_CONTAINERD;
     s->runtime_file = text_dup(crio   ? "/etc/crio/crio.conf.d/divvy.conf"
                                : file ? file
@@ -204,8 +242,10 @@ static void see_folder(struct kubelet_site *s, const char *root, const char *fol
         auto_free char *text = NULL;
         if (entry->d_name[0] != '.' &&
             file_read(AT_FDCWD, path, FILE_MAX, &text, NULL, NULL) == 0 &&
-            strstr(text, "\"divvy/gpu\""))
+            strstr(text, "\"divvy/gpu\"")) {
             s->cdi = take_ptr(path);
+            s->cdi_content = take_ptr(text);
+        }
     }
 }
 
@@ -231,17 +271,16 @@ static void see_cluster(struct kubelet_site *s)
 {
     auto_free char *file = find_kubeconfig();
     auto_free char *with = text_fmt("--kubeconfig=%s", file ? file : "");
-    char *node[] = {
-        (char *)"kubectl",
-        (char *)"--request-timeout=5s",
-        (char *)"get",
-        (char *)"node",
-        s->node,
-        (char *)"-o",
-        (char *)"jsonpath={.status.nodeInfo.kubeletVersion}{\"\\n\"}{.metadata.labels}",
-        file ? with : NULL,
-        NULL
-    };
+    char *node[] = { (char *)"kubectl",
+                     (char *)"--request-timeout=5s",
+                     (char *)"get",
+                     (char *)"node",
+                     s->node,
+                     (char *)"-o",
+                     (char *)"jsonpath={.status.nodeInfo.kubeletVersion}{\"\\n\"}{.metadata.labels}"
+                             "{\"\\n\"}{.status.allocatable}",
+                     file ? with : NULL,
+                     NULL };
     /* The answer has thousands of lines. */
     char *gates[] = { (char *)"sh",
                       (char *)"-c",
@@ -255,9 +294,41 @@ static void see_cluster(struct kubelet_site *s)
     if (!labels)
         return;
     *labels = '\0';
+    char *allocatable = strchr(labels + 1, '\n');
+    if (allocatable)
+        *allocatable++ = '\0';
+    s->allocatable = text_dup(allocatable);
     s->version = text_dup(said);
     s->labels = text_dup(labels + 1);
     s->gates = s->driver ? ask(gates) : NULL;
+}
+
+static int read_cluster(const char *input, struct kubelet_site *s, struct err *e)
+{
+    auto_free char *text = NULL;
+    json_error_t end;
+    json_t *labels = NULL, *allocatable = NULL;
+    const char *name = NULL, *version = NULL;
+    int r = file_read(AT_FDCWD, text_same(input, "-") ? "/dev/stdin" : input, INPUT_MAX, &text,
+                      NULL, e);
+    if (r < 0)
+        return r;
+    auto_json json_t *node = json_loads(text, JSON_DISABLE_EOF_CHECK, &end);
+    if (json_unpack(node, "{s:{s:s,s:o},s:{s:o,s:{s:s}}}", "metadata", "name", &name, "labels",
+                    &labels, "status", "allocatable", &allocatable, "nodeInfo", "kubeletVersion",
+                    &version) < 0)
+        return err_set(e, -EINVAL,
+                       "--input must begin with the output of: kubectl get node %s -o json",
+                       s->node);
+    if (!text_same(name, s->node))
+        return err_set(e, -EINVAL,
+                       "--input describes node %.253s, but this is %s (--node sets the name)", name,
+                       s->node);
+    s->version = text_dup(version);
+    s->labels = json_dumps(labels, 0);
+    s->allocatable = json_dumps(allocatable, 0);
+    s->gates = text_dup(strstr(text + end.position, "kubernetes_feature_enabled"));
+    return 0;
 }
 
 /* ---- all of it ---- */
@@ -273,11 +344,11 @@ static char *host_name(void)
 
 int kubelet_site_read(const struct kubelet_place *place, struct kubelet_site *ret, struct err *e)
 {
-    const char *folder = place->folder ? place->folder : "/var/lib/kubelet";
+    const char *folder = place->folder ? place->folder : DEFAULT_ROOT;
     const char *node = place->node ? place->node : getenv("NODE_NAME"); /* of our manifests */
     AUTO(found) struct found f = { .node = NULL };
     see_processes(ret, &f);
-    if ((place->folder || !f.kubelet) && access(folder, F_OK) < 0 && errno == ENOENT)
+    if ((place->folder || !(f.kubelet || f.k3s)) && access(folder, F_OK) < 0 && errno == ENOENT)
         return err_set(e, -ENOENT,
                        "there is no kubelet here: %s does not exist; --kubelet DIR names another "
                        "folder",
@@ -287,11 +358,20 @@ int kubelet_site_read(const struct kubelet_place *place, struct kubelet_site *re
     see_folder(ret, place->root ? place->root : "/", "/run/cdi");
     see_folder(ret, "/", "/run/cdi");
     see_folder(ret, "/", "/etc/cdi");
-    see_cluster(ret);
+    ret->wrong_root = uses_wrong_root(ret, &f);
+    int r = place->input ? read_cluster(place->input, ret, e) : 0;
+    if (r < 0)
+        return r;
+    if (!place->input)
+        see_cluster(ret);
+    if (ret->driver && ret->labels && !ret->gates)
+        strv_add(&ret->unseen, "the feature gates, which 'kubectl get --raw /metrics' lists");
     if (!ret->runtime_config)
         strv_add(&ret->unseen, "the settings of the container runtime; root may read them");
     if (!ret->labels) {
-        auto_free char *what = text_fmt("the node %s: kubectl does not show it", ret->node);
+        auto_free char *what = text_fmt("the node %s: kubectl does not show it; pipe 'kubectl get "
+                                        "node %s -o json' into --input -",
+                                        ret->node, ret->node);
         strv_add(&ret->unseen, what);
     }
     return 0;

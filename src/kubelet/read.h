@@ -17,9 +17,11 @@ struct kubelet_place {
     const char *folder; /* the kubelet's; NULL: /var/lib/kubelet */
     const char *node; /* its name in the cluster; NULL: as the kubelet was told, else the host's */
     const char *root; /* Divvy's; NULL: "/" */
+    /* Read instead of running kubectl: the node as JSON, then the API server's metrics. "-": stdin */
+    const char *input;
 };
 
-/* -ENOENT: there is no kubelet here. */
+/* -ENOENT: there is no kubelet here. -EINVAL: `input` has no node. */
 int kubelet_site_read(const struct kubelet_place *place, struct kubelet_site *ret, struct err *e);
 
 #endif

@@ -1,4 +1,5 @@
 """What keeps pods of this node from its cards: `divvy kubernetes check`, with stand-ins for containerd and kubectl."""
+import json
 import pathlib
 
 import pytest
@@ -41,3 +42,17 @@ def test_it_finds_what_is_wrong_and_says_what_to_write(box: harness.Box, node: p
 def test_without_a_kubelet_it_says_so(box: harness.Box, machine: harness.Machine) -> None:
     done = box.divvy.run("kubernetes", "check", "--kubelet", box.folder / "none", check=False)
     assert done.returncode == 4 and "there is no kubelet here" in done.stderr
+
+
+def test_input_replaces_kubectl(box, node):
+    def check(name, text):
+        (box.folder / "input").write_text(text)
+        return box.divvy.run("--json", "kubernetes", "check", "--kubelet", box.folder / "kubelet", "--node", name,
+                             "--input", box.folder / "input", check=False)
+
+    text = json.dumps({"metadata": {"name": "gpu01", "labels": {"nvidia.com/gpu.deploy.mig-manager": "true"}},
+                       "status": {"allocatable": {}, "nodeInfo": {"kubeletVersion": "v1.28.1"}}})
+    found = json.loads(check("gpu01", text + "\n# metrics\n").stdout)["findings"]
+    assert {"two-managers", "old-kubelet"} <= {finding["id"] for finding in found}
+    for done, message in (check("gpu02", text), "describes node gpu01"), (check("gpu01", "{"), "must begin with"):
+        assert done.returncode not in (0, 10) and message in done.stdout + done.stderr

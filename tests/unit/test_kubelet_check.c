@@ -44,12 +44,18 @@ static void change(struct kubelet_site *s, const char *field, const char *value)
         { "runtime_version", offsetof(struct kubelet_site, runtime_version) },
         { "runtime_config", offsetof(struct kubelet_site, runtime_config) },
         { "cdi", offsetof(struct kubelet_site, cdi) },
+        { "cdi_content", offsetof(struct kubelet_site, cdi_content) },
+        { "runtime_file", offsetof(struct kubelet_site, runtime_file) },
+        { "root_dir", offsetof(struct kubelet_site, root_dir) },
+        { "allocatable", offsetof(struct kubelet_site, allocatable) },
         { "labels", offsetof(struct kubelet_site, labels) },
         { "gates", offsetof(struct kubelet_site, gates) },
     };
     for (size_t i = 0; i < sizeof texts / sizeof *texts; i++)
         if (strcmp(texts[i].name, field) == 0)
             set((char **)((char *)s + texts[i].at), value);
+    if (strcmp(field, "wrong_root") == 0)
+        s->wrong_root = true;
     if (strcmp(field, "theirs") == 0)
         s->theirs = true;
     if (strcmp(field, "plugin") == 0)
@@ -91,6 +97,8 @@ static void test_on_a_healthy_node_nothing_is_found(void **state)
         { { "crio", "" }, { "runtime_config", "cdi_spec_dirs = [\n\t\"/run/cdi\",\n]\n" } },
         { { "runtime_config", NULL }, { "labels", NULL } },
         { { "cut", "" }, { "driver", "" } },
+        { { "root_dir", "/data/kubelet" }, { "allocatable", "{\"nvidia.com/gpu\":\"0\"}" } },
+        { { "driver", "" }, { "allocatable", "{\"hugepages-1Gi\":\"0\"}" } },
     };
     (void)state;
     for (size_t i = 0; i < sizeof fine / sizeof *fine; i++) {
@@ -113,6 +121,39 @@ static void test_each_fault_is_found_and_has_its_remedy(void **state)
     } faults[] = {
         { { "pool", "" }, { "", "" }, "no-cards", "sudo divvy pool gpu0 kubernetes" },
         { { "cut", "" }, { "", "" }, "empty-card", "sudo divvy slice create gpu0 1g.10gb" },
+        { { "cdi_content", "\"/lib/libcuda.so.1\" \"hooks\"" },
+          { "", "" },
+          "no-uvm",
+          "sudo modprobe nvidia-uvm" },
+        { { "cdi_content", "\"/dev/nvidia-uvm\"" },
+          { "", "" },
+          "no-libraries",
+          "--set driverRoot" },
+        { { "cdi_content", "\"/dev/nvidia-uvm\" \"/lib/libcuda.so.1\"" },
+          { "", "" },
+          "no-hook",
+          NULL },
+        { { "root_dir", "/data/kubelet" },
+          { "wrong_root", "" },
+          "kubelet-root",
+          "--kubelet /data/kubelet" },
+        { { "driver", "" },
+          { "allocatable", "{\"nvidia.com/gpu\":\"0\"}" },
+          "stale-resources",
+          "kubectl patch node gpu01" },
+        { { "runtime_config", "" },
+          { "runtime_file", "/k3s/agent/etc/containerd/config.toml" },
+          "cdi-off",
+          "sudo cp -n /k3s/agent/etc/containerd/config.toml "
+          "/k3s/agent/etc/containerd/config.toml.tmpl" },
+        { { "runtime_config", "" },
+          { "runtime_file", "/etc/k0s/containerd.toml" },
+          "cdi-off",
+          "sudo systemctl try-restart 'k0s*'" },
+        { { "runtime_config", "" },
+          { "runtime_file", "/var/snap/microk8s/1/args/containerd.toml" },
+          "cdi-off",
+          "sudo snap restart" },
         { { "cdi", NULL }, { "", "" }, "no-cdi-file", "cdi: on" },
         { { "runtime_version", "1.6.20~ds1" },
           { "runtime_config", "" },
