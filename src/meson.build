@@ -1,3 +1,5 @@
+libexec_arg = '-DDIVVY_LIBEXECDIR="@0@"'.format(get_option('prefix') / get_option('libexecdir') / 'divvy')
+
 # One static library per room, in the order in which rooms may include each
 # other; tests/house holds the includes against the same table.
 subdir('base')
@@ -34,8 +36,6 @@ if exporter_found
   subdir('exporter')
 endif
 
-libexec_arg = '-DDIVVY_LIBEXECDIR="@0@"'.format(get_option('prefix') / get_option('libexecdir') / 'divvy')
-
 # Programs are declared here, so that the build leaves them side by side.
 divvy_sim = executable('divvy-sim', 'sim/command.c', dependencies: sim_command_dep, install: true)
 executable('divvy-probe', 'sim/probe.c', 'sim/probe_nodes.c',
@@ -44,6 +44,10 @@ executable('divvy-probe', 'sim/probe.c', 'sim/probe_nodes.c',
 # One is started for every attempt, and half of what that costs is the loader's
 # and its page faults. It asks no name service, which is what static glibc lacks.
 executable('divvy-supervise', 'supervise/main.c', dependencies: supervise_dep,
+  link_args: static_programs ? ['-static'] : [],
+  install: true, install_dir: get_option('libexecdir') / 'divvy')
+# Static, because divvyd's pod copies it to nodes of any distribution.
+executable('divvy-cdi-hook', 'cli/cdi_hook.c', dependencies: grant_dep,
   link_args: static_programs ? ['-static'] : [],
   install: true, install_dir: get_option('libexecdir') / 'divvy')
 if pam_dep.found()

@@ -85,10 +85,11 @@ struct daemon {
     struct reload *reload;
     struct upkeep *upkeep;
 
-    char *cdi_written;            /* what the specification was made of; NULL: it is not there */
-    struct times cycles, commits; /* how long they took, since the start */
-    bool serves;                  /* the API is answered */
-    int64_t serve_boot_us;        /* from then on at the latest, cards or not */
+    struct cdi_driver *cdi_driver; /* NULL: no CDI specification is kept */
+    char *cdi_written;             /* what the specification was made of; NULL: it is not there */
+    struct times cycles, commits;  /* how long they took, since the start */
+    bool serves;                   /* the API is answered */
+    int64_t serve_boot_us;         /* from then on at the latest, cards or not */
 
     /* What this turn has to do. */
     bool schedule;

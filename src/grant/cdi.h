@@ -32,6 +32,13 @@
 
 #define CDI_VERSION "0.5.0"
 #define CDI_KIND "divvy/gpu"
+#define CDI_OWN_HOOK "divvy-cdi-hook"
+/* Debian and Ubuntu search this directory, and other distributions /usr/lib64. */
+#ifdef __aarch64__
+#define CDI_MULTIARCH "/usr/lib/aarch64-linux-gnu"
+#else
+#define CDI_MULTIARCH "/usr/lib/x86_64-linux-gnu"
+#endif
 
 /* A file of the driver that containers need; both paths below the driver's root. */
 struct cdi_file {
@@ -44,7 +51,7 @@ struct cdi_facts {
     char *driver_root; /* as container runtimes see it */
     struct grant_numbers numbers;
     bool modeset; /* /dev/nvidia-modeset is there */
-    char *hook;   /* NVIDIA's nvidia-cdi-hook, or NULL */
+    char *hook;   /* updates the linker cache: NVIDIA's hook, else CDI_OWN_HOOK, else NULL */
     struct cdi_file *files;
     size_t file_count, file_alloc;
 };
@@ -60,9 +67,16 @@ void cdi_facts_done(struct cdi_facts *f);
  * ("" finds none). -ENODEV: no NVIDIA driver is loaded there. `ret` is filled
  * only on success. Where container runtimes see the driver's root elsewhere, because divvyd
  * runs in a container itself, the environment's DIVVY_CDI_ROOT says where.
+ * Each library is listed in both CDI_MULTIARCH and /usr/lib64, so that any image finds it.
  */
 int cdi_facts_read(const char *driver_root, const char *driver_version, struct cdi_facts *ret,
                    struct err *e);
+
+/*
+ * Appends a fingerprint that changes when a kernel module, a device node, a library or a hook
+ * appears or disappears. Much cheaper than cdi_facts_read.
+ */
+void cdi_facts_fingerprint(const char *driver_root, struct text *t);
 
 /*
  * The specification of all healthy cards with MIG off and all slices of those

@@ -19,7 +19,11 @@
 #ifndef SYS_openat2
 #define SYS_openat2 437 /* on every architecture */
 #endif
-#define HOOK "/usr/bin/nvidia-cdi-hook"
+#define DEVICES_MAX_BYTES 65536u
+
+/* /usr/lib is last: where /usr/lib64 exists, it has the 32-bit libraries. */
+static const char *const folders[] = { "/usr/lib/x86_64-linux-gnu", "/usr/lib/aarch64-linux-gnu",
+                                       "/usr/lib64", "/usr/lib" };
 
 void cdi_facts_done(struct cdi_facts *f)
 {
@@ -104,10 +108,25 @@ static int by_path(const void *a, const void *b)
     return strcmp(((const struct cdi_file *)a)->path, ((const struct cdi_file *)b)->path);
 }
 
+static bool has_file(const struct cdi_facts *f, const char *path)
+{
+    for (size_t i = 0; i < f->file_count; i++)
+        if (strcmp(f->files[i].path, path) == 0)
+            return true;
+    return false;
+}
+
+static void mirror_libraries(struct cdi_facts *f, const char *directory)
+{
+    for (size_t i = 0, count = f->file_count; i < count; i++) {
+        auto_free char *path = text_fmt("%s%s", directory, strrchr(f->files[i].path, '/'));
+        if (!has_file(f, path))
+            add_file(f, path, text_dup(f->files[i].real));
+    }
+}
+
 static void find_files(struct cdi_facts *f, const char *driver_version)
 {
-    static const char *const folders[] = { "/usr/lib/x86_64-linux-gnu",
-                                           "/usr/lib/aarch64-linux-gnu", "/usr/lib64", "/usr/lib" };
     static const char *const programs[] = { "/usr/bin/nvidia-smi" };
     if (!driver_version[0])
         return;
@@ -116,6 +135,8 @@ static void find_files(struct cdi_facts *f, const char *driver_version)
         take_folder(f, folders[i], end);
     if (!f->file_count)
         return; /* a program without its libraries is of no use */
+    mirror_libraries(f, CDI_MULTIARCH);
+    mirror_libraries(f, "/usr/lib64");
     for (size_t i = 0; i < sizeof programs / sizeof *programs; i++) {
         char *real = real_below(f->driver_root, programs[i]);
         if (real)
@@ -125,13 +146,75 @@ static void find_files(struct cdi_facts *f, const char *driver_version)
     qsort(f->files, f->file_count, sizeof *f->files, by_path);
 }
 
+/* ---- the hook ---- */
+
+/* Where the node's "/" is mounted: /host, if /host/run/nvidia/driver is its /run/nvidia/driver. */
+static char *node_root(const char *driver_root)
+{
+    const char *seen = getenv("DIVVY_CDI_ROOT");
+    if (!seen || !seen[0])
+        return text_dup("/");
+    size_t len = strlen(driver_root), seen_len = strlen(seen);
+    while (len && driver_root[len - 1] == '/')
+        len--;
+    while (seen_len && seen[seen_len - 1] == '/')
+        seen_len--;
+    if (len >= seen_len && strncmp(driver_root + len - seen_len, seen, seen_len) == 0)
+        len -= seen_len;
+    return len ? text_fmt("%.*s", (int)len, driver_root) : text_dup("/");
+}
+
+static bool is_program(const char *root, const char *path)
+{
+    struct stat st;
+    auto_free char *real = path && path[0] == '/' ? real_below(root, path) : NULL;
+    auto_free char *here = real ? file_under(root, real) : NULL;
+    return here && stat(here, &st) == 0 && S_ISREG(st.st_mode) && access(here, X_OK) == 0;
+}
+
+/* The runtime executes it on the node, and fails every container if it is not there. */
+static char *find_hook(const char *driver_root)
+{
+    auto_free char *root = node_root(driver_root);
+    auto_free char *self = realpath("/proc/self/exe", NULL);
+    auto_free char *beside =
+        self ? text_fmt("%.*s/" CDI_OWN_HOOK, (int)(strrchr(self, '/') - self), self) : NULL;
+    const char *const candidates[] = {
+        getenv("NVIDIA_CDI_HOOK_PATH"),
+        "/usr/bin/nvidia-cdi-hook",
+        "/usr/local/nvidia/toolkit/nvidia-cdi-hook", /* the GPU Operator's */
+        beside,
+        (DIVVY_LIBEXECDIR "/" CDI_OWN_HOOK),
+        ("/var/lib/divvy/" CDI_OWN_HOOK), /* copied by divvyd's pod */
+    };
+    for (size_t i = 0; i < sizeof candidates / sizeof *candidates; i++)
+        if (is_program(root, candidates[i]))
+            return text_dup(candidates[i]);
+    return NULL;
+}
+
 /* ---- all ---- */
 
-/* Which is a program of the node, not of this container, where the two differ. */
-static bool has_hook(const char *driver_root, const char *seen_root)
+static void add_change_time(struct text *t, const char *root, const char *directory)
 {
-    auto_free char *path = file_under(seen_root ? driver_root : "/", HOOK);
-    return access(path, X_OK) == 0;
+    struct stat st;
+    auto_free char *path = file_under(root, directory);
+    if (stat(path, &st) == 0)
+        text_addf(t, " %lld.%ld", (long long)st.st_ctim.tv_sec, st.st_ctim.tv_nsec);
+}
+
+void cdi_facts_fingerprint(const char *driver_root, struct text *t)
+{
+    auto_free char *path = file_under(driver_root, "/proc/devices");
+    auto_free char *hook = find_hook(driver_root);
+    auto_free char *devices = NULL;
+    if (file_read(AT_FDCWD, path, DEVICES_MAX_BYTES, &devices, NULL, NULL) == 0)
+        text_add(t, devices);
+    text_add(t, hook ? hook : "-");
+    add_change_time(t, driver_root, "/dev");
+    add_change_time(t, driver_root, "/usr/bin");
+    for (size_t i = 0; i < sizeof folders / sizeof *folders; i++)
+        add_change_time(t, driver_root, folders[i]);
 }
 
 int cdi_facts_read(const char *driver_root, const char *driver_version, struct cdi_facts *ret,
@@ -145,7 +228,7 @@ int cdi_facts_read(const char *driver_root, const char *driver_version, struct c
     auto_free char *modeset = file_under(driver_root, "/dev/nvidia-modeset");
     f.modeset = access(modeset, F_OK) == 0;
     const char *seen_root = getenv("DIVVY_CDI_ROOT");
-    f.hook = has_hook(driver_root, seen_root) ? text_dup(HOOK) : NULL;
+    f.hook = find_hook(driver_root);
     find_files(&f, driver_version);
     if (seen_root && seen_root[0]) {
         free(f.driver_root);

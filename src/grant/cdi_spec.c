@@ -164,11 +164,20 @@ static size_t folder_len(const char *path)
     return slash ? (size_t)(slash - path) : 0;
 }
 
-/* The linker's cache of the image does not know the libraries; NVIDIA's hook tells it. */
-static json_t *cache_hook(const struct cdi_facts *f)
+static json_t *own_hook_args(const struct cdi_facts *f)
 {
-    json_t *j = json_object();
-    json_t *args = json_pack("[ss]", "nvidia-cdi-hook", "update-ldcache");
+    json_t *args = json_pack("[s]", CDI_OWN_HOOK);
+    for (size_t i = 0; i < f->file_count; i++)
+        if (text_starts(f->files[i].path, CDI_MULTIARCH "/"))
+            json_add(args, json_string(f->files[i].path));
+    return args;
+}
+
+static json_t *nvidia_hook_args(const struct cdi_facts *f, const char *program)
+{
+    json_t *args = strcmp(program, "nvidia-ctk") == 0
+                       ? json_pack("[sss]", program, "hook", "update-ldcache")
+                       : json_pack("[ss]", "nvidia-cdi-hook", "update-ldcache");
     const char *last = "";
     for (size_t i = 0; i < f->file_count; i++) {
         const char *path = f->files[i].path;
@@ -181,6 +190,16 @@ static json_t *cache_hook(const struct cdi_facts *f)
         json_add(args, json_string(folder));
         last = path;
     }
+    return args;
+}
+
+/* Adds the libraries to the image's linker cache. */
+static json_t *cache_hook(const struct cdi_facts *f)
+{
+    const char *program = f->hook + folder_len(f->hook) + 1;
+    json_t *args =
+        strcmp(program, CDI_OWN_HOOK) == 0 ? own_hook_args(f) : nvidia_hook_args(f, program);
+    json_t *j = json_object();
     json_put_text(j, "hookName", "createContainer");
     json_put_text(j, "path", f->hook);
     json_put(j, "args", args);

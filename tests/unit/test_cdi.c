@@ -396,10 +396,10 @@ static void facts_are_read_below_the_drivers_root(void **state)
     assert_int_equal(f.numbers.uvm_major, 510);
     assert_int_equal(f.numbers.caps_major, 511);
     assert_null(f.numbers.capabilities);
-    assert_int_equal(f.file_count, 2);
-    assert_string_equal(f.files[0].path, "/usr/lib/libcuda.so.1");
-    assert_string_equal(f.files[0].real, "/usr/lib/libcuda.so.570.1");
-    assert_string_equal(f.files[1].path, "/usr/lib/libcuda.so.570.1");
+    assert_int_equal(f.file_count, 6); /* each also in the two standard directories */
+    assert_string_equal(f.files[4].path, "/usr/lib64/libcuda.so.1");
+    assert_string_equal(f.files[4].real, "/usr/lib/libcuda.so.570.1");
+    assert_string_equal(f.files[5].path, "/usr/lib64/libcuda.so.570.1");
     assert_string_equal(f.driver_root, folder);
     cdi_facts_done(&f);
     bool has_openat2 = syscall(SYS_openat2, -1, "", NULL, 0) < 0 && errno != ENOSYS;
@@ -411,9 +411,9 @@ static void facts_are_read_below_the_drivers_root(void **state)
     assert_int_equal(setenv("DIVVY_CDI_ROOT", "/", 1), 0);
     assert_int_equal(cdi_facts_read(folder, "570.1", &f, &e), 0);
     assert_int_equal(unsetenv("DIVVY_CDI_ROOT"), 0);
-    assert_int_equal(f.file_count, 3);
-    assert_string_equal(f.files[0].path, "/usr/lib/libcuda.so");
-    assert_string_equal(f.files[0].real, "/usr/lib/libcuda.so.570.1");
+    assert_int_equal(f.file_count, 9);
+    assert_string_equal(f.files[6].path, "/usr/lib64/libcuda.so");
+    assert_string_equal(f.files[6].real, "/usr/lib/libcuda.so.570.1");
     assert_string_equal(f.driver_root, "/");
     cdi_facts_done(&f);
     assert_int_equal(file_remove_tree(AT_FDCWD, folder, &e), 0);

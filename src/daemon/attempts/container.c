@@ -122,6 +122,14 @@ void container_bind(const struct daemon *d, struct jobdir_spec *s)
 
 /* ---- the specification ---- */
 
+/* The driver installation as it was last checked. */
+struct cdi_driver {
+    struct text fingerprint;
+    int64_t next_check_boot_us;
+    bool expects_file;
+    bool failed, lacks_uvm; /* logged already */
+};
+
 static void forget(struct daemon *d)
 {
     free(d->cdi_written);
@@ -142,6 +150,8 @@ void cdi_open(struct daemon *d)
         d->paths.cdi = text_dup("/var/run/cdi/divvy.json");
     else
         d->paths.cdi = file_under(d->paths.root, "/run/cdi/divvy.json");
+    d->cdi_driver = mem_new(sizeof *d->cdi_driver);
+    d->cdi_driver->fingerprint = (struct text)TEXT_INIT;
     forget(d);
 }
 
@@ -189,6 +199,10 @@ static int make_spec(const struct daemon *d, json_t **ret, struct err *e)
     int r = cdi_facts_read(d->paths.driver_root, cards_driver_version(d), &f, e);
     if (r < 0)
         return r;
+    if (!f.numbers.uvm_major && !d->cdi_driver->lacks_uvm)
+        log_line(LOG_WARN, "CUDA fails in containers that start before the module nvidia-uvm is "
+                           "loaded; run: modprobe nvidia-uvm");
+    d->cdi_driver->lacks_uvm = !f.numbers.uvm_major;
     inv.cards = mem_new((inv.card_count + 1) * sizeof *inv.cards);
     inv.card_count = 0;
     for (size_t i = 0; i < cards_inventory(d)->card_count; i++)
@@ -198,6 +212,20 @@ static int make_spec(const struct daemon *d, json_t **ret, struct err *e)
     *ret = cdi_spec(&inv, &f, CDI_KIND);
     free(inv.cards);
     return 0;
+}
+
+/* Has the driver installation changed, or is the file missing? Checks at most once a second. */
+static bool is_outdated(struct daemon *d)
+{
+    struct cdi_driver *known = d->cdi_driver;
+    int64_t now_us = clock_now().boot_us;
+    if (now_us < known->next_check_boot_us)
+        return false;
+    known->next_check_boot_us = now_us + CLOCK_SECOND;
+    auto_free char *before = text_take(&known->fingerprint);
+    cdi_facts_fingerprint(d->paths.driver_root, &known->fingerprint);
+    return !text_same(before, known->fingerprint.buf) ||
+           (known->expects_file && access(d->paths.cdi, F_OK) < 0);
 }
 
 /*
@@ -213,7 +241,7 @@ void cdi_follow(struct daemon *d)
         return;
     (void)cards_now(d);
     auto_free char *now = picture(d);
-    if (text_same(now, d->cdi_written))
+    if (!is_outdated(d) && text_same(now, d->cdi_written))
         return;
     int r = make_spec(d, &j, &e);
     auto_free char *words = j ? json_dumps(j, JSON_INDENT(2)) : NULL;
@@ -221,15 +249,20 @@ void cdi_follow(struct daemon *d)
         r = write_spec(d, words, &e);
     if (r < 0 || !words)
         forget(d); /* better none than one that is wrong */
-    if (r < 0)
+    if (r < 0 && !d->cdi_driver->failed)
         log_line(LOG_ERROR, "the CDI specification was not written: %s", e.text);
     free(d->cdi_written);
-    d->cdi_written = take_ptr(now); /* a failure is not tried again until something changes */
+    d->cdi_written = take_ptr(now);
+    d->cdi_driver->failed = r < 0;
+    d->cdi_driver->expects_file = words != NULL;
 }
 
 void cdi_done(struct daemon *d)
 {
     if (d->paths.cdi)
         forget(d);
+    if (d->cdi_driver)
+        text_done(&d->cdi_driver->fingerprint);
+    free(take_ptr(d->cdi_driver));
     free(take_ptr(d->paths.cdi));
 }
