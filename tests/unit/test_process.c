@@ -116,7 +116,8 @@ static void a_process_shows_with_what_it_uses(void **state)
     assert_int_equal(procs[0].uid, geteuid());
     assert_int_equal(procs[0].uses[0].memory_bytes, 1024 * MIB);
     assert_true(procs[0].uses[0].since_us > 0);
-    assert_non_null(strstr(procs[0].name, program_invocation_short_name));
+    const char *program = getenv("DIVVY_TEST_EMULATOR") ? "qemu" : program_invocation_short_name;
+    assert_non_null(strstr(procs[0].name, program));
     assert_int_equal(sim_memory_used(procs, count, 0, SIM_NO_INSTANCE), 1024 * MIB);
     assert_int_equal(sim_memory_used(procs, count, 1, SIM_NO_INSTANCE), 0);
     free(procs);
