@@ -13,6 +13,7 @@
 #include "daemon/daemon.h"
 #include "daemon/jobs/jobs.h"
 #include "daemon/leases/leases.h"
+#include "daemon/reload/reload.h"
 #include "daemon/strangers/strangers.h"
 #include "store_folder.h"
 #include "three_people.h"
@@ -29,6 +30,12 @@ const char *people_trouble(const struct daemon *of)
 {
     (void)of;
     return NULL;
+}
+
+bool api_drain(struct api *api)
+{
+    (void)api;
+    return true;
 }
 
 void api_job_changed(struct api *api, uint64_t id)
@@ -116,8 +123,11 @@ static void say_nothing(struct daemon *of)
 static int set_up(void **state)
 {
     int r = make_folder(state);
-    d = (struct daemon){ .cgroup_root = folder,
-                         .paths = { .driver_root = folder, .state = folder } };
+    d = (struct daemon){
+        .cgroup_root = folder,
+        .reload = reload_new(false),
+        .paths = { .config = "/nonexistent/divvy.yaml", .driver_root = folder, .state = folder }
+    };
     cards_open(&d, &(struct cards_events){
                        .expect = expect_nothing, .hold = jobs_hold, .mark = say_nothing });
     jobs_open(&d);
@@ -147,6 +157,7 @@ static int tear_down(void **state)
     mode_services_close(&d);
     changes_close(&d);
     commit_close(&d);
+    reload_free(d.reload);
     divvyd_config_done(&d.config);
     store_close(d.store);
     return remove_folder(state);
