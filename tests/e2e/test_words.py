@@ -151,7 +151,7 @@ def test_names_that_a_table_might_choke_on_come_back_from_the_csv(divvy):
     for job in jobs:
         divvy.wait(job)
     rows = list(csv.DictReader(io.StringIO(divvy.run("history", "--csv").stdout)))
-    assert {int(row["id"]): row["name"] for row in rows} == dict(zip(jobs, names))
+    assert {int(row["id"]): row["name"] for row in rows} == {**dict(zip(jobs, names)), jobs[3]: "'=1+1"}
     assert not [row for row in rows if None in row or None in row.values()]
     refused = divvy.run("submit", "--name", "two\nlines", "--", "true", check=False)
     assert refused.returncode == 2 and "not printable UTF-8" in refused.stderr
