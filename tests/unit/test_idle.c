@@ -31,6 +31,7 @@ static void begin(struct world *w)
     memset(w, 0, sizeof *w);
     memcpy(w->card.row.uuid, CARD, sizeof CARD);
     w->card.present = true;
+    w->card.last.known = KNOW_PROCESSES;
     w->card.owners = &w->owner;
     w->card.last.processes = &w->process;
     w->list[0] = &w->card;
@@ -84,11 +85,23 @@ static void what_nobody_looked_at_is_not_counted(void **state)
     assert_true(w.attempt.samples.seen_card_us == 41e6);
 }
 
+static void time_without_a_process_list_is_not_counted_as_idle(void **state)
+{
+    (void)state;
+    struct world w;
+    begin(&w);
+    w.card.last.known = 0;
+    look(&w, 108);
+    assert_true(w.attempt.samples.seen_card_us == 40e6);
+    assert_true(w.attempt.samples.idle_card_us == 15e6);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(it_goes_on_from_what_was_written_down),
         cmocka_unit_test(what_nobody_looked_at_is_not_counted),
+        cmocka_unit_test(time_without_a_process_list_is_not_counted_as_idle),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
