@@ -264,7 +264,7 @@ static bool load_job(void *data)
 {
     struct job *j = data;
     job_info_msg_t *msg = NULL;
-    if (slurm_load_job(&msg, j->id, 0) != SLURM_SUCCESS || !msg || !msg->record_count)
+    if (slurm_load_job(&msg, j->id, SHOW_LOCAL) != SLURM_SUCCESS || !msg || !msg->record_count)
         return false;
     const job_info_t *info = &msg->job_array[0]; /* the tasks of an array are alike */
     plain(j->name, sizeof j->name, info->name);
@@ -278,9 +278,9 @@ static bool load_step(void *request)
     job_step_info_response_msg_t *msg = NULL;
 #if SLURM_VERSION_NUMBER >= SLURM_VERSION_NUM(25, 11, 0)
     slurm_step_id_t id = { .job_id = step->job.id, .step_id = step->id, .step_het_comp = NO_VAL };
-    int r = slurm_get_job_steps(&id, &msg, SHOW_ALL);
+    int r = slurm_get_job_steps(&id, &msg, SHOW_ALL | SHOW_LOCAL);
 #else
-    int r = slurm_get_job_steps(0, step->job.id, step->id, &msg, SHOW_ALL);
+    int r = slurm_get_job_steps(0, step->job.id, step->id, &msg, SHOW_ALL | SHOW_LOCAL);
 #endif
     for (uint32_t i = 0; r == SLURM_SUCCESS && i < msg->job_step_count; i++)
         if (msg->job_steps[i].step_id.job_id == step->job.id) {

@@ -106,6 +106,25 @@ static int send_health(struct sync *s, const char *shown, const char *unhealthy,
     return r;
 }
 
+/* `scontrol show node` loads all nodes of the cluster; `sinfo -n` loads one. */
+static bool is_current(const struct sync *s)
+{
+    char *argv[] = { (char *)"sinfo",
+                     (char *)"--local",
+                     (char *)"-ahN",
+                     (char *)"-n",
+                     s->node,
+                     (char *)"-o",
+                     (char *)"%N Gres=%G Reason=%E",
+                     NULL };
+    auto_free char *shown = NULL;
+    if (sync_command(argv, &shown, NULL) < 0 || !shown)
+        return false;
+    auto_free char *present = shown_value(shown, " Gres="), *own = slurm_gres_merge("", s->sent);
+    auto_free char *named = shown_value(shown, " Reason=" DRAIN_REASON);
+    return slurm_gres_holds(present, own) && text_same(named, s->unhealthy);
+}
+
 static int send_node(struct sync *s, const char *counts, const char *unhealthy, struct err *e)
 {
     char *argv[] = {
@@ -113,8 +132,11 @@ static int send_node(struct sync *s, const char *counts, const char *unhealthy, 
     };
     auto_free char *shown = NULL;
     int64_t now_us = clock_now().boot_us;
-    if (text_same(s->sent, counts) && text_same(s->unhealthy, unhealthy) &&
-        now_us - s->sent_boot_us < (s->jobs_wait ? VERIFY_CONSTANT_US : VERIFY_LIVE_US))
+    bool same = text_same(s->sent, counts) && text_same(s->unhealthy, unhealthy);
+    if (same && now_us - s->sent_boot_us < (s->jobs_wait ? VERIFY_CONSTANT_US : VERIFY_LIVE_US))
+        return 0;
+    s->sent_boot_us = now_us;
+    if (same && is_current(s))
         return 0;
     int r = sync_command(argv, &shown, e);
     if (r == 0)
@@ -128,7 +150,6 @@ static int send_node(struct sync *s, const char *counts, const char *unhealthy, 
     free(s->unhealthy);
     s->sent = text_dup(counts);
     s->unhealthy = text_dup(unhealthy);
-    s->sent_boot_us = now_us;
     return 0;
 }
 

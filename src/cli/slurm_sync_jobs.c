@@ -24,7 +24,7 @@ static int list_jobs(const char *filter, struct text *list, struct err *e)
         return err_sys(e, "no memory for the list of Slurm's jobs");
     auto_free char *file = text_fmt("/proc/%d/fd/%d", (int)getpid(), fd), *lines = NULL;
     auto_free char *script =
-        text_fmt("exec squeue -h %s -o '%s' >\"$0\"", filter, SLURM_JOBS_FORMAT);
+        text_fmt("exec squeue --local -a -h %s -o '%s' >\"$0\"", filter, SLURM_JOBS_FORMAT);
     char *argv[] = { (char *)"sh", (char *)"-c", script, file, NULL };
     AUTO(run_end) struct run_end end = RUN_END_INIT;
     struct run run = { .argv = argv, .limit_us = SYNC_COMMAND_US, .keep_bytes = RUN_KEEP_MAX };

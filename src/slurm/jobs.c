@@ -116,8 +116,8 @@ static void judge_lease(const char *squeue, json_t *lease, const char *node, int
     bool settled = now_wall_us - since >= SETTLED_US;
     if (line ? has_ended(state) : settled)
         add(ret, SLURM_RETURN, id);
-    else if (text_same(state, "RUNNING") && strcasecmp(host, node) == 0 && !is_waiting(lease) &&
-             settled && !json_is_true(json_object_get(lease, "used")))
+    else if (text_same(state, "RUNNING") && host && strcasecmp(host, node) == 0 &&
+             !is_waiting(lease) && settled && !json_is_true(json_object_get(lease, "used")))
         add(ret, SLURM_REQUEUE, id);
 }
 
