@@ -114,6 +114,17 @@ static time_t seconds(void)
     return now.tv_sec;
 }
 
+/* In a child of slurmstepd, which blocks these signals or handles them. */
+static void default_signals(void)
+{
+    sigset_t none;
+    signal(SIGALRM, SIG_DFL);
+    signal(SIGINT, SIG_DFL);
+    signal(SIGTERM, SIG_DFL);
+    sigemptyset(&none);
+    sigprocmask(SIG_SETMASK, &none, NULL);
+}
+
 /* ---- requests ---- */
 
 /* `r->profiles` if it is not there. */
@@ -233,10 +244,7 @@ static bool in_child(bool (*fn)(void *data), void *data, size_t size)
         return false;
     pid_t child = fork();
     if (child == 0) {
-        sigset_t none;
-        sigemptyset(&none);
-        sigprocmask(SIG_SETMASK, &none, NULL); /* slurmstepd blocks the alarm */
-        signal(SIGALRM, SIG_DFL);
+        default_signals();
         alarm(CALL_MS / 1000);
         if (in_prolog)
             slurm_init(NULL); /* slurmstepd has done so for its steps */
@@ -607,6 +615,8 @@ int slurm_spank_init_post_opt(spank_t sp, int argc, char **argv)
     pthread_mutex_init(&step->lock, &kind);
     spank_get_item(sp, S_JOB_STEPID, &step->id);
     open_job(sp, &step->job);
+    if (step->job.known) /* here, because Slurm 24.11 forbids its API in slurm_spank_user_init */
+        choose_slices();
     return 0;
 }
 
@@ -615,7 +625,7 @@ int slurm_spank_user_init(spank_t sp, int argc, char **argv)
 {
     (void)sp, (void)argc, (void)argv;
     const struct job *j = &step->job;
-    if (j->known && (j->leased || !j->request.slices) && prepare() == 0)
+    if (step->chosen && (j->leased || !j->request.slices) && prepare() == 0)
         step->outcome = READY;
     return 0;
 }
@@ -623,10 +633,8 @@ int slurm_spank_user_init(spank_t sp, int argc, char **argv)
 /* In each task, as root. */
 int slurm_spank_task_init_privileged(spank_t sp, int argc, char **argv)
 {
-    sigset_t none;
     (void)sp, (void)argc, (void)argv;
-    sigemptyset(&none);
-    sigprocmask(SIG_SETMASK, &none, NULL); /* for scancel; Slurm does so only after this hook */
+    default_signals(); /* for scancel */
     if (pthread_mutex_lock(&step->lock) == EOWNERDEAD)
         pthread_mutex_consistent(&step->lock);
     if (step->outcome == PENDING)
