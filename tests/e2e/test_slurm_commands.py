@@ -109,7 +109,7 @@ def test_a_script_may_say_how_it_is_submitted(slurm, box):
 def test_a_script_in_an_old_encoding_is_converted_as_its_refusal_says(slurm, box):
     (box.folder / "OLD").write_bytes("#!/bin/sh\necho Größe\n".encode("latin-1"))
     said = slurm("sbatch OLD", 255).stderr
-    slurm(said.partition("to convert it: ")[2])
+    slurm(said.partition("convert it: ")[2].replace("ENCODING", "LATIN1"))
     assert slurm("sbatch -W -o log NEW; cat log").stdout.endswith("\nGröße\n")
 
 
