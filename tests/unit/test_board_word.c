@@ -80,7 +80,9 @@ static void each_board_file_is_named_by_its_own_name_alone(void **state)
         assert_true(board_known(k->text, k->len, one));
         for (const struct board_known *o = board_table; o->text; o++) {
             assert_true(board_known(o->text, o->len, other));
-            if (board_means(other, one->key) != (o == k))
+            /* The plain H20 has no suffix, so its name is that of the family, as "a100" is. */
+            bool family = strcmp(one->key, "h20") == 0 && strcmp(other->key, "h20-3e") == 0;
+            if (board_means(other, one->key) != (o == k || family))
                 fail_msg("%s and %s", one->key, other->name);
         }
     }
