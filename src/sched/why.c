@@ -126,15 +126,18 @@ static size_t add_trouble(struct reason *r, const struct inventory *inv, const s
     return told;
 }
 
-/* GPUs on which the driver refuses to create slices: their jobs alone do not explain the wait. */
-static void add_refusals(struct reason *r, const struct inventory *inv, const struct request *asks,
-                         const size_t *cards, size_t n)
+/* GPUs whose MIG configuration the driver refuses to change: other jobs are not the only cause. */
+static void add_refusals(struct reason *r, const struct inventory *inv, const struct request *asks)
 {
-    for (size_t i = 0; asks->kind != REQUEST_CARDS && i < n && i < CARDS_TOLD; i++) {
-        const struct inventory_card *c = &inv->cards[cards[i]];
+    for (size_t i = 0, named = 0; i < inv->card_count && named < CARDS_TOLD; i++) {
+        const struct inventory_card *c = &inv->cards[i];
+        bool needs_change = c->card.mig_now || asks->kind == REQUEST_SLICES;
+        if (!needs_change || !c->in_the_way[0] || !(c->no_cuts || c->mig_refused) ||
+            !matters(c, asks))
+            continue;
         struct clause clause = trouble_of(c, CARD_OPEN);
-        if (c->no_cuts && c->in_the_way[0])
-            reason_add(r, &clause);
+        reason_add(r, &clause);
+        named++;
     }
 }
 
@@ -223,7 +226,8 @@ static void tell_wait(struct sched *s, const struct inventory *inv, const struct
                                     .request = *asks });
     list_cards(inv, cards, n, x);
     add_cards(r, inv, asks, cards, n, reserved, now);
-    add_refusals(r, inv, asks, cards, n);
+    if (n)
+        add_refusals(r, inv, asks);
     if (b || !reserved)
         add_jobs_before(r, s, b, x);
     if (b)
