@@ -246,6 +246,8 @@ static void read_card(struct driver *d, nvmlDevice_t dev, struct known_card *k, 
         return;
     }
     c->board = *driver_board(d, dev, k, c->mig_now);
+    if (r == NVML_ERROR_NO_PERMISSION && c->board.profile_count)
+        c->mig_capable = true; /* a request for a slice then reports the refusal */
     read_sensors(&d->lib, dev, c);
     driver_read_settings(&d->lib, dev, c);
     driver_read_signs(&d->lib, dev, c);
