@@ -168,6 +168,7 @@ class Server:
             user, report = until(output, f"job {job} opens its GPU", every=0.1)
         except Failed as error:
             raise Failed(f"{error}: {shown.get('reason')}") from None
+        shown.update(self.divvy("show", job))  # it may have started between the last two commands
         assert user == shown["user"] != "root"
         devices = json.loads(report)["devices"]
         assert sorted(d["uuid"] for d in devices) == sorted(p.get("uuid") or p["card_uuid"] for p in shown["place"])
