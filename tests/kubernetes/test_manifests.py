@@ -34,6 +34,33 @@ def test_manifests_are_valid_and_name_this_version(folder: str, tmp_path: pathli
     assert set(re.findall(r"image: (.*)", built)) == {f"localhost/divvy:{ours}"}
 
 
+def with_helm(*command, check=True):
+    return harness.run(*command, env={**os.environ, "PATH": f"{os.environ['KUBERNETES_PROGRAMS']}:{os.environ['PATH']}"}, check=check)
+
+
+def test_manifests_are_rendered_from_the_chart(tmp_path):
+    with_helm(harness.SOURCE / "scripts/manifests", tmp_path)
+    for variant in ("host", "pod"):
+        harness.run("diff", "-r", "-x", "kustomization.yaml", "-x", "namespace.yaml", MANIFESTS / variant, tmp_path / variant)
+
+
+def test_chart_options(tmp_path):
+    chart = MANIFESTS / "chart"
+    with_helm("helm", "lint", "--strict", chart)
+    text = with_helm("helm", "template", chart, "-n", "kube-system", "--set",
+                     "divvyd.enabled=false,metrics.webConfigSecret=web,plugin.layouts=x,plugin.env.CUT_AFTER=5,"
+                     "dra.args={--evict-sick},imagePullSecrets[0].name=login,kubeletRoot=/data/kubelet/").stdout
+    (tmp_path / "all.yaml").write_text(text)
+    validate(tmp_path / "all.yaml")
+    assert "privileged" not in text and "namespace: divvy" not in text
+    assert text.count("'system:serviceaccount:kube-system:divvy-'") == text.count("--kubelet=/data/kubelet]") == 2
+    monitor = with_helm("helm", "template", chart, "--set", "metrics.serviceMonitor.enabled=true,metrics.serviceMonitor.endpoint.interval=1m")
+    assert "kind: ServiceMonitor" in monitor.stdout and "\n    interval: 1m" in monitor.stdout
+    for name in ("kubeletRot", "driverRoot"):
+        done = with_helm("helm", "template", chart, "--set", f"{name}=relative", check=False)
+        assert done.returncode != 0 and name in done.stderr
+
+
 def test_examples_are_valid() -> None:
     validate(*EXAMPLES)
 
@@ -54,7 +81,9 @@ class Site:
         cluster.write("overlay/kustomization.yaml", json.dumps({
             "apiVersion": "kustomize.config.k8s.io/v1beta1", "kind": "Kustomization",
             "resources": [os.path.relpath(MANIFESTS / "pod", folder / "overlay")],
-            "patches": [{"target": {"kind": "DaemonSet"}, "patch": json.dumps(
+            "patches": [{"patch": json.dumps({"$patch": "delete", "apiVersion": "apps/v1", "kind": "DaemonSet",  # test_site.py runs it
+                                              "metadata": {"name": "divvy-exporter", "namespace": "divvy"}})},
+                        {"target": {"kind": "DaemonSet"}, "patch": json.dumps(
                 [{"op": "add", "path": "/spec/template/spec/hostNetwork", "value": True},
                  *({"op": "add", "path": f"{container}/env/-", "value": {"name": name, "value": value}}
                    for name, value in server.items())])},

@@ -1,3 +1,4 @@
+# Generated from ../chart/templates/dra-rights.yaml by scripts/manifests.
 # What the driver may do. own-slices.yaml restricts changes to the offers of the node that it runs on.
 apiVersion: v1
 kind: ServiceAccount

@@ -1,3 +1,4 @@
+# Generated from ../chart/templates/dra.yaml by scripts/manifests.
 apiVersion: apps/v1
 kind: DaemonSet
 metadata:
@@ -12,11 +13,10 @@ spec:
     spec:
       serviceAccountName: divvy-dra-driver
       priorityClassName: system-node-critical
+      tolerations: [{"operator":"Exists"}]
       terminationGracePeriodSeconds: 10
       nodeSelector:
         nvidia.com/gpu.deploy.device-plugin: divvy-dra
-      tolerations:
-      - operator: Exists
       containers:
       - name: driver
         image: localhost/divvy:0.1.0
@@ -25,8 +25,11 @@ spec:
         - name: NODE_NAME
           valueFrom: {fieldRef: {fieldPath: spec.nodeName}}
         resources:
-          requests: {cpu: 10m, memory: 16Mi}
-          limits: {memory: 64Mi}
+          limits:
+            memory: 64Mi
+          requests:
+            cpu: 10m
+            memory: 16Mi
         securityContext:
           allowPrivilegeEscalation: false
           readOnlyRootFilesystem: true

@@ -1,3 +1,4 @@
+# Generated from ../chart/templates/own-node.yaml by scripts/manifests.
 # Roles cannot say "its own node". This policy does, for the service accounts of Divvy: a pod may
 # change only the node that it runs on, and there only what is NVIDIA's.
 apiVersion: admissionregistration.k8s.io/v1

@@ -1,3 +1,4 @@
+# Generated from ../chart/templates/own-slices.yaml by scripts/manifests.
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
 metadata:

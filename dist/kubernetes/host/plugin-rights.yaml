@@ -1,3 +1,4 @@
+# Generated from ../chart/templates/plugin-rights.yaml by scripts/manifests.
 # What the plugin may do. own-node.yaml restricts changes to the node that it runs on.
 apiVersion: v1
 kind: ServiceAccount

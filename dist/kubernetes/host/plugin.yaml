@@ -1,3 +1,4 @@
+# Generated from ../chart/templates/plugin.yaml by scripts/manifests.
 apiVersion: apps/v1
 kind: DaemonSet
 metadata:
@@ -12,11 +13,10 @@ spec:
     spec:
       serviceAccountName: divvy-device-plugin
       priorityClassName: system-node-critical
+      tolerations: [{"operator":"Exists"}]
       terminationGracePeriodSeconds: 10
       nodeSelector:
         nvidia.com/gpu.deploy.device-plugin: divvy
-      tolerations:
-      - operator: Exists
       containers:
       - name: plugin
         image: localhost/divvy:0.1.0
@@ -27,8 +27,11 @@ spec:
         envFrom: # such as MIG_STRATEGY: single
         - configMapRef: {name: divvy-device-plugin, optional: true}
         resources:
-          requests: {cpu: 10m, memory: 16Mi}
-          limits: {memory: 64Mi}
+          limits:
+            memory: 64Mi
+          requests:
+            cpu: 10m
+            memory: 16Mi
         securityContext:
           allowPrivilegeEscalation: false
           readOnlyRootFilesystem: true
@@ -40,8 +43,9 @@ spec:
         - {name: divvy, mountPath: /run/divvy}
         - {name: cdi, mountPath: /run/cdi, readOnly: true}
         - {name: layouts, mountPath: /etc/divvy/layouts, readOnly: true} # for MIG_CONFIG_FILE
+        - {name: config, mountPath: /etc/divvy/plugin, readOnly: true} # for CONFIG_FILE
       volumes:
-      - name: device-plugins
+      - name: device-plugins # --root-dir does not move it
         hostPath: {path: /var/lib/kubelet/device-plugins, type: Directory}
       - name: pod-resources
         hostPath: {path: /var/lib/kubelet/pod-resources, type: Directory}
@@ -51,3 +55,5 @@ spec:
         hostPath: {path: /run/cdi, type: DirectoryOrCreate}
       - name: layouts
         configMap: {name: divvy-layouts, optional: true}
+      - name: config
+        configMap: {name: divvy-plugin-config, optional: true}

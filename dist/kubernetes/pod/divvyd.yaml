@@ -1,3 +1,4 @@
+# Generated from ../chart/templates/divvyd.yaml by scripts/manifests.
 # Uses the node's NVIDIA driver, which it sees below /host. The GPU Operator's driver container has
 # it in /run/nvidia/driver: set DIVVY_DRIVER_ROOT to /host/run/nvidia/driver and DIVVY_CDI_ROOT to
 # /run/nvidia/driver there.
@@ -12,9 +13,11 @@ spec:
   template:
     metadata:
       labels: {app: divvyd}
+      annotations: {checksum/config: "800f829bdb070c37091d9e3a16bf887b246c86f37609929ebfab92fc214c9e28"}
     spec:
       automountServiceAccountToken: false
       priorityClassName: system-node-critical
+      tolerations: [{"operator":"Exists"}]
       hostPID: true # who uses a card
       affinity:
         nodeAffinity:
@@ -24,19 +27,30 @@ spec:
               - key: nvidia.com/gpu.deploy.device-plugin
                 operator: In
                 values: [divvy, divvy-dra]
-      tolerations:
-      - operator: Exists
       containers:
       - name: divvyd
         image: localhost/divvy:0.1.0
-        command: [divvyd]
+        command:
+        - sh
+        - -c
+        - |
+          # CUDA needs nvidia-uvm, and a container cannot load it. divvyd warns if this fails.
+          chroot "$DIVVY_DRIVER_ROOT" /usr/bin/nvidia-modprobe -c 0 -u ||
+              chroot "$DIVVY_DRIVER_ROOT" /sbin/modprobe nvidia-uvm
+          # The container runtime executes the hook on the node.
+          busybox cp /usr/libexec/divvy/divvy-cdi-hook /var/lib/divvy/.divvy-cdi-hook &&
+              busybox mv /var/lib/divvy/.divvy-cdi-hook /var/lib/divvy/divvy-cdi-hook
+          exec divvyd "$@"
+        - divvyd
         env:
         - name: NODE_NAME
           valueFrom: {fieldRef: {fieldPath: spec.nodeName}}
         - {name: DIVVY_DRIVER_ROOT, value: /host}
         - {name: DIVVY_CDI_ROOT, value: /}
         resources:
-          requests: {cpu: 20m, memory: 64Mi}
+          requests:
+            cpu: 20m
+            memory: 64Mi
         securityContext:
           privileged: true # changes cards
         volumeMounts:

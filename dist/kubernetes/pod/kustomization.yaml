@@ -5,3 +5,4 @@ resources:
 - ../host
 - settings.yaml
 - divvyd.yaml
+- exporter.yaml

@@ -1,0 +1,44 @@
+{{/* Fields of every pod. */}}
+{{- define "divvy.pod" -}}
+priorityClassName: {{ .Values.priorityClassName }}
+tolerations: {{ toJson .Values.tolerations }}
+{{- if .Values.hostNetwork }}
+hostNetwork: true
+{{- end }}
+{{- with .Values.imagePullSecrets }}
+imagePullSecrets: {{ toJson . }}
+{{- end }}
+{{- end }}
+
+{{/* Selects the nodes of both the device plugin and the DRA driver. */}}
+{{- define "divvy.affinity" -}}
+affinity:
+  nodeAffinity:
+    requiredDuringSchedulingIgnoredDuringExecution:
+      nodeSelectorTerms:
+      - matchExpressions:
+        - key: nvidia.com/gpu.deploy.device-plugin
+          operator: In
+          values: [divvy, divvy-dra]
+{{- end }}
+
+{{- define "divvy.image" -}}
+image: {{ .Values.image.repository }}:{{ .Values.image.tag | default .Chart.AppVersion }}
+{{- with .Values.image.pullPolicy }}
+imagePullPolicy: {{ . }}
+{{- end }}
+{{- end }}
+
+{{/* NODE_NAME and the variables of the given map. */}}
+{{- define "divvy.env" -}}
+- name: NODE_NAME
+  valueFrom: {fieldRef: {fieldPath: spec.nodeName}}
+{{- range $name, $value := . }}
+- {name: {{ quote $name }}, value: {{ quote $value }}}
+{{- end }}
+{{- end }}
+
+{{/* In a shared namespace such as kube-system, the policies must not restrict other accounts. */}}
+{{- define "divvy.accountPrefix" -}}
+{{ if ne .Release.Namespace "divvy" }}divvy-{{ end }}
+{{- end }}

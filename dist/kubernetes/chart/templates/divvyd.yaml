@@ -1,0 +1,61 @@
+{{- if .Values.divvyd.enabled -}}
+# Uses the node's NVIDIA driver, which it sees below /host. The GPU Operator's driver container has
+# it in /run/nvidia/driver: set DIVVY_DRIVER_ROOT to /host/run/nvidia/driver and DIVVY_CDI_ROOT to
+# /run/nvidia/driver there.
+apiVersion: apps/v1
+kind: DaemonSet
+metadata:
+  name: divvyd
+  namespace: {{ .Release.Namespace }}
+spec:
+  selector:
+    matchLabels: {app: divvyd}
+  template:
+    metadata:
+      labels: {app: divvyd}
+      annotations: {checksum/config: {{ sha256sum .Values.divvyd.config | quote }}}
+    spec:
+      automountServiceAccountToken: false
+      {{- include "divvy.pod" . | nindent 6 }}
+      hostPID: true # who uses a card
+      {{- include "divvy.affinity" . | nindent 6 }}
+      containers:
+      - name: divvyd
+        {{- include "divvy.image" . | nindent 8 }}
+        command:
+        - sh
+        - -c
+        - |
+          # CUDA needs nvidia-uvm, and a container cannot load it. divvyd warns if this fails.
+          chroot "$DIVVY_DRIVER_ROOT" /usr/bin/nvidia-modprobe -c 0 -u ||
+              chroot "$DIVVY_DRIVER_ROOT" /sbin/modprobe nvidia-uvm
+          # The container runtime executes the hook on the node.
+          busybox cp /usr/libexec/divvy/divvy-cdi-hook /var/lib/divvy/.divvy-cdi-hook &&
+              busybox mv /var/lib/divvy/.divvy-cdi-hook /var/lib/divvy/divvy-cdi-hook
+          exec divvyd "$@"
+        - divvyd
+        env:
+        {{- include "divvy.env" .Values.divvyd.env | nindent 8 }}
+        - {name: DIVVY_DRIVER_ROOT, value: {{ print "/host" .Values.driverRoot | clean }}}
+        - {name: DIVVY_CDI_ROOT, value: {{ clean .Values.driverRoot }}}
+        resources: {{- toYaml .Values.divvyd.resources | nindent 10 }}
+        securityContext:
+          privileged: true # changes cards
+        volumeMounts:
+        - {name: host, mountPath: /host, mountPropagation: HostToContainer}
+        - {name: settings, mountPath: /etc/divvy/divvy.yaml, subPath: divvy.yaml}
+        - {name: state, mountPath: /var/lib/divvy}
+        - {name: divvy, mountPath: /run/divvy}
+        - {name: cdi, mountPath: /run/cdi}
+      volumes:
+      - name: host
+        hostPath: {path: /}
+      - name: settings
+        configMap: {name: divvyd}
+      - name: state
+        hostPath: {path: /var/lib/divvy, type: DirectoryOrCreate}
+      - name: divvy
+        hostPath: {path: /run/divvy, type: DirectoryOrCreate}
+      - name: cdi
+        hostPath: {path: /run/cdi, type: DirectoryOrCreate}
+{{- end }}

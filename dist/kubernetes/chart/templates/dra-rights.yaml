@@ -1,0 +1,34 @@
+# What the driver may do. own-slices.yaml restricts changes to the offers of the node that it runs on.
+apiVersion: v1
+kind: ServiceAccount
+metadata:
+  name: divvy-dra-driver
+  namespace: {{ .Release.Namespace }}
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRole
+metadata:
+  name: divvy-dra-driver
+rules:
+- apiGroups: [""]
+  resources: [nodes]
+  verbs: [get]
+- apiGroups: [resource.k8s.io]
+  resources: [resourceslices]
+  verbs: [get, list, watch, create, update, delete]
+- apiGroups: [resource.k8s.io]
+  resources: [resourceclaims]
+  verbs: [get]
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRoleBinding
+metadata:
+  name: divvy-dra-driver
+roleRef:
+  apiGroup: rbac.authorization.k8s.io
+  kind: ClusterRole
+  name: divvy-dra-driver
+subjects:
+- kind: ServiceAccount
+  name: divvy-dra-driver
+  namespace: {{ .Release.Namespace }}

@@ -1,0 +1,11 @@
+{{- if .Values.divvyd.enabled -}}
+# divvy.yaml of all nodes. After a change: kubectl -n divvy rollout restart daemonset/divvyd
+apiVersion: v1
+kind: ConfigMap
+metadata:
+  name: divvyd
+  namespace: {{ .Release.Namespace }}
+data:
+  divvy.yaml: |
+    {{- trim .Values.divvyd.config | nindent 4 }}
+{{- end }}
