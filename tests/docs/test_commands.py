@@ -42,6 +42,8 @@ LINES = {
     "sudo meson install": "changes the machine; the packages are made with it",
     "sudo divvy lease gpu1 --for anna": "needs that user; tests/e2e/test_leases.py has others",
     "kubectl": "needs a cluster; tests/long/kubernetes has one",
+    "helm": "the same",
+    "POD=$(kubectl": "the same",
     "sudo divvy kubernetes": "needs a kubelet; tests/e2e/test_kubernetes_check.py has one",
     "sudo scripts/image": "needs packages and buildah; tests/long/kubernetes has them",
     "sudo ctr": "needs containerd; the same",
