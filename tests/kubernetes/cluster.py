@@ -12,22 +12,20 @@ localhost/busybox:1; `load` adds others. Who knows the API server's token is an 
 
 KUBERNETES_PROGRAMS is the PATH with the programs, as scripts/fetch-kubernetes prints it.
 """
-import hashlib
-import io
 import json
 import os
 import pathlib
 import shutil
 import socket
 import subprocess
-import tarfile
 import time
 import types
 import typing
 
+import images
 from harness import Failed, run, until
 
-NODE, IMAGE, TOKEN = "127.0.0.1", "localhost/busybox:1", "let-me-in"
+NODE, IMAGE, TOKEN = "127.0.0.1", images.BUSYBOX, "let-me-in"
 # What Divvy's DRA driver uses, and what is off before Kubernetes 1.36
 GATES = "DRAPartitionableDevices=true,DRAExtendedResource=true,DRADeviceTaints=true"
 GROUPS = pathlib.Path("/sys/fs/cgroup")
@@ -68,30 +66,10 @@ def spare_time() -> float:
     return idle / (os.cpu_count() or 1) + up / 10
 
 
-def make_image(path: pathlib.Path) -> None:
-    """busybox and nothing else, as docker saves images."""
-    layer = io.BytesIO()
-    with tarfile.open(fileobj=layer, mode="w") as tar:
-        tar.add(shutil.which("busybox") or "/bin/busybox", "bin/busybox")
-        for name in ("sh", "ls", "sleep", "env", "cat"):
-            link = tarfile.TarInfo(f"bin/{name}")
-            link.type, link.linkname = tarfile.SYMTYPE, "busybox"
-            tar.addfile(link)
-    config = {"architecture": "amd64", "os": "linux", "config": {"Env": ["PATH=/bin"], "Cmd": ["/bin/sleep", "3600"]},
-              "rootfs": {"type": "layers", "diff_ids": ["sha256:" + hashlib.sha256(layer.getvalue()).hexdigest()]}}
-    manifest = [{"Config": "config.json", "RepoTags": [IMAGE], "Layers": ["layer.tar"]}]
-    with tarfile.open(path, "w") as tar:
-        for name, data in (("config.json", json.dumps(config).encode()), ("layer.tar", layer.getvalue()),
-                           ("manifest.json", json.dumps(manifest).encode())):
-            entry = tarfile.TarInfo(name)
-            entry.size = len(data)
-            tar.addfile(entry, io.BytesIO(data))
-
-
 class Cluster:
     def __init__(self, folder: pathlib.Path, gates: str = "", report: str = "1s",
                  controllers: str = "*,-node-lifecycle-controller",  # without a network no node is ready
-                 tell: "typing.Callable[[str], None]" = lambda _: None) -> None:
+                 tell: "typing.Callable[[str], None]" = lambda _: None, kubelet_root: str = "/var/lib/kubelet") -> None:
         """
         `gates`: features that are on, "A=true,B=true". `report`: how often the kubelet tells its numbers.
         `tell`: is called with each thing that has come true.
@@ -100,6 +78,7 @@ class Cluster:
         self.env = {**os.environ, "PATH": f"{os.environ['KUBERNETES_PROGRAMS']}:{os.environ['PATH']}",
                     "KUBECONFIG": str(folder / "kubeconfig")}
         self.programs: dict[str, tuple[list[str], subprocess.Popen[bytes]]] = {}
+        self.kubelet_root = kubelet_root
         self.group = f"divvy-{folder.name}"
         self.api, self.etcd, self.peer, self.port = (free_port() for _ in range(4))
 
@@ -157,7 +136,7 @@ state = "/run/containerd"
     [plugins."io.containerd.grpc.v1.cri".containerd.runtimes.runc.options]
       BinaryName = "{runc}"
 """)
-        make_image(self.folder / "image.tar")
+        images.write(self.folder / "image.tar", IMAGE, {})
 
     def make_groups(self) -> None:
         for hierarchy in hierarchies():
@@ -267,7 +246,7 @@ state = "/run/containerd"
                    f"--service-account-private-key-file={folder}/accounts.key", f"--root-ca-file={folder}/pki/apiserver.crt",
                    f"--controllers={self.controllers}", f"--feature-gates={self.gates}")
         self.start("kubelet", "kubelet", f"--config={folder}/kubelet.yaml", kubeconfig, f"--hostname-override={NODE}",
-                   f"--cert-dir={folder}/pki")
+                   f"--cert-dir={folder}/pki", f"--root-dir={self.kubelet_root}")
         self.wait(lambda: self.works("kubectl", "get", "node", NODE), "the node is there")
         self.wait(lambda: self.works("kubectl", "get", "serviceaccount", "default"), "pods may be created")
 

@@ -1,0 +1,46 @@
+"""The device plugin on a node with a moved kubelet root, and on one that is taken back from Divvy."""
+import shutil
+
+import pytest
+
+from harness import until
+from host import require
+from test_recut import NODES, Plugin, divvy, kubelet, node, plugin, pytestmark  # noqa: F401  fixtures
+
+DEPLOY = "nvidia.com/gpu.deploy.device-plugin"
+
+
+@pytest.mark.parametrize("leftover", [False, True])
+def test_device_plugins_stay_in_the_standard_directory(box, divvy, kubelet, leftover):
+    require("mounts")
+    root = box.folder / "moved"
+    root.mkdir()
+    shutil.move(kubelet.folder / "pod-resources", root)
+    if leftover:
+        (root / "device-plugins").mkdir()
+    program = Plugin(box, "--kubelet", root)
+    program.under = ["unshare", "--mount", "sh", "-ec", 'mount -t tmpfs none /var/lib; ln -s "$0" /var/lib/kubelet; exec "$@"', kubelet.folder]
+    try:
+        program.start().has_listed(kubelet)
+        kubelet.admit("ml/a", "nvidia.com/mig-1g.10gb")
+        kubelet.start("ml/a")
+        assert len(divvy.json("lease")["leases"]) == 1
+        shutil.move(root / "pod-resources", kubelet.folder)
+        until(lambda: f"cannot reach {root}/pod-resources/kubelet.sock" in program.said(), "the log names the socket")
+    finally:
+        program.stop()
+
+
+@pytest.mark.parametrize("value, kept", [("divvy", True), ("true", False)])
+def test_labels_are_removed_only_when_the_node_is_taken_back(plugin, node, value, kept):
+    def labels():
+        return node.api.get(f"{NODES}/n1")["metadata"]["labels"]
+
+    plugin.stop()
+    node.api.put(NODES, "n1", labels={DEPLOY: "divvy"})
+    plugin.start()
+    until(lambda: "nvidia.com/gpu.count" in labels(), "the labels are written")
+    before = {**labels(), DEPLOY: value}
+    node.api.put(NODES, "n1", labels=dict(before))
+    assert plugin.stop() == 0
+    assert labels() == (before if kept else {DEPLOY: value})

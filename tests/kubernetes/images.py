@@ -1,0 +1,73 @@
+"""
+images.py - container images made from files of this machine, in the format of `docker save`.
+
+`images.py FILE` writes Divvy's image from the build directory, without building packages.
+"""
+import hashlib
+import io
+import json
+import pathlib
+import re
+import shutil
+import sys
+import tarfile
+import tempfile
+
+import harness
+
+BUSYBOX, PROBE = "localhost/busybox:1", "localhost/probe:1"
+
+
+def add_program(root, program, directory):
+    """Copies a program and its shared libraries."""
+    libraries = re.findall(r"(/\S+) \(0x", harness.run("ldd", program, check=False).stdout)
+    for source, target in [(program, f"{directory}/{pathlib.Path(program).name}"), *zip(libraries, libraries)]:
+        path = pathlib.Path(f"{root}{target}")
+        path.parent.mkdir(parents=True, exist_ok=True)
+        shutil.copy(source, path)
+
+
+def write(path, name, programs):
+    """An image with busybox and `programs`, which maps each to its directory."""
+    layer = io.BytesIO()
+    with tempfile.TemporaryDirectory() as directory, tarfile.open(fileobj=layer, mode="w") as tar:
+        root = pathlib.Path(directory)
+        for program, target in {shutil.which("busybox"): "/bin", **programs}.items():
+            add_program(root, program, target)
+        for applet in ("sh", "ls", "sleep", "env", "cat", "chroot"):
+            (root / "bin" / applet).symlink_to("busybox")
+        for empty in ("etc", "run", "var"):
+            (root / empty).mkdir()
+        (root / "etc/passwd").write_text("root:x:0:0:root:/:/bin/sh\n")
+        (root / "etc/group").write_text("root:x:0:\n")
+        (root / "var/run").symlink_to("/run")
+        harness.run("/sbin/ldconfig", "-r", root)
+        for entry in root.iterdir():
+            tar.add(entry, entry.name)
+    config = {"architecture": "amd64", "os": "linux", "config": {"Env": ["PATH=/bin"], "Cmd": ["/bin/sleep", "3600"]},
+              "rootfs": {"type": "layers", "diff_ids": ["sha256:" + hashlib.sha256(layer.getvalue()).hexdigest()]}}
+    manifest = [{"Config": "config.json", "RepoTags": [name], "Layers": ["layer.tar"]}]
+    with tarfile.open(path, "w") as tar:
+        for member, data in (("config.json", json.dumps(config).encode()), ("layer.tar", layer.getvalue()),
+                             ("manifest.json", json.dumps(manifest).encode())):
+            entry = tarfile.TarInfo(member)
+            entry.size = len(data)
+            tar.addfile(entry, io.BytesIO(data))
+    return path
+
+
+def write_probe(path):
+    """A CUDA program with this distribution's linker and no driver library."""
+    return write(path, PROBE, {harness.PROGRAMS / "divvy-probe": "/bin", "/sbin/ldconfig": "/bin"})
+
+
+def write_divvy(path):
+    built = [*harness.PROGRAMS.glob("divvy*"), *(harness.PROGRAMS.parent / "plugins/kubernetes").rglob("divvy-*")]
+    programs = {program: "/bin" for program in built if program.is_file()}
+    programs[harness.PROGRAMS / "divvy-cdi-hook"] = "/usr/libexec/divvy"
+    version = harness.run(harness.PROGRAMS / "divvyd", "--version").stdout.split()[1]
+    return write(path, f"localhost/divvy:{version}", programs)
+
+
+if __name__ == "__main__":
+    write_divvy(sys.argv[1])

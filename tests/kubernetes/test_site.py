@@ -1,0 +1,125 @@
+"""The guide on the reference server k8s-site. The tests are steps of one scenario and run in order."""
+import http.client
+import os
+import pathlib
+import re
+import tempfile
+
+import pytest
+
+import harness
+from cluster import GATES, Cluster, has_claims, hierarchies
+from k8s_site import GPU, KUBELET_ROOT, MEDIUM, SMALL, Site
+
+pytestmark = pytest.mark.skipif("DIVVY_IMAGE" not in os.environ, reason="tests/long/kubernetes starts this")
+
+
+@pytest.fixture(scope="module")
+def server():
+    with tempfile.TemporaryDirectory(prefix="k8s-", dir="/tmp", ignore_cleanup_errors=True) as directory:
+        with Cluster(pathlib.Path(directory), GATES if has_claims() else "", report="10s", kubelet_root=KUBELET_ROOT) as cluster:
+            yield Site(cluster)
+
+
+@pytest.fixture
+def site(server):
+    yield server
+    print(server.cluster.kubectl("get", "events", "--field-selector=type=Warning,reason!=FailedScheduling")[-3000:])
+    print(server.cluster.kubectl("-n", "divvy", "logs", "-l", "app", "--tail=30", check=False))
+
+
+def wait_for(site, *apps):
+    site.cluster.wait(lambda: {app: pod["status"]["phase"] for app, pod in site.own_pods().items()} == dict.fromkeys(apps, "Running"),
+                      f"exactly {apps} run")
+
+
+def start_plugin(site):
+    site.follow("mig-manager=divvy")
+    wait_for(site, "divvyd", "divvy-device-plugin", "divvy-exporter")
+
+
+def feature_labels(site):
+    return [name for name in site.node()["metadata"]["labels"] if name.startswith("nvidia.com/")]
+
+
+def test_install_runs_the_waiting_pods(site):
+    site.create("gated", MEDIUM, schedulingGates=[{"name": "example.com/quota"}])
+    site.follow("helm upgrade")
+    site.keep_busy()
+    start_plugin(site)
+    site.follow("dcgm=false")
+    site.follow("cat > node.yaml")
+    site.create("on-slice", MEDIUM, 3600)
+    site.create("on-gpu", GPU, 3600)
+    site.run_load(3)
+    site.cluster.wait(lambda: site.phase("on-slice") == site.phase("on-gpu") == "Running", "the long pods run")
+    assert "kubectl does not show" not in site.follow("--input -")
+
+
+def test_metrics_are_served(site):
+    link = http.client.HTTPConnection("127.0.0.1", site.metrics_port, timeout=60)
+    link.request("GET", "/metrics")
+    assert re.search(r'^divvy_.*profile="2g.20gb"', link.getresponse().read().decode(), re.M)
+
+
+def test_the_plugin_restarts_within_its_memory_limit_beside_5000_pending_pods(site, capsys):
+    site.create_backlog(5000)
+    site.shell("kubectl -n divvy delete pod -l app=divvy-device-plugin", meanwhile=site.keep_busy)
+    site.run_load(6)
+    assert_within_memory_limit(site, capsys)
+
+
+def assert_within_memory_limit(site, capsys):
+    status, = site.own_pods()["divvy-device-plugin"]["status"]["containerStatuses"]
+    counters = "".join(path.read_text() for top in hierarchies() for name in ("memory.oom_control", "memory.events", "memory.stat")
+                       for path in (top / site.cluster.group).glob(f"kubepods/*/*/{status['containerID'].split('/')[-1]}/{name}"))
+    assert status["restartCount"] == 0 and re.search(r"^oom_kill 0$", counters, re.M)
+    with capsys.disabled():
+        used = int(re.search(r"^(?:rss|anon) (\d+)", counters, re.M)[1])
+        print(f"\n{site.finished} pods finished; the plugin's container uses {used / 2**20:.1f} MiB of anonymous memory")
+
+
+def test_ten_repartitions_under_load_lose_no_pod(site, capsys):
+    for small, medium in [(5, 1), (3, 2)] * 5:
+        (site.home / "node.yaml").write_text(f"cards: [{{card: gpu0, mode: slices, slices: {{1g.10gb: {small}, 2g.20gb: {medium}}}}}]\n")
+        site.follow("--wait --yes /dev/stdin", meanwhile=site.keep_busy)
+        site.cluster.wait(lambda: site.keep_busy() or site.node()["status"]["allocatable"][SMALL] == str(small),
+                          f"the node offers {small} small slices", every=0.5)
+        site.run_load(2)
+    assert_within_memory_limit(site, capsys)
+    assert site.phase("gated") == "Pending"
+    site.cluster.kubectl("patch", "pod", "gated", "--type=merge", "-p", '{"spec": {"schedulingGates": []}}')
+    site.cluster.wait(lambda: site.collect() or "gated" not in site.active, "the released pod finishes")
+
+
+def test_uninstall_under_load_loses_no_pod_and_leaves_no_label(site):
+    assert "nvidia.com/gpu.product" in feature_labels(site)
+    site.run_load(1)
+    site.follow("device-plugin- ", meanwhile=site.keep_busy)
+    site.follow("helm uninstall")
+    assert not feature_labels(site) and not site.own_pods()
+    assert "divvy" not in site.cluster.kubectl("get", "clusterroles,validatingadmissionpolicies", "-o", "name")
+    site.follow("helm upgrade")  # stands in for the plugin that takes over
+    start_plugin(site)
+    site.cluster.wait(lambda: site.collect() or site.active == {"on-slice", "on-gpu"}, "all short pods finish", 120, 0.5)
+    for name in site.active:
+        assert site.phase(name) == "Running"
+        site.verify(site.get(f"/api/v1/namespaces/default/pods/{name}"))
+
+
+@pytest.mark.skipif(not has_claims(), reason="DRA needs Kubernetes 1.34")
+def test_the_check_leads_from_the_plugin_to_dra(site):
+    site.cluster.delete(*site.active)
+    site.active.clear()
+    site.follow("device-plugin=divvy-dra")
+    wait_for(site, "divvyd", "divvy-dra-driver", "divvy-exporter")
+    site.follow("--device-classes")
+    site.cluster.wait(lambda: all(site.cluster.offers(name) == 0 for name in (GPU, SMALL, MEDIUM)), "the old resources are 0")
+    site.create("by-dra", GPU)
+    remove, restart, patch = re.findall(r"^ +(?:sudo )?((?:rm|systemctl|kubectl) .*)", site.follow("--input -", status=10), re.M)
+    assert site.phase("by-dra") == "Pending" and restart == "systemctl restart kubelet"
+    harness.run(*site.cluster.inside(*remove.split()))
+    site.cluster.restart("kubelet")
+    site.shell(patch)
+    site.cluster.wait(lambda: site.collect() or not site.active, "the pod finishes", 120)
+    site.follow("--input -")
