@@ -11,6 +11,7 @@
 #include "model/fields.h"
 
 #define CALL_MS 15000L
+#define PAGE_MS 60000L
 #define CONNECT_MS 5000L
 #define STREAM_MS 360000L /* the server ends it sooner */
 #define ANSWER_MAX (32u * 1024u * 1024u)
@@ -38,6 +39,8 @@ static void moved(void *arg, uint32_t events)
                  what = (events & EPOLLIN ? CURL_CSELECT_IN : 0) |
                         (events & EPOLLOUT ? CURL_CSELECT_OUT : 0) |
                         (events & (EPOLLERR | EPOLLHUP) ? CURL_CSELECT_ERR : 0);
+    if (a->work.on)
+        return; /* back-pressure: read more only once everything received has been handled */
     (void)curl_multi_socket_action(a->multi, fd, what, &running); /* may free the wire */
     work_soon(a);
 }
@@ -88,9 +91,17 @@ static size_t take_bytes(char *data, size_t size, size_t count, void *arg)
 {
     struct apiserver_call *c = arg;
     size_t n = size * count;
-    if (c->in.len + n > ANSWER_MAX)
+    if (c->taken) { /* a busy stream may never pause at the end of a line */
+        c->in.len -= c->taken;
+        memmove(c->in.buf, c->in.buf + c->taken, c->in.len + 1);
+        c->taken = 0;
+    }
+    if (c->in.len + c->envelope.len + n > ANSWER_MAX)
         return 0; /* the transfer ends */
-    text_addn(&c->in, data, n);
+    if (c->splits)
+        list_split_feed(&c->split, data, n, &c->in, &c->envelope);
+    else
+        text_addn(&c->in, data, n);
     if (c->line)
         work_soon(c->server);
     return n;
@@ -142,7 +153,10 @@ static void set_up(struct apiserver_call *c)
     (void)curl_easy_setopt(h, CURLOPT_HTTP_VERSION, (long)CURL_HTTP_VERSION_1_1);
     (void)curl_easy_setopt(h, CURLOPT_BUFFERSIZE, 16384L);
     (void)curl_easy_setopt(h, CURLOPT_CONNECTTIMEOUT_MS, CONNECT_MS);
-    (void)curl_easy_setopt(h, CURLOPT_TIMEOUT_MS, c->line ? STREAM_MS : CALL_MS);
+    (void)curl_easy_setopt(h, CURLOPT_TIMEOUT_MS,
+                           c->splits ? PAGE_MS
+                           : c->line ? STREAM_MS
+                                     : CALL_MS);
     (void)curl_easy_setopt(h, CURLOPT_ERRORBUFFER, c->trouble);
     (void)curl_easy_setopt(h, CURLOPT_PRIVATE, c);
     (void)curl_easy_setopt(h, CURLOPT_WRITEFUNCTION, take_bytes);
@@ -200,6 +214,7 @@ static struct apiserver_call *call_new(struct apiserver *a, const char *method, 
                                   .method = methods[0],
                                   .path = text_dup(path),
                                   .in = TEXT_INIT,
+                                  .envelope = TEXT_INIT,
                                   .told = told,
                                   .arg = arg };
     for (size_t i = 0; i < sizeof methods / sizeof *methods; i++)
@@ -244,6 +259,16 @@ struct apiserver_call *apiserver_stream(struct apiserver *a, const char *path,
     return c;
 }
 
+struct apiserver_call *apiserver_page(struct apiserver *a, const char *path,
+                                      apiserver_line_fn *item, apiserver_told_fn *told, void *arg)
+{
+    struct apiserver_call *c = call_new(a, "GET", path, told, arg);
+    c->line = item;
+    c->splits = true;
+    begin(c);
+    return c;
+}
+
 void apiserver_drop(struct apiserver_call *c)
 {
     if (!c)
@@ -255,6 +280,7 @@ void apiserver_drop(struct apiserver_call *c)
             break;
         }
     text_done(&c->in);
+    text_done(&c->envelope);
     free(c->path);
     free(c->body);
     free(c);
@@ -292,14 +318,15 @@ static int understand(struct apiserver_call *c, json_t **ret, struct err *e)
         return err_set(e, -EHOSTDOWN, "the API server at %s does not answer: %s", url,
                        c->trouble[0] ? c->trouble : curl_easy_strerror(c->result));
     (void)curl_easy_getinfo(c->easy, CURLINFO_RESPONSE_CODE, &status); /* 0 else */
-    auto_json json_t *answer = json_loadb(c->in.buf, c->in.len, 0, NULL);
+    const struct text *body = c->splits ? &c->envelope : &c->in;
+    auto_json json_t *answer = json_loadb(body->buf, body->len, 0, NULL);
     if (status < 200 || status > 299) {
         const char *said = apiserver_text(answer, "message");
         return err_set(e, code_of(status, apiserver_text(answer, "reason")),
                        "the API server refuses %s %s: %s (%ld)", c->method, c->path,
                        said[0] ? said : "it does not say why", status);
     }
-    if (!answer && !c->line)
+    if (!answer && (!c->line || c->splits))
         return err_set(e, -EPROTO, "what answers at %s is no API server", url);
     *ret = take_ptr(answer);
     return 0;
@@ -342,14 +369,10 @@ static bool tell_line(struct apiserver_call *c)
     if (!end || !c->easy ||
         curl_easy_getinfo(c->easy, CURLINFO_RESPONSE_CODE, &status) != CURLE_OK || status != 200)
         return false;
-    auto_json json_t *object = json_loadb(from, (size_t)(end - from), 0, NULL);
-    c->taken = (size_t)(end + 1 - c->in.buf);
-    if (c->taken == c->in.len) {
-        text_clear(&c->in);
-        c->taken = 0;
-    }
-    if (object)
-        c->line(c->arg, object);
+    size_t len = (size_t)(end - from);
+    auto_free char *line = mem_dup(from, len + 1); /* the callback may drop the call */
+    c->taken += len + 1;
+    c->line(c->arg, line, len);
     return true;
 }
 

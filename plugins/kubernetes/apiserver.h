@@ -100,6 +100,7 @@ enum apiserver_news {
     APISERVER_IS,   /* it is new, or has changed, or was listed again */
     APISERVER_GONE, /* of one that went unseen, only metadata.name, .namespace and .uid are known */
     APISERVER_ALL,  /* all that there are have been told; object is NULL. After each new list */
+    APISERVER_LISTING, /* a new list begins; object is NULL. Only with a `match` */
 };
 typedef void apiserver_news_fn(void *arg, enum apiserver_news news, json_t *object);
 
@@ -110,6 +111,14 @@ typedef void apiserver_news_fn(void *arg, enum apiserver_news news, json_t *obje
  */
 struct apiserver_watch *apiserver_follow(struct apiserver *a, const char *path,
                                          apiserver_news_fn *news, void *arg);
+/*
+ * The same for objects whose JSON text contains `match` ("": all), where no selector can express
+ * that. Other objects take no memory. Objects that a new list omits may not be reported as gone:
+ * drop those that are not reported between APISERVER_LISTING and APISERVER_ALL.
+ */
+struct apiserver_watch *apiserver_follow_matching(struct apiserver *a, const char *path,
+                                                  const char *match, apiserver_news_fn *news,
+                                                  void *arg);
 /* NULL is fine. */
 void apiserver_unfollow(struct apiserver_watch *w);
 

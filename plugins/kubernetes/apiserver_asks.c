@@ -107,7 +107,7 @@ static void obey(struct far *f, const json_t *j)
     *x = (struct errand){ .far = f, .n = n, .next = f->errands };
     f->errands = x;
     if (follow[0])
-        x->watch = apiserver_follow(f->api, follow, heard, x);
+        x->watch = apiserver_follow_matching(f->api, follow, apiserver_text(j, "match"), heard, x);
     else
         x->call = apiserver_ask(f->api, apiserver_text(j, "method"), apiserver_text(j, "path"),
                                 json_is_null(body) ? NULL : body, told, x);

@@ -10,6 +10,7 @@
 
 #include "base/text.h"
 #include "kubernetes/apiserver.h"
+#include "kubernetes/list_split.h"
 
 /* Who we are there, and how the server proves that it is the right one. */
 struct apiserver_login {
@@ -40,7 +41,7 @@ struct apiserver {
 };
 
 /* One JSON object of an answer that goes on. */
-typedef void apiserver_line_fn(void *arg, json_t *object);
+typedef void apiserver_line_fn(void *arg, const char *json, size_t len);
 
 struct apiserver_call {
     struct apiserver *server;
@@ -56,6 +57,9 @@ struct apiserver_call {
     CURLcode result;
     char trouble[CURL_ERROR_SIZE];
     apiserver_line_fn *line; /* NULL: one answer */
+    bool splits;             /* the response is a list: `in` gets its items, `envelope` the rest */
+    struct list_split split;
+    struct text envelope;
     apiserver_change_fn *change;
     unsigned tries;
     apiserver_told_fn *told;
@@ -66,5 +70,9 @@ struct apiserver_call {
 struct apiserver_call *apiserver_stream(struct apiserver *a, const char *path,
                                         apiserver_line_fn *line, apiserver_told_fn *told,
                                         void *arg);
+
+/* The same for one page of a list: `item` gets each item, then `told` gets the list's metadata. */
+struct apiserver_call *apiserver_page(struct apiserver *a, const char *path,
+                                      apiserver_line_fn *item, apiserver_told_fn *told, void *arg);
 
 #endif

@@ -15,6 +15,7 @@
 
 #define IDLE_US (10 * CLOCK_SECOND)
 #define AGAIN_US CLOCK_SECOND
+#define RESUME_MAX_US CLOCK_MINUTE
 
 /* A question or a watch: both are the same to who carries them. */
 struct errand {
@@ -22,6 +23,7 @@ struct errand {
     struct errand *next;
     uint64_t n;
     char *follow;            /* NULL: a question */
+    char *match;             /* of a watch */
     apiserver_told_fn *told; /* of a question */
     apiserver_news_fn *news; /* of a watch */
     void *arg;
@@ -33,7 +35,8 @@ struct far {
     char *program, *kubeconfig, *url;
     struct watch wire;
     struct text in, out;
-    struct timer idle, lost;
+    struct timer idle, lost, resume;
+    int64_t backoff_us, resumed_us; /* of watches; boot time */
     struct errand *errands;
     uint64_t count;
 };
@@ -68,6 +71,13 @@ static void broke(struct far *f)
     for (struct errand *x = f->errands; x; x = x->next)
         x->lost = true;
     loop_after(f->server.loop, &f->lost, AGAIN_US);
+    if (f->resume.on)
+        return;
+    bool repeated = f->backoff_us && clock_now().boot_us - f->resumed_us < RESUME_MAX_US;
+    f->backoff_us = repeated ? f->backoff_us * 2 : AGAIN_US;
+    if (f->backoff_us > RESUME_MAX_US)
+        f->backoff_us = RESUME_MAX_US;
+    loop_after(f->server.loop, &f->resume, f->backoff_us);
 }
 
 static bool start(struct far *f)
@@ -134,6 +144,7 @@ static void forget(struct errand *x)
             break;
         }
     free(x->follow);
+    free(x->match);
     free(x);
     if (!f->errands)
         loop_after(f->server.loop, &f->idle, IDLE_US);
@@ -180,7 +191,7 @@ static void ready(void *arg, uint32_t events)
     text_clear(&f->in);
     text_add(&f->in, rest);
     for (char *line = whole, *next; (next = strchr(line, '\n')); line = next + 1) {
-        auto_json json_t *j = json_loadb(line, (size_t)(next - line), 0, NULL);
+        auto_json json_t *j = json_loadb(line, (size_t)(next - line), JSON_ALLOW_NUL, NULL);
         hear(f, j);
     }
 }
@@ -193,6 +204,7 @@ static void begin(struct errand *x, const char *method, const char *path, const 
     json_put_u64(j, "n", x->n);
     if (x->follow) {
         json_put_text(j, "follow", x->follow);
+        json_put_text(j, "match", x->match);
     } else {
         json_put_text(j, "method", method);
         json_put_text(j, "path", path);
@@ -201,21 +213,29 @@ static void begin(struct errand *x, const char *method, const char *path, const 
     say(far_of(x->server), j);
 }
 
+static void resume_watches(void *arg)
+{
+    struct far *f = arg;
+    f->resumed_us = clock_now().boot_us;
+    for (struct errand *x = f->errands; x; x = x->next)
+        if (x->lost && x->follow) {
+            x->lost = false;
+            begin(x, NULL, NULL, NULL);
+        }
+}
+
 /* One at a time, as who is told may give up others. */
 static void tell_lost(void *arg)
 {
     struct far *f = arg;
     struct errand *x = f->errands;
-    while (x && !x->lost)
+    while (x && (!x->lost || x->follow))
         x = x->next;
     if (!x)
         return;
     x->lost = false;
     loop_after(f->server.loop, &f->lost, 0);
-    if (x->follow)
-        begin(x, NULL, NULL, NULL);
-    else
-        answer(x, -EHOSTDOWN, NULL, APISERVER_FAR_PROGRAM " ended, and asks no more");
+    answer(x, -EHOSTDOWN, NULL, APISERVER_FAR_PROGRAM " ended, and asks no more");
 }
 
 static struct errand *add(struct apiserver *a, void *arg)
@@ -257,7 +277,15 @@ void apiserver_drop(struct apiserver_call *c)
 struct apiserver_watch *apiserver_follow(struct apiserver *a, const char *path,
                                          apiserver_news_fn *news, void *arg)
 {
+    return apiserver_follow_matching(a, path, "", news, arg);
+}
+
+struct apiserver_watch *apiserver_follow_matching(struct apiserver *a, const char *path,
+                                                  const char *match, apiserver_news_fn *news,
+                                                  void *arg)
+{
     struct errand *x = add(a, arg);
+    x->match = text_dup(match);
     x->follow = text_dup(path);
     x->news = news;
     begin(x, NULL, NULL, NULL);
@@ -310,6 +338,7 @@ int apiserver_open(struct loop *l, const struct apiserver_place *place, struct a
                        .in = TEXT_INIT,
                        .out = TEXT_INIT,
                        .idle = { .due = end_idle, .arg = f },
+                       .resume = { .due = resume_watches, .arg = f },
                        .lost = { .due = tell_lost, .arg = f } };
     (void)signal(SIGCHLD, SIG_IGN); /* nobody waits for it */
     *ret = &f->server;
@@ -326,6 +355,7 @@ void apiserver_close(struct apiserver *a)
         forget(f->errands);
     loop_stop(a->loop, &f->idle);
     loop_stop(a->loop, &f->lost);
+    loop_stop(a->loop, &f->resume);
     apiserver_login_done(&a->login);
     text_done(&f->in);
     text_done(&f->out);

@@ -22,7 +22,7 @@ struct known {
 struct apiserver_watch {
     struct apiserver *server;
     struct apiserver_watch *next;
-    char *path;
+    char *path, *match;
     apiserver_news_fn *news;
     void *arg;
     struct apiserver_call *call;
@@ -30,7 +30,7 @@ struct apiserver_watch {
     int64_t wait_us;
     char *version; /* from which to watch; NULL: list first */
     struct map known;
-    unsigned round;
+    unsigned round, announced;
     bool busy, over; /* who is told gives it up */
     bool trouble;    /* told already */
 };
@@ -125,11 +125,19 @@ static void is_well(struct apiserver_watch *w)
     w->wait_us = AGAIN_US;
 }
 
+static bool matches(const struct apiserver_watch *w, const char *json, size_t len)
+{
+    return memmem(json, len, w->match, strlen(w->match));
+}
+
 /* ---- the watch ---- */
 
-static void heard(void *arg, json_t *event)
+static void heard(void *arg, const char *json, size_t len)
 {
     struct apiserver_watch *w = arg;
+    auto_json json_t *event = json_loadb(json, len, JSON_ALLOW_NUL, NULL);
+    if (!event)
+        return;
     const char *type = apiserver_text(event, "type");
     json_t *object = json_object_get(event, "object");
     if (strcmp(type, "ERROR") == 0) { /* 410 above all: that version is too old */
@@ -140,6 +148,8 @@ static void heard(void *arg, json_t *event)
     }
     is_well(w);
     keep_version(w, object);
+    if (!matches(w, json, len))
+        return;
     w->busy = true;
     if (strcmp(type, "DELETED") == 0)
         is_gone(w, object);
@@ -166,19 +176,38 @@ static void watch_ended(void *arg, int code, json_t *answer, const char *why)
 
 static void begin_list(struct apiserver_watch *w, const char *from);
 
+/* Reports the start of a list once, before its first item or its end. */
+static void announce_list(struct apiserver_watch *w)
+{
+    if (w->match[0] && w->announced != w->round)
+        w->news(w->arg, APISERVER_LISTING, NULL);
+    w->announced = w->round;
+}
+
+static void listed_item(void *arg, const char *json, size_t len)
+{
+    struct apiserver_watch *w = arg;
+    auto_json json_t *item =
+        matches(w, json, len) ? json_loadb(json, len, JSON_ALLOW_NUL, NULL) : NULL;
+    w->busy = true;
+    announce_list(w);
+    if (item && !w->over)
+        is_there(w, item);
+    w->busy = false;
+    if (w->over)
+        apiserver_unfollow(w);
+}
+
 static void listed(void *arg, int code, json_t *answer, const char *why)
 {
     struct apiserver_watch *w = arg;
-    json_t *items = json_object_get(answer, "items"), *item;
-    size_t i;
     w->call = NULL;
     if (code < 0) { /* -ESTALE: it took too long from page to page */
         later(w, code == -ESTALE ? NULL : why);
         return;
     }
-    is_well(w);
     w->busy = true;
-    json_array_foreach(items, i, item) if (!w->over) is_there(w, item);
+    announce_list(w);
     const char *more = apiserver_text(answer, "metadata.continue");
     if (!more[0] && !w->over) {
         forget_old(w);
@@ -191,8 +220,14 @@ static void listed(void *arg, int code, json_t *answer, const char *why)
     } else if (more[0]) {
         begin_list(w, more);
     } else {
+        int64_t wait_us = w->wait_us;
+        is_well(w);
+        w->wait_us = wait_us; /* only a working watch ends the back-off: lists are expensive */
         keep_version(w, answer);
-        go_on(w);
+        if (w->version)
+            go_on(w);
+        else
+            later(w, "the API server's list has no resourceVersion");
     }
 }
 
@@ -208,7 +243,7 @@ static void begin_list(struct apiserver_watch *w, const char *from)
         text_fmt("limit=" PAGE "%s%s", escaped ? "&continue=" : "", escaped ? escaped : "");
     curl_free(escaped);
     auto_free char *path = with(w, query);
-    w->call = apiserver_ask(w->server, "GET", path, NULL, listed, w);
+    w->call = apiserver_page(w->server, path, listed_item, listed, w);
 }
 
 static void go_on(void *arg)
@@ -231,10 +266,18 @@ static void go_on(void *arg)
 struct apiserver_watch *apiserver_follow(struct apiserver *a, const char *path,
                                          apiserver_news_fn *news, void *arg)
 {
+    return apiserver_follow_matching(a, path, "", news, arg);
+}
+
+struct apiserver_watch *apiserver_follow_matching(struct apiserver *a, const char *path,
+                                                  const char *match, apiserver_news_fn *news,
+                                                  void *arg)
+{
     struct apiserver_watch *w = mem_new(sizeof *w);
     *w = (struct apiserver_watch){ .server = a,
                                    .next = a->watches,
                                    .path = text_dup(path),
+                                   .match = text_dup(match),
                                    .news = news,
                                    .arg = arg,
                                    .again = { .due = go_on, .arg = w },
@@ -264,6 +307,7 @@ void apiserver_unfollow(struct apiserver_watch *w)
         known_free(k);
     map_done(&w->known);
     free(w->path);
+    free(w->match);
     free(w->version);
     free(w);
 }

@@ -6,14 +6,13 @@
 #include "config/layout.h"
 #include "plan/layout.h"
 
-#define PREFIX "nvidia.com/mig-"
 #define IDLE_MAX 7u /* more slices than that does no card have */
 
 bool demand_profile(const char *resource, char ret[PROFILE_NAME_SIZE])
 {
-    if (!text_starts(resource, PREFIX))
+    if (!text_starts(resource, DEMAND_PREFIX))
         return false;
-    text_fit(ret, PROFILE_NAME_SIZE, resource + strlen(PREFIX));
+    text_fit(ret, PROFILE_NAME_SIZE, resource + strlen(DEMAND_PREFIX));
     char *unit = strstr(ret, "gb."); /* of what comes after the size, the first '.' was a '+' */
     if (unit)
         unit[2] = '+';

@@ -11,6 +11,7 @@
 #include "base/text.h"
 #include "model/inventory.h"
 
+#define DEMAND_PREFIX "nvidia.com/mig-"
 #define DEMAND_KINDS_MAX 8u
 
 /* All slices that a pod needs at the same time. */

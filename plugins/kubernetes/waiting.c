@@ -24,7 +24,7 @@
 struct pod {
     char *uid, *name; /* name: "ml/train" */
     struct demand demand;
-    json_t *needs;  /* of a node */
+    char *needs;    /* of a node; JSON text, which is far smaller than its tree */
     int64_t due_us; /* boot time */
     bool ours;      /* this node cuts for it */
     bool seen;      /* since the last whole list */
@@ -285,7 +285,8 @@ static void told_node(void *arg, int code, json_t *node, const char *why)
     const struct pod *pod = find(w, w->uid);
     (void)why; /* who may not read it decides without */
     w->leasing = NULL;
-    if (!pod || (code == 0 && !fits_node(pod->needs, node))) {
+    auto_json json_t *needs = pod ? json_loads(pod->needs, 0, NULL) : NULL;
+    if (!pod || (code == 0 && !fits_node(needs, node))) {
         end(w);
         return;
     }
@@ -354,7 +355,7 @@ static void remove_pod(struct waiting *w, struct pod *pod)
     promise_ends(w, pod);
     free(pod->uid);
     free(pod->name);
-    json_decref(pod->needs);
+    free(pod->needs);
     *pod = w->pods[--w->count];
 }
 
@@ -400,13 +401,16 @@ static void forget_unseen(struct waiting *w)
     for (size_t i = w->count; i > 0; i--)
         if (!w->pods[i - 1].seen)
             remove_pod(w, &w->pods[i - 1]);
-    for (size_t i = 0; i < w->count; i++)
-        w->pods[i].seen = false;
 }
 
 static void heard(void *arg, enum apiserver_news news, json_t *object)
 {
     struct waiting *w = arg;
+    if (news == APISERVER_LISTING) {
+        for (size_t i = 0; i < w->count; i++)
+            w->pods[i].seen = false;
+        return;
+    }
     if (news == APISERVER_ALL) {
         forget_unseen(w);
         return;
@@ -422,7 +426,8 @@ static void heard(void *arg, enum apiserver_news news, json_t *object)
     new.uid = text_dup(uid);
     new.name = text_fmt("%s/%s", apiserver_text(object, "metadata.namespace"),
                         apiserver_text(object, "metadata.name"));
-    new.needs = fits_keep(json_object_get(object, "spec"));
+    auto_json json_t *needs = fits_keep(json_object_get(object, "spec"));
+    new.needs = json_dumps(needs, JSON_COMPACT);
     new.seen = true;
     new.due_us = clock_now().boot_us + w->plugin->settings.cut_after_us;
     ARRAY_ROOM(w->pods, w->alloc, w->count + 1);
@@ -437,8 +442,9 @@ struct waiting *waiting_new(struct plugin *p)
     struct waiting *w = mem_new(sizeof *w);
     *w =
         (struct waiting){ .plugin = p, .timer = { .due = begin, .arg = w }, .put_off_us = SOON_US };
-    w->watch = apiserver_follow(
-        p->api, "/api/v1/pods?fieldSelector=spec.nodeName%3D,status.phase%3DPending", heard, w);
+    w->watch = apiserver_follow_matching(
+        p->api, "/api/v1/pods?fieldSelector=spec.nodeName%3D,status.phase%3DPending", DEMAND_PREFIX,
+        heard, w);
     return w;
 }
 

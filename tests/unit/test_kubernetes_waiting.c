@@ -27,10 +27,11 @@ static struct {
     json_t *body;
 } api;
 
-struct apiserver_watch *apiserver_follow(struct apiserver *a, const char *path,
-                                         apiserver_news_fn *news, void *arg)
+struct apiserver_watch *apiserver_follow_matching(struct apiserver *a, const char *path,
+                                                  const char *match, apiserver_news_fn *news,
+                                                  void *arg)
 {
-    (void)a, (void)path;
+    (void)a, (void)path, (void)match;
     api.news = news;
     api.listener = arg;
     return NULL;
