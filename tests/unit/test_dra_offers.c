@@ -345,6 +345,8 @@ static void test_a_card_is_one_object_with_counters_and_devices(void **state)
     assert_at(o, "[{\"effect\":\"NoSchedule\",\"key\":\"gpu.divvy/health\",\"value\":\"sick\"}]",
               "spec", "devices", "3", "taints");
     assert_at(o, "\"5952Mi\"", "spec", "devices", "3", "capacity", "memory", "value");
+    /* A selector fails on a missing key. */
+    assert_at(o, "\"0\"", "spec", "devices", "3", "capacity", "encoders", "value");
 }
 
 static void test_counters_can_stand_apart(void **state)

@@ -48,8 +48,7 @@ static void put_value(json_t *values, const char *name, const char *value)
 static void put_number(json_t *values, const char *name, uint64_t n)
 {
     auto_free char *value = text_fmt("%" PRIu64, n);
-    if (n)
-        put_value(values, name, value);
+    put_value(values, name, value);
 }
 
 static void put_attribute(json_t *attributes, const char *name, const char *text)
@@ -116,7 +115,8 @@ static json_t *device_of(const struct inventory_card *c, const struct offers *al
     json_put(d, "attributes", attributes_of(&c->card, o));
     json_put(d, "capacity", capacity_of(&c->card, o));
     for (uint32_t i = 0; i < all->counter_count; i++)
-        put_number(counters, all->counters[i].name, offer_takes(c, o, i));
+        if (offer_takes(c, o, i))
+            put_number(counters, all->counters[i].name, offer_takes(c, o, i));
     if (json_object_size(counters))
         json_put(d, "consumesCounters", consumption(counters));
     else
