@@ -8,7 +8,7 @@ kubelet_lib = static_library('kubelet_messages', kubelet_messages, c_args: '-w',
 kubernetes_inc = include_directories('..', '.')
 kubernetes_needs = [client_dep, config_dep, plan_dep, libdivvy_dep, jansson_dep, curl_dep, nghttp2_dep, protobuf_c_dep]
 kubernetes = static_library('kubernetes',
-  'list_split.c',
+  'list_split.c', 'requests.c', 'unlisted.c',
   'apiserver_json.c', 'apiserver_place.c',
   'ask.c', 'cards.c', 'demand.c', 'describe.c', 'devices.c', 'endpoint.c', 'feature_labels.c', 'fits.c', 'folders.c', 'grpc.c', 'grpc_socket.c', 'items.c', 'label.c', 'look.c', 'loop.c', 'messages.c',
   'node.c', 'numbers.c', 'others.c', 'plugin.c', 'pods.c', 'rounds.c', 'settings.c', 'settings_file.c', 'tell.c', 'waiting.c',

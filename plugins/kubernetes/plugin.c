@@ -83,6 +83,13 @@ static int find_server(struct plugin *p, struct err *e)
     return 0;
 }
 
+static void watch_pending_pods(struct plugin *p)
+{
+    waiting_free(take_ptr(p->waiting));
+    if (p->api && (p->settings.cut_after_us || p->settings.strategy == STRATEGY_SINGLE))
+        p->waiting = waiting_new(p);
+}
+
 int plugin_open(struct loop *l, struct settings *take, struct plugin **ret, struct err *e)
 {
     struct plugin *p = mem_new(sizeof *p);
@@ -104,8 +111,7 @@ int plugin_open(struct loop *l, struct settings *take, struct plugin **ret, stru
         p->describe = describe_new(p);
     if (p->settings.layouts && p->api)
         p->label = label_new(p);
-    if (p->settings.cut_after_us && p->api)
-        p->waiting = waiting_new(p);
+    watch_pending_pods(p);
     cards_begin(p);
     rounds_begin(p);
     *ret = p;
@@ -115,6 +121,8 @@ int plugin_open(struct loop *l, struct settings *take, struct plugin **ret, stru
 void plugin_set(struct plugin *p, struct settings *take)
 {
     char *kubelet = p->settings.kubelet, *root = p->settings.root;
+    bool changed =
+        take->strategy != p->settings.strategy || take->cut_after_us != p->settings.cut_after_us;
     free(take->kubelet);
     free(take->root);
     p->settings.kubelet = p->settings.root = NULL;
@@ -123,6 +131,8 @@ void plugin_set(struct plugin *p, struct settings *take)
     p->settings.kubelet = kubelet;
     p->settings.root = root;
     *take = (struct settings)SETTINGS_INIT;
+    if (changed)
+        watch_pending_pods(p);
     cards_show(p);
 }
 

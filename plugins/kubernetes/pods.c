@@ -22,6 +22,7 @@ void pods_done(struct pods *p)
         free(p->list[i].id);
         free(p->list[i].pod);
         free(p->list[i].container);
+        free(p->list[i].uid);
     }
     free(p->list);
     *p = (struct pods)PODS_INIT;
@@ -72,8 +73,9 @@ void pod_leases_done(struct pod_leases *l)
 
 void pod_lease_id(const struct pod_device *p, char ret[LEASE_ID_SIZE])
 {
-    size_t id = strlen(p->id), pod = strlen(p->pod), room = LEASE_ID_SIZE - 2;
-    const char *end = id + pod > room ? p->pod + (id + pod - room) : p->pod;
+    const char *name = p->uid ? p->uid : p->pod;
+    size_t id = strlen(p->id), pod = strlen(name), room = LEASE_ID_SIZE - 2;
+    const char *end = id + pod > room ? name + (id + pod - room) : name;
     auto_free char *whole = text_fmt("%s/%s", p->id, id < room ? end : "");
     text_fit(ret, LEASE_ID_SIZE, whole);
 }
@@ -183,7 +185,7 @@ struct pod_next pods_next(const struct pods *p, struct pod_leases *l, const stru
     while (*at < p->count) {
         const struct pod_device *holder = &p->list[(*at)++];
         const struct device *x = devices_find(d, holder->id);
-        if (!x || x->gone || lease_of(l, holder->id))
+        if (!x || x->gone || holder->unconfirmed || lease_of(l, holder->id))
             continue;
         next.step = POD_LEASE;
         next.holder = holder;
@@ -210,7 +212,7 @@ bool pods_may_start(const struct pods *p, const struct pod_leases *l, const stru
         r = err_set(ret_why, -EAGAIN, "the driver does not answer for %s", x->address);
     else if (x->user)
         r = err_set(ret_why, -EAGAIN, "process %" PRIu32 " still uses %s", x->user, x->address);
-    else if (holder && !(lease && lease->held)) /* that of an init container is not named */
+    else if (holder && !(lease && lease->held)) /* no holder: no checkpoint to read */
         r = err_set(ret_why, -EAGAIN, "divvyd has not given %s to this pod yet", x->address);
     else if (cdi && !strstr(cdi, x->share ? x->card : id))
         r = err_set(ret_why, -EAGAIN, "the CDI file does not describe %s yet", x->address);

@@ -19,8 +19,10 @@
 
 struct pod_device {
     char *resource, *id;
-    char *pod;       /* "namespace/name" */
-    char *container; /* its name there */
+    char *pod;        /* "namespace/name" */
+    char *container;  /* its name there */
+    char *uid;        /* only from unlisted.h; replaces `pod` in the lease id */
+    bool unconfirmed; /* the pod may have ended: it keeps a lease, but gets no new one */
 };
 
 struct pods {

@@ -236,6 +236,7 @@ static void told_pods(void *arg, enum grpc_status status, const char *text, cons
         return;
     }
     p->silence[0] = '\0';
+    unlisted_add(p->unlisted, &pods);
     pods_done(&p->pods);
     p->pods = pods;
     devices_again(&p->devices, &p->pods);
@@ -249,6 +250,7 @@ static void begin(void *arg)
     struct err e = ERR_INIT;
     p->running = true;
     p->asked_us = clock_now().boot_us;
+    unlisted_read(p->unlisted);
     const struct grpc_request r = { .socket = p->pod_socket,
                                     .path = "/v1.PodResourcesLister/List",
                                     .message = "",
@@ -273,6 +275,7 @@ void rounds_soon(struct plugin *p, int64_t span_us)
 
 void rounds_begin(struct plugin *p)
 {
+    p->unlisted = unlisted_new(p);
     p->round = (struct timer){ .due = begin, .arg = p };
     loop_after(p->loop, &p->round, 0);
 }
@@ -280,6 +283,7 @@ void rounds_begin(struct plugin *p)
 void rounds_end(struct plugin *p)
 {
     loop_stop(p->loop, &p->round);
+    unlisted_free(p->unlisted);
     grpc_question_drop(p->listing);
     ask_drop(p->asking);
 }

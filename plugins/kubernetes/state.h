@@ -11,6 +11,7 @@
 #include "kubernetes/look.h"
 #include "kubernetes/numbers.h"
 #include "kubernetes/plugin.h"
+#include "kubernetes/unlisted.h"
 #include "kubernetes/waiting.h"
 
 /* A container that waits in PreStartContainer. */
@@ -59,6 +60,7 @@ struct plugin {
     char remark[512]; /* told already */
 
     /* rounds.c */
+    struct unlisted *unlisted;
     struct timer round;
     struct grpc_question *listing;
     struct ask *asking;

@@ -9,16 +9,18 @@
 #include "base/log.h"
 #include "kubernetes/demand.h"
 #include "kubernetes/fits.h"
+#include "kubernetes/requests.h"
 #include "kubernetes/state.h"
 #include "model/card_json.h"
 #include "model/layout_order.h"
 
 #define ANSWER_US (20 * CLOCK_SECOND)
 #define AGAIN_US (30 * CLOCK_SECOND)
+#define EVENT_US (30 * CLOCK_MINUTE) /* events expire after an hour */
 #define SOON_US CLOCK_SECOND
 #define PROMISE_US CLOCK_MINUTE     /* a slice is kept so long for the pod that it was cut for */
 #define TAKEN_US (2 * CLOCK_SECOND) /* the pod has a node: by then divvyd knows who has the slice */
-#define COUNT_MAX 1000u             /* of a kind, for one container */
+#define COUNT_MAX 1000u             /* of a kind, for one pod */
 #define LEASE_SECONDS 300           /* a node that took a pod and went away is not waited for */
 
 struct pod {
@@ -286,7 +288,8 @@ static void told_node(void *arg, int code, json_t *node, const char *why)
     (void)why; /* who may not read it decides without */
     w->leasing = NULL;
     auto_json json_t *needs = pod ? json_loads(pod->needs, 0, NULL) : NULL;
-    if (!pod || (code == 0 && !fits_node(needs, node))) {
+    if (!pod || (code == 0 && !(fits_node(needs, node) &&
+                                requests_fit(json_object_get(needs, "requests"), node)))) {
         end(w);
         return;
     }
@@ -333,6 +336,79 @@ static void looked(void *arg, int code, const char *text)
     w->leasing = apiserver_ask(w->plugin->api, "GET", path, NULL, told_node, w);
 }
 
+/* ---- requests that this node never meets ---- */
+
+/* Explains the first profile that is not offered under the requested name; NULL: all are. */
+static char *explain_unoffered(const struct plugin *p, const struct demand *d)
+{
+    for (size_t i = 0; i < d->count; i++) {
+        struct device slice = { .slice = true, .healthy = true };
+        struct devices one = { .list = &slice, .count = 1 };
+        const struct pods none = PODS_INIT;
+        AUTO(text) struct text remark = TEXT_INIT;
+        char profile[PROFILE_NAME_SIZE];
+        text_fit(slice.kind, sizeof slice.kind, d->kinds[i].profile);
+        devices_name(&one, &none, &p->settings, &remark);
+        if (demand_profile(slice.resource, profile) && text_same(profile, slice.kind))
+            continue;
+        for (char *plus; (plus = strchr(slice.kind, '+'));)
+            *plus = '.';
+        if (p->settings.strategy == STRATEGY_MIXED)
+            return text_fmt("Node %s does not offer " DEMAND_PREFIX
+                            "%s: its configuration renames that resource. Request %s instead.",
+                            p->node, slice.kind, slice.resource);
+        bool single = p->settings.strategy == STRATEGY_SINGLE;
+        return text_fmt("Node %s does not offer " DEMAND_PREFIX
+                        "%s: with MIG strategy %s. Request %s instead, or ask an administrator to "
+                        "set MIG_STRATEGY=mixed.",
+                        p->node, slice.kind,
+                        single ? "single, slices are not named by profile"
+                               : "none, only whole GPUs are offered",
+                        single ? slice.resource : "nvidia.com/gpu");
+    }
+    return NULL;
+}
+
+static void event_sent(void *arg, int code, json_t *event, const char *why)
+{
+    struct waiting *w = arg;
+    bool failed = code < 0 && code != -EEXIST;
+    (void)event;
+    w->leasing = NULL;
+    if (failed)
+        log_line(LOG_WARN, "cannot create an event: %s", why);
+    w->not_before_us = clock_now().boot_us + SOON_US;
+    look_again(w, failed && code != -EACCES ? AGAIN_US : EVENT_US);
+}
+
+static void send_event(struct waiting *w, const struct pod *pod, const char *message)
+{
+    char now[40];
+    struct tm tm;
+    time_t seconds = time(NULL);
+    (void)gmtime_r(&seconds, &tm);
+    (void)strftime(now, sizeof now, "%Y-%m-%dT%H:%M:%SZ", &tm); /* it fits */
+    size_t slash = strcspn(pod->name, "/");
+    auto_free char *space = text_fmt("%.*s", (int)slash, pod->name);
+    auto_free char *name = text_fmt("divvy-not-offered.%s", pod->uid);
+    auto_free char *path = text_fmt("/api/v1/namespaces/%s/events", space);
+    auto_json json_t *event = json_pack("{s:s,s:s,s:{s:s}}", "apiVersion", "v1", "kind", "Event",
+                                        "metadata", "name", name);
+    json_put(event, "involvedObject",
+             json_pack("{s:s,s:s,s:s,s:s,s:s}", "apiVersion", "v1", "kind", "Pod", "namespace",
+                       space, "name", pod->name + slash + 1, "uid", pod->uid));
+    json_put(event, "source",
+             json_pack("{s:s,s:s}", "component", "divvy-device-plugin", "host", w->plugin->node));
+    json_put_text(event, "type", "Warning");
+    json_put_text(event, "reason", "MIGResourceNotOffered");
+    json_put_text(event, "message", message);
+    json_put_text(event, "firstTimestamp", now);
+    json_put_text(event, "lastTimestamp", now);
+    json_put_i64(event, "count", 1);
+    log_line(LOG_NOTE, "no slice is created for pod %s: %s", pod->name, message);
+    w->leasing = apiserver_ask(w->plugin->api, "POST", path, event, event_sent, w);
+}
+
 static void begin(void *arg)
 {
     struct waiting *w = arg;
@@ -342,9 +418,19 @@ static void begin(void *arg)
             first = &w->pods[i];
     if (!first || w->uid)
         return;
+    if (first->due_us > clock_now().boot_us) { /* the timer was set for a pod that is gone */
+        plan_next(w);
+        return;
+    }
     w->uid = text_dup(first->uid);
-    w->asking = ask_divvyd(w->plugin->loop, w->plugin->settings.root, "GET", "/v1/inventory", NULL,
-                           ANSWER_US, looked, w);
+    auto_free char *message = explain_unoffered(w->plugin, &first->demand);
+    if (message)
+        send_event(w, first, message);
+    else if (!w->plugin->settings.cut_after_us)
+        look_again(w, EVENT_US);
+    else
+        w->asking = ask_divvyd(w->plugin->loop, w->plugin->settings.root, "GET", "/v1/inventory",
+                               NULL, ANSWER_US, looked, w);
 }
 
 /* ---- who waits ---- */
@@ -359,41 +445,32 @@ static void remove_pod(struct waiting *w, struct pod *pod)
     *pod = w->pods[--w->count];
 }
 
-/* The scheduler has looked for a node, and found none. */
-static bool was_refused(const json_t *pod)
+static struct demand demand_of(json_t *requests)
 {
-    json_t *one;
-    size_t i;
-    json_array_foreach(apiserver_value(pod, "status.conditions"), i, one)
-    {
-        if (strcmp(apiserver_text(one, "type"), "PodScheduled") == 0 &&
-            strcmp(apiserver_text(one, "status"), "False") == 0)
-            return true;
-    }
-    return false;
-}
-
-static void add_containers(const json_t *containers, bool beside, struct demand *ret)
-{
+    struct demand d = { .count = 0 };
     const char *resource;
-    json_t *one, *number;
-    size_t i;
-    json_array_foreach(containers, i, one)
+    json_t *amount;
+    json_object_foreach(requests, resource, amount)
     {
-        json_object_foreach(apiserver_value(one, "resources.limits"), resource, number)
-        {
-            const char *count = json_string_value(number);
-            unsigned long n = count ? strtoul(count, NULL, 10) : 0;
-            demand_add(ret, resource, n < COUNT_MAX ? (uint32_t)n : COUNT_MAX, beside);
-        }
+        double n = json_number_value(amount);
+        if (n >= 1)
+            demand_add(&d, resource, n < COUNT_MAX ? (uint32_t)n : COUNT_MAX, true);
     }
+    return d;
 }
 
-static bool wants_slices(const json_t *pod, struct demand *ret)
+static struct pod *add_pod(struct waiting *w, const json_t *object, const struct demand *demand)
 {
-    add_containers(apiserver_value(pod, "spec.containers"), true, ret);
-    add_containers(apiserver_value(pod, "spec.initContainers"), false, ret);
-    return ret->count;
+    auto_free char *unoffered = explain_unoffered(w->plugin, demand);
+    ARRAY_ROOM(w->pods, w->alloc, w->count + 1);
+    struct pod *pod = &w->pods[w->count++];
+    *pod =
+        (struct pod){ .uid = text_dup(apiserver_text(object, "metadata.uid")), .demand = *demand };
+    pod->name = text_fmt("%s/%s", apiserver_text(object, "metadata.namespace"),
+                         apiserver_text(object, "metadata.name"));
+    pod->due_us = clock_now().boot_us + (unoffered ? 0 : w->plugin->settings.cut_after_us);
+    plan_next(w);
+    return pod;
 }
 
 static void forget_unseen(struct waiting *w)
@@ -416,23 +493,21 @@ static void heard(void *arg, enum apiserver_news news, json_t *object)
         return;
     }
     const char *uid = apiserver_text(object, "metadata.uid");
-    struct pod *known = find(w, uid), new = { .uid = NULL };
-    if (known)
-        known->seen = true;
-    if (known && news == APISERVER_GONE)
-        remove_pod(w, known);
-    if (known || news != APISERVER_IS || !was_refused(object) || !wants_slices(object, &new.demand))
+    struct pod *pod = find(w, uid);
+    const json_t *spec = json_object_get(object, "spec");
+    auto_json json_t *requests = requests_of(spec), *needs = fits_keep(spec);
+    const struct demand demand = demand_of(requests);
+    if (news == APISERVER_GONE || !demand.count || !requests_are_unmet(object)) {
+        if (pod)
+            remove_pod(w, pod);
         return;
-    new.uid = text_dup(uid);
-    new.name = text_fmt("%s/%s", apiserver_text(object, "metadata.namespace"),
-                        apiserver_text(object, "metadata.name"));
-    auto_json json_t *needs = fits_keep(json_object_get(object, "spec"));
-    new.needs = json_dumps(needs, JSON_COMPACT);
-    new.seen = true;
-    new.due_us = clock_now().boot_us + w->plugin->settings.cut_after_us;
-    ARRAY_ROOM(w->pods, w->alloc, w->count + 1);
-    w->pods[w->count++] = new;
-    plan_next(w);
+    }
+    if (!pod)
+        pod = add_pod(w, object, &demand);
+    pod->seen = true;
+    json_put(needs, "requests", take_ptr(requests));
+    free(pod->needs); /* tolerations can be added to a pending pod */
+    pod->needs = json_dumps(needs, JSON_COMPACT);
 }
 
 /* ---- its life ---- */

@@ -6,6 +6,9 @@
  * the pod's uid says which node it is, so that only one cuts. The scheduler then finds the slice as it
  * finds any other. Of several slices that a pod needs, and for several pods, one is cut after the
  * other; what was cut for one of them is left to it.
+ *
+ * No slice is created that the node would not offer under the requested name, as with strategy
+ * single. The pod gets an event that says so; its name is fixed, so all nodes together create one.
  */
 #ifndef DIVVY_KUBERNETES_WAITING_H
 #define DIVVY_KUBERNETES_WAITING_H

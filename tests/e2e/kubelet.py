@@ -12,12 +12,14 @@ gave out. Pods are names; what a container would get is what the plugin answered
     kubelet.delete("ml/train")
 """
 import contextlib
+import json
 import pathlib
 import threading
 from concurrent import futures
 
 import grpc
 
+CHECKPOINT = "kubelet_internal_checkpoint"
 Fields = dict[int, list]  # number: values
 
 
@@ -101,6 +103,7 @@ class Kubelet:
         self.folder = folder
         self.plugins: dict[str, Plugin] = {}
         self.pods: dict[str, tuple[str, list[str]]] = {}  # name: resource, devices
+        self.init_only: set[str] = set()  # pods whose devices List omits, as those of init containers
         self.refusal = ""  # why it takes no plugin
         self.silence = ""  # why it does not tell of its pods
         for name in ("device-plugins", "pod-resources"):
@@ -132,7 +135,8 @@ class Kubelet:
 
     def wipe(self) -> None:
         for path in (self.folder / "device-plugins").iterdir():
-            path.unlink()
+            if path.name != CHECKPOINT:
+                path.unlink()
 
     def restart(self) -> None:
         self.end()
@@ -158,7 +162,7 @@ class Kubelet:
         def one(name: str, resource: str, devices: list[str]) -> bytes:
             space, pod = name.split("/")
             held = pack((1, resource), *((2, device) for device in devices))
-            return pack((1, pod), (2, space), (3, pack((1, "main"), (2, held))))
+            return pack((1, pod), (2, space), (3, pack((1, "main"), (2, b"" if name in self.init_only else held))))
         return pack(*((1, one(name, *pod)) for name, pod in list(self.pods.items())))
 
     # ---- what the node does
@@ -180,7 +184,17 @@ class Kubelet:
         request = pack((1, pack(*((1, device) for device in chosen))))
         answer = unpack(unpack(plugin.call("Allocate", request, timeout))[1][0])
         self.pods[name] = resource, chosen
+        self.write_checkpoint()
         return answer
+
+    def write_checkpoint(self) -> None:
+        """Only an allocation writes it, so pods that have ended stay in it."""
+        entries = [{"PodUID": f"uid-{name.split('/')[1]}", "ContainerName": "init" if name in self.init_only else "main",
+                    "ResourceName": resource, "DeviceIDs": {"-1": devices}}
+                   for name, (resource, devices) in list(self.pods.items())]
+        new = self.folder / f"checkpoint-{threading.get_ident()}"
+        new.write_text(json.dumps({"Data": {"PodDeviceEntries": entries}, "Checksum": 1}))
+        new.replace(self.folder / "device-plugins" / CHECKPOINT)
 
     def start(self, name: str, timeout: float = 30) -> None:
         resource, devices = self.pods[name]

@@ -10,6 +10,8 @@
 
 #include "base/cleanup.h"
 #include "boards.h"
+#include "kubernetes/list_split.h"
+#include "kubernetes/requests.h"
 #include "kubernetes/state.h"
 #include "kubernetes/waiting.h"
 #include "model/card_json.h"
@@ -143,7 +145,9 @@ static void test_a_slice_that_was_cut_for_one_pod_serves_no_other(void **state)
 {
     (void)state;
     char node[] = "n1";
-    struct plugin p = { .loop = &loop, .node = node };
+    struct plugin p = { .loop = &loop,
+                        .node = node,
+                        .settings = { .strategy = STRATEGY_MIXED, .cut_after_us = 1 } };
     AUTO(inventory) struct inventory inv = { 0 };
     struct inventory_card *c = inventory_add(&inv, board_a100_80());
     c->pool = POOL_KUBERNETES;
@@ -174,10 +178,90 @@ static void test_a_slice_that_was_cut_for_one_pod_serves_no_other(void **state)
     loop_close(&loop);
 }
 
+/* JSON with ' for ". */
+static json_t *parse(const char *text)
+{
+    auto_free char *copy = text_dup(text);
+    for (char *c; (c = strchr(copy, '\''));)
+        *c = '"';
+    json_t *j = json_loads(copy, 0, NULL);
+    assert_non_null(j);
+    return j;
+}
+
+#define PLAIN(n) "{'resources':{'limits':{'r':'" n "'}}}"
+#define SIDECAR(n) "{'restartPolicy':'Always','resources':{'limits':{'r':'" n "'}}}"
+
+static void test_requests_add_up_as_in_the_scheduler(void **state)
+{
+    static const struct {
+        const char *init, *containers, *more;
+        int total;
+    } cases[] = {
+        { "", PLAIN("1") "," PLAIN("2"), "", 3 },
+        { PLAIN("2") "," PLAIN("3"), PLAIN("1"), "", 3 },
+        { SIDECAR("1"), PLAIN("1"), "", 2 },
+        { SIDECAR("1") "," PLAIN("3"), PLAIN("1"), "", 4 },
+        { PLAIN("3") "," SIDECAR("1"), PLAIN("1"), "", 3 },
+        { "", PLAIN("1k") "," PLAIN("1Mi"), "", 1049576 },
+        { "", PLAIN("2500m"), ",'overhead':{'r':'500m'}", 3 },
+        { "", PLAIN("1"), ",'resources':{'requests':{'r':'5'}}", 5 },
+        { "", "{'resources':{'limits':{'r':'9'},'requests':{'r':'2'}}}", "", 2 },
+    };
+    auto_json json_t *node = parse("{'status':{'allocatable':{'r':'3'}}}");
+    (void)state;
+    for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
+        auto_free char *text = text_fmt("{'initContainers':[%s],'containers':[%s]%s}",
+                                        cases[i].init, cases[i].containers, cases[i].more);
+        auto_json json_t *spec = parse(text), *requests = requests_of(spec);
+        double total = json_number_value(json_object_get(requests, "r"));
+        assert_int_equal((int)total, cases[i].total);
+        assert_int_equal(requests_fit(requests, node), cases[i].total <= 3);
+    }
+}
+
+static void test_only_unschedulable_pods_count(void **state)
+{
+    static const char *const cases[][3] = {
+        { "", "", "Unschedulable" },
+        { "", "", "SchedulingGated" },
+        { "", "", "SchedulerError" },
+        { "'spec':{'schedulingGates':[{}]},", "", "" },
+        { "'metadata':{'deletionTimestamp':'2026-01-01T00:00:00Z'},", "", "Unschedulable" },
+        { "", "'nominatedNodeName':'n2',", "Unschedulable" },
+    };
+    (void)state;
+    for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
+        auto_free char *text = text_fmt("{%s'status':{%s'conditions':[{'type':'PodScheduled','"
+                                        "status':'False','reason':'%s'}]}}",
+                                        cases[i][0], cases[i][1], cases[i][2]);
+        auto_json json_t *object = parse(text);
+        assert_int_equal(requests_are_unmet(object), i == 0);
+    }
+}
+
+static void test_a_list_is_split_at_any_chunk_boundary(void **state)
+{
+    static const char list[] =
+        "{\"items\":[{\"a\":\n[{}]},{\"b\":\"\\\"}\\\\\"}],\"m\":{\"c\":[{}]}}";
+    (void)state;
+    for (size_t at = 0; at < sizeof list; at++) {
+        struct list_split s = { .depth = 0 };
+        AUTO(text) struct text lines = TEXT_INIT, envelope = TEXT_INIT;
+        list_split_feed(&s, list, at, &lines, &envelope);
+        list_split_feed(&s, list + at, sizeof list - 1 - at, &lines, &envelope);
+        assert_string_equal(lines.buf, "{\"a\":[{}]}\n{\"b\":\"\\\"}\\\\\"}\n");
+        assert_string_equal(envelope.buf, "{\"items\":[0,0],\"m\":{\"c\":[{}]}}");
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_a_slice_that_was_cut_for_one_pod_serves_no_other),
+        cmocka_unit_test(test_requests_add_up_as_in_the_scheduler),
+        cmocka_unit_test(test_only_unschedulable_pods_count),
+        cmocka_unit_test(test_a_list_is_split_at_any_chunk_boundary),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
