@@ -34,7 +34,7 @@ BUILD = pathlib.Path(os.environ.get("DIVVY_BUILD") or SOURCE / "build/check-gcc"
 PROGRAMS = BUILD / "src"
 ENDED = ("completed", "failed", "cancelled", "timeout", "oom", "preempted", "lost")
 CRASHES = [-getattr(signal, f"SIG{name}") for name in ("ILL", "TRAP", "ABRT", "BUS", "FPE", "SEGV")]
-PATIENCE = 30.0  # seconds until a condition that never comes true fails a test
+PATIENCE = float(os.environ.get("DIVVY_TEST_PATIENCE", 30))  # seconds until a condition that never comes true fails a test
 
 
 class Failed(AssertionError):

@@ -41,7 +41,9 @@ SlurmdParameters=config_overrides
 SchedulerParameters=sched_min_interval=0,batch_sched_delay=0,sched_interval=1
 """
 PARTITION = "PartitionName=main Default=YES MaxTime=INFINITE State=UP DefMemPerCPU=100 Nodes="
-CGROUP_V1 = "CgroupPlugin=cgroup/v1\nCgroupMountpoint=/sys/fs/cgroup\nConstrainDevices=yes\n"
+CGROUP_CONF = "ConstrainDevices=yes\n" + (
+    "CgroupPlugin=cgroup/v1\nCgroupMountpoint=/sys/fs/cgroup\n" if pathlib.Path("/sys/fs/cgroup/devices").exists()
+    else "CgroupPlugin=cgroup/v2\nIgnoreSystemd=yes\n")
 
 
 def missing() -> "list[str]":
@@ -187,8 +189,7 @@ class Place:
             plugs.write_text(plugs.read_text().replace(own, "/run/slurm/slice.so"))
             if not self.jobs_wait:
                 plugs.write_text(plugs.read_text().replace(" busy=wait", ""))
-        if pathlib.Path("/sys/fs/cgroup/devices").exists():
-            (target / "cgroup.conf").write_text(CGROUP_V1)
+        (target / "cgroup.conf").write_text(CGROUP_CONF)
 
     def follow(self) -> None:
         """`divvy slurm sync`, as its service runs it."""
@@ -207,7 +208,8 @@ class Place:
 
     def clean(self) -> None:
         """What killed steps leave behind; cgroups are the machine's."""
-        for folder in pathlib.Path("/sys/fs/cgroup").glob(f"*/slurm_{self.name}"):
+        top = pathlib.Path("/sys/fs/cgroup")
+        for folder in (*top.glob(f"*/slurm_{self.name}"), *top.glob(f"system.slice/{self.name}_slurmstepd.scope")):
             groups = [group for group in sorted(folder.rglob("*/"), reverse=True) if group.is_dir()]
             for group in (*groups, folder):
                 harness.until(lambda: removed(group), f"{group} is empty")

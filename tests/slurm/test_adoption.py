@@ -3,7 +3,6 @@ import concurrent.futures
 import itertools
 import json
 import os
-import pathlib
 import random
 import re
 import shutil
@@ -13,7 +12,7 @@ import pytest
 
 import harness
 from harness import until
-from node import BASICS, CGROUP_V1, HERE, PARTITION, Node, build_plugin, require_slurm
+from node import BASICS, CGROUP_CONF, HERE, PARTITION, Node, build_plugin, require_slurm
 from probe import PROBE, capabilities, finished, gpus, seen
 
 JOBS = int(os.environ.get("DIVVY_SLURM_JOBS", 20))
@@ -32,7 +31,7 @@ NodeName=node[1-2] CPUs=32 RealMemory=10000 Port=6831-6832 Gres=gpu:a100:8,scrat
 {PARTITION}node1
 """,
     "gres.conf": "Name=gpu Type=a100 File=/dev/nvidia[0-7]\nName=scratch Count=100 Flags=CountOnly\n",
-    "cgroup.conf": CGROUP_V1 if pathlib.Path("/sys/fs/cgroup/devices").exists() else "ConstrainDevices=yes\n",
+    "cgroup.conf": CGROUP_CONF,
     "job_submit.lua": """function slurm_job_submit(job)
   return job.name == "forbidden" and slurm.ERROR or slurm.SUCCESS
 end
