@@ -17,6 +17,7 @@
 #define DONE "gpu.divvy/mig.config" /* an annotation */
 
 #define ANSWER_US (20 * CLOCK_SECOND)
+#define FILE_POLL_US (2 * CLOCK_SECOND)
 
 struct label {
     struct plugin *plugin;
@@ -27,6 +28,8 @@ struct label {
     char *wish;        /* what the node says; "": nothing */
     char *state;       /* as the node has it, or is to have it */
     char *done;        /* the wish that `state` is about */
+    char *tried;       /* the layout file at the last attempt; NULL: unreadable */
+    bool retry;        /* apply the label although `done` names it */
     bool written;      /* the node has both */
     bool ordered;      /* divvyd has the order */
     char trouble[256]; /* told already */
@@ -167,10 +170,12 @@ static void may_order(void *arg, int code, const char *text)
         wait_for_other(l, j);
         return;
     }
+    free(take_ptr(l->tried));
     if (file_read(AT_FDCWD, path, LAYOUT_TEXT_MAX, &file, NULL, &e) < 0) {
         fail(l, e.text);
         return;
     }
+    l->tried = text_dup(file);
     struct layout_order o = { .text = file,
                               .file = (char *)(uintptr_t)path,
                               .label = l->wish,
@@ -211,17 +216,28 @@ static bool is_over(const struct label *l)
     return strcmp(l->state, "success") == 0 || strcmp(l->state, "failed") == 0;
 }
 
+/* Compares the content, because a ConfigMap is updated by replacing a link to its directory. */
+static bool file_changed(const struct label *l)
+{
+    auto_free char *file = NULL;
+    return file_read(AT_FDCWD, l->plugin->settings.layouts, LAYOUT_TEXT_MAX, &file, NULL, NULL) >=
+               0 &&
+           !text_same(file, l->tried);
+}
+
 static void step(void *arg)
 {
     struct label *l = arg;
     if (l->asking || l->writing || !l->wish)
         return; /* whoever answers comes back here */
-    bool other = l->wish[0] && strcmp(l->wish, l->done) != 0;
+    bool failed = l->wish[0] && strcmp(l->state, "failed") == 0;
+    bool other =
+        l->wish[0] && (l->retry || strcmp(l->wish, l->done) != 0 || (failed && file_changed(l)));
     if (other && l->ordered) {
         ask(l, "POST", "/v1/layout/stop", NULL, stopped);
     } else if (other) {
         set(&l->done, l->wish);
-        l->written = false;
+        l->written = l->retry = false;
         say(l, "pending");
     } else if (!l->written) {
         write_state(l);
@@ -229,6 +245,8 @@ static void step(void *arg)
         ask(l, "GET", "/v1/layout", NULL, looked);
     } else if (l->wish[0] && !is_over(l)) {
         ask(l, "GET", "/v1/layout", NULL, may_order);
+    } else if (failed) {
+        soon(l, FILE_POLL_US);
     }
 }
 
@@ -246,9 +264,11 @@ static void heard(void *arg, enum apiserver_news news, json_t *node)
         set(&l->done, done ? done : "");
         set(&l->state, state ? state : "");
         l->written = true;
+        l->retry = text_same(state, "failed");
     }
+    l->retry = l->retry || !wish || !wish[0];
     set(&l->wish, wish ? wish : "");
-    if (!l->timer.on)
+    if (!l->timer.on || (l->written && is_over(l)))
         soon(l, 0);
 }
 
@@ -272,5 +292,6 @@ void label_free(struct label *l)
     free(l->wish);
     free(l->state);
     free(l->done);
+    free(l->tried);
     free(l);
 }

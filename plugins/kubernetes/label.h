@@ -6,7 +6,8 @@
  * kubernetes alone, and waits for pods whose slices have to go; the others run on.
  *
  * An annotation keeps which label was carried out last: a plugin that starts again changes
- * nothing, whatever an administrator did since.
+ * nothing, whatever an administrator did since. A label that is removed and set again is applied
+ * again. A failed layout is also retried at startup and when the file changes.
  */
 #ifndef DIVVY_KUBERNETES_LABEL_H
 #define DIVVY_KUBERNETES_LABEL_H
