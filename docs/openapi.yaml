@@ -977,6 +977,10 @@ components:
             properties:
               address: {type: string}
               wall_us: {type: integer}
+        pool_warnings:
+          type: object
+          additionalProperties: {type: string}
+          description: the `warning` of each current offer, by its `kind`
         kept:
           type: array
           description: cards of mode slices that keep a layout
@@ -1050,6 +1054,7 @@ components:
       properties:
         kind: {type: string, example: kubernetes}
         parts: {type: array, maxItems: 1024, items: {type: string}, description: "UUIDs of slices and cards; for a card that is offered in shares also its UUID with `::` after it"}
+        warning: {type: string, maxLength: 511, description: shown before a layout change removes an offered part}
         for_ms: {type: integer, minimum: 1, maximum: 600000, default: 60000}
     LeaseOrder:
       type: object

@@ -53,6 +53,7 @@ static void stuck(struct plugin *p, int code, const char *why)
     struct numbers *n = &p->numbers;
     if (once_new(n->trouble, sizeof n->trouble, why))
         log_line(LOG_WARN, "the numbers of the node are not changed: %s", why);
+    tell_divvyd(p);
     bool later = code == -EHOSTDOWN || code == -EBUSY || code == -EAGAIN;
     if (later && clock_now().boot_us - n->since_us < PATIENCE_US) {
         loop_after(p->loop, &n->timer, CLOCK_SECOND);

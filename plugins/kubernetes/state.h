@@ -29,6 +29,7 @@ struct start {
 struct telling {
     struct ask *asking;
     char *offer;
+    bool no_warnings; /* an older divvyd rejects that field */
     int64_t since_us;
     char trouble[256]; /* told already */
 };

@@ -10,6 +10,7 @@
 #include "kubernetes/shares.h"
 #include "kubernetes/once.h"
 #include "kubernetes/state.h"
+#include "model/fields.h"
 
 #define COUNTS_MS "30000" /* without another word from here */
 #define AGAIN_US (10 * CLOCK_SECOND)
@@ -21,6 +22,21 @@ static bool is_offered(const struct plugin *p, const struct device *x)
     return x->resource[0] && !x->gone &&
            (x->healthy || x->given_us || (p->numbers.busy && x->leaves) ||
             pods_find(&p->pods, x->id));
+}
+
+static void add_warning(struct text *t, const struct plugin *p)
+{
+    const char *why = p->api ? p->numbers.trouble : "no access to the API server";
+    if (!why[0] || p->telling.no_warnings)
+        return;
+    auto_json json_t *warning =
+        json_sprintf("divvy-device-plugin cannot inform the Kubernetes scheduler (%s). Pods that "
+                     "are scheduled during the change can fail with UnexpectedAdmissionError. "
+                     "Check the plugin's --kubeconfig and --node, or cordon the node first",
+                     why);
+    auto_free char *json = json_dumps(warning, JSON_ENCODE_ANY);
+    if (json)
+        text_addf(t, ",\"warning\":%s", json);
 }
 
 static char *offer(const struct plugin *p)
@@ -37,7 +53,9 @@ static char *offer(const struct plugin *p)
         if (p->devices.list[i].share)
             text_addf(&t, ",\"%s" SHARES_NUMBER "\"", id);
     }
-    text_add(&t, "]}");
+    text_add(&t, "]");
+    add_warning(&t, p);
+    text_add(&t, "}");
     return text_take(&t);
 }
 
@@ -49,6 +67,11 @@ static void told(void *arg, int code, const char *text)
     if (code == 0) {
         t->trouble[0] = '\0';
         tell_divvyd(p); /* it may be another one by now */
+        return;
+    }
+    if (code == -EREMOTEIO && !t->no_warnings && strstr(text, "warning")) {
+        t->no_warnings = true;
+        tell_divvyd(p);
         return;
     }
     if (once_new(t->trouble, sizeof t->trouble, text))

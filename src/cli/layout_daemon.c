@@ -122,6 +122,25 @@ static int finish(struct layout_work *w, const struct session *s, json_t *change
     return printed == STATUS_OK || printed >= LAYOUT_STATUS_DIFFERS ? status : printed;
 }
 
+/* Prints the warning of each pool that loses a device, once. */
+static void warn_of_pools(const struct layout_work *w, struct client *c)
+{
+    auto_json json_t *j = NULL;
+    if (client_get(c, "/v1/layout", &j, NULL) < 0)
+        return; /* the order that follows reports the error */
+    json_t *warnings = json_object_get(j, "pool_warnings");
+    for (size_t i = 0; i < w->inv.card_count; i++) {
+        const struct layout_change *ch = &w->changes[i];
+        const char *pool = card_pool_word(w->inv.cards[i].pool);
+        const char *warning = json_string_value(json_object_get(warnings, pool));
+        if (!warning || !w->wishes[i] ||
+            !(ch->destroyed || ch->moved || ch->turn >= 0 || ch->verdict == LAYOUT_BUSY))
+            continue;
+        verb_note("warning: %s", warning);
+        (void)json_object_del(warnings, pool); /* it is there */
+    }
+}
+
 int layout_through_daemon(struct layout_work *w, struct session *s, const struct layout_call *call,
                           struct client *c)
 {
@@ -141,6 +160,7 @@ int layout_through_daemon(struct layout_work *w, struct session *s, const struct
         verb_note("nothing was changed");
         return status;
     }
+    warn_of_pools(w, c);
     status = layout_agree(w, call);
     if (status != STATUS_OK)
         return status;

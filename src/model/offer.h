@@ -14,9 +14,10 @@
 
 struct offer {
     char kind[LEASE_KIND_SIZE]; /* whose list it is: "kubernetes" */
-    char **parts;   /* UUIDs of cards and slices; NULL-terminated. GPU-…:: too, where a
+    char **parts;      /* UUIDs of cards and slices; NULL-terminated. GPU-…:: too, where a
                                    card is offered in shares */
-    int64_t for_us; /* unless it is told again */
+    int64_t for_us;    /* unless it is told again */
+    char warning[512]; /* why removing a part is unsafe at present; "": it is safe. Not stored */
 };
 
 #define OFFER_INIT                                                                                 \

@@ -10,6 +10,7 @@
 
 #include "base/log.h"
 #include "daemon/events/events.h"
+#include "daemon/offers/offers.h"
 #include "daemon/people/lookup.h"
 #include "daemon/people/people.h"
 #include "model/address.h"
@@ -613,6 +614,7 @@ json_t *layouts_op_show(void *ctx)
     json_put_u64(j, "changed", l->changed);
     add_step(j, l);
     json_put(j, "cards", l->cards ? json_incref(l->cards) : json_array());
+    json_put(j, "pool_warnings", offers_warnings_json(d));
     json_put(j, "kept", keeps_json(d));
     json_put(j, "reboots", reboots_json(d));
     json_put(j, "found", cards_found_json(d));

@@ -100,6 +100,17 @@ const char *offers_shares_by(const struct daemon *d, const char *uuid)
     return offers_by(d, shares);
 }
 
+json_t *offers_warnings_json(const struct daemon *d)
+{
+    json_t *all = json_object();
+    for (size_t i = 0; d->offers && i < d->offers->count; i++) {
+        const struct offer *o = &d->offers->list[i].offer;
+        if (o->warning[0] && o->parts[0])
+            json_put_text(all, o->kind, o->warning);
+    }
+    return all;
+}
+
 /* A card that has gone to another pool is still offered for a moment: nobody else gets it meanwhile. */
 static void keep_from_others(struct inventory_card *c, const char *by)
 {
@@ -175,6 +186,7 @@ static int change(struct daemon *d, const struct api_caller *who, struct offer *
                        "only operators and the users under lease_users: in divvy.yaml may offer "
                        "parts");
     if (old && same_parts(&old->offer, take)) {
+        memcpy(old->offer.warning, take->warning, sizeof take->warning);
         old->until_boot_us = clock_now().boot_us + take->for_us;
         return 0;
     }
