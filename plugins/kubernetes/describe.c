@@ -100,6 +100,7 @@ void describe_take(struct describe *d, const char *inventory)
         s->strategy == STRATEGY_SINGLE ? devices_most(&d->plugin->devices) : NULL;
     json_t *labels =
         s->features ? feature_labels_of(inventory, s->strategy, only, d->machine) : json_object();
+    feature_labels_replicate(labels, &s->time_slicing);
     bool same = d->labels && json_equal(d->labels, labels);
     json_decref(d->labels);
     d->labels = labels;

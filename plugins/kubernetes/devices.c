@@ -8,6 +8,7 @@
 
 #include "base/cleanup.h"
 #include "kubernetes/items.h"
+#include "kubernetes/replicas.h"
 #include "kubernetes/shares.h"
 #include "libdivvy/divvy.h"
 
@@ -239,6 +240,7 @@ void devices_keep(struct devices *d, const struct devices *before, const struct 
         if (same) {
             same->given_us = given ? old->given_us : 0;
             memcpy(same->resource, old->resource, sizeof same->resource);
+            same->replicas = old->replicas;
         } else if (old->share && (old->healthy || given || pods_find(pods, old->id)) &&
                    was_shared(d, old)) {
             same = add(d, old);
@@ -282,7 +284,8 @@ size_t devices_offered(const struct devices *d, const char *resource)
 {
     size_t n = 0;
     for (size_t i = 0; i < d->count; i++)
-        n += d->list[i].healthy && !d->list[i].leaves && strcmp(d->list[i].resource, resource) == 0;
+        if (d->list[i].healthy && !d->list[i].leaves && strcmp(d->list[i].resource, resource) == 0)
+            n += replicas_listed(&d->list[i]);
     return n;
 }
 
@@ -361,6 +364,19 @@ static void name(struct device *x, const struct settings *s)
             *p = '.';
     auto_free char *whole = text_fmt(DOMAIN "%s", given);
     text_fit(x->resource, sizeof x->resource, whole);
+    replicas_apply(x, &s->time_slicing);
+}
+
+/* A GPU is never offered both in shares and under NVIDIA's names: its pods have to end first. */
+static bool is_held_otherwise(const struct device *x, const struct pods *pods)
+{
+    if (x->share)
+        return pods_find(pods, x->card);
+    for (size_t i = 0; i < pods->count; i++)
+        if (text_starts(pods->list[i].id, x->id) &&
+            text_starts(pods->list[i].id + strlen(x->id), SHARES_NUMBER))
+            return true;
+    return false;
 }
 
 void devices_name(struct devices *d, const struct pods *pods, const struct settings *s,
@@ -371,12 +387,14 @@ void devices_name(struct devices *d, const struct pods *pods, const struct setti
     for (size_t i = 0; i < d->count; i++) {
         struct device *x = &d->list[i];
         const struct pod_device *pod = pods_find(pods, x->id);
-        if (pod && is_ours(pod->resource))
+        if (pod && is_ours(pod->resource)) {
             text_fit(x->resource, sizeof x->resource, pod->resource);
+            replicas_keep(x, pods, &s->time_slicing);
+        }
         if (x->gone || x->given_us || (pod && x->resource[0]))
             continue;
         x->resource[0] = '\0';
-        if (x->later || (x->elsewhere && !x->healthy))
+        if (x->later || (x->elsewhere && !x->healthy) || is_held_otherwise(x, pods))
             continue;
         if (x->share)
             shares_name(x);

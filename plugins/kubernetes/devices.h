@@ -29,6 +29,7 @@ struct device {
     char address[DEVICE_WORD_SIZE];  /* "gpu0", "gpu0/2g.20gb@4" */
     char kind[DEVICE_WORD_SIZE];     /* the profile, or the card's name */
     char resource[DEVICE_WORD_SIZE]; /* "nvidia.com/mig-1g.10gb"; "": not listed */
+    uint32_t replicas;               /* with time-slicing (replicas.h); 0: exclusive */
     bool slice;
     bool share;   /* of a card that is shared (shares.h) */
     bool healthy; /* new pods may have it */

@@ -6,6 +6,7 @@
 #include "base/cleanup.h"
 #include "kubernetes/apiserver.h"
 #include "kubernetes/items.h"
+#include "kubernetes/replicas.h"
 #include "model/fields.h"
 
 #define DOMAIN "nvidia.com/"
@@ -286,6 +287,23 @@ json_t *feature_labels_of(const char *inventory, enum mig_strategy strategy,
             put_profile(labels, "gpu", k);
     }
     return labels;
+}
+
+void feature_labels_replicate(json_t *labels, const struct time_slicing *t)
+{
+    for (size_t i = 0; i < t->count; i++) {
+        const char *resource = t->list[i].resource, *of = resource + strlen(DOMAIN);
+        auto_free char *replicas = text_fmt("%s.replicas", resource);
+        auto_free char *product = text_fmt("%s.product", resource);
+        if (!text_same(json_string_value(json_object_get(labels, replicas)), "1"))
+            continue; /* not offered, or named twice */
+        put_number(labels, of, "replicas", replicas_of(t, resource));
+        put(labels, of, "sharing-strategy", "time-slicing");
+        auto_free char *shared = text_fmt("%.*s-SHARED", (int)(VALUE_MAX - strlen("-SHARED")),
+                                          json_string_value(json_object_get(labels, product)));
+        if (!t->rename)
+            put(labels, of, "product", shared);
+    }
 }
 
 /* ---- the node ---- */

@@ -27,6 +27,9 @@
 json_t *feature_labels_of(const char *inventory, enum mig_strategy strategy,
                           const struct device *only, const char *machine);
 
+/* Marks the time-sliced resources among those labels. */
+void feature_labels_replicate(json_t *labels, const struct time_slicing *t);
+
 /* A merge patch for the node, which is refused if it has changed since; NULL: it is as it should be. */
 json_t *feature_labels_patch(const json_t *node, json_t *labels);
 

@@ -20,9 +20,30 @@ enum { OPT_CONFIG = 256, OPT_CHECK, OPT_SETTING };
 
 struct arguments {
     const char *config;
-    const char *given[OPTIONS_MAX]; /* by the number of settings_option */
+    char *given[OPTIONS_MAX]; /* by the number of settings_option */
     bool check, verbose;
 };
+
+static void arguments_done(struct arguments *a)
+{
+    for (size_t i = 0; i < OPTIONS_MAX; i++)
+        free(a->given[i]);
+}
+
+/* An optional value may follow a space. As in NVIDIA's plugin, a repeated list option adds up. */
+static void take_setting(struct argp_state *state, size_t i, const char *value)
+{
+    struct arguments *a = state->input;
+    const char *arg, *doc;
+    (void)settings_option(i, &arg, &doc); /* argp has matched its name */
+    if (!value && state->next < state->argc && state->argv[state->next][0] != '-')
+        value = state->argv[state->next++];
+    if (!value)
+        value = "true";
+    auto_free char *before = a->given[i];
+    a->given[i] = before && before[0] && text_same(arg, "LIST") ? text_fmt("%s,%s", before, value)
+                                                                : text_dup(value);
+}
 
 static error_t parse(int key, char *arg, struct argp_state *state)
 {
@@ -43,7 +64,7 @@ static error_t parse(int key, char *arg, struct argp_state *state)
     default:
         if (key < OPT_SETTING || key >= OPT_SETTING + OPTIONS_MAX)
             return ARGP_ERR_UNKNOWN;
-        a->given[key - OPT_SETTING] = arg ? arg : "true";
+        take_setting(state, (size_t)(key - OPT_SETTING), arg);
         return 0;
     }
 }
@@ -62,7 +83,7 @@ static void read_options(int argc, char **argv, struct arguments *ret)
         .parser = parse,
         .doc = "Gives the cards and slices of pool kubernetes to the kubelet of this machine.\v"
                "Options and environment variables of NVIDIA's device plugin work, too; those that "
-               "ask for something that it cannot do are refused.",
+               "ask for something that it cannot do give a warning.",
     };
     const char *name, *arg, *doc;
     for (size_t i = 0; i < OPTIONS_MAX && (name = settings_option(i, &arg, &doc)); i++)
@@ -72,7 +93,8 @@ static void read_options(int argc, char **argv, struct arguments *ret)
                                                .flags = (arg ? 0 : OPTION_ARG_OPTIONAL) |
                                                         (doc ? 0 : OPTION_HIDDEN),
                                                .doc = doc };
-    (void)argp_parse(&argp, argc, argv, 0, NULL, ret); /* ends the program on a mistake */
+    /* Go programs also take long options with one dash. */
+    (void)argp_parse(&argp, argc, argv, ARGP_LONG_ONLY, NULL, ret); /* exits on a mistake */
 }
 
 /* The file, the environment and the options, in this order: what comes later wins. */
@@ -86,8 +108,9 @@ static int read_settings(const struct arguments *a, struct settings *ret, struct
     for (size_t i = 0; r == 0 && i < OPTIONS_MAX && (name = settings_option(i, &arg, &doc)); i++)
         if (a->given[i] && settings_set(&s, name, a->given[i], e) < 0)
             r = err_wrap(e, -EINVAL, "--%s", name);
-    if (r == 0)
-        r = settings_finish(&s, e);
+    settings_finish(&s);
+    for (const char *line = s.warnings.buf, *end; (end = strchr(line, '\n')); line = end + 1)
+        log_line(LOG_WARN, "%.*s", (int)(end - line), line);
     if (r == 0)
         r = ask_check(s.root, e);
     if (r < 0)
@@ -155,7 +178,7 @@ static int fail(const struct err *e, int status)
 
 int main(int argc, char **argv)
 {
-    struct arguments a = { .config = NULL };
+    AUTO(arguments) struct arguments a = { .config = NULL };
     struct life life = { .arguments = &a,
                          .late = { .due = give_up, .arg = &life },
                          .signals = { .ready = signalled, .arg = &life } };

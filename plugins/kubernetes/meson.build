@@ -13,7 +13,7 @@ kubernetes = static_library('kubernetes',
   'ask.c', 'cards.c', 'demand.c', 'describe.c', 'devices.c', 'endpoint.c', 'feature_labels.c', 'fits.c', 'folders.c', 'grpc.c', 'grpc_socket.c', 'items.c', 'label.c', 'look.c', 'loop.c', 'messages.c',
   'node.c', 'numbers.c', 'others.c', 'plugin.c', 'pods.c', 'rounds.c', 'settings.c', 'settings_file.c', 'tell.c', 'waiting.c',
   kubelet_messages[1],
-  'shares.c',
+  'device_nodes.c', 'replicas.c', 'shares.c',
   include_directories: [src_inc, kubernetes_inc],
   dependencies: kubernetes_needs)
 kubernetes_dep = declare_dependency(link_with: [kubernetes, kubelet_lib], sources: kubelet_messages[1],

@@ -2,10 +2,12 @@
  * messages.h - what the plugin says to the kubelet, as bytes. Pure.
  *
  * Answers come from what is in memory: the kubelet holds up every pod of the node until it has
- * them. None refuses a device: the pod would fail for good.
+ * them. None refuses a device unless the settings say so: the pod would fail for good.
  */
 #ifndef DIVVY_KUBERNETES_MESSAGES_H
 #define DIVVY_KUBERNETES_MESSAGES_H
+
+#include <jansson.h>
 
 #include "base/text.h"
 #include "kubernetes/devices.h"
@@ -20,10 +22,11 @@ void message_options(struct text *ret);
 void message_list(const struct devices *d, const char *resource, struct text *ret);
 
 /*
- * Allocate. Marks the devices as given. -EPROTO: the request cannot be read.
+ * Allocate. Marks the devices as given. -EPROTO: the request cannot be read. -EINVAL: it
+ * violates failRequestsGreaterThanOne. `cdi` is from device_nodes_load, and may be NULL.
  */
 int message_allocate(const void *request, size_t len, struct devices *d, const struct settings *s,
-                     int64_t now_us, struct text *ret, struct err *e);
+                     const json_t *cdi, int64_t now_us, struct text *ret, struct err *e);
 
 /*
  * GetPreferredAllocation. Slices of cards that are in use already, so that others stay whole for

@@ -7,9 +7,11 @@
 
 #include "base/cleanup.h"
 #include "base/log.h"
+#include "kubernetes/device_nodes.h"
 #include "kubernetes/messages.h"
 #include "kubernetes/node.h"
 #include "kubernetes/state.h"
+#include "model/fields.h"
 
 #define NAMED_US (CLOCK_SECOND / 10) /* after Allocate the kubelet knows soon whose device it is */
 
@@ -23,8 +25,9 @@ void plugin_asked(void *arg, struct grpc_call *c, const char *name, const void *
     char **ids = NULL;
     int r = 0;
     if (strcmp(name, "Allocate") == 0) {
-        r = message_allocate(message, len, &p->devices, &p->settings, clock_now().boot_us, &answer,
-                             &e);
+        auto_json json_t *cdi = device_nodes_load(&p->settings);
+        r = message_allocate(message, len, &p->devices, &p->settings, cdi, clock_now().boot_us,
+                             &answer, &e);
         rounds_soon(p, NAMED_US);
     } else if (strcmp(name, "GetPreferredAllocation") == 0) {
         r = message_preferred(message, len, &p->devices, &p->settings, &answer, &e);

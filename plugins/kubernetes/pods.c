@@ -9,6 +9,7 @@
 #include "kubelet.pb-c.h"
 #include "kubernetes/devices.h"
 #include "kubernetes/items.h"
+#include "kubernetes/replicas.h"
 #include "libdivvy/divvy.h"
 
 #define KIND "kubernetes"
@@ -46,6 +47,7 @@ static void add_container(struct pods *p, const Kubelet__Pod *pod, const Kubelet
                                      .id = text_dup(c->devices[i]->ids[k]),
                                      .pod = text_fmt("%s/%s", pod->namespace_, pod->name),
                                      .container = text_dup(c->name) };
+            replicas_split_id(&p->list[p->count - 1]);
         }
 }
 
@@ -73,7 +75,7 @@ void pod_leases_done(struct pod_leases *l)
 
 void pod_lease_id(const struct pod_device *p, char ret[LEASE_ID_SIZE])
 {
-    const char *name = p->uid ? p->uid : p->pod;
+    const char *name = p->replica ? REPLICAS_HOLDER : p->uid ? p->uid : p->pod;
     size_t id = strlen(p->id), pod = strlen(name), room = LEASE_ID_SIZE - 2;
     const char *end = id + pod > room ? name + (id + pod - room) : name;
     auto_free char *whole = text_fmt("%s/%s", p->id, id < room ? end : "");
@@ -169,6 +171,15 @@ static bool is_over(const struct pods *p, const struct devices *d, const struct 
     return !has_pod(p, l) && d->taken_us > p->asked_us && !(x && x->user);
 }
 
+/* The replicas of a device have one lease, which is requested once. */
+static bool is_first_holder(const struct pods *p, const struct pod_device *holder)
+{
+    for (const struct pod_device *other = p->list; other < holder; other++)
+        if (!other->unconfirmed && strcmp(other->id, holder->id) == 0)
+            return false;
+    return true;
+}
+
 struct pod_next pods_next(const struct pods *p, struct pod_leases *l, const struct devices *d,
                           size_t *at)
 {
@@ -185,7 +196,8 @@ struct pod_next pods_next(const struct pods *p, struct pod_leases *l, const stru
     while (*at < p->count) {
         const struct pod_device *holder = &p->list[(*at)++];
         const struct device *x = devices_find(d, holder->id);
-        if (!x || x->gone || holder->unconfirmed || lease_of(l, holder->id))
+        if (!x || x->gone || holder->unconfirmed || lease_of(l, holder->id) ||
+            (holder->replica && !is_first_holder(p, holder)))
             continue;
         next.step = POD_LEASE;
         next.holder = holder;
@@ -198,8 +210,8 @@ struct pod_next pods_next(const struct pods *p, struct pod_leases *l, const stru
 bool pods_may_start(const struct pods *p, const struct pod_leases *l, const struct devices *d,
                     const char *id, int64_t since_us, const char *cdi, struct err *ret_why)
 {
-    const struct device *x = devices_find(d, id);
-    const struct pod_device *holder = pods_find(p, id);
+    const struct device *x = replicas_find(d, id);
+    const struct pod_device *holder = pods_find(p, x ? x->id : id);
     const struct pod_lease *lease = holder ? lease_for(l, holder) : NULL;
     int r = 0;
     if (!d->taken_us)
@@ -210,11 +222,11 @@ bool pods_may_start(const struct pods *p, const struct pod_leases *l, const stru
         r = err_set(ret_why, -EAGAIN, "the kubelet has not told which pod has %s", x->address);
     else if (d->taken_us < since_us)
         r = err_set(ret_why, -EAGAIN, "the driver does not answer for %s", x->address);
-    else if (x->user)
+    else if (x->user && !x->replicas)
         r = err_set(ret_why, -EAGAIN, "process %" PRIu32 " still uses %s", x->user, x->address);
     else if (holder && !(lease && lease->held)) /* no holder: no checkpoint to read */
         r = err_set(ret_why, -EAGAIN, "divvyd has not given %s to this pod yet", x->address);
-    else if (cdi && !strstr(cdi, x->share ? x->card : id))
+    else if (cdi && !strstr(cdi, x->share ? x->card : x->id))
         r = err_set(ret_why, -EAGAIN, "the CDI file does not describe %s yet", x->address);
     return r == 0;
 }

@@ -10,9 +10,10 @@
 #include "base/cleanup.h"
 #include "base/file.h"
 #include "base/log.h"
+#include "kubernetes/device_nodes.h"
 #include "kubernetes/messages.h"
 #include "kubernetes/once.h"
-#include "kubernetes/once.h"
+#include "kubernetes/replicas.h"
 #include "kubernetes/state.h"
 
 #define KUBELET_US (5 * CLOCK_SECOND)
@@ -21,7 +22,6 @@
 #define WAITING_US (CLOCK_SECOND / 4)
 #define BUSY_US (5 * CLOCK_SECOND)
 #define IDLE_US (30 * CLOCK_SECOND)
-#define CDI_FILE "/run/cdi/divvy.json"
 #define CDI_MAX (8u * 1024u * 1024u)
 
 static void ask(struct plugin *p, const char *method, const char *path, const char *json,
@@ -80,8 +80,9 @@ static bool may_start(const struct plugin *p, struct start *s, const char *cdi)
     for (size_t i = 0; s->ids[i]; i++) {
         if (pods_may_start(&p->pods, &p->leases, &p->devices, s->ids[i], s->since_us, cdi, &why))
             continue;
+        const struct device *x = replicas_find(&p->devices, s->ids[i]);
         text_fit(s->why, sizeof s->why,
-                 strcmp(p->refused_device, s->ids[i]) == 0 ? p->refusal : why.text);
+                 x && strcmp(p->refused_device, x->id) == 0 ? p->refusal : why.text);
         return false;
     }
     return true;
@@ -162,7 +163,7 @@ static void lease(struct plugin *p, const struct pod_device *holder, const struc
     char id[LEASE_ID_SIZE], name[129];
     auto_free char *whole = text_fmt("%s/%s", holder->pod, holder->container);
     pod_lease_id(holder, id);
-    text_fit(name, sizeof name, whole);
+    text_fit(name, sizeof name, holder->replica ? REPLICAS_HOLDER : whole);
     auto_free char *plain_id = plain(id), *plain_name = plain(name);
     auto_free char *json = text_fmt("{\"holder\":{\"kind\":\"kubernetes\",\"id\":\"%s\",\"name\":"
                                     "\"%s\"},\"part\":\"%s\"}",

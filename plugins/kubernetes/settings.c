@@ -3,6 +3,7 @@
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>
+#include <strings.h>
 #include <unistd.h>
 
 #include "base/cleanup.h"
@@ -23,7 +24,7 @@ struct setting {
     const char *option, *variable, *key; /* NULL: it has none there */
     take_fn *take;
     const char *arg, *doc; /* for --help */
-    const char *instead;   /* of what is refused */
+    const char *instead;   /* of what is ignored */
 };
 
 /* ---- values ---- */
@@ -51,8 +52,8 @@ static int take_lists(struct settings *s, const struct setting *what, const char
                   { "envvar", LIST_ENVVAR },
                   { "volume-mounts", LIST_VOLUME_MOUNTS } };
     unsigned lists = 0;
-    for (const char *p = value; *p;) {
-        size_t len = strcspn(p, ","), i = 0, count = sizeof words / sizeof *words;
+    for (const char *p = value + strspn(value, " "); *p;) {
+        size_t len = strcspn(p, ", "), i = 0, count = sizeof words / sizeof *words;
         while (i < count && (strlen(words[i].word) != len || strncmp(p, words[i].word, len) != 0))
             i++;
         if (i == count)
@@ -61,7 +62,7 @@ static int take_lists(struct settings *s, const struct setting *what, const char
                            "volume-mounts, or several with commas",
                            what->option, value);
         lists |= words[i].list;
-        p += len + (p[len] == ',');
+        p += len + strspn(p + len, ", ");
     }
     s->lists = lists ? lists : LIST_CDI_CRI;
     return 0;
@@ -183,11 +184,13 @@ static int take_socket(struct settings *s, const struct setting *what, const cha
                        struct err *e)
 {
     size_t len = strlen(value), end = strlen(SOCKET_END);
-    if (len <= end || strcmp(value + len - end, SOCKET_END) != 0)
-        return err_set(e, -EINVAL,
-                       "%s: '%.200s' does not end in " SOCKET_END
-                       "; name the kubelet's folder with --kubelet",
-                       what->option, value);
+    if (len <= end || strcmp(value + len - end, SOCKET_END) != 0) {
+        text_addf(&s->warnings,
+                  "%s is ignored: '%.200s' does not end in " SOCKET_END
+                  "; name the kubelet's directory with --kubelet\n",
+                  what->option, value);
+        return 0;
+    }
     auto_free char *folder = text_fmt("%.*s", (int)(len - end), value);
     return take_kubelet(s, what, folder, e);
 }
@@ -195,8 +198,9 @@ static int take_socket(struct settings *s, const struct setting *what, const cha
 /* As Go reads them, and with a few words more. */
 static bool asks_for_nothing(const char *value)
 {
-    static const char *const nothing[] = { "",      "0",     "f",  "F",  "false",
-                                           "False", "FALSE", "no", "[]", "null" };
+    static const char *const nothing[] = { "",      "0",   "f",   "F",  "false", "False",
+                                           "FALSE", "no",  "No",  "NO", "n",     "N",
+                                           "off",   "Off", "OFF", "[]", "null" };
     for (size_t i = 0; i < sizeof nothing / sizeof *nothing; i++)
         if (strcmp(value, nothing[i]) == 0)
             return true;
@@ -221,10 +225,22 @@ static int take_features(struct settings *s, const struct setting *what, const c
     return 0;
 }
 
+static int take_extra(struct settings *s, const struct setting *what, const char *value,
+                      struct err *e)
+{
+    (void)e;
+    bool *on = text_starts(what->option, "gdrcopy") ? &s->gdrcopy
+               : text_starts(what->option, "gds")   ? &s->gds
+                                                    : &s->mofed;
+    *on = !asks_for_nothing(value);
+    return 0;
+}
+
 static int take_policy(struct settings *s, const struct setting *what, const char *value,
                        struct err *e)
 {
     s->spread = strcmp(value, "distributed") == 0;
+    s->time_slicing.packed = !s->spread;
     return s->spread || strcmp(value, "packed") == 0
                ? 0
                : err_set(e, -EINVAL, "%s: '%.64s' is not distributed or packed", what->option,
@@ -241,14 +257,17 @@ static int pass(struct settings *s, const struct setting *what, const char *valu
     return 0;
 }
 
-/* Only where it asks for something. */
-static int refuse(struct settings *s, const struct setting *what, const char *value, struct err *e)
+static int ignore(struct settings *s, const struct setting *what, const char *value, struct err *e)
 {
-    (void)s;
-    return asks_for_nothing(value)
-               ? 0
-               : err_set(e, -EINVAL, "%s: divvy-device-plugin cannot do that; %s", what->option,
-                         what->instead);
+    (void)e;
+    text_addf(&s->warnings, "%s=%.64s is ignored: %s\n", what->variable, value, what->instead);
+    return 0;
+}
+
+static int ignore_if_on(struct settings *s, const struct setting *what, const char *value,
+                        struct err *e)
+{
+    return asks_for_nothing(value) ? 0 : ignore(s, what, value, e);
 }
 
 #define INSTEAD(text) NULL, NULL, (text)
@@ -306,14 +325,13 @@ static const struct setting settings[] = {
       "sharedDevicesAllocationPolicy", take_policy, "WORD",
       "Several slices for one container: packed (of one card if possible; the default) or "
       "distributed (of different cards)" },
-    { "gdrcopy-enabled", "GDRCOPY_ENABLED", "gdrcopyEnabled", refuse,
-      INSTEAD("a container that needs /dev/gdrdrv has to mount it, and to be privileged") },
-    { "gds-enabled", "GDS_ENABLED", "gdsEnabled", refuse,
-      INSTEAD("a container that needs /dev/nvidia-fs* has to mount them, and to be privileged") },
-    { "mofed-enabled", "MOFED_ENABLED", "mofedEnabled", refuse,
-      INSTEAD("/dev/infiniband comes from the network card's own device plugin") },
-    { "imex-channel-ids", "IMEX_CHANNEL_IDS", NULL, refuse, INSTEAD(SETTINGS_IMEX) },
-    { "imex-required", "IMEX_REQUIRED", NULL, refuse, INSTEAD(SETTINGS_IMEX) },
+    { "gdrcopy-enabled", "GDRCOPY_ENABLED", "gdrcopyEnabled", take_extra },
+    { "gds-enabled", "GDS_ENABLED", "gdsEnabled", take_extra },
+    { "mofed-enabled", "MOFED_ENABLED", "mofedEnabled", take_extra },
+    { "cdi-disable-hooks", "CDI_DISABLE_HOOKS", NULL, ignore_if_on,
+      INSTEAD("divvyd writes the CDI file") },
+    { "imex-channel-ids", "IMEX_CHANNEL_IDS", NULL, ignore, INSTEAD(SETTINGS_IMEX) },
+    { "imex-required", "IMEX_REQUIRED", NULL, ignore_if_on, INSTEAD(SETTINGS_IMEX) },
 };
 #define SETTINGS (sizeof settings / sizeof *settings)
 
@@ -322,8 +340,8 @@ static const struct setting settings[] = {
     INSTEAD("divvyd judges the cards and forgives what programs cause: 'divvy health' says why "   \
             "one takes no pods, and 'divvy health clear' puts it back")
 static const struct setting variables[] = {
-    { "health checks", "DP_DISABLE_HEALTHCHECKS", NULL, refuse, HEALTH },
-    { "health checks", "DP_ENABLE_HEALTHCHECKS", NULL, refuse, HEALTH },
+    { "health checks", "DP_DISABLE_HEALTHCHECKS", NULL, ignore_if_on, HEALTH },
+    { "health checks", "DP_ENABLE_HEALTHCHECKS", NULL, ignore_if_on, HEALTH },
 };
 #define VARIABLES (sizeof variables / sizeof *variables)
 
@@ -344,12 +362,12 @@ int settings_set(struct settings *s, const char *option, const char *value, stru
     return err_set(e, -ENOENT, "there is no setting %.64s", option);
 }
 
-int settings_set_key(struct settings *s, const char *key, const char *value, struct err *e)
+const char *settings_option_of_key(const char *key)
 {
     for (size_t i = 0; i < SETTINGS; i++)
-        if (settings[i].key && strcmp(settings[i].key, key) == 0)
-            return settings[i].take(s, &settings[i], value, e);
-    return err_set(e, -ENOENT, "there is no flag '%.64s'", key);
+        if (settings[i].key && strcasecmp(settings[i].key, key) == 0)
+            return settings[i].option;
+    return NULL;
 }
 
 int settings_from_environment(struct settings *s, char *(*get)(const char *name), struct err *e)
@@ -365,7 +383,7 @@ int settings_from_environment(struct settings *s, char *(*get)(const char *name)
 
 /* ---- all of them ---- */
 
-int settings_finish(struct settings *s, struct err *e)
+void settings_finish(struct settings *s)
 {
     if (!s->kubelet)
         s->kubelet = text_dup(KUBELET);
@@ -373,19 +391,22 @@ int settings_finish(struct settings *s, struct err *e)
         s->cdi_prefix = text_dup(CDI_PREFIX);
     if (!s->root)
         s->root = text_dup("");
-    if (s->by_address && s->lists & (LIST_ENVVAR | LIST_VOLUME_MOUNTS))
-        return err_set(e, -EINVAL,
-                       "device-id-strategy: an index names another slice after a change of the "
-                       "layout; with envvar and volume-mounts only uuid works");
-    if (s->nodes && !(s->lists & (LIST_CDI_CRI | LIST_CDI_ANNOTATIONS)))
-        return err_set(e, -EINVAL,
-                       "pass-device-specs: device nodes come with CDI names; add cdi-cri to the "
-                       "device-list-strategy");
-    return 0;
+    bool runtime = s->lists & (LIST_ENVVAR | LIST_VOLUME_MOUNTS);
+    if (s->by_address && runtime)
+        text_add(&s->warnings, "device-id-strategy: envvar and volume-mounts use UUIDs, because an "
+                               "index can name another slice after a layout change\n");
+    if ((s->gdrcopy || s->gds || s->mofed) && !runtime)
+        text_add(&s->warnings, "gdrcopy-enabled, gds-enabled and mofed-enabled need NVIDIA's "
+                               "container runtime and device-list-strategy envvar or "
+                               "volume-mounts: Divvy's CDI file does not have their devices\n");
 }
 
 void settings_done(struct settings *s)
 {
+    for (size_t i = 0; i < s->time_slicing.count; i++)
+        free(s->time_slicing.list[i].resource);
+    free(s->time_slicing.list);
+    text_done(&s->warnings);
     for (size_t i = 0; i < s->name_count; i++) {
         free(s->names[i].pattern);
         free(s->names[i].name);

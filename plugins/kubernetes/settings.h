@@ -4,7 +4,8 @@
  * All of it is as NVIDIA's device plugin has it, so that its configuration can stay: the
  * same options, variables and version 1 of the file; an option wins over a variable, and
  * that over the file. What NVIDIA's plugin reads and then leaves aside works here
- * (`resources`), or is refused by name with what would help. Settings that only tell
+ * (`resources`). Unknown keys and unsupported settings are added to `warnings`; invalid
+ * values and `sharing.mps` are errors. Settings that only tell
  * NVIDIA's program where its own parts are have nothing to say here, and are taken without a
  * word.
  *
@@ -19,6 +20,7 @@
 #include <stdint.h>
 
 #include "base/err.h"
+#include "base/text.h"
 
 enum mig_strategy { STRATEGY_NONE = 0, STRATEGY_SINGLE, STRATEGY_MIXED };
 
@@ -34,6 +36,21 @@ enum list_strategy {
 struct resource_name {
     bool slice; /* the pattern is for profiles; else for names of cards */
     char *pattern, *name;
+};
+
+/* Keeps the list of 56 MIG devices below the kubelet's message limit of 4 MiB. */
+#define REPLICAS_MAX 1000u
+
+/* sharing.timeSlicing; see replicas.h. */
+struct time_slicing {
+    struct replicated {
+        char *resource; /* "nvidia.com/gpu" */
+        uint32_t replicas;
+    } * list;
+    size_t count, alloc;
+    bool rename;   /* renameByDefault */
+    bool only_one; /* failRequestsGreaterThanOne */
+    bool packed;   /* fill one device before the next */
 };
 
 struct settings {
@@ -53,6 +70,9 @@ struct settings {
     uint64_t share_bytes; /* cards in mode shared are offered in parts of this size; 0: whole */
     struct resource_name *names;
     size_t name_count, name_alloc;
+    struct time_slicing time_slicing;
+    bool gdrcopy, gds, mofed; /* requested from NVIDIA's container runtime */
+    struct text warnings;     /* one per line */
 };
 
 /* Of what IMEX would need, in both places where it can be asked for. */
@@ -60,15 +80,15 @@ struct settings {
 
 #define SETTINGS_INIT                                                                              \
     {                                                                                              \
-        .strategy = STRATEGY_MIXED, .lists = LIST_CDI_CRI, .features = true                        \
+        .strategy = STRATEGY_MIXED, .lists = LIST_CDI_CRI, .features = true, .warnings = TEXT_INIT \
     }
 void settings_done(struct settings *s);
 
 /* One of them by the name of its option, without the dashes. -ENOENT: there is no such one; -EINVAL. */
 int settings_set(struct settings *s, const char *option, const char *value, struct err *e);
 
-/* The same by its name in the file. -ENOENT, -EINVAL. */
-int settings_set_key(struct settings *s, const char *key, const char *value, struct err *e);
+/* The option for a key under `flags` in the file, in any case; NULL: unknown. */
+const char *settings_option_of_key(const char *key);
 
 /*
  * The i-th for a command line; NULL: there are no more. `ret_arg` NULL: it may stand without a value,
@@ -83,6 +103,6 @@ int settings_read(struct settings *s, const char *path, struct err *e);
 int settings_from_environment(struct settings *s, char *(*get)(const char *name), struct err *e);
 
 /* What goes together, and folders that were not named. */
-int settings_finish(struct settings *s, struct err *e);
+void settings_finish(struct settings *s);
 
 #endif

@@ -9,6 +9,7 @@
 #include "base/file.h"
 #include "base/log.h"
 #include "kubernetes/once.h"
+#include "kubernetes/replicas.h"
 #include "kubernetes/state.h"
 #include "model/fields.h"
 
@@ -144,13 +145,24 @@ static bool directory_is_gone(const struct unlisted *u, const struct allocation 
     return access(all, X_OK) == 0 && access(own, F_OK) < 0 && errno == ENOENT;
 }
 
+static bool is_listed(const struct pods *pods, const struct allocation *a)
+{
+    auto_free char *id = text_dup(a->id);
+    struct pod_device wanted = { .resource = a->resource, .id = id };
+    replicas_split_id(&wanted);
+    for (size_t i = 0; i < pods->count; i++)
+        if (pods->list[i].replica == wanted.replica && text_same(pods->list[i].id, id))
+            return true;
+    return false;
+}
+
 void unlisted_add(struct unlisted *u, struct pods *pods)
 {
     struct plugin *p = u->plugin;
     size_t listed = pods->count;
     bool relist = false; /* only a list newer than an entry shows that its pod has ended */
     for (size_t i = 0; i < u->count; i++)
-        if (pods_find(pods, u->list[i].id))
+        if (is_listed(pods, &u->list[i]))
             u->list[i].settled = true;
     for (size_t i = 0; i < u->count; i++) {
         struct allocation *a = &u->list[i];
@@ -172,6 +184,7 @@ void unlisted_add(struct unlisted *u, struct pods *pods)
                                  .container = text_dup(a->container),
                                  .uid = text_dup(a->uid),
                                  .unconfirmed = absent || (p->api && !a->pod && recent) };
+        replicas_split_id(&pods->list[pods->count - 1]);
     }
     if (relist || pods->count == listed)
         apiserver_unfollow(take_ptr(u->watch));

@@ -51,7 +51,7 @@ static void asked(void *arg, struct grpc_call *c, const char *path, const void *
     int r = 0;
     assert(strlen(path) < sizeof c->path && len <= GRPC_MESSAGE_MAX);
     if (strstr(path, "/Allocate")) {
-        r = message_allocate(message, len, &f->devices, &s, 1, &answer, &e);
+        r = message_allocate(message, len, &f->devices, &s, NULL, 1, &answer, &e);
     } else if (strstr(path, "/GetPreferredAllocation")) {
         r = message_preferred(message, len, &f->devices, &s, &answer, &e);
     } else if (strstr(path, "/PreStartContainer")) {

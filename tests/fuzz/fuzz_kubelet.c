@@ -25,7 +25,7 @@ static void allocate(const uint8_t *data, size_t size, struct devices *d)
     const struct settings s = { .lists = LIST_CDI_CRI };
     AUTO(text) struct text answer = TEXT_INIT;
     struct err e = ERR_INIT;
-    int r = message_allocate(data, size, d, &s, 1, &answer, &e);
+    int r = message_allocate(data, size, d, &s, NULL, 1, &answer, &e);
     Kubelet__AllocateRequest *asked = kubelet__allocate_request__unpack(NULL, size, data);
     if (!asked) {
         refused(r, &e, &answer);

@@ -389,7 +389,7 @@ static Kubelet__AllocateResponse *allocate(struct devices *d, const struct setti
     m.containers = containers;
     m.n_containers = 1;
     size_t len = kubelet__allocate_request__pack(&m, request);
-    assert_int_equal(message_allocate(request, len, d, s, 77, &answer, NULL), 0);
+    assert_int_equal(message_allocate(request, len, d, s, NULL, 77, &answer, NULL), 0);
     Kubelet__AllocateResponse *a =
         kubelet__allocate_response__unpack(NULL, answer.len, (const uint8_t *)answer.buf);
     assert_non_null(a);
@@ -438,7 +438,7 @@ static void test_older_ways_to_name_devices_work(void **state)
                         "/var/run/nvidia-container-devices/MIG-0-4");
     assert_string_equal(a->containers[0]->envs[0]->value, "/var/run/nvidia-container-devices");
     kubelet__allocate_response__free_unpacked(a, NULL);
-    assert_int_equal(message_allocate("\x0a\xff", 2, &d, &s, 1, NULL, NULL), -EPROTO);
+    assert_int_equal(message_allocate("\x0a\xff", 2, &d, &s, NULL, 1, NULL, NULL), -EPROTO);
 }
 
 static void prefers_as(const struct settings *s, const struct devices *d, char **available,

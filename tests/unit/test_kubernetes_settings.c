@@ -57,7 +57,7 @@ static void test_a_file_of_nvidias_plugin_is_read(void **state)
     assert_string_equal(s.names[1].name, "small");
     assert_true(s.names[1].slice);
     assert_true(s.spread);
-    assert_int_equal(settings_finish(&s, &e), 0);
+    settings_finish(&s);
 }
 
 static void test_what_cannot_be_is_refused_at_its_place(void **state)
@@ -146,15 +146,15 @@ static void test_variables_and_options_count(void **state)
     assert_int_equal(settings_set(&s, "kubelet", "k", &e), -EINVAL);
     assert_int_equal(settings_set(&s, "no-such", "1", &e), -ENOENT);
     assert_int_equal(settings_set(&s, "device-id-strategy", "index", &e), 0);
-    assert_int_equal(settings_finish(&s, &e), 0);
+    settings_finish(&s);
     assert_int_equal(settings_set(&s, "device-list-strategy", "envvar", &e), 0);
-    assert_int_equal(settings_finish(&s, &e), -EINVAL);
+    settings_finish(&s);
     assert_int_equal(settings_set(&s, "device-id-strategy", "uuid", &e), 0);
-    assert_int_equal(settings_finish(&s, &e), 0);
+    settings_finish(&s);
     assert_int_equal(settings_set(&s, "pass-device-specs", "True", &e), 0);
-    assert_int_equal(settings_finish(&s, &e), -EINVAL);
+    settings_finish(&s);
     assert_int_equal(settings_set(&s, "device-list-strategy", "envvar,cdi-cri", &e), 0);
-    assert_int_equal(settings_finish(&s, &e), 0);
+    settings_finish(&s);
 }
 
 int main(void)
