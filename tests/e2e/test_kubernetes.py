@@ -364,8 +364,6 @@ def test_strategies_and_files_are_those_of_nvidias_plugin(box: harness.Box, divv
 
 @pytest.mark.parametrize("options, said", [
     (["--mig-strategy=some"], "'some' is not none, single or mixed"),
-    (["--gds-enabled"], "gds-enabled: divvy-device-plugin cannot do that"),
-    (["--device-list-strategy=envvar", "--device-id-strategy=index"], "only uuid works"),
     (["--config-file=/nonexistent"], "/nonexistent"),
 ])
 def test_what_cannot_be_is_refused_at_the_start(options: list[str], said: str) -> None:

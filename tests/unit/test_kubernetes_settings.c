@@ -65,38 +65,21 @@ static void test_what_cannot_be_is_refused_at_its_place(void **state)
     static const struct {
         const char *text, *said;
     } cases[] = {
-        { "flags: {}\n", "'version: v1' is expected" },
         { "version: v2\n", ":1:10: 'version: v1' is expected" },
         { "version: v1\nflags: {migStrategy: some}\n", "'some' is not none, single or mixed" },
-        { "version: v1\nflags: {gdrcopyEnabled: true}\n",
-          ":2:9: gdrcopy-enabled: divvy-device-plugin cannot do that; a container that needs "
-          "/dev/gdrdrv" },
-        { "version: v1\nflags: {mofedEnabled: true}\n", "the network card's own device plugin" },
-        { "version: v1\nflags: {migStrategie: none}\n", "there is no flag 'migStrategie'" },
-        { "version: v1\nflags: {plugin: {gfd: {}}}\n", "no 'gfd' here has a map" },
-        { "version: v1\nflags: {gfd: {sleep: 60s}}\n", "there is no 'sleep' here" },
         { "version: v1\nflags: {plugin: {sharedDevicesAllocationPolicy: near}}\n",
           "'near' is not distributed or packed" },
         { "version: v1\nflags: [mixed]\n", ":2:8: a map is expected here" },
-        { "version: v1\nsharing:\n  timeSlicing:\n    resources: [{name: nvidia.com/gpu, replicas: "
-          "4}]\n",
-          ":4:17: timeSlicing: divvy-device-plugin gives each device to one container, and "
-          "nvidia.com/gpu to 4 of them is not possible. Leave this entry out, and cut the cards "
-          "into slices ('divvy profiles' lists the sizes), or let pods share a card "
-          "(--share-memory)" },
-        { "version: v1\nsharing: {mps: {resources: [{name: gpu, replicas: 2, rename: some}]}}\n",
-          "mps: divvy-device-plugin gives each device to one container, and gpu to 2" },
-        { "version: v1\nsharing: {timeslicing: {}}\n", "there is no 'timeslicing' here" },
-        { "version: v1\nsharing: {mps: {resources: [{nam: gpu}]}}\n", "there is no 'nam' here" },
-        { "version: v1\nimex: {channelIDs: [0]}\n",
-          "channelIDs: divvy-device-plugin cannot do that; channels come from" },
-        { "version: v1\nimex: {required: true}\n", "required: divvy-device-plugin cannot" },
+        { "sharing: {mps: {resources: [{name: gpu, replicas: 2}]}}",
+          ":1:11: sharing.mps is not supported" },
+        { "sharing: {timeSlicing: {resources: [{name: gpu, replicas: 1}]}}", ":1:59: replicas" },
+        { "sharing: {timeSlicing: {resources: [{name: gpu}]}}", "a name and replicas" },
+        { "sharing: {timeSlicing: {resources: [[gpu]]}}", "a name and replicas" },
         { "version: v1\nresources: {mig: [{pattern: 1g.10gb, name: a/b}]}\n",
           "'a/b' cannot be the name of a resource" },
         { "version: v1\nresources: {mig: [{pattern: 1g.10gb, name: small-}]}\n",
           "a letter or digit at both ends" },
         { "version: v1\nresources: {mig: [{pattern: 1g.10gb}]}\n", "a pattern and a name" },
-        { "version: v1\nresource: {}\n", "there is no 'resource' here" },
     };
     (void)state;
     for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
@@ -105,6 +88,36 @@ static void test_what_cannot_be_is_refused_at_its_place(void **state)
         assert_int_equal(read_text(&s, cases[i].text, &e), -EINVAL);
         if (!strstr(e.text, cases[i].said))
             fail_msg("'%s' is not in '%s'", cases[i].said, e.text);
+    }
+}
+
+static void test_what_nvidias_plugin_accepts_is_at_most_a_warning(void **state)
+{
+    static const struct {
+        const char *text, *warning;
+    } cases[] = {
+        { "", "" },
+        { "version: ''\nflags: {migStrategy: null, plugin: null}", "" },
+        { "Flags: {migstrategy: none}\nsharing: {timeslicing: {}}", "" },
+        { "flags: {failRequestsInit: true}", ":1:9: 'failRequestsInit' is ignored: unknown flag" },
+        { "flags: {plugin: {other: [{a: b}]}}", "'other' is ignored" },
+        { "flags: {gfd: {sleep: 60s}}", "'sleep' is ignored" },
+        { "resource: {}", "'resource' is ignored" },
+        { "resources: {cpus: 3}", "'cpus' is ignored" },
+        { "imex: {channelIDs: [0], required: true}", "'imex' is ignored" },
+        { "sharing: {timeSlicing: {resources: [{name: gpu, replicas: 2, devices: all}]}}", "" },
+        { "sharing: {timeSlicing: {resources: [{name: gpu, replicas: 2, devices: [0]}]}}",
+          "'devices' is ignored" },
+        { "sharing: {timeSlicing: {resources: [{name: gpu, replicas: 2, rename: a}]}}",
+          "'rename' is ignored" },
+        { "sharing: {timeSlicing: {resources: [{name: gpu, replicas: 1001}]}}", "limit of 1000" },
+    };
+    (void)state;
+    for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
+        AUTO(settings) struct settings s = SETTINGS_INIT;
+        assert_int_equal(read_text(&s, cases[i].text, NULL), 0);
+        if (!strstr(s.warnings.buf, cases[i].warning) || (s.warnings.len && !cases[i].warning[0]))
+            fail_msg("%s: the warning is '%s'", cases[i].text, s.warnings.buf);
     }
 }
 
@@ -118,7 +131,7 @@ static char *get(const char *name)
 
 static char *get_bad(const char *name)
 {
-    return strcmp(name, "GDS_ENABLED") == 0 ? (char *)"true" : NULL;
+    return strcmp(name, "DEVICE_ID_STRATEGY") == 0 ? (char *)"true" : NULL;
 }
 
 static char *get_without_health(const char *name)
@@ -135,26 +148,18 @@ static void test_variables_and_options_count(void **state)
     assert_int_equal(settings_from_environment(&s, get, &e), 0);
     assert_int_equal(s.strategy, STRATEGY_NONE);
     assert_int_equal(settings_from_environment(&s, get_bad, &e), -EINVAL);
-    assert_non_null(strstr(e.text, "GDS_ENABLED"));
-    assert_int_equal(settings_from_environment(&s, get_without_health, &e), -EINVAL);
-    assert_non_null(strstr(e.text, "DP_DISABLE_HEALTHCHECKS: health checks: "));
-    assert_non_null(strstr(e.text, "'divvy health' says why"));
+    assert_non_null(strstr(e.text, "DEVICE_ID_STRATEGY"));
+    assert_int_equal(settings_from_environment(&s, get_without_health, &e), 0);
+    assert_non_null(strstr(s.warnings.buf, "DP_DISABLE_HEALTHCHECKS=all is ignored"));
+    assert_non_null(strstr(s.warnings.buf, "'divvy health' says why"));
     assert_int_equal(settings_set(&s, "kubelet-socket", "/k/device-plugins/kubelet.sock", &e), 0);
     assert_string_equal(s.kubelet, "/k");
     assert_int_equal(settings_set(&s, "kubelet", "/var/k/", &e), 0);
     assert_string_equal(s.kubelet, "/var/k");
     assert_int_equal(settings_set(&s, "kubelet", "k", &e), -EINVAL);
     assert_int_equal(settings_set(&s, "no-such", "1", &e), -ENOENT);
-    assert_int_equal(settings_set(&s, "device-id-strategy", "index", &e), 0);
-    settings_finish(&s);
-    assert_int_equal(settings_set(&s, "device-list-strategy", "envvar", &e), 0);
-    settings_finish(&s);
-    assert_int_equal(settings_set(&s, "device-id-strategy", "uuid", &e), 0);
-    settings_finish(&s);
-    assert_int_equal(settings_set(&s, "pass-device-specs", "True", &e), 0);
-    settings_finish(&s);
-    assert_int_equal(settings_set(&s, "device-list-strategy", "envvar,cdi-cri", &e), 0);
-    settings_finish(&s);
+    assert_int_equal(settings_set(&s, "device-list-strategy", "envvar, cdi-cri", &e), 0);
+    assert_int_equal(s.lists, LIST_ENVVAR | LIST_CDI_CRI);
 }
 
 int main(void)
@@ -162,6 +167,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_a_file_of_nvidias_plugin_is_read),
         cmocka_unit_test(test_what_cannot_be_is_refused_at_its_place),
+        cmocka_unit_test(test_what_nvidias_plugin_accepts_is_at_most_a_warning),
         cmocka_unit_test(test_variables_and_options_count),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
