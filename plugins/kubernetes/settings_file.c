@@ -255,7 +255,7 @@ int settings_read(struct settings *s, const char *path, struct err *e)
 {
     static const char *const keys[] = { "version", "flags", "resources", "sharing", "imex", NULL };
     AUTO_PTR(yaml_tree_free) struct yaml_tree *t = NULL;
-    int r = yaml_tree_read(path, &t, e);
+    int r = yaml_tree_read_lenient(path, &t, e);
     if (r == 0)
         r = expect_keys(s, t->root, keys, e);
     const struct yaml_node *version = r == 0 ? member(t->root, "version") : NULL;

@@ -26,6 +26,7 @@ struct builder {
     struct level levels[YAML_DEPTH_MAX];
     size_t depth;
     struct map anchors; /* nodes by their anchor */
+    bool lenient;
 };
 
 static void node_free(struct yaml_node *n)
@@ -200,7 +201,7 @@ static int node_add(struct builder *b, struct yaml_node *n, const yaml_char_t *a
 static int check_scalar(const struct builder *b, const yaml_event_t *ev, struct err *e)
 {
     const char *text = (const char *)ev->data.scalar.value;
-    if (ev->data.scalar.tag)
+    if (ev->data.scalar.tag && !b->lenient)
         return fail_mark(b, ev->start_mark, e, "tags (%s) are not supported",
                          (const char *)ev->data.scalar.tag);
     if (memchr(text, '\0', ev->data.scalar.length))
@@ -208,14 +209,35 @@ static int check_scalar(const struct builder *b, const yaml_event_t *ev, struct 
     return 0;
 }
 
+static void take_out(struct yaml_node *map, struct yaml_node *n)
+{
+    struct yaml_node *before = NULL;
+    for (struct yaml_node *c = map->first; c != n; c = c->next)
+        before = c;
+    if (before)
+        before->next = n->next;
+    else
+        map->first = n->next;
+    if (map->last == n)
+        map->last = before;
+    map->count--;
+    n->next = NULL;
+}
+
 static int add_key(struct builder *b, const yaml_event_t *ev, struct err *e)
 {
     struct level *up = top(b);
     const char *text = (const char *)ev->data.scalar.value;
-    const struct yaml_node *first = map_get_name(&up->seen, text);
-    if (first)
+    struct yaml_node *first = map_get_name(&up->seen, text);
+    if (first && !b->lenient)
         return fail_mark(b, ev->start_mark, e, "%s is already in line %u; write it once", text,
                          first->key_line);
+    if (first) {                                /* an alias may still name it */
+        (void)map_remove_name(&up->seen, text); /* it is there */
+        take_out(up->node, first);
+        first->next = b->tree->idle;
+        b->tree->idle = first;
+    }
     up->key = text_dup(text);
     up->key_line = (unsigned)ev->start_mark.line + 1;
     up->key_column = (unsigned)ev->start_mark.column + 1;
@@ -314,21 +336,6 @@ static int merge_map(const struct builder *b, struct level *l, struct yaml_node 
     return 0;
 }
 
-static void take_out(struct yaml_node *map, struct yaml_node *n)
-{
-    struct yaml_node *before = NULL;
-    for (struct yaml_node *c = map->first; c != n; c = c->next)
-        before = c;
-    if (before)
-        before->next = n->next;
-    else
-        map->first = n->next;
-    if (map->last == n)
-        map->last = before;
-    map->count--;
-    n->next = NULL;
-}
-
 /* "<<: *name", or a list of such. */
 static int merge(const struct builder *b, struct level *l, struct err *e)
 {
@@ -351,7 +358,7 @@ static int merge(const struct builder *b, struct level *l, struct err *e)
 static int open_level(struct builder *b, const yaml_event_t *ev, enum yaml_node_kind kind,
                       const yaml_char_t *tag, const yaml_char_t *anchor, struct err *e)
 {
-    if (tag)
+    if (tag && !b->lenient)
         return fail_mark(b, ev->start_mark, e, "tags (%s) are not supported", (const char *)tag);
     if (wants_key(b))
         return fail_mark(b, ev->start_mark, e, "a key must be a word, not %s",
@@ -399,6 +406,8 @@ static int take_event(struct builder *b, const yaml_event_t *ev, struct err *e)
             return fail_mark(b, ev->start_mark, e,
                              "a second document begins here; only one is allowed");
         return 0;
+    case YAML_DOCUMENT_END_EVENT:
+        return b->lenient;
     case YAML_STREAM_END_EVENT:
         return 1;
     default:
@@ -431,8 +440,8 @@ static void root_default(struct yaml_tree *t)
     };
 }
 
-int yaml_tree_parse(const char *file, const char *text, size_t len, struct yaml_tree **ret_tree,
-                    struct err *e)
+static int parse(const char *file, const char *text, size_t len, bool lenient,
+                 struct yaml_tree **ret_tree, struct err *e)
 {
     if (len > YAML_BYTES_MAX)
         return err_set(e, -EFBIG, "%s: larger than %u KiB", file, YAML_BYTES_MAX / 1024);
@@ -442,6 +451,7 @@ int yaml_tree_parse(const char *file, const char *text, size_t len, struct yaml_
     memcpy(t->text, text, len);
     auto_free struct builder *b = mem_new(sizeof *b);
     b->tree = t;
+    b->lenient = lenient;
     if (!yaml_parser_initialize(&b->parser))
         return err_set(e, -ENOMEM, "%s: no memory to read it", file);
     yaml_parser_set_input_string(&b->parser, (const unsigned char *)text, len);
@@ -458,12 +468,28 @@ int yaml_tree_parse(const char *file, const char *text, size_t len, struct yaml_
     return 0;
 }
 
-int yaml_tree_read(const char *path, struct yaml_tree **ret_tree, struct err *e)
+int yaml_tree_parse(const char *file, const char *text, size_t len, struct yaml_tree **ret_tree,
+                    struct err *e)
+{
+    return parse(file, text, len, false, ret_tree, e);
+}
+
+static int read_file(const char *path, bool lenient, struct yaml_tree **ret_tree, struct err *e)
 {
     auto_free char *text = NULL;
     size_t len = 0;
     int r = typed_read(AT_FDCWD, path, YAML_BYTES_MAX, &text, &len, e);
-    return r < 0 ? r : yaml_tree_parse(path, text, len, ret_tree, e);
+    return r < 0 ? r : parse(path, text, len, lenient, ret_tree, e);
+}
+
+int yaml_tree_read(const char *path, struct yaml_tree **ret_tree, struct err *e)
+{
+    return read_file(path, false, ret_tree, e);
+}
+
+int yaml_tree_read_lenient(const char *path, struct yaml_tree **ret_tree, struct err *e)
+{
+    return read_file(path, true, ret_tree, e);
 }
 
 /* How far the first line of a block is indented, and where the block ends. */

@@ -69,6 +69,12 @@ int yaml_tree_read(const char *path, struct yaml_tree **ret_tree, struct err *e)
 int yaml_tree_parse(const char *file, const char *text, size_t len, struct yaml_tree **ret_tree,
                     struct err *e);
 
+/*
+ * For a file that a Go program reads, too: the last of duplicate keys counts, tags are ignored, and
+ * so is all after the first document.
+ */
+int yaml_tree_read_lenient(const char *path, struct yaml_tree **ret_tree, struct err *e);
+
 void yaml_tree_free(struct yaml_tree *t);
 DEFINE_AUTO_PTR(struct yaml_tree, yaml_tree_free);
 

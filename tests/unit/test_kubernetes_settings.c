@@ -97,6 +97,8 @@ static void test_what_nvidias_plugin_accepts_is_at_most_a_warning(void **state)
         const char *text, *warning;
     } cases[] = {
         { "", "" },
+        { "version: v2\nversion: !!str v1\n---\nversion: v3", "" },
+        { "flags: &old {other: 1}\nflags: {plugin: *old}", "'other' is ignored" },
         { "version: ''\nflags: {migStrategy: null, plugin: null}", "" },
         { "Flags: {migstrategy: none}\nsharing: {timeslicing: {}}", "" },
         { "flags: {failRequestsInit: true}", ":1:9: 'failRequestsInit' is ignored: unknown flag" },
