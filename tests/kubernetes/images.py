@@ -27,7 +27,7 @@ def add_program(root, program, directory):
         shutil.copy(source, path)
 
 
-def write(path, name, programs):
+def write(path, name, programs, boards=False):
     """An image with busybox and `programs`, which maps each to its directory."""
     layer = io.BytesIO()
     with tempfile.TemporaryDirectory() as directory, tarfile.open(fileobj=layer, mode="w") as tar:
@@ -42,6 +42,8 @@ def write(path, name, programs):
         (root / "etc/group").write_text("root:x:0:\n")
         (root / "var/run").symlink_to("/run")
         harness.run("/sbin/ldconfig", "-r", root)
+        if boards:
+            tar.add(harness.SOURCE / "boards", "usr/local/share/divvy/boards")
         for entry in root.iterdir():
             tar.add(entry, entry.name)
     config = {"architecture": "amd64", "os": "linux", "config": {"Env": ["PATH=/bin"], "Cmd": ["/bin/sleep", "3600"]},
@@ -66,7 +68,7 @@ def write_divvy(path):
     programs = {program: "/bin" for program in built if program.is_file()}
     programs[harness.PROGRAMS / "divvy-cdi-hook"] = "/usr/libexec/divvy"
     version = harness.run(harness.PROGRAMS / "divvyd", "--version").stdout.split()[1]
-    return write(path, f"localhost/divvy:{version}", programs)
+    return write(path, f"localhost/divvy:{version}", programs, boards=True)
 
 
 if __name__ == "__main__":

@@ -109,7 +109,7 @@ def test_uninstall_under_load_loses_no_pod_and_leaves_no_label(site):
 
 @pytest.mark.skipif(not has_claims(), reason="DRA needs Kubernetes 1.34")
 def test_the_check_leads_from_the_plugin_to_dra(site):
-    site.cluster.delete(*site.active)
+    site.cluster.delete("--all")
     site.active.clear()
     site.follow("device-plugin=divvy-dra")
     wait_for(site, "divvyd", "divvy-dra-driver", "divvy-exporter")
