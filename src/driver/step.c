@@ -233,6 +233,14 @@ static void find_ci(struct doing *w, nvmlGpuInstance_t gi)
             w->s.ci = id;
 }
 
+/* The response to querying a compute instance. */
+static nvmlReturn_t query_ci(const struct doing *w, nvmlComputeInstance_t ci)
+{
+    nvmlComputeInstanceInfo_t info;
+    return w->lib->nvmlComputeInstanceGetInfo_v2 ? w->lib->nvmlComputeInstanceGetInfo_v2(ci, &info)
+                                                 : NVML_ERROR_FUNCTION_NOT_FOUND;
+}
+
 static int create_ci(struct doing *w, struct err *e)
 {
     struct wanted there;
@@ -253,8 +261,11 @@ static int create_ci(struct doing *w, struct err *e)
         return refuse_for(w, r, w->s.gi, e);
     if (read_back_ci(w, ci))
         return 0;
-    if (w->lib->nvmlComputeInstanceDestroy)
-        (void)w->lib->nvmlComputeInstanceDestroy(ci); /* -EIO says to look again in any case */
+    r = query_ci(w, ci);
+    bool removed = w->lib->nvmlComputeInstanceDestroy &&
+                   w->lib->nvmlComputeInstanceDestroy(ci) == NVML_SUCCESS;
+    if (removed && driver_refused(r))
+        return refuse(w, r, e); /* unlike -EIO, this leaves nothing to undo */
     return refuse_words(w, -EIO, e, "the driver made something else than it was asked for");
 }
 

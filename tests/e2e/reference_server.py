@@ -195,5 +195,6 @@ class Server:
     def assert_sound(self) -> None:
         """No GPU is disabled, no job has failed, and no user's job was restarted."""
         assert [card for card in self.divvy("health")["cards"] if card["state"] != "ok" or not card["takes_jobs"]] == []
+        assert [card["quarantine"] for card in self.divvy("gpus")["cards"] if card["quarantine"]] == []
         assert [(job["id"], job["reason"]) for job in self.divvy("queue", "--ended")["jobs"]
                 if job["state"] not in ("completed", "cancelled") or (job["uid"] and (job["attempt"] or 0) > 1)] == []

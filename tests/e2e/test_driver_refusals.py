@@ -25,7 +25,7 @@ REGRESSIONS = [("nvmlDeviceGetMinorNumber", "missing"), ("nvmlDeviceGetName", "N
                ("nvmlDeviceGetUUID", "NO_PERMISSION"), ("nvmlDeviceGetHandleByIndex_v2", "NOT_SUPPORTED"),
                ("nvmlDeviceGetGpuInstances", "NO_PERMISSION"), ("nvmlGpuInstanceCreateComputeInstance", "missing"),
                ("nvmlDeviceSetMigMode", "NO_PERMISSION"), ("nvmlDeviceGetMigMode", "NO_PERMISSION"),
-               ("nvmlGpuInstanceDestroy", "NOT_SUPPORTED")]
+               ("nvmlGpuInstanceDestroy", "NOT_SUPPORTED"), ("nvmlComputeInstanceGetInfo_v2", "missing")]
 CASES = [(function, answer) for function in NVML + CUDA for answer in ANSWERS]
 if not os.environ.get("DIVVY_ALL_REFUSALS"):
     CASES = sorted({*random.Random(SEED).sample(CASES, 12), *REGRESSIONS})
@@ -71,6 +71,7 @@ class Site:
     def assert_unharmed(self, case, gpus_usable=True):
         for _ in range(2):  # some verdicts compare two snapshots
             self.get("inventory?fresh=true")
+        assert [card["quarantine"] for card in self.get("inventory").get("cards", []) if card["quarantine"]] == [], case
         for job in (self.get(f"jobs/{job}") for job in self.running):
             assert (job["state"], job["attempt"]) == ("running", 1), f"{case}: {job['asks']}: {job['reason']}"
         assert self.holders() == self.pids, case
