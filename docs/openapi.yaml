@@ -1490,6 +1490,7 @@ components:
           description: "the place in words: gpu0/2g.20gb@4"
         attempt: {type: integer, description: "0: never started"}
         tasks: {type: integer}
+        srun_tasks: {type: integer, nullable: true, description: "as submitted; Slurm's --ntasks"}
         limit_us: {type: integer, nullable: true}
         submit_wall_us: {type: integer, nullable: true}
         start_wall_us: {type: integer, nullable: true}

@@ -83,7 +83,7 @@ static void add_needs(struct text *t, const struct slurm_job *j)
     const struct job_view *v = j->v;
     AUTO(text) struct text gres = TEXT_INIT;
     const char *host = v->start_wall_us ? j->host : "";
-    uint32_t tasks = v->tasks ? v->tasks : 1;
+    uint32_t tasks = slurm_tasks(v);
     uint64_t cpus = slurm_cpus(v);
     text_addf(t,
               "\n   Partition=" SLURM_PARTITION " AllocNode:Sid=%s:0"

@@ -168,6 +168,7 @@ struct job_facts {
     uint32_t nice;      /* how far behind its owner's other jobs; 0: by its turn */
     /* Of the machine, all its tasks together, as it is counted; 0: none. Kept when it has ended. */
     uint64_t needs_mem_bytes, needs_cpu_milli;
+    uint32_t srun_tasks; /* the command runs once, and srun in it as many; 0: it knows no srun */
     uint32_t array_index;
     uint64_t array_id;                       /* of the array's first task; 0: no array */
     int64_t submit_wall_us;                  /* 0 in all three: not */
@@ -212,7 +213,6 @@ struct job_spec {
     struct job_container container; /* image NULL: none */
     const char *array;              /* its indices, as in model/array.h; NULL: one job */
     const char *dependency;         /* as in model/depend.h; NULL: none */
-    uint32_t srun_tasks; /* the command runs once, and srun in it as many; 0: it knows no srun */
     enum job_bind bind;
     const char *on_start, *on_end; /* for sh -c: told of it by a job of its own; NULL: nothing */
     bool tell_once;        /* on_start with an array's first task, on_end when all have ended */

@@ -58,6 +58,7 @@ static const struct job_field table[] = {
     { "card", AT(request.card), 0, ASKED | SEEN | KEPT, board_words_check },
     { "together", AT(request.together), 0, ASKED | SEEN | KEPT },
     { "nice", AT(nice), JOB_NICE_MAX, ASKED | SEEN | KEPT | NUMBER | SHOWN },
+    { "srun_tasks", AT(srun_tasks), REQUEST_TASKS_MAX, ASKED | SEEN | KEPT },
     { "port", AT(port), UINT16_MAX, SEEN | KEPT | SHOWN },
     { "limit_us", AT(limit_us), TEXT_DURATION_MAX_US, ASKED | ALWAYS | SEEN },
     { "mem_bytes", AT(mem_bytes), INT64_MAX, ASKED | SEEN },
@@ -76,7 +77,6 @@ static const struct job_field table[] = {
 
     { "error", AT(error), 4096, ASKED },
     { "submit_dir", AT(submit_dir), 4096, ASKED },
-    { "srun_tasks", AT(srun_tasks), REQUEST_TASKS_MAX, ASKED },
     { "array", AT(array), JOB_ARRAY_WORDS_MAX, ASKED },
     { "dependency", AT(dependency), DEPEND_WORDS_MAX, ASKED },
     { "on_start", AT(on_start), JOB_TELL_MAX, ASKED },

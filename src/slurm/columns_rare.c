@@ -57,6 +57,12 @@ static void is_batch(struct text *t, const void *row)
     text_add(t, v->attached ? "0" : "1");
 }
 
+static void task_count(struct text *t, const void *row)
+{
+    VIEW;
+    text_addf(t, "%u", slurm_tasks(v));
+}
+
 static void cpus_per_task(struct text *t, const void *row)
 {
     VIEW;
@@ -182,6 +188,7 @@ const struct slurm_field slurm_queue_rare[] = {
     { 0, "mem-per-tres", "MEM_PER_TRES", 0, not_applicable },
     { 0, "MinTime", "TIME_MIN", 0, not_applicable },
     { 0, "Network", "NETWORK", 0, null },
+    { 0, "NumTasks", "TASKS", 0, task_count, .details = true },
     { 0, "NTPerBoard", "NTASKS_PER_BOARD", 0, not_applicable },
     { 0, "NTPerCore", "NTASKS_PER_CORE", 0, not_applicable },
     { 0, "NTPerNode", "NTASKS_PER_NODE", 0, not_applicable },

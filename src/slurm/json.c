@@ -166,7 +166,7 @@ static void put_needs(json_t *j, const struct slurm_job *row)
     json_put_u64(j, "cpus", cpus);
     json_put_u64(j, "minimum_cpus_per_node", cpus);
     json_put_u64(j, "cpus_per_task", slurm_cpus_per_task(v));
-    json_put_i64(j, "tasks", v->tasks ? v->tasks : 1);
+    json_put_i64(j, "tasks", slurm_tasks(v));
     json_put(j, "memory_per_node", mem ? json_integer((json_int_t)(mem >> 20)) : json_null());
     json_put(j, "billable_tres", runs ? json_real((double)cpus) : json_null());
     json_put_i64(j, "node_count", 1);

@@ -322,9 +322,14 @@ uint64_t slurm_memory(const struct job_view *v)
     return all;
 }
 
+uint32_t slurm_tasks(const struct job_view *v)
+{
+    return v->srun_tasks ? v->srun_tasks : tasks_of(v);
+}
+
 uint64_t slurm_cpus_per_task(const struct job_view *v)
 {
-    uint64_t each = slurm_cpus(v) / tasks_of(v);
+    uint64_t each = slurm_cpus(v) / slurm_tasks(v);
     return each ? each : 1;
 }
 

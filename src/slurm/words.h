@@ -69,6 +69,9 @@ int64_t slurm_ran_us(const struct job_view *v, int64_t now_wall_us);
 int64_t slurm_eligible_us(const struct job_view *v);
 /* When it ended, or ends at the latest; 0: not known. */
 int64_t slurm_end_us(const struct job_view *v);
+/* Slurm's --ntasks: the processes that srun starts, at least one. */
+uint32_t slurm_tasks(const struct job_view *v);
+
 /* Of all its tasks: whole CPUs, at least one, and bytes of memory. */
 uint64_t slurm_cpus(const struct job_view *v);
 uint64_t slurm_memory(const struct job_view *v);
