@@ -1,5 +1,6 @@
 #include "cli/sbatch.h"
 
+#include <ctype.h>
 #include <errno.h>
 #include <inttypes.h>
 #include <stdio.h>
@@ -16,6 +17,7 @@
 #include "cli/sbatch_table.h"
 #include "cli/sbatch_translation.h"
 #include "cli/sbatch_values.h"
+#include "config/nearest.h"
 #include "model/job.h"
 
 static bool is_number(const char *s)
@@ -312,20 +314,46 @@ static bool unknown_asks_gpu(const char *word, const char *value)
     return gres_is_gpu(word, name) || strcasestr(alone, "gres") || (value && gres_asks_gpu(value));
 }
 
+/*
+ * Plugins add long options to a site's sbatch. Not taken for one: a misspelling, and what looks
+ * like a limit or resource that the job must not run without (--walltime, --container-image).
+ */
+static bool is_site_option(const char *word)
+{
+    static const char *const needed[] = {
+        "container", "time", "mem", "cpus", "gpus", "gres", "task"
+    };
+    if (!text_starts(word, "--") || !isalpha((unsigned char)word[2]))
+        return false;
+    auto_free char *name = text_fmt("%.*s", (int)strcspn(word + 2, "="), word + 2);
+    for (size_t i = 0; i < sizeof needed / sizeof *needed; i++)
+        if (strcasestr(name, needed[i]))
+            return false;
+    const char *near = sbatch_near(word);
+    return !near || (strncasecmp(name, near, 1) != 0 && !nearest_is_slip(name, near));
+}
+
+static bool has_separate_value(const struct script_options *found, size_t i)
+{
+    return !strchr(found->argv[i], '=') && i + 1 < found->count && found->argv[i + 1][0] != '-' &&
+           found->lines[i + 1] == found->lines[i];
+}
+
 /* One that nobody knows: how many words it has. */
 static int take_unknown(struct translation *t, const struct script_options *found, size_t i)
 {
     const char *word = found->argv[i];
     const char *inside = strchr(word, '=');
-    bool apart = !inside && i + 1 < found->count && found->argv[i + 1][0] != '-' &&
-                 found->lines[i + 1] == t->line;
+    bool apart = has_separate_value(found, i);
     const char *value = inside ? inside + 1 : apart ? found->argv[i + 1] : NULL;
     int r = 0;
-    if (!t->own_gpu && unknown_asks_gpu(word, value))
-        r = translation_unusable_gpu(
-            t, word, "this is not an option of sbatch; to ask for a GPU write #SBATCH --gpus=1");
-    else
+    const char *why = "this is not an option of sbatch; to ask for a GPU write #SBATCH --gpus=1";
+    if (t->own_gpu || !unknown_asks_gpu(word, value))
         translation_leave_out(t, word);
+    else if (is_site_option(word)) /* --gpu_cmode=shared */
+        translation_maybe_gpu(t, word, why);
+    else
+        r = translation_unusable_gpu(t, word, why);
     return r < 0 ? r : apart ? 2 : 1;
 }
 
@@ -412,6 +440,8 @@ int sbatch_check_names(const char *file, const struct script_options *found, str
 {
     for (size_t i = 0, n; i < found->count; i += n) {
         n = sbatch_length(found->argv + i);
+        if (!n && is_site_option(found->argv[i]))
+            n = has_separate_value(found, i) ? 2 : 1;
         auto_free char *why = n ? NULL : sbatch_unknown(found->argv[i]);
         if (why)
             return err_set(e, -EINVAL, "%s:%u: %s", file, found->lines[i], why);

@@ -39,7 +39,7 @@ bool sbatch_is_said(const struct script_options *said, const char *word);
 
 /* "unrecognized option '--tme=1h'; did you mean --time?", of such a word. Caller frees. */
 char *sbatch_unknown(const char *word);
-/* sbatch itself takes no script with a word that names none of its options. -EINVAL. */
+/* sbatch refuses a misspelled option in a script (-EINVAL), but not another site's own. */
 int sbatch_check_names(const char *file, const struct script_options *found, struct err *e);
 
 /*

@@ -31,12 +31,17 @@ int translation_unusable_gpu(struct translation *t, const char *word, const char
 {
     if (t->by_sbatch)
         return translation_wrong(t, why);
+    translation_maybe_gpu(t, word, why);
+    return 0;
+}
+
+void translation_maybe_gpu(struct translation *t, const char *word, const char *why)
+{
     if (!t->gpu_error) {
         t->gpu_error = text_dup(why);
         t->gpu_error_line = t->line;
     }
     translation_leave_out(t, word);
-    return 0;
 }
 
 void translation_tell(struct translation *t, const char *name, const char *value)

@@ -52,6 +52,8 @@ void translation_leave_out(struct translation *t, const char *word);
  * option requests one; otherwise translation_finish fails with `why`. sbatch fails immediately.
  */
 int translation_unusable_gpu(struct translation *t, const char *word, const char *why);
+/* Leaves `word` out; `why` becomes an error if nothing else requests a GPU. */
+void translation_maybe_gpu(struct translation *t, const char *word, const char *why);
 
 /* The job finds SLURM_NAME in its environment. Only what was asked for: programs go by that. */
 void translation_tell(struct translation *t, const char *name, const char *value);

@@ -79,6 +79,8 @@ static void what_sbatch_does_not_know_is_told_with_what_was_meant(void **state)
         { "--tme=1h", "s.sh:2: unrecognized option '--tme=1h'; did you mean --time?" },
         { "-J a --gpu_bind none",
           "s.sh:2: unrecognized option '--gpu_bind'; did you mean --gpu-bind?" },
+        { "--walltime=1h", "s.sh:2: unrecognized option '--walltime=1h'" },
+        { "--project x --tmpdir=/a --x11", "" },
         { "-K", "s.sh:2: unrecognized option '-K'" },
         { "--container-image=a:1", "s.sh:2: unrecognized option '--container-image=a:1'; for a "
                                    "container: #DIVVY --container IMAGE" },

@@ -69,12 +69,19 @@ static int check_possible(struct daemon *d, struct job_spec *s, struct err *e)
     if (!cards_seen(d))
         return cards_unknown(d, e);
     (void)cards_now(d);
+    bool typed = s->srun_tasks && (r->card[0] || r->kind == REQUEST_SLICES);
     place_default(cards_inventory(d), d->config.default_card, r);
     struct reason why;
     if (place_possible(cards_inventory(d), r, NULL, &why) != PLACE_NEVER ||
         may_become_possible(cards_inventory(d), s))
         return 0;
-    return words_set_err(e, -EINVAL, &why, clock_now());
+    struct request any = { .kind = REQUEST_CARDS, .count = r->count };
+    if (!typed || place_possible(cards_inventory(d), &any, NULL, NULL) == PLACE_NEVER)
+        return words_set_err(e, -EINVAL, &why, clock_now());
+    struct err plain = ERR_INIT;
+    int code = words_set_err(&plain, -EINVAL, &why, clock_now());
+    return err_set(e, code, "%s; --gpus=%u on the command line overrides a script's GPU type",
+                   plain.text, r->count);
 }
 
 static int check_limit(const struct daemon *d, struct job_spec *s, struct err *e)
@@ -301,6 +308,27 @@ void submit_note_lease(const struct daemon *d, uint64_t id, char **note)
     *note = before ? text_fmt("%s. %s", before, advice) : take_ptr(advice);
 }
 
+static void ignore_option(const char **value, const char *option, const char *what, struct text *t)
+{
+    text_addf(t, "%s%s=%s is ignored: this server has no %s", t->len ? ". " : "", option, *value,
+              what);
+    free((char *)*value);
+    *value = NULL;
+}
+
+/* Slurm without accounting accepts any account and QOS, and scripts carry those of other sites. */
+static void ignore_unconfigured(struct daemon *d, const struct api_caller *who, struct job_spec *s,
+                                struct text *notes)
+{
+    if (!s->srun_tasks)
+        return;
+    if (!d->config.account_count && s->account && s->account[0] &&
+        !text_same(s->account, user_name(d, who->uid)))
+        ignore_option(&s->account, "--account", "accounts", notes);
+    if (!d->config.qos_count && s->qos && s->qos[0] && !text_same(s->qos, QOS_DEFAULT))
+        ignore_option(&s->qos, "--qos", "classes", notes);
+}
+
 void submit_op(void *ctx, struct api_request *req, const struct api_caller *who,
                struct job_spec *take_spec)
 {
@@ -308,13 +336,18 @@ void submit_op(void *ctx, struct api_request *req, const struct api_caller *who,
     struct err e = ERR_INIT;
     struct owed o = { .request = req, .kind = OWED_SUBMITTED };
     bool limited = gets_limit(d, take_spec);
+    AUTO(text) struct text notes = TEXT_INIT;
+    ignore_unconfigured(d, who, take_spec, &notes);
     int r = submit_check(d, who, take_spec, &e);
     if (r == 0)
         r = enter_job(d, who, take_spec, &o.id, &e);
     if (r < 0) {
         turn_owe_error(d, req, &e);
     } else {
-        o.note = notes_of(d, take_spec, o.id, limited);
+        auto_free char *more = notes_of(d, take_spec, o.id, limited);
+        if (more)
+            text_addf(&notes, "%s%s", notes.len ? ". " : "", more);
+        o.note = notes.len ? text_take(&notes) : NULL;
         turn_owe(d, &o);
     }
     job_spec_done(take_spec);
