@@ -27,6 +27,20 @@ void slurm_site_done(struct slurm_site *s)
 
 /* ---- what the rules share ---- */
 
+/* `slurm conf` needs a GPU in pool slurm, and sets up slices only if one is partitioned. */
+static bool diff_fixes(const struct inventory *inv, const char *id)
+{
+    bool always = slurm_list_has("two_masters,autodetect,partitioned,no_gpu_files,"
+                                 "constrain_devices,task_plugin",
+                                 id);
+    bool with_slices = slurm_list_has("no_could_be,no_units", id);
+    for (size_t i = 0; i < inv->card_count; i++)
+        if (inv->cards[i].pool == POOL_SLURM &&
+            (always || (with_slices && slurm_is_cut(&inv->cards[i]))))
+            return true;
+    return false;
+}
+
 void slurm_found(const struct look *l, enum severity severity, const char *id, const char *file,
                  const struct slurm_line *at, char *take_wrong, char *take_write)
 {
@@ -39,6 +53,8 @@ void slurm_found(const struct look *l, enum severity severity, const char *id, c
     for (char *rest = write, *line; (line = strsep(&rest, "\n"));)
         if (line[0])
             finding_next(x, "%s", line);
+    if (diff_fixes(&l->site->inv, id))
+        finding_next(x, "or apply the patch from: divvy slurm conf --diff");
 }
 
 static bool is_ours(const struct slurm_line *line, const char *node)
@@ -122,7 +138,7 @@ void slurm_add_gres_lines(const struct look *l, const struct inventory_card *c, 
 
 /* ---- all rules ---- */
 
-/* A later line of the same node adds to an earlier one, so the last with a Gres is wanted. */
+/* A node that is defined twice is a finding; the other rules use its last line with a Gres. */
 const struct slurm_line *slurm_node_line(const struct slurm_site *s)
 {
     const struct slurm_line *found = NULL;
@@ -135,27 +151,84 @@ const struct slurm_line *slurm_node_line(const struct slurm_site *s)
     return found;
 }
 
-/* What stands behind NodeName=DEFAULT holds for the lines after it. */
+const struct slurm_line *slurm_duplicate_line(const struct slurm_site *s)
+{
+    const struct slurm_line *own = slurm_node_line(s);
+    for (size_t i = 0; i < s->conf.count; i++) {
+        const struct slurm_line *line = &s->conf.lines[i];
+        if (line != own && slurm_value(line, "NodeName") && is_ours(line, s->node))
+            return line;
+    }
+    return NULL;
+}
+
+const char *slurm_node_value(const struct slurm_site *s, const struct slurm_line *node,
+                             const char *key)
+{
+    const char *value = slurm_value(node, key);
+    for (const struct slurm_line *line = node; !value && line > s->conf.lines;)
+        if (slurm_list_has(slurm_value(--line, "NodeName"), "DEFAULT"))
+            value = slurm_value(line, key);
+    return value;
+}
+
 const char *slurm_node_gres(const struct slurm_site *s, const struct slurm_line *node)
 {
-    const char *has = slurm_value(node, "Gres");
-    for (const struct slurm_line *line = node; !has && line-- > s->conf.lines;) {
-        const char *name = slurm_value(line, "NodeName");
-        if (name && strcasecmp(name, "DEFAULT") == 0)
-            has = slurm_value(line, "Gres");
+    const char *gres = slurm_node_value(s, node, "Gres");
+    return gres ? gres : "";
+}
+
+/* A node's own setting overrides the global one. After a leading Name= it has no effect. */
+static const struct slurm_line *detection_line(const struct slurm_site *s)
+{
+    const struct slurm_line *global = NULL;
+    for (size_t i = 0; i < s->gres.count; i++) {
+        const struct slurm_line *line = &s->gres.lines[i];
+        if (!slurm_value(line, "AutoDetect"))
+            continue;
+        if (strcasecmp(line->words[0].key, "AutoDetect") == 0)
+            global = line;
+        else if (slurm_value(line, "NodeName") && is_ours(line, s->node))
+            return line;
     }
-    return has ? has : "";
+    return global;
+}
+
+enum slurm_detection slurm_detection(const struct slurm_site *s)
+{
+    const struct slurm_line *line = detection_line(s);
+    const char *how = line ? slurm_value(line, "AutoDetect") : "off";
+    if (strcasestr(how, "nvml") || strcasecmp(how, "full") == 0)
+        return SLURM_DETECT_SLICES;
+    if (strcasestr(how, "nvidia"))
+        return SLURM_DETECT_GPUS;
+    return slurm_list_has("rsmi,oneapi,nrt", how) ? SLURM_DETECT_OTHER : SLURM_DETECT_OFF;
 }
 
 const struct slurm_line *slurm_autodetect_line(const struct slurm_site *s)
 {
-    const struct slurm_line *found = NULL;
-    for (size_t i = 0; i < s->gres.count; i++)
-        if (slurm_value(&s->gres.lines[i], "AutoDetect") && is_ours(&s->gres.lines[i], s->node) &&
-            (!found || !slurm_value(found, "NodeName"))) /* which overrides the global one */
-            found = &s->gres.lines[i];
-    const char *how = found ? slurm_value(found, "AutoDetect") : "";
-    return slurm_list_has("nvml,nvidia", how) ? found : NULL;
+    enum slurm_detection how = slurm_detection(s);
+    return how == SLURM_DETECT_SLICES || how == SLURM_DETECT_GPUS ? detection_line(s) : NULL;
+}
+
+uint64_t slurm_listed_gpus(const struct slurm_site *s)
+{
+    const struct slurm_line *line;
+    uint64_t n = 0;
+    for (size_t i = 0; (line = slurm_gres_line(&(struct look){ .site = s }, &i));)
+        if (slurm_list_has(slurm_value(line, "Name"), "gpu") && slurm_line_files(line)[0])
+            n += slurm_line_devices(line);
+    return n;
+}
+
+bool slurm_shares_gpus(const char *name)
+{
+    return slurm_list_has("mps,shard", name);
+}
+
+bool slurm_is_true(const char *value)
+{
+    return value && slurm_list_has("yes,true,up,1", value);
 }
 
 bool slurm_is_plugin(const char *path)

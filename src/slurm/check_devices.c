@@ -20,16 +20,22 @@ char *slurm_detected_name(const struct card *c, const char *profile)
     return text_take(&t);
 }
 
+/* The lines of gres.conf for all GPUs that Divvy does not allocate. */
+static char *lines_of_all(const struct look *l)
+{
+    struct text t = TEXT_INIT;
+    for (size_t i = 0; i < l->site->inv.card_count; i++)
+        if (!slurm_is_divvys(&l->site->inv.cards[i]))
+            slurm_add_gres_lines(l, &l->site->inv.cards[i], &t);
+    return t.len ? text_take(&t)
+                 : text_dup("list no gpu for this node, in gres.conf or in its Gres=");
+}
+
 /* All that is there now, as it would be written without AutoDetect. */
 static char *all_lines(const struct look *l)
 {
-    struct text t = TEXT_INIT;
-    text_add(&t, "AutoDetect=off");
-    for (size_t i = 0; i < l->site->inv.card_count; i++)
-        if (l->site->inv.cards[i].pool != POOL_QUEUE &&
-            l->site->inv.cards[i].pool != POOL_KUBERNETES)
-            slurm_add_gres_lines(l, &l->site->inv.cards[i], &t);
-    return text_take(&t);
+    auto_free char *lines = lines_of_all(l);
+    return text_fmt("AutoDetect=off\n%s", lines);
 }
 
 /* ---- AutoDetect=nvml ---- */
@@ -76,7 +82,9 @@ static char *wrong_slice(const struct look *l, const char *type)
             auto_free char *name = slurm_detected_name(c, p.profile);
             size_t len = strlen(name), own = strlen(type);
             bool ends = len >= own && strcasecmp(name + len - own, type) == 0;
-            if (strcasestr(name, type) && !ends)
+            auto_free char *whole = slurm_detected_name(c, NULL);
+            bool other = strcasestr(whole, type) || slurm_type_is_slice(type); /* "1g" is neither */
+            if (strcasestr(name, type) && !ends && other)
                 return take_ptr(name);
         }
     }
@@ -86,8 +94,10 @@ static char *wrong_slice(const struct look *l, const char *type)
 static void type_fits_another(const struct look *l)
 {
     struct slurm_gres g;
-    for (const char *at = l->has; l->autodetect && slurm_gres_next(&at, &g);) {
-        auto_free char *slice = g.type[0] ? wrong_slice(l, g.type) : NULL;
+    bool detects = slurm_detection(l->site) == SLURM_DETECT_SLICES;
+    for (const char *at = l->has; detects && slurm_gres_next(&at, &g);) {
+        auto_free char *slice =
+            g.type[0] && strcasecmp(g.name, "gpu") == 0 ? wrong_slice(l, g.type) : NULL;
         if (!slice)
             continue;
         slurm_found(
@@ -96,6 +106,22 @@ static void type_fits_another(const struct look *l)
                      "%s, too, and whoever asks for a whole card gets that slice",
                      g.type, slice),
             all_lines(l));
+        return;
+    }
+}
+
+static void slices_are_not_detected(const struct look *l)
+{
+    if (slurm_detection(l->site) != SLURM_DETECT_GPUS || slurm_listed_gpus(l->site))
+        return;
+    for (size_t i = 0; i < l->site->inv.card_count; i++) {
+        const struct inventory_card *c = &l->site->inv.cards[i];
+        if (!c->card.mig_now || slurm_is_divvys(c))
+            continue;
+        slurm_found(l, SEVERITY_TROUBLE, "slices_undetected", GRES, l->autodetect,
+                    text_fmt("gpu%u is in MIG mode, and AutoDetect=nvidia does not detect slices",
+                             c->card.ordinal),
+                    text_dup("AutoDetect=nvml"));
         return;
     }
 }
@@ -125,24 +151,29 @@ uint64_t slurm_line_devices(const struct slurm_line *line)
 static uint64_t present(const struct look *l)
 {
     uint64_t n = 0;
-    size_t i = 0;
-    const struct slurm_line *line;
     for (size_t k = 0; l->autodetect && k < l->site->inv.card_count; k++) {
         const struct card *c = &l->site->inv.cards[k].card;
         n += c->mig_now ? c->slice_count : 1;
     }
-    while (!l->autodetect && (line = slurm_gres_line(l, &i)))
-        if (strcasecmp(slurm_value(line, "Name"), "gpu") == 0)
-            n += slurm_line_devices(line);
-    return n;
+    return l->autodetect ? n : slurm_listed_gpus(l->site);
 }
 
 static void counts_differ(const struct look *l)
 {
     uint64_t says = slurm_gres_sum(l->has, "gpu", NULL), is = present(l);
-    bool known = l->autodetect ? l->site->inv.card_count > 0 : l->site->gres.count > 0;
+    bool known =
+        l->autodetect ? l->site->inv.card_count > 0 : slurm_detection(l->site) == SLURM_DETECT_OFF;
     if (!known || says == is)
         return;
+    if (!is && !l->autodetect) {
+        slurm_found(l, SEVERITY_TROUBLE, "no_gpu_files", GRES, NULL,
+                    text_fmt("%s has Gres=gpu:%" PRIu64
+                             ", but no File= or AutoDetect applies to it: "
+                             "slurmd ignores GPUs without device files",
+                             l->site->node, says),
+                    lines_of_all(l));
+        return;
+    }
     const char *where = l->autodetect ? "on this node" : "in gres.conf";
     char *wrong =
         !says       ? text_fmt("Slurm hands out none of the %" PRIu64 " GPUs here: the line has no "
@@ -167,14 +198,6 @@ struct file_look {
     const struct slurm_line *line;
 };
 
-static char *lines_of_all(const struct look *l)
-{
-    struct text t = TEXT_INIT;
-    for (size_t i = 0; i < l->site->inv.card_count; i++)
-        slurm_add_gres_lines(l, &l->site->inv.cards[i], &t);
-    return text_take(&t);
-}
-
 static bool look_at_file(const char *path, void *arg)
 {
     const struct file_look *f = arg;
@@ -191,19 +214,22 @@ static bool look_at_file(const char *path, void *arg)
                     text_fmt("gpu%u is in Divvy's pool %s: two jobs would meet there",
                              c->card.ordinal, card_pool_word(c->pool)),
                     text_fmt("leave %s out, or: divvy pool gpu%u slurm", path, c->card.ordinal));
+    else if (c && slurm_is_divvys(c))
+        slurm_found(l, SEVERITY_TROUBLE, "partitioned", GRES, f->line,
+                    text_fmt("Divvy partitions gpu%u, and this line lets Slurm allocate it too: "
+                             "a job can get a GPU that it cannot use",
+                             c->card.ordinal),
+                    text_fmt("remove %s here, and lower the node's count in slurm.conf", path));
     return false;
 }
 
 static void look_at_files(const struct look *l)
 {
     const struct slurm_line *line;
-    for (size_t i = 0; (line = slurm_gres_line(l, &i));)
-        for (size_t k = 0; k < line->count; k++) {
-            struct file_look f = { .look = l, .line = line };
-            const struct slurm_word *w = &line->words[k];
-            if (strcasecmp(w->key, "File") == 0 || strcasecmp(w->key, "MultipleFiles") == 0)
-                (void)slurm_each_name(w->value, look_at_file, &f); /* all of them */
-        }
+    for (size_t i = 0; (line = slurm_gres_line(l, &i));) {
+        struct file_look f = { .look = l, .line = line };
+        (void)slurm_each_name(slurm_line_files(line), look_at_file, &f); /* all of them */
+    }
 }
 
 /* ---- slices ---- */
@@ -238,7 +264,7 @@ static bool is_slice(const struct look *l, const struct inventory_card *c, const
         AUTO(grant) struct grant g = GRANT_INIT;
         struct part p = part_of_slice(&c->card, &c->card.slices[i], 0);
         struct wanted w = { .grant = &g };
-        if (!strcasestr(type, p.profile) ||
+        if ((slurm_type_is_slice(type) && !strcasestr(type, p.profile)) ||
             grant_part(&l->site->numbers, &c->card, &p, &g, NULL) < 0)
             continue;
         (void)slurm_each_name(files, find_node_of_grant, &w); /* counts */
@@ -252,12 +278,13 @@ static void slices_are_others(const struct look *l)
 {
     const struct slurm_line *line;
     for (size_t i = 0; l->site->numbers.caps_major && (line = slurm_gres_line(l, &i));) {
-        const char *type = slurm_value(line, "Type"), *files = slurm_value(line, "MultipleFiles");
+        const char *type = slurm_value(line, "Type"), *files = slurm_line_files(line);
         struct wanted w = { .look = l };
-        files = files ? files : slurm_value(line, "File");
-        if (!files || !slurm_each_name(files, find_card, &w))
+        if (slurm_shares_gpus(slurm_value(line, "Name")) ||
+            !slurm_each_name(files, find_card, &w) || slurm_is_divvys(w.card))
             continue;
-        bool slice = type && slurm_type_is_slice(type);
+        type = type ? type : "slice"; /* Type is optional, and may be any word */
+        bool slice = slurm_type_is_slice(type) || strstr(files, "/nvidia-caps/");
         if (slice == w.card->card.mig_now && (!slice || is_slice(l, w.card, type, files)))
             continue;
         AUTO(text) struct text right = TEXT_INIT;
@@ -278,7 +305,8 @@ static void slices_are_others(const struct look *l)
 
 static void library_has_no_link(const struct look *l)
 {
-    if (l->autodetect && l->site->no_nvml_link)
+    if (l->autodetect && strcasestr(slurm_value(l->autodetect, "AutoDetect"), "nvml") &&
+        l->site->no_nvml_link)
         slurm_found(l, SEVERITY_NOTE, "nvml_link", GRES, l->autodetect,
                     text_dup("Slurm opens libnvidia-ml.so, and here is only libnvidia-ml.so.1: it "
                              "finds no GPU"),
@@ -287,6 +315,7 @@ static void library_has_no_link(const struct look *l)
 }
 
 slurm_rule *const slurm_device_rules[] = {
-    finds_what_others_have, cannot_follow_a_cut, type_fits_another,   counts_differ,
-    look_at_files,          slices_are_others,   library_has_no_link, NULL,
+    finds_what_others_have, cannot_follow_a_cut,     type_fits_another,
+    counts_differ,          look_at_files,           slices_are_others,
+    library_has_no_link,    slices_are_not_detected, NULL,
 };

@@ -21,13 +21,23 @@ static const char *value_of(const struct slurm_lines *all, const char *key,
     return *ret_line ? slurm_value(*ret_line, key) : NULL;
 }
 
+static void node_is_defined_twice(const struct look *l)
+{
+    const struct slurm_line *line = slurm_duplicate_line(l->site);
+    if (line)
+        slurm_found(l, SEVERITY_TROUBLE, "duplicate_node", CONF, line,
+                    text_fmt("%s is also defined at %s:%u: slurmctld and slurmd do not start",
+                             l->site->node, l->node->file, l->node->line),
+                    text_fmt("remove %s from one of the two lines", l->site->node));
+}
+
 /* ---- who may open what ---- */
 
 static void devices_are_open(const struct look *l)
 {
     const struct slurm_line *at;
     const char *constrain = value_of(&l->site->cgroup, "ConstrainDevices", &at);
-    if (has_gpus(l) && (!constrain || strcasecmp(constrain, "yes") != 0))
+    if (has_gpus(l) && !slurm_is_true(constrain))
         slurm_found(l, SEVERITY_TROUBLE, "constrain_devices", l->site->cgroup_name, at,
                     text_dup("every job may open every GPU of the node, whatever it asked for"),
                     text_dup("ConstrainDevices=yes"));
@@ -37,15 +47,15 @@ static void tasks_are_not_confined(const struct look *l)
 {
     const struct slurm_line *at;
     const char *task = value_of(&l->site->conf, "TaskPlugin", &at);
-    bool some = task && strcasecmp(task, "task/none") != 0;
-    if (has_gpus(l) && (!task || !slurm_list_has(task, "task/cgroup")))
+    bool some = task && !slurm_list_has("none,task/none", task);
+    if (has_gpus(l) && !slurm_list_has(task, "task/cgroup") && !slurm_list_has(task, "cgroup"))
         slurm_found(
             l, SEVERITY_TROUBLE, "task_plugin", CONF, at,
             text_dup("ConstrainDevices works with task/cgroup alone: without it every job may "
                      "open every GPU"),
             text_fmt("TaskPlugin=%s%stask/cgroup", some ? task : "", some ? "," : ""));
     const char *track = value_of(&l->site->conf, "ProctrackType", &at);
-    if (has_gpus(l) && track && strcasecmp(track, "proctrack/cgroup") != 0)
+    if (has_gpus(l) && track && !slurm_list_has("proctrack/cgroup,proctrack/cray_aries", track))
         slurm_found(l, SEVERITY_TROUBLE, "proctrack", CONF, at,
                     text_fmt("with %s a program that a job leaves behind keeps its GPU", track),
                     text_dup("ProctrackType=proctrack/cgroup"));
@@ -59,7 +69,7 @@ static bool has_files(const struct look *l, const struct slurm_gres *g)
         const char *type = slurm_value(line, "Type");
         bool same = strcasecmp(slurm_value(line, "Name"), g->name) == 0 &&
                     (!type || !g->type[0] || strcasecmp(type, g->type) == 0);
-        if (same && (slurm_value(line, "File") || slurm_value(line, "MultipleFiles")))
+        if (same && slurm_line_files(line)[0])
             return true;
     }
     return false;
@@ -72,7 +82,7 @@ static void slices_are_only_counted(const struct look *l)
         bool mig = strcasecmp(g.name, "mig") == 0 || slurm_type_is_slice(g.type) ||
                    slurm_type_is_slice(g.name);
         bool found = l->autodetect && strcasecmp(g.name, "gpu") == 0;
-        if (!mig || found || !g.count || has_files(l, &g))
+        if (!mig || found || slurm_shares_gpus(g.name) || !g.count || has_files(l, &g))
             continue;
         AUTO(text) struct text right = TEXT_INIT;
         for (size_t i = 0; i < l->site->inv.card_count; i++)
@@ -107,6 +117,8 @@ static void type_is_not_known(const struct look *l)
 static void gpus_cannot_be_asked_for(const struct look *l)
 {
     const struct slurm_line *at;
+    if (slurm_list_has(value_of(&l->site->conf, "SelectTypeParameters", &at), "other_cons_tres"))
+        return; /* select/cray_aries on top of it */
     const char *select = value_of(&l->site->conf, "SelectType", &at);
     if (has_gpus(l) && select && strcasecmp(select, "select/cons_tres") != 0)
         slurm_found(
@@ -115,17 +127,26 @@ static void gpus_cannot_be_asked_for(const struct look *l)
             text_dup("SelectType=select/cons_tres"));
 }
 
+/* Of the first of two synonyms that is set; 0: neither is. */
+static uint64_t node_number(const struct look *l, const char *key, const char *synonym)
+{
+    const char *value = slurm_node_value(l->site, l->node, key);
+    if (!value && synonym)
+        value = slurm_node_value(l->site, l->node, synonym);
+    return value ? strtoull(value, NULL, 10) : 0;
+}
+
 static void one_job_takes_all_memory(const struct look *l)
 {
     const struct slurm_line *at, *other;
     const char *how = value_of(&l->site->conf, "SelectTypeParameters", &at);
-    const char *mem = slurm_value(l->node, "RealMemory"), *cpus = slurm_value(l->node, "CPUs");
     static const char *const defaults[] = { "DefMemPerCPU", "DefMemPerNode", "DefMemPerGPU" };
     for (size_t i = 0; i < 3; i++)
         if (value_of(&l->site->conf, defaults[i], &other))
             return;
-    uint64_t mb = mem ? strtoull(mem, NULL, 10) : 0, n = cpus ? strtoull(cpus, NULL, 10) : 0;
-    if (has_gpus(l) && how && strcasestr(how, "memory") && mb > 1)
+    uint64_t mb = node_number(l, "RealMemory", NULL), n = node_number(l, "CPUs", "Procs");
+    uint64_t gpus = slurm_gres_sum(l->has, "gpu", NULL) + slurm_gres_sum(l->has, "mig", NULL);
+    if (gpus > 1 && how && strcasestr(how, "memory") && mb > 1)
         slurm_found(
             l, SEVERITY_TROUBLE, "default_memory", CONF, at,
             text_dup("a job that names no memory is given all of the node's: the other GPUs "
@@ -160,7 +181,8 @@ bool slurm_has_could_be(const struct slurm_site *s)
     const struct slurm_line *own = slurm_node_line(s);
     for (size_t i = 0; i < s->conf.count; i++) {
         const struct slurm_line *line = &s->conf.lines[i];
-        const char *gres = slurm_value(line, "Gres"), *state = slurm_value(line, "State");
+        const char *gres = slurm_value(line, "Gres");
+        const char *state = gres ? slurm_node_value(s, line, "State") : NULL;
         if (line != own && gres && state && slurm_value(line, "NodeName") &&
             strncasecmp(state, "DOWN", 4) == 0 && slurm_gres_sum(gres, "mig", NULL))
             return true;
@@ -199,9 +221,15 @@ static void groups_of_both_versions(const struct look *l)
 }
 
 slurm_rule *const slurm_job_rules[] = {
-    devices_are_open,         tasks_are_not_confined,
-    slices_are_only_counted,  type_is_not_known,
-    gpus_cannot_be_asked_for, one_job_takes_all_memory,
-    plugin_can_take_the_node, slices_cannot_be_waited_for,
-    groups_of_both_versions,  NULL,
+    node_is_defined_twice,
+    devices_are_open,
+    tasks_are_not_confined,
+    slices_are_only_counted,
+    type_is_not_known,
+    gpus_cannot_be_asked_for,
+    one_job_takes_all_memory,
+    plugin_can_take_the_node,
+    slices_cannot_be_waited_for,
+    groups_of_both_versions,
+    NULL,
 };

@@ -10,18 +10,16 @@
 static bool is_number(const char *s, size_t len)
 {
     size_t digits = strspn(s, "0123456789");
-    return digits && (digits == len || (digits + 1 == len && strchr("kKmMgG", s[digits])));
+    return digits && (digits == len || (digits + 1 == len && strchr("kKmMgGtTpP", s[digits])));
 }
 
 static uint64_t number(const char *s)
 {
     char *end;
     uint64_t n = strtoull(s, &end, 10);
-    int letter = tolower((unsigned char)*end);
-    return n * (letter == 'k'   ? 1024u
-                : letter == 'm' ? 1024u * 1024
-                : letter == 'g' ? 1u << 30
-                                : 1u);
+    static const char suffixes[] = "kmgtp";
+    const char *suffix = *end ? strchr(suffixes, tolower((unsigned char)*end)) : NULL;
+    return suffix ? n << (10 * (suffix - suffixes + 1)) : n;
 }
 
 static void copy(char *ret, size_t size, const char *s, size_t len)
@@ -42,9 +40,11 @@ bool slurm_gres_next(const char **at, struct slurm_gres *ret)
         const char *word = p + from;
         if (k == 0)
             copy(ret->name, sizeof ret->name, word, n);
-        else if (is_number(word, n))
+        else if (from + n == len && is_number(word, n)) /* in gpu:3090:2 the first is a type */
             ret->count = number(word);
-        else if (strncasecmp(word, "no_consume", n) != 0)
+        else if (n == strlen("no_consume") && strncasecmp(word, "no_consume", n) == 0)
+            ret->no_consume = true;
+        else if (n)
             copy(ret->type, sizeof ret->type, word, n);
         from += n + 1;
     }

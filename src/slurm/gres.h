@@ -23,6 +23,7 @@ struct slurm_gres {
     char name[SLURM_GRES_NAME];
     char type[SLURM_GRES_TYPE]; /* "": none */
     uint64_t count;             /* 1 where none is written */
+    bool no_consume;
 };
 
 /* The next one of a list; false behind the last. What is too long is cut. */

@@ -14,7 +14,8 @@
 
 /*
  * `dir` NULL: SLURM_CONF's, else /etc/slurm, else what slurmd got from its controller.
- * `node` NULL: this machine's short name. -ENOENT: there is no slurm.conf; -EFBIG, -EINVAL.
+ * `node` NULL: this machine's NodeName, else its short name.
+ * -ENOENT: there is no slurm.conf; -EFBIG, -EINVAL.
  */
 int slurm_site_read(const char *dir, const char *node, struct slurm_site *ret, struct err *e);
 

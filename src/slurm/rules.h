@@ -48,8 +48,32 @@ bool slurm_is_cut(const struct inventory_card *c);
 /* Does Divvy allocate this GPU, so that it must not be in gres.conf? */
 bool slurm_is_divvys(const struct inventory_card *c);
 
+/* A line other than slurm_node_line that defines this node; NULL: none. */
+const struct slurm_line *slurm_duplicate_line(const struct slurm_site *s);
+
+/* A setting of a node line, or of the NodeName=DEFAULT lines before it; NULL: none. */
+const char *slurm_node_value(const struct slurm_site *s, const struct slurm_line *node,
+                             const char *key);
+
 /* Gres= of a line of slurm.conf, or of the NodeName=DEFAULT before it; "" if there is none. */
 const char *slurm_node_gres(const struct slurm_site *s, const struct slurm_line *node);
+
+enum slurm_detection {
+    SLURM_DETECT_OFF,
+    SLURM_DETECT_SLICES, /* nvml, full: whole GPUs and MIG slices */
+    SLURM_DETECT_GPUS,   /* nvidia: one device per GPU, even in MIG mode */
+    SLURM_DETECT_OTHER,  /* another vendor's devices, which Divvy cannot count */
+};
+enum slurm_detection slurm_detection(const struct slurm_site *s);
+
+/* GPUs that gres.conf lists for this node with device files. slurmd ignores those without. */
+uint64_t slurm_listed_gpus(const struct slurm_site *s);
+
+/* Is it a GRES that divides GPUs (mps, shard), and has no devices of its own? */
+bool slurm_shares_gpus(const char *name);
+
+/* Is a boolean setting true? NULL is not. */
+bool slurm_is_true(const char *value);
 
 /* The line of gres.conf that makes slurmd detect this node's NVIDIA GPUs; NULL: none. */
 const struct slurm_line *slurm_autodetect_line(const struct slurm_site *s);

@@ -50,6 +50,27 @@ def test_a_finding_names_file_and_line(box: harness.Box, site: pathlib.Path) -> 
     assert "Name=gpu Type=a100 File=/dev/nvidia1\n" in said
 
 
+def test_included_lines_keep_their_position(box, site):
+    (site / "lab").mkdir()
+    (site / "lab/first.conf").write_text("TaskPlugin=task/none\nInclude nodes.conf\n")
+    (site / "nodes.conf").write_text(f"NodeName=gpu[1-2] NodeHostname=other,{NODE}.example.org\n")
+    (site / "slurm.conf").write_text("ClusterName=Lab\nGresTypes=gpu\nNodeName=DEFAULT Gres=gpu:2\n"
+                                     "Include %c/first.conf\nNodeName=DEFAULT Gres=gpu:8\nTaskPlugin=cgroup\n")
+    (site / "gres.conf").write_text("NodeName=gpu2 AutoDetect=nvidia\n")
+    assert check(box, site) == (0, [])
+    (site / "gres.conf").unlink()
+    assert [x["id"] for x in check(box, site)[1]] == ["no_gpu_files"]
+
+
+def test_default_memory_matters_only_with_several_gpus(box, site):
+    for count, expected in ((1, []), (2, ["default_memory"])):
+        (site / "nodes.conf").write_text("SelectTypeParameters=CR_Core_Memory\nNodeName=DEFAULT RealMemory=9000\n"
+                                         f"NodeName=localhost Gres=gpu:{count}\n")
+        (site / "gres.conf").write_text(f"Name=gpu File=/dev/nvidia[0-{count - 1}]\n")
+        assert check(box, site)[0] == (10 if expected else 0)
+        assert [x["id"] for x in check(box, site)[1]] == expected
+
+
 def test_what_is_missing_has_no_line(box: harness.Box, site: pathlib.Path) -> None:
     (site / "cgroup.conf").write_text("# nothing\n")
     assert [(x["file"], x["line"]) for x in check(box, site)[1]] == [(str(site / "cgroup.conf"), None)]

@@ -77,6 +77,15 @@ static const struct {
     unsigned line;
     const char *write; /* one of the lines */
 } faults[] = {
+    { &listed, GRES, "Name=gpu Type=a100", "#", 0, "no_gpu_files", 0,
+      "Name=gpu Type=a100 File=/dev/nvidia1" },
+    { &listed, GRES, "File=/dev/nvidia[0-1]", "Count=2", 0, "no_gpu_files", 0,
+      "Name=gpu Type=a100 File=/dev/nvidia1" },
+    { &listed, CONF, "GresTypes", "NodeName=node1\nGresTypes", 0, "duplicate_node", 6,
+      "remove node1 from one of the two lines" },
+    { &on_demand, GRES, "off\n", "off\nName=gpu Files=/dev/nvidia0", 0, "partitioned", 2,
+      "or apply the patch from: divvy slurm conf --diff" },
+    { &found, GRES, "nvml", "nvidia", 0, "slices_undetected", 1, "AutoDetect=nvml" },
     { &found, GRES, "", "", POOL_SLURM, "autodetect", 1, "AutoDetect=off" },
     { &found, GRES, "", "", POOL_QUEUE, "two_masters", 1, "AutoDetect=off" },
     { &found, CONF, "gpu:3", "gpu:a100:1,gpu:2", 0, "type_fits_slice", 8,
@@ -171,6 +180,40 @@ static void on_a_healthy_node_nothing_is_found(void **state)
     }
 }
 
+static void valid_spellings_are_accepted(void **state)
+{
+    (void)state;
+    static const struct {
+        const struct node *node;
+        enum file file;
+        const char *was, *is;
+    } all[] = {
+        { &listed, CGROUP, "=yes", " = \"True\"" },
+        { &listed, CGROUP, "yes", "1" },
+        { &listed, CONF, "task/affinity,task/cgroup", "cgroup,affinity" },
+        { &listed, CONF, "a100:2", "a100:no_consume:2" },
+        { &listed, GRES, "File=/dev/nvidia[0-1]", "files=/dev/nvidia0,/dev/nvidia1" },
+        { &listed, GRES, "Name=gpu Type=a100", "AutoDetect=NVIDIA #" },
+        { &listed, GRES, "Name=gpu Type=a100", "AutoDetect=rsmi #" },
+        { &found, GRES, "nvml", "full" },
+        { &found, GRES, "AutoDetect=nvml", "NodeName=node1 AutoDetect=full\nAutoDetect=off" },
+        { &sliced, GRES, "Type=1g.10gb ", "" },
+        { &sliced, GRES, "nvidia1\n", "nvidia1\nName=shard Count=4 File=/dev/nvidia0\n" },
+    };
+    for (size_t i = 0; i < sizeof all / sizeof *all; i++) {
+        AUTO(slurm_site) struct slurm_site s = SLURM_SITE_INIT;
+        AUTO(findings) struct findings result = FINDINGS_INIT;
+        auto_free char *changed = replace(all[i].node->files[all[i].file], all[i].was, all[i].is);
+        make(all[i].node, 0, &s);
+        s.no_nvml_link = true; /* none of these needs the library */
+        for (enum file f = CONF; f < FILES; f++)
+            parse(&s, f, f == all[i].file ? changed : all[i].node->files[f]);
+        assert_int_equal(slurm_check(&s, &result, NULL), 0);
+        if (result.count)
+            fail_msg("%s: %s", all[i].is, result.list[0].what);
+    }
+}
+
 static const struct finding *find(const struct findings *all, const char *id)
 {
     for (size_t i = 0; i < all->count; i++)
@@ -236,6 +279,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(on_a_healthy_node_nothing_is_found),
+        cmocka_unit_test(valid_spellings_are_accepted),
         cmocka_unit_test(each_fault_is_found_where_it_stands),
         cmocka_unit_test(without_the_library_s_short_name_slurm_finds_nothing),
         cmocka_unit_test(a_node_that_slurm_does_not_know_is_no_finding),
