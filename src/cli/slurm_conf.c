@@ -110,8 +110,10 @@ static int configure(const struct session *s, const struct slurm_call *c, struct
     AUTO(slurm_counts) struct slurm_counts counts = { .constant = true };
     AUTO(slurm_adoption) struct slurm_adoption a = SLURM_ADOPTION_INIT;
     struct err e = ERR_INIT;
-    char **names = slurm_expand(n->name);
-    int r = slurm_site_read(c->diff ? c->dir : NULL, names ? names[0] : "", site, &e);
+    char **names = slurm_expand(c->node ? c->node : "");
+    const char *first = names ? names[0] : "";
+    int r = slurm_site_read(c->diff ? c->dir : NULL, c->node ? first : NULL, site, &e);
+    n->name = c->node ? c->node : site->node;
     strv_free(names);
     slurm_count(&site->inv, &counts);
     n->fixed_slices = slurm_has_fixed_slices(site);
@@ -136,7 +138,6 @@ int slurm_conf(const struct session *s, const struct slurm_call *c)
     AUTO(slurm_site) struct slurm_site site = SLURM_SITE_INIT;
     struct sysinfo machine;
     struct err e = ERR_INIT;
-    char host[256] = "";
     int status = cards_now(s, &site.inv);
     if (status != STATUS_OK)
         return status;
@@ -146,15 +147,12 @@ int slurm_conf(const struct session *s, const struct slurm_call *c)
     }
     const char *driver = getenv("DIVVY_DRIVER_ROOT");
     (void)grant_numbers_read(driver ? driver : "/", &site.numbers, NULL); /* for fixed slices */
-    (void)gethostname(host, sizeof host - 1); /* "" is seen in what is printed */
-    host[strcspn(host, ".")] = '\0';
     uint32_t release = find_release();
     auto_free char *plugin =
         release ? text_fmt("%s/%u.%02u/slice.so", DIVVY_SLURM_PLUGINS, release / 100, release % 100)
                 : text_dup(DIVVY_SLURM_PLUGINS "/slice.so");
     uint64_t mib = sysinfo(&machine) < 0 ? 0 : machine.totalram * machine.mem_unit >> 20;
-    struct slurm_host n = { .name = c->node ? c->node : host,
-                            .cpus = (uint32_t)sysconf(_SC_NPROCESSORS_ONLN),
+    struct slurm_host n = { .cpus = (uint32_t)sysconf(_SC_NPROCESSORS_ONLN),
                             .mem_mib = mib > 2 * KEPT_MIB ? mib - KEPT_MIB : mib,
                             .plugin = plugin,
                             .root = s->root ? s->root : getenv("DIVVY_ROOT"),

@@ -87,6 +87,17 @@ static int diff_script(const char *dir, const char *name, const struct slurm_hos
     return r < 0 || ours ? r : diff_script(dir, SLURM_SUBMIT_MODULE, host, counts, e);
 }
 
+static void warn_of_unused_script(const struct slurm_site *site, const char *dir)
+{
+    auto_free char *path = text_fmt("%s/job_submit.lua", dir), *text = NULL;
+    const struct slurm_line *line = slurm_find(&site->conf, "JobSubmitPlugins");
+    if ((!line || !strstr(slurm_value(line, "JobSubmitPlugins"), "lua")) &&
+        read_text(path, &text, NULL) == 0 && !slurm_job_submit_is_generated(text))
+        verb_note("%s is not in use now, and the patch activates it for all jobs; if it is "
+                  "obsolete, remove it and make the patch again",
+                  path);
+}
+
 int slurm_diff(const struct slurm_site *site, const struct slurm_adoption *a,
                const struct slurm_host *host, const struct slurm_counts *counts, struct err *e)
 {
@@ -100,6 +111,8 @@ int slurm_diff(const struct slurm_site *site, const struct slurm_adoption *a,
     int r = diff_edits(dir, &a->edits, e);
     if (r == 0 && counts->units_max)
         r = diff_script(dir, "job_submit.lua", host, counts, e);
+    if (r == 0 && counts->units_max)
+        warn_of_unused_script(site, dir);
     for (const char *note = a->notes.buf; r == 0 && *note; note += strcspn(note, "\n") + 1)
         verb_note("%.*s", (int)strcspn(note, "\n"), note);
     if (r == 0 && counts->units_max && !slurm_plugin_line(site) && access(host->plugin, F_OK) < 0)

@@ -46,11 +46,13 @@ static char *listed_gpus(const struct slurm_adoption *a, const char *node)
 }
 
 /* Each type once. An entry without a type counts all GPUs. */
-static void add_gpus(struct text *t, const char *listed, const char *type)
+static void add_gpus(struct text *t, const char *listed, const struct slurm_gres *g)
 {
+    const char *type = g->type;
     uint64_t count = slurm_gres_sum(listed, "gpu", type[0] ? type : NULL);
     if (count && !slurm_gres_sum(t->buf, "gpu", type) && !slurm_gres_sum(t->buf, "gpu", ""))
-        text_addf(t, "gpu%s%s:%" PRIu64 ",", type[0] ? ":" : "", type, count);
+        text_addf(t, "gpu%s%s%s:%" PRIu64 ",", type[0] ? ":" : "", type,
+                  g->no_consume ? ":no_consume" : "", count);
 }
 
 static char *new_gres(const char *old, const char *listed, const struct slurm_counts *counts)
@@ -59,11 +61,11 @@ static char *new_gres(const char *old, const char *listed, const struct slurm_co
     struct slurm_gres g;
     for (const char *entry = old; slurm_gres_next(&old, &g); entry = old)
         if (strcasecmp(g.name, "gpu") == 0)
-            add_gpus(&t, listed, g.type);
+            add_gpus(&t, listed, &g);
         else
             text_addf(&t, "%.*s,", (int)strcspn(entry, ","), entry);
     for (const char *at = listed; slurm_gres_next(&at, &g);)
-        add_gpus(&t, listed, g.type);
+        add_gpus(&t, listed, &g);
     if (counts->units_max)
         slurm_add_gres(&slices, counts);
     return slurm_gres_merge(t.buf, slices.buf);
@@ -154,7 +156,7 @@ static bool extend(const struct slurm_site *s, const char *key, const char *pref
 static void edit_confinement(const struct slurm_site *s, struct slurm_adoption *ret)
 {
     const struct slurm_line *line = slurm_find(&s->cgroup, "ConstrainDevices");
-    bool open = !line || !slurm_list_has("yes,true,up,1", slurm_value(line, "ConstrainDevices"));
+    bool open = !line || !slurm_is_true(slurm_value(line, "ConstrainDevices"));
     if (open)
         set(ret, s->cgroup_name, line, "ConstrainDevices", "yes");
     if (extend(s, "TaskPlugin", "task/", "task/cgroup", ret) || open)
@@ -183,9 +185,28 @@ static int check_nodes(const struct slurm_site *site, const char *nodes, struct 
         if (!slurm_node_line(&other))
             r = err_set(e, -ENOENT, "%s has no NodeName line for %s; name this node with --node",
                         site->conf_name, *name);
+        const struct slurm_line *twice = slurm_duplicate_line(&other);
+        if (twice)
+            r = err_set(e, -EINVAL, "%s:%u: %s is defined twice; remove one definition first",
+                        twice->file, twice->line, *name);
     }
     strv_free(names);
     return r;
+}
+
+static int check_shared(const struct slurm_site *site, const struct slurm_adoption *a,
+                        struct err *e)
+{
+    auto_free char *listed = listed_gpus(a, site->node);
+    const struct slurm_line *line = slurm_node_line(site);
+    struct slurm_gres g;
+    for (const char *at = slurm_node_gres(site, line); !listed[0] && slurm_gres_next(&at, &g);)
+        if (slurm_shares_gpus(g.name) && g.count)
+            return err_set(e, -EINVAL,
+                           "%s:%u: %s needs a gpu GRES, and Divvy now allocates all GPUs of %s; "
+                           "remove the node's %s here and in gres.conf",
+                           line->file, line->line, g.name, site->node, g.name);
+    return 0;
 }
 
 int slurm_adopt(const struct slurm_site *site, const struct slurm_host *host,
@@ -194,6 +215,8 @@ int slurm_adopt(const struct slurm_site *site, const struct slurm_host *host,
     int r = check_nodes(site, host->name, e);
     if (r == 0)
         r = slurm_adopt_gres(site, host->name, ret, e);
+    if (r == 0)
+        r = check_shared(site, ret, e);
     if (r < 0)
         return r;
     edit_nodes(site, host->name, counts, ret);

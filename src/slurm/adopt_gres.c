@@ -11,6 +11,7 @@ struct rewrite {
     struct look look;
     const char *nodes;
     bool detected; /* AutoDetect found the GPUs; they are now listed instead */
+    bool detects;  /* AutoDetect applies to the nodes */
     bool *listed;  /* per GPU: a line names it */
     struct slurm_adoption *ret;
 };
@@ -31,17 +32,28 @@ static char *nodes_of(const struct slurm_site *s, const struct slurm_line *line)
     return text_take(&t);
 }
 
-/* `files` NULL: as they are. Links has one column per GPU, so it cannot stay when GPUs leave. */
+/*
+ * `files` NULL: as they are. Links has one column per GPU, so it cannot stay when GPUs leave.
+ * `without` is another key to leave out, or NULL.
+ */
 static void add_line(struct text *t, const struct slurm_line *line, const char *nodes,
-                     const char *files)
+                     const char *files, const char *without)
 {
     slurm_add_setting(t, "NodeName", nodes);
     for (const struct slurm_word *w = line->words; w < line->words + line->count; w++)
         if (files && slurm_list_has("File,Files", w->key))
             slurm_add_setting(t, w->key, files);
-        else if (!slurm_list_has(files ? "NodeName,Count,Link,Links" : "NodeName", w->key))
+        else if (!slurm_list_has(files ? "NodeName,Count,Link,Links" : "NodeName", w->key) &&
+                 !slurm_list_has(without, w->key))
             slurm_add_setting(t, w->key, w->value);
     text_add(t, "\n");
+}
+
+/* Is it a gpu line that works without AutoDetect? Others are replaced by generated ones. */
+static bool describes_gpus(const struct rewrite *w, const struct slurm_line *line)
+{
+    return slurm_list_has(slurm_value(line, "Name"), "gpu") && slurm_line_files(line)[0] &&
+           (!w->detects || slurm_value(line, "Type") || slurm_gres_sum(w->look.has, "gpu", ""));
 }
 
 /* The line's files that stay with Slurm; NULL: all of them. */
@@ -51,7 +63,7 @@ static char *remaining_files(struct rewrite *w, const struct slurm_line *line)
     bool changed = false;
     for (char **file = all; file && *file; file++) {
         const struct inventory_card *c = slurm_card_of(&w->look, *file);
-        if (c)
+        if (c && describes_gpus(w, line))
             w->listed[c - w->look.site->inv.cards] = true;
         if (c && slurm_is_divvys(c))
             changed = true;
@@ -80,27 +92,38 @@ static int rewrite_line(struct rewrite *w, const struct slurm_line *line, struct
     AUTO(text) struct text t = TEXT_INIT;
     const char *name = slurm_value(line, "Name");
     auto_free char *nodes = nodes_of(w->look.site, line);
-    auto_free char *own = slurm_select(nodes, nodes, w->nodes, true);
+    const char *detect = slurm_value(line, "NodeName") ? slurm_value(line, "AutoDetect") : NULL;
+    bool gpu = strcasecmp(name, "gpu") == 0;
+    auto_free char *own = gpu && !slurm_value(line, "NodeName")
+                              ? text_dup(w->nodes)
+                              : slurm_select(nodes, nodes, w->nodes, true);
     if (!own[0])
         return 0;
-    bool gpu = strcasecmp(name, "gpu") == 0;
-    auto_free char *files = gpu && w->detected ? text_dup("") : remaining_files(w, line);
+    if (slurm_list_has("mig,unit", name) && slurm_line_files(line)[0])
+        return err_set(e, -EINVAL,
+                       "%s:%u: Divvy needs the GRES name %s; rename or remove the site's own first",
+                       line->file, line->line, name);
+    bool relisted = gpu && !describes_gpus(w, line);
+    auto_free char *files = relisted ? text_dup("") : remaining_files(w, line);
     if (files && !gpu)
         return err_set(e, -EINVAL,
                        "%s:%u: %s uses a GPU that Divvy now allocates; remove that GPU from this "
                        "line, and lower the node's %s count in slurm.conf",
                        line->file, line->line, name, name);
-    if (!files && slurm_value(line, "Links") && loses_gpus(w))
+    if (!files && gpu && (slurm_value(line, "Links") || slurm_value(line, "Link")) && loses_gpus(w))
         files = text_dup(slurm_line_files(line));
+    bool conflicts = detect && w->detected; /* with the new AutoDetect=off */
+    size_t first = w->ret->gres_lines.len;
     if (!files || files[0])
-        add_line(&w->ret->gres_lines, line, own, files);
-    if (!files)
+        add_line(&w->ret->gres_lines, line, own, files, conflicts ? "AutoDetect" : NULL);
+    if ((!files && !conflicts) || (w->detects && !w->detected))
         return 0;
     auto_free char *others = slurm_select(nodes, nodes, w->nodes, false);
     if (others[0])
-        add_line(&t, line, others, NULL);
-    if (files[0])
-        add_line(&t, line, own, files);
+        add_line(&t, line, others, NULL, NULL);
+    text_add(&t, w->ret->gres_lines.buf + first);
+    if (files && !files[0] && detect && !w->detected) /* or the global setting would apply */
+        text_addf(&t, "NodeName=%s AutoDetect=%s\n", own, detect);
     slurm_edit(&w->ret->edits, line->file, line->line, t.buf);
     return 0;
 }
@@ -142,6 +165,17 @@ static void list_gpu(const struct rewrite *w, const struct inventory_card *c, st
     }
 }
 
+/* Slurm leaves out a detected GPU that fits none of the node's types, such as a display adapter. */
+static bool was_configured(const struct look *l, const struct card *c)
+{
+    auto_free char *name = slurm_detected_name(c, NULL);
+    struct slurm_gres g;
+    for (const char *at = l->has; slurm_gres_next(&at, &g);)
+        if (strcasecmp(g.name, "gpu") == 0 && (c->mig_now || strcasestr(name, g.type)))
+            return true;
+    return false;
+}
+
 /* A setting for named nodes overrides the global one, but two of them must not conflict. */
 static void stop_detection(struct rewrite *w, struct text *added)
 {
@@ -154,7 +188,7 @@ static void stop_detection(struct rewrite *w, struct text *added)
         auto_free char *own = slurm_select(nodes, nodes, w->nodes, true);
         auto_free char *others = slurm_select(nodes, nodes, w->nodes, false);
         if (others[0])
-            add_line(&t, line, others, NULL);
+            add_line(&t, line, others, NULL, NULL);
         if (own[0])
             slurm_edit(&w->ret->edits, line->file, line->line, t.buf);
     }
@@ -175,9 +209,16 @@ int slurm_adopt_gres(const struct slurm_site *site, const char *nodes, struct sl
                          .nodes = nodes,
                          .listed = listed,
                          .ret = ret };
-    bool detects = slurm_autodetect_line(site) != NULL;
+    if (slurm_detection(site) == SLURM_DETECT_OTHER &&
+        slurm_gres_sum(w.look.has, "gpu", NULL) > slurm_listed_gpus(site))
+        return err_set(
+            e, -EINVAL,
+            "%s detects another vendor's GPUs on %s; list all of the node's GPUs with File= first",
+            site->gres_name, site->node);
+    w.detects = slurm_autodetect_line(site) != NULL;
+    bool unlisted = w.detects || !slurm_listed_gpus(site);
     for (size_t i = 0; i < site->inv.card_count; i++)
-        w.detected |= detects && slurm_is_divvys(&site->inv.cards[i]);
+        w.detected |= w.detects && slurm_is_divvys(&site->inv.cards[i]);
     int r = 0;
     for (size_t i = 0; r == 0 && i < site->gres.count; i++)
         if (slurm_value(&site->gres.lines[i], "Name"))
@@ -187,12 +228,13 @@ int slurm_adopt_gres(const struct slurm_site *site, const char *nodes, struct sl
     size_t first = added.len;
     for (size_t i = 0; i < site->inv.card_count; i++) {
         const struct inventory_card *c = &site->inv.cards[i];
-        bool wanted = w.detected || (!listed[i] && (detects || c->pool == POOL_SLURM));
+        bool wanted = !listed[i] &&
+                      (c->pool == POOL_SLURM || (unlisted && was_configured(&w.look, &c->card)));
         if (wanted && !slurm_is_divvys(c))
             list_gpu(&w, c, &added);
     }
     text_add(&ret->gres_lines, added.buf + first);
-    if (added.len && detects == w.detected)
+    if (added.len && w.detects == w.detected)
         slurm_edit(&ret->edits, site->gres_name, 0, added.buf);
     return r;
 }

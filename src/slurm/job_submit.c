@@ -1,5 +1,6 @@
 #include "slurm/job_submit.h"
 
+#include <ctype.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -86,15 +87,51 @@ bool slurm_job_submit_is_generated(const char *script)
     return !script[0] || text_starts(script, MARK);
 }
 
+/* The end of the long bracket, [[...]] or [==[...]==], that begins at `p`; NULL: none does. */
+static const char *long_bracket_end(const char *p)
+{
+    size_t level = *p == '[' ? strspn(p + 1, "=") : 0;
+    if (*p != '[' || p[level + 1] != '[')
+        return NULL;
+    auto_free char *close = text_fmt("]%.*s]", (int)level, p + 1);
+    const char *end = strstr(p, close);
+    return end ? end + strlen(close) : p + strlen(p);
+}
+
+/* The end of the Lua comment, string, word or single character at `p`. */
+static const char *token_end(const char *p)
+{
+    bool comment = text_starts(p, "--") || text_starts(p, "#!");
+    const char *end = long_bracket_end(comment ? p + 2 : p);
+    if (end || comment)
+        return end ? end : p + strcspn(p, "\n");
+    if (*p == '"' || *p == '\'') {
+        for (end = p + 1; *end && *end != *p; end++)
+            end += *end == '\\' && end[1];
+        return end + (*end != '\0');
+    }
+    for (end = p; isalnum((unsigned char)*end) || *end == '_';)
+        end++;
+    return end + (end == p);
+}
+
 /* Lua allows nothing after a top-level return, and Slurm's example script ends with one. */
 char *slurm_job_submit_chain(const char *script)
 {
-    const char *tail = script + strlen(script);
-    if (strstr(script, SLURM_SUBMIT_MODULE))
-        return text_dup(script);
-    for (const char *p = script; (p = strstr(p, "\nreturn")); p++)
-        if (!strstr(p, "\nend"))
-            tail = p;
+    const char *tail = script;
+    for (int depth = 0; *tail;) {
+        auto_free char *token = text_fmt("%.*s", (int)(token_end(tail) - tail), tail);
+        auto_free char *word = text_fmt(",%s,", token);
+        if (!text_starts(token, "--") && strstr(token, SLURM_SUBMIT_MODULE))
+            return text_dup(script);
+        if (depth == 0 && text_same(token, "return"))
+            break;
+        depth += (strstr(",function,do,if,repeat,", word) != NULL) -
+                 (strstr(",end,until,", word) != NULL);
+        tail += strlen(token);
+    }
+    if (*tail && tail > script && tail[-1] == '\n')
+        tail--;
     return text_fmt("%.*s\ndofile(debug.getinfo(1, 'S').source:match('@(.*/)') .. '%s')\n%s",
                     (int)(tail - script), script, SLURM_SUBMIT_MODULE, tail);
 }

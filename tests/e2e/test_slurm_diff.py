@@ -86,3 +86,40 @@ def test_whole_files_start_from_the_site_and_conflicts_are_named(box, etc):
     for node, reason in (("n", "gres.conf:1: shard uses a GPU"), ("n,m", "no NodeName line for m")):
         done = box.divvy.run("slurm", "conf", "--diff", "--dir", etc, "--node", node, check=False)
         assert done.returncode and not done.stdout and reason in " ".join(done.stderr.split())
+
+
+def test_gres_spellings_survive(box, etc):
+    rest = [f"NodeName=n Name=gpu File=/dev/nvidia{i}" for i in (0, 2, 3)]
+    for gres, before, kept, expected in (
+            ("gpu:100:no_consume:4", "Name=gpu Type=100 Files=/dev/nvidia[0-3]", "gpu:100:no_consume:3,",
+             ["NodeName=n Name=gpu Type=100 Files=/dev/nvidia[0,2-3]"]),
+            ("gpu:1", "AutoDetect=nvml\nNodeName=n AutoDetect=off Name=gpu File=/dev/nvidia1", "",
+             ["AutoDetect=nvml", "NodeName=n AutoDetect=off"]),
+            ("gpu:4,mps:1200", "NodeName=n AutoDetect=nvml Name=mps Count=1200", "gpu:3,mps:1200,",
+             ["NodeName=n Name=mps Count=1200", "NodeName=n AutoDetect=off", *rest]),
+            ("gpu:big:4", "NodeName=n AutoDetect=nvml Name=gpu Type=big File=/dev/nvidia[0-3] Cores=0", "gpu:big:3,",
+             ["NodeName=n Name=gpu Type=big File=/dev/nvidia[0,2-3] Cores=0", "NodeName=n AutoDetect=off"]),
+            ("gpu:4", "Name=gpu Count=4", "gpu:3,", rest)):
+        after = adopt(box, etc, "n", {"slurm.conf": f"NodeName=n Gres={gres}\n", "gres.conf": before + "\n"})
+        assert after["slurm.conf"].startswith(f"NodeName=n Gres={kept}{SLICES}\n")
+        assert after["gres.conf"].splitlines() == expected
+
+
+def test_the_module_is_loaded_before_the_top_level_return(box, etc):
+    for head, tail in (("function f() end ", "return 0"), ("function f()\nreturn 'end'\n  end", ""),
+                       ("-- divvy_submit.lua, if any\n  ", "return 0\n--[[\nend\n]]"),
+                       ("returned = [==[ ]]\nreturn ]==]", "")):
+        after = adopt(box, etc, "n", {"slurm.conf": "NodeName=n\n", "job_submit.lua": head + tail})["job_submit.lua"]
+        assert after.startswith(f"{head}\ndofile(") and after.endswith(f"'divvy_submit.lua')\n{tail}")
+    note = box.divvy.run("slurm", "conf", "--diff", "--dir", etc, "--node", "n").stderr
+    assert "job_submit.lua is not in use now" in " ".join(note.split())
+
+
+def test_no_patch_is_printed_that_would_stop_slurm(box, etc):
+    (etc / "gres.conf").write_text("Name=gpu File=/dev/nvidia1\nName=mig File=/dev/nvidia2\n")
+    for conf, reason in (("NodeName=n Gres=gpu:1,shard:4\n", "shard needs a gpu GRES"),
+                         ("NodeName=n\nNodeName=n Gres=gpu:1\n", "n is defined twice"), ("N\0o\0", "NUL bytes"),
+                         ("#\rNodeName=n\r", "CR line endings"), ("NodeName=n Gres=mig:1\n", "the GRES name mig")):
+        (etc / "slurm.conf").write_text(conf)
+        done = box.divvy.run("slurm", "conf", "--diff", "--dir", etc, "--node", "n", check=False)
+        assert done.returncode and not done.stdout and reason in " ".join(done.stderr.split())
