@@ -32,15 +32,13 @@ static struct demand_kind *find_kind(struct demand *d, const char *profile)
     return new;
 }
 
-void demand_add(struct demand *d, const char *resource, uint32_t count, bool beside)
+void demand_add(struct demand *d, const char *resource, uint32_t count)
 {
     char profile[PROFILE_NAME_SIZE];
     struct demand_kind *kind =
         count && demand_profile(resource, profile) ? find_kind(d, profile) : NULL;
-    if (kind && beside)
+    if (kind)
         kind->count += count;
-    else if (kind && kind->count < count)
-        kind->count = count;
 }
 
 void demand_join(struct demand *d, const struct demand *more)
@@ -124,6 +122,46 @@ const char *demand_missing(const struct inventory *inv, const struct demand *d)
         if (count_idle(inv, d->kinds[i].profile, NULL, 0) < d->kinds[i].count)
             return d->kinds[i].profile;
     return NULL;
+}
+
+/* Instances of a profile that fit on a GPU once its idle slices are removed. */
+static uint32_t count_possible(const struct inventory_card *c, const struct profile *p)
+{
+    uint32_t n = 0;
+    for (uint32_t i = 0; i < p->start_count; i++) {
+        bool blocked = false;
+        for (size_t k = 0; !blocked && k < c->card.slice_count; k++) {
+            const struct slice *s = &c->card.slices[k];
+            blocked = !is_idle(c, k) && s->start < p->starts[i] + p->units &&
+                      p->starts[i] < s->start + s->units;
+        }
+        n += !blocked;
+    }
+    return n < p->max ? n : p->max;
+}
+
+bool demand_may_fit(const struct inventory *inv, const struct demand *d)
+{
+    uint32_t needed = 0, total = 0; /* compute slices */
+    for (size_t i = 0; i < inv->card_count; i++)
+        if (is_open(&inv->cards[i]))
+            total += inv->cards[i].card.board.slices;
+    for (size_t k = 0; k < d->count; k++) {
+        uint32_t possible = 0, size = 0;
+        for (size_t i = 0; i < inv->card_count; i++) {
+            const struct inventory_card *c = &inv->cards[i];
+            /* The scheduler matches names exactly. */
+            const struct profile *p = board_profile_by_name(&c->card.board, d->kinds[k].profile);
+            if (!p || !is_open(c))
+                continue;
+            possible += count_possible(c, p);
+            size = p->slices;
+        }
+        if (possible < d->kinds[k].count)
+            return false;
+        needed += size * d->kinds[k].count;
+    }
+    return needed <= total;
 }
 
 /* ---- a layout ---- */

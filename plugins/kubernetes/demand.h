@@ -26,8 +26,8 @@ struct demand {
 /* "nvidia.com/mig-1g.10gb.me" means "1g.10gb+me". False: it is no slice. */
 bool demand_profile(const char *resource, char ret[PROFILE_NAME_SIZE]);
 
-/* So many for one container, if it is a slice: `beside` those of the others, or before them. */
-void demand_add(struct demand *d, const char *resource, uint32_t count, bool beside);
+/* Adds `count` of a resource, if it is a slice. */
+void demand_add(struct demand *d, const char *resource, uint32_t count);
 
 /* What another one needs as well. */
 void demand_join(struct demand *d, const struct demand *more);
@@ -35,6 +35,12 @@ bool demand_has(const struct demand *d, const char *profile);
 
 /* A profile of which too few slices are idle; NULL: the pod waits for something else. */
 const char *demand_missing(const struct inventory *inv, const struct demand *d);
+
+/*
+ * False: all of it cannot fit beside the slices in use, so creating a part would help nobody. This
+ * is an upper bound: it does not try placements of different profiles against each other.
+ */
+bool demand_may_fit(const struct inventory *inv, const struct demand *d);
 
 /* Appends the layout file that makes one more of that profile. False: no card has room. */
 bool demand_layout(const struct inventory *inv, const struct demand *d, const char *profile,

@@ -323,7 +323,7 @@ static void looked(void *arg, int code, const char *text)
         end(w);
         return;
     }
-    if (!demand_layout(&cards, &all, profile, &layout)) {
+    if (!demand_may_fit(&cards, &pod->demand) || !demand_layout(&cards, &all, profile, &layout)) {
         if (demand_may_change(&cards))
             put_off(w);
         else
@@ -454,7 +454,7 @@ static struct demand demand_of(json_t *requests)
     {
         double n = json_number_value(amount);
         if (n >= 1)
-            demand_add(&d, resource, n < COUNT_MAX ? (uint32_t)n : COUNT_MAX, true);
+            demand_add(&d, resource, n < COUNT_MAX ? (uint32_t)n : COUNT_MAX);
     }
     return d;
 }

@@ -119,19 +119,18 @@ static void test_a_pod_gets_all_that_its_containers_need(void **state)
     (void)card_cut(c, "1g.10gb", 0, 0);
     (void)card_cut(c, "1g.10gb", 1, 0);
     (void)card_cut(c, "3g.40gb", 4, 41);
-    demand_add(&d, "cpu", 8, true);
-    demand_add(&d, "nvidia.com/mig-1g.10gb", 1, true);
-    demand_add(&d, "nvidia.com/mig-1g.10gb", 1, true);
-    demand_add(&d, "nvidia.com/mig-1g.10gb", 1, false); /* is gone when the others begin */
+    demand_add(&d, "cpu", 8);
+    demand_add(&d, "nvidia.com/mig-1g.10gb", 1);
+    demand_add(&d, "nvidia.com/mig-1g.10gb", 1);
     assert_int_equal(d.count, 1);
     assert_null(demand_missing(&inv, &d));
-    demand_add(&d, "nvidia.com/mig-1g.10gb", 3, false);
+    demand_add(&d, "nvidia.com/mig-1g.10gb", 1);
     assert_string_equal(demand_missing(&inv, &d), "1g.10gb");
     d.kinds[0].count = 1;
-    demand_add(&d, "nvidia.com/mig-3g.40gb", 1, true);
+    demand_add(&d, "nvidia.com/mig-3g.40gb", 1);
     assert_string_equal(demand_missing(&inv, &d), "3g.40gb");
     assert_false(demand_layout(&inv, &d, "3g.40gb", &layout)); /* without its other one */
-    demand_add(&d, "nvidia.com/mig-2g.20gb", 1, true);
+    demand_add(&d, "nvidia.com/mig-2g.20gb", 1);
     assert_true(demand_layout(&inv, &d, "2g.20gb", &layout));
     assert_non_null(strstr(layout.buf, "1g.10gb@"));
 }
@@ -144,9 +143,9 @@ static void test_what_is_cut_for_one_pod_is_not_for_the_next(void **state)
     struct inventory_card *c = card_in(&inv);
     (void)state;
     (void)card_cut(c, "3g.40gb", 0, 0);
-    demand_add(&own, "nvidia.com/mig-3g.40gb", 1, true);
-    demand_add(&first, "nvidia.com/mig-3g.40gb", 1, true);
-    demand_add(&first, "nvidia.com/mig-4g.40gb", 1, true);
+    demand_add(&own, "nvidia.com/mig-3g.40gb", 1);
+    demand_add(&first, "nvidia.com/mig-3g.40gb", 1);
+    demand_add(&first, "nvidia.com/mig-4g.40gb", 1);
     assert_null(demand_missing(&inv, &own));
     demand_join(&own, &first);
     assert_string_equal(demand_missing(&inv, &own), "3g.40gb");
@@ -198,9 +197,29 @@ static void test_a_card_that_stays_whole_is_not_cut(void **state)
     }
 }
 
+static void test_a_pod_must_fit_as_a_whole(void **state)
+{
+    AUTO(inventory) struct inventory inv = { 0 };
+    struct inventory_card *c = card_in(&inv);
+    struct demand two = { .kinds = { { "3g.40gb", 2 } }, .count = 1 };
+    struct demand mixed = { .kinds = { { "7g.80gb", 1 }, { "1g.10gb", 1 } }, .count = 2 };
+    (void)state;
+    (void)card_cut(c, "1g.10gb", 0, 0);
+    assert_true(demand_may_fit(&inv, &two));
+    assert_false(demand_may_fit(&inv, &mixed));
+    (void)card_cut(c, "1g.10gb", 4, 41);
+    assert_false(demand_may_fit(&inv, &two));
+    (void)card_in(&inv);
+    assert_true(demand_may_fit(&inv, &two));
+    assert_true(demand_may_fit(&inv, &mixed));
+    struct demand similar = { .kinds = { { "3g.39gb", 1 } }, .count = 1 };
+    assert_false(demand_may_fit(&inv, &similar));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_a_pod_must_fit_as_a_whole),
         cmocka_unit_test(test_names_of_resources_are_profiles),
         cmocka_unit_test(test_the_fewest_idle_slices_go),
         cmocka_unit_test(test_what_somebody_has_stays),
