@@ -64,6 +64,17 @@ static void stuck(struct plugin *p, int code, const char *why)
     over(p);
 }
 
+static apiserver_told_fn told_pods;
+
+/* Small pages, because each is parsed whole. A continue token is URL-safe base64. */
+static void list_pods(struct plugin *p, const char *token)
+{
+    auto_free char *path = text_fmt("/api/v1/pods?fieldSelector=spec.nodeName%%3D%s,"
+                                    "status.phase%%3DPending&limit=20%s%s",
+                                    p->node, token[0] ? "&continue=" : "", token);
+    p->numbers.asking = apiserver_ask(p->api, "GET", path, NULL, told_pods, p);
+}
+
 static void told_pods(void *arg, int code, json_t *pods, const char *why)
 {
     struct plugin *p = arg;
@@ -72,6 +83,11 @@ static void told_pods(void *arg, int code, json_t *pods, const char *why)
     auto_free char *now = wanted(p), *awaited = code == 0 ? node_awaits(pods) : NULL;
     if (code < 0 && code != -EACCES) {
         stuck(p, code, why);
+        return;
+    }
+    const char *more = apiserver_text(pods, "metadata.continue");
+    if (!awaited && more[0]) {
+        list_pods(p, more);
         return;
     }
     bool late = clock_now().boot_us - n->since_us > PATIENCE_US;
@@ -136,10 +152,7 @@ static void told_node(void *arg, int code, json_t *node, const char *why)
         auto_free char *path = text_fmt("%s/status", n->path);
         n->asking = apiserver_ask(p->api, "PATCH", path, patch, patched, p);
     } else if (devices_leaving(&p->devices)) {
-        auto_free char *path = text_fmt("/api/v1/pods?fieldSelector=spec.nodeName%%3D%s,"
-                                        "status.phase%%3DPending",
-                                        p->node);
-        n->asking = apiserver_ask(p->api, "GET", path, NULL, told_pods, p);
+        list_pods(p, "");
     } else {
         over(p);
     }

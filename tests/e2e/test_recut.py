@@ -73,7 +73,8 @@ def resident(plugin: Plugin) -> int:
 
 def test_a_slice_leaves_when_the_scheduler_knows(plugin: Plugin, divvy: harness.Divvy,  # noqa: F811
                                                  kubelet: stand_in.Kubelet, node: Node) -> None:  # noqa: F811
-    node.send("other", "cpu")
+    for i in range(25):  # more than one page
+        node.send(f"other-{i}", "cpu")
     node.send("train", LARGE)
     order = destroy_large(divvy)
     until(lambda: node.offers(LARGE) == 0, "the scheduler sends no more pods")
