@@ -12,7 +12,7 @@
 #include "cli/verb.h"
 
 /*
- * Appends the summary of the array that starts with `first`; makes one request per task.
+ * Appends the summary of the array that starts with `first`.
  * *ret_task is the job ID of the first task that ended without completing, else of the first
  * unfinished task, else of `first`.
  */

@@ -33,3 +33,15 @@ def test_reasons_name_tasks_as_the_queue_does(divvy):
         assert re.search("#1_[45]", output) and not re.search(r"#[123]\b", output), output
     assert divvy.run("why", 3).stdout.startswith("#1_6 waits")
     assert re.search("#[12] ", divvy.show(3)["reason"]), "the JSON text is a released interface"
+
+
+def test_a_large_array_is_summarized_also_beyond_the_list_of_ended_jobs(divvy):
+    job = divvy.submit("--array", "1-10010", "--name", "sweep", "--hold", "--", "true")
+    divvy.submit("--array", "1-3", "--hold", "--", "true")
+    divvy.run("cancel", "1_5")
+    divvy.run("release", "1_7")
+    divvy.wait_state(7, "completed")
+    lines = divvy.run("show", job).stdout.splitlines()
+    assert lines[1:4] == ["cancelled  5", "completed  7", "waiting    1-4,6,8-10010"]
+    divvy.run("cancel", job)
+    assert divvy.run("show", job).stdout.startswith("#1_[1-10010] sweep  10009 cancelled, 1 completed\n")
