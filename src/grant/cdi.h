@@ -28,6 +28,7 @@
 #include <jansson.h>
 
 #include "grant/grant.h"
+#include "grant/graphics.h"
 #include "model/inventory.h"
 
 #define CDI_VERSION "0.5.0"
@@ -50,6 +51,7 @@ struct cdi_file {
 struct cdi_facts {
     char *driver_root; /* as container runtimes see it */
     struct grant_numbers numbers;
+    struct graphics_nodes graphics;
     bool modeset; /* /dev/nvidia-modeset is there */
     char *hook;   /* updates the linker cache: NVIDIA's hook, else CDI_OWN_HOOK, else NULL */
     struct cdi_file *files;

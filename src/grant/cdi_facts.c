@@ -34,6 +34,7 @@ void cdi_facts_done(struct cdi_facts *f)
     free(f->files);
     free(f->driver_root);
     grant_numbers_done(&f->numbers);
+    graphics_nodes_done(&f->graphics);
     free(f->hook);
     *f = (struct cdi_facts)CDI_FACTS_INIT;
 }
@@ -212,6 +213,7 @@ void cdi_facts_fingerprint(const char *driver_root, struct text *t)
         text_add(t, devices);
     text_add(t, hook ? hook : "-");
     add_change_time(t, driver_root, "/dev");
+    add_change_time(t, driver_root, "/dev/dri");
     add_change_time(t, driver_root, "/usr/bin");
     for (size_t i = 0; i < sizeof folders / sizeof *folders; i++)
         add_change_time(t, driver_root, folders[i]);
@@ -227,6 +229,7 @@ int cdi_facts_read(const char *driver_root, const char *driver_version, struct c
         return r;
     auto_free char *modeset = file_under(driver_root, "/dev/nvidia-modeset");
     f.modeset = access(modeset, F_OK) == 0;
+    graphics_nodes_read(driver_root, &f.graphics);
     const char *seen_root = getenv("DIVVY_CDI_ROOT");
     f.hook = find_hook(driver_root);
     find_files(&f, driver_version);

@@ -102,6 +102,8 @@ static void add_part(json_t *devices, const struct cdi_facts *f, const struct ca
     if (grant_part(&f->numbers, c, p, &g, NULL) < 0)
         return;
     (void)grant_part(&f->numbers, c, p, all, NULL); /* as above */
+    grant_drm(&f->graphics, c, p, &g);
+    grant_drm(&f->graphics, c, p, all);
     auto_json json_t *nodes = nodes_to_json(f, &g);
     grant_cdi_name(&name, p);
     add_device(devices, name.buf, nodes);

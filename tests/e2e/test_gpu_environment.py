@@ -74,6 +74,23 @@ def test_a_job_may_open_only_its_own_graphics_nodes(box, mode, options, renders)
     assert divvy.run("run", *options, "--", "sh", "-c", script).stdout.split() == [own, "closed", own, "closed", own]
 
 
+@filtered
+def test_containers_and_leases_get_their_graphics_nodes(box):
+    def drm(nodes):
+        return sorted(node["path"] for node in nodes if node["path"].startswith("/dev/dri/"))
+
+    divvy = serve(box, "--with", "drm", "rtx-pro-6000:2")
+    lease = divvy.json("lease", "gpu1", "--time", "1h")["id"]
+    for profile in "1g.24gb", "1g.24gb+gfx":
+        divvy.wait_state(divvy.submit("--slice", profile, "--", "sleep", "600"), "running")
+    cdi = {":".join(device["name"].split(":")[:2]): drm(device["containerEdits"]["deviceNodes"])
+           for device in json.loads(divvy.run("cdi").stdout)["devices"]}
+    assert [cdi[name][1:] for name in ("gpu0:1g.24gb.gfx", "gpu1")] == [
+        ["/dev/dri/renderD128"], ["/dev/dri/renderD129"]]
+    assert cdi["gpu0:1g.24gb"] == [] and len(cdi["all"]) == 4
+    assert drm(divvy.json("lease", "env", lease)["nodes"]) == cdi["gpu1"]
+
+
 def test_frameworks_preallocate_within_a_share(box):
     divvy = serve(box, "rtx4090", mode="shared")
     env, (gpu,) = probe(divvy, "--gpu-mem", "6G")

@@ -10,6 +10,7 @@
 #include "daemon/offers/offers.h"
 #include "daemon/people/people.h"
 #include "grant/cdi.h"
+#include "grant/graphics.h"
 #include "store/leases.h"
 
 /* ---- what is asked ---- */
@@ -225,6 +226,8 @@ static int grant(struct daemon *d, const struct place *p, struct grant *g, struc
     for (size_t i = 0; r == 0 && i < p->count; i++) {
         const struct card_memory *m = cards_find(d, p->items[i].card_uuid);
         r = m ? grant_part(&n, &m->last, &p->items[i].part, g, e) : -ENODEV;
+        if (r == 0)
+            grant_graphics(d->paths.driver_root, &m->last, &p->items[i].part, g);
     }
     if (r == 0)
         grant_common(&n, g);
