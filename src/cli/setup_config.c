@@ -48,10 +48,13 @@ static const char sharing[] =
     "idle: {after: 30m, then: warn}\n"
     "\n";
 
+static const char long_jobs_comment[] =
+    "# One user's jobs with a time limit over 4h may hold half of the GPUs (of a single\n"
+    "# GPU: those over 1d), even on an idle server, so that a sweep cannot lock others out\n"
+    "# for a week. A larger job still runs, as that user's only long job. With a single user,\n"
+    "# remove this line.\n";
+
 static const char long_jobs[] =
-    "# One user's jobs with a time limit over 4h may hold half of the GPUs (at least one),\n"
-    "# even on an idle server, so that a sweep cannot lock others out for a week. A larger\n"
-    "# job still runs, as that user's only long job. With a single user, remove this line.\n"
     "long_jobs: {over: 4h, per_user: 50%}\n"
     "\n"
     "# Exempts jobs with '--qos spot' from that; they are requeued when others need the GPU.\n"
@@ -103,10 +106,8 @@ static char *config_text(char *const *groups, bool shared, bool legacy)
     text_add(&t, legacy ? "systemctl\n# restart divvyd" : "divvy\n# reload");
     text_add(&t, cards);
     text_add(&t, shared ? sharing : for_trial);
-    if (shared && !legacy)
-        text_add(&t, long_jobs);
     if (!legacy)
-        text_add(&t, binding);
+        text_addf(&t, "%s%s%s%s", long_jobs_comment, shared ? "" : "#", long_jobs, binding);
     text_add(&t, rest);
     if (!groups || !groups[0]) {
         text_add(&t, no_accounts);

@@ -169,29 +169,32 @@ void ask_hush(struct sched *s, const struct question *q)
 /* What is remembered about a sense, by what was asked. */
 enum asked { ASKED_ALONE = 1, ASKED_SOONEST, ASKED_UNRESERVED, ASKED_ALL };
 
+/* `starting`: the shape of the job that gets the place; NULL if only the verdict matters. */
 static enum place_verdict ask(struct sched *s, const struct inventory *inv, struct question *q,
-                              const struct place_rules *rules, uint64_t key,
-                              struct place *ret_place, struct plan *ret_plan)
+                              const struct shape *starting, const struct place_rules *rules,
+                              uint64_t key, struct place *ret_place, struct plan *ret_plan)
 {
     static const enum place_verdict verdicts[] = { PLACE_NOW, PLACE_LATER, PLACE_NEVER };
     const enum place_verdict *known = map_get(&s->refused, key);
     if (known)
         return *known;
     /* no sentence: sched_explain asks again where somebody wants to read it */
-    enum place_verdict verdict = balance_place(s, inv, q, rules, ret_place, ret_plan);
+    enum place_verdict verdict =
+        starting ? balance_place(s, inv, starting, rules, ret_place, ret_plan)
+                 : place_request(inv, &q->request, rules, ret_place, ret_plan, NULL);
     if (verdict != PLACE_NOW)
         map_put(&s->refused, key, (void *)&verdicts[verdict]); /* only ever read */
     return verdict;
 }
 
 enum place_verdict ask_place(struct sched *s, const struct inventory *inv, struct question *q,
-                             size_t level, bool with_bans, struct now now, struct place *ret_place,
-                             struct plan *ret_plan)
+                             const struct shape *starting, size_t level, bool with_bans,
+                             struct now now, struct place *ret_place, struct plan *ret_plan)
 {
     struct place_rules rules = reserve_rules(s, with_bans);
     rules.kept = inv->bulk ? NULL : booking_kept(s, inv, level, now);
     uint64_t key = mix(sense_of(s, inv, q), rules.bans ? ASKED_UNRESERVED : ASKED_ALL);
-    return ask(s, inv, q, &rules, mix(key, level), ret_place, ret_plan);
+    return ask(s, inv, q, starting, &rules, mix(key, level), ret_place, ret_plan);
 }
 
 enum place_verdict ask_alone(struct sched *s, const struct inventory *inv, struct question *q)
@@ -200,7 +203,7 @@ enum place_verdict ask_alone(struct sched *s, const struct inventory *inv, struc
     struct place place;
     struct plan plan;
     enum place_verdict verdict =
-        ask(s, inv, q, &rules, mix(sense_of(s, inv, q), ASKED_ALONE), &place, &plan);
+        ask(s, inv, q, NULL, &rules, mix(sense_of(s, inv, q), ASKED_ALONE), &place, &plan);
     if (verdict == PLACE_NOW) {
         place_done(&place);
         plan_done(&plan);

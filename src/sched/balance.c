@@ -2,6 +2,7 @@
 
 #include "model/board_word.h"
 #include "model/sharing.h"
+#include "sched/long_jobs.h"
 
 static bool shares_busy_gpu(const struct inventory *inv, const struct place *p)
 {
@@ -37,15 +38,20 @@ static bool is_awaited(const struct sched *s, const struct inventory *inv,
 }
 
 enum place_verdict balance_place(const struct sched *s, const struct inventory *inv,
-                                 const struct question *q, const struct place_rules *rules,
+                                 const struct shape *sh, const struct place_rules *rules,
                                  struct place *ret_place, struct plan *ret_plan)
 {
+    const struct question *q = sh->question;
     enum place_verdict verdict = place_request(inv, &q->request, rules, ret_place, ret_plan, NULL);
     if (verdict != PLACE_NOW || !shares_busy_gpu(inv, ret_place))
         return verdict;
     struct place_rules quiet = *rules;
     struct place place;
     struct plan plan;
+    size_t size = inv->card_count * sizeof *rules->bans;
+    auto_free enum card_ban *bans = rules->bans ? mem_dup(rules->bans, size) : mem_new(size);
+    long_jobs_confine(s, inv, sh, bans);
+    quiet.bans = bans;
     quiet.avoid_busy = true;
     if (place_request(inv, &q->request, &quiet, &place, &plan, NULL) != PLACE_NOW)
         return PLACE_NOW;

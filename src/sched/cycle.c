@@ -61,14 +61,15 @@ static enum place_verdict ask(struct sched *s, const struct inventory *inv, stru
                               struct sched_decision *d)
 {
     *d = (struct sched_decision){ .job_id = e->id };
-    return ask_place(s, inv, e->shape->question, level, with_bans, now, &d->place, &d->plan);
+    return ask_place(s, inv, e->shape->question, e->shape, level, with_bans, now, &d->place,
+                     &d->plan);
 }
 
 static bool fits(struct sched *s, const struct inventory *inv, struct question *q, size_t level,
                  bool with_bans, struct now now)
 {
     struct sched_decision d = { .job_id = 0 };
-    if (ask_place(s, inv, q, level, with_bans, now, &d.place, &d.plan) != PLACE_NOW)
+    if (ask_place(s, inv, q, NULL, level, with_bans, now, &d.place, &d.plan) != PLACE_NOW)
         return false;
     sched_decision_done(&d);
     return true;
@@ -299,7 +300,7 @@ static enum place_verdict ask_beside(struct sched *s, const struct inventory *in
     struct place_rules rules = reserve_rules(s, kept);
     struct node_view v = { .without = at, .first = only_before ? at : SIZE_MAX, .kept = kept };
     rules.kept = booking_kept_from(s, inv, at, only_before, now);
-    enum place_verdict verdict = balance_place(s, inv, q, &rules, &d->place, &d->plan);
+    enum place_verdict verdict = balance_place(s, inv, e->shape, &rules, &d->place, &d->plan);
     if (verdict != PLACE_NOW || room_us(s, inv, q, &d->place, v, now) >= e->limit_us)
         return verdict;
     sched_decision_done(d);

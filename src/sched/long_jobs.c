@@ -10,11 +10,20 @@ static bool is_preemptible(const struct sched *s, const struct class *c)
            ordinary->preempts >> c->index & 1;
 }
 
-bool long_jobs_counts(const struct sched *s, const struct class *c, const struct sched_job *job)
+void long_jobs_init(struct sched *s)
 {
-    const struct sched_long_jobs *p = &s->policy.long_jobs;
-    return p->per_user_ppm && job->request.kind != REQUEST_NOTHING &&
-           (job->limit_us <= 0 || job->limit_us > p->over_us) && !is_preemptible(s, c);
+    int64_t over_us = s->policy.long_jobs.over_us;
+    fence_init(&s->long_jobs, SCOPE_LONG, NULL);
+    fence_init(&s->multiday_jobs, SCOPE_LONG, NULL);
+    s->long_jobs.over_us = over_us;
+    s->multiday_jobs.over_us = over_us > CLOCK_DAY ? over_us : CLOCK_DAY;
+}
+
+bool long_jobs_counts(const struct sched *s, const struct fence *f, const struct class *c,
+                      const struct sched_job *job)
+{
+    return s->policy.long_jobs.per_user_ppm && job->request.kind != REQUEST_NOTHING &&
+           (job->limit_us <= 0 || job->limit_us > f->over_us) && !is_preemptible(s, c);
 }
 
 bool long_jobs_exceeded(const struct meter *m, uint64_t compute_ppm, struct excess *ret)
@@ -33,11 +42,12 @@ bool long_jobs_exceeded(const struct meter *m, uint64_t compute_ppm, struct exce
     return true;
 }
 
-/* It is the last of a shape's meters, so meters_full reports any other limit first. */
-static struct meter *meter_of(const struct sched *s, const struct shape *sh)
+static struct meter *meter_of(const struct fence *f, const struct shape *sh)
 {
-    struct meter *m = sh->meter_count ? sh->meters[sh->meter_count - 1] : NULL;
-    return m && m->fence == &s->long_jobs ? m : NULL;
+    for (size_t i = 0; i < sh->meter_count; i++)
+        if (sh->meters[i]->fence == f)
+            return sh->meters[i];
+    return NULL;
 }
 
 static bool precedes(const struct shape *a, const struct shape *b)
@@ -46,16 +56,18 @@ static bool precedes(const struct shape *a, const struct shape *b)
     return order ? order < 0 : entry_before(a->first, b->first);
 }
 
-static void consider(struct sched *s, const struct inventory *inv, const struct shape *sh)
+/* These are the last of a shape's meters, so meters_full reports any other limit first. */
+static void consider(struct sched *s, const struct inventory *inv, const struct fence *f,
+                     const struct shape *sh)
 {
-    struct meter *m = meter_of(s, sh);
+    struct meter *m = meter_of(f, sh);
     if (!m || !sh->first)
         return;
     if (m->first_job && !precedes(sh, entries_get(&s->entries, m->first_job)->shape))
         return;
     question_look(s, inv, sh->question);
     const struct meter *full = meters_full(sh).meter;
-    if (!full || full == m)
+    if (!full || full == m || full->fence == &s->long_jobs)
         m->first_job = sh->first->id;
 }
 
@@ -69,20 +81,50 @@ static void reserve(const struct sched *s, const struct inventory *inv, uint64_t
         m->first_ppm = q->need.compute_ppm;
 }
 
-void long_jobs_update(struct sched *s, const struct inventory *inv)
+static void update_fence(struct sched *s, const struct inventory *inv, struct fence *f,
+                         uint64_t max)
 {
     struct meter *m;
+    f->each_user.compute_ppm = max;
+    for (size_t i = 0; (m = map_next(&f->users, &i));)
+        m->first_job = m->first_ppm = 0;
+    for (size_t i = 0; max != UINT64_MAX && i < s->leaf_count; i++)
+        for (const struct shape *sh = s->leaves[i]->shapes; sh; sh = sh->next)
+            consider(s, inv, f, sh);
+    for (size_t i = 0; (m = map_next(&f->users, &i));)
+        if (m->first_job)
+            reserve(s, inv, meters_cards(inv, false), m);
+}
+
+void long_jobs_update(struct sched *s, const struct inventory *inv)
+{
     if (!s->policy.long_jobs.per_user_ppm || s->lend.long_jobs_current)
         return;
     s->lend.long_jobs_current = true;
-    uint64_t cards = meters_cards(inv, false), max = cards * s->policy.long_jobs.per_user_ppm;
-    s->long_jobs.each_user.compute_ppm = max > PPM ? max : PPM;
-    for (size_t i = 0; (m = map_next(&s->long_jobs.users, &i));)
-        m->first_job = m->first_ppm = 0;
-    for (size_t i = 0; i < s->leaf_count; i++)
-        for (const struct shape *sh = s->leaves[i]->shapes; sh; sh = sh->next)
-            consider(s, inv, sh);
-    for (size_t i = 0; (m = map_next(&s->long_jobs.users, &i));)
-        if (m->first_job)
-            reserve(s, inv, cards, m);
+    uint64_t max = meters_cards(inv, false) * s->policy.long_jobs.per_user_ppm;
+    update_fence(s, inv, &s->multiday_jobs, max && max < PPM ? max : UINT64_MAX);
+    update_fence(s, inv, &s->long_jobs, max > PPM ? max : PPM);
+}
+
+static bool runs_on(const struct sched *s, const struct meter *m, uint32_t ordinal)
+{
+    for (const struct entry *e = s->runs; e; e = e->right)
+        for (size_t i = 0; i < e->run->place.count; i++)
+            if (e->run->place.items[i].ordinal == ordinal && meter_of(m->fence, e->shape) == m)
+                return true;
+    return false;
+}
+
+void long_jobs_confine(const struct sched *s, const struct inventory *inv, const struct shape *sh,
+                       enum card_ban *bans)
+{
+    const struct meter *m = meter_of(&s->long_jobs, sh);
+    uint64_t used = 0;
+    for (size_t i = 0; m && i < inv->card_count; i++)
+        used += runs_on(s, m, inv->cards[i].card.ordinal);
+    if (!m || (used + 1) * PPM <= m->limits->compute_ppm)
+        return;
+    for (size_t i = 0; i < inv->card_count; i++)
+        if (!runs_on(s, m, inv->cards[i].card.ordinal))
+            bans[i] = BAN_ALL;
 }

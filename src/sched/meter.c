@@ -115,7 +115,9 @@ struct meter **meters_find(struct sched *s, struct account *a, struct class *c,
     find_in(&found, &s->fence, job->uid, job->user);
     if (is_long(s, job)) /* these last: what else stops a job is told first */
         add(&found, &s->keep.meter);
-    if (long_jobs_counts(s, c, job))
+    if (long_jobs_counts(s, &s->multiday_jobs, c, job))
+        add(&found, user_meter(&s->multiday_jobs, job->uid, job->user));
+    if (long_jobs_counts(s, &s->long_jobs, c, job))
         add(&found, user_meter(&s->long_jobs, job->uid, job->user));
     *ret_count = found.count;
     return found.meters;

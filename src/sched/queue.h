@@ -180,9 +180,10 @@ struct sched {
     size_t leaf_count, leaf_alloc;
     struct class **classes; /* the first is the one of jobs that name none */
     size_t class_count, class_alloc;
-    struct fence fence;     /* of the whole server */
-    struct fence keep;      /* around all that is neither short nor attached */
-    struct fence long_jobs; /* see long_jobs.h */
+    struct fence fence;         /* of the whole server */
+    struct fence keep;          /* around all that is neither short nor attached */
+    struct fence long_jobs;     /* see long_jobs.h */
+    struct fence multiday_jobs; /* see long_jobs.h */
     struct lend lend;
     struct fairtree_node *tree; /* accounts, parents first, then leaves */
     size_t tree_alloc;
@@ -320,8 +321,8 @@ const struct question *ask_speaker(const struct sched *s, const struct question 
 void question_look(struct sched *s, const struct inventory *inv, struct question *q);
 /* For a limit of that level (booking.h), and with cards that are kept or without. */
 enum place_verdict ask_place(struct sched *s, const struct inventory *inv, struct question *q,
-                             size_t level, bool with_bans, struct now now, struct place *ret_place,
-                             struct plan *ret_plan);
+                             const struct shape *starting, size_t level, bool with_bans,
+                             struct now now, struct place *ret_place, struct plan *ret_plan);
 /* Whether it fits, as if there were no reservations. */
 enum place_verdict ask_alone(struct sched *s, const struct inventory *inv, struct question *q);
 /* As booking_make, else reserve_for, for who has just been told that it does not fit. */

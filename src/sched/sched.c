@@ -7,6 +7,7 @@
 
 #include "base/text.h"
 #include "model/charge.h"
+#include "sched/long_jobs.h"
 #include "sched/queue.h"
 
 struct sched *sched_new(const struct sched_policy *policy)
@@ -16,8 +17,7 @@ struct sched *sched_new(const struct sched_policy *policy)
     s->crossing_us = INT64_MAX;
     fence_init(&s->fence, SCOPE_SERVER, NULL);
     keep_init(s);
-    fence_init(&s->long_jobs, SCOPE_LONG, NULL);
-    s->long_jobs.over_us = policy->long_jobs.over_us;
+    long_jobs_init(s);
     (void)class_get(s, QOS_DEFAULT); /* the first */
     return s;
 }
@@ -43,6 +43,7 @@ void sched_free(struct sched *s)
     fence_done(&s->fence);
     fence_done(&s->keep);
     fence_done(&s->long_jobs);
+    fence_done(&s->multiday_jobs);
     for (struct question *q = s->questions, *next; q; q = next) {
         next = q->next;
         pile_done(&q->waiting);

@@ -238,6 +238,7 @@ def test_a_share_avoids_a_busy_gpu(server, load, expected):
     server.start("rtx4090:2", "shared")
     server.submit("--gpu-mem 7G", f"--load {load}")
     server.await_use(1, load=load // 2)
+    server.advance(10)
     assert server.gpu_of(server.submit("--gpu-mem 7G")) == expected
 
 
@@ -255,6 +256,15 @@ def test_array_tasks_spread_over_shared_gpus(server):
     divvy = server.start("rtx4090:2", "shared")
     server.submit("--gpu-mem 4G --array 0-3")
     until(lambda: [len(gpu["processes"]) for gpu in look(divvy)] == [2, 2], "each GPU has two tasks")
+
+
+@pytest.mark.parametrize("limit, expected", [("1h", [0, 1, 2, 3]), ("7d", [0, 0, 1, 1])])
+def test_jobs_that_start_together_spread_within_the_long_jobs_limit(server, limit, expected):
+    divvy = server.start("rtx4090:4", "shared", "long_jobs: {over: 4h, per_user: 50%}")
+    before = divvy.submit("--hold", "--", "true")
+    jobs = [server.submit(f"--gpu-mem 4G --time {limit} --dependency afterany:{before}") for _ in expected]
+    divvy.run("cancel", before)
+    assert sorted(map(server.gpu_of, jobs)) == [f"gpu{n}" for n in expected]
 
 
 def test_jobs_run_beside_a_window_and_an_mps_server_but_not_its_clients(server):

@@ -16,18 +16,23 @@ static void begin(size_t gpus)
         (void)inventory_add(&inv, board_a100_80());
 }
 
-static void submit(uint64_t id, uid_t uid, const char *qos, int64_t limit_us, uint32_t gpus)
+static void enqueue(uint64_t id, uid_t uid, const char *qos, int64_t limit_us, struct request r)
 {
     struct sched_job j = { .id = id,
                            .uid = uid,
                            .user = uid == ALICE ? "alice" : "bob",
                            .account = "lab",
                            .qos = qos,
-                           .request = ask_cards(gpus),
+                           .request = r,
                            .limit_us = limit_us };
     limits[id] = limit_us;
     assert_int_equal(sched_admit(queue, &inv, &j, now, NULL), 0);
     sched_add(queue, &j);
+}
+
+static void submit(uint64_t id, uid_t uid, const char *qos, int64_t limit_us, uint32_t gpus)
+{
+    enqueue(id, uid, qos, limit_us, ask_cards(gpus));
 }
 
 static void sweep(uint64_t count, const char *qos, int64_t limit_us)
@@ -70,6 +75,21 @@ static void a_single_gpu_is_used(void **state)
     end(1);
     cycle();
     assert_starts(1, 2);
+}
+
+static void half_of_a_single_gpu_is_lent_for_at_most_a_day(void **state)
+{
+    (void)state;
+    begin(1);
+    for (uint64_t id = 1; id <= 7; id++)
+        enqueue(id, ALICE, NULL, id <= 5 ? WEEK : CLOCK_DAY, ask_slices("1g.10gb", 1));
+    cycle();
+    assert_starts(1, 2, 3, 6, 7);
+    struct told x = why(4);
+    assert_non_null(strstr(x.text, "alice's jobs longer than 1d may use 0.5 GPUs in total"));
+    enqueue(8, BOB, NULL, WEEK, ask_slices("1g.10gb", 1));
+    cycle();
+    assert_starts(8);
 }
 
 static void a_job_larger_than_the_limit_is_not_starved_by_later_ones(void **state)
@@ -147,6 +167,7 @@ int main(void)
         TEST(a_long_sweep_leaves_half_to_short_jobs_and_other_users),
         TEST(a_job_without_a_time_limit_is_long),
         TEST(a_single_gpu_is_used),
+        TEST(half_of_a_single_gpu_is_lent_for_at_most_a_day),
         TEST(a_job_larger_than_the_limit_is_not_starved_by_later_ones),
         TEST(a_job_that_cannot_run_holds_up_nothing),
         TEST(preemptible_jobs_borrow_all_gpus_and_return_them),

@@ -67,6 +67,7 @@ static void a_shared_server_has_limits_and_a_trial_has_none(void **state)
     assert_int_equal(c.max_time_us, 0);
     assert_int_equal(c.user_limits.compute_part_ppm, 0);
     assert_int_equal(c.idle.after_us, 0);
+    assert_int_equal(c.long_jobs.per_user_ppm, 0);
     divvyd_config_done(&c);
 }
 
@@ -86,6 +87,7 @@ static void what_is_commented_out_is_right(void **state)
         fail_msg("%s", e.text);
     assert_int_equal(c.account_count, 3);
     assert_string_equal(c.operators, "divvy");
+    assert_int_equal(c.long_jobs.per_user_ppm, PPM / 2);
     divvyd_config_done(&c);
 }
 

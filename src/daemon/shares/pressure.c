@@ -12,6 +12,7 @@
 #define BUSY_PERCENT 50
 /* Covers the pauses of a training run, and the time that a program takes to start. */
 #define BUSY_US (30 * CLOCK_SECOND)
+#define TOGETHER_US (5 * CLOCK_SECOND)
 
 static uint64_t beyond(uint64_t bytes, uint64_t limit)
 {
@@ -78,11 +79,16 @@ static uint64_t explained_by(const struct inventory_share *s, const struct job *
     return j && j->attempt->placed_boot_us > taken_us ? 0 : s->mem_bytes;
 }
 
-/* The tasks of an array start together, before the load of the first can be measured. */
-static bool is_starting_array_task(const struct job *j, int64_t taken_us)
+/*
+ * Batch jobs that are submitted together start before the load of the first can be measured.
+ * Interactive jobs are mostly idle, so they count only by their load.
+ */
+static bool expects_load(const struct job *j, int64_t taken_us)
 {
-    return j && j->waits && j->waits->array.count > 1 &&
-           taken_us - j->attempt->placed_boot_us < BUSY_US;
+    if (!j || j->attached)
+        return false;
+    bool array = j->waits && j->waits->array.count > 1;
+    return taken_us - j->attempt->placed_boot_us < (array ? BUSY_US : TOGETHER_US);
 }
 
 void pressure_mark(const struct daemon *d, const struct card_memory *m, struct inventory_card *c)
@@ -98,7 +104,7 @@ void pressure_mark(const struct daemon *d, const struct card_memory *m, struct i
         if (s->used_bytes != SHARE_USED_UNKNOWN)
             s->excess_bytes = beyond(s->used_bytes, s->mem_bytes);
         explained += explained_by(s, j, taken_us);
-        c->busy = c->busy || is_starting_array_task(j, taken_us);
+        c->busy = c->busy || expects_load(j, taken_us);
     }
     /* Memory of no known share (a desktop, unresolved PIDs) is counted with the oldest share. */
     c->shares[0].excess_bytes += beyond(pressure_memory(&m->last), referee_most(explained));
