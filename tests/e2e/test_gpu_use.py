@@ -168,6 +168,7 @@ def test_low_cpu_use_only_warns_unless_a_threshold_is_set(server):
     server.advance_until(lambda: "CPU use is below 5%\n" in server.output(1), "the client prints the warning")
     server.advance(120)
     assert divvy.show(1)["state"] == "running"
+    assert "add 'cpu: 5' to 'idle'" in divvy.said()
 
 
 def test_an_interactive_job_is_warned_of_its_time_limit(server):

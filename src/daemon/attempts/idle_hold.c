@@ -227,6 +227,11 @@ static void warn(struct job *j, int64_t now_us)
     warn_in_output(j, now_us);
     job_tell(j, NEWS_IDLE, why);
     log_line(LOG_NOTE, "job %" PRIu64 " of %s is %s", j->id, j->user, why);
+    if (only_warns(j) && j->daemon->config.idle.then != IDLE_WARN)
+        log_line(LOG_WARN,
+                 "job %" PRIu64 " will not be stopped: its slice reports no activity. To stop such "
+                                "jobs by CPU use, add 'cpu: %d' to 'idle' in divvy.yaml",
+                 j->id, DEFAULT_CPU_PERCENT);
     api_job_changed(j->daemon->api, j->id);
 }
 
