@@ -163,7 +163,7 @@ struct change_call {
 
 static const char doc[] =
     "Changes waiting jobs as if they had been submitted with these options; they keep their place "
-    "in the queue.\vOf a running job only --time can be changed: operators can give it more, its "
+    "in the queue.\vFor a running job, you can change only --time: operators can give it more, its "
     "owner can take some away. --time +1h and -30m count from the present limit, and none takes "
     "away a limit, a dependency and so on. The number of an array means all of its tasks that "
     "wait.\n\n"

@@ -58,7 +58,7 @@ void job_words_end(struct text *t, const struct job_view *v)
         if (v->reason) /* of a card: how much it had, and was promised */
             text_addf(t, "was killed: %s", v->reason);
         else
-            text_add(t, "used more memory than its limit and was ended");
+            text_add(t, "exceeded its RAM limit and was killed; raise it with --mem");
     } else if (v->state != JOB_FAILED) {
         add_reason(t, v);
     } else {

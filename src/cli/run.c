@@ -143,7 +143,7 @@ static void tell_exit(uint64_t id, const struct job_exit *x)
     if (x->kind == EXIT_TIMEOUT)
         verb_note("#%" PRIu64 " reached its time limit; --time asks for more", id);
     else if (x->kind == EXIT_OOM)
-        verb_note("#%" PRIu64 " used more memory than its limit and was ended", id);
+        verb_note("#%" PRIu64 " exceeded its RAM limit and was killed; raise it with --mem", id);
     else if (x->kind == EXIT_CANCELLED)
         verb_note("#%" PRIu64 " was cancelled", id);
     else if (x->kind != EXIT_CODE && x->kind != EXIT_SIGNAL && x->text[0])

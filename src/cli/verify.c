@@ -25,7 +25,7 @@ static const struct argp_option options[] = {
     { "wait", 'w', NULL, 0, "try again until nobody waits for a card, and all could be tried", 1 },
     { "first", 'f', NULL, 0,
       "for a new kind of card or a new driver: cut an idle card into slices, use all of them at "
-      "once, and clear it again (operators); without CARD, one of each kind that is new here",
+      "once, and clear it again (operators); without CARD, one of each untested model",
       1 },
     { "record", KEY_RECORD, "FILE", 0,
       "create each MIG profile once on an idle GPU, and write a bundle with the driver's responses "
@@ -169,7 +169,7 @@ static void tell_new(const struct session *s, struct client *c)
     auto_json json_t *cards = NULL;
     if (s->json || geteuid() != 0 || find_new(c, &cards, NULL) < 0 || !json_array_size(cards))
         return;
-    verb_note("new here: %s; to cut, fill and clear such a card once: divvy verify --first",
+    verb_note("MIG is untested on this model (%s); to test it: divvy verify --first",
               json_string_value(json_object_get(json_array_get(cards, 0), "kind")));
 }
 
@@ -224,7 +224,7 @@ static int try_new(const struct session *s, struct client *c, const struct verif
     if (find_new(c, &cards, &e) < 0)
         return verb_fail(s, &e);
     if (!json_array_size(cards))
-        verb_note("no idle card is of a kind that is new here, or has a new driver; to try one "
+        verb_note("no idle GPU has an untested model or driver; to test one "
                   "again: divvy verify --first gpu0");
     for (size_t i = 0; i < json_array_size(cards) && status == STATUS_OK; i++) {
         json_t *gpu = json_object_get(json_array_get(cards, i), "gpu");

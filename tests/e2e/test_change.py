@@ -112,7 +112,7 @@ def test_a_running_job_gets_more_time(divvy, box):
     divvy.start()
     until(lambda: time.time_ns() // 1000 > began + before + 500_000, "its first limit has passed")
     assert "has run longer" in refused(divvy, 1, "change", job, "--time", "1s")
-    assert "only its time limit" in refused(divvy, 1, "change", job, "--nice", "1")
+    assert "to change anything but --time" in refused(divvy, 1, "change", job, "--nice", "1")
     divvy.limit(job)
     assert divvy.wait(job)["state"] == "timeout"
     assert "submit --again" in refused(divvy, 1, "change", job, "--time", "1h")

@@ -280,13 +280,13 @@ def test_a_new_card_is_cut_filled_and_cleared(gated, box):
 
 @pytest.mark.root
 def test_a_kind_of_card_is_new_until_it_was_tried_with_that_driver(gated, box):
-    assert "new here: A100-SXM4-80GB, driver " in gated.run("verify").stderr
+    assert "MIG is untested on this model (A100-SXM4-80GB, driver " in gated.run("verify").stderr
     assert gated.run("verify", "--first", "--yes").stdout == "gpu0 was tried and is back.\n"
     gated.stop()
     gated.start()
-    assert "new here" not in gated.run("verify").stderr
+    assert "MIG is untested" not in gated.run("verify").stderr
     done = gated.run("verify", "--first", "--yes")
-    assert not done.stdout and "no idle card is of a kind that is new here" in done.stderr
+    assert not done.stdout and "no idle GPU has an untested model" in done.stderr
     gated.stop()
     box.machine.sim("install", "580.82.07")
     box.machine.sim("reload")

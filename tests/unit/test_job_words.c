@@ -41,7 +41,7 @@ static void an_end_is_told_with_its_cause(void **state)
     expect_end(JOB_LOST, (struct job_exit){ .kind = EXIT_LOST }, "the machine went down",
                "#7 was lost: the machine went down");
     expect_end(JOB_OOM, (struct job_exit){ .kind = EXIT_OOM }, NULL,
-               "#7 used more memory than its limit and was ended");
+               "#7 exceeded its RAM limit and was killed; raise it with --mem");
     expect_end(JOB_OOM, (struct job_exit){ .kind = EXIT_OOM }, "it had too much of gpu0's memory",
                "#7 was killed: it had too much of gpu0's memory");
 }

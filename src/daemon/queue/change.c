@@ -131,11 +131,11 @@ static int change_running(struct job *j, const struct api_caller *who, json_t *c
     const json_t *limit = json_object_get(change, "limit_us");
     int64_t limit_us = json_integer_value(limit); /* null is 0: without end */
     if (!job_change_has_only(change, "limit_us"))
-        return err_set(e, -EBUSY,
-                       "job %" PRIu64
-                       " runs; only its time limit can be changed, and all of it once "
-                       "it waits again: divvy requeue %" PRIu64,
-                       j->id, j->id);
+        return err_set(
+            e, -EBUSY,
+            "job %" PRIu64
+            " is running; to change anything but --time, requeue it: divvy requeue %" PRIu64,
+            j->id, j->id);
     if ((!json_is_integer(limit) && !json_is_null(limit)) || limit_us < 0 ||
         limit_us > TEXT_DURATION_MAX_US)
         return err_set(e, -EINVAL, "limit_us is not a time limit");
