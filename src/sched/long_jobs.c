@@ -26,17 +26,26 @@ bool long_jobs_counts(const struct sched *s, const struct fence *f, const struct
            (job->limit_us <= 0 || job->limit_us > f->over_us) && !is_preemptible(s, c);
 }
 
-bool long_jobs_exceeded(const struct meter *m, uint64_t compute_ppm, struct excess *ret)
+static uint64_t larger(uint64_t a, uint64_t b)
 {
-    uint64_t max = m->limits->compute_ppm, total = m->compute_ppm + compute_ppm;
-    bool full = m->compute_ppm && total > max;
-    bool reserved = compute_ppm < m->first_ppm && total + m->first_ppm > max;
-    if (!compute_ppm || (!full && !reserved))
+    return a > b ? a : b;
+}
+
+bool long_jobs_exceeded(const struct meter *m, uint64_t compute_ppm, uint64_t mem_ppm,
+                        struct excess *ret)
+{
+    uint64_t used = larger(m->compute_ppm, m->mem_ppm), asks = larger(compute_ppm, mem_ppm);
+    uint64_t total = larger(m->compute_ppm + compute_ppm, m->mem_ppm + mem_ppm);
+    uint64_t max = m->limits->compute_ppm;
+    bool full = used && total > max;
+    bool reserved = asks < m->first_ppm && total + m->first_ppm > max;
+    if (!asks || (!full && !reserved))
         return false;
     *ret = (struct excess){ .meter = m,
-                            .kind = LIMIT_COMPUTE,
-                            .used = m->compute_ppm,
-                            .asks = compute_ppm,
+                            .kind =
+                                total > m->compute_ppm + compute_ppm ? LIMIT_MEMORY : LIMIT_COMPUTE,
+                            .used = used,
+                            .asks = asks,
                             .max = max,
                             .reserved_for = full ? 0 : m->first_job };
     return true;
@@ -78,14 +87,14 @@ static void reserve(const struct sched *s, const struct inventory *inv, uint64_t
     const struct question *q = entries_get(&s->entries, m->first_job)->shape->question;
     if (q->need.compute_ppm <= cards * PPM &&
         (inv->bulk || place_possible(inv, &q->request, NULL, NULL) != PLACE_NEVER))
-        m->first_ppm = q->need.compute_ppm;
+        m->first_ppm = larger(q->need.compute_ppm, q->need.mem_ppm);
 }
 
 static void update_fence(struct sched *s, const struct inventory *inv, struct fence *f,
                          uint64_t max)
 {
     struct meter *m;
-    f->each_user.compute_ppm = max;
+    f->each_user.compute_ppm = f->each_user.mem_ppm = max;
     for (size_t i = 0; (m = map_next(&f->users, &i));)
         m->first_job = m->first_ppm = 0;
     for (size_t i = 0; max != UINT64_MAX && i < s->leaf_count; i++)
@@ -103,7 +112,7 @@ void long_jobs_update(struct sched *s, const struct inventory *inv)
     s->lend.long_jobs_current = true;
     uint64_t max = meters_cards(inv, false) * s->policy.long_jobs.per_user_ppm;
     update_fence(s, inv, &s->multiday_jobs, max && max < PPM ? max : UINT64_MAX);
-    update_fence(s, inv, &s->long_jobs, max > PPM ? max : PPM);
+    update_fence(s, inv, &s->long_jobs, larger(max, PPM));
 }
 
 static bool runs_on(const struct sched *s, const struct meter *m, uint32_t ordinal)

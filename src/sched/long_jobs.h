@@ -24,8 +24,9 @@ bool long_jobs_counts(const struct sched *s, const struct fence *f, const struct
                       const struct sched_job *job);
 /* Sizes the limit for this inventory, and finds each user's first pending long job. */
 void long_jobs_update(struct sched *s, const struct inventory *inv);
-/* Would a job with so much compute exceed the user's meter `m`? Fills `ret` if so. */
-bool long_jobs_exceeded(const struct meter *m, uint64_t compute_ppm, struct excess *ret);
+/* Would a job's compute or GPU memory exceed the user's meter `m`? Fills `ret` if so. */
+bool long_jobs_exceeded(const struct meter *m, uint64_t compute_ppm, uint64_t mem_ppm,
+                        struct excess *ret);
 /*
  * Sets BAN_ALL for the GPUs to which a share of this shape must not spread: all but those of its
  * user's long jobs, if these are on as many GPUs as the limit allows. `bans` has one item per GPU.

@@ -186,7 +186,7 @@ static bool check(const struct meter *m, const struct take *t, bool empty, struc
 {
     const struct limits *l = m->limits;
     if (m->fence->scope == SCOPE_LONG && m->user)
-        return !empty && long_jobs_exceeded(m, t->compute_ppm, x);
+        return !empty && long_jobs_exceeded(m, t->compute_ppm, t->mem_ppm, x);
     if (over(x, m, LIMIT_RUNNING, empty ? 0 : m->running, 1, l->running) ||
         over(x, m, LIMIT_CARDS, empty ? 0 : m->cards, t->cards, l->cards) ||
         over(x, m, LIMIT_COMPUTE, empty ? 0 : m->compute_ppm, t->compute_ppm, l->compute_ppm) ||

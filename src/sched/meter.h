@@ -29,7 +29,7 @@ struct meter {
     uint64_t compute_ppm, mem_ppm, cards, running, pending;
     uint64_t slices[LIMIT_SLICES_MAX]; /* by index in limits->slices */
     int64_t submits_until_us;          /* the allowance is used up to that time */
-    uint64_t first_job, first_ppm;     /* long_jobs.h: the first pending job, and its compute */
+    uint64_t first_job, first_ppm;     /* long_jobs.h: the first pending job, and its size */
 };
 
 struct fence {

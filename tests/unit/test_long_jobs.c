@@ -92,6 +92,19 @@ static void half_of_a_single_gpu_is_lent_for_at_most_a_day(void **state)
     assert_starts(8);
 }
 
+static void slices_with_double_memory_count_by_their_memory(void **state)
+{
+    (void)state;
+    begin(2);
+    for (uint64_t id = 1; id <= 7; id++)
+        enqueue(id, ALICE, NULL, WEEK, ask_slices("1g.20gb", 1));
+    cycle();
+    assert_starts(1, 2, 3, 4);
+    submit(8, BOB, NULL, WEEK, 1);
+    cycle();
+    assert_starts(8);
+}
+
 static void a_job_larger_than_the_limit_is_not_starved_by_later_ones(void **state)
 {
     (void)state;
@@ -168,6 +181,7 @@ int main(void)
         TEST(a_job_without_a_time_limit_is_long),
         TEST(a_single_gpu_is_used),
         TEST(half_of_a_single_gpu_is_lent_for_at_most_a_day),
+        TEST(slices_with_double_memory_count_by_their_memory),
         TEST(a_job_larger_than_the_limit_is_not_starved_by_later_ones),
         TEST(a_job_that_cannot_run_holds_up_nothing),
         TEST(preemptible_jobs_borrow_all_gpus_and_return_them),
