@@ -181,7 +181,7 @@ def test_nothing_is_left_out_without_need() -> None:
     """A word that no page uses any more has outlived its reason."""
     every = "\n".join(block for page in PAGES for block in blocks(page))
     assert [word for word in BLOCKS if word not in every] == []
-    assert [word for word in LINES if not re.search(f"^{word}", every, re.MULTILINE)] == []
+    assert [word for word in LINES if not re.search(f"^{re.escape(word)}", every, re.MULTILINE)] == []
     said = [one for page in PAGES for one in inline(page)]
     assert [word for word in INLINE if not any(one.startswith(word) for one in said)] == []
 
