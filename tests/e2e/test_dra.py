@@ -322,5 +322,7 @@ def test_what_cannot_be_is_refused_at_the_start(options: list[str], said: str, s
 
 
 def test_the_classes_have_the_names_of_nvidias_resources() -> None:
-    names = {one["spec"]["extendedResourceName"] for one in json.loads(harness.run(DRIVER, "--device-classes").stdout)["items"]}
+    classes = {one["metadata"]["name"]: one["spec"] for one in json.loads(harness.run(DRIVER, "--device-classes").stdout)["items"]}
+    assert list(classes.pop("divvy-mig")) == ["selectors"]
+    names = {spec["extendedResourceName"] for spec in classes.values()}
     assert {"nvidia.com/gpu", "nvidia.com/mig-1g.10gb", "nvidia.com/mig-1g.24gb.me"} <= names

@@ -99,6 +99,7 @@ static int print_classes(void)
         if (r == 0)
             slices_add_classes(b, items);
     }
+    json_add(items, slices_any_mig_class());
     json_put_text(list, "apiVersion", "v1");
     json_put_text(list, "kind", "List");
     json_put(list, "items", items);

@@ -320,3 +320,10 @@ void slices_add_classes(const struct board *b, json_t *ret)
             json_add(ret, class);
     }
 }
+
+json_t *slices_any_mig_class(void)
+{
+    json_t *class = class_of("mig", "type", "mig");
+    (void)json_object_del(json_object_get(class, "spec"), "extendedResourceName"); /* it exists */
+    return class;
+}

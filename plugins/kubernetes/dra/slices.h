@@ -48,4 +48,7 @@ bool slices_same(const json_t *a, const json_t *b);
  */
 void slices_add_classes(const struct board *b, json_t *ret);
 
+/* The DeviceClass divvy-mig: a slice of any profile, for claims only. Caller owns it. */
+json_t *slices_any_mig_class(void);
+
 #endif
