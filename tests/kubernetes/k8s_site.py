@@ -23,7 +23,7 @@ KUBELET_ROOT = "/var/lib/k0s/kubelet"
 PODS = "/api/v1/namespaces/default/pods"
 GPU, SMALL, MEDIUM = "nvidia.com/gpu", "nvidia.com/mig-1g.10gb", "nvidia.com/mig-2g.20gb"
 MEMORY_GIB = {GPU: 80, SMALL: 10, MEDIUM: 20}
-NVIDIA_SETTINGS = "version: v1\nflags: {migStrategy: mixed, failOnInitError: true}\n"
+NVIDIA_SETTINGS = "version: v1\nflags: {migStrategy: mixed, failOnInitError: true, failRequestsInit: false}\n"
 PROBE = "test -c /dev/nvidia-uvm; ldconfig -p | busybox grep -q libcuda.so.1; exec divvy-probe --json --mem 1G --seconds"
 
 

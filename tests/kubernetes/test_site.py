@@ -1,5 +1,6 @@
 """The guide on the reference server k8s-site. The tests are steps of one scenario and run in order."""
 import http.client
+import json
 import os
 import pathlib
 import re
@@ -60,6 +61,25 @@ def test_metrics_are_served(site):
     link = http.client.HTTPConnection("127.0.0.1", site.metrics_port, timeout=60)
     link.request("GET", "/metrics")
     assert re.search(r'^divvy_.*profile="2g.20gb"', link.getresponse().read().decode(), re.M)
+
+
+def test_an_init_container_keeps_its_unopened_slice_when_the_plugin_is_killed(site):
+    def is_leased():
+        return "default/init-only/init" in site.shell("kubectl -n divvy exec $POD -- divvy lease --json")
+
+    def plugin():
+        return site.own_pods()["divvy-device-plugin"]["status"]["containerStatuses"][0]
+
+    site.cluster.wait(lambda: site.collect() or not any(name.startswith("load-") for name in site.active), "the load ends")
+    init = site.container("init", MEDIUM, 1)
+    init["command"][-1] = "until test -e /sim/downloaded; do sleep 1; done; " + init["command"][-1]
+    site.create("init-only", SMALL, initContainers=[init])
+    site.cluster.wait(is_leased, "the init container has a lease")
+    assert site.cluster.works("ctr", "-n", "k8s.io", "task", "kill", "-s", "KILL", plugin()["containerID"].split("/")[-1])
+    site.cluster.wait(lambda: plugin()["restartCount"] == 1 and plugin()["ready"], "the plugin is back")
+    assert is_leased()
+    (site.machine.folder / "downloaded").touch()
+    site.cluster.wait(lambda: site.collect() or "init-only" not in site.active, "the pod finishes")
 
 
 def test_the_plugin_restarts_within_its_memory_limit_beside_5000_pending_pods(site, capsys):
@@ -123,3 +143,15 @@ def test_the_check_leads_from_the_plugin_to_dra(site):
     site.shell(patch)
     site.cluster.wait(lambda: site.collect() or not site.active, "the pod finishes", 120)
     site.follow("--input -")
+
+
+@pytest.mark.skipif(not has_claims(), reason="DRA needs Kubernetes 1.34")
+def test_a_claim_selects_any_slice_by_capacity(site):
+    selector = {"cel": {"expression": "device.capacity['gpu.divvy'].decoders.isGreaterThan(quantity('0'))"}}
+    site.request("POST", "/apis/resource.k8s.io/v1/namespaces/default/resourceclaims", {"metadata": {"name": "video"}, "spec": {
+        "devices": {"requests": [{"name": "gpu", "exactly": {"deviceClassName": "divvy-mig", "selectors": [selector]}}]}}})
+    site.create("video", MEDIUM, resourceClaims=[{"name": "gpu", "resourceClaimName": "video"}],
+                containers=[{**site.container("main", MEDIUM, 1), "resources": {"claims": [{"name": "gpu"}]}}])
+    site.cluster.wait(lambda: site.phase("video") == "Succeeded", "the pod finishes")
+    device, = json.loads(site.cluster.kubectl("logs", "video"))["devices"]
+    assert "MIG" in device["name"] and not device["name"].endswith("1g.10gb")
