@@ -4,6 +4,7 @@
 
 #include "base/cleanup.h"
 #include "config/layout.h"
+#include "kubernetes/replicas.h"
 #include "plan/layout.h"
 
 #define IDLE_MAX 7u /* more slices than that does no card have */
@@ -13,6 +14,9 @@ bool demand_profile(const char *resource, char ret[PROFILE_NAME_SIZE])
     if (!text_starts(resource, DEMAND_PREFIX))
         return false;
     text_fit(ret, PROFILE_NAME_SIZE, resource + strlen(DEMAND_PREFIX));
+    char *suffix = strrchr(ret, '.');
+    if (text_same(suffix, REPLICAS_SUFFIX))
+        *suffix = '\0';
     char *unit = strstr(ret, "gb."); /* of what comes after the size, the first '.' was a '+' */
     if (unit)
         unit[2] = '+';
@@ -37,8 +41,10 @@ void demand_add(struct demand *d, const char *resource, uint32_t count)
     char profile[PROFILE_NAME_SIZE];
     struct demand_kind *kind =
         count && demand_profile(resource, profile) ? find_kind(d, profile) : NULL;
-    if (kind)
-        kind->count += count;
+    if (!kind)
+        return;
+    kind->count += count;
+    kind->renamed = replicas_is_renamed(resource);
 }
 
 void demand_join(struct demand *d, const struct demand *more)

@@ -19,6 +19,7 @@ struct demand {
     struct demand_kind {
         char profile[PROFILE_NAME_SIZE];
         uint32_t count;
+        bool renamed; /* requested with REPLICAS_SUFFIX */
     } kinds[DEMAND_KINDS_MAX];
     size_t count;
 };

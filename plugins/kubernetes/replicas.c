@@ -19,6 +19,11 @@ uint32_t replicas_of(const struct time_slicing *t, const char *resource)
     return most;
 }
 
+bool replicas_is_renamed(const char *resource)
+{
+    return text_same(strrchr(resource, '.'), REPLICAS_SUFFIX);
+}
+
 void replicas_apply(struct device *x, const struct time_slicing *t)
 {
     x->replicas = replicas_of(t, x->resource);

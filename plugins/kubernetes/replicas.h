@@ -17,6 +17,9 @@
 /* How many replicas each device of a resource has, with or without the suffix; 0: not shared. */
 uint32_t replicas_of(const struct time_slicing *t, const char *resource);
 
+/* Does it end in REPLICAS_SUFFIX? */
+bool replicas_is_renamed(const char *resource);
+
 /* Applies the settings to an unused device that has just got its resource name. */
 void replicas_apply(struct device *x, const struct time_slicing *t);
 

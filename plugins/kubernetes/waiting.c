@@ -9,6 +9,7 @@
 #include "base/log.h"
 #include "kubernetes/demand.h"
 #include "kubernetes/fits.h"
+#include "kubernetes/replicas.h"
 #include "kubernetes/requests.h"
 #include "kubernetes/state.h"
 #include "model/card_json.h"
@@ -300,6 +301,29 @@ static void told_node(void *arg, int code, json_t *node, const char *why)
     w->leasing = apiserver_ask(w->plugin->api, "POST", path, lease, leased, w);
 }
 
+/* The resource name and the replicas that a new slice of a profile would get. */
+static struct device offered_as(const struct plugin *p, const char *profile)
+{
+    struct device slice = { .slice = true, .healthy = true };
+    struct devices one = { .list = &slice, .count = 1 };
+    const struct pods none = PODS_INIT;
+    AUTO(text) struct text remark = TEXT_INIT;
+    text_fit(slice.kind, sizeof slice.kind, profile);
+    devices_name(&one, &none, &p->settings, &remark);
+    return slice;
+}
+
+/* With time-slicing, pods request replicas, and one slice serves several. */
+static struct demand in_slices(const struct plugin *p, struct demand d)
+{
+    for (size_t i = 0; i < d.count; i++) {
+        const struct device slice = offered_as(p, d.kinds[i].profile);
+        uint32_t each = replicas_listed(&slice);
+        d.kinds[i].count = (d.kinds[i].count + each - 1) / each;
+    }
+    return d;
+}
+
 static void looked(void *arg, int code, const char *text)
 {
     struct waiting *w = arg;
@@ -317,13 +341,14 @@ static void looked(void *arg, int code, const char *text)
         put_off(w);
         return;
     }
-    const struct demand all = with_promises(w, pod);
+    const struct demand all = in_slices(w->plugin, with_promises(w, pod));
+    const struct demand own = in_slices(w->plugin, pod->demand);
     const char *profile = demand_missing(&cards, &all);
     if (!profile || !demand_has(&pod->demand, profile)) {
         end(w);
         return;
     }
-    if (!demand_may_fit(&cards, &pod->demand) || !demand_layout(&cards, &all, profile, &layout)) {
+    if (!demand_may_fit(&cards, &own) || !demand_layout(&cards, &all, profile, &layout)) {
         if (demand_may_change(&cards))
             put_off(w);
         else
@@ -342,29 +367,27 @@ static void looked(void *arg, int code, const char *text)
 static char *explain_unoffered(const struct plugin *p, const struct demand *d)
 {
     for (size_t i = 0; i < d->count; i++) {
-        struct device slice = { .slice = true, .healthy = true };
-        struct devices one = { .list = &slice, .count = 1 };
-        const struct pods none = PODS_INIT;
-        AUTO(text) struct text remark = TEXT_INIT;
+        struct device slice = offered_as(p, d->kinds[i].profile);
+        const char *suffix = d->kinds[i].renamed ? REPLICAS_SUFFIX : "";
         char profile[PROFILE_NAME_SIZE];
-        text_fit(slice.kind, sizeof slice.kind, d->kinds[i].profile);
-        devices_name(&one, &none, &p->settings, &remark);
-        if (demand_profile(slice.resource, profile) && text_same(profile, slice.kind))
+        if (demand_profile(slice.resource, profile) && text_same(profile, slice.kind) &&
+            replicas_is_renamed(slice.resource) == d->kinds[i].renamed)
             continue;
         for (char *plus; (plus = strchr(slice.kind, '+'));)
             *plus = '.';
         if (p->settings.strategy == STRATEGY_MIXED)
             return text_fmt("Node %s does not offer " DEMAND_PREFIX
-                            "%s: its configuration renames that resource. Request %s instead.",
-                            p->node, slice.kind, slice.resource);
+                            "%s%s: its configuration renames that resource. Request %s instead.",
+                            p->node, slice.kind, suffix, slice.resource);
         bool single = p->settings.strategy == STRATEGY_SINGLE;
-        return text_fmt("Node %s does not offer " DEMAND_PREFIX
-                        "%s: with MIG strategy %s. Request %s instead, or ask an administrator to "
-                        "set MIG_STRATEGY=mixed.",
-                        p->node, slice.kind,
-                        single ? "single, slices are not named by profile"
-                               : "none, only whole GPUs are offered",
-                        single ? slice.resource : "nvidia.com/gpu");
+        return text_fmt(
+            "Node %s does not offer " DEMAND_PREFIX
+            "%s%s: with MIG strategy %s. Request %s instead, or ask an administrator to "
+            "set MIG_STRATEGY=mixed.",
+            p->node, slice.kind, suffix,
+            single ? "single, slices are not named by profile"
+                   : "none, only whole GPUs are offered",
+            single ? slice.resource : "nvidia.com/gpu");
     }
     return NULL;
 }

@@ -7,7 +7,7 @@ import pytest
 import harness
 from harness import until
 from test_kubernetes import CARD, LARGE, PLUGIN, SMALL, Plugin, divvy, kubelet, probe, stand_in  # noqa: F401
-from test_recut import LAYOUTS, NODES, destroy_large, node, pytestmark  # noqa: F401
+from test_recut import LAYOUTS, NODES, destroy_large, node, pytestmark, wait_for_slice  # noqa: F401
 
 SHARE = "divvy/gpu-6gb"
 
@@ -137,6 +137,29 @@ def test_no_gpu_is_offered_as_both_replicas_and_shares(box, kubelet, start):
     kubelet.delete("ml/a")
     until(lambda: kubelet.counts(CARD) == (8, 8), "both GPUs")
     assert run_pod(kubelet, "ml/c", CARD) == uuids[0]
+
+
+def test_an_init_container_keeps_a_replicated_slice(box, divvy, kubelet, node, start):
+    start(time_slicing(box, {LARGE: 2}), *access(node))
+    until(lambda: kubelet.counts(LARGE) == (2, 2), "replicas")
+    uuid = run_pod(kubelet, "ml/a", LARGE)
+    node.send("convert", LARGE, startTime="2026-01-01T00:00:00Z")
+    kubelet.init_only.add("ml/convert")
+    assert run_pod(kubelet, "ml/convert", LARGE) == uuid
+    kubelet.delete("ml/a")
+    kubelet.start("ml/convert")  # returns after the plugin has reconciled its leases
+    assert leased(divvy) == [uuid]
+    node.send("convert", LARGE, phase="Succeeded")
+    until(lambda: not leased(divvy), "the lease ends")
+
+
+def test_a_slice_is_created_for_a_pod_that_waits_for_replicas(box, divvy, kubelet, node, start):
+    whole = "nvidia.com/mig-7g.80gb"
+    wait_for_slice(node, "old-name", whole)
+    wait_for_slice(node, "three", whole, containers=[{"resources": {"limits": {f"{whole}.shared": "3"}}}])
+    plugin = start(time_slicing(box, {whole: 4}, renameByDefault=True), "--cut-after=1", *access(node))
+    until(lambda: kubelet.counts(f"{whole}.shared") == (4, 4), "one slice serves all three")
+    assert plugin.said().count(f"Request {whole}.shared instead") == 1
 
 
 def test_a_failed_layout_label_is_retried(box, divvy, kubelet, node, start):
