@@ -72,6 +72,7 @@ void turn_snapshot(struct daemon *d, struct snapshot *take)
     layouts_snapshot(d);     /* who may have lost the slices that he keeps? */
     idle_look(d, cards_taken(d));
     cuts_recover(d); /* was a step done whose answer got lost? */
+    cuts_clean_up(d);
     if (!cuts_unsure(d))
         cards_reconcile(d); /* before that, its slice would be taken for a stranger's */
     recover_slices(d);      /* who has one that is gone? */
@@ -87,6 +88,8 @@ void turn_snapshot(struct daemon *d, struct snapshot *take)
 int turn_load(struct daemon *d, struct err *e)
 {
     int r = cards_load(d, e);
+    if (r == 0)
+        r = changes_load(d, e);
     if (r == 0)
         r = jobs_load(d, e);
     if (r == 0)
@@ -117,6 +120,7 @@ void turn_unload(struct daemon *d)
     layouts_done(d);
     offers_done(d);
     jobs_done(d);
+    changes_unload(d);
     cards_done(d);
 }
 

@@ -192,6 +192,31 @@ def test_a_card_that_hangs_in_a_cut():
         w.until(lambda: cards(w)[gpu]["health"] == "ok", "it answers again")
         w.until(lambda: w.state(job) in harness.ENDED or w.state(job) == "pending", "it is decided")
         w.until(lambda: not cards(w)[gpu]["quarantine"], "it takes jobs again")
+        w.until(lambda: all(instances(w, gpu)), "no GPU instance is empty")
+        w.settle()
+        assert w.stop() == []
+
+
+def instances(w, gpu):
+    """The number of compute instances in each GPU instance."""
+    return [len(gi["compute_instances"]) for gi in w.box.machine.status()["cards"][gpu]["gpu_instances"]]
+
+
+def test_an_empty_gpu_instance_is_destroyed_after_a_hang():
+    with World("a100-80gb", CONFIG.replace("driver_timeout: 5s", "driver_timeout: 2s")) as w:
+        w.cuts_may_fail = True
+        w.start()
+        w.box.machine.sim("answer", "gpu0", "nvmlGpuInstanceCreateComputeInstance=delay:60000")
+        job = w.job("interrupted", "--slice", "2g.20gb", states=["cancelled"])
+        w.until(lambda: instances(w, 0) == [0], "the GPU instance exists")
+        w.box.machine.sim("fault", "gpu0", "hang")
+        w.until(lambda: cards(w)[0]["quarantine"], "the plan is abandoned")
+        w.divvy.run("cancel", str(job.id))
+        assert instances(w, 0) == [0]
+        w.box.machine.sim("answer", "gpu0", "none")
+        w.box.machine.sim("fault", "gpu0", "none")
+        w.until(lambda: instances(w, 0) == [], "the GPU instance is destroyed")
+        w.job("next", "--slice", "7g.80gb")
         w.settle()
         assert w.stop() == []
 

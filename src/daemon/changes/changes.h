@@ -30,6 +30,8 @@ struct metrics_steps;
 #define LEASES_WHO "lease "
 /* The same of a reset because of a fault, with the card's UUID. */
 #define HEALTH_WHO "health "
+/* The same for cuts_clean_up. */
+#define CLEANUP_WHO "cleanup after a hang"
 
 /* It is closed in the journal, and may be freed or begun again. */
 typedef void cut_over_fn(struct daemon *d, struct cut *c);
@@ -48,6 +50,9 @@ struct cut {
 /* Before whoever has cuts is loaded. */
 void changes_open(struct daemon *d);
 void changes_close(struct daemon *d);
+/* Resumes an open cleanup from the journal, and drops it from memory. */
+int changes_load(struct daemon *d, struct err *e);
+void changes_unload(struct daemon *d);
 /* The picture is thrown away, all cuts with it: what is under way is looked up. */
 void changes_start_over(struct daemon *d);
 
@@ -98,6 +103,12 @@ void cuts_unlock(struct daemon *d);
 
 /* With a fresh snapshot: were steps done whose answer got lost? */
 void cuts_recover(struct daemon *d);
+/*
+ * After cuts_recover. A plan cannot be rolled back on a GPU that hangs. Once the GPU answers, this
+ * destroys the plan's empty GPU instances and records its completed slices as Divvy's own. The
+ * steps to examine are kept in memory only.
+ */
+void cuts_clean_up(struct daemon *d);
 /* No step is begun until this is taken back. */
 void cuts_pause(struct daemon *d, bool pause);
 /* Journals the next step of the oldest plan, when `act` is free. Before the commit. */

@@ -27,6 +27,8 @@ struct changes {
     int64_t lost_boot_us;         /* what tells must have been seen after this */
     bool paused;
     struct metrics_steps counted;
+    struct plan interrupted; /* steps to examine when their unresponsive GPU answers again */
+    struct cut cleanup;      /* destroys the empty GPU instances that they left */
 };
 
 void changes_open(struct daemon *d)
@@ -34,10 +36,37 @@ void changes_open(struct daemon *d)
     d->changes = mem_new(sizeof *d->changes);
 }
 
-void changes_close(struct daemon *d)
+static void end_cleanup(struct daemon *d, struct cut *c)
+{
+    cut_forget(d, c);
+    apply_done(&c->apply);
+    *c = (struct cut){ .open = false };
+}
+
+static bool is_cleanup(const struct journal_row *row, void *arg)
+{
+    (void)arg; /* there is only one */
+    return !row->job_id && strcmp(row->who, CLEANUP_WHO) == 0;
+}
+
+int changes_load(struct daemon *d, struct err *e)
+{
+    int r = cut_resume(d, &d->changes->cleanup, is_cleanup, NULL, end_cleanup, e);
+    return r < 0 ? r : 0;
+}
+
+void changes_unload(struct daemon *d)
 {
     if (d->changes)
-        free(d->changes->open); /* all were forgotten with their owners */
+        end_cleanup(d, &d->changes->cleanup);
+}
+
+void changes_close(struct daemon *d)
+{
+    if (!d->changes)
+        return;
+    plan_done(&d->changes->interrupted);
+    free(d->changes->open); /* all were forgotten with their owners */
     free(d->changes);
     d->changes = NULL;
 }
@@ -309,10 +338,23 @@ static void learn_for_job(struct daemon *d, const struct apply *a)
         cut_learn(d, a);
 }
 
+static void remember_interrupted(struct daemon *d, const struct apply *a)
+{
+    for (size_t i = 0; i < a->plan.count; i++) {
+        const struct step *s = &a->plan.steps[i];
+        const struct card_memory *m = cards_find(d, s->card_uuid);
+        bool begun = i <= a->at && (s->kind == STEP_GI_CREATE || s->kind == STEP_CI_CREATE);
+        if (m && m->silent && (begun || s->kind == STEP_GI_DESTROY))
+            plan_add_step(&d->changes->interrupted, s);
+    }
+}
+
 static void cut_settle(struct daemon *d, struct cut *c)
 {
     if (apply_next(&c->apply))
         return;
+    if (c->apply.state == APPLY_STUCK && c != &d->changes->cleanup) /* a cleanup is not retried */
+        remember_interrupted(d, &c->apply);
     if (c->job_id)
         learn_for_job(d, &c->apply);
     else
@@ -528,6 +570,48 @@ void cuts_recover(struct daemon *d)
         if (i <= all->count && all->open[i - 1] != all->current)
             cut_recover(d, all->open[i - 1], &s);
     snapshot_done(&s);
+}
+
+/* A completed slice is recorded as Divvy's own; an empty GPU instance is added to `cleanup`. */
+static void examine_interrupted(struct daemon *d, const struct card *gpu, const struct step *s,
+                                struct plan *cleanup)
+{
+    struct step step = *s;
+    if (s->kind == STEP_CI_CREATE) {
+        if (apply_step_happened(s, gpu, &step) == 1)
+            cards_step_done(d, &step, 0);
+        return;
+    }
+    for (size_t i = 0; i < gpu->slice_count; i++) {
+        const struct slice *left = &gpu->slices[i];
+        if (left->ci != NOT_AN_INSTANCE || left->start != s->start ||
+            left->profile_id != s->profile_id)
+            continue;
+        step.kind = STEP_GI_DESTROY;
+        step.gi = left->gi;
+        plan_add_step(cleanup, &step);
+    }
+}
+
+void cuts_clean_up(struct daemon *d)
+{
+    struct changes *all = d->changes;
+    AUTO(plan) struct plan cleanup = PLAN_INIT;
+    size_t kept = 0;
+    if (all->unsure || all->paused || all->cleanup.open)
+        return;
+    for (size_t i = 0; i < all->interrupted.count; i++) {
+        struct err e = ERR_INIT;
+        const struct step *s = &all->interrupted.steps[i];
+        struct card_memory *m = cards_find(d, s->card_uuid);
+        if (!m || m->silent || m->last.health != CARD_OK || cuts_touch(d, s->card_uuid))
+            all->interrupted.steps[kept++] = *s;
+        else if (cards_lock(d, m, &e) >= 0) /* else another program manages it now */
+            examine_interrupted(d, &m->last, s, &cleanup);
+    }
+    all->interrupted.count = kept;
+    if (cleanup.count && cut_begin_for(d, &all->cleanup, &cleanup, CLEANUP_WHO, end_cleanup))
+        cards_changed(d);
 }
 
 void cut_cancel(struct daemon *d, struct cut *c)

@@ -21,7 +21,8 @@
 static bool is_of_layouts(const struct journal_row *row, void *arg)
 {
     struct layouts *l = arg;
-    if (row->job_id || text_starts(row->who, LEASES_WHO) || text_starts(row->who, HEALTH_WHO))
+    if (row->job_id || text_starts(row->who, LEASES_WHO) || text_starts(row->who, HEALTH_WHO) ||
+        strcmp(row->who, CLEANUP_WHO) == 0)
         return false;
     l->work = strcmp(row->who, WHO_KEEPS) == 0             ? FOR_KEEPS
               : strcmp(row->who, LAYOUTS_WHO_JOURNAL) == 0 ? FOR_JOURNAL
