@@ -226,6 +226,10 @@ void replay_report_caveats(const struct trace *t, const struct variant *v, size_
                   plural(t->left_out), t->left_out_line ? where : "");
     if (t->no_requests)
         verb_note("the trace has no column gpus, slice or gpu_mem; each job gets one GPU");
+    if (t->doubtful_dates)
+        verb_note(
+            "the submit times were read as seconds, but look like a spreadsheet's date numbers; if "
+            "they are dates, format the column as yyyy-mm-dd hh:mm:ss and save it again");
     if (t->steps)
         verb_note("%zu row%s skipped: job steps are not jobs", t->steps, plural(t->steps));
     for (size_t i = 0; i < count; i++)

@@ -70,6 +70,7 @@ struct trace {
     unsigned left_out_line; /* of the first of these in a table; 0: unknown */
     size_t steps;           /* rows for steps of Slurm jobs, which are not jobs */
     bool no_requests;       /* a table without a column for GPUs: each job gets one */
+    bool doubtful_dates;    /* submit times were read as seconds, but may be spreadsheet dates */
 };
 
 #define TRACE_INIT                                                                                 \

@@ -461,18 +461,12 @@ static bool is_empty(const char *line, char between)
 }
 
 /*
- * A date as a spreadsheet counts it, in days since 1900, is a number like seconds: all within an
- * hour of them, that far from any origin and with fractions, are none.
+ * Spreadsheets store dates as days since 1900. Fractional submit times that lie close together in
+ * the range of this century are probably such dates, but they are also valid seconds.
  */
-static int check_dates(const struct table *t, struct err *e)
+static bool resembles_spreadsheet_dates(const struct table *t)
 {
-    if (!t->fractions || t->first < 36526 || t->last > 73050 || t->last - t->first > 3600)
-        return 0;
-    return err_set(
-        e, -EINVAL,
-        "%s: submitted %.4f looks like a spreadsheet's number for a date; give the column "
-        "the format yyyy-mm-dd hh:mm:ss and save it again",
-        t->file, t->first);
+    return t->fractions && t->first >= 36526 && t->last <= 73050 && t->last - t->first <= 3600;
 }
 
 /* Bars with sacct, else what the language of a spreadsheet says: there is most of it. */
@@ -547,7 +541,8 @@ int trace_read_table(const char *file, char *text, struct trace *t, struct err *
         r = read_job(table, t, e);
     }
     t->no_requests = !has_request(table);
-    return r < 0 ? r : check_dates(table, e);
+    t->doubtful_dates = resembles_spreadsheet_dates(table);
+    return r < 0 ? r : 0;
 }
 
 /* ---- without names --------------------------------------------------------- */

@@ -199,6 +199,13 @@ def test_every_row_is_a_job_or_a_step(separator, rows, jobs, steps):
     assert (result["jobs"], result["steps"], result["left_out"]) == (jobs, steps, 0)
 
 
+def test_seconds_that_resemble_spreadsheet_dates_run_with_a_warning():
+    early, late = (replay("-", "--gpus", "1", "--csv", stdin=f"gpus,submit,run\n1,{at}.5,60\n1,{at + 20}.5,60\n")
+                   for at in (100, 43200))
+    assert (late.returncode, late.stdout) == (0, early.stdout)
+    assert "spreadsheet" in late.stderr and "spreadsheet" not in early.stderr
+
+
 def test_an_unclosed_quote_does_not_swallow_rows():
     done = replay("-", "--gpus", "1", stdin='submit,run,name\n0,9,"a\n0,9,b\n')
     assert done.returncode and "-:2: a quote is never closed" in done.stderr

@@ -343,14 +343,12 @@ static void numbers_that_may_mean_something_else_are_asked_about(void **state)
             "t:2: gpu_mem: 40 what? Write the unit, as in 40G");
     refused("memory,submitted,run\n64,2026-10-01 08:00,3600\n",
             "t:2: memory: 64 what? Write the unit, as in 40G");
-    refused("gpus,submitted,run\n1,46296.3333,3600\n1,46296.3750,3600\n",
-            "t: submitted 46296.3333 looks like a spreadsheet's number for a date; give the column "
-            "the format yyyy-mm-dd hh:mm:ss and save it again");
     refused("gpus;submitted;run\n1;2026-10-01 08:00;3.600\n",
             "t:2: run 3.600 may be 3600 or 3 and a fraction; write it without a point");
     AUTO(trace) struct trace seconds = TRACE_INIT;
     read_trace("gpus,submitted,run\n1,12.5,3600\n1,46296.3750,3600\n", &seconds);
     assert_int_equal(seconds.count, 2);
+    assert_false(seconds.doubtful_dates);
 }
 
 int main(void)
