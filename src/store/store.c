@@ -52,8 +52,21 @@ static int make_file(const char *path, struct err *e)
     return fd < 0 ? err_sys(e, "cannot open %s", path) : 0;
 }
 
+/* A restored copy has the mode that cp or sqlite3 gave it. Group access alone is deliberate. */
+static void revoke_public_access(const char *database)
+{
+    static const char *const suffixes[] = { "", "-wal", "-shm" };
+    for (size_t i = 0; i < sizeof suffixes / sizeof *suffixes; i++) {
+        struct stat st;
+        auto_free char *path = text_fmt("%s%s", database, suffixes[i]);
+        if (lstat(path, &st) == 0 && S_ISREG(st.st_mode) && st.st_mode & S_IRWXO)
+            (void)chmod(path, st.st_mode & S_IRWXU); /* some file systems have no modes */
+    }
+}
+
 static int open_database(struct store *s, struct err *e)
 {
+    revoke_public_access(s->path);
     int rc = sqlite3_open_v2(
         s->path, &s->db, SQLITE_OPEN_READWRITE | SQLITE_OPEN_NOMUTEX | SQLITE_OPEN_NOFOLLOW, NULL);
     if (rc != SQLITE_OK)

@@ -72,6 +72,17 @@ def test_a_restore_keeps_every_running_job_and_reuses_no_id(box):
     divvy.wait_state(whole_server, "running")  # so no GPU is quarantined, and no slice is left
 
 
+def test_a_database_restored_from_a_public_copy_becomes_private(divvy):
+    job = divvy.submit("--hold", *PROBE)
+    divvy.kill()
+    files = [divvy.root / f"var/lib/divvy/divvy.db{suffix}" for suffix in ("", "-wal", "-shm")]
+    for path in files:
+        path.chmod(0o644)
+    divvy.start()
+    assert divvy.show(job)["state"] == "pending"
+    assert [path.stat().st_mode & 0o777 for path in files] == [0o600] * 3
+
+
 def test_without_a_backup_an_empty_database_keeps_running_jobs(box, machine):
     box.divvy.configure("cards: {default: {pool: queue}}\n")
     divvy = box.divvy.start()
