@@ -70,4 +70,7 @@ int command_read_answers(const struct yaml_node *map, uint32_t gpus, struct sim_
 /* The directory of the simulated libraries. The caller frees it. */
 char *command_library_dir(void);
 
+/* Prints `value` to standard output as one shell word. */
+void command_print_quoted(const char *value);
+
 #endif

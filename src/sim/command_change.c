@@ -213,16 +213,23 @@ char *command_library_dir(void)
     return text_dup(DIVVY_SIM_LIBDIR);
 }
 
-static void print_export(const char *name, const char *value, const char *after)
+void command_print_quoted(const char *value)
 {
-    printf("export %s='", name);
+    putchar('\'');
     for (; *value; value++) {
         if (*value == '\'')
             printf("'\\''");
         else
             putchar(*value);
     }
-    printf("'%s\n", after);
+    putchar('\'');
+}
+
+static void print_export(const char *name, const char *value, const char *after)
+{
+    printf("export %s=", name);
+    command_print_quoted(value);
+    printf("%s\n", after);
 }
 
 int command_env(const struct call *c, struct err *e)

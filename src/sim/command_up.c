@@ -296,13 +296,16 @@ static int finish(const char *dir, const struct order *o, const struct call *c, 
     return rc;
 }
 
-static void print_up(const char *dir, const struct order *o)
+static void print_up(const struct call *c, const char *dir, const struct order *o)
 {
     printf("A simulated machine is up in %s: driver %s, %u card%s.\n", dir, o->driver,
            o->card_count, o->card_count == 1 ? "" : "s");
     for (uint32_t i = 0; i < o->card_count; i++)
         printf("  gpu%u  %s\n", i, o->boards[o->cards[i]].name);
-    printf("Point this shell at it:  eval \"$(divvy-sim env)\"\n");
+    printf("Point this shell at it:  eval \"$(divvy-sim env%s", c->dir ? " --dir " : "");
+    if (c->dir)
+        command_print_quoted(c->dir);
+    printf(")\"\n");
 }
 
 int command_up(const struct call *c, struct err *e)
@@ -338,7 +341,7 @@ int command_up(const struct call *c, struct err *e)
         return rc;
     }
     if (!c->quiet)
-        print_up(dir, o);
+        print_up(c, dir, o);
     return 0;
 }
 

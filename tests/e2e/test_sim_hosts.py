@@ -18,6 +18,13 @@ def first_pid(machine, kind):
                         "gpus[0], byref(c_uint(1)), words := (c_uint * 8)()), words[0]]")[1]
 
 
+def test_the_hint_of_up_selects_the_new_machine(box):
+    directory = box.folder / "lab's copy"
+    hint = box.machine.sim("up", "--dir", directory, "t4").stdout.split("Point this shell at it:")[1]
+    assert "Tesla T4" in run("sh", "-ec", f"{hint}divvy-probe", env=box.machine.env).stdout
+    box.machine.sim("down", "--dir", directory)
+
+
 def test_rented_has_one_node_no_privileges_and_foreign_pids(box):
     machine = box.machine.up("--server", "rented")
     assert [node.name for node in machine.folder.glob("root/dev/nvidia[0-9]*")] == ["nvidia3"]
