@@ -210,9 +210,9 @@ static void add_shell(struct text *t, const char *word)
 }
 
 /* A block of lines that is pasted goes on only when it answers. */
-static void next_start(char ***ret)
+static void next_start(const struct setup *s, char ***ret)
 {
-    strv_add(ret, "divvyd &");
+    strv_add(ret, s->whole ? "setsid divvyd >>/var/log/divvyd.log 2>&1 &" : "divvyd &");
     strv_add(ret, "divvy status --wait 10s");
 }
 
@@ -232,8 +232,9 @@ static void next_steps(const struct setup *s, char ***ret)
     else if (!s->whole)
         next_root(s->root, ret);
     if (!units && !s->running)
-        next_start(ret);
-    strv_add(ret, "divvy gpus              the cards; all are in pool off: watched, not touched");
+        next_start(s, ret);
+    strv_add(ret,
+             "divvy gpus              the GPUs; new ones are in pool off: watched, not touched");
     strv_add(ret, "divvy pool gpu0 queue   hand a card to the queue");
     strv_add(ret, "divvy mode gpu0 slices  and say what it may become: whole, slices, auto or "
                   "shared");

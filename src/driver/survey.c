@@ -238,7 +238,7 @@ const char *survey_obstacle(const struct card *c)
     if (c->process_count)
         return "processes are using it";
     if (c->slice_count)
-        return "it has slices";
+        return "it has slices; 'divvy slice destroy ADDRESS' removes an idle one";
     if (c->mig_now && !(c->known & KNOW_SLICES))
         return "its slices cannot be listed";
     return c->mig_now != c->mig_pending ? "a change of its MIG mode is pending" : NULL;

@@ -140,6 +140,8 @@ class Server:
         for command in first_day_commands(users, modes):
             done = self.shell(command, check="divvy verify" not in command)
             print(f"$ {command}\n{done.stdout}{done.stderr}")
+            if "divvy setup" in command:
+                assert "setsid divvyd >>/var/log/divvyd.log" in done.stdout
             assert done.returncode in (0, NOT_ALL_PROVED), done.stdout + done.stderr
             assert set(re.findall(r"^(\S+)  .* not proved ", done.stdout, re.MULTILINE)) <= set(unproved), done.stdout
 
