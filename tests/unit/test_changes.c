@@ -50,6 +50,12 @@ void cards_quarantine(struct daemon *of, const char *uuid, const char *why)
     around.quarantined++;
 }
 
+int cards_lock(struct daemon *of, struct card_memory *m, struct err *e)
+{
+    (void)of, (void)m, (void)e;
+    return 0;
+}
+
 void cards_no_turn(struct daemon *of, const char *uuid)
 {
     (void)of, (void)uuid;
