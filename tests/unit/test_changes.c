@@ -22,6 +22,7 @@ static struct {
     int step_code;                 /* whether `act` takes a step */
     size_t sent, releases;         /* steps that it got; how often `watch` was asked to let go */
     size_t obstacles, quarantined; /* cards that are passed over from here on */
+    size_t recorded;               /* slices that became Divvy's own */
 } around;
 
 static struct daemon d;
@@ -41,7 +42,8 @@ uint64_t cards_generation(const struct daemon *of, const char *uuid, uint32_t gi
 
 void cards_step_done(struct daemon *of, const struct step *s, uint64_t job_id)
 {
-    (void)of, (void)s, (void)job_id;
+    (void)of, (void)job_id;
+    around.recorded += s->kind == STEP_CI_CREATE;
 }
 
 void cards_quarantine(struct daemon *of, const char *uuid, const char *why)
@@ -333,6 +335,57 @@ static void it_is_taken_up_by_whoever_knows_it_as_his(void **state)
     apply_done(&again.apply);
 }
 
+/* The GPU hangs in the second step, then answers again and shows `left`. */
+static void hang_and_return(struct slice left)
+{
+    assert_true(cut_begin_for(&d, &cut, &plan, "alice", on_over));
+    turn();
+    answer(0);
+    turn();
+    answer(-ETIMEDOUT);
+    memory.silent = true;
+    picture_taken(&d, (struct now){ .boot_us = clock_now().boot_us + CLOCK_SECOND });
+    cuts_recover(&d);
+    assert_int_equal(cut.apply.state, APPLY_STUCK);
+    memory.last.slices = &left;
+    memory.last.slice_count = 1;
+    cuts_clean_up(&d);
+    assert_false(cuts_touch(&d, NULL));
+    memory.silent = false;
+    cuts_clean_up(&d);
+    memory.last.slices = NULL;
+    memory.last.slice_count = 0;
+}
+
+static void the_cleanup_after_a_hang_is_resumed_from_the_journal(void **state)
+{
+    (void)state;
+    hang_and_return((struct slice){ .gi = 5, .ci = NOT_AN_INSTANCE, .start = 4, .profile_id = 14 });
+    changes_unload(&d);
+    assert_false(cuts_touch(&d, NULL));
+    ok(changes_load(&d, &err));
+    const struct cut *cleanup = cuts_next(&d, &(size_t){ 0 });
+    assert_non_null(cleanup);
+    assert_int_equal(apply_next(&cleanup->apply)->kind, STEP_GI_DESTROY);
+    assert_int_equal(apply_next(&cleanup->apply)->gi, 5);
+    changes_unload(&d);
+}
+
+static void a_slice_completed_during_a_hang_is_recorded(void **state)
+{
+    (void)state;
+    hang_and_return((struct slice){ .gi = 5, .start = 4, .profile_id = 14 });
+    assert_int_equal(around.recorded, 1);
+    assert_false(cuts_touch(&d, NULL));
+}
+
+static void an_unrelated_empty_instance_survives_a_hang(void **state)
+{
+    (void)state;
+    hang_and_return((struct slice){ .gi = 3, .ci = NOT_AN_INSTANCE, .profile_id = 14 });
+    assert_false(cuts_touch(&d, NULL));
+}
+
 #define STORY(f) cmocka_unit_test_setup_teardown(f, set_up, tear_down)
 
 int main(void)
@@ -345,6 +398,9 @@ int main(void)
         STORY(a_mode_waits_until_everybody_has_let_go),
         STORY(a_card_that_does_not_answer_is_not_waited_for),
         STORY(it_is_taken_up_by_whoever_knows_it_as_his),
+        STORY(the_cleanup_after_a_hang_is_resumed_from_the_journal),
+        STORY(a_slice_completed_during_a_hang_is_recorded),
+        STORY(an_unrelated_empty_instance_survives_a_hang),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
