@@ -2073,6 +2073,22 @@ components:
         fp16_ppm: {type: integer}
         pcie_sent_bytes: {type: integer, description: in a second}
         pcie_received_bytes: {type: integer, description: in a second}
+        ecc_corrected: {type: integer}
+        ecc_corrected_lifetime: {type: integer}
+        ecc_uncorrected_lifetime: {type: integer}
+        retired_pages_sbe: {type: integer}
+        retired_pages_dbe: {type: integer}
+        nvlink_crc_flit_errors: {type: integer}
+        nvlink_crc_data_errors: {type: integer}
+        nvlink_replay_errors: {type: integer}
+        nvlink_recovery_errors: {type: integer}
+        throttle_power_ns: {type: integer}
+        throttle_thermal_ns: {type: integer}
+        throttle_sync_boost_ns: {type: integer}
+        throttle_board_limit_ns: {type: integer}
+        throttle_low_utilization_ns: {type: integer}
+        throttle_reliability_ns: {type: integer}
+        nvlink_bytes: {type: integer, description: "per second, both directions of all links"}
     Signs:
       type: object
       description: "what the driver says of the card's own health; null where it does not"

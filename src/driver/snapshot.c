@@ -251,7 +251,7 @@ static void read_card(struct driver *d, nvmlDevice_t dev, struct known_card *k, 
     read_sensors(&d->lib, dev, c);
     driver_read_settings(&d->lib, dev, c);
     driver_read_signs(&d->lib, dev, c);
-    driver_read_meters(&d->lib, dev, c);
+    driver_read_meters(&d->lib, dev, &k->counters, c);
     driver_learn_links(d, dev, k, c->mig_now);
     c->board.mem_bytes = c->mem_total_bytes;
     c->mem_unattributed = is_numa_node(&d->lib, dev) || has_invisible_users(d);

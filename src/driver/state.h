@@ -15,6 +15,14 @@ struct link_end {
     uint32_t links;
 };
 
+/* The last reading of a GPU's error, throttling and NVLink counters. */
+struct counter_sample {
+    int64_t boot_us; /* 0: none yet */
+    struct meters meters;
+    bool nvlink_known;
+    uint64_t nvlink_kib; /* sent and received so far */
+};
+
 /* What does not change while a card is there; kept over driver_release. */
 struct known_card {
     char uuid[CARD_UUID_SIZE];
@@ -28,6 +36,7 @@ struct known_card {
     uint32_t switch_links; /* NVLinks to NVSwitches, over which all cards reach each other */
     enum { GPM_NOT_ASKED, GPM_THERE, GPM_NONE } gpm; /* of the library that is open */
     bool links_asked[2];                             /* with MIG off, on: MIG turns the links off */
+    struct counter_sample counters;
     struct board *boards[2]; /* geometry as told with MIG off and on; NULL: not asked yet */
 };
 
@@ -118,7 +127,8 @@ void driver_read_signs(const struct library *lib, nvmlDevice_t dev, struct card 
 void driver_read_sram(const struct library *lib, nvmlDevice_t mig, struct slice *s);
 
 /* meters.c: what of them the driver tells at once; activity.c has the others. */
-void driver_read_meters(const struct library *lib, nvmlDevice_t dev, struct card *c);
+void driver_read_meters(const struct library *lib, nvmlDevice_t dev, struct counter_sample *last,
+                        struct card *c);
 
 /* slice.c: whether the GPU has a MIG device, which proves that MIG is enabled. */
 bool driver_has_mig_devices(const struct library *lib, nvmlDevice_t dev);

@@ -22,12 +22,28 @@ static const char *const keys[METERS] = {
     [METER_FP16_PPM] = "fp16_ppm",
     [METER_PCIE_SENT_BYTES] = "pcie_sent_bytes",
     [METER_PCIE_RECEIVED_BYTES] = "pcie_received_bytes",
+    [METER_ECC_CORRECTED] = "ecc_corrected",
+    [METER_ECC_CORRECTED_LIFETIME] = "ecc_corrected_lifetime",
+    [METER_ECC_UNCORRECTED_LIFETIME] = "ecc_uncorrected_lifetime",
+    [METER_RETIRED_PAGES_SBE] = "retired_pages_sbe",
+    [METER_RETIRED_PAGES_DBE] = "retired_pages_dbe",
+    [METER_NVLINK_CRC_FLIT_ERRORS] = "nvlink_crc_flit_errors",
+    [METER_NVLINK_CRC_DATA_ERRORS] = "nvlink_crc_data_errors",
+    [METER_NVLINK_REPLAY_ERRORS] = "nvlink_replay_errors",
+    [METER_NVLINK_RECOVERY_ERRORS] = "nvlink_recovery_errors",
+    [METER_THROTTLE_POWER_NS] = "throttle_power_ns",
+    [METER_THROTTLE_THERMAL_NS] = "throttle_thermal_ns",
+    [METER_THROTTLE_SYNC_BOOST_NS] = "throttle_sync_boost_ns",
+    [METER_THROTTLE_BOARD_LIMIT_NS] = "throttle_board_limit_ns",
+    [METER_THROTTLE_LOW_UTILIZATION_NS] = "throttle_low_utilization_ns",
+    [METER_THROTTLE_RELIABILITY_NS] = "throttle_reliability_ns",
+    [METER_NVLINK_BYTES] = "nvlink_bytes",
 };
 
 void meters_set(struct meters *m, enum meter_kind which, uint64_t value)
 {
     m->values[which] = value;
-    m->known |= 1u << which;
+    m->known |= UINT64_C(1) << which;
 }
 
 bool meters_get(const struct meters *m, enum meter_kind which, uint64_t *ret)

@@ -39,11 +39,28 @@ enum meter_kind {
     METER_FP16_PPM,
     METER_PCIE_SENT_BYTES, /* in a second */
     METER_PCIE_RECEIVED_BYTES,
+    /* Of whole GPUs; sampled every few seconds. */
+    METER_ECC_CORRECTED,
+    METER_ECC_CORRECTED_LIFETIME,
+    METER_ECC_UNCORRECTED_LIFETIME,
+    METER_RETIRED_PAGES_SBE,
+    METER_RETIRED_PAGES_DBE,
+    METER_NVLINK_CRC_FLIT_ERRORS,
+    METER_NVLINK_CRC_DATA_ERRORS,
+    METER_NVLINK_REPLAY_ERRORS,
+    METER_NVLINK_RECOVERY_ERRORS,
+    METER_THROTTLE_POWER_NS,
+    METER_THROTTLE_THERMAL_NS,
+    METER_THROTTLE_SYNC_BOOST_NS,
+    METER_THROTTLE_BOARD_LIMIT_NS,
+    METER_THROTTLE_LOW_UTILIZATION_NS,
+    METER_THROTTLE_RELIABILITY_NS,
+    METER_NVLINK_BYTES, /* per second: both directions of all links */
     METERS,
 };
 
 struct meters {
-    uint32_t known; /* bits by enum meter_kind */
+    uint64_t known; /* bits by enum meter_kind */
     uint64_t values[METERS];
 };
 

@@ -1,6 +1,7 @@
 /* Field values: numbers by id, each with its own return code. */
 #include <time.h>
 
+#include "base/clock.h"
 #include "sim/lib/nvml/core.h"
 #include "sim/lib/nvml/errors.h"
 #include "sim/lib/nvml/sensor.h"
@@ -122,6 +123,36 @@ static nvmlReturn_t field_recovery(const struct view *v, nvmlFieldValue_t *f)
     return number(f, v->card.errors.recovery);
 }
 
+static nvmlReturn_t counter(nvmlFieldValue_t *f, uint64_t n)
+{
+    f->valueType = NVML_VALUE_TYPE_UNSIGNED_LONG_LONG;
+    f->value.ullVal = n;
+    return NVML_SUCCESS;
+}
+
+/* No history is kept: a hot GPU counts as throttled since boot. */
+static nvmlReturn_t field_throttled(const struct view *v, nvmlFieldValue_t *f)
+{
+    bool hot = f->fieldId == NVML_FI_DEV_PERF_POLICY_THERMAL && (v->card.faults & SIM_FAULT_HOT);
+    return counter(f, hot ? (uint64_t)clock_now().boot_us * 1000 : 0);
+}
+
+static nvmlReturn_t field_retired(const struct view *v, nvmlFieldValue_t *f)
+{
+    return v->board->ecc && !errors_remaps_rows(v) ? number(f, 0) : NVML_ERROR_NOT_SUPPORTED;
+}
+
+/* Active links have no errors, and together carry 1,000 KiB/s in each direction. */
+static nvmlReturn_t field_nvlink(const struct view *v, nvmlFieldValue_t *f)
+{
+    bool traffic = f->fieldId == NVML_FI_DEV_NVLINK_THROUGHPUT_DATA_TX ||
+                   f->fieldId == NVML_FI_DEV_NVLINK_THROUGHPUT_DATA_RX;
+    if (!(v->card.faults & SIM_FAULT_NVSWITCH) || v->card.mig_current)
+        return NVML_ERROR_NOT_SUPPORTED;
+    return counter(f,
+                   traffic && f->scopeId == UINT32_MAX ? (uint64_t)clock_now().boot_us / 1000 : 0);
+}
+
 static const struct {
     unsigned int id;
     field_fn ask;
@@ -130,6 +161,20 @@ static const struct {
     { NVML_FI_DEV_ECC_DBE_VOL_TOTAL, field_errors },
     { NVML_FI_DEV_ECC_SBE_AGG_TOTAL, field_errors },
     { NVML_FI_DEV_ECC_DBE_AGG_TOTAL, field_errors },
+    { NVML_FI_DEV_RETIRED_SBE, field_retired },
+    { NVML_FI_DEV_RETIRED_DBE, field_retired },
+    { NVML_FI_DEV_NVLINK_CRC_FLIT_ERROR_COUNT_TOTAL, field_nvlink },
+    { NVML_FI_DEV_NVLINK_CRC_DATA_ERROR_COUNT_TOTAL, field_nvlink },
+    { NVML_FI_DEV_NVLINK_REPLAY_ERROR_COUNT_TOTAL, field_nvlink },
+    { NVML_FI_DEV_NVLINK_RECOVERY_ERROR_COUNT_TOTAL, field_nvlink },
+    { NVML_FI_DEV_PERF_POLICY_POWER, field_throttled },
+    { NVML_FI_DEV_PERF_POLICY_THERMAL, field_throttled },
+    { NVML_FI_DEV_PERF_POLICY_SYNC_BOOST, field_throttled },
+    { NVML_FI_DEV_PERF_POLICY_BOARD_LIMIT, field_throttled },
+    { NVML_FI_DEV_PERF_POLICY_LOW_UTILIZATION, field_throttled },
+    { NVML_FI_DEV_PERF_POLICY_RELIABILITY, field_throttled },
+    { NVML_FI_DEV_NVLINK_THROUGHPUT_DATA_TX, field_nvlink },
+    { NVML_FI_DEV_NVLINK_THROUGHPUT_DATA_RX, field_nvlink },
     { NVML_FI_DEV_MEMORY_TEMP, field_memory_temperature },
     { NVML_FI_DEV_TOTAL_ENERGY_CONSUMPTION, field_energy },
     { NVML_FI_DEV_PCIE_REPLAY_COUNTER, field_replays },
@@ -175,7 +220,7 @@ NVML(nvmlDeviceGetFieldValues, nvmlDevice_t device, int count, nvmlFieldValue_t 
     return NVML_SUCCESS;
 }
 
-/* No field here counts up, so none can be cleared. */
+/* No simulated field can be cleared. */
 NVML(nvmlDeviceClearFieldValues, nvmlDevice_t device, int count, nvmlFieldValue_t *values)
 {
     struct view v;
