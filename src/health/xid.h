@@ -33,4 +33,6 @@ struct xid {
 /* Never NULL. */
 const struct xid *xid_find(uint64_t number);
 
+#define XID_OFF_THE_BUS 79u
+
 #endif

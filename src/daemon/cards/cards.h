@@ -77,6 +77,8 @@ void cards_open(struct daemon *d, const struct cards_events *events);
 void cards_close(struct daemon *d);
 /* All that the store knows, by ordinal; also those that are gone. */
 size_t cards_count(const struct daemon *d);
+/* Is it in the inventory? A GPU of pool off that vanished is not, unless it failed. */
+bool cards_is_listed(const struct card_memory *m);
 struct card_memory *cards_at(const struct daemon *d, size_t i);
 /* The inventory that was made last: cards_now makes it anew where something has changed. */
 struct inventory *cards_inventory(const struct daemon *d);

@@ -50,8 +50,7 @@ static void fill_card(struct daemon *d, const struct card_memory *m, struct inve
     }
 }
 
-/* Vanished cards that nobody wanted are of no interest, unless they failed. */
-static bool shown(const struct card_memory *m)
+bool cards_is_listed(const struct card_memory *m)
 {
     return m->seen && (m->present || m->fell_off || m->silent || m->row.pool != POOL_OFF);
 }
@@ -81,12 +80,12 @@ static void rebuild(struct daemon *d)
     memcpy(inv->cuda_version, d->cards->cuda_version, sizeof inv->cuda_version);
     inv->cards = mem_new(d->cards->count * sizeof *inv->cards);
     for (size_t i = 0; i < d->cards->count; i++)
-        if (shown(d->cards->list[i]))
+        if (cards_is_listed(d->cards->list[i]))
             fill_card(d, d->cards->list[i], &inv->cards[n++]);
     inv->card_count = n;
     d->cards->events.hold(d);
     for (size_t i = 0, k = 0; i < d->cards->count; i++)
-        if (shown(d->cards->list[i]))
+        if (cards_is_listed(d->cards->list[i]))
             note_idle(d->cards->list[i], &inv->cards[k++], inv->now);
     d->cards->events.mark(d);
 }

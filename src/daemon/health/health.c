@@ -436,7 +436,7 @@ static void look_at(struct daemon *d, const struct card_memory *m)
 {
     struct patient *p = patient_of(d, m->row.uuid);
     struct fault signs[HEALTH_SIGNS_MAX];
-    if (!m->seen || m->changing || (!m->present && m->row.pool == POOL_OFF))
+    if (!cards_is_listed(m) || m->changing)
         return; /* half a change, or a card that nobody misses */
     end_signs(d, p, &m->last);
     size_t n = health_signs(&m->last, &p->pardon, clock_now().wall_us, signs);
@@ -450,11 +450,25 @@ static void look_at(struct daemon *d, const struct card_memory *m)
     patient_look(d, p);
 }
 
+/* After a restart NVML may not list such a GPU at all; only the stored fault shows it. */
+static void restore_fell_off(struct daemon *d, struct card_memory *m)
+{
+    const struct patient *p = patient_of(d, m->row.uuid);
+    for (size_t i = 0; !m->present && !m->fell_off && i < p->count; i++) {
+        const struct fault *f = &p->rows[i].fault;
+        m->fell_off = p->rows[i].lasts && f->kind == FAULT_XID && f->number == XID_OFF_THE_BUS;
+        if (m->fell_off)
+            cards_changed(d);
+    }
+}
+
 void health_snapshot(struct daemon *d)
 {
     end_with_boot(d);
-    for (size_t i = 0; i < cards_count(d); i++)
+    for (size_t i = 0; i < cards_count(d); i++) {
+        restore_fell_off(d, cards_at(d, i));
         look_at(d, cards_at(d, i));
+    }
     if (clock_now().boot_us < d->health->again_boot_us)
         return;
     unsaved_write(d);
