@@ -37,6 +37,14 @@ groups:
           summary: "{{ $labels.instance }}: divvyd cannot write to its store; no new job starts"
           action: "On the server: df -h /var/lib/divvy; journalctl -u divvyd. It goes on by itself when there is room."
 
+      - alert: DivvySlurmSyncDown
+        expr: time() - divvy_slurm_sync_timestamp_seconds > 180
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }}: divvy slurm sync is not working; Slurm does not learn of unhealthy GPUs"
+          action: "On the server: systemctl status divvy-slurm-sync, and scontrol ping."
+
       - alert: DivvyDiskSlow
         expr: histogram_quantile(0.9, sum by (instance, le) (rate(divvy_commit_seconds_bucket[15m]))) > 0.3
         for: 15m

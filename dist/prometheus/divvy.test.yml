@@ -181,3 +181,18 @@ tests:
             exp_annotations:
               summary: "a: writing to /var/lib/divvy takes long, and each submission waits for it"
               action: "Look for what else uses that disk (iostat -x 5), or put /var/lib/divvy on another one."
+
+  - interval: 1m
+    name: divvy slurm sync stops on one of two nodes
+    input_series:
+      - {series: 'divvy_slurm_sync_timestamp_seconds{instance="a"}', values: '0+60x10 600+0x20'}
+      - {series: 'divvy_slurm_sync_timestamp_seconds{instance="b"}', values: '0+60x30'}
+    alert_rule_test:
+      - {eval_time: 14m, alertname: DivvySlurmSyncDown}
+      - eval_time: 17m
+        alertname: DivvySlurmSyncDown
+        exp_alerts:
+          - exp_labels: {severity: warning, instance: a}
+            exp_annotations:
+              summary: "a: divvy slurm sync is not working; Slurm does not learn of unhealthy GPUs"
+              action: "On the server: systemctl status divvy-slurm-sync, and scontrol ping."

@@ -15,6 +15,7 @@
 
 #define PLACE_RUN "/run/divvy"
 #define PLACE_SOCKET PLACE_RUN "/divvyd.sock"
+#define PLACE_SLURM_SYNC PLACE_RUN "/slurm-sync" /* touched after each successful round */
 #define PLACE_ATTACH PLACE_RUN "/jobs" /* ID.ATTEMPT.sock of each supervisor that can be reached */
 
 #endif

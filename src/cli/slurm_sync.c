@@ -8,6 +8,7 @@
 #include <unistd.h>
 
 #include "base/file.h"
+#include "base/places.h"
 #include "base/run.h"
 #include "slurm/counts.h"
 #include "slurm/gres.h"
@@ -144,8 +145,10 @@ static int send_node(struct sync *s, const char *counts, const char *unhealthy, 
     if (r == 0)
         r = send_counts(s, shown, counts, e);
     (void)fflush(stdout); /* the reader may be gone */
-    if (r < 0)
+    if (r < 0) {
+        s->sent_boot_us = 0; /* the next round must not pass without verifying */
         return r;
+    }
     free(s->sent);
     free(s->unhealthy);
     s->sent = text_dup(counts);
@@ -180,6 +183,16 @@ static int wait_for_change(struct sync *s, struct err *e)
     return r;
 }
 
+/* divvyd exports the file's modification time, which O_TRUNC sets. On failure the alert fires. */
+static void record_success(const struct sync *s)
+{
+    auto_free char *root = client_root(s->session->root);
+    auto_free char *path = file_under(root, PLACE_SLURM_SYNC);
+    int fd = open(path, O_WRONLY | O_CREAT | O_TRUNC | O_NOFOLLOW | O_CLOEXEC, 0644);
+    if (fd >= 0)
+        (void)close(fd); /* nothing was written */
+}
+
 static int round_of(struct sync *s, struct err *e)
 {
     int r = sync_node(s, e);
@@ -190,6 +203,8 @@ static int go_on(struct sync *s)
 {
     struct err e = ERR_INIT;
     int r = round_of(s, &e);
+    if (r == 0)
+        record_success(s);
     if (r == 0 && !s->call->once) {
         s->quiet = false;
         r = wait_for_change(s, &e);

@@ -72,6 +72,7 @@ void divvyd_config_done(struct divvyd_config *c)
 {
     free(c->driver_root);
     free(c->nvml);
+    free(c->dcgm_counters);
     free(c->cgroup_root);
     free(c->operators);
     free(c->cdi);
@@ -390,6 +391,8 @@ static const struct field long_jobs_fields[] = {
     { NULL },
 };
 
+static const struct field_choice host_labels[] = { { "Hostname", 0 }, { "hostname", 1 }, { NULL } };
+
 #define AT(member) offsetof(struct divvyd_config, member)
 static const struct field config_fields[] = {
     { "driver_root", field_path, AT(driver_root) },
@@ -427,6 +430,8 @@ static const struct field config_fields[] = {
     { "driver_timeout", field_duration, AT(driver_timeout_us) },
     { "slice_activity", field_bool, AT(slice_activity) },
     { "dcgm_names", read_either, AT(dcgm_names), .choices = switch_words },
+    { "dcgm_counters", field_path, AT(dcgm_counters) },
+    { "dcgm_host_label", field_choice_word, AT(dcgm_lowercase_host), .choices = host_labels },
     { "retention", read_retention, AT(retention_us) },
     { "usage_retention", read_retention, AT(usage_retention_us) },
     { "half_life", field_duration, AT(half_life_us) },
@@ -501,6 +506,8 @@ static int read_root(struct yaml_tree *t, struct divvyd_config *ret, struct err 
         divvyd_config_done(&c);
         return r;
     }
+    if (c.dcgm_counters && !yaml_node_get(t->root, "dcgm_names"))
+        c.dcgm_names = true;
     c.remarks = t->remarks;
     t->remarks = (struct remarks)REMARKS_INIT;
     *ret = c;

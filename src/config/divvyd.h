@@ -176,6 +176,8 @@ struct divvyd_config {
     int64_t driver_timeout_us; /* a driver call past this marks its card unresponsive; 30 s */
     bool slice_activity;       /* what slices do is asked of cards that can tell; true */
     bool dcgm_names;           /* metrics have the names of dcgm-exporter, too; off */
+    char *dcgm_counters;       /* path of a counters CSV that selects them; NULL: the defaults */
+    int dcgm_lowercase_host;   /* 1: their label is hostname; default: Hostname */
     int64_t retention_us;      /* ended jobs are kept so long; 30 days */
     int64_t half_life_us;      /* of used shares; 7 days */
     uint32_t reservations;     /* so many that wait have a start that nobody may delay; 1 */

@@ -12,6 +12,7 @@
 #include "base/secure.h"
 #include "config/board.h"
 #include "config/doubts.h"
+#include "daemon/answers/counters_file.h"
 #include "daemon/cards/cards.h"
 #include "daemon/daemon.h"
 #include "metrics/dcgm.h"
@@ -166,6 +167,7 @@ int check_main(const char *path, const char *state, bool alone, const char *no_p
     if (!alone)
         doubts_add(&c, 0, &c.remarks);
     check_cards(state, &c);
+    counters_file_add_warnings(c.dcgm_counters, &c.remarks);
     for (size_t i = 0; i < c.remarks.count; i++)
         text_addf(&said, "%s\n", c.remarks.list[i].text);
     divvyd_config_done(&c);

@@ -1,6 +1,7 @@
 daemon = static_library('daemon',
   'check.c', 'turn.c',
   'answers/answers.c', 'answers/archive.c', 'answers/archive_child.c', 'answers/lists.c', 'answers/looks.c',
+  'answers/counters_file.c',
   'answers/metrics.c', 'answers/remarks.c', 'answers/why.c', 'answers/why_cards.c', 'answers/why_line.c',
   'attempts/attempts.c', 'attempts/bin.c', 'attempts/bind.c', 'attempts/card_limits.c', 'attempts/container.c', 'attempts/docker.c',
   'attempts/gpu_env.c',

@@ -65,6 +65,17 @@ static void add_undecided(struct metrics *m, const struct inventory *inv)
     }
 }
 
+static void add_slurm_sync(struct metrics *m, const struct divvy_facts *f)
+{
+    bool needed = false;
+    for (size_t i = 0; i < f->inventory->card_count; i++)
+        needed |= f->inventory->cards[i].pool == POOL_SLURM;
+    metrics_family(m, "divvy_slurm_sync_timestamp_seconds", METRICS_GAUGE,
+                   "When divvy slurm sync last succeeded, since 1970; 0 if not since boot.");
+    if (needed)
+        metrics_row_u64(m, "", (uint64_t)(f->slurm_sync_wall_us / CLOCK_SECOND));
+}
+
 static void add_shared(struct metrics *m, const struct inventory *inv)
 {
     metrics_family(m, "divvy_card_shared_bytes", METRICS_GAUGE,
@@ -199,7 +210,7 @@ static void add_number(struct text *list, uint64_t n)
 }
 
 struct names {
-    struct text holder, user, account, job, lease;
+    struct text holder, user, account, job, lease, slurm_job;
     struct text pod[3]; /* as pod_labels has them */
 };
 
@@ -212,6 +223,7 @@ static void names_done(struct names *n)
     text_done(&n->account);
     text_done(&n->job);
     text_done(&n->lease);
+    text_done(&n->slurm_job);
     for (size_t i = 0; i < 3; i++)
         text_done(&n->pod[i]);
 }
@@ -235,10 +247,28 @@ static void add_names(struct names *n, const struct divvy_facts *f, const struct
     add_word(&n->user, more.user ? more.user : h->user);
     add_word(&n->account, more.account ? more.account : "");
     add_pod(n, more.pod);
+    add_word(&n->slurm_job, more.slurm_job ? more.slurm_job : "");
     if (h->kind == HOLDER_JOB)
         add_number(&n->job, h->job_id);
     if (h->kind == HOLDER_LEASE)
         add_number(&n->lease, h->lease_id);
+}
+
+uint32_t cards_slurm_job(const struct inventory_card *c, size_t n, uint32_t gi,
+                         metrics_slurm_job_fn fn, void *arg)
+{
+    const struct gpu_process *p = &c->card.processes[n];
+    return fn && c->pool != POOL_QUEUE && p->gi == gi ? fn(arg, p->pid) : 0;
+}
+
+static void add_slurm_jobs(struct names *n, const struct divvy_facts *f, const struct instance *i)
+{
+    uint32_t gi = i->count ? i->card->card.slices[i->first].gi : NOT_AN_INSTANCE;
+    for (size_t k = 0; k < i->card->card.process_count; k++) {
+        uint32_t job = cards_slurm_job(i->card, k, gi, f->slurm_job, f->holder_arg);
+        if (job)
+            add_number(&n->slurm_job, job);
+    }
 }
 
 /* An empty label is none to Prometheus, and does not take room on the page. */
@@ -252,8 +282,13 @@ static void add_holder(struct metrics *m, const struct divvy_facts *f, const str
 {
     AUTO(text) struct text labels = TEXT_INIT;
     AUTO(names)
-    struct names n = { TEXT_INIT, TEXT_INIT, TEXT_INIT,
-                       TEXT_INIT, TEXT_INIT, { TEXT_INIT, TEXT_INIT, TEXT_INIT } };
+    struct names n = { TEXT_INIT,
+                       TEXT_INIT,
+                       TEXT_INIT,
+                       TEXT_INIT,
+                       TEXT_INIT,
+                       TEXT_INIT,
+                       { TEXT_INIT, TEXT_INIT, TEXT_INIT } };
     for (size_t k = 0; k < (i->count ? i->count : 1); k++)
         add_names(&n, f, &part_at(i, k)->holder);
     instance_labels(i, &labels);
@@ -264,11 +299,13 @@ static void add_holder(struct metrics *m, const struct divvy_facts *f, const str
         const struct profile *p = board_profile_by_id(&c->board, c->slices[i->first].profile_id);
         metrics_label(&labels, "profile", p ? p->name : "unknown");
     }
+    add_slurm_jobs(&n, f, i);
     add_label(&labels, "holder", &n.holder);
     add_label(&labels, "user", &n.user);
     add_label(&labels, "account", &n.account);
     add_label(&labels, "job_id", &n.job);
     add_label(&labels, "lease_id", &n.lease);
+    add_label(&labels, "hpc_job", &n.slurm_job);
     for (size_t k = 0; k < 3; k++)
         add_label(&labels, pod_labels[k], &n.pod[k]);
     metrics_row(m, labels.buf, 1);
@@ -335,6 +372,7 @@ void cards_metrics(struct metrics *m, const struct divvy_facts *f)
     add_cards(m, f->inventory);
     add_closed(m, f->inventory);
     add_undecided(m, f->inventory);
+    add_slurm_sync(m, f);
     add_shared(m, f->inventory);
     add_shared_used(m, f->inventory);
     metrics_family(m, "divvy_health_problem", METRICS_GAUGE,

@@ -9,4 +9,8 @@
 
 void cards_metrics(struct metrics *m, const struct divvy_facts *f);
 
+/* The Slurm job of the card's n-th process, if that runs on GPU instance `gi`; else 0. */
+uint32_t cards_slurm_job(const struct inventory_card *c, size_t n, uint32_t gi,
+                         metrics_slurm_job_fn fn, void *arg);
+
 #endif

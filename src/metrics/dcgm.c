@@ -1,9 +1,11 @@
 #include "metrics/dcgm.h"
 
 #include <inttypes.h>
+#include <string.h>
 
 #include "base/cleanup.h"
 #include "health/xid.h"
+#include "metrics/cards.h"
 #include "metrics/text.h"
 
 #define MIB (1024u * 1024u)
@@ -15,6 +17,8 @@ struct row {
     size_t first, count;       /* its slices; count 0: the card */
     uint64_t xid;              /* the last; 0: none */
     struct text labels;        /* up to those that one family alone has */
+    char **workloads;          /* `labels` with those of each job or container; no two are equal */
+    size_t workload_count, workload_alloc;
 };
 
 struct rows {
@@ -24,12 +28,41 @@ struct rows {
 
 static void rows_done(struct rows *r)
 {
-    for (size_t i = 0; i < r->count; i++)
+    for (size_t i = 0; i < r->count; i++) {
+        for (size_t k = 0; k < r->list[i].workload_count; k++)
+            free(r->list[i].workloads[k]);
+        free(r->list[i].workloads);
         text_done(&r->list[i].labels);
+    }
     free(r->list);
 }
 
 /* ---- labels ---- */
+
+static const char *const label_fields[] = { "DCGM_FI_DRIVER_VERSION", "DCGM_FI_DEV_NAME",
+                                            "DCGM_FI_DEV_UUID", "DCGM_FI_DEV_PCI_BUSID" };
+
+/* Index in label_fields, or -1. */
+static int find_label(const struct dcgm_counter *c)
+{
+    for (size_t i = 0; c->label && i < sizeof label_fields / sizeof *label_fields; i++)
+        if (text_same(label_fields[i], c->field))
+            return (int)i;
+    return -1;
+}
+
+static void add_field_labels(struct row *r, const struct dcgm_facts *f)
+{
+    const struct card *c = &r->card->card;
+    const char *values[] = { f->inventory->driver_version, c->board.name, c->uuid, c->bus_id };
+    if (!f->counters.count)
+        metrics_label(&r->labels, label_fields[0], values[0]);
+    for (size_t i = 0; i < f->counters.count; i++) {
+        int which = find_label(&f->counters.list[i]);
+        if (which >= 0)
+            metrics_label(&r->labels, f->counters.list[i].name, values[which]);
+    }
+}
 
 static void add_labels(struct row *r, const struct dcgm_facts *f)
 {
@@ -46,8 +79,69 @@ static void add_labels(struct row *r, const struct dcgm_facts *f)
         metrics_label_u64(&r->labels, "GPU_I_ID", r->slice->gi);
     }
     if (f->hostname)
-        metrics_label(&r->labels, "Hostname", f->hostname);
-    metrics_label(&r->labels, "DCGM_FI_DRIVER_VERSION", f->inventory->driver_version);
+        metrics_label(&r->labels, f->lowercase_host ? "hostname" : "Hostname", f->hostname);
+    add_field_labels(r, f);
+}
+
+/* After the card itself those who share it. */
+static const struct holder *holder_at(const struct row *r, size_t i)
+{
+    return r->count ? &r->card->slices[r->first + i].holder
+           : i      ? &r->card->shares[i - 1].holder
+                    : &r->card->holder;
+}
+
+static size_t holders_in(const struct row *r)
+{
+    return r->count ? r->count : 1 + r->card->share_count;
+}
+
+static void add_workload(struct row *r, const struct text *own)
+{
+    if (!own->len)
+        return;
+    auto_free char *labels = text_fmt("%s,%s", r->labels.buf, own->buf);
+    for (size_t i = 0; i < r->workload_count; i++)
+        if (text_same(r->workloads[i], labels))
+            return;
+    ARRAY_ROOM(r->workloads, r->workload_alloc, r->workload_count + 1);
+    r->workloads[r->workload_count++] = take_ptr(labels);
+}
+
+static void add_lease_labels(struct text *labels, struct metrics_holder h)
+{
+    auto_free char *path = text_dup(h.pod);
+    char *container = path;
+    const char *namespace = strsep(&container, "/"), *pod = strsep(&container, "/");
+    if (h.slurm_job && h.slurm_job[0])
+        metrics_label(labels, "hpc_job", h.slurm_job);
+    if (!pod)
+        return;
+    if (container && container[0]) /* a DRA claim belongs to the whole pod */
+        metrics_label(labels, "container", container);
+    metrics_label(labels, "namespace", namespace);
+    metrics_label(labels, "pod", pod);
+}
+
+static void add_workloads(struct row *r, const struct dcgm_facts *f)
+{
+    uint32_t gi = r->slice ? r->slice->gi : NOT_AN_INSTANCE;
+    for (size_t i = 0; i < holders_in(r); i++) {
+        AUTO(text) struct text own = TEXT_INIT;
+        const struct holder *h = holder_at(r, i);
+        if (h->kind == HOLDER_JOB)
+            metrics_label_u64(&own, "hpc_job", h->job_id);
+        if (h->kind == HOLDER_LEASE && f->holder)
+            add_lease_labels(&own, f->holder(f->holder_arg, h));
+        add_workload(r, &own);
+    }
+    for (size_t i = 0; i < r->card->card.process_count; i++) {
+        AUTO(text) struct text own = TEXT_INIT;
+        uint32_t job = cards_slurm_job(r->card, i, gi, f->slurm_job, f->holder_arg);
+        if (job)
+            metrics_label_u64(&own, "hpc_job", job);
+        add_workload(r, &own);
+    }
 }
 
 static void add_row(struct rows *rows, const struct dcgm_facts *f, struct row r)
@@ -56,6 +150,7 @@ static void add_row(struct rows *rows, const struct dcgm_facts *f, struct row r)
     r.labels = (struct text)TEXT_INIT;
     r.xid = f->xid(f->xid_arg, r.card->card.uuid, r.slice ? r.card->slices[r.first].generation : 0);
     add_labels(&r, f);
+    add_workloads(&r, f);
     rows->list[rows->count++] = r;
 }
 
@@ -88,6 +183,7 @@ enum form { WHOLE, FRACTION };
 struct value {
     uint64_t whole;
     double fraction;
+    double scale; /* to the unit of the exported name */
 };
 
 struct series;
@@ -122,17 +218,31 @@ static bool own_meter(const struct row *r, const struct series *s, struct value 
     return of_meter(r->slice ? &r->slice->meters : &r->card->card.meters, s, ret);
 }
 
-enum { CARD_TEMPERATURE, CARD_POWER, CARD_LOAD };
+enum {
+    CARD_TEMPERATURE,
+    CARD_POWER,
+    CARD_POWER_LIMIT,
+    CARD_LOAD,
+    CARD_ECC,
+    CARD_SLOWDOWN,
+    CARD_RETIRING,
+    CARD_REMAPPING
+};
 
 static bool card_reading(const struct row *r, const struct series *s, struct value *ret)
 {
     const struct card *c = &r->card->card;
     const struct {
         unsigned int bit;
-        uint32_t value;
+        uint64_t value;
     } readings[] = { [CARD_TEMPERATURE] = { KNOW_TEMPERATURE, c->temperature_c },
                      [CARD_POWER] = { KNOW_POWER, c->power_mw },
-                     [CARD_LOAD] = { KNOW_LOAD, c->load_percent } };
+                     [CARD_LOAD] = { KNOW_LOAD, c->load_percent },
+                     [CARD_POWER_LIMIT] = { KNOW_POWER_LIMIT, c->power_limit_mw },
+                     [CARD_ECC] = { KNOW_ECC, c->signs.ecc_uncorrected },
+                     [CARD_SLOWDOWN] = { KNOW_SLOWDOWN, c->signs.slowdown },
+                     [CARD_RETIRING] = { KNOW_RETIRED, c->signs.retire_pending },
+                     [CARD_REMAPPING] = { KNOW_REMAP, c->signs.remap_pending } };
     if (r->slice || !(c->known & readings[s->which].bit))
         return false;
     ret->whole = readings[s->which].value;
@@ -222,6 +332,50 @@ static const struct series all[] = {
       COUNTER, rows_replaced, ROWS_CORRECTABLE },
     { "DCGM_FI_DEV_ROW_REMAP_FAILURE", "Whether remapping of rows has failed", GAUGE, rows_replaced,
       ROWS_FAILED },
+    { "DCGM_FI_DEV_ROW_REMAP_PENDING", "Whether remapping of rows is pending.", GAUGE, card_reading,
+      CARD_REMAPPING },
+    { "DCGM_FI_DEV_ECC_SBE_VOL_TOTAL", "Total number of single-bit volatile ECC errors.", COUNTER,
+      card_meter, METER_ECC_CORRECTED },
+    { "DCGM_FI_DEV_ECC_DBE_VOL_TOTAL", "Total number of double-bit volatile ECC errors.", COUNTER,
+      card_reading, CARD_ECC },
+    { "DCGM_FI_DEV_ECC_SBE_AGG_TOTAL", "Total number of single-bit persistent ECC errors.", COUNTER,
+      card_meter, METER_ECC_CORRECTED_LIFETIME },
+    { "DCGM_FI_DEV_ECC_DBE_AGG_TOTAL", "Total number of double-bit persistent ECC errors.", COUNTER,
+      card_meter, METER_ECC_UNCORRECTED_LIFETIME },
+    { "DCGM_FI_DEV_RETIRED_SBE", "Pages retired after single-bit errors.", COUNTER, card_meter,
+      METER_RETIRED_PAGES_SBE },
+    { "DCGM_FI_DEV_RETIRED_DBE", "Pages retired after double-bit errors.", COUNTER, card_meter,
+      METER_RETIRED_PAGES_DBE },
+    { "DCGM_FI_DEV_RETIRED_PENDING", "Whether pages await retirement.", GAUGE, card_reading,
+      CARD_RETIRING },
+    { "DCGM_FI_DEV_ENFORCED_POWER_LIMIT", "Power limit in force (in W).", METRICS_GAUGE, FRACTION,
+      card_reading, CARD_POWER_LIMIT },
+    { "DCGM_FI_DEV_CLOCK_THROTTLE_REASONS", "Current reasons for reduced clocks (bit mask).", GAUGE,
+      card_reading, CARD_SLOWDOWN },
+    { "DCGM_FI_DEV_POWER_VIOLATION", "Time throttled by the power limit (in ns).", COUNTER,
+      card_meter, METER_THROTTLE_POWER_NS },
+    { "DCGM_FI_DEV_THERMAL_VIOLATION", "Time throttled by temperature (in ns).", COUNTER,
+      card_meter, METER_THROTTLE_THERMAL_NS },
+    { "DCGM_FI_DEV_SYNC_BOOST_VIOLATION", "Time throttled by sync boost (in ns).", COUNTER,
+      card_meter, METER_THROTTLE_SYNC_BOOST_NS },
+    { "DCGM_FI_DEV_BOARD_LIMIT_VIOLATION", "Time throttled by the board limit (in ns).", COUNTER,
+      card_meter, METER_THROTTLE_BOARD_LIMIT_NS },
+    { "DCGM_FI_DEV_LOW_UTIL_VIOLATION", "Time throttled by low utilization (in ns).", COUNTER,
+      card_meter, METER_THROTTLE_LOW_UTILIZATION_NS },
+    { "DCGM_FI_DEV_RELIABILITY_VIOLATION", "Time throttled by the reliability limit (in ns).",
+      COUNTER, card_meter, METER_THROTTLE_RELIABILITY_NS },
+    { "DCGM_FI_DEV_NVLINK_CRC_FLIT_ERROR_COUNT_TOTAL",
+      "NVLink flow-control CRC errors on all links.", COUNTER, card_meter,
+      METER_NVLINK_CRC_FLIT_ERRORS },
+    { "DCGM_FI_DEV_NVLINK_CRC_DATA_ERROR_COUNT_TOTAL", "NVLink data CRC errors on all links.",
+      COUNTER, card_meter, METER_NVLINK_CRC_DATA_ERRORS },
+    { "DCGM_FI_DEV_NVLINK_REPLAY_ERROR_COUNT_TOTAL", "NVLink retries on all links.", COUNTER,
+      card_meter, METER_NVLINK_REPLAY_ERRORS },
+    { "DCGM_FI_DEV_NVLINK_RECOVERY_ERROR_COUNT_TOTAL", "NVLink recovery errors on all links.",
+      COUNTER, card_meter, METER_NVLINK_RECOVERY_ERRORS },
+    /* A rate in DCGM too, although dcgm-exporter's default file calls it a counter. */
+    { "DCGM_FI_DEV_NVLINK_BANDWIDTH_TOTAL", "NVLink throughput of all links (in 1,000 KiB/s).",
+      METRICS_GAUGE, FRACTION, card_meter, METER_NVLINK_BYTES, DCGM_NVLINK_UNIT_BYTES },
     { "DCGM_FI_PROF_GR_ENGINE_ACTIVE", "Ratio of time the graphics engine is active.", RATIO,
       METER_GRAPHICS_PPM, 1e6 },
     { "DCGM_FI_PROF_SM_ACTIVE", "The ratio of cycles an SM has at least 1 warp assigned.", RATIO,
@@ -255,51 +409,22 @@ static const struct series all[] = {
 static void write_value(struct metrics *m, const struct series *s, const char *labels,
                         const struct value *v)
 {
-    if (s->form == FRACTION)
+    if (v->scale != 1)
+        metrics_row_fixed(m, labels,
+                          v->scale * (s->form == FRACTION ? v->fraction : (double)v->whole));
+    else if (s->form == FRACTION)
         metrics_row_fixed(m, labels, v->fraction);
     else
         metrics_row_u64(m, labels, v->whole);
 }
 
-/* After the card itself those who share it. */
-static const struct holder *holder_at(const struct row *r, size_t i)
-{
-    return r->count ? &r->card->slices[r->first + i].holder
-           : i      ? &r->card->shares[i - 1].holder
-                    : &r->card->holder;
-}
-
-static size_t holders_in(const struct row *r)
-{
-    return r->count ? r->count : 1 + r->card->share_count;
-}
-
-static bool had(const struct row *r, size_t i)
-{
-    for (size_t k = 0; k < i; k++)
-        if (holder_at(r, k)->kind == HOLDER_JOB &&
-            holder_at(r, k)->job_id == holder_at(r, i)->job_id)
-            return true;
-    return false;
-}
-
-/* Once for each job that is there, as dcgm-exporter does; or once without one. */
+/* Once for each job or container, as dcgm-exporter does; or once without one. */
 static void write_row(struct metrics *m, const struct series *s, const struct row *r,
                       const struct value *v)
 {
-    bool any = false;
-    AUTO(text) struct text labels = TEXT_INIT;
-    for (size_t i = 0; i < holders_in(r); i++) {
-        const struct holder *h = holder_at(r, i);
-        if (h->kind != HOLDER_JOB || had(r, i))
-            continue;
-        text_clear(&labels);
-        text_addn(&labels, r->labels.buf, r->labels.len);
-        metrics_label_u64(&labels, "hpc_job", h->job_id);
-        write_value(m, s, labels.buf, v);
-        any = true;
-    }
-    if (!any)
+    for (size_t i = 0; i < r->workload_count; i++)
+        write_value(m, s, r->workloads[i], v);
+    if (!r->workload_count)
         write_value(m, s, r->labels.buf, v);
 }
 
@@ -328,6 +453,40 @@ static void write_missing(const struct dcgm_facts *f, struct text *page)
     }
 }
 
+static const struct series *find_series(const struct dcgm_counter *c)
+{
+    for (const struct series *s = all; !c->label && s < all + ALL; s++)
+        if (text_same(s->name, c->field))
+            return s;
+    return NULL;
+}
+
+static void write_rows(struct metrics *m, const struct series *s, const struct rows *rows,
+                       double scale)
+{
+    for (size_t i = 0; i < rows->count; i++) {
+        struct value v = { .scale = scale };
+        if (s->read(&rows->list[i], s, &v))
+            (s->read == last_xid ? write_xid : write_row)(m, s, &rows->list[i], &v);
+    }
+}
+
+static void write_selected(struct metrics *m, const struct dcgm_counters *counters,
+                           const struct rows *rows)
+{
+    for (size_t i = 0; i < counters->count; i++) {
+        const struct dcgm_counter *c = &counters->list[i];
+        const struct series *s = find_series(c);
+        if (s) {
+            metrics_family(m, c->name, c->type, c->help[0] ? c->help : c->name);
+            write_rows(m, s, rows, c->scale);
+        }
+        if (s ? !m->begun : find_label(c) < 0)
+            text_addf(m->page, "# %s: %s\n", c->name,
+                      s ? "NVML has no value for these GPUs" : "not exported by Divvy");
+    }
+}
+
 void dcgm_metrics(const struct dcgm_facts *f, struct text *page)
 {
     AUTO(rows) struct rows rows = { .list = NULL };
@@ -336,14 +495,18 @@ void dcgm_metrics(const struct dcgm_facts *f, struct text *page)
         return;
     write_missing(f, page);
     list_rows(&rows, f);
-    for (const struct series *s = all; s < all + ALL; s++) {
+    write_selected(&m, &f->counters, &rows);
+    for (const struct series *s = all; !f->counters.count && s < all + ALL; s++) {
         metrics_family(&m, s->name, s->type, s->help);
-        for (size_t i = 0; i < rows.count; i++) {
-            struct value v = { .whole = 0 };
-            if (s->read(&rows.list[i], s, &v))
-                (s->read == last_xid ? write_xid : write_row)(&m, s, &rows.list[i], &v);
-        }
+        write_rows(&m, s, &rows, 1);
     }
+}
+
+void dcgm_add_unsupported(struct text *t, const struct dcgm_counters *counters)
+{
+    for (size_t i = 0; i < counters->count; i++)
+        if (!find_series(&counters->list[i]) && find_label(&counters->list[i]) < 0)
+            text_addf(t, "%s%s", t->len ? ", " : "", counters->list[i].name);
 }
 
 void dcgm_add_missing(struct text *t, const struct board *b)

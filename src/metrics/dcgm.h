@@ -17,6 +17,8 @@
 #define DIVVY_METRICS_DCGM_H
 
 #include "base/text.h"
+#include "metrics/dcgm_counters.h"
+#include "metrics/divvy.h"
 #include "model/inventory.h"
 #include "model/remarks.h"
 
@@ -28,9 +30,17 @@ struct dcgm_facts {
     const char *hostname; /* NULL: no such label */
     dcgm_xid_fn xid;
     void *xid_arg;
+    bool lowercase_host;            /* the label is hostname instead of Hostname */
+    struct dcgm_counters counters;  /* borrowed; empty: all series, by their classic names */
+    metrics_holder_fn holder;       /* may be NULL */
+    metrics_slurm_job_fn slurm_job; /* may be NULL */
+    void *holder_arg;               /* of both */
 };
 
 void dcgm_metrics(const struct dcgm_facts *f, struct text *page);
+
+/* Lists the fields of a counters file that Divvy exports on no GPU, separated by ", ". */
+void dcgm_add_unsupported(struct text *t, const struct dcgm_counters *counters);
 
 /* "DCGM_FI_PROF_…, …": what nobody but DCGM can tell of such a card's slices; "" for others. */
 void dcgm_add_missing(struct text *t, const struct board *b);

@@ -54,9 +54,12 @@ struct metrics_holder {
     const char *account;        /* NULL: none */
     const char *user;           /* NULL: as the holder has it */
     const char *pod;            /* "NAMESPACE/POD/CONTAINER" of Kubernetes; NULL: it is none */
+    const char *slurm_job;      /* its ID; NULL: it is none */
     int64_t idle_since_boot_us; /* it has done nothing since; 0: not so, or nobody can say */
 };
 typedef struct metrics_holder (*metrics_holder_fn)(void *arg, const struct holder *h);
+/* The Slurm job of a GPU process; 0: none. Jobs on whole GPUs have no lease that names them. */
+typedef uint32_t (*metrics_slurm_job_fn)(void *arg, pid_t pid);
 
 struct metrics_steps {
     uint64_t done[STEP_KINDS], failed[STEP_KINDS];
@@ -78,7 +81,9 @@ struct divvy_facts {
     int64_t seen_boot_us; /* the driver showed the cards then; 0: never yet */
     const struct inventory *inventory;
     metrics_holder_fn holder;
-    void *holder_arg;
+    metrics_slurm_job_fn slurm_job; /* may be NULL */
+    void *holder_arg;               /* of both */
+    int64_t slurm_sync_wall_us;     /* the last successful round of `divvy slurm sync`; 0: none */
     const struct metrics_room *rooms;
     size_t room_count;
     struct metrics_account *accounts; /* are put into another order */

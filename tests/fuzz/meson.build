@@ -19,6 +19,7 @@ fuzz_targets = {
   'layout': [config_dep, plan_dep],
   'mig_files': [config_dep, plan_dep],
   'config': config_dep,
+  'dcgm_counters': metrics_dep,
   'ldcache': grant_dep,
   'doctor': doctor_dep,
   'value': [libdivvy_dep, base_dep],

@@ -1,6 +1,7 @@
 """A real Prometheus on a simulated server: alert rules, dashboards, and dcgm-exporter beside ours."""
 import http.server
 import json
+import re
 import subprocess
 import threading
 import urllib.error
@@ -180,3 +181,29 @@ def test_every_query_has_an_answer_and_no_sum_changes(watching):
     assert watching.value(f"sum({owned})") == watching.value("sum(DCGM_FI_DEV_FB_USED)")
     assert {row["metric"]["job_id"] for row in watching.query(f'{owned}{{holder="job"}}')} == \
         {"1", "2", "3"}
+
+
+def test_the_documented_slice_queries_have_answers(box, prometheus, tmp_path):
+    section = (harness.SOURCE / "docs/metrics.md").read_text().split("## Queries per slice")[1]
+    load, mean, memory, by_job, by_pod, in_use = re.findall(r"\| `(.*)` \|", section)
+    box.machine.up("h100-80gb-sxm:2")
+    box.divvy.configure("dcgm_names: on\ncards: {default: {pool: queue, mode: slices}}\n")
+    divvy = box.divvy.start()
+    divvy.run("pool", "gpu1", "kubernetes")
+    job = divvy.submit("--slice", "3g.40gb", "--output", "/dev/null", "--",
+                       "divvy-probe", "--load", "60", "--seconds", "600")
+    status, answer = divvy.ask("POST", "/v1/leases", {
+        "holder": {"kind": "kubernetes", "id": "1", "name": "lab/train/main"},
+        "request": {"kind": "slices", "profile": "1g.10gb", "count": 1}})
+    assert status == 200, answer
+    target = Target(lambda: page_of(divvy))
+    server = Prometheus(tmp_path, prometheus, {"divvy": target.address})
+    try:
+        for query in (f"round({load}) == 60", f"round({mean}) == 60", f"count({memory} < 100) == 2",
+                      f"sum({in_use}) == 2"):
+            harness.until(lambda: server.query(query), query, every=0.5)
+        assert [row["metric"]["hpc_job"] for row in server.query(by_job)] == [str(job)]
+        assert [row["metric"] for row in server.query(by_pod)] == [{"namespace": "lab", "pod": "train"}]
+    finally:
+        server.end()
+        target.end()

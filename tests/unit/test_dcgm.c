@@ -172,6 +172,90 @@ static void jobs_that_share_an_instance_have_a_row_each(void **state)
     assert_has(one, ROW ",hpc_job=\"4711\"} 2086\nDCGM_FI_DEV_FB_USED{" WHOLE);
 }
 
+static struct metrics_holder lease_holder(void *arg, const struct holder *h)
+{
+    return ((const struct metrics_holder *)arg)[h->lease_id];
+}
+
+static uint32_t slurm_job(void *arg, pid_t pid)
+{
+    (void)arg;
+    return (uint32_t)pid / 10;
+}
+
+static void rows_name_each_slurm_job_and_pod_once(void **state)
+{
+    (void)state;
+    AUTO(text) struct text t = TEXT_INIT;
+    struct metrics_holder leases[] = { { .slurm_job = "42" }, { .pod = "lab/claimed" } };
+    struct gpu_process on_slice = { .pid = 420, .gi = 1 };
+    struct gpu_process on_whole[] = { { .pid = 770, .gi = NOT_AN_INSTANCE },
+                                      { .pid = 771, .gi = NOT_AN_INSTANCE } };
+    struct dcgm_facts f = { .inventory = &inv,
+                            .hostname = "node1",
+                            .xid = xid,
+                            .holder = lease_holder,
+                            .slurm_job = slurm_job,
+                            .holder_arg = leases };
+    for (size_t i = 0; i < 2; i++) {
+        parts[i].holder = (struct holder){ .kind = HOLDER_LEASE, .lease_id = i };
+        cards[i].card.processes = i ? on_whole : &on_slice;
+        cards[i].card.process_count = i + 1;
+    }
+    dcgm_metrics(&f, &t);
+    assert_has(t.buf, "gauge\n" ROW ",hpc_job=\"42\"} 2086\n"
+                      "DCGM_FI_DEV_FB_USED{" CUT ",GPU_I_PROFILE=\"1g.5gb\",GPU_I_ID=\"13\"," NODE
+                      ",namespace=\"lab\",pod=\"claimed\"} 12\n"
+                      "DCGM_FI_DEV_FB_USED{" WHOLE "," NODE ",hpc_job=\"77\"} 0\n#");
+}
+
+static void a_counters_file_selects_names_units_and_labels(void **state)
+{
+    (void)state;
+    AUTO(text) struct text t = TEXT_INIT, unsupported = TEXT_INIT;
+    struct dcgm_facts f = { .inventory = &inv, .xid = xid };
+    const char *file = "  # comment\r\n\r\n"
+                       "DCGM_FI_DEV_GPU_UTIL_RATIO ,\tgauge, \"Load, \"\"now\"\"\"\r\n"
+                       "DCGM_FI_DEV_GPU_UTIL_RATIO, counter, repeated\n"
+                       "DCGM_FI_DEV_GPU_TEMP, gauge,\n"
+                       "DCGM_FI_DEV_SERIAL, label, x\n"
+                       "DCGM_FI_DEV_UUID, label, x";
+    assert_int_equal(dcgm_counters_parse("f", file, &f.counters, NULL), 0);
+    dcgm_metrics(&f, &t);
+    dcgm_add_unsupported(&unsupported, &f.counters);
+    dcgm_counters_done(&f.counters);
+    assert_string_equal(strchr(t.buf, '\n') + 1,
+                        "# HELP DCGM_FI_DEV_GPU_UTIL_RATIO Load, \"now\"\n"
+                        "# TYPE DCGM_FI_DEV_GPU_UTIL_RATIO gauge\n"
+                        "DCGM_FI_DEV_GPU_UTIL_RATIO{" WHOLE
+                        ",DCGM_FI_DEV_UUID=\"GPU-2\"} 0.070000\n"
+                        "# DCGM_FI_DEV_GPU_TEMP: NVML has no value for these GPUs\n"
+                        "# DCGM_FI_DEV_SERIAL: not exported by Divvy\n");
+    assert_string_equal(unsupported.buf, "DCGM_FI_DEV_SERIAL");
+}
+
+static void a_bad_counters_file_is_refused_with_its_line(void **state)
+{
+    (void)state;
+    AUTO(text) struct text many = TEXT_INIT;
+    for (unsigned int i = 0; i <= DCGM_COUNTERS_MAX; i++)
+        text_addf(&many, "F%u,gauge,\n", i);
+    const char *cases[][2] = {
+        { "# nothing\n", "f lists no fields" },
+        { "\nA; gauge; x", "f:2: expected three columns" },
+        { "A, gauge, x\nB{}, gauge, x", "f:2: expected a field name" },
+        { ",,", "f:1: expected a field name" },
+        { "A, guage, x", "f:1: the type must be" },
+        { many.buf, "f:2049: more than 2048 fields" },
+    };
+    for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
+        struct dcgm_counters c;
+        struct err e = ERR_INIT;
+        assert_true(dcgm_counters_parse("f", cases[i][0], &c, &e) < 0);
+        assert_has(e.text, cases[i][1]);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -180,6 +264,9 @@ int main(void)
         cmocka_unit_test_setup(what_is_not_told_is_absent_and_named_first, set_up),
         cmocka_unit_test_setup(ratios_of_instances_are_fractions, set_up),
         cmocka_unit_test_setup(jobs_that_share_an_instance_have_a_row_each, set_up),
+        cmocka_unit_test_setup(rows_name_each_slurm_job_and_pod_once, set_up),
+        cmocka_unit_test_setup(a_counters_file_selects_names_units_and_labels, set_up),
+        cmocka_unit_test_setup(a_bad_counters_file_is_refused_with_its_line, set_up),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -84,6 +84,11 @@ static void the_cgroup_tells_who_started_it(void **state)
     assert_true(cgroup_is_of_pool("0::/system.slice/slurmstepd.scope/job_7\n", POOL_SLURM));
     assert_false(cgroup_is_of_pool("0::/system.slice/slurmstepd.scope/job_7\n", POOL_QUEUE));
     assert_true(cgroup_is_of_pool("0::/kubepods.slice/pod7\n", POOL_KUBERNETES));
+    assert_int_equal(cgroup_slurm_job("0::/system.slice/slurmstepd.scope/job_7\n"), 7);
+    assert_int_equal(cgroup_slurm_job("5:pids:/\n4:devices:/slurm_n1/uid_9/job_81/step_0\n"), 81);
+    assert_int_equal(cgroup_slurm_job("0::/system.slice/slurmd.service\n"), 0);
+    assert_int_equal(cgroup_slurm_job("0::/slurm/job_7x\n"), 0);
+    assert_int_equal(cgroup_slurm_job("0::/ci/job_7\n"), 0);
 }
 
 static void the_kernel_tells_whose_a_process_is(void **state)

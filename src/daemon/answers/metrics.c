@@ -4,9 +4,13 @@
 #include <limits.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include "base/disk.h"
+#include "base/file.h"
+#include "base/places.h"
+#include "daemon/answers/counters_file.h"
 #include "daemon/cards/cards.h"
 #include "daemon/changes/changes.h"
 #include "daemon/leases/leases.h"
@@ -120,11 +124,24 @@ static struct metrics_holder holder(void *arg, const struct holder *h)
                                             j->attempt ? j->attempt->idle.since_boot_us : 0 };
     for (size_t i = 0; h->kind == HOLDER_LEASE && (lease = leases_next(d, &i));)
         if (lease->id == h->lease_id)
-            return (struct metrics_holder){ .account = lease->account,
-                                            .pod = strcmp(lease->kind, "kubernetes") == 0
-                                                       ? lease->name
-                                                       : NULL };
+            return (struct metrics_holder){
+                .account = lease->account,
+                .pod = text_same(lease->kind, "kubernetes") ? lease->name : NULL,
+                .slurm_job = text_same(lease->kind, "slurm") ? lease->ref : NULL,
+            };
     return (struct metrics_holder){ .account = NULL };
+}
+
+static uint32_t slurm_job(void *arg, pid_t pid)
+{
+    return strangers_slurm_job(arg, pid);
+}
+
+static int64_t slurm_sync_wall_us(const struct daemon *d)
+{
+    auto_free char *path = file_under(d->paths.root, PLACE_SLURM_SYNC);
+    struct stat st;
+    return stat(path, &st) == 0 ? st.st_mtime * CLOCK_SECOND : 0;
 }
 
 static uint64_t last_xid(void *arg, const char *uuid, uint64_t generation)
@@ -137,9 +154,18 @@ static void add_dcgm(struct daemon *d, struct text *page)
     char host[HOST_NAME_MAX + 1] = "";
     (void)gethostname(host, sizeof host - 1); /* or there is no such label */
     struct dcgm_facts f = {
-        .inventory = cards_now(d), .hostname = host[0] ? host : NULL, .xid = last_xid, .xid_arg = d
+        .inventory = cards_now(d),
+        .hostname = host[0] ? host : NULL,
+        .xid = last_xid,
+        .xid_arg = d,
+        .lowercase_host = d->config.dcgm_lowercase_host,
+        .holder = holder,
+        .slurm_job = slurm_job,
+        .holder_arg = d,
     };
+    (void)counters_file_read(d->config.dcgm_counters, &f.counters, NULL); /* status warns */
     dcgm_metrics(&f, page);
+    dcgm_counters_done(&f.counters);
 }
 
 void metrics_op(void *ctx, bool dcgm, struct text *page)
@@ -164,6 +190,8 @@ void metrics_op(void *ctx, bool dcgm, struct text *page)
                              .inventory = cards_now(d),
                              .holder = holder,
                              .holder_arg = d,
+                             .slurm_job = slurm_job,
+                             .slurm_sync_wall_us = slurm_sync_wall_us(d),
                              .rooms = l.rooms,
                              .room_count = l.room_count,
                              .accounts = l.accounts,

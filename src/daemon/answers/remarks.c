@@ -8,6 +8,7 @@
 #include "base/disk.h"
 #include "base/log.h"
 #include "config/doubts.h"
+#include "daemon/answers/counters_file.h"
 #include "daemon/cards/cards.h"
 #include "daemon/changes/mode_services.h"
 #include "daemon/health/health.h"
@@ -58,6 +59,7 @@ void remarks_now(const struct daemon *d, struct remarks *ret)
     for (size_t i = 0; d->config.dcgm_names && i < inv->card_count; i++)
         if (card_mode_cuts(inv->cards[i].mode))
             dcgm_add_doubt(ret, inv->cards[i].card.ordinal, &inv->cards[i].card.board);
+    counters_file_add_warnings(d->config.dcgm_counters, ret);
     room_doubts(d, ret);
     upkeep_add_remarks(d, ret);
     exclusive_doubts(inv, ret);

@@ -1,5 +1,6 @@
 #include "daemon/strangers/phase.h"
 
+#include <stdlib.h>
 #include <string.h>
 
 #include "base/text.h"
@@ -87,6 +88,17 @@ bool cgroup_is_of_pool(const char *cgroups, enum card_pool pool)
 {
     return (pool == POOL_SLURM && strstr(cgroups, "slurm")) ||
            (pool == POOL_KUBERNETES && strstr(cgroups, "kubepods"));
+}
+
+uint32_t cgroup_slurm_job(const char *cgroups)
+{
+    const char *slurm = strstr(cgroups, "slurm");
+    const char *job = slurm ? strstr(slurm, "/job_") : NULL;
+    char *end = NULL;
+    if (!job)
+        return 0;
+    unsigned long long id = strtoull(job + strlen("/job_"), &end, 10);
+    return id <= UINT32_MAX && strchr("/\n", *end) ? (uint32_t)id : 0;
 }
 
 /* ---- what is due ---- */

@@ -57,6 +57,8 @@ bool cgroup_is_service(const char *cgroups);
 bool cgroup_is_container(const char *cgroups);
 /* Does the scheduler that has cards of this pool run it? */
 bool cgroup_is_of_pool(const char *cgroups, enum card_pool pool);
+/* The ID in Slurm's job_ID directory, on cgroup v1 and v2; 0: there is none. */
+uint32_t cgroup_slurm_job(const char *cgroups);
 
 /* ---- what is due ---- */
 

@@ -68,6 +68,7 @@ static void look_up(struct daemon *d, struct visitor *v)
     v->container = o.container || cgroup_is_container(o.cgroups);
     v->service = !is_persons(o.uid) || v->container || cgroup_is_service(o.cgroups);
     v->slurm = cgroup_is_of_pool(o.cgroups, POOL_SLURM);
+    v->slurm_job = cgroup_slurm_job(o.cgroups);
     v->kubernetes = cgroup_is_of_pool(o.cgroups, POOL_KUBERNETES);
     memcpy(v->attempt, o.attempt, sizeof v->attempt);
     payer_learn(d->strangers, o.uid, o.gid, take_ptr(o.groups), o.group_count);
@@ -439,6 +440,15 @@ struct stranger_view strangers_at(struct daemon *d, size_t i)
                                    .part = &v->part,
                                    .since_boot_us = v->since_us,
                                    .job_id = v->job_id };
+}
+
+uint32_t strangers_slurm_job(const struct daemon *d, pid_t pid)
+{
+    const struct visitors *all = &d->strangers->visitors;
+    for (size_t i = 0; i < all->count; i++)
+        if (all->list[i]->pid == pid && !all->list[i]->left_us)
+            return all->list[i]->slurm_job;
+    return 0;
 }
 
 void strangers_remarks(const struct daemon *d, struct remarks *ret)

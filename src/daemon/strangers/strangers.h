@@ -44,6 +44,9 @@ int strangers_usage(struct daemon *d, struct ledger *l, struct err *e);
 /* Warnings for `divvy status`: a system-wide MPS server, and PIDs that cannot be resolved. */
 void strangers_remarks(const struct daemon *d, struct remarks *ret);
 
+/* The Slurm job of a GPU process that Divvy did not start; 0: none. */
+uint32_t strangers_slurm_job(const struct daemon *d, pid_t pid);
+
 /* One of them, for metrics and lists. Borrowed until the next turn. */
 struct stranger_view {
     pid_t pid;

@@ -33,13 +33,14 @@ struct visitor {
     bool looked_up;  /* what follows, and `uid` */
     bool service;    /* it belongs to a service: never ended */
     bool container, slurm, kubernetes;
-    char attempt[32];  /* "41.1": the mark that it carries; "" */
-    bool much_memory;  /* more than what runs beside a job */
-    int64_t met_us;    /* by this divvyd */
-    int64_t began_us;  /* the process */
-    int64_t since_us;  /* it is on the part */
-    int64_t seen_us;   /* last */
-    int64_t unpaid_us; /* from then to `seen_us` nobody has paid */
+    uint32_t slurm_job; /* 0: none */
+    char attempt[32];   /* "41.1": the mark that it carries; "" */
+    bool much_memory;   /* more than what runs beside a job */
+    int64_t met_us;     /* by this divvyd */
+    int64_t began_us;   /* the process */
+    int64_t since_us;   /* it is on the part */
+    int64_t seen_us;    /* last */
+    int64_t unpaid_us;  /* from then to `seen_us` nobody has paid */
     int64_t told_us, warned_us, ended_us, killed_us;
     int64_t left_us;
     bool here; /* in the snapshot that is being looked at */
