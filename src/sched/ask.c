@@ -189,12 +189,12 @@ static enum place_verdict ask(struct sched *s, const struct inventory *inv, stru
 
 enum place_verdict ask_place(struct sched *s, const struct inventory *inv, struct question *q,
                              const struct shape *starting, size_t level, bool with_bans,
-                             struct now now, struct place *ret_place, struct plan *ret_plan)
+                             struct now now, struct sched_decision *ret)
 {
     struct place_rules rules = reserve_rules(s, with_bans);
     rules.kept = inv->bulk ? NULL : booking_kept(s, inv, level, now);
     uint64_t key = mix(sense_of(s, inv, q), rules.bans ? ASKED_UNRESERVED : ASKED_ALL);
-    return ask(s, inv, q, starting, &rules, mix(key, level), ret_place, ret_plan);
+    return ask(s, inv, q, starting, &rules, mix(key, level), &ret->place, &ret->plan);
 }
 
 enum place_verdict ask_alone(struct sched *s, const struct inventory *inv, struct question *q)

@@ -61,15 +61,14 @@ static enum place_verdict ask(struct sched *s, const struct inventory *inv, stru
                               struct sched_decision *d)
 {
     *d = (struct sched_decision){ .job_id = e->id };
-    return ask_place(s, inv, e->shape->question, e->shape, level, with_bans, now, &d->place,
-                     &d->plan);
+    return ask_place(s, inv, e->shape->question, e->shape, level, with_bans, now, d);
 }
 
 static bool fits(struct sched *s, const struct inventory *inv, struct question *q, size_t level,
                  bool with_bans, struct now now)
 {
     struct sched_decision d = { .job_id = 0 };
-    if (ask_place(s, inv, q, NULL, level, with_bans, now, &d.place, &d.plan) != PLACE_NOW)
+    if (ask_place(s, inv, q, NULL, level, with_bans, now, &d) != PLACE_NOW)
         return false;
     sched_decision_done(&d);
     return true;

@@ -322,7 +322,7 @@ void question_look(struct sched *s, const struct inventory *inv, struct question
 /* For a limit of that level (booking.h), and with cards that are kept or without. */
 enum place_verdict ask_place(struct sched *s, const struct inventory *inv, struct question *q,
                              const struct shape *starting, size_t level, bool with_bans,
-                             struct now now, struct place *ret_place, struct plan *ret_plan);
+                             struct now now, struct sched_decision *ret);
 /* Whether it fits, as if there were no reservations. */
 enum place_verdict ask_alone(struct sched *s, const struct inventory *inv, struct question *q);
 /* As booking_make, else reserve_for, for who has just been told that it does not fit. */
