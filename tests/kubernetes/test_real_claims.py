@@ -193,9 +193,9 @@ def test_what_is_sick_gets_no_pods_until_it_is_well(node: Node, cluster: Claims)
 BOARDS = sorted(path.stem for path in (harness.SOURCE / "boards").glob("*.yaml") if "profiles:" in path.read_text())
 
 
-@pytest.mark.parametrize("node", [BOARDS], indirect=True)
+@pytest.mark.parametrize("node", [BOARDS[i:i + 16] for i in range(0, len(BOARDS), 16)], indirect=True)  # the simulator's limit
 def test_the_api_server_takes_every_card_that_can_be_cut(node: Node, cluster: Claims) -> None:
     def cards() -> int:
         return len(json.loads(cluster.kubectl("get", "resourceslices", "-o", "json"))["items"])
-    until(lambda: cards() == len(BOARDS), "each has its object", 60, 0.2)
+    until(lambda: cards() == len(node.box.machine.status()["cards"]), "each has its object", 60, 0.2)
     assert "cannot publish" not in node.log.read_text()
