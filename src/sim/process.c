@@ -86,6 +86,40 @@ static void read_name(pid_t pid, char *ret_name, size_t size)
     (void)snprintf(ret_name, size, "%s", buf); /* cut is all right */
 }
 
+/* ---- PID namespaces ---- */
+
+#define HOST_PID_NAMESPACE 0xEFFFFFFCul /* the kernel's PROC_PID_INIT_INO */
+
+/* `pid` is a name in /proc; 0 if that process cannot be inspected. */
+static unsigned long pid_namespace(const char *pid)
+{
+    struct stat st;
+    auto_free char *path = text_fmt("/proc/%s/ns/pid", pid);
+    return stat(path, &st) < 0 ? 0 : st.st_ino;
+}
+
+static bool calls_itself(const char *pid, pid_t inner)
+{
+    char buf[4096];
+    auto_free char *path = text_fmt("/proc/%s/status", pid);
+    char *line = read_small(path, buf, sizeof buf) ? strstr(buf, "\nNSpid:\t") : NULL;
+    if (!line)
+        return false;
+    line[1 + strcspn(line + 1, "\n")] = '\0';
+    return strtol(strrchr(line, '\t'), NULL, 10) == inner;
+}
+
+/* Our PID for a process of another namespace, such as a container's; 0 if we cannot see it. */
+static pid_t translate_pid(pid_t inner, unsigned long namespace)
+{
+    auto_dir DIR *dir = opendir("/proc");
+    for (struct dirent *d; dir && (d = readdir(dir));)
+        if (isdigit((unsigned char)d->d_name[0]) && pid_namespace(d->d_name) == namespace &&
+            calls_itself(d->d_name, inner))
+            return (pid_t)strtol(d->d_name, NULL, 10);
+    return 0;
+}
+
 /* ---- records ---- */
 
 static int open_procs(const struct machine *m)
@@ -116,11 +150,16 @@ static bool read_record(const struct machine *m, int procs_fd, const char *name,
     return read(fd, ret, sizeof *ret) == sizeof *ret && record_is_sane(ret, m);
 }
 
-/* Names are "PID.UID": a number that comes round again under another user meets no old file. */
+/*
+ * Names are "PID.UID": a number that comes round again under another user meets no old file.
+ * Outside of the host's PID namespace, "@NAMESPACE" follows.
+ */
 static void record_name(char *ret_name, size_t size, const char *before)
 {
-    (void)snprintf(ret_name, size, "%s%d.%u", before, (int)getpid(),
-                   (unsigned int)geteuid()); /* fits 32 bytes */
+    unsigned long namespace = pid_namespace("self");
+    int len = snprintf(ret_name, size, "%s%d.%u", before, (int)getpid(), (unsigned int)geteuid());
+    if (namespace != HOST_PID_NAMESPACE)
+        (void)snprintf(ret_name + len, size - (size_t)len, "@%lu", namespace); /* fits 64 bytes */
 }
 
 static bool pid_of_name(const char *name, pid_t *ret_pid)
@@ -159,11 +198,19 @@ static bool read_proc(const struct machine *m, int procs_fd, const char *name, u
     struct record r;
     uid_t owner;
     pid_t pid;
-    if (name[0] == '.' && pid_of_name(name + 1, &pid))
-        clear_dead(procs_fd, name, pid); /* killed while it wrote its record */
-    if (!pid_of_name(name, &pid))
+    bool partial = name[0] == '.'; /* being written, or its writer was killed */
+    if (!pid_of_name(name + partial, &pid))
         return false;
-    if (!read_record(m, procs_fd, name, &owner, &r) || !record_is_live(&r, pid, owner, boot)) {
+    const char *at = strchr(name, '@');
+    unsigned long own = pid_namespace("self"),
+                  theirs = at ? strtoul(at + 1, NULL, 10) : HOST_PID_NAMESPACE;
+    if (theirs != own && !(pid = translate_pid(pid, theirs))) {
+        if (own == HOST_PID_NAMESPACE) /* only there is an invisible process a dead one */
+            (void)unlinkat(procs_fd, name, 0);
+        return false;
+    }
+    if (partial || !read_record(m, procs_fd, name, &owner, &r) ||
+        !record_is_live(&r, pid, owner, boot)) {
         clear_dead(procs_fd, name, pid);
         return false;
     }
@@ -281,7 +328,7 @@ static int check_uses(const struct machine *m, const struct sim_use *uses, uint3
 
 static int write_record(int procs_fd, const struct record *r, struct err *e)
 {
-    char name[32], temporary[32];
+    char name[64], temporary[64];
     record_name(name, sizeof name, "");
     record_name(temporary, sizeof temporary, ".");
     (void)unlinkat(procs_fd, temporary, 0); /* left by an earlier process that was killed here */
@@ -300,7 +347,7 @@ static int write_record(int procs_fd, const struct record *r, struct err *e)
 
 static int end_registration(int procs_fd, struct err *e)
 {
-    char name[32];
+    char name[64];
     record_name(name, sizeof name, "");
     if (unlinkat(procs_fd, name, 0) < 0 && errno != ENOENT)
         return err_sys(e, "cannot end the registration of this process");

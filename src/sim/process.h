@@ -6,7 +6,8 @@
  * folder is sticky), and a reader believes it only while /proc/PID has the
  * same owner and start time, so a killed process is gone at once and nobody
  * can speak for another. Registering takes the machine's lock: an instance
- * cannot be destroyed under a process that is just coming.
+ * cannot be destroyed under a process that is just coming. As with the real
+ * driver, the host also sees the processes of other PID namespaces.
  *
  *     struct sim_use use = {.card = 0, .gi = 2, .ci = 0,
  *                           .memory_bytes = 6 << 30, .load_percent = 80};

@@ -438,3 +438,23 @@ def test_the_probe_says_what_is_missing(machine):
     assert done.returncode == 4 and "libcuda.so.1" in done.stderr
     assert "Exit: 0 done" in harness.run(harness.PROGRAMS / "divvy-probe", "--help").stdout
     assert probe(machine, "--load", "101", check=False).returncode == 64
+
+
+@pytest.mark.root
+def test_the_host_sees_processes_of_other_pid_namespaces(machine):
+    """Both are PID 1 in their namespace."""
+    require("PID namespaces")
+    command = "unshare --pid --fork --kill-child --mount-proc divvy-probe --quiet --mem 1G --seconds 600".split()
+    parents = [subprocess.Popen(command, env=machine.env) for _ in range(2)]
+
+    def listed():
+        return {process["pid"] for process in machine.status()["cards"][0]["processes"]}
+
+    try:
+        harness.until(lambda: len(listed()) == 2, "both are listed")
+        assert listed() == {int(harness.run("pgrep", "-P", parent.pid).stdout) for parent in parents}
+    finally:
+        for parent in parents:
+            parent.kill()
+            parent.wait()
+    harness.until(lambda: not listed(), "both are gone")

@@ -9,6 +9,7 @@
 #include <fcntl.h>
 #include <signal.h>
 #include <sys/prctl.h>
+#include <sys/stat.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -260,8 +261,11 @@ static void what_the_dead_left_is_cleared(void **state)
     (void)state;
     pid_t child = another(whole(0, 1, 0));
     char record[64], half[64];
-    (void)snprintf(record, sizeof record, "/procs/%d.%u", (int)child, (unsigned int)geteuid());
-    (void)snprintf(half, sizeof half, "/procs/.%d.%u", (int)child, (unsigned int)geteuid());
+    struct stat ns;
+    assert_int_equal(stat("/proc/self/ns/pid", &ns), 0);
+    auto_free char *suffix = ns.st_ino == 0xEFFFFFFC ? text_dup("") : text_fmt("@%lu", ns.st_ino);
+    (void)snprintf(record, sizeof record, "/procs/%d.%u%s", (int)child, geteuid(), suffix);
+    (void)snprintf(half, sizeof half, "/procs/.%d.%u%s", (int)child, geteuid(), suffix);
     auto_free char *record_path = file_under(dir, record);
     auto_free char *half_path = file_under(dir, half);
     auto_close int fd = open(half_path, O_WRONLY | O_CREAT | O_CLOEXEC, 0600);
