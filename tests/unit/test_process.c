@@ -105,6 +105,14 @@ static void end(pid_t child)
     assert_int_equal(waitpid(child, NULL, 0), child);
 }
 
+/* Part of a record's name when the tests run in a container. */
+static char *namespace_suffix(void)
+{
+    struct stat ns;
+    assert_int_equal(stat("/proc/self/ns/pid", &ns), 0);
+    return ns.st_ino == 0xEFFFFFFC ? text_dup("") : text_fmt("@%lu", ns.st_ino);
+}
+
 static void a_process_shows_with_what_it_uses(void **state)
 {
     (void)state;
@@ -245,7 +253,8 @@ static void a_file_that_speaks_for_another_is_not_believed(void **state)
     assert_true(fd >= 0);
     pid_t child = another(whole(0, 1, 0));
     char mine[32], forged[32];
-    (void)snprintf(mine, sizeof mine, "%d.%u", (int)child, (unsigned int)geteuid());
+    auto_free char *suffix = namespace_suffix();
+    (void)snprintf(mine, sizeof mine, "%d.%u%s", (int)child, geteuid(), suffix);
     (void)snprintf(forged, sizeof forged, "1.%u", (unsigned int)geteuid());
     /* Its own record under init's number: owner or start time tells. */
     assert_int_equal(renameat(fd, mine, fd, forged), 0);
@@ -261,9 +270,7 @@ static void what_the_dead_left_is_cleared(void **state)
     (void)state;
     pid_t child = another(whole(0, 1, 0));
     char record[64], half[64];
-    struct stat ns;
-    assert_int_equal(stat("/proc/self/ns/pid", &ns), 0);
-    auto_free char *suffix = ns.st_ino == 0xEFFFFFFC ? text_dup("") : text_fmt("@%lu", ns.st_ino);
+    auto_free char *suffix = namespace_suffix();
     (void)snprintf(record, sizeof record, "/procs/%d.%u%s", (int)child, geteuid(), suffix);
     (void)snprintf(half, sizeof half, "/procs/.%d.%u%s", (int)child, geteuid(), suffix);
     auto_free char *record_path = file_under(dir, record);
