@@ -13,7 +13,7 @@ def hooks(box, machine):
     """A running Divvy with the hooks that a test writes: hooks(prolog="exit 3")."""
     box.hooks = box.divvy.root / "etc/hooks"
 
-    def start(limit="1m", **scripts):
+    def start(limit="1m", config="", **scripts):
         box.hooks.mkdir(parents=True, exist_ok=True)
         text = f"mode_hold: 0s\nprolog_time: {limit}\ncards: {{default: {{pool: queue, mode: auto}}}}\n"
         for name, script in scripts.items():
@@ -21,7 +21,7 @@ def hooks(box, machine):
             path.write_text("#!/bin/sh\n" + script + "\n")
             path.chmod(0o755)
             text += f"{name}: {path}\n"
-        box.divvy.configure(text)
+        box.divvy.configure(text + config)
         box.divvy.start()
         return box.divvy
     return start
@@ -77,6 +77,22 @@ def test_a_failed_epilog_takes_the_card_away_and_leaves_the_job_its_end(hooks, b
     ended = divvy.wait(job)
     assert (ended["state"], ended["exit_status"]) == ("failed", 7)
     assert "ended with 4" in quarantined(divvy)[0]
+
+
+def test_a_later_driver_hang_does_not_lift_the_quarantine_of_an_epilog(hooks, box):
+    divvy = hooks(epilog="exit 4", config="driver_timeout: 2s\n")
+    divvy.run("pool", "gpu1", "off")
+    divvy.wait(submit(divvy, box, PROGRAMS / "divvy-probe", ask=("--gpus", "1")))
+
+    def gpu():
+        return divvy.json("gpus")["cards"][0]
+    box.machine.sim("fault", "gpu0", "leak:4096")
+    until(lambda: gpu()["mem_used_bytes"] >= 4 << 30, "the quarantined GPU is polled")
+    box.machine.sim("fault", "gpu0", "hang")
+    until(lambda: gpu()["health"] == "unresponsive", "it hangs")
+    box.machine.sim("fault", "gpu0", "none")
+    until(lambda: gpu()["health"] == "ok", "it answers again")
+    assert "ended with 4" in (gpu()["quarantine"] or "")
 
 
 def test_one_that_hangs_is_killed(hooks, box):

@@ -336,6 +336,7 @@ static void take_card(struct daemon *d, struct card *c, struct now taken)
         children_refresh(&d->cards->children);
         return;
     }
+    m->quarantine_stays |= m->row.quarantine[0] && !m->silent && c->health == CARD_OK;
     c->xid_last = m->last.xid_last; /* no snapshot has it */
     if (c->health != CARD_OK)
         recall_board(m, c);
@@ -459,6 +460,7 @@ void cards_release(struct daemon *d, struct card_memory *m)
     struct err e = ERR_INIT;
     log_line(LOG_NOTE, "gpu%u takes jobs again", m->row.ordinal);
     m->row.quarantine[0] = '\0';
+    m->quarantine_stays = false;
     if (turn_write(d))
         wrote(store_set_card_quarantine(d->store, m->row.uuid, "", &e), &e);
 }
@@ -475,7 +477,7 @@ void cards_silent(struct daemon *d, const struct driver_skip *card, bool silent)
         m->silent = silent;
         if (silent)
             m->last.health = CARD_UNRESPONSIVE;
-        else if (m->row.quarantine[0])
+        else if (m->row.quarantine[0] && !m->quarantine_stays)
             cards_release(d, m); /* nothing was known of a step on it: the next snapshot tells */
     }
     cards_changed(d);

@@ -43,6 +43,7 @@ struct card_memory {
     bool present;            /* in the last snapshot */
     bool seen;               /* `last` was filled at least once */
     bool silent;             /* does not answer the driver */
+    bool quarantine_stays;   /* it answered while quarantined, so a later hang is not the cause */
     bool fell_off;           /* the driver reported it lost when it last listed it */
     bool changing;           /* a step on it is under way: what it shows may be half of it */
     int64_t changed_boot_us; /* a step on it was answered then: older snapshots say nothing of it */

@@ -6,7 +6,7 @@
 
 struct card_kept {
     char uuid[CARD_UUID_SIZE];
-    bool silent, memory_held;
+    bool silent, quarantine_stays, memory_held;
     enum card_health told;
     struct card_xid xids[CARD_XIDS_MAX];
 };
@@ -20,6 +20,7 @@ void kept_take(struct cards *c)
         const struct card_memory *m = c->list[i];
         struct card_kept *k = &c->kept[i];
         *k = (struct card_kept){ .silent = m->silent,
+                                 .quarantine_stays = m->quarantine_stays,
                                  .memory_held = m->memory_held,
                                  .told = m->told };
         memcpy(k->uuid, m->row.uuid, sizeof k->uuid);
@@ -34,6 +35,7 @@ void kept_give(const struct cards *c, struct card_memory *m)
         if (strcmp(k->uuid, m->row.uuid) != 0)
             continue;
         m->silent = k->silent;
+        m->quarantine_stays = k->quarantine_stays && m->row.quarantine[0];
         m->memory_held = k->memory_held;
         m->told = k->told;
         memcpy(m->xids, k->xids, sizeof m->xids);
