@@ -138,9 +138,8 @@ bool trace_time(const char *word, bool local, int64_t *ret_us)
 
 bool trace_duration(const char *word, int64_t *ret_us)
 {
-    static const char *const none[] = {
-        "", "-", "none", "UNLIMITED", "Partition_Limit", "Unknown"
-    };
+    static const char *const none[] = { "",        "-",      "none", "UNLIMITED", "Partition_Limit",
+                                        "Unknown", "INVALID" };
     for (size_t i = 0; i < sizeof none / sizeof *none; i++)
         if (strcmp(word, none[i]) == 0) {
             *ret_us = 0;

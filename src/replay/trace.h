@@ -105,6 +105,8 @@ void trace_add(struct trace *t, const struct trace_job *job);
 bool trace_time(const char *word, bool local, int64_t *ret_us);
 /* The cards or slices of "cpu=8,gres/gpu:a100=2,mem=64G": the most exact one counts. */
 void trace_tres(const char *tres, struct request *r);
+/* The same from AllocGRES or ReqGRES of older Slurm releases: "gpu:2", "gpu:v100:2". */
+void trace_gres(const char *gres, struct request *r);
 /* Its CPUs and memory for each task of job->request; what Slurm writes otherwise is not told. */
 void trace_tres_machine(const char *tres, struct trace_job *job);
 bool trace_cpus(const char *word, uint64_t *ret_milli);

@@ -15,12 +15,14 @@ enum column {
     COL_ID,
     COL_USER,
     COL_ACCOUNT,
+    COL_GROUP,
     COL_QOS,
     COL_GPUS,
     COL_SLICE,
     COL_MEM,
     COL_COMPUTE,
     COL_TRES,
+    COL_GRES,
     COL_MEMORY,
     COL_CPUS,
     COL_SUBMIT,
@@ -44,7 +46,7 @@ static const struct {
     { "user", COL_USER },
     { "account", COL_ACCOUNT },
     { "vc", COL_ACCOUNT },
-    { "group", COL_ACCOUNT },
+    { "group", COL_GROUP },
     { "qos", COL_QOS },
     { "gpus", COL_GPUS },
     { "gpu", COL_GPUS },
@@ -60,6 +62,8 @@ static const struct {
     { "cpus", COL_CPUS },
     { "alloctres", COL_TRES },
     { "reqtres", COL_TRES },
+    { "allocgres", COL_GRES },
+    { "reqgres", COL_GRES },
     { "submitted", COL_SUBMIT },
     { "submit", COL_SUBMIT },
     { "submit_time", COL_SUBMIT },
@@ -161,7 +165,7 @@ static int column_named(const char *word)
 static bool has_request(const struct table *t)
 {
     return t->has[COL_GPUS] || t->has[COL_SLICE] || t->has[COL_MEM] || t->has[COL_COMPUTE] ||
-           t->has[COL_TRES];
+           t->has[COL_TRES] || t->has[COL_GRES];
 }
 
 /* Without a column that is known each job would ask for one card, whatever stands there. */
@@ -189,6 +193,10 @@ static int read_names(struct table *t, char *line, struct err *e)
 {
     size_t n = 0;
     const char *gpu_column = NULL;
+    if (!strchr(line, t->between) && strstr(line, " Submit "))
+        return err_set(e, -EINVAL,
+                       "%s:%u: the columns are aligned with spaces; export them with sacct -P",
+                       t->file, t->line);
     for (char *cell; (cell = next_cell(&line, t->between)); n++) {
         if (n == COLUMNS_MAX)
             return err_set(e, -EINVAL, "%s:%u: more than %d columns", t->file, t->line,
@@ -277,8 +285,10 @@ static int read_request(const struct table *t, struct request *r, struct err *e)
 {
     uint64_t n = 1;
     *r = (struct request){ .kind = REQUEST_CARDS, .count = 1 };
-    if (t->has[COL_TRES]) {
+    if (t->has[COL_TRES] || (t->has[COL_GRES] && !t->has[COL_GPUS])) {
         trace_tres(t->cells[COL_TRES], r);
+        if (r->kind == REQUEST_NOTHING) /* GPUs are a TRES only with AccountingStorageTRES */
+            trace_gres(t->cells[COL_GRES], r);
         return 0;
     }
     if (t->cells[COL_SLICE][0]) {
@@ -394,7 +404,7 @@ static bool is_step(const struct table *t)
     const char *id = t->cells[COL_ID], *dot = strchr(id, '.');
     bool no_user = t->has[COL_USER] && !t->cells[COL_USER][0]; /* sacct prints none for a step */
     if (!t->has[COL_ID])
-        return t->has[COL_TRES] && no_user;
+        return (t->has[COL_TRES] || t->has[COL_GRES]) && no_user;
     if (!dot)
         return false;
     if (text_same(dot, ".batch") || text_same(dot, ".extern") || text_same(dot, ".interactive"))
@@ -426,6 +436,8 @@ static int read_job(struct table *t, struct trace *trace, struct err *e)
 {
     struct trace_job job = { .wait_us = -1, .qos = UINT32_MAX };
     const char *user = unescaped(t->cells[COL_USER]), *account = unescaped(t->cells[COL_ACCOUNT]);
+    if (!account[0])
+        account = unescaped(t->cells[COL_GROUP]);
     if (is_step(t)) {
         trace->steps++;
         return 0;
@@ -450,6 +462,17 @@ static int read_job(struct table *t, struct trace *trace, struct err *e)
     if (t->cells[COL_QOS][0])
         job.qos = trace_name(&trace->qos, unescaped(t->cells[COL_QOS]));
     add_row(trace, &job, t->line);
+    return 0;
+}
+
+static int check_repeated_header(const struct table *t, struct err *e)
+{
+    for (int i = 0; i < COLUMNS; i++)
+        if (t->has[i] && column_named(t->cells[i]) != i)
+            return err_set(
+                e, -EINVAL,
+                "%s:%u: this header differs from the first; export all parts with the same columns",
+                t->file, t->line);
     return 0;
 }
 
@@ -538,7 +561,11 @@ int trace_read_table(const char *file, char *text, struct trace *t, struct err *
         if (is_empty(line, table->between))
             continue;
         read_cells(table, line);
-        r = read_job(table, t, e);
+        /* Concatenated exports repeat the header. */
+        if (column_named(table->cells[COL_SUBMIT]) == COL_SUBMIT)
+            r = check_repeated_header(table, e);
+        else
+            r = read_job(table, t, e);
     }
     t->no_requests = !has_request(table);
     t->doubtful_dates = resembles_spreadsheet_dates(table);

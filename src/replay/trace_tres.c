@@ -9,6 +9,8 @@
 #include "model/gpu_kind.h"
 #include "replay/trace.h"
 
+#define GPU_PLUGIN_ID "7696487" /* some Slurm databases have it in place of "gpu" */
+
 /* "a100", "2g.20gb", "a100_mig_2g.20gb": false when it says no more than gpu. */
 static bool read_type(const char *type, struct request *r)
 {
@@ -26,27 +28,66 @@ static bool read_type(const char *type, struct request *r)
     return true;
 }
 
+/*
+ * `type` may be NULL. gres/gpu=3 is the sum of gres/gpu:a40=2 and gres/gpu:h200=1, but a site need
+ * not track every type. A mix of models becomes a request for any model; a mix of profiles takes
+ * the last profile.
+ */
+static void add_gpus(bool mig, const char *type, uint32_t count, struct request *typed,
+                     uint32_t *total)
+{
+    struct request one = { .kind = REQUEST_NOTHING };
+    if (!type || !read_type(type, &one)) {
+        *total = !mig && count > *total ? count : *total;
+        return;
+    }
+    bool adds = typed->kind == one.kind;
+    if (adds && !text_same(typed->card, one.card))
+        one.card[0] = '\0';
+    one.count = count + (adds ? typed->count : 0);
+    *typed = one;
+}
+
+static void apply_total(uint32_t total, struct request *r)
+{
+    if (r->kind != REQUEST_SLICES && total > r->count)
+        *r = (struct request){ .kind = REQUEST_CARDS, .count = total };
+}
+
 void trace_tres(const char *tres, struct request *r)
 {
     auto_free char *words = text_dup(tres);
     char *save = NULL;
+    uint32_t total = 0;
     *r = (struct request){ .kind = REQUEST_NOTHING };
     for (char *w = strtok_r(words, ",", &save); w; w = strtok_r(NULL, ",", &save)) {
-        char *count = strchr(w, '=');
-        if (!count || !text_starts(w, "gres/"))
-            continue;
-        *count++ = '\0';
-        const char *type = strchr(w, ':');
-        bool mig = text_starts(w, "gres/mig"), gpu = text_starts(w, "gres/gpu");
-        if ((!mig && !gpu) || (r->kind != REQUEST_NOTHING && !type))
-            continue; /* gres/gpu=2 beside gres/gpu:a100=2 is the sum of all kinds */
-        if (!(type && read_type(type + 1, r))) {
-            if (mig)
-                continue;
-            r->kind = REQUEST_CARDS;
-        }
-        r->count = (uint32_t)strtoul(count, NULL, 10);
+        char *count = w, *type = strsep(&count, "="), *name = strsep(&type, ":");
+        bool mig = text_starts(name, "gres/mig");
+        bool usage = text_starts(name, "gres/gpu") && (strstr(name, "mem") || strstr(name, "util"));
+        if (count && !usage && (mig || text_starts(name, "gres/gpu")))
+            add_gpus(mig, type, (uint32_t)strtoul(count, NULL, 10), r, &total);
     }
+    apply_total(total, r);
+}
+
+void trace_gres(const char *gres, struct request *r)
+{
+    auto_free char *words = text_dup(gres);
+    char *save = NULL;
+    uint32_t total = 0;
+    *r = (struct request){ .kind = REQUEST_NOTHING };
+    for (char *w = strtok_r(words, ",", &save); w; w = strtok_r(NULL, ",", &save)) {
+        const char *name = strsep(&w, ":"), *type = NULL;
+        uint64_t count = 1;
+        if (w && text_starts(name, "PER_"))
+            name = strsep(&w, ":");
+        for (const char *field; (field = strsep(&w, ":"));)
+            if (text_parse_u64(field, 0, UINT32_MAX, "count", &count, NULL) < 0)
+                type = field;
+        if (text_same(name, "gpu") || text_same(name, GPU_PLUGIN_ID))
+            add_gpus(false, type, (uint32_t)count, r, &total);
+    }
+    apply_total(total, r);
 }
 
 bool trace_cpus(const char *word, uint64_t *ret_milli)

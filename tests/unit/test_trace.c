@@ -351,6 +351,61 @@ static void numbers_that_may_mean_something_else_are_asked_about(void **state)
     assert_false(seconds.doubtful_dates);
 }
 
+static void sacct_gpu_counts_cover_all_types(void **state)
+{
+    (void)state;
+    static const struct {
+        const char *columns, *cells, *model;
+        uint32_t count;
+    } cases[] = {
+        { "AllocTRES", "gres/gpu=5,gres/gpu:l4=3,gres/gpu:t4=2", "", 5 },
+        { "AllocTRES", "gres/gpu:l4=3,gres/gpu:t4=2", "", 5 },
+        { "AllocTRES", "gres/gpu:l4=3,gres/gpu=4", "", 4 },
+        { "AllocTRES", "gres/gpumem=12G,gres/gpuutil=7,gres/gpu=2", "", 2 },
+        { "AllocGRES", "gpu:4", "", 4 },
+        { "AllocGRES", "scratch:9,gpu:v100:2", "v100", 2 },
+        { "AllocGRES", "7696487:3", "", 3 },
+        { "ReqGRES", "PER_NODE:gpu:t4", "t4", 1 },
+        { "AllocGRES|AllocTRES", "gpu:2|cpu=4,mem=8G", "", 2 },
+    };
+    for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
+        AUTO(trace) struct trace t = TRACE_INIT;
+        auto_free char *text =
+            text_fmt("Submit|Elapsed|%s\n0|60|%s\n0|60|\n", cases[i].columns, cases[i].cells);
+        read_trace(text, &t);
+        assert_int_equal(t.count, 1);
+        assert_int_equal(t.jobs[0].request.count, cases[i].count);
+        assert_string_equal(t.jobs[0].request.card, cases[i].model);
+    }
+}
+
+static void account_takes_precedence_over_group(void **state)
+{
+    (void)state;
+    AUTO(trace) struct trace t = TRACE_INIT;
+    read_trace("Group|Account|Submit|Elapsed\nusers|nlp|0|60\nusers||1|60\n", &t);
+    assert_string_equal(t.accounts.words[t.jobs[0].account], "nlp");
+    assert_string_equal(t.accounts.words[t.jobs[1].account], "users");
+}
+
+static void sacct_exports_can_be_concatenated(void **state)
+{
+    (void)state;
+    AUTO(trace) struct trace t = TRACE_INIT;
+    read_trace("Submit|Elapsed|Timelimit\n0|60|90\nSubmit|Elapsed|Timelimit\n5|60|INVALID\n", &t);
+    assert_int_equal(t.count, 2);
+    assert_int_equal(t.left_out, 0);
+    refused("Submit|Elapsed|Timelimit\n0|60|90\nSubmit|Timelimit|Elapsed\n5|90|60\n",
+            "t:3: this header differs from the first; export all parts with the same columns");
+}
+
+static void aligned_sacct_output_names_the_missing_option(void **state)
+{
+    (void)state;
+    refused("JobID   Submit  Elapsed \n----- -------- -------- \n",
+            "t:1: the columns are aligned with spaces; export them with sacct -P");
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -364,6 +419,10 @@ int main(void)
         cmocka_unit_test(csv_asks_for_memory_too),
         cmocka_unit_test(sacct_is_read_without_its_steps),
         cmocka_unit_test(a_slice_of_slurm_may_name_its_card),
+        cmocka_unit_test(sacct_gpu_counts_cover_all_types),
+        cmocka_unit_test(account_takes_precedence_over_group),
+        cmocka_unit_test(sacct_exports_can_be_concatenated),
+        cmocka_unit_test(aligned_sacct_output_names_the_missing_option),
         cmocka_unit_test(times_of_slurm_are_local),
         cmocka_unit_test(a_date_is_read_where_it_means_one_day),
         cmocka_unit_test(a_column_of_cards_by_another_name_is_not_passed_over),
