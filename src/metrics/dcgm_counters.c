@@ -9,7 +9,7 @@
 #define BLANKS " \t\r"
 #define NAME_BYTES_MAX 128u
 
-/* Newer names of fields. Those of DCGM 4.7 come with base units. */
+/* Other names of fields. Those of DCGM 4.7 come with base units. */
 static const struct {
     const char *name, *field;
     double scale;
@@ -67,6 +67,49 @@ static const struct {
     { "DCGM_FI_PROF_FP16_UTIL_RATIO", "DCGM_FI_PROF_PIPE_FP16_ACTIVE", 1 },
     { "DCGM_FI_PROF_SM_OCCUPANCY_RATIO", "DCGM_FI_PROF_SM_OCCUPANCY", 1 },
     { "DCGM_FI_SYSTEM_DRIVER_VERSION", "DCGM_FI_DRIVER_VERSION", 1 },
+    /* The names of dcgm-exporter 1.x, which current releases still accept. */
+    { "dcgm_board_limit_violation", "DCGM_FI_DEV_BOARD_LIMIT_VIOLATION", 1 },
+    { "dcgm_dec_utilization", "DCGM_FI_DEV_DEC_UTIL", 1 },
+    { "dcgm_ecc_dbe_aggregate_total", "DCGM_FI_DEV_ECC_DBE_AGG_TOTAL", 1 },
+    { "dcgm_ecc_dbe_volatile_total", "DCGM_FI_DEV_ECC_DBE_VOL_TOTAL", 1 },
+    { "dcgm_ecc_sbe_aggregate_total", "DCGM_FI_DEV_ECC_SBE_AGG_TOTAL", 1 },
+    { "dcgm_ecc_sbe_volatile_total", "DCGM_FI_DEV_ECC_SBE_VOL_TOTAL", 1 },
+    { "dcgm_enc_utilization", "DCGM_FI_DEV_ENC_UTIL", 1 },
+    { "dcgm_fb_free", "DCGM_FI_DEV_FB_FREE", 1 },
+    { "dcgm_fb_used", "DCGM_FI_DEV_FB_USED", 1 },
+    { "dcgm_fi_prof_dram_active", "DCGM_FI_PROF_DRAM_ACTIVE", 1 },
+    { "dcgm_fi_prof_gr_engine_active", "DCGM_FI_PROF_GR_ENGINE_ACTIVE", 1 },
+    { "dcgm_fi_prof_pcie_rx_bytes", "DCGM_FI_PROF_PCIE_RX_BYTES", 1 },
+    { "dcgm_fi_prof_pcie_tx_bytes", "DCGM_FI_PROF_PCIE_TX_BYTES", 1 },
+    { "dcgm_fi_prof_pipe_tensor_active", "DCGM_FI_PROF_PIPE_TENSOR_ACTIVE", 1 },
+    { "dcgm_fi_prof_sm_active", "DCGM_FI_PROF_SM_ACTIVE", 1 },
+    { "dcgm_fi_prof_sm_occupancy", "DCGM_FI_PROF_SM_OCCUPANCY", 1 },
+    { "dcgm_gpu_temp", "DCGM_FI_DEV_GPU_TEMP", 1 },
+    { "dcgm_gpu_utilization", "DCGM_FI_DEV_GPU_UTIL", 1 },
+    { "dcgm_low_util_violation", "DCGM_FI_DEV_LOW_UTIL_VIOLATION", 1 },
+    { "dcgm_mem_copy_utilization", "DCGM_FI_DEV_MEM_COPY_UTIL", 1 },
+    { "dcgm_memory_clock", "DCGM_FI_DEV_MEM_CLOCK", 1 },
+    { "dcgm_memory_temp", "DCGM_FI_DEV_MEMORY_TEMP", 1 },
+    { "dcgm_nvlink_bandwidth_total", "DCGM_FI_DEV_NVLINK_BANDWIDTH_TOTAL", 1 },
+    { "dcgm_nvlink_data_crc_error_count_total", "DCGM_FI_DEV_NVLINK_CRC_DATA_ERROR_COUNT_TOTAL",
+      1 },
+    { "dcgm_nvlink_flit_crc_error_count_total", "DCGM_FI_DEV_NVLINK_CRC_FLIT_ERROR_COUNT_TOTAL",
+      1 },
+    { "dcgm_nvlink_recovery_error_count_total", "DCGM_FI_DEV_NVLINK_RECOVERY_ERROR_COUNT_TOTAL",
+      1 },
+    { "dcgm_nvlink_replay_error_count_total", "DCGM_FI_DEV_NVLINK_REPLAY_ERROR_COUNT_TOTAL", 1 },
+    { "dcgm_pcie_replay_counter", "DCGM_FI_DEV_PCIE_REPLAY_COUNTER", 1 },
+    { "dcgm_power_usage", "DCGM_FI_DEV_POWER_USAGE", 1 },
+    { "dcgm_power_violation", "DCGM_FI_DEV_POWER_VIOLATION", 1 },
+    { "dcgm_reliability_violation", "DCGM_FI_DEV_RELIABILITY_VIOLATION", 1 },
+    { "dcgm_retired_pages_dbe", "DCGM_FI_DEV_RETIRED_DBE", 1 },
+    { "dcgm_retired_pages_pending", "DCGM_FI_DEV_RETIRED_PENDING", 1 },
+    { "dcgm_retired_pages_sbe", "DCGM_FI_DEV_RETIRED_SBE", 1 },
+    { "dcgm_sm_clock", "DCGM_FI_DEV_SM_CLOCK", 1 },
+    { "dcgm_sync_boost_violation", "DCGM_FI_DEV_SYNC_BOOST_VIOLATION", 1 },
+    { "dcgm_thermal_violation", "DCGM_FI_DEV_THERMAL_VIOLATION", 1 },
+    { "dcgm_total_energy_consumption", "DCGM_FI_DEV_TOTAL_ENERGY_CONSUMPTION", 1 },
+    { "dcgm_xid_errors", "DCGM_FI_DEV_XID_ERRORS", 1 },
 };
 
 void dcgm_counters_done(struct dcgm_counters *c)
@@ -114,7 +157,10 @@ static int add_line(struct dcgm_counters *all, char *line, struct err *e)
     c.type = text_same(type, "counter") ? METRICS_COUNTER : METRICS_GAUGE;
     if (!metrics_is_name(c.name) || strlen(c.name) > NAME_BYTES_MAX)
         return err_set(e, -EINVAL, "expected a field name such as DCGM_FI_DEV_GPU_TEMP");
-    if (!c.label && c.type != METRICS_COUNTER && !text_same(type, "gauge"))
+    /* dcgm-exporter accepts histogram and summary, but a field has only one value. */
+    bool gauge =
+        text_same(type, "gauge") || text_same(type, "histogram") || text_same(type, "summary");
+    if (!c.label && c.type != METRICS_COUNTER && !gauge)
         return err_set(e, -EINVAL, "the type must be gauge, counter or label");
     for (size_t i = 0; i < all->count; i++)
         if (text_same(all->list[i].name, c.name))

@@ -234,6 +234,19 @@ static void a_counters_file_selects_names_units_and_labels(void **state)
     assert_string_equal(unsupported.buf, "DCGM_FI_DEV_SERIAL");
 }
 
+static void legacy_names_and_types_are_exported(void **state)
+{
+    (void)state;
+    AUTO(text) struct text t = TEXT_INIT;
+    struct dcgm_facts f = { .inventory = &inv, .xid = xid };
+    const char *file = "dcgm_gpu_utilization, summary, Load\ndcgm_fb_used, histogram, Memory\n";
+    assert_int_equal(dcgm_counters_parse("f", file, &f.counters, NULL), 0);
+    dcgm_metrics(&f, &t);
+    dcgm_counters_done(&f.counters);
+    assert_has(t.buf, "dcgm_gpu_utilization{" WHOLE "} 7\n");
+    assert_has(t.buf, "# TYPE dcgm_fb_used gauge\n");
+}
+
 static void a_bad_counters_file_is_refused_with_its_line(void **state)
 {
     (void)state;
@@ -266,6 +279,7 @@ int main(void)
         cmocka_unit_test_setup(jobs_that_share_an_instance_have_a_row_each, set_up),
         cmocka_unit_test_setup(rows_name_each_slurm_job_and_pod_once, set_up),
         cmocka_unit_test_setup(a_counters_file_selects_names_units_and_labels, set_up),
+        cmocka_unit_test_setup(legacy_names_and_types_are_exported, set_up),
         cmocka_unit_test_setup(a_bad_counters_file_is_refused_with_its_line, set_up),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
