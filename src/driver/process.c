@@ -68,9 +68,13 @@ static void add_record(struct card *c, const unsigned char *at, const struct rec
     nvmlProcessInfo_v2_t info = { .gpuInstanceId = NVML_NO_INSTANCE,
                                   .computeInstanceId = NVML_NO_INSTANCE };
     memcpy(&info, at, rec->has_instances ? sizeof info : sizeof(nvmlProcessInfo_v1_t));
-    if (find(c, (pid_t)info.pid, info.gpuInstanceId, info.computeInstanceId))
-        return; /* MPS clients may stand in two lists */
-    struct gpu_process *p = card_add_process(c);
+    struct gpu_process *p = find(c, (pid_t)info.pid, info.gpuInstanceId, info.computeInstanceId);
+    if (p) { /* an MPS client, or type C+G in nvidia-smi */
+        /* Only its size distinguishes a C+G desktop program from a workload that also renders. */
+        p->graphics = p->graphics || (graphics && p->mem_bytes != UINT64_MAX);
+        return;
+    }
+    p = card_add_process(c);
     p->pid = (pid_t)info.pid;
     p->gi = info.gpuInstanceId;
     p->ci = info.computeInstanceId;

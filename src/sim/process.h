@@ -28,6 +28,7 @@ enum sim_use_kind {
     SIM_USE_COMPUTE,
     SIM_USE_GRAPHICS,
     SIM_USE_MPS, /* a client of MPS */
+    SIM_USE_COMPUTE_GRAPHICS,
 };
 
 struct sim_use {

@@ -280,6 +280,16 @@ def test_jobs_run_beside_a_window_and_an_mps_server_but_not_its_clients(server):
     assert divvy.show(server.submit("--gpus 1"))["state"] == "pending"
 
 
+def test_jobs_run_beside_a_desktop_program_with_a_compute_context(server):
+    divvy = server.start("rtx4090:1", "whole")
+    server.unmanaged("gnome-remote-desktop-daemon", "200M", kind="compute+graphics")
+    assert not server.await_use(1)[0]["stranger"]
+    assert divvy.wait(divvy.submit("--gpus", "1", "--", PROBE))["state"] == "completed"
+    renderer = server.unmanaged("blender", "6G", kind="compute+graphics")
+    assert [p["pid"] for p in server.await_use(2, gib=6) if p["stranger"]] == [renderer.pid]
+    assert divvy.show(server.submit("--gpus 1"))["state"] == "pending"
+
+
 @pytest.mark.root
 def test_another_user_on_a_leased_gpu_is_reported(server):
     divvy = server.start("rtx4090:1", "whole")

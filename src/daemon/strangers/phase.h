@@ -28,7 +28,7 @@ struct process_sight {
     bool leased;    /* somebody has a lease of the part */
     bool scheduled; /* the scheduler that has the card runs it */
     bool service;   /* it has the name of a display server or monitor */
-    bool graphics;  /* it draws, and does not compute */
+    bool graphics;  /* type G or C+G in nvidia-smi */
     bool mps_server;
     bool small;    /* it leaves nearly all of the GPU memory to jobs */
     bool expected; /* its user or its name is in divvy.yaml */

@@ -35,9 +35,10 @@ static CUdeviceptr next_address = UINT64_C(0x7f0000000000);
 static enum sim_use_kind process_kind(void)
 {
     const char *kind = getenv("DIVVY_SIM_PROCESS");
-    return text_same(kind, "graphics") ? SIM_USE_GRAPHICS
-           : text_same(kind, "mps")    ? SIM_USE_MPS
-                                       : SIM_USE_COMPUTE;
+    return text_same(kind, "graphics")           ? SIM_USE_GRAPHICS
+           : text_same(kind, "compute+graphics") ? SIM_USE_COMPUTE_GRAPHICS
+           : text_same(kind, "mps")              ? SIM_USE_MPS
+                                                 : SIM_USE_COMPUTE;
 }
 
 static struct sim_use *use_of(struct sim_use *uses, uint32_t *count, const struct cuda_context *c)

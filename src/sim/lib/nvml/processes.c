@@ -9,8 +9,8 @@
 
 static bool belongs(const struct view *v, const struct sim_use *u, enum sim_use_kind kind)
 {
-    return u->card == v->ordinal && u->kind == kind &&
-           (!v->is_mig || (u->gi == v->gi && u->ci == v->ci));
+    bool listed = u->kind == SIM_USE_COMPUTE_GRAPHICS ? kind != SIM_USE_MPS : u->kind == kind;
+    return u->card == v->ordinal && listed && (!v->is_mig || (u->gi == v->gi && u->ci == v->ci));
 }
 
 nvmlReturn_t list_processes(nvmlDevice_t device, enum sim_use_kind kind, struct listed_process *ret,
