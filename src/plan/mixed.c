@@ -6,7 +6,8 @@
 #include "base/cleanup.h"
 #include "plan/carry.h"
 
-#define SEARCH_STEPS 2000u
+#define SEARCH_STEPS 1000u
+#define STARTS 32u /* the bits of an occupancy mask */
 
 /* One slice and its candidate position. */
 struct pick {
@@ -14,6 +15,7 @@ struct pick {
     size_t gpu; /* index into the inventory */
     const struct profile *profile;
     uint32_t start;
+    const uint32_t *allowed; /* per GPU: a bit for each start that the slice could have alone */
 };
 
 struct packing {
@@ -23,6 +25,7 @@ struct packing {
     struct pick picks[REQUEST_TASKS_MAX];
     size_t count;
     unsigned steps;
+    bool spread; /* try a start on all GPUs before the next start */
 };
 
 /* ---- search ---- */
@@ -62,43 +65,100 @@ static bool place_pick(const struct inventory *inv, const struct place_rules *ru
     return place_request(&alone, &one, &pinned, ret_place, ret_plan, NULL) == PLACE_NOW;
 }
 
-static bool is_available(struct packing *s, const struct pick *p)
+static uint32_t allowed_starts(const struct packing *s, const struct request *request, size_t gpu)
 {
-    AUTO(place) struct place place = { .items = NULL };
-    AUTO(plan) struct plan plan = PLAN_INIT;
+    const struct board *b = &s->inv->cards[gpu].card.board;
+    struct pick p = { .request = request, .gpu = gpu };
+    uint32_t starts = 0;
+    p.profile = board_profile_by_name(b, request->profile);
+    for (uint32_t i = 0; p.profile && i < p.profile->start_count; i++) {
+        AUTO(place) struct place place = { .items = NULL };
+        AUTO(plan) struct plan plan = PLAN_INIT;
+        p.start = p.profile->starts[i];
+        if (occupancy_fits(&s->used[gpu], b, p.profile, p.start) &&
+            place_pick(s->inv, s->rules, &p, &place, &plan))
+            starts |= 1u << p.start;
+    }
+    return starts;
+}
+
+static bool is_available(const struct packing *s, const struct pick *p)
+{
     const struct board *b = &s->inv->cards[p->gpu].card.board;
-    return occupancy_fits(&s->used[p->gpu], b, p->profile, p->start) && s->steps++ < SEARCH_STEPS &&
-           place_pick(s->inv, s->rules, p, &place, &plan);
+    return (p->allowed[p->gpu] & 1u << p->start) &&
+           occupancy_fits(&s->used[p->gpu], b, p->profile, p->start);
 }
 
-/* Slices of one profile are interchangeable, so only one order of them is tried. */
-static bool repeats(const struct packing *s, size_t n)
+static size_t count_positions(const struct packing *s, struct pick p)
 {
-    const struct pick *p = &s->picks[n], *last = n ? p - 1 : NULL;
-    return last && last->request == p->request &&
-           (p->gpu < last->gpu || (p->gpu == last->gpu && p->start > last->start));
+    size_t count = 0;
+    for (p.gpu = 0; p.gpu < s->inv->card_count; p.gpu++) {
+        p.profile = board_profile_by_name(&s->inv->cards[p.gpu].card.board, p.request->profile);
+        for (uint32_t i = 0; p.profile && i < p.profile->start_count; i++) {
+            p.start = p.profile->starts[i];
+            count += is_available(s, &p);
+        }
+    }
+    return count;
 }
 
-/* Highest start first: the last memory unit of a GPU is the hardest one to use. */
-static bool pack(struct packing *s, size_t n)
+/* Ends a branch early if a profile has fewer positions than slices left from pick `n` on. */
+static bool may_fit(const struct packing *s, size_t n)
+{
+    for (size_t end = n; n < s->count; n = end) {
+        while (end < s->count && s->picks[end].request == s->picks[n].request)
+            end++;
+        if (count_positions(s, s->picks[n]) < end - n)
+            return false;
+    }
+    return true;
+}
+
+/*
+ * Sets the `at`-th position of the search order; false if the GPU has no such position. Highest
+ * start first: the last memory unit of a GPU is the hardest one to use.
+ */
+static bool set_position(const struct packing *s, size_t at, struct pick *p)
+{
+    size_t gpus = s->inv->card_count;
+    p->gpu = s->spread ? at % gpus : at / STARTS;
+    p->start = STARTS - 1 - (uint32_t)(s->spread ? at / gpus : at % STARTS);
+    if (!(p->allowed[p->gpu] & 1u << p->start))
+        return false;
+    p->profile = board_profile_by_name(&s->inv->cards[p->gpu].card.board, p->request->profile);
+    return true;
+}
+
+/* Slices of one profile are interchangeable, so each continues at `next`, after the last one. */
+static bool pack(struct packing *s, size_t n, size_t next)
 {
     if (n == s->count)
         return true;
+    if (s->steps++ >= SEARCH_STEPS || !may_fit(s, n))
+        return false;
     struct pick *p = &s->picks[n];
-    for (p->gpu = 0; p->gpu < s->inv->card_count; p->gpu++) {
+    bool repeats = n && s->picks[n - 1].request == p->request;
+    for (size_t at = repeats ? next : 0; at < s->inv->card_count * STARTS; at++) {
+        if (!set_position(s, at, p) || !is_available(s, p))
+            continue;
         const struct board *b = &s->inv->cards[p->gpu].card.board;
-        p->profile = board_profile_by_name(b, p->request->profile);
-        for (uint32_t i = p->profile ? p->profile->start_count : 0; i > 0; i--) {
-            p->start = p->profile->starts[i - 1];
-            if (repeats(s, n) || !is_available(s, p))
-                continue;
-            occupancy_add(&s->used[p->gpu], b, p->profile, p->start);
-            if (pack(s, n + 1))
-                return true;
-            occupancy_remove(&s->used[p->gpu], b, p->profile, p->start);
-        }
+        occupancy_add(&s->used[p->gpu], b, p->profile, p->start);
+        if (pack(s, n + 1, at + 1))
+            return true;
+        occupancy_remove(&s->used[p->gpu], b, p->profile, p->start);
     }
     return false;
+}
+
+/* Few GPUs are best, but a request that fills the node needs the last unit of each. */
+static bool search(struct packing *s)
+{
+    bool found = pack(s, 0, 0);
+    if (found || s->steps < SEARCH_STEPS)
+        return found;
+    s->spread = true;
+    s->steps = 0;
+    return pack(s, 0, 0);
 }
 
 static int largest_first(const void *a, const void *b)
@@ -141,11 +201,16 @@ bool mixed_place(const struct inventory *inv, const struct mixed *m, struct plac
     struct packing s = { .inv = inv, .rules = m->rules, .used = used };
     for (size_t i = 0; i < inv->card_count; i++)
         used[i] = used_on(&inv->cards[i], m->rules->kept ? &m->rules->kept[i] : NULL);
-    for (size_t i = 0; i < m->count; i++)
+    auto_free uint32_t *allowed = mem_new((m->count * inv->card_count + 1) * sizeof *allowed);
+    for (size_t i = 0; i < m->count; i++) {
+        uint32_t *row = allowed + i * inv->card_count;
+        for (size_t gpu = 0; gpu < inv->card_count; gpu++)
+            row[gpu] = allowed_starts(&s, &m->requests[i], gpu);
         for (uint32_t k = 0; k < m->requests[i].count; k++)
-            s.picks[s.count++].request = &m->requests[i];
+            s.picks[s.count++] = (struct pick){ .request = &m->requests[i], .allowed = row };
+    }
     qsort(s.picks, s.count, sizeof *s.picks, largest_first);
-    if (!pack(&s, 0))
+    if (!search(&s))
         return false;
     qsort(s.picks, s.count, sizeof *s.picks, as_requested);
     AUTO(place) struct place place = { .items = NULL };

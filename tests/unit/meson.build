@@ -145,6 +145,7 @@ unit_tests = {
   'store_faults': store_dep,
   'store_migrate': store_dep,
   'store_crash': store_dep,
+  'mixed': plan_dep,
   'place': [plan_dep, words_dep],
   'kinds': [plan_dep, words_dep],
   'earliest': plan_dep,
