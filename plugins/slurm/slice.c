@@ -46,6 +46,7 @@
 SPANK_PLUGIN(slice, 1)
 
 #define JOB_FILES "/run/divvy-slurm"
+#define OPTION_ENV "_SLURM_SPANK_OPTION_slice_slice"
 #define POLL_US 250000
 #define BUSY_S 10      /* prolog and epilog retry this long */
 #define OUTAGE_S 600   /* a step waits this long for divvyd */
@@ -226,6 +227,11 @@ static void read_settings(int argc, char **argv)
 int slurm_spank_init(spank_t sp, int argc, char **argv)
 {
     read_settings(argc, argv);
+    bool submits = spank_context() == S_CTX_LOCAL || spank_context() == S_CTX_ALLOCATOR;
+    if (submits && getenv("SLURM_JOB_ID")) { /* the shell of salloc must not pass on its --slice */
+        unsetenv(OPTION_ENV);
+        unsetenv("SLURM_SPANK_" OPTION_ENV);
+    }
     if (spank_context() != S_CTX_SLURMD && spank_option_register(sp, &option) != ESPANK_SUCCESS)
         slurm_error("divvy: another plugin has the option --slice");
     return 0;
@@ -501,8 +507,8 @@ static int report(int code, const char *why)
 }
 
 /*
- * A step names slices by --gres, --slice or both. Either may just be inherited, from the job or
- * from salloc, and then covers the whole allocation.
+ * A step names slices by --gres, --slice or both. Either may repeat the job's own request, and then
+ * covers the whole allocation.
  */
 static struct request step_request(const struct request *all, const struct request *gres)
 {
@@ -593,6 +599,7 @@ static enum outcome prepare_waiting(void)
     if (r == 0)
         return READY;
     slurm_error("divvy: this job has no slice: %s", step->answer);
+    confine_without_divvyd();           /* its --task-epilog still runs */
     if (step->id == SLURM_BATCH_SCRIPT) /* after it has started, a requeue would repeat its work */
         refuse(&step->job, r, step->answer);
     return FAILED;
@@ -627,6 +634,18 @@ int slurm_spank_user_init(spank_t sp, int argc, char **argv)
     const struct job *j = &step->job;
     if (step->chosen && (j->leased || !j->request.slices) && prepare() == 0)
         step->outcome = READY;
+    return 0;
+}
+
+/*
+ * In slurmstepd, as root. The extern step (PrologFlags=Contain), to which pam_slurm_adopt adds SSH
+ * sessions, runs none of the other task hooks. It cannot wait, so it may end up without slices.
+ */
+int slurm_spank_task_post_fork(spank_t sp, int argc, char **argv)
+{
+    (void)sp, (void)argc, (void)argv;
+    if (step->id == SLURM_EXTERN_CONT && (!step->chosen || confine() < 0))
+        confine_without_divvyd();
     return 0;
 }
 
@@ -709,7 +728,7 @@ int slurm_spank_task_init(spank_t sp, int argc, char **argv)
     (void)argc, (void)argv;
     if (step->outcome != READY)
         _exit(1); /* Slurm ignores the error of an optional plugin */
-    spank_unsetenv(sp, "SLURM_SPANK__SLURM_SPANK_OPTION_slice_slice");
+    spank_unsetenv(sp, "SLURM_SPANK_" OPTION_ENV);
     spank_getenv(sp, "CUDA_VISIBLE_DEVICES", present, sizeof present);
     spank_getenv(sp, "DIVVY_SLURM_DEVICES", inherited, sizeof inherited);
     spank_unsetenv(sp, "DIVVY_SLURM_DEVICES");

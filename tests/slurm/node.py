@@ -231,6 +231,13 @@ class Node(Place):
         harness.until(lambda: self.state() == "idle", "the node is idle", every=0.2)
         return self
 
+    def add_setting(self, line: str) -> None:
+        with open(self.dir / "etc/slurm.conf", "a") as conf:
+            conf.write(f"{line}\n")
+        self.restart("slurmctld")
+        self.restart("slurmd")
+        harness.until(lambda: self.state() == "idle", "the node is idle", every=0.2)
+
     def slices(self) -> "dict[int, int]":
         """The slice of each job, as its card numbers them. A job may run before it has one."""
         leases = self.divvy.json("lease")["leases"]

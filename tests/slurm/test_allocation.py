@@ -1,4 +1,6 @@
 """A job gets exactly the devices that it asked for, in Slurm's order, across divvyd restarts."""
+import pathlib
+
 import pytest
 
 from harness import until
@@ -36,6 +38,27 @@ def test_a_job_submitted_from_a_job_inherits_no_slice(node):
     assert (visible, gpus(opened)) == ([], [])
     said = finished(node, node.submit(f"srun --slice 1g.10gb {PROBE} || echo the step failed"))
     assert "add --slice to sbatch" in said and "the step failed" in said
+
+
+def test_the_shell_of_salloc_passes_its_slice_only_to_steps_that_want_it(node):
+    script = f"srun {PROBE}; srun --gres=gpu:1 {PROBE}; sbatch --parsable -o {node.out}/%j.out --wrap '{PROBE}; true'"
+    both, whole, job = node.run("salloc", "--slice=1g.10gb", "--gres=gpu:1", "sh", "-c", script).stdout.splitlines()
+    reports = both, whole, finished(node, int(job))
+    assert [gpus(seen(report)[1]) for report in reports] == [["nvidia0", "nvidia1"], ["nvidia1"], []]
+
+
+def adopted(node, job):
+    """What a process can open in the job's extern step, where pam_slurm_adopt puts an SSH session."""
+    top = pathlib.Path("/sys/fs/cgroup")
+    group, = (*top.glob(f"devices/slurm_{node.name}/*/job_{job}/step_extern"),
+              *top.glob(f"system.slice/{node.name}_slurmstepd.scope/job_{job}/step_extern/user/task_special"))
+    return seen(node.run("sh", "-c", f"echo $$ >{group}/cgroup.procs && {PROBE}", check=False).stdout)[1]
+
+
+def test_an_ssh_session_opens_only_the_slices_of_its_job(node):
+    node.add_setting("PrologFlags=Contain")
+    for job in [hold(node, option) for option in ("--slice=1g.10gb", "--slice=2g.20gb", "--gres=gpu:1")]:
+        until(lambda: adopted(node, job) == seen(node.said(job))[1], "the session has the job's devices", every=0.2)
 
 
 def test_a_divvyd_outage_delays_slices_and_opens_none(node):
