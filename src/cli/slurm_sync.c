@@ -56,8 +56,7 @@ static int write_file(const struct sync *s, const char *gres, struct err *e)
     return file_rewrite(s->file, changed, strlen(changed), 0644, e);
 }
 
-/* The value after " Key=" in scontrol's output; "" if it is missing. Caller frees. */
-static char *shown_value(const char *shown, const char *key)
+char *sync_value(const char *shown, const char *key)
 {
     const char *at = strstr(shown, key);
     at = at ? at + strlen(key) : "";
@@ -76,7 +75,7 @@ static int update_node(const struct sync *s, const char *first, const char *seco
 /* scontrol replaces the whole list, so the site's own entries are sent back with ours. */
 static int send_counts(struct sync *s, const char *shown, const char *counts, struct err *e)
 {
-    auto_free char *present = shown_value(shown, " Gres=");
+    auto_free char *present = sync_value(shown, " Gres=");
     auto_free char *merged = slurm_gres_merge(present, counts);
     auto_free char *own = slurm_gres_merge("", counts), *setting = text_fmt("gres=%s", merged);
     bool offered = slurm_gres_sum(own, "unit", "mem") || slurm_gres_sum(present, "unit", NULL);
@@ -94,8 +93,8 @@ static int send_counts(struct sync *s, const char *shown, const char *counts, st
 /* Slurm cannot take one of several GPUs out of service. Others' drains are left alone. */
 static int send_health(struct sync *s, const char *shown, const char *unhealthy, struct err *e)
 {
-    auto_free char *state = shown_value(shown, " State=");
-    auto_free char *named = shown_value(shown, " Reason=" DRAIN_REASON);
+    auto_free char *state = sync_value(shown, " State=");
+    auto_free char *named = sync_value(shown, " Reason=" DRAIN_REASON);
     auto_free char *reason = text_fmt("reason=" DRAIN_REASON "%s", unhealthy);
     bool out = strstr(state, "DRAIN") || strstr(state, "DOWN") || strstr(state, "FAIL");
     if (out ? !named[0] || text_same(named, unhealthy) : !unhealthy[0])
@@ -121,8 +120,8 @@ static bool is_current(const struct sync *s)
     auto_free char *shown = NULL;
     if (sync_command(argv, &shown, NULL) < 0 || !shown)
         return false;
-    auto_free char *present = shown_value(shown, " Gres="), *own = slurm_gres_merge("", s->sent);
-    auto_free char *named = shown_value(shown, " Reason=" DRAIN_REASON);
+    auto_free char *present = sync_value(shown, " Gres="), *own = slurm_gres_merge("", s->sent);
+    auto_free char *named = sync_value(shown, " Reason=" DRAIN_REASON);
     return slurm_gres_holds(present, own) && text_same(named, s->unhealthy);
 }
 
@@ -140,6 +139,10 @@ static int send_node(struct sync *s, const char *counts, const char *unhealthy, 
     if (same && is_current(s))
         return 0;
     int r = sync_command(argv, &shown, e);
+    if (r == 0 && text_starts(shown, "NodeName=")) { /* as squeue spells it */
+        free(s->node);
+        s->node = sync_value(shown, "NodeName=");
+    }
     if (r == 0)
         r = send_health(s, shown, unhealthy, e);
     if (r == 0)

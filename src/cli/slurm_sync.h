@@ -33,4 +33,7 @@ int sync_command(char *const *argv, char **ret_output, struct err *e);
  */
 int sync_jobs(struct sync *s, struct err *e);
 
+/* The value after " Key=" in scontrol's output; "" if it is missing. Caller frees. */
+char *sync_value(const char *shown, const char *key);
+
 #endif

@@ -1,6 +1,7 @@
 /* `divvy slurm sync`: keeps Slurm's jobs and their leases consistent. */
 #include <fcntl.h>
 #include <inttypes.h>
+#include <stdlib.h>
 #include <string.h>
 #include <sys/mman.h>
 #include <unistd.h>
@@ -47,11 +48,35 @@ static int list_job(uint64_t job, struct text *list, struct err *e)
     return list_jobs(filter, list, e);
 }
 
+/* `scontrol show`, with times in seconds; "" if it fails. Caller frees. */
+static char *show(const char *entity, const char *name)
+{
+    char *argv[] = { (char *)"env",      (char *)"SLURM_TIME_FORMAT=%s",
+                     (char *)"scontrol", (char *)"-o",
+                     (char *)"show",     (char *)entity,
+                     (char *)name,       NULL };
+    char *shown = NULL;
+    return sync_command(argv, &shown, NULL) == 0 ? shown : text_dup("");
+}
+
+/* A lease is also unused during a long Prolog of the site, or in an idle salloc. */
+static bool launch_was_lost(const struct sync *s, const char *name)
+{
+    auto_free char *job = show("job", name), *batch = sync_value(job, " BatchFlag=");
+    if (!batch[0] || text_same(batch, "0"))
+        return false;
+    auto_free char *node = show("node", s->node), *started = sync_value(job, " StartTime=");
+    auto_free char *restarted = sync_value(node, " SlurmdStartTime=");
+    return strtoll(restarted, NULL, 10) >= strtoll(started, NULL, 10);
+}
+
 static int act(struct sync *s, const struct slurm_job_act *a, const char *jobs, struct err *e)
 {
     auto_json json_t *body = json_object(), *answer = NULL;
     auto_free char *id = text_fmt("%" PRIu64, a->job), *name = slurm_job_name(jobs, a->job);
     char *verb = (char *)(a->kind == SLURM_RELEASE ? "release" : "requeue");
+    if (a->kind == SLURM_REQUEUE && !launch_was_lost(s, name))
+        return 0;
     printf("%s  job %s: %s\n", s->node, id, slurm_act_word(a->kind));
     (void)fflush(stdout); /* the reader may be gone */
     if (a->kind != SLURM_RETURN)
@@ -61,17 +86,13 @@ static int act(struct sync *s, const struct slurm_job_act *a, const char *jobs, 
     return client_post(s->client, "/v1/leases/return", body, &answer, e);
 }
 
-static int reconcile(struct sync *s, json_t *leases, int64_t now_wall_us, struct err *e)
+/* Acts on one lease (NULL: on the pending jobs) at once, before its job can change state. */
+static int reconcile_one(struct sync *s, json_t *lease, int64_t now_wall_us, struct err *e)
 {
     AUTO(slurm_acts) struct slurm_acts acts = SLURM_ACTS_INIT;
     AUTO(text) struct text jobs = TEXT_INIT;
-    json_t *list = json_object_get(leases, "leases");
-    int r = s->recounted && !s->has_could_be ? list_jobs("-t pending", &jobs, e) : 0;
-    s->recounted = r < 0;
-    for (size_t i = 0; r == 0 && i < json_array_size(list); i++) {
-        uint64_t job = slurm_lease_job(json_array_get(list, i));
-        r = job ? list_job(job, &jobs, e) : 0;
-    }
+    auto_json json_t *leases = lease ? json_pack("{s:[O]}", "leases", lease) : NULL;
+    int r = lease ? list_job(slurm_lease_job(lease), &jobs, e) : list_jobs("-t pending", &jobs, e);
     if (r == 0)
         slurm_jobs_judge(jobs.buf, leases, s->node, now_wall_us, &acts);
     for (size_t i = 0; i < acts.count; i++) {
@@ -81,6 +102,17 @@ static int reconcile(struct sync *s, json_t *leases, int64_t now_wall_us, struct
         if (act(s, &acts.list[i], jobs.buf, &one) < 0) /* the job may have ended just now */
             verb_note("%s", one.text);
     }
+    return r;
+}
+
+static int reconcile(struct sync *s, json_t *leases, int64_t now_wall_us, struct err *e)
+{
+    json_t *list = json_object_get(leases, "leases");
+    int r = s->recounted && !s->has_could_be ? reconcile_one(s, NULL, now_wall_us, e) : 0;
+    s->recounted = r < 0;
+    for (size_t i = 0; r == 0 && i < json_array_size(list); i++)
+        if (slurm_lease_job(json_array_get(list, i)))
+            r = reconcile_one(s, json_array_get(list, i), now_wall_us, e);
     return r;
 }
 

@@ -135,7 +135,8 @@ static void count_cut(const struct inventory_card *c, struct slurm_counts *ret)
         if (strpbrk(p->name, "+")) /* Slurm's types have no such sign in every release */
             continue;
         struct slurm_count_row *row = row_of(ret, p->name);
-        row->units = p->units;
+        if (!row->units || p->units < row->units) /* models differ: see job_submit.c */
+            row->units = p->units;
         row->total += p->max;
         row->max += ours ? p->max : 0;
         row->now +=

@@ -7,6 +7,7 @@
 
 #include "base/cleanup.h"
 #include "base/text.h"
+#include "slurm/lines.h"
 
 #define SETTLED_US CLOCK_MINUTE /* until then a job may be on its way */
 #define UNCOUNTED_WAIT_US (10 * CLOCK_SECOND)
@@ -67,6 +68,14 @@ static bool has_ended(const char *state)
     return true;
 }
 
+/* It was requeued while divvyd was down, so its epilog could not return the lease. */
+static bool has_left(const char *line, const char *node)
+{
+    auto_free char *state = field(line, 1), *nodes = field(line, 6);
+    return text_same(state, "PENDING") ||
+           (text_same(state, "RUNNING") && nodes[0] && !slurm_names_have(nodes, node));
+}
+
 uint64_t slurm_lease_job(json_t *lease)
 {
     json_t *holder = json_object_get(lease, "holder");
@@ -114,7 +123,7 @@ static void judge_lease(const char *squeue, json_t *lease, const char *node, int
     auto_free char *state = line ? field(line, 1) : NULL;
     auto_free char *host = line ? field(line, 4) : NULL;
     bool settled = now_wall_us - since >= SETTLED_US;
-    if (line ? has_ended(state) : settled)
+    if (line ? has_ended(state) || has_left(line, node) : settled)
         add(ret, SLURM_RETURN, id);
     else if (text_same(state, "RUNNING") && host && strcasecmp(host, node) == 0 &&
              !is_waiting(lease) && settled && !json_is_true(json_object_get(lease, "used")))

@@ -15,10 +15,10 @@
 #include <stdint.h>
 
 /* For squeue -o. */
-#define SLURM_JOBS_FORMAT "%A|%T|%r|%b|%B|%i"
+#define SLURM_JOBS_FORMAT "%A|%T|%r|%b|%B|%i|%N"
 
 enum slurm_act {
-    SLURM_RETURN,  /* its job has ended: the lease is given back */
+    SLURM_RETURN,  /* its job has ended or left the node: the lease is given back */
     SLURM_REQUEUE, /* its script runs here for a minute, and never asked for its slice */
     SLURM_RELEASE, /* it waits for a slice that was not there when it was looked at */
 };

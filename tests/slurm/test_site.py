@@ -7,6 +7,7 @@ import pytest
 import harness
 from harness import until
 from node import Site, require_slurm
+from probe import PROBE, seen
 
 WISHES = ("1g.10gb", "2g.20gb", "3g.40gb", "1g.10gb:3", "7g.80gb", "4g.40gb", "1g.20gb")
 
@@ -36,9 +37,9 @@ def test_a_hundred_jobs_of_a_site(site: Site) -> None:
     control = site.control
     for node in site.nodes[:2]:
         node.follow()
-    whole = [control.submit("sleep 900", "--gres=gpu:h100:1", "-w", node.name) for node in site.nodes]
+    whole = [control.submit(f"{PROBE} && sleep 900", "--gres=gpu:h100:1", "-w", node.name) for node in site.nodes]
     until(lambda: all(control.jobs()[job] == "RUNNING" for job in whole), "each node has a job with a whole card")
-    jobs = [control.submit("echo $CUDA_VISIBLE_DEVICES; sleep 0.2", f"--slice={WISHES[i % 7]}") for i in range(100)]
+    jobs = [control.submit(f"{PROBE} && sleep 0.2", f"--slice={WISHES[i % 7]}") for i in range(100)]
     until(lambda: sum(control.jobs().get(job) == "COMPLETED" for job in jobs) > 30, "some have ended",
           patience=240, every=1)
     control.restart("slurmctld")
@@ -48,7 +49,7 @@ def test_a_hundred_jobs_of_a_site(site: Site) -> None:
     assert {job: states[job] for job in jobs if states[job] != "COMPLETED"} == {}
     assert {job: again[job] for job in jobs if again[job]} == {}
     for i, job in enumerate(jobs):
-        assert control.said(job).count("MIG-") == int((WISHES[i % 7] + ":1").split(":")[1]), f"job {job}"
+        assert len(seen(control.said(job))[0]) == int((WISHES[i % 7] + ":1").split(":")[1]), f"job {job}"
     assert [states[job] for job in whole] == ["RUNNING"] * 3
     control.run("scancel", *whole)
     site.settled()
@@ -59,7 +60,7 @@ def test_a_node_without_files_tells_its_counts_again(site: Site) -> None:
     control, node = site.control, site.nodes[1]
     node.follow()
     until(lambda: control.gres("node2")["mig:7g.80gb"] == 1, "all of it could be cut")
-    job = control.submit("sleep 600", "--slice=3g.40gb", "-w", "node2")
+    job = control.submit(f"{PROBE} && sleep 600", "--slice=3g.40gb", "-w", "node2")
     until(lambda: control.gres("node2")["mig:7g.80gb"] == 0, "and not any more")
     for again in (lambda: control.restart("slurmctld"), lambda: control.run("scontrol", "reconfigure")):
         again()

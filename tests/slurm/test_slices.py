@@ -1,13 +1,14 @@
 """Slurm's jobs on slices that Divvy cuts for them."""
 from harness import until
 from node import Node
+from probe import PROBE, seen
 
 LIVE_COUNTS = True  # plugstack.conf without busy=wait; see conftest.py
 
 
 def test_a_job_sees_the_slice_that_was_cut_for_it(node: Node) -> None:
-    said = node.run("srun", "--slice", "2g.20gb", "sh", "-c", "echo $CUDA_VISIBLE_DEVICES").stdout
-    assert said.startswith("MIG-")
+    said = node.run("srun", "--slice", "2g.20gb", *PROBE.split()).stdout
+    assert seen(said)[0][0].startswith("MIG-")
     until(lambda: not node.divvy.json("lease")["leases"], "its epilog gives it back")
     assert node.state() == "idle"
 
@@ -28,7 +29,7 @@ def test_each_job_opens_what_it_has(node: Node) -> None:
     assert opens(node, cards, "--slice", "3g.40gb") == [True, False]
     assert opens(node, cards, "--gres=gpu:h100:1") == [False, True]
     assert opens(node, cards) == [False, False]
-    node.submit("sleep 600", "--slice=1g.10gb")
+    node.submit(f"{PROBE} && sleep 600", "--slice=1g.10gb")
     lease, = until(lambda: [x for x in node.divvy.json("lease")["leases"] if x["state"] == "held"],
                    "the other job has its slice")
     grant = node.divvy.ask("GET", f"/v1/leases/{lease['id']}/grant")[1]
@@ -38,9 +39,9 @@ def test_each_job_opens_what_it_has(node: Node) -> None:
 
 
 def test_a_script_with_gres_gets_its_slices_too(node: Node) -> None:
-    job = node.submit("echo $CUDA_VISIBLE_DEVICES", "--gres=mig:1g.10gb:2")
+    job = node.submit(PROBE, "--gres=mig:1g.10gb:2")
     until(lambda: node.jobs()[job] == "COMPLETED", "it has ended")
-    assert node.said(job).count("MIG-") == 2
+    assert len(seen(node.said(job))[0]) == 2
 
 
 def test_what_no_card_can_give_is_refused_at_once(node: Node) -> None:
@@ -55,7 +56,7 @@ def test_what_no_card_can_give_is_refused_at_once(node: Node) -> None:
 def test_a_job_whose_slice_cannot_be_had_waits_and_costs_the_node_nothing(node: Node) -> None:
     held = {"holder": {"kind": "slurm", "id": "999"}, "part": "gpu0/7g.80gb@0"}  # and nobody told slurmctld
     assert node.divvy.ask("POST", "/v1/leases", held)[0] == 200
-    job = node.submit("true", "--slice=2g.20gb")
+    job = node.submit(PROBE, "--slice=2g.20gb")
     until(lambda: "divvy" in node.run("scontrol", "show", "job", str(job)).stdout, "it is told why")
     until(lambda: node.jobs()[job] == "PENDING", "it waits again")
     assert node.state() == "idle"
@@ -66,7 +67,7 @@ def test_a_job_whose_slice_cannot_be_had_waits_and_costs_the_node_nothing(node: 
 def test_counts_follow_every_cut_and_survive_restarts(node: Node) -> None:
     node.follow()
     until(lambda: node.gres()["mig:7g.80gb"] == 1, "all of it could be cut")
-    job = node.submit("sleep 600", "--slice=3g.40gb")
+    job = node.submit(f"{PROBE} && sleep 600", "--slice=3g.40gb")
     until(lambda: node.gres()["mig:7g.80gb"] == 0, "and not any more")
     counts = node.gres()
     assert counts["mig:3g.40gb"] == 2 and counts["mig:1g.10gb"] == 4 and counts["unit:mem"] == 8
@@ -81,10 +82,10 @@ def test_counts_follow_every_cut_and_survive_restarts(node: Node) -> None:
 
 def test_a_hundred_jobs_while_another_holds_the_other_card(node: Node) -> None:
     node.follow()
-    whole = node.submit("sleep 600", "--gres=gpu:h100:1")
+    whole = node.submit(f"{PROBE} && sleep 600", "--gres=gpu:h100:1")
     until(lambda: node.jobs()[whole] == "RUNNING", "it has gpu1")
     wishes = ("1g.10gb", "2g.20gb", "3g.40gb", "1g.10gb:3", "7g.80gb", "4g.40gb", "1g.20gb")
-    jobs = [node.submit("echo $CUDA_VISIBLE_DEVICES; sleep 0.2", f"--slice={wishes[i % 7]}") for i in range(100)]
+    jobs = [node.submit(f"{PROBE} && sleep 0.2", f"--slice={wishes[i % 7]}") for i in range(100)]
     until(lambda: sum(node.jobs().get(job) == "COMPLETED" for job in jobs) > 30, "some have ended", patience=240, every=1)
     node.restart("slurmctld")
     until(lambda: not set(node.jobs().values()) & {"PENDING", "COMPLETING"} and
@@ -93,13 +94,13 @@ def test_a_hundred_jobs_while_another_holds_the_other_card(node: Node) -> None:
     assert not failed, node.run("scontrol", "show", "job", str(min(failed))).stdout
     assert node.jobs()[whole] == "RUNNING"
     for i, job in enumerate(jobs):
-        assert node.said(job).count("MIG-") == int((wishes[i % 7] + ":1").split(":")[1]), f"job {job}"
+        assert len(seen(node.said(job))[0]) == int((wishes[i % 7] + ":1").split(":")[1]), f"job {job}"
     node.run("scancel", str(whole))
     until(lambda: node.state() == "idle", "the node is idle")
 
 
 def test_who_is_killed_in_the_middle_costs_nobody_his_slice(node: Node) -> None:
-    job = node.submit("echo runs; sleep 2", "--slice=1g.10gb")
+    job = node.submit(f"{PROBE} && sleep 2", "--slice=1g.10gb")
     until(lambda: node.said(job), "it runs")
     node.divvy.kill()  # the epilog finds nobody
     until(lambda: node.jobs()[job] == "COMPLETED", "it ends all the same")

@@ -244,6 +244,38 @@ static void a_crash_leaves_nothing_behind(void **state)
     }
 }
 
+static void a_requeued_job_returns_its_lease(void **state)
+{
+    (void)state;
+    static const char squeue[] = "1|PENDING|BeginTime|gres:mig:1g.10gb:1|n/a|1|\n"
+                                 "2|RUNNING|None|gres:mig:1g.10gb:1|node1|2|node[1-3]\n"
+                                 "3|RUNNING|None|gres:mig:1g.10gb:1|node1|3|node[1,20]\n";
+    AUTO(slurm_acts) struct slurm_acts acts = SLURM_ACTS_INIT;
+    auto_json json_t *j = json_pack("{s:[]}", "leases");
+    add_lease(json_object_get(j, "leases"), "1", 1, true);
+    add_lease(json_object_get(j, "leases"), "2", 1, true);
+    add_lease(json_object_get(j, "leases"), "3", 1, true);
+    slurm_jobs_judge(squeue, j, "node2", 2, &acts);
+    assert_int_equal(acts.count, 2);
+    for (size_t i = 0; i < 2; i++) {
+        assert_int_equal(acts.list[i].kind, SLURM_RETURN);
+        assert_int_equal(acts.list[i].job, 2 * i + 1);
+    }
+}
+
+static void a_profile_of_two_models_costs_the_fewer_units(void **state)
+{
+    (void)state;
+    static const struct profile_row wide = { "1g.10gb", 15, 9, 1, 2, 9856, 0, 0, 0, 4, "aceg" };
+    AUTO(inventory) struct inventory inv = { .card_count = 0 };
+    AUTO(slurm_counts) struct slurm_counts c = SLURM_COUNTS_INIT;
+    inventory_add(&inv, board_a100_80())->pool = POOL_SLURM;
+    inventory_add(&inv, board_of("A100-40GB", MIG_BY_RESET, 40, 8, 7, &wide, 1))->pool = POOL_SLURM;
+    slurm_count(&inv, &c);
+    assert_int_equal(c.rows[0].now, 11);
+    assert_int_equal(c.rows[0].units, 1);
+}
+
 static void constant_counts_ignore_the_jobs_of_slurm(void **state)
 {
     (void)state;
@@ -292,6 +324,8 @@ static void waiting_time_is_owed_once(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(a_requeued_job_returns_its_lease),
+        cmocka_unit_test(a_profile_of_two_models_costs_the_fewer_units),
         cmocka_unit_test(constant_counts_ignore_the_jobs_of_slurm),
         cmocka_unit_test(a_merge_keeps_the_gres_of_the_site),
         cmocka_unit_test(waiting_time_is_owed_once),
