@@ -1,5 +1,7 @@
 """One controller without GPUs or Divvy, and nodes that get their files from it."""
 import contextlib
+import os
+import shlex
 import typing
 
 import pytest
@@ -9,6 +11,7 @@ from harness import until
 from node import Site, require_slurm
 from probe import PROBE, seen
 
+PROBE_THERE = f". /run/slurm/simulator.env && {PROBE}"  # the controller's environment names no simulated driver
 WISHES = ("1g.10gb", "2g.20gb", "3g.40gb", "1g.10gb:3", "7g.80gb", "4g.40gb", "1g.20gb")
 
 
@@ -28,6 +31,9 @@ def site(box: harness.Box, request: pytest.FixtureRequest) -> "typing.Iterator[S
                 one.divvy.run("mode", f"gpu{card}", mode)
         made = Site(boxes)
         made.nodes[0].jobs_wait = getattr(request, "param", True)
+        for node in made.nodes:
+            added = node.box.machine.env.items() - os.environ.items()
+            (node.dir / "log/simulator.env").write_text("".join(f"export {k}={shlex.quote(v)}\n" for k, v in added))
         stack.callback(made.down)
         yield made.up()
 
@@ -37,9 +43,9 @@ def test_a_hundred_jobs_of_a_site(site: Site) -> None:
     control = site.control
     for node in site.nodes[:2]:
         node.follow()
-    whole = [control.submit(f"{PROBE} && sleep 900", "--gres=gpu:h100:1", "-w", node.name) for node in site.nodes]
+    whole = [control.submit(f"{PROBE_THERE} && sleep 900", "--gres=gpu:h100:1", "-w", node.name) for node in site.nodes]
     until(lambda: all(control.jobs()[job] == "RUNNING" for job in whole), "each node has a job with a whole card")
-    jobs = [control.submit(f"{PROBE} && sleep 0.2", f"--slice={WISHES[i % 7]}") for i in range(100)]
+    jobs = [control.submit(f"{PROBE_THERE} && sleep 0.2", f"--slice={WISHES[i % 7]}") for i in range(100)]
     until(lambda: sum(control.jobs().get(job) == "COMPLETED" for job in jobs) > 30, "some have ended",
           patience=240, every=1)
     control.restart("slurmctld")
@@ -60,7 +66,7 @@ def test_a_node_without_files_tells_its_counts_again(site: Site) -> None:
     control, node = site.control, site.nodes[1]
     node.follow()
     until(lambda: control.gres("node2")["mig:7g.80gb"] == 1, "all of it could be cut")
-    job = control.submit(f"{PROBE} && sleep 600", "--slice=3g.40gb", "-w", "node2")
+    job = control.submit(f"{PROBE_THERE} && sleep 600", "--slice=3g.40gb", "-w", "node2")
     until(lambda: control.gres("node2")["mig:7g.80gb"] == 0, "and not any more")
     for again in (lambda: control.restart("slurmctld"), lambda: control.run("scontrol", "reconfigure")):
         again()
