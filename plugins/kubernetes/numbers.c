@@ -15,6 +15,7 @@
 #define SETTLE_US (CLOCK_SECOND / 2) /* by then the scheduler has seen it */
 #define SHOWN_US (CLOCK_SECOND / 10) /* by then the kubelet has seen its list */
 #define AGAIN_US (CLOCK_SECOND / 4)
+#define RETRY_US (5 * CLOCK_SECOND)
 #define PATIENCE_US (30 * CLOCK_SECOND)
 
 static void look(void *arg);
@@ -59,6 +60,7 @@ static void stuck(struct plugin *p, int code, const char *why)
         loop_after(p->loop, &n->timer, CLOCK_SECOND);
         return;
     }
+    n->retry_us = clock_now().boot_us + RETRY_US;
     if (devices_leaving(&p->devices))
         leave(p);
     over(p);
@@ -168,7 +170,7 @@ void numbers_look(struct plugin *p)
 {
     struct numbers *n = &p->numbers;
     bool leaving = devices_leaving(&p->devices);
-    if (n->busy)
+    if (n->busy || (!leaving && clock_now().boot_us < n->retry_us))
         return;
     if (!p->api) {
         if (leaving && !n->told)

@@ -34,6 +34,7 @@ struct numbers {
     bool busy;         /* from the first step to the last */
     bool told;         /* that there is no access */
     int64_t since_us;  /* it began */
+    int64_t retry_us;  /* after a failure, only a withdrawal is attempted before this time */
     char trouble[256]; /* told already */
 };
 
