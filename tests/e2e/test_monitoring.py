@@ -141,3 +141,10 @@ def test_a_restart_keeps_the_warning_for_a_lost_gpu_of_pool_off(box):
     divvy.stop()
     divvy.start()
     assert value(scrape(divvy), "divvy_health_problem", gpu="0", state="lost") == 1
+
+
+def test_the_host_label_names_the_node_of_a_pod(box):
+    box.machine.up("t4:1")
+    divvy = box.divvy.start(env={"NODE_NAME": "gpu07.example"})
+    (labels, _), = scrape(divvy, "/metrics?dcgm=1")["DCGM_FI_DEV_FB_TOTAL"]
+    assert labels["Hostname"] == "gpu07.example"

@@ -153,9 +153,12 @@ static void add_dcgm(struct daemon *d, struct text *page)
 {
     char host[HOST_NAME_MAX + 1] = "";
     (void)gethostname(host, sizeof host - 1); /* or there is no such label */
+    const char *node = getenv("NODE_NAME");   /* in a pod, the host name is the pod's */
+    if (!node || !node[0])
+        node = host;
     struct dcgm_facts f = {
         .inventory = cards_now(d),
-        .hostname = host[0] ? host : NULL,
+        .hostname = node[0] ? node : NULL,
         .xid = last_xid,
         .xid_arg = d,
         .lowercase_host = d->config.dcgm_lowercase_host,
