@@ -1055,6 +1055,10 @@ components:
         kind: {type: string, example: kubernetes}
         parts: {type: array, maxItems: 1024, items: {type: string}, description: "UUIDs of slices and cards; for a card that is offered in shares also its UUID with `::` after it"}
         warning: {type: string, maxLength: 511, description: shown before a layout change removes an offered part}
+        containers:
+          type: object
+          description: "for metric labels: the containers that share a lease, as NAMESPACE/POD/CONTAINER, by the ID of its holder"
+          additionalProperties: {type: array, maxItems: 1024, items: {type: string}}
         for_ms: {type: integer, minimum: 1, maximum: 600000, default: 60000}
     LeaseOrder:
       type: object

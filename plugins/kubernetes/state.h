@@ -29,7 +29,7 @@ struct start {
 struct telling {
     struct ask *asking;
     char *offer;
-    bool no_warnings; /* an older divvyd rejects that field */
+    bool basic; /* an older divvyd rejects "warning" and "containers" */
     int64_t since_us;
     char trouble[256]; /* told already */
 };

@@ -27,7 +27,7 @@ static bool is_offered(const struct plugin *p, const struct device *x)
 static void add_warning(struct text *t, const struct plugin *p)
 {
     const char *why = p->api ? p->numbers.trouble : "no access to the API server";
-    if (!why[0] || p->telling.no_warnings)
+    if (!why[0] || p->telling.basic)
         return;
     auto_json json_t *warning =
         json_sprintf("divvy-device-plugin cannot inform the Kubernetes scheduler (%s). Pods that "
@@ -37,6 +37,37 @@ static void add_warning(struct text *t, const struct plugin *p)
     auto_free char *json = json_dumps(warning, JSON_ENCODE_ANY);
     if (json)
         text_addf(t, ",\"warning\":%s", json);
+}
+
+/* The kubelet's order varies, and metric labels must not. */
+static void insert_sorted(json_t *names, const char *name)
+{
+    size_t i = 0;
+    while (i < json_array_size(names) &&
+           strcmp(json_string_value(json_array_get(names, i)), name) < 0)
+        i++;
+    if (!text_same(json_string_value(json_array_get(names, i)), name))
+        (void)json_array_insert_new(names, i, json_string(name)); /* skips invalid UTF-8 */
+}
+
+/* The one lease of a time-sliced device does not name its containers. */
+static void add_containers(struct text *t, const struct plugin *p)
+{
+    char id[LEASE_ID_SIZE];
+    auto_json json_t *all = json_object();
+    for (size_t i = 0; !p->telling.basic && i < p->pods.count; i++) {
+        const struct pod_device *pod = &p->pods.list[i];
+        if (!pod->replica || pod->unconfirmed || !devices_find(&p->devices, pod->id))
+            continue;
+        auto_free char *name = text_fmt("%s/%s", pod->pod, pod->container);
+        pod_lease_id(pod, id);
+        if (!json_object_get(all, id))
+            (void)json_object_set_new(all, id, json_array()); /* as above */
+        insert_sorted(json_object_get(all, id), name);
+    }
+    auto_free char *json = json_object_size(all) ? json_dumps(all, JSON_SORT_KEYS) : NULL;
+    if (json)
+        text_addf(t, ",\"containers\":%s", json);
 }
 
 static char *offer(const struct plugin *p)
@@ -55,6 +86,7 @@ static char *offer(const struct plugin *p)
     }
     text_add(&t, "]");
     add_warning(&t, p);
+    add_containers(&t, p);
     text_add(&t, "}");
     return text_take(&t);
 }
@@ -69,8 +101,9 @@ static void told(void *arg, int code, const char *text)
         tell_divvyd(p); /* it may be another one by now */
         return;
     }
-    if (code == -EREMOTEIO && !t->no_warnings && strstr(text, "warning")) {
-        t->no_warnings = true;
+    if (code == -EREMOTEIO && !t->basic &&
+        (strstr(text, "warning") || strstr(text, "containers"))) {
+        t->basic = true;
         tell_divvyd(p);
         return;
     }

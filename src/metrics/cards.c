@@ -230,7 +230,9 @@ static void names_done(struct names *n)
 
 static void add_pod(struct names *n, const char *pod)
 {
-    for (size_t i = 0; pod && i < 3; i++) {
+    if (!pod || !strchr(pod, '/')) /* such as "time-slicing" */
+        return;
+    for (size_t i = 0; i < 3; i++) {
         auto_free char *word = text_fmt("%.*s", (int)strcspn(pod, "/"), pod);
         add_word(&n->pod[i], word);
         pod += strlen(word);
@@ -247,6 +249,8 @@ static void add_names(struct names *n, const struct divvy_facts *f, const struct
     add_word(&n->user, more.user ? more.user : h->user);
     add_word(&n->account, more.account ? more.account : "");
     add_pod(n, more.pod);
+    for (size_t i = 0; i < json_array_size(more.containers); i++)
+        add_pod(n, json_string_value(json_array_get(more.containers, i)));
     add_word(&n->slurm_job, more.slurm_job ? more.slurm_job : "");
     if (h->kind == HOLDER_JOB)
         add_number(&n->job, h->job_id);

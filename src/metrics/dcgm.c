@@ -123,6 +123,17 @@ static void add_lease_labels(struct text *labels, struct metrics_holder h)
     metrics_label(labels, "pod", pod);
 }
 
+static void add_lease_workloads(struct row *r, struct metrics_holder h)
+{
+    for (size_t i = 0; i == 0 || i < json_array_size(h.containers); i++) {
+        AUTO(text) struct text own = TEXT_INIT;
+        if (json_array_size(h.containers))
+            h.pod = json_string_value(json_array_get(h.containers, i));
+        add_lease_labels(&own, h);
+        add_workload(r, &own);
+    }
+}
+
 static void add_workloads(struct row *r, const struct dcgm_facts *f)
 {
     uint32_t gi = r->slice ? r->slice->gi : NOT_AN_INSTANCE;
@@ -132,7 +143,7 @@ static void add_workloads(struct row *r, const struct dcgm_facts *f)
         if (h->kind == HOLDER_JOB)
             metrics_label_u64(&own, "hpc_job", h->job_id);
         if (h->kind == HOLDER_LEASE && f->holder)
-            add_lease_labels(&own, f->holder(f->holder_arg, h));
+            add_lease_workloads(r, f->holder(f->holder_arg, h));
         add_workload(r, &own);
     }
     for (size_t i = 0; i < r->card->card.process_count; i++) {

@@ -54,6 +54,7 @@ struct metrics_holder {
     const char *account;        /* NULL: none */
     const char *user;           /* NULL: as the holder has it */
     const char *pod;            /* "NAMESPACE/POD/CONTAINER" of Kubernetes; NULL: it is none */
+    const json_t *containers;   /* a list of such names, with time-slicing; may be NULL */
     const char *slurm_job;      /* its ID; NULL: it is none */
     int64_t idle_since_boot_us; /* it has done nothing since; 0: not so, or nobody can say */
 };

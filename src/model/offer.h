@@ -9,15 +9,17 @@
 #include "model/lease.h"
 
 #define OFFER_PARTS_MAX 1024u
-#define OFFER_SHARES "::" /* after the UUID of a card */
+#define OFFER_CONTAINERS_MAX 1024u /* of one lease */
+#define OFFER_SHARES "::"          /* after the UUID of a card */
 #define OFFER_MAX_US (10 * CLOCK_MINUTE)
 
 struct offer {
     char kind[LEASE_KIND_SIZE]; /* whose list it is: "kubernetes" */
-    char **parts;      /* UUIDs of cards and slices; NULL-terminated. GPU-…:: too, where a
+    char **parts;       /* UUIDs of cards and slices; NULL-terminated. GPU-…:: too, where a
                                    card is offered in shares */
-    int64_t for_us;    /* unless it is told again */
-    char warning[512]; /* why removing a part is unsafe at present; "": it is safe. Not stored */
+    int64_t for_us;     /* unless it is told again */
+    char warning[512];  /* why removing a part is unsafe at present; "": it is safe. Not stored */
+    json_t *containers; /* of shared leases: {holder ID: ["NAMESPACE/POD/CONTAINER"]}. Not stored */
 };
 
 #define OFFER_INIT                                                                                 \

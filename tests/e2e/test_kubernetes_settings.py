@@ -7,6 +7,7 @@ import pytest
 import harness
 from harness import until
 from test_kubernetes import CARD, LARGE, PLUGIN, SMALL, Plugin, divvy, kubelet, probe, stand_in  # noqa: F401
+from test_metrics import scrape
 from test_recut import LAYOUTS, NODES, destroy_large, node, pytestmark, wait_for_slice  # noqa: F401
 
 SHARE = "divvy/gpu-6gb"
@@ -104,6 +105,22 @@ def test_replicas_of_a_slice_keep_it_until_the_last_pod_ends(box, divvy, kubelet
     until(lambda: leased(divvy) == sorted(small), "the lease ends")
     assert destroy_large(divvy).wait(harness.PATIENCE) == 0
     until(lambda: kubelet.counts(LARGE) == (0, 0) and node.offers(LARGE) == 0, "all replicas are withdrawn")
+
+
+def test_metrics_name_the_pods_of_a_time_sliced_device(box, divvy, kubelet, start):
+    def pods(family):
+        return [(row["namespace"], row.get("pod")) for row, _ in scrape(divvy, "/metrics?dcgm=1")[family] if row.get("namespace")]
+
+    start(time_slicing(box, {LARGE: 4}))
+    until(lambda: kubelet.counts(LARGE) == (4, 4), "replicas")
+    run_pod(kubelet, "web/b", LARGE, 2)
+    run_pod(kubelet, "ml/a", LARGE)
+    until(lambda: pods("DCGM_FI_DEV_FB_USED") == [("ml", "a"), ("web", "b")], "one row for each pod")
+    assert pods("divvy_holder_info") == [("ml,web", "a,b")]
+    kubelet.delete("web/b")
+    until(lambda: pods("DCGM_FI_DEV_FB_USED") == [("ml", "a")], "the row ends with its pod")
+    for invalid in ([], {"x": "a"}, {"x": [1]}, {"x": ["a"] * 1025}):
+        assert divvy.ask("POST", "/v1/offers", {"kind": "kubernetes", "parts": [], "containers": invalid})[0] == 400
 
 
 def test_time_slicing_options_spare_a_device_in_exclusive_use(box, divvy, kubelet, start):

@@ -14,6 +14,7 @@
 #include "daemon/cards/cards.h"
 #include "daemon/changes/changes.h"
 #include "daemon/leases/leases.h"
+#include "daemon/offers/offers.h"
 #include "metrics/dcgm.h"
 #include "daemon/strangers/strangers.h"
 #include "metrics/divvy.h"
@@ -127,6 +128,7 @@ static struct metrics_holder holder(void *arg, const struct holder *h)
             return (struct metrics_holder){
                 .account = lease->account,
                 .pod = text_same(lease->kind, "kubernetes") ? lease->name : NULL,
+                .containers = offers_containers(d, lease),
                 .slurm_job = text_same(lease->kind, "slurm") ? lease->ref : NULL,
             };
     return (struct metrics_holder){ .account = NULL };

@@ -100,6 +100,12 @@ const char *offers_shares_by(const struct daemon *d, const char *uuid)
     return offers_by(d, shares);
 }
 
+const json_t *offers_containers(const struct daemon *d, const struct lease *lease)
+{
+    const struct listed *x = find(d, lease->kind);
+    return x ? json_object_get(x->offer.containers, lease->ref) : NULL;
+}
+
 json_t *offers_warnings_json(const struct daemon *d)
 {
     json_t *all = json_object();
@@ -187,6 +193,8 @@ static int change(struct daemon *d, const struct api_caller *who, struct offer *
                        "parts");
     if (old && same_parts(&old->offer, take)) {
         memcpy(old->offer.warning, take->warning, sizeof take->warning);
+        json_decref(old->offer.containers);
+        old->offer.containers = take_ptr(take->containers);
         old->until_boot_us = clock_now().boot_us + take->for_us;
         return 0;
     }

@@ -30,6 +30,8 @@ void offers_done(struct daemon *d);
 const char *offers_by(const struct daemon *d, const char *uuid);
 /* The same for shares of a card. */
 const char *offers_shares_by(const struct daemon *d, const char *uuid);
+/* The names of the containers that share a lease. Borrowed; NULL: none were reported. */
+const json_t *offers_containers(const struct daemon *d, const struct lease *lease);
 /* The warnings of the current offers by kind: {"kubernetes": "..."}. New reference. */
 json_t *offers_warnings_json(const struct daemon *d);
 
