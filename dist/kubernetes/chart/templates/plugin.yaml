@@ -1,4 +1,8 @@
 {{- $kubelet := clean .Values.kubeletRoot -}}
+{{- $existing := .Values.plugin.existingConfig -}}
+{{- if and $existing.name .Values.plugin.config -}}
+{{- fail "set either plugin.config or plugin.existingConfig, not both" -}}
+{{- end -}}
 apiVersion: apps/v1
 kind: DaemonSet
 metadata:
@@ -25,7 +29,7 @@ spec:
         command: [divvy-device-plugin{{ if ne $kubelet "/var/lib/kubelet" }}, --kubelet={{ $kubelet }}{{ end }}]
         env:
         {{- include "divvy.env" .Values.plugin.env | nindent 8 }}
-        {{- if .Values.plugin.config }}
+        {{- if or .Values.plugin.config $existing.name }}
         - {name: CONFIG_FILE, value: /etc/divvy/plugin/config.yaml}
         {{- end }}
         {{- if .Values.plugin.layouts }}
@@ -58,4 +62,8 @@ spec:
       - name: layouts
         configMap: {name: divvy-layouts, optional: true}
       - name: config
+        {{- if $existing.name }}
+        configMap: {name: {{ quote $existing.name }}, items: [{key: {{ quote $existing.key }}, path: config.yaml}]}
+        {{- else }}
         configMap: {name: divvy-plugin-config, optional: true}
+        {{- end }}
