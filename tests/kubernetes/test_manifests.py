@@ -56,6 +56,8 @@ def test_chart_options(tmp_path):
     assert text.count("'system:serviceaccount:kube-system:divvy-'") == text.count("--kubelet=/data/kubelet]") == 2
     monitor = with_helm("helm", "template", chart, "--set", "metrics.serviceMonitor.enabled=true,metrics.serviceMonitor.endpoint.interval=1m")
     assert "kind: ServiceMonitor" in monitor.stdout and "\n    interval: 1m" in monitor.stdout
+    text = with_helm("helm", "template", chart, "--set", "metrics.dcgmCounters=x").stdout
+    assert '\n    dcgm_counters: /etc/divvy/counters.csv\n  counters.csv: "x"' in text and "subPath: counters.csv" in text
     existing = "helm", "template", chart, "--set", "plugin.existingConfig.name=theirs,plugin.existingConfig.key=any"
     text = with_helm(*existing).stdout
     assert "name: CONFIG_FILE" in text and '{name: "theirs", items: [{key: "any", path: config.yaml}]}' in text

@@ -44,6 +44,7 @@ metrics:
   enabled: true
   address: "" # default: all addresses of the pod
   port: 9838
+  dcgmCounters: "" # the text of a counters file of dcgm-exporter; needs divvyd.enabled
   # A Secret with web.yml and its certificates, mounted at /etc/divvy/web: divvy-exporter(8).
   # Without it the metrics are plain HTTP with no password.
   webConfigSecret: ""

@@ -13,7 +13,7 @@ spec:
   template:
     metadata:
       labels: {app: divvyd}
-      annotations: {checksum/config: {{ sha256sum .Values.divvyd.config | quote }}}
+      annotations: {checksum/config: {{ print .Values.divvyd.config .Values.metrics.dcgmCounters | sha256sum | quote }}}
     spec:
       automountServiceAccountToken: false
       {{- include "divvy.pod" . | nindent 6 }}
@@ -44,6 +44,9 @@ spec:
         volumeMounts:
         - {name: host, mountPath: /host, mountPropagation: HostToContainer}
         - {name: settings, mountPath: /etc/divvy/divvy.yaml, subPath: divvy.yaml}
+        {{- if .Values.metrics.dcgmCounters }}
+        - {name: settings, mountPath: /etc/divvy/counters.csv, subPath: counters.csv}
+        {{- end }}
         - {name: state, mountPath: /var/lib/divvy}
         - {name: divvy, mountPath: /run/divvy}
         - {name: cdi, mountPath: /run/cdi}

@@ -8,4 +8,8 @@ metadata:
 data:
   divvy.yaml: |
     {{- trim .Values.divvyd.config | nindent 4 }}
+  {{- with .Values.metrics.dcgmCounters }}
+    dcgm_counters: /etc/divvy/counters.csv
+  counters.csv: {{ toJson . }}
+  {{- end }}
 {{- end }}
