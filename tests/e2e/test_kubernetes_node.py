@@ -44,3 +44,16 @@ def test_labels_are_removed_only_when_the_node_is_taken_back(plugin, node, value
     node.api.put(NODES, "n1", labels=dict(before))
     assert plugin.stop() == 0
     assert labels() == (before if kept else {DEPLOY: value})
+
+
+@pytest.mark.parametrize("ended", ["ml/a", "ml/b"])
+def test_a_layout_withdraws_the_idle_one_of_two_equal_slices(box, divvy, kubelet, plugin, ended):
+    for pod in ("ml/a", "ml/b"):
+        kubelet.admit(pod, "nvidia.com/mig-1g.10gb")
+        kubelet.start(pod)
+    kubelet.delete(ended)
+    until(lambda: len(divvy.json("lease")["leases"]) == 1, "one slice is idle")
+    (box.folder / "layout.yaml").write_text("cards: [{card: gpu0, mode: slices, slices: {1g.10gb: 1, 2g.20gb: 1}}]\n")
+    divvy.run("layout", "apply", "--wait", "--yes", box.folder / "layout.yaml")
+    (_, held), = kubelet.pods.values()
+    assert [one["uuid"] for one in divvy.json("gpus")["cards"][0]["slices"] if one["profile"] == "1g.10gb"] == held

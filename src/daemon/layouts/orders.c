@@ -438,7 +438,7 @@ void orders_cut_over(struct daemon *d, const struct cut *over, size_t aside)
     }
 }
 
-/* What would have to go if nobody were there takes nobody new. */
+/* Marks the slices that the plan removes; if busy ones prevent a plan, those of an idle GPU. */
 static void mark_waiting(struct daemon *d, struct inventory_card *c, const struct layout_wish *w)
 {
     struct inventory_card empty = *c;
@@ -450,7 +450,12 @@ static void mark_waiting(struct daemon *d, struct inventory_card *c, const struc
     empty.slices = free_slices;
     empty.holder.kind = HOLDER_NOBODY;
     empty.share_count = 0;
-    layout_plan(&empty, w, &ch);
+    layout_plan(c, w, &ch);
+    if (ch.verdict != LAYOUT_TO_DO) {
+        layout_change_done(&ch);
+        ch = (struct layout_change)LAYOUT_CHANGE_INIT;
+        layout_plan(&empty, w, &ch);
+    }
     if (ch.verdict != LAYOUT_TO_DO)
         return;
     c->no_cuts = true;
