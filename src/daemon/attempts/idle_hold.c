@@ -230,7 +230,7 @@ static void warn(struct job *j, int64_t now_us)
     if (only_warns(j) && j->daemon->config.idle.then != IDLE_WARN)
         log_line(LOG_WARN,
                  "job %" PRIu64 " will not be stopped: its slice reports no activity. To stop such "
-                                "jobs by CPU use, add 'cpu: %d' to 'idle' in divvy.yaml",
+                 "jobs by CPU use, add 'cpu: %d' to 'idle' in divvy.yaml",
                  j->id, DEFAULT_CPU_PERCENT);
     api_job_changed(j->daemon->api, j->id);
 }
