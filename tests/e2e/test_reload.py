@@ -113,3 +113,22 @@ def test_only_operators_may_reload(server):
     server.configure(BASE + "default_time: 2h\n")
     assert "only operators" in server.run("reload", user=65534, check=False).stderr
     assert default_hours(server) == 1
+
+
+@pytest.mark.smoke
+def test_a_reload_during_an_event_hook_leaks_no_event_loop(box, machine):
+    hook = box.folder / "hook"
+    hook.write_text('#!/bin/sh\ntouch "$0.ran"\nwhile [ -e "$0" ]; do sleep 0.1; done\n')
+    hook.chmod(0o755)
+    box.divvy.configure(f"event_hook: {hook}\n")
+    divvy = box.divvy.start()
+
+    def loops():
+        return harness.run("ls", "-l", f"/proc/{divvy.daemon.pid}/fd", check=False).stdout.count("eventpoll")
+
+    before = loops()
+    divvy.submit("--", "true")
+    harness.until((box.folder / "hook.ran").exists, "the hook runs")
+    divvy.configure("mode_hold: 1s\n")
+    divvy.run("reload")
+    assert loops() == before > 0

@@ -112,12 +112,8 @@ static int on_ended(sd_event_source *s, int fd, uint32_t revents, void *user)
 {
     struct notify *n = user;
     (void)revents; /* a process that ended */
-    /*
-     * In this order: a child between its fork and its exec has the descriptor
-     * too, and would keep it in the loop's epoll beyond our own close.
-     */
+    (void)fd;      /* the source closes it, after removing it from the loop */
     sd_event_source_disable_unref(s);
-    (void)close(fd);
     n->running--;
     return 0; /* the turn that follows runs the next one */
 }
@@ -140,6 +136,10 @@ static int start(struct notify *n, char **env, struct err *e)
             (void)close(fd);
         return 0; /* it ended already: nothing to wait for */
     }
+    /* The loop owns both, so that a reload frees them even while the hook runs. */
+    (void)sd_event_source_set_io_fd_own(source, true);
+    (void)sd_event_source_set_floating(source, true);
+    sd_event_source_unref(source);
     n->running++;
     return 0;
 }
