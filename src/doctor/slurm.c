@@ -5,6 +5,8 @@
 
 static bool add_file(const char *name, void *arg)
 {
+    if (strv_count(*(char ***)arg) == SLURM_DEVICES_MAX)
+        return true;
     strv_add(arg, name);
     return false;
 }

@@ -131,8 +131,7 @@ static void slices_are_not_detected(const struct look *l)
 static bool count_name(const char *name, void *arg)
 {
     (void)name;
-    ++*(uint64_t *)arg;
-    return false;
+    return ++*(uint64_t *)arg > SLURM_DEVICES_MAX;
 }
 
 uint64_t slurm_line_devices(const struct slurm_line *line)

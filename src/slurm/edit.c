@@ -71,17 +71,25 @@ void slurm_add_setting(struct text *t, const char *key, const char *value)
 
 /* ---- host lists ---- */
 
-static bool collect(const char *name, void *list)
+/* A list for strv_free that grows in linear time, unlike one built with strv_add. */
+struct name_list {
+    char **names;
+    size_t count, alloc;
+};
+
+static bool collect(const char *name, void *arg)
 {
-    strv_add(list, name);
+    struct name_list *l = arg;
+    ARRAY_ROOM(l->names, l->alloc, l->count + 2);
+    l->names[l->count++] = text_dup(name);
     return false;
 }
 
 char **slurm_expand(const char *names)
 {
-    char **list = NULL;
-    (void)slurm_each_name(names, collect, &list); /* visits all */
-    return list;
+    struct name_list l = { .names = NULL };
+    (void)slurm_each_name(names, collect, &l); /* visits all */
+    return l.names;
 }
 
 /* The length without the trailing number. */
@@ -142,14 +150,15 @@ char *slurm_compress(char *const *names)
 
 char *slurm_select(const char *values, const char *nodes, const char *chosen, bool inside)
 {
-    char **all = slurm_expand(values), **names = slurm_expand(nodes), **kept = NULL;
+    char **all = slurm_expand(values), **names = slurm_expand(nodes);
+    struct name_list kept = { .names = NULL };
     bool parallel = strv_count(all) >= strv_count(names); /* else all nodes share the value */
     for (size_t i = 0; parallel && all && names && names[i]; i++)
         if (slurm_names_have(chosen, names[i]) == inside)
-            strv_add(&kept, all[i]);
-    char *selected = parallel ? slurm_compress(kept) : text_dup(values);
+            (void)collect(all[i], &kept); /* never stops */
+    char *selected = parallel ? slurm_compress(kept.names) : text_dup(values);
     strv_free(all);
     strv_free(names);
-    strv_free(kept);
+    strv_free(kept.names);
     return selected;
 }

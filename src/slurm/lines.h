@@ -63,6 +63,7 @@ bool slurm_list_has(const char *list, const char *word);
  * returned. At most SLURM_NAMES_MAX names; what no bracket closes is taken as it stands.
  */
 #define SLURM_NAMES_MAX 65536u
+#define SLURM_DEVICES_MAX 1024u /* files of a GRES that slurmd accepts (MAX_GRES_BITMAP) */
 bool slurm_each_name(const char *list, bool (*each)(const char *name, void *arg), void *arg);
 
 /* Is that host one of them? */
