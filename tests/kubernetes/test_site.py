@@ -133,6 +133,7 @@ def test_the_check_leads_from_the_plugin_to_dra(site):
     site.active.clear()
     site.follow("device-plugin=divvy-dra")
     wait_for(site, "divvyd", "divvy-dra-driver", "divvy-exporter")
+    site.follow("divvy lease end")
     site.follow("--device-classes")
     site.cluster.wait(lambda: all(site.cluster.offers(name) == 0 for name in (GPU, SMALL, MEDIUM)), "the old resources are 0")
     site.create("by-dra", GPU)

@@ -103,6 +103,12 @@ static void next(struct sweep *s)
         AUTO(lease) struct lease l = { .id = 0 };
         if (lease_from_json(json_array_get(list, s->at++), &l, NULL) < 0)
             continue;
+        if (text_same(l.kind, "kubernetes") &&
+            (text_starts(l.ref, "GPU-") || text_starts(l.ref, "MIG-")))
+            log_line(LOG_WARN,
+                     "the device plugin left a lease for %s; when that pod is gone, run: divvy "
+                     "lease end %" PRIu64,
+                     l.name, l.id);
         claim_name_done(&s->claim);
         if (!claim_of_lease(&l, &s->claim))
             continue;
