@@ -366,15 +366,17 @@ def test_killed_anywhere_it_never_runs_twice(attempt, cgroup):
     print(f"seed {seed}")
     chance = random.Random(seed)
     ends = set()
-    for _ in range(40):
-        attempt.write("sh", "-c", f"echo ran >> {attempt.work}/ran", cgroup=cgroup).start()
+    for number in range(40):
+        # One file per round: a process in the middle of execve has no environment, so clear() can miss it.
+        ran = f"ran-{number}"
+        attempt.write("sh", "-c", f"echo ran >> {attempt.work}/{ran}", cgroup=cgroup).start()
         time.sleep(chance.uniform(0, 0.03))
         attempt.process.kill()
         attempt.process.wait()
         attempt.process.stdout.close()
         until(lambda: not lock_is_held(attempt.dir / "spec.json"), "a child just forked lets go, too")
         if not attempt.read("started"):
-            assert attempt.output("ran") == "" and attempt.read("exit") is None
+            assert attempt.output(ran) == "" and attempt.read("exit") is None
             ends.add("new")
             end = attempt.start().finish()
             assert end["kind"] == "exited", end
@@ -384,10 +386,9 @@ def test_killed_anywhere_it_never_runs_twice(attempt, cgroup):
             clear(attempt)
         else:
             ends.add("ended")
-        assert attempt.output("ran").count("ran") <= 1
+        assert attempt.output(ran).count("ran") <= 1
         if attempt.read("exit"):
-            assert attempt.output("ran") == "ran\n", attempt.read("exit")
-        (attempt.work / "ran").unlink(missing_ok=True)
+            assert attempt.output(ran) == "ran\n", attempt.read("exit")
         shutil.rmtree(attempt.dir)
     print(f"killed while it was {', '.join(sorted(ends))}")
 
