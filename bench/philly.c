@@ -224,7 +224,7 @@ static double mean_wait_s(const struct trace *t, const struct replay_result *res
     return n ? sum / (double)n : 0;
 }
 
-/* Where backfill differs from skipping: docs/queueing.md. */
+/* Where backfill differs from skipping: docs/admin/scheduling.md. */
 static void who_waits(const struct trace *t, const char *name, const struct replay_policy *policy)
 {
     struct bulk bulk = { .cards = CARDS, .free = CARDS };

@@ -7,7 +7,7 @@ info:
 
         curl --unix-socket /run/divvy/divvyd.sock http://divvy/v1/jobs
 
-    Programs and plugins can use libdivvy, a small C library: docs/api.md.
+    Programs and plugins can use libdivvy, a small C library: docs/reference/api.md.
 
     Who calls is told by the kernel (SO_PEERCRED and SO_PEERGROUPS of the connection), never by
     the message. Users act on their own jobs; operators (root, divvyd's own user, and members of
@@ -37,7 +37,7 @@ paths:
   /metrics:
     get:
       operationId: getMetrics
-      summary: What Prometheus is told (docs/metrics.md)
+      summary: What Prometheus is told (docs/admin/monitoring.md)
       parameters:
         - name: dcgm
           in: query

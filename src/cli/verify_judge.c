@@ -9,12 +9,12 @@
 /* ---- words ---- */
 
 static const struct verify_words words[VERIFY_PROMISES] = {
-    [VERIFY_SEES] = { "sees", "sees this GPU and no other", "docs/using.md" },
-    [VERIFY_MEMORY] = { "memory", "gets all of its memory", "docs/using.md" },
-    [VERIFY_NO_MORE] = { "no-more", "gets no more than that", "docs/using.md" },
-    [VERIFY_NEIGHBOUR] = { "neighbour", "cannot open other GPUs", "docs/security.md" },
-    [VERIFY_WAITS] = { "waits", "makes the next job wait", "docs/using.md" },
-    [VERIFY_BACK] = { "back", "leaves it free for others", "docs/security.md" },
+    [VERIFY_SEES] = { "sees", "sees this GPU and no other", "docs/user/jobs.md" },
+    [VERIFY_MEMORY] = { "memory", "gets all of its memory", "docs/user/jobs.md" },
+    [VERIFY_NO_MORE] = { "no-more", "gets no more than that", "docs/user/jobs.md" },
+    [VERIFY_NEIGHBOUR] = { "neighbour", "cannot open other GPUs", "docs/admin/security.md" },
+    [VERIFY_WAITS] = { "waits", "makes the next job wait", "docs/user/jobs.md" },
+    [VERIFY_BACK] = { "back", "leaves it free for others", "docs/admin/security.md" },
 };
 
 const struct verify_words *verify_words(enum verify_promise p)

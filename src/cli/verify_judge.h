@@ -31,7 +31,7 @@ enum verify_promise {
 struct verify_words {
     const char *id;      /* "sees", in JSON and the manual */
     const char *promise; /* "gets all of its memory", as said of a job with a GPU */
-    const char *page;    /* where it is written: "docs/using.md" */
+    const char *page;    /* where it is written: "docs/user/jobs.md" */
 };
 const struct verify_words *verify_words(enum verify_promise p);
 

@@ -14,7 +14,7 @@
  * without both its capability nodes; what cannot be described whole is left
  * out. Numbers of nodes are written down, so that nothing depends on the /dev
  * of whoever reads it. A specification gives no right: it names nodes, and who
- * may open them is decided elsewhere (docs/containers.md).
+ * may open them is decided elsewhere (docs/user/containers.md).
  *
  *     AUTO(cdi_facts) struct cdi_facts f = CDI_FACTS_INIT;
  *     cdi_facts_read("/", inv.driver_version, &f, e);

@@ -19,7 +19,7 @@
  * the end; the attach socket and inotify are only hints. Starting a supervisor
  * is idempotent: the second one finds the lock taken, or `started`, and ends.
  * Readers ignore fields that they do not know and read every `v` since 1; the
- * format stands in docs/jobdir.md.
+ * format stands in docs/dev/jobdir.md.
  *
  *     jobdir_create(jobs, &spec, e);         // then start the supervisor
  *     jobdir_open(jobs, 41, 1, &dir, e);

@@ -14,7 +14,7 @@ import pytest
 import harness
 
 PAGES = sorted(str(page.relative_to(harness.SOURCE))
-               for page in (harness.SOURCE / "README.md", *(harness.SOURCE / "docs").glob("*.md")))
+               for page in (harness.SOURCE / "README.md", *(harness.SOURCE / "docs").rglob("*.md")))
 TRAIN = """#!/usr/bin/python3
 import sys, time
 print("training", *sys.argv[1:], flush=True)

@@ -73,7 +73,7 @@ def site(box):
 
 
 def follow_guide(node, heading):
-    section = (harness.SOURCE / "docs/slurm.md").read_text().split(f"## {heading}\n")[1].split("\n## ")[0]
+    section = (harness.SOURCE / "docs/admin/slurm.md").read_text().split(f"## {heading}\n")[1].split("\n## ")[0]
     commands = "".join(re.findall(r"```\n(.*?)```", section, re.S))
     return node.run("bash", "-ec", f"HOME={node.dir} PATH={node.dir}:$PATH\n{commands}", timeout=120).stdout
 
