@@ -3,6 +3,7 @@
 #include <errno.h>
 #include <string.h>
 
+#include "base/strv.h"
 #include "model/array.h"
 
 /* The daemon fills in the account; everything else is checked as if it had. */

@@ -1,4 +1,4 @@
-base_sources = ['clock.c', 'disk.c', 'err.c', 'fds.c', 'file.c', 'log.c', 'map.c', 'pile.c', 'run.c', 'secure.c', 'text.c',
+base_sources = ['clock.c', 'disk.c', 'err.c', 'fds.c', 'file.c', 'log.c', 'map.c', 'pile.c', 'run.c', 'secure.c', 'strv.c', 'text.c',
   'typed.c', 'word.c']
 if get_option('killpoints')
   base_sources += 'killpoint.c'

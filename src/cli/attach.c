@@ -6,6 +6,7 @@
 
 #include "base/file.h"
 #include "base/places.h"
+#include "base/strv.h"
 #include "cli/ids.h"
 #include "client/attach.h"
 #include "model/request.h"

@@ -5,6 +5,7 @@
 #include <inttypes.h>
 #include <string.h>
 
+#include "base/strv.h"
 #include "base/typed.h"
 #include "cli/batch_notes.h"
 #include "config/script.h"

@@ -8,6 +8,7 @@
 #include <strings.h>
 #include <unistd.h>
 
+#include "base/strv.h"
 #include "cli/spec.h"
 #include "cli/table.h"
 #include "cli/verb.h"

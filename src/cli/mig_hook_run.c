@@ -2,6 +2,7 @@
 #include <string.h>
 
 #include "base/run.h"
+#include "base/strv.h"
 #include "cli/mig_parted.h"
 
 #define SAID_BYTES 4096 /* of what it says, for the message when it fails */

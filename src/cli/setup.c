@@ -11,6 +11,7 @@
 #include "base/cleanup.h"
 #include "base/file.h"
 #include "base/places.h"
+#include "base/strv.h"
 #include "cli/reload.h"
 
 #define OPERATORS "divvy"

@@ -9,6 +9,7 @@
 #include "base/cleanup.h"
 #include "base/file.h"
 #include "base/places.h"
+#include "base/strv.h"
 #include "config/divvyd.h"
 
 #define UNTOUCHED_BYTES_MAX (256 * 1024) /* what setup writes, with many groups */

@@ -8,6 +8,7 @@
 
 #include "base/file.h"
 #include "base/run.h"
+#include "base/strv.h"
 #include "cli/cards.h"
 #include "cli/slurm.h"
 #include "slurm/read.h"

@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "base/cleanup.h"
+#include "base/strv.h"
 #include "base/typed.h"
 #include "cli/job_name.h"
 #include "cli/mail.h"

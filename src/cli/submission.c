@@ -9,6 +9,7 @@
 #include <unistd.h>
 
 #include "base/file.h"
+#include "base/strv.h"
 #include "base/typed.h"
 #include "cli/gpu_launcher.h"
 #include "cli/job_words.h"

@@ -7,6 +7,7 @@
 #include <sys/socket.h>
 
 #include "base/cleanup.h"
+#include "base/strv.h"
 #include "client/attach.h"
 #include "client/packet.h"
 

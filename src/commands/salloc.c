@@ -2,6 +2,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/strv.h"
 #include "cli/sbatch.h"
 #include "cli/verb.h"
 #include "commands/command.h"

@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/strv.h"
 #include "base/text.h"
 #include "config/divvyd.h"
 #include "config/nearest.h"

@@ -13,6 +13,7 @@
 #include "base/killpoint.h"
 #include "base/log.h"
 #include "base/places.h"
+#include "base/strv.h"
 #include "config/board.h"
 #include "daemon/answers/answers.h"
 #include "daemon/answers/archive.h"

@@ -5,6 +5,7 @@
 #include <string.h>
 #include <sys/wait.h>
 
+#include "base/strv.h"
 #include "doctor/gather.h"
 #include "driver/child.h"
 #include "model/job.h"

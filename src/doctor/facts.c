@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/strv.h"
 #include "model/job.h"
 
 const char *const facts_tools[] = { "nvidia-smi",     "nvidia-modprobe", "nvidia-ctk", "docker",

@@ -6,6 +6,7 @@
 
 #include "base/cleanup.h"
 #include "base/file.h"
+#include "base/strv.h"
 #include "doctor/gather.h"
 #include "driver/openers.h"
 

@@ -7,6 +7,7 @@
 
 #include "base/cleanup.h"
 #include "base/file.h"
+#include "base/strv.h"
 #include "doctor/gather.h"
 #include "doctor/slurm.h"
 #include "model/fields.h"

@@ -1,5 +1,6 @@
 #include "doctor/slurm.h"
 
+#include "base/strv.h"
 #include "model/job.h"
 #include "slurm/rules.h"
 

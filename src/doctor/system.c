@@ -11,6 +11,7 @@
 
 #include "base/cleanup.h"
 #include "base/file.h"
+#include "base/strv.h"
 #include "doctor/gather.h"
 #include "grant/grant.h"
 #include "model/fields.h"

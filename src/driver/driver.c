@@ -4,6 +4,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "base/strv.h"
 #include "base/text.h"
 #include "driver/state.h"
 

@@ -2,6 +2,7 @@
 #include <string.h>
 
 #include "base/run.h"
+#include "base/strv.h"
 #include "base/text.h"
 #include "driver/state.h"
 

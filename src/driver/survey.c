@@ -8,6 +8,7 @@
 #include <sys/wait.h>
 
 #include "base/run.h"
+#include "base/strv.h"
 #include "driver/record.h"
 #include "driver/state.h"
 #include "model/fields.h"

@@ -25,6 +25,7 @@
 #include <sys/types.h>
 
 #include "base/err.h"
+#include "base/strv.h"
 #include "base/text.h"
 #include "model/card.h"
 #include "model/job.h"

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "base/cleanup.h"
+#include "base/strv.h"
 
 static void add_variable(char ***env, const char *name, const struct text *value)
 {

@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/strv.h"
 #include "model/job_json.h"
 
 #define PATH_BYTES 4096

@@ -13,6 +13,7 @@
 #include "base/cleanup.h"
 #include "base/file.h"
 #include "base/run.h"
+#include "base/strv.h"
 #include "model/fields.h"
 #include "model/job.h"
 

@@ -247,10 +247,4 @@ char *job_output_path(const char *output, uint64_t id, uint32_t task);
 /* True when each task has a file of its own (%t is in it). */
 bool job_output_by_task(const char *output);
 
-/* NULL-terminated vectors of owned strings. */
-void strv_free(char **v);
-size_t strv_count(char *const *v);
-char **strv_copy(char *const *v);
-void strv_add(char ***v, const char *s); /* appends a copy; *v may be NULL */
-
 #endif

@@ -3,6 +3,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/strv.h"
+
 void offer_done(struct offer *o)
 {
     strv_free(o->parts);

@@ -5,6 +5,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/strv.h"
+
 void qos_init(struct qos *q, const char *name)
 {
     *q = (struct qos){ .name = text_dup(name),

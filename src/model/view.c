@@ -7,6 +7,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/strv.h"
 #include "base/word.h"
 #include "model/address.h"
 #include "model/array.h"

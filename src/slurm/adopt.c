@@ -6,6 +6,7 @@
 #include <strings.h>
 
 #include "base/cleanup.h"
+#include "base/strv.h"
 #include "slurm/rules.h"
 
 void slurm_adoption_done(struct slurm_adoption *a)

@@ -4,6 +4,7 @@
 #include <strings.h>
 
 #include "base/cleanup.h"
+#include "base/strv.h"
 #include "slurm/adopt.h"
 #include "slurm/rules.h"
 

@@ -6,6 +6,7 @@
 #include <strings.h>
 
 #include "base/cleanup.h"
+#include "base/strv.h"
 #include "slurm/rules.h"
 
 void slurm_site_done(struct slurm_site *s)

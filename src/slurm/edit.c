@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "base/cleanup.h"
+#include "base/strv.h"
 #include "model/job.h"
 
 void slurm_edits_done(struct slurm_edits *edits)

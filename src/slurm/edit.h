@@ -10,6 +10,7 @@
 #ifndef DIVVY_SLURM_EDIT_H
 #define DIVVY_SLURM_EDIT_H
 
+#include "base/strv.h"
 #include "slurm/lines.h"
 
 struct slurm_edit {

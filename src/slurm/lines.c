@@ -7,6 +7,7 @@
 #include <strings.h>
 
 #include "base/cleanup.h"
+#include "base/strv.h"
 #include "model/job.h"
 
 void slurm_lines_done(struct slurm_lines *l)

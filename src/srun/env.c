@@ -6,6 +6,7 @@
 #include <strings.h>
 
 #include "base/cleanup.h"
+#include "base/strv.h"
 #include "base/text.h"
 #include "model/job.h"
 

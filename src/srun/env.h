@@ -11,6 +11,8 @@
 
 #include <stdint.h>
 
+#include "base/strv.h"
+
 /* All borrowed. */
 struct srun_process {
     uint32_t number, count;

@@ -20,6 +20,7 @@
 #include "base/file.h"
 #include "base/places.h"
 #include "base/signals.h"
+#include "base/strv.h"
 #include "client/step.h"
 #include "srun/cards.h"
 #include "srun/env.h"

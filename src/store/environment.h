@@ -5,6 +5,7 @@
 #ifndef DIVVY_STORE_ENVIRONMENT_H
 #define DIVVY_STORE_ENVIRONMENT_H
 
+#include "base/strv.h"
 #include "store/store.h"
 
 /* The row of that content, made where there is none. `env` is NULL-terminated. */

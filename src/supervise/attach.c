@@ -13,6 +13,7 @@
 
 #include "base/cleanup.h"
 #include "base/file.h"
+#include "base/strv.h"
 #include "model/job_json.h"
 
 #define RELAY_BYTES 8192

@@ -9,6 +9,7 @@
 #include "base/clock.h"
 #include "base/log.h"
 #include "base/run.h"
+#include "base/strv.h"
 
 /* It loads the driver, which takes seconds where that sleeps; one that hangs is not waited for. */
 #define LIMIT_US (20 * CLOCK_SECOND)

@@ -11,6 +11,7 @@
 #include "base/cleanup.h"
 #include "base/file.h"
 #include "base/log.h"
+#include "base/strv.h"
 #include "supervise/docker.h"
 #include "supervise/payload.h"
 

@@ -24,6 +24,7 @@
 #ifndef DIVVY_SUPERVISE_CONTAINER_H
 #define DIVVY_SUPERVISE_CONTAINER_H
 
+#include "base/strv.h"
 #include "jobdir/jobdir.h"
 #include "supervise/tree.h"
 

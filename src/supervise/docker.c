@@ -12,6 +12,7 @@
 #include "base/cleanup.h"
 #include "base/log.h"
 #include "base/run.h"
+#include "base/strv.h"
 #include "model/fields.h"
 #include "supervise/container.h"
 

@@ -27,6 +27,7 @@
 #ifndef DIVVY_SUPERVISE_DOCKER_H
 #define DIVVY_SUPERVISE_DOCKER_H
 
+#include "base/strv.h"
 #include "base/text.h"
 #include "jobdir/jobdir.h"
 #include "cgroup/cgroup.h"

@@ -8,6 +8,7 @@
 #include "base/cleanup.h"
 #include "base/run.h"
 #include "base/secure.h"
+#include "base/strv.h"
 
 #define LOOK_MS 100 /* between two looks for a stop */
 #define SAID_BYTES 2048

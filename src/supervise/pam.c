@@ -13,6 +13,7 @@
 #include <unistd.h>
 
 #include "base/cleanup.h"
+#include "base/strv.h"
 #include "supervise/session.h"
 
 /* The last thing that a module said; people want to read it. */

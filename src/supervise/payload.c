@@ -15,6 +15,7 @@
 
 #include "base/cleanup.h"
 #include "base/file.h"
+#include "base/strv.h"
 #include "supervise/child.h"
 #include "supervise/container.h"
 #include "supervise/docker.h"

@@ -6,6 +6,7 @@
 #include <unistd.h>
 
 #include "base/cleanup.h"
+#include "base/strv.h"
 
 #define BLANK " \t"
 #define HEAD_MAX 255 /* of a first line, which is all that the kernel reads of it */

@@ -16,6 +16,7 @@
 #include "base/cleanup.h"
 #include "base/fds.h"
 #include "base/file.h"
+#include "base/strv.h"
 
 #define PROGRAM "divvy-session"
 #define WAIT_US (30 * CLOCK_SECOND)

@@ -7,6 +7,7 @@
 
 #include "base/cleanup.h"
 #include "base/log.h"
+#include "base/strv.h"
 #include "supervise/verdict.h"
 
 static struct visitor *free_place(struct visits *v)

@@ -9,6 +9,7 @@
 #include <string.h>
 
 #include "base/file.h"
+#include "base/strv.h"
 #include "base/text.h"
 #include "model/job.h"
 #include "store/jobs.h"

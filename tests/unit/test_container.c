@@ -10,6 +10,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "base/strv.h"
 #include "model/job_json.h"
 #include "supervise/container.h"
 

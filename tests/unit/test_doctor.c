@@ -6,6 +6,7 @@
 #include <cmocka.h>
 
 #include "boards.h"
+#include "base/strv.h"
 #include "doctor/doctor.h"
 #include "doctor/gather.h"
 #include "doctor/slurm.h"

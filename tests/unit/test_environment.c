@@ -6,6 +6,7 @@
 
 #include <cmocka.h>
 
+#include "base/strv.h"
 #include "store/environment.h"
 #include "store_folder.h"
 

@@ -8,6 +8,7 @@
 
 #include <errno.h>
 
+#include "base/strv.h"
 #include "base/text.h"
 #include "model/fields.h"
 #include "model/job.h"

@@ -13,6 +13,7 @@
 #include "base/cleanup.h"
 #include "base/file.h"
 #include "geometry.h"
+#include "base/strv.h"
 #include "grant/grant.h"
 
 #define ONE "MIG-11111111-0000-5000-8000-000000000003"

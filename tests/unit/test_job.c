@@ -13,6 +13,7 @@
 
 #include "base/cleanup.h"
 #include "base/file.h"
+#include "base/strv.h"
 #include "model/job.h"
 
 static const enum job_state ended[] = { JOB_COMPLETED, JOB_FAILED,    JOB_CANCELLED, JOB_TIMEOUT,

@@ -13,6 +13,7 @@
 
 #include "base/cleanup.h"
 #include "base/file.h"
+#include "base/strv.h"
 #include "base/text.h"
 #include "jobdir/jobdir.h"
 

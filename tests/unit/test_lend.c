@@ -3,6 +3,8 @@
 
 #include <string.h>
 
+#include "base/strv.h"
+
 enum { ALICE = 1001, BOB, CAROL };
 
 /* `part_ppm` of that many A100 for each user. */

@@ -5,6 +5,7 @@
 #include <cmocka.h>
 
 #include "boards.h"
+#include "base/strv.h"
 #include "doctor/lines.h"
 #include "doctor/paste.h"
 #include "model/job.h"

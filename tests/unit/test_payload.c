@@ -12,6 +12,7 @@
 #include <cmocka.h>
 
 #include "base/file.h"
+#include "base/strv.h"
 #include "supervise/payload.h"
 
 static size_t count_of(char *const *env, const char *entry)

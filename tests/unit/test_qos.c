@@ -10,6 +10,7 @@
 #include <stdlib.h>
 
 #include "base/cleanup.h"
+#include "base/strv.h"
 #include "model/qos.h"
 
 static void ways_out_are_read_and_written(void **state)

@@ -8,6 +8,7 @@
 
 #include "around_jobs.h"
 #include "boards.h"
+#include "base/strv.h"
 #include "daemon/attempts/attempts.h"
 #include "daemon/attempts/gpu_env.h"
 #include "daemon/attempts/units.h"

@@ -9,6 +9,7 @@
 
 #include "base/cleanup.h"
 #include "boards.h"
+#include "base/strv.h"
 #include "slurm/check.h"
 
 enum file { CONF, GRES, CGROUP, PLUGSTACK, FILES };

@@ -8,6 +8,7 @@
 #include <cmocka.h>
 
 #include "base/cleanup.h"
+#include "base/strv.h"
 #include "cli/spec.h"
 #include "option_line.h"
 

@@ -7,6 +7,7 @@
 #include <cmocka.h>
 
 #include "base/cleanup.h"
+#include "base/strv.h"
 #include "base/text.h"
 #include "model/job.h"
 #include "srun/env.h"

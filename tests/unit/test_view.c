@@ -7,6 +7,7 @@
 
 #include <cmocka.h>
 
+#include "base/strv.h"
 #include "base/text.h"
 #include "model/view.h"
 

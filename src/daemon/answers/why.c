@@ -1,4 +1,5 @@
 /* Why a job waits, told term by term. */
+#include "base/strv.h"
 #include "daemon/answers/state.h"
 #include "daemon/cards/cards.h"
 

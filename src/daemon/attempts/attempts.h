@@ -10,6 +10,7 @@
 #ifndef DIVVY_DAEMON_ATTEMPTS_ATTEMPTS_H
 #define DIVVY_DAEMON_ATTEMPTS_ATTEMPTS_H
 
+#include "base/strv.h"
 #include "jobdir/jobdir.h"
 #include "model/job.h"
 #include "store/jobs.h"

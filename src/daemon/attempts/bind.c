@@ -13,6 +13,7 @@
 
 #include "base/file.h"
 #include "base/log.h"
+#include "base/strv.h"
 #include "daemon/attempts/attempts.h"
 #include "daemon/attempts/gpu_env.h"
 #include "daemon/cards/cards.h"

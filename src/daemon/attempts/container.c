@@ -9,6 +9,7 @@
 
 #include "base/file.h"
 #include "base/log.h"
+#include "base/strv.h"
 #include "daemon/attempts/attempts.h"
 #include "daemon/cards/cards.h"
 #include "grant/cdi.h"

@@ -5,6 +5,7 @@
 #include <sys/stat.h>
 
 #include "base/file.h"
+#include "base/strv.h"
 #include "daemon/cards/cards.h"
 #include "daemon/daemon.h"
 #include "grant/grant.h"

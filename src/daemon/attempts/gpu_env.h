@@ -12,6 +12,7 @@
 #ifndef DIVVY_DAEMON_ATTEMPTS_GPU_ENV_H
 #define DIVVY_DAEMON_ATTEMPTS_GPU_ENV_H
 
+#include "base/strv.h"
 #include "jobdir/jobdir.h"
 
 struct daemon;

@@ -7,6 +7,7 @@
 #include <sys/wait.h>
 
 #include "base/log.h"
+#include "base/strv.h"
 
 #define TICK_US (200 * 1000)
 #define RESTART_US CLOCK_SECOND

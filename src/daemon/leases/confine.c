@@ -8,6 +8,7 @@
 
 #include "base/file.h"
 #include "base/log.h"
+#include "base/strv.h"
 #include "daemon/cards/cards.h"
 #include "daemon/leases/state.h"
 #include "grant/grant.h"

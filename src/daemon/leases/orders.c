@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/strv.h"
 #include "daemon/cards/cards.h"
 #include "daemon/jobs/jobs.h"
 #include "daemon/leases/state.h"

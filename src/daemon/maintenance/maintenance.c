@@ -11,6 +11,7 @@
 
 #include "base/file.h"
 #include "base/log.h"
+#include "base/strv.h"
 #include "daemon/cards/cards.h"
 #include "daemon/changes/changes.h"
 #include "daemon/changes/mode_services.h"

@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "base/log.h"
+#include "base/strv.h"
 #include "daemon/cards/cards.h"
 #include "daemon/health/health.h"
 #include "daemon/layouts/layouts.h"

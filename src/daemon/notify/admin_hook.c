@@ -11,6 +11,7 @@
 #include "base/log.h"
 #include "base/run.h"
 #include "base/secure.h"
+#include "base/strv.h"
 
 #define AT_ONCE 8u
 #define WAITING_MAX 1000u

@@ -2,6 +2,8 @@
 
 #include <inttypes.h>
 
+#include "base/strv.h"
+
 const char *news_word(enum news_kind kind)
 {
     static const char *const words[] = { "start",    "end",      "requeue", "fault",  "idle",

@@ -4,6 +4,7 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
+#include "base/strv.h"
 #include "model/array.h"
 
 #define LIMIT_US CLOCK_MINUTE

@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "base/log.h"
+#include "base/strv.h"
 #include "daemon/daemon.h"
 #include "daemon/people/askers.h"
 #include "daemon/people/directory.h"

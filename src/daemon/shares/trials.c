@@ -9,6 +9,7 @@
 
 #include "base/log.h"
 #include "base/run.h"
+#include "base/strv.h"
 #include "daemon/attempts/attempts.h"
 #include "daemon/cards/cards.h"
 #include "daemon/jobs/jobs.h"
