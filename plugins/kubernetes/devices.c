@@ -8,6 +8,7 @@
 
 #include "base/cleanup.h"
 #include "kubernetes/items.h"
+#include "kubernetes/node.h"
 #include "kubernetes/replicas.h"
 #include "kubernetes/shares.h"
 #include "libdivvy/divvy.h"

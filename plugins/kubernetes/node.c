@@ -9,7 +9,6 @@
 #include "base/cleanup.h"
 #include "base/text.h"
 #include "kubernetes/apiserver.h"
-#include "kubernetes/shares.h"
 
 int node_name(const char *named, char **ret, struct err *e)
 {

@@ -9,6 +9,9 @@
 
 #include "base/err.h"
 
+/* The prefix of the resource names of GPU shares: "divvy/gpu-6gb". */
+#define SHARES_DOMAIN "divvy/"
+
 /*
  * Its name there: `named`, or, where that is NULL or "", the host's in small letters. Caller frees.
  * -EINVAL: no node can be called so.

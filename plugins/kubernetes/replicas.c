@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "base/cleanup.h"
+#include "kubernetes/node.h"
 #include "kubernetes/shares.h"
 
 uint32_t replicas_of(const struct time_slicing *t, const char *resource)

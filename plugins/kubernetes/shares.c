@@ -7,6 +7,7 @@
 
 #include "base/cleanup.h"
 #include "kubernetes/items.h"
+#include "kubernetes/node.h"
 #include "libdivvy/divvy.h"
 
 #define GIB (UINT64_C(1) << 30)

@@ -17,7 +17,6 @@ void shares_split(struct devices *d, const char *json, uint64_t share_bytes);
 #define SHARES_NUMBER "::"
 
 /* The resource of a share: "divvy/gpu-6gb". */
-#define SHARES_DOMAIN "divvy/"
 void shares_name(struct device *x);
 
 /* The UUID of its card; of another device the id itself. */
