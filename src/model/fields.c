@@ -9,7 +9,6 @@
 
 #include "base/strv.h"
 #include "base/text.h"
-#include "model/job.h"
 
 void fields_fail(struct fields *f, const char *fmt, ...)
 {

@@ -14,7 +14,8 @@
 
 #include "base/clock.h"
 #include "base/text.h"
-#include "model/job.h"
+
+#define JOB_NAME_MAX 128 /* bytes, without NUL */
 
 enum holder_kind {
     HOLDER_NOBODY = 0,

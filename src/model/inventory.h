@@ -13,6 +13,7 @@
 #include "model/card.h"
 #include "model/health.h"
 #include "model/holder.h"
+#include "model/part.h"
 
 enum card_pool { POOL_OFF = 0, POOL_QUEUE, POOL_SLURM, POOL_KUBERNETES };
 enum card_mode { MODE_WHOLE = 0, MODE_SLICES, MODE_AUTO, MODE_SHARED };

@@ -14,11 +14,11 @@
 #include "base/clock.h"
 #include "model/card.h"
 #include "model/container.h"
+#include "model/holder.h"
 #include "model/part.h"
 #include "model/request.h"
 #include "model/warning.h"
 
-#define JOB_NAME_MAX 128 /* bytes, without NUL */
 #define JOB_ACCOUNT_MAX 64
 #define JOB_QOS_MAX 32
 #define JOB_TELL_MAX 4096      /* bytes of --on-start and --on-end */
@@ -111,15 +111,6 @@ int exit_kind_parse(const char *word, enum exit_kind *ret);
 int job_exit_status(const struct job_exit *x);
 /* The final state that an exit earns by itself. */
 enum job_state job_exit_verdict(const struct job_exit *x);
-
-/* A part that one task has. */
-struct placed {
-    union {
-        struct part; /* its members are ours, too: -fms-extensions */
-        struct part part;
-    };
-    uint32_t task; /* whole cards of one job all belong to task 0 */
-};
 
 struct place {
     struct placed *items;

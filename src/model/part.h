@@ -43,6 +43,15 @@ struct part {
     uint32_t compute_ppm, mem_ppm; /* how much of the card it is */
 };
 
+/* A part that one task has. */
+struct placed {
+    union {
+        struct part; /* its members are ours, too: -fms-extensions */
+        struct part part;
+    };
+    uint32_t task; /* whole cards of one job all belong to task 0 */
+};
+
 struct part part_of_card(const struct card *c);
 /* A slice that is there. The parts of a board that nobody knows are 0. */
 struct part part_of_slice(const struct card *c, const struct slice *s, uint64_t generation);

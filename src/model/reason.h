@@ -15,6 +15,7 @@
 #include <jansson.h>
 
 #include "model/holder.h"
+#include "model/job.h"
 #include "model/limits.h"
 #include "model/request.h"
 

@@ -9,6 +9,7 @@
 #ifndef DIVVY_PLAN_CARRY_H
 #define DIVVY_PLAN_CARRY_H
 
+#include "model/job.h"
 #include "plan/plan.h"
 
 /* The steps alone. Returns how many of them change a card: instances made and destroyed, modes. */
