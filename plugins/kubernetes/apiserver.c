@@ -8,7 +8,7 @@
 #include "base/cleanup.h"
 #include "base/file.h"
 #include "kubernetes/apiserver_call.h"
-#include "model/fields.h"
+#include "base/parse/fields.h"
 
 #define CALL_MS 15000L
 #define PAGE_MS 60000L

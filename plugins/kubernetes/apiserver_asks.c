@@ -9,7 +9,7 @@
 #include "base/text.h"
 #include "kubernetes/apiserver.h"
 #include "kubernetes/apiserver_far.h"
-#include "model/fields.h"
+#include "base/parse/fields.h"
 
 struct far {
     struct loop loop;

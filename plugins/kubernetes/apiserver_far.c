@@ -11,7 +11,7 @@
 #include "base/log.h"
 #include "base/run.h"
 #include "kubernetes/apiserver_call.h"
-#include "model/fields.h"
+#include "base/parse/fields.h"
 
 #define IDLE_US (10 * CLOCK_SECOND)
 #define AGAIN_US CLOCK_SECOND

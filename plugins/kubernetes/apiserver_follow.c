@@ -6,7 +6,7 @@
 #include "base/log.h"
 #include "base/map.h"
 #include "kubernetes/apiserver_call.h"
-#include "model/fields.h"
+#include "base/parse/fields.h"
 
 #define PAGE "250"
 #define WATCH_SECONDS "300"

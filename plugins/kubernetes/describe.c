@@ -11,7 +11,7 @@
 #include "kubernetes/feature_labels.h"
 #include "kubernetes/once.h"
 #include "kubernetes/state.h"
-#include "model/fields.h"
+#include "base/parse/fields.h"
 
 #define SETTLE_US (CLOCK_SECOND / 2) /* cards are cut in steps */
 #define AGAIN_US (600 * CLOCK_SECOND)

@@ -7,7 +7,7 @@
 #include "kubernetes/apiserver.h"
 #include "kubernetes/items.h"
 #include "kubernetes/replicas.h"
-#include "model/fields.h"
+#include "base/parse/fields.h"
 
 #define DOMAIN "nvidia.com/"
 #define WRITTEN "gpu.divvy/feature-labels" /* annotations */

@@ -5,7 +5,7 @@
 
 #include "base/text.h"
 #include "kubernetes/apiserver.h"
-#include "model/fields.h"
+#include "base/parse/fields.h"
 
 #define REQUIRED "requiredDuringSchedulingIgnoredDuringExecution"
 

@@ -10,7 +10,7 @@
 #include "kubernetes/node.h"
 #include "kubernetes/once.h"
 #include "kubernetes/state.h"
-#include "model/fields.h"
+#include "base/parse/fields.h"
 
 #define SETTLE_US (CLOCK_SECOND / 2) /* by then the scheduler has seen it */
 #define SHOWN_US (CLOCK_SECOND / 10) /* by then the kubelet has seen its list */

@@ -11,7 +11,7 @@
 #include "kubernetes/messages.h"
 #include "kubernetes/node.h"
 #include "kubernetes/state.h"
-#include "model/fields.h"
+#include "base/parse/fields.h"
 
 #define NAMED_US (CLOCK_SECOND / 10) /* after Allocate the kubelet knows soon whose device it is */
 

@@ -5,7 +5,7 @@
 
 #include "base/text.h"
 #include "kubernetes/apiserver.h"
-#include "model/fields.h"
+#include "base/parse/fields.h"
 
 #define ROUNDING 1e-4 /* less than a millicore */
 

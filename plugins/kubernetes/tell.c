@@ -10,7 +10,7 @@
 #include "kubernetes/shares.h"
 #include "kubernetes/once.h"
 #include "kubernetes/state.h"
-#include "model/fields.h"
+#include "base/parse/fields.h"
 
 #define COUNTS_MS "30000" /* without another word from here */
 #define AGAIN_US (10 * CLOCK_SECOND)

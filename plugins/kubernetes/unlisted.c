@@ -11,7 +11,7 @@
 #include "kubernetes/once.h"
 #include "kubernetes/replicas.h"
 #include "kubernetes/state.h"
-#include "model/fields.h"
+#include "base/parse/fields.h"
 
 #define CHECKPOINT_MAX (8u * 1024u * 1024u)
 #define LOOKUP_US (5 * CLOCK_SECOND) /* after this, a device is leased without its pod's name */

@@ -7,7 +7,7 @@
 #include "apply/journal.h"
 #include "base/killpoint.h"
 #include "base/text.h"
-#include "model/fields.h"
+#include "base/parse/fields.h"
 
 static const char *const state_words[] = { "going", "going back", "done", "rolled back", "stuck" };
 

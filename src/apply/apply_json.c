@@ -2,7 +2,7 @@
 #include <string.h>
 
 #include "apply/apply.h"
-#include "model/fields.h"
+#include "base/parse/fields.h"
 
 json_t *apply_to_json(const struct apply *a)
 {

@@ -1,5 +1,5 @@
 base_sources = ['clock.c', 'disk.c', 'err.c', 'fds.c', 'file.c', 'log.c', 'map.c', 'pile.c', 'run.c', 'secure.c', 'strv.c', 'text.c',
-  'typed.c', 'word.c']
+  'parse/typed.c', 'parse/word.c']
 if get_option('killpoints')
   base_sources += 'killpoint.c'
 endif

@@ -6,7 +6,7 @@
 #include <string.h>
 
 #include "base/strv.h"
-#include "base/typed.h"
+#include "base/parse/typed.h"
 #include "cli/batch_notes.h"
 #include "config/script.h"
 

@@ -14,7 +14,7 @@
 #include "base/cleanup.h"
 #include "base/file.h"
 #include "grant/ldcache.h"
-#include "model/fields.h"
+#include "base/parse/fields.h"
 
 #define CACHE "ld.so.cache"
 

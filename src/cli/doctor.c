@@ -7,7 +7,7 @@
 #include "base/disk.h"
 #include "base/file.h"
 #include "base/places.h"
-#include "base/typed.h"
+#include "base/parse/typed.h"
 #include "cli/cards.h"
 #include "cli/doctor_bundle.h"
 #include "cli/doctor_draw.h"

@@ -6,7 +6,7 @@
 #include <unistd.h>
 
 #include "base/cleanup.h"
-#include "config/nearest.h"
+#include "base/parse/nearest.h"
 
 static int unknown_state(const char *word, struct err *e)
 {

@@ -4,7 +4,7 @@
 #include <string.h>
 
 #include "base/cleanup.h"
-#include "cli/line.h"
+#include "base/parse/line.h"
 #include "cli/sbatch.h"
 
 #define NO_PRIORITY "shares decide the order; --qos CLASS chooses another class"

@@ -3,7 +3,7 @@
 #include <string.h>
 
 #include "base/cleanup.h"
-#include "cli/line.h"
+#include "base/parse/line.h"
 #include "model/job.h"
 
 static const char *base_name(const char *path)

@@ -6,7 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/typed.h"
+#include "base/parse/typed.h"
 #include "cli/cards.h"
 #include "cli/table.h"
 #include "config/board.h"

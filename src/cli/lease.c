@@ -12,7 +12,7 @@
 #include "cli/spec.h"
 #include "cli/table.h"
 #include "cli/verb.h"
-#include "config/moment.h"
+#include "base/parse/moment.h"
 #include "model/job_json.h"
 #include "model/lease.h"
 

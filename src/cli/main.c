@@ -9,7 +9,7 @@
 
 #include "base/cleanup.h"
 #include "cli/hosts.h"
-#include "cli/line.h"
+#include "base/parse/line.h"
 #include "cli/program.h"
 
 static void add_verbs(struct text *t)

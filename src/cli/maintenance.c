@@ -9,7 +9,7 @@
 #include "cli/layout.h"
 #include "cli/maintenance.h"
 #include "cli/verify_return.h"
-#include "config/moment.h"
+#include "base/parse/moment.h"
 
 static const char doc[] =
     "Give cards to an administrator: for a new driver, a reset, a screwdriver.\v  begin [CARD...]  "

@@ -9,7 +9,7 @@
 #include "base/file.h"
 #include "cli/cards.h"
 #include "config/mig_state.h"
-#include "model/fields.h"
+#include "base/parse/fields.h"
 
 #define CHECKPOINT_BYTES_MAX (4u << 20)
 

@@ -7,7 +7,7 @@
 
 #include "base/text.h"
 #include "cli/verb.h"
-#include "config/nearest.h"
+#include "base/parse/nearest.h"
 
 #define TOLD_MAX 8 /* names in a sentence */
 

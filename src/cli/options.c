@@ -7,7 +7,7 @@
 
 #include "base/cleanup.h"
 #include "base/text.h"
-#include "config/nearest.h"
+#include "base/parse/nearest.h"
 
 /* An option, who reads it, and what people are told of it. */
 struct row {

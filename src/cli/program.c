@@ -12,8 +12,8 @@
 #include "base/file.h"
 #include "cli/gpu_launcher.h"
 #include "cli/job_name.h"
-#include "cli/line.h"
-#include "config/nearest.h"
+#include "base/parse/line.h"
+#include "base/parse/nearest.h"
 
 #define PATH_OF_LIBC "/bin:/usr/bin" /* where execvp looks without a PATH */
 #define NEAR_MAX 1000u               /* files of a folder among which a slip is looked for */

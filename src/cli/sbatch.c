@@ -11,13 +11,13 @@
 #include "base/cleanup.h"
 #include "base/text.h"
 #include "cli/gres.h"
-#include "cli/line.h"
+#include "base/parse/line.h"
 #include "cli/mail.h"
 #include "cli/sbatch_amounts.h"
 #include "cli/sbatch_table.h"
 #include "cli/sbatch_translation.h"
 #include "cli/sbatch_values.h"
-#include "config/nearest.h"
+#include "base/parse/nearest.h"
 #include "model/job.h"
 
 static bool is_number(const char *s)

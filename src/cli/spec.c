@@ -7,10 +7,10 @@
 
 #include "base/cleanup.h"
 #include "base/strv.h"
-#include "base/typed.h"
+#include "base/parse/typed.h"
 #include "cli/job_name.h"
 #include "cli/mail.h"
-#include "config/moment.h"
+#include "base/parse/moment.h"
 #include "model/file_sign.h"
 #include "model/job_fields.h"
 #include "model/job_json.h"

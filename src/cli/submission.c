@@ -10,10 +10,10 @@
 
 #include "base/file.h"
 #include "base/strv.h"
-#include "base/typed.h"
+#include "base/parse/typed.h"
 #include "cli/gpu_launcher.h"
 #include "cli/job_words.h"
-#include "cli/line.h"
+#include "base/parse/line.h"
 #include "cli/preflight.h"
 #include "cli/program.h"
 #include "cli/sbatch.h"

@@ -9,7 +9,7 @@
 #include "cli/hint.h"
 #include "cli/sbatch.h"
 #include "cli/table.h"
-#include "config/nearest.h"
+#include "base/parse/nearest.h"
 
 const char *verb_speaker = "divvy";
 

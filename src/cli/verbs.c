@@ -3,7 +3,7 @@
 #include <string.h>
 
 #include "cli/reload.h"
-#include "config/nearest.h"
+#include "base/parse/nearest.h"
 
 const struct verb verbs[] = {
     { "submit", verb_submit, "put a command or a script into the queue" },

@@ -3,7 +3,7 @@
 #include <string.h>
 
 #include "base/strv.h"
-#include "model/fields.h"
+#include "base/parse/fields.h"
 
 #define MEMORY_PERCENT 85 /* the driver and a program's own context take some of it */
 

@@ -6,7 +6,7 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "base/typed.h"
+#include "base/parse/typed.h"
 #include "cli/job_words.h"
 #include "cli/sbatch.h"
 #include "cli/submission.h"

@@ -4,10 +4,10 @@
 #include <string.h>
 
 #include "base/file.h"
-#include "base/typed.h"
+#include "base/parse/typed.h"
 #include "base/text.h"
 #include "config/board_known.h"
-#include "config/nearest.h"
+#include "base/parse/nearest.h"
 
 #define NVIDIA_VENDOR 0x10deu
 #define CI_REV1_INDEX 7u

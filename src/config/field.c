@@ -3,7 +3,7 @@
 #include <string.h>
 
 #include "base/text.h"
-#include "config/nearest.h"
+#include "base/parse/nearest.h"
 
 #define FIELDS_MAX 64
 

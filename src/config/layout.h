@@ -16,7 +16,7 @@
 #define DIVVY_CONFIG_LAYOUT_H
 
 #include "config/yaml.h"
-#include "model/fields.h"
+#include "base/parse/fields.h"
 #include "model/layout.h"
 
 /* -ENOENT, -EINVAL with file:line:column, -EFBIG. The caller ends `ret` with layout_done. */

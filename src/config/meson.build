@@ -5,7 +5,7 @@ config_args = [
   '-DDIVVY_INSTALLED_BOARDS="@0@"'.format(get_option('prefix') / get_option('datadir') / 'divvy' / 'boards'),
 ]
 board_table = executable('board-table',
-  'board_table.c', 'board.c', 'board_known.c', 'field.c', 'nearest.c', 'yaml.c',
+  'board_table.c', 'board.c', 'board_known.c', 'field.c', '../base/parse/nearest.c', 'yaml.c',
   include_directories: src_inc,
   implicit_include_directories: false,
   dependencies: [model_dep, yaml_dep],
@@ -14,8 +14,8 @@ board_table_c = custom_target('board-table-c',
   input: board_files, output: 'board_files.c', command: [board_table, '@INPUT@'], capture: true)
 config = static_library('config',
   board_table_c,
-  'board.c', 'board_known.c', 'config_map.c', 'divvyd.c', 'doubts.c', 'field.c', 'layout.c', 'mig_hooks.c', 'mig_parted.c', 'mig_state.c', 'nearest.c', 'script.c', 'shell_syntax.c', 'shares.c', 'strangers.c',
-  'moment.c',
+  'board.c', 'board_known.c', 'config_map.c', 'divvyd.c', 'doubts.c', 'field.c', 'layout.c', 'mig_hooks.c', 'mig_parted.c', 'mig_state.c', '../base/parse/nearest.c', 'script.c', 'shell_syntax.c', 'shares.c', 'strangers.c',
+  '../base/parse/moment.c',
   'yaml.c',
   include_directories: src_inc,
   implicit_include_directories: false, # <yaml.h> is libyaml's

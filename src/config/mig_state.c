@@ -8,7 +8,7 @@
 #include <string.h>
 
 #include "model/address.h"
-#include "model/fields.h"
+#include "base/parse/fields.h"
 
 #define STATE_CARDS_MAX 256
 

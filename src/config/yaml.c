@@ -8,7 +8,7 @@
 #include <strings.h>
 #include <yaml.h>
 
-#include "base/typed.h"
+#include "base/parse/typed.h"
 #include "base/map.h"
 #include "base/text.h"
 

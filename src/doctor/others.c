@@ -10,7 +10,7 @@
 #include "base/strv.h"
 #include "doctor/gather.h"
 #include "doctor/slurm.h"
-#include "model/fields.h"
+#include "base/parse/fields.h"
 #include "model/job.h"
 #include "slurm/read.h"
 

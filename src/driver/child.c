@@ -13,7 +13,7 @@
 #include "base/fds.h"
 #include "base/killpoint.h"
 #include "base/text.h"
-#include "base/word.h"
+#include "base/parse/word.h"
 #include "driver/reports.h"
 #include "driver/state.h"
 #include "driver/wire.h"

@@ -19,7 +19,7 @@
 #ifndef DIVVY_DRIVER_MESSAGE_H
 #define DIVVY_DRIVER_MESSAGE_H
 
-#include "model/fields.h"
+#include "base/parse/fields.h"
 
 #define MESSAGE_INLINE (32u << 10)
 #define MESSAGE_MAX (64u << 20)

@@ -12,7 +12,7 @@
 #include "base/cleanup.h"
 #include "base/file.h"
 #include "grant/grant.h"
-#include "model/fields.h"
+#include "base/parse/fields.h"
 
 #define ENVIRON_BYTES_MAX (4u << 20)
 #define SMALL_BYTES_MAX (1u << 20)

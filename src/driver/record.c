@@ -7,7 +7,7 @@
 #include "base/file.h"
 #include "base/text.h"
 #include "driver/record_value.h"
-#include "model/fields.h"
+#include "base/parse/fields.h"
 
 static struct library real;
 static int log_fd = -1;

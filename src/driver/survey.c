@@ -11,7 +11,7 @@
 #include "base/strv.h"
 #include "driver/record.h"
 #include "driver/state.h"
-#include "model/fields.h"
+#include "base/parse/fields.h"
 #include "model/job.h"
 
 #define PROBE_WAIT_MS 60000

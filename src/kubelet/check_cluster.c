@@ -4,7 +4,7 @@
 
 #include "base/cleanup.h"
 #include "kubelet/rules.h"
-#include "model/fields.h"
+#include "base/parse/fields.h"
 
 #define PLUGIN_LABEL "nvidia.com/gpu.deploy.device-plugin"
 #define MANAGER_LABEL "nvidia.com/gpu.deploy.mig-manager"

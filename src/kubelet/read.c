@@ -14,7 +14,7 @@
 #include "base/file.h"
 #include "base/run.h"
 #include "base/strv.h"
-#include "model/fields.h"
+#include "base/parse/fields.h"
 #include "model/job.h"
 
 #define FILE_MAX (4u << 20)

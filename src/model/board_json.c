@@ -4,7 +4,7 @@
 
 #include "base/cleanup.h"
 #include "base/text.h"
-#include "base/word.h"
+#include "base/parse/word.h"
 
 static const char *const activation_words[] = { "none", "reset", "immediate", "not told" };
 

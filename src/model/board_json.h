@@ -9,7 +9,7 @@
 #define DIVVY_MODEL_BOARD_JSON_H
 
 #include "model/board.h"
-#include "model/fields.h"
+#include "base/parse/fields.h"
 
 /* New reference; never NULL. */
 json_t *board_to_json(const struct board *b);

@@ -8,7 +8,7 @@
 #ifndef DIVVY_MODEL_CARD_JSON_H
 #define DIVVY_MODEL_CARD_JSON_H
 
-#include "model/fields.h"
+#include "base/parse/fields.h"
 #include "model/inventory.h"
 
 /* New references; never NULL. */

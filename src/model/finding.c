@@ -6,7 +6,7 @@
 #include <string.h>
 
 #include "base/strv.h"
-#include "model/fields.h"
+#include "base/parse/fields.h"
 #include "model/job.h"
 
 #define SUDO "sudo "

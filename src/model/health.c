@@ -1,6 +1,6 @@
 #include "model/health.h"
 
-#include "base/word.h"
+#include "base/parse/word.h"
 
 static const char *const state_words[] = {
     [HEALTH_OK] = "ok",           [HEALTH_UNWATCHED] = "unwatched",

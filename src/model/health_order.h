@@ -4,7 +4,7 @@
 #ifndef DIVVY_MODEL_HEALTH_ORDER_H
 #define DIVVY_MODEL_HEALTH_ORDER_H
 
-#include "model/fields.h"
+#include "base/parse/fields.h"
 
 #define HEALTH_CARDS_MAX 64u
 

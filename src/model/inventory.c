@@ -4,7 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/word.h"
+#include "base/parse/word.h"
 #include "model/address.h"
 #include "model/part.h"
 

@@ -6,7 +6,7 @@
 #include <string.h>
 
 #include "base/strv.h"
-#include "base/word.h"
+#include "base/parse/word.h"
 #include "model/address.h"
 #include "model/array.h"
 #include "model/depend.h"

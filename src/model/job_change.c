@@ -3,7 +3,7 @@
 #include <errno.h>
 #include <string.h>
 
-#include "base/word.h"
+#include "base/parse/word.h"
 #include "model/array.h"
 #include "model/job_json.h"
 

@@ -12,7 +12,7 @@
 #define DIVVY_MODEL_JOB_CHANGE_H
 
 #include "model/job.h"
-#include "model/fields.h"
+#include "base/parse/fields.h"
 
 /*
  * `s` with the change; the caller ends `ret`, which has of the facts only what is submitted.

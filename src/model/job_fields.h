@@ -15,7 +15,7 @@
 #ifndef DIVVY_MODEL_JOB_FIELDS_H
 #define DIVVY_MODEL_JOB_FIELDS_H
 
-#include "model/fields.h"
+#include "base/parse/fields.h"
 #include "model/job.h"
 
 struct job_view;

@@ -11,7 +11,7 @@
 #ifndef DIVVY_MODEL_JOB_JSON_H
 #define DIVVY_MODEL_JOB_JSON_H
 
-#include "model/fields.h"
+#include "base/parse/fields.h"
 #include "model/job.h"
 
 json_t *request_to_json(const struct request *r);

@@ -11,7 +11,7 @@
 
 #include <stdbool.h>
 
-#include "model/fields.h"
+#include "base/parse/fields.h"
 #include "model/warning.h"
 
 #define JOB_SIGNAL_NO_STEP (-1)

@@ -13,7 +13,7 @@
 #ifndef DIVVY_MODEL_LAYOUT_ORDER_H
 #define DIVVY_MODEL_LAYOUT_ORDER_H
 
-#include "model/fields.h"
+#include "base/parse/fields.h"
 #include "model/inventory.h"
 
 #define LAYOUT_TEXT_MAX (512u * 1024u)

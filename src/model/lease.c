@@ -5,7 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/word.h"
+#include "base/parse/word.h"
 #include "model/address.h"
 #include "model/job_json.h"
 #include "model/part.h"

@@ -24,7 +24,7 @@
 #define DIVVY_MODEL_LEDGER_H
 
 #include "base/map.h"
-#include "model/fields.h"
+#include "base/parse/fields.h"
 
 /* Sums; card·µs but for `parts`. */
 struct held {

@@ -4,7 +4,7 @@
 #ifndef DIVVY_MODEL_MAINTENANCE_ORDER_H
 #define DIVVY_MODEL_MAINTENANCE_ORDER_H
 
-#include "model/fields.h"
+#include "base/parse/fields.h"
 
 #define MAINTENANCE_CARDS_MAX 64u
 

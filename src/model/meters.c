@@ -1,6 +1,6 @@
 #include "model/meters.h"
 
-#include "model/fields.h"
+#include "base/parse/fields.h"
 
 static const char *const keys[METERS] = {
     [METER_SM_MHZ] = "sm_mhz",

@@ -6,7 +6,7 @@
 #include <string.h>
 
 #include "base/cleanup.h"
-#include "base/word.h"
+#include "base/parse/word.h"
 #include "model/address.h"
 #include "model/request.h"
 

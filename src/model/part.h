@@ -24,7 +24,7 @@
 
 #include "base/text.h"
 #include "model/card.h"
-#include "model/fields.h"
+#include "base/parse/fields.h"
 
 enum part_kind { PART_SLICE = 0, PART_CARD, PART_SHARE };
 

@@ -5,8 +5,8 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "base/word.h"
-#include "model/fields.h"
+#include "base/parse/word.h"
+#include "base/parse/fields.h"
 #include "model/job_json.h"
 
 /* ---- which facts a code has -------------------------------------------------- */

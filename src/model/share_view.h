@@ -8,7 +8,7 @@
 #ifndef DIVVY_MODEL_SHARE_VIEW_H
 #define DIVVY_MODEL_SHARE_VIEW_H
 
-#include "model/fields.h"
+#include "base/parse/fields.h"
 
 struct share_row {
     const char *account;

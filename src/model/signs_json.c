@@ -1,6 +1,6 @@
 #include "model/signs_json.h"
 
-#include "base/word.h"
+#include "base/parse/word.h"
 
 static const char *const fabric_words[] = {
     [FABRIC_NONE] = "none",

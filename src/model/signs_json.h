@@ -6,7 +6,7 @@
 #define DIVVY_MODEL_SIGNS_JSON_H
 
 #include "model/card.h"
-#include "model/fields.h"
+#include "base/parse/fields.h"
 
 json_t *signs_to_json(const struct card *c);
 

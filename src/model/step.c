@@ -3,9 +3,9 @@
 #include <errno.h>
 #include <string.h>
 
-#include "base/word.h"
+#include "base/parse/word.h"
 #include "model/address.h"
-#include "model/fields.h"
+#include "base/parse/fields.h"
 
 static const char *const kind_words[STEP_KINDS] = { "mig_on",    "mig_off",    "mig_store",
                                                     "reset",     "ci_destroy", "gi_destroy",

@@ -15,7 +15,7 @@
 #ifndef DIVVY_MODEL_VIEW_H
 #define DIVVY_MODEL_VIEW_H
 
-#include "model/fields.h"
+#include "base/parse/fields.h"
 #include "model/inventory.h"
 #include "model/promise.h"
 #include "model/reason.h"

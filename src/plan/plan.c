@@ -5,7 +5,7 @@
 #include <string.h>
 
 #include "base/text.h"
-#include "model/fields.h"
+#include "base/parse/fields.h"
 
 #define PLAN_STEPS_MAX 4096
 

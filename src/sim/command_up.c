@@ -9,7 +9,7 @@
 
 #include "base/file.h"
 #include "base/text.h"
-#include "config/nearest.h"
+#include "base/parse/nearest.h"
 #include "sim/command.h"
 #include "sim/recorded/restore.h"
 #include "sim/root.h"

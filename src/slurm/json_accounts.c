@@ -4,7 +4,7 @@
 
 #include "base/cleanup.h"
 #include "base/text.h"
-#include "model/fields.h"
+#include "base/parse/fields.h"
 #include "slurm/json.h"
 #include "slurm/words.h"
 

@@ -4,7 +4,7 @@
 #include <inttypes.h>
 #include <string.h>
 
-#include "model/fields.h"
+#include "base/parse/fields.h"
 #include "store/db.h"
 
 int store_add_lease(struct store *s, struct lease *l, struct err *e)

@@ -5,7 +5,7 @@
 #include <string.h>
 
 #include "base/text.h"
-#include "model/fields.h"
+#include "base/parse/fields.h"
 #include "store/job_rows.h"
 #include "store/migrate.h"
 

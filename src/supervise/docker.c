@@ -13,7 +13,7 @@
 #include "base/log.h"
 #include "base/run.h"
 #include "base/strv.h"
-#include "model/fields.h"
+#include "base/parse/fields.h"
 #include "supervise/container.h"
 
 #define ASK_US (20 * CLOCK_SECOND)

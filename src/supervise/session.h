@@ -25,7 +25,7 @@
 #include <sys/resource.h>
 
 #include "jobdir/jobdir.h"
-#include "model/fields.h"
+#include "base/parse/fields.h"
 
 /* Where divvy-session looks for its service; the service's name is in the spec. */
 #define SESSION_MESSAGE_MAX 262144u

@@ -6,7 +6,7 @@
 #include "base/cleanup.h"
 #include "fuzz.h"
 #include "kubernetes/dra/claims.h"
-#include "model/fields.h"
+#include "base/parse/fields.h"
 
 static void read_names(const uint8_t *data, size_t size)
 {

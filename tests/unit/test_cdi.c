@@ -16,7 +16,7 @@
 
 #include "base/file.h"
 #include "grant/cdi.h"
-#include "model/fields.h"
+#include "base/parse/fields.h"
 #include "host.h"
 
 /* ---- a machine: gpu0 is cut in two, gpu1 is whole ---- */

@@ -24,7 +24,7 @@
 #include "kubernetes/messages.h"
 #include "kubernetes/node.h"
 #include "kubernetes/shares.h"
-#include "model/fields.h"
+#include "base/parse/fields.h"
 
 #define SMALL "nvidia.com/mig-1g.10gb"
 

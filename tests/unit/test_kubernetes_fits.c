@@ -9,7 +9,7 @@
 #include "base/cleanup.h"
 #include "base/text.h"
 #include "kubernetes/fits.h"
-#include "model/fields.h"
+#include "base/parse/fields.h"
 
 #define TERMS(expressions)                                                                         \
     "{\"affinity\":{\"nodeAffinity\":{\"requiredDuringSchedulingIgnoredDuringExecution\":"         \

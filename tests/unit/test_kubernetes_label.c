@@ -16,7 +16,7 @@
 #include "base/places.h"
 #include "kubernetes/label.h"
 #include "kubernetes/state.h"
-#include "model/fields.h"
+#include "base/parse/fields.h"
 
 #define OPEN(label) "{\"outcome\":\"open\",\"pool\":\"kubernetes\",\"label\":\"" label "\"}"
 #define DONE "{\"outcome\":\"done\",\"pool\":\"kubernetes\",\"label\":\"older\"}"

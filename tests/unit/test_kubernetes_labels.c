@@ -9,7 +9,7 @@
 
 #include "base/cleanup.h"
 #include "kubernetes/feature_labels.h"
-#include "model/fields.h"
+#include "base/parse/fields.h"
 
 /* Two cards as an H100 is; the second has slices. The third belongs to the queue. */
 #define BOARD                                                                                      \

@@ -6,7 +6,7 @@
 
 #include <cmocka.h>
 
-#include "config/nearest.h"
+#include "base/parse/nearest.h"
 
 static const char *const names[] = { "mode_hold", "driver_root", "users", "a100-80gb" };
 

@@ -11,7 +11,7 @@
 #include <cmocka.h>
 
 #include "base/cleanup.h"
-#include "model/fields.h"
+#include "base/parse/fields.h"
 #include "words/reason.h"
 
 /* 2026-03-01 15:00 UTC */

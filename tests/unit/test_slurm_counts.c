@@ -9,7 +9,7 @@
 #include "base/cleanup.h"
 #include "boards.h"
 #include "dice.h"
-#include "model/fields.h"
+#include "base/parse/fields.h"
 #include "slurm/gres.h"
 #include "slurm/jobs.h"
 #include "slurm/write.h"

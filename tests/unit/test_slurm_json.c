@@ -8,7 +8,7 @@
 #include <cmocka.h>
 
 #include "base/cleanup.h"
-#include "model/fields.h"
+#include "base/parse/fields.h"
 #include "slurm/json.h"
 
 static const char job_keys[] =

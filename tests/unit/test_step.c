@@ -8,7 +8,7 @@
 
 #include "base/cleanup.h"
 #include "boards.h"
-#include "model/fields.h"
+#include "base/parse/fields.h"
 #include "model/step.h"
 
 static struct step created(enum step_kind kind)

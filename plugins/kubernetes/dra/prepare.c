@@ -15,7 +15,7 @@
 #include "grant/cdi.h"
 #include "kubernetes/dra/claims.h"
 #include "kubernetes/dra/state.h"
-#include "model/fields.h"
+#include "base/parse/fields.h"
 
 #define WHOLE_US (40 * CLOCK_SECOND)
 #define AGAIN_US (CLOCK_SECOND / 4)

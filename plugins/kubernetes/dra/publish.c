@@ -8,7 +8,7 @@
 #include "base/log.h"
 #include "base/text.h"
 #include "kubernetes/once.h"
-#include "model/fields.h"
+#include "base/parse/fields.h"
 
 #define SLICES DRA_API "/resourceslices"
 #define AGAIN_US CLOCK_SECOND

@@ -11,7 +11,7 @@
 #include "kubernetes/ask.h"
 #include "kubernetes/dra/claims.h"
 #include "kubernetes/dra/slices.h"
-#include "model/fields.h"
+#include "base/parse/fields.h"
 
 #define EVERY_US (10 * CLOCK_MINUTE)
 #define AGAIN_US CLOCK_SECOND

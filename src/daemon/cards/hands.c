@@ -6,7 +6,7 @@
 #include "base/log.h"
 #include "daemon/notify/notify.h"
 #include "model/address.h"
-#include "model/fields.h"
+#include "base/parse/fields.h"
 
 #define IN_MIND_US CLOCK_DAY
 #define IN_MIND_MAX 32u /* the newest */

@@ -3,7 +3,7 @@
 
 #include "daemon/events/events.h"
 #include "model/address.h"
-#include "model/fields.h"
+#include "base/parse/fields.h"
 
 static json_t *card_facts(const struct card_memory *m)
 {

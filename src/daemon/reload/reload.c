@@ -8,7 +8,7 @@
 
 #include "api/api.h"
 #include "base/secure.h"
-#include "base/typed.h"
+#include "base/parse/typed.h"
 #include "daemon/attempts/attempts.h"
 #include "daemon/daemon.h"
 #include "daemon/strangers/strangers.h"

@@ -5,7 +5,7 @@
 
 #include "base/log.h"
 #include "daemon/upkeep/date_check.h"
-#include "model/fields.h"
+#include "base/parse/fields.h"
 #include "store/ledger.h"
 #include "store/meta.h"
 

@@ -1,4 +1,4 @@
-#include "model/fields.h"
+#include "base/parse/fields.h"
 
 #include <errno.h>
 #include <inttypes.h>

@@ -1,4 +1,4 @@
-#include "base/word.h"
+#include "base/parse/word.h"
 
 #include <string.h>
 

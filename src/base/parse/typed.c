@@ -1,4 +1,4 @@
-#include "base/typed.h"
+#include "base/parse/typed.h"
 
 #include <stdint.h>
 #include <string.h>

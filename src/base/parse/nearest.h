@@ -3,8 +3,8 @@
  *
  *     nearest_name("moed_hold", names, count)  ->  "mode_hold"
  */
-#ifndef DIVVY_CONFIG_NEAREST_H
-#define DIVVY_CONFIG_NEAREST_H
+#ifndef DIVVY_BASE_PARSE_NEAREST_H
+#define DIVVY_BASE_PARSE_NEAREST_H
 
 #include <stdbool.h>
 #include <stddef.h>

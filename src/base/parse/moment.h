@@ -8,8 +8,8 @@
  *
  *     moment_parse("now+2h", clock_now().wall_us, "--begin", &at_us, e);
  */
-#ifndef DIVVY_CONFIG_MOMENT_H
-#define DIVVY_CONFIG_MOMENT_H
+#ifndef DIVVY_BASE_PARSE_MOMENT_H
+#define DIVVY_BASE_PARSE_MOMENT_H
 
 #include <stdint.h>
 

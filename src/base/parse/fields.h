@@ -14,8 +14,8 @@
  * typing mistake is never ignored); answers and files of other versions are
  * not. Values are borrowed from the JSON.
  */
-#ifndef DIVVY_MODEL_FIELDS_H
-#define DIVVY_MODEL_FIELDS_H
+#ifndef DIVVY_BASE_PARSE_FIELDS_H
+#define DIVVY_BASE_PARSE_FIELDS_H
 
 #include <jansson.h>
 #include <stdbool.h>

@@ -1,4 +1,4 @@
-#include "config/nearest.h"
+#include "base/parse/nearest.h"
 
 #include <ctype.h>
 #include <string.h>

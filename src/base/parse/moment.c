@@ -1,4 +1,4 @@
-#include "config/moment.h"
+#include "base/parse/moment.h"
 
 #include <ctype.h>
 #include <errno.h>

@@ -9,8 +9,8 @@
  *
  * CR before a newline stays in a text of one byte a character: readers know it.
  */
-#ifndef DIVVY_BASE_TYPED_H
-#define DIVVY_BASE_TYPED_H
+#ifndef DIVVY_BASE_PARSE_TYPED_H
+#define DIVVY_BASE_PARSE_TYPED_H
 
 #include <stddef.h>
 

@@ -4,8 +4,8 @@
  *     static const char *const words[] = { "whole", "slices", "auto" };
  *     int i = WORD_FIND(word, words);
  */
-#ifndef DIVVY_BASE_WORD_H
-#define DIVVY_BASE_WORD_H
+#ifndef DIVVY_BASE_PARSE_WORD_H
+#define DIVVY_BASE_PARSE_WORD_H
 
 #include <stddef.h>
 

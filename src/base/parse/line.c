@@ -1,4 +1,4 @@
-#include "cli/line.h"
+#include "base/parse/line.h"
 
 #include <string.h>
 

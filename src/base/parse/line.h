@@ -8,8 +8,8 @@
  *
  * Pure.
  */
-#ifndef DIVVY_CLI_LINE_H
-#define DIVVY_CLI_LINE_H
+#ifndef DIVVY_BASE_PARSE_LINE_H
+#define DIVVY_BASE_PARSE_LINE_H
 
 #include "base/text.h"
 
