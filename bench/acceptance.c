@@ -28,7 +28,7 @@
  *   by u (u + 4), and 20 for each unit to be filled   91.2  92.3  90.4  89.8
  *   the same, ties by worth when one slice has gone   91.3  92.6  90.5  89.9
  *   the same, ties by worth when any of them may have 91.3  92.5  90.5  90.2
- * The last but one is what plan/occupancy.h and plan/search.c do; the last has
+ * The last but one is what core/plan/occupancy.h and core/plan/search.c do; the last has
  * to look at every set of slices that may go. Any weight from 20 to 30 is as
  * good. By worth on the card, too, 24 of 113 orders of slices on an empty card
  * fail instead of 15. Weights of 8 and of 22 numbers about a card, found by
@@ -53,8 +53,8 @@
 #include <string.h>
 
 #include "../tests/unit/boards.h"
-#include "plan/occupancy.h"
-#include "plan/place.h"
+#include "core/plan/occupancy.h"
+#include "core/plan/place.h"
 
 #define KINDS 6
 #define PLACES 18

@@ -2,7 +2,7 @@
  * bench_philly [FILE] - the jobs of Microsoft's Philly cluster on 512 cards,
  * policy beside policy.
  *
- * FILE, or what DIVVY_PHILLY names, is a plain trace (replay/trace.h): submit
+ * FILE, or what DIVVY_PHILLY names, is a plain trace (core/replay/trace.h): submit
  * time, duration, cards, virtual cluster. Built with
  * `ninja -C BUILD bench/bench_philly`. Seconds are the processor's.
  */
@@ -14,7 +14,7 @@
 #include <time.h>
 
 #include "base/file.h"
-#include "replay/figures.h"
+#include "core/replay/figures.h"
 
 #define CARDS 512
 

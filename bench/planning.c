@@ -18,8 +18,8 @@
 
 #include "../tests/unit/dice.h"
 #include "../tests/unit/layouts.h"
-#include "plan/occupancy.h"
-#include "plan/place.h"
+#include "core/plan/occupancy.h"
+#include "core/plan/place.h"
 
 #define REPEAT_PLACE 25
 #define REPEAT_PLAN 5

@@ -5,7 +5,7 @@
 #include "base/cleanup.h"
 #include "config/layout.h"
 #include "kubernetes/replicas.h"
-#include "plan/layout.h"
+#include "core/plan/layout.h"
 
 #define IDLE_MAX 7u /* more slices than that does no card have */
 

@@ -9,7 +9,7 @@
 #define DIVVY_KUBERNETES_DEMAND_H
 
 #include "base/text.h"
-#include "model/inventory.h"
+#include "core/gpu/inventory.h"
 
 #define DEMAND_PREFIX "nvidia.com/mig-"
 #define DEMAND_KINDS_MAX 8u

@@ -10,7 +10,7 @@
 #include "base/log.h"
 #include "kubernetes/once.h"
 #include "kubernetes/state.h"
-#include "model/layout_order.h"
+#include "core/proto/layout_order.h"
 
 #define WISH "nvidia.com/mig.config"
 #define STATE "nvidia.com/mig.config.state"

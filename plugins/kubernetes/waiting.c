@@ -12,8 +12,8 @@
 #include "kubernetes/replicas.h"
 #include "kubernetes/requests.h"
 #include "kubernetes/state.h"
-#include "model/card_json.h"
-#include "model/layout_order.h"
+#include "core/proto/card_json.h"
+#include "core/proto/layout_order.h"
 
 #define ANSWER_US (20 * CLOCK_SECOND)
 #define AGAIN_US (30 * CLOCK_SECOND)

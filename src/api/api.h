@@ -43,16 +43,16 @@
 #define DIVVY_API_API_H
 
 #include "base/text.h"
-#include "model/job_json.h"
-#include "model/job_signal.h"
-#include "model/layout_order.h"
-#include "model/lease.h"
-#include "model/offer.h"
-#include "model/health_order.h"
-#include "model/maintenance_order.h"
-#include "model/ledger.h"
-#include "model/share_view.h"
-#include "model/view.h"
+#include "core/job/job_json.h"
+#include "core/proto/job_signal.h"
+#include "core/proto/layout_order.h"
+#include "core/proto/lease.h"
+#include "core/proto/offer.h"
+#include "core/proto/health_order.h"
+#include "core/proto/maintenance_order.h"
+#include "core/proto/ledger.h"
+#include "core/proto/share_view.h"
+#include "core/job/view.h"
 
 #define API_BODY_MAX (1024u * 1024u) /* of a request; arguments and environment fit four times */
 #define API_WAIT_MAX_US (60 * CLOCK_SECOND) /* one long poll; clients ask again */
@@ -109,7 +109,7 @@ struct api_ops {
     /*
      * Cancel, hold, release or requeue a job that exists and is `who`'s, or
      * anybody's for an operator; ended jobs come here, too (say -EALREADY).
-     * `indices` (as in model/array.h; borrowed): tasks of the array that begins
+     * `indices` (as in core/job/array.h; borrowed): tasks of the array that begins
      * with this job; NULL: the job, or all of that array. Answer: api_answer_ok
      * (it is told to end, say, it need not be over), or api_answer_error.
      */
@@ -130,7 +130,7 @@ struct api_ops {
                    const struct job_signal *s, const char *indices);
 
     /*
-     * Changes a job that exists, as `act`. `take_change` (model/job_change.h) is the daemon's
+     * Changes a job that exists, as `act`. `take_change` (core/proto/job_change.h) is the daemon's
      * from here on. Answer: api_answer_ok or api_answer_error.
      */
     void (*change)(void *ctx, struct api_request *req, const struct api_caller *who, uint64_t id,
@@ -171,7 +171,7 @@ struct api_ops {
     /* Starts a reload of the configuration. 1: started; 0: the file is unchanged. */
     int (*reload)(void *ctx, struct err *e);
 
-    /* A lease (model/lease.h). Answer: api_answer_json with it when its slice is there, or an error. */
+    /* A lease (core/proto/lease.h). Answer: api_answer_json with it when its slice is there, or an error. */
     void (*make_lease)(void *ctx, struct api_request *req, const struct api_caller *who,
                        const struct lease_order *o);
     /* Answer: api_answer_ok or api_answer_error. */

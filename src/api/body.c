@@ -4,7 +4,7 @@
 #include <string.h>
 
 #include "base/strv.h"
-#include "model/array.h"
+#include "core/job/array.h"
 
 /* The daemon fills in the account; everything else is checked as if it had. */
 static int check_submit(const struct job_spec *spec, struct err *e)

@@ -41,7 +41,7 @@
 #define DIVVY_APPLY_APPLY_H
 
 #include "driver/driver.h"
-#include "plan/plan.h"
+#include "core/plan/plan.h"
 
 enum apply_state {
     APPLY_GOING = 0,   /* apply_next has a step towards the wanted layout */

@@ -19,7 +19,7 @@
 #define DIVVY_APPLY_REBOOT_H
 
 #include "apply/apply.h"
-#include "plan/layout.h"
+#include "core/plan/layout.h"
 
 /* What became of a card that waits. */
 enum reboot_state {

@@ -4,7 +4,7 @@
 #include <inttypes.h>
 
 #include "cli/table.h"
-#include "model/array.h"
+#include "core/job/array.h"
 
 struct task_groups {
     struct job_array by_state[JOB_STATES];

@@ -9,7 +9,7 @@
 #include "base/strv.h"
 #include "cli/ids.h"
 #include "client/attach.h"
-#include "model/request.h"
+#include "core/gpu/request.h"
 
 #define KEY_NO_PTY 'T'
 #define SOCKET_US (5 * CLOCK_SECOND) /* a job that has just started has no socket yet */

@@ -5,7 +5,7 @@
 #include <unistd.h>
 
 #include "cli/interrupt.h"
-#include "model/inventory.h"
+#include "core/gpu/inventory.h"
 
 static int tell(struct client *c, const char *action, const uint32_t *gpus, size_t count,
                 struct err *e)

@@ -8,8 +8,8 @@
 #include "cli/ids.h"
 #include "cli/spec.h"
 #include "cli/verb.h"
-#include "model/array.h"
-#include "model/job_json.h"
+#include "core/job/array.h"
+#include "core/job/job_json.h"
 
 /* What can be changed, and where it is in what divvyd is told. */
 static const struct {

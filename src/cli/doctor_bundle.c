@@ -15,7 +15,7 @@
 #include "doctor/mask.h"
 #include "doctor/tar.h"
 #include "driver/record.h"
-#include "model/card_json.h"
+#include "core/proto/card_json.h"
 
 #define FOLDER "divvy-doctor/"
 #define PEOPLE_FROM 1000u /* lower ones are the system's own */

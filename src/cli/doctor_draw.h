@@ -13,7 +13,7 @@
 #define DIVVY_CLI_DOCTOR_DRAW_H
 
 #include "cli/screen.h"
-#include "model/finding.h"
+#include "core/proto/finding.h"
 
 /* "nothing found" when there is none. `unseen` (or NULL) is what could not be looked at. */
 void doctor_draw(const struct findings *f, char *const *unseen, const struct screen *s,

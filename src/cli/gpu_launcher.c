@@ -6,7 +6,7 @@
 #include "base/cleanup.h"
 #include "base/strv.h"
 #include "base/text.h"
-#include "model/job.h"
+#include "core/job/job.h"
 
 static const char *base_name(const char *word)
 {

@@ -2,7 +2,7 @@
 
 #include "cli/cards.h"
 #include "cli/gpus_draw.h"
-#include "model/card_json.h"
+#include "core/proto/card_json.h"
 
 static const char doc[] =
     "The cards of this server, their slices at their true places, and who has them.\vWhen divvyd "

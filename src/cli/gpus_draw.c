@@ -5,9 +5,9 @@
 
 #include "base/cleanup.h"
 #include "cli/table.h"
-#include "model/address.h"
-#include "model/sharing.h"
-#include "words/share.h"
+#include "core/gpu/address.h"
+#include "core/gpu/sharing.h"
+#include "core/messages/share.h"
 
 #define INDENT 5u
 #define PICTURE_WIDE 72u

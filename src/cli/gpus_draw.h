@@ -10,7 +10,7 @@
 #define DIVVY_CLI_GPUS_DRAW_H
 
 #include "cli/screen.h"
-#include "model/inventory.h"
+#include "core/gpu/inventory.h"
 
 struct gpus_look {
     const struct screen *screen;

@@ -9,8 +9,8 @@
 #include <strings.h>
 
 #include "base/cleanup.h"
-#include "model/gpu_kind.h"
-#include "model/request.h"
+#include "core/gpu/gpu_kind.h"
+#include "core/gpu/request.h"
 
 #define SLICE_LINE "#SBATCH --gres=gpu:1g.10gb:1"
 

@@ -7,7 +7,7 @@
 #ifndef DIVVY_CLI_HOLDERS_H
 #define DIVVY_CLI_HOLDERS_H
 
-#include "model/inventory.h"
+#include "core/gpu/inventory.h"
 
 /*
  * Marks the slices and cards of all attempts below ROOT/var/lib/divvy/jobs that

@@ -4,7 +4,7 @@
 #include <inttypes.h>
 #include <string.h>
 
-#include "model/array.h"
+#include "core/job/array.h"
 
 void ids_done(struct ids *l)
 {

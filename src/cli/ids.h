@@ -9,7 +9,7 @@
 
 struct id {
     uint64_t id;
-    char *indices; /* of tasks, as in model/array.h; NULL: the job, or the whole array */
+    char *indices; /* of tasks, as in core/job/array.h; NULL: the job, or the whole array */
     bool by_index; /* after ids_resolve: it was written as a task, as in 41_0 */
 };
 

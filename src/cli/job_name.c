@@ -4,7 +4,7 @@
 
 #include "base/cleanup.h"
 #include "base/parse/line.h"
-#include "model/job.h"
+#include "core/job/job.h"
 
 static const char *base_name(const char *path)
 {

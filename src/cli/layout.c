@@ -10,8 +10,8 @@
 #include "cli/cards.h"
 #include "cli/table.h"
 #include "config/board.h"
-#include "model/address.h"
-#include "words/reason.h"
+#include "core/gpu/address.h"
+#include "core/messages/reason.h"
 
 static const char doc[] =
     "What the cards should be, from a file: layout(5).\v"

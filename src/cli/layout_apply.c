@@ -13,7 +13,7 @@
 #include "cli/cards.h"
 #include "cli/holders.h"
 #include "cli/layout_apply.h"
-#include "model/address.h"
+#include "core/gpu/address.h"
 
 #define LOOK_AGAIN_S 1 /* --wait */
 

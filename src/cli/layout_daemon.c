@@ -5,8 +5,8 @@
 #include <time.h>
 
 #include "cli/layout.h"
-#include "model/layout_order.h"
-#include "words/moment.h"
+#include "core/proto/layout_order.h"
+#include "core/messages/moment.h"
 
 #define POLL_NS (100L * 1000 * 1000)
 #define AWAY_US (10 * CLOCK_MINUTE) /* a daemon that is being upgraded comes back */

@@ -6,7 +6,7 @@
 #include "cli/gpus_draw.h"
 #include "cli/layout.h"
 #include "cli/table.h"
-#include "model/card_json.h"
+#include "core/proto/card_json.h"
 
 const char *layout_user_name(uid_t uid, void *arg)
 {

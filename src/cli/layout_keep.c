@@ -9,7 +9,7 @@
 #include "base/places.h"
 #include "cli/cards.h"
 #include "cli/layout.h"
-#include "model/address.h"
+#include "core/gpu/address.h"
 
 #define BOOT_NAME "boot" /* what dist/systemd/divvy-layout.service restores */
 #define NAME_SIGNS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_-"

@@ -13,8 +13,8 @@
 #include "cli/table.h"
 #include "cli/verb.h"
 #include "base/parse/moment.h"
-#include "model/job_json.h"
-#include "model/lease.h"
+#include "core/job/job_json.h"
+#include "core/proto/lease.h"
 
 static const char doc[] =
     "Give a card or a slice to somebody outside the queue.\v"

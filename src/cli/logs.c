@@ -7,7 +7,7 @@
 #include "base/file.h"
 #include "cli/ids.h"
 #include "cli/job_words.h"
-#include "model/array.h"
+#include "core/job/array.h"
 
 #define LOOK_US (200 * 1000)  /* how late a line may be shown with -f */
 #define QUIET_US CLOCK_SECOND /* who waits no longer is told nothing */

@@ -12,7 +12,7 @@
 #ifndef DIVVY_CLI_MAIL_H
 #define DIVVY_CLI_MAIL_H
 
-#include "model/job.h"
+#include "core/job/job.h"
 
 /*
  * `types`: words of sbatch's --mail-type in any case; `to`: addresses with commas between

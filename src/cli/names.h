@@ -4,7 +4,7 @@
 #ifndef DIVVY_CLI_NAMES_H
 #define DIVVY_CLI_NAMES_H
 
-#include "model/share_view.h"
+#include "core/proto/share_view.h"
 
 /*
  * For a list that came out empty: a name that stands in no share tree, and

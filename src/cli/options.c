@@ -15,7 +15,7 @@ struct row {
     int letter;             /* 0: none */
     const char *arg;        /* what is written for its value in the help; NULL: it takes none */
     enum job_option option; /* by which cli/spec.c and others find it; OPT_PLAIN: nobody asks */
-    const char *field;      /* of model/job_fields.c, which it fills; NULL: cli/spec.c reads it */
+    const char *field;      /* of core/job/job_fields.c, which it fills; NULL: cli/spec.c reads it */
     const char *doc;
     int group;
 };

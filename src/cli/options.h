@@ -3,7 +3,7 @@
  * script's #DIVVY lines.
  *
  * One table tells every option once, and the fact of the job that it fills
- * (model/job_fields.h); argp, scripts and the refusals use it.
+ * (core/job/job_fields.h); argp, scripts and the refusals use it.
  * Words are kept as they were typed, with where they stood, until both sources
  * are known: the command line wins, and what it asks for as GPU replaces
  * whatever GPU the script asks for. What they mean is read by cli/spec.h.

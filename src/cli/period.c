@@ -1,7 +1,7 @@
 #include "cli/period.h"
 
 #include "cli/verb.h"
-#include "model/ledger.h"
+#include "core/proto/ledger.h"
 
 static void must(int r, const struct err *e)
 {

@@ -5,7 +5,7 @@
 #define DIVVY_CLI_PROFILES_DRAW_H
 
 #include "cli/screen.h"
-#include "model/inventory.h"
+#include "core/gpu/inventory.h"
 
 /* `cards`: those of this board, for the column of what is free now; count 0: no such column. */
 void profiles_draw(const struct board *b, const struct inventory_card *const *cards, size_t count,

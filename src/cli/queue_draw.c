@@ -8,8 +8,8 @@
 #include "cli/job_name.h"
 #include "cli/job_words.h"
 #include "cli/table.h"
-#include "model/array.h"
-#include "model/job_fields.h"
+#include "core/job/array.h"
+#include "core/job/job_fields.h"
 
 /* "pending" is the state; for people it waits. */
 static const char *state_word(const struct job_view *v)

@@ -5,7 +5,7 @@
 #define DIVVY_CLI_QUEUE_DRAW_H
 
 #include "cli/table.h"
-#include "model/view.h"
+#include "core/job/view.h"
 
 /*
  * Jobs as they come, page by page: of each only the words of its row are kept. Drawn

@@ -5,8 +5,8 @@
 #include <string.h>
 
 #include "cli/table.h"
-#include "model/charge.h"
-#include "model/job_json.h"
+#include "core/job/charge.h"
+#include "core/job/job_json.h"
 
 void queue_sums_done(struct queue_sums *q)
 {

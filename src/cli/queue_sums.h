@@ -5,7 +5,7 @@
 #define DIVVY_CLI_QUEUE_SUMS_H
 
 #include "cli/screen.h"
-#include "model/view.h"
+#include "core/job/view.h"
 
 struct queue_sum {
     char *key;

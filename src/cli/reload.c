@@ -2,7 +2,7 @@
 
 #include <errno.h>
 
-#include "model/remarks.h"
+#include "core/job/remarks.h"
 
 static const char doc[] =
     "Applies a changed divvy.yaml, as 'systemctl reload divvyd' does. Running jobs continue. If "

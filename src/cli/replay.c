@@ -9,9 +9,9 @@
 #include "base/parse/typed.h"
 #include "config/board.h"
 #include "config/layout.h"
-#include "plan/carry.h"
-#include "plan/layout.h"
-#include "words/reason.h"
+#include "core/plan/carry.h"
+#include "core/plan/layout.h"
+#include "core/messages/reason.h"
 
 enum {
     KEY_GPUS = 0x1301,

@@ -7,7 +7,7 @@
 
 #include "cli/verb.h"
 #include "policy/policy.h"
-#include "replay/figures.h"
+#include "core/replay/figures.h"
 
 #define REPLAY_POLICIES_MAX 16u
 

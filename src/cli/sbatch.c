@@ -18,7 +18,7 @@
 #include "cli/sbatch_translation.h"
 #include "cli/sbatch_values.h"
 #include "base/parse/nearest.h"
-#include "model/job.h"
+#include "core/job/job.h"
 
 static bool is_number(const char *s)
 {

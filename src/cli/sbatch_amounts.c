@@ -6,7 +6,7 @@
 #include <string.h>
 
 #include "base/cleanup.h"
-#include "model/job.h"
+#include "core/job/job.h"
 
 #define CPU 1000u /* thousandths */
 

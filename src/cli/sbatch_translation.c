@@ -7,7 +7,7 @@
 
 #include "base/cleanup.h"
 #include "base/text.h"
-#include "model/job.h"
+#include "core/job/job.h"
 
 void translation_emit(struct translation *t, char *take_word)
 {

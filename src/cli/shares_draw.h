@@ -3,7 +3,7 @@
 #define DIVVY_CLI_SHARES_DRAW_H
 
 #include "cli/screen.h"
-#include "model/share_view.h"
+#include "core/proto/share_view.h"
 
 void shares_draw(const struct share_view *v, const struct screen *s, struct text *ret);
 

@@ -11,9 +11,9 @@
 #include "cli/job_name.h"
 #include "cli/mail.h"
 #include "base/parse/moment.h"
-#include "model/file_sign.h"
-#include "model/job_fields.h"
-#include "model/job_json.h"
+#include "core/job/file_sign.h"
+#include "core/job/job_fields.h"
+#include "core/job/job_json.h"
 
 /* ---- the request ---- */
 

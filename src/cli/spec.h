@@ -16,7 +16,7 @@
 #define DIVVY_CLI_SPEC_H
 
 #include "cli/options.h"
-#include "model/job.h"
+#include "core/job/job.h"
 
 /* Where and with what a job is submitted. All borrowed. */
 struct submit_place {

@@ -5,7 +5,7 @@
 #include "cli/change.h"
 #include "cli/ids.h"
 #include "cli/submission.h"
-#include "model/array.h"
+#include "core/job/array.h"
 
 #define KEY_QUIET 'q'
 #define KEY_WAIT 'W'

@@ -3,8 +3,8 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "model/address.h"
-#include "model/unified.h"
+#include "core/gpu/address.h"
+#include "core/gpu/unified.h"
 
 /* Where cards differ, the kind is named. */
 static void name_kind(const struct inventory *inv, const struct board *b, struct request *r)

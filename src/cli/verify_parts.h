@@ -14,7 +14,7 @@
 #define DIVVY_CLI_VERIFY_PARTS_H
 
 #include "config/divvyd.h"
-#include "model/inventory.h"
+#include "core/gpu/inventory.h"
 
 #define VERIFY_PARTS_MAX 64u
 #define VERIFY_ALL UINT32_MAX /* as `gpu` */

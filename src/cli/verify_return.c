@@ -6,7 +6,7 @@
 #include "cli/interrupt.h"
 #include "cli/layout.h"
 #include "cli/verify_round.h"
-#include "model/maintenance_order.h"
+#include "core/proto/maintenance_order.h"
 
 /* What speaks against giving it to jobs; false: nothing does. */
 static bool find_fault(const struct verify_finding *all, struct text *ret)

@@ -11,14 +11,14 @@
  *     r = attach_relay(sock, pty, &end, e);
  *     exit(r < 0 ? 125 : job_exit_status(&end));
  *
- * The wire format stands in model/attach_wire.h.
+ * The wire format stands in core/proto/attach_wire.h.
  */
 #ifndef DIVVY_CLIENT_ATTACH_H
 #define DIVVY_CLIENT_ATTACH_H
 
 #include <stdbool.h>
 
-#include "model/job.h"
+#include "core/job/job.h"
 
 /*
  * Connects to a supervisor's socket and waits up to `wait_us` for it to be

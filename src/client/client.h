@@ -30,12 +30,12 @@
 #define DIVVY_CLIENT_CLIENT_H
 
 #include "base/cleanup.h"
-#include "model/card_json.h"
-#include "model/job_json.h"
-#include "model/job_signal.h"
-#include "model/ledger.h"
-#include "model/share_view.h"
-#include "model/view.h"
+#include "core/proto/card_json.h"
+#include "core/job/job_json.h"
+#include "core/proto/job_signal.h"
+#include "core/proto/ledger.h"
+#include "core/proto/share_view.h"
+#include "core/job/view.h"
 
 #define CLIENT_TIMEOUT_S 30
 #define CLIENT_ANSWER_MAX (256u * 1024u * 1024u) /* bytes of an answer */
@@ -105,7 +105,7 @@ int client_job_to_wait_for(struct client *c, uint64_t id, struct job_view *ret, 
 int client_act(struct client *c, uint64_t id, enum job_action what, const char *indices,
                char **ret_note, struct err *e);
 
-/* Changes it as model/job_change.h says; `change` is borrowed. *ret_note as in client_act. */
+/* Changes it as core/proto/job_change.h says; `change` is borrowed. *ret_note as in client_act. */
 int client_change(struct client *c, uint64_t id, json_t *change, char **ret_note, struct err *e);
 /* Submits one that is or was there once more, with that change, which may be empty. */
 int client_again(struct client *c, uint64_t id, json_t *change, struct client_submitted *ret,

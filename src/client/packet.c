@@ -5,7 +5,7 @@
 #include <sys/socket.h>
 
 #include "base/cleanup.h"
-#include "model/job_json.h"
+#include "core/job/job_json.h"
 
 int packet_send(int sock, enum attach_type type, const void *body, size_t len, const int streams[3])
 {

@@ -1,14 +1,14 @@
 /*
  * packet.h - one message to or from a job's supervisor. Inside client.
  *
- * The wire format stands in model/attach_wire.h; what is said in which order
+ * The wire format stands in core/proto/attach_wire.h; what is said in which order
  * is told by those who say it (attach.h).
  */
 #ifndef DIVVY_CLIENT_PACKET_H
 #define DIVVY_CLIENT_PACKET_H
 
-#include "model/attach_wire.h"
-#include "model/job.h"
+#include "core/proto/attach_wire.h"
+#include "core/job/job.h"
 
 struct packet {
     struct attach_head head;

@@ -8,15 +8,15 @@
  *     step_start(path, &ask, &sock, e);      // -EAGAIN: not now
  *     … poll sock; step_take(sock, &end, e) until it is 1 …
  *
- * The wire format stands in model/attach_wire.h.
+ * The wire format stands in core/proto/attach_wire.h.
  */
 #ifndef DIVVY_CLIENT_STEP_H
 #define DIVVY_CLIENT_STEP_H
 
 #include <stdbool.h>
 
-#include "model/attach_wire.h"
-#include "model/job.h"
+#include "core/proto/attach_wire.h"
+#include "core/job/job.h"
 
 /* All borrowed. */
 struct step_ask {

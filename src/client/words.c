@@ -1,7 +1,7 @@
 #include "client/words.h"
 
 #include "base/cleanup.h"
-#include "words/reason.h"
+#include "core/messages/reason.h"
 
 /* False: there are none, or codes that this version does not know. */
 static bool read_facts(json_t *facts, struct reason *ret)

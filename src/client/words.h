@@ -8,7 +8,7 @@
 #ifndef DIVVY_CLIENT_WORDS_H
 #define DIVVY_CLIENT_WORDS_H
 
-#include "model/view.h"
+#include "core/job/view.h"
 
 /* Both were made by a reader. */
 void client_words_job(struct job_view *v);

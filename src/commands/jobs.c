@@ -4,7 +4,7 @@
 #include <string.h>
 
 #include "commands/command.h"
-#include "model/array.h"
+#include "core/job/array.h"
 
 void jobs_done(struct jobs *l)
 {

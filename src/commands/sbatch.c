@@ -11,7 +11,7 @@
 #include "cli/sbatch.h"
 #include "cli/submission.h"
 #include "commands/command.h"
-#include "model/array.h"
+#include "core/job/array.h"
 #include "slurm/words.h"
 
 #define SCRIPT_MAX (256u * 1024u) /* as divvy submit takes it */

@@ -4,7 +4,7 @@
 
 #include "base/arch.h"
 #include "commands/scontrol.h"
-#include "model/array.h"
+#include "core/job/array.h"
 #include "slurm/words.h"
 
 /* Written with its line ends, and put into one line where that is wanted. */

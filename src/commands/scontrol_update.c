@@ -8,7 +8,7 @@
 #include "commands/command.h"
 #include "commands/jobs.h"
 #include "commands/scontrol.h"
-#include "model/array.h"
+#include "core/job/array.h"
 
 /* What can be updated, and the option of sbatch that says the same. */
 static const struct {

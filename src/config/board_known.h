@@ -13,7 +13,7 @@
 
 #include <stddef.h>
 
-#include "model/board.h"
+#include "core/gpu/board.h"
 
 /* Bytes of a struct board from `at` on; all others are 0. */
 struct board_run {

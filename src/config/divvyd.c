@@ -5,8 +5,8 @@
 
 #include "base/clock.h"
 #include "base/text.h"
-#include "model/board_word.h"
-#include "model/request.h"
+#include "core/gpu/board_word.h"
+#include "core/gpu/request.h"
 
 static const struct field_choice pools[] = { { "off", POOL_OFF },
                                              { "queue", POOL_QUEUE },

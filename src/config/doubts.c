@@ -3,7 +3,7 @@
 #include <string.h>
 #include <strings.h>
 
-#include "model/board_word.h"
+#include "core/gpu/board_word.h"
 
 static bool is_below(uint64_t limit, uint64_t all)
 {

@@ -7,7 +7,7 @@
 #define DIVVY_CONFIG_DOUBTS_H
 
 #include "config/divvyd.h"
-#include "model/inventory.h"
+#include "core/gpu/inventory.h"
 
 /*
  * Can one user hold every card for ever (code one_user_holds_all)? He can where his jobs need

@@ -17,7 +17,7 @@
 
 #include "config/yaml.h"
 #include "base/parse/fields.h"
-#include "model/layout.h"
+#include "core/gpu/layout.h"
 
 /* -ENOENT, -EINVAL with file:line:column, -EFBIG. The caller ends `ret` with layout_done. */
 int layout_read(const char *path, struct layout *ret, struct err *e);

@@ -7,7 +7,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "model/address.h"
+#include "core/gpu/address.h"
 #include "base/parse/fields.h"
 
 #define STATE_CARDS_MAX 256

@@ -11,8 +11,8 @@
 
 #include <jansson.h>
 
-#include "model/inventory.h"
-#include "model/layout.h"
+#include "core/gpu/inventory.h"
+#include "core/gpu/layout.h"
 
 /*
  * What the cards are now, under one label: cards alike in one entry. New

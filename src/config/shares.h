@@ -19,7 +19,7 @@
 #define DIVVY_CONFIG_SHARES_H
 
 #include "config/field.h"
-#include "model/qos.h"
+#include "core/job/qos.h"
 
 #define CONFIG_NAME_MAX 32u /* bytes of an account name */
 #define CONFIG_ACCOUNTS_MAX 2000u

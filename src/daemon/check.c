@@ -15,8 +15,8 @@
 #include "daemon/answers/counters_file.h"
 #include "daemon/cards/cards.h"
 #include "daemon/daemon.h"
-#include "metrics/dcgm.h"
-#include "model/board_word.h"
+#include "core/metrics/dcgm.h"
+#include "core/gpu/board_word.h"
 #include "store/past.h"
 
 static void say(struct text *t, const char *where, const char *what, const char *word)

@@ -8,7 +8,7 @@
 #include "base/strv.h"
 #include "doctor/gather.h"
 #include "driver/child.h"
-#include "model/job.h"
+#include "core/job/job.h"
 
 #define CHILD_END_MS 500
 #define HANGING_MAX 4u /* cards; then it is the driver */

@@ -4,7 +4,7 @@
 
 #include "base/cleanup.h"
 #include "doctor/rules.h"
-#include "words/health.h"
+#include "core/messages/health.h"
 
 #define LOG "sudo dmesg | grep -iE 'nvrm|xid' | tail"
 #define COMPUTE_PROHIBITED 2u

@@ -16,7 +16,7 @@
 #define DIVVY_DOCTOR_DOCTOR_H
 
 #include "doctor/facts.h"
-#include "model/finding.h"
+#include "core/proto/finding.h"
 
 struct rule {
     const char *id;

@@ -4,7 +4,7 @@
 #include <string.h>
 
 #include "base/strv.h"
-#include "model/job.h"
+#include "core/job/job.h"
 
 const char *const facts_tools[] = { "nvidia-smi",     "nvidia-modprobe", "nvidia-ctk", "docker",
                                     "podman",         "dracut",          "apt",        "dnf",

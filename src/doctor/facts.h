@@ -9,7 +9,7 @@
 #define DIVVY_DOCTOR_FACTS_H
 
 #include "base/text.h"
-#include "model/inventory.h"
+#include "core/gpu/inventory.h"
 
 enum fact { FACT_UNKNOWN = 0, FACT_NO, FACT_YES };
 

@@ -8,7 +8,7 @@
 #include "base/cleanup.h"
 #include "base/file.h"
 #include "base/strv.h"
-#include "model/job.h"
+#include "core/job/job.h"
 
 #define FIRST_PID_NAMESPACE "pid:[4026531836]"
 

@@ -7,8 +7,8 @@
 #include "doctor/room.h"
 #include "doctor/shell.h"
 #include "driver/kernel_line.h"
-#include "health/xid.h"
-#include "words/health.h"
+#include "core/health/xid.h"
+#include "core/messages/health.h"
 
 #define SAYS(name)                                                                                 \
     static void name(const struct facts *f, const struct line *l, struct findings *ret)

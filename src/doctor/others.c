@@ -11,7 +11,7 @@
 #include "doctor/gather.h"
 #include "doctor/slurm.h"
 #include "base/parse/fields.h"
-#include "model/job.h"
+#include "core/job/job.h"
 #include "slurm/read.h"
 
 #define FILE_MAX (4u << 20)

@@ -9,8 +9,8 @@
 #define DIVVY_DOCTOR_ROOM_H
 
 #include "base/text.h"
-#include "model/card.h"
-#include "plan/occupancy.h"
+#include "core/gpu/card.h"
+#include "core/plan/occupancy.h"
 
 #define ROOM_MAX 16u /* instances in one command, or on a card */
 #define ROOM_ANYWHERE UINT32_MAX

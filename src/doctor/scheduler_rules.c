@@ -3,7 +3,7 @@
 
 #include "base/cleanup.h"
 #include "doctor/rules.h"
-#include "words/health.h"
+#include "core/messages/health.h"
 
 /* All cards are well, and this caller sees all of them: then counts can be compared. */
 static bool all_seen(const struct facts *f)

@@ -2,7 +2,7 @@
 #include "base/cleanup.h"
 #include "doctor/rules.h"
 
-#include "model/address.h"
+#include "core/gpu/address.h"
 
 static bool is_empty(const struct facts *f, size_t i)
 {

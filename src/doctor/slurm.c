@@ -1,7 +1,7 @@
 #include "doctor/slurm.h"
 
 #include "base/strv.h"
-#include "model/job.h"
+#include "core/job/job.h"
 #include "slurm/rules.h"
 
 static bool add_file(const char *name, void *arg)

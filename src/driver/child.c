@@ -17,7 +17,7 @@
 #include "driver/reports.h"
 #include "driver/state.h"
 #include "driver/wire.h"
-#include "model/card_json.h"
+#include "core/proto/card_json.h"
 
 #define PAUSE_US (30 * CLOCK_SECOND) /* a parent that forgets to ask again is not left blind */
 #define EVENT_TICK_MS 200            /* events are looked for this often while watching */

@@ -27,7 +27,7 @@
 #define DIVVY_DRIVER_DRIVER_H
 
 #include "base/cleanup.h"
-#include "model/step.h"
+#include "core/gpu/step.h"
 
 struct driver;
 

@@ -8,7 +8,7 @@
 #ifndef DIVVY_DRIVER_INFER_H
 #define DIVVY_DRIVER_INFER_H
 
-#include "model/card.h"
+#include "core/gpu/card.h"
 #include "nvml/nvml.h"
 
 /*

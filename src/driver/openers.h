@@ -25,7 +25,7 @@
 #include <jansson.h>
 
 #include "base/text.h"
-#include "model/card.h"
+#include "core/gpu/card.h"
 
 /* A program that is known to keep cards open, and what ends it. */
 struct opener_service {

@@ -13,7 +13,7 @@
 #include "base/text.h"
 #include "driver/child.h"
 #include "driver/wire.h"
-#include "model/card_json.h"
+#include "core/proto/card_json.h"
 
 #define OPEN_MAX_REQUESTS 64
 

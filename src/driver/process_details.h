@@ -9,7 +9,7 @@
 #define DIVVY_DRIVER_PROCESS_DETAILS_H
 
 #include "driver/library.h"
-#include "model/card.h"
+#include "core/gpu/card.h"
 
 /* Clears the identity of each process of `c` whose PID does not name a local GPU client. */
 void processes_verify(struct card *c);

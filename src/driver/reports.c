@@ -2,7 +2,7 @@
 
 #include <string.h>
 
-#include "model/health.h"
+#include "core/gpu/health.h"
 
 static bool agree(uint64_t a, uint64_t b, uint64_t unknown)
 {

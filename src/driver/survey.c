@@ -12,7 +12,7 @@
 #include "driver/record.h"
 #include "driver/state.h"
 #include "base/parse/fields.h"
-#include "model/job.h"
+#include "core/job/job.h"
 
 #define PROBE_WAIT_MS 60000
 #define REPORT_BYTES_MAX (1u << 20)

@@ -1,8 +1,8 @@
-/* unified.h - memory figures of a GPU that uses the machine's memory (model/unified.h). */
+/* unified.h - memory figures of a GPU that uses the machine's memory (core/gpu/unified.h). */
 #ifndef DIVVY_DRIVER_UNIFIED_H
 #define DIVVY_DRIVER_UNIFIED_H
 
-#include "model/card.h"
+#include "core/gpu/card.h"
 
 /*
  * Sets the total to the machine's memory less the system's reserve, and the use to the sum over

@@ -29,7 +29,7 @@
 
 #include "grant/grant.h"
 #include "grant/graphics.h"
-#include "model/inventory.h"
+#include "core/gpu/inventory.h"
 
 #define CDI_VERSION "0.5.0"
 #define CDI_KIND "divvy/gpu"

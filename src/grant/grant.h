@@ -27,9 +27,9 @@
 #include "base/err.h"
 #include "base/strv.h"
 #include "base/text.h"
-#include "model/card.h"
-#include "model/job.h"
-#include "model/part.h"
+#include "core/gpu/card.h"
+#include "core/job/job.h"
+#include "core/gpu/part.h"
 
 /* ---- what the driver numbers as it likes ---- */
 

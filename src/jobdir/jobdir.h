@@ -32,8 +32,8 @@
 #ifndef DIVVY_JOBDIR_JOBDIR_H
 #define DIVVY_JOBDIR_JOBDIR_H
 
-#include "model/job.h"
-#include "model/job_signal.h"
+#include "core/job/job.h"
+#include "core/proto/job_signal.h"
 
 #define JOBDIR_VERSION 1
 #define JOBDIR_DEVICES_MAX 256  /* granted to one task */

@@ -6,7 +6,7 @@
 #include <string.h>
 
 #include "jobdir/spec.h"
-#include "model/job_json.h"
+#include "core/job/job_json.h"
 
 void jobdir_started_done(struct jobdir_started *s)
 {

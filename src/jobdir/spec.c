@@ -6,7 +6,7 @@
 #include <string.h>
 
 #include "base/strv.h"
-#include "model/job_json.h"
+#include "core/job/job_json.h"
 
 #define PATH_BYTES 4096
 #define LIST_BYTES 4096

@@ -9,7 +9,7 @@
 #include "base/cleanup.h"
 #include "base/strv.h"
 #include "kubelet/rules.h"
-#include "model/job.h"
+#include "core/job/job.h"
 
 #define CONTAINERD_SETTINGS "[plugins.\"io.containerd.grpc.v1.cri\"]"
 

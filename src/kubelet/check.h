@@ -13,8 +13,8 @@
 #ifndef DIVVY_KUBELET_CHECK_H
 #define DIVVY_KUBELET_CHECK_H
 
-#include "model/finding.h"
-#include "model/inventory.h"
+#include "core/proto/finding.h"
+#include "core/gpu/inventory.h"
 
 enum kubelet_runtime { RUNTIME_UNKNOWN = 0, RUNTIME_CONTAINERD, RUNTIME_CRIO };
 

@@ -15,7 +15,7 @@
 #include "base/run.h"
 #include "base/strv.h"
 #include "base/parse/fields.h"
-#include "model/job.h"
+#include "core/job/job.h"
 
 #define FILE_MAX (4u << 20)
 #define INPUT_MAX (64u << 20)

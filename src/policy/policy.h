@@ -15,7 +15,7 @@
 #define DIVVY_POLICY_POLICY_H
 
 #include "config/divvyd.h"
-#include "sched/sched.h"
+#include "core/sched/sched.h"
 
 /*
  * Order, times, thresholds, what is kept; where the file is silent, its defaults.

@@ -1,6 +1,6 @@
 sched = static_library('sched',
-  'account.c', 'ask.c', 'balance.c', 'beside.c', 'booking.c', 'class.c', 'counted.c', 'cycle.c', 'entry.c', 'fairtree.c', 'fewest.c', 'foresee.c', 'kept.c', 'lend.c', 'line.c', 'meter.c',
-  'long_jobs.c', 'node.c', 'outlook.c', 'preempt.c', 'reserve.c', 'sched.c', 'shape.c', 'victims.c', 'why.c', 'why_node.c',
+  '../core/sched/account.c', '../core/sched/ask.c', '../core/sched/balance.c', '../core/sched/beside.c', '../core/sched/booking.c', '../core/sched/class.c', '../core/sched/counted.c', '../core/sched/cycle.c', '../core/sched/entry.c', '../core/sched/fairtree.c', '../core/sched/fewest.c', '../core/sched/foresee.c', '../core/sched/kept.c', '../core/sched/lend.c', '../core/sched/line.c', '../core/sched/meter.c',
+  '../core/sched/long_jobs.c', '../core/sched/node.c', '../core/sched/outlook.c', '../core/sched/preempt.c', '../core/sched/reserve.c', '../core/sched/sched.c', '../core/sched/shape.c', '../core/sched/victims.c', '../core/sched/why.c', '../core/sched/why_node.c',
   include_directories: src_inc,
   dependencies: [plan_dep])
 sched_dep = declare_dependency(link_with: sched,

@@ -14,9 +14,9 @@
 #ifndef DIVVY_SLURM_CHECK_H
 #define DIVVY_SLURM_CHECK_H
 
-#include "model/finding.h"
+#include "core/proto/finding.h"
 #include "grant/grant.h"
-#include "model/inventory.h"
+#include "core/gpu/inventory.h"
 #include "slurm/lines.h"
 
 /* What was seen of a site from one of its nodes. */

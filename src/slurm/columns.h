@@ -12,8 +12,8 @@
 #ifndef DIVVY_SLURM_COLUMNS_H
 #define DIVVY_SLURM_COLUMNS_H
 
-#include "model/inventory.h"
-#include "model/view.h"
+#include "core/gpu/inventory.h"
+#include "core/job/view.h"
 #include "slurm/form.h"
 
 /* A row of squeue or sacct. All borrowed. */

@@ -4,7 +4,7 @@
 #include <string.h>
 
 #include "base/cleanup.h"
-#include "plan/occupancy.h"
+#include "core/plan/occupancy.h"
 #include "slurm/gres.h"
 
 void slurm_counts_done(struct slurm_counts *c)

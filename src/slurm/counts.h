@@ -21,7 +21,7 @@
 #ifndef DIVVY_SLURM_COUNTS_H
 #define DIVVY_SLURM_COUNTS_H
 
-#include "model/inventory.h"
+#include "core/gpu/inventory.h"
 
 #define SLURM_COUNT_NAME 40u
 

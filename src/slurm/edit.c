@@ -6,7 +6,7 @@
 
 #include "base/cleanup.h"
 #include "base/strv.h"
-#include "model/job.h"
+#include "core/job/job.h"
 
 void slurm_edits_done(struct slurm_edits *edits)
 {

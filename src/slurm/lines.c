@@ -8,7 +8,7 @@
 
 #include "base/cleanup.h"
 #include "base/strv.h"
-#include "model/job.h"
+#include "core/job/job.h"
 
 void slurm_lines_done(struct slurm_lines *l)
 {

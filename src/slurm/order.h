@@ -8,7 +8,7 @@
 #ifndef DIVVY_SLURM_ORDER_H
 #define DIVVY_SLURM_ORDER_H
 
-#include "model/view.h"
+#include "core/job/view.h"
 
 /* Jobs that are alike stay in their order. */
 void slurm_order(struct job_view *list, size_t count, const char *words, int64_t now_wall_us);

@@ -13,7 +13,7 @@
 #include "base/cleanup.h"
 #include "base/file.h"
 #include "base/strv.h"
-#include "model/job.h"
+#include "core/job/job.h"
 #include "slurm/edit.h"
 #include "slurm/rules.h"
 

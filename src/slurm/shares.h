@@ -6,7 +6,7 @@
 #ifndef DIVVY_SLURM_SHARES_H
 #define DIVVY_SLURM_SHARES_H
 
-#include "model/share_view.h"
+#include "core/proto/share_view.h"
 #include "slurm/form.h"
 
 struct slurm_share {

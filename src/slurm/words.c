@@ -8,7 +8,7 @@
 #include <time.h>
 
 #include "base/cleanup.h"
-#include "model/array.h"
+#include "core/job/array.h"
 
 #define BIT(s) (1u << JOB_##s)
 #define NO_JOB (1u << 31) /* beside all states: a list of such words alone is not an empty one */

@@ -14,7 +14,7 @@
 #ifndef DIVVY_SLURM_WORDS_H
 #define DIVVY_SLURM_WORDS_H
 
-#include "model/view.h"
+#include "core/job/view.h"
 
 #define SLURM_PARTITION "queue"      /* that of all jobs: Divvy has one queue */
 #define SLURM_KEEPS_S 300            /* so long squeue and scontrol know an ended job */

@@ -8,7 +8,7 @@
 #include "base/cleanup.h"
 #include "base/strv.h"
 #include "base/text.h"
-#include "model/job.h"
+#include "core/job/job.h"
 
 /* Names of the job's own, and those that a login sets. */
 static bool is_kept(const char *entry)

@@ -5,7 +5,7 @@
 #include <string.h>
 
 #include "base/cleanup.h"
-#include "model/request.h"
+#include "core/gpu/request.h"
 
 enum {
     LEFT_OUT = 0x100,

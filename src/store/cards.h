@@ -12,7 +12,7 @@
 #ifndef DIVVY_STORE_CARDS_H
 #define DIVVY_STORE_CARDS_H
 
-#include "model/inventory.h"
+#include "core/gpu/inventory.h"
 #include "store/store.h"
 
 struct card_row {

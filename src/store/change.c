@@ -2,7 +2,7 @@
 
 #include <stdlib.h>
 
-#include "model/job_json.h"
+#include "core/job/job_json.h"
 #include "store/db.h"
 #include "store/job_rows.h"
 

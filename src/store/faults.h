@@ -7,7 +7,7 @@
 #ifndef DIVVY_STORE_FAULTS_H
 #define DIVVY_STORE_FAULTS_H
 
-#include "model/health.h"
+#include "core/gpu/health.h"
 #include "store/store.h"
 
 #define STORE_FAULTS_KEPT 10000

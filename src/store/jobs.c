@@ -7,9 +7,9 @@
 
 #include "base/strv.h"
 #include "base/text.h"
-#include "model/array.h"
-#include "model/job_fields.h"
-#include "model/job_json.h"
+#include "core/job/array.h"
+#include "core/job/job_fields.h"
+#include "core/job/job_json.h"
 #include "store/job_rows.h"
 #include "store/environment.h"
 #include "store/waits.h"

@@ -1,5 +1,5 @@
 /*
- * leases.h - what others than jobs have of the cards (model/lease.h).
+ * leases.h - what others than jobs have of the cards (core/proto/lease.h).
  *
  * A row is there from before its slice is cut until it was given back. Numbers rise
  * and are never used again.
@@ -7,7 +7,7 @@
 #ifndef DIVVY_STORE_LEASES_H
 #define DIVVY_STORE_LEASES_H
 
-#include "model/lease.h"
+#include "core/proto/lease.h"
 #include "store/store.h"
 
 /* Gives it its number: l->id. */

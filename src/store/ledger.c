@@ -5,7 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "model/job_json.h"
+#include "core/job/job_json.h"
 #include "store/job_rows.h"
 
 static void bind_held(struct query *q, const struct held *h)

@@ -10,8 +10,8 @@
 #ifndef DIVVY_STORE_LEDGER_H
 #define DIVVY_STORE_LEDGER_H
 
-#include "model/job.h"
-#include "model/ledger.h"
+#include "core/job/job.h"
+#include "core/proto/ledger.h"
 #include "store/store.h"
 
 /* An attempt that ended. Strings borrowed. */

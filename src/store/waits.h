@@ -10,13 +10,13 @@
 #ifndef DIVVY_STORE_WAITS_H
 #define DIVVY_STORE_WAITS_H
 
-#include "model/depend.h"
+#include "core/job/depend.h"
 #include "store/jobs.h"
 
 struct waits_row {
     uint64_t id;
-    const char *array;  /* as in model/array.h; "": no array. Borrowed for the callback */
-    const char *depend; /* what is not met yet, as in model/depend.h; "" */
+    const char *array;  /* as in core/job/array.h; "": no array. Borrowed for the callback */
+    const char *depend; /* what is not met yet, as in core/job/depend.h; "" */
     bool keep_invalid;
 };
 

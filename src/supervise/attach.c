@@ -14,7 +14,7 @@
 #include "base/cleanup.h"
 #include "base/file.h"
 #include "base/strv.h"
-#include "model/job_json.h"
+#include "core/job/job_json.h"
 
 #define RELAY_BYTES 8192
 #define DRAIN_MS 1000

@@ -7,7 +7,7 @@
  * pty the supervisor relays between it and the client; without one the client
  * passes its own descriptors and only signals and the end come through here.
  * Nothing here blocks: every descriptor is non-blocking and driven from the
- * supervisor's loop. The wire format stands in model/attach_wire.h.
+ * supervisor's loop. The wire format stands in core/proto/attach_wire.h.
  *
  *     attach_listen(&a, path, uid, pty, e);
  *     … poll attach_fds; attach_ready(&a, …) …
@@ -21,8 +21,8 @@
 #include <stdbool.h>
 #include <stddef.h>
 
-#include "model/attach_wire.h"
-#include "model/job.h"
+#include "core/proto/attach_wire.h"
+#include "core/job/job.h"
 
 #define ATTACH_FDS 4 /* listener, guest, client, pty */
 

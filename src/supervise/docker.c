@@ -172,7 +172,7 @@ static int add_folder(const struct jobdir_spec *s, struct docker_host *d, struct
 /* "/data:/set:ro": the whole of it has to be root's to exchange. */
 static int add_volume(const char *volume, struct docker_host *d, struct err *e)
 {
-    const char *colon = strchr(volume, ':'); /* model/container.h has seen to its form */
+    const char *colon = strchr(volume, ':'); /* core/job/container.h has seen to its form */
     auto_free char *from = text_fmt("%.*s", (int)(colon - volume), volume);
     auto_free char *to = text_fmt("%.*s", (int)strcspn(colon + 1, ":"), colon + 1);
     auto_free char *source = NULL;

@@ -3,7 +3,7 @@
  *
  * The daemon is root, and whoever may ask it is root by another name. So the
  * user asks nothing: docker's command line runs as root beside the supervisor,
- * with words that are ours but for those that model/container.h lets through,
+ * with words that are ours but for those that core/job/container.h lets through,
  * in an environment that is ours alone. The container is born below the task's
  * cgroup (--cgroup-parent), so that the gate, the limits and the end of the job
  * hold it; inside it the user is himself (--user), without capabilities and

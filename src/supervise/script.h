@@ -15,7 +15,7 @@
 #ifndef DIVVY_SUPERVISE_SCRIPT_H
 #define DIVVY_SUPERVISE_SCRIPT_H
 
-#include "model/job.h"
+#include "core/job/job.h"
 
 enum script_place {
     SCRIPT_ANYWHERE = 0, /* it does not ask where it lies */

@@ -4,8 +4,8 @@
 
 #include "base/cleanup.h"
 #include "fuzz.h"
-#include "model/address.h"
-#include "model/request.h"
+#include "core/gpu/address.h"
+#include "core/gpu/request.h"
 
 static void try_address(const char *s)
 {

@@ -3,7 +3,7 @@
 
 #include "base/cleanup.h"
 #include "fuzz.h"
-#include "metrics/dcgm_counters.h"
+#include "core/metrics/dcgm_counters.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {

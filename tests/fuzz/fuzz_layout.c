@@ -4,7 +4,7 @@
 
 #include "config/layout.h"
 #include "fuzz.h"
-#include "plan/layout.h"
+#include "core/plan/layout.h"
 
 static const struct {
     const char *name;

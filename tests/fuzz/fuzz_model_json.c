@@ -3,9 +3,9 @@
 
 #include "fuzz.h"
 #include "base/text.h"
-#include "model/board_json.h"
-#include "model/card_json.h"
-#include "model/job_json.h"
+#include "core/proto/board_json.h"
+#include "core/proto/card_json.h"
+#include "core/job/job_json.h"
 
 /*
  * first is what a reader made of the input; second, what it makes of first.

@@ -4,7 +4,7 @@
 
 #include "../unit/geometry.h"
 #include "fuzz.h"
-#include "model/request.h"
+#include "core/gpu/request.h"
 
 /* Each way is a profile of the board or the whole card; the whole card is the last. */
 static void hold_fits(const struct request *r, const struct board *b)

@@ -87,9 +87,9 @@ def test_plugins_nested_directories_and_relative_paths_are_checked(tmp_path):
 def test_the_table_is_strict():
     doors = table()
     assert list(wrong([("x.c", 1, "supervise", "store/store.h")], doors))
-    assert list(wrong([("x.c", 1, "base", "model/job.h")], doors))
+    assert list(wrong([("x.c", 1, "base", "core/job/job.h")], doors))
     assert list(wrong([("x.c", 1, "plan", "driver/driver.h")], doors))
-    assert not list(wrong([("x.c", 1, "daemon", "model/job.h")], doors))
+    assert not list(wrong([("x.c", 1, "daemon", "core/job/job.h")], doors))
 
 
 def test_every_include_goes_through_a_door():

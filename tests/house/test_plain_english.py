@@ -27,7 +27,7 @@ HABITS = {
 RELEASED = {
     "driver/step.c": "the card tells no more",
     "srun/main.c": "this is no job of Divvy",
-    "words/reason.c": "would do",
+    "core/messages/reason.c": "would do",
 }
 TOKEN = re.compile(r'//[^\n]*|/\*.*?\*/|\'(?:\\.|[^\'\\])+\'|((?:"(?:\\.|[^"\\\n])*"\s*)+)', re.DOTALL)
 

@@ -7,7 +7,7 @@
  */
 #include "../unit/dice.h"
 #include "../unit/queued_server.h"
-#include "sched/queue.h"
+#include "core/sched/queue.h"
 
 #define SERVERS 60
 #define EVENTS 100

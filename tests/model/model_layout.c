@@ -13,7 +13,7 @@
 
 #include "../unit/dice.h"
 #include "../unit/layouts.h"
-#include "plan/occupancy.h"
+#include "core/plan/occupancy.h"
 
 #define ROUNDS 6000
 #define WANTS_MAX 6

@@ -16,7 +16,7 @@
 
 #include "../unit/dice.h"
 #include "../unit/server.h"
-#include "sched/queue.h"
+#include "core/sched/queue.h"
 
 #define STREAMS 1500
 #define EVENTS 60

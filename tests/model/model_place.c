@@ -15,11 +15,11 @@
 #include "../unit/boards.h"
 #include "../unit/dice.h"
 #include "base/cleanup.h"
-#include "model/address.h"
-#include "model/board_word.h"
-#include "model/expect.h"
-#include "plan/occupancy.h"
-#include "plan/place.h"
+#include "core/gpu/address.h"
+#include "core/gpu/board_word.h"
+#include "core/gpu/expect.h"
+#include "core/plan/occupancy.h"
+#include "core/plan/place.h"
 
 #define ROUNDS 4000
 

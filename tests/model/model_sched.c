@@ -15,7 +15,7 @@
 
 #include "../unit/dice.h"
 #include "../unit/server.h"
-#include "words/reason.h"
+#include "core/messages/reason.h"
 
 #define STREAMS 250
 #define EVENTS 70

@@ -13,7 +13,7 @@
 #include <cmocka.h>
 
 #include "../unit/dice.h"
-#include "replay/figures.h"
+#include "core/replay/figures.h"
 
 #define STREAMS 400
 #define JOBS 40

@@ -15,10 +15,10 @@
 
 #include "../unit/dice.h"
 #include "../unit/server.h"
-#include "plan/carry.h"
-#include "sched/node.h"
-#include "sched/sched.h"
-#include "sched/victims.h"
+#include "core/plan/carry.h"
+#include "core/sched/node.h"
+#include "core/sched/sched.h"
+#include "core/sched/victims.h"
 
 #define SERVERS 3000
 #define JOBS 40

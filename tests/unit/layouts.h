@@ -7,9 +7,9 @@
 #include "boards.h"
 #include "config/board.h"
 #include "config/layout.h"
-#include "model/address.h"
-#include "model/expect.h"
-#include "plan/layout.h"
+#include "core/gpu/address.h"
+#include "core/gpu/expect.h"
+#include "core/plan/layout.h"
 
 /* A card of boards/KEY.yaml, MIG on, nothing on it. */
 static inline struct inventory_card *layouts_card(struct inventory *inv, const char *key)

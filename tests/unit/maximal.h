@@ -5,7 +5,7 @@
 #define DIVVY_TESTS_MAXIMAL_H
 
 #include "base/text.h"
-#include "plan/occupancy.h"
+#include "core/plan/occupancy.h"
 
 struct maximal {
     const struct board *board;

@@ -15,7 +15,7 @@
 
 #include "base/cleanup.h"
 #include "server.h"
-#include "words/reason.h"
+#include "core/messages/reason.h"
 
 #define QUEUED_MOST 512u /* starts, and numbers of jobs that are told limits */
 

@@ -8,9 +8,9 @@
 #include <stdlib.h>
 
 #include "boards.h"
-#include "model/charge.h"
-#include "model/sharing.h"
-#include "sched/sched.h"
+#include "core/job/charge.h"
+#include "core/gpu/sharing.h"
+#include "core/sched/sched.h"
 
 static inline void server_remove_slice(struct inventory_card *c, size_t at)
 {

@@ -11,7 +11,7 @@
 #include "base/file.h"
 #include "base/strv.h"
 #include "base/text.h"
-#include "model/job.h"
+#include "core/job/job.h"
 #include "store/jobs.h"
 
 #define BOOT_A "aaaaaaaa-0000-4000-8000-000000000001"

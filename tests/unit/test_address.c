@@ -11,7 +11,7 @@
 #include "base/cleanup.h"
 #include "geometry.h"
 #include "dice.h"
-#include "model/address.h"
+#include "core/gpu/address.h"
 
 static struct address parse(const char *s)
 {

@@ -13,7 +13,7 @@
 
 #include "api/api.h"
 #include "base/file.h"
-#include "model/card_json.h"
+#include "core/proto/card_json.h"
 
 struct desk {
     struct api *api;

@@ -14,7 +14,7 @@
 #include "base/cleanup.h"
 #include "base/file.h"
 #include "boards.h"
-#include "model/expect.h"
+#include "core/gpu/expect.h"
 #include "base/parse/fields.h"
 
 /* Two cards; 2g@0 and 1g@2 of gpu0 go, 3g@0 comes, and gpu1 is turned on and cut. */

@@ -7,7 +7,7 @@
 
 #include <cmocka.h>
 
-#include "model/array.h"
+#include "core/job/array.h"
 
 static char *words_of(const char *words)
 {

@@ -6,7 +6,7 @@
 #include <cmocka.h>
 #include <string.h>
 
-#include "referee/attribution.h"
+#include "core/sharing/attribution.h"
 
 #define GIB (UINT64_C(1) << 30)
 

@@ -4,8 +4,8 @@
 
 #include <cmocka.h>
 
-#include "model/bulk.h"
-#include "plan/place.h"
+#include "core/gpu/bulk.h"
+#include "core/plan/place.h"
 
 static void holds_stand_in_the_order_of_their_ends(void **state)
 {

@@ -12,7 +12,7 @@
 #include "base/cleanup.h"
 #include "dice.h"
 #include "geometry.h"
-#include "model/card_json.h"
+#include "core/proto/card_json.h"
 #include "random_board.h"
 
 #define ROUNDS 200

@@ -6,7 +6,7 @@
 
 #include <cmocka.h>
 
-#include "model/charge.h"
+#include "core/job/charge.h"
 
 static void a_charge_is_the_larger_part_of_each_slice(void **state)
 {

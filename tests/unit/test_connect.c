@@ -7,7 +7,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "plan/connect.h"
+#include "core/plan/connect.h"
 
 #define CARDS_MAX 16
 

@@ -11,7 +11,7 @@
 #include <stdlib.h>
 
 #include "base/strv.h"
-#include "model/job_json.h"
+#include "core/job/job_json.h"
 #include "supervise/container.h"
 
 /* ---- words that are checked ---- */

@@ -8,7 +8,7 @@
 #include <cmocka.h>
 
 #include "base/cleanup.h"
-#include "metrics/dcgm.h"
+#include "core/metrics/dcgm.h"
 
 #define CUT                                                                                        \
     "gpu=\"0\",UUID=\"GPU-1\",pci_bus_id=\"00000000:07:00.0\",device=\"nvidia0\",modelName="       \

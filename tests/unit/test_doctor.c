@@ -10,7 +10,7 @@
 #include "doctor/doctor.h"
 #include "doctor/gather.h"
 #include "doctor/slurm.h"
-#include "model/job.h"
+#include "core/job/job.h"
 
 #define IDLE 3 /* gpu3: an A30 in MIG mode with a slice */
 

@@ -12,7 +12,7 @@
 #include "boards.h"
 #include "config/board.h"
 #include "kubernetes/dra/slices.h"
-#include "plan/occupancy.h"
+#include "core/plan/occupancy.h"
 
 static const struct offer_rules all = { .counters = true, .taints = true };
 

@@ -8,7 +8,7 @@
 #include <math.h>
 
 #include "dice.h"
-#include "sched/fairtree.h"
+#include "core/sched/fairtree.h"
 
 /* As a real Slurm printed them after some jobs: sshare -a -l, with FAIR_TREE. */
 struct line {

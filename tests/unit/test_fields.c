@@ -11,7 +11,7 @@
 #include "base/strv.h"
 #include "base/text.h"
 #include "base/parse/fields.h"
-#include "model/job.h"
+#include "core/job/job.h"
 
 /* One object, read by each test in its own way. */
 static json_t *parse(const char *s)

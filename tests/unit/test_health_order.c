@@ -6,7 +6,7 @@
 
 #include <cmocka.h>
 
-#include "model/health_order.h"
+#include "core/proto/health_order.h"
 
 static int read_order(const char *text, struct health_order *ret, struct err *e)
 {

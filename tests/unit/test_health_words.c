@@ -6,7 +6,7 @@
 #include <cmocka.h>
 
 #include "base/cleanup.h"
-#include "words/health.h"
+#include "core/messages/health.h"
 
 static void says(struct health h, const char *sentence)
 {

@@ -6,7 +6,7 @@
 #include <cmocka.h>
 
 #include "base/cleanup.h"
-#include "model/inventory.h"
+#include "core/gpu/inventory.h"
 
 #define NOW_US (100 * CLOCK_HOUR)
 static const struct now now = { .boot_us = NOW_US };

@@ -10,7 +10,7 @@
 
 #include <stdlib.h>
 
-#include "model/inventory.h"
+#include "core/gpu/inventory.h"
 
 static void words_are_read_back_and_others_refused(void **state)
 {

@@ -14,7 +14,7 @@
 #include "base/cleanup.h"
 #include "base/file.h"
 #include "base/strv.h"
-#include "model/job.h"
+#include "core/job/job.h"
 
 static const enum job_state ended[] = { JOB_COMPLETED, JOB_FAILED,    JOB_CANCELLED, JOB_TIMEOUT,
                                         JOB_OOM,       JOB_PREEMPTED, JOB_LOST };

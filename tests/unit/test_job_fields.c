@@ -1,4 +1,4 @@
-/* model/job_fields.h: one line for each plain fact of a job. */
+/* core/job/job_fields.h: one line for each plain fact of a job. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -10,8 +10,8 @@
 #include <errno.h>
 #include <stdlib.h>
 
-#include "model/job_fields.h"
-#include "model/view.h"
+#include "core/job/job_fields.h"
+#include "core/job/view.h"
 
 static void assert_json(json_t *take_json, const char *words)
 {

@@ -14,7 +14,7 @@
 #include "base/cleanup.h"
 #include "dice.h"
 #include "base/strv.h"
-#include "model/job_json.h"
+#include "core/job/job_json.h"
 
 #define ROUNDS 2000
 

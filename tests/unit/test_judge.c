@@ -7,8 +7,8 @@
 
 #include <cmocka.h>
 
-#include "health/judge.h"
-#include "health/signs.h"
+#include "core/health/judge.h"
+#include "core/health/signs.h"
 
 #define CARD NOT_AN_INSTANCE
 #define NOW (100 * CLOCK_DAY)

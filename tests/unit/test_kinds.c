@@ -8,8 +8,8 @@
 
 #include "base/cleanup.h"
 #include "boards.h"
-#include "plan/place.h"
-#include "words/reason.h"
+#include "core/plan/place.h"
+#include "core/messages/reason.h"
 
 static const struct now now = { .boot_us = CLOCK_HOUR };
 

@@ -14,7 +14,7 @@
 #include "kubernetes/requests.h"
 #include "kubernetes/state.h"
 #include "kubernetes/waiting.h"
-#include "model/card_json.h"
+#include "core/proto/card_json.h"
 
 static struct loop loop;
 

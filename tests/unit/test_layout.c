@@ -7,8 +7,8 @@
 
 #include "layouts.h"
 #include "maximal.h"
-#include "plan/occupancy.h"
-#include "words/reason.h"
+#include "core/plan/occupancy.h"
+#include "core/messages/reason.h"
 
 static void becomes(const struct inventory_card *c, const char *wish, const char *expected)
 {

@@ -11,7 +11,7 @@
 #include "daemon/daemon.h"
 #include "daemon/layouts/layouts.h"
 #include "daemon/people/lookup.h"
-#include "plan/plan.h"
+#include "core/plan/plan.h"
 #include "store/meta.h"
 #include "picture.h"
 #include "store_folder.h"

@@ -8,7 +8,7 @@
 #include <cmocka.h>
 
 #include "daemon/leases/phase.h"
-#include "model/lease.h"
+#include "core/proto/lease.h"
 #include "store/leases.h"
 #include "store_folder.h"
 

@@ -10,7 +10,7 @@
 
 #include <cmocka.h>
 
-#include "model/ledger.h"
+#include "core/proto/ledger.h"
 #include "store/ledger.h"
 #include "store_folder.h"
 

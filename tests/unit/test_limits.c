@@ -5,7 +5,7 @@
 
 #include <cmocka.h>
 
-#include "model/limits.h"
+#include "core/job/limits.h"
 
 static void no_limit_is_none(void **state)
 {

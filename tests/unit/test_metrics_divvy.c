@@ -7,7 +7,7 @@
 
 #include "base/cleanup.h"
 #include "boards.h"
-#include "metrics/divvy.h"
+#include "core/metrics/divvy.h"
 
 static const struct now now = { .boot_us = CLOCK_HOUR, .wall_us = 100 * CLOCK_DAY };
 static int64_t idle_since;

@@ -8,7 +8,7 @@
 
 #include "base/cleanup.h"
 #include "boards.h"
-#include "plan/mixed.h"
+#include "core/plan/mixed.h"
 
 #define GPUS_MAX 16
 

@@ -6,7 +6,7 @@
 #include <cmocka.h>
 
 #include "boards.h"
-#include "plan/occupancy.h"
+#include "core/plan/occupancy.h"
 
 static const struct profile *named(const struct board *b, const char *name)
 {

@@ -7,8 +7,8 @@
 #include <cmocka.h>
 
 #include "dice.h"
-#include "plan/outlook.h"
-#include "sched/sched.h"
+#include "core/plan/outlook.h"
+#include "core/sched/sched.h"
 #include "server.h"
 
 static const struct now now = { .boot_us = CLOCK_HOUR, .wall_us = 100 * CLOCK_DAY };

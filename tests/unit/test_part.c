@@ -9,10 +9,10 @@
 
 #include "base/cleanup.h"
 #include "geometry.h"
-#include "model/address.h"
-#include "model/part.h"
-#include "model/request.h"
-#include "model/sharing.h"
+#include "core/gpu/address.h"
+#include "core/gpu/part.h"
+#include "core/gpu/request.h"
+#include "core/gpu/sharing.h"
 
 #define CARD "GPU-1"
 #define SLICE "MIG-1"

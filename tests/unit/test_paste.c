@@ -8,7 +8,7 @@
 #include "base/strv.h"
 #include "doctor/lines.h"
 #include "doctor/paste.h"
-#include "model/job.h"
+#include "core/job/job.h"
 
 enum server {
     NONE = 0, /* no card, no driver */

@@ -9,8 +9,8 @@
 
 #include "base/cleanup.h"
 #include "boards.h"
-#include "plan/place.h"
-#include "words/reason.h"
+#include "core/plan/place.h"
+#include "core/messages/reason.h"
 
 /* What was asked last, and what came of it. */
 struct asked {

@@ -9,7 +9,7 @@
 #include "base/cleanup.h"
 #include "boards.h"
 #include "base/parse/fields.h"
-#include "plan/plan.h"
+#include "core/plan/plan.h"
 
 static void test_a_plan_keeps_its_order_through_json(void **state)
 {

@@ -5,7 +5,7 @@
 
 #include <cmocka.h>
 
-#include "model/promise.h"
+#include "core/job/promise.h"
 
 static void nothing_is_said_of_none(void **state)
 {

@@ -11,7 +11,7 @@
 
 #include "base/cleanup.h"
 #include "base/strv.h"
-#include "model/qos.h"
+#include "core/job/qos.h"
 
 static void ways_out_are_read_and_written(void **state)
 {

@@ -1,4 +1,4 @@
-/* model/reason.h and words/reason.h: one value, its JSON and its sentence. */
+/* core/job/reason.h and core/messages/reason.h: one value, its JSON and its sentence. */
 #include <errno.h>
 #include <setjmp.h>
 #include <stdarg.h>
@@ -12,7 +12,7 @@
 
 #include "base/cleanup.h"
 #include "base/parse/fields.h"
-#include "words/reason.h"
+#include "core/messages/reason.h"
 
 /* 2026-03-01 15:00 UTC */
 #define WALL (INT64_C(1772377200) * CLOCK_SECOND)

@@ -8,7 +8,7 @@
 
 #include "base/clock.h"
 #include "dice.h"
-#include "referee/referee.h"
+#include "core/sharing/referee.h"
 
 #define GIB ((uint64_t)1 << 30)
 

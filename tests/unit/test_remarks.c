@@ -5,7 +5,7 @@
 #include <cmocka.h>
 
 #include "base/cleanup.h"
-#include "model/remarks.h"
+#include "core/job/remarks.h"
 
 static void what_is_written_is_read_as_lines(void **state)
 {

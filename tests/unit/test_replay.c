@@ -10,7 +10,7 @@
 
 #include "base/file.h"
 #include "boards.h"
-#include "replay/figures.h"
+#include "core/replay/figures.h"
 
 struct replayed {
     struct trace trace;

@@ -10,7 +10,7 @@
 
 #include "base/cleanup.h"
 #include "geometry.h"
-#include "model/request.h"
+#include "core/gpu/request.h"
 
 /* "1g.10gb~ 2g.20gb whole": best first, with "~" where it was rounded. */
 static void assert_fits(const struct board *b, struct request r, const char *list)

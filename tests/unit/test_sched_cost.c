@@ -8,7 +8,7 @@
 #include <stdint.h>
 #include <cmocka.h>
 
-#include "sched/queue.h"
+#include "core/sched/queue.h"
 #include "server.h"
 
 static size_t asked, tried;

@@ -9,7 +9,7 @@
 #include "base/cleanup.h"
 #include "base/strv.h"
 #include "base/text.h"
-#include "model/job.h"
+#include "core/job/job.h"
 #include "srun/env.h"
 
 static char *const there[] = { "PATH=/bin", "MINE=1",         "OTHER=2", "SLURM_JOB_ID=7",

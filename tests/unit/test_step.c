@@ -9,7 +9,7 @@
 #include "base/cleanup.h"
 #include "boards.h"
 #include "base/parse/fields.h"
-#include "model/step.h"
+#include "core/gpu/step.h"
 
 static struct step created(enum step_kind kind)
 {

@@ -8,7 +8,7 @@
 #include <time.h>
 
 #include "base/text.h"
-#include "replay/trace.h"
+#include "core/replay/trace.h"
 
 static void read_trace(const char *text, struct trace *ret)
 {

@@ -7,7 +7,7 @@
 #include <cmocka.h>
 
 #include "dice.h"
-#include "sched/victims.h"
+#include "core/sched/victims.h"
 
 #define MOST 12
 #define CARDS 5

@@ -1,4 +1,4 @@
-/* model/view.h: what is written is what is read, and who may see what. */
+/* core/job/view.h: what is written is what is read, and who may see what. */
 #include <errno.h>
 #include <setjmp.h>
 #include <stdarg.h>
@@ -9,7 +9,7 @@
 
 #include "base/strv.h"
 #include "base/text.h"
-#include "model/view.h"
+#include "core/job/view.h"
 
 static char *words[] = { (char *)"python3", (char *)"train.py", NULL };
 

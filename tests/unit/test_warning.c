@@ -9,7 +9,7 @@
 #include <string.h>
 
 #include "base/clock.h"
-#include "model/warning.h"
+#include "core/job/warning.h"
 
 static void every_spelling_is_the_same_signal(void **state)
 {

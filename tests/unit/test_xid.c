@@ -5,7 +5,7 @@
 
 #include <cmocka.h>
 
-#include "health/xid.h"
+#include "core/health/xid.h"
 
 static void each_is(enum xid_class class, const uint64_t *numbers)
 {

@@ -13,7 +13,7 @@
 
 #include "base/err.h"
 #include "base/text.h"
-#include "model/lease.h"
+#include "core/proto/lease.h"
 
 /* ---- what the kubelet says ---- */
 

@@ -4,7 +4,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "plan/occupancy.h"
+#include "core/plan/occupancy.h"
 
 #define WHOLE "card"
 

@@ -19,7 +19,7 @@
 #ifndef DIVVY_KUBERNETES_DRA_OFFER_H
 #define DIVVY_KUBERNETES_DRA_OFFER_H
 
-#include "model/inventory.h"
+#include "core/gpu/inventory.h"
 
 #define OFFER_NAME_SIZE 64u /* a DNS label, with the NUL */
 #define OFFERS_MAX 64u      /* as many as one ResourceSlice takes with counters */

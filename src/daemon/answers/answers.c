@@ -23,9 +23,9 @@
 #include "daemon/reload/reload.h"
 #include "daemon/shares/shares.h"
 #include "daemon/strangers/strangers.h"
-#include "model/sharing.h"
+#include "core/gpu/sharing.h"
 #include "store/preempted.h"
-#include "words/reason.h"
+#include "core/messages/reason.h"
 
 void answers_open(struct daemon *d)
 {

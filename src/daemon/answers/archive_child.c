@@ -11,7 +11,7 @@
 #include "store/ledger.h"
 #include "store/past.h"
 #include "store/preempted.h"
-#include "words/reason.h"
+#include "core/messages/reason.h"
 
 /* Of a page with details, since a command may have 128 KiB; the loop reads each of the specs. */
 #define ROWS_BYTES (8u << 20)

@@ -7,7 +7,7 @@
 
 #include "base/cleanup.h"
 #include "base/parse/typed.h"
-#include "metrics/dcgm.h"
+#include "core/metrics/dcgm.h"
 
 int counters_file_read(const char *path, struct dcgm_counters *ret, struct err *e)
 {

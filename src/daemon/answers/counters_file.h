@@ -7,8 +7,8 @@
 #ifndef DIVVY_DAEMON_ANSWERS_COUNTERS_FILE_H
 #define DIVVY_DAEMON_ANSWERS_COUNTERS_FILE_H
 
-#include "metrics/dcgm_counters.h"
-#include "model/remarks.h"
+#include "core/metrics/dcgm_counters.h"
+#include "core/job/remarks.h"
 
 /* `ret` is unchanged on failure, and if `path` is NULL. */
 int counters_file_read(const char *path, struct dcgm_counters *ret, struct err *e);

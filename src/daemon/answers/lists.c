@@ -8,7 +8,7 @@
 
 #include "daemon/answers/archive.h"
 #include "daemon/cards/cards.h"
-#include "model/array.h"
+#include "core/job/array.h"
 
 /*
  * Reasons are worked out for the first so many jobs in line: each costs a few searches. Those that

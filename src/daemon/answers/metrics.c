@@ -15,9 +15,9 @@
 #include "daemon/changes/changes.h"
 #include "daemon/leases/leases.h"
 #include "daemon/offers/offers.h"
-#include "metrics/dcgm.h"
+#include "core/metrics/dcgm.h"
 #include "daemon/strangers/strangers.h"
-#include "metrics/divvy.h"
+#include "core/metrics/divvy.h"
 
 struct lists {
     struct metrics_jobs *jobs;

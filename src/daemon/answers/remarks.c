@@ -15,7 +15,7 @@
 #include "daemon/reload/reload.h"
 #include "daemon/strangers/strangers.h"
 #include "daemon/upkeep/upkeep.h"
-#include "metrics/dcgm.h"
+#include "core/metrics/dcgm.h"
 
 /* Nothing can be submitted or started any more when it is gone. */
 static void room_doubts(const struct daemon *d, struct remarks *ret)

@@ -8,7 +8,7 @@
 #include <stdlib.h>
 
 #include "daemon/leases/leases.h"
-#include "words/reason.h"
+#include "core/messages/reason.h"
 
 void why_tell_all(struct why_view *v, const char *what, const struct reason *r, struct now now)
 {

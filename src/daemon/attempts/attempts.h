@@ -12,7 +12,7 @@
 
 #include "base/strv.h"
 #include "jobdir/jobdir.h"
-#include "model/job.h"
+#include "core/job/job.h"
 #include "store/jobs.h"
 
 struct daemon;

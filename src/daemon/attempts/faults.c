@@ -10,8 +10,8 @@
 #include "daemon/cards/cards.h"
 #include "daemon/daemon.h"
 #include "daemon/jobs/jobs.h"
-#include "health/xid.h"
-#include "words/reason.h"
+#include "core/health/xid.h"
+#include "core/messages/reason.h"
 
 /* How long a program may take to exit after it ran out of GPU memory or lost a process. */
 #define OVERUSE_WINDOW_US (30 * CLOCK_SECOND)

@@ -13,8 +13,8 @@
 #ifndef DIVVY_DAEMON_ATTEMPTS_FAULTS_H
 #define DIVVY_DAEMON_ATTEMPTS_FAULTS_H
 
-#include "model/health.h"
-#include "model/reason.h"
+#include "core/gpu/health.h"
+#include "core/job/reason.h"
 #include "store/jobs.h"
 
 struct daemon;

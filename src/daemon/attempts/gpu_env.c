@@ -9,7 +9,7 @@
 #include "daemon/cards/cards.h"
 #include "daemon/daemon.h"
 #include "grant/grant.h"
-#include "model/sharing.h"
+#include "core/gpu/sharing.h"
 
 #define FRACTION "DIVVY_GPU_MEM_FRACTION"
 #define JAX_FRACTION "XLA_PYTHON_CLIENT_MEM_FRACTION" /* old and new versions read this name */

@@ -4,7 +4,7 @@
 #include "daemon/attempts/attempts.h"
 #include "daemon/cards/cards.h"
 #include "daemon/jobs/jobs.h"
-#include "referee/attribution.h"
+#include "core/sharing/attribution.h"
 
 /* After a longer gap (a driver that was silent, a machine that slept) nothing is known of it. */
 #define GAP_US (30 * CLOCK_SECOND)

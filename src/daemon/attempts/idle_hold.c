@@ -13,8 +13,8 @@
 #include "daemon/attempts/attempts.h"
 #include "daemon/cards/cards.h"
 #include "daemon/jobs/jobs.h"
-#include "referee/attribution.h"
-#include "words/reason.h"
+#include "core/sharing/attribution.h"
+#include "core/messages/reason.h"
 
 #define PROC_FILE_MAX 65536
 /* One that was idle each time it ran is not put back for ever. */

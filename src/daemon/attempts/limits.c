@@ -10,8 +10,8 @@
 #include "daemon/attempts/attempts.h"
 #include "daemon/cards/cards.h"
 #include "daemon/jobs/jobs.h"
-#include "model/charge.h"
-#include "model/unified.h"
+#include "core/job/charge.h"
+#include "core/gpu/unified.h"
 
 #define LIST_MAX 8192
 #define LEAST_BYTES (UINT64_C(1) << 30)

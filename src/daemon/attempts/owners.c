@@ -11,7 +11,7 @@
 #include "daemon/attempts/attempts.h"
 #include "daemon/cards/cards.h"
 #include "daemon/jobs/jobs.h"
-#include "referee/attribution.h"
+#include "core/sharing/attribution.h"
 
 #define ANCESTORS_MAX 64
 #define PROC_FILE_MAX 65536

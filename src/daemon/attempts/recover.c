@@ -10,7 +10,7 @@
 #include "daemon/attempts/attempts.h"
 #include "daemon/cards/cards.h"
 #include "daemon/jobs/jobs.h"
-#include "model/charge.h"
+#include "core/job/charge.h"
 #include "store/backup.h"
 
 /* ---- a place that is gone ---- */

@@ -8,7 +8,7 @@
 #include "daemon/attempts/attempts.h"
 #include "daemon/cards/cards.h"
 #include "daemon/jobs/jobs.h"
-#include "referee/attribution.h"
+#include "core/sharing/attribution.h"
 
 /* A divvyd that is killed forgets what it saw since the last writing: that much, and no more. */
 #define KEEP_EVERY_US CLOCK_MINUTE

@@ -8,8 +8,8 @@
 
 #include "base/log.h"
 #include "config/board.h"
-#include "model/address.h"
-#include "model/expect.h"
+#include "core/gpu/address.h"
+#include "core/gpu/expect.h"
 
 static void wrote(int r, const struct err *e)
 {

@@ -13,8 +13,8 @@
 #include "config/divvyd.h"
 #include "daemon/cards/children.h"
 #include "driver/driver.h"
-#include "model/health.h"
-#include "model/inventory.h"
+#include "core/gpu/health.h"
+#include "core/gpu/inventory.h"
 #include "store/cards.h"
 
 struct daemon;

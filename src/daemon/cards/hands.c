@@ -5,7 +5,7 @@
 
 #include "base/log.h"
 #include "daemon/notify/notify.h"
-#include "model/address.h"
+#include "core/gpu/address.h"
 #include "base/parse/fields.h"
 
 #define IN_MIND_US CLOCK_DAY

@@ -2,7 +2,7 @@
 #include "daemon/cards/state.h"
 
 #include "daemon/events/events.h"
-#include "model/address.h"
+#include "core/gpu/address.h"
 #include "base/parse/fields.h"
 
 static json_t *card_facts(const struct card_memory *m)

@@ -19,7 +19,7 @@
 #define DIVVY_DAEMON_CHANGES_CHANGES_H
 
 #include "apply/apply.h"
-#include "model/job.h"
+#include "core/job/job.h"
 #include "store/journal.h"
 
 struct changes;

@@ -13,8 +13,8 @@
 #include "daemon/changes/mode_services.h"
 #include "daemon/changes/obstacles.h"
 #include "daemon/daemon.h"
-#include "metrics/divvy.h"
-#include "model/expect.h"
+#include "core/metrics/divvy.h"
+#include "core/gpu/expect.h"
 
 struct changes {
     struct cut **open; /* they belong to others */

@@ -9,8 +9,8 @@
 #include "daemon/events/events.h"
 #include "daemon/health/state.h"
 #include "daemon/jobs/jobs.h"
-#include "health/xid.h"
-#include "words/health.h"
+#include "core/health/xid.h"
+#include "core/messages/health.h"
 
 #define AGAIN_US CLOCK_MINUTE /* the same from the same program so soon tells nothing new */
 

@@ -6,9 +6,9 @@
 #include "base/log.h"
 #include "daemon/health/state.h"
 #include "daemon/people/people.h"
-#include "model/health_order.h"
-#include "model/remarks.h"
-#include "words/health.h"
+#include "core/proto/health_order.h"
+#include "core/job/remarks.h"
+#include "core/messages/health.h"
 
 #define EVENTS_TOLD 50u /* of each card */
 

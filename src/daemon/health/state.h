@@ -6,8 +6,8 @@
 #include "daemon/changes/changes.h"
 #include "daemon/daemon.h"
 #include "daemon/health/health.h"
-#include "health/judge.h"
-#include "health/signs.h"
+#include "core/health/judge.h"
+#include "core/health/signs.h"
 #include "store/faults.h"
 
 struct part_health {

@@ -8,7 +8,7 @@
 #include "daemon/cards/cards.h"
 #include "daemon/jobs/jobs.h"
 #include "daemon/people/people.h"
-#include "model/charge.h"
+#include "core/job/charge.h"
 
 /*
  * Rows come by account, then user, the account's own sum last. It is what an

@@ -10,9 +10,9 @@
 #include "daemon/cards/cards.h"
 #include "daemon/changes/changes.h"
 #include "daemon/people/people.h"
-#include "model/charge.h"
+#include "core/job/charge.h"
 #include "policy/policy.h"
-#include "words/reason.h"
+#include "core/messages/reason.h"
 
 static void job_free(struct job *j)
 {

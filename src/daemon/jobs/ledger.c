@@ -4,7 +4,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-#include "model/charge.h"
+#include "core/job/charge.h"
 #include "store/preempted.h"
 
 typedef int (*book_fn)(const struct ledger_place *where, const struct held *h, void *arg,

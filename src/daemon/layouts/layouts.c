@@ -9,8 +9,8 @@
 
 #include "base/log.h"
 #include "daemon/offers/offers.h"
-#include "model/address.h"
-#include "words/reason.h"
+#include "core/gpu/address.h"
+#include "core/messages/reason.h"
 
 /* In the place of a user's name, where nobody asked. */
 #define WHO_KEEPS "divvyd: layouts that are kept"

@@ -10,11 +10,11 @@
 #include "daemon/daemon.h"
 #include "daemon/layouts/layouts.h"
 #include "driver/openers.h"
-#include "plan/layout.h"
+#include "core/plan/layout.h"
 
 #include "daemon/cards/cards.h"
 #include "daemon/changes/changes.h"
-#include "model/layout_order.h"
+#include "core/proto/layout_order.h"
 
 enum layout_work { FOR_ORDER = 0, FOR_KEEPS, FOR_JOURNAL, FOR_REBOOT, FOR_DISCOVERY };
 

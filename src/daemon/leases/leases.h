@@ -1,5 +1,5 @@
 /*
- * leases.h - parts that others have whom Divvy does not run (model/lease.h).
+ * leases.h - parts that others have whom Divvy does not run (core/proto/lease.h).
  *
  * A lease is asked for by what is wanted or by the part itself. It is answered when its
  * slice is there, or refused at once: who asks has a scheduler of his own, or a person
@@ -20,7 +20,7 @@
 #define DIVVY_DAEMON_LEASES_LEASES_H
 
 #include "api/api.h"
-#include "model/lease.h"
+#include "core/proto/lease.h"
 
 #define LEASES_MAX 1024u
 

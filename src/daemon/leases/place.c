@@ -6,11 +6,11 @@
 #include "daemon/changes/obstacles.h"
 #include "daemon/leases/state.h"
 #include "daemon/offers/offers.h"
-#include "model/address.h"
-#include "model/sharing.h"
-#include "plan/mixed.h"
-#include "sched/sched.h"
-#include "words/reason.h"
+#include "core/gpu/address.h"
+#include "core/gpu/sharing.h"
+#include "core/plan/mixed.h"
+#include "core/sched/sched.h"
+#include "core/messages/reason.h"
 
 /* Others' schedulers have the cards that an operator gave them, and no others. */
 static bool may_have(const struct lease_order *o, enum card_pool pool)

@@ -8,7 +8,7 @@
 
 #include "daemon/cards/cards.h"
 #include "daemon/leases/state.h"
-#include "plan/mixed.h"
+#include "core/plan/mixed.h"
 
 #define UNSERVABLE_US CLOCK_MINUTE /* outlasts a MIG mode change or a GPU reset */
 

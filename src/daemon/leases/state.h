@@ -5,7 +5,7 @@
 #include "daemon/changes/changes.h"
 #include "daemon/daemon.h"
 #include "daemon/leases/leases.h"
-#include "plan/place.h"
+#include "core/plan/place.h"
 
 struct leasing {
     struct lease lease;

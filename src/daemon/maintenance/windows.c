@@ -11,8 +11,8 @@
 #include "daemon/cards/cards.h"
 #include "daemon/daemon.h"
 #include "daemon/people/lookup.h"
-#include "model/maintenance_order.h"
-#include "sched/sched.h"
+#include "core/proto/maintenance_order.h"
+#include "core/sched/sched.h"
 #include "store/meta.h"
 
 #define META "maintenance windows"

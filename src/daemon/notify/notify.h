@@ -23,8 +23,8 @@
 
 #include <systemd/sd-event.h>
 
-#include "model/job.h"
-#include "model/reason.h"
+#include "core/job/job.h"
+#include "core/job/reason.h"
 
 enum news_kind {
     NEWS_START = 0,

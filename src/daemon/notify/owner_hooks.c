@@ -5,7 +5,7 @@
 #include <stdlib.h>
 
 #include "base/strv.h"
-#include "model/array.h"
+#include "core/job/array.h"
 
 #define LIMIT_US CLOCK_MINUTE
 

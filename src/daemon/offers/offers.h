@@ -17,7 +17,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "model/offer.h"
+#include "core/proto/offer.h"
 
 struct api_caller;
 struct api_request;

@@ -10,7 +10,7 @@
 #include "daemon/daemon.h"
 #include "daemon/people/askers.h"
 #include "daemon/people/directory.h"
-#include "sched/sched.h"
+#include "core/sched/sched.h"
 
 #define SAVE_US CLOCK_DAY /* an answer that says the same is written down again after so long */
 #define USER_KEY "user "

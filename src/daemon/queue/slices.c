@@ -9,7 +9,7 @@
 #include "daemon/daemon.h"
 #include "daemon/jobs/jobs.h"
 #include "daemon/layouts/layouts.h"
-#include "words/reason.h"
+#include "core/messages/reason.h"
 
 /* A failed store starts over. */
 static void drop_cancelled(struct job *j)

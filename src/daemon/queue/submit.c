@@ -12,10 +12,10 @@
 #include "daemon/leases/leases.h"
 #include "daemon/people/people.h"
 #include "daemon/queue/queue.h"
-#include "model/array.h"
-#include "model/board_word.h"
-#include "model/sharing.h"
-#include "words/reason.h"
+#include "core/job/array.h"
+#include "core/gpu/board_word.h"
+#include "core/gpu/sharing.h"
+#include "core/messages/reason.h"
 
 /* Before check_submit, which gives it. */
 static bool gets_limit(const struct daemon *d, const struct job_spec *s)

@@ -12,8 +12,8 @@
 #include "daemon/daemon.h"
 #include "daemon/jobs/jobs.h"
 #include "daemon/maintenance/maintenance.h"
-#include "plan/place.h"
-#include "words/reason.h"
+#include "core/plan/place.h"
+#include "core/messages/reason.h"
 
 static int find_place(struct daemon *d, const struct job *j, const struct inventory_card *card,
                       struct sched_decision *ret, struct err *e)

@@ -14,7 +14,7 @@
 #define DIVVY_DAEMON_RELOAD_RELOAD_H
 
 #include "base/err.h"
-#include "model/remarks.h"
+#include "core/job/remarks.h"
 
 struct daemon;
 

@@ -7,7 +7,7 @@
 #include "daemon/cards/cards.h"
 #include "daemon/jobs/jobs.h"
 #include "daemon/shares/state.h"
-#include "model/sharing.h"
+#include "core/gpu/sharing.h"
 
 #define BUSY_PERCENT 50
 /* Covers the pauses of a training run, and the time that a program takes to start. */

@@ -10,7 +10,7 @@
 #include "daemon/cards/cards.h"
 #include "daemon/jobs/jobs.h"
 #include "daemon/shares/state.h"
-#include "words/reason.h"
+#include "core/messages/reason.h"
 
 #define LOOK_US CLOCK_SECOND
 /* Snapshots come for other reasons, too; one that is this young says nothing new. */

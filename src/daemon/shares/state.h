@@ -7,8 +7,8 @@
 #include <systemd/sd-event.h>
 
 #include "daemon/shares/shares.h"
-#include "model/card.h"
-#include "referee/referee.h"
+#include "core/gpu/card.h"
+#include "core/sharing/referee.h"
 
 struct card_memory;
 struct inventory_card;

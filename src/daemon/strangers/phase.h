@@ -9,8 +9,8 @@
 #include <sys/types.h>
 
 #include "base/clock.h"
-#include "model/inventory.h"
-#include "model/lease.h"
+#include "core/gpu/inventory.h"
+#include "core/proto/lease.h"
 
 /* Who accounts for a process on a card. */
 enum process_whose {

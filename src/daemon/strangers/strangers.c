@@ -19,8 +19,8 @@
 #include "daemon/strangers/origin.h"
 #include "daemon/strangers/state.h"
 #include "driver/openers.h"
-#include "model/sharing.h"
-#include "referee/attribution.h"
+#include "core/gpu/sharing.h"
+#include "core/sharing/attribution.h"
 
 #define BOOK_US CLOCK_MINUTE
 /* A name is waited for so long; then the number has to do. */

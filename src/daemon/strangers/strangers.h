@@ -21,9 +21,9 @@
 #ifndef DIVVY_DAEMON_STRANGERS_STRANGERS_H
 #define DIVVY_DAEMON_STRANGERS_STRANGERS_H
 
-#include "model/ledger.h"
-#include "model/part.h"
-#include "model/remarks.h"
+#include "core/proto/ledger.h"
+#include "core/gpu/part.h"
+#include "core/job/remarks.h"
 
 struct daemon;
 

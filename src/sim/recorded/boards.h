@@ -4,7 +4,7 @@
 #ifndef DIVVY_SIM_RECORDED_BOARDS_H
 #define DIVVY_SIM_RECORDED_BOARDS_H
 
-#include "model/board.h"
+#include "core/gpu/board.h"
 #include "sim/recorded/recording.h"
 #include "sim/state.h"
 

@@ -8,7 +8,7 @@
 #ifndef DIVVY_SIM_RECORDED_MODEL_H
 #define DIVVY_SIM_RECORDED_MODEL_H
 
-#include "model/board.h"
+#include "core/gpu/board.h"
 #include "sim/recorded/recording.h"
 
 struct recorded_model {

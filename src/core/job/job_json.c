@@ -1,0 +1,265 @@
+#include "core/job/job_json.h"
+
+#include <errno.h>
+#include <signal.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/parse/word.h"
+#include "core/job/job_fields.h"
+
+static const char *const request_words[] = { "nothing", "cards", "slices", "need" };
+static const char *const bind_words[] = { "uuid", "index", "none" };
+
+const char *job_bind_word(enum job_bind b)
+{
+    return b == BIND_DEFAULT ? NULL : bind_words[b - BIND_UUID];
+}
+
+int job_bind_parse(const char *word, enum job_bind *ret, struct err *e)
+{
+    int i = WORD_FIND(word, bind_words);
+    if (i < 0)
+        return err_set(e, -EINVAL, "'%.32s' is not a way to bind; it is uuid, index or none", word);
+    *ret = (enum job_bind)(BIND_UUID + i);
+    return 0;
+}
+
+json_t *request_to_json(const struct request *r)
+{
+    json_t *j = json_object();
+    json_put_text(j, "kind", request_words[r->kind]);
+    json_put_u64(j, "count", r->count);
+    if (r->kind == REQUEST_SLICES)
+        json_put_text(j, "profile", r->profile);
+    if (r->kind == REQUEST_NEED) {
+        json_put_u64(j, "mem_bytes", r->mem_bytes);
+        json_put_u64(j, "compute_ppm", r->compute_ppm);
+    }
+    json_put_bool(j, "or_7g", r->or_7g);
+    json_put_bool(j, "spread", r->spread);
+    json_put_bool(j, "exact", r->exact);
+    return j;
+}
+
+static enum request_kind read_request_kind(struct fields *f)
+{
+    const char *word = fields_text(f, "kind", FIELD_REQUIRED, 16);
+    int i = WORD_FIND(word, request_words);
+    if (word && i < 0)
+        fields_fail(f, "'kind' is nothing, cards, slices or need, not '%s'", word);
+    return i < 0 ? REQUEST_NOTHING : (enum request_kind)i;
+}
+
+static int read_request(json_t *j, enum fields_rule rule, struct request *ret, struct err *e)
+{
+    struct fields f;
+    struct request r = { .kind = REQUEST_NOTHING };
+    fields_open(&f, j, "request", e);
+    r.kind = read_request_kind(&f);
+    r.count = (uint32_t)fields_u64(&f, "count", FIELD_OPTIONAL, 0, UINT32_MAX, 1);
+    fields_copy(&f, "profile", FIELD_OPTIONAL, r.profile, sizeof r.profile);
+    r.mem_bytes = fields_u64(&f, "mem_bytes", FIELD_OPTIONAL, 0, INT64_MAX, 0);
+    r.compute_ppm = (uint32_t)fields_u64(&f, "compute_ppm", FIELD_OPTIONAL, 0, UINT32_MAX, 0);
+    r.or_7g = fields_bool(&f, "or_7g", false);
+    r.spread = fields_bool(&f, "spread", false);
+    r.exact = fields_bool(&f, "exact", false);
+    r.together = ret->together; /* as with card: it stands beside the request */
+    memcpy(r.card, ret->card, sizeof r.card);
+    int code = fields_close(&f, rule);
+    if (code == 0)
+        code = request_check(&r, e);
+    if (code == 0)
+        *ret = r;
+    return code;
+}
+
+int request_from_json(json_t *j, struct request *ret, struct err *e)
+{
+    return read_request(j, FIELDS_STRICT, ret, e);
+}
+
+json_t *place_to_json(const struct place *p)
+{
+    json_t *list = json_array();
+    for (size_t i = 0; i < p->count; i++) {
+        const struct placed *item = &p->items[i];
+        json_t *j = json_object();
+        part_put(j, &item->part);
+        json_put_u64(j, "task", item->task);
+        json_add(list, j);
+    }
+    return list;
+}
+
+static int placed_from_json(json_t *j, struct placed *item, struct err *e)
+{
+    struct fields f;
+    fields_open(&f, j, "place", e);
+    part_get(&f, &item->part);
+    item->task = (uint32_t)fields_u64(&f, "task", FIELD_OPTIONAL, 0, REQUEST_TASKS_MAX, 0);
+    return fields_close(&f, FIELDS_OPEN);
+}
+
+int place_from_json(json_t *j, struct place *ret, struct err *e)
+{
+    if (!json_is_array(j))
+        return err_set(e, -EINVAL, "place: must be a list");
+    struct place p = { .items = NULL };
+    for (size_t i = 0; i < json_array_size(j); i++) {
+        int r = placed_from_json(json_array_get(j, i), place_add(&p), e);
+        if (r < 0) {
+            place_done(&p);
+            return r;
+        }
+    }
+    *ret = p;
+    return 0;
+}
+
+json_t *exit_to_json(const struct job_exit *x)
+{
+    json_t *j = json_object();
+    json_put_text(j, "kind", exit_kind_word(x->kind));
+    json_put_i64(j, "value", x->value);
+    json_put_i64(j, "task", x->task);
+    json_put_i64(j, "ended_boot_us", x->ended_boot_us);
+    json_put_i64(j, "ended_wall_us", x->ended_wall_us);
+    json_put_u64(j, "mem_peak_bytes", x->mem_peak_bytes ? x->mem_peak_bytes : UINT64_MAX);
+    json_put_u64(j, "cpu_us", x->cpu_us ? (uint64_t)x->cpu_us : UINT64_MAX);
+    json_put_u64(j, "gpu_mem_peak_bytes",
+                 x->gpu_mem_peak_bytes ? x->gpu_mem_peak_bytes : UINT64_MAX);
+    json_put_u64(j, "gpu_load_percent", x->gpu_load_known ? x->gpu_load_percent : UINT64_MAX);
+    json_put_text(j, "text", x->text);
+    return j;
+}
+
+int exit_from_json(json_t *j, struct job_exit *ret, struct err *e)
+{
+    struct fields f;
+    struct job_exit x = { .kind = EXIT_NONE };
+    fields_open(&f, j, "exit", e);
+    const char *word = fields_text(&f, "kind", FIELD_REQUIRED, 32);
+    if (word && exit_kind_parse(word, &x.kind) < 0)
+        fields_fail(&f, "'kind' is not a way to end: %s", word);
+    int most = x.kind == EXIT_SIGNAL ? SIGRTMAX : 255; /* what wait(2) can tell */
+    x.value = (int)fields_i64(&f, "value", FIELD_OPTIONAL, 0, most, 0);
+    x.task = (int)fields_i64(&f, "task", FIELD_OPTIONAL, 0, REQUEST_TASKS_MAX, 0);
+    x.ended_boot_us = fields_i64(&f, "ended_boot_us", FIELD_OPTIONAL, 0, INT64_MAX, 0);
+    x.ended_wall_us = fields_i64(&f, "ended_wall_us", FIELD_OPTIONAL, INT64_MIN, INT64_MAX, 0);
+    x.mem_peak_bytes = fields_u64(&f, "mem_peak_bytes", FIELD_OPTIONAL, 0, INT64_MAX, 0);
+    x.cpu_us = fields_i64(&f, "cpu_us", FIELD_OPTIONAL, 0, INT64_MAX, 0);
+    x.gpu_mem_peak_bytes = fields_u64(&f, "gpu_mem_peak_bytes", FIELD_OPTIONAL, 0, INT64_MAX, 0);
+    uint64_t load = fields_u64(&f, "gpu_load_percent", FIELD_OPTIONAL, 0, 100, UINT64_MAX);
+    x.gpu_load_known = load <= 100;
+    x.gpu_load_percent = x.gpu_load_known ? (uint32_t)load : 0;
+    fields_copy(&f, "text", FIELD_OPTIONAL, x.text, sizeof x.text);
+    int code = fields_close(&f, FIELDS_OPEN);
+    if (code == 0)
+        *ret = x;
+    return code;
+}
+
+static json_t *container_to_json(const struct job_container *c)
+{
+    json_t *j = json_object();
+    json_put_text(j, "image", c->image);
+    json_put_text(j, "runtime", c->runtime);
+    json_put(j, "args", json_strv(c->args));
+    json_put(j, "env", json_strv(c->env));
+    return j;
+}
+
+static int read_container(json_t *j, enum fields_rule rule, struct job_container *ret,
+                          struct err *e)
+{
+    struct fields f;
+    fields_open(&f, j, "container", e);
+    ret->image = text_dup(fields_text(&f, "image", FIELD_REQUIRED, CONTAINER_IMAGE_MAX));
+    ret->runtime = text_dup(fields_text(&f, "runtime", FIELD_OPTIONAL, 32));
+    ret->args = fields_strv(&f, "args", FIELD_OPTIONAL, CONTAINER_ARGS_MAX, CONTAINER_BYTES_MAX);
+    ret->env = fields_strv(&f, "env", FIELD_OPTIONAL, JOB_ARGS_MAX, CONTAINER_BYTES_MAX);
+    return fields_close(&f, rule);
+}
+
+/* What is left out where it is nothing, so that an older reader takes what has none of it. */
+json_t *job_spec_to_json(const struct job_spec *s, bool with_env)
+{
+    json_t *j = json_object();
+    job_fields_put(j, s, JOB_FORM_SPEC);
+    json_put(j, "request", request_to_json(&s->request));
+    if (s->warning.signal) {
+        json_put_text(j, "signal", signal_word(s->warning.signal));
+        json_put_i64(j, "signal_before_us", s->warning.before_us);
+        if (s->warning.to != WARNING_ALL)
+            json_put_text(j, "signal_to", warning_to_word(s->warning.to));
+    }
+    json_put(j, "argv", json_strv(s->argv));
+    if (with_env)
+        json_put(j, "env", json_strv(s->env));
+    if (s->container.image)
+        json_put(j, "container", container_to_json(&s->container));
+    if (s->hold)
+        json_put_bool(j, "hold", true);
+    if (s->bind != BIND_DEFAULT)
+        json_put_text(j, "bind", job_bind_word(s->bind));
+    return j;
+}
+
+static void read_spec_bind(struct fields *f, struct job_spec *s)
+{
+    const char *word = fields_text(f, "bind", FIELD_OPTIONAL, 16);
+    struct err inner = ERR_INIT;
+    if (word && job_bind_parse(word, &s->bind, &inner) < 0)
+        fields_fail(f, "%s", inner.text);
+}
+
+static void read_spec_warning(struct fields *f, struct job_spec *s)
+{
+    const char *word = fields_text(f, "signal", FIELD_OPTIONAL, 16);
+    struct err inner = ERR_INIT;
+    if (word && signal_parse(word, &s->warning.signal, &inner) < 0)
+        fields_fail(f, "%s", inner.text);
+    int64_t before_us =
+        fields_i64(f, "signal_before_us", FIELD_OPTIONAL, 0, TEXT_DURATION_MAX_US, 0);
+    const char *to = fields_text(f, "signal_to", FIELD_OPTIONAL, 16);
+    if (to && warning_to_parse(to, &s->warning.to, &inner) < 0)
+        fields_fail(f, "%s", inner.text);
+    if (word)
+        s->warning.before_us = before_us ? before_us : CLOCK_MINUTE;
+}
+
+static int read_spec(json_t *j, enum fields_rule rule, struct job_spec *ret, struct err *e)
+{
+    struct fields f;
+    AUTO(job_spec) struct job_spec s = { .request = { .kind = REQUEST_NOTHING, .count = 1 } };
+    fields_open(&f, j, "job", e);
+    job_fields_get(&f, &s, JOB_FORM_SPEC);
+    s.argv = fields_strv(&f, "argv", FIELD_REQUIRED, JOB_ARGS_MAX, JOB_COMMAND_MAX);
+    s.env = fields_strv(&f, "env", FIELD_OPTIONAL, JOB_ENV_MAX, JOB_ENV_MAX);
+    s.hold = fields_bool(&f, "hold", false) ? JOB_HOLD_USER : JOB_HOLD_NONE;
+    read_spec_bind(&f, &s);
+    read_spec_warning(&f, &s);
+    json_t *request = fields_object(&f, "request", FIELD_OPTIONAL);
+    json_t *container = fields_object(&f, "container", FIELD_OPTIONAL);
+    int code = fields_close(&f, rule);
+    if (code == 0 && request)
+        code = read_request(request, rule, &s.request, e);
+    if (code == 0 && container)
+        code = read_container(container, rule, &s.container, e);
+    if (code < 0)
+        return code;
+    *ret = s;
+    s = (struct job_spec){ .name = NULL };
+    return 0;
+}
+
+int job_spec_from_json(json_t *j, struct job_spec *ret, struct err *e)
+{
+    return read_spec(j, FIELDS_STRICT, ret, e);
+}
+
+int job_spec_from_json_open(json_t *j, struct job_spec *ret, struct err *e)
+{
+    return read_spec(j, FIELDS_OPEN, ret, e);
+}

@@ -1,0 +1,413 @@
+#include "core/job/reason.h"
+
+#include <errno.h>
+#include <stddef.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "base/parse/word.h"
+#include "base/parse/fields.h"
+#include "core/job/job_json.h"
+
+/* ---- which facts a code has -------------------------------------------------- */
+
+enum {
+    GPU = 1 << 0,
+    JOB = 1 << 1,
+    COUNT = 1 << 2,
+    ASKS = 1 << 3,
+    USED = 1 << 4,
+    MAX = 1 << 5,
+    EACH = 1 << 6,
+    FROM = 1 << 7,
+    UNTIL = 1 << 8,
+    LENGTH = 1 << 9,
+    NAME = 1 << 10,
+    USER = 1 << 11,
+    RIVAL = 1 << 12,
+    PROFILE = 1 << 13,
+    TEXT = 1 << 14,
+    KIND = 1 << 15,
+    HOLDER = 1 << 16,
+    REQUEST = 1 << 17,
+};
+#define A_LIMIT (KIND | ASKS | USED | MAX | NAME | USER | RIVAL | PROFILE | FROM | LENGTH)
+#define A_JOB (JOB | TEXT | COUNT | LENGTH | FROM)
+#define IN_LINE (JOB | USER | NAME | TEXT | REQUEST | FROM | COUNT)
+
+static const struct {
+    const char *word;
+    unsigned int facts;
+} codes[REASON_CODES] = {
+    [REASON_NONE] = { "none", 0 },
+    [REASON_TOLD] = { "told", TEXT },
+    [REASON_NO_ROOM] = { "no_room", REQUEST },
+    [REASON_RESERVED] = { "reserved", REQUEST },
+    [REASON_NEXT] = { "next", REQUEST | NAME | COUNT },
+    [REASON_KEPT] = { "kept", JOB },
+    [REASON_MACHINE_KEPT] = { "machine_kept", JOB },
+    [REASON_MAINTENANCE] = { "maintenance", GPU | FROM | UNTIL },
+    [REASON_HELD] = { "held", UNTIL | TEXT },
+    [REASON_HELD_OWNER] = { "held_by_owner", JOB },
+    [REASON_HELD_OPERATOR] = { "held_by_operator", 0 },
+    [REASON_BEGINS] = { "begins", FROM },
+    [REASON_DEPENDENCY] = { "dependency", TEXT },
+    [REASON_DEPENDENCY_ANY] = { "dependency_any", TEXT },
+    [REASON_ARRAY] = { "array", MAX },
+    [REASON_DEADLINE] = { "deadline", FROM | UNTIL | LENGTH },
+    [REASON_LIMIT] = { "limit", A_LIMIT | JOB },
+    [REASON_OVER_LIMIT] = { "over_limit", A_LIMIT },
+    [REASON_MEMORY] = { "memory", ASKS | USED | MAX },
+    [REASON_CPUS] = { "cpus", ASKS | USED | MAX },
+    [REASON_JOBS] = { "jobs", USED },
+    [REASON_MEMORY_NEVER] = { "memory_never", ASKS | MAX },
+    [REASON_CPUS_NEVER] = { "cpus_never", ASKS | MAX },
+    [REASON_MEMORY_ASKED] = { "memory_asked", USED | ASKS | MAX | EACH | COUNT },
+    [REASON_CPUS_ASKED] = { "cpus_asked", ASKS | MAX | EACH | COUNT },
+    [REASON_TO_START] = { "to_start", A_JOB },
+    [REASON_TO_COMPLETE] = { "to_complete", A_JOB },
+    [REASON_TO_FAIL] = { "to_fail", A_JOB },
+    [REASON_TO_END] = { "to_end", A_JOB },
+    [REASON_NAMESAKE] = { "namesake", A_JOB },
+    [REASON_DROPPED] = { "dropped", A_JOB },
+    [REASON_NO_CARD] = { "no_card", 0 },
+    [REASON_NO_CARD_OPEN] = { "no_card_open", 0 },
+    [REASON_UNKNOWN_CARD] = { "unknown_card", REQUEST },
+    [REASON_UNKNOWN_PROFILE] = { "unknown_profile", REQUEST },
+    [REASON_TOO_LARGE] = { "too_large", REQUEST | GPU | TEXT | MAX },
+    [REASON_FEW_CARDS] = { "few_cards", ASKS | MAX },
+    [REASON_FEW_WHOLE] = { "few_whole", REQUEST | MAX },
+    [REASON_FEW_ALIKE] = { "few_alike", REQUEST | MAX },
+    [REASON_FEW_SLICES] = { "few_slices", REQUEST | MAX },
+    [REASON_MODE] = { "mode", REQUEST },
+    [REASON_NO_SLICES] = { "no_slices", 0 },
+    [REASON_SHARE_MEMORY] = { "share_memory", GPU },
+    [REASON_BUSY] = { "busy", REQUEST | COUNT },
+    [REASON_BUSY_ALIKE] = { "busy_alike", REQUEST | COUNT },
+    [REASON_ONE_KIND] = { "one_kind", 0 },
+    [REASON_KIND] = { "kind", TEXT | COUNT },
+    [REASON_PROFILES] = { "profiles", TEXT },
+    [REASON_NEAREST] = { "nearest", PROFILE | COUNT },
+    [REASON_CARD_FREE] = { "card_free", GPU },
+    [REASON_CARD_KEPT] = { "card_kept", GPU },
+    [REASON_CARD_FITS] = { "card_fits", GPU },
+    [REASON_CARD_HELD] = { "card_held", GPU | HOLDER | UNTIL | COUNT },
+    [REASON_CARD_HEALTH] = { "card_health", GPU | TEXT },
+    [REASON_CARD_CLOSED] = { "card_closed", GPU | TEXT },
+    [REASON_CARD_MIG_ON] = { "card_mig_on", GPU },
+    [REASON_CARD_MIG_OFF] = { "card_mig_off", GPU },
+    [REASON_CARD_STUCK] = { "card_stuck", GPU | TEXT },
+    [REASON_CARD_LAYOUT] = { "card_layout", GPU },
+    [REASON_CARD_FOUND] = { "card_found", GPU },
+    [REASON_CARD_QUARANTINE] = { "card_quarantine", GPU | TEXT },
+    [REASON_CARD_RESERVED] = { "card_reserved", GPU | TEXT },
+    [REASON_CARD_PROMISED] = { "card_promised", GPU },
+    [REASON_CARD_RESET] = { "card_reset", GPU },
+    [REASON_CARD_TAKEN] = { "card_taken", GPU | HOLDER },
+    [REASON_CARD_SHARED] = { "card_shared", GPU | USED | MAX },
+    [REASON_CARD_OVERUSED] = { "card_overused", GPU | USED },
+    [REASON_CARD_USED] = { "card_used", GPU | HOLDER | COUNT },
+    [REASON_CARD_KEEPS] = { "card_keeps", GPU },
+    [REASON_CARD_FIXED] = { "card_fixed", GPU | TEXT },
+    [REASON_CARD_UNCUT] = { "card_uncut", GPU },
+    [REASON_CARD_STAYS_ON] = { "card_stays_on", GPU },
+    [REASON_CARD_STAYS_OFF] = { "card_stays_off", GPU },
+    [REASON_CARD_FOREIGN] = { "card_foreign", GPU },
+    [REASON_CARD_WHOLE] = { "card_whole", GPU },
+    [REASON_CARD_PASSED] = { "card_passed", GPU },
+    [REASON_OTHERS] = { "others", 0 },
+    [REASON_MORE_CARDS] = { "more_cards", COUNT },
+    [REASON_JOB_BEFORE] = { "job_before", JOB | COUNT },
+    [REASON_CARD_SERVICE] = { "card_service", GPU | UNTIL },
+    [REASON_JOB_HAS] = { "job_has", JOB | USER | USED | UNTIL },
+    [REASON_ROOM_BY] = { "room_by", JOB | UNTIL },
+    [REASON_NO_END] = { "no_end", 0 },
+    [REASON_NO_LIMIT] = { "no_limit", 0 },
+    [REASON_SHORTER] = { "shorter", LENGTH },
+    [REASON_STARTS] = { "starts", FROM | TEXT },
+    [REASON_EXPECTED] = { "expected", FROM | TEXT },
+    [REASON_MADE_ROOM] = { "made_room", FROM | JOB | USER | COUNT },
+    [REASON_AHEAD] = { "ahead", IN_LINE },
+    [REASON_KEPT_FOR] = { "kept_for", IN_LINE },
+    [REASON_USES] = { "uses", HOLDER | FROM | UNTIL },
+    [REASON_CANCELLED] = { "cancelled", USER },
+    [REASON_REQUEUED] = { "requeued", USER },
+    [REASON_PREEMPTED] = { "preempted", JOB | USER | TEXT },
+    [REASON_RETRIED] = { "retried", 0 },
+    [REASON_RETRIED_LATER] = { "retried_later", 0 },
+    [REASON_EXIT_CODE] = { "exit_code", COUNT },
+    [REASON_SIGNAL] = { "signal", COUNT },
+    [REASON_OUT_OF_MEMORY] = { "out_of_memory", 0 },
+    [REASON_OVER_SHARE] = { "over_share", GPU | USED | MAX },
+    [REASON_TIME_LIMIT] = { "time_limit", LENGTH },
+    [REASON_NOT_STARTED] = { "not_started", TEXT },
+    [REASON_LOST] = { "lost", TEXT },
+    [REASON_INTERRUPTED] = { "interrupted", TEXT },
+    [REASON_CARD_FAILED] = { "card_failed", GPU | COUNT },
+    [REASON_SLICE_GONE] = { "slice_gone", TEXT },
+    [REASON_PROGRAM_FAULT] = { "program_fault", COUNT },
+    [REASON_CROWDED_OUT] = { "crowded_out", GPU | JOB | USED | MAX },
+    [REASON_IDLE] = { "idle", LENGTH | TEXT },
+    [REASON_NEVER] = { "never", TEXT },
+    [REASON_DEADLINE_LOST] = { "deadline_lost", UNTIL },
+    [REASON_UNCUT] = { "uncut", TEXT },
+    [REASON_REBOOT] = { "reboot", TEXT },
+    [REASON_CUT_BUSY] = { "cut_busy", 0 },
+    [REASON_MIG_ON_BUSY] = { "mig_on_busy", 0 },
+    [REASON_MIG_OFF_BUSY] = { "mig_off_busy", 0 },
+    [REASON_PART_USED] = { "part_used", TEXT | HOLDER },
+    [REASON_CUT_NEVER] = { "cut_never", TEXT },
+    [REASON_SUM] = { "sum", ASKS | MAX | NAME },
+    [REASON_PROFILE_MAX] = { "profile_max", ASKS | MAX | PROFILE },
+    [REASON_OVERLAP] = { "overlap", TEXT },
+    [REASON_BESIDE] = { "beside", ASKS },
+    [REASON_ARRANGEMENT] = { "arrangement", 0 },
+    [REASON_NO_PROFILE] = { "no_profile", TEXT | NAME | PROFILE },
+    [REASON_CI_SIZE] = { "ci_size", PROFILE | ASKS },
+    [REASON_CI_WHOLE] = { "ci_whole", PROFILE },
+    [REASON_CI_START] = { "ci_start", PROFILE | ASKS },
+    [REASON_CI_CROWDED] = { "ci_crowded", PROFILE | ASKS },
+    [REASON_PROFILE_START] = { "profile_start", PROFILE | ASKS | TEXT },
+    [REASON_SLICE_UNKNOWN] = { "slice_unknown", 0 },
+    [REASON_RESET_FIRST] = { "reset_first", TEXT },
+    [REASON_CARD_ILL] = { "card_ill", NAME | TEXT },
+    [REASON_CARD_NO_MIG] = { "card_no_mig", TEXT },
+    [REASON_SLICES_HIDDEN] = { "slices_hidden", 0 },
+};
+
+/* Of numbers, 0 is null where `never_zero`; texts are null when empty. */
+static const struct fact {
+    unsigned int bit;
+    const char *key;
+    size_t at, size; /* size 0: a number */
+    bool never_zero;
+} facts[] = {
+#define NUMBER(bit, key, member, never_zero)                                                       \
+    {                                                                                              \
+        bit, key, offsetof(struct clause, member), 0, never_zero                                   \
+    }
+#define WORDS(bit, key, member)                                                                    \
+    {                                                                                              \
+        bit, key, offsetof(struct clause, member), sizeof((struct clause *)0)->member, true        \
+    }
+    NUMBER(GPU, "gpu", gpu, false),
+    NUMBER(JOB, "job", job, true),
+    NUMBER(COUNT, "count", count, false),
+    NUMBER(ASKS, "asks", asks, false),
+    NUMBER(USED, "used", used, false),
+    NUMBER(MAX, "max", max, false),
+    NUMBER(EACH, "each", each, false),
+    NUMBER(FROM, "from_wall_us", from_wall_us, true),
+    NUMBER(UNTIL, "until_wall_us", until_wall_us, true),
+    NUMBER(LENGTH, "length_us", length_us, true),
+    WORDS(NAME, "name", name),
+    WORDS(USER, "user", user),
+    WORDS(RIVAL, "rival", rival),
+    WORDS(PROFILE, "profile", profile),
+    WORDS(TEXT, "text", text),
+};
+#define FACTS (sizeof facts / sizeof *facts)
+
+static const char *const limit_words[LIMIT_KINDS] = {
+    [LIMIT_COMPUTE] = "compute", [LIMIT_MEMORY] = "memory",   [LIMIT_CARDS] = "cards",
+    [LIMIT_SLICES] = "slices",   [LIMIT_RUNNING] = "running", [LIMIT_PENDING] = "pending",
+    [LIMIT_SUBMITS] = "submits", [LIMIT_TIME] = "time",
+};
+static const char *const scope_words[] = { "account", "class", "server", "long" };
+#define SCOPES (sizeof scope_words / sizeof *scope_words)
+
+/* ---- making one -------------------------------------------------------------- */
+
+void reason_add(struct reason *r, const struct clause *c)
+{
+    if (r->count < REASON_CLAUSES_MAX)
+        r->clauses[r->count++] = *c;
+}
+
+void reason_add_exit(struct reason *r, const struct job_exit *x, int64_t limit_us)
+{
+    static const enum reason_code codes_of[] = {
+        [EXIT_CODE] = REASON_EXIT_CODE,      [EXIT_SIGNAL] = REASON_SIGNAL,
+        [EXIT_OOM] = REASON_OUT_OF_MEMORY,   [EXIT_TIMEOUT] = REASON_TIME_LIMIT,
+        [EXIT_CANCELLED] = REASON_CANCELLED, [EXIT_NOT_STARTED] = REASON_NOT_STARTED,
+        [EXIT_LOST] = REASON_LOST,           [EXIT_INTERRUPTED] = REASON_INTERRUPTED,
+    };
+    struct clause c = { .code = codes_of[x->kind],
+                        .count = x->value > 0 ? (uint64_t)x->value : 0,
+                        .length_us = limit_us };
+    if (x->kind == EXIT_NONE || (x->kind == EXIT_CODE && !x->value))
+        return;
+    text_fit(c.text, sizeof c.text, x->text);
+    reason_add(r, &c);
+}
+
+int64_t reason_moment(int64_t boot_us, struct now now)
+{
+    return boot_us && boot_us != INT64_MAX ? now.wall_us + (boot_us - now.boot_us) : 0;
+}
+
+const char *reason_word(enum reason_code code)
+{
+    return codes[code].word;
+}
+
+const char *reason_first_word(const struct reason *r)
+{
+    return r->count ? reason_word(r->clauses[0].code) : NULL;
+}
+
+/* ---- JSON -------------------------------------------------------------------- */
+
+static json_t *holder_to_json(const struct holder *h)
+{
+    json_t *j = json_object();
+    json_put_text(j, "kind", holder_kind_word(h->kind));
+    if (h->kind == HOLDER_JOB || h->kind == HOLDER_LEASE)
+        json_put_u64(j, h->kind == HOLDER_JOB ? "job" : "lease", h->job_id);
+    json_put_text(j, "user", h->user[0] ? h->user : NULL);
+    json_put_text(j, "name", h->name[0] ? h->name : NULL);
+    json_put(j, "pid", h->pid ? json_integer(h->pid) : json_null());
+    return j;
+}
+
+static int read_holder(json_t *j, struct holder *h, struct err *e)
+{
+    struct fields f;
+    fields_open(&f, j, "holder", e);
+    h->kind = holder_kind_parse(fields_text(&f, "kind", FIELD_REQUIRED, 16));
+    h->job_id =
+        fields_u64(&f, h->kind == HOLDER_LEASE ? "lease" : "job", FIELD_OPTIONAL, 0, INT64_MAX, 0);
+    fields_copy(&f, "user", FIELD_OPTIONAL, h->user, sizeof h->user);
+    fields_copy(&f, "name", FIELD_OPTIONAL, h->name, sizeof h->name);
+    h->pid = (pid_t)fields_i64(&f, "pid", FIELD_OPTIONAL, 0, INT32_MAX, 0);
+    return fields_close(&f, FIELDS_OPEN);
+}
+
+static void put_fact(json_t *j, const struct clause *c, const struct fact *f)
+{
+    const char *at = (const char *)c + f->at;
+    uint64_t n;
+    if (f->size) {
+        json_put_text(j, f->key, at[0] ? at : NULL);
+        return;
+    }
+    memcpy(&n, at, sizeof n);
+    json_put_u64(j, f->key, n || !f->never_zero ? n : UINT64_MAX);
+}
+
+static json_t *clause_to_json(const struct clause *c)
+{
+    unsigned int has = codes[c->code].facts;
+    json_t *j = json_object();
+    json_put_text(j, "code", reason_word(c->code));
+    if (has & KIND) {
+        json_put_text(j, "limit", limit_words[c->limit]);
+        json_put_text(j, "scope", scope_words[c->scope]);
+    }
+    for (size_t i = 0; i < FACTS; i++)
+        if (has & facts[i].bit)
+            put_fact(j, c, &facts[i]);
+    if (c->array_id) {
+        json_put_u64(j, "array_id", c->array_id);
+        json_put_u64(j, "array_index", c->array_index);
+    }
+    if (has & HOLDER)
+        json_put(j, "holder", holder_to_json(&c->holder));
+    if (has & REQUEST) {
+        json_put(j, "request", request_to_json(&c->request));
+        json_put_text(j, "card", c->request.card[0] ? c->request.card : NULL);
+        if (c->request.together)
+            json_put_bool(j, "together", true);
+    }
+    return j;
+}
+
+json_t *reason_to_json(const struct reason *r)
+{
+    if (!r->count)
+        return json_null();
+    json_t *list = json_array();
+    for (uint32_t i = 0; i < r->count; i++)
+        json_add(list, clause_to_json(&r->clauses[i]));
+    return list;
+}
+
+static void read_fact(struct fields *f, struct clause *c, const struct fact *fact)
+{
+    char *at = (char *)c + fact->at;
+    if (fact->size) {
+        fields_copy(f, fact->key, FIELD_OPTIONAL, at, fact->size);
+        return;
+    }
+    uint64_t n = fields_u64(f, fact->key, FIELD_OPTIONAL, 0, INT64_MAX, 0);
+    memcpy(at, &n, sizeof n);
+}
+
+/* Its place in a list of words; the first where it is not there. */
+static unsigned int read_word(struct fields *f, const char *key, const char *const *words, size_t n)
+{
+    const char *word = fields_text(f, key, FIELD_REQUIRED, 32);
+    int i = word_find(word, words, n);
+    if (word && i < 0)
+        fields_fail(f, "%s: '%s' is not known", key, word);
+    return i < 0 ? 0 : (unsigned int)i;
+}
+
+static enum reason_code read_code(struct fields *f)
+{
+    const char *word = fields_text(f, "code", FIELD_REQUIRED, 64);
+    for (unsigned int i = 0; word && i < REASON_CODES; i++)
+        if (strcmp(word, codes[i].word) == 0)
+            return (enum reason_code)i;
+    return REASON_NONE;
+}
+
+static int read_clause(json_t *j, struct clause *c, struct err *e)
+{
+    struct fields f;
+    fields_open(&f, j, "reason", e);
+    c->code = read_code(&f);
+    unsigned int has = codes[c->code].facts;
+    if (has & KIND) {
+        c->limit = (enum limit_kind)read_word(&f, "limit", limit_words, LIMIT_KINDS);
+        c->scope = (enum reason_scope)read_word(&f, "scope", scope_words, SCOPES);
+    }
+    for (size_t i = 0; i < FACTS; i++)
+        if (has & facts[i].bit)
+            read_fact(&f, c, &facts[i]);
+    c->array_id = fields_u64(&f, "array_id", FIELD_OPTIONAL, 0, INT64_MAX, 0);
+    c->array_index = (uint32_t)fields_u64(&f, "array_index", FIELD_OPTIONAL, 0, UINT32_MAX, 0);
+    json_t *holder = has & HOLDER ? fields_object(&f, "holder", FIELD_REQUIRED) : NULL;
+    json_t *request = has & REQUEST ? fields_object(&f, "request", FIELD_REQUIRED) : NULL;
+    if (has & REQUEST) {
+        fields_copy(&f, "card", FIELD_OPTIONAL, c->request.card, sizeof c->request.card);
+        c->request.together = fields_bool(&f, "together", false);
+    }
+    int r = fields_close(&f, FIELDS_OPEN);
+    if (r == 0 && holder)
+        r = read_holder(holder, &c->holder, e);
+    if (r == 0 && request)
+        r = request_from_json(request, &c->request, e);
+    return r;
+}
+
+int reason_from_json(json_t *list, struct reason *ret, struct err *e)
+{
+    if (!list || json_is_null(list)) { /* as with most jobs, and a reason is large */
+        ret->count = 0;
+        return 0;
+    }
+    struct reason r = { .count = 0 };
+    if (!json_is_array(list))
+        return err_set(e, -EINVAL, "the reason is not a list");
+    for (size_t i = 0; i < json_array_size(list); i++) {
+        struct clause c = { .code = REASON_NONE };
+        int code = read_clause(json_array_get(list, i), &c, e);
+        if (code < 0)
+            return code;
+        if (c.code != REASON_NONE)
+            reason_add(&r, &c);
+    }
+    *ret = r;
+    return 0;
+}

@@ -1,0 +1,82 @@
+#include "core/proto/job_change.h"
+
+#include <errno.h>
+#include <string.h>
+
+#include "base/parse/word.h"
+#include "core/job/array.h"
+#include "core/job/job_json.h"
+
+static const char *const keys[] = {
+    "account",    "append",           "begin_wall_us", "card",      "cpu_milli", "deadline_wall_us",
+    "dependency", "keep_invalid",     "limit_us",      "mem_bytes", "name",      "nice",
+    "no_requeue", "on_end",           "on_start",      "qos",       "request",   "requeue_on_fault",
+    "signal",     "signal_before_us", "signal_to",     "tell_once", "together",
+};
+
+bool job_change_has(const json_t *change, const char *key)
+{
+    return json_object_get(change, key) != NULL;
+}
+
+bool job_change_has_only(const json_t *change, const char *key)
+{
+    return json_object_size(change) == 1 && job_change_has(change, key);
+}
+
+/* Its tasks stay; "%4" of the change takes the place of what is behind them. */
+static int merge_array(json_t *job, const char *limit, struct err *e)
+{
+    const char *all = json_string_value(json_object_get(job, "array"));
+    uint64_t most = 0;
+    if (!all)
+        return err_set(e, -EINVAL, "array: the job is not an array");
+    if (!limit || limit[0] != '%')
+        return err_set(e, -EINVAL,
+                       "array: only the number of tasks that run at a time can be changed; write "
+                       "it as %%4, or %%0 for all");
+    int r = text_parse_u64(limit + 1, 0, JOB_ARRAY_TASKS_MAX, "array", &most, e);
+    if (r < 0)
+        return r;
+    auto_free char *words = text_fmt("%.*s%s", (int)strcspn(all, "%"), all, most ? limit : "");
+    json_put_text(job, "array", words);
+    return 0;
+}
+
+static int merge(json_t *job, json_t *change, struct err *e)
+{
+    const char *key;
+    json_t *value;
+    if (!json_is_object(change) || !json_object_size(change))
+        return err_set(e, -EINVAL, "there is nothing to change");
+    json_object_foreach(change, key, value)
+    {
+        if (strcmp(key, "array") == 0) {
+            int r = merge_array(job, json_string_value(value), e);
+            if (r < 0)
+                return r;
+            continue;
+        }
+        if (WORD_FIND(key, keys) < 0)
+            return err_set(e, -EINVAL, "'%.64s' of a job cannot be changed", key);
+        if (json_is_null(value))
+            (void)json_object_del(job, key); /* it need not be there */
+        else
+            json_put(job, key, json_incref(value));
+    }
+    return 0;
+}
+
+int job_change_apply(const struct job_spec *s, json_t *change, struct job_spec *ret, struct err *e)
+{
+    auto_json json_t *job = job_spec_to_json(s, true);
+    int r = merge(job, change, e);
+    if (r == 0)
+        r = job_spec_from_json(job, ret, e);
+    if (r < 0)
+        return r;
+    ret->tells_only = s->tells_only;
+    if (s->srun_tasks && s->srun_tasks == request_tasks(&s->request)) /* one for each */
+        ret->srun_tasks = request_tasks(&ret->request);
+    return 0;
+}

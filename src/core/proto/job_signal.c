@@ -1,0 +1,74 @@
+#include "core/proto/job_signal.h"
+
+#include <errno.h>
+#include <signal.h>
+#include <string.h>
+#include <strings.h>
+
+#include "base/text.h"
+
+/* What a job cannot act on, and so no signal before its time limit. */
+static const struct {
+    int signal;
+    const char *word;
+} harder[] = { { SIGKILL, "KILL" }, { SIGSTOP, "STOP" }, { SIGTSTP, "TSTP" } };
+
+static const char *word_of(int sig)
+{
+    for (size_t i = 0; i < sizeof harder / sizeof *harder; i++)
+        if (harder[i].signal == sig)
+            return harder[i].word;
+    return signal_word(sig);
+}
+
+static int parse_signal(const char *word, int *ret, struct err *e)
+{
+    uint64_t number = 0;
+    const char *bare = strncasecmp(word, "SIG", 3) == 0 ? word + 3 : word;
+    (void)text_parse_u64(word, 1, 31, "signal", &number, NULL); /* 0: it is a name */
+    for (size_t i = 0; i < sizeof harder / sizeof *harder; i++)
+        if (number ? harder[i].signal == (int)number : strcasecmp(bare, harder[i].word) == 0) {
+            *ret = harder[i].signal;
+            return 0;
+        }
+    return signal_parse(word, ret, e);
+}
+
+int job_signal_parse(const char *text, struct job_signal *ret, struct err *e)
+{
+    struct job_signal s = { .spares_shells = true, .step = JOB_SIGNAL_NO_STEP };
+    const char *colon = strchr(text, ':');
+    int r = 0;
+    if (colon) {
+        auto_free char *whom = text_fmt("%.*s", (int)(colon - text), text);
+        s.spares_shells = false;
+        r = warning_to_parse(whom, &s.to, e);
+    }
+    if (r == 0)
+        r = parse_signal(colon ? colon + 1 : text, &s.signal, e);
+    if (r == 0)
+        *ret = s;
+    return r;
+}
+
+void job_signal_put(json_t *object, const struct job_signal *s)
+{
+    json_put_text(object, "signal", word_of(s->signal));
+    if (!s->spares_shells)
+        json_put_text(object, "to", warning_to_word(s->to));
+    if (s->step != JOB_SIGNAL_NO_STEP)
+        json_put_i64(object, "step", s->step);
+}
+
+void job_signal_get(struct fields *f, struct job_signal *ret)
+{
+    const char *word = fields_text(f, "signal", FIELD_REQUIRED, 16);
+    const char *to = fields_text(f, "to", FIELD_OPTIONAL, 16);
+    struct err inner = ERR_INIT;
+    *ret = (struct job_signal){ .spares_shells = !to };
+    if (word && parse_signal(word, &ret->signal, &inner) < 0)
+        fields_fail(f, "%s", inner.text);
+    if (to && warning_to_parse(to, &ret->to, &inner) < 0)
+        fields_fail(f, "%s", inner.text);
+    ret->step = fields_i64(f, "step", FIELD_OPTIONAL, 0, INT32_MAX, JOB_SIGNAL_NO_STEP);
+}

@@ -1,0 +1,338 @@
+#include "core/proto/lease.h"
+
+#include <errno.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/parse/word.h"
+#include "core/gpu/address.h"
+#include "core/job/job_json.h"
+#include "core/gpu/part.h"
+
+void lease_done(struct lease *l)
+{
+    place_done(&l->place);
+}
+
+static void shift(int64_t *wall_us, int64_t step_us)
+{
+    *wall_us = *wall_us + step_us > 0 ? *wall_us + step_us : 1;
+}
+
+bool lease_follow_clock(struct lease *l, struct now now, const char *boot_id)
+{
+    int64_t step_us = now.wall_us - now.boot_us - l->clock_offset_us;
+    if (!l->boot_id[0] || strcmp(l->boot_id, boot_id) != 0 || llabs(step_us) < CLOCK_SECOND)
+        return false;
+    l->clock_offset_us += step_us;
+    shift(&l->since_wall_us, step_us);
+    shift(&l->charged_wall_us, step_us);
+    if (l->duration_us)
+        shift(&l->until_wall_us, step_us);
+    return true;
+}
+
+static const char *const states[] = {
+    [LEASE_PREPARING] = "preparing", [LEASE_HELD] = "held", [LEASE_WAITING] = "waiting"
+};
+
+const char *lease_state_word(enum lease_state s)
+{
+    return states[s];
+}
+
+/* ---- what is asked for ---- */
+
+/* It stands in messages, and tells whose cards it takes. */
+static bool is_kind(const char *s)
+{
+    return s[0] && strspn(s, "abcdefghijklmnopqrstuvwxyz0123456789-") == strlen(s);
+}
+
+static int read_holder(json_t *j, enum fields_rule strict, struct lease_order *o, struct err *e)
+{
+    struct fields f;
+    if (!j) {
+        (void)snprintf(o->kind, sizeof o->kind, LEASE_BY_HAND); /* it fits */
+        return 0;
+    }
+    fields_open(&f, j, "holder", e);
+    fields_copy(&f, "kind", FIELD_REQUIRED, o->kind, sizeof o->kind);
+    fields_copy(&f, "id", FIELD_OPTIONAL, o->ref, sizeof o->ref);
+    fields_copy(&f, "user", FIELD_OPTIONAL, o->user, sizeof o->user);
+    fields_copy(&f, "account", FIELD_OPTIONAL, o->account, sizeof o->account);
+    fields_copy(&f, "name", FIELD_OPTIONAL, o->name, sizeof o->name);
+    o->uid = (uid_t)fields_u64(&f, "uid", FIELD_OPTIONAL, 0, (uid_t)-2, (uid_t)-1);
+    if (o->kind[0] && !is_kind(o->kind))
+        fields_fail(&f, "'kind' has only small letters, digits and '-', as in slurm or vm");
+    return fields_close(&f, strict);
+}
+
+static void read_key(struct fields *f, struct lease_key *k)
+{
+    fields_copy(f, "kind", FIELD_REQUIRED, k->kind, sizeof k->kind);
+    fields_copy(f, "id", FIELD_REQUIRED, k->ref, sizeof k->ref);
+    if (!is_kind(k->kind) || !k->ref[0])
+        fields_fail(f, "'kind' and 'id' name a job of another scheduler, as slurm and 4711");
+}
+
+int lease_key_from_json(json_t *j, struct lease_key *ret, struct err *e)
+{
+    struct fields f;
+    struct lease_key k = { .ref = "" };
+    fields_open(&f, j, "the body", e);
+    read_key(&f, &k);
+    int r = fields_close(&f, FIELDS_STRICT);
+    if (r == 0)
+        *ret = k;
+    return r;
+}
+
+int lease_step_from_json(json_t *j, struct lease_step *ret, struct err *e)
+{
+    struct fields f;
+    struct lease_step s = { .key.ref = "" };
+    fields_open(&f, j, "the body", e);
+    read_key(&f, &s.key);
+    json_t *parts = fields_array(&f, "parts", FIELD_OPTIONAL, REQUEST_TASKS_MAX);
+    for (size_t i = 0; i < REQUEST_TASKS_MAX; i++)
+        s.parts[i] = !parts;
+    for (size_t i = 0; i < json_array_size(parts); i++) {
+        json_t *item = json_array_get(parts, i);
+        json_int_t index = json_is_integer(item) ? json_integer_value(item) : -1;
+        if (index < 0 || index >= REQUEST_TASKS_MAX)
+            fields_fail(&f, "'parts' lists indexes from 0 to %d", REQUEST_TASKS_MAX - 1);
+        else
+            s.parts[index] = true;
+    }
+    int r = fields_close(&f, FIELDS_STRICT);
+    if (r == 0)
+        *ret = s;
+    return r;
+}
+
+size_t lease_requests(const struct lease_order *o, struct request ret[LEASE_REQUESTS_MAX])
+{
+    ret[0] = o->request;
+    for (size_t i = 0; i < o->also_count; i++) {
+        ret[i + 1] = o->also[i];
+        memcpy(ret[i + 1].card, o->request.card, sizeof o->request.card);
+    }
+    return o->also_count + 1;
+}
+
+static int read_while(json_t *j, enum fields_rule strict, struct lease_while *w, struct err *e)
+{
+    struct fields f;
+    if (!j)
+        return 0;
+    fields_open(&f, j, "while", e);
+    w->pid = (pid_t)fields_i64(&f, "pid", FIELD_OPTIONAL, 1, INT32_MAX, 0);
+    fields_copy(&f, "cgroup", FIELD_OPTIONAL, w->cgroup, sizeof w->cgroup);
+    if (strict != FIELDS_STRICT) { /* divvyd finds them itself */
+        w->start_ticks = fields_u64(&f, "start_ticks", FIELD_OPTIONAL, 0, INT64_MAX, 0);
+        fields_copy(&f, "boot", FIELD_OPTIONAL, w->boot, sizeof w->boot);
+    }
+    if (w->cgroup[0] && (w->cgroup[0] != '/' || strstr(w->cgroup, "/..")))
+        fields_fail(&f, "'cgroup' is a path as /proc/PID/cgroup has it, from the first '/' on");
+    else if (!w->pid == !w->cgroup[0])
+        fields_fail(&f, "say 'pid' or 'cgroup'");
+    return fields_close(&f, strict);
+}
+
+/* What both forms have. The rest of them is open in `f`. */
+static int read_order(struct fields *f, enum fields_rule strict, struct lease_order *o,
+                      struct err *e)
+{
+    char card[REQUEST_CARD_SIZE] = "";
+    json_t *holder = fields_object(f, "holder", FIELD_OPTIONAL);
+    json_t *lives = fields_object(f, "while", FIELD_OPTIONAL);
+    json_t *request = fields_object(f, "request", FIELD_OPTIONAL);
+    fields_copy(f, "card", FIELD_OPTIONAL, card, sizeof card);
+    fields_copy(f, "part", FIELD_OPTIONAL, o->part, sizeof o->part);
+    fields_copy(f, "reason", FIELD_OPTIONAL, o->reason, sizeof o->reason);
+    o->until_wall_us =
+        (int64_t)fields_u64(f, "until_wall_us", FIELD_OPTIONAL, 1, FIELD_WALL_MAX_US, 0);
+    o->duration_us = fields_i64(f, "duration_us", FIELD_OPTIONAL, 1, TEXT_DURATION_MAX_US, 0);
+    o->end = fields_bool(f, "end", false);
+    o->wait = fields_bool(f, "wait", false);
+    o->expected_us = fields_i64(f, "expected_us", FIELD_OPTIONAL, 0, FIELD_WALL_MAX_US, 0);
+    json_t *also = fields_array(f, "also", FIELD_OPTIONAL, LEASE_REQUESTS_MAX - 1);
+    o->uid = (uid_t)-1;
+    int r = fields_close(f, strict);
+    if (r == 0)
+        r = read_holder(holder, strict, o, e);
+    if (r == 0)
+        r = read_while(lives, strict, &o->lives, e);
+    if (r == 0 && request)
+        r = request_from_json(request, &o->request, e);
+    for (; r == 0 && o->also_count < json_array_size(also); o->also_count++)
+        r = request_from_json(json_array_get(also, o->also_count), &o->also[o->also_count], e);
+    if (r == 0)
+        memcpy(o->request.card, card, sizeof card);
+    return r;
+}
+
+static int check(const struct lease_order *o, struct err *e)
+{
+    struct address a;
+    uint64_t share;
+    if (o->part[0] && o->request.kind != REQUEST_NOTHING)
+        return err_set(e, -EINVAL, "a lease has 'part' or 'request', not both");
+    if (o->request.card[0] && o->request.kind == REQUEST_NOTHING)
+        return err_set(e, -EINVAL, "'card' goes with 'request'; 'part' names its card");
+    if (o->until_wall_us && o->duration_us)
+        return err_set(e, -EINVAL, "a lease has 'until_wall_us' or 'duration_us', not both");
+    if (o->end && !o->until_wall_us && !o->duration_us)
+        return err_set(e, -EINVAL, "to end what uses it when its time is over, it needs a time");
+    if (o->part[0])
+        return part_parse_share(o->part, &a.ordinal, &share) ? 0 : address_parse(o->part, &a, e);
+    if (o->request.kind == REQUEST_NOTHING)
+        return err_set(e, -EINVAL,
+                       "say what is wanted: 'part', as gpu0 or gpu0/2g.20gb@4, or "
+                       "'request', as a job has it");
+    return request_check(&o->request, e);
+}
+
+static int check_slurm_slices(const struct lease_order *o, struct err *e)
+{
+    struct request all[LEASE_REQUESTS_MAX];
+    size_t count = lease_requests(o, all), slices = 0;
+    for (size_t i = 0; i < count; i++) {
+        if (strcmp(o->kind, "slurm") != 0 || !o->ref[0] || all[i].kind != REQUEST_SLICES)
+            return err_set(e, -EINVAL,
+                           "'wait', 'also' and 'expected_us' need a holder of kind slurm with an "
+                           "id, and requests of kind slices");
+        for (size_t k = 0; k < i; k++)
+            if (strcmp(all[k].profile, all[i].profile) == 0)
+                return err_set(e, -EINVAL, "%s is requested twice; use 'count'", all[i].profile);
+        int r = request_check(&all[i], e);
+        if (r < 0)
+            return r;
+        slices += all[i].count;
+    }
+    if (slices > REQUEST_TASKS_MAX)
+        return err_set(e, -EINVAL, "a lease has at most %d slices", REQUEST_TASKS_MAX);
+    return 0;
+}
+
+int lease_order_from_json(json_t *j, struct lease_order *ret, struct err *e)
+{
+    struct fields f;
+    struct lease_order o = { .until_wall_us = 0 };
+    fields_open(&f, j, "lease", e);
+    int r = read_order(&f, FIELDS_STRICT, &o, e);
+    if (r == 0)
+        r = check(&o, e);
+    if (r == 0 && (o.wait || o.also_count || o.expected_us))
+        r = check_slurm_slices(&o, e);
+    if (r == 0)
+        *ret = o;
+    return r;
+}
+
+/* ---- what came of it ---- */
+
+static void put_text(json_t *j, const char *key, const char *s)
+{
+    json_put_text(j, key, s[0] ? s : NULL);
+}
+
+static json_t *holder_json(const struct lease_order *o)
+{
+    json_t *j = json_object();
+    json_put_text(j, "kind", o->kind);
+    put_text(j, "id", o->ref);
+    put_text(j, "user", o->user);
+    json_put(j, "uid", o->uid == (uid_t)-1 ? json_null() : json_integer(o->uid));
+    put_text(j, "account", o->account);
+    put_text(j, "name", o->name);
+    return j;
+}
+
+static json_t *while_json(const struct lease_while *w)
+{
+    if (!w->pid && !w->cgroup[0])
+        return json_null();
+    json_t *j = json_object();
+    if (w->cgroup[0]) {
+        json_put_text(j, "cgroup", w->cgroup);
+        return j;
+    }
+    json_put_i64(j, "pid", w->pid);
+    json_put_u64(j, "start_ticks", w->start_ticks);
+    json_put_text(j, "boot", w->boot);
+    return j;
+}
+
+static json_t *parts_json(const struct place *p)
+{
+    json_t *list = place_to_json(p);
+    for (size_t i = 0; i < p->count; i++) {
+        AUTO(text) struct text address = TEXT_INIT;
+        part_add_text(&address, &p->items[i].part);
+        json_put_text(json_array_get(list, i), "address", address.buf);
+    }
+    return list;
+}
+
+json_t *lease_to_json(const struct lease *l)
+{
+    json_t *j = json_object();
+    json_put_u64(j, "id", l->id);
+    json_put_text(j, "state", lease_state_word(l->state));
+    json_put(j, "holder", holder_json(&l->order));
+    put_text(j, "reason", l->reason);
+    json_put_text(j, "by", l->by);
+    json_put_u64(j, "by_uid", l->by_uid);
+    json_put_i64(j, "since_wall_us", l->since_wall_us);
+    json_put_u64(j, "until_wall_us", l->until_wall_us ? (uint64_t)l->until_wall_us : UINT64_MAX);
+    json_put(j, "duration_us", l->duration_us ? json_integer(l->duration_us) : json_null());
+    json_put_i64(j, "charged_wall_us", l->charged_wall_us);
+    json_put_bool(j, "end", l->end);
+    json_put_bool(j, "used", l->used);
+    json_put(j, "while", while_json(&l->lives));
+    put_text(j, "part", l->part);
+    json_put(j, "request",
+             l->request.kind == REQUEST_NOTHING ? json_null() : request_to_json(&l->request));
+    put_text(j, "card", l->request.card);
+    json_t *also = json_array();
+    for (size_t i = 0; i < l->also_count; i++)
+        json_add(also, request_to_json(&l->also[i]));
+    json_put(j, "also", also);
+    json_put_bool(j, "wait", l->wait);
+    json_put_i64(j, "expected_us", l->expected_us);
+    json_put(j, "parts", parts_json(&l->place));
+    return j;
+}
+
+static enum lease_state read_state(struct fields *f)
+{
+    int s = WORD_FIND(fields_text(f, "state", FIELD_REQUIRED, 16), states);
+    return s < 0 ? LEASE_WAITING : (enum lease_state)s;
+}
+
+int lease_from_json(json_t *j, struct lease *ret, struct err *e)
+{
+    struct fields f;
+    struct lease l = { .id = 0 };
+    fields_open(&f, j, "lease", e);
+    l.id = fields_u64(&f, "id", FIELD_REQUIRED, 1, INT64_MAX, 0);
+    l.state = read_state(&f);
+    fields_copy(&f, "by", FIELD_OPTIONAL, l.by, sizeof l.by);
+    l.by_uid = (uid_t)fields_u64(&f, "by_uid", FIELD_OPTIONAL, 0, (uid_t)-2, 0);
+    l.since_wall_us = fields_i64(&f, "since_wall_us", FIELD_REQUIRED, 0, INT64_MAX, 0);
+    fields_copy(&f, "boot_id", FIELD_OPTIONAL, l.boot_id, sizeof l.boot_id);
+    l.clock_offset_us =
+        fields_i64(&f, "clock_offset_us", FIELD_OPTIONAL, -FIELD_WALL_MAX_US, FIELD_WALL_MAX_US, 0);
+    l.used = fields_bool(&f, "used", false);
+    l.charged_wall_us = fields_i64(&f, "charged_wall_us", FIELD_OPTIONAL, 0, INT64_MAX, 0);
+    json_t *parts = fields_array(&f, "parts", FIELD_REQUIRED, REQUEST_TASKS_MAX);
+    int r = read_order(&f, FIELDS_OPEN, &l.order, e);
+    if (r == 0)
+        r = place_from_json(parts, &l.place, e);
+    if (r == 0)
+        *ret = l;
+    return r;
+}

@@ -1,0 +1,223 @@
+#include "core/replay/trace.h"
+
+#include <ctype.h>
+#include <errno.h>
+#include <math.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <time.h>
+
+#include "base/text.h"
+#include "base/parse/typed.h"
+
+#define YEARS_MAX ((double)100 * 366 * 86400) /* seconds, and far from what µs overflow at */
+
+static void names_done(struct trace_names *n)
+{
+    for (size_t i = 0; i < n->count; i++)
+        free(n->words[i]);
+    free(n->words);
+    map_done(&n->by_word);
+}
+
+void trace_done(struct trace *t)
+{
+    names_done(&t->accounts);
+    names_done(&t->users);
+    names_done(&t->qos);
+    free(t->jobs);
+    memset(t, 0, sizeof *t);
+}
+
+uint32_t trace_name(struct trace_names *n, const char *word)
+{
+    uintptr_t known = (uintptr_t)map_get_name(&n->by_word, word);
+    if (known)
+        return (uint32_t)known - 1;
+    ARRAY_ROOM(n->words, n->alloc, n->count + 1);
+    n->words[n->count] = text_dup(word);
+    map_put_name(&n->by_word, n->words[n->count], (void *)(uintptr_t)(n->count + 1));
+    return (uint32_t)n->count++;
+}
+
+void trace_add(struct trace *t, const struct trace_job *job)
+{
+    if (job->run_us <= 0 || request_check(&job->request, NULL) < 0) {
+        t->left_out++;
+        return;
+    }
+    ARRAY_ROOM(t->jobs, t->alloc, t->count + 1);
+    t->jobs[t->count] = *job;
+    if (!job->id)
+        t->jobs[t->count].id = t->count + t->left_out + 1;
+    t->count++;
+}
+
+/* ---- words ----------------------------------------------------------------- */
+
+/* Negative: no number. */
+static double number(const char *word)
+{
+    char *end;
+    if (!isdigit((unsigned char)word[0]) && word[0] != '.')
+        return -1;
+    double n = strtod(word, &end);
+    return *end || !isfinite(n) ? -1 : n;
+}
+
+static bool seconds(const char *word, int64_t *ret_us)
+{
+    double s = number(word);
+    if (s < 0 || s > YEARS_MAX)
+        return false;
+    *ret_us = llrint(s * 1e6);
+    return true;
+}
+
+int trace_check_span(const char *file, unsigned line, const char *word, struct err *e)
+{
+    if (number(word) <= YEARS_MAX)
+        return 0;
+    return err_set(e, -ERANGE,
+                   "%s:%u: %.64s seconds are more than 100 years, and no trace may span more; are "
+                   "they milliseconds?",
+                   file, line, word);
+}
+
+/* 2026-10-01, 2026/10/01 or 01.10.2026; 10/01/2026 is another day for each half of the world. */
+static const char *read_date(const char *word, struct tm *tm)
+{
+    size_t first = strspn(word, "0123456789");
+    if (first == 4)
+        return strptime(word, word[first] == '/' ? "%Y/%m/%d" : "%Y-%m-%d", tm);
+    return first && word[first] == '.' ? strptime(word, "%d.%m.%Y", tm) : NULL;
+}
+
+/* "Z", "+01:00" or "-0530"; false: something else. */
+static bool read_zone(const char *word, int64_t *ret_us)
+{
+    int hours = 0, minutes = 0, used = 0;
+    *ret_us = 0;
+    if (strcmp(word, "Z") == 0)
+        return true;
+    if ((*word != '+' && *word != '-') ||
+        (sscanf(word + 1, "%2d:%2d%n", &hours, &minutes, &used) != 2 &&
+         sscanf(word + 1, "%2d%2d%n", &hours, &minutes, &used) != 2) ||
+        word[1 + used] || !isdigit((unsigned char)word[1]) || hours > 14 || minutes > 59)
+        return false;
+    *ret_us = (*word == '-' ? -1 : 1) * (hours * CLOCK_HOUR + minutes * CLOCK_MINUTE);
+    return true;
+}
+
+bool trace_time(const char *word, bool local, int64_t *ret_us)
+{
+    struct tm tm = { .tm_isdst = 0 };
+    int64_t part_us = 0, zone_us = 0;
+    if (seconds(word, ret_us))
+        return true;
+    const char *rest = read_date(word, &tm);
+    if (!rest || (*rest != 'T' && *rest != ' '))
+        return false;
+    const char *time = rest + 1;
+    rest = strptime(time, "%H:%M:%S", &tm);
+    if (!rest)
+        rest = strptime(time, "%H:%M", &tm); /* as spreadsheets write it */
+    if (!rest)
+        return false;
+    if (*rest == '.')
+        for (int64_t unit = 100000; isdigit((unsigned char)*++rest); unit /= 10)
+            part_us += (*rest - '0') * unit;
+    if (*rest && !read_zone(rest, &zone_us))
+        return false;
+    tm.tm_isdst = -1;
+    *ret_us = (int64_t)(local && !*rest ? mktime(&tm) : timegm(&tm)) * CLOCK_SECOND + part_us;
+    *ret_us -= zone_us;
+    return true;
+}
+
+bool trace_duration(const char *word, int64_t *ret_us)
+{
+    static const char *const none[] = { "",        "-",      "none", "UNLIMITED", "Partition_Limit",
+                                        "Unknown", "INVALID" };
+    for (size_t i = 0; i < sizeof none / sizeof *none; i++)
+        if (strcmp(word, none[i]) == 0) {
+            *ret_us = 0;
+            return true;
+        }
+    return seconds(word, ret_us) || text_parse_duration(word, "", ret_us, NULL) >= 0;
+}
+
+/* ---- forms ----------------------------------------------------------------- */
+
+/* Begins with a number, and with blanks between words: no line of names does. */
+static bool is_plain(const char *first)
+{
+    size_t number = strspn(first, "0123456789.");
+    size_t between = strcspn(first, ",|\n");
+    return number && (!first[number] || strchr(" \t\r\n", first[number])) &&
+           (!first[between] || first[between] == '\n');
+}
+
+static int read_form(const char *file, const char *text, size_t len, struct trace *t, struct err *e)
+{
+    const char *first = text + strspn(text, " \t\r\n");
+    if (*first == '{' || *first == '[')
+        return trace_read_history(file, text, len, t, e);
+    auto_free char *copy = text_dup(text); /* the others cut it into words */
+    if (is_plain(first))
+        return trace_read_plain(file, copy, t, e);
+    return trace_read_table(file, copy, t, e);
+}
+
+static int by_submit(const void *a, const void *b)
+{
+    const struct trace_job *x = a, *y = b;
+    if (x->submit_us != y->submit_us)
+        return x->submit_us < y->submit_us ? -1 : 1;
+    return x->id < y->id ? -1 : x->id > y->id;
+}
+
+int trace_parse(const char *file, const char *text, size_t len, struct trace *ret, struct err *e)
+{
+    AUTO(trace) struct trace t = TRACE_INIT;
+    unsigned invalid = typed_invalid_line(text, len);
+    if (invalid)
+        return err_set(e, -EINVAL,
+                       "%s:%u: not UTF-8 text; save it as UTF-8 (in a spreadsheet: CSV UTF-8)",
+                       file, invalid);
+    int r = read_form(file, text, len, &t, e);
+    if (r < 0)
+        return r;
+    if (!t.count && t.left_out)
+        return err_set(e, -EINVAL, "%s: none of its %zu jobs ran on a card; nothing to replay",
+                       file, t.left_out);
+    if (!t.count)
+        return err_set(e, -EINVAL,
+                       "%s: no job in it; a trace is JSON, CSV with names in its first "
+                       "line, what sacct -P prints, or lines of submit time, duration, cards and "
+                       "account",
+                       file);
+    qsort(t.jobs, t.count, sizeof *t.jobs, by_submit);
+    *ret = t;
+    t = (struct trace)TRACE_INIT;
+    return 0;
+}
+
+/* ---- guesses --------------------------------------------------------------- */
+
+static uint64_t roll(uint64_t *state)
+{
+    uint64_t x = *state += UINT64_C(0x9e3779b97f4a7c15);
+    x = (x ^ (x >> 30)) * UINT64_C(0xbf58476d1ce4e5b9);
+    x = (x ^ (x >> 27)) * UINT64_C(0x94d049bb133111eb);
+    return x ^ (x >> 31);
+}
+
+void trace_guess_limits(struct trace *t, double most, uint64_t seed)
+{
+    for (size_t i = 0; i < t->count; i++) {
+        double u = 1 + (most - 1) * ((double)(roll(&seed) >> 11) / 9007199254740992.0);
+        t->jobs[i].limit_us = (int64_t)((double)t->jobs[i].run_us * u) + 1;
+    }
+}

@@ -1,0 +1,617 @@
+#include <ctype.h>
+#include <errno.h>
+#include <math.h>
+#include <stdlib.h>
+#include <string.h>
+#include <strings.h>
+
+#include "base/text.h"
+#include "core/replay/trace.h"
+
+#define COLUMNS_MAX 256
+#define A_TIME "time; write it like 2026-11-30 16:40:00"
+
+enum column {
+    COL_ID,
+    COL_USER,
+    COL_ACCOUNT,
+    COL_GROUP,
+    COL_QOS,
+    COL_GPUS,
+    COL_SLICE,
+    COL_MEM,
+    COL_COMPUTE,
+    COL_TRES,
+    COL_GRES,
+    COL_MEMORY,
+    COL_CPUS,
+    COL_SUBMIT,
+    COL_START,
+    COL_END,
+    COL_RUN,
+    COL_LIMIT,
+    COL_LIMIT_MINUTES,
+    COL_ATTACHED,
+    COLUMNS,
+};
+
+static const struct {
+    const char *word;
+    enum column column;
+} names[] = {
+    { "id", COL_ID },
+    { "jobid", COL_ID },
+    { "jobidraw", COL_ID },
+    { "job_id", COL_ID },
+    { "user", COL_USER },
+    { "account", COL_ACCOUNT },
+    { "vc", COL_ACCOUNT },
+    { "group", COL_GROUP },
+    { "qos", COL_QOS },
+    { "gpus", COL_GPUS },
+    { "gpu", COL_GPUS },
+    { "num_gpus", COL_GPUS },
+    { "cards", COL_GPUS },
+    { "slice", COL_SLICE },
+    { "slices", COL_SLICE },
+    { "profile", COL_SLICE },
+    { "mig_profile", COL_SLICE },
+    { "gpu_mem", COL_MEM },
+    { "gpu_compute", COL_COMPUTE },
+    { "memory", COL_MEMORY },
+    { "cpus", COL_CPUS },
+    { "alloctres", COL_TRES },
+    { "reqtres", COL_TRES },
+    { "allocgres", COL_GRES },
+    { "reqgres", COL_GRES },
+    { "submitted", COL_SUBMIT },
+    { "submit", COL_SUBMIT },
+    { "submit_time", COL_SUBMIT },
+    { "started", COL_START },
+    { "start", COL_START },
+    { "ended", COL_END },
+    { "end", COL_END },
+    { "run", COL_RUN },
+    { "duration", COL_RUN },
+    { "elapsed", COL_RUN },
+    { "elapsedraw", COL_RUN },
+    { "limit", COL_LIMIT },
+    { "timelimit", COL_LIMIT },
+    { "timelimitraw", COL_LIMIT_MINUTES },
+    { "attached", COL_ATTACHED },
+};
+
+struct table {
+    const char *file;
+    unsigned line;
+    char between;
+    bool slurm;                 /* sacct wrote it: times are those of the clock on the wall */
+    int column_of[COLUMNS_MAX]; /* enum column, or -1 */
+    bool has[COLUMNS];
+    const char *cells[COLUMNS]; /* of this line; "" where there is none */
+    double first, last;         /* of what stands under `submitted`, as numbers */
+    bool fractions;
+    const char *last_id; /* of the last row that was a job; NULL: none */
+};
+
+/* The next line, ended with NUL; NULL: no more. A quoted cell may go over lines. */
+static char *next_line(char **at, char between, unsigned *line, bool *ret_unclosed)
+{
+    char *begin = *at;
+    bool quoted = false, may_open = true; /* a quote inside an unquoted cell is text: 27" */
+    if (!*begin)
+        return NULL;
+    for (char *p = begin;; p++) {
+        bool quote = *p == '"' && between != '|' && (quoted || may_open);
+        quoted = quoted != quote;
+        may_open = quote || *p == between || (may_open && (*p == ' ' || *p == '\t'));
+        if (*p == '\n')
+            ++*line;
+        if (*p == '\0' || (*p == '\n' && !quoted)) {
+            *at = *p ? p + 1 : p;
+            *ret_unclosed = quoted;
+            if (p > begin && p[-1] == '\r')
+                p--;
+            *p = '\0';
+            return begin;
+        }
+    }
+}
+
+/* The next cell, unquoted and without blanks around it, in place; NULL: no more in this line. */
+static char *next_cell(char **at, char between)
+{
+    char *begin = *at, *to = begin, *p = begin;
+    if (!begin)
+        return NULL;
+    while (*p == ' ' || (*p == '\t' && between != '\t'))
+        p++;
+    bool quoted = between != '|' && *p == '"';
+    for (p += quoted; *p && (quoted || *p != between); p++) {
+        if (quoted && *p == '"' && *++p != '"') {
+            quoted = false;
+            p--;
+            continue;
+        }
+        *to++ = *p;
+    }
+    *at = *p ? p + 1 : NULL;
+    while (to > begin && (to[-1] == ' ' || to[-1] == '\t')) /* nobody sees them in a table */
+        to--;
+    *to = '\0';
+    return begin;
+}
+
+/* "GPU mem" and "gpu-mem" are gpu_mem, "Alloc TRES" is AllocTRES. */
+static bool is_named(const char *word, const char *name)
+{
+    static const char signs[] = " _-";
+    for (;; word++, name++) {
+        word += strspn(word, signs);
+        name += strspn(name, signs);
+        if (!*word || tolower((unsigned char)*word) != *name)
+            return !*word && !*name;
+    }
+}
+
+static int column_named(const char *word)
+{
+    for (size_t i = 0; i < sizeof names / sizeof *names; i++)
+        if (is_named(word, names[i].word))
+            return (int)names[i].column;
+    return -1;
+}
+
+static bool has_request(const struct table *t)
+{
+    return t->has[COL_GPUS] || t->has[COL_SLICE] || t->has[COL_MEM] || t->has[COL_COMPUTE] ||
+           t->has[COL_TRES] || t->has[COL_GRES];
+}
+
+/* Without a column that is known each job would ask for one card, whatever stands there. */
+static int check_asked(const struct table *t, const char *gpu_column, struct err *e)
+{
+    if (!gpu_column || has_request(t))
+        return 0;
+    return err_set(
+        e, -EINVAL,
+        "%s:%u: column '%.40s' is not known; call it gpus where it is a number of cards, "
+        "slice, gpu_mem or gpu_compute",
+        t->file, t->line, gpu_column);
+}
+
+static bool may_count_gpus(const char *column)
+{
+    static const char *const labels[] = { "type", "model", "name", "kind", "uuid", "util" };
+    for (size_t i = 0; i < sizeof labels / sizeof *labels; i++)
+        if (strcasestr(column, labels[i]))
+            return false;
+    return strcasestr(column, "gpu") || strcasestr(column, "card");
+}
+
+static int read_names(struct table *t, char *line, struct err *e)
+{
+    size_t n = 0;
+    const char *gpu_column = NULL;
+    if (!strchr(line, t->between) && strstr(line, " Submit "))
+        return err_set(e, -EINVAL,
+                       "%s:%u: the columns are aligned with spaces; export them with sacct -P",
+                       t->file, t->line);
+    for (char *cell; (cell = next_cell(&line, t->between)); n++) {
+        if (n == COLUMNS_MAX)
+            return err_set(e, -EINVAL, "%s:%u: more than %d columns", t->file, t->line,
+                           COLUMNS_MAX);
+        int column = column_named(cell);
+        t->column_of[n] = column;
+        if (column >= 0)
+            t->has[column] = true;
+        else if (may_count_gpus(cell))
+            gpu_column = cell;
+    }
+    t->slurm = t->between == '|' || t->has[COL_TRES];
+    for (; n < COLUMNS_MAX; n++)
+        t->column_of[n] = -1;
+    if (!t->has[COL_SUBMIT])
+        return err_set(e, -EINVAL, "%s:%u: no column 'submitted' (or submit, submit_time)", t->file,
+                       t->line);
+    if (!t->has[COL_RUN] && !(t->has[COL_START] && t->has[COL_END]))
+        return err_set(e, -EINVAL, "%s:%u: neither a column 'run' nor 'started' and 'ended'",
+                       t->file, t->line);
+    return check_asked(t, gpu_column, e);
+}
+
+static void read_cells(struct table *t, char *line)
+{
+    size_t n = 0;
+    for (size_t i = 0; i < COLUMNS; i++)
+        t->cells[i] = "";
+    for (char *cell; (cell = next_cell(&line, t->between)); n++)
+        if (n < COLUMNS_MAX && t->column_of[n] >= 0 && !t->cells[t->column_of[n]][0])
+            t->cells[t->column_of[n]] = cell;
+}
+
+static int bad(const struct table *t, const char *what, const char *word, const char *wanted,
+               struct err *e)
+{
+    return err_set(e, -EINVAL, "%s:%u: %s '%.40s' is not a %s", t->file, t->line, what, word,
+                   wanted);
+}
+
+static int bad_time(const struct table *t, const char *what, const char *word, const char *wanted,
+                    struct err *e)
+{
+    int r = trace_check_span(t->file, t->line, word, e);
+    return r < 0 ? r : bad(t, what, word, wanted, e);
+}
+
+static bool not_told(const char *word)
+{
+    return !word[0] || strcmp(word, "Unknown") == 0 || strcmp(word, "None") == 0 ||
+           strcmp(word, "-") == 0;
+}
+
+/* ---- what was asked -------------------------------------------------------- */
+
+/* "40" is 40 bytes, and nobody had so few. */
+static int read_size(const struct table *t, const char *what, const char *word, uint64_t *ret,
+                     struct err *e)
+{
+    if (word[0] && text_parse_size(word, what, ret, NULL) < 0)
+        return bad(t, what, word, "size", e);
+    if (word[0] && *ret && *ret < UINT64_C(1) << 20)
+        return err_set(e, -EINVAL, "%s:%u: %s: %.40s what? Write the unit, as in 40G", t->file,
+                       t->line, what, word);
+    return 0;
+}
+
+static int read_machine(const struct table *t, struct trace_job *job, struct err *e)
+{
+    const char *memory = t->cells[COL_MEMORY], *cpus = t->cells[COL_CPUS];
+    uint64_t milli = 0;
+    if (t->has[COL_TRES]) {
+        trace_tres_machine(t->cells[COL_TRES], job);
+        return 0;
+    }
+    int r = read_size(t, "memory", memory, &job->mem_bytes, e);
+    if (r < 0)
+        return r;
+    if (cpus[0] && !trace_cpus(cpus, &milli))
+        return bad(t, "cpus", cpus, "number", e);
+    job->cpu_milli = (uint32_t)milli;
+    return 0;
+}
+
+static int read_request(const struct table *t, struct request *r, struct err *e)
+{
+    uint64_t n = 1;
+    *r = (struct request){ .kind = REQUEST_CARDS, .count = 1 };
+    if (t->has[COL_TRES] || (t->has[COL_GRES] && !t->has[COL_GPUS])) {
+        trace_tres(t->cells[COL_TRES], r);
+        if (r->kind == REQUEST_NOTHING) /* GPUs are a TRES only with AccountingStorageTRES */
+            trace_gres(t->cells[COL_GRES], r);
+        return 0;
+    }
+    if (t->cells[COL_SLICE][0]) {
+        struct err why = ERR_INIT;
+        if (request_parse_slice(t->cells[COL_SLICE], r, &why) < 0)
+            return err_set(e, -EINVAL, "%s:%u: %.200s", t->file, t->line, why.text);
+        return 0;
+    }
+    if (t->cells[COL_MEM][0] || t->cells[COL_COMPUTE][0]) {
+        r->kind = REQUEST_NEED;
+        int code = read_size(t, "gpu_mem", t->cells[COL_MEM], &r->mem_bytes, e);
+        if (code < 0)
+            return code;
+        if (t->cells[COL_COMPUTE][0] &&
+            request_parse_fraction(t->cells[COL_COMPUTE], "gpu_compute", &r->compute_ppm, NULL) < 0)
+            return bad(t, "gpu_compute", t->cells[COL_COMPUTE], "fraction", e);
+        return 0;
+    }
+    char *point = strchr(t->cells[COL_GPUS], '.');
+    if (point && strspn(point + 1, "0") == strlen(point + 1))
+        *point = '\0'; /* "1.0", as a column of numbers is written that once had a gap */
+    if (t->cells[COL_GPUS][0] &&
+        text_parse_u64(t->cells[COL_GPUS], 0, UINT32_MAX, "gpus", &n, NULL) < 0)
+        return bad(t, "gpus", t->cells[COL_GPUS], "number", e);
+    r->kind = n ? REQUEST_CARDS : REQUEST_NOTHING;
+    r->count = (uint32_t)n;
+    return 0;
+}
+
+/* ---- a line ---------------------------------------------------------------- */
+
+static void note_number(struct table *t, const char *submitted)
+{
+    double n = strtod(submitted, NULL);
+    t->fractions = t->fractions || strchr(submitted, '.');
+    t->first = n < t->first ? n : t->first;
+    t->last = n > t->last ? n : t->last;
+}
+
+/* In the night when summer ends an hour comes twice, and sacct does not say which one it means. */
+static bool clock_went_back(const struct table *t, int64_t elapsed_us, int64_t between_us)
+{
+    int64_t off_us = elapsed_us - between_us;
+    return t->slurm && elapsed_us && (off_us == CLOCK_HOUR || off_us == -CLOCK_HOUR);
+}
+
+static int read_times(struct table *t, struct trace_job *job, struct err *e)
+{
+    const char *start = t->cells[COL_START], *end = t->cells[COL_END], *run = t->cells[COL_RUN];
+    int64_t start_us = 0, end_us = 0;
+    if (!trace_time(t->cells[COL_SUBMIT], t->slurm, &job->submit_us))
+        return bad_time(t, "submitted", t->cells[COL_SUBMIT], A_TIME, e);
+    note_number(t, t->cells[COL_SUBMIT]);
+    if (!not_told(start) && !trace_time(start, t->slurm, &start_us))
+        return bad_time(t, "started", start, A_TIME, e);
+    if (!not_told(end) && !trace_time(end, t->slurm, &end_us))
+        return bad_time(t, "ended", end, A_TIME, e);
+    job->wait_us = not_told(start) || start_us < job->submit_us ? -1 : start_us - job->submit_us;
+    if (run[0] && !trace_duration(run, &job->run_us))
+        return bad_time(t, "run", run, "duration", e);
+    if (!not_told(start) && !not_told(end) && !clock_went_back(t, job->run_us, end_us - start_us))
+        job->run_us = end_us - start_us;
+    if (not_told(start) && t->has[COL_START])
+        job->run_us = 0; /* cancelled before it ever ran */
+    return 0;
+}
+
+/* Where cells end with semicolons, 3.600 is most likely 3600, and elsewhere it is 3.6. */
+static int check_point(const struct table *t, const char *what, const char *word, struct err *e)
+{
+    size_t whole = strspn(word, "0123456789");
+    bool grouped = whole && whole <= 3 && word[whole] == '.' &&
+                   strspn(word + whole + 1, "0123456789") == 3 && !word[whole + 4];
+    if (t->between != ';' || !grouped)
+        return 0;
+    return err_set(e, -EINVAL,
+                   "%s:%u: %s %s may be %.*s%s or %.*s and a fraction; write it without "
+                   "a point",
+                   t->file, t->line, what, word, (int)whole, word, word + whole + 1, (int)whole,
+                   word);
+}
+
+static int read_limit(const struct table *t, struct trace_job *job, struct err *e)
+{
+    uint64_t minutes = 0;
+    int r = check_point(t, "run", t->cells[COL_RUN], e);
+    if (r == 0)
+        r = check_point(t, "limit", t->cells[COL_LIMIT], e);
+    if (r < 0)
+        return r;
+    if (!trace_duration(t->cells[COL_LIMIT], &job->limit_us))
+        return bad_time(t, "limit", t->cells[COL_LIMIT], "duration", e);
+    /* Or a word, or a number that stands for no limit. */
+    if (text_parse_u64(t->cells[COL_LIMIT_MINUTES], 0, TEXT_DURATION_MAX_US / CLOCK_MINUTE, "limit",
+                       &minutes, NULL) == 0)
+        job->limit_us = (int64_t)minutes * CLOCK_MINUTE;
+    return 0;
+}
+
+static int read_attached(const struct table *t, struct trace_job *job, struct err *e)
+{
+    const char *word = t->cells[COL_ATTACHED];
+    job->attached = strcmp(word, "yes") == 0;
+    if (!job->attached && word[0] && strcmp(word, "no") != 0)
+        return err_set(e, -EINVAL, "%s:%u: attached is yes or no, not '%.40s'", t->file, t->line,
+                       word);
+    return 0;
+}
+
+/* 7.batch or 7.0. In other tables 7.0 may be a job ID written as a float, and 7.host is PBS's. */
+static bool is_step(const struct table *t)
+{
+    const char *id = t->cells[COL_ID], *dot = strchr(id, '.');
+    bool no_user = t->has[COL_USER] && !t->cells[COL_USER][0]; /* sacct prints none for a step */
+    if (!t->has[COL_ID])
+        return (t->has[COL_TRES] || t->has[COL_GRES]) && no_user;
+    if (!dot)
+        return false;
+    if (text_same(dot, ".batch") || text_same(dot, ".extern") || text_same(dot, ".interactive"))
+        return true;
+    auto_free char *parent = text_fmt("%.*s", (int)(dot - id), id);
+    bool follows_job = t->last_id && text_same(t->last_id, parent) && !t->cells[COL_USER][0];
+    return follows_job || (t->slurm && isdigit((unsigned char)dot[1]));
+}
+
+static void add_row(struct trace *t, const struct trace_job *job, unsigned line)
+{
+    trace_add(t, job);
+    if (t->left_out && !t->left_out_line)
+        t->left_out_line = line;
+}
+
+static int fail_unclosed(const char *file, unsigned line, struct err *e)
+{
+    return err_set(e, -EINVAL, "%s:%u: a quote is never closed; close or remove it", file, line);
+}
+
+/* Drops the apostrophe with which `divvy history --csv` keeps a name from being a formula. */
+static const char *unescaped(const char *cell)
+{
+    return cell[0] == '\'' && cell[1] && strchr("=+-@", cell[1]) ? cell + 1 : cell;
+}
+
+static int read_job(struct table *t, struct trace *trace, struct err *e)
+{
+    struct trace_job job = { .wait_us = -1, .qos = UINT32_MAX };
+    const char *user = unescaped(t->cells[COL_USER]), *account = unescaped(t->cells[COL_ACCOUNT]);
+    if (!account[0])
+        account = unescaped(t->cells[COL_GROUP]);
+    if (is_step(t)) {
+        trace->steps++;
+        return 0;
+    }
+    t->last_id = t->cells[COL_ID];
+    int r = read_request(t, &job.request, e);
+    if (r >= 0)
+        r = read_machine(t, &job, e);
+    if (r >= 0)
+        r = read_times(t, &job, e);
+    if (r >= 0)
+        r = read_limit(t, &job, e);
+    if (r >= 0)
+        r = read_attached(t, &job, e);
+    if (r < 0)
+        return r;
+    if (job.request.kind == REQUEST_NOTHING)
+        job.run_us = 0;                            /* takes no card: left out */
+    job.id = strtoull(t->cells[COL_ID], NULL, 10); /* 0 where it is no number: its place */
+    job.user = trace_name(&trace->users, user[0] ? user : "-");
+    job.account = trace_name(&trace->accounts, account[0] ? account : user[0] ? user : "-");
+    if (t->cells[COL_QOS][0])
+        job.qos = trace_name(&trace->qos, unescaped(t->cells[COL_QOS]));
+    add_row(trace, &job, t->line);
+    return 0;
+}
+
+static int check_repeated_header(const struct table *t, struct err *e)
+{
+    for (int i = 0; i < COLUMNS; i++)
+        if (t->has[i] && column_named(t->cells[i]) != i)
+            return err_set(
+                e, -EINVAL,
+                "%s:%u: this header differs from the first; export all parts with the same columns",
+                t->file, t->line);
+    return 0;
+}
+
+/* Spreadsheets keep a row that was emptied: ",,,". */
+static bool is_empty(const char *line, char between)
+{
+    const char none[] = { ' ', '\t', '\r', between, '\0' };
+    return !line[strspn(line, none)];
+}
+
+/*
+ * Spreadsheets store dates as days since 1900. Fractional submit times that lie close together in
+ * the range of this century are probably such dates, but they are also valid seconds.
+ */
+static bool resembles_spreadsheet_dates(const struct table *t)
+{
+    return t->fractions && t->first >= 36526 && t->last <= 73050 && t->last - t->first <= 3600;
+}
+
+/* Bars with sacct, else what the language of a spreadsheet says: there is most of it. */
+static char find_between(const char *line)
+{
+    char between = ',';
+    size_t most = 0;
+    for (const char *c = ",|;\t"; *c; c++) {
+        size_t n = 0;
+        for (const char *p = line; *p && *p != '\n'; p++)
+            n += *p == *c;
+        if (n > most)
+            between = *c;
+        most = n > most ? n : most;
+    }
+    return between;
+}
+
+static bool names_submit(const char *line, char between)
+{
+    auto_free char *copy = text_dup(line);
+    copy[strcspn(copy, "\r")] = '\0';
+    char *at = copy;
+    for (char *cell; (cell = next_cell(&at, between));)
+        if (column_named(cell) == COL_SUBMIT)
+            return true;
+    return false;
+}
+
+/* Above the names there may be a title, and what spreadsheets say to themselves ("sep=;"). */
+static char *find_names(char *text, struct table *t)
+{
+    char *found = NULL;
+    unsigned line = 1, above = 0;
+    for (char *at = text, *end; *at && above < 10; at = end + (*end != '\0'), line++) {
+        end = strchrnul(at, '\n');
+        char kept = *end, between = find_between(at);
+        *end = '\0';
+        bool told = names_submit(at, between), empty = is_empty(at, between);
+        *end = kept;
+        if (told || (!found && !empty)) {
+            t->between = between;
+            t->line = line;
+            found = at;
+        }
+        if (told)
+            break;
+        above += !empty;
+    }
+    return found;
+}
+
+int trace_read_table(const char *file, char *text, struct trace *t, struct err *e)
+{
+    auto_free struct table *table = mem_new(sizeof *table);
+    *table = (struct table){ .file = file, .line = 1, .between = ',', .first = HUGE_VAL };
+    text = find_names(text, table);
+    unsigned next = table->line;
+    bool unclosed = false;
+    char *line = text ? next_line(&text, table->between, &next, &unclosed) : NULL;
+    if (unclosed)
+        return fail_unclosed(file, table->line, e);
+    int r = line ? read_names(table, line, e) : 0;
+    for (table->line = next;
+         line && r >= 0 && (line = next_line(&text, table->between, &next, &unclosed));
+         table->line = next) {
+        if (unclosed)
+            return fail_unclosed(file, table->line, e);
+        if (is_empty(line, table->between))
+            continue;
+        read_cells(table, line);
+        /* Concatenated exports repeat the header. */
+        if (column_named(table->cells[COL_SUBMIT]) == COL_SUBMIT)
+            r = check_repeated_header(table, e);
+        else
+            r = read_job(table, t, e);
+    }
+    t->no_requests = !has_request(table);
+    t->doubtful_dates = resembles_spreadsheet_dates(table);
+    return r < 0 ? r : 0;
+}
+
+/* ---- without names --------------------------------------------------------- */
+
+static int read_numbers(const char *file, unsigned number, char *line, struct trace *t,
+                        struct err *e)
+{
+    char *words[5], *save = NULL;
+    size_t n = 0;
+    struct trace_job job = { .wait_us = -1, .qos = UINT32_MAX };
+    uint64_t cards;
+    for (char *w = strtok_r(line, " \t", &save); w && n < 5; w = strtok_r(NULL, " \t", &save))
+        words[n++] = w;
+    if (n == 0)
+        return 0;
+    for (size_t i = 0; i < 2 && n == 4; i++)
+        if (trace_check_span(file, number, words[i], e) < 0)
+            return -ERANGE;
+    if (n != 4 || !trace_time(words[0], false, &job.submit_us) ||
+        !trace_duration(words[1], &job.run_us) ||
+        text_parse_u64(words[2], 0, UINT32_MAX, "cards", &cards, NULL) < 0)
+        return err_set(e, -EINVAL,
+                       "%s:%u: not three numbers and an account: submit time and duration in "
+                       "seconds, cards, account",
+                       file, number);
+    job.request = (struct request){ .kind = REQUEST_CARDS, .count = (uint32_t)cards };
+    job.account = trace_name(&t->accounts, words[3]);
+    job.user = trace_name(&t->users, words[3]);
+    add_row(t, &job, number);
+    return 0;
+}
+
+int trace_read_plain(const char *file, char *text, struct trace *t, struct err *e)
+{
+    unsigned next = 1;
+    int r = 0;
+    for (unsigned number = 1; r >= 0; number = next) {
+        bool unclosed = false;
+        char *line = next_line(&text, ' ', &next, &unclosed);
+        if (!line)
+            break;
+        r = unclosed ? fail_unclosed(file, number, e) : read_numbers(file, number, line, t, e);
+    }
+    return r;
+}

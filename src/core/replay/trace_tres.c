@@ -1,0 +1,117 @@
+/* What Slurm says that a job had: "billing=8,cpu=8,gres/gpu:a100=2,gres/gpu=2,mem=64G". */
+#include <ctype.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/text.h"
+#include "core/gpu/board_word.h"
+#include "core/gpu/gpu_kind.h"
+#include "core/replay/trace.h"
+
+#define GPU_PLUGIN_ID "7696487" /* some Slurm databases have it in place of "gpu" */
+
+/* "a100", "2g.20gb", "a100_mig_2g.20gb": false when it says no more than gpu. */
+static bool read_type(const char *type, struct request *r)
+{
+    const char *end = type + strlen(type), *profile = gpu_kind_profile(type, end);
+    const char *card = gpu_kind_card_end(type, profile);
+    struct request one = *r;
+    if (profile < end && request_parse_slice(profile, &one, NULL) < 0)
+        return false;
+    if (profile == end)
+        one.kind = REQUEST_CARDS;
+    (void)snprintf(one.card, sizeof one.card, "%.*s", (int)(card - type), type); /* or it is cut */
+    if ((size_t)(card - type) >= sizeof one.card || board_words_check(one.card, "card", NULL) < 0)
+        one.card[0] = '\0';
+    *r = one;
+    return true;
+}
+
+/*
+ * `type` may be NULL. gres/gpu=3 is the sum of gres/gpu:a40=2 and gres/gpu:h200=1, but a site need
+ * not track every type. A mix of models becomes a request for any model; a mix of profiles takes
+ * the last profile.
+ */
+static void add_gpus(bool mig, const char *type, uint32_t count, struct request *typed,
+                     uint32_t *total)
+{
+    struct request one = { .kind = REQUEST_NOTHING };
+    if (!type || !read_type(type, &one)) {
+        *total = !mig && count > *total ? count : *total;
+        return;
+    }
+    bool adds = typed->kind == one.kind;
+    if (adds && !text_same(typed->card, one.card))
+        one.card[0] = '\0';
+    one.count = count + (adds ? typed->count : 0);
+    *typed = one;
+}
+
+static void apply_total(uint32_t total, struct request *r)
+{
+    if (r->kind != REQUEST_SLICES && total > r->count)
+        *r = (struct request){ .kind = REQUEST_CARDS, .count = total };
+}
+
+void trace_tres(const char *tres, struct request *r)
+{
+    auto_free char *words = text_dup(tres);
+    char *save = NULL;
+    uint32_t total = 0;
+    *r = (struct request){ .kind = REQUEST_NOTHING };
+    for (char *w = strtok_r(words, ",", &save); w; w = strtok_r(NULL, ",", &save)) {
+        char *count = w, *type = strsep(&count, "="), *name = strsep(&type, ":");
+        bool mig = text_starts(name, "gres/mig");
+        bool usage = text_starts(name, "gres/gpu") && (strstr(name, "mem") || strstr(name, "util"));
+        if (count && !usage && (mig || text_starts(name, "gres/gpu")))
+            add_gpus(mig, type, (uint32_t)strtoul(count, NULL, 10), r, &total);
+    }
+    apply_total(total, r);
+}
+
+void trace_gres(const char *gres, struct request *r)
+{
+    auto_free char *words = text_dup(gres);
+    char *save = NULL;
+    uint32_t total = 0;
+    *r = (struct request){ .kind = REQUEST_NOTHING };
+    for (char *w = strtok_r(words, ",", &save); w; w = strtok_r(NULL, ",", &save)) {
+        const char *name = strsep(&w, ":"), *type = NULL;
+        uint64_t count = 1;
+        if (w && text_starts(name, "PER_"))
+            name = strsep(&w, ":");
+        for (const char *field; (field = strsep(&w, ":"));)
+            if (text_parse_u64(field, 0, UINT32_MAX, "count", &count, NULL) < 0)
+                type = field;
+        if (text_same(name, "gpu") || text_same(name, GPU_PLUGIN_ID))
+            add_gpus(false, type, (uint32_t)count, r, &total);
+    }
+    apply_total(total, r);
+}
+
+bool trace_cpus(const char *word, uint64_t *ret_milli)
+{
+    char *end;
+    double n = strtod(word, &end);
+    if (end == word || *end || !(n >= 0) || n * 1000 > JOB_CPU_MILLI_MAX)
+        return false;
+    *ret_milli = (uint64_t)(n * 1000 + 0.5);
+    return true;
+}
+
+void trace_tres_machine(const char *tres, struct trace_job *job)
+{
+    auto_free char *words = text_dup(tres);
+    char *save = NULL;
+    uint64_t mem = 0, milli = 0;
+    uint32_t tasks = request_tasks(&job->request);
+    for (char *w = strtok_r(words, ",", &save); w; w = strtok_r(NULL, ",", &save)) {
+        if (text_starts(w, "cpu=") && !trace_cpus(w + 4, &milli))
+            milli = 0;
+        if (text_starts(w, "mem=") && text_parse_size(w + 4, "mem", &mem, NULL) < 0)
+            mem = 0;
+    }
+    job->mem_bytes = mem / (tasks ? tasks : 1);
+    job->cpu_milli = (uint32_t)(milli / (tasks ? tasks : 1));
+}

@@ -1,0 +1,39 @@
+/*
+ * attribution.h - which part of a GPU's memory and utilization belongs to a job.
+ *
+ * Pure. Jobs are killed on these values, so each can be unknown. The driver may refuse a query,
+ * list the PIDs of another namespace (containers), or list an MPS server in place of its clients.
+ *
+ *     struct attribution a = attribution_of(&card, owners, &part, job_id);
+ *     if (a.load_known && a.load_percent == 0) …
+ */
+#ifndef DIVVY_CORE_SHARING_ATTRIBUTION_H
+#define DIVVY_CORE_SHARING_ATTRIBUTION_H
+
+#include "core/gpu/card.h"
+#include "core/gpu/part.h"
+
+enum presence {
+    PRESENCE_UNKNOWN = 0,
+    PRESENCE_NONE, /* the job has no process on the allocation */
+    PRESENCE_SOME,
+};
+
+struct attribution {
+    enum presence presence;
+    bool mem_known;
+    uint64_t mem_bytes; /* of the processes that are known to be the job's */
+    bool load_known;
+    uint32_t load_percent; /* of the whole GPU or the slice; for a share, of its processes */
+};
+
+/* `owners` has the job ID of each process of `c` (0: none), or is NULL if that is not known. */
+struct attribution attribution_of(const struct card *c, const uint64_t *owners,
+                                  const struct part *part, uint64_t job_id);
+
+/* Does its PID name a local process? If not, its owner is unknown. */
+bool process_is_resolved(const struct gpu_process *p);
+/* By its name, which any program can take. */
+bool process_is_mps_server(const struct gpu_process *p);
+
+#endif
