@@ -6,7 +6,7 @@
 #define DIVVY_CLI_REPLAY_H
 
 #include "cli/verb.h"
-#include "policy/policy.h"
+#include "config/policy.h"
 #include "core/replay/figures.h"
 
 #define REPLAY_POLICIES_MAX 16u

@@ -6,7 +6,7 @@
 
 #include <string.h>
 
-#include "policy/policy.h"
+#include "config/policy.h"
 
 static void read_config(const char *text, struct divvyd_config *ret)
 {

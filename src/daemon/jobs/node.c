@@ -7,7 +7,7 @@
 
 #include "daemon/jobs/jobs.h"
 #include "core/gpu/unified.h"
-#include "policy/policy.h"
+#include "config/policy.h"
 
 #define JOBS_A_CPU 4 /* without a card, where divvy.yaml says nothing */
 

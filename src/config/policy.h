@@ -11,8 +11,8 @@
  *     struct policy_branches b;
  *     policy_branches_init(&b, &config);
  */
-#ifndef DIVVY_POLICY_POLICY_H
-#define DIVVY_POLICY_POLICY_H
+#ifndef DIVVY_CONFIG_POLICY_H
+#define DIVVY_CONFIG_POLICY_H
 
 #include "config/divvyd.h"
 #include "core/sched/sched.h"

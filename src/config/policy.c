@@ -1,4 +1,4 @@
-#include "policy/policy.h"
+#include "config/policy.h"
 
 #include <stdlib.h>
 
