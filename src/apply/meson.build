@@ -1,5 +1,5 @@
 apply = static_library('apply',
-  'apply.c', 'apply_json.c', 'journal.c', 'lock.c', 'reboot.c', 'recover.c',
+  '../host/apply/apply.c', '../host/apply/apply_json.c', '../host/apply/journal.c', '../host/apply/lock.c', '../host/apply/reboot.c', '../host/apply/recover.c',
   include_directories: src_inc,
   dependencies: [plan_dep, driver_dep])
 apply_dep = declare_dependency(link_with: apply, dependencies: [plan_dep, driver_dep])

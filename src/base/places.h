@@ -10,7 +10,7 @@
 #define PLACE_CONFIG PLACE_ETC "/divvy.yaml"
 
 #define PLACE_STATE "/var/lib/divvy"         /* what must survive: the store */
-#define PLACE_JOBS PLACE_STATE "/jobs"       /* folders of attempts (jobdir/jobdir.h) */
+#define PLACE_JOBS PLACE_STATE "/jobs"       /* folders of attempts (host/jobdir/jobdir.h) */
 #define PLACE_LAYOUTS PLACE_STATE "/layouts" /* that people saved */
 
 #define PLACE_RUN "/run/divvy"

@@ -1,5 +1,5 @@
 cgroup = static_library('cgroup',
-  'cgroup.c', 'control.c', 'gate.c', 'gate_attach.c', 'gate_program.c', 'host.c', 'limit.c',
-  'stray.c', 'tree.c',
+  '../host/cgroup/cgroup.c', '../host/cgroup/control.c', '../host/cgroup/gate.c', '../host/cgroup/gate_attach.c', '../host/cgroup/gate_program.c', '../host/cgroup/host.c', '../host/cgroup/limit.c',
+  '../host/cgroup/stray.c', '../host/cgroup/tree.c',
   include_directories: src_inc)
 cgroup_dep = declare_dependency(link_with: cgroup, dependencies: [base_dep])

@@ -4,7 +4,7 @@
 #include <string.h>
 
 #include "config/board.h"
-#include "driver/driver.h"
+#include "host/driver/driver.h"
 #include "core/gpu/address.h"
 
 /* Geometry where an old driver does not tell it: the board file of the same name. */

@@ -6,7 +6,7 @@
 #define DIVVY_CLI_CARDS_H
 
 #include "cli/verb.h"
-#include "driver/driver.h"
+#include "host/driver/driver.h"
 
 /*
  * Fills `ret` (inventory_done). Without a daemon owners are unknown, and

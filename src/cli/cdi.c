@@ -5,7 +5,7 @@
 
 #include "base/file.h"
 #include "cli/cards.h"
-#include "grant/cdi.h"
+#include "host/grant/cdi.h"
 
 #define KEY_KIND 0x1101
 #define KEY_DRIVER_ROOT 0x1102

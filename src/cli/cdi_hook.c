@@ -13,7 +13,7 @@
 
 #include "base/cleanup.h"
 #include "base/file.h"
-#include "grant/ldcache.h"
+#include "host/grant/ldcache.h"
 #include "base/parse/fields.h"
 
 #define CACHE "ld.so.cache"

@@ -15,7 +15,7 @@
 #include "config/board.h"
 #include "doctor/gather.h"
 #include "doctor/paste.h"
-#include "driver/child.h"
+#include "host/driver/ipc/child.h"
 
 #define STATUS_FINDINGS 10 /* as `divvy layout plan`: there is something to do */
 #define CHILD "--child"

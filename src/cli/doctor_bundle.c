@@ -14,7 +14,7 @@
 #include "doctor/host.h"
 #include "doctor/mask.h"
 #include "doctor/tar.h"
-#include "driver/record.h"
+#include "host/driver/recording/record.h"
 #include "core/proto/card_json.h"
 
 #define FOLDER "divvy-doctor/"

@@ -9,7 +9,7 @@
 #include "base/cleanup.h"
 #include "base/file.h"
 #include "base/places.h"
-#include "jobdir/jobdir.h"
+#include "host/jobdir/jobdir.h"
 
 struct marking {
     struct inventory *inv;

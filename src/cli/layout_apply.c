@@ -7,7 +7,7 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "apply/journal.h"
+#include "host/apply/journal.h"
 #include "base/file.h"
 #include "base/places.h"
 #include "cli/cards.h"

@@ -14,7 +14,7 @@
 #ifndef DIVVY_CLI_LAYOUT_APPLY_H
 #define DIVVY_CLI_LAYOUT_APPLY_H
 
-#include "apply/lock.h"
+#include "host/apply/lock.h"
 #include "cli/layout.h"
 
 /* Everything that is open while cards are changed. */

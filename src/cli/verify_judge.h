@@ -16,7 +16,7 @@
 #include <jansson.h>
 
 #include "base/text.h"
-#include "grant/grant.h"
+#include "host/grant/grant.h"
 
 enum verify_promise {
     VERIFY_SEES = 0,  /* exactly the part that it was given */

@@ -4,12 +4,12 @@
 #include <string.h>
 #include <time.h>
 
-#include "apply/lock.h"
+#include "host/apply/lock.h"
 #include "cli/cards.h"
 #include "cli/doctor_bundle.h"
 #include "cli/interrupt.h"
 #include "cli/verify_job.h"
-#include "driver/survey.h"
+#include "host/driver/recording/survey.h"
 
 #define LOCK_TRIES 100
 #define LOCK_STEP_NS 100000000L

@@ -19,7 +19,7 @@
 
 #include <systemd/sd-event.h>
 
-#include "cgroup/gate.h"
+#include "host/cgroup/gate.h"
 #include "config/divvyd.h"
 #include "daemon/attempts/bin.h"
 #include "daemon/attempts/launcher.h"

@@ -36,8 +36,8 @@
 #include "daemon/reload/reload.h"
 #include "daemon/shares/shares.h"
 #include "daemon/upkeep/upkeep.h"
-#include "driver/memory_limit.h"
-#include "grant/graphics.h"
+#include "host/driver/memory_limit.h"
+#include "host/grant/graphics.h"
 
 const char *argp_program_version = "divvyd " DIVVY_VERSION;
 

@@ -7,7 +7,7 @@
 
 #include "base/strv.h"
 #include "doctor/gather.h"
-#include "driver/child.h"
+#include "host/driver/ipc/child.h"
 #include "core/job/job.h"
 
 #define CHILD_END_MS 500

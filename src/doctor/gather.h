@@ -1,7 +1,7 @@
 /*
  * gather.h - looks at the machine, and fills in the facts that doctor.h judges.
  *
- * It only reads: the driver by a child that may hang (driver/child.h), and files below
+ * It only reads: the driver by a child that may hang (host/driver/ipc/child.h), and files below
  * /proc, /sys, /dev, /etc, /lib and /var. With DIVVY_DRIVER_ROOT they are looked for
  * there, but for /proc/PID: processes are those of the machine that really runs.
  *

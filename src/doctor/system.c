@@ -13,7 +13,7 @@
 #include "base/file.h"
 #include "base/strv.h"
 #include "doctor/gather.h"
-#include "grant/grant.h"
+#include "host/grant/grant.h"
 #include "base/parse/fields.h"
 
 #define FILE_MAX (4u << 20)

@@ -5,7 +5,7 @@
 #include <strings.h>
 
 #include "base/cleanup.h"
-#include "nvml/nvml.h"
+#include "host/nvml/nvml.h"
 
 struct code {
     const char *name;

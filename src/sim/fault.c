@@ -4,7 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "nvml/nvml.h"
+#include "host/nvml/nvml.h"
 #include "sim/state.h"
 
 #define XID_OFF_THE_BUS 79U

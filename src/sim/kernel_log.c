@@ -9,7 +9,7 @@
 #include "base/cleanup.h"
 #include "base/clock.h"
 #include "base/file.h"
-#include "nvml/nvml.h"
+#include "host/nvml/nvml.h"
 
 static const struct {
     uint64_t xid;

@@ -3,7 +3,7 @@
 #include <errno.h>
 #include <string.h>
 
-#include "nvml/nvml.h"
+#include "host/nvml/nvml.h"
 
 uint32_t mig_gi_id(const struct sim_board *b, struct sim_span span)
 {

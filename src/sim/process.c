@@ -13,7 +13,7 @@
 #include "base/cleanup.h"
 #include "base/clock.h"
 #include "base/text.h"
-#include "nvml/nvml.h"
+#include "host/nvml/nvml.h"
 #include "sim/limits.h"
 #include "sim/page_cache.h"
 

@@ -5,7 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "nvml/nvml.h"
+#include "host/nvml/nvml.h"
 #include "sim/uuid.h"
 
 uint32_t sim_branch_of(const char *driver_version)

@@ -15,7 +15,7 @@
 #define DIVVY_SLURM_CHECK_H
 
 #include "core/proto/finding.h"
-#include "grant/grant.h"
+#include "host/grant/grant.h"
 #include "core/gpu/inventory.h"
 #include "slurm/lines.h"
 

@@ -10,7 +10,7 @@
 #ifndef DIVVY_SUPERVISE_ATTEMPT_H
 #define DIVVY_SUPERVISE_ATTEMPT_H
 
-#include "jobdir/jobdir.h"
+#include "host/jobdir/jobdir.h"
 #include "supervise/attach.h"
 #include "supervise/ending.h"
 #include "supervise/keeper.h"

@@ -6,13 +6,13 @@
  * nobody could, and the card would miss that memory until the machine is rebooted.
  *
  * The driver's library is never loaded here, where it could hang: the `limiter` of the spec is
- * run for it, which is divvyd (driver/memory_limit.h).
+ * run for it, which is divvyd (host/driver/memory_limit.h).
  */
 #ifndef DIVVY_SUPERVISE_CARD_LIMITS_H
 #define DIVVY_SUPERVISE_CARD_LIMITS_H
 
-#include "cgroup/cgroup.h"
-#include "jobdir/jobdir.h"
+#include "host/cgroup/cgroup.h"
+#include "host/jobdir/jobdir.h"
 
 /*
  * Of the cgroup that a supervisor left which was killed, and that is about to be removed: by the

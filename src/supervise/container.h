@@ -25,7 +25,7 @@
 #define DIVVY_SUPERVISE_CONTAINER_H
 
 #include "base/strv.h"
-#include "jobdir/jobdir.h"
+#include "host/jobdir/jobdir.h"
 #include "supervise/tree.h"
 
 #define CONTAINER_SCRIPT_FD 3 /* where a script is handed in */

@@ -29,8 +29,8 @@
 
 #include "base/strv.h"
 #include "base/text.h"
-#include "jobdir/jobdir.h"
-#include "cgroup/cgroup.h"
+#include "host/jobdir/jobdir.h"
+#include "host/cgroup/cgroup.h"
 
 #define DOCKER_SCRIPT "/divvy-script" /* a job's script, inside */
 

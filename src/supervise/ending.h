@@ -15,7 +15,7 @@
 
 #include <stdbool.h>
 
-#include "jobdir/jobdir.h"
+#include "host/jobdir/jobdir.h"
 
 struct ending {
     int64_t kill_grace_us;       /* between TERM and KILL */

@@ -13,7 +13,7 @@
 #ifndef DIVVY_SUPERVISE_HOOK_H
 #define DIVVY_SUPERVISE_HOOK_H
 
-#include "jobdir/jobdir.h"
+#include "host/jobdir/jobdir.h"
 
 struct hook {
     const char *name;    /* "prolog", "epilog" */

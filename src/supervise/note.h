@@ -7,7 +7,7 @@
 #ifndef DIVVY_SUPERVISE_NOTE_H
 #define DIVVY_SUPERVISE_NOTE_H
 
-#include "jobdir/jobdir.h"
+#include "host/jobdir/jobdir.h"
 
 /*
  * Adds it to the file that has the errors of task 0, by a process that has become the user.

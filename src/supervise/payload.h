@@ -19,8 +19,8 @@
 #ifndef DIVVY_SUPERVISE_PAYLOAD_H
 #define DIVVY_SUPERVISE_PAYLOAD_H
 
-#include "cgroup/cgroup.h"
-#include "jobdir/jobdir.h"
+#include "host/cgroup/cgroup.h"
+#include "host/jobdir/jobdir.h"
 
 struct container_host;
 struct session;

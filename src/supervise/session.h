@@ -24,7 +24,7 @@
 
 #include <sys/resource.h>
 
-#include "jobdir/jobdir.h"
+#include "host/jobdir/jobdir.h"
 #include "base/parse/fields.h"
 
 /* Where divvy-session looks for its service; the service's name is in the spec. */

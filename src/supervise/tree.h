@@ -8,8 +8,8 @@
 #ifndef DIVVY_SUPERVISE_TREE_H
 #define DIVVY_SUPERVISE_TREE_H
 
-#include "cgroup/cgroup.h"
-#include "jobdir/jobdir.h"
+#include "host/cgroup/cgroup.h"
+#include "host/jobdir/jobdir.h"
 
 struct tree {
     struct cgroup cgroup; /* kind CGROUP_NONE: by descent */

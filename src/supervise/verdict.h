@@ -7,7 +7,7 @@
 #ifndef DIVVY_SUPERVISE_VERDICT_H
 #define DIVVY_SUPERVISE_VERDICT_H
 
-#include "jobdir/jobdir.h"
+#include "host/jobdir/jobdir.h"
 
 /*
  * `status` as waitpid gives it. `stopped`: the stop that the task was still

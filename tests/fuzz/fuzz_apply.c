@@ -7,7 +7,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "apply/journal.h"
+#include "host/apply/journal.h"
 #include "base/cleanup.h"
 #include "base/file.h"
 #include "base/text.h"

@@ -3,10 +3,10 @@
 #include <assert.h>
 
 #include "base/text.h"
-#include "driver/wire.h"
+#include "host/driver/ipc/wire.h"
 #include "fuzz.h"
-#include "jobdir/record.h"
-#include "jobdir/spec.h"
+#include "host/jobdir/record.h"
+#include "host/jobdir/spec.h"
 
 static void assert_same(json_t *take_a, json_t *take_b)
 {

@@ -88,7 +88,7 @@ def test_the_table_is_strict():
     doors = table()
     assert list(wrong([("x.c", 1, "supervise", "store/store.h")], doors))
     assert list(wrong([("x.c", 1, "base", "core/job/job.h")], doors))
-    assert list(wrong([("x.c", 1, "plan", "driver/driver.h")], doors))
+    assert list(wrong([("x.c", 1, "plan", "host/driver/driver.h")], doors))
     assert not list(wrong([("x.c", 1, "daemon", "core/job/job.h")], doors))
 
 

@@ -16,7 +16,7 @@
 
 #include "../unit/layouts.h"
 #include "../unit/maximal.h"
-#include "apply/apply.h"
+#include "host/apply/apply.h"
 #include "base/cleanup.h"
 #include "base/file.h"
 

@@ -10,7 +10,7 @@
 #include <string.h>
 
 #include "base/clock.h"
-#include "driver/state.h"
+#include "host/driver/state.h"
 
 /* A library that gives `load` for each pair of samples, and counts what it gave away. */
 static struct {

@@ -8,9 +8,9 @@
 #include <fcntl.h>
 #include <unistd.h>
 
-#include "apply/apply.h"
-#include "apply/journal.h"
-#include "apply/reboot.h"
+#include "host/apply/apply.h"
+#include "host/apply/journal.h"
+#include "host/apply/reboot.h"
 #include "base/cleanup.h"
 #include "base/file.h"
 #include "boards.h"

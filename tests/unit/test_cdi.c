@@ -15,7 +15,7 @@
 #include <unistd.h>
 
 #include "base/file.h"
-#include "grant/cdi.h"
+#include "host/grant/cdi.h"
 #include "base/parse/fields.h"
 #include "host.h"
 

@@ -15,7 +15,7 @@
 #include "base/cleanup.h"
 #include "base/file.h"
 #include "base/text.h"
-#include "cgroup/cgroup.h"
+#include "host/cgroup/cgroup.h"
 
 /* A host is a folder; what stands in it as "mounted" is told by the name. */
 static char host_dir[64];

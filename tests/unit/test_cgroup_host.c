@@ -19,9 +19,9 @@
 
 #include "base/cleanup.h"
 #include "base/text.h"
-#include "cgroup/cgroup.h"
-#include "cgroup/gate.h"
-#include "cgroup/stray.h"
+#include "host/cgroup/cgroup.h"
+#include "host/cgroup/gate.h"
+#include "host/cgroup/stray.h"
 #include "host.h"
 
 static char root[64];

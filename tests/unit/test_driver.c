@@ -20,9 +20,9 @@
 #include "base/file.h"
 #include "base/run.h"
 #include "base/text.h"
-#include "driver/child.h"
-#include "driver/memory_limit.h"
-#include "driver/state.h"
+#include "host/driver/ipc/child.h"
+#include "host/driver/memory_limit.h"
+#include "host/driver/state.h"
 
 static char *bin;     /* folder of divvy-sim */
 static char *machine; /* DIVVY_SIM */

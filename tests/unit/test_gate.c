@@ -13,7 +13,7 @@
 #include "base/cleanup.h"
 #include "base/file.h"
 #include "base/text.h"
-#include "cgroup/gate.h"
+#include "host/cgroup/gate.h"
 
 /* ---- a small machine that knows the instructions which a gate uses ---- */
 

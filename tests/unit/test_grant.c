@@ -14,7 +14,7 @@
 #include "base/file.h"
 #include "geometry.h"
 #include "base/strv.h"
-#include "grant/grant.h"
+#include "host/grant/grant.h"
 
 #define ONE "MIG-11111111-0000-5000-8000-000000000003"
 #define TWO "MIG-22222222-0000-5000-8000-000000000005"

@@ -15,7 +15,7 @@
 #include "base/file.h"
 #include "base/strv.h"
 #include "base/text.h"
-#include "jobdir/jobdir.h"
+#include "host/jobdir/jobdir.h"
 
 static char jobs[64];
 

@@ -6,7 +6,7 @@
 
 #include <cmocka.h>
 
-#include "driver/kernel_line.h"
+#include "host/driver/kernel_line.h"
 
 #define ANY NOT_AN_INSTANCE
 

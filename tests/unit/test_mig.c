@@ -7,7 +7,7 @@
 #include <cmocka.h>
 #include <errno.h>
 
-#include "nvml/nvml.h"
+#include "host/nvml/nvml.h"
 #include "sim/mig.h"
 #include "sim_boards.h"
 

@@ -1,4 +1,4 @@
-/* jobdir/mount.h: what a file system brings to the disk with a file. */
+/* host/jobdir/mount.h: what a file system brings to the disk with a file. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -14,7 +14,7 @@
 #include <linux/magic.h>
 
 #include "base/cleanup.h"
-#include "jobdir/mount.h"
+#include "host/jobdir/mount.h"
 
 static const char mounts[] =
     "22 27 0:21 / /proc rw,relatime - proc proc rw\n"

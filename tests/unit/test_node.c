@@ -16,8 +16,8 @@
 #include "base/cleanup.h"
 #include "base/file.h"
 #include "base/text.h"
-#include "driver/child.h"
-#include "driver/node.h"
+#include "host/driver/ipc/child.h"
+#include "host/driver/node.h"
 
 /* ---- a driver's root with nothing in /dev ---- */
 

@@ -19,7 +19,7 @@
 
 #include "base/cleanup.h"
 #include "base/file.h"
-#include "driver/openers.h"
+#include "host/driver/openers.h"
 #include "host.h"
 
 static char root[] = "/tmp/divvy-holders-XXXXXX";
@@ -220,7 +220,7 @@ static void divvy_and_the_caller_are_not_in_their_own_way(void **state)
     auto_free char *node = text_fmt("%s/dev/nvidia3", root);
     auto_close int mine = open(node, O_RDONLY | O_CLOEXEC);
     pid_t pid = start("divvyd", "/dev/nvidia3");
-    pid_t child = start("divvyd-watch", "/dev/nvidia3"); /* as driver/child.c calls itself */
+    pid_t child = start("divvyd-watch", "/dev/nvidia3"); /* as host/driver/ipc/child.c calls itself */
     openers_find(root, &card, NOT_AN_INSTANCE, &h);
     assert_int_equal(h.count, 0);
     end(pid);

@@ -15,7 +15,7 @@
 
 #include "base/cleanup.h"
 #include "base/file.h"
-#include "nvml/nvml.h"
+#include "host/nvml/nvml.h"
 #include "sim/mig.h"
 #include "sim/process.h"
 #include "sim_boards.h"

@@ -7,7 +7,7 @@
 
 #include <cmocka.h>
 
-#include "driver/reports.h"
+#include "host/driver/reports.h"
 
 static struct reports *r;
 

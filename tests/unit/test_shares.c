@@ -12,7 +12,7 @@
 #include "daemon/daemon.h"
 #include "daemon/jobs/jobs.h"
 #include "daemon/shares/shares.h"
-#include "jobdir/jobdir.h"
+#include "host/jobdir/jobdir.h"
 #include "store_folder.h"
 #include "three_people.h"
 

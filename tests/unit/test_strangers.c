@@ -15,7 +15,7 @@
 #include "daemon/strangers/state.h"
 #include "daemon/strangers/strangers.h"
 #include "daemon/strangers/visitors.h"
-#include "jobdir/jobdir.h"
+#include "host/jobdir/jobdir.h"
 
 enum { ROOT = 0, GDM = 120, ALICE = 1001, BERT };
 

@@ -12,7 +12,7 @@
 #include "base/cleanup.h"
 #include "base/file.h"
 #include "base/log.h"
-#include "grant/cdi.h"
+#include "host/grant/cdi.h"
 #include "kubernetes/dra/claims.h"
 #include "kubernetes/dra/state.h"
 #include "base/parse/fields.h"

@@ -8,7 +8,7 @@
 #include "base/log.h"
 #include "base/run.h"
 #include "daemon/answers/state.h"
-#include "driver/message.h"
+#include "host/driver/ipc/message.h"
 
 struct asked {
     json_t *question; /* owned */

@@ -9,7 +9,7 @@
  *
  * A question is asked when everything that was written before it is committed:
  * who was told that a job ended finds it in the list of those that have. The
- * messages are JSON (driver/message.h):
+ * messages are JSON (host/driver/ipc/message.h):
  *
  *     {what: jobs|history|check, …}  ->  {code, why, ids: […], rows: ["{…}", …], more, specs}
  *

@@ -7,7 +7,7 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "driver/message.h"
+#include "host/driver/ipc/message.h"
 #include "store/ledger.h"
 #include "store/past.h"
 #include "store/preempted.h"

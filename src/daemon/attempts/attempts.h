@@ -11,7 +11,7 @@
 #define DIVVY_DAEMON_ATTEMPTS_ATTEMPTS_H
 
 #include "base/strv.h"
-#include "jobdir/jobdir.h"
+#include "host/jobdir/jobdir.h"
 #include "core/job/job.h"
 #include "store/jobs.h"
 
@@ -84,7 +84,7 @@ void card_limits_bind(const struct daemon *d, struct jobdir_spec *s, uint32_t ta
                       const struct place *p);
 /* The driver held an attempt to its shares: then it can, also where nobody tries it any more. */
 void card_limits_learn(const struct daemon *d, const struct attempt *a);
-/* divvyd as the program of driver/memory_limit.h. The caller ends it with strv_free. */
+/* divvyd as the program of host/driver/memory_limit.h. The caller ends it with strv_free. */
 char **card_limits_program(const struct daemon *d, const char *lines);
 /* Removes the empty cgroups of a supervisor that died, and what limits it may have left first. */
 void card_limits_remove(const struct daemon *d, struct cgroup *take);

@@ -6,7 +6,7 @@
 #include "base/cleanup.h"
 #include "base/clock.h"
 #include "base/log.h"
-#include "jobdir/jobdir.h"
+#include "host/jobdir/jobdir.h"
 
 #define QUIET_US CLOCK_SECOND
 

@@ -18,9 +18,9 @@
 #include "daemon/attempts/gpu_env.h"
 #include "daemon/cards/cards.h"
 #include "daemon/jobs/jobs.h"
-#include "driver/node.h"
-#include "grant/grant.h"
-#include "grant/graphics.h"
+#include "host/driver/node.h"
+#include "host/grant/grant.h"
+#include "host/grant/graphics.h"
 
 /* Those of one task. */
 struct parts {

@@ -11,7 +11,7 @@
 #include "daemon/attempts/attempts.h"
 #include "daemon/cards/cards.h"
 #include "daemon/jobs/jobs.h"
-#include "driver/memory_limit.h"
+#include "host/driver/memory_limit.h"
 
 #define LIMIT_US CLOCK_MINUTE
 

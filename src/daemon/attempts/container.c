@@ -12,7 +12,7 @@
 #include "base/strv.h"
 #include "daemon/attempts/attempts.h"
 #include "daemon/cards/cards.h"
-#include "grant/cdi.h"
+#include "host/grant/cdi.h"
 
 #define USUAL_PATH "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
 

@@ -8,7 +8,7 @@
 #include "base/strv.h"
 #include "daemon/cards/cards.h"
 #include "daemon/daemon.h"
-#include "grant/grant.h"
+#include "host/grant/grant.h"
 #include "core/gpu/sharing.h"
 
 #define FRACTION "DIVVY_GPU_MEM_FRACTION"

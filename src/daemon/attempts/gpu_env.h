@@ -13,7 +13,7 @@
 #define DIVVY_DAEMON_ATTEMPTS_GPU_ENV_H
 
 #include "base/strv.h"
-#include "jobdir/jobdir.h"
+#include "host/jobdir/jobdir.h"
 
 struct daemon;
 

@@ -9,10 +9,10 @@
 #ifndef DIVVY_DAEMON_CARDS_CARDS_H
 #define DIVVY_DAEMON_CARDS_CARDS_H
 
-#include "apply/lock.h"
+#include "host/apply/lock.h"
 #include "config/divvyd.h"
 #include "daemon/cards/children.h"
-#include "driver/driver.h"
+#include "host/driver/driver.h"
 #include "core/gpu/health.h"
 #include "core/gpu/inventory.h"
 #include "store/cards.h"

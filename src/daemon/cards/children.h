@@ -17,7 +17,7 @@
 
 #include <systemd/sd-event.h>
 
-#include "driver/child.h"
+#include "host/driver/ipc/child.h"
 
 struct children_settings {
     const char *program;       /* path of divvyd */

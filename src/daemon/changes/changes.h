@@ -18,7 +18,7 @@
 #ifndef DIVVY_DAEMON_CHANGES_CHANGES_H
 #define DIVVY_DAEMON_CHANGES_CHANGES_H
 
-#include "apply/apply.h"
+#include "host/apply/apply.h"
 #include "core/job/job.h"
 #include "store/journal.h"
 

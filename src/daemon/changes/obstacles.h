@@ -21,7 +21,7 @@
 #ifndef DIVVY_DAEMON_CHANGES_OBSTACLES_H
 #define DIVVY_DAEMON_CHANGES_OBSTACLES_H
 
-#include "apply/apply.h"
+#include "host/apply/apply.h"
 
 struct daemon;
 

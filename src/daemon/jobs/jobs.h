@@ -13,7 +13,7 @@
 #include "daemon/changes/changes.h"
 #include "daemon/notify/notify.h"
 #include "daemon/cards/cards.h"
-#include "jobdir/jobdir.h"
+#include "host/jobdir/jobdir.h"
 #include "core/job/array.h"
 #include "core/job/depend.h"
 #include "core/proto/lease.h"

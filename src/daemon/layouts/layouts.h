@@ -3,14 +3,14 @@
  *
  * One change of layouts is under way at a time: an order of an operator (POST
  * /v1/layout), cards that get back what they are to keep, or what a command
- * without a daemon began and did not finish (apply/journal.h). All three are a
+ * without a daemon began and did not finish (host/apply/journal.h). All three are a
  * cut (changes/changes.h).
  *
  * Invariants
  *   - An order is in the store before it is answered, until it is over.
  *   - A card that a change is about takes no new job: layouts_mark says so in
  *     the inventory. A card that an order waits for takes none on what must go.
- *   - Every card that is changed is locked (apply/lock.h), whatever its pool.
+ *   - Every card that is changed is locked (host/apply/lock.h), whatever its pool.
  *   - A card that is as wanted sees no step.
  *
  * reboots.c: where no reset works, as in a virtual machine, the mode is

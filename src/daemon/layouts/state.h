@@ -4,12 +4,12 @@
 #ifndef DIVVY_DAEMON_LAYOUTS_STATE_H
 #define DIVVY_DAEMON_LAYOUTS_STATE_H
 
-#include "apply/journal.h"
-#include "apply/reboot.h"
+#include "host/apply/journal.h"
+#include "host/apply/reboot.h"
 #include "config/layout.h"
 #include "daemon/daemon.h"
 #include "daemon/layouts/layouts.h"
-#include "driver/openers.h"
+#include "host/driver/openers.h"
 #include "core/plan/layout.h"
 
 #include "daemon/cards/cards.h"

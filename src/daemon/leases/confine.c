@@ -11,7 +11,7 @@
 #include "base/strv.h"
 #include "daemon/cards/cards.h"
 #include "daemon/leases/state.h"
-#include "grant/grant.h"
+#include "host/grant/grant.h"
 #include "store/leases.h"
 
 #define STEP "step_" /* Slurm's folder for it, in every release */

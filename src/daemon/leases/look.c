@@ -9,7 +9,7 @@
 #include "daemon/cards/cards.h"
 #include "daemon/leases/phase.h"
 #include "daemon/leases/state.h"
-#include "jobdir/jobdir.h"
+#include "host/jobdir/jobdir.h"
 #include "store/leases.h"
 
 #define CHARGE_US CLOCK_MINUTE

@@ -10,8 +10,8 @@
 #include "daemon/leases/state.h"
 #include "daemon/offers/offers.h"
 #include "daemon/people/people.h"
-#include "grant/cdi.h"
-#include "grant/graphics.h"
+#include "host/grant/cdi.h"
+#include "host/grant/graphics.h"
 #include "store/leases.h"
 
 /* ---- what is asked ---- */

@@ -19,7 +19,7 @@
 #include "daemon/maintenance/windows.h"
 #include "daemon/people/lookup.h"
 #include "daemon/people/people.h"
-#include "driver/openers.h"
+#include "host/driver/openers.h"
 #include "store/meta.h"
 
 #define META "maintenance"

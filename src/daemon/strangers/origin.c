@@ -9,8 +9,8 @@
 #include <unistd.h>
 
 #include "base/file.h"
-#include "driver/openers.h"
-#include "jobdir/jobdir.h"
+#include "host/driver/openers.h"
+#include "host/jobdir/jobdir.h"
 
 #define STATUS_BYTES_MAX (1u << 20) /* a user may be in 65,536 groups */
 #define GROUPS_MAX 65536u

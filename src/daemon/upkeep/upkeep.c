@@ -5,7 +5,7 @@
 #include "base/disk.h"
 #include "base/log.h"
 #include "daemon/jobs/jobs.h"
-#include "jobdir/spare.h"
+#include "host/jobdir/spare.h"
 #include "store/backup.h"
 #include "store/reserve.h"
 

@@ -2,7 +2,7 @@
 
 #include <string.h>
 
-#include "nvml/nvml.h"
+#include "host/nvml/nvml.h"
 
 /* Parts of the names of functions whose outputs differ between two runs on one machine model. */
 static const char *const varying_functions[] = {

@@ -3,7 +3,7 @@
 #include <inttypes.h>
 #include <string.h>
 
-#include "nvml/nvml.h"
+#include "host/nvml/nvml.h"
 
 /* For values that are neither recorded nor in a board file. A sensor that is 0 is unsupported. */
 static const struct board placeholder = {

@@ -2,7 +2,7 @@
 #include <string.h>
 
 #include "config/board.h"
-#include "nvml/nvml.h"
+#include "host/nvml/nvml.h"
 #include "sim/answer.h"
 #include "sim/recorded/model.h"
 

@@ -4,7 +4,7 @@
 #include <string.h>
 
 #include "base/file.h"
-#include "nvml/nvml.h"
+#include "host/nvml/nvml.h"
 #include "sim/recorded/archive.h"
 #include "sim/state.h"
 

@@ -2,7 +2,7 @@
 
 #include <string.h>
 
-#include "nvml/nvml.h"
+#include "host/nvml/nvml.h"
 #include "sim/mig.h"
 
 #define REMOTE_IS_SWITCH 2u

@@ -22,7 +22,7 @@
 #ifndef DIVVY_SIM_NVML_CORE_H
 #define DIVVY_SIM_NVML_CORE_H
 
-#include "nvml/nvml.h"
+#include "host/nvml/nvml.h"
 #include "sim/lib/entry.h"
 #include "sim/mig.h"
 #include "sim/process.h"

@@ -1,0 +1,131 @@
+#include <errno.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "base/text.h"
+#include "host/driver/state.h"
+
+#define WANTED (nvmlEventTypeXidCriticalError | nvmlEventMigConfigChange)
+
+static void watch_card(struct driver *d, nvmlDevice_t dev, const char *bus_id)
+{
+    ARRAY_ROOM(d->watched, d->watched_alloc, d->watched_count + 1);
+    struct watched_card *w = &d->watched[d->watched_count++];
+    *w = (struct watched_card){ .handle = dev };
+    (void)snprintf(w->bus_id, sizeof w->bus_id, "%s", bus_id);
+    if (d->lib.nvmlDeviceGetUUID(dev, w->uuid, sizeof w->uuid) != NVML_SUCCESS)
+        w->uuid[0] = '\0';
+}
+
+static bool subscribe_card(struct driver *d, unsigned int index, const struct driver_skip *skip,
+                           size_t n)
+{
+    nvmlDevice_t dev;
+    nvmlPciInfo_t pci = { .domain = 0 };
+    unsigned long long supported = 0;
+    char at[32];
+    if (driver_skips(skip, n, NULL, NULL, index))
+        return false;
+    (void)snprintf(at, sizeof at, "index:%u", index);
+    driver_at(d, at);
+    if (d->lib.nvmlDeviceGetHandleByIndex_v2(index, &dev) != NVML_SUCCESS ||
+        d->lib.nvmlDeviceGetPciInfo_v3(dev, &pci) != NVML_SUCCESS)
+        return false;
+    const struct known_card *k = driver_known_at(d, pci.busId, -1);
+    if (driver_skips(skip, n, k ? k->uuid : "", pci.busId, index))
+        return false;
+    driver_at(d, pci.busId);
+    if (d->lib.nvmlDeviceGetSupportedEventTypes(dev, &supported) != NVML_SUCCESS ||
+        !(supported & WANTED))
+        return false;
+    if (d->lib.nvmlDeviceRegisterEvents(dev, supported & WANTED, d->events) != NVML_SUCCESS)
+        return false;
+    watch_card(d, dev, pci.busId);
+    return true;
+}
+
+static void subscribe(struct driver *d, const struct driver_skip *skip, size_t n)
+{
+    unsigned int count = 0;
+    unsigned int subscribed = 0;
+    d->watched_count = 0;
+    const struct library *lib = &d->lib;
+    bool has_all = lib->nvmlEventSetCreate && lib->nvmlDeviceRegisterEvents &&
+                   lib->nvmlDeviceGetSupportedEventTypes && lib->nvmlEventSetFree &&
+                   (lib->nvmlEventSetWait_v2 || lib->nvmlEventSetWait);
+    if (has_all && lib->nvmlEventSetCreate(&d->events) == NVML_SUCCESS &&
+        lib->nvmlDeviceGetCount_v2(&count) == NVML_SUCCESS)
+        for (unsigned int i = 0; i < count && i < DRIVER_CARDS_MAX; i++)
+            subscribed += subscribe_card(d, i, skip, n);
+    driver_at(d, NULL);
+    d->events_none = subscribed == 0;
+}
+
+void driver_name_event(struct driver *d, struct driver_event *ev)
+{
+    const struct known_card *k = driver_known_at(d, ev->bus_id, -1);
+    if (k)
+        memcpy(ev->uuid, k->uuid, sizeof ev->uuid);
+}
+
+static void fill_event(const struct driver *d, const nvmlEventData_t *data, bool has_instances,
+                       struct driver_event *ret)
+{
+    *ret = (struct driver_event){ .gi = NOT_AN_INSTANCE, .ci = NOT_AN_INSTANCE };
+    if (data->eventType == nvmlEventTypeXidCriticalError)
+        ret->xid = data->eventData;
+    if (has_instances) {
+        ret->gi = data->gpuInstanceId;
+        ret->ci = data->computeInstanceId;
+    }
+    for (size_t i = 0; i < d->watched_count; i++)
+        if (d->watched[i].handle == data->device) {
+            memcpy(ret->uuid, d->watched[i].uuid, sizeof ret->uuid);
+            memcpy(ret->bus_id, d->watched[i].bus_id, sizeof ret->bus_id);
+        }
+}
+
+void driver_unsubscribe(struct driver *d)
+{
+    if (d->events && d->lib.nvmlEventSetFree)
+        (void)d->lib.nvmlEventSetFree(d->events); /* what is left of it goes with the library */
+    d->events = NULL;
+    d->events_none = false;
+}
+
+int driver_hears(const struct driver *d, const char *bus_id)
+{
+    if (!d->events && !d->events_none)
+        return -1;
+    for (size_t i = 0; !d->events_none && i < d->watched_count; i++)
+        if (strcmp(d->watched[i].bus_id, bus_id) == 0)
+            return 1;
+    return 0;
+}
+
+int driver_wait_event(struct driver *d, const struct driver_skip *skip, size_t skip_count,
+                      int timeout_ms, struct driver_event *ret, struct err *e)
+{
+    nvmlEventData_t data = { .eventType = 0 };
+    int code = driver_ready(d, e);
+    if (code < 0)
+        return code;
+    if (!d->events && !d->events_none)
+        subscribe(d, skip, skip_count);
+    if (d->events_none)
+        return err_set(e, -ENOTSUP, "no card here reports events");
+    bool v2 = d->lib.nvmlEventSetWait_v2 != NULL;
+    unsigned int wait = timeout_ms > 0 ? (unsigned int)timeout_ms : 0;
+    nvmlReturn_t r = v2 ? d->lib.nvmlEventSetWait_v2(d->events, &data, wait)
+                        : d->lib.nvmlEventSetWait(d->events, &data, wait);
+    if (driver_heard(d, r) == NVML_ERROR_TIMEOUT)
+        return 0;
+    if (r == NVML_SUCCESS) {
+        fill_event(d, &data, v2, ret);
+        return 1;
+    }
+    /* As when a card falls off the bus: the next call subscribes to those that are left. */
+    driver_unsubscribe(d);
+    return err_set(e, library_errno(r), "waiting for events of the driver: %s",
+                   library_words(&d->lib, r));
+}

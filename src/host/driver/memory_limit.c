@@ -1,0 +1,110 @@
+#include <errno.h>
+#include <limits.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "host/driver/memory_limit.h"
+#include "host/driver/state.h"
+
+static int failed(const struct library *lib, nvmlReturn_t code, struct err *e)
+{
+    if (code == NVML_ERROR_NOT_SUPPORTED || code == NVML_ERROR_FUNCTION_NOT_FOUND)
+        return err_set(e, -ENOTSUP, "this driver does not limit the memory of a cgroup");
+    return err_set(e, library_errno(code), "the driver does not limit a cgroup's memory: %s",
+                   library_words(lib, code));
+}
+
+static nvmlReturn_t set(const struct library *lib, nvmlDevice_t dev, const char *cgroup,
+                        uint64_t bytes)
+{
+    nvmlSetMemoryLimits_v1_t want = { .nameSpace = cgroup,
+                                      .softLimit = bytes,
+                                      .hardLimit = bytes ? bytes : ULLONG_MAX };
+    return lib->nvmlDeviceSetMemoryLimits_v1 ? lib->nvmlDeviceSetMemoryLimits_v1(dev, &want)
+                                             : NVML_ERROR_FUNCTION_NOT_FOUND;
+}
+
+/* Without a limit it says that there are none, or has that of a cgroup above. */
+static int check(const struct library *lib, nvmlDevice_t dev, const char *cgroup, uint64_t bytes,
+                 struct err *e)
+{
+    nvmlGetMemoryLimits_v1_t is = { .nameSpace = cgroup };
+    if (!bytes)
+        return 0;
+    nvmlReturn_t r = lib->nvmlDeviceGetMemoryLimits_v1 ? lib->nvmlDeviceGetMemoryLimits_v1(dev, &is)
+                                                       : NVML_ERROR_FUNCTION_NOT_FOUND;
+    if (r != NVML_SUCCESS)
+        return failed(lib, r, e);
+    if (is.hardLimit != bytes)
+        return err_set(e, -EIO, "the driver says that it limits a cgroup's memory, and does not");
+    return 0;
+}
+
+int driver_limit_memory(struct driver *d, const char *uuid, const char *cgroup, uint64_t bytes,
+                        struct err *e)
+{
+    nvmlDevice_t dev;
+    int code = driver_ready(d, e);
+    if (code < 0)
+        return code;
+    nvmlReturn_t r = d->lib.nvmlDeviceGetHandleByUUID(uuid, &dev);
+    if (r == NVML_SUCCESS)
+        r = set(&d->lib, dev, cgroup, bytes);
+    return r == NVML_SUCCESS ? check(&d->lib, dev, cgroup, bytes, e) : failed(&d->lib, r, e);
+}
+
+int driver_unlimit_memory(struct driver *d, const char *cgroup, struct err *e)
+{
+    unsigned int count = 0;
+    int code = driver_ready(d, e);
+    if (code == 0 && d->lib.nvmlDeviceGetCount_v2(&count) != NVML_SUCCESS)
+        code = err_set(e, -EIO, "the driver does not say how many cards there are");
+    for (unsigned int i = 0; code == 0 && i < count; i++) {
+        nvmlDevice_t dev;
+        nvmlReturn_t r = d->lib.nvmlDeviceGetHandleByIndex_v2(i, &dev);
+        if (r == NVML_SUCCESS)
+            r = set(&d->lib, dev, cgroup, 0);
+        if (r != NVML_SUCCESS && r != NVML_ERROR_NOT_SUPPORTED && /* it never had any */
+            r != NVML_ERROR_FUNCTION_NOT_FOUND)
+            code = failed(&d->lib, r, e);
+    }
+    return code;
+}
+
+/* ---- by lines ---- */
+
+/* "UUID BYTES CGROUP" */
+static int carry_out(struct driver *d, char *line, struct err *e)
+{
+    char *uuid = line;
+    char *bytes = strchr(line, ' ');
+    char *cgroup = bytes ? strchr(bytes + 1, ' ') : NULL;
+    uint64_t n = 0;
+    if (!cgroup)
+        return err_set(e, -EINVAL, "'%s' is not a limit", line);
+    *bytes++ = *cgroup++ = '\0';
+    if (text_parse_u64(bytes, 0, UINT64_MAX, "a limit", &n, e) < 0)
+        return e->code;
+    if (!n && access(cgroup, F_OK) < 0)
+        return 0; /* gone, and nothing can be taken back */
+    return strcmp(uuid, MEMORY_LIMIT_EVERY_CARD) == 0 ? driver_unlimit_memory(d, cgroup, e)
+                                                      : driver_limit_memory(d, uuid, cgroup, n, e);
+}
+
+int memory_limit_lines(const struct driver_options *options, const char *lines, struct err *e)
+{
+    AUTO_PTR(driver_close) struct driver *d = NULL;
+    auto_free char *all = text_dup(lines);
+    int code = driver_open(options, &d, e);
+    for (char *line = all, *next; d && line && *line; line = next) {
+        struct err why = ERR_INIT;
+        next = strchr(line, '\n');
+        if (next)
+            *next++ = '\0';
+        int r = carry_out(d, line, &why);
+        if (r < 0 && code == 0) /* the first; the others are carried out all the same */
+            code = err_set(e, r, "%s", why.text);
+    }
+    return code;
+}

@@ -1,0 +1,61 @@
+#include <errno.h>
+#include <string.h>
+
+#include "base/run.h"
+#include "base/strv.h"
+#include "base/text.h"
+#include "host/driver/state.h"
+
+#define OUTPUT_MAX 400 /* of the command's output, for the message */
+#define LIMIT_US (5 * CLOCK_MINUTE)
+
+/* The word with {uuid} and {bus} filled in. */
+static char *fill(const char *word, const char *uuid, const char *bus_id)
+{
+    struct text t = TEXT_INIT;
+    while (*word) {
+        if (text_starts(word, "{uuid}")) {
+            text_add(&t, uuid);
+            word += strlen("{uuid}");
+        } else if (text_starts(word, "{bus}")) {
+            text_add(&t, bus_id);
+            word += strlen("{bus}");
+        } else {
+            text_addn(&t, word++, 1);
+        }
+    }
+    return text_take(&t);
+}
+
+/* What it said, in one line: callers look in it for why. */
+static void add_said(struct text *t, const struct run_end *end)
+{
+    size_t len = strlen(end->said);
+    while (len && strchr(" \r\n", end->said[len - 1]))
+        len--;
+    for (size_t i = 0; i < len; i++)
+        text_addn(t, end->said[i] == '\n' ? " " : &end->said[i], 1);
+    if (!len)
+        text_add(t, "it said nothing");
+}
+
+int driver_run_reset(struct driver *d, const char *uuid, const char *bus_id, struct err *e)
+{
+    char **argv = NULL;
+    AUTO(run_end) struct run_end end = RUN_END_INIT;
+    AUTO(text) struct text why = TEXT_INIT;
+    for (size_t i = 0; d->reset_argv[i]; i++) {
+        auto_free char *word = fill(d->reset_argv[i], uuid, bus_id);
+        strv_add(&argv, word);
+    }
+    struct run run = { .argv = argv, .limit_us = LIMIT_US, .keep_bytes = OUTPUT_MAX };
+    int code = run_wait(&run, &end, e);
+    strv_free(argv);
+    if (code < 0)
+        return err_wrap(e, code, "the reset command");
+    if (run_judge(&end, "", NULL) == 0)
+        return 0;
+    add_said(&why, &end);
+    return err_set(e, -EBUSY, "the reset command %s for %s: %s",
+                   end.late ? "did not end in time" : "failed", uuid, why.buf);
+}

@@ -1,0 +1,108 @@
+/* What a card says of its own health. Older drivers lack some of it, and cards with slices do not tell all. */
+#include "host/driver/state.h"
+
+/* Version 2 of nvmlGpuFabricInfoV_t is version 3 without its last field. */
+#define FABRIC_INFO_V2 ((unsigned int)offsetof(nvmlGpuFabricInfoV_t, healthSummary) | 2u << 24)
+#define FABRIC_STATE_IN_PROGRESS 2u
+#define FABRIC_STATE_COMPLETED 3u
+
+static void read_errors(const struct library *lib, nvmlDevice_t dev, struct card *c)
+{
+    unsigned long long n;
+    if (!lib->nvmlDeviceGetTotalEccErrors ||
+        lib->nvmlDeviceGetTotalEccErrors(dev, NVML_ECC_UNCORRECTED, NVML_ECC_VOLATILE, &n) !=
+            NVML_SUCCESS)
+        return;
+    c->signs.ecc_uncorrected = n;
+    c->known |= KNOW_ECC;
+}
+
+static void read_rows(const struct library *lib, nvmlDevice_t dev, struct card *c)
+{
+    unsigned int correctable, uncorrectable, pending, failed;
+    if (!lib->nvmlDeviceGetRemappedRows ||
+        lib->nvmlDeviceGetRemappedRows(dev, &correctable, &uncorrectable, &pending, &failed) !=
+            NVML_SUCCESS)
+        return;
+    c->signs.rows_correctable = correctable;
+    c->signs.rows_uncorrectable = uncorrectable;
+    c->signs.remap_pending = pending != 0;
+    c->signs.remap_failed = failed != 0;
+    c->known |= KNOW_REMAP;
+}
+
+static void read_recovery(const struct library *lib, nvmlDevice_t dev, struct card *c)
+{
+    nvmlFieldValue_t f = { .fieldId = NVML_FI_DEV_GET_GPU_RECOVERY_ACTION };
+    if (!lib->nvmlDeviceGetFieldValues ||
+        lib->nvmlDeviceGetFieldValues(dev, 1, &f) != NVML_SUCCESS || f.nvmlReturn != NVML_SUCCESS)
+        return;
+    c->signs.recovery = f.value.uiVal;
+    c->known |= KNOW_RECOVERY;
+}
+
+/* The function was renamed in R535; the older name is there for longer. */
+static void read_slowdown(const struct library *lib, nvmlDevice_t dev, struct card *c)
+{
+    unsigned long long why;
+    nvmlReturn_t (*ask)(nvmlDevice_t, unsigned long long *) =
+        lib->nvmlDeviceGetCurrentClocksEventReasons
+            ? lib->nvmlDeviceGetCurrentClocksEventReasons
+            : lib->nvmlDeviceGetCurrentClocksThrottleReasons;
+    if (!ask || ask(dev, &why) != NVML_SUCCESS)
+        return;
+    c->signs.slowdown = why;
+    c->known |= KNOW_SLOWDOWN;
+}
+
+static void read_retired_pages(const struct library *lib, nvmlDevice_t dev, struct card *c)
+{
+    unsigned int pending;
+    if (!lib->nvmlDeviceGetRetiredPagesPendingStatus ||
+        lib->nvmlDeviceGetRetiredPagesPendingStatus(dev, &pending) != NVML_SUCCESS)
+        return;
+    c->signs.retire_pending = pending != 0;
+    c->known |= KNOW_RETIRED;
+}
+
+/* A registration that was never started is no evidence that the GPU needs one. */
+static enum card_fabric fabric_of(unsigned int state, nvmlReturn_t status)
+{
+    if (state == FABRIC_STATE_IN_PROGRESS)
+        return FABRIC_PENDING;
+    if (state != FABRIC_STATE_COMPLETED || status == NVML_ERROR_NOT_SUPPORTED)
+        return FABRIC_NONE;
+    return status == NVML_SUCCESS ? FABRIC_READY : FABRIC_FAILED;
+}
+
+static void read_fabric(const struct library *lib, nvmlDevice_t dev, struct card *c)
+{
+    nvmlGpuFabricInfoV_t v2 = { .version = FABRIC_INFO_V2 };
+    nvmlGpuFabricInfo_t v1 = { .state = 0 };
+    if (lib->nvmlDeviceGetGpuFabricInfoV &&
+        lib->nvmlDeviceGetGpuFabricInfoV(dev, &v2) == NVML_SUCCESS)
+        c->signs.fabric = fabric_of(v2.state, v2.status);
+    else if (lib->nvmlDeviceGetGpuFabricInfo &&
+             lib->nvmlDeviceGetGpuFabricInfo(dev, &v1) == NVML_SUCCESS)
+        c->signs.fabric = fabric_of(v1.state, v1.status);
+}
+
+void driver_read_signs(const struct library *lib, nvmlDevice_t dev, struct card *c)
+{
+    read_errors(lib, dev, c);
+    read_rows(lib, dev, c);
+    read_retired_pages(lib, dev, c);
+    read_fabric(lib, dev, c);
+    read_recovery(lib, dev, c);
+    read_slowdown(lib, dev, c);
+}
+
+void driver_read_sram(const struct library *lib, nvmlDevice_t mig, struct slice *s)
+{
+    unsigned long long n;
+    s->sram_known =
+        lib->nvmlDeviceGetMemoryErrorCounter &&
+        lib->nvmlDeviceGetMemoryErrorCounter(mig, NVML_ECC_UNCORRECTED, NVML_ECC_VOLATILE,
+                                             NVML_ECC_IN_SRAM, &n) == NVML_SUCCESS;
+    s->sram_uncorrected = s->sram_known ? n : 0;
+}

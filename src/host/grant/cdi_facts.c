@@ -1,0 +1,243 @@
+#include "host/grant/cdi.h"
+
+#include <dirent.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <inttypes.h>
+#include <limits.h>
+#include <linux/openat2.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <sys/syscall.h>
+#include <unistd.h>
+
+#include "base/cleanup.h"
+#include "base/file.h"
+
+#ifndef SYS_openat2
+#define SYS_openat2 437 /* on every architecture */
+#endif
+#define DEVICES_MAX_BYTES 65536u
+
+/* /usr/lib is last: where /usr/lib64 exists, it has the 32-bit libraries. */
+static const char *const folders[] = { "/usr/lib/x86_64-linux-gnu", "/usr/lib/aarch64-linux-gnu",
+                                       "/usr/lib64", "/usr/lib" };
+
+void cdi_facts_done(struct cdi_facts *f)
+{
+    for (size_t i = 0; i < f->file_count; i++) {
+        free(f->files[i].path);
+        free(f->files[i].real);
+    }
+    free(f->files);
+    free(f->driver_root);
+    grant_numbers_done(&f->numbers);
+    graphics_nodes_done(&f->graphics);
+    free(f->hook);
+    *f = (struct cdi_facts)CDI_FACTS_INIT;
+}
+
+/* ---- the driver's files ---- */
+
+/* With all links followed, and "/" being the driver's root; NULL: that cannot be known. */
+static char *follow_below(const char *driver_root, const char *path)
+{
+    struct open_how how = { .flags = O_PATH | O_CLOEXEC, .resolve = RESOLVE_IN_ROOT };
+    char real[PATH_MAX];
+    auto_close int root = open(driver_root, O_PATH | O_DIRECTORY | O_CLOEXEC);
+    auto_close int fd = (int)syscall(SYS_openat2, root, path, &how, sizeof how);
+    if (fd < 0)
+        return NULL;
+    auto_free char *link = text_fmt("/proc/self/fd/%d", fd);
+    ssize_t len = readlink(link, real, sizeof real - 1);
+    return len > 0 ? text_fmt("%.*s", (int)len, real) : NULL;
+}
+
+/* With all links followed, without the driver's root; NULL: not below it, or not there. */
+static char *real_below(const char *driver_root, const char *path)
+{
+    auto_free char *host = file_under(driver_root, path);
+    auto_free char *below = follow_below(driver_root, path);
+    auto_free char *real = below ? take_ptr(below) : realpath(host, NULL); /* before Linux 5.6 */
+    auto_free char *root = realpath(driver_root, NULL);
+    if (!real || !root)
+        return NULL;
+    size_t len = strcmp(root, "/") == 0 ? 0 : strlen(root);
+    if (strncmp(real, root, len) != 0 || real[len] != '/')
+        return NULL;
+    return text_dup(real + len);
+}
+
+static void add_file(struct cdi_facts *f, const char *path, char *take_real)
+{
+    ARRAY_ROOM(f->files, f->file_alloc, f->file_count + 1);
+    f->files[f->file_count++] = (struct cdi_file){ .path = text_dup(path), .real = take_real };
+}
+
+static bool ends_with(const char *s, const char *end)
+{
+    size_t len = strlen(s), more = strlen(end);
+    return len >= more && strcmp(s + len - more, end) == 0;
+}
+
+/* A library of this driver, or a link to one: its version stands in the file's name. */
+static void take_library(struct cdi_facts *f, const char *folder, const char *name, const char *end)
+{
+    if (!text_starts(name, "lib") || !strstr(name, ".so"))
+        return;
+    auto_free char *path = text_fmt("%s/%s", folder, name);
+    auto_free char *real = real_below(f->driver_root, path);
+    if (real && ends_with(real, end))
+        add_file(f, path, take_ptr(real));
+}
+
+static void take_folder(struct cdi_facts *f, const char *folder, const char *end)
+{
+    struct stat st;
+    auto_free char *host = file_under(f->driver_root, folder);
+    if (lstat(host, &st) < 0 || !S_ISDIR(st.st_mode))
+        return; /* a link leads to one of the others */
+    auto_dir DIR *d = opendir(host);
+    for (struct dirent *entry; d && (entry = readdir(d));)
+        take_library(f, folder, entry->d_name, end);
+}
+
+static int by_path(const void *a, const void *b)
+{
+    return strcmp(((const struct cdi_file *)a)->path, ((const struct cdi_file *)b)->path);
+}
+
+static bool has_file(const struct cdi_facts *f, const char *path)
+{
+    for (size_t i = 0; i < f->file_count; i++)
+        if (strcmp(f->files[i].path, path) == 0)
+            return true;
+    return false;
+}
+
+static void mirror_libraries(struct cdi_facts *f, const char *directory)
+{
+    for (size_t i = 0, count = f->file_count; i < count; i++) {
+        auto_free char *path = text_fmt("%s%s", directory, strrchr(f->files[i].path, '/'));
+        if (!has_file(f, path))
+            add_file(f, path, text_dup(f->files[i].real));
+    }
+}
+
+static void find_files(struct cdi_facts *f, const char *driver_version)
+{
+    static const char *const programs[] = { "/usr/bin/nvidia-smi" };
+    if (!driver_version[0])
+        return;
+    auto_free char *end = text_fmt(".so.%s", driver_version);
+    for (size_t i = 0; i < sizeof folders / sizeof *folders; i++)
+        take_folder(f, folders[i], end);
+    if (!f->file_count)
+        return; /* a program without its libraries is of no use */
+    mirror_libraries(f, CDI_MULTIARCH);
+    mirror_libraries(f, "/usr/lib64");
+    for (size_t i = 0; i < sizeof programs / sizeof *programs; i++) {
+        char *real = real_below(f->driver_root, programs[i]);
+        if (real)
+            add_file(f, programs[i], real);
+    }
+    /* Folders are read in any order; what is written must not depend on it. */
+    qsort(f->files, f->file_count, sizeof *f->files, by_path);
+}
+
+/* ---- the hook ---- */
+
+/* Where the node's "/" is mounted: /host, if /host/run/nvidia/driver is its /run/nvidia/driver. */
+static char *node_root(const char *driver_root)
+{
+    const char *seen = getenv("DIVVY_CDI_ROOT");
+    if (!seen || !seen[0])
+        return text_dup("/");
+    size_t len = strlen(driver_root), seen_len = strlen(seen);
+    while (len && driver_root[len - 1] == '/')
+        len--;
+    while (seen_len && seen[seen_len - 1] == '/')
+        seen_len--;
+    if (len >= seen_len && strncmp(driver_root + len - seen_len, seen, seen_len) == 0)
+        len -= seen_len;
+    return len ? text_fmt("%.*s", (int)len, driver_root) : text_dup("/");
+}
+
+static bool is_program(const char *root, const char *path)
+{
+    struct stat st;
+    auto_free char *real = path && path[0] == '/' ? real_below(root, path) : NULL;
+    auto_free char *here = real ? file_under(root, real) : NULL;
+    return here && stat(here, &st) == 0 && S_ISREG(st.st_mode) && access(here, X_OK) == 0;
+}
+
+/* The runtime executes it on the node, and fails every container if it is not there. */
+static char *find_hook(const char *driver_root)
+{
+    auto_free char *root = node_root(driver_root);
+    auto_free char *self = realpath("/proc/self/exe", NULL);
+    auto_free char *beside =
+        self ? text_fmt("%.*s/" CDI_OWN_HOOK, (int)(strrchr(self, '/') - self), self) : NULL;
+    const char *const candidates[] = {
+        getenv("NVIDIA_CDI_HOOK_PATH"),
+        "/usr/bin/nvidia-cdi-hook",
+        "/usr/local/nvidia/toolkit/nvidia-cdi-hook", /* the GPU Operator's */
+        beside,
+        (DIVVY_LIBEXECDIR "/" CDI_OWN_HOOK),
+        ("/var/lib/divvy/" CDI_OWN_HOOK), /* copied by divvyd's pod */
+    };
+    for (size_t i = 0; i < sizeof candidates / sizeof *candidates; i++)
+        if (is_program(root, candidates[i]))
+            return text_dup(candidates[i]);
+    return NULL;
+}
+
+/* ---- all ---- */
+
+static void add_change_time(struct text *t, const char *root, const char *directory)
+{
+    struct stat st;
+    auto_free char *path = file_under(root, directory);
+    if (stat(path, &st) == 0)
+        text_addf(t, " %lld.%ld", (long long)st.st_ctim.tv_sec, st.st_ctim.tv_nsec);
+}
+
+void cdi_facts_fingerprint(const char *driver_root, struct text *t)
+{
+    auto_free char *path = file_under(driver_root, "/proc/devices");
+    auto_free char *hook = find_hook(driver_root);
+    auto_free char *devices = NULL;
+    if (file_read(AT_FDCWD, path, DEVICES_MAX_BYTES, &devices, NULL, NULL) == 0)
+        text_add(t, devices);
+    text_add(t, hook ? hook : "-");
+    add_change_time(t, driver_root, "/dev");
+    add_change_time(t, driver_root, "/dev/dri");
+    add_change_time(t, driver_root, "/usr/bin");
+    for (size_t i = 0; i < sizeof folders / sizeof *folders; i++)
+        add_change_time(t, driver_root, folders[i]);
+}
+
+int cdi_facts_read(const char *driver_root, const char *driver_version, struct cdi_facts *ret,
+                   struct err *e)
+{
+    AUTO(cdi_facts) struct cdi_facts f = CDI_FACTS_INIT;
+    f.driver_root = text_dup(driver_root);
+    int r = grant_numbers_read(driver_root, &f.numbers, e);
+    if (r < 0)
+        return r;
+    auto_free char *modeset = file_under(driver_root, "/dev/nvidia-modeset");
+    f.modeset = access(modeset, F_OK) == 0;
+    graphics_nodes_read(driver_root, &f.graphics);
+    const char *seen_root = getenv("DIVVY_CDI_ROOT");
+    f.hook = find_hook(driver_root);
+    find_files(&f, driver_version);
+    if (seen_root && seen_root[0]) {
+        free(f.driver_root);
+        f.driver_root = text_dup(seen_root);
+    }
+    *ret = f;
+    f = (struct cdi_facts)CDI_FACTS_INIT;
+    return 0;
+}

@@ -1,0 +1,242 @@
+#include "host/grant/cdi.h"
+
+#include <ctype.h>
+#include <errno.h>
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/cleanup.h"
+#include "base/file.h"
+#include "base/parse/fields.h"
+
+#define MODESET_MINOR 254
+
+/* ---- kinds ---- */
+
+static bool is_part(const char *s, size_t len)
+{
+    if (!len || !isalpha((unsigned char)s[0]) || !isalnum((unsigned char)s[len - 1]))
+        return false;
+    for (size_t i = 0; i < len; i++)
+        if (!isalnum((unsigned char)s[i]) && !strchr("_-.", s[i]))
+            return false;
+    return true;
+}
+
+int cdi_check_kind(const char *kind, struct err *e)
+{
+    const char *slash = strchr(kind, '/');
+    /* A class with a dot needs CDI 0.6.0. */
+    if (slash && is_part(kind, (size_t)(slash - kind)) && is_part(slash + 1, strlen(slash + 1)) &&
+        !strchr(slash + 1, '.'))
+        return 0;
+    return err_set(e, -EINVAL,
+                   "'%.64s' is not a kind of device; it is VENDOR/CLASS, as in " CDI_KIND
+                   " or nvidia.com/gpu",
+                   kind);
+}
+
+/* ---- nodes ---- */
+
+static void add_node(json_t *nodes, const struct cdi_facts *f, const struct grant_node *node)
+{
+    json_t *j = json_object();
+    json_put_text(j, "path", node->path);
+    if (strcmp(f->driver_root, "/") != 0) {
+        auto_free char *host = file_under(f->driver_root, node->path);
+        json_put_text(j, "hostPath", host);
+    }
+    json_put_text(j, "type", "c");
+    json_put_u64(j, "major", node->major);
+    json_put_u64(j, "minor", node->minor);
+    json_put_i64(j, "fileMode", node->mode);
+    json_put_text(j, "permissions", "rw");
+    json_add(nodes, j);
+}
+
+static json_t *nodes_to_json(const struct cdi_facts *f, const struct grant *g)
+{
+    json_t *nodes = json_array();
+    for (size_t i = 0; i < g->count; i++)
+        add_node(nodes, f, &g->nodes[i]);
+    return nodes;
+}
+
+/* ---- devices ---- */
+
+static void add_device(json_t *devices, const char *name, json_t *nodes)
+{
+    json_t *j = json_object();
+    json_t *edits = json_object();
+    json_put_text(j, "name", name);
+    json_put(edits, "deviceNodes", json_incref(nodes));
+    json_put(j, "containerEdits", edits);
+    json_add(devices, j);
+}
+
+/* As NVIDIA's toolkit calls them: "1", and "0:2" for the third slice by the number of its instance. */
+static char *nvidias_name(const struct card *c, const struct part *p)
+{
+    unsigned before = 0;
+    if (p->kind == PART_CARD)
+        return text_fmt("%u", c->ordinal);
+    for (size_t i = 0; i < c->slice_count; i++) {
+        const struct slice *s = &c->slices[i];
+        before += s->uuid[0] && (s->gi < p->gi || (s->gi == p->gi && s->ci < p->ci));
+    }
+    return text_fmt("%u:%u", c->ordinal, before);
+}
+
+/*
+ * By address, by UUID and by NVIDIA's name; not at all where the driver does not list all that it
+ * takes. `all` gets its nodes, too.
+ */
+static void add_part(json_t *devices, const struct cdi_facts *f, const struct card *c,
+                     const struct part *p, struct grant *all)
+{
+    AUTO(grant) struct grant g = GRANT_INIT;
+    AUTO(text) struct text name = TEXT_INIT;
+    auto_free char *number = nvidias_name(c, p);
+    if (grant_part(&f->numbers, c, p, &g, NULL) < 0)
+        return;
+    (void)grant_part(&f->numbers, c, p, all, NULL); /* as above */
+    grant_drm(&f->graphics, c, p, &g);
+    grant_drm(&f->graphics, c, p, all);
+    auto_json json_t *nodes = nodes_to_json(f, &g);
+    grant_cdi_name(&name, p);
+    add_device(devices, name.buf, nodes);
+    add_device(devices, number, nodes);
+    /* Drivers before 470 name slices MIG-GPU-…/3/0, which is no name for CDI. */
+    if (p->uuid[0] && !strchr(p->uuid, '/'))
+        add_device(devices, p->uuid, nodes);
+}
+
+static void add_card(json_t *devices, const struct cdi_facts *f, const struct card *c,
+                     struct grant *all)
+{
+    if (c->health != CARD_OK)
+        return;
+    if (!c->mig_now) {
+        struct part whole = part_of_card(c);
+        add_part(devices, f, c, &whole, all);
+        return;
+    }
+    for (size_t i = 0; i < c->slice_count; i++) {
+        struct part slice = part_of_slice(c, &c->slices[i], 0);
+        if (slice.uuid[0])
+            add_part(devices, f, c, &slice, all);
+    }
+}
+
+/* ---- what every container gets ---- */
+
+static json_t *control_nodes(const struct cdi_facts *f)
+{
+    AUTO(grant) struct grant g = GRANT_INIT;
+    grant_common(&f->numbers, &g);
+    json_t *nodes = nodes_to_json(f, &g);
+    if (f->modeset)
+        add_node(nodes, f,
+                 &(struct grant_node){ .path = "/dev/nvidia-modeset",
+                                       .major = f->numbers.nvidia_major,
+                                       .minor = MODESET_MINOR,
+                                       .mode = 0666 });
+    return nodes;
+}
+
+static json_t *file_mounts(const struct cdi_facts *f)
+{
+    json_t *mounts = json_array();
+    for (size_t i = 0; i < f->file_count; i++) {
+        json_t *j = json_object();
+        auto_free char *host = file_under(f->driver_root, f->files[i].real);
+        json_put_text(j, "hostPath", host);
+        json_put_text(j, "containerPath", f->files[i].path);
+        json_put(j, "options", json_pack("[ssss]", "ro", "nosuid", "nodev", "bind"));
+        json_add(mounts, j);
+    }
+    return mounts;
+}
+
+static size_t folder_len(const char *path)
+{
+    const char *slash = strrchr(path, '/');
+    return slash ? (size_t)(slash - path) : 0;
+}
+
+static json_t *own_hook_args(const struct cdi_facts *f)
+{
+    json_t *args = json_pack("[s]", CDI_OWN_HOOK);
+    for (size_t i = 0; i < f->file_count; i++)
+        if (text_starts(f->files[i].path, CDI_MULTIARCH "/"))
+            json_add(args, json_string(f->files[i].path));
+    return args;
+}
+
+static json_t *nvidia_hook_args(const struct cdi_facts *f, const char *program)
+{
+    json_t *args = strcmp(program, "nvidia-ctk") == 0
+                       ? json_pack("[sss]", program, "hook", "update-ldcache")
+                       : json_pack("[ss]", "nvidia-cdi-hook", "update-ldcache");
+    const char *last = "";
+    for (size_t i = 0; i < f->file_count; i++) {
+        const char *path = f->files[i].path;
+        size_t len = folder_len(path);
+        bool library = text_starts(path + len, "/lib");
+        if (!library || (len == folder_len(last) && strncmp(path, last, len) == 0))
+            continue;
+        auto_free char *folder = text_fmt("%.*s", (int)len, path);
+        json_add(args, json_string("--folder"));
+        json_add(args, json_string(folder));
+        last = path;
+    }
+    return args;
+}
+
+/* Adds the libraries to the image's linker cache. */
+static json_t *cache_hook(const struct cdi_facts *f)
+{
+    const char *program = f->hook + folder_len(f->hook) + 1;
+    json_t *args =
+        strcmp(program, CDI_OWN_HOOK) == 0 ? own_hook_args(f) : nvidia_hook_args(f, program);
+    json_t *j = json_object();
+    json_put_text(j, "hookName", "createContainer");
+    json_put_text(j, "path", f->hook);
+    json_put(j, "args", args);
+    return j;
+}
+
+static json_t *common_edits(const struct cdi_facts *f)
+{
+    json_t *j = json_object();
+    /* NVIDIA's older hook would add devices of its own choice; this keeps it away. */
+    json_put(j, "env", json_pack("[s]", "NVIDIA_VISIBLE_DEVICES=void"));
+    json_put(j, "deviceNodes", control_nodes(f));
+    if (f->file_count)
+        json_put(j, "mounts", file_mounts(f));
+    if (f->file_count && f->hook)
+        json_put(j, "hooks", json_pack("[o]", cache_hook(f)));
+    return j;
+}
+
+json_t *cdi_spec(const struct inventory *inv, const struct cdi_facts *f, const char *kind)
+{
+    json_t *devices = json_array();
+    AUTO(grant) struct grant all = GRANT_INIT;
+    for (size_t i = 0; i < inv->card_count; i++)
+        add_card(devices, f, &inv->cards[i].card, &all);
+    if (!json_array_size(devices)) {
+        json_decref(devices);
+        return NULL;
+    }
+    auto_json json_t *nodes = nodes_to_json(f, &all);
+    add_device(devices, "all", nodes);
+    json_t *j = json_object();
+    json_put_text(j, "cdiVersion", CDI_VERSION);
+    json_put_text(j, "kind", kind);
+    json_put(j, "devices", devices);
+    json_put(j, "containerEdits", common_edits(f));
+    return j;
+}

@@ -1,0 +1,48 @@
+/* What the holder of a part is told, and what others call it. */
+#include "host/grant/grant.h"
+
+#include <ctype.h>
+#include <string.h>
+
+#include "base/cleanup.h"
+#include "base/strv.h"
+
+static void add_variable(char ***env, const char *name, const struct text *value)
+{
+    auto_free char *entry = text_fmt("%s=%s", name, value->buf);
+    strv_add(env, entry);
+}
+
+void grant_env(const struct part *parts, size_t count, enum job_bind how, char ***env)
+{
+    AUTO(text) struct text numbers = TEXT_INIT;
+    AUTO(text) struct text uuids = TEXT_INIT;
+    for (size_t i = 0; i < count; i++) {
+        text_addf(&numbers, "%s%zu", i ? "," : "", i);
+        text_addf(&uuids, "%s%s", i ? "," : "", parts[i].uuid);
+    }
+    /* Behind a gate nothing else is there to be counted. */
+    if (how != BIND_NONE)
+        add_variable(env, "CUDA_VISIBLE_DEVICES", how == BIND_INDEX ? &numbers : &uuids);
+    add_variable(env, "NVIDIA_VISIBLE_DEVICES", &uuids);
+    strv_add(env, "CUDA_DEVICE_ORDER=PCI_BUS_ID");
+}
+
+/* Letters, digits and "_-.:". */
+static char cdi_letter(char c)
+{
+    if (c == '/' || c == '@')
+        return ':';
+    if (c == '+') /* 1g.10gb+me */
+        return '.';
+    return isalnum((unsigned char)c) || strchr("_-.", c) ? c : '_';
+}
+
+void grant_cdi_name(struct text *t, const struct part *p)
+{
+    AUTO(text) struct text address = TEXT_INIT;
+    part_add_text(&address, p);
+    for (char *at = address.buf; *at; at++)
+        *at = cdi_letter(*at);
+    text_add(t, address.buf);
+}
