@@ -5,7 +5,7 @@
 
 #include "base/cleanup.h"
 #include "base/parse/line.h"
-#include "cli/sbatch.h"
+#include "slurm/options/sbatch.h"
 
 #define NO_PRIORITY "shares decide the order; --qos CLASS chooses another class"
 #define TERMINAL "divvy run gives a terminal anyway"

@@ -4,7 +4,7 @@
 #include "cli/cards.h"
 #include "cli/doctor_draw.h"
 #include "cli/slurm.h"
-#include "slurm/read.h"
+#include "slurm/conf/read.h"
 
 #define STATUS_FINDINGS 10 /* as `divvy layout plan`: there is something to do */
 

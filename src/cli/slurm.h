@@ -3,7 +3,7 @@
 #define DIVVY_CLI_SLURM_H
 
 #include "cli/verb.h"
-#include "slurm/adopt.h"
+#include "slurm/conf/adopt.h"
 
 struct slurm_call {
     const char *verb; /* "check", "conf", "sync" */

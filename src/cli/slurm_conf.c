@@ -11,7 +11,7 @@
 #include "base/strv.h"
 #include "cli/cards.h"
 #include "cli/slurm.h"
-#include "slurm/read.h"
+#include "slurm/conf/read.h"
 
 #define KEPT_MIB 1024u /* of the machine's memory, for the system itself */
 

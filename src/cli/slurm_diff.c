@@ -8,7 +8,7 @@
 #include "base/file.h"
 #include "base/run.h"
 #include "cli/slurm.h"
-#include "slurm/job_submit.h"
+#include "slurm/conf/job_submit.h"
 
 #define FILE_MAX (16u << 20)
 

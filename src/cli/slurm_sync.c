@@ -10,10 +10,10 @@
 #include "base/file.h"
 #include "base/places.h"
 #include "base/run.h"
-#include "slurm/counts.h"
-#include "slurm/gres.h"
-#include "slurm/read.h"
-#include "slurm/write.h"
+#include "slurm/conf/counts.h"
+#include "slurm/conf/gres.h"
+#include "slurm/conf/read.h"
+#include "slurm/conf/write.h"
 
 #define WAIT_MS 5000 /* for the next event */
 /* A restarted slurmctld has the counts of its files again. Constant counts rarely differ. */

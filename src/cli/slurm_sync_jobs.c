@@ -9,7 +9,7 @@
 #include "base/file.h"
 #include "base/run.h"
 #include "cli/slurm_sync.h"
-#include "slurm/jobs.h"
+#include "slurm/conf/jobs.h"
 
 #define RECONCILE_US CLOCK_MINUTE
 #define LIST_MAX (256u << 20) /* bytes */

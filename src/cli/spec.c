@@ -9,7 +9,7 @@
 #include "base/strv.h"
 #include "base/parse/typed.h"
 #include "cli/job_name.h"
-#include "cli/mail.h"
+#include "slurm/options/mail.h"
 #include "base/parse/moment.h"
 #include "core/job/file_sign.h"
 #include "core/job/job_fields.h"

@@ -16,7 +16,7 @@
 #include "base/parse/line.h"
 #include "cli/preflight.h"
 #include "cli/program.h"
-#include "cli/sbatch.h"
+#include "slurm/options/sbatch.h"
 #include "config/script.h"
 
 #define SCRIPT_MAX (256u * 1024u) /* it travels as one JSON string in a body of 1 MiB at most */

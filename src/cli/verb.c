@@ -7,7 +7,7 @@
 #include <unistd.h>
 
 #include "cli/hint.h"
-#include "cli/sbatch.h"
+#include "slurm/options/sbatch.h"
 #include "cli/table.h"
 #include "base/parse/nearest.h"
 

@@ -5,7 +5,7 @@
 
 #include "commands/command.h"
 #include "commands/jobs.h"
-#include "slurm/shares.h"
+#include "slurm/format/shares.h"
 
 enum { HELP = 0x100 };
 

@@ -3,7 +3,7 @@
  *
  * They are one program, which is called by their names: squeue, scancel, sbatch, sinfo,
  * scontrol, sacct and others, each a function of its name. They write what Slurm 22.05 writes
- * (slurm/words.h, slurm/form.h) and exit as it does, since programs compare both. What asks
+ * (slurm/format/words.h, slurm/format/form.h) and exit as it does, since programs compare both. What asks
  * for something that one machine does not have is told on standard error and does no harm.
  */
 #ifndef DIVVY_COMMANDS_COMMAND_H

@@ -10,7 +10,7 @@
 #define DIVVY_COMMANDS_JOBS_H
 
 #include "client/client.h"
-#include "slurm/columns.h"
+#include "slurm/format/columns.h"
 
 struct jobs {
     struct job_view *list;

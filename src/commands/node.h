@@ -5,7 +5,7 @@
 #define DIVVY_COMMANDS_NODE_H
 
 #include "client/client.h"
-#include "slurm/columns.h"
+#include "slurm/format/columns.h"
 
 /* Fills `ret`, which is slurm_node_done's. 1: it was told why not. */
 int node_ask(struct client *c, struct slurm_node *ret);

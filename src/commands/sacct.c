@@ -5,9 +5,9 @@
 
 #include "commands/command.h"
 #include "commands/jobs.h"
-#include "slurm/columns.h"
-#include "slurm/json.h"
-#include "slurm/words.h"
+#include "slurm/format/columns.h"
+#include "slurm/format/json.h"
+#include "slurm/format/words.h"
 
 #define USUAL "JobID,JobName,Partition,Account,AllocCPUS,State,ExitCode"
 #define LONG                                                                                       \

@@ -3,7 +3,7 @@
 #include <string.h>
 
 #include "base/strv.h"
-#include "cli/sbatch.h"
+#include "slurm/options/sbatch.h"
 #include "cli/verb.h"
 #include "commands/command.h"
 

@@ -8,11 +8,11 @@
 
 #include "base/parse/typed.h"
 #include "cli/job_words.h"
-#include "cli/sbatch.h"
+#include "slurm/options/sbatch.h"
 #include "cli/submission.h"
 #include "commands/command.h"
 #include "core/job/array.h"
-#include "slurm/words.h"
+#include "slurm/format/words.h"
 
 #define SCRIPT_MAX (256u * 1024u) /* as divvy submit takes it */
 #define STATUS_VALUE 255          /* Slurm's, for an option's value that cannot be read */

@@ -7,7 +7,7 @@
 
 #include "commands/command.h"
 #include "commands/jobs.h"
-#include "slurm/words.h"
+#include "slurm/format/words.h"
 
 enum { ME = 0x100, HELP };
 

@@ -10,8 +10,8 @@
 #include "commands/command.h"
 #include "commands/jobs.h"
 #include "commands/node.h"
-#include "slurm/lines.h"
-#include "slurm/words.h"
+#include "slurm/conf/lines.h"
+#include "slurm/format/words.h"
 
 enum { HELP = 0x100 };
 

@@ -7,7 +7,7 @@
 #ifndef DIVVY_COMMANDS_SCONTROL_H
 #define DIVVY_COMMANDS_SCONTROL_H
 
-#include "slurm/columns.h"
+#include "slurm/format/columns.h"
 
 /* A record of a job, with folder and command where its caller may see them. */
 void scontrol_add_job(struct text *t, const struct slurm_job *j, bool one_line);

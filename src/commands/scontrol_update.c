@@ -4,7 +4,7 @@
 #include <strings.h>
 
 #include "cli/change.h"
-#include "cli/sbatch.h"
+#include "slurm/options/sbatch.h"
 #include "commands/command.h"
 #include "commands/jobs.h"
 #include "commands/scontrol.h"

@@ -3,9 +3,9 @@
 
 #include "commands/command.h"
 #include "commands/node.h"
-#include "slurm/json.h"
-#include "slurm/lines.h"
-#include "slurm/words.h"
+#include "slurm/format/json.h"
+#include "slurm/conf/lines.h"
+#include "slurm/format/words.h"
 
 enum { HELP = 0x100, JSON };
 

@@ -6,10 +6,10 @@
 
 #include "commands/command.h"
 #include "commands/jobs.h"
-#include "slurm/columns.h"
-#include "slurm/json.h"
-#include "slurm/order.h"
-#include "slurm/words.h"
+#include "slurm/format/columns.h"
+#include "slurm/format/json.h"
+#include "slurm/format/order.h"
+#include "slurm/format/words.h"
 
 #define USUAL "%.18i %.9P %.8j %.8u %.2t %.10M %.6D %R"
 #define LONG "%.18i %.9P %.8j %.8u %.8T %.10M %.9l %.6D %R"

@@ -1,7 +1,7 @@
 /* What people keep in their environment for all of their jobs. */
 #include <string.h>
 
-#include "cli/sbatch.h"
+#include "slurm/options/sbatch.h"
 #include "commands/command.h"
 
 /* Those of options that mean something here; flags have no value. */

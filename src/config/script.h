@@ -63,7 +63,7 @@ int script_parse(const char *file, const char *text, size_t len, struct script_o
 int script_words(const char *file, unsigned line, const char *text, size_t len,
                  struct script_options *ret, struct err *e);
 
-/* The same of a script's #SBATCH lines; cli/sbatch.h makes options of ours of them. */
+/* The same of a script's #SBATCH lines; slurm/options/sbatch.h makes options of ours of them. */
 int script_parse_sbatch(const char *file, const char *text, size_t len, struct script_options *ret,
                         struct err *e);
 

@@ -4,13 +4,13 @@
  *     slurm_look(&site.conf, &site.gres, "node07", &f.slurm);
  *
  * Only what doctor asks is read: how many GPUs the node's line promises, and how many, by
- * which device files, gres.conf lists. `divvy slurm check` says more (slurm/check.h).
+ * which device files, gres.conf lists. `divvy slurm check` says more (slurm/conf/check.h).
  */
 #ifndef DIVVY_DOCTOR_SLURM_H
 #define DIVVY_DOCTOR_SLURM_H
 
 #include "doctor/facts.h"
-#include "slurm/lines.h"
+#include "slurm/conf/lines.h"
 
 void slurm_look(const struct slurm_lines *conf, const struct slurm_lines *gres, const char *host,
                 struct slurm_facts *ret);

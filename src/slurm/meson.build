@@ -1,8 +1,8 @@
-slurm = static_library('slurm', 'check.c', 'check_devices.c', 'check_jobs.c', 'columns.c', 'columns_rare.c', 'counts.c', 'form.c', 'gres.c', 'jobs.c',
-  'adopt.c', 'adopt_gres.c', 'edit.c', 'job_submit.c',
-  'json.c', 'order.c', 'json_accounts.c',
-  'lines.c', 'node.c',
-  'read.c', 'shares.c', 'words.c', 'write.c',
+slurm = static_library('slurm', 'conf/check.c', 'conf/check_devices.c', 'conf/check_jobs.c', 'format/columns.c', 'format/columns_rare.c', 'conf/counts.c', 'format/form.c', 'conf/gres.c', 'conf/jobs.c',
+  'conf/adopt.c', 'conf/adopt_gres.c', 'conf/edit.c', 'conf/job_submit.c',
+  'format/json.c', 'format/order.c', 'format/json_accounts.c',
+  'conf/lines.c', 'format/node.c',
+  'conf/read.c', 'format/shares.c', 'format/words.c', 'conf/write.c',
   include_directories: src_inc,
   dependencies: [grant_dep, plan_dep])
 slurm_dep = declare_dependency(link_with: slurm, dependencies: [grant_dep, plan_dep])

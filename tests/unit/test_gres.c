@@ -8,7 +8,7 @@
 #include <cmocka.h>
 
 #include "base/cleanup.h"
-#include "cli/gres.h"
+#include "slurm/options/gres.h"
 
 /* "2 1g.10gb of a100 + lscratch:20", "2 cards", "no GPU", or why not. */
 static char *reads(const char *words, enum gres_form form)

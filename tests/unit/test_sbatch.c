@@ -10,7 +10,7 @@
 
 #include "base/cleanup.h"
 #include "base/text.h"
-#include "cli/sbatch.h"
+#include "slurm/options/sbatch.h"
 
 /*
  * The words that come of #SBATCH `line`, then the note; or what is wrong. That

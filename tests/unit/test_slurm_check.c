@@ -10,7 +10,7 @@
 #include "base/cleanup.h"
 #include "boards.h"
 #include "base/strv.h"
-#include "slurm/check.h"
+#include "slurm/conf/check.h"
 
 enum file { CONF, GRES, CGROUP, PLUGSTACK, FILES };
 

@@ -10,9 +10,9 @@
 #include "boards.h"
 #include "dice.h"
 #include "base/parse/fields.h"
-#include "slurm/gres.h"
-#include "slurm/jobs.h"
-#include "slurm/write.h"
+#include "slurm/conf/gres.h"
+#include "slurm/conf/jobs.h"
+#include "slurm/conf/write.h"
 
 /* gpu0 is cut on demand, gpu1 Slurm's own. */
 static void make(struct inventory *inv)

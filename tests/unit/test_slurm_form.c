@@ -7,7 +7,7 @@
 
 #include <cmocka.h>
 
-#include "slurm/columns.h"
+#include "slurm/format/columns.h"
 
 static struct job_view running = { .id = 1,
                                    .name = "train",

@@ -9,7 +9,7 @@
 
 #include "base/cleanup.h"
 #include "base/parse/fields.h"
-#include "slurm/json.h"
+#include "slurm/format/json.h"
 
 static const char job_keys[] =
     "account accrue_time admin_comment array_job_id array_max_tasks array_task_id "

@@ -7,8 +7,8 @@
 #include <cmocka.h>
 
 #include "base/cleanup.h"
-#include "slurm/gres.h"
-#include "slurm/lines.h"
+#include "slurm/conf/gres.h"
+#include "slurm/conf/lines.h"
 
 static void a_line_is_read_as_slurm_reads_it(void **state)
 {

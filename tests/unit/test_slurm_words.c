@@ -8,7 +8,7 @@
 
 #include <cmocka.h>
 
-#include "slurm/words.h"
+#include "slurm/format/words.h"
 
 #define SAYS(words, call)                                                                          \
     do {                                                                                           \

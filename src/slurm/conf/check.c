@@ -1,0 +1,276 @@
+#include "slurm/conf/check.h"
+
+#include <errno.h>
+#include <stdlib.h>
+#include <string.h>
+#include <strings.h>
+
+#include "base/cleanup.h"
+#include "base/strv.h"
+#include "slurm/conf/rules.h"
+
+void slurm_site_done(struct slurm_site *s)
+{
+    free(s->node);
+    slurm_lines_done(&s->conf);
+    slurm_lines_done(&s->gres);
+    slurm_lines_done(&s->cgroup);
+    slurm_lines_done(&s->plugstack);
+    inventory_done(&s->inv);
+    grant_numbers_done(&s->numbers);
+    strv_free(s->missing);
+    free(s->conf_name);
+    free(s->gres_name);
+    free(s->cgroup_name);
+    free(s->plugstack_name);
+    *s = (struct slurm_site)SLURM_SITE_INIT;
+}
+
+/* ---- what the rules share ---- */
+
+/* `slurm conf` needs a GPU in pool slurm, and sets up slices only if one is partitioned. */
+static bool diff_fixes(const struct inventory *inv, const char *id)
+{
+    bool always = slurm_list_has("two_masters,autodetect,partitioned,no_gpu_files,"
+                                 "constrain_devices,task_plugin",
+                                 id);
+    bool with_slices = slurm_list_has("no_could_be,no_units", id);
+    for (size_t i = 0; i < inv->card_count; i++)
+        if (inv->cards[i].pool == POOL_SLURM &&
+            (always || (with_slices && slurm_is_cut(&inv->cards[i]))))
+            return true;
+    return false;
+}
+
+void slurm_found(const struct look *l, enum severity severity, const char *id, const char *file,
+                 const struct slurm_line *at, char *take_wrong, char *take_write)
+{
+    auto_free char *wrong = take_wrong, *write = take_write;
+    struct finding *x = finding_add(l->ret, "%s", wrong);
+    x->id = id;
+    x->severity = severity;
+    x->file = text_dup(at ? at->file : file);
+    x->line = at ? at->line : 0;
+    for (char *rest = write, *line; (line = strsep(&rest, "\n"));)
+        if (line[0])
+            finding_next(x, "%s", line);
+    if (diff_fixes(&l->site->inv, id))
+        finding_next(x, "or apply the patch from: divvy slurm conf --diff");
+}
+
+static bool is_ours(const struct slurm_line *line, const char *node)
+{
+    const char *nodes = slurm_value(line, "NodeName");
+    return !nodes || slurm_names_have(nodes, node);
+}
+
+const struct slurm_line *slurm_gres_line(const struct look *l, size_t *i)
+{
+    const struct slurm_lines *all = &l->site->gres;
+    while (*i < all->count) {
+        const struct slurm_line *line = &all->lines[(*i)++];
+        if (slurm_value(line, "Name") && is_ours(line, l->site->node))
+            return line;
+    }
+    return NULL;
+}
+
+const struct inventory_card *slurm_card_of(const struct look *l, const char *path)
+{
+    char *end;
+    if (!text_starts(path, "/dev/nvidia"))
+        return NULL;
+    const char *number = path + strlen("/dev/nvidia");
+    unsigned long minor = strtoul(number, &end, 10);
+    for (size_t i = 0; end > number && !*end && i < l->site->inv.card_count; i++)
+        if (l->site->inv.cards[i].card.minor == minor)
+            return &l->site->inv.cards[i];
+    return NULL;
+}
+
+bool slurm_is_missing(const struct look *l, const char *path)
+{
+    for (char **one = l->site->missing; one && *one; one++)
+        if (strcmp(*one, path) == 0)
+            return true;
+    return false;
+}
+
+bool slurm_is_cut(const struct inventory_card *c)
+{
+    return c->card.mig_capable && c->pool != POOL_OFF && card_mode_cuts(c->mode);
+}
+
+bool slurm_is_divvys(const struct inventory_card *c)
+{
+    return c->pool == POOL_SLURM ? slurm_is_cut(c) : c->pool != POOL_OFF;
+}
+
+const char *slurm_line_files(const struct slurm_line *line)
+{
+    for (size_t i = 0; i < line->count; i++)
+        if (slurm_list_has("File,Files,MultipleFiles", line->words[i].key))
+            return line->words[i].value;
+    return "";
+}
+
+static void add_slice_line(const struct look *l, const struct inventory_card *c, size_t i,
+                           struct text *t)
+{
+    AUTO(grant) struct grant g = GRANT_INIT;
+    struct part p = part_of_slice(&c->card, &c->card.slices[i], 0);
+    if (grant_part(&l->site->numbers, &c->card, &p, &g, NULL) < 0)
+        return;
+    text_addf(t, "%sName=gpu Type=%s MultipleFiles=", t->len ? "\n" : "", p.profile);
+    for (size_t k = 0; k < g.count; k++)
+        text_addf(t, "%s%s", k ? "," : "", g.nodes[k].path);
+}
+
+void slurm_add_gres_lines(const struct look *l, const struct inventory_card *c, struct text *t)
+{
+    for (size_t i = 0; c->card.mig_now && i < c->card.slice_count; i++)
+        add_slice_line(l, c, i, t);
+    if (c->card.mig_now || c->card.minor == UINT32_MAX)
+        return;
+    text_addf(t, "%sName=gpu Type=", t->len ? "\n" : "");
+    slurm_add_type(t, &c->card.board);
+    text_addf(t, " File=/dev/nvidia%u", c->card.minor);
+}
+
+/* ---- all rules ---- */
+
+/* A node that is defined twice is a finding; the other rules use its last line with a Gres. */
+const struct slurm_line *slurm_node_line(const struct slurm_site *s)
+{
+    const struct slurm_line *found = NULL;
+    for (size_t i = 0; i < s->conf.count; i++) {
+        const struct slurm_line *line = &s->conf.lines[i];
+        const char *nodes = slurm_value(line, "NodeName");
+        if (nodes && slurm_names_have(nodes, s->node) && (!found || slurm_value(line, "Gres")))
+            found = line;
+    }
+    return found;
+}
+
+const struct slurm_line *slurm_duplicate_line(const struct slurm_site *s)
+{
+    const struct slurm_line *own = slurm_node_line(s);
+    for (size_t i = 0; i < s->conf.count; i++) {
+        const struct slurm_line *line = &s->conf.lines[i];
+        if (line != own && slurm_value(line, "NodeName") && is_ours(line, s->node))
+            return line;
+    }
+    return NULL;
+}
+
+const char *slurm_node_value(const struct slurm_site *s, const struct slurm_line *node,
+                             const char *key)
+{
+    const char *value = slurm_value(node, key);
+    for (const struct slurm_line *line = node; !value && line > s->conf.lines;)
+        if (slurm_list_has(slurm_value(--line, "NodeName"), "DEFAULT"))
+            value = slurm_value(line, key);
+    return value;
+}
+
+const char *slurm_node_gres(const struct slurm_site *s, const struct slurm_line *node)
+{
+    const char *gres = slurm_node_value(s, node, "Gres");
+    return gres ? gres : "";
+}
+
+/* A node's own setting overrides the global one. After a leading Name= it has no effect. */
+static const struct slurm_line *detection_line(const struct slurm_site *s)
+{
+    const struct slurm_line *global = NULL;
+    for (size_t i = 0; i < s->gres.count; i++) {
+        const struct slurm_line *line = &s->gres.lines[i];
+        if (!slurm_value(line, "AutoDetect"))
+            continue;
+        if (strcasecmp(line->words[0].key, "AutoDetect") == 0)
+            global = line;
+        else if (slurm_value(line, "NodeName") && is_ours(line, s->node))
+            return line;
+    }
+    return global;
+}
+
+enum slurm_detection slurm_detection(const struct slurm_site *s)
+{
+    const struct slurm_line *line = detection_line(s);
+    const char *how = line ? slurm_value(line, "AutoDetect") : "off";
+    if (strcasestr(how, "nvml") || strcasecmp(how, "full") == 0)
+        return SLURM_DETECT_SLICES;
+    if (strcasestr(how, "nvidia"))
+        return SLURM_DETECT_GPUS;
+    return slurm_list_has("rsmi,oneapi,nrt", how) ? SLURM_DETECT_OTHER : SLURM_DETECT_OFF;
+}
+
+const struct slurm_line *slurm_autodetect_line(const struct slurm_site *s)
+{
+    enum slurm_detection how = slurm_detection(s);
+    return how == SLURM_DETECT_SLICES || how == SLURM_DETECT_GPUS ? detection_line(s) : NULL;
+}
+
+uint64_t slurm_listed_gpus(const struct slurm_site *s)
+{
+    const struct slurm_line *line;
+    uint64_t n = 0;
+    for (size_t i = 0; (line = slurm_gres_line(&(struct look){ .site = s }, &i));)
+        if (slurm_list_has(slurm_value(line, "Name"), "gpu") && slurm_line_files(line)[0])
+            n += slurm_line_devices(line);
+    return n;
+}
+
+bool slurm_shares_gpus(const char *name)
+{
+    return slurm_list_has("mps,shard", name);
+}
+
+bool slurm_is_true(const char *value)
+{
+    return value && slurm_list_has("yes,true,up,1", value);
+}
+
+bool slurm_is_plugin(const char *path)
+{
+    const char *slash = strrchr(path, '/');
+    return strcmp(slash ? slash + 1 : path, "slice.so") == 0;
+}
+
+const struct slurm_line *slurm_plugin_line(const struct slurm_site *s)
+{
+    for (size_t i = 0; i < s->plugstack.count; i++) {
+        const struct slurm_line *line = &s->plugstack.lines[i];
+        if (line->count > 1 && slurm_is_plugin(line->words[1].value))
+            return line;
+    }
+    return NULL;
+}
+
+bool slurm_jobs_wait(const struct slurm_site *s)
+{
+    const struct slurm_line *line = slurm_plugin_line(s);
+    return line && text_same(slurm_value(line, "busy"), "wait");
+}
+
+bool slurm_is_cached_copy(const char *path)
+{
+    return strstr(path, "/conf-cache/") || text_starts(path, "/run/slurm/");
+}
+
+int slurm_check(const struct slurm_site *s, struct findings *ret, struct err *e)
+{
+    struct look l = { .site = s, .node = slurm_node_line(s), .ret = ret };
+    if (!l.node)
+        return err_set(e, -ENOENT, "%s has no NodeName line for %s", s->conf_name, s->node);
+    l.has = slurm_node_gres(s, l.node);
+    l.autodetect = slurm_autodetect_line(s);
+    l.plugin = slurm_plugin_line(s) != NULL;
+    for (size_t i = 0; slurm_device_rules[i]; i++)
+        slurm_device_rules[i](&l);
+    for (size_t i = 0; slurm_job_rules[i]; i++)
+        slurm_job_rules[i](&l);
+    findings_settle(ret, false);
+    return 0;
+}

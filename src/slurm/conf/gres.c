@@ -1,0 +1,134 @@
+#include "slurm/conf/gres.h"
+
+#include <ctype.h>
+#include <stdlib.h>
+#include <string.h>
+#include <strings.h>
+
+#include "base/cleanup.h"
+
+static bool is_number(const char *s, size_t len)
+{
+    size_t digits = strspn(s, "0123456789");
+    return digits && (digits == len || (digits + 1 == len && strchr("kKmMgGtTpP", s[digits])));
+}
+
+static uint64_t number(const char *s)
+{
+    char *end;
+    uint64_t n = strtoull(s, &end, 10);
+    static const char suffixes[] = "kmgtp";
+    const char *suffix = *end ? strchr(suffixes, tolower((unsigned char)*end)) : NULL;
+    return suffix ? n << (10 * (suffix - suffixes + 1)) : n;
+}
+
+static void copy(char *ret, size_t size, const char *s, size_t len)
+{
+    auto_free char *one = text_fmt("%.*s", (int)len, s);
+    text_fit(ret, size, one);
+}
+
+bool slurm_gres_next(const char **at, struct slurm_gres *ret)
+{
+    const char *p = *at + strspn(*at, ", ");
+    if (!*p)
+        return false;
+    *ret = (struct slurm_gres){ .count = 1 };
+    size_t len = strcspn(p, ",(");
+    for (size_t from = 0, k = 0; from <= len; k++) {
+        size_t n = strcspn(p + from, ":=,(");
+        const char *word = p + from;
+        if (k == 0)
+            copy(ret->name, sizeof ret->name, word, n);
+        else if (from + n == len && is_number(word, n)) /* in gpu:3090:2 the first is a type */
+            ret->count = number(word);
+        else if (n == strlen("no_consume") && strncasecmp(word, "no_consume", n) == 0)
+            ret->no_consume = true;
+        else if (n)
+            copy(ret->type, sizeof ret->type, word, n);
+        from += n + 1;
+    }
+    p += len;
+    if (*p == '(') /* the sockets that it is near to */
+        p += strcspn(p, ")");
+    *at = p + (*p != '\0');
+    return true;
+}
+
+uint64_t slurm_gres_sum(const char *list, const char *name, const char *type)
+{
+    struct slurm_gres g;
+    uint64_t sum = 0;
+    for (const char *at = list; slurm_gres_next(&at, &g);)
+        if (strcasecmp(g.name, name) == 0 && (!type || strcasecmp(g.type, type) == 0))
+            sum += g.count;
+    return sum;
+}
+
+bool slurm_gres_holds(const char *shown, const char *told)
+{
+    struct slurm_gres g;
+    for (const char *at = told; slurm_gres_next(&at, &g);)
+        if (strcmp(g.type, "none") != 0 && slurm_gres_sum(shown, g.name, g.type) != g.count)
+            return false;
+    return true;
+}
+
+static bool is_divvys(const struct slurm_gres *g)
+{
+    return strcasecmp(g->name, "mig") == 0 || strcasecmp(g->name, "unit") == 0;
+}
+
+static void add_entry(struct text *t, const char *entry)
+{
+    entry += strspn(entry, ", ");
+    int len = (int)strcspn(entry, ",(");
+    if (len) /* scontrol shows an empty list as "(null)" */
+        text_addf(t, "%s%.*s", t->len ? "," : "", len, entry);
+}
+
+static void add_divvys(struct text *t, const char **counts)
+{
+    struct slurm_gres g;
+    for (const char *entry = *counts; slurm_gres_next(counts, &g); entry = *counts)
+        if (is_divvys(&g))
+            add_entry(t, entry);
+}
+
+char *slurm_gres_merge(const char *site, const char *counts)
+{
+    struct text t = TEXT_INIT;
+    struct slurm_gres g;
+    for (const char *entry = site; slurm_gres_next(&site, &g); entry = site)
+        if (is_divvys(&g))
+            add_divvys(&t, &counts); /* all of them, in place of the first */
+        else
+            add_entry(&t, entry);
+    add_divvys(&t, &counts);
+    return text_take(&t);
+}
+
+bool slurm_type_is_slice(const char *type)
+{
+    for (const char *p = type; *p; p++) {
+        size_t digits = strspn(p, "0123456789");
+        if (digits && (p == type || !isalnum((unsigned char)p[-1])) && p[digits] == 'g' &&
+            p[digits + 1] == '.' && isdigit((unsigned char)p[digits + 2]))
+            return true;
+    }
+    return false;
+}
+
+/* The first word with a digit in it, and RTX before it: that is how people call a card. */
+void slurm_add_type(struct text *t, const struct board *b)
+{
+    const char *name = board_short_name(b), *p = name;
+    while (*p && strcspn(p, "0123456789") >= strcspn(p, " -_")) {
+        p += strcspn(p, " -_");
+        p += strspn(p, " -_");
+    }
+    size_t len = strcspn(p, " -_");
+    text_add(t, !len ? "gpu" : strcasestr(name, "RTX") && isdigit((unsigned char)*p) ? "rtx" : "");
+    for (size_t i = 0; i < len; i++)
+        text_addf(t, "%c", tolower((unsigned char)p[i]));
+}

@@ -1,0 +1,88 @@
+/* rules.h - queries shared by the rules of check.h and by adopt.h. */
+#ifndef DIVVY_SLURM_CONF_RULES_H
+#define DIVVY_SLURM_CONF_RULES_H
+
+#include "slurm/conf/check.h"
+#include "slurm/conf/gres.h"
+
+/* The site with what every rule asks. */
+struct look {
+    const struct slurm_site *site;
+    const struct slurm_line *node;       /* its line in slurm.conf */
+    const char *has;                     /* Gres= of it; "" */
+    const struct slurm_line *autodetect; /* asks NVML for this node; NULL: it does not */
+    bool plugin;                         /* Divvy's plugin is in plugstack.conf */
+    struct findings *ret;
+};
+
+typedef void slurm_rule(const struct look *l);
+
+extern slurm_rule *const slurm_device_rules[]; /* end with NULL */
+extern slurm_rule *const slurm_job_rules[];
+
+/*
+ * `at` NULL: the file lacks it. `take_write`: the lines that are right, or a command. The texts
+ * are taken over.
+ */
+void slurm_found(const struct look *l, enum severity severity, const char *id, const char *file,
+                 const struct slurm_line *at, char *take_wrong, char *take_write);
+
+/* The lines of gres.conf that hold for this node: the next one from *i on; NULL: no more. */
+const struct slurm_line *slurm_gres_line(const struct look *l, size_t *i);
+
+/* The card of /dev/nvidiaN; NULL: none. */
+const struct inventory_card *slurm_card_of(const struct look *l, const char *path);
+
+/* Lines of gres.conf for what a card is now; nothing where the driver does not say. */
+void slurm_add_gres_lines(const struct look *l, const struct inventory_card *c, struct text *t);
+
+/* Is it Divvy's plugin? */
+bool slurm_is_plugin(const char *path);
+
+/* A file that is named and not there. */
+bool slurm_is_missing(const struct look *l, const char *path);
+
+/* Does Divvy cut this card for somebody? */
+bool slurm_is_cut(const struct inventory_card *c);
+
+/* Does Divvy allocate this GPU, so that it must not be in gres.conf? */
+bool slurm_is_divvys(const struct inventory_card *c);
+
+/* A line other than slurm_node_line that defines this node; NULL: none. */
+const struct slurm_line *slurm_duplicate_line(const struct slurm_site *s);
+
+/* A setting of a node line, or of the NodeName=DEFAULT lines before it; NULL: none. */
+const char *slurm_node_value(const struct slurm_site *s, const struct slurm_line *node,
+                             const char *key);
+
+/* Gres= of a line of slurm.conf, or of the NodeName=DEFAULT before it; "" if there is none. */
+const char *slurm_node_gres(const struct slurm_site *s, const struct slurm_line *node);
+
+enum slurm_detection {
+    SLURM_DETECT_OFF,
+    SLURM_DETECT_SLICES, /* nvml, full: whole GPUs and MIG slices */
+    SLURM_DETECT_GPUS,   /* nvidia: one device per GPU, even in MIG mode */
+    SLURM_DETECT_OTHER,  /* another vendor's devices, which Divvy cannot count */
+};
+enum slurm_detection slurm_detection(const struct slurm_site *s);
+
+/* GPUs that gres.conf lists for this node with device files. slurmd ignores those without. */
+uint64_t slurm_listed_gpus(const struct slurm_site *s);
+
+/* Is it a GRES that divides GPUs (mps, shard), and has no devices of its own? */
+bool slurm_shares_gpus(const char *name);
+
+/* Is a boolean setting true? NULL is not. */
+bool slurm_is_true(const char *value);
+
+/* The line of gres.conf that makes slurmd detect this node's NVIDIA GPUs; NULL: none. */
+const struct slurm_line *slurm_autodetect_line(const struct slurm_site *s);
+
+/* AutoDetect's type for a GPU, or for its slice of `profile` if that is not NULL. Caller frees. */
+char *slurm_detected_name(const struct card *c, const char *profile);
+
+/* The device files of a line of gres.conf ("" if none), and the number of devices. */
+const char *slurm_line_files(const struct slurm_line *line);
+uint64_t slurm_line_devices(const struct slurm_line *line);
+
+#endif

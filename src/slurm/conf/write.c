@@ -1,0 +1,183 @@
+#include "slurm/conf/write.h"
+
+#include <inttypes.h>
+#include <stdlib.h>
+#include <string.h>
+#include <strings.h>
+
+#include "base/cleanup.h"
+#include "slurm/conf/gres.h"
+#include "slurm/conf/job_submit.h"
+#include "slurm/conf/lines.h"
+
+#define MADE "# made by divvy slurm conf\n"
+
+void slurm_files_done(struct slurm_file *files)
+{
+    for (; files->name; files++)
+        free(files->text);
+}
+
+static bool take_name(const char *name, void *arg)
+{
+    *(char **)arg = text_dup(name);
+    return true;
+}
+
+static char *node_file(const struct slurm_host *n, const struct slurm_counts *c)
+{
+    struct text t = TEXT_INIT;
+    AUTO(text) struct text now = TEXT_INIT, could = TEXT_INIT;
+    slurm_add_gres(&now, c);
+    slurm_add_could_be(&could, c);
+    text_add(&t,
+             MADE "# slurm.conf includes this file. `divvy slurm sync` keeps the counts of this "
+                  "node right.\n");
+    if (n->node_lines)
+        text_add(&t, n->node_lines);
+    else
+        text_addf(&t, "NodeName=%s CPUs=%u RealMemory=%" PRIu64 " Gres=%s\n", n->name, n->cpus,
+                  n->mem_mib, now.buf);
+    auto_free char *host = NULL;
+    (void)slurm_each_name(n->name, take_name, &host);
+    if (could.len)
+        text_addf(
+            &t,
+            "# Not a machine: it is always down, and tells Slurm what may be asked for though it "
+            "is "
+            "not cut now.\n# One is enough for a site, with the most that any node can give.\n"
+            "NodeName=could-be NodeHostname=%s Port=7000 CPUs=%u RealMemory=%" PRIu64
+            " Gres=%s State=DOWN Reason=\"what cards can be cut into\"\n",
+            host ? host : n->name, n->cpus, n->mem_mib, could.buf);
+    return text_take(&t);
+}
+
+/* Each line names its node: one file may serve a whole site, and other nodes are left alone. */
+static char *gres_file(const struct slurm_host *n, const struct inventory *inv)
+{
+    struct text t = TEXT_INIT;
+    text_addf(&t,
+              MADE "# Slurm would find slices only when slurmd starts.\nNodeName=%s "
+                   "AutoDetect=off\n",
+              n->name);
+    text_add(&t, n->gres_lines ? n->gres_lines : "");
+    for (size_t i = 0; !n->gres_lines && i < inv->card_count; i++) {
+        const struct inventory_card *c = &inv->cards[i];
+        if (c->pool != POOL_SLURM || (card_mode_cuts(c->mode) && c->card.mig_capable) ||
+            c->card.minor == UINT32_MAX)
+            continue;
+        text_addf(&t, "NodeName=%s Name=gpu Type=", n->name);
+        slurm_add_type(&t, &c->card.board);
+        text_addf(&t, " File=/dev/nvidia%u\n", c->card.minor);
+    }
+    return text_take(&t);
+}
+
+char *slurm_plugstack_line(const struct slurm_host *n)
+{
+    const char *root = n->root && strcmp(n->root, "/") != 0 ? n->root : NULL;
+    return text_fmt("optional %s refuse=requeue%s%s busy=wait\n", n->plugin, root ? " root=" : "",
+                    root ? root : "");
+}
+
+void slurm_write_files(const struct slurm_host *n, const struct inventory *inv,
+                       const struct slurm_counts *c, struct slurm_file *ret)
+{
+    auto_free char *plugin = slurm_plugstack_line(n);
+    size_t i = 0;
+    ret[i++] = (struct slurm_file){ "divvy-node.conf", node_file(n, c) };
+    ret[i++] = (struct slurm_file){ "gres.conf", gres_file(n, inv) };
+    ret[i++] =
+        (struct slurm_file){ "cgroup.conf",
+                             text_dup(MADE "# A job opens the GPUs that it has, and no others.\n"
+                                           "ConstrainDevices=yes\n") };
+    if (c->units_max) {
+        ret[i++] = (struct slurm_file){
+            "plugstack.conf",
+            text_fmt(MADE "# Optional: a required plugin that fails would take the node out of "
+                          "service.\n%s",
+                     plugin)
+        };
+        ret[i++] = (struct slurm_file){ "job_submit.lua", slurm_job_submit_script(n, c, "") };
+    }
+    ret[i] = (struct slurm_file){ .name = NULL };
+}
+
+void slurm_add_conf_lines(struct text *t, const struct slurm_host *n, const struct slurm_counts *c)
+{
+    bool cuts = c->units_max; /* else there is no job_submit.lua, and no could-be */
+    struct slurm_gres g;
+    text_add(t, cuts
+                    ? "# GPUs, slices, and the memory units that keep two jobs from the same room\n"
+                      "GresTypes=gpu,mig,unit"
+                    : "GresTypes=gpu");
+    for (const char *at = n->gres_types; at && slurm_gres_next(&at, &g);)
+        if (!slurm_list_has(cuts ? "gpu,mig,unit" : "gpu", g.name))
+            text_addf(t, ",%s", g.name);
+    text_add(t, "\n# ConstrainDevices works with these alone\n"
+                "TaskPlugin=task/cgroup\nProctrackType=proctrack/cgroup\n"
+                "# --gpus and its kin need it\n"
+                "SelectType=select/cons_tres\n");
+    if (cuts)
+        text_add(t, "# job_submit.lua; on the machine of slurmctld alone\n"
+                    "JobSubmitPlugins=lua\n");
+    text_add(t, "# without a path, so that nodes without files of their own get it, too\n"
+                "include divvy-node.conf\n");
+    if (cuts)
+        text_addf(t,
+                  "# the counts of a node change while slurmctld runs: no reason to warn of other "
+                  "files\n"
+                  "DebugFlags=NO_CONF_HASH\n"
+                  "# and could-be beside the nodes of the partition: Nodes=%s,could-be\n",
+                  n->name);
+}
+
+/* ---- one line changed ---- */
+
+/* Where the value of Gres= begins in a line of this node; NULL: it is another line. */
+static const char *gres_of(const char *line, size_t len, const char *node)
+{
+    AUTO(slurm_lines) struct slurm_lines l = SLURM_LINES_INIT;
+    auto_free char *one = text_fmt("%.*s", (int)len, line);
+    slurm_lines_parse("", one, &l);
+    const char *names = l.count ? slurm_value(&l.lines[0], "NodeName") : NULL;
+    if (!names || !slurm_names_have(names, node))
+        return NULL;
+    for (const char *p = line; p + 5 < line + len; p++)
+        if (strncasecmp(p, "Gres=", 5) == 0 && (p == line || strchr(" \t\r\n", p[-1])))
+            return p + 5 + (p[5] == '"');
+    return NULL;
+}
+
+/* With the lines that a backslash at its end adds. */
+static size_t line_length(const char *line)
+{
+    size_t len = strcspn(line, "\n");
+    for (;;) {
+        size_t end = len;
+        while (end && strchr(" \t\r", line[end - 1]))
+            end--;
+        if (!line[len] || !end || line[end - 1] != '\\')
+            return len;
+        len += 1 + strcspn(line + len + 1, "\n");
+    }
+}
+
+char *slurm_set_gres(const char *text, const char *node, const char *gres)
+{
+    for (const char *line = text; *line;) {
+        size_t len = line_length(line);
+        const char *value = gres_of(line, len, node);
+        if (value) {
+            size_t used = strcspn(value, " \t\r\n\\\"#");
+            auto_free char *old = text_fmt("%.*s", (int)used, value);
+            auto_free char *merged = slurm_gres_merge(old, gres);
+            bool continued = used && value[used - 1] == ',';
+            if (continued || strcmp(old, merged) == 0)
+                return NULL;
+            return text_fmt("%.*s%s%s", (int)(value - text), text, merged, value + used);
+        }
+        line += len + (line[len] == '\n');
+    }
+    return NULL;
+}

@@ -1,0 +1,250 @@
+#include <inttypes.h>
+#include <string.h>
+
+#include "slurm/format/columns.h"
+#include "slurm/conf/gres.h"
+#include "slurm/format/words.h"
+
+#define NODE const struct slurm_node *n = row
+
+void slurm_node_done(struct slurm_node *n)
+{
+    text_done(&n->gres);
+    text_done(&n->gres_used);
+}
+
+/* "gpu:a100:2,gpu:h100:1": cards of one kind together, in the order of the first of each. */
+static void add_kinds(const struct inventory *inv, bool used, struct text *ret)
+{
+    for (size_t i = 0; i < inv->card_count; i++) {
+        const struct board *b = &inv->cards[i].card.board;
+        uint32_t count = 0;
+        bool told = false;
+        for (size_t k = 0; k < inv->card_count; k++) {
+            const struct inventory_card *c = &inv->cards[k];
+            if (c->pool != POOL_QUEUE ||
+                strcmp(board_short_name(b), board_short_name(&c->card.board)) != 0)
+                continue;
+            told = told || k < i;
+            count += !used || !inventory_card_free(c);
+        }
+        if (inv->cards[i].pool != POOL_QUEUE || told)
+            continue;
+        text_add(ret, ret->len ? ",gpu:" : "gpu:");
+        slurm_add_type(ret, b);
+        text_addf(ret, ":%u", count);
+    }
+}
+
+void slurm_node_read(const struct inventory *inv, const struct daemon_view *d,
+                     struct slurm_node *ret)
+{
+    ret->cpu_milli = d->cpu_milli;
+    ret->cpu_used_milli = d->cpu_used_milli;
+    ret->mem_bytes = d->mem_bytes;
+    ret->mem_used_bytes = d->mem_used_bytes;
+    ret->gpus = ret->gpus_used = 0;
+    for (size_t i = 0; i < inv->card_count; i++) {
+        if (inv->cards[i].pool != POOL_QUEUE)
+            continue;
+        ret->gpus++;
+        ret->gpus_used += !inventory_card_free(&inv->cards[i]);
+    }
+    add_kinds(inv, false, &ret->gres);
+    add_kinds(inv, true, &ret->gres_used);
+}
+
+void slurm_add_node_tres(struct text *t, const struct slurm_node *n, bool used, const char *nodes)
+{
+    uint64_t cpus = used ? (n->cpu_used_milli + 999) / 1000 : n->cpu_milli / 1000;
+    uint32_t gpus = used ? n->gpus_used : n->gpus;
+    text_addf(t, "cpu=%" PRIu64 ",mem=%" PRIu64 "M,%sbilling=%" PRIu64, cpus,
+              (used ? n->mem_used_bytes : n->mem_bytes) >> 20, nodes, cpus);
+    if (gpus)
+        text_addf(t, ",gres/gpu=%u", gpus);
+}
+
+const char *slurm_node_state(const struct slurm_node *n, bool brief)
+{
+    if (!n->gpus)
+        return brief ? "drain" : "drained";
+    if (n->gpus_used == n->gpus)
+        return brief ? "alloc" : "allocated";
+    if (n->gpus_used || n->cpu_used_milli)
+        return brief ? "mix" : "mixed";
+    return "idle";
+}
+
+/* ---- columns ---- */
+
+static void partition_marked(struct text *t, const void *row)
+{
+    (void)row;
+    text_add(t, SLURM_PARTITION "*"); /* the default one */
+}
+
+static void partition(struct text *t, const void *row)
+{
+    (void)row;
+    text_add(t, SLURM_PARTITION);
+}
+
+static void available(struct text *t, const void *row)
+{
+    (void)row;
+    text_add(t, "up");
+}
+
+static void no_limit(struct text *t, const void *row)
+{
+    (void)row;
+    text_add(t, "infinite");
+}
+
+static void one(struct text *t, const void *row)
+{
+    (void)row;
+    text_add(t, "1");
+}
+
+static void zero(struct text *t, const void *row)
+{
+    (void)row;
+    text_add(t, "0");
+}
+
+static void null(struct text *t, const void *row)
+{
+    (void)row;
+    text_add(t, "(null)");
+}
+
+static void none(struct text *t, const void *row)
+{
+    (void)row;
+    text_add(t, "none");
+}
+
+static void all(struct text *t, const void *row)
+{
+    (void)row;
+    text_add(t, "all");
+}
+
+static void no(struct text *t, const void *row)
+{
+    (void)row;
+    text_add(t, "NO");
+}
+
+static void state(struct text *t, const void *row)
+{
+    text_add(t, slurm_node_state(row, false));
+}
+
+static void state_short(struct text *t, const void *row)
+{
+    text_add(t, slurm_node_state(row, true));
+}
+
+static void host(struct text *t, const void *row)
+{
+    NODE;
+    text_add(t, n->host);
+}
+
+static void gres(struct text *t, const void *row)
+{
+    NODE;
+    text_add(t, n->gres.len ? n->gres.buf : "(null)");
+}
+
+static void gres_used(struct text *t, const void *row)
+{
+    NODE;
+    text_add(t, n->gres_used.len ? n->gres_used.buf : "(null)");
+}
+
+static void cpus(struct text *t, const void *row)
+{
+    NODE;
+    text_addf(t, "%" PRIu64, n->cpu_milli / 1000);
+}
+
+static void cpus_by_use(struct text *t, const void *row)
+{
+    NODE;
+    uint64_t used = (n->cpu_used_milli + 999) / 1000;
+    uint64_t every = n->cpu_milli / 1000;
+    text_addf(t, "%" PRIu64 "/%" PRIu64 "/0/%" PRIu64, used, every > used ? every - used : 0,
+              every);
+}
+
+static void nodes_by_use(struct text *t, const void *row)
+{
+    const char *now = slurm_node_state(row, false);
+    text_add(t, now[0] == 'i' ? "0/1/0/1" : now[0] == 'd' ? "0/0/1/1" : "1/0/0/1");
+}
+
+static void sockets(struct text *t, const void *row)
+{
+    NODE;
+    text_addf(t, "%" PRIu64 ":1:1", n->cpu_milli / 1000);
+}
+
+static void memory(struct text *t, const void *row)
+{
+    NODE;
+    text_addf(t, "%" PRIu64, n->mem_bytes >> 20);
+}
+
+static void memory_free(struct text *t, const void *row)
+{
+    NODE;
+    uint64_t rest = n->mem_bytes > n->mem_used_bytes ? n->mem_bytes - n->mem_used_bytes : 0;
+    text_addf(t, "%" PRIu64, rest >> 20);
+}
+
+static void moment(struct text *t, const void *row)
+{
+    NODE;
+    slurm_add_moment(t, n->now_wall_us, "Unknown");
+}
+
+const struct slurm_field slurm_node_fields[] = {
+    { 'P', "Partition", "PARTITION", 0, partition_marked },
+    { 'R', "PartitionName", "PARTITION", 0, partition },
+    { 'a', "Available", "AVAIL", 0, available },
+    { 'l', "Time", "TIMELIMIT", 0, no_limit },
+    { 'L', "DefaultTime", "DEFAULTTIME", 0, no_limit },
+    { 'D', "Nodes", "NODES", 0, one },
+    { 'F', "NodeAIOT", "NODES(A/I/O/T)", 0, nodes_by_use },
+    { 't', "StateCompact", "STATE", 0, state_short },
+    { 'T', "StateLong", "STATE", 0, state },
+    { 'N', "NodeList", "NODELIST", 0, host },
+    { 'n', "NodeHost", "HOSTNAMES", 0, host },
+    { 'o', "NodeAddr", "NODE_ADDR", 0, host },
+    { 'G', "Gres", "GRES", 0, gres },
+    { 0, "GresUsed", "GRES_USED", 0, gres_used },
+    { 'c', "CPUs", "CPUS", 0, cpus },
+    { 'C', "CPUsState", "CPUS(A/I/O/T)", 0, cpus_by_use },
+    { 'z', "SocketCoreThread", "S:C:T", 0, sockets },
+    { 'X', "Sockets", "SOCKETS", 0, cpus },
+    { 'Y', "Cores", "CORES", 0, one },
+    { 'Z', "Threads", "THREADS", 0, one },
+    { 'm', "Memory", "MEMORY", 0, memory },
+    { 'e', "FreeMem", "FREE_MEM", 0, memory_free },
+    { 'd', "Disk", "TMP_DISK", 0, zero },
+    { 'w', "Weight", "WEIGHT", 0, one },
+    { 'f', "Features", "AVAIL_FEATURES", 0, null },
+    { 'b', "features_act", "ACTIVE_FEATURES", 0, null },
+    { 'E', "Reason", "REASON", 0, none },
+    { 'H', "Timestamp", "TIMESTAMP", 0, moment },
+    { 'u', "User", "USER", 0, none },
+    { 'p', "PriorityTier", "PRIO_TIER", 0, one },
+    { 's', "Size", "JOB_SIZE", 0, one },
+    { 'r', "Root", "ROOT", 0, no },
+    { 'h', "OverSubscribe", "OVERSUBSCRIBE", 0, no },
+    { 'g', "Groups", "GROUPS", 0, all },
+    { .more = slurm_node_rare },
+};

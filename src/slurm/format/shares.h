@@ -1,0 +1,20 @@
+/*
+ * shares.h - what sshare and sacctmgr can show of accounts and their users.
+ *
+ * Tables for form.h; a row is a struct slurm_share. Pure.
+ */
+#ifndef DIVVY_SLURM_FORMAT_SHARES_H
+#define DIVVY_SLURM_FORMAT_SHARES_H
+
+#include "core/proto/share_view.h"
+#include "slurm/format/form.h"
+
+struct slurm_share {
+    const struct share_row *row;
+    const char *user; /* "": the account itself */
+};
+
+extern const struct slurm_field slurm_share_fields[];  /* of sshare */
+extern const struct slurm_field slurm_member_fields[]; /* of sacctmgr */
+
+#endif

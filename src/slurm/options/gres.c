@@ -1,0 +1,285 @@
+#include "slurm/options/gres.h"
+
+#include <ctype.h>
+#include <errno.h>
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <strings.h>
+
+#include "base/cleanup.h"
+#include "core/gpu/gpu_kind.h"
+#include "core/gpu/request.h"
+
+#define SLICE_LINE "#SBATCH --gres=gpu:1g.10gb:1"
+
+/* Letters and digits up to the next sign. */
+static size_t part_length(const char *s, const char *end)
+{
+    size_t len = 0;
+    while (s + len < end && isalnum((unsigned char)s[len]))
+        len++;
+    return len;
+}
+
+static bool is_one_of(const char *s, size_t len, const char *const *words)
+{
+    for (; *words; words++)
+        if (strlen(*words) == len && strncasecmp(s, *words, len) == 0)
+            return true;
+    return false;
+}
+
+bool gres_is_gpu(const char *word, size_t len)
+{
+    static const char *const words[] = { "mig",  "mps",  "shard", "cuda",  "nvidia", "tesla",
+                                         "a10",  "a16",  "a30",   "a40",   "a100",   "a800",
+                                         "b100", "b200", "b300",  "gb200", "gh200",  "h20",
+                                         "h100", "h200", "h800",  "k80",   "l4",     "l40",
+                                         "l40s", "p100", "t4",    "v100",  NULL };
+    const char *end = word + len;
+    if (gpu_kind_profile(word, end) < end)
+        return true;
+    for (const char *p = word; p < end;) {
+        size_t n = part_length(p, end);
+        bool without = is_one_of(p, n, (const char *const[]){ "nogpu", "nogpus", NULL });
+        for (size_t i = 0; !without && i + 3 <= n; i++)
+            if (strncasecmp(p + i, "gpu", 3) == 0 || (i == 0 && strncasecmp(p, "rtx", 3) == 0))
+                return true;
+        if (is_one_of(p, n, words))
+            return true;
+        p += n ? n : 1;
+    }
+    return false;
+}
+
+bool gres_asks_gpu(const char *words)
+{
+    static const char *const gpu[] = { "gpu", "gpus", "mig", "shard", "mps", "vgpu", NULL };
+    for (const char *p = words; *p; p += strcspn(p, ","), p += *p == ',') {
+        bool marked = strncasecmp(p, "gres", 4) == 0 && (p[4] == '/' || p[4] == ':');
+        const char *name = p + (marked ? 5 : 0);
+        size_t n = strcspn(name, ":=,");
+        if (is_one_of(name, n, gpu) && (marked || name[n] == ':' || name[n] == '='))
+            return true;
+    }
+    return false;
+}
+
+/* ---- one thing of a list ---- */
+
+struct item {
+    const char *s, *end;  /* as it stands */
+    const char *name_end; /* "gpu"; with GRES_COUNT there is no name */
+    const char *type, *type_end;
+    uint32_t count;
+};
+
+static bool is_name(const struct item *i, const char *const *words)
+{
+    return is_one_of(i->s, (size_t)(i->name_end - i->s), words);
+}
+
+static int read_count(const char *s, const char *end, uint32_t *ret, struct err *e)
+{
+    uint64_t n = 0;
+    auto_free char *number = text_fmt("%.*s", (int)(end - s), s);
+    if (!number[0] || number[strspn(number, "0123456789")])
+        return err_set(e, -EINVAL, "'%.32s' is not a number of GPUs; write #SBATCH --gpus=1",
+                       number);
+    int r = text_parse_u64(number, 0, REQUEST_TASKS_MAX, "number of GPUs", &n, e);
+    if (r == 0)
+        *ret = (uint32_t)n;
+    return r < 0 ? -EINVAL : 0;
+}
+
+/* "TYPE:COUNT", "TYPE", "COUNT", "TYPE=COUNT" or nothing. */
+static int read_type(struct item *i, const char *s, struct err *e)
+{
+    const char *at = i->end;
+    while (at > s && at[-1] != ':' && at[-1] != '=')
+        at--;
+    bool number = at < i->end && strspn(at, "0123456789") == (size_t)(i->end - at);
+    i->count = 1;
+    i->type = s;
+    i->type_end = i->end;
+    if (at == s && !number)
+        return 0;
+    i->type_end = at > s ? at - 1 : s;
+    return read_count(at, i->end, &i->count, e);
+}
+
+static int copy(const char *s, const char *end, char ret[GRES_WORD_MAX], struct err *e)
+{
+    if (end - s >= GRES_WORD_MAX)
+        return err_set(e, -EINVAL, "'%.64s…' is too long for a kind of GPU", s);
+    (void)snprintf(ret, GRES_WORD_MAX, "%.*s", (int)(end - s), s);
+    return 0;
+}
+
+/* "a100_mig_1g.10gb": a slice of such a card. */
+static int take_type(const struct item *i, struct gres_ask *ret, struct err *e)
+{
+    const char *profile = gpu_kind_profile(i->type, i->type_end);
+    bool slice = profile < i->type_end;
+    if (!slice && (gpu_kind_says_mig(i->s, i->name_end) || gpu_kind_says_mig(i->type, i->type_end)))
+        return err_set(e, -EINVAL,
+                       "%.*s does not say which slice; write its profile, as in " SLICE_LINE
+                       " (divvy profiles lists them)",
+                       (int)(i->end - i->s), i->s);
+    int r = copy(profile, i->type_end, ret->profile, e);
+    for (char *p = ret->profile; *p; p++)
+        *p = (char)tolower((unsigned char)*p);
+    return r < 0
+               ? r
+               : copy(i->type, slice ? gpu_kind_card_end(i->type, profile) : profile, ret->card, e);
+}
+
+/* The larger slice serves both. */
+static int refuse_two(const struct item *i, const struct gres_ask *a, const struct gres_ask *b,
+                      struct err *e)
+{
+    bool first = strtoul(a->profile, NULL, 10) >= strtoul(b->profile, NULL, 10);
+    if (a->profile[0] && b->profile[0])
+        return err_set(e, -EINVAL,
+                       "a job has slices of one size; write the larger one for all, as in #SBATCH "
+                       "--gres=gpu:%s:%" PRIu32 ", or submit a job for each size",
+                       first ? a->profile : b->profile, a->count + b->count);
+    return err_set(e, -EINVAL,
+                   "a job has GPUs of one kind; write one of them, as in #SBATCH --gres=%.*s, or "
+                   "submit a job for each kind",
+                   (int)(i->end - i->s), i->s);
+}
+
+static int take_gpu(const struct item *i, struct gres_ask *ret, struct err *e)
+{
+    struct gres_ask one = *ret;
+    if (!i->count)
+        return 0;
+    int r = take_type(i, &one, e);
+    if (r < 0)
+        return r;
+    one.count = i->count;
+    if (ret->count)
+        return refuse_two(i, ret, &one, e);
+    *ret = one;
+    return 0;
+}
+
+/* Parts of a GPU that Slurm counts without saying how large they are. */
+static int refuse_part(const struct item *i, struct err *e)
+{
+    return err_set(
+        e, -EINVAL,
+        "%.*s asks for a part of a GPU without saying how much of it; write #DIVVY --gpu-mem 10G "
+        "for the smallest part with this much memory, or #DIVVY --slice 1g.10gb for a slice",
+        (int)(i->end - i->s), i->s);
+}
+
+static int read_item(struct item *i, struct gres_ask *ret, struct text *others, struct err *e)
+{
+    static const char *const gpu[] = { "gpu", "gpus", NULL }, *const mig[] = { "mig", NULL },
+                             *const parts[] = { "shard",  "mps",     "vgpu", "gpu_mem",
+                                                "gpumem", "gpu-mem", NULL };
+    const char *prefixes[] = { "gres/", "gres:" };
+    for (size_t k = 0; k < 2; k++)
+        if (strncasecmp(i->s, prefixes[k], strlen(prefixes[k])) == 0)
+            i->s += strlen(prefixes[k]);
+    i->name_end = i->s + strcspn(i->s, ":=,");
+    const char *rest = i->name_end < i->end ? i->name_end + 1 : i->end;
+    if (is_name(i, parts))
+        return refuse_part(i, e);
+    if (!is_name(i, gpu) && !is_name(i, mig)) {
+        if (!gres_is_gpu(i->s, (size_t)(i->name_end - i->s))) {
+            text_addf(others, "%s%.*s", others->len ? "," : "", (int)(i->end - i->s), i->s);
+            return 0;
+        }
+        rest = i->s; /* "1g.10gb:1", "a100:2": the kind alone */
+    }
+    int r = read_type(i, rest, e);
+    return r < 0 ? r : take_gpu(i, ret, e);
+}
+
+int gres_read(const char *words, enum gres_form form, struct gres_ask *ret, struct text *others,
+              struct err *e)
+{
+    struct gres_ask ask = *ret;
+    int r = 0;
+    ask.count = 0;
+    for (const char *next = words; r == 0 && next;) {
+        struct item i = { .s = next, .end = strchrnul(next, ',') };
+        next = *i.end ? i.end + 1 : NULL;
+        if (i.s == i.end)
+            r = form == GRES_COUNT ? err_set(e, -EINVAL, "how many GPUs? As in --gpus=1") : 0;
+        else if (form == GRES_LIST)
+            r = read_item(&i, &ask, others, e);
+        else
+            r = read_type(&i, i.s, e);
+        if (r == 0 && form == GRES_COUNT)
+            r = take_gpu(&i, &ask, e);
+    }
+    if (r == 0)
+        *ret = ask;
+    return r;
+}
+
+/* ---- several ---- */
+
+static bool same_kind(const struct gres_ask *a, const struct gres_ask *b)
+{
+    bool card = !a->card[0] || !b->card[0] || strcasecmp(a->card, b->card) == 0;
+    return card && strcmp(a->profile, b->profile) == 0;
+}
+
+static int contradict(const struct gres_ask *a, const struct gres_ask *b, unsigned *ret_line,
+                      struct err *e)
+{
+    auto_free char *where = a->line ? text_fmt(" in line %u", a->line) : text_dup("");
+    *ret_line = b->line;
+    return err_set(e, -EINVAL,
+                   "a GPU was asked for%s already, by --%s, and this asks for something else; keep "
+                   "one of the two",
+                   where, a->option);
+}
+
+/* Merges `b` into `a`: both are for the whole job, or both for each task. */
+static int merge(struct gres_ask *a, const struct gres_ask *b, unsigned *ret_line, struct err *e)
+{
+    if (!a->count) {
+        *a = *b;
+        return 0;
+    }
+    if (b->count && (a->count != b->count || !same_kind(a, b)))
+        return contradict(a, b, ret_line, e);
+    if (!a->card[0])
+        memcpy(a->card, b->card, sizeof a->card);
+    return 0;
+}
+
+int gres_settle(const struct gres_ask *asks, size_t n, uint32_t *tasks, struct gres_ask *ret,
+                unsigned *ret_line, struct err *e)
+{
+    struct gres_ask all = { .count = 0 }, each = { .count = 0 };
+    int r = 0;
+    for (size_t i = 0; r == 0 && i < n; i++)
+        r = merge(asks[i].per_task ? &each : &all, &asks[i], ret_line, e);
+    if (r < 0)
+        return r;
+    if (each.count && all.count && !*tasks && all.count % each.count == 0)
+        *tasks = all.count / each.count;
+    uint64_t sum = (uint64_t)each.count * (*tasks ? *tasks : 1);
+    if (all.count && each.count && (sum > all.count || !same_kind(&all, &each)))
+        return contradict(&all, &each, ret_line, e);
+    if (sum > REQUEST_TASKS_MAX) {
+        *ret_line = each.line;
+        return err_set(e, -EINVAL, "%" PRIu64 " GPUs are too many, %d work", sum,
+                       REQUEST_TASKS_MAX);
+    }
+    *ret = all.count ? all : each;
+    if (!all.count)
+        ret->count = (uint32_t)sum;
+    if (!ret->card[0])
+        memcpy(ret->card, each.card, sizeof ret->card);
+    return 0;
+}

@@ -1,0 +1,109 @@
+#include "slurm/options/mail.h"
+
+#include <errno.h>
+#include <stdlib.h>
+#include <string.h>
+#include <strings.h>
+
+#include "base/cleanup.h"
+
+enum { BEGIN = 1, END = 2, FAIL = 4, TASKS = 8 };
+
+static const struct {
+    const char *word;
+    int types; /* 0: there is no such event here */
+} words[] = {
+    { "NONE", 0 },          { "BEGIN", BEGIN },       { "START", BEGIN },
+    { "END", END },         { "FAIL", FAIL },         { "ALL", BEGIN | END | FAIL },
+    { "TIME_LIMIT", FAIL }, { "ARRAY_TASKS", TASKS }, { "REQUEUE", 0 },
+    { "STAGE_OUT", 0 },     { "INVALID_DEPEND", 0 },  { "TIME_LIMIT_90", 0 },
+    { "TIME_LIMIT_80", 0 }, { "TIME_LIMIT_50", 0 },
+};
+
+static int read_type(const char *word, int *types, struct err *e)
+{
+    for (size_t i = 0; i < sizeof words / sizeof *words; i++)
+        if (strcasecmp(words[i].word, word) == 0) {
+            *types |= words[i].types;
+            return 0;
+        }
+    return err_set(
+        e, -EINVAL,
+        "--mail-type: '%.32s' is not an event; BEGIN, END, FAIL, ALL and ARRAY_TASKS are", word);
+}
+
+/* No character of it means anything to a shell or begins another line of the mail's head. */
+static bool is_address(const char *s)
+{
+    static const char plain[] = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789"
+                                "._%+@=,-";
+    return s[0] && s[0] != '-' && !s[strspn(s, plain)];
+}
+
+/*
+ * Shell code that turns $subject into a header value. A subject that is not ASCII, looks encoded,
+ * or nears the line limit of RFC 5322 becomes RFC 2047 encoded words, one per line. Such a line has
+ * at most 76 characters, which leaves 39 bytes: 36, and the rest of a UTF-8 sequence.
+ */
+static const char encode_subject[] =
+    "subject=$(export LC_ALL=C; s=$(printf %s \"$subject\" | tr '\\1-\\37' ' ')\n"
+    "if printf %s \"$s\" | grep -aqE '[^ -~]|=[?]|.{900}'; then\n"
+    "printf %s \"$s\" | grep -aoE \"$(printf '.{1,36}[\\200-\\277]{0,3}')\" | while IFS= read -r "
+    "w\n"
+    "do echo \" =?utf-8?B?$(printf %s \"$w\" | base64)?=\"; done; else printf ' %s' \"$s\"; fi)\n";
+
+/*
+ * A head in ASCII, whatever the job is called. `what`: for the shell, what is the matter.
+ * Of an array that is told as one, DIVVY_ARRAY_ID is there.
+ */
+static void add_mail(struct text *t, const char *to, const char *what)
+{
+    text_addf(t,
+              "id=${DIVVY_ARRAY_ID:-$DIVVY_JOB_ID}; subject=\"#$id $DIVVY_JOB_NAME %s\"\n"
+              "%s{ printf 'To: %%s\\nSubject:%%s\\nMIME-Version: 1.0\\n"
+              "Content-Transfer-Encoding: 8bit\\nContent-Type: text/plain; charset=utf-8\\n\\n' "
+              "\"%s\" \"$subject\"; divvy show \"$id\" | head -n 100; } | "
+              "PATH=$PATH:/usr/sbin:/usr/lib sendmail -i -t\n",
+              what, encode_subject, to ? to : "$(id -un)");
+}
+
+static void put_before(const char **command, struct text *t)
+{
+    if (*command)
+        text_add(t, *command);
+    free((char *)*command);
+    *command = text_take(t);
+}
+
+int mail_take(const char *types, const char *to, struct job_spec *ret, struct err *e)
+{
+    auto_free char *copy = text_dup(types);
+    char *save = NULL;
+    int when = 0, r = 0;
+    for (char *w = strtok_r(copy, ",", &save); w && r == 0; w = strtok_r(NULL, ",", &save))
+        r = read_type(w, &when, e);
+    if (r == 0 && to && !is_address(to))
+        r = err_set(e, -EINVAL, "--mail-user: '%.64s' is not a mail address", to);
+    if (r < 0)
+        return r;
+    ret->tell_once = when & ~TASKS && !(when & TASKS) && !ret->on_start && !ret->on_end;
+    if (when & BEGIN) {
+        struct text t = TEXT_INIT;
+        add_mail(&t, to, "has started");
+        put_before(&ret->on_start, &t);
+    }
+    if (when & (END | FAIL)) {
+        struct text t = TEXT_INIT;
+        if (!(when & END))
+            text_add(&t, "if [ \"$DIVVY_STATE\" != completed ] || "
+                         "[ \"${DIVVY_ARRAY_FAILED:-0}\" != 0 ]; then\n");
+        text_add(&t, "what=$DIVVY_STATE${DIVVY_REASON:+: $DIVVY_REASON}\n"
+                     "[ -z \"$DIVVY_ARRAY_ID\" ] || what=\"has ended: $DIVVY_ARRAY_FAILED of "
+                     "$DIVVY_ARRAY_TASKS tasks did not complete\"\n");
+        add_mail(&t, to, "$what");
+        if (!(when & END))
+            text_add(&t, "fi\n");
+        put_before(&ret->on_end, &t);
+    }
+    return 0;
+}

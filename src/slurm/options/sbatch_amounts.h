@@ -1,0 +1,46 @@
+/*
+ * sbatch_amounts.h - memory and CPUs, as sbatch is asked for them. Inside slurm/options/sbatch.c.
+ *
+ * Slurm counts them for the node, for each of its CPUs or GPUs, or for each task that srun starts;
+ * Divvy for each of its own tasks, of which a script has one, or one for each slice.
+ *
+ *     --ntasks=4 --cpus-per-task=2 --mem-per-cpu=1G --gres=gpu:1g.10gb:2
+ *     // 8 CPUs and 8 GiB; each of two slices has 4 and 4 GiB
+ *
+ * Pure.
+ */
+#ifndef DIVVY_SLURM_OPTIONS_SBATCH_AMOUNTS_H
+#define DIVVY_SLURM_OPTIONS_SBATCH_AMOUNTS_H
+
+#include <stdbool.h>
+#include <stdint.h>
+
+#include "base/text.h"
+
+enum amount_per { PER_NODE = 0, PER_TASK, PER_CPU, PER_GPU };
+
+struct amount {
+    const char *words;   /* as it stood; NULL: not said */
+    enum amount_per per; /* of what */
+    uint64_t n;          /* MiB, or thousandths of a CPU */
+    unsigned line;
+};
+
+/* For how many: all at least 1, but for the GPUs. */
+struct amount_of {
+    uint32_t tasks;  /* of srun */
+    uint32_t gpus;   /* 0: none */
+    uint32_t slices; /* tasks of ours */
+};
+
+/* "4G", or "4000" for so many MiB; 0 for all that the machine has. -EINVAL, -ERANGE. */
+int amount_read_mem(const char *words, struct amount *ret, struct err *e);
+/* "4", "1.5". -EINVAL. */
+int amount_read_cpus(const char *words, struct amount *ret, struct err *e);
+
+/* What our --mem and --cpus are to say; NULL: nothing. Caller frees. -EINVAL: for GPUs, without one. */
+int amount_mem(const struct amount *mem, const struct amount *cpus, const struct amount_of *of,
+               char **ret, struct err *e);
+int amount_cpus(const struct amount *cpus, const struct amount_of *of, char **ret, struct err *e);
+
+#endif

@@ -1,0 +1,169 @@
+#include "slurm/options/sbatch_translation.h"
+
+#include <errno.h>
+#include <inttypes.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/cleanup.h"
+#include "base/text.h"
+#include "core/job/job.h"
+
+void translation_emit(struct translation *t, char *take_word)
+{
+    script_options_add(t->ret, t->line, take_word);
+}
+
+int translation_wrong(const struct translation *t, const char *why)
+{
+    return t->line ? err_set(t->e, -EINVAL, "%s:%u: %s", t->file, t->line, why)
+                   : err_set(t->e, -EINVAL, "%s", why); /* of the command line */
+}
+
+void translation_leave_out(struct translation *t, const char *word)
+{
+    text_addf(&t->left_out, "%s%.64s", t->left_out.len ? ", " : "", word);
+    if (t->line)
+        text_addf(&t->left_out, " (line %u)", t->line);
+}
+
+int translation_unusable_gpu(struct translation *t, const char *word, const char *why)
+{
+    if (t->by_sbatch)
+        return translation_wrong(t, why);
+    translation_maybe_gpu(t, word, why);
+    return 0;
+}
+
+void translation_maybe_gpu(struct translation *t, const char *word, const char *why)
+{
+    if (!t->gpu_error) {
+        t->gpu_error = text_dup(why);
+        t->gpu_error_line = t->line;
+    }
+    translation_leave_out(t, word);
+}
+
+void translation_tell(struct translation *t, const char *name, const char *value)
+{
+    text_addf(&t->told, "%cSLURM_%s=%s", t->told.len ? ',' : ':', name, value);
+}
+
+static int emit_gpus(struct translation *t, const struct gres_ask *gpu)
+{
+    t->line = gpu->count ? gpu->line : t->gpu_error_line;
+    if (!gpu->count && t->gpu_error)
+        return translation_wrong(t, t->gpu_error);
+    if (!gpu->count && t->sounds_like_gpu && !t->own_gpu && !t->ask_count)
+        text_addf(&t->left_out, "; the job gets no GPU, #SBATCH --gpus=1 asks for one");
+    if (!gpu->count)
+        return 0;
+    if (gpu->card[0])
+        translation_emit(t, text_fmt("--card=%s", gpu->card));
+    if (!gpu->profile[0])
+        translation_emit(t, text_fmt("--gpus=%" PRIu32, gpu->count));
+    else if (gpu->count == 1)
+        translation_emit(t, text_fmt("--slice=%s", gpu->profile));
+    else
+        translation_emit(t, text_fmt("--slice=%s:%" PRIu32, gpu->profile, gpu->count));
+    if (gpu->profile[0] && t->gpus_per_task > 1) /* srun divides them */
+        translation_emit(t, text_dup("--tasks=1"));
+    return 0;
+}
+
+static void tell_number(struct translation *t, const char *name, uint64_t n)
+{
+    auto_free char *number = text_fmt("%" PRIu64, n);
+    translation_tell(t, name, number);
+}
+
+static int emit_amounts(struct translation *t, const struct gres_ask *gpu)
+{
+    static const char *const names[] = {
+        [PER_NODE] = "MEM_PER_NODE", [PER_CPU] = "MEM_PER_CPU", [PER_GPU] = "MEM_PER_GPU"
+    };
+    struct amount_of of = { .tasks = t->tasks ? t->tasks : 1,
+                            .gpus = gpu->count,
+                            .slices = gpu->profile[0] ? gpu->count : 1 };
+    struct err e = ERR_INIT;
+    auto_free char *mem = NULL, *cpus = NULL;
+    if (t->own_gpu) /* how many there are stands elsewhere */
+        of.gpus = 1;
+    t->line = t->cpus.line;
+    if (amount_cpus(&t->cpus, &of, &cpus, &e) < 0)
+        return translation_wrong(t, e.text);
+    if (cpus)
+        translation_emit(t, text_fmt("--cpus=%s", cpus));
+    if (t->cpus.words && t->cpus.per == PER_GPU)
+        translation_tell(t, "CPUS_PER_GPU", t->cpus.words);
+    t->line = t->mem.line;
+    if (amount_mem(&t->mem, &t->cpus, &of, &mem, &e) < 0)
+        return translation_wrong(t, e.text);
+    if (mem)
+        translation_emit(t, text_fmt("--mem=%s", mem));
+    if (mem && t->mem.n)
+        tell_number(t, names[t->mem.per], t->mem.n);
+    return 0;
+}
+
+/* There is one machine, and how many sockets it has is said beside it. */
+static int settle_sockets(struct translation *t)
+{
+    for (size_t i = 0; i < t->ask_count; i++) {
+        struct gres_ask *a = &t->asks[i];
+        t->line = a->line;
+        if (a->per_socket && !t->sockets &&
+            translation_unusable_gpu(
+                t, "--gpus-per-socket",
+                "GPUs for each socket need a number of sockets; write how many the job "
+                "needs in all, as in #SBATCH --gpus=2") < 0)
+            return -EINVAL;
+        a->count *= a->per_socket ? t->sockets : 1;
+        if (a->count > REQUEST_TASKS_MAX)
+            return translation_wrong(t, "these are too many GPUs");
+    }
+    return 0;
+}
+
+/* --ntasks-per-gpu tells the number of tasks by the GPUs, or that of GPUs by the tasks. */
+static int settle_per_gpu(struct translation *t, struct gres_ask *gpu)
+{
+    uint32_t per_gpu = t->tasks_per_gpu;
+    t->line = t->tasks_per_gpu_line;
+    if (!per_gpu || t->own_gpu)
+        return 0;
+    tell_number(t, "NTASKS_PER_GPU", per_gpu);
+    if (gpu->count && !t->tasks)
+        t->tasks = gpu->count * per_gpu;
+    else if (!gpu->count && !t->tasks)
+        return translation_wrong(
+            t, "--ntasks-per-gpu needs a number of GPUs; write #SBATCH --gpus=1, too");
+    if (!gpu->count)
+        *gpu = (struct gres_ask){ .line = t->line, .count = (t->tasks + per_gpu - 1) / per_gpu };
+    return t->tasks <= REQUEST_TASKS_MAX ? 0 : translation_wrong(t, "these are too many tasks");
+}
+
+/* A script that was written for sbatch runs once, and srun in it starts the others. */
+int translation_finish(struct translation *t)
+{
+    struct gres_ask gpu = { .count = 0 };
+    struct err e = ERR_INIT;
+    int r = settle_sockets(t);
+    if (r == 0 && gres_settle(t->asks, t->ask_count, &t->tasks, &gpu, &t->line, &e) < 0)
+        return translation_wrong(t, e.text);
+    if (r == 0)
+        r = settle_per_gpu(t, &gpu);
+    if (r == 0)
+        r = emit_gpus(t, &gpu);
+    if (r == 0 && t->gpus_per_task && !t->own_gpu)
+        tell_number(t, "GPUS_PER_TASK", t->gpus_per_task);
+    if (r == 0)
+        r = emit_amounts(t, &gpu);
+    t->line = t->requeue_line;
+    if (r == 0 && t->requeue)
+        translation_emit(t, text_dup(t->requeue));
+    auto_free char *tasks = t->tasks ? text_fmt("%" PRIu32, t->tasks) : text_dup("each");
+    if (r == 0)
+        translation_emit(t, text_fmt("--srun=%s%s", tasks, t->told.buf ? t->told.buf : ""));
+    return r;
+}
