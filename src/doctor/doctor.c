@@ -1,7 +1,7 @@
 #include "doctor/doctor.h"
 
 #include "base/cleanup.h"
-#include "doctor/rules.h"
+#include "doctor/rules/rules.h"
 
 static const struct rule *const lists[] = { driver_rules,   card_rules,    mode_rules,
                                             slice_rules,    session_rules, container_rules,

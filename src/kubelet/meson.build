@@ -1,4 +1,4 @@
-kubelet = static_library('kubelet', 'check.c', 'check_cluster.c', 'read.c',
+kubelet = static_library('kubelet', '../doctor/kubernetes/check.c', '../doctor/kubernetes/check_cluster.c', '../doctor/kubernetes/read.c',
   include_directories: src_inc,
   dependencies: [model_dep])
 kubelet_dep = declare_dependency(link_with: kubelet, dependencies: [model_dep])

@@ -10,7 +10,7 @@
 
 #include "base/cleanup.h"
 #include "boards.h"
-#include "kubelet/check.h"
+#include "doctor/kubernetes/check.h"
 
 /* "key=value" changes a field of a healthy node; each site is that node with one or two changes. */
 struct change {

@@ -1,8 +1,8 @@
 /*
  * rules.h - what the files with rules share. Each list ends with an id NULL.
  */
-#ifndef DIVVY_DOCTOR_RULES_H
-#define DIVVY_DOCTOR_RULES_H
+#ifndef DIVVY_DOCTOR_RULES_RULES_H
+#define DIVVY_DOCTOR_RULES_RULES_H
 
 #include "doctor/doctor.h"
 

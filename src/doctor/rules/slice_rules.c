@@ -1,6 +1,6 @@
 /* Cards in MIG mode: slices that are missing, or that no program can use. */
 #include "base/cleanup.h"
-#include "doctor/rules.h"
+#include "doctor/rules/rules.h"
 
 #include "core/gpu/address.h"
 

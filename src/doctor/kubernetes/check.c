@@ -1,5 +1,5 @@
 /* The node itself: its cards, its container runtime, and the programs that run on it. */
-#include "kubelet/check.h"
+#include "doctor/kubernetes/check.h"
 
 #include <stdarg.h>
 #include <stdio.h>
@@ -8,7 +8,7 @@
 
 #include "base/cleanup.h"
 #include "base/strv.h"
-#include "kubelet/rules.h"
+#include "doctor/kubernetes/rules.h"
 #include "core/job/job.h"
 
 #define CONTAINERD_SETTINGS "[plugins.\"io.containerd.grpc.v1.cri\"]"

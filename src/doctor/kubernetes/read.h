@@ -8,10 +8,10 @@
  * kubectl to ask for their settings and for the node. Changes nothing. What does not answer
  * stays unknown. The cards are the caller's to fill in (`inv`).
  */
-#ifndef DIVVY_KUBELET_READ_H
-#define DIVVY_KUBELET_READ_H
+#ifndef DIVVY_DOCTOR_KUBERNETES_READ_H
+#define DIVVY_DOCTOR_KUBERNETES_READ_H
 
-#include "kubelet/check.h"
+#include "doctor/kubernetes/check.h"
 
 struct kubelet_place {
     const char *folder; /* the kubelet's; NULL: /var/lib/kubelet */

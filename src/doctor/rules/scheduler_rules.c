@@ -2,7 +2,7 @@
 #include <string.h>
 
 #include "base/cleanup.h"
-#include "doctor/rules.h"
+#include "doctor/rules/rules.h"
 #include "core/messages/health.h"
 
 /* All cards are well, and this caller sees all of them: then counts can be compared. */

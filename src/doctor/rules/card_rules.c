@@ -3,7 +3,7 @@
 #include <string.h>
 
 #include "base/cleanup.h"
-#include "doctor/rules.h"
+#include "doctor/rules/rules.h"
 #include "core/messages/health.h"
 
 #define LOG "sudo dmesg | grep -iE 'nvrm|xid' | tail"

@@ -10,8 +10,8 @@
  * A new rule is a function in check.c or check_cluster.c, its line in the list there, and a site in
  * tests/unit/test_kubelet_check.c on which it speaks.
  */
-#ifndef DIVVY_KUBELET_CHECK_H
-#define DIVVY_KUBELET_CHECK_H
+#ifndef DIVVY_DOCTOR_KUBERNETES_CHECK_H
+#define DIVVY_DOCTOR_KUBERNETES_CHECK_H
 
 #include "core/proto/finding.h"
 #include "core/gpu/inventory.h"

@@ -1,8 +1,8 @@
 /* rules.h - what the files of check.h's rules share. Nobody else includes it. */
-#ifndef DIVVY_KUBELET_RULES_H
-#define DIVVY_KUBELET_RULES_H
+#ifndef DIVVY_DOCTOR_KUBERNETES_RULES_H
+#define DIVVY_DOCTOR_KUBERNETES_RULES_H
 
-#include "kubelet/check.h"
+#include "doctor/kubernetes/check.h"
 
 typedef void kubelet_rule(const struct kubelet_site *s, struct findings *ret);
 

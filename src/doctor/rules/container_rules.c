@@ -3,7 +3,7 @@
 #include <string.h>
 
 #include "base/cleanup.h"
-#include "doctor/rules.h"
+#include "doctor/rules/rules.h"
 
 #define GENERATE "sudo nvidia-ctk cdi generate --output=%s"
 

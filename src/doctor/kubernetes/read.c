@@ -1,4 +1,4 @@
-#include "kubelet/read.h"
+#include "doctor/kubernetes/read.h"
 
 #include <ctype.h>
 #include <dirent.h>

@@ -5,7 +5,7 @@
 #include <string.h>
 
 #include "base/cleanup.h"
-#include "doctor/rules.h"
+#include "doctor/rules/rules.h"
 
 /* What the first keeper that counts is; -1: nobody keeps it, or nobody is seen. */
 static int keeper_of(const struct facts *f, size_t i)

@@ -3,7 +3,7 @@
 #include <string.h>
 
 #include "base/cleanup.h"
-#include "kubelet/rules.h"
+#include "doctor/kubernetes/rules.h"
 #include "base/parse/fields.h"
 
 #define PLUGIN_LABEL "nvidia.com/gpu.deploy.device-plugin"

@@ -4,7 +4,7 @@
 
 #include "base/cleanup.h"
 #include "doctor/paste.h"
-#include "doctor/rules.h"
+#include "doctor/rules/rules.h"
 #include "doctor/smi.h"
 
 #define CARDS_MAX 64u

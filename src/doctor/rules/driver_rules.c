@@ -5,7 +5,7 @@
 #include <string.h>
 
 #include "base/cleanup.h"
-#include "doctor/rules.h"
+#include "doctor/rules/rules.h"
 
 #define LOG "sudo dmesg | grep -iE 'nvrm|xid' | tail"
 

@@ -1,7 +1,7 @@
 /* What this shell tells the programs that are started in it. */
 #include <string.h>
 
-#include "doctor/rules.h"
+#include "doctor/rules/rules.h"
 #include "doctor/visible.h"
 
 static void hides_all(const struct facts *f, struct findings *ret)
