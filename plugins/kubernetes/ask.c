@@ -8,7 +8,7 @@
 
 #include "base/cleanup.h"
 #include "base/places.h"
-#include "client/http.h"
+#include "client/rpc/http.h"
 #include "libdivvy/divvy.h"
 
 #define ANSWER_MAX (16u * 1024u * 1024u)

@@ -3,7 +3,7 @@
 #include <errno.h>
 #include <inttypes.h>
 
-#include "cli/table.h"
+#include "client/render/table.h"
 #include "core/job/array.h"
 
 struct task_groups {

@@ -9,7 +9,7 @@
 #ifndef DIVVY_CLI_ARRAY_SUMMARY_H
 #define DIVVY_CLI_ARRAY_SUMMARY_H
 
-#include "cli/verb.h"
+#include "client/command/verb.h"
 
 /*
  * Appends the summary of the array that starts with `first`.

@@ -14,7 +14,7 @@
 #ifndef DIVVY_CLI_BATCH_H
 #define DIVVY_CLI_BATCH_H
 
-#include "cli/submission.h"
+#include "client/submit/submission.h"
 
 /* Options of `all` are for every job that does not say better. "-": standard input. Prints the
  * numbers, one a line, and returns the exit status. */

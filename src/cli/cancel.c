@@ -2,8 +2,8 @@
 #include <inttypes.h>
 #include <string.h>
 
-#include "cli/filter.h"
-#include "cli/ids.h"
+#include "client/command/filter.h"
+#include "client/command/ids.h"
 
 #define AT_ONCE ((size_t)1000) /* as many as divvyd takes in one request */
 

@@ -3,8 +3,8 @@
 
 #include "cli/card_free.h"
 #include "cli/cards.h"
-#include "cli/gpus_draw.h"
-#include "cli/table.h"
+#include "client/render/gpus_draw.h"
+#include "client/render/table.h"
 
 struct card_call {
     char *words[256];

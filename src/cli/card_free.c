@@ -4,7 +4,7 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "cli/interrupt.h"
+#include "client/command/interrupt.h"
 #include "core/gpu/inventory.h"
 
 static int tell(struct client *c, const char *action, const uint32_t *gpus, size_t count,

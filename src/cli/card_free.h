@@ -4,7 +4,7 @@
 #ifndef DIVVY_CLI_CARD_FREE_H
 #define DIVVY_CLI_CARD_FREE_H
 
-#include "cli/verb.h"
+#include "client/command/verb.h"
 
 /*
  * Takes the cards out, so that no job starts there, waits for the running ones, and puts each into

@@ -5,7 +5,7 @@
 #ifndef DIVVY_CLI_CARDS_H
 #define DIVVY_CLI_CARDS_H
 
-#include "cli/verb.h"
+#include "client/command/verb.h"
 #include "host/driver/driver.h"
 
 /*

@@ -10,7 +10,7 @@
 #include "base/parse/typed.h"
 #include "cli/cards.h"
 #include "cli/doctor_bundle.h"
-#include "cli/doctor_draw.h"
+#include "client/render/doctor_draw.h"
 #include "cli/reload.h"
 #include "config/board.h"
 #include "doctor/gather.h"

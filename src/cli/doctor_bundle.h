@@ -9,7 +9,7 @@
 #ifndef DIVVY_CLI_DOCTOR_BUNDLE_H
 #define DIVVY_CLI_DOCTOR_BUNDLE_H
 
-#include "cli/verb.h"
+#include "client/command/verb.h"
 #include "doctor/doctor.h"
 
 /* Records the driver calls of this process and its children from now on, for doctor_bundle. */

@@ -1,7 +1,7 @@
 #include <pwd.h>
 
 #include "cli/cards.h"
-#include "cli/gpus_draw.h"
+#include "client/render/gpus_draw.h"
 #include "core/proto/card_json.h"
 
 static const char doc[] =

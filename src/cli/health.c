@@ -3,7 +3,7 @@
 #include <string.h>
 
 #include "cli/cards.h"
-#include "cli/table.h"
+#include "client/render/table.h"
 
 static const char doc[] =
     "Show how cards and slices are, since when, why, and what clears it.\v"

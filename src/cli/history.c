@@ -3,10 +3,10 @@
 #include <time.h>
 
 #include "base/clock.h"
-#include "cli/filter.h"
-#include "cli/period.h"
-#include "cli/table.h"
-#include "cli/verb.h"
+#include "client/command/filter.h"
+#include "client/command/period.h"
+#include "client/render/table.h"
+#include "client/command/verb.h"
 
 #define HOUR_US 3.6e9
 

@@ -1,4 +1,4 @@
-#include "cli/ids.h"
+#include "client/command/ids.h"
 
 static const char hold_doc[] =
     "Keeps waiting jobs from starting until they are released.\vThey keep their place in the "

@@ -8,7 +8,7 @@
 #ifndef DIVVY_CLI_HOSTS_H
 #define DIVVY_CLI_HOSTS_H
 
-#include "cli/verb.h"
+#include "client/command/verb.h"
 
 #define HOSTS_MAX 64u
 

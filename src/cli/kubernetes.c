@@ -3,7 +3,7 @@
 
 #include "base/cleanup.h"
 #include "cli/cards.h"
-#include "cli/doctor_draw.h"
+#include "client/render/doctor_draw.h"
 #include "doctor/kubernetes/read.h"
 
 #define STATUS_FINDINGS 10 /* as `divvy slurm check` */

@@ -8,7 +8,7 @@
 
 #include "base/parse/typed.h"
 #include "cli/cards.h"
-#include "cli/table.h"
+#include "client/render/table.h"
 #include "config/board.h"
 #include "core/gpu/address.h"
 #include "core/messages/reason.h"

@@ -6,7 +6,7 @@
 #define DIVVY_CLI_LAYOUT_H
 
 #include "host/apply/reboot.h"
-#include "cli/verb.h"
+#include "client/command/verb.h"
 #include "config/layout.h"
 #include "host/driver/openers.h"
 #include "core/plan/layout.h"

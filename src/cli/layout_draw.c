@@ -3,9 +3,9 @@
 #include <pwd.h>
 #include <string.h>
 
-#include "cli/gpus_draw.h"
+#include "client/render/gpus_draw.h"
 #include "cli/layout.h"
-#include "cli/table.h"
+#include "client/render/table.h"
 #include "core/proto/card_json.h"
 
 const char *layout_user_name(uid_t uid, void *arg)

@@ -9,9 +9,9 @@
 #include <unistd.h>
 
 #include "base/strv.h"
-#include "cli/spec.h"
-#include "cli/table.h"
-#include "cli/verb.h"
+#include "client/submit/spec.h"
+#include "client/render/table.h"
+#include "client/command/verb.h"
 #include "base/parse/moment.h"
 #include "core/job/job_json.h"
 #include "core/proto/lease.h"

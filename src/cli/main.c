@@ -1,4 +1,4 @@
-#include "cli/verb.h"
+#include "client/command/verb.h"
 
 #include <locale.h>
 #include <pwd.h>
@@ -10,7 +10,7 @@
 #include "base/cleanup.h"
 #include "cli/hosts.h"
 #include "base/parse/line.h"
-#include "cli/program.h"
+#include "client/submit/program.h"
 
 static void add_verbs(struct text *t)
 {

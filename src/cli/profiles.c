@@ -1,7 +1,7 @@
 #include <string.h>
 
 #include "cli/cards.h"
-#include "cli/profiles_draw.h"
+#include "client/render/profiles_draw.h"
 #include "config/board.h"
 #include "core/proto/board_json.h"
 

@@ -1,10 +1,10 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "cli/filter.h"
-#include "cli/queue_draw.h"
-#include "cli/queue_sums.h"
-#include "cli/verb.h"
+#include "client/command/filter.h"
+#include "client/render/queue_draw.h"
+#include "client/render/queue_sums.h"
+#include "client/command/verb.h"
 
 #define KEY_ENDED 0x1201
 #define KEY_BY 0x1202

@@ -2,7 +2,7 @@
 #ifndef DIVVY_CLI_RELOAD_H
 #define DIVVY_CLI_RELOAD_H
 
-#include "cli/verb.h"
+#include "client/command/verb.h"
 
 int verb_reload(struct session *s, int argc, char **argv);
 

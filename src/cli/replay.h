@@ -5,7 +5,7 @@
 #ifndef DIVVY_CLI_REPLAY_H
 #define DIVVY_CLI_REPLAY_H
 
-#include "cli/verb.h"
+#include "client/command/verb.h"
 #include "config/policy.h"
 #include "core/replay/figures.h"
 

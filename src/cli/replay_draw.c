@@ -2,7 +2,7 @@
 
 #include <inttypes.h>
 
-#include "cli/table.h"
+#include "client/render/table.h"
 
 static void duration(struct table *t, double seconds)
 {

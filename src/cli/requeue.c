@@ -1,4 +1,4 @@
-#include "cli/ids.h"
+#include "client/command/ids.h"
 
 static const char doc[] =
     "Stops running jobs and puts them back into the queue, at their old place.\vThey start again "

@@ -11,7 +11,7 @@
 #define DIVVY_CLI_SETUP_H
 
 #include "base/text.h"
-#include "cli/verb.h"
+#include "client/command/verb.h"
 
 enum setup_state {
     SETUP_DONE,  /* made now; in a dry run: would be made */

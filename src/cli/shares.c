@@ -1,5 +1,5 @@
-#include "cli/shares_draw.h"
-#include "cli/verb.h"
+#include "client/render/shares_draw.h"
+#include "client/command/verb.h"
 
 static const char doc[] =
     "Who has which share of the server, what was used of it, and who goes first.\vLEVEL compares "

@@ -1,6 +1,6 @@
 #include "cli/array_summary.h"
-#include "cli/ids.h"
-#include "cli/queue_draw.h"
+#include "client/command/ids.h"
+#include "client/render/queue_draw.h"
 
 static const char doc[] =
     "All about one job, or several.\vCommand, directory, output and script are "

@@ -1,4 +1,4 @@
-#include "cli/ids.h"
+#include "client/command/ids.h"
 
 struct signal_call {
     struct ids jobs;

@@ -2,7 +2,7 @@
 #include <string.h>
 
 #include "cli/cards.h"
-#include "cli/doctor_draw.h"
+#include "client/render/doctor_draw.h"
 #include "cli/slurm.h"
 #include "slurm/conf/read.h"
 

@@ -2,7 +2,7 @@
 #ifndef DIVVY_CLI_SLURM_H
 #define DIVVY_CLI_SLURM_H
 
-#include "cli/verb.h"
+#include "client/command/verb.h"
 #include "slurm/conf/adopt.h"
 
 struct slurm_call {

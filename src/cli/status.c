@@ -3,8 +3,8 @@
 
 #include "cli/layout.h"
 #include "cli/maintenance.h"
-#include "cli/table.h"
-#include "cli/verb.h"
+#include "client/render/table.h"
+#include "client/command/verb.h"
 
 static const char doc[] = "The daemon, the driver, the cards and the queue in a few lines.\v"
                           "After divvyd has been started: divvy status --wait 10s";

@@ -2,9 +2,9 @@
 #include <string.h>
 
 #include "cli/batch.h"
-#include "cli/change.h"
-#include "cli/ids.h"
-#include "cli/submission.h"
+#include "client/submit/change.h"
+#include "client/command/ids.h"
+#include "client/submit/submission.h"
 #include "core/job/array.h"
 
 #define KEY_QUIET 'q'

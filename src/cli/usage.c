@@ -1,9 +1,9 @@
 #include <inttypes.h>
 
 #include "base/clock.h"
-#include "cli/period.h"
-#include "cli/table.h"
-#include "cli/verb.h"
+#include "client/command/period.h"
+#include "client/render/table.h"
+#include "client/command/verb.h"
 
 #define HOUR_US 3.6e9
 

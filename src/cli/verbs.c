@@ -1,4 +1,4 @@
-#include "cli/verb.h"
+#include "client/command/verb.h"
 
 #include <string.h>
 

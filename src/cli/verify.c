@@ -4,8 +4,8 @@
 #include <time.h>
 
 #include "cli/cards.h"
-#include "cli/interrupt.h"
-#include "cli/table.h"
+#include "client/command/interrupt.h"
+#include "client/render/table.h"
 #include "cli/verify_record.h"
 #include "cli/verify_return.h"
 #include "cli/verify_round.h"

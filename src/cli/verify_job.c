@@ -7,9 +7,9 @@
 
 #include "base/file.h"
 #include "base/places.h"
-#include "cli/submission.h"
+#include "client/submit/submission.h"
 #include "cli/verify_judge.h"
-#include "client/attach.h"
+#include "client/rpc/attach.h"
 
 #define LIMIT "60s"                   /* of each job; they end in a few seconds */
 #define PATIENCE (10 * CLOCK_MINUTE)  /* one that nobody can cancel any more leaves the queue */

@@ -13,7 +13,7 @@
 #ifndef DIVVY_CLI_VERIFY_JOB_H
 #define DIVVY_CLI_VERIFY_JOB_H
 
-#include "cli/verb.h"
+#include "client/command/verb.h"
 #include "cli/verify_parts.h"
 
 struct verify_client {

@@ -7,7 +7,7 @@
 #include "host/apply/lock.h"
 #include "cli/cards.h"
 #include "cli/doctor_bundle.h"
-#include "cli/interrupt.h"
+#include "client/command/interrupt.h"
 #include "cli/verify_job.h"
 #include "host/driver/recording/survey.h"
 

@@ -7,7 +7,7 @@
 #ifndef DIVVY_CLI_VERIFY_RECORD_H
 #define DIVVY_CLI_VERIFY_RECORD_H
 
-#include "cli/verb.h"
+#include "client/command/verb.h"
 
 struct record_request {
     const char *path;              /* must not exist; "-" is standard output */

@@ -3,7 +3,7 @@
 #include <errno.h>
 #include <string.h>
 
-#include "cli/interrupt.h"
+#include "client/command/interrupt.h"
 #include "cli/layout.h"
 #include "cli/verify_round.h"
 #include "core/proto/maintenance_order.h"

@@ -4,7 +4,7 @@
 #ifndef DIVVY_CLI_VERIFY_RETURN_H
 #define DIVVY_CLI_VERIFY_RETURN_H
 
-#include "cli/verb.h"
+#include "client/command/verb.h"
 
 /*
  * Tries each card of `out` (as GET /v1/maintenance has it) that waits for it. One that breaks no

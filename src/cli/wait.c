@@ -1,7 +1,7 @@
 #include <inttypes.h>
 
-#include "cli/ids.h"
-#include "cli/submission.h"
+#include "client/command/ids.h"
+#include "client/submit/submission.h"
 
 struct wait_call {
     struct ids jobs;

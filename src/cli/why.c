@@ -1,8 +1,8 @@
 #include <string.h>
 
-#include "cli/ids.h"
-#include "cli/job_words.h"
-#include "cli/table.h"
+#include "client/command/ids.h"
+#include "client/render/job_words.h"
+#include "client/render/table.h"
 
 static const char doc[] =
     "Why a job waits: who is ahead, who has the cards, and what would start it "

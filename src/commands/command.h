@@ -11,7 +11,7 @@
 
 #include <getopt.h>
 
-#include "client/client.h"
+#include "client/rpc/client.h"
 #include "config/script.h"
 
 int command_squeue(int argc, char **argv);

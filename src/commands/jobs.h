@@ -9,7 +9,7 @@
 #ifndef DIVVY_COMMANDS_JOBS_H
 #define DIVVY_COMMANDS_JOBS_H
 
-#include "client/client.h"
+#include "client/rpc/client.h"
 #include "slurm/format/columns.h"
 
 struct jobs {

@@ -4,7 +4,7 @@
 #ifndef DIVVY_COMMANDS_NODE_H
 #define DIVVY_COMMANDS_NODE_H
 
-#include "client/client.h"
+#include "client/rpc/client.h"
 #include "slurm/format/columns.h"
 
 /* Fills `ret`, which is slurm_node_done's. 1: it was told why not. */

@@ -4,7 +4,7 @@
 
 #include "base/strv.h"
 #include "slurm/options/sbatch.h"
-#include "cli/verb.h"
+#include "client/command/verb.h"
 #include "commands/command.h"
 
 static const char help_salloc[] =

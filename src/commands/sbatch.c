@@ -7,9 +7,9 @@
 #include <unistd.h>
 
 #include "base/parse/typed.h"
-#include "cli/job_words.h"
+#include "client/render/job_words.h"
 #include "slurm/options/sbatch.h"
-#include "cli/submission.h"
+#include "client/submit/submission.h"
 #include "commands/command.h"
 #include "core/job/array.h"
 #include "slurm/format/words.h"

@@ -3,7 +3,7 @@
 #include <string.h>
 #include <strings.h>
 
-#include "cli/change.h"
+#include "client/submit/change.h"
 #include "slurm/options/sbatch.h"
 #include "commands/command.h"
 #include "commands/jobs.h"

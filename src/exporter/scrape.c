@@ -1,6 +1,6 @@
 #include "exporter/scrape.h"
 
-#include "client/client.h"
+#include "client/rpc/client.h"
 
 struct scrape_answer {
     unsigned readers;

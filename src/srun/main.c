@@ -21,7 +21,7 @@
 #include "base/places.h"
 #include "base/signals.h"
 #include "base/strv.h"
-#include "client/step.h"
+#include "client/rpc/step.h"
 #include "srun/cards.h"
 #include "srun/env.h"
 #include "srun/label.h"

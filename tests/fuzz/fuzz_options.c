@@ -3,7 +3,7 @@
 #include <string.h>
 
 #include "base/cleanup.h"
-#include "cli/spec.h"
+#include "client/submit/spec.h"
 #include "fuzz.h"
 
 #define WORDS_MAX 64

@@ -1,4 +1,4 @@
-/* Both ends of the attach socket, each by its own code: client/attach.h and supervise/attach.h. */
+/* Both ends of the attach socket, each by its own code: client/rpc/attach.h and supervise/attach.h. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -19,7 +19,7 @@
 #include "base/cleanup.h"
 #include "base/file.h"
 #include "base/text.h"
-#include "client/attach.h"
+#include "client/rpc/attach.h"
 #include "supervise/attach.h"
 
 static char folder[64];

@@ -6,7 +6,7 @@
 
 #include <cmocka.h>
 
-#include "cli/gpu_launcher.h"
+#include "client/submit/gpu_launcher.h"
 
 static const struct {
     const char *script, *launcher; /* NULL: none */

@@ -1,4 +1,4 @@
-/* cli/gpus_draw.h: the picture of ux, and what must never be missing from it. */
+/* client/render/gpus_draw.h: the picture of ux, and what must never be missing from it. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -7,8 +7,8 @@
 #include <cmocka.h>
 
 #include "base/cleanup.h"
-#include "cli/gpus_draw.h"
-#include "cli/table.h"
+#include "client/render/gpus_draw.h"
+#include "client/render/table.h"
 
 #define GIB (UINT64_C(1) << 30)
 #define NOW_US (10 * CLOCK_HOUR)

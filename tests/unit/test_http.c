@@ -1,4 +1,4 @@
-/* client/http.h: answers in any pieces, and what is no answer. */
+/* client/rpc/http.h: answers in any pieces, and what is no answer. */
 #include <errno.h>
 #include <setjmp.h>
 #include <stdarg.h>
@@ -8,7 +8,7 @@
 #include <cmocka.h>
 
 #include "base/cleanup.h"
-#include "client/http.h"
+#include "client/rpc/http.h"
 
 #define BODY_MAX 64
 

@@ -1,4 +1,4 @@
-/* cli/job_name.h: what a job is called when nobody says. */
+/* client/render/job_name.h: what a job is called when nobody says. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -7,7 +7,7 @@
 #include <cmocka.h>
 
 #include "base/cleanup.h"
-#include "cli/job_name.h"
+#include "client/render/job_name.h"
 
 #define WORDS(...) ((char *[]){ __VA_ARGS__, NULL })
 

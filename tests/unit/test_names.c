@@ -6,7 +6,7 @@
 #include <cmocka.h>
 #include <errno.h>
 
-#include "cli/names.h"
+#include "client/command/names.h"
 
 static struct share_view tree;
 

@@ -8,7 +8,7 @@
 
 #include "base/clock.h"
 #include "base/text.h"
-#include "cli/shares_draw.h"
+#include "client/render/shares_draw.h"
 
 static void grow(struct share_view *v)
 {

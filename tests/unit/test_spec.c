@@ -1,4 +1,4 @@
-/* cli/spec.h: from options to a job. */
+/* client/submit/spec.h: from options to a job. */
 #include <errno.h>
 #include <setjmp.h>
 #include <stdarg.h>
@@ -9,7 +9,7 @@
 
 #include "base/cleanup.h"
 #include "base/strv.h"
-#include "cli/spec.h"
+#include "client/submit/spec.h"
 #include "option_line.h"
 
 static char *command[] = { (char *)"python3", (char *)"train.py", NULL };

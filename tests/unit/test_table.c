@@ -1,4 +1,4 @@
-/* cli/table.h: columns line up, in any alphabet and any width. */
+/* client/render/table.h: columns line up, in any alphabet and any width. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -7,7 +7,7 @@
 #include <cmocka.h>
 
 #include "base/cleanup.h"
-#include "cli/table.h"
+#include "client/render/table.h"
 
 static const struct screen file = { .tty = false };
 static const struct screen narrow = { .tty = true, .width = 40 };

@@ -1,0 +1,31 @@
+#include "client/command/interrupt.h"
+
+#include <stddef.h>
+
+#include "base/signals.h"
+
+volatile sig_atomic_t interrupted;
+
+static void on_signal(int sig)
+{
+    interrupted = sig;
+}
+
+static void handle(void (*handler)(int))
+{
+    static const int signals[] = { SIGINT, SIGTERM, SIGHUP, SIGQUIT };
+    struct sigaction action = { .sa_handler = handler };
+    for (size_t i = 0; i < sizeof signals / sizeof *signals; i++)
+        if (!signal_is_ignored(signals[i]))
+            (void)sigaction(signals[i], &action, NULL); /* known signals: cannot fail */
+}
+
+void interrupt_note(void)
+{
+    handle(on_signal);
+}
+
+void interrupt_obey(void)
+{
+    handle(SIG_DFL);
+}

@@ -1,0 +1,87 @@
+#include "client/render/job_name.h"
+
+#include <string.h>
+
+#include "base/cleanup.h"
+#include "base/parse/line.h"
+#include "core/job/job.h"
+
+static const char *base_name(const char *path)
+{
+    const char *slash = strrchr(path, '/');
+    return slash && slash[1] ? slash + 1 : path;
+}
+
+static bool is_python(const char *name)
+{
+    return text_starts(name, "python") && !name[6 + strspn(name + 6, "0123456789.")];
+}
+
+/* Programs whose first script says more than they do. */
+static bool runs_scripts(const char *name)
+{
+    static const char *const names[] = { "sh",      "bash",     "zsh",       "env",
+                                         "conda",   "mamba",    "uv",        "srun",
+                                         "mpirun",  "torchrun", "deepspeed", "accelerate",
+                                         "Rscript", "julia",    "node",      "perl",
+                                         "ruby",    "time",     "nice",      "micromamba" };
+    for (size_t i = 0; i < sizeof names / sizeof *names; i++)
+        if (strcmp(names[i], name) == 0)
+            return true;
+    return is_python(name);
+}
+
+static bool is_script(const char *word)
+{
+    static const char *const ends[] = { ".py", ".sh", ".R", ".r", ".jl", ".js", ".pl", ".rb" };
+    size_t len = strlen(word);
+    for (size_t i = 0; i < sizeof ends / sizeof *ends; i++)
+        if (len > strlen(ends[i]) && strcmp(word + len - strlen(ends[i]), ends[i]) == 0)
+            return word[0] != '-';
+    return false;
+}
+
+size_t job_name_at(char *const *command)
+{
+    bool python = command[0] && is_python(base_name(command[0]));
+    if (!command[0] || !runs_scripts(base_name(command[0])))
+        return 0;
+    for (size_t i = 1; command[i]; i++) {
+        bool module = python && strcmp(command[i], "-m") == 0;
+        if (strcmp(command[i], "-c") == 0)
+            return 0;
+        if (module)
+            return command[i + 1] ? i + 1 : 0;
+        if (is_script(command[i]))
+            return i;
+        python = python || is_python(base_name(command[i]));
+    }
+    return 0;
+}
+
+char *job_name_of(char *const *command)
+{
+    size_t at = command ? job_name_at(command) : 0;
+    char *name = text_dup(command && command[0] ? base_name(command[at]) : "");
+    size_t len = strlen(name);
+    if (len > JOB_NAME_MAX) {
+        len = JOB_NAME_MAX;
+        while (len && ((unsigned char)name[len] & 0xc0) == 0x80)
+            len--;
+        name[len] = '\0';
+    }
+    if (name[0] && text_is_printable(name))
+        return name;
+    free(name);
+    return text_dup("job");
+}
+
+void job_name_add_line(struct text *t, const char *name, char *const *command)
+{
+    auto_free char *usual = command ? job_name_of(command) : NULL;
+    text_add(t, name);
+    if (!command || !text_same(usual, name))
+        return;
+    for (size_t i = job_name_at(command) + 1; command[0] && command[i]; i++)
+        line_add(t, command + i, 1);
+}

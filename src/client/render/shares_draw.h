@@ -1,0 +1,10 @@
+/* shares_draw.h - the share tree as a table. */
+#ifndef DIVVY_CLIENT_RENDER_SHARES_DRAW_H
+#define DIVVY_CLIENT_RENDER_SHARES_DRAW_H
+
+#include "client/render/screen.h"
+#include "core/proto/share_view.h"
+
+void shares_draw(const struct share_view *v, const struct screen *s, struct text *ret);
+
+#endif

@@ -1,0 +1,334 @@
+#include "client/render/table.h"
+
+#include <stdarg.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/cleanup.h"
+
+#define GAP 2u     /* columns between columns */
+#define CUT_MIN 6u /* no cell is cut shorter */
+#define WRAP_MIN 16u
+#define BELOW_INDENT 4u
+
+void table_done(struct table *t)
+{
+    text_done(&t->cells);
+    *t = (struct table)TABLE_INIT;
+}
+
+void table_column(struct table *t, const char *title, unsigned flags)
+{
+    if (t->column_count == TABLE_COLUMNS_MAX)
+        abort(); /* our own bug: tables are written by hand */
+    t->titles[t->column_count] = title;
+    t->flags[t->column_count++] = flags;
+}
+
+void table_cell(struct table *t, const char *s)
+{
+    auto_free char *words = cells_clean(s ? s : "-");
+    t->last = t->cells.len;
+    text_addn(&t->cells, &(char){ COLOUR_NONE }, 1);
+    text_addn(&t->cells, words, strlen(words) + 1);
+    t->cell_count++;
+}
+
+void table_tint(struct table *t, enum colour c)
+{
+    t->cells.buf[t->last] = (char)c;
+}
+
+/* The cell after this one. */
+static const char *next(const char *cell)
+{
+    return cell + 1 + strlen(cell + 1) + 1;
+}
+
+void table_cellf(struct table *t, const char *fmt, ...)
+{
+    auto_free char *s = NULL;
+    va_list ap;
+    va_start(ap, fmt);
+    if (vasprintf(&s, fmt, ap) < 0)
+        abort(); /* out of memory: as in base/text.h */
+    va_end(ap);
+    table_cell(t, s);
+}
+
+static void measure(const struct table *t, size_t widths[TABLE_COLUMNS_MAX])
+{
+    for (size_t c = 0; c < t->column_count; c++) {
+        size_t title = t->untitled ? 0 : cells_wide(t->titles[c]);
+        widths[c] = title > t->least[c] ? title : t->least[c];
+    }
+    const char *cell = t->cells.buf;
+    for (size_t i = 0; t->column_count && i < t->cell_count; i++, cell = next(cell)) {
+        size_t wide = cells_wide(cell + 1);
+        size_t c = i % t->column_count;
+        widths[c] = wide > widths[c] ? wide : widths[c];
+    }
+}
+
+static size_t total(const struct table *t, const size_t widths[TABLE_COLUMNS_MAX])
+{
+    size_t sum = t->column_count ? (t->column_count - 1) * GAP : 0;
+    for (size_t c = 0; c < t->column_count; c++)
+        sum += widths[c];
+    return sum;
+}
+
+static void cut(const struct table *t, unsigned flag, size_t width,
+                size_t widths[TABLE_COLUMNS_MAX])
+{
+    while (total(t, widths) > width) {
+        size_t widest = TABLE_COLUMNS_MAX;
+        for (size_t c = 0; c < t->column_count; c++)
+            if (t->flags[c] & flag && widths[c] > CUT_MIN &&
+                (widest == TABLE_COLUMNS_MAX || widths[c] > widths[widest]))
+                widest = c;
+        if (widest == TABLE_COLUMNS_MAX)
+            return;
+        widths[widest]--;
+    }
+}
+
+/* Takes columns away where that hurts least: wrapped text first, then the widest cut column. */
+static void shrink(const struct table *t, size_t width, size_t widths[TABLE_COLUMNS_MAX])
+{
+    size_t last = t->column_count - 1;
+    size_t sum = total(t, widths);
+    if (sum > width && t->flags[last] & (TABLE_WRAP | TABLE_BELOW)) {
+        size_t rest = sum - widths[last];
+        size_t wrapped = width > rest + WRAP_MIN ? width - rest : WRAP_MIN;
+        widths[last] = wrapped < widths[last] ? wrapped : widths[last];
+    }
+    cut(t, TABLE_CUT, width, widths);
+    cut(t, TABLE_CUT_LATE, width, widths);
+}
+
+/* Bytes of `s` that fit in `wide` columns when it is broken at a space; at least one word. */
+static size_t line_bytes(const char *s, size_t wide)
+{
+    size_t best = 0;
+    for (size_t i = 0;; i++) {
+        if (s[i] != ' ' && s[i] != '\0')
+            continue;
+        AUTO(text) struct text piece = TEXT_INIT;
+        text_addn(&piece, s, i);
+        if (best && cells_wide(piece.buf) > wide)
+            return best;
+        best = i;
+        if (!s[i])
+            return best;
+    }
+}
+
+static void add_wrapped(struct text *ret, const char *s, size_t indent, size_t wide)
+{
+    for (;;) {
+        size_t n = line_bytes(s, wide);
+        text_addn(ret, s, n);
+        s += n;
+        s += strspn(s, " ");
+        if (!*s)
+            return;
+        text_add(ret, "\n");
+        cells_add_times(ret, " ", indent);
+    }
+}
+
+/* One row on its way into the text. */
+struct row {
+    const struct table *table;
+    const struct screen *screen;
+    const size_t *widths;
+    bool wraps;
+    struct text *ret;
+    const char *above, *below; /* where the rows beside it begin; NULL: none */
+};
+
+static void add_below(const struct row *r, const char *words, struct text *ret)
+{
+    size_t width = r->screen->width;
+    while (r->ret->len && r->ret->buf[r->ret->len - 1] == ' ')
+        r->ret->buf[--r->ret->len] = '\0';
+    text_add(ret, "\n");
+    cells_add_times(ret, " ", BELOW_INDENT);
+    add_wrapped(ret, words, BELOW_INDENT,
+                width > BELOW_INDENT + WRAP_MIN ? width - BELOW_INDENT : WRAP_MIN);
+}
+
+/* Where the first word begins in which it differs from the same cell of another row; 0: nowhere. */
+static size_t differs_at(const char *cell, const char *other_row, size_t c)
+{
+    size_t at = 0, i = 0;
+    if (!other_row)
+        return 0;
+    for (size_t k = 0; k < c; k++)
+        other_row = next(other_row);
+    for (const char *other = other_row + 1; cell[i] && cell[i] == other[i]; i++)
+        at = cell[i] == ' ' || cell[i] == '=' ? i + 1 : at;
+    return cell[i] && at > strcspn(cell, " ") + 1 ? at : 0;
+}
+
+static void add_cut(const struct row *r, size_t c, const char *cell, struct text *ret)
+{
+    AUTO(text) struct text t = TEXT_INIT;
+    size_t from = 0;
+    if (r->table->flags[c] & TABLE_APART && cells_wide(cell) > r->widths[c]) {
+        size_t above = differs_at(cell, r->above, c), below = differs_at(cell, r->below, c);
+        from = above > below ? above : below;
+    }
+    if (from) {
+        text_addn(&t, cell, strcspn(cell, " "));
+        text_add(&t, "…");
+    }
+    text_add(&t, cell + from);
+    cells_add_cut(ret, t.buf, r->widths[c]);
+}
+
+static void add_cell(const struct row *r, size_t c, const char *cell, enum colour colour,
+                     size_t indent)
+{
+    const struct table *t = r->table;
+    AUTO(text) struct text words = TEXT_INIT;
+    bool last = c + 1 == t->column_count;
+    size_t wide = cells_wide(cell);
+    if (t->flags[c] & TABLE_RIGHT)
+        cells_add_times(r->ret, " ", wide < r->widths[c] ? r->widths[c] - wide : 0);
+    if (last && t->flags[c] & TABLE_BELOW && r->wraps && wide > r->widths[c])
+        add_below(r, cell, &words);
+    else if (last && t->flags[c] & TABLE_WRAP && r->wraps)
+        add_wrapped(&words, cell, indent, r->widths[c]);
+    else if (t->flags[c] & (TABLE_CUT | TABLE_CUT_LATE))
+        add_cut(r, c, cell, &words);
+    else
+        text_add(&words, cell);
+    screen_add(r->screen, r->ret, colour, words.buf);
+    if (last)
+        return;
+    if (!(t->flags[c] & TABLE_RIGHT)) {
+        size_t drawn = cells_wide(words.buf);
+        cells_add_times(r->ret, " ", drawn < r->widths[c] ? r->widths[c] - drawn : 0);
+    }
+    cells_add_times(r->ret, " ", GAP);
+}
+
+/* A row whose last cells are empty ends with its last letter. */
+static void end_row(struct text *ret)
+{
+    while (ret->len && ret->buf[ret->len - 1] == ' ')
+        ret->buf[--ret->len] = '\0';
+    text_add(ret, "\n");
+}
+
+static void add_titles(const struct row *r)
+{
+    size_t indent = 0;
+    for (size_t c = 0; c < r->table->column_count; c++) {
+        add_cell(r, c, r->table->titles[c], COLOUR_NONE, indent);
+        indent += r->widths[c] + GAP;
+    }
+    end_row(r->ret);
+}
+
+/* `count`: cells that are left. Where the next row begins. */
+static const char *add_row(const struct row *r, const char *cell, size_t count)
+{
+    size_t indent = 0;
+    for (size_t c = 0; c < r->table->column_count; c++) {
+        bool there = c < count;
+        add_cell(r, c, there ? cell + 1 : "", there ? (enum colour) * cell : COLOUR_NONE, indent);
+        cell = there ? next(cell) : cell;
+        indent += r->widths[c] + GAP;
+    }
+    end_row(r->ret);
+    return cell;
+}
+
+/* NULL: `cell` begins the last one, or the next one is not finished. */
+static const char *row_after(const struct table *t, const char *cell, size_t count)
+{
+    if (count < 2 * t->column_count)
+        return NULL;
+    for (size_t c = 0; c < t->column_count; c++)
+        cell = next(cell);
+    return cell;
+}
+
+void table_draw(const struct table *t, const struct screen *s, struct text *ret)
+{
+    size_t widths[TABLE_COLUMNS_MAX] = { 0 };
+    struct row row = {
+        .table = t, .screen = s, .widths = widths, .wraps = s->width > 0, .ret = ret
+    };
+    if (!t->column_count)
+        return;
+    measure(t, widths);
+    if (s->width)
+        shrink(t, s->width, widths);
+    if (!t->untitled)
+        add_titles(&row);
+    const char *cell = t->cells.buf;
+    for (size_t i = 0; i < t->cell_count; i += t->column_count) {
+        row.below = row_after(t, cell, t->cell_count - i);
+        const char *after = add_row(&row, cell, t->cell_count - i);
+        row.above = cell;
+        cell = after;
+    }
+}
+
+void table_next_page(struct table *t)
+{
+    size_t widths[TABLE_COLUMNS_MAX] = { 0 };
+    if (!t->column_count)
+        return;
+    measure(t, widths);
+    memcpy(t->least, widths, sizeof widths);
+    text_clear(&t->cells);
+    t->cell_count = 0;
+    t->untitled = true;
+}
+
+void table_line_up(struct table *tables, size_t count)
+{
+    size_t most[TABLE_COLUMNS_MAX] = { 0 };
+    for (size_t i = 0; i < count; i++) {
+        size_t widths[TABLE_COLUMNS_MAX] = { 0 };
+        measure(&tables[i], widths);
+        for (size_t c = 0; c < tables[i].column_count; c++)
+            most[c] = widths[c] > most[c] ? widths[c] : most[c];
+    }
+    for (size_t i = 0; i < count; i++)
+        memcpy(tables[i].least, most, sizeof most);
+}
+
+/* A lone "-" is the placeholder for "none", and no spreadsheet evaluates it. */
+static const char *formula_escape(const char *s)
+{
+    char first = s[strspn(s, " \n")];
+    return first && strchr("=+-@\t\r", first) && strcmp(s, "-") != 0 ? "'" : "";
+}
+
+void csv_add_quoted(struct text *t, const char *s)
+{
+    text_addf(t, "\"%s", formula_escape(s));
+    for (; *s; s++) {
+        if (*s == '"')
+            text_add(t, "\"");
+        text_addn(t, s, 1);
+    }
+    text_add(t, "\"");
+}
+
+void csv_add(struct text *t, const char *s)
+{
+    if (!s)
+        s = "";
+    if (strpbrk(s, ",\"\n\r"))
+        csv_add_quoted(t, s);
+    else
+        text_addf(t, "%s%s", formula_escape(s), s);
+}

@@ -1,0 +1,478 @@
+#include "client/rpc/connect.h"
+
+#include <errno.h>
+#include <inttypes.h>
+#include <signal.h>
+#include <stdlib.h>
+#include <string.h>
+#include <time.h>
+
+#include "client/rpc/words.h"
+
+#define ASK_MS (CLIENT_TIMEOUT_S * 1000)
+#define PAGE 2000u
+#define POLL_US (50 * CLOCK_SECOND) /* one long poll; divvyd allows 60 s */
+#define AWAY_US (10 * CLOCK_MINUTE) /* a daemon that is being upgraded comes back */
+
+int client_get(struct client *c, const char *path, json_t **ret, struct err *e)
+{
+    return client_ask(c, "GET", path, NULL, ASK_MS, ret, e);
+}
+
+int client_post(struct client *c, const char *path, json_t *body, json_t **ret, struct err *e)
+{
+    return client_ask(c, "POST", path, body, ASK_MS, ret, e);
+}
+
+int client_delete(struct client *c, const char *path, struct err *e)
+{
+    auto_json json_t *answer = NULL;
+    return client_ask(c, "DELETE", path, NULL, ASK_MS, &answer, e);
+}
+
+static char *take_note(json_t *answer)
+{
+    return text_dup(json_string_value(json_object_get(answer, "note")));
+}
+
+void client_submitted_done(struct client_submitted *s)
+{
+    free(s->note);
+    json_decref(s->cards);
+    *s = (struct client_submitted){ .id = 0 };
+}
+
+static int submit(struct client *c, const char *path, json_t *body, struct client_submitted *ret,
+                  struct err *e)
+{
+    auto_json json_t *answer = NULL;
+    int r = client_ask(c, "POST", path, body, ASK_MS, &answer, e);
+    if (r < 0)
+        return r;
+    json_int_t id = json_integer_value(json_object_get(answer, "id"));
+    if (id <= 0)
+        return err_set(e, -EREMOTEIO, "divvyd accepted the job but returned no job number");
+    *ret = (struct client_submitted){ .id = (uint64_t)id,
+                                      .note = take_note(answer),
+                                      .cards = json_incref(json_object_get(answer, "cards")) };
+    return 0;
+}
+
+int client_submit(struct client *c, const struct job_spec *spec, struct client_submitted *ret,
+                  struct err *e)
+{
+    auto_json json_t *body = job_spec_to_json(spec, true);
+    return submit(c, "/v1/jobs", body, ret, e);
+}
+
+int client_again(struct client *c, uint64_t id, json_t *change, struct client_submitted *ret,
+                 struct err *e)
+{
+    auto_free char *path = text_fmt("/v1/jobs/%" PRIu64 "/again", id);
+    return submit(c, path, change, ret, e);
+}
+
+static bool same_env(char *const *a, char *const *b)
+{
+    size_t i = 0;
+    if (!a || !b)
+        return a == b;
+    while (a[i] && b[i] && strcmp(a[i], b[i]) == 0)
+        i++;
+    return !a[i] && !b[i];
+}
+
+/* An environment that they share goes along once. */
+static json_t *many_to_json(const struct job_spec *specs, size_t count)
+{
+    json_t *body = json_object();
+    json_t *jobs = json_array();
+    for (size_t i = 0; i < count; i++) {
+        bool own = !same_env(specs[i].env, specs[0].env);
+        (void)json_array_append_new(jobs, job_spec_to_json(&specs[i], own)); /* or no memory */
+    }
+    json_put(body, "jobs", jobs);
+    if (specs[0].env)
+        json_put(body, "env", json_strv(specs[0].env));
+    return body;
+}
+
+/* What the daemon said of the first that it refused. */
+static int read_refusal(json_t *refused, struct err *e)
+{
+    json_int_t code = json_integer_value(json_object_get(refused, "code"));
+    const char *why = json_string_value(json_object_get(refused, "message"));
+    return err_set(e, code < 0 && code > -4096 ? (int)code : -EREMOTEIO, "%s",
+                   why ? why : "divvyd gave no reason");
+}
+
+void client_batch_done(struct client_batch *b)
+{
+    json_decref(b->ids);
+    json_decref(b->notes);
+    json_decref(b->cards);
+    *b = (struct client_batch){ .ids = NULL };
+}
+
+int client_submit_many(struct client *c, const struct job_spec *specs, size_t count,
+                       struct client_batch *ret, struct err *e)
+{
+    auto_json json_t *body = many_to_json(specs, count);
+    auto_json json_t *answer = NULL;
+    *ret = (struct client_batch){ .refused = count };
+    int r = client_ask(c, "POST", "/v1/batch", body, ASK_MS, &answer, e);
+    if (r < 0)
+        return r;
+    json_t *refused = json_object_get(answer, "refused");
+    size_t n = json_array_size(json_object_get(answer, "ids"));
+    if (n > count || (n < count && !json_is_object(refused)))
+        return err_set(e, -EREMOTEIO, "divvyd answered for %zu jobs, but %zu were sent", n, count);
+    ret->ids = json_incref(json_object_get(answer, "ids"));
+    ret->notes = json_incref(json_object_get(answer, "notes"));
+    ret->cards = json_incref(json_object_get(answer, "cards"));
+    json_int_t at = json_integer_value(json_object_get(refused, "index"));
+    if (n < count && at >= 0 && (size_t)at < count)
+        ret->refused = (size_t)at;
+    return n < count ? read_refusal(refused, e) : 0;
+}
+
+/* Everything but letters, digits and a few harmless signs as %XX. */
+static void add_escaped(struct text *t, const char *s)
+{
+    for (; *s; s++) {
+        bool plain = (*s >= 'a' && *s <= 'z') || (*s >= 'A' && *s <= 'Z') ||
+                     (*s >= '0' && *s <= '9') || strchr("-._~", *s);
+        if (plain)
+            text_addn(t, s, 1);
+        else
+            text_addf(t, "%%%02X", (unsigned char)*s);
+    }
+}
+
+static void add_states(struct text *t, uint32_t states)
+{
+    const char *before = "&state=";
+    for (int s = 0; s < JOB_STATES; s++) {
+        if (!(states >> s & 1))
+            continue;
+        text_addf(t, "%s%s", before, job_state_word((enum job_state)s));
+        before = ",";
+    }
+}
+
+static char *list_path(const struct job_filter *f)
+{
+    struct text t = TEXT_INIT;
+    text_addf(&t, "/v1/jobs?after=%" PRIu64 "&limit=%u", f->after, f->limit ? f->limit : PAGE);
+    if (f->has_uid)
+        text_addf(&t, "&uid=%u", (unsigned)f->uid);
+    if (f->user[0]) {
+        text_add(&t, "&user=");
+        add_escaped(&t, f->user);
+    }
+    if (f->account[0]) {
+        text_add(&t, "&account=");
+        add_escaped(&t, f->account);
+    }
+    if (f->fold)
+        text_add(&t, "&fold=true");
+    if (f->details)
+        text_add(&t, "&details=true");
+    add_states(&t, f->states);
+    return text_take(&t);
+}
+
+void job_list_done(struct job_list *l)
+{
+    for (size_t i = 0; i < l->count; i++)
+        job_view_done(&l->jobs[i]);
+    free(l->jobs);
+    *l = (struct job_list){ .jobs = NULL };
+}
+
+static int read_page(json_t *page, struct job_list *l, struct err *e)
+{
+    json_t *jobs = json_object_get(page, "jobs");
+    if (!json_is_array(jobs))
+        return err_set(e, -EREMOTEIO, "divvyd's answer has no list of jobs");
+    l->older = json_is_true(json_object_get(page, "older"));
+    l->jobs = mem_new(json_array_size(jobs) * sizeof *l->jobs);
+    for (; l->count < json_array_size(jobs); l->count++) {
+        if (job_view_from_json(json_array_get(jobs, l->count), &l->jobs[l->count], e) < 0)
+            return err_wrap(e, -EREMOTEIO, "divvyd's answer");
+        client_words_job(&l->jobs[l->count]);
+    }
+    return 0;
+}
+
+/* The number that the next page begins after; false: there is none. */
+static bool read_next(json_t *page, uint64_t *after)
+{
+    json_t *next = json_object_get(page, "next");
+    uint64_t to = (uint64_t)json_integer_value(next);
+    bool more = json_is_integer(next) && to > *after;
+    *after = to;
+    return more;
+}
+
+int client_jobs(struct client *c, struct job_filter *f, struct job_list *ret, struct err *e)
+{
+    struct job_list list = { .jobs = NULL };
+    auto_free char *path = list_path(f);
+    auto_json json_t *page = NULL;
+    int r = client_get(c, path, &page, e);
+    if (r == 0)
+        r = read_page(page, &list, e);
+    if (r < 0) {
+        job_list_done(&list);
+        return r;
+    }
+    *ret = list;
+    return read_next(page, &f->after);
+}
+
+int client_usage(struct client *c, struct ledger *ret, struct err *e)
+{
+    char from[11], to[11];
+    auto_json json_t *answer = NULL;
+    day_text(ret->from_day, from);
+    day_text(ret->to_day, to);
+    auto_free char *path =
+        text_fmt("/v1/usage?by=%s&from=%s&to=%s", ledger_by_word(ret->by), from, to);
+    int r = client_get(c, path, &answer, e);
+    if (r < 0)
+        return r;
+    if (ledger_from_json(answer, ret, e) < 0)
+        return err_wrap(e, -EREMOTEIO, "divvyd's answer");
+    return 0;
+}
+
+static char *history_path(const struct history_filter *f, uint64_t after)
+{
+    struct text t = TEXT_INIT;
+    text_addf(&t, "/v1/history?from=%" PRId64 "&to=%" PRId64 "&after=%" PRIu64 "&limit=%u",
+              f->from_wall_us, f->to_wall_us, after, PAGE);
+    if (f->user[0]) {
+        text_add(&t, "&user=");
+        add_escaped(&t, f->user);
+    }
+    if (f->account[0]) {
+        text_add(&t, "&account=");
+        add_escaped(&t, f->account);
+    }
+    return text_take(&t);
+}
+
+int client_history(struct client *c, struct history_filter *f, json_t **ret, struct err *e)
+{
+    auto_free char *path = history_path(f, f->after);
+    auto_json json_t *page = NULL;
+    int r = client_get(c, path, &page, e);
+    if (r < 0)
+        return r;
+    json_t *jobs = json_object_get(page, "jobs");
+    if (!json_is_array(jobs))
+        return err_set(e, -EREMOTEIO, "divvyd's answer has no list of jobs");
+    *ret = json_incref(jobs);
+    return read_next(page, &f->after);
+}
+
+static int read_job(json_t *answer, struct job_view *ret, struct err *e)
+{
+    if (job_view_from_json(answer, ret, e) < 0)
+        return err_wrap(e, -EREMOTEIO, "divvyd's answer");
+    client_words_job(ret);
+    return 0;
+}
+
+int client_job(struct client *c, uint64_t id, struct job_view *ret, struct err *e)
+{
+    auto_free char *path = text_fmt("/v1/jobs/%" PRIu64, id);
+    auto_json json_t *answer = NULL;
+    int r = client_get(c, path, &answer, e);
+    return r < 0 ? r : read_job(answer, ret, e);
+}
+
+static int act(struct client *c, uint64_t id, const char *verb, json_t *take_body,
+               const char *indices, char **ret_note, struct err *e)
+{
+    auto_free char *path = text_fmt("/v1/jobs/%" PRIu64 "/%s", id, verb);
+    auto_json json_t *body = take_body;
+    auto_json json_t *answer = NULL;
+    if (indices)
+        json_put_text(body, "indices", indices);
+    int r = client_ask(c, "POST", path, body, ASK_MS, &answer, e);
+    if (r == 0)
+        *ret_note = take_note(answer);
+    return r;
+}
+
+int client_act(struct client *c, uint64_t id, enum job_action what, const char *indices,
+               char **ret_note, struct err *e)
+{
+    static const char *const words[] = { [JOB_ACTION_CANCEL] = "cancel",
+                                         [JOB_ACTION_HOLD] = "hold",
+                                         [JOB_ACTION_RELEASE] = "release",
+                                         [JOB_ACTION_REQUEUE] = "requeue",
+                                         [JOB_ACTION_REQUEUE_HOLD] = "requeue" };
+    json_t *body = json_object();
+    if (getenv("DIVVY_JOB_ID") && what != JOB_ACTION_HOLD && what != JOB_ACTION_RELEASE)
+        (void)signal(SIGTERM, SIG_IGN); /* cannot fail */
+    if (what == JOB_ACTION_REQUEUE_HOLD)
+        json_put_bool(body, "hold", true);
+    return act(c, id, words[what], body, indices, ret_note, e);
+}
+
+int client_change(struct client *c, uint64_t id, json_t *change, char **ret_note, struct err *e)
+{
+    auto_free char *path = text_fmt("/v1/jobs/%" PRIu64, id);
+    auto_json json_t *answer = NULL;
+    int r = client_ask(c, "PATCH", path, change, ASK_MS, &answer, e);
+    if (r == 0)
+        *ret_note = take_note(answer);
+    return r;
+}
+
+int client_signal(struct client *c, uint64_t id, const struct job_signal *s, const char *indices,
+                  char **ret_note, struct err *e)
+{
+    json_t *body = json_object();
+    job_signal_put(body, s);
+    return act(c, id, "signal", body, indices, ret_note, e);
+}
+
+static bool reached(const struct job_view *v, enum client_until until)
+{
+    static const enum job_state from[] = { [CLIENT_UNTIL_STARTING] = JOB_STARTING,
+                                           [CLIENT_UNTIL_STARTED] = JOB_RUNNING,
+                                           [CLIENT_UNTIL_ENDED] = JOB_COMPLETED };
+    return v->state >= from[until];
+}
+
+static const char *const until_words[] = { "starting", "started", "ended" };
+
+static int poll_job(struct client *c, uint64_t id, enum client_until until, int64_t for_us,
+                    struct job_view *ret, struct err *e)
+{
+    auto_free char *path = text_fmt("/v1/jobs/%" PRIu64 "/wait?until=%s&timeout_ms=%" PRId64, id,
+                                    until_words[until], for_us / 1000);
+    auto_json json_t *answer = NULL;
+    int r = client_ask(c, "GET", path, NULL, (int)(for_us / 1000) + ASK_MS, &answer, e);
+    return r < 0 ? r : read_job(answer, ret, e);
+}
+
+/* Jobs outlive the daemon, and so does waiting for them. */
+static bool may_come_back(int code, int64_t since_us, int64_t now_us)
+{
+    return (code == -EHOSTDOWN || code == -EREMOTEIO) && now_us - since_us < AWAY_US;
+}
+
+static void pause_shortly(void)
+{
+    struct timespec pause = { .tv_nsec = 200 * 1000 * 1000 };
+    (void)nanosleep(&pause, NULL); /* shorter is as good */
+}
+
+int client_job_to_wait_for(struct client *c, uint64_t id, struct job_view *ret, struct err *e)
+{
+    int64_t seen_us = clock_now().boot_us; /* client_open found it */
+    int r;
+    while ((r = client_job(c, id, ret, e)) < 0 &&
+           !client_is_connected(c) && /* else it did answer */
+           may_come_back(r, seen_us, clock_now().boot_us))
+        pause_shortly();
+    return r;
+}
+
+int client_wait(struct client *c, uint64_t id, enum client_until until, int64_t timeout_us,
+                struct job_view *ret, struct err *e)
+{
+    int64_t end_us = timeout_us < 0 ? INT64_MAX : clock_now().boot_us + timeout_us;
+    int64_t seen_us =
+        clock_now().boot_us; /* when the daemon was last there: client_open found it */
+    for (;;) {
+        struct job_view v = { .id = 0 };
+        struct err inner = ERR_INIT;
+        int64_t now_us = clock_now().boot_us;
+        int64_t left_us = end_us > now_us ? end_us - now_us : 0;
+        int r = poll_job(c, id, until, left_us < POLL_US ? left_us : POLL_US, &v, &inner);
+        now_us = clock_now().boot_us;
+        if (r == 0 && (reached(&v, until) || now_us >= end_us)) {
+            *ret = v;
+            return 0;
+        }
+        job_view_done(&v);
+        if (r == 0) {
+            seen_us = now_us;
+        } else if (now_us >= end_us || !may_come_back(r, seen_us, now_us)) {
+            return err_set(e, r, "%s", inner.text);
+        } else {
+            pause_shortly();
+        }
+    }
+}
+
+static int get_inventory(struct client *c, const char *path, struct inventory *ret, struct err *e)
+{
+    auto_json json_t *answer = NULL;
+    int r = client_get(c, path, &answer, e);
+    if (r == 0 && inventory_from_json(answer, ret, e) < 0)
+        r = err_wrap(e, -EREMOTEIO, "divvyd's answer");
+    return r;
+}
+
+int client_inventory(struct client *c, struct inventory *ret, struct err *e)
+{
+    return get_inventory(c, "/v1/inventory", ret, e);
+}
+
+int client_look(struct client *c, struct inventory *ret, struct err *e)
+{
+    return get_inventory(c, "/v1/inventory?fresh=true", ret, e);
+}
+
+int client_set_card(struct client *c, uint32_t ordinal, const char *pool, const char *mode,
+                    char **ret_note, struct err *e)
+{
+    auto_free char *path = text_fmt("/v1/cards/%u", ordinal);
+    auto_json json_t *body = json_object();
+    auto_json json_t *answer = NULL;
+    if (pool)
+        json_put_text(body, "pool", pool);
+    if (mode)
+        json_put_text(body, "mode", mode);
+    int r = client_ask(c, "PATCH", path, body, ASK_MS, &answer, e);
+    if (r == 0)
+        *ret_note = take_note(answer);
+    return r;
+}
+
+int client_daemon(struct client *c, struct daemon_view *ret, struct err *e)
+{
+    auto_json json_t *answer = NULL;
+    int r = client_get(c, "/v1/status", &answer, e);
+    if (r == 0 && daemon_view_from_json(answer, ret, e) < 0)
+        r = err_wrap(e, -EREMOTEIO, "divvyd's answer");
+    return r;
+}
+
+int client_shares(struct client *c, struct share_view *ret, struct err *e)
+{
+    auto_json json_t *answer = NULL;
+    int r = client_get(c, "/v1/shares", &answer, e);
+    if (r == 0 && share_view_from_json(answer, ret, e) < 0)
+        r = err_wrap(e, -EREMOTEIO, "divvyd's answer");
+    return r;
+}
+
+int client_why(struct client *c, uint64_t id, struct why_view *ret, struct err *e)
+{
+    auto_free char *path = text_fmt("/v1/jobs/%" PRIu64 "/why", id);
+    auto_json json_t *answer = NULL;
+    int r = client_get(c, path, &answer, e);
+    if (r == 0 && why_view_from_json(answer, ret, e) < 0)
+        r = err_wrap(e, -EREMOTEIO, "divvyd's answer");
+    if (r == 0)
+        client_words_why(ret);
+    return r;
+}

@@ -1,0 +1,256 @@
+#include "client/submit/change.h"
+
+#include <errno.h>
+#include <inttypes.h>
+#include <string.h>
+#include <strings.h>
+
+#include "client/command/ids.h"
+#include "client/submit/spec.h"
+#include "client/command/verb.h"
+#include "core/job/array.h"
+#include "core/job/job_json.h"
+
+/* What can be changed, and where it is in what divvyd is told. */
+static const struct {
+    const char *option;
+    const char *keys[3];
+    bool may_be_none;
+} table[] = {
+    { "gpus", { "request", "together" }, false },
+    { "slice", { "request", "together" }, false },
+    { "gpu-mem", { "request", "together" }, false },
+    { "gpu-compute", { "request", "together" }, false },
+    { "tasks", { "request", "together" }, false },
+    { "spread", { "request", "together" }, false },
+    { "exact", { "request", "together" }, false },
+    { "or-7g", { "request", "together" }, false },
+    { "card", { "card" }, true },
+    { "array", { NULL }, false }, /* only %4 of it: see change_array */
+    { "dependency", { "dependency" }, true },
+    { "keep-invalid", { "keep_invalid" }, false },
+    { "begin", { "begin_wall_us" }, true },
+    { "deadline", { "deadline_wall_us" }, true },
+    { "nice", { "nice" }, false },
+    { "no-requeue", { "no_requeue" }, false },
+    { "name", { "name" }, false },
+    { "account", { "account" }, false },
+    { "qos", { "qos" }, false },
+    { "time", { "limit_us" }, true },
+    { "mem", { "mem_bytes" }, true },
+    { "cpus", { "cpu_milli" }, true },
+    { "signal", { "signal", "signal_before_us", "signal_to" }, true },
+    { "requeue-on-fault", { "requeue_on_fault" }, false },
+    { "append", { "append" }, false },
+    { "on-start", { "on_start" }, true },
+    { "on-end", { "on_end" }, true },
+};
+#define ROWS (sizeof table / sizeof *table)
+
+static size_t find(const char *option)
+{
+    size_t i = 0;
+    while (i < ROWS && strcmp(table[i].option, option) != 0)
+        i++;
+    return i;
+}
+
+static bool is_relative(const char *words)
+{
+    return words && (words[0] == '+' || words[0] == '-');
+}
+
+bool change_is_relative(const struct job_options *o)
+{
+    return is_relative(o->values[OPT_TIME].words);
+}
+
+/* "+1h", "-30m" */
+static int change_limit(const char *words, int64_t limit_us, int64_t *ret_us, struct err *e)
+{
+    int64_t by_us = 0;
+    int r = text_parse_duration(words + 1, "--time", &by_us, e);
+    if (r < 0)
+        return r;
+    if (!limit_us)
+        return err_set(e, -EINVAL, "the job has no time limit that could be changed by %.32s",
+                       words);
+    if (words[0] == '-' && by_us >= limit_us)
+        return err_set(e, -EINVAL, "--time %.32s would leave no time", words);
+    *ret_us = limit_us + (words[0] == '-' ? -by_us : by_us);
+    return 0;
+}
+
+/* "%4" */
+static int change_array(const char *words, json_t *change, struct err *e)
+{
+    uint64_t most = 0;
+    if (words[0] != '%')
+        return err_set(
+            e, -EINVAL,
+            "--array: the tasks of an array stay as they are; how many may run at a time "
+            "can be changed: --array %%4, or %%0 for all");
+    json_put_text(change, "array", words);
+    return text_parse_u64(words + 1, 0, JOB_ARRAY_TASKS_MAX, "--array", &most, e);
+}
+
+/* All that was said, as of a job that runs nothing in particular. */
+static int read_options(const struct job_options *o, json_t **ret, struct err *e)
+{
+    AUTO(job_spec) struct job_spec spec = { .name = NULL };
+    auto_free char *left_out = NULL;
+    char *nothing[] = { NULL };
+    char *command[] = { (char *)"true", NULL };
+    struct submit_place where = {
+        .cwd = "/", .environ_ = nothing, .command = command, .now_wall_us = clock_now().wall_us
+    };
+    int r = job_options_spec(o, &where, &spec, &left_out, e);
+    if (r == 0)
+        *ret = job_spec_to_json(&spec, false);
+    return r;
+}
+
+int change_make(const struct job_options *o, int64_t limit_us, json_t **ret, struct err *e)
+{
+    struct job_options said = *o; /* its words are borrowed, and none is ended here */
+    const struct job_option_value *v;
+    const char *name;
+    int64_t new_limit_us = 0;
+    auto_json json_t *change = json_object();
+    bool none[ROWS] = { false }, given[ROWS] = { false };
+    int r = 0;
+    for (size_t i = 0; r == 0 && (v = job_options_given(o, &i, &name));) {
+        size_t at = find(name);
+        if (v == &o->values[OPT_ARRAY]) {
+            r = change_array(v->words, change, e);
+            said.values[OPT_ARRAY].words = NULL;
+            continue;
+        }
+        if (at == ROWS)
+            return err_set(e, -EINVAL, "--%s cannot be changed; cancel the job and submit it again",
+                           name);
+        given[at] = true;
+        none[at] = table[at].may_be_none && (strcasecmp(v->words, "none") == 0 || !v->words[0]);
+        bool relative = v == &o->values[OPT_TIME] && is_relative(v->words);
+        if (relative)
+            r = change_limit(v->words, limit_us, &new_limit_us, e);
+        if (none[at] || relative)
+            said.values[v - o->values].words = NULL;
+    }
+    if (said.values[OPT_CARD].words && !job_options_ask_gpu(&said))
+        said.values[OPT_GPUS].words = "1"; /* or whatever the job asks for, which stays */
+    auto_json json_t *spec = NULL;
+    if (r == 0)
+        r = read_options(&said, &spec, e);
+    for (size_t at = 0; r == 0 && at < ROWS; at++)
+        for (size_t k = 0; given[at] && k < 3 && table[at].keys[k]; k++) {
+            json_t *value = none[at] ? NULL : json_object_get(spec, table[at].keys[k]);
+            json_put(change, table[at].keys[k], value ? json_incref(value) : json_null());
+        }
+    if (r == 0 && new_limit_us)
+        json_put(change, "limit_us", json_integer(new_limit_us));
+    if (r == 0)
+        *ret = take_ptr(change);
+    return r;
+}
+
+/* ---- the verb ---- */
+
+struct change_call {
+    struct ids jobs;
+    struct job_options options;
+};
+
+static const char doc[] =
+    "Changes waiting jobs as if they had been submitted with these options; they keep their place "
+    "in the queue.\vFor a running job, you can change only --time: operators can give it more, its "
+    "owner can take some away. --time +1h and -30m count from the present limit, and none takes "
+    "away a limit, a dependency and so on. The number of an array means all of its tasks that "
+    "wait.\n\n"
+    "  divvy change 41 --time 4h --slice 2g.20gb\n"
+    "  divvy change 41 42 --dependency none";
+
+static error_t parse(int key, char *arg, struct argp_state *state)
+{
+    struct change_call *c = state->input;
+    size_t i = 0;
+    const char *name;
+    if (job_option_set(&c->options, key, arg))
+        return 0;
+    if (key == ARGP_KEY_ARG)
+        ids_take(&c->jobs, arg);
+    if (key == ARGP_KEY_END && !c->jobs.count)
+        verb_refuse("which job? divvy change 41 --time 4h");
+    if (key == ARGP_KEY_END && !job_options_given(&c->options, &i, &name))
+        verb_refuse("what is to be changed? For instance --time 4h; divvy change --help lists it");
+    return key == ARGP_KEY_ARG || key == ARGP_KEY_END ? 0 : ARGP_ERR_UNKNOWN;
+}
+
+/* Those of a new job that are in the table; headings stay. */
+static const struct argp_option *options(void)
+{
+    static struct argp_option list[64];
+    size_t n = 0;
+    for (const struct argp_option *o = job_options_argp(); o->name || o->doc; o++)
+        if (!o->name || find(o->name) < ROWS) {
+            list[n++] = *o;
+            if (text_same(o->name, "array")) {
+                list[n - 1].arg = "%N";
+                list[n - 1].doc = "so many tasks of an array may run at a time; %0: all";
+            }
+        }
+    return list;
+}
+
+static int change_one(const struct session *s, struct client *c, const struct change_call *call,
+                      const struct id *id)
+{
+    struct job_view v = { .limit_us = 0 };
+    struct err e = ERR_INIT;
+    auto_free char *note = NULL;
+    auto_json json_t *change = NULL;
+    int r = 0;
+    if (id->indices)
+        return verb_usage(s,
+                          "the tasks of an array are changed together: divvy change %" PRIu64
+                          " changes all that wait",
+                          id->id);
+    if (change_is_relative(&call->options))
+        r = client_job(c, id->id, &v, &e);
+    int64_t limit_us = v.limit_us;
+    job_view_done(&v);
+    if (r < 0)
+        return verb_fail(s, &e);
+    if (change_make(&call->options, limit_us, &change, &e) < 0)
+        return verb_usage(s, "%s", e.text);
+    if (client_change(c, id->id, change, &note, &e) < 0)
+        return verb_fail(s, &e);
+    if (note)
+        verb_note("%s", note);
+    return STATUS_OK;
+}
+
+int verb_change(struct session *s, int argc, char **argv)
+{
+    struct change_call call = { .options = JOB_OPTIONS_INIT };
+    struct verb_words words = {
+        .options = options(), .parser = parse, .args = "ID...", .doc = doc
+    };
+    int status = STATUS_OK;
+    verb_parse(s, &words, argc, argv, &call);
+    AUTO_PTR(client_close) struct client *c = verb_connect(s, &status);
+    auto_json json_t *answer = json_object();
+    json_t *jobs = json_array();
+    json_put(answer, "jobs", jobs);
+    for (size_t i = 0; c && i < call.jobs.count; i++) {
+        int one = change_one(s, c, &call, &call.jobs.items[i]);
+        if (one == STATUS_OK)
+            json_add(jobs, json_integer((json_int_t)call.jobs.items[i].id));
+        status = status == STATUS_OK ? one : status;
+    }
+    if (c && s->json)
+        (void)verb_print_json(answer); /* the status tells of failures */
+    job_options_done(&call.options);
+    ids_done(&call.jobs);
+    return status;
+}

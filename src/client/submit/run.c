@@ -1,0 +1,292 @@
+#include <errno.h>
+#include <inttypes.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "base/file.h"
+#include "base/places.h"
+#include "client/command/interrupt.h"
+#include "client/render/job_words.h"
+#include "client/submit/submission.h"
+#include "client/rpc/attach.h"
+
+#define KEY_NO_PTY 'T'
+#define KEY_KEEP 0x1101
+
+#define SLICE_US (5 * CLOCK_SECOND) /* a signal that comes between two polls is seen after it */
+#define QUIET_US CLOCK_SECOND       /* who waits no longer is told nothing */
+#define RETRY_US (CLOCK_SECOND / 5)
+#define SOCKET_US (30 * CLOCK_SECOND) /* until the supervisor has made its socket */
+
+struct run_call {
+    struct submission submission;
+    bool no_pty, keep;
+};
+
+static const struct argp_option own_options[] = {
+    { NULL, 0, NULL, 0, "How to attach:", 4 },
+    { "no-pty", KEY_NO_PTY, NULL, 0, "do not give the command a terminal", 4 },
+    { "keep-on-hangup", KEY_KEEP, NULL, 0, "keep the job running when this terminal closes", 4 },
+    { 0 },
+};
+
+static const char doc[] =
+    "Runs a command on a GPU in this terminal, as soon as its turn comes.\vCtrl-C while it waits "
+    "cancels the job; once it runs, Ctrl-C goes to the command. The exit status is the command's, "
+    "or 125 when Divvy itself fails. Without a terminal, standard input, output and error are "
+    "passed on as they are.\n\n"
+    "  divvy run --slice 1g.10gb -- nvidia-smi -L\n  divvy run --gpus 1 --time 2h -- bash";
+
+static error_t parse(int key, char *arg, struct argp_state *state)
+{
+    struct run_call *c = state->input;
+    switch (key) {
+    case KEY_NO_PTY:
+        c->no_pty = true;
+        return 0;
+    case KEY_KEEP:
+        c->keep = true;
+        return 0;
+    default:
+        return submission_parse(&c->submission, key, arg, state);
+    }
+}
+
+static int give_up(const struct session *s, struct client *c, uint64_t id)
+{
+    struct err e = ERR_INIT;
+    auto_free char *note = NULL;
+    int sig = interrupted;
+    interrupted = 0;
+    if (client_act(c, id, JOB_ACTION_CANCEL, NULL, &note, &e) < 0 && e.code != -EALREADY)
+        return verb_fail(s, &e);
+    verb_note("#%" PRIu64 " was taken out of the queue", id);
+    return 128 + sig;
+}
+
+static void tell_waiting(const struct session *s, const struct job_view *v)
+{
+    AUTO(text) struct text t = TEXT_INIT;
+    job_words_wait(&t, v);
+    if (!s->json)
+        verb_note("%s", t.buf);
+}
+
+/* Until it may be attached to. `ret` is set on STATUS_OK. */
+static int wait_for_start(const struct session *s, struct client *c, uint64_t id,
+                          struct job_view *ret)
+{
+    bool told = false;
+    for (;;) {
+        struct err e = ERR_INIT;
+        struct job_view v = { .id = 0 };
+        int r = client_wait(c, id, CLIENT_UNTIL_STARTING, told ? SLICE_US : QUIET_US, &v, &e);
+        if (attach_hung_up())
+            interrupted = SIGHUP;
+        if (interrupted) {
+            job_view_done(&v);
+            return give_up(s, c, id);
+        }
+        if (r < 0 && r != -EINTR)
+            return verb_fail(s, &e);
+        if (r == 0 && v.state >= JOB_STARTING) {
+            *ret = v;
+            return STATUS_OK;
+        }
+        if (r == 0 && !told) {
+            tell_waiting(s, &v);
+            told = true;
+        }
+        job_view_done(&v);
+    }
+}
+
+static char *attach_path(const struct session *s, const struct job_view *v)
+{
+    auto_free char *root = client_root(s->root);
+    auto_free char *below =
+        text_fmt(PLACE_ATTACH "/%" PRIu64 ".%u.sock", v->id, (unsigned)v->attempt);
+    return file_under(root, below);
+}
+
+/* It is in the queue again, or placed anew, and its next attempt waits for a client. */
+static bool went_back(const struct job_view *v, uint32_t attempt)
+{
+    return v->state < JOB_STARTING || (!job_state_ended(v->state) && v->attempt != attempt);
+}
+
+#define GOES_BACK (-1)
+
+/* The end as the daemon knows it; or GOES_BACK. */
+static int ask_end(const struct session *s, struct client *c, uint64_t id, uint32_t attempt)
+{
+    struct err e = ERR_INIT;
+    struct job_view v = { .id = 0 };
+    for (;;) {
+        if (client_wait(c, id, CLIENT_UNTIL_ENDED, QUIET_US, &v, &e) < 0)
+            return verb_fail(s, &e);
+        if (job_state_ended(v.state))
+            break;
+        bool back = went_back(&v, attempt);
+        job_view_done(&v);
+        if (back)
+            return GOES_BACK;
+    }
+    submission_tell_end(&v);
+    int status = v.exit.kind == EXIT_NONE ? STATUS_OURS : job_exit_status(&v.exit);
+    job_view_done(&v);
+    return status;
+}
+
+static void tell_exit(uint64_t id, const struct job_exit *x)
+{
+    if (x->kind == EXIT_TIMEOUT)
+        verb_note("#%" PRIu64 " reached its time limit; --time asks for more", id);
+    else if (x->kind == EXIT_OOM)
+        verb_note("#%" PRIu64 " exceeded its RAM limit and was killed; raise it with --mem", id);
+    else if (x->kind == EXIT_CANCELLED)
+        verb_note("#%" PRIu64 " was cancelled", id);
+    else if (x->kind != EXIT_CODE && x->kind != EXIT_SIGNAL && x->text[0])
+        verb_note("#%" PRIu64 ": %s", id, x->text);
+}
+
+/* Somebody else ended it, or a rule did, as for idle jobs: divvyd knows who, and why. */
+static void ask_and_tell(struct client *c, uint64_t id, const struct job_exit *x)
+{
+    struct job_view v = { .id = 0 };
+    if (client_wait(c, id, CLIENT_UNTIL_ENDED, QUIET_US, &v, NULL) == 0 && job_state_ended(v.state))
+        submission_tell_end(&v);
+    else
+        tell_exit(id, x);
+    job_view_done(&v);
+}
+
+/* On a shared GPU, divvyd may know the cause: the job's memory limit, or a neighbour. */
+static void report_share_failure(struct client *c, uint64_t id, const struct job_exit *x)
+{
+    struct job_view v = { .id = 0 };
+    int r = client_wait(c, id, CLIENT_UNTIL_ENDED, QUIET_US, &v, NULL);
+    if (r == 0 && v.reason && (v.state == JOB_OOM || v.state == JOB_FAILED))
+        submission_tell_end(&v);
+    else
+        tell_exit(id, x);
+    job_view_done(&v);
+}
+
+/*
+ * A supervisor that died before the job ran is followed by another, on the same socket. It counts
+ * as running once that one has begun, which may be before we look, and it waits for us there.
+ */
+static bool starts_again(struct client *c, const struct job_view *was)
+{
+    struct job_view v = { .id = 0 };
+    int r = client_wait(c, was->id, CLIENT_UNTIL_ENDED, RETRY_US, &v, NULL);
+    bool again =
+        r == 0 && v.attempt == was->attempt && (v.state == JOB_STARTING || v.state == JOB_RUNNING);
+    job_view_done(&v);
+    return again;
+}
+
+/*
+ * attach_open, but -ENOENT as soon as divvyd reports that the attempt is over. A supervisor that
+ * cannot start the job (no PAM session, a failed prolog) may remove its socket before we connect.
+ */
+static int connect_to_attempt(struct client *c, const struct job_view *was, const char *path,
+                              int64_t wait_us, int *ret_sock, struct err *e)
+{
+    for (;; wait_us -= RETRY_US) {
+        struct job_view v = { .id = 0 };
+        int r = attach_open(path, RETRY_US, ret_sock, e);
+        if (r != -ENOENT || wait_us <= RETRY_US)
+            return r;
+        bool over = client_job(c, was->id, &v, NULL) == 0 &&
+                    (job_state_ended(v.state) || went_back(&v, was->attempt));
+        job_view_done(&v);
+        if (over)
+            return r;
+    }
+}
+
+static int attach(const struct session *s, struct client *c, const struct job_view *v, bool pty)
+{
+    auto_free char *path = attach_path(s, v);
+    auto_close int sock = -1;
+    struct err e = ERR_INIT;
+    struct job_exit end = { .kind = EXIT_NONE };
+    int64_t wait_us = SOCKET_US;
+    int r;
+    do {
+        auto_close int tried = take_fd(sock);
+        (void)tried; /* closed here */
+        r = connect_to_attempt(c, v, path, wait_us, &sock, &e);
+        wait_us = RETRY_US; /* from now on the end is looked for, too */
+        if (r == 0) {
+            interrupt_obey(); /* the relay takes them from here */
+            r = attach_relay(sock, pty, &end, &e);
+        }
+    } while ((r == -EPIPE || r == -ENOENT) && starts_again(c, v));
+    if (r == 0) {
+        if (end.kind == EXIT_CANCELLED || end.kind == EXIT_OOM)
+            ask_and_tell(c, v->id, &end);
+        else if (v->place.count && v->place.items[0].kind == PART_SHARE && job_exit_status(&end))
+            report_share_failure(c, v->id, &end);
+        else
+            tell_exit(v->id, &end);
+        return job_exit_status(&end);
+    }
+    if (r == -EINTR)
+        return 128 + SIGINT;
+    if (r == -EIO)
+        return 128 + SIGHUP;
+    if (r == -EPIPE || r == -ENOENT)
+        return ask_end(s, c, v->id, v->attempt);
+    return verb_fail(s, &e);
+}
+
+static int run_job(struct session *s, struct job_spec *spec)
+{
+    int status = STATUS_OK;
+    AUTO(client_submitted) struct client_submitted job = { .id = 0 };
+    struct job_view v = { .id = 0 };
+    AUTO_PTR(client_close) struct client *c = verb_connect(s, &status);
+    if (c)
+        status = submission_send(s, c, spec, &job);
+    if (status != STATUS_OK)
+        return status;
+    submission_tell_no_gpu(spec, job.id);
+    do {
+        interrupt_note();
+        status = wait_for_start(s, c, job.id, &v);
+        if (status != STATUS_OK)
+            return status;
+        status = job_state_ended(v.state) ? ask_end(s, c, job.id, v.attempt)
+                                          : attach(s, c, &v, spec->pty);
+        job_view_done(&v);
+    } while (status == GOES_BACK);
+    return status;
+}
+
+int verb_run(struct session *s, int argc, char **argv)
+{
+    struct run_call call = { .keep = false };
+    AUTO(job_spec) struct job_spec spec = { .name = NULL };
+    struct argp_option options[64];
+    size_t n = 0;
+    for (const struct argp_option *o = job_options_argp(); o->name || o->doc; o++)
+        if (o->key != 'o')
+            options[n++] = *o;
+    memcpy(options + n, own_options, sizeof own_options);
+    s->own_failure = STATUS_OURS;
+    struct verb_words words = { .options = options,
+                                .parser = parse,
+                                .args = "[--] COMMAND [ARGUMENT...]",
+                                .doc = doc,
+                                .flags = ARGP_IN_ORDER };
+    verb_parse(s, &words, argc, argv, &call);
+    int status = submission_spec(s, &call.submission, false, &spec);
+    if (status != STATUS_OK)
+        return status;
+    spec.pty = !call.no_pty && isatty(STDIN_FILENO) == 1 && isatty(STDOUT_FILENO) == 1;
+    spec.keep_on_hangup = call.keep;
+    return run_job(s, &spec);
+}
