@@ -47,7 +47,7 @@ executable('divvy-supervise', 'supervise/main.c', dependencies: supervise_dep,
   link_args: static_programs ? ['-static'] : [],
   install: true, install_dir: get_option('libexecdir') / 'divvy')
 # Static, because divvyd's pod copies it to nodes of any distribution.
-executable('divvy-cdi-hook', 'cli/cdi_hook.c', dependencies: grant_dep,
+executable('divvy-cdi-hook', 'cmd/cdi-hook/cdi_hook.c', dependencies: grant_dep,
   link_args: static_programs ? ['-static'] : [],
   install: true, install_dir: get_option('libexecdir') / 'divvy')
 if pam_dep.found()
@@ -55,15 +55,15 @@ if pam_dep.found()
     install: true, install_dir: get_option('libexecdir') / 'divvy')
 endif
 if static_programs
-  executable('divvy', 'cli/front.c', dependencies: cli_front_dep, objects: cli_front_objects,
+  executable('divvy', 'cmd/divvy/front.c', dependencies: cli_front_dep, objects: cli_front_objects,
     link_args: '-static', c_args: libexec_arg, install: true)
-  executable('divvy-all', 'cli/main.c', dependencies: cli_dep,
+  executable('divvy-all', 'cmd/divvy/main.c', dependencies: cli_dep,
     install: true, install_dir: get_option('libexecdir') / 'divvy')
 else
-  executable('divvy', 'cli/main.c', dependencies: cli_dep, install: true)
+  executable('divvy', 'cmd/divvy/main.c', dependencies: cli_dep, install: true)
 endif
 if exporter_found
-  executable('divvy-exporter', 'exporter/main.c', dependencies: exporter_dep, install: true,
+  executable('divvy-exporter', 'cmd/exporter/main.c', dependencies: exporter_dep, install: true,
     install_dir: get_option('sbindir'))
 endif
 executable('divvyd', 'daemon/main.c', dependencies: daemon_dep, install: true,

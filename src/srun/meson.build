@@ -1,7 +1,7 @@
-srun = static_library('srun_words', 'cards.c', 'env.c', 'label.c', 'names.c', 'words.c', include_directories: src_inc)
+srun = static_library('srun_words', '../cmd/slurm/srun/cards.c', '../cmd/slurm/srun/env.c', '../cmd/slurm/srun/label.c', '../cmd/slurm/srun/names.c', '../cmd/slurm/srun/words.c', include_directories: src_inc)
 srun_dep = declare_dependency(link_with: srun, dependencies: [client_dep])
 # In a folder of its own, which is put on the PATH of jobs that look for it.
-executable('srun', 'main.c', dependencies: srun_dep, include_directories: src_inc,
+executable('srun', '../cmd/slurm/srun/main.c', dependencies: srun_dep, include_directories: src_inc,
   link_args: static_programs ? ['-static'] : [],
   install: true, install_dir: get_option('libexecdir') / 'divvy' / 'slurm')
 # The build has the others there, too, as an installation has them.

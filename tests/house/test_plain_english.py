@@ -26,7 +26,7 @@ HABITS = {
 # scripts may look for them: they stay as they were released.
 RELEASED = {
     "host/driver/step.c": "the card tells no more",
-    "srun/main.c": "this is no job of Divvy",
+    "cmd/slurm/srun/main.c": "this is no job of Divvy",
     "core/messages/reason.c": "would do",
 }
 TOKEN = re.compile(r'//[^\n]*|/\*.*?\*/|\'(?:\\.|[^\'\\])+\'|((?:"(?:\\.|[^"\\\n])*"\s*)+)', re.DOTALL)

@@ -9,7 +9,7 @@
 #include <gnutls/gnutls.h>
 
 #include "base/text.h"
-#include "exporter/guard.h"
+#include "cmd/exporter/guard.h"
 
 #define HASH "$2y$05$abcdefghijklmnopqrstuupx2xBUC4954936wVIjyyPHmUBFu0wCW" /* open sesame */
 

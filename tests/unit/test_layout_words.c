@@ -1,4 +1,4 @@
-/* cli/layout.h: what `divvy status` says of layouts that cards keep. */
+/* cmd/divvy/layout/layout.h: what `divvy status` says of layouts that cards keep. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -6,7 +6,7 @@
 
 #include <cmocka.h>
 
-#include "cli/layout.h"
+#include "cmd/divvy/layout/layout.h"
 
 static void expect(const char *kept, const char *wanted)
 {

@@ -7,7 +7,7 @@
 #include <cmocka.h>
 
 #include "base/cleanup.h"
-#include "cli/setup.h"
+#include "cmd/divvy/admin/setup.h"
 #include "config/doubts.h"
 
 static void read_back(char *const *groups, struct divvyd_config *ret)

@@ -10,7 +10,7 @@
 #include "base/strv.h"
 #include "base/text.h"
 #include "core/job/job.h"
-#include "srun/env.h"
+#include "cmd/slurm/srun/env.h"
 
 static char *const there[] = { "PATH=/bin", "MINE=1",         "OTHER=2", "SLURM_JOB_ID=7",
                                "HOME=/h",   "SLURM_NTASKS=9", NULL };

@@ -7,7 +7,7 @@
 #include <cmocka.h>
 
 #include "base/cleanup.h"
-#include "srun/names.h"
+#include "cmd/slurm/srun/names.h"
 
 static const struct srun_names names = { .job = 43,
                                          .array = 41,

@@ -7,7 +7,7 @@
 #include <cmocka.h>
 
 #include "base/cleanup.h"
-#include "srun/words.h"
+#include "cmd/slurm/srun/words.h"
 
 #define ARGS(...)                                                                                  \
     (char *[])                                                                                     \

@@ -26,7 +26,7 @@ enum status {
 
 struct session {
     char *root;  /* --root; NULL: DIVVY_ROOT, else "/" */
-    char *hosts; /* --host: servers to ask instead of this one (cli/hosts.h); NULL: this one */
+    char *hosts; /* --host: servers to ask instead of this one (cmd/divvy/hosts.h); NULL: this one */
     bool json;
     struct screen screen;
     const char *verb;

@@ -1,0 +1,250 @@
+#include <errno.h>
+#include <fcntl.h>
+#include <limits.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "base/disk.h"
+#include "base/file.h"
+#include "base/places.h"
+#include "base/parse/typed.h"
+#include "cmd/divvy/gpus/cards.h"
+#include "cmd/divvy/verify/doctor_bundle.h"
+#include "client/render/doctor_draw.h"
+#include "cmd/divvy/admin/reload.h"
+#include "config/board.h"
+#include "doctor/gather.h"
+#include "doctor/paste.h"
+#include "host/driver/ipc/child.h"
+
+#define STATUS_FINDINGS 10 /* as `divvy layout plan`: there is something to do */
+#define CHILD "--child"
+#define TEXT_BYTES_MAX (64u << 20)
+
+static const char doc[] =
+    "What is wrong with the GPUs of this machine, why, and the next command. It only reads, and "
+    "needs neither divvyd nor root; as root it sees more.\v"
+    "A command, an error message, or scripts and logs are held against the cards that are here; "
+    "nothing of them is run:\n"
+    "  divvy doctor -- nvidia-smi mig -cgi 3,2,2\n"
+    "  divvy doctor -- 'CUDA error: invalid device ordinal'\n"
+    "  divvy doctor setup.sh; dmesg | divvy doctor -\n"
+    "Exit status: 0 nothing found, 10 findings.";
+
+static const struct argp_option options[] = {
+    { "bundle", 'b', "FILE", 0,
+      "also write a tar archive for those who help you, without names of people", 1 },
+    { "board", 'B', "NAME", 0, "judge commands for this kind of card, which need not be here", 1 },
+    { "verbose", 'v', NULL, 0, "also list what could not be looked at", 1 },
+    { "wait", 'w', "TIME", 0,
+      "how long the driver may take to answer (default 10s per GPU, 2m to start)", 1 },
+    { 0 },
+};
+
+struct doctor_call {
+    bool verbose;
+    const char *bundle; /* a file to write; NULL */
+    const char *board;  /* a board's key, for commands that are meant for another machine; NULL */
+    int64_t patience_us, start_us;
+    char *const *words; /* what is to be judged instead of the machine; NULL: nothing is */
+    bool quoted;        /* it came after --, and is a command */
+};
+
+static const struct doctor_call defaults = { .patience_us = 10 * CLOCK_SECOND,
+                                             .start_us = DRIVER_START_US };
+
+static error_t parse(int key, char *arg, struct argp_state *state)
+{
+    struct doctor_call *c = state->input;
+    struct err e = ERR_INIT;
+    switch (key) {
+    case 'b':
+        c->bundle = arg;
+        return 0;
+    case 'B':
+        c->board = arg;
+        return 0;
+    case 'v':
+        c->verbose = true;
+        return 0;
+    case 'w':
+        c->start_us = 0;
+        if (text_parse_duration(arg, "--wait", &c->patience_us, &e) < 0)
+            verb_refuse("%s", e.text);
+        return 0;
+    case ARGP_KEY_ARGS: /* all that is left */
+        c->words = state->argv + state->next;
+        c->quoted = state->quoted != 0;
+        state->next = state->argc;
+        return 0;
+    default:
+        return ARGP_ERR_UNKNOWN;
+    }
+}
+
+static void ask_state(struct client *c, struct facts *f)
+{
+    struct daemon_view v = { .version = NULL };
+    if (client_daemon(c, &v, NULL) < 0)
+        return;
+    f->jobs_wait = v.jobs[JOB_PENDING] > 0;
+    f->daemon_trouble = text_dup(v.driver_trouble);
+    f->config_warning = text_dup(reload_warning(&v));
+    daemon_view_done(&v);
+}
+
+/* What divvyd knows beside it; it need not run. */
+static void ask_daemon(const struct session *s, struct facts *f)
+{
+    struct client *c = NULL;
+    struct err e = ERR_INIT;
+    int r = client_open(s->root, &c, &e);
+    if (r == 0)
+        r = client_inventory(c, &f->managed, &e);
+    if (r == 0)
+        ask_state(c, f);
+    f->daemon = r == 0 ? FACT_YES : r == -EHOSTDOWN ? FACT_NO : FACT_UNKNOWN;
+    client_close(c);
+    auto_free char *root = client_root(s->root);
+    auto_free char *state = file_under(root, PLACE_STATE);
+    f->disk_shortage = disk_shortage(state);
+    bool whole = !root[0] || strcmp(root, "/") == 0; /* a private one runs when its user likes */
+    f->configured = whole && access("/etc/divvy/divvy.yaml", F_OK) == 0 ? FACT_YES : FACT_NO;
+}
+
+/* In which order the driver fills a card stands in the board files alone. */
+static void know_orders(struct inventory *inv)
+{
+    for (size_t i = 0; i < inv->card_count; i++) {
+        struct board *own = &inv->cards[i].card.board;
+        struct board file;
+        if (!own->profile_count ||
+            board_find_device(own->name, own->pci_device_id, &file, NULL) < 0)
+            continue;
+        for (uint32_t k = 0; k < own->profile_count; k++) {
+            struct profile *p = &own->profiles[k];
+            const struct profile *known = board_profile_by_id(&file, p->id);
+            if (!known || known->units != p->units)
+                continue;
+            p->order_count = known->order_count;
+            memcpy(p->order, known->order, sizeof p->order);
+        }
+    }
+}
+
+static void look(const struct session *s, const struct doctor_call *c, struct facts *ret)
+{
+    char self[PATH_MAX];
+    ssize_t len = readlink("/proc/self/exe", self, sizeof self - 1);
+    self[len > 0 ? len : 0] = '\0';
+    char *child[] = { self, (char *)"doctor", (char *)CHILD, NULL };
+    struct gather_options o = { .child = child,
+                                .patience_us = c->patience_us,
+                                .start_us = c->start_us };
+    gather(&o, ret);
+    ask_daemon(s, ret);
+    facts_name_cards(ret);
+    know_orders(&ret->inv);
+}
+
+void doctor_collect(const struct session *s, struct facts *ret)
+{
+    look(s, &defaults, ret);
+}
+
+/* Nothing but one empty card of that board, in MIG mode where it has that. */
+static int imagine(const struct session *s, const char *key, struct facts *ret)
+{
+    AUTO(snapshot) struct snapshot one = SNAPSHOT_INIT;
+    struct err e = ERR_INIT;
+    struct card *c = snapshot_add_card(&one);
+    if (board_find(key, &c->board, &e) < 0)
+        return verb_fail(s, &e);
+    c->mig_capable = c->mig_now = c->mig_pending = c->board.activation != MIG_NONE;
+    c->known = KNOW_SLICES | KNOW_PROCESSES;
+    c->mem_total_bytes = c->board.mem_bytes;
+    inventory_from_snapshot(&one, &ret->inv);
+    return STATUS_OK;
+}
+
+static int read_text(const char *name, const struct facts *f, struct findings *ret, struct err *e)
+{
+    bool input = strcmp(name, "-") == 0;
+    auto_free char *text = NULL;
+    size_t len = 0;
+    int r = typed_read(AT_FDCWD, input ? "/dev/stdin" : name, TEXT_BYTES_MAX, &text, &len, e);
+    if (r == 0)
+        paste_text(f, input ? "standard input" : name, text, len, ret);
+    return r;
+}
+
+/* Files, unless it was said or can be seen that it is a command. */
+static int judge(const struct session *s, const struct doctor_call *c, const struct facts *f,
+                 struct findings *ret)
+{
+    struct err e = ERR_INIT;
+    const char *first = c->words[0];
+    if (c->quoted || strchr(first, ' ') || (c->words[1] && access(first, F_OK) < 0)) {
+        paste_words(f, c->words, ret);
+        return STATUS_OK;
+    }
+    for (char *const *name = c->words; *name; name++) {
+        int r = read_text(*name, f, ret, &e);
+        if (r == -ENOENT)
+            (void)err_set(
+                &e, r, "there is no file %.200s; a command goes after --: divvy doctor -- %.200s",
+                *name, *name);
+        if (r < 0)
+            return verb_fail(s, &e);
+    }
+    findings_settle(ret, f->root);
+    return STATUS_OK;
+}
+
+static int print(const struct session *s, const struct doctor_call *c, const struct facts *f,
+                 const struct findings *found)
+{
+    AUTO(text) struct text t = TEXT_INIT;
+    if (s->json) {
+        auto_json json_t *j = json_object();
+        json_put(j, "findings", findings_json(found));
+        json_put(j, "unseen", f->unseen ? json_strv(f->unseen) : json_array());
+        return verb_print_json(j);
+    }
+    doctor_draw(found, c->verbose ? f->unseen : NULL, &s->screen, &t);
+    return verb_print(&t);
+}
+
+int verb_doctor(struct session *s, int argc, char **argv)
+{
+    AUTO(facts) struct facts f = FACTS_INIT;
+    AUTO(findings) struct findings found = FINDINGS_INIT;
+    struct doctor_call c = defaults;
+    struct verb_words words = { .options = options,
+                                .parser = parse,
+                                .args = "[FILE...]\n-- COMMAND...",
+                                .doc = doc,
+                                .flags = ARGP_IN_ORDER };
+    if (argc == 2 && strcmp(argv[1], CHILD) == 0) /* by ourselves: asks the driver, and may hang */
+        return driver_child_main(DRIVER_CHILD_WATCH, DRIVER_CHILD_FD, &cards_driver, -1);
+    verb_parse(s, &words, argc, argv, &c);
+    if (c.board && !c.words)
+        return verb_usage(s,
+                          "--board is for a command or a file: divvy doctor --board %.32s -- "
+                          "nvidia-smi mig -cgi 3g.40gb -C",
+                          c.board);
+    int status = c.board ? imagine(s, c.board, &f) : STATUS_OK;
+    if (c.bundle)
+        doctor_bundle_begin();
+    if (!c.board)
+        look(s, &c, &f);
+    if (status == STATUS_OK && c.words)
+        status = judge(s, &c, &f, &found);
+    if (!c.words)
+        doctor_look(&f, &found);
+    if (status == STATUS_OK && c.bundle)
+        status = doctor_bundle(s, c.bundle, &f, &found);
+    if (status == STATUS_OK && !text_same(c.bundle, "-"))
+        status = print(s, &c, &f, &found);
+    return status == STATUS_OK && found.count ? STATUS_FINDINGS : status;
+}

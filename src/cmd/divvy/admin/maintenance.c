@@ -1,0 +1,387 @@
+/* `divvy maintenance`: give cards to the administrator, and take them back. */
+#include <errno.h>
+#include <inttypes.h>
+#include <stdlib.h>
+#include <string.h>
+#include <time.h>
+
+#include "cmd/divvy/gpus/cards.h"
+#include "cmd/divvy/layout/layout.h"
+#include "cmd/divvy/admin/maintenance.h"
+#include "cmd/divvy/verify/verify_return.h"
+#include "base/parse/moment.h"
+
+static const char doc[] =
+    "Give cards to an administrator: for a new driver, a reset, a screwdriver.\v  begin [CARD...]  "
+    "start no new jobs; when the running ones have ended, stop\n"
+    "                   the services named in divvy.yaml, wait until no program\n"
+    "                   has the cards open, and release the driver. Without\n"
+    "                   cards: all\n"
+    "  end              open the driver again, check its versions, and put the\n"
+    "                   cards back to work one by one, with their layouts; start\n"
+    "                   the services. Repeat it for cards that did not come back\n"
+    "  plan FROM UNTIL [CARD...]\n"
+    "                   keep cards free in this time: no job starts there that\n"
+    "                   may still be running then. Afterwards they take jobs again\n"
+    "  cancel ID        cancel a plan\n"
+    "  status           how far it is, what it waits for, which cards stay out,\n"
+    "                   and what is planned\n"
+    "\n"
+    "begin and end wait until they are done; --wait limits that, --no-wait does not wait. Either "
+    "way the work continues, and no job is stopped for it.\n"
+    "\n"
+    "  divvy maintenance plan 'tomorrow' now+30h gpu0 --reason 'new riser'\n"
+    "  divvy maintenance begin && apt install … && divvy maintenance end";
+
+static const struct argp_option options[] = {
+    { "no-wait", 'n', NULL, 0, "do not wait", 1 },
+    { "wait", 'w', "TIME", 0, "wait at most this long (90s, 10m), then exit with status 13", 1 },
+    { "reason", 'r', "TEXT", 0, "plan: what for", 1 },
+    { "verify", 'V', NULL, 0,
+      "end: try each card in jobs of seconds (see divvy verify) before others get it", 1 },
+    { 0 },
+};
+
+struct maintenance_call {
+    const char *words[67];
+    size_t count;
+    bool no_wait, verify;
+    int64_t limit_us; /* 0: none */
+    const char *reason;
+};
+
+static error_t parse(int key, char *arg, struct argp_state *state)
+{
+    struct maintenance_call *c = state->input;
+    struct err e = ERR_INIT;
+    switch (key) {
+    case 'n':
+        c->no_wait = true;
+        return 0;
+    case 'w':
+        if (text_parse_duration(arg, "--wait", &c->limit_us, &e) < 0 || c->limit_us <= 0)
+            verb_refuse("%s", e.text[0] ? e.text : "--wait takes a time: 90s, 10m");
+        return 0;
+    case 'r':
+        c->reason = arg;
+        return 0;
+    case 'V':
+        c->verify = true;
+        return 0;
+    case ARGP_KEY_ARG:
+        if (c->count == sizeof c->words / sizeof *c->words)
+            verb_refuse("more cards than a server has");
+        c->words[c->count++] = arg;
+        return 0;
+    default:
+        return ARGP_ERR_UNKNOWN;
+    }
+}
+
+static const char *word_of(json_t *j, const char *key)
+{
+    return json_string_value(json_object_get(j, key));
+}
+
+static void add_gpus(struct text *t, json_t *gpus)
+{
+    for (size_t i = 0; i < json_array_size(gpus); i++)
+        text_addf(t, " gpu%" PRIu64, (uint64_t)json_integer_value(json_array_get(gpus, i)));
+}
+
+/* "gpu0, gpu1 and gpu2" */
+static void add_list(struct text *t, json_t *gpus)
+{
+    size_t n = json_array_size(gpus);
+    for (size_t i = 0; i < n; i++)
+        text_addf(t, "%sgpu%" PRIu64,
+                  !i          ? ""
+                  : i + 1 < n ? ", "
+                              : " and ",
+                  (uint64_t)json_integer_value(json_array_get(gpus, i)));
+}
+
+static void add_window(struct text *t, json_t *w, int64_t now_us)
+{
+    json_t *holders = json_object_get(w, "holders");
+    text_addf(t, "Plan %" PRIu64 ":", (uint64_t)json_integer_value(json_object_get(w, "id")));
+    add_gpus(t, json_object_get(w, "gpus"));
+    text_add(t, json_is_true(json_object_get(w, "begun")) ? ", since " : ", from ");
+    when_add(t, json_integer_value(json_object_get(w, "from_wall_us")), now_us);
+    text_add(t, " until ");
+    when_add(t, json_integer_value(json_object_get(w, "until_wall_us")), now_us);
+    text_addf(t, ", by %s%s%s\n", word_of(w, "who"), word_of(w, "reason") ? ": " : "",
+              word_of(w, "reason") ? word_of(w, "reason") : "");
+    for (size_t i = 0; i < json_array_size(holders); i++)
+        text_addf(t, "  may still be running then: %s\n",
+                  json_string_value(json_array_get(holders, i)));
+}
+
+static void add_planned(struct text *t, json_t *j)
+{
+    json_t *planned = json_object_get(j, "planned");
+    for (size_t i = 0; i < json_array_size(planned); i++)
+        add_window(t, json_array_get(planned, i), clock_now().wall_us);
+}
+
+void maintenance_add_out(struct text *t, json_t *out)
+{
+    for (size_t i = 0; i < json_array_size(out); i++) {
+        json_t *card = json_array_get(out, i);
+        text_addf(t, "  gpu%" PRIu64 " stays out: %s\n",
+                  (uint64_t)json_integer_value(json_object_get(card, "gpu")), word_of(card, "why"));
+    }
+}
+
+/* The administrator may begin. */
+static bool is_released(json_t *j)
+{
+    return text_same(word_of(j, "phase"), "away") && !json_is_true(json_object_get(j, "ending")) &&
+           json_array_size(json_object_get(j, "gpus"));
+}
+
+/* What goes on in a phase; another one's name is told as it is. */
+static const char *phase_words(const char *phase)
+{
+    static const char *const words[][2] = {
+        { "draining", "waits for running jobs" },
+        { "stopping", "stops the services that use the driver" },
+        { "waiting", "waits until no program has the cards open" },
+        { "away", "opens the driver again" },
+        { "returning", "checks the cards" },
+        { "starting", "starts the services again" },
+    };
+    for (size_t i = 0; i < sizeof words / sizeof *words; i++)
+        if (strcmp(words[i][0], phase) == 0)
+            return words[i][1];
+    return phase;
+}
+
+void maintenance_add_state(struct text *t, json_t *j)
+{
+    json_t *gpus = json_object_get(j, "gpus");
+    json_t *holders = json_object_get(j, "holders");
+    const char *phase = word_of(j, "phase");
+    if (phase && strcmp(phase, "none") != 0) {
+        if (is_released(j)) {
+            text_add(t, "Divvy has released ");
+            add_list(t, gpus);
+            text_addf(t, " for maintenance by %s\n", word_of(j, "who"));
+        } else {
+            text_addf(t, "Maintenance by %s%s", word_of(j, "who"),
+                      json_array_size(gpus) ? " of " : "");
+            add_list(t, gpus);
+            text_addf(t, ": %s\n", phase_words(phase));
+        }
+        for (size_t i = 0; i < json_array_size(holders); i++)
+            text_addf(t, "  in the way: %s\n", json_string_value(json_array_get(holders, i)));
+        if (word_of(j, "trouble"))
+            text_addf(t, "  %s\n", word_of(j, "trouble"));
+    } else if (json_array_size(json_object_get(j, "out"))) {
+        text_add(t, "Maintenance has ended.\n");
+    }
+    maintenance_add_out(t, json_object_get(j, "out"));
+}
+
+static int show(const struct session *s, json_t *j)
+{
+    AUTO(text) struct text t = TEXT_INIT;
+    if (s->json)
+        return verb_print_json(j);
+    maintenance_add_state(&t, j);
+    if (is_released(j))
+        text_add(&t, "You can work on the driver now. Afterwards: divvy maintenance end\n");
+    add_planned(&t, j);
+    if (!t.len)
+        text_add(&t, "No maintenance is planned or in progress.\n");
+    return verb_print(&t);
+}
+
+/* Whoever is in the way, whenever others are than before: the wait is worth more. */
+static void tell_holders(const struct session *s, json_t *now, json_t **told)
+{
+    json_t *holders = json_object_get(now, "holders");
+    if (s->json || !json_array_size(holders) || json_equal(holders, *told))
+        return;
+    (void)show(s, now);
+    json_decref(*told);
+    *told = json_incref(holders);
+}
+
+static int tell_over(json_t *gpus)
+{
+    AUTO(text) struct text t = TEXT_INIT;
+    text_add(&t, "Maintenance is over: ");
+    add_list(&t, gpus);
+    text_addf(&t, " %s back.\n", json_array_size(gpus) == 1 ? "is" : "are");
+    return verb_print(&t);
+}
+
+/* It has ended, or time is up. `gpus`: the cards that it was about. */
+static int show_end(const struct session *s, json_t *now, bool late, json_t *gpus)
+{
+    bool over = !late && !s->json && json_array_size(gpus) &&
+                text_same(word_of(now, "phase"), "none") &&
+                !json_array_size(json_object_get(now, "out"));
+    int status = over ? tell_over(gpus) : show(s, now);
+    if (late)
+        return LAYOUT_STATUS_BUSY;
+    bool ended = text_same(word_of(now, "phase"), "none");
+    return status == STATUS_OK && ended && json_array_size(json_object_get(now, "out"))
+               ? LAYOUT_STATUS_PARTIAL
+               : status;
+}
+
+/* All is as it was before, but for cards that wait to be tried. */
+static int end_with_trial(const struct session *s, struct client *c, json_t *now)
+{
+    int status = verify_return(s, c, json_object_get(now, "out"));
+    auto_json json_t *after = NULL;
+    struct err e = ERR_INIT;
+    if (!s->json)
+        return status;
+    if (client_get(c, "/v1/maintenance", &after, &e) < 0)
+        return verb_fail(s, &e);
+    int shown = verb_print_json(after);
+    return status == STATUS_OK ? shown : status;
+}
+
+/* Until it stands there, or something is to be told. */
+static int wait_for(const struct session *s, struct client *c, const char *phase, json_t *j,
+                    const struct maintenance_call *m)
+{
+    int64_t limit_us = m->limit_us;
+    const struct timespec pause = { .tv_nsec = 100L * 1000 * 1000 };
+    int64_t until_us = limit_us ? clock_now().boot_us + limit_us : INT64_MAX;
+    auto_json json_t *told = NULL;
+    auto_json json_t *now = json_incref(j);
+    auto_json json_t *gpus = json_incref(json_object_get(j, "gpus"));
+    while (word_of(now, "phase") && strcmp(word_of(now, "phase"), phase) != 0) {
+        struct err e = ERR_INIT;
+        json_t *next = NULL;
+        tell_holders(s, now, &told);
+        if (clock_now().boot_us > until_us)
+            return show_end(s, now, true, gpus);
+        (void)nanosleep(&pause, NULL); /* shorter is as good */
+        int r = client_get(c, "/v1/maintenance", &next, &e);
+        if (r < 0 && r != -EHOSTDOWN && r != -EREMOTEIO)
+            return verb_fail(s, &e);
+        if (!next)
+            continue; /* divvyd is coming back */
+        json_decref(now);
+        now = next;
+        bool back = strcmp(phase, "none") == 0 && text_same(word_of(now, "phase"), "away") &&
+                    !json_is_true(json_object_get(now, "ending"));
+        if (back || word_of(now, "trouble")) {
+            verb_note("%s", word_of(now, "trouble")
+                                ? word_of(now, "trouble")
+                                : "maintenance has not ended: Divvy has not taken the "
+                                  "cards back");
+            return STATUS_REFUSED;
+        }
+    }
+    return m->verify && json_array_size(json_object_get(now, "out"))
+               ? end_with_trial(s, c, now)
+               : show_end(s, now, false, gpus);
+}
+
+/* Cards from that word on. False: one is none. */
+static bool put_gpus(struct session *s, const struct maintenance_call *m, size_t first,
+                     json_t *body)
+{
+    json_t *gpus = json_array();
+    json_put(body, "gpus", gpus);
+    for (size_t i = first; i < m->count; i++) {
+        uint32_t ordinal = 0;
+        if (!cards_parse(s, m->words[i], &ordinal))
+            return false;
+        (void)json_array_append_new(gpus, json_integer(ordinal)); /* divvyd counts them */
+    }
+    return true;
+}
+
+static int send(struct session *s, const struct maintenance_call *m, json_t *body)
+{
+    int status = STATUS_OK;
+    struct err e = ERR_INIT;
+    bool begin = strcmp(m->words[0], "begin") == 0, end = strcmp(m->words[0], "end") == 0;
+    auto_json json_t *answer = NULL;
+    AUTO_PTR(client_close) struct client *c = verb_connect(s, &status);
+    if (!c)
+        return status;
+    if (client_post(c, "/v1/maintenance", body, &answer, &e) < 0)
+        return verb_fail(s, &e);
+    if (m->no_wait || !(begin || end))
+        return show(s, answer);
+    return wait_for(s, c, begin ? "away" : "none", answer, m);
+}
+
+static int change(struct session *s, const struct maintenance_call *m)
+{
+    auto_json json_t *body = json_object();
+    json_put_text(body, "action", m->words[0]);
+    if (m->verify)
+        json_put_bool(body, "verify", true);
+    return put_gpus(s, m, 1, body) ? send(s, m, body) : STATUS_USAGE;
+}
+
+static int plan(struct session *s, const struct maintenance_call *m)
+{
+    struct err e = ERR_INIT;
+    int64_t from_us, until_us, now_us = clock_now().wall_us;
+    auto_json json_t *body = json_object();
+    if (m->count < 3)
+        return verb_usage(s, "say from when to when: divvy maintenance plan 22:00 now+12h gpu0");
+    if (moment_parse(m->words[1], now_us, "FROM", &from_us, &e) < 0 ||
+        moment_parse_end(m->words[2], now_us, from_us, "UNTIL", &until_us, &e) < 0)
+        return verb_usage(s, "%s", e.text);
+    json_put_text(body, "action", "plan");
+    json_put(body, "from_wall_us", json_integer(from_us));
+    json_put(body, "until_wall_us", json_integer(until_us));
+    if (m->reason)
+        json_put_text(body, "reason", m->reason);
+    return put_gpus(s, m, 3, body) ? send(s, m, body) : STATUS_USAGE;
+}
+
+static int cancel(struct session *s, const struct maintenance_call *m)
+{
+    char *end = NULL;
+    uint64_t id = m->count == 2 ? strtoull(m->words[1], &end, 10) : 0;
+    auto_json json_t *body = json_object();
+    if (!id || *end || id > INT64_MAX)
+        return verb_usage(s, "say which plan: divvy maintenance cancel ID, as divvy maintenance "
+                             "lists them");
+    json_put_text(body, "action", "cancel");
+    json_put_u64(body, "id", id);
+    return send(s, m, body);
+}
+
+int verb_maintenance(struct session *s, int argc, char **argv)
+{
+    struct maintenance_call m = { .count = 0 };
+    struct verb_words words = {
+        .options = options,
+        .parser = parse,
+        .args = "begin [CARD...]\nend [--verify]\nplan FROM UNTIL [CARD...]\ncancel ID\nstatus",
+        .doc = doc
+    };
+    verb_parse(s, &words, argc, argv, &m);
+    if (m.count && strcmp(m.words[0], "begin") == 0)
+        return change(s, &m);
+    if (m.count && strcmp(m.words[0], "plan") == 0)
+        return plan(s, &m);
+    if (m.count && strcmp(m.words[0], "cancel") == 0)
+        return cancel(s, &m);
+    if (m.count == 1 && strcmp(m.words[0], "end") == 0)
+        return change(s, &m);
+    if (m.count != 0 && (m.count > 1 || strcmp(m.words[0], "status") != 0))
+        return verb_usage(
+            s, "say what: divvy maintenance begin [CARD...], end, plan, cancel or status");
+    int status = STATUS_OK;
+    struct err e = ERR_INIT;
+    auto_json json_t *j = NULL;
+    AUTO_PTR(client_close) struct client *c = verb_connect(s, &status);
+    if (!c)
+        return status;
+    return client_get(c, "/v1/maintenance", &j, &e) < 0 ? verb_fail(s, &e) : show(s, j);
+}

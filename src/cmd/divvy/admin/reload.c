@@ -1,0 +1,69 @@
+#include "cmd/divvy/admin/reload.h"
+
+#include <errno.h>
+
+#include "core/job/remarks.h"
+
+static const char doc[] =
+    "Applies a changed divvy.yaml, as 'systemctl reload divvyd' does. Running jobs continue. If "
+    "the file is invalid, the previous configuration stays in force.";
+
+const char *reload_warning(const struct daemon_view *v)
+{
+    const json_t *warnings = json_object_get(v->json, "warnings");
+    for (size_t i = 0; i < json_array_size(warnings); i++) {
+        const json_t *w = json_array_get(warnings, i);
+        if (text_same(json_string_value(json_object_get(w, "code")), REMARK_CONFIG_CHANGED))
+            return json_string_value(json_object_get(w, "text"));
+    }
+    return NULL;
+}
+
+static int request(const char *root, struct err *e)
+{
+    AUTO_PTR(client_close) struct client *c = NULL;
+    auto_json json_t *response = NULL;
+    int r = client_open(root, &c, e);
+    if (r == 0)
+        r = client_post(c, "/v1/reload", NULL, &response, e);
+    if (r == -ENOENT)
+        return err_set(e, -ENOTSUP,
+                       "the running divvyd is too old to reload; restart it to apply divvy.yaml");
+    return r < 0 ? r : json_is_true(json_object_get(response, "changed"));
+}
+
+int reload_daemon(const char *root, struct err *e)
+{
+    AUTO_PTR(client_close) struct client *c = NULL;
+    struct daemon_view v = { .version = NULL };
+    int r = request(root, e);
+    if (r <= 0)
+        return r;
+    r = client_open(root, &c, e); /* a new connection is served only after the reload */
+    if (r == 0)
+        r = client_daemon(c, &v, e);
+    if (r < 0)
+        return err_wrap(e, -EREMOTEIO, "after the reload");
+    const char *warning = reload_warning(&v);
+    r = warning ? err_set(e, -EINVAL, "%s", warning) : 1;
+    daemon_view_done(&v);
+    return r;
+}
+
+int verb_reload(struct session *s, int argc, char **argv)
+{
+    AUTO(text) struct text out = TEXT_INIT;
+    struct err e = ERR_INIT;
+    struct verb_words words = { .doc = doc };
+    verb_parse(s, &words, argc, argv, NULL);
+    int r = reload_daemon(s->root, &e);
+    if (r < 0)
+        return verb_fail(s, &e);
+    if (s->json) {
+        auto_json json_t *j = json_object();
+        json_put_bool(j, "changed", r > 0);
+        return verb_print_json(j);
+    }
+    text_add(&out, r ? "configuration reloaded\n" : "configuration unchanged\n");
+    return verb_print(&out);
+}

@@ -1,0 +1,162 @@
+/* `divvy slurm conf` */
+#include <errno.h>
+#include <fcntl.h>
+#include <inttypes.h>
+#include <string.h>
+#include <sys/sysinfo.h>
+#include <unistd.h>
+
+#include "base/file.h"
+#include "base/run.h"
+#include "base/strv.h"
+#include "cmd/divvy/gpus/cards.h"
+#include "cmd/divvy/admin/slurm.h"
+#include "slurm/conf/read.h"
+
+#define KEPT_MIB 1024u /* of the machine's memory, for the system itself */
+
+/* "slurm-wlm 22.05.8": 2205; 0: Slurm is not here. */
+static uint32_t find_release(void)
+{
+    char *argv[] = { (char *)"slurmd", (char *)"-V", NULL };
+    AUTO(run_end) struct run_end end = RUN_END_INIT;
+    struct run r = { .argv = argv, .limit_us = 10 * CLOCK_SECOND, .keep_bytes = 256 };
+    unsigned year, month;
+    if (run_wait(&r, &end, NULL) < 0 || end.status != 0)
+        return 0;
+    const char *number = strpbrk(end.said, "0123456789");
+    return number && sscanf(number, "%2u.%2u", &year, &month) == 2 ? year * 100 + month : 0;
+}
+
+static bool is_empty(const char *dir)
+{
+    auto_dir DIR *d = opendir(dir);
+    for (struct dirent *entry; d && (entry = readdir(d));)
+        if (entry->d_name[0] != '.')
+            return false;
+    return true;
+}
+
+/* All of them, or none: whoever merges them into his own has his own still. */
+static int write_files(const struct session *s, const char *dir, const struct slurm_file *files)
+{
+    struct err e = ERR_INIT;
+    if (!is_empty(dir)) {
+        err_set(&e, -EEXIST,
+                "%s has files already; name a new folder, and take from it what yours lack", dir);
+        return verb_fail(s, &e);
+    }
+    int r = file_mkdirs(dir, 0755, &e);
+    auto_close int fd = r == 0 ? open(dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC) : -1;
+    if (r == 0 && fd < 0)
+        r = err_sys(&e, "cannot open %s", dir);
+    for (; r == 0 && files->name; files++)
+        r = file_replace(fd, files->name, files->text, strlen(files->text), 0644, &e);
+    return r < 0 ? verb_fail(s, &e) : STATUS_OK;
+}
+
+/* What is left to do by hand. */
+static void add_steps(const struct slurm_host *n, const struct slurm_counts *c, const char *plugin,
+                      struct text *t)
+{
+    text_add(t, "\nslurm.conf needs these lines:\n\n");
+    slurm_add_conf_lines(t, n, c);
+    if (!c->units_max) { /* whole cards alone: nothing is cut, counted or asked for */
+        text_add(t, "\nThen, on each such node, restart slurmd:\n    systemctl restart slurmd\n");
+        return;
+    }
+    text_add(t, "\nThen, on each such node, restart slurmd and let the counts follow each cut:\n"
+                "    systemctl restart slurmd\n"
+                "    systemctl enable --now divvy-slurm-sync\n"
+                "`could-be` is not a machine: leave it out of alarms and reports.\n");
+    if (access(plugin, F_OK) < 0)
+        text_addf(t,
+                  "There is no plugin for this Slurm yet. With its headers installed:\n"
+                  "    cc -shared -fPIC -O2 -o %s " DIVVY_SLURM_SOURCE "/slice.c -ldivvy\n",
+                  plugin);
+}
+
+static bool has_card(const struct inventory *inv)
+{
+    for (size_t i = 0; i < inv->card_count; i++)
+        if (inv->cards[i].pool == POOL_SLURM)
+            return true;
+    return false;
+}
+
+static int print_files(const struct session *s, const struct slurm_call *c,
+                       const struct slurm_site *site, const struct slurm_host *n,
+                       const struct slurm_counts *counts)
+{
+    AUTO(text) struct text t = TEXT_INIT;
+    struct slurm_file files[SLURM_FILES_MAX];
+    const struct slurm_line *old = n->node_lines ? slurm_node_line(site) : NULL;
+    slurm_write_files(n, &site->inv, counts, files);
+    int status = c->dir ? write_files(s, c->dir, files) : STATUS_OK;
+    for (size_t i = 0; !c->dir && files[i].name; i++)
+        text_addf(&t, "%s# ---- %s ----\n%s", i ? "\n" : "", files[i].name, files[i].text);
+    add_steps(n, counts, n->plugin, &t);
+    slurm_files_done(files);
+    if (old && !strstr(old->file, "divvy-node.conf"))
+        verb_note("%s:%u defines %s already, and Slurm does not start with two definitions. Drain "
+                  "the node and remove it there, or apply `divvy slurm conf --diff` instead",
+                  old->file, old->line, site->node);
+    return status == STATUS_OK ? verb_print(&t) : status;
+}
+
+/* Without --diff, a site that has no files or lacks the node yet gets them from scratch. */
+static int configure(const struct session *s, const struct slurm_call *c, struct slurm_site *site,
+                     struct slurm_host *n)
+{
+    AUTO(slurm_counts) struct slurm_counts counts = { .constant = true };
+    AUTO(slurm_adoption) struct slurm_adoption a = SLURM_ADOPTION_INIT;
+    struct err e = ERR_INIT;
+    char **names = slurm_expand(c->node ? c->node : "");
+    const char *first = names ? names[0] : "";
+    int r = slurm_site_read(c->diff ? c->dir : NULL, c->node ? first : NULL, site, &e);
+    n->name = c->node ? c->node : site->node;
+    strv_free(names);
+    slurm_count(&site->inv, &counts);
+    n->fixed_slices = slurm_has_fixed_slices(site);
+    if (r == 0)
+        r = slurm_adopt(site, n, &counts, &a, &e);
+    if (r == 0 && c->diff)
+        r = slurm_diff(site, &a, n, &counts, &e);
+    if (c->diff)
+        return r < 0 ? verb_fail(s, &e) : STATUS_OK;
+    if (r < 0 && r != -ENOENT)
+        verb_note("the site's files are not taken into account: %s", e.text);
+    const struct slurm_line *types = slurm_find(&site->conf, "GresTypes");
+    struct slurm_host with = *n;
+    with.gres_types = types ? slurm_value(types, "GresTypes") : NULL;
+    with.node_lines = r == 0 ? a.node_lines.buf : NULL;
+    with.gres_lines = r == 0 ? a.gres_lines.buf : NULL;
+    return print_files(s, c, site, &with, &counts);
+}
+
+int slurm_conf(const struct session *s, const struct slurm_call *c)
+{
+    AUTO(slurm_site) struct slurm_site site = SLURM_SITE_INIT;
+    struct sysinfo machine;
+    struct err e = ERR_INIT;
+    int status = cards_now(s, &site.inv);
+    if (status != STATUS_OK)
+        return status;
+    if (!has_card(&site.inv)) {
+        err_set(&e, -ENOENT, "no card is in pool slurm; give it one: divvy pool gpu0 slurm");
+        return verb_fail(s, &e);
+    }
+    const char *driver = getenv("DIVVY_DRIVER_ROOT");
+    (void)grant_numbers_read(driver ? driver : "/", &site.numbers, NULL); /* for fixed slices */
+    uint32_t release = find_release();
+    auto_free char *plugin =
+        release ? text_fmt("%s/%u.%02u/slice.so", DIVVY_SLURM_PLUGINS, release / 100, release % 100)
+                : text_dup(DIVVY_SLURM_PLUGINS "/slice.so");
+    uint64_t mib = sysinfo(&machine) < 0 ? 0 : machine.totalram * machine.mem_unit >> 20;
+    struct slurm_host n = { .cpus = (uint32_t)sysconf(_SC_NPROCESSORS_ONLN),
+                            .mem_mib = mib > 2 * KEPT_MIB ? mib - KEPT_MIB : mib,
+                            .plugin = plugin,
+                            .root = s->root ? s->root : getenv("DIVVY_ROOT"),
+                            .release = release };
+    return configure(s, c, &site, &n);
+}

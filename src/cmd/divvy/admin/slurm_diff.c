@@ -1,0 +1,122 @@
+/* `divvy slurm conf --diff`: the changes to a site's files, as a patch made by diff(1). */
+#include <errno.h>
+#include <fcntl.h>
+#include <string.h>
+#include <sys/mman.h>
+#include <unistd.h>
+
+#include "base/file.h"
+#include "base/run.h"
+#include "cmd/divvy/admin/slurm.h"
+#include "slurm/conf/job_submit.h"
+
+#define FILE_MAX (16u << 20)
+
+/* A missing file reads as empty. */
+static int read_text(const char *path, char **ret, struct err *e)
+{
+    int r = file_read(AT_FDCWD, path, FILE_MAX, ret, NULL, e);
+    if (r == -ENOENT)
+        *ret = text_dup("");
+    return r == -ENOENT ? 0 : r;
+}
+
+/* Relative to the configuration directory, with links resolved: patch(1) does not follow them. */
+static char *patch_name(const char *dir, const char *path)
+{
+    auto_free char *top = realpath(dir, NULL), *real = realpath(path, NULL);
+    auto_free char *prefix = text_fmt("%s/", real && top ? top : dir);
+    const char *name = real ? real : path;
+    if (text_starts(name, prefix))
+        return text_dup(name + strlen(prefix));
+    verb_note("%s is outside of %s: patch will ask for its name", name, dir);
+    return text_dup(name + (name[0] == '/'));
+}
+
+static int print_diff(const char *dir, const char *path, const char *before, const char *after,
+                      struct err *e)
+{
+    if (text_same(before, after))
+        return 0;
+    auto_close int fd = memfd_create("after", MFD_CLOEXEC);
+    int r = fd < 0 ? err_sys(e, "cannot create a file in memory")
+                   : file_write_all(fd, after, strlen(after), e);
+    bool exists = access(path, F_OK) == 0;
+    auto_free char *name = patch_name(dir, path);
+    auto_free char *from = exists ? text_fmt("--label=a/%s", name) : text_dup("--label=/dev/null");
+    auto_free char *to = text_fmt("--label=b/%s", name);
+    auto_free char *copy = text_fmt("/proc/%d/fd/%d", (int)getpid(), fd);
+    char *argv[] = {
+        (char *)"diff", (char *)"-uN", from, to, (char *)"--", (char *)path, copy, NULL
+    };
+    AUTO(run_end) struct run_end end = RUN_END_INIT;
+    if (r == 0)
+        r = run_wait(&(struct run){ .argv = argv, .shown = true }, &end, e);
+    return r < 0 || end.status == 1 ? r : run_judge(&end, "diff", e);
+}
+
+static int diff_edits(const char *dir, const struct slurm_edits *edits, struct err *e)
+{
+    int r = 0;
+    for (size_t i = 0; r == 0 && i < edits->count; i++) {
+        const char *path = edits->list[i].file;
+        auto_free char *before = NULL, *after = NULL;
+        size_t first = 0;
+        while (strcmp(edits->list[first].file, path) != 0)
+            first++;
+        if (first < i || (r = read_text(path, &before, e)) < 0)
+            continue;
+        after = slurm_edits_apply(edits, path, before);
+        r = print_diff(dir, path, before, after, e);
+    }
+    return r;
+}
+
+/* A site's own job_submit.lua stays, and loads ours from a file next to it. */
+static int diff_script(const char *dir, const char *name, const struct slurm_host *host,
+                       const struct slurm_counts *counts, struct err *e)
+{
+    auto_free char *path = text_fmt("%s/%s", dir, name), *before = NULL;
+    int r = read_text(path, &before, e);
+    if (r < 0)
+        return r;
+    bool ours = strcmp(name, SLURM_SUBMIT_MODULE) == 0 || slurm_job_submit_is_generated(before);
+    auto_free char *after =
+        ours ? slurm_job_submit_script(host, counts, before) : slurm_job_submit_chain(before);
+    r = print_diff(dir, path, before, after, e);
+    return r < 0 || ours ? r : diff_script(dir, SLURM_SUBMIT_MODULE, host, counts, e);
+}
+
+static void warn_of_unused_script(const struct slurm_site *site, const char *dir)
+{
+    auto_free char *path = text_fmt("%s/job_submit.lua", dir), *text = NULL;
+    const struct slurm_line *line = slurm_find(&site->conf, "JobSubmitPlugins");
+    if ((!line || !strstr(slurm_value(line, "JobSubmitPlugins"), "lua")) &&
+        read_text(path, &text, NULL) == 0 && !slurm_job_submit_is_generated(text))
+        verb_note("%s is not in use now, and the patch activates it for all jobs; if it is "
+                  "obsolete, remove it and make the patch again",
+                  path);
+}
+
+int slurm_diff(const struct slurm_site *site, const struct slurm_adoption *a,
+               const struct slurm_host *host, const struct slurm_counts *counts, struct err *e)
+{
+    const char *name = site->conf_name;
+    auto_free char *dir = text_fmt("%.*s", (int)(strrchr(name, '/') - name), name);
+    if (slurm_is_cached_copy(name))
+        return err_set(e, -EINVAL,
+                       "%s is slurmd's copy, which lacks job_submit.lua; copy the controller's "
+                       "configuration directory to this node, and name it with --dir",
+                       dir);
+    int r = diff_edits(dir, &a->edits, e);
+    if (r == 0 && counts->units_max)
+        r = diff_script(dir, "job_submit.lua", host, counts, e);
+    if (r == 0 && counts->units_max)
+        warn_of_unused_script(site, dir);
+    for (const char *note = a->notes.buf; r == 0 && *note; note += strcspn(note, "\n") + 1)
+        verb_note("%.*s", (int)strcspn(note, "\n"), note);
+    if (r == 0 && counts->units_max && !slurm_plugin_line(site) && access(host->plugin, F_OK) < 0)
+        verb_note("%s is missing: install divvy-slurm, or build the plugin for this Slurm",
+                  host->plugin);
+    return r;
+}

@@ -1,0 +1,272 @@
+/* `divvy slurm sync`: keeps this node's slice counts and health up to date in slurmctld. */
+#include "cmd/divvy/admin/slurm_sync.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <inttypes.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "base/file.h"
+#include "base/places.h"
+#include "base/run.h"
+#include "slurm/conf/counts.h"
+#include "slurm/conf/gres.h"
+#include "slurm/conf/read.h"
+#include "slurm/conf/write.h"
+
+#define WAIT_MS 5000 /* for the next event */
+/* A restarted slurmctld has the counts of its files again. Constant counts rarely differ. */
+#define VERIFY_LIVE_US (10 * CLOCK_SECOND)
+#define VERIFY_CONSTANT_US (30 * CLOCK_SECOND)
+#define DRAIN_REASON "divvy: unhealthy "
+
+int sync_command(char *const *argv, char **ret_output, struct err *e)
+{
+    AUTO(run_end) struct run_end end = RUN_END_INIT;
+    struct run r = { .argv = argv, .limit_us = SYNC_COMMAND_US, .keep_bytes = RUN_KEEP_MAX };
+    int code = run_wait(&r, &end, e);
+    if (code == 0)
+        code = run_judge(&end, argv[0], e);
+    if (code == 0 && ret_output)
+        *ret_output = text_dup(end.said ? end.said : "");
+    return code;
+}
+
+/* Once until it works again. */
+static void complain(struct sync *s, const struct err *e)
+{
+    if (!s->quiet)
+        verb_note("%s", e->text);
+    s->quiet = true;
+}
+
+/* ---- counts ---- */
+
+/* The file first: slurmctld reads it again when it starts, or somebody tells it to. */
+static int write_file(const struct sync *s, const char *gres, struct err *e)
+{
+    auto_free char *text = NULL;
+    if (!s->file[0])
+        return 0;
+    int r = file_read(AT_FDCWD, s->file, 16u << 20, &text, NULL, e);
+    auto_free char *changed = r == 0 ? slurm_set_gres(text, s->node, gres) : NULL;
+    if (r < 0 || !changed)
+        return r;
+    return file_rewrite(s->file, changed, strlen(changed), 0644, e);
+}
+
+char *sync_value(const char *shown, const char *key)
+{
+    const char *at = strstr(shown, key);
+    at = at ? at + strlen(key) : "";
+    return text_fmt("%.*s", (int)strcspn(at, " \n"), at);
+}
+
+static int update_node(const struct sync *s, const char *first, const char *second, struct err *e)
+{
+    auto_free char *node = text_fmt("nodename=%s", s->node);
+    char *argv[] = {
+        (char *)"scontrol", (char *)"update", node, (char *)first, (char *)second, NULL
+    };
+    return sync_command(argv, NULL, e);
+}
+
+/* scontrol replaces the whole list, so the site's own entries are sent back with ours. */
+static int send_counts(struct sync *s, const char *shown, const char *counts, struct err *e)
+{
+    auto_free char *present = sync_value(shown, " Gres=");
+    auto_free char *merged = slurm_gres_merge(present, counts);
+    auto_free char *own = slurm_gres_merge("", counts), *setting = text_fmt("gres=%s", merged);
+    bool offered = slurm_gres_sum(own, "unit", "mem") || slurm_gres_sum(present, "unit", NULL);
+    if (!own[0] || !offered || (text_same(s->sent, counts) && slurm_gres_holds(present, own)))
+        return 0;
+    s->recounted = true;
+    int r = write_file(s, counts, e);
+    if (r == 0)
+        r = update_node(s, setting, NULL, e);
+    if (r == 0)
+        printf("%s  %s\n", s->node, merged);
+    return r;
+}
+
+/* Slurm cannot take one of several GPUs out of service. Others' drains are left alone. */
+static int send_health(struct sync *s, const char *shown, const char *unhealthy, struct err *e)
+{
+    auto_free char *state = sync_value(shown, " State=");
+    auto_free char *named = sync_value(shown, " Reason=" DRAIN_REASON);
+    auto_free char *reason = text_fmt("reason=" DRAIN_REASON "%s", unhealthy);
+    bool out = strstr(state, "DRAIN") || strstr(state, "DOWN") || strstr(state, "FAIL");
+    if (out ? !named[0] || text_same(named, unhealthy) : !unhealthy[0])
+        return 0;
+    int r = unhealthy[0] ? update_node(s, "state=drain", reason, e)
+                         : update_node(s, "state=resume", NULL, e);
+    if (r == 0)
+        printf("%s  %s%s\n", s->node, unhealthy[0] ? "drained: unhealthy " : "resumed", unhealthy);
+    return r;
+}
+
+/* `scontrol show node` loads all nodes of the cluster; `sinfo -n` loads one. */
+static bool is_current(const struct sync *s)
+{
+    char *argv[] = { (char *)"sinfo",
+                     (char *)"--local",
+                     (char *)"-ahN",
+                     (char *)"-n",
+                     s->node,
+                     (char *)"-o",
+                     (char *)"%N Gres=%G Reason=%E",
+                     NULL };
+    auto_free char *shown = NULL;
+    if (sync_command(argv, &shown, NULL) < 0 || !shown)
+        return false;
+    auto_free char *present = sync_value(shown, " Gres="), *own = slurm_gres_merge("", s->sent);
+    auto_free char *named = sync_value(shown, " Reason=" DRAIN_REASON);
+    return slurm_gres_holds(present, own) && text_same(named, s->unhealthy);
+}
+
+static int send_node(struct sync *s, const char *counts, const char *unhealthy, struct err *e)
+{
+    char *argv[] = {
+        (char *)"scontrol", (char *)"show", (char *)"node", s->node, (char *)"-o", NULL
+    };
+    auto_free char *shown = NULL;
+    int64_t now_us = clock_now().boot_us;
+    bool same = text_same(s->sent, counts) && text_same(s->unhealthy, unhealthy);
+    if (same && now_us - s->sent_boot_us < (s->jobs_wait ? VERIFY_CONSTANT_US : VERIFY_LIVE_US))
+        return 0;
+    s->sent_boot_us = now_us;
+    if (same && is_current(s))
+        return 0;
+    int r = sync_command(argv, &shown, e);
+    if (r == 0 && text_starts(shown, "NodeName=")) { /* as squeue spells it */
+        free(s->node);
+        s->node = sync_value(shown, "NodeName=");
+    }
+    if (r == 0)
+        r = send_health(s, shown, unhealthy, e);
+    if (r == 0)
+        r = send_counts(s, shown, counts, e);
+    (void)fflush(stdout); /* the reader may be gone */
+    if (r < 0) {
+        s->sent_boot_us = 0; /* the next round must not pass without verifying */
+        return r;
+    }
+    free(s->sent);
+    free(s->unhealthy);
+    s->sent = text_dup(counts);
+    s->unhealthy = text_dup(unhealthy);
+    return 0;
+}
+
+static int sync_node(struct sync *s, struct err *e)
+{
+    AUTO(slurm_counts) struct slurm_counts counts = { .constant = s->jobs_wait };
+    AUTO(inventory) struct inventory inv = { .card_count = 0 };
+    AUTO(text) struct text gres = TEXT_INIT, unhealthy = TEXT_INIT;
+    int r = client_inventory(s->client, &inv, e);
+    if (r < 0)
+        return r;
+    slurm_count(&inv, &counts);
+    slurm_add_gres(&gres, &counts);
+    slurm_add_unhealthy(&unhealthy, &inv);
+    return inv.card_count ? send_node(s, gres.buf, unhealthy.buf, e) : 0;
+}
+
+/* ---- until it is ended ---- */
+
+static int wait_for_change(struct sync *s, struct err *e)
+{
+    auto_json json_t *answer = NULL;
+    auto_free char *path =
+        text_fmt("/v1/events?after=%" PRIu64 "&timeout_ms=%d", s->after, WAIT_MS);
+    int r = client_get(s->client, path, &answer, e);
+    if (r == 0)
+        s->after = (uint64_t)json_integer_value(json_object_get(answer, "last"));
+    return r;
+}
+
+/* divvyd exports the file's modification time, which O_TRUNC sets. On failure the alert fires. */
+static void record_success(const struct sync *s)
+{
+    auto_free char *root = client_root(s->session->root);
+    auto_free char *path = file_under(root, PLACE_SLURM_SYNC);
+    int fd = open(path, O_WRONLY | O_CREAT | O_TRUNC | O_NOFOLLOW | O_CLOEXEC, 0644);
+    if (fd >= 0)
+        (void)close(fd); /* nothing was written */
+}
+
+static int round_of(struct sync *s, struct err *e)
+{
+    int r = sync_node(s, e);
+    return r < 0 ? r : sync_jobs(s, e);
+}
+
+static int go_on(struct sync *s)
+{
+    struct err e = ERR_INIT;
+    int r = round_of(s, &e);
+    if (r == 0)
+        record_success(s);
+    if (r == 0 && !s->call->once) {
+        s->quiet = false;
+        r = wait_for_change(s, &e);
+    }
+    if (s->call->once)
+        return r < 0 ? verb_fail(s->session, &e) : STATUS_OK;
+    if (r < 0) {
+        complain(s, &e);
+        s->reconciled_boot_us = 0; /* epilogs may have found no divvyd */
+        (void)sleep(1);            /* whoever is away comes back */
+    }
+    return -1;
+}
+
+/*
+ * Which file has the line? On a node without files it is slurmd's own copy, and a line for several
+ * nodes has the counts of none: neither is ours to write. With constant counts there is no need
+ * to write to a file of the site either.
+ */
+static int find_file(struct sync *s, struct err *e)
+{
+    AUTO(slurm_site) struct slurm_site site = SLURM_SITE_INIT;
+    int r = slurm_site_read(s->call->dir, s->call->node, &site, e);
+    if (r < 0)
+        return r;
+    const struct slurm_line *line = slurm_node_line(&site);
+    if (!line)
+        return err_set(e, -ENOENT, "%s has no NodeName line for %s", site.conf_name, site.node);
+    bool copy = slurm_is_cached_copy(line->file);
+    bool alone = text_same(slurm_value(line, "NodeName"), site.node);
+    s->jobs_wait = slurm_jobs_wait(&site);
+    bool sites = s->jobs_wait && !strstr(line->file, "divvy-node.conf");
+    s->file = text_dup(copy || sites || !alone || access(line->file, W_OK) < 0 ? "" : line->file);
+    s->node = text_dup(site.node);
+    s->has_could_be = slurm_has_could_be(&site);
+    return 0;
+}
+
+int slurm_sync(const struct session *session, const struct slurm_call *c)
+{
+    struct sync s = { .session = session, .call = c };
+    struct err e = ERR_INIT;
+    int status = -1;
+    if (find_file(&s, &e) < 0)
+        return verb_fail(session, &e);
+    while (status < 0) {
+        if (client_open(session->root, &s.client, &e) == 0)
+            status = go_on(&s);
+        else if (c->once)
+            status = verb_fail(session, &e);
+        else
+            complain(&s, &e);
+        client_close(take_ptr(s.client));
+        if (status < 0 && s.quiet)
+            (void)sleep(1); /* as above */
+    }
+    free(s.node);
+    free(s.file);
+    free(s.sent);
+    free(s.unhealthy);
+    return status;
+}

@@ -1,0 +1,156 @@
+#include "cmd/divvy/jobs/array_summary.h"
+
+#include <errno.h>
+#include <inttypes.h>
+
+#include "client/render/table.h"
+#include "core/job/array.h"
+
+struct task_groups {
+    struct job_array by_state[JOB_STATES];
+    struct job_array unsuccessful;
+    uint64_t first_unsuccessful, first_unfinished; /* job IDs; 0: none */
+};
+
+static void task_groups_done(struct task_groups *g)
+{
+    for (size_t i = 0; i < JOB_STATES; i++)
+        job_array_done(&g->by_state[i]);
+    job_array_done(&g->unsuccessful);
+}
+
+static void add_index(struct job_array *a, uint32_t index)
+{
+    ARRAY_ROOM(a->indices, a->alloc, a->count + 1);
+    a->indices[a->count++] = index;
+}
+
+static void add_task(struct task_groups *g, uint64_t id, uint32_t index, enum job_state state)
+{
+    add_index(&g->by_state[state], index);
+    if (!job_state_ended(state) && !g->first_unfinished)
+        g->first_unfinished = id;
+    if (job_state_ended(state) && state != JOB_COMPLETED) {
+        if (!g->first_unsuccessful)
+            g->first_unsuccessful = id;
+        add_index(&g->unsuccessful, index);
+    }
+}
+
+/* `v` is one task, or several pending ones. Returns false if their indices are too long to parse. */
+static bool record_state(const struct job_array *all, const struct job_view *v,
+                         enum job_state *states)
+{
+    AUTO(job_array) struct job_array folded = { .indices = NULL };
+    states[v->id - v->array_id] = v->state;
+    if (v->indices && job_array_parse(v->indices, &folded, NULL) < 0)
+        return false;
+    for (size_t i = 0; i < folded.count; i++) {
+        int64_t at = job_array_position(all, folded.indices[i]);
+        if (at >= 0)
+            states[at] = v->state;
+    }
+    return true;
+}
+
+/*
+ * Records the tasks that are in one of the `wanted` states (as in job_filter). divvyd lists only the
+ * newest ended jobs: *listed_from is raised to the job ID from which no such task was omitted.
+ */
+static int list_tasks(struct client *c, const struct job_view *first, const struct job_array *all,
+                      uint32_t wanted, enum job_state *states, uint64_t *listed_from, struct err *e)
+{
+    struct job_filter f = {
+        .has_uid = true, .uid = first->uid, .states = wanted, .after = first->id - 1, .fold = true
+    };
+    uint64_t last = first->id + all->count - 1;
+    int r = 1;
+    while (r > 0 && f.after < last) {
+        AUTO(job_list) struct job_list page = { .jobs = NULL };
+        uint64_t next = f.after + 1;
+        r = client_jobs(c, &f, &page, e);
+        if (page.older && page.count && page.jobs[0].id > next && page.jobs[0].id > *listed_from)
+            *listed_from = page.jobs[0].id;
+        for (size_t i = 0; i < page.count && page.jobs[i].id <= last; i++)
+            if (page.jobs[i].array_id == first->id && !record_state(all, &page.jobs[i], states))
+                *listed_from = UINT64_MAX;
+    }
+    return r < 0 ? r : 0;
+}
+
+/* Tasks in neither list have completed. The order of the lists covers tasks that end meanwhile. */
+static int read_tasks(struct client *c, const struct job_view *first, const struct job_array *all,
+                      struct task_groups *g, struct err *e)
+{
+    auto_free enum job_state *states = mem_new(all->count * sizeof *states);
+    uint64_t listed_from = 0;
+    for (size_t i = 0; i < all->count; i++)
+        states[i] = JOB_COMPLETED;
+    int r = list_tasks(c, first, all, 0, states, &listed_from, e);
+    if (r == 0)
+        r = list_tasks(c, first, all, JOB_STATES_ENDED & ~(1u << JOB_COMPLETED), states,
+                       &listed_from, e);
+    for (size_t i = 0; r == 0 && i < all->count; i++) {
+        struct job_view task = { .state = states[i] };
+        if (task.state == JOB_COMPLETED && first->id + i < listed_from)
+            r = client_job(c, first->id + i, &task, e);
+        if (r == 0)
+            add_task(g, first->id + i, all->indices[i], task.state);
+        if (r == -ENOENT)
+            r = 0; /* past the retention time */
+        job_view_done(&task);
+    }
+    return r;
+}
+
+static void add_row(struct table *t, const char *label, const char *prefix,
+                    const struct job_array *a)
+{
+    AUTO(text) struct text cell = TEXT_INIT;
+    text_add(&cell, prefix);
+    job_array_add_words(&cell, a->indices, a->count);
+    table_cell(t, label);
+    table_cell(t, cell.buf);
+}
+
+static void draw(const struct job_view *first, const struct task_groups *g,
+                 const struct screen *screen, struct text *out)
+{
+    AUTO(table) struct table t = TABLE_INIT;
+    auto_free char *name = cells_clean(first->name);
+    auto_free char *again = text_fmt("divvy submit --again %" PRIu64 " --array ", first->id);
+    const char *separator = "  ";
+    t.untitled = true;
+    table_column(&t, "", 0);
+    table_column(&t, "", TABLE_WRAP);
+    text_addf(out, "#%" PRIu64 "_[%s] %s", first->id, first->array, name);
+    for (int state = JOB_STATES - 1; state >= 0; state--) { /* failures first */
+        if (!g->by_state[state].count)
+            continue;
+        const char *word = state == JOB_PENDING ? "waiting" : job_state_word((enum job_state)state);
+        text_addf(out, "%s%zu %s", separator, g->by_state[state].count, word);
+        add_row(&t, word, "", &g->by_state[state]);
+        separator = ", ";
+    }
+    text_add(out, "\n");
+    if (g->unsuccessful.count && first->argv) /* hidden from users who cannot resubmit it */
+        add_row(&t, "resubmit", again, &g->unsuccessful);
+    table_draw(&t, screen, out);
+}
+
+int array_summary(struct client *c, const struct job_view *first, const struct screen *screen,
+                  struct text *out, uint64_t *ret_task, struct err *e)
+{
+    AUTO(job_array) struct job_array all = { .indices = NULL };
+    AUTO(task_groups) struct task_groups g = { .first_unfinished = 0 };
+    int r = job_array_parse(first->array, &all, e);
+    if (r == 0)
+        r = read_tasks(c, first, &all, &g, e);
+    if (r < 0)
+        return r;
+    draw(first, &g, screen, out);
+    *ret_task = g.first_unsuccessful ? g.first_unsuccessful
+                : g.first_unfinished ? g.first_unfinished
+                                     : first->id;
+    return 0;
+}

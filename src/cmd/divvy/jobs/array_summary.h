@@ -1,0 +1,22 @@
+/*
+ * array_summary.h - the states of all tasks of a job array, for `divvy show`.
+ *
+ *     #32_[0-9] sweep  2 failed, 8 completed
+ *     failed     3,5
+ *     completed  0-2,4,6-9
+ *     resubmit   divvy submit --again 32 --array 3,5
+ */
+#ifndef DIVVY_CMD_DIVVY_JOBS_ARRAY_SUMMARY_H
+#define DIVVY_CMD_DIVVY_JOBS_ARRAY_SUMMARY_H
+
+#include "client/command/verb.h"
+
+/*
+ * Appends the summary of the array that starts with `first`.
+ * *ret_task is the job ID of the first task that ended without completing, else of the first
+ * unfinished task, else of `first`.
+ */
+int array_summary(struct client *c, const struct job_view *first, const struct screen *screen,
+                  struct text *out, uint64_t *ret_task, struct err *e);
+
+#endif

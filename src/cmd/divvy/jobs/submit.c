@@ -1,0 +1,233 @@
+#include <inttypes.h>
+#include <string.h>
+
+#include "cmd/divvy/jobs/batch.h"
+#include "client/submit/change.h"
+#include "client/command/ids.h"
+#include "client/submit/submission.h"
+#include "core/job/array.h"
+
+#define KEY_QUIET 'q'
+#define KEY_WAIT 'W'
+#define KEY_BATCH 0x1102
+#define KEY_AGAIN 0x1103
+
+struct submit_call {
+    struct submission submission;
+    bool quiet, wait;
+    const char *batch; /* a file of jobs; NULL: none */
+    struct ids again;  /* the job that is submitted once more; else none */
+};
+
+static const struct argp_option own_options[] = {
+    { NULL, 0, NULL, 0, "How to submit:", 4 },
+    { "batch", KEY_BATCH, "FILE", 0,
+      "one job for each line of this file (-: standard input), as in --time 2h -- ./train.sh 1",
+      4 },
+    { "again", KEY_AGAIN, "ID", 0,
+      "the job of that number once more, as it was; other options here change it", 4 },
+    { "wait", KEY_WAIT, NULL, 0, "wait until the job has ended, and exit with its status", 4 },
+    { "quiet", KEY_QUIET, NULL, 0, "print only the job number (the default without a terminal)",
+      4 },
+    { 0 },
+};
+
+static const char doc[] =
+    "Puts a command or a script into the queue and prints its job number.\vA script may have "
+    "options in #DIVVY lines; those on the command line win. The script is copied: later changes "
+    "of the file do not affect the job.\n\n"
+    "  divvy submit --slice 2g.20gb --time 2h -- python3 train.py\n"
+    "  divvy submit --gpu-mem 18G train.sh data/";
+
+static error_t parse(int key, char *arg, struct argp_state *state)
+{
+    struct submit_call *c = state->input;
+    switch (key) {
+    case KEY_QUIET:
+        c->quiet = true;
+        return 0;
+    case KEY_BATCH:
+        c->batch = arg;
+        return 0;
+    case KEY_AGAIN:
+        ids_take(&c->again, arg);
+        return 0;
+    case KEY_WAIT:
+        c->wait = true;
+        return 0;
+    default:
+        return submission_parse(&c->submission, key, arg, state);
+    }
+}
+
+/* " on A100-SXM4-80GB": where there are several kinds, which it gets, or the first of which. */
+static void add_cards(struct text *t, const json_t *cards)
+{
+    size_t n = json_array_size(cards);
+    for (size_t i = 0; i < n; i++) {
+        const char *name = json_string_value(json_array_get(cards, i));
+        text_addf(t, "%s%s", i == 0 ? " on " : i + 1 < n ? ", " : " or ", name ? name : "?");
+    }
+}
+
+/* "/home/a/divvy-7.out"; of an array "/home/a/divvy-7_0.out and so on". */
+static void add_output(struct text *t, const struct job_spec *spec, uint64_t id)
+{
+    AUTO(job_array) struct job_array a = { .indices = NULL };
+    bool array = spec->array && job_array_parse(spec->array, &a, NULL) == 0 && a.count;
+    auto_free char *first = job_array_output(spec->output, id, array ? a.indices[0] : 0);
+    auto_free char *last = job_array_output(spec->output, id, array ? a.indices[a.count - 1] : 0);
+    auto_free char *path = job_output_path(first, id, 0);
+    text_addf(t, "%s%s", path, text_same(first, last) ? "" : " and so on");
+}
+
+static json_t *submitted_to_json(const struct client_submitted *job)
+{
+    json_t *j = json_object();
+    json_put_u64(j, "id", job->id);
+    json_put_text(j, "note", job->note);
+    json_put(j, "cards", job->cards ? json_incref(job->cards) : json_array());
+    return j;
+}
+
+static int tell(const struct session *s, const struct submit_call *c, const struct job_spec *spec,
+                const struct client_submitted *job)
+{
+    AUTO(text) struct text t = TEXT_INIT;
+    if (s->json) {
+        auto_json json_t *j = submitted_to_json(job);
+        return verb_print_json(j);
+    }
+    if (c->quiet || !s->screen.tty) {
+        text_addf(&t, "%" PRIu64 "\n", job->id);
+    } else {
+        text_addf(&t, "#%" PRIu64 " %s asks for ", job->id, spec->name);
+        request_add(&t, &spec->request);
+        add_cards(&t, job->cards);
+        text_addf(&t, "%s%s; output in ", spec->array ? ", array " : "",
+                  spec->array ? spec->array : "");
+        add_output(&t, spec, job->id);
+        text_add(&t, "\n");
+    }
+    return verb_print(&t);
+}
+
+static int wait_for_one(const struct session *s, struct client *c, uint64_t id)
+{
+    struct job_view v = { .id = 0 };
+    struct err e = ERR_INIT;
+    if (client_wait(c, id, CLIENT_UNTIL_ENDED, -1, &v, &e) < 0)
+        return verb_fail(s, &e);
+    submission_tell_end(&v);
+    int status =
+        v.exit.kind == EXIT_NONE && v.state == JOB_CANCELLED ? 130 : job_exit_status(&v.exit);
+    job_view_done(&v);
+    return status;
+}
+
+/* All tasks of an array, and then as the first that failed. */
+static int wait_for_end(const struct session *s, struct client *c, uint64_t id)
+{
+    AUTO(ids) struct ids jobs = { .verb = "submit" };
+    ids_add(&jobs, id);
+    int status = ids_resolve(s, c, true, &jobs);
+    for (size_t i = 0; i < jobs.count; i++) {
+        int one = wait_for_one(s, c, jobs.items[i].id);
+        status = status == STATUS_OK ? one : status;
+    }
+    return status;
+}
+
+static int submit_batch(const struct session *s, struct submit_call *call)
+{
+    if (call->submission.command)
+        return verb_usage(s,
+                          "--batch takes the commands from %.200s, and there is one here, too: "
+                          "%.64s",
+                          call->batch, call->submission.command[0]);
+    if (call->wait)
+        return verb_usage(s, "--wait waits for one job; divvy wait takes the numbers that --batch "
+                             "prints");
+    int status = batch_submit(s, call->batch, &call->submission);
+    job_options_done(&call->submission.options);
+    return status;
+}
+
+/* Its new number; the rest is as it was. */
+static int submit_again(const struct session *s, struct submit_call *call)
+{
+    AUTO(client_submitted) struct client_submitted job = { .id = 0 };
+    AUTO(text) struct text t = TEXT_INIT;
+    auto_json json_t *change = NULL;
+    struct err e = ERR_INIT;
+    const struct id *id = &call->again.items[0];
+    int status = STATUS_OK;
+    if (call->submission.command || call->again.count > 1)
+        return verb_usage(s, "--again runs what the job ran: one number, and no command");
+    if (change_is_relative(&call->submission.options))
+        return verb_usage(s, "--time: write the whole limit, as in 4h");
+    const char *array = take_ptr(call->submission.options.values[OPT_ARRAY].words);
+    if (array && id->indices && array[0] != '%')
+        return verb_usage(s, "name the tasks either in --again or with --array, not both");
+    auto_free char *tasks = text_fmt("%s%s", id->indices ? id->indices : "", array ? array : "");
+    if (change_make(&call->submission.options, 0, &change, &e) < 0)
+        return verb_usage(s, "%s", e.text);
+    if (id->indices || array)
+        json_put_text(change, "array", tasks);
+    AUTO_PTR(client_close) struct client *c = verb_connect(s, &status);
+    if (!c)
+        return status;
+    if (client_again(c, id->id, change, &job, &e) < 0)
+        return verb_fail(s, &e);
+    if (job.note)
+        verb_note("%s", job.note);
+    if (s->json) {
+        auto_json json_t *j = submitted_to_json(&job);
+        status = verb_print_json(j);
+    } else {
+        text_addf(&t, "%" PRIu64 "\n", job.id);
+        status = verb_print(&t);
+    }
+    return status == STATUS_OK && call->wait ? wait_for_end(s, c, job.id) : status;
+}
+
+int verb_submit(struct session *s, int argc, char **argv)
+{
+    struct submit_call call = { .quiet = false };
+    AUTO(job_spec) struct job_spec spec = { .name = NULL };
+    AUTO(client_submitted) struct client_submitted job = { .id = 0 };
+    int status = STATUS_OK;
+    struct argp_option options[64];
+    size_t n = 0;
+    for (const struct argp_option *o = job_options_argp(); o->name || o->doc; o++)
+        options[n++] = *o;
+    memcpy(options + n, own_options, sizeof own_options);
+    struct verb_words words = {
+        .options = options,
+        .parser = parse,
+        .args = "SCRIPT [ARGUMENT...]\n-- COMMAND [ARGUMENT...]\n--batch FILE\n--again ID",
+        .doc = doc,
+        .flags = ARGP_IN_ORDER
+    };
+    verb_parse(s, &words, argc, argv, &call);
+    s->own_failure = call.wait ? STATUS_OURS : 0;
+    if (call.batch)
+        return submit_batch(s, &call);
+    if (call.again.count) {
+        status = submit_again(s, &call);
+        job_options_done(&call.submission.options);
+        ids_done(&call.again);
+        return status;
+    }
+    status = submission_spec(s, &call.submission, true, &spec);
+    if (status != STATUS_OK)
+        return status;
+    AUTO_PTR(client_close) struct client *c = verb_connect(s, &status);
+    if (c)
+        status = submission_send(s, c, &spec, &job);
+    if (status == STATUS_OK)
+        status = tell(s, &call, &spec, &job);
+    if (status == STATUS_OK && !call.quiet)
+        submission_tell_no_gpu(&spec, job.id);
+    return status == STATUS_OK && call.wait ? wait_for_end(s, c, job.id) : status;
+}

@@ -1,0 +1,82 @@
+/* The commands of a hooks file. */
+#include <string.h>
+
+#include "base/run.h"
+#include "base/strv.h"
+#include "cmd/divvy/layout/mig_parted.h"
+
+#define SAID_BYTES 4096 /* of what it says, for the message when it fails */
+
+static void add_value(char ***envs, const char *name, const char *value)
+{
+    auto_free char *entry = text_fmt("%s=%s", name, value ? value : "");
+    strv_add(envs, entry);
+}
+
+static const char *truth(bool b)
+{
+    return b ? "true" : "false";
+}
+
+static void add_ours(char ***envs, const struct mig_call *c)
+{
+    add_value(envs, "MIG_PARTED_HOOKS_FILE", c->hooks_file);
+    add_value(envs, "MIG_PARTED_MODE_CHANGE_ONLY", truth(c->mode_only));
+    if (strcmp(c->verb, "restore") == 0) {
+        add_value(envs, "MIG_PARTED_CHECKPOINT_FILE", c->checkpoint_file);
+        return;
+    }
+    add_value(envs, "MIG_PARTED_CONFIG_FILE", c->config_file);
+    add_value(envs, "MIG_PARTED_SELECTED_CONFIG", c->selected_config);
+    add_value(envs, "MIG_PARTED_SKIP_RESET", truth(c->skip_reset));
+}
+
+static bool is_given(char *const *envs, const char *entry)
+{
+    size_t name = strcspn(entry, "=") + 1;
+    for (size_t i = 0; envs && envs[i]; i++)
+        if (strncmp(envs[i], entry, name) == 0)
+            return true;
+    return false;
+}
+
+/* Ours win over the file's; nothing else is there, not even a PATH. */
+static char **environment_of(const struct mig_hook *h, const struct mig_call *c)
+{
+    char **envs = NULL;
+    add_ours(&envs, c);
+    for (size_t i = 0; i < h->envs.count; i++)
+        if (!is_given(envs, h->envs.words[i]))
+            strv_add(&envs, h->envs.words[i]);
+    return envs;
+}
+
+/* Services that it starts and leaves behind run on. */
+static int run_one(const struct mig_hook *h, const struct mig_call *c, struct err *e)
+{
+    AUTO(run_end) struct run_end end = RUN_END_INIT;
+    char **argv = NULL;
+    strv_add(&argv, h->command);
+    for (size_t i = 0; i < h->args.count; i++)
+        strv_add(&argv, h->args.words[i]);
+    char **envs = environment_of(h, c);
+    struct run run = { .argv = argv,
+                       .env = envs,
+                       .dir = h->workdir && h->workdir[0] ? h->workdir : NULL,
+                       .keep_bytes = SAID_BYTES,
+                       .shown = c->debug,
+                       .tied = true };
+    int code = run_wait(&run, &end, e);
+    strv_free(argv);
+    strv_free(envs);
+    return code < 0 ? code : run_judge(&end, h->command, e);
+}
+
+int mig_hook_run(const struct mig_hooks *hooks, enum mig_hook_point p, const struct mig_call *c,
+                 struct err *e)
+{
+    int code = 0;
+    for (size_t i = 0; code == 0 && i < hooks->count[p]; i++)
+        code = run_one(&hooks->list[p][i], c, e);
+    return code < 0 ? err_wrap(e, code, "hook %s", mig_hook_word(p)) : 0;
+}

@@ -1,0 +1,237 @@
+#include "cmd/divvy/reports/replay.h"
+
+#include <inttypes.h>
+
+#include "client/render/table.h"
+
+static void duration(struct table *t, double seconds)
+{
+    AUTO(text) struct text d = TEXT_INIT;
+    text_add_duration(&d, (int64_t)(seconds * 1e6));
+    table_cell(t, d.buf);
+}
+
+/* Of those that were told when they start, the part that did by then; below 0: nobody was. */
+static double on_time(const struct replay_figures *f)
+{
+    return f->told ? 1 - (double)f->late / (double)f->told : -1;
+}
+
+static void row(struct table *t, const char *name, const struct replay_figures *f, bool starts)
+{
+    table_cell(t, name);
+    duration(t, f->wait_mean_s);
+    duration(t, f->wait_p95_s);
+    duration(t, f->completion_mean_s);
+    table_cellf(t, "%.1f", f->slowdown_mean);
+    table_cellf(t, "%.1f", f->worst_slowdown);
+    table_cellf(t, "%.2f", f->jain);
+    table_cellf(t, "%.0f%%", 100 * f->compute);
+    table_cellf(t, "%.0f%%", 100 * f->mem);
+    table_cellf(t, "%" PRIu64, f->recuts);
+    table_cellf(t, "%" PRIu64, f->preemptions);
+    if (starts && f->told)
+        table_cellf(t, "%.0f%%", 100 * on_time(f));
+    else if (starts)
+        table_cell(t, "-");
+}
+
+static void add_accounts(const struct variant *v, const struct screen *s, struct text *ret)
+{
+    AUTO(table) struct table t = TABLE_INIT;
+    text_addf(ret, "\n%s\n", v->name);
+    table_column(&t, "ACCOUNT", TABLE_CUT);
+    table_column(&t, "JOBS", TABLE_RIGHT);
+    table_column(&t, "CARD-HOURS", TABLE_RIGHT);
+    table_column(&t, "WAIT", TABLE_RIGHT);
+    table_column(&t, "COMPLETION", TABLE_RIGHT);
+    table_column(&t, "SLOWDOWN", TABLE_RIGHT);
+    for (size_t i = 0; i < v->figures.account_count; i++) {
+        const struct replay_account *a = &v->figures.accounts[i];
+        if (!a->jobs)
+            continue;
+        table_cell(&t, a->name);
+        table_cellf(&t, "%zu", a->jobs);
+        table_cellf(&t, "%.1f", a->card_hours);
+        duration(&t, a->wait_s);
+        duration(&t, a->completion_s);
+        table_cellf(&t, "%.1f", a->slowdown);
+    }
+    table_draw(&t, s, ret);
+}
+
+static void add_policies(const struct variant *v, size_t count, const struct screen *s,
+                         struct replay_tells tells, bool lost, struct text *ret)
+{
+    static const char *const titles[] = { "WAIT", "P95",  "DONE", "SLOW", "WORST",
+                                          "JAIN", "COMP", "MEM",  "CUTS", "PREEMPT" };
+    AUTO(table) struct table t = TABLE_INIT;
+    table_column(&t, "POLICY", TABLE_CUT);
+    for (size_t i = 0; i < sizeof titles / sizeof *titles; i++)
+        table_column(&t, titles[i], TABLE_RIGHT);
+    if (tells.starts)
+        table_column(&t, "ON TIME", TABLE_RIGHT);
+    for (size_t i = 0; i < count; i++)
+        if (!lost || v[i].lost.jobs)
+            row(&t, v[i].name, lost ? &v[i].lost : &v[i].figures, tells.starts);
+    table_draw(&t, s, ret);
+}
+
+void replay_draw(const struct variant *v, size_t count, const struct screen *s,
+                 struct replay_tells tells, struct text *ret)
+{
+    bool lost = false;
+    add_policies(v, count, s, tells, false, ret);
+    for (size_t i = 0; i < count; i++)
+        lost = lost || v[i].lost.jobs;
+    if (lost) {
+        text_add(ret, "\nIf preempted jobs have no checkpoints, and their work is lost:\n");
+        add_policies(v, count, s, tells, true, ret);
+    }
+    for (size_t i = 0; tells.accounts && i < count; i++)
+        add_accounts(&v[i], s, ret);
+}
+
+void replay_csv(const struct variant *v, size_t count, struct replay_tells tells, struct text *ret)
+{
+    bool accounts = tells.accounts;
+    text_add(ret, accounts ? "policy,account,jobs,card_hours,wait_s,completion_s,slowdown"
+                           : "policy,jobs,never,cut_short,wait_s,wait_p50_s,wait_p95_s,wait_max_s,"
+                             "completion_s,completion_p50_s,completion_p95_s,slowdown,slowdown_p95,"
+                             "worst_slowdown,jain,compute,memory,recuts,preemptions");
+    text_add(ret, tells.starts && !accounts ? ",told,late\n" : "\n");
+    for (size_t i = 0; i < count; i++) {
+        const struct replay_figures *f = &v[i].figures;
+        for (size_t k = 0; accounts && k < f->account_count; k++) {
+            const struct replay_account *a = &f->accounts[k];
+            csv_add_quoted(ret, v[i].name);
+            text_add(ret, ",");
+            csv_add_quoted(ret, a->name);
+            text_addf(ret, ",%zu,%.3f,%.3f,%.3f,%.4f\n", a->jobs, a->card_hours, a->wait_s,
+                      a->completion_s, a->slowdown);
+        }
+        if (accounts)
+            continue;
+        csv_add_quoted(ret, v[i].name);
+        text_addf(ret, ",%zu,%zu,%zu,%.3f,%.3f,%.3f,%.3f,%.3f,%.3f,%.3f,%.4f,%.4f,%.4f,%.6f,%.6f,",
+                  f->jobs, f->never, f->cut_short, f->wait_mean_s, f->wait_p50_s, f->wait_p95_s,
+                  f->wait_max_s, f->completion_mean_s, f->completion_p50_s, f->completion_p95_s,
+                  f->slowdown_mean, f->slowdown_p95, f->worst_slowdown, f->jain, f->compute);
+        text_addf(ret, "%.6f,%" PRIu64 ",%" PRIu64, f->mem, f->recuts, f->preemptions);
+        if (tells.starts)
+            text_addf(ret, ",%" PRIu64 ",%" PRIu64, f->told, f->late);
+        text_add(ret, "\n");
+    }
+}
+
+static void put(json_t *j, const char *key, double x)
+{
+    json_put(j, key, json_real(x));
+}
+
+static json_t *accounts_json(const struct replay_figures *f)
+{
+    json_t *list = json_array();
+    for (size_t i = 0; i < f->account_count; i++) {
+        json_t *j = json_object();
+        json_put_text(j, "account", f->accounts[i].name);
+        json_put_u64(j, "jobs", f->accounts[i].jobs);
+        put(j, "card_hours", f->accounts[i].card_hours);
+        put(j, "wait_s", f->accounts[i].wait_s);
+        put(j, "completion_s", f->accounts[i].completion_s);
+        put(j, "slowdown", f->accounts[i].slowdown);
+        (void)json_array_append_new(list, j); /* out of memory: a short list */
+    }
+    return list;
+}
+
+static json_t *figures_json(const struct variant *v, const struct replay_figures *f)
+{
+    json_t *j = json_object();
+    json_put_text(j, "policy", v->name);
+    json_put_u64(j, "jobs", f->jobs);
+    json_put_u64(j, "never", f->never);
+    json_put_u64(j, "cut_short", f->cut_short);
+    put(j, "wait_s", f->wait_mean_s);
+    put(j, "wait_p50_s", f->wait_p50_s);
+    put(j, "wait_p95_s", f->wait_p95_s);
+    put(j, "wait_max_s", f->wait_max_s);
+    put(j, "completion_s", f->completion_mean_s);
+    put(j, "completion_p50_s", f->completion_p50_s);
+    put(j, "completion_p95_s", f->completion_p95_s);
+    put(j, "slowdown", f->slowdown_mean);
+    put(j, "slowdown_p95", f->slowdown_p95);
+    put(j, "worst_slowdown", f->worst_slowdown);
+    json_put_text(j, "worst_account", f->worst);
+    put(j, "jain", f->jain);
+    put(j, "compute", f->compute);
+    put(j, "memory", f->mem);
+    put(j, "span_s", f->span_s);
+    json_put_u64(j, "recuts", f->recuts);
+    json_put_u64(j, "preemptions", f->preemptions);
+    if (v->policy.tells) {
+        json_put_u64(j, "told", f->told);
+        json_put_u64(j, "late", f->late);
+    }
+    json_put(j, "accounts", accounts_json(f));
+    return j;
+}
+
+json_t *replay_json(const struct trace *t, const struct variant *v, size_t count)
+{
+    json_t *j = json_object();
+    json_t *list = json_array();
+    json_put_u64(j, "jobs", t->count);
+    json_put_u64(j, "left_out", t->left_out);
+    json_put_u64(j, "steps", t->steps);
+    for (size_t i = 0; i < count; i++) {
+        json_t *one = figures_json(&v[i], &v[i].figures);
+        json_put(one, "work_lost", v[i].lost.jobs ? figures_json(&v[i], &v[i].lost) : json_null());
+        json_add(list, one);
+    }
+    json_put(j, "policies", list);
+    return j;
+}
+
+static const char *plural(size_t count)
+{
+    return count == 1 ? "" : "s";
+}
+
+static void report_policy(const struct variant *v)
+{
+    const struct replay_figures *f = &v->figures;
+    size_t too_large = f->never - f->over_limit;
+    if (too_large)
+        verb_note("%s: %zu job%s can never start on this server; left out of the figures", v->name,
+                  too_large, plural(too_large));
+    if (f->over_limit)
+        verb_note("%s: %zu job%s can never start under its limits; left out of the figures",
+                  v->name, f->over_limit, plural(f->over_limit));
+    if (f->cut_short)
+        verb_note("%s: %zu job%s hit the time limit; counted as ended then", v->name, f->cut_short,
+                  plural(f->cut_short));
+    if (v->lost.jobs)
+        verb_note(
+            "%s: the mean completion of %.0f s assumes that preempted jobs resume at no cost. "
+            "divvyd restarts them: it is %.0f s if their work is lost (--work-lost)",
+            v->name, f->completion_mean_s, v->lost.completion_mean_s);
+}
+
+void replay_report_caveats(const struct trace *t, const struct variant *v, size_t count)
+{
+    auto_free char *where = text_fmt(" (first in line %u)", t->left_out_line);
+    if (t->left_out)
+        verb_note("%zu row%s left out: no run time, or no valid GPU request%s", t->left_out,
+                  plural(t->left_out), t->left_out_line ? where : "");
+    if (t->no_requests)
+        verb_note("the trace has no column gpus, slice or gpu_mem; each job gets one GPU");
+    if (t->doubtful_dates)
+        verb_note(
+            "the submit times were read as seconds, but look like a spreadsheet's date numbers; if "
+            "they are dates, format the column as yyyy-mm-dd hh:mm:ss and save it again");
+    if (t->steps)
+        verb_note("%zu row%s skipped: job steps are not jobs", t->steps, plural(t->steps));
+    for (size_t i = 0; i < count; i++)
+        report_policy(&v[i]);
+}

@@ -1,0 +1,306 @@
+#include "cmd/divvy/verify/doctor_bundle.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <inttypes.h>
+#include <pwd.h>
+#include <string.h>
+#include <sys/mman.h>
+#include <unistd.h>
+
+#include "base/file.h"
+#include "base/run.h"
+#include "doctor/gather.h"
+#include "doctor/host.h"
+#include "doctor/mask.h"
+#include "doctor/tar.h"
+#include "host/driver/recording/record.h"
+#include "core/proto/card_json.h"
+
+#define FOLDER "divvy-doctor/"
+#define PEOPLE_FROM 1000u /* lower ones are the system's own */
+#define PEOPLE_TO 65533u
+#define CONFIG_MAX (1u << 20)
+
+#define FILES 12u
+
+/* All is read before the first name is replaced: one file may show whom another one names. */
+struct bundle {
+    struct masks masks;
+    struct {
+        const char *name;
+        char *text;
+    } files[FILES];
+    size_t count;
+};
+
+/* ---- names ---- */
+
+static void add_passwd(struct masks *m, const char *path)
+{
+    auto_free char *text = NULL;
+    if (file_read(AT_FDCWD, path, 16u << 20, &text, NULL, NULL) < 0)
+        return;
+    char *rest = text;
+    for (char *line; (line = strsep(&rest, "\n"));) {
+        char *fields[5] = { NULL };
+        for (size_t i = 0; i < 5; i++)
+            fields[i] = strsep(&line, ":");
+        uint64_t uid = 0;
+        if (!fields[4] || text_parse_u64(fields[2], PEOPLE_FROM, PEOPLE_TO, "uid", &uid, NULL) < 0)
+            continue;
+        fields[4][strcspn(fields[4], ",")] = '\0';
+        masks_add(m, "person", fields[0]);
+        masks_add(m, "person", fields[4]); /* his full name */
+    }
+}
+
+static void add_uid(struct masks *m, uid_t uid)
+{
+    const struct passwd *user = uid && uid != (uid_t)-1 ? getpwuid(uid) : NULL;
+    if (user)
+        masks_add(m, "person", user->pw_name);
+}
+
+static void add_hosts(struct masks *m)
+{
+    char host[256] = "";
+    (void)gethostname(host, sizeof host - 1);
+    masks_add(m, "host", host);
+    char *dot = strchr(host, '.');
+    if (dot) {
+        masks_add(m, "domain", dot + 1);
+        *dot = '\0';
+        masks_add(m, "host", host);
+    }
+}
+
+/* Everybody whom divvyd knows, wherever his account is. */
+static void add_shares(const struct session *s, struct masks *m)
+{
+    struct client *c = NULL;
+    struct share_view v = { .rows = NULL };
+    if (client_open(s->root, &c, NULL) == 0 && client_shares(c, &v, NULL) == 0) {
+        for (size_t i = 0; i < v.count; i++) {
+            masks_add(m, "person", v.rows[i].user);
+            masks_add(m, "account", v.rows[i].account);
+        }
+        share_view_done(&v);
+    }
+    client_close(c);
+}
+
+static void learn_names(const struct session *s, const struct facts *f, struct masks *m)
+{
+    static const char *const variables[] = { "USER", "LOGNAME", "SUDO_USER" };
+    add_passwd(m, "/etc/passwd");
+    for (size_t i = 0; i < sizeof variables / sizeof *variables; i++) {
+        const char *name = getenv(variables[i]);
+        if (name && strcmp(name, "root") != 0)
+            masks_add(m, "person", name);
+    }
+    add_uid(m, getuid());
+    for (size_t i = 0; i < f->inv.card_count; i++)
+        for (size_t k = 0; k < f->inv.cards[i].card.process_count; k++)
+            add_uid(m, f->inv.cards[i].card.processes[k].uid);
+    for (size_t i = 0; i < f->managed.card_count; i++)
+        for (size_t k = 0; inventory_part(&f->managed.cards[i], k); k++)
+            masks_add(m, "person", inventory_part(&f->managed.cards[i], k)->holder.user);
+    add_shares(s, m);
+    add_hosts(m);
+}
+
+/* ---- files ---- */
+
+static void add_file(struct bundle *b, const char *name, const char *text)
+{
+    masks_learn(&b->masks, text);
+    b->files[b->count].name = name;
+    b->files[b->count++].text = text_dup(text);
+}
+
+/* The recording is an anonymous file that stays open until exit; children open it through /proc. */
+void doctor_bundle_begin(void)
+{
+    int fd = memfd_create("divvy-recording", MFD_CLOEXEC);
+    auto_free char *self = realpath("/proc/self", NULL);
+    auto_free char *path = fd >= 0 && self ? text_fmt("%s/fd/%d", self, fd) : NULL;
+    if (!path || access(path, W_OK) < 0 || setenv(RECORD_VARIABLE, path, 1) < 0)
+        verb_note("cannot record driver calls for the bundle: %s", strerror(errno));
+}
+
+static void pack_recording(struct text *tar, int64_t now_s)
+{
+    const char *path = getenv(RECORD_VARIABLE);
+    auto_free char *calls = NULL;
+    if (!path || file_read(AT_FDCWD, path, RECORD_BYTES_MAX, &calls, NULL, NULL) < 0)
+        return;
+    auto_free char *all = text_fmt("{\"recording\":1,\"memory_bytes\":%" PRIu64 "}\n%s",
+                                   host_total_memory_bytes(), calls);
+    tar_add(tar, FOLDER "calls.jsonl", all, strlen(all), now_s);
+}
+
+static void add_host(struct bundle *b, const struct facts *f)
+{
+    AUTO(text) struct text t = TEXT_INIT;
+    host_describe(f, &t);
+    add_file(b, "host.txt", t.buf);
+}
+
+static void pack(struct bundle *b, struct text *tar)
+{
+    int64_t now_s = clock_now().wall_us / CLOCK_SECOND;
+    for (size_t i = 0; i < b->count; i++) {
+        AUTO(text) struct text masked = TEXT_INIT;
+        auto_free char *path = text_fmt(FOLDER "%s", b->files[i].name);
+        masks_apply(&b->masks, b->files[i].text, &masked);
+        tar_add(tar, path, masked.buf, masked.len, now_s);
+        free(b->files[i].text);
+    }
+    pack_recording(tar, now_s);
+    tar_end(tar);
+    masks_done(&b->masks);
+}
+
+static void add_json(struct bundle *b, const char *name, json_t *take_json)
+{
+    auto_json json_t *j = take_json;
+    auto_free char *text = json_dumps(j, JSON_INDENT(2));
+    add_file(b, name, text ? text : "");
+}
+
+static void row(struct text *t, const char *what, const char *words)
+{
+    text_addf(t, "%-12s %s\n", what, words && words[0] ? words : "-");
+}
+
+static void rows(struct text *t, const char *what, char *const *list)
+{
+    for (size_t i = 0; list && list[i]; i++)
+        row(t, what, list[i]);
+}
+
+static void add_machine(struct bundle *b, const struct facts *f)
+{
+    static const char *const daemons[] = { "nv-hostengine",   "dcgm-exporter",   "nvidia-persiste",
+                                           "nv-fabricmanage", "nvidia-cuda-mps", "Xorg",
+                                           "gnome-shell",     "kubelet",         "slurmd",
+                                           "dockerd",         "containerd",      "divvyd",
+                                           "systemd" };
+    AUTO(text) struct text t = TEXT_INIT;
+    row(&t, "divvy", DIVVY_VERSION);
+    row(&t, "kernel", f->kernel);
+    row(&t, "module", f->module);
+    row(&t, "library", f->library);
+    row(&t, "cuda", f->cuda);
+    row(&t, "driver says", f->driver_says);
+    for (size_t i = 0; i < f->device_count; i++)
+        text_addf(&t, "%-12s %s class %04x driver %s\n", "device", f->devices[i].bus_id,
+                  f->devices[i].pci_class, f->devices[i].driver);
+    rows(&t, "no node", f->missing_nodes);
+    rows(&t, "tool", f->tools);
+    for (size_t i = 0; i < sizeof daemons / sizeof *daemons; i++)
+        if (facts_runs(f, daemons[i]))
+            row(&t, "runs", daemons[i]);
+    rows(&t, "not seen", f->unseen);
+    add_file(b, "machine.txt", t.buf);
+}
+
+/* Jobs have names, too: they say more of people than of cards. */
+static void add_managed(struct bundle *b, const struct facts *f)
+{
+    for (size_t i = 0; i < f->managed.card_count; i++)
+        for (size_t k = 0; inventory_part(&f->managed.cards[i], k); k++)
+            inventory_part(&f->managed.cards[i], k)->holder.name[0] = '\0';
+    if (f->managed.card_count)
+        add_json(b, "divvyd.json", inventory_to_json(&f->managed));
+}
+
+/* Of divvy.yaml only what is about cards: other keys name people. */
+static void add_config(const struct session *s, struct bundle *b)
+{
+    static const char *const keys[] = { "cards",       "mode_hold",   "mode_services", "isolation",
+                                        "driver_root", "nvml",        "cgroup_root",   "cdi",
+                                        "docker",      "task_limits", "node",          "launch" };
+    auto_free char *root = client_root(s->root);
+    auto_free char *path = file_under(root, "/etc/divvy/divvy.yaml");
+    auto_free char *text = NULL;
+    AUTO(text) struct text kept = TEXT_INIT;
+    if (file_read(AT_FDCWD, path, CONFIG_MAX, &text, NULL, NULL) < 0)
+        return;
+    char *rest = text;
+    bool keep = false;
+    for (char *line; (line = strsep(&rest, "\n"));) {
+        line[strcspn(line, "#")] = '\0';
+        if (line[0] && line[0] != ' ' && line[0] != '-' && line[0] != '}') {
+            size_t len = strcspn(line, ":");
+            keep = false;
+            for (size_t i = 0; i < sizeof keys / sizeof *keys; i++)
+                keep = keep || (strlen(keys[i]) == len && strncmp(keys[i], line, len) == 0);
+        }
+        if (keep && line[0])
+            text_addf(&kept, "%s\n", line);
+    }
+    add_file(b, "divvy.yaml", kept.buf);
+}
+
+static void add_logs(struct bundle *b)
+{
+    AUTO(text) struct text kernel = TEXT_INIT;
+    AUTO(text) struct text own = TEXT_INIT;
+    static const char *const words[] = { "journalctl", "-u",        "divvyd",
+                                         "-o",         "short-iso", "--no-hostname",
+                                         "--no-pager", "-n",        "2000",
+                                         NULL };
+    struct run r = { .argv = (char *const *)words,
+                     .limit_us = 10 * CLOCK_SECOND,
+                     .keep_bytes = RUN_KEEP_MAX,
+                     .tied = true };
+    AUTO(run_end) struct run_end end = RUN_END_INIT;
+    gather_kernel_log(NULL, &kernel);
+    add_file(b, "kernel.log", kernel.buf);
+    if (run_wait(&r, &end, NULL) == 0 && end.status == 0) /* there need not be a journal */
+        log_lines_of_gpus(end.said, &own);
+    add_file(b, "divvyd.log", own.buf);
+}
+
+static int write_out(const struct session *s, const char *path, const struct text *tar)
+{
+    struct err e = ERR_INIT;
+    bool output = strcmp(path, "-") == 0;
+    auto_close int fd =
+        output ? dup(STDOUT_FILENO) : open(path, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
+    if (fd < 0) {
+        int code = errno == EEXIST ? err_set(&e, -EEXIST, "%s exists; name a new file", path)
+                                   : err_sys(&e, "cannot write %s", path);
+        (void)code; /* its text is what counts */
+        return verb_fail(s, &e);
+    }
+    if (file_write_all(fd, tar->buf, tar->len, &e) < 0) {
+        if (!output)
+            (void)unlink(path); /* half of it is of no use */
+        return verb_fail(s, &e);
+    }
+    if (!output)
+        verb_note("%s has no names of people or machines; look into it before you send it: tar "
+                  "-xf %s",
+                  path, path);
+    return STATUS_OK;
+}
+
+int doctor_bundle(const struct session *s, const char *path, const struct facts *f,
+                  const struct findings *found)
+{
+    struct bundle b = { .masks = MASKS_INIT };
+    AUTO(text) struct text tar = TEXT_INIT;
+    learn_names(s, f, &b.masks);
+    add_json(&b, "findings.json", findings_json(found));
+    add_machine(&b, f);
+    add_host(&b, f);
+    add_json(&b, "driver.json", inventory_to_json(&f->inv));
+    add_managed(&b, f);
+    add_config(s, &b);
+    add_logs(&b);
+    pack(&b, &tar);
+    return write_out(s, path, &tar);
+}

@@ -1,0 +1,221 @@
+#include "cmd/divvy/verify/verify_job.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <inttypes.h>
+#include <string.h>
+
+#include "base/file.h"
+#include "base/places.h"
+#include "client/submit/submission.h"
+#include "cmd/divvy/verify/verify_judge.h"
+#include "client/rpc/attach.h"
+
+#define LIMIT "60s"                   /* of each job; they end in a few seconds */
+#define PATIENCE (10 * CLOCK_MINUTE)  /* one that nobody can cancel any more leaves the queue */
+#define SOCKET_US (10 * CLOCK_SECOND) /* until the supervisor has made its socket */
+
+/* ---- the program and the class ---- */
+
+char *verify_probe_path(void)
+{
+    char self[4096];
+    ssize_t n = readlink("/proc/self/exe", self, sizeof self - 1);
+    self[n > 0 ? n : 0] = '\0';
+    char *slash = strrchr(self, '/');
+    auto_free char *beside = text_fmt("%.*sdivvy-probe", slash ? (int)(slash - self) + 1 : 0, self);
+    return access(beside, X_OK) == 0 ? take_ptr(beside) : text_dup(DIVVY_BINDIR "/divvy-probe");
+}
+
+void verify_client_init(struct verify_client *v, const struct session *s, struct client *c)
+{
+    AUTO(divvyd_config) struct divvyd_config config;
+    auto_free char *root = client_root(s->root);
+    auto_free char *path = file_under(root, PLACE_CONFIG);
+    if (divvyd_config_read(path, &config, NULL) < 0) /* none, or not for us: no class is known */
+        divvyd_config_init(&config);
+    *v = (struct verify_client){ .session = s,
+                                 .client = c,
+                                 .probe = verify_probe_path(),
+                                 .qos = text_dup(verify_last_class(&config)) };
+}
+
+void verify_client_done(struct verify_client *v)
+{
+    free(v->probe);
+    free(v->qos);
+}
+
+/* ---- a job ---- */
+
+static void forget_view(struct verify_job *j)
+{
+    job_view_done(&j->view);
+    j->view = (struct job_view){ .id = 0 };
+}
+
+static void close_pipe(int *fd)
+{
+    auto_close int closed = take_fd(*fd);
+    (void)closed; /* here */
+}
+
+void verify_job_done(struct verify_job *j)
+{
+    forget_view(j);
+    close_pipe(&j->in);
+    close_pipe(&j->out);
+    close_pipe(&j->sock);
+    text_done(&j->said);
+    json_decref(j->report);
+    *j = (struct verify_job)VERIFY_JOB_INIT;
+}
+
+/* Strings of a spec are its own. */
+static void forget(const char **text)
+{
+    free((void *)(uintptr_t)*text);
+    *text = NULL;
+}
+
+/* The probe's --mem; 0 is all that it can get. */
+static char *memory_to_take(const struct inventory *inv, const struct request *r)
+{
+    if (!verify_parts_may_fill(inv, r))
+        return "256M";
+    return r->kind == REQUEST_NEED ? VERIFY_SHARE_TRIES : "0";
+}
+
+static int make_spec(const struct verify_client *v, const struct inventory *inv,
+                     const struct request *r, struct job_spec *ret, struct err *e)
+{
+    char *argv[] = {
+        v->probe, "--check", "--seconds", "45", "--mem", memory_to_take(inv, r), NULL
+    };
+    struct submission one = { .command = argv, .quoted = true, .quiet = true };
+    one.options = (struct job_options)JOB_OPTIONS_INIT;
+    one.options.values[OPT_NAME].words = "verify";
+    one.options.values[OPT_TIME].words = LIMIT;
+    one.options.values[OPT_CHDIR].words = "/";
+    int code = submission_make(v->session, &one, ret, e);
+    if (code < 0)
+        return code;
+    forget(&ret->output);
+    ret->attached = true;
+    ret->request = *r;
+    ret->nice = JOB_NICE_MAX;
+    ret->no_requeue = true;
+    ret->deadline_wall_us = clock_now().wall_us + PATIENCE;
+    return 0;
+}
+
+void verify_job_cancel(struct verify_client *v, struct verify_job *j)
+{
+    auto_free char *note = NULL;
+    if (j->id)
+        (void)client_act(v->client, j->id, JOB_ACTION_CANCEL, NULL, &note,
+                         NULL); /* ended already, or it ends with its client */
+}
+
+/* It was submitted held, and leaves the queue where it cannot start. */
+static int start_on(struct verify_client *v, uint32_t gpu, struct verify_job *j, struct err *e)
+{
+    auto_json json_t *body = json_object();
+    auto_json json_t *answer = NULL;
+    json_put_text(body, "action", "try");
+    json_put_u64(body, "id", j->id);
+    json_put(body, "gpus", json_pack("[i]", (int)gpu));
+    int r = client_post(v->client, "/v1/maintenance", body, &answer, e);
+    if (r < 0) {
+        verify_job_cancel(v, j);
+        j->id = 0;
+    }
+    return r;
+}
+
+int verify_job_submit(struct verify_client *v, const struct inventory *inv, const struct request *r,
+                      uint32_t gpu, struct verify_job *ret, struct err *e)
+{
+    AUTO(job_spec) struct job_spec spec = { .name = NULL };
+    AUTO(client_submitted) struct client_submitted job = { .id = 0 };
+    int code = make_spec(v, inv, r, &spec, e);
+    if (code < 0)
+        return code;
+    spec.qos = text_dup(v->qos);
+    spec.hold = gpu == VERIFY_ALL ? JOB_HOLD_NONE : JOB_HOLD_USER;
+    code = client_submit(v->client, &spec, &job, e);
+    if (code < 0 && v->qos) { /* a class that is not for him */
+        free(take_ptr(v->qos));
+        forget(&spec.qos);
+        code = client_submit(v->client, &spec, &job, e);
+    }
+    ret->id = code < 0 ? 0 : job.id;
+    return code < 0 || gpu == VERIFY_ALL ? code : start_on(v, gpu, ret, e);
+}
+
+static int make_pipe(int *ret_read, int *ret_write, struct err *e)
+{
+    int fds[2];
+    if (pipe2(fds, O_CLOEXEC) < 0)
+        return err_sys(e, "cannot make a pipe");
+    *ret_read = fds[0];
+    *ret_write = fds[1];
+    return 0;
+}
+
+static int attach(struct verify_client *v, struct verify_job *j, struct err *e)
+{
+    auto_free char *root = client_root(v->session->root);
+    auto_free char *below =
+        text_fmt(PLACE_ATTACH "/%" PRIu64 ".%u.sock", j->id, (unsigned)j->view.attempt);
+    auto_free char *path = file_under(root, below);
+    auto_close int in = -1;
+    auto_close int out = -1;
+    auto_close int errors = open("/dev/null", O_WRONLY | O_CLOEXEC);
+    int r = attach_open(path, SOCKET_US, &j->sock, e);
+    if (r == 0)
+        r = make_pipe(&in, &j->in, e);
+    if (r == 0)
+        r = make_pipe(&j->out, &out, e);
+    if (r == 0 && fcntl(j->out, F_SETFL, O_NONBLOCK) < 0)
+        r = err_sys(e, "cannot set up a pipe");
+    return r < 0 ? r : attach_give(j->sock, (int[3]){ in, out, errors }, e);
+}
+
+static int look(struct verify_client *v, struct verify_job *j, struct err *e)
+{
+    struct job_view now = { .id = 0 };
+    int r = client_job(v->client, j->id, &now, e);
+    if (r < 0)
+        return r;
+    forget_view(j);
+    j->view = now;
+    return 0;
+}
+
+static int take_output(struct verify_job *j, struct err *e)
+{
+    char more[4096];
+    ssize_t n;
+    while ((n = read(j->out, more, sizeof more)) > 0 && j->said.len < (1u << 20))
+        text_addn(&j->said, more, (size_t)n);
+    const char *end = memchr(j->said.buf, '\n', j->said.len);
+    return end ? json_parse(j->said.buf, (size_t)(end - j->said.buf), "the probe's report",
+                            &j->report, e)
+               : 0;
+}
+
+int verify_job_follow(struct verify_client *v, struct verify_job *j, struct err *e)
+{
+    int r = j->sock >= 0 && !j->report ? take_output(j, e) : 0;
+    if (r == 0)
+        r = look(v, j, e);
+    if (r == 0 && j->sock < 0 && j->view.state >= JOB_STARTING && j->view.state < JOB_ENDING)
+        r = attach(v, j, e);
+    return r;
+}
+
+void verify_job_let_go(struct verify_job *j)
+{
+    close_pipe(&j->in);
+}

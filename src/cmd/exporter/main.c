@@ -1,0 +1,280 @@
+/* divvy-exporter: divvyd's metrics on the network. Options, the socket, and a loop that looks after it. */
+#include <argp.h>
+#include <errno.h>
+#include <netdb.h>
+#include <signal.h>
+#include <string.h>
+#include <sys/socket.h>
+#include <time.h>
+
+#include "base/log.h"
+#include "cmd/exporter/server.h"
+
+#define ADDRESS ":9838"
+#define FILES_US (5 * CLOCK_SECOND) /* between looks whether a certificate was renewed */
+
+const char *argp_program_version = "divvy-exporter " DIVVY_VERSION;
+
+struct arguments {
+    const char *root, *config, *address;
+    bool check, verbose;
+};
+
+enum { OPT_CONFIG = 256, OPT_ADDRESS, OPT_CHECK };
+
+static const struct argp_option options[] = {
+    { "web.config.file", OPT_CONFIG, "FILE", 0,
+      "TLS and passwords, as Prometheus' exporters have them; an empty file: plain HTTP for all",
+      0 },
+    { "web.listen-address", OPT_ADDRESS, "[HOST]:PORT", 0, "Where to listen (default: " ADDRESS ")",
+      0 },
+    { "root", 'r', "DIR", 0, "Ask the private Divvy in DIR (default: DIVVY_ROOT, else /)", 0 },
+    { "check", OPT_CHECK, NULL, 0, "Check the file, and exit", 0 },
+    { "verbose", 'v', NULL, 0, "Tell more", 0 },
+    { 0 },
+};
+
+static error_t parse(int key, char *arg, struct argp_state *state)
+{
+    struct arguments *a = state->input;
+    switch (key) {
+    case OPT_CONFIG:
+        a->config = arg;
+        return 0;
+    case OPT_ADDRESS:
+        a->address = arg;
+        return 0;
+    case OPT_CHECK:
+        a->check = true;
+        return 0;
+    case 'r':
+        a->root = arg;
+        return 0;
+    case 'v':
+        a->verbose = true;
+        return 0;
+    case ARGP_KEY_ARG:
+        argp_error(state, "unexpected argument '%s'; divvy-exporter takes only options", arg);
+        return EINVAL;
+    case ARGP_KEY_END:
+        if (!a->config)
+            argp_error(state, "--web.config.file is needed: it says who may read the metrics");
+        return 0;
+    default:
+        return ARGP_ERR_UNKNOWN;
+    }
+}
+
+static const struct argp argp = {
+    .options = options,
+    .parser = parse,
+    .doc = "Serves the metrics of this machine's divvyd to Prometheus, by HTTP or HTTPS.\v"
+           "It needs no rights and runs as a user of its own. A changed file or a renewed "
+           "certificate counts within seconds.",
+};
+
+/* ---- where it listens ---- */
+
+static int listen_at(const struct addrinfo *a)
+{
+    const int on = 1, off = 0;
+    auto_close int fd = socket(a->ai_family, SOCK_STREAM | SOCK_CLOEXEC, 0);
+    if (fd < 0)
+        return -errno;
+    (void)setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &on, sizeof on); /* or bind says so */
+    if (a->ai_family == AF_INET6)
+        (void)setsockopt(fd, IPPROTO_IPV6, IPV6_V6ONLY, &off,
+                         sizeof off); /* IPv4 comes there, too */
+    if (bind(fd, a->ai_addr, a->ai_addrlen) < 0 || listen(fd, SOMAXCONN) < 0)
+        return -errno;
+    return take_fd(fd);
+}
+
+/* "[::1]:9838", "gpu01:9838", ":9838"; the host without its brackets. NULL: it is not that. */
+static char *split(const char *address, const char **ret_port)
+{
+    const char *colon = strrchr(address, ':');
+    if (!colon || !colon[1])
+        return NULL;
+    *ret_port = colon + 1;
+    size_t len = (size_t)(colon - address);
+    bool brackets = len > 1 && address[0] == '[' && colon[-1] == ']';
+    return text_fmt("%.*s", (int)(brackets ? len - 2 : len), brackets ? address + 1 : address);
+}
+
+static int open_socket(const char *address, struct err *e)
+{
+    const char *port = NULL;
+    struct addrinfo *list = NULL;
+    struct addrinfo hints = { .ai_flags = AI_PASSIVE, .ai_socktype = SOCK_STREAM };
+    auto_free char *host = split(address, &port);
+    int fd = -EADDRNOTAVAIL;
+    if (!host)
+        return err_set(e, -EINVAL, "--web.listen-address: '%.64s' is not [HOST]:PORT", address);
+    int r = getaddrinfo(host[0] ? host : NULL, port, &hints, &list);
+    if (r != 0)
+        return err_set(e, -EINVAL, "--web.listen-address: %.64s: %s", address, gai_strerror(r));
+    for (int family = AF_INET6; fd < 0; family = AF_INET) { /* the one that has both, first */
+        for (const struct addrinfo *a = list; a && fd < 0; a = a->ai_next)
+            if (a->ai_family == family)
+                fd = listen_at(a);
+        if (family == AF_INET)
+            break;
+    }
+    freeaddrinfo(list);
+    return fd < 0 ? err_set(e, fd, "cannot listen at %.64s: %s", address, strerror(-fd)) : fd;
+}
+
+static unsigned port_of(int fd)
+{
+    struct sockaddr_storage at = { .ss_family = AF_UNSPEC };
+    socklen_t len = sizeof at;
+    char port[16] = "";
+    uint64_t n = 0;
+    if (getsockname(fd, (struct sockaddr *)&at, &len) == 0 &&
+        getnameinfo((const struct sockaddr *)&at, len, NULL, 0, port, sizeof port,
+                    NI_NUMERICSERV) == 0)
+        (void)text_parse_u64(port, 0, 65535, "port", &n, NULL); /* or 0 */
+    return (unsigned)n;
+}
+
+/* ---- its life ---- */
+
+static void tell(const struct web *w, unsigned port)
+{
+    log_line(LOG_NOTE, "listens on port %u: %s, %s", port, w->cert ? "HTTPS" : "plain HTTP",
+             w->user_count                             ? "with a password"
+             : w->client_auth == WEB_CLIENTS_CERTIFIED ? "for clients with a certificate"
+                                                       : "for everybody");
+}
+
+/* NULL if none is lost. Replacing passwords with client certificates, or the reverse, loses none. */
+static const char *lost_protection(const struct web *old, const struct web *new)
+{
+    bool gains_passwords = new->user_count && !old->user_count;
+    bool gains_certificates =
+        new->client_auth == WEB_CLIENTS_CERTIFIED && old->client_auth != WEB_CLIENTS_CERTIFIED;
+    if (old->cert && !new->cert)
+        return "TLS";
+    if (old->user_count && !new->user_count && !gains_certificates)
+        return "passwords";
+    if (new->client_auth < old->client_auth && !gains_passwords)
+        return "client certificates";
+    return NULL;
+}
+
+/* A full disk or an editor can truncate the file at any line; that must not expose the metrics. */
+static int check_protection(const struct web *old, const struct web *new, const char *config,
+                            struct err *e)
+{
+    const char *lost = lost_protection(old, new);
+    if (new->empty && !old->empty)
+        return err_set(e, -EINVAL, "%s is empty; to serve everybody, restart divvy-exporter",
+                       config);
+    if (lost)
+        return err_set(e, -EINVAL,
+                       "%s no longer requires %s; if that is intended, restart divvy-exporter",
+                       config, lost);
+    return 0;
+}
+
+/* What it runs with, by its files. */
+struct state {
+    uint64_t stamp;             /* 0: what stands there now is no good, or cannot be read yet */
+    char trouble[ERR_TEXT_MAX]; /* told already */
+};
+
+/* The old configuration stays where the new one is no good. */
+static struct server *reload(struct server *old, const char *config, struct scrape *scrape,
+                             struct state *state)
+{
+    struct err e = ERR_INIT;
+    struct server *s = NULL;
+    AUTO(web) struct web w = { .cert_file = NULL };
+    if (web_read(config, &w, &e) < 0 || check_protection(server_web(old), &w, config, &e) < 0 ||
+        server_check(&w, &e) < 0) {
+        if (strcmp(state->trouble, e.text) != 0)
+            log_line(LOG_ERROR, "goes on as before: %s", e.text);
+        text_fit(state->trouble, sizeof state->trouble, e.text);
+        state->stamp = 0;
+        return old;
+    }
+    *state = (struct state){ .stamp = w.stamp };
+    int fd = server_stop(old);
+    unsigned port = port_of(fd);
+    if (server_start(fd, &w, scrape, &s, &e) == 0) {
+        tell(server_web(s), port);
+        return s;
+    }
+    log_line(LOG_ERROR, "%s", e.text);
+    (void)close(fd);
+    return NULL;
+}
+
+static bool has_changed(const char *config, const struct server *s, const struct state *state)
+{
+    uint64_t now = web_stamp(config, server_web(s));
+    return !state->stamp || (now && now != state->stamp);
+}
+
+static int serve(struct server *s, const char *config, struct scrape *scrape,
+                 const sigset_t *signals)
+{
+    const struct timespec second = { .tv_sec = 1 };
+    struct state state = { .stamp = server_web(s)->stamp };
+    int64_t looked_us = clock_now().boot_us;
+    int told = 0;
+    while (s && told != SIGTERM && told != SIGINT) {
+        told = sigtimedwait(signals, NULL, &second);
+        int64_t now_us = clock_now().boot_us;
+        server_look(s);
+        if (told == SIGHUP)
+            state.trouble[0] = '\0';
+        if (told == SIGHUP || (now_us - looked_us > FILES_US && has_changed(config, s, &state)))
+            s = reload(s, config, scrape, &state);
+        if (now_us - looked_us > FILES_US)
+            looked_us = now_us;
+    }
+    int fd = server_stop(s);
+    if (fd >= 0)
+        (void)close(fd);
+    return s ? EXIT_SUCCESS : EXIT_FAILURE;
+}
+
+static int fail(const struct err *e)
+{
+    log_line(LOG_ERROR, "%s", e->text);
+    return EXIT_FAILURE;
+}
+
+int main(int argc, char **argv)
+{
+    struct arguments a = { .address = ADDRESS };
+    struct err e = ERR_INIT;
+    struct scrape scrape;
+    struct server *s = NULL;
+    AUTO(web) struct web w = { .cert_file = NULL };
+    sigset_t signals;
+    (void)argp_parse(&argp, argc, argv, 0, NULL, &a); /* ends the program on a mistake */
+    log_init("divvy-exporter", a.verbose ? LOG_INFO : LOG_NOTE);
+    if (web_read(a.config, &w, &e) < 0)
+        return fail(&e);
+    if (a.check)
+        return server_check(&w, &e) < 0 ? fail(&e) : EXIT_SUCCESS;
+    (void)sigemptyset(&signals);
+    (void)sigaddset(&signals, SIGTERM);
+    (void)sigaddset(&signals, SIGINT);
+    (void)sigaddset(&signals, SIGHUP);
+    (void)sigprocmask(SIG_BLOCK, &signals, NULL); /* before there are threads: they inherit it */
+    (void)signal(SIGPIPE, SIG_IGN);
+    int fd = open_socket(a.address, &e);
+    if (fd < 0)
+        return fail(&e);
+    scrape_init(&scrape, a.root);
+    if (server_start(fd, &w, &scrape, &s, &e) < 0)
+        return fail(&e);
+    tell(server_web(s), port_of(fd));
+    int status = serve(s, a.config, &scrape, &signals);
+    scrape_done(&scrape);
+    return status;
+}

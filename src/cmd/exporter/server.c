@@ -1,0 +1,329 @@
+#include "cmd/exporter/server.h"
+
+#include <errno.h>
+#include <gnutls/gnutls.h>
+#include <gnutls/x509.h>
+#include <microhttpd.h>
+#include <stdarg.h>
+#include <string.h>
+#include <sys/socket.h>
+
+#include "base/log.h"
+#include "cmd/exporter/guard.h"
+
+#define CONNECTION_MEMORY (16u * 1024u) /* a request's headers must fit */
+#define PLAIN "text/plain; charset=utf-8"
+
+static const char front_page[] =
+    "<!DOCTYPE html><title>Divvy</title><p><a href=\"/metrics\">Metrics of Divvy</a></p>\n";
+
+struct visitor {
+    int fd;
+    int64_t since_boot_us; /* of the present step */
+    struct visitor *prev, *next;
+};
+
+struct server {
+    struct MHD_Daemon *mhd;
+    struct web web;
+    struct guard guard;
+    struct scrape *scrape;
+    pthread_mutex_t lock; /* of the visitors */
+    struct visitor *visitors;
+};
+
+static void log_mhd(void *ctx, const char *fmt, va_list ap) __attribute__((format(printf, 2, 0)));
+static void log_mhd(void *ctx, const char *fmt, va_list ap)
+{
+    char line[512];
+    (void)ctx;
+    (void)vsnprintf(line, sizeof line, fmt, ap); /* cut is good enough */
+    line[strcspn(line, "\r\n")] = '\0';
+    log_line(LOG_INFO, "%s", line);
+}
+
+/* ---- connections ---- */
+
+static void step(struct server *s, struct visitor *v)
+{
+    (void)pthread_mutex_lock(&s->lock);
+    v->since_boot_us = clock_now().boot_us;
+    (void)pthread_mutex_unlock(&s->lock);
+}
+
+static void on_connection(void *ctx, struct MHD_Connection *mhd, void **context,
+                          enum MHD_ConnectionNotificationCode what)
+{
+    struct server *s = ctx;
+    struct visitor *v = *context;
+    (void)pthread_mutex_lock(&s->lock);
+    if (what == MHD_CONNECTION_NOTIFY_STARTED) {
+        const union MHD_ConnectionInfo *info =
+            MHD_get_connection_info(mhd, MHD_CONNECTION_INFO_CONNECTION_FD);
+        v = mem_new(sizeof *v);
+        *v = (struct visitor){ .fd = info->connect_fd,
+                               .since_boot_us = clock_now().boot_us,
+                               .next = s->visitors };
+        if (v->next)
+            v->next->prev = v;
+        s->visitors = v;
+        *context = v;
+    } else if (v) {
+        if (v->next)
+            v->next->prev = v->prev;
+        *(v->prev ? &v->prev->next : &s->visitors) = v->next;
+        free(v);
+        *context = NULL;
+    }
+    (void)pthread_mutex_unlock(&s->lock);
+}
+
+void server_look(struct server *s)
+{
+    int64_t oldest_us = clock_now().boot_us - SERVER_STEP_S * CLOCK_SECOND;
+    (void)pthread_mutex_lock(&s->lock);
+    for (struct visitor *v = s->visitors; v; v = v->next)
+        if (v->since_boot_us < oldest_us)
+            (void)shutdown(v->fd, SHUT_RDWR); /* its thread sees that and ends it */
+    (void)pthread_mutex_unlock(&s->lock);
+}
+
+static struct visitor *visitor_of(struct MHD_Connection *mhd)
+{
+    const union MHD_ConnectionInfo *info =
+        MHD_get_connection_info(mhd, MHD_CONNECTION_INFO_SOCKET_CONTEXT);
+    return info ? info->socket_context : NULL;
+}
+
+/* ---- answers ---- */
+
+struct reply {
+    unsigned status;
+    const char *type;
+    struct text body;
+};
+
+static enum MHD_Result send_reply(const struct server *s, struct MHD_Connection *mhd,
+                                  const struct reply *r)
+{
+    struct MHD_Response *answer =
+        MHD_create_response_from_buffer(r->body.len, r->body.buf, MHD_RESPMEM_MUST_COPY);
+    if (!answer)
+        return MHD_NO;
+    /* What cannot be added for want of memory is missing from one answer. */
+    (void)MHD_add_response_header(answer, MHD_HTTP_HEADER_CONTENT_TYPE, r->type);
+    if (r->status == MHD_HTTP_UNAUTHORIZED)
+        (void)MHD_add_response_header(answer, MHD_HTTP_HEADER_WWW_AUTHENTICATE,
+                                      "Basic realm=\"divvy\"");
+    if (r->status == MHD_HTTP_METHOD_NOT_ALLOWED)
+        (void)MHD_add_response_header(answer, MHD_HTTP_HEADER_ALLOW, "GET, HEAD");
+    for (size_t i = 0; i < s->web.header_count; i++)
+        (void)MHD_add_response_header(answer, s->web.headers[i].name, s->web.headers[i].value);
+    enum MHD_Result done = MHD_queue_response(mhd, r->status, answer);
+    MHD_destroy_response(answer);
+    return done;
+}
+
+static void say(struct reply *r, unsigned status, const char *words)
+{
+    r->status = status;
+    r->type = PLAIN;
+    text_addf(&r->body, "%s\n", words);
+}
+
+static void give_metrics(struct server *s, struct MHD_Connection *mhd, struct reply *r)
+{
+    struct err e = ERR_INIT;
+    const char *dcgm = MHD_lookup_connection_value(mhd, MHD_GET_ARGUMENT_KIND, "dcgm");
+    if (scrape_ask(s->scrape, dcgm && strcmp(dcgm, "1") == 0, &r->body, &e) < 0) {
+        log_line(LOG_WARN, "%s", e.text);
+        say(r, MHD_HTTP_SERVICE_UNAVAILABLE, e.text);
+        return;
+    }
+    r->status = MHD_HTTP_OK;
+    r->type = "text/plain; version=0.0.4; charset=utf-8";
+}
+
+/* With a certificate that the file's authority has given to a client. */
+static bool is_certified(const struct server *s, struct MHD_Connection *mhd)
+{
+    unsigned count = 0, faults = 0;
+    if (s->web.client_auth == WEB_CLIENTS_ALL)
+        return true;
+    const union MHD_ConnectionInfo *info =
+        MHD_get_connection_info(mhd, MHD_CONNECTION_INFO_GNUTLS_SESSION);
+    gnutls_session_t session = info ? (gnutls_session_t)info->tls_session : NULL;
+    if (!session)
+        return false;
+    if (!gnutls_certificate_get_peers(session, &count) || !count)
+        return s->web.client_auth == WEB_CLIENTS_IF_GIVEN;
+    gnutls_typed_vdata_st purpose = { .type = GNUTLS_DT_KEY_PURPOSE_OID,
+                                      .data = (unsigned char *)GNUTLS_KP_TLS_WWW_CLIENT };
+    return gnutls_certificate_verify_peers(session, &purpose, 1, &faults) == 0 && faults == 0;
+}
+
+static void route(struct server *s, struct MHD_Connection *mhd, const char *url, const char *method,
+                  struct reply *r)
+{
+    const char *who =
+        MHD_lookup_connection_value(mhd, MHD_HEADER_KIND, MHD_HTTP_HEADER_AUTHORIZATION);
+    if (!is_certified(s, mhd))
+        say(r, MHD_HTTP_FORBIDDEN, "this server wants a certificate of a client that it knows");
+    else if (!guard_lets_in(&s->guard, who))
+        say(r, MHD_HTTP_UNAUTHORIZED, "this server wants a name and its password");
+    else if (strcmp(method, "GET") != 0 && strcmp(method, "HEAD") != 0)
+        say(r, MHD_HTTP_METHOD_NOT_ALLOWED, "there is nothing here but to read");
+    else if (strcmp(url, "/metrics") == 0)
+        give_metrics(s, mhd, r);
+    else if (strcmp(url, "/-/healthy") == 0 || strcmp(url, "/health") == 0)
+        say(r, MHD_HTTP_OK, "OK");
+    else if (strcmp(url, "/") != 0)
+        say(r, MHD_HTTP_NOT_FOUND, "there is nothing here but /metrics");
+    else {
+        r->status = MHD_HTTP_OK;
+        r->type = "text/html; charset=utf-8";
+        text_add(&r->body, front_page);
+    }
+}
+
+/* Called once the headers are there: no request here needs a body, so none is waited for. */
+static enum MHD_Result on_request(void *ctx, struct MHD_Connection *mhd, const char *url,
+                                  const char *method, const char *version, const char *upload,
+                                  size_t *upload_size, void **context)
+{
+    struct server *s = ctx;
+    struct reply r = { .status = 0, .body = TEXT_INIT };
+    struct visitor *v = visitor_of(mhd);
+    (void)version;
+    (void)upload;
+    (void)upload_size;
+    (void)context;
+    if (v)
+        step(s, v);
+    route(s, mhd, url, method, &r);
+    if (v)
+        step(s, v);
+    enum MHD_Result done = send_reply(s, mhd, &r);
+    text_done(&r.body);
+    return done;
+}
+
+static void on_completed(void *ctx, struct MHD_Connection *mhd, void **context,
+                         enum MHD_RequestTerminationCode how)
+{
+    struct visitor *v = visitor_of(mhd);
+    (void)context;
+    (void)how;
+    if (v)
+        step(ctx, v);
+}
+
+/* ---- TLS ---- */
+
+static gnutls_datum_t datum(const char *text)
+{
+    return (gnutls_datum_t){ .data = (unsigned char *)text, .size = (unsigned)strlen(text) };
+}
+
+/* libmicrohttpd would only say that it cannot start. */
+int server_check(const struct web *w, struct err *e)
+{
+    gnutls_certificate_credentials_t c = NULL;
+    if (!w->cert)
+        return 0;
+    const gnutls_datum_t cert = datum(w->cert), key = datum(w->key);
+    const gnutls_datum_t ca = datum(w->client_ca ? w->client_ca : "");
+    int r = gnutls_certificate_allocate_credentials(&c);
+    if (r == 0)
+        r = gnutls_certificate_set_x509_key_mem(c, &cert, &key, GNUTLS_X509_FMT_PEM);
+    if (r < 0)
+        (void)err_set(e, -EINVAL, "%s and %s cannot be used together: %s", w->cert_file,
+                      w->key_file, gnutls_strerror(r));
+    else if (w->client_ca &&
+             gnutls_certificate_set_x509_trust_mem(c, &ca, GNUTLS_X509_FMT_PEM) <= 0)
+        r = err_set(e, -EINVAL, "%s has no certificate", w->client_ca_file);
+    if (c)
+        gnutls_certificate_free_credentials(c);
+    return r < 0 ? -EINVAL : 0;
+}
+
+static char *priorities(const struct web *w)
+{
+    static const char *const names[] = { "1.0", "1.1", "1.2", "1.3" };
+    struct text t = TEXT_INIT;
+    text_add(&t, "NORMAL:-VERS-ALL");
+    for (int v = w->max_version; v >= w->min_version; v--)
+        text_addf(&t, ":+VERS-TLS%s", names[v]);
+    text_add(&t, w->own_order ? ":%SERVER_PRECEDENCE" : "");
+    return text_take(&t);
+}
+
+/* ---- its life ---- */
+
+static struct MHD_Daemon *start_mhd(struct server *s, int listen_fd)
+{
+    const struct web *w = &s->web;
+    auto_free char *order = priorities(w);
+    struct MHD_OptionItem tls[5] = { { MHD_OPTION_END, 0, NULL } };
+    unsigned n = 0;
+    if (w->cert) {
+        tls[n++] = (struct MHD_OptionItem){ MHD_OPTION_HTTPS_MEM_CERT, 0, w->cert };
+        tls[n++] = (struct MHD_OptionItem){ MHD_OPTION_HTTPS_MEM_KEY, 0, w->key };
+        tls[n++] = (struct MHD_OptionItem){ MHD_OPTION_HTTPS_PRIORITIES, 0, order };
+    }
+    if (w->cert && w->client_ca)
+        tls[n++] = (struct MHD_OptionItem){ MHD_OPTION_HTTPS_MEM_TRUST, 0, w->client_ca };
+    tls[n] = (struct MHD_OptionItem){ MHD_OPTION_END, 0, NULL };
+    return MHD_start_daemon(
+        MHD_USE_INTERNAL_POLLING_THREAD | MHD_USE_THREAD_PER_CONNECTION | MHD_USE_POLL |
+            MHD_USE_ITC | MHD_USE_ERROR_LOG | (w->cert ? MHD_USE_TLS : 0u),
+        0, NULL, NULL, on_request, s, MHD_OPTION_EXTERNAL_LOGGER, log_mhd, NULL,
+        MHD_OPTION_LISTEN_SOCKET, listen_fd, MHD_OPTION_NOTIFY_CONNECTION, on_connection, s,
+        MHD_OPTION_NOTIFY_COMPLETED, on_completed, s, MHD_OPTION_CONNECTION_LIMIT,
+        SERVER_CONNECTIONS_MAX, MHD_OPTION_PER_IP_CONNECTION_LIMIT, SERVER_BY_ADDRESS_MAX,
+        MHD_OPTION_CONNECTION_TIMEOUT, (unsigned)SERVER_STEP_S, MHD_OPTION_CONNECTION_MEMORY_LIMIT,
+        (size_t)CONNECTION_MEMORY, MHD_OPTION_ARRAY, tls, MHD_OPTION_END);
+}
+
+static void server_free(struct server *s)
+{
+    guard_done(&s->guard);
+    web_done(&s->web);
+    (void)pthread_mutex_destroy(&s->lock); /* all threads have ended */
+    free(s);
+}
+
+int server_start(int listen_fd, struct web *take_web, struct scrape *scrape, struct server **ret,
+                 struct err *e)
+{
+    if (server_check(take_web, e) < 0)
+        return -EINVAL;
+    struct server *s = mem_new(sizeof *s);
+    *s = (struct server){ .web = *take_web, .scrape = scrape };
+    (void)pthread_mutex_init(&s->lock, NULL); /* cannot fail on Linux */
+    guard_init(&s->guard, &s->web);
+    s->mhd = start_mhd(s, listen_fd);
+    if (!s->mhd) {
+        s->web = (struct web){ .cert_file = NULL }; /* the caller's still */
+        server_free(s);
+        return err_set(e, -EIO, "the HTTP server cannot start; --verbose tells more");
+    }
+    *take_web = (struct web){ .cert_file = NULL };
+    *ret = s;
+    return 0;
+}
+
+const struct web *server_web(const struct server *s)
+{
+    return &s->web;
+}
+
+int server_stop(struct server *s)
+{
+    if (!s)
+        return -1;
+    int listen_fd = MHD_quiesce_daemon(s->mhd);
+    MHD_stop_daemon(s->mhd);
+    server_free(s);
+    return listen_fd;
+}

@@ -1,0 +1,153 @@
+#include "cmd/slurm/command.h"
+
+#include <grp.h>
+#include <limits.h>
+#include <pwd.h>
+#include <stdarg.h>
+#include <stdio.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "slurm/conf/lines.h"
+#include "slurm/format/words.h"
+
+#define STARTS_US (10 * CLOCK_SECOND) /* so long a daemon that is restarted may take */
+
+const char *command_name = "slurm";
+
+static void tell(const char *kind, const char *fmt, va_list ap)
+    __attribute__((format(printf, 2, 0)));
+static void tell(const char *kind, const char *fmt, va_list ap)
+{
+    /* Nobody reads: nothing to be done. */
+    (void)fprintf(stderr, "%s: %s", command_name, kind);
+    (void)vfprintf(stderr, fmt, ap);
+    (void)fputc('\n', stderr);
+}
+
+int command_fail(const char *fmt, ...)
+{
+    va_list ap;
+    va_start(ap, fmt);
+    tell("error: ", fmt, ap);
+    va_end(ap);
+    return EXIT_FAILURE;
+}
+
+void command_note(const char *fmt, ...)
+{
+    va_list ap;
+    va_start(ap, fmt);
+    tell("", fmt, ap);
+    va_end(ap);
+}
+
+int command_usage(void)
+{
+    (void)fprintf(stderr, "Try \"%s --help\" for more information\n", command_name);
+    return EXIT_FAILURE;
+}
+
+bool command_is_here(const char *names)
+{
+    return slurm_names_have(names, command_host());
+}
+
+void command_ignores(const struct option *options, int index, int letter)
+{
+    if (text_same(optarg, SLURM_PARTITION) || text_same(optarg, command_host()))
+        return;
+    if (index >= 0)
+        command_note("--%s is ignored, because it has no meaning here", options[index].name);
+    else
+        command_note("-%c is ignored, because it has no meaning here", letter);
+}
+
+int command_version(void)
+{
+    (void)puts("slurm " SLURM_VERSION_LIKE " (commands of divvy " DIVVY_VERSION ")");
+    return EXIT_SUCCESS;
+}
+
+struct client *command_connect(void)
+{
+    struct client *c = NULL;
+    struct err e = ERR_INIT;
+    if (client_open_by(NULL, clock_now().boot_us + STARTS_US, &c, &e) == 0)
+        return c;
+    (void)command_fail("%s", e.text);
+    return NULL;
+}
+
+const char *command_host(void)
+{
+    static char host[HOST_NAME_MAX + 1];
+    if (!host[0] && gethostname(host, sizeof host - 1) < 0)
+        text_fit(host, sizeof host, "localhost");
+    return host;
+}
+
+const char *command_user(void)
+{
+    static char name[33];
+    const struct passwd *user = name[0] ? NULL : getpwuid(getuid());
+    if (user) {
+        text_fit(name, sizeof name, user->pw_name);
+    } else if (!name[0]) {
+        auto_free char *number = text_fmt("%u", (unsigned)getuid());
+        text_fit(name, sizeof name, number);
+    }
+    return name;
+}
+
+const char *command_group(gid_t gid)
+{
+    static struct {
+        gid_t gid;
+        char name[64];
+    } known[64]; /* a long list has few, and the directory may be slow */
+    size_t at = gid % (sizeof known / sizeof *known);
+    if (!known[at].name[0] || known[at].gid != gid) {
+        const struct group *group = getgrgid(gid);
+        text_fit(known[at].name, sizeof known[at].name, group ? group->gr_name : "nobody");
+        known[at].gid = gid;
+    }
+    return known[at].name;
+}
+
+/* As a part of something that is `deep` blanks further in. */
+static void print_deeper(const char *json, int deep)
+{
+    for (const char *p = json; *p; p += *p == '\n') {
+        size_t len = strcspn(p, "\n");
+        (void)printf("%.*s", (int)len, p); /* the stream keeps its error */
+        p += len;
+        if (*p)
+            (void)printf("\n%*s", deep, "");
+    }
+}
+
+int command_print_list(json_t *take_answer, json_t *(*next)(void *arg), void *arg)
+{
+    static const char end[] = "]\n}";
+    auto_json json_t *answer = take_answer;
+    auto_free char *around = json_dumps(answer, JSON_INDENT(2));
+    json_t *one;
+    bool some = false;
+    (void)printf("%.*s", (int)(strlen(around) - strlen(end)), around);
+    for (; (one = next(arg)); some = true) {
+        auto_free char *json = json_dumps(one, JSON_INDENT(2));
+        json_decref(one);
+        (void)fputs(some ? ",\n    " : "\n    ", stdout);
+        print_deeper(json, 4);
+    }
+    (void)printf("%s%s\n", some ? "\n  " : "", end);
+    return fflush(stdout) == 0 && !ferror(stdout) ? EXIT_SUCCESS : command_fail("cannot write: %m");
+}
+
+int command_print(const struct text *t)
+{
+    if (fwrite(t->buf, 1, t->len, stdout) == t->len && fflush(stdout) == 0)
+        return EXIT_SUCCESS;
+    return command_fail("cannot write: %m");
+}

@@ -1,0 +1,41 @@
+#include "cmd/slurm/command.h"
+
+#include <signal.h>
+#include <stdio.h>
+#include <string.h>
+
+static const struct {
+    const char *name;
+    int (*run)(int argc, char **argv);
+} commands[] = {
+    { "sacct", command_sacct },     { "sacctmgr", command_sacctmgr },
+    { "salloc", command_salloc },   { "sbatch", command_sbatch },
+    { "scancel", command_scancel }, { "scontrol", command_scontrol },
+    { "sinfo", command_sinfo },     { "squeue", command_squeue },
+    { "srun", command_srun },       { "sshare", command_sshare },
+};
+#define COMMANDS (sizeof commands / sizeof *commands)
+
+static int run(int argc, char **argv)
+{
+    const char *slash = strrchr(argv[0], '/');
+    const char *name = slash ? slash + 1 : argv[0];
+    for (size_t i = 0; i < COMMANDS; i++)
+        if (strcmp(commands[i].name, name) == 0) {
+            command_name = commands[i].name;
+            return commands[i].run(argc, argv);
+        }
+    (void)fputs("This is called by the names of Slurm's commands:", stderr);
+    for (size_t i = 0; i < COMMANDS; i++)
+        (void)fprintf(stderr, " %s", commands[i].name);
+    (void)fputc('\n', stderr);
+    return EXIT_FAILURE;
+}
+
+int main(int argc, char **argv)
+{
+    (void)signal(SIGPIPE, SIG_IGN);                    /* cannot fail */
+    if (argc > 1 && strstr(argv[0], "slurm-commands")) /* slurm-commands squeue ... */
+        return run(argc - 1, argv + 1);
+    return argc > 0 ? run(argc, argv) : EXIT_FAILURE;
+}

@@ -1,0 +1,312 @@
+#include <errno.h>
+#include <stdio.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "cmd/slurm/command.h"
+#include "cmd/slurm/jobs.h"
+#include "slurm/format/columns.h"
+#include "slurm/format/json.h"
+#include "slurm/format/words.h"
+
+#define USUAL "JobID,JobName,Partition,Account,AllocCPUS,State,ExitCode"
+#define LONG                                                                                       \
+    "JobID,JobIDRaw,JobName,Partition,MaxRSS,AllocCPUS,Elapsed,State,ExitCode,ReqMem,ReqTRES,"     \
+    "AllocTRES"
+
+enum { NAME = 0x100, DELIMITER, JSON };
+
+static const struct option options[] = {
+    { "allocations", no_argument, NULL, 'X' },
+    { "noheader", no_argument, NULL, 'n' },
+    { "parsable", no_argument, NULL, 'p' },
+    { "parsable2", no_argument, NULL, 'P' },
+    { "delimiter", required_argument, NULL, DELIMITER },
+    { "format", required_argument, NULL, 'o' },
+    { "helpformat", no_argument, NULL, 'e' },
+    { "json", no_argument, NULL, JSON },
+    { "jobs", required_argument, NULL, 'j' },
+    { "name", required_argument, NULL, NAME },
+    { "user", required_argument, NULL, 'u' },
+    { "uid", required_argument, NULL, 'u' },
+    { "accounts", required_argument, NULL, 'A' },
+    { "allusers", no_argument, NULL, 'a' },
+    { "starttime", required_argument, NULL, 'S' },
+    { "endtime", required_argument, NULL, 'E' },
+    { "state", required_argument, NULL, 's' },
+    { "long", no_argument, NULL, 'l' },
+    { "brief", no_argument, NULL, 'b' },
+    { "clusters", required_argument, NULL, 'M' },
+    { "allclusters", no_argument, NULL, 'L' },
+    { "duplicates", no_argument, NULL, 'D' },
+    { "truncate", no_argument, NULL, 'T' },
+    { "array", no_argument, NULL, 'c' },
+    { "units", required_argument, NULL, 'U' },
+    { "noconvert", no_argument, NULL, 'c' },
+    { "partition", required_argument, NULL, 'r' },
+    { "qos", required_argument, NULL, 'q' },
+    { "nodelist", required_argument, NULL, 'N' },
+    { "verbose", no_argument, NULL, 'v' },
+    { "batch-script", no_argument, NULL, 'B' },
+    { "completion", no_argument, NULL, 'c' },
+    { "constraints", required_argument, NULL, 'C' },
+    { "federation", no_argument, NULL, 'c' },
+    { "help-fields", no_argument, NULL, 'e' },
+    { "fields", required_argument, NULL, 'o' },
+    { "flags", required_argument, NULL, 'F' },
+    { "gid", required_argument, NULL, 'g' },
+    { "group", required_argument, NULL, 'g' },
+    { "local", no_argument, NULL, 'c' },
+    { "nnodes", required_argument, NULL, 'i' },
+    { "ncpus", required_argument, NULL, 'I' },
+    { "timelimit-min", required_argument, NULL, 'k' },
+    { "timelimit-max", required_argument, NULL, 'K' },
+    { "cluster", required_argument, NULL, 'M' },
+    { "reason", required_argument, NULL, 'R' },
+    { "use-local-uid", no_argument, NULL, 'c' },
+    { "wckeys", required_argument, NULL, 'W' },
+    { "whole-hetjob", optional_argument, NULL, 'c' },
+    { "associations", required_argument, NULL, 'x' },
+    { "version", no_argument, NULL, 'V' },
+    { "help", no_argument, NULL, 'h' },
+    { 0 },
+};
+
+static const char help[] =
+    "Usage: sacct [OPTIONS]\n"
+    "Jobs of Divvy's queue, those that have ended too, in the form of Slurm's sacct.\n"
+    "  -j, --jobs IDS      --name NAMES  -u, --user NAMES  -A, --accounts NAMES  -a, --allusers\n"
+    "  -S, --starttime T   -E, --endtime T      -s, --state STATES\n"
+    "  -o, --format FIELDS -e, --helpformat     -n -P -p --delimiter=TEXT -X -B --json\n"
+    "divvy history shows the same for people, and divvy history --json for programs.\n";
+
+struct call {
+    const char *fields, *jobs, *names, *users, *accounts, *delimiter, *from, *to, *qos;
+    uint32_t states;
+    bool here, headless, alone, everybody, parsable, ends, json, scripts;
+    int64_t now_wall_us, from_wall_us, to_wall_us;
+};
+
+static bool *flag_of(struct call *c, int key)
+{
+    switch (key) {
+    case 'X':
+        return &c->alone;
+    case 'n':
+        return &c->headless;
+    case 'a':
+        return &c->everybody;
+    case 'B':
+        return &c->scripts;
+    case JSON:
+        return &c->json;
+    default:
+        return NULL;
+    }
+}
+
+static const char **words_of(struct call *c, int key)
+{
+    switch (key) {
+    case DELIMITER:
+        return &c->delimiter;
+    case 'o':
+        return &c->fields;
+    case NAME:
+        return &c->names;
+    case 'u':
+        return &c->users;
+    case 'A':
+        return &c->accounts;
+    case 'q':
+        return &c->qos;
+    case 'S':
+        return &c->from;
+    case 'E':
+        return &c->to;
+    default:
+        return NULL;
+    }
+}
+
+static int take(struct call *c, int key, int index)
+{
+    struct err e = ERR_INIT;
+    bool *flag = flag_of(c, key);
+    const char **words = words_of(c, key);
+    if (flag)
+        *flag = true;
+    else if (words)
+        *words = optarg;
+    else if (key == 'p' || key == 'P')
+        c->parsable = true, c->ends = key == 'p';
+    else if (key == 'l')
+        c->fields = LONG;
+    else if (key == 'b')
+        c->fields = "JobID,State,ExitCode";
+    else if (key == 's')
+        return slurm_states_parse(optarg, &c->states, &e) < 0 ? command_fail("%s", e.text) : 0;
+    else if (key == '?')
+        return command_usage();
+    else if (key == 'N' && command_is_here(optarg))
+        c->here = true;
+    else if (strchr("CFgiIkKrRNWx", key)) /* filters; the others ask for what is so anyway */
+        command_ignores(options, index, key);
+    return 0;
+}
+
+/* Without -S those of today, and of numbers all. */
+static int settle(struct call *c)
+{
+    struct err e = ERR_INIT;
+    int r = 0;
+    c->to_wall_us = INT64_MAX;
+    if (c->from || !c->jobs)
+        r = slurm_moment_parse(c->from ? c->from : "today", c->now_wall_us, &c->from_wall_us, &e);
+    if (r == 0 && c->to && strcmp(c->to, "now") != 0)
+        r = slurm_moment_parse(c->to, c->now_wall_us, &c->to_wall_us, &e);
+    return r < 0 ? command_fail("%s", e.text) : 0;
+}
+
+/* It was there in that time: submitted before its end, and not over before it began. */
+static bool is_wanted(const struct job_view *v, const void *arg)
+{
+    const struct call *c = arg;
+    bool own = c->everybody || c->users || c->jobs || v->uid == getuid() || getuid() == 0;
+    return own && (!c->here || v->start_wall_us) && v->submit_wall_us < c->to_wall_us &&
+           (!v->end_wall_us || v->end_wall_us >= c->from_wall_us) &&
+           (!c->states || (c->states >> slurm_accounted(v) & 1)) &&
+           jobs_list_has(c->names, v->name) && jobs_list_has(c->accounts, v->account) &&
+           jobs_list_has(c->qos, v->qos) && jobs_are_of(c->users, v);
+}
+
+/* Those that run come first: one that ends meanwhile is then found among the others. */
+static int find(struct client *client, const struct call *c, struct jobs *ret)
+{
+    struct err e = ERR_INIT;
+    struct job_filter f = { .has_uid = !c->everybody && !c->users && getuid() != 0,
+                            .uid = getuid() };
+    int r = c->jobs ? jobs_add_named(client, c->jobs, false, ret, &e) : 0;
+    jobs_ask_user(c->users, &f);
+    if (!c->jobs)
+        r = jobs_add_found(client, &f, ret, &e);
+    f.states = JOB_STATES_ENDED;
+    if (!c->jobs && r == 0)
+        r = jobs_add_found(client, &f, ret, &e);
+    if (ret->older && ret->count && ret->list[0].end_wall_us > c->from_wall_us)
+        command_note("only the newest %u jobs that ended are listed; for older ones: divvy history",
+                     JOB_LIST_MAX);
+    return r < 0 && r != -ENOENT ? command_fail("%s", e.text) : 0;
+}
+
+static int list_fields(void)
+{
+    AUTO(text) struct text t = TEXT_INIT;
+    unsigned n = 0;
+    for (const struct slurm_field *f = slurm_account_fields; f->add; f = slurm_field_next(f))
+        text_addf(&t, "%-19s%s", f->name, ++n % 4 ? " " : "\n");
+    text_add(&t, n % 4 ? "\n" : "");
+    return command_print(&t);
+}
+
+static void add_rows(const struct slurm_form *form, const struct jobs *l, const struct call *c,
+                     struct text *t)
+{
+    for (size_t i = 0; i < l->count; i++) {
+        struct slurm_job row = jobs_row(&l->list[i], c->now_wall_us);
+        slurm_form_row(form, &row, t);
+        row.batch = true;
+        if (!c->alone && row.v->start_wall_us)
+            slurm_form_row(form, &row, t);
+    }
+}
+
+static json_t *with_steps(const struct slurm_job *row)
+{
+    return slurm_json_accounted(row, true);
+}
+
+static json_t *without_steps(const struct slurm_job *row)
+{
+    return slurm_json_accounted(row, false);
+}
+
+/* Of the jobs that were named: the text that was submitted, where its caller may see it. */
+static int print_scripts(struct client *client, const struct jobs *l)
+{
+    AUTO(text) struct text t = TEXT_INIT;
+    for (size_t i = 0; i < l->count; i++) {
+        struct job_view v = { .id = 0 };
+        AUTO(text) struct text id = TEXT_INIT;
+        job_view_add_id(&id, &l->list[i]);
+        if (client_job(client, l->list[i].id, &v, NULL) == 0)
+            text_addf(&t,
+                      "Batch Script for %s\n"
+                      "----------------------------------------"
+                      "----------------------------------------\n%s\n",
+                      id.buf, v.script ? v.script : "NONE\n");
+        job_view_done(&v);
+    }
+    return command_print(&t);
+}
+
+static int run(struct call *c)
+{
+    AUTO(slurm_form) struct slurm_form form = SLURM_FORM_INIT;
+    AUTO(text) struct text unknown = TEXT_INIT;
+    AUTO(text) struct text t = TEXT_INIT;
+    AUTO(jobs) struct jobs jobs = { .list = NULL };
+    const char *fields = c->fields ? c->fields : getenv("SACCT_FORMAT");
+    slurm_form_names(fields ? fields : USUAL, '%', slurm_account_fields, &form, &unknown);
+    if (unknown.len)
+        return command_fail("Invalid field requested: \"%s\"", unknown.buf);
+    form.accounting = true;
+    if (c->parsable)
+        form.delimiter = c->delimiter ? c->delimiter : "|";
+    form.delimiter_ends = c->ends;
+    if (c->scripts && !c->jobs)
+        return command_fail("--batch-script needs a job, as in: sacct -B -j 41");
+    if (settle(c))
+        return EXIT_FAILURE;
+    jobs.details = c->json || slurm_form_wants_details(&form);
+    AUTO_PTR(client_close) struct client *client = command_connect();
+    if (!client || find(client, c, &jobs))
+        return EXIT_FAILURE;
+    jobs_keep(&jobs, is_wanted, c);
+    if (c->json)
+        return jobs_print_json(&jobs, c->now_wall_us, slurm_json_answer(SLURM_JSON_ACCOUNTS),
+                               c->alone ? without_steps : with_steps);
+    if (c->scripts)
+        return print_scripts(client, &jobs);
+    if (!c->headless)
+        slurm_form_titles(&form, &t);
+    add_rows(&form, &jobs, c, &t);
+    return command_print(&t);
+}
+
+int command_sacct(int argc, char **argv)
+{
+    struct call call = { .now_wall_us = clock_now().wall_us };
+    AUTO(text) struct text jobs = TEXT_INIT;
+    int index = -1;
+    for (int key;
+         (key = getopt_long(argc, argv,
+                            "XnpPo:ej:u:A:aS:E:s:lbM:LDTcr:R:N:vVhBC:F:g:i:I:k:K:q:W:x:", options,
+                            &index)) != -1;
+         index = -1) {
+        if (key == 'V')
+            return command_version();
+        if (key == 'h')
+            return fputs(help, stdout) < 0;
+        if (key == 'e')
+            return list_fields();
+        if (take(&call, key, index))
+            return EXIT_FAILURE;
+        if (key == 'j')
+            text_addf(&jobs, "%s%s", jobs.len ? "," : "", optarg);
+    }
+    if (optind < argc)
+        return command_fail("Unrecognized option: %.64s", argv[optind]);
+    call.jobs = jobs.len ? jobs.buf : NULL;
+    return run(&call);
+}

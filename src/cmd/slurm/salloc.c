@@ -1,0 +1,258 @@
+/* salloc, and srun where no job is yet: both are a `divvy run`. */
+#include <stdio.h>
+#include <string.h>
+
+#include "base/strv.h"
+#include "slurm/options/sbatch.h"
+#include "client/command/verb.h"
+#include "cmd/slurm/command.h"
+
+static const char help_salloc[] =
+    "Usage: salloc [OPTIONS] [COMMAND [ARGUMENT...]]\n"
+    "Runs a command, or your shell, in this terminal with the GPUs that the options of sbatch ask\n"
+    "for; srun in it starts tasks. divvy run does the same.\n";
+
+static const char help_srun[] =
+    "Usage: srun [OPTIONS] COMMAND [ARGUMENT...]\n"
+    "In a job: starts a process for each task. Elsewhere: a job of its own, with the options of\n"
+    "sbatch, in this terminal. srun --gpus=1 --pty bash is a shell with a GPU, and\n"
+    "srun --jobid=41 --pty bash one in job 41, which runs already.\n";
+
+#define JOBID "--jobid" /* of a job that runs: no new one is made */
+
+/* What is about the processes and not about the job: it is left to the srun inside. */
+static const struct {
+    const char *name;
+    bool value;
+} inside[] = {
+    { "--pty", false },
+    { "--label", false },
+    { "-l", false },
+    { "-u", false },
+    { "--unbuffered", false },
+    { "--exact", false },
+    { "--overlap", false },
+    { "-K", false },
+    { "--kill-on-bad-exit", false },
+    { "--output", true },
+    { "-o", true },
+    { "--error", true },
+    { "-e", true },
+    { "--input", true },
+    { "-i", true },
+    { "--cpu-bind", true },
+    { "--mem-bind", true },
+    { "--mpi", true },
+    { "-m", true },
+    { "--distribution", true },
+    { "--hint", true },
+    { "--accel-bind", true },
+    { "--bcast", false },
+    { "--compress", false },
+    { "--disable-status", false },
+    { "-X", false },
+    { "--epilog", true },
+    { "--immediate", false },
+    { "-I", false },
+    { "--interactive", false },
+    { "--mcs-label", true },
+    { "--msg-timeout", true },
+    { "--multi-prog", false },
+    { "--preserve-env", false },
+    { "-E", false },
+    { "--prolog", true },
+    { "--quit-on-interrupt", false },
+    { "--relative", true },
+    { "-r", true },
+    { "--resv-ports", false },
+    { "--send-libs", false },
+    { "--slurmd-debug", true },
+    { "--task-epilog", true },
+    { "--task-prolog", true },
+    { "--threads", true },
+    { "-T", true },
+    { "--whole", false },
+    { "--wait", true }, /* seconds after the first task has ended; sbatch means another thing */
+    { "-W", true },
+    { "--async", false },
+    { "--bcast-exclude", true },
+    { "--cpu_bind", true },
+    { "--external-launcher", false },
+    { "--het-group", true },
+    { "--ignore-signals", true },
+    { "--pack-group", true },
+    { "--treewidth", true },
+    { "--wait-for-children", false },
+    { "--x11", false },
+    { "--bell", false },
+    { "--no-bell", false },
+    { "--kill-command", false },
+    { JOBID, true },
+};
+
+/* How many words it has; 0: it is none of them. */
+static size_t length_inside(char *const *words)
+{
+    for (size_t i = 0; i < sizeof inside / sizeof *inside; i++) {
+        size_t len = strlen(inside[i].name);
+        if (strncmp(words[0], inside[i].name, len) != 0)
+            continue;
+        bool whole = !words[0][len];
+        if (whole)
+            return 1 + inside[i].value;
+        if (words[0][len] == '=' || (len == 2 && inside[i].value))
+            return 1;
+    }
+    return 0;
+}
+
+struct call {
+    struct script_options options;
+    int command; /* where it begins */
+    bool pty;
+    const char *job; /* NULL: a new one */
+};
+
+static int take_options(struct call *c, int argc, char **argv)
+{
+    int i = 1;
+    /* So that srun is there, whatever else was said. */
+    script_options_add(&c->options, 0, text_dup("--nodes=1"));
+    while (i < argc && argv[i][0] == '-' && strcmp(argv[i], "--") != 0) {
+        if (text_same(sbatch_flag(argv[i]), "test-only"))
+            return command_fail("to check a job without running it: sbatch --test-only");
+        if (strcmp(argv[i], "--no-shell") == 0)
+            return command_fail("GPUs are given back when the command ends; to keep them: sbatch "
+                                "--wrap 'sleep infinity', and srun --jobid=ID enters that job");
+        size_t n = length_inside(argv + i);
+        c->pty |= strcmp(argv[i], "--pty") == 0;
+        if (n && i + (int)n <= argc && text_starts(argv[i], JOBID))
+            c->job = n == 2 ? argv[i + 1] : argv[i] + strlen(JOBID "=");
+        if (n) {
+            i += (int)n;
+            continue;
+        }
+        n = sbatch_length(argv + i);
+        if (!n || i + (int)n > argc)
+            return command_fail(
+                n ? "option '%.64s' requires an argument" : "unrecognized option '%.64s'", argv[i]);
+        for (size_t k = 0; k < n; k++)
+            script_options_add(&c->options, 0, text_dup(argv[i++]));
+    }
+    c->command = i < argc && strcmp(argv[i], "--") == 0 ? i + 1 : i;
+    return 0;
+}
+
+/* `divvy run` with options of ours, and `command` in front of the words that follow. */
+static int run(struct call *c, const char *const *command, char **words)
+{
+    static const char each[] = "--srun=each";
+    struct session s = { .verb = "run", .caller_name = command_user };
+    AUTO(script_options) struct script_options ours = SCRIPT_OPTIONS_INIT;
+    auto_free char *note = NULL;
+    char **line = NULL;
+    struct err e = ERR_INIT;
+    if (sbatch_words(command_name, &c->options, false, &ours, &note, &e) < 0)
+        return command_fail("%s", e.text);
+    if (note)
+        command_note("%s", note);
+    strv_add(&line, "run");
+    for (size_t i = 0; i < ours.count; i++) {
+        bool alone = c->pty && text_starts(ours.argv[i], each); /* one that srun started knows it */
+        auto_free char *word =
+            text_fmt("%s%s", alone ? "--srun=1" : "", ours.argv[i] + (alone ? strlen(each) : 0));
+        strv_add(&line, word);
+    }
+    strv_add(&line, "--");
+    for (; *command; command++)
+        strv_add(&line, *command);
+    for (; *words; words++)
+        strv_add(&line, *words);
+    verb_speaker = command_name;
+    int status = verb_run(&s, (int)strv_count(line), line);
+    strv_free(line);
+    return status;
+}
+
+/* A process beside those of a job that runs already: `divvy attach`. */
+static int enter(const struct call *c, char **words)
+{
+    struct session s = { .verb = "attach", .caller_name = command_user };
+    char **line = NULL;
+    strv_add(&line, "attach");
+    if (!c->pty)
+        strv_add(&line, "--no-pty");
+    strv_add(&line, c->job);
+    strv_add(&line, "--");
+    for (; *words; words++)
+        strv_add(&line, *words);
+    verb_speaker = command_name;
+    int status = verb_attach(&s, (int)strv_count(line), line);
+    strv_free(line);
+    return status;
+}
+
+static bool asks(int argc, char **argv, const char *letter, const char *word)
+{
+    return argc > 1 && (strcmp(argv[1], letter) == 0 || strcmp(argv[1], word) == 0);
+}
+
+int command_salloc(int argc, char **argv)
+{
+    static const char *const begin[] = {
+        "sh", "-c", "echo \"salloc: Granted job allocation $SLURM_JOB_ID\" >&2; exec \"$@\"",
+        "salloc", NULL
+    };
+    static const char name[] = "--job-name=interactive";
+    struct call c = { .options = SCRIPT_OPTIONS_INIT };
+    char *shell = getenv("SHELL");
+    char *usual[] = { shell ? shell : (char *)"/bin/sh", NULL };
+    if (asks(argc, argv, "-V", "--version"))
+        return command_version();
+    if (asks(argc, argv, "-h", "--help"))
+        return fputs(help_salloc, stdout) < 0;
+    int status = take_options(&c, argc, argv);
+    if (!status && c.job)
+        status = command_fail(JOBID " is for srun, as in: srun " JOBID "=%.64s --pty bash", c.job);
+    free(command_take_variables("SALLOC_", &c.options));
+    if (!sbatch_is_said(&c.options, name))
+        script_options_add(&c.options, 0, text_dup(name));
+    if (!status)
+        status = run(&c, begin, c.command < argc ? argv + c.command : usual);
+    script_options_done(&c.options);
+    return status;
+}
+
+/* As the command, where no option says another: Lightning knows an interactive bash by it. */
+static int name_job(struct call *c, int argc, char **argv)
+{
+    struct call first = { .options = SCRIPT_OPTIONS_INIT };
+    int status = take_options(&first, argc, argv);
+    if (!status && first.command < argc) {
+        const char *slash = strrchr(argv[first.command], '/');
+        auto_free char *word = text_fmt("--job-name=%s", slash ? slash + 1 : argv[first.command]);
+        script_options_add(&c->options, 0, text_dup(word));
+    }
+    script_options_done(&first.options);
+    return status;
+}
+
+int command_srun(int argc, char **argv)
+{
+    static const char *const tasks[] = { "srun", "--quiet", NULL }; /* the job took its options */
+    static const char *const alone[] = { NULL };
+    struct call c = { .options = SCRIPT_OPTIONS_INIT };
+    if (asks(argc, argv, "-h", "--help"))
+        return fputs(help_srun, stdout) < 0;
+    int status = name_job(&c, argc, argv);
+    if (!status)
+        status = take_options(&c, argc, argv);
+    if (!status && c.command >= argc)
+        status = command_fail("No command given to execute.");
+    else if (!status && c.job)
+        status = enter(&c, argv + c.command);
+    else if (!status) /* the srun of the job reads all of the options once more */
+        status = run(&c, c.pty ? alone : tasks, argv + (c.pty ? c.command : 1));
+    script_options_done(&c.options);
+    return status;
+}

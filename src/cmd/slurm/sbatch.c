@@ -1,0 +1,251 @@
+#include <errno.h>
+#include <fcntl.h>
+#include <inttypes.h>
+#include <signal.h>
+#include <stdio.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "base/parse/typed.h"
+#include "client/render/job_words.h"
+#include "slurm/options/sbatch.h"
+#include "client/submit/submission.h"
+#include "cmd/slurm/command.h"
+#include "core/job/array.h"
+#include "slurm/format/words.h"
+
+#define SCRIPT_MAX (256u * 1024u) /* as divvy submit takes it */
+#define STATUS_VALUE 255          /* Slurm's, for an option's value that cannot be read */
+
+static const char help[] =
+    "Usage: sbatch [OPTIONS] SCRIPT [ARGUMENT...]\n"
+    "Puts a script for Slurm into Divvy's queue. Options of sbatch and #SBATCH lines mean what\n"
+    "they mean there; what one machine does not have is named and left out.\n"
+    "  --wrap COMMAND   a command instead of a script     --parsable   print the number alone\n"
+    "  -W, --wait       until it has ended                --test-only  check it, queue nothing\n"
+    "The other options are those of divvy submit --help under Slurm's names.\n";
+
+struct call {
+    const char *wrap;
+    bool parsable, wait, test_only, quiet;
+    struct script_options options; /* what is for the job */
+    char *variables;               /* that said some of it; owned, or NULL */
+};
+
+static bool take_flag(struct call *c, const char *word)
+{
+    const char *name = sbatch_flag(word);
+    bool *flag = text_same(name, "parsable")    ? &c->parsable
+                 : text_same(name, "wait")      ? &c->wait
+                 : text_same(name, "test-only") ? &c->test_only
+                 : text_same(name, "quiet")     ? &c->quiet
+                                                : NULL;
+    if (flag)
+        *flag = true;
+    return flag;
+}
+
+/* A script may say such things, too. What is wrong with its lines is told later. */
+static void take_flags_of_script(struct call *c, const char *text)
+{
+    AUTO(script_options) struct script_options found = SCRIPT_OPTIONS_INIT;
+    if (script_parse_sbatch("", text, strlen(text), &found, NULL) < 0)
+        return;
+    for (size_t i = 0; i < found.count; i++) {
+        size_t n = sbatch_length(found.argv + i);
+        (void)take_flag(c, found.argv[i]); /* or it is for the job */
+        i += n == 2;
+    }
+}
+
+/* One that is about how to submit: how many words it has; 0: it is none of them. */
+static int take_own(struct call *c, char **words)
+{
+    static const char wrap[] = "--wrap";
+    const char *word = words[0];
+    if (text_starts(word, "--wrap=")) {
+        c->wrap = word + sizeof wrap;
+        return 1;
+    }
+    if (strcmp(word, wrap) == 0 && words[1]) {
+        c->wrap = words[1];
+        return 2;
+    }
+    return take_flag(c, word);
+}
+
+/* Up to the first word that is no option: where that is, or -1. */
+static int take_options(struct call *c, int argc, char **argv)
+{
+    int i = 1;
+    /* So that the job is one for srun, whatever else was said. */
+    script_options_add(&c->options, 0, text_dup("--nodes=1"));
+    while (i < argc && argv[i][0] == '-' && argv[i][1]) {
+        if (strcmp(argv[i], "--") == 0)
+            return i + 1;
+        int own = take_own(c, argv + i);
+        i += own;
+        if (own)
+            continue;
+        size_t n = sbatch_length(argv + i);
+        if (!n) {
+            auto_free char *why = sbatch_unknown(argv[i]);
+            (void)command_fail("%s", why);
+            return -1;
+        }
+        if (n == 2 && i + 1 == argc) {
+            (void)command_fail("option '%.64s' requires an argument", argv[i]);
+            return -1;
+        }
+        for (size_t k = 0; k < n; k++)
+            script_options_add(&c->options, 0, text_dup(argv[i++]));
+    }
+    return i;
+}
+
+/* The script's text; NULL: it was told why there is none. */
+static char *read_script(const struct call *c, const char *path)
+{
+    char *text = NULL;
+    size_t len = 0;
+    if (c->wrap)
+        return text_fmt("#!/bin/sh\n# This script was created by sbatch --wrap.\n\n%s\n", c->wrap);
+    int r = typed_read(AT_FDCWD, path ? path : "/dev/stdin", SCRIPT_MAX, &text, &len, NULL);
+    if (r == -EFBIG)
+        (void)command_fail("%.200s has more than 256 KiB; call what is long from a short script",
+                           path ? path : "the script");
+    else if (r < 0)
+        (void)command_fail("Unable to open file %.200s", path ? path : "standard input");
+    else if (strlen(text) != len)
+        (void)command_fail("%.200s is a program, not a script; use --wrap", path ? path : "this");
+    else if (!text_starts(text, "#!"))
+        (void)command_fail("This does not look like a batch script.  The first\n"
+                           "sbatch: error: line must start with #! followed by the path to an "
+                           "interpreter.\nsbatch: error: For instance: #!/bin/sh");
+    else
+        return text;
+    free(text);
+    return NULL;
+}
+
+static int wait_for(struct client *c, uint64_t id, struct err *e)
+{
+    struct job_view v = { .id = 0 };
+    int r = client_wait(c, id, CLIENT_UNTIL_ENDED, -1, &v, e);
+    int status = r < 0 ? command_fail("%s", e->text) : EXIT_FAILURE;
+    if (r == 0 && v.exit.kind == EXIT_CODE && (v.exit.value || v.state == JOB_COMPLETED))
+        status = v.exit.value; /* a signal is a 1, other than with srun */
+    job_view_done(&v);
+    return status;
+}
+
+/* As the worst of an array's tasks. */
+static int wait_for_all(struct client *c, const struct job_spec *spec, uint64_t id)
+{
+    AUTO(job_array) struct job_array a = { .indices = NULL };
+    struct err e = ERR_INIT;
+    int worst = EXIT_SUCCESS;
+    size_t count = spec->array && job_array_parse(spec->array, &a, NULL) == 0 ? a.count : 1;
+    for (size_t i = 0; i < count; i++) {
+        int status = wait_for(c, id + i, &e);
+        worst = status > worst ? status : worst;
+    }
+    return worst;
+}
+
+/* What is refused may stand in no line that its reader has written today. */
+static void tell_variables(const struct call *c)
+{
+    if (c->variables)
+        command_note("the environment says %s", c->variables);
+}
+
+static int submit(const struct call *c, const struct job_spec *spec)
+{
+    AUTO(client_submitted) struct client_submitted job = { .id = 0 };
+    AUTO(text) struct text t = TEXT_INIT;
+    struct err e = ERR_INIT;
+    AUTO_PTR(client_close) struct client *client = command_connect();
+    if (!client)
+        return EXIT_FAILURE;
+    if (client_submit(client, spec, &job, &e) < 0) {
+        (void)command_fail("Batch job submission failed: %s", e.text);
+        tell_variables(c);
+        return EXIT_FAILURE;
+    }
+    if (job.note && !c->quiet)
+        command_note("%s", job.note);
+    if (!c->quiet && spec->request.kind == REQUEST_NOTHING &&
+        job_words_want_gpu(spec->argv, spec->script))
+        command_note("job %" PRIu64 " runs without a GPU; for one: sbatch --gpus=1", job.id);
+    if (c->parsable)
+        text_addf(&t, "%" PRIu64 "\n", job.id);
+    else if (!c->quiet)
+        text_addf(&t, "Submitted batch job %" PRIu64 "\n", job.id);
+    int status = command_print(&t);
+    return status == EXIT_SUCCESS && c->wait ? wait_for_all(client, spec, job.id) : status;
+}
+
+/* As Slurm has it in squeue and scontrol; and $0 is right wherever the job begins. */
+static void name_whole(struct job_spec *spec)
+{
+    auto_free char *here = getcwd(NULL, 0);
+    const char *name = spec->argv[0];
+    if (!here || name[0] == '/')
+        return;
+    name += text_starts(name, "./") ? 2 : 0;
+    char *whole = text_fmt("%s/%s", strcmp(here, "/") == 0 ? "" : here, name);
+    free(spec->argv[0]);
+    spec->argv[0] = whole;
+}
+
+static int run(struct call *c, int argc, char **argv, int at)
+{
+    struct session s = { .verb = "submit", .caller_name = command_user };
+    AUTO(job_spec) struct job_spec spec = { .name = NULL };
+    const char *path = !c->wrap && at < argc ? argv[at] : NULL;
+    bool input = !path || strcmp(path, "/dev/stdin") == 0 || strcmp(path, "-") == 0;
+    if (c->wrap && at < argc)
+        return command_fail("Script arguments not permitted with --wrap option");
+    auto_free char *text = read_script(c, input ? NULL : path);
+    if (!text)
+        return EXIT_FAILURE;
+    take_flags_of_script(c, text);
+    char *alone[] = { (char *)(c->wrap ? SLURM_WRAP : "sbatch"), NULL };
+    if (input && at < argc) /* its arguments follow */
+        argv[at] = alone[0];
+    struct submission job = { .command = at < argc ? argv + at : alone,
+                              .text = text,
+                              .slurm = &c->options };
+    verb_speaker = "sbatch";
+    int status = submission_spec(&s, &job, true, &spec);
+    if (status != STATUS_OK) {
+        tell_variables(c);
+        return status == STATUS_USAGE ? STATUS_VALUE : status;
+    }
+    if (!input)
+        name_whole(&spec);
+    if (!c->test_only)
+        return submit(c, &spec);
+    command_note(
+        "the job can be submitted; once it is in the queue, divvy why ID says when it will start");
+    return EXIT_SUCCESS;
+}
+
+int command_sbatch(int argc, char **argv)
+{
+    struct call call = { .options = SCRIPT_OPTIONS_INIT };
+    int status = STATUS_VALUE;
+    if (argc > 1 && (strcmp(argv[1], "--version") == 0 || strcmp(argv[1], "-V") == 0))
+        return command_version();
+    if (argc > 1 && (strcmp(argv[1], "--help") == 0 || strcmp(argv[1], "-h") == 0))
+        return fputs(help, stdout) < 0;
+    int at = take_options(&call, argc, argv);
+    call.variables = command_take_variables("SBATCH_", &call.options);
+    call.wait |= getenv("SBATCH_WAIT") != NULL;
+    if (at >= 0)
+        status = run(&call, argc, argv, at);
+    free(call.variables);
+    script_options_done(&call.options);
+    return status;
+}

@@ -1,0 +1,305 @@
+#include <errno.h>
+#include <inttypes.h>
+#include <signal.h>
+#include <stdio.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "cmd/slurm/command.h"
+#include "cmd/slurm/jobs.h"
+#include "slurm/format/words.h"
+
+enum { ME = 0x100, HELP };
+
+static const struct option options[] = {
+    { "signal", required_argument, NULL, 's' },
+    { "batch", no_argument, NULL, 'b' },
+    { "full", no_argument, NULL, 'f' },
+    { "user", required_argument, NULL, 'u' },
+    { "me", no_argument, NULL, ME },
+    { "account", required_argument, NULL, 'A' },
+    { "name", required_argument, NULL, 'n' },
+    { "jobname", required_argument, NULL, 'n' },
+    { "state", required_argument, NULL, 't' },
+    { "verbose", no_argument, NULL, 'v' },
+    { "quiet", no_argument, NULL, 'Q' },
+    { "interactive", no_argument, NULL, 'i' },
+    { "partition", required_argument, NULL, 'p' },
+    { "qos", required_argument, NULL, 'q' },
+    { "nodelist", required_argument, NULL, 'w' },
+    { "reservation", required_argument, NULL, 'R' },
+    { "clusters", required_argument, NULL, 'M' },
+    { "wckey", required_argument, NULL, 'W' },
+    { "hurry", no_argument, NULL, 'H' },
+    { "cron", no_argument, NULL, 'c' },
+    { "cluster", required_argument, NULL, 'M' },
+    { "ctld", no_argument, NULL, 'c' },
+    { "sibling", required_argument, NULL, 'M' },
+    { "version", no_argument, NULL, 'V' },
+    { "help", no_argument, NULL, HELP },
+    { 0 },
+};
+
+static const char help[] =
+    "Usage: scancel [OPTIONS] [ID...]\n"
+    "Cancels jobs of Divvy's queue: 41, 41_7 or 41_[3-9] of an array.\n"
+    "  --me  -u NAME  -A ACCOUNT  -q CLASS  -n NAME  -t STATES   which of them\n"
+    "  -s SIGNAL   only send this signal to the programs of running jobs;\n"
+    "              with -b to the shell that runs the script, with -f to all\n"
+    "  -v    name each on standard error\n";
+
+struct call {
+    const char *user, *account, *name, *qos;
+    uint32_t states;
+    bool me, here, chosen, verbose, quiet;
+    bool signals, batch, full;
+    struct job_signal signal; /* with `signals` */
+    json_t *ends;             /* those that are to end, for POST /v1/cancel; NULL: none */
+};
+
+#define AT_ONCE 500u /* in one transaction: no job starts in the room of one that ends with it */
+
+/* It would spare some jobs, and there is no telling which. */
+static int refuse(int key, int index)
+{
+    return command_fail("jobs here cannot be chosen by %s%s; use --name, --account or --state",
+                        index >= 0 ? "--" : "-",
+                        index >= 0 ? options[index].name : (char[]){ (char)key, '\0' });
+}
+
+static int take(struct call *c, int key, int index)
+{
+    struct err e = ERR_INIT;
+    bool named = key < ME && strchr("uAntqpw", key);
+    c->chosen |= named || key == ME;
+    if (named && !optarg[0]) /* a variable that is not set would mean every job */
+        return command_fail("-%c has an empty value; nothing was cancelled", key);
+    switch (key) {
+    case 's':
+        c->signals = true;
+        return strchr(optarg, ':') || job_signal_parse(optarg, &c->signal, &e) < 0
+                   ? command_fail("Unknown job signal: %.32s", optarg)
+                   : 0;
+    case 'b':
+        c->batch = true;
+        return 0;
+    case 'f':
+        c->full = true;
+        return 0;
+    case 'u':
+        c->user = optarg;
+        return 0;
+    case ME:
+        c->me = true;
+        return 0;
+    case 'A':
+        c->account = optarg;
+        return 0;
+    case 'n':
+        c->name = optarg;
+        return 0;
+    case 't':
+        return slurm_states_parse(optarg, &c->states, &e) < 0 ? command_fail("%s", e.text) : 0;
+    case 'v':
+        c->verbose = true;
+        return 0;
+    case 'Q':
+        c->quiet = true;
+        return 0;
+    case 'i':
+        return command_fail("-i asks nobody here; leave it out");
+    case 'q':
+        c->qos = optarg;
+        return 0;
+    case 'w':
+        c->here = command_is_here(optarg);
+        return c->here ? 0 : refuse(key, index);
+    case 'p':
+        return text_same(optarg, SLURM_PARTITION) ? 0 : refuse(key, index);
+    case 'R':
+    case 'W':
+        return refuse(key, index);
+    case '?':
+        return command_usage();
+    default:
+        return 0; /* others tell how to ask, or which of several clusters */
+    }
+}
+
+/* KILL for a whole job is its end. */
+static bool is_cancel(const struct call *c, const char *step)
+{
+    return !step && (!c->signals || c->signal.signal == SIGKILL);
+}
+
+/* "0" of 41.0; NULL: the job. What it says of whom counts before -b and -f. */
+static int send_signal(struct client *client, const struct call *c, uint64_t id,
+                       const char *indices, const char *step, struct err *e)
+{
+    auto_free char *note = NULL;
+    uint64_t number = 0;
+    struct job_signal s = { .signal = c->signals ? c->signal.signal : SIGTERM,
+                            .to = c->full    ? WARNING_ALL
+                                  : c->batch ? WARNING_SHELL
+                                             : WARNING_PROGRAMS,
+                            .step = JOB_SIGNAL_NO_STEP };
+    if (step && strcmp(step, "batch") == 0)
+        s.to = WARNING_SHELL;
+    else if (step && text_parse_u64(step, 0, INT32_MAX, "step", &number, e) < 0)
+        return e->code;
+    else if (step)
+        s.step = (int64_t)number;
+    return client_signal(client, id, &s, indices, &note, e);
+}
+
+/* One that has ended, or that nobody knows, is as it should be. */
+static int judge(const struct call *c, uint64_t id, int code, const char *why)
+{
+    if (code == 0 || code == -ENOENT || code == -EALREADY)
+        return EXIT_SUCCESS;
+    return c->quiet ? EXIT_FAILURE
+                    : command_fail("Kill job error on job id %" PRIu64 ": %s", id, why);
+}
+
+/* Ends all that were noted. */
+static int end_noted(struct client *client, struct call *c)
+{
+    struct err e = ERR_INIT;
+    auto_json json_t *body = json_object();
+    auto_json json_t *answer = NULL;
+    int status = EXIT_SUCCESS;
+    if (!c->ends)
+        return EXIT_SUCCESS;
+    json_put(body, "jobs", take_ptr(c->ends));
+    if (getenv("DIVVY_JOB_ID"))         /* this may be one of them, and is to learn how it went */
+        (void)signal(SIGTERM, SIG_IGN); /* cannot fail */
+    if (client_post(client, "/v1/cancel", body, &answer, &e) < 0)
+        return command_fail("%s", e.text);
+    const json_t *failed = json_object_get(answer, "failed");
+    for (size_t i = 0; i < json_array_size(failed); i++) {
+        const json_t *one = json_array_get(failed, i);
+        const char *why = json_string_value(json_object_get(one, "message"));
+        status |= judge(c, (uint64_t)json_integer_value(json_object_get(one, "id")),
+                        (int)json_integer_value(json_object_get(one, "code")), why ? why : "");
+    }
+    return status;
+}
+
+static int note_end(struct client *client, struct call *c, uint64_t id, const char *indices)
+{
+    json_t *one = json_object();
+    json_put_u64(one, "id", id);
+    if (indices)
+        json_put_text(one, "indices", indices);
+    if (!c->ends)
+        c->ends = json_array();
+    json_add(c->ends, one);
+    return json_array_size(c->ends) < AT_ONCE ? EXIT_SUCCESS : end_noted(client, c);
+}
+
+static int cancel(struct client *client, struct call *c, uint64_t id, const char *indices,
+                  const char *step)
+{
+    struct err e = ERR_INIT;
+    if (c->verbose && !is_cancel(c, step))
+        command_note("Signal %d to job %" PRIu64 "%s%s", c->signals ? c->signal.signal : SIGTERM,
+                     id, step ? "." : "", step ? step : "");
+    else if (c->verbose && indices)
+        command_note("Terminating job %" PRIu64 "_%s", id, indices);
+    else if (c->verbose)
+        command_note("Terminating job %" PRIu64, id);
+    return is_cancel(c, step) ? note_end(client, c, id, indices)
+                              : judge(c, id, send_signal(client, c, id, indices, step, &e), e.text);
+}
+
+static int cancel_named(struct client *client, struct call *c, char **words)
+{
+    int status = EXIT_SUCCESS;
+    for (; *words; words++) {
+        for (char *p = *words, *end; *p; p = end) {
+            struct err e = ERR_INIT;
+            auto_free char *indices = NULL;
+            uint64_t id = 0;
+            bool inside = false;
+            for (end = p; *end && (inside || *end != ','); end++)
+                inside = *end == '[' || (inside && *end != ']');
+            if (jobs_parse_one(p, (size_t)(end - p), &id, &indices, &e) < 0)
+                return command_fail("%s", e.text);
+            auto_free char *word = text_fmt("%.*s", (int)(end - p), p);
+            const char *dot = strchr(word, '.');
+            status |= cancel(client, c, id, indices, dot ? dot + 1 : NULL);
+            end += *end == ',';
+        }
+    }
+    return status;
+}
+
+static bool is_chosen(const struct job_view *v, const void *arg)
+{
+    const struct call *c = arg;
+    return (!c->states || (c->states >> v->state & 1)) && (!c->me || v->uid == getuid()) &&
+           (!c->here || v->start_wall_us) && jobs_are_of(c->user, v) &&
+           jobs_list_has(c->account, v->account) && jobs_list_has(c->name, v->name) &&
+           jobs_list_has(c->qos, v->qos);
+}
+
+/* Of the numbers that were given, or of all. */
+static int find(struct client *client, const struct call *c, char **words, struct jobs *ret,
+                struct err *e)
+{
+    struct job_filter f = { .has_uid = c->me || (!c->user && getuid() != 0),
+                            .uid = getuid(),
+                            .fold = true };
+    jobs_ask_user(c->user, &f); /* an operator may mean somebody else's */
+    int r = *words ? 0 : jobs_add_found(client, &f, ret, e);
+    for (; *words && (r == 0 || r == -ENOENT); words++)
+        r = jobs_add_named(client, *words, true, ret, e);
+    return r == -ENOENT ? 0 : r;
+}
+
+/* Those that wait go first: the room of the others is not for them. */
+static int cancel_chosen(struct client *client, struct call *c, char **words)
+{
+    AUTO(jobs) struct jobs jobs = { .list = NULL };
+    struct err e = ERR_INIT;
+    int status = EXIT_SUCCESS;
+    if (find(client, c, words, &jobs, &e) < 0)
+        return command_fail("%s", e.text);
+    jobs_keep(&jobs, is_chosen, c);
+    for (int waiting = 1; waiting >= 0; waiting--)
+        for (size_t i = 0; i < jobs.count; i++) {
+            const struct job_view *v = &jobs.list[i];
+            bool meant = is_cancel(c, NULL) ? !job_state_ended(v->state) : v->state == JOB_RUNNING;
+            if ((v->state == JOB_PENDING) != waiting || !meant)
+                continue;
+            auto_free char *index = v->indices    ? text_dup(v->indices)
+                                    : v->array_id ? text_fmt("%u", v->array_index)
+                                                  : NULL;
+            status |= cancel(client, c, v->array_id ? v->array_id : v->id, index, NULL);
+        }
+    return status;
+}
+
+int command_scancel(int argc, char **argv)
+{
+    struct call call = { .verbose = false };
+    int index = -1;
+    for (int key;
+         (key = getopt_long(argc, argv, "s:bfu:A:n:t:vQip:q:w:R:M:W:HcV", options, &index)) != -1;
+         index = -1) {
+        if (key == 'V')
+            return command_version();
+        if (key == HELP)
+            return fputs(help, stdout) < 0;
+        if (take(&call, key, index))
+            return EXIT_FAILURE;
+    }
+    if (optind == argc && !call.chosen)
+        return command_fail("No job identification provided");
+    AUTO_PTR(client_close) struct client *client = command_connect();
+    if (!client)
+        return EXIT_FAILURE;
+    int status = call.chosen ? cancel_chosen(client, &call, argv + optind)
+                             : cancel_named(client, &call, argv + optind);
+    return status | end_noted(client, &call);
+}

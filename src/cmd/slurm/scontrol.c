@@ -1,0 +1,351 @@
+#include "cmd/slurm/scontrol.h"
+
+#include <errno.h>
+#include <inttypes.h>
+#include <stdio.h>
+#include <string.h>
+#include <strings.h>
+#include <unistd.h>
+
+#include "cmd/slurm/command.h"
+#include "cmd/slurm/jobs.h"
+#include "cmd/slurm/node.h"
+#include "slurm/conf/lines.h"
+#include "slurm/format/words.h"
+
+enum { HELP = 0x100 };
+
+static const struct option options[] = {
+    { "oneliner", no_argument, NULL, 'o' },
+    { "all", no_argument, NULL, 'a' },
+    { "details", no_argument, NULL, 'd' },
+    { "quiet", no_argument, NULL, 'Q' },
+    { "verbose", no_argument, NULL, 'v' },
+    { "clusters", required_argument, NULL, 'M' },
+    { "version", no_argument, NULL, 'V' },
+    { "help", no_argument, NULL, HELP },
+    { 0 },
+};
+
+static const char help[] =
+    "Usage: scontrol [-o] COMMAND\n"
+    "  show job [ID]   show node   show partition   show config\n"
+    "  show hostnames [LIST]   show hostlist NAMES   ping\n"
+    "  hold ID...   release ID...   requeue ID...   requeuehold ID...\n"
+    "  write batch_script ID [FILE|-]\n"
+    "  update JobId=ID TimeLimit=… Nice=… Dependency=… Gres=… Account=… QOS=… StartTime=…\n"
+    "         ArrayTaskThrottle=…\n"
+    "Of Divvy's queue, in the form of Slurm's scontrol. See also divvy show and divvy why.\n";
+
+struct call {
+    bool one_line, quiet;
+};
+
+static bool is(const char *word, const char *whole, size_t least)
+{
+    size_t len = strlen(word);
+    return len >= least && strncasecmp(word, whole, len) == 0 && len <= strlen(whole);
+}
+
+/* ---- show ---- */
+
+static bool print_name(const char *name, void *arg)
+{
+    text_addf(arg, "%s\n", name);
+    return false;
+}
+
+static int show_hostnames(const char *list)
+{
+    AUTO(text) struct text t = TEXT_INIT;
+    const char *own = getenv("SLURM_JOB_NODELIST");
+    if (!list && !own)
+        return command_fail("host list is empty");
+    (void)slurm_each_name(list ? list : own, print_name, &t); /* print_name never ends it */
+    return command_print(&t);
+}
+
+static int show_hostlist(const char *names)
+{
+    AUTO(text) struct text t = TEXT_INIT;
+    if (!names)
+        return command_fail("invalid option for show hostlist: it needs names, as in node1,node2");
+    scontrol_add_hostlist(&t, names);
+    text_add(&t, "\n");
+    return command_print(&t);
+}
+
+/* Ended ones are known for some minutes, as Slurm knows them. */
+static bool is_known(const struct job_view *v, const void *arg)
+{
+    const int64_t *now_wall_us = arg;
+    return !job_state_ended(v->state) ||
+           v->end_wall_us >= *now_wall_us - SLURM_KEEPS_S * CLOCK_SECOND;
+}
+
+static int show_jobs(const struct call *c, const char *words)
+{
+    AUTO(jobs) struct jobs jobs = { .details = true };
+    AUTO(text) struct text t = TEXT_INIT;
+    struct err e = ERR_INIT;
+    struct job_filter all = { .fold = true };
+    int64_t now_wall_us = clock_now().wall_us;
+    AUTO_PTR(client_close) struct client *client = command_connect();
+    if (!client)
+        return EXIT_FAILURE;
+    int r = words ? jobs_add_named(client, words, true, &jobs, &e)
+                  : jobs_add_found(client, &all, &jobs, &e);
+    if (r < 0 && r != -ENOENT)
+        return command_fail("%s", e.text);
+    jobs_keep(&jobs, is_known, &now_wall_us);
+    if (words && !jobs.count) {
+        (void)fputs("slurm_load_jobs error: Invalid job id specified\n", stderr);
+        return EXIT_FAILURE;
+    }
+    for (size_t i = 0; i < jobs.count; i++) {
+        struct slurm_job row = jobs_row(&jobs.list[i], now_wall_us);
+        scontrol_add_job(&t, &row, c->one_line);
+    }
+    if (!jobs.count)
+        text_add(&t, "No jobs in the system\n");
+    return command_print(&t);
+}
+
+static int show_machine(const struct call *c, const char *what, const char *name)
+{
+    AUTO(slurm_node) struct slurm_node node = SLURM_NODE_INIT;
+    AUTO(text) struct text t = TEXT_INIT;
+    AUTO_PTR(client_close) struct client *client = command_connect();
+    if (!client || node_ask(client, &node))
+        return EXIT_FAILURE;
+    if (is(what, "config", 1)) {
+        scontrol_add_config(&t, &node);
+    } else if (is(what, "partitions", 1)) {
+        if (name && strcmp(name, SLURM_PARTITION) != 0)
+            return command_fail("Partition %.64s not found; the only one is " SLURM_PARTITION,
+                                name);
+        scontrol_add_partition(&t, &node, c->one_line);
+    } else {
+        if (name && !slurm_names_have(name, node.host))
+            return command_fail("Node %.64s not found; this one is %s", name, node.host);
+        scontrol_add_node(&t, &node, c->one_line);
+    }
+    return command_print(&t);
+}
+
+/* "job 41" and "job=41" are the same. */
+static int show(const struct call *c, char **words)
+{
+    if (!words[0])
+        return command_fail("too few arguments for keyword:show");
+    auto_free char *what = text_dup(words[0]);
+    char *inside = strchr(what, '=');
+    const char *name = inside ? inside + 1 : words[1];
+    if (inside)
+        *inside = '\0';
+    if (is(what, "hostnames", 5) && !is(what, "hostlist", 5))
+        return show_hostnames(name);
+    if (is(what, "hostlistsorted", 5))
+        return show_hostlist(name);
+    if (is(what, "jobs", 1) || is(what, "jobid", 4))
+        return show_jobs(c, name);
+    if (is(what, "reservations", 3) || is(what, "licenses", 2)) {
+        (void)puts(what[0] == 'r' ? "No reservations in the system"
+                                  : "No licenses configured in Slurm.");
+        return EXIT_SUCCESS;
+    }
+    if (is(what, "config", 1) || is(what, "partitions", 1) || is(what, "nodes", 1))
+        return show_machine(c, what, name);
+    return command_fail(
+        "invalid entity:%.64s for keyword:show; jobs, nodes, partitions, config and "
+        "hostnames can be shown here",
+        what);
+}
+
+/* ---- change ---- */
+
+static int act(const struct call *c, enum job_action what, char **words)
+{
+    int status = EXIT_SUCCESS;
+    if (!words[0])
+        return command_fail("too few arguments: which job?");
+    AUTO_PTR(client_close) struct client *client = command_connect();
+    for (; client && *words; words++) {
+        for (char *p = *words, *end; *p; p = end) {
+            struct err e = ERR_INIT;
+            auto_free char *indices = NULL;
+            auto_free char *note = NULL;
+            uint64_t id = 0;
+            bool inside = false;
+            p += strncasecmp(p, "JobId=", strlen("JobId=")) == 0 ? strlen("JobId=") : 0;
+            for (end = p; *end && (inside || *end != ','); end++)
+                inside = *end == '[' || (inside && *end != ']');
+            int r = jobs_parse_one(p, (size_t)(end - p), &id, &indices, &e);
+            if (r == 0)
+                r = client_act(client, id, what, indices, &note, &e);
+            bool done = r == 0 || (r == -EALREADY && what == JOB_ACTION_RELEASE);
+            if (!done && !c->quiet)
+                (void)command_fail("%s%s%.*s", r == -ENOENT ? "Invalid job id specified" : e.text,
+                                   r == -ENOENT ? " for job " : "",
+                                   r == -ENOENT ? (int)(end - p) : 0, p);
+            status |= !done;
+            end += *end == ',';
+        }
+    }
+    return client ? status : EXIT_FAILURE;
+}
+
+/* Into `path`, or to standard output for "-". */
+static int save(const char *script, const char *path, const char *id, bool quiet)
+{
+    AUTO(text) struct text t = TEXT_INIT;
+    if (strcmp(path, "-") == 0) {
+        text_add(&t, script);
+        return command_print(&t);
+    }
+    FILE *f = fopen(path, "we");
+    bool written = f && fputs(script, f) >= 0;
+    if (f && fclose(f) != 0)
+        written = false;
+    if (!written)
+        return command_fail("failed to open file `%.200s`: %s", path, strerror(errno));
+    text_addf(&t, "batch script for job %s written to %s\n", id, path);
+    return quiet ? EXIT_SUCCESS : command_print(&t);
+}
+
+/* "batch_script 41 train.sh" */
+static int write_script(const struct call *c, char **words)
+{
+    struct job_view v = { .id = 0 };
+    struct err e = ERR_INIT;
+    auto_free char *indices = NULL;
+    uint64_t id = 0;
+    if (!words[0] || !is(words[0], "batch_script", 5) || !words[1])
+        return command_fail(
+            "what can be written is a job's script: write batch_script ID [FILE|-]");
+    if (jobs_parse_one(words[1], strlen(words[1]), &id, &indices, &e) < 0)
+        return command_fail("%s", e.text);
+    AUTO_PTR(client_close) struct client *client = command_connect();
+    if (!client)
+        return EXIT_FAILURE;
+    auto_free char *usual = text_fmt("slurm-%s.sh", words[1]);
+    int r = client_job(client, id, &v, &e);
+    int status = EXIT_FAILURE;
+    if (r < 0)
+        (void)command_fail("job script retrieval failed: %s",
+                           r == -ENOENT ? "Invalid job id specified" : e.text);
+    else if (!v.argv)
+        (void)command_fail("job script retrieval failed: job %s belongs to %s", words[1], v.user);
+    else if (!v.script)
+        (void)command_fail("job script retrieval failed: job %s runs a command, which divvy show "
+                           "%s tells",
+                           words[1], words[1]);
+    else
+        status = save(v.script, words[2] ? words[2] : usual, words[1], c->quiet);
+    job_view_done(&v);
+    return status;
+}
+
+/* What Slurm can do with a job and Divvy cannot, and the way there is. */
+static int refuse(const char *verb, const char *id)
+{
+    id = id ? id : "ID";
+    if (is(verb, "top", 3))
+        return command_fail("a job cannot be moved to the top; let your others start after it: "
+                            "scontrol update JobId=OTHER Nice=100");
+    if (is(verb, "resume", 3))
+        return command_fail("no job is suspended here; one that is held: scontrol release %.64s",
+                            id);
+    return command_fail("a job cannot be suspended, because it would keep its GPU memory; to let "
+                        "it start again later: scontrol requeuehold %.64s",
+                        id);
+}
+
+/* "jobname=train" of hold and release: all of the caller's that are called so. */
+static int act_on_named(const struct call *c, enum job_action what, const char *name)
+{
+    AUTO(jobs) struct jobs jobs = { .list = NULL };
+    struct err e = ERR_INIT;
+    struct job_filter mine = {
+        .has_uid = true, .uid = getuid(), .fold = true, .states = 1u << JOB_PENDING
+    };
+    size_t found = 0;
+    AUTO_PTR(client_close) struct client *client = command_connect();
+    int status = EXIT_SUCCESS;
+    if (!client)
+        return EXIT_FAILURE;
+    if (jobs_add_found(client, &mine, &jobs, &e) < 0)
+        return command_fail("%s", e.text);
+    for (size_t i = 0; i < jobs.count; i++) {
+        AUTO(text) struct text id = TEXT_INIT;
+        if (!text_same(jobs.list[i].name, name))
+            continue;
+        job_view_add_id(&id, &jobs.list[i]);
+        status |= act(c, what, (char *[]){ id.buf, NULL });
+        found++;
+    }
+    return found ? status : command_fail("no job of yours that waits is called %.64s", name);
+}
+
+static int hold_or_release(const struct call *c, enum job_action what, char **words)
+{
+    const char *value = words[0] ? strchr(words[0], '=') : NULL;
+    bool named = value && (strncasecmp(words[0], "jobname=", strlen("jobname=")) == 0 ||
+                           strncasecmp(words[0], "name=", strlen("name=")) == 0);
+    return named ? act_on_named(c, what, value + 1) : act(c, what, words);
+}
+
+static int ping(void)
+{
+    AUTO(text) struct text t = TEXT_INIT;
+    AUTO_PTR(client_close) struct client *client = command_connect();
+    text_addf(&t, "Slurmctld(primary) at %s is %s\n", command_host(), client ? "UP" : "DOWN");
+    return command_print(&t) || !client;
+}
+
+static int run(const struct call *c, char **words)
+{
+    const char *verb = words[0];
+    if (is(verb, "show", 2))
+        return show(c, words + 1);
+    if (is(verb, "hold", 4) || is(verb, "uhold", 5))
+        return hold_or_release(c, JOB_ACTION_HOLD, words + 1);
+    if (is(verb, "release", 3))
+        return hold_or_release(c, JOB_ACTION_RELEASE, words + 1);
+    if (is(verb, "requeuehold", 8))
+        return act(c, JOB_ACTION_REQUEUE_HOLD, words + 1);
+    if (is(verb, "requeue", 3))
+        return act(c, JOB_ACTION_REQUEUE, words + 1);
+    if (is(verb, "ping", 3))
+        return ping();
+    if (is(verb, "version", 4))
+        return command_version();
+    if (is(verb, "update", 3))
+        return scontrol_update(words + 1);
+    if (is(verb, "write", 5))
+        return write_script(c, words + 1);
+    if (is(verb, "suspend", 2) || is(verb, "resume", 3) || is(verb, "top", 3))
+        return refuse(verb, words[1]);
+    return command_fail("invalid keyword: %.64s; scontrol --help lists what there is", verb);
+}
+
+int command_scontrol(int argc, char **argv)
+{
+    struct call call = { .one_line = false };
+    int index = -1;
+    for (int key; (key = getopt_long(argc, argv, "oadQvM:V", options, &index)) != -1; index = -1) {
+        if (key == 'V')
+            return command_version();
+        if (key == HELP)
+            return fputs(help, stdout) < 0;
+        if (key == '?')
+            return command_usage();
+        call.one_line |= key == 'o';
+        call.quiet |= key == 'Q';
+    }
+    if (optind == argc) {
+        (void)fputs(help, stderr);
+        return EXIT_FAILURE;
+    }
+    return run(&call, argv + optind);
+}

@@ -1,0 +1,276 @@
+#include <errno.h>
+#include <pwd.h>
+#include <stdio.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "cmd/slurm/command.h"
+#include "cmd/slurm/jobs.h"
+#include "slurm/format/columns.h"
+#include "slurm/format/json.h"
+#include "slurm/format/order.h"
+#include "slurm/format/words.h"
+
+#define USUAL "%.18i %.9P %.8j %.8u %.2t %.10M %.6D %R"
+#define LONG "%.18i %.9P %.8j %.8u %.8T %.10M %.9l %.6D %R"
+
+enum { ME = 0x100, ONLY_IGNORED, STATES_ALL, HELP, START, JSON };
+
+static const struct option options[] = {
+    { "noheader", no_argument, NULL, 'h' },
+    { "format", required_argument, NULL, 'o' },
+    { "Format", required_argument, NULL, 'O' },
+    { "states", required_argument, NULL, 't' },
+    { "user", required_argument, NULL, 'u' },
+    { "users", required_argument, NULL, 'u' },
+    { "me", no_argument, NULL, ME },
+    { "account", required_argument, NULL, 'A' },
+    { "accounts", required_argument, NULL, 'A' },
+    { "jobs", required_argument, NULL, 'j' },
+    { "name", required_argument, NULL, 'n' },
+    { "array", no_argument, NULL, 'r' },
+    { "long", no_argument, NULL, 'l' },
+    { "all", no_argument, NULL, 'a' },
+    { "start", no_argument, NULL, START },
+    { "partition", required_argument, NULL, 'p' },
+    { "qos", required_argument, NULL, 'q' },
+    { "nodelist", required_argument, NULL, 'w' },
+    { "clusters", required_argument, NULL, 'M' },
+    { "sort", required_argument, NULL, 'S' },
+    { "reservation", required_argument, NULL, 'R' },
+    { "licenses", required_argument, NULL, 'L' },
+    { "iterate", required_argument, NULL, 'i' },
+    { "steps", optional_argument, NULL, 's' },
+    { "verbose", no_argument, NULL, 'v' },
+    { "node", required_argument, NULL, 'w' },
+    { "nodes", required_argument, NULL, 'w' },
+    { "partitions", required_argument, NULL, 'p' },
+    { "cluster", required_argument, NULL, 'M' },
+    { "array-unique", no_argument, NULL, 'v' },
+    { "federation", no_argument, NULL, 'v' },
+    { "hide", no_argument, NULL, 'v' },
+    { "local", no_argument, NULL, 'v' },
+    { "noconvert", no_argument, NULL, 'v' },
+    { "priority", no_argument, NULL, 'v' },
+    { "sibling", no_argument, NULL, 'v' },
+    { "version", no_argument, NULL, 'V' },
+    { "json", no_argument, NULL, JSON },
+    { "help", no_argument, NULL, HELP },
+    { 0 },
+};
+
+static const char help[] =
+    "Usage: squeue [OPTIONS]\n"
+    "Jobs that run and wait in Divvy's queue, in the form of Slurm's squeue.\n"
+    "  -u, --user NAMES    -A, --account NAMES   --me          whose\n"
+    "  -j, --jobs IDS      -n, --name NAMES      -t, --states STATES\n"
+    "  -o, --format FORMAT -O, --Format FIELDS   -h, --noheader  -l, --long  -r, --array\n"
+    "  -S, --sort LETTERS  -i, --iterate SECONDS --json\n"
+    "divvy queue shows the same for people, and divvy queue --json for programs.\n";
+
+struct call {
+    const char *format, *fields, *users, *accounts, *names, *jobs, *qos, *order;
+    uint64_t every_s; /* 0: once */
+    uint32_t states;  /* 0: those that have not ended */
+    bool me, here, headless, each, json, dated;
+    int64_t now_wall_us;
+};
+
+static int take(struct call *c, int key, int index)
+{
+    struct err e = ERR_INIT;
+    switch (key) {
+    case 'h':
+        c->headless = true;
+        return 0;
+    case 'o':
+        c->format = optarg;
+        c->fields = NULL;
+        return 0;
+    case 'O':
+        c->fields = optarg;
+        return 0;
+    case 'l':
+        c->format = LONG;
+        c->dated = true;
+        return 0;
+    case START:
+        c->format = "%.18i %.9P %.8j %.8u %.2t %.19S %.6D %20N %r";
+        c->states = 1u << JOB_PENDING;
+        return 0;
+    case 't':
+        return slurm_states_parse(optarg, &c->states, &e) < 0 ? command_fail("%s", e.text) : 0;
+    case 'u':
+        c->users = optarg;
+        return 0;
+    case ME:
+        c->me = true;
+        return 0;
+    case 'A':
+        c->accounts = optarg;
+        return 0;
+    case 'j':
+        c->jobs = optarg;
+        return 0;
+    case 'n':
+        c->names = optarg;
+        return 0;
+    case 'q':
+        c->qos = optarg;
+        return 0;
+    case 'r':
+        c->each = true;
+        return 0;
+    case JSON:
+        c->json = true;
+        return 0;
+    case 'a':
+    case 'v':
+        return 0; /* it is so anyway */
+    case 'S':
+        c->order = optarg;
+        return 0;
+    case 'i':
+        c->dated = true;
+        return text_parse_u64(optarg, 1, 86400, "--iterate", &c->every_s, &e) < 0
+                   ? command_fail("%s", e.text)
+                   : 0;
+    case '?':
+        return command_usage();
+    case 'w':
+        if (command_is_here(optarg)) {
+            c->here = true;
+            return 0;
+        }
+        __attribute__((fallthrough));
+    default:
+        command_ignores(options, index, key);
+        return 0;
+    }
+}
+
+/* Such a one has no jobs, and the list is empty. */
+static void name_strangers(const char *users)
+{
+    for (const char *p = users ? users : ""; *p;) {
+        size_t len = strcspn(p, ",");
+        auto_free char *name = text_fmt("%.*s", (int)len, p);
+        if (len && name[strspn(name, "0123456789")] && !getpwnam(name))
+            (void)command_fail("Invalid user: %.64s", name);
+        p += len + (p[len] == ',');
+    }
+}
+
+/* What ended is known for some minutes, as Slurm knows it. */
+static bool is_wanted(const struct job_view *v, const void *arg)
+{
+    const struct call *c = arg;
+    bool ended = job_state_ended(v->state);
+    if (ended && v->end_wall_us < c->now_wall_us - SLURM_KEEPS_S * CLOCK_SECOND)
+        return false;
+    if (c->states ? !(c->states >> v->state & 1) : ended)
+        return false;
+    return (!c->me || v->uid == getuid()) && (!c->here || v->start_wall_us) &&
+           jobs_list_has(c->accounts, v->account) && jobs_list_has(c->names, v->name) &&
+           jobs_list_has(c->qos, v->qos) && jobs_are_of(c->users, v);
+}
+
+static int find(struct client *client, const struct call *c, struct jobs *ret)
+{
+    struct err e = ERR_INIT;
+    struct job_filter f = { .has_uid = c->me, .uid = getuid(), .fold = !c->each };
+    if (c->jobs) {
+        int r = jobs_add_named(client, c->jobs, !c->each, ret, &e);
+        /* Several of them are looked for in the list of all, where it does not matter. */
+        if (r == -ENOENT && !strchr(c->jobs, ',')) {
+            (void)fputs("slurm_load_jobs error: Invalid job id specified\n", stderr);
+            return EXIT_FAILURE;
+        }
+        return r < 0 && r != -ENOENT ? command_fail("%s", e.text) : 0;
+    }
+    jobs_ask_user(c->users, &f);
+    int r = jobs_add_found(client, &f, ret, &e);
+    f.states = c->states & JOB_STATES_ENDED;
+    if (r == 0 && f.states)
+        r = jobs_add_found(client, &f, ret, &e);
+    return r < 0 ? command_fail("%s", e.text) : 0;
+}
+
+/* Those that wait come first, where no order was asked for. */
+static void add_rows(const struct slurm_form *form, const struct jobs *l, const struct call *c,
+                     struct text *t)
+{
+    for (int waiting = 1; waiting >= 0; waiting--)
+        for (size_t i = 0; i < l->count; i++) {
+            struct slurm_job row = jobs_row(&l->list[i], c->now_wall_us);
+            if (c->order ? waiting : (row.v->state == JOB_PENDING) == waiting)
+                slurm_form_row(form, &row, t);
+        }
+}
+
+static int show(struct client *client, struct call *c, const struct slurm_form *form)
+{
+    AUTO(text) struct text t = TEXT_INIT;
+    AUTO(jobs) struct jobs jobs = { .list = NULL };
+    bool files = slurm_form_has(form, "StdOut") || slurm_form_has(form, "StdErr");
+    jobs.details = c->json || slurm_form_wants_details(form);
+    c->each |= files; /* each task has its own */
+    c->now_wall_us = clock_now().wall_us;
+    if (find(client, c, &jobs))
+        return EXIT_FAILURE;
+    jobs_keep(&jobs, is_wanted, c);
+    if (!c->each)
+        jobs_join_waiting(&jobs);
+    if (c->order)
+        slurm_order(jobs.list, jobs.count, c->order, c->now_wall_us);
+    if (c->json)
+        return jobs_print_json(&jobs, c->now_wall_us, slurm_json_answer(SLURM_JSON_JOBS),
+                               slurm_json_job);
+    if (c->dated && !c->headless)
+        slurm_add_date(&t, c->now_wall_us);
+    if (!c->headless)
+        slurm_form_titles(form, &t);
+    add_rows(form, &jobs, c, &t);
+    return command_print(&t);
+}
+
+/* Until it is ended, or nobody reads it any more. */
+static int repeat(struct client *client, struct call *c, const struct slurm_form *form)
+{
+    int status = show(client, c, form);
+    while (c->every_s && !status && puts("") != EOF) {
+        (void)sleep((unsigned)c->every_s); /* a signal may end it early */
+        status = show(client, c, form);
+    }
+    return status;
+}
+
+int command_squeue(int argc, char **argv)
+{
+    struct call call = { .format = getenv("SQUEUE_FORMAT"), .order = getenv("SQUEUE_SORT") };
+    AUTO(slurm_form) struct slurm_form form = SLURM_FORM_INIT;
+    AUTO(text) struct text unknown = TEXT_INIT;
+    int index = -1;
+    for (int key; (key = getopt_long(argc, argv, "ho:O:t:u:A:j:n:rlap:q:w:M:S:R:L:i:s::vVP",
+                                     options, &index)) != -1;
+         index = -1) {
+        if (key == 'V')
+            return command_version();
+        if (key == HELP)
+            return fputs(help, stdout) < 0;
+        if (take(&call, key, index))
+            return EXIT_FAILURE;
+    }
+    if (optind < argc)
+        return command_fail("Unrecognized option: %.64s", argv[optind]);
+    if (call.fields)
+        slurm_form_names(call.fields, ':', slurm_queue_fields, &form, &unknown);
+    else
+        slurm_form_letters(call.format ? call.format : USUAL, slurm_queue_fields, &form, &unknown);
+    if (unknown.len)
+        (void)command_fail("Invalid job format specification: %s",
+                           unknown.buf); /* the others are */
+    name_strangers(call.users);
+    AUTO_PTR(client_close) struct client *client = command_connect();
+    return client ? repeat(client, &call, &form) : EXIT_FAILURE;
+}

@@ -1,0 +1,50 @@
+/* What people keep in their environment for all of their jobs. */
+#include <string.h>
+
+#include "slurm/options/sbatch.h"
+#include "cmd/slurm/command.h"
+
+/* Those of options that mean something here; flags have no value. */
+static const struct {
+    const char *name, *option;
+    bool flag;
+} variables[] = {
+    { "ACCOUNT", "account", false },
+    { "ARRAY_INX", "array", false },
+    { "CPUS_PER_GPU", "cpus-per-gpu", false },
+    { "ERROR", "error", false },
+    { "EXPORT", "export", false },
+    { "GPUS", "gpus", false },
+    { "GPUS_PER_NODE", "gpus-per-node", false },
+    { "GPUS_PER_SOCKET", "gpus-per-socket", false },
+    { "GPUS_PER_TASK", "gpus-per-task", false },
+    { "GRES", "gres", false },
+    { "JOB_NAME", "job-name", false },
+    { "MEM_PER_CPU", "mem-per-cpu", false },
+    { "MEM_PER_GPU", "mem-per-gpu", false },
+    { "MEM_PER_NODE", "mem", false },
+    { "NO_REQUEUE", "no-requeue", true },
+    { "OPEN_MODE", "open-mode", false },
+    { "OUTPUT", "output", false },
+    { "QOS", "qos", false },
+    { "REQUEUE", "requeue", true },
+    { "SIGNAL", "signal", false },
+    { "TIMELIMIT", "time", false },
+};
+
+char *command_take_variables(const char *prefix, struct script_options *ret)
+{
+    AUTO(text) struct text taken = TEXT_INIT;
+    for (size_t i = 0; i < sizeof variables / sizeof *variables; i++) {
+        auto_free char *name = text_fmt("%s%s", prefix, variables[i].name);
+        const char *value = getenv(name);
+        auto_free char *word =
+            text_fmt("--%s%s%s", variables[i].option, variables[i].flag ? "" : "=",
+                     variables[i].flag || !value ? "" : value);
+        if (!value || (!variables[i].flag && !value[0]) || sbatch_is_said(ret, word))
+            continue;
+        script_options_add(ret, 0, take_ptr(word));
+        text_addf(&taken, "%s%s=%.64s", taken.len ? " " : "", name, value);
+    }
+    return taken.len ? text_take(&taken) : NULL;
+}
