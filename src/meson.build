@@ -37,8 +37,8 @@ if exporter_found
 endif
 
 # Programs are declared here, so that the build leaves them side by side.
-divvy_sim = executable('divvy-sim', 'sim/command.c', dependencies: sim_command_dep, install: true)
-executable('divvy-probe', 'sim/probe.c', 'sim/probe_nodes.c',
+divvy_sim = executable('divvy-sim', 'sim/command/command.c', dependencies: sim_command_dep, install: true)
+executable('divvy-probe', 'sim/probe/probe.c', 'sim/probe/probe_nodes.c',
   include_directories: src_inc, dependencies: [base_dep, jansson_dep, dl_dep],
   install: true)
 # One is started for every attempt, and half of what that costs is the loader's

@@ -11,8 +11,8 @@ sim_machine_dep = declare_dependency(link_with: sim_machine, include_directories
 # divvy-sim: the machine's owner's side; it alone reads board files.
 sim_libdir = get_option('prefix') / get_option('libdir') / 'divvy' / 'sim'
 sim_command = static_library('sim_command',
-  'command_answer.c', 'command_board.c', 'command_change.c', 'command_status.c', 'command_up.c',
-  'command_bundle.c', 'recorded/archive.c', 'recorded/boards.c', 'recorded/compare.c',
+  'command/command_answer.c', 'command/command_board.c', 'command/command_change.c', 'command/command_status.c', 'command/command_up.c',
+  'command/command_bundle.c', 'recorded/archive.c', 'recorded/boards.c', 'recorded/compare.c',
   'recorded/model.c', 'recorded/model_format.c', 'recorded/recording.c', 'recorded/restore.c',
   'kernel_log.c', 'server.c',
   include_directories: src_inc, c_args: '-DDIVVY_SIM_LIBDIR="@0@"'.format(sim_libdir),

@@ -2,7 +2,7 @@
 #include <assert.h>
 
 #include "fuzz.h"
-#include "sim/command.h"
+#include "sim/command/command.h"
 #include "sim/recorded/compare.h"
 #include "sim/recorded/model.h"
 #include "sim/recorded/restore.h"

@@ -5,7 +5,7 @@
 #include <string.h>
 
 #include "base/file.h"
-#include "sim/command.h"
+#include "sim/command/command.h"
 #include "sim/recorded/model.h"
 
 #define STEM_BYTES_MAX (BOARD_KEY_SIZE - sizeof "-32")

@@ -1,4 +1,4 @@
-#include "sim/command.h"
+#include "sim/command/command.h"
 
 #include <argp.h>
 #include <string.h>

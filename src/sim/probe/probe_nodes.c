@@ -1,4 +1,4 @@
-#include "sim/probe_nodes.h"
+#include "sim/probe/probe_nodes.h"
 
 #include <errno.h>
 #include <fcntl.h>

@@ -10,7 +10,7 @@
 #include "base/file.h"
 #include "base/text.h"
 #include "base/parse/nearest.h"
-#include "sim/command.h"
+#include "sim/command/command.h"
 #include "sim/recorded/restore.h"
 #include "sim/root.h"
 #include "sim/server.h"

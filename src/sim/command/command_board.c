@@ -2,7 +2,7 @@
 #include <strings.h>
 
 #include "base/text.h"
-#include "sim/command.h"
+#include "sim/command/command.h"
 
 /* By NVML_DEVICE_ARCH_*. */
 static const char *arch_name(uint32_t arch)

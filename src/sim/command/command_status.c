@@ -5,7 +5,7 @@
 
 #include "base/clock.h"
 #include "base/text.h"
-#include "sim/command.h"
+#include "sim/command/command.h"
 #include "sim/limits.h"
 #include "sim/mig.h"
 #include "sim/root.h"

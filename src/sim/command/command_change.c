@@ -3,7 +3,7 @@
 #include <string.h>
 
 #include "base/text.h"
-#include "sim/command.h"
+#include "sim/command/command.h"
 #include "sim/kernel_log.h"
 #include "sim/root.h"
 

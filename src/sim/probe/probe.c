@@ -14,7 +14,7 @@
 
 #include "base/cleanup.h"
 #include "base/text.h"
-#include "sim/probe_nodes.h"
+#include "sim/probe/probe_nodes.h"
 
 DEFINE_AUTO_PTR(json_t, json_decref);
 

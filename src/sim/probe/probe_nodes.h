@@ -4,8 +4,8 @@
  * Each is opened and closed at once. A node that nobody drives (a simulated one) counts as open:
  * all questions of permission come before that.
  */
-#ifndef DIVVY_SIM_PROBE_NODES_H
-#define DIVVY_SIM_PROBE_NODES_H
+#ifndef DIVVY_SIM_PROBE_PROBE_NODES_H
+#define DIVVY_SIM_PROBE_PROBE_NODES_H
 
 #include <jansson.h>
 

@@ -2,7 +2,7 @@
 #include <dlfcn.h>
 #include <string.h>
 
-#include "sim/command.h"
+#include "sim/command/command.h"
 
 DEFINE_AUTO_PTR(struct machine, machine_close);
 

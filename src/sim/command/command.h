@@ -4,8 +4,8 @@
  * Each verb gets its words and options as a struct call, prints to standard
  * output and returns 0, or a negative code with a sentence for the user.
  */
-#ifndef DIVVY_SIM_COMMAND_H
-#define DIVVY_SIM_COMMAND_H
+#ifndef DIVVY_SIM_COMMAND_COMMAND_H
+#define DIVVY_SIM_COMMAND_COMMAND_H
 
 #include <sys/types.h>
 

@@ -5,7 +5,7 @@
 
 #include "base/file.h"
 #include "base/run.h"
-#include "sim/command.h"
+#include "sim/command/command.h"
 #include "sim/recorded/boards.h"
 #include "sim/recorded/compare.h"
 
