@@ -17,7 +17,7 @@
 #include "daemon/daemon.h"
 #include "core/metrics/dcgm.h"
 #include "core/gpu/board_word.h"
-#include "store/past.h"
+#include "daemon/store/past.h"
 
 static void say(struct text *t, const char *where, const char *what, const char *word)
 {

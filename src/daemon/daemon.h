@@ -25,7 +25,7 @@
 #include "daemon/attempts/launcher.h"
 #include "daemon/commit/commit.h"
 #include "core/metrics/times.h"
-#include "store/store.h"
+#include "daemon/store/store.h"
 
 /* Where this Divvy lives; all owned. */
 struct paths {

@@ -2,7 +2,7 @@
 #include <assert.h>
 #include <string.h>
 
-#include "api/body.h"
+#include "daemon/api/body.h"
 #include "base/cleanup.h"
 #include "fuzz.h"
 

@@ -74,9 +74,9 @@ def test_the_table_names_rooms_that_exist():
 
 
 def test_plugins_nested_directories_and_relative_paths_are_checked(tmp_path):
-    forbidden = {"plugins/slurm/a.c": "<store/store.h>", "plugins/kubernetes/a.c": '"dra/claims.h"',
+    forbidden = {"plugins/slurm/a.c": "<daemon/store/store.h>", "plugins/kubernetes/a.c": '"dra/claims.h"',
                  "src/sim/lib/nvml/a.c": '"../../../store/store.h"', "src/cli/a.c": '"kubernetes/loop.h"'}
-    allowed = {"src/store/store.h": "<stdio.h>", "plugins/kubernetes/loop.h": "<stdio.h>",
+    allowed = {"src/daemon/store/store.h": "<stdio.h>", "plugins/kubernetes/loop.h": "<stdio.h>",
                "plugins/kubernetes/dra/claims.h": '"kubernetes/loop.h"'}
     for name, header in {**forbidden, **allowed}.items():
         (tmp_path / name).parent.mkdir(parents=True, exist_ok=True)
@@ -86,7 +86,7 @@ def test_plugins_nested_directories_and_relative_paths_are_checked(tmp_path):
 
 def test_the_table_is_strict():
     doors = table()
-    assert list(wrong([("x.c", 1, "supervise", "store/store.h")], doors))
+    assert list(wrong([("x.c", 1, "supervise", "daemon/store/store.h")], doors))
     assert list(wrong([("x.c", 1, "base", "core/job/job.h")], doors))
     assert list(wrong([("x.c", 1, "plan", "host/driver/driver.h")], doors))
     assert not list(wrong([("x.c", 1, "daemon", "core/job/job.h")], doors))

@@ -12,7 +12,7 @@
 #include "base/strv.h"
 #include "base/text.h"
 #include "core/job/job.h"
-#include "store/jobs.h"
+#include "daemon/store/jobs.h"
 
 #define BOOT_A "aaaaaaaa-0000-4000-8000-000000000001"
 #define BOOT_B "bbbbbbbb-0000-4000-8000-000000000002"

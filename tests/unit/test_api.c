@@ -11,7 +11,7 @@
 
 #include <cmocka.h>
 
-#include "api/api.h"
+#include "daemon/api/api.h"
 #include "base/file.h"
 #include "core/proto/card_json.h"
 

@@ -8,7 +8,7 @@
 #include <glob.h>
 #include <sys/stat.h>
 
-#include "store/backup.h"
+#include "daemon/store/backup.h"
 #include "store_folder.h"
 
 static void three_private_copies_are_kept_whatever_the_date(void **state)

@@ -12,7 +12,7 @@
 #include "daemon/changes/obstacles.h"
 #include "daemon/daemon.h"
 #include "picture.h"
-#include "store/jobs.h"
+#include "daemon/store/jobs.h"
 #include "store_folder.h"
 
 /* ---- the rooms around it, as far as it asks them ---- */

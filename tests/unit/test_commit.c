@@ -8,7 +8,7 @@
 
 #include "daemon/commit/commit.h"
 #include "daemon/daemon.h"
-#include "store/db.h"
+#include "daemon/store/db.h"
 #include "store_folder.h"
 
 static struct daemon d;

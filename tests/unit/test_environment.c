@@ -1,4 +1,4 @@
-/* store/environment.h: one row for each content. */
+/* daemon/store/environment.h: one row for each content. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -7,7 +7,7 @@
 #include <cmocka.h>
 
 #include "base/strv.h"
-#include "store/environment.h"
+#include "daemon/store/environment.h"
 #include "store_folder.h"
 
 static int64_t keep(struct store *s, char *const *env)

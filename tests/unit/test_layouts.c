@@ -12,7 +12,7 @@
 #include "daemon/layouts/layouts.h"
 #include "daemon/people/lookup.h"
 #include "core/plan/plan.h"
-#include "store/meta.h"
+#include "daemon/store/meta.h"
 #include "picture.h"
 #include "store_folder.h"
 

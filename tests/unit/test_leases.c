@@ -9,7 +9,7 @@
 
 #include "daemon/leases/phase.h"
 #include "core/proto/lease.h"
-#include "store/leases.h"
+#include "daemon/store/leases.h"
 #include "store_folder.h"
 
 /* ---- what follows from what is seen ---- */

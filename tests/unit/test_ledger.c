@@ -11,7 +11,7 @@
 #include <cmocka.h>
 
 #include "core/proto/ledger.h"
-#include "store/ledger.h"
+#include "daemon/store/ledger.h"
 #include "store_folder.h"
 
 #define HOUR 3.6e9

@@ -6,9 +6,9 @@
 
 #include <errno.h>
 
-#include "store/db.h"
-#include "store/ledger.h"
-#include "store/past.h"
+#include "daemon/store/db.h"
+#include "daemon/store/ledger.h"
+#include "daemon/store/past.h"
 #include "store_folder.h"
 
 struct seen {

@@ -1,11 +1,11 @@
-/* api/request.h: how much each caller may make divvyd hold. */
+/* daemon/api/request.h: how much each caller may make divvyd hold. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
 
 #include <cmocka.h>
 
-#include "api/request.h"
+#include "daemon/api/request.h"
 
 static void a_small_request_has_room_whatever_others_hold(void **state)
 {

@@ -10,8 +10,8 @@
 #include <sys/stat.h>
 #include <sys/wait.h>
 
-#include "store/db.h"
-#include "store/reserve.h"
+#include "daemon/store/db.h"
+#include "daemon/store/reserve.h"
 #include "store_folder.h"
 
 static void what_was_committed_is_there_again(void **state)

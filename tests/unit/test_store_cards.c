@@ -6,9 +6,9 @@
 
 #include <errno.h>
 
-#include "store/cards.h"
-#include "store/journal.h"
-#include "store/usage.h"
+#include "daemon/store/cards.h"
+#include "daemon/store/journal.h"
+#include "daemon/store/usage.h"
 #include "store_folder.h"
 
 #define ROWS_MAX 8

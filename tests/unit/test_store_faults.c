@@ -6,7 +6,7 @@
 
 #include <cmocka.h>
 
-#include "store/faults.h"
+#include "daemon/store/faults.h"
 #include "store_folder.h"
 
 struct seen {

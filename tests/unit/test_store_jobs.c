@@ -6,7 +6,7 @@
 
 #include <errno.h>
 
-#include "store/db.h"
+#include "daemon/store/db.h"
 #include "store_folder.h"
 
 struct seen {

@@ -7,8 +7,8 @@
 #include <errno.h>
 #include <glob.h>
 
-#include "store/db.h"
-#include "store/migrate.h"
+#include "daemon/store/db.h"
+#include "daemon/store/migrate.h"
 #include "store_folder.h"
 
 /* A history of a store of our own, one version longer each time. */

@@ -8,7 +8,7 @@
 
 #include <cmocka.h>
 
-#include "api/web_page.h"
+#include "daemon/api/web_page.h"
 
 static int check(const char *name, const char *value)
 {

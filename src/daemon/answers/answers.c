@@ -24,7 +24,7 @@
 #include "daemon/shares/shares.h"
 #include "daemon/strangers/strangers.h"
 #include "core/gpu/sharing.h"
-#include "store/preempted.h"
+#include "daemon/store/preempted.h"
 #include "core/messages/reason.h"
 
 void answers_open(struct daemon *d)

@@ -22,8 +22,8 @@
 
 #include <jansson.h>
 
-#include "api/api.h"
-#include "store/jobs.h"
+#include "daemon/api/api.h"
+#include "daemon/store/jobs.h"
 
 struct archive;
 struct daemon;

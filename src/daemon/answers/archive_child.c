@@ -8,9 +8,9 @@
 #include <unistd.h>
 
 #include "host/driver/ipc/message.h"
-#include "store/ledger.h"
-#include "store/past.h"
-#include "store/preempted.h"
+#include "daemon/store/ledger.h"
+#include "daemon/store/past.h"
+#include "daemon/store/preempted.h"
 #include "core/messages/reason.h"
 
 /* Of a page with details, since a command may have 128 KiB; the loop reads each of the specs. */

@@ -13,7 +13,7 @@
 #include "base/strv.h"
 #include "host/jobdir/jobdir.h"
 #include "core/job/job.h"
-#include "store/jobs.h"
+#include "daemon/store/jobs.h"
 
 struct daemon;
 struct card_memory;

@@ -15,7 +15,7 @@
 
 #include "core/gpu/health.h"
 #include "core/job/reason.h"
-#include "store/jobs.h"
+#include "daemon/store/jobs.h"
 
 struct daemon;
 struct job;

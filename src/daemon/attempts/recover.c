@@ -11,7 +11,7 @@
 #include "daemon/cards/cards.h"
 #include "daemon/jobs/jobs.h"
 #include "core/job/charge.h"
-#include "store/backup.h"
+#include "daemon/store/backup.h"
 
 /* ---- a place that is gone ---- */
 

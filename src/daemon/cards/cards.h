@@ -15,7 +15,7 @@
 #include "host/driver/driver.h"
 #include "core/gpu/health.h"
 #include "core/gpu/inventory.h"
-#include "store/cards.h"
+#include "daemon/store/cards.h"
 
 struct daemon;
 

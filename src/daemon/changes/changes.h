@@ -20,7 +20,7 @@
 
 #include "host/apply/apply.h"
 #include "core/job/job.h"
-#include "store/journal.h"
+#include "daemon/store/journal.h"
 
 struct changes;
 struct cut;

@@ -11,7 +11,7 @@
 #include "daemon/changes/changes.h"
 #include "daemon/changes/obstacles.h"
 #include "daemon/daemon.h"
-#include "store/meta.h"
+#include "daemon/store/meta.h"
 
 #define META "mode_services"
 #define CALL_US (5 * CLOCK_MINUTE)

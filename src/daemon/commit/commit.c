@@ -4,7 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "api/api.h"
+#include "daemon/api/api.h"
 #include "base/disk.h"
 #include "base/killpoint.h"
 #include "base/log.h"

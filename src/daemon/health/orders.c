@@ -2,7 +2,7 @@
 #include <errno.h>
 #include <string.h>
 
-#include "api/api.h"
+#include "daemon/api/api.h"
 #include "base/log.h"
 #include "daemon/health/state.h"
 #include "daemon/people/people.h"

@@ -8,7 +8,7 @@
 #include "daemon/health/health.h"
 #include "core/health/judge.h"
 #include "core/health/signs.h"
-#include "store/faults.h"
+#include "daemon/store/faults.h"
 
 struct part_health {
     uint32_t gi, ci;

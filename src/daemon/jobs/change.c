@@ -8,9 +8,9 @@
 #include "daemon/cards/cards.h"
 #include "daemon/people/people.h"
 
-#include "store/change.h"
-#include "store/promises.h"
-#include "store/waits.h"
+#include "daemon/store/change.h"
+#include "daemon/store/promises.h"
+#include "daemon/store/waits.h"
 
 void job_leave_line(struct job *j)
 {

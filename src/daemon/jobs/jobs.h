@@ -8,7 +8,7 @@
 #ifndef DIVVY_DAEMON_JOBS_JOBS_H
 #define DIVVY_DAEMON_JOBS_JOBS_H
 
-#include "api/api.h"
+#include "daemon/api/api.h"
 #include "base/map.h"
 #include "daemon/changes/changes.h"
 #include "daemon/notify/notify.h"
@@ -19,10 +19,10 @@
 #include "core/proto/lease.h"
 #include "core/job/promise.h"
 #include "core/sched/sched.h"
-#include "store/jobs.h"
-#include "store/ledger.h"
-#include "store/usage.h"
-#include "store/waits.h"
+#include "daemon/store/jobs.h"
+#include "daemon/store/ledger.h"
+#include "daemon/store/usage.h"
+#include "daemon/store/waits.h"
 
 struct daemon;
 

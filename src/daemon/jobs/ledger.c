@@ -5,7 +5,7 @@
 #include <stdio.h>
 
 #include "core/job/charge.h"
-#include "store/preempted.h"
+#include "daemon/store/preempted.h"
 
 typedef int (*book_fn)(const struct ledger_place *where, const struct held *h, void *arg,
                        struct err *e);

@@ -7,7 +7,7 @@
 
 #include "base/log.h"
 #include "daemon/jobs/jobs.h"
-#include "store/preempted.h"
+#include "daemon/store/preempted.h"
 
 /* NOLINTNEXTLINE(misc-redundant-expression): two rooms, and each may change its own */
 _Static_assert(QOS_GRACE_MAX_US <= JOBDIR_GRACE_MAX_US, "a supervisor takes what a class may say");

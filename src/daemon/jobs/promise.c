@@ -4,7 +4,7 @@
 #include <inttypes.h>
 
 #include "base/log.h"
-#include "store/promises.h"
+#include "daemon/store/promises.h"
 
 int promises_load(struct daemon *d, struct err *e)
 {

@@ -8,7 +8,7 @@
 #include <string.h>
 
 #include "base/log.h"
-#include "store/waits.h"
+#include "daemon/store/waits.h"
 
 #define TERMS_TOLD 4
 #define LOOKS_A_TURN 256 /* each asks the store: between two turns everybody else is answered */

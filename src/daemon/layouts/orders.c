@@ -14,7 +14,7 @@
 #include "daemon/people/lookup.h"
 #include "daemon/people/people.h"
 #include "core/gpu/address.h"
-#include "store/meta.h"
+#include "daemon/store/meta.h"
 
 #define META "layout_order"
 

@@ -11,7 +11,7 @@
 #include "base/killpoint.h"
 #include "base/log.h"
 #include "daemon/people/lookup.h"
-#include "store/meta.h"
+#include "daemon/store/meta.h"
 
 #define META "layout_reboots"
 

@@ -12,7 +12,7 @@
 #include "daemon/cards/cards.h"
 #include "daemon/leases/state.h"
 #include "host/grant/grant.h"
-#include "store/leases.h"
+#include "daemon/store/leases.h"
 
 #define STEP "step_" /* Slurm's folder for it, in every release */
 #define PROC_MAX 65536

@@ -14,7 +14,7 @@
 #include "daemon/layouts/layouts.h"
 #include "daemon/leases/state.h"
 #include "daemon/people/people.h"
-#include "store/leases.h"
+#include "daemon/store/leases.h"
 
 #define SEEK_US (10 * CLOCK_SECOND) /* a slice that cannot be had again is tried so often */
 

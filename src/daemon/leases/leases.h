@@ -19,7 +19,7 @@
 #ifndef DIVVY_DAEMON_LEASES_LEASES_H
 #define DIVVY_DAEMON_LEASES_LEASES_H
 
-#include "api/api.h"
+#include "daemon/api/api.h"
 #include "core/proto/lease.h"
 
 #define LEASES_MAX 1024u

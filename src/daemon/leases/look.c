@@ -10,7 +10,7 @@
 #include "daemon/leases/phase.h"
 #include "daemon/leases/state.h"
 #include "host/jobdir/jobdir.h"
-#include "store/leases.h"
+#include "daemon/store/leases.h"
 
 #define CHARGE_US CLOCK_MINUTE
 

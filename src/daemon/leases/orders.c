@@ -12,7 +12,7 @@
 #include "daemon/people/people.h"
 #include "host/grant/cdi.h"
 #include "host/grant/graphics.h"
-#include "store/leases.h"
+#include "daemon/store/leases.h"
 
 /* ---- what is asked ---- */
 

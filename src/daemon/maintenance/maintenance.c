@@ -20,7 +20,7 @@
 #include "daemon/people/lookup.h"
 #include "daemon/people/people.h"
 #include "host/driver/openers.h"
-#include "store/meta.h"
+#include "daemon/store/meta.h"
 
 #define META "maintenance"
 #define AGAIN_US (5 * CLOCK_SECOND)

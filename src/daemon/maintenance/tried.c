@@ -6,7 +6,7 @@
 #include <string.h>
 
 #include "daemon/cards/cards.h"
-#include "store/meta.h"
+#include "daemon/store/meta.h"
 
 #define META "tried"
 #define KINDS_MAX 64u /* the oldest are forgotten */

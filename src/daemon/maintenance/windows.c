@@ -13,7 +13,7 @@
 #include "daemon/people/lookup.h"
 #include "core/proto/maintenance_order.h"
 #include "core/sched/sched.h"
-#include "store/meta.h"
+#include "daemon/store/meta.h"
 
 #define META "maintenance windows"
 

@@ -11,7 +11,7 @@
 #include "daemon/cards/cards.h"
 #include "daemon/daemon.h"
 #include "daemon/people/people.h"
-#include "store/meta.h"
+#include "daemon/store/meta.h"
 
 #define META "offers"
 #define KINDS_MAX 8u

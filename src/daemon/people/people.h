@@ -13,7 +13,7 @@
 #ifndef DIVVY_DAEMON_PEOPLE_PEOPLE_H
 #define DIVVY_DAEMON_PEOPLE_PEOPLE_H
 
-#include "api/api.h"
+#include "daemon/api/api.h"
 #include "config/divvyd.h"
 
 struct daemon;

@@ -9,7 +9,7 @@
 #include "daemon/jobs/jobs.h"
 #include "daemon/people/people.h"
 #include "daemon/queue/queue.h"
-#include "store/waits.h"
+#include "daemon/store/waits.h"
 
 /* One call, which may be about many. */
 struct action {

@@ -8,7 +8,7 @@
 #include "daemon/jobs/jobs.h"
 #include "daemon/queue/queue.h"
 #include "core/proto/job_change.h"
-#include "store/change.h"
+#include "daemon/store/change.h"
 
 static void replace(const char **word, char *take_by)
 {

@@ -4,8 +4,8 @@
 #ifndef DIVVY_DAEMON_QUEUE_QUEUE_H
 #define DIVVY_DAEMON_QUEUE_QUEUE_H
 
-#include "api/api.h"
-#include "store/jobs.h"
+#include "daemon/api/api.h"
+#include "daemon/store/jobs.h"
 
 struct daemon;
 struct job;

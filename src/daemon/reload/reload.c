@@ -6,7 +6,7 @@
 #include <string.h>
 #include <sys/stat.h>
 
-#include "api/api.h"
+#include "daemon/api/api.h"
 #include "base/secure.h"
 #include "base/parse/typed.h"
 #include "daemon/attempts/attempts.h"

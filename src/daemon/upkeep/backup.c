@@ -8,7 +8,7 @@
 #include "base/log.h"
 #include "base/run.h"
 #include "daemon/jobs/jobs.h"
-#include "store/backup.h"
+#include "daemon/store/backup.h"
 
 #define FIRST_US CLOCK_MINUTE /* after a start without any backup: recovery comes first */
 #define RETRY_US CLOCK_HOUR

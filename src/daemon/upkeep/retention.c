@@ -6,8 +6,8 @@
 #include "base/log.h"
 #include "daemon/upkeep/date_check.h"
 #include "base/parse/fields.h"
-#include "store/ledger.h"
-#include "store/meta.h"
+#include "daemon/store/ledger.h"
+#include "daemon/store/meta.h"
 
 #define PRUNE_US (10 * CLOCK_MINUTE)
 #define PRUNE_ROWS 200 /* at a time, so that no request waits */

@@ -6,8 +6,8 @@
 #include "base/log.h"
 #include "daemon/jobs/jobs.h"
 #include "host/jobdir/spare.h"
-#include "store/backup.h"
-#include "store/reserve.h"
+#include "daemon/store/backup.h"
+#include "daemon/store/reserve.h"
 
 static void fill_spares(struct daemon *d)
 {

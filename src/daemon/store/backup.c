@@ -1,0 +1,150 @@
+#include "daemon/store/backup.h"
+
+#include <dirent.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/file.h>
+#include <sys/stat.h>
+
+#include "base/disk.h"
+#include "base/file.h"
+#include "base/text.h"
+#include "daemon/store/db.h"
+#include "daemon/store/past.h"
+
+#define DAILY "daily.%d.db"
+#define PARTIAL ".partial"
+#define MARGIN_BYTES (UINT64_C(64) << 20)
+
+static int check_space(struct store *s, const char *backups, struct err *e)
+{
+    int64_t bytes = 0;
+    AUTO(text) struct text size = TEXT_INIT;
+    int r = db_number(s->db, s->path,
+                      "SELECT page_count * page_size FROM pragma_page_count, pragma_page_size",
+                      &bytes, e);
+    uint64_t needed = 2 * (uint64_t)bytes + MARGIN_BYTES;
+    if (r < 0 || disk_space_of(backups).free_bytes >= needed)
+        return r;
+    text_add_size(&size, needed);
+    return err_set(e, -ENOSPC, "%s needs %s of free space", backups, size.buf);
+}
+
+static int mark_copy(const char *path, struct err *e)
+{
+    static const char sql[] =
+        "PRAGMA journal_mode = OFF;"
+        "INSERT OR REPLACE INTO meta (key, value) VALUES ('" BACKUP_MARK "', '1')";
+    sqlite3 *db = NULL;
+    int rc = sqlite3_open_v2(path, &db, SQLITE_OPEN_READWRITE, NULL);
+    int r = rc != SQLITE_OK ? db_failed(db, path, rc, e) : db_run(db, path, sql, e);
+    (void)sqlite3_close(db); /* no statement is open */
+    return r;
+}
+
+static int copy(struct store *s, const char *path, int64_t wall_us, struct err *e)
+{
+    struct timespec date = { .tv_sec = wall_us / CLOCK_SECOND };
+    auto_close int fd = open(path, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
+    if (fd < 0)
+        return err_sys(e, "cannot create %s", path);
+    AUTO(query) struct query q;
+    query_open(&q, s, "VACUUM INTO ?");
+    query_bind_text(&q, path);
+    int r = query_next(&q, e);
+    if (r == 0)
+        r = mark_copy(path, e);
+    if (r == 0 && (futimens(fd, (struct timespec[]){ date, date }) < 0 || fsync(fd) < 0))
+        r = err_sys(e, "cannot write %s", path);
+    return r;
+}
+
+static int rotate(int backups, struct err *e)
+{
+    for (int i = STORE_DAILY_KEPT; i > 0; i--) {
+        auto_free char *from = i > 1 ? text_fmt(DAILY, i - 1) : text_dup(PARTIAL);
+        auto_free char *to = text_fmt(DAILY, i);
+        if (renameat(backups, from, backups, to) < 0 && errno != ENOENT)
+            return err_sys(e, "cannot rename the backup %s", from);
+    }
+    return file_sync_dir(backups, e);
+}
+
+int store_backup(const char *dir, int64_t wall_us, struct err *e)
+{
+    AUTO_PTR(store_close) struct store *s = NULL;
+    auto_free char *backups = text_fmt("%s/backup", dir);
+    auto_free char *partial = text_fmt("%s/" PARTIAL, backups);
+    int r = file_mkdirs(backups, 0700, e);
+    if (r < 0)
+        return r;
+    auto_close int fd = open(backups, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    if (fd < 0 || flock(fd, LOCK_EX) < 0)
+        return err_sys(e, "cannot lock %s", backups);
+    (void)unlink(partial); /* of a backup that was killed */
+    r = store_open_reader(dir, &s, e);
+    if (r == 0)
+        r = check_space(s, backups, e);
+    if (r == 0)
+        r = store_check(s, e);
+    if (r == 0)
+        r = copy(s, partial, wall_us, e);
+    if (r == 0)
+        return rotate(fd, e);
+    (void)unlink(partial); /* it may not exist */
+    return r;
+}
+
+static int64_t modified_wall_us(const char *path)
+{
+    struct stat st;
+    return stat(path, &st) == 0 ? st.st_mtime * CLOCK_SECOND : 0;
+}
+
+int64_t store_backup_wall_us(const char *dir)
+{
+    auto_free char *path = text_fmt("%s/backup/" DAILY, dir, 1);
+    return modified_wall_us(path);
+}
+
+/* The latest daily copy, or a later one from before a migration. NULL: none. */
+static char *newest_backup(const char *backups)
+{
+    char *newest = NULL;
+    for (int i = 1; !newest && i <= STORE_DAILY_KEPT; i++) {
+        auto_free char *path = text_fmt("%s/" DAILY, backups, i);
+        if (modified_wall_us(path))
+            newest = take_ptr(path);
+    }
+    auto_dir DIR *list = opendir(backups);
+    for (struct dirent *entry; list && (entry = readdir(list));) {
+        auto_free char *path = text_fmt("%s/%s", backups, entry->d_name);
+        if (text_starts(entry->d_name, "divvy.db.") &&
+            (!newest || modified_wall_us(path) > modified_wall_us(newest))) {
+            free(newest);
+            newest = take_ptr(path);
+        }
+    }
+    return newest;
+}
+
+int backup_fail_damaged(const char *path, const char *how, struct err *e)
+{
+    AUTO(text) struct text age = TEXT_INIT;
+    const char *slash = strrchr(path, '/');
+    auto_free char *backups = text_fmt("%.*sbackup", slash ? (int)(slash - path + 1) : 0, path);
+    auto_free char *newest = newest_backup(backups);
+    if (!newest)
+        return err_set(e, -EILSEQ,
+                       "%s is damaged (%.200s), and there is no backup in %s/; move divvy.db* "
+                       "away, then restore a copy of your own or start with an empty database",
+                       path, how, backups);
+    int64_t age_us = clock_now().wall_us - modified_wall_us(newest);
+    text_add_duration(&age, age_us > 0 ? age_us : 0);
+    return err_set(e, -EILSEQ,
+                   "%s is damaged (%.200s); with divvyd stopped, move divvy.db* away and copy the "
+                   "newest backup, %s (%s old), in its place. Running jobs continue",
+                   path, how, newest, age.buf);
+}

@@ -1,0 +1,40 @@
+/*
+ * backup.h - daily copies of the database, and recognizing a restored one.
+ *
+ *     DIR/backup/daily.1.db ... daily.3.db   newest first; the modification time is the date
+ *
+ * The order does not depend on the clock. A copy is complete, checked and on disk before it
+ * replaces the oldest one. The last IDs that were issued are also kept in DIR/divvy.lock, so an
+ * older or empty database does not issue them again.
+ */
+#ifndef DIVVY_DAEMON_STORE_BACKUP_H
+#define DIVVY_DAEMON_STORE_BACKUP_H
+
+#include "daemon/store/store.h"
+
+#define STORE_DAILY_KEPT 3
+
+/*
+ * Copies the database in `dir`, which another process has open. Reads all of it, so not for the
+ * event loop. -ENOSPC: less than twice its size plus 64 MiB is free. -EILSEQ: it is damaged.
+ * Earlier copies survive a failure.
+ */
+int store_backup(const char *dir, int64_t wall_us, struct err *e);
+
+/* When the newest daily copy was made; 0: there is none. */
+int64_t store_backup_wall_us(const char *dir);
+
+/* True if store_open found a daily copy, or a database that lacks IDs that were issued. */
+bool store_was_restored(const struct store *s);
+
+/* ---- inside store/ ---- */
+
+/* -EILSEQ. The message names the newest backup and its age, or says that there is none. */
+int backup_fail_damaged(const char *path, const char *how, struct err *e);
+
+/* restore.c: recognizes a restored database at open, and records new IDs after a commit. */
+#define BACKUP_MARK "daily_backup" /* a key in `meta` that only a copy has */
+int restore_detect(struct store *s, struct err *e);
+void restore_record_ids(struct store *s);
+
+#endif

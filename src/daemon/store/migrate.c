@@ -1,0 +1,428 @@
+#include "daemon/store/migrate.h"
+
+#include <assert.h>
+#include <dirent.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <inttypes.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
+
+#include "base/cleanup.h"
+#include "base/clock.h"
+#include "base/file.h"
+#include "base/text.h"
+#include "daemon/store/backup.h"
+#include "daemon/store/db.h"
+
+/*
+ * A column, NOT NULL, that refuses a value of another type. STRICT tables do that, but
+ * SQLite 3.34 (RHEL 9, Debian 11) has none: so each looks for itself. An INTEGER PRIMARY
+ * KEY need not. Stores whose tables are STRICT stay as they are.
+ */
+#define TYPED(column, type, word)                                                                  \
+    " " column " " type " NOT NULL CHECK (typeof(" column ") = '" word "')"
+#define INTEGER(column) TYPED(column, "INTEGER", "integer")
+#define REAL(column) TYPED(column, "REAL", "real")
+#define TEXT(column) TYPED(column, "TEXT", "text")
+#define BLOB(column) TYPED(column, "BLOB", "blob")
+/* The same, or NULL. */
+#define MAYBE_INTEGER(column)                                                                      \
+    " " column " INTEGER CHECK (typeof(" column ") IN ('integer', 'null'))"
+#define MAYBE_TEXT(column) " " column " TEXT CHECK (typeof(" column ") IN ('text', 'null'))"
+
+/*
+ * Times are µs. "boot" refers to the boot that a boot time belongs to. Job,
+ * plan and generation numbers are never used again (AUTOINCREMENT). Words of
+ * the model, not its enum numbers, are stored.
+ */
+/* clang-format off */
+static const char version_1[] =
+    "CREATE TABLE meta ("
+    TEXT("key") " PRIMARY KEY,"
+    TEXT("value") ") WITHOUT ROWID;"
+
+    "CREATE TABLE boots ("
+    " id INTEGER PRIMARY KEY,"
+    TEXT("boot_id") " UNIQUE);"
+
+    "CREATE TABLE cards ("
+    TEXT("uuid") " PRIMARY KEY,"
+    INTEGER("ordinal") " UNIQUE,"
+    TEXT("bus_id") ","
+    TEXT("name") ","
+    TEXT("pool") ","
+    TEXT("mode") ","
+    TEXT("quarantine") " DEFAULT '',"
+    TEXT("layout") " DEFAULT '',"
+    TEXT("no_turn_boot") " DEFAULT '',"
+    INTEGER("compute_mode") " DEFAULT 0,"
+    INTEGER("app_sm_mhz") " DEFAULT 0,"
+    INTEGER("app_mem_mhz") " DEFAULT 0,"
+    INTEGER("settings_known") " DEFAULT 0," /* bits of enum card_known */
+    INTEGER("first_seen_wall_us") ","
+    INTEGER("last_seen_wall_us") ") WITHOUT ROWID;"
+
+    "CREATE TABLE slices ("
+    " generation INTEGER PRIMARY KEY AUTOINCREMENT,"
+    TEXT("card_uuid") " REFERENCES cards (uuid),"
+    INTEGER("gi") ","
+    INTEGER("ci") "," /* -1: none */
+    INTEGER("profile_id") ","
+    TEXT("profile") ","
+    INTEGER("start") ","
+    INTEGER("units") ","
+    INTEGER("ci_profile_id") ","
+    INTEGER("ci_start") ","
+    INTEGER("ci_slices") ","
+    TEXT("uuid") ","
+    INTEGER("adopted") ","
+    INTEGER("job_id") "," /* 0: none; the job may be forgotten */
+    INTEGER("made_wall_us") ","
+    MAYBE_INTEGER("gone_wall_us") ");" /* NULL: it is there */
+    "CREATE UNIQUE INDEX slices_alive ON slices (card_uuid, gi, ci) WHERE gone_wall_us IS NULL;"
+    "CREATE INDEX slices_gone ON slices (gone_wall_us) WHERE gone_wall_us IS NOT NULL;"
+
+    "CREATE TABLE environments ("
+    " id INTEGER PRIMARY KEY,"
+    INTEGER("hash") "," /* only to find it; the content decides */
+    BLOB("content") ");" /* NAME=value, each ended by a zero byte */
+    "CREATE INDEX environments_hash ON environments (hash);"
+
+    "CREATE TABLE jobs ("
+    " id INTEGER PRIMARY KEY AUTOINCREMENT,"
+    INTEGER("uid") ","
+    INTEGER("gid") ","
+    TEXT("user") ","
+    TEXT("account") ","
+    TEXT("qos") " DEFAULT '',"
+    TEXT("name") ","
+    TEXT("request") ","
+    INTEGER("limit_us") ","
+    INTEGER("mem_bytes") " DEFAULT 0," /* as asked for, for each task; 0: not */
+    INTEGER("cpu_milli") " DEFAULT 0,"
+    TEXT("state") ","
+    MAYBE_TEXT("verdict") ","
+    TEXT("reason") " DEFAULT '',"
+    INTEGER("submit_wall_us") ","
+    INTEGER("submit_boot_us") ","
+    INTEGER("submit_boot") " REFERENCES boots (id),"
+    INTEGER("begin_wall_us") " DEFAULT 0,"
+    INTEGER("deadline_wall_us") " DEFAULT 0,"
+    TEXT("hold") " DEFAULT '',"
+    INTEGER("tells") " DEFAULT 0," /* bits of enum job_tells */
+    INTEGER("attached") " DEFAULT 0," /* 1: a `divvy run` */
+    INTEGER("expected_wall_us") " DEFAULT 0," /* its start as it was announced; 0: not */
+    INTEGER("requeue") " DEFAULT 0," /* 1: it is ending to be started again */
+    MAYBE_INTEGER("array_id") "," /* of its first task; NULL: no array */
+    MAYBE_INTEGER("array_index") ","
+    MAYBE_INTEGER("ended_wall_us") "," /* NULL: it lives */
+    INTEGER("attempt") " DEFAULT 0);" /* the latest; 0: none */
+    "CREATE INDEX jobs_live ON jobs (id) WHERE ended_wall_us IS NULL;"
+    "CREATE INDEX jobs_ended ON jobs (ended_wall_us) WHERE ended_wall_us IS NOT NULL;"
+    "CREATE INDEX jobs_uid ON jobs (uid, id);"
+    "CREATE INDEX jobs_array ON jobs (array_id, array_index) WHERE array_id IS NOT NULL;"
+    "CREATE INDEX jobs_array_end ON jobs (array_id, ended_wall_us) WHERE array_id IS NOT NULL;"
+
+    "CREATE TABLE promises (" /* how far announced starts were off: see core/job/promise.h */
+    " size INTEGER PRIMARY KEY,"
+    INTEGER("jobs") ","
+    INTEGER("late") ","
+    REAL("off_us") ");"
+
+    "CREATE TABLE waits ("
+    " job_id INTEGER PRIMARY KEY REFERENCES jobs (id) ON DELETE CASCADE,"
+    TEXT("array") "," /* its indices; '': no array */
+    TEXT("depend") "," /* what is not met yet; '' */
+    INTEGER("keep_invalid") ");"
+
+    "CREATE TABLE specs (" /* of an array, at its first task */
+    " job_id INTEGER PRIMARY KEY REFERENCES jobs (id) ON DELETE CASCADE,"
+    TEXT("spec") "," /* JSON without the environment */
+    TEXT("groups") "," /* supplementary ones: \"4 27 100\" */
+    MAYBE_INTEGER("environment") " REFERENCES environments (id));" /* NULL: none was given */
+    "CREATE INDEX specs_environment ON specs (environment);"
+    "CREATE TRIGGER specs_gone AFTER DELETE ON specs"
+    " WHEN NOT EXISTS (SELECT 1 FROM specs WHERE environment = old.environment)"
+    " BEGIN DELETE FROM environments WHERE id = old.environment; END;"
+
+    "CREATE TABLE attempts ("
+    INTEGER("job_id") " REFERENCES jobs (id) ON DELETE CASCADE,"
+    INTEGER("attempt") ","
+    TEXT("place") ","
+    INTEGER("boot") " REFERENCES boots (id),"
+    INTEGER("placed_boot_us") ","
+    INTEGER("placed_wall_us") ","
+    INTEGER("started_boot_us") " DEFAULT 0,"
+    INTEGER("started_wall_us") " DEFAULT 0,"
+    INTEGER("ended_boot_us") " DEFAULT 0," /* 0 also when it ended in another boot */
+    INTEGER("ended_wall_us") " DEFAULT 0,"
+    INTEGER("gpu_mem_peak_bytes") " DEFAULT 0," /* seen so far; in the exit when it ended */
+    INTEGER("gpu_load_sum") " DEFAULT 0,"
+    INTEGER("gpu_load_count") " DEFAULT 0,"
+    MAYBE_TEXT("outcome") ","
+    MAYBE_TEXT("exit") ","
+    INTEGER("charge_ppm_us") " DEFAULT 0,"
+    " PRIMARY KEY (job_id, attempt)) WITHOUT ROWID;"
+
+    "CREATE TABLE preempted (" /* attempts that were stopped for another job */
+    INTEGER("job_id") " REFERENCES jobs (id) ON DELETE CASCADE,"
+    INTEGER("attempt") ","
+    INTEGER("by_job") ","
+    TEXT("by_user") ","
+    INTEGER("wall_us") ","
+    " PRIMARY KEY (job_id, attempt)) WITHOUT ROWID;"
+
+    "CREATE TABLE plans ("
+    " id INTEGER PRIMARY KEY AUTOINCREMENT,"
+    MAYBE_INTEGER("job_id") " REFERENCES jobs (id) ON DELETE CASCADE," /* NULL: somebody's layout */
+    INTEGER("attempt") ","
+    TEXT("who") ","
+    INTEGER("made_wall_us") ","
+    MAYBE_INTEGER("closed_wall_us") ");"
+    "CREATE INDEX plans_open ON plans (id) WHERE closed_wall_us IS NULL;"
+    "CREATE INDEX plans_job ON plans (job_id);"
+
+    "CREATE TABLE journal ("
+    INTEGER("plan_id") " REFERENCES plans (id) ON DELETE CASCADE,"
+    INTEGER("seq") ","
+    TEXT("state") ","
+    TEXT("step") ","
+    TEXT("note") " DEFAULT '',"
+    " PRIMARY KEY (plan_id, seq)) WITHOUT ROWID;"
+
+    "CREATE TABLE usage ("
+    TEXT("account") ","
+    INTEGER("uid") ","
+    REAL("used_card_us") ","
+    INTEGER("boot") " REFERENCES boots (id),"
+    INTEGER("stamp_boot_us") ","
+    INTEGER("stamp_wall_us") ","
+    " PRIMARY KEY (account, uid)) WITHOUT ROWID;"
+
+  /* Sums are card·µs; what they mean stands in core/proto/ledger.h. */
+    "CREATE TABLE history ("
+    " seq INTEGER PRIMARY KEY AUTOINCREMENT,"
+    INTEGER("job_id") "," /* the job may be forgotten */
+    INTEGER("attempt") ","
+    INTEGER("uid") ","
+    TEXT("user") ","
+    TEXT("account") ","
+    TEXT("qos") ","
+    TEXT("name") ","
+    TEXT("request") ","
+    TEXT("place") ","
+    INTEGER("limit_us") ","
+    INTEGER("attached") ","
+    INTEGER("mem_bytes") ","
+    INTEGER("cpu_milli") ","
+    INTEGER("submit_wall_us") ","
+    INTEGER("started_wall_us") ","
+    INTEGER("ended_wall_us") ","
+    TEXT("outcome") ","
+    INTEGER("preempted_by") "," /* the job that it made room for; 0: it did not */
+    INTEGER("parts") ","
+    REAL("asked") ","
+    REAL("held") ","
+    REAL("compute") ","
+    REAL("mem") ","
+    REAL("seen") ","
+    REAL("idle") ","
+    REAL("measured") ","
+    REAL("busy") ");"
+    "CREATE INDEX history_ended ON history (ended_wall_us);"
+
+    "CREATE TABLE ledger ("
+    INTEGER("day") "," /* 20261130, local */
+    TEXT("user") ","
+    TEXT("account") ","
+    TEXT("profile") "," /* or "whole" */
+    TEXT("card") "," /* "gpu0" */
+    INTEGER("parts") ","
+    REAL("asked") ","
+    REAL("held") ","
+    REAL("compute") ","
+    REAL("mem") ","
+    REAL("seen") ","
+    REAL("idle") ","
+    REAL("measured") ","
+    REAL("busy") ","
+    " PRIMARY KEY (day, user, account, profile, card));";
+/*
+ * What else the queue must know of a job: JSON, by KEPT in core/job/job_fields.c, and so
+ * later facts need no migration. And what was seen of an attempt on its cards.
+ */
+static const char version_2[] =
+    "ALTER TABLE jobs ADD COLUMN" TEXT("facts") " DEFAULT '';" /* '': none of these */
+    "ALTER TABLE history ADD COLUMN" TEXT("facts") " DEFAULT '';"
+
+    "ALTER TABLE attempts ADD COLUMN" INTEGER("looked_boot_us") " DEFAULT 0;" /* seen till then */
+    "ALTER TABLE attempts ADD COLUMN" REAL("seen") " DEFAULT 0.0;" /* sums are card·µs */
+    "ALTER TABLE attempts ADD COLUMN" REAL("idle") " DEFAULT 0.0;"
+    "ALTER TABLE attempts ADD COLUMN" REAL("measured") " DEFAULT 0.0;"
+    "ALTER TABLE attempts ADD COLUMN" REAL("busy") " DEFAULT 0.0;"
+
+    "ALTER TABLE attempts ADD COLUMN" INTEGER("fault_boot_us") " DEFAULT 0;"
+    "ALTER TABLE attempts ADD COLUMN" INTEGER("fault_xid") " DEFAULT 0;"
+
+    "CREATE TABLE leases ("
+    " id INTEGER PRIMARY KEY AUTOINCREMENT,"
+    TEXT("lease") ");"; /* JSON */
+
+static const char version_3[] =
+  /* What programs used that nobody started with Divvy. */
+    "ALTER TABLE ledger ADD COLUMN" REAL("outside") " DEFAULT 0.0;"
+
+  /* What happened to cards and slices. gi and ci: -1 is the whole card. */
+    "CREATE TABLE faults ("
+    " seq INTEGER PRIMARY KEY AUTOINCREMENT,"
+    TEXT("card_uuid") ","
+    INTEGER("gi") " DEFAULT -1,"
+    INTEGER("ci") " DEFAULT -1,"
+    TEXT("kind") ","
+    INTEGER("number") ","
+    INTEGER("pid") " DEFAULT 0,"
+    INTEGER("wall_us") ","
+    INTEGER("lasts") "," /* until it is over */
+    INTEGER("generation") " DEFAULT 0,"
+    INTEGER("job_id") " DEFAULT 0,"
+    INTEGER("uid") " DEFAULT -1,"
+    TEXT("user") " DEFAULT '',"
+    INTEGER("over_wall_us") " DEFAULT 0,"
+    TEXT("over") " DEFAULT '');" /* what ended it */
+    "CREATE INDEX faults_card ON faults (card_uuid, seq);";
+/* clang-format on */
+
+const char *const store_migrations[] = { version_1, version_2, version_3 };
+const int store_version = sizeof store_migrations / sizeof *store_migrations;
+
+static int check_owner(sqlite3 *db, const char *path, int64_t version, struct err *e)
+{
+    int64_t tables = 0, application = 0;
+    int r = db_number(db, path, "SELECT count(*) FROM sqlite_schema", &tables, e);
+    if (r == 0)
+        r = db_number(db, path, "PRAGMA application_id", &application, e);
+    if (r < 0 || application == STORE_APPLICATION_ID || (tables == 0 && version == 0))
+        return r;
+    return err_set(e, -EPROTO,
+                   "%s is another program's database; move it away, or name another folder", path);
+}
+
+int migrate_check_content(sqlite3 *db, const char *path, struct err *e)
+{
+    sqlite3_stmt *statement = NULL;
+    int rc = sqlite3_prepare_v2(db, "PRAGMA quick_check(1)", -1, &statement, NULL);
+    if (rc == SQLITE_OK)
+        rc = sqlite3_step(statement);
+    int code = 0;
+    if (rc != SQLITE_ROW)
+        code = db_failed(db, path, rc, e);
+    else if (strcmp((const char *)sqlite3_column_text(statement, 0), "ok") != 0)
+        code = backup_fail_damaged(path, (const char *)sqlite3_column_text(statement, 0), e);
+    (void)sqlite3_finalize(statement); /* repeats the failure that was seen */
+    return code;
+}
+
+int migrate_check(sqlite3 *db, const char *path, int count, struct err *e)
+{
+    int64_t version = 0;
+    int r = db_number(db, path, "PRAGMA user_version", &version, e);
+    if (r == 0)
+        r = check_owner(db, path, version, e);
+    if (r == 0 && version > count)
+        r = err_set(e, -EPROTO,
+                    "%s was written by a newer Divvy (store version %" PRId64
+                    ", this one knows %d); install that one again, or restore the copy from "
+                    "before the upgrade, backup/divvy.db.*, if there is one",
+                    path, version, count);
+    return r;
+}
+
+static int backup_order(const struct dirent **a, const struct dirent **b)
+{
+    return strverscmp((*a)->d_name, (*b)->d_name);
+}
+
+static int is_backup(const struct dirent *d)
+{
+    return text_starts(d->d_name, "divvy.db.");
+}
+
+/* Names end in the time they were made, so the oldest come first. */
+static void drop_old_backups(const char *folder)
+{
+    struct dirent **found = NULL;
+    int n = scandir(folder, &found, is_backup, backup_order);
+    for (int i = 0; i < n; i++) {
+        auto_free char *path = text_fmt("%s/%s", folder, found[i]->d_name);
+        if (i < n - STORE_BACKUPS_KEPT)
+            (void)unlink(path); /* one backup too many harms nobody */
+        free(found[i]);
+    }
+    free(found);
+}
+
+static int sync_path(const char *path, struct err *e)
+{
+    auto_close int fd = open(path, O_RDONLY | O_CLOEXEC);
+    if (fd < 0 || fsync(fd) < 0)
+        return err_sys(e, "cannot write %s to the disk", path);
+    return 0;
+}
+
+static int back_up(sqlite3 *db, const char *dir, const char *path, int64_t version, struct err *e)
+{
+    auto_free char *folder = text_fmt("%s/backup", dir);
+    int r = file_mkdirs(folder, 0700, e);
+    if (r < 0)
+        return r;
+    auto_free char *target =
+        text_fmt("%s/divvy.db.%" PRId64 ".v%" PRId64, folder, clock_now().wall_us, version);
+    auto_free char *sql = text_fmt("VACUUM INTO '%s'", target);
+    mode_t mask = umask(0077);
+    r = strchr(target, '\'') ? err_set(e, -EINVAL, "the folder %s has a quote in its name", dir)
+                             : db_run(db, path, sql, e);
+    (void)umask(mask); /* cannot fail */
+    if (r == 0)
+        r = sync_path(target, e);
+    if (r == 0)
+        r = sync_path(folder, e);
+    if (r < 0) {
+        (void)unlink(target); /* half a backup is none */
+        return err_wrap(e, r, "no backup before the change to the new store version");
+    }
+    drop_old_backups(folder);
+    return 0;
+}
+
+static int migrate_one(sqlite3 *db, const char *path, const char *sql, int version, struct err *e)
+{
+    auto_free char *number = text_fmt("PRAGMA user_version = %d; PRAGMA application_id = %d;",
+                                      version, STORE_APPLICATION_ID);
+    int r = db_run(db, path, "BEGIN IMMEDIATE", e);
+    if (r == 0)
+        r = db_run(db, path, sql, e);
+    if (r == 0)
+        r = db_run(db, path, number, e);
+    if (r == 0)
+        r = db_run(db, path, "COMMIT", e);
+    if (r < 0) {
+        if (!sqlite3_get_autocommit(db))
+            (void)sqlite3_exec(db, "ROLLBACK", NULL, NULL, NULL); /* the first failure is told */
+        return err_wrap(e, r, "cannot bring the store to version %d", version);
+    }
+    return 0;
+}
+
+int migrate(sqlite3 *db, const char *dir, const char *path, const char *const *migrations,
+            int count, struct err *e)
+{
+    int64_t version = 0;
+    int r = db_number(db, path, "PRAGMA user_version", &version, e);
+    if (r == 0 && version > 0 && version < count)
+        r = back_up(db, dir, path, version, e);
+    for (int i = (int)version; r == 0 && i < count; i++)
+        r = migrate_one(db, path, migrations[i], i + 1, e);
+    return r;
+}
