@@ -13,7 +13,7 @@
 #include "base/killpoint.h"
 #include "base/log.h"
 #include "supervise/card_limits.h"
-#include "supervise/container.h"
+#include "supervise/container/container.h"
 #include "supervise/hook.h"
 #include "supervise/leftover.h"
 #include "supervise/loop.h"

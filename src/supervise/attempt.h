@@ -15,7 +15,7 @@
 #include "supervise/ending.h"
 #include "supervise/keeper.h"
 #include "supervise/payload.h"
-#include "supervise/session.h"
+#include "supervise/pam/session.h"
 #include "supervise/tree.h"
 #include "supervise/visit.h"
 

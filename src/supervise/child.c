@@ -17,8 +17,8 @@
 #include "base/cleanup.h"
 #include "base/fds.h"
 #include "base/file.h"
-#include "supervise/container.h"
-#include "supervise/docker.h"
+#include "supervise/container/container.h"
+#include "supervise/container/docker.h"
 #include "supervise/script.h"
 
 static _Noreturn void give_up(const struct child *c, int value, const char *text)

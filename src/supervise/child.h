@@ -4,7 +4,7 @@
 #ifndef DIVVY_SUPERVISE_CHILD_H
 #define DIVVY_SUPERVISE_CHILD_H
 
-#include "supervise/session.h"
+#include "supervise/pam/session.h"
 
 #define CHILD_BORN 'b'  /* the child's first word on `go` */
 #define CHILD_READY 'r' /* the second of one that `says_ready`: its output is open */

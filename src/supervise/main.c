@@ -27,8 +27,8 @@
 #include "base/log.h"
 #include "supervise/attempt.h"
 #include "supervise/card_limits.h"
-#include "supervise/container.h"
-#include "supervise/docker.h"
+#include "supervise/container/container.h"
+#include "supervise/container/docker.h"
 #include "supervise/launcher.h"
 #include "supervise/loop.h"
 

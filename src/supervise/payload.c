@@ -17,8 +17,8 @@
 #include "base/file.h"
 #include "base/strv.h"
 #include "supervise/child.h"
-#include "supervise/container.h"
-#include "supervise/docker.h"
+#include "supervise/container/container.h"
+#include "supervise/container/docker.h"
 
 /* As fork, with the child born in the cgroup. -ENOSYS and others: the kernel cannot. */
 static pid_t fork_into(int cgroup)

@@ -11,8 +11,8 @@
 #include "base/cleanup.h"
 #include "base/file.h"
 #include "base/text.h"
-#include "supervise/container.h"
-#include "supervise/docker.h"
+#include "supervise/container/container.h"
+#include "supervise/container/docker.h"
 
 #define STATUS_BYTES 65536u
 #define COMMAND_BYTES (1u << 20)

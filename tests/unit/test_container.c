@@ -12,7 +12,7 @@
 
 #include "base/strv.h"
 #include "core/job/job_json.h"
-#include "supervise/container.h"
+#include "supervise/container/container.h"
 
 /* ---- words that are checked ---- */
 

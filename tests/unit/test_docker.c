@@ -16,7 +16,7 @@
 #include "base/cleanup.h"
 #include "base/file.h"
 #include "base/strv.h"
-#include "supervise/docker.h"
+#include "supervise/container/docker.h"
 
 struct world {
     struct jobdir_spec spec;

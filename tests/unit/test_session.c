@@ -7,7 +7,7 @@
 #include <string.h>
 
 #include "base/strv.h"
-#include "supervise/session.h"
+#include "supervise/pam/session.h"
 
 static void what_a_session_brought_travels_whole(void **state)
 {

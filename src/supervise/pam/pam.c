@@ -1,7 +1,7 @@
 /*
  * divvy-session SERVICE USER [DIR]: opens a PAM session, tells what it brought,
  * and closes it when its standard input ends. divvy-supervise starts it; see
- * supervise/session.h. DIR: where the service's file lies, instead of /etc/pam.d.
+ * supervise/pam/session.h. DIR: where the service's file lies, instead of /etc/pam.d.
  */
 #include <errno.h>
 #include <pwd.h>
@@ -14,7 +14,7 @@
 
 #include "base/cleanup.h"
 #include "base/strv.h"
-#include "supervise/session.h"
+#include "supervise/pam/session.h"
 
 /* The last thing that a module said; people want to read it. */
 static char said[256];

@@ -19,8 +19,8 @@
  * What a module does to its own process beyond that (a mount namespace, a
  * cgroup) does not reach the tasks.
  */
-#ifndef DIVVY_SUPERVISE_SESSION_H
-#define DIVVY_SUPERVISE_SESSION_H
+#ifndef DIVVY_SUPERVISE_PAM_SESSION_H
+#define DIVVY_SUPERVISE_PAM_SESSION_H
 
 #include <sys/resource.h>
 

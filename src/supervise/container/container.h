@@ -21,8 +21,8 @@
  *     … execve(h.program, argv, container_environment(env, s, 0, &h)) …
  *     container_clear(s, &tree);
  */
-#ifndef DIVVY_SUPERVISE_CONTAINER_H
-#define DIVVY_SUPERVISE_CONTAINER_H
+#ifndef DIVVY_SUPERVISE_CONTAINER_CONTAINER_H
+#define DIVVY_SUPERVISE_CONTAINER_CONTAINER_H
 
 #include "base/strv.h"
 #include "host/jobdir/jobdir.h"

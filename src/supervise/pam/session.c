@@ -1,4 +1,4 @@
-#include "supervise/session.h"
+#include "supervise/pam/session.h"
 
 #include <errno.h>
 #include <fcntl.h>

@@ -1,4 +1,4 @@
-#include "supervise/docker.h"
+#include "supervise/container/docker.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -14,7 +14,7 @@
 #include "base/run.h"
 #include "base/strv.h"
 #include "base/parse/fields.h"
-#include "supervise/container.h"
+#include "supervise/container/container.h"
 
 #define ASK_US (20 * CLOCK_SECOND)
 #define VOLUME "--volume="

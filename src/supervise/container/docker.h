@@ -24,8 +24,8 @@
  * the same. So docker_clear is called before the cgroup goes, by the supervisor
  * or, after its death, by `divvy-supervise --clear`, which divvyd calls.
  */
-#ifndef DIVVY_SUPERVISE_DOCKER_H
-#define DIVVY_SUPERVISE_DOCKER_H
+#ifndef DIVVY_SUPERVISE_CONTAINER_DOCKER_H
+#define DIVVY_SUPERVISE_CONTAINER_DOCKER_H
 
 #include "base/strv.h"
 #include "base/text.h"

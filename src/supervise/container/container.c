@@ -1,4 +1,4 @@
-#include "supervise/container.h"
+#include "supervise/container/container.h"
 
 #include <errno.h>
 #include <inttypes.h>
@@ -12,7 +12,7 @@
 #include "base/file.h"
 #include "base/log.h"
 #include "base/strv.h"
-#include "supervise/docker.h"
+#include "supervise/container/docker.h"
 #include "supervise/payload.h"
 
 #define INIT_PROGRAM "/usr/libexec/podman/catatonit"
