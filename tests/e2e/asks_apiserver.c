@@ -13,7 +13,7 @@
 
 #include "base/log.h"
 #include "base/text.h"
-#include "kubernetes/apiserver.h"
+#include "kubernetes/transport/apiserver.h"
 
 static char **words;
 static bool over;

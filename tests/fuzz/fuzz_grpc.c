@@ -5,8 +5,8 @@
 
 #include "base/cleanup.h"
 #include "fuzz.h"
-#include "kubernetes/grpc_conn.h"
-#include "kubernetes/messages.h"
+#include "kubernetes/transport/grpc_conn.h"
+#include "kubernetes/device-plugin/messages.h"
 
 #define KEPT_MAX 8u
 

@@ -75,9 +75,9 @@ def test_the_table_names_rooms_that_exist():
 
 def test_plugins_nested_directories_and_relative_paths_are_checked(tmp_path):
     forbidden = {"plugins/slurm/a.c": "<daemon/store/store.h>", "plugins/kubernetes/a.c": '"dra/claims.h"',
-                 "src/sim/lib/nvml/a.c": '"../../../store/store.h"', "src/cli/a.c": '"kubernetes/loop.h"'}
-    allowed = {"src/daemon/store/store.h": "<stdio.h>", "plugins/kubernetes/loop.h": "<stdio.h>",
-               "plugins/kubernetes/dra/claims.h": '"kubernetes/loop.h"'}
+                 "src/sim/lib/nvml/a.c": '"../../../store/store.h"', "src/cli/a.c": '"kubernetes/transport/loop.h"'}
+    allowed = {"src/daemon/store/store.h": "<stdio.h>", "plugins/kubernetes/transport/loop.h": "<stdio.h>",
+               "plugins/kubernetes/dra/claims.h": '"kubernetes/transport/loop.h"'}
     for name, header in {**forbidden, **allowed}.items():
         (tmp_path / name).parent.mkdir(parents=True, exist_ok=True)
         (tmp_path / name).write_text(f"#include {header}\n")

@@ -10,7 +10,7 @@
 
 #include "base/cleanup.h"
 #include "boards.h"
-#include "kubernetes/demand.h"
+#include "kubernetes/device-plugin/demand.h"
 
 static struct inventory_card *card_in(struct inventory *inv)
 {

@@ -11,8 +11,8 @@
 
 #include "base/cleanup.h"
 #include "base/file.h"
-#include "kubernetes/endpoint.h"
-#include "kubernetes/once.h"
+#include "kubernetes/device-plugin/endpoint.h"
+#include "kubernetes/transport/once.h"
 
 struct world {
     char folder[32];

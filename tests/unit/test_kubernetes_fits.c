@@ -8,7 +8,7 @@
 
 #include "base/cleanup.h"
 #include "base/text.h"
-#include "kubernetes/fits.h"
+#include "kubernetes/device-plugin/fits.h"
 #include "base/parse/fields.h"
 
 #define TERMS(expressions)                                                                         \

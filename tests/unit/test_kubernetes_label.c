@@ -14,8 +14,8 @@
 #include "base/cleanup.h"
 #include "base/file.h"
 #include "base/places.h"
-#include "kubernetes/label.h"
-#include "kubernetes/state.h"
+#include "kubernetes/device-plugin/labels/label.h"
+#include "kubernetes/device-plugin/state.h"
 #include "base/parse/fields.h"
 
 #define OPEN(label) "{\"outcome\":\"open\",\"pool\":\"kubernetes\",\"label\":\"" label "\"}"

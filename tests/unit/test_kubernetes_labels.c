@@ -8,7 +8,7 @@
 #include <cmocka.h>
 
 #include "base/cleanup.h"
-#include "kubernetes/feature_labels.h"
+#include "kubernetes/device-plugin/labels/feature_labels.h"
 #include "base/parse/fields.h"
 
 /* Two cards as an H100 is; the second has slices. The third belongs to the queue. */

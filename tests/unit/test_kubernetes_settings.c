@@ -11,7 +11,7 @@
 
 #include "base/cleanup.h"
 #include "base/text.h"
-#include "kubernetes/settings.h"
+#include "kubernetes/device-plugin/settings.h"
 
 static int read_text(struct settings *s, const char *text, struct err *e)
 {

@@ -10,10 +10,10 @@
 
 #include "base/cleanup.h"
 #include "boards.h"
-#include "kubernetes/list_split.h"
-#include "kubernetes/requests.h"
-#include "kubernetes/state.h"
-#include "kubernetes/waiting.h"
+#include "kubernetes/transport/list_split.h"
+#include "kubernetes/device-plugin/requests.h"
+#include "kubernetes/device-plugin/state.h"
+#include "kubernetes/device-plugin/waiting.h"
 #include "core/proto/card_json.h"
 
 static struct loop loop;

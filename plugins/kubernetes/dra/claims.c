@@ -7,7 +7,7 @@
 
 #include "base/cleanup.h"
 #include "dra.pb-c.h"
-#include "kubernetes/apiserver.h"
+#include "kubernetes/transport/apiserver.h"
 #include "kubernetes/dra/slices.h"
 
 #define LEASES "claim/"

@@ -15,7 +15,7 @@
 #ifndef DIVVY_KUBERNETES_DRA_DRIVER_H
 #define DIVVY_KUBERNETES_DRA_DRIVER_H
 
-#include "kubernetes/apiserver.h"
+#include "kubernetes/transport/apiserver.h"
 
 struct driver;
 

@@ -9,10 +9,10 @@
 #include "base/cleanup.h"
 #include "base/log.h"
 #include "config/board.h"
-#include "kubernetes/ask.h"
+#include "kubernetes/transport/ask.h"
 #include "kubernetes/dra/driver.h"
 #include "kubernetes/dra/slices.h"
-#include "kubernetes/node.h"
+#include "kubernetes/transport/node.h"
 #include "base/parse/fields.h"
 
 const char *argp_program_version = "divvy-dra-driver " DIVVY_VERSION;

@@ -7,7 +7,7 @@
 #include "base/cleanup.h"
 #include "base/log.h"
 #include "base/text.h"
-#include "kubernetes/once.h"
+#include "kubernetes/transport/once.h"
 #include "base/parse/fields.h"
 
 #define SLICES DRA_API "/resourceslices"

@@ -19,7 +19,7 @@
 #ifndef DIVVY_KUBERNETES_DRA_PUBLISH_H
 #define DIVVY_KUBERNETES_DRA_PUBLISH_H
 
-#include "kubernetes/apiserver.h"
+#include "kubernetes/transport/apiserver.h"
 #include "kubernetes/dra/slices.h"
 
 struct publisher;

@@ -2,13 +2,13 @@
 #ifndef DIVVY_KUBERNETES_DRA_STATE_H
 #define DIVVY_KUBERNETES_DRA_STATE_H
 
-#include "kubernetes/ask.h"
+#include "kubernetes/transport/ask.h"
 #include "kubernetes/dra/driver.h"
 #include "kubernetes/dra/publish.h"
 #include "kubernetes/dra/sweep.h"
-#include "kubernetes/folders.h"
-#include "kubernetes/grpc.h"
-#include "kubernetes/look.h"
+#include "kubernetes/transport/folders.h"
+#include "kubernetes/transport/grpc.h"
+#include "kubernetes/transport/look.h"
 
 struct driver {
     struct loop *loop;

@@ -8,7 +8,7 @@
 #include "base/cleanup.h"
 #include "base/log.h"
 #include "base/text.h"
-#include "kubernetes/ask.h"
+#include "kubernetes/transport/ask.h"
 #include "kubernetes/dra/claims.h"
 #include "kubernetes/dra/slices.h"
 #include "base/parse/fields.h"

@@ -9,7 +9,7 @@
 #ifndef DIVVY_KUBERNETES_DRA_SWEEP_H
 #define DIVVY_KUBERNETES_DRA_SWEEP_H
 
-#include "kubernetes/apiserver.h"
+#include "kubernetes/transport/apiserver.h"
 
 struct sweep;
 

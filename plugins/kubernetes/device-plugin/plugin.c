@@ -1,0 +1,187 @@
+#include "kubernetes/device-plugin/plugin.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <string.h>
+#include <sys/file.h>
+
+#include "base/cleanup.h"
+#include "base/log.h"
+#include "kubernetes/device-plugin/device_nodes.h"
+#include "kubernetes/device-plugin/messages.h"
+#include "kubernetes/transport/node.h"
+#include "kubernetes/device-plugin/state.h"
+#include "base/parse/fields.h"
+
+#define NAMED_US (CLOCK_SECOND / 10) /* after Allocate the kubelet knows soon whose device it is */
+
+/* ---- the kubelet asks ---- */
+
+void plugin_asked(void *arg, struct grpc_call *c, const char *name, const void *message, size_t len)
+{
+    struct plugin *p = arg;
+    struct err e = ERR_INIT;
+    AUTO(text) struct text answer = TEXT_INIT;
+    char **ids = NULL;
+    int r = 0;
+    if (strcmp(name, "Allocate") == 0) {
+        auto_json json_t *cdi = device_nodes_load(&p->settings);
+        r = message_allocate(message, len, &p->devices, &p->settings, cdi, clock_now().boot_us,
+                             &answer, &e);
+        rounds_soon(p, NAMED_US);
+    } else if (strcmp(name, "GetPreferredAllocation") == 0) {
+        r = message_preferred(message, len, &p->devices, &p->settings, &answer, &e);
+    } else if (strcmp(name, "PreStartContainer") == 0) {
+        r = message_ids(message, len, &ids, &e);
+        if (r == 0) {
+            rounds_start(p, c, ids);
+            return;
+        }
+    } else {
+        grpc_fail(c, GRPC_UNIMPLEMENTED, "there is no such call");
+        return;
+    }
+    if (r < 0)
+        grpc_fail(c, GRPC_INVALID, e.text);
+    else
+        grpc_answer(c, answer.buf, answer.len);
+}
+
+/* ---- its folder ---- */
+
+static void look_at_folder(void *arg)
+{
+    struct plugin *p = arg;
+    p->lost = !folder_is_at(p->lock, p->sockets);
+    for (size_t i = 0; !p->lost && i < p->endpoint_count; i++)
+        endpoint_look(p->endpoints[i]);
+}
+
+static int take_folder(struct plugin *p, struct err *e)
+{
+    p->lock = open(p->sockets, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    if (p->lock < 0)
+        return err_sys(e, "no kubelet has its folder at %s (--kubelet names another)", p->sockets);
+    if (flock(p->lock, LOCK_EX | LOCK_NB) < 0)
+        return err_set(e, -EBUSY, "another divvy-device-plugin serves the kubelet at %s",
+                       p->settings.kubelet);
+    folders_watch(&p->folder, p->loop, (const char *const[]){ p->sockets, NULL });
+    return 0;
+}
+
+/* A pod has its service account, a service its kubeconfig; without both the rest works. */
+static int find_server(struct plugin *p, struct err *e)
+{
+    const struct apiserver_place place = { .kubeconfig = p->settings.kubeconfig,
+                                           .url = p->settings.server };
+    int r = node_name(p->settings.node, &p->node, e);
+    if (r == 0)
+        r = apiserver_open(p->loop, &place, &p->api, e);
+    if (r != -ENOENT || place.kubeconfig || place.url)
+        return r;
+    if (p->settings.layouts || p->settings.cut_after_us)
+        return err_set(e, -EINVAL,
+                       "%s needs access to the API server; name a file for it with --kubeconfig",
+                       p->settings.layouts ? "--mig-config-file" : "--cut-after");
+    return 0;
+}
+
+static void watch_pending_pods(struct plugin *p)
+{
+    waiting_free(take_ptr(p->waiting));
+    if (p->api && (p->settings.cut_after_us || p->settings.strategy == STRATEGY_SINGLE))
+        p->waiting = waiting_new(p);
+}
+
+int plugin_open(struct loop *l, struct settings *take, struct plugin **ret, struct err *e)
+{
+    struct plugin *p = mem_new(sizeof *p);
+    *p = (struct plugin){
+        .loop = l, .settings = *take, .lock = -1, .folder = { .changed = look_at_folder, .arg = p }
+    };
+    *take = (struct settings)SETTINGS_INIT;
+    p->sockets = folders_device_plugins(p->settings.kubelet, KUBELET_DEVICE_PLUGINS);
+    p->pod_socket = text_fmt("%s/pod-resources/kubelet.sock", p->settings.kubelet);
+    int r = take_folder(p, e);
+    if (r == 0)
+        r = find_server(p, e);
+    if (r < 0) {
+        plugin_close(p);
+        return r;
+    }
+    numbers_begin(p);
+    if (p->api)
+        p->describe = describe_new(p);
+    if (p->settings.layouts && p->api)
+        p->label = label_new(p);
+    watch_pending_pods(p);
+    cards_begin(p);
+    rounds_begin(p);
+    *ret = p;
+    return 0;
+}
+
+void plugin_set(struct plugin *p, struct settings *take)
+{
+    char *kubelet = p->settings.kubelet, *root = p->settings.root;
+    bool changed =
+        take->strategy != p->settings.strategy || take->cut_after_us != p->settings.cut_after_us;
+    free(take->kubelet);
+    free(take->root);
+    p->settings.kubelet = p->settings.root = NULL;
+    settings_done(&p->settings);
+    p->settings = *take;
+    p->settings.kubelet = kubelet;
+    p->settings.root = root;
+    *take = (struct settings)SETTINGS_INIT;
+    if (changed)
+        watch_pending_pods(p);
+    cards_show(p);
+}
+
+bool plugin_is_lost(const struct plugin *p)
+{
+    return p->lost;
+}
+
+void plugin_retire(struct plugin *p)
+{
+    p->retired = true;
+    describe_retire(p->describe);
+    devices_retire(&p->devices);
+    cards_show(p);
+}
+
+bool plugin_is_retired(const struct plugin *p)
+{
+    return !p->numbers.busy && !devices_leaving(&p->devices) && !p->telling.asking &&
+           describe_is_retired(p->describe);
+}
+
+void plugin_close(struct plugin *p)
+{
+    if (!p)
+        return;
+    for (size_t i = 0; i < p->endpoint_count; i++) /* first: containers that wait are told */
+        endpoint_free(p->endpoints[i]);
+    cards_end(p);
+    rounds_end(p);
+    numbers_end(p);
+    label_free(p->label);
+    describe_free(p->describe);
+    waiting_free(p->waiting);
+    tell_end(p);
+    apiserver_close(p->api);
+    free(p->endpoints);
+    folders_leave(&p->folder);
+    if (p->lock >= 0)
+        (void)close(p->lock);
+    devices_done(&p->devices);
+    pods_done(&p->pods);
+    pod_leases_done(&p->leases);
+    settings_done(&p->settings);
+    free(p->node);
+    free(p->sockets);
+    free(p->pod_socket);
+    free(p);
+}

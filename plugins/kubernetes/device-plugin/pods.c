@@ -1,0 +1,232 @@
+#include "kubernetes/device-plugin/pods.h"
+
+#include <errno.h>
+#include <inttypes.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/cleanup.h"
+#include "kubelet.pb-c.h"
+#include "kubernetes/device-plugin/devices.h"
+#include "kubernetes/transport/items.h"
+#include "kubernetes/device-plugin/replicas.h"
+#include "libdivvy/divvy.h"
+
+#define KIND "kubernetes"
+
+/* ---- pods ---- */
+
+void pods_done(struct pods *p)
+{
+    for (size_t i = 0; i < p->count; i++) {
+        free(p->list[i].resource);
+        free(p->list[i].id);
+        free(p->list[i].pod);
+        free(p->list[i].container);
+        free(p->list[i].uid);
+    }
+    free(p->list);
+    *p = (struct pods)PODS_INIT;
+}
+
+const struct pod_device *pods_find(const struct pods *p, const char *id)
+{
+    for (size_t i = 0; i < p->count; i++)
+        if (strcmp(p->list[i].id, id) == 0)
+            return &p->list[i];
+    return NULL;
+}
+
+static void add_container(struct pods *p, const Kubelet__Pod *pod, const Kubelet__Container *c)
+{
+    for (size_t i = 0; i < c->n_devices; i++)
+        for (size_t k = 0; k < c->devices[i]->n_ids; k++) {
+            ARRAY_ROOM(p->list, p->alloc, p->count + 1);
+            p->list[p->count++] =
+                (struct pod_device){ .resource = text_dup(c->devices[i]->resource),
+                                     .id = text_dup(c->devices[i]->ids[k]),
+                                     .pod = text_fmt("%s/%s", pod->namespace_, pod->name),
+                                     .container = text_dup(c->name) };
+            replicas_split_id(&p->list[p->count - 1]);
+        }
+}
+
+int pods_read(const void *message, size_t len, int64_t asked_us, struct pods *ret, struct err *e)
+{
+    struct pods p = { .asked_us = asked_us };
+    Kubelet__PodList *list = kubelet__pod_list__unpack(NULL, len, message);
+    if (!list)
+        return err_set(e, -EPROTO, "the kubelet's list of pods cannot be read");
+    for (size_t i = 0; i < list->n_pods; i++)
+        for (size_t k = 0; k < list->pods[i]->n_containers; k++)
+            add_container(&p, list->pods[i], list->pods[i]->containers[k]);
+    kubelet__pod_list__free_unpacked(list, NULL);
+    *ret = p;
+    return 0;
+}
+
+/* ---- leases ---- */
+
+void pod_leases_done(struct pod_leases *l)
+{
+    free(l->list);
+    *l = (struct pod_leases){ .list = NULL };
+}
+
+void pod_lease_id(const struct pod_device *p, char ret[LEASE_ID_SIZE])
+{
+    const char *name = p->replica ? REPLICAS_HOLDER : p->uid ? p->uid : p->pod;
+    size_t id = strlen(p->id), pod = strlen(name), room = LEASE_ID_SIZE - 2;
+    const char *end = id + pod > room ? name + (id + pod - room) : name;
+    auto_free char *whole = text_fmt("%s/%s", p->id, id < room ? end : "");
+    text_fit(ret, LEASE_ID_SIZE, whole);
+}
+
+bool pod_lease_is_of(const struct pod_lease *l, const char *device)
+{
+    size_t len = strlen(device);
+    return strncmp(l->id, device, len) == 0 && l->id[len] == '/';
+}
+
+/* Others of that kind, as one that a person made, are none of ours. */
+static void read_lease(struct pod_leases *l, const char *json)
+{
+    struct pod_lease x = { .number = 0 };
+    char word[32];
+    if (divvy_value(json, "holder.kind", word, sizeof word) < 0 || strcmp(word, KIND) != 0 ||
+        divvy_value(json, "holder.id", x.id, sizeof x.id) < 0 ||
+        (!text_starts(x.id, "MIG-") && !text_starts(x.id, "GPU-")) || !strchr(x.id, '/') ||
+        divvy_value(json, "id", word, sizeof word) < 0)
+        return;
+    x.number = strtoull(word, NULL, 10);
+    x.held = divvy_value(json, "state", word, sizeof word) >= 0 && strcmp(word, "held") == 0;
+    ARRAY_ROOM(l->list, l->alloc, l->count + 1);
+    l->list[l->count++] = x;
+}
+
+int pod_leases_read(const char *json, struct pod_leases *ret, struct err *e)
+{
+    struct pod_leases l = { .list = NULL };
+    AUTO(items) struct items leases = items_of(json, "leases");
+    if (!leases.text)
+        return err_set(e, -EPROTO, "divvyd's answer has no leases");
+    for (char *lease; (lease = items_next(&leases));)
+        read_lease(&l, lease);
+    *ret = l;
+    return 0;
+}
+
+/* ---- what follows ---- */
+
+static const struct pod_lease *lease_for(const struct pod_leases *l, const struct pod_device *p)
+{
+    char id[LEASE_ID_SIZE];
+    pod_lease_id(p, id);
+    for (size_t i = 0; i < l->count; i++)
+        if (strcmp(l->list[i].id, id) == 0)
+            return &l->list[i];
+    return NULL;
+}
+
+static const struct pod_lease *lease_of(const struct pod_leases *l, const char *device)
+{
+    for (size_t i = 0; i < l->count; i++)
+        if (pod_lease_is_of(&l->list[i], device))
+            return &l->list[i];
+    return NULL;
+}
+
+static bool has_pod(const struct pods *p, const struct pod_lease *l)
+{
+    char id[LEASE_ID_SIZE];
+    for (size_t i = 0; i < p->count; i++) {
+        if (!pod_lease_is_of(l, p->list[i].id))
+            continue; /* most */
+        pod_lease_id(&p->list[i], id);
+        if (strcmp(l->id, id) == 0)
+            return true;
+    }
+    return false;
+}
+
+static const struct device *device_of(const struct devices *d, const struct pod_lease *l)
+{
+    for (size_t i = 0; i < d->count; i++)
+        if (pod_lease_is_of(l, d->list[i].id))
+            return &d->list[i];
+    return NULL;
+}
+
+bool pods_need_look(const struct pods *p, const struct pod_leases *l, const struct devices *d)
+{
+    for (size_t i = 0; p->asked_us && i < l->count; i++)
+        if (!has_pod(p, &l->list[i]) && d->taken_us <= p->asked_us)
+            return true;
+    return false;
+}
+
+static bool is_over(const struct pods *p, const struct devices *d, const struct pod_lease *l)
+{
+    const struct device *x = device_of(d, l);
+    return !has_pod(p, l) && d->taken_us > p->asked_us && !(x && x->user);
+}
+
+/* The replicas of a device have one lease, which is requested once. */
+static bool is_first_holder(const struct pods *p, const struct pod_device *holder)
+{
+    for (const struct pod_device *other = p->list; other < holder; other++)
+        if (!other->unconfirmed && strcmp(other->id, holder->id) == 0)
+            return false;
+    return true;
+}
+
+struct pod_next pods_next(const struct pods *p, struct pod_leases *l, const struct devices *d,
+                          size_t *at)
+{
+    struct pod_next next = { .step = POD_DONE };
+    if (!p->asked_us)
+        return next;
+    for (size_t i = l->count; i > 0; i--) /* first what is over: the next pod may wait for it */
+        if (is_over(p, d, &l->list[i - 1])) {
+            next.step = POD_GIVE_BACK;
+            next.lease = l->list[i - 1];
+            l->list[i - 1] = l->list[--l->count];
+            return next;
+        }
+    while (*at < p->count) {
+        const struct pod_device *holder = &p->list[(*at)++];
+        const struct device *x = devices_find(d, holder->id);
+        if (!x || x->gone || holder->unconfirmed || lease_of(l, holder->id) ||
+            (holder->replica && !is_first_holder(p, holder)))
+            continue;
+        next.step = POD_LEASE;
+        next.holder = holder;
+        next.device = x;
+        return next;
+    }
+    return next;
+}
+
+bool pods_may_start(const struct pods *p, const struct pod_leases *l, const struct devices *d,
+                    const char *id, int64_t since_us, const char *cdi, struct err *ret_why)
+{
+    const struct device *x = replicas_find(d, id);
+    const struct pod_device *holder = pods_find(p, x ? x->id : id);
+    const struct pod_lease *lease = holder ? lease_for(l, holder) : NULL;
+    int r = 0;
+    if (!d->taken_us)
+        r = err_set(ret_why, -EAGAIN, "divvyd has not told of the cards yet");
+    else if (!x || x->gone)
+        r = err_set(ret_why, -EAGAIN, "%s is gone, or does not answer", id);
+    else if (p->asked_us < since_us)
+        r = err_set(ret_why, -EAGAIN, "the kubelet has not told which pod has %s", x->address);
+    else if (d->taken_us < since_us)
+        r = err_set(ret_why, -EAGAIN, "the driver does not answer for %s", x->address);
+    else if (x->user && !x->replicas)
+        r = err_set(ret_why, -EAGAIN, "process %" PRIu32 " still uses %s", x->user, x->address);
+    else if (holder && !(lease && lease->held)) /* no holder: no checkpoint to read */
+        r = err_set(ret_why, -EAGAIN, "divvyd has not given %s to this pod yet", x->address);
+    else if (cdi && !strstr(cdi, x->share ? x->card : x->id))
+        r = err_set(ret_why, -EAGAIN, "the CDI file does not describe %s yet", x->address);
+    return r == 0;
+}

@@ -1,0 +1,62 @@
+#include "kubernetes/device-plugin/replicas.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/cleanup.h"
+#include "kubernetes/transport/node.h"
+#include "kubernetes/device-plugin/shares.h"
+
+uint32_t replicas_of(const struct time_slicing *t, const char *resource)
+{
+    uint32_t most = 0;
+    for (size_t i = 0; i < t->count; i++) {
+        if (!text_starts(resource, t->list[i].resource))
+            continue;
+        const char *rest = resource + strlen(t->list[i].resource);
+        if ((!rest[0] || strcmp(rest, REPLICAS_SUFFIX) == 0) && t->list[i].replicas > most)
+            most = t->list[i].replicas;
+    }
+    return most;
+}
+
+bool replicas_is_renamed(const char *resource)
+{
+    return text_same(strrchr(resource, '.'), REPLICAS_SUFFIX);
+}
+
+void replicas_apply(struct device *x, const struct time_slicing *t)
+{
+    x->replicas = replicas_of(t, x->resource);
+    if (!x->replicas || !t->rename)
+        return;
+    auto_free char *name = text_fmt("%s" REPLICAS_SUFFIX, x->resource);
+    text_fit(x->resource, sizeof x->resource, name);
+}
+
+void replicas_keep(struct device *x, const struct pods *pods, const struct time_slicing *t)
+{
+    uint32_t held = 0, wanted = replicas_of(t, x->resource);
+    for (size_t i = 0; i < pods->count; i++)
+        if (pods->list[i].replica > held && strcmp(pods->list[i].id, x->id) == 0)
+            held = pods->list[i].replica;
+    x->replicas = held && wanted > held ? wanted : held;
+}
+
+void replicas_split_id(struct pod_device *p)
+{
+    char *mark = strstr(p->id, SHARES_NUMBER);
+    if (!mark || text_starts(p->resource, SHARES_DOMAIN))
+        return;
+    unsigned long number = strtoul(mark + strlen(SHARES_NUMBER), NULL, 10);
+    p->replica = number < REPLICAS_MAX ? (uint32_t)number + 1 : REPLICAS_MAX;
+    *mark = '\0';
+}
+
+struct device *replicas_find(const struct devices *d, const char *id)
+{
+    char uuid[DEVICE_ID_SIZE];
+    shares_card(id, uuid);
+    struct device *x = devices_find(d, uuid);
+    return x && x->replicas && x->resource[0] ? x : devices_find(d, id);
+}

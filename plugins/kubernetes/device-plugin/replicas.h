@@ -1,0 +1,41 @@
+/*
+ * replicas.h - time-slicing: several containers use one GPU or MIG device. Pure.
+ *
+ * As with NVIDIA's plugin, the kubelet sees a device as `replicas` devices with the IDs "UUID::0",
+ * "UUID::1" and so on. Everywhere else it stays one device: it has one health state, is withdrawn
+ * as a whole, and has one lease from its first pod to its last. Shares (shares.h) have IDs of the
+ * same form, but are devices of their own and are never replicated.
+ */
+#ifndef DIVVY_KUBERNETES_DEVICE_PLUGIN_REPLICAS_H
+#define DIVVY_KUBERNETES_DEVICE_PLUGIN_REPLICAS_H
+
+#include "kubernetes/device-plugin/devices.h"
+
+#define REPLICAS_SUFFIX ".shared"      /* of a resource, with renameByDefault */
+#define REPLICAS_HOLDER "time-slicing" /* in a lease, in place of a pod */
+
+/* How many replicas each device of a resource has, with or without the suffix; 0: not shared. */
+uint32_t replicas_of(const struct time_slicing *t, const char *resource);
+
+/* Does it end in REPLICAS_SUFFIX? */
+bool replicas_is_renamed(const char *resource);
+
+/* Applies the settings to an unused device that has just got its resource name. */
+void replicas_apply(struct device *x, const struct time_slicing *t);
+
+/* For a device that pods hold: an exclusive one stays exclusive, and held replicas stay listed. */
+void replicas_keep(struct device *x, const struct pods *pods, const struct time_slicing *t);
+
+/* If the kubelet's ID is that of a replica, splits it into `id` and `replica`. */
+void replicas_split_id(struct pod_device *p);
+
+/* The device for an ID of the kubelet, which may be that of a replica. NULL: unknown. */
+struct device *replicas_find(const struct devices *d, const char *id);
+
+/* How many IDs the kubelet has for it. */
+static inline uint32_t replicas_listed(const struct device *x)
+{
+    return x->replicas ? x->replicas : 1;
+}
+
+#endif

@@ -1,0 +1,423 @@
+#include "kubernetes/device-plugin/settings.h"
+
+#include <errno.h>
+#include <stdlib.h>
+#include <string.h>
+#include <strings.h>
+#include <unistd.h>
+
+#include "base/cleanup.h"
+#include "base/clock.h"
+#include "base/text.h"
+
+#define KUBELET "/var/lib/kubelet"
+#define CDI_PREFIX "cdi.k8s.io/"
+#define SHARE_STEP (UINT64_C(1) << 20)
+#define SHARE_LEAST (256 * SHARE_STEP)
+#define SOCKET_END "/device-plugins/kubelet.sock"
+
+struct setting;
+typedef int take_fn(struct settings *s, const struct setting *what, const char *value,
+                    struct err *e);
+
+struct setting {
+    const char *option, *variable, *key; /* NULL: it has none there */
+    take_fn *take;
+    const char *arg, *doc; /* for --help */
+    const char *instead;   /* of what is ignored */
+};
+
+/* ---- values ---- */
+
+static int take_strategy(struct settings *s, const struct setting *what, const char *value,
+                         struct err *e)
+{
+    static const char *const words[] = { "none", "single", "mixed" };
+    for (size_t i = 0; i < sizeof words / sizeof *words; i++)
+        if (strcmp(value, words[i]) == 0) {
+            s->strategy = (enum mig_strategy)i;
+            return 0;
+        }
+    return err_set(e, -EINVAL, "%s: '%.64s' is not none, single or mixed", what->option, value);
+}
+
+static int take_lists(struct settings *s, const struct setting *what, const char *value,
+                      struct err *e)
+{
+    static const struct {
+        const char *word;
+        unsigned list;
+    } words[] = { { "cdi-cri", LIST_CDI_CRI },
+                  { "cdi-annotations", LIST_CDI_ANNOTATIONS },
+                  { "envvar", LIST_ENVVAR },
+                  { "volume-mounts", LIST_VOLUME_MOUNTS } };
+    unsigned lists = 0;
+    for (const char *p = value + strspn(value, " "); *p;) {
+        size_t len = strcspn(p, ", "), i = 0, count = sizeof words / sizeof *words;
+        while (i < count && (strlen(words[i].word) != len || strncmp(p, words[i].word, len) != 0))
+            i++;
+        if (i == count)
+            return err_set(e, -EINVAL,
+                           "%s: '%.64s' is not one of cdi-cri, cdi-annotations, envvar and "
+                           "volume-mounts, or several with commas",
+                           what->option, value);
+        lists |= words[i].list;
+        p += len + strspn(p + len, ", ");
+    }
+    s->lists = lists ? lists : LIST_CDI_CRI;
+    return 0;
+}
+
+static int take_ids(struct settings *s, const struct setting *what, const char *value,
+                    struct err *e)
+{
+    bool index = strcmp(value, "index") == 0;
+    if (!index && strcmp(value, "uuid") != 0)
+        return err_set(e, -EINVAL, "%s: '%.64s' is not uuid or index", what->option, value);
+    s->by_address = index;
+    return 0;
+}
+
+static void replace(char **place, const char *value)
+{
+    size_t len = strlen(value);
+    while (len && value[len - 1] == '/')
+        len--;
+    free(*place);
+    *place = text_fmt("%.*s", (int)len, value);
+}
+
+static int take_prefix(struct settings *s, const struct setting *what, const char *value,
+                       struct err *e)
+{
+    (void)what;
+    (void)e;
+    free(s->cdi_prefix);
+    s->cdi_prefix = text_dup(value);
+    return 0;
+}
+
+static int take_root(struct settings *s, const struct setting *what, const char *value,
+                     struct err *e)
+{
+    (void)what;
+    (void)e;
+    replace(&s->root, value);
+    return 0;
+}
+
+static int take_node(struct settings *s, const struct setting *what, const char *value,
+                     struct err *e)
+{
+    (void)what;
+    (void)e;
+    replace(&s->node, value);
+    return 0;
+}
+
+static int take_layouts(struct settings *s, const struct setting *what, const char *value,
+                        struct err *e)
+{
+    if (value[0] && access(value, R_OK) < 0)
+        return err_sys(e, "%s: %.200s", what->option, value);
+    replace(&s->layouts, value);
+    return 0;
+}
+
+static int take_wait(struct settings *s, const struct setting *what, const char *value,
+                     struct err *e)
+{
+    char *end;
+    errno = 0;
+    long seconds = strtol(value, &end, 10);
+    if (errno || end == value || *end || seconds < 0 || seconds > 86400)
+        return err_set(e, -EINVAL, "%s: '%.64s' is not a number of seconds up to 86400",
+                       what->option, value);
+    s->cut_after_us = seconds * CLOCK_SECOND;
+    return 0;
+}
+
+/* The last one that is said counts. */
+static int take_kubeconfig(struct settings *s, const struct setting *what, const char *value,
+                           struct err *e)
+{
+    (void)what;
+    (void)e;
+    free(take_ptr(s->server));
+    replace(&s->kubeconfig, value);
+    return 0;
+}
+
+static int take_server(struct settings *s, const struct setting *what, const char *value,
+                       struct err *e)
+{
+    (void)what;
+    (void)e;
+    free(take_ptr(s->kubeconfig));
+    replace(&s->server, value);
+    return 0;
+}
+
+static int take_share(struct settings *s, const struct setting *what, const char *value,
+                      struct err *e)
+{
+    uint64_t bytes = 0;
+    int r = text_parse_size(value, what->option, &bytes, e);
+    if (r == 0 && (bytes < SHARE_LEAST || bytes % SHARE_STEP))
+        r = err_set(e, -EINVAL, "%s: '%.64s' is not at least 256M, in whole megabytes",
+                    what->option, value);
+    if (r == 0)
+        s->share_bytes = bytes;
+    return r;
+}
+
+static int take_kubelet(struct settings *s, const struct setting *what, const char *value,
+                        struct err *e)
+{
+    if (value[0] != '/')
+        return err_set(e, -EINVAL, "%s: '%.200s' does not begin with /", what->option, value);
+    replace(&s->kubelet, value);
+    return 0;
+}
+
+static int take_socket(struct settings *s, const struct setting *what, const char *value,
+                       struct err *e)
+{
+    size_t len = strlen(value), end = strlen(SOCKET_END);
+    if (len <= end || strcmp(value + len - end, SOCKET_END) != 0) {
+        text_addf(&s->warnings,
+                  "%s is ignored: '%.200s' does not end in " SOCKET_END
+                  "; name the kubelet's directory with --kubelet\n",
+                  what->option, value);
+        return 0;
+    }
+    auto_free char *folder = text_fmt("%.*s", (int)(len - end), value);
+    return take_kubelet(s, what, folder, e);
+}
+
+/* As Go reads them, and with a few words more. */
+static bool asks_for_nothing(const char *value)
+{
+    static const char *const nothing[] = { "",      "0",   "f",   "F",  "false", "False",
+                                           "FALSE", "no",  "No",  "NO", "n",     "N",
+                                           "off",   "Off", "OFF", "[]", "null" };
+    for (size_t i = 0; i < sizeof nothing / sizeof *nothing; i++)
+        if (strcmp(value, nothing[i]) == 0)
+            return true;
+    return false;
+}
+
+static int take_nodes(struct settings *s, const struct setting *what, const char *value,
+                      struct err *e)
+{
+    (void)what;
+    (void)e;
+    s->nodes = !asks_for_nothing(value);
+    return 0;
+}
+
+static int take_features(struct settings *s, const struct setting *what, const char *value,
+                         struct err *e)
+{
+    (void)what;
+    (void)e;
+    s->features = !asks_for_nothing(value);
+    return 0;
+}
+
+static int take_extra(struct settings *s, const struct setting *what, const char *value,
+                      struct err *e)
+{
+    (void)e;
+    bool *on = text_starts(what->option, "gdrcopy") ? &s->gdrcopy
+               : text_starts(what->option, "gds")   ? &s->gds
+                                                    : &s->mofed;
+    *on = !asks_for_nothing(value);
+    return 0;
+}
+
+static int take_policy(struct settings *s, const struct setting *what, const char *value,
+                       struct err *e)
+{
+    s->spread = strcmp(value, "distributed") == 0;
+    s->time_slicing.packed = !s->spread;
+    return s->spread || strcmp(value, "packed") == 0
+               ? 0
+               : err_set(e, -EINVAL, "%s: '%.64s' is not distributed or packed", what->option,
+                         value);
+}
+
+/* Tells NVIDIA's program where something is that Divvy finds by itself, or does without. */
+static int pass(struct settings *s, const struct setting *what, const char *value, struct err *e)
+{
+    (void)s;
+    (void)what;
+    (void)value;
+    (void)e;
+    return 0;
+}
+
+static int ignore(struct settings *s, const struct setting *what, const char *value, struct err *e)
+{
+    (void)e;
+    text_addf(&s->warnings, "%s=%.64s is ignored: %s\n", what->variable, value, what->instead);
+    return 0;
+}
+
+static int ignore_if_on(struct settings *s, const struct setting *what, const char *value,
+                        struct err *e)
+{
+    return asks_for_nothing(value) ? 0 : ignore(s, what, value, e);
+}
+
+#define INSTEAD(text) NULL, NULL, (text)
+
+static const struct setting settings[] = {
+    { "mig-strategy", "MIG_STRATEGY", "migStrategy", take_strategy, "WORD",
+      "Names of the resources: mixed (nvidia.com/mig-2g.20gb and so on; the default), single "
+      "(nvidia.com/gpu for slices of one kind), none (whole cards only)" },
+    { "device-list-strategy", "DEVICE_LIST_STRATEGY", "deviceListStrategy", take_lists, "LIST",
+      "How containers are told their devices: cdi-cri (default), cdi-annotations, envvar, "
+      "volume-mounts" },
+    { "device-id-strategy", "DEVICE_ID_STRATEGY", "deviceIDStrategy", take_ids, "uuid|index",
+      "CDI names by UUID (default) or by address" },
+    { "cdi-annotation-prefix", "CDI_ANNOTATION_PREFIX", "cdiAnnotationPrefix", take_prefix,
+      "TEXT" },
+    { "kubelet", NULL, NULL, take_kubelet, "DIR",
+      "The kubelet's folder (default: /var/lib/kubelet)" },
+    { "kubelet-socket", "KUBELET_SOCKET", NULL, take_socket, "FILE" },
+    { "node", "NODE_NAME", NULL, take_node, "NAME",
+      "This machine's name in the cluster (default: the host's name)" },
+    { "kubeconfig", "KUBECONFIG", NULL, take_kubeconfig, "FILE",
+      "How to reach the API server, so that no pod is lost when slices change (default: a pod's "
+      "service account)" },
+    { "api-server", NULL, NULL, take_server, "URL",
+      "Ask kubectl proxy instead, as http://127.0.0.1:8001" },
+    { "mig-config-file", "MIG_CONFIG_FILE", NULL, take_layouts, "FILE",
+      "Layouts, as NVIDIA's MIG manager has them: the node's label nvidia.com/mig.config names one "
+      "(default: the label is left to others)" },
+    { "cut-after", "CUT_AFTER", NULL, take_wait, "SECONDS",
+      "Cut a slice for a pod that has waited so long for one (default: never)" },
+    { "feature-labels", "FEATURE_LABELS", NULL, take_features, NULL,
+      "Write labels of the node that describe its cards, such as nvidia.com/gpu.product, where "
+      "gpu-feature-discovery does not (default: true)" },
+    { "root", "DIVVY_ROOT", NULL, take_root, "DIR", "Ask the private Divvy in DIR (default: /)" },
+    { "share-memory", "DIVVY_SHARE_MEMORY", NULL, take_share, "SIZE",
+      "Offer cards in mode shared in parts with this much memory, as in 6G: divvy/gpu-6gb "
+      "(default: as whole cards)" },
+    { "fail-on-init-error", "FAIL_ON_INIT_ERROR", "failOnInitError", pass },
+    { "nvidia-driver-root", "NVIDIA_DRIVER_ROOT", "nvidiaDriverRoot", pass },
+    { "driver-root", NULL, NULL, pass },
+    { "dev-root", NULL, NULL, pass },
+    { "driver-root-ctr-path", "DRIVER_ROOT_CTR_PATH", NULL, pass },
+    { "nvidia-dev-root", "NVIDIA_DEV_ROOT", "nvidiaDevRoot", pass },
+    { "container-driver-root", "CONTAINER_DRIVER_ROOT", "containerDriverRoot", pass },
+    { "nvidia-ctk-path", "NVIDIA_CTK_PATH", "nvidiaCTKPath", pass },
+    { "nvidia-cdi-hook-path", "NVIDIA_CDI_HOOK_PATH", "nvidiaCDIHookPath", pass },
+    { "device-discovery-strategy", "DEVICE_DISCOVERY_STRATEGY", "deviceDiscoveryStrategy", pass },
+    { "mps-root", "MPS_ROOT", "mpsRoot", pass },
+    { "use-node-feature-api", "USE_NODE_FEATURE_API", "useNodeFeatureAPI", pass },
+    { "restart-on-device-unhealthy", "RESTART_ON_DEVICE_UNHEALTHY", "restartOnDeviceUnhealthy",
+      pass }, /* a device that is well again is offered again */
+    { "cdi-feature-flags", "CDI_FEATURE_FLAGS", "cdiFeatureFlags", pass },
+    { "pass-device-specs", "PASS_DEVICE_SPECS", "passDeviceSpecs", take_nodes },
+    { "shared-devices-allocation-policy", "SHARED_DEVICES_ALLOCATION_POLICY",
+      "sharedDevicesAllocationPolicy", take_policy, "WORD",
+      "Several slices for one container: packed (of one card if possible; the default) or "
+      "distributed (of different cards)" },
+    { "gdrcopy-enabled", "GDRCOPY_ENABLED", "gdrcopyEnabled", take_extra },
+    { "gds-enabled", "GDS_ENABLED", "gdsEnabled", take_extra },
+    { "mofed-enabled", "MOFED_ENABLED", "mofedEnabled", take_extra },
+    { "cdi-disable-hooks", "CDI_DISABLE_HOOKS", NULL, ignore_if_on,
+      INSTEAD("divvyd writes the CDI file") },
+    { "imex-channel-ids", "IMEX_CHANNEL_IDS", NULL, ignore, INSTEAD(SETTINGS_IMEX) },
+    { "imex-required", "IMEX_REQUIRED", NULL, ignore_if_on, INSTEAD(SETTINGS_IMEX) },
+};
+#define SETTINGS (sizeof settings / sizeof *settings)
+
+/* Variables that are no options. */
+#define HEALTH                                                                                     \
+    INSTEAD("divvyd judges the cards and forgives what programs cause: 'divvy health' says why "   \
+            "one takes no pods, and 'divvy health clear' puts it back")
+static const struct setting variables[] = {
+    { "health checks", "DP_DISABLE_HEALTHCHECKS", NULL, ignore_if_on, HEALTH },
+    { "health checks", "DP_ENABLE_HEALTHCHECKS", NULL, ignore_if_on, HEALTH },
+};
+#define VARIABLES (sizeof variables / sizeof *variables)
+
+const char *settings_option(size_t i, const char **ret_arg, const char **ret_doc)
+{
+    if (i >= SETTINGS)
+        return NULL;
+    *ret_arg = settings[i].arg;
+    *ret_doc = settings[i].doc;
+    return settings[i].option;
+}
+
+int settings_set(struct settings *s, const char *option, const char *value, struct err *e)
+{
+    for (size_t i = 0; i < SETTINGS; i++)
+        if (strcmp(settings[i].option, option) == 0)
+            return settings[i].take(s, &settings[i], value, e);
+    return err_set(e, -ENOENT, "there is no setting %.64s", option);
+}
+
+const char *settings_option_of_key(const char *key)
+{
+    for (size_t i = 0; i < SETTINGS; i++)
+        if (settings[i].key && strcasecmp(settings[i].key, key) == 0)
+            return settings[i].option;
+    return NULL;
+}
+
+int settings_from_environment(struct settings *s, char *(*get)(const char *name), struct err *e)
+{
+    for (size_t i = 0; i < SETTINGS + VARIABLES; i++) {
+        const struct setting *what = i < SETTINGS ? &settings[i] : &variables[i - SETTINGS];
+        const char *value = what->variable ? get(what->variable) : NULL;
+        if (value && value[0] && what->take(s, what, value, e) < 0)
+            return err_wrap(e, -EINVAL, "the environment's %s", what->variable);
+    }
+    return 0;
+}
+
+/* ---- all of them ---- */
+
+void settings_finish(struct settings *s)
+{
+    if (!s->kubelet)
+        s->kubelet = text_dup(KUBELET);
+    if (!s->cdi_prefix)
+        s->cdi_prefix = text_dup(CDI_PREFIX);
+    if (!s->root)
+        s->root = text_dup("");
+    bool runtime = s->lists & (LIST_ENVVAR | LIST_VOLUME_MOUNTS);
+    if (s->by_address && runtime)
+        text_add(&s->warnings, "device-id-strategy: envvar and volume-mounts use UUIDs, because an "
+                               "index can name another slice after a layout change\n");
+    if ((s->gdrcopy || s->gds || s->mofed) && !runtime)
+        text_add(&s->warnings, "gdrcopy-enabled, gds-enabled and mofed-enabled need NVIDIA's "
+                               "container runtime and device-list-strategy envvar or "
+                               "volume-mounts: Divvy's CDI file does not have their devices\n");
+}
+
+void settings_done(struct settings *s)
+{
+    for (size_t i = 0; i < s->time_slicing.count; i++)
+        free(s->time_slicing.list[i].resource);
+    free(s->time_slicing.list);
+    text_done(&s->warnings);
+    for (size_t i = 0; i < s->name_count; i++) {
+        free(s->names[i].pattern);
+        free(s->names[i].name);
+    }
+    free(s->names);
+    free(s->cdi_prefix);
+    free(s->kubelet);
+    free(s->root);
+    free(s->node);
+    free(s->layouts);
+    free(s->kubeconfig);
+    free(s->server);
+    *s = (struct settings)SETTINGS_INIT;
+}

@@ -1,0 +1,107 @@
+/* state.h - what cards.c, numbers.c, plugin.c, rounds.c and tell.c share. */
+#ifndef DIVVY_KUBERNETES_DEVICE_PLUGIN_STATE_H
+#define DIVVY_KUBERNETES_DEVICE_PLUGIN_STATE_H
+
+#include "kubernetes/transport/ask.h"
+#include "kubernetes/device-plugin/labels/describe.h"
+#include "kubernetes/device-plugin/devices.h"
+#include "kubernetes/device-plugin/endpoint.h"
+#include "kubernetes/transport/folders.h"
+#include "kubernetes/device-plugin/labels/label.h"
+#include "kubernetes/transport/look.h"
+#include "kubernetes/device-plugin/numbers.h"
+#include "kubernetes/device-plugin/plugin.h"
+#include "kubernetes/device-plugin/unlisted.h"
+#include "kubernetes/device-plugin/waiting.h"
+
+/* A container that waits in PreStartContainer. */
+struct start {
+    struct plugin *plugin;
+    struct grpc_call *call;
+    char **ids;
+    int64_t since_us;
+    struct timer late;
+    char why[ERR_TEXT_MAX]; /* it waits */
+    struct start *next;
+};
+
+/* What divvyd was told last. */
+struct telling {
+    struct ask *asking;
+    char *offer;
+    bool basic; /* an older divvyd rejects "warning" and "containers" */
+    int64_t since_us;
+    char trouble[256]; /* told already */
+};
+
+struct plugin {
+    struct loop *loop;
+    struct settings settings;
+    int lock; /* the kubelet's folder, which only one of us has */
+    struct folders folder;
+    char *sockets, *pod_socket;
+    bool lost, retired;
+
+    struct endpoint **endpoints;
+    size_t endpoint_count, endpoint_alloc;
+    struct devices devices;
+    struct pods pods;
+    struct pod_leases leases;
+
+    struct apiserver *api; /* NULL: there is no access */
+    char *node;
+    struct numbers numbers;
+    struct telling telling;
+    struct label *label;
+    struct describe *describe; /* NULL: as api */
+    struct waiting *waiting;
+
+    /* cards.c */
+    struct look *look;
+    char remark[512]; /* told already */
+
+    /* rounds.c */
+    struct unlisted *unlisted;
+    struct timer round;
+    struct grpc_question *listing;
+    struct ask *asking;
+    int64_t asked_us;
+    size_t at;
+    bool running, again; /* another one is wanted after it */
+    bool stepped;
+    char step_device[DEVICE_ID_SIZE];                  /* being leased */
+    char refused_device[DEVICE_ID_SIZE], refusal[512]; /* the last that could not be */
+    struct start *starts;
+    char silence[256]; /* why the kubelet does not tell of its pods; told already */
+};
+
+/* ---- plugin.c ---- */
+
+/* What the kubelet asks of any resource; the calls end in `name`. */
+endpoint_asked_fn plugin_asked;
+
+/* ---- cards.c ---- */
+
+void cards_begin(struct plugin *p);
+void cards_end(struct plugin *p);
+/* An answer to GET /v1/inventory. False: it was none. */
+bool cards_take(struct plugin *p, const char *json);
+/* Pods, devices or settings have changed: names, and the lists of all resources. */
+void cards_show(struct plugin *p);
+
+/* ---- tell.c ---- */
+
+/* What may be given to pods has changed, or has not been told for a while. */
+void tell_divvyd(struct plugin *p);
+void tell_end(struct plugin *p);
+
+/* ---- rounds.c ---- */
+
+void rounds_begin(struct plugin *p);
+void rounds_end(struct plugin *p);
+/* A round is wanted so soon; one that runs is followed by another. */
+void rounds_soon(struct plugin *p, int64_t span_us);
+/* A container waits from now on; takes the ids. */
+void rounds_start(struct plugin *p, struct grpc_call *call, char **ids);
+
+#endif

@@ -1,0 +1,313 @@
+/* All objects of a kind: a list in pages, then a watch, and the list again when that breaks off. */
+#include <errno.h>
+#include <string.h>
+
+#include "base/cleanup.h"
+#include "base/log.h"
+#include "base/map.h"
+#include "kubernetes/transport/apiserver_call.h"
+#include "base/parse/fields.h"
+
+#define PAGE "250"
+#define WATCH_SECONDS "300"
+#define AGAIN_US (CLOCK_SECOND / 4)
+#define AGAIN_MAX_US (30 * CLOCK_SECOND)
+
+struct known {
+    char *key, *name, *space; /* key: "NAMESPACE/NAME" */
+    char *uid;
+    unsigned round; /* of the list in which it was seen last */
+};
+
+struct apiserver_watch {
+    struct apiserver *server;
+    struct apiserver_watch *next;
+    char *path, *match;
+    apiserver_news_fn *news;
+    void *arg;
+    struct apiserver_call *call;
+    struct timer again;
+    int64_t wait_us;
+    char *version; /* from which to watch; NULL: list first */
+    struct map known;
+    unsigned round, announced;
+    bool busy, over; /* who is told gives it up */
+    bool trouble;    /* told already */
+};
+
+static void known_free(struct known *k)
+{
+    free(k->key);
+    free(k->name);
+    free(k->space);
+    free(k->uid);
+    free(k);
+}
+
+/* ---- telling ---- */
+
+static void keep_version(struct apiserver_watch *w, const json_t *object)
+{
+    const char *version = apiserver_text(object, "metadata.resourceVersion");
+    if (!version[0])
+        return;
+    free(w->version);
+    w->version = text_dup(version);
+}
+
+static void is_there(struct apiserver_watch *w, json_t *object)
+{
+    const char *name = apiserver_text(object, "metadata.name"),
+               *space = apiserver_text(object, "metadata.namespace");
+    auto_free char *key = text_fmt("%s/%s", space, name);
+    struct known *k = map_get_name(&w->known, key);
+    if (!k) {
+        k = mem_new(sizeof *k);
+        *k = (struct known){ .key = take_ptr(key),
+                             .name = text_dup(name),
+                             .space = text_dup(space) };
+        map_put_name(&w->known, k->key, k);
+    }
+    free(k->uid);
+    k->uid = text_dup(apiserver_text(object, "metadata.uid"));
+    k->round = w->round;
+    w->news(w->arg, APISERVER_IS, object);
+}
+
+static void is_gone(struct apiserver_watch *w, json_t *object)
+{
+    auto_free char *key = text_fmt("%s/%s", apiserver_text(object, "metadata.namespace"),
+                                   apiserver_text(object, "metadata.name"));
+    struct known *k = map_remove_name(&w->known, key);
+    if (k)
+        known_free(k);
+    w->news(w->arg, APISERVER_GONE, object);
+}
+
+/* What an earlier list had and this one has not. */
+static void forget_old(struct apiserver_watch *w)
+{
+    for (bool found = true; found && !w->over;) {
+        struct known *k;
+        found = false;
+        for (size_t i = 0; !found && (k = map_next(&w->known, &i));)
+            found = k->round != w->round;
+        if (!found)
+            break;
+        auto_json json_t *object = json_object();
+        json_t *metadata = json_object();
+        json_put_text(metadata, "name", k->name);
+        json_put_text(metadata, "namespace", k->space);
+        json_put_text(metadata, "uid", k->uid);
+        json_put(object, "metadata", metadata);
+        is_gone(w, object);
+    }
+}
+
+/* ---- trouble ---- */
+
+static void go_on(void *arg);
+
+static void later(struct apiserver_watch *w, const char *why)
+{
+    if (why && !w->trouble)
+        log_line(LOG_WARN, "%s", why);
+    w->trouble = w->trouble || why;
+    loop_after(w->server->loop, &w->again, w->wait_us);
+    w->wait_us = w->wait_us * 2 < AGAIN_MAX_US ? w->wait_us * 2 : AGAIN_MAX_US;
+}
+
+static void is_well(struct apiserver_watch *w)
+{
+    if (w->trouble)
+        log_line(LOG_NOTE, "the API server answers again");
+    w->trouble = false;
+    w->wait_us = AGAIN_US;
+}
+
+static bool matches(const struct apiserver_watch *w, const char *json, size_t len)
+{
+    return memmem(json, len, w->match, strlen(w->match));
+}
+
+/* ---- the watch ---- */
+
+static void heard(void *arg, const char *json, size_t len)
+{
+    struct apiserver_watch *w = arg;
+    auto_json json_t *event = json_loadb(json, len, JSON_ALLOW_NUL, NULL);
+    if (!event)
+        return;
+    const char *type = apiserver_text(event, "type");
+    json_t *object = json_object_get(event, "object");
+    if (strcmp(type, "ERROR") == 0) { /* 410 above all: that version is too old */
+        free(take_ptr(w->version));
+        apiserver_drop(take_ptr(w->call));
+        later(w, NULL);
+        return;
+    }
+    is_well(w);
+    keep_version(w, object);
+    if (!matches(w, json, len))
+        return;
+    w->busy = true;
+    if (strcmp(type, "DELETED") == 0)
+        is_gone(w, object);
+    else if (strcmp(type, "ADDED") == 0 || strcmp(type, "MODIFIED") == 0)
+        is_there(w, object);
+    w->busy = false;
+    if (w->over)
+        apiserver_unfollow(w);
+}
+
+static void watch_ended(void *arg, int code, json_t *answer, const char *why)
+{
+    struct apiserver_watch *w = arg;
+    (void)answer;
+    w->call = NULL;
+    if (code == 0)
+        is_well(w); /* however quiet it was */
+    else if (code != -EHOSTDOWN && code != -EBUSY)
+        free(take_ptr(w->version));
+    later(w, code < 0 && code != -ESTALE ? why : NULL);
+}
+
+/* ---- the list ---- */
+
+static void begin_list(struct apiserver_watch *w, const char *from);
+
+/* Reports the start of a list once, before its first item or its end. */
+static void announce_list(struct apiserver_watch *w)
+{
+    if (w->match[0] && w->announced != w->round)
+        w->news(w->arg, APISERVER_LISTING, NULL);
+    w->announced = w->round;
+}
+
+static void listed_item(void *arg, const char *json, size_t len)
+{
+    struct apiserver_watch *w = arg;
+    auto_json json_t *item =
+        matches(w, json, len) ? json_loadb(json, len, JSON_ALLOW_NUL, NULL) : NULL;
+    w->busy = true;
+    announce_list(w);
+    if (item && !w->over)
+        is_there(w, item);
+    w->busy = false;
+    if (w->over)
+        apiserver_unfollow(w);
+}
+
+static void listed(void *arg, int code, json_t *answer, const char *why)
+{
+    struct apiserver_watch *w = arg;
+    w->call = NULL;
+    if (code < 0) { /* -ESTALE: it took too long from page to page */
+        later(w, code == -ESTALE ? NULL : why);
+        return;
+    }
+    w->busy = true;
+    announce_list(w);
+    const char *more = apiserver_text(answer, "metadata.continue");
+    if (!more[0] && !w->over) {
+        forget_old(w);
+        if (!w->over)
+            w->news(w->arg, APISERVER_ALL, NULL);
+    }
+    w->busy = false;
+    if (w->over) {
+        apiserver_unfollow(w);
+    } else if (more[0]) {
+        begin_list(w, more);
+    } else {
+        int64_t wait_us = w->wait_us;
+        is_well(w);
+        w->wait_us = wait_us; /* only a working watch ends the back-off: lists are expensive */
+        keep_version(w, answer);
+        if (w->version)
+            go_on(w);
+        else
+            later(w, "the API server's list has no resourceVersion");
+    }
+}
+
+static char *with(const struct apiserver_watch *w, const char *query)
+{
+    return text_fmt("%s%c%s", w->path, strchr(w->path, '?') ? '&' : '?', query);
+}
+
+static void begin_list(struct apiserver_watch *w, const char *from)
+{
+    char *escaped = from[0] ? curl_easy_escape(NULL, from, 0) : NULL;
+    auto_free char *query =
+        text_fmt("limit=" PAGE "%s%s", escaped ? "&continue=" : "", escaped ? escaped : "");
+    curl_free(escaped);
+    auto_free char *path = with(w, query);
+    w->call = apiserver_page(w->server, path, listed_item, listed, w);
+}
+
+static void go_on(void *arg)
+{
+    struct apiserver_watch *w = arg;
+    if (!w->version) {
+        w->round++;
+        begin_list(w, "");
+        return;
+    }
+    auto_free char *query = text_fmt(
+        "watch=1&allowWatchBookmarks=true&timeoutSeconds=" WATCH_SECONDS "&resourceVersion=%s",
+        w->version);
+    auto_free char *path = with(w, query);
+    w->call = apiserver_stream(w->server, path, heard, watch_ended, w);
+}
+
+/* ---- its life ---- */
+
+struct apiserver_watch *apiserver_follow(struct apiserver *a, const char *path,
+                                         apiserver_news_fn *news, void *arg)
+{
+    return apiserver_follow_matching(a, path, "", news, arg);
+}
+
+struct apiserver_watch *apiserver_follow_matching(struct apiserver *a, const char *path,
+                                                  const char *match, apiserver_news_fn *news,
+                                                  void *arg)
+{
+    struct apiserver_watch *w = mem_new(sizeof *w);
+    *w = (struct apiserver_watch){ .server = a,
+                                   .next = a->watches,
+                                   .path = text_dup(path),
+                                   .match = text_dup(match),
+                                   .news = news,
+                                   .arg = arg,
+                                   .again = { .due = go_on, .arg = w },
+                                   .wait_us = AGAIN_US,
+                                   .known = MAP_INIT };
+    a->watches = w;
+    go_on(w);
+    return w;
+}
+
+void apiserver_unfollow(struct apiserver_watch *w)
+{
+    if (!w)
+        return;
+    w->over = true;
+    if (w->busy)
+        return; /* whoever tells it sees that */
+    for (struct apiserver_watch **at = &w->server->watches; *at; at = &(*at)->next)
+        if (*at == w) {
+            *at = w->next;
+            break;
+        }
+    loop_stop(w->server->loop, &w->again);
+    apiserver_drop(w->call);
+    size_t i = 0;
+    for (struct known *k; (k = map_next(&w->known, &i));)
+        known_free(k);
+    map_done(&w->known);
+    free(w->path);
+    free(w->match);
+    free(w->version);
+    free(w);
+}

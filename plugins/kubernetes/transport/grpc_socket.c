@@ -1,0 +1,126 @@
+/* Where connections come from: a socket that the kubelet dials, or a question to it. */
+#include <errno.h>
+#include <string.h>
+#include <sys/socket.h>
+#include <sys/un.h>
+
+#include "base/cleanup.h"
+#include "kubernetes/transport/grpc_conn.h"
+
+static int open_socket(const char *path, struct sockaddr_un *ret, struct err *e)
+{
+    *ret = (struct sockaddr_un){ .sun_family = AF_UNIX };
+    if (strlen(path) >= sizeof ret->sun_path)
+        return err_set(e, -ENAMETOOLONG, "%.200s: a socket's path has at most %zu characters", path,
+                       sizeof ret->sun_path - 1);
+    memcpy(ret->sun_path, path, strlen(path));
+    int fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
+    return fd < 0 ? err_sys(e, "cannot make a socket") : fd;
+}
+
+static void server_ready(void *arg, uint32_t events)
+{
+    struct grpc_server *s = arg;
+    (void)events;
+    int fd = accept4(s->watch.fd, NULL, NULL, SOCK_CLOEXEC | SOCK_NONBLOCK);
+    if (fd < 0)
+        return; /* it left again */
+    struct grpc_conn *conn = conn_new(s->loop, fd, s);
+    conn->next = s->conns;
+    s->conns = conn;
+    conn_flush(conn);
+}
+
+int grpc_serve(struct loop *l, const char *path, grpc_asked_fn *asked, void *arg,
+               struct grpc_server **ret, struct err *e)
+{
+    struct sockaddr_un at;
+    auto_close int fd = open_socket(path, &at, e);
+    if (fd < 0)
+        return fd;
+    if (bind(fd, (const struct sockaddr *)&at, sizeof at) < 0 || listen(fd, 16) < 0)
+        return err_sys(e, "cannot listen at %s", path);
+    struct grpc_server *s = mem_new(sizeof *s);
+    *s = (struct grpc_server){ .loop = l,
+                               .watch = { .fd = take_fd(fd), .ready = server_ready, .arg = s },
+                               .asked = asked,
+                               .arg = arg };
+    loop_watch(l, &s->watch, EPOLLIN);
+    *ret = s;
+    return 0;
+}
+
+void grpc_server_close(struct grpc_server *s)
+{
+    if (!s)
+        return;
+    for (struct grpc_conn *conn = s->conns, *next; conn; conn = next) {
+        next = conn->next;
+        conn_drop(conn);
+    }
+    loop_leave(s->loop, &s->watch);
+    (void)close(s->watch.fd);
+    free(s);
+}
+
+bool grpc_server_is_used(const struct grpc_server *s)
+{
+    return s && s->conns;
+}
+
+static void question_late(void *arg)
+{
+    struct grpc_question *q = arg;
+    struct grpc_conn *conn = q->conn;
+    question_over(q, GRPC_DEADLINE, "there was no answer in time", NULL, 0);
+    conn_drop(conn);
+}
+
+struct grpc_question *question_new(struct loop *l, int fd, const struct grpc_request *r,
+                                   grpc_told_fn *told, void *arg)
+{
+    const nghttp2_nv head[] = { PAIR(":method", "POST", 4),
+                                PAIR(":scheme", "http", 4),
+                                PAIR(":path", r->path, strlen(r->path)),
+                                PAIR(":authority", "localhost", 9),
+                                PAIR("content-type", "application/grpc", 16),
+                                PAIR("te", "trailers", 8) };
+    struct grpc_conn *conn = conn_new(l, fd, NULL);
+    struct grpc_question *q = mem_new(sizeof *q);
+    *q = (struct grpc_question){ .loop = l,
+                                 .conn = conn,
+                                 .timer = { .due = question_late, .arg = q },
+                                 .told = told,
+                                 .arg = arg };
+    conn->question = q;
+    struct grpc_call *c = call_new(conn, 0);
+    call_set_message(&c->later, r->message, r->len);
+    c->answered = true;
+    const nghttp2_data_provider body = { .source.ptr = c, .read_callback = call_read };
+    c->stream = nghttp2_submit_request(conn->session, NULL, head, 6, &body, c);
+    loop_after(l, &q->timer, r->timeout_us);
+    conn_flush(conn);
+    return q;
+}
+
+int grpc_ask(struct loop *l, const struct grpc_request *r, grpc_told_fn *told, void *arg,
+             struct grpc_question **ret, struct err *e)
+{
+    struct sockaddr_un at;
+    auto_close int fd = open_socket(r->socket, &at, e);
+    if (fd < 0)
+        return fd;
+    if (connect(fd, (const struct sockaddr *)&at, sizeof at) < 0)
+        return err_sys(e, "nobody answers at %s", r->socket);
+    *ret = question_new(l, take_fd(fd), r, told, arg);
+    return 0;
+}
+
+void grpc_question_drop(struct grpc_question *q)
+{
+    if (!q)
+        return;
+    loop_stop(q->loop, &q->timer);
+    conn_drop(q->conn);
+    free(q);
+}
