@@ -19,8 +19,7 @@ if get_option('killpoints')
   add_project_arguments('-DDIVVY_KILLPOINTS', language: 'c')
 endif
 
-# Static programs (src/meson.build tells which, and why) need a static jansson; the others take
-# what is there.
+# Static programs (see src/meson.build) need a static jansson.
 static_programs = (get_option('b_sanitize') == 'none' and not get_option('fuzz')
   and not get_option('static_programs').disabled()
   and meson.get_compiler('c').links('int main(void) { return 0; }', args: '-static',
@@ -38,18 +37,20 @@ microhttpd_dep = dependency('libmicrohttpd')
 cmocka_dep = dependency('cmocka', required: get_option('tests'))
 pam_dep = meson.get_compiler('c').find_library('pam', has_headers: 'security/pam_appl.h',
   required: get_option('pam'))
-# divvy-exporter alone: TLS and passwords. It is a package of its own.
+# For divvy-exporter only, which is a separate package: TLS and password hashes.
 gnutls_dep = dependency('gnutls', version: '>= 3.6', required: get_option('exporter'))
 crypt_dep = meson.get_compiler('c').find_library('crypt', has_headers: 'crypt.h',
   required: get_option('exporter'))
 exporter_found = gnutls_dep.found() and crypt_dep.found()
-# What serves Kubernetes alone: gRPC to the kubelet, HTTPS to the API server. It is a package of its own.
+# For the Kubernetes package only: gRPC to the kubelet, HTTPS to the API server.
 nghttp2_dep = dependency('libnghttp2', required: get_option('kubernetes'))
 protobuf_c_dep = dependency('libprotobuf-c', required: get_option('kubernetes'))
 protoc_c = find_program('protoc-c', required: get_option('kubernetes'))
 curl_dep = dependency('libcurl', version: '>= 7.74', required: get_option('kubernetes'))
 kubernetes_found = curl_dep.found() and nghttp2_dep.found() and protobuf_c_dep.found() and protoc_c.found()
 dl_dep = meson.get_compiler('c').find_library('dl', required: false)
+math_dep = meson.get_compiler('c').find_library('m')
+threads_dep = dependency('threads')
 
 src_inc = include_directories('src')
 

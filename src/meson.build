@@ -1,48 +1,30 @@
 libexec_arg = '-DDIVVY_LIBEXECDIR="@0@"'.format(get_option('prefix') / get_option('libexecdir') / 'divvy')
 
-# One static library per room, in the order in which rooms may include each
-# other; tests/house holds the includes against the same table.
-subdir('base')
-subdir('model')
-subdir('health')
-subdir('referee')
-subdir('words')
-subdir('metrics')
-subdir('config')
-subdir('plan')
-subdir('sched')
-subdir('policy')
-subdir('replay')
-subdir('grant')
-subdir('nvml')
-subdir('driver')
-subdir('apply')
-subdir('slurm')
-subdir('kubelet')
-subdir('doctor')
-subdir('cgroup')
-subdir('jobdir')
-subdir('supervise')
-subdir('store')
-subdir('api')
-subdir('daemon')
-subdir('client')
-subdir('libdivvy')
-subdir('cli')
-subdir('commands')
-subdir('srun')
-subdir('sim')
-if exporter_found
-  subdir('exporter')
-endif
+# Arguments of every module's library. Its own directory is kept off the include path, where a
+# header such as limits.h or yaml.h would hide the system's.
+module = {'include_directories': src_inc, 'implicit_include_directories': false}
 
-# Programs are declared here, so that the build leaves them side by side.
+# In layer order. tests/lint checks the includes against the table in ARCHITECTURE.md.
+subdir('base')
+subdir('core')
+subdir('config')
+subdir('host')
+subdir('slurm')
+subdir('doctor')
+subdir('libdivvy')
+subdir('client')
+subdir('sim')
+subdir('daemon')
+subdir('supervise')
+subdir('cmd')
+
+# Programs are declared here, so that they are built into one directory and find each other.
 divvy_sim = executable('divvy-sim', 'sim/command/command.c', dependencies: sim_command_dep, install: true)
 executable('divvy-probe', 'sim/probe/probe.c', 'sim/probe/probe_nodes.c',
   include_directories: src_inc, dependencies: [base_dep, jansson_dep, dl_dep],
   install: true)
-# One is started for every attempt, and half of what that costs is the loader's
-# and its page faults. It asks no name service, which is what static glibc lacks.
+# Static, because one starts for every attempt and dynamic loading is half of its start-up time.
+# It does not use NSS, which static glibc lacks.
 executable('divvy-supervise', 'supervise/main.c', dependencies: supervise_dep,
   link_args: static_programs ? ['-static'] : [],
   install: true, install_dir: get_option('libexecdir') / 'divvy')
@@ -55,12 +37,12 @@ if pam_dep.found()
     install: true, install_dir: get_option('libexecdir') / 'divvy')
 endif
 if static_programs
-  executable('divvy', 'cmd/divvy/front.c', dependencies: cli_front_dep, objects: cli_front_objects,
+  executable('divvy', 'cmd/divvy/front.c', dependencies: subcommands_static_dep,
     link_args: '-static', c_args: libexec_arg, install: true)
-  executable('divvy-all', 'cmd/divvy/main.c', dependencies: cli_dep,
+  executable('divvy-all', 'cmd/divvy/main.c', dependencies: subcommands_dep,
     install: true, install_dir: get_option('libexecdir') / 'divvy')
 else
-  executable('divvy', 'cmd/divvy/main.c', dependencies: cli_dep, install: true)
+  executable('divvy', 'cmd/divvy/main.c', dependencies: subcommands_dep, install: true)
 endif
 if exporter_found
   executable('divvy-exporter', 'cmd/exporter/main.c', dependencies: exporter_dep, install: true,
@@ -69,3 +51,11 @@ endif
 executable('divvyd', 'daemon/main.c', dependencies: daemon_dep, install: true,
   install_dir: get_option('sbindir'),
   c_args: libexec_arg)
+
+# BUILD/src/srun has Slurm's commands, as the installed directory does. srun is a copy, because it
+# looks for salloc next to its own file.
+custom_target('slurm-directory', input: [srun_program, slurm_commands], output: 'srun',
+  build_by_default: true,
+  command: ['sh', '-ec', 'rm -rf "$0"; mkdir "$0"; cp "$1" "$0"; shift; ' +
+      'for name; do ln -s ../cmd/slurm/slurm-commands "$0/$name"; done',
+    '@OUTPUT@', '@INPUT0@', slurm_command_names])

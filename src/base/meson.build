@@ -1,8 +1,19 @@
-base_sources = ['clock.c', 'disk.c', 'err.c', 'fds.c', 'file.c', 'log.c', 'map.c', 'pile.c', 'run.c', 'secure.c', 'strv.c', 'text.c',
-  'parse/typed.c', 'parse/word.c']
-if get_option('killpoints')
-  base_sources += 'killpoint.c'
-endif
-base = static_library('base', base_sources,
-  include_directories: src_inc)
+# Needs libc only: the simulated driver's libraries link it.
+base = static_library('base',
+  'clock.c',
+  'disk.c',
+  'err.c',
+  'fds.c',
+  'file.c',
+  'log.c',
+  'map.c',
+  'pile.c',
+  'run.c',
+  'secure.c',
+  'strv.c',
+  'text.c',
+  get_option('killpoints') ? ['killpoint.c'] : [],
+  kwargs: module)
 base_dep = declare_dependency(link_with: base, include_directories: src_inc)
+
+subdir('parse')

@@ -1,20 +1,43 @@
 # What the driver libraries and divvy-sim share: libc only, so that it can be
 # linked into libnvidia-ml.so.1 and libcuda.so.1.
 sim_machine = static_library('sim_machine',
-  'answer.c', 'board.c', 'fault.c', 'limits.c', 'machine.c', 'machine_make.c', 'mig.c',
-  'page_cache.c', 'process.c', 'root.c', 'root_host.c', 'state.c', 'turns.c', 'uuid.c',
+  'answer.c',
+  'board.c',
+  'fault.c',
+  'limits.c',
+  'machine.c',
+  'machine_make.c',
+  'mig.c',
+  'page_cache.c',
+  'process.c',
+  'root.c',
+  'root_host.c',
+  'state.c',
+  'turns.c',
+  'uuid.c',
   include_directories: src_inc, gnu_symbol_visibility: 'hidden', pic: true,
   dependencies: base_dep)
 sim_machine_dep = declare_dependency(link_with: sim_machine, include_directories: src_inc,
   dependencies: base_dep)
 
-# divvy-sim: the machine's owner's side; it alone reads board files.
+# divvy-sim, which creates and changes simulated machines. Only it reads GPU model files.
 sim_libdir = get_option('prefix') / get_option('libdir') / 'divvy' / 'sim'
 sim_command = static_library('sim_command',
-  'command/command_answer.c', 'command/command_board.c', 'command/command_change.c', 'command/command_status.c', 'command/command_up.c',
-  'command/command_bundle.c', 'recorded/archive.c', 'recorded/boards.c', 'recorded/compare.c',
-  'recorded/model.c', 'recorded/model_format.c', 'recorded/recording.c', 'recorded/restore.c',
-  'kernel_log.c', 'server.c',
+  'kernel_log.c',
+  'server.c',
+  'command/command_answer.c',
+  'command/command_board.c',
+  'command/command_bundle.c',
+  'command/command_change.c',
+  'command/command_status.c',
+  'command/command_up.c',
+  'recorded/archive.c',
+  'recorded/boards.c',
+  'recorded/compare.c',
+  'recorded/model.c',
+  'recorded/model_format.c',
+  'recorded/recording.c',
+  'recorded/restore.c',
   include_directories: src_inc, c_args: '-DDIVVY_SIM_LIBDIR="@0@"'.format(sim_libdir),
   dependencies: [sim_machine_dep, config_dep, jansson_dep])
 sim_command_dep = declare_dependency(link_with: sim_command,

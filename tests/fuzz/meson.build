@@ -3,15 +3,15 @@
 # seeds, so that every input that once broke something is tried in each build.
 fuzz_targets = {
   'api_body': api_dep,
-  'http': client_dep,
-  'options': cli_dep,
-  'text': base_dep,
+  'http': rpc_dep,
+  'options': subcommands_dep,
+  'text': parse_dep,
   'kernel_line': driver_dep,
-  'address': model_dep,
+  'address': proto_dep,
   'jobdir': [jobdir_dep, driver_dep],
   'apply': apply_dep,
-  'model_json': model_dep,
-  'request': model_dep,
+  'model_json': proto_dep,
+  'request': proto_dep,
   'yaml': config_dep,
   'board': config_dep,
   'recording': sim_command_dep,
@@ -22,10 +22,10 @@ fuzz_targets = {
   'dcgm_counters': metrics_dep,
   'ldcache': grant_dep,
   'doctor': doctor_dep,
-  'value': [libdivvy_dep, base_dep],
+  'value': [libdivvy_dep, parse_dep],
 }
 if kubernetes_found
-  fuzz_targets += { 'claims': dra_dep, 'grpc': kubernetes_dep, 'kubelet': kubernetes_dep }
+  fuzz_targets += { 'claims': dra_dep, 'grpc': device_plugin_dep, 'kubelet': device_plugin_dep }
 endif
 
 fuzz_args = get_option('fuzz') ? ['-fsanitize=fuzzer'] : []

@@ -1,10 +1,10 @@
 # One line a model: model_<name>.c and the rooms it drives. Each prints its seed.
 model_tests = {
-  'behind': [sched_dep, words_dep],
+  'behind': [sched_dep, messages_dep],
   'layout': [plan_dep, config_dep],
   'limits': sched_dep,
   'place': plan_dep,
-  'sched': [sched_dep, words_dep],
+  'sched': [sched_dep, messages_dep],
   'shares': replay_dep,
 }
 
@@ -34,6 +34,6 @@ test('model victims',
 
 # Hears how often a cycle goes round, on its way.
 test('model ends',
-  executable('model_ends', 'model_ends.c', dependencies: [sched_dep, words_dep, cmocka_dep],
+  executable('model_ends', 'model_ends.c', dependencies: [sched_dep, messages_dep, cmocka_dep],
     link_args: '-Wl,--wrap=node_look'),
   suite: 'model', protocol: 'tap', env: ['CMOCKA_MESSAGE_OUTPUT=TAP'], timeout: 300)

@@ -1,15 +1,19 @@
-# divvy-dra-driver: slices by claim, cut when their pod comes.
 dra_messages = custom_target('dra messages',
   input: 'dra.proto', output: ['dra.pb-c.c', 'dra.pb-c.h'],
   command: [protoc_c, '--proto_path=@CURRENT_SOURCE_DIR@', '--c_out=@OUTDIR@', '@INPUT@'])
 dra_messages_lib = static_library('dra_messages', dra_messages, c_args: '-w',
   dependencies: protobuf_c_dep)
-dra_needs = [apiserver_dep, plan_dep, grant_dep]
 dra = static_library('dra',
-  'claims.c', 'driver.c', 'offer.c', 'prepare.c', 'publish.c', 'slices.c', 'sweep.c', dra_messages[1],
-  include_directories: [src_inc, kubernetes_inc],
-  dependencies: dra_needs)
+  dra_messages[1],
+  'claims.c',
+  'driver.c',
+  'offer.c',
+  'prepare.c',
+  'publish.c',
+  'slices.c',
+  'sweep.c',
+  dependencies: [apiserver_dep, grant_dep])
 dra_dep = declare_dependency(link_with: [dra, dra_messages_lib], sources: dra_messages[1],
-  dependencies: dra_needs)
+  include_directories: include_directories('.'), dependencies: [apiserver_dep, grant_dep])
 executable('divvy-dra-driver', 'main.c', dependencies: dra_dep, install: true,
   install_dir: get_option('sbindir'))

@@ -1,0 +1,17 @@
+render = static_library('render',
+  'cells.c',
+  'doctor_draw.c',
+  'gpus_draw.c',
+  'gpus_hold.c',
+  'job_name.c',
+  'job_words.c',
+  'profiles_draw.c',
+  'queue_draw.c',
+  'queue_sums.c',
+  'screen.c',
+  'shares_draw.c',
+  'table.c',
+  dependencies: jansson_dep,
+  kwargs: module)
+render_dep = declare_dependency(link_with: render,
+  dependencies: [messages_dep, plan_dep, proto_dep])

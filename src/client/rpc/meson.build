@@ -1,0 +1,12 @@
+rpc = static_library('rpc',
+  'attach.c',
+  'client.c',
+  'connect.c',
+  'http.c',
+  'packet.c',
+  'step.c',
+  'words.c',
+  dependencies: jansson_dep,
+  kwargs: module)
+rpc_dep = declare_dependency(link_with: rpc,
+  dependencies: [messages_dep, proto_dep])

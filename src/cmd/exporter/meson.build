@@ -1,0 +1,9 @@
+exporter = static_library('exporter',
+  'guard.c',
+  'scrape.c',
+  'server.c',
+  'web.c',
+  dependencies: [jansson_dep, microhttpd_dep, gnutls_dep, crypt_dep],
+  kwargs: module)
+exporter_dep = declare_dependency(link_with: exporter,
+  dependencies: [rpc_dep, config_dep, microhttpd_dep, gnutls_dep, crypt_dep, threads_dep])

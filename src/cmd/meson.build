@@ -1,0 +1,5 @@
+subdir('divvy')
+subdir('slurm')
+if exporter_found
+  subdir('exporter')
+endif

@@ -1,0 +1,13 @@
+srun = static_library('srun',
+  'cards.c',
+  'env.c',
+  'label.c',
+  'names.c',
+  'words.c',
+  dependencies: jansson_dep,
+  kwargs: module)
+srun_dep = declare_dependency(link_with: srun,
+  dependencies: [rpc_dep])
+srun_program = executable('srun', 'main.c', dependencies: srun_dep,
+  link_args: static_programs ? ['-static'] : [],
+  install: true, install_dir: get_option('libexecdir') / 'divvy' / 'slurm')

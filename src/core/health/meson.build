@@ -1,0 +1,8 @@
+health = static_library('health',
+  'judge.c',
+  'signs.c',
+  'xid.c',
+  dependencies: jansson_dep,
+  kwargs: module)
+health_dep = declare_dependency(link_with: health,
+  dependencies: [gpu_dep])

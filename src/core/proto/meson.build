@@ -1,0 +1,18 @@
+proto = static_library('proto',
+  'board_json.c',
+  'card_json.c',
+  'finding.c',
+  'health_order.c',
+  'job_change.c',
+  'job_signal.c',
+  'layout_order.c',
+  'lease.c',
+  'ledger.c',
+  'maintenance_order.c',
+  'offer.c',
+  'share_view.c',
+  'signs_json.c',
+  dependencies: jansson_dep,
+  kwargs: module)
+proto_dep = declare_dependency(link_with: proto,
+  dependencies: [job_dep])

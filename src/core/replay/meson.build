@@ -1,0 +1,12 @@
+replay = static_library('replay',
+  'figures.c',
+  'heap.c',
+  'replay.c',
+  'trace.c',
+  'trace_history.c',
+  'trace_table.c',
+  'trace_tres.c',
+  dependencies: jansson_dep,
+  kwargs: module)
+replay_dep = declare_dependency(link_with: replay,
+  dependencies: [sched_dep])

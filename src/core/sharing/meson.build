@@ -1,0 +1,7 @@
+sharing = static_library('sharing',
+  'attribution.c',
+  'referee.c',
+  dependencies: jansson_dep,
+  kwargs: module)
+sharing_dep = declare_dependency(link_with: sharing,
+  dependencies: [gpu_dep])

@@ -1,0 +1,16 @@
+api = static_library('api',
+  'answer.c',
+  'api.c',
+  'body.c',
+  'caller.c',
+  'list.c',
+  'listen.c',
+  'patience.c',
+  'routes.c',
+  'shared.c',
+  'wait.c',
+  'web_page.c',
+  dependencies: [jansson_dep, microhttpd_dep],
+  kwargs: module)
+api_dep = declare_dependency(link_with: api,
+  dependencies: [metrics_dep, microhttpd_dep])

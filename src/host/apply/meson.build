@@ -1,0 +1,11 @@
+apply = static_library('apply',
+  'apply.c',
+  'apply_json.c',
+  'journal.c',
+  'lock.c',
+  'reboot.c',
+  'recover.c',
+  dependencies: jansson_dep,
+  kwargs: module)
+apply_dep = declare_dependency(link_with: apply,
+  dependencies: [plan_dep, driver_dep])

@@ -1,0 +1,13 @@
+grant = static_library('grant',
+  'cdi_facts.c',
+  'cdi_spec.c',
+  'graphics.c',
+  'ldcache.c',
+  'nodes.c',
+  'numbers.c',
+  'words.c',
+  dependencies: jansson_dep,
+  c_args: libexec_arg,
+  kwargs: module)
+grant_dep = declare_dependency(link_with: grant,
+  dependencies: [job_dep])

@@ -1,0 +1,6 @@
+subdir('nvml')
+subdir('grant')
+subdir('driver')
+subdir('apply')
+subdir('cgroup')
+subdir('jobdir')

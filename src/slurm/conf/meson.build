@@ -1,0 +1,18 @@
+slurm_conf = static_library('slurm_conf',
+  'adopt.c',
+  'adopt_gres.c',
+  'check.c',
+  'check_devices.c',
+  'check_jobs.c',
+  'counts.c',
+  'edit.c',
+  'gres.c',
+  'job_submit.c',
+  'jobs.c',
+  'lines.c',
+  'read.c',
+  'write.c',
+  dependencies: jansson_dep,
+  kwargs: module)
+slurm_conf_dep = declare_dependency(link_with: slurm_conf,
+  dependencies: [grant_dep, plan_dep, proto_dep])

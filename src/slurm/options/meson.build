@@ -1,0 +1,12 @@
+slurm_options = static_library('slurm_options',
+  'gres.c',
+  'mail.c',
+  'sbatch.c',
+  'sbatch_amounts.c',
+  'sbatch_table.c',
+  'sbatch_translation.c',
+  'sbatch_values.c',
+  dependencies: jansson_dep,
+  kwargs: module)
+slurm_options_dep = declare_dependency(link_with: slurm_options,
+  dependencies: [config_dep])
