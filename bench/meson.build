@@ -1,7 +1,8 @@
-executable('bench_sched_cycle', 'sched_cycle.c', dependencies: sched_dep, build_by_default: false)
+benchmark_program = {'include_directories': tests_inc, 'build_by_default': false}
+executable('bench_sched_cycle', 'sched_cycle.c', dependencies: sched_dep, kwargs: benchmark_program)
 executable('bench_acceptance', 'acceptance.c',
-  dependencies: [plan_dep, meson.get_compiler('c').find_library('m', required: false)],
-  build_by_default: false)
+  dependencies: plan_dep,
+  kwargs: benchmark_program)
 executable('bench_planning', 'planning.c', dependencies: [plan_dep, config_dep],
-  build_by_default: false)
-executable('bench_philly', 'philly.c', dependencies: replay_dep, build_by_default: false)
+  kwargs: benchmark_program)
+executable('bench_philly', 'philly.c', dependencies: replay_dep, kwargs: benchmark_program)

@@ -16,8 +16,8 @@
 #include <stdlib.h>
 #include <time.h>
 
-#include "../tests/unit/dice.h"
-#include "../tests/unit/layouts.h"
+#include "lib/dice.h"
+#include "lib/layouts.h"
 #include "core/plan/occupancy.h"
 #include "core/plan/place.h"
 

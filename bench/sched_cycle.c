@@ -16,8 +16,8 @@
 #include <stdlib.h>
 #include <time.h>
 
-#include "../tests/unit/dice.h"
-#include "../tests/unit/server.h"
+#include "lib/dice.h"
+#include "lib/server.h"
 
 #define TURNS 300
 #define KINDS 8

@@ -1,7 +1,10 @@
-# unit/   one cmocka program a header
-# model/  random streams of events against the pure rooms
-# fuzz/   every parser; here they replay their seeds, with -Dfuzz=true they search
-# e2e/    what its stories preload; they themselves, house/ and peers/ are run by scripts/check
+# lib/    fixtures that several tests share
+# unit/   one cmocka program per header
+# model/  random event sequences against the core, checked by invariants
+# fuzz/   every parser; replays its seeds, or fuzzes with -Dfuzz=true
+# e2e/    libraries that end-to-end tests preload; scripts/check runs the Python tests
+tests_inc = include_directories('.')
+test_dep = declare_dependency(include_directories: tests_inc, dependencies: cmocka_dep)
 subdir('unit')
 subdir('model')
 subdir('fuzz')

@@ -9,7 +9,7 @@
  *     doctor_look(&facts, &found);
  *
  * A new rule: its function in the file of its subject, its line in the list there, and in
- * tests/unit/test_doctor.c a machine on which it speaks and one on which it does not (the
+ * tests/unit/doctor/test_doctor.c a machine on which it speaks and one on which it does not (the
  * test misses them).
  */
 #ifndef DIVVY_DOCTOR_DOCTOR_H

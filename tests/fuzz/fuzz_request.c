@@ -2,7 +2,7 @@
 #include <assert.h>
 #include <string.h>
 
-#include "../unit/geometry.h"
+#include "lib/geometry.h"
 #include "fuzz.h"
 #include "core/gpu/request.h"
 

@@ -32,9 +32,9 @@ fuzz_args = get_option('fuzz') ? ['-fsanitize=fuzzer'] : []
 fuzz_main = get_option('fuzz') ? [] : ['replay.c']
 
 fuzzers = []
-foreach name, rooms : fuzz_targets
+foreach name, modules : fuzz_targets
   fuzzer = executable('fuzz_' + name, 'fuzz_' + name + '.c', fuzz_main,
-    dependencies: rooms, link_args: fuzz_args)
+    include_directories: tests_inc, dependencies: modules, link_args: fuzz_args)
   fuzzers += fuzzer
   if not get_option('fuzz')
     test('seeds of ' + name, fuzzer, suite: 'fuzz', protocol: 'tap',

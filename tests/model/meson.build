@@ -10,30 +10,30 @@ model_tests = {
 
 # Through the simulated driver.
 test('model boards',
-  executable('model_boards', 'model_boards.c', dependencies: [apply_dep, config_dep, cmocka_dep]),
+  executable('model_boards', 'model_boards.c', dependencies: [apply_dep, config_dep, test_dep]),
   suite: 'model', protocol: 'tap', timeout: 300, depends: [nvidia_ml, divvy_sim],
   env: ['CMOCKA_MESSAGE_OUTPUT=TAP', 'DIVVY_TEST_BIN=' + meson.project_build_root() / 'src'])
 
 foreach name, rooms : model_tests
   test('model ' + name,
-    executable('model_' + name, 'model_' + name + '.c', dependencies: [rooms, cmocka_dep]),
+    executable('model_' + name, 'model_' + name + '.c', dependencies: [rooms, test_dep]),
     suite: 'model', protocol: 'tap', env: ['CMOCKA_MESSAGE_OUTPUT=TAP'], timeout: 300)
 endforeach
 
 # Hears what cycles ask of line.c, on its way.
 test('model line',
-  executable('model_line', 'model_line.c', dependencies: [sched_dep, cmocka_dep],
+  executable('model_line', 'model_line.c', dependencies: [sched_dep, test_dep],
     link_args: ['-Wl,--wrap=line_next', '-Wl,--wrap=line_first_of']),
   suite: 'model', protocol: 'tap', env: ['CMOCKA_MESSAGE_OUTPUT=TAP'], timeout: 300)
 
 # Hears how often a choice asks what a card serves, on its way.
 test('model victims',
-  executable('model_victims', 'model_victims.c', dependencies: [sched_dep, cmocka_dep],
+  executable('model_victims', 'model_victims.c', dependencies: [sched_dep, test_dep],
     link_args: ['-Wl,--wrap=place_served']),
   suite: 'model', protocol: 'tap', env: ['CMOCKA_MESSAGE_OUTPUT=TAP'], timeout: 300)
 
 # Hears how often a cycle goes round, on its way.
 test('model ends',
-  executable('model_ends', 'model_ends.c', dependencies: [sched_dep, messages_dep, cmocka_dep],
+  executable('model_ends', 'model_ends.c', dependencies: [sched_dep, messages_dep, test_dep],
     link_args: '-Wl,--wrap=node_look'),
   suite: 'model', protocol: 'tap', env: ['CMOCKA_MESSAGE_OUTPUT=TAP'], timeout: 300)

@@ -10,8 +10,8 @@
  *
  *     DIVVY_TEST_SEED=N model_behind    the same lists again
  */
-#include "../unit/dice.h"
-#include "../unit/queued_server.h"
+#include "lib/dice.h"
+#include "lib/queued_server.h"
 
 #define LISTS 1500
 #define JOBS 9             /* at most eight of them wait, and for each a start is kept */

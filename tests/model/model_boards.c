@@ -14,8 +14,8 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "../unit/layouts.h"
-#include "../unit/maximal.h"
+#include "lib/layouts.h"
+#include "lib/maximal.h"
 #include "host/apply/apply.h"
 #include "base/cleanup.h"
 #include "base/file.h"

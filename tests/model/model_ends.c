@@ -5,8 +5,8 @@
  *
  *     DIVVY_TEST_SEED=N model_ends    the same servers again
  */
-#include "../unit/dice.h"
-#include "../unit/queued_server.h"
+#include "lib/dice.h"
+#include "lib/queued_server.h"
 #include "core/sched/queue.h"
 
 #define SERVERS 60

@@ -11,8 +11,8 @@
 
 #include <cmocka.h>
 
-#include "../unit/dice.h"
-#include "../unit/layouts.h"
+#include "lib/dice.h"
+#include "lib/layouts.h"
 #include "core/plan/occupancy.h"
 
 #define ROUNDS 6000

@@ -13,8 +13,8 @@
 
 #include <stdlib.h>
 
-#include "../unit/dice.h"
-#include "../unit/server.h"
+#include "lib/dice.h"
+#include "lib/server.h"
 
 #define STREAMS 120
 #define JOBS 120

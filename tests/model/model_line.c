@@ -14,8 +14,8 @@
 
 #include <stdlib.h>
 
-#include "../unit/dice.h"
-#include "../unit/server.h"
+#include "lib/dice.h"
+#include "lib/server.h"
 #include "core/sched/queue.h"
 
 #define STREAMS 1500

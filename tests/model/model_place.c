@@ -12,8 +12,8 @@
 
 #include <cmocka.h>
 
-#include "../unit/boards.h"
-#include "../unit/dice.h"
+#include "lib/boards.h"
+#include "lib/dice.h"
 #include "base/cleanup.h"
 #include "core/gpu/address.h"
 #include "core/gpu/board_word.h"

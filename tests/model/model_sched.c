@@ -13,8 +13,8 @@
 #include <stdint.h>
 #include <cmocka.h>
 
-#include "../unit/dice.h"
-#include "../unit/server.h"
+#include "lib/dice.h"
+#include "lib/server.h"
 #include "core/messages/reason.h"
 
 #define STREAMS 250

@@ -12,7 +12,7 @@
 #include <stdint.h>
 #include <cmocka.h>
 
-#include "../unit/dice.h"
+#include "lib/dice.h"
 #include "core/replay/figures.h"
 
 #define STREAMS 400

@@ -1,0 +1,53 @@
+/*
+ * around_jobs.h - the rooms that jobs/ asks, as far as it asks them: three people, and cards
+ * that nobody remembers. For one program that has jobs/ without a daemon.
+ */
+#ifndef DIVVY_TESTS_AROUND_JOBS_H
+#define DIVVY_TESTS_AROUND_JOBS_H
+
+#include "daemon/cards/cards.h"
+#include "daemon/daemon.h"
+#include "daemon/jobs/jobs.h"
+#include "lib/three_people.h"
+
+static size_t told[NEWS_IDENTITY + 1]; /* of each kind of news */
+
+struct card_memory *cards_find(const struct daemon *of, const char *uuid)
+{
+    (void)of, (void)uuid;
+    return NULL;
+}
+
+void cards_changed(struct daemon *of)
+{
+    cards_stale(of);
+    of->schedule = true;
+}
+
+void cut_cancel(struct daemon *of, struct cut *c)
+{
+    (void)of, (void)c;
+}
+
+void cut_forget(struct daemon *of, struct cut *c)
+{
+    (void)of, (void)c;
+}
+
+void notify_job(struct notify *n, const struct news *news)
+{
+    (void)n;
+    told[news->kind]++;
+}
+
+void api_job_changed(struct api *api, uint64_t id)
+{
+    (void)api, (void)id;
+}
+
+void api_jobs_free(struct api_jobs *out)
+{
+    (void)out;
+}
+
+#endif

@@ -1,0 +1,383 @@
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+#include <string.h>
+
+#include <cmocka.h>
+
+#include <errno.h>
+#include <fcntl.h>
+#include <poll.h>
+#include <sched.h>
+#include <signal.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <sys/mman.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#include "base/cleanup.h"
+#include "base/clock.h"
+#include "base/run.h"
+#include "base/text.h"
+#include "lib/deathless.h"
+#include "lib/host.h"
+
+#define SH(script)                                                                                 \
+    (char *const[])                                                                                \
+    {                                                                                              \
+        (char *)"sh", (char *)"-c", (char *)(script), NULL                                         \
+    }
+
+/* What it wrote, when it ended with 0. */
+static char *said_by(struct run r)
+{
+    struct err e = ERR_INIT;
+    struct run_end end = RUN_END_INIT;
+    if (!r.keep_bytes)
+        r.keep_bytes = 1024;
+    assert_int_equal(run_wait(&r, &end, &e), 0);
+    assert_int_equal(run_judge(&end, "it", &e), 0);
+    assert_false(end.late);
+    return end.said;
+}
+
+static bool lives(pid_t pid)
+{
+    char state = 'X';
+    auto_free char *path = text_fmt("/proc/%d/stat", (int)pid);
+    auto_file FILE *f = fopen(path, "re");
+    return f && fscanf(f, "%*d (%*[^)]) %c", &state) == 1 && !strchr("ZX", state);
+}
+
+static void it_says_how_the_program_ended(void **state)
+{
+    (void)state;
+    struct err e = ERR_INIT;
+    AUTO(run_end) struct run_end end = RUN_END_INIT;
+    struct run r = { .argv = SH("echo one; echo 'no such card' >&2; exit 3"), .keep_bytes = 100 };
+    assert_int_equal(run_wait(&r, &end, &e), 0);
+    assert_int_equal(end.status, 3);
+    assert_int_equal(end.signal, 0);
+    assert_string_equal(end.said, "one\nno such card\n");
+    assert_int_equal(end.said_len, strlen(end.said));
+    assert_int_equal(run_judge(&end, "the reset", &e), -EIO);
+    assert_string_equal(e.text, "the reset ended with 3: no such card");
+
+    run_end_done(&end);
+    r.argv = SH("kill -SEGV $$");
+    assert_int_equal(run_wait(&r, &end, &e), 0);
+    assert_int_equal(end.signal, SIGSEGV);
+    assert_int_equal(end.status, 128 + SIGSEGV);
+    assert_int_equal(run_judge(&end, "the reset", &e), -EIO);
+    assert_string_equal(e.text, "the reset was killed by signal 11");
+}
+
+static void a_caller_that_ignores_its_children_learns_it_too(void **state)
+{
+    (void)state;
+    struct err e = ERR_INIT;
+    AUTO(run_end) struct run_end end = RUN_END_INIT;
+    struct run r = { .argv = SH("exit 4") };
+    (void)signal(SIGCHLD, SIG_IGN);
+    int code = run_wait(&r, &end, &e);
+    (void)signal(SIGCHLD, SIG_DFL);
+    assert_int_equal(code, 0);
+    assert_int_equal(end.status, 4);
+}
+
+static void no_child_is_left_to_reap(void **state)
+{
+    (void)state;
+    struct err e = ERR_INIT;
+    AUTO(run_end) struct run_end end = RUN_END_INIT;
+    char *const none[] = { "/nowhere", NULL };
+    auto_free char *said = said_by((struct run){ .argv = SH("sleep 1000 & echo $!") });
+    assert_int_equal(kill((pid_t)atoi(said), SIGKILL), 0);
+    assert_int_equal(run_wait(&(struct run){ .argv = none }, &end, &e), -ENOENT);
+    assert_int_equal(waitpid(-1, NULL, 0), -1);
+    assert_int_equal(errno, ECHILD);
+}
+
+static void signals_are_as_in_a_new_login(void **state)
+{
+    (void)state;
+    char *const argv[] = { "grep", "-hE", "^Sig(Blk|Ign)", "/proc/self/status", NULL };
+    sigset_t some, before;
+    (void)sigemptyset(&some);
+    (void)sigaddset(&some, SIGTERM);
+    (void)sigaddset(&some, SIGCHLD);
+    (void)sigprocmask(SIG_BLOCK, &some, &before);
+    (void)signal(SIGCHLD, SIG_IGN);
+    (void)signal(SIGPIPE, SIG_IGN);
+    auto_free char *said = said_by((struct run){ .argv = argv });
+    (void)signal(SIGPIPE, SIG_DFL);
+    (void)signal(SIGCHLD, SIG_DFL);
+    (void)sigprocmask(SIG_SETMASK, &before, NULL);
+    assert_string_equal(said, "SigBlk:\t0000000000000000\nSigIgn:\t0000000000000000\n");
+}
+
+static void no_descriptor_but_three_is_open(void **state)
+{
+    (void)state;
+    int fd = open("/dev/zero", O_RDONLY); /* NOLINT(android-cloexec-open): that is the test */
+    assert_true(fd >= 0 && dup2(fd, 77) == 77);
+    auto_free char *said = said_by(
+        (struct run){ .argv = SH("cat; n=0; while [ $n -lt 100 ]; do"
+                                 " [ -e /proc/$$/fd/$n ] && echo $n; n=$((n + 1)); done; true") });
+    (void)close(77);
+    (void)close(fd);
+    assert_string_equal(said, "0\n1\n2\n");
+}
+
+static void without_a_path_the_usual_one_serves(void **state)
+{
+    (void)state;
+    auto_free char *path = text_dup(getenv("PATH"));
+    assert_int_equal(unsetenv("PATH"), 0);
+    auto_free char *said = said_by((struct run){ .argv = SH("echo found") });
+    assert_int_equal(path ? setenv("PATH", path, 1) : 0, 0);
+    assert_string_equal(said, "found\n");
+}
+
+static void it_leads_a_group_and_a_session(void **state)
+{
+    (void)state;
+    int pid, group, session;
+    char *const argv[] = { "cut", "-d ", "-f1,5,6", "/proc/self/stat", NULL };
+    auto_free char *said = said_by((struct run){ .argv = argv });
+    assert_int_equal(sscanf(said, "%d %d %d", &pid, &group, &session), 3);
+    assert_int_equal(group, pid);
+    assert_int_equal(session, pid);
+}
+
+static void folder_and_environment_are_as_told(void **state)
+{
+    (void)state;
+    char *const env[] = { "CARD=gpu0", NULL };
+    auto_free char *said =
+        said_by((struct run){ .argv = SH("echo $CARD $HOME; pwd"), .env = env, .dir = "/proc" });
+    assert_string_equal(said, "gpu0\n/proc\n");
+}
+
+static void more_output_than_a_pipe_holds_keeps_its_end(void **state)
+{
+    (void)state;
+    auto_free char *said = said_by(
+        (struct run){ .argv = SH("head -c 300000 /dev/zero | tr '\\0' x; echo; echo the end"),
+                      .keep_bytes = 12 });
+    assert_string_equal(said, "xxx\nthe end\n");
+
+    auto_free char *most = said_by((struct run){
+        .argv = SH("head -c 300000 /dev/zero | tr '\\0' x; echo"), .keep_bytes = SIZE_MAX });
+    assert_int_equal(strlen(most), RUN_KEEP_MAX);
+    assert_string_equal(most + RUN_KEEP_MAX - 3, "xx\n");
+}
+
+static void one_that_ignores_term_is_killed(void **state)
+{
+    (void)state;
+    struct err e = ERR_INIT;
+    AUTO(run_end) struct run_end end = RUN_END_INIT;
+    struct run r = { .argv = SH("trap '' TERM; sleep 1000 & echo $!; wait"), .keep_bytes = 100 };
+    /* Until the machine is quick enough for it to become deaf before its time is over. */
+    for (r.limit_us = 100000; !end.said || !end.said[0]; r.limit_us *= 2) {
+        run_end_done(&end);
+        assert_int_equal(run_wait(&r, &end, &e), 0);
+        assert_true(end.late);
+    }
+    assert_int_equal(end.signal, SIGKILL);
+    pid_t left = (pid_t)atoi(end.said);
+    assert_int_equal(run_judge(&end, "the hook", &e), -ETIMEDOUT);
+    assert_true(text_starts(e.text, "the hook took too long and was killed: "));
+    while (lives(left)) /* its group went with it: the test's own limit ends this */
+        (void)sched_yield();
+}
+
+static void one_that_hangs_in_the_kernel_is_left_and_told(void **state)
+{
+    (void)state;
+    struct err e = ERR_INIT;
+    struct deathless d;
+    AUTO(run_end) struct run_end end = RUN_END_INIT;
+    char *const argv[] = { DEATHLESS("echo $$; exec sleep 60") };
+    struct run r = { .argv = argv, .keep_bytes = 100 };
+    host_require_root();
+    assert_true(deathless_begin(&d));
+    /* Until the machine is quick enough for it to become another user before its time is over. */
+    for (r.limit_us = 100000; !end.said || !end.said[0]; r.limit_us *= 2) {
+        run_end_done(&end);
+        assert_int_equal(run_wait(&r, &end, &e), 0);
+    }
+    deathless_end(&d);
+    assert_int_equal(kill((pid_t)atoi(end.said), SIGKILL), 0);
+    assert_true(end.late && end.alive);
+    assert_int_equal(run_judge(&end, "the reset", &e), -ETIMEDOUT);
+    assert_non_null(strstr(e.text, "the reset took too long and hangs in the kernel"));
+}
+
+static void what_it_leaves_behind_runs_on_unless_it_is_swept(void **state)
+{
+    (void)state;
+    struct run r = { .argv = SH("sleep 1000 & echo $!") };
+    auto_free char *said = said_by(r);
+    pid_t left = (pid_t)atoi(said);
+    assert_true(left > 1 && lives(left));
+    assert_int_equal(kill(left, SIGKILL), 0);
+
+    r.swept = true;
+    auto_free char *swept = said_by(r);
+    left = (pid_t)atoi(swept);
+    assert_true(left > 1);
+    while (lives(left)) /* killed is not yet gone */
+        (void)sched_yield();
+}
+
+static void what_it_leaves_behind_may_write(void **state)
+{
+    (void)state;
+    char folder[] = "/tmp/divvy-test-run.XXXXXX";
+    assert_non_null(mkdtemp(folder));
+    auto_free char *fifo = text_fmt("%s/done", folder);
+    auto_free char *go = text_fmt("%s/go", folder);
+    auto_free char *script = text_fmt("mkfifo %s %s; { read x <%s; "
+                                      "head -c 300000 /dev/zero && echo fine >%s; } &",
+                                      go, fifo, go, fifo);
+    auto_free char *said = said_by((struct run){ .argv = SH(script) });
+    auto_free char *ask = text_fmt("echo >%s; cat %s; rm -r %s", go, fifo, folder);
+    auto_free char *answer = said_by((struct run){ .argv = SH(ask) });
+    assert_string_equal(answer, "fine\n");
+}
+
+static void a_loop_is_woken_when_it_has_ended(void **state)
+{
+    (void)state;
+    struct err e = ERR_INIT;
+    AUTO(run_end) struct run_end end = RUN_END_INIT;
+    auto_close int fd = -1;
+    struct run r = { .argv = SH("echo soon"), .keep_bytes = 100 };
+    assert_int_equal(run_start(&r, &fd, &e), 0);
+    struct pollfd p = { .fd = fd, .events = POLLIN };
+    assert_int_equal(poll(&p, 1, -1), 1);
+    assert_int_equal(run_read(fd, &end, &e), 0);
+    assert_string_equal(end.said, "soon\n");
+}
+
+static void a_tied_program_ends_with_its_caller(void **state)
+{
+    (void)state;
+    int out[2];
+    char byte;
+    assert_int_equal(pipe2(out, O_CLOEXEC), 0);
+    pid_t caller = fork();
+    if (caller == 0) {
+        struct run r = { .argv = SH("echo; exec sleep 1000"), .shown = true, .tied = true };
+        struct run_end end = RUN_END_INIT;
+        (void)dup2(out[1], 1);
+        _exit(run_wait(&r, &end, NULL) == 0);
+    }
+    (void)close(out[1]);
+    assert_int_equal(read(out[0], &byte, 1), 1); /* it runs, and writes where its caller does */
+    assert_int_equal(kill(caller, SIGKILL), 0);
+    assert_int_equal(waitpid(caller, NULL, 0), caller);
+    assert_int_equal(read(out[0], &byte, 1), 0); /* nobody has it open any more */
+    (void)close(out[0]);
+}
+
+static void a_tied_program_can_be_stopped(void **state)
+{
+    (void)state;
+    struct err e = ERR_INIT;
+    AUTO(run_end) struct run_end end = RUN_END_INIT;
+    auto_close int fd = -1;
+    struct run r = { .argv = SH("exec sleep 1000"), .keep_bytes = 100, .tied = true };
+    assert_int_equal(run_start(&r, &fd, &e), 0);
+    run_stop(fd);
+    assert_int_equal(run_read(fd, &end, &e), 0);
+    assert_true(end.late);
+    assert_int_equal(end.signal, SIGTERM);
+}
+
+static void one_that_is_left_alone_has_its_descriptors(void **state)
+{
+    (void)state;
+    struct err e = ERR_INIT;
+    int talk[2];
+    char said[100] = "";
+    pid_t pid, session = 0;
+    char *const argv[] = { "/bin/sh", "-c",
+                           "read a; read b <&3; echo $a $b $(cut -d' ' -f6 /proc/$$/stat)", NULL };
+    auto_close int word = memfd_create("word", MFD_CLOEXEC);
+    assert_int_equal(pwrite(word, "gpu0\n", 5, 0), 5);
+    assert_int_equal(pipe2(talk, O_CLOEXEC), 0);
+    (void)signal(SIGPIPE, SIG_IGN);
+    int r = run_spawn(argv, NULL, (int[]){ -1, talk[1], 2, word }, 4, &pid, &e);
+    (void)signal(SIGPIPE, SIG_DFL);
+    assert_int_equal(r, 0);
+    (void)close(talk[1]);
+    assert_true(read(talk[0], said, sizeof said - 1) > 0);
+    (void)close(talk[0]);
+    assert_int_equal(sscanf(said, "gpu0 %d", &session), 1);
+    assert_int_equal(session, pid);
+    assert_int_equal(waitpid(pid, NULL, 0), pid);
+
+    host_require(!getenv("DIVVY_TEST_EMULATOR"), "vfork, through which posix_spawn reports errors");
+    char *const none[] = { "/nowhere", NULL };
+    assert_int_equal(run_spawn(none, NULL, (int[]){ -1, -1 }, 2, NULL, &e), -ENOENT);
+    assert_string_equal(e.text, "cannot start /nowhere: No such file or directory");
+}
+
+static void what_cannot_run_is_named(void **state)
+{
+    (void)state;
+    struct err e = ERR_INIT;
+    AUTO(run_end) struct run_end end = RUN_END_INIT;
+    char *const unknown[] = { "divvy-no-such-program", NULL };
+    char *const no_program[] = { "/etc/passwd", NULL };
+    struct run r = { .argv = unknown };
+    assert_int_equal(run_wait(&r, &end, &e), -ENOENT);
+    assert_non_null(strstr(e.text, "divvy-no-such-program"));
+    r.argv = no_program;
+    assert_int_equal(run_wait(&r, &end, &e), -EACCES);
+    assert_string_equal(e.text, "cannot run /etc/passwd: Permission denied");
+    r = (struct run){ .argv = SH("true"), .dir = "/nowhere" };
+    assert_int_equal(run_wait(&r, &end, &e), -ENOENT);
+    assert_string_equal(e.text, "cannot run sh in /nowhere: No such file or directory");
+    assert_null(end.said);
+}
+
+static void a_killed_watcher_is_no_success(void **state)
+{
+    (void)state;
+    struct err e = ERR_INIT;
+    AUTO(run_end) struct run_end end = RUN_END_INIT;
+    struct run r = { .argv = SH("kill -KILL $PPID; exec sleep 60") };
+    assert_int_equal(run_wait(&r, &end, &e), -EIO);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(it_says_how_the_program_ended),
+        cmocka_unit_test(a_caller_that_ignores_its_children_learns_it_too),
+        cmocka_unit_test(no_child_is_left_to_reap),
+        cmocka_unit_test(signals_are_as_in_a_new_login),
+        cmocka_unit_test(no_descriptor_but_three_is_open),
+        cmocka_unit_test(without_a_path_the_usual_one_serves),
+        cmocka_unit_test(it_leads_a_group_and_a_session),
+        cmocka_unit_test(folder_and_environment_are_as_told),
+        cmocka_unit_test(more_output_than_a_pipe_holds_keeps_its_end),
+        cmocka_unit_test(one_that_ignores_term_is_killed),
+        cmocka_unit_test(one_that_hangs_in_the_kernel_is_left_and_told),
+        cmocka_unit_test(what_it_leaves_behind_runs_on_unless_it_is_swept),
+        cmocka_unit_test(what_it_leaves_behind_may_write),
+        cmocka_unit_test(a_loop_is_woken_when_it_has_ended),
+        cmocka_unit_test(a_tied_program_ends_with_its_caller),
+        cmocka_unit_test(a_tied_program_can_be_stopped),
+        cmocka_unit_test(one_that_is_left_alone_has_its_descriptors),
+        cmocka_unit_test(what_cannot_run_is_named),
+        cmocka_unit_test(a_killed_watcher_is_no_success),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

@@ -1,0 +1,240 @@
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+#include <stdio.h>
+#include <string.h>
+
+#include <cmocka.h>
+
+#include "base/cleanup.h"
+#include "lib/geometry.h"
+#include "core/gpu/address.h"
+#include "core/gpu/part.h"
+#include "core/gpu/request.h"
+#include "core/gpu/sharing.h"
+
+#define CARD "GPU-1"
+#define SLICE "MIG-1"
+
+static void make_card(struct card *c, uint32_t ordinal)
+{
+    auto_free struct board *b = board_a100_80gb();
+    *c = (struct card){ .uuid = CARD, .ordinal = ordinal, .mig_now = true, .board = *b };
+}
+
+static struct slice cut(const struct card *c, const char *profile, uint32_t start, uint32_t gi)
+{
+    const struct profile *p = board_profile_by_name(&c->board, profile);
+    assert_non_null(p);
+    return (struct slice){ .profile_id = p->id,
+                           .start = start,
+                           .units = p->units,
+                           .gi = gi,
+                           .full = true,
+                           .uuid = SLICE };
+}
+
+static void a_part_is_called_as_people_write_it(void **state)
+{
+    (void)state;
+    struct card c;
+    AUTO(text) struct text t = TEXT_INIT;
+    make_card(&c, 3);
+    struct slice s = cut(&c, "2g.20gb", 4, 5);
+    struct part whole = part_of_card(&c), slice = part_of_slice(&c, &s, 17);
+    part_add_text(&t, &whole);
+    text_add(&t, " ");
+    part_add_text(&t, &slice);
+    assert_string_equal(t.buf, "gpu3 gpu3/2g.20gb@4");
+}
+
+static void a_share_says_how_much_it_is(void **state)
+{
+    (void)state;
+    static const struct {
+        uint64_t mib;
+        const char *text;
+    } cases[] = { { 6144, "gpu2/shared.6gb" },
+                  { 1536, "gpu2/shared.1.5gb" },
+                  { 512, "gpu2/shared.512mb" },
+                  { 81920, "gpu2/shared.80gb" } };
+    struct card c;
+    make_card(&c, 2);
+    c.board.mem_bytes = 80 * GIB;
+    for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
+        AUTO(text) struct text t = TEXT_INIT;
+        struct part p = part_to_share(&c, cases[i].mib * MIB);
+        part_add_text(&t, &p);
+        assert_string_equal(t.buf, cases[i].text);
+        assert_int_equal(p.mem_bytes, cases[i].mib * MIB);
+        assert_int_equal(p.mem_ppm, cases[i].mib * PPM / 81920);
+        assert_int_equal(p.compute_ppm, p.mem_ppm);
+        assert_string_equal(p.uuid, CARD);
+        uint32_t ordinal = 0;
+        uint64_t bytes = 0;
+        assert_true(part_parse_share(t.buf, &ordinal, &bytes));
+        assert_int_equal(ordinal, 2);
+        assert_int_equal(bytes, p.mem_bytes);
+    }
+    static const char *const others[] = { "gpu2",
+                                          "gpu2/2g.20gb@4",
+                                          "gpu2/shared.gb",
+                                          "gpu2/shared.6",
+                                          "gpu2/shared.0gb",
+                                          "gpu2/shared.6gb@0",
+                                          "gpu/shared.6gb",
+                                          "gpu2/shared.-6gb",
+                                          "gpu2/shared.0x6gb",
+                                          "" };
+    for (size_t i = 0; i < sizeof others / sizeof *others; i++)
+        assert_false(part_parse_share(others[i], &(uint32_t){ 0 }, &(uint64_t){ 0 }));
+}
+
+/* A card of 24,564 MiB, of which the driver keeps 361. */
+static void promises_leave_room_for_what_programs_take_beside(void **state)
+{
+    (void)state;
+    struct card c = { .board = { .mem_bytes = 24564 * MIB, .reserved_bytes = 361 * MIB } };
+    assert_int_equal(sharing_room(&c) / MIB, 23711); /* 2 % are 491.3 MiB */
+    meters_set(&c.meters, METER_MEM_RESERVED_BYTES, 500 * MIB);
+    assert_int_equal(sharing_room(&c) / MIB, 23572);
+    c = (struct card){ .board = { .mem_bytes = 8192 * MIB } };
+    assert_int_equal(sharing_room(&c) / MIB, 7936);
+    c.board.mem_bytes = 0;
+    assert_int_equal(sharing_room(&c), 0);
+}
+
+/* Two compute instances in one GPU instance begin at the same memory unit. */
+static void a_smaller_compute_instance_is_told_from_its_neighbour(void **state)
+{
+    (void)state;
+    struct card c;
+    AUTO(text) struct text t = TEXT_INIT;
+    AUTO(text) struct text address = TEXT_INIT;
+    make_card(&c, 0);
+    struct slice s = cut(&c, "3g.40gb", 4, 2);
+    s.full = false;
+    s.ci = 1;
+    s.ci_slices = 1;
+    s.ci_start = 2;
+    struct part p = part_of_slice(&c, &s, 17);
+    part_add_text(&t, &p);
+    address_add(&address, &c, &s);
+    assert_string_equal(t.buf, "gpu0/1c.3g.40gb@4.2");
+    assert_string_equal(t.buf, address.buf);
+}
+
+static void a_slice_is_the_same_part_before_and_after_the_cut(void **state)
+{
+    (void)state;
+    struct card c;
+    make_card(&c, 0);
+    struct slice s = cut(&c, "3g.40gb", 4, 2);
+    struct part after = part_of_slice(&c, &s, 17);
+    struct part before = part_to_cut(&c, board_profile_by_name(&c.board, "3g.40gb"), 4, s.units);
+    assert_int_equal(before.gi, NOT_AN_INSTANCE);
+    assert_int_equal(before.generation, 0);
+    assert_string_equal(before.uuid, "");
+    assert_int_equal(after.generation, 17);
+    assert_string_equal(after.uuid, SLICE);
+    assert_int_equal(before.compute_ppm, 428571);
+    assert_int_equal(before.mem_ppm, PPM / 2);
+    before.gi = after.gi;
+    before.ci = after.ci;
+    before.generation = after.generation;
+    memcpy(before.uuid, after.uuid, sizeof before.uuid);
+    assert_memory_equal(&before, &after, sizeof before);
+}
+
+static void who_cannot_be_held_together(void **state)
+{
+    (void)state;
+    struct card c, other;
+    make_card(&c, 0);
+    make_card(&other, 1);
+    struct slice low = cut(&c, "3g.40gb", 0, 1), high = cut(&c, "3g.40gb", 4, 2);
+    struct slice small = cut(&c, "1g.10gb", 6, 9);
+    struct part card = part_of_card(&c), elsewhere = part_of_card(&other);
+    struct part left = part_of_slice(&c, &low, 1), right = part_of_slice(&c, &high, 2);
+    struct part in_right = part_of_slice(&c, &small, 3);
+    assert_true(part_excludes(&card, &card));
+    assert_true(part_excludes(&card, &left));
+    assert_true(part_excludes(&right, &card));
+    assert_true(part_excludes(&right, &in_right));
+    assert_true(part_excludes(&right, &right));
+    assert_false(part_excludes(&left, &right));
+    assert_false(part_excludes(&left, &in_right));
+    assert_false(part_excludes(&card, &elsewhere));
+    /* As many as fit share a card, and nobody has it alone or a slice of it meanwhile. */
+    struct part share = part_to_share(&c, GIB), also = part_to_share(&c, 2 * GIB);
+    assert_false(part_excludes(&share, &also));
+    assert_false(part_excludes(&share, &elsewhere));
+    assert_true(part_excludes(&share, &card));
+    assert_true(part_excludes(&card, &share));
+    assert_true(part_excludes(&share, &left));
+    assert_true(part_excludes(&left, &share));
+    /* Two compute instances in one GPU instance have two holders. */
+    struct part first = right, second = right;
+    second.ci = first.ci + 1;
+    assert_false(part_excludes(&first, &second));
+}
+
+static void its_json_says_its_kind_and_what_it_said_before(void **state)
+{
+    (void)state;
+    struct card c;
+    make_card(&c, 2);
+    struct slice s = cut(&c, "1g.10gb", 6, 9);
+    struct slice small = s;
+    small.full = false;
+    small.ci_start = small.ci_slices = 1;
+    struct part parts[] = { part_of_card(&c), part_of_slice(&c, &s, 4),
+                            part_of_slice(&c, &small, 5), part_to_share(&c, 6 * GIB) };
+    static const char *const kinds[] = { "card", "slice", "slice", "share" };
+    for (size_t i = 0; i < sizeof parts / sizeof *parts; i++) {
+        struct fields f;
+        struct err e = ERR_INIT;
+        struct part again = { .kind = PART_SLICE };
+        auto_json json_t *j = json_object();
+        part_put(j, &parts[i]);
+        assert_string_equal(json_string_value(json_object_get(j, "kind")), kinds[i]);
+        assert_int_equal(json_is_true(json_object_get(j, "whole")), parts[i].kind == PART_CARD);
+        fields_open(&f, j, "part", &e);
+        part_get(&f, &again);
+        assert_int_equal(fields_close(&f, FIELDS_OPEN), 0);
+        assert_memory_equal(&again, &parts[i], sizeof again);
+    }
+}
+
+/* As places were written before `kind`. */
+static void an_older_place_is_read_by_what_it_says(void **state)
+{
+    (void)state;
+    for (int whole = 0; whole < 2; whole++) {
+        struct fields f;
+        struct err e = ERR_INIT;
+        struct part p = { .gi = 0 };
+        auto_json json_t *j =
+            json_pack("{s:s, s:i, s:b}", "card_uuid", CARD, "gpu", 1, "whole", whole);
+        fields_open(&f, j, "part", &e);
+        part_get(&f, &p);
+        assert_int_equal(fields_close(&f, FIELDS_OPEN), 0);
+        assert_int_equal(p.kind, whole ? PART_CARD : PART_SLICE);
+    }
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(a_share_says_how_much_it_is),
+        cmocka_unit_test(promises_leave_room_for_what_programs_take_beside),
+        cmocka_unit_test(an_older_place_is_read_by_what_it_says),
+        cmocka_unit_test(a_part_is_called_as_people_write_it),
+        cmocka_unit_test(a_smaller_compute_instance_is_told_from_its_neighbour),
+        cmocka_unit_test(a_slice_is_the_same_part_before_and_after_the_cut),
+        cmocka_unit_test(who_cannot_be_held_together),
+        cmocka_unit_test(its_json_says_its_kind_and_what_it_said_before),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

@@ -1,0 +1,293 @@
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#include <cmocka.h>
+#include <errno.h>
+
+#include "lib/around_jobs.h"
+#include "lib/store_folder.h"
+
+static struct daemon d;
+
+/* ---- a queue that a divvyd finds when it starts ---- */
+
+static void begin(void)
+{
+    ok(jobs_load(&d, &err));
+    waits_turn(&d);
+}
+
+static void restart(void)
+{
+    ok(store_commit(d.store, &err));
+    jobs_done(&d);
+    begin();
+}
+
+static int set_up(void **state)
+{
+    int r = make_folder(state);
+    memset(told, 0, sizeof told);
+    d = (struct daemon){ .cgroup_root = folder };
+    ok(store_open(folder, clock_boot_id(), &d.store, &err));
+    divvyd_config_init(&d.config);
+    d.config.half_life_us = 0; /* what was used stays used */
+    cards_open(&d, &(struct cards_events){ .expect = NULL });
+    jobs_open(&d);
+    commit_open(&d);
+    assert_true(turn_write(&d));
+    return r;
+}
+
+static int tear_down(void **state)
+{
+    jobs_done(&d);
+    jobs_close(&d);
+    cards_close(&d);
+    commit_close(&d);
+    divvyd_config_done(&d.config);
+    store_close(d.store);
+    return remove_folder(state);
+}
+
+/* A job without a GPU; `array` and `dependency` may be NULL. */
+static uint64_t submit(const char *array, const char *dependency, bool keep_invalid)
+{
+    AUTO(job_spec) struct job_spec spec;
+    struct job_submit who = { .uid = ALICE, .gid = ALICE, .user = "alice" };
+    uint64_t id = 0;
+    fill_spec(&spec, "train");
+    spec.request = (struct request){ .kind = REQUEST_NOTHING };
+    spec.array = array ? text_dup(array) : NULL;
+    spec.dependency = dependency ? text_dup(dependency) : NULL;
+    spec.keep_invalid = keep_invalid;
+    ok(store_add_job(d.store, &who, &spec, clock_now(), &id, &err));
+    return id;
+}
+
+static struct job *job(uint64_t id)
+{
+    struct job *j = jobs_find(&d, id);
+    assert_non_null(j);
+    return j;
+}
+
+/* Why it is not in line; REASON_NONE: it is. */
+static enum reason_code waits(uint64_t id)
+{
+    struct reason r = { .count = 0 };
+    return waits_reason(job(id), &r) ? r.clauses[0].code : REASON_NONE;
+}
+
+/* It runs on half a card, and has for ten seconds. */
+static struct job *start(uint64_t id)
+{
+    struct job *j = job(id);
+    struct placed half = { .part = { .compute_ppm = 428571, .mem_ppm = 500000 } };
+    struct place place = { .items = &half, .count = 1 };
+    struct now then = clock_now();
+    then.boot_us -= 10 * CLOCK_SECOND;
+    then.wall_us -= 10 * CLOCK_SECOND;
+    assert_true(turn_write(&d));
+    struct attempt *a = attempt_new(j, j->attempts + 1, &place);
+    ok(store_add_attempt(d.store, id, a->number, &place, then, &err));
+    sched_start(d.sched, id, &place, charge_of(&d, &place), then.boot_us);
+    assert_true(job_move(j, JOB_EV_PLACE, NULL));
+    job_ready(j);
+    a->started_boot_us = then.boot_us;
+    a->started_wall_us = then.wall_us;
+    ok(store_attempt_started(d.store, id, a->number, then, &err));
+    assert_true(job_move(j, JOB_EV_STARTED, NULL));
+    return j;
+}
+
+static void end(struct job *j, enum job_state verdict)
+{
+    j->verdict = verdict;
+    j->attempt->exit.ended_boot_us = j->attempt->started_boot_us + 10 * CLOCK_SECOND;
+    assert_true(job_move(j, JOB_EV_EXITED, NULL));
+    assert_true(job_move(j, JOB_EV_CLEARED, NULL));
+    waits_turn(&d);
+}
+
+/* ---- stories ---- */
+
+static void it_comes_in_line_when_what_it_waits_for_has_completed(void **state)
+{
+    (void)state;
+    uint64_t first = submit(NULL, NULL, false);
+    uint64_t then = submit(NULL, "afterok:1", false);
+    begin();
+    assert_int_equal(waits(first), REASON_NONE);
+    assert_int_equal(waits(then), REASON_DEPENDENCY);
+    struct job *j = start(first);
+    waits_turn(&d);
+    assert_int_equal(waits(then), REASON_DEPENDENCY);
+    end(j, JOB_COMPLETED);
+    assert_int_equal(waits(then), REASON_NONE);
+    restart();
+    assert_int_equal(waits(then), REASON_NONE);
+}
+
+static void what_can_never_start_is_cancelled_unless_its_owner_keeps_it(void **state)
+{
+    (void)state;
+    uint64_t first = submit(NULL, NULL, false);
+    uint64_t gone = submit(NULL, "afterok:1", false);
+    uint64_t after_it = submit(NULL, "afterany:2", false);
+    uint64_t kept = submit(NULL, "afterok:1", true);
+    begin();
+    end(start(first), JOB_FAILED);
+    assert_int_equal(job(gone)->state, JOB_CANCELLED);
+    assert_string_equal(job(gone)->reason,
+                        "cancelled: afterok:1 can never be met: that did not complete");
+    assert_int_equal(waits(after_it), REASON_NONE);
+    assert_int_equal(job(kept)->state, JOB_PENDING);
+    assert_int_equal(waits(kept), REASON_DEPENDENCY);
+}
+
+static void so_many_tasks_of_an_array_are_in_line_as_may_run(void **state)
+{
+    (void)state;
+    uint64_t id = submit("0-4%2", NULL, false);
+    begin();
+    assert_int_equal(waits(id), REASON_NONE);
+    assert_int_equal(waits(id + 1), REASON_NONE);
+    assert_int_equal(waits(id + 2), REASON_ARRAY);
+    struct job *j = start(id);
+    waits_turn(&d);
+    assert_int_equal(waits(id + 2), REASON_ARRAY);
+    end(j, JOB_FAILED); /* however it ends */
+    assert_int_equal(waits(id + 2), REASON_NONE);
+    assert_int_equal(waits(id + 3), REASON_ARRAY);
+    job(id + 1)->hold = JOB_HOLD_USER; /* another one goes meanwhile */
+    waits_hold(job(id + 1));
+    waits_turn(&d);
+    assert_int_equal(waits(id + 1), REASON_HELD_OWNER);
+    assert_int_equal(waits(id + 3), REASON_NONE);
+    assert_int_equal(waits(id + 4), REASON_ARRAY);
+}
+
+static void assert_used(int64_t card_us)
+{
+    assert_int_equal((int64_t)(sched_usage(d.sched, "nlp", ALICE, clock_now()) + 0.5), card_us);
+}
+
+static void its_account_pays_for_its_part_of_the_card(void **state)
+{
+    (void)state;
+    uint64_t id = submit(NULL, NULL, false);
+    begin();
+    end(start(id), JOB_COMPLETED);
+    assert_used(5 * CLOCK_SECOND);
+    restart();
+    assert_used(5 * CLOCK_SECOND);
+}
+
+/* Though its account had paid for it already, as the store has it. */
+static void nobody_pays_for_time_lost_to_a_fault(void **state)
+{
+    (void)state;
+    uint64_t lost = submit(NULL, NULL, false), other = submit(NULL, NULL, false);
+    begin();
+    (void)start(lost);
+    end(start(other), JOB_COMPLETED);
+    assert_true(sched_usage(d.sched, "nlp", ALICE, clock_now()) > 9 * CLOCK_SECOND);
+    restart();
+    job(lost)->attempt->faulted = true;
+    end(job(lost), JOB_FAILED);
+    assert_used(5 * CLOCK_SECOND);
+}
+
+static void reopen(const char *boot_id)
+{
+    store_close(d.store);
+    ok(store_open(folder, boot_id, &d.store, &err));
+    assert_true(turn_write(&d));
+}
+
+static void nobody_pays_for_what_went_down_with_the_machine(void **state)
+{
+    (void)state;
+    ok(store_commit(d.store, &err));
+    reopen("00000000-0000-4000-8000-000000000000");
+    uint64_t lost = submit(NULL, NULL, false), other = submit(NULL, NULL, false);
+    begin();
+    (void)start(lost);
+    end(start(other), JOB_COMPLETED); /* its account has paid for both by then */
+    assert_true(sched_usage(d.sched, "nlp", ALICE, clock_now()) > 9 * CLOCK_SECOND);
+    ok(store_commit(d.store, &err));
+    jobs_done(&d);
+    reopen(clock_boot_id());
+    begin();
+    struct job *j = job(lost);
+    assert_int_equal(j->attempt->started_boot_us, 0);
+    j->verdict = JOB_LOST;
+    j->attempt->faulted = true;
+    j->attempt->exit.ended_boot_us = clock_now().boot_us; /* when it was found gone */
+    assert_true(job_move(j, JOB_EV_EXITED, NULL));
+    assert_true(job_move(j, JOB_EV_CLEARED, NULL));
+    double left_us = sched_usage(d.sched, "nlp", ALICE, clock_now()) - 5 * CLOCK_SECOND;
+    assert_true(left_us > -1000 && left_us < 1000); /* two clocks are read one after the other */
+}
+
+static void whoever_cancels_a_job_that_would_start_again_ends_it(void **state)
+{
+    (void)state;
+    uint64_t id = submit(NULL, NULL, false);
+    begin();
+    struct job *j = start(id);
+    struct reason carol = { .count = 0 };
+    reason_add(&carol, &(struct clause){ .code = REASON_REQUEUED, .user = "carol" });
+    ok(job_requeue(j, &carol, &err));
+    assert_string_equal(j->reason, "requeued by carol");
+    assert_int_equal(j->state, JOB_ENDING);
+    assert_true(j->attempt->stop);
+    restart();
+    assert_true(job(id)->attempt->requeue);
+    assert_true(job_cancel(job(id), "alice", &err));
+    assert_false(job_cancel(job(id), "alice", &err));
+    assert_int_equal(err.code, -EALREADY);
+    restart();
+    assert_false(job(id)->attempt->requeue);
+    assert_true(job_move(job(id), JOB_EV_CLEARED, NULL));
+    assert_int_equal(job(id)->state, JOB_CANCELLED);
+    assert_string_equal(job(id)->reason, "cancelled by alice");
+    struct reason why;
+    job_why(job(id), &why);
+    assert_int_equal(why.clauses[0].code, REASON_CANCELLED);
+    assert_string_equal(why.clauses[0].user, "alice");
+}
+
+static void what_the_store_does_not_take_did_not_happen(void **state)
+{
+    (void)state;
+    const struct err full = { .code = -ENOSPC, .text = "the disk is full" };
+    uint64_t id = submit(NULL, NULL, false);
+    begin();
+    ok(store_commit(d.store, &err));
+    commit_stall(&d, &full);
+    assert_false(job_cancel(job(id), "alice", &err));
+    assert_int_equal(err.code, -ENOSPC);
+    assert_int_equal(job(id)->state, JOB_PENDING);
+    assert_int_equal(told[NEWS_END], 0);
+}
+
+#define STORY(f) cmocka_unit_test_setup_teardown(f, set_up, tear_down)
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        STORY(it_comes_in_line_when_what_it_waits_for_has_completed),
+        STORY(what_can_never_start_is_cancelled_unless_its_owner_keeps_it),
+        STORY(so_many_tasks_of_an_array_are_in_line_as_may_run),
+        STORY(its_account_pays_for_its_part_of_the_card),
+        STORY(nobody_pays_for_time_lost_to_a_fault),
+        STORY(nobody_pays_for_what_went_down_with_the_machine),
+        STORY(whoever_cancels_a_job_that_would_start_again_ends_it),
+        STORY(what_the_store_does_not_take_did_not_happen),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

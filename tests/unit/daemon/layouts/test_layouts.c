@@ -1,0 +1,146 @@
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+#include <string.h>
+
+#include <cmocka.h>
+
+#include "daemon/cards/cards.h"
+#include "daemon/changes/changes.h"
+#include "daemon/daemon.h"
+#include "daemon/layouts/layouts.h"
+#include "daemon/people/lookup.h"
+#include "core/plan/plan.h"
+#include "daemon/store/meta.h"
+#include "lib/picture.h"
+#include "lib/store_folder.h"
+
+#define KEPT                                                                                       \
+    "{\"slices\":[{\"slice\":\"2g.20gb@0\",\"profile_id\":14,\"slices\":2,\"uuid\":\"MIG-a\"}]}"
+
+static struct daemon d;
+static struct card_memory memory;
+static struct inventory_card shown;
+
+/* A card that the store knows, with a layout of its own. */
+static int set_up(void **state)
+{
+    struct card_row row;
+    int r = make_folder(state);
+    memory = (struct card_memory){ .seen = true, .present = true, .lock = { .fd = -1 } };
+    memcpy(memory.last.uuid, "GPU-a", sizeof "GPU-a");
+    d = (struct daemon){ .store = r == 0 ? open_store() : NULL, .paths.state = folder };
+    picture_show(&d, &memory);
+    *cards_inventory(&d) = (struct inventory){ .cards = &shown, .card_count = 1 };
+    commit_open(&d);
+    changes_open(&d);
+    assert_true(turn_write(&d));
+    ok(store_see_card(d.store, &memory.last, POOL_QUEUE, MODE_SLICES, noon, &row, &err));
+    ok(store_set_card_layout(d.store, "GPU-a", KEPT, &err));
+    memory.row = row;
+    memory.row.layout = NULL;
+    ok(layouts_load(&d, &err));
+    return r;
+}
+
+static int tear_down(void **state)
+{
+    layouts_done(&d);
+    changes_close(&d);
+    picture_done(&d);
+    commit_close(&d);
+    store_close(d.store);
+    return remove_folder(state);
+}
+
+static enum layouts_back back(void)
+{
+    const char *why = NULL;
+    return layouts_back(&d, "GPU-a", &why);
+}
+
+/* As the queue sees the card. */
+static const struct inventory_card *mark(void)
+{
+    shown = (struct inventory_card){ .pool = POOL_QUEUE };
+    memcpy(shown.card.uuid, "GPU-a", sizeof "GPU-a");
+    shown.card.mig_pending = memory.last.mig_pending;
+    layouts_mark(&d);
+    return &shown;
+}
+
+static void restart(void)
+{
+    layouts_done(&d);
+    ok(layouts_load(&d, &err));
+}
+
+static void a_kept_layout_is_looked_for_at_a_start(void **state)
+{
+    (void)state;
+    assert_true(memory.keeps_layout);
+    assert_int_equal(back(), LAYOUTS_BACK);
+    assert_true(mark()->laid_out); /* jobs use its slices, and cut nothing */
+    layouts_snapshot(&d);
+    assert_int_equal(back(), LAYOUTS_RESTORING);
+    assert_int_equal(inventory_card_closed(mark()), CLOSED_RESERVED);
+    assert_string_equal(shown.reserved, "its layout is to be restored");
+}
+
+static void a_card_that_keeps_none_any_more_is_the_jobs(void **state)
+{
+    (void)state;
+    layouts_snapshot(&d);
+    ok(layouts_drop(&d, memory.row.ordinal, &err));
+    for (int i = 0; i < 2; i++) {
+        assert_int_equal(back(), LAYOUTS_BACK);
+        assert_false(memory.keeps_layout);
+        assert_false(mark()->laid_out);
+        restart();
+    }
+}
+
+static void a_mode_that_waits_for_a_reboot_keeps_no_job_away(void **state)
+{
+    (void)state;
+    AUTO(plan) struct plan aside = PLAN_INIT;
+    (void)plan_add(&aside, STEP_MIG_ON, &memory.last);
+    layouts_wait_for_reboot(&d, &aside);
+    assert_true(memory.last.mig_pending);
+    for (int i = 0; i < 2; i++) {
+        assert_true(mark()->no_turn);
+        assert_int_equal(inventory_card_closed(&shown), CARD_OPEN);
+        restart();
+    }
+}
+
+/* A directory's names may be longer than those of /etc/passwd. */
+static void who_asked_may_have_a_long_name(void **state)
+{
+    char who[LOOKUP_NAME_SIZE];
+    (void)state;
+    memset(who, 'a', sizeof who - 1);
+    who[sizeof who - 1] = '\0';
+    auto_free char *order = text_fmt("{\"id\":1,\"who\":\"%s\",\"order\":{\"unmake\":\"gpu0/1\"},"
+                                     "\"outcome\":\"done\"}",
+                                     who);
+    auto_free char *reboots =
+        text_fmt("{\"cards\":[{\"card\":\"GPU-a\",\"who\":\"%s\"}],\"steps\":[]}", who);
+    ok(store_set_meta(d.store, "layout_order", order, &err));
+    ok(store_set_meta(d.store, "layout_reboots", reboots, &err));
+    restart();
+}
+
+#define STORY(f) cmocka_unit_test_setup_teardown(f, set_up, tear_down)
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        STORY(a_kept_layout_is_looked_for_at_a_start),
+        STORY(a_card_that_keeps_none_any_more_is_the_jobs),
+        STORY(a_mode_that_waits_for_a_reboot_keeps_no_job_away),
+        STORY(who_asked_may_have_a_long_name),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

@@ -1,0 +1,168 @@
+#include <errno.h>
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+#include <string.h>
+
+#include <cmocka.h>
+
+#include "daemon/leases/phase.h"
+#include "core/proto/lease.h"
+#include "daemon/store/leases.h"
+#include "lib/store_folder.h"
+
+/* ---- what follows from what is seen ---- */
+
+static void next_is(struct lease_sight s, enum lease_action what)
+{
+    assert_int_equal(lease_next(&s), what);
+}
+
+static void its_time_ends_it_unless_something_uses_it(void **state)
+{
+    (void)state;
+    struct lease_sight s = { .there = true, .told_us = -1 };
+    next_is(s, LEASE_STAYS);
+    s.over = s.used = true;
+    next_is(s, LEASE_STAYS);
+    s.used = false;
+    next_is(s, LEASE_GIVE_BACK);
+}
+
+static void it_lives_as_long_as_its_process(void **state)
+{
+    (void)state;
+    struct lease_sight s = { .there = true, .watched = true, .lives = true, .told_us = -1 };
+    next_is(s, LEASE_STAYS);
+    s.over = true; /* overdue: nobody is ended */
+    next_is(s, LEASE_STAYS);
+    s.lives = false;
+    s.used = true; /* by what it left */
+    next_is(s, LEASE_STAYS);
+    s.used = false;
+    next_is(s, LEASE_GIVE_BACK);
+}
+
+static void who_said_so_is_ended_with_time_to_save(void **state)
+{
+    (void)state;
+    struct lease_sight s = { .there = true, .used = true, .may_end = true, .told_us = -1 };
+    next_is(s, LEASE_STAYS);
+    s.over = true;
+    next_is(s, LEASE_TERM);
+    s.told_us = LEASE_TERM_US - 1;
+    next_is(s, LEASE_STAYS);
+    s.told_us = LEASE_TERM_US;
+    next_is(s, LEASE_KILL);
+    s.used = false;
+    next_is(s, LEASE_GIVE_BACK);
+}
+
+static void a_slice_that_went_away_is_made_again_only_for_who_still_wants_it(void **state)
+{
+    (void)state;
+    struct lease_sight s = { .told_us = -1 };
+    next_is(s, LEASE_SEEK);
+    s.over = true;
+    next_is(s, LEASE_GIVE_BACK);
+}
+
+/* ---- what is asked for ---- */
+
+static int read_order(const char *text, struct lease_order *ret, struct err *e)
+{
+    auto_json json_t *j = NULL;
+    if (json_parse(text, strlen(text), "the order", &j, e) < 0)
+        fail_msg("%s", e->text);
+    return lease_order_from_json(j, ret, e);
+}
+
+static void refused(const char *text, const char *said)
+{
+    struct err e = ERR_INIT;
+    struct lease_order o;
+    if (read_order(text, &o, &e) == 0 || !strstr(e.text, said))
+        fail_msg("%s: %s", text, e.text);
+}
+
+static void what_cannot_be_is_refused_by_its_name(void **state)
+{
+    (void)state;
+    refused("{}", "'part'");
+    refused("{\"part\": \"gpu0\", \"request\": {\"kind\": \"cards\"}}", "not both");
+    refused("{\"part\": \"card 0\"}", "card 0");
+    refused("{\"part\": \"gpu0\", \"untill\": 3}", "untill");
+    refused("{\"part\": \"gpu0\", \"end\": true}", "needs a time");
+    refused("{\"part\": \"gpu0\", \"card\": \"a100\"}", "'card' goes with");
+    refused("{\"part\": \"gpu0\", \"holder\": {\"kind\": \"My Slurm\"}}", "small letters");
+    refused("{\"part\": \"gpu0\", \"while\": {}}", "'pid' or 'cgroup'");
+    refused("{\"part\": \"gpu0\", \"while\": {\"pid\": 7, \"cgroup\": \"/a\"}}",
+            "'pid' or 'cgroup'");
+    refused("{\"part\": \"gpu0\", \"while\": {\"cgroup\": \"/a/../b\"}}", "'cgroup' is a path");
+    refused("{\"part\": \"gpu0\", \"while\": {\"pid\": 7, \"start_ticks\": 1}}", "start_ticks");
+}
+
+/* ---- in the store ---- */
+
+static int compare(struct lease *l, void *arg)
+{
+    const struct lease *was = arg;
+    auto_json json_t *a = lease_to_json(was), *b = lease_to_json(l);
+    assert_true(json_equal(a, b));
+    assert_int_equal(l->place.items[0].generation, 9);
+    lease_done(l);
+    return 0;
+}
+
+static int none(struct lease *l, void *arg)
+{
+    (void)arg;
+    fail_msg("lease %llu is still there", (unsigned long long)l->id);
+    return 0;
+}
+
+static void it_comes_back_whole_and_once(void **state)
+{
+    (void)state;
+    struct err e = ERR_INIT;
+    struct store *s = open_store();
+    struct lease l = { .state = LEASE_HELD, .since_wall_us = 5, .charged_wall_us = 7 };
+    const char *text = "{\"holder\": {\"kind\": \"slurm\", \"id\": \"4711\", \"user\": \"alice\","
+                       " \"uid\": 1001, \"name\": \"train\"}, \"until_wall_us\": 99, \"end\": true,"
+                       " \"request\": {\"kind\": \"slices\", \"profile\": \"2g.20gb\"},"
+                       " \"card\": \"a100\", \"while\": {\"cgroup\": \"/slurm/job_4711\"}}";
+    if (read_order(text, &l.order, &e) < 0)
+        fail_msg("%s", e.text);
+    *place_add(&l.place) = (struct placed){
+        .card_uuid = "GPU-1", .profile = "2g.20gb", .units = 2, .gi = 3, .ci = 0, .generation = 9
+    };
+    assert_int_equal(store_begin(s, &e), 0);
+    assert_int_equal(store_add_lease(s, &l, &e), 0);
+    assert_int_equal(store_commit(s, &e), 0);
+    assert_int_equal(l.id, 1);
+    assert_int_equal(store_each_lease(s, compare, &l, &e), 0);
+    assert_int_equal(store_begin(s, &e), 0);
+    assert_int_equal(store_drop_lease(s, l.id, &e), 0);
+    assert_int_equal(store_drop_lease(s, l.id, &e), -ENOENT);
+    assert_int_equal(store_add_lease(s, &l, &e), 0);
+    assert_int_equal(l.id, 2); /* numbers are never used again */
+    assert_int_equal(store_drop_lease(s, l.id, &e), 0);
+    assert_int_equal(store_commit(s, &e), 0);
+    assert_int_equal(store_each_lease(s, none, NULL, &e), 0);
+    lease_done(&l);
+    store_close(s);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(its_time_ends_it_unless_something_uses_it),
+        cmocka_unit_test(it_lives_as_long_as_its_process),
+        cmocka_unit_test(who_said_so_is_ended_with_time_to_save),
+        cmocka_unit_test(a_slice_that_went_away_is_made_again_only_for_who_still_wants_it),
+        cmocka_unit_test(what_cannot_be_is_refused_by_its_name),
+        cmocka_unit_test_setup_teardown(it_comes_back_whole_and_once, make_folder, remove_folder),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

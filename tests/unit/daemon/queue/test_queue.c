@@ -1,0 +1,395 @@
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#include <cmocka.h>
+#include <errno.h>
+
+#include "lib/around_jobs.h"
+#include "lib/boards.h"
+#include "base/strv.h"
+#include "daemon/attempts/attempts.h"
+#include "daemon/attempts/gpu_env.h"
+#include "daemon/attempts/units.h"
+#include "daemon/cards/state.h"
+#include "daemon/changes/obstacles.h"
+#include "daemon/layouts/layouts.h"
+#include "daemon/leases/leases.h"
+#include "daemon/maintenance/windows.h"
+#include "daemon/queue/queue.h"
+#include "lib/store_folder.h"
+
+static struct daemon d;
+static struct cut *cut; /* what is made for a job */
+static cut_over_fn *cut_over;
+
+/* ---- the other rooms around it ---- */
+
+const struct inventory *cards_now(struct daemon *of)
+{
+    struct inventory *inv = &of->cards->inventory;
+    for (size_t i = 0; of->cards->stale && i < inv->card_count; i++)
+        inv->cards[i].holder = (struct holder){ .kind = HOLDER_NOBODY };
+    if (of->cards->stale)
+        jobs_hold(of);
+    of->cards->stale = false;
+    return inv;
+}
+
+int cards_unknown(const struct daemon *of, struct err *e)
+{
+    (void)of;
+    return err_set(e, -EAGAIN, "the cards are not known yet");
+}
+
+const char *gpu_env_advice(const struct daemon *of, const struct job_spec *job)
+{
+    (void)of, (void)job;
+    return NULL;
+}
+
+char *leases_advice(const struct daemon *of, const struct job *j)
+{
+    (void)of, (void)j;
+    return NULL;
+}
+
+bool units_paused(const struct daemon *of)
+{
+    (void)of;
+    return false;
+}
+
+void cut_begin_job(struct daemon *of, struct cut *c, const struct plan *p, uint64_t job_id,
+                   uint32_t attempt, cut_over_fn *over)
+{
+    (void)of, (void)attempt;
+    assert_true(p->count > 0);
+    c->job_id = job_id;
+    cut = c;
+    cut_over = over;
+}
+
+int cut_resume(struct daemon *of, struct cut *c, cut_mine_fn *mine, void *arg, cut_over_fn *over,
+               struct err *e)
+{
+    (void)of, (void)c, (void)mine, (void)arg, (void)over, (void)e;
+    return 0;
+}
+
+void cut_fill_place(const struct daemon *of, const struct cut *c, struct place *p)
+{
+    (void)of, (void)c, (void)p;
+}
+
+bool obstacles_ahead(struct daemon *of, const struct plan *p)
+{
+    (void)of, (void)p;
+    return false;
+}
+
+void layouts_wait_for_reboot(struct daemon *of, const struct plan *aside)
+{
+    (void)of, (void)aside;
+}
+
+void windows_close(struct daemon *of, struct now now)
+{
+    (void)of, (void)now;
+}
+
+int container_check(const struct daemon *of, struct job_spec *s, uid_t uid, struct err *e)
+{
+    (void)of, (void)s, (void)uid, (void)e;
+    return 0;
+}
+
+void api_add_failure(json_t *failed, uint64_t id, const struct err *e)
+{
+    (void)failed, (void)id, (void)e;
+}
+
+/* ---- a server with two A100 cards, where alice and bert may submit ---- */
+
+static const char config[] = "default_time: 1h\nmax_time: 2d\n"
+                             "accounts:\n  nlp: {users: [alice, bert], limits: {pending: 3}}\n";
+
+static int set_up(void **state)
+{
+    int r = make_folder(state);
+    d = (struct daemon){ .store = r == 0 ? open_store() : NULL,
+                         .cgroup_root = folder,
+                         .paths.config = folder };
+    cards_open(&d, &(struct cards_events){ .expect = NULL });
+    d.cards->came = true;
+    jobs_open(&d);
+    ok(divvyd_config_parse("divvy.yaml", config, strlen(config), &d.config, &err));
+    commit_open(&d);
+    (void)inventory_add(cards_inventory(&d), board_a100_80());
+    (void)inventory_add(cards_inventory(&d), board_a100_80());
+    ok(jobs_load(&d, &err));
+    return r;
+}
+
+static int tear_down(void **state)
+{
+    jobs_done(&d);
+    jobs_close(&d);
+    inventory_done(cards_inventory(&d));
+    cards_close(&d);
+    commit_close(&d);
+    divvyd_config_done(&d.config);
+    store_close(d.store);
+    return remove_folder(state);
+}
+
+static struct job_spec spec_of(struct request r)
+{
+    struct job_spec s = { .name = text_dup("train"), .request = r, .cwd = text_dup("/") };
+    s.limit_us = CLOCK_HOUR;
+    strv_add(&s.argv, "python3");
+    return s;
+}
+
+/* What the last one who asked is told. */
+static struct {
+    uint64_t id; /* 0: no */
+    int code;
+    char text[ERR_TEXT_MAX];
+    json_t *json;
+} said;
+
+static void listen(struct daemon *of, struct owed *o)
+{
+    if (o->kind == OWED_SUBMITTED)
+        notes_prepend_slice(of, o->id, &o->note);
+    const char *text = o->kind == OWED_ERROR ? o->err.text : o->note;
+    json_decref(said.json);
+    said.id = o->id;
+    said.code = o->kind == OWED_ERROR ? o->err.code : 0;
+    said.json = json_incref(o->json);
+    (void)snprintf(said.text, sizeof said.text, "%s", text ? text : "");
+}
+
+static void hear(void)
+{
+    if (store_is_open(d.store))
+        ok(store_commit(d.store, &err));
+    assert_int_equal(owed_count(&d), 1);
+    owed_give(&d, listen, NULL);
+}
+
+static void submit(uid_t uid, struct job_spec s)
+{
+    const struct api_caller who = { .uid = uid, .gid = uid };
+    submit_op(&d, NULL, &who, &s);
+    hear();
+}
+
+static void refused(uid_t uid, struct job_spec s, int code, const char *why)
+{
+    submit(uid, s);
+    assert_int_equal(said.code, code);
+    if (!strstr(said.text, why))
+        fail_msg("not '%s', but '%s'", why, said.text);
+}
+
+static struct request cards(uint32_t count)
+{
+    return (struct request){ .kind = REQUEST_CARDS, .count = count };
+}
+
+static enum job_state state_of(uint64_t id)
+{
+    const struct job *j = jobs_find(&d, id);
+    assert_non_null(j);
+    return j->state;
+}
+
+/* ---- stories ---- */
+
+static void what_may_not_or_cannot_be_is_refused_and_gets_no_number(void **state)
+{
+    (void)state;
+    struct job_spec s = spec_of(cards(1));
+    refused(CAROL, s, -EACCES, "carol may not submit jobs yet");
+    s = spec_of(cards(1));
+    s.limit_us = 3 * CLOCK_DAY;
+    refused(ALICE, s, -EINVAL, "a job may run at most 2d here");
+    refused(ALICE, spec_of(cards(3)), -EINVAL, "this server gives 2 whole cards to jobs, not 3");
+    s = spec_of(cards(1));
+    s.dependency = text_dup("afterok:7");
+    refused(ALICE, s, -EINVAL, "there is no job 7");
+    assert_int_equal(jobs_count(&d), 0);
+    submit(ALICE, spec_of(cards(2)));
+    assert_int_equal(said.id, 1);
+    assert_string_equal(jobs_find(&d, 1)->account, "nlp");
+}
+
+static void whoever_gets_another_size_or_a_limit_is_told(void **state)
+{
+    (void)state;
+    struct job_spec s =
+        spec_of((struct request){ .kind = REQUEST_NEED, .count = 1, .mem_bytes = 10 * GIB });
+    s.limit_us = 0;
+    submit(ALICE, s);
+    assert_string_equal(said.text, "you get a 1g.10gb slice, which has 9.5 GiB; add --exact if you "
+                                   "need all 10.0 GiB. #1 ends after 1h, the default time limit; "
+                                   "to choose another: --time");
+}
+
+static void of_many_those_before_the_first_refusal_come_in(void **state)
+{
+    (void)state;
+    const struct api_caller who = { .uid = ALICE };
+    struct job_spec *specs = mem_new(5 * sizeof *specs);
+    for (size_t i = 0; i < 5; i++)
+        specs[i] = spec_of(cards(1));
+    submit_op_many(&d, NULL, &who, specs, 5);
+    hear();
+    assert_int_equal(json_array_size(json_object_get(said.json, "ids")), 3);
+    const json_t *no = json_object_get(said.json, "refused");
+    assert_int_equal(json_integer_value(json_object_get(no, "index")), 3);
+    assert_int_equal(jobs_count(&d), 3);
+}
+
+static void the_next_starts_when_there_is_room_for_it(void **state)
+{
+    (void)state;
+    submit(ALICE, spec_of(cards(1)));
+    submit(BERT, spec_of(cards(2)));
+    jobs_schedule(&d);
+    assert_int_equal(state_of(1), JOB_STARTING);
+    assert_int_equal(state_of(2), JOB_PENDING);
+    assert_true(job_cancel(jobs_find(&d, 1), "alice", &err));
+    jobs_schedule(&d);
+    assert_int_equal(state_of(2), JOB_PENDING); /* it may still have its card */
+    assert_true(job_move(jobs_find(&d, 1), JOB_EV_CLEARED, NULL));
+    jobs_schedule(&d);
+    assert_int_equal(state_of(2), JOB_STARTING);
+}
+
+static void a_job_whose_slice_cannot_be_made_waits_again(void **state)
+{
+    (void)state;
+    struct request r = { .kind = REQUEST_SLICES, .count = 1, .profile = "2g.20gb" };
+    submit(ALICE, spec_of(r));
+    for (uint32_t attempt = 1; attempt < 3; attempt++) {
+        jobs_schedule(&d);
+        assert_int_equal(state_of(1), JOB_PREPARING);
+        assert_int_equal(jobs_find(&d, 1)->attempt->number, attempt);
+        cut->apply.state = attempt == 1 ? APPLY_ROLLED_BACK : APPLY_DONE;
+        (void)snprintf(cut->apply.failure, sizeof cut->apply.failure, "the driver said no");
+        cut_over(&d, cut);
+        if (attempt == 1)
+            assert_string_equal(jobs_find(&d, 1)->reason,
+                                "its slices could not be cut: the driver said no");
+        assert_int_equal(state_of(1), attempt == 1 ? JOB_PENDING : JOB_STARTING);
+    }
+}
+
+static int act(uid_t uid, bool is_operator, enum job_action what)
+{
+    const struct api_caller who = { .uid = uid, .is_operator = is_operator };
+    op_act(&d, NULL, &who, 1, what, NULL);
+    hear();
+    return said.code;
+}
+
+static void what_an_operator_holds_its_owner_cannot_release(void **state)
+{
+    (void)state;
+    submit(ALICE, spec_of(cards(1)));
+    assert_int_equal(act(ALICE, false, JOB_ACTION_HOLD), 0);
+    assert_int_equal(act(ALICE, false, JOB_ACTION_RELEASE), 0);
+    assert_int_equal(act(CAROL, true, JOB_ACTION_HOLD), 0);
+    assert_int_equal(act(ALICE, false, JOB_ACTION_HOLD), 0); /* it stays the operator's */
+    assert_int_equal(act(ALICE, false, JOB_ACTION_RELEASE), -EPERM);
+    jobs_schedule(&d);
+    assert_int_equal(state_of(1), JOB_PENDING);
+    assert_int_equal(act(CAROL, true, JOB_ACTION_RELEASE), 0);
+    jobs_schedule(&d);
+    assert_int_equal(state_of(1), JOB_STARTING);
+    assert_int_equal(act(ALICE, false, JOB_ACTION_HOLD), -EBUSY);
+}
+
+/* A job that waits may have cards kept for it, and others that were told when they start. */
+static void who_leaves_the_line_makes_room_at_once(void **state)
+{
+    (void)state;
+    submit(ALICE, spec_of(cards(1)));
+    d.schedule = false;
+    assert_int_equal(act(ALICE, false, JOB_ACTION_HOLD), 0);
+    assert_true(d.schedule);
+    assert_int_equal(act(ALICE, false, JOB_ACTION_RELEASE), 0);
+    d.schedule = false;
+    assert_true(job_cancel(jobs_find(&d, 1), "alice", &err));
+    assert_true(d.schedule);
+}
+
+/* At once: it may be back in the queue, and start again, before anybody can say the second word. */
+static void a_job_is_held_from_the_moment_it_is_requeued(void **state)
+{
+    (void)state;
+    submit(ALICE, spec_of(cards(1)));
+    jobs_schedule(&d);
+    assert_int_equal(act(ALICE, false, JOB_ACTION_REQUEUE_HOLD), 0);
+    assert_int_equal(state_of(1), JOB_ENDING);
+    assert_int_equal(jobs_find(&d, 1)->hold, JOB_HOLD_USER);
+    assert_int_equal(act(ALICE, false, JOB_ACTION_RELEASE), 0);
+    assert_int_equal(act(ALICE, false, JOB_ACTION_HOLD), 0);
+}
+
+static void what_an_operator_requeued_and_held_its_owner_cannot_release(void **state)
+{
+    (void)state;
+    submit(ALICE, spec_of(cards(1)));
+    jobs_schedule(&d);
+    assert_int_equal(act(CAROL, true, JOB_ACTION_REQUEUE_HOLD), 0);
+    assert_int_equal(act(ALICE, false, JOB_ACTION_HOLD), 0); /* it stays the operator's */
+    assert_int_equal(act(ALICE, false, JOB_ACTION_RELEASE), -EPERM);
+}
+
+/* Tasks that may not run together do not, however long one takes to end. */
+static void a_task_is_one_of_its_array_until_it_has_ended(void **state)
+{
+    (void)state;
+    const struct api_caller alice = { .uid = ALICE };
+    struct job_spec s = spec_of(cards(1));
+    s.array = text_dup("0-1%1");
+    submit(ALICE, s);
+    waits_turn(&d);
+    jobs_schedule(&d);
+    assert_int_equal(state_of(1), JOB_STARTING);
+    op_act(&d, NULL, &alice, 1, JOB_ACTION_REQUEUE_HOLD, "0");
+    hear();
+    waits_turn(&d);
+    jobs_schedule(&d);
+    assert_int_equal(state_of(1), JOB_ENDING);
+    assert_int_equal(state_of(2), JOB_PENDING);
+    assert_true(job_move(jobs_find(&d, 1), JOB_EV_REQUEUE, NULL));
+    waits_turn(&d);
+    jobs_schedule(&d);
+    assert_int_equal(state_of(1), JOB_PENDING);
+    assert_int_equal(state_of(2), JOB_STARTING);
+}
+
+#define STORY(f) cmocka_unit_test_setup_teardown(f, set_up, tear_down)
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        STORY(what_may_not_or_cannot_be_is_refused_and_gets_no_number),
+        STORY(whoever_gets_another_size_or_a_limit_is_told),
+        STORY(of_many_those_before_the_first_refusal_come_in),
+        STORY(the_next_starts_when_there_is_room_for_it),
+        STORY(a_job_whose_slice_cannot_be_made_waits_again),
+        STORY(what_an_operator_holds_its_owner_cannot_release),
+        STORY(who_leaves_the_line_makes_room_at_once),
+        STORY(a_job_is_held_from_the_moment_it_is_requeued),
+        STORY(what_an_operator_requeued_and_held_its_owner_cannot_release),
+        STORY(a_task_is_one_of_its_array_until_it_has_ended),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

@@ -1,0 +1,846 @@
+/* Each finding: a machine on which it speaks, and nearly the same one on which it does not. */
+#include <errno.h>
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <cmocka.h>
+
+#include "lib/boards.h"
+#include "base/strv.h"
+#include "doctor/doctor.h"
+#include "doctor/gather.h"
+#include "doctor/slurm.h"
+#include "core/job/job.h"
+
+#define IDLE 3 /* gpu3: an A30 in MIG mode with a slice */
+
+static void add_device(struct facts *f, const char *bus_id, uint32_t class)
+{
+    ARRAY_ROOM(f->devices, f->device_alloc, f->device_count + 1);
+    struct pci_device *d = &f->devices[f->device_count++];
+    *d = (struct pci_device){ .pci_class = class };
+    snprintf(d->bus_id, sizeof d->bus_id, "%s", bus_id);
+    snprintf(d->driver, sizeof d->driver, "nvidia");
+}
+
+static void add_keeper(struct facts *f, size_t card, enum keeper_kind kind, const char *stop)
+{
+    struct keeper *k = keepers_add(&f->keepers[card]);
+    *k = (struct keeper){ .kind = kind, .pid = 812, .name = "someone", .id = "41" };
+    snprintf(k->stop, sizeof k->stop, "%s", stop);
+}
+
+/* Two A100, an RTX 4090 and a cut A30, all well; root looks, and sees everything. */
+static void healthy(struct facts *f)
+{
+    static const char *const tools[] = { "nvidia-smi", "apt", "nvidia-modprobe", "nvidia-ctk" };
+    *f = (struct facts){ .root = true,
+                         .contained = FACT_NO,
+                         .asked = true,
+                         .patience_us = CLOCK_SECOND,
+                         .devices_known = true,
+                         .module_built = FACT_YES,
+                         .daemon = FACT_NO,
+                         .configured = FACT_NO,
+                         .programs_known = true,
+                         .cdi_known = true };
+    (void)inventory_add(&f->inv, board_a100_80());
+    (void)inventory_add(&f->inv, board_a100_80());
+    (void)inventory_add(&f->inv, board_rtx4090());
+    struct inventory_card *cut = inventory_add(&f->inv, board_a30());
+    (void)card_cut(cut, "2g.12gb", 0, 0);
+    for (uint32_t i = 0; i < f->inv.card_count; i++) {
+        struct card *c = &f->inv.cards[i].card;
+        c->index = i;
+        snprintf(c->bus_id, sizeof c->bus_id, "00000000:%02X:00.0", 7 + i);
+        auto_free char *bus_id = text_fmt("0000:%02x:00.0", 7 + i);
+        add_device(f, bus_id, 0x0302);
+        strv_add(&f->bound, bus_id);
+        c->known |= KNOW_MEMORY | KNOW_PROCESSES | KNOW_COMPUTE_MODE | KNOW_REMAP | KNOW_SLOWDOWN |
+                    KNOW_TEMPERATURE;
+        c->temperature_c = 40;
+        c->mem_used_bytes = 600 * MIB;
+    }
+    snprintf(f->inv.driver_version, sizeof f->inv.driver_version, "550.163.01");
+    snprintf(f->module, sizeof f->module, "550.163.01");
+    snprintf(f->kernel, sizeof f->kernel, "6.1.0-28-amd64");
+    f->keepers = mem_new(f->inv.card_count * sizeof *f->keepers);
+    for (size_t i = 0; i < f->inv.card_count; i++)
+        f->keepers[i].seen = true;
+    strv_add(&f->programs, "systemd");
+    for (size_t i = 0; i < sizeof tools / sizeof *tools; i++)
+        strv_add(&f->tools, tools[i]);
+}
+
+static struct card *card(struct facts *f, size_t i)
+{
+    return &f->inv.cards[i].card;
+}
+
+static void drop_tool(struct facts *f, const char *tool)
+{
+    for (size_t i = 0; f->tools[i]; i++)
+        if (strcmp(f->tools[i], tool) == 0)
+            f->tools[i][0] = '\0';
+}
+
+static void driven_by(struct facts *f, const char *driver)
+{
+    for (size_t i = 0; i < f->device_count; i++)
+        snprintf(f->devices[i].driver, sizeof f->devices[i].driver, "%s", driver);
+}
+
+/* ---- the driver ---- */
+
+static void no_card(struct facts *f, bool wrong)
+{
+    f->driver_code = -ENODEV;
+    f->device_count = wrong ? 0 : 1;
+}
+
+static void passed_through(struct facts *f, bool wrong)
+{
+    f->driver_code = -ENODEV;
+    driven_by(f, "vfio-pci");
+    if (!wrong)
+        snprintf(f->devices[0].driver, sizeof f->devices[0].driver, "nvidia");
+}
+
+static void no_driver(struct facts *f, bool wrong)
+{
+    f->driver_code = wrong ? -ENOENT : -ENODEV;
+}
+
+static void nouveau(struct facts *f, bool wrong)
+{
+    f->driver_code = wrong ? -ENODEV : 0; /* on another card it harms nobody */
+    snprintf(f->devices[0].driver, sizeof f->devices[0].driver, "nouveau");
+}
+
+static void module_not_built(struct facts *f, bool wrong)
+{
+    f->driver_code = -ENODEV;
+    f->module[0] = '\0';
+    f->module_built = wrong ? FACT_NO : FACT_UNKNOWN;
+}
+
+static void container_without_gpu(struct facts *f, bool wrong)
+{
+    f->driver_code = -ENODEV;
+    f->contained = wrong ? FACT_YES : FACT_NO;
+}
+
+static void no_device_files(struct facts *f, bool wrong)
+{
+    f->driver_code = -ENODEV;
+    f->ctl_mode = wrong ? 0 : 0666;
+}
+
+static void module_not_loaded(struct facts *f, bool wrong)
+{
+    f->driver_code = -ENODEV;
+    f->module[0] = '\0';
+    f->module_built = wrong ? FACT_YES : FACT_NO;
+}
+
+static void version_mismatch(struct facts *f, bool wrong)
+{
+    f->driver_code = wrong ? -EPROTO : 0;
+    snprintf(f->library, sizeof f->library, "560.35.03"); /* beside another that is used */
+}
+
+static void stub_library(struct facts *f, bool wrong)
+{
+    f->driver_code = wrong ? -ELIBBAD : 0;
+    f->session.library_path = "/usr/local/cuda/lib64/stubs";
+}
+
+static void driver_closed(struct facts *f, bool wrong)
+{
+    f->driver_code = wrong ? -EACCES : 0;
+    f->ctl_mode = 0660;
+    snprintf(f->ctl_group, sizeof f->ctl_group, "video");
+}
+
+static void driver_hangs(struct facts *f, bool wrong)
+{
+    f->driver_code = wrong ? -ETIMEDOUT : 0;
+}
+
+static void driver_fails(struct facts *f, bool wrong)
+{
+    f->driver_code = -EIO;
+    f->asked = wrong;
+}
+
+static void fabric_manager(struct facts *f, bool wrong)
+{
+    add_device(f, "0000:c0:00.0", 0x0680);
+    strv_add(&f->programs, wrong ? "nvidia-persiste" : "nv-fabricmanage");
+}
+
+static void nodes_missing(struct facts *f, bool wrong)
+{
+    strv_add(&f->missing_nodes, "/dev/nvidia-uvm");
+    if (wrong)
+        drop_tool(f, "nvidia-modprobe");
+}
+
+static void card_not_shown(struct facts *f, bool wrong)
+{
+    strv_add(&f->bound, "0000:a0:00.0");
+    f->contained = wrong ? FACT_NO : FACT_YES; /* where others may be meant not to be seen */
+}
+
+static void cuda_too_new(struct facts *f, bool wrong)
+{
+    snprintf(f->cuda, sizeof f->cuda, wrong ? "13.0.1" : "12.8.1");
+}
+
+/* ---- cards ---- */
+
+static void cards_closed(struct facts *f, bool wrong)
+{
+    for (size_t i = wrong ? 0 : 1; i < f->inv.card_count; i++)
+        card(f, i)->health = CARD_HIDDEN;
+}
+
+static void card_lost(struct facts *f, bool wrong)
+{
+    card(f, 1)->health = wrong ? CARD_LOST : CARD_HIDDEN;
+}
+
+static void card_hangs(struct facts *f, bool wrong)
+{
+    card(f, 1)->health = wrong ? CARD_UNRESPONSIVE : CARD_OK;
+}
+
+static void reset_required(struct facts *f, bool wrong)
+{
+    card(f, 1)->health = wrong ? CARD_RESET_REQUIRED : CARD_OK;
+}
+
+static void rows_failed(struct facts *f, bool wrong)
+{
+    card(f, 1)->signs.remap_failed = true;
+    card(f, 1)->known &= wrong ? ~0u : ~(unsigned)KNOW_REMAP;
+}
+
+static void fabric_not_ready(struct facts *f, bool wrong)
+{
+    card(f, 1)->signs.fabric = wrong ? FABRIC_PENDING : FABRIC_READY;
+}
+
+static void pages_pending(struct facts *f, bool wrong)
+{
+    card(f, 1)->known |= KNOW_RETIRED;
+    card(f, 1)->signs.retire_pending = wrong;
+}
+
+static void rows_pending(struct facts *f, bool wrong)
+{
+    card(f, 1)->signs.remap_pending = wrong;
+    card(f, 1)->signs.rows_correctable = 3; /* replaced, and done */
+}
+
+static void compute_prohibited(struct facts *f, bool wrong)
+{
+    card(f, 1)->settings.compute_mode = wrong ? 2 : 3;
+}
+
+static void compute_exclusive(struct facts *f, bool wrong)
+{
+    card(f, 1)->settings.compute_mode = 3;
+    card_add_process(card(f, 1))->pid = 812;
+    strv_add(&f->programs, wrong ? "bash" : "slurmd");
+}
+
+static void memory_leak(struct facts *f, bool wrong)
+{
+    card(f, 1)->mem_used_bytes = 30 * GIB;
+    if (!wrong)
+        add_keeper(f, 1, KEEPER_PROCESS, "");
+}
+
+static void recovery(struct facts *f, bool wrong)
+{
+    card(f, 1)->signs.recovery = RECOVERY_RESET;
+    card(f, 1)->known |= wrong ? KNOW_RECOVERY : 0u;
+}
+
+static void memory_errors(struct facts *f, bool wrong)
+{
+    card(f, 1)->signs.ecc_uncorrected = wrong;
+    card(f, 1)->known |= KNOW_ECC;
+}
+
+static void power_brake(struct facts *f, bool wrong)
+{
+    card(f, 1)->signs.slowdown = wrong ? 0x80 : 0x4; /* a power limit that somebody chose */
+}
+
+static void too_hot(struct facts *f, bool wrong)
+{
+    card(f, 1)->signs.slowdown = wrong ? 0x40 : 0x1; /* idle */
+}
+
+/* ---- modes ---- */
+
+static void mode_waits(struct facts *f, bool wrong)
+{
+    card(f, 1)->mig_pending = wrong;
+}
+
+static void mode_held_by(struct facts *f, bool wrong, enum keeper_kind kind)
+{
+    mode_waits(f, wrong);
+    add_keeper(f, 1, kind, "sudo something");
+}
+
+static void mode_process(struct facts *f, bool wrong)
+{
+    mode_held_by(f, wrong, KEEPER_PROCESS);
+}
+
+static void mode_job(struct facts *f, bool wrong)
+{
+    mode_held_by(f, wrong, KEEPER_JOB);
+}
+
+static void mode_container(struct facts *f, bool wrong)
+{
+    mode_held_by(f, wrong, KEEPER_CONTAINER);
+}
+
+static void mode_service(struct facts *f, bool wrong)
+{
+    mode_held_by(f, wrong, KEEPER_SERVICE);
+}
+
+static void mode_display(struct facts *f, bool wrong)
+{
+    mode_waits(f, wrong);
+    f->keepers[0].drm = f->keepers[1].drm = true;
+}
+
+/* ---- slices ---- */
+
+static void mig_empty(struct facts *f, bool wrong)
+{
+    card_turn(&f->inv.cards[1], true);
+    if (wrong)
+        return;
+    struct inventory_card *own = inventory_add(&f->managed, board_a100_80()); /* cuts on demand */
+    memcpy(own->card.uuid, card(f, 1)->uuid, sizeof own->card.uuid);
+}
+
+static void no_compute(struct facts *f, bool wrong)
+{
+    card(f, IDLE)->slices[0].ci = wrong ? NOT_AN_INSTANCE : 0;
+}
+
+/* ---- the session ---- */
+
+static void visible_none(struct facts *f, bool wrong)
+{
+    f->session.cuda_visible = "";
+    f->session.in_job = !wrong; /* one without a GPU */
+}
+
+static void visible_form(struct facts *f, bool wrong)
+{
+    f->session.cuda_visible = wrong ? "gpu0" : "-1";
+}
+
+static void visible_gone(struct facts *f, bool wrong)
+{
+    f->session.cuda_visible = wrong ? "MIG-0-9-9" : card(f, IDLE)->slices[0].uuid;
+}
+
+static void visible_beyond(struct facts *f, bool wrong)
+{
+    card(f, IDLE)->mig_now = !wrong; /* with slices nobody knows how they are counted */
+    f->session.cuda_visible = "4";
+}
+
+static void visible_several(struct facts *f, bool wrong)
+{
+    struct card *c = card(f, IDLE);
+    f->session.cuda_visible = "MIG-3-40-0,MIG-3-40-0";
+    snprintf(c->slices[0].uuid, sizeof c->slices[0].uuid, "MIG-3-40-0");
+    if (!wrong)
+        snprintf(f->inv.driver_version, sizeof f->inv.driver_version, "570.86.15");
+}
+
+static void visible_order(struct facts *f, bool wrong)
+{
+    f->session.cuda_visible = "1";
+    f->session.cuda_order = wrong ? NULL : "PCI_BUS_ID";
+}
+
+/* ---- containers ---- */
+
+static void cdi_missing(struct facts *f, bool wrong)
+{
+    strv_add(&f->tools, wrong ? "podman" : "docker");
+}
+
+static void set_cdi(struct facts *f, const char *text)
+{
+    f->cdi = text_dup(text);
+    f->cdi_path = text_dup("/etc/cdi/nvidia.yaml");
+}
+
+static void cdi_old_driver(struct facts *f, bool wrong)
+{
+    set_cdi(f, wrong ? "libcuda.so.1 libcuda.so.535.183.01," : "libcuda.so.550.163.01\"");
+}
+
+static void cdi_old_slices(struct facts *f, bool wrong)
+{
+    auto_free char *text = text_fmt("GPU-1 %s", wrong ? "MIG-0" : card(f, IDLE)->slices[0].uuid);
+    set_cdi(f, text);
+}
+
+/* ---- schedulers ---- */
+
+static void slurm_read(const char *conf, const char *gres, const char *host,
+                       struct slurm_facts *ret)
+{
+    AUTO(slurm_lines) struct slurm_lines a = SLURM_LINES_INIT;
+    AUTO(slurm_lines) struct slurm_lines b = SLURM_LINES_INIT;
+    slurm_lines_parse("slurm.conf", conf, &a);
+    slurm_lines_parse("gres.conf", gres, &b);
+    slurm_look(&a, &b, host, ret);
+}
+
+static void slurm(struct facts *f, const char *node, const char *gres)
+{
+    slurm_read(node, gres, "node7", &f->slurm);
+}
+
+static void slurm_device(struct facts *f, bool wrong)
+{
+    slurm(f, "NodeName=node[1-8] Gres=gpu:2", "Name=gpu File=/dev/nvidia[0-1]");
+    if (wrong)
+        strv_add(&f->slurm.missing, "/dev/nvidia1");
+}
+
+static void slurm_too_many(struct facts *f, bool wrong)
+{
+    slurm(f, wrong ? "NodeName=node7 Gres=gpu:a100:5" : "NodeName=node7 Gres=gpu:a100:4",
+          "AutoDetect=nvml");
+}
+
+static void slurm_too_few(struct facts *f, bool wrong)
+{
+    slurm(f, "NodeName=node7 Gres=gpu:2,shard:8",
+          wrong ? "Name=gpu File=/dev/nvidia[0-3]" : "Name=gpu File=/dev/nvidia[0,2]");
+}
+
+static void kubelet_gone(struct facts *f, bool wrong)
+{
+    f->kubelet.known = true;
+    strv_add(&f->kubelet.devices, wrong ? "GPU-of-before" : card(f, 0)->uuid);
+}
+
+static void kubelet_misses(struct facts *f, bool wrong)
+{
+    f->kubelet.known = true;
+    strv_add(&f->kubelet.devices, card(f, IDLE)->slices[0].uuid);
+    for (size_t i = wrong; i < IDLE; i++)
+        strv_add(&f->kubelet.devices, card(f, i)->uuid);
+}
+
+/* gpu0 as divvyd has it. */
+static struct inventory_card *manage(struct facts *f)
+{
+    struct inventory_card *own = inventory_add(&f->managed, board_a100_80());
+    memcpy(own->card.uuid, card(f, 0)->uuid, sizeof own->card.uuid);
+    f->daemon = FACT_YES;
+    return own;
+}
+
+static void two_schedulers(struct facts *f, bool wrong)
+{
+    slurm(f, "NodeName=node7 Gres=gpu:4", "Name=gpu File=/dev/nvidia[0-3]");
+    manage(f)->pool = wrong ? POOL_QUEUE : POOL_SLURM;
+}
+
+static void divvyd_down(struct facts *f, bool wrong)
+{
+    f->configured = wrong ? FACT_YES : FACT_NO;
+}
+
+static void disk_full(struct facts *f, bool wrong)
+{
+    f->disk_shortage = wrong ? text_dup("the disk of /var/lib/divvy has 0 KiB left") : NULL;
+}
+
+static void divvyd_without_driver(struct facts *f, bool wrong)
+{
+    f->daemon_trouble = text_dup("no NVIDIA driver here");
+    f->driver_code = wrong ? 0 : -ENOENT;
+}
+
+static void config_changed(struct facts *f, bool wrong)
+{
+    f->config_warning = wrong ? text_dup("divvy.yaml has changed") : NULL;
+}
+
+static void quarantined(struct facts *f, bool wrong)
+{
+    manage(f)->quarantined = wrong;
+}
+
+static void unhealthy(struct facts *f, bool wrong)
+{
+    manage(f)->health = (struct health){ .state = HEALTH_SICK,
+                                         .cause = wrong ? FAULT_XID : FAULT_BY_HAND,
+                                         .number = 48 };
+}
+
+static void no_pool(struct facts *f, bool wrong)
+{
+    manage(f)->pool = POOL_OFF;
+    f->jobs_wait = wrong;
+}
+
+static const struct example {
+    const char *id;
+    void (*set)(struct facts *f, bool wrong);
+} examples[] = {
+    { "no-card", no_card },
+    { "passed-through", passed_through },
+    { "no-driver", no_driver },
+    { "nouveau", nouveau },
+    { "container-without-gpu", container_without_gpu },
+    { "no-device-files", no_device_files },
+    { "module-not-built", module_not_built },
+    { "module-not-loaded", module_not_loaded },
+    { "version-mismatch", version_mismatch },
+    { "stub-library", stub_library },
+    { "driver-closed", driver_closed },
+    { "driver-hangs", driver_hangs },
+    { "driver-fails", driver_fails },
+    { "fabric-manager", fabric_manager },
+    { "nodes-missing", nodes_missing },
+    { "card-not-shown", card_not_shown },
+    { "cuda-too-new", cuda_too_new },
+    { "cards-closed", cards_closed },
+    { "card-lost", card_lost },
+    { "card-hangs", card_hangs },
+    { "reset-required", reset_required },
+    { "rows-failed", rows_failed },
+    { "fabric-not-ready", fabric_not_ready },
+    { "pages-pending", pages_pending },
+    { "rows-pending", rows_pending },
+    { "compute-prohibited", compute_prohibited },
+    { "compute-exclusive", compute_exclusive },
+    { "memory-leak", memory_leak },
+    { "recovery", recovery },
+    { "memory-errors", memory_errors },
+    { "power-brake", power_brake },
+    { "too-hot", too_hot },
+    { "mode-needs-reset", mode_waits },
+    { "mode-held-by-process", mode_process },
+    { "mode-held-by-job", mode_job },
+    { "mode-held-by-container", mode_container },
+    { "mode-held-by-service", mode_service },
+    { "mode-held-by-display", mode_display },
+    { "mig-empty", mig_empty },
+    { "slice-without-compute", no_compute },
+    { "visible-none", visible_none },
+    { "visible-form", visible_form },
+    { "visible-gone", visible_gone },
+    { "visible-beyond", visible_beyond },
+    { "visible-several", visible_several },
+    { "visible-order", visible_order },
+    { "cdi-missing", cdi_missing },
+    { "cdi-old-driver", cdi_old_driver },
+    { "cdi-old-slices", cdi_old_slices },
+    { "slurm-device", slurm_device },
+    { "slurm-too-many", slurm_too_many },
+    { "slurm-too-few", slurm_too_few },
+    { "kubelet-gone", kubelet_gone },
+    { "kubelet-misses", kubelet_misses },
+    { "two-schedulers", two_schedulers },
+    { "divvyd-down", divvyd_down },
+    { "disk-full", disk_full },
+    { "divvyd-without-driver", divvyd_without_driver },
+    { "config-changed", config_changed },
+    { "quarantined", quarantined },
+    { "unhealthy", unhealthy },
+    { "no-pool", no_pool },
+};
+#define EXAMPLE_COUNT (sizeof examples / sizeof *examples)
+
+static const struct finding *find(const struct findings *f, const char *id)
+{
+    for (size_t i = 0; i < f->count; i++)
+        if (strcmp(f->list[i].id, id) == 0)
+            return &f->list[i];
+    return NULL;
+}
+
+static bool speaks(const struct example *x, bool wrong)
+{
+    AUTO(facts) struct facts f = FACTS_INIT;
+    AUTO(findings) struct findings found = FINDINGS_INIT;
+    healthy(&f);
+    x->set(&f, wrong);
+    doctor_look(&f, &found);
+    return find(&found, x->id) != NULL;
+}
+
+static void test_each_finding_speaks_when_it_is_so_and_only_then(void **state)
+{
+    (void)state;
+    for (size_t i = 0; i < EXAMPLE_COUNT; i++) {
+        if (!speaks(&examples[i], true))
+            fail_msg("%s is silent", examples[i].id);
+        if (speaks(&examples[i], false))
+            fail_msg("%s is a false alarm", examples[i].id);
+    }
+}
+
+static void test_every_finding_has_an_example(void **state)
+{
+    (void)state;
+    const struct rule *r;
+    size_t count = 0;
+    for (; (r = doctor_rule(count)); count++) {
+        bool there = false;
+        for (size_t i = 0; i < EXAMPLE_COUNT; i++)
+            there = there || strcmp(examples[i].id, r->id) == 0;
+        if (!there)
+            fail_msg("%s has no example", r->id);
+    }
+    assert_true(count >= 30);
+}
+
+static void test_nothing_is_found_on_a_healthy_server(void **state)
+{
+    (void)state;
+    AUTO(facts) struct facts f = FACTS_INIT;
+    AUTO(findings) struct findings found = FINDINGS_INIT;
+    healthy(&f);
+    doctor_look(&f, &found);
+    if (found.count)
+        fail_msg("%s: %s", found.list[0].id, found.list[0].what);
+}
+
+/* Whatever the rest of the machine looks like: a driver that fails is never "nothing found". */
+static void test_a_driver_that_fails_is_always_a_finding(void **state)
+{
+    (void)state;
+    static const int codes[] = { -ENOENT, -ENODEV, -EPROTO, -ELIBBAD, -EACCES, -EIO, -ETIMEDOUT };
+    static const char *const drivers[] = { "nvidia", "nouveau", "vfio-pci", "" };
+    for (unsigned i = 0; i < 7 * 4 * 3 * 3 * 2 * 2 * 2; i++) {
+        AUTO(facts) struct facts f = FACTS_INIT;
+        AUTO(findings) struct findings found = FINDINGS_INIT;
+        unsigned n = i;
+        healthy(&f);
+        f.driver_code = codes[n % 7], n /= 7;
+        driven_by(&f, drivers[n % 4]), n /= 4;
+        f.contained = (enum fact)(n % 3), n /= 3;
+        f.module_built = (enum fact)(n % 3), n /= 3;
+        f.module[0] = n % 2 ? '5' : '\0', n /= 2;
+        f.ctl_mode = n % 2 ? 0666 : 0, n /= 2;
+        f.devices_known = n % 2;
+        doctor_look(&f, &found);
+        if (!found.count || found.list[0].severity != SEVERITY_BROKEN)
+            fail_msg("nothing is found in case %u", i);
+    }
+}
+
+/* Nobody is worried by what nobody knows. */
+static void test_nothing_is_found_where_nothing_is_known(void **state)
+{
+    (void)state;
+    struct facts f = FACTS_INIT;
+    AUTO(findings) struct findings found = FINDINGS_INIT;
+    doctor_look(&f, &found);
+    assert_int_equal(found.count, 0);
+}
+
+static void test_a_sick_card_is_told_once_with_a_reset_that_works(void **state)
+{
+    (void)state;
+    AUTO(facts) struct facts f = FACTS_INIT;
+    AUTO(findings) struct findings found = FINDINGS_INIT;
+    healthy(&f);
+    struct inventory_card *own = manage(&f);
+    own->quarantined = true;
+    own->health = (struct health){ .state = HEALTH_SICK, .cause = FAULT_XID, .number = 95 };
+    doctor_look(&f, &found);
+    assert_int_equal(found.count, 1);
+    assert_string_equal(found.list[0].id, "unhealthy");
+    assert_string_equal(found.list[0].why, "What happened: XID 95 (uncontained ECC error).");
+    assert_string_equal(found.list[0].next[0], "divvy maintenance begin gpu0");
+    assert_string_equal(found.list[0].next[2], "divvy maintenance end");
+}
+
+static void test_the_worst_comes_first_and_names_its_cards(void **state)
+{
+    (void)state;
+    AUTO(facts) struct facts f = FACTS_INIT;
+    AUTO(findings) struct findings found = FINDINGS_INIT;
+    healthy(&f);
+    f.root = false;
+    too_hot(&f, true);
+    card(&f, 0)->mig_pending = card(&f, 1)->mig_pending = true;
+    fabric_manager(&f, true);
+    doctor_look(&f, &found);
+    assert_int_equal(found.count, 3);
+    assert_string_equal(found.list[0].id, "fabric-manager");
+    assert_string_equal(found.list[1].what, "MIG of gpu0 and gpu1 is still off: the change waits "
+                                            "for a reset");
+    assert_string_equal(found.list[1].next[0], "sudo nvidia-smi --gpu-reset -i 0,1");
+    assert_string_equal(found.list[2].id, "too-hot");
+}
+
+/* The module is unloaded where it drives the display, and not for a program of that name alone. */
+static void test_a_display_is_stopped_before_the_reset(void **state)
+{
+    (void)state;
+    for (int drm = 0; drm < 2; drm++) {
+        AUTO(facts) struct facts f = FACTS_INIT;
+        AUTO(findings) struct findings found = FINDINGS_INIT;
+        healthy(&f);
+        card(&f, 1)->mig_pending = true;
+        add_keeper(&f, 1, KEEPER_DISPLAY, "sudo systemctl stop display-manager");
+        f.keepers[0].drm = f.keepers[1].drm = drm;
+        doctor_look(&f, &found);
+        assert_int_equal(found.count, 1);
+        assert_string_equal(found.list[0].next[0], "systemctl stop display-manager");
+        assert_string_equal(found.list[0].next[1],
+                            drm ? "rmmod nvidia_drm" : "nvidia-smi --gpu-reset -i 1");
+    }
+}
+
+static void test_cards_are_called_as_divvyd_calls_them(void **state)
+{
+    (void)state;
+    AUTO(facts) struct facts f = FACTS_INIT;
+    healthy(&f);
+    card(&f, 0)->bus_id[0] = card(&f, 0)->uuid[0] = '\0'; /* it hung, and sorted first */
+    card(&f, 0)->index = 1;
+    card(&f, 1)->index = 0;
+    struct inventory_card *own = inventory_add(&f.managed, board_a100_80());
+    memcpy(own->card.uuid, card(&f, 2)->uuid, sizeof own->card.uuid);
+    own->card.ordinal = 7;
+    facts_name_cards(&f);
+    assert_int_equal(card(&f, 0)->ordinal, 1);
+    assert_int_equal(card(&f, 1)->ordinal, 0);
+    assert_int_equal(card(&f, 2)->ordinal, 7);
+}
+
+#define ID "0123456789abcdef0123456789abcdef0123456789abcdef0123456789abcdef"
+
+static void test_containers_are_known_by_their_cgroup(void **state)
+{
+    (void)state;
+    static const char *const cases[][3] = {
+        { "0::/system.slice/docker-" ID ".scope\n", "docker", "0123456789ab" },
+        { "0::/machine.slice/libpod-" ID ".scope/container\n", "podman", "0123456789ab" },
+        { "0::/kubepods.slice/kubepods-pod1.slice/cri-containerd-" ID ".scope", "kubernetes",
+          "0123456789ab" },
+        { "0::/user.slice/user-1000.slice/session-3.scope\n", NULL, NULL },
+        { "0::/x/" ID "0\n", NULL, NULL }, /* longer than an id */
+    };
+    for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
+        struct keeper k = { .pid = 1 };
+        assert_int_equal(container_of(cases[i][0], &k), cases[i][1] != NULL);
+        if (cases[i][1]) {
+            assert_string_equal(k.engine, cases[i][1]);
+            assert_string_equal(k.id, cases[i][2]);
+        }
+    }
+}
+
+static void test_versions_are_read_from_both_kinds_of_module(void **state)
+{
+    (void)state;
+    char version[32];
+    module_version("NVRM version: NVIDIA UNIX x86_64 Kernel Module  550.163.01  Tue Mar\nGCC 12.2",
+                   version, sizeof version);
+    assert_string_equal(version, "550.163.01");
+    module_version("NVRM version: NVIDIA UNIX Open Kernel Module for x86_64  580.65.06  Release",
+                   version, sizeof version);
+    assert_string_equal(version, "580.65.06");
+    module_version("nothing of the kind", version, sizeof version);
+    assert_string_equal(version, "");
+}
+
+static void test_other_modules_of_nvidia_are_not_the_driver(void **state)
+{
+    (void)state;
+    assert_true(module_listed("kernel/a.ko:\nupdates/dkms/nvidia-current.ko: kernel/drm.ko\n"));
+    assert_true(module_listed("kernel/drivers/video/nvidia.ko.xz:"));
+    assert_false(module_listed("kernel/drivers/video/fbdev/nvidia/nvidiafb.ko: x.ko\n"
+                               "updates/dkms/nvidia-uvm.ko: updates/dkms/nvidia-current.ko"));
+    assert_false(module_listed(""));
+}
+
+static void test_slurms_files_are_read_for_one_node(void **state)
+{
+    (void)state;
+    struct slurm_facts s = { .known = false };
+    slurm_read(
+        "GresTypes=gpu,mig\nNodeName=DEFAULT Gres=gpu:8 # all\n"
+        "nodename=node[01-03,07] CPUs=4\nNodeName=node7 \\\n  Gres=gpu:a100:2,gpu,mig:4(S:0)\n",
+        "NodeName=node[1-6] Name=gpu File=/dev/nvidia[0-7]\nName=gpu File=/dev/nvidia0\n"
+        "Name=gpu MultipleFiles=/dev/nvidia1,/dev/nvidia-caps/nvidia-cap21\nName=mig Count=4",
+        "node7", &s);
+    assert_true(s.known && !s.autodetect && strv_has(s.gres_types, "mig"));
+    assert_int_equal(s.gpus, 3);
+    assert_int_equal(s.listed, 2);
+    assert_string_equal(s.files[2], "/dev/nvidia-caps/nvidia-cap21");
+    strv_free(s.files);
+    strv_free(s.gres_types);
+    s = (struct slurm_facts){ .known = false };
+    slurm_read("NodeName=DEFAULT Gres=gpu:8\nNodeName=node[01-03,07]", "", "node07", &s);
+    assert_int_equal(s.gpus, 8);
+    s = (struct slurm_facts){ .known = false };
+    slurm_read("NodeName=node[01-03,07] Gres=gpu:8", "", "node7", &s);
+    assert_false(s.known);
+}
+
+static void test_what_the_kubelet_has_is_read_from_its_file(void **state)
+{
+    (void)state;
+    struct kubelet_facts k = { .known = false };
+    kubelet_read("{\"Data\":{\"PodDeviceEntries\":null,\"RegisteredDevices\":{\"nvidia.com/gpu\":"
+                 "[\"GPU-1::0\",\"GPU-1::1\",\"GPU-2\"],\"other/x\":[\"y\"]}},\"Checksum\":1}",
+                 &k);
+    assert_true(k.known);
+    assert_string_equal(k.devices[0], "GPU-1");
+    assert_string_equal(k.devices[1], "GPU-2");
+    assert_null(k.devices[2]);
+    strv_free(k.devices);
+    k = (struct kubelet_facts){ .known = false };
+    kubelet_read("not json", &k);
+    assert_false(k.known);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_each_finding_speaks_when_it_is_so_and_only_then),
+        cmocka_unit_test(test_every_finding_has_an_example),
+        cmocka_unit_test(test_nothing_is_found_on_a_healthy_server),
+        cmocka_unit_test(test_a_driver_that_fails_is_always_a_finding),
+        cmocka_unit_test(test_nothing_is_found_where_nothing_is_known),
+        cmocka_unit_test(test_a_sick_card_is_told_once_with_a_reset_that_works),
+        cmocka_unit_test(test_the_worst_comes_first_and_names_its_cards),
+        cmocka_unit_test(test_a_display_is_stopped_before_the_reset),
+        cmocka_unit_test(test_cards_are_called_as_divvyd_calls_them),
+        cmocka_unit_test(test_containers_are_known_by_their_cgroup),
+        cmocka_unit_test(test_versions_are_read_from_both_kinds_of_module),
+        cmocka_unit_test(test_other_modules_of_nvidia_are_not_the_driver),
+        cmocka_unit_test(test_slurms_files_are_read_for_one_node),
+        cmocka_unit_test(test_what_the_kubelet_has_is_read_from_its_file),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
