@@ -1,11 +1,17 @@
 """Fixtures for end-to-end and peer tests; what they are made of is harness.py."""
 import os
 import signal
+import sys
 
 import pytest
 
 import harness
 import host
+
+# Fixtures and mocks that several test modules share. A test module never imports another.
+LIB = harness.SOURCE / "tests/lib"
+sys.path.insert(0, str(LIB))
+pytest.register_assert_rewrite(*(module.stem for module in LIB.glob("*.py")))
 
 
 def pytest_sessionstart():

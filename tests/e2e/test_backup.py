@@ -3,7 +3,7 @@ import re
 
 import harness
 from harness import until
-from test_leases import WallClock
+from clocks import WallClock
 
 PROBE = ["--output", "/dev/null", "--", harness.PROGRAMS / "divvy-probe", "--mem", "4G", "--seconds", "600"]
 

@@ -8,7 +8,7 @@ import pytest
 import harness
 from host import require
 
-CALLS = pathlib.Path(__file__).with_name("nvml_calls.py")
+CALLS = harness.SOURCE / "tests/lib/nvml_calls.py"
 
 
 def nvml(box, *words):

@@ -2,7 +2,8 @@
 import pytest
 
 from harness import until
-from test_leases import WallClock, leases
+from clocks import WallClock
+from queries import leases
 
 DAY = 86400
 

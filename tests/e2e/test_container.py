@@ -17,6 +17,7 @@ import pytest
 import harness
 from harness import run, until
 from host import require
+from container_image import make_image
 
 USER = "games"  # a user that every Debian has, without subordinate ids and without a home
 IMAGE = "localhost/divvy-test"
@@ -24,12 +25,6 @@ OCI = ["--runtime", shutil.which("runc")] if shutil.which("runc") else []
 NAME_OF_DEVICE = re.compile(r"[A-Za-z0-9](?:[A-Za-z0-9_.:-]*[A-Za-z0-9])?")
 
 needs_root = pytest.mark.root
-
-
-def static_busybox():
-    program = shutil.which("busybox")
-    linked = run("ldd", program, check=False) if program else None
-    return program if linked and "not a dynamic executable" in linked.stdout + linked.stderr else None
 
 
 class Podman:
@@ -53,22 +48,6 @@ class Podman:
 
     def containers(self):
         return self.run("ps", "--all", "--format", "{{.Names}}").stdout.split()
-
-
-def make_image(home):
-    """A tar of one busybox."""
-    program = static_busybox()
-    if not program:
-        pytest.skip("needs a static busybox (apt-get install busybox-static)")
-    root = home / "image"
-    (root / "bin").mkdir(parents=True)
-    for folder in ("proc", "tmp", "dev", "sys"):
-        (root / folder).mkdir()
-    shutil.copy(program, root / "bin/busybox")
-    for name in ("sh", "ls", "cat", "id", "sleep", "env", "pwd", "touch", "true", "grep"):
-        (root / "bin" / name).symlink_to("busybox")
-    run("tar", "-C", root, "-cf", home / "image.tar", ".")
-    return home / "image.tar"
 
 
 @pytest.fixture(scope="module")

@@ -20,7 +20,7 @@ import harness
 from harness import run, until
 from host import require
 from invariants import fnv
-from test_container import make_image
+from container_image import make_image
 
 USER = pwd.getpwnam("games")  # a user that every Debian has
 IMAGE = "divvy-test:1"

@@ -10,7 +10,7 @@ import tarfile
 import pytest
 
 import harness
-from test_layout import end, opener
+from layouts import end, opener
 
 BOARDS = sorted(path.stem for path in (harness.SOURCE / "boards").glob("*.yaml"))
 

@@ -9,7 +9,7 @@ import pytest
 
 import harness
 from harness import until
-from test_supervise import SECOND, SIGNAL, Client, attached, attempt  # noqa: F401 (a fixture)
+from supervisor import SECOND, SIGNAL, Client, attached, attempt  # noqa: F401
 
 needs_root = pytest.mark.root
 

@@ -10,7 +10,7 @@ import pytest
 import harness
 from harness import until
 from host import require
-from test_share_memory import Clock
+from clocks import Clock
 
 pytestmark = pytest.mark.root
 PROBE = [str(harness.PROGRAMS / "divvy-probe"), "--seconds", "600", "--mem"]

@@ -9,7 +9,8 @@ import pytest
 
 import harness
 from harness import until
-from test_share_memory import Clock, look
+from clocks import Clock
+from queries import look
 
 PROBE = harness.PROGRAMS / "divvy-probe"
 IDLE = "idle: {after: 2m, grace: 1m, then: end}"

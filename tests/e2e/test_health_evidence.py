@@ -2,7 +2,6 @@
 import concurrent.futures
 import json
 import os
-import pathlib
 import sys
 
 import pytest
@@ -10,10 +9,10 @@ import pytest
 import harness
 from harness import until
 from host import require
-from test_metrics import scrape
+from prometheus_text import scrape
 
 PROBE = harness.PROGRAMS / "divvy-probe"
-CALLS = pathlib.Path(__file__).with_name("nvml_calls.py")
+CALLS = harness.SOURCE / "tests/lib/nvml_calls.py"
 CONFIG = "mode_hold: 0s\ncards: {default: {pool: queue, mode: auto}}\n"
 
 

@@ -6,7 +6,7 @@ that says which points it passes, and how often. Then it is told once for the
 first of these passes and once for the last (DIVVY_KILL_PASSES=3: the first three
 and the last), with the process that passes there killed.
 
-By hand, one of them:  tests/e2e/kill_one.py STORY POINT[:PASS]
+By hand, one of them:  tests/lib/kill_one.py STORY POINT[:PASS]
 """
 import concurrent.futures
 import functools
@@ -20,32 +20,11 @@ import harness
 import kill_soak
 from kill_stories import STORIES
 from kill_world import World, points
+from kill_runner import tell
 
 FEW = ("WATCH_LOOK", "WATCH_TOLD")  # passed often, and one is like another: first and last
 WORKERS = 3 * (os.cpu_count() or 1)  # most of a telling is waiting
 PASSES = int(os.environ.get("DIVVY_KILL_PASSES") or 1)
-
-
-def tell(story, *arms):
-    """Tells it with these (point, pass) armed; gives {point: passes}, [points that killed]."""
-    function, _, world = STORIES[story]
-    with World(**world) as w:
-        w.start()
-        told = function(w)
-        next(told)
-        w.record()
-        for point, passes in arms:
-            w.arm(point, passes)
-        for _ in told:
-            raise AssertionError(f"{story} yields twice")
-        w.settle()
-        for point, _ in arms:
-            w.disarm(point)
-        passed, killed = w.passed(), w.killed()
-        said = w.stop()
-        if said:
-            raise harness.Failed("\n".join(said))
-        return passed, killed
 
 
 @functools.lru_cache(maxsize=None)

@@ -5,7 +5,8 @@ import pytest
 
 from harness import until
 from host import require
-from test_recut import NODES, Plugin, divvy, kubelet, node, plugin, pytestmark  # noqa: F401  fixtures
+from device_plugin import Plugin, divvy, kubelet  # noqa: F401
+from kubernetes_node import NODES, node, plugin, pytestmark  # noqa: F401
 
 DEPLOY = "nvidia.com/gpu.deploy.device-plugin"
 

@@ -5,8 +5,8 @@ import signal
 import pytest
 
 from harness import PATIENCE, until
-from test_kubernetes import LARGE, SMALL, leases
-from test_recut import PODS, destroy_large, divvy, kubelet, node, plugin, pytestmark, wait_for_slice  # noqa: F401
+from device_plugin import LARGE, SMALL, divvy, kubelet, leases  # noqa: F401
+from kubernetes_node import PODS, destroy_large, node, plugin, pytestmark, wait_for_slice  # noqa: F401
 
 HALF = "nvidia.com/mig-3g.40gb"
 

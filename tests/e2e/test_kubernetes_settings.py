@@ -6,9 +6,9 @@ import pytest
 
 import harness
 from harness import until
-from test_kubernetes import CARD, LARGE, PLUGIN, SMALL, Plugin, divvy, kubelet, probe, stand_in  # noqa: F401
-from test_metrics import scrape
-from test_recut import LAYOUTS, NODES, destroy_large, node, pytestmark, wait_for_slice  # noqa: F401
+from device_plugin import CARD, LARGE, PLUGIN, SMALL, Plugin, divvy, kubelet, probe, stand_in  # noqa: F401
+from kubernetes_node import LAYOUTS, NODES, destroy_large, node, pytestmark, wait_for_slice  # noqa: F401
+from prometheus_text import scrape
 
 SHARE = "divvy/gpu-6gb"
 

@@ -9,8 +9,8 @@ from harness import until
 
 pytest.importorskip("grpc", reason="grpc is not here (Debian: python3-grpcio)")
 import kubelet as stand_in  # noqa: E402  it needs grpc
-from test_kubernetes import CARD, PLUGIN, Plugin, kubelet  # noqa: E402,F401  a fixture
-from test_recut import Node  # noqa: E402
+from device_plugin import CARD, PLUGIN, Plugin, kubelet  # noqa: E402
+from kubernetes_node import Node  # noqa: E402
 
 SHARE = "divvy/gpu-6gb"
 

@@ -6,26 +6,15 @@ import subprocess
 import pytest
 
 import harness
-from test_layout import (BUSY, IMPOSSIBLE, INVALID, LAB, PARTIAL, RESET, apply, end, faults, journal,
-                         layout, modes, opener, places, slices)
+from layouts import (BUSY, IMPOSSIBLE, INVALID, LAB, PARTIAL, RESET, apply, end, faults, journal, layout,
+                     modes, opener, places, slices)
+from short_jobs import blocker, let_go
 
 SEVENTHS = "cards:\n- {card: gpu0, mode: slices, slices: {1g.10gb: 7}}\n"
 
 
 def change(divvy):
     return divvy.json("layout", "status")
-
-
-def blocker(divvy, box, *what):
-    """A job that runs until the file `go` is there."""
-    job = divvy.submit(*what, "-o", "/dev/null", "--", "sh", "-c",
-                       f"until [ -e {box.folder}/go ]; do sleep 0.05; done")
-    divvy.wait_state(job, "running")
-    return job
-
-
-def let_go(box):
-    (box.folder / "go").touch()
 
 
 @pytest.mark.smoke
@@ -488,7 +477,6 @@ def test_a_command_that_runs_keeps_its_journal(box, machine):
 
 AFTER = ["gpu0/1g.10gb@2", "gpu0/1g.10gb@3", "gpu0/2g.20gb@0", "gpu0/3g.40gb@4"]
 KEPT_LAB = LAB.replace("card: gpu0\n", "card: gpu0\n    mode: slices\n")
-
 
 
 @pytest.mark.smoke

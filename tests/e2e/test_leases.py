@@ -1,7 +1,6 @@
 """Cards and slices for those whom the queue does not serve: a colleague, another scheduler."""
 import json
 import pwd
-import struct
 import subprocess
 import time
 
@@ -9,7 +8,9 @@ import pytest
 
 import harness
 from harness import until
-from test_other_hands import nvml
+from clocks import WallClock
+from queries import leases
+from sim_client import nvml
 
 
 def probe(divvy: harness.Divvy, uuid: str) -> subprocess.Popen:
@@ -26,10 +27,6 @@ def divvy(box: harness.Box, machine: harness.Machine) -> harness.Divvy:
     for card in range(2):
         box.divvy.run("pool", f"gpu{card}", "queue")
     return box.divvy
-
-
-def leases(divvy: harness.Divvy) -> list[dict]:
-    return divvy.json("lease")["leases"]
 
 
 def refused(divvy: harness.Divvy, *words: str) -> str:
@@ -258,20 +255,6 @@ def test_a_full_disk_refuses_a_lease_and_loses_none(box: harness.Box,
     finally:
         divvy.end()
         harness.run("umount", "--lazy", state)
-
-
-class WallClock:
-    """What divvyd takes for the time of day."""
-
-    def __init__(self, box: harness.Box) -> None:
-        self.file = box.folder / "clock"
-        self.file.write_bytes(struct.pack("q", 0))
-        box.divvy.daemon_env = {"LD_PRELOAD": str(harness.BUILD / "tests/e2e/libwall_clock.so"),
-                                "WALL_CLOCK": str(self.file)}
-
-    def put_forward(self, seconds: int) -> None:
-        with open(self.file, "r+b") as file:
-            file.write(struct.pack("q", seconds))
 
 
 def used_us(divvy: harness.Divvy) -> float:

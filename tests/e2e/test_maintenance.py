@@ -5,8 +5,8 @@ import subprocess
 import pytest
 
 import harness
-from test_layout import BUSY, PARTIAL, apply, end, opener, places, slices
-from test_layout_daemon import blocker, let_go
+from layouts import BUSY, PARTIAL, apply, end, opener, places, slices
+from short_jobs import blocker, let_go
 
 KEPT = "cards:\n- {card: all, mode: slices, slices: [2g.20gb@0, 3g.40gb@4]}\n"
 

@@ -5,8 +5,9 @@ import pytest
 
 import harness
 from stand_in import Services
-from test_layout import DIFFERS, apply, layout, slices
-from test_obstacles import at, card, submit
+from layouts import DIFFERS, apply, layout, slices
+from queries import card
+from short_jobs import at, submit
 
 CONFIG = "mode_hold: 0s\ncards: {default: {pool: queue, mode: auto}}\n"
 

@@ -6,7 +6,7 @@ import pytest
 import harness
 from harness import until
 from host import require, writable_mount
-from test_metrics import scrape, value
+from prometheus_text import scrape, value
 
 
 def start(box, gpus, pool, settings="dcgm_names: on\n"):

@@ -2,22 +2,9 @@
 import pytest
 
 import harness
-from test_layout import end, opener, slices
-
-
-def submit(divvy, *what):
-    return divvy.submit(*what, "-o", "/dev/null", "--", "true")
-
-
-def at(done):
-    """The card on which it ran; it did run."""
-    assert done["state"] == "completed"
-    (place,) = done["place"]
-    return place["gpu"]
-
-
-def card(divvy, gpu):
-    return divvy.json("gpus")["cards"][gpu]
+from layouts import end, opener, slices
+from queries import card
+from short_jobs import at, submit
 
 
 def node_of_instance(machine, gpu, gi):

@@ -1,17 +1,9 @@
 """Slices that other programs make and remove: who is told, and what becomes of their jobs."""
-import json
-import sys
 
 import harness
+from sim_client import nvml
 
 AUTO = "cards: {default: {pool: queue, mode: auto}}\nmode_hold: 0s\n"
-
-
-def nvml(box, *words):
-    said = harness.run(sys.executable, harness.SOURCE / "tests/e2e/nvml_calls.py", *words, env=box.machine.env)
-    answer = json.loads(said.stdout)
-    assert answer["rc"] == 0, answer
-    return answer
 
 
 def started(box, cards):

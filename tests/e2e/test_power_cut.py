@@ -8,7 +8,7 @@ import tempfile
 
 import pytest
 
-from test_supervise import Attempt
+from supervisor import Attempt
 
 # How it is made, and how a copy of it is mounted beside it.
 KINDS = {"ext4": ("loop", "mkfs.ext4", "-q", "-F"),

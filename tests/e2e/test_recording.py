@@ -8,7 +8,7 @@ import tarfile
 import pytest
 
 import harness
-from test_gpu_models import UNKNOWN, probe_slice, start, up_modified
+from edited_gpu_model import UNKNOWN, probe_slice, start, up_modified
 
 
 def bundle(box, **more):

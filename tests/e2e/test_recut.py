@@ -1,68 +1,19 @@
 """Cards of Kubernetes are cut anew while pods come and go: none is sent to a slice that is gone."""
-import collections.abc
 import contextlib
 import os
 import pathlib
 import signal
 import socket
-import subprocess
-import typing
 
 import pytest
 
 import harness
-from apiserver import ApiServer
 from harness import until
 
 pytest.importorskip("grpc", reason="grpc is not here (Debian: python3-grpcio)")
 import kubelet as stand_in  # noqa: E402  it needs grpc
-from test_kubernetes import CARD, LARGE, PLUGIN, SMALL, Plugin, divvy, kubelet, leases  # noqa: E402, F401  its fixtures
-
-pytestmark = pytest.mark.skipif(not PLUGIN.exists(), reason="divvy-device-plugin was not built: nghttp2 or protobuf-c is missing")
-NODES, PODS = "/api/v1/nodes", "/api/v1/namespaces/ml/pods"
-
-
-class Node:
-    """What the scheduler knows of this machine."""
-
-    def __init__(self, api: ApiServer) -> None:
-        self.api = api
-        self.report(SMALL, 2)
-        self.report(LARGE, 1)
-
-    def report(self, resource: str, count: int) -> None:
-        """As the kubelet does every ten seconds."""
-        old = self.api.get(f"{NODES}/n1")["status"]["allocatable"] if self.api.objects else {}
-        self.api.put(NODES, "n1", status={"allocatable": {**old, resource: str(count)}})
-
-    def offers(self, resource: str) -> int:
-        return int(self.api.get(f"{NODES}/n1")["status"]["allocatable"].get(resource, 0))
-
-    def send(self, name: str, resource: str, **status: str) -> None:
-        """The scheduler sends a pod here; with startTime the kubelet has taken it up."""
-        spec = {"nodeName": "n1", "containers": [{"resources": {"limits": {resource: "1"}}}]}
-        self.api.put(PODS, name, spec=spec, status={"phase": "Pending", **status})
-
-
-@pytest.fixture
-def node() -> collections.abc.Iterator[Node]:
-    with ApiServer() as api:
-        yield Node(api)
-
-
-@pytest.fixture
-def plugin(box: harness.Box, divvy: harness.Divvy, kubelet: stand_in.Kubelet,  # noqa: F811
-           node: Node) -> collections.abc.Iterator[Plugin]:
-    program = Plugin(box, "--node=n1", f"--api-server={node.api.url}").start()
-    program.has_listed(kubelet)
-    yield program
-    program.stop()
-
-
-def destroy_large(divvy: harness.Divvy) -> subprocess.Popen[str]:  # noqa: F811
-    address, = (one["address"] for one in divvy.json("gpus")["cards"][0]["slices"] if one["profile"] == "2g.20gb")
-    return subprocess.Popen([harness.PROGRAMS / "divvy", "slice", "destroy", address], env=divvy.env, text=True,
-                            stdout=subprocess.PIPE, stderr=subprocess.PIPE)
+from device_plugin import CARD, LARGE, SMALL, Plugin, divvy, kubelet, leases  # noqa: E402, F401
+from kubernetes_node import LAYOUTS, NODES, PODS, Node, destroy_large, node, plugin, pytestmark, wait_for_slice  # noqa: E402, F401
 
 
 def resident(plugin: Plugin) -> int:
@@ -161,13 +112,6 @@ def test_a_whole_card_is_cut_when_the_scheduler_knows(box: harness.Box, plugin: 
               (kubelet.counts(CARD), kubelet.counts(SMALL)) == ((whole, whole), (small, small)), mode)
 
 
-LAYOUTS = """version: v1
-mig-configs:
-  small: [{devices: all, mig-enabled: true, mig-devices: {1g.10gb: 7}}]
-  large: [{devices: all, mig-enabled: true, mig-devices: {3g.40gb: 2}}]
-"""
-
-
 def test_the_nodes_label_says_what_its_cards_are_cut_into(box: harness.Box, plugin: Plugin, divvy: harness.Divvy,  # noqa: F811
                                                           kubelet: stand_in.Kubelet, node: Node) -> None:  # noqa: F811
     def label(wish: str) -> None:
@@ -228,12 +172,6 @@ def test_labels_of_the_node_say_what_its_cards_are(plugin: Plugin, divvy: harnes
     plugin.options = *plugin.options, "--feature-labels=false"
     plugin.start()
     until(lambda: labels() == {"gpu.family": "mine"}, "without them")
-
-
-def wait_for_slice(node: Node, name: str, resource: str, **spec: typing.Any) -> None:
-    """The scheduler has found no node for that pod."""
-    node.api.put(PODS, name, spec={"containers": [{"resources": {"limits": {resource: "1"}}}], **spec}, status={
-        "phase": "Pending", "conditions": [{"type": "PodScheduled", "status": "False"}]})
 
 
 def test_a_pod_that_waits_gets_a_slice_from_one_node(plugin: Plugin, divvy: harness.Divvy,  # noqa: F811

@@ -4,14 +4,14 @@ import json
 import os
 import pathlib
 import signal
-import struct
 import subprocess
-import time
 from typing import Callable
 
 import pytest
 
 import harness
+from clocks import Clock
+from queries import look
 
 PROBE = harness.PROGRAMS / "divvy-probe"
 CONFIG = "cards: {default: {pool: queue, mode: shared}}\n"
@@ -19,33 +19,9 @@ DRIVER = "615.71.09"  # limits the memory of a cgroup
 WARNING = "divvy: this job is using 6.1 GiB of gpu0's memory; it will be killed in 10s unless it drops below 4.0 GiB"
 
 
-class Clock:
-    """CLOCK_BOOTTIME of divvyd and what it starts, moved by hand."""
-
-    def __init__(self, box: harness.Box) -> None:
-        self.file = box.folder / "clock"
-        self.moved = 0
-        self.move(0)
-        box.divvy.daemon_env = {"LD_PRELOAD": str(harness.BUILD / "tests/e2e/libwall_clock.so"),
-                                "BOOT_CLOCK": str(self.file)}
-
-    def move(self, seconds: int) -> None:
-        self.moved += seconds
-        with open(self.file, "r+b" if self.file.exists() else "wb") as file:
-            file.write(struct.pack("q", self.moved))
-
-    def now(self) -> float:
-        return self.moved + time.clock_gettime(time.CLOCK_BOOTTIME)
-
-
 def submit(divvy: harness.Divvy, promised: str, takes: str) -> int:
     return divvy.submit("--gpu-mem", promised, "--output", "/dev/null", "--",
                         str(PROBE), "--mem", takes, "--seconds", "600")
-
-
-def look(divvy: harness.Divvy) -> list:
-    """The cards as they are now."""
-    return divvy.ask("GET", "/v1/inventory?fresh=true")[1]["cards"]
 
 
 def held(divvy: harness.Divvy) -> int:

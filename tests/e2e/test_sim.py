@@ -14,7 +14,7 @@ from host import require
 
 # Tests marked smoke run on sanitized builds too, whose libraries python3 cannot
 # load: they make no NVML calls.
-CALLS = pathlib.Path(__file__).with_name("nvml_calls.py")
+CALLS = harness.SOURCE / "tests/lib/nvml_calls.py"
 GIB = 1 << 30
 IN_USE, INSUFFICIENT_RESOURCES = 19, 23
 

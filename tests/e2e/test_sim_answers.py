@@ -1,24 +1,9 @@
 """divvy-sim answer and the answers of board files, as a client of the libraries sees them."""
-import json
-import sys
 
 import pytest
 
 from harness import SOURCE, run
-
-CLIENT = """
-import json
-from ctypes import *
-nvml, cuda, out = CDLL("libnvidia-ml.so.1"), CDLL("libcuda.so.1"), create_string_buffer(4096)
-init, gpus = nvml.nvmlInit_v2(), [c_void_p(), c_void_p()]
-found = [nvml.nvmlDeviceGetHandleByIndex_v2(i, byref(gpu)) for i, gpu in enumerate(gpus)]
-def each(function): return [nvml[function](gpu, out) for gpu in gpus]
-"""
-
-
-def ask(machine, expression, **env):
-    return json.loads(run(sys.executable, "-c", f"{CLIENT}print(json.dumps({expression}))",
-                          env={**machine.env, **env}).stdout)
+from sim_client import ask
 
 
 def test_a_code_applies_to_the_named_function_and_gpus(machine):

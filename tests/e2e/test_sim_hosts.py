@@ -5,7 +5,7 @@ import sys
 import pytest
 
 from harness import run
-from test_sim_answers import CLIENT, ask
+from sim_client import CLIENT, ask
 
 
 def query(machine, function, gpu=0, first=0):

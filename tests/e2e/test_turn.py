@@ -2,7 +2,7 @@
 import pytest
 
 import harness
-from test_layout import apply, modes
+from layouts import apply, modes
 
 CONFIG = "mode_hold: 0s\ncards:\n  default: {pool: queue, mode: auto}\n"
 QUIET = ("-o", "/dev/null", "--", "true")

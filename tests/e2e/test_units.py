@@ -68,7 +68,7 @@ class Room:
         self.mode(mode)
         (self.folder / "ready").unlink(missing_ok=True)
         self.manager = self.start([*self.within, sys.executable,
-                                   harness.SOURCE / "tests/e2e/fake_manager.py", self.folder])
+                                   harness.SOURCE / "tests/lib/fake_manager.py", self.folder])
         until(lambda: (self.folder / "ready").exists(), "the manager listens")
 
     def mode(self, words):

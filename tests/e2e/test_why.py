@@ -18,7 +18,7 @@ def terms(divvy, job):
 
 def set_mode(machine, gpu, on):
     """As nvidia-smi -mig does, past Divvy."""
-    return json.loads(harness.run(sys.executable, harness.SOURCE / "tests/e2e/nvml_calls.py", "mode", gpu, on,
+    return json.loads(harness.run(sys.executable, harness.SOURCE / "tests/lib/nvml_calls.py", "mode", gpu, on,
                                   env=machine.env).stdout)
 
 

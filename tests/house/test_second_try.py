@@ -189,5 +189,5 @@ def test_busy(n):
 def test_the_invariants_that_it_knows_are_there():
     known = re.search(r"\(every_job_is_kept_once[^:]*\)", (ROOT / "scripts/again").read_text())
     names = re.findall(r"\w+_\w+", known[0])
-    checks = (ROOT / "tests/e2e/invariants.py").read_text()
+    checks = (ROOT / "tests/lib/invariants.py").read_text()
     assert len(names) == 5 and [name for name in names if f"def {name}(w)" not in checks] == []

@@ -14,7 +14,7 @@ import pytest
 import harness
 from cluster import IMAGE, NODE, TOKEN, Cluster
 from harness import until
-from test_real_kubelet import CARD, PLUGIN, SMALL, Node
+from plugin_node import CARD, PLUGIN, SMALL, Node
 
 HALF = "nvidia.com/mig-3g.40gb"
 PODS = "/api/v1/namespaces/default/pods"

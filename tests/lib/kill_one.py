@@ -5,7 +5,7 @@ import sys
 
 sys.path[:0] = [str(pathlib.Path(__file__).resolve().parent),
                 str(pathlib.Path(__file__).resolve().parents[1])]
-from test_kill import tell  # noqa: E402
+from kill_runner import tell
 
 story, *arms = sys.argv[1:]
 print(*tell(story, *((p, int(n or 1)) for p, _, n in (arm.partition(":") for arm in arms))), sep="\n")
