@@ -24,32 +24,32 @@ time.sleep(600 if "1000" in sys.argv else 1)
 # A block with such a word is not run.
 BLOCKS = {
     "jupyter lab": "a server that runs until somebody stops it",
-    "daily.1.db": "needs a backup; tests/e2e/test_backup.py runs this block",
+    "daily.1.db": "needs a backup; tests/e2e/recovery/test_backup.py runs this block",
     "debugpy": "waits for an editor",
     "conda activate": "needs conda, which no package of Debian has",
-    "--container": "needs an image from the internet; tests/e2e/test_container.py has one of its own",
+    "--container": "needs an image from the internet; tests/e2e/containers/test_container.py has one of its own",
 }
 # Lines that begin so are left out of their block.
 LINES = {
     "sudo groupadd": "changes the machine; tests/vm does it",
     "sudo usermod": "the same",
-    "sudo divvy setup": "the same; tests/e2e/test_setup.py does it in a folder",
+    "sudo divvy setup": "the same; tests/e2e/admin/test_setup.py does it in a folder",
     "sudo systemctl": "needs systemd; tests/vm has it",
     "sudo sh -c 'setsid divvyd": "writes to /var/log; the fixture starts divvyd",
     "sudo apt install": "changes the machine; tests/vm installs the packages",
     "scripts/prepare package": "builds packages, as scripts/check does",
     "meson setup": "builds all of it once more, as scripts/check does",
     "sudo meson install": "changes the machine; the packages are made with it",
-    "sudo divvy lease gpu1 --for anna": "needs that user; tests/e2e/test_leases.py has others",
+    "sudo divvy lease gpu1 --for anna": "needs that user; tests/e2e/sharing/test_leases.py has others",
     "kubectl": "needs a cluster; tests/long/kubernetes has one",
     "helm": "the same",
     "POD=$(kubectl": "the same",
-    "sudo divvy kubernetes": "needs a kubelet; tests/e2e/test_kubernetes_check.py has one",
+    "sudo divvy kubernetes": "needs a kubelet; tests/e2e/kubernetes/test_kubernetes_check.py has one",
     "sudo scripts/image": "needs packages and buildah; tests/long/kubernetes has them",
     "sudo ctr": "needs containerd; the same",
     "skopeo": "needs a registry",
-    "podman run": "needs podman and an image; tests/e2e/test_container.py has them",
-    "sudo divvy cdi --output /etc": "changes the machine; tests/e2e/test_container.py writes it elsewhere",
+    "podman run": "needs podman and an image; tests/e2e/containers/test_container.py has them",
+    "sudo divvy cdi --output /etc": "changes the machine; tests/e2e/containers/test_container.py writes it elsewhere",
 }
 # Commands in sentences, tables and indented lines that begin so. Others are run.
 INLINE = {
@@ -57,7 +57,7 @@ INLINE = {
     "scripts/package --rpm": "scripts/check --long rpm does it",
     "journalctl -u": "needs systemd",
     "ssh ": "needs another computer",
-    "divvy --host": "needs other servers; tests/e2e/test_hosts.py has some",
+    "divvy --host": "needs other servers; tests/e2e/cli/test_remote_hosts.py has some",
     "divvy slurm": "needs Slurm and its files; tests/slurm has them",
     "nvidia-ctk": "another program, named for comparison",
     "nvidia-smi": "the real one is in tests/peers",

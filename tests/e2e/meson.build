@@ -1,4 +1,4 @@
-# the stories are run by scripts/check; this is what some of them preload
+# scripts/check runs the end-to-end tests; these are the libraries and programs that they use.
 dl_dep = meson.get_compiler('c').find_library('dl', required: false)
 shared_module('wall_clock', 'wall_clock.c', dependencies: dl_dep)
 shared_module('directory', 'directory.c', dependencies: dl_dep)
