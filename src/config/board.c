@@ -4,10 +4,10 @@
 #include <string.h>
 
 #include "base/file.h"
-#include "base/parse/typed.h"
+#include "base/parse/text_file.h"
 #include "base/text.h"
 #include "config/board_known.h"
-#include "base/parse/nearest.h"
+#include "base/parse/suggest.h"
 
 #define NVIDIA_VENDOR 0x10deu
 #define CI_REV1_INDEX 7u

@@ -3,7 +3,7 @@
 #include <string.h>
 
 #include "base/text.h"
-#include "base/parse/nearest.h"
+#include "base/parse/suggest.h"
 
 #define FIELDS_MAX 64
 

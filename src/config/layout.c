@@ -6,7 +6,7 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "base/parse/typed.h"
+#include "base/parse/text_file.h"
 #include "config/config_map.h"
 #include "config/field.h"
 #include "config/mig_parted.h"

@@ -16,7 +16,7 @@
 #define DIVVY_CONFIG_LAYOUT_H
 
 #include "config/yaml.h"
-#include "base/parse/fields.h"
+#include "base/parse/json_fields.h"
 #include "core/gpu/layout.h"
 
 /* -ENOENT, -EINVAL with file:line:column, -EFBIG. The caller ends `ret` with layout_done. */

@@ -8,7 +8,7 @@
 #include "base/text.h"
 #include "config/config_map.h"
 #include "config/mig_parted.h"
-#include "base/parse/nearest.h"
+#include "base/parse/suggest.h"
 
 #define HOOKS_MAX 64u
 #define WORDS_MAX 256u

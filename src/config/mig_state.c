@@ -8,7 +8,7 @@
 #include <string.h>
 
 #include "core/gpu/address.h"
-#include "base/parse/fields.h"
+#include "base/parse/json_fields.h"
 
 #define STATE_CARDS_MAX 256
 

@@ -6,7 +6,7 @@
 #include "base/strv.h"
 #include "base/text.h"
 #include "config/divvyd.h"
-#include "base/parse/nearest.h"
+#include "base/parse/suggest.h"
 
 #define SHARE_MAX 1000000.0
 #define USER_PENDING 20000 /* so many jobs of one user wait where nothing else is said */

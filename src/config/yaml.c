@@ -8,7 +8,7 @@
 #include <strings.h>
 #include <yaml.h>
 
-#include "base/parse/typed.h"
+#include "base/parse/text_file.h"
 #include "base/map.h"
 #include "base/text.h"
 

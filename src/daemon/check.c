@@ -9,7 +9,7 @@
 #include <unistd.h>
 
 #include "base/log.h"
-#include "base/secure.h"
+#include "base/secure_path.h"
 #include "config/board.h"
 #include "config/doubts.h"
 #include "daemon/answers/counters_file.h"

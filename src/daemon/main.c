@@ -12,7 +12,7 @@
 #include "base/file.h"
 #include "base/killpoint.h"
 #include "base/log.h"
-#include "base/places.h"
+#include "base/paths.h"
 #include "base/strv.h"
 #include "config/board.h"
 #include "daemon/answers/answers.h"

@@ -10,7 +10,7 @@
 #include "base/strv.h"
 #include "doctor/gather.h"
 #include "doctor/slurm.h"
-#include "base/parse/fields.h"
+#include "base/parse/json_fields.h"
 #include "core/job/job.h"
 #include "slurm/conf/read.h"
 

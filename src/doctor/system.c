@@ -14,7 +14,7 @@
 #include "base/strv.h"
 #include "doctor/gather.h"
 #include "host/grant/grant.h"
-#include "base/parse/fields.h"
+#include "base/parse/json_fields.h"
 
 #define FILE_MAX (4u << 20)
 #define SECURE_BOOT "/sys/firmware/efi/efivars/SecureBoot-8be4df61-93ca-11d2-aa0d-00e098032b8c"

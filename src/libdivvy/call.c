@@ -13,7 +13,7 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "base/places.h"
+#include "base/paths.h"
 #include "libdivvy/answer.h"
 #include "libdivvy/divvy.h"
 

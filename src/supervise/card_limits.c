@@ -8,7 +8,7 @@
 #include "base/cleanup.h"
 #include "base/clock.h"
 #include "base/log.h"
-#include "base/run.h"
+#include "base/subprocess.h"
 #include "base/strv.h"
 
 /* It loads the driver, which takes seconds where that sleeps; one that hangs is not waited for. */

@@ -6,8 +6,8 @@
 #include <unistd.h>
 
 #include "base/cleanup.h"
-#include "base/run.h"
-#include "base/secure.h"
+#include "base/subprocess.h"
+#include "base/secure_path.h"
 #include "base/strv.h"
 
 #define LOOK_MS 100 /* between two looks for a stop */

@@ -6,7 +6,7 @@
  * launcher, `divvy-supervise --launcher JOBS`, and asks it for each attempt by
  * the name of its folder, one packet each, on standard input. Nothing is
  * answered: the job folder tells, as it does of a supervisor that was exec'd. No
- * program is started, so base/run.h has no part in it.
+ * program is started, so base/subprocess.h has no part in it.
  *
  * It holds nothing that matters. Killed at any instruction it leaves behind
  * supervisors that live on, and folders without one, for which divvyd asks the

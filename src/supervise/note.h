@@ -1,7 +1,7 @@
 /*
  * note.h - a line of Divvy's own in the output of a job: "divvy: this job has ...".
  *
- * A process that has become the job's user writes it. It is not started by base/run.h, since it
+ * A process that has become the job's user writes it. It is not started by base/subprocess.h, since it
  * runs no program.
  */
 #ifndef DIVVY_SUPERVISE_NOTE_H

@@ -13,7 +13,7 @@
  *
  * The order of becoming the user: cgroups, session, oom_score_adj, what PAM's
  * session brought, capability bounding set, groups, gid, uid (verified), no_new_privs, descriptors, folder,
- * output. All files of the user's are opened as the user. None of that is base/run.h's,
+ * output. All files of the user's are opened as the user. None of that is base/subprocess.h's,
  * which runs a program as what the caller is, and outside of the job.
  */
 #ifndef DIVVY_SUPERVISE_PAYLOAD_H

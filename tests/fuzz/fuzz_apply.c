@@ -12,7 +12,7 @@
 #include "base/file.h"
 #include "base/text.h"
 #include "fuzz.h"
-#include "base/parse/fields.h"
+#include "base/parse/json_fields.h"
 
 /* Every third step fails; whatever the plan, that ends. */
 static void carry_to_the_end(struct apply *a)

@@ -6,7 +6,7 @@
 #include "config/mig_hooks.h"
 #include "config/mig_state.h"
 #include "fuzz.h"
-#include "base/parse/fields.h"
+#include "base/parse/json_fields.h"
 #include "core/plan/layout.h"
 
 static void add_profile(struct board *b, const char *name, uint32_t index, uint32_t slices,

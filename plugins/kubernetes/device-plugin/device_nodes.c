@@ -3,7 +3,7 @@
 #include "base/cleanup.h"
 #include "base/log.h"
 #include "kubernetes/transport/apiserver.h"
-#include "base/parse/fields.h"
+#include "base/parse/json_fields.h"
 
 json_t *device_nodes_load(const struct settings *s)
 {

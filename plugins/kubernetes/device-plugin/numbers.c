@@ -10,7 +10,7 @@
 #include "kubernetes/transport/node.h"
 #include "kubernetes/transport/once.h"
 #include "kubernetes/device-plugin/state.h"
-#include "base/parse/fields.h"
+#include "base/parse/json_fields.h"
 
 #define SETTLE_US (CLOCK_SECOND / 2) /* by then the scheduler has seen it */
 #define SHOWN_US (CLOCK_SECOND / 10) /* by then the kubelet has seen its list */

@@ -11,7 +11,7 @@
 #include "kubernetes/device-plugin/messages.h"
 #include "kubernetes/transport/node.h"
 #include "kubernetes/device-plugin/state.h"
-#include "base/parse/fields.h"
+#include "base/parse/json_fields.h"
 
 #define NAMED_US (CLOCK_SECOND / 10) /* after Allocate the kubelet knows soon whose device it is */
 

@@ -5,7 +5,7 @@
 
 #include "base/text.h"
 #include "kubernetes/transport/apiserver.h"
-#include "base/parse/fields.h"
+#include "base/parse/json_fields.h"
 
 #define ROUNDING 1e-4 /* less than a millicore */
 

@@ -10,7 +10,7 @@
 #include "kubernetes/device-plugin/shares.h"
 #include "kubernetes/transport/once.h"
 #include "kubernetes/device-plugin/state.h"
-#include "base/parse/fields.h"
+#include "base/parse/json_fields.h"
 
 #define COUNTS_MS "30000" /* without another word from here */
 #define AGAIN_US (10 * CLOCK_SECOND)

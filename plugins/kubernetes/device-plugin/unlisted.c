@@ -11,7 +11,7 @@
 #include "kubernetes/transport/once.h"
 #include "kubernetes/device-plugin/replicas.h"
 #include "kubernetes/device-plugin/state.h"
-#include "base/parse/fields.h"
+#include "base/parse/json_fields.h"
 
 #define CHECKPOINT_MAX (8u * 1024u * 1024u)
 #define LOOKUP_US (5 * CLOCK_SECOND) /* after this, a device is leased without its pod's name */

@@ -13,7 +13,7 @@
 #include "kubernetes/dra/driver.h"
 #include "kubernetes/dra/slices.h"
 #include "kubernetes/transport/node.h"
-#include "base/parse/fields.h"
+#include "base/parse/json_fields.h"
 
 const char *argp_program_version = "divvy-dra-driver " DIVVY_VERSION;
 

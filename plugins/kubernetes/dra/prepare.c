@@ -15,7 +15,7 @@
 #include "host/grant/cdi.h"
 #include "kubernetes/dra/claims.h"
 #include "kubernetes/dra/state.h"
-#include "base/parse/fields.h"
+#include "base/parse/json_fields.h"
 
 #define WHOLE_US (40 * CLOCK_SECOND)
 #define AGAIN_US (CLOCK_SECOND / 4)

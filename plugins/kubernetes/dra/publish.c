@@ -8,7 +8,7 @@
 #include "base/log.h"
 #include "base/text.h"
 #include "kubernetes/transport/once.h"
-#include "base/parse/fields.h"
+#include "base/parse/json_fields.h"
 
 #define SLICES DRA_API "/resourceslices"
 #define AGAIN_US CLOCK_SECOND

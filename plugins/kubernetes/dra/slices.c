@@ -4,7 +4,7 @@
 #include <string.h>
 
 #include "base/text.h"
-#include "base/parse/fields.h"
+#include "base/parse/json_fields.h"
 
 #define API_VERSION "resource.k8s.io/v1"
 #define SUM DRA_DRIVER "/sum"

@@ -11,7 +11,7 @@
 #include "kubernetes/transport/ask.h"
 #include "kubernetes/dra/claims.h"
 #include "kubernetes/dra/slices.h"
-#include "base/parse/fields.h"
+#include "base/parse/json_fields.h"
 
 #define EVERY_US (10 * CLOCK_MINUTE)
 #define AGAIN_US CLOCK_SECOND

@@ -8,7 +8,7 @@
 #include "base/cleanup.h"
 #include "base/file.h"
 #include "kubernetes/transport/apiserver_call.h"
-#include "base/parse/fields.h"
+#include "base/parse/json_fields.h"
 
 #define CALL_MS 15000L
 #define PAGE_MS 60000L

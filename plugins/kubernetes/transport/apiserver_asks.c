@@ -9,7 +9,7 @@
 #include "base/text.h"
 #include "kubernetes/transport/apiserver.h"
 #include "kubernetes/transport/apiserver_far.h"
-#include "base/parse/fields.h"
+#include "base/parse/json_fields.h"
 
 struct far {
     struct loop loop;

@@ -9,9 +9,9 @@
 
 #include "base/cleanup.h"
 #include "base/log.h"
-#include "base/run.h"
+#include "base/subprocess.h"
 #include "kubernetes/transport/apiserver_call.h"
-#include "base/parse/fields.h"
+#include "base/parse/json_fields.h"
 
 #define IDLE_US (10 * CLOCK_SECOND)
 #define AGAIN_US CLOCK_SECOND

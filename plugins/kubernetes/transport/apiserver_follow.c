@@ -6,7 +6,7 @@
 #include "base/log.h"
 #include "base/map.h"
 #include "kubernetes/transport/apiserver_call.h"
-#include "base/parse/fields.h"
+#include "base/parse/json_fields.h"
 
 #define PAGE "250"
 #define WATCH_SECONDS "300"

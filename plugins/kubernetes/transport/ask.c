@@ -7,7 +7,7 @@
 #include <sys/un.h>
 
 #include "base/cleanup.h"
-#include "base/places.h"
+#include "base/paths.h"
 #include "client/rpc/http.h"
 #include "libdivvy/divvy.h"
 

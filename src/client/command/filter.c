@@ -6,7 +6,7 @@
 #include <unistd.h>
 
 #include "base/cleanup.h"
-#include "base/parse/nearest.h"
+#include "base/parse/suggest.h"
 
 static int unknown_state(const char *word, struct err *e)
 {

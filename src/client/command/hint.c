@@ -4,7 +4,7 @@
 #include <string.h>
 
 #include "base/cleanup.h"
-#include "base/parse/line.h"
+#include "base/parse/shell_quote.h"
 #include "slurm/options/sbatch.h"
 
 #define NO_PRIORITY "shares decide the order; --qos CLASS chooses another class"

@@ -7,7 +7,7 @@
 
 #include "base/text.h"
 #include "client/command/verb.h"
-#include "base/parse/nearest.h"
+#include "base/parse/suggest.h"
 
 #define TOLD_MAX 8 /* names in a sentence */
 

@@ -9,7 +9,7 @@
 #include "client/command/hint.h"
 #include "slurm/options/sbatch.h"
 #include "client/render/table.h"
-#include "base/parse/nearest.h"
+#include "base/parse/suggest.h"
 
 const char *verb_speaker = "divvy";
 

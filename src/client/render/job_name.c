@@ -3,7 +3,7 @@
 #include <string.h>
 
 #include "base/cleanup.h"
-#include "base/parse/line.h"
+#include "base/parse/shell_quote.h"
 #include "core/job/job.h"
 
 static const char *base_name(const char *path)

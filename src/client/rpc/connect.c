@@ -11,7 +11,7 @@
 #include <unistd.h>
 
 #include "base/file.h"
-#include "base/places.h"
+#include "base/paths.h"
 #include "client/rpc/http.h"
 
 /* divvyd lets go of idle connections after 10 s; one that may be gone is not used to change things. */

@@ -5,7 +5,7 @@
 #include <unistd.h>
 
 #include "base/file.h"
-#include "base/places.h"
+#include "base/paths.h"
 #include "base/strv.h"
 #include "client/command/ids.h"
 #include "client/rpc/attach.h"

@@ -7,7 +7,7 @@
 
 #include "base/cleanup.h"
 #include "base/text.h"
-#include "base/parse/nearest.h"
+#include "base/parse/suggest.h"
 
 /* An option, who reads it, and what people are told of it. */
 struct row {

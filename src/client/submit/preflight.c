@@ -5,7 +5,7 @@
 #include <string.h>
 
 #include "base/file.h"
-#include "base/places.h"
+#include "base/paths.h"
 #include "client/submit/program.h"
 
 #define CONFIG_MAX (1024u * 1024u)

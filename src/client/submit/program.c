@@ -12,8 +12,8 @@
 #include "base/file.h"
 #include "client/submit/gpu_launcher.h"
 #include "client/render/job_name.h"
-#include "base/parse/line.h"
-#include "base/parse/nearest.h"
+#include "base/parse/shell_quote.h"
+#include "base/parse/suggest.h"
 
 #define PATH_OF_LIBC "/bin:/usr/bin" /* where execvp looks without a PATH */
 #define NEAR_MAX 1000u               /* files of a folder among which a slip is looked for */

@@ -4,7 +4,7 @@
 #include <unistd.h>
 
 #include "base/file.h"
-#include "base/places.h"
+#include "base/paths.h"
 #include "client/command/interrupt.h"
 #include "client/render/job_words.h"
 #include "client/submit/submission.h"

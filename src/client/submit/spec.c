@@ -7,10 +7,10 @@
 
 #include "base/cleanup.h"
 #include "base/strv.h"
-#include "base/parse/typed.h"
+#include "base/parse/text_file.h"
 #include "client/render/job_name.h"
 #include "slurm/options/mail.h"
-#include "base/parse/moment.h"
+#include "base/parse/time_parse.h"
 #include "core/job/file_sign.h"
 #include "core/job/job_fields.h"
 #include "core/job/job_json.h"

@@ -10,10 +10,10 @@
 
 #include "base/file.h"
 #include "base/strv.h"
-#include "base/parse/typed.h"
+#include "base/parse/text_file.h"
 #include "client/submit/gpu_launcher.h"
 #include "client/render/job_words.h"
-#include "base/parse/line.h"
+#include "base/parse/shell_quote.h"
 #include "client/submit/preflight.h"
 #include "client/submit/program.h"
 #include "slurm/options/sbatch.h"

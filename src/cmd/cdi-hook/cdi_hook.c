@@ -14,7 +14,7 @@
 #include "base/cleanup.h"
 #include "base/file.h"
 #include "host/grant/ldcache.h"
-#include "base/parse/fields.h"
+#include "base/parse/json_fields.h"
 
 #define CACHE "ld.so.cache"
 

@@ -8,7 +8,7 @@
 #include <sys/wait.h>
 
 #include "base/file.h"
-#include "base/run.h"
+#include "base/subprocess.h"
 
 #define ANSWER_US CLOCK_MINUTE /* ssh gives up earlier on a server that is not there */
 #define LOOK_MS 20             /* between looks whether a process that said all has ended */

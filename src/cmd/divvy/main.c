@@ -9,7 +9,7 @@
 
 #include "base/cleanup.h"
 #include "cmd/divvy/hosts.h"
-#include "base/parse/line.h"
+#include "base/parse/shell_quote.h"
 #include "client/submit/program.h"
 
 static void add_verbs(struct text *t)

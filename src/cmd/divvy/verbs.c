@@ -3,7 +3,7 @@
 #include <string.h>
 
 #include "cmd/divvy/admin/reload.h"
-#include "base/parse/nearest.h"
+#include "base/parse/suggest.h"
 
 const struct verb verbs[] = {
     { "submit", verb_submit, "put a command or a script into the queue" },

@@ -6,7 +6,7 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "base/parse/typed.h"
+#include "base/parse/text_file.h"
 #include "client/render/job_words.h"
 #include "slurm/options/sbatch.h"
 #include "client/submit/submission.h"

@@ -1,6 +1,6 @@
 #include "core/gpu/health.h"
 
-#include "base/parse/word.h"
+#include "base/parse/string_table.h"
 
 static const char *const state_words[] = {
     [HEALTH_OK] = "ok",           [HEALTH_UNWATCHED] = "unwatched",

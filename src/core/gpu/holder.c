@@ -3,7 +3,7 @@
 #include <inttypes.h>
 #include <string.h>
 
-#include "base/parse/word.h"
+#include "base/parse/string_table.h"
 
 static const char *const kind_words[] = { "none", "job", "lease", "foreign", "unknown" };
 

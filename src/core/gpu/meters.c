@@ -1,6 +1,6 @@
 #include "core/gpu/meters.h"
 
-#include "base/parse/fields.h"
+#include "base/parse/json_fields.h"
 
 static const char *const keys[METERS] = {
     [METER_SM_MHZ] = "sm_mhz",

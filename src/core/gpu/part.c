@@ -6,7 +6,7 @@
 #include <string.h>
 
 #include "base/cleanup.h"
-#include "base/parse/word.h"
+#include "base/parse/string_table.h"
 #include "core/gpu/address.h"
 #include "core/gpu/request.h"
 

@@ -24,7 +24,7 @@
 
 #include "base/text.h"
 #include "core/gpu/card.h"
-#include "base/parse/fields.h"
+#include "base/parse/json_fields.h"
 
 enum part_kind { PART_SLICE = 0, PART_CARD, PART_SHARE };
 

@@ -3,9 +3,9 @@
 #include <errno.h>
 #include <string.h>
 
-#include "base/parse/word.h"
+#include "base/parse/string_table.h"
 #include "core/gpu/address.h"
-#include "base/parse/fields.h"
+#include "base/parse/json_fields.h"
 
 static const char *const kind_words[STEP_KINDS] = { "mig_on",    "mig_off",    "mig_store",
                                                     "reset",     "ci_destroy", "gi_destroy",

@@ -6,7 +6,7 @@
 #include <string.h>
 
 #include "base/clock.h"
-#include "base/parse/word.h"
+#include "base/parse/string_table.h"
 
 static const char *const kind_words[] = { "after", "afterok", "afternotok", "afterany",
                                           "singleton" };

@@ -15,7 +15,7 @@
 #ifndef DIVVY_CORE_JOB_JOB_FIELDS_H
 #define DIVVY_CORE_JOB_JOB_FIELDS_H
 
-#include "base/parse/fields.h"
+#include "base/parse/json_fields.h"
 #include "core/job/job.h"
 
 struct job_view;

@@ -5,7 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/parse/word.h"
+#include "base/parse/string_table.h"
 #include "core/job/job_fields.h"
 
 static const char *const request_words[] = { "nothing", "cards", "slices", "need" };

@@ -11,7 +11,7 @@
 #ifndef DIVVY_CORE_JOB_JOB_JSON_H
 #define DIVVY_CORE_JOB_JOB_JSON_H
 
-#include "base/parse/fields.h"
+#include "base/parse/json_fields.h"
 #include "core/job/job.h"
 
 json_t *request_to_json(const struct request *r);

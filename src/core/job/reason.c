@@ -5,8 +5,8 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "base/parse/word.h"
-#include "base/parse/fields.h"
+#include "base/parse/string_table.h"
+#include "base/parse/json_fields.h"
 #include "core/job/job_json.h"
 
 /* ---- which facts a code has -------------------------------------------------- */

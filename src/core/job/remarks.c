@@ -4,7 +4,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "base/parse/fields.h"
+#include "base/parse/json_fields.h"
 
 void remarks_add(struct remarks *r, const char *code, const char *fmt, ...)
 {

@@ -8,7 +8,7 @@
 #include <string.h>
 
 #include "base/strv.h"
-#include "base/parse/word.h"
+#include "base/parse/string_table.h"
 #include "core/gpu/address.h"
 #include "core/job/array.h"
 #include "core/job/job_fields.h"

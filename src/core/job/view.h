@@ -15,7 +15,7 @@
 #ifndef DIVVY_CORE_JOB_VIEW_H
 #define DIVVY_CORE_JOB_VIEW_H
 
-#include "base/parse/fields.h"
+#include "base/parse/json_fields.h"
 #include "core/gpu/inventory.h"
 #include "core/job/promise.h"
 #include "core/job/reason.h"

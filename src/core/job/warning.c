@@ -8,7 +8,7 @@
 #include "base/cleanup.h"
 #include "base/clock.h"
 #include "base/text.h"
-#include "base/parse/word.h"
+#include "base/parse/string_table.h"
 
 static const struct {
     int signal;

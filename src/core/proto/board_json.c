@@ -4,7 +4,7 @@
 
 #include "base/cleanup.h"
 #include "base/text.h"
-#include "base/parse/word.h"
+#include "base/parse/string_table.h"
 
 static const char *const activation_words[] = { "none", "reset", "immediate", "not told" };
 

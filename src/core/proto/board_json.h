@@ -9,7 +9,7 @@
 #define DIVVY_CORE_PROTO_BOARD_JSON_H
 
 #include "core/gpu/board.h"
-#include "base/parse/fields.h"
+#include "base/parse/json_fields.h"
 
 /* New reference; never NULL. */
 json_t *board_to_json(const struct board *b);

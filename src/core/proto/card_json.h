@@ -8,7 +8,7 @@
 #ifndef DIVVY_CORE_PROTO_CARD_JSON_H
 #define DIVVY_CORE_PROTO_CARD_JSON_H
 
-#include "base/parse/fields.h"
+#include "base/parse/json_fields.h"
 #include "core/gpu/inventory.h"
 
 /* New references; never NULL. */

@@ -6,7 +6,7 @@
 #include <string.h>
 
 #include "base/strv.h"
-#include "base/parse/fields.h"
+#include "base/parse/json_fields.h"
 #include "core/job/job.h"
 
 #define SUDO "sudo "

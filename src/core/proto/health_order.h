@@ -4,7 +4,7 @@
 #ifndef DIVVY_CORE_PROTO_HEALTH_ORDER_H
 #define DIVVY_CORE_PROTO_HEALTH_ORDER_H
 
-#include "base/parse/fields.h"
+#include "base/parse/json_fields.h"
 
 #define HEALTH_CARDS_MAX 64u
 

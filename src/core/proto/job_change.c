@@ -3,7 +3,7 @@
 #include <errno.h>
 #include <string.h>
 
-#include "base/parse/word.h"
+#include "base/parse/string_table.h"
 #include "core/job/array.h"
 #include "core/job/job_json.h"
 

@@ -12,7 +12,7 @@
 #define DIVVY_CORE_PROTO_JOB_CHANGE_H
 
 #include "core/job/job.h"
-#include "base/parse/fields.h"
+#include "base/parse/json_fields.h"
 
 /*
  * `s` with the change; the caller ends `ret`, which has of the facts only what is submitted.

@@ -11,7 +11,7 @@
 
 #include <stdbool.h>
 
-#include "base/parse/fields.h"
+#include "base/parse/json_fields.h"
 #include "core/job/warning.h"
 
 #define JOB_SIGNAL_NO_STEP (-1)

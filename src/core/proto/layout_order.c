@@ -5,7 +5,7 @@
 #include <string.h>
 
 #include "base/text.h"
-#include "base/parse/word.h"
+#include "base/parse/string_table.h"
 
 static const char *const outcome_words[] = { "open",   "done",     "partly",
                                              "in use", "no reset", "refused",

@@ -13,7 +13,7 @@
 #ifndef DIVVY_CORE_PROTO_LAYOUT_ORDER_H
 #define DIVVY_CORE_PROTO_LAYOUT_ORDER_H
 
-#include "base/parse/fields.h"
+#include "base/parse/json_fields.h"
 #include "core/gpu/inventory.h"
 
 #define LAYOUT_TEXT_MAX (512u * 1024u)

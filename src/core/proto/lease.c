@@ -5,7 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/parse/word.h"
+#include "base/parse/string_table.h"
 #include "core/gpu/address.h"
 #include "core/job/job_json.h"
 #include "core/gpu/part.h"

@@ -9,7 +9,7 @@
 
 #include "base/clock.h"
 #include "base/text.h"
-#include "base/parse/word.h"
+#include "base/parse/string_table.h"
 
 #define HOUR_US 3.6e9
 #define LINES_MAX 1000000

@@ -24,7 +24,7 @@
 #define DIVVY_CORE_PROTO_LEDGER_H
 
 #include "base/map.h"
-#include "base/parse/fields.h"
+#include "base/parse/json_fields.h"
 
 /* Sums; card·µs but for `parts`. */
 struct held {

@@ -4,7 +4,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "base/parse/word.h"
+#include "base/parse/string_table.h"
 
 static bool read_gpus(json_t *list, struct maintenance_order *o)
 {

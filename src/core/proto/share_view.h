@@ -8,7 +8,7 @@
 #ifndef DIVVY_CORE_PROTO_SHARE_VIEW_H
 #define DIVVY_CORE_PROTO_SHARE_VIEW_H
 
-#include "base/parse/fields.h"
+#include "base/parse/json_fields.h"
 
 struct share_row {
     const char *account;

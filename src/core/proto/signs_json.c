@@ -1,6 +1,6 @@
 #include "core/proto/signs_json.h"
 
-#include "base/parse/word.h"
+#include "base/parse/string_table.h"
 
 static const char *const fabric_words[] = {
     [FABRIC_NONE] = "none",

@@ -6,7 +6,7 @@
 #define DIVVY_CORE_PROTO_SIGNS_JSON_H
 
 #include "core/gpu/card.h"
-#include "base/parse/fields.h"
+#include "base/parse/json_fields.h"
 
 json_t *signs_to_json(const struct card *c);
 

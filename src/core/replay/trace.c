@@ -9,7 +9,7 @@
 #include <time.h>
 
 #include "base/text.h"
-#include "base/parse/typed.h"
+#include "base/parse/text_file.h"
 
 #define YEARS_MAX ((double)100 * 366 * 86400) /* seconds, and far from what µs overflow at */
 

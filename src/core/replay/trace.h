@@ -37,7 +37,7 @@
 
 #include "base/cleanup.h"
 #include "base/map.h"
-#include "base/parse/fields.h"
+#include "base/parse/json_fields.h"
 #include "core/job/job.h"
 
 #define TRACE_BYTES_MAX ((size_t)1 << 30)

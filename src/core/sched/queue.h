@@ -16,7 +16,7 @@
 #ifndef DIVVY_CORE_SCHED_QUEUE_H
 #define DIVVY_CORE_SCHED_QUEUE_H
 
-#include "base/pile.h"
+#include "base/heap.h"
 #include "base/map.h"
 #include "core/sched/booking.h"
 #include "core/sched/entry.h"

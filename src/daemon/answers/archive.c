@@ -6,7 +6,7 @@
 #include <sys/socket.h>
 
 #include "base/log.h"
-#include "base/run.h"
+#include "base/subprocess.h"
 #include "daemon/answers/state.h"
 #include "host/driver/ipc/message.h"
 

@@ -6,7 +6,7 @@
 #include <sys/stat.h>
 
 #include "base/cleanup.h"
-#include "base/parse/typed.h"
+#include "base/parse/text_file.h"
 #include "core/metrics/dcgm.h"
 
 int counters_file_read(const char *path, struct dcgm_counters *ret, struct err *e)

@@ -9,7 +9,7 @@
 
 #include "base/disk.h"
 #include "base/file.h"
-#include "base/places.h"
+#include "base/paths.h"
 #include "daemon/answers/counters_file.h"
 #include "daemon/cards/cards.h"
 #include "daemon/changes/changes.h"

@@ -6,7 +6,7 @@
 #include <unistd.h>
 
 #include "base/log.h"
-#include "base/run.h"
+#include "base/subprocess.h"
 #include "base/strv.h"
 #include "daemon/attempts/attempts.h"
 #include "daemon/cards/cards.h"

@@ -5,7 +5,7 @@
 #include <inttypes.h>
 
 #include "base/log.h"
-#include "base/run.h"
+#include "base/subprocess.h"
 #include "daemon/attempts/attempts.h"
 #include "daemon/jobs/jobs.h"
 

@@ -6,7 +6,7 @@
 
 #include "base/killpoint.h"
 #include "base/log.h"
-#include "base/run.h"
+#include "base/subprocess.h"
 #include "daemon/attempts/attempts.h"
 #include "daemon/daemon.h"
 #include "daemon/jobs/jobs.h"

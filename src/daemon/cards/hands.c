@@ -6,7 +6,7 @@
 #include "base/log.h"
 #include "daemon/notify/notify.h"
 #include "core/gpu/address.h"
-#include "base/parse/fields.h"
+#include "base/parse/json_fields.h"
 
 #define IN_MIND_US CLOCK_DAY
 #define IN_MIND_MAX 32u /* the newest */

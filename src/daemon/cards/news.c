@@ -3,7 +3,7 @@
 
 #include "daemon/events/events.h"
 #include "core/gpu/address.h"
-#include "base/parse/fields.h"
+#include "base/parse/json_fields.h"
 
 static json_t *card_facts(const struct card_memory *m)
 {

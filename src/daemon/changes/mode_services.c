@@ -7,7 +7,7 @@
 
 #include "base/killpoint.h"
 #include "base/log.h"
-#include "base/run.h"
+#include "base/subprocess.h"
 #include "daemon/changes/changes.h"
 #include "daemon/changes/obstacles.h"
 #include "daemon/daemon.h"

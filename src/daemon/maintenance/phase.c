@@ -3,7 +3,7 @@
 #include <errno.h>
 #include <string.h>
 
-#include "base/parse/word.h"
+#include "base/parse/string_table.h"
 
 static const char *const words[MAINTENANCE_PHASES] = { "none", "draining",  "stopping", "waiting",
                                                        "away", "returning", "starting" };

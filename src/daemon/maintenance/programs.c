@@ -7,7 +7,7 @@
 #include <unistd.h>
 
 #include "base/file.h"
-#include "base/run.h"
+#include "base/subprocess.h"
 
 #define PROGRAM_US (5 * CLOCK_MINUTE)
 #define SAID_MAX 4096

@@ -9,8 +9,8 @@
 #include <sys/syscall.h>
 
 #include "base/log.h"
-#include "base/run.h"
-#include "base/secure.h"
+#include "base/subprocess.h"
+#include "base/secure_path.h"
 #include "base/strv.h"
 
 #define AT_ONCE 8u

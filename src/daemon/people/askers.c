@@ -10,7 +10,7 @@
 #include "base/cleanup.h"
 #include "base/clock.h"
 #include "base/log.h"
-#include "base/run.h"
+#include "base/subprocess.h"
 
 #define TICK_US (CLOCK_SECOND / 5)
 #define SLOW_US (CLOCK_SECOND / 10) /* then whoever waits gets a process of his own */

@@ -7,8 +7,8 @@
 #include <sys/stat.h>
 
 #include "daemon/api/api.h"
-#include "base/secure.h"
-#include "base/parse/typed.h"
+#include "base/secure_path.h"
+#include "base/parse/text_file.h"
 #include "daemon/attempts/attempts.h"
 #include "daemon/daemon.h"
 #include "daemon/strangers/strangers.h"

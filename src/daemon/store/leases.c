@@ -4,7 +4,7 @@
 #include <inttypes.h>
 #include <string.h>
 
-#include "base/parse/fields.h"
+#include "base/parse/json_fields.h"
 #include "daemon/store/db.h"
 
 int store_add_lease(struct store *s, struct lease *l, struct err *e)

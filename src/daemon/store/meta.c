@@ -2,7 +2,7 @@
 
 #include <string.h>
 
-#include "base/parse/fields.h"
+#include "base/parse/json_fields.h"
 
 int store_meta_json(struct store *s, const char *key, const char *what, json_t **ret, struct err *e)
 {

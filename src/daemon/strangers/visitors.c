@@ -3,7 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/parse/fields.h"
+#include "base/parse/json_fields.h"
 
 #define KEPT_MAX 1000u /* of them in the store */
 

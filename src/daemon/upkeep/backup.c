@@ -6,7 +6,7 @@
 #include <sys/resource.h>
 
 #include "base/log.h"
-#include "base/run.h"
+#include "base/subprocess.h"
 #include "daemon/jobs/jobs.h"
 #include "daemon/store/backup.h"
 

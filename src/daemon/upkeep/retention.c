@@ -5,7 +5,7 @@
 
 #include "base/log.h"
 #include "daemon/upkeep/date_check.h"
-#include "base/parse/fields.h"
+#include "base/parse/json_fields.h"
 #include "daemon/store/ledger.h"
 #include "daemon/store/meta.h"
 

@@ -4,7 +4,7 @@
 
 #include "base/cleanup.h"
 #include "doctor/kubernetes/rules.h"
-#include "base/parse/fields.h"
+#include "base/parse/json_fields.h"
 
 #define PLUGIN_LABEL "nvidia.com/gpu.deploy.device-plugin"
 #define MANAGER_LABEL "nvidia.com/gpu.deploy.mig-manager"

@@ -12,9 +12,9 @@
 
 #include "base/cleanup.h"
 #include "base/file.h"
-#include "base/run.h"
+#include "base/subprocess.h"
 #include "base/strv.h"
-#include "base/parse/fields.h"
+#include "base/parse/json_fields.h"
 #include "core/job/job.h"
 
 #define FILE_MAX (4u << 20)

@@ -7,7 +7,7 @@
 #include "host/apply/journal.h"
 #include "base/killpoint.h"
 #include "base/text.h"
-#include "base/parse/fields.h"
+#include "base/parse/json_fields.h"
 
 static const char *const state_words[] = { "going", "going back", "done", "rolled back", "stuck" };
 

@@ -2,7 +2,7 @@
 #include <string.h>
 
 #include "host/apply/apply.h"
-#include "base/parse/fields.h"
+#include "base/parse/json_fields.h"
 
 json_t *apply_to_json(const struct apply *a)
 {

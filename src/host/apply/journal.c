@@ -10,7 +10,7 @@
 #include "base/file.h"
 #include "base/killpoint.h"
 #include "base/text.h"
-#include "base/parse/fields.h"
+#include "base/parse/json_fields.h"
 
 #define JOURNAL_NAME "apply.journal"
 #define JOURNAL_MAX (16u << 20)

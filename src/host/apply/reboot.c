@@ -9,7 +9,7 @@
 
 #include "base/file.h"
 #include "base/killpoint.h"
-#include "base/parse/fields.h"
+#include "base/parse/json_fields.h"
 
 #define REBOOT_NAME "reboot.json"
 #define REBOOT_BYTES_MAX (4u << 20)

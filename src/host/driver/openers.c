@@ -12,7 +12,7 @@
 #include "base/cleanup.h"
 #include "base/file.h"
 #include "host/grant/grant.h"
-#include "base/parse/fields.h"
+#include "base/parse/json_fields.h"
 
 #define ENVIRON_BYTES_MAX (4u << 20)
 #define SMALL_BYTES_MAX (1u << 20)

@@ -1,7 +1,7 @@
 #include <errno.h>
 #include <string.h>
 
-#include "base/run.h"
+#include "base/subprocess.h"
 #include "base/strv.h"
 #include "base/text.h"
 #include "host/driver/state.h"

@@ -9,7 +9,7 @@
 
 #include "base/cleanup.h"
 #include "base/file.h"
-#include "base/parse/fields.h"
+#include "base/parse/json_fields.h"
 
 #define MODESET_MINOR 254
 

@@ -5,7 +5,7 @@
 #define DIVVY_HOST_JOBDIR_RECORD_H
 
 #include "host/jobdir/jobdir.h"
-#include "base/parse/fields.h"
+#include "base/parse/json_fields.h"
 
 json_t *jobdir_started_to_json(const struct jobdir_started *s);
 json_t *jobdir_exit_to_json(const struct jobdir_exit *x);

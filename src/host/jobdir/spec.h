@@ -8,7 +8,7 @@
 #define DIVVY_HOST_JOBDIR_SPEC_H
 
 #include "host/jobdir/jobdir.h"
-#include "base/parse/fields.h"
+#include "base/parse/json_fields.h"
 
 json_t *jobdir_spec_to_json(const struct jobdir_spec *s);
 /* `ret` is filled only on success. -EINVAL, -EPROTONOSUPPORT. */

@@ -5,7 +5,7 @@
 #include <sys/stat.h>
 
 #include "base/text.h"
-#include "base/parse/nearest.h"
+#include "base/parse/suggest.h"
 
 struct verb {
     const char *name;

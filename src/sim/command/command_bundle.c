@@ -4,7 +4,7 @@
 #include <string.h>
 
 #include "base/file.h"
-#include "base/run.h"
+#include "base/subprocess.h"
 #include "sim/command/command.h"
 #include "sim/recorded/boards.h"
 #include "sim/recorded/compare.h"

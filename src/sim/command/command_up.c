@@ -9,7 +9,7 @@
 
 #include "base/file.h"
 #include "base/text.h"
-#include "base/parse/nearest.h"
+#include "base/parse/suggest.h"
 #include "sim/command/command.h"
 #include "sim/recorded/restore.h"
 #include "sim/root.h"

@@ -15,7 +15,7 @@
 #define DIVVY_SIM_RECORDED_RECORDING_H
 
 #include "base/text.h"
-#include "base/parse/fields.h"
+#include "base/parse/json_fields.h"
 
 #define RECORDING_BYTES_MAX (32u << 20)
 #define RECORDING_CALLS_MAX 50000u /* distinct ones */

@@ -6,7 +6,7 @@
 #include "base/arch.h"
 #include "base/cleanup.h"
 #include "base/text.h"
-#include "base/parse/fields.h"
+#include "base/parse/json_fields.h"
 #include "slurm/format/words.h"
 
 static json_t *nothing_said(void)

@@ -4,7 +4,7 @@
 
 #include "base/cleanup.h"
 #include "base/text.h"
-#include "base/parse/fields.h"
+#include "base/parse/json_fields.h"
 #include "slurm/format/json.h"
 #include "slurm/format/words.h"
 

@@ -11,13 +11,13 @@
 #include "base/cleanup.h"
 #include "base/text.h"
 #include "slurm/options/gres.h"
-#include "base/parse/line.h"
+#include "base/parse/shell_quote.h"
 #include "slurm/options/mail.h"
 #include "slurm/options/sbatch_amounts.h"
 #include "slurm/options/sbatch_table.h"
 #include "slurm/options/sbatch_translation.h"
 #include "slurm/options/sbatch_values.h"
-#include "base/parse/nearest.h"
+#include "base/parse/suggest.h"
 #include "core/job/job.h"
 
 static bool is_number(const char *s)

@@ -4,7 +4,7 @@
 
 #include "base/cleanup.h"
 #include "base/text.h"
-#include "base/parse/nearest.h"
+#include "base/parse/suggest.h"
 
 static const struct known known[] = {
     { "job-name", 'J', "--name", TAKE },

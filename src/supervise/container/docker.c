@@ -11,9 +11,9 @@
 
 #include "base/cleanup.h"
 #include "base/log.h"
-#include "base/run.h"
+#include "base/subprocess.h"
 #include "base/strv.h"
-#include "base/parse/fields.h"
+#include "base/parse/json_fields.h"
 #include "supervise/container/container.h"
 
 #define ASK_US (20 * CLOCK_SECOND)

@@ -13,7 +13,7 @@
  *     … in the child: session_enter(&session, e); …
  *     session_close(&session);
  *
- * It is not started by base/run.h, which tells of a program when that has ended:
+ * It is not started by base/subprocess.h, which tells of a program when that has ended:
  * this one talks first, and lives as long as the attempt.
  *
  * What a module does to its own process beyond that (a mount namespace, a
@@ -25,7 +25,7 @@
 #include <sys/resource.h>
 
 #include "host/jobdir/jobdir.h"
-#include "base/parse/fields.h"
+#include "base/parse/json_fields.h"
 
 /* Where divvy-session looks for its service; the service's name is in the spec. */
 #define SESSION_MESSAGE_MAX 262144u

@@ -5,7 +5,7 @@
 #include <cmocka.h>
 
 #include "base/cleanup.h"
-#include "base/pile.h"
+#include "base/heap.h"
 #include "lib/dice.h"
 
 #define THINGS 200

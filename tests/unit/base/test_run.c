@@ -19,7 +19,7 @@
 
 #include "base/cleanup.h"
 #include "base/clock.h"
-#include "base/run.h"
+#include "base/subprocess.h"
 #include "base/text.h"
 #include "lib/deathless.h"
 #include "lib/host.h"

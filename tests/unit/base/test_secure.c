@@ -11,7 +11,7 @@
 
 #include "base/cleanup.h"
 #include "base/file.h"
-#include "base/secure.h"
+#include "base/secure_path.h"
 #include "base/text.h"
 #include "lib/host.h"
 

@@ -9,7 +9,7 @@
 #include "config/field.h"
 #include "config/mig_state.h"
 #include "lib/layouts.h"
-#include "base/parse/fields.h"
+#include "base/parse/json_fields.h"
 
 static void read_spec(json_t *take_spec, struct layout_list *ret)
 {

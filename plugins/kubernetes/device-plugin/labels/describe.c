@@ -11,7 +11,7 @@
 #include "kubernetes/device-plugin/labels/feature_labels.h"
 #include "kubernetes/transport/once.h"
 #include "kubernetes/device-plugin/state.h"
-#include "base/parse/fields.h"
+#include "base/parse/json_fields.h"
 
 #define SETTLE_US (CLOCK_SECOND / 2) /* cards are cut in steps */
 #define AGAIN_US (600 * CLOCK_SECOND)

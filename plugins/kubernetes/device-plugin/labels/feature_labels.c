@@ -7,7 +7,7 @@
 #include "kubernetes/transport/apiserver.h"
 #include "kubernetes/transport/items.h"
 #include "kubernetes/device-plugin/replicas.h"
-#include "base/parse/fields.h"
+#include "base/parse/json_fields.h"
 
 #define DOMAIN "nvidia.com/"
 #define WRITTEN "gpu.divvy/feature-labels" /* annotations */

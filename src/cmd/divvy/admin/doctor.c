@@ -6,8 +6,8 @@
 
 #include "base/disk.h"
 #include "base/file.h"
-#include "base/places.h"
-#include "base/parse/typed.h"
+#include "base/paths.h"
+#include "base/parse/text_file.h"
 #include "cmd/divvy/gpus/cards.h"
 #include "cmd/divvy/verify/doctor_bundle.h"
 #include "client/render/doctor_draw.h"

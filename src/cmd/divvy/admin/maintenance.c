@@ -9,7 +9,7 @@
 #include "cmd/divvy/layout/layout.h"
 #include "cmd/divvy/admin/maintenance.h"
 #include "cmd/divvy/verify/verify_return.h"
-#include "base/parse/moment.h"
+#include "base/parse/time_parse.h"
 
 static const char doc[] =
     "Give cards to an administrator: for a new driver, a reset, a screwdriver.\v  begin [CARD...]  "

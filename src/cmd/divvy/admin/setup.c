@@ -10,7 +10,7 @@
 
 #include "base/cleanup.h"
 #include "base/file.h"
-#include "base/places.h"
+#include "base/paths.h"
 #include "base/strv.h"
 #include "cmd/divvy/admin/reload.h"
 

@@ -8,7 +8,7 @@
 
 #include "base/cleanup.h"
 #include "base/file.h"
-#include "base/places.h"
+#include "base/paths.h"
 #include "base/strv.h"
 #include "config/divvyd.h"
 

@@ -8,7 +8,7 @@
 
 #include "base/cleanup.h"
 #include "base/file.h"
-#include "base/run.h"
+#include "base/subprocess.h"
 
 #define UNIT_BYTES_MAX 65536
 

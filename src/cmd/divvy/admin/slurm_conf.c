@@ -7,7 +7,7 @@
 #include <unistd.h>
 
 #include "base/file.h"
-#include "base/run.h"
+#include "base/subprocess.h"
 #include "base/strv.h"
 #include "cmd/divvy/gpus/cards.h"
 #include "cmd/divvy/admin/slurm.h"

@@ -6,7 +6,7 @@
 #include <unistd.h>
 
 #include "base/file.h"
-#include "base/run.h"
+#include "base/subprocess.h"
 #include "cmd/divvy/admin/slurm.h"
 #include "slurm/conf/job_submit.h"
 

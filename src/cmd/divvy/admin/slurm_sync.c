@@ -8,8 +8,8 @@
 #include <unistd.h>
 
 #include "base/file.h"
-#include "base/places.h"
-#include "base/run.h"
+#include "base/paths.h"
+#include "base/subprocess.h"
 #include "slurm/conf/counts.h"
 #include "slurm/conf/gres.h"
 #include "slurm/conf/read.h"

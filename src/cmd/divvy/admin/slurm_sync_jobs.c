@@ -7,7 +7,7 @@
 #include <unistd.h>
 
 #include "base/file.h"
-#include "base/run.h"
+#include "base/subprocess.h"
 #include "cmd/divvy/admin/slurm_sync.h"
 #include "slurm/conf/jobs.h"
 
@@ -15,7 +15,7 @@
 #define LIST_MAX (256u << 20) /* bytes */
 
 /*
- * Appends squeue's lines for `filter` to `list`. They pass through a file because run.h keeps only
+ * Appends squeue's lines for `filter` to `list`. They pass through a file because subprocess.h keeps only
  * the end of the output, and a job that is missing here would lose its slice.
  */
 static int list_jobs(const char *filter, struct text *list, struct err *e)

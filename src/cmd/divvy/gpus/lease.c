@@ -12,7 +12,7 @@
 #include "client/submit/spec.h"
 #include "client/render/table.h"
 #include "client/command/verb.h"
-#include "base/parse/moment.h"
+#include "base/parse/time_parse.h"
 #include "core/job/job_json.h"
 #include "core/proto/lease.h"
 

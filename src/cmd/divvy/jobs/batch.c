@@ -6,7 +6,7 @@
 #include <string.h>
 
 #include "base/strv.h"
-#include "base/parse/typed.h"
+#include "base/parse/text_file.h"
 #include "cmd/divvy/jobs/batch_notes.h"
 #include "config/script.h"
 

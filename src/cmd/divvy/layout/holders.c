@@ -8,7 +8,7 @@
 
 #include "base/cleanup.h"
 #include "base/file.h"
-#include "base/places.h"
+#include "base/paths.h"
 #include "host/jobdir/jobdir.h"
 
 struct marking {

@@ -6,7 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/parse/typed.h"
+#include "base/parse/text_file.h"
 #include "cmd/divvy/gpus/cards.h"
 #include "client/render/table.h"
 #include "config/board.h"

@@ -9,7 +9,7 @@
 
 #include "host/apply/journal.h"
 #include "base/file.h"
-#include "base/places.h"
+#include "base/paths.h"
 #include "cmd/divvy/gpus/cards.h"
 #include "cmd/divvy/layout/holders.h"
 #include "cmd/divvy/layout/layout_apply.h"

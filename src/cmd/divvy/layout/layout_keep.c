@@ -6,7 +6,7 @@
 #include <sys/stat.h>
 
 #include "base/file.h"
-#include "base/places.h"
+#include "base/paths.h"
 #include "cmd/divvy/gpus/cards.h"
 #include "cmd/divvy/layout/layout.h"
 #include "core/gpu/address.h"

@@ -3,7 +3,7 @@
 #include <string.h>
 
 #include "base/file.h"
-#include "base/places.h"
+#include "base/paths.h"
 #include "cmd/divvy/layout/layout_apply.h"
 
 void layout_work_mark_reboots(struct layout_work *w, const struct reboot *r)

@@ -1,7 +1,7 @@
 /* The commands of a hooks file. */
 #include <string.h>
 
-#include "base/run.h"
+#include "base/subprocess.h"
 #include "base/strv.h"
 #include "cmd/divvy/layout/mig_parted.h"
 

@@ -9,7 +9,7 @@
 #include "base/file.h"
 #include "cmd/divvy/gpus/cards.h"
 #include "config/mig_state.h"
-#include "base/parse/fields.h"
+#include "base/parse/json_fields.h"
 
 #define CHECKPOINT_BYTES_MAX (4u << 20)
 

@@ -6,7 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/parse/typed.h"
+#include "base/parse/text_file.h"
 #include "config/board.h"
 #include "config/layout.h"
 #include "core/plan/carry.h"

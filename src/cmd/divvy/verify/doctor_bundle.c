@@ -9,7 +9,7 @@
 #include <unistd.h>
 
 #include "base/file.h"
-#include "base/run.h"
+#include "base/subprocess.h"
 #include "doctor/gather.h"
 #include "doctor/host.h"
 #include "doctor/mask.h"

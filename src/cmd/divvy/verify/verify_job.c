@@ -6,7 +6,7 @@
 #include <string.h>
 
 #include "base/file.h"
-#include "base/places.h"
+#include "base/paths.h"
 #include "client/submit/submission.h"
 #include "cmd/divvy/verify/verify_judge.h"
 #include "client/rpc/attach.h"

@@ -3,7 +3,7 @@
 #include <string.h>
 
 #include "base/strv.h"
-#include "base/parse/fields.h"
+#include "base/parse/json_fields.h"
 
 #define MEMORY_PERCENT 85 /* the driver and a program's own context take some of it */
 

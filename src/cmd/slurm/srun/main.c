@@ -18,7 +18,7 @@
 
 #include "base/cleanup.h"
 #include "base/file.h"
-#include "base/places.h"
+#include "base/paths.h"
 #include "base/signals.h"
 #include "base/strv.h"
 #include "client/rpc/step.h"

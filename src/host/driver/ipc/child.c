@@ -13,7 +13,7 @@
 #include "base/fds.h"
 #include "base/killpoint.h"
 #include "base/text.h"
-#include "base/parse/word.h"
+#include "base/parse/string_table.h"
 #include "host/driver/reports.h"
 #include "host/driver/state.h"
 #include "host/driver/ipc/wire.h"

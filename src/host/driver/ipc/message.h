@@ -19,7 +19,7 @@
 #ifndef DIVVY_HOST_DRIVER_IPC_MESSAGE_H
 #define DIVVY_HOST_DRIVER_IPC_MESSAGE_H
 
-#include "base/parse/fields.h"
+#include "base/parse/json_fields.h"
 
 #define MESSAGE_INLINE (32u << 10)
 #define MESSAGE_MAX (64u << 20)

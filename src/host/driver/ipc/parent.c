@@ -9,7 +9,7 @@
 #include <unistd.h>
 
 #include "base/cleanup.h"
-#include "base/run.h"
+#include "base/subprocess.h"
 #include "base/text.h"
 #include "host/driver/ipc/child.h"
 #include "host/driver/ipc/wire.h"

@@ -7,7 +7,7 @@
 #include "base/file.h"
 #include "base/text.h"
 #include "host/driver/recording/record_value.h"
-#include "base/parse/fields.h"
+#include "base/parse/json_fields.h"
 
 static struct library real;
 static int log_fd = -1;

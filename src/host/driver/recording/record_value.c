@@ -5,7 +5,7 @@
 #include <string.h>
 
 #include "base/text.h"
-#include "base/parse/fields.h"
+#include "base/parse/json_fields.h"
 
 #define LIST_MAX 32u /* elements of an array; no caller passes a smaller buffer */
 #define NAME_SIZE 64

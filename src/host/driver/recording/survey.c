@@ -7,11 +7,11 @@
 #include <sys/socket.h>
 #include <sys/wait.h>
 
-#include "base/run.h"
+#include "base/subprocess.h"
 #include "base/strv.h"
 #include "host/driver/recording/record.h"
 #include "host/driver/state.h"
-#include "base/parse/fields.h"
+#include "base/parse/json_fields.h"
 #include "core/job/job.h"
 
 #define PROBE_WAIT_MS 60000

@@ -10,7 +10,7 @@
 
 #include "base/strv.h"
 #include "base/text.h"
-#include "base/parse/fields.h"
+#include "base/parse/json_fields.h"
 #include "core/job/job.h"
 
 /* One object, read by each test in its own way. */

@@ -1,4 +1,4 @@
-/* base/parse/line.h: a line that can be typed again. */
+/* base/parse/shell_quote.h: a line that can be typed again. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -7,7 +7,7 @@
 #include <cmocka.h>
 
 #include "base/cleanup.h"
-#include "base/parse/line.h"
+#include "base/parse/shell_quote.h"
 
 #define WORDS(...) ((char *[]){ __VA_ARGS__, NULL })
 

@@ -9,7 +9,7 @@
 #include <cmocka.h>
 
 #include "base/clock.h"
-#include "base/parse/moment.h"
+#include "base/parse/time_parse.h"
 
 /* Friday 13 February 2009, 23:31:30, in UTC. */
 #define NOW (INT64_C(1234567890) * CLOCK_SECOND)

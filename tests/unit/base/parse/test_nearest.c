@@ -6,7 +6,7 @@
 
 #include <cmocka.h>
 
-#include "base/parse/nearest.h"
+#include "base/parse/suggest.h"
 
 static const char *const names[] = { "mode_hold", "driver_root", "users", "a100-80gb" };
 

@@ -12,7 +12,7 @@
 
 #include "base/cleanup.h"
 #include "base/text.h"
-#include "base/parse/typed.h"
+#include "base/parse/text_file.h"
 
 /* What is read of a file with these bytes. */
 static char *read_back(const char *bytes, size_t len, size_t *ret_len)

@@ -1,4 +1,4 @@
-/* base/parse/word.h */
+/* base/parse/string_table.h */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -6,7 +6,7 @@
 
 #include <cmocka.h>
 
-#include "base/parse/word.h"
+#include "base/parse/string_table.h"
 
 static void a_word_has_its_place_or_none(void **state)
 {

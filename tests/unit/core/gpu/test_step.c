@@ -8,7 +8,7 @@
 
 #include "base/cleanup.h"
 #include "lib/boards.h"
-#include "base/parse/fields.h"
+#include "base/parse/json_fields.h"
 #include "core/gpu/step.h"
 
 static struct step created(enum step_kind kind)

@@ -11,7 +11,7 @@
 #include <cmocka.h>
 
 #include "base/cleanup.h"
-#include "base/parse/fields.h"
+#include "base/parse/json_fields.h"
 #include "core/messages/reason.h"
 
 /* 2026-03-01 15:00 UTC */

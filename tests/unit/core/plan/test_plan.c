@@ -8,7 +8,7 @@
 
 #include "base/cleanup.h"
 #include "lib/boards.h"
-#include "base/parse/fields.h"
+#include "base/parse/json_fields.h"
 #include "core/plan/plan.h"
 
 static void test_a_plan_keeps_its_order_through_json(void **state)

@@ -15,7 +15,7 @@
 #include "base/file.h"
 #include "lib/boards.h"
 #include "core/gpu/expect.h"
-#include "base/parse/fields.h"
+#include "base/parse/json_fields.h"
 
 /* Two cards; 2g@0 and 1g@2 of gpu0 go, 3g@0 comes, and gpu1 is turned on and cut. */
 struct world {

@@ -18,7 +18,7 @@
 
 #include "base/cleanup.h"
 #include "base/file.h"
-#include "base/run.h"
+#include "base/subprocess.h"
 #include "base/text.h"
 #include "host/driver/ipc/child.h"
 #include "host/driver/memory_limit.h"

@@ -16,7 +16,7 @@
 
 #include "base/file.h"
 #include "host/grant/cdi.h"
-#include "base/parse/fields.h"
+#include "base/parse/json_fields.h"
 #include "lib/host.h"
 
 /* ---- a machine: gpu0 is cut in two, gpu1 is whole ---- */

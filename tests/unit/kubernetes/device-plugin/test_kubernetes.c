@@ -16,7 +16,7 @@
 
 #include "base/cleanup.h"
 #include "base/file.h"
-#include "base/places.h"
+#include "base/paths.h"
 #include "kubelet.pb-c.h"
 #include "kubernetes/transport/ask.h"
 #include "kubernetes/transport/folders.h"
@@ -24,7 +24,7 @@
 #include "kubernetes/device-plugin/messages.h"
 #include "kubernetes/transport/node.h"
 #include "kubernetes/device-plugin/shares.h"
-#include "base/parse/fields.h"
+#include "base/parse/json_fields.h"
 
 #define SMALL "nvidia.com/mig-1g.10gb"
 

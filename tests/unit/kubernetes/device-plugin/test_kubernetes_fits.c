@@ -9,7 +9,7 @@
 #include "base/cleanup.h"
 #include "base/text.h"
 #include "kubernetes/device-plugin/fits.h"
-#include "base/parse/fields.h"
+#include "base/parse/json_fields.h"
 
 #define TERMS(expressions)                                                                         \
     "{\"affinity\":{\"nodeAffinity\":{\"requiredDuringSchedulingIgnoredDuringExecution\":"         \

@@ -11,7 +11,7 @@
 #include "base/cleanup.h"
 #include "dra.pb-c.h"
 #include "kubernetes/dra/claims.h"
-#include "base/parse/fields.h"
+#include "base/parse/json_fields.h"
 
 static char *word(const char *text)
 {

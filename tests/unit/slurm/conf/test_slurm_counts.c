@@ -9,7 +9,7 @@
 #include "base/cleanup.h"
 #include "lib/boards.h"
 #include "lib/dice.h"
-#include "base/parse/fields.h"
+#include "base/parse/json_fields.h"
 #include "slurm/conf/gres.h"
 #include "slurm/conf/jobs.h"
 #include "slurm/conf/write.h"

@@ -8,7 +8,7 @@
 #include <cmocka.h>
 
 #include "base/cleanup.h"
-#include "base/parse/fields.h"
+#include "base/parse/json_fields.h"
 #include "slurm/format/json.h"
 
 static const char job_keys[] =

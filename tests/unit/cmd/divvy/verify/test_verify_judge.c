@@ -8,7 +8,7 @@
 #include <string.h>
 
 #include "cmd/divvy/verify/verify_judge.h"
-#include "base/parse/fields.h"
+#include "base/parse/json_fields.h"
 
 #define GOOD                                                                                       \
     "'devices': [{'name': 'A100', 'uuid': 'MIG-1'}], 'taken_bytes': 10000, 'refused': true, "

@@ -13,10 +13,10 @@
 
 #include "base/cleanup.h"
 #include "base/file.h"
-#include "base/places.h"
+#include "base/paths.h"
 #include "kubernetes/device-plugin/labels/label.h"
 #include "kubernetes/device-plugin/state.h"
-#include "base/parse/fields.h"
+#include "base/parse/json_fields.h"
 
 #define OPEN(label) "{\"outcome\":\"open\",\"pool\":\"kubernetes\",\"label\":\"" label "\"}"
 #define DONE "{\"outcome\":\"done\",\"pool\":\"kubernetes\",\"label\":\"older\"}"

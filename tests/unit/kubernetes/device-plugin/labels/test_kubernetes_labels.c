@@ -9,7 +9,7 @@
 
 #include "base/cleanup.h"
 #include "kubernetes/device-plugin/labels/feature_labels.h"
-#include "base/parse/fields.h"
+#include "base/parse/json_fields.h"
 
 /* Two cards as an H100 is; the second has slices. The third belongs to the queue. */
 #define BOARD                                                                                      \

@@ -1,11 +1,11 @@
 /*
- * word.h - the place of a word in a list of words, as enumerations have them.
+ * string_table.h - the place of a word in a list of words, as enumerations have them.
  *
  *     static const char *const words[] = { "whole", "slices", "auto" };
  *     int i = WORD_FIND(word, words);
  */
-#ifndef DIVVY_BASE_PARSE_WORD_H
-#define DIVVY_BASE_PARSE_WORD_H
+#ifndef DIVVY_BASE_PARSE_STRING_TABLE_H
+#define DIVVY_BASE_PARSE_STRING_TABLE_H
 
 #include <stddef.h>
 

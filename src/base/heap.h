@@ -1,5 +1,5 @@
 /*
- * pile.h - things that go by a number, the least on top; each knows its place.
+ * heap.h - things that go by a number, the least on top; each knows its place.
  *
  * A thing has a slot, a number of its own that begins as 0 (it is in no pile)
  * and that the pile keeps. So it can be given another number, or be taken out,
@@ -12,8 +12,8 @@
  *
  * Equal numbers go in any order, the same one for the same calls.
  */
-#ifndef DIVVY_BASE_PILE_H
-#define DIVVY_BASE_PILE_H
+#ifndef DIVVY_BASE_HEAP_H
+#define DIVVY_BASE_HEAP_H
 
 #include <stddef.h>
 #include <stdint.h>

@@ -1,4 +1,4 @@
-#include "base/pile.h"
+#include "base/heap.h"
 
 #include <stdlib.h>
 

@@ -1,4 +1,4 @@
-#include "base/parse/nearest.h"
+#include "base/parse/suggest.h"
 
 #include <ctype.h>
 #include <string.h>

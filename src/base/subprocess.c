@@ -1,4 +1,4 @@
-#include "base/run.h"
+#include "base/subprocess.h"
 
 #include <errno.h>
 #include <fcntl.h>

@@ -1,4 +1,4 @@
-#include "base/secure.h"
+#include "base/secure_path.h"
 
 #include <limits.h>
 #include <string.h>

@@ -1,5 +1,5 @@
 /*
- * moment.h - a time that people write: "16:40", "tomorrow", "Fri 18:00", "now+2h",
+ * time_parse.h - a time that people write: "16:40", "tomorrow", "Fri 18:00", "now+2h",
  * "2026-11-30T08:00". Wall clock, in the time zone of the process.
  *
  * A time of day that has passed is tomorrow's, and a day of the week is the next one,
@@ -8,8 +8,8 @@
  *
  *     moment_parse("now+2h", clock_now().wall_us, "--begin", &at_us, e);
  */
-#ifndef DIVVY_BASE_PARSE_MOMENT_H
-#define DIVVY_BASE_PARSE_MOMENT_H
+#ifndef DIVVY_BASE_PARSE_TIME_PARSE_H
+#define DIVVY_BASE_PARSE_TIME_PARSE_H
 
 #include <stdint.h>
 

@@ -1,4 +1,4 @@
-#include "base/parse/moment.h"
+#include "base/parse/time_parse.h"
 
 #include <ctype.h>
 #include <errno.h>

@@ -1,4 +1,4 @@
-#include "base/parse/fields.h"
+#include "base/parse/json_fields.h"
 
 #include <errno.h>
 #include <inttypes.h>

@@ -1,5 +1,5 @@
 /*
- * typed.h - files that people wrote, whatever their editor made of the text.
+ * text_file.h - files that people wrote, whatever their editor made of the text.
  *
  * Windows begins a file with a mark, what it calls Unicode has two bytes a
  * character, and a spreadsheet for the Mac ends lines with CR alone. Nobody who
@@ -9,8 +9,8 @@
  *
  * CR before a newline stays in a text of one byte a character: readers know it.
  */
-#ifndef DIVVY_BASE_PARSE_TYPED_H
-#define DIVVY_BASE_PARSE_TYPED_H
+#ifndef DIVVY_BASE_PARSE_TEXT_FILE_H
+#define DIVVY_BASE_PARSE_TEXT_FILE_H
 
 #include <stddef.h>
 

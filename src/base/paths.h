@@ -1,10 +1,10 @@
 /*
- * places.h - where a Divvy keeps its things, below its root ("/", or a private one).
+ * paths.h - where a Divvy keeps its things, below its root ("/", or a private one).
  *
  *     auto_free char *path = file_under(root, PLACE_CONFIG);
  */
-#ifndef DIVVY_BASE_PLACES_H
-#define DIVVY_BASE_PLACES_H
+#ifndef DIVVY_BASE_PATHS_H
+#define DIVVY_BASE_PATHS_H
 
 #define PLACE_ETC "/etc/divvy"
 #define PLACE_CONFIG PLACE_ETC "/divvy.yaml"

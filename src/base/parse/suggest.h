@@ -1,10 +1,10 @@
 /*
- * nearest.h - what somebody meant who wrote a name that does not exist.
+ * suggest.h - what somebody meant who wrote a name that does not exist.
  *
  *     nearest_name("moed_hold", names, count)  ->  "mode_hold"
  */
-#ifndef DIVVY_BASE_PARSE_NEAREST_H
-#define DIVVY_BASE_PARSE_NEAREST_H
+#ifndef DIVVY_BASE_PARSE_SUGGEST_H
+#define DIVVY_BASE_PARSE_SUGGEST_H
 
 #include <stdbool.h>
 #include <stddef.h>

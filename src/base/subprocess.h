@@ -1,5 +1,5 @@
 /*
- * run.h - running another program, and learning how it ended.
+ * subprocess.h - running another program, and learning how it ended.
  *
  * It begins with a clean slate, whatever the caller did to itself: no signal is
  * blocked or ignored (SIGCHLD neither), no descriptor is open but 0 to 2, it reads
@@ -17,8 +17,8 @@
  * SIGCHLD. The program has ended when the process itself has: what it started and left
  * behind runs on, and may go on writing.
  */
-#ifndef DIVVY_BASE_RUN_H
-#define DIVVY_BASE_RUN_H
+#ifndef DIVVY_BASE_SUBPROCESS_H
+#define DIVVY_BASE_SUBPROCESS_H
 
 #include <stdbool.h>
 #include <stddef.h>

@@ -1,5 +1,5 @@
 /*
- * secure.h - may somebody else change what lies at a path?
+ * secure_path.h - may somebody else change what lies at a path?
  *
  * A daemon that runs as root believes its configuration, its store and its job
  * folders. It may only if nobody else can write or replace them: the thing
@@ -12,8 +12,8 @@
  *     struct secure s = { .owner = 0, .refused = 022 };
  *     r = secure_check(&s, "/var/lib/divvy", e);
  */
-#ifndef DIVVY_BASE_SECURE_H
-#define DIVVY_BASE_SECURE_H
+#ifndef DIVVY_BASE_SECURE_PATH_H
+#define DIVVY_BASE_SECURE_PATH_H
 
 #include <sys/types.h>
 

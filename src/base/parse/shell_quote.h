@@ -1,5 +1,5 @@
 /*
- * line.h - words of a command line, as somebody can type them again.
+ * shell_quote.h - words of a command line, as somebody can type them again.
  *
  * For messages that repeat what was typed, corrected:
  *
@@ -8,8 +8,8 @@
  *
  * Pure.
  */
-#ifndef DIVVY_BASE_PARSE_LINE_H
-#define DIVVY_BASE_PARSE_LINE_H
+#ifndef DIVVY_BASE_PARSE_SHELL_QUOTE_H
+#define DIVVY_BASE_PARSE_SHELL_QUOTE_H
 
 #include "base/text.h"
 

@@ -1,4 +1,4 @@
-#include "base/parse/line.h"
+#include "base/parse/shell_quote.h"
 
 #include <string.h>
 

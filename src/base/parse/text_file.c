@@ -1,4 +1,4 @@
-#include "base/parse/typed.h"
+#include "base/parse/text_file.h"
 
 #include <stdint.h>
 #include <string.h>

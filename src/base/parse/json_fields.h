@@ -1,5 +1,5 @@
 /*
- * fields.h - reading a JSON object without trusting it.
+ * json_fields.h - reading a JSON object without trusting it.
  *
  * The first thing wrong is kept and everything after it does nothing, so a
  * reader is a straight list and asks once at the end:
@@ -14,8 +14,8 @@
  * typing mistake is never ignored); answers and files of other versions are
  * not. Values are borrowed from the JSON.
  */
-#ifndef DIVVY_BASE_PARSE_FIELDS_H
-#define DIVVY_BASE_PARSE_FIELDS_H
+#ifndef DIVVY_BASE_PARSE_JSON_FIELDS_H
+#define DIVVY_BASE_PARSE_JSON_FIELDS_H
 
 #include <jansson.h>
 #include <stdbool.h>

@@ -1,4 +1,4 @@
-#include "base/parse/word.h"
+#include "base/parse/string_table.h"
 
 #include <string.h>
 
