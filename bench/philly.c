@@ -14,7 +14,7 @@
 #include <time.h>
 
 #include "base/file.h"
-#include "core/replay/figures.h"
+#include "core/replay/stats.h"
 
 #define CARDS 512
 

@@ -17,7 +17,7 @@
 #define DIVVY_CONFIG_BOARD_H
 
 #include "config/field.h"
-#include "core/gpu/board.h"
+#include "core/gpu/gpu_model.h"
 
 /* The words of `arch` and `brand`. */
 extern const struct field_choice board_archs[], board_brands[];

@@ -13,7 +13,7 @@
 
 #include <stddef.h>
 
-#include "core/gpu/board.h"
+#include "core/gpu/gpu_model.h"
 
 /* Bytes of a struct board from `at` on; all others are 0. */
 struct board_run {

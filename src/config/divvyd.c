@@ -5,8 +5,8 @@
 
 #include "base/clock.h"
 #include "base/text.h"
-#include "core/gpu/board_word.h"
-#include "core/gpu/request.h"
+#include "core/gpu/gpu_model_match.h"
+#include "core/gpu/gpu_request.h"
 
 static const struct field_choice pools[] = { { "off", POOL_OFF },
                                              { "queue", POOL_QUEUE },

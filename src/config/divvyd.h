@@ -170,7 +170,7 @@ struct divvyd_config {
     int default_mode;        /* enum card_mode; default MODE_AUTO */
     int64_t mode_hold_us;    /* an auto card stays empty so long before its mode changes; 10 min */
     int64_t default_time_us; /* limit of a job that names none; 0: none */
-    char *default_card;      /* kind of a job that names none (core/gpu/board_word.h); NULL: any */
+    char *default_card;      /* kind of a job that names none (core/gpu/gpu_model_match.h); NULL: any */
     int64_t max_time_us;     /* the longest limit that may be asked; 0: any */
     int64_t kill_wait_us;    /* between SIGTERM and SIGKILL; 30 s */
     int64_t driver_timeout_us; /* a driver call past this marks its card unresponsive; 30 s */

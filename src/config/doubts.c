@@ -3,7 +3,7 @@
 #include <string.h>
 #include <strings.h>
 
-#include "core/gpu/board_word.h"
+#include "core/gpu/gpu_model_match.h"
 
 static bool is_below(uint64_t limit, uint64_t all)
 {

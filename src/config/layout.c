@@ -10,7 +10,7 @@
 #include "config/config_map.h"
 #include "config/field.h"
 #include "config/mig_parted.h"
-#include "core/gpu/address.h"
+#include "core/gpu/gpu_address.h"
 
 #define PIECE_FORMS "write 2g.20gb, 2g.20gb@4 or 1c.3g.40gb@4.0"
 

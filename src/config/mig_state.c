@@ -7,7 +7,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "core/gpu/address.h"
+#include "core/gpu/gpu_address.h"
 #include "base/parse/json_fields.h"
 
 #define STATE_CARDS_MAX 256

@@ -16,7 +16,7 @@
 #include "daemon/cards/cards.h"
 #include "daemon/daemon.h"
 #include "core/metrics/dcgm.h"
-#include "core/gpu/board_word.h"
+#include "core/gpu/gpu_model_match.h"
 #include "daemon/store/past.h"
 
 static void say(struct text *t, const char *where, const char *what, const char *word)

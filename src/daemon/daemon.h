@@ -24,7 +24,7 @@
 #include "daemon/attempts/bin.h"
 #include "daemon/attempts/launcher.h"
 #include "daemon/commit/commit.h"
-#include "core/metrics/times.h"
+#include "core/metrics/duration_histogram.h"
 #include "daemon/store/store.h"
 
 /* Where this Divvy lives; all owned. */

@@ -16,7 +16,7 @@
 #define DIVVY_DOCTOR_DOCTOR_H
 
 #include "doctor/facts.h"
-#include "core/proto/finding.h"
+#include "core/proto/doctor_finding.h"
 
 struct rule {
     const char *id;

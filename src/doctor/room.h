@@ -9,7 +9,7 @@
 #define DIVVY_DOCTOR_ROOM_H
 
 #include "base/text.h"
-#include "core/gpu/card.h"
+#include "core/gpu/gpu.h"
 #include "core/plan/occupancy.h"
 
 #define ROOM_MAX 16u /* instances in one command, or on a card */

@@ -7,7 +7,7 @@
  * pty the supervisor relays between it and the client; without one the client
  * passes its own descriptors and only signals and the end come through here.
  * Nothing here blocks: every descriptor is non-blocking and driven from the
- * supervisor's loop. The wire format stands in core/proto/attach_wire.h.
+ * supervisor's loop. The wire format stands in core/proto/attach_protocol.h.
  *
  *     attach_listen(&a, path, uid, pty, e);
  *     … poll attach_fds; attach_ready(&a, …) …
@@ -21,7 +21,7 @@
 #include <stdbool.h>
 #include <stddef.h>
 
-#include "core/proto/attach_wire.h"
+#include "core/proto/attach_protocol.h"
 #include "core/job/job.h"
 
 #define ATTACH_FDS 4 /* listener, guest, client, pty */
@@ -75,7 +75,7 @@ struct attach_visit {
     char *term; /* NULL: none */
     char **argv;
     bool step; /* a process of `srun`, which comes with a folder and an environment of its own */
-    bool alone, here, goes_on; /* of a step: see attach_wire.h */
+    bool alone, here, goes_on; /* of a step: see attach_protocol.h */
     struct attach_cards cards;
     pid_t pid; /* who asks */
     char *cwd;

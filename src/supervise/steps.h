@@ -17,7 +17,7 @@
 #include <sys/types.h>
 
 #include "base/err.h"
-#include "core/proto/attach_wire.h"
+#include "core/proto/attach_protocol.h"
 
 struct step {
     pid_t srun;

@@ -4,8 +4,8 @@
 
 #include "base/cleanup.h"
 #include "fuzz.h"
-#include "core/gpu/address.h"
-#include "core/gpu/request.h"
+#include "core/gpu/gpu_address.h"
+#include "core/gpu/gpu_request.h"
 
 static void try_address(const char *s)
 {

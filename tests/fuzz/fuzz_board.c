@@ -4,7 +4,7 @@
 #include "base/cleanup.h"
 #include "config/board.h"
 #include "fuzz.h"
-#include "core/proto/board_json.h"
+#include "core/proto/gpu_model_json.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {

@@ -3,8 +3,8 @@
 
 #include "fuzz.h"
 #include "base/text.h"
-#include "core/proto/board_json.h"
-#include "core/proto/card_json.h"
+#include "core/proto/gpu_model_json.h"
+#include "core/proto/gpu_json.h"
 #include "core/job/job_json.h"
 
 /*

@@ -4,7 +4,7 @@
 
 #include "lib/geometry.h"
 #include "fuzz.h"
-#include "core/gpu/request.h"
+#include "core/gpu/gpu_request.h"
 
 /* Each way is a profile of the board or the whole card; the whole card is the last. */
 static void hold_fits(const struct request *r, const struct board *b)

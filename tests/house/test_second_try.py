@@ -144,7 +144,7 @@ def test_last():
 
 FAULTS = [
     "==7==ERROR: AddressSanitizer: heap-use-after-free",
-    "src/core/plan/solve.c:7:3: runtime error: signed integer overflow",
+    "src/core/plan/layout_solver.c:7:3: runtime error: signed integer overflow",
     "divvyd: ../src/plan/solve.c:7: solve: Assertion `n > 0' failed.",
     "divvy queue ended with -11",
     "divvyd ended with 1; it said:",

@@ -16,7 +16,7 @@
 
 #include "base/cleanup.h"
 #include "base/text.h"
-#include "core/gpu/board.h"
+#include "core/gpu/gpu_model.h"
 
 #define MIB (UINT64_C(1) << 20)
 #define GIB (UINT64_C(1) << 30)

@@ -7,8 +7,8 @@
 #include "lib/boards.h"
 #include "config/board.h"
 #include "config/layout.h"
-#include "core/gpu/address.h"
-#include "core/gpu/expect.h"
+#include "core/gpu/gpu_address.h"
+#include "core/gpu/predict_step.h"
 #include "core/plan/layout.h"
 
 /* A card of boards/KEY.yaml, MIG on, nothing on it. */

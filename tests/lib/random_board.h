@@ -8,7 +8,7 @@
 #include <string.h>
 
 #include "lib/dice.h"
-#include "core/proto/board_json.h"
+#include "core/proto/gpu_model_json.h"
 
 /* Written out and parsed again, as it crosses a socket. */
 static inline json_t *over_the_wire(json_t *take_json)

@@ -7,7 +7,7 @@
  */
 #include "lib/dice.h"
 #include "lib/queued_server.h"
-#include "core/sched/queue.h"
+#include "core/sched/state.h"
 
 #define SERVERS 60
 #define EVENTS 100

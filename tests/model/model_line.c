@@ -16,7 +16,7 @@
 
 #include "lib/dice.h"
 #include "lib/server.h"
-#include "core/sched/queue.h"
+#include "core/sched/state.h"
 
 #define STREAMS 1500
 #define EVENTS 60

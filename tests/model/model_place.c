@@ -15,9 +15,9 @@
 #include "lib/boards.h"
 #include "lib/dice.h"
 #include "base/cleanup.h"
-#include "core/gpu/address.h"
-#include "core/gpu/board_word.h"
-#include "core/gpu/expect.h"
+#include "core/gpu/gpu_address.h"
+#include "core/gpu/gpu_model_match.h"
+#include "core/gpu/predict_step.h"
 #include "core/plan/occupancy.h"
 #include "core/plan/place.h"
 

@@ -13,7 +13,7 @@
 #include <cmocka.h>
 
 #include "lib/dice.h"
-#include "core/replay/figures.h"
+#include "core/replay/stats.h"
 
 #define STREAMS 400
 #define JOBS 40

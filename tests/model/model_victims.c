@@ -15,10 +15,10 @@
 
 #include "lib/dice.h"
 #include "lib/server.h"
-#include "core/plan/carry.h"
-#include "core/sched/node.h"
+#include "core/plan/simulate.h"
+#include "core/sched/node_resources.h"
 #include "core/sched/sched.h"
-#include "core/sched/victims.h"
+#include "core/sched/victim_search.h"
 
 #define SERVERS 3000
 #define JOBS 40

@@ -12,8 +12,8 @@
 #include "kubernetes/device-plugin/replicas.h"
 #include "kubernetes/device-plugin/requests.h"
 #include "kubernetes/device-plugin/state.h"
-#include "core/proto/card_json.h"
-#include "core/proto/layout_order.h"
+#include "core/proto/gpu_json.h"
+#include "core/proto/layout_request.h"
 
 #define ANSWER_US (20 * CLOCK_SECOND)
 #define AGAIN_US (30 * CLOCK_SECOND)

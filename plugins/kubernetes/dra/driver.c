@@ -14,7 +14,7 @@
 #include "kubernetes/dra/state.h"
 #include "kubernetes/transport/once.h"
 #include "kubernetes/transport/others.h"
-#include "core/proto/card_json.h"
+#include "core/proto/gpu_json.h"
 
 #define ANSWER_US (20 * CLOCK_SECOND)
 #define REGISTRY "%s/plugins_registry"

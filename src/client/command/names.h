@@ -4,7 +4,7 @@
 #ifndef DIVVY_CLIENT_COMMAND_NAMES_H
 #define DIVVY_CLIENT_COMMAND_NAMES_H
 
-#include "core/proto/share_view.h"
+#include "core/proto/fairshare_report.h"
 
 /*
  * For a list that came out empty: a name that stands in no share tree, and

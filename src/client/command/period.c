@@ -1,7 +1,7 @@
 #include "client/command/period.h"
 
 #include "client/command/verb.h"
-#include "core/proto/ledger.h"
+#include "core/proto/usage_ledger.h"
 
 static void must(int r, const struct err *e)
 {

@@ -13,7 +13,7 @@
 #define DIVVY_CLIENT_RENDER_DOCTOR_DRAW_H
 
 #include "client/render/screen.h"
-#include "core/proto/finding.h"
+#include "core/proto/doctor_finding.h"
 
 /* "nothing found" when there is none. `unseen` (or NULL) is what could not be looked at. */
 void doctor_draw(const struct findings *f, char *const *unseen, const struct screen *s,

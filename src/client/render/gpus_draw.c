@@ -5,9 +5,9 @@
 
 #include "base/cleanup.h"
 #include "client/render/table.h"
-#include "core/gpu/address.h"
+#include "core/gpu/gpu_address.h"
 #include "core/gpu/sharing.h"
-#include "core/messages/share.h"
+#include "core/messages/share_usage.h"
 
 #define INDENT 5u
 #define PICTURE_WIDE 72u

@@ -4,7 +4,7 @@
 #include <string.h>
 
 #include "base/cleanup.h"
-#include "core/messages/share.h"
+#include "core/messages/share_usage.h"
 
 /* "#41 ", "#41_7 " */
 static void add_number(struct text *t, const struct job_view *v)

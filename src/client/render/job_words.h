@@ -11,7 +11,7 @@
 #define DIVVY_CLIENT_RENDER_JOB_WORDS_H
 
 #include "base/text.h"
-#include "core/job/view.h"
+#include "core/job/api_views.h"
 
 /* Appends why it has not started. */
 void job_words_wait(struct text *t, const struct job_view *v);

@@ -4,7 +4,7 @@
 
 #include "base/cleanup.h"
 #include "client/render/table.h"
-#include "core/plan/outlook.h"
+#include "core/plan/availability.h"
 
 uint32_t profiles_free(const struct inventory_card *c, const struct profile *p)
 {

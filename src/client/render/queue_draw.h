@@ -5,7 +5,7 @@
 #define DIVVY_CLIENT_RENDER_QUEUE_DRAW_H
 
 #include "client/render/table.h"
-#include "core/job/view.h"
+#include "core/job/api_views.h"
 
 /*
  * Jobs as they come, page by page: of each only the words of its row are kept. Drawn

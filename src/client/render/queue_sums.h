@@ -5,7 +5,7 @@
 #define DIVVY_CLIENT_RENDER_QUEUE_SUMS_H
 
 #include "client/render/screen.h"
-#include "core/job/view.h"
+#include "core/job/api_views.h"
 
 struct queue_sum {
     char *key;

@@ -3,7 +3,7 @@
 #define DIVVY_CLIENT_RENDER_SHARES_DRAW_H
 
 #include "client/render/screen.h"
-#include "core/proto/share_view.h"
+#include "core/proto/fairshare_report.h"
 
 void shares_draw(const struct share_view *v, const struct screen *s, struct text *ret);
 

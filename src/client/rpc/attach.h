@@ -11,7 +11,7 @@
  *     r = attach_relay(sock, pty, &end, e);
  *     exit(r < 0 ? 125 : job_exit_status(&end));
  *
- * The wire format stands in core/proto/attach_wire.h.
+ * The wire format stands in core/proto/attach_protocol.h.
  */
 #ifndef DIVVY_CLIENT_RPC_ATTACH_H
 #define DIVVY_CLIENT_RPC_ATTACH_H

@@ -30,12 +30,12 @@
 #define DIVVY_CLIENT_RPC_CLIENT_H
 
 #include "base/cleanup.h"
-#include "core/proto/card_json.h"
+#include "core/proto/gpu_json.h"
 #include "core/job/job_json.h"
 #include "core/proto/job_signal.h"
-#include "core/proto/ledger.h"
-#include "core/proto/share_view.h"
-#include "core/job/view.h"
+#include "core/proto/usage_ledger.h"
+#include "core/proto/fairshare_report.h"
+#include "core/job/api_views.h"
 
 #define CLIENT_TIMEOUT_S 30
 #define CLIENT_ANSWER_MAX (256u * 1024u * 1024u) /* bytes of an answer */

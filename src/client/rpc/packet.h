@@ -1,13 +1,13 @@
 /*
  * packet.h - one message to or from a job's supervisor. Inside client.
  *
- * The wire format stands in core/proto/attach_wire.h; what is said in which order
+ * The wire format stands in core/proto/attach_protocol.h; what is said in which order
  * is told by those who say it (attach.h).
  */
 #ifndef DIVVY_CLIENT_RPC_PACKET_H
 #define DIVVY_CLIENT_RPC_PACKET_H
 
-#include "core/proto/attach_wire.h"
+#include "core/proto/attach_protocol.h"
 #include "core/job/job.h"
 
 struct packet {

@@ -8,14 +8,14 @@
  *     step_start(path, &ask, &sock, e);      // -EAGAIN: not now
  *     … poll sock; step_take(sock, &end, e) until it is 1 …
  *
- * The wire format stands in core/proto/attach_wire.h.
+ * The wire format stands in core/proto/attach_protocol.h.
  */
 #ifndef DIVVY_CLIENT_RPC_STEP_H
 #define DIVVY_CLIENT_RPC_STEP_H
 
 #include <stdbool.h>
 
-#include "core/proto/attach_wire.h"
+#include "core/proto/attach_protocol.h"
 #include "core/job/job.h"
 
 /* All borrowed. */

@@ -8,7 +8,7 @@
 #ifndef DIVVY_CLIENT_RPC_WORDS_H
 #define DIVVY_CLIENT_RPC_WORDS_H
 
-#include "core/job/view.h"
+#include "core/job/api_views.h"
 
 /* Both were made by a reader. */
 void client_words_job(struct job_view *v);

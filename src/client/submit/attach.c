@@ -9,7 +9,7 @@
 #include "base/strv.h"
 #include "client/command/ids.h"
 #include "client/rpc/attach.h"
-#include "core/gpu/request.h"
+#include "core/gpu/gpu_request.h"
 
 #define KEY_NO_PTY 'T'
 #define SOCKET_US (5 * CLOCK_SECOND) /* a job that has just started has no socket yet */

@@ -11,7 +11,7 @@
 #include "client/render/job_name.h"
 #include "slurm/options/mail.h"
 #include "base/parse/time_parse.h"
-#include "core/job/file_sign.h"
+#include "core/job/filename_pattern.h"
 #include "core/job/job_fields.h"
 #include "core/job/job_json.h"
 

@@ -17,7 +17,7 @@
 #include <stdint.h>
 #include <sys/types.h>
 
-#include "core/gpu/card.h"
+#include "core/gpu/gpu.h"
 
 enum health_state {
     HEALTH_OK = 0,

@@ -5,8 +5,8 @@
 #include <string.h>
 
 #include "base/parse/string_table.h"
-#include "core/gpu/address.h"
-#include "core/gpu/part.h"
+#include "core/gpu/gpu_address.h"
+#include "core/gpu/allocation.h"
 
 static const char *const pool_words[] = { "off", "queue", "slurm", "kubernetes" };
 static const char *const mode_words[] = { "whole", "slices", "auto", "shared" };

@@ -9,11 +9,11 @@
 #ifndef DIVVY_CORE_GPU_INVENTORY_H
 #define DIVVY_CORE_GPU_INVENTORY_H
 
-#include "core/gpu/bulk.h"
-#include "core/gpu/card.h"
+#include "core/gpu/counted_gpus.h"
+#include "core/gpu/gpu.h"
 #include "core/gpu/health.h"
 #include "core/gpu/holder.h"
-#include "core/gpu/part.h"
+#include "core/gpu/allocation.h"
 
 enum card_pool { POOL_OFF = 0, POOL_QUEUE, POOL_SLURM, POOL_KUBERNETES };
 enum card_mode { MODE_WHOLE = 0, MODE_SLICES, MODE_AUTO, MODE_SHARED };
@@ -109,7 +109,7 @@ struct inventory {
     bool stops_services; /* monitors that have a card open are stopped before its mode changes */
     struct inventory_card *cards;
     size_t card_count;
-    struct bulk *bulk; /* cards that are only counted (core/gpu/bulk.h); owned; NULL: none */
+    struct bulk *bulk; /* cards that are only counted (core/gpu/counted_gpus.h); owned; NULL: none */
 };
 
 void inventory_done(struct inventory *inv);

@@ -7,7 +7,7 @@
 #include <string.h>
 #include <strings.h>
 
-#include "core/gpu/address.h"
+#include "core/gpu/gpu_address.h"
 
 void layout_done(struct layout *l)
 {

@@ -1,6 +1,6 @@
 #include "core/gpu/sharing.h"
 
-#include "core/gpu/board_word.h"
+#include "core/gpu/gpu_model_match.h"
 
 #define LEAST_SPARE (UINT64_C(256) << 20)
 

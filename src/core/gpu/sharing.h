@@ -11,7 +11,7 @@
 #define DIVVY_CORE_GPU_SHARING_H
 
 #include "core/gpu/inventory.h"
-#include "core/gpu/request.h"
+#include "core/gpu/gpu_request.h"
 
 /*
  * What all who share the card can be promised together: its memory without what the driver

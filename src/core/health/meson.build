@@ -1,6 +1,6 @@
 health = static_library('health',
-  'judge.c',
-  'signs.c',
+  'evaluate.c',
+  'indicators.c',
   'xid.c',
   dependencies: jansson_dep,
   kwargs: module)

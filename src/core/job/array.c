@@ -5,7 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "core/job/file_sign.h"
+#include "core/job/filename_pattern.h"
 
 void job_array_done(struct job_array *a)
 {

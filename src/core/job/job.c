@@ -7,10 +7,10 @@
 
 #include "base/strv.h"
 #include "base/parse/string_table.h"
-#include "core/gpu/address.h"
+#include "core/gpu/gpu_address.h"
 #include "core/job/array.h"
-#include "core/job/depend.h"
-#include "core/job/file_sign.h"
+#include "core/job/dependency.h"
+#include "core/job/filename_pattern.h"
 #include "core/job/job_fields.h"
 
 #define NO (-1)

@@ -12,12 +12,12 @@
 #include <sys/types.h>
 
 #include "base/clock.h"
-#include "core/gpu/card.h"
+#include "core/gpu/gpu.h"
 #include "core/job/container.h"
 #include "core/gpu/holder.h"
-#include "core/gpu/part.h"
-#include "core/gpu/request.h"
-#include "core/job/warning.h"
+#include "core/gpu/allocation.h"
+#include "core/gpu/gpu_request.h"
+#include "core/job/warn_signal.h"
 
 #define JOB_ACCOUNT_MAX 64
 #define JOB_QOS_MAX 32
@@ -203,7 +203,7 @@ struct job_spec {
     const char *submit_dir;         /* where it was submitted; NULL: in cwd */
     struct job_container container; /* image NULL: none */
     const char *array;              /* its indices, as in core/job/array.h; NULL: one job */
-    const char *dependency;         /* as in core/job/depend.h; NULL: none */
+    const char *dependency;         /* as in core/job/dependency.h; NULL: none */
     enum job_bind bind;
     const char *on_start, *on_end; /* for sh -c: told of it by a job of its own; NULL: nothing */
     bool tell_once;        /* on_start with an array's first task, on_end when all have ended */

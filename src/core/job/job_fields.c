@@ -9,9 +9,9 @@
 
 #include "base/text.h"
 #include "core/job/array.h"
-#include "core/gpu/board_word.h"
-#include "core/job/depend.h"
-#include "core/job/view.h"
+#include "core/gpu/gpu_model_match.h"
+#include "core/job/dependency.h"
+#include "core/job/api_views.h"
 
 enum type { TEXT, CHARS, U32, U64, I64, FLAG };
 

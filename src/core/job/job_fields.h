@@ -7,7 +7,7 @@
  * options of `divvy submit` (client/submit/options.c), each of which names the fact that it fills. So
  * a new fact is a member in core/job/job.h and a line in job_fields.c. What is more than one
  * number, text or flag (a request, a signal, an array) has readers of its own in job_json.c
- * and view.c.
+ * and api_views.c.
  *
  *     job_fields_put(json, &spec, JOB_FORM_SPEC);
  *     job_field_parse("nice", "10", "--nice", &spec, e);

@@ -12,7 +12,7 @@
 #define DIVVY_CORE_JOB_LIMITS_H
 
 #include "base/clock.h"
-#include "core/gpu/board.h"
+#include "core/gpu/gpu_model.h"
 
 #define LIMIT_NONE UINT64_MAX
 #define LIMIT_SLICES_MAX 16u

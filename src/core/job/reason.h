@@ -17,7 +17,7 @@
 #include "core/gpu/holder.h"
 #include "core/job/job.h"
 #include "core/job/limits.h"
-#include "core/gpu/request.h"
+#include "core/gpu/gpu_request.h"
 
 #define REASON_CLAUSES_MAX 20u
 #define REASON_TEXT_SIZE 512 /* bytes, with the NUL */

@@ -7,7 +7,7 @@
 #define DIVVY_CORE_MESSAGES_HEALTH_H
 
 #include "base/text.h"
-#include "core/health/judge.h"
+#include "core/health/evaluate.h"
 
 /* Nothing where it is well. */
 void words_add_health(struct text *t, const struct health *h);

@@ -3,8 +3,8 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-#include "core/messages/moment.h"
-#include "core/messages/saying.h"
+#include "core/messages/timestamp.h"
+#include "core/messages/formatter.h"
 
 struct job_label saying_job(const struct clause *c, uint64_t id)
 {

@@ -5,8 +5,8 @@
 
 #include "base/cleanup.h"
 #include "core/health/xid.h"
-#include "core/metrics/cards.h"
-#include "core/metrics/text.h"
+#include "core/metrics/gpu_metrics.h"
+#include "core/metrics/prometheus.h"
 
 #define MIB (1024u * 1024u)
 

@@ -18,9 +18,9 @@
 
 #include "base/text.h"
 #include "core/metrics/dcgm_counters.h"
-#include "core/metrics/divvy.h"
+#include "core/metrics/daemon_metrics.h"
 #include "core/gpu/inventory.h"
-#include "core/job/remarks.h"
+#include "core/job/config_warning.h"
 
 /* The last XID of a slice by its generation, or of the card as a whole (0); 0: none. */
 typedef uint64_t (*dcgm_xid_fn)(void *arg, const char *uuid, uint64_t generation);

@@ -10,7 +10,7 @@
 #ifndef DIVVY_CORE_METRICS_DCGM_COUNTERS_H
 #define DIVVY_CORE_METRICS_DCGM_COUNTERS_H
 
-#include "core/metrics/text.h"
+#include "core/metrics/prometheus.h"
 
 #define DCGM_COUNTERS_MAX 2048u
 #define DCGM_COUNTERS_BYTES_MAX (256u * 1024u)

@@ -7,8 +7,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "core/gpu/address.h"
-#include "core/plan/wanted.h"
+#include "core/gpu/gpu_address.h"
+#include "core/plan/wanted_instances.h"
 
 static const char *const verdict_words[] = {
     "as wanted",   "to do",       "needs reboot", "busy",

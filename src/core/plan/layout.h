@@ -3,7 +3,7 @@
  * or why not.
  *
  * Pure. One card at a time: wishes for different cards have nothing to do with
- * each other. The answer is exact (core/plan/solve.h): nothing that is busy is
+ * each other. The answer is exact (core/plan/layout_solver.h): nothing that is busy is
  * touched, the fewest idle slices are destroyed and moved, and what is free
  * afterwards holds the most. A card that is as wanted gets an empty plan.
  *

@@ -15,7 +15,7 @@
 #ifndef DIVVY_CORE_PLAN_OCCUPANCY_H
 #define DIVVY_CORE_PLAN_OCCUPANCY_H
 
-#include "core/gpu/board.h"
+#include "core/gpu/gpu_model.h"
 
 struct occupancy {
     uint32_t units; /* bit mask */

@@ -5,11 +5,11 @@
 
 #include "base/cleanup.h"
 #include "base/text.h"
-#include "core/gpu/board_word.h"
-#include "core/plan/bulk.h"
-#include "core/plan/kinds.h"
-#include "core/plan/moments.h"
-#include "core/plan/refuse.h"
+#include "core/gpu/gpu_model_match.h"
+#include "core/plan/place_counted.h"
+#include "core/plan/gpu_types.h"
+#include "core/plan/release_times.h"
+#include "core/plan/rejection.h"
 #include "core/plan/search.h"
 
 static const struct stock_view now_view = { .nobody = false, .at_boot_us = INT64_MIN };

@@ -17,7 +17,7 @@
  * MIG modes: an `auto` card is turned when nobody holds it. A card in mode `slices`
  * or `whole` is only ever turned towards that mode. Who wants a card left in the
  * mode that it has says so by what is kept of it (struct place_kept). Of several
- * whole cards the best connected are taken (core/plan/connect.h). All that a request
+ * whole cards the best connected are taken (core/plan/topology.h). All that a request
  * gets is of one kind of card, unless place_mixes.
  */
 #ifndef DIVVY_CORE_PLAN_PLACE_H

@@ -8,7 +8,7 @@
 #ifndef DIVVY_CORE_PLAN_PLAN_H
 #define DIVVY_CORE_PLAN_PLAN_H
 
-#include "core/gpu/step.h"
+#include "core/gpu/mig_step.h"
 
 struct plan {
     struct step *steps;

@@ -6,9 +6,9 @@
 
 #include "base/cleanup.h"
 #include "base/text.h"
-#include "core/gpu/instance_part.h"
-#include "core/plan/connect.h"
-#include "core/plan/kinds.h"
+#include "core/gpu/compute_instance.h"
+#include "core/plan/topology.h"
+#include "core/plan/gpu_types.h"
 
 #define LATER_NOW 5u
 #define LATER_SCALE 16u

@@ -13,7 +13,7 @@
  * What needs memory alone can also have a share of a card that is shared (place.h): of those the
  * one with the least memory, then the one on which the least can be promised afterwards.
  *
- * Unless search_mixes, all of it is of one kind of card (core/plan/kinds.h): the one on which the first
+ * Unless search_mixes, all of it is of one kind of card (core/plan/gpu_types.h): the one on which the first
  * task would go, or else the next that serves every task. Where the request
  * names several kinds, or says how much memory is enough, an equal part of the
  * card with the least memory goes first: what is small leaves the largest one.
@@ -21,7 +21,7 @@
 #ifndef DIVVY_CORE_PLAN_SEARCH_H
 #define DIVVY_CORE_PLAN_SEARCH_H
 
-#include "core/plan/stock.h"
+#include "core/plan/search_space.h"
 
 /*
  * Takes for the whole request. Returns how many tasks (cards for whole cards)

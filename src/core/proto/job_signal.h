@@ -12,7 +12,7 @@
 #include <stdbool.h>
 
 #include "base/parse/json_fields.h"
-#include "core/job/warning.h"
+#include "core/job/warn_signal.h"
 
 #define JOB_SIGNAL_NO_STEP (-1)
 

@@ -6,9 +6,9 @@
 #include <string.h>
 
 #include "base/parse/string_table.h"
-#include "core/gpu/address.h"
+#include "core/gpu/gpu_address.h"
 #include "core/job/job_json.h"
-#include "core/gpu/part.h"
+#include "core/gpu/allocation.h"
 
 void lease_done(struct lease *l)
 {

@@ -1,6 +1,6 @@
 replay = static_library('replay',
-  'figures.c',
-  'heap.c',
+  'stats.c',
+  'event_queue.c',
   'replay.c',
   'trace.c',
   'trace_history.c',

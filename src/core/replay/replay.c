@@ -5,10 +5,10 @@
 #include <string.h>
 
 #include "base/text.h"
-#include "core/gpu/board_word.h"
+#include "core/gpu/gpu_model_match.h"
 #include "core/job/charge.h"
-#include "core/plan/carry.h"
-#include "core/replay/heap.h"
+#include "core/plan/simulate.h"
+#include "core/replay/event_queue.h"
 
 /* Boot time 0 means "not known" in an inventory; the virtual machine is a day old at the start. */
 #define BOOT_US CLOCK_DAY

@@ -5,8 +5,8 @@
 #include <string.h>
 
 #include "base/text.h"
-#include "core/gpu/board_word.h"
-#include "core/gpu/gpu_kind.h"
+#include "core/gpu/gpu_model_match.h"
+#include "core/gpu/gres_type.h"
 #include "core/replay/trace.h"
 
 #define GPU_PLUGIN_ID "7696487" /* some Slurm databases have it in place of "gpu" */

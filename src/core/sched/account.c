@@ -5,7 +5,7 @@
 
 #include "base/text.h"
 #include "core/job/charge.h"
-#include "core/sched/queue.h"
+#include "core/sched/state.h"
 
 /* What each is due is another part now. */
 static void tree_changed(struct sched *s)

@@ -1,8 +1,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "core/sched/queue.h"
-#include "core/sched/balance.h"
+#include "core/sched/state.h"
+#include "core/sched/load_balance.h"
 
 #define ROUNDS_MAX 1000
 

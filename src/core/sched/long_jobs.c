@@ -1,6 +1,6 @@
 #include "core/sched/long_jobs.h"
 
-#include "core/sched/queue.h"
+#include "core/sched/state.h"
 
 /* By jobs of the default class: a class that only urgent jobs preempt still locks others out. */
 static bool is_preemptible(const struct sched *s, const struct class *c)

@@ -8,7 +8,7 @@
  * On a small server that minimum can be everything. Jobs longer than a day therefore also count
  * against a second fence, multiday_jobs, which has the same fraction without the minimum.
  *
- * Each is a meter like any other (meter.h), with two rules that prevent starvation:
+ * Each is a meter like any other (limit_counter.h), with two rules that prevent starvation:
  *   - a user with no long job running may start one of any size;
  *   - smaller jobs leave enough of the limit for the user's first pending long job.
  */
@@ -16,7 +16,7 @@
 #define DIVVY_CORE_SCHED_LONG_JOBS_H
 
 #include "core/plan/place.h"
-#include "core/sched/meter.h"
+#include "core/sched/limit_counter.h"
 
 void long_jobs_init(struct sched *s);
 /* Does the job count against `f`, one of the two fences? `c` may be NULL. */

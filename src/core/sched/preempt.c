@@ -3,8 +3,8 @@
 #include <string.h>
 
 #include "base/text.h"
-#include "core/plan/carry.h"
-#include "core/sched/queue.h"
+#include "core/plan/simulate.h"
+#include "core/sched/state.h"
 
 /*
  * A job may go for another for three reasons: its class says so; both are of

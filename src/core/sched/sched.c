@@ -8,7 +8,7 @@
 #include "base/text.h"
 #include "core/job/charge.h"
 #include "core/sched/long_jobs.h"
-#include "core/sched/queue.h"
+#include "core/sched/state.h"
 
 struct sched *sched_new(const struct sched_policy *policy)
 {

@@ -36,7 +36,7 @@
  * of its class or of the server is passed over: it gets no reservation and
  * stands in nobody's way. A user's part of the cards (compute_part_ppm of the limits
  * of each user) is softer: it holds while somebody else waits who is within his, and then
- * orders more than it forbids; lend.h has the rules.
+ * orders more than it forbids; soft_limit.h has the rules.
  *
  * The machine. Beside its place a job needs CPUs and memory: what it says for
  * each of its tasks, else its part by its part of the cards. It starts only
@@ -46,7 +46,7 @@
  * Blocked jobs. The first in that order that does not fit, or as many of them as the policy
  * says, get reservations: a time and an exact place, the first at which it
  * fits for as long as its limit lets it run, beside those who were there
- * before it (booking.h). It keeps that until it starts or leaves the queue, whatever
+ * before it (reservation.h). It keeps that until it starts or leaves the queue, whatever
  * comes later, so it cannot starve; while limits are kept it only comes nearer.
  * It passes to a job that asks for the same and whose turn it
  * is by now, and only a job of its own leaf that comes back to a place ahead of
@@ -85,7 +85,7 @@
 #include "core/job/job.h"
 #include "core/job/qos.h"
 #include "core/job/reason.h"
-#include "core/plan/outlook.h"
+#include "core/plan/availability.h"
 #include "core/plan/place.h"
 
 struct sched;
@@ -374,7 +374,7 @@ int sched_next(struct sched *s, const struct inventory *inv, struct now now,
  * few, those whose last in that order comes soonest, then the last but one, and
  * so on: no job of a higher tier goes where as many of lower ones would do.
  *
- * Exact up to 8 candidates on a card and within the bounds of victims.h; beyond
+ * Exact up to 8 candidates on a card and within the bounds of victim_search.h; beyond
  * them candidates are taken in that order until it fits, and then each is let
  * stay, the last first, without whom it fits as well: none can be left out, but
  * fewer others might have done.

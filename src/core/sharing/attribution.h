@@ -10,8 +10,8 @@
 #ifndef DIVVY_CORE_SHARING_ATTRIBUTION_H
 #define DIVVY_CORE_SHARING_ATTRIBUTION_H
 
-#include "core/gpu/card.h"
-#include "core/gpu/part.h"
+#include "core/gpu/gpu.h"
+#include "core/gpu/allocation.h"
 
 enum presence {
     PRESENCE_UNKNOWN = 0,

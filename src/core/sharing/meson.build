@@ -1,6 +1,6 @@
 sharing = static_library('sharing',
   'attribution.c',
-  'referee.c',
+  'enforce.c',
   dependencies: jansson_dep,
   kwargs: module)
 sharing_dep = declare_dependency(link_with: sharing,

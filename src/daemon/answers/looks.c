@@ -6,7 +6,7 @@
 #include <stdlib.h>
 
 #include "daemon/answers/archive.h"
-#include "core/proto/card_json.h"
+#include "core/proto/gpu_json.h"
 
 #define LATE_US (5 * CLOCK_SECOND) /* then the last picture will do: a card that hangs is in it */
 

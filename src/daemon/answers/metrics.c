@@ -17,7 +17,7 @@
 #include "daemon/offers/offers.h"
 #include "core/metrics/dcgm.h"
 #include "daemon/strangers/strangers.h"
-#include "core/metrics/divvy.h"
+#include "core/metrics/daemon_metrics.h"
 
 struct lists {
     struct metrics_jobs *jobs;

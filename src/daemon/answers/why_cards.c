@@ -6,7 +6,7 @@
 
 #include "daemon/cards/cards.h"
 #include "daemon/people/people.h"
-#include "core/gpu/address.h"
+#include "core/gpu/gpu_address.h"
 
 /* A stranger's hold has the number of its user; NULL: not known. */
 static const char *holder_user(struct daemon *d, const struct holder *h)

@@ -45,14 +45,14 @@
 #include "base/text.h"
 #include "core/job/job_json.h"
 #include "core/proto/job_signal.h"
-#include "core/proto/layout_order.h"
+#include "core/proto/layout_request.h"
 #include "core/proto/lease.h"
-#include "core/proto/offer.h"
-#include "core/proto/health_order.h"
-#include "core/proto/maintenance_order.h"
-#include "core/proto/ledger.h"
-#include "core/proto/share_view.h"
-#include "core/job/view.h"
+#include "core/proto/scheduler_offer.h"
+#include "core/proto/health_request.h"
+#include "core/proto/maintenance_request.h"
+#include "core/proto/usage_ledger.h"
+#include "core/proto/fairshare_report.h"
+#include "core/job/api_views.h"
 
 #define API_BODY_MAX (1024u * 1024u) /* of a request; arguments and environment fit four times */
 #define API_WAIT_MAX_US (60 * CLOCK_SECOND) /* one long poll; clients ask again */

@@ -4,8 +4,8 @@
 #include <inttypes.h>
 #include <string.h>
 
-#include "core/metrics/text.h"
-#include "core/proto/card_json.h"
+#include "core/metrics/prometheus.h"
+#include "core/proto/gpu_json.h"
 
 /* What a route's handler gets beside the request. */
 struct route_call {

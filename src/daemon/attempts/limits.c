@@ -11,7 +11,7 @@
 #include "daemon/cards/cards.h"
 #include "daemon/jobs/jobs.h"
 #include "core/job/charge.h"
-#include "core/gpu/unified.h"
+#include "core/gpu/unified_memory.h"
 
 #define LIST_MAX 8192
 #define LEAST_BYTES (UINT64_C(1) << 30)

@@ -9,7 +9,7 @@
 #include "daemon/attempts/attempts.h"
 #include "daemon/cards/cards.h"
 #include "daemon/jobs/jobs.h"
-#include "core/gpu/address.h"
+#include "core/gpu/gpu_address.h"
 
 #define SETTINGS (KNOW_COMPUTE_MODE | KNOW_APP_CLOCKS)
 /* The driver gives memory back a moment after the process went. */

@@ -8,8 +8,8 @@
 
 #include "base/log.h"
 #include "config/board.h"
-#include "core/gpu/address.h"
-#include "core/gpu/expect.h"
+#include "core/gpu/gpu_address.h"
+#include "core/gpu/predict_step.h"
 
 static void wrote(int r, const struct err *e)
 {

@@ -5,7 +5,7 @@
 
 #include "base/log.h"
 #include "daemon/notify/notify.h"
-#include "core/gpu/address.h"
+#include "core/gpu/gpu_address.h"
 #include "base/parse/json_fields.h"
 
 #define IN_MIND_US CLOCK_DAY

@@ -4,7 +4,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "core/gpu/expect.h"
+#include "core/gpu/predict_step.h"
 
 /* What the last snapshot showed is no longer so; in maintenance the card is reserved, with a reason. */
 static void expect_no_driver(const struct daemon *d, struct card *c)

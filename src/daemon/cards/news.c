@@ -2,7 +2,7 @@
 #include "daemon/cards/state.h"
 
 #include "daemon/events/events.h"
-#include "core/gpu/address.h"
+#include "core/gpu/gpu_address.h"
 #include "base/parse/json_fields.h"
 
 static json_t *card_facts(const struct card_memory *m)

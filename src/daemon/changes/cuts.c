@@ -13,8 +13,8 @@
 #include "daemon/changes/mode_services.h"
 #include "daemon/changes/obstacles.h"
 #include "daemon/daemon.h"
-#include "core/metrics/divvy.h"
-#include "core/gpu/expect.h"
+#include "core/metrics/daemon_metrics.h"
+#include "core/gpu/predict_step.h"
 
 struct changes {
     struct cut **open; /* they belong to others */

@@ -16,7 +16,7 @@
 #ifndef DIVVY_DAEMON_CHANGES_MODE_SERVICES_H
 #define DIVVY_DAEMON_CHANGES_MODE_SERVICES_H
 
-#include "core/job/remarks.h"
+#include "core/job/config_warning.h"
 
 struct daemon;
 

@@ -4,7 +4,7 @@
  * What happened to a card comes as faults, from the driver and from the kernel's log;
  * what it says of itself comes with each snapshot. All of it is in the store, with the
  * job that ran there, and what lasts counts until a reset or a person clears it. How a
- * card and its slices are follows from that (core/health/judge.h), also after a restart.
+ * card and its slices are follows from that (core/health/evaluate.h), also after a restart.
  *
  *     ill                      the card or the slice takes no job; who runs there runs on
  *     a third of the cards     within ten minutes: none but the first is taken out, and

@@ -6,8 +6,8 @@
 #include "base/log.h"
 #include "daemon/health/state.h"
 #include "daemon/people/people.h"
-#include "core/proto/health_order.h"
-#include "core/job/remarks.h"
+#include "core/proto/health_request.h"
+#include "core/job/config_warning.h"
 #include "core/messages/health.h"
 
 #define EVENTS_TOLD 50u /* of each card */

@@ -6,8 +6,8 @@
 #include "daemon/changes/changes.h"
 #include "daemon/daemon.h"
 #include "daemon/health/health.h"
-#include "core/health/judge.h"
-#include "core/health/signs.h"
+#include "core/health/evaluate.h"
+#include "core/health/indicators.h"
 #include "daemon/store/faults.h"
 
 struct part_health {

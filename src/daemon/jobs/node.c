@@ -6,7 +6,7 @@
 #include <unistd.h>
 
 #include "daemon/jobs/jobs.h"
-#include "core/gpu/unified.h"
+#include "core/gpu/unified_memory.h"
 #include "config/policy.h"
 
 #define JOBS_A_CPU 4 /* without a card, where divvy.yaml says nothing */

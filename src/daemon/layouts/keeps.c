@@ -9,7 +9,7 @@
 
 #include "base/log.h"
 #include "daemon/notify/notify.h"
-#include "core/gpu/address.h"
+#include "core/gpu/gpu_address.h"
 
 #define AGAIN_US (5 * CLOCK_SECOND)
 

@@ -9,7 +9,7 @@
 
 #include "base/log.h"
 #include "daemon/offers/offers.h"
-#include "core/gpu/address.h"
+#include "core/gpu/gpu_address.h"
 #include "core/messages/reason.h"
 
 /* In the place of a user's name, where nobody asked. */

@@ -13,7 +13,7 @@
 #include "daemon/offers/offers.h"
 #include "daemon/people/lookup.h"
 #include "daemon/people/people.h"
-#include "core/gpu/address.h"
+#include "core/gpu/gpu_address.h"
 #include "daemon/store/meta.h"
 
 #define META "layout_order"

@@ -14,7 +14,7 @@
 
 #include "daemon/cards/cards.h"
 #include "daemon/changes/changes.h"
-#include "core/proto/layout_order.h"
+#include "core/proto/layout_request.h"
 
 enum layout_work { FOR_ORDER = 0, FOR_KEEPS, FOR_JOURNAL, FOR_REBOOT, FOR_DISCOVERY };
 

@@ -6,9 +6,9 @@
 #include "daemon/changes/obstacles.h"
 #include "daemon/leases/state.h"
 #include "daemon/offers/offers.h"
-#include "core/gpu/address.h"
+#include "core/gpu/gpu_address.h"
 #include "core/gpu/sharing.h"
-#include "core/plan/mixed.h"
+#include "core/plan/multi_request.h"
 #include "core/sched/sched.h"
 #include "core/messages/reason.h"
 

@@ -8,7 +8,7 @@
 
 #include "daemon/cards/cards.h"
 #include "daemon/leases/state.h"
-#include "core/plan/mixed.h"
+#include "core/plan/multi_request.h"
 
 #define UNSERVABLE_US CLOCK_MINUTE /* outlasts a MIG mode change or a GPU reset */
 

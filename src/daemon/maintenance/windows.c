@@ -11,7 +11,7 @@
 #include "daemon/cards/cards.h"
 #include "daemon/daemon.h"
 #include "daemon/people/lookup.h"
-#include "core/proto/maintenance_order.h"
+#include "core/proto/maintenance_request.h"
 #include "core/sched/sched.h"
 #include "daemon/store/meta.h"
 

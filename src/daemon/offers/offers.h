@@ -17,7 +17,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "core/proto/offer.h"
+#include "core/proto/scheduler_offer.h"
 
 struct api_caller;
 struct api_request;

@@ -13,7 +13,7 @@
 #include "daemon/people/people.h"
 #include "daemon/queue/queue.h"
 #include "core/job/array.h"
-#include "core/gpu/board_word.h"
+#include "core/gpu/gpu_model_match.h"
 #include "core/gpu/sharing.h"
 #include "core/messages/reason.h"
 

@@ -7,8 +7,8 @@
 #include <systemd/sd-event.h>
 
 #include "daemon/shares/shares.h"
-#include "core/gpu/card.h"
-#include "core/sharing/referee.h"
+#include "core/gpu/gpu.h"
+#include "core/sharing/enforce.h"
 
 struct card_memory;
 struct inventory_card;

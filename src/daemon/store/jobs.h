@@ -40,7 +40,7 @@ struct attempt_samples {
     uint64_t mem_peak_bytes;       /* 0: nothing */
     uint64_t load_sum, load_count; /* percents, and how many they are */
     int64_t looked_boot_us;        /* the sums below are of the time until then; 0: never */
-    double seen_card_us, idle_card_us, measured_card_us, busy_card_us; /* core/proto/ledger.h */
+    double seen_card_us, idle_card_us, measured_card_us, busy_card_us; /* core/proto/usage_ledger.h */
 };
 
 /* The last time that something it held had a fault which was not its own doing. */

@@ -11,7 +11,7 @@
 #define DIVVY_DAEMON_STORE_LEDGER_H
 
 #include "core/job/job.h"
-#include "core/proto/ledger.h"
+#include "core/proto/usage_ledger.h"
 #include "daemon/store/store.h"
 
 /* An attempt that ended. Strings borrowed. */

@@ -125,7 +125,7 @@ static const char version_1[] =
     "CREATE INDEX jobs_array ON jobs (array_id, array_index) WHERE array_id IS NOT NULL;"
     "CREATE INDEX jobs_array_end ON jobs (array_id, ended_wall_us) WHERE array_id IS NOT NULL;"
 
-    "CREATE TABLE promises (" /* how far announced starts were off: see core/job/promise.h */
+    "CREATE TABLE promises (" /* how far announced starts were off: see core/job/estimate_accuracy.h */
     " size INTEGER PRIMARY KEY,"
     INTEGER("jobs") ","
     INTEGER("late") ","
@@ -201,7 +201,7 @@ static const char version_1[] =
     INTEGER("stamp_wall_us") ","
     " PRIMARY KEY (account, uid)) WITHOUT ROWID;"
 
-  /* Sums are card·µs; what they mean stands in core/proto/ledger.h. */
+  /* Sums are card·µs; what they mean stands in core/proto/usage_ledger.h. */
     "CREATE TABLE history ("
     " seq INTEGER PRIMARY KEY AUTOINCREMENT,"
     INTEGER("job_id") "," /* the job may be forgotten */

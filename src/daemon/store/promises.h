@@ -2,12 +2,12 @@
  * promises.h - what was said of starts, and how it came.
  *
  * Invariant. A job has at most one expected start that was said and not yet
- * kept; the sums are those of core/job/promise.h.
+ * kept; the sums are those of core/job/estimate_accuracy.h.
  */
 #ifndef DIVVY_DAEMON_STORE_PROMISES_H
 #define DIVVY_DAEMON_STORE_PROMISES_H
 
-#include "core/job/promise.h"
+#include "core/job/estimate_accuracy.h"
 #include "daemon/store/store.h"
 
 /* The first start that was announced for a job; 0 takes it back. -ENOENT. */

@@ -10,13 +10,13 @@
 #ifndef DIVVY_DAEMON_STORE_WAITS_H
 #define DIVVY_DAEMON_STORE_WAITS_H
 
-#include "core/job/depend.h"
+#include "core/job/dependency.h"
 #include "daemon/store/jobs.h"
 
 struct waits_row {
     uint64_t id;
     const char *array;  /* as in core/job/array.h; "": no array. Borrowed for the callback */
-    const char *depend; /* what is not met yet, as in core/job/depend.h; "" */
+    const char *depend; /* what is not met yet, as in core/job/dependency.h; "" */
     bool keep_invalid;
 };
 

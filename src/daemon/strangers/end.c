@@ -9,7 +9,7 @@
 
 #include "daemon/strangers/origin.h"
 #include "daemon/strangers/state.h"
-#include "core/messages/moment.h"
+#include "core/messages/timestamp.h"
 
 #define TERMINALS_MAX 256u
 

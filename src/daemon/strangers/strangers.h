@@ -21,9 +21,9 @@
 #ifndef DIVVY_DAEMON_STRANGERS_STRANGERS_H
 #define DIVVY_DAEMON_STRANGERS_STRANGERS_H
 
-#include "core/proto/ledger.h"
-#include "core/gpu/part.h"
-#include "core/job/remarks.h"
+#include "core/proto/usage_ledger.h"
+#include "core/gpu/allocation.h"
+#include "core/job/config_warning.h"
 
 struct daemon;
 

@@ -16,7 +16,7 @@
 #include <jansson.h>
 
 #include "daemon/strangers/phase.h"
-#include "core/gpu/part.h"
+#include "core/gpu/allocation.h"
 
 #define VISITOR_BACK_US (10 * CLOCK_MINUTE)
 

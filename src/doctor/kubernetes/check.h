@@ -13,7 +13,7 @@
 #ifndef DIVVY_DOCTOR_KUBERNETES_CHECK_H
 #define DIVVY_DOCTOR_KUBERNETES_CHECK_H
 
-#include "core/proto/finding.h"
+#include "core/proto/doctor_finding.h"
 #include "core/gpu/inventory.h"
 
 enum kubelet_runtime { RUNTIME_UNKNOWN = 0, RUNTIME_CONTAINERD, RUNTIME_CRIO };

@@ -7,7 +7,7 @@
 #include "doctor/paste.h"
 #include "doctor/room.h"
 #include "doctor/smi.h"
-#include "core/gpu/address.h"
+#include "core/gpu/gpu_address.h"
 
 #define CARDS_MAX 64u
 

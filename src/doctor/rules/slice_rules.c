@@ -2,7 +2,7 @@
 #include "base/cleanup.h"
 #include "doctor/rules/rules.h"
 
-#include "core/gpu/address.h"
+#include "core/gpu/gpu_address.h"
 
 static bool is_empty(const struct facts *f, size_t i)
 {

@@ -27,7 +27,7 @@
 #define DIVVY_HOST_DRIVER_DRIVER_H
 
 #include "base/cleanup.h"
-#include "core/gpu/step.h"
+#include "core/gpu/mig_step.h"
 
 struct driver;
 

@@ -8,7 +8,7 @@
 #ifndef DIVVY_HOST_DRIVER_INFER_H
 #define DIVVY_HOST_DRIVER_INFER_H
 
-#include "core/gpu/card.h"
+#include "core/gpu/gpu.h"
 #include "host/nvml/nvml.h"
 
 /*

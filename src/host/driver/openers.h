@@ -25,7 +25,7 @@
 #include <jansson.h>
 
 #include "base/text.h"
-#include "core/gpu/card.h"
+#include "core/gpu/gpu.h"
 
 /* A program that is known to keep cards open, and what ends it. */
 struct opener_service {

@@ -9,7 +9,7 @@
 #define DIVVY_HOST_DRIVER_PROCESS_DETAILS_H
 
 #include "host/driver/library.h"
-#include "core/gpu/card.h"
+#include "core/gpu/gpu.h"
 
 /* Clears the identity of each process of `c` whose PID does not name a local GPU client. */
 void processes_verify(struct card *c);

@@ -6,7 +6,7 @@
 
 #include "base/cleanup.h"
 #include "base/file.h"
-#include "core/gpu/unified.h"
+#include "core/gpu/unified_memory.h"
 
 #define MEMINFO_MAX 65536
 

@@ -1,8 +1,8 @@
-/* unified.h - memory figures of a GPU that uses the machine's memory (core/gpu/unified.h). */
+/* unified.h - memory figures of a GPU that uses the machine's memory (core/gpu/unified_memory.h). */
 #ifndef DIVVY_HOST_DRIVER_UNIFIED_H
 #define DIVVY_HOST_DRIVER_UNIFIED_H
 
-#include "core/gpu/card.h"
+#include "core/gpu/gpu.h"
 
 /*
  * Sets the total to the machine's memory less the system's reserve, and the use to the sum over

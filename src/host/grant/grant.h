@@ -27,9 +27,9 @@
 #include "base/err.h"
 #include "base/strv.h"
 #include "base/text.h"
-#include "core/gpu/card.h"
+#include "core/gpu/gpu.h"
 #include "core/job/job.h"
-#include "core/gpu/part.h"
+#include "core/gpu/allocation.h"
 
 /* ---- what the driver numbers as it likes ---- */
 

@@ -4,7 +4,7 @@
 #ifndef DIVVY_SIM_RECORDED_BOARDS_H
 #define DIVVY_SIM_RECORDED_BOARDS_H
 
-#include "core/gpu/board.h"
+#include "core/gpu/gpu_model.h"
 #include "sim/recorded/recording.h"
 #include "sim/state.h"
 

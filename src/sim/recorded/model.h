@@ -8,7 +8,7 @@
 #ifndef DIVVY_SIM_RECORDED_MODEL_H
 #define DIVVY_SIM_RECORDED_MODEL_H
 
-#include "core/gpu/board.h"
+#include "core/gpu/gpu_model.h"
 #include "sim/recorded/recording.h"
 
 struct recorded_model {

@@ -14,7 +14,7 @@
 #ifndef DIVVY_SLURM_CONF_CHECK_H
 #define DIVVY_SLURM_CONF_CHECK_H
 
-#include "core/proto/finding.h"
+#include "core/proto/doctor_finding.h"
 #include "host/grant/grant.h"
 #include "core/gpu/inventory.h"
 #include "slurm/conf/lines.h"

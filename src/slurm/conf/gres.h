@@ -14,7 +14,7 @@
 #include <stdint.h>
 
 #include "base/text.h"
-#include "core/gpu/board.h"
+#include "core/gpu/gpu_model.h"
 
 #define SLURM_GRES_NAME 32u
 #define SLURM_GRES_TYPE 96u

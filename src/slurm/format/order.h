@@ -8,7 +8,7 @@
 #ifndef DIVVY_SLURM_FORMAT_ORDER_H
 #define DIVVY_SLURM_FORMAT_ORDER_H
 
-#include "core/job/view.h"
+#include "core/job/api_views.h"
 
 /* Jobs that are alike stay in their order. */
 void slurm_order(struct job_view *list, size_t count, const char *words, int64_t now_wall_us);

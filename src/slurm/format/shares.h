@@ -6,7 +6,7 @@
 #ifndef DIVVY_SLURM_FORMAT_SHARES_H
 #define DIVVY_SLURM_FORMAT_SHARES_H
 
-#include "core/proto/share_view.h"
+#include "core/proto/fairshare_report.h"
 #include "slurm/format/form.h"
 
 struct slurm_share {

@@ -14,7 +14,7 @@
 #ifndef DIVVY_SLURM_FORMAT_WORDS_H
 #define DIVVY_SLURM_FORMAT_WORDS_H
 
-#include "core/job/view.h"
+#include "core/job/api_views.h"
 
 #define SLURM_PARTITION "queue"      /* that of all jobs: Divvy has one queue */
 #define SLURM_KEEPS_S 300            /* so long squeue and scontrol know an ended job */

@@ -9,8 +9,8 @@
 #include <strings.h>
 
 #include "base/cleanup.h"
-#include "core/gpu/gpu_kind.h"
-#include "core/gpu/request.h"
+#include "core/gpu/gres_type.h"
+#include "core/gpu/gpu_request.h"
 
 #define SLICE_LINE "#SBATCH --gres=gpu:1g.10gb:1"
 

@@ -6,7 +6,7 @@
 
 #include "base/cleanup.h"
 #include "base/text.h"
-#include "core/job/file_sign.h"
+#include "core/job/filename_pattern.h"
 
 char *sbatch_output(const char *words)
 {

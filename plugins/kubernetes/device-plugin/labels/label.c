@@ -10,7 +10,7 @@
 #include "base/log.h"
 #include "kubernetes/transport/once.h"
 #include "kubernetes/device-plugin/state.h"
-#include "core/proto/layout_order.h"
+#include "core/proto/layout_request.h"
 
 #define WISH "nvidia.com/mig.config"
 #define STATE "nvidia.com/mig.config.state"

@@ -2,7 +2,7 @@
 
 #include <errno.h>
 
-#include "core/job/remarks.h"
+#include "core/job/config_warning.h"
 
 static const char doc[] =
     "Applies a changed divvy.yaml, as 'systemctl reload divvyd' does. Running jobs continue. If "

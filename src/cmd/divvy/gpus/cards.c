@@ -5,7 +5,7 @@
 
 #include "config/board.h"
 #include "host/driver/driver.h"
-#include "core/gpu/address.h"
+#include "core/gpu/gpu_address.h"
 
 /* Geometry where an old driver does not tell it: the board file of the same name. */
 static bool board_by_name(const char *name, uint32_t pci_device_id, struct board *ret, void *arg)

@@ -2,7 +2,7 @@
 
 #include "cmd/divvy/gpus/cards.h"
 #include "client/render/gpus_draw.h"
-#include "core/proto/card_json.h"
+#include "core/proto/gpu_json.h"
 
 static const char doc[] =
     "The cards of this server, their slices at their true places, and who has them.\vWhen divvyd "

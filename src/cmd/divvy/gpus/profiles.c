@@ -3,7 +3,7 @@
 #include "cmd/divvy/gpus/cards.h"
 #include "client/render/profiles_draw.h"
 #include "config/board.h"
-#include "core/proto/board_json.h"
+#include "core/proto/gpu_model_json.h"
 
 struct profiles_call {
     const char *board; /* --board */

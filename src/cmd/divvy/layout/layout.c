@@ -10,7 +10,7 @@
 #include "cmd/divvy/gpus/cards.h"
 #include "client/render/table.h"
 #include "config/board.h"
-#include "core/gpu/address.h"
+#include "core/gpu/gpu_address.h"
 #include "core/messages/reason.h"
 
 static const char doc[] =

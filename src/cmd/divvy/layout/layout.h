@@ -107,7 +107,7 @@ int layout_report(const struct layout_work *w, const struct session *s, uint64_t
 
 int layout_apply(struct session *s, const struct layout_call *call);
 /*
- * Gives divvyd an order (core/proto/layout_order.h) and waits until it is over. `*ret_change` is the
+ * Gives divvyd an order (core/proto/layout_request.h) and waits until it is over. `*ret_change` is the
  * change as GET /v1/layout tells it then; NULL before.
  */
 int layout_order_post(struct client *c, json_t *order, json_t **ret_change, struct err *e);

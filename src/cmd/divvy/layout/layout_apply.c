@@ -13,7 +13,7 @@
 #include "cmd/divvy/gpus/cards.h"
 #include "cmd/divvy/layout/holders.h"
 #include "cmd/divvy/layout/layout_apply.h"
-#include "core/gpu/address.h"
+#include "core/gpu/gpu_address.h"
 
 #define LOOK_AGAIN_S 1 /* --wait */
 

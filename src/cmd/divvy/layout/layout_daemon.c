@@ -5,8 +5,8 @@
 #include <time.h>
 
 #include "cmd/divvy/layout/layout.h"
-#include "core/proto/layout_order.h"
-#include "core/messages/moment.h"
+#include "core/proto/layout_request.h"
+#include "core/messages/timestamp.h"
 
 #define POLL_NS (100L * 1000 * 1000)
 #define AWAY_US (10 * CLOCK_MINUTE) /* a daemon that is being upgraded comes back */

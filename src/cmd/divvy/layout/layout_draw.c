@@ -6,7 +6,7 @@
 #include "client/render/gpus_draw.h"
 #include "cmd/divvy/layout/layout.h"
 #include "client/render/table.h"
-#include "core/proto/card_json.h"
+#include "core/proto/gpu_json.h"
 
 const char *layout_user_name(uid_t uid, void *arg)
 {

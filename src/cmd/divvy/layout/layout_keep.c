@@ -9,7 +9,7 @@
 #include "base/paths.h"
 #include "cmd/divvy/gpus/cards.h"
 #include "cmd/divvy/layout/layout.h"
-#include "core/gpu/address.h"
+#include "core/gpu/gpu_address.h"
 
 #define BOOT_NAME "boot" /* what dist/systemd/divvy-layout.service restores */
 #define NAME_SIGNS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_-"

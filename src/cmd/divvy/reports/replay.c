@@ -9,7 +9,7 @@
 #include "base/parse/text_file.h"
 #include "config/board.h"
 #include "config/layout.h"
-#include "core/plan/carry.h"
+#include "core/plan/simulate.h"
 #include "core/plan/layout.h"
 #include "core/messages/reason.h"
 

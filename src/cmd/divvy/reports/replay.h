@@ -7,7 +7,7 @@
 
 #include "client/command/verb.h"
 #include "config/policy.h"
-#include "core/replay/figures.h"
+#include "core/replay/stats.h"
 
 #define REPLAY_POLICIES_MAX 16u
 

@@ -15,7 +15,7 @@
 #include "doctor/mask.h"
 #include "doctor/tar.h"
 #include "host/driver/recording/record.h"
-#include "core/proto/card_json.h"
+#include "core/proto/gpu_json.h"
 
 #define FOLDER "divvy-doctor/"
 #define PEOPLE_FROM 1000u /* lower ones are the system's own */

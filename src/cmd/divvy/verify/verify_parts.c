@@ -3,8 +3,8 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "core/gpu/address.h"
-#include "core/gpu/unified.h"
+#include "core/gpu/gpu_address.h"
+#include "core/gpu/unified_memory.h"
 
 /* Where cards differ, the kind is named. */
 static void name_kind(const struct inventory *inv, const struct board *b, struct request *r)

@@ -6,7 +6,7 @@
 #include "client/command/interrupt.h"
 #include "cmd/divvy/layout/layout.h"
 #include "cmd/divvy/verify/verify_round.h"
-#include "core/proto/maintenance_order.h"
+#include "core/proto/maintenance_request.h"
 
 /* What speaks against giving it to jobs; false: nothing does. */
 static bool find_fault(const struct verify_finding *all, struct text *ret)

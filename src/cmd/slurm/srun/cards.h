@@ -14,7 +14,7 @@
 #include <stdint.h>
 
 #include "base/err.h"
-#include "core/proto/attach_wire.h"
+#include "core/proto/attach_protocol.h"
 
 struct srun_gpus {
     bool said;          /* `step` was: 0 is none */

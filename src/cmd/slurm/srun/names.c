@@ -5,7 +5,7 @@
 #include <string.h>
 
 #include "base/text.h"
-#include "core/job/file_sign.h"
+#include "core/job/filename_pattern.h"
 
 static void add_one(struct text *t, const char *at, const struct file_sign *sign,
                     const struct srun_names *n)

@@ -5,7 +5,7 @@
 #include <string.h>
 
 #include "base/cleanup.h"
-#include "core/gpu/request.h"
+#include "core/gpu/gpu_request.h"
 
 enum {
     LEFT_OUT = 0x100,

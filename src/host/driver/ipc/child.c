@@ -17,7 +17,7 @@
 #include "host/driver/reports.h"
 #include "host/driver/state.h"
 #include "host/driver/ipc/wire.h"
-#include "core/proto/card_json.h"
+#include "core/proto/gpu_json.h"
 
 #define PAUSE_US (30 * CLOCK_SECOND) /* a parent that forgets to ask again is not left blind */
 #define EVENT_TICK_MS 200            /* events are looked for this often while watching */

@@ -13,7 +13,7 @@
 #include "base/text.h"
 #include "host/driver/ipc/child.h"
 #include "host/driver/ipc/wire.h"
-#include "core/proto/card_json.h"
+#include "core/proto/gpu_json.h"
 
 #define OPEN_MAX_REQUESTS 64
 

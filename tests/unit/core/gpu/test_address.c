@@ -11,7 +11,7 @@
 #include "base/cleanup.h"
 #include "lib/geometry.h"
 #include "lib/dice.h"
-#include "core/gpu/address.h"
+#include "core/gpu/gpu_address.h"
 
 static struct address parse(const char *s)
 {

@@ -11,7 +11,7 @@
 #include "base/text.h"
 #include "lib/boards.h"
 #include "config/board_known.h"
-#include "core/gpu/board_word.h"
+#include "core/gpu/gpu_model_match.h"
 
 static bool means(const char *word, const char *name, uint64_t gib)
 {

@@ -4,7 +4,7 @@
 
 #include <cmocka.h>
 
-#include "core/gpu/bulk.h"
+#include "core/gpu/counted_gpus.h"
 #include "core/plan/place.h"
 
 static void holds_stand_in_the_order_of_their_ends(void **state)

@@ -9,9 +9,9 @@
 
 #include "base/cleanup.h"
 #include "lib/geometry.h"
-#include "core/gpu/address.h"
-#include "core/gpu/part.h"
-#include "core/gpu/request.h"
+#include "core/gpu/gpu_address.h"
+#include "core/gpu/allocation.h"
+#include "core/gpu/gpu_request.h"
 #include "core/gpu/sharing.h"
 
 #define CARD "GPU-1"

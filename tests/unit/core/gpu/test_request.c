@@ -10,7 +10,7 @@
 
 #include "base/cleanup.h"
 #include "lib/geometry.h"
-#include "core/gpu/request.h"
+#include "core/gpu/gpu_request.h"
 
 /* "1g.10gb~ 2g.20gb whole": best first, with "~" where it was rounded. */
 static void assert_fits(const struct board *b, struct request r, const char *list)

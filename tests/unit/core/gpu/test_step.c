@@ -9,7 +9,7 @@
 #include "base/cleanup.h"
 #include "lib/boards.h"
 #include "base/parse/json_fields.h"
-#include "core/gpu/step.h"
+#include "core/gpu/mig_step.h"
 
 static struct step created(enum step_kind kind)
 {

@@ -7,8 +7,8 @@
 
 #include <cmocka.h>
 
-#include "core/health/judge.h"
-#include "core/health/signs.h"
+#include "core/health/evaluate.h"
+#include "core/health/indicators.h"
 
 #define CARD NOT_AN_INSTANCE
 #define NOW (100 * CLOCK_DAY)

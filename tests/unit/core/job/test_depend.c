@@ -8,7 +8,7 @@
 #include <cmocka.h>
 
 #include "base/clock.h"
-#include "core/job/depend.h"
+#include "core/job/dependency.h"
 
 static char *words_of(const char *words)
 {

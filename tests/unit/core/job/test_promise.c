@@ -5,7 +5,7 @@
 
 #include <cmocka.h>
 
-#include "core/job/promise.h"
+#include "core/job/estimate_accuracy.h"
 
 static void nothing_is_said_of_none(void **state)
 {

@@ -5,7 +5,7 @@
 #include <cmocka.h>
 
 #include "base/cleanup.h"
-#include "core/job/remarks.h"
+#include "core/job/config_warning.h"
 
 static void what_is_written_is_read_as_lines(void **state)
 {

@@ -1,4 +1,4 @@
-/* core/job/view.h: what is written is what is read, and who may see what. */
+/* core/job/api_views.h: what is written is what is read, and who may see what. */
 #include <errno.h>
 #include <setjmp.h>
 #include <stdarg.h>
@@ -9,7 +9,7 @@
 
 #include "base/strv.h"
 #include "base/text.h"
-#include "core/job/view.h"
+#include "core/job/api_views.h"
 
 static char *words[] = { (char *)"python3", (char *)"train.py", NULL };
 

@@ -9,7 +9,7 @@
 #include <string.h>
 
 #include "base/clock.h"
-#include "core/job/warning.h"
+#include "core/job/warn_signal.h"
 
 static void every_spelling_is_the_same_signal(void **state)
 {

@@ -7,7 +7,7 @@
 
 #include "base/cleanup.h"
 #include "lib/boards.h"
-#include "core/metrics/divvy.h"
+#include "core/metrics/daemon_metrics.h"
 
 static const struct now now = { .boot_us = CLOCK_HOUR, .wall_us = 100 * CLOCK_DAY };
 static int64_t idle_since;

@@ -10,7 +10,7 @@
 
 #include "base/cleanup.h"
 #include "lib/dice.h"
-#include "core/metrics/text.h"
+#include "core/metrics/prometheus.h"
 
 static void a_family_has_its_head_once_and_rows(void **state)
 {

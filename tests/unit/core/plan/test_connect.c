@@ -7,7 +7,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "core/plan/connect.h"
+#include "core/plan/topology.h"
 
 #define CARDS_MAX 16
 

@@ -6,8 +6,8 @@
 
 #include "base/cleanup.h"
 #include "base/clock.h"
-#include "core/plan/earliest.h"
-#include "core/plan/moments.h"
+#include "core/plan/earliest_start.h"
+#include "core/plan/release_times.h"
 #include "lib/server.h"
 
 /* One A100 that gives slices: a 4g until 100, a 3g until 200, and now is 10. */

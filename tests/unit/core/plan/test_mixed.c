@@ -8,7 +8,7 @@
 
 #include "base/cleanup.h"
 #include "lib/boards.h"
-#include "core/plan/mixed.h"
+#include "core/plan/multi_request.h"
 
 #define GPUS_MAX 16
 

@@ -7,7 +7,7 @@
 #include <cmocka.h>
 
 #include "lib/dice.h"
-#include "core/plan/outlook.h"
+#include "core/plan/availability.h"
 #include "core/sched/sched.h"
 #include "lib/server.h"
 

@@ -1,4 +1,4 @@
-/* core/proto/board_json.h: boards as JSON. */
+/* core/proto/gpu_model_json.h: boards as JSON. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>

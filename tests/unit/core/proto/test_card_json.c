@@ -12,7 +12,7 @@
 #include "base/cleanup.h"
 #include "lib/dice.h"
 #include "lib/geometry.h"
-#include "core/proto/card_json.h"
+#include "core/proto/gpu_json.h"
 #include "lib/random_board.h"
 
 #define ROUNDS 200

@@ -6,7 +6,7 @@
 
 #include <cmocka.h>
 
-#include "core/proto/health_order.h"
+#include "core/proto/health_request.h"
 
 static int read_order(const char *text, struct health_order *ret, struct err *e)
 {

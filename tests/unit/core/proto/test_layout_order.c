@@ -8,7 +8,7 @@
 #include <string.h>
 
 #include "base/cleanup.h"
-#include "core/proto/layout_order.h"
+#include "core/proto/layout_request.h"
 
 static int read_order(const char *text, struct layout_order *ret, struct err *e)
 {

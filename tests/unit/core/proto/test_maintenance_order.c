@@ -7,7 +7,7 @@
 #include <errno.h>
 #include <string.h>
 
-#include "core/proto/maintenance_order.h"
+#include "core/proto/maintenance_request.h"
 
 static int read_order(const char *text, struct maintenance_order *ret, struct err *e)
 {

@@ -10,7 +10,7 @@
 
 #include "base/file.h"
 #include "lib/boards.h"
-#include "core/replay/figures.h"
+#include "core/replay/stats.h"
 
 struct replayed {
     struct trace trace;

@@ -7,7 +7,7 @@
 #include <cmocka.h>
 
 #include "lib/dice.h"
-#include "core/sched/victims.h"
+#include "core/sched/victim_search.h"
 
 #define MOST 12
 #define CARDS 5

@@ -8,7 +8,7 @@
 
 #include "base/clock.h"
 #include "lib/dice.h"
-#include "core/sharing/referee.h"
+#include "core/sharing/enforce.h"
 
 #define GIB ((uint64_t)1 << 30)
 

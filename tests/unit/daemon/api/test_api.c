@@ -13,7 +13,7 @@
 
 #include "daemon/api/api.h"
 #include "base/file.h"
-#include "core/proto/card_json.h"
+#include "core/proto/gpu_json.h"
 
 struct desk {
     struct api *api;

@@ -10,7 +10,7 @@
 
 #include <cmocka.h>
 
-#include "core/proto/ledger.h"
+#include "core/proto/usage_ledger.h"
 #include "daemon/store/ledger.h"
 #include "lib/store_folder.h"
 

@@ -14,7 +14,7 @@
 #include "base/cleanup.h"
 #include "base/file.h"
 #include "lib/boards.h"
-#include "core/gpu/expect.h"
+#include "core/gpu/predict_step.h"
 #include "base/parse/json_fields.h"
 
 /* Two cards; 2g@0 and 1g@2 of gpu0 go, 3g@0 comes, and gpu1 is turned on and cut. */

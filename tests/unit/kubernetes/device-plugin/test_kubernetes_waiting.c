@@ -14,7 +14,7 @@
 #include "kubernetes/device-plugin/requests.h"
 #include "kubernetes/device-plugin/state.h"
 #include "kubernetes/device-plugin/waiting.h"
-#include "core/proto/card_json.h"
+#include "core/proto/gpu_json.h"
 
 static struct loop loop;
 

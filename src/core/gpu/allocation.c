@@ -1,0 +1,202 @@
+#include "core/gpu/allocation.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/cleanup.h"
+#include "base/parse/string_table.h"
+#include "core/gpu/gpu_address.h"
+#include "core/gpu/gpu_request.h"
+
+static struct part part_on(const struct card *c, enum part_kind kind)
+{
+    struct part p = {
+        .kind = kind, .ordinal = c->ordinal, .gi = NOT_AN_INSTANCE, .ci = NOT_AN_INSTANCE
+    };
+    memcpy(p.card_uuid, c->uuid, sizeof p.card_uuid);
+    return p;
+}
+
+struct part part_of_card(const struct card *c)
+{
+    struct part p = part_on(c, PART_CARD);
+    memcpy(p.uuid, c->uuid, sizeof p.uuid);
+    p.compute_ppm = p.mem_ppm = PPM;
+    return p;
+}
+
+struct part part_to_cut(const struct card *c, const struct profile *profile, uint32_t start,
+                        uint32_t units)
+{
+    struct part p = part_on(c, PART_SLICE);
+    p.profile_id = profile->id;
+    memcpy(p.profile, profile->name, sizeof p.profile);
+    p.start = start;
+    p.units = units;
+    p.compute_ppm = profile_compute_ppm(&c->board, profile);
+    p.mem_ppm = profile_mem_ppm(&c->board, profile);
+    return p;
+}
+
+struct part part_of_slice(const struct card *c, const struct slice *s, uint64_t generation)
+{
+    const struct profile *profile = board_profile_by_id(&c->board, s->profile_id);
+    struct part p = profile ? part_to_cut(c, profile, s->start, s->units) : part_on(c, PART_SLICE);
+    AUTO(text) struct text name = TEXT_INIT;
+    slice_add_profile(&name, c, s);
+    (void)snprintf(p.profile, sizeof p.profile, "%s", name.buf); /* names fit */
+    p.profile_id = s->profile_id;
+    p.start = s->start;
+    p.units = s->units;
+    p.gi = s->gi;
+    p.ci = s->ci;
+    if (s->ci != NOT_AN_INSTANCE && !s->full) {
+        p.ci_start = s->ci_start;
+        p.ci_slices = s->ci_slices ? s->ci_slices : 1; /* not told by every driver */
+    }
+    if (p.ci_slices && profile && p.ci_slices < profile->slices) { /* others have the rest */
+        p.compute_ppm = p.compute_ppm * p.ci_slices / profile->slices;
+        p.mem_ppm = p.mem_ppm * p.ci_slices / profile->slices;
+    }
+    p.generation = generation;
+    memcpy(p.uuid, s->uuid, sizeof p.uuid);
+    return p;
+}
+
+/* As much as was asked for, in the way of a profile's name: 6gb, 1.5gb, 512mb. */
+static void name_share(char *ret, size_t size, uint64_t mem_bytes)
+{
+    uint64_t mib = mem_bytes >> 20;
+    AUTO(text) struct text t = TEXT_INIT;
+    if (mib >= 1024)
+        text_addf(&t, "shared.%.4ggb", (double)mib / 1024);
+    else
+        text_addf(&t, "shared.%" PRIu64 "mb", mib);
+    text_fit(ret, size, t.buf);
+}
+
+struct part part_to_share(const struct card *c, uint64_t mem_bytes)
+{
+    struct part p = part_on(c, PART_SHARE);
+    uint64_t total = c->board.mem_bytes;
+    name_share(p.profile, sizeof p.profile, mem_bytes);
+    memcpy(p.uuid, c->uuid, sizeof p.uuid);
+    p.mem_bytes = mem_bytes;
+    if (total)
+        p.mem_ppm = mem_bytes < total ? (uint32_t)((double)mem_bytes / (double)total * PPM) : PPM;
+    p.compute_ppm = p.mem_ppm;
+    return p;
+}
+
+bool part_excludes(const struct part *a, const struct part *b)
+{
+    if (a->ordinal != b->ordinal)
+        return false;
+    if (a->kind == PART_CARD || b->kind == PART_CARD)
+        return true;
+    if (a->kind == PART_SHARE && b->kind == PART_SHARE)
+        return false;
+    if (a->kind == PART_SHARE || b->kind == PART_SHARE)
+        return true; /* a card is shared as it is, or cut */
+    if (a->gi != NOT_AN_INSTANCE && a->gi == b->gi && a->ci != b->ci)
+        return false; /* two compute instances share a GPU instance */
+    return a->start < b->start + b->units && b->start < a->start + a->units;
+}
+
+void part_add_text(struct text *t, const struct part *p)
+{
+    if (p->kind == PART_CARD)
+        text_addf(t, "gpu%u", p->ordinal);
+    else if (p->kind == PART_SHARE)
+        text_addf(t, "gpu%u/%s", p->ordinal, p->profile);
+    else
+        address_add_place(t, p->ordinal, p->profile, p->start);
+    if (p->ci_slices)
+        text_addf(t, ".%u", p->ci_start);
+}
+
+bool part_parse_share(const char *word, uint32_t *ret_ordinal, uint64_t *ret_mem_bytes)
+{
+    static const char digits[] = "0123456789";
+    const char *number = text_starts(word, "gpu") ? word + strlen("gpu") : "";
+    size_t len = strspn(number, digits);
+    if (!len || len > 5 || !text_starts(number + len, "/shared."))
+        return false;
+    const char *size = number + len + strlen("/shared.");
+    const char *unit = size + strspn(size, "0123456789.");
+    double mib = strtod(size, NULL) * (*unit == 'g' ? 1024 : 1); /* 0 where there is no number */
+    if ((strcmp(unit, "gb") != 0 && strcmp(unit, "mb") != 0) || mib < 1 || mib > 1 << 30)
+        return false;
+    *ret_ordinal = (uint32_t)strtoul(number, NULL, 10);
+    *ret_mem_bytes = (uint64_t)mib << 20;
+    return true;
+}
+
+/* ---- JSON ---- */
+
+static const char *const kind_words[] = { "slice", "card", "share" };
+
+static void put_instance(json_t *j, const char *key, uint32_t id)
+{
+    json_put_u64(j, key, id == NOT_AN_INSTANCE ? UINT64_MAX : id);
+}
+
+void part_put(json_t *j, const struct part *p)
+{
+    bool whole = p->kind == PART_CARD;
+    json_put_text(j, "card_uuid", p->card_uuid);
+    json_put_u64(j, "gpu", p->ordinal);
+    json_put_text(j, "kind", kind_words[p->kind]);
+    json_put_bool(j, "whole", whole); /* what `kind` was called before there could be more */
+    json_put_u64(j, "compute_ppm", p->compute_ppm);
+    json_put_u64(j, "mem_ppm", p->mem_ppm);
+    json_put_text(j, "uuid", p->uuid);
+    if (whole)
+        return;
+    json_put_text(j, "profile", p->profile);
+    if (p->kind == PART_SHARE) {
+        json_put_u64(j, "mem_bytes", p->mem_bytes);
+        return;
+    }
+    json_put_u64(j, "profile_id", p->profile_id);
+    json_put_u64(j, "start", p->start);
+    json_put_u64(j, "units", p->units);
+    put_instance(j, "gi", p->gi);
+    put_instance(j, "ci", p->ci);
+    if (p->ci_slices) {
+        json_put_u64(j, "ci_start", p->ci_start);
+        json_put_u64(j, "ci_slices", p->ci_slices);
+    }
+    json_put_u64(j, "generation", p->generation);
+}
+
+/* Places that were written before there were kinds say only whether it is the whole card. */
+static enum part_kind get_kind(struct fields *f)
+{
+    const char *word = fields_text(f, "kind", FIELD_OPTIONAL, 16);
+    bool whole = fields_bool(f, "whole", false);
+    int kind = word ? WORD_FIND(word, kind_words) : -1;
+    return kind >= 0 ? (enum part_kind)kind : whole ? PART_CARD : PART_SLICE;
+}
+
+void part_get(struct fields *f, struct part *ret)
+{
+    fields_copy(f, "card_uuid", FIELD_REQUIRED, ret->card_uuid, sizeof ret->card_uuid);
+    ret->ordinal = (uint32_t)fields_u64(f, "gpu", FIELD_REQUIRED, 0, UINT32_MAX, 0);
+    ret->kind = get_kind(f);
+    ret->compute_ppm = (uint32_t)fields_u64(f, "compute_ppm", FIELD_OPTIONAL, 0, PPM, 0);
+    ret->mem_ppm = (uint32_t)fields_u64(f, "mem_ppm", FIELD_OPTIONAL, 0, PPM, 0);
+    fields_copy(f, "uuid", FIELD_OPTIONAL, ret->uuid, sizeof ret->uuid);
+    ret->profile_id = (uint32_t)fields_u64(f, "profile_id", FIELD_OPTIONAL, 0, UINT32_MAX, 0);
+    fields_copy(f, "profile", FIELD_OPTIONAL, ret->profile, sizeof ret->profile);
+    ret->start = (uint32_t)fields_u64(f, "start", FIELD_OPTIONAL, 0, BOARD_UNITS_MAX, 0);
+    ret->units = (uint32_t)fields_u64(f, "units", FIELD_OPTIONAL, 0, BOARD_UNITS_MAX, 0);
+    ret->gi = (uint32_t)fields_u64(f, "gi", FIELD_OPTIONAL, 0, UINT32_MAX, NOT_AN_INSTANCE);
+    ret->ci = (uint32_t)fields_u64(f, "ci", FIELD_OPTIONAL, 0, UINT32_MAX, NOT_AN_INSTANCE);
+    ret->ci_start = (uint32_t)fields_u64(f, "ci_start", FIELD_OPTIONAL, 0, BOARD_UNITS_MAX, 0);
+    ret->ci_slices = (uint32_t)fields_u64(f, "ci_slices", FIELD_OPTIONAL, 0, BOARD_UNITS_MAX, 0);
+    ret->generation = fields_u64(f, "generation", FIELD_OPTIONAL, 0, INT64_MAX, 0);
+    ret->mem_bytes = fields_u64(f, "mem_bytes", FIELD_OPTIONAL, 0, INT64_MAX, 0);
+}

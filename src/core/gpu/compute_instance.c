@@ -1,0 +1,23 @@
+#include "core/gpu/compute_instance.h"
+
+#include <stdio.h>
+
+static uint32_t read_part(const char *name, int *ret_end)
+{
+    unsigned int n = 0;
+    *ret_end = 0;
+    return sscanf(name, "%2uc.%n", &n, ret_end) == 1 && *ret_end ? n : 0;
+}
+
+const char *instance_part_whole(const char *name)
+{
+    int end;
+    return read_part(name, &end) ? name + end : name;
+}
+
+uint32_t instance_part(const char *name, const struct profile *p)
+{
+    int end;
+    uint32_t n = read_part(name, &end);
+    return p && n < p->slices ? n : 0;
+}

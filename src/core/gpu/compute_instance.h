@@ -1,0 +1,20 @@
+/*
+ * compute_instance.h - slices that are a part of a larger one, whose memory they share.
+ *
+ *     instance_part("1c.3g.40gb", p)    1: one compute slice of a 3g.40gb, which is `p`
+ *     instance_part("3g.40gb", p)       0: all of it
+ *
+ * Pure.
+ */
+#ifndef DIVVY_CORE_GPU_COMPUTE_INSTANCE_H
+#define DIVVY_CORE_GPU_COMPUTE_INSTANCE_H
+
+#include "core/gpu/gpu_model.h"
+
+/* "1c.3g.40gb" is "3g.40gb"; other names stay as they are. */
+const char *instance_part_whole(const char *name);
+
+/* How many compute slices of `p` the name means; 0: all, or `p` is NULL. */
+uint32_t instance_part(const char *name, const struct profile *p);
+
+#endif

@@ -1,0 +1,19 @@
+/*
+ * unified_memory.h - GPUs that have no memory of their own and use the machine's (GB10 in DGX Spark).
+ *
+ * They are recognized by model, never by a failed memory query: a discrete GPU can refuse that
+ * too. GH200 and GB200 have their own memory and are not unified in this sense.
+ */
+#ifndef DIVVY_CORE_GPU_UNIFIED_MEMORY_H
+#define DIVVY_CORE_GPU_UNIFIED_MEMORY_H
+
+#include "core/gpu/inventory.h"
+
+#define MACHINE_MEMORY_PERCENT 95u /* available to jobs; the rest is reserved for the system */
+
+bool board_is_unified(const struct board *b);
+
+/* The memory that jobs divide between --mem and --gpu-mem; 0: no GPU has unified memory. */
+uint64_t unified_budget_bytes(const struct inventory *inv);
+
+#endif

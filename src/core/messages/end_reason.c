@@ -1,0 +1,174 @@
+/* Why a job ended, or goes back to the queue. */
+#include <inttypes.h>
+#include <string.h>
+
+#include "core/messages/health.h"
+#include "core/messages/timestamp.h"
+#include "core/messages/formatter.h"
+
+/* ---- what was done ----------------------------------------------------------- */
+
+static void say_done(struct saying *s, const struct clause *c)
+{
+    text_addf(s->t, "%s%s%s", c->code == REASON_CANCELLED ? "cancelled" : "requeued",
+              c->user[0] ? " by " : "", c->user);
+}
+
+static void say_retried(struct saying *s, const struct clause *c)
+{
+    text_add(s->t,
+             c->code == REASON_RETRIED ? "tried again" : "waits, and is tried again every minute");
+}
+
+static void say_preempted(struct saying *s, const struct clause *c)
+{
+    text_addf(s->t, "preempted for %s%s%s", saying_job(c, c->job).text, c->user[0] ? " of " : "",
+              c->user);
+    if (c->text[0])
+        text_addf(s->t, " (%s)", c->text);
+}
+
+/* ---- what led to it ---------------------------------------------------------- */
+
+/* True: something was done for it, which was said before. */
+static bool follows(struct saying *s, const struct clause *c)
+{
+    bool after = c > s->reason->clauses;
+    text_add(s->t, after ? ": " : "");
+    return after;
+}
+
+static void say_exit_code(struct saying *s, const struct clause *c)
+{
+    (void)follows(s, c);
+    text_addf(s->t, "exit code %" PRIu64, c->count);
+}
+
+static void say_signal(struct saying *s, const struct clause *c)
+{
+    (void)follows(s, c);
+    text_addf(s->t, "killed by signal %" PRIu64 " (%s)", c->count, strsignal((int)c->count));
+}
+
+static void say_out_of_memory(struct saying *s, const struct clause *c)
+{
+    (void)follows(s, c);
+    text_add(s->t, "it used more memory than its limit");
+}
+
+static void say_over_share(struct saying *s, const struct clause *c)
+{
+    (void)follows(s, c);
+    text_add(s->t, "it had ");
+    text_add_size(s->t, c->used);
+    text_addf(s->t, " of gpu%" PRIu64 "'s memory and was promised ", c->gpu);
+    text_add_size(s->t, c->max);
+}
+
+static void say_time_limit(struct saying *s, const struct clause *c)
+{
+    (void)follows(s, c);
+    text_add(s->t, "it reached its time limit");
+    if (c->length_us) {
+        text_add(s->t, " of ");
+        text_add_limit(s->t, c->length_us);
+    }
+}
+
+/* Somebody else's words, and what to say without them. */
+static void say_text(struct saying *s, const struct clause *c)
+{
+    static const char *const words[REASON_CODES] = {
+        [REASON_NOT_STARTED] = "it could not be started",
+        [REASON_LOST] = "nobody saw it end",
+        [REASON_INTERRUPTED] = "it was interrupted",
+        [REASON_NEVER] = "a dependency can never be met",
+    };
+    bool after = follows(s, c);
+    bool whole = c->text[0] && (after || c->code == REASON_INTERRUPTED || c->code == REASON_NEVER);
+    text_add(s->t, whole ? c->text : words[c->code]);
+    if (c->text[0] && !whole)
+        text_addf(s->t, ": %s", c->text);
+}
+
+static void say_card_failed(struct saying *s, const struct clause *c)
+{
+    (void)follows(s, c);
+    text_addf(s->t, "gpu%" PRIu64 " failed while it was running", c->gpu);
+    if (c->count)
+        text_addf(s->t, " (XID %" PRIu64 ")", c->count);
+}
+
+static void say_slice_gone(struct saying *s, const struct clause *c)
+{
+    (void)follows(s, c);
+    text_addf(s->t, "%s is gone: another program removed it while it was running",
+              c->text[0] ? c->text : "its slice");
+}
+
+static void say_program_fault(struct saying *s, const struct clause *c)
+{
+    (void)follows(s, c);
+    text_add(s->t, "its program caused ");
+    words_add_fault(s->t, FAULT_XID, c->count);
+}
+
+static void say_crowded_out(struct saying *s, const struct clause *c)
+{
+    (void)follows(s, c);
+    text_addf(s->t, "gpu%" PRIu64 " may have run out of memory: %s was using ", c->gpu,
+              saying_job(c, c->job).text);
+    text_add_size(s->t, c->used);
+    text_add(s->t, " with a share of ");
+    text_add_size(s->t, c->max);
+}
+
+static void say_idle(struct saying *s, const struct clause *c)
+{
+    (void)follows(s, c);
+    text_add(s->t, "it was idle for ");
+    text_add_duration(s->t, c->length_us);
+    text_addf(s->t, ": %s", c->text);
+}
+
+static void say_deadline_lost(struct saying *s, const struct clause *c)
+{
+    (void)follows(s, c);
+    text_add(s->t, "it could no longer end by its deadline (");
+    words_add_date(s->t, c->until_wall_us, s->now);
+    text_add(s->t, ")");
+}
+
+static void say_uncut(struct saying *s, const struct clause *c)
+{
+    (void)follows(s, c);
+    text_addf(s->t, "%s: %s",
+              c->code == REASON_UNCUT ? "its slices could not be cut"
+                                      : "MIG is on after a reboot of this machine",
+              c->text);
+}
+
+const say_fn ending_says[REASON_CODES] = {
+    [REASON_CANCELLED] = say_done,
+    [REASON_REQUEUED] = say_done,
+    [REASON_PREEMPTED] = say_preempted,
+    [REASON_RETRIED] = say_retried,
+    [REASON_RETRIED_LATER] = say_retried,
+    [REASON_EXIT_CODE] = say_exit_code,
+    [REASON_SIGNAL] = say_signal,
+    [REASON_OUT_OF_MEMORY] = say_out_of_memory,
+    [REASON_OVER_SHARE] = say_over_share,
+    [REASON_TIME_LIMIT] = say_time_limit,
+    [REASON_NOT_STARTED] = say_text,
+    [REASON_LOST] = say_text,
+    [REASON_INTERRUPTED] = say_text,
+    [REASON_CARD_FAILED] = say_card_failed,
+    [REASON_SLICE_GONE] = say_slice_gone,
+    [REASON_PROGRAM_FAULT] = say_program_fault,
+    [REASON_CROWDED_OUT] = say_crowded_out,
+    [REASON_IDLE] = say_idle,
+    [REASON_NEVER] = say_text,
+    [REASON_DEADLINE_LOST] = say_deadline_lost,
+    [REASON_UNCUT] = say_uncut,
+    [REASON_REBOOT] = say_uncut,
+};

@@ -1,0 +1,297 @@
+#include "core/metrics/daemon_metrics.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/cleanup.h"
+#include "base/map.h"
+#include "core/metrics/gpu_metrics.h"
+#include "core/metrics/prometheus.h"
+
+static double seconds(double us)
+{
+    return us / 1e6;
+}
+
+/* ---- divvyd itself ---- */
+
+static void add_daemon(struct metrics *m, const struct divvy_facts *f)
+{
+    AUTO(text) struct text labels = TEXT_INIT;
+    metrics_label(&labels, "version", f->version);
+    metrics_family(m, "divvy_build_info", METRICS_GAUGE, "The version of divvyd.");
+    metrics_row(m, labels.buf, 1);
+    metrics_family(m, "divvy_start_time_seconds", METRICS_GAUGE,
+                   "When divvyd was started, since 1970.");
+    metrics_row(m, "", seconds((double)f->started_wall_us));
+    metrics_family(m, "divvy_driver_up", METRICS_GAUGE,
+                   "1 while the NVIDIA driver answers, else 0.");
+    metrics_row(m, "", f->driver_answers);
+    metrics_family(m, "divvy_store_up", METRICS_GAUGE,
+                   "1 while divvyd can write to its store, else 0: nothing starts then.");
+    metrics_row(m, "", f->store_writes);
+    metrics_family(m, "divvy_cards_seen_timestamp_seconds", METRICS_GAUGE,
+                   "When the driver showed the cards last, since 1970.");
+    if (f->seen_boot_us)
+        metrics_row(m, "", seconds((double)(f->now.wall_us - f->now.boot_us + f->seen_boot_us)));
+}
+
+static void add_times(struct metrics *m, const char *name, const char *help, const struct times *t)
+{
+    metrics_family(m, name, METRICS_HISTOGRAM, help);
+    if (t)
+        metrics_histogram(m, "", times_bounds, t->counts, TIMES_BOUNDS, t->sum_s);
+}
+
+static void add_steps(struct metrics *m, const struct metrics_steps *s)
+{
+    static const char *const words[STEP_KINDS] = {
+        [STEP_MIG_ON] = "mig_on",    [STEP_MIG_OFF] = "mig_off",    [STEP_RESET] = "reset",
+        [STEP_GI_CREATE] = "create", [STEP_GI_DESTROY] = "destroy",
+    }; /* the others come with one of these */
+    metrics_family(m, "divvy_card_changes_total", METRICS_COUNTER,
+                   "Slices created and destroyed, MIG modes changed, cards reset.");
+    for (size_t i = 0; s && i < STEP_KINDS; i++)
+        for (int failed = 0; words[i] && failed < 2; failed++) {
+            AUTO(text) struct text labels = TEXT_INIT;
+            metrics_label(&labels, "change", words[i]);
+            metrics_label(&labels, "result", failed ? "failed" : "done");
+            metrics_row_u64(m, labels.buf, failed ? s->failed[i] : s->done[i]);
+        }
+}
+
+/* ---- what could be had ---- */
+
+static void room_labels(const struct metrics_room *r, struct text *ret)
+{
+    text_clear(ret);
+    metrics_label(ret, "model", board_short_name(r->board));
+    metrics_label(ret, "profile", r->profile ? r->profile : "whole");
+}
+
+static void add_rooms(struct metrics *m, const struct divvy_facts *f)
+{
+    AUTO(text) struct text labels = TEXT_INIT;
+    metrics_family(m, "divvy_free", METRICS_GAUGE,
+                   "How many slices of this profile, or whole cards, a new job could have now.");
+    for (size_t i = 0; i < f->room_count; i++) {
+        room_labels(&f->rooms[i], &labels);
+        metrics_row_u64(m, labels.buf, f->rooms[i].free);
+    }
+    metrics_family(m, "divvy_next_free_seconds", METRICS_GAUGE,
+                   "Seconds until the next one is free if jobs run to their time limits; 0 is now. "
+                   "No row: unknown, because a job has no limit.");
+    for (size_t i = 0; i < f->room_count; i++) {
+        int64_t next = f->rooms[i].next_boot_us;
+        room_labels(&f->rooms[i], &labels);
+        if (next != INT64_MAX)
+            metrics_row(m, labels.buf,
+                        next > f->now.boot_us ? seconds((double)(next - f->now.boot_us)) : 0);
+    }
+}
+
+/* ---- accounts ---- */
+
+static double weight_of(const struct metrics_account *a)
+{
+    return a->used_card_us + (double)a->jobs * (double)CLOCK_HOUR;
+}
+
+static int by_weight(const void *a, const void *b)
+{
+    const struct metrics_account *x = a;
+    const struct metrics_account *y = b;
+    double wx = weight_of(x), wy = weight_of(y);
+    if (wx != wy)
+        return wx > wy ? -1 : 1;
+    return strcmp(x->name, y->name);
+}
+
+/* Those without a row of their own become one, in the place of the first of them. */
+static size_t fold_accounts(struct metrics_account *list, size_t count)
+{
+    if (count > 1)
+        qsort(list, count, sizeof *list, by_weight);
+    if (count <= METRICS_ACCOUNTS)
+        return count;
+    struct metrics_account *others = &list[METRICS_ACCOUNTS];
+    others->name = METRICS_OTHERS;
+    others->share = others->usage = -1; /* of siblings of several accounts there is no sum */
+    for (size_t i = METRICS_ACCOUNTS + 1; i < count; i++) {
+        others->used_card_us += list[i].used_card_us;
+        others->running_ppm += list[i].running_ppm;
+        others->jobs += list[i].jobs;
+    }
+    return METRICS_ACCOUNTS + 1;
+}
+
+static double account_share(const struct metrics_account *a)
+{
+    return a->share;
+}
+
+static double account_usage(const struct metrics_account *a)
+{
+    return a->usage;
+}
+
+static double account_used(const struct metrics_account *a)
+{
+    return seconds(a->used_card_us);
+}
+
+static double account_cards(const struct metrics_account *a)
+{
+    return (double)a->running_ppm / 1e6;
+}
+
+static void add_accounts(struct metrics *m, const struct metrics_account *list, size_t count)
+{
+    static const struct {
+        const char *name, *help;
+        double (*value)(const struct metrics_account *a); /* below 0: none */
+    } families[] = {
+        { "divvy_account_share_ratio",
+          "The part of the cards that the account is due among the accounts beside it.",
+          account_share },
+        { "divvy_account_usage_ratio",
+          "Its part of what the accounts beside it and itself have used of late.", account_usage },
+        { "divvy_account_used_card_seconds",
+          "What its jobs have used, in seconds of a whole card; older use counts less.",
+          account_used },
+        { "divvy_account_cards", "What its jobs have now, in whole cards.", account_cards },
+    };
+    for (size_t k = 0; k < sizeof families / sizeof *families; k++) {
+        metrics_family(m, families[k].name, METRICS_GAUGE, families[k].help);
+        for (size_t i = 0; i < count; i++) {
+            AUTO(text) struct text labels = TEXT_INIT;
+            double value = families[k].value(&list[i]);
+            metrics_label(&labels, "account", list[i].name);
+            if (value >= 0)
+                metrics_row(m, labels.buf, value);
+        }
+    }
+}
+
+/* ---- jobs ---- */
+
+static const char others[] = METRICS_OTHERS;
+
+/* Whoever has no row of his own is one of the others. */
+static const char *shown_account(const struct map *shown, const char *name)
+{
+    const struct metrics_account *a = map_get_name(shown, name);
+    return a ? a->name : others;
+}
+
+/* Accounts are told apart by where their names are: shown_account gives one for each. */
+static struct metrics_jobs *find_jobs(struct metrics_jobs *list, size_t count,
+                                      const struct metrics_jobs *like)
+{
+    size_t i = 0;
+    while (i < count && (list[i].account != like->account || strcmp(list[i].qos, like->qos) != 0))
+        i++;
+    return &list[i];
+}
+
+/* By the accounts that have rows. */
+static size_t fold_jobs(const struct divvy_facts *f, size_t accounts, struct metrics_jobs *ret)
+{
+    AUTO(map) struct map shown = MAP_INIT;
+    size_t n = 0;
+    for (size_t i = 0; i < accounts && i < METRICS_ACCOUNTS; i++)
+        map_put_name(&shown, f->accounts[i].name, &f->accounts[i]);
+    for (size_t i = 0; i < f->jobs_count; i++) {
+        struct metrics_jobs row = f->jobs[i];
+        row.account = shown_account(&shown, row.account);
+        struct metrics_jobs *same = find_jobs(ret, n, &row);
+        if (same == &ret[n]) {
+            ret[n++] = row;
+        } else {
+            same->pending += row.pending;
+            same->running += row.running;
+        }
+    }
+    return n;
+}
+
+static void add_jobs(struct metrics *m, const struct divvy_facts *f, size_t accounts)
+{
+    auto_free struct metrics_jobs *rows = mem_new((f->jobs_count + 1) * sizeof *rows);
+    size_t count = fold_jobs(f, accounts, rows);
+    metrics_family(m, "divvy_jobs", METRICS_GAUGE,
+                   "Jobs that have not ended; running ones are those that have their cards.");
+    for (size_t i = 0; i < count; i++)
+        for (int running = 0; running < 2; running++) {
+            AUTO(text) struct text labels = TEXT_INIT;
+            metrics_label(&labels, "account", rows[i].account);
+            metrics_label(&labels, "class", rows[i].qos);
+            metrics_label(&labels, "state", running ? "running" : "pending");
+            metrics_row_u64(m, labels.buf, running ? rows[i].running : rows[i].pending);
+        }
+    metrics_family(m, "divvy_jobs_ended_total", METRICS_COUNTER,
+                   "Jobs that ended since divvyd was started, by how.");
+    for (int s = JOB_COMPLETED; f->ended && s < JOB_STATES; s++) {
+        AUTO(text) struct text labels = TEXT_INIT;
+        metrics_label(&labels, "state", job_state_word((enum job_state)s));
+        metrics_row_u64(m, labels.buf, f->ended[s]);
+    }
+}
+
+static void add_promises(struct metrics *m, const struct promises *p)
+{
+    static const double bounds[PROMISE_SIZES - 1] = { 10, 60, 300, 900, 3600, 14400, 86400 };
+    metrics_family(m, "divvy_start_error_seconds", METRICS_HISTOGRAM,
+                   "How far the start that a job was told first was off, early or late.");
+    if (!p)
+        return;
+    metrics_histogram(m, "", bounds, p->jobs, PROMISE_SIZES - 1, seconds(p->off_us));
+    metrics_family(m, "divvy_starts_late_total", METRICS_COUNTER,
+                   "Jobs that started more than 10 seconds later than they were told first.");
+    metrics_row_u64(m, "", p->late);
+}
+
+/* ---- leases ---- */
+
+/* Who asks may call his kind as he likes; more than these are not told apart. */
+static const char *const lease_kinds[] = { "hand", "slurm", "kubernetes", "vm", "other" };
+#define LEASE_KINDS (sizeof lease_kinds / sizeof *lease_kinds)
+
+static size_t lease_kind(const struct lease *l)
+{
+    size_t i = 0;
+    while (i < LEASE_KINDS - 1 && strcmp(lease_kinds[i], l->kind) != 0)
+        i++;
+    return i;
+}
+
+static void add_leases(struct metrics *m, const struct divvy_facts *f)
+{
+    uint64_t count[LEASE_KINDS] = { 0 };
+    for (size_t i = 0; i < f->lease_count; i++)
+        count[lease_kind(f->leases[i])]++;
+    metrics_family(m, "divvy_leases", METRICS_GAUGE,
+                   "Cards and slices that others than Divvy's jobs have, by who asked for them.");
+    for (size_t i = 0; i < LEASE_KINDS; i++) {
+        AUTO(text) struct text labels = TEXT_INIT;
+        metrics_label(&labels, "kind", lease_kinds[i]);
+        metrics_row_u64(m, labels.buf, count[i]);
+    }
+}
+
+void divvy_metrics(const struct divvy_facts *f, struct text *page)
+{
+    struct metrics m = { .page = page };
+    size_t accounts = fold_accounts(f->accounts, f->account_count);
+    add_daemon(&m, f);
+    add_rooms(&m, f);
+    add_jobs(&m, f, accounts);
+    add_promises(&m, f->promises);
+    add_accounts(&m, f->accounts, accounts);
+    cards_metrics(&m, f);
+    add_leases(&m, f);
+    add_steps(&m, f->steps);
+    add_times(&m, "divvy_cycle_seconds", "How long divvyd took to decide who starts next.",
+              f->cycles);
+    add_times(&m, "divvy_commit_seconds", "How long its store took to write to disk.", f->commits);
+}

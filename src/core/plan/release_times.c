@@ -1,0 +1,47 @@
+#include "core/plan/release_times.h"
+
+#include <stdlib.h>
+
+#include "base/text.h"
+
+static int by_time(const void *a, const void *b)
+{
+    const int64_t x = *(const int64_t *)a;
+    const int64_t y = *(const int64_t *)b;
+    return x < y ? -1 : x > y;
+}
+
+void moments_done(struct moments *m)
+{
+    free(m->list);
+}
+
+static void add_time(struct moments *m, int64_t at)
+{
+    ARRAY_ROOM(m->list, m->alloc, m->count + 1);
+    m->list[m->count++] = at;
+}
+
+/* A holder frees something at its limit. */
+static void add_hold(struct moments *m, const struct holder *h, struct now now)
+{
+    if (holder_has_limit(h) && h->until_boot_us > now.boot_us)
+        add_time(m, h->until_boot_us);
+}
+
+struct moments moments_list(const struct inventory *inv, const enum card_ban *bans, struct now now)
+{
+    struct moments m = { .list = NULL };
+    for (size_t i = 0; i < inv->card_count; i++) {
+        const struct inventory_card *c = &inv->cards[i];
+        if (bans && bans[i] == BAN_ALL)
+            continue;
+        const struct inventory_part *p;
+        for (size_t k = 0; (p = inventory_part(c, k)); k++)
+            add_hold(&m, &p->holder, now);
+    }
+    add_time(&m, now.boot_us);
+    if (m.count > 1)
+        qsort(m.list, m.count, sizeof *m.list, by_time);
+    return m;
+}

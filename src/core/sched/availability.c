@@ -1,0 +1,50 @@
+#include "core/sched/reserved_capacity.h"
+
+struct looking {
+    struct sched *sched;
+    const struct inventory *inv;
+    int64_t limit_us, now_us;
+};
+
+/* What is promised to those who wait, and what administrators have, from then on. */
+static const struct place_kept *kept_then(void *arg, int64_t at_boot_us)
+{
+    const struct looking *l = arg;
+    struct place_kept *kept = kept_scratch(l->sched, l->inv);
+    struct span sp = { .from_us = at_boot_us,
+                       .until_us = later(at_boot_us, l->limit_us),
+                       .without = SIZE_MAX,
+                       .first = SIZE_MAX,
+                       .now = at_boot_us == l->now_us };
+    kept_all(l->sched, l->inv, &sp, kept);
+    return kept;
+}
+
+/* When what is kept is over. */
+static size_t list_ends(const struct bookings *b, int64_t *ret)
+{
+    size_t n = 0;
+    for (size_t i = 0; i < b->closed_count; i++)
+        ret[n++] = b->closed[i].until_us;
+    for (size_t i = 0; i < b->count; i++)
+        if (b->list[i].until_us != INT64_MAX)
+            ret[n++] = b->list[i].until_us;
+    return n;
+}
+
+struct outlook sched_outlook(struct sched *s, const struct inventory *inv, int64_t limit_us,
+                             struct now now)
+{
+    const struct bookings *b = &s->bookings;
+    struct looking l = {
+        .sched = s, .inv = inv, .limit_us = limit_us ? limit_us : INT64_MAX, .now_us = now.boot_us
+    };
+    auto_free int64_t *ends = mem_new((b->count + b->closed_count + 1) * sizeof *ends);
+    struct place_ahead ahead = { .kept = b->count || b->closed_count ? kept_then : NULL,
+                                 .arg = &l,
+                                 .also = ends };
+    ahead.also_count = list_ends(b, ends);
+    reserve_look(s, inv);
+    struct place_rules rules = reserve_rules(s, true);
+    return outlook_of(inv, &rules, now, &ahead);
+}

@@ -1,0 +1,181 @@
+/* Reasons of those whom the machine's CPUs, memory or places keep waiting. */
+#include <stdlib.h>
+
+#include "core/sched/state.h"
+
+enum lack_of { OF_MEMORY, OF_CPUS, OF_JOBS, PARTS };
+
+struct lack {
+    enum lack_of of;
+    uint64_t has, used, asks;
+};
+
+static uint64_t amount(const struct sched *s, const struct lack *p, const struct node_need *n)
+{
+    struct sched_amount a = node_amount(s, n);
+    return p->of == OF_MEMORY ? a.mem_bytes : p->of == OF_CPUS ? a.cpu_milli : a.jobs;
+}
+
+/* The first of them that is too small for it now; false: none. */
+static bool too_small(const struct sched *s, const struct node_need *n, struct lack *ret)
+{
+    const struct sched_node *node = &s->policy.node;
+    const uint64_t has[] = { node->mem_bytes, node->cpu_milli, node->jobs };
+    for (int of = 0; of < PARTS; of++) {
+        struct lack p = { .of = (enum lack_of)of, .has = has[of] };
+        p.used = amount(s, &p, &s->node.held);
+        p.asks = amount(s, &p, n);
+        *ret = p;
+        if (p.asks && p.used + p.asks > p.has)
+            return true;
+    }
+    return false;
+}
+
+/* ---- who has it ---------------------------------------------------------------- */
+
+struct giver {
+    int64_t at_us; /* INT64_MAX: no limit */
+    uint64_t amount;
+    const struct entry *entry;
+};
+
+static int by_end(const void *a, const void *b)
+{
+    const struct giver *x = a;
+    const struct giver *y = b;
+    if (x->at_us != y->at_us)
+        return x->at_us < y->at_us ? -1 : 1;
+    return x->entry->id < y->entry->id ? -1 : x->entry->id > y->entry->id;
+}
+
+/* The one with whose end there is room, if all keep their limits. */
+static struct giver last_giver(const struct sched *s, const struct lack *p)
+{
+    struct giver last = { .entry = NULL };
+    auto_free struct giver *list = mem_new((s->running + 1) * sizeof *list);
+    uint64_t used = p->used;
+    size_t n = 0;
+    for (const struct entry *e = s->runs; e; e = e->right) {
+        uint64_t has = amount(s, p, &e->run->need);
+        if (has)
+            list[n++] = (struct giver){ .at_us = entry_ends_us(e), .amount = has, .entry = e };
+    }
+    if (n > 1)
+        qsort(list, n, sizeof *list, by_end);
+    for (size_t i = 0; i < n && used + p->asks > p->has; i++) {
+        last = list[i];
+        used -= last.amount < used ? last.amount : used;
+    }
+    return last;
+}
+
+/* In accounts that are one leaf, only the holds on cards know whose it is. */
+static const char *user_of(const struct inventory *inv, const struct entry *e)
+{
+    if (e->shape->leaf->user)
+        return e->shape->leaf->user;
+    for (size_t i = 0; i < inv->card_count; i++) {
+        const struct inventory_part *p;
+        for (size_t k = 0; (p = inventory_part(&inv->cards[i], k)); k++)
+            if (p->holder.kind == HOLDER_JOB && p->holder.job_id == e->id)
+                return p->holder.user;
+    }
+    return "";
+}
+
+static void add_giver(struct reason *r, const struct inventory *inv, const struct giver *g,
+                      struct now now)
+{
+    bool leaves = g->at_us <= now.boot_us || g->entry->run->leaving;
+    struct clause c = { .code = REASON_JOB_HAS,
+                        .job = g->entry->id,
+                        .used = g->amount,
+                        .until_wall_us = reason_moment(leaves ? now.boot_us : g->at_us, now) };
+    if (g->at_us == INT64_MAX)
+        c.until_wall_us = 0;
+    text_fit(c.user, sizeof c.user, user_of(inv, g->entry));
+    reason_add(r, &c);
+}
+
+static void tell_too_small(const struct sched *s, const struct inventory *inv, const struct lack *p,
+                           struct now now, struct sched_explanation *x)
+{
+    static const enum reason_code codes[] = { REASON_MEMORY, REASON_CPUS, REASON_JOBS };
+    struct giver g = last_giver(s, p);
+    reason_add(
+        &x->reason,
+        &(struct clause){ .code = codes[p->of], .asks = p->asks, .used = p->used, .max = p->has });
+    if (g.entry)
+        add_giver(&x->reason, inv, &g, now);
+    if (!x->earliest_boot_us && g.entry && g.at_us < INT64_MAX)
+        x->earliest_boot_us = g.at_us > now.boot_us ? g.at_us : now.boot_us;
+}
+
+static void tell_over(const struct sched *s, const struct node_need *n, struct sched_explanation *x)
+{
+    struct sched_amount a = node_amount(s, n);
+    const struct sched_node *node = &s->policy.node;
+    bool memory = a.mem_bytes > node->mem_bytes;
+    reason_add(&x->reason,
+               &(struct clause){ .code = memory ? REASON_MEMORY_NEVER : REASON_CPUS_NEVER,
+                                 .asks = memory ? a.mem_bytes : a.cpu_milli,
+                                 .max = memory ? node->mem_bytes : node->cpu_milli });
+}
+
+/* Whose start would come too late if it began now. */
+static uint64_t in_the_way(const struct sched *s, int64_t limit_us, struct now now)
+{
+    size_t at = booking_in_the_way(s, limit_us, false, now);
+    const struct entry *e = at != SIZE_MAX ? s->bookings.list[at].entry : s->reservation.entry;
+    return e ? e->id : 0;
+}
+
+static void tell_kept(const struct sched *s, const struct entry *e, int64_t most_us, struct now now,
+                      struct sched_explanation *x)
+{
+    x->why = WHY_DRAINING;
+    x->short_limit_us = most_us;
+    x->reserved_for = in_the_way(s, e->limit_us, now);
+    reason_add(&x->reason, &(struct clause){ .code = REASON_MACHINE_KEPT, .job = x->reserved_for });
+    why_add_sooner(&x->reason, most_us);
+}
+
+static bool tell_waits(const struct sched *s, const struct inventory *inv,
+                       const struct node_need *need, struct now now, struct sched_explanation *x)
+{
+    struct lack p;
+    struct node_need least = node_floor(s, need);
+    if (!too_small(s, &least, &p))
+        return false;
+    tell_too_small(s, inv, &p, now, x);
+    return true;
+}
+
+bool why_node_waits(struct sched *s, const struct inventory *inv, const struct entry *e,
+                    struct now now, struct sched_explanation *x)
+{
+    struct node_need least = node_least(s, e->shape->question);
+    return tell_waits(s, inv, &least, now, x);
+}
+
+bool why_node(struct sched *s, const struct inventory *inv, const struct entry *e,
+              const struct place *place, struct now now, struct sched_explanation *x)
+{
+    const struct question *q = e->shape->question;
+    struct node_need least = node_least(s, q);
+    struct node_need need = place ? node_on(s, q, place) : least;
+    if (node_over(s, &least)) {
+        x->why = WHY_NEVER;
+        tell_over(s, &least, x);
+        return true;
+    }
+    if (tell_waits(s, inv, &need, now, x)) {
+        x->why = WHY_NO_ROOM;
+        return true;
+    }
+    int64_t most = node_most_us(s, &need, NODE_VIEW_ALL, now);
+    if (most < e->limit_us)
+        tell_kept(s, e, most, now, x);
+    return most < e->limit_us;
+}

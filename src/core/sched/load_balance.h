@@ -1,0 +1,18 @@
+/*
+ * load_balance.h - load balancing between shared GPUs.
+ *
+ * Shares are packed by tightest fit, which keeps whole GPUs free. Busy jobs on one GPU slow each
+ * other down, though, so a share goes to a quieter GPU unless a pending job needs that space.
+ * A user's long jobs spread only over as many GPUs as long_jobs allows.
+ */
+#ifndef DIVVY_CORE_SCHED_LOAD_BALANCE_H
+#define DIVVY_CORE_SCHED_LOAD_BALANCE_H
+
+#include "core/sched/state.h"
+
+/* As place_request, and with the same verdict; only the GPU of a share may differ. */
+enum place_verdict balance_place(const struct sched *s, const struct inventory *inv,
+                                 const struct shape *sh, const struct place_rules *rules,
+                                 struct place *ret_place, struct plan *ret_plan);
+
+#endif

@@ -1,0 +1,105 @@
+#include "core/sharing/enforce.h"
+
+#include "base/clock.h"
+
+#define MIB ((uint64_t)1 << 20)
+/* What a program's context takes changes with the driver, and its own count is rounded. */
+#define SPARE_BYTES (256 * MIB)
+#define SPARE_OF 50 /* or 1 in 50, which is 2 % */
+#define FULL_OF 50
+
+/* Readings come about every second: half a one is allowed for. */
+#define TELL_US (2 * CLOCK_SECOND - CLOCK_SECOND / 2)
+#define END_US (10 * CLOCK_SECOND - CLOCK_SECOND / 2)
+/* After a longer gap nobody knows what was in between. */
+#define GAP_US (5 * CLOCK_SECOND)
+
+uint64_t referee_most(uint64_t promised_bytes)
+{
+    uint64_t spare = promised_bytes / SPARE_OF;
+    uint64_t most;
+    spare = spare > SPARE_BYTES ? spare : SPARE_BYTES;
+    return __builtin_add_overflow(promised_bytes, spare, &most) ? UINT64_MAX : most;
+}
+
+int64_t referee_end_us(const struct referee_record *r)
+{
+    return r->told_us + 10 * CLOCK_SECOND;
+}
+
+static bool is_over(const struct referee_seat *s)
+{
+    return s->known && s->held_bytes > referee_most(s->promised_bytes);
+}
+
+static enum referee_word look_at(struct referee_seat *s, int64_t now_us)
+{
+    struct referee_record *r = &s->record;
+    if (!is_over(s) || now_us - r->seen_us > GAP_US)
+        *r = (struct referee_record){ .over_us = 0 };
+    r->seen_us = now_us;
+    if (!is_over(s) || s->ending)
+        return REFEREE_FINE;
+    if (!r->over_us)
+        r->over_us = now_us;
+    if (!r->told_us && now_us - r->over_us >= TELL_US) {
+        r->told_us = now_us;
+        return REFEREE_TELL;
+    }
+    return r->told_us && now_us - r->told_us >= END_US ? REFEREE_END : REFEREE_OVER;
+}
+
+static uint64_t excess(const struct referee_seat *s)
+{
+    return s->held_bytes - s->promised_bytes;
+}
+
+/* While somebody is ending, what he has is as good as free. */
+static void make_room(struct referee_seat *seats, size_t count)
+{
+    struct referee_seat *worst = NULL;
+    for (size_t i = 0; i < count; i++) {
+        struct referee_seat *s = &seats[i];
+        if (s->word == REFEREE_END || (s->ending && is_over(s)))
+            return;
+        if (s->word != REFEREE_FINE && (!worst || excess(s) > excess(worst)))
+            worst = s;
+    }
+    if (worst)
+        worst->word = REFEREE_END;
+}
+
+static uint64_t growth(const struct referee_processes *before, const struct referee_process *p)
+{
+    for (size_t i = 0; i < before->count; i++) {
+        const struct referee_process *was = &before->list[i];
+        if (was->pid == p->pid && was->start_ticks == p->start_ticks)
+            return p->mem_bytes > was->mem_bytes ? p->mem_bytes - was->mem_bytes : 0;
+    }
+    return p->mem_bytes;
+}
+
+const struct referee_process *referee_grown(const struct referee_processes *before,
+                                            const struct referee_processes *now)
+{
+    const struct referee_process *worst = NULL;
+    uint64_t most = 0;
+    for (size_t i = 0; i < now->count; i++) {
+        const struct referee_process *p = &now->list[i];
+        uint64_t bytes = growth(before, p);
+        if (!worst || bytes > most || (bytes == most && p->start_ticks >= worst->start_ticks)) {
+            worst = p;
+            most = bytes;
+        }
+    }
+    return worst;
+}
+
+void referee_look(const struct referee_card *c, struct referee_seat *seats, size_t count,
+                  int64_t now_us)
+{
+    for (size_t i = 0; i < count; i++)
+        seats[i].word = look_at(&seats[i], now_us);
+    if (c->total_bytes && c->free_bytes < c->total_bytes / FULL_OF)
+        make_room(seats, count);
+}
