@@ -3,7 +3,7 @@
 #include <errno.h>
 #include <string.h>
 
-#include "config/field.h"
+#include "config/yaml_fields.h"
 
 #define NVIDIA 0x10deu /* the vendor, as PCI numbers it */
 

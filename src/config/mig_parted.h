@@ -16,8 +16,8 @@
 #ifndef DIVVY_CONFIG_MIG_PARTED_H
 #define DIVVY_CONFIG_MIG_PARTED_H
 
-#include "config/field.h"
-#include "config/layout.h"
+#include "config/yaml_fields.h"
+#include "config/layout_file.h"
 
 /* Appends a layout a label. -EINVAL with file:line:column; `ret` is then as it was. */
 int mig_parted_from_tree(const struct yaml_tree *t, struct layout_list *ret, struct err *e);

@@ -10,8 +10,8 @@
 
 #include "base/log.h"
 #include "base/secure_path.h"
-#include "config/board.h"
-#include "config/doubts.h"
+#include "config/gpu_model_file.h"
+#include "config/lint.h"
 #include "daemon/answers/counters_file.h"
 #include "daemon/cards/cards.h"
 #include "daemon/daemon.h"

@@ -9,7 +9,7 @@
 #ifndef DIVVY_DAEMON_CHECK_H
 #define DIVVY_DAEMON_CHECK_H
 
-#include "config/divvyd.h"
+#include "config/divvyd_config.h"
 
 /* A line each about what is not there on this machine; asks the name service. */
 void check_machine(const struct divvyd_config *c, struct text *ret);

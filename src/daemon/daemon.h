@@ -20,7 +20,7 @@
 #include <systemd/sd-event.h>
 
 #include "host/cgroup/gate.h"
-#include "config/divvyd.h"
+#include "config/divvyd_config.h"
 #include "daemon/attempts/bin.h"
 #include "daemon/attempts/launcher.h"
 #include "daemon/commit/commit.h"

@@ -14,7 +14,7 @@
 #include "base/log.h"
 #include "base/paths.h"
 #include "base/strv.h"
-#include "config/board.h"
+#include "config/gpu_model_file.h"
 #include "daemon/answers/answers.h"
 #include "daemon/answers/archive.h"
 #include "daemon/attempts/attempts.h"

@@ -2,7 +2,7 @@
 #include <assert.h>
 
 #include "base/cleanup.h"
-#include "config/board.h"
+#include "config/gpu_model_file.h"
 #include "fuzz.h"
 #include "core/proto/gpu_model_json.h"
 

@@ -1,7 +1,7 @@
 /* divvy.yaml. */
 #include <assert.h>
 
-#include "config/divvyd.h"
+#include "config/divvyd_config.h"
 #include "fuzz.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)

@@ -2,7 +2,7 @@
 #include <assert.h>
 #include <string.h>
 
-#include "config/layout.h"
+#include "config/layout_file.h"
 #include "fuzz.h"
 #include "core/plan/layout.h"
 

@@ -3,8 +3,8 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "config/mig_hooks.h"
-#include "config/mig_state.h"
+#include "config/mig_parted_hooks.h"
+#include "config/mig_parted_export.h"
 #include "fuzz.h"
 #include "base/parse/json_fields.h"
 #include "core/plan/layout.h"

@@ -2,7 +2,7 @@
 #include <assert.h>
 
 #include "base/cleanup.h"
-#include "config/script.h"
+#include "config/script_directives.h"
 #include "fuzz.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)

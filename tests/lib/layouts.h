@@ -5,8 +5,8 @@
 #define DIVVY_TESTS_LAYOUTS_H
 
 #include "lib/boards.h"
-#include "config/board.h"
-#include "config/layout.h"
+#include "config/gpu_model_file.h"
+#include "config/layout_file.h"
 #include "core/gpu/gpu_address.h"
 #include "core/gpu/predict_step.h"
 #include "core/plan/layout.h"

@@ -3,7 +3,7 @@
 #include <string.h>
 
 #include "base/cleanup.h"
-#include "config/layout.h"
+#include "config/layout_file.h"
 #include "kubernetes/device-plugin/replicas.h"
 #include "core/plan/layout.h"
 

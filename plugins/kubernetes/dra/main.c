@@ -8,7 +8,7 @@
 
 #include "base/cleanup.h"
 #include "base/log.h"
-#include "config/board.h"
+#include "config/gpu_model_file.h"
 #include "kubernetes/transport/ask.h"
 #include "kubernetes/dra/driver.h"
 #include "kubernetes/dra/slices.h"

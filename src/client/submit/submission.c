@@ -17,7 +17,7 @@
 #include "client/submit/preflight.h"
 #include "client/submit/program.h"
 #include "slurm/options/sbatch.h"
-#include "config/script.h"
+#include "config/script_directives.h"
 
 #define SCRIPT_MAX (256u * 1024u) /* it travels as one JSON string in a body of 1 MiB at most */
 

@@ -6,7 +6,7 @@
 
 #include "client/submit/spec.h"
 #include "client/command/verb.h"
-#include "config/script.h"
+#include "config/script_directives.h"
 
 struct submission {
     struct job_options options;

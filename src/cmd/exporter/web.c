@@ -7,7 +7,7 @@
 
 #include "base/file.h"
 #include "base/text.h"
-#include "config/field.h"
+#include "config/yaml_fields.h"
 
 #define PEM_MAX (256u * 1024u)
 

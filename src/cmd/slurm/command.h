@@ -12,7 +12,7 @@
 #include <getopt.h>
 
 #include "client/rpc/client.h"
-#include "config/script.h"
+#include "config/script_directives.h"
 
 int command_squeue(int argc, char **argv);
 int command_scancel(int argc, char **argv);

@@ -4,7 +4,7 @@
  *
  * A layout is a list of wishes. A wish names cards (its claims) and says what
  * they should be: whole, or cut into exactly these slices. It is made from a
- * file (config/layout.h, config/mig_parted.h) and knows nothing of boards:
+ * file (config/layout_file.h, config/mig_parted.h) and knows nothing of boards:
  * profiles stand in it as they were written, with the place where, and become
  * profiles of a board only in core/plan/layout.h.
  *

@@ -7,7 +7,7 @@
 
 #include "base/disk.h"
 #include "base/log.h"
-#include "config/doubts.h"
+#include "config/lint.h"
 #include "daemon/answers/counters_file.h"
 #include "daemon/cards/cards.h"
 #include "daemon/changes/mode_services.h"

@@ -11,7 +11,7 @@
 #include <string.h>
 
 #include "base/log.h"
-#include "config/doubts.h"
+#include "config/lint.h"
 #include "daemon/cards/cards.h"
 
 static char *key_of(const char *uuid)

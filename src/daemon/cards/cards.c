@@ -7,7 +7,7 @@
 #include <string.h>
 
 #include "base/log.h"
-#include "config/board.h"
+#include "config/gpu_model_file.h"
 #include "core/gpu/gpu_address.h"
 #include "core/gpu/predict_step.h"
 

@@ -10,7 +10,7 @@
 #define DIVVY_DAEMON_CARDS_CARDS_H
 
 #include "host/apply/lock.h"
-#include "config/divvyd.h"
+#include "config/divvyd_config.h"
 #include "daemon/cards/children.h"
 #include "host/driver/driver.h"
 #include "core/gpu/health.h"

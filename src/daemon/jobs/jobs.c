@@ -11,7 +11,7 @@
 #include "daemon/changes/changes.h"
 #include "daemon/people/people.h"
 #include "core/job/charge.h"
-#include "config/policy.h"
+#include "config/sched_policy.h"
 #include "core/messages/reason.h"
 
 static void job_free(struct job *j)

@@ -7,7 +7,7 @@
 
 #include "daemon/jobs/jobs.h"
 #include "core/gpu/unified_memory.h"
-#include "config/policy.h"
+#include "config/sched_policy.h"
 
 #define JOBS_A_CPU 4 /* without a card, where divvy.yaml says nothing */
 

@@ -6,7 +6,7 @@
 
 #include "host/apply/journal.h"
 #include "host/apply/reboot.h"
-#include "config/layout.h"
+#include "config/layout_file.h"
 #include "daemon/daemon.h"
 #include "daemon/layouts/layouts.h"
 #include "host/driver/openers.h"

@@ -14,7 +14,7 @@
 #define DIVVY_DAEMON_PEOPLE_PEOPLE_H
 
 #include "daemon/api/api.h"
-#include "config/divvyd.h"
+#include "config/divvyd_config.h"
 
 struct daemon;
 

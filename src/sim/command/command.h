@@ -9,7 +9,7 @@
 
 #include <sys/types.h>
 
-#include "config/board.h"
+#include "config/gpu_model_file.h"
 #include "sim/machine.h"
 #include "sim/process.h"
 

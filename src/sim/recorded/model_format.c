@@ -1,7 +1,7 @@
 #include <inttypes.h>
 #include <string.h>
 
-#include "config/board.h"
+#include "config/gpu_model_file.h"
 #include "host/nvml/nvml.h"
 #include "sim/answer.h"
 #include "sim/recorded/model.h"

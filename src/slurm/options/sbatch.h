@@ -14,7 +14,7 @@
 #ifndef DIVVY_SLURM_OPTIONS_SBATCH_H
 #define DIVVY_SLURM_OPTIONS_SBATCH_H
 
-#include "config/script.h"
+#include "config/script_directives.h"
 
 /*
  * Words of line 0 are those of sbatch's command line, in front of the script's: they count where

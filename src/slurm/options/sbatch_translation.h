@@ -12,7 +12,7 @@
 
 #include "slurm/options/gres.h"
 #include "slurm/options/sbatch_amounts.h"
-#include "config/script.h"
+#include "config/script_directives.h"
 
 struct translation {
     const char *file;

@@ -8,8 +8,8 @@
 #include <cmocka.h>
 
 #include "base/text.h"
-#include "config/board.h"
-#include "config/board_known.h"
+#include "config/gpu_model_file.h"
+#include "config/gpu_model_builtin.h"
 
 static const char head[] = "board: x\nname: X\npci_device: 0x20B2\narch: ampere\n"
                            "compute_capability: 8.0\nmemory_mib: 1024\nsms: 8\n"
@@ -50,7 +50,7 @@ static void the_a100_is_as_nvidia_documents_it(void **state)
     free(b);
 }
 
-/* board_known.h: read by the build, and not again while its text is the same. */
+/* gpu_model_builtin.h: read by the build, and not again while its text is the same. */
 static void what_the_build_read_of_a_board_is_what_its_text_says(void **state)
 {
     (void)state;

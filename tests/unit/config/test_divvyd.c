@@ -8,7 +8,7 @@
 
 #include "base/clock.h"
 #include "base/text.h"
-#include "config/divvyd.h"
+#include "config/divvyd_config.h"
 
 static int parse(const char *text, struct divvyd_config *c, struct err *e)
 {

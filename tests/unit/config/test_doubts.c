@@ -6,7 +6,7 @@
 
 #include <cmocka.h>
 
-#include "config/doubts.h"
+#include "config/lint.h"
 
 /* Is it asked of a server with so many cards whether one user may hold them all for ever? */
 static bool asks(const char *text, uint64_t cards)

@@ -6,7 +6,7 @@
 #include <cmocka.h>
 
 #include "lib/boards.h"
-#include "config/layout.h"
+#include "config/layout_file.h"
 
 static void refused(const char *text, const char *expected)
 {

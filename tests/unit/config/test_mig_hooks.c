@@ -7,7 +7,7 @@
 #include <string.h>
 
 #include "base/text.h"
-#include "config/mig_hooks.h"
+#include "config/mig_parted_hooks.h"
 
 static void refused(const char *text, const char *expected)
 {

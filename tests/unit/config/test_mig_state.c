@@ -6,8 +6,8 @@
 
 #include <errno.h>
 
-#include "config/field.h"
-#include "config/mig_state.h"
+#include "config/yaml_fields.h"
+#include "config/mig_parted_export.h"
 #include "lib/layouts.h"
 #include "base/parse/json_fields.h"
 

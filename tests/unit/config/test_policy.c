@@ -6,7 +6,7 @@
 
 #include <string.h>
 
-#include "config/policy.h"
+#include "config/sched_policy.h"
 
 static void read_config(const char *text, struct divvyd_config *ret)
 {

@@ -8,7 +8,7 @@
 
 #include "base/cleanup.h"
 #include "base/text.h"
-#include "config/script.h"
+#include "config/script_directives.h"
 
 static int parse(const char *text, struct script_options *o, struct err *e)
 {

@@ -12,7 +12,7 @@
 #include "cmd/divvy/verify/doctor_bundle.h"
 #include "client/render/doctor_draw.h"
 #include "cmd/divvy/admin/reload.h"
-#include "config/board.h"
+#include "config/gpu_model_file.h"
 #include "doctor/gather.h"
 #include "doctor/paste.h"
 #include "host/driver/ipc/child.h"

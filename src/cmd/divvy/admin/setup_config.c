@@ -10,7 +10,7 @@
 #include "base/file.h"
 #include "base/paths.h"
 #include "base/strv.h"
-#include "config/divvyd.h"
+#include "config/divvyd_config.h"
 
 #define UNTOUCHED_BYTES_MAX (256 * 1024) /* what setup writes, with many groups */
 

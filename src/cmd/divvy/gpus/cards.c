@@ -3,7 +3,7 @@
 #include <errno.h>
 #include <string.h>
 
-#include "config/board.h"
+#include "config/gpu_model_file.h"
 #include "host/driver/driver.h"
 #include "core/gpu/gpu_address.h"
 

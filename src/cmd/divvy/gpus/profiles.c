@@ -2,7 +2,7 @@
 
 #include "cmd/divvy/gpus/cards.h"
 #include "client/render/profiles_draw.h"
-#include "config/board.h"
+#include "config/gpu_model_file.h"
 #include "core/proto/gpu_model_json.h"
 
 struct profiles_call {

@@ -5,7 +5,7 @@
  *     --slice 1g.10gb --name first -- python3 train.py --seed 1
  *     ./evaluate.sh "all of it"
  *
- * Words are split as in #DIVVY lines (config/script.h). The whole file is read
+ * Words are split as in #DIVVY lines (config/script_directives.h). The whole file is read
  * and checked before the first job is sent; then hundreds of them go into one
  * request, and into one transaction of the store, each as safe on the disk as a
  * job of its own submit. One that the daemon refuses ends it: those of the

@@ -9,7 +9,7 @@
 #include "base/parse/text_file.h"
 #include "cmd/divvy/gpus/cards.h"
 #include "client/render/table.h"
-#include "config/board.h"
+#include "config/gpu_model_file.h"
 #include "core/gpu/gpu_address.h"
 #include "core/messages/reason.h"
 

@@ -7,7 +7,7 @@
 
 #include "host/apply/reboot.h"
 #include "client/command/verb.h"
-#include "config/layout.h"
+#include "config/layout_file.h"
 #include "host/driver/openers.h"
 #include "core/plan/layout.h"
 

@@ -8,7 +8,7 @@
 
 #include "base/file.h"
 #include "cmd/divvy/gpus/cards.h"
-#include "config/mig_state.h"
+#include "config/mig_parted_export.h"
 #include "base/parse/json_fields.h"
 
 #define CHECKPOINT_BYTES_MAX (4u << 20)

@@ -10,7 +10,7 @@
 #define DIVVY_CMD_DIVVY_LAYOUT_MIG_PARTED_H
 
 #include "cmd/divvy/layout/layout_apply.h"
-#include "config/mig_hooks.h"
+#include "config/mig_parted_hooks.h"
 
 /* What was asked; words are borrowed from the command line and the environment. */
 struct mig_call {

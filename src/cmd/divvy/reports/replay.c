@@ -7,8 +7,8 @@
 #include <string.h>
 
 #include "base/parse/text_file.h"
-#include "config/board.h"
-#include "config/layout.h"
+#include "config/gpu_model_file.h"
+#include "config/layout_file.h"
 #include "core/plan/simulate.h"
 #include "core/plan/layout.h"
 #include "core/messages/reason.h"

@@ -6,7 +6,7 @@
 #define DIVVY_CMD_DIVVY_REPORTS_REPLAY_H
 
 #include "client/command/verb.h"
-#include "config/policy.h"
+#include "config/sched_policy.h"
 #include "core/replay/stats.h"
 
 #define REPLAY_POLICIES_MAX 16u

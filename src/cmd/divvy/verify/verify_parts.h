@@ -13,7 +13,7 @@
 #ifndef DIVVY_CMD_DIVVY_VERIFY_VERIFY_PARTS_H
 #define DIVVY_CMD_DIVVY_VERIFY_VERIFY_PARTS_H
 
-#include "config/divvyd.h"
+#include "config/divvyd_config.h"
 #include "core/gpu/inventory.h"
 
 #define VERIFY_PARTS_MAX 64u

@@ -10,7 +10,7 @@
 
 #include "base/text.h"
 #include "lib/boards.h"
-#include "config/board_known.h"
+#include "config/gpu_model_builtin.h"
 #include "core/gpu/gpu_model_match.h"
 
 static bool means(const char *word, const char *name, uint64_t gib)

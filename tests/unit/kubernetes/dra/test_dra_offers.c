@@ -10,7 +10,7 @@
 
 #include "base/cleanup.h"
 #include "lib/boards.h"
-#include "config/board.h"
+#include "config/gpu_model_file.h"
 #include "kubernetes/dra/slices.h"
 #include "core/plan/occupancy.h"
 

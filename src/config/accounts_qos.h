@@ -1,5 +1,5 @@
 /*
- * shares.h - the keys of divvy.yaml that say who gets how much: accounts,
+ * accounts_qos.h - the keys of divvy.yaml that say who gets how much: accounts,
  * limits, classes of jobs, the order of the queue and what cards cost.
  *
  *     accounts:
@@ -12,13 +12,13 @@
  *     order:  {share: 1, age: 0.2, age_max: 7d}
  *     charge: {A100-SXM4-80GB: 1, A30: 0.3}
  *
- * The readers are rows of the table in divvyd.c; each takes the whole
+ * The readers are rows of the table in divvyd_config.c; each takes the whole
  * configuration as its place.
  */
-#ifndef DIVVY_CONFIG_SHARES_H
-#define DIVVY_CONFIG_SHARES_H
+#ifndef DIVVY_CONFIG_ACCOUNTS_QOS_H
+#define DIVVY_CONFIG_ACCOUNTS_QOS_H
 
-#include "config/field.h"
+#include "config/yaml_fields.h"
 #include "core/job/qos.h"
 
 #define CONFIG_NAME_MAX 32u /* bytes of an account name */

@@ -1,4 +1,4 @@
-#include "config/mig_hooks.h"
+#include "config/mig_parted_hooks.h"
 
 #include <errno.h>
 #include <stddef.h>
@@ -6,7 +6,7 @@
 #include <string.h>
 
 #include "base/text.h"
-#include "config/config_map.h"
+#include "config/kubernetes_configmap.h"
 #include "config/mig_parted.h"
 #include "base/parse/suggest.h"
 

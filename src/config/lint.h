@@ -1,12 +1,12 @@
 /*
- * doubts.h - what a divvy.yaml allows as a whole and hardly anybody wants on a
+ * lint.h - what a divvy.yaml allows as a whole and hardly anybody wants on a
  * shared server. Single values that are doubtful stand in the configuration's own
  * remarks when it is read.
  */
-#ifndef DIVVY_CONFIG_DOUBTS_H
-#define DIVVY_CONFIG_DOUBTS_H
+#ifndef DIVVY_CONFIG_LINT_H
+#define DIVVY_CONFIG_LINT_H
 
-#include "config/divvyd.h"
+#include "config/divvyd_config.h"
 #include "core/gpu/inventory.h"
 
 /*

@@ -1,5 +1,5 @@
 /*
- * board.h - board files (boards/NAME.yaml) into struct board.
+ * gpu_model_file.h - board files (boards/NAME.yaml) into struct board.
  *
  * A board file tells the geometry of a GPU model where no driver can be
  * asked: for the simulated driver and for planning without hardware.
@@ -13,10 +13,10 @@
  *     struct board b;
  *     r = board_find("a100-80gb", &b, e);
  */
-#ifndef DIVVY_CONFIG_BOARD_H
-#define DIVVY_CONFIG_BOARD_H
+#ifndef DIVVY_CONFIG_GPU_MODEL_FILE_H
+#define DIVVY_CONFIG_GPU_MODEL_FILE_H
 
-#include "config/field.h"
+#include "config/yaml_fields.h"
 #include "core/gpu/gpu_model.h"
 
 /* The words of `arch` and `brand`. */

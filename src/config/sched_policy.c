@@ -1,4 +1,4 @@
-#include "config/policy.h"
+#include "config/sched_policy.h"
 
 #include <stdlib.h>
 

@@ -1,5 +1,5 @@
 /*
- * field.h - a map of a YAML file into a struct, by a table.
+ * yaml_fields.h - a map of a YAML file into a struct, by a table.
  *
  * The table names each key, how its value is read, where it goes and what
  * range it has. A key that is in no table is refused at its line and column,
@@ -15,8 +15,8 @@
  * A key without a value ("accounts:") counts as not written. What is not
  * written leaves its place in the struct as it was: put defaults there first.
  */
-#ifndef DIVVY_CONFIG_FIELD_H
-#define DIVVY_CONFIG_FIELD_H
+#ifndef DIVVY_CONFIG_YAML_FIELDS_H
+#define DIVVY_CONFIG_YAML_FIELDS_H
 
 #include "config/yaml.h"
 

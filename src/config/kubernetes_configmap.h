@@ -1,5 +1,5 @@
 /*
- * config_map.h - files that stand in a Kubernetes ConfigMap, as the GPU operator has them:
+ * kubernetes_configmap.h - files that stand in a Kubernetes ConfigMap, as the GPU operator has them:
  *
  *     kind: ConfigMap
  *     data:
@@ -9,8 +9,8 @@
  *
  * What reads such a file takes the ConfigMap as well, and faults name its lines.
  */
-#ifndef DIVVY_CONFIG_CONFIG_MAP_H
-#define DIVVY_CONFIG_CONFIG_MAP_H
+#ifndef DIVVY_CONFIG_KUBERNETES_CONFIGMAP_H
+#define DIVVY_CONFIG_KUBERNETES_CONFIGMAP_H
 
 #include "config/yaml.h"
 

@@ -1,4 +1,4 @@
-#include "config/strangers.h"
+#include "config/unmanaged.h"
 
 #include "base/clock.h"
 

@@ -1,4 +1,4 @@
-#include "config/mig_state.h"
+#include "config/mig_parted_export.h"
 
 #include <ctype.h>
 #include <errno.h>

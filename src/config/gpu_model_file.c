@@ -1,4 +1,4 @@
-#include "config/board.h"
+#include "config/gpu_model_file.h"
 
 #include <fcntl.h>
 #include <string.h>
@@ -6,7 +6,7 @@
 #include "base/file.h"
 #include "base/parse/text_file.h"
 #include "base/text.h"
-#include "config/board_known.h"
+#include "config/gpu_model_builtin.h"
 #include "base/parse/suggest.h"
 
 #define NVIDIA_VENDOR 0x10deu

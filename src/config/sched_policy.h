@@ -1,5 +1,5 @@
 /*
- * policy.h - what divvy.yaml says of the queue, as sched/ takes it. divvyd and
+ * sched_policy.h - what divvy.yaml says of the queue, as sched/ takes it. divvyd and
  * `divvy replay` read it through here, so that a replay is of the same queue.
  *
  *     struct sched_policy p = policy_of(&config);
@@ -11,10 +11,10 @@
  *     struct policy_branches b;
  *     policy_branches_init(&b, &config);
  */
-#ifndef DIVVY_CONFIG_POLICY_H
-#define DIVVY_CONFIG_POLICY_H
+#ifndef DIVVY_CONFIG_SCHED_POLICY_H
+#define DIVVY_CONFIG_SCHED_POLICY_H
 
-#include "config/divvyd.h"
+#include "config/divvyd_config.h"
 #include "core/sched/sched.h"
 
 /*

@@ -1,4 +1,4 @@
-#include "config/script.h"
+#include "config/script_directives.h"
 
 #include <stdlib.h>
 #include <string.h>

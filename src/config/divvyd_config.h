@@ -1,5 +1,5 @@
 /*
- * divvyd.h - /etc/divvy/divvy.yaml: what the administrator decides.
+ * divvyd_config.h - /etc/divvy/divvy.yaml: what the administrator decides.
  *
  *     driver_root: /            # where /dev, /proc and /sys of the driver stand
  *     cards:
@@ -7,18 +7,18 @@
  *       GPU-5d5b…: {pool: queue, mode: slices}
  *     mode_hold: 10m
  *     default_time: 1h
- *     accounts:                 # and limits, qos, order: shares.h
+ *     accounts:                 # and limits, qos, order: accounts_qos.h
  *       nlp: {users: [alice, bob], groups: [nlp-lab], share: 2}
  *
  * Every key may be left out; a file that is missing or empty means the
  * defaults below. Unknown keys are refused, with line and column.
  */
-#ifndef DIVVY_CONFIG_DIVVYD_H
-#define DIVVY_CONFIG_DIVVYD_H
+#ifndef DIVVY_CONFIG_DIVVYD_CONFIG_H
+#define DIVVY_CONFIG_DIVVYD_CONFIG_H
 
 #include "base/log.h"
-#include "config/shares.h"
-#include "config/strangers.h"
+#include "config/accounts_qos.h"
+#include "config/unmanaged.h"
 #include "core/gpu/inventory.h"
 
 /* What happens where a job cannot be kept away from other cards. */

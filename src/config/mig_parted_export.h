@@ -1,13 +1,13 @@
 /*
- * mig_state.h - what the cards are, in the formats of NVIDIA's mig-parted.
+ * mig_parted_export.h - what the cards are, in the formats of NVIDIA's mig-parted.
  *
  * Three of them: the configuration that export gives (what the cards are now,
  * counts without places), the one that generate-config gives (all that these
  * cards could be), and a checkpoint (exact places). All are JSON values;
  * mig_state_add_yaml writes the first two as the YAML that mig_parted.h reads.
  */
-#ifndef DIVVY_CONFIG_MIG_STATE_H
-#define DIVVY_CONFIG_MIG_STATE_H
+#ifndef DIVVY_CONFIG_MIG_PARTED_EXPORT_H
+#define DIVVY_CONFIG_MIG_PARTED_EXPORT_H
 
 #include <jansson.h>
 

@@ -1,5 +1,5 @@
 /*
- * script.h - the options that a job script carries in its first lines.
+ * script_directives.h - the options that a job script carries in its first lines.
  *
  *     #!/bin/sh
  *     #DIVVY --slice 2g.20gb --time 2h
@@ -16,8 +16,8 @@
  *     r = script_parse("train.sh", text, len, &o, e);
  *     // o.argv is {"--slice", "2g.20gb", ..., NULL}; o.lines[i] tells where each stood
  */
-#ifndef DIVVY_CONFIG_SCRIPT_H
-#define DIVVY_CONFIG_SCRIPT_H
+#ifndef DIVVY_CONFIG_SCRIPT_DIRECTIVES_H
+#define DIVVY_CONFIG_SCRIPT_DIRECTIVES_H
 
 #include <stdbool.h>
 #include <stddef.h>

@@ -1,4 +1,4 @@
-#include "config/doubts.h"
+#include "config/lint.h"
 
 #include <string.h>
 #include <strings.h>

@@ -1,4 +1,4 @@
-#include "config/config_map.h"
+#include "config/kubernetes_configmap.h"
 
 #include <string.h>
 

@@ -1,5 +1,5 @@
 /*
- * strangers.h - divvy.yaml's strangers: programs on the cards for which no job and no
+ * unmanaged.h - divvy.yaml's strangers: programs on the cards for which no job and no
  * lease accounts.
  *
  *     strangers: report                               # the default: name them
@@ -7,10 +7,10 @@
  *
  * `end` alone is enough to have them ended; `action: report` beside it switches that off.
  */
-#ifndef DIVVY_CONFIG_STRANGERS_H
-#define DIVVY_CONFIG_STRANGERS_H
+#ifndef DIVVY_CONFIG_UNMANAGED_H
+#define DIVVY_CONFIG_UNMANAGED_H
 
-#include "config/field.h"
+#include "config/yaml_fields.h"
 
 enum config_strangers_action { STRANGERS_REPORT = 0, STRANGERS_END };
 

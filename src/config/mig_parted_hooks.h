@@ -1,5 +1,5 @@
 /*
- * mig_hooks.h - the hooks file of NVIDIA's mig-parted.
+ * mig_parted_hooks.h - the hooks file of NVIDIA's mig-parted.
  *
  *     version: v1
  *     hooks:
@@ -11,10 +11,10 @@
  * however it ended. The hooks of a point run in the order of the file. A point
  * or key that the original would pass over in silence is refused.
  */
-#ifndef DIVVY_CONFIG_MIG_HOOKS_H
-#define DIVVY_CONFIG_MIG_HOOKS_H
+#ifndef DIVVY_CONFIG_MIG_PARTED_HOOKS_H
+#define DIVVY_CONFIG_MIG_PARTED_HOOKS_H
 
-#include "config/field.h"
+#include "config/yaml_fields.h"
 
 enum mig_hook_point { MIG_HOOK_START = 0, MIG_HOOK_MODE, MIG_HOOK_CONFIG, MIG_HOOK_EXIT };
 #define MIG_HOOK_POINTS 4

@@ -1,4 +1,4 @@
-#include "config/layout.h"
+#include "config/layout_file.h"
 
 #include <ctype.h>
 #include <errno.h>
@@ -7,8 +7,8 @@
 #include <unistd.h>
 
 #include "base/parse/text_file.h"
-#include "config/config_map.h"
-#include "config/field.h"
+#include "config/kubernetes_configmap.h"
+#include "config/yaml_fields.h"
 #include "config/mig_parted.h"
 #include "core/gpu/gpu_address.h"
 

@@ -1,4 +1,4 @@
-#include "config/field.h"
+#include "config/yaml_fields.h"
 
 #include <string.h>
 

@@ -1,11 +1,11 @@
-#include "config/shares.h"
+#include "config/accounts_qos.h"
 
 #include <stdlib.h>
 #include <string.h>
 
 #include "base/strv.h"
 #include "base/text.h"
-#include "config/divvyd.h"
+#include "config/divvyd_config.h"
 #include "base/parse/suggest.h"
 
 #define SHARE_MAX 1000000.0

@@ -1,4 +1,4 @@
-#include "config/board_known.h"
+#include "config/gpu_model_builtin.h"
 
 #include <string.h>
 

@@ -1,5 +1,5 @@
 /*
- * board-table FILE... - a step of the build: board files as C (board_known.h).
+ * board-table FILE... - a step of the build: board files as C (gpu_model_builtin.h).
  *
  * It is linked with the readers of the program itself, and with a table that is
  * empty, so that what it prints is what they say.
@@ -11,8 +11,8 @@
 #include "base/cleanup.h"
 #include "base/file.h"
 #include "base/text.h"
-#include "config/board.h"
-#include "config/board_known.h"
+#include "config/gpu_model_file.h"
+#include "config/gpu_model_builtin.h"
 
 #define GAP 8 /* as many zeros are cheaper to write than another run */
 
@@ -72,7 +72,7 @@ static int print_board(size_t number, const char *path, struct err *e)
 int main(int argc, char **argv)
 {
     struct err e = ERR_INIT;
-    (void)printf("#include \"config/board_known.h\"\n");
+    (void)printf("#include \"config/gpu_model_builtin.h\"\n");
     for (int i = 1; i < argc; i++)
         if (print_board((size_t)i, argv[i], &e) < 0) {
             (void)fprintf(stderr, "%s\n", e.text);

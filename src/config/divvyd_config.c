@@ -1,4 +1,4 @@
-#include "config/divvyd.h"
+#include "config/divvyd_config.h"
 
 #include <string.h>
 #include <strings.h>

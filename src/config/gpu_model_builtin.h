@@ -1,15 +1,15 @@
 /*
- * board_known.h - the board files of this version, read when it was built.
+ * gpu_model_builtin.h - the board files of this version, read when it was built.
  *
  * A command that looks at every board would read twenty files each time, and
  * that they are YAML is most of what it costs. So the build reads them once
- * (board_table.c) and keeps what came out beside the text that it came from: a
+ * (gpu_model_table_gen.c) and keeps what came out beside the text that it came from: a
  * file whose text is the same means the same. Any other text, an
  * administrator's own board or a changed one, is read as ever; the files say
  * what counts, this only says it sooner.
  */
-#ifndef DIVVY_CONFIG_BOARD_KNOWN_H
-#define DIVVY_CONFIG_BOARD_KNOWN_H
+#ifndef DIVVY_CONFIG_GPU_MODEL_BUILTIN_H
+#define DIVVY_CONFIG_GPU_MODEL_BUILTIN_H
 
 #include <stddef.h>
 

@@ -1,5 +1,5 @@
 /*
- * layout.h - layout files into struct layout. layout(5) describes them:
+ * layout_file.h - layout files into struct layout. layout(5) describes them:
  *
  *     cards:
  *       - card: gpu0
@@ -12,8 +12,8 @@
  * What can be known without a board is checked here: forms, counts, one card
  * named twice. What a board has is not.
  */
-#ifndef DIVVY_CONFIG_LAYOUT_H
-#define DIVVY_CONFIG_LAYOUT_H
+#ifndef DIVVY_CONFIG_LAYOUT_FILE_H
+#define DIVVY_CONFIG_LAYOUT_FILE_H
 
 #include "config/yaml.h"
 #include "base/parse/json_fields.h"
