@@ -19,7 +19,7 @@
 
 #include <systemd/sd-event.h>
 
-#include "host/cgroup/gate.h"
+#include "host/cgroup/device_filter.h"
 #include "config/divvyd_config.h"
 #include "daemon/attempts/bin.h"
 #include "daemon/attempts/launcher.h"

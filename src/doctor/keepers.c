@@ -8,7 +8,7 @@
 #include "base/file.h"
 #include "base/strv.h"
 #include "doctor/gather.h"
-#include "host/driver/openers.h"
+#include "host/driver/gpu_openers.h"
 
 #define CONTAINER_ID_LEN 64u
 #define SHORT_ID_LEN 12u

@@ -69,7 +69,7 @@ void payload_drop(struct payload_process *c);
 /* After it ended: true, and `ret` filled, when it failed before exec. Closes. */
 bool payload_report(struct payload_process *c, struct job_exit *ret);
 
-/* What the task gets: the job's environment, the task's on top, and the marks of stray.h. */
+/* What the task gets: the job's environment, the task's on top, and the marks of env_tracking.h. */
 char **payload_environment(const struct jobdir_spec *s, unsigned task);
 
 #endif

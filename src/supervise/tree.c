@@ -8,7 +8,7 @@
 #include <unistd.h>
 
 #include "base/cleanup.h"
-#include "host/cgroup/gate.h"
+#include "host/cgroup/device_filter.h"
 #include "supervise/descend.h"
 
 #define FILL(field, ...)                                                                           \

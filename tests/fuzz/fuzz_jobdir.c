@@ -3,10 +3,10 @@
 #include <assert.h>
 
 #include "base/text.h"
-#include "host/driver/ipc/wire.h"
+#include "host/driver/ipc/message_json.h"
 #include "fuzz.h"
-#include "host/jobdir/record.h"
-#include "host/jobdir/spec.h"
+#include "host/jobdir/status_json.h"
+#include "host/jobdir/spec_json.h"
 
 static void assert_same(json_t *take_a, json_t *take_b)
 {

@@ -25,7 +25,7 @@
 enum layout_verdict {
     LAYOUT_AS_WANTED = 0,
     LAYOUT_TO_DO,        /* `steps` leads there now */
-    LAYOUT_NEEDS_REBOOT, /* its mode is stored and waits for a reboot (host/apply/reboot.h); never a
+    LAYOUT_NEEDS_REBOOT, /* its mode is stored and waits for a reboot (host/apply/pending_reboot.h); never a
                             plan's answer, which knows only the card */
     LAYOUT_BUSY,         /* somebody is in the way: `refusal` says who */
     LAYOUT_NEEDS_RESET,  /* the card asks for a reset before anything else */

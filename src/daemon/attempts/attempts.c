@@ -13,7 +13,7 @@
 #include "base/disk.h"
 #include "base/killpoint.h"
 #include "base/log.h"
-#include "host/cgroup/stray.h"
+#include "host/cgroup/env_tracking.h"
 #include "daemon/attempts/attempts.h"
 #include "daemon/attempts/faults.h"
 #include "daemon/attempts/units.h"

@@ -18,7 +18,7 @@
 #include "daemon/attempts/gpu_env.h"
 #include "daemon/cards/cards.h"
 #include "daemon/jobs/jobs.h"
-#include "host/driver/node.h"
+#include "host/driver/device_node.h"
 #include "host/grant/grant.h"
 #include "host/grant/graphics.h"
 

@@ -9,7 +9,7 @@
 #ifndef DIVVY_DAEMON_CARDS_CARDS_H
 #define DIVVY_DAEMON_CARDS_CARDS_H
 
-#include "host/apply/lock.h"
+#include "host/apply/gpu_lock.h"
 #include "config/divvyd_config.h"
 #include "daemon/cards/children.h"
 #include "host/driver/driver.h"

@@ -9,7 +9,7 @@
 #include "daemon/cards/cards.h"
 #include "daemon/daemon.h"
 #include "daemon/people/people.h"
-#include "host/driver/openers.h"
+#include "host/driver/gpu_openers.h"
 
 #define FIRST_WAIT_US (5 * CLOCK_SECOND)
 #define LONGEST_WAIT_US (10 * CLOCK_MINUTE)

@@ -10,7 +10,7 @@
  *   - An order is in the store before it is answered, until it is over.
  *   - A card that a change is about takes no new job: layouts_mark says so in
  *     the inventory. A card that an order waits for takes none on what must go.
- *   - Every card that is changed is locked (host/apply/lock.h), whatever its pool.
+ *   - Every card that is changed is locked (host/apply/gpu_lock.h), whatever its pool.
  *   - A card that is as wanted sees no step.
  *
  * reboots.c: where no reset works, as in a virtual machine, the mode is

@@ -5,11 +5,11 @@
 #define DIVVY_DAEMON_LAYOUTS_STATE_H
 
 #include "host/apply/journal.h"
-#include "host/apply/reboot.h"
+#include "host/apply/pending_reboot.h"
 #include "config/layout_file.h"
 #include "daemon/daemon.h"
 #include "daemon/layouts/layouts.h"
-#include "host/driver/openers.h"
+#include "host/driver/gpu_openers.h"
 #include "core/plan/layout.h"
 
 #include "daemon/cards/cards.h"

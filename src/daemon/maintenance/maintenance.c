@@ -19,7 +19,7 @@
 #include "daemon/maintenance/windows.h"
 #include "daemon/people/lookup.h"
 #include "daemon/people/people.h"
-#include "host/driver/openers.h"
+#include "host/driver/gpu_openers.h"
 #include "daemon/store/meta.h"
 
 #define META "maintenance"

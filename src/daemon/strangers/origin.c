@@ -9,7 +9,7 @@
 #include <unistd.h>
 
 #include "base/file.h"
-#include "host/driver/openers.h"
+#include "host/driver/gpu_openers.h"
 #include "host/jobdir/jobdir.h"
 
 #define STATUS_BYTES_MAX (1u << 20) /* a user may be in 65,536 groups */

@@ -18,7 +18,7 @@
 #include "daemon/people/people.h"
 #include "daemon/strangers/origin.h"
 #include "daemon/strangers/state.h"
-#include "host/driver/openers.h"
+#include "host/driver/gpu_openers.h"
 #include "core/gpu/sharing.h"
 #include "core/sharing/attribution.h"
 

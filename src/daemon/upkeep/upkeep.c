@@ -5,7 +5,7 @@
 #include "base/disk.h"
 #include "base/log.h"
 #include "daemon/jobs/jobs.h"
-#include "host/jobdir/spare.h"
+#include "host/jobdir/spare_files.h"
 #include "daemon/store/backup.h"
 #include "daemon/store/reserve.h"
 

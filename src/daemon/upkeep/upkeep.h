@@ -1,7 +1,7 @@
 /*
  * upkeep.h - periodic care of the state directory.
  *
- * Keeps disk space reserved for controlling running work (daemon/store/reserve.h, host/jobdir/spare.h),
+ * Keeps disk space reserved for controlling running work (daemon/store/reserve.h, host/jobdir/spare_files.h),
  * deletes records that are past their retention, and backs up the database daily (daemon/store/backup.h).
  */
 #ifndef DIVVY_DAEMON_UPKEEP_UPKEEP_H

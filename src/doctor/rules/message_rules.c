@@ -6,7 +6,7 @@
 #include "doctor/lines.h"
 #include "doctor/room.h"
 #include "doctor/shell.h"
-#include "host/driver/kernel_line.h"
+#include "host/driver/kernel_log_parse.h"
 #include "core/health/xid.h"
 #include "core/messages/health.h"
 

@@ -34,7 +34,7 @@
  * STEP_RESET of that card next, by itself. Where no reset works (-ENOTSUP: a
  * virtual machine), or none is wanted now, the rest of that card's steps can be
  * set aside (`resets`) for after a reboot, and the other cards go on:
- * host/apply/reboot.h keeps what was set aside. Before it hands out a mode or reset
+ * host/apply/pending_reboot.h keeps what was set aside. Before it hands out a mode or reset
  * step whoever else holds NVML must let go of it (driver_child_ask_release).
  */
 #ifndef DIVVY_HOST_APPLY_APPLY_H

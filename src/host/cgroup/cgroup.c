@@ -10,7 +10,7 @@
 
 #include "base/cleanup.h"
 #include "base/file.h"
-#include "host/cgroup/control.h"
+#include "host/cgroup/cgroupfs.h"
 
 #define SELF "self"
 #define SELF_AT "self:"

@@ -4,7 +4,7 @@
  * Three kinds of host: `v2` (unified), `v1`, and `hybrid`, where the v1
  * controllers limit and a unified mount without controllers tracks and kills.
  * Where nothing can be used, `none`, and cgroup_host.reason says why: then a
- * tree is known by the mark in its environment alone (stray.h).
+ * tree is known by the mark in its environment alone (env_tracking.h).
  *
  * The tree of an attempt, below a configured root in every hierarchy used:
  *

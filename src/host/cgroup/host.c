@@ -8,7 +8,7 @@
 #include <sys/vfs.h>
 
 #include "base/cleanup.h"
-#include "host/cgroup/control.h"
+#include "host/cgroup/cgroupfs.h"
 
 #define DEFAULT_MOUNT "/sys/fs/cgroup"
 

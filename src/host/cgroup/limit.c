@@ -7,7 +7,7 @@
 #include <sys/eventfd.h>
 
 #include "base/cleanup.h"
-#include "host/cgroup/control.h"
+#include "host/cgroup/cgroupfs.h"
 
 #define CPU_PERIOD_US 100000u
 

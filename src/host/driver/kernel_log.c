@@ -7,7 +7,7 @@
 #include <unistd.h>
 
 #include "base/file.h"
-#include "host/driver/kernel_line.h"
+#include "host/driver/kernel_log_parse.h"
 
 /* Makes room for a whole record, and reads some. False: there is nothing new. */
 static bool fill(struct kernel_log *k)

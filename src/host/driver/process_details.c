@@ -11,7 +11,7 @@
 #include "base/cleanup.h"
 #include "base/file.h"
 #include "base/text.h"
-#include "host/driver/openers.h"
+#include "host/driver/gpu_openers.h"
 
 #define HOST_PID_NAMESPACE 0xEFFFFFFCu /* the kernel's PROC_PID_INIT_INO */
 #define STATUS_BYTES_MAX (1u << 20)

@@ -8,7 +8,7 @@
 #ifndef DIVVY_HOST_DRIVER_PROCESS_DETAILS_H
 #define DIVVY_HOST_DRIVER_PROCESS_DETAILS_H
 
-#include "host/driver/library.h"
+#include "host/driver/nvml_library.h"
 #include "core/gpu/gpu.h"
 
 /* Clears the identity of each process of `c` whose PID does not name a local GPU client. */

@@ -2,7 +2,7 @@
 #include <string.h>
 
 #include "base/text.h"
-#include "host/driver/infer.h"
+#include "host/driver/infer_mig.h"
 #include "host/driver/state.h"
 
 #define INSTANCES_MAX 64u /* some drivers report too small a number of instances */

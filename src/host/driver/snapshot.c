@@ -9,7 +9,7 @@
 #include "base/file.h"
 #include "base/text.h"
 #include "host/driver/state.h"
-#include "host/driver/unified.h"
+#include "host/driver/unified_memory.h"
 
 /* A code that says something of the whole card, however it came. True when the card is as good as gone. */
 static bool note(struct card *c, nvmlReturn_t code)

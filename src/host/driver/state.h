@@ -5,7 +5,7 @@
 #define DIVVY_HOST_DRIVER_STATE_H
 
 #include "host/driver/driver.h"
-#include "host/driver/library.h"
+#include "host/driver/nvml_library.h"
 
 #define DRIVER_CARDS_MAX 256
 
@@ -111,22 +111,22 @@ void driver_learn_links(struct driver *d, nvmlDevice_t dev, struct known_card *k
 /* Fills the peers of all healthy cards; the PCIe path of a pair is asked once. */
 void driver_add_peers(struct driver *d, struct snapshot *s);
 
-/* process.c: adds the processes of a card; false where the driver does not list them. */
+/* process_list.c: adds the processes of a card; false where the driver does not list them. */
 bool driver_add_processes(struct driver *d, nvmlDevice_t dev, struct card *c);
 
 /* settings.c: what of them the driver tells. */
 void driver_read_settings(const struct library *lib, nvmlDevice_t dev, struct card *c);
 
-/* event.c: an event that has a bus id gets the UUID of its card, where that is known. */
+/* event_wait.c: an event that has a bus id gets the UUID of its card, where that is known. */
 void driver_name_event(struct driver *d, struct driver_event *ev);
 /* The next wait subscribes to all cards that are not skipped then. */
 void driver_unsubscribe(struct driver *d);
 
-/* signs.c: what of them the driver tells; and the errors of a MIG device. */
+/* health_indicators.c: what of them the driver tells; and the errors of a MIG device. */
 void driver_read_signs(const struct library *lib, nvmlDevice_t dev, struct card *c);
 void driver_read_sram(const struct library *lib, nvmlDevice_t mig, struct slice *s);
 
-/* meters.c: what of them the driver tells at once; activity.c has the others. */
+/* telemetry.c: what of them the driver tells at once; activity.c has the others. */
 void driver_read_meters(const struct library *lib, nvmlDevice_t dev, struct counter_sample *last,
                         struct card *c);
 

@@ -5,7 +5,7 @@
 #include <time.h>
 
 #include "base/text.h"
-#include "host/driver/openers.h"
+#include "host/driver/gpu_openers.h"
 #include "host/driver/state.h"
 
 #define MODE_TRIES 10

@@ -15,7 +15,7 @@
  *         ...                                     // g.nodes[i].path
  *
  * A grant only names nodes: it opens none, and makes none that are missing
- * (host/driver/node.h does). All but grant_numbers_read is pure.
+ * (host/driver/device_node.h does). All but grant_numbers_read is pure.
  */
 #ifndef DIVVY_HOST_GRANT_GRANT_H
 #define DIVVY_HOST_GRANT_GRANT_H

@@ -14,10 +14,10 @@
 #include "base/disk.h"
 #include "base/file.h"
 #include "base/killpoint.h"
-#include "host/jobdir/mount.h"
-#include "host/jobdir/record.h"
-#include "host/jobdir/spare.h"
-#include "host/jobdir/spec.h"
+#include "host/jobdir/fsync_policy.h"
+#include "host/jobdir/status_json.h"
+#include "host/jobdir/spare_files.h"
+#include "host/jobdir/spec_json.h"
 
 #define FILE_BYTES_MAX (4u << 20)
 #define TEMPORARY ".new-"

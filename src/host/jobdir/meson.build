@@ -1,9 +1,9 @@
 jobdir = static_library('jobdir',
   'jobdir.c',
-  'mount.c',
-  'record.c',
-  'spare.c',
-  'spec.c',
+  'fsync_policy.c',
+  'status_json.c',
+  'spare_files.c',
+  'spec_json.c',
   dependencies: jansson_dep,
   kwargs: module)
 jobdir_dep = declare_dependency(link_with: jobdir,

@@ -13,7 +13,7 @@ import pytest
 
 from harness import ENDED, SOURCE, until
 
-LIBRARY = (SOURCE / "src/host/driver/library.h").read_text()
+LIBRARY = (SOURCE / "src/host/driver/nvml_library.h").read_text()
 NVML = sorted(set(re.findall(r"\bF\((nvml\w+),", LIBRARY)))
 CUDA = sorted({name for file in SOURCE.glob("src/sim/probe*.c")
                for name in re.findall(r'"(cu[A-Z]\w+)"', file.read_text())})

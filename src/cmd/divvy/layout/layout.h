@@ -5,10 +5,10 @@
 #ifndef DIVVY_CMD_DIVVY_LAYOUT_LAYOUT_H
 #define DIVVY_CMD_DIVVY_LAYOUT_LAYOUT_H
 
-#include "host/apply/reboot.h"
+#include "host/apply/pending_reboot.h"
 #include "client/command/verb.h"
 #include "config/layout_file.h"
-#include "host/driver/openers.h"
+#include "host/driver/gpu_openers.h"
 #include "core/plan/layout.h"
 
 /* Exit statuses beside those of verb.h; layout(5) and divvy(1) list them. */
@@ -58,7 +58,7 @@ int layout_work_choose(struct layout_work *w, const struct session *s,
 int layout_work_plan(struct layout_work *w, const struct session *s);
 
 /*
- * Finds out who is on the cards that are busy or whose MIG mode changes (host/driver/openers.h). Where
+ * Finds out who is on the cards that are busy or whose MIG mode changes (host/driver/gpu_openers.h). Where
  * a mode change needs the card to itself and somebody has it open, its verdict becomes busy, too.
  */
 void layout_work_find_holders(struct layout_work *w);

@@ -14,7 +14,7 @@
 #ifndef DIVVY_CMD_DIVVY_LAYOUT_LAYOUT_APPLY_H
 #define DIVVY_CMD_DIVVY_LAYOUT_LAYOUT_APPLY_H
 
-#include "host/apply/lock.h"
+#include "host/apply/gpu_lock.h"
 #include "cmd/divvy/layout/layout.h"
 
 /* Everything that is open while cards are changed. */

@@ -4,7 +4,7 @@
 #include <string.h>
 #include <time.h>
 
-#include "host/apply/lock.h"
+#include "host/apply/gpu_lock.h"
 #include "cmd/divvy/gpus/cards.h"
 #include "cmd/divvy/verify/doctor_bundle.h"
 #include "client/command/interrupt.h"

@@ -14,9 +14,9 @@
 #include "base/killpoint.h"
 #include "base/text.h"
 #include "base/parse/string_table.h"
-#include "host/driver/reports.h"
+#include "host/driver/event_dedup.h"
 #include "host/driver/state.h"
-#include "host/driver/ipc/wire.h"
+#include "host/driver/ipc/message_json.h"
 #include "core/proto/gpu_json.h"
 
 #define PAUSE_US (30 * CLOCK_SECOND) /* a parent that forgets to ask again is not left blind */

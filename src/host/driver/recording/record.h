@@ -1,7 +1,7 @@
 /*
  * record.h - a log of NVML calls, enabled with DIVVY_RECORD=FILE.
  *
- * Each call through the table of host/driver/library.h appends one line of JSON:
+ * Each call through the table of host/driver/nvml_library.h appends one line of JSON:
  *
  *     {"call":"nvmlDeviceGetMigMode","on":"gpu0","in":[],"code":0,"out":[1,1],"us":12}
  *
@@ -17,7 +17,7 @@
 
 #include <jansson.h>
 
-#include "host/driver/library.h"
+#include "host/driver/nvml_library.h"
 
 #define RECORD_VARIABLE "DIVVY_RECORD"
 #define RECORD_BYTES_MAX (16u << 20) /* recording stops at this file size */

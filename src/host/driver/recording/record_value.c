@@ -243,7 +243,7 @@ static json_t *fields_to_json(const struct record_call *c, const nvmlFieldValue_
     return list;
 }
 
-/* See host/driver/process.c for the drivers whose _v3 entries are wider. */
+/* See host/driver/process_list.c for the drivers whose _v3 entries are wider. */
 static size_t process_size(const struct record_call *c)
 {
     if (strstr(c->name, "_v3") && c->real->nvmlDeviceGetConfComputeMemSizeInfo &&

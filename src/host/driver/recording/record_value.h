@@ -11,7 +11,7 @@
 
 #include <jansson.h>
 
-#include "host/driver/library.h"
+#include "host/driver/nvml_library.h"
 
 enum record_type {
     RECORD_OPAQUE = 0,

@@ -10,7 +10,7 @@
 
 #include "host/apply/apply.h"
 #include "host/apply/journal.h"
-#include "host/apply/reboot.h"
+#include "host/apply/pending_reboot.h"
 #include "base/cleanup.h"
 #include "base/file.h"
 #include "lib/boards.h"

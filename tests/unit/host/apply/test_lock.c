@@ -12,7 +12,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "host/apply/lock.h"
+#include "host/apply/gpu_lock.h"
 #include "base/cleanup.h"
 #include "base/file.h"
 #include "base/text.h"

@@ -20,8 +20,8 @@
 #include "base/cleanup.h"
 #include "base/text.h"
 #include "host/cgroup/cgroup.h"
-#include "host/cgroup/gate.h"
-#include "host/cgroup/stray.h"
+#include "host/cgroup/device_filter.h"
+#include "host/cgroup/env_tracking.h"
 #include "lib/host.h"
 
 static char root[64];

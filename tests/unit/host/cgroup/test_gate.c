@@ -13,7 +13,7 @@
 #include "base/cleanup.h"
 #include "base/file.h"
 #include "base/text.h"
-#include "host/cgroup/gate.h"
+#include "host/cgroup/device_filter.h"
 
 /* ---- a small machine that knows the instructions which a gate uses ---- */
 

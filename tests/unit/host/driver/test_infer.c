@@ -5,7 +5,7 @@
 
 #include <cmocka.h>
 
-#include "host/driver/infer.h"
+#include "host/driver/infer_mig.h"
 
 #define GIB (UINT64_C(1) << 30)
 

@@ -6,7 +6,7 @@
 
 #include <cmocka.h>
 
-#include "host/driver/kernel_line.h"
+#include "host/driver/kernel_log_parse.h"
 
 #define ANY NOT_AN_INSTANCE
 

@@ -17,7 +17,7 @@
 #include "base/file.h"
 #include "base/text.h"
 #include "host/driver/ipc/child.h"
-#include "host/driver/node.h"
+#include "host/driver/device_node.h"
 
 /* ---- a driver's root with nothing in /dev ---- */
 

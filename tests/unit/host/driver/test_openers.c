@@ -19,7 +19,7 @@
 
 #include "base/cleanup.h"
 #include "base/file.h"
-#include "host/driver/openers.h"
+#include "host/driver/gpu_openers.h"
 #include "lib/host.h"
 
 static char root[] = "/tmp/divvy-holders-XXXXXX";

@@ -7,7 +7,7 @@
 
 #include <cmocka.h>
 
-#include "host/driver/reports.h"
+#include "host/driver/event_dedup.h"
 
 static struct reports *r;
 

@@ -1,4 +1,4 @@
-/* host/jobdir/mount.h: what a file system brings to the disk with a file. */
+/* host/jobdir/fsync_policy.h: what a file system brings to the disk with a file. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -14,7 +14,7 @@
 #include <linux/magic.h>
 
 #include "base/cleanup.h"
-#include "host/jobdir/mount.h"
+#include "host/jobdir/fsync_policy.h"
 
 static const char mounts[] =
     "22 27 0:21 / /proc rw,relatime - proc proc rw\n"
