@@ -12,7 +12,7 @@
 #include "doctor/slurm.h"
 #include "base/parse/json_fields.h"
 #include "core/job/job.h"
-#include "slurm/conf/read.h"
+#include "slurm/conf/site_read.h"
 
 #define FILE_MAX (4u << 20)
 #define KUBELET "/var/lib/kubelet/device-plugins/kubelet_internal_checkpoint"

@@ -10,7 +10,7 @@
 #define DIVVY_DOCTOR_SLURM_H
 
 #include "doctor/facts.h"
-#include "slurm/conf/lines.h"
+#include "slurm/conf/parser.h"
 
 void slurm_look(const struct slurm_lines *conf, const struct slurm_lines *gres, const char *host,
                 struct slurm_facts *ret);

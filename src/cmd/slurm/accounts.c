@@ -5,7 +5,7 @@
 
 #include "cmd/slurm/command.h"
 #include "cmd/slurm/jobs.h"
-#include "slurm/format/shares.h"
+#include "slurm/format/fairshare_columns.h"
 
 enum { HELP = 0x100 };
 

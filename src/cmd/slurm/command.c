@@ -8,8 +8,8 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "slurm/conf/lines.h"
-#include "slurm/format/words.h"
+#include "slurm/conf/parser.h"
+#include "slurm/format/job_values.h"
 
 #define STARTS_US (10 * CLOCK_SECOND) /* so long a daemon that is restarted may take */
 

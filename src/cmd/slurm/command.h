@@ -3,7 +3,7 @@
  *
  * They are one program, which is called by their names: squeue, scancel, sbatch, sinfo,
  * scontrol, sacct and others, each a function of its name. They write what Slurm 22.05 writes
- * (slurm/format/words.h, slurm/format/form.h) and exit as it does, since programs compare both. What asks
+ * (slurm/format/job_values.h, slurm/format/output_format.h) and exit as it does, since programs compare both. What asks
  * for something that one machine does not have is told on standard error and does no harm.
  */
 #ifndef DIVVY_CMD_SLURM_COMMAND_H

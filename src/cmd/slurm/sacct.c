@@ -7,7 +7,7 @@
 #include "cmd/slurm/jobs.h"
 #include "slurm/format/columns.h"
 #include "slurm/format/json.h"
-#include "slurm/format/words.h"
+#include "slurm/format/job_values.h"
 
 #define USUAL "JobID,JobName,Partition,Account,AllocCPUS,State,ExitCode"
 #define LONG                                                                                       \

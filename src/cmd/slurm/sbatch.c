@@ -12,7 +12,7 @@
 #include "client/submit/submission.h"
 #include "cmd/slurm/command.h"
 #include "core/job/array.h"
-#include "slurm/format/words.h"
+#include "slurm/format/job_values.h"
 
 #define SCRIPT_MAX (256u * 1024u) /* as divvy submit takes it */
 #define STATUS_VALUE 255          /* Slurm's, for an option's value that cannot be read */

@@ -7,7 +7,7 @@
 
 #include "cmd/slurm/command.h"
 #include "cmd/slurm/jobs.h"
-#include "slurm/format/words.h"
+#include "slurm/format/job_values.h"
 
 enum { ME = 0x100, HELP };
 

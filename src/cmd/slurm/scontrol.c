@@ -10,8 +10,8 @@
 #include "cmd/slurm/command.h"
 #include "cmd/slurm/jobs.h"
 #include "cmd/slurm/node.h"
-#include "slurm/conf/lines.h"
-#include "slurm/format/words.h"
+#include "slurm/conf/parser.h"
+#include "slurm/format/job_values.h"
 
 enum { HELP = 0x100 };
 

@@ -5,7 +5,7 @@
 #include "base/arch.h"
 #include "cmd/slurm/scontrol.h"
 #include "core/job/array.h"
-#include "slurm/format/words.h"
+#include "slurm/format/job_values.h"
 
 /* Written with its line ends, and put into one line where that is wanted. */
 static void add_record(struct text *t, const struct text *record, bool one_line)

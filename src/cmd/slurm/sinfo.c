@@ -4,8 +4,8 @@
 #include "cmd/slurm/command.h"
 #include "cmd/slurm/node.h"
 #include "slurm/format/json.h"
-#include "slurm/conf/lines.h"
-#include "slurm/format/words.h"
+#include "slurm/conf/parser.h"
+#include "slurm/format/job_values.h"
 
 enum { HELP = 0x100, JSON };
 

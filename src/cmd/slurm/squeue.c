@@ -8,8 +8,8 @@
 #include "cmd/slurm/jobs.h"
 #include "slurm/format/columns.h"
 #include "slurm/format/json.h"
-#include "slurm/format/order.h"
-#include "slurm/format/words.h"
+#include "slurm/format/sort.h"
+#include "slurm/format/job_values.h"
 
 #define USUAL "%.18i %.9P %.8j %.8u %.2t %.10M %.6D %R"
 #define LONG "%.18i %.9P %.8j %.8u %.8T %.10M %.9l %.6D %R"

@@ -16,7 +16,7 @@
 
 #include "slurm/conf/check.h"
 #include "slurm/conf/edit.h"
-#include "slurm/conf/write.h"
+#include "slurm/conf/generate.h"
 
 struct slurm_adoption {
     struct slurm_edits edits; /* borrows file names from the site */

@@ -17,7 +17,7 @@
 #include "core/proto/doctor_finding.h"
 #include "host/grant/grant.h"
 #include "core/gpu/inventory.h"
-#include "slurm/conf/lines.h"
+#include "slurm/conf/parser.h"
 
 /* What was seen of a site from one of its nodes. */
 struct slurm_site {

@@ -11,7 +11,7 @@
 #define DIVVY_SLURM_CONF_EDIT_H
 
 #include "base/strv.h"
-#include "slurm/conf/lines.h"
+#include "slurm/conf/parser.h"
 
 struct slurm_edit {
     const char *file; /* borrowed */

@@ -7,7 +7,7 @@
 #ifndef DIVVY_SLURM_CONF_JOB_SUBMIT_H
 #define DIVVY_SLURM_CONF_JOB_SUBMIT_H
 
-#include "slurm/conf/write.h"
+#include "slurm/conf/generate.h"
 
 #define SLURM_SUBMIT_MODULE "divvy_submit.lua" /* its name next to a site's own script */
 

@@ -1,7 +1,7 @@
 /*
  * columns.h - what squeue, sacct and sinfo can show of a job or of this machine.
  *
- * Tables for form.h. What has no meaning on one machine has Slurm's word for nothing, so that
+ * Tables for output_format.h. What has no meaning on one machine has Slurm's word for nothing, so that
  * a program that asks for it finds its column.
  *
  *     struct slurm_job row = { .v = &view, .host = "node1", .now_wall_us = now };
@@ -14,7 +14,7 @@
 
 #include "core/gpu/inventory.h"
 #include "core/job/api_views.h"
-#include "slurm/format/form.h"
+#include "slurm/format/output_format.h"
 
 /* A row of squeue or sacct. All borrowed. */
 struct slurm_job {

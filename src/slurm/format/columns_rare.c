@@ -5,7 +5,7 @@
 #include <inttypes.h>
 
 #include "slurm/format/columns.h"
-#include "slurm/format/words.h"
+#include "slurm/format/job_values.h"
 
 #define ROW const struct slurm_job *j = row
 #define VIEW const struct job_view *v = ((const struct slurm_job *)row)->v

@@ -7,7 +7,7 @@
 #include "base/cleanup.h"
 #include "base/text.h"
 #include "base/parse/json_fields.h"
-#include "slurm/format/words.h"
+#include "slurm/format/job_values.h"
 
 static json_t *nothing_said(void)
 {

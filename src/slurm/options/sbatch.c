@@ -13,7 +13,7 @@
 #include "slurm/options/gres.h"
 #include "base/parse/shell_quote.h"
 #include "slurm/options/mail.h"
-#include "slurm/options/sbatch_amounts.h"
+#include "slurm/options/sbatch_resources.h"
 #include "slurm/options/sbatch_table.h"
 #include "slurm/options/sbatch_translation.h"
 #include "slurm/options/sbatch_values.h"

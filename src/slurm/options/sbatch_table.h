@@ -18,7 +18,7 @@ enum how {
     NICE,     /* 100 where no number is given; below 0 it is ignored for all but root */
     GPUS,     /* GRES_COUNT: "2" or "a100:2" */
     GRES,     /* GRES_LIST: "gpu:2", "gpu:2g.20gb:1,tmpdisk:10" */
-    MEM,      /* sbatch_amounts.h */
+    MEM,      /* sbatch_resources.h */
     CPU_MEM,  /* the same for each CPU, or GPU */
     GPU_MEM,
     CPUS,

@@ -11,7 +11,7 @@
 #include <stdint.h>
 
 #include "slurm/options/gres.h"
-#include "slurm/options/sbatch_amounts.h"
+#include "slurm/options/sbatch_resources.h"
 #include "config/script_directives.h"
 
 struct translation {

@@ -4,7 +4,7 @@
 #include "cmd/divvy/gpus/cards.h"
 #include "client/render/doctor_draw.h"
 #include "cmd/divvy/admin/slurm.h"
-#include "slurm/conf/read.h"
+#include "slurm/conf/site_read.h"
 
 #define STATUS_FINDINGS 10 /* as `divvy layout plan`: there is something to do */
 

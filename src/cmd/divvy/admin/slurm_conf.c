@@ -11,7 +11,7 @@
 #include "base/strv.h"
 #include "cmd/divvy/gpus/cards.h"
 #include "cmd/divvy/admin/slurm.h"
-#include "slurm/conf/read.h"
+#include "slurm/conf/site_read.h"
 
 #define KEPT_MIB 1024u /* of the machine's memory, for the system itself */
 

@@ -10,10 +10,10 @@
 #include "base/file.h"
 #include "base/paths.h"
 #include "base/subprocess.h"
-#include "slurm/conf/counts.h"
+#include "slurm/conf/gres_counts.h"
 #include "slurm/conf/gres.h"
-#include "slurm/conf/read.h"
-#include "slurm/conf/write.h"
+#include "slurm/conf/site_read.h"
+#include "slurm/conf/generate.h"
 
 #define WAIT_MS 5000 /* for the next event */
 /* A restarted slurmctld has the counts of its files again. Constant counts rarely differ. */

@@ -29,7 +29,7 @@ int sync_command(char *const *argv, char **ret_output, struct err *e);
 
 /*
  * Extends the time limits of jobs that wait for slices. Once a minute, also repairs what a crash
- * left between jobs and leases (slurm/conf/jobs.h).
+ * left between jobs and leases (slurm/conf/job_reconcile.h).
  */
 int sync_jobs(struct sync *s, struct err *e);
 

@@ -9,7 +9,7 @@
 #include "base/file.h"
 #include "base/subprocess.h"
 #include "cmd/divvy/admin/slurm_sync.h"
-#include "slurm/conf/jobs.h"
+#include "slurm/conf/job_reconcile.h"
 
 #define RECONCILE_US CLOCK_MINUTE
 #define LIST_MAX (256u << 20) /* bytes */

@@ -11,8 +11,8 @@
 #include "lib/dice.h"
 #include "base/parse/json_fields.h"
 #include "slurm/conf/gres.h"
-#include "slurm/conf/jobs.h"
-#include "slurm/conf/write.h"
+#include "slurm/conf/job_reconcile.h"
+#include "slurm/conf/generate.h"
 
 /* gpu0 is cut on demand, gpu1 Slurm's own. */
 static void make(struct inventory *inv)

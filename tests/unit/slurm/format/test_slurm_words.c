@@ -8,7 +8,7 @@
 
 #include <cmocka.h>
 
-#include "slurm/format/words.h"
+#include "slurm/format/job_values.h"
 
 #define SAYS(words, call)                                                                          \
     do {                                                                                           \

@@ -1,5 +1,5 @@
 /*
- * form.h - the lines that squeue, sinfo and sacct write, by the formats that people give.
+ * output_format.h - the lines that squeue, sinfo and sacct write, by the formats that people give.
  *
  * A command has a table of fields; a format picks some of them, each with a width:
  *
@@ -14,8 +14,8 @@
  *
  * Pure.
  */
-#ifndef DIVVY_SLURM_FORMAT_FORM_H
-#define DIVVY_SLURM_FORMAT_FORM_H
+#ifndef DIVVY_SLURM_FORMAT_OUTPUT_FORMAT_H
+#define DIVVY_SLURM_FORMAT_OUTPUT_FORMAT_H
 
 #include "base/cleanup.h"
 #include "base/text.h"

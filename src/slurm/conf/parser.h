@@ -1,5 +1,5 @@
 /*
- * lines.h - Slurm's configuration files as lines of words, each with where it stood.
+ * parser.h - Slurm's configuration files as lines of words, each with where it stood.
  *
  * Slurm writes `Key=Value Key=Value`, keys in any case, values in quotes where they have
  * spaces, `#` for the rest of a line, and a backslash where a line goes on. plugstack.conf
@@ -10,10 +10,10 @@
  *     const char *type = slurm_value(&l.lines[0], "Type");
  *
  * Lists of hosts (`node[1-3,7],login`) and of files (`/dev/nvidia[0-3]`) are read as Slurm
- * does. Pure; whoever reads files follows `Include` himself (read.h).
+ * does. Pure; whoever reads files follows `Include` himself (site_read.h).
  */
-#ifndef DIVVY_SLURM_CONF_LINES_H
-#define DIVVY_SLURM_CONF_LINES_H
+#ifndef DIVVY_SLURM_CONF_PARSER_H
+#define DIVVY_SLURM_CONF_PARSER_H
 
 #include <stdbool.h>
 #include <stddef.h>

@@ -1,5 +1,5 @@
 /*
- * sbatch_amounts.h - memory and CPUs, as sbatch is asked for them. Inside slurm/options/sbatch.c.
+ * sbatch_resources.h - memory and CPUs, as sbatch is asked for them. Inside slurm/options/sbatch.c.
  *
  * Slurm counts them for the node, for each of its CPUs or GPUs, or for each task that srun starts;
  * Divvy for each of its own tasks, of which a script has one, or one for each slice.
@@ -9,8 +9,8 @@
  *
  * Pure.
  */
-#ifndef DIVVY_SLURM_OPTIONS_SBATCH_AMOUNTS_H
-#define DIVVY_SLURM_OPTIONS_SBATCH_AMOUNTS_H
+#ifndef DIVVY_SLURM_OPTIONS_SBATCH_RESOURCES_H
+#define DIVVY_SLURM_OPTIONS_SBATCH_RESOURCES_H
 
 #include <stdbool.h>
 #include <stdint.h>

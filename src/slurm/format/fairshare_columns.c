@@ -1,4 +1,4 @@
-#include "slurm/format/shares.h"
+#include "slurm/format/fairshare_columns.h"
 
 #include <inttypes.h>
 #include <math.h>

@@ -1,4 +1,4 @@
-#include "slurm/options/sbatch_amounts.h"
+#include "slurm/options/sbatch_resources.h"
 
 #include <errno.h>
 #include <inttypes.h>

@@ -1,4 +1,4 @@
-#include "slurm/conf/read.h"
+#include "slurm/conf/site_read.h"
 
 #include <ctype.h>
 #include <errno.h>

@@ -1,13 +1,13 @@
 /*
- * shares.h - what sshare and sacctmgr can show of accounts and their users.
+ * fairshare_columns.h - what sshare and sacctmgr can show of accounts and their users.
  *
- * Tables for form.h; a row is a struct slurm_share. Pure.
+ * Tables for output_format.h; a row is a struct slurm_share. Pure.
  */
-#ifndef DIVVY_SLURM_FORMAT_SHARES_H
-#define DIVVY_SLURM_FORMAT_SHARES_H
+#ifndef DIVVY_SLURM_FORMAT_FAIRSHARE_COLUMNS_H
+#define DIVVY_SLURM_FORMAT_FAIRSHARE_COLUMNS_H
 
 #include "core/proto/fairshare_report.h"
-#include "slurm/format/form.h"
+#include "slurm/format/output_format.h"
 
 struct slurm_share {
     const struct share_row *row;

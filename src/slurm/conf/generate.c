@@ -1,4 +1,4 @@
-#include "slurm/conf/write.h"
+#include "slurm/conf/generate.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
@@ -8,7 +8,7 @@
 #include "base/cleanup.h"
 #include "slurm/conf/gres.h"
 #include "slurm/conf/job_submit.h"
-#include "slurm/conf/lines.h"
+#include "slurm/conf/parser.h"
 
 #define MADE "# made by divvy slurm conf\n"
 

@@ -1,4 +1,4 @@
-#include "slurm/format/form.h"
+#include "slurm/format/output_format.h"
 
 #include <stdlib.h>
 #include <string.h>

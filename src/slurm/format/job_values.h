@@ -1,5 +1,5 @@
 /*
- * words.h - what Slurm calls the things that Divvy has.
+ * job_values.h - what Slurm calls the things that Divvy has.
  *
  * Programs compare these words letter by letter, and some take a word that they do not know
  * for an end: so a job that is being prepared is PENDING, as it was before. The form is that
@@ -11,8 +11,8 @@
  *
  * Pure, but for the time zone.
  */
-#ifndef DIVVY_SLURM_FORMAT_WORDS_H
-#define DIVVY_SLURM_FORMAT_WORDS_H
+#ifndef DIVVY_SLURM_FORMAT_JOB_VALUES_H
+#define DIVVY_SLURM_FORMAT_JOB_VALUES_H
 
 #include "core/job/api_views.h"
 

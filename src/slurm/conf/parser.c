@@ -1,4 +1,4 @@
-#include "slurm/conf/lines.h"
+#include "slurm/conf/parser.h"
 
 #include <ctype.h>
 #include <inttypes.h>

@@ -1,13 +1,13 @@
 /*
- * write.h - Slurm's files for a node whose slices Divvy cuts.
+ * generate.h - Slurm's files for a node whose slices Divvy cuts.
  *
  * Each line has its reason beside it, so that whoever merges them into his own files knows
  * which he needs. Pure.
  */
-#ifndef DIVVY_SLURM_CONF_WRITE_H
-#define DIVVY_SLURM_CONF_WRITE_H
+#ifndef DIVVY_SLURM_CONF_GENERATE_H
+#define DIVVY_SLURM_CONF_GENERATE_H
 
-#include "slurm/conf/counts.h"
+#include "slurm/conf/gres_counts.h"
 
 struct slurm_host {
     const char *name; /* or several with the same cards: "node[1-8]" */

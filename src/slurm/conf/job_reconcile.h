@@ -1,5 +1,5 @@
 /*
- * jobs.h - do Slurm's jobs and their leases still know of each other?
+ * job_reconcile.h - do Slurm's jobs and their leases still know of each other?
  *
  * The plugin asks for a lease before a job's first process, and gives it back after its last. A
  * slurmd that is killed between the two leaves a lease without a job, or a job that runs without
@@ -7,8 +7,8 @@
  * prints and the leases go in, and what is to be done comes out. A job without a lease is never
  * touched, but for one that waits in vain.
  */
-#ifndef DIVVY_SLURM_CONF_JOBS_H
-#define DIVVY_SLURM_CONF_JOBS_H
+#ifndef DIVVY_SLURM_CONF_JOB_RECONCILE_H
+#define DIVVY_SLURM_CONF_JOB_RECONCILE_H
 
 #include <jansson.h>
 #include <stddef.h>

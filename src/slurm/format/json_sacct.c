@@ -6,7 +6,7 @@
 #include "base/text.h"
 #include "base/parse/json_fields.h"
 #include "slurm/format/json.h"
-#include "slurm/format/words.h"
+#include "slurm/format/job_values.h"
 
 /* "time/total/seconds": the innermost object, made where it is missing, and what is left of it. */
 static json_t *reach(json_t *j, const char **path)

@@ -1,4 +1,4 @@
-#include "slurm/conf/counts.h"
+#include "slurm/conf/gres_counts.h"
 
 #include <stdlib.h>
 #include <string.h>

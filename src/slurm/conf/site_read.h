@@ -1,5 +1,5 @@
 /*
- * read.h - Slurm's files as they lie on this machine, for check.h.
+ * site_read.h - Slurm's files as they lie on this machine, for check.h.
  *
  *     AUTO(slurm_site) struct slurm_site s = SLURM_SITE_INIT;
  *     r = slurm_site_read(NULL, NULL, &s, e);             // where Slurm has them
@@ -7,8 +7,8 @@
  * Follows `Include`, and changes nothing. The cards and their numbers (`inv`, `numbers`) are
  * the caller's to fill, before slurm_site_look says which files are missing.
  */
-#ifndef DIVVY_SLURM_CONF_READ_H
-#define DIVVY_SLURM_CONF_READ_H
+#ifndef DIVVY_SLURM_CONF_SITE_READ_H
+#define DIVVY_SLURM_CONF_SITE_READ_H
 
 #include "slurm/conf/check.h"
 

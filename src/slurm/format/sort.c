@@ -1,10 +1,10 @@
-#include "slurm/format/order.h"
+#include "slurm/format/sort.h"
 
 #include <stdlib.h>
 #include <string.h>
 
 #include "base/cleanup.h"
-#include "slurm/format/words.h"
+#include "slurm/format/job_values.h"
 
 struct order {
     const char *words;

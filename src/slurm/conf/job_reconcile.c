@@ -1,4 +1,4 @@
-#include "slurm/conf/jobs.h"
+#include "slurm/conf/job_reconcile.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
@@ -7,7 +7,7 @@
 
 #include "base/cleanup.h"
 #include "base/text.h"
-#include "slurm/conf/lines.h"
+#include "slurm/conf/parser.h"
 
 #define SETTLED_US CLOCK_MINUTE /* until then a job may be on its way */
 #define UNCOUNTED_WAIT_US (10 * CLOCK_SECOND)

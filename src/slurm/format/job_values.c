@@ -1,4 +1,4 @@
-#include "slurm/format/words.h"
+#include "slurm/format/job_values.h"
 
 #include <errno.h>
 #include <inttypes.h>

@@ -1,5 +1,5 @@
 /*
- * counts.h - what Slurm may hand out of this node's cards, as it counts it.
+ * gres_counts.h - what Slurm may hand out of this node's cards, as it counts it.
  *
  * Each job asks for its profile and for memory units (`unit`). The profiles' counts overlap: a GPU
  * that could give three of one or two of another counts both. The units prevent overbooking.
@@ -18,8 +18,8 @@
  *
  * Pure.
  */
-#ifndef DIVVY_SLURM_CONF_COUNTS_H
-#define DIVVY_SLURM_CONF_COUNTS_H
+#ifndef DIVVY_SLURM_CONF_GRES_COUNTS_H
+#define DIVVY_SLURM_CONF_GRES_COUNTS_H
 
 #include "core/gpu/inventory.h"
 
