@@ -47,7 +47,7 @@ struct keepers {
     bool drm;  /* nvidia_drm drives the display and holds every card */
 };
 
-/* What Slurm's files say of this node (slurm.h). */
+/* What Slurm's files say of this node (slurm_facts.h). */
 struct slurm_facts {
     bool known;        /* slurm.conf has it */
     bool autodetect;   /* gres.conf asks NVML */

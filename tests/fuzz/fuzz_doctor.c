@@ -4,9 +4,9 @@
 
 #include "base/cleanup.h"
 #include "doctor/gather.h"
-#include "doctor/mask.h"
-#include "doctor/paste.h"
-#include "doctor/slurm.h"
+#include "doctor/anonymize.h"
+#include "doctor/command_check.h"
+#include "doctor/slurm_facts.h"
 #include "fuzz.h"
 
 static void read_files(const char *text)

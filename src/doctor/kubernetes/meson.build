@@ -1,7 +1,7 @@
 doctor_kubernetes = static_library('doctor_kubernetes',
   'check.c',
   'check_cluster.c',
-  'read.c',
+  'gather.c',
   dependencies: jansson_dep,
   kwargs: module)
 doctor_kubernetes_dep = declare_dependency(link_with: doctor_kubernetes,

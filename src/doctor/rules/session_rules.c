@@ -2,7 +2,7 @@
 #include <string.h>
 
 #include "doctor/rules/rules.h"
-#include "doctor/visible.h"
+#include "doctor/visible_devices.h"
 
 static void hides_all(const struct facts *f, struct findings *ret)
 {

@@ -3,9 +3,9 @@
 #include <string.h>
 
 #include "base/cleanup.h"
-#include "doctor/paste.h"
+#include "doctor/command_check.h"
 #include "doctor/rules/rules.h"
-#include "doctor/smi.h"
+#include "doctor/smi_parse.h"
 
 #define CARDS_MAX 64u
 

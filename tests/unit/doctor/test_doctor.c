@@ -9,7 +9,7 @@
 #include "base/strv.h"
 #include "doctor/doctor.h"
 #include "doctor/gather.h"
-#include "doctor/slurm.h"
+#include "doctor/slurm_facts.h"
 #include "core/job/job.h"
 
 #define IDLE 3 /* gpu3: an A30 in MIG mode with a slice */

@@ -6,7 +6,7 @@
 #include <cmocka.h>
 
 #include "base/cleanup.h"
-#include "doctor/mask.h"
+#include "doctor/anonymize.h"
 #include "doctor/tar.h"
 
 static void expect(const char *text, const char *expected)

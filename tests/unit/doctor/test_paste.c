@@ -6,8 +6,8 @@
 
 #include "lib/boards.h"
 #include "base/strv.h"
-#include "doctor/lines.h"
-#include "doctor/paste.h"
+#include "doctor/line_rules.h"
+#include "doctor/command_check.h"
 #include "core/job/job.h"
 
 enum server {

@@ -14,7 +14,7 @@
 #include "cmd/divvy/admin/reload.h"
 #include "config/gpu_model_file.h"
 #include "doctor/gather.h"
-#include "doctor/paste.h"
+#include "doctor/command_check.h"
 #include "host/driver/ipc/child.h"
 
 #define STATUS_FINDINGS 10 /* as `divvy layout plan`: there is something to do */

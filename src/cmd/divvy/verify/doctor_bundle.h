@@ -1,7 +1,7 @@
 /*
  * doctor_bundle.h - what a maintainer needs to help, in one file without names of people.
  *
- * Users, their folders, accounts and machines have stand-ins (doctor/mask.h), the same ones in
+ * Users, their folders, accounts and machines have stand-ins (doctor/anonymize.h), the same ones in
  * all files of a bundle. Names of jobs, and who may use what, are left out.
  * The recording of driver calls holds no such names and is not masked: a host called "h100" or a
  * user called "code" would corrupt it.

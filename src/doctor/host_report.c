@@ -1,4 +1,4 @@
-#include "doctor/host.h"
+#include "doctor/host_report.h"
 
 #include <fcntl.h>
 #include <glob.h>

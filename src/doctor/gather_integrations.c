@@ -9,7 +9,7 @@
 #include "base/file.h"
 #include "base/strv.h"
 #include "doctor/gather.h"
-#include "doctor/slurm.h"
+#include "doctor/slurm_facts.h"
 #include "base/parse/json_fields.h"
 #include "core/job/job.h"
 #include "slurm/conf/site_read.h"

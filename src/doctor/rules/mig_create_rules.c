@@ -4,9 +4,9 @@
 #include <string.h>
 
 #include "base/cleanup.h"
-#include "doctor/paste.h"
-#include "doctor/room.h"
-#include "doctor/smi.h"
+#include "doctor/command_check.h"
+#include "doctor/mig_fit.h"
+#include "doctor/smi_parse.h"
 #include "core/gpu/gpu_address.h"
 
 #define CARDS_MAX 64u

@@ -1,5 +1,5 @@
 /*
- * mask.h - names of people and machines, replaced by stand-ins that stay the same. Pure.
+ * anonymize.h - names of people and machines, replaced by stand-ins that stay the same. Pure.
  *
  *     masks_add(&m, "person", "alice");
  *     masks_add(&m, "host", "node07");
@@ -9,8 +9,8 @@
  * Whole words are replaced, in capitals or not. masks_learn finds more of them: whoever has a
  * folder in /home is a person, and so is whoever has a mail address.
  */
-#ifndef DIVVY_DOCTOR_MASK_H
-#define DIVVY_DOCTOR_MASK_H
+#ifndef DIVVY_DOCTOR_ANONYMIZE_H
+#define DIVVY_DOCTOR_ANONYMIZE_H
 
 #include <stddef.h>
 

@@ -1,12 +1,12 @@
 /*
- * room.h - would these GPU instances fit on a card, and if not, what is in the way?
+ * mig_fit.h - would these GPU instances fit on a card, and if not, what is in the way?
  *
  * As the driver does it when nobody names places: one after the other, each at the first
  * free place of the driver's own order. So a small one may end up where a large one needs
  * to be, though all would fit in another order.
  */
-#ifndef DIVVY_DOCTOR_ROOM_H
-#define DIVVY_DOCTOR_ROOM_H
+#ifndef DIVVY_DOCTOR_MIG_FIT_H
+#define DIVVY_DOCTOR_MIG_FIT_H
 
 #include "base/text.h"
 #include "core/gpu/gpu.h"

@@ -1,4 +1,4 @@
-#include "doctor/room.h"
+#include "doctor/mig_fit.h"
 
 #include <string.h>
 

@@ -1,5 +1,5 @@
 /*
- * shell.h - the commands in a piece of shell text, one by one. Nothing is run or expanded.
+ * shell_parse.h - the commands in a piece of shell text, one by one. Nothing is run or expanded.
  *
  *     sudo nvidia-smi -i 0 -mig 1 && \
  *       docker run --gpus '"device=0,1"' image     # two commands, of lines 1 and 2
@@ -8,8 +8,8 @@
  * list such as ["nvidia-smi", "-L"] is a command. Words are as the program would get them: quotes, comments, redirections and line breaks are
  * gone. What a shell would put in for $X or $(…) nobody knows here: such a word is not plain.
  */
-#ifndef DIVVY_DOCTOR_SHELL_H
-#define DIVVY_DOCTOR_SHELL_H
+#ifndef DIVVY_DOCTOR_SHELL_PARSE_H
+#define DIVVY_DOCTOR_SHELL_PARSE_H
 
 #include <stdbool.h>
 #include <stddef.h>

@@ -1,4 +1,4 @@
-#include "doctor/shell.h"
+#include "doctor/shell_parse.h"
 
 #include <ctype.h>
 #include <stdlib.h>

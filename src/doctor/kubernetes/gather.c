@@ -1,4 +1,4 @@
-#include "doctor/kubernetes/read.h"
+#include "doctor/kubernetes/gather.h"
 
 #include <ctype.h>
 #include <dirent.h>

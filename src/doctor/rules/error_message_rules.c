@@ -3,9 +3,9 @@
 #include <string.h>
 
 #include "base/cleanup.h"
-#include "doctor/lines.h"
-#include "doctor/room.h"
-#include "doctor/shell.h"
+#include "doctor/line_rules.h"
+#include "doctor/mig_fit.h"
+#include "doctor/shell_parse.h"
 #include "host/driver/kernel_log_parse.h"
 #include "core/health/xid.h"
 #include "core/messages/health.h"

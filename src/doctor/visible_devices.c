@@ -1,10 +1,10 @@
-#include "doctor/visible.h"
+#include "doctor/visible_devices.h"
 
 #include <stdlib.h>
 #include <string.h>
 
 #include "base/cleanup.h"
-#include "doctor/shell.h"
+#include "doctor/shell_parse.h"
 
 #define SEVERAL_SINCE 570u /* a process may use several slices */
 

@@ -1,4 +1,4 @@
-#include "doctor/smi.h"
+#include "doctor/smi_parse.h"
 
 #include <stddef.h>
 #include <stdio.h>

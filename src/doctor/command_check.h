@@ -1,5 +1,5 @@
 /*
- * paste.h - commands that somebody pasted, or that stand in a script: what would happen,
+ * command_check.h - commands that somebody pasted, or that stand in a script: what would happen,
  * and what to type instead. Nothing is run.
  *
  *     paste_words(&facts, words, &found);                     // divvy doctor -- nvidia-smi …
@@ -8,11 +8,11 @@
  * Rules are as in doctor.h: they speak when it is certain. Some know it by the command alone;
  * others hold it against the cards that are here, and are silent where there are none.
  */
-#ifndef DIVVY_DOCTOR_PASTE_H
-#define DIVVY_DOCTOR_PASTE_H
+#ifndef DIVVY_DOCTOR_COMMAND_CHECK_H
+#define DIVVY_DOCTOR_COMMAND_CHECK_H
 
 #include "doctor/doctor.h"
-#include "doctor/shell.h"
+#include "doctor/shell_parse.h"
 
 /* A command and those around it: what is missing may follow, or have been done before. */
 struct pasted {

@@ -1,5 +1,5 @@
 /*
- * read.h - looks at this node, for check.h.
+ * gather.h - looks at this node, for check.h.
  *
  *     AUTO(kubelet_site) struct kubelet_site s = KUBELET_SITE_INIT;
  *     r = kubelet_site_read(&(struct kubelet_place){ .folder = "/var/lib/kubelet" }, &s, e);
@@ -8,8 +8,8 @@
  * kubectl to ask for their settings and for the node. Changes nothing. What does not answer
  * stays unknown. The cards are the caller's to fill in (`inv`).
  */
-#ifndef DIVVY_DOCTOR_KUBERNETES_READ_H
-#define DIVVY_DOCTOR_KUBERNETES_READ_H
+#ifndef DIVVY_DOCTOR_KUBERNETES_GATHER_H
+#define DIVVY_DOCTOR_KUBERNETES_GATHER_H
 
 #include "doctor/kubernetes/check.h"
 

@@ -1,9 +1,9 @@
-#include "doctor/paste.h"
+#include "doctor/command_check.h"
 
 #include <string.h>
 
 #include "base/cleanup.h"
-#include "doctor/lines.h"
+#include "doctor/line_rules.h"
 
 static const struct paste_rule *const lists[] = { smi_rules, cut_rules, run_rules };
 

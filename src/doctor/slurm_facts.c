@@ -1,4 +1,4 @@
-#include "doctor/slurm.h"
+#include "doctor/slurm_facts.h"
 
 #include "base/strv.h"
 #include "core/job/job.h"

@@ -1,9 +1,9 @@
 /*
- * lines.h - lines that are not commands: what programs say when a GPU does not work, in a log
+ * line_rules.h - lines that are not commands: what programs say when a GPU does not work, in a log
  * or pasted, and settings of monitoring and Kubernetes that guides get wrong.
  */
-#ifndef DIVVY_DOCTOR_LINES_H
-#define DIVVY_DOCTOR_LINES_H
+#ifndef DIVVY_DOCTOR_LINE_RULES_H
+#define DIVVY_DOCTOR_LINE_RULES_H
 
 #include "doctor/doctor.h"
 

@@ -1,11 +1,11 @@
 /*
- * visible.h - what CUDA makes of a value of CUDA_VISIBLE_DEVICES on this machine.
+ * visible_devices.h - what CUDA makes of a value of CUDA_VISIBLE_DEVICES on this machine.
  *
  * It takes numbers and UUIDs, separated by commas, and stops at the first that it does not
  * know, without a word. So a slip leaves a program with fewer cards than were named.
  */
-#ifndef DIVVY_DOCTOR_VISIBLE_H
-#define DIVVY_DOCTOR_VISIBLE_H
+#ifndef DIVVY_DOCTOR_VISIBLE_DEVICES_H
+#define DIVVY_DOCTOR_VISIBLE_DEVICES_H
 
 #include "doctor/doctor.h"
 

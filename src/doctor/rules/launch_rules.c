@@ -2,8 +2,8 @@
 #include <string.h>
 
 #include "base/cleanup.h"
-#include "doctor/paste.h"
-#include "doctor/visible.h"
+#include "doctor/command_check.h"
+#include "doctor/visible_devices.h"
 
 /* The value of an option, "--gpus all" or "--gpus=all"; NULL: it is not there. */
 static const char *value_of(char *const *words, const char *option)

@@ -1,4 +1,4 @@
-#include "doctor/mask.h"
+#include "doctor/anonymize.h"
 
 #include <ctype.h>
 #include <stdio.h>

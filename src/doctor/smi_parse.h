@@ -1,10 +1,10 @@
 /*
- * smi.h - what a command line of nvidia-smi asks for.
+ * smi_parse.h - what a command line of nvidia-smi asks for.
  *
  *     nvidia-smi mig -i 0 -cgi 9,14:2 -C      mig, cards "0", cgi "9,14:2", with_compute
  */
-#ifndef DIVVY_DOCTOR_SMI_H
-#define DIVVY_DOCTOR_SMI_H
+#ifndef DIVVY_DOCTOR_SMI_PARSE_H
+#define DIVVY_DOCTOR_SMI_PARSE_H
 
 #include "doctor/facts.h"
 

@@ -1,9 +1,9 @@
 /*
- * host.h - the driver's surroundings, for a support bundle. Only reads; /dev, /proc/devices and
+ * host_report.h - the driver's surroundings, for a support bundle. Only reads; /dev, /proc/devices and
  * /proc/meminfo are looked up under DIVVY_DRIVER_ROOT.
  */
-#ifndef DIVVY_DOCTOR_HOST_H
-#define DIVVY_DOCTOR_HOST_H
+#ifndef DIVVY_DOCTOR_HOST_REPORT_H
+#define DIVVY_DOCTOR_HOST_REPORT_H
 
 #include "doctor/facts.h"
 
