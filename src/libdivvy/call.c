@@ -14,7 +14,7 @@
 #include <unistd.h>
 
 #include "base/paths.h"
-#include "libdivvy/answer.h"
+#include "libdivvy/response_head.h"
 #include "libdivvy/divvy.h"
 
 #define AGAIN_MS 5 /* while divvyd has a long line of connections to accept */

@@ -5,7 +5,7 @@
 #include <string.h>
 
 #include "fuzz.h"
-#include "libdivvy/answer.h"
+#include "libdivvy/response_head.h"
 #include "libdivvy/divvy.h"
 
 static void read_head(const char *text, size_t len)

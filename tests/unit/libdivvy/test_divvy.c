@@ -18,7 +18,7 @@
 
 #include <cmocka.h>
 
-#include "libdivvy/answer.h"
+#include "libdivvy/response_head.h"
 #include "libdivvy/divvy.h"
 
 #define LONG 5000000 /* bytes, more than a socket holds */

@@ -1,4 +1,4 @@
-#include "libdivvy/answer.h"
+#include "libdivvy/response_head.h"
 
 #include <errno.h>
 #include <stdbool.h>

@@ -1,10 +1,10 @@
 /*
- * answer.h - reads how an HTTP answer of divvyd begins. Inside libdivvy.
+ * response_head.h - reads how an HTTP answer of divvyd begins. Inside libdivvy.
  *
  * Only what divvyd sends: a status line and headers, with the length of the body.
  */
-#ifndef DIVVY_LIBDIVVY_ANSWER_H
-#define DIVVY_LIBDIVVY_ANSWER_H
+#ifndef DIVVY_LIBDIVVY_RESPONSE_HEAD_H
+#define DIVVY_LIBDIVVY_RESPONSE_HEAD_H
 
 #include <stddef.h>
 
