@@ -3,7 +3,7 @@
 #include <string.h>
 
 #include "base/cleanup.h"
-#include "client/submit/spec.h"
+#include "client/submit/job_spec.h"
 #include "fuzz.h"
 
 #define WORDS_MAX 64

@@ -12,7 +12,7 @@
 
 #include <cmocka.h>
 
-#include "client/submit/options.h"
+#include "client/submit/job_options.h"
 
 /* Options given as a line of words, each "--name=value" or "-Xvalue", in line 3 of train.sh. */
 static inline int parse_line(const char *line, struct job_options *ret, struct err *e)

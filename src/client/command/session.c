@@ -1,5 +1,5 @@
 /* How a call of `divvy` begins, whichever of its two programs takes it. */
-#include "client/command/verb.h"
+#include "client/command/subcommand.h"
 
 #include <string.h>
 

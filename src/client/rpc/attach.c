@@ -15,7 +15,7 @@
 #include "base/cleanup.h"
 #include "base/file.h"
 #include "base/signals.h"
-#include "client/rpc/packet.h"
+#include "client/rpc/supervisor_packet.h"
 
 #define RETRY_FIRST_NS 200000 /* a supervisor needs about a millisecond to be there */
 #define RETRY_NS 5000000

@@ -7,7 +7,7 @@
 #include <string.h>
 #include <time.h>
 
-#include "client/rpc/words.h"
+#include "client/rpc/reason_format.h"
 
 #define ASK_MS (CLIENT_TIMEOUT_S * 1000)
 #define PAGE 2000u

@@ -7,7 +7,7 @@
 #include "base/file.h"
 #include "base/paths.h"
 #include "base/strv.h"
-#include "client/command/ids.h"
+#include "client/command/job_ids.h"
 #include "client/rpc/attach.h"
 #include "core/gpu/gpu_request.h"
 

@@ -5,9 +5,9 @@
 #include <string.h>
 #include <strings.h>
 
-#include "client/command/ids.h"
-#include "client/submit/spec.h"
-#include "client/command/verb.h"
+#include "client/command/job_ids.h"
+#include "client/submit/job_spec.h"
+#include "client/command/subcommand.h"
 #include "core/job/array.h"
 #include "core/job/job_json.h"
 

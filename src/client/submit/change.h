@@ -10,7 +10,7 @@
 
 #include <jansson.h>
 
-#include "client/submit/options.h"
+#include "client/submit/job_options.h"
 
 /* Does the time limit begin with + or -, and is the present one needed? */
 bool change_is_relative(const struct job_options *o);

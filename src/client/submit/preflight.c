@@ -6,7 +6,7 @@
 
 #include "base/file.h"
 #include "base/paths.h"
-#include "client/submit/program.h"
+#include "client/submit/command_check.h"
 
 #define CONFIG_MAX (1024u * 1024u)
 

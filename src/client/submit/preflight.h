@@ -1,13 +1,13 @@
 /*
  * preflight.h - decides whether a problem with a job's command is an error or a warning.
  *
- * client/submit/program.h finds the problem. Only a job that is certain to fail is refused: a missing file
+ * client/submit/command_check.h finds the problem. Only a job that is certain to fail is refused: a missing file
  * can still appear while the job waits, for example because an earlier job builds it.
  */
 #ifndef DIVVY_CLIENT_SUBMIT_PREFLIGHT_H
 #define DIVVY_CLIENT_SUBMIT_PREFLIGHT_H
 
-#include "client/command/verb.h"
+#include "client/command/subcommand.h"
 
 struct preflight {
     const char *before; /* the command line up to the command, for suggestions */

@@ -6,7 +6,7 @@
 #include "base/file.h"
 #include "base/paths.h"
 #include "client/command/interrupt.h"
-#include "client/render/job_words.h"
+#include "client/render/job_format.h"
 #include "client/submit/submission.h"
 #include "client/rpc/attach.h"
 

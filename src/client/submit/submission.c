@@ -12,10 +12,10 @@
 #include "base/strv.h"
 #include "base/parse/text_file.h"
 #include "client/submit/gpu_launcher.h"
-#include "client/render/job_words.h"
+#include "client/render/job_format.h"
 #include "base/parse/shell_quote.h"
 #include "client/submit/preflight.h"
-#include "client/submit/program.h"
+#include "client/submit/command_check.h"
 #include "slurm/options/sbatch.h"
 #include "config/script_directives.h"
 

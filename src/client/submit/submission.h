@@ -4,8 +4,8 @@
 #ifndef DIVVY_CLIENT_SUBMIT_SUBMISSION_H
 #define DIVVY_CLIENT_SUBMIT_SUBMISSION_H
 
-#include "client/submit/spec.h"
-#include "client/command/verb.h"
+#include "client/submit/job_spec.h"
+#include "client/command/subcommand.h"
 #include "config/script_directives.h"
 
 struct submission {

@@ -7,7 +7,7 @@
  * loads a driver, which static glibc cannot do; a call that needs that after
  * all is handed over whole, before it has done anything.
  */
-#include "client/command/verb.h"
+#include "client/command/subcommand.h"
 
 #include <errno.h>
 #include <signal.h>

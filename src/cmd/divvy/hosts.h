@@ -8,7 +8,7 @@
 #ifndef DIVVY_CMD_DIVVY_HOSTS_H
 #define DIVVY_CMD_DIVVY_HOSTS_H
 
-#include "client/command/verb.h"
+#include "client/command/subcommand.h"
 
 #define HOSTS_MAX 64u
 

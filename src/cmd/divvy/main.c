@@ -1,4 +1,4 @@
-#include "client/command/verb.h"
+#include "client/command/subcommand.h"
 
 #include <locale.h>
 #include <pwd.h>
@@ -10,7 +10,7 @@
 #include "base/cleanup.h"
 #include "cmd/divvy/hosts.h"
 #include "base/parse/shell_quote.h"
-#include "client/submit/program.h"
+#include "client/submit/command_check.h"
 
 static void add_verbs(struct text *t)
 {

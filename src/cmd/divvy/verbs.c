@@ -1,4 +1,4 @@
-#include "client/command/verb.h"
+#include "client/command/subcommand.h"
 
 #include <string.h>
 

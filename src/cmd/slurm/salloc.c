@@ -4,7 +4,7 @@
 
 #include "base/strv.h"
 #include "slurm/options/sbatch.h"
-#include "client/command/verb.h"
+#include "client/command/subcommand.h"
 #include "cmd/slurm/command.h"
 
 static const char help_salloc[] =

@@ -7,7 +7,7 @@
 #include <unistd.h>
 
 #include "base/parse/text_file.h"
-#include "client/render/job_words.h"
+#include "client/render/job_format.h"
 #include "slurm/options/sbatch.h"
 #include "client/submit/submission.h"
 #include "cmd/slurm/command.h"

@@ -4,7 +4,7 @@
  * A line has the fact's key in JSON, where it lies in the structs, its limit, and who may
  * see it. Whoever writes or reads jobs goes through the table: the job as it is submitted
  * (and in its folder), what the API tells, what the store keeps beside its columns, and the
- * options of `divvy submit` (client/submit/options.c), each of which names the fact that it fills. So
+ * options of `divvy submit` (client/submit/job_options.c), each of which names the fact that it fills. So
  * a new fact is a member in core/job/job.h and a line in job_fields.c. What is more than one
  * number, text or flag (a request, a signal, an array) has readers of its own in job_json.c
  * and api_views.c.

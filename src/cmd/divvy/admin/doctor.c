@@ -10,7 +10,7 @@
 #include "base/parse/text_file.h"
 #include "cmd/divvy/gpus/cards.h"
 #include "cmd/divvy/verify/doctor_bundle.h"
-#include "client/render/doctor_draw.h"
+#include "client/render/doctor_view.h"
 #include "cmd/divvy/admin/reload.h"
 #include "config/gpu_model_file.h"
 #include "doctor/gather.h"

@@ -3,7 +3,7 @@
 
 #include "base/cleanup.h"
 #include "cmd/divvy/gpus/cards.h"
-#include "client/render/doctor_draw.h"
+#include "client/render/doctor_view.h"
 #include "doctor/kubernetes/gather.h"
 
 #define STATUS_FINDINGS 10 /* as `divvy slurm check` */

@@ -4,7 +4,7 @@
 #ifndef DIVVY_CMD_DIVVY_ADMIN_MAINTENANCE_H
 #define DIVVY_CMD_DIVVY_ADMIN_MAINTENANCE_H
 
-#include "client/command/verb.h"
+#include "client/command/subcommand.h"
 
 /* A line for each card of GET /v1/maintenance that did not come back, and what would bring it. */
 void maintenance_add_out(struct text *t, json_t *out);

@@ -2,7 +2,7 @@
 #ifndef DIVVY_CMD_DIVVY_ADMIN_RELOAD_H
 #define DIVVY_CMD_DIVVY_ADMIN_RELOAD_H
 
-#include "client/command/verb.h"
+#include "client/command/subcommand.h"
 
 int verb_reload(struct session *s, int argc, char **argv);
 

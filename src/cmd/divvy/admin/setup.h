@@ -11,7 +11,7 @@
 #define DIVVY_CMD_DIVVY_ADMIN_SETUP_H
 
 #include "base/text.h"
-#include "client/command/verb.h"
+#include "client/command/subcommand.h"
 
 enum setup_state {
     SETUP_DONE,  /* made now; in a dry run: would be made */

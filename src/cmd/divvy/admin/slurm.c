@@ -2,7 +2,7 @@
 #include <string.h>
 
 #include "cmd/divvy/gpus/cards.h"
-#include "client/render/doctor_draw.h"
+#include "client/render/doctor_view.h"
 #include "cmd/divvy/admin/slurm.h"
 #include "slurm/conf/site_read.h"
 

@@ -2,7 +2,7 @@
 #ifndef DIVVY_CMD_DIVVY_ADMIN_SLURM_H
 #define DIVVY_CMD_DIVVY_ADMIN_SLURM_H
 
-#include "client/command/verb.h"
+#include "client/command/subcommand.h"
 #include "slurm/conf/adopt.h"
 
 struct slurm_call {

@@ -4,7 +4,7 @@
 #include "cmd/divvy/layout/layout.h"
 #include "cmd/divvy/admin/maintenance.h"
 #include "client/render/table.h"
-#include "client/command/verb.h"
+#include "client/command/subcommand.h"
 
 static const char doc[] = "The daemon, the driver, the cards and the queue in a few lines.\v"
                           "After divvyd has been started: divvy status --wait 10s";

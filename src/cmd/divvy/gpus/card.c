@@ -3,7 +3,7 @@
 
 #include "cmd/divvy/gpus/card_free.h"
 #include "cmd/divvy/gpus/cards.h"
-#include "client/render/gpus_draw.h"
+#include "client/render/gpus_view.h"
 #include "client/render/table.h"
 
 struct card_call {

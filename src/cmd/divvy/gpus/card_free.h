@@ -4,7 +4,7 @@
 #ifndef DIVVY_CMD_DIVVY_GPUS_CARD_FREE_H
 #define DIVVY_CMD_DIVVY_GPUS_CARD_FREE_H
 
-#include "client/command/verb.h"
+#include "client/command/subcommand.h"
 
 /*
  * Takes the cards out, so that no job starts there, waits for the running ones, and puts each into

@@ -5,7 +5,7 @@
 #ifndef DIVVY_CMD_DIVVY_GPUS_CARDS_H
 #define DIVVY_CMD_DIVVY_GPUS_CARDS_H
 
-#include "client/command/verb.h"
+#include "client/command/subcommand.h"
 #include "host/driver/driver.h"
 
 /*

@@ -1,7 +1,7 @@
 #include <pwd.h>
 
 #include "cmd/divvy/gpus/cards.h"
-#include "client/render/gpus_draw.h"
+#include "client/render/gpus_view.h"
 #include "core/proto/gpu_json.h"
 
 static const char doc[] =

@@ -9,9 +9,9 @@
 #include <unistd.h>
 
 #include "base/strv.h"
-#include "client/submit/spec.h"
+#include "client/submit/job_spec.h"
 #include "client/render/table.h"
-#include "client/command/verb.h"
+#include "client/command/subcommand.h"
 #include "base/parse/time_parse.h"
 #include "core/job/job_json.h"
 #include "core/proto/lease.h"

@@ -1,7 +1,7 @@
 #include <string.h>
 
 #include "cmd/divvy/gpus/cards.h"
-#include "client/render/profiles_draw.h"
+#include "client/render/profiles_view.h"
 #include "config/gpu_model_file.h"
 #include "core/proto/gpu_model_json.h"
 

@@ -9,7 +9,7 @@
 #ifndef DIVVY_CMD_DIVVY_JOBS_ARRAY_SUMMARY_H
 #define DIVVY_CMD_DIVVY_JOBS_ARRAY_SUMMARY_H
 
-#include "client/command/verb.h"
+#include "client/command/subcommand.h"
 
 /*
  * Appends the summary of the array that starts with `first`.

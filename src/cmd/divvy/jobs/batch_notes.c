@@ -7,7 +7,7 @@
 
 #include "base/cleanup.h"
 #include "base/text.h"
-#include "client/command/verb.h"
+#include "client/command/subcommand.h"
 
 #define KINDS_MAX 16 /* different remarks that are told of one file */
 

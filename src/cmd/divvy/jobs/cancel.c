@@ -2,8 +2,8 @@
 #include <inttypes.h>
 #include <string.h>
 
-#include "client/command/filter.h"
-#include "client/command/ids.h"
+#include "client/command/job_filter.h"
+#include "client/command/job_ids.h"
 
 #define AT_ONCE ((size_t)1000) /* as many as divvyd takes in one request */
 

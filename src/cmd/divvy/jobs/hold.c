@@ -1,4 +1,4 @@
-#include "client/command/ids.h"
+#include "client/command/job_ids.h"
 
 static const char hold_doc[] =
     "Keeps waiting jobs from starting until they are released.\vThey keep their place in the "

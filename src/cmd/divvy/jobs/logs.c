@@ -5,8 +5,8 @@
 #include <sys/stat.h>
 
 #include "base/file.h"
-#include "client/command/ids.h"
-#include "client/render/job_words.h"
+#include "client/command/job_ids.h"
+#include "client/render/job_format.h"
 #include "core/job/array.h"
 
 #define LOOK_US (200 * 1000)  /* how late a line may be shown with -f */

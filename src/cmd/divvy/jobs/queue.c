@@ -1,10 +1,10 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "client/command/filter.h"
-#include "client/render/queue_draw.h"
-#include "client/render/queue_sums.h"
-#include "client/command/verb.h"
+#include "client/command/job_filter.h"
+#include "client/render/queue_view.h"
+#include "client/render/queue_summary.h"
+#include "client/command/subcommand.h"
 
 #define KEY_ENDED 0x1201
 #define KEY_BY 0x1202

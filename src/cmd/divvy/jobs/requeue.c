@@ -1,4 +1,4 @@
-#include "client/command/ids.h"
+#include "client/command/job_ids.h"
 
 static const char doc[] =
     "Stops running jobs and puts them back into the queue, at their old place.\vThey start again "

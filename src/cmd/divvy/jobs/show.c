@@ -1,6 +1,6 @@
 #include "cmd/divvy/jobs/array_summary.h"
-#include "client/command/ids.h"
-#include "client/render/queue_draw.h"
+#include "client/command/job_ids.h"
+#include "client/render/queue_view.h"
 
 static const char doc[] =
     "All about one job, or several.\vCommand, directory, output and script are "

@@ -1,4 +1,4 @@
-#include "client/command/ids.h"
+#include "client/command/job_ids.h"
 
 struct signal_call {
     struct ids jobs;

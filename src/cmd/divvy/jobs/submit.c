@@ -3,7 +3,7 @@
 
 #include "cmd/divvy/jobs/batch.h"
 #include "client/submit/change.h"
-#include "client/command/ids.h"
+#include "client/command/job_ids.h"
 #include "client/submit/submission.h"
 #include "core/job/array.h"
 

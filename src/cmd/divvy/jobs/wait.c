@@ -1,6 +1,6 @@
 #include <inttypes.h>
 
-#include "client/command/ids.h"
+#include "client/command/job_ids.h"
 #include "client/submit/submission.h"
 
 struct wait_call {

@@ -1,7 +1,7 @@
 #include <string.h>
 
-#include "client/command/ids.h"
-#include "client/render/job_words.h"
+#include "client/command/job_ids.h"
+#include "client/render/job_format.h"
 #include "client/render/table.h"
 
 static const char doc[] =

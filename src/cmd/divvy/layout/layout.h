@@ -6,12 +6,12 @@
 #define DIVVY_CMD_DIVVY_LAYOUT_LAYOUT_H
 
 #include "host/apply/pending_reboot.h"
-#include "client/command/verb.h"
+#include "client/command/subcommand.h"
 #include "config/layout_file.h"
 #include "host/driver/gpu_openers.h"
 #include "core/plan/layout.h"
 
-/* Exit statuses beside those of verb.h; layout(5) and divvy(1) list them. */
+/* Exit statuses beside those of subcommand.h; layout(5) and divvy(1) list them. */
 enum layout_status {
     LAYOUT_STATUS_DIFFERS = 10,    /* plan: there is something to do */
     LAYOUT_STATUS_INVALID = 11,    /* the file, or a wish for a card that has no such thing */

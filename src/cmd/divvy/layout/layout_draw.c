@@ -3,7 +3,7 @@
 #include <pwd.h>
 #include <string.h>
 
-#include "client/render/gpus_draw.h"
+#include "client/render/gpus_view.h"
 #include "cmd/divvy/layout/layout.h"
 #include "client/render/table.h"
 #include "core/proto/gpu_json.h"

@@ -3,10 +3,10 @@
 #include <time.h>
 
 #include "base/clock.h"
-#include "client/command/filter.h"
-#include "client/command/period.h"
+#include "client/command/job_filter.h"
+#include "client/command/date_range.h"
 #include "client/render/table.h"
-#include "client/command/verb.h"
+#include "client/command/subcommand.h"
 
 #define HOUR_US 3.6e9
 

@@ -5,7 +5,7 @@
 #ifndef DIVVY_CMD_DIVVY_REPORTS_REPLAY_H
 #define DIVVY_CMD_DIVVY_REPORTS_REPLAY_H
 
-#include "client/command/verb.h"
+#include "client/command/subcommand.h"
 #include "config/sched_policy.h"
 #include "core/replay/stats.h"
 

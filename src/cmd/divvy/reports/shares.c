@@ -1,5 +1,5 @@
-#include "client/render/shares_draw.h"
-#include "client/command/verb.h"
+#include "client/render/fairshare_view.h"
+#include "client/command/subcommand.h"
 
 static const char doc[] =
     "Who has which share of the server, what was used of it, and who goes first.\vLEVEL compares "

@@ -1,9 +1,9 @@
 #include <inttypes.h>
 
 #include "base/clock.h"
-#include "client/command/period.h"
+#include "client/command/date_range.h"
 #include "client/render/table.h"
-#include "client/command/verb.h"
+#include "client/command/subcommand.h"
 
 #define HOUR_US 3.6e9
 

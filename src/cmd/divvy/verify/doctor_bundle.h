@@ -9,7 +9,7 @@
 #ifndef DIVVY_CMD_DIVVY_VERIFY_DOCTOR_BUNDLE_H
 #define DIVVY_CMD_DIVVY_VERIFY_DOCTOR_BUNDLE_H
 
-#include "client/command/verb.h"
+#include "client/command/subcommand.h"
 #include "doctor/doctor.h"
 
 /* Records the driver calls of this process and its children from now on, for doctor_bundle. */

@@ -13,7 +13,7 @@
 #ifndef DIVVY_CMD_DIVVY_VERIFY_VERIFY_JOB_H
 #define DIVVY_CMD_DIVVY_VERIFY_VERIFY_JOB_H
 
-#include "client/command/verb.h"
+#include "client/command/subcommand.h"
 #include "cmd/divvy/verify/verify_parts.h"
 
 struct verify_client {

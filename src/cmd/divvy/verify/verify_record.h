@@ -7,7 +7,7 @@
 #ifndef DIVVY_CMD_DIVVY_VERIFY_VERIFY_RECORD_H
 #define DIVVY_CMD_DIVVY_VERIFY_VERIFY_RECORD_H
 
-#include "client/command/verb.h"
+#include "client/command/subcommand.h"
 
 struct record_request {
     const char *path;              /* must not exist; "-" is standard output */

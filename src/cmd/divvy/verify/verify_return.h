@@ -4,7 +4,7 @@
 #ifndef DIVVY_CMD_DIVVY_VERIFY_VERIFY_RETURN_H
 #define DIVVY_CMD_DIVVY_VERIFY_VERIFY_RETURN_H
 
-#include "client/command/verb.h"
+#include "client/command/subcommand.h"
 
 /*
  * Tries each card of `out` (as GET /v1/maintenance has it) that waits for it. One that breaks no

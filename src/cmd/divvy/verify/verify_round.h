@@ -13,7 +13,7 @@
 #include "cmd/divvy/verify/verify_job.h"
 #include "cmd/divvy/verify/verify_judge.h"
 
-/* Exit statuses beside those of verb.h; divvy(1) lists them. */
+/* Exit statuses beside those of subcommand.h; divvy(1) lists them. */
 enum { VERIFY_STATUS_BROKEN = 16, VERIFY_STATUS_NOT_PROVED = 17 };
 
 enum verify_end {

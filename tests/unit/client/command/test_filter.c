@@ -1,4 +1,4 @@
-/* client/command/filter.h: which jobs a list is about. */
+/* client/command/job_filter.h: which jobs a list is about. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -8,7 +8,7 @@
 #include <errno.h>
 #include <unistd.h>
 
-#include "client/command/filter.h"
+#include "client/command/job_filter.h"
 
 static const char *alice(void)
 {

@@ -6,7 +6,7 @@
 #include <cmocka.h>
 #include <errno.h>
 
-#include "client/command/names.h"
+#include "client/command/name_check.h"
 
 static struct share_view tree;
 

@@ -1,4 +1,4 @@
-/* client/render/gpus_draw.h: the picture of ux, and what must never be missing from it. */
+/* client/render/gpus_view.h: the picture of ux, and what must never be missing from it. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -7,7 +7,7 @@
 #include <cmocka.h>
 
 #include "base/cleanup.h"
-#include "client/render/gpus_draw.h"
+#include "client/render/gpus_view.h"
 #include "client/render/table.h"
 
 #define GIB (UINT64_C(1) << 30)

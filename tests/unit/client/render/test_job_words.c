@@ -1,4 +1,4 @@
-/* client/render/job_words.h: a job in a sentence. */
+/* client/render/job_format.h: a job in a sentence. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -8,7 +8,7 @@
 #include <cmocka.h>
 
 #include "base/cleanup.h"
-#include "client/render/job_words.h"
+#include "client/render/job_format.h"
 
 #define WORDS(...) ((char *[]){ __VA_ARGS__, NULL })
 

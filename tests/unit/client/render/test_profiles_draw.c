@@ -1,4 +1,4 @@
-/* client/render/profiles_draw.h: how many slices could be had now. */
+/* client/render/profiles_view.h: how many slices could be had now. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -7,7 +7,7 @@
 #include <cmocka.h>
 
 #include "base/cleanup.h"
-#include "client/render/profiles_draw.h"
+#include "client/render/profiles_view.h"
 
 static struct profile *add_profile(struct board *b, const char *name, uint32_t slices,
                                    uint32_t units, uint32_t max)

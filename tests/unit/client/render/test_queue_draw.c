@@ -1,4 +1,4 @@
-/* client/render/queue_draw.h: the table of ux, and one job in full. */
+/* client/render/queue_view.h: the table of ux, and one job in full. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -9,7 +9,7 @@
 #include <cmocka.h>
 
 #include "base/cleanup.h"
-#include "client/render/queue_draw.h"
+#include "client/render/queue_view.h"
 
 #define MINUTE CLOCK_MINUTE
 #define NOW_US (INT64_C(1796043600) * CLOCK_SECOND) /* Mon 2026-11-30 13:00 UTC */

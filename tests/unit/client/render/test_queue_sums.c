@@ -8,7 +8,7 @@
 #include <cmocka.h>
 
 #include "base/text.h"
-#include "client/render/queue_sums.h"
+#include "client/render/queue_summary.h"
 
 static struct placed half = { .compute_ppm = 428571, .mem_ppm = 500000 };
 

@@ -8,7 +8,7 @@
 
 #include "base/clock.h"
 #include "base/text.h"
-#include "client/render/shares_draw.h"
+#include "client/render/fairshare_view.h"
 
 static void grow(struct share_view *v)
 {

@@ -1,4 +1,4 @@
-/* client/rpc/words.h: what divvyd told, said again for whoever reads it. */
+/* client/rpc/reason_format.h: what divvyd told, said again for whoever reads it. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -8,7 +8,7 @@
 
 #include <cmocka.h>
 
-#include "client/rpc/words.h"
+#include "client/rpc/reason_format.h"
 
 /* 2001-09-09 01:46 UTC: long ago, so the date is told, too */
 #define BEGINS INT64_C(1000000000000000)

@@ -1,4 +1,4 @@
-/* client/submit/options.h: from words to options. */
+/* client/submit/job_options.h: from words to options. */
 #include <errno.h>
 #include <setjmp.h>
 #include <stdarg.h>
@@ -8,7 +8,7 @@
 #include <cmocka.h>
 
 #include "base/cleanup.h"
-#include "client/submit/options.h"
+#include "client/submit/job_options.h"
 #include "lib/option_line.h"
 
 static void expect_refusal(const char *line, const char *words)

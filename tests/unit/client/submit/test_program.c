@@ -1,4 +1,4 @@
-/* client/submit/program.h: commands that can run, and the line that works for those that cannot. */
+/* client/submit/command_check.h: commands that can run, and the line that works for those that cannot. */
 #include <errno.h>
 #include <fcntl.h>
 #include <setjmp.h>
@@ -16,7 +16,7 @@
 #include "base/cleanup.h"
 #include "base/file.h"
 #include "base/text.h"
-#include "client/submit/program.h"
+#include "client/submit/command_check.h"
 
 #define WORDS(...) ((char *[]){ __VA_ARGS__, NULL })
 

@@ -1,4 +1,4 @@
-/* client/submit/spec.h: from options to a job. */
+/* client/submit/job_spec.h: from options to a job. */
 #include <errno.h>
 #include <setjmp.h>
 #include <stdarg.h>
@@ -9,7 +9,7 @@
 
 #include "base/cleanup.h"
 #include "base/strv.h"
-#include "client/submit/spec.h"
+#include "client/submit/job_spec.h"
 #include "lib/option_line.h"
 
 static char *command[] = { (char *)"python3", (char *)"train.py", NULL };

@@ -1,0 +1,131 @@
+#include "client/command/option_hint.h"
+
+#include <stdbool.h>
+#include <string.h>
+
+#include "base/cleanup.h"
+#include "base/parse/shell_quote.h"
+#include "slurm/options/sbatch.h"
+
+#define NO_PRIORITY "shares decide the order; --qos CLASS chooses another class"
+#define TERMINAL "divvy run gives a terminal anyway"
+#define NO_CHOICE "Divvy chooses the card; --card names a kind"
+
+static const struct habit {
+    const char *name;
+    char letter;
+    bool value;       /* it takes one */
+    const char *ours; /* what stands before the value here; NULL: it is left out */
+    const char *why;  /* NULL: it speaks for itself */
+} habits[] = {
+    { "partition", 'p', true, NULL, "there are no partitions here" },
+    { "nodes", 'N', true, NULL, "this is one machine" },
+    { "exclusive", 0, false, NULL, "whole cards (--gpus) are never shared" },
+    { "priority", 0, true, NULL, NO_PRIORITY },
+    { "interactive", 'i', false, NULL, TERMINAL },
+    { "tty", 0, false, NULL, TERMINAL },
+    { "pty", 0, false, NULL, TERMINAL },
+    { "rm", 0, false, NULL, "nothing is left behind" },
+    { "detach", 0, false, NULL, "divvy submit returns at once" },
+    { "memory", 'm', true, "--mem=", NULL },
+    { "volume", 'v', true, "--container-arg=--volume=", NULL },
+    { "workdir", 'w', true, "--chdir=", NULL },
+    { "image", 0, true, "--container=", NULL },
+    { "wrap", 0, true, "-- bash -c ", NULL },
+    { "queue", 0, true, NULL, "there is only one queue" },
+    { "device", 0, true, NULL, NO_CHOICE },
+    { "gpu-id", 0, true, NULL, NO_CHOICE },
+    { "num-gpus", 'g', true, "--gpus=", NULL },
+    { "vram", 0, true, "--gpu-mem=", NULL },
+    { "mig", 0, true, "--slice=", NULL },
+    { "profile", 0, true, "--slice=", NULL },
+    { "ram", 0, true, "--mem=", NULL },
+    { "walltime", 0, true, "--time=", NULL },
+    { "limit", 0, true, "--time=", NULL },
+    { "after", 0, true, "--dependency=afterok:", NULL },
+    { "cwd", 0, true, "--chdir=", NULL },
+    { "dir", 0, true, "--chdir=", NULL },
+    { "stdout", 0, true, "--output=", NULL },
+    { "log", 0, true, "--output=", NULL },
+    { "stderr", 0, true, "--error=", NULL },
+};
+
+static const struct habit *find_habit(const char *word)
+{
+    size_t len = word[1] == '-' ? strcspn(word + 2, "=") : 0;
+    for (size_t i = 0; i < sizeof habits / sizeof *habits; i++) {
+        const struct habit *h = &habits[i];
+        if (len ? strlen(h->name) == len && strncmp(h->name, word + 2, len) == 0
+                : h->letter && h->letter == word[1])
+            return h;
+    }
+    return NULL;
+}
+
+/* The line with `instead` (may be NULL) in place of `used` words. */
+static char *line_with(char *const *words, size_t at, size_t used, const char *instead)
+{
+    AUTO(text) struct text t = TEXT_INIT;
+    text_add(&t, "divvy");
+    line_add(&t, words, at);
+    if (instead)
+        text_addf(&t, " %s", instead);
+    for (size_t i = at + used; words[i]; i++)
+        line_add(&t, words + i, 1);
+    return text_take(&t);
+}
+
+/* docker's -it: a group of letters that all ask for a terminal. */
+static bool asks_for_terminal(const char *word)
+{
+    return word[1] != '-' && strchr(word, 'i') && !word[1 + strspn(word + 1, "it")];
+}
+
+/* *ret_used: how many words it took. What stands here instead, or NULL. Caller frees. */
+static char *translate(const struct habit *h, char *const *words, size_t *ret_used)
+{
+    const char *equals = strchr(words[0], '=');
+    bool glued = words[0][1] != '-' && words[0][2];
+    const char *value = equals ? equals + 1 : glued ? words[0] + 2 : words[1];
+    AUTO(text) struct text t = TEXT_INIT;
+    *ret_used = h->value && !equals && !glued && words[1] ? 2 : 1;
+    if (!h->ours)
+        return NULL;
+    text_add(&t, h->ours);
+    line_add_word(&t, value ? value : "VALUE");
+    return text_take(&t);
+}
+
+static char *renamed(const char *word, const char *near)
+{
+    const char *equals = strchr(word, '=');
+    AUTO(text) struct text t = TEXT_INIT;
+    text_addf(&t, "--%s", near);
+    if (equals)
+        line_add_word(&t, equals);
+    return text_take(&t);
+}
+
+char *hint_for_option(char *const *words, size_t at, const char *near)
+{
+    const char *word = words[at];
+    const struct habit *h = find_habit(word);
+    size_t used = 1;
+    auto_free char *ours = NULL;
+    const char *why = h ? h->why : NULL;
+    if (asks_for_terminal(word)) {
+        why = TERMINAL;
+    } else if (h) {
+        ours = translate(h, words + at, &used);
+    } else {
+        used = sbatch_option(words + at, &ours);
+        why = used && !ours ? "Divvy has nothing like it" : NULL;
+    }
+    if (!used && !near)
+        return NULL;
+    if (!used)
+        ours = renamed(word, near);
+    auto_free char *line = line_with(words, at, used ? used : 1, ours);
+    return text_fmt("there is no option '%.64s'%s%s; %s: %s", word, why ? ": " : "", why ? why : "",
+                    ours ? "did you mean" : "leave it out", line);
+}

@@ -1,0 +1,10 @@
+/* fairshare_view.h - the share tree as a table. */
+#ifndef DIVVY_CLIENT_RENDER_FAIRSHARE_VIEW_H
+#define DIVVY_CLIENT_RENDER_FAIRSHARE_VIEW_H
+
+#include "client/render/screen.h"
+#include "core/proto/fairshare_report.h"
+
+void shares_draw(const struct share_view *v, const struct screen *s, struct text *ret);
+
+#endif

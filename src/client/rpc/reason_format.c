@@ -1,0 +1,47 @@
+#include "client/rpc/reason_format.h"
+
+#include "base/cleanup.h"
+#include "core/messages/reason.h"
+
+/* False: there are none, or codes that this version does not know. */
+static bool read_facts(json_t *facts, struct reason *ret)
+{
+    size_t count = json_array_size(facts);
+    return count && reason_from_json(facts, ret, NULL) == 0 && ret->count == count;
+}
+
+/* NULL: the words that were told stay. */
+static char *say(json_t *facts, struct now now)
+{
+    AUTO(text) struct text t = TEXT_INIT;
+    struct reason r;
+    if (!read_facts(facts, &r))
+        return NULL;
+    words_add_reason(&t, &r, now);
+    return t.len ? text_take(&t) : NULL;
+}
+
+void client_words_job(struct job_view *v)
+{
+    if (v->reason)
+        v->said = say(json_object_get(v->json, "reason_facts"), clock_now());
+    if (v->said)
+        v->reason = v->said;
+}
+
+void client_words_why(struct why_view *v)
+{
+    AUTO(text) struct text summary = TEXT_INIT;
+    struct now now = clock_now();
+    struct reason r;
+    if (read_facts(v->facts, &r)) {
+        words_add_wait(&summary, v->id, &r, now);
+        v->summary = v->said = text_take(&summary);
+    }
+    for (size_t i = 0; i < v->term_count; i++) {
+        struct why_term *term = &v->terms[i];
+        term->said = say(term->facts, now);
+        if (term->said)
+            term->text = term->said;
+    }
+}

@@ -1,0 +1,423 @@
+#include "client/submit/command_check.h"
+
+#include <dirent.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "base/cleanup.h"
+#include "base/file.h"
+#include "client/submit/gpu_launcher.h"
+#include "client/render/job_name.h"
+#include "base/parse/shell_quote.h"
+#include "base/parse/suggest.h"
+
+#define PATH_OF_LIBC "/bin:/usr/bin" /* where execvp looks without a PATH */
+#define NEAR_MAX 1000u               /* files of a folder among which a slip is looked for */
+
+static const char *variable(char *const *env, const char *name)
+{
+    size_t len = strlen(name);
+    for (size_t i = 0; env && env[i]; i++)
+        if (strncmp(env[i], name, len) == 0 && env[i][len] == '=')
+            return env[i] + len + 1;
+    return NULL;
+}
+
+static char *below(const char *cwd, const char *path)
+{
+    return path[0] == '/' ? text_dup(path) : text_fmt("%s/%s", cwd, path);
+}
+
+/* The job's PATH; its relative folders (an empty one is ".") begin where the job does. */
+static char *search_path(const char *cwd, char *const *env)
+{
+    AUTO(text) struct text t = TEXT_INIT;
+    const char *path = variable(env, "PATH");
+    for (const char *p = path ? path : PATH_OF_LIBC;; p++) {
+        size_t len = strcspn(p, ":");
+        if (p[0] != '/')
+            text_addf(&t, "%s%s", cwd, len ? "/" : "");
+        text_addn(&t, p, len);
+        p += len;
+        if (!*p)
+            return text_take(&t);
+        text_add(&t, ":");
+    }
+}
+
+bool program_in_path(const char *name, const char *cwd, char *const *env)
+{
+    auto_free char *path = search_path(cwd, env);
+    auto_free char *found = name[0] && !strchr(name, '/') ? file_find_program(path, name) : NULL;
+    return found != NULL;
+}
+
+/* ---- the line that works ---- */
+
+static const char *base_name(const char *path)
+{
+    const char *slash = strrchr(path, '/');
+    return slash ? slash + 1 : path;
+}
+
+static bool ends_with(const char *s, const char *end)
+{
+    size_t len = strlen(s);
+    return len > strlen(end) && strcmp(s + len - strlen(end), end) == 0;
+}
+
+/* "divvy submit --gpus 1 -- FIRST train.py --lr 0.1", from argv[at] on. */
+static char *line_with(const struct program_call *c, const char *first, size_t at)
+{
+    AUTO(text) struct text t = TEXT_INIT;
+    text_addf(&t, "%s -- %s", c->before, first);
+    for (size_t i = at; c->argv[i]; i++)
+        line_add(&t, c->argv + i, 1);
+    return text_take(&t);
+}
+
+/* ---- what only a shell knows ---- */
+
+static bool is_word_of(const char *word, const char *const *list, size_t count)
+{
+    for (size_t i = 0; i < count; i++)
+        if (strcmp(word, list[i]) == 0)
+            return true;
+    return false;
+}
+
+/* Each only prepares the shell that it runs in. */
+static const char *const preparing[] = { "source", ".",     "cd",      "export", "module", "ml",
+                                         "alias",  "unset", "ulimit",  "umask",  "set",    "shopt",
+                                         "pushd",  "popd",  "declare", "local",  "workon" };
+static const char *const others[] = { "eval", "exec", "if", "for",  "while", "until", "case",
+                                      "{",    "(",    "[[", "trap", "!",     "time",  "function" };
+static const char *const condas[] = { "conda", "mamba", "micromamba" };
+
+#define COUNT(list) (sizeof(list) / sizeof *(list))
+
+static size_t first_operator(char *const *argv)
+{
+    size_t i = 0;
+    while (argv[i] && !line_is_operator(argv[i]))
+        i++;
+    return i;
+}
+
+/* LR=1 python3 train.py */
+static bool is_setting(const char *word)
+{
+    static const char letters[] = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ_0123456789";
+    size_t len = strspn(word, letters);
+    return len && word[len] == '=' && !strchr("0123456789", word[0]);
+}
+
+static bool is_activate(char *const *argv)
+{
+    return is_word_of(base_name(argv[0]), condas, COUNT(condas)) && text_same(argv[1], "activate");
+}
+
+/* Fails always, as a program: it changes the shell that calls it. */
+static int refuse_activate(const struct program_call *c, struct err *e)
+{
+    AUTO(text) struct text t = TEXT_INIT;
+    char *const *rest = c->argv + first_operator(c->argv);
+    const char *name = c->argv[2] && !line_is_operator(c->argv[2]) ? c->argv[2] : "base";
+    text_addf(&t, "%s -- %s run %s%s", c->before, c->argv[0],
+              strcmp(base_name(c->argv[0]), "conda") == 0 ? "--no-capture-output " : "",
+              strchr(name, '/') ? "-p" : "-n");
+    line_add(&t, (char *[]){ (char *)name }, 1);
+    if (rest[0] && rest[1])
+        for (size_t i = 1; rest[i]; i++)
+            line_add(&t, rest + i, 1);
+    else
+        text_add(&t, " python3 train.py");
+    return err_set(e, -ENOENT,
+                   "%s activate works only in a shell. Activate it before you submit, and the job "
+                   "has it too; or write: %s",
+                   c->argv[0], t.buf);
+}
+
+static int refuse_shell_word(const struct program_call *c, struct err *e)
+{
+    AUTO(text) struct text t = TEXT_INIT;
+    const char *word = c->argv[0];
+    bool alone = !c->argv[first_operator(c->argv)];
+    bool prepares = is_word_of(word, preparing, COUNT(preparing));
+    text_addf(&t, "%s -- ", c->before);
+    line_add_shell(&t, c->argv, prepares && alone ? "python3 train.py" : NULL);
+    return err_set(e, -ENOENT, "%s is a word of the shell, not a program. Let a shell run it%s: %s",
+                   word, prepares && alone ? ", together with what follows" : "", t.buf);
+}
+
+static int refuse_setting(const struct program_call *c, struct err *e)
+{
+    AUTO(text) struct text t = TEXT_INIT;
+    if (c->argv[first_operator(c->argv)]) {
+        text_addf(&t, "%s -- ", c->before);
+        line_add_shell(&t, c->argv, NULL);
+    } else {
+        auto_free char *line = line_with(c, "env", 0);
+        text_add(&t, line);
+    }
+    return err_set(e, -ENOENT, "%.64s sets a variable and is not a program; write: %s", c->argv[0],
+                   t.buf);
+}
+
+/* "python3 train.py" in quotes. */
+static int refuse_quoted(const struct program_call *c, struct err *e)
+{
+    AUTO(text) struct text t = TEXT_INIT;
+    bool shell = strpbrk(c->argv[0], "&|;<>()$`\"'*?") != NULL;
+    text_addf(&t, "%s -- ", c->before);
+    if (shell)
+        line_add_shell(&t, c->argv, NULL);
+    else
+        text_add(&t, c->argv[0]);
+    return err_set(e, -ENOENT,
+                   "the quotes make it one word, and there is no program '%.64s'; %s: %s",
+                   c->argv[0], shell ? "let a shell run it" : "leave them out", t.buf);
+}
+
+int program_check_words(const struct program_call *c, struct err *e)
+{
+    const char *word = c->argv[0];
+    if (is_activate(c->argv))
+        return refuse_activate(c, e);
+    if (is_word_of(word, preparing, COUNT(preparing)) || is_word_of(word, others, COUNT(others)))
+        return refuse_shell_word(c, e);
+    if (is_setting(word) && !strchr(word, ' '))
+        return refuse_setting(c, e);
+    return strchr(word, ' ') && !c->argv[1] ? refuse_quoted(c, e) : 0;
+}
+
+/* ---- a program that is not there, or cannot be executed ---- */
+
+/* The name in `folder` that was meant. Caller frees. */
+static char *near_file(const char *folder, const char *name)
+{
+    char *names[NEAR_MAX];
+    size_t n = 0;
+    auto_dir DIR *dir = opendir(folder);
+    for (struct dirent *d = dir ? readdir(dir) : NULL; d && n < NEAR_MAX; d = readdir(dir))
+        if (d->d_name[0] != '.' && d->d_type != DT_DIR)
+            names[n++] = text_dup(d->d_name);
+    char *found = text_dup(nearest_name(name, (const char *const *)names, n));
+    while (n)
+        free(names[--n]);
+    return found;
+}
+
+/* The program that runs files with such names; NULL: not known. */
+static const char *interpreter_of(const char *file)
+{
+    return ends_with(file, ".py") ? "python3" : ends_with(file, ".sh") ? "bash" : NULL;
+}
+
+/* `file` is there, below the job's folder, and not yet a command. */
+static char *line_for_file(const struct program_call *c, const char *file)
+{
+    auto_free char *path = below(c->cwd, file);
+    const char *with = access(path, X_OK) == 0 ? NULL : interpreter_of(file);
+    AUTO(text) struct text first = TEXT_INIT;
+    if (with)
+        text_addf(&first, "%s ", with);
+    else if (!strchr(file, '/'))
+        text_add(&first, "./");
+    line_add_word(&first, file);
+    return line_with(c, first.buf, 1);
+}
+
+static int refuse_missing_path(const struct program_call *c, struct err *e)
+{
+    const char *name = c->argv[0];
+    auto_free char *path = below(c->cwd, name);
+    size_t len = (size_t)(strrchr(path, '/') - path);
+    auto_free char *folder = text_fmt("%.*s", len ? (int)len : 1, path);
+    auto_free char *near = near_file(folder, base_name(name));
+    const char *in = name[0] == '/' ? "" : " in ";
+    if (!near)
+        return err_set(e, -ENOENT, "there is no program %.200s%s%.200s", name, in,
+                       in[0] ? c->cwd : "");
+    auto_free char *meant = text_fmt("%.*s%s", (int)(base_name(name) - name), name, near);
+    auto_free char *line = line_for_file(c, meant);
+    return err_set(e, -ENOENT, "there is no program %.200s%s%.200s; did you mean: %s", name, in,
+                   in[0] ? c->cwd : "", line);
+}
+
+/* A program that people misspell, or a file of this folder. NULL: nothing is near. */
+static char *line_for_slip(const struct program_call *c)
+{
+    static const char *const programs[] = { "python3", "python", "bash", "torchrun", "accelerate" };
+    const char *program = nearest_name(c->argv[0], programs, COUNT(programs));
+    if (program && program_in_path(program, c->cwd, c->env))
+        return line_with(c, program, 1);
+    auto_free char *near = near_file(c->cwd, c->argv[0]);
+    return near ? line_for_file(c, near) : NULL;
+}
+
+static int refuse_missing_name(const struct program_call *c, struct err *e)
+{
+    const char *name = c->argv[0];
+    auto_free char *path = below(c->cwd, name);
+    struct stat st;
+    if (name[0] && stat(path, &st) == 0 && S_ISREG(st.st_mode)) {
+        auto_free char *line = line_for_file(c, name);
+        return err_set(e, -ENOENT,
+                       "%.200s is a file in this folder, not a program in PATH; write: %s", name,
+                       line);
+    }
+    auto_free char *line = line_for_slip(c);
+    return err_set(e, -ENOENT, "there is no program %.200s in PATH, and no such file in %.200s%s%s",
+                   name[0] ? name : "''", c->cwd, line ? "; did you mean: " : "", line ? line : "");
+}
+
+static int refuse_file(const struct program_call *c, const char *path, struct err *e)
+{
+    const char *name = c->argv[0];
+    struct stat st;
+    if (stat(path, &st) == 0 && S_ISDIR(st.st_mode))
+        return err_set(e, -EACCES, "%.200s is a folder, not a program", name);
+    auto_free char *line = line_for_file(c, name);
+    if (interpreter_of(name))
+        return err_set(e, -EACCES, "%.200s is not executable; name the program that runs it: %s",
+                       name, line);
+    return err_set(e, -EACCES, "%.200s is not executable; if it is a program: chmod +x %.200s",
+                   name, name);
+}
+
+int program_check_interpreter(const char *name, const char *text, struct err *e)
+{
+    const char *with = text + 2 + strspn(text_starts(text, "#!") ? text + 2 : "", " \t");
+    size_t len = text_starts(text, "#!") ? strcspn(with, " \t\n") : 0;
+    auto_free char *path = text_fmt("%.*s", (int)len, with);
+    if (path[0] != '/' || !with[len] || access(path, F_OK) == 0 || errno != ENOENT)
+        return 0;
+    if (ends_with(path, "\r"))
+        return err_set(e, -ENOENT,
+                       "%.200s has Windows line endings, so its interpreter is not found; to fix "
+                       "it: sed -i 's/\\r$//' %.200s",
+                       name, name);
+    return err_set(e, -ENOENT, "%.200s begins with #!%.100s, and there is no such program", name,
+                   path);
+}
+
+/* The kernel's "No such file" would be of the script, which is there. */
+static int check_file(const char *name, const char *path, struct err *e)
+{
+    char begin[256] = "";
+    auto_close int fd = open(path, O_RDONLY | O_CLOEXEC | O_NONBLOCK);
+    ssize_t n = fd < 0 ? 0 : read(fd, begin, sizeof begin - 1);
+    return n > 0 ? program_check_interpreter(name, begin, e) : 0;
+}
+
+int program_check(const struct program_call *c, struct err *e)
+{
+    const char *name = c->argv[0];
+    auto_free char *path = below(c->cwd, name);
+    struct stat st = { .st_mode = 0 };
+    bool named = strchr(name, '/') == NULL;
+    bool there = named ? program_in_path(name, c->cwd, c->env)
+                       : stat(path, &st) == 0 || (errno != ENOENT && errno != ENOTDIR);
+    if (!there || is_activate(c->argv)) {
+        int r = program_check_words(c, e);
+        return r < 0 ? r : named ? refuse_missing_name(c, e) : refuse_missing_path(c, e);
+    }
+    if (!named && (access(path, X_OK) < 0 || S_ISDIR(st.st_mode)))
+        return refuse_file(c, path, e);
+    return named ? 0 : check_file(name, path, e);
+}
+
+/* ---- the script of an interpreter ---- */
+
+/* Options that take no value, so that the word behind them is the script. */
+static const char *simple_letters(const char *interpreter)
+{
+    if (text_starts(interpreter, "python") &&
+        !strpbrk(interpreter, "-_")) /* not python3-coverage */
+        return "bBdEiIOPqsSuvx";
+    return gpu_launcher_is_shell(interpreter) ? "aefhklnuvx" : NULL;
+}
+
+/* Its place in the command; 0: none is known. */
+static size_t script_at(char *const *argv)
+{
+    const char *letters = simple_letters(base_name(argv[0]));
+    size_t i = 1;
+    while (letters && argv[i] && argv[i][0] == '-' && argv[i][1] &&
+           !argv[i][1 + strspn(argv[i] + 1, letters)])
+        i++;
+    return letters && argv[i] && argv[i][0] && !strchr("-+", argv[i][0]) ? i : 0;
+}
+
+/* "conda run --cwd DIR": a word that looks like a script may lie elsewhere. */
+static size_t likely_script_at(char *const *argv)
+{
+    size_t at = job_name_at(argv);
+    for (size_t i = 1; i < at; i++)
+        if (argv[i][0] == '-' && (strstr(argv[i], "wd") || strstr(argv[i], "dir") ||
+                                  strcmp(argv[i], "-m") == 0 || strcmp(argv[i], "-C") == 0))
+            return 0;
+    return at;
+}
+
+/* A shell also looks for its script in PATH, where it need not be executable. */
+static bool readable_in_path(const struct program_call *c, const char *name)
+{
+    auto_free char *search = search_path(c->cwd, c->env);
+    char *save = NULL;
+    for (char *dir = strtok_r(search, ":", &save); dir; dir = strtok_r(NULL, ":", &save)) {
+        auto_free char *path = below(dir, name);
+        if (access(path, R_OK) == 0)
+            return true;
+    }
+    return false;
+}
+
+int program_check_script(const struct program_call *c, struct err *e)
+{
+    size_t sure = script_at(c->argv);
+    size_t at = sure ? sure : likely_script_at(c->argv);
+    const char *name = c->argv[at];
+    auto_free char *path = below(c->cwd, name);
+    struct stat st;
+    bool shell_finds = !text_starts(base_name(c->argv[0]), "python") && !strchr(name, '/') &&
+                       readable_in_path(c, name);
+    /* ENOTDIR is no proof: Python runs app.zip/tool. */
+    if (!at || stat(path, &st) == 0 || errno != ENOENT || shell_finds)
+        return 0;
+    auto_free char *folder = text_fmt("%.*s", (int)(strrchr(path, '/') - path), path);
+    auto_free char *near = near_file(folder, base_name(name));
+    AUTO(text) struct text t = TEXT_INIT;
+    if (near) {
+        auto_free char *meant = text_fmt("%.*s%s", (int)(base_name(name) - name), name, near);
+        text_addf(&t, "; did you mean: %s --", c->before);
+        line_add(&t, c->argv, at);
+        line_add(&t, &meant, 1);
+        for (size_t i = at + 1; c->argv[i]; i++)
+            line_add(&t, c->argv + i, 1);
+    }
+    return err_set(e, sure ? -ENOENT : -EAGAIN, "there is no file %.200s%s%.200s%s", name,
+                   name[0] == '/' ? "" : " in ", name[0] == '/' ? "" : c->cwd, t.buf);
+}
+
+char *program_literal_variable(char *const *argv)
+{
+    static const char *const ours[] = { "DIVVY_", "SLURM_", "CUDA_VISIBLE_DEVICES" };
+    for (size_t i = 0; argv[i]; i++) {
+        if (strcmp(argv[i], "-c") == 0 || strcmp(argv[i], "-lc") == 0)
+            return NULL; /* the next word is for a shell */
+        for (const char *p = strchr(argv[i], '$'); p; p = strchr(p + 1, '$')) {
+            const char *name = p + 1 + (p[1] == '{');
+            size_t len = strspn(name, "ABCDEFGHIJKLMNOPQRSTUVWXYZ_");
+            for (size_t k = 0; k < COUNT(ours); k++)
+                if (text_starts(name, ours[k]))
+                    return text_fmt("$%.*s", (int)len, name);
+        }
+    }
+    return NULL;
+}

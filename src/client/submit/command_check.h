@@ -1,0 +1,56 @@
+/*
+ * command_check.h - can the command of a job run at all?
+ *
+ * A slip of the keyboard is seen when the job is submitted, and not in the
+ * morning. The program is looked for as the job will do it: along its own PATH,
+ * from its own folder, by the user himself. Words that only a shell knows
+ * (source, cd, LR=1) get the line that works.
+ *
+ *     struct program_call call = { .argv = argv, .cwd = cwd, .env = env,
+ *                                  .before = "divvy submit --gpus 1" };
+ *     program_check(&call, e);
+ *     // "there is no program ./trian.sh in /home/anna; did you mean
+ *     //  divvy submit --gpus 1 -- ./train.sh?"
+ *
+ * Looks at files; runs nothing.
+ */
+#ifndef DIVVY_CLIENT_SUBMIT_COMMAND_CHECK_H
+#define DIVVY_CLIENT_SUBMIT_COMMAND_CHECK_H
+
+#include <stdbool.h>
+
+#include "base/err.h"
+
+/* All borrowed; the lists end with NULL. */
+struct program_call {
+    char *const *argv;
+    const char *cwd;    /* absolute */
+    char *const *env;   /* NULL: empty */
+    const char *before; /* what is typed before "-- COMMAND", for the line that works */
+};
+
+/*
+ * -ENOENT: there is no such program; -EACCES: there is one, and this user
+ * cannot execute it. 0 in doubt.
+ */
+int program_check(const struct program_call *c, struct err *e);
+
+/*
+ * -ENOENT: the program is there, and runs a script that is not: "python3 trian.py".
+ * -EAGAIN: so it seems, but who knows what all the words before it mean: "torchrun trian.py".
+ */
+int program_check_script(const struct program_call *c, struct err *e);
+
+/* The first variable that a job has and no shell will put in: "$DIVVY_ARRAY_INDEX". NULL: none. */
+char *program_literal_variable(char *const *argv);
+
+/* As program_check, of words for a shell alone: for what runs where we cannot look, as in a container. */
+int program_check_words(const struct program_call *c, struct err *e);
+
+/* -ENOENT: the text of a script begins with #! and a program that is not there. */
+int program_check_interpreter(const char *name, const char *text, struct err *e);
+
+/* Is it a name without a slash, found along the PATH of `env`? */
+bool program_in_path(const char *name, const char *cwd, char *const *env);
+
+#endif

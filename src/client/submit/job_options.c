@@ -1,0 +1,323 @@
+#include "client/submit/job_options.h"
+
+#include <assert.h>
+#include <errno.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/cleanup.h"
+#include "base/text.h"
+#include "base/parse/suggest.h"
+
+/* An option, who reads it, and what people are told of it. */
+struct row {
+    const char *name;
+    int letter;             /* 0: none */
+    const char *arg;        /* what is written for its value in the help; NULL: it takes none */
+    enum job_option option; /* by which client/submit/job_spec.c and others find it; OPT_PLAIN: nobody asks */
+    const char *field;      /* of core/job/job_fields.c, which it fills; NULL: client/submit/job_spec.c reads it */
+    const char *doc;
+    int group;
+};
+
+static const struct row table[] = {
+    { .doc = "GPU (without one of these the job gets none):", .group = 1 },
+    { "gpus", 'G', "N", OPT_GPUS, NULL, "N whole cards, the best connected ones", 1 },
+    { "slice", 0, "PROFILE[:N]", OPT_SLICE, NULL,
+      "a slice, or N of them for N tasks: each task is a separate process", 1 },
+    { "gpu-mem", 0, "SIZE", OPT_GPU_MEM, NULL,
+      "the smallest slice or card with this much memory, as in 18G; 10G takes a 1g.10gb with its "
+      "9.5 GiB",
+      1 },
+    { "gpu-compute", 0, "PART", OPT_GPU_COMPUTE, NULL,
+      "and at least this part of a card's compute: 0.25, 25% or 1/4", 1 },
+    { "tasks", 'n', "N", OPT_TASKS, NULL,
+      "N tasks, each with what --slice or --gpu-mem asks for; with --slice PROFILE:N, 1 is one "
+      "process that has all slices, as Ray and Dask want it",
+      1 },
+    { "spread", 0, NULL, OPT_SPREAD, NULL,
+      "tasks on different cards, so that one failed card does not end them all", 1 },
+    { "card", 0, "KIND[,KIND]", OPT_CARD, "card",
+      "only on these kinds of cards, as in a100 or a100,h100; from a list, a job gets one kind",
+      1 },
+    { "exact", 0, NULL, OPT_EXACT, NULL, "refuse slices that are a little smaller than --gpu-mem",
+      1 },
+    { "or-7g", 0, NULL, OPT_OR_7G, NULL,
+      "with --gpus: also accept a card in MIG mode, as one 7g slice", 1 },
+    { "bind", 0, "HOW", OPT_BIND, NULL,
+      "how CUDA_VISIBLE_DEVICES names the GPU: uuid, or index or none for programs that "
+      "fail with UUIDs (default: as in divvy.yaml)",
+      1 },
+    { .doc = "When:", .group = 2 },
+    { "array", 'a', "INDICES", OPT_ARRAY, "array",
+      "many jobs at once, as in 0-99, 1,3,5-9:2 or, at most 4 at a time, 0-99%4; each finds its "
+      "index in DIVVY_ARRAY_INDEX",
+      2 },
+    { "dependency", 'd', "WHAT", OPT_PLAIN, "dependency",
+      "after:ID (has started; after:ID+10: ten minutes later), afterok:ID (has completed), "
+      "afternotok:ID, afterany:ID (has ended), several with , (all) or ? (one of them); singleton: "
+      "one of this name at a time",
+      2 },
+    { "keep-invalid", 0, NULL, OPT_PLAIN, "keep_invalid",
+      "stay in the queue when the dependency can no longer be met (default: the job is cancelled)",
+      2 },
+    { "begin", 'b', "TIME", OPT_BEGIN, NULL,
+      "no earlier than 16:40, tomorrow, now+2h or 2026-11-30T08:00", 2 },
+    { "deadline", 0, "TIME", OPT_DEADLINE, NULL, "cancel the job if it cannot end by this time",
+      2 },
+    { "hold", 'H', NULL, OPT_HOLD, NULL, "do not start before divvy release", 2 },
+    { "nice", 0, "N", OPT_PLAIN, "nice",
+      "start after your other jobs with a smaller N (default: 0, at most 2147483645)", 2 },
+    { "no-requeue", 0, NULL, OPT_PLAIN, "no_requeue", "never start the job a second time", 2 },
+    { .doc = "The job:", .group = 3 },
+    { "name", 'J', "NAME", OPT_NAME, NULL,
+      "the name in the queue (default: that of the script or command)", 3 },
+    { "account", 'A', "NAME", OPT_ACCOUNT, NULL, "the account whose share it uses", 3 },
+    { "qos", 0, "CLASS", OPT_PLAIN, "qos", "the class of jobs it belongs to", 3 },
+    { "time", 't', "LIMIT", OPT_TIME, NULL,
+      "time limit, as in 90m, 2h or 1-12:00:00; jobs with short limits start sooner (backfill)",
+      3 },
+    { "mem", 0, "SIZE", OPT_MEM, NULL,
+      "memory for each task; one that uses more is stopped (default: in proportion to its GPUs)",
+      3 },
+    { "cpus", 0, "N", OPT_CPUS, NULL,
+      "CPU time of each task, as in 4 or 1.5, on CPUs near its card (default: as --mem)", 3 },
+    { "signal", 0, "SIGNAL[@TIME]", OPT_SIGNAL, NULL,
+      "send this to every process of the job TIME (default 60s) before --time ends it; "
+      "programs:SIGNAL goes past shells, shell:SIGNAL to the script's own alone",
+      3 },
+    { "output", 'o', "FILE", OPT_OUTPUT, NULL,
+      "standard output and error; %j is the job's number, %t the task's, %A_%a array and index, %x "
+      "the job's name, %u yours (default: divvy-%j.out, of an array divvy-%A_%a.out)",
+      3 },
+    { "error", 'e', "FILE", OPT_ERROR, NULL, "only standard error (default: where the output goes)",
+      3 },
+    { "srun", 0, "N", OPT_SRUN, NULL,
+      "run the command once, in the first task, and let srun in it start N processes; each: one "
+      "for each task (what scripts with #SBATCH lines do by themselves)",
+      3 },
+    { "env", 0, "WHAT", OPT_ENV, NULL,
+      "its environment: all of yours (default), none, or only NAME,NAME,…; NAME=VALUE sets one "
+      "more; may be repeated",
+      3 },
+    { "chdir", 'D', "DIR", OPT_CHDIR, NULL, "run there (default: here)", 3 },
+    { "keep-going", 0, NULL, OPT_PLAIN, "keep_going", "let the other tasks run on when one fails",
+      3 },
+    { "requeue-on-fault", 0, NULL, OPT_PLAIN, "requeue_on_fault",
+      "run the job again when its GPU failed", 3 },
+    { "append", 0, NULL, OPT_PLAIN, "append", "append to the output file instead of replacing it",
+      3 },
+    { "on-start", 0, "COMMAND", OPT_PLAIN, "on_start",
+      "run this with sh -c when the job starts, as a separate small job without a GPU", 3 },
+    { "on-end", 0, "COMMAND", OPT_PLAIN, "on_end",
+      "run this with sh -c after the job has ended, also when it failed", 3 },
+    { "mail-type", 0, "WHEN", OPT_MAIL_TYPE, NULL,
+      "send a mail: BEGIN, END, FAIL (only when it failed) or ALL; several with commas. Of an "
+      "array "
+      "one for all; with ARRAY_TASKS one for each task",
+      3 },
+    { "mail-user", 0, "ADDRESS", OPT_MAIL_USER, NULL, "to whom (default: you, on this server)", 3 },
+    { "container", 0, "IMAGE", OPT_CONTAINER, NULL,
+      "in a container of this image, with the working directory mounted; --env NAME,… names what "
+      "of the environment goes in",
+      3 },
+    { "container-runtime", 0, "NAME", OPT_CONTAINER_RUNTIME, NULL,
+      "podman, apptainer or, where that is allowed, docker (default: the first that is there)", 3 },
+    { "container-arg", 0, "OPTION", OPT_CONTAINER_ARG, NULL,
+      "one more option for the runtime, as in --container-arg=--volume=/data:/data; may be "
+      "repeated",
+      3 },
+};
+#define ROWS (sizeof table / sizeof *table)
+static_assert(ROWS <= JOB_OPTION_SLOTS - JOB_OPTIONS, "a slot for each");
+
+static size_t slot_of(const struct row *t)
+{
+    return t->option ? t->option : JOB_OPTIONS + (size_t)(t - table);
+}
+
+/* argp takes letters below 256 for itself. */
+static int key_of(const struct row *t)
+{
+    return t->letter ? t->letter : 0x100 + (int)slot_of(t);
+}
+
+const struct argp_option *job_options_argp(void)
+{
+    static struct argp_option options[ROWS + 2];
+    for (size_t i = 0; i < ROWS; i++) {
+        const struct row *t = &table[i];
+        options[i] = (struct argp_option){ .name = t->name,
+                                           .key = t->name ? key_of(t) : 0,
+                                           .arg = t->arg,
+                                           .doc = t->doc,
+                                           .group = t->group };
+        if (t->option == OPT_MEM) /* a released abbreviation that --mail-type made ambiguous */
+            options[ROWS] = (struct argp_option){
+                .name = "m", .key = key_of(t), .arg = t->arg, .flags = OPTION_HIDDEN
+            };
+    }
+    return options;
+}
+
+bool job_option_set(struct job_options *o, int key, const char *arg)
+{
+    const struct row *t = table;
+    while (t < table + ROWS && (!t->name || key_of(t) != key))
+        t++;
+    if (t == table + ROWS)
+        return false;
+    struct job_option_value *v = &o->values[slot_of(t)];
+    *v = (struct job_option_value){ .words = arg ? arg : "" };
+    if (t->option == OPT_ENV) {
+        char *joined = o->env ? text_fmt("%s,%s", o->env, arg) : text_dup(arg);
+        free(o->env);
+        v->words = o->env = joined;
+    } else if (t->option == OPT_CONTAINER_ARG) {
+        char *joined =
+            o->container_args ? text_fmt("%s\n%s", o->container_args, arg) : text_dup(arg);
+        free(o->container_args);
+        v->words = o->container_args = joined;
+    }
+    return true;
+}
+
+const struct job_option_value *job_options_fact(const struct job_options *o, size_t *i,
+                                                const char **ret_name, const char **ret_field)
+{
+    for (; *i < ROWS; ++*i) {
+        const struct row *t = &table[*i];
+        const struct job_option_value *v = &o->values[slot_of(t)];
+        if (!t->field || !v->words)
+            continue;
+        *ret_name = t->name;
+        *ret_field = t->field;
+        ++*i;
+        return v;
+    }
+    return NULL;
+}
+
+const struct job_option_value *job_options_given(const struct job_options *o, size_t *i,
+                                                 const char **ret_name)
+{
+    while (*i < ROWS) {
+        const struct row *t = &table[(*i)++];
+        const struct job_option_value *v = &o->values[slot_of(t)];
+        *ret_name = t->name;
+        if (t->name && v->words)
+            return v;
+    }
+    return NULL;
+}
+
+void job_options_done(struct job_options *o)
+{
+    free(o->env);
+    free(o->container_args);
+    *o = (struct job_options)JOB_OPTIONS_INIT;
+}
+
+/* ---- a script's words ---- */
+
+static const struct row *find_long(const char *name, size_t len)
+{
+    for (const struct row *t = table; t < table + ROWS; t++)
+        if (t->name && strlen(t->name) == len && strncmp(t->name, name, len) == 0)
+            return t;
+    return NULL;
+}
+
+static const struct row *find_letter(char letter)
+{
+    for (const struct row *t = table; t < table + ROWS; t++)
+        if (t->name && t->letter == letter)
+            return t;
+    return NULL;
+}
+
+static int unknown_option(const char *file, unsigned line, const char *word, struct err *e)
+{
+    const char *names[ROWS];
+    size_t n = 0;
+    auto_free char *given = text_dup(word + strspn(word, "-"));
+    given[strcspn(given, "=")] = '\0';
+    for (const struct row *t = table; t < table + ROWS; t++)
+        if (t->name)
+            names[n++] = t->name;
+    const char *near = nearest_name(given, names, n);
+    if (near)
+        return err_set(e, -EINVAL, "%s:%u: there is no option '%.64s'; did you mean --%s?", file,
+                       line, word, near);
+    return err_set(e, -EINVAL,
+                   "%s:%u: there is no option '%.64s'; 'divvy submit --help' lists them", file,
+                   line, word);
+}
+
+/* One option at words[i], and its value there or in the next word. How many words, or negative. */
+static int take_words(const char *file, char *const *words, const unsigned *lines, size_t i,
+                      size_t n, struct job_options *ret, struct err *e)
+{
+    const char *word = words[i];
+    const char *value = NULL;
+    const struct row *option = NULL;
+    if (word[0] != '-' || !word[1])
+        return err_set(e, -EINVAL,
+                       "%s:%u: '%.64s' is not an option; write the command in the script itself",
+                       file, lines[i], word);
+    if (word[1] == '-') {
+        size_t len = strcspn(word + 2, "=");
+        option = find_long(word + 2, len);
+        value = word[2 + len] ? word + 3 + len : NULL;
+    } else {
+        option = find_letter(word[1]);
+        value = word[2] ? word + 2 : NULL;
+    }
+    if (!option)
+        return unknown_option(file, lines[i], word, e);
+    int used = 1;
+    if (option->arg && !value && i + 1 < n) {
+        value = words[i + 1];
+        used = 2;
+    }
+    if (!option->arg != !value)
+        return err_set(e, -EINVAL, "%s:%u: --%s %s", file, lines[i], option->name,
+                       option->arg ? "needs a value" : "takes no value");
+    struct job_option_value before[JOB_OPTION_SLOTS];
+    memcpy(before, ret->values, sizeof before);
+    (void)job_option_set(ret, key_of(option), value); /* it is in the table */
+    for (size_t k = 0; k < JOB_OPTION_SLOTS; k++)
+        if (ret->values[k].words != before[k].words) {
+            ret->values[k].file = file;
+            ret->values[k].line = lines[i];
+        }
+    return used;
+}
+
+int job_option_words(const char *file, char *const *words, const unsigned *lines, size_t n,
+                     struct job_options *ret, struct err *e)
+{
+    for (size_t i = 0; i < n;) {
+        int used = take_words(file, words, lines, i, n, ret, e);
+        if (used < 0)
+            return used;
+        i += (size_t)used;
+    }
+    return 0;
+}
+
+bool job_options_ask_gpu(const struct job_options *o)
+{
+    return o->values[OPT_GPUS].words || o->values[OPT_SLICE].words ||
+           o->values[OPT_GPU_MEM].words || o->values[OPT_GPU_COMPUTE].words;
+}
+
+void job_options_merge(struct job_options *o, const struct job_options *below)
+{
+    bool own_gpu = job_options_ask_gpu(o);
+    for (size_t k = 0; k < JOB_OPTION_SLOTS; k++) {
+        bool about_gpu = k <= OPT_OR_7G;
+        if (!o->values[k].words && !(about_gpu && own_gpu))
+            o->values[k] = below->values[k];
+    }
+}
