@@ -8,8 +8,8 @@
  *     lock      flock(2)ed by whoever changes state or registers a process
  *     procs/    sticky and writable by all: one file a process that uses a
  *               card (sim/process.h)
- *     turns     writable by all: who runs on which card, and how far (sim/turns.h)
- *     limits    how much memory cgroups may have; not there without any (sim/limits.h)
+ *     turns     writable by all: who runs on which card, and how far (sim/time_slicing.h)
+ *     limits    how much memory cgroups may have; not there without any (sim/memory_limits.h)
  *     root/     what stands in for /dev, /proc and /sys (made by divvy-sim)
  *
  * Invariants:
@@ -102,7 +102,7 @@ struct sim_answers *machine_answers(const struct machine *m);
 uint32_t machine_branch(const struct machine *m); /* sim_branch() */
 bool machine_is_wsl2(const struct machine *m);
 uint32_t machine_boot(const struct machine *m);
-/* That of a card; sim/turns.h has its lengths. */
+/* That of a card; sim/time_slicing.h has its lengths. */
 uint32_t machine_timeslice(const struct machine *m, uint32_t ordinal);
 uint64_t machine_last_event(const struct machine *m);
 void machine_profile_name(const struct machine *m, const char *name, char ret_name[64]);
@@ -140,7 +140,7 @@ void machine_edit_done(struct machine_edit *edit);
 /* The lock alone, for sim/process.h: a descriptor to close, or -errno. */
 int machine_lock(const struct machine *m, struct err *e);
 
-/* ---- making and removing (machine_make.c; not part of the driver library) ---- */
+/* ---- making and removing (machine_create.c; not part of the driver library) ---- */
 
 struct machine_plan {
     const struct sim_board *boards; /* checked with sim_board_check */

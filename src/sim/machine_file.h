@@ -1,6 +1,6 @@
 /*
  * machine_file.h - the bytes of the `state` file; only for machine.c and
- * machine_make.c.
+ * machine_create.c.
  *
  * Everything before `active` is written once. `active` counts changes; slot
  * (active & 1) is the state. Slot (active + 1) & 1 belongs to whoever holds

@@ -14,7 +14,7 @@
 #include "base/clock.h"
 #include "base/text.h"
 #include "host/nvml/nvml.h"
-#include "sim/limits.h"
+#include "sim/memory_limits.h"
 #include "sim/page_cache.h"
 
 #define RECORD_MAGIC 0x31434f5250565644ULL /* "DVVPROC1" */

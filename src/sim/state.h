@@ -15,8 +15,8 @@
 #define DIVVY_SIM_STATE_H
 
 #include "base/text.h"
-#include "sim/answer.h"
-#include "sim/board.h"
+#include "sim/call_override.h"
+#include "sim/gpu_model.h"
 
 #define SIM_CARDS_MAX 32
 #define SIM_GI_MAX 15 /* ids 0 (whole), 1-2 (halves), 3-6 (quarters), 7-14 (eighths) */
@@ -58,7 +58,7 @@ enum sim_fault {
     SIM_FAULT_HALF_MEMORY = 1 << 14,    /* programs get half of its memory, and of each slice's */
     SIM_FAULT_EXTRA_MEMORY = 1 << 15,   /* programs get twice as much */
     SIM_FAULT_NO_EVENTS = 1 << 16,      /* its errors are in the kernel's log alone */
-    SIM_FAULT_NO_LIMITS = 1 << 17,      /* a driver without limits for cgroups (sim/limits.h) */
+    SIM_FAULT_NO_LIMITS = 1 << 17,      /* a driver without limits for cgroups (sim/memory_limits.h) */
     SIM_FAULT_NO_COUNT = 1 << 18,       /* it does not tell how much memory each process has */
     SIM_FAULT_HOST_PIDS = 1 << 19,      /* NVML reports the PIDs of another namespace */
     SIM_FAULT_NO_ADMIN = 1 << 20,       /* no CAP_SYS_ADMIN: privileged calls are refused */
@@ -142,7 +142,7 @@ struct sim_card {
     uint32_t clock_lock_mhz; /* highest SM clock allowed; 0: not locked */
     uint32_t app_sm_mhz;     /* application clocks; 0: the board's own */
     uint32_t app_mem_mhz;
-    uint32_t timeslice; /* length of a turn (sim/turns.h): 0 default, 1 short, 2 medium, 3 long */
+    uint32_t timeslice; /* length of a turn (sim/time_slicing.h): 0 default, 1 short, 2 medium, 3 long */
 };
 
 struct sim_event {

@@ -4,7 +4,7 @@
 #include "fuzz.h"
 #include "sim/command/command.h"
 #include "sim/recorded/compare.h"
-#include "sim/recorded/model.h"
+#include "sim/recorded/gpu_model.h"
 #include "sim/recorded/restore.h"
 
 static void simulate(const struct recording *r)

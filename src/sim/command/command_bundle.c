@@ -6,7 +6,7 @@
 #include "base/file.h"
 #include "base/subprocess.h"
 #include "sim/command/command.h"
-#include "sim/recorded/boards.h"
+#include "sim/recorded/model_files.h"
 #include "sim/recorded/compare.h"
 
 #define RUN_LIMIT_US (10 * CLOCK_MINUTE)

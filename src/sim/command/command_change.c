@@ -5,7 +5,7 @@
 #include "base/text.h"
 #include "sim/command/command.h"
 #include "sim/kernel_log.h"
-#include "sim/root.h"
+#include "sim/driver_root.h"
 
 DEFINE_AUTO_PTR(struct machine, machine_close);
 

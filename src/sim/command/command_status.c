@@ -6,9 +6,9 @@
 #include "base/clock.h"
 #include "base/text.h"
 #include "sim/command/command.h"
-#include "sim/limits.h"
+#include "sim/memory_limits.h"
 #include "sim/mig.h"
-#include "sim/root.h"
+#include "sim/driver_root.h"
 
 DEFINE_AUTO_PTR(struct machine, machine_close);
 DEFINE_AUTO_PTR(json_t, json_decref);

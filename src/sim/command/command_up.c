@@ -12,8 +12,8 @@
 #include "base/parse/suggest.h"
 #include "sim/command/command.h"
 #include "sim/recorded/restore.h"
-#include "sim/root.h"
-#include "sim/server.h"
+#include "sim/driver_root.h"
+#include "sim/server_presets.h"
 
 #define DEFAULT_DRIVER "550.163.01"
 

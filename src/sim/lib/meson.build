@@ -1,10 +1,10 @@
 # libnvidia-ml.so.1: libc only, and nothing visible but nvml*.
 nvidia_ml = shared_library('nvidia-ml',
-  'entry.c', 'nvml/access.c', 'nvml/compute_instance.c', 'nvml/core.c', 'nvml/errors.c',
+  'entry_points.c', 'nvml/access.c', 'nvml/compute_instance.c', 'nvml/core.c', 'nvml/memory_errors.c',
   'nvml/events.c', 'nvml/fabric.c',
   'nvml/export_table.c', 'nvml/fields.c', 'nvml/gpm.c', 'nvml/gpu_instance.c',
-  'nvml/hardware.c', 'nvml/identity.c', 'nvml/limits.c', 'nvml/memory.c', 'nvml/mig_device.c', 'nvml/mode.c',
-  'nvml/processes.c', 'nvml/rest.c', 'nvml/sensor.c', 'nvml/system.c',
+  'nvml/hardware.c', 'nvml/identity.c', 'nvml/memory_limits.c', 'nvml/memory.c', 'nvml/mig_device.c', 'nvml/mode.c',
+  'nvml/processes.c', 'nvml/unsupported.c', 'nvml/sensor.c', 'nvml/system.c',
   dependencies: [nvml_dep, sim_machine_dep, dl_dep],
   version: '1', soversion: '1',
   gnu_symbol_visibility: 'hidden',
@@ -12,11 +12,11 @@ nvidia_ml = shared_library('nvidia-ml',
   install: true, install_dir: get_option('libdir') / 'divvy' / 'sim')
 
 # libcuda.so.1: only CUDA's names leave it, whatever is linked in.
-cuda_visible = static_library('cuda_visible', 'cuda/visible.c',
+cuda_visible = static_library('cuda_visible', 'cuda/visible_devices.c',
   include_directories: src_inc, gnu_symbol_visibility: 'hidden', pic: true)
 cuda_visible_dep = declare_dependency(link_with: cuda_visible, include_directories: src_inc)
 libcuda = shared_library('cuda',
-  'entry.c', 'cuda/context.c', 'cuda/device.c', 'cuda/error.c', 'cuda/kernel.c', 'cuda/run.c',
+  'entry_points.c', 'cuda/context.c', 'cuda/device.c', 'cuda/error.c', 'cuda/kernel.c', 'cuda/kernel_timing.c',
   version: '1', soversion: '1',
   dependencies: [cuda_visible_dep, sim_machine_dep, dl_dep, dependency('threads')],
   gnu_symbol_visibility: 'hidden',

@@ -15,7 +15,7 @@
 
 #include "base/cleanup.h"
 #include "base/file.h"
-#include "sim/limits.h"
+#include "sim/memory_limits.h"
 #include "lib/sim_boards.h"
 
 #define MIB ((uint64_t)1 << 20)

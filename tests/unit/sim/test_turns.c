@@ -6,7 +6,7 @@
 
 #include <cmocka.h>
 
-#include "sim/turns.h"
+#include "sim/time_slicing.h"
 
 #define SECOND INT64_C(1000000)
 

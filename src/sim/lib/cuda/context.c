@@ -3,7 +3,7 @@
 
 #include "base/text.h"
 #include "sim/lib/cuda/cuda.h"
-#include "sim/limits.h"
+#include "sim/memory_limits.h"
 
 #define CONTEXT_BYTES (UINT64_C(128) << 20) /* a context takes memory before anything is asked */
 #define PAGE_BYTES (UINT64_C(2) << 20)      /* memory is taken in pages of 2 MiB */

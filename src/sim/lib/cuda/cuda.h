@@ -16,8 +16,8 @@
 #ifndef DIVVY_SIM_CUDA_CUDA_H
 #define DIVVY_SIM_CUDA_CUDA_H
 
-#include "sim/lib/cuda/visible.h"
-#include "sim/lib/entry.h"
+#include "sim/lib/cuda/visible_devices.h"
+#include "sim/lib/entry_points.h"
 #include "sim/machine.h"
 #include "sim/process.h"
 
@@ -90,7 +90,7 @@ CUresult context_register_locked(void);
 /* A kernel of so many nanoseconds is queued behind those that run. */
 CUresult context_launch_locked(CUcontext c, uint64_t duration_ns);
 
-/* ---- run.c: the time of a device, which other processes want, too (sim/turns.h) ---- */
+/* ---- kernel_timing.c: the time of a device, which other processes want, too (sim/time_slicing.h) ---- */
 
 /* Queues so much work; the answer is for run_wait. */
 int64_t run_add_locked(CUdevice device, int64_t length_us);

@@ -7,9 +7,9 @@
 #include "base/cleanup.h"
 #include "base/text.h"
 #include "sim/lib/cuda/cuda.h"
-#include "sim/limits.h"
+#include "sim/memory_limits.h"
 #include "sim/mig.h"
-#include "sim/root.h"
+#include "sim/driver_root.h"
 
 static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
 

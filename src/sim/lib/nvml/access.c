@@ -5,7 +5,7 @@
 #include <stdlib.h>
 
 #include "base/cleanup.h"
-#include "sim/root.h"
+#include "sim/driver_root.h"
 
 /* Only a refusal closes: a node without a driver behind it, or none at all, does not. */
 static bool is_refusal(int rc)

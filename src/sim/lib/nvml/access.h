@@ -4,7 +4,7 @@
  * capability nodes are closed is absent.
  *
  * Nodes are looked for under $DIVVY_DRIVER_ROOT, else under the machine's own
- * root/ (sim/root.h); a node that is not there closes nothing.
+ * root/ (sim/driver_root.h); a node that is not there closes nothing.
  */
 #ifndef DIVVY_SIM_NVML_ACCESS_H
 #define DIVVY_SIM_NVML_ACCESS_H

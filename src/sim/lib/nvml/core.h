@@ -23,7 +23,7 @@
 #define DIVVY_SIM_NVML_CORE_H
 
 #include "host/nvml/nvml.h"
-#include "sim/lib/entry.h"
+#include "sim/lib/entry_points.h"
 #include "sim/mig.h"
 #include "sim/process.h"
 

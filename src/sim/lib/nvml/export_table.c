@@ -202,7 +202,7 @@ typedef nvmlReturn_t (*slot_fn)(void *, void *, void *, void *);
     {                                                                                              \
         return slot_called(n, a, b, c, d);                                                         \
     }
-#include "sim/lib/nvml/slots.h"
+#include "sim/lib/nvml/export_table_slots.h"
 #undef SLOT
 
 static const union {
@@ -211,7 +211,7 @@ static const union {
 } table[SLOTS] = {
     [0] = { .size = TABLE_BYTES },
 #define SLOT(n) [n] = { .fn = slot_##n },
-#include "sim/lib/nvml/slots.h"
+#include "sim/lib/nvml/export_table_slots.h"
 #undef SLOT
 };
 

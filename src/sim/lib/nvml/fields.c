@@ -3,7 +3,7 @@
 
 #include "base/clock.h"
 #include "sim/lib/nvml/core.h"
-#include "sim/lib/nvml/errors.h"
+#include "sim/lib/nvml/memory_errors.h"
 #include "sim/lib/nvml/sensor.h"
 
 typedef nvmlReturn_t (*field_fn)(const struct view *v, nvmlFieldValue_t *f);

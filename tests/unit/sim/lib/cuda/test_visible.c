@@ -7,7 +7,7 @@
 
 #include <cmocka.h>
 
-#include "sim/lib/cuda/visible.h"
+#include "sim/lib/cuda/visible_devices.h"
 
 /* gpu0 slow and whole, gpu1 fast and cut into (1,0), (1,1) and (5,0), gpu2 cut into nothing. */
 static struct visible_card cards[3];

@@ -1,16 +1,16 @@
 /*
- * answer.h - overrides for driver calls: an error code, a delay, or a missing function.
+ * call_override.h - overrides for driver calls: an error code, a delay, or a missing function.
  *
  * The table is part of the machine's state. `divvy-sim answer` and the `answers:` map of board
- * files fill it; sim/lib/entry.h applies it. At most one entry matches a function and a GPU.
+ * files fill it; sim/lib/entry_points.h applies it. At most one entry matches a function and a GPU.
  *
  *     struct sim_answer a;
  *     rc = sim_answer_parse("nvmlDeviceSetMigMode", "NO_PERMISSION,delay:200", &a, e);
  *     a.gpus = 1u << 3;
  *     rc = sim_answers_set(&state->answers, &a, e);
  */
-#ifndef DIVVY_SIM_ANSWER_H
-#define DIVVY_SIM_ANSWER_H
+#ifndef DIVVY_SIM_CALL_OVERRIDE_H
+#define DIVVY_SIM_CALL_OVERRIDE_H
 
 #include "base/text.h"
 

@@ -1,4 +1,4 @@
-#include "sim/board.h"
+#include "sim/gpu_model.h"
 
 #include <errno.h>
 #include <string.h>

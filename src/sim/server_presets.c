@@ -1,4 +1,4 @@
-#include "sim/server.h"
+#include "sim/server_presets.h"
 
 #include <errno.h>
 #include <string.h>

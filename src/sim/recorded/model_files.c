@@ -1,4 +1,4 @@
-#include "sim/recorded/boards.h"
+#include "sim/recorded/model_files.h"
 
 #include <ctype.h>
 #include <fcntl.h>
@@ -6,7 +6,7 @@
 
 #include "base/file.h"
 #include "sim/command/command.h"
-#include "sim/recorded/model.h"
+#include "sim/recorded/gpu_model.h"
 
 #define STEM_BYTES_MAX (BOARD_KEY_SIZE - sizeof "-32")
 

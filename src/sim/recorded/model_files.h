@@ -1,8 +1,8 @@
 /*
- * boards.h - the board files of all GPUs of a recording. Equal GPUs share one file.
+ * model_files.h - the board files of all GPUs of a recording. Equal GPUs share one file.
  */
-#ifndef DIVVY_SIM_RECORDED_BOARDS_H
-#define DIVVY_SIM_RECORDED_BOARDS_H
+#ifndef DIVVY_SIM_RECORDED_MODEL_FILES_H
+#define DIVVY_SIM_RECORDED_MODEL_FILES_H
 
 #include "core/gpu/gpu_model.h"
 #include "sim/recorded/recording.h"

@@ -1,8 +1,8 @@
 /*
- * server.h - the reference servers of `divvy-sim up --server`, and the host features of --with.
+ * server_presets.h - the reference servers of `divvy-sim up --server`, and the host features of --with.
  */
-#ifndef DIVVY_SIM_SERVER_H
-#define DIVVY_SIM_SERVER_H
+#ifndef DIVVY_SIM_SERVER_PRESETS_H
+#define DIVVY_SIM_SERVER_PRESETS_H
 
 #include "sim/state.h"
 

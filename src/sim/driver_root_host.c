@@ -1,4 +1,4 @@
-#include "sim/root_host.h"
+#include "sim/driver_root_host.h"
 
 #include <fcntl.h>
 #include <string.h>

@@ -1,5 +1,5 @@
 /*
- * slots.h - SLOT(n) once for every slot of the internal table but 0, which
+ * export_table_slots.h - SLOT(n) once for every slot of the internal table but 0, which
  * holds its size. Included twice by export_table.c; no include guard.
  */
 /* clang-format off */

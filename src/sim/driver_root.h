@@ -1,5 +1,5 @@
 /*
- * root.h - what stands in for /dev, /proc and /sys of a simulated machine:
+ * driver_root.h - what stands in for /dev, /proc and /sys of a simulated machine:
  * the folder root/ in its directory, where DIVVY_DRIVER_ROOT points.
  *
  *     dev/nvidia0 nvidiactl nvidia-modeset nvidia-uvm nvidia-uvm-tools
@@ -23,8 +23,8 @@
  * permissions and device cgroups were asked); else they are empty files with
  * the same modes. Formats and minor numbers: Linux driver 535 to 595.
  */
-#ifndef DIVVY_SIM_ROOT_H
-#define DIVVY_SIM_ROOT_H
+#ifndef DIVVY_SIM_DRIVER_ROOT_H
+#define DIVVY_SIM_DRIVER_ROOT_H
 
 #include "sim/machine.h"
 

@@ -1,12 +1,12 @@
 /*
- * model.h - the board file of one GPU of a recording. Pure.
+ * gpu_model.h - the board file of one GPU of a recording. Pure.
  *
  * Recorded values come first. Geometry is also taken from other GPUs of the same model, because
  * only one of them is surveyed. The rest comes from the model's existing board file, or is a
  * placeholder; both are listed under `unconfirmed`.
  */
-#ifndef DIVVY_SIM_RECORDED_MODEL_H
-#define DIVVY_SIM_RECORDED_MODEL_H
+#ifndef DIVVY_SIM_RECORDED_GPU_MODEL_H
+#define DIVVY_SIM_RECORDED_GPU_MODEL_H
 
 #include "core/gpu/gpu_model.h"
 #include "sim/recorded/recording.h"

@@ -13,7 +13,7 @@
 #include "base/file.h"
 #include "base/text.h"
 #include "sim/machine_file.h"
-#include "sim/turns.h"
+#include "sim/time_slicing.h"
 #include "sim/uuid.h"
 
 #define FIRST_BUS 0x07U

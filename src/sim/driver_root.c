@@ -1,4 +1,4 @@
-#include "sim/root.h"
+#include "sim/driver_root.h"
 
 #include <fcntl.h>
 #include <inttypes.h>
@@ -11,7 +11,7 @@
 #include "base/cleanup.h"
 #include "base/file.h"
 #include "base/text.h"
-#include "sim/root_host.h"
+#include "sim/driver_root_host.h"
 
 #define CAP_MINORS                                                                                 \
     4324u /* config, monitor and 32 cards of 15 instances with 8 parts each, from 0 */

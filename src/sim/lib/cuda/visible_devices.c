@@ -1,4 +1,4 @@
-#include "sim/lib/cuda/visible.h"
+#include "sim/lib/cuda/visible_devices.h"
 
 #include <ctype.h>
 #include <stdlib.h>

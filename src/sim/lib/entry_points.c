@@ -1,4 +1,4 @@
-#include "sim/lib/entry.h"
+#include "sim/lib/entry_points.h"
 
 #include <dlfcn.h>
 #include <link.h>

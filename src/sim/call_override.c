@@ -1,4 +1,4 @@
-#include "sim/answer.h"
+#include "sim/call_override.h"
 
 #include <errno.h>
 #include <string.h>

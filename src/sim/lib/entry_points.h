@@ -1,5 +1,5 @@
 /*
- * entry.h - the exported entry points of both simulated libraries, which apply sim/answer.h.
+ * entry_points.h - the exported entry points of both simulated libraries, which apply sim/call_override.h.
  *
  * ENTRY(symbol, body) exports a function that looks up its answer and then calls `body`. Every
  * NVML and CUDA parameter is an integer or a pointer, so on x86-64 and AArch64 one signature
@@ -8,8 +8,8 @@
  *
  * Functions that are missing are removed from the symbol table when the library is loaded.
  */
-#ifndef DIVVY_SIM_LIB_ENTRY_H
-#define DIVVY_SIM_LIB_ENTRY_H
+#ifndef DIVVY_SIM_LIB_ENTRY_POINTS_H
+#define DIVVY_SIM_LIB_ENTRY_POINTS_H
 
 #include "sim/machine.h"
 

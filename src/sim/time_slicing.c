@@ -1,4 +1,4 @@
-#include "sim/turns.h"
+#include "sim/time_slicing.h"
 
 #include <errno.h>
 #include <fcntl.h>

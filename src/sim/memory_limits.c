@@ -1,4 +1,4 @@
-#include "sim/limits.h"
+#include "sim/memory_limits.h"
 
 #include <errno.h>
 #include <fcntl.h>

@@ -3,8 +3,8 @@
 
 #include "config/gpu_model_file.h"
 #include "host/nvml/nvml.h"
-#include "sim/answer.h"
-#include "sim/recorded/model.h"
+#include "sim/call_override.h"
+#include "sim/recorded/gpu_model.h"
 
 #define SLOW_MS 500
 #define DELAY_STEP_MS 100

@@ -1,5 +1,5 @@
 /*
- * board.h - what a GPU model can be cut into, as the simulated driver knows it.
+ * gpu_model.h - what a GPU model can be cut into, as the simulated driver knows it.
  *
  * A board is compiled from boards/KEY.yaml when a machine is made and never
  * changes afterwards; the driver library reads no YAML. Counts say how much of
@@ -9,8 +9,8 @@
  * Units: memory units are what MIG placements are counted in (8 on A100 and
  * later, 4 on A30, 12 on RTX PRO 6000); slices are compute slices (7 or 4).
  */
-#ifndef DIVVY_SIM_BOARD_H
-#define DIVVY_SIM_BOARD_H
+#ifndef DIVVY_SIM_GPU_MODEL_H
+#define DIVVY_SIM_GPU_MODEL_H
 
 #include <stdbool.h>
 #include <stdint.h>

@@ -1,9 +1,9 @@
 /*
- * errors.h - what a simulated card counted of errors in its memory; for the functions and
+ * memory_errors.h - what a simulated card counted of errors in its memory; for the functions and
  * the fields that tell them. divvy-sim fault puts them there.
  */
-#ifndef DIVVY_SIM_NVML_ERRORS_H
-#define DIVVY_SIM_NVML_ERRORS_H
+#ifndef DIVVY_SIM_LIB_NVML_MEMORY_ERRORS_H
+#define DIVVY_SIM_LIB_NVML_MEMORY_ERRORS_H
 
 #include "sim/lib/nvml/core.h"
 

@@ -1,4 +1,4 @@
-#include "sim/recorded/model.h"
+#include "sim/recorded/gpu_model.h"
 
 #include <inttypes.h>
 #include <string.h>

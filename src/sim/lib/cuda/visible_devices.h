@@ -1,5 +1,5 @@
 /*
- * visible.h - which devices a CUDA process sees: CUDA_VISIBLE_DEVICES,
+ * visible_devices.h - which devices a CUDA process sees: CUDA_VISIBLE_DEVICES,
  * CUDA_DEVICE_ORDER, and what MIG and the driver's branch add to that.
  *
  * Pure: the caller says what cards and instances there are and which of them
@@ -13,8 +13,8 @@
  *  - before driver 570 one MIG device, the first, is all a process gets, and
  *    no card beside it; from 570 on several, one of each GPU instance.
  */
-#ifndef DIVVY_SIM_CUDA_VISIBLE_H
-#define DIVVY_SIM_CUDA_VISIBLE_H
+#ifndef DIVVY_SIM_LIB_CUDA_VISIBLE_DEVICES_H
+#define DIVVY_SIM_LIB_CUDA_VISIBLE_DEVICES_H
 
 #include <stdbool.h>
 #include <stddef.h>

@@ -1,12 +1,12 @@
 /*
- * root_host.h - the files of sim/root.h that only some hosts have:
+ * driver_root_host.h - the files of sim/driver_root.h that only some hosts have:
  *
  *     dev/dri/cardN renderDN, sys/class/drm/   with the nvidia-drm module
  *     proc/meminfo                             with a GPU that uses system memory
  *     dev/dxg, proc/sys/kernel/osrelease       under WSL2, which has no NVIDIA kernel module
  */
-#ifndef DIVVY_SIM_ROOT_HOST_H
-#define DIVVY_SIM_ROOT_HOST_H
+#ifndef DIVVY_SIM_DRIVER_ROOT_HOST_H
+#define DIVVY_SIM_DRIVER_ROOT_HOST_H
 
 #include "sim/state.h"
 

@@ -1,5 +1,5 @@
 /* Errors of memory (ECC), and rows of it that are replaced. */
-#include "sim/lib/nvml/errors.h"
+#include "sim/lib/nvml/memory_errors.h"
 
 #define BANKS_HBM3 2560U
 #define BANKS_HBM2 640U

@@ -1,5 +1,5 @@
 /*
- * turns.h - processes on one card take turns, as on a real one.
+ * time_slicing.h - processes on one card take turns, as on a real one.
  *
  * A card without MIG, or a slice of one, runs the kernels of one process at a time and
  * goes round those that have work: each has the same time, however many belong to one job.
@@ -17,8 +17,8 @@
  * are of several users, so what stands there is believed only within limits. A process that
  * was killed is taken out by the next one that looks.
  */
-#ifndef DIVVY_SIM_TURNS_H
-#define DIVVY_SIM_TURNS_H
+#ifndef DIVVY_SIM_TIME_SLICING_H
+#define DIVVY_SIM_TIME_SLICING_H
 
 #include <sys/types.h>
 
@@ -80,7 +80,7 @@ int64_t turns_done(struct turns *t, const struct sim_seat *s, int64_t target_us,
                    int64_t *ret_look_us);
 void turns_leave(struct turns *t, const struct sim_seat *s);
 
-/* For machine_make.c: the file, empty and for everybody; -errno. */
+/* For machine_create.c: the file, empty and for everybody; -errno. */
 int turns_make(int dir_fd, const char *dir, struct err *e);
 
 #endif

@@ -6,7 +6,7 @@
 
 #include "base/clock.h"
 #include "sim/lib/cuda/cuda.h"
-#include "sim/turns.h"
+#include "sim/time_slicing.h"
 
 #define LOAD_WINDOW_US CLOCK_SECOND /* NVML's load is an average, too */
 #define LOAD_STEP_MS 100

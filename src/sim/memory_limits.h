@@ -1,5 +1,5 @@
 /*
- * limits.h - how much of a card's memory a cgroup may have: what drivers from 615 on hold.
+ * memory_limits.h - how much of a card's memory a cgroup may have: what drivers from 615 on hold.
  *
  * Every process is charged to the cgroup that it is in, and to those above. What would go past
  * a hard limit of one of them is refused, as CUDA's "out of memory". The limit of a process's
@@ -12,8 +12,8 @@
  * They stand in the file `limits`, a line each: "CARD INODE SOFT HARD PATH". Without any, there
  * is no file.
  */
-#ifndef DIVVY_SIM_LIMITS_H
-#define DIVVY_SIM_LIMITS_H
+#ifndef DIVVY_SIM_MEMORY_LIMITS_H
+#define DIVVY_SIM_MEMORY_LIMITS_H
 
 #include "sim/process.h"
 

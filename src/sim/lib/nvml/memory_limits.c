@@ -1,6 +1,6 @@
 /* How much memory the processes of a cgroup may have: drivers from 615 on. */
 #include "base/cleanup.h"
-#include "sim/limits.h"
+#include "sim/memory_limits.h"
 #include "sim/lib/nvml/core.h"
 
 #define FIRST_BRANCH 615
