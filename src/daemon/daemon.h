@@ -1,16 +1,16 @@
 /*
  * daemon.h - divvyd: compare wanted with actual, take one step, repeat.
  *
- * Three truths: the hardware (children.h), the store, the job folders. The
+ * Three truths: the hardware (driver_workers.h), the store, the job folders. The
  * loop holds a picture of all three in memory. Whatever happens (a request, a
  * snapshot, an exit, a timer) changes the picture and writes the change into
- * the open transaction; at the end of the turn (turn.c) the transaction is
+ * the open transaction; at the end of the turn (loop.c) the transaction is
  * committed, and only then is anything answered, sent or started. A commit
  * that fails throws the picture away and reads it again, as a start does.
  *
  * Each folder is a room with a header that says what it does; their list, in the
  * order in which they may call each other, stands in ARCHITECTURE.md. Here is what all
- * of them need. main.c opens and closes the rooms, turn.c tells them what happened.
+ * of them need. main.c opens and closes the rooms, loop.c tells them what happened.
  *
  * All of it runs in one thread. Nothing here blocks but the commit.
  */
@@ -21,8 +21,8 @@
 
 #include "host/cgroup/device_filter.h"
 #include "config/divvyd_config.h"
-#include "daemon/attempts/bin.h"
-#include "daemon/attempts/launcher.h"
+#include "daemon/attempts/trash.h"
+#include "daemon/attempts/launcher_client.h"
 #include "daemon/commit/commit.h"
 #include "core/metrics/duration_histogram.h"
 #include "daemon/store/store.h"
@@ -100,7 +100,7 @@ struct daemon {
     const char *paused; /* why no job is started for now; static text, or NULL */
 };
 
-/* ---- turn.c ---- */
+/* ---- loop.c ---- */
 /* Who says what of an inventory that is made. */
 extern const struct cards_events turn_inventory;
 int turn_open(struct daemon *d, struct err *e);

@@ -2,7 +2,7 @@
 #include <assert.h>
 #include <string.h>
 
-#include "daemon/api/body.h"
+#include "daemon/api/request_parse.h"
 #include "base/cleanup.h"
 #include "fuzz.h"
 

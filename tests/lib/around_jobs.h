@@ -5,7 +5,7 @@
 #ifndef DIVVY_TESTS_AROUND_JOBS_H
 #define DIVVY_TESTS_AROUND_JOBS_H
 
-#include "daemon/cards/cards.h"
+#include "daemon/gpus/gpus.h"
 #include "daemon/daemon.h"
 #include "daemon/jobs/jobs.h"
 #include "lib/three_people.h"

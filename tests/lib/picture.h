@@ -8,7 +8,7 @@
 #ifndef DIVVY_TESTS_PICTURE_H
 #define DIVVY_TESTS_PICTURE_H
 
-#include "daemon/cards/state.h"
+#include "daemon/gpus/state.h"
 
 static const struct cards_events picture_events;
 

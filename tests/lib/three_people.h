@@ -7,7 +7,7 @@
 
 #include <string.h>
 
-#include "daemon/people/people.h"
+#include "daemon/users/users.h"
 
 enum { ALICE = 1001, BERT, CAROL };
 

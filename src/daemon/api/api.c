@@ -1,6 +1,6 @@
 #include "daemon/api/caller.h"
 #include "daemon/api/request.h"
-#include "daemon/api/web_page.h"
+#include "daemon/api/csrf.h"
 
 #include <errno.h>
 #include <fcntl.h>

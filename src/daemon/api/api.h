@@ -35,7 +35,7 @@
  * and the requests and answers that are under way hold 64 MiB at most, 16 MiB
  * of one user.
  *
- * A long list is made once for all who ask for it at the same time (shared.c).
+ * A long list is made once for all who ask for it at the same time (list_cache.c).
  *
  * All calls come from one thread. Nothing here blocks.
  */

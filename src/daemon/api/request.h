@@ -12,7 +12,7 @@
 #include <microhttpd.h>
 #include <sys/epoll.h>
 
-#include "daemon/api/body.h"
+#include "daemon/api/request_parse.h"
 #include "base/map.h"
 
 enum api_phase {
@@ -113,7 +113,7 @@ void request_unlink(struct api_request *req);
 void wait_look(struct api_request *req, struct now now);
 struct now api_now(const struct api *api);
 
-/* ---- shared.c ---- */
+/* ---- list_cache.c ---- */
 
 /*
  * Answers with a list that was just made for the same `key`, if there is one that is no
@@ -130,7 +130,7 @@ void shared_leave(struct api_request *req);
 void shared_told(struct api_request *req);
 void shared_done(struct api *api);
 
-/* ---- patience.c ---- */
+/* ---- connection_limits.c ---- */
 #define API_HELD_MAX (64u * 1024u * 1024u)
 #define API_HELD_BY_UID_MAX (16u * 1024u * 1024u) /* operators have no such cap */
 #define API_HELD_SMALL (64u * 1024u)              /* so much everybody may hold at any time */

@@ -15,9 +15,9 @@
 #include "base/log.h"
 #include "host/cgroup/env_tracking.h"
 #include "daemon/attempts/attempts.h"
-#include "daemon/attempts/faults.h"
-#include "daemon/attempts/units.h"
-#include "daemon/cards/cards.h"
+#include "daemon/attempts/gpu_faults.h"
+#include "daemon/attempts/systemd_units.h"
+#include "daemon/gpus/gpus.h"
 #include "daemon/jobs/jobs.h"
 
 /* How long the end of an attempt may wait for a snapshot that shows its slices free. */

@@ -1,10 +1,10 @@
 /*
  * attempts.h - what runs: job folders, supervisors, and what attempts do with their cards.
  *
- * attempts.c begins and ends them. Before: bind.c, limits.c and container.c fill the folder,
- * launcher.h or units.h starts the supervisor. Meanwhile: owners.c, samples.c and idle.c look
- * at what they do. After: faults.h judges why one failed, tidy.c sets the cards right for the
- * next owner, bin.h removes the folder. note.c has its output say something.
+ * attempts.c begins and ends them. Before: gpu_binding.c, cgroup_limits.c and container.c fill the folder,
+ * launcher_client.h or systemd_units.h starts the supervisor. Meanwhile: process_owners.c, usage_samples.c and idle_accounting.c look
+ * at what they do. After: gpu_faults.h judges why one failed, gpu_cleanup.c sets the cards right for the
+ * next owner, trash.h removes the folder. output_note.c has its output say something.
  * recover.c has what a restart finds and nobody expected.
  */
 #ifndef DIVVY_DAEMON_ATTEMPTS_ATTEMPTS_H
@@ -67,17 +67,17 @@ int attempt_remove_files(struct daemon *d, uint64_t job_id, uint32_t attempt, st
 /* For the bin: what a supervisor that was killed after the end left besides its folder. */
 void attempt_gone(void *user, uint64_t job_id, uint32_t attempt);
 
-/* ---- bind.c ---- */
+/* ---- gpu_binding.c ---- */
 
 /* Fills tasks, environment and devices of `spec` from its place. */
 int bind_tasks(struct daemon *d, const struct job *j, struct jobdir_spec *spec, struct err *e);
 
-/* ---- limits.c ---- */
+/* ---- cgroup_limits.c ---- */
 
 /* Fills the limits of one task of `spec` from its place. */
 void limits_bind(struct daemon *d, struct jobdir_spec *s, uint32_t task, const struct place *p);
 
-/* ---- card_limits.c ---- */
+/* ---- gpu_memory_limits.c ---- */
 
 /* Has the driver hold a task to its shares, on cards where it can. */
 void card_limits_bind(const struct daemon *d, struct jobdir_spec *s, uint32_t task,
@@ -109,7 +109,7 @@ void cdi_open(struct daemon *d);
 void cdi_follow(struct daemon *d);
 void cdi_done(struct daemon *d);
 
-/* ---- docker.c ---- */
+/* ---- docker_cleanup.c ---- */
 
 /*
  * Is nothing left of the containers that docker's daemon made for an attempt
@@ -119,12 +119,12 @@ void cdi_done(struct daemon *d);
 bool docker_cleared(struct job *j, int dir);
 void docker_forget(struct attempt *a);
 
-/* ---- owners.c ---- */
+/* ---- process_owners.c ---- */
 
 /* Finds the live job of each process that the last snapshot showed, by its cgroup or ancestors. */
 void owners_claim(struct daemon *d);
 
-/* ---- samples.c ---- */
+/* ---- usage_samples.c ---- */
 
 /* With a fresh snapshot: what each attempt has of its cards now. */
 void samples_take(struct daemon *d);
@@ -137,12 +137,12 @@ bool samples_load(const struct job *j, const struct placed *item, uint32_t *ret_
 /* Into the exit of an attempt that ended. */
 void samples_fill_exit(struct attempt *a);
 
-/* ---- idle.c ---- */
+/* ---- idle_accounting.c ---- */
 
 /* Counts, for every running attempt, what it used of what it holds since the last snapshot. */
 void idle_look(struct daemon *d, struct now taken);
 
-/* ---- idle_hold.c ---- */
+/* ---- idle_timeout.c ---- */
 
 /*
  * A running job was looked at, the last time at `since_us`; `seen`: nothing was
@@ -153,7 +153,7 @@ void idle_hold_look(struct job *j, int64_t since_us, int64_t until_us, bool seen
 /* What its owner is warned of; NULL: nothing. The caller frees. */
 char *idle_words(const struct job *j, int64_t now_us);
 
-/* ---- note.c ---- */
+/* ---- output_note.c ---- */
 
 /* Has the output of a running job say it: "divvy: TEXT". */
 void attempt_note(const struct job *j, const char *text);
@@ -164,7 +164,7 @@ void attempt_drop_note(const struct job *j);
 /* What the output is to say of a job that is told to end; "": nothing. */
 void attempt_end_note(const struct job *j, struct jobdir_notice *n);
 
-/* ---- tidy.c ---- */
+/* ---- gpu_cleanup.c ---- */
 
 /* With a fresh snapshot: keeps in mind how cards look that nobody has. */
 void tidy_learn(struct daemon *d);

@@ -11,7 +11,7 @@
 #include "base/log.h"
 #include "base/strv.h"
 #include "daemon/attempts/attempts.h"
-#include "daemon/cards/cards.h"
+#include "daemon/gpus/gpus.h"
 #include "host/grant/cdi.h"
 
 #define USUAL_PATH "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"

@@ -6,7 +6,7 @@
 
 #include "base/file.h"
 #include "base/strv.h"
-#include "daemon/cards/cards.h"
+#include "daemon/gpus/gpus.h"
 #include "daemon/daemon.h"
 #include "host/grant/grant.h"
 #include "core/gpu/sharing.h"

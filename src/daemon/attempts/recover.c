@@ -8,7 +8,7 @@
 #include "base/log.h"
 #include "base/strv.h"
 #include "daemon/attempts/attempts.h"
-#include "daemon/cards/cards.h"
+#include "daemon/gpus/gpus.h"
 #include "daemon/jobs/jobs.h"
 #include "core/job/charge.h"
 #include "daemon/store/backup.h"

@@ -68,7 +68,7 @@ struct owed {
 void turn_owe(struct daemon *d, const struct owed *o);
 void turn_owe_error(struct daemon *d, struct api_request *req, const struct err *e);
 
-/* ---- for turn.c ---- */
+/* ---- for loop.c ---- */
 
 /* Is anything written that must be on disk before the turn goes on? */
 bool commit_due(const struct daemon *d);

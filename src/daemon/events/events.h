@@ -47,7 +47,7 @@ bool events_has_listeners(const struct daemon *d);
 /* Takes `take_facts`, an object without `number`, `kind` and `wall_us`. */
 void events_tell(struct daemon *d, enum event_kind kind, json_t *take_facts);
 
-/* ---- for turn.c ---- */
+/* ---- for loop.c ---- */
 
 /* Before the commit: puts numbers aside if somebody has begun to listen. */
 void events_turn(struct daemon *d);

@@ -5,7 +5,7 @@
 #include <string.h>
 
 #include "base/log.h"
-#include "daemon/attempts/faults.h"
+#include "daemon/attempts/gpu_faults.h"
 #include "daemon/events/events.h"
 #include "daemon/health/state.h"
 #include "daemon/jobs/jobs.h"

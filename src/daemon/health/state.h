@@ -2,8 +2,8 @@
 #ifndef DIVVY_DAEMON_HEALTH_STATE_H
 #define DIVVY_DAEMON_HEALTH_STATE_H
 
-#include "daemon/cards/cards.h"
-#include "daemon/changes/changes.h"
+#include "daemon/gpus/gpus.h"
+#include "daemon/reconfig/reconfig.h"
 #include "daemon/daemon.h"
 #include "daemon/health/health.h"
 #include "core/health/evaluate.h"
@@ -58,14 +58,14 @@ bool patient_slice_gone(const struct daemon *d, const struct fault_row *row);
 /* Does it take jobs all the same? */
 bool patient_stays_in(const struct daemon *d, const struct patient *p);
 
-/* ---- record.c: what the store has beside the faults ---- */
+/* ---- persistence.c: what the store has beside the faults ---- */
 
 int record_load(struct daemon *d, struct err *e);
 void record_save(struct daemon *d);
 /* Notes how far the kernel's log was read, if that must be known; `fault`: one was just told. */
 void record_log(struct daemon *d, bool fault);
 
-/* ---- unsaved.c ---- */
+/* ---- unsaved_faults.c ---- */
 
 /* Writes those that the store lacks, if it takes them. */
 void unsaved_write(struct daemon *d);

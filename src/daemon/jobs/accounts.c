@@ -5,9 +5,9 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "daemon/cards/cards.h"
+#include "daemon/gpus/gpus.h"
 #include "daemon/jobs/jobs.h"
-#include "daemon/people/people.h"
+#include "daemon/users/users.h"
 #include "core/job/charge.h"
 
 /*

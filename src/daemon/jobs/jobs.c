@@ -7,9 +7,9 @@
 #include <string.h>
 
 #include "base/log.h"
-#include "daemon/cards/cards.h"
-#include "daemon/changes/changes.h"
-#include "daemon/people/people.h"
+#include "daemon/gpus/gpus.h"
+#include "daemon/reconfig/reconfig.h"
+#include "daemon/users/users.h"
 #include "core/job/charge.h"
 #include "config/sched_policy.h"
 #include "core/messages/reason.h"

@@ -2,17 +2,17 @@
  * jobs.h - jobs that have not ended, and what is known of them.
  *
  * A job is in memory until it ends, and moves from state to state by job_move alone. What
- * keeps it out of line is in waits.c, who pays for it in accounts.c, what it held and used in
- * ledger.c. The record of its attempt is here; attempts/ looks after the attempt itself.
+ * keeps it out of line is in eligibility.c, who pays for it in accounts.c, what it held and used in
+ * accounting.c. The record of its attempt is here; attempts/ looks after the attempt itself.
  */
 #ifndef DIVVY_DAEMON_JOBS_JOBS_H
 #define DIVVY_DAEMON_JOBS_JOBS_H
 
 #include "daemon/api/api.h"
 #include "base/map.h"
-#include "daemon/changes/changes.h"
+#include "daemon/reconfig/reconfig.h"
 #include "daemon/notify/notify.h"
-#include "daemon/cards/cards.h"
+#include "daemon/gpus/gpus.h"
 #include "host/jobdir/jobdir.h"
 #include "core/job/array.h"
 #include "core/job/dependency.h"
@@ -20,13 +20,13 @@
 #include "core/job/estimate_accuracy.h"
 #include "core/sched/sched.h"
 #include "daemon/store/jobs.h"
-#include "daemon/store/ledger.h"
-#include "daemon/store/usage.h"
-#include "daemon/store/waits.h"
+#include "daemon/store/usage_ledger.h"
+#include "daemon/store/fairshare_usage.h"
+#include "daemon/store/dependencies.h"
 
 struct daemon;
 
-/* Whether an attempt does nothing with what it holds, as far as this divvyd saw (idle_hold.c). */
+/* Whether an attempt does nothing with what it holds, as far as this divvyd saw (idle_timeout.c). */
 struct idle_hold {
     int64_t since_boot_us;  /* idle at every look since then; 0: it is not, or nobody can say */
     int64_t warned_boot_us; /* its owner was told; 0: not */
@@ -111,7 +111,7 @@ struct job {
     double charged_card_us;   /* of attempts that are over, when it was loaded */
     int64_t expected_wall_us; /* its start as it was announced; 0: it was not */
     struct waits *waits;      /* or NULL */
-    bool blocked;             /* kept out of line by waits.c */
+    bool blocked;             /* kept out of line by eligibility.c */
     bool slot;                /* its array's limit lets it run */
     bool todo;                /* something is to be done for it after the commit */
     uint8_t tells;            /* bits of enum job_tells */
@@ -121,7 +121,7 @@ struct job {
     struct attempt *attempt; /* NULL while pending */
 };
 
-/* ---- live.c ---- */
+/* ---- accessors.c ---- */
 
 /* jobs_load comes after it, jobs_done before jobs_close. */
 void jobs_open(struct daemon *d);
@@ -185,7 +185,7 @@ void job_tell(const struct job *j, enum news_kind kind, const char *words);
 /* Something is to be done for it after the commit. */
 void job_todo(struct job *j);
 
-/* ---- change.c ---- */
+/* ---- update.c ---- */
 
 /* Takes one that waits out of the queue's order, and puts it back to its old place. */
 void job_leave_line(struct job *j);
@@ -199,7 +199,7 @@ int waits_change(struct job *j, const struct job_spec *s, struct err *e);
 /* Would what `id` waits for wait for it? -EINVAL. */
 int waits_check_circle(struct daemon *d, uint64_t id, const struct job_spec *s, struct err *e);
 
-/* ---- attempt.c: the record of one ---- */
+/* ---- attempt_record.c: the record of one ---- */
 
 struct attempt *attempt_new(struct job *j, uint32_t number, const struct place *p);
 void attempt_free(struct job *j);
@@ -210,7 +210,7 @@ void attempt_retire(struct job *j);
 /* Says in a new inventory what jobs have. */
 void jobs_hold(struct daemon *d);
 
-/* ---- tally.c: how many there are ---- */
+/* ---- job_counts.c: how many there are ---- */
 
 /* Of one account and class, since the start; names are interned. */
 struct tally {
@@ -225,7 +225,7 @@ void tally_add(struct job *j);
 void tally_remove(struct job *j);
 void tally_done(struct daemon *d);
 
-/* ---- promise.c ---- */
+/* ---- start_estimates.c ---- */
 
 int promises_load(struct daemon *d, struct err *e);
 /* After a cycle, or where more is told: writes down the start that each job is told first. */
@@ -233,7 +233,7 @@ void promise_note(struct daemon *d, struct now now);
 /* It runs now. */
 void promise_kept(struct job *j);
 
-/* ---- waits.c ---- */
+/* ---- eligibility.c ---- */
 
 /* Before the jobs themselves are entered. */
 int waits_load(struct daemon *d, struct err *e);
@@ -273,7 +273,7 @@ void preempt_ready(struct job *j);
 /* What it is told before TERM, if it is stopped for another and its class wants that. */
 struct jobdir_notice preempt_notice(const struct job *j);
 
-/* ---- ledger.c ---- */
+/* ---- accounting.c ---- */
 
 /* The attempt of `j` ended: it goes into the history and into the days it held something on. */
 int ledger_end(struct job *j, enum job_state outcome, struct now now, struct err *e);
@@ -294,7 +294,7 @@ int ledger_outside(struct daemon *d, const struct outside *o, struct ledger *ret
 /* What was handed out, by ret->by, on [ret->from_day, ret->to_day), with what runs still. */
 int ledger_sum(struct daemon *d, struct ledger *ret, struct err *e);
 
-/* ---- node.c: what the machine has for jobs beside its cards ---- */
+/* ---- node_resources.c: what the machine has for jobs beside its cards ---- */
 
 /* What is shared out: as divvy.yaml says, else what the machine has. */
 uint64_t node_memory(const struct daemon *d);
@@ -305,7 +305,7 @@ void node_view(struct daemon *d, struct daemon_view *v);
 /* What a job needs of it: where it runs, else at least. What is not counted stays as it is. */
 void node_count_job(struct daemon *d, uint64_t id, struct job_facts *ret);
 
-/* ---- accounts.c, shares.c ---- */
+/* ---- accounts.c, fairshare_view.c ---- */
 
 int accounts_usage_load(struct daemon *d, struct err *e);
 /*

@@ -1,13 +1,13 @@
 /* Jobs that are stopped so that others can start. */
 #include "daemon/daemon.h"
-#include "daemon/cards/cards.h"
+#include "daemon/gpus/gpus.h"
 
 #include <inttypes.h>
 #include <string.h>
 
 #include "base/log.h"
 #include "daemon/jobs/jobs.h"
-#include "daemon/store/preempted.h"
+#include "daemon/store/preemptions.h"
 
 /* NOLINTNEXTLINE(misc-redundant-expression): two rooms, and each may change its own */
 _Static_assert(QOS_GRACE_MAX_US <= JOBDIR_GRACE_MAX_US, "a supervisor takes what a class may say");

@@ -46,7 +46,7 @@ void ports_read(struct ports *p, const char *path);
 /* The first free one, counted from the job's number, so that one that was just left rests. */
 uint32_t ports_choose(const struct ports *p, uint64_t id);
 
-/* ---- waits.c ---- */
+/* ---- eligibility.c ---- */
 
 /* It is looked at in this turn. */
 void waits_look(struct daemon *d, struct waits *w);

@@ -1,6 +1,6 @@
 /* Changes of layouts under way: whose turn it is, what came of it, and what the queue is told. */
 #include "daemon/layouts/state.h"
-#include "daemon/cards/cards.h"
+#include "daemon/gpus/gpus.h"
 
 #include <errno.h>
 #include <stdio.h>

@@ -4,7 +4,7 @@
  * One change of layouts is under way at a time: an order of an operator (POST
  * /v1/layout), cards that get back what they are to keep, or what a command
  * without a daemon began and did not finish (host/apply/journal.h). All three are a
- * cut (changes/changes.h).
+ * cut (reconfig/reconfig.h).
  *
  * Invariants
  *   - An order is in the store before it is answered, until it is over.
@@ -13,10 +13,10 @@
  *   - Every card that is changed is locked (host/apply/gpu_lock.h), whatever its pool.
  *   - A card that is as wanted sees no step.
  *
- * reboots.c: where no reset works, as in a virtual machine, the mode is
+ * pending_reboots.c: where no reset works, as in a virtual machine, the mode is
  * stored, the change ends, and goes on by itself when a reboot has come.
- * orders.c: what operators ask for. journal.c: what a command left.
- * keeps.c: a card whose mode is `slices` with a layout of its own keeps it: it
+ * requests.c: what operators ask for. journal_recovery.c: what a command left.
+ * persistent.c: a card whose mode is `slices` with a layout of its own keeps it: it
  * stands in the store with ids of profiles and UUIDs of slices, and is looked
  * for at a start, and when the driver or the card had been away.
  */

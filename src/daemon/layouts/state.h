@@ -12,8 +12,8 @@
 #include "host/driver/gpu_openers.h"
 #include "core/plan/layout.h"
 
-#include "daemon/cards/cards.h"
-#include "daemon/changes/changes.h"
+#include "daemon/gpus/gpus.h"
+#include "daemon/reconfig/reconfig.h"
 #include "core/proto/layout_request.h"
 
 enum layout_work { FOR_ORDER = 0, FOR_KEEPS, FOR_JOURNAL, FOR_REBOOT, FOR_DISCOVERY };
@@ -148,13 +148,13 @@ void reboots_mark(struct daemon *d);
 /* New reference. */
 json_t *reboots_json(const struct daemon *d);
 
-/* ---- discovery.c ---- */
+/* ---- profile_discovery.c ---- */
 
 /* Steps that change the MIG mode of one GPU whose profiles are unknown. Empty: nothing to do. */
 void discovery_plan(struct daemon *d, struct plan *ret);
 void discovery_cut_over(const struct apply *a);
 
-/* ---- keeps.c ---- */
+/* ---- persistent.c ---- */
 
 int keeps_load(struct daemon *d, struct err *e);
 void keeps_done(struct layouts *l);

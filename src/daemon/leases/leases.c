@@ -8,12 +8,12 @@
 #include <string.h>
 
 #include "base/log.h"
-#include "daemon/cards/cards.h"
+#include "daemon/gpus/gpus.h"
 #include "daemon/events/events.h"
 #include "daemon/jobs/jobs.h"
 #include "daemon/layouts/layouts.h"
 #include "daemon/leases/state.h"
-#include "daemon/people/people.h"
+#include "daemon/users/users.h"
 #include "daemon/store/leases.h"
 
 #define SEEK_US (10 * CLOCK_SECOND) /* a slice that cannot be had again is tried so often */

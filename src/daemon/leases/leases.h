@@ -14,7 +14,7 @@
  * on. Only one that was made with `end` has programs ended, those of its user alone; and only
  * an operator says that of somebody else's.
  *
- * What decides is pure (phase.h); where a part is found stands in place.c.
+ * What decides is pure (policy.h); where a part is found stands in placement.c.
  */
 #ifndef DIVVY_DAEMON_LEASES_LEASES_H
 #define DIVVY_DAEMON_LEASES_LEASES_H

@@ -2,7 +2,7 @@
 #ifndef DIVVY_DAEMON_LEASES_STATE_H
 #define DIVVY_DAEMON_LEASES_STATE_H
 
-#include "daemon/changes/changes.h"
+#include "daemon/reconfig/reconfig.h"
 #include "daemon/daemon.h"
 #include "daemon/leases/leases.h"
 #include "core/plan/place.h"
@@ -59,14 +59,14 @@ void leasing_give_back(struct daemon *d, struct leasing *l, const char *why);
 /* The same while its slice is being cut, which is undone first. */
 void leasing_call_off(struct daemon *d, struct leasing *l);
 
-/* ---- look.c ---- */
+/* ---- monitor.c ---- */
 
 /* lease_follow_clock for every lease; call it before their timestamps are compared with `now`. */
 void leases_follow_clock(struct daemon *d, struct now now);
 /* Is the process or cgroup there? */
 bool leasing_lives(const struct daemon *d, const struct lease_while *w);
 
-/* ---- confine.c ---- */
+/* ---- slurm_confine.c ---- */
 
 /* Keeps RUN/slurm-fallback in step with the pools and modes. */
 void leases_write_fallback(struct daemon *d);
@@ -81,7 +81,7 @@ void leasing_reserve(struct daemon *d, struct leasing *l);
 void leases_keep_reserved(const struct daemon *d, const struct lease_key *key,
                           const struct inventory *inv, struct place_kept *kept);
 
-/* ---- place.c ---- */
+/* ---- placement.c ---- */
 
 /* Where it could be now, and by which steps. A sentence for whoever asked: -EBUSY, -EINVAL … */
 int leases_place(struct daemon *d, const struct lease_order *o, struct place *ret_place,

@@ -12,13 +12,13 @@
 #include "base/file.h"
 #include "base/log.h"
 #include "base/strv.h"
-#include "daemon/cards/cards.h"
-#include "daemon/changes/changes.h"
-#include "daemon/changes/mode_services.h"
+#include "daemon/gpus/gpus.h"
+#include "daemon/reconfig/reconfig.h"
+#include "daemon/reconfig/mode_services.h"
 #include "daemon/layouts/layouts.h"
 #include "daemon/maintenance/windows.h"
-#include "daemon/people/lookup.h"
-#include "daemon/people/people.h"
+#include "daemon/users/nss_lookup.h"
+#include "daemon/users/users.h"
 #include "host/driver/gpu_openers.h"
 #include "daemon/store/meta.h"
 
@@ -422,7 +422,7 @@ static int change(struct daemon *d, const char *who, const struct maintenance_or
         return maintenance_refuse(d, o->gpus[0], o->reason, e);
     case MAINTENANCE_PASS:
         return tried_pass(d, o->gpus[0], e);
-    case MAINTENANCE_TRY: /* queue/trial.c does it */
+    case MAINTENANCE_TRY: /* queue/maintenance_test_job.c does it */
     case MAINTENANCE_END:
         break;
     }

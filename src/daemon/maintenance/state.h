@@ -24,7 +24,7 @@ struct maintenance {
     uint64_t stopped;           /* services of the list that are stopped */
     bool ending;                /* end was asked before it was away */
     bool verify;                /* cards come back when somebody has tried them */
-    json_t *tried;              /* kinds of cards; tried.c */
+    json_t *tried;              /* kinds of cards; verified_models.c */
     char trouble[ERR_TEXT_MAX]; /* why it does not go on; "" */
     int64_t again_us;           /* not tried before */
     /* WAITING */
@@ -50,7 +50,7 @@ void maintenance_leave_driver(struct daemon *d);
 /* Why it does not go on; tried again in a while. */
 void maintenance_trouble(struct maintenance *m, const char *why);
 
-/* ---- programs.c: one runs at a time ---- */
+/* ---- services.c: one runs at a time ---- */
 
 /* Stops the next service, or starts the one that was stopped last. */
 void maintenance_run_service(struct daemon *d, bool stop);
@@ -59,7 +59,7 @@ void maintenance_ask_fabric(struct daemon *d);
 /* What runs is left to itself. */
 void maintenance_forget_program(struct maintenance *m);
 
-/* ---- return.c ---- */
+/* ---- return_to_service.c ---- */
 
 /*
  * Looks at the cards that are to come back. Those that are well are given back if `open`, those
@@ -76,7 +76,7 @@ bool maintenance_forget_out(struct daemon *d);
 /* New reference. */
 json_t *maintenance_out_json(const struct daemon *d);
 
-/* ---- tried.c ---- */
+/* ---- verified_models.c ---- */
 
 int tried_load(struct daemon *d, struct err *e);
 /* An idle card of each kind that nobody has cut, filled and cleared here with this driver. New

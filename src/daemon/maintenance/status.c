@@ -4,7 +4,7 @@
 #include <stdio.h>
 
 #include "daemon/maintenance/windows.h"
-#include "daemon/cards/cards.h"
+#include "daemon/gpus/gpus.h"
 
 void maintenance_mark(struct daemon *d)
 {

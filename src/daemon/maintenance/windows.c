@@ -8,9 +8,9 @@
 
 #include "base/log.h"
 #include "base/strv.h"
-#include "daemon/cards/cards.h"
+#include "daemon/gpus/gpus.h"
 #include "daemon/daemon.h"
-#include "daemon/people/lookup.h"
+#include "daemon/users/nss_lookup.h"
 #include "core/proto/maintenance_request.h"
 #include "core/sched/sched.h"
 #include "daemon/store/meta.h"

@@ -16,7 +16,7 @@ struct notify {
     size_t owner_count, owner_alloc;
 };
 
-/* ---- news.c: what is said of a job, to whomever ---- */
+/* ---- hook_env.c: what is said of a job, to whomever ---- */
 
 const char *news_word(enum news_kind kind);
 

@@ -8,9 +8,9 @@
 #include "base/cleanup.h"
 #include "base/log.h"
 #include "base/text.h"
-#include "daemon/cards/cards.h"
+#include "daemon/gpus/gpus.h"
 #include "daemon/daemon.h"
-#include "daemon/people/people.h"
+#include "daemon/users/users.h"
 #include "daemon/store/meta.h"
 
 #define META "offers"

@@ -15,7 +15,7 @@ struct sched_decision;
 /* Submits the jobs that tell owners of this turn (notify/notify.h). Before the commit. */
 void owner_hooks_submit(struct daemon *d);
 
-/* ---- slices.c: a job that is PREPARING ---- */
+/* ---- job_slices.c: a job that is PREPARING ---- */
 
 /* Begins to make its slices; it starts when they are there, and else goes back to the queue. */
 void slices_cut(struct job *j, const struct plan *p);
@@ -29,7 +29,7 @@ void jobs_schedule(struct daemon *d);
 /* Begins with one that is pending; false: it could not be written. */
 bool jobs_start(struct daemon *d, const struct sched_decision *s);
 
-/* ---- trial.c ---- */
+/* ---- maintenance_test_job.c ---- */
 
 /* As maintenance_op_change; a held job is started here on a card that is out. */
 void trial_op_maintenance(void *ctx, struct api_request *req, const struct api_caller *who,
@@ -64,14 +64,14 @@ int submit_enter(struct daemon *d, const struct job_submit *by, const struct job
 /* Fills in what nobody named, and refuses what cannot be, as for a new job of `who`. */
 int submit_check(struct daemon *d, const struct api_caller *who, struct job_spec *s, struct err *e);
 
-/* ---- change.c: ops of api.h ---- */
+/* ---- update.c: ops of api.h ---- */
 
 void op_change(void *ctx, struct api_request *req, const struct api_caller *who, uint64_t id,
                json_t *take_change);
 void op_again(void *ctx, struct api_request *req, const struct api_caller *who, uint64_t id,
               json_t *take_change);
 
-/* ---- actions.c: ops of api.h ---- */
+/* ---- job_actions.c: ops of api.h ---- */
 
 void op_act(void *ctx, struct api_request *req, const struct api_caller *who, uint64_t id,
             enum job_action what, const char *indices);
@@ -83,7 +83,7 @@ void op_act_many(void *ctx, struct api_request *req, const struct api_caller *wh
 void op_signal(void *ctx, struct api_request *req, const struct api_caller *who, uint64_t id,
                const struct job_signal *s, const char *indices);
 
-/* ---- notes.c: warnings for the submitter. The caller frees them; NULL: none. ---- */
+/* ---- submit_warnings.c: warnings for the submitter. The caller frees them; NULL: none. ---- */
 
 /* Only a mix of GPU models can serve the request. */
 char *notes_mixed_models(const struct daemon *d, const struct request *r);

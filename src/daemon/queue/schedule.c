@@ -5,9 +5,9 @@
 
 #include "base/disk.h"
 #include "base/log.h"
-#include "daemon/attempts/units.h"
-#include "daemon/cards/cards.h"
-#include "daemon/changes/obstacles.h"
+#include "daemon/attempts/systemd_units.h"
+#include "daemon/gpus/gpus.h"
+#include "daemon/reconfig/blockers.h"
 #include "daemon/daemon.h"
 #include "daemon/jobs/jobs.h"
 #include "daemon/maintenance/windows.h"

@@ -7,10 +7,10 @@
 
 #include "daemon/attempts/attempts.h"
 #include "daemon/attempts/gpu_env.h"
-#include "daemon/cards/cards.h"
+#include "daemon/gpus/gpus.h"
 #include "daemon/jobs/jobs.h"
 #include "daemon/leases/leases.h"
-#include "daemon/people/people.h"
+#include "daemon/users/users.h"
 #include "daemon/queue/queue.h"
 #include "core/job/array.h"
 #include "core/gpu/gpu_model_match.h"

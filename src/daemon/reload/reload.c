@@ -11,7 +11,7 @@
 #include "base/parse/text_file.h"
 #include "daemon/attempts/attempts.h"
 #include "daemon/daemon.h"
-#include "daemon/strangers/strangers.h"
+#include "daemon/unmanaged/unmanaged.h"
 
 #define POLL_US (CLOCK_SECOND / 50)
 #define DRAIN_US (10 * CLOCK_SECOND) /* requests in progress get this long to finish */

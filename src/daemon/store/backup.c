@@ -12,7 +12,7 @@
 #include "base/file.h"
 #include "base/text.h"
 #include "daemon/store/db.h"
-#include "daemon/store/past.h"
+#include "daemon/store/ended_jobs.h"
 
 #define DAILY "daily.%d.db"
 #define PARTIAL ".partial"

@@ -35,7 +35,7 @@ struct store {
     enum store_tx tx;
     struct err why_given_up;
     struct map statements;           /* by the address of their text */
-    int64_t wal_reserve_bytes;       /* 0: no space is reserved (reserve.h) */
+    int64_t wal_reserve_bytes;       /* 0: no space is reserved (disk_reserve.h) */
     int wal_pages;                   /* in the log after the last commit */
     int64_t issued[STORE_SEQUENCES]; /* last IDs, as divvy.lock has them (restore.c) */
     bool restored;

@@ -12,7 +12,7 @@
 #include "core/job/job_json.h"
 #include "daemon/store/job_rows.h"
 #include "daemon/store/environment.h"
-#include "daemon/store/waits.h"
+#include "daemon/store/dependencies.h"
 
 /* ---- JSON and words in columns -------------------------------------------- */
 

@@ -13,7 +13,7 @@
 #include "daemon/store/backup.h"
 #include "daemon/store/db.h"
 #include "daemon/store/migrate.h"
-#include "daemon/store/reserve.h"
+#include "daemon/store/disk_reserve.h"
 
 /*
  * After a crash the WAL is read again, and then a program that only looks (a

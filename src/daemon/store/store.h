@@ -30,8 +30,8 @@
  *     DIR/divvy.suspect           it was found damaged while it was open
  *     DIR/backup/                 the last three from before a migration; daily ones (backup.h)
  *
- * The rows: jobs.h (jobs, attempts, specs), cards.h (cards, slices),
- * journal.h (steps of plans), usage.h (decayed usage), ledger.h (what was
+ * The rows: jobs.h (jobs, attempts, specs), gpus.h (cards, slices),
+ * journal.h (steps of plans), fairshare_usage.h (decayed usage), usage_ledger.h (what was
  * handed out on each day, and the attempts that ended). Accounts and their
  * weights stand in divvy.yaml and nowhere else.
  */
@@ -63,7 +63,7 @@ int store_open(const char *dir, const char *boot_id, struct store **ret, struct 
 
 /*
  * Is it so large that store_open left reading it through to somebody else
- * (store_check in past.h, in another process)? Who finds it damaged says so with
+ * (store_check in ended_jobs.h, in another process)? Who finds it damaged says so with
  * store_suspect, and ends: the next store_open reads all of it first.
  */
 bool store_is_unchecked(const struct store *s);

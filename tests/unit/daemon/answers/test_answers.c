@@ -7,14 +7,14 @@
 #include <errno.h>
 
 #include "lib/boards.h"
-#include "daemon/answers/answers.h"
-#include "daemon/cards/cards.h"
-#include "daemon/changes/mode_services.h"
+#include "daemon/handlers/handlers.h"
+#include "daemon/gpus/gpus.h"
+#include "daemon/reconfig/mode_services.h"
 #include "daemon/daemon.h"
 #include "daemon/jobs/jobs.h"
 #include "daemon/leases/leases.h"
 #include "daemon/reload/reload.h"
-#include "daemon/strangers/strangers.h"
+#include "daemon/unmanaged/unmanaged.h"
 #include "lib/store_folder.h"
 #include "lib/three_people.h"
 

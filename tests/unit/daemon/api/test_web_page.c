@@ -1,4 +1,4 @@
-/* web_page.h: each header that gives a browser away, in odd spellings. */
+/* csrf.h: each header that gives a browser away, in odd spellings. */
 #include <errno.h>
 #include <setjmp.h>
 #include <stdarg.h>
@@ -8,7 +8,7 @@
 
 #include <cmocka.h>
 
-#include "daemon/api/web_page.h"
+#include "daemon/api/csrf.h"
 
 static int check(const char *name, const char *value)
 {

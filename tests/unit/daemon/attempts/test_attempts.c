@@ -10,7 +10,7 @@
 #include "base/cleanup.h"
 #include "host/cgroup/env_tracking.h"
 #include "daemon/attempts/attempts.h"
-#include "daemon/cards/cards.h"
+#include "daemon/gpus/gpus.h"
 #include "daemon/daemon.h"
 #include "daemon/jobs/jobs.h"
 #include "lib/store_folder.h"

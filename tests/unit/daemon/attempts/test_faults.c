@@ -7,7 +7,7 @@
 
 #include <cmocka.h>
 
-#include "daemon/attempts/faults.h"
+#include "daemon/attempts/gpu_faults.h"
 
 #define CARD "GPU-00000000-0000-0000-0000-000000000000"
 

@@ -7,7 +7,7 @@
 #include <cmocka.h>
 
 #include "daemon/attempts/attempts.h"
-#include "daemon/cards/state.h"
+#include "daemon/gpus/state.h"
 #include "daemon/jobs/state.h"
 
 #define CARD "GPU-00000000-0000-0000-0000-000000000000"

@@ -6,7 +6,7 @@
 #include <cmocka.h>
 
 #include "lib/boards.h"
-#include "daemon/cards/cards.h"
+#include "daemon/gpus/gpus.h"
 #include "daemon/daemon.h"
 #include "daemon/notify/notify.h"
 #include "lib/store_folder.h"

@@ -6,10 +6,10 @@
 #include <cmocka.h>
 #include <errno.h>
 
-#include "daemon/cards/cards.h"
-#include "daemon/changes/changes.h"
-#include "daemon/changes/mode_services.h"
-#include "daemon/changes/obstacles.h"
+#include "daemon/gpus/gpus.h"
+#include "daemon/reconfig/reconfig.h"
+#include "daemon/reconfig/mode_services.h"
+#include "daemon/reconfig/blockers.h"
 #include "daemon/daemon.h"
 #include "lib/picture.h"
 #include "daemon/store/jobs.h"

@@ -6,7 +6,7 @@
 
 #include "base/cleanup.h"
 #include "base/text.h"
-#include "daemon/changes/mode_services.h"
+#include "daemon/reconfig/mode_services.h"
 
 #define COUNT 3
 

@@ -6,7 +6,7 @@
 
 #include <errno.h>
 
-#include "daemon/changes/obstacles.h"
+#include "daemon/reconfig/blockers.h"
 
 static enum obstacle_what of(enum step_kind kind, int code)
 {

@@ -6,11 +6,11 @@
 
 #include <cmocka.h>
 
-#include "daemon/cards/cards.h"
-#include "daemon/changes/changes.h"
+#include "daemon/gpus/gpus.h"
+#include "daemon/reconfig/reconfig.h"
 #include "daemon/daemon.h"
 #include "daemon/layouts/layouts.h"
-#include "daemon/people/lookup.h"
+#include "daemon/users/nss_lookup.h"
 #include "core/plan/plan.h"
 #include "daemon/store/meta.h"
 #include "lib/picture.h"

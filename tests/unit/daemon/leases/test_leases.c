@@ -7,7 +7,7 @@
 
 #include <cmocka.h>
 
-#include "daemon/leases/phase.h"
+#include "daemon/leases/policy.h"
 #include "core/proto/lease.h"
 #include "daemon/store/leases.h"
 #include "lib/store_folder.h"

@@ -1,4 +1,4 @@
-/* askers.h: a program that answers, one that hangs, and one that is not there. */
+/* nss_workers.h: a program that answers, one that hangs, and one that is not there. */
 #include <errno.h>
 #include <setjmp.h>
 #include <signal.h>
@@ -13,7 +13,7 @@
 #include <cmocka.h>
 
 #include "base/clock.h"
-#include "daemon/people/askers.h"
+#include "daemon/users/nss_workers.h"
 
 #define HANGS 70 /* the number of a user about whom a call does not come back */
 

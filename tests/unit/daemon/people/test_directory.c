@@ -1,4 +1,4 @@
-/* directory.h: a directory that answers, is away, comes back, and changes its mind. */
+/* nss_cache.h: a directory that answers, is away, comes back, and changes its mind. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -11,7 +11,7 @@
 
 #include "base/cleanup.h"
 #include "base/text.h"
-#include "daemon/people/directory.h"
+#include "daemon/users/nss_cache.h"
 
 enum { ALICE = 1000, BOB };
 

@@ -1,4 +1,4 @@
-/* lookup.h: the machine's own directory, which has root and surely not 4294967290. */
+/* nss_lookup.h: the machine's own directory, which has root and surely not 4294967290. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -10,7 +10,7 @@
 
 #include <cmocka.h>
 
-#include "daemon/people/lookup.h"
+#include "daemon/users/nss_lookup.h"
 
 static void users_and_groups(void **state)
 {

@@ -8,10 +8,10 @@
 #include <systemd/sd-event.h>
 
 #include "lib/boards.h"
-#include "daemon/cards/cards.h"
+#include "daemon/gpus/gpus.h"
 #include "daemon/daemon.h"
 #include "daemon/jobs/jobs.h"
-#include "daemon/shares/shares.h"
+#include "daemon/sharing/sharing.h"
 #include "host/jobdir/jobdir.h"
 #include "lib/store_folder.h"
 #include "lib/three_people.h"

@@ -11,7 +11,7 @@
 #include <cmocka.h>
 
 #include "core/proto/usage_ledger.h"
-#include "daemon/store/ledger.h"
+#include "daemon/store/usage_ledger.h"
 #include "lib/store_folder.h"
 
 #define HOUR 3.6e9

@@ -7,8 +7,8 @@
 #include <errno.h>
 
 #include "daemon/store/db.h"
-#include "daemon/store/ledger.h"
-#include "daemon/store/past.h"
+#include "daemon/store/usage_ledger.h"
+#include "daemon/store/ended_jobs.h"
 #include "lib/store_folder.h"
 
 struct seen {

@@ -5,7 +5,7 @@
 
 #include <cmocka.h>
 
-#include "daemon/store/preempted.h"
+#include "daemon/store/preemptions.h"
 #include "lib/store_folder.h"
 
 static void each_attempt_counts_once_and_the_last_is_told(void **state)

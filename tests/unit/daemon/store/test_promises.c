@@ -6,7 +6,7 @@
 #include <cmocka.h>
 #include <errno.h>
 
-#include "daemon/store/promises.h"
+#include "daemon/store/start_estimates.h"
 #include "lib/store_folder.h"
 
 static void sums_outlive_the_store_that_wrote_them(void **state)

@@ -11,7 +11,7 @@
 #include <sys/wait.h>
 
 #include "daemon/store/db.h"
-#include "daemon/store/reserve.h"
+#include "daemon/store/disk_reserve.h"
 #include "lib/store_folder.h"
 
 static void what_was_committed_is_there_again(void **state)

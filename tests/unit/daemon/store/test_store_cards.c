@@ -6,9 +6,9 @@
 
 #include <errno.h>
 
-#include "daemon/store/cards.h"
+#include "daemon/store/gpus.h"
 #include "daemon/store/journal.h"
-#include "daemon/store/usage.h"
+#include "daemon/store/fairshare_usage.h"
 #include "lib/store_folder.h"
 
 #define ROWS_MAX 8

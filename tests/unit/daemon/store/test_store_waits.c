@@ -7,7 +7,7 @@
 
 #include <cmocka.h>
 
-#include "daemon/store/waits.h"
+#include "daemon/store/dependencies.h"
 #include "lib/store_folder.h"
 
 static uint64_t add(struct store *s, const char *array, const char *dependency)

@@ -8,13 +8,13 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "daemon/cards/cards.h"
+#include "daemon/gpus/gpus.h"
 #include "daemon/daemon.h"
-#include "daemon/strangers/origin.h"
-#include "daemon/strangers/phase.h"
-#include "daemon/strangers/state.h"
-#include "daemon/strangers/strangers.h"
-#include "daemon/strangers/visitors.h"
+#include "daemon/unmanaged/process_origin.h"
+#include "daemon/unmanaged/policy.h"
+#include "daemon/unmanaged/state.h"
+#include "daemon/unmanaged/unmanaged.h"
+#include "daemon/unmanaged/process_tracker.h"
 #include "host/jobdir/jobdir.h"
 
 enum { ROOT = 0, GDM = 120, ALICE = 1001, BERT };

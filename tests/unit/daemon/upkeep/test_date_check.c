@@ -5,7 +5,7 @@
 
 #include <cmocka.h>
 
-#include "daemon/upkeep/date_check.h"
+#include "daemon/housekeeping/date_check.h"
 
 static struct now days(int64_t uptime, int64_t date)
 {

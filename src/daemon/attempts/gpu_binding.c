@@ -1,0 +1,282 @@
+/* What a task is told about its cards, and which device nodes it may open. */
+#include "daemon/daemon.h"
+
+#include <errno.h>
+#include <inttypes.h>
+#include <limits.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <sys/sysmacros.h>
+#include <unistd.h>
+
+#include "base/file.h"
+#include "base/log.h"
+#include "base/strv.h"
+#include "daemon/attempts/attempts.h"
+#include "daemon/attempts/gpu_env.h"
+#include "daemon/gpus/gpus.h"
+#include "daemon/jobs/jobs.h"
+#include "host/driver/device_node.h"
+#include "host/grant/grant.h"
+#include "host/grant/graphics.h"
+
+/* Those of one task. */
+struct parts {
+    struct part *list;
+    size_t count;
+};
+
+static void parts_done(struct parts *p)
+{
+    free(p->list);
+}
+
+static struct parts parts_of(const struct place *p, uint32_t task)
+{
+    struct parts parts = { .list = mem_new((p->count + 1) * sizeof *parts.list) };
+    for (size_t i = 0; i < p->count; i++)
+        if (p->items[i].task == task)
+            parts.list[parts.count++] = p->items[i].part;
+    return parts;
+}
+
+static void add_env(struct jobdir_task *t, const char *name, const char *value)
+{
+    auto_free char *entry = text_fmt("%s=%s", name, value);
+    strv_add(&t->env, entry);
+}
+
+/* ---- what it may open ---- */
+
+/*
+ * Nodes that are not there are made, since the task cannot have that done for
+ * it. What is none (a simulated machine without privileges) cannot be granted.
+ */
+static void open_node(struct jobdir_task *t, const char *driver_root, const struct grant_node *node)
+{
+    struct stat st;
+    struct err e = ERR_INIT;
+    auto_free char *path = file_under(driver_root, node->path);
+    if (driver_node_make(driver_root, node, &e) < 0)
+        log_line(LOG_WARN, "%s", e.text);
+    if (stat(path, &st) < 0 || !S_ISCHR(st.st_mode))
+        return;
+    struct jobdir_device *dev = jobdir_task_add_device(t);
+    dev->path = take_ptr(path);
+    dev->major = major(st.st_rdev);
+    dev->minor = minor(st.st_rdev);
+}
+
+/*
+ * Without a gate nothing is closed, and a slice's task starts also where the
+ * driver lists no capabilities; a whole card's does where there are no nodes.
+ */
+static int grant_one(struct daemon *d, const struct grant_numbers *n, const struct part *p,
+                     bool gate, struct grant *g, struct err *e)
+{
+    const struct card_memory *m = cards_find(d, p->card_uuid);
+    bool needed = gate && p->kind == PART_SLICE;
+    if (!m || !m->seen)
+        return err_set(e, -ENODEV, "gpu%u is not there any more", p->ordinal);
+    int r = grant_part(n, &m->last, p, g, needed ? e : NULL);
+    if (r == 0)
+        grant_graphics(d->paths.driver_root, &m->last, p, g);
+    if (r == 0 || needed)
+        return r;
+    struct part card = part_of_card(&m->last);
+    (void)grant_part(n, &m->last, &card, g, NULL);
+    return 0;
+}
+
+static int grant_task(struct daemon *d, const struct grant_numbers *n, const struct parts *parts,
+                      bool gate, struct jobdir_task *t, struct err *e)
+{
+    AUTO(grant) struct grant g = GRANT_INIT;
+    for (size_t i = 0; i < parts->count; i++) {
+        int r = grant_one(d, n, &parts->list[i], gate, &g, e);
+        if (r < 0)
+            return r;
+    }
+    if (parts->count)
+        grant_common(n, &g);
+    for (size_t i = 0; i < g.count; i++)
+        open_node(t, d->paths.driver_root, &g.nodes[i]);
+    return 0;
+}
+
+/* ---- what it is told ---- */
+
+static void add_number(struct jobdir_task *t, const char *name, uint64_t n)
+{
+    auto_free char *number = text_fmt("%" PRIu64, n);
+    add_env(t, name, number);
+}
+
+static void tell_array(const struct job *j, struct jobdir_task *t)
+{
+    const struct job_array *a = &j->waits->array;
+    add_number(t, "DIVVY_ARRAY_JOB_ID", j->waits->id);
+    add_number(t, "DIVVY_ARRAY_INDEX", j->array_index);
+    add_number(t, "DIVVY_ARRAY_COUNT", a->count);
+    add_number(t, "DIVVY_ARRAY_MIN", a->indices[0]);
+    add_number(t, "DIVVY_ARRAY_MAX", a->indices[a->count - 1]);
+}
+
+/* `srun` is found by such jobs alone: others may have Slurm's own. */
+static void add_srun(struct daemon *d, const struct job_spec *s, struct jobdir_task *t)
+{
+    const char *path = gpu_env_find(s->env, "PATH");
+    auto_free char *with =
+        text_fmt("%s:%s", d->paths.srun, path && path[0] ? path : "/usr/local/bin:/usr/bin:/bin");
+    if (!s->container.image)
+        add_env(t, "PATH", with);
+}
+
+static void tell_slurm_array(const struct job *j, struct jobdir_task *t)
+{
+    const struct job_array *a = &j->waits->array;
+    add_number(t, "SLURM_ARRAY_JOB_ID", j->waits->id);
+    add_number(t, "SLURM_ARRAY_TASK_ID", j->array_index);
+    add_number(t, "SLURM_ARRAY_TASK_COUNT", a->count);
+    add_number(t, "SLURM_ARRAY_TASK_MIN", a->indices[0]);
+    add_number(t, "SLURM_ARRAY_TASK_MAX", a->indices[a->count - 1]);
+    add_number(t, "SLURM_ARRAY_TASK_STEP", a->count > 1 ? a->indices[1] - a->indices[0] : 1);
+}
+
+/* Numbers of its cards, as nvidia-smi has them. */
+static void tell_slurm_gpus(const struct place *p, struct jobdir_task *t)
+{
+    AUTO(text) struct text cards = TEXT_INIT;
+    for (size_t i = 0; i < p->count; i++)
+        text_addf(&cards, "%s%" PRIu32, i ? "," : "", p->items[i].ordinal);
+    if (!p->count)
+        return;
+    add_number(t, "SLURM_GPUS_ON_NODE", p->count);
+    add_env(t, "SLURM_JOB_GPUS", cards.buf);
+}
+
+/* CPUs of the whole job, at least one. */
+static void tell_slurm_cpus(struct daemon *d, const struct jobdir_spec *s, struct jobdir_task *t)
+{
+    uint64_t tasks = request_tasks(&s->job.request);
+    uint64_t milli = t->limits.cpu_milli ? t->limits.cpu_milli * tasks : node_cpu_milli(d);
+    uint64_t cpus = (milli + 999) / 1000;
+    add_number(t, "SLURM_CPUS_ON_NODE", cpus ? cpus : 1);
+    add_number(t, "SLURM_JOB_CPUS_PER_NODE", cpus ? cpus : 1);
+    if (s->job.cpu_milli && !gpu_env_find(s->job.env, "SLURM_CPUS_PER_GPU"))
+        add_number(t, "SLURM_CPUS_PER_TASK",
+                   (s->job.cpu_milli * tasks / s->job.srun_tasks + 999) / 1000);
+}
+
+/*
+ * As Slurm 22.05 does: programs go by what is set. What was asked for (--ntasks-per-node) comes
+ * with the job's own environment.
+ */
+static void tell_slurm(struct daemon *d, const struct job *j, const struct jobdir_spec *s,
+                       struct jobdir_task *t)
+{
+    char host[HOST_NAME_MAX + 1] = "localhost";
+    (void)gethostname(host, sizeof host - 1); /* cut, or as above */
+    static const char *const hosts[] = { "SLURM_JOB_NODELIST", "SLURM_NODELIST", "SLURMD_NODENAME",
+                                         "SLURM_SUBMIT_HOST", "SLURM_CLUSTER_NAME" };
+    static const char *const zeros[] = { "SLURM_NODEID", "SLURM_PROCID", "SLURM_LOCALID",
+                                         "SLURM_GTIDS" };
+    for (size_t i = 0; i < sizeof hosts / sizeof *hosts; i++)
+        add_env(t, hosts[i], host);
+    for (size_t i = 0; i < sizeof zeros / sizeof *zeros; i++)
+        add_number(t, zeros[i], 0);
+    add_number(t, "SLURM_JOB_ID", j->id);
+    add_number(t, "SLURM_JOBID", j->id);
+    add_number(t, "SLURM_JOB_UID", j->uid);
+    add_number(t, "SLURM_JOB_GID", j->gid);
+    add_env(t, "SLURM_JOB_USER", j->user);
+    add_env(t, "SLURM_JOB_ACCOUNT", j->account);
+    add_env(t, "SLURM_JOB_PARTITION", "queue"); /* as squeue calls it */
+    add_env(t, "SLURM_JOB_QOS", j->qos && j->qos[0] ? j->qos : "normal");
+    add_env(t, "SLURM_JOB_NAME", s->job.name);
+    add_env(t, "SLURM_SUBMIT_DIR", s->job.submit_dir ? s->job.submit_dir : s->job.cwd);
+    add_number(t, "SLURM_NNODES", 1);
+    add_number(t, "SLURM_JOB_NUM_NODES", 1);
+    add_number(t, "SLURM_TASKS_PER_NODE", s->job.srun_tasks);
+    if (s->job.srun_tasks > 1) { /* one may be what nobody asked for */
+        add_number(t, "SLURM_NTASKS", s->job.srun_tasks);
+        add_number(t, "SLURM_NPROCS", s->job.srun_tasks);
+    }
+    if (j->attempt->number > 1) /* scripts ask whether it is there */
+        add_number(t, "SLURM_RESTART_COUNT", j->attempt->number - 1);
+    tell_slurm_gpus(&j->attempt->place, t);
+    tell_slurm_cpus(d, s, t);
+    if (j->waits && j->waits->array.count)
+        tell_slurm_array(j, t);
+}
+
+/* One that somebody chose stays; that of a job which submitted this one does not. */
+static void tell_port(const struct job *j, const struct jobdir_spec *s, struct jobdir_task *t)
+{
+    const char *chosen = gpu_env_find(s->job.env, "MASTER_PORT");
+    const char *before = gpu_env_find(s->job.env, "DIVVY_PORT");
+    if (!j->port)
+        return;
+    add_number(t, "DIVVY_PORT", j->port);
+    if (!chosen || text_same(chosen, before))
+        add_number(t, "MASTER_PORT", j->port);
+}
+
+static void tell_task(struct daemon *d, const struct job *j, struct jobdir_spec *s, uint32_t task,
+                      const struct parts *parts)
+{
+    struct jobdir_task *t = &s->tasks[task];
+    AUTO(text) struct text slices = TEXT_INIT;
+    for (size_t i = 0; i < parts->count; i++) {
+        if (i)
+            text_add(&slices, ",");
+        part_add_text(&slices, &parts->list[i]);
+    }
+    gpu_env_add(d, s, parts->list, parts->count, &t->env);
+    add_number(t, "DIVVY_JOB_ID", j->id);
+    add_number(t, "DIVVY_TASK_ID", task);
+    add_env(t, "DIVVY_SLICES", slices.buf);
+    add_env(t, "DIVVY_ROOT", d->paths.root);
+    tell_port(j, s, t);
+    if (j->waits && j->waits->array.count)
+        tell_array(j, t);
+    if (s->job.srun_tasks) {
+        tell_slurm(d, j, s, t);
+        add_srun(d, &s->job, t);
+        add_number(t, "DIVVY_SRUN_TASKS", request_tasks(&j->request));
+    }
+}
+
+/* What is not known is not granted: a slice's task does not start behind a gate then. */
+static void read_numbers(const struct daemon *d, struct grant_numbers *ret)
+{
+    struct err e = ERR_INIT;
+    if (grant_numbers_read(d->paths.driver_root, ret, &e) < 0)
+        log_line(LOG_WARN, "device nodes of the cards are not known: %s", e.text);
+    else if (!ret->uvm_major)
+        log_line(LOG_WARN, "the module nvidia-uvm is not loaded, and CUDA does not work without "
+                           "it; modprobe nvidia-uvm");
+}
+
+int bind_tasks(struct daemon *d, const struct job *j, struct jobdir_spec *s, struct err *e)
+{
+    AUTO(grant_numbers) struct grant_numbers n = GRANT_NUMBERS_INIT;
+    const struct place *place = &j->attempt->place;
+    uint32_t tasks = request_tasks(&j->request);
+    int r = 0;
+    s->gate = d->isolation != ISOLATION_NONE;
+    gpu_env_prepare(d, s);
+    if (place->count && !grant_is_wsl2(d->paths.driver_root))
+        read_numbers(d, &n);
+    for (uint32_t i = 0; r == 0 && i < tasks; i++) {
+        AUTO(parts) struct parts parts = parts_of(place, i);
+        struct jobdir_task *t = jobdir_spec_add_task(s); /* additions move them */
+        limits_bind(d, s, i, place);
+        card_limits_bind(d, s, i, place);
+        tell_task(d, j, s, i, &parts);
+        r = grant_task(d, &n, &parts, s->gate, t, e);
+    }
+    return r;
+}

@@ -1,0 +1,173 @@
+/* The driver holds a task to its share of a card, where it can (supervise/card_limits.h). */
+#include "daemon/daemon.h"
+
+#include <inttypes.h>
+#include <stdlib.h>
+#include <unistd.h>
+
+#include "base/log.h"
+#include "base/subprocess.h"
+#include "base/strv.h"
+#include "daemon/attempts/attempts.h"
+#include "daemon/gpus/gpus.h"
+#include "daemon/jobs/jobs.h"
+#include "host/driver/memory_limit.h"
+
+#define LIMIT_US CLOCK_MINUTE
+
+static char **program(const struct daemon *d)
+{
+    char **words = NULL;
+    strv_add(&words, d->paths.self);
+    for (size_t i = 0; d->child_options && d->child_options[i]; i++)
+        strv_add(&words, d->child_options[i]);
+    return words;
+}
+
+char **card_limits_program(const struct daemon *d, const char *lines)
+{
+    auto_free char *what = text_fmt(MEMORY_LIMIT_CHILD "%s", lines);
+    char **words = program(d);
+    strv_add(&words, "--child");
+    strv_add(&words, what);
+    return words;
+}
+
+void card_limits_bind(const struct daemon *d, struct jobdir_spec *s, uint32_t task,
+                      const struct place *p)
+{
+    for (size_t i = 0; i < p->count; i++) {
+        const struct placed *item = &p->items[i];
+        const struct card_memory *m = cards_find(d, item->card_uuid);
+        if (item->kind != PART_SHARE || item->task != task || !m || !m->memory_held)
+            continue;
+        auto_free char *limit = text_fmt("%s=%" PRIu64, item->card_uuid, item->mem_bytes);
+        strv_add(&s->tasks[task].limits.cards, limit);
+        if (!s->limiter)
+            s->limiter = program(d);
+    }
+}
+
+void card_limits_learn(const struct daemon *d, const struct attempt *a)
+{
+    for (size_t i = 0; a->cards_held && i < a->place.count; i++) {
+        struct card_memory *m = cards_find(d, a->place.items[i].card_uuid);
+        if (m)
+            m->memory_held = true;
+    }
+}
+
+/* ---- cgroups that a supervisor left ---- */
+
+struct removal {
+    const struct daemon *daemon;
+    struct cgroup cgroup;
+    int fd;
+};
+
+static void removal_free(void *user)
+{
+    struct removal *r = user;
+    (void)close(r->fd); /* the program goes on, should divvyd end first */
+    cgroup_done(&r->cgroup);
+    free(r);
+}
+
+static void remove_tree(const struct daemon *d, const struct cgroup *c)
+{
+    (void)cgroup_remove(c, NULL); /* an empty directory harms nobody */
+    cgroup_remove_others(&d->cgroup_host, c);
+}
+
+/* What still has a limit stays: card_limits_sweep comes by once the driver answers. */
+static int on_end(sd_event_source *source, int fd, uint32_t revents, void *user)
+{
+    struct removal *r = user;
+    AUTO(run_end) struct run_end end = RUN_END_INIT;
+    struct err e = ERR_INIT;
+    (void)revents; /* the removal's own */
+    int code = run_read(fd, &end, &e);
+    if (code == 0 && end.status != MEMORY_LIMIT_NONE)
+        code = run_judge(&end, "the program that limits memory of cards", &e);
+    if (code == 0)
+        remove_tree(r->daemon, &r->cgroup);
+    else
+        log_line(LOG_WARN, "a cgroup keeps its limit of a card's memory for now: %s", e.text);
+    (void)sd_event_source_set_floating(source, false); /* nobody else has it: r goes, too */
+    return 0;
+}
+
+/* Is there a card where jobs may have limits? Mostly there is none, and nobody is asked. */
+static bool any_limits(const struct daemon *d)
+{
+    for (size_t i = 0; i < cards_count(d); i++)
+        if (cards_at(d, i)->row.mode == MODE_SHARED || cards_at(d, i)->memory_held)
+            return true;
+    return false;
+}
+
+/* Which cards it had a share of is not asked: a limit that is not there is taken away as well. */
+static char *lines_of(const struct cgroup *c)
+{
+    AUTO(text) struct text t = TEXT_INIT;
+    for (unsigned i = 0; i < c->tasks; i++) {
+        auto_free char *path = cgroup_task_path(c, i);
+        if (path)
+            text_addf(&t, MEMORY_LIMIT_EVERY_CARD " 0 %s\n", path);
+    }
+    return t.len ? text_take(&t) : NULL;
+}
+
+static int clear_limits(const struct daemon *d, const char *lines, int *ret_fd, struct err *e)
+{
+    char **words = card_limits_program(d, lines);
+    struct run run = { .argv = words, .limit_us = LIMIT_US, .keep_bytes = 1024 };
+    int r = run_start(&run, ret_fd, e);
+    strv_free(words);
+    return r;
+}
+
+void card_limits_remove(const struct daemon *d, struct cgroup *take)
+{
+    struct err e = ERR_INIT;
+    sd_event_source *source = NULL;
+    auto_free char *lines = any_limits(d) ? lines_of(take) : NULL;
+    if (!lines) {
+        remove_tree(d, take);
+        return;
+    }
+    struct removal *r = mem_new(sizeof *r);
+    *r = (struct removal){ .daemon = d, .cgroup = *take, .fd = -1 };
+    *take = (struct cgroup)CGROUP_INIT;
+    if (clear_limits(d, lines, &r->fd, &e) < 0 ||
+        sd_event_add_io(d->event, &source, r->fd, EPOLLIN, on_end, r) < 0) {
+        log_line(LOG_ERROR, "cannot clear a limit of a card's memory: %s", e.text);
+        removal_free(r);
+        return;
+    }
+    (void)sd_event_source_set_destroy_callback(source, removal_free); /* also with the loop */
+    (void)sd_event_source_set_floating(source, true);
+    sd_event_source_unref(source);
+}
+
+static bool is_in_use(const struct daemon *d, uint64_t job_id)
+{
+    const struct job *j = jobs_find(d, job_id); /* until its folder is gone, too */
+    return j && (j->attempt || job_state_ended(j->state));
+}
+
+static void sweep_one(void *user, const char *name)
+{
+    const struct daemon *d = user;
+    AUTO(cgroup) struct cgroup c = CGROUP_INIT;
+    uint64_t id;
+    uint32_t attempt;
+    if (jobdir_parse_name(name, &id, &attempt) && !is_in_use(d, id) &&
+        cgroup_open(&d->cgroup_host, d->cgroup_root, name, &c, NULL) == 0)
+        card_limits_remove(d, &c);
+}
+
+void card_limits_sweep(struct daemon *d)
+{
+    cgroup_root_each(&d->cgroup_host, d->cgroup_root, sweep_one, d);
+}

@@ -1,0 +1,62 @@
+/* Whether what was handed out is used: every snapshot tells which parts have a process on them. */
+#include "daemon/daemon.h"
+
+#include "daemon/attempts/attempts.h"
+#include "daemon/gpus/gpus.h"
+#include "daemon/jobs/jobs.h"
+#include "core/sharing/attribution.h"
+
+/* After a longer gap (a driver that was silent, a machine that slept) nothing is known of it. */
+#define GAP_US (30 * CLOCK_SECOND)
+
+static double share_of(const struct placed *item)
+{
+    uint32_t ppm = item->compute_ppm > item->mem_ppm ? item->compute_ppm : item->mem_ppm;
+    return ppm / 1e6;
+}
+
+/* Unknown is not idle: such time is not measured. */
+static void take_busy(struct job *j, const struct placed *item, double card_us)
+{
+    uint32_t percent = 0;
+    if (!samples_load(j, item, &percent))
+        return;
+    j->attempt->samples.measured_card_us += card_us;
+    j->attempt->samples.busy_card_us += card_us * percent / 100;
+}
+
+static void look_at(struct daemon *d, struct job *j, int64_t since_us, int64_t until_us)
+{
+    struct attempt *a = j->attempt;
+    double span = (double)(until_us - since_us);
+    for (size_t i = 0; i < a->place.count; i++) {
+        const struct placed *item = &a->place.items[i];
+        const struct card_memory *m = cards_find(d, item->card_uuid);
+        if (!m || !m->present || !m->owners)
+            continue;
+        take_busy(j, item, share_of(item) * span);
+        enum presence presence = attribution_of(&m->last, m->owners, &item->part, j->id).presence;
+        if (presence != PRESENCE_UNKNOWN)
+            a->samples.seen_card_us += share_of(item) * span;
+        if (presence == PRESENCE_NONE)
+            a->samples.idle_card_us += share_of(item) * span;
+    }
+}
+
+void idle_look(struct daemon *d, struct now taken)
+{
+    for (size_t i = 0; i < jobs_active_count(d); i++) {
+        struct job *j = jobs_active(d, i);
+        struct attempt *a = j->attempt;
+        if (j->state != JOB_RUNNING || !a->started_boot_us)
+            continue;
+        int64_t since = a->samples.looked_boot_us ? a->samples.looked_boot_us : a->started_boot_us;
+        if (taken.boot_us <= since)
+            continue;
+        bool seen = a->samples.looked_boot_us && taken.boot_us - since <= GAP_US;
+        if (taken.boot_us - since <= GAP_US)
+            look_at(d, j, since, taken.boot_us);
+        a->samples.looked_boot_us = taken.boot_us;
+        idle_hold_look(j, since, taken.boot_us, seen);
+    }
+}

@@ -1,0 +1,314 @@
+/* What follows when a job holds cards and does nothing with them: divvy.yaml's `idle`. */
+#include "daemon/daemon.h"
+
+#include <fcntl.h>
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "base/file.h"
+#include "base/log.h"
+#include "daemon/attempts/attempts.h"
+#include "daemon/gpus/gpus.h"
+#include "daemon/jobs/jobs.h"
+#include "core/sharing/attribution.h"
+#include "core/messages/reason.h"
+
+#define PROC_FILE_MAX 65536
+/* One that was idle each time it ran is not put back for ever. */
+#define REQUEUES_MAX 3
+#define DEFAULT_CPU_PERCENT 5
+
+/* ---- is it idle? ---- */
+
+enum look {
+    LOOK_NONE, /* nobody can say */
+    LOOK_BUSY,
+    LOOK_IDLE,
+};
+
+/* CPU time of one process; false: it is gone. */
+static bool cpu_of_pid(pid_t pid, int64_t *sum_us)
+{
+    auto_free char *path = text_fmt("/proc/%d/stat", (int)pid);
+    auto_free char *text = NULL;
+    uint64_t user = 0, system = 0;
+    if (file_read(AT_FDCWD, path, PROC_FILE_MAX, &text, NULL, NULL) < 0)
+        return false;
+    const char *end = strrchr(text, ')'); /* the name may have any character inside */
+    if (!end || sscanf(end + 1, " %*c %*d %*d %*d %*d %*d %*u %*u %*u %*u %*u %" SCNu64 " %" SCNu64,
+                       &user, &system) != 2)
+        return false;
+    *sum_us += (int64_t)((user + system) * CLOCK_SECOND / (uint64_t)sysconf(_SC_CLK_TCK));
+    return true;
+}
+
+/* Of its processes on its cards: what can be known where no cgroup counts for the whole job. */
+static int64_t cpu_of_card_processes(const struct job *j)
+{
+    const struct place *p = &j->attempt->place;
+    int64_t sum_us = 0;
+    for (size_t i = 0; i < p->count; i++) {
+        const struct card_memory *m = cards_find(j->daemon, p->items[i].card_uuid);
+        bool again = i > 0 && strcmp(p->items[i].card_uuid, p->items[i - 1].card_uuid) == 0;
+        for (size_t k = 0; m && m->owners && !again && k < m->last.process_count; k++)
+            if (m->owners[k] == j->id && !cpu_of_pid(m->last.processes[k].pid, &sum_us))
+                return -1;
+    }
+    return sum_us;
+}
+
+/* CPU time of the whole job so far; 0: not counted here. */
+static int64_t cpu_of_cgroup(const struct job *j)
+{
+    const struct daemon *d = j->daemon;
+    struct jobdir_started s = JOBDIR_STARTED_INIT;
+    struct cgroup c = CGROUP_INIT;
+    auto_close int dir = -1;
+    auto_free char *name = text_fmt("%" PRIu64 ".%u", j->id, j->attempt->number);
+    int64_t sum_us = 0;
+    if (jobdir_open(d->paths.jobs, j->id, j->attempt->number, &dir, NULL) < 0 ||
+        jobdir_read_started(dir, &s, NULL) < 0)
+        return 0;
+    if (s.cgroup && cgroup_open(&d->cgroup_host, s.cgroup, name, &c, NULL) == 0) {
+        for (unsigned task = 0; task < request_tasks(&j->request); task++) {
+            struct cgroup_usage u;
+            cgroup_usage(&c, task, &u);
+            sum_us += u.cpu_us;
+        }
+        cgroup_done(&c);
+    }
+    jobdir_started_done(&s);
+    return sum_us;
+}
+
+static uint32_t cpu_threshold(const struct config_idle *c)
+{
+    return c->cpu_percent == IDLE_CPU_UNSET ? DEFAULT_CPU_PERCENT : c->cpu_percent;
+}
+
+/* Since the last look. Unknown counts as busy: it ends nobody. */
+static enum look look_at_cpu(struct job *j, int64_t span_us)
+{
+    struct idle_hold *h = &j->attempt->idle;
+    int64_t now_us = cpu_of_cgroup(j);
+    if (!now_us)
+        now_us = cpu_of_card_processes(j);
+    int64_t before_us = h->cpu_us;
+    h->cpu_us = now_us;
+    if (now_us < 0 || before_us < 0 || now_us < before_us || span_us <= 0)
+        return LOOK_NONE;
+    uint32_t percent = cpu_threshold(&j->daemon->config.idle);
+    bool low = (double)(now_us - before_us) * 100 < (double)percent * (double)span_us;
+    return low ? LOOK_IDLE : LOOK_BUSY;
+}
+
+/* The video engines are not included in the GPU's utilization. */
+static bool codes_video(const struct card *c, uint32_t threshold)
+{
+    uint64_t percent = 0;
+    return (meters_get(&c->meters, METER_ENCODER_PERCENT, &percent) && percent > threshold) ||
+           (meters_get(&c->meters, METER_DECODER_PERCENT, &percent) && percent > threshold);
+}
+
+/* One allocation. Sets the flags of look_at_cards, and never clears them. */
+static enum look look_at_part(const struct job *j, const struct placed *item, bool *ask_cpu,
+                              bool *processes)
+{
+    const struct card_memory *m = cards_find(j->daemon, item->card_uuid);
+    uint32_t threshold = j->daemon->config.idle.load_percent, percent = 0;
+    if (!m || !m->present || m->silent || !m->owners || !(m->last.known & KNOW_PROCESSES))
+        return LOOK_NONE;
+    enum presence presence = attribution_of(&m->last, m->owners, &item->part, j->id).presence;
+    bool measured = samples_load(j, item, &percent);
+    if (measured && percent > threshold)
+        return LOOK_BUSY;
+    if (presence == PRESENCE_NONE)
+        return LOOK_IDLE;
+    *processes = true;
+    if (codes_video(&m->last, threshold))
+        return LOOK_BUSY;
+    if (measured || (m->last.known & KNOW_LOAD && m->last.load_percent <= threshold))
+        return LOOK_IDLE;
+    if (item->kind != PART_SLICE || presence == PRESENCE_UNKNOWN)
+        return LOOK_NONE;
+    *ask_cpu = true;
+    return LOOK_IDLE;
+}
+
+/* What its GPUs alone show. *ret_ask_cpu: it has processes on a slice that reports no activity. */
+static enum look look_at_cards(const struct job *j, bool *ret_ask_cpu, bool *ret_processes)
+{
+    const struct place *p = &j->attempt->place;
+    enum look look = p->count ? LOOK_IDLE : LOOK_BUSY;
+    *ret_ask_cpu = *ret_processes = false;
+    for (size_t i = 0; look == LOOK_IDLE && i < p->count; i++)
+        look = look_at_part(j, &p->items[i], ret_ask_cpu, ret_processes);
+    return look;
+}
+
+/* ---- what follows ---- */
+
+/*
+ * A program may sleep while its GPU works. Low CPU use therefore stops a job only where the
+ * administrator has set a threshold for it.
+ */
+static bool only_warns(const struct job *j)
+{
+    const struct config_idle *c = &j->daemon->config.idle;
+    return c->then == IDLE_WARN ||
+           (j->attempt->idle.how == IDLE_NO_CPU && c->cpu_percent == IDLE_CPU_UNSET);
+}
+
+/* These texts are part of `reason` in the API. */
+static const char *what_was_seen(const struct idle_hold *h)
+{
+    static const char *const words[] = { [IDLE_NO_PROCESS] = "no process on what it holds",
+                                         [IDLE_NO_LOAD] = "what it holds has nothing to do",
+                                         [IDLE_NO_CPU] = "its processes do next to nothing" };
+    return words[h->how];
+}
+
+static bool may_requeue(const struct job *j)
+{
+    AUTO(job_spec) struct job_spec spec = { .name = NULL };
+    return j->attempt->number < REQUEUES_MAX &&
+           store_job_spec(j->daemon->store, j->id, &spec, NULL) == 0 && !spec.no_requeue &&
+           !spec.attached;
+}
+
+char *idle_words(const struct job *j, int64_t now_us)
+{
+    const struct config_idle *c = &j->daemon->config.idle;
+    if (j->state != JOB_RUNNING || !j->attempt->idle.warned_boot_us)
+        return NULL;
+    const struct idle_hold *h = &j->attempt->idle;
+    AUTO(text) struct text t = TEXT_INIT;
+    text_add(&t, "idle for ");
+    text_add_duration(&t, now_us > h->since_boot_us ? now_us - h->since_boot_us : 0);
+    text_addf(&t, ": %s", what_was_seen(h));
+    if (only_warns(j))
+        return text_take(&t);
+    int64_t left = h->warned_boot_us + c->grace_us - now_us;
+    text_addf(&t, "; it %s in ", h->goes_back ? "goes back to the queue" : "is ended");
+    text_add_duration(&t, left > 0 ? left : 0);
+    text_add(&t, " unless it begins to use it");
+    return text_take(&t);
+}
+
+static void warn_in_output(const struct job *j, int64_t now_us)
+{
+    const struct config_idle *c = &j->daemon->config.idle;
+    const struct idle_hold *h = &j->attempt->idle;
+    AUTO(text) struct text t = TEXT_INIT;
+    text_add(&t, "this job has been idle for ");
+    text_add_duration(&t, now_us - h->since_boot_us);
+    if (h->how == IDLE_NO_CPU)
+        text_addf(&t, ": CPU use is below %" PRIu32 "%%", cpu_threshold(c));
+    else
+        text_add(&t,
+                 h->how == IDLE_NO_LOAD ? ": its GPU is idle" : ": no process is using its GPU");
+    if (!only_warns(j)) {
+        text_addf(&t, "; it will be %s in ", h->goes_back ? "requeued" : "cancelled");
+        text_add_duration(&t, c->grace_us);
+        text_add(&t, " unless it uses the GPU");
+    }
+    attempt_note(j, t.buf);
+}
+
+static void warn(struct job *j, int64_t now_us)
+{
+    struct idle_hold *h = &j->attempt->idle;
+    h->warned_boot_us = now_us;
+    h->goes_back = j->daemon->config.idle.then == IDLE_REQUEUE && may_requeue(j);
+    auto_free char *why = idle_words(j, now_us);
+    warn_in_output(j, now_us);
+    job_tell(j, NEWS_IDLE, why);
+    log_line(LOG_NOTE, "job %" PRIu64 " of %s is %s", j->id, j->user, why);
+    if (only_warns(j) && j->daemon->config.idle.then != IDLE_WARN)
+        log_line(LOG_WARN,
+                 "job %" PRIu64 " will not be stopped: its slice reports no activity. To stop such "
+                 "jobs by CPU use, add 'cpu: %d' to 'idle' in divvy.yaml",
+                 j->id, DEFAULT_CPU_PERCENT);
+    api_job_changed(j->daemon->api, j->id);
+}
+
+static void end(struct job *j, int64_t now_us)
+{
+    struct err e = ERR_INIT;
+    const struct idle_hold *h = &j->attempt->idle;
+    AUTO(text) struct text words = TEXT_INIT;
+    struct reason why = { .count = 0 };
+    struct clause idle = { .code = REASON_IDLE, .length_us = now_us - h->since_boot_us };
+    text_fit(idle.text, sizeof idle.text, what_was_seen(h));
+    reason_add(&why, &(struct clause){ .code = h->goes_back ? REASON_REQUEUED : REASON_CANCELLED });
+    reason_add(&why, &idle);
+    words_add_reason(&words, &why, clock_now());
+    log_line(LOG_NOTE, "job %" PRIu64 " of %s: %s", j->id, j->user, words.buf);
+    if (h->goes_back && job_requeue(j, &why, &e) < 0)
+        log_line(LOG_ERROR, "job %" PRIu64 ": %s", j->id, e.text);
+    else if (!h->goes_back)
+        (void)job_stop(j, JOB_CANCELLED, JOBDIR_STOP_CANCEL, &why); /* tried again when it fails */
+}
+
+static bool is_exempt(const struct job *j)
+{
+    const struct field_words *w = &j->daemon->config.idle.exempt;
+    for (size_t i = 0; i < w->count; i++)
+        if (strcmp(w->words[i], j->qos) == 0)
+            return true;
+    return false;
+}
+
+static void follow(struct job *j, int64_t now_us)
+{
+    const struct config_idle *c = &j->daemon->config.idle;
+    const struct idle_hold *h = &j->attempt->idle;
+    if (!h->warned_boot_us && now_us - h->since_boot_us >= c->after_us)
+        warn(j, now_us);
+    else if (h->warned_boot_us && !only_warns(j) && now_us - h->warned_boot_us >= c->grace_us)
+        end(j, now_us);
+}
+
+/* Whatever was known before is not held against it any more. */
+static void forget(struct job *j)
+{
+    struct idle_hold *h = &j->attempt->idle;
+    bool warned = h->warned_boot_us;
+    h->since_boot_us = h->warned_boot_us = 0;
+    if (warned)
+        api_job_changed(j->daemon->api, j->id);
+}
+
+void idle_hold_look(struct job *j, int64_t since_us, int64_t until_us, bool seen)
+{
+    struct idle_hold *h = &j->attempt->idle;
+    bool ask_cpu, processes;
+    bool follows =
+        j->daemon->config.idle.after_us; /* else it is only counted: metrics tell of it */
+    if (is_exempt(j))
+        return;
+    if (!seen) {
+        forget(j);
+        h->cpu_us = -1;
+    }
+    enum look look = look_at_cards(j, &ask_cpu, &processes);
+    if (look == LOOK_IDLE && ask_cpu) /* which costs a few files each time */
+        look = follows ? look_at_cpu(j, until_us - since_us) : LOOK_NONE;
+    else
+        h->cpu_us = -1;
+    if (look != LOOK_IDLE) {
+        forget(j);
+        return;
+    }
+    bool only_warned = only_warns(j);
+    h->how = !processes ? IDLE_NO_PROCESS : ask_cpu ? IDLE_NO_CPU : IDLE_NO_LOAD;
+    if (only_warned && !only_warns(j))
+        forget(j); /* the time so far proves nothing, and its warning named no deadline */
+    if (!h->since_boot_us)
+        h->since_boot_us = until_us;
+    else if (follows)
+        follow(j, until_us);
+}

@@ -1,0 +1,80 @@
+#include "daemon/attempts/launcher_client.h"
+
+#include <errno.h>
+#include <string.h>
+#include <sys/socket.h>
+
+#include "base/killpoint.h"
+#include "base/log.h"
+#include "base/subprocess.h"
+#include "daemon/attempts/attempts.h"
+#include "daemon/daemon.h"
+#include "daemon/jobs/jobs.h"
+
+#define AGAIN_US CLOCK_SECOND
+
+static void drop(struct launcher *l)
+{
+    l->io = sd_event_source_disable_unref(l->io);
+    if (l->fd >= 0)
+        (void)close(take_fd(l->fd)); /* what was sent is read, or asked for again */
+    l->again_us = clock_now().boot_us + AGAIN_US;
+}
+
+/* It never says anything: it died. */
+static int on_end(sd_event_source *s, int fd, uint32_t revents, void *user)
+{
+    struct daemon *d = user;
+    (void)s, (void)fd, (void)revents; /* there is one */
+    log_line(LOG_WARN, "the launcher of supervisors died; another one is started when needed");
+    drop(&d->launcher);
+    for (size_t i = jobs_active_count(d); i > 0; i--)
+        if (i <= jobs_active_count(d)) {
+            jobs_active(d, i - 1)->attempt->launched_boot_us = 0; /* it may not have come to that */
+            attempt_look(jobs_active(d, i - 1));
+        }
+    return 0;
+}
+
+static int open_launcher(struct daemon *d, struct err *e)
+{
+    struct launcher *l = &d->launcher;
+    int ends[2];
+    char *const argv[] = { d->paths.supervisor, "--launcher", d->paths.jobs, NULL };
+    if (clock_now().boot_us < l->again_us)
+        return err_set(e, -EAGAIN, "the last launcher died a moment ago");
+    if (socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, ends) < 0)
+        return err_sys(e, "cannot make a socket pair");
+    auto_close int theirs = ends[1];
+    l->fd = ends[0];
+    /* Its standard error is ours until it has a log of its own: one that cannot run is heard. */
+    int r = run_spawn(argv, NULL, (int[]){ theirs, -1 }, 2, NULL, e);
+    if (r == 0 && (r = sd_event_add_io(d->event, &l->io, l->fd, EPOLLIN, on_end, d)) < 0)
+        err_set(e, r, "cannot watch the launcher: %s", strerror(-r));
+    if (r < 0)
+        drop(l);
+    return r;
+}
+
+static int ask(struct daemon *d, const char *folder, struct err *e)
+{
+    struct launcher *l = &d->launcher;
+    const char *name = strrchr(folder, '/') + 1; /* a path below `jobs` */
+    int r = l->fd < 0 ? open_launcher(d, e) : 0;
+    if (r == 0 && send(l->fd, name, strlen(name), MSG_NOSIGNAL | MSG_DONTWAIT) < 0)
+        r = err_sys(e, "cannot ask the launcher"); /* behind by hundreds, or dead */
+    return r;
+}
+
+int launcher_start(struct daemon *d, const char *folder, struct err *e)
+{
+    char *const argv[] = { d->paths.supervisor, (char *)folder, NULL };
+    if (ask(d, folder, NULL) == 0)
+        return 0;
+    return run_spawn(argv, NULL, (int[]){ -1, -1 }, 2, NULL, e);
+}
+
+void launcher_close(struct launcher *l)
+{
+    drop(l);
+}

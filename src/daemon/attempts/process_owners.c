@@ -1,0 +1,79 @@
+/* Whose is a process that the driver lists? */
+#include "daemon/daemon.h"
+
+#include <fcntl.h>
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/file.h"
+#include "daemon/attempts/attempts.h"
+#include "daemon/gpus/gpus.h"
+#include "daemon/jobs/jobs.h"
+#include "core/sharing/attribution.h"
+
+#define ANCESTORS_MAX 64
+#define PROC_FILE_MAX 65536
+
+/* The attempt whose cgroup it is in: ".../41.1/payload/task-0", or its unit's, in any hierarchy. */
+static struct job *by_cgroup(const struct daemon *d, pid_t pid)
+{
+    auto_free char *path = text_fmt("/proc/%d/cgroup", (int)pid);
+    auto_free char *text = NULL;
+    if (file_read(AT_FDCWD, path, PROC_FILE_MAX, &text, NULL, NULL) < 0)
+        return NULL;
+    for (size_t i = 0; i < jobs_active_count(d); i++) {
+        struct job *j = jobs_active(d, i);
+        auto_free char *mark = text_fmt("/%" PRIu64 ".%u/payload", j->id, j->attempt->number);
+        auto_free char *unit =
+            text_fmt("@%" PRIu64 ".%u.service/payload", j->id, j->attempt->number);
+        const char *root = d->cgroup_root[0] ? strstr(text, d->cgroup_root) : NULL;
+        if (root && (strstr(root, mark) || strstr(root, unit)))
+            return j;
+    }
+    return NULL;
+}
+
+static pid_t parent_of(pid_t pid)
+{
+    auto_free char *path = text_fmt("/proc/%d/stat", (int)pid);
+    auto_free char *text = NULL;
+    if (file_read(AT_FDCWD, path, PROC_FILE_MAX, &text, NULL, NULL) < 0)
+        return 0;
+    const char *end = strrchr(text, ')'); /* the name may have any character inside */
+    int parent = 0;
+    return end && sscanf(end + 1, " %*c %d", &parent) == 1 ? parent : 0;
+}
+
+/* A supervisor adopts whatever its job leaves behind, so the line of ancestors leads to it. */
+static struct job *by_ancestors(const struct daemon *d, pid_t pid)
+{
+    for (int i = 0; i < ANCESTORS_MAX && pid > 1; i++, pid = parent_of(pid))
+        for (size_t k = 0; k < jobs_active_count(d); k++)
+            if (jobs_active(d, k)->attempt->supervisor == pid)
+                return jobs_active(d, k);
+    return NULL;
+}
+
+static const struct job *owner_of(const struct daemon *d, const struct gpu_process *p)
+{
+    if (!jobs_active_count(d) || !process_is_resolved(p))
+        return NULL;
+    struct job *j = by_cgroup(d, p->pid);
+    return j ? j : by_ancestors(d, p->pid);
+}
+
+void owners_claim(struct daemon *d)
+{
+    for (size_t i = 0; i < cards_count(d); i++) {
+        struct card_memory *m = cards_at(d, i);
+        if (m->owners || !m->seen)
+            continue; /* as it was when they were found */
+        m->owners = mem_new(m->last.process_count * sizeof *m->owners);
+        for (size_t k = 0; k < m->last.process_count; k++) {
+            const struct job *j = owner_of(d, &m->last.processes[k]);
+            m->owners[k] = j ? j->id : 0;
+        }
+    }
+}

@@ -1,0 +1,148 @@
+/* What listeners know of cards and slices, and what of it is no longer so. */
+#include "daemon/gpus/state.h"
+
+#include "daemon/events/events.h"
+#include "core/gpu/gpu_address.h"
+#include "base/parse/json_fields.h"
+
+static json_t *card_facts(const struct card_memory *m)
+{
+    json_t *j = json_object();
+    json_put_u64(j, "gpu", m->row.ordinal);
+    json_put_text(j, "uuid", m->row.uuid);
+    json_put_bool(j, "present", m->present);
+    json_put_text(j, "health", card_health_word(m->last.health));
+    json_put_text(j, "pool", card_pool_word(m->row.pool));
+    json_put_text(j, "mode", card_mode_word(m->row.mode));
+    json_put_bool(j, "mig_now", m->last.mig_now);
+    json_put_text(j, "quarantine", m->row.quarantine[0] ? m->row.quarantine : NULL);
+    return j;
+}
+
+/* Those that something could run on, as the store has them. */
+static json_t *slice_facts(const struct daemon *d, const struct card_memory *m)
+{
+    json_t *list = json_array();
+    for (size_t i = 0; i < m->last.slice_count; i++) {
+        const struct slice *s = &m->last.slices[i];
+        const struct slice_row *row = cards_slice(d, m->row.uuid, s->gi, s->ci);
+        AUTO(text) struct text address = TEXT_INIT;
+        if (!row || s->ci == NOT_AN_INSTANCE)
+            continue;
+        address_add(&address, &m->last, s);
+        json_t *j = json_object();
+        json_put_text(j, "address", address.buf);
+        json_put_text(j, "uuid", s->uuid);
+        json_put_u64(j, "generation", row->generation);
+        json_add(list, j);
+    }
+    return list;
+}
+
+static bool has(const json_t *list, const json_t *item)
+{
+    for (size_t i = 0; i < json_array_size(list); i++)
+        if (json_equal(json_array_get(list, i), item))
+            return true;
+    return false;
+}
+
+/* Items of `list` that are not among `others`. */
+static json_t *without(const json_t *list, const json_t *others)
+{
+    json_t *rest = json_array();
+    for (size_t i = 0; i < json_array_size(list); i++)
+        if (!has(others, json_array_get(list, i)))
+            json_add(rest, json_incref(json_array_get(list, i)));
+    return rest;
+}
+
+static void tell_slices(struct daemon *d, const struct card_memory *m, const json_t *before,
+                        const json_t *now)
+{
+    json_t *j = json_object();
+    json_put_u64(j, "gpu", m->row.ordinal);
+    json_put_text(j, "uuid", m->row.uuid);
+    json_put(j, "created", without(now, before));
+    json_put(j, "removed", without(before, now));
+    events_tell(d, EVENT_SLICES, j);
+}
+
+/* `told` NULL: whoever listens begins now, and reads the rest himself. */
+static json_t *tell_card(struct daemon *d, const struct card_memory *m, const json_t *told)
+{
+    json_t *card = card_facts(m), *slices = slice_facts(d, m);
+    json_t *before = json_object_get(json_object_get(told, m->row.uuid), "slices");
+    if (told && !json_equal(json_object_get(json_object_get(told, m->row.uuid), "card"), card))
+        events_tell(d, EVENT_CARD, json_deep_copy(card));
+    if (told && !json_equal(before, slices) && (before || json_array_size(slices)))
+        tell_slices(d, m, before, slices);
+    json_t *now = json_object();
+    json_put(now, "card", card);
+    json_put(now, "slices", slices);
+    return now;
+}
+
+void cards_tell_news(struct daemon *d)
+{
+    struct cards *c = d->cards;
+    if (!events_has_listeners(d)) {
+        json_decref(take_ptr(c->told));
+        return;
+    }
+    if (c->told && c->told_at == c->inventories)
+        return;
+    auto_json json_t *told = take_ptr(c->told);
+    c->told = json_object();
+    c->told_at = c->inventories;
+    for (size_t i = 0; i < c->count; i++) {
+        const struct card_memory *m = c->list[i];
+        json_t *before = json_object_get(told, m->row.uuid);
+        /* What it shows in the middle of a step may be half of it. */
+        json_put(c->told, m->row.uuid,
+                 m->changing && before ? json_incref(before) : tell_card(d, m, told));
+    }
+}
+
+/* ---- faults ---- */
+
+static json_t *instance(uint32_t id)
+{
+    return id == NOT_AN_INSTANCE ? json_null() : json_integer(id);
+}
+
+/* The card, or those of its slices that the fault is about. */
+static json_t *addresses(const struct card *c, const struct fault *f)
+{
+    json_t *list = json_array();
+    AUTO(text) struct text whole = TEXT_INIT;
+    text_addf(&whole, "gpu%u", c->ordinal);
+    if (f->gi == NOT_AN_INSTANCE)
+        json_add(list, json_string(whole.buf));
+    for (size_t i = 0; i < c->slice_count; i++) {
+        const struct slice *s = &c->slices[i];
+        AUTO(text) struct text address = TEXT_INIT;
+        if (s->gi != f->gi || (f->ci != NOT_AN_INSTANCE && s->ci != f->ci))
+            continue;
+        address_add(&address, c, s);
+        json_add(list, json_string(address.buf));
+    }
+    return list;
+}
+
+void cards_tell_fault(struct daemon *d, const struct fault *f)
+{
+    const struct card_memory *m = cards_find(d, f->card_uuid);
+    if (!m || !events_has_listeners(d))
+        return;
+    json_t *j = json_object();
+    json_put_u64(j, "gpu", m->row.ordinal);
+    json_put_text(j, "uuid", m->row.uuid);
+    json_put(j, "parts", addresses(&m->last, f));
+    json_put(j, "gi", instance(f->gi));
+    json_put(j, "ci", instance(f->ci));
+    json_put_text(j, "fault", fault_word(f->kind));
+    json_put_u64(j, "code", f->number);
+    json_put(j, "pid", f->pid ? json_integer(f->pid) : json_null());
+    events_tell(d, EVENT_FAULT, j);
+}

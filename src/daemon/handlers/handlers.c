@@ -1,0 +1,397 @@
+/* What the API is told, and what it asks to be done. */
+#include "daemon/handlers/state.h"
+
+#include <errno.h>
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "daemon/handlers/history_worker.h"
+#include "daemon/attempts/attempts.h"
+#include "daemon/attempts/gpu_faults.h"
+#include "daemon/gpus/gpus.h"
+#include "daemon/events/events.h"
+#include "daemon/layouts/layouts.h"
+#include "daemon/leases/leases.h"
+#include "daemon/health/health.h"
+#include "daemon/maintenance/maintenance.h"
+#include "daemon/maintenance/windows.h"
+#include "daemon/offers/offers.h"
+#include "daemon/users/users.h"
+#include "daemon/queue/queue.h"
+#include "daemon/reload/reload.h"
+#include "daemon/sharing/sharing.h"
+#include "daemon/unmanaged/unmanaged.h"
+#include "core/gpu/sharing.h"
+#include "daemon/store/preemptions.h"
+#include "core/messages/reason.h"
+
+void answers_open(struct daemon *d)
+{
+    d->answers = mem_new(sizeof *d->answers);
+}
+
+void answers_forget(struct daemon *d)
+{
+    struct answers *a = d->answers;
+    job_spec_done(&a->spec);
+    place_done(&a->place);
+    remarks_done(&a->remarks);
+    while (a->word_count)
+        free(a->words[--a->word_count]);
+}
+
+const char *answers_keep(struct daemon *d, const char *word)
+{
+    struct answers *a = d->answers;
+    ARRAY_ROOM(a->words, a->word_alloc, a->word_count + 1);
+    return a->words[a->word_count++] = text_dup(word);
+}
+
+static void op_set_card(void *ctx, struct api_request *req, const struct api_caller *who,
+                        uint32_t ordinal, int pool, int mode)
+{
+    struct daemon *d = ctx;
+    struct err e = ERR_INIT;
+    int r = cards_set(d, ordinal, pool, mode, &e);
+    if (r == 0 && pool == POOL_QUEUE)
+        health_put_back(d, ordinal, user_name(d, who->uid));
+    if (r == 0 && mode >= 0 && mode != MODE_SLICES)
+        r = layouts_drop(d, ordinal, &e);
+    if (r < 0)
+        turn_owe_error(d, req, &e);
+    else
+        turn_owe(d, &(struct owed){ .request = req, .kind = OWED_OK });
+}
+
+static void op_change_layout(void *ctx, struct api_request *req, const struct api_caller *who,
+                             struct layout_order *take_order)
+{
+    struct daemon *d = ctx;
+    struct err e = ERR_INIT;
+    if (!maintenance_by(d)) {
+        layouts_op_change(d, req, who, take_order);
+        return;
+    }
+    (void)err_set(&e, -EBUSY,
+                  "maintenance by %s is in progress; layouts can be changed when it has ended",
+                  maintenance_by(d));
+    turn_owe_error(d, req, &e);
+    layout_order_done(take_order);
+}
+
+/* ---- jobs ---- */
+
+/* The start that is kept for it. */
+static void show_expected(struct daemon *d, const struct sched_explanation *x, struct now now,
+                          struct job_view *v)
+{
+    int64_t at = x->expected_boot_us;
+    if (at && at != INT64_MAX)
+        v->expected_start_wall_us = now.wall_us + (at > now.boot_us ? at - now.boot_us : 0);
+    if (x->expected_place) {
+        AUTO(text) struct text place = TEXT_INIT;
+        place_add_text(&place, x->expected_place);
+        v->expected_place = answers_keep(d, place.buf);
+    }
+}
+
+void answers_explain(struct daemon *d, const struct job *j, struct now now,
+                     struct sched_explanation *ret)
+{
+    if (sched_foresee(d->sched, cards_inventory(d), now))
+        promise_note(d, now);
+    sched_explain(d->sched, cards_inventory(d), j->id, now, ret);
+}
+
+/* False: nothing is known but what it says itself. */
+static bool find_why(struct daemon *d, const struct job *j, struct now now, struct job_view *v)
+{
+    struct reason *why = &d->answers->why;
+    struct sched_explanation x;
+    if (waits_reason(j, why))
+        return true;
+    if (j->reason && j->reason[0] && !cards_seen(d))
+        return false;
+    answers_explain(d, j, now, &x);
+    if (waits_too_late(j, &x, now, why))
+        return true;
+    show_expected(d, &x, now, v);
+    *why = x.reason;
+    return true;
+}
+
+static void show_why(struct daemon *d, const struct job *j, struct job_view *v)
+{
+    AUTO(text) struct text t = TEXT_INIT;
+    struct now now = clock_now();
+    if (!find_why(d, j, now, v))
+        return;
+    v->why = &d->answers->why;
+    struct clause *first = d->answers->why.clauses;
+    if (v->why->count && first->code == REASON_HELD && v->reason) /* after something failed */
+        text_fit(first->text, sizeof first->text, v->reason);
+    words_add_reason(&t, v->why, now);
+    v->reason = t.len ? answers_keep(d, t.buf) : NULL;
+}
+
+static int64_t start_wall(const struct attempt *a)
+{
+    return a ? a->started_wall_us : 0;
+}
+
+static const char *said(const struct job *j)
+{
+    return j->reason && j->reason[0] ? j->reason : NULL;
+}
+
+void answers_show_preempted(struct daemon *d, uint64_t id, struct job_view *v)
+{
+    struct preempted_row row = { .times = 0 };
+    if (!v->attempt || store_read_preempted(d->store, id, 0, &row, NULL) < 0 || !row.times)
+        return;
+    v->preempted = (struct job_preempted){
+        .times = row.times, .wall_us = row.wall_us, .by = row.by, .user = answers_keep(d, row.user)
+    };
+}
+
+/* How the card is shared that it has a share of, and what it has there. */
+static void show_sharing(const struct daemon *d, const struct job *j, struct job_view *v)
+{
+    const struct inventory_card *c = cards_shared_by(d, &j->attempt->place);
+    for (size_t i = 0; c && i < c->share_count; i++)
+        if (c->shares[i].holder.kind == HOLDER_JOB && c->shares[i].holder.job_id == j->id) {
+            v->sharing = sharing_word(c->memory_held);
+            v->share_used_bytes = c->shares[i].used_bytes;
+        }
+}
+
+void answers_view_live(struct daemon *d, const struct job *j, bool explain, struct job_view *v)
+{
+    const struct attempt *a = j->attempt;
+    *v = (struct job_view){ .facts = j->facts,
+                            .reason = said(j),
+                            .attempt = j->attempts,
+                            .tasks = request_tasks(&j->request),
+                            .start_wall_us = start_wall(a),
+                            .enforced = -1 };
+    v->mem_bytes = v->cpu_milli = 0; /* what was asked for is told by add_spec */
+    node_count_job(d, j->id, &v->facts);
+    if (j->waits)
+        v->array_max = j->waits->array.running_max;
+    if (a) {
+        v->place = a->place;
+        v->board = submit_board(d, &a->place);
+        v->exit = a->exit;
+        v->enforced = a->isolation[0] ? a->enforced : -1;
+        v->isolation = a->isolation[0] ? a->isolation : NULL;
+        /* Where it was never tried, the supervisor knows no more than that. */
+        bool untried = a->isolation_why && d->isolation == ISOLATION_NONE;
+        v->isolation_why = untried ? d->isolation_why : a->isolation_why;
+        show_sharing(d, j, v);
+        v->mem_bytes = a->mem_bytes;
+        v->cpu_milli = a->cpu_milli;
+        v->pids = a->pids;
+        v->cpus = a->cpus;
+    }
+    job_why(j, &d->answers->why);
+    v->why = d->answers->why.count ? &d->answers->why : NULL;
+    auto_free char *idle = idle_words(j, clock_now().boot_us);
+    auto_free char *over = shares_words(j, clock_now().boot_us);
+    if (idle || over)
+        v->reason = answers_keep(d, over ? over : idle);
+    auto_free char *fault = faults_warning(j);
+    if (fault)
+        v->reason = answers_keep(d, fault);
+    if (j->state == JOB_PENDING && explain)
+        show_why(d, j, v);
+    if (v->why)
+        why_add_array_tasks(d, &d->answers->why);
+    answers_show_preempted(d, j->id, v);
+}
+
+struct find_row {
+    struct daemon *daemon;
+    struct job_view *view;
+    bool found;
+};
+
+/* The row's strings end with the callback: those of the view are kept until the next turn. */
+static int take_row(const struct job_row *row, void *arg)
+{
+    struct find_row *f = arg;
+    struct daemon *d = f->daemon;
+    struct job_view *v = f->view;
+    archive_view(row, &d->answers->why, v);
+    v->user = answers_keep(d, row->user);
+    v->account = answers_keep(d, row->account);
+    v->qos = answers_keep(d, row->qos);
+    v->name = answers_keep(d, row->name);
+    v->reason = row->reason[0] ? answers_keep(d, row->reason) : NULL;
+    place_done(&d->answers->place);
+    place_copy(&row->last.place, &d->answers->place);
+    v->place = d->answers->place;
+    v->board = submit_board(d, &d->answers->place);
+    f->found = true;
+    answers_show_preempted(d, row->id, v);
+    return 1;
+}
+
+int answers_view_ended(struct daemon *d, uint64_t id, struct job_view *ret, struct err *e)
+{
+    struct find_row f = { .daemon = d, .view = ret };
+    struct job_query q = { .id = id, .limit = 1 };
+    int r = store_each_job(d->store, &q, take_row, &f, e);
+    if (r >= 0 && !f.found)
+        r = err_set(e, -ENOENT, "there is no job %" PRIu64, id);
+    return r < 0 ? r : 0;
+}
+
+static int add_spec(struct daemon *d, uint64_t id, struct job_view *v, struct err *e)
+{
+    job_spec_done(&d->answers->spec);
+    int r = store_job_spec(d->store, id, &d->answers->spec, e);
+    if (r < 0)
+        return r;
+    archive_view_spec(&d->answers->spec, v);
+    return 0;
+}
+
+static int op_job(void *ctx, uint64_t id, struct job_view *ret, struct err *e)
+{
+    struct daemon *d = ctx;
+    struct job *j = jobs_find(d, id);
+    (void)cards_now(d);
+    if (j && !job_state_ended(j->state)) {
+        answers_view_live(d, j, true, ret);
+        return add_spec(d, id, ret, e);
+    }
+    int r = answers_view_ended(d, id, ret, e);
+    return r < 0 ? r : add_spec(d, id, ret, e);
+}
+
+/* ---- cards, daemon, why ---- */
+
+int answers_inventory(struct daemon *d, const struct inventory **ret, struct err *e)
+{
+    if (!cards_seen(d) && cards_trouble(d))
+        return err_set(e, -ENODEV, "%s", cards_trouble(d));
+    (void)cards_now(d);
+    cards_inventory(d)->now = clock_now();
+    windows_show(d);
+    *ret = cards_inventory(d);
+    return 0;
+}
+
+static int op_inventory(void *ctx, const struct inventory **ret, struct err *e)
+{
+    return answers_inventory(ctx, ret, e);
+}
+
+static void op_daemon(void *ctx, struct daemon_view *ret)
+{
+    struct daemon *d = ctx;
+    *ret = (struct daemon_view){ .version = DIVVY_VERSION,
+                                 .pid = getpid(),
+                                 .root = d->paths.root,
+                                 .private_root = d->private_root,
+                                 .started_wall_us = d->started_wall_us,
+                                 .driver_version =
+                                     cards_driver_version(d)[0] ? cards_driver_version(d) : NULL,
+                                 .directory_trouble = people_trouble(d),
+                                 .driver_trouble = cards_trouble(d),
+                                 .isolation = isolation_word(d->isolation),
+                                 .isolation_why = d->isolation_why[0] ? d->isolation_why : NULL };
+    for (const struct tally *t = tally_first(d); t; t = t->next)
+        for (size_t s = 0; s < JOB_COMPLETED; s++)
+            ret->jobs[s] += t->jobs[s];
+    for (size_t s = JOB_COMPLETED; s < JOB_STATES; s++)
+        ret->jobs[s] = (uint32_t)jobs_ended(d, (enum job_state)s);
+    ret->promises = *jobs_promises(d);
+    remarks_done(&d->answers->remarks);
+    remarks_now(d, &d->answers->remarks);
+    ret->warnings = &d->answers->remarks;
+    node_view(d, ret);
+    ret->cards = (uint32_t)cards_inventory(d)->card_count;
+    for (size_t i = 0; i < cards_inventory(d)->card_count; i++) {
+        const struct inventory_card *c = &cards_inventory(d)->cards[i];
+        ret->cards_queue += c->pool == POOL_QUEUE;
+        enum card_closed why = inventory_card_closed_next(c, CLOSED_POOL);
+        ret->cards_trouble += why == CLOSED_HEALTH || why == CLOSED_QUARANTINE;
+    }
+}
+
+static void op_shares(void *ctx, struct share_view *ret)
+{
+    shares_view(ctx, ret);
+}
+
+static int op_why(void *ctx, uint64_t id, struct why_view *ret, struct err *e)
+{
+    struct daemon *d = ctx;
+    struct job_view view;
+    struct job *j = jobs_find(d, id);
+    (void)cards_now(d);
+    *ret = (struct why_view){ .id = id };
+    if (j && j->state == JOB_PENDING) {
+        why_pending(d, j, ret);
+        return 0;
+    }
+    int r = op_job(d, id, &view, e);
+    if (r < 0)
+        return r;
+    AUTO(text) struct text where = TEXT_INIT;
+    place_add_text(&where, &view.place);
+    auto_free char *summary = text_fmt("#%" PRIu64 " is %s%s%s%s%s", id, job_state_word(view.state),
+                                       where.len ? " on " : "", where.buf, view.reason ? ": " : "",
+                                       view.reason ? view.reason : "");
+    ret->summary = answers_keep(d, summary);
+    return 0;
+}
+
+static int op_usage(void *ctx, struct ledger *ret, struct err *e)
+{
+    int r = ledger_sum(ctx, ret, e);
+    return r < 0 ? r : strangers_usage(ctx, ret, e);
+}
+
+const struct api_ops daemon_api_ops = {
+    .submit = submit_op,
+    .submit_many = submit_op_many,
+    .act = op_act,
+    .act_many = op_act_many,
+    .signal = op_signal,
+    .change = op_change,
+    .again = op_again,
+    .set_card = op_set_card,
+    .job = op_job,
+    .jobs = lists_op,
+    .past_jobs = lists_op_past,
+    .inventory = op_inventory,
+    .look = looks_op,
+    .let_in = people_let_in,
+    .daemon = op_daemon,
+    .history = lists_op_history,
+    .usage = op_usage,
+    .shares = op_shares,
+    .metrics = metrics_op,
+    .why = op_why,
+    .change_layout = op_change_layout,
+    .stop_layout = layouts_op_stop,
+    .layout = layouts_op_show,
+    .make_lease = leases_op_make,
+    .end_lease = leases_op_end,
+    .leases = leases_op_list,
+    .lease = leases_op_show,
+    .grant = leases_op_grant,
+    .events = events_op,
+    .change_maintenance = trial_op_maintenance,
+    .confine = leases_op_confine,
+    .return_lease = leases_op_return,
+    .offer = offers_op_change,
+    .maintenance = maintenance_op_show,
+    .change_health = health_op_change,
+    .health = health_op_show,
+    .reload = reload_request,
+};

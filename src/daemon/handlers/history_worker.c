@@ -1,0 +1,195 @@
+#include "daemon/handlers/history_worker.h"
+
+#include <errno.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/socket.h>
+
+#include "base/log.h"
+#include "base/subprocess.h"
+#include "daemon/handlers/state.h"
+#include "host/driver/ipc/message.h"
+
+struct asked {
+    json_t *question; /* owned */
+    archive_fn answer;
+    void *arg;
+    bool again; /* its process died over it once */
+};
+
+struct archive {
+    struct daemon *daemon;
+    int sock; /* -1: it does not run */
+    sd_event_source *io;
+    bool busy; /* with the first */
+    struct asked *asked;
+    size_t count, alloc;
+};
+
+static void drop_process(struct archive *a)
+{
+    a->io = sd_event_source_disable_unref(a->io);
+    if (a->sock >= 0)
+        (void)close(take_fd(a->sock)); /* it ends when it reads that */
+    a->busy = false;
+}
+
+/* The first question is over. */
+static void answered(struct archive *a, json_t *reply, const struct err *e)
+{
+    struct asked first = a->asked[0];
+    memmove(a->asked, a->asked + 1, --a->count * sizeof *a->asked);
+    a->busy = false;
+    first.answer(first.arg, reply, e);
+    json_decref(first.question);
+}
+
+/* What it said, or what kept it from saying anything. */
+static void take_reply(struct archive *a, json_t *reply)
+{
+    struct err e = ERR_INIT;
+    int code = (int)json_integer_value(json_object_get(reply, "code"));
+    const char *why = json_string_value(json_object_get(reply, "why"));
+    if (code < 0)
+        (void)err_set(&e, code, "%s", why ? why : "no reason was given");
+    answered(a, code < 0 ? NULL : reply, &e);
+}
+
+static void process_died(struct archive *a)
+{
+    struct err e = ERR_INIT;
+    drop_process(a);
+    if (!a->count)
+        return;
+    if (!a->asked[0].again) {
+        a->asked[0].again = true;
+        return; /* the turn that follows asks anew */
+    }
+    (void)err_set(&e, -EIO, "the process that searches ended jobs ended before it answered");
+    log_line(LOG_ERROR, "%s", e.text);
+    answered(a, NULL, &e);
+}
+
+static int on_reply(sd_event_source *s, int fd, uint32_t revents, void *user)
+{
+    struct archive *a = user;
+    auto_json json_t *reply = NULL;
+    (void)s, (void)revents; /* there is one */
+    int r = message_receive(fd, MSG_DONTWAIT, &reply, NULL);
+    if (r < 0 || (r > 0 && !a->busy))
+        process_died(a);
+    else if (r > 0)
+        take_reply(a, reply);
+    return 0;
+}
+
+static int start_process(struct archive *a, struct err *e)
+{
+    int pair[2];
+    struct daemon *d = a->daemon;
+    auto_free char *what = text_fmt("archive:%s", d->paths.state);
+    char *const argv[] = { d->paths.self, (char *)"--child", what, NULL };
+    if (socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, pair) < 0)
+        return err_sys(e, "cannot make a socket for the process that looks through ended jobs");
+    auto_close int ours = pair[0];
+    auto_close int theirs = pair[1];
+    int r = run_spawn(argv, NULL, (int[]){ theirs, -1 }, 2, NULL, e);
+    if (r < 0)
+        return r;
+    r = sd_event_add_io(d->event, &a->io, ours, EPOLLIN, on_reply, a);
+    if (r < 0)
+        return err_set(e, r, "cannot watch another process: %s", strerror(-r));
+    a->sock = take_fd(ours);
+    return 0;
+}
+
+static void send_first(struct archive *a)
+{
+    struct err e = ERR_INIT;
+    int r = a->sock < 0 ? start_process(a, &e) : 0;
+    if (r == 0)
+        r = message_send(a->sock, json_incref(a->asked[0].question), MSG_DONTWAIT, &e);
+    if (r == 0)
+        a->busy = true;
+    else if (r == -EPIPE)
+        process_died(a);
+    else
+        answered(a, NULL, &e);
+}
+
+static struct archive *archive_new(struct daemon *d)
+{
+    struct archive *a = mem_new(sizeof *a);
+    *a = (struct archive){ .daemon = d, .sock = -1 };
+    return a;
+}
+
+static void ask(struct archive *a, json_t *take_question, archive_fn answer, void *arg)
+{
+    ARRAY_ROOM(a->asked, a->alloc, a->count + 1);
+    a->asked[a->count++] =
+        (struct asked){ .question = take_question, .answer = answer, .arg = arg };
+}
+
+void archive_ask(struct daemon *d, json_t *take_question, archive_fn answer, void *arg)
+{
+    if (!d->answers->archive)
+        d->answers->archive = archive_new(d);
+    ask(d->answers->archive, take_question, answer, arg);
+}
+
+static bool has_news(const struct archive *a)
+{
+    return a && a->count && !a->busy;
+}
+
+void archive_turn(struct daemon *d)
+{
+    while (!store_is_open(d->store) && has_news(d->answers->archive))
+        send_first(d->answers->archive);
+    while (has_news(d->answers->checker))
+        send_first(d->answers->checker);
+}
+
+static void archive_free(struct archive *a)
+{
+    struct err e = ERR_INIT;
+    if (!a)
+        return;
+    drop_process(a);
+    (void)err_set(&e, -ESHUTDOWN, "divvyd is stopping");
+    while (a->count)
+        answered(a, NULL, &e);
+    free(a->asked);
+    free(a);
+}
+
+void archive_done(struct daemon *d)
+{
+    archive_free(take_ptr(d->answers->archive));
+    archive_free(take_ptr(d->answers->checker));
+}
+
+/* ---- the store that was not read through yet ---- */
+
+static void store_checked(void *arg, json_t *reply, const struct err *e)
+{
+    struct daemon *d = arg;
+    struct err mark = ERR_INIT;
+    if (reply || e->code == -ESHUTDOWN)
+        return;
+    log_line(LOG_ERROR, "%s", e->text);
+    if (e->code != -EILSEQ)
+        return; /* it could not be looked at, which is not to say that it is damaged */
+    if (store_suspect(d->store, &mark) < 0)
+        log_line(LOG_ERROR, "%s", mark.text);
+    (void)sd_event_exit(d->event, EXIT_FAILURE); /* the loop is ours */
+}
+
+void archive_check_store(struct daemon *d)
+{
+    if (!store_is_unchecked(d->store))
+        return;
+    d->answers->checker = archive_new(d);
+    ask(d->answers->checker, archive_ask_check(), store_checked, d);
+}

@@ -1,0 +1,321 @@
+/* The process that looks through what is over: see history_worker.h. */
+#include "daemon/handlers/history_worker.h"
+
+#include <errno.h>
+#include <inttypes.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "host/driver/ipc/message.h"
+#include "daemon/store/usage_ledger.h"
+#include "daemon/store/ended_jobs.h"
+#include "daemon/store/preemptions.h"
+#include "core/messages/reason.h"
+
+/* Of a page with details, since a command may have 128 KiB; the loop reads each of the specs. */
+#define ROWS_BYTES (8u << 20)
+#define SPECS_BYTES (1u << 20)
+
+/* The answer that is being written. */
+struct reply {
+    struct store *store;
+    json_t *ids, *rows, *specs;
+    size_t limit;
+    bool more;
+    struct job_filter shows; /* whether and to whom details are told; the rest of it is not used */
+    size_t bytes;            /* of rows with details */
+    struct job_spec spec;
+    uint64_t spec_of; /* the job, or first of an array, that has it; 0: none */
+};
+
+/* Of one whose words alone are known nothing is made up. */
+static const struct reason *read_why(const struct job_row *row, struct reason *ret)
+{
+    ret->count = 0;
+    if (row->why && reason_from_json(row->why, ret, NULL) < 0)
+        ret->count = 0; /* a later version's */
+    else if (!row->why && !row->reason[0])
+        reason_add_exit(ret, &row->last.exit, row->limit_us);
+    return ret->count ? ret : NULL;
+}
+
+void archive_view(const struct job_row *row, struct reason *why, struct job_view *ret)
+{
+    *ret = (struct job_view){ .facts = row->facts,
+                              .reason = row->reason[0] ? row->reason : NULL,
+                              .why = read_why(row, why),
+                              .place = row->last.place,
+                              .attempt = row->last.attempt,
+                              .tasks = request_tasks(&row->request),
+                              .start_wall_us = row->last.started_wall_us,
+                              .end_wall_us = row->ended_wall_us,
+                              .exit = row->last.exit,
+                              .enforced = -1 };
+    ret->mem_bytes = ret->cpu_milli = 0; /* what was asked for is told with the job's spec */
+}
+
+void archive_view_spec(const struct job_spec *s, struct job_view *v)
+{
+    v->command = s->command;
+    v->array = s->array;
+    v->dependency = s->dependency;
+    if (s->mem_bytes)
+        v->mem_bytes = s->mem_bytes;
+    if (s->cpu_milli)
+        v->cpu_milli = s->cpu_milli;
+}
+
+/* One more row than was asked for tells that there is another page. */
+static int add(struct reply *r, uint64_t number, const json_t *job)
+{
+    if (json_array_size(r->rows) == r->limit || r->bytes > ROWS_BYTES) {
+        r->more = true;
+        return 1;
+    }
+    auto_free char *text = json_dumps(job, JSON_COMPACT);
+    if (text) {
+        r->bytes += r->shows.details ? strlen(text) : 0;
+        json_add(r->ids, json_integer((json_int_t)number));
+        json_add(r->rows, json_string(text));
+    }
+    return 0;
+}
+
+/* ---- jobs ---- */
+
+/* Tasks of an array have one spec, and are told one after the other. */
+static enum job_view_for add_details(struct reply *r, struct job_view *v)
+{
+    uint64_t first = v->array_id ? v->array_id : v->id;
+    auto_json json_t *json = NULL;
+    if (!r->shows.details)
+        return JOB_VIEW_PUBLIC;
+    if (r->spec_of != first) {
+        job_spec_done(&r->spec);
+        r->spec_of = 0;
+        if (store_past_spec(r->store, first, &json, NULL) < 0 ||
+            job_spec_from_json_open(json, &r->spec, NULL) < 0)
+            return JOB_VIEW_PUBLIC; /* the rest of it can be told */
+        r->spec_of = first;
+    }
+    archive_view_spec(&r->spec, v);
+    return job_filter_view(&r->shows, v->uid);
+}
+
+static int add_job(const struct job_row *row, void *arg)
+{
+    struct reply *r = arg;
+    struct job_view v;
+    struct preempted_row gone = { .times = 0 };
+    struct reason why;
+    archive_view(row, &why, &v);
+    if (store_read_preempted(r->store, row->id, 0, &gone, NULL) == 0 && gone.times)
+        v.preempted = (struct job_preempted){
+            .times = gone.times, .wall_us = gone.wall_us, .by = gone.by, .user = gone.user
+        };
+    enum job_view_for whom = add_details(r, &v);
+    auto_json json_t *job = job_view_to_json(&v, whom);
+    return add(r, row->id, job);
+}
+
+json_t *archive_ask_jobs(const struct job_filter *f, json_t *take_specs)
+{
+    json_t *j = json_object();
+    json_put_text(j, "what", "jobs");
+    json_put_u64(j, "after", f->after);
+    json_put_u64(j, "limit", f->limit ? f->limit : JOB_LIST_MAX);
+    json_put_u64(j, "states", f->states & JOB_STATES_ENDED);
+    if (f->has_uid)
+        json_put_u64(j, "uid", f->uid);
+    json_put_text(j, "user", f->user[0] ? f->user : NULL);
+    json_put_text(j, "account", f->account[0] ? f->account : NULL);
+    json_put_bool(j, "details", f->details);
+    json_put_bool(j, "sees_all", f->sees_all);
+    json_put_u64(j, "viewer", f->viewer);
+    if (take_specs)
+        json_put(j, "specs", take_specs);
+    return j;
+}
+
+/* Those that do not fit are asked for with the next page; the first always does. */
+static void add_specs(struct reply *r, json_t *ids)
+{
+    size_t bytes = 0;
+    for (size_t i = 0; i < json_array_size(ids) && bytes <= SPECS_BYTES; i++) {
+        json_int_t id = json_integer_value(json_array_get(ids, i));
+        json_t *spec = NULL;
+        auto_free char *key = text_fmt("%" JSON_INTEGER_FORMAT, id);
+        if (store_past_spec(r->store, (uint64_t)id, &spec, NULL) < 0)
+            spec = json_null();
+        bytes += json_dumpb(spec, NULL, 0, JSON_COMPACT | JSON_ENCODE_ANY);
+        json_put(r->specs, key, spec);
+    }
+}
+
+static int answer_jobs(struct reply *r, struct fields *f, json_t *to, struct err *e)
+{
+    uint64_t floor = 0;
+    uint64_t uid = fields_u64(f, "uid", FIELD_OPTIONAL, 0, UINT32_MAX, UINT64_MAX);
+    struct past_query q = { .after_id = fields_u64(f, "after", FIELD_REQUIRED, 0, INT64_MAX, 0),
+                            .states = fields_u32(f, "states"),
+                            .by_uid = uid != UINT64_MAX,
+                            .uid = (uid_t)uid,
+                            .user = fields_text(f, "user", FIELD_OPTIONAL, 32),
+                            .account = fields_text(f, "account", FIELD_OPTIONAL, JOB_ACCOUNT_MAX),
+                            .limit = (uint32_t)r->limit + 1 };
+    r->shows.details = fields_bool(f, "details", false);
+    r->shows.sees_all = fields_bool(f, "sees_all", false);
+    r->shows.viewer = (uid_t)fields_u64(f, "viewer", FIELD_OPTIONAL, 0, UINT32_MAX, 0);
+    json_t *specs = fields_array(f, "specs", FIELD_OPTIONAL, JOB_LIST_MAX);
+    int code = fields_close(f, FIELDS_STRICT);
+    if (code == 0)
+        add_specs(r, specs);
+    if (code < 0 || !q.states)
+        return code; /* of those that live alone */
+    if (code == 0)
+        code = store_past_floor(r->store, &q, JOB_LIST_MAX, &floor, e);
+    if (floor > q.after_id)
+        q.after_id = floor;
+    if (code == 0)
+        code = store_each_past(r->store, &q, add_job, r, e);
+    json_put_bool(to, "older", floor != 0);
+    return code < 0 ? code : 0;
+}
+
+/* ---- history ---- */
+
+struct history_reply {
+    struct reply *reply;
+    uint64_t seq; /* of the row that is told */
+};
+
+static void view_of_history(const struct history_row *row, const char *words,
+                            const struct reason *why, struct job_view *ret)
+{
+    bool again = row->outcome == JOB_PENDING;
+    *ret = (struct job_view){ .facts = row->facts,
+                              .reason = words[0] ? words
+                                        : again  ? "it went back to the queue"
+                                                 : NULL,
+                              .why = why->count ? why : NULL,
+                              .preempted = { .times = row->preempted_by != 0,
+                                             .wall_us = row->ended_wall_us,
+                                             .by = row->preempted_by },
+                              .place = row->place,
+                              .attempt = row->attempt,
+                              .tasks = request_tasks(&row->request),
+                              .start_wall_us = row->started_wall_us,
+                              .end_wall_us = row->ended_wall_us,
+                              .enforced = -1 };
+    ret->state = row->outcome;
+}
+
+static int add_attempt(const struct history_row *row, void *arg)
+{
+    struct history_reply *h = arg;
+    struct job_view v;
+    AUTO(text) struct text words = TEXT_INIT;
+    struct reason why;
+    if (reason_from_json(row->why, &why, NULL) < 0)
+        why.count = 0; /* a later version's */
+    if (!why.count && row->preempted_by)
+        reason_add(&why, &(struct clause){ .code = REASON_PREEMPTED, .job = row->preempted_by });
+    words_add_reason(&words, &why, clock_now());
+    view_of_history(row, words.buf, &why, &v);
+    auto_json json_t *job = job_view_to_json(&v, JOB_VIEW_PUBLIC);
+    json_put_text(job, "qos", row->qos[0] ? row->qos : NULL);
+    json_put(job, "usage", held_to_json(&row->held));
+    return add(h->reply, h->seq, job);
+}
+
+json_t *archive_ask_history(const struct history_filter *f)
+{
+    json_t *j = json_object();
+    json_put_text(j, "what", "history");
+    json_put_u64(j, "after", f->after);
+    json_put_u64(j, "limit", f->limit ? f->limit : JOB_LIST_MAX);
+    json_put(j, "from", json_integer(f->from_wall_us));
+    json_put(j, "to", json_integer(f->to_wall_us));
+    json_put_text(j, "user", f->user[0] ? f->user : NULL);
+    json_put_text(j, "account", f->account[0] ? f->account : NULL);
+    return j;
+}
+
+static int answer_history(struct reply *r, struct fields *f, struct err *e)
+{
+    struct history_reply h = { .reply = r };
+    struct history_query q = {
+        .after = fields_u64(f, "after", FIELD_REQUIRED, 0, INT64_MAX, 0),
+        .from_wall_us = fields_i64(f, "from", FIELD_REQUIRED, INT64_MIN, INT64_MAX, 0),
+        .to_wall_us = fields_i64(f, "to", FIELD_REQUIRED, INT64_MIN, INT64_MAX, 0),
+        .user = fields_text(f, "user", FIELD_OPTIONAL, 32),
+        .account = fields_text(f, "account", FIELD_OPTIONAL, JOB_ACCOUNT_MAX),
+        .limit = (uint32_t)r->limit + 1
+    };
+    int code = fields_close(f, FIELDS_STRICT);
+    if (code == 0)
+        code = store_each_history(r->store, &q, add_attempt, &h, &h.seq, e);
+    return code < 0 ? code : 0;
+}
+
+/* ---- questions ---- */
+
+static int answer(struct reply *r, json_t *question, json_t *to, struct err *e)
+{
+    struct fields f;
+    fields_open(&f, question, "a question", e);
+    const char *what = fields_text(&f, "what", FIELD_REQUIRED, 16);
+    r->limit = fields_u64(&f, "limit", FIELD_OPTIONAL, 1, JOB_LIST_MAX, 1);
+    if (text_same(what, "jobs"))
+        return answer_jobs(r, &f, to, e);
+    if (text_same(what, "history"))
+        return answer_history(r, &f, e);
+    int code = fields_close(&f, FIELDS_STRICT);
+    (void)nice(10); /* this takes long, and others wait for the disk and the processor */
+    return code < 0 ? code : store_check(r->store, e);
+}
+
+json_t *archive_ask_check(void)
+{
+    json_t *j = json_object();
+    json_put_text(j, "what", "check");
+    return j;
+}
+
+static json_t *reply_to(struct store *s, json_t *question)
+{
+    struct err e = ERR_INIT;
+    json_t *to = json_object();
+    struct reply r = {
+        .store = s, .ids = json_array(), .rows = json_array(), .specs = json_object()
+    };
+    int code = answer(&r, question, to, &e);
+    job_spec_done(&r.spec);
+    json_put(to, "code", json_integer(code));
+    json_put_text(to, "why", code < 0 ? e.text : NULL);
+    json_put(to, "ids", r.ids);
+    json_put(to, "rows", r.rows);
+    json_put(to, "specs", r.specs);
+    json_put_bool(to, "more", r.more);
+    return to;
+}
+
+int archive_child_main(const char *dir, int sock)
+{
+    struct err e = ERR_INIT;
+    AUTO_PTR(store_close) struct store *s = NULL;
+    if (store_open_reader(dir, &s, &e) < 0) {
+        json_t *to = json_object();
+        json_put(to, "code", json_integer(e.code));
+        json_put_text(to, "why", e.text);
+        return message_send(sock, to, 0, NULL) < 0 ? EXIT_FAILURE : EXIT_SUCCESS;
+    }
+    for (;;) {
+        auto_json json_t *question = NULL;
+        if (message_receive(sock, 0, &question, &e) <= 0)
+            return EXIT_SUCCESS; /* the parent is gone */
+        if (message_send(sock, reply_to(s, question), 0, &e) < 0)
+            return EXIT_SUCCESS;
+    }
+}

@@ -1,0 +1,314 @@
+/* Lists of jobs: those that live from memory, those that ended from the archive, by their numbers. */
+#include "daemon/handlers/state.h"
+
+#include <errno.h>
+#include <inttypes.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "daemon/handlers/history_worker.h"
+#include "daemon/gpus/gpus.h"
+#include "core/job/array.h"
+
+/*
+ * Reasons are worked out for the first so many jobs in line: each costs a few searches. Those that
+ * are held or wait for others are not in line, and know theirs.
+ */
+#define EXPLAINED_MAX 64
+
+struct list {
+    struct daemon *daemon;
+    const struct job_filter *filter;
+    struct api_jobs *out;
+    uint64_t *ids; /* of jobs that lived when the list was asked for */
+    size_t count, alloc;
+    size_t explained;
+    struct text indices; /* of the tasks that were told as one last */
+    json_t *specs;       /* with details: what was submitted, by number; borrowed */
+    uint64_t spec_of;    /* whose is in answers->spec; 0: nobody's */
+};
+
+static int by_id(const void *a, const void *b)
+{
+    uint64_t x = *(const uint64_t *)a;
+    uint64_t y = *(const uint64_t *)b;
+    return x < y ? -1 : x > y;
+}
+
+static void collect(struct list *l)
+{
+    struct job *j;
+    for (size_t i = 0; (j = jobs_next(l->daemon, &i));) {
+        if (j->id <= l->filter->after || job_state_ended(j->state) ||
+            !job_filter_matches(l->filter, j->state, j->uid, j->user, j->account))
+            continue;
+        ARRAY_ROOM(l->ids, l->alloc, l->count + 1);
+        l->ids[l->count++] = j->id;
+    }
+    if (l->count)
+        qsort(l->ids, l->count, sizeof *l->ids, by_id);
+}
+
+/* ---- tasks of an array that wait alike ---- */
+
+/* May it be told together with others of its array? The first of them tells for all. */
+static bool is_folded(const struct list *l, const struct job *j)
+{
+    return l->filter->fold && j && j->state == JOB_PENDING && j->attempts == 0 && j->waits &&
+           j->waits->array.count;
+}
+
+static bool alike(const struct job *a, const struct job *b)
+{
+    return b && a->waits == b->waits && a->hold == b->hold && a->blocked == b->blocked;
+}
+
+/* Tasks from l->ids[i] on that wait alike go into one view. How many they are. */
+static size_t fold(struct list *l, size_t i, struct job_view *v)
+{
+    const struct job *first = jobs_find(l->daemon, l->ids[i]);
+    uint32_t *indices = NULL;
+    size_t n = 0, alloc = 0;
+    for (; i + n < l->count; n++) {
+        const struct job *j = jobs_find(l->daemon, l->ids[i + n]);
+        if (!is_folded(l, j) || !alike(first, j))
+            break;
+        ARRAY_ROOM(indices, alloc, n + 1);
+        indices[n] = j->array_index;
+    }
+    text_clear(&l->indices);
+    job_array_add_words(&l->indices, indices, n);
+    free(indices);
+    v->array_tasks = (uint32_t)n;
+    v->indices = n > 1 ? l->indices.buf : NULL;
+    return n;
+}
+
+/* ---- details ---- */
+
+static uint64_t first_of(const struct job_facts *f)
+{
+    return f->array_id ? f->array_id : f->id;
+}
+
+/* Numbers of those whose spec a page may need: tasks of an array have one. */
+static json_t *wanted_specs(const struct list *l)
+{
+    json_t *ids = json_array();
+    uint64_t last = 0;
+    for (size_t i = 0; i < l->count && json_array_size(ids) < l->filter->limit; i++) {
+        uint64_t first = first_of(&jobs_find(l->daemon, l->ids[i])->facts);
+        if (first != last)
+            json_add(ids, json_integer((json_int_t)first));
+        last = first;
+    }
+    return ids;
+}
+
+/* What was submitted, where that is wanted. False: the page has no room for it. */
+static bool add_details(struct list *l, struct job_view *v, enum job_view_for *ret)
+{
+    struct answers *a = l->daemon->answers;
+    uint64_t first = first_of(&v->facts);
+    *ret = JOB_VIEW_PUBLIC;
+    if (!l->specs)
+        return true;
+    if (l->spec_of != first) {
+        auto_free char *key = text_fmt("%" PRIu64, first);
+        json_t *spec = json_object_get(l->specs, key);
+        job_spec_done(&a->spec);
+        l->spec_of = 0;
+        if (!spec || job_spec_from_json_open(spec, &a->spec, NULL) < 0)
+            return spec != NULL; /* what cannot be read is not told, and the rest of the job is */
+        l->spec_of = first;
+    }
+    archive_view_spec(&a->spec, v);
+    *ret = job_filter_view(l->filter, v->uid);
+    return true;
+}
+
+/* False: the page is full. */
+static bool add_view(struct list *l, struct job_view *v, uint64_t last)
+{
+    enum job_view_for whom;
+    if (add_details(l, v, &whom))
+        return api_jobs_add(l->out, v, whom, last);
+    api_jobs_more(l->out, v->id - 1);
+    return false;
+}
+
+/* ---- one after the other ---- */
+
+/* The live one at *i; moves that on. False: the page is full. */
+static bool add_live(struct list *l, size_t *i)
+{
+    struct job_view v;
+    size_t at = (*i)++;
+    struct job *j = jobs_find(l->daemon, l->ids[at]);
+    bool explain = j->state == JOB_PENDING && (j->blocked || l->explained++ < EXPLAINED_MAX);
+    answers_view_live(l->daemon, j, explain, &v);
+    if (is_folded(l, j))
+        *i = at + fold(l, at, &v);
+    return add_view(l, &v, l->ids[*i - 1]);
+}
+
+/* One that ended while the archive was asked, and is not in its answer. */
+static bool add_just_ended(struct list *l, uint64_t id)
+{
+    struct job_view v;
+    if (answers_view_ended(l->daemon, id, &v, NULL) < 0 ||
+        !job_filter_matches(l->filter, v.state, v.uid, v.user, v.account))
+        return true;
+    return add_view(l, &v, id);
+}
+
+static bool lives(const struct daemon *d, uint64_t id)
+{
+    const struct job *j = jobs_find(d, id);
+    return j && !job_state_ended(j->state);
+}
+
+/* Live ones up to number `to`; `*i` is the next of them. False: the page is full. */
+static bool add_live_until(struct list *l, size_t *i, uint64_t to)
+{
+    while (*i < l->count && l->ids[*i] <= to) {
+        uint64_t id = l->ids[*i];
+        bool room = true;
+        if (lives(l->daemon, id))
+            room = add_live(l, i);
+        else if (++*i && id < to)
+            room = add_just_ended(l, id);
+        if (!room)
+            return false;
+    }
+    return true;
+}
+
+int lists_op(void *ctx, const struct job_filter *filter, struct api_jobs *out, struct err *e)
+{
+    struct daemon *d = ctx;
+    struct list l = { .daemon = d, .filter = filter, .out = out, .indices = TEXT_INIT };
+    size_t i = 0;
+    (void)e; /* cannot fail: all of it is in memory */
+    (void)cards_now(d);
+    collect(&l);
+    (void)add_live_until(&l, &i, UINT64_MAX); /* the page says by itself that it is full */
+    text_done(&l.indices);
+    free(l.ids);
+    return 0;
+}
+
+/* ---- with those that ended ---- */
+
+struct waiting_list {
+    struct daemon *daemon;
+    struct api_request *request;
+    struct job_filter filter;
+    uint64_t *ids;
+    size_t count;
+};
+
+static uint64_t number_at(json_t *ids, size_t i)
+{
+    return (uint64_t)json_integer_value(json_array_get(ids, i));
+}
+
+/* Both by their numbers. One that is in both ended meanwhile: the archive's word is the later. */
+static void merge(struct list *l, json_t *reply)
+{
+    json_t *ids = json_object_get(reply, "ids");
+    json_t *rows = json_object_get(reply, "rows");
+    size_t live = 0;
+    bool room = true;
+    for (size_t i = 0; room && i < json_array_size(rows); i++) {
+        uint64_t id = number_at(ids, i);
+        const char *row = json_string_value(json_array_get(rows, i));
+        room = add_live_until(l, &live, id) && (!row || api_jobs_add_text(l->out, row, id));
+    }
+    if (room && json_is_true(json_object_get(reply, "more")))
+        api_jobs_more(l->out, 0);
+    else if (room)
+        (void)add_live_until(l, &live, UINT64_MAX); /* the page says by itself that it is full */
+    if (json_is_true(json_object_get(reply, "older")))
+        api_jobs_older(l->out);
+}
+
+static void refuse(struct daemon *d, struct api_request *req, const struct err *e)
+{
+    if (e->code == -ESHUTDOWN)
+        api_answer_error(req, e); /* no turn follows */
+    else
+        turn_owe_error(d, req, e);
+}
+
+static void past_came(void *arg, json_t *reply, const struct err *e)
+{
+    struct waiting_list *w = arg;
+    if (!reply) {
+        refuse(w->daemon, w->request, e);
+    } else {
+        struct list l = { .daemon = w->daemon,
+                          .filter = &w->filter,
+                          .out = api_jobs_new(w->filter.limit),
+                          .ids = w->ids,
+                          .count = w->count,
+                          .specs = w->filter.details ? json_object_get(reply, "specs") : NULL,
+                          .indices = TEXT_INIT };
+        (void)cards_now(l.daemon);
+        merge(&l, reply);
+        turn_owe(w->daemon,
+                 &(struct owed){ .request = w->request, .kind = OWED_JOBS, .jobs = l.out });
+        text_done(&l.indices);
+    }
+    free(w->ids);
+    free(w);
+}
+
+void lists_op_past(void *ctx, struct api_request *req, const struct job_filter *filter)
+{
+    struct waiting_list *w = mem_new(sizeof *w);
+    *w = (struct waiting_list){ .daemon = ctx, .request = req, .filter = *filter };
+    struct list l = { .daemon = ctx, .filter = &w->filter };
+    collect(&l);
+    w->ids = l.ids;
+    w->count = l.count;
+    json_t *specs = filter->details ? wanted_specs(&l) : NULL;
+    archive_ask(ctx, archive_ask_jobs(filter, specs), past_came, w);
+}
+
+/* ---- history ---- */
+
+struct waiting_history {
+    struct daemon *daemon;
+    struct api_request *request;
+    uint32_t limit;
+};
+
+static void history_came(void *arg, json_t *reply, const struct err *e)
+{
+    struct waiting_history *w = arg;
+    if (!reply) {
+        refuse(w->daemon, w->request, e);
+    } else {
+        json_t *ids = json_object_get(reply, "ids");
+        json_t *rows = json_object_get(reply, "rows");
+        struct api_jobs *out = api_jobs_new(w->limit);
+        for (size_t i = 0; i < json_array_size(rows); i++) {
+            const char *row = json_string_value(json_array_get(rows, i));
+            if (row)
+                (void)api_jobs_add_text(out, row, number_at(ids, i)); /* so many were asked for */
+        }
+        if (json_is_true(json_object_get(reply, "more")))
+            api_jobs_more(out, 0);
+        turn_owe(w->daemon,
+                 &(struct owed){ .request = w->request, .kind = OWED_JOBS, .jobs = out });
+    }
+    free(w);
+}
+
+void lists_op_history(void *ctx, struct api_request *req, const struct history_filter *filter)
+{
+    struct waiting_history *w = mem_new(sizeof *w);
+    *w = (struct waiting_history){ .daemon = ctx, .request = req, .limit = filter->limit };
+    archive_ask(ctx, archive_ask_history(filter), history_came, w);
+}

@@ -1,0 +1,218 @@
+/* What Prometheus is told: what the rooms know and have counted, without a look at each job. */
+#include "daemon/handlers/state.h"
+
+#include <limits.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "base/disk.h"
+#include "base/file.h"
+#include "base/paths.h"
+#include "daemon/handlers/dcgm_counters_file.h"
+#include "daemon/gpus/gpus.h"
+#include "daemon/reconfig/reconfig.h"
+#include "daemon/leases/leases.h"
+#include "daemon/offers/offers.h"
+#include "core/metrics/dcgm.h"
+#include "daemon/unmanaged/unmanaged.h"
+#include "core/metrics/daemon_metrics.h"
+
+struct lists {
+    struct metrics_jobs *jobs;
+    size_t jobs_count, jobs_alloc;
+    struct metrics_account *accounts;
+    size_t account_count, account_alloc;
+    struct metrics_room *rooms;
+    size_t room_count, room_alloc;
+    struct metrics_stranger *strangers;
+    size_t stranger_count, stranger_alloc;
+    const struct lease **leases;
+    size_t lease_count, lease_alloc;
+};
+
+static void lists_done(struct lists *l)
+{
+    free(l->jobs);
+    free(l->accounts);
+    free(l->rooms);
+    free(l->strangers);
+    free(l->leases);
+}
+
+static void list_jobs(const struct daemon *d, struct lists *l)
+{
+    for (const struct tally *t = tally_first(d); t; t = t->next) {
+        struct metrics_jobs row = { .account = t->account, .qos = t->qos };
+        row.pending = t->jobs[JOB_PENDING];
+        for (size_t s = JOB_PREPARING; s < JOB_COMPLETED; s++)
+            row.running += t->jobs[s];
+        ARRAY_ROOM(l->jobs, l->jobs_alloc, l->jobs_count + 1);
+        l->jobs[l->jobs_count++] = row;
+    }
+}
+
+static void add_account(const struct sched_account *a, void *arg)
+{
+    struct lists *l = arg;
+    ARRAY_ROOM(l->accounts, l->account_alloc, l->account_count + 1);
+    l->accounts[l->account_count++] = (struct metrics_account){ .name = a->name,
+                                                                .share = a->norm_shares,
+                                                                .usage = a->norm_usage,
+                                                                .used_card_us = a->used_card_us,
+                                                                .running_ppm = a->running_ppm,
+                                                                .jobs = a->running + a->pending };
+}
+
+/* For a job that says nothing of its time. */
+static void list_rooms(struct daemon *d, struct now now, struct lists *l)
+{
+    AUTO(outlook)
+    struct outlook o = sched_outlook(d->sched, cards_now(d), d->config.default_time_us, now);
+    for (size_t i = 0; i < o.count; i++) {
+        const struct outlook_row *r = &o.rows[i];
+        ARRAY_ROOM(l->rooms, l->room_alloc, l->room_count + 1);
+        l->rooms[l->room_count++] =
+            (struct metrics_room){ .board = r->board,
+                                   .profile = r->profile ? r->profile->name : NULL,
+                                   .free = r->free,
+                                   .next_boot_us = r->next_boot_us };
+    }
+}
+
+static void list_strangers(struct daemon *d, struct lists *l)
+{
+    for (size_t i = 0; i < strangers_count(d); i++) {
+        struct stranger_view v = strangers_at(d, i);
+        ARRAY_ROOM(l->strangers, l->stranger_alloc, l->stranger_count + 1);
+        l->strangers[l->stranger_count++] = (struct metrics_stranger){
+            .part = v.part, .user = v.user, .since_boot_us = v.since_boot_us
+        };
+    }
+}
+
+static void list_leases(const struct daemon *d, struct lists *l)
+{
+    const struct lease *lease;
+    for (size_t i = 0; (lease = leases_next(d, &i));) {
+        ARRAY_ROOM(l->leases, l->lease_alloc, l->lease_count + 1);
+        l->leases[l->lease_count++] = lease;
+    }
+}
+
+/* The inventory has his number alone. */
+static struct metrics_holder stranger(struct daemon *d, const struct holder *h)
+{
+    for (size_t i = 0; i < strangers_count(d); i++) {
+        struct stranger_view v = strangers_at(d, i);
+        if (v.pid == h->pid)
+            return (struct metrics_holder){ .user = v.user };
+    }
+    return (struct metrics_holder){ .user = NULL };
+}
+
+static struct metrics_holder holder(void *arg, const struct holder *h)
+{
+    struct daemon *d = arg;
+    if (h->kind == HOLDER_STRANGER)
+        return stranger(d, h);
+    const struct job *j = h->kind == HOLDER_JOB ? jobs_find(d, h->job_id) : NULL;
+    const struct lease *lease = NULL;
+    if (j)
+        return (struct metrics_holder){ .account = j->account,
+                                        .idle_since_boot_us =
+                                            j->attempt ? j->attempt->idle.since_boot_us : 0 };
+    for (size_t i = 0; h->kind == HOLDER_LEASE && (lease = leases_next(d, &i));)
+        if (lease->id == h->lease_id)
+            return (struct metrics_holder){
+                .account = lease->account,
+                .pod = text_same(lease->kind, "kubernetes") ? lease->name : NULL,
+                .containers = offers_containers(d, lease),
+                .slurm_job = text_same(lease->kind, "slurm") ? lease->ref : NULL,
+            };
+    return (struct metrics_holder){ .account = NULL };
+}
+
+static uint32_t slurm_job(void *arg, pid_t pid)
+{
+    return strangers_slurm_job(arg, pid);
+}
+
+static int64_t slurm_sync_wall_us(const struct daemon *d)
+{
+    auto_free char *path = file_under(d->paths.root, PLACE_SLURM_SYNC);
+    struct stat st;
+    return stat(path, &st) == 0 ? st.st_mtime * CLOCK_SECOND : 0;
+}
+
+static uint64_t last_xid(void *arg, const char *uuid, uint64_t generation)
+{
+    return cards_last_xid(arg, uuid, generation);
+}
+
+static void add_dcgm(struct daemon *d, struct text *page)
+{
+    char host[HOST_NAME_MAX + 1] = "";
+    (void)gethostname(host, sizeof host - 1); /* or there is no such label */
+    const char *node = getenv("NODE_NAME");   /* in a pod, the host name is the pod's */
+    if (!node || !node[0])
+        node = host;
+    struct dcgm_facts f = {
+        .inventory = cards_now(d),
+        .hostname = node[0] ? node : NULL,
+        .xid = last_xid,
+        .xid_arg = d,
+        .lowercase_host = d->config.dcgm_lowercase_host,
+        .holder = holder,
+        .slurm_job = slurm_job,
+        .holder_arg = d,
+    };
+    (void)counters_file_read(d->config.dcgm_counters, &f.counters, NULL); /* status warns */
+    dcgm_metrics(&f, page);
+    dcgm_counters_done(&f.counters);
+}
+
+void metrics_op(void *ctx, bool dcgm, struct text *page)
+{
+    struct daemon *d = ctx;
+    struct now now = clock_now();
+    uint64_t ended[JOB_STATES] = { 0 };
+    AUTO(lists) struct lists l = { .jobs = NULL };
+    list_jobs(d, &l);
+    sched_each_own(d->sched, now, add_account, &l);
+    list_rooms(d, now, &l);
+    list_strangers(d, &l);
+    list_leases(d, &l);
+    for (size_t s = JOB_COMPLETED; s < JOB_STATES; s++)
+        ended[s] = jobs_ended(d, (enum job_state)s);
+    struct divvy_facts f = { .now = now,
+                             .version = DIVVY_VERSION,
+                             .started_wall_us = d->started_wall_us,
+                             .driver_answers = cards_seen(d) && !cards_trouble(d),
+                             .store_writes = !commit_stalled_us(d) && !disk_is_full(d->paths.state),
+                             .seen_boot_us = cards_seen(d) ? cards_taken(d).boot_us : 0,
+                             .inventory = cards_now(d),
+                             .holder = holder,
+                             .holder_arg = d,
+                             .slurm_job = slurm_job,
+                             .slurm_sync_wall_us = slurm_sync_wall_us(d),
+                             .rooms = l.rooms,
+                             .room_count = l.room_count,
+                             .accounts = l.accounts,
+                             .account_count = l.account_count,
+                             .jobs = l.jobs,
+                             .jobs_count = l.jobs_count,
+                             .ended = ended,
+                             .promises = jobs_promises(d),
+                             .cycles = &d->cycles,
+                             .commits = &d->commits,
+                             .steps = cuts_counted(d),
+                             .strangers = l.strangers,
+                             .stranger_count = l.stranger_count,
+                             .leases = l.leases,
+                             .lease_count = l.lease_count };
+    divvy_metrics(&f, page);
+    if (dcgm || d->config.dcgm_names)
+        add_dcgm(d, page);
+}

@@ -1,0 +1,176 @@
+/* Who has the cards, for one that waits. */
+#include "daemon/handlers/state.h"
+
+#include <stdarg.h>
+#include <stdio.h>
+
+#include "daemon/gpus/gpus.h"
+#include "daemon/users/users.h"
+#include "core/gpu/gpu_address.h"
+
+/* A stranger's hold has the number of its user; NULL: not known. */
+static const char *holder_user(struct daemon *d, const struct holder *h)
+{
+    uint64_t uid = 0;
+    if (h->kind == HOLDER_JOB || h->kind == HOLDER_LEASE)
+        return h->user[0] ? h->user : NULL;
+    return text_parse_u64(h->user, 0, UINT32_MAX - 1, "uid", &uid, NULL) == 0
+               ? user_name(d, (uid_t)uid)
+               : NULL;
+}
+
+static void add_holder(struct daemon *d, struct reason *r, const struct holder *h, struct now now)
+{
+    const char *user = holder_user(d, h);
+    struct clause c = { .code = REASON_USES,
+                        .holder = *h,
+                        .from_wall_us = reason_moment(h->since_boot_us, now),
+                        .until_wall_us = reason_moment(h->until_boot_us, now) };
+    text_fit(c.holder.user, sizeof c.holder.user, user ? user : "");
+    reason_add(r, &c);
+}
+
+/* All of them there: a task's first process, then whatever the driver lists of it. */
+static json_t *pids_of(const struct daemon *d, const struct inventory_card *c,
+                       const struct holder *h, const struct slice *s)
+{
+    const struct card_memory *m = cards_find(d, c->card.uuid);
+    uint64_t job_id = h->kind == HOLDER_JOB ? h->job_id : 0;
+    json_t *list = json_array();
+    if (h->pid)
+        (void)json_array_append_new(list, json_integer(h->pid)); /* a short list */
+    for (size_t i = 0; m && m->owners && i < m->last.process_count; i++) {
+        const struct gpu_process *p = &m->last.processes[i];
+        bool there = !s || (p->gi == s->gi && p->ci == s->ci);
+        if (there && m->owners[i] == job_id && p->pid != h->pid)
+            (void)json_array_append_new(list, json_integer(p->pid));
+    }
+    return list;
+}
+
+static json_t *moment(int64_t boot_us, struct now now)
+{
+    return boot_us ? json_integer(now.wall_us + (boot_us - now.boot_us)) : json_null();
+}
+
+/* `at` is as inventory_part has it: the card, its slices, the shares of it. */
+static const struct slice *slice_at(const struct inventory_card *c, size_t at)
+{
+    return at > 0 && at <= c->card.slice_count ? &c->card.slices[at - 1] : NULL;
+}
+
+static void list_holder(struct daemon *d, const struct inventory_card *c, size_t at, struct now now,
+                        struct why_view *v)
+{
+    const struct holder *h = &inventory_part(c, at)->holder;
+    AUTO(text) struct text where = TEXT_INIT;
+    json_t *j = json_object();
+    inventory_add_address(&where, c, at);
+    json_put_text(j, "where", where.buf);
+    json_put(j, "job", h->kind == HOLDER_JOB ? json_integer((json_int_t)h->job_id) : json_null());
+    if (h->kind == HOLDER_LEASE)
+        json_put_u64(j, "lease", h->lease_id);
+    json_put_text(j, "user", holder_user(d, h));
+    json_put_text(j, "name", h->name);
+    json_put(j, "since_wall_us", moment(h->since_boot_us, now));
+    json_put(j, "until_wall_us", moment(h->until_boot_us, now));
+    json_put(j, "pids", pids_of(d, c, h, slice_at(c, at)));
+    if (!v->holders)
+        v->holders = json_array();
+    (void)json_array_append_new(v->holders, j); /* a short list */
+}
+
+static void tell_holders(struct daemon *d, const struct inventory_card *c, struct reason *r,
+                         struct now now, struct why_view *v)
+{
+    const struct inventory_part *p;
+    for (size_t at = 0; (p = inventory_part(c, at)); at++) {
+        if (p->holder.kind == HOLDER_NOBODY)
+            continue;
+        add_holder(d, r, &p->holder, now);
+        list_holder(d, c, at, now, v);
+    }
+}
+
+__attribute__((format(printf, 2, 3))) static void add_words(struct reason *r, const char *fmt, ...)
+{
+    struct clause c = { .code = REASON_TOLD };
+    va_list ap;
+    va_start(ap, fmt);
+    (void)vsnprintf(c.text, sizeof c.text, fmt, ap); /* a longer text is cut */
+    va_end(ap);
+    reason_add(r, &c);
+}
+
+static void add_closed(struct reason *r, const struct inventory_card *c, enum card_closed why)
+{
+    if (why == CLOSED_POOL)
+        add_words(r, "in pool %s", card_pool_word(c->pool));
+    else if (why == CLOSED_HEALTH)
+        add_words(r, "%s: %s", card_health_word(c->card.health), c->card.trouble);
+    else if (why == CLOSED_QUARANTINE)
+        add_words(r, "takes no jobs: %s", c->quarantine);
+    else if (why == CLOSED_RESERVED)
+        add_words(r, "reserved: %s", c->reserved);
+    else
+        add_words(r, "takes no jobs before a reset that turns MIG %s",
+                  c->card.mig_pending ? "on" : "off");
+}
+
+static void add_sick_slice(struct reason *r, const struct inventory_card *c, size_t i)
+{
+    AUTO(text) struct text where = TEXT_INIT;
+    if (c->card.health != CARD_OK || health_takes_jobs(c->slices[i].health.state))
+        return;
+    address_add(&where, &c->card, &c->card.slices[i]);
+    add_words(r, "%s takes no jobs: %s", where.buf, c->slices[i].health_reason);
+}
+
+/* Nothing holds them, and they keep whole jobs away all the same. */
+static void tell_found(const struct daemon *d, const struct inventory_card *c, struct reason *r)
+{
+    AUTO(text) struct text slices = TEXT_INIT;
+    const struct card_memory *m = cards_find(d, c->card.uuid);
+    if (m)
+        cards_add_found(d, m, &slices);
+    if (slices.len)
+        add_words(r,
+                  "%skeeps slices that Divvy did not make: %s; an operator removes each with "
+                  "'divvy slice destroy ADDRESS'",
+                  r->count ? "" : "free, but ", slices.buf);
+}
+
+static void why_card(struct daemon *d, const struct inventory_card *c, struct now now,
+                     struct why_view *v)
+{
+    struct reason r = { .count = 0 };
+    auto_free char *name = text_fmt("gpu%u", c->card.ordinal);
+    enum card_closed why = CARD_OPEN;
+    while ((why = inventory_card_closed_next(c, why)) != CARD_OPEN)
+        add_closed(&r, c, why);
+    tell_holders(d, c, &r, now, v);
+    for (size_t i = 0; i < c->card.slice_count && !c->quarantined; i++)
+        add_sick_slice(&r, c, i);
+    if (c->in_the_way[0])
+        add_words(&r, "%scannot be changed now: %s", r.count ? "" : "free, but ", c->in_the_way);
+    if (c->no_turn)
+        add_words(&r, "its MIG mode stays %s until this machine is rebooted",
+                  c->card.mig_now ? "on" : "off");
+    tell_found(d, c, &r);
+    if (!r.count)
+        add_words(&r, "free");
+    why_tell_all(v, name, &r, now);
+}
+
+void why_cards(struct daemon *d, struct now now, struct why_view *v)
+{
+    bool stays = false;
+    for (size_t i = 0; i < cards_inventory(d)->card_count; i++) {
+        why_card(d, &cards_inventory(d)->cards[i], now, v);
+        stays = stays || cards_inventory(d)->cards[i].mode_stays;
+    }
+    if (stays && !d->config.mode_services.count)
+        why_view_add(v, "way out",
+                     "end what has the card open; or, if it is a service, name it in divvy.yaml "
+                     "under mode_services: it is stopped for the seconds of a change then");
+}

@@ -1,0 +1,177 @@
+/* Why a job waits, told term by term. */
+#include "base/strv.h"
+#include "daemon/handlers/state.h"
+#include "daemon/gpus/gpus.h"
+
+#include <inttypes.h>
+#include <math.h>
+#include <stdlib.h>
+
+#include "daemon/leases/leases.h"
+#include "core/messages/reason.h"
+
+void why_tell_all(struct why_view *v, const char *what, const struct reason *r, struct now now)
+{
+    AUTO(text) struct text t = TEXT_INIT;
+    words_add_reason(&t, r, now);
+    why_view_add(v, what, "%s", t.buf);
+    v->terms[v->term_count - 1].facts = reason_to_json(r);
+}
+
+void why_tell(struct why_view *v, const char *what, const struct clause *c, struct now now)
+{
+    struct reason r = { .count = 0 };
+    reason_add(&r, c);
+    why_tell_all(v, what, &r, now);
+}
+
+static void add_level(struct text *t, double level)
+{
+    if (isinf(level))
+        text_add(t, "(nothing used)");
+    else
+        text_addf(t, "%.4g", level);
+}
+
+static void why_share(const struct sched_explanation *x, struct why_view *v)
+{
+    AUTO(text) struct text t = TEXT_INIT;
+    text_addf(&t, "%s has level fairness ", x->account);
+    add_level(&t, x->account_level);
+    if (x->user) {
+        text_addf(&t, ", %s in it ", x->user);
+        add_level(&t, x->user_level);
+    }
+    text_addf(&t, "; number %u of %u", x->rank, x->leaves);
+    why_view_add(v, "share", "%s", t.buf);
+}
+
+/* Terms that weigh nothing are left out. */
+static void why_points(const struct sched_explanation *x, struct why_view *v)
+{
+    const struct sched_order *o = &x->order;
+    AUTO(text) struct text t = TEXT_INIT;
+    const struct term {
+        const char *what;
+        double weight, value;
+    } terms[] = { { "share", o->share, x->factor },
+                  { "age", o->age, x->age },
+                  { "size", o->size, x->size } };
+    for (size_t i = 0; i < sizeof terms / sizeof *terms; i++)
+        if (terms[i].weight > 0 || terms[i].weight < 0)
+            text_addf(&t, "%s%s %.4g x %.4f", t.len ? " + " : "", terms[i].what, terms[i].weight,
+                      terms[i].value);
+    why_view_add(v, "points", "%.4f%s%s", x->points, t.len ? " = " : "", t.len ? t.buf : "");
+}
+
+static void why_terms(const struct sched_explanation *x, struct why_view *v)
+{
+    why_view_add(v, "class", "%s, tier %u", x->qos, x->tier);
+    why_share(x, v);
+    why_points(x, v);
+    if (x->inside != BRANCH_LAS)
+        return;
+    AUTO(text) struct text had = TEXT_INIT;
+    text_add_duration(&had, (int64_t)x->attained_card_us);
+    why_view_add(v, "service", "has had %s of a card: queue %u", had.buf, x->level + 1);
+}
+
+static void why_sooner(const struct sched_explanation *x, struct why_view *v)
+{
+    if (x->short_limit_us <= 0)
+        return;
+    AUTO(text) struct text t = TEXT_INIT;
+    text_add(&t, "--time of at most ");
+    text_add_duration(&t, x->short_limit_us);
+    text_add(&t, " (now, before others that wait)");
+    strv_add(&v->sooner, t.buf);
+}
+
+static void why_start(const struct sched_explanation *x, struct now now, struct why_view *v)
+{
+    AUTO(text) struct text where = TEXT_INIT;
+    struct clause c = { .code = x->why == WHY_RESERVED ? REASON_STARTS : REASON_EXPECTED };
+    if (!x->expected_boot_us || !x->expected_place)
+        return;
+    int64_t in_us = x->expected_boot_us > now.boot_us ? x->expected_boot_us - now.boot_us : 0;
+    c.from_wall_us = now.wall_us + in_us;
+    place_add_text(&where, x->expected_place);
+    text_fit(c.text, sizeof c.text, where.buf);
+    why_tell(v, "start", &c, now);
+}
+
+static void why_place(struct daemon *d, const struct job *j, const struct sched_explanation *x,
+                      bool blocked, struct now now, struct why_view *v)
+{
+    if (blocked)
+        why_view_add(v, "order", "not in line as long as that is so");
+    else
+        why_line(d, j, x, now, v);
+    why_terms(x, v);
+}
+
+/* What became of it before. */
+static void why_before(struct daemon *d, const struct job *j, struct now now, struct why_view *v)
+{
+    struct job_view view = { .attempt = j->attempts };
+    const struct job_preempted *p = &view.preempted;
+    answers_show_preempted(d, j->id, &view);
+    if (p->times) {
+        struct clause c = {
+            .code = REASON_MADE_ROOM, .from_wall_us = p->wall_us, .job = p->by, .count = p->times
+        };
+        text_fit(c.user, sizeof c.user, p->user ? p->user : "");
+        why_tell(v, "preempted", &c, now);
+    }
+    if (j->reason && j->reason[0] && !text_starts(j->reason, "preempted for "))
+        why_view_add(v, "last try", "%s", j->reason);
+}
+
+void why_add_array_tasks(const struct daemon *d, struct reason *r)
+{
+    for (struct clause *c = r->clauses; c < r->clauses + r->count; c++) {
+        uint64_t id = c->holder.kind == HOLDER_JOB ? c->holder.job_id : c->job;
+        const struct job *j = id ? jobs_find(d, id) : NULL;
+        if (!j)
+            continue;
+        c->array_id = j->array_id;
+        c->array_index = j->array_index;
+    }
+}
+
+static void add_array_facts(const struct daemon *d, json_t **facts)
+{
+    struct reason r;
+    if (reason_from_json(*facts, &r, NULL) < 0 || !r.count)
+        return;
+    why_add_array_tasks(d, &r);
+    json_decref(*facts);
+    *facts = reason_to_json(&r);
+}
+
+void why_pending(struct daemon *d, const struct job *j, struct why_view *v)
+{
+    struct sched_explanation x;
+    struct now now = clock_now();
+    answers_explain(d, j, now, &x);
+    AUTO(text) struct text asks = TEXT_INIT, summary = TEXT_INIT;
+    bool blocked = waits_reason(j, &x.reason);
+    bool late = !blocked && waits_too_late(j, &x, now, &x.reason);
+    request_add(&asks, &j->request);
+    words_add_wait(&summary, j->id, &x.reason, now);
+    v->summary = answers_keep(d, summary.buf);
+    why_add_array_tasks(d, &x.reason);
+    v->facts = reason_to_json(&x.reason);
+    why_view_add(v, "asks", "%s", asks.buf);
+    if (!late)
+        why_start(&x, now, v);
+    why_place(d, j, &x, blocked, now, v);
+    why_before(d, j, now, v);
+    why_cards(d, now, v);
+    auto_free char *advice = leases_advice(d, j);
+    if (advice)
+        why_view_add(v, "lease", "%s", advice);
+    why_sooner(&x, v);
+    for (size_t i = 0; i < v->term_count; i++)
+        add_array_facts(d, &v->terms[i].facts);
+}

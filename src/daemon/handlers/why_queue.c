@@ -1,0 +1,163 @@
+/* Who goes before one that waits. */
+#include "daemon/handlers/state.h"
+
+#define AHEAD_TOLD 3u
+
+struct ahead {
+    const struct job *first[AHEAD_TOLD]; /* in their order */
+    size_t told;
+    uint32_t own, account, others; /* of the same share; of others in its account; of others */
+    uint32_t later;                /* of them, those that came later and go first by --nice */
+};
+
+static void count_one(const struct job *j, const struct job *other,
+                      const struct sched_explanation *x, struct ahead *a)
+{
+    bool shares = text_same(other->account, j->account) && (!x->user || other->uid == j->uid);
+    if (shares && other->nice < j->nice && other->id > j->id && text_same(other->qos, j->qos))
+        a->later++;
+    if (!text_same(other->account, j->account))
+        a->others++;
+    else if (x->user && other->uid == j->uid)
+        a->own++;
+    else
+        a->account++;
+}
+
+static void take_one(const struct daemon *d, const struct job *other, struct now now,
+                     struct ahead *a)
+{
+    size_t at = a->told;
+    while (at > 0 && sched_goes_before(d->sched, other->id, a->first[at - 1]->id, now))
+        at--;
+    if (at == AHEAD_TOLD)
+        return;
+    a->told += a->told < AHEAD_TOLD;
+    for (size_t k = a->told - 1; k > at; k--)
+        a->first[k] = a->first[k - 1];
+    a->first[at] = other;
+}
+
+static void find_ahead(const struct daemon *d, const struct job *j,
+                       const struct sched_explanation *x, struct now now, struct ahead *ret)
+{
+    const struct job *other;
+    *ret = (struct ahead){ .told = 0 };
+    for (size_t i = 0; (other = jobs_next(d, &i));)
+        if (other->state == JOB_PENDING && sched_goes_before(d->sched, other->id, j->id, now)) {
+            count_one(j, other, x, ret);
+            take_one(d, other, now, ret);
+        }
+}
+
+/* "2 of alice", ", 3 of others in nlp", and "and" before the last */
+static void add_group(struct text *t, uint32_t n, bool last, const char *of, const char *whose)
+{
+    if (n)
+        text_addf(t, "%s%u %s%s%s",
+                  !t->len ? ""
+                  : last  ? " and "
+                          : ", ",
+                  n, of, whose ? " " : "", whose ? whose : "");
+}
+
+static void tell_order(const struct sched_explanation *x, const struct ahead *a, struct why_view *v)
+{
+    AUTO(text) struct text t = TEXT_INIT;
+    if (!a->told) {
+        why_view_add(v, "order", "first in line");
+        return;
+    }
+    if (a->own)
+        text_addf(&t, "%u of %s", a->own, x->user);
+    add_group(&t, a->account, !a->others, x->user ? "of others in" : "in", x->account);
+    add_group(&t, a->others, true, "of other accounts", NULL);
+    why_view_add(v, "order", "number %u in line, behind %s%s", a->own + a->account + a->others + 1,
+                 t.buf, x->why == WHY_RESERVED ? "; has a reservation" : "");
+}
+
+/* When it is expected to start; 0: nobody knows. */
+static int64_t start_of(const struct daemon *d, const struct job *j)
+{
+    struct sched_reservation r;
+    for (size_t i = 0; sched_reservation(d->sched, i, &r); i++)
+        if (r.job_id == j->id)
+            return r.when_us < INT64_MAX ? r.when_us : 0;
+    return 0;
+}
+
+/* `other` as `j` sees it. */
+static struct clause one_of(const struct daemon *d, enum reason_code code, const struct job *other,
+                            const struct job *j, struct now now)
+{
+    struct clause c = { .code = code,
+                        .job = other->id,
+                        .request = other->request,
+                        .from_wall_us = reason_moment(start_of(d, other), now) };
+    text_fit(c.user, sizeof c.user, other->user);
+    text_fit(c.name, sizeof c.name, text_same(other->account, j->account) ? "" : other->account);
+    text_fit(c.text, sizeof c.text, other->name);
+    return c;
+}
+
+static void tell_ahead(const struct daemon *d, const struct job *j, const struct ahead *a,
+                       struct now now, struct why_view *v)
+{
+    struct reason r = { .count = 0 };
+    uint32_t all = a->own + a->account + a->others;
+    for (size_t i = 0; i < a->told; i++) {
+        struct clause c = one_of(d, REASON_AHEAD, a->first[i], j, now);
+        c.count = i + 1 == a->told ? all - a->told : 0;
+        reason_add(&r, &c);
+    }
+    if (a->told)
+        why_tell_all(v, "ahead", &r, now);
+}
+
+static json_t *ahead_to_json(const struct daemon *d, const struct ahead *a, struct now now)
+{
+    json_t *j = json_object();
+    json_t *first = json_array();
+    json_put_u64(j, "own", a->own);
+    json_put_u64(j, "account", a->account);
+    json_put_u64(j, "others", a->others);
+    for (size_t i = 0; i < a->told; i++) {
+        const struct job *other = a->first[i];
+        json_t *one = json_object();
+        int64_t at = start_of(d, other);
+        json_put_u64(one, "job", other->id);
+        json_put_text(one, "user", other->user);
+        json_put_text(one, "account", other->account);
+        json_put_text(one, "name", other->name);
+        json_put(one, "expected_start_wall_us",
+                 at ? json_integer(now.wall_us + (at - now.boot_us)) : json_null());
+        (void)json_array_append_new(first, one); /* out of memory: a shorter list */
+    }
+    json_put(j, "first", first);
+    return j;
+}
+
+/* Only where it is in the way: others have a start kept that delays nobody. */
+static void tell_kept(const struct daemon *d, const struct job *j,
+                      const struct sched_explanation *x, struct now now, struct why_view *v)
+{
+    const struct job *holder = jobs_find(d, x->reserved_for);
+    if (x->why != WHY_DRAINING || !holder || holder == j)
+        return;
+    struct clause c = one_of(d, REASON_KEPT_FOR, holder, j, now);
+    why_tell(v, "kept for", &c, now);
+}
+
+void why_line(const struct daemon *d, const struct job *j, const struct sched_explanation *x,
+              struct now now, struct why_view *v)
+{
+    struct ahead a;
+    find_ahead(d, j, x, now, &a);
+    tell_order(x, &a, v);
+    if (a.later)
+        why_view_add(v, "nice", "--nice %u puts it behind %u job%s submitted later", j->nice,
+                     a.later, a.later == 1 ? "" : "s");
+    tell_ahead(d, j, &a, now, v);
+    v->ahead = ahead_to_json(d, &a, now);
+    tell_kept(d, j, x, now, v);
+}

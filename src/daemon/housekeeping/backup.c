@@ -1,0 +1,101 @@
+/* Runs the daily backup in a child process. */
+#include "daemon/housekeeping/state.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <sys/resource.h>
+
+#include "base/log.h"
+#include "base/subprocess.h"
+#include "daemon/jobs/jobs.h"
+#include "daemon/store/backup.h"
+
+#define FIRST_US CLOCK_MINUTE /* after a start without any backup: recovery comes first */
+#define RETRY_US CLOCK_HOUR
+#define LIMIT_US (30 * CLOCK_MINUTE) /* the write-ahead log grows while the child reads */
+
+int upkeep_backup_main(const char *dir)
+{
+    struct err e = ERR_INIT;
+    (void)setpriority(PRIO_PROCESS, 0, 10); /* optional */
+    if (store_backup(dir, clock_now().wall_us, &e) == 0)
+        return EXIT_SUCCESS;
+    (void)puts(e.text); /* the exit status reports the failure anyway */
+    return EXIT_FAILURE;
+}
+
+static void record_result(struct daemon *d, const struct err *e)
+{
+    d->upkeep->backup_error = *e;
+    d->upkeep->backup_boot_us = e->code < 0 ? clock_now().boot_us + RETRY_US : 0;
+    if (e->code < 0)
+        log_line(LOG_WARN, "%s; it is tried again in an hour", e->text);
+    else
+        log_line(LOG_INFO, "the database was copied to %s/backup", d->paths.state);
+}
+
+static int on_backup_end(sd_event_source *s, int fd, uint32_t revents, void *user)
+{
+    struct daemon *d = user;
+    struct err e = ERR_INIT;
+    AUTO(run_end) struct run_end end = RUN_END_INIT;
+    (void)revents; /* it is readable */
+    if (run_read(fd, &end, &e) == 0)
+        (void)run_judge(&end, "the daily database backup", &e); /* e has the result */
+    d->upkeep->backup = sd_event_source_disable_unref(s);
+    record_result(d, &e);
+    return 0;
+}
+
+static int start(struct daemon *d, struct err *e)
+{
+    auto_close int fd = -1;
+    auto_free char *kind = text_fmt(UPKEEP_BACKUP_CHILD "%s", d->paths.state);
+    char *const argv[] = { d->paths.self, (char *)"--child", kind, NULL };
+    struct run run = {
+        .argv = argv, .limit_us = LIMIT_US, .keep_bytes = ERR_TEXT_MAX, .tied = true
+    };
+    int r = run_start(&run, &fd, e);
+    if (r < 0)
+        return err_wrap(e, r, "the daily database backup");
+    r = sd_event_add_io(d->event, &d->upkeep->backup, fd, EPOLLIN, on_backup_end, d);
+    if (r < 0)
+        return err_set(e, r, "cannot watch the daily database backup");
+    (void)sd_event_source_set_io_fd_own(d->upkeep->backup, true); /* a valid source */
+    (void)take_fd(fd);
+    return 0;
+}
+
+static bool is_due(const struct daemon *d, struct now now)
+{
+    int64_t last_us = store_backup_wall_us(d->paths.state);
+    if (!last_us)
+        return llabs(now.wall_us - d->started_wall_us) >= FIRST_US;
+    return llabs(now.wall_us - last_us) >= CLOCK_DAY; /* also after the clock was set back */
+}
+
+/* A restore would resume the job's half-done plan on GPUs that have changed since. */
+static bool is_partitioning(const struct daemon *d)
+{
+    for (size_t i = 0; i < jobs_active_count(d); i++)
+        if (jobs_active(d, i)->state == JOB_PREPARING)
+            return true;
+    return false;
+}
+
+void backup_poll(struct daemon *d)
+{
+    struct err e = ERR_INIT;
+    struct now now = clock_now();
+    if (d->upkeep->backup || now.boot_us < d->upkeep->backup_boot_us)
+        return;
+    if (is_due(d, now) && !is_partitioning(d) && start(d, &e) < 0)
+        record_result(d, &e);
+}
+
+void backup_stop(struct daemon *d)
+{
+    if (d->upkeep->backup)
+        run_stop(sd_event_source_get_io_fd(d->upkeep->backup));
+    d->upkeep->backup = sd_event_source_disable_unref(d->upkeep->backup);
+}

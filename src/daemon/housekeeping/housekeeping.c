@@ -1,0 +1,66 @@
+#include "daemon/housekeeping/state.h"
+
+#include <stdlib.h>
+
+#include "base/disk.h"
+#include "base/log.h"
+#include "daemon/jobs/jobs.h"
+#include "host/jobdir/spare_files.h"
+#include "daemon/store/backup.h"
+#include "daemon/store/disk_reserve.h"
+
+static void fill_spares(struct daemon *d)
+{
+    d->upkeep->spare_attempts = jobs_active_count(d);
+    if (d->upkeep->spare_attempts)
+        spare_fill(d->paths.jobs, d->upkeep->spare_attempts);
+}
+
+static void log_disk_change(struct daemon *d)
+{
+    bool full = disk_is_full(d->paths.state);
+    if (full && !d->upkeep->disk_full)
+        log_line(LOG_ERROR, "the disk of %s is full; no job is accepted or started",
+                 d->paths.state);
+    else if (!full && d->upkeep->disk_full)
+        log_line(LOG_NOTE, "the disk of %s has free space again", d->paths.state);
+    d->upkeep->disk_full = full;
+}
+
+void upkeep_open(struct daemon *d)
+{
+    d->upkeep = mem_new(sizeof *d->upkeep);
+    if (store_was_restored(d->store))
+        log_line(LOG_WARN,
+                 "an older database was restored; running jobs continue. Check divvy queue: "
+                 "jobs that were waiting at the time of the backup are queued again");
+    store_reserve_space(d->store);
+}
+
+void upkeep_close(struct daemon *d)
+{
+    if (d->upkeep)
+        backup_stop(d);
+    free(take_ptr(d->upkeep));
+}
+
+void upkeep_poll(struct daemon *d)
+{
+    store_reserve_space(d->store);
+    fill_spares(d);
+    log_disk_change(d);
+    retention_poll(d);
+    backup_poll(d);
+}
+
+void upkeep_before_launch(struct daemon *d)
+{
+    if (jobs_active_count(d) > d->upkeep->spare_attempts)
+        fill_spares(d);
+}
+
+void upkeep_add_remarks(const struct daemon *d, struct remarks *ret)
+{
+    if (d->upkeep && d->upkeep->backup_error.code < 0)
+        remarks_add(ret, "backup_failed", "%s", d->upkeep->backup_error.text);
+}

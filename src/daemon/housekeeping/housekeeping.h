@@ -1,0 +1,30 @@
+/*
+ * housekeeping.h - periodic care of the state directory.
+ *
+ * Keeps disk space reserved for controlling running work (daemon/store/disk_reserve.h, host/jobdir/spare_files.h),
+ * deletes records that are past their retention, and backs up the database daily (daemon/store/backup.h).
+ */
+#ifndef DIVVY_DAEMON_HOUSEKEEPING_HOUSEKEEPING_H
+#define DIVVY_DAEMON_HOUSEKEEPING_HOUSEKEEPING_H
+
+struct daemon;
+struct remarks;
+
+/* Needs the open database. */
+void upkeep_open(struct daemon *d);
+void upkeep_close(struct daemon *d);
+
+/* Every few seconds. */
+void upkeep_poll(struct daemon *d);
+
+/* Reserves the files that are needed to stop new attempts, before these can fill the disk. */
+void upkeep_before_launch(struct daemon *d);
+
+/* For `divvy status`: a backup that failed. */
+void upkeep_add_remarks(const struct daemon *d, struct remarks *ret);
+
+/* `divvyd --child backup:DIR`. Returns the exit status. */
+#define UPKEEP_BACKUP_CHILD "backup:"
+int upkeep_backup_main(const char *dir);
+
+#endif

@@ -1,0 +1,202 @@
+/* What was handed out: booked when an attempt ends, summed when somebody asks. */
+#include "daemon/jobs/state.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+
+#include "core/job/charge.h"
+#include "daemon/store/preemptions.h"
+
+typedef int (*book_fn)(const struct ledger_place *where, const struct held *h, void *arg,
+                       struct err *e);
+
+/* What one part of an attempt is booked as, over all of its time. */
+struct stretch {
+    const char *user, *account;
+    const struct placed *item;
+    int64_t from_wall_us, to_wall_us;
+    struct held all;
+    bool ended; /* parts are counted when they come back */
+};
+
+static struct held share_of_time(const struct held *all, double part)
+{
+    return (struct held){ .asked = all->asked * part,
+                          .held = all->held * part,
+                          .compute = all->compute * part,
+                          .mem = all->mem * part,
+                          .seen = all->seen * part,
+                          .idle = all->idle * part,
+                          .measured = all->measured * part,
+                          .busy = all->busy * part,
+                          .outside = all->outside * part };
+}
+
+static int book_days(const struct stretch *p, book_fn book, void *arg, struct err *e)
+{
+    char card[16];
+    struct ledger_place where = { .user = p->user,
+                                  .account = p->account,
+                                  .profile = p->item->kind == PART_CARD    ? "whole"
+                                             : p->item->kind == PART_SHARE ? "shared"
+                                                                           : p->item->profile,
+                                  .card = card };
+    double all = (double)(p->to_wall_us - p->from_wall_us);
+    int32_t last = day_of(p->to_wall_us);
+    int r = 0;
+    (void)snprintf(card, sizeof card, "gpu%u", p->item->ordinal); /* it fits */
+    for (int32_t day = day_of(p->from_wall_us); r == 0 && day && day <= last; day = day_next(day)) {
+        int64_t from = day_begin(day), to = day_begin(day_next(day));
+        from = from > p->from_wall_us ? from : p->from_wall_us;
+        to = to < p->to_wall_us ? to : p->to_wall_us;
+        struct held h = share_of_time(&p->all, all > 0 ? (double)(to - from) / all : 1);
+        h.parts = p->ended && day == last;
+        where.day = day;
+        r = book(&where, &h, arg, e);
+    }
+    return r;
+}
+
+/* A job without a limit asked for what it took. */
+static struct held held_by(const struct job *j, const struct placed *item, int64_t span_us,
+                           double all_ppm)
+{
+    const struct attempt *a = j->attempt;
+    uint32_t ppm = item->compute_ppm > item->mem_ppm ? item->compute_ppm : item->mem_ppm;
+    double share = ppm / 1e6;
+    double part = all_ppm > 0 ? ppm / all_ppm : 0;
+    return (struct held){ .asked = share * (double)(j->limit_us ? j->limit_us : span_us),
+                          .held = share * (double)span_us,
+                          .compute = item->compute_ppm / 1e6 * (double)span_us,
+                          .mem = item->mem_ppm / 1e6 * (double)span_us,
+                          .seen = a->samples.seen_card_us * part,
+                          .idle = a->samples.idle_card_us * part,
+                          .measured = a->samples.measured_card_us * part,
+                          .busy = a->samples.busy_card_us * part };
+}
+
+/* Books every part of the job's attempt, which began when it started and ends now. */
+static int book_attempt(const struct job *j, bool ended, struct now now, book_fn book, void *arg,
+                        struct held *ret_sum, struct err *e)
+{
+    const struct attempt *a = j->attempt;
+    int64_t end = ended && a->exit.ended_boot_us ? a->exit.ended_boot_us : now.boot_us;
+    int64_t span = end > a->started_boot_us ? end - a->started_boot_us : 0;
+    int64_t to = now.wall_us - (now.boot_us - end);
+    double ppm = (double)charge_dominant_ppm(&a->place);
+    int r = 0;
+    *ret_sum = (struct held){ .parts = a->place.count };
+    for (size_t i = 0; r == 0 && i < a->place.count; i++) {
+        const struct placed *item = &a->place.items[i];
+        struct stretch p = { .user = j->user,
+                             .account = j->account,
+                             .item = item,
+                             .from_wall_us = to - span,
+                             .to_wall_us = to,
+                             .all = held_by(j, item, span, ppm),
+                             .ended = ended };
+        held_add(ret_sum, &p.all);
+        r = book_days(&p, book, arg, e);
+    }
+    return r;
+}
+
+static int book_in_store(const struct ledger_place *where, const struct held *h, void *arg,
+                         struct err *e)
+{
+    return store_book(arg, where, h, e);
+}
+
+int64_t ledger_ended_wall_us(const struct attempt *a, struct now now)
+{
+    bool known = a->started_boot_us && a->exit.ended_boot_us; /* both are of this boot */
+    return now.wall_us - (known ? now.boot_us - a->exit.ended_boot_us : 0);
+}
+
+int ledger_end(struct job *j, enum job_state outcome, struct now now, struct err *e)
+{
+    const struct attempt *a = j->attempt;
+    if (!a->started_boot_us)
+        return 0; /* it held nothing that anybody could use */
+    struct history_row row = { .facts = j->facts,
+                               .attempt = a->number,
+                               .place = a->place,
+                               .started_wall_us = a->started_wall_us,
+                               .ended_wall_us = ledger_ended_wall_us(a, now),
+                               .outcome = outcome };
+    struct preempted_row gone = { .times = 0 };
+    if (store_read_preempted(j->daemon->store, j->id, a->number, &gone, e) == 0)
+        row.preempted_by = gone.by;
+    struct reason why;
+    job_why(j, &why);
+    auto_json json_t *facts = why.count ? reason_to_json(&why) : NULL;
+    row.why = facts;
+    int r = book_attempt(j, true, now, book_in_store, j->daemon->store, &row.held, e);
+    return r < 0 ? r : store_add_history(j->daemon->store, &row, e);
+}
+
+int ledger_lease(struct daemon *d, const struct lease *l, int64_t span_us, struct now now,
+                 bool ended, struct err *e)
+{
+    int r = 0;
+    for (size_t i = 0; r == 0 && i < l->place.count; i++) {
+        const struct placed *item = &l->place.items[i];
+        uint32_t ppm = item->compute_ppm > item->mem_ppm ? item->compute_ppm : item->mem_ppm;
+        struct stretch p = { .user = l->user,
+                             .account = l->account,
+                             .item = item,
+                             .from_wall_us = now.wall_us - span_us,
+                             .to_wall_us = now.wall_us,
+                             .all = { .asked = ppm / 1e6 * (double)span_us,
+                                      .held = ppm / 1e6 * (double)span_us,
+                                      .compute = item->compute_ppm / 1e6 * (double)span_us,
+                                      .mem = item->mem_ppm / 1e6 * (double)span_us },
+                             .ended = ended };
+        r = book_days(&p, book_in_store, d->store, e);
+    }
+    return r;
+}
+
+/* ---- asking ---- */
+
+static int book_in_ledger(const struct ledger_place *where, const struct held *h, void *arg,
+                          struct err *e)
+{
+    struct ledger *l = arg;
+    const char *const keys[] = { [LEDGER_BY_USER] = where->user,
+                                 [LEDGER_BY_ACCOUNT] = where->account,
+                                 [LEDGER_BY_PROFILE] = where->profile,
+                                 [LEDGER_BY_CARD] = where->card };
+    (void)e; /* cannot fail */
+    if (where->day >= l->from_day && where->day < l->to_day)
+        ledger_book(l, keys[l->by], h);
+    return 0;
+}
+
+int ledger_outside(struct daemon *d, const struct outside *o, struct ledger *ret, struct err *e)
+{
+    struct placed item = { .part = o->part };
+    uint32_t ppm = o->part.compute_ppm > o->part.mem_ppm ? o->part.compute_ppm : o->part.mem_ppm;
+    double share = ppm / 1e6;
+    struct stretch p = { .user = o->user,
+                         .account = o->account,
+                         .item = &item,
+                         .from_wall_us = o->from_wall_us,
+                         .to_wall_us = o->to_wall_us,
+                         .all = { .outside = share * o->used_us,
+                                  .measured = share * o->measured_us,
+                                  .busy = share * o->busy_us } };
+    return ret ? book_days(&p, book_in_ledger, ret, e) : book_days(&p, book_in_store, d->store, e);
+}
+
+int ledger_sum(struct daemon *d, struct ledger *ret, struct err *e)
+{
+    struct now now = clock_now();
+    struct held sum;
+    int r = store_read_ledger(d->store, ret, e);
+    for (size_t i = 0; r == 0 && i < d->jobs->active_count; i++)
+        if (d->jobs->active[i]->attempt->started_boot_us)
+            r = book_attempt(d->jobs->active[i], false, now, book_in_ledger, ret, &sum, e);
+    ledger_sort(ret);
+    return r;
+}

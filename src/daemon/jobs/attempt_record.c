@@ -1,0 +1,81 @@
+/* The record of an attempt; attempts/ looks after the attempt itself. */
+#include "daemon/jobs/state.h"
+#include "daemon/gpus/gpus.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "daemon/reconfig/reconfig.h"
+
+struct attempt *attempt_new(struct job *j, uint32_t number, const struct place *p)
+{
+    struct daemon *d = j->daemon;
+    struct attempt *a = mem_new(sizeof *a);
+    a->number = number;
+    place_copy(p, &a->place);
+    j->attempt = a;
+    j->attempts = number;
+    ARRAY_ROOM(d->jobs->active, d->jobs->active_alloc, d->jobs->active_count + 1);
+    d->jobs->active[d->jobs->active_count++] = j;
+    return a;
+}
+
+void attempt_retire(struct job *j)
+{
+    struct daemon *d = j->daemon;
+    for (size_t i = 0; i < d->jobs->active_count; i++)
+        if (d->jobs->active[i] == j) {
+            memmove(&d->jobs->active[i], &d->jobs->active[i + 1],
+                    (d->jobs->active_count - i - 1) * sizeof *d->jobs->active);
+            d->jobs->active_count--;
+            break;
+        }
+    cut_forget(d, &j->attempt->cut);
+    port_drop(j);
+}
+
+void attempt_free(struct job *j)
+{
+    struct attempt *a = j->attempt;
+    attempt_retire(j);
+    a->watch = sd_event_source_disable_unref(a->watch);
+    if (a->clearing.said)
+        (void)close(a->clearing.said); /* what it does is right in any case */
+    apply_done(&a->cut.apply);
+    place_done(&a->place);
+    free(a->task_pids);
+    free(a->cpus);
+    free(a->isolation_why);
+    free(a);
+    j->attempt = NULL;
+}
+
+static struct holder job_holder(const struct job *j, uint32_t task)
+{
+    const struct attempt *a = j->attempt;
+    struct holder h =
+        (struct holder){ .kind = HOLDER_JOB, .job_id = j->id, .attempt = a->number, .task = task };
+    (void)snprintf(h.user, sizeof h.user, "%s", j->user); /* a longer name is cut */
+    (void)snprintf(h.name, sizeof h.name, "%s", j->name); /* fits */
+    h.pid = task < a->task_pid_count ? a->task_pids[task] : 0;
+    h.since_boot_us = a->started_boot_us ? a->started_boot_us : a->placed_boot_us;
+    if (j->limit_us)
+        h.until_boot_us = h.since_boot_us + j->limit_us;
+    if (j->state == JOB_ENDING || a->preempted_for) /* it frees this before anybody else */
+        h.until_boot_us = clock_now().boot_us;
+    return h;
+}
+
+void jobs_hold(struct daemon *d)
+{
+    for (size_t i = 0; i < d->jobs->active_count; i++) {
+        const struct job *j = d->jobs->active[i];
+        for (size_t k = 0; k < j->attempt->place.count; k++) {
+            const struct placed *item = &j->attempt->place.items[k];
+            struct holder h = job_holder(j, item->task);
+            inventory_hold(cards_inventory(d), item, &h);
+        }
+    }
+}

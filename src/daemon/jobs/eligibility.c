@@ -1,0 +1,558 @@
+/* What keeps a job out of line: holds, begin times, deadlines, other jobs, its array's limit. */
+#include "daemon/jobs/state.h"
+
+#include <errno.h>
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/log.h"
+#include "daemon/store/dependencies.h"
+
+#define TERMS_TOLD 4
+#define LOOKS_A_TURN 256 /* each asks the store: between two turns everybody else is answered */
+
+static void waits_free(struct waits *w)
+{
+    depend_list_done(&w->depend);
+    job_array_done(&w->array);
+    free(w->never);
+    free(w);
+}
+
+void waits_done(struct daemon *d)
+{
+    struct waits *w;
+    for (size_t i = 0; (w = map_next(&d->jobs->waits, &i));)
+        waits_free(w);
+    map_done(&d->jobs->waits);
+    d->jobs->waits_stale = false;
+    d->jobs->moment_wall_us = INT64_MAX;
+}
+
+void waits_look(struct daemon *d, struct waits *w)
+{
+    w->stale = d->jobs->waits_stale = true;
+}
+
+int waits_enter(struct daemon *d, const struct waits_row *row, struct err *e)
+{
+    struct waits *w = mem_new(sizeof *w);
+    int r = 0;
+    w->id = row->id;
+    w->keep_invalid = row->keep_invalid;
+    if (row->array[0])
+        r = job_array_parse(row->array, &w->array, e);
+    if (r == 0 && row->depend[0])
+        r = depend_parse(row->depend, &w->depend, e);
+    if (r < 0) {
+        waits_free(w);
+        return err_wrap(e, -EILSEQ, "what job %" PRIu64 " waits for", row->id);
+    }
+    map_put(&d->jobs->waits, w->id, w);
+    waits_look(d, w);
+    return 0;
+}
+
+static int load_one(const struct waits_row *row, void *arg)
+{
+    struct err e = ERR_INIT;
+    if (waits_enter(arg, row, &e) < 0)
+        log_line(LOG_ERROR, "%s", e.text); /* the others go on */
+    return 0;
+}
+
+int waits_load(struct daemon *d, struct err *e)
+{
+    return store_each_waits(d->store, load_one, d, e);
+}
+
+/* ---- one job ---- */
+
+/* It cannot end by its deadline when it starts later than this; INT64_MAX: it has none. */
+static int64_t last_start(const struct job *j)
+{
+    return j->deadline_wall_us ? j->deadline_wall_us - j->limit_us : INT64_MAX;
+}
+
+bool waits_too_late(const struct job *j, const struct sched_explanation *x, struct now now,
+                    struct reason *ret)
+{
+    int64_t start = reason_moment(x->expected_boot_us, now);
+    if (!start || start <= last_start(j))
+        return false;
+    ret->count = 0;
+    reason_add(ret, &(struct clause){ .code = REASON_DEADLINE,
+                                      .from_wall_us = start,
+                                      .until_wall_us = j->deadline_wall_us,
+                                      .length_us = j->limit_us });
+    return true;
+}
+
+/* The next time at which the clock changes something for it; INT64_MAX: never. */
+static int64_t moment_of(const struct job *j, int64_t now_wall_us)
+{
+    int64_t last = last_start(j);
+    if (j->state != JOB_PENDING)
+        return INT64_MAX;
+    return j->begin_wall_us > now_wall_us && j->begin_wall_us < last ? j->begin_wall_us : last;
+}
+
+static bool lacks_slot(const struct job *j)
+{
+    return j->waits && j->waits->array.running_max && !j->slot;
+}
+
+static bool is_blocked(const struct job *j, struct now now)
+{
+    return j->hold || j->begin_wall_us > now.wall_us || (j->waits && j->waits->depend.count) ||
+           lacks_slot(j);
+}
+
+void waits_apply(struct job *j)
+{
+    struct daemon *d = j->daemon;
+    if (j->state != JOB_PENDING)
+        return;
+    bool blocked = is_blocked(j, clock_now());
+    if (blocked)
+        sched_hold(d->sched, j->id, INT64_MAX);
+    else if (j->blocked)
+        sched_release(d->sched, j->id);
+    if (blocked != j->blocked) /* one more in line, or what was kept for it is free */
+        d->schedule = true;
+    j->blocked = blocked;
+}
+
+void waits_times(const struct job *j)
+{
+    struct daemon *d = j->daemon;
+    int64_t moment = moment_of(j, clock_now().wall_us);
+    if (moment < d->jobs->moment_wall_us)
+        d->jobs->moment_wall_us = moment;
+}
+
+void waits_join(struct job *j, uint64_t array_id)
+{
+    struct daemon *d = j->daemon;
+    j->waits = map_get(&d->jobs->waits, array_id ? array_id : j->id);
+    waits_times(j);
+    if (j->waits) {
+        j->waits->jobs++;
+        if (j->state != JOB_PENDING && j->waits->array.running_max) {
+            j->slot = true;
+            j->waits->slots++;
+        }
+    }
+    waits_apply(j);
+}
+
+void waits_leave(struct job *j)
+{
+    struct waits *w = j->waits;
+    j->waits = NULL;
+    if (w && --w->jobs == 0) {
+        (void)map_remove(&j->daemon->jobs->waits, w->id); /* it is there */
+        waits_free(w);
+    }
+}
+
+static uint32_t position(const struct job *j)
+{
+    return (uint32_t)(j->id - j->waits->id);
+}
+
+static void drop_slot(struct job *j)
+{
+    if (!j->slot)
+        return;
+    j->slot = false;
+    j->waits->slots--;
+    waits_look(j->daemon, j->waits);
+}
+
+void waits_hold(struct job *j)
+{
+    if (j->hold && j->state == JOB_PENDING) /* while it ends it counts as one that runs */
+        drop_slot(j);
+    if (lacks_slot(j) && position(j) < j->waits->next)
+        j->waits->next = position(j);
+    if (j->waits)
+        waits_look(j->daemon, j->waits);
+    waits_apply(j);
+}
+
+/* ---- others that wait for it ---- */
+
+static bool names_it(const struct depend *item, const struct job *j, const struct waits *w)
+{
+    if (item->kind == DEPEND_SINGLETON)
+        return w->blocker == j->id;
+    return item->id == j->id || (j->waits && item->id == j->waits->id);
+}
+
+void waits_changed(struct job *j)
+{
+    struct daemon *d = j->daemon;
+    struct waits *w;
+    for (size_t i = 0; (w = map_next(&d->jobs->waits, &i));)
+        for (size_t k = 0; k < w->depend.count && !w->stale; k++)
+            if (names_it(&w->depend.items[k], j, w))
+                waits_look(d, w);
+    if (job_state_ended(j->state))
+        drop_slot(j);
+}
+
+/* ---- a submission ---- */
+
+static struct job *task_at(const struct daemon *d, const struct waits *w, size_t at)
+{
+    struct job *j = jobs_find(d, w->id + at);
+    return j && !job_state_ended(j->state) ? j : NULL;
+}
+
+static size_t task_count(const struct waits *w)
+{
+    return w->array.count ? w->array.count : 1;
+}
+
+static void fill_slots(struct daemon *d, struct waits *w)
+{
+    for (; w->next < w->array.count && w->slots < w->array.running_max; w->next++) {
+        struct job *j = task_at(d, w, w->next);
+        if (!j || j->slot || j->hold)
+            continue;
+        j->slot = true;
+        w->slots++;
+        waits_apply(j);
+    }
+}
+
+/* The latest of the earlier ones: it waits itself, or the ones before it do not matter to it. */
+static uint64_t find_namesake(const struct daemon *d, const struct waits *w)
+{
+    const struct job *first = NULL;
+    const struct job *j;
+    uint64_t found = 0;
+    for (size_t i = 0; i < task_count(w) && !first; i++)
+        first = task_at(d, w, i);
+    for (size_t i = 0; first && (j = map_next(&d->jobs->all, &i));)
+        if (j->id < w->id && j->id > found && j->uid == first->uid && !job_state_ended(j->state) &&
+            text_same(j->name, first->name))
+            found = j->id;
+    return found;
+}
+
+static enum depend_answer judge(struct daemon *d, struct waits *w, struct depend *item)
+{
+    struct depend_facts facts = { .count = 0 };
+    struct err e = ERR_INIT;
+    if (item->kind == DEPEND_SINGLETON) {
+        w->blocker = find_namesake(d, w);
+        return w->blocker ? DEPEND_WAITS : DEPEND_MET;
+    }
+    if (store_depend_facts(d->store, item, &facts, &e) < 0) {
+        log_line(LOG_ERROR, "job %" PRIu64 ": %s", w->id, e.text);
+        return DEPEND_WAITS;
+    }
+    if (!facts.count) /* forgotten: it has ended, and nobody knows how */
+        return item->kind == DEPEND_AFTEROK || item->kind == DEPEND_AFTERNOTOK ? DEPEND_NEVER
+                                                                               : DEPEND_MET;
+    enum depend_answer answer = depend_look(item, &facts, clock_now().wall_us);
+    if (answer == DEPEND_WAITS && item->due_wall_us && item->due_wall_us < d->jobs->moment_wall_us)
+        d->jobs->moment_wall_us = item->due_wall_us;
+    return answer;
+}
+
+static char *never_words(const struct depend *item)
+{
+    AUTO(text) struct text t = TEXT_INIT;
+    depend_add(&t, item);
+    return text_fmt("%s can never be met: that %s", t.buf,
+                    item->kind == DEPEND_AFTEROK ? "did not complete" : "did not fail");
+}
+
+/* What is left of it. *ret_never (owned): why it can never be met; NULL: it can. */
+static struct depend_list judge_all(struct daemon *d, struct waits *w, char **ret_never)
+{
+    struct depend_list left = { .any = w->depend.any };
+    bool met = false;
+    auto_free char *why = NULL;
+    *ret_never = NULL;
+    for (size_t i = 0; i < w->depend.count; i++) {
+        struct depend *item = &w->depend.items[i];
+        enum depend_answer answer = judge(d, w, item);
+        met = met || answer == DEPEND_MET;
+        if (answer == DEPEND_NEVER && !why)
+            why = never_words(item);
+        if (answer == DEPEND_WAITS || (answer == DEPEND_NEVER && !left.any)) {
+            ARRAY_ROOM(left.items, left.alloc, left.count + 1);
+            left.items[left.count++] = *item;
+        }
+    }
+    if (left.any && met)
+        depend_list_done(&left);
+    else if (why && (!left.any || !left.count))
+        *ret_never = take_ptr(why);
+    return left;
+}
+
+static void apply_all(struct daemon *d, const struct waits *w)
+{
+    for (size_t i = 0; i < task_count(w); i++) {
+        struct job *j = task_at(d, w, i);
+        if (j)
+            waits_apply(j);
+    }
+}
+
+static void drop(struct job *j, const struct clause *cause)
+{
+    struct reason why = { .count = 0 };
+    reason_add(&why, &(struct clause){ .code = REASON_CANCELLED });
+    reason_add(&why, cause);
+    j->verdict = JOB_CANCELLED;
+    (void)job_move(j, JOB_EV_DROP, &why); /* a failed store starts over */
+}
+
+static void give_up(struct daemon *d, struct waits *w, char *take_why)
+{
+    auto_free char *why = take_why;
+    if (w->keep_invalid) {
+        free(w->never);
+        w->never = take_ptr(why);
+        return;
+    }
+    struct clause never = { .code = REASON_NEVER };
+    text_fit(never.text, sizeof never.text, why);
+    for (size_t i = 0; i < task_count(w); i++) {
+        struct job *j = task_at(d, w, i);
+        if (j && j->state == JOB_PENDING)
+            drop(j, &never);
+    }
+}
+
+static void look_at_depend(struct daemon *d, struct waits *w)
+{
+    struct err e = ERR_INIT;
+    char *never = NULL;
+    struct depend_list left = judge_all(d, w, &never);
+    if (never) {
+        depend_list_done(&left);
+        give_up(d, w, never);
+        return;
+    }
+    bool changed = left.count != w->depend.count;
+    depend_list_done(&w->depend);
+    w->depend = left;
+    if (!changed)
+        return;
+    AUTO(text) struct text words = TEXT_INIT;
+    depend_list_add(&words, &w->depend);
+    if (store_set_depend(d->store, w->id, words.buf, &e) < 0)
+        log_line(LOG_ERROR, "job %" PRIu64 ": %s", w->id, e.text);
+    if (!w->depend.count)
+        apply_all(d, w);
+}
+
+void waits_turn(struct daemon *d)
+{
+    size_t looked = 0;
+    if (!d->jobs->waits_stale || d->go_on || !turn_write(d))
+        return;
+    while (d->jobs->waits_stale) {
+        struct waits *w;
+        d->jobs->waits_stale = false;
+        for (size_t i = 0; (w = map_next(&d->jobs->waits, &i));) {
+            if (!w->stale)
+                continue;
+            if (++looked > LOOKS_A_TURN) {
+                d->jobs->waits_stale = d->go_on = true;
+                return;
+            }
+            w->stale = false;
+            if (w->depend.count && !w->never)
+                look_at_depend(d, w);
+            fill_slots(d, w);
+        }
+    }
+}
+
+/* ---- time ---- */
+
+static void look_at_clock(struct job *j, int64_t now_wall_us)
+{
+    if (j->state != JOB_PENDING)
+        return;
+    if (now_wall_us <= last_start(j)) {
+        waits_apply(j);
+        return;
+    }
+    drop(j, &(struct clause){ .code = REASON_DEADLINE_LOST, .until_wall_us = j->deadline_wall_us });
+}
+
+/* Delays behind a start that are over now; gives when the next one is. */
+static int64_t look_at_delays(struct daemon *d, int64_t now_wall_us)
+{
+    struct waits *w;
+    int64_t next = INT64_MAX;
+    for (size_t i = 0; (w = map_next(&d->jobs->waits, &i));)
+        for (size_t k = 0; k < w->depend.count; k++) {
+            int64_t due = w->depend.items[k].due_wall_us;
+            if (due && due <= now_wall_us)
+                waits_look(d, w);
+            else if (due && due < next)
+                next = due;
+        }
+    return next;
+}
+
+/* Drops are written: without the store, the same moment is looked at again. */
+void waits_clock(struct daemon *d)
+{
+    struct job *j;
+    int64_t now_wall_us = clock_now().wall_us;
+    if (now_wall_us < d->jobs->moment_wall_us || !turn_write(d))
+        return;
+    d->jobs->moment_wall_us = look_at_delays(d, now_wall_us);
+    for (size_t i = 0; (j = map_next(&d->jobs->all, &i));) {
+        look_at_clock(j, now_wall_us);
+        int64_t moment = moment_of(j, now_wall_us);
+        if (moment < d->jobs->moment_wall_us)
+            d->jobs->moment_wall_us = moment;
+    }
+}
+
+int64_t waits_limit(const struct job *j, int64_t limit_us, int64_t now_wall_us)
+{
+    int64_t left = j->deadline_wall_us - now_wall_us;
+    if (!j->deadline_wall_us || (limit_us && limit_us <= left))
+        return limit_us;
+    return left > CLOCK_SECOND ? left : CLOCK_SECOND;
+}
+
+/* ---- why ---- */
+
+static struct clause term_of(const struct waits *w, const struct depend *item)
+{
+    static const enum reason_code codes[] = { REASON_TO_START, REASON_TO_COMPLETE, REASON_TO_FAIL,
+                                              REASON_TO_END, REASON_NAMESAKE };
+    struct clause c = { .code = item->dropped ? REASON_DROPPED : codes[item->kind],
+                        .job = item->kind == DEPEND_SINGLETON ? w->blocker : item->id,
+                        .length_us = item->delay_minutes * CLOCK_MINUTE,
+                        .from_wall_us = item->due_wall_us };
+    if (item->kind != DEPEND_SINGLETON && item->index >= 0)
+        (void)snprintf(c.text, sizeof c.text, "%" PRIu64 "_%" PRId64, c.job, item->index);
+    else
+        (void)snprintf(c.text, sizeof c.text, "%" PRIu64, c.job); /* it fits */
+    return c;
+}
+
+static void add_depend(struct reason *r, const struct waits *w)
+{
+    struct clause all = { .code = w->depend.any ? REASON_DEPENDENCY_ANY : REASON_DEPENDENCY };
+    text_fit(all.text, sizeof all.text, w->never ? w->never : "");
+    reason_add(r, &all);
+    for (size_t i = 0; !w->never && i < w->depend.count && i < TERMS_TOLD; i++) {
+        struct clause c = term_of(w, &w->depend.items[i]);
+        if (i + 1 == TERMS_TOLD)
+            c.count = w->depend.count - TERMS_TOLD;
+        reason_add(r, &c);
+    }
+}
+
+bool waits_reason(const struct job *j, struct reason *ret)
+{
+    struct clause c = { .code = REASON_HELD_OPERATOR };
+    if (j->state != JOB_PENDING || (!j->blocked && !j->daemon->paused))
+        return false;
+    ret->count = 0;
+    if (!j->blocked) {
+        c.code = REASON_TOLD;
+        text_fit(c.text, sizeof c.text, j->daemon->paused);
+    } else if (j->hold && j->hold != JOB_HOLD_OPERATOR) {
+        c.code = REASON_HELD_OWNER;
+        c.job = j->id;
+    } else if (!j->hold && j->waits && j->waits->depend.count) {
+        add_depend(ret, j->waits);
+        return true;
+    } else if (!j->hold && j->waits && lacks_slot(j) && j->begin_wall_us <= clock_now().wall_us) {
+        c.code = REASON_ARRAY;
+        c.max = j->waits->array.running_max;
+    } else if (!j->hold) {
+        c.code = REASON_BEGINS;
+        c.from_wall_us = j->begin_wall_us;
+    }
+    reason_add(ret, &c);
+    return true;
+}
+
+/* ---- submitting ---- */
+
+/* How long there is, not until when: whoever reads it may be in another time zone. */
+static int check_deadline(const struct job_spec *s, struct now now, struct err *e)
+{
+    AUTO(text) struct text left = TEXT_INIT, limit = TEXT_INIT;
+    int64_t begin = s->begin_wall_us > now.wall_us ? s->begin_wall_us : now.wall_us;
+    int64_t left_us = s->deadline_wall_us - begin;
+    if (!s->deadline_wall_us || s->limit_us < left_us)
+        return 0;
+    if (left_us <= 0)
+        return err_set(e, -EINVAL, "its deadline %s",
+                       begin == now.wall_us ? "has passed" : "is before the time it may begin");
+    text_add_duration(&left, left_us);
+    text_add_limit(&limit, s->limit_us);
+    return err_set(e, -EINVAL,
+                   "its deadline leaves %s, but its time limit is %s; set a shorter --time",
+                   left.buf, limit.buf);
+}
+
+static int check_unknown(const struct depend *item, const char *words, uint64_t last, struct err *e)
+{
+    if (item->id > last)
+        return err_set(e, -EINVAL, "dependency %s: there is no job %" PRIu64, words, item->id);
+    if (item->index >= 0)
+        return err_set(e, -EINVAL,
+                       "dependency %s: there is no task %" PRId64 " of an array %" PRIu64, words,
+                       item->index, item->id);
+    if (item->kind == DEPEND_AFTER || item->kind == DEPEND_AFTERANY)
+        return 0;
+    return err_set(
+        e, -EINVAL,
+        "dependency %s: job %" PRIu64
+        " ended too long ago to know its result; to wait only for its end: afterany:%" PRIu64,
+        words, item->id, item->id);
+}
+
+static int check_item(struct daemon *d, const struct depend *item, bool may_be_never, struct err *e)
+{
+    AUTO(text) struct text words = TEXT_INIT;
+    struct depend_facts facts = { .count = 0 };
+    uint64_t last = 0;
+    if (item->kind == DEPEND_SINGLETON)
+        return 0;
+    depend_add(&words, item);
+    int r = store_depend_facts(d->store, item, &facts, e);
+    if (r == 0)
+        r = store_last_job(d->store, &last, e);
+    if (r < 0)
+        return r;
+    if (!facts.count)
+        return check_unknown(item, words.buf, last, e);
+    if (may_be_never || depend_judge(item->kind, &facts) != DEPEND_NEVER)
+        return 0;
+    auto_free char *why = never_words(item);
+    return err_set(e, -EINVAL, "dependency %s", why);
+}
+
+int waits_check(struct daemon *d, const struct job_spec *s, struct err *e)
+{
+    AUTO(depend_list) struct depend_list l = { .items = NULL };
+    int r = check_deadline(s, clock_now(), e);
+    if (r == 0 && s->dependency)
+        r = depend_parse(s->dependency, &l, e);
+    for (size_t i = 0; r == 0 && i < l.count; i++)
+        r = check_item(d, &l.items[i], l.any || s->keep_invalid, e);
+    return r;
+}

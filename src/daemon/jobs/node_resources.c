@@ -1,0 +1,70 @@
+/* What the machine has for jobs beside its cards. */
+#include "daemon/daemon.h"
+#include "daemon/gpus/gpus.h"
+
+#include <sched.h>
+#include <unistd.h>
+
+#include "daemon/jobs/jobs.h"
+#include "core/gpu/unified_memory.h"
+#include "config/sched_policy.h"
+
+#define JOBS_A_CPU 4 /* without a card, where divvy.yaml says nothing */
+
+static uint64_t machine_memory(void)
+{
+    long pages = sysconf(_SC_PHYS_PAGES);
+    long size = sysconf(_SC_PAGESIZE);
+    return pages > 0 && size > 0 ? (uint64_t)pages / 100 * MACHINE_MEMORY_PERCENT * (uint64_t)size
+                                 : 0;
+}
+
+uint64_t node_memory(const struct daemon *d)
+{
+    const struct config_node *n = &d->config.node;
+    uint64_t unified = unified_budget_bytes(cards_inventory(d));
+    if (n->memory == COUNT_SAID)
+        return n->mem_bytes;
+    return unified ? unified : machine_memory();
+}
+
+uint64_t node_cpu_milli(const struct daemon *d)
+{
+    const struct config_node *n = &d->config.node;
+    cpu_set_t ours;
+    if (n->cpus == COUNT_SAID)
+        return n->cpu_milli;
+    return sched_getaffinity(0, sizeof ours, &ours) < 0 ? 0 : (uint64_t)CPU_COUNT(&ours) * 1000;
+}
+
+void node_policy(const struct daemon *d, struct sched_policy *p)
+{
+    const struct config_node *n = &d->config.node;
+    p->node.cpu_milli = n->cpus == COUNT_OFF ? 0 : node_cpu_milli(d);
+    p->node.mem_bytes = n->memory == COUNT_OFF ? 0 : node_memory(d);
+    p->node.mem_auto = n->memory == COUNT_AUTO;
+    if (n->jobs_count == COUNT_AUTO)
+        p->node.jobs = node_cpu_milli(d) * JOBS_A_CPU / 1000;
+    p->node.cpu_shares = p->node.cpu_shares && d->cgroup_root[0];
+    p->node.mem_shares = p->node.mem_shares && d->cgroup_root[0];
+}
+
+void node_view(struct daemon *d, struct daemon_view *v)
+{
+    struct sched_policy p = policy_of(&d->config);
+    struct sched_amount used = sched_node_used(d->sched, cards_inventory(d));
+    node_policy(d, &p);
+    v->mem_bytes = p.node.mem_bytes;
+    v->cpu_milli = p.node.cpu_milli;
+    v->mem_used_bytes = used.mem_bytes;
+    v->cpu_used_milli = used.cpu_milli;
+}
+
+void node_count_job(struct daemon *d, uint64_t id, struct job_facts *ret)
+{
+    struct sched_amount needs;
+    if (!sched_node_needs(d->sched, cards_inventory(d), id, &needs))
+        return;
+    ret->needs_mem_bytes = needs.mem_bytes;
+    ret->needs_cpu_milli = needs.cpu_milli;
+}

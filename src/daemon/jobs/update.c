@@ -1,0 +1,173 @@
+/* What was submitted is changed: in the store, and in what is known of the job. */
+#include "daemon/jobs/state.h"
+
+#include <errno.h>
+#include <inttypes.h>
+#include <stdlib.h>
+
+#include "daemon/gpus/gpus.h"
+#include "daemon/users/users.h"
+
+#include "daemon/store/job_update.h"
+#include "daemon/store/start_estimates.h"
+#include "daemon/store/dependencies.h"
+
+void job_leave_line(struct job *j)
+{
+    sched_remove(j->daemon->sched, j->id);
+}
+
+void job_enter_line(struct job *j)
+{
+    jobs_queue(j);
+    j->blocked = false;
+    waits_times(j);
+    waits_apply(j);
+    j->daemon->schedule = true;
+}
+
+/* Its old strings live on in `old`. */
+static struct job_facts changed(const struct job *j, const struct job_spec *s)
+{
+    struct job_facts f = j->facts;
+    f.account = intern(j->daemon, s->account);
+    f.qos = intern(j->daemon, s->qos);
+    f.name = s->name;
+    f.request = s->request;
+    f.limit_us = s->limit_us;
+    f.mem_bytes = s->mem_bytes;
+    f.cpu_milli = s->cpu_milli;
+    f.nice = s->nice;
+    f.srun_tasks = s->srun_tasks;
+    f.begin_wall_us = s->begin_wall_us;
+    f.deadline_wall_us = s->deadline_wall_us;
+    return f;
+}
+
+int job_change(struct job *j, const struct job_spec *s, struct err *e)
+{
+    struct daemon *d = j->daemon;
+    struct job_facts f = changed(j, s);
+    int r = store_set_facts(d->store, &f, job_tells(s), j->why, e);
+    if (r == 0 && j->expected_wall_us) /* it was announced for another job, so to speak */
+        r = store_set_expected(d->store, j->id, 0, e);
+    if (r < 0)
+        return r;
+    char *name = text_dup(s->name);
+    tally_remove(j);
+    free((char *)j->name);
+    j->facts = f;
+    j->name = name;
+    j->tells = (uint8_t)job_tells(s);
+    j->expected_wall_us = 0;
+    tally_add(j);
+    api_job_changed(d->api, j->id);
+    return 0;
+}
+
+int job_set_limit(struct job *j, int64_t limit_us, struct err *e)
+{
+    struct daemon *d = j->daemon;
+    struct job_facts f = j->facts;
+    f.limit_us = limit_us;
+    int r = store_set_facts(d->store, &f, j->tells, j->why, e);
+    if (r < 0)
+        return r;
+    j->limit_us = limit_us;
+    sched_set_limit(d->sched, j->id, limit_us);
+    cards_changed(d);
+    j->attempt->limit = true;
+    job_todo(j);
+    d->schedule = true;
+    api_job_changed(d->api, j->id);
+    return 0;
+}
+
+/* ---- what it waits for ---- */
+
+/* Those that run keep their slots; the others get theirs anew, in their order. */
+static void set_running_max(struct daemon *d, struct waits *w, uint32_t most)
+{
+    w->array.running_max = most;
+    w->slots = w->next = 0;
+    for (size_t i = 0; i < w->array.count; i++) {
+        struct job *j = jobs_find(d, w->id + i);
+        if (!j || job_state_ended(j->state))
+            continue;
+        j->slot = most && j->state != JOB_PENDING;
+        w->slots += j->slot;
+    }
+}
+
+int waits_change(struct job *j, const struct job_spec *s, struct err *e)
+{
+    struct daemon *d = j->daemon;
+    struct waits *w = j->waits;
+    AUTO(depend_list) struct depend_list l = { .items = NULL };
+    AUTO(job_array) struct job_array tasks = { .indices = NULL };
+    int r = s->dependency ? depend_parse(s->dependency, &l, e) : 0;
+    if (r == 0 && s->array)
+        r = job_array_parse(s->array, &tasks, e);
+    if (r < 0 || (!w && !s->dependency))
+        return r;
+    r = store_set_waits(d->store, w ? w->id : j->id, s, e);
+    if (r < 0)
+        return r;
+    if (!w) {
+        struct waits_row row = { .id = j->id, .array = "", .depend = "" };
+        r = waits_enter(d, &row, e);
+        if (r < 0)
+            return r;
+        w = j->waits = map_get(&d->jobs->waits, j->id);
+        w->jobs++;
+    }
+    if (tasks.running_max != w->array.running_max)
+        set_running_max(d, w, tasks.running_max);
+    depend_list_done(&w->depend);
+    w->depend = l;
+    l = (struct depend_list){ .items = NULL };
+    free(w->never);
+    w->never = NULL;
+    w->keep_invalid = s->keep_invalid;
+    waits_look(d, w);
+    return 0;
+}
+
+struct trail {
+    struct waits **list;
+    size_t count, alloc;
+};
+
+/* True: it is `id`, or waits for it. Others go into the trail, each once. */
+static bool follow(struct daemon *d, const struct depend_list *l, uint64_t id, struct trail *t)
+{
+    for (size_t i = 0; i < l->count; i++) {
+        const struct job *j = jobs_find(d, l->items[i].id);
+        if (l->items[i].kind == DEPEND_SINGLETON || !j)
+            continue;
+        if (j->id == id || j->array_id == id)
+            return true;
+        if (!j->waits || j->waits->seen)
+            continue;
+        j->waits->seen = true;
+        ARRAY_ROOM(t->list, t->alloc, t->count + 1);
+        t->list[t->count++] = j->waits;
+    }
+    return false;
+}
+
+int waits_check_circle(struct daemon *d, uint64_t id, const struct job_spec *s, struct err *e)
+{
+    AUTO(depend_list) struct depend_list l = { .items = NULL };
+    struct trail t = { .list = NULL };
+    int r = s->dependency ? depend_parse(s->dependency, &l, e) : 0;
+    if (r < 0)
+        return r;
+    bool circle = follow(d, &l, id, &t);
+    for (size_t i = 0; i < t.count && !circle; i++)
+        circle = follow(d, &t.list[i]->depend, id, &t);
+    for (size_t i = 0; i < t.count; i++)
+        t.list[i]->seen = false;
+    free(t.list);
+    return circle ? err_set(e, -EINVAL, "job %" PRIu64 " would wait for itself", id) : 0;
+}

@@ -1,0 +1,407 @@
+/* Layouts that cards keep: remembered, looked for, given back. */
+#include "daemon/layouts/state.h"
+#include "daemon/gpus/gpus.h"
+
+#include <errno.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/log.h"
+#include "daemon/notify/notify.h"
+#include "core/gpu/gpu_address.h"
+
+#define AGAIN_US (5 * CLOCK_SECOND)
+
+/* ---- what is remembered ---- */
+
+struct keep *keeps_of(const struct daemon *d, const char *uuid)
+{
+    struct layouts *l = d->layouts;
+    for (size_t i = 0; i < l->keep_count; i++)
+        if (strcmp(l->keeps[i]->uuid, uuid) == 0)
+            return l->keeps[i];
+    struct keep *k = mem_new(sizeof *k);
+    (void)snprintf(k->uuid, sizeof k->uuid, "%s", uuid); /* fits */
+    ARRAY_ROOM(l->keeps, l->keep_alloc, l->keep_count + 1);
+    return l->keeps[l->keep_count++] = k;
+}
+
+/* What divvy.yaml says of a card's mode is not for one that keeps a layout. */
+static void set_layout(struct daemon *d, struct keep *k, const char *layout)
+{
+    struct card_memory *m = cards_find(d, k->uuid);
+    free(k->layout);
+    k->layout = text_dup(layout);
+    if (m)
+        m->keeps_layout = layout != NULL;
+}
+
+static int load_keep(const struct card_row *row, void *arg)
+{
+    struct daemon *d = arg;
+    if (row->layout && row->layout[0])
+        set_layout(d, keeps_of(d, row->uuid), row->layout);
+    return 0;
+}
+
+int keeps_load(struct daemon *d, struct err *e)
+{
+    return store_each_card(d->store, load_keep, d, e);
+}
+
+void keeps_done(struct layouts *l)
+{
+    for (size_t i = 0; i < l->keep_count; i++) {
+        free(l->keeps[i]->layout);
+        json_decref(l->keeps[i]->identities);
+        free(l->keeps[i]);
+    }
+    free(l->keeps);
+}
+
+bool keeps_sought(const struct layouts *l)
+{
+    for (size_t i = 0; i < l->keep_count; i++)
+        if (l->keeps[i]->seek)
+            return true;
+    return false;
+}
+
+static json_t *slice_json(const struct card *c, const struct slice *s)
+{
+    const struct profile *p = board_profile_by_id(&c->board, s->profile_id);
+    AUTO(text) struct text t = TEXT_INIT;
+    json_t *j = json_object();
+    address_add(&t, c, s);
+    json_put_text(j, "slice", strchr(t.buf, '/') + 1);
+    json_put_u64(j, "profile_id", s->profile_id);
+    json_put_u64(j, "slices", p ? p->slices : 0);
+    json_put_text(j, "uuid", s->uuid);
+    return j;
+}
+
+static char *layout_text(const struct card *c)
+{
+    auto_json json_t *j = json_object();
+    json_t *list = json_array();
+    for (size_t i = 0; i < c->slice_count; i++)
+        if (board_profile_by_id(&c->board, c->slices[i].profile_id))
+            (void)json_array_append_new(list, slice_json(c, &c->slices[i])); /* a short list */
+    json_put(j, "slices", list);
+    return json_dumps(j, JSON_COMPACT);
+}
+
+/* `layout` NULL: it keeps none any more. */
+static int set_kept(struct daemon *d, struct keep *k, const char *layout, struct err *e)
+{
+    if (text_same(k->layout, layout))
+        return 0;
+    if (!turn_write(d))
+        return turn_refused(d, e);
+    int r = store_set_card_layout(d->store, k->uuid, layout ? layout : "", e);
+    if (r < 0)
+        return r;
+    set_layout(d, k, layout);
+    k->seek = false;
+    k->trouble[0] = '\0';
+    cards_changed(d);
+    return 0;
+}
+
+int layouts_drop(struct daemon *d, uint32_t ordinal, struct err *e)
+{
+    for (size_t i = 0; i < cards_count(d); i++)
+        if (cards_at(d, i)->row.ordinal == ordinal)
+            return set_kept(d, keeps_of(d, cards_at(d, i)->row.uuid), NULL, e);
+    return 0;
+}
+
+static enum card_mode mode_of(const struct card_memory *m, const struct layout_wish *w)
+{
+    if (w->has_mode)
+        return w->mode;
+    return w->has_slices ? MODE_SLICES : m->row.mode;
+}
+
+int keeps_take(struct daemon *d, struct card_memory *m, const struct layout_wish *w, struct err *e)
+{
+    enum card_mode mode = mode_of(m, w);
+    int r = 0;
+    if (mode != m->row.mode) {
+        if (!turn_write(d))
+            return turn_refused(d, e);
+        r = store_set_card_mode(d->store, m->row.uuid, mode, e);
+        if (r < 0)
+            return r;
+        m->row.mode = mode;
+        cards_changed(d);
+    }
+    auto_free char *text = mode == MODE_SLICES && w->has_slices ? layout_text(&m->last) : NULL;
+    return set_kept(d, keeps_of(d, m->row.uuid), text, e);
+}
+
+/* ---- what is wished ---- */
+
+/* Another driver may call it otherwise: its id and slices say what it is. */
+static void rename_piece(struct layout_piece *p, const struct board *b, uint32_t id,
+                         uint32_t slices)
+{
+    const struct profile *now = board_profile_by_id(b, id);
+    const char *part = strstr(p->profile, "c.");
+    char name[sizeof p->profile];
+    if (!now || now->slices != slices)
+        return;
+    int n = snprintf(name, sizeof name, "%.*s%s", part ? (int)(part + 2 - p->profile) : 0,
+                     p->profile, now->name);
+    if (n > 0 && (size_t)n < sizeof name)
+        memcpy(p->profile, name, sizeof name);
+}
+
+static int read_slice(json_t *j, const struct board *b, struct layout_wish *w, struct err *e)
+{
+    struct fields f;
+    struct layout_piece p;
+    fields_open(&f, j, "a slice of a layout in the store", e);
+    const char *word = fields_text(&f, "slice", FIELD_REQUIRED, 64);
+    uint32_t id = (uint32_t)fields_u64(&f, "profile_id", FIELD_REQUIRED, 0, UINT32_MAX, 0);
+    uint32_t slices = (uint32_t)fields_u64(&f, "slices", FIELD_REQUIRED, 0, 64, 0);
+    const char *uuid = fields_text(&f, "uuid", FIELD_OPTIONAL, CARD_UUID_SIZE - 1);
+    int r = fields_close(&f, FIELDS_OPEN);
+    if (r == 0)
+        r = layout_piece_parse(word, &p, e);
+    if (r < 0)
+        return r;
+    rename_piece(&p, b, id, slices);
+    (void)snprintf(p.uuid, sizeof p.uuid, "%s", uuid ? uuid : ""); /* fits */
+    *layout_add_piece(w) = p;
+    return 0;
+}
+
+/* The caller ends `ret`. */
+static int wish_of(const struct keep *k, const struct board *b, struct layout *ret, struct err *e)
+{
+    auto_json json_t *j = NULL;
+    int r = json_parse(k->layout, strlen(k->layout), "a layout in the store", &j, e);
+    json_t *list = r == 0 ? json_object_get(j, "slices") : NULL;
+    struct layout_wish *w = layout_add_wish(ret);
+    w->has_mode = w->has_slices = true;
+    w->mode = MODE_SLICES;
+    for (size_t i = 0; r == 0 && i < json_array_size(list); i++)
+        r = read_slice(json_array_get(list, i), b, w, e);
+    return r;
+}
+
+/* ---- is it lost? ---- */
+
+static void seek(struct keep *k)
+{
+    if (k->seek)
+        return;
+    k->seek = true;
+    k->seek_boot_us = clock_now().boot_us;
+    k->again_us = 0;
+    k->trouble[0] = '\0';
+}
+
+/* Nothing at all is left of it, as after a reset or a driver that was loaded anew. */
+static bool has_none(const struct keep *k, const struct card *c)
+{
+    return k->layout && c->health == CARD_OK && c->slice_count == 0 &&
+           !strstr(k->layout, "\"slices\":[]");
+}
+
+void keeps_snapshot(struct daemon *d)
+{
+    struct layouts *l = d->layouts;
+    bool all = !l->started || l->driver_was_gone;
+    for (size_t i = 0; i < cards_count(d); i++) {
+        const struct card_memory *m = cards_at(d, i);
+        struct keep *k = keeps_of(d, m->row.uuid);
+        bool ours = l->cut.open && apply_touches(&l->cut.apply, k->uuid);
+        bool back = k->was_away && m->last.health == CARD_OK;
+        bool none = has_none(k, &m->last);
+        k->was_away = m->last.health != CARD_OK;
+        k->given_up = k->given_up && none && !all && !back;
+        if (k->layout && !ours && !k->given_up && !reboots_has(d, k->uuid) && (all || back || none))
+            seek(k);
+    }
+    l->started = true;
+    l->driver_was_gone = false;
+}
+
+enum layouts_back layouts_back(const struct daemon *d, const char *card_uuid, const char **ret_why)
+{
+    const struct keep *k = keeps_of(d, card_uuid);
+    const struct cut *c = &d->layouts->cut;
+    if (k->given_up) {
+        *ret_why = k->trouble[0] ? k->trouble : "it took too long";
+        return LAYOUTS_GIVEN_UP;
+    }
+    return k->seek || (c->open && apply_touches(&c->apply, card_uuid)) ? LAYOUTS_RESTORING
+                                                                       : LAYOUTS_BACK;
+}
+
+/* ---- and back ---- */
+
+static void tell_identity(struct daemon *d, struct keep *k, const struct card *c,
+                          const struct slice *s, const char *was)
+{
+    AUTO(text) struct text t = TEXT_INIT;
+    address_add(&t, c, s);
+    log_line(LOG_NOTE, "%s is %s now; it was %s", t.buf, s->uuid, was);
+    notify_identity(d->notify, t.buf, was, s->uuid);
+    json_t *j = json_object();
+    json_put_text(j, "address", t.buf);
+    json_put_text(j, "old", was);
+    json_put_text(j, "new", s->uuid);
+    if (!k->identities)
+        k->identities = json_array();
+    (void)json_array_append_new(k->identities, j); /* a short list */
+}
+
+static const struct slice *slice_at(const struct card *c, const struct layout_piece *p)
+{
+    for (size_t i = 0; i < c->slice_count; i++) {
+        const struct slice *s = &c->slices[i];
+        if (s->start == p->start &&
+            (p->ci_start == LAYOUT_ANYWHERE ? s->full : !s->full && s->ci_start == p->ci_start))
+            return s;
+    }
+    return NULL;
+}
+
+/* MIG UUIDs may come back and may not: who has them written down must know. */
+static void restored(struct daemon *d, struct keep *k, const struct card *c,
+                     const struct layout_wish *w)
+{
+    struct err e = ERR_INIT;
+    json_decref(take_ptr(k->identities));
+    for (size_t i = 0; i < w->piece_count; i++) {
+        const struct slice *s = slice_at(c, &w->pieces[i]);
+        if (s && w->pieces[i].uuid[0] && strcmp(s->uuid, w->pieces[i].uuid) != 0)
+            tell_identity(d, k, c, s, w->pieces[i].uuid);
+    }
+    auto_free char *text = layout_text(c);
+    if (set_kept(d, k, text, &e) < 0)
+        log_line(LOG_ERROR, "the store's layouts: %s", e.text);
+    k->seek = false;
+    k->trouble[0] = '\0';
+    cards_changed(d);
+}
+
+static void give_up(struct daemon *d, const struct card_memory *m, struct keep *k)
+{
+    log_line(LOG_ERROR, "gpu%u has not got its layout back: %s", m->row.ordinal,
+             k->trouble[0] ? k->trouble : "it took too long");
+    k->seek = false;
+    k->given_up = true;
+    cards_changed(d);
+}
+
+static void trouble(struct keep *k, const char *why)
+{
+    (void)snprintf(k->trouble, sizeof k->trouble, "%s", why); /* cut when longer */
+}
+
+static void restore(struct daemon *d, const struct card_memory *m, struct keep *k,
+                    struct inventory_card *c, struct plan *ret)
+{
+    struct err e = ERR_INIT;
+    AUTO(layout) struct layout l = LAYOUT_INIT;
+    AUTO(layout_change) struct layout_change ch = LAYOUT_CHANGE_INIT;
+    if (wish_of(k, &m->last.board, &l, &e) < 0) {
+        trouble(k, e.text);
+        give_up(d, m, k);
+        return;
+    }
+    layouts_plan_card(d, c, &l.wishes[0], &ch);
+    if (ch.verdict == LAYOUT_AS_WANTED) {
+        restored(d, k, &m->last, &l.wishes[0]);
+        return;
+    }
+    if (ch.verdict == LAYOUT_TO_DO)
+        for (size_t i = 0; i < ch.steps.count; i++)
+            plan_add_step(ret, &ch.steps.steps[i]);
+    else
+        trouble(k, ch.why);
+    if (ch.verdict >= LAYOUT_IMPOSSIBLE)
+        give_up(d, m, k);
+}
+
+void keeps_plan(struct daemon *d, struct plan *ret)
+{
+    int64_t now = clock_now().boot_us;
+    for (size_t i = 0; i < cards_count(d); i++) {
+        const struct card_memory *m = cards_at(d, i);
+        struct keep *k = keeps_of(d, m->row.uuid);
+        struct inventory_card *c = inventory_uuid(cards_inventory(d), m->row.uuid);
+        k->seek = k->seek && !reboots_has(d, m->row.uuid);
+        if (!k->seek)
+            continue;
+        if (now - k->seek_boot_us > d->config.restore_time_us)
+            give_up(d, m, k);
+        else if (c && now >= k->again_us)
+            restore(d, m, k, c, ret);
+        if (ret->count)
+            return; /* each by itself: what fails on one card undoes no other */
+    }
+}
+
+void keeps_cut_over(struct daemon *d, const struct apply *a)
+{
+    if (a->state == APPLY_DONE)
+        return; /* the next look finds it as it is to be */
+    struct keep *k = a->plan.count ? keeps_of(d, a->plan.steps[0].card_uuid) : NULL;
+    if (k && k->seek) {
+        k->again_us = clock_now().boot_us + AGAIN_US;
+        trouble(k, a->failure);
+    }
+    log_line(LOG_WARN, "a layout cannot be restored: %s", a->failure);
+}
+
+static bool has_word(const json_t *slices, const char *word)
+{
+    for (size_t i = 0; i < json_array_size(slices); i++)
+        if (text_same(json_string_value(json_object_get(json_array_get(slices, i), "slice")), word))
+            return true;
+    return false;
+}
+
+/* Has another program changed what it keeps? */
+static bool is_changed(const struct keep *k, const struct card *c, const json_t *kept)
+{
+    size_t there = 0;
+    for (size_t i = 0; i < c->slice_count; i++) {
+        AUTO(text) struct text t = TEXT_INIT;
+        address_add(&t, c, &c->slices[i]);
+        if (!has_word(kept, strchr(t.buf, '/') + 1))
+            return !k->seek && c->health == CARD_OK;
+        there++;
+    }
+    return !k->seek && c->health == CARD_OK && there != json_array_size(kept);
+}
+
+json_t *keeps_json(const struct daemon *d)
+{
+    json_t *list = json_array();
+    const struct layouts *l = d->layouts;
+    for (size_t i = 0; i < cards_count(d); i++) {
+        const struct card_memory *m = cards_at(d, i);
+        const struct keep *k = keeps_of(d, m->row.uuid);
+        auto_json json_t *kept = NULL;
+        if (!k->layout || json_parse(k->layout, strlen(k->layout), "layout", &kept, NULL) < 0)
+            continue;
+        json_t *j = json_object();
+        json_put_u64(j, "gpu", m->row.ordinal);
+        json_put_text(j, "uuid", m->row.uuid);
+        json_put(j, "slices", json_incref(json_object_get(kept, "slices")));
+        json_put_bool(j, "restoring", k->seek);
+        json_put_bool(j, "changed",
+                      !l->cut.open && is_changed(k, &m->last, json_object_get(kept, "slices")));
+        json_put_text(j, "trouble", k->trouble[0] ? k->trouble : NULL);
+        json_put(j, "identities", k->identities ? json_incref(k->identities) : json_array());
+        (void)json_array_append_new(list, j); /* out of memory: a short list */
+    }
+    return list;
+}

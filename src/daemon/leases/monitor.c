@@ -1,0 +1,217 @@
+/* What is seen of a lease, and what follows: it stays, ends, or gets its slice back. */
+#include <signal.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <sys/syscall.h>
+#include <unistd.h>
+
+#include "base/log.h"
+#include "daemon/gpus/gpus.h"
+#include "daemon/leases/policy.h"
+#include "daemon/leases/state.h"
+#include "host/jobdir/jobdir.h"
+#include "daemon/store/leases.h"
+
+#define CHARGE_US CLOCK_MINUTE
+
+/* ---- what is seen of it ---- */
+
+static bool cgroup_lives(const struct daemon *d, const char *path)
+{
+    for (size_t i = 0; i < CGROUP_HIERARCHIES; i++) {
+        struct stat st;
+        const char *mount = d->cgroup_host.mounts[i];
+        auto_free char *at = mount ? text_fmt("%s%s", mount, path) : NULL;
+        if (at && stat(at, &st) == 0)
+            return true;
+    }
+    return false;
+}
+
+bool leasing_lives(const struct daemon *d, const struct lease_while *w)
+{
+    if (w->cgroup[0])
+        return cgroup_lives(d, w->cgroup);
+    struct jobdir_process p = { .pid = w->pid, .start_ticks = w->start_ticks };
+    return strcmp(w->boot, clock_boot_id()) == 0 && jobdir_process_lives(&p);
+}
+
+/* What is on a part of it, and belongs to whoever has the lease. Of a share nobody can tell. */
+static bool is_on_lease(const struct card_memory *m, size_t process, const struct placed *item)
+{
+    const struct gpu_process *p = &m->last.processes[process];
+    return item->kind != PART_SHARE && !m->owners[process] && p->standing != STANDING_BESIDE &&
+           p->standing != STANDING_STRANGER && cards_is_on(p, item);
+}
+
+/* By a snapshot that is younger than `since_us`; without one nobody can say. */
+static bool is_used(const struct daemon *d, const struct place *p, int64_t since_us)
+{
+    if (cards_taken(d).boot_us <= since_us)
+        return true;
+    for (size_t i = 0; i < p->count; i++) {
+        const struct card_memory *m = cards_find(d, p->items[i].card_uuid);
+        for (size_t k = 0; m && m->owners && k < m->last.process_count; k++)
+            if (is_on_lease(m, k, &p->items[i]))
+                return true;
+    }
+    return false;
+}
+
+static bool is_there(const struct daemon *d, const struct leasing *l)
+{
+    for (size_t i = 0; i < l->lease.place.count; i++) {
+        const struct placed *item = &l->lease.place.items[i];
+        const struct card_memory *m = cards_find(d, item->card_uuid);
+        bool there = item->kind != PART_SLICE ? m && m->present
+                                              : cards_generation(d, item->card_uuid, item->gi,
+                                                                 item->ci) == item->generation;
+        if (!there)
+            return false;
+    }
+    return l->lease.state == LEASE_HELD;
+}
+
+static struct lease_sight see(const struct daemon *d, struct leasing *l, struct now now)
+{
+    const struct lease *x = &l->lease;
+    struct lease_sight s = { .over = x->until_wall_us && x->until_wall_us <= now.wall_us,
+                             .watched = x->lives.pid || x->lives.cgroup[0],
+                             .may_end = x->end,
+                             .told_us = l->told_boot_us ? now.boot_us - l->told_boot_us : -1,
+                             .there = is_there(d, l) };
+    s.lives = s.watched && leasing_lives(d, &x->lives);
+    bool ended = s.watched ? !s.lives : s.over;
+    if (!ended)
+        l->ended_boot_us = 0;
+    else if (!l->ended_boot_us)
+        l->ended_boot_us = now.boot_us;
+    s.used = ended && is_used(d, &x->place, l->ended_boot_us);
+    return s;
+}
+
+/* ---- who is ended ---- */
+
+/* `uid` -1: an operator named nobody, so it may be anybody's. */
+static bool is_of(pid_t pid, uid_t uid)
+{
+    struct stat st;
+    auto_free char *path = text_fmt("/proc/%d", (int)pid);
+    return uid == (uid_t)-1 || (stat(path, &st) == 0 && st.st_uid == uid);
+}
+
+/* It, if it is that user's, and no other that has its number by now. */
+static void end_process(pid_t pid, uint64_t start_ticks, uid_t uid, int signal)
+{
+    struct jobdir_process p = { .pid = pid, .start_ticks = start_ticks };
+    auto_close int fd = (int)syscall(SYS_pidfd_open, pid, 0);
+    if (fd >= 0 && jobdir_process_lives(&p) && is_of(pid, uid))
+        (void)syscall(SYS_pidfd_send_signal, fd, signal, NULL, 0); /* it may have ended */
+}
+
+/* Of the user whose lease it was; a monitor of root's that is there as well is none of its. */
+static void end_users(struct daemon *d, struct leasing *l, int signal)
+{
+    const struct lease *x = &l->lease;
+    for (size_t i = 0; i < x->place.count; i++) {
+        const struct card_memory *m = cards_find(d, x->place.items[i].card_uuid);
+        for (size_t k = 0; m && m->owners && k < m->last.process_count; k++) {
+            const struct gpu_process *p = &m->last.processes[k];
+            if (is_on_lease(m, k, &x->place.items[i]))
+                end_process(p->pid, p->start_ticks, x->uid, signal);
+        }
+    }
+    if (x->lives.pid && leasing_lives(d, &x->lives))
+        end_process(x->lives.pid, x->lives.start_ticks, x->uid, signal);
+    log_line(LOG_NOTE, "lease %" PRIu64 ": its time is over; what uses it was sent SIG%s", x->id,
+             signal == SIGTERM ? "TERM" : "KILL");
+    l->told_boot_us = clock_now().boot_us;
+}
+
+static void look(struct daemon *d, struct leasing *l, struct now now)
+{
+    if (l->cut.open)
+        return;
+    if (l->back) {
+        leasing_give_back(d, l, "nobody waits for it any more");
+        return;
+    }
+    struct lease_sight s = see(d, l, now);
+    l->over_seen = s.over;
+    switch (lease_next(&s)) {
+    case LEASE_STAYS:
+        if (now.boot_us - l->charged_boot_us >= CHARGE_US && turn_write(d)) {
+            struct err e = ERR_INIT;
+            leasing_charge(d, l, now, false);
+            (void)leasing_stored(l, store_set_lease(d->store, &l->lease, &e), &e);
+        }
+        break;
+    case LEASE_GIVE_BACK:
+        leasing_give_back(d, l, s.watched ? "what it was for has ended" : "its time is over");
+        break;
+    case LEASE_TERM:
+        end_users(d, l, SIGTERM);
+        break;
+    case LEASE_KILL:
+        end_users(d, l, SIGKILL);
+        break;
+    case LEASE_SEEK:
+        leasing_lose(d, l);
+        break;
+    }
+}
+
+/* ---- in the turn ---- */
+
+/* The next charge stores the result; until then a restart derives the same one. */
+void leases_follow_clock(struct daemon *d, struct now now)
+{
+    for (size_t i = 0; i < d->leases->count; i++)
+        if (lease_follow_clock(&d->leases->list[i]->lease, now, clock_boot_id()))
+            cards_changed(d);
+}
+
+/* Whoever came first has the first choice. */
+void leases_seek(struct daemon *d)
+{
+    if (!d->leases->seen || cards_trouble(d) || cuts_unsure(d))
+        return;
+    leases_write_fallback(d);
+    for (size_t i = 0; i < d->leases->count; i++)
+        if (d->leases->list[i]->lease.state == LEASE_WAITING)
+            leasing_seek(d, d->leases->list[i]);
+}
+
+void leases_clear(struct daemon *d)
+{
+    struct now now = clock_now();
+    d->leases->seen = true;
+    leases_follow_clock(d, now);
+    if (cuts_unsure(d))
+        return; /* what became of its slice is not known yet */
+    for (size_t i = d->leases->count; i > 0; i--)
+        look(d, d->leases->list[i - 1], now);
+    leases_seek(d); /* what is gone is out of everybody's way now */
+}
+
+int64_t leases_next_us(const struct daemon *d)
+{
+    int64_t next = INT64_MAX;
+    for (size_t i = 0; i < d->leases->count; i++) {
+        const struct leasing *l = d->leases->list[i];
+        int64_t until = l->lease.until_wall_us;
+        if (until && !l->over_seen && until < next)
+            next = until;
+    }
+    return next;
+}
+
+void leases_turn(struct daemon *d)
+{
+    struct now now = clock_now();
+    leases_follow_clock(d, now);
+    if (!d->leases->seen || cards_trouble(d) || now.wall_us < leases_next_us(d))
+        return;
+    leases_clear(d);
+    children_refresh(cards_children(d)); /* who uses what is over? */
+}

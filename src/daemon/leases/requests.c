@@ -1,0 +1,271 @@
+/* What is asked of leases: one is made, given back, shown, and used. */
+#include <errno.h>
+#include <inttypes.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "base/strv.h"
+#include "daemon/gpus/gpus.h"
+#include "daemon/jobs/jobs.h"
+#include "daemon/leases/state.h"
+#include "daemon/offers/offers.h"
+#include "daemon/users/users.h"
+#include "host/grant/cdi.h"
+#include "host/grant/graphics.h"
+#include "daemon/store/leases.h"
+
+/* ---- what is asked ---- */
+
+static int check_caller(struct daemon *d, const struct api_caller *who, const struct lease_order *o,
+                        struct err *e)
+{
+    if (!offers_may(d, who))
+        return err_set(
+            e, -EPERM,
+            "only operators and the users under lease_users: in divvy.yaml may make leases");
+    if (o->end && !who->is_operator && o->uid != who->uid)
+        return err_set(e, -EPERM, "only operators may have the programs of others ended");
+    return 0;
+}
+
+/* Its process or cgroup must be there: else it would end at once. */
+static int find_life(const struct daemon *d, struct lease_while *w, struct err *e)
+{
+    if (w->cgroup[0])
+        return leasing_lives(d, w)
+                   ? 0
+                   : err_set(e, -ENOENT, "there is no cgroup %.200s on this machine", w->cgroup);
+    if (!w->pid)
+        return 0;
+    w->start_ticks = jobdir_start_ticks(w->pid);
+    (void)snprintf(w->boot, sizeof w->boot, "%s", clock_boot_id()); /* it fits */
+    return w->start_ticks ? 0 : err_set(e, -ENOENT, "there is no process %d", (int)w->pid);
+}
+
+static int find_payer(struct daemon *d, const struct api_caller *who, struct lease *l,
+                      struct err *e)
+{
+    const char *account = NULL;
+    struct api_caller him = { .uid = l->uid, .gid = (gid_t)-1, .is_operator = who->is_operator };
+    bool named = l->account[0] != '\0';
+    if (l->uid == (uid_t)-1)
+        return named ? err_set(e, -EINVAL, "'account' needs 'uid': whose usage is it?") : 0;
+    if (!l->user[0])
+        text_fit(l->user, sizeof l->user, user_name(d, l->uid));
+    him.is_operator = named && who->is_operator; /* he may charge any, but is not taken for one */
+    int r = account_of(d, &him, named ? l->account : NULL, &account, e);
+    if (r == 0)
+        (void)snprintf(l->account, sizeof l->account, "%s", account); /* names are no longer */
+    return named ? r : 0; /* who is in no account is charged nowhere */
+}
+
+static int prepare(struct daemon *d, const struct api_caller *who, struct lease *l, struct err *e)
+{
+    struct now now = clock_now();
+    if (d->leases->count >= LEASES_MAX)
+        return err_set(e, -ENOSPC, "there are %u leases, which is the most", LEASES_MAX);
+    if (l->until_wall_us && l->until_wall_us <= now.wall_us)
+        return err_set(e, -EINVAL, "this time has already passed; say a later one");
+    if (!cards_seen(d) || cards_trouble(d))
+        return cards_unknown(d, e);
+    l->since_wall_us = l->charged_wall_us = now.wall_us;
+    if (l->duration_us)
+        l->until_wall_us = now.wall_us + l->duration_us;
+    text_fit(l->boot_id, sizeof l->boot_id, clock_boot_id());
+    l->clock_offset_us = now.wall_us - now.boot_us;
+    l->by_uid = who->uid;
+    text_fit(l->by, sizeof l->by, user_name(d, who->uid));
+    int r = find_life(d, &l->lives, e);
+    return r < 0 ? r : find_payer(d, who, l, e);
+}
+
+/* `e` comes with the reason why the slices are not free. */
+static int enqueue(struct daemon *d, struct api_request *req, struct lease *new, struct err *e)
+{
+    struct err why = *e;
+    new->state = LEASE_WAITING;
+    int r = turn_write(d) ? store_add_lease(d->store, new, e) : turn_refused(d, e);
+    if (r < 0)
+        return r;
+    struct leasing *l = leasing_enter(d, new);
+    memcpy(l->trouble, why.text, sizeof l->trouble);
+    leasing_reserve(d, l);
+    leasing_add_asker(l, req);
+    leasing_answer(d, l, NULL);
+    return 0;
+}
+
+static int make(struct daemon *d, struct api_request *req, const struct api_caller *who,
+                const struct lease_order *o, struct err *e)
+{
+    struct lease new = { .order = *o, .state = LEASE_PREPARING };
+    struct place place;
+    struct plan plan;
+    int r = prepare(d, who, &new, e);
+    if (r == 0)
+        r = leases_check_mix(d, o, e);
+    if (r < 0)
+        return r;
+    r = leases_place(d, &new.order, &place, &plan, e);
+    if (r == -EBUSY && o->wait)
+        return enqueue(d, req, &new, e);
+    if (r < 0)
+        return r;
+    r = turn_admit(d, e);
+    if (r == 0)
+        r = store_add_lease(d->store, &new, e);
+    if (r < 0) {
+        place_done(&place);
+        plan_done(&plan);
+        return r;
+    }
+    struct leasing *l = leasing_enter(d, &new);
+    leasing_add_asker(l, req);
+    (void)leasing_take_place(d, l, &place, &plan); /* a failed store starts over, and tells him */
+    return 0;
+}
+
+void leases_op_make(void *ctx, struct api_request *req, const struct api_caller *who,
+                    const struct lease_order *o)
+{
+    struct daemon *d = ctx;
+    struct err e = ERR_INIT;
+    int r = check_caller(d, who, o, &e);
+    struct leasing *l = r == 0 ? leasing_of(d, &o->key) : NULL;
+    if (l) {
+        leasing_add_asker(l, req);
+        if (l->lease.state != LEASE_PREPARING)
+            leasing_answer(d, l, NULL);
+    } else if (r < 0 || make(d, req, who, o, &e) < 0) {
+        turn_owe_error(d, req, &e);
+    }
+}
+
+/* One that `who` may give back and use; NULL, and `e` says why not. */
+static struct leasing *find_for(struct daemon *d, const struct api_caller *who, uint64_t id,
+                                struct err *e)
+{
+    struct leasing *l = leasing_find(d, id);
+    if (!l)
+        err_set(e, -ENOENT, "there is no lease %" PRIu64 "; divvy lease lists them", id);
+    else if (who->is_operator || who->uid == l->lease.by_uid || who->uid == l->lease.uid)
+        return l;
+    else
+        err_set(e, -EPERM, "lease %" PRIu64 " is for %s, and was made by %s", id,
+                l->lease.user[0] ? l->lease.user : "somebody else", l->lease.by);
+    return NULL;
+}
+
+void leases_op_end(void *ctx, struct api_request *req, const struct api_caller *who, uint64_t id)
+{
+    struct daemon *d = ctx;
+    struct err e = ERR_INIT;
+    struct leasing *l = find_for(d, who, id, &e);
+    if (l && !turn_write(d)) {
+        turn_refused(d, &e);
+        l = NULL;
+    }
+    if (!l) {
+        turn_owe_error(d, req, &e);
+        return;
+    }
+    auto_free char *why = text_fmt("by %s", user_name(d, who->uid));
+    turn_owe(d, &(struct owed){ .request = req, .kind = OWED_OK });
+    if (l->cut.open)
+        leasing_call_off(d, l);
+    else
+        leasing_give_back(d, l, why);
+}
+
+static json_t *shown(const struct leasing *l)
+{
+    json_t *j = lease_to_json(&l->lease);
+    int64_t until = l->lease.until_wall_us;
+    json_put_bool(j, "overdue", until && until <= clock_now().wall_us);
+    json_put_text(j, "trouble", l->trouble[0] ? l->trouble : NULL);
+    return j;
+}
+
+json_t *leases_op_list(void *ctx)
+{
+    struct daemon *d = ctx;
+    json_t *j = json_object(), *list = json_array();
+    leases_follow_clock(d, clock_now());
+    for (size_t i = 0; i < d->leases->count; i++)
+        json_add(list, shown(d->leases->list[i]));
+    json_put(j, "leases", list);
+    return j;
+}
+
+int leases_op_show(void *ctx, uint64_t id, json_t **ret, struct err *e)
+{
+    struct daemon *d = ctx;
+    const struct leasing *l = leasing_find(d, id);
+    if (!l)
+        return err_set(e, -ENOENT, "there is no lease %" PRIu64 "; divvy lease lists them", id);
+    leases_follow_clock(d, clock_now());
+    *ret = shown(l);
+    return 0;
+}
+
+/* ---- what its holder may open ---- */
+
+static json_t *node_json(const struct grant_node *n)
+{
+    json_t *j = json_object();
+    json_put_text(j, "path", n->path);
+    json_put_u64(j, "major", n->major);
+    json_put_u64(j, "minor", n->minor);
+    json_put_bool(j, "write", n->mode & 0222);
+    return j;
+}
+
+static int grant(struct daemon *d, const struct place *p, struct grant *g, struct err *e)
+{
+    AUTO(grant_numbers) struct grant_numbers n = GRANT_NUMBERS_INIT;
+    int r = grant_numbers_read(d->paths.driver_root, &n, e);
+    for (size_t i = 0; r == 0 && i < p->count; i++) {
+        const struct card_memory *m = cards_find(d, p->items[i].card_uuid);
+        r = m ? grant_part(&n, &m->last, &p->items[i].part, g, e) : -ENODEV;
+        if (r == 0)
+            grant_graphics(d->paths.driver_root, &m->last, &p->items[i].part, g);
+    }
+    if (r == 0)
+        grant_common(&n, g);
+    return r;
+}
+
+int leases_op_grant(void *ctx, const struct api_caller *who, uint64_t id, json_t **ret,
+                    struct err *e)
+{
+    struct daemon *d = ctx;
+    AUTO(grant) struct grant g = GRANT_INIT;
+    struct leasing *l = find_for(d, who, id, e);
+    if (!l)
+        return e->code;
+    if (l->lease.state != LEASE_HELD)
+        return err_set(e, -EAGAIN, "the slice of lease %" PRIu64 " is not there yet", id);
+    int r = grant(d, &l->lease.place, &g, e);
+    if (r < 0)
+        return r;
+    const struct place *p = &l->lease.place;
+    auto_free struct part *parts = mem_new((p->count + 1) * sizeof *parts);
+    char **env = NULL;
+    json_t *j = json_object(), *nodes = json_array(), *cdi = json_array();
+    for (size_t i = 0; i < p->count; i++) {
+        AUTO(text) struct text name = TEXT_INIT;
+        parts[i] = p->items[i].part;
+        text_add(&name, CDI_KIND "=");
+        grant_cdi_name(&name, &parts[i]);
+        json_add(cdi, json_string(name.buf));
+    }
+    for (size_t i = 0; i < g.count; i++)
+        json_add(nodes, node_json(&g.nodes[i]));
+    grant_env(parts, p->count, BIND_UUID, &env);
+    json_put(j, "env", json_strv(env));
+    json_put(j, "nodes", nodes);
+    json_put(j, "cdi", cdi);
+    strv_free(env);
+    *ret = j;
+    return 0;
+}

@@ -1,0 +1,434 @@
+/* One turn: decide, commit, and only then answer, send and start. */
+#include "daemon/daemon.h"
+
+#include <errno.h>
+#include <signal.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/signalfd.h>
+#include <systemd/sd-daemon.h>
+
+#include "base/killpoint.h"
+#include "base/log.h"
+#include "daemon/handlers/handlers.h"
+#include "daemon/handlers/history_worker.h"
+#include "daemon/attempts/attempts.h"
+#include "daemon/attempts/systemd_units.h"
+#include "daemon/gpus/gpus.h"
+#include "daemon/reconfig/reconfig.h"
+#include "daemon/reconfig/mode_services.h"
+#include "daemon/reconfig/blockers.h"
+#include "daemon/events/events.h"
+#include "daemon/health/health.h"
+#include "daemon/jobs/jobs.h"
+#include "daemon/layouts/layouts.h"
+#include "daemon/leases/leases.h"
+#include "daemon/maintenance/maintenance.h"
+#include "daemon/maintenance/windows.h"
+#include "daemon/offers/offers.h"
+#include "daemon/users/users.h"
+#include "daemon/queue/queue.h"
+#include "daemon/sharing/sharing.h"
+#include "daemon/unmanaged/unmanaged.h"
+#include "daemon/housekeeping/housekeeping.h"
+
+#define ROUNDS_MAX 64
+static void answer(struct daemon *d, struct owed *o)
+{
+    switch (o->kind) {
+    case OWED_SUBMITTED:
+        notes_prepend_slice(d, o->id, &o->note);
+        submit_note_share(d, o->id, &o->note);
+        submit_note_lease(d, o->id, &o->note);
+        api_answer_submitted(o->request, o->id, submit_cards(d, o->id), o->note);
+        break;
+    case OWED_BATCH: /* which cards they have is known now */
+        json_put(o->json, "cards", submit_cards_of(d, json_object_get(o->json, "ids")));
+        api_answer_json(o->request, take_ptr(o->json));
+        break;
+    case OWED_OK:
+        api_answer_ok(o->request, o->note);
+        break;
+    case OWED_JSON:
+        api_answer_json(o->request, take_ptr(o->json));
+        break;
+    case OWED_JOBS:
+        api_answer_jobs(o->request, take_ptr(o->jobs));
+        break;
+    case OWED_ERROR:
+        api_answer_error(o->request, &o->err);
+        break;
+    }
+}
+
+/* ---- who is told of what, in which order ---- */
+
+void turn_snapshot(struct daemon *d, struct snapshot *take)
+{
+    cards_take(d, take);
+    owners_claim(d);
+    strangers_snapshot(d);   /* and whose are those that no job owns? */
+    maintenance_snapshot(d); /* is the driver of the version that is expected? */
+    layouts_snapshot(d);     /* who may have lost the slices that he keeps? */
+    idle_look(d, cards_taken(d));
+    cuts_recover(d); /* was a step done whose answer got lost? */
+    cuts_clean_up(d);
+    if (!cuts_unsure(d))
+        cards_reconcile(d); /* before that, its slice would be taken for a stranger's */
+    recover_slices(d);      /* who has one that is gone? */
+    health_snapshot(d);     /* what do they say of themselves? */
+    samples_take(d);
+    shares_snapshot(d); /* who has more of a shared card than he was promised? */
+    attempts_clear(d);  /* whose cards are empty now? */
+    leases_clear(d);    /* and whose process is gone? */
+    tidy_learn(d);
+}
+
+/* What the store has, at a start and after a commit that failed. */
+int turn_load(struct daemon *d, struct err *e)
+{
+    int r = cards_load(d, e);
+    if (r == 0)
+        r = changes_load(d, e);
+    if (r == 0)
+        r = jobs_load(d, e);
+    if (r == 0)
+        slices_load(d);
+    if (r == 0)
+        r = offers_load(d, e);
+    if (r == 0)
+        r = layouts_load(d, e);
+    if (r == 0)
+        r = leases_load(d, e);
+    if (r == 0)
+        r = strangers_load(d, e);
+    if (r == 0)
+        r = health_load(d, e);
+    if (r == 0)
+        r = maintenance_load(d, e);
+    return r == 0 ? windows_load(d, e) : r;
+}
+
+/* It is thrown away, in the opposite order. */
+void turn_unload(struct daemon *d)
+{
+    windows_done(d);
+    maintenance_done(d);
+    health_done(d);
+    strangers_done(d);
+    leases_done(d);
+    layouts_done(d);
+    offers_done(d);
+    jobs_done(d);
+    changes_unload(d);
+    cards_done(d);
+}
+
+/* Who has what of an inventory that was just made; strangers have what is left. */
+static void hold_inventory(struct daemon *d)
+{
+    jobs_hold(d);
+    leases_hold(d);
+    strangers_hold(d);
+}
+
+/* And what each room has to say of it. */
+static void mark_inventory(struct daemon *d)
+{
+    shares_mark(d);
+    offers_mark(d);
+    layouts_mark(d);
+    health_mark(d);
+    maintenance_mark(d);
+    obstacles_mark(d);
+    cuts_unlock(d);
+}
+
+const struct cards_events turn_inventory = {
+    .expect = cuts_expect,
+    .hold = hold_inventory,
+    .mark = mark_inventory,
+};
+
+/* ---- a turn ---- */
+
+/*
+ * The store kept nothing of this turn, so the picture is wrong: it is thrown
+ * away and read again, as at a start. What runs is not touched by that.
+ */
+static void start_over(struct daemon *d, const struct err *why)
+{
+    struct err e = ERR_INIT;
+    commit_log(d, "the last changes were not stored: ", why);
+    leases_unsaved(d, why);
+    owed_give(d, answer, why);
+    notify_forget(d->notify);
+    people_unsaved(d);
+    events_unsaved(d);
+    api_events_told(d->api);
+    mode_services_unsaved(d);
+    jobs_drop_todo(d);
+    changes_start_over(d);
+    commit_stall(d, why);
+    struct health_room *ill = health_keep(d);
+    turn_unload(d);
+    int r = turn_load(d, &e);
+    health_restore(d, ill);
+    if (r < 0) {
+        log_line(LOG_ERROR, "the store cannot be read either; ending: %s", e.text);
+        (void)sd_event_exit(d->event, EXIT_FAILURE); /* the loop is ours */
+        return;
+    }
+    cards_forget_snapshot(d);
+    children_refresh(cards_children(d));
+}
+
+static void carry_out(struct daemon *d)
+{
+    struct job *j;
+    while ((j = jobs_take_todo(d)))
+        attempt_carry_out(j);
+}
+
+/* True while there may be more to do without waiting. */
+static bool round_done(struct daemon *d)
+{
+    struct err e = ERR_INIT;
+    bool stalled = commit_stalled_us(d) != 0;
+    if (!stalled) {
+        offers_turn(d);
+        leases_turn(d);
+        strangers_turn(d);
+        health_turn(d);
+        maintenance_turn(d);
+        if (!maintenance_away(d) && !maintenance_unchecked(d))
+            layouts_turn(d);
+        waits_clock(d);
+        windows_clock(d);
+        waits_turn(d);
+    }
+    if (!stalled && d->schedule && !d->go_on) {
+        leases_seek(d); /* what was theirs a moment ago is not free for jobs */
+        jobs_schedule(d);
+    }
+    if (!stalled) {
+        mode_services_turn(d);
+        cuts_prepare(d);
+    }
+    owner_hooks_submit(d);
+    answers_turn(d);
+    if (!stalled)
+        events_turn(d);
+    if (commit_due(d)) {
+        KILLPOINT(COMMIT);
+        int64_t begun_us = clock_now().boot_us;
+        int r = store_commit(d->store, &e);
+        times_add(&d->commits, clock_now().boot_us - begun_us);
+        if (r < 0) {
+            start_over(d, &e);
+            api_run(d->api); /* the refusals go out now: nothing else may come for long */
+            return owed_count(d) > 0;
+        }
+        KILLPOINT(COMMITTED);
+        layouts_committed(d);
+    }
+    if (!store_is_open(d->store))
+        notify_run(d->notify);
+    bool answered = owed_count(d) > 0;
+    owed_give(d, answer, NULL);
+    upkeep_before_launch(d);
+    carry_out(d);
+    if (cuts_prepared(d))
+        cdi_follow(d); /* before a slice goes, nothing may name it any more */
+    cuts_send(d);
+    bool again = !stalled && mode_services_run(d);
+    archive_turn(d);
+    if (answered || api_owes(d->api))
+        api_run(d->api);
+    return again || commit_due(d) || owed_count(d) || jobs_have_todo(d) ||
+           ((d->schedule || waits_are_stale(d)) && !stalled && !d->go_on);
+}
+
+static void set_timer(sd_event_source *s, int64_t at_us)
+{
+    if (at_us == INT64_MAX) {
+        (void)sd_event_source_set_enabled(s, SD_EVENT_OFF); /* a valid source */
+        return;
+    }
+    (void)sd_event_source_set_time(s, (uint64_t)(at_us > 0 ? at_us : 0)); /* the same */
+    (void)sd_event_source_set_enabled(s, SD_EVENT_ONESHOT);               /* the same */
+}
+
+static void set_timers(struct daemon *d)
+{
+    struct now now = clock_now();
+    int64_t api_us = api_timeout_us(d->api, now);
+    set_timer(d->api_timer, api_us < 0 ? INT64_MAX : now.boot_us + api_us);
+    int64_t wake = sched_wake_us(d->sched);
+    int64_t stalled_us = commit_stalled_us(d);
+    if (stalled_us)
+        wake = stalled_us;
+    else if (d->go_on)
+        wake = now.boot_us;
+    else if (cuts_prepared(d)) /* `act` is being started again */
+        wake = now.boot_us + CLOCK_SECOND / 5;
+    set_timer(d->wake_timer, wake);
+    int64_t due = commit_due_us(d), offer = offers_next_us(d);
+    set_timer(d->commit_timer, offer < due ? offer : due);
+    int64_t window = windows_next_us(d);
+    int64_t lease = leases_next_us(d);
+    int64_t moment = waits_next_us(d);
+    moment = window < moment ? window : moment;
+    moment = lease < moment ? lease : moment;
+    set_timer(d->moment_timer, stalled_us ? INT64_MAX : moment);
+    if (d->look_soon)
+        set_timer(d->look_timer, now.boot_us + CLOCK_SECOND / 10);
+    d->look_soon = false;
+}
+
+/*
+ * A slow NVML start is normal without persistence mode, so it extends the wait, within systemd's
+ * default start timeout. Not while jobs run: their users must be able to stop them.
+ */
+static bool waits_for_driver_start(const struct daemon *d, int64_t now_us)
+{
+    int64_t starting_us = cards_children(d)->starting_boot_us;
+    return !cards_seen(d) && !jobs_active_count(d) && starting_us &&
+           now_us - starting_us < 3 * CLOCK_SECOND && now_us < d->serve_boot_us + CLOCK_MINUTE;
+}
+
+/*
+ * Whoever asks before the cards are known waits in the socket's queue, rather
+ * than being told that there are none. Not for long: a driver that hangs is
+ * something to tell, too.
+ */
+static void serve_when_known(struct daemon *d)
+{
+    if (d->serves)
+        return;
+    int64_t now_us = clock_now().boot_us;
+    bool late = now_us > d->serve_boot_us && !waits_for_driver_start(d, now_us);
+    bool known = people_groups_settled(d) && (cards_seen(d) || cards_trouble(d));
+    if (!known && !late)
+        return;
+    d->serves = true;
+    (void)sd_event_source_set_enabled(d->api_io, SD_EVENT_ON); /* a valid source */
+    log_line(LOG_NOTE, "divvyd " DIVVY_VERSION " listens on %s", d->paths.socket);
+    (void)sd_notify(0, "READY=1"); /* nobody may be listening */
+}
+
+static int on_turn(sd_event_source *s, void *user)
+{
+    struct daemon *d = user;
+    (void)s; /* the daemon's own */
+    answers_forget(d);
+    d->go_on = false;
+    for (int i = 0; i < ROUNDS_MAX && round_done(d); i++)
+        ;
+    (void)cards_now(d);
+    cards_tell_news(d);
+    if (events_publish(d))
+        api_events_told(d->api);
+    cdi_follow(d);
+    serve_when_known(d);
+    set_timers(d);
+    return 0;
+}
+
+static int on_api(sd_event_source *s, int fd, uint32_t revents, void *user)
+{
+    struct daemon *d = user;
+    (void)s, (void)fd, (void)revents; /* the api knows them */
+    api_run(d->api);
+    return 0;
+}
+
+static int on_api_timer(sd_event_source *s, uint64_t usec, void *user)
+{
+    struct daemon *d = user;
+    (void)s, (void)usec; /* asked of the clock again */
+    if (d->serves)
+        api_run(d->api);
+    return 0;
+}
+
+static int on_wake(sd_event_source *s, uint64_t usec, void *user)
+{
+    struct daemon *d = user;
+    (void)s, (void)usec; /* as above */
+    d->schedule = true;
+    return 0;
+}
+
+/* The turn that follows looks at the clock: that of the wall also when it is set. */
+static int on_moment(sd_event_source *s, uint64_t usec, void *user)
+{
+    (void)s, (void)usec, (void)user; /* as above */
+    return 0;
+}
+
+#define LOOK_US (5 * CLOCK_SECOND)
+#define UNTOLD_US (CLOCK_SECOND / 2) /* while other programs have all inotify instances */
+
+static bool is_untold(const struct daemon *d)
+{
+    for (size_t i = 0; i < jobs_active_count(d); i++)
+        if (jobs_active(d, i)->attempt->unwatched)
+            return true;
+    return false;
+}
+
+/* inotify tells of folders at once; this is for what it may have missed. */
+static int on_look(sd_event_source *s, uint64_t usec, void *user)
+{
+    struct daemon *d = user;
+    (void)usec; /* as above */
+    for (size_t i = jobs_active_count(d); i > 0; i--)
+        if (i <= jobs_active_count(d))
+            attempt_look(jobs_active(d, i - 1));
+    recover_strays(d);
+    units_poll(d);
+    upkeep_poll(d);
+    d->schedule = d->schedule || d->paused;
+    int64_t stalled_us = commit_stalled_us(d); /* until then no attempt is looked at */
+    set_timer(s,
+              stalled_us ? stalled_us : clock_now().boot_us + (is_untold(d) ? UNTOLD_US : LOOK_US));
+    return 0;
+}
+
+static int on_stop(sd_event_source *s, const struct signalfd_siginfo *si, void *user)
+{
+    struct daemon *d = user;
+    (void)s; /* one handler for both signals */
+    log_line(LOG_NOTE, "stopping because of %s; jobs keep running",
+             si->ssi_signo == SIGTERM ? "SIGTERM" : "SIGINT");
+    strangers_keep(d);
+    samples_keep(d);
+    return sd_event_exit(d->event, 0);
+}
+
+int turn_open(struct daemon *d, struct err *e)
+{
+    uint64_t soon = (uint64_t)clock_now().boot_us;
+    int r = sd_event_add_post(d->event, &d->turn, on_turn, d);
+    if (r >= 0)
+        r = sd_event_add_io(d->event, &d->api_io, api_fd(d->api), EPOLLIN, on_api, d);
+    if (r >= 0)
+        r = sd_event_source_set_enabled(d->api_io, SD_EVENT_OFF); /* until the cards are known */
+    if (r >= 0)
+        r = sd_event_add_time(d->event, &d->api_timer, CLOCK_BOOTTIME, soon, 1000, on_api_timer, d);
+    if (r >= 0)
+        r = sd_event_add_time(d->event, &d->wake_timer, CLOCK_BOOTTIME, soon, 1000, on_wake, d);
+    if (r >= 0)
+        r = sd_event_add_time(d->event, &d->look_timer, CLOCK_BOOTTIME, soon, 1000, on_look, d);
+    if (r >= 0)
+        r = sd_event_add_time(d->event, &d->commit_timer, CLOCK_BOOTTIME, soon, 1000, on_moment, d);
+    if (r >= 0)
+        r = sd_event_add_time(d->event, &d->moment_timer, CLOCK_REALTIME, UINT64_MAX, 1000,
+                              on_moment, d);
+    if (r >= 0)
+        r = sd_event_add_signal(d->event, &d->sigterm, SIGTERM, on_stop, d);
+    if (r >= 0)
+        r = sd_event_add_signal(d->event, &d->sigint, SIGINT, on_stop, d);
+    return r < 0 ? err_set(e, r, "cannot set up the event loop: %s", strerror(-r)) : 0;
+}

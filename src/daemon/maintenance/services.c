@@ -1,0 +1,114 @@
+/* Programs of maintenance: the services that it stops and starts, and the fabric manager. */
+#include "daemon/maintenance/state.h"
+#include "daemon/gpus/gpus.h"
+
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "base/file.h"
+#include "base/subprocess.h"
+
+#define PROGRAM_US (5 * CLOCK_MINUTE)
+#define SAID_MAX 4096
+#define FABRIC_MANAGER "/usr/bin/nv-fabricmanager"
+
+void maintenance_forget_program(struct maintenance *m)
+{
+    m->io = sd_event_source_disable_unref(m->io);
+    if (m->program >= 0)
+        (void)close(take_fd(m->program)); /* it has told its end, or nobody wants to know */
+}
+
+static int on_end(sd_event_source *s, int fd, uint32_t revents, void *user);
+
+static int start_program(struct daemon *d, char *const argv[], struct err *e)
+{
+    struct maintenance *m = d->maintenance;
+    struct run run = { .argv = argv, .limit_us = PROGRAM_US, .keep_bytes = SAID_MAX };
+    int r = run_start(&run, &m->program, e);
+    if (r == 0 && (r = sd_event_add_io(d->event, &m->io, m->program, EPOLLIN, on_end, d)) < 0)
+        err_set(e, r, "cannot wait for %s: %s", argv[0], strerror(-r));
+    if (r < 0)
+        maintenance_forget_program(m);
+    return r;
+}
+
+static const char *service_at(const struct daemon *d, uint64_t i)
+{
+    const struct field_words *services = &d->config.maintenance.services;
+    return i < services->count ? services->words[i] : "";
+}
+
+static void version_answered(struct daemon *d, const struct run_end *end)
+{
+    struct maintenance *m = d->maintenance;
+    m->asks_version = false;
+    if (end->status == 0 && !strstr(end->said, cards_driver_version(d))) {
+        auto_free char *why =
+            text_fmt("the fabric manager is not of the driver's version %s: %.200s",
+                     cards_driver_version(d), end->said);
+        maintenance_enter(d, MAINTENANCE_AWAY);
+        maintenance_leave_driver(d);
+        maintenance_trouble(m, why);
+        return;
+    }
+    m->checked = true;
+}
+
+static void service_answered(struct daemon *d, int r, const struct run_end *end, struct err *e)
+{
+    struct maintenance *m = d->maintenance;
+    bool stops = m->phase == MAINTENANCE_STOPPING;
+    auto_free char *what =
+        text_fmt("'%s %s %s'", d->config.maintenance.command, stops ? "stop" : "start",
+                 service_at(d, stops ? m->stopped : m->stopped - 1));
+    if (r == 0)
+        r = run_judge(end, what, e);
+    if (r < 0) {
+        maintenance_trouble(m, e->text);
+        if (stops)
+            return; /* tried again: what holds the card is in the way of what comes */
+    }
+    m->stopped = stops ? m->stopped + 1 : m->stopped - 1;
+    maintenance_save(d);
+}
+
+void maintenance_run_service(struct daemon *d, bool stop)
+{
+    struct err e = ERR_INIT;
+    const struct maintenance *m = d->maintenance;
+    const char *service = service_at(d, stop ? m->stopped : m->stopped - 1);
+    char *const argv[] = { d->config.maintenance.command,
+                           (char *)(uintptr_t)(stop ? "stop" : "start"), (char *)(uintptr_t)service,
+                           NULL };
+    int r = start_program(d, argv, &e);
+    if (r < 0)
+        service_answered(d, r, NULL, &e);
+}
+
+static int on_end(sd_event_source *s, int fd, uint32_t revents, void *user)
+{
+    struct daemon *d = user;
+    struct err e = ERR_INIT;
+    AUTO(run_end) struct run_end end = RUN_END_INIT;
+    int r = run_read(fd, &end, &e);
+    (void)s, (void)revents; /* there is one */
+    maintenance_forget_program(d->maintenance);
+    if (d->maintenance->asks_version)
+        version_answered(d, &end);
+    else
+        service_answered(d, r, &end, &e);
+    return 0;
+}
+
+void maintenance_ask_fabric(struct daemon *d)
+{
+    struct maintenance *m = d->maintenance;
+    struct err e = ERR_INIT;
+    auto_free char *fabric = file_under(d->paths.driver_root, FABRIC_MANAGER);
+    char *const argv[] = { fabric, "--version", NULL };
+    m->fabric = access(fabric, X_OK) == 0;
+    m->asks_version = m->fabric && start_program(d, argv, &e) == 0;
+    m->checked = !m->asks_version;
+}

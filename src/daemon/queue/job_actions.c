@@ -1,0 +1,250 @@
+/* What is asked of jobs that are there: cancel, hold, signal and so on; one, or tasks of an array. */
+#include "daemon/daemon.h"
+
+#include <errno.h>
+#include <inttypes.h>
+#include <stdlib.h>
+
+#include "base/log.h"
+#include "daemon/jobs/jobs.h"
+#include "daemon/users/users.h"
+#include "daemon/queue/queue.h"
+#include "daemon/store/dependencies.h"
+
+/* One call, which may be about many. */
+struct action {
+    struct daemon *daemon;
+    const struct api_caller *who;
+    enum job_action what;
+    const struct job_signal *signal; /* with JOB_ACTION_SIGNAL */
+    size_t done, failed;
+    struct err first; /* failure */
+};
+
+static int no_write(const struct daemon *d, struct err *e)
+{
+    return turn_refused(d, e);
+}
+
+static int set_hold(struct job *j, enum job_hold hold, struct err *e)
+{
+    struct daemon *d = j->daemon;
+    if (!turn_write(d))
+        return no_write(d, e);
+    int r = store_set_hold(d->store, j->id, hold, e);
+    if (r < 0)
+        return r;
+    j->hold = hold;
+    waits_hold(j);
+    api_job_changed(d->api, j->id);
+    return 0;
+}
+
+static int hold(struct job *j, const struct api_caller *who, struct err *e)
+{
+    bool as_owner = who->uid == j->uid;
+    bool returns = j->state == JOB_ENDING && j->attempt->requeue; /* and is held from then on */
+    if (!returns && (j->state == JOB_PREPARING || j->state == JOB_ENDING))
+        return err_set(e, -EBUSY, "job %" PRIu64 " is already %s and cannot be held", j->id,
+                       job_state_word(j->state));
+    if (!returns && j->state != JOB_PENDING)
+        return err_set(e, -EBUSY,
+                       "job %" PRIu64 " is already %s and cannot be held; divvy requeue %" PRIu64
+                       " stops it and puts it back into the queue",
+                       j->id, job_state_word(j->state), j->id);
+    if (j->hold == JOB_HOLD_OPERATOR || (j->hold && as_owner))
+        return 0;
+    return set_hold(j, as_owner ? JOB_HOLD_USER : JOB_HOLD_OPERATOR, e);
+}
+
+static int release(struct job *j, const struct api_caller *who, struct err *e)
+{
+    if (!j->hold)
+        return err_set(e, -EALREADY, "job %" PRIu64 " is not held", j->id);
+    if (j->hold == JOB_HOLD_OPERATOR && !who->is_operator)
+        return err_set(e, -EPERM,
+                       "job %" PRIu64 " is held by an operator; only operators can release it",
+                       j->id);
+    return set_hold(j, JOB_HOLD_NONE, e);
+}
+
+static int requeue(struct job *j, const struct api_caller *who, struct err *e)
+{
+    struct daemon *d = j->daemon;
+    AUTO(job_spec) struct job_spec spec = { .name = NULL };
+    struct reason why = { .count = 0 };
+    struct clause by = { .code = REASON_REQUEUED };
+    int r = store_job_spec(d->store, j->id, &spec, e);
+    if (r < 0)
+        return r;
+    if (spec.no_requeue)
+        return err_set(e, -EINVAL, "job %" PRIu64 " was submitted with --no-requeue", j->id);
+    if (spec.attached)
+        return err_set(
+            e, -EINVAL,
+            "job %" PRIu64
+            " was started with divvy run and cannot be requeued, because its terminal would close",
+            j->id);
+    text_fit(by.user, sizeof by.user, user_name(d, who->uid));
+    reason_add(&why, &by);
+    return job_requeue(j, &why, e);
+}
+
+/* Nothing of it is kept: whoever sends one wants it now. */
+static int send_signal(const struct job *j, const struct job_signal *s, struct err *e)
+{
+    auto_close int dir = -1;
+    if (j->state != JOB_RUNNING)
+        return err_set(e, -EBUSY, "job %" PRIu64 " is %s; only running jobs can be sent a signal",
+                       j->id, job_state_word(j->state));
+    if (!j->attempt->signals)
+        return err_set(e, -EBUSY,
+                       "job %" PRIu64
+                       " was started by an older version of Divvy, which cannot send "
+                       "it a signal; from inside the job it works: divvy attach %" PRIu64
+                       " -- kill -s USR1 PID",
+                       j->id, j->id);
+    int r = jobdir_open(j->daemon->paths.jobs, j->id, j->attempt->number, &dir, e);
+    return r < 0 ? r : jobdir_signal(dir, s, e);
+}
+
+static int act_on(struct action *a, struct job *j, struct err *e)
+{
+    switch (a->what) {
+    case JOB_ACTION_CANCEL:
+        return job_cancel(j, user_name(a->daemon, a->who->uid), e) ? 0 : e->code;
+    case JOB_ACTION_HOLD:
+        return hold(j, a->who, e);
+    case JOB_ACTION_RELEASE:
+        return release(j, a->who, e);
+    case JOB_ACTION_SIGNAL:
+        return send_signal(j, a->signal, e);
+    case JOB_ACTION_REQUEUE_HOLD: {
+        int r = j->state == JOB_PENDING ? 0 : requeue(j, a->who, e);
+        return r < 0 ? r : hold(j, a->who, e);
+    }
+    case JOB_ACTION_REQUEUE:
+        break;
+    }
+    return requeue(j, a->who, e);
+}
+
+static void act(struct action *a, uint64_t id)
+{
+    struct err e = ERR_INIT;
+    struct job *j = jobs_find(a->daemon, id);
+    int r = j && !job_state_ended(j->state)
+                ? act_on(a, j, &e)
+                : err_set(&e, -EALREADY, "job %" PRIu64 " has ended already", id);
+    if (r < 0 && !a->failed++)
+        a->first = e;
+    a->done += r >= 0;
+}
+
+/* The tasks of a whole array that have not ended; a signal is for those that run. */
+static void act_on_array(struct action *a, const struct waits *w)
+{
+    uint64_t id = w->id;
+    size_t count = w->array.count;
+    bool runs = a->what == JOB_ACTION_SIGNAL;
+    for (size_t i = 0; i < count; i++) {
+        const struct job *j = jobs_find(a->daemon, id + i);
+        if (j && (runs ? j->state == JOB_RUNNING : !job_state_ended(j->state)))
+            act(a, id + i);
+    }
+    if (runs && !a->done && !a->failed++)
+        (void)err_set(&a->first, -EBUSY, "no task of array %" PRIu64 " is running", id);
+}
+
+static int act_on_tasks(struct action *a, uint64_t id, const char *indices, struct err *e)
+{
+    AUTO(job_array) struct job_array all = { .indices = NULL };
+    AUTO(job_array) struct job_array some = { .indices = NULL };
+    auto_free char *words = NULL;
+    int r = store_array_words(a->daemon->store, id, &words, e);
+    if (r == 0)
+        r = job_array_parse(words, &all, e);
+    if (r == 0)
+        r = job_array_parse(indices, &some, e);
+    for (size_t i = 0; r == 0 && i < some.count; i++)
+        if (job_array_position(&all, some.indices[i]) < 0)
+            r = err_set(e, -ENOENT, "array %" PRIu64 " has no task %u; it has %s", id,
+                        some.indices[i], words);
+    for (size_t i = 0; r == 0 && i < some.count; i++)
+        act(a, id + (uint64_t)job_array_position(&all, some.indices[i]));
+    return r;
+}
+
+/* Gives what went wrong with all of it; `a` counts. */
+static int act_on_item(struct action *a, uint64_t id, const char *indices)
+{
+    const struct waits *w = waits_of(a->daemon, id);
+    int r = 0;
+    if (indices)
+        r = act_on_tasks(a, id, indices, &a->first);
+    else if (w && w->array.count)
+        act_on_array(a, w);
+    else
+        act(a, id);
+    return r < 0 || (a->failed && !a->done) ? a->first.code : 0;
+}
+
+/* What should be said of it although it was done; NULL: nothing. The caller frees. */
+static char *note_of(const struct action *a)
+{
+    return a->failed ? text_fmt("%zu of %zu: %s", a->done, a->done + a->failed, a->first.text)
+                     : NULL;
+}
+
+static void answer(struct api_request *req, struct action *a, uint64_t id, const char *indices)
+{
+    struct owed o = { .request = req, .kind = OWED_OK };
+    if (act_on_item(a, id, indices) < 0) {
+        o.kind = OWED_ERROR;
+        o.err = a->first;
+    } else {
+        o.note = note_of(a);
+    }
+    turn_owe(a->daemon, &o);
+}
+
+void op_act(void *ctx, struct api_request *req, const struct api_caller *who, uint64_t id,
+            enum job_action what, const char *indices)
+{
+    struct action a = { .daemon = ctx, .who = who, .what = what, .first = ERR_INIT };
+    answer(req, &a, id, indices);
+}
+
+void op_signal(void *ctx, struct api_request *req, const struct api_caller *who, uint64_t id,
+               const struct job_signal *s, const char *indices)
+{
+    struct action a = {
+        .daemon = ctx, .who = who, .what = JOB_ACTION_SIGNAL, .signal = s, .first = ERR_INIT
+    };
+    answer(req, &a, id, indices);
+}
+
+void op_act_many(void *ctx, struct api_request *req, const struct api_caller *who,
+                 const struct api_tasks *items, size_t count, enum job_action what,
+                 json_t *take_failed)
+{
+    struct daemon *d = ctx;
+    json_t *done = json_array();
+    json_t *notes = json_array();
+    for (size_t i = 0; i < count; i++) {
+        struct action a = { .daemon = d, .who = who, .what = what, .first = ERR_INIT };
+        if (act_on_item(&a, items[i].id, items[i].indices) < 0) {
+            api_add_failure(take_failed, items[i].id, &a.first);
+            continue;
+        }
+        json_add(done, json_integer((json_int_t)items[i].id));
+        auto_free char *note = note_of(&a);
+        if (note)
+            json_add(notes, json_string(note));
+    }
+    json_t *j = json_object();
+    json_put(j, "done", done);
+    json_put(j, "notes", notes);
+    json_put(j, "failed", take_failed);
+    turn_owe(d, &(struct owed){ .request = req, .kind = OWED_JSON, .json = j });
+}

@@ -1,0 +1,225 @@
+/* A job that waits is changed, one that runs gets another time limit, and one is submitted again. */
+#include "daemon/daemon.h"
+
+#include <errno.h>
+#include <inttypes.h>
+#include <stdlib.h>
+
+#include "daemon/jobs/jobs.h"
+#include "daemon/queue/queue.h"
+#include "core/proto/job_change.h"
+#include "daemon/store/job_update.h"
+
+static void replace(const char **word, char *take_by)
+{
+    free((char *)*word);
+    *word = take_by;
+}
+
+/* ---- one that waits ---- */
+
+/* A job, or the tasks of an array that wait; `first` is one of them. */
+struct waiting {
+    struct job **jobs;
+    size_t count, alloc;
+};
+
+static void find_waiting(struct daemon *d, uint64_t id, struct waiting *ret)
+{
+    const struct waits *w = waits_of(d, id);
+    size_t count = w && w->array.count ? w->array.count : 1;
+    for (size_t i = 0; i < count; i++) {
+        struct job *j = jobs_find(d, id + i);
+        if (!j || j->state != JOB_PENDING)
+            continue;
+        ARRAY_ROOM(ret->jobs, ret->alloc, ret->count + 1);
+        ret->jobs[ret->count++] = j;
+    }
+}
+
+/* As it was submitted, but that it waits only for what is left of its dependency. */
+static int read_spec(struct daemon *d, uint64_t id, struct job_spec *ret, struct err *e)
+{
+    const struct waits *w = waits_of(d, id);
+    AUTO(text) struct text left = TEXT_INIT;
+    int r = store_job_spec(d->store, id, ret, e);
+    if (r < 0)
+        return r;
+    if (w && w->depend.count)
+        depend_list_add(&left, &w->depend);
+    replace(&ret->dependency, left.len ? text_take(&left) : NULL);
+    return 0;
+}
+
+/* By the rules for its owner, whoever asks. */
+static int check(struct daemon *d, const struct job *j, const struct api_caller *who,
+                 struct job_spec *s, struct err *e)
+{
+    auto_free gid_t *groups = NULL;
+    struct api_caller owner = { .uid = j->uid, .gid = j->gid };
+    int r = store_job_groups(d->store, j->id, &groups, &owner.group_count, e);
+    owner.groups = groups;
+    owner.is_operator = who->is_operator && who->uid == j->uid;
+    if (r == 0)
+        r = waits_check_circle(d, j->array_id ? j->array_id : j->id, s, e);
+    return r < 0 ? r : submit_check(d, &owner, s, e);
+}
+
+static int write_all(struct daemon *d, const struct waiting *l, const struct job_spec *s,
+                     struct err *e)
+{
+    const struct job *first = l->jobs[0];
+    int r = store_set_spec(d->store, first->array_id ? first->array_id : first->id, s, e);
+    if (r == 0)
+        r = waits_change(l->jobs[0], s, e);
+    for (size_t i = 0; r == 0 && i < l->count; i++)
+        r = job_change(l->jobs[i], s, e);
+    return r;
+}
+
+static int change_waiting(struct daemon *d, const struct api_caller *who, uint64_t id,
+                          json_t *change, struct err *e)
+{
+    AUTO(job_spec) struct job_spec old = { .name = NULL };
+    AUTO(job_spec) struct job_spec anew = { .name = NULL };
+    struct waiting l = { .jobs = NULL };
+    int r = read_spec(d, id, &old, e);
+    if (r == 0)
+        r = job_change_apply(&old, change, &anew, e);
+    if (r < 0)
+        return r;
+    if (!turn_write(d))
+        return turn_refused(d, e);
+    find_waiting(d, id, &l);
+    for (size_t i = 0; i < l.count; i++) /* limits count it as a new one */
+        job_leave_line(l.jobs[i]);
+    r = check(d, l.jobs[0], who, &anew, e);
+    if (r == 0)
+        r = write_all(d, &l, &anew, e);
+    for (size_t i = 0; i < l.count; i++)
+        job_enter_line(l.jobs[i]);
+    free(l.jobs);
+    return r;
+}
+
+/* ---- one that runs ---- */
+
+static int check_limit(const struct job *j, const struct api_caller *who, int64_t limit_us,
+                       struct err *e)
+{
+    const struct attempt *a = j->attempt;
+    int64_t ran_us = clock_now().boot_us - a->started_boot_us;
+    bool longer = !limit_us || limit_us > j->limit_us;
+    if (j->limit_us && longer && !who->is_operator)
+        return err_set(e, -EPERM, "job %" PRIu64 " runs; only operators can give it more time",
+                       j->id);
+    if (j->state == JOB_RUNNING && !a->signals)
+        return err_set(e, -EBUSY,
+                       "job %" PRIu64 " was started by an older version of Divvy, and its time "
+                       "limit cannot be changed",
+                       j->id);
+    if (limit_us && a->started_boot_us && limit_us <= ran_us)
+        return err_set(e, -EINVAL,
+                       "job %" PRIu64 " has run longer than that; to end it: divvy cancel %" PRIu64,
+                       j->id, j->id);
+    return 0;
+}
+
+static int change_running(struct job *j, const struct api_caller *who, json_t *change,
+                          struct err *e)
+{
+    const json_t *limit = json_object_get(change, "limit_us");
+    int64_t limit_us = json_integer_value(limit); /* null is 0: without end */
+    if (!job_change_has_only(change, "limit_us"))
+        return err_set(
+            e, -EBUSY,
+            "job %" PRIu64
+            " is running; to change anything but --time, requeue it: divvy requeue %" PRIu64,
+            j->id, j->id);
+    if ((!json_is_integer(limit) && !json_is_null(limit)) || limit_us < 0 ||
+        limit_us > TEXT_DURATION_MAX_US)
+        return err_set(e, -EINVAL, "limit_us is not a time limit");
+    int r = check_limit(j, who, limit_us, e);
+    if (r == 0 && !turn_write(j->daemon))
+        r = turn_refused(j->daemon, e);
+    return r < 0 ? r : job_set_limit(j, limit_us, e);
+}
+
+/* ---- which of them ---- */
+
+static int change(struct daemon *d, const struct api_caller *who, uint64_t id, json_t *change,
+                  struct err *e)
+{
+    struct job *j = jobs_find(d, id);
+    struct waiting l = { .jobs = NULL };
+    if (j && j->array_id && j->array_id != id && j->state == JOB_PENDING)
+        return err_set(e, -EINVAL,
+                       "job %" PRIu64 " is a task of an array; divvy change %" PRIu64
+                       " changes all of its tasks that wait",
+                       id, j->array_id);
+    find_waiting(d, id, &l); /* of an array also when its first task has ended */
+    free(l.jobs);
+    if (l.count)
+        return change_waiting(d, who, id, change, e);
+    if (!j || job_state_ended(j->state))
+        return err_set(
+            e, -EALREADY,
+            "job %" PRIu64 " has ended; to submit it again: divvy submit --again %" PRIu64, id, id);
+    if (j->state == JOB_ENDING)
+        return err_set(e, -EBUSY, "job %" PRIu64 " is ending", id);
+    return change_running(j, who, change, e);
+}
+
+void op_change(void *ctx, struct api_request *req, const struct api_caller *who, uint64_t id,
+               json_t *take_change)
+{
+    auto_json json_t *words = take_change;
+    struct owed o = { .request = req, .kind = OWED_OK, .err = ERR_INIT };
+    if (change(ctx, who, id, words, &o.err) < 0)
+        o.kind = OWED_ERROR;
+    const struct job *j = jobs_find(ctx, id);
+    if (o.kind == OWED_OK && j && j->state == JOB_PENDING)
+        o.note = notes_mixed_models(ctx, &j->request);
+    turn_owe(ctx, &o);
+}
+
+/* ---- again ---- */
+
+/* What was about that time is over. */
+static int make_again(struct daemon *d, uint64_t id, json_t *change, struct job_spec *ret,
+                      struct err *e)
+{
+    AUTO(job_spec) struct job_spec old = { .name = NULL };
+    const char *array = json_string_value(json_object_get(change, "array"));
+    int r = store_job_spec(d->store, id, &old, e);
+    if (r < 0)
+        return r;
+    if (old.attached)
+        return err_set(e, -EINVAL, "job %" PRIu64 " was started with divvy run; start it that way",
+                       id);
+    if (!array || array[0] != '%') { /* "%4" only changes the limit: job_change_apply does that */
+        if (array)
+            replace(&old.array, text_dup(array));
+        (void)json_object_del(change, "array"); /* it need not be there */
+    }
+    replace(&old.dependency, NULL);
+    old.begin_wall_us = old.deadline_wall_us = 0;
+    old.hold = JOB_HOLD_NONE;
+    if (json_object_size(change))
+        return job_change_apply(&old, change, ret, e);
+    *ret = old;
+    old = (struct job_spec){ .name = NULL };
+    return 0;
+}
+
+void op_again(void *ctx, struct api_request *req, const struct api_caller *who, uint64_t id,
+              json_t *take_change)
+{
+    struct err e = ERR_INIT;
+    struct job_spec spec = { .name = NULL };
+    auto_json json_t *words = take_change;
+    if (make_again(ctx, id, words, &spec, &e) < 0)
+        turn_owe_error(ctx, req, &e);
+    else
+        submit_op(ctx, req, who, &spec);
+}

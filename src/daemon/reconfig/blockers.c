@@ -1,0 +1,297 @@
+#include "daemon/reconfig/blockers.h"
+
+#include <errno.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/log.h"
+#include "daemon/gpus/gpus.h"
+#include "daemon/daemon.h"
+#include "daemon/users/users.h"
+#include "host/driver/gpu_openers.h"
+
+#define FIRST_WAIT_US (5 * CLOCK_SECOND)
+#define LONGEST_WAIT_US (10 * CLOCK_MINUTE)
+/* Somebody who only asks the driver something is gone soon; a monitor stays. */
+#define SOON_US (CLOCK_SECOND / 5)
+#define SOON_LOOKS 5
+
+struct obstacle {
+    char card_uuid[CARD_UUID_SIZE];
+    enum obstacle_what what;
+    uint32_t gi;       /* OBSTACLE_SLICE */
+    pid_t pid;         /* who has it open; 0: nobody was found, or it is something else */
+    uint32_t looks;    /* at him, so far */
+    uint32_t failures; /* of a change there, one after the other */
+    bool refused;      /* not permitted or not supported; remembered until a change succeeds */
+    bool again;        /* it may be tried again; kept for `failures` */
+    int64_t look_us;   /* CLOCK_BOOTTIME: the next look at him, or the next try */
+    int64_t try_us;    /* tried again then, though he is there: he may be stopped by now; 0: not */
+    char why[sizeof(((struct inventory_card *)NULL)->in_the_way)];
+};
+
+struct obstacles {
+    struct obstacle *list;
+    size_t count, alloc;
+    sd_event_source *timer;
+};
+
+enum obstacle_what obstacle_of(const struct step *failed, int code)
+{
+    if (step_is_mode(failed) || failed->kind == STEP_MIG_STORE || failed->kind == STEP_RESET)
+        return OBSTACLE_MODE;
+    bool destroys = failed->kind == STEP_GI_DESTROY || failed->kind == STEP_CI_DESTROY;
+    return destroys && code == -EBUSY ? OBSTACLE_SLICE : OBSTACLE_CUTS;
+}
+
+int64_t obstacle_wait_us(uint32_t failures)
+{
+    int64_t wait = FIRST_WAIT_US;
+    for (uint32_t i = 1; i < failures && wait < LONGEST_WAIT_US; i++)
+        wait *= 2;
+    return wait < LONGEST_WAIT_US ? wait : LONGEST_WAIT_US;
+}
+
+void obstacles_done(struct daemon *d)
+{
+    struct obstacles *all = d->obstacles;
+    if (!all)
+        return;
+    (void)sd_event_source_disable_unref(all->timer); /* NULL */
+    free(all->list);
+    free(all);
+    d->obstacles = NULL;
+}
+
+/* ---- the list ---- */
+
+static struct obstacle *find(const struct daemon *d, const char *uuid, enum obstacle_what what,
+                             uint32_t gi)
+{
+    for (size_t i = 0; d->obstacles && i < d->obstacles->count; i++) {
+        struct obstacle *o = &d->obstacles->list[i];
+        if (o->what == what && o->gi == gi && strcmp(o->card_uuid, uuid) == 0)
+            return o;
+    }
+    return NULL;
+}
+
+static struct obstacle *find_or_add(struct daemon *d, const char *uuid, enum obstacle_what what,
+                                    uint32_t gi)
+{
+    struct obstacle *o = find(d, uuid, what, gi);
+    if (o)
+        return o;
+    if (!d->obstacles)
+        d->obstacles = mem_new(sizeof *d->obstacles);
+    struct obstacles *all = d->obstacles;
+    ARRAY_ROOM(all->list, all->alloc, all->count + 1);
+    o = &all->list[all->count++];
+    *o = (struct obstacle){ .what = what, .gi = gi };
+    (void)snprintf(o->card_uuid, sizeof o->card_uuid, "%s", uuid); /* fits */
+    return o;
+}
+
+static void drop(struct obstacles *all, size_t at)
+{
+    all->list[at] = all->list[--all->count];
+}
+
+/* ---- who has it open ---- */
+
+static const char *name_of(uid_t uid, void *arg)
+{
+    return uid == (uid_t)-1 ? NULL : user_name(arg, uid);
+}
+
+static int64_t next_look_us(const struct obstacle *o)
+{
+    return clock_now().boot_us + (o->looks < SOON_LOOKS ? SOON_US : CLOCK_SECOND);
+}
+
+/* False: nobody is found who has to be waited for. */
+static bool look_for_holder(struct daemon *d, struct obstacle *o)
+{
+    AUTO(openers) struct openers h = OPENERS_INIT;
+    AUTO(text) struct text t = TEXT_INIT;
+    const struct card_memory *m = cards_find(d, o->card_uuid);
+    if (!m || !m->present)
+        return false;
+    openers_find(d->paths.driver_root, &m->last, o->gi, &h);
+    const struct opener *first = openers_first(&h);
+    if (!first)
+        return false;
+    opener_add_text(&t, first, name_of, d);
+    if (h.count > 1)
+        text_addf(&t, "; and %zu more", h.count - 1);
+    if (first->pid != o->pid)
+        o->looks = 0;
+    o->pid = first->pid;
+    o->again = false;
+    o->look_us = next_look_us(o);
+    (void)snprintf(o->why, sizeof o->why, "%s", t.buf); /* cut when longer */
+    return true;
+}
+
+/* Whoever leaves at once is of no interest to anybody. */
+static void tell(const struct daemon *d, const struct obstacle *o)
+{
+    const struct card_memory *m = cards_find(d, o->card_uuid);
+    static const char *const stays[] = { "MIG mode stays", "slice cannot go", "slices stay" };
+    if (m)
+        log_line(LOG_NOTE, "gpu%u: its %s for now: %s", m->row.ordinal, stays[o->what], o->why);
+}
+
+/* Where services are stopped for a change, only the change itself tells who stays. */
+static bool knows_ahead(const struct daemon *d)
+{
+    return d->config.mode_services.count == 0;
+}
+
+/* True: he has gone, and nobody else came. */
+static bool has_gone(struct daemon *d, struct obstacle *o)
+{
+    const struct card_memory *m = cards_find(d, o->card_uuid);
+    if (m && m->present && openers_has(d->paths.driver_root, &m->last, o->gi, o->pid)) {
+        if (++o->looks == SOON_LOOKS)
+            tell(d, o);
+        o->look_us = next_look_us(o);
+        return false;
+    }
+    return !knows_ahead(d) || !look_for_holder(d, o);
+}
+
+/* ---- time ---- */
+
+static int on_time(sd_event_source *s, uint64_t usec, void *user);
+
+static void set_timer(struct daemon *d)
+{
+    struct obstacles *all = d->obstacles;
+    int64_t next = INT64_MAX;
+    for (size_t i = 0; i < all->count; i++)
+        if (!all->list[i].again && all->list[i].look_us < next)
+            next = all->list[i].look_us;
+    all->timer = sd_event_source_disable_unref(all->timer);
+    if (next != INT64_MAX && sd_event_add_time(d->event, &all->timer, CLOCK_BOOTTIME,
+                                               (uint64_t)next, 1000, on_time, d) < 0)
+        log_line(LOG_ERROR, "no timer for cards that cannot be changed now; a restart looks again");
+}
+
+static int on_time(sd_event_source *s, uint64_t usec, void *user)
+{
+    struct daemon *d = user;
+    struct obstacles *all = d->obstacles;
+    int64_t now_us = clock_now().boot_us;
+    (void)s, (void)usec; /* the clock is asked again */
+    for (size_t i = all->count; i > 0; i--) {
+        struct obstacle *o = &all->list[i - 1];
+        if (o->again || o->look_us > now_us)
+            continue;
+        bool try = o->try_us && o->try_us <= now_us;
+        if (o->pid && !try && !has_gone(d, o))
+            continue;
+        if (o->pid && !try)
+            drop(all, i - 1);
+        else
+            o->again = true;
+        cards_changed(d);
+    }
+    set_timer(d);
+    return 0;
+}
+
+/* ---- what happened ---- */
+
+/* Elsewhere the driver turns the mode at once, whoever has the card open. */
+static bool needs_it_alone(struct daemon *d, const char *uuid)
+{
+    struct inventory_card *c = inventory_uuid(cards_inventory(d), uuid);
+    if (!c)
+        return false;
+    cards_know_board(d, c);
+    return c->card.board.activation != MIG_IMMEDIATE;
+}
+
+bool obstacles_ahead(struct daemon *d, const struct plan *p)
+{
+    bool found = false;
+    for (size_t i = 0; i < p->count && knows_ahead(d); i++) {
+        const struct step *s = &p->steps[i];
+        if (!step_is_mode(s) || !needs_it_alone(d, s->card_uuid))
+            continue;
+        struct obstacle *o = find_or_add(d, s->card_uuid, OBSTACLE_MODE, NOT_AN_INSTANCE);
+        bool there = look_for_holder(d, o);
+        found = found || there;
+        if (!there && !o->failures)
+            drop(d->obstacles, (size_t)(o - d->obstacles->list));
+    }
+    if (found) {
+        cards_stale(d);
+        set_timer(d);
+    }
+    return found;
+}
+
+void obstacles_failed(struct daemon *d, const struct apply *a)
+{
+    const struct step *s = &a->plan.steps[a->at];
+    enum obstacle_what what = obstacle_of(s, a->code);
+    uint32_t gi = what == OBSTACLE_SLICE ? s->gi : NOT_AN_INSTANCE;
+    struct obstacle *o = find_or_add(d, s->card_uuid, what, gi);
+    o->failures++;
+    o->refused = a->code == -EACCES || a->code == -ENOTSUP;
+    int64_t again_us = clock_now().boot_us + obstacle_wait_us(o->failures);
+    o->try_us = knows_ahead(d) ? 0 : again_us;
+    if (a->code != -EBUSY || what == OBSTACLE_CUTS || !look_for_holder(d, o)) {
+        o->pid = 0;
+        o->again = false;
+        o->look_us = again_us;
+        (void)snprintf(o->why, sizeof o->why, "%.*s", (int)sizeof o->why - 1, a->failure);
+    }
+    cards_changed(d);
+    set_timer(d);
+}
+
+static bool is_over(const struct obstacle *o, const struct step *done)
+{
+    bool same = o->what == OBSTACLE_SLICE ? o->gi == done->gi : o->what == obstacle_of(done, 0);
+    return same && strcmp(o->card_uuid, done->card_uuid) == 0;
+}
+
+void obstacles_over(struct daemon *d, const struct plan *done)
+{
+    struct obstacles *all = d->obstacles;
+    for (size_t i = all ? all->count : 0; i > 0; i--)
+        for (size_t k = 0; k < done->count; k++)
+            if (is_over(&all->list[i - 1], &done->steps[k])) {
+                drop(all, i - 1);
+                break;
+            }
+}
+
+static void mark(struct inventory_card *c, const struct obstacle *o)
+{
+    if (o->what == OBSTACLE_MODE)
+        c->mode_stays = true;
+    else if (o->what == OBSTACLE_CUTS)
+        c->no_cuts = true;
+    for (size_t i = 0; o->what == OBSTACLE_SLICE && i < c->card.slice_count; i++)
+        if (c->card.slices[i].gi == o->gi)
+            c->slices[i].in_use = true;
+    if (!c->in_the_way[0])
+        memcpy(c->in_the_way, o->why, sizeof c->in_the_way);
+}
+
+void obstacles_mark(struct daemon *d)
+{
+    for (size_t i = 0; d->obstacles && i < d->obstacles->count; i++) {
+        const struct obstacle *o = &d->obstacles->list[i];
+        struct inventory_card *c = inventory_uuid(cards_inventory(d), o->card_uuid);
+        if (c && o->refused)
+            c->mig_refused = true;
+        if (c && !o->again)
+            mark(c, o);
+    }
+}

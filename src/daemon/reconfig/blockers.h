@@ -1,0 +1,54 @@
+/*
+ * blockers.h - what keeps a card from being changed for now.
+ *
+ * A monitor that has gpu0 open keeps its MIG mode from being turned, and a cut can
+ * fail for reasons of one card. Either is written here, and obstacles_mark says so in
+ * the inventory: then plan/ takes the next card that can be changed, and the card
+ * itself goes on serving as it is. An obstacle ends by itself:
+ *
+ *     somebody has it open      when he has closed it: he alone is looked at, often
+ *     the driver refused, and
+ *     nobody was found          the change is tried again after 5 s, then 10 s, 20 s
+ *     something else failed     and so on, up to 10 minutes; once it is done all is well
+ *
+ * After a change that is not permitted or not supported (a container, a vGPU guest), only
+ * requests for a slice try again; requests for memory get the whole GPU.
+ *
+ * With mode_services.h somebody who stays is met only when they are stopped, and may be
+ * one of them: then it is tried again, too. Nothing of it is stored: a divvyd that starts
+ * looks again.
+ */
+#ifndef DIVVY_DAEMON_RECONFIG_BLOCKERS_H
+#define DIVVY_DAEMON_RECONFIG_BLOCKERS_H
+
+#include "host/apply/apply.h"
+
+struct daemon;
+
+/* What of a card stays as it is. */
+enum obstacle_what {
+    OBSTACLE_MODE = 0, /* its MIG mode; slices can be cut where it is on */
+    OBSTACLE_SLICE,    /* one GPU instance, which cannot be destroyed */
+    OBSTACLE_CUTS,     /* all of it */
+};
+
+/* What a step that failed with this code says of its card. */
+enum obstacle_what obstacle_of(const struct step *failed, int code);
+/* After so many failures (1: the first) a change is tried again after this time. */
+int64_t obstacle_wait_us(uint32_t failures);
+
+void obstacles_done(struct daemon *d);
+
+/*
+ * Before a plan is begun: who has the cards open whose MIG mode it turns? True: somebody
+ * has, which is known from here on, so another place is to be sought.
+ */
+bool obstacles_ahead(struct daemon *d, const struct plan *p);
+/* A plan failed and was undone: its card is passed over until that may have changed. */
+void obstacles_failed(struct daemon *d, const struct apply *a);
+/* A plan was done: what had failed there before is forgotten. */
+void obstacles_over(struct daemon *d, const struct plan *done);
+/* Says in the inventory what stays. */
+void obstacles_mark(struct daemon *d);
+
+#endif

@@ -1,0 +1,625 @@
+/* Plans on their way through `act`, one step at a time, journaled before and after. */
+#include "daemon/reconfig/reconfig.h"
+
+#include <errno.h>
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/killpoint.h"
+#include "base/log.h"
+#include "daemon/gpus/gpus.h"
+#include "daemon/reconfig/mode_services.h"
+#include "daemon/reconfig/blockers.h"
+#include "daemon/daemon.h"
+#include "core/metrics/daemon_metrics.h"
+#include "core/gpu/predict_step.h"
+
+struct changes {
+    struct cut **open; /* they belong to others */
+    size_t count, alloc;
+    struct cut *current;          /* whose step is with `act` now, or about to be sent */
+    char card[CARD_UUID_SIZE];    /* that this step is on */
+    bool send;                    /* after the commit: hand it over */
+    bool release_asked, released; /* of `watch`, for the step that is about to be sent */
+    bool unsure;                  /* it is not known what became of a step */
+    int64_t lost_boot_us;         /* what tells must have been seen after this */
+    bool paused;
+    struct metrics_steps counted;
+    struct plan interrupted; /* steps to examine when their unresponsive GPU answers again */
+    struct cut cleanup;      /* destroys the empty GPU instances that they left */
+};
+
+void changes_open(struct daemon *d)
+{
+    d->changes = mem_new(sizeof *d->changes);
+}
+
+static void end_cleanup(struct daemon *d, struct cut *c)
+{
+    cut_forget(d, c);
+    apply_done(&c->apply);
+    *c = (struct cut){ .open = false };
+}
+
+static bool is_cleanup(const struct journal_row *row, void *arg)
+{
+    (void)arg; /* there is only one */
+    return !row->job_id && strcmp(row->who, CLEANUP_WHO) == 0;
+}
+
+int changes_load(struct daemon *d, struct err *e)
+{
+    int r = cut_resume(d, &d->changes->cleanup, is_cleanup, NULL, end_cleanup, e);
+    return r < 0 ? r : 0;
+}
+
+void changes_unload(struct daemon *d)
+{
+    if (d->changes)
+        end_cleanup(d, &d->changes->cleanup);
+}
+
+void changes_close(struct daemon *d)
+{
+    if (!d->changes)
+        return;
+    plan_done(&d->changes->interrupted);
+    free(d->changes->open); /* all were forgotten with their owners */
+    free(d->changes);
+    d->changes = NULL;
+}
+
+void changes_start_over(struct daemon *d)
+{
+    struct changes *all = d->changes;
+    all->current = NULL;
+    all->send = all->paused = false;
+    all->unsure = true;
+    all->lost_boot_us = clock_now().boot_us;
+}
+
+/* What the driver shows of its card meanwhile is neither as before nor as after it. */
+static void set_current(struct daemon *d, struct cut *c)
+{
+    struct changes *all = d->changes;
+    struct card_memory *m = all->current ? cards_find(d, all->card) : NULL;
+    if (m)
+        m->changing = false;
+    all->current = c;
+    if (!c)
+        return;
+    memcpy(all->card, apply_next(&c->apply)->card_uuid, sizeof all->card);
+    if ((m = cards_find(d, all->card)))
+        m->changing = true;
+}
+
+static char *cut_text(const struct apply *a)
+{
+    auto_json json_t *j = apply_to_json(a);
+    return json_dumps(j, JSON_COMPACT);
+}
+
+static void wrote(int r, const struct err *e)
+{
+    if (r < 0)
+        log_line(LOG_ERROR, "the journal of a cut: %s", e->text);
+}
+
+static void cut_write(struct daemon *d, struct cut *c, enum journal_state state)
+{
+    struct err e = ERR_INIT;
+    if (!turn_write(d))
+        return; /* the transaction failed: the turn starts over */
+    auto_free char *text = cut_text(&c->apply);
+    const char *note = c->apply.stuck[0] ? c->apply.stuck : c->apply.failure;
+    wrote(store_set_step(d->store, c->plan_id, 0, state, text, note, &e), &e);
+}
+
+/* ---- all that are open ---- */
+
+static void cut_enter(struct daemon *d, struct cut *c)
+{
+    struct changes *all = d->changes;
+    c->open = true;
+    ARRAY_ROOM(all->open, all->alloc, all->count + 1);
+    all->open[all->count++] = c;
+}
+
+void cut_forget(struct daemon *d, struct cut *c)
+{
+    struct changes *all = d->changes;
+    c->open = false;
+    if (all->current == c)
+        set_current(d, NULL);
+    for (size_t i = 0; i < all->count; i++)
+        if (all->open[i] == c) {
+            memmove(&all->open[i], &all->open[i + 1], (all->count - i - 1) * sizeof(struct cut *));
+            all->count--;
+            return;
+        }
+}
+
+struct cut *cuts_next(const struct daemon *d, size_t *i)
+{
+    return *i < d->changes->count ? d->changes->open[(*i)++] : NULL;
+}
+
+const struct metrics_steps *cuts_counted(const struct daemon *d)
+{
+    return &d->changes->counted;
+}
+
+bool cuts_unsure(const struct daemon *d)
+{
+    return d->changes->unsure;
+}
+
+void cuts_pause(struct daemon *d, bool pause)
+{
+    d->changes->paused = pause;
+}
+
+/* Where no reset works MIG is stored for the next boot, and never turned off for a job. */
+static bool turns_off(const struct plan *p)
+{
+    for (size_t i = 0; i < p->count; i++)
+        if (p->steps[i].kind == STEP_MIG_OFF)
+            return true;
+    return false;
+}
+
+void cut_begin_job(struct daemon *d, struct cut *c, const struct plan *p, uint64_t job_id,
+                   uint32_t attempt, cut_over_fn *over)
+{
+    struct err e = ERR_INIT;
+    *c = (struct cut){ .job_id = job_id, .over = over };
+    apply_init(&c->apply, p);
+    c->apply.resets = turns_off(p) ? APPLY_RESET_MUST : APPLY_RESET_OR_ASIDE;
+    cut_enter(d, c);
+    auto_free char *text = cut_text(&c->apply);
+    const char *steps[] = { text };
+    wrote(store_add_plan(d->store, job_id, attempt, "", steps, 1, clock_now(), &c->plan_id, &e),
+          &e);
+}
+
+/* `a` is taken over when it returns true. */
+static bool begin(struct daemon *d, struct cut *c, const struct apply *a, const char *who,
+                  cut_over_fn *over)
+{
+    struct err e = ERR_INIT;
+    struct cut new = { .apply = *a, .over = over };
+    if (!turn_write(d))
+        return false;
+    auto_free char *text = cut_text(&new.apply);
+    const char *steps[] = { text };
+    int r = store_add_plan(d->store, 0, 0, who, steps, 1, clock_now(), &new.plan_id, &e);
+    wrote(r, &e);
+    if (r < 0)
+        return false;
+    *c = new;
+    cut_enter(d, c);
+    return true;
+}
+
+bool cut_adopt(struct daemon *d, struct cut *c, const struct apply *a, const char *who,
+               cut_over_fn *over)
+{
+    bool begun = begin(d, c, a, who, over);
+    d->changes->unsure = d->changes->unsure || begun;
+    return begun;
+}
+
+bool cut_begin_for(struct daemon *d, struct cut *c, const struct plan *p, const char *who,
+                   cut_over_fn *over)
+{
+    struct apply a;
+    apply_init(&a, p);
+    a.resets = APPLY_RESET_OR_ASIDE;
+    bool begun = begin(d, c, &a, who, over);
+    if (!begun)
+        apply_done(&a);
+    return begun;
+}
+
+bool cuts_need_cards_alone(const struct daemon *d)
+{
+    const struct cut *c;
+    for (size_t i = 0; (c = cuts_next(d, &i));)
+        if (apply_will_need_release(&c->apply))
+            return true;
+    return false;
+}
+
+bool cuts_of_jobs_on(const struct daemon *d, const char *card_uuid)
+{
+    const struct cut *c;
+    for (size_t i = 0; (c = cuts_next(d, &i));)
+        if (c->job_id && apply_touches(&c->apply, card_uuid))
+            return true;
+    return false;
+}
+
+struct find_plan {
+    struct cut *cut;
+    cut_mine_fn *mine;
+    void *arg;
+    bool found;
+    int code;
+    struct err *e;
+};
+
+static int find_plan(const struct journal_row *row, void *arg)
+{
+    struct find_plan *f = arg;
+    auto_json json_t *json = NULL;
+    if (!f->mine(row, f->arg))
+        return 0;
+    f->code = json_parse(row->step, strlen(row->step), "the journal", &json, f->e);
+    if (f->code == 0)
+        f->code = apply_from_json(json, &f->cut->apply, f->e);
+    f->found = f->code == 0;
+    f->cut->plan_id = row->plan_id;
+    return 1; /* each owner has one at a time */
+}
+
+int cut_resume(struct daemon *d, struct cut *c, cut_mine_fn *mine, void *arg, cut_over_fn *over,
+               struct err *e)
+{
+    struct find_plan f = { .cut = c, .mine = mine, .arg = arg, .e = e };
+    int r = store_each_open_step(d->store, find_plan, &f, e);
+    if (r < 0 || f.code < 0)
+        return r < 0 ? r : f.code;
+    if (!f.found)
+        return 0;
+    c->over = over;
+    cut_enter(d, c);
+    d->changes->unsure = true;
+    return 1;
+}
+
+static void cut_close(struct daemon *d, struct cut *c)
+{
+    struct err e = ERR_INIT;
+    cut_forget(d, c);
+    if (turn_write(d))
+        wrote(store_close_plan(d->store, c->plan_id, clock_now(), &e), &e);
+}
+
+void cut_fill_place(const struct daemon *d, const struct cut *c, struct place *p)
+{
+    for (size_t i = 0; i < p->count; i++) {
+        struct placed *item = &p->items[i];
+        for (size_t k = 0; item->kind == PART_SLICE && k < c->apply.plan.count; k++) {
+            const struct step *s = &c->apply.plan.steps[k];
+            if (s->kind != STEP_CI_CREATE || strcmp(s->card_uuid, item->card_uuid) != 0 ||
+                s->start != item->start || s->profile_id != item->profile_id)
+                continue;
+            item->gi = s->gi;
+            item->ci = s->ci;
+            memcpy(item->uuid, s->uuid, sizeof item->uuid);
+            item->generation = cards_generation(d, s->card_uuid, s->gi, s->ci);
+        }
+    }
+}
+
+/* Cards that a plan could not put back are not touched until an administrator looked. */
+static void quarantine_cards(struct daemon *d, const struct apply *a)
+{
+    for (size_t i = 0; i < a->plan.count; i++)
+        cards_quarantine(d, a->plan.steps[i].card_uuid, a->stuck);
+}
+
+/* What is known of its cards by now: the next plan goes by that. */
+static void learn(struct daemon *d, const struct apply *a)
+{
+    if (a->state == APPLY_STUCK)
+        quarantine_cards(d, a);
+    else if (a->state == APPLY_DONE)
+        obstacles_over(d, &a->plan);
+}
+
+void cut_learn(struct daemon *d, const struct apply *a)
+{
+    if (a->reset_failed && a->code == -ENOTSUP)
+        cards_no_turn(d, a->plan.steps[a->at].card_uuid); /* it would fail again */
+    else if (a->state == APPLY_ROLLED_BACK && a->code != -ECANCELED)
+        obstacles_failed(d, a);
+}
+
+/* A job goes back to the queue, which is to know what the card does not do, and may have another. */
+static void learn_for_job(struct daemon *d, const struct apply *a)
+{
+    if (a->state == APPLY_DONE && a->aside.count)
+        return; /* nothing can be had of that card before a reboot */
+    learn(d, a);
+    if (a->state != APPLY_DONE)
+        cut_learn(d, a);
+}
+
+static void remember_interrupted(struct daemon *d, const struct apply *a)
+{
+    for (size_t i = 0; i < a->plan.count; i++) {
+        const struct step *s = &a->plan.steps[i];
+        const struct card_memory *m = cards_find(d, s->card_uuid);
+        bool begun = i <= a->at && (s->kind == STEP_GI_CREATE || s->kind == STEP_CI_CREATE);
+        if (m && m->silent && (begun || s->kind == STEP_GI_DESTROY))
+            plan_add_step(&d->changes->interrupted, s);
+    }
+}
+
+static void cut_settle(struct daemon *d, struct cut *c)
+{
+    if (apply_next(&c->apply))
+        return;
+    if (c->apply.state == APPLY_STUCK && c != &d->changes->cleanup) /* a cleanup is not retried */
+        remember_interrupted(d, &c->apply);
+    if (c->job_id)
+        learn_for_job(d, &c->apply);
+    else
+        learn(d, &c->apply);
+    cut_close(d, c);
+    if (!c->job_id || c->apply.state != APPLY_DONE || c->apply.aside.count)
+        cards_changed(d);
+    children_refresh(cards_children(d));
+    c->over(d, c);
+}
+
+bool cuts_touch(const struct daemon *d, const char *card_uuid)
+{
+    const struct cut *c;
+    for (size_t i = 0; (c = cuts_next(d, &i));)
+        if (!card_uuid || apply_touches(&c->apply, card_uuid))
+            return true;
+    return false;
+}
+
+void cuts_expect(const struct daemon *d, struct card *c)
+{
+    const struct cut *cut;
+    for (size_t i = 0; (cut = cuts_next(d, &i));) {
+        const struct apply *a = &cut->apply;
+        bool going = a->state == APPLY_GOING;
+        const struct plan *p = going ? &a->plan : &a->back;
+        for (size_t k = going ? a->at : a->back_at; k < p->count; k++)
+            if (strcmp(p->steps[k].card_uuid, c->uuid) == 0)
+                card_expect(c, &p->steps[k]);
+    }
+}
+
+void cuts_unlock(struct daemon *d)
+{
+    for (size_t i = 0; i < cards_inventory(d)->card_count; i++) {
+        const struct inventory_card *c = &cards_inventory(d)->cards[i];
+        struct card_memory *m = cards_find(d, c->card.uuid);
+        if (m && m->row.pool != POOL_QUEUE && m->lock.fd >= 0 && inventory_card_free(c) &&
+            !cuts_touch(d, m->row.uuid))
+            card_lock_done(&m->lock);
+    }
+}
+
+static struct cut *oldest_cut(const struct daemon *d)
+{
+    struct cut *oldest = NULL;
+    struct cut *c;
+    for (size_t i = 0; (c = cuts_next(d, &i));)
+        if (!c->apply.under_way && apply_next(&c->apply) &&
+            (!oldest || c->plan_id < oldest->plan_id))
+            oldest = c;
+    return oldest;
+}
+
+/* A step on a card that answers nobody would only cost its time, and `act` with it. */
+static bool refuse_silent(struct daemon *d, struct cut *c)
+{
+    const struct card_memory *m = cards_find(d, apply_next(&c->apply)->card_uuid);
+    if (!m || !m->silent)
+        return false;
+    apply_begin(&c->apply);
+    apply_result(&c->apply, -ENODEV, NULL, "the card does not answer the driver");
+    cut_write(d, c, JOURNAL_FAILED);
+    cut_settle(d, c);
+    return true;
+}
+
+void cuts_prepare(struct daemon *d)
+{
+    struct changes *all = d->changes;
+    if (all->current || all->unsure || all->paused)
+        return;
+    struct cut *c = oldest_cut(d);
+    if (!c || (apply_needs_release(apply_next(&c->apply)) && !mode_services_away(d)))
+        return;
+    if (!turn_write(d) || refuse_silent(d, c))
+        return;
+    apply_begin(&c->apply);
+    cut_write(d, c, JOURNAL_SENT);
+    set_current(d, c);
+    all->send = true;
+    all->release_asked = all->released = false;
+}
+
+bool cuts_prepared(const struct daemon *d)
+{
+    return d->changes->send;
+}
+
+void cuts_send(struct daemon *d)
+{
+    struct changes *all = d->changes;
+    struct err e = ERR_INIT;
+    if (!all->send || !all->current)
+        return;
+    if (!children_can_step(
+            cards_children(d))) { /* until then `watch` may look at the cards again */
+        all->release_asked = all->released = false;
+        return;
+    }
+    const struct step *s = apply_next(&all->current->apply);
+    if (apply_needs_release(s) && !all->released) {
+        if (!all->release_asked) {
+            all->release_asked = true;
+            children_release(cards_children(d));
+        }
+        return; /* cuts_released comes next */
+    }
+    KILLPOINT(STEP_SEND);
+    int r = children_step(cards_children(d), s, &e);
+    KILLPOINT(STEP_SENT);
+    if (r == 0)
+        all->send = false;
+    else if (r != -EPIPE && r != -EBUSY)
+        cut_step_answer(d, r, NULL, &e);
+}
+
+void cuts_released(struct daemon *d)
+{
+    d->changes->released = true;
+    cuts_send(d);
+}
+
+/* The watcher stays away from the driver until it is asked again. */
+static void take_back_release(struct daemon *d)
+{
+    struct changes *all = d->changes;
+    if (all->release_asked)
+        children_refresh(cards_children(d));
+    all->release_asked = all->released = false;
+}
+
+/* What is left of a plan whose owner has given it up is undone. */
+static void undo_cancelled(struct cut *c)
+{
+    if (c->cancelled && apply_next(&c->apply))
+        apply_cancel(&c->apply, c->job_id ? "the job was cancelled" : "it was called off");
+}
+
+void cut_step_answer(struct daemon *d, int code, const struct step *done, const struct err *why)
+{
+    struct changes *all = d->changes;
+    struct cut *c = all->current;
+    KILLPOINT(STEP_RESULT);
+    set_current(d, NULL);
+    all->send = false;
+    take_back_release(d);
+    if (!c || code == -ETIMEDOUT) {
+        all->unsure = true;
+        all->lost_boot_us = clock_now().boot_us;
+        children_refresh(cards_children(d));
+        return;
+    }
+    const struct step *step = apply_next(&c->apply);
+    if (step)
+        (code == 0 ? all->counted.done : all->counted.failed)[step->kind]++;
+    apply_result(&c->apply, code, done, why->text);
+    if (code == 0)
+        cards_step_done(d, done, c->job_id);
+    undo_cancelled(c);
+    cut_write(d, c, code == 0 ? JOURNAL_DONE : JOURNAL_FAILED);
+    cut_settle(d, c);
+}
+
+/* A card that does not answer cannot be asked what became of the step. */
+static void cut_unknown(struct daemon *d, struct cut *c, const struct err *why)
+{
+    struct apply *a = &c->apply;
+    a->state = APPLY_STUCK;
+    a->under_way = false;
+    (void)snprintf(a->stuck, sizeof a->stuck, "%s", why->text); /* a longer text is cut */
+    cut_settle(d, c);
+}
+
+static void cut_recover(struct daemon *d, struct cut *c, const struct snapshot *s)
+{
+    struct err e = ERR_INIT;
+    struct apply *a = &c->apply;
+    const struct step *step = apply_next(a);
+    struct step done;
+    struct card *card = step ? snapshot_card(s, step->card_uuid) : NULL;
+    bool happened = card && a->under_way && apply_step_happened(step, card, &done) == 1;
+    c->guessed = c->guessed || (happened && step->kind == STEP_RESET);
+    int r = apply_recover(a, s, &e);
+    if (r == -ENODEV) {
+        cut_unknown(d, c, &e);
+        return;
+    }
+    if (r < 0)
+        log_line(LOG_WARN, "job %" PRIu64 ": after an interruption: %s", c->job_id, e.text);
+    if (happened) {
+        d->changes->counted.done[done.kind]++;
+        cards_step_done(d, &done, c->job_id);
+    }
+    undo_cancelled(c);
+    cut_write(d, c, happened ? JOURNAL_DONE : JOURNAL_PLANNED);
+    cut_settle(d, c);
+    KILLPOINT(CUT_RECOVERED);
+}
+
+void cuts_recover(struct daemon *d)
+{
+    struct snapshot s = { .taken = cards_taken(d) };
+    struct changes *all = d->changes;
+    if (!all->unsure || cards_taken(d).boot_us <= all->lost_boot_us || !turn_write(d))
+        return;
+    all->unsure = false;
+    for (size_t i = 0; i < cards_count(d); i++)
+        if (cards_at(d, i)->seen)
+            card_copy(&cards_at(d, i)->last, snapshot_add_card(&s));
+    for (size_t i = all->count; i > 0; i--) /* one that is over leaves the list */
+        if (i <= all->count && all->open[i - 1] != all->current)
+            cut_recover(d, all->open[i - 1], &s);
+    snapshot_done(&s);
+}
+
+/* A completed slice is recorded as Divvy's own; an empty GPU instance is added to `cleanup`. */
+static void examine_interrupted(struct daemon *d, const struct card *gpu, const struct step *s,
+                                struct plan *cleanup)
+{
+    struct step step = *s;
+    if (s->kind == STEP_CI_CREATE) {
+        if (apply_step_happened(s, gpu, &step) == 1)
+            cards_step_done(d, &step, 0);
+        return;
+    }
+    for (size_t i = 0; i < gpu->slice_count; i++) {
+        const struct slice *left = &gpu->slices[i];
+        if (left->ci != NOT_AN_INSTANCE || left->start != s->start ||
+            left->profile_id != s->profile_id)
+            continue;
+        step.kind = STEP_GI_DESTROY;
+        step.gi = left->gi;
+        plan_add_step(cleanup, &step);
+    }
+}
+
+void cuts_clean_up(struct daemon *d)
+{
+    struct changes *all = d->changes;
+    AUTO(plan) struct plan cleanup = PLAN_INIT;
+    size_t kept = 0;
+    if (all->unsure || all->paused || all->cleanup.open)
+        return;
+    for (size_t i = 0; i < all->interrupted.count; i++) {
+        struct err e = ERR_INIT;
+        const struct step *s = &all->interrupted.steps[i];
+        struct card_memory *m = cards_find(d, s->card_uuid);
+        if (!m || m->silent || m->last.health != CARD_OK || cuts_touch(d, s->card_uuid))
+            all->interrupted.steps[kept++] = *s;
+        else if (cards_lock(d, m, &e) >= 0) /* else another program manages it now */
+            examine_interrupted(d, &m->last, s, &cleanup);
+    }
+    all->interrupted.count = kept;
+    if (cleanup.count && cut_begin_for(d, &all->cleanup, &cleanup, CLEANUP_WHO, end_cleanup))
+        cards_changed(d);
+}
+
+void cut_cancel(struct daemon *d, struct cut *c)
+{
+    c->cancelled = true;
+    if (c->apply.under_way)
+        return; /* its answer comes first */
+    undo_cancelled(c);
+    cut_write(d, c, JOURNAL_PLANNED);
+    cut_settle(d, c);
+}

@@ -1,0 +1,309 @@
+#include "daemon/reconfig/mode_services.h"
+
+#include <errno.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "base/killpoint.h"
+#include "base/log.h"
+#include "base/subprocess.h"
+#include "daemon/reconfig/reconfig.h"
+#include "daemon/reconfig/blockers.h"
+#include "daemon/daemon.h"
+#include "daemon/store/meta.h"
+
+#define META "mode_services"
+#define CALL_US (5 * CLOCK_MINUTE)
+#define LAST_CALL_US (20 * CLOCK_SECOND) /* when divvyd ends */
+#define SAID_MAX 1024u
+#define NAMES_MAX 256u
+
+struct mode_services {
+    struct mode_service *list; /* those of divvy.yaml, then others that are owed */
+    size_t count, alloc;
+    bool away;    /* a plan needs a card for itself */
+    bool unsaved; /* what is owed is not in the store as it is here */
+    int program;  /* that was called, for `at`: readable when it has ended; -1: none */
+    enum service_act act;
+    size_t at;
+    sd_event_source *io, *timer;
+    uint32_t failures; /* starts that failed, one after the other */
+};
+
+enum service_act mode_service_next(const struct mode_service *list, size_t count, bool away,
+                                   size_t *ret_at)
+{
+    bool owe = false;
+    for (size_t i = 0; away && i < count; i++) {
+        *ret_at = i;
+        if (list[i].state == SERVICE_UNKNOWN)
+            return SERVICE_ASK;
+        owe = owe || (list[i].state == SERVICE_RUNS && !list[i].owed);
+    }
+    if (owe)
+        return SERVICE_OWE;
+    for (size_t i = 0; away && i < count; i++) {
+        *ret_at = i;
+        if (list[i].state == SERVICE_RUNS)
+            return SERVICE_STOP;
+    }
+    for (size_t i = count; !away && i > 0; i--) {
+        const struct mode_service *s = &list[i - 1];
+        *ret_at = i - 1;
+        if (s->owed && s->state != SERVICE_STUBBORN)
+            return s->state == SERVICE_UNKNOWN ? SERVICE_ASK
+                   : s->state == SERVICE_RUNS  ? SERVICE_FORGET
+                                               : SERVICE_START;
+    }
+    return SERVICE_REST;
+}
+
+/* ---- the list ---- */
+
+static struct mode_service *add(struct mode_services *s, const char *name)
+{
+    for (size_t i = 0; i < s->count; i++)
+        if (strcmp(s->list[i].name, name) == 0)
+            return &s->list[i];
+    ARRAY_ROOM(s->list, s->alloc, s->count + 1);
+    s->list[s->count] = (struct mode_service){ .name = text_dup(name) };
+    return &s->list[s->count++];
+}
+
+static int read_owed(struct daemon *d, struct err *e)
+{
+    auto_json json_t *j = NULL;
+    int r = store_meta_json(d->store, META, "the store's mode_services", &j, e);
+    for (size_t i = 0; r == 0 && i < json_array_size(j) && i < NAMES_MAX; i++) {
+        const char *name = json_string_value(json_array_get(j, i));
+        if (name && name[0])
+            add(d->mode_services, name)->owed = true;
+    }
+    return r;
+}
+
+int mode_services_open(struct daemon *d, struct err *e)
+{
+    const struct field_words *words = &d->config.mode_services;
+    d->mode_services = mem_new(sizeof *d->mode_services);
+    *d->mode_services = (struct mode_services){ .program = -1 };
+    for (size_t i = 0; i < words->count; i++)
+        (void)add(d->mode_services, words->words[i]); /* its place in the list */
+    return read_owed(d, e);
+}
+
+static void save(struct daemon *d)
+{
+    struct mode_services *s = d->mode_services;
+    struct err e = ERR_INIT;
+    auto_json json_t *j = json_array();
+    for (size_t i = 0; i < s->count; i++)
+        if (s->list[i].owed)
+            json_add(j, json_string(s->list[i].name));
+    auto_free char *text = json_dumps(j, JSON_COMPACT);
+    s->unsaved = !text || !turn_write(d) || store_set_meta(d->store, META, text, &e) < 0;
+    if (e.code)
+        log_line(LOG_ERROR, "the store's mode_services: %s", e.text);
+}
+
+void mode_services_unsaved(struct daemon *d)
+{
+    d->mode_services->unsaved = true;
+}
+
+/* ---- calls ---- */
+
+static const char *verb_of(enum service_act act)
+{
+    return act == SERVICE_ASK ? "is-active" : act == SERVICE_STOP ? "stop" : "start";
+}
+
+static void forget_program(struct mode_services *s)
+{
+    s->io = sd_event_source_disable_unref(s->io);
+    if (s->program >= 0)
+        (void)close(s->program); /* only read from */
+    s->program = -1;
+}
+
+static int on_time(sd_event_source *source, uint64_t usec, void *user)
+{
+    struct daemon *d = user;
+    (void)source, (void)usec; /* once */
+    for (size_t i = 0; i < d->mode_services->count; i++)
+        d->mode_services->list[i].state = SERVICE_UNKNOWN;
+    return 0;
+}
+
+static void try_again_later(struct daemon *d)
+{
+    struct mode_services *s = d->mode_services;
+    int64_t at_us = clock_now().boot_us + obstacle_wait_us(++s->failures);
+    s->timer = sd_event_source_disable_unref(s->timer);
+    if (sd_event_add_time(d->event, &s->timer, CLOCK_BOOTTIME, (uint64_t)at_us, 1000, on_time, d) <
+        0)
+        log_line(LOG_ERROR, "no timer for services that do not start; a restart tries again");
+}
+
+/* Why it does not start again; NULL: nothing is known against it. */
+static void set_trouble(struct mode_service *it, const char *why)
+{
+    free(it->trouble);
+    it->trouble = text_dup(why);
+}
+
+/* `r` and `e`: whether it could be called, and did what it was called for. */
+static void answered(struct daemon *d, int r, const struct err *e)
+{
+    struct mode_services *s = d->mode_services;
+    struct mode_service *it = &s->list[s->at];
+    if (s->act == SERVICE_ASK) {
+        it->state = r < 0 ? SERVICE_STOPPED : SERVICE_RUNS;
+        return;
+    }
+    if (r < 0) {
+        log_line(LOG_WARN, "mode_services: %s", e->text);
+        it->state = SERVICE_STUBBORN;
+        if (s->act == SERVICE_START) {
+            set_trouble(it, e->text);
+            try_again_later(d);
+        }
+        return;
+    }
+    KILLPOINT(SERVICE_CALLED);
+    set_trouble(it, NULL);
+    it->state = s->act == SERVICE_STOP ? SERVICE_STOPPED : SERVICE_RUNS;
+    s->failures = 0;
+}
+
+static int on_end(sd_event_source *source, int fd, uint32_t revents, void *user)
+{
+    struct daemon *d = user;
+    struct mode_services *s = d->mode_services;
+    struct err e = ERR_INIT;
+    AUTO(run_end) struct run_end end = RUN_END_INIT;
+    auto_free char *what =
+        text_fmt("'%s %s %s'", d->config.maintenance.command, verb_of(s->act), s->list[s->at].name);
+    int r = run_read(fd, &end, &e);
+    (void)source, (void)revents; /* there is one */
+    forget_program(s);
+    if (r == 0)
+        r = run_judge(&end, what, &e);
+    answered(d, r, &e);
+    return 0;
+}
+
+/* It ends with divvyd: a stop that outlived it would come after the next one's start. */
+static bool call(struct daemon *d)
+{
+    struct mode_services *s = d->mode_services;
+    struct err e = ERR_INIT;
+    char *const argv[] = { d->config.maintenance.command, (char *)(uintptr_t)verb_of(s->act),
+                           s->list[s->at].name, NULL };
+    struct run run = { .argv = argv, .limit_us = CALL_US, .keep_bytes = SAID_MAX, .tied = true };
+    int r = run_start(&run, &s->program, &e);
+    if (r == 0 && (r = sd_event_add_io(d->event, &s->io, s->program, EPOLLIN, on_end, d)) < 0)
+        err_set(&e, r, "cannot wait for %s: %s", argv[0], strerror(-r));
+    if (r == 0)
+        return true;
+    forget_program(s);
+    answered(d, r, &e);
+    return false;
+}
+
+/* ---- a turn ---- */
+
+/* Others may have started or stopped them since the last time. */
+static void change_sides(struct mode_services *s, bool away)
+{
+    s->away = away;
+    for (size_t i = 0; i < s->count; i++)
+        s->list[i].state = SERVICE_UNKNOWN;
+}
+
+void mode_services_turn(struct daemon *d)
+{
+    struct mode_services *s = d->mode_services;
+    bool away = s->count && cuts_need_cards_alone(d);
+    if (s->program >= 0)
+        return;
+    if (away != s->away)
+        change_sides(s, away);
+    for (enum service_act act; (act = mode_service_next(s->list, s->count, away, &s->at));) {
+        if (act != SERVICE_OWE && act != SERVICE_FORGET)
+            break;
+        for (size_t i = 0; i < s->count; i++)
+            if (act == SERVICE_OWE ? s->list[i].state == SERVICE_RUNS : i == s->at)
+                s->list[i].owed = act == SERVICE_OWE;
+        if (act == SERVICE_FORGET)
+            set_trouble(&s->list[s->at], NULL);
+        s->unsaved = true;
+    }
+    if (s->unsaved)
+        save(d);
+}
+
+bool mode_services_run(struct daemon *d)
+{
+    struct mode_services *s = d->mode_services;
+    if (s->program >= 0 || s->unsaved || store_is_open(d->store))
+        return false;
+    s->act = mode_service_next(s->list, s->count, s->away, &s->at);
+    if (s->act == SERVICE_STOP)
+        KILLPOINT(SERVICES_OWED);
+    bool calls = s->act == SERVICE_ASK || s->act == SERVICE_STOP || s->act == SERVICE_START;
+    return calls && !call(d);
+}
+
+void mode_services_close(struct daemon *d)
+{
+    struct mode_services *s = d->mode_services;
+    if (!s)
+        return;
+    forget_program(s);
+    s->timer = sd_event_source_disable_unref(s->timer);
+    for (size_t i = s->count; i > 0; i--) {
+        struct err e = ERR_INIT;
+        AUTO(run_end) struct run_end end = RUN_END_INIT;
+        char *const argv[] = { d->config.maintenance.command, (char *)(uintptr_t) "start",
+                               s->list[i - 1].name, NULL };
+        struct run run = { .argv = argv, .limit_us = LAST_CALL_US };
+        if (s->list[i - 1].owed && run_wait(&run, &end, &e) < 0)
+            log_line(LOG_WARN, "mode_services: %s", e.text);
+        free(s->list[i - 1].name);
+        free(s->list[i - 1].trouble);
+    }
+    free(s->list);
+    free(s);
+    d->mode_services = NULL;
+}
+
+/* ---- for others ---- */
+
+bool mode_services_away(const struct daemon *d)
+{
+    const struct mode_services *s = d->mode_services;
+    size_t at;
+    return !s->count || (s->away && !s->unsaved && s->program < 0 &&
+                         mode_service_next(s->list, s->count, true, &at) == SERVICE_REST);
+}
+
+bool mode_services_back(const struct daemon *d)
+{
+    const struct mode_services *s = d->mode_services;
+    size_t at;
+    return !s->away && s->program < 0 &&
+           mode_service_next(s->list, s->count, false, &at) == SERVICE_REST;
+}
+
+void mode_services_doubts(const struct daemon *d, struct remarks *ret)
+{
+    const struct mode_services *s = d->mode_services;
+    for (size_t i = 0; i < s->count; i++)
+        if (s->list[i].trouble)
+            remarks_add(ret, "monitor_stopped",
+                        "%s was stopped while a card was changed and does not start again: %s; "
+                        "divvyd keeps trying",
+                        s->list[i].name, s->list[i].trouble);
+}

@@ -1,0 +1,170 @@
+/* Does the driver hold the memory of a cgroup on this card? It is tried. */
+#include "daemon/daemon.h"
+
+#include <inttypes.h>
+#include <poll.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "base/log.h"
+#include "base/subprocess.h"
+#include "base/strv.h"
+#include "daemon/attempts/attempts.h"
+#include "daemon/gpus/gpus.h"
+#include "daemon/jobs/jobs.h"
+#include "daemon/sharing/state.h"
+
+#define LIMIT_US CLOCK_MINUTE
+#define SAID_BYTES 1024
+#define END_WAIT_MS 2000
+
+static void trial_free(struct trial *t)
+{
+    (void)sd_event_source_disable_unref(t->end);
+    if (t->fd >= 0)
+        (void)close(t->fd); /* it may go on: what it does is right in any case */
+    free(t);
+}
+
+static void tell(const struct card_memory *m)
+{
+    log_line(LOG_NOTE, "gpu%" PRIu32 " is shared; %s", m->row.ordinal,
+             m->memory_held ? "the driver holds each job to its memory"
+                            : "the driver does not limit memory, so Divvy watches it");
+}
+
+static int on_end(sd_event_source *source, int fd, uint32_t revents, void *user)
+{
+    struct trial *t = user;
+    struct card_memory *m = cards_find(t->daemon, t->card_uuid);
+    AUTO(run_end) struct run_end end = RUN_END_INIT;
+    struct err e = ERR_INIT;
+    (void)source, (void)revents; /* the trial's own */
+    int r = run_read(fd, &end, &e);
+    bool held = r == 0 && end.status == 0;
+    t->end = sd_event_source_disable_unref(t->end);
+    if (m && m->memory_held != held) {
+        m->memory_held = held;
+        cards_stale(t->daemon);
+    }
+    if (m)
+        tell(m);
+    if (held)
+        card_limits_sweep(t->daemon);
+    return 0;
+}
+
+static void begin(struct daemon *d, const struct card_memory *m)
+{
+    struct shares *s = d->shares;
+    struct err e = ERR_INIT;
+    struct trial *t = mem_new(sizeof *t);
+    auto_free char *cgroup = cgroup_root_held(&d->cgroup_host, d->cgroup_root);
+    *t = (struct trial){ .daemon = d, .fd = -1 };
+    memcpy(t->card_uuid, m->row.uuid, sizeof t->card_uuid);
+    text_fit(t->driver_version, sizeof t->driver_version, cards_driver_version(d));
+    ARRAY_ROOM(s->trials, s->trial_alloc, s->trial_count + 1);
+    s->trials[s->trial_count++] = t;
+    if (!cgroup) { /* then there is nothing that could have a limit */
+        tell(m);
+        return;
+    }
+    auto_free char *lines = text_fmt("%s %" PRIu64 " %s\n%s 0 %s", m->row.uuid, UINT64_C(1) << 30,
+                                     cgroup, m->row.uuid, cgroup);
+    char **words = card_limits_program(d, lines);
+    struct run r = { .argv = words, .limit_us = LIMIT_US, .keep_bytes = SAID_BYTES };
+    int code = run_start(&r, &t->fd, &e);
+    strv_free(words);
+    if (code >= 0 && sd_event_add_io(d->event, &t->end, t->fd, EPOLLIN, on_end, t) >= 0)
+        return;
+    log_line(LOG_WARN, "gpu%" PRIu32 ": whether the driver limits memory is not known: %s",
+             m->row.ordinal, e.text);
+}
+
+static bool is_tried(const struct daemon *d, const char *uuid)
+{
+    for (size_t i = 0; i < d->shares->trial_count; i++)
+        if (strcmp(d->shares->trials[i]->card_uuid, uuid) == 0)
+            return true;
+    return false;
+}
+
+static bool can_be_tried(const struct card_memory *m)
+{
+    return m->row.mode == MODE_SHARED && m->row.pool == POOL_QUEUE && m->present && !m->silent &&
+           m->last.health == CARD_OK;
+}
+
+/* Of a card that is not shared any more, or was away since then; or of another driver. */
+static bool is_over(struct daemon *d, const struct trial *t)
+{
+    const struct card_memory *m = cards_find(d, t->card_uuid);
+    return !m || !can_be_tried(m) || strcmp(t->driver_version, cards_driver_version(d)) != 0;
+}
+
+void trials_follow(struct daemon *d)
+{
+    struct shares *s = d->shares;
+    for (size_t i = s->trial_count; i > 0; i--)
+        if (is_over(d, s->trials[i - 1])) {
+            trial_free(s->trials[i - 1]);
+            s->trials[i - 1] = s->trials[--s->trial_count];
+        }
+    for (size_t i = 0; i < cards_count(d); i++) {
+        const struct card_memory *m = cards_at(d, i);
+        if (can_be_tried(m) && !is_tried(d, m->row.uuid))
+            begin(d, m);
+    }
+}
+
+/* The cgroup of those that still run is removed next, and must have no limit then. */
+void trials_done(struct shares *s)
+{
+    for (size_t i = 0; i < s->trial_count; i++) {
+        struct pollfd end = { .fd = s->trials[i]->fd, .events = POLLIN };
+        if (s->trials[i]->end)
+            (void)poll(&end, 1, END_WAIT_MS); /* a driver that hangs sets none */
+        trial_free(s->trials[i]);
+    }
+    free(s->trials);
+}
+
+/* One job there that started before the limit could be set is enough: the others are not safe. */
+static bool all_are_held(const struct daemon *d, const struct card_memory *m)
+{
+    for (size_t i = 0; i < jobs_active_count(d); i++) {
+        const struct attempt *a = jobs_active(d, i)->attempt;
+        for (size_t k = 0; k < a->place.count; k++)
+            if (a->place.items[k].kind == PART_SHARE && a->started_boot_us && !a->cards_held &&
+                strcmp(a->place.items[k].card_uuid, m->row.uuid) == 0)
+                return false;
+    }
+    return true;
+}
+
+/* What each job has there, beside what it was promised. */
+static void mark_used(const struct card_memory *m, struct inventory_card *c)
+{
+    for (size_t i = 0; i < c->share_count; i++) {
+        const struct holder *h = &c->shares[i].holder;
+        uint64_t bytes = 0;
+        if (h->kind == HOLDER_JOB && m->present && samples_memory(m, h->job_id, &bytes))
+            c->shares[i].used_bytes = bytes;
+    }
+}
+
+void shares_mark(struct daemon *d)
+{
+    struct inventory *inv = cards_inventory(d);
+    for (size_t i = 0; i < inv->card_count; i++) {
+        struct inventory_card *c = &inv->cards[i];
+        const struct card_memory *m = cards_find(d, c->card.uuid);
+        if (!m)
+            continue;
+        mark_used(m, c);
+        pressure_mark(d, m, c);
+        /* Pods are in cgroups that are not ours, and have no limit. */
+        c->memory_held = m->memory_held && m->row.pool == POOL_QUEUE && all_are_held(d, m);
+    }
+}

@@ -1,0 +1,111 @@
+/* The memory and compute time that are actually in use on shared GPUs. */
+#include "daemon/daemon.h"
+
+#include <string.h>
+
+#include "daemon/attempts/attempts.h"
+#include "daemon/gpus/gpus.h"
+#include "daemon/jobs/jobs.h"
+#include "daemon/sharing/state.h"
+#include "core/gpu/sharing.h"
+
+#define BUSY_PERCENT 50
+/* Covers the pauses of a training run, and the time that a program takes to start. */
+#define BUSY_US (30 * CLOCK_SECOND)
+#define TOGETHER_US (5 * CLOCK_SECOND)
+
+static uint64_t beyond(uint64_t bytes, uint64_t limit)
+{
+    return bytes > limit ? bytes - limit : 0;
+}
+
+/* 0 if it has no share of that GPU. */
+static uint64_t share_bytes(const struct job *j, const struct card_memory *m)
+{
+    const struct place *p = &j->attempt->place;
+    for (size_t i = 0; i < p->count; i++)
+        if (p->items[i].kind == PART_SHARE && strcmp(p->items[i].card_uuid, m->row.uuid) == 0)
+            return p->items[i].mem_bytes;
+    return 0;
+}
+
+static void record_pressure(const struct daemon *d, struct card_memory *m, int64_t now_us)
+{
+    struct share_overuse worst = { .boot_us = 0 };
+    uint64_t committed = 0;
+    for (size_t i = 0; i < jobs_active_count(d); i++) {
+        const struct job *j = jobs_active(d, i);
+        uint64_t limit = share_bytes(j, m), used = 0;
+        committed += limit;
+        if (!limit || !samples_memory(m, j->id, &used) || used <= referee_most(limit))
+            continue;
+        committed += used - limit;
+        if (used - limit > worst.used_bytes - worst.limit_bytes)
+            worst = (struct share_overuse){ now_us, j->id, m->row.ordinal, used, limit };
+    }
+    if (worst.boot_us && committed > sharing_room(&m->last))
+        m->overuse = worst;
+    if (!committed && !m->last.process_count)
+        m->busy_boot_us = 0;
+    else if (m->last.known & KNOW_LOAD && m->last.load_percent >= BUSY_PERCENT)
+        m->busy_boot_us = now_us;
+}
+
+void pressure_snapshot(struct daemon *d)
+{
+    for (size_t i = 0; i < cards_count(d); i++)
+        if (cards_at(d, i)->row.mode == MODE_SHARED)
+            record_pressure(d, cards_at(d, i), cards_taken(d).boot_us);
+}
+
+uint64_t pressure_memory(const struct card *c)
+{
+    bool complete = c->known & KNOW_PROCESSES;
+    uint64_t sum = 0;
+    for (size_t i = 0; i < c->process_count; i++) {
+        if (c->processes[i].mem_bytes == UINT64_MAX)
+            complete = false;
+        else
+            sum += c->processes[i].mem_bytes;
+    }
+    return complete || c->mem_unattributed || !(c->known & KNOW_MEMORY) ? sum : c->mem_used_bytes;
+}
+
+/* The most of the last snapshot's memory use that this share explains. */
+static uint64_t explained_by(const struct inventory_share *s, const struct job *j, int64_t taken_us)
+{
+    if (s->used_bytes != SHARE_USED_UNKNOWN)
+        return s->used_bytes;
+    return j && j->attempt->placed_boot_us > taken_us ? 0 : s->mem_bytes;
+}
+
+/*
+ * Batch jobs that are submitted together start before the load of the first can be measured.
+ * Interactive jobs are mostly idle, so they count only by their load.
+ */
+static bool expects_load(const struct job *j, int64_t taken_us)
+{
+    if (!j || j->attached)
+        return false;
+    bool array = j->waits && j->waits->array.count > 1;
+    return taken_us - j->attempt->placed_boot_us < (array ? BUSY_US : TOGETHER_US);
+}
+
+void pressure_mark(const struct daemon *d, const struct card_memory *m, struct inventory_card *c)
+{
+    int64_t taken_us = cards_taken(d).boot_us;
+    uint64_t explained = 0;
+    if (!c->share_count || c->pool != POOL_QUEUE)
+        return;
+    c->busy = m->busy_boot_us && taken_us - m->busy_boot_us < BUSY_US;
+    for (size_t i = 0; i < c->share_count; i++) {
+        struct inventory_share *s = &c->shares[i];
+        const struct job *j = s->holder.kind == HOLDER_JOB ? jobs_find(d, s->holder.job_id) : NULL;
+        if (s->used_bytes != SHARE_USED_UNKNOWN)
+            s->excess_bytes = beyond(s->used_bytes, s->mem_bytes);
+        explained += explained_by(s, j, taken_us);
+        c->busy = c->busy || expects_load(j, taken_us);
+    }
+    /* Memory of no known share (a desktop, unresolved PIDs) is counted with the oldest share. */
+    c->shares[0].excess_bytes += beyond(pressure_memory(&m->last), referee_most(explained));
+}

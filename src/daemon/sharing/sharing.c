@@ -1,0 +1,260 @@
+#include "daemon/daemon.h"
+
+#include <errno.h>
+#include <inttypes.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/log.h"
+#include "daemon/attempts/attempts.h"
+#include "daemon/gpus/gpus.h"
+#include "daemon/jobs/jobs.h"
+#include "daemon/sharing/state.h"
+#include "core/messages/reason.h"
+
+#define LOOK_US CLOCK_SECOND
+/* Snapshots come for other reasons, too; one that is this young says nothing new. */
+#define NEAR_US (LOOK_US / 20)
+/* Distinguishes the memory warning from other notes. */
+#define WARNING_TOPIC "unless it drops below"
+
+/* ---- what is seen ---- */
+
+/* What was known of him stays, as long as he has that share. */
+static struct sharer *find(struct sharer *list, size_t count, const struct job *j, const char *uuid)
+{
+    for (size_t i = 0; i < count; i++)
+        if (list[i].job_id == j->id && list[i].attempt == j->attempt->number &&
+            strcmp(list[i].card_uuid, uuid) == 0)
+            return &list[i];
+    return NULL;
+}
+
+static void add_sharer(struct shares *s, const struct job *j, const struct placed *item,
+                       const struct card_memory *m, struct sharer *before)
+{
+    struct sharer one = { .job_id = j->id,
+                          .attempt = j->attempt->number,
+                          .ordinal = item->ordinal,
+                          .noted = before ? before->noted : attempt_has_note(j, WARNING_TOPIC),
+                          .seat = { .promised_bytes = item->mem_bytes,
+                                    .ending = j->state == JOB_ENDING } };
+    if (before) {
+        one.seat.record = before->seat.record;
+        one.killed = before->killed;
+        one.baseline = before->baseline;
+        before->baseline = (struct referee_processes){ .list = NULL };
+    }
+    memcpy(one.card_uuid, item->card_uuid, sizeof one.card_uuid);
+    one.seat.known = m->present && !m->silent && m->last.health == CARD_OK &&
+                     samples_memory(m, j->id, &one.seat.held_bytes);
+    interactive_discount(j, &one, s->looked_us);
+    ARRAY_ROOM(s->list, s->alloc, s->count + 1);
+    s->list[s->count++] = one;
+}
+
+static void free_sharers(struct sharer *list, size_t count)
+{
+    for (size_t i = 0; i < count; i++)
+        free(list[i].baseline.list);
+    free(list);
+}
+
+/* All who have a share, those of one card beside each other. */
+static void list_sharers(struct daemon *d, struct shares *s)
+{
+    struct sharer *before = take_ptr(s->list);
+    size_t count = s->count;
+    s->count = s->alloc = 0;
+    for (size_t c = 0; c < cards_count(d); c++) {
+        const struct card_memory *m = cards_at(d, c);
+        for (size_t i = 0; i < jobs_active_count(d); i++) {
+            const struct job *j = jobs_active(d, i);
+            const struct place *p = &j->attempt->place;
+            for (size_t k = 0; k < p->count; k++)
+                if (p->items[k].kind == PART_SHARE &&
+                    strcmp(p->items[k].card_uuid, m->row.uuid) == 0)
+                    add_sharer(s, j, &p->items[k], m, find(before, count, j, m->row.uuid));
+        }
+    }
+    free_sharers(before, count);
+}
+
+/* ---- what follows ---- */
+
+static void add_amounts(struct text *t, const struct sharer *s)
+{
+    text_add_size(t, s->seat.held_bytes);
+    text_addf(t, " of gpu%u's memory and was promised ", s->ordinal);
+    text_add_size(t, s->seat.promised_bytes);
+}
+
+/* This text is `reason` in the API. */
+static char *say_over(const struct sharer *s, int64_t now_us)
+{
+    AUTO(text) struct text t = TEXT_INIT;
+    int64_t left_us = referee_end_us(&s->seat.record) - now_us;
+    text_add(&t, "it has ");
+    add_amounts(&t, s);
+    text_add(&t, "; it is ended in ");
+    text_add_duration(&t, left_us > 0 ? left_us : 0);
+    text_add(&t, " unless it frees some");
+    return text_take(&t);
+}
+
+char *shares_words(const struct job *j, int64_t now_us)
+{
+    const struct shares *s = j->daemon->shares;
+    for (size_t i = 0; s && i < s->count; i++)
+        if (s->list[i].job_id == j->id && s->list[i].seat.record.told_us && j->state == JOB_RUNNING)
+            return say_over(&s->list[i], now_us);
+    return NULL;
+}
+
+static void warn_in_output(const struct job *j, const struct sharer *s, int64_t now_us)
+{
+    AUTO(text) struct text t = TEXT_INIT;
+    struct referee_process p;
+    text_add(&t, "this job is using ");
+    text_add_size(&t, s->seat.held_bytes);
+    text_addf(&t, " of gpu%u's memory; it will ", s->ordinal);
+    if (interactive_pick(j, s, &p))
+        text_addf(&t, "lose process %d in ", (int)p.pid);
+    else
+        text_add(&t, "be killed in ");
+    text_add_duration(&t, referee_end_us(&s->seat.record) - now_us);
+    text_add(&t, " " WARNING_TOPIC " ");
+    text_add_size(&t, s->seat.promised_bytes);
+    attempt_note(j, t.buf);
+}
+
+/* Once for each time that it takes too much, whatever becomes of this divvyd. */
+static void tell(struct job *j, struct sharer *s, int64_t now_us)
+{
+    auto_free char *why = say_over(s, now_us);
+    log_line(LOG_NOTE, "job %" PRIu64 " of %s: %s", j->id, j->user, why);
+    api_job_changed(j->daemon->api, j->id);
+    if (s->noted)
+        return;
+    warn_in_output(j, s, now_us);
+    job_tell(j, NEWS_MEMORY, why);
+    s->noted = true;
+}
+
+static void take_back(struct job *j, struct sharer *s)
+{
+    if (attempt_has_note(j, WARNING_TOPIC))
+        attempt_drop_note(j);
+    s->noted = false;
+    api_job_changed(j->daemon->api, j->id);
+}
+
+static void end(struct job *j, const struct sharer *s)
+{
+    AUTO(text) struct text words = TEXT_INIT;
+    struct reason why = { .count = 0 };
+    reason_add(&why, &(struct clause){ .code = REASON_OVER_SHARE,
+                                       .gpu = s->ordinal,
+                                       .used = s->seat.held_bytes,
+                                       .max = s->seat.promised_bytes });
+    words_add_reason(&words, &why, clock_now());
+    log_line(LOG_NOTE, "job %" PRIu64 " of %s is ended: %s", j->id, j->user, words.buf);
+    (void)job_stop(j, JOB_OOM, JOBDIR_STOP_MEMORY, &why); /* said again when it fails */
+}
+
+static void follow(struct daemon *d, struct sharer *s, int64_t now_us)
+{
+    struct job *j = jobs_find(d, s->job_id);
+    if (!j || j->state != JOB_RUNNING)
+        return;
+    bool within = s->seat.word == REFEREE_FINE && s->seat.known && !s->seat.ending;
+    if (within)
+        interactive_set_baseline(j, s);
+    if (s->seat.word == REFEREE_TELL)
+        tell(j, s, now_us);
+    else if (s->seat.word == REFEREE_END && !interactive_kill(j, s, now_us))
+        end(j, s);
+    else if (within && s->noted)
+        take_back(j, s);
+}
+
+static struct referee_card capacity_of(const struct card *c)
+{
+    uint64_t reserved = 0;
+    if (!(c->known & KNOW_MEMORY))
+        return (struct referee_card){ .total_bytes = 0 };
+    /* Older drivers do not report it, and include it in the used memory. */
+    (void)meters_get(&c->meters, METER_MEM_RESERVED_BYTES, &reserved);
+    uint64_t used = c->mem_unattributed ? pressure_memory(c) : c->mem_used_bytes;
+    uint64_t total = c->mem_total_bytes, taken = used + reserved;
+    return (struct referee_card){ .total_bytes = total,
+                                  .free_bytes = total > taken ? total - taken : 0 };
+}
+
+/* Those of one card, from `first` on; returns where the next card's begin. */
+static size_t judge_card(struct daemon *d, struct shares *s, size_t first, int64_t now_us)
+{
+    const struct card_memory *m = cards_find(d, s->list[first].card_uuid);
+    struct referee_card card = capacity_of(&m->last);
+    size_t count = 1;
+    while (first + count < s->count &&
+           strcmp(s->list[first + count].card_uuid, s->list[first].card_uuid) == 0)
+        count++;
+    auto_free struct referee_seat *seats = mem_new(count * sizeof *seats);
+    for (size_t i = 0; i < count; i++)
+        seats[i] = s->list[first + i].seat;
+    referee_look(&card, seats, count, now_us);
+    for (size_t i = 0; i < count; i++) {
+        s->list[first + i].seat = seats[i];
+        follow(d, &s->list[first + i], now_us);
+    }
+    return first + count;
+}
+
+/* ---- time ---- */
+
+static int on_next(sd_event_source *source, uint64_t usec, void *user)
+{
+    struct daemon *d = user;
+    (void)source, (void)usec; /* the room's own */
+    children_refresh_since(cards_children(d), clock_now().boot_us - LOOK_US / 2);
+    return 0;
+}
+
+void shares_snapshot(struct daemon *d)
+{
+    struct shares *s = d->shares;
+    int64_t now_us = cards_taken(d).boot_us;
+    trials_follow(d);
+    pressure_snapshot(d);
+    if (now_us - s->looked_us < LOOK_US - NEAR_US)
+        return;
+    s->looked_us = now_us;
+    list_sharers(d, s);
+    for (size_t i = 0; i < s->count;)
+        i = judge_card(d, s, i, now_us);
+    if (!s->count)
+        return;
+    (void)sd_event_source_set_time_relative(s->next, LOOK_US);    /* a valid timer */
+    (void)sd_event_source_set_enabled(s->next, SD_EVENT_ONESHOT); /* the same */
+}
+
+int shares_open(struct daemon *d, struct err *e)
+{
+    d->shares = mem_new(sizeof *d->shares);
+    int r =
+        sd_event_add_time(d->event, &d->shares->next, CLOCK_BOOTTIME, UINT64_MAX, 1000, on_next, d);
+    if (r >= 0)
+        r = sd_event_source_set_enabled(d->shares->next, SD_EVENT_OFF);
+    return r < 0 ? err_set(e, r, "cannot make a timer: %s", strerror(-r)) : 0;
+}
+
+void shares_close(struct daemon *d)
+{
+    if (!d->shares)
+        return;
+    (void)sd_event_source_disable_unref(d->shares->next);
+    trials_done(d->shares);
+    free_sharers(d->shares->list, d->shares->count);
+    free(take_ptr(d->shares));
+}

@@ -1,0 +1,58 @@
+#include "daemon/store/job_update.h"
+
+#include <stdlib.h>
+
+#include "core/job/job_json.h"
+#include "daemon/store/db.h"
+#include "daemon/store/job_rows.h"
+
+int store_set_facts(struct store *s, const struct job_facts *f, int tells, json_t *why,
+                    struct err *e)
+{
+    auto_free char *request = db_json(request_to_json(&f->request));
+    auto_free char *facts = job_rows_facts(f, why);
+    AUTO(query) struct query q;
+    query_open(&q, s,
+               "UPDATE jobs SET account = ?, qos = ?, name = ?, request = ?, limit_us = ?,"
+               " mem_bytes = ?, cpu_milli = ?, begin_wall_us = ?, deadline_wall_us = ?, tells = ?,"
+               " facts = ? WHERE id = ?");
+    query_bind_text(&q, f->account);
+    query_bind_text(&q, f->qos ? f->qos : "");
+    query_bind_text(&q, f->name);
+    query_bind_text(&q, request);
+    query_bind_int(&q, f->limit_us);
+    query_bind_u64(&q, f->mem_bytes);
+    query_bind_int(&q, f->cpu_milli);
+    query_bind_int(&q, f->begin_wall_us);
+    query_bind_int(&q, f->deadline_wall_us);
+    query_bind_int(&q, tells);
+    query_bind_text(&q, facts);
+    query_bind_u64(&q, f->id);
+    return query_write_one(&q, e, "such job");
+}
+
+int store_set_spec(struct store *s, uint64_t id, const struct job_spec *spec, struct err *e)
+{
+    auto_free char *json = db_json(job_spec_to_json(spec, false));
+    AUTO(query) struct query q;
+    query_open(&q, s, "UPDATE specs SET spec = ? WHERE job_id = ?");
+    query_bind_text(&q, json);
+    query_bind_u64(&q, id);
+    return query_write_one(&q, e, "such job");
+}
+
+int store_set_waits(struct store *s, uint64_t id, const struct job_spec *spec, struct err *e)
+{
+    AUTO(query) struct query q;
+    query_open(
+        &q, s,
+        "INSERT INTO waits (job_id, array, depend, keep_invalid) VALUES (?, ?, ?, ?)"
+        " ON CONFLICT (job_id) DO UPDATE SET array = excluded.array, depend = excluded.depend,"
+        " keep_invalid = excluded.keep_invalid");
+    query_bind_u64(&q, id);
+    query_bind_text(&q, spec->array ? spec->array : "");
+    query_bind_text(&q, spec->dependency ? spec->dependency : "");
+    query_bind_int(&q, spec->keep_invalid);
+    int r = query_write(&q, e);
+    return r < 0 ? r : 0;
+}

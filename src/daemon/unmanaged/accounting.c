@@ -1,0 +1,219 @@
+/* What strangers use: counted with each look, booked once a minute. */
+#include <errno.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/log.h"
+#include "daemon/gpus/gpus.h"
+#include "daemon/daemon.h"
+#include "daemon/jobs/jobs.h"
+#include "daemon/users/users.h"
+#include "daemon/unmanaged/state.h"
+
+void tabs_done(struct strangers *s)
+{
+    for (size_t i = 0; i < s->payer_count; i++)
+        free(s->payers[i].groups);
+    free(s->payers);
+    free(s->tabs);
+    s->payers = NULL;
+    s->tabs = NULL;
+    s->payer_count = s->payer_alloc = s->tab_count = s->tab_alloc = 0;
+}
+
+/* ---- who pays ---- */
+
+static struct payer *payer_of(const struct strangers *s, uid_t uid)
+{
+    for (size_t i = 0; i < s->payer_count; i++)
+        if (s->payers[i].uid == uid)
+            return &s->payers[i];
+    return NULL;
+}
+
+void payer_learn(struct strangers *s, uid_t uid, gid_t gid, gid_t *take_groups, size_t count)
+{
+    struct payer *p = payer_of(s, uid);
+    if (!p) {
+        ARRAY_ROOM(s->payers, s->payer_alloc, s->payer_count + 1);
+        p = &s->payers[s->payer_count++];
+        *p = (struct payer){ .uid = uid };
+    }
+    free(p->groups);
+    p->gid = gid;
+    p->groups = take_groups;
+    p->group_count = count;
+}
+
+/*
+ * Who is in no account has no share that could pay: then *ret_share is false, and *ret has his
+ * name. -EIO: the user directory does not say yet who he is.
+ */
+static int find_account(struct daemon *d, uid_t uid, const char **ret, bool *ret_share)
+{
+    struct err e = ERR_INIT;
+    const struct payer *p = payer_of(d->strangers, uid);
+    struct api_caller him = { .uid = uid, .gid = (gid_t)-1 };
+    if (p) {
+        him.gid = p->gid;
+        him.groups = p->groups;
+        him.group_count = p->group_count;
+    }
+    int r = account_of(d, &him, NULL, ret, &e);
+    if (r == -EIO)
+        return r;
+    *ret_share = r == 0;
+    if (r < 0)
+        *ret = user_name(d, uid);
+    return 0;
+}
+
+/* ---- with each look ---- */
+
+static bool pays(const struct visitor *v, int64_t now_us)
+{
+    return visitor_is_stranger(v) && v->seen_us == now_us && v->uid != (uid_t)-1;
+}
+
+static bool same_part(const struct part *a, const struct part *b)
+{
+    return a->gi == b->gi && a->ci == b->ci && strcmp(a->card_uuid, b->card_uuid) == 0;
+}
+
+static struct tab *tab_of(struct strangers *s, const struct visitor *v)
+{
+    for (size_t i = 0; i < s->tab_count; i++)
+        if (s->tabs[i].uid == v->uid && same_part(&s->tabs[i].part, &v->part))
+            return &s->tabs[i];
+    ARRAY_ROOM(s->tabs, s->tab_alloc, s->tab_count + 1);
+    s->tabs[s->tab_count] = (struct tab){ .part = v->part, .uid = v->uid };
+    return &s->tabs[s->tab_count++];
+}
+
+/* How busy is that part? False: the card does not tell. */
+static bool load_of(const struct daemon *d, const struct part *p, uint32_t *ret_percent)
+{
+    const struct card_memory *m = cards_find(d, p->card_uuid);
+    const struct slice *s = m && p->kind == PART_SLICE ? card_slice(&m->last, p->gi, p->ci) : NULL;
+    if (s && s->load_known)
+        *ret_percent = s->load_percent;
+    else if (m && p->kind == PART_CARD && (m->last.known & KNOW_LOAD))
+        *ret_percent = m->last.load_percent;
+    else
+        return false;
+    return true;
+}
+
+static void use(const struct daemon *d, struct tab *t, double used_us)
+{
+    uint32_t percent = 0;
+    t->used_us += used_us;
+    if (!load_of(d, &t->part, &percent))
+        return;
+    t->measured_us += used_us;
+    t->busy_us += used_us * percent / 100;
+}
+
+/* Several programs of one user are one use; several users share the part. */
+void strangers_charge(struct daemon *d, int64_t now_us)
+{
+    struct strangers *s = d->strangers;
+    for (size_t i = 0; i < s->visitors.count; i++) {
+        const struct visitor *v = s->visitors.list[i];
+        if (!pays(v, now_us) || v->unpaid_us >= now_us)
+            continue;
+        struct tab *t = tab_of(s, v);
+        if (!t->since_us || v->unpaid_us < t->since_us)
+            t->since_us = v->unpaid_us;
+    }
+    for (size_t i = 0; i < s->tab_count; i++) {
+        const struct tab *t = &s->tabs[i];
+        size_t users = 0;
+        for (size_t k = 0; k < s->tab_count; k++)
+            users += s->tabs[k].since_us && same_part(&s->tabs[k].part, &t->part);
+        if (t->since_us)
+            use(d, &s->tabs[i], (double)(now_us - t->since_us) / (double)users);
+    }
+    for (size_t i = 0; i < s->tab_count; i++) {
+        struct tab *t = &s->tabs[i];
+        if (t->since_us && !t->from_boot_us)
+            t->from_boot_us = t->since_us;
+        t->since_us = 0;
+    }
+}
+
+/* ---- into the ledger ---- */
+
+static struct outside outside_of(struct daemon *d, const struct tab *t, const char *account,
+                                 struct now now)
+{
+    return (struct outside){ .user = user_name(d, t->uid),
+                             .account = account,
+                             .part = t->part,
+                             .from_wall_us = now.wall_us - (now.boot_us - t->from_boot_us),
+                             .to_wall_us = now.wall_us,
+                             .used_us = t->used_us,
+                             .measured_us = t->measured_us,
+                             .busy_us = t->busy_us };
+}
+
+/* False: it is not known yet who pays. */
+static bool book_tab(struct daemon *d, const struct tab *t, struct now now)
+{
+    struct err e = ERR_INIT;
+    const char *account = NULL;
+    bool has_share = false;
+    if (find_account(d, t->uid, &account, &has_share) < 0)
+        return false;
+    struct outside o = outside_of(d, t, account, now);
+    struct placed item = { .part = t->part };
+    struct place place = { .items = &item, .count = 1 };
+    double card_us = (double)charge_of(d, &place) / PPM * t->used_us;
+    int r = has_share ? account_charge(d, account, t->uid, card_us, now, &e) : 0;
+    if (r == 0)
+        r = ledger_outside(d, &o, NULL, &e);
+    if (r < 0)
+        log_line(LOG_ERROR, "what %s used without Divvy is not stored: %s", o.user, e.text);
+    return true;
+}
+
+static void save(struct daemon *d)
+{
+    struct err e = ERR_INIT;
+    auto_json json_t *j = visitors_to_json(&d->strangers->visitors);
+    auto_free char *text = json_dumps(j, JSON_COMPACT);
+    if (text && store_set_meta(d->store, "strangers", text, &e) < 0)
+        log_line(LOG_ERROR, "the store's strangers: %s", e.text);
+}
+
+void strangers_book(struct daemon *d)
+{
+    struct strangers *s = d->strangers;
+    struct now now = clock_now();
+    size_t kept = 0;
+    if (!turn_write(d))
+        return; /* tried again with the next look */
+    for (size_t i = 0; i < s->tab_count; i++)
+        if (!book_tab(d, &s->tabs[i], now))
+            s->tabs[kept++] = s->tabs[i];
+    s->tab_count = kept;
+    save(d);
+    s->booked_us = now.boot_us;
+    s->changed = false;
+}
+
+int strangers_usage(struct daemon *d, struct ledger *l, struct err *e)
+{
+    int r = 0;
+    for (size_t i = 0; r == 0 && i < d->strangers->tab_count; i++) {
+        const struct tab *t = &d->strangers->tabs[i];
+        const char *account = NULL;
+        bool has_share;
+        if (find_account(d, t->uid, &account, &has_share) < 0)
+            account = user_name(d, t->uid);
+        struct outside o = outside_of(d, t, account, clock_now());
+        r = ledger_outside(d, &o, l, e);
+    }
+    ledger_sort(l);
+    return r;
+}

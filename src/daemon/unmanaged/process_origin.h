@@ -1,0 +1,34 @@
+/*
+ * process_origin.h - where a process comes from, as the kernel tells.
+ *
+ * In a user namespace any number can be made up; whoever made the namespace is its owner, and so
+ * is known here by his own number. What may not be read is left as it is not known.
+ */
+#ifndef DIVVY_DAEMON_UNMANAGED_PROCESS_ORIGIN_H
+#define DIVVY_DAEMON_UNMANAGED_PROCESS_ORIGIN_H
+
+#include <stdbool.h>
+#include <stddef.h>
+#include <stdint.h>
+#include <sys/types.h>
+
+struct origin {
+    uid_t uid;
+    gid_t gid;
+    gid_t *groups; /* owned */
+    size_t group_count;
+    char *cgroups;    /* /proc/PID/cgroup; owned, "" when not readable */
+    bool container;   /* of one that root made: it has its own processes, and no user namespace */
+    char attempt[32]; /* the mark that it carries, "41.1"; "" */
+};
+
+#define ORIGIN_INIT                                                                                \
+    {                                                                                              \
+        .uid = (uid_t)-1                                                                           \
+    }
+
+/* False: that process has ended. `start_ticks` as in struct gpu_process. */
+bool origin_read(pid_t pid, uint64_t start_ticks, struct origin *ret);
+void origin_done(struct origin *o);
+
+#endif

@@ -1,0 +1,203 @@
+#include "daemon/unmanaged/process_tracker.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/parse/json_fields.h"
+
+#define KEPT_MAX 1000u /* of them in the store */
+
+void visitors_done(struct visitors *all)
+{
+    for (size_t i = 0; i < all->count; i++)
+        free(all->list[i]);
+    free(all->list);
+    *all = (struct visitors){ .list = NULL };
+}
+
+bool visitor_is_stranger(const struct visitor *v)
+{
+    return v->whose == WHOSE_STRANGER && !v->left_us;
+}
+
+void visitors_begin(struct visitors *all)
+{
+    for (size_t i = 0; i < all->count; i++)
+        all->list[i]->here = false;
+}
+
+static struct visitor *add(struct visitors *all)
+{
+    struct visitor *v = mem_new(sizeof *v);
+    ARRAY_ROOM(all->list, all->alloc, all->count + 1);
+    all->list[all->count++] = v;
+    return v;
+}
+
+static bool same_part(const struct part *a, const struct part *b)
+{
+    return a->gi == b->gi && a->ci == b->ci && strcmp(a->card_uuid, b->card_uuid) == 0;
+}
+
+/* It may hold anything: it ends up in logs and on terminals. */
+static void take_name(struct visitor *v, const char *name)
+{
+    text_fit(v->name, sizeof v->name, name);
+    for (char *c = v->name; *c; c++)
+        if ((unsigned char)*c < ' ' || (unsigned char)*c >= 0x7f)
+            *c = '?';
+}
+
+static struct visitor *find(const struct visitors *all, const struct part *part,
+                            const struct gpu_process *p)
+{
+    for (size_t i = 0; i < all->count; i++) {
+        struct visitor *v = all->list[i];
+        if (!v->left_us && v->pid == p->pid && v->start_ticks == p->start_ticks &&
+            same_part(&v->part, part))
+            return v;
+    }
+    return NULL;
+}
+
+bool visitors_has(const struct visitors *all, const struct part *part, const struct gpu_process *p)
+{
+    return find(all, part, p) != NULL;
+}
+
+/* Who has left, and starts it again. */
+static struct visitor *find_again(const struct visitors *all, const struct visitor *new)
+{
+    for (size_t i = 0; i < all->count; i++) {
+        struct visitor *v = all->list[i];
+        if (v->left_us && v->shown_uid == new->shown_uid &&strcmp(v->name, new->name) == 0 &&
+            same_part(&v->part, &new->part))
+            return v;
+    }
+    return NULL;
+}
+
+struct visitor *visitors_meet(struct visitors *all, const struct part *part,
+                              const struct gpu_process *p, int64_t began_us, int64_t now_us)
+{
+    struct visitor *v = find(all, part, p);
+    if (v) {
+        v->unpaid_us = v->seen_us;
+    } else {
+        bool came = all->looked_us && began_us >= all->looked_us;
+        struct visitor new = { .part = *part,
+                               .pid = p->pid,
+                               .start_ticks = p->start_ticks,
+                               .uid = p->uid,
+                               .shown_uid = p->uid,
+                               .met_us = now_us,
+                               .began_us = began_us };
+        take_name(&new, p->name);
+        /* One that began earlier and was not there at the last look has just come. */
+        new.since_us = came ? began_us : all->looked_us || !began_us ? now_us : began_us;
+        new.unpaid_us = came ? began_us : now_us;
+        v = find_again(all, &new);
+        if (v) {
+            new.told_us = v->told_us;
+            new.warned_us = v->warned_us;
+        } else {
+            v = add(all);
+        }
+        *v = new;
+    }
+    v->part = *part;
+    v->seen_us = now_us;
+    v->here = true;
+    return v;
+}
+
+void visitors_stay(struct visitors *all, const char *card_uuid)
+{
+    for (size_t i = 0; i < all->count; i++)
+        if (strcmp(all->list[i]->part.card_uuid, card_uuid) == 0)
+            all->list[i]->here = true;
+}
+
+bool visitors_end(struct visitors *all, int64_t now_us)
+{
+    bool left = false;
+    size_t kept = 0;
+    for (size_t i = 0; i < all->count; i++) {
+        struct visitor *v = all->list[i];
+        if (!v->left_us && !v->here) {
+            left = left || v->whose == WHOSE_STRANGER;
+            v->left_us = now_us;
+        }
+        if (v->left_us && (v->whose != WHOSE_STRANGER || now_us - v->left_us > VISITOR_BACK_US))
+            free(v);
+        else
+            all->list[kept++] = v;
+    }
+    all->count = kept;
+    all->looked_us = now_us;
+    return left;
+}
+
+/* ---- in the store ---- */
+
+static json_t *to_json(const struct visitor *v)
+{
+    json_t *j = json_object();
+    part_put(j, &v->part);
+    json_put_i64(j, "pid", v->pid);
+    json_put_u64(j, "start_ticks", v->start_ticks);
+    json_put_i64(j, "uid", v->shown_uid);
+    json_put_text(j, "name", v->name);
+    json_put_i64(j, "since", v->since_us);
+    json_put_i64(j, "seen", v->seen_us);
+    json_put_i64(j, "told", v->told_us);
+    json_put_i64(j, "warned", v->warned_us);
+    json_put_i64(j, "ended", v->ended_us);
+    json_put_i64(j, "left", v->left_us);
+    return j;
+}
+
+json_t *visitors_to_json(const struct visitors *all)
+{
+    json_t *j = json_object();
+    json_t *list = json_array();
+    for (size_t i = 0; i < all->count && json_array_size(list) < KEPT_MAX; i++)
+        if (all->list[i]->whose == WHOSE_STRANGER)
+            json_add(list, to_json(all->list[i]));
+    json_put_text(j, "boot", clock_boot_id());
+    json_put_i64(j, "looked", all->looked_us);
+    json_put(j, "list", list);
+    return j;
+}
+
+static void read_one(json_t *j, struct visitors *all)
+{
+    struct fields f;
+    struct err e = ERR_INIT;
+    struct visitor v = { .whose = WHOSE_STRANGER };
+    fields_open(&f, j, "a stranger", &e);
+    part_get(&f, &v.part);
+    v.pid = (pid_t)fields_i64(&f, "pid", FIELD_REQUIRED, 0, INT32_MAX, 0);
+    v.start_ticks = fields_u64(&f, "start_ticks", FIELD_REQUIRED, 0, INT64_MAX, 0);
+    v.uid = v.shown_uid = (uid_t)fields_i64(&f, "uid", FIELD_REQUIRED, 0, UINT32_MAX, 0);
+    fields_copy(&f, "name", FIELD_REQUIRED, v.name, sizeof v.name);
+    v.since_us = fields_i64(&f, "since", FIELD_REQUIRED, 0, INT64_MAX, 0);
+    v.seen_us = fields_i64(&f, "seen", FIELD_REQUIRED, 0, INT64_MAX, 0);
+    v.told_us = fields_i64(&f, "told", FIELD_REQUIRED, 0, INT64_MAX, 0);
+    v.warned_us = fields_i64(&f, "warned", FIELD_REQUIRED, 0, INT64_MAX, 0);
+    v.ended_us = fields_i64(&f, "ended", FIELD_REQUIRED, 0, INT64_MAX, 0);
+    v.left_us = fields_i64(&f, "left", FIELD_REQUIRED, 0, INT64_MAX, 0);
+    if (fields_close(&f, FIELDS_OPEN) == 0)
+        *add(all) = v;
+}
+
+void visitors_from_json(json_t *j, struct visitors *ret)
+{
+    const char *boot = json_string_value(json_object_get(j, "boot"));
+    json_t *list = json_object_get(j, "list");
+    if (!boot || strcmp(boot, clock_boot_id()) != 0)
+        return; /* none of those processes lives */
+    ret->looked_us = json_integer_value(json_object_get(j, "looked"));
+    for (size_t i = 0; i < json_array_size(list) && i < KEPT_MAX; i++)
+        read_one(json_array_get(list, i), ret);
+}

@@ -1,0 +1,114 @@
+/* Whoever is to be ended is told first, as write(1) does, and looked at again before a signal. */
+#include <ctype.h>
+#include <dirent.h>
+#include <fcntl.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <sys/syscall.h>
+#include <unistd.h>
+
+#include "daemon/unmanaged/process_origin.h"
+#include "daemon/unmanaged/state.h"
+#include "core/messages/timestamp.h"
+
+#define TERMINALS_MAX 256u
+
+/* ---- his terminals ---- */
+
+static void add_heading(struct text *t, const struct visitor *v)
+{
+    char host[65] = "this server";
+    (void)gethostname(host, sizeof host - 1); /* the other name does as well */
+    text_addf(t, "\r\n\aMessage from Divvy on %s:\r\n\r\nYour program %s (pid %d) ", host, v->name,
+              (int)v->pid);
+}
+
+static void add_command(struct text *t, const struct visitor *v)
+{
+    text_add(t, "\r\n\r\n    divvy run ");
+    if (v->part.kind == PART_SLICE)
+        text_addf(t, "--slice %s", v->part.profile);
+    else
+        text_add(t, "--gpus 1");
+    text_addf(t, " -- %s ...\r\n\r\n", v->name);
+}
+
+static void add_message(struct text *t, const struct visitor *v, int64_t left_us)
+{
+    struct now now = clock_now();
+    add_heading(t, v);
+    text_add(t, "runs on ");
+    part_add_text(t, &v->part);
+    text_add(t,
+             " without a job.\r\nThe GPUs here are shared by a queue, so it will be stopped in ");
+    text_add_duration(t, left_us);
+    text_add(t, " (at ");
+    words_add_date(t, now.wall_us + left_us, now);
+    text_add(t, ").\r\nSave your work, and start it with Divvy:");
+    add_command(t, v);
+}
+
+/* A terminal that takes nothing now is left out: nobody waits for whoever stopped his. */
+static bool tell_terminal(int dir, const char *name, uid_t uid, const struct text *message)
+{
+    struct stat st;
+    auto_close int fd =
+        openat(dir, name, O_WRONLY | O_NOCTTY | O_NONBLOCK | O_NOFOLLOW | O_CLOEXEC);
+    return fd >= 0 && fstat(fd, &st) == 0 && S_ISCHR(st.st_mode) && st.st_uid == uid &&
+           isatty(fd) && write(fd, message->buf, message->len) > 0;
+}
+
+/* Those of a folder whose names are `prefix` and a number, as /dev/pts/7 and /dev/tty2. */
+static unsigned tell_terminals(const char *folder, const char *prefix, uid_t uid,
+                               const struct text *message)
+{
+    unsigned told = 0;
+    auto_dir DIR *dir = opendir(folder);
+    for (struct dirent *entry; dir && told < TERMINALS_MAX && (entry = readdir(dir));) {
+        struct stat st;
+        const char *name = entry->d_name;
+        bool is_one = text_starts(name, prefix) && isdigit((unsigned char)name[strlen(prefix)]);
+        if (is_one && fstatat(dirfd(dir), name, &st, AT_SYMLINK_NOFOLLOW) == 0 && st.st_uid == uid)
+            told += tell_terminal(dirfd(dir), name, uid, message);
+    }
+    return told;
+}
+
+static unsigned write_to_user(uid_t uid, const struct text *message)
+{
+    return tell_terminals("/dev/pts", "", uid, message) +
+           tell_terminals("/dev", "tty", uid, message);
+}
+
+unsigned stranger_warn(const struct visitor *v, int64_t left_us)
+{
+    AUTO(text) struct text message = TEXT_INIT;
+    add_message(&message, v, left_us);
+    return write_to_user(v->uid, &message);
+}
+
+void stranger_report_end(const struct visitor *v)
+{
+    AUTO(text) struct text message = TEXT_INIT;
+    add_heading(&message, v);
+    text_add(&message, "was terminated: it used ");
+    part_add_text(&message, &v->part);
+    text_add(&message, " without a job.\r\nRestarting it does not renew the grace period. "
+                       "Start it with Divvy:");
+    add_command(&message, v);
+    (void)write_to_user(v->uid, &message); /* the user may have no terminal */
+}
+
+/* ---- his program ---- */
+
+bool stranger_end(const struct visitor *v, int signal)
+{
+    AUTO(origin) struct origin o = ORIGIN_INIT;
+    auto_close int fd = (int)syscall(SYS_pidfd_open, v->pid, 0);
+    /* What is found after the descriptor was opened is true of the process that it names. */
+    if (fd < 0 || !origin_read(v->pid, v->start_ticks, &o))
+        return false;
+    bool is_his = o.uid == v->uid && is_persons(o.uid) && !o.container &&
+                  !cgroup_is_container(o.cgroups) && !cgroup_is_service(o.cgroups);
+    return is_his && syscall(SYS_pidfd_send_signal, fd, signal, NULL, 0) == 0;
+}

@@ -1,0 +1,259 @@
+#include "daemon/users/nss_cache.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/text.h"
+
+#define FRESH_US CLOCK_MINUTE
+#define NEWS_US CLOCK_SECOND        /* so long news of what is known are waited for */
+#define RETRY_US (2 * CLOCK_SECOND) /* a directory that was silent is left alone for so long */
+#define DOUBT_US (7 * CLOCK_DAY)
+
+static void fact_free(struct fact *f)
+{
+    free(f->name);
+    free(f);
+}
+
+void directory_done(struct directory *d)
+{
+    struct fact *f;
+    for (size_t i = 0; (f = map_next(&d->users, &i));)
+        fact_free(f);
+    for (size_t i = 0; (f = map_next(&d->groups, &i));)
+        fact_free(f);
+    map_done(&d->users);
+    map_done(&d->groups);
+}
+
+/* Whose question is open stays: its answer is on its way. */
+static void forget_one(struct directory *d)
+{
+    struct fact *f, *oldest = NULL;
+    for (size_t i = 0; (f = map_next(&d->users, &i));)
+        if (!f->wanted_boot_us && (!oldest || f->used_boot_us < oldest->used_boot_us))
+            oldest = f;
+    if (!oldest)
+        return;
+    (void)map_remove(&d->users, oldest->number); /* it is in our hands */
+    fact_free(oldest);
+}
+
+static struct fact *user_fact(struct directory *d, uint32_t uid)
+{
+    struct fact *f = map_get(&d->users, uid);
+    if (f)
+        return f;
+    if (d->users.count >= DIRECTORY_USERS_MAX)
+        forget_one(d);
+    f = mem_new(sizeof *f);
+    *f = (struct fact){ .kind = LOOKUP_USER, .number = uid, .learnt_boot_us = INT64_MIN };
+    map_put(&d->users, uid, f);
+    return f;
+}
+
+/* Does the name of a group say its number? */
+static bool is_number(const char *name, uint32_t *ret)
+{
+    uint64_t n = 0;
+    if (text_parse_u64(name, 0, UINT32_MAX - 1, "group", &n, NULL) < 0)
+        return false;
+    *ret = (uint32_t)n;
+    return true;
+}
+
+static struct fact *group_fact(struct directory *d, const char *name)
+{
+    struct fact *f = map_get_name(&d->groups, name);
+    if (f)
+        return f;
+    f = mem_new(sizeof *f);
+    *f = (struct fact){ .kind = LOOKUP_GROUP, .name = text_dup(name), .learnt_boot_us = INT64_MIN };
+    if (is_number(name, &f->number))
+        f->state = LOOKUP_FOUND;
+    if (strlen(name) >= LOOKUP_NAME_SIZE) { /* no group has such a name: never asked */
+        f->state = LOOKUP_NONE;
+        f->learnt_boot_us = INT64_MAX;
+    }
+    map_put_name(&d->groups, f->name, f);
+    return f;
+}
+
+static void line_up(struct directory *d, struct fact *f)
+{
+    f->next = NULL;
+    if (d->last)
+        d->last->next = f;
+    else
+        d->first = f;
+    d->last = f;
+    d->wanted++;
+}
+
+static struct fact *use(struct directory *d, struct fact *f, int64_t now_us)
+{
+    bool old = f->learnt_boot_us == INT64_MIN || now_us - f->learnt_boot_us >= FRESH_US;
+    bool left_alone = f->silent_boot_us && now_us - f->silent_boot_us < RETRY_US;
+    f->used_boot_us = now_us;
+    if (old && !left_alone && !f->wanted_boot_us) {
+        f->wanted_boot_us = now_us;
+        line_up(d, f);
+    }
+    return f;
+}
+
+struct fact *directory_user(struct directory *d, uint32_t uid, struct now now)
+{
+    return use(d, user_fact(d, uid), now.boot_us);
+}
+
+struct fact *directory_group(struct directory *d, const char *name, struct now now)
+{
+    return use(d, group_fact(d, name), now.boot_us);
+}
+
+static bool is_in_line(const struct directory *d, const struct fact *f)
+{
+    return f->next || d->last == f;
+}
+
+bool fact_is_settled(struct directory *d, struct fact *f, struct now now)
+{
+    bool known = f->state != LOOKUP_OPEN;
+    if (!f->wanted_boot_us || (known && f->silent_boot_us))
+        return true;
+    if (!f->urgent && is_in_line(d, f))
+        d->urgent++;
+    f->urgent = true;
+    return now.boot_us - f->wanted_boot_us >= (known ? NEWS_US : FACT_LIMIT_US);
+}
+
+/* Takes the first one, or the first urgent one, out of the line. */
+static struct fact *leave_line(struct directory *d, bool urgent)
+{
+    struct fact *before = NULL, *f = d->first;
+    for (; f && urgent && !f->urgent; f = f->next)
+        before = f;
+    if (!f)
+        return NULL;
+    *(before ? &before->next : &d->first) = f->next;
+    if (d->last == f)
+        d->last = before;
+    f->next = NULL;
+    d->urgent -= f->urgent;
+    return f;
+}
+
+bool directory_next(struct directory *d, bool urgent, struct lookup *ret)
+{
+    struct fact *f = urgent && !d->urgent ? NULL : leave_line(d, d->urgent > 0);
+    if (!f)
+        return false;
+    *ret = (struct lookup){ .kind = f->kind, .number = f->number };
+    if (f->kind == LOOKUP_GROUP)
+        (void)snprintf(ret->name, sizeof ret->name, "%s", f->name); /* group_fact looked */
+    return true;
+}
+
+static bool learn(struct fact *f, const struct lookup *l, struct now now)
+{
+    enum lookup_answer was = f->state;
+    uint32_t number = l->number;
+    f->learnt_boot_us = now.boot_us;
+    f->learnt_wall_us = now.wall_us;
+    f->state = l->answer;
+    if (f->kind == LOOKUP_GROUP) {
+        if (l->answer == LOOKUP_NONE && is_number(f->name, &number))
+            f->state = LOOKUP_FOUND;
+        bool same = was == f->state && (f->state != LOOKUP_FOUND || f->number == number);
+        f->number = number;
+        return !same;
+    }
+    const char *name = l->answer == LOOKUP_FOUND ? l->name : NULL;
+    if (was == f->state && text_same(f->name, name))
+        return false;
+    free(f->name);
+    f->name = text_dup(name);
+    return true;
+}
+
+/* Those that it left unanswered. */
+static void ask_again(struct directory *d, const struct map *m, int64_t now_us)
+{
+    struct fact *f;
+    for (size_t i = 0; (f = map_next(m, &i));)
+        if (f->silent_boot_us && !f->wanted_boot_us) {
+            f->wanted_boot_us = now_us;
+            line_up(d, f);
+        }
+}
+
+struct fact *directory_answered(struct directory *d, const struct lookup *l, struct now now,
+                                bool *ret_changed)
+{
+    struct fact *f =
+        l->kind == LOOKUP_USER ? map_get(&d->users, l->number) : map_get_name(&d->groups, l->name);
+    *ret_changed = false;
+    if (!f || !f->wanted_boot_us)
+        return NULL;
+    bool doubt = l->answer == LOOKUP_NONE && l->error && f->state == LOOKUP_FOUND &&
+                 now.wall_us - f->learnt_wall_us < DOUBT_US;
+    bool silent = l->answer == LOOKUP_SILENT || doubt;
+    bool back = d->away && f->silent_boot_us && !silent;
+    d->wanted--;
+    f->silent_boot_us = silent ? now.boot_us : 0;
+    f->wanted_boot_us = 0;
+    f->urgent = false;
+    d->away = (d->away || silent) && !back;
+    if (back) {
+        ask_again(d, &d->users, now.boot_us);
+        ask_again(d, &d->groups, now.boot_us);
+    }
+    if (!silent)
+        *ret_changed = learn(f, l, now);
+    return f;
+}
+
+void directory_restore(struct directory *d, enum lookup_kind kind, const char *key,
+                       const char *value)
+{
+    char *rest = NULL;
+    uint64_t number = 0;
+    int64_t learnt_wall_us = strtoll(value, &rest, 10);
+    const char *what = *rest == ' ' ? rest + 1 : NULL;
+    bool user = kind == LOOKUP_USER;
+    const char *digits = user ? key : what;
+    if (learnt_wall_us <= 0 || (!what && *rest) ||
+        (digits && text_parse_u64(digits, 0, UINT32_MAX, "number", &number, NULL) < 0))
+        return;
+    struct fact *f = user ? user_fact(d, (uint32_t)number) : group_fact(d, key);
+    f->learnt_wall_us = f->saved_wall_us = learnt_wall_us;
+    f->state = what ? LOOKUP_FOUND : LOOKUP_NONE;
+    if (!user) {
+        f->number = (uint32_t)number;
+    } else {
+        free(f->name);
+        f->name = text_dup(what);
+    }
+}
+
+void directory_unsaved(struct directory *d)
+{
+    struct fact *f;
+    for (size_t i = 0; (f = map_next(&d->users, &i));)
+        f->saved_wall_us = 0;
+    for (size_t i = 0; (f = map_next(&d->groups, &i));)
+        f->saved_wall_us = 0;
+}
+
+char *fact_to_text(const struct fact *f)
+{
+    if (f->state != LOOKUP_FOUND)
+        return text_fmt("%" PRId64, f->learnt_wall_us);
+    if (f->kind == LOOKUP_USER)
+        return text_fmt("%" PRId64 " %s", f->learnt_wall_us, f->name);
+    return text_fmt("%" PRId64 " %" PRIu32, f->learnt_wall_us, f->number);
+}

@@ -1,0 +1,198 @@
+#include "daemon/users/nss_workers.h"
+
+#include <errno.h>
+#include <signal.h>
+#include <string.h>
+#include <sys/socket.h>
+#include <sys/syscall.h>
+#include <unistd.h>
+
+#include "base/cleanup.h"
+#include "base/clock.h"
+#include "base/log.h"
+#include "base/subprocess.h"
+
+#define TICK_US (CLOCK_SECOND / 5)
+#define SLOW_US (CLOCK_SECOND / 10) /* then whoever waits gets a process of his own */
+#define IDLE_US CLOCK_MINUTE
+
+static int on_readable(sd_event_source *s, int fd, uint32_t revents, void *user);
+
+static int asker_start(struct asker *s, struct err *e)
+{
+    int pair[2];
+    pid_t pid;
+    if (socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, pair) < 0)
+        return err_sys(e, "cannot make a socket for the process that asks the user directory");
+    auto_close int ours = pair[0];
+    auto_close int theirs = pair[1];
+    char *const argv[] = { (char *)(uintptr_t)s->owner->program, (char *)"--child",
+                           (char *)"people", NULL };
+    const int fds[] = { -1, -1, STDERR_FILENO, [LOOKUP_FD] = theirs };
+    int r = run_spawn(argv, NULL, fds, LOOKUP_FD + 1, &pid, e);
+    if (r < 0)
+        return r;
+    r = sd_event_add_io(s->owner->event, &s->io, ours, EPOLLIN, on_readable, s);
+    if (r < 0) /* it ends with its socket */
+        return err_set(e, r, "cannot watch a process: %s", strerror(-r));
+    s->pidfd = (int)syscall(SYS_pidfd_open, pid, 0); /* -1: it ended already */
+    s->sock = take_fd(ours);
+    return 0;
+}
+
+/* The kernel reaps it. It may hang in a call and see neither its socket nor its parent end. */
+static void asker_stop(struct asker *s)
+{
+    if (s->sock < 0)
+        return;
+    s->io = sd_event_source_disable_unref(s->io);
+    (void)close(s->sock); /* nothing is promised on it */
+    if (s->pidfd >= 0) {
+        (void)syscall(SYS_pidfd_send_signal, s->pidfd, SIGKILL, NULL, 0); /* gone is fine, too */
+        (void)close(s->pidfd);
+    }
+    s->sock = s->pidfd = -1;
+}
+
+static void asker_failed(struct asker *s, int error)
+{
+    struct lookup l = s->asked;
+    bool was_busy = s->busy;
+    asker_stop(s);
+    s->busy = false;
+    l.answer = LOOKUP_SILENT;
+    l.error = error;
+    if (was_busy)
+        s->owner->events->answered(s->owner->ctx, &l);
+}
+
+/* Those that a slow directory needed: one is enough to be ready. */
+static void stop_spare(struct askers *a)
+{
+    bool one = false;
+    for (size_t i = 0; i < ASKERS_MAX; i++) {
+        struct asker *s = &a->list[i];
+        if (s->sock < 0 || s->busy)
+            continue;
+        if (one)
+            asker_stop(s);
+        one = true;
+    }
+}
+
+static int on_readable(sd_event_source *source, int fd, uint32_t revents, void *user)
+{
+    struct asker *s = user;
+    struct lookup l;
+    (void)source, (void)revents; /* the asker knows them */
+    ssize_t n = recv(fd, &l, sizeof l, MSG_DONTWAIT);
+    if (n < 0 && (errno == EAGAIN || errno == EINTR))
+        return 0;
+    l.name[sizeof l.name - 1] = '\0';
+    if (n != sizeof l || !s->busy) {
+        asker_failed(s, EPIPE);
+    } else {
+        s->busy = false;
+        s->since_boot_us = clock_now().boot_us;
+        s->owner->events->answered(s->owner->ctx, &l);
+    }
+    askers_run(s->owner);
+    stop_spare(s->owner);
+    return 0;
+}
+
+/* Who may take a question: one that is idle, else one that is worth starting; NULL: nobody. */
+static struct asker *who_is_free(struct askers *a, int64_t now, bool *ret_urgent)
+{
+    struct asker *off = NULL;
+    bool waits = false;
+    *ret_urgent = false;
+    for (size_t i = 0; i < ASKERS_MAX; i++) {
+        struct asker *s = &a->list[i];
+        if (s->sock >= 0 && !s->busy)
+            return s;
+        if (s->busy)
+            *ret_urgent = true;
+        else if (!off)
+            off = s;
+        waits = waits || (s->busy && now - s->since_boot_us < SLOW_US);
+    }
+    return waits || now < a->start_again_boot_us ? NULL : off;
+}
+
+/* Never calls back: where nobody could be asked, the next tick finds it busy and not there. */
+static void give(struct asker *s, const struct lookup *l, int64_t now)
+{
+    struct err e = ERR_INIT;
+    s->asked = *l;
+    s->busy = true;
+    s->since_boot_us = now;
+    if (s->sock < 0 && asker_start(s, &e) < 0) {
+        log_line(LOG_ERROR, "%s", e.text);
+        s->owner->start_again_boot_us = now + CLOCK_SECOND;
+    } else if (send(s->sock, l, sizeof *l, MSG_DONTWAIT | MSG_NOSIGNAL) != sizeof *l) {
+        asker_stop(s);
+    }
+}
+
+static void set_timer(struct askers *a, int64_t in_us)
+{
+    (void)sd_event_source_set_time_relative(a->timer, (uint64_t)in_us); /* a valid timer */
+    (void)sd_event_source_set_enabled(a->timer, SD_EVENT_ONESHOT);      /* the same */
+}
+
+void askers_run(struct askers *a)
+{
+    struct lookup l;
+    struct asker *s;
+    bool urgent = false;
+    int64_t now = clock_now().boot_us;
+    bool any = false;
+    while ((s = who_is_free(a, now, &urgent)) && a->events->next(a->ctx, urgent, &l)) {
+        give(s, &l, now);
+        any = true;
+    }
+    if (any)
+        set_timer(a, TICK_US);
+}
+
+static int on_tick(sd_event_source *source, uint64_t usec, void *user)
+{
+    struct askers *a = user;
+    int64_t now = clock_now().boot_us;
+    bool busy = false, there = false;
+    (void)source, (void)usec; /* the askers know them */
+    for (size_t i = 0; i < ASKERS_MAX; i++) {
+        struct asker *s = &a->list[i];
+        if (s->busy && (s->sock < 0 || now - s->since_boot_us > a->limit_us))
+            asker_failed(s, s->sock < 0 ? EAGAIN : ETIMEDOUT);
+        else if (!s->busy && now - s->since_boot_us > IDLE_US)
+            asker_stop(s);
+        busy = busy || s->busy;
+        there = there || s->sock >= 0;
+    }
+    busy = a->events->tick(a->ctx) || busy;
+    if (busy || there)
+        set_timer(a, busy ? TICK_US : IDLE_US);
+    askers_run(a);
+    return 0;
+}
+
+int askers_open(struct askers *a, sd_event *event, const char *program, int64_t limit_us,
+                const struct askers_events *events, void *ctx, struct err *e)
+{
+    *a = (struct askers){
+        .event = event, .program = program, .limit_us = limit_us, .events = events, .ctx = ctx
+    };
+    for (size_t i = 0; i < ASKERS_MAX; i++)
+        a->list[i] = (struct asker){ .owner = a, .sock = -1, .pidfd = -1 };
+    int r = sd_event_add_time_relative(event, &a->timer, CLOCK_BOOTTIME, TICK_US, 0, on_tick, a);
+    return r < 0 ? err_set(e, r, "cannot make a timer: %s", strerror(-r)) : 0;
+}
+
+void askers_close(struct askers *a)
+{
+    a->timer = sd_event_source_disable_unref(a->timer);
+    for (size_t i = 0; a->events && i < ASKERS_MAX; i++)
+        asker_stop(&a->list[i]);
+}
