@@ -33,7 +33,7 @@ executable('divvy-cdi-hook', 'cmd/cdi-hook/cdi_hook.c', dependencies: grant_dep,
   link_args: static_programs ? ['-static'] : [],
   install: true, install_dir: get_option('libexecdir') / 'divvy')
 if pam_dep.found()
-  executable('divvy-session', 'supervise/pam/pam.c', dependencies: [supervise_dep, pam_dep],
+  executable('divvy-session', 'supervise/pam/pam_helper.c', dependencies: [supervise_dep, pam_dep],
     install: true, install_dir: get_option('libexecdir') / 'divvy')
 endif
 if static_programs

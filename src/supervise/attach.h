@@ -3,7 +3,7 @@
  *
  * One client at a time: the one that said hello first has the streams. Any
  * other connection is a guest until its first message; one that enters leaves
- * as a struct attach of its own, without a listener (visit.h). With a
+ * as a struct attach of its own, without a listener (job_exec.h). With a
  * pty the supervisor relays between it and the client; without one the client
  * passes its own descriptors and only signals and the end come through here.
  * Nothing here blocks: every descriptor is non-blocking and driven from the

@@ -12,13 +12,13 @@
 #include "base/cleanup.h"
 #include "base/killpoint.h"
 #include "base/log.h"
-#include "supervise/card_limits.h"
+#include "supervise/gpu_memory_limits.h"
 #include "supervise/container/container.h"
-#include "supervise/hook.h"
-#include "supervise/leftover.h"
+#include "supervise/prolog_epilog.h"
+#include "supervise/shm_cleanup.h"
 #include "supervise/loop.h"
-#include "supervise/verdict.h"
-#include "supervise/warn.h"
+#include "supervise/exit_status.h"
+#include "supervise/signal_delivery.h"
 
 #define CLIENT_QUIT_US (5 * CLOCK_SECOND)
 #define OOM_LOOK_US (CLOCK_SECOND / 100) /* between the kernel's word and its deed */

@@ -12,12 +12,12 @@
 
 #include "host/jobdir/jobdir.h"
 #include "supervise/attach.h"
-#include "supervise/ending.h"
-#include "supervise/keeper.h"
-#include "supervise/payload.h"
+#include "supervise/termination.h"
+#include "supervise/shell_guard.h"
+#include "supervise/task_spawn.h"
 #include "supervise/pam/session.h"
-#include "supervise/tree.h"
-#include "supervise/visit.h"
+#include "supervise/process_tree.h"
+#include "supervise/job_exec.h"
 
 enum stage {
     STAGE_HELD, /* tasks made, nothing of the user's runs: waits for a client */

@@ -11,7 +11,7 @@
 #include <time.h>
 
 #include "base/cleanup.h"
-#include "supervise/note.h"
+#include "supervise/output_note.h"
 
 enum {
     FD_SIGNALS,

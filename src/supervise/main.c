@@ -26,7 +26,7 @@
 #include "base/killpoint.h"
 #include "base/log.h"
 #include "supervise/attempt.h"
-#include "supervise/card_limits.h"
+#include "supervise/gpu_memory_limits.h"
 #include "supervise/container/container.h"
 #include "supervise/container/docker.h"
 #include "supervise/launcher.h"

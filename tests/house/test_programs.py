@@ -21,7 +21,7 @@ def makers():
 
 
 def test_some_do():
-    assert ROOT / "src/supervise/payload.c" in makers()
+    assert ROOT / "src/supervise/task_spawn.c" in makers()
 
 
 @pytest.mark.parametrize("source", makers(), ids=lambda source: str(source.relative_to(ROOT)))

@@ -1,4 +1,4 @@
-/* The driver holds a task to its share of a card, where it can (supervise/card_limits.h). */
+/* The driver holds a task to its share of a card, where it can (supervise/gpu_memory_limits.h). */
 #include "daemon/daemon.h"
 
 #include <inttypes.h>

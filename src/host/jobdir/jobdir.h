@@ -94,11 +94,11 @@ struct jobdir_spec {
     char *attach_socket;    /* path, or NULL: nobody can attach */
     char **binds;           /* the driver's files for a container, "HOST:CONTAINER" each; or NULL */
     struct jobdir_docker docker;
-    char *prolog, *epilog; /* programs of the administrator, see supervise/hook.h; or NULL */
+    char *prolog, *epilog; /* programs of the administrator, see supervise/prolog_epilog.h; or NULL */
     int64_t hook_limit_us; /* how long each of them may take */
-    char **limiter;        /* program for the tasks' limits.cards, see supervise/card_limits.h */
+    char **limiter;        /* program for the tasks' limits.cards, see supervise/gpu_memory_limits.h */
     char *pam;             /* service of the PAM session to open for `user`; NULL: none */
-    bool remove_shm;       /* what it leaves in shared memory, see supervise/leftover.h */
+    bool remove_shm;       /* what it leaves in shared memory, see supervise/shm_cleanup.h */
     bool gate;             /* close NVIDIA majors but for the tasks' devices */
     bool new_privileges;   /* let setuid programs work inside the job; default no */
 };

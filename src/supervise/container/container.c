@@ -13,7 +13,7 @@
 #include "base/log.h"
 #include "base/strv.h"
 #include "supervise/container/docker.h"
-#include "supervise/payload.h"
+#include "supervise/task_spawn.h"
 
 #define INIT_PROGRAM "/usr/libexec/podman/catatonit"
 #define USUAL_PATH "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"

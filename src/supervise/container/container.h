@@ -26,7 +26,7 @@
 
 #include "base/strv.h"
 #include "host/jobdir/jobdir.h"
-#include "supervise/tree.h"
+#include "supervise/process_tree.h"
 
 #define CONTAINER_SCRIPT_FD 3 /* where a script is handed in */
 

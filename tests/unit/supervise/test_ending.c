@@ -6,7 +6,7 @@
 
 #include <signal.h>
 
-#include "supervise/ending.h"
+#include "supervise/termination.h"
 
 #define SECOND CLOCK_SECOND
 #define NO_LIMIT 0

@@ -4,7 +4,7 @@
 #include <stdint.h>
 #include <cmocka.h>
 
-#include "supervise/keeper.h"
+#include "supervise/shell_guard.h"
 
 static void a_container_tells_who_is_who(void **state)
 {

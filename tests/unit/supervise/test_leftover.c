@@ -14,7 +14,7 @@
 
 #include "base/cleanup.h"
 #include "base/text.h"
-#include "supervise/leftover.h"
+#include "supervise/shm_cleanup.h"
 
 static char *top;
 

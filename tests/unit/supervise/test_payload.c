@@ -1,4 +1,4 @@
-/* supervise/payload.h: the environment of a task, and who waits for whom. */
+/* supervise/task_spawn.h: the environment of a task, and who waits for whom. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -13,7 +13,7 @@
 
 #include "base/file.h"
 #include "base/strv.h"
-#include "supervise/payload.h"
+#include "supervise/task_spawn.h"
 
 static size_t count_of(char *const *env, const char *entry)
 {

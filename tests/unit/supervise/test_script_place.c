@@ -4,7 +4,7 @@
 #include <stdint.h>
 #include <cmocka.h>
 
-#include "supervise/script.h"
+#include "supervise/batch_script.h"
 
 static void a_plain_shell_script_runs_anywhere(void **state)
 {

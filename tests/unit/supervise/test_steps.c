@@ -11,7 +11,7 @@
 #include <unistd.h>
 
 #include "base/cleanup.h"
-#include "supervise/steps.h"
+#include "supervise/job_steps.h"
 
 #define FOUR "GPU-a,GPU-b,GPU-c,GPU-d"
 

@@ -7,7 +7,7 @@
 #include <signal.h>
 #include <string.h>
 
-#include "supervise/verdict.h"
+#include "supervise/exit_status.h"
 
 #define EXITED(code) ((code) << 8)
 #define KILLED(sig) (sig)

@@ -8,7 +8,7 @@
 
 #include "base/cleanup.h"
 #include "base/text.h"
-#include "supervise/warn.h"
+#include "supervise/signal_delivery.h"
 
 /* With the signals that it catches, as /proc/PID/status has them. */
 static bool passes_by(const char *program, const char *words, const char *caught, int sig)

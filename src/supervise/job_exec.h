@@ -1,5 +1,5 @@
 /*
- * visit.h - commands that somebody runs inside a job while it runs.
+ * job_exec.h - commands that somebody runs inside a job while it runs.
  *
  * `divvy attach` asks through the job's socket; each visitor is one more
  * process in the cgroup of a task: under its gate and its limits, with its
@@ -9,19 +9,19 @@
  * `srun` comes by the same door, a visitor for each process of a step: with a
  * folder and an environment of its own, each in the task that has the fewest
  * steps, so that it has a slice for itself while there is one. In a job with
- * whole cards it may ask for some of them (steps.h).
+ * whole cards it may ask for some of them (job_steps.h).
  *
  *     visits_take(&v, spec, &cgroup, &listening);  // after ATTACH_VISIT
  *     … poll visits_fds; visits_ready(&v, fds) …
  *     if (!visits_reaped(&v, pid, status)) it was a task
  *     visits_done(&v);
  */
-#ifndef DIVVY_SUPERVISE_VISIT_H
-#define DIVVY_SUPERVISE_VISIT_H
+#ifndef DIVVY_SUPERVISE_JOB_EXEC_H
+#define DIVVY_SUPERVISE_JOB_EXEC_H
 
 #include "supervise/attach.h"
-#include "supervise/payload.h"
-#include "supervise/steps.h"
+#include "supervise/task_spawn.h"
+#include "supervise/job_steps.h"
 
 #define VISITS_MAX (8 + REQUEST_TASKS_MAX)
 #define VISITS_FDS (VISITS_MAX * ATTACH_FDS)

@@ -1,4 +1,4 @@
-#include "supervise/descend.h"
+#include "supervise/descendants.h"
 
 #include <dirent.h>
 #include <fcntl.h>

@@ -1,5 +1,5 @@
 /*
- * ending.h - the signals that end an attempt, in their order and time. Pure.
+ * termination.h - the signals that end an attempt, in their order and time. Pure.
  *
  * First what gives time: a notice and its grace, or HUP and two seconds. Then
  * TERM, and after `kill_grace_us` KILL, which is sent again and again. The
@@ -10,8 +10,8 @@
  *     ending_begin(&n, SIGTERM, now_us);
  *     if (now_us >= n.due_us) send(ending_take(&n, now_us, limit_us));
  */
-#ifndef DIVVY_SUPERVISE_ENDING_H
-#define DIVVY_SUPERVISE_ENDING_H
+#ifndef DIVVY_SUPERVISE_TERMINATION_H
+#define DIVVY_SUPERVISE_TERMINATION_H
 
 #include <stdbool.h>
 

@@ -1,4 +1,4 @@
-#include "supervise/warn.h"
+#include "supervise/signal_delivery.h"
 
 #include <fcntl.h>
 #include <inttypes.h>

@@ -1,4 +1,4 @@
-#include "supervise/ending.h"
+#include "supervise/termination.h"
 
 #include <signal.h>
 #include <sys/wait.h>

@@ -1,11 +1,11 @@
 /*
- * note.h - a line of Divvy's own in the output of a job: "divvy: this job has ...".
+ * output_note.h - a line of Divvy's own in the output of a job: "divvy: this job has ...".
  *
  * A process that has become the job's user writes it. It is not started by base/subprocess.h, since it
  * runs no program.
  */
-#ifndef DIVVY_SUPERVISE_NOTE_H
-#define DIVVY_SUPERVISE_NOTE_H
+#ifndef DIVVY_SUPERVISE_OUTPUT_NOTE_H
+#define DIVVY_SUPERVISE_OUTPUT_NOTE_H
 
 #include "host/jobdir/jobdir.h"
 

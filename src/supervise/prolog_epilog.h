@@ -1,5 +1,5 @@
 /*
- * hook.h - programs of the administrator that run before and after an attempt.
+ * prolog_epilog.h - programs of the administrator that run before and after an attempt.
  *
  * They run as the supervisor does (root; the user of a private Divvy), beside
  * the job and outside of its cgroups, with a small environment of their own:
@@ -10,8 +10,8 @@
  *     struct hook h = { .name = "prolog", .program = spec->prolog, .dir = dir };
  *     if (hook_run(&h, spec, e) < 0) the card is not to be used
  */
-#ifndef DIVVY_SUPERVISE_HOOK_H
-#define DIVVY_SUPERVISE_HOOK_H
+#ifndef DIVVY_SUPERVISE_PROLOG_EPILOG_H
+#define DIVVY_SUPERVISE_PROLOG_EPILOG_H
 
 #include "host/jobdir/jobdir.h"
 

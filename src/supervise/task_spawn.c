@@ -1,4 +1,4 @@
-#include "supervise/payload.h"
+#include "supervise/task_spawn.h"
 
 #include <fcntl.h>
 #include <inttypes.h>
@@ -16,7 +16,7 @@
 #include "base/cleanup.h"
 #include "base/file.h"
 #include "base/strv.h"
-#include "supervise/child.h"
+#include "supervise/task_child.h"
 #include "supervise/container/container.h"
 #include "supervise/container/docker.h"
 

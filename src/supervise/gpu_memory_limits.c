@@ -1,4 +1,4 @@
-#include "supervise/card_limits.h"
+#include "supervise/gpu_memory_limits.h"
 
 #include <errno.h>
 #include <inttypes.h>

@@ -1,11 +1,11 @@
 /*
- * verdict.h - how a task, and a job of tasks, ended. Pure.
+ * exit_status.h - how a task, and a job of tasks, ended. Pure.
  *
  *     verdict_task(status, oom_kills, stopped, &t->exit);
  *     verdict_job(exits, count, first_failed, stopped, &job);
  */
-#ifndef DIVVY_SUPERVISE_VERDICT_H
-#define DIVVY_SUPERVISE_VERDICT_H
+#ifndef DIVVY_SUPERVISE_EXIT_STATUS_H
+#define DIVVY_SUPERVISE_EXIT_STATUS_H
 
 #include "host/jobdir/jobdir.h"
 

@@ -1,4 +1,4 @@
-#include "supervise/leftover.h"
+#include "supervise/shm_cleanup.h"
 
 #include <dirent.h>
 #include <errno.h>

@@ -1,11 +1,11 @@
 /*
- * descend.h - the processes below this one, by their parents.
+ * descendants.h - the processes below this one, by their parents.
  *
  * A subreaper's descendants stay its descendants, whatever they fork: that is
  * how a tree is known where there is no cgroup.
  */
-#ifndef DIVVY_SUPERVISE_DESCEND_H
-#define DIVVY_SUPERVISE_DESCEND_H
+#ifndef DIVVY_SUPERVISE_DESCENDANTS_H
+#define DIVVY_SUPERVISE_DESCENDANTS_H
 
 #include <sys/types.h>
 

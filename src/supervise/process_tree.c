@@ -1,4 +1,4 @@
-#include "supervise/tree.h"
+#include "supervise/process_tree.h"
 
 #include <inttypes.h>
 #include <signal.h>
@@ -9,7 +9,7 @@
 
 #include "base/cleanup.h"
 #include "host/cgroup/device_filter.h"
-#include "supervise/descend.h"
+#include "supervise/descendants.h"
 
 #define FILL(field, ...)                                                                           \
     (void)snprintf(field, sizeof field, __VA_ARGS__) /* a reason that is too long is cut */

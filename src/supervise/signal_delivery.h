@@ -1,5 +1,5 @@
 /*
- * warn.h - who in a job gets a signal: the one before its time limit, or one that is sent to it.
+ * signal_delivery.h - who in a job gets a signal: the one before its time limit, or one that is sent to it.
  *
  * A shell that has no trap for a signal dies of it, and nobody is left to go on
  * after the program that saves its work. So a signal for a script's programs
@@ -8,11 +8,11 @@
  *
  *     warn_send(&signal, &party);
  */
-#ifndef DIVVY_SUPERVISE_WARN_H
-#define DIVVY_SUPERVISE_WARN_H
+#ifndef DIVVY_SUPERVISE_SIGNAL_DELIVERY_H
+#define DIVVY_SUPERVISE_SIGNAL_DELIVERY_H
 
-#include "supervise/tree.h"
-#include "supervise/visit.h"
+#include "supervise/process_tree.h"
+#include "supervise/job_exec.h"
 
 /* Whom there is in the job. */
 struct warn_party {

@@ -1,4 +1,4 @@
-#include "supervise/child.h"
+#include "supervise/task_child.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -19,7 +19,7 @@
 #include "base/file.h"
 #include "supervise/container/container.h"
 #include "supervise/container/docker.h"
-#include "supervise/script.h"
+#include "supervise/batch_script.h"
 
 static _Noreturn void give_up(const struct child *c, int value, const char *text)
 {

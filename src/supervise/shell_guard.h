@@ -1,5 +1,5 @@
 /*
- * keeper.h - shells whose end would take their programs along.
+ * shell_guard.h - shells whose end would take their programs along.
  *
  * A shell without a trap dies of TERM at once. Where it leads the session of a
  * terminal, the kernel then hangs up what runs there; where it is a container's
@@ -14,10 +14,10 @@
  *     keepers_signal(&k, &tree, SIGTERM, now_us);
  *     if (k.look_us && now_us >= k.look_us) keepers_look(&k, &tree, now_us);
  */
-#ifndef DIVVY_SUPERVISE_KEEPER_H
-#define DIVVY_SUPERVISE_KEEPER_H
+#ifndef DIVVY_SUPERVISE_SHELL_GUARD_H
+#define DIVVY_SUPERVISE_SHELL_GUARD_H
 
-#include "supervise/tree.h"
+#include "supervise/process_tree.h"
 
 struct keepers {
     pid_t terminal; /* the process that leads one; 0: none */

@@ -1,5 +1,5 @@
 /*
- * steps.h - what the steps of a job have: a number each, and cards of their own.
+ * job_steps.h - what the steps of a job have: a number each, and cards of their own.
  *
  * All processes that one `srun` starts are a step. It may ask for some of the cards of the job's
  * only task: while it lives, no other step that asks is given the same.
@@ -10,8 +10,8 @@
  *
  * A step is forgotten when its last process and its srun have ended.
  */
-#ifndef DIVVY_SUPERVISE_STEPS_H
-#define DIVVY_SUPERVISE_STEPS_H
+#ifndef DIVVY_SUPERVISE_JOB_STEPS_H
+#define DIVVY_SUPERVISE_JOB_STEPS_H
 
 #include <stdbool.h>
 #include <sys/types.h>

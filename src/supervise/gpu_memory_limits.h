@@ -1,5 +1,5 @@
 /*
- * card_limits.h - the driver holds a task to its part of a card that others share.
+ * gpu_memory_limits.h - the driver holds a task to its part of a card that others share.
  *
  * Drivers from 615 on limit how much of a card's memory the processes of a cgroup have. The
  * limit is set before the first process is there, and taken away before the cgroup goes: later
@@ -8,8 +8,8 @@
  * The driver's library is never loaded here, where it could hang: the `limiter` of the spec is
  * run for it, which is divvyd (host/driver/memory_limit.h).
  */
-#ifndef DIVVY_SUPERVISE_CARD_LIMITS_H
-#define DIVVY_SUPERVISE_CARD_LIMITS_H
+#ifndef DIVVY_SUPERVISE_GPU_MEMORY_LIMITS_H
+#define DIVVY_SUPERVISE_GPU_MEMORY_LIMITS_H
 
 #include "host/cgroup/cgroup.h"
 #include "host/jobdir/jobdir.h"

@@ -1,5 +1,5 @@
 /*
- * script.h - under which name a submitted script runs.
+ * batch_script.h - under which name a submitted script runs.
  *
  * A script's text goes along with its job and runs from memory, so that the
  * file may be edited meanwhile. But a script that looks for what lies beside it
@@ -12,8 +12,8 @@
  *     if (words)
  *         execve(words[0], words, env);
  */
-#ifndef DIVVY_SUPERVISE_SCRIPT_H
-#define DIVVY_SUPERVISE_SCRIPT_H
+#ifndef DIVVY_SUPERVISE_BATCH_SCRIPT_H
+#define DIVVY_SUPERVISE_BATCH_SCRIPT_H
 
 #include "core/job/job.h"
 

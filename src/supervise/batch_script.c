@@ -1,4 +1,4 @@
-#include "supervise/script.h"
+#include "supervise/batch_script.h"
 
 #include <fcntl.h>
 #include <string.h>

@@ -1,4 +1,4 @@
-#include "supervise/keeper.h"
+#include "supervise/shell_guard.h"
 
 #include <signal.h>
 #include <stdio.h>
@@ -7,7 +7,7 @@
 #include <time.h>
 
 #include "base/cleanup.h"
-#include "supervise/warn.h"
+#include "supervise/signal_delivery.h"
 
 #define LOOK_US (CLOCK_SECOND / 10) /* nobody tells when they are alone */
 #define STOP_TRIES 50

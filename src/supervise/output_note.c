@@ -1,4 +1,4 @@
-#include "supervise/note.h"
+#include "supervise/output_note.h"
 
 #include <fcntl.h>
 #include <poll.h>
@@ -7,7 +7,7 @@
 
 #include "base/cleanup.h"
 #include "base/log.h"
-#include "supervise/child.h"
+#include "supervise/task_child.h"
 
 #define WAIT_MS 2000
 

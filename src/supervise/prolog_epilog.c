@@ -1,4 +1,4 @@
-#include "supervise/hook.h"
+#include "supervise/prolog_epilog.h"
 
 #include <errno.h>
 #include <poll.h>

@@ -1,5 +1,5 @@
 /*
- * leftover.h - shared memory that an attempt left behind.
+ * shm_cleanup.h - shared memory that an attempt left behind.
  *
  * A file in /dev/shm and a System V segment outlive the processes that used
  * them, and take memory from whoever comes next. They go with the attempt,
@@ -12,8 +12,8 @@
  *                           .since_wall_us = started.wall_us };
  *     n = leftover_remove(&l);
  */
-#ifndef DIVVY_SUPERVISE_LEFTOVER_H
-#define DIVVY_SUPERVISE_LEFTOVER_H
+#ifndef DIVVY_SUPERVISE_SHM_CLEANUP_H
+#define DIVVY_SUPERVISE_SHM_CLEANUP_H
 
 #include <stdint.h>
 #include <sys/types.h>

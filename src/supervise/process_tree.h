@@ -1,12 +1,12 @@
 /*
- * tree.h - the processes of one attempt, however this host can hold them.
+ * process_tree.h - the processes of one attempt, however this host can hold them.
  *
  * With cgroups: one for each task with its limits and its gate. Without: the
  * descendants of this process, which must be a subreaper. What could not be
  * had is written down, with the reason, in the struct jobdir_started.
  */
-#ifndef DIVVY_SUPERVISE_TREE_H
-#define DIVVY_SUPERVISE_TREE_H
+#ifndef DIVVY_SUPERVISE_PROCESS_TREE_H
+#define DIVVY_SUPERVISE_PROCESS_TREE_H
 
 #include "host/cgroup/cgroup.h"
 #include "host/jobdir/jobdir.h"

@@ -1,4 +1,4 @@
-#include "supervise/verdict.h"
+#include "supervise/exit_status.h"
 
 #include <signal.h>
 #include <stdio.h>

@@ -1,5 +1,5 @@
 /*
- * payload.h - the process of one task, from fork to exec.
+ * task_spawn.h - the process of one task, from fork to exec.
  *
  * The child gets everything ready by itself (cgroup, session, user, folder,
  * output file) while the supervisor makes `started` durable; it runs nothing
@@ -16,8 +16,8 @@
  * output. All files of the user's are opened as the user. None of that is base/subprocess.h's,
  * which runs a program as what the caller is, and outside of the job.
  */
-#ifndef DIVVY_SUPERVISE_PAYLOAD_H
-#define DIVVY_SUPERVISE_PAYLOAD_H
+#ifndef DIVVY_SUPERVISE_TASK_SPAWN_H
+#define DIVVY_SUPERVISE_TASK_SPAWN_H
 
 #include "host/cgroup/cgroup.h"
 #include "host/jobdir/jobdir.h"

@@ -1,8 +1,8 @@
 /*
- * child.h - the child's side of payload.h: from fork to exec, in order.
+ * task_child.h - the child's side of task_spawn.h: from fork to exec, in order.
  */
-#ifndef DIVVY_SUPERVISE_CHILD_H
-#define DIVVY_SUPERVISE_CHILD_H
+#ifndef DIVVY_SUPERVISE_TASK_CHILD_H
+#define DIVVY_SUPERVISE_TASK_CHILD_H
 
 #include "supervise/pam/session.h"
 
@@ -35,7 +35,7 @@ struct child_report {
 
 _Noreturn void child_run(const struct child *c);
 
-/* Of note.h: adds the line as the job's user, and ends; `last` is closed by that, and not before. */
+/* Of output_note.h: adds the line as the job's user, and ends; `last` is closed by that, and not before. */
 _Noreturn void child_note(const struct jobdir_spec *s, int last, const char *text);
 
 #endif

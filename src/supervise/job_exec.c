@@ -1,4 +1,4 @@
-#include "supervise/visit.h"
+#include "supervise/job_exec.h"
 
 #include <errno.h>
 #include <inttypes.h>
@@ -8,7 +8,7 @@
 #include "base/cleanup.h"
 #include "base/log.h"
 #include "base/strv.h"
-#include "supervise/verdict.h"
+#include "supervise/exit_status.h"
 
 static struct visitor *free_place(struct visits *v)
 {

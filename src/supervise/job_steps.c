@@ -1,4 +1,4 @@
-#include "supervise/steps.h"
+#include "supervise/job_steps.h"
 
 #include <errno.h>
 #include <inttypes.h>
@@ -7,7 +7,7 @@
 
 #include "base/cleanup.h"
 #include "base/text.h"
-#include "supervise/warn.h"
+#include "supervise/signal_delivery.h"
 
 static void forget_ended(struct steps *s)
 {
