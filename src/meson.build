@@ -37,7 +37,7 @@ if pam_dep.found()
     install: true, install_dir: get_option('libexecdir') / 'divvy')
 endif
 if static_programs
-  executable('divvy', 'cmd/divvy/front.c', dependencies: subcommands_static_dep,
+  executable('divvy', 'cmd/divvy/main_static.c', dependencies: subcommands_static_dep,
     link_args: '-static', c_args: libexec_arg, install: true)
   executable('divvy-all', 'cmd/divvy/main.c', dependencies: subcommands_dep,
     install: true, install_dir: get_option('libexecdir') / 'divvy')

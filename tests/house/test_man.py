@@ -44,7 +44,7 @@ def test_libdivvy_is_described_as_its_header_has_it():
 
 def test_every_verb_has_a_synopsis():
     """What `divvy --help` lists stands in divvy(1) with its options."""
-    source = PAGES[0].parents[1] / "src/cmd/divvy/verbs.c"
+    source = PAGES[0].parents[1] / "src/cmd/divvy/subcommand_table.c"
     verbs = set(re.findall(r'^\s*\{ "([a-z-]+)", verb_', source.read_text(), re.M))
     synopsis = (PAGES[0].parent / "divvy.1").read_text().split(".Sh DESCRIPTION")[0]
     told = set(re.findall(r"[a-z-]+", " ".join(re.findall(r"^\.Cm (.*)$", synopsis, re.M))))

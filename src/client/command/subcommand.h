@@ -3,7 +3,7 @@
  *
  * A verb is one file with one function `int verb_…(struct session *, int argc,
  * char **argv)`, which parses its own options with argp, talks to the daemon,
- * prints, and returns an exit status. verbs.c holds the table.
+ * prints, and returns an exit status. subcommand_table.c holds the table.
  */
 #ifndef DIVVY_CLIENT_COMMAND_SUBCOMMAND_H
 #define DIVVY_CLIENT_COMMAND_SUBCOMMAND_H
@@ -26,13 +26,13 @@ enum status {
 
 struct session {
     char *root;  /* --root; NULL: DIVVY_ROOT, else "/" */
-    char *hosts; /* --host: servers to ask instead of this one (cmd/divvy/hosts.h); NULL: this one */
+    char *hosts; /* --host: servers to ask instead of this one (cmd/divvy/remote_hosts.h); NULL: this one */
     bool json;
     struct screen screen;
     const char *verb;
     int own_failure; /* STATUS_OURS: every failure of ours has this status; 0: by its kind */
     /*
-     * The name of whoever calls, or NULL where he has none. NULL in front.c's
+     * The name of whoever calls, or NULL where he has none. NULL in main_static.c's
      * program, which asks no name service and hands over what needs one: to
      * `hand_over`, which prints why it failed, if it returns at all.
      */

@@ -8,7 +8,7 @@
 #include <unistd.h>
 
 #include "base/cleanup.h"
-#include "cmd/divvy/hosts.h"
+#include "cmd/divvy/remote_hosts.h"
 #include "base/parse/shell_quote.h"
 #include "client/submit/command_check.h"
 

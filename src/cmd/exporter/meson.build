@@ -1,8 +1,8 @@
 exporter = static_library('exporter',
-  'guard.c',
+  'basic_auth.c',
   'scrape.c',
   'server.c',
-  'web.c',
+  'web_config.c',
   dependencies: [jansson_dep, microhttpd_dep, gnutls_dep, crypt_dep],
   kwargs: module)
 exporter_dep = declare_dependency(link_with: exporter,

@@ -9,7 +9,7 @@
 #include <sys/socket.h>
 
 #include "base/log.h"
-#include "cmd/exporter/guard.h"
+#include "cmd/exporter/basic_auth.h"
 
 #define CONNECTION_MEMORY (16u * 1024u) /* a request's headers must fit */
 #define PLAIN "text/plain; charset=utf-8"

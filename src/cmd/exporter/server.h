@@ -11,7 +11,7 @@
 #define DIVVY_CMD_EXPORTER_SERVER_H
 
 #include "cmd/exporter/scrape.h"
-#include "cmd/exporter/web.h"
+#include "cmd/exporter/web_config.h"
 
 #define SERVER_CONNECTIONS_MAX 64u
 #define SERVER_BY_ADDRESS_MAX 16u

@@ -2,11 +2,11 @@
 # that is put on the PATH of jobs.
 slurm_command_names = ['sacct', 'sacctmgr', 'salloc', 'sbatch', 'scancel', 'scontrol', 'sinfo', 'squeue', 'sshare']
 slurm_commands = executable('slurm-commands',
-  'accounts.c',
+  'sshare_sacctmgr.c',
   'command.c',
-  'jobs.c',
+  'job_query.c',
   'main.c',
-  'node.c',
+  'node_query.c',
   'sacct.c',
   'salloc.c',
   'sbatch.c',
@@ -16,7 +16,7 @@ slurm_commands = executable('slurm-commands',
   'scontrol_update.c',
   'sinfo.c',
   'squeue.c',
-  'variables.c',
+  'env_options.c',
   dependencies: [submit_dep, slurm_format_dep],
   install: true, install_dir: get_option('libexecdir') / 'divvy',
   kwargs: module)

@@ -6,7 +6,7 @@
 #include <unistd.h>
 
 #include "cmd/slurm/command.h"
-#include "cmd/slurm/jobs.h"
+#include "cmd/slurm/job_query.h"
 #include "slurm/format/job_values.h"
 
 enum { ME = 0x100, HELP };

@@ -8,8 +8,8 @@
 #include <unistd.h>
 
 #include "cmd/slurm/command.h"
-#include "cmd/slurm/jobs.h"
-#include "cmd/slurm/node.h"
+#include "cmd/slurm/job_query.h"
+#include "cmd/slurm/node_query.h"
 #include "slurm/conf/parser.h"
 #include "slurm/format/job_values.h"
 

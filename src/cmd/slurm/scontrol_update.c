@@ -6,7 +6,7 @@
 #include "client/submit/change.h"
 #include "slurm/options/sbatch.h"
 #include "cmd/slurm/command.h"
-#include "cmd/slurm/jobs.h"
+#include "cmd/slurm/job_query.h"
 #include "cmd/slurm/scontrol.h"
 #include "core/job/array.h"
 

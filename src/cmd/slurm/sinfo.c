@@ -2,7 +2,7 @@
 #include <string.h>
 
 #include "cmd/slurm/command.h"
-#include "cmd/slurm/node.h"
+#include "cmd/slurm/node_query.h"
 #include "slurm/format/json.h"
 #include "slurm/conf/parser.h"
 #include "slurm/format/job_values.h"

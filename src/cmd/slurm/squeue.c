@@ -5,7 +5,7 @@
 #include <unistd.h>
 
 #include "cmd/slurm/command.h"
-#include "cmd/slurm/jobs.h"
+#include "cmd/slurm/job_query.h"
 #include "slurm/format/columns.h"
 #include "slurm/format/json.h"
 #include "slurm/format/sort.h"

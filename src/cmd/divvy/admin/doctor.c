@@ -8,7 +8,7 @@
 #include "base/file.h"
 #include "base/paths.h"
 #include "base/parse/text_file.h"
-#include "cmd/divvy/gpus/cards.h"
+#include "cmd/divvy/gpus/gpu_inventory.h"
 #include "cmd/divvy/verify/doctor_bundle.h"
 #include "client/render/doctor_view.h"
 #include "cmd/divvy/admin/reload.h"

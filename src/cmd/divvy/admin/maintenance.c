@@ -5,10 +5,10 @@
 #include <string.h>
 #include <time.h>
 
-#include "cmd/divvy/gpus/cards.h"
+#include "cmd/divvy/gpus/gpu_inventory.h"
 #include "cmd/divvy/layout/layout.h"
 #include "cmd/divvy/admin/maintenance.h"
-#include "cmd/divvy/verify/verify_return.h"
+#include "cmd/divvy/verify/verify_maintenance.h"
 #include "base/parse/time_parse.h"
 
 static const char doc[] =

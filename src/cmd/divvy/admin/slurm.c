@@ -1,7 +1,7 @@
 /* `divvy slurm`: for nodes whose jobs Slurm gives out. */
 #include <string.h>
 
-#include "cmd/divvy/gpus/cards.h"
+#include "cmd/divvy/gpus/gpu_inventory.h"
 #include "client/render/doctor_view.h"
 #include "cmd/divvy/admin/slurm.h"
 #include "slurm/conf/site_read.h"

@@ -9,7 +9,7 @@
 #include "base/file.h"
 #include "base/subprocess.h"
 #include "base/strv.h"
-#include "cmd/divvy/gpus/cards.h"
+#include "cmd/divvy/gpus/gpu_inventory.h"
 #include "cmd/divvy/admin/slurm.h"
 #include "slurm/conf/site_read.h"
 

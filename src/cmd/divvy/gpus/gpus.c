@@ -1,6 +1,6 @@
 #include <pwd.h>
 
-#include "cmd/divvy/gpus/cards.h"
+#include "cmd/divvy/gpus/gpu_inventory.h"
 #include "client/render/gpus_view.h"
 #include "core/proto/gpu_json.h"
 

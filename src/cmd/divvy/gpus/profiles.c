@@ -1,6 +1,6 @@
 #include <string.h>
 
-#include "cmd/divvy/gpus/cards.h"
+#include "cmd/divvy/gpus/gpu_inventory.h"
 #include "client/render/profiles_view.h"
 #include "config/gpu_model_file.h"
 #include "core/proto/gpu_model_json.h"

@@ -7,7 +7,7 @@
 
 #include "base/strv.h"
 #include "base/parse/text_file.h"
-#include "cmd/divvy/jobs/batch_notes.h"
+#include "cmd/divvy/jobs/batch_warnings.h"
 #include "config/script_directives.h"
 
 #define BATCH_BYTES_MAX (64u * 1024u * 1024u)

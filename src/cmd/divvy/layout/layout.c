@@ -7,7 +7,7 @@
 #include <string.h>
 
 #include "base/parse/text_file.h"
-#include "cmd/divvy/gpus/cards.h"
+#include "cmd/divvy/gpus/gpu_inventory.h"
 #include "client/render/table.h"
 #include "config/gpu_model_file.h"
 #include "core/gpu/gpu_address.h"

@@ -10,8 +10,8 @@
 #include "host/apply/journal.h"
 #include "base/file.h"
 #include "base/paths.h"
-#include "cmd/divvy/gpus/cards.h"
-#include "cmd/divvy/layout/holders.h"
+#include "cmd/divvy/gpus/gpu_inventory.h"
+#include "cmd/divvy/layout/jobdir_holders.h"
 #include "cmd/divvy/layout/layout_apply.h"
 #include "core/gpu/gpu_address.h"
 

@@ -7,7 +7,7 @@
 #include <string.h>
 
 #include "base/file.h"
-#include "cmd/divvy/gpus/cards.h"
+#include "cmd/divvy/gpus/gpu_inventory.h"
 #include "config/mig_parted_export.h"
 #include "base/parse/json_fields.h"
 

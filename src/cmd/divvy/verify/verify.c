@@ -3,12 +3,12 @@
 #include <string.h>
 #include <time.h>
 
-#include "cmd/divvy/gpus/cards.h"
+#include "cmd/divvy/gpus/gpu_inventory.h"
 #include "client/command/interrupt.h"
 #include "client/render/table.h"
 #include "cmd/divvy/verify/verify_record.h"
-#include "cmd/divvy/verify/verify_return.h"
-#include "cmd/divvy/verify/verify_round.h"
+#include "cmd/divvy/verify/verify_maintenance.h"
+#include "cmd/divvy/verify/verify_run.h"
 
 #define AGAIN_S 2
 

@@ -8,7 +8,7 @@
 #include "base/file.h"
 #include "base/paths.h"
 #include "client/submit/submission.h"
-#include "cmd/divvy/verify/verify_judge.h"
+#include "cmd/divvy/verify/verify_checks.h"
 #include "client/rpc/attach.h"
 
 #define LIMIT "60s"                   /* of each job; they end in a few seconds */

@@ -14,7 +14,7 @@
 #define DIVVY_CMD_DIVVY_VERIFY_VERIFY_JOB_H
 
 #include "client/command/subcommand.h"
-#include "cmd/divvy/verify/verify_parts.h"
+#include "cmd/divvy/verify/verify_targets.h"
 
 struct verify_client {
     const struct session *session;

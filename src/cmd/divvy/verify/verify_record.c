@@ -5,7 +5,7 @@
 #include <time.h>
 
 #include "host/apply/gpu_lock.h"
-#include "cmd/divvy/gpus/cards.h"
+#include "cmd/divvy/gpus/gpu_inventory.h"
 #include "cmd/divvy/verify/doctor_bundle.h"
 #include "client/command/interrupt.h"
 #include "cmd/divvy/verify/verify_job.h"

@@ -22,11 +22,11 @@
 #include "base/signals.h"
 #include "base/strv.h"
 #include "client/rpc/step.h"
-#include "cmd/slurm/srun/cards.h"
+#include "cmd/slurm/srun/gpu_binding.h"
 #include "cmd/slurm/srun/env.h"
-#include "cmd/slurm/srun/label.h"
-#include "cmd/slurm/srun/names.h"
-#include "cmd/slurm/srun/words.h"
+#include "cmd/slurm/srun/output_label.h"
+#include "cmd/slurm/srun/filename_pattern.h"
+#include "cmd/slurm/srun/options.h"
 
 #define STATUS_OURS 125
 #define AGAIN_NS 20000000

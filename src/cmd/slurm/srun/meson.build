@@ -1,9 +1,9 @@
 srun = static_library('srun',
-  'cards.c',
+  'gpu_binding.c',
   'env.c',
-  'label.c',
-  'names.c',
-  'words.c',
+  'output_label.c',
+  'filename_pattern.c',
+  'options.c',
   dependencies: jansson_dep,
   kwargs: module)
 srun_dep = declare_dependency(link_with: srun,

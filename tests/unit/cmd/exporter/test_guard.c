@@ -9,7 +9,7 @@
 #include <gnutls/gnutls.h>
 
 #include "base/text.h"
-#include "cmd/exporter/guard.h"
+#include "cmd/exporter/basic_auth.h"
 
 #define HASH "$2y$05$abcdefghijklmnopqrstuupx2xBUC4954936wVIjyyPHmUBFu0wCW" /* open sesame */
 

@@ -1,4 +1,4 @@
-/* cmd/divvy/verify/verify_judge.h: each promise is broken by one report, and kept by another. */
+/* cmd/divvy/verify/verify_checks.h: each promise is broken by one report, and kept by another. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -7,7 +7,7 @@
 #include <cmocka.h>
 #include <string.h>
 
-#include "cmd/divvy/verify/verify_judge.h"
+#include "cmd/divvy/verify/verify_checks.h"
 #include "base/parse/json_fields.h"
 
 #define GOOD                                                                                       \

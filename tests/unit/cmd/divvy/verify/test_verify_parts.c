@@ -1,4 +1,4 @@
-/* cmd/divvy/verify/verify_parts.h: what is tried, and as whom. */
+/* cmd/divvy/verify/verify_targets.h: what is tried, and as whom. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -8,7 +8,7 @@
 #include <string.h>
 
 #include "base/cleanup.h"
-#include "cmd/divvy/verify/verify_parts.h"
+#include "cmd/divvy/verify/verify_targets.h"
 
 static struct inventory_card cards[3];
 static const struct inventory inv = { .cards = cards, .card_count = 3 };

@@ -8,7 +8,7 @@
 #include <cmocka.h>
 
 #include "base/cleanup.h"
-#include "cmd/slurm/srun/cards.h"
+#include "cmd/slurm/srun/gpu_binding.h"
 
 #define FOUR "GPU-a,GPU-b,GPU-c,GPU-d"
 

@@ -11,7 +11,7 @@
 #include <cmocka.h>
 
 #include "base/cleanup.h"
-#include "cmd/slurm/srun/label.h"
+#include "cmd/slurm/srun/output_label.h"
 
 struct scene {
     struct label label;

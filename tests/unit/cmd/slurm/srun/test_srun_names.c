@@ -7,7 +7,7 @@
 #include <cmocka.h>
 
 #include "base/cleanup.h"
-#include "cmd/slurm/srun/names.h"
+#include "cmd/slurm/srun/filename_pattern.h"
 
 static const struct srun_names names = { .job = 43,
                                          .array = 41,

@@ -7,7 +7,7 @@
 #include <cmocka.h>
 
 #include "base/cleanup.h"
-#include "cmd/slurm/srun/words.h"
+#include "cmd/slurm/srun/options.h"
 
 #define ARGS(...)                                                                                  \
     (char *[])                                                                                     \

@@ -1,0 +1,64 @@
+#include "cmd/divvy/jobs/batch_warnings.h"
+
+#include <ctype.h>
+#include <inttypes.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/cleanup.h"
+#include "base/text.h"
+#include "client/command/subcommand.h"
+
+#define KINDS_MAX 16 /* different remarks that are told of one file */
+
+/* "#41 ends after 1d" -> "# ends after 1d" for job 41. */
+static char *without_number(uint64_t id, const char *text)
+{
+    struct text t = TEXT_INIT;
+    auto_free char *own = text_fmt("#%" PRIu64, id);
+    size_t len = strlen(own);
+    for (const char *at; (at = strstr(text, own)); text = at + len)
+        text_addn(&t, text, (size_t)(at - text) + (isdigit((unsigned char)at[len]) ? len : 1));
+    text_add(&t, text);
+    return text_take(&t);
+}
+
+void batch_notes_add(struct batch_notes *n, uint64_t id, const char *text)
+{
+    if (!text)
+        return;
+    auto_free char *kind = without_number(id, text);
+    for (size_t i = 0; i < n->count; i++)
+        if (strcmp(n->list[i].kind, kind) == 0) {
+            n->list[i].more++;
+            return;
+        }
+    if (n->count == KINDS_MAX) {
+        n->others++;
+        return;
+    }
+    ARRAY_ROOM(n->list, n->alloc, n->count + 1);
+    n->list[n->count++] = (struct batch_note){ .text = text_dup(text), .kind = take_ptr(kind) };
+}
+
+void batch_notes_tell(const struct batch_notes *n)
+{
+    for (size_t i = 0; i < n->count; i++)
+        if (n->list[i].more)
+            verb_note("%s (the same for %zu more job%s)", n->list[i].text, n->list[i].more,
+                      n->list[i].more == 1 ? "" : "s");
+        else
+            verb_note("%s", n->list[i].text);
+    if (n->others)
+        verb_note("%zu more jobs have other notes; --json shows them", n->others);
+}
+
+void batch_notes_done(struct batch_notes *n)
+{
+    for (size_t i = 0; i < n->count; i++) {
+        free(n->list[i].text);
+        free(n->list[i].kind);
+    }
+    free(n->list);
+    *n = (struct batch_notes)BATCH_NOTES_INIT;
+}

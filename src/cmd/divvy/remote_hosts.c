@@ -1,0 +1,349 @@
+#include "cmd/divvy/remote_hosts.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <poll.h>
+#include <signal.h>
+#include <string.h>
+#include <sys/wait.h>
+
+#include "base/file.h"
+#include "base/subprocess.h"
+
+#define ANSWER_US CLOCK_MINUTE /* ssh gives up earlier on a server that is not there */
+#define LOOK_MS 20             /* between looks whether a process that said all has ended */
+#define COMPLAINT_MAX 4096u
+#define PLAIN "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789+,-./:@_="
+
+struct host {
+    char *name;
+    pid_t pid; /* of its ssh; 0: ended, or never began */
+    int out, err;
+    struct text said, complained;
+    int status; /* as the verb has it; 255: ssh's own failure */
+    struct err failure;
+};
+
+struct hosts {
+    struct host *list;
+    size_t count, alloc;
+    bool json;
+};
+
+int hosts_add_word(struct text *t, const char *word, struct err *e)
+{
+    if (!text_is_printable(word) || strpbrk(word, "'\\!"))
+        return err_set(e, -EINVAL,
+                       "'%.64s' has a character that does not pass through every server's shell; "
+                       "log in there to ask with it",
+                       word);
+    bool plain = word[0] && word[0] != '=' && !word[strspn(word, PLAIN)];
+    text_addf(t, plain ? "%s" : "'%s'", word);
+    return 0;
+}
+
+static void hosts_done(struct hosts *h)
+{
+    for (size_t i = 0; i < h->count; i++) {
+        free(h->list[i].name);
+        text_done(&h->list[i].said);
+        text_done(&h->list[i].complained);
+    }
+    free(h->list);
+}
+
+static bool has(const struct hosts *h, const char *name)
+{
+    for (size_t i = 0; i < h->count; i++)
+        if (strcmp(h->list[i].name, name) == 0)
+            return true;
+    return false;
+}
+
+static int add_host(struct hosts *h, const char *name, struct err *e)
+{
+    if (!name[0] || name[0] == '-' || name[strspn(name, PLAIN "%[]")])
+        return err_set(
+            e, -EINVAL,
+            "--host: '%.64s' is not a server; write names as ssh takes them, with commas "
+            "between them",
+            name);
+    if (has(h, name))
+        return 0;
+    if (h->count == HOSTS_MAX)
+        return err_set(e, -EINVAL, "--host: at most %u servers at once", HOSTS_MAX);
+    ARRAY_ROOM(h->list, h->alloc, h->count + 1);
+    h->list[h->count++] = (struct host){
+        .name = text_dup(name), .out = -1, .err = -1, .said = TEXT_INIT, .complained = TEXT_INIT
+    };
+    return 0;
+}
+
+static int read_names(struct hosts *h, const char *names, struct err *e)
+{
+    int r = 0;
+    while (r == 0) {
+        size_t len = strcspn(names, ",");
+        auto_free char *name = text_fmt("%.*s", (int)len, names);
+        r = add_host(h, name, e);
+        if (!names[len])
+            break;
+        names += len + 1;
+    }
+    return r;
+}
+
+/* What the other server's shell gets. --json stands in front once, wherever it was. */
+static int add_command(const struct session *s, int argc, char **argv, bool json, struct text *t,
+                       struct err *e)
+{
+    int r = 0;
+    text_add(t, "divvy");
+    if (s->root) {
+        text_add(t, " --root ");
+        r = hosts_add_word(t, s->root, e);
+    }
+    text_add(t, json ? " --json" : "");
+    for (int i = 0; r == 0 && i < argc; i++) {
+        text_add(t, " ");
+        r = hosts_add_word(t, argv[i], e);
+    }
+    return r;
+}
+
+static int start(struct host *h, char *ssh, char *command, struct err *e)
+{
+    int out[2], err[2];
+    char *argv[] = { ssh,
+                     (char *)"-oBatchMode=yes", /* all at once: nobody could tell whose question */
+                     (char *)"-oConnectTimeout=10",
+                     (char *)"-oServerAliveInterval=10",
+                     (char *)"-T",
+                     (char *)"--",
+                     h->name,
+                     command,
+                     NULL };
+    if (pipe2(out, O_CLOEXEC | O_NONBLOCK) < 0)
+        return err_sys(e, "cannot make a pipe");
+    auto_close int out_read = out[0];
+    auto_close int out_write = out[1];
+    if (pipe2(err, O_CLOEXEC | O_NONBLOCK) < 0)
+        return err_sys(e, "cannot make a pipe");
+    auto_close int err_read = err[0];
+    auto_close int err_write = err[1];
+    /* Only our ends may be asked without waiting: ssh is to wait for us. */
+    if (fcntl(out_write, F_SETFL, 0) < 0 || fcntl(err_write, F_SETFL, 0) < 0)
+        return err_sys(e, "cannot use a pipe");
+    int r = run_spawn(argv, NULL, (int[]){ -1, out_write, err_write }, 3, &h->pid, e);
+    if (r < 0)
+        return r;
+    h->out = take_fd(out_read);
+    h->err = take_fd(err_read);
+    return 0;
+}
+
+/* Reads what is there. False when there is no more to come. */
+static bool take(int *fd, struct text *t, size_t max)
+{
+    char buf[65536];
+    ssize_t n;
+    while (*fd >= 0 && (n = read(*fd, buf, sizeof buf)) != 0) {
+        if (n < 0 && errno == EINTR)
+            continue;
+        if (n < 0)
+            return errno == EAGAIN;
+        if (t->len + (size_t)n <= max) /* of more, the beginning tells enough */
+            text_addn(t, buf, (size_t)n);
+    }
+    return false;
+}
+
+static void hang_up(int *fd)
+{
+    if (*fd >= 0)
+        (void)close(*fd); /* read to its end, or not wanted */
+    *fd = -1;
+}
+
+/* Its process has ended, and with it what it could say. */
+static void finish(struct host *h, int wait_status)
+{
+    h->pid = 0;
+    h->status = WIFEXITED(wait_status) ? WEXITSTATUS(wait_status) : 255;
+    (void)take(&h->out, &h->said, CLIENT_ANSWER_MAX); /* nothing comes after this */
+    (void)take(&h->err, &h->complained, COMPLAINT_MAX);
+    hang_up(&h->out);
+    hang_up(&h->err);
+}
+
+static void give_up(struct host *h)
+{
+    (void)kill(h->pid, SIGKILL); /* it is ours, and not reaped yet */
+    (void)waitpid(h->pid, NULL, 0);
+    finish(h, 255 << 8);
+    h->status = STATUS_NO_DAEMON;
+    (void)err_set(&h->failure, -EHOSTDOWN, "no answer within a minute");
+}
+
+/* Standard error may stay open: a connection that ssh keeps for later calls has it. */
+static void look(struct host *h, int64_t until_us)
+{
+    int status = 0;
+    if (h->out >= 0 && !take(&h->out, &h->said, CLIENT_ANSWER_MAX))
+        hang_up(&h->out);
+    if (h->err >= 0 && !take(&h->err, &h->complained, COMPLAINT_MAX))
+        hang_up(&h->err);
+    if (waitpid(h->pid, &status, WNOHANG) == h->pid)
+        finish(h, status);
+    else if (clock_now().boot_us >= until_us)
+        give_up(h);
+}
+
+static void wait_all(struct hosts *h)
+{
+    int64_t until_us = clock_now().boot_us + ANSWER_US;
+    for (;;) {
+        struct pollfd fds[2 * HOSTS_MAX];
+        nfds_t n = 0;
+        bool mute = false;
+        size_t running = 0;
+        for (size_t i = 0; i < h->count; i++) {
+            struct host *o = &h->list[i];
+            if (!o->pid)
+                continue;
+            look(o, until_us);
+            running += o->pid != 0;
+            mute = mute || (o->pid && o->out < 0);
+            if (o->pid && o->out >= 0)
+                fds[n++] = (struct pollfd){ .fd = o->out, .events = POLLIN };
+            if (o->pid && o->err >= 0)
+                fds[n++] = (struct pollfd){ .fd = o->err, .events = POLLIN };
+        }
+        if (!running)
+            return;
+        (void)poll(fds, n, mute ? LOOK_MS : 500); /* all are looked at, whoever it was */
+    }
+}
+
+/* The last line that it wrote: ssh's own reason, or that of the other divvy. */
+static void last_line(struct text *complained, char *ret, size_t size)
+{
+    size_t len = complained->len;
+    while (len && strchr("\r\n", complained->buf[len - 1]))
+        len--;
+    size_t from = len;
+    while (from && complained->buf[from - 1] != '\n')
+        from--;
+    auto_free char *line = text_fmt("%.*s", (int)(len - from), complained->buf + from);
+    text_fit(ret, size, text_starts(line, "divvy: ") ? line + strlen("divvy: ") : line);
+}
+
+static void judge(struct host *h)
+{
+    char reason[512];
+    if (!h->status || h->failure.code)
+        return;
+    last_line(&h->complained, reason, sizeof reason);
+    bool reached = h->status != 255; /* ssh's own word for what is its failure */
+    (void)err_set(&h->failure, reached ? -EREMOTEIO : -EHOSTDOWN, "%s",
+                  reason[0] ? reason
+                  : reached ? "divvy failed there"
+                            : "ssh does not reach it");
+    h->status = reached ? h->status : STATUS_NO_DAEMON;
+}
+
+static json_t *failure_json(const struct err *e)
+{
+    json_t *error = json_object();
+    json_t *j = json_object();
+    json_put_text(error, "message", e->text);
+    json_put(j, "error", error);
+    return j;
+}
+
+static int print_json(struct hosts *h)
+{
+    auto_json json_t *all = json_object();
+    for (size_t i = 0; i < h->count; i++) {
+        struct host *o = &h->list[i];
+        json_t *one = NULL;
+        if (!o->failure.code &&
+            json_parse(o->said.buf, o->said.len, "its answer", &one, &o->failure) < 0)
+            o->status = STATUS_REFUSED;
+        json_put(all, o->name, one ? one : failure_json(&o->failure));
+    }
+    return verb_print_json(all);
+}
+
+static void note_lines(const struct host *h)
+{
+    for (const char *line = h->complained.buf; *line;) {
+        size_t len = strcspn(line, "\r\n");
+        const char *from = text_starts(line, "divvy: ") ? line + strlen("divvy: ") : line;
+        if (len)
+            verb_note("%s: %.*s", h->name, (int)(len - (size_t)(from - line)), from);
+        line += len + strspn(line + len, "\r\n");
+    }
+}
+
+static int print_parts(const struct session *s, const struct hosts *h)
+{
+    int status = STATUS_OK;
+    bool any = false;
+    for (size_t i = 0; status == STATUS_OK && i < h->count; i++) {
+        const struct host *o = &h->list[i];
+        AUTO(text) struct text t = TEXT_INIT;
+        if (o->failure.code) {
+            verb_note("%s: %s", o->name, o->failure.text);
+            continue;
+        }
+        text_add(&t, any ? "\n" : "");
+        screen_add(&s->screen, &t, COLOUR_BOLD, o->name);
+        text_add(&t, "\n");
+        text_addn(&t, o->said.buf, o->said.len);
+        status = verb_print(&t);
+        note_lines(o);
+        any = true;
+    }
+    return status;
+}
+
+static bool only_reads(const char *verb)
+{
+    return strcmp(verb, "gpus") == 0 || strcmp(verb, "queue") == 0;
+}
+
+/* Wherever it stands, and as short as it may be written. */
+static bool asks_for_json(int argc, char **argv)
+{
+    for (int i = 1; i < argc; i++)
+        if (text_starts(argv[i], "--j") && text_starts("--json", argv[i]))
+            return true;
+    return false;
+}
+
+int hosts_ask(const struct session *s, int argc, char **argv)
+{
+    struct err e = ERR_INIT;
+    AUTO(hosts) struct hosts h = { .json = s->json || asks_for_json(argc, argv) };
+    AUTO(text) struct text command = TEXT_INIT;
+    const char *path = getenv("PATH");
+    if (argc < 1 || !only_reads(argv[0]))
+        return verb_usage(s, "--host works with gpus and queue; for more, log in: ssh %.*s",
+                          (int)strcspn(s->hosts, ","), s->hosts);
+    if (read_names(&h, s->hosts, &e) < 0 || add_command(s, argc, argv, h.json, &command, &e) < 0)
+        return verb_usage(s, "%s", e.text);
+    auto_free char *ssh = file_find_program(path ? path : "/usr/bin:/bin", "ssh");
+    if (!ssh)
+        return verb_usage(s, "--host needs ssh, and it is not installed here");
+    for (size_t i = 0; i < h.count; i++)
+        if (start(&h.list[i], ssh, command.buf, &h.list[i].failure) < 0)
+            h.list[i].status = STATUS_REFUSED;
+    wait_all(&h);
+    for (size_t i = 0; i < h.count; i++)
+        judge(&h.list[i]);
+    int status = h.json ? print_json(&h) : print_parts(s, &h);
+    for (size_t i = 0; status == STATUS_OK && i < h.count; i++)
+        status = h.list[i].status;
+    return status;
+}

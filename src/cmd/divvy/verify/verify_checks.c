@@ -1,0 +1,303 @@
+#include "cmd/divvy/verify/verify_checks.h"
+
+#include <string.h>
+
+#include "base/strv.h"
+#include "base/parse/json_fields.h"
+
+#define MEMORY_PERCENT 85 /* the driver and a program's own context take some of it */
+
+/* ---- words ---- */
+
+static const struct verify_words words[VERIFY_PROMISES] = {
+    [VERIFY_SEES] = { "sees", "sees this GPU and no other", "docs/user/jobs.md" },
+    [VERIFY_MEMORY] = { "memory", "gets all of its memory", "docs/user/jobs.md" },
+    [VERIFY_NO_MORE] = { "no-more", "gets no more than that", "docs/user/jobs.md" },
+    [VERIFY_NEIGHBOUR] = { "neighbour", "cannot open other GPUs", "docs/admin/security.md" },
+    [VERIFY_WAITS] = { "waits", "makes the next job wait", "docs/user/jobs.md" },
+    [VERIFY_BACK] = { "back", "leaves it free for others", "docs/admin/security.md" },
+};
+
+const struct verify_words *verify_words(enum verify_promise p)
+{
+    return &words[p];
+}
+
+const char *verify_result_word(enum verify_result r)
+{
+    return r == VERIFY_PROVED ? "proved" : r == VERIFY_BROKEN ? "broken" : "not proved";
+}
+
+/* ---- findings ---- */
+
+void verify_forget_missed(struct verify_finding *f)
+{
+    strv_free(take_ptr(f->missed));
+}
+
+void verify_finding_done(struct verify_finding *f)
+{
+    strv_free(f->parts);
+    strv_free(f->broken);
+    strv_free(f->missed);
+    *f = (struct verify_finding){ .result = VERIFY_NOT_PROVED };
+}
+
+void verify_note(struct verify_finding *f, enum verify_result r, const char *text)
+{
+    char ***list = r == VERIFY_PROVED ? &f->parts : r == VERIFY_BROKEN ? &f->broken : &f->missed;
+    for (size_t i = 0; *list && (*list)[i]; i++)
+        if (strcmp((*list)[i], text) == 0)
+            return;
+    strv_add(list, text);
+    if (r > f->result && !(r == VERIFY_PROVED && f->unenforced))
+        f->result = r;
+}
+
+void verify_finding_add_text(struct text *t, const struct verify_finding *f)
+{
+    char **list = f->result == VERIFY_PROVED   ? f->parts
+                  : f->result == VERIFY_BROKEN ? f->broken
+                                               : f->missed;
+    size_t n = strv_count(list);
+    const char *between = f->result == VERIFY_PROVED ? ", " : "; ";
+    const char *last = f->result == VERIFY_PROVED ? " and " : "; ";
+    if (!n)
+        text_add(t, "not tried");
+    for (size_t i = 0; i < n; i++)
+        text_addf(t, "%s%s", !i ? "" : i + 1 < n ? between : last, list[i]);
+    for (size_t i = 0; f->result == VERIFY_PROVED && f->missed && f->missed[i]; i++)
+        text_addf(t, "; %s", f->missed[i]);
+}
+
+static void notef(struct verify_finding *f, enum verify_result r, const char *fmt, ...)
+    __attribute__((format(printf, 3, 4)));
+static void notef(struct verify_finding *f, enum verify_result r, const char *fmt, ...)
+{
+    va_list args;
+    va_start(args, fmt);
+    auto_free char *text = NULL;
+    if (vasprintf(&text, fmt, args) < 0)
+        text = NULL;
+    va_end(args);
+    verify_note(f, r, text ? text : "no memory");
+}
+
+/* ---- a report ---- */
+
+struct report {
+    json_t *devices, *nodes;
+    bool library, names_slices, refused;
+    bool limited;        /* the probe did not try to take all memory */
+    uint32_t sms;        /* 0: not reported */
+    const char *trouble; /* NULL */
+    uint64_t taken_bytes;
+};
+
+static int read_report(json_t *j, struct report *ret, struct err *e)
+{
+    struct fields f;
+    fields_open(&f, j, "the probe's report", e);
+    ret->devices = fields_array(&f, "devices", FIELD_REQUIRED, 1024);
+    ret->nodes = fields_array(&f, "nodes", FIELD_REQUIRED, 65536);
+    ret->library = fields_bool(&f, "library", true);
+    ret->names_slices = fields_bool(&f, "names_slices", true);
+    ret->refused = fields_bool(&f, "refused", false);
+    ret->limited = fields_bool(&f, "system_memory", false) ||
+                   fields_u64(&f, "holds_bytes", FIELD_OPTIONAL, 0, INT64_MAX, 0);
+    ret->sms = (uint32_t)fields_u64(&f, "multiprocessors", FIELD_OPTIONAL, 0, UINT32_MAX, 0);
+    ret->trouble = fields_text(&f, "trouble", FIELD_OPTIONAL, 1024);
+    ret->taken_bytes = fields_u64(&f, "taken_bytes", FIELD_OPTIONAL, 0, INT64_MAX, 0);
+    return fields_close(&f, FIELDS_OPEN);
+}
+
+static const char *text_of(json_t *j, const char *key)
+{
+    const char *s = json_string_value(json_object_get(j, key));
+    return s ? s : "?";
+}
+
+static bool is_own(const struct verify_given *g, const struct report *r, json_t *device)
+{
+    const char *uuid = text_of(device, "uuid");
+    return strcmp(uuid, g->uuid) == 0 || (!r->names_slices && strcmp(uuid, g->card_uuid) == 0);
+}
+
+static void judge_sight(const struct verify_given *g, const struct report *r,
+                        struct verify_finding *f)
+{
+    size_t own = 0, others = 0;
+    size_t i;
+    json_t *device;
+    json_array_foreach(r->devices, i, device)
+    {
+        if (is_own(g, r, device)) {
+            own++;
+            continue;
+        }
+        others++;
+        notef(f, VERIFY_BROKEN, "a job on %s sees %s %s, too", g->address, text_of(device, "name"),
+              text_of(device, "uuid"));
+    }
+    if (!own)
+        notef(f, VERIFY_BROKEN, "a job on %s does not see it%s%s", g->address,
+              r->trouble ? ": " : "", r->trouble ? r->trouble : "");
+    else if (r->sms && r->sms < g->sms)
+        notef(f, VERIFY_BROKEN,
+              "a job on %s sees %u of its %u multiprocessors; remove the slice and create it again",
+              g->address, r->sms, g->sms);
+    else if (!others)
+        verify_note(f, VERIFY_PROVED, g->address);
+}
+
+static void judge_memory(const struct verify_given *g, const struct report *r,
+                         struct verify_finding *gets, struct verify_finding *no_more)
+{
+    AUTO(text) struct text took = TEXT_INIT;
+    AUTO(text) struct text has = TEXT_INIT;
+    text_add_size(&took, r->taken_bytes);
+    text_add_size(&has, g->mem_bytes);
+    if (r->trouble || r->limited || !g->mem_bytes) {
+        const char *why = r->trouble   ? r->trouble
+                          : r->limited ? "it may use system memory, which is not safe to fill"
+                                       : "its size is not known";
+        notef(gets, VERIFY_NOT_PROVED, "%s: %s", g->address, why);
+        notef(no_more, VERIFY_NOT_PROVED, "%s: %s", g->address, why);
+        return;
+    }
+    if (r->taken_bytes < g->mem_bytes / 100 * MEMORY_PERCENT)
+        notef(gets, VERIFY_BROKEN, "a job on %s gets %s of %s", g->address, took.buf, has.buf);
+    else
+        verify_note(gets, VERIFY_PROVED, g->address);
+    if (r->taken_bytes > g->mem_bytes)
+        notef(no_more, VERIFY_BROKEN, "a job on %s gets %s, which has %s", g->address, took.buf,
+              has.buf);
+    else if (!r->refused)
+        notef(no_more, VERIFY_NOT_PROVED, "%s: no request for memory was refused", g->address);
+    else
+        verify_note(no_more, VERIFY_PROVED, g->address);
+}
+
+static bool may_open(const struct grant *g, const char *path)
+{
+    for (size_t i = 0; i < g->count; i++)
+        if (strcmp(g->nodes[i].path, path) == 0)
+            return true;
+    return false;
+}
+
+/*
+ * These two are for administrators, and nobody's GPU. But the gate closes them, too: where there
+ * is no other card, that it did says that it works. A file's mode says nothing.
+ */
+static bool is_gpu(const char *path)
+{
+    return strcmp(path, "/dev/nvidia-caps/nvidia-cap1") != 0 &&
+           strcmp(path, "/dev/nvidia-caps/nvidia-cap2") != 0;
+}
+
+static void judge_nodes(const struct verify_given *g, const struct report *r,
+                        struct verify_finding *f)
+{
+    size_t closed = 0, open = 0;
+    size_t i;
+    json_t *node;
+    if (!g->isolation || strcmp(g->isolation, "none") == 0) {
+        notef(f, VERIFY_NOT_PROVED, "jobs here are not kept from other GPUs: %s",
+              g->isolation_why ? g->isolation_why : "isolation none");
+        return;
+    }
+    if (!g->nodes) {
+        notef(f, VERIFY_NOT_PROVED, "%s: its device nodes are not known", g->address);
+        return;
+    }
+    json_array_foreach(r->nodes, i, node)
+    {
+        const char *path = text_of(node, "path");
+        const char *error = json_string_value(json_object_get(node, "error"));
+        bool refused = error != NULL;
+        if (may_open(g->nodes, path))
+            continue;
+        closed += refused && (is_gpu(path) || strcmp(error, "EPERM") == 0);
+        open += !refused;
+        if (!refused)
+            notef(f, VERIFY_BROKEN, "a job on %s can open %s", g->address, path);
+    }
+    if (!closed && !open)
+        notef(f, VERIFY_NOT_PROVED, "there is no other GPU beside %s", g->address);
+    else if (!open)
+        verify_note(f, VERIFY_PROVED, g->address);
+}
+
+void verify_judge_report(const struct verify_given *g, json_t *report,
+                         struct verify_finding all[VERIFY_PROMISES])
+{
+    struct err e = ERR_INIT;
+    struct report r = { .library = true };
+    if (read_report(report, &r, &e) < 0) {
+        for (int i = VERIFY_SEES; i <= VERIFY_NEIGHBOUR; i++)
+            notef(&all[i], VERIFY_NOT_PROVED, "%s: %s", g->address, e.text);
+        return;
+    }
+    judge_nodes(g, &r, &all[VERIFY_NEIGHBOUR]);
+    if (!r.library) { /* nothing of CUDA can be tried */
+        for (int i = VERIFY_SEES; i <= VERIFY_NO_MORE; i++)
+            notef(&all[i], VERIFY_NOT_PROVED, "CUDA cannot be used here: %s",
+                  r.trouble ? r.trouble : "there is no libcuda.so.1");
+        return;
+    }
+    judge_sight(g, &r, &all[VERIFY_SEES]);
+    judge_memory(g, &r, &all[VERIFY_MEMORY], &all[VERIFY_NO_MORE]);
+}
+
+void verify_judge_share(uint32_t gpu, bool enforced, json_t *report, struct verify_finding *f)
+{
+    struct err e = ERR_INIT;
+    struct report r = { .library = true };
+    AUTO(text) struct text seen = TEXT_INIT;
+    bool tried = report && read_report(report, &r, &e) == 0 && !r.trouble;
+    if (tried && r.taken_bytes > VERIFY_SHARE_BYTES) {
+        text_add(&seen, ": a share of ");
+        text_add_size(&seen, VERIFY_SHARE_BYTES);
+        text_add(&seen, " took ");
+        text_add_size(&seen, r.taken_bytes);
+    }
+    if (!enforced) {
+        f->unenforced = true;
+        f->result = f->result == VERIFY_BROKEN ? VERIFY_BROKEN : VERIFY_NOT_PROVED;
+        notef(f, VERIFY_NOT_PROVED, "not enforced by the driver for shares of gpu%u%s", gpu,
+              seen.buf);
+    } else if (seen.len) {
+        notef(f, VERIFY_BROKEN, "the driver's limit does not hold on gpu%u%s", gpu, seen.buf);
+    } else if (tried && r.refused) {
+        notef(f, VERIFY_PROVED, "a share of gpu%u", gpu);
+    } else {
+        notef(f, VERIFY_NOT_PROVED, "the limit of a share of gpu%u was not tried", gpu);
+    }
+}
+
+/* ---- the next job ---- */
+
+enum verify_wait verify_wait_of(const char *code)
+{
+    static const char *const for_card[] = { "no_room", "reserved", "kept", "busy", "busy_alike" };
+    if (!code || strcmp(code, "none") == 0 || strcmp(code, "next") == 0)
+        return WAIT_UNDECIDED;
+    for (size_t i = 0; i < sizeof for_card / sizeof *for_card; i++)
+        if (strcmp(for_card[i], code) == 0)
+            return WAIT_FOR_CARD;
+    return WAIT_OTHERWISE;
+}
+
+void verify_judge_next(const struct verify_next *n, struct verify_finding *f)
+{
+    if (n->got && n->same)
+        notef(f, VERIFY_BROKEN, "%s was given to another job while one had %s", n->got, n->held);
+    else if (n->got)
+        notef(f, VERIFY_NOT_PROVED, "the next job got %s, which was free", n->got);
+    else if (verify_wait_of(n->code) == WAIT_FOR_CARD)
+        verify_note(f, VERIFY_PROVED, n->held);
+    else
+        notef(f, VERIFY_NOT_PROVED, "the next job waits for something else: %s",
+              n->reason ? n->reason : "no reason was told");
+}

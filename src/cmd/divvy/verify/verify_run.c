@@ -1,0 +1,450 @@
+#include "cmd/divvy/verify/verify_run.h"
+
+#include <errno.h>
+#include <inttypes.h>
+#include <string.h>
+#include <time.h>
+
+#include "cmd/divvy/layout/layout.h"
+#include "cmd/divvy/verify/verify_targets.h"
+
+#define STEP_NS 50000000L
+#define REPORT_US (40 * CLOCK_SECOND) /* a program's first use of a real card may take ten */
+#define PLACE_US (5 * CLOCK_SECOND)   /* a job that is not placed by then has no place here */
+#define CLEAR_US (40 * CLOCK_SECOND)  /* until a job has ended and its part was looked at */
+
+struct round {
+    struct verify_client *v;
+    uint32_t gpu; /* VERIFY_ALL, or the only one */
+    const volatile int *stop;
+    struct verify_finding *all;
+    struct inventory inv;
+    struct grant_numbers numbers;
+    bool numbers_known;
+    struct verify_job jobs[VERIFY_PARTS_MAX];
+    size_t count;
+    struct verify_job next; /* that has to wait */
+    bool others;            /* somebody waits */
+};
+
+static void round_done(struct round *r)
+{
+    if (r->next.id && !job_state_ended(r->next.view.state))
+        verify_job_cancel(r->v, &r->next);
+    verify_job_done(&r->next);
+    for (size_t i = 0; i < r->count; i++) {
+        if (!job_state_ended(r->jobs[i].view.state))
+            verify_job_cancel(r->v, &r->jobs[i]);
+        verify_job_done(&r->jobs[i]);
+    }
+    inventory_done(&r->inv);
+    grant_numbers_done(&r->numbers);
+}
+
+static void rest(void)
+{
+    (void)nanosleep(&(struct timespec){ .tv_nsec = STEP_NS }, NULL); /* shorter is as good */
+}
+
+/* ---- others ---- */
+
+static bool is_ours(const struct round *r, uint64_t id)
+{
+    for (size_t i = 0; i < r->count; i++)
+        if (r->jobs[i].id == id)
+            return true;
+    return id == r->next.id;
+}
+
+static bool waits_for_card(const struct job_view *v)
+{
+    const char *code = json_string_value(json_object_get(v->json, "reason_code"));
+    return v->request.kind != REQUEST_NOTHING && verify_wait_of(code) != WAIT_OTHERWISE;
+}
+
+/* Does anybody else wait for a card? In doubt nobody is kept waiting. */
+static int look_for_others(struct round *r, struct err *e)
+{
+    struct job_filter f = { .states = 1u << JOB_PENDING, .fold = true };
+    struct job_list list = { .jobs = NULL };
+    int more = client_jobs(r->v->client, &f, &list, e);
+    for (size_t i = 0; more >= 0 && i < list.count; i++)
+        r->others = r->others || (!is_ours(r, list.jobs[i].id) && waits_for_card(&list.jobs[i]));
+    r->others = r->others || more > 0;
+    job_list_done(&list);
+    return more < 0 ? more : 0;
+}
+
+/* 1: stop now. */
+static int must_stop(struct round *r, struct err *e)
+{
+    int code = r->gpu == VERIFY_ALL ? look_for_others(r, e) : 0;
+    return code < 0 ? code : *r->stop || r->others;
+}
+
+/* ---- the parts ---- */
+
+static bool is_placed(const struct verify_job *j)
+{
+    return j->view.state != JOB_PENDING;
+}
+
+/* Has it said what it will ever say? divvyd tells a job's isolation once it runs. */
+static bool is_through(const struct verify_job *j, int64_t since_us)
+{
+    return (j->report && j->view.state >= JOB_RUNNING) || job_state_ended(j->view.state) ||
+           (!is_placed(j) && clock_now().boot_us > since_us + PLACE_US);
+}
+
+/* Until each has reported, or will not. 1: stopped. */
+static int gather(struct round *r, struct err *e)
+{
+    int64_t since_us = clock_now().boot_us;
+    for (;;) {
+        bool all = true;
+        for (size_t i = 0; i < r->count; i++) {
+            struct verify_job *j = &r->jobs[i];
+            int code = is_through(j, since_us) ? 0 : verify_job_follow(r->v, j, e);
+            if (code < 0)
+                return code;
+            all = all && is_through(j, since_us);
+        }
+        int stop = must_stop(r, e);
+        if (stop || all || clock_now().boot_us > since_us + REPORT_US)
+            return stop;
+        rest();
+    }
+}
+
+static uint64_t memory_of(const struct inventory_card *c, const struct part *p)
+{
+    const struct slice *s = p->kind == PART_SLICE ? card_slice(&c->card, p->gi, p->ci) : NULL;
+    if (s)
+        return s->mem_known ? s->mem_total_bytes : 0;
+    const struct profile *cut =
+        p->kind == PART_SLICE ? board_profile_by_id(&c->card.board, p->profile_id) : NULL;
+    return cut ? cut->mem_bytes : p->kind == PART_CARD ? c->card.mem_total_bytes : 0;
+}
+
+/* While MIG is off, the profiles can be a board file's estimates. */
+static uint32_t multiprocessors_of(const struct inventory_card *c, const struct part *p)
+{
+    const struct profile *profile = board_profile_by_id(&c->card.board, p->profile_id);
+    return p->kind == PART_SLICE && c->card.mig_now && profile ? profile->sms : 0;
+}
+
+static void judge(struct round *r, const struct inventory *inv, const struct verify_job *j)
+{
+    AUTO(text) struct text address = TEXT_INIT;
+    AUTO(grant) struct grant nodes = GRANT_INIT;
+    const struct part *p = j->view.place.count ? &j->view.place.items[0].part : NULL;
+    const struct inventory_card *c = p ? inventory_uuid(inv, p->card_uuid) : NULL;
+    if (!c)
+        return;
+    part_add_text(&address, p);
+    bool known = r->numbers_known && grant_part(&r->numbers, &c->card, p, &nodes, NULL) == 0;
+    struct verify_given given = { .address = address.buf,
+                                  .uuid = p->uuid,
+                                  .card_uuid = p->card_uuid,
+                                  .mem_bytes = memory_of(c, p),
+                                  .sms = multiprocessors_of(c, p),
+                                  .isolation = j->view.isolation,
+                                  .isolation_why = j->view.isolation_why,
+                                  .nodes = known ? &nodes : NULL };
+    verify_judge_report(&given, j->report, r->all);
+}
+
+/* What kept a job from reporting speaks for all that it was to show. */
+static void note_silent(struct round *r, const struct verify_job *j)
+{
+    const char *why = j->view.reason ? j->view.reason : "its job did not report in time";
+    for (int i = 0; i < VERIFY_PROMISES; i++)
+        verify_note(&r->all[i], VERIFY_NOT_PROVED, why);
+}
+
+static int submit_all(struct round *r, const struct request *wishes, size_t n, struct err *e)
+{
+    for (size_t i = 0; i < n && !*r->stop; i++) {
+        r->jobs[i] = (struct verify_job)VERIFY_JOB_INIT;
+        int code = verify_job_submit(r->v, &r->inv, &wishes[i], r->gpu, &r->jobs[i], e);
+        r->count = i + 1;
+        if (code < 0)
+            return i && code != -EHOSTDOWN ? 0 : code; /* a limit on how many may wait */
+    }
+    return 0;
+}
+
+/* ---- the next one ---- */
+
+static struct verify_job *find_holder(struct round *r)
+{
+    for (size_t i = 0; i < r->count; i++)
+        if (r->jobs[i].report && r->jobs[i].view.place.count &&
+            r->jobs[i].view.place.items[0].kind == PART_CARD)
+            return &r->jobs[i];
+    for (size_t i = 0; i < r->count; i++)
+        if (r->jobs[i].report && r->jobs[i].view.place.count)
+            return &r->jobs[i];
+    return NULL;
+}
+
+static void judge_next(struct round *r, const struct part *held)
+{
+    AUTO(text) struct text address = TEXT_INIT;
+    AUTO(text) struct text got = TEXT_INIT;
+    const struct job_view *v = &r->next.view;
+    const struct part *p = v->place.count ? &v->place.items[0].part : NULL;
+    part_add_text(&address, held);
+    if (p)
+        part_add_text(&got, p);
+    struct verify_next n = { .held = address.buf,
+                             .code = json_string_value(json_object_get(v->json, "reason_code")),
+                             .reason = v->reason,
+                             .got = p ? got.buf : NULL,
+                             .same = p && part_excludes(p, held) };
+    verify_judge_next(&n, &r->all[VERIFY_WAITS]);
+}
+
+/* On a card of its own a job does not wait: there is room, or there is none. */
+static void note_refused(struct round *r, const struct part *held, const struct err *why)
+{
+    AUTO(text) struct text address = TEXT_INIT;
+    part_add_text(&address, held);
+    bool full = r->gpu != VERIFY_ALL && why->code == -EBUSY;
+    verify_note(&r->all[VERIFY_WAITS], full ? VERIFY_PROVED : VERIFY_NOT_PROVED,
+                full ? address.buf : why->text);
+}
+
+/* 1: stopped. */
+static int try_next(struct round *r, struct err *e)
+{
+    struct err why = ERR_INIT;
+    struct request wish;
+    const struct verify_job *holder = find_holder(r);
+    const struct part *held = holder ? &holder->view.place.items[0].part : NULL;
+    const struct inventory_card *c = held ? inventory_uuid(&r->inv, held->card_uuid) : NULL;
+    int64_t until_us = clock_now().boot_us + PLACE_US;
+    if (!c || !verify_parts_full(&r->inv, c, &wish))
+        return 0;
+    if (verify_job_submit(r->v, &r->inv, &wish, r->gpu, &r->next, &why) < 0) {
+        note_refused(r, held, &why);
+        return 0;
+    }
+    for (;;) {
+        int code = verify_job_follow(r->v, &r->next, e);
+        const char *told = json_string_value(json_object_get(r->next.view.json, "reason_code"));
+        if (code < 0)
+            return code;
+        if (is_placed(&r->next) || verify_wait_of(told) != WAIT_UNDECIDED ||
+            clock_now().boot_us > until_us)
+            break;
+        int stop = must_stop(r, e);
+        if (stop)
+            return stop;
+        rest();
+    }
+    judge_next(r, held);
+    verify_job_cancel(r->v, &r->next);
+    return 0;
+}
+
+/* ---- and back ---- */
+
+static int wait_until_clear(struct round *r, struct err *e)
+{
+    int64_t until_us = clock_now().boot_us + CLEAR_US;
+    for (size_t i = 0; i < r->count; i++)
+        verify_job_let_go(&r->jobs[i]);
+    for (size_t i = 0; i < r->count && !*r->stop && clock_now().boot_us < until_us;) {
+        int code = r->jobs[i].id ? verify_job_follow(r->v, &r->jobs[i], e) : 0;
+        if (code < 0)
+            return code;
+        if (!r->jobs[i].id || job_state_ended(r->jobs[i].view.state))
+            i++;
+        else
+            rest();
+    }
+    return *r->stop;
+}
+
+/* Was it out before, for the same reason? */
+static bool was_out(const struct round *r, const struct inventory_card *c)
+{
+    const struct inventory_card *before = inventory_uuid(&r->inv, c->card.uuid);
+    return before && before->quarantined && strcmp(before->quarantine, c->quarantine) == 0;
+}
+
+static void judge_back(struct round *r, const struct inventory *now, const struct verify_job *j)
+{
+    AUTO(text) struct text address = TEXT_INIT;
+    AUTO(text) struct text why = TEXT_INIT;
+    const struct part *p = &j->view.place.items[0].part;
+    const struct inventory_card *c = inventory_uuid(now, p->card_uuid);
+    part_add_text(&address, p);
+    if (!job_state_ended(j->view.state))
+        text_addf(&why, "%s: its job does not end", address.buf);
+    else if (!c)
+        text_addf(&why, "%s: its card is gone", address.buf);
+    else if (c->quarantined && !was_out(r, c))
+        text_addf(&why, "%s: %s", address.buf, c->quarantine);
+    else if (c->card.health != CARD_OK)
+        text_addf(&why, "%s: its card is %s", address.buf, card_health_word(c->card.health));
+    verify_note(&r->all[VERIFY_BACK], why.len ? VERIFY_BROKEN : VERIFY_PROVED,
+                why.len ? why.buf : address.buf);
+}
+
+static int look_back(struct round *r, struct err *e)
+{
+    AUTO(inventory) struct inventory now = { .cards = NULL };
+    int code = wait_until_clear(r, e);
+    if (code == 0)
+        code = client_look(r->v->client, &now, e);
+    for (size_t i = 0; code == 0 && i < r->count; i++)
+        if (r->jobs[i].report && r->jobs[i].view.place.count)
+            judge_back(r, &now, &r->jobs[i]);
+    return code;
+}
+
+/* Takes the slices away that were cut for it. */
+static int clear_cut(struct round *r, struct err *e)
+{
+    int code = 0;
+    for (size_t i = 0; code == 0 && i < r->count; i++) {
+        AUTO(text) struct text address = TEXT_INIT;
+        auto_json json_t *order = json_object();
+        auto_json json_t *change = NULL;
+        if (!r->jobs[i].view.place.count)
+            continue;
+        part_add_text(&address, &r->jobs[i].view.place.items[0].part);
+        json_put_text(order, "unmake", address.buf);
+        json_put_bool(order, "agreed", true);
+        code = layout_order_post(r->v->client, order, &change, e);
+        const char *outcome = json_string_value(json_object_get(change, "outcome"));
+        const char *why = json_string_value(json_object_get(change, "reason"));
+        auto_free char *stays = text_fmt("%s was not cleared: %s", address.buf, why ? why : "?");
+        if (code == 0 && (!outcome || strcmp(outcome, "done") != 0))
+            verify_note(&r->all[VERIFY_BACK], VERIFY_BROKEN, stays);
+    }
+    return code;
+}
+
+/* ---- shares ---- */
+
+/* A round of one job. Its report counts only if it ran on `c`. 1: stopped. */
+static int try_share(struct round *r, const struct inventory_card *c, json_t **ret_report,
+                     struct err *e)
+{
+    struct request wish;
+    AUTO(round)
+    struct round one = { .v = r->v,
+                         .gpu = r->gpu,
+                         .stop = r->stop,
+                         .numbers = GRANT_NUMBERS_INIT,
+                         .next = VERIFY_JOB_INIT };
+    int code = client_inventory(r->v->client, &one.inv, e);
+    if (code < 0 || !verify_parts_share(&one.inv, c, VERIFY_SHARE_BYTES, &wish))
+        return code;
+    if (submit_all(&one, &wish, 1, e) < 0)
+        return 0; /* a limit refuses it: reported as not tried */
+    code = gather(&one, e);
+    r->others = one.others;
+    const struct verify_job *j = &one.jobs[0];
+    if (code != 0 || !j->report || !j->view.place.count)
+        return code;
+    const struct part *p = &j->view.place.items[0].part;
+    if (p->kind == PART_SHARE && strcmp(p->card_uuid, c->card.uuid) == 0)
+        *ret_report = json_incref(j->report);
+    return wait_until_clear(&one, e);
+}
+
+/* Every shared GPU is judged; none is tried once `code` says to stop. Returns the new code. */
+static int judge_shares(struct round *r, int code, struct err *e)
+{
+    for (size_t i = 0; r->gpu == VERIFY_ALL && code >= 0 && i < r->inv.card_count; i++) {
+        const struct inventory_card *c = &r->inv.cards[i];
+        auto_json json_t *report = NULL;
+        if (c->mode != MODE_SHARED || inventory_card_closed(c) != CARD_OPEN)
+            continue;
+        if (code == 0)
+            code = try_share(r, c, &report, e);
+        verify_judge_share(c->card.ordinal, c->memory_held, report, &r->all[VERIFY_NO_MORE]);
+    }
+    return code;
+}
+
+/* ---- all of it ---- */
+
+static int later(struct round *r, const char *why)
+{
+    for (int i = 0; i < VERIFY_PROMISES; i++)
+        verify_note(&r->all[i], VERIFY_NOT_PROVED, why);
+    return VERIFY_LATER;
+}
+
+static int try_parts(struct round *r, const struct request *wishes, size_t n, struct err *e)
+{
+    AUTO(inventory) struct inventory sliced = { .cards = NULL };
+    int stop = submit_all(r, wishes, n, e);
+    if (stop == 0)
+        stop = gather(r, e);
+    if (stop == 0 && r->v->cut)
+        stop = client_look(r->v->client, &sliced, e);
+    for (size_t i = 0; stop >= 0 && i < r->count; i++) {
+        if (r->jobs[i].report)
+            judge(r, sliced.cards ? &sliced : &r->inv, &r->jobs[i]);
+        else if (!stop && r->jobs[i].id)
+            note_silent(r, &r->jobs[i]);
+    }
+    if (stop == 0)
+        stop = try_next(r, e);
+    if (stop == 0)
+        stop = look_back(r, e);
+    if (stop == 0 && r->v->cut)
+        stop = clear_cut(r, e);
+    return stop;
+}
+
+int verify_round(struct verify_client *v, uint32_t gpu, const volatile int *stop,
+                 struct verify_finding all[VERIFY_PROMISES], struct err *e)
+{
+    struct request wishes[VERIFY_PARTS_MAX];
+    size_t busy = 0;
+    AUTO(round)
+    struct round r = { .v = v,
+                       .gpu = gpu,
+                       .stop = stop,
+                       .all = all,
+                       .numbers = GRANT_NUMBERS_INIT,
+                       .next = VERIFY_JOB_INIT };
+    const char *driver_root = getenv("DIVVY_DRIVER_ROOT");
+    int code = client_look(v->client, &r.inv, e);
+    if (code == 0)
+        code = must_stop(&r, e);
+    if (code < 0)
+        return code;
+    size_t n = v->cut ? verify_parts_cut(&r.inv, gpu, wishes)
+                      : verify_parts_choose(&r.inv, gpu, wishes, &busy);
+    if (code == 0 && !n && v->cut)
+        return err_set(e, -EINVAL,
+                       "gpu%u cannot be cut: it has slices, is in mode whole, or has no MIG", gpu);
+    if (code == 0 && !n && !busy)
+        return err_set(e, -ENODEV, "no card here takes jobs; divvy gpus shows why");
+    r.numbers_known = grant_numbers_read(driver_root ? driver_root : "/", &r.numbers, NULL) == 0;
+    if (code == 0 && !n)
+        return later(&r, "all cards are in use");
+    if (code == 0)
+        code = try_parts(&r, wishes, n, e);
+    code = judge_shares(&r, code, e);
+    if (code < 0)
+        return code;
+    if (*stop)
+        return VERIFY_INTERRUPTED;
+    return r.others ? later(&r, "others wait for a card") : VERIFY_DONE;
+}
+
+int verify_others_wait(struct verify_client *v, struct err *e)
+{
+    struct round r = { .v = v };
+    int code = look_for_others(&r, e);
+    return code < 0 ? code : r.others;
+}

@@ -1,0 +1,109 @@
+#include "cmd/exporter/basic_auth.h"
+
+#include <gnutls/crypto.h>
+#include <gnutls/gnutls.h>
+#include <string.h>
+#include <strings.h>
+
+#include "base/text.h"
+
+#define NAME_AND_PASSWORD_MAX 1024u
+
+/* Of no password: for names that nobody has, so that they take as long as others. */
+#define NOBODYS "$2y$10$QOauhQNbBCuQDKes6eFzPeMqBSjb7Mr5DUmpZ/VcEd00UAV/LDeSi"
+
+void guard_init(struct guard *g, const struct web *w)
+{
+    *g = (struct guard){ .web = w, .work = mem_new(sizeof *g->work) };
+    g->known = mem_new((w->user_count + 1) * sizeof *g->known);
+    (void)gnutls_rnd(GNUTLS_RND_KEY, g->salt, sizeof g->salt); /* it ends the program, or works */
+    (void)pthread_mutex_init(&g->lock, NULL);                  /* cannot fail on Linux */
+    (void)pthread_mutex_init(&g->slow, NULL);
+}
+
+void guard_done(struct guard *g)
+{
+    (void)pthread_mutex_destroy(&g->lock); /* nobody has them any more */
+    (void)pthread_mutex_destroy(&g->slow);
+    free(g->known);
+    free(g->work);
+}
+
+char *guard_read(const char *authorization, const char **ret_password)
+{
+    static const char scheme[] = "Basic ";
+    gnutls_datum_t plain = { .data = NULL };
+    if (!authorization || strncasecmp(authorization, scheme, strlen(scheme)) != 0)
+        return NULL;
+    const char *text = authorization + strlen(scheme);
+    text += strspn(text, " ");
+    const gnutls_datum_t coded = { .data = (unsigned char *)text, .size = (unsigned)strlen(text) };
+    if (!coded.size || coded.size > NAME_AND_PASSWORD_MAX ||
+        gnutls_base64_decode2(&coded, &plain) < 0)
+        return NULL;
+    char *name = memchr(plain.data, '\0', plain.size)
+                     ? NULL
+                     : text_fmt("%.*s", (int)plain.size, (const char *)plain.data);
+    gnutls_free(plain.data);
+    char *colon = name ? strchr(name, ':') : NULL;
+    if (!colon) {
+        free(name);
+        return NULL;
+    }
+    *colon = '\0';
+    *ret_password = colon + 1;
+    return name;
+}
+
+static void digest(const struct guard *g, const char *password, unsigned char ret[GUARD_DIGEST])
+{
+    memset(ret, 0, GUARD_DIGEST);
+    (void)gnutls_hmac_fast(GNUTLS_MAC_SHA256, g->salt, sizeof g->salt, password, strlen(password),
+                           ret); /* zeros are never taken for known, see below */
+}
+
+static bool is_known(struct guard *g, size_t user, const unsigned char mine[GUARD_DIGEST])
+{
+    static const unsigned char none[GUARD_DIGEST];
+    (void)pthread_mutex_lock(&g->lock);
+    bool same = gnutls_memcmp(g->known[user], mine, GUARD_DIGEST) == 0;
+    (void)pthread_mutex_unlock(&g->lock);
+    return same && memcmp(mine, none, GUARD_DIGEST) != 0;
+}
+
+static bool fits(struct guard *g, const char *password, const char *hash)
+{
+    (void)pthread_mutex_lock(&g->slow);
+    const char *mine = crypt_rn(password, hash, g->work, sizeof *g->work);
+    bool same =
+        mine && strlen(mine) == strlen(hash) && gnutls_memcmp(mine, hash, strlen(hash)) == 0;
+    (void)pthread_mutex_unlock(&g->slow);
+    return same;
+}
+
+bool guard_lets_in(struct guard *g, const char *authorization)
+{
+    const char *password = "";
+    size_t user = 0;
+    unsigned char mine[GUARD_DIGEST];
+    if (!g->web->user_count)
+        return true;
+    auto_free char *name = guard_read(authorization, &password);
+    if (!name)
+        return false;
+    while (user < g->web->user_count && strcmp(g->web->users[user].name, name) != 0)
+        user++;
+    if (user == g->web->user_count) {
+        (void)fits(g, password, NOBODYS); /* whatever it says */
+        return false;
+    }
+    digest(g, password, mine);
+    if (is_known(g, user, mine))
+        return true;
+    if (!fits(g, password, g->web->users[user].hash))
+        return false;
+    (void)pthread_mutex_lock(&g->lock);
+    memcpy(g->known[user], mine, GUARD_DIGEST);
+    (void)pthread_mutex_unlock(&g->lock);
+    return true;
+}

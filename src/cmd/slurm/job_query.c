@@ -1,0 +1,320 @@
+#include "cmd/slurm/job_query.h"
+
+#include <errno.h>
+#include <string.h>
+
+#include "cmd/slurm/command.h"
+#include "core/job/array.h"
+
+void jobs_done(struct jobs *l)
+{
+    for (size_t i = 0; i < l->count; i++)
+        job_view_done(&l->list[i]);
+    free(l->list);
+    *l = (struct jobs){ .list = NULL };
+}
+
+/* Its place by number: lists come in that order, so it is nearly always the last. */
+static void add(struct jobs *l, struct job_view *take)
+{
+    size_t at = l->count;
+    while (at > 0 && l->list[at - 1].id > take->id)
+        at--;
+    if (at > 0 && l->list[at - 1].id == take->id) {
+        job_view_done(&l->list[at - 1]);
+        l->list[at - 1] = *take;
+    } else {
+        ARRAY_ROOM(l->list, l->alloc, l->count + 1);
+        memmove(l->list + at + 1, l->list + at, (l->count - at) * sizeof *l->list);
+        l->list[at] = *take;
+        l->count++;
+    }
+    *take = (struct job_view){ .id = 0 };
+}
+
+/*
+ * Puts those of `more` between them, which are in order, too: of what ended there may be as many as of
+ * what waits, and each has a lower number. One that is in both is as `more` has it.
+ */
+static void merge(struct jobs *l, struct jobs *more)
+{
+    struct jobs all = { .list = NULL, .older = l->older, .details = l->details };
+    size_t i = 0, k = 0;
+    ARRAY_ROOM(all.list, all.alloc, l->count + more->count + 1);
+    while (i < l->count || k < more->count) {
+        bool own = k == more->count || (i < l->count && l->list[i].id < more->list[k].id);
+        if (!own && i < l->count && l->list[i].id == more->list[k].id)
+            job_view_done(&l->list[i++]);
+        all.list[all.count++] = own ? l->list[i++] : more->list[k++];
+    }
+    free(l->list);
+    free(more->list);
+    *more = (struct jobs){ .list = NULL };
+    *l = all;
+}
+
+int jobs_add_found(struct client *c, const struct job_filter *filter, struct jobs *ret,
+                   struct err *e)
+{
+    struct jobs found = { .list = NULL };
+    struct job_filter f = *filter;
+    f.details = ret->details;
+    int more = 1;
+    while (more > 0) {
+        struct job_list page = { .jobs = NULL };
+        more = client_jobs(c, &f, &page, e);
+        for (size_t i = 0; i < page.count; i++)
+            add(&found, &page.jobs[i]);
+        ret->older |= page.older;
+        job_list_done(&page);
+    }
+    merge(ret, &found);
+    return more;
+}
+
+int jobs_parse_one(const char *word, size_t len, uint64_t *ret_id, char **ret_indices,
+                   struct err *e)
+{
+    auto_free char *id = text_fmt("%.*s", (int)len, word);
+    AUTO(job_array) struct job_array a = { .indices = NULL };
+    char *indices = strchr(id, '_');
+    if (indices)
+        *indices++ = '\0';
+    id[strcspn(id, ".+")] = '\0'; /* a step of it, or a part of a job elsewhere */
+    if (text_parse_u64(id, 1, INT64_MAX, "job", ret_id, NULL) < 0)
+        return err_set(e, -EINVAL, "Invalid job id %.*s", (int)(len > 64 ? 64 : len), word);
+    *ret_indices = NULL;
+    if (!indices || strcmp(indices, "*") == 0 || strcmp(indices, "[*]") == 0)
+        return 0;
+    indices += indices[0] == '[';
+    indices[strcspn(indices, "]%.")] = '\0';
+    if (job_array_parse(indices, &a, NULL) < 0)
+        return err_set(e, -EINVAL, "Invalid job id %.*s", (int)(len > 64 ? 64 : len), word);
+    *ret_indices = text_dup(indices);
+    return 0;
+}
+
+/* All of an array that is in the list of jobs, which is much faster than one by one. */
+static int add_listed(struct client *c, const struct job_view *first, size_t count, bool fold,
+                      struct jobs *ret, struct err *e)
+{
+    static const uint32_t both[] = { 0, JOB_STATES_ENDED }; /* those that have not ended first */
+    int r = 0;
+    for (size_t i = 0; i < 2 && r >= 0; i++) {
+        struct job_filter f = { .after = first->array_id - 1,
+                                .limit = (uint32_t)(count < JOB_LIST_MAX ? count : JOB_LIST_MAX),
+                                .fold = fold,
+                                .details = ret->details,
+                                .has_uid = true,
+                                .uid = first->uid,
+                                .states = both[i] };
+        struct jobs found = { .list = NULL };
+        for (r = 1; r > 0;) {
+            struct job_list page = { .jobs = NULL };
+            r = client_jobs(c, &f, &page, e);
+            if (page.count && page.jobs[page.count - 1].id >= first->array_id + count)
+                r = r < 0 ? r : 0;
+            for (size_t k = 0; k < page.count; k++)
+                if (page.jobs[k].array_id == first->array_id)
+                    add(&found, &page.jobs[k]);
+            job_list_done(&page);
+        }
+        merge(ret, &found);
+    }
+    return r;
+}
+
+static bool has(const struct jobs *l, uint64_t id)
+{
+    size_t from = 0, to = l->count;
+    while (from < to) {
+        size_t at = from + (to - from) / 2;
+        if (l->list[at].id == id)
+            return true;
+        from = l->list[at].id < id ? at + 1 : from;
+        to = l->list[at].id < id ? to : at;
+    }
+    return false;
+}
+
+/* Tasks of an array. Of a long list those that ended long ago are missing. */
+static int add_tasks(struct client *c, const struct job_view *first, const char *indices, bool fold,
+                     struct jobs *ret, struct err *e)
+{
+    AUTO(job_array) struct job_array all = { .indices = NULL };
+    AUTO(job_array) struct job_array some = { .indices = NULL };
+    int r = job_array_parse(first->array, &all, e);
+    if (r == 0)
+        r = job_array_parse(indices ? indices : first->array, &some, e);
+    if (r == 0 && !indices)
+        r = add_listed(c, first, all.count, fold, ret, e);
+    for (size_t i = 0; r == 0 && i < some.count && (indices || !fold); i++) {
+        struct job_view v = { .id = 0 };
+        int64_t at = job_array_position(&all, some.indices[i]);
+        if (at < 0)
+            return err_set(e, -ENOENT, "Invalid job id specified");
+        if (!indices && has(ret, first->array_id + (uint64_t)at))
+            continue;
+        r = client_job(c, first->array_id + (uint64_t)at, &v, e);
+        if (r == 0)
+            add(ret, &v);
+    }
+    return r;
+}
+
+static int add_named(struct client *c, uint64_t id, const char *indices, bool fold,
+                     struct jobs *ret, struct err *e)
+{
+    struct job_view v = { .id = 0 };
+    int r = client_job(c, id, &v, e);
+    if (r < 0)
+        return r;
+    if (v.array && v.array_id == id) {
+        r = add_tasks(c, &v, indices, fold, ret, e);
+        job_view_done(&v);
+        return r;
+    }
+    if (indices) {
+        job_view_done(&v);
+        return err_set(e, -ENOENT, "Invalid job id specified");
+    }
+    add(ret, &v);
+    return 0;
+}
+
+int jobs_add_named(struct client *c, const char *words, bool fold, struct jobs *ret, struct err *e)
+{
+    int missing = 0;
+    for (const char *p = words; *p;) {
+        auto_free char *indices = NULL;
+        uint64_t id = 0;
+        size_t len = 0;
+        for (bool inside = false; p[len] && (inside || p[len] != ','); len++)
+            inside = p[len] == '[' || (inside && p[len] != ']');
+        if (len) {
+            int r = jobs_parse_one(p, len, &id, &indices, e);
+            if (r == 0)
+                r = add_named(c, id, indices, fold, ret, e);
+            if (r < 0 && r != -ENOENT)
+                return r;
+            missing = r < 0 ? r : missing;
+        }
+        p += len + (p[len] == ',');
+    }
+    return missing;
+}
+
+void jobs_keep(struct jobs *l, bool (*keep)(const struct job_view *v, const void *arg),
+               const void *arg)
+{
+    size_t kept = 0;
+    for (size_t i = 0; i < l->count; i++) {
+        if (keep(&l->list[i], arg))
+            l->list[kept++] = l->list[i];
+        else
+            job_view_done(&l->list[i]);
+    }
+    l->count = kept;
+}
+
+struct slurm_job jobs_row(const struct job_view *v, int64_t now_wall_us)
+{
+    return (struct slurm_job){
+        .v = v, .host = command_host(), .group = command_group, .now_wall_us = now_wall_us
+    };
+}
+
+struct told {
+    const struct jobs *jobs;
+    size_t count;
+    int64_t now_wall_us;
+    json_t *(*make)(const struct slurm_job *row);
+};
+
+static json_t *tell_next(void *arg)
+{
+    struct told *t = arg;
+    if (t->count == t->jobs->count)
+        return NULL;
+    struct slurm_job row = jobs_row(&t->jobs->list[t->count++], t->now_wall_us);
+    return t->make(&row);
+}
+
+int jobs_print_json(const struct jobs *l, int64_t now_wall_us, json_t *take_answer,
+                    json_t *(*make)(const struct slurm_job *row))
+{
+    struct told t = { .jobs = l, .now_wall_us = now_wall_us, .make = make };
+    return command_print_list(take_answer, tell_next, &t);
+}
+
+static void add_indices(struct text *t, const struct job_view *v)
+{
+    if (v->indices)
+        text_addf(t, "%s", v->indices);
+    else
+        text_addf(t, "%u", v->array_index);
+}
+
+/* Puts the tasks of `more` to those of `v`. */
+static void join(struct job_view *v, const struct job_view *more)
+{
+    AUTO(job_array) struct job_array a = { .indices = NULL };
+    AUTO(text) struct text all = TEXT_INIT;
+    AUTO(text) struct text words = TEXT_INIT;
+    add_indices(&all, v);
+    text_add(&all, ",");
+    add_indices(&all, more);
+    if (job_array_parse(all.buf, &a, NULL) < 0)
+        return;
+    job_array_add_words(&words, a.indices, a.count);
+    (void)json_object_set_new(v->json, "joined", json_string(words.buf)); /* which owns its texts */
+    v->indices = json_string_value(json_object_get(v->json, "joined"));
+}
+
+static bool is_new_task(const struct job_view *v)
+{
+    return v->array_id && v->state == JOB_PENDING && !v->attempt;
+}
+
+void jobs_join_waiting(struct jobs *l)
+{
+    size_t kept = 0;
+    for (size_t i = 0; i < l->count; i++) {
+        struct job_view *last = kept ? &l->list[kept - 1] : NULL;
+        if (last && is_new_task(last) && is_new_task(&l->list[i]) &&
+            last->array_id == l->list[i].array_id) {
+            join(last, &l->list[i]);
+            job_view_done(&l->list[i]);
+        } else {
+            l->list[kept++] = l->list[i];
+        }
+    }
+    l->count = kept;
+}
+
+bool jobs_list_has(const char *list, const char *word)
+{
+    size_t len = word ? strlen(word) : 0;
+    if (!list || !*list)
+        return true;
+    for (const char *p = list; *p && len;) {
+        size_t n = strcspn(p, ",");
+        if (n == len && strncmp(p, word, len) == 0)
+            return true;
+        p += n + (p[n] == ',');
+    }
+    return false;
+}
+
+bool jobs_are_of(const char *users, const struct job_view *v)
+{
+    auto_free char *uid = text_fmt("%u", (unsigned)v->uid);
+    return jobs_list_has(users, v->user) || jobs_list_has(users, uid);
+}
+
+void jobs_ask_user(const char *users, struct job_filter *ret)
+{
+    if (users && !strchr(users, ',') && strlen(users) < sizeof ret->user &&
+        users[strspn(users, "0123456789")])
+        text_fit(ret->user, sizeof ret->user, users);
+}

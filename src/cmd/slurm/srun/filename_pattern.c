@@ -1,0 +1,73 @@
+#include "cmd/slurm/srun/filename_pattern.h"
+
+#include <inttypes.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/text.h"
+#include "core/job/filename_pattern.h"
+
+static void add_one(struct text *t, const char *at, const struct file_sign *sign,
+                    const struct srun_names *n)
+{
+    char letter = sign->letter;
+    const char *words = letter == 'N'   ? n->host
+                        : letter == 'u' ? n->user
+                        : letter == 'x' ? n->name
+                        : letter == '%' ? "%"
+                                        : NULL;
+    uint64_t number = letter == 'j' || letter == 'J' ? n->job
+                      : letter == 'A'                ? n->array
+                      : letter == 'a'                ? n->index
+                      : letter == 't'                ? n->process
+                      : letter == 's'                ? n->step
+                                                     : 0; /* of %n */
+    if (words)
+        text_add(t, words);
+    else if (letter && strchr("jJAatsn", letter))
+        text_addf(t, "%0*" PRIu64, sign->width, number);
+    else
+        text_addn(t, at, sign->len);
+    if (letter == 'J')
+        text_addf(t, ".%" PRIu32, n->step);
+}
+
+char *srun_file_name(const char *words, const struct srun_names *n)
+{
+    struct text t = TEXT_INIT;
+    struct file_sign sign;
+    if (strchr(words, '\\')) {
+        for (const char *p = words; *p; p++)
+            text_addn(&t, p, *p != '\\');
+        return t.buf ? text_take(&t) : text_dup("");
+    }
+    for (const char *p = words; *p; p += sign.len) {
+        sign = file_sign(p);
+        add_one(&t, p, &sign, n);
+    }
+    return text_take(&t);
+}
+
+bool srun_names_step(const char *words)
+{
+    struct file_sign sign;
+    if (words && strchr(words, '\\'))
+        return false;
+    for (const char *p = words; p && *p; p += sign.len) {
+        sign = file_sign(p);
+        if (sign.letter == 's' || sign.letter == 'J')
+            return true;
+    }
+    return false;
+}
+
+const char *srun_file_of(const char *words, uint32_t process)
+{
+    if (!words || strcmp(words, "all") == 0)
+        return NULL;
+    if (strcmp(words, "none") == 0)
+        return "/dev/null";
+    if (!*words || words[strspn(words, "0123456789")])
+        return words;
+    return strtoul(words, NULL, 10) == process ? NULL : "/dev/null";
+}

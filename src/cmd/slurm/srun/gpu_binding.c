@@ -1,0 +1,123 @@
+#include "cmd/slurm/srun/gpu_binding.h"
+
+#include <errno.h>
+#include <inttypes.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/text.h"
+
+/* The number behind the last ':' or '=', or the word itself; 1: there is none. */
+static uint32_t count_of(const char *word, size_t len)
+{
+    size_t at = len;
+    while (at > 0 && word[at - 1] != ':' && word[at - 1] != '=')
+        at--;
+    bool number = at < len && strspn(word + at, "0123456789") >= len - at;
+    unsigned long n = number ? strtoul(word + at, NULL, 10) : 1;
+    return n < UINT16_MAX ? (uint32_t)n : UINT16_MAX; /* refused soon */
+}
+
+bool srun_read_gpus(const char *words, uint32_t *ret)
+{
+    uint32_t sum = 0;
+    bool found = false;
+    for (const char *p = words; *p; p += *p == ',') {
+        size_t len = strcspn(p, ",");
+        bool marked = text_starts(p, "gres/") || text_starts(p, "gres:");
+        const char *name = p + (marked ? 5 : 0);
+        size_t rest = len - (marked ? 5 : 0);
+        size_t n = strcspn(name, ":=,");
+        if ((n == 3 && (text_starts(name, "gpu") || text_starts(name, "mig"))) ||
+            (n == 4 && text_starts(name, "gpus"))) {
+            found = true;
+            sum += count_of(name, rest);
+        }
+        p += len;
+    }
+    if (strcmp(words, "none") == 0)
+        found = true;
+    if (found)
+        *ret = sum;
+    return found;
+}
+
+uint32_t srun_count_cards(const char *visible)
+{
+    uint32_t n = visible && *visible ? 1 : 0;
+    for (const char *p = visible; p && *p; p++)
+        n += *p == ',';
+    return n;
+}
+
+/* "single:2": so many; 0: it is another word. */
+static uint32_t bound(const char *bind, const char *how)
+{
+    const char *p = bind && text_starts(bind, "verbose,") ? bind + strlen("verbose,") : bind;
+    return p && text_starts(p, how) ? (uint32_t)strtoul(p + strlen(how), NULL, 10) : 0;
+}
+
+/* The `i`th of "map_gpu:0,1", which begins anew behind its end. */
+static uint32_t mapped(const char *bind, uint32_t i)
+{
+    const char *list = bind + strlen("map_gpu:");
+    for (i %= srun_count_cards(list); i; i--)
+        list = strchr(list, ',') + 1;
+    return (uint32_t)strtoul(list, NULL, 0);
+}
+
+static struct attach_cards share(const struct srun_gpus *g, uint32_t i, uint32_t count,
+                                 uint32_t there)
+{
+    uint32_t each = g->per_task ? g->per_task : bound(g->bind, "per_task:");
+    uint32_t tasks = g->tasks_per ? g->tasks_per : bound(g->bind, "single:");
+    struct attach_cards c = { .all = g->said ? g->step : 0, .count = 1 };
+    if (g->bind && strcmp(g->bind, "none") == 0) {
+        c.all = c.all ? c.all : g->per_task * count;
+        return (struct attach_cards){ .all = c.all, .count = c.all };
+    }
+    if (each)
+        return (struct attach_cards){ c.all ? c.all : each * count, i * each, each };
+    if (tasks) {
+        c.all = c.all ? c.all : g->tasks_per ? (count + tasks - 1) / tasks : there;
+        c.from = c.all ? i / tasks % c.all : 0;
+    } else if (g->bind && text_starts(g->bind, "map_gpu:") && g->bind[strlen("map_gpu:")]) {
+        c.all = c.all ? c.all : there;
+        c.from = mapped(g->bind, i);
+    } else {
+        c.count = c.all;
+    }
+    return c;
+}
+
+int srun_share(const struct srun_gpus *g, uint32_t i, uint32_t count, uint32_t there,
+               struct attach_cards *ret, struct err *e)
+{
+    struct attach_cards c = share(g, i, count, there);
+    bool fits = c.all <= there && (uint64_t)c.from + c.count <= c.all;
+    *ret = fits ? c : (struct attach_cards){ .all = 0 };
+    if (fits || g->of_job)
+        return 0;
+    if (c.all > there)
+        return err_set(e, -EINVAL, "this step asks for %" PRIu32 " GPUs, and the job has %" PRIu32,
+                       c.all, there);
+    return err_set(e, -EINVAL,
+                   "process %" PRIu32 " is to have GPU %" PRIu32 ", and the step has %" PRIu32, i,
+                   c.from + c.count - 1, c.all);
+}
+
+/* Where the `n`th word after `s` begins. */
+static const char *after(const char *s, uint32_t n)
+{
+    for (; n && *s; n--) {
+        s = strchrnul(s, ',');
+        s += *s == ',';
+    }
+    return s;
+}
+
+char *srun_cards(const char *visible, const struct attach_cards *c)
+{
+    const char *from = after(visible, c->from), *end = after(from, c->count);
+    return text_fmt("%.*s", (int)(end - from - (end > from && end[-1] == ',')), from);
+}
