@@ -6,7 +6,7 @@
 #include "base/cleanup.h"
 #include "fuzz.h"
 #include "kubernetes/transport/grpc_conn.h"
-#include "kubernetes/device-plugin/messages.h"
+#include "kubernetes/device-plugin/kubelet_messages.h"
 
 #define KEPT_MAX 8u
 

@@ -10,7 +10,7 @@
 #include "base/cleanup.h"
 #include "fuzz.h"
 #include "kubelet.pb-c.h"
-#include "kubernetes/device-plugin/messages.h"
+#include "kubernetes/device-plugin/kubelet_messages.h"
 
 #define DEVICES 4u
 

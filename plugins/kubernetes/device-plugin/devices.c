@@ -7,10 +7,10 @@
 #include <string.h>
 
 #include "base/cleanup.h"
-#include "kubernetes/transport/items.h"
+#include "kubernetes/transport/json_items.h"
 #include "kubernetes/transport/node.h"
 #include "kubernetes/device-plugin/replicas.h"
-#include "kubernetes/device-plugin/shares.h"
+#include "kubernetes/device-plugin/gpu_shares.h"
 #include "libdivvy/divvy.h"
 
 #define DOMAIN "nvidia.com/"

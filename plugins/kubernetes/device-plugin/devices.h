@@ -5,7 +5,7 @@
  * count. A strategy gives each a resource; what has none is not listed, and `remark` says
  * why. What a pod has stays on the list until that pod is gone, whatever became of the
  * slice: else the node would offer one too many. What divvyd wants back stays healthy here until
- * devices_leave takes it off the list: numbers.h says when that harms nobody.
+ * devices_leave takes it off the list: allocatable.h says when that harms nobody.
  *
  *     r = devices_read(answer, &now, e);
  *     devices_keep(&now, &before, &pods);
@@ -31,7 +31,7 @@ struct device {
     char resource[DEVICE_WORD_SIZE]; /* "nvidia.com/mig-1g.10gb"; "": not listed */
     uint32_t replicas;               /* with time-slicing (replicas.h); 0: exclusive */
     bool slice;
-    bool share;   /* of a card that is shared (shares.h) */
+    bool share;   /* of a card that is shared (gpu_shares.h) */
     bool healthy; /* new pods may have it */
     bool leaves;  /* it is well, but divvyd wants it back: as long as it is healthy it is listed */
     bool elsewhere;   /* its card belongs to another pool by now */

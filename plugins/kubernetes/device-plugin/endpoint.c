@@ -7,9 +7,9 @@
 
 #include "base/cleanup.h"
 #include "base/log.h"
-#include "kubernetes/device-plugin/messages.h"
-#include "kubernetes/transport/once.h"
-#include "kubernetes/transport/others.h"
+#include "kubernetes/device-plugin/kubelet_messages.h"
+#include "kubernetes/transport/log_once.h"
+#include "kubernetes/transport/nvidia_plugin.h"
 
 #define SERVICE "/v1beta1.DevicePlugin/"
 #define REGISTER_US (15 * CLOCK_SECOND) /* the kubelet dials us before it answers, for 10 s */

@@ -8,7 +8,7 @@
 
 #include "base/cleanup.h"
 #include "base/log.h"
-#include "kubernetes/transport/ask.h"
+#include "kubernetes/transport/divvyd_client.h"
 #include "kubernetes/device-plugin/plugin.h"
 
 #define OPTIONS_MAX 48

@@ -4,16 +4,16 @@
  * divvyd cuts, the plugin lists and answers, the kubelet hands out. Eight things go on
  * beside each other in one loop:
  *
- *     cards.c   what divvyd says of the cards becomes the lists that the kubelet has
- *     numbers.c what the scheduler believes of this node is kept true, so that no pod is lost
- *     label.c   a label of the node says what its cards are cut into
- *     describe.c the labels of the node say what its cards are
- *     waiting.c a slice is cut for pods that wait for one
- *     tell.c    divvyd is told what may be given out
- *     rounds.c  the kubelet's pods and divvyd's leases are compared, and the next step taken
+ *     device_sync.c   what divvyd says of the cards becomes the lists that the kubelet has
+ *     allocatable.c what the scheduler believes of this node is kept true, so that no pod is lost
+ *     mig_config_label.c   a label of the node says what its cards are cut into
+ *     node_labeller.c the labels of the node say what its cards are
+ *     pending_pods.c a slice is cut for pods that wait for one
+ *     offers.c    divvyd is told what may be given out
+ *     reconcile.c  the kubelet's pods and divvyd's leases are compared, and the next step taken
  *     plugin.c  the kubelet asks, and is answered from memory
  *
- * The API server is asked by a program of its own (apiserver_far.h).
+ * The API server is asked by a program of its own (apiserver_helper.h).
  *
  * Nothing is kept on disk: pods, leases and cards are known to others, who outlive it.
  */

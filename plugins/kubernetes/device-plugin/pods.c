@@ -8,7 +8,7 @@
 #include "base/cleanup.h"
 #include "kubelet.pb-c.h"
 #include "kubernetes/device-plugin/devices.h"
-#include "kubernetes/transport/items.h"
+#include "kubernetes/transport/json_items.h"
 #include "kubernetes/device-plugin/replicas.h"
 #include "libdivvy/divvy.h"
 

@@ -21,7 +21,7 @@ struct pod_device {
     char *resource, *id;
     char *pod;        /* "namespace/name" */
     char *container;  /* its name there */
-    char *uid;        /* only from unlisted.h; replaces `pod` in the lease id */
+    char *uid;        /* only from kubelet_checkpoint.h; replaces `pod` in the lease id */
     bool unconfirmed; /* the pod may have ended: it keeps a lease, but gets no new one */
     uint32_t replica; /* which replica of `id` it holds, from 1 (replicas.h); 0: all of it */
 };

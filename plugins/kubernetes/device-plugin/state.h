@@ -1,18 +1,18 @@
-/* state.h - what cards.c, numbers.c, plugin.c, rounds.c and tell.c share. */
+/* state.h - what device_sync.c, allocatable.c, plugin.c, reconcile.c and offers.c share. */
 #ifndef DIVVY_KUBERNETES_DEVICE_PLUGIN_STATE_H
 #define DIVVY_KUBERNETES_DEVICE_PLUGIN_STATE_H
 
-#include "kubernetes/transport/ask.h"
-#include "kubernetes/device-plugin/labels/describe.h"
+#include "kubernetes/transport/divvyd_client.h"
+#include "kubernetes/device-plugin/labels/node_labeller.h"
 #include "kubernetes/device-plugin/devices.h"
 #include "kubernetes/device-plugin/endpoint.h"
-#include "kubernetes/transport/folders.h"
-#include "kubernetes/device-plugin/labels/label.h"
-#include "kubernetes/transport/look.h"
-#include "kubernetes/device-plugin/numbers.h"
+#include "kubernetes/transport/dir_watch.h"
+#include "kubernetes/device-plugin/labels/mig_config_label.h"
+#include "kubernetes/transport/inventory_watch.h"
+#include "kubernetes/device-plugin/allocatable.h"
 #include "kubernetes/device-plugin/plugin.h"
-#include "kubernetes/device-plugin/unlisted.h"
-#include "kubernetes/device-plugin/waiting.h"
+#include "kubernetes/device-plugin/kubelet_checkpoint.h"
+#include "kubernetes/device-plugin/pending_pods.h"
 
 /* A container that waits in PreStartContainer. */
 struct start {
@@ -56,11 +56,11 @@ struct plugin {
     struct describe *describe; /* NULL: as api */
     struct waiting *waiting;
 
-    /* cards.c */
+    /* device_sync.c */
     struct look *look;
     char remark[512]; /* told already */
 
-    /* rounds.c */
+    /* reconcile.c */
     struct unlisted *unlisted;
     struct timer round;
     struct grpc_question *listing;
@@ -80,7 +80,7 @@ struct plugin {
 /* What the kubelet asks of any resource; the calls end in `name`. */
 endpoint_asked_fn plugin_asked;
 
-/* ---- cards.c ---- */
+/* ---- device_sync.c ---- */
 
 void cards_begin(struct plugin *p);
 void cards_end(struct plugin *p);
@@ -89,13 +89,13 @@ bool cards_take(struct plugin *p, const char *json);
 /* Pods, devices or settings have changed: names, and the lists of all resources. */
 void cards_show(struct plugin *p);
 
-/* ---- tell.c ---- */
+/* ---- offers.c ---- */
 
 /* What may be given to pods has changed, or has not been told for a while. */
 void tell_divvyd(struct plugin *p);
 void tell_end(struct plugin *p);
 
-/* ---- rounds.c ---- */
+/* ---- reconcile.c ---- */
 
 void rounds_begin(struct plugin *p);
 void rounds_end(struct plugin *p);

@@ -8,7 +8,7 @@
 #include "base/cleanup.h"
 #include "dra.pb-c.h"
 #include "kubernetes/transport/apiserver.h"
-#include "kubernetes/dra/slices.h"
+#include "kubernetes/dra/resource_slices.h"
 
 #define LEASES "claim/"
 #define REASON "claim "

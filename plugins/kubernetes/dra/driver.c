@@ -12,8 +12,8 @@
 #include "base/log.h"
 #include "kubernetes/dra/claims.h"
 #include "kubernetes/dra/state.h"
-#include "kubernetes/transport/once.h"
-#include "kubernetes/transport/others.h"
+#include "kubernetes/transport/log_once.h"
+#include "kubernetes/transport/nvidia_plugin.h"
 #include "core/proto/gpu_json.h"
 
 #define ANSWER_US (20 * CLOCK_SECOND)

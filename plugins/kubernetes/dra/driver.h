@@ -7,7 +7,7 @@
  *     driver.c    what divvyd says of the cards becomes objects of the API server
  *     publish.c   these are kept as they shall be
  *     prepare.c   the kubelet brings claims, each of which gets leases, and gives them back
- *     sweep.c     what it forgot to give back is given back
+ *     lease_sweep.c     what it forgot to give back is given back
  *
  * Nothing is kept on disk: claims, leases and cards are known to others, who outlive it. The
  * kubelet finds its driver by a socket in `plugins_registry`, so this one only serves.

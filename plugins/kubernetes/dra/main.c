@@ -9,9 +9,9 @@
 #include "base/cleanup.h"
 #include "base/log.h"
 #include "config/gpu_model_file.h"
-#include "kubernetes/transport/ask.h"
+#include "kubernetes/transport/divvyd_client.h"
 #include "kubernetes/dra/driver.h"
-#include "kubernetes/dra/slices.h"
+#include "kubernetes/dra/resource_slices.h"
 #include "kubernetes/transport/node.h"
 #include "base/parse/json_fields.h"
 

@@ -7,7 +7,7 @@
 #include "base/cleanup.h"
 #include "base/log.h"
 #include "base/text.h"
-#include "kubernetes/transport/once.h"
+#include "kubernetes/transport/log_once.h"
 #include "base/parse/json_fields.h"
 
 #define SLICES DRA_API "/resourceslices"

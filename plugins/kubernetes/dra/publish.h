@@ -20,7 +20,7 @@
 #define DIVVY_KUBERNETES_DRA_PUBLISH_H
 
 #include "kubernetes/transport/apiserver.h"
-#include "kubernetes/dra/slices.h"
+#include "kubernetes/dra/resource_slices.h"
 
 struct publisher;
 

@@ -2,13 +2,13 @@
 #ifndef DIVVY_KUBERNETES_DRA_STATE_H
 #define DIVVY_KUBERNETES_DRA_STATE_H
 
-#include "kubernetes/transport/ask.h"
+#include "kubernetes/transport/divvyd_client.h"
 #include "kubernetes/dra/driver.h"
 #include "kubernetes/dra/publish.h"
-#include "kubernetes/dra/sweep.h"
-#include "kubernetes/transport/folders.h"
+#include "kubernetes/dra/lease_sweep.h"
+#include "kubernetes/transport/dir_watch.h"
 #include "kubernetes/transport/grpc.h"
-#include "kubernetes/transport/look.h"
+#include "kubernetes/transport/inventory_watch.h"
 
 struct driver {
     struct loop *loop;

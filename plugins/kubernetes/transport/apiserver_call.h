@@ -1,6 +1,6 @@
 /*
  * apiserver_call.h - a question on its way. Inside apiserver: apiserver.c sends it,
- * apiserver_follow.c asks for those that are answered line by line, and apiserver_place.c knows
+ * apiserver_watch.c asks for those that are answered line by line, and apiserver_config.c knows
  * where the server is.
  */
 #ifndef DIVVY_KUBERNETES_TRANSPORT_APISERVER_CALL_H

@@ -1,22 +1,22 @@
 transport_needs = [rpc_dep, config_dep, libdivvy_dep, curl_dep, nghttp2_dep, protobuf_c_dep]
 transport = static_library('transport',
   'apiserver_json.c',
-  'apiserver_place.c',
-  'ask.c',
-  'folders.c',
+  'apiserver_config.c',
+  'divvyd_client.c',
+  'dir_watch.c',
   'grpc.c',
   'grpc_socket.c',
-  'items.c',
+  'json_items.c',
   'list_split.c',
-  'look.c',
+  'inventory_watch.c',
   'loop.c',
   'node.c',
-  'others.c',
+  'nvidia_plugin.c',
   include_directories: kubernetes_inc, dependencies: transport_needs)
 transport_dep = declare_dependency(link_with: transport, include_directories: kubernetes_inc,
   dependencies: transport_needs)
 
 # The direct API server client, which loads libcurl and its dependencies. The device plugin stays
 # small by using a short-lived helper program instead (apiserver_far.h).
-apiserver = static_library('apiserver', 'apiserver.c', 'apiserver_follow.c', dependencies: transport_dep)
+apiserver = static_library('apiserver', 'apiserver.c', 'apiserver_watch.c', dependencies: transport_dep)
 apiserver_dep = declare_dependency(link_with: apiserver, dependencies: transport_dep)

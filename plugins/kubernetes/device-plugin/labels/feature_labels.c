@@ -5,7 +5,7 @@
 
 #include "base/cleanup.h"
 #include "kubernetes/transport/apiserver.h"
-#include "kubernetes/transport/items.h"
+#include "kubernetes/transport/json_items.h"
 #include "kubernetes/device-plugin/replicas.h"
 #include "base/parse/json_fields.h"
 

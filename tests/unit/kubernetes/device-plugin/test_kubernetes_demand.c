@@ -10,7 +10,7 @@
 
 #include "base/cleanup.h"
 #include "lib/boards.h"
-#include "kubernetes/device-plugin/demand.h"
+#include "kubernetes/device-plugin/slice_demand.h"
 
 static struct inventory_card *card_in(struct inventory *inv)
 {

@@ -12,7 +12,7 @@
 #include "base/cleanup.h"
 #include "base/file.h"
 #include "kubernetes/device-plugin/endpoint.h"
-#include "kubernetes/transport/once.h"
+#include "kubernetes/transport/log_once.h"
 
 struct world {
     char folder[32];

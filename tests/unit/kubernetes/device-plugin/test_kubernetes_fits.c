@@ -8,7 +8,7 @@
 
 #include "base/cleanup.h"
 #include "base/text.h"
-#include "kubernetes/device-plugin/fits.h"
+#include "kubernetes/device-plugin/node_affinity.h"
 #include "base/parse/json_fields.h"
 
 #define TERMS(expressions)                                                                         \

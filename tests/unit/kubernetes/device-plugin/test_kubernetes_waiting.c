@@ -11,9 +11,9 @@
 #include "base/cleanup.h"
 #include "lib/boards.h"
 #include "kubernetes/transport/list_split.h"
-#include "kubernetes/device-plugin/requests.h"
+#include "kubernetes/device-plugin/pod_requests.h"
 #include "kubernetes/device-plugin/state.h"
-#include "kubernetes/device-plugin/waiting.h"
+#include "kubernetes/device-plugin/pending_pods.h"
 #include "core/proto/gpu_json.h"
 
 static struct loop loop;

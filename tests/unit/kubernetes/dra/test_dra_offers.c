@@ -11,7 +11,7 @@
 #include "base/cleanup.h"
 #include "lib/boards.h"
 #include "config/gpu_model_file.h"
-#include "kubernetes/dra/slices.h"
+#include "kubernetes/dra/resource_slices.h"
 #include "core/plan/occupancy.h"
 
 static const struct offer_rules all = { .counters = true, .taints = true };

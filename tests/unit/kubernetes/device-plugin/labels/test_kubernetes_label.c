@@ -14,7 +14,7 @@
 #include "base/cleanup.h"
 #include "base/file.h"
 #include "base/paths.h"
-#include "kubernetes/device-plugin/labels/label.h"
+#include "kubernetes/device-plugin/labels/mig_config_label.h"
 #include "kubernetes/device-plugin/state.h"
 #include "base/parse/json_fields.h"
 

@@ -1,0 +1,104 @@
+/* What divvyd says of the cards becomes the lists that the kubelet has. */
+#include <string.h>
+
+#include "base/cleanup.h"
+#include "base/log.h"
+#include "kubernetes/device-plugin/kubelet_messages.h"
+#include "kubernetes/device-plugin/gpu_shares.h"
+#include "kubernetes/device-plugin/state.h"
+
+#define KNOWN_US (CLOCK_SECOND / 2) /* the kubelet has a new list */
+
+/* ---- lists ---- */
+
+static struct endpoint *endpoint_for(struct plugin *p, const char *resource)
+{
+    struct err e = ERR_INIT;
+    struct endpoint *new = NULL;
+    for (size_t i = 0; i < p->endpoint_count; i++)
+        if (strcmp(endpoint_resource(p->endpoints[i]), resource) == 0)
+            return p->endpoints[i];
+    if (endpoint_new(p->loop, p->sockets, resource, plugin_asked, p, &new, &e) < 0) {
+        log_line(LOG_ERROR, "%s", e.text);
+        return NULL;
+    }
+    ARRAY_ROOM(p->endpoints, p->endpoint_alloc, p->endpoint_count + 1);
+    p->endpoints[p->endpoint_count++] = new;
+    rounds_soon(p, KNOWN_US); /* then the scheduler may know, too */
+    return new;
+}
+
+void cards_show(struct plugin *p)
+{
+    AUTO(text) struct text remark = TEXT_INIT;
+    devices_name(&p->devices, &p->pods, &p->settings, &remark);
+    if (remark.len && strncmp(remark.buf, p->remark, sizeof p->remark - 1) != 0)
+        log_line(LOG_WARN, "%s", remark.buf);
+    text_fit(p->remark, sizeof p->remark, remark.buf);
+    for (size_t i = 0; i < p->devices.count; i++)
+        if (p->devices.list[i].resource[0] && !p->devices.list[i].gone)
+            (void)endpoint_for(p, p->devices.list[i].resource); /* the log says why it is not */
+    for (size_t i = 0; i < p->endpoint_count; i++) { /* an empty one, where a kind is gone */
+        AUTO(text) struct text list = TEXT_INIT;
+        message_list(&p->devices, endpoint_resource(p->endpoints[i]), &list);
+        endpoint_show(p->endpoints[i], &list);
+    }
+    numbers_look(p);
+    tell_divvyd(p);
+}
+
+/* ---- what changed, for the log ---- */
+
+static void tell(const struct plugin *p, const struct devices *before)
+{
+    for (size_t i = 0; i < p->devices.count; i++) {
+        const struct device *x = &p->devices.list[i], *old = devices_find(before, x->id);
+        const struct pod_device *pod = pods_find(&p->pods, x->id);
+        if (!old || old->healthy == x->healthy)
+            continue;
+        log_line(x->healthy ? LOG_NOTE : LOG_WARN, "%s (%s) %s%s%s%s%s%s", x->address, x->id,
+                 x->healthy ? "takes pods"
+                 : x->gone  ? "is gone, or does not answer"
+                            : "takes no new pods: divvy gpus says why",
+                 pod ? "; pod " : "", pod ? pod->pod : "", pod ? "/" : "",
+                 pod ? pod->container : "", pod ? " has it" : "");
+    }
+}
+
+bool cards_take(struct plugin *p, const char *json)
+{
+    struct err e = ERR_INIT;
+    struct devices now = DEVICES_INIT;
+    if (devices_read(json, &now, &e) < 0) {
+        log_line(LOG_ERROR, "%s", e.text);
+        return false;
+    }
+    shares_split(&now, json, p->settings.share_bytes);
+    if (p->retired)
+        devices_retire(&now);
+    struct devices before = p->devices;
+    devices_keep(&now, &before, &p->pods);
+    p->devices = now;
+    tell(p, &before);
+    devices_done(&before);
+    cards_show(p);
+    describe_take(p->describe, json);
+    return true;
+}
+
+/* ---- divvyd ---- */
+
+static void seen(void *arg, const char *inventory)
+{
+    (void)cards_take(arg, inventory); /* the log says what was wrong */
+}
+
+void cards_begin(struct plugin *p)
+{
+    p->look = look_new(p->loop, p->settings.root, seen, p);
+}
+
+void cards_end(struct plugin *p)
+{
+    look_free(p->look);
+}

@@ -1,0 +1,85 @@
+#include "kubernetes/device-plugin/gpu_shares.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/cleanup.h"
+#include "kubernetes/transport/json_items.h"
+#include "kubernetes/transport/node.h"
+#include "libdivvy/divvy.h"
+
+#define GIB (UINT64_C(1) << 30)
+#define MIB (UINT64_C(1) << 20)
+
+void shares_card(const char *id, char ret[DEVICE_ID_SIZE])
+{
+    text_fit(ret, DEVICE_ID_SIZE, id);
+    char *number = strstr(ret, SHARES_NUMBER);
+    if (number)
+        *number = '\0';
+}
+
+void shares_name(struct device *x)
+{
+    auto_free char *name = text_fmt(SHARES_DOMAIN "gpu-%s", x->kind);
+    text_fit(x->resource, sizeof x->resource, name);
+}
+
+static void add(struct devices *d, const struct device *x)
+{
+    ARRAY_ROOM(d->list, d->alloc, d->count + 1);
+    d->list[d->count++] = *x;
+}
+
+/* The size as divvyd reads it in "gpu0/shared.6gb". */
+static void add_shares(struct devices *d, const struct device *card, uint64_t n, uint64_t bytes)
+{
+    bool whole = bytes % GIB == 0;
+    for (uint64_t i = 0; i < n; i++) {
+        struct device x = *card;
+        x.share = true;
+        x.user = 0; /* nobody can tell whose a process on the card is */
+        auto_free char *id = text_fmt("%s" SHARES_NUMBER "%" PRIu64, card->id, i);
+        auto_free char *kind =
+            text_fmt("%" PRIu64 "%s", bytes / (whole ? GIB : MIB), whole ? "gb" : "mb");
+        auto_free char *address = text_fmt("%s/shared.%s", card->address, kind);
+        text_fit(x.id, sizeof x.id, id);
+        text_fit(x.kind, sizeof x.kind, kind);
+        text_fit(x.address, sizeof x.address, address);
+        add(d, &x);
+    }
+}
+
+static void split(struct devices *d, char *json, uint64_t share_bytes)
+{
+    static const char *const names[] = { "uuid", "shared" };
+    const char *v[2];
+    char uuid[DEVICE_ID_SIZE] = "", room[32] = "0", open[8] = "";
+    items_members(json, names, v, 2);
+    if (divvy_value(v[0], "", uuid, sizeof uuid) < 0 ||
+        divvy_value(v[1], "room_bytes", room, sizeof room) < 0 ||
+        divvy_value(v[1], "open", open, sizeof open) < 0)
+        return; /* it is not shared */
+    uint64_t n = strtoull(room, NULL, 10) / share_bytes;
+    struct device *found = n ? devices_find(d, uuid) : NULL;
+    if (!found)
+        return;
+    struct device card = *found;
+    if (strcmp(open, "true") != 0) { /* its mode has changed, and somebody has one still */
+        card.leaves = card.leaves || card.healthy;
+        card.healthy = false;
+    }
+    *found = d->list[--d->count];
+    add_shares(d, &card, n, share_bytes);
+}
+
+void shares_split(struct devices *d, const char *json, uint64_t share_bytes)
+{
+    if (!share_bytes)
+        return;
+    AUTO(items) struct items cards = items_of(json, "cards");
+    for (char *card; (card = items_next(&cards));)
+        split(d, card, share_bytes);
+}

@@ -1,0 +1,25 @@
+/*
+ * gpu_shares.h - cards in mode shared, offered as parts of one size. Pure.
+ *
+ * The administrator sets the size; each card becomes as many devices as can be promised of it,
+ * so that the memory of one device lies on one card. Their ids are the card's UUID and a number,
+ * "GPU-5d5b...::2", and all of them are the same card to a container.
+ */
+#ifndef DIVVY_KUBERNETES_DEVICE_PLUGIN_GPU_SHARES_H
+#define DIVVY_KUBERNETES_DEVICE_PLUGIN_GPU_SHARES_H
+
+#include "kubernetes/device-plugin/devices.h"
+
+/* `json` is the answer that `d` was read from. 0 bytes: such cards stay whole. */
+void shares_split(struct devices *d, const char *json, uint64_t share_bytes);
+
+/* Between the card's UUID and the number of the share. */
+#define SHARES_NUMBER "::"
+
+/* The resource of a share: "divvy/gpu-6gb". */
+void shares_name(struct device *x);
+
+/* The UUID of its card; of another device the id itself. */
+void shares_card(const char *id, char ret[DEVICE_ID_SIZE]);
+
+#endif

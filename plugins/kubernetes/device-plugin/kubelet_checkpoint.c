@@ -1,0 +1,213 @@
+#include "kubernetes/device-plugin/kubelet_checkpoint.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "base/cleanup.h"
+#include "base/file.h"
+#include "base/log.h"
+#include "kubernetes/transport/log_once.h"
+#include "kubernetes/device-plugin/replicas.h"
+#include "kubernetes/device-plugin/state.h"
+#include "base/parse/json_fields.h"
+
+#define CHECKPOINT_MAX (8u * 1024u * 1024u)
+#define LOOKUP_US (5 * CLOCK_SECOND) /* after this, a device is leased without its pod's name */
+
+/* One device of one pod in the checkpoint. */
+struct allocation {
+    char *uid, *container, *resource, *id;
+    char *pod;            /* "namespace/name"; NULL: not known */
+    int64_t since_us;     /* first missed in the list (boot time); 0: never */
+    bool settled;         /* the kubelet lists it, or its pod has ended */
+    bool in_file, in_api; /* seen in the latest read, and in the latest list of pods */
+};
+
+struct unlisted {
+    struct plugin *plugin;
+    struct allocation *list;
+    size_t count, alloc;
+    struct apiserver_watch *watch;
+    char warning[256]; /* already logged */
+};
+
+static void remove_at(struct unlisted *u, size_t i)
+{
+    struct allocation *a = &u->list[i];
+    free(a->uid);
+    free(a->container);
+    free(a->resource);
+    free(a->id);
+    free(a->pod);
+    *a = u->list[--u->count];
+}
+
+/* ---- the checkpoint ---- */
+
+static void read_device(struct unlisted *u, const json_t *entry, const char *id)
+{
+    const char *uid = apiserver_text(entry, "PodUID");
+    if (!id || !uid[0] || !(text_starts(id, "MIG-") || text_starts(id, "GPU-")))
+        return;
+    for (size_t i = 0; i < u->count; i++)
+        if (text_same(u->list[i].uid, uid) && text_same(u->list[i].id, id)) {
+            u->list[i].in_file = true;
+            return;
+        }
+    ARRAY_ROOM(u->list, u->alloc, u->count + 1);
+    u->list[u->count++] =
+        (struct allocation){ .uid = text_dup(uid),
+                             .container = text_dup(apiserver_text(entry, "ContainerName")),
+                             .resource = text_dup(apiserver_text(entry, "ResourceName")),
+                             .id = text_dup(id),
+                             .in_file = true };
+}
+
+static void read_entry(struct unlisted *u, const json_t *entry)
+{
+    const char *numa_node;
+    json_t *ids;
+    json_object_foreach(json_object_get(entry, "DeviceIDs"), numa_node, ids)
+    {
+        for (size_t i = 0; i < json_array_size(ids); i++)
+            read_device(u, entry, json_string_value(json_array_get(ids, i)));
+    }
+}
+
+void unlisted_read(struct unlisted *u)
+{
+    struct err e = ERR_INIT;
+    auto_free char *path = text_fmt("%s/kubelet_internal_checkpoint", u->plugin->sockets);
+    auto_free char *text = NULL;
+    int r = file_read(AT_FDCWD, path, CHECKPOINT_MAX, &text, NULL, &e);
+    auto_json json_t *file = r < 0 ? NULL : json_loads(text, JSON_DECODE_INT_AS_REAL, NULL);
+    const json_t *entries = apiserver_value(file, "Data.PodDeviceEntries");
+    if (!entries) { /* what is known stays */
+        if (r != -ENOENT &&
+            once_new(u->warning, sizeof u->warning, r < 0 ? e.text : "unknown format"))
+            log_line(LOG_WARN,
+                     "cannot read %s (%s); do not repartition GPUs while init containers use them",
+                     path, u->warning);
+        return;
+    }
+    u->warning[0] = '\0';
+    for (size_t i = 0; i < u->count; i++)
+        u->list[i].in_file = false;
+    for (size_t i = 0; i < json_array_size(entries); i++)
+        read_entry(u, json_array_get(entries, i));
+    for (size_t i = u->count; i > 0; i--)
+        if (!u->list[i - 1].in_file)
+            remove_at(u, i - 1);
+}
+
+/* ---- which pods have ended ---- */
+
+/* The kubelet knows a static pod by another UID than the API server does. */
+static const char *kubelet_uid(const json_t *pod)
+{
+    const json_t *annotations = apiserver_value(pod, "metadata.annotations");
+    const char *uid =
+        json_string_value(json_object_get(annotations, "kubernetes.io/config.mirror"));
+    return uid ? uid : apiserver_text(pod, "metadata.uid");
+}
+
+static void pod_changed(void *arg, enum apiserver_news news, json_t *pod)
+{
+    struct unlisted *u = arg;
+    const char *phase = apiserver_text(pod, "status.phase"), *uid = kubelet_uid(pod);
+    for (size_t i = 0; i < u->count; i++) {
+        struct allocation *a = &u->list[i];
+        if (a->settled || !a->since_us || (pod && !text_same(a->uid, uid)))
+            continue;
+        if (news == APISERVER_LISTING) {
+            a->in_api = false;
+            continue;
+        }
+        if (pod) {
+            a->in_api = news == APISERVER_IS && !text_same(phase, "Succeeded") &&
+                        !text_same(phase, "Failed");
+            free(a->pod);
+            a->pod = text_fmt("%s/%s", apiserver_text(pod, "metadata.namespace"),
+                              apiserver_text(pod, "metadata.name"));
+        }
+        a->settled = !a->in_api;
+        rounds_soon(u->plugin, 0);
+    }
+}
+
+/* False also where the kubelet's pods directory is not visible, as in a container. */
+static bool directory_is_gone(const struct unlisted *u, const struct allocation *a)
+{
+    auto_free char *all = text_fmt("%s/pods", u->plugin->settings.kubelet);
+    auto_free char *own = text_fmt("%s/%s", all, a->uid);
+    return access(all, X_OK) == 0 && access(own, F_OK) < 0 && errno == ENOENT;
+}
+
+static bool is_listed(const struct pods *pods, const struct allocation *a)
+{
+    auto_free char *id = text_dup(a->id);
+    struct pod_device wanted = { .resource = a->resource, .id = id };
+    replicas_split_id(&wanted);
+    for (size_t i = 0; i < pods->count; i++)
+        if (pods->list[i].replica == wanted.replica && text_same(pods->list[i].id, id))
+            return true;
+    return false;
+}
+
+void unlisted_add(struct unlisted *u, struct pods *pods)
+{
+    struct plugin *p = u->plugin;
+    size_t listed = pods->count;
+    bool relist = false; /* only a list newer than an entry shows that its pod has ended */
+    for (size_t i = 0; i < u->count; i++)
+        if (is_listed(pods, &u->list[i]))
+            u->list[i].settled = true;
+    for (size_t i = 0; i < u->count; i++) {
+        struct allocation *a = &u->list[i];
+        if (a->settled)
+            continue;
+        if (!a->since_us) {
+            a->since_us = pods->asked_us;
+            relist = true;
+        }
+        bool recent = pods->asked_us - a->since_us < LOOKUP_US;
+        bool absent = !a->pod && directory_is_gone(u, a);
+        if (absent && !recent)
+            continue;
+        ARRAY_ROOM(pods->list, pods->alloc, pods->count + 1);
+        pods->list[pods->count++] =
+            (struct pod_device){ .resource = text_dup(a->resource),
+                                 .id = text_dup(a->id),
+                                 .pod = a->pod ? text_dup(a->pod) : text_fmt("unknown/%s", a->uid),
+                                 .container = text_dup(a->container),
+                                 .uid = text_dup(a->uid),
+                                 .unconfirmed = absent || (p->api && !a->pod && recent) };
+        replicas_split_id(&pods->list[pods->count - 1]);
+    }
+    if (relist || pods->count == listed)
+        apiserver_unfollow(take_ptr(u->watch));
+    if (p->api && !u->watch && pods->count > listed) {
+        auto_free char *path = text_fmt("/api/v1/pods?fieldSelector=spec.nodeName%%3D%s", p->node);
+        u->watch = apiserver_follow_matching(p->api, path, "\"limits\"", pod_changed, u);
+    }
+}
+
+struct unlisted *unlisted_new(struct plugin *p)
+{
+    struct unlisted *u = mem_new(sizeof *u);
+    u->plugin = p;
+    return u;
+}
+
+void unlisted_free(struct unlisted *u)
+{
+    if (!u)
+        return;
+    apiserver_unfollow(u->watch);
+    while (u->count)
+        remove_at(u, u->count - 1);
+    free(u->list);
+    free(u);
+}

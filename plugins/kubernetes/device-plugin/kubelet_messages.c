@@ -1,0 +1,420 @@
+#include "kubernetes/device-plugin/kubelet_messages.h"
+
+#include <errno.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/cleanup.h"
+#include "kubelet.pb-c.h"
+#include "kubernetes/device-plugin/device_nodes.h"
+#include "kubernetes/device-plugin/replicas.h"
+#include "kubernetes/device-plugin/gpu_shares.h"
+
+#define CDI_KIND "divvy/gpu="
+#define BY_VOLUMES "/var/run/nvidia-container-devices"
+
+static void pack(const ProtobufCMessage *m, struct text *ret)
+{
+    size_t size = protobuf_c_message_get_packed_size(m);
+    auto_free uint8_t *bytes = mem_new(size + 1);
+    (void)protobuf_c_message_pack(m, bytes); /* as many as were counted */
+    text_addn(ret, bytes, size);
+}
+
+void message_registration(const char *endpoint, const char *resource, struct text *ret)
+{
+    Kubelet__PluginOptions options = KUBELET__PLUGIN_OPTIONS__INIT;
+    Kubelet__Registration m = KUBELET__REGISTRATION__INIT;
+    options.pre_start = options.preferred = 1;
+    m.version = (char *)(uintptr_t) "v1beta1";
+    m.endpoint = (char *)(uintptr_t)endpoint;
+    m.resource = (char *)(uintptr_t)resource;
+    m.options = &options;
+    pack(&m.base, ret);
+}
+
+void message_options(struct text *ret)
+{
+    Kubelet__PluginOptions m = KUBELET__PLUGIN_OPTIONS__INIT;
+    m.pre_start = m.preferred = 1;
+    pack(&m.base, ret);
+}
+
+/* ---- the list ---- */
+
+struct listed {
+    char id[DEVICE_ID_SIZE];
+    Kubelet__Device device;
+    Kubelet__Topology topology;
+    Kubelet__NumaNode node, *nodes[1];
+};
+
+static Kubelet__Device *list_device(struct listed *x, const struct device *device, uint32_t replica)
+{
+    auto_free char *id =
+        device->replicas ? text_fmt("%s" SHARES_NUMBER "%u", device->id, replica) : NULL;
+    text_fit(x->id, sizeof x->id, id ? id : device->id);
+    kubelet__device__init(&x->device);
+    x->device.id = x->id;
+    x->device.health = (char *)(uintptr_t)(device->healthy ? "Healthy" : "Unhealthy");
+    if (device->numa >= 0) { /* node 0 is an empty message, not a missing one */
+        kubelet__topology__init(&x->topology);
+        kubelet__numa_node__init(&x->node);
+        x->node.id = device->numa;
+        x->nodes[0] = &x->node;
+        x->topology.nodes = x->nodes;
+        x->topology.n_nodes = 1;
+        x->device.topology = &x->topology;
+    }
+    return &x->device;
+}
+
+void message_list(const struct devices *d, const char *resource, struct text *ret)
+{
+    Kubelet__DeviceList m = KUBELET__DEVICE_LIST__INIT;
+    size_t most = 1;
+    for (size_t i = 0; i < d->count; i++)
+        most += replicas_listed(&d->list[i]);
+    auto_free struct listed *listed = mem_new(most * sizeof *listed);
+    auto_free Kubelet__Device **devices = mem_new(most * sizeof *devices);
+    for (size_t i = 0; i < d->count; i++) {
+        if (strcmp(d->list[i].resource, resource) != 0)
+            continue;
+        for (uint32_t k = 0; k < replicas_listed(&d->list[i]); k++, m.n_devices++)
+            devices[m.n_devices] = list_device(&listed[m.n_devices], &d->list[i], k);
+    }
+    m.devices = devices;
+    pack(&m.base, ret);
+}
+
+/* ---- Allocate ---- */
+
+/* CDI has neither '/' nor '@' nor '+' in names. */
+static void add_cdi_name(struct text *t, const struct device *x, const char *id, bool by_address)
+{
+    const char *name = by_address && x && x->address[0] ? x->address : id;
+    text_add(t, CDI_KIND);
+    for (const char *p = name; *p; p++)
+        text_addf(t, "%c", *p == '/' || *p == '@' ? ':' : *p == '+' ? '.' : *p);
+}
+
+/* What one container is told; all of it lives as long as this. */
+struct given {
+    Kubelet__Allocated message;
+    Kubelet__Pair env[4], note, *envs[4], *notes[1];
+    Kubelet__Node *nodes;
+    json_t *paths; /* of the nodes */
+    Kubelet__CdiName *names, **cdi;
+    Kubelet__Mount *mounts, **by_mount;
+    struct text ids, words, key;
+    char **owned;
+    size_t owned_count;
+};
+
+static void given_done(struct given *g)
+{
+    for (size_t i = 0; i < g->owned_count; i++)
+        free(g->owned[i]);
+    free(g->owned);
+    free(g->nodes);
+    free(g->message.nodes);
+    json_decref(g->paths);
+    free(g->names);
+    free(g->cdi);
+    free(g->mounts);
+    free(g->by_mount);
+    text_done(&g->ids);
+    text_done(&g->words);
+    text_done(&g->key);
+}
+
+static char *keep(struct given *g, char *text)
+{
+    g->owned[g->owned_count++] = text;
+    return text;
+}
+
+static void give_device(struct given *g, const struct device *x, const char *id,
+                        const struct settings *s)
+{
+    size_t i = g->message.n_cdi, k = g->message.n_mounts;
+    char card[DEVICE_ID_SIZE];
+    AUTO(text) struct text name = TEXT_INIT;
+    shares_card(id, card);
+    if (x && (x->share || x->replicas) && g->ids.len && strstr(g->ids.buf, card))
+        return; /* its container has the card already */
+    add_cdi_name(&name, x && x->share ? NULL : x, card, s->by_address);
+    text_addf(&g->words, "%s%s", g->words.len ? "," : "", name.buf);
+    text_addf(&g->ids, "%s%s", g->ids.len ? "," : "", card);
+    if (s->lists & LIST_CDI_CRI) {
+        kubelet__cdi_name__init(&g->names[i]);
+        g->names[i].name = keep(g, text_take(&name));
+        g->cdi[i] = &g->names[i];
+        g->message.n_cdi++;
+    }
+    if (s->lists & LIST_VOLUME_MOUNTS) {
+        kubelet__mount__init(&g->mounts[k]);
+        g->mounts[k].host_path = (char *)(uintptr_t) "/dev/null";
+        g->mounts[k].container_path = keep(g, text_fmt(BY_VOLUMES "/%s", card));
+        g->by_mount[k] = &g->mounts[k];
+        g->message.n_mounts++;
+    }
+}
+
+static void give_variable(struct given *g, const char *name, const char *value)
+{
+    Kubelet__Pair *pair = &g->env[g->message.n_envs];
+    kubelet__pair__init(pair);
+    pair->key = (char *)(uintptr_t)name;
+    pair->value = (char *)(uintptr_t)value;
+    g->envs[g->message.n_envs++] = pair;
+    g->message.envs = g->envs;
+}
+
+static void give_nodes(struct given *g, const Kubelet__Ids *ids, const json_t *cdi)
+{
+    const char *path;
+    json_t *host;
+    g->paths = json_object();
+    for (size_t i = 0; i < ids->n_ids; i++) {
+        char uuid[DEVICE_ID_SIZE];
+        shares_card(ids->ids[i], uuid);
+        device_nodes_add(cdi, uuid, g->paths);
+    }
+    g->nodes = mem_new((json_object_size(g->paths) + 1) * sizeof *g->nodes);
+    g->message.nodes = mem_new((json_object_size(g->paths) + 1) * sizeof *g->message.nodes);
+    json_object_foreach(g->paths, path, host)
+    {
+        Kubelet__Node *node = &g->nodes[g->message.n_nodes];
+        kubelet__node__init(node);
+        node->container_path = (char *)(uintptr_t)path;
+        node->host_path = (char *)(uintptr_t)json_string_value(host);
+        node->permissions = (char *)(uintptr_t) "rw";
+        g->message.nodes[g->message.n_nodes++] = node;
+    }
+}
+
+static void give(struct given *g, const Kubelet__Ids *ids, struct devices *d,
+                 const struct settings *s, int64_t now_us)
+{
+    size_t n = ids->n_ids + 1;
+    *g = (struct given){ .ids = TEXT_INIT,
+                         .words = TEXT_INIT,
+                         .key = TEXT_INIT,
+                         .names = mem_new(n * sizeof *g->names),
+                         .cdi = mem_new(n * sizeof *g->cdi),
+                         .mounts = mem_new(n * sizeof *g->mounts),
+                         .by_mount = mem_new(n * sizeof *g->by_mount),
+                         .owned = mem_new(2 * n * sizeof *g->owned) };
+    kubelet__allocated__init(&g->message);
+    kubelet__pair__init(&g->note);
+    g->message.cdi = g->cdi;
+    g->message.mounts = g->by_mount;
+    for (size_t i = 0; i < ids->n_ids; i++) {
+        struct device *x = replicas_find(d, ids->ids[i]);
+        if (x)
+            x->given_us = now_us;
+        give_device(g, x, ids->ids[i], s);
+    }
+    if (s->lists & (LIST_ENVVAR | LIST_VOLUME_MOUNTS))
+        give_variable(g, "NVIDIA_VISIBLE_DEVICES",
+                      s->lists & LIST_ENVVAR ? g->ids.buf : BY_VOLUMES);
+    if (s->gdrcopy)
+        give_variable(g, "NVIDIA_GDRCOPY", "enabled");
+    if (s->gds)
+        give_variable(g, "NVIDIA_GDS", "enabled");
+    if (s->mofed)
+        give_variable(g, "NVIDIA_MOFED", "enabled");
+    if (s->lists & LIST_CDI_ANNOTATIONS && ids->n_ids) {
+        text_addf(&g->key, "%sdivvy-device-plugin_%.36s", s->cdi_prefix, ids->ids[0]);
+        g->note.key = g->key.buf;
+        g->note.value = g->words.buf;
+        g->notes[0] = &g->note;
+        g->message.annotations = g->notes;
+        g->message.n_annotations = 1;
+    }
+}
+
+/* The text is that of NVIDIA's plugin, which users search for. */
+static int check_one_replica(const Kubelet__AllocateRequest *asked, const struct devices *d,
+                             struct err *e)
+{
+    for (size_t i = 0; i < asked->n_containers; i++) {
+        const Kubelet__Ids *ids = asked->containers[i];
+        const struct device *x = ids->n_ids > 1 ? replicas_find(d, ids->ids[0]) : NULL;
+        if (x && x->replicas)
+            return err_set(e, -EINVAL,
+                           "%s: maximum request size for shared resources is 1; found %zu",
+                           x->resource, ids->n_ids);
+    }
+    return 0;
+}
+
+int message_allocate(const void *request, size_t len, struct devices *d, const struct settings *s,
+                     const json_t *cdi, int64_t now_us, struct text *ret, struct err *e)
+{
+    Kubelet__AllocateResponse m = KUBELET__ALLOCATE_RESPONSE__INIT;
+    Kubelet__AllocateRequest *asked = kubelet__allocate_request__unpack(NULL, len, request);
+    if (!asked)
+        return err_set(e, -EPROTO, "the request cannot be read");
+    if (s->time_slicing.only_one && check_one_replica(asked, d, e) < 0) {
+        kubelet__allocate_request__free_unpacked(asked, NULL);
+        return -EINVAL;
+    }
+    auto_free struct given *given = mem_new((asked->n_containers + 1) * sizeof *given);
+    auto_free Kubelet__Allocated **list = mem_new((asked->n_containers + 1) * sizeof *list);
+    m.containers = list;
+    for (; m.n_containers < asked->n_containers; m.n_containers++) {
+        give(&given[m.n_containers], asked->containers[m.n_containers], d, s, now_us);
+        if (cdi)
+            give_nodes(&given[m.n_containers], asked->containers[m.n_containers], cdi);
+        list[m.n_containers] = &given[m.n_containers].message;
+    }
+    pack(&m.base, ret);
+    for (size_t i = 0; i < m.n_containers; i++)
+        given_done(&given[i]);
+    kubelet__allocate_request__free_unpacked(asked, NULL);
+    return 0;
+}
+
+/* ---- GetPreferredAllocation ---- */
+
+struct choice {
+    char *id;
+    const struct device *device; /* NULL: one that is not known here */
+    bool taken;
+};
+
+/*
+ * The less, the better. Another NUMA node than that of what was taken counts most, then a node
+ * with too few; free neighbours on its card count against a slice, free cards beside it against
+ * a card. Where slices are spread, free neighbours count for it, and what was taken there against.
+ */
+static size_t cost(const struct choice *all, size_t count, const struct choice *c, size_t wanted,
+                   bool spread)
+{
+    size_t beside = 0, near = 0, apart = 0, own = 0;
+    if (!c->device)
+        return SIZE_MAX / 2;
+    for (size_t i = 0; i < count; i++) {
+        const struct device *x = all[i].device;
+        if (!x)
+            continue;
+        beside += !all[i].taken && strcmp(x->card, c->device->card) == 0;
+        own += all[i].taken && strcmp(x->card, c->device->card) == 0;
+        near += x->numa == c->device->numa;
+        apart += all[i].taken && x->numa != c->device->numa;
+    }
+    size_t alone = c->device->slice ? beside : near;
+    if (c->device->share) /* all that one container has is best on one card */
+        alone = own ? 0 : beside + 1;
+    if (c->device->slice && spread)
+        alone = (own + 1) * count - beside;
+    return apart * 1000000 + (near < wanted ? 100000 : 0) + alone;
+}
+
+static struct choice *cheapest(struct choice *all, size_t count, size_t wanted, bool spread)
+{
+    struct choice *best = NULL;
+    size_t least = SIZE_MAX;
+    for (size_t i = 0; i < count; i++) {
+        size_t c = all[i].taken ? SIZE_MAX : cost(all, count, &all[i], wanted, spread);
+        if (c < least) {
+            least = c;
+            best = &all[i];
+        }
+    }
+    return best;
+}
+
+/* A replica of the device with the most free ones; with `packed`, the fewest. */
+static struct choice *next_replica(const struct devices *d, struct choice *all, size_t count,
+                                   bool packed)
+{
+    auto_free size_t *unused = mem_new((d->count + 1) * sizeof *unused);
+    struct choice *best = NULL;
+    size_t least = SIZE_MAX;
+    for (size_t i = 0; i < count; i++)
+        if (all[i].device && !all[i].taken)
+            unused[all[i].device - d->list]++;
+    for (size_t i = 0; i < count; i++) {
+        if (!all[i].device || all[i].taken)
+            continue;
+        size_t n = unused[all[i].device - d->list], c = packed ? n : count - n;
+        if (c < least) {
+            least = c;
+            best = &all[i];
+        }
+    }
+    return best;
+}
+
+static void prefer(const struct devices *d, const Kubelet__Preference *p, const struct settings *s,
+                   Kubelet__Ids *ret)
+{
+    size_t count = p->n_available, wanted = p->size > 0 ? (size_t)p->size : 0;
+    auto_free struct choice *all = mem_new((count + 1) * sizeof *all);
+    wanted = wanted < count + p->n_must ? wanted : count + p->n_must;
+    kubelet__ids__init(ret);
+    ret->ids = mem_new((wanted + 1) * sizeof *ret->ids);
+    bool replicated = false;
+    for (size_t i = 0; i < count; i++) {
+        all[i] =
+            (struct choice){ .id = p->available[i], .device = replicas_find(d, p->available[i]) };
+        replicated = replicated || (all[i].device && all[i].device->replicas);
+    }
+    for (size_t i = 0; i < p->n_must && ret->n_ids < wanted; i++) {
+        ret->ids[ret->n_ids++] = p->must[i];
+        for (size_t k = 0; k < count; k++)
+            all[k].taken = all[k].taken || strcmp(all[k].id, p->must[i]) == 0;
+    }
+    while (ret->n_ids < wanted) {
+        struct choice *best = replicated ? next_replica(d, all, count, s->time_slicing.packed)
+                                         : cheapest(all, count, wanted, s->spread);
+        if (!best)
+            break;
+        best->taken = true;
+        ret->ids[ret->n_ids++] = best->id;
+    }
+}
+
+int message_preferred(const void *request, size_t len, const struct devices *d,
+                      const struct settings *s, struct text *ret, struct err *e)
+{
+    Kubelet__PreferredResponse m = KUBELET__PREFERRED_RESPONSE__INIT;
+    Kubelet__PreferredRequest *asked = kubelet__preferred_request__unpack(NULL, len, request);
+    if (!asked)
+        return err_set(e, -EPROTO, "the request cannot be read");
+    auto_free Kubelet__Ids *ids = mem_new((asked->n_containers + 1) * sizeof *ids);
+    auto_free Kubelet__Ids **list = mem_new((asked->n_containers + 1) * sizeof *list);
+    m.containers = list;
+    for (; m.n_containers < asked->n_containers; m.n_containers++) {
+        prefer(d, asked->containers[m.n_containers], s, &ids[m.n_containers]);
+        list[m.n_containers] = &ids[m.n_containers];
+    }
+    pack(&m.base, ret);
+    for (size_t i = 0; i < m.n_containers; i++)
+        free(ids[i].ids);
+    kubelet__preferred_request__free_unpacked(asked, NULL);
+    return 0;
+}
+
+int message_ids(const void *request, size_t len, char ***ret, struct err *e)
+{
+    Kubelet__Ids *asked = kubelet__ids__unpack(NULL, len, request);
+    if (!asked)
+        return err_set(e, -EPROTO, "the request cannot be read");
+    char **ids = mem_new((asked->n_ids + 1) * sizeof *ids);
+    for (size_t i = 0; i < asked->n_ids; i++)
+        ids[i] = text_dup(asked->ids[i]);
+    kubelet__ids__free_unpacked(asked, NULL);
+    *ret = ids;
+    return 0;
+}
+
+void ids_free(char **ids)
+{
+    for (size_t i = 0; ids && ids[i]; i++)
+        free(ids[i]);
+    free(ids);
+}

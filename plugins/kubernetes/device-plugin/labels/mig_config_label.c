@@ -1,0 +1,297 @@
+#include "kubernetes/device-plugin/labels/mig_config_label.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/cleanup.h"
+#include "base/file.h"
+#include "base/log.h"
+#include "kubernetes/transport/log_once.h"
+#include "kubernetes/device-plugin/state.h"
+#include "core/proto/layout_request.h"
+
+#define WISH "nvidia.com/mig.config"
+#define STATE "nvidia.com/mig.config.state"
+#define DONE "gpu.divvy/mig.config" /* an annotation */
+
+#define ANSWER_US (20 * CLOCK_SECOND)
+#define FILE_POLL_US (2 * CLOCK_SECOND)
+
+struct label {
+    struct plugin *plugin;
+    struct apiserver_watch *watch;
+    struct apiserver_call *writing;
+    struct ask *asking;
+    struct timer timer;
+    char *wish;        /* what the node says; "": nothing */
+    char *state;       /* as the node has it, or is to have it */
+    char *done;        /* the wish that `state` is about */
+    char *tried;       /* the layout file at the last attempt; NULL: unreadable */
+    bool retry;        /* apply the label although `done` names it */
+    bool written;      /* the node has both */
+    bool ordered;      /* divvyd has the order */
+    char trouble[256]; /* told already */
+};
+
+static void step(void *arg);
+
+static void soon(struct label *l, int64_t span_us)
+{
+    loop_after(l->plugin->loop, &l->timer, span_us);
+}
+
+static void set(char **place, const char *text)
+{
+    if (text_same(*place, text))
+        return;
+    char *copy = text_dup(text);
+    free(*place);
+    *place = copy;
+}
+
+static void say(struct label *l, const char *state)
+{
+    l->written = l->written && strcmp(l->state, state) == 0;
+    set(&l->state, state);
+    soon(l, 0);
+}
+
+/* It is tried again, for as long as it takes. */
+static void tell_trouble(struct label *l, const char *what, const char *why)
+{
+    if (once_new(l->trouble, sizeof l->trouble, why))
+        log_line(LOG_WARN, "%s: %s", what, why);
+}
+
+static void fail(struct label *l, const char *why)
+{
+    log_line(LOG_ERROR, "the layout '%s' of the node's label " WISH " is not applied: %s", l->wish,
+             why);
+    l->ordered = false;
+    say(l, "failed");
+}
+
+/* ---- divvyd ---- */
+
+static void ask(struct label *l, const char *method, const char *path, const json_t *body,
+                ask_told_fn *told)
+{
+    auto_free char *text = body ? json_dumps(body, JSON_COMPACT) : NULL;
+    l->asking = ask_divvyd(l->plugin->loop, l->plugin->settings.root, method, path, text, ANSWER_US,
+                           told, l);
+}
+
+/* How does it go? An order of somebody else is waited for. */
+static void looked(void *arg, int code, const char *text)
+{
+    struct label *l = arg;
+    l->asking = NULL;
+    auto_json json_t *j = NULL;
+    enum layout_outcome outcome = LAYOUT_DONE;
+    if (code < 0 || json_parse(text, strlen(text), "divvyd's answer", &j, NULL) < 0) {
+        soon(l, CLOCK_SECOND);
+        return;
+    }
+    const char *word = apiserver_text(j, "outcome"), *why = apiserver_text(j, "reason");
+    bool known = word[0] && layout_outcome_parse(word, &outcome, NULL) == 0;
+    if (!known || outcome == LAYOUT_OPEN) {
+        soon(l, CLOCK_SECOND / 2);
+    } else if (outcome == LAYOUT_REBOOT) {
+        say(l, "rebooting");
+        if (l->written)
+            soon(l, 10 * CLOCK_SECOND);
+    } else if (outcome == LAYOUT_DONE) {
+        log_line(LOG_NOTE, "the cards have the layout '%s' of the node's label", l->done);
+        l->ordered = false;
+        say(l, "success");
+    } else {
+        fail(l, why[0] ? why : word);
+    }
+}
+
+static void ordered(void *arg, int code, const char *text)
+{
+    struct label *l = arg;
+    l->asking = NULL;
+    if (code < 0 && code != -EREMOTEIO) { /* it may have it */
+        tell_trouble(l, "the layout of the node's label " WISH " waits", text);
+        soon(l, CLOCK_SECOND);
+        return;
+    }
+    if (code < 0) {
+        fail(l, text);
+        return;
+    }
+    l->trouble[0] = '\0';
+    l->ordered = true;
+    looked(l, code, text);
+}
+
+static void stopped(void *arg, int code, const char *text)
+{
+    struct label *l = arg;
+    (void)code; /* if it was over already, so much the better; if not, may_order finds it */
+    (void)text;
+    l->asking = NULL;
+    l->ordered = false;
+    soon(l, CLOCK_SECOND / 5);
+}
+
+/*
+ * One change at a time: another one comes first. But that of a label may be from before this program
+ * or divvyd started again: it is gone on with, or called off.
+ */
+static void wait_for_other(struct label *l, const json_t *change)
+{
+    const char *label = apiserver_text(change, "label");
+    bool ours = label[0] && strcmp(apiserver_text(change, "pool"), "kubernetes") == 0;
+    l->ordered = ours && strcmp(label, l->wish) == 0;
+    if (ours && !l->ordered)
+        ask(l, "POST", "/v1/layout/stop", NULL, stopped);
+    else
+        soon(l, CLOCK_SECOND);
+}
+
+static void may_order(void *arg, int code, const char *text)
+{
+    struct label *l = arg;
+    struct err e = ERR_INIT;
+    auto_free char *file = NULL;
+    auto_json json_t *j = NULL;
+    const char *path = l->plugin->settings.layouts;
+    l->asking = NULL;
+    if (code < 0 || json_parse(text, strlen(text), "divvyd's answer", &j, NULL) < 0) {
+        soon(l, CLOCK_SECOND);
+        return;
+    }
+    if (strcmp(apiserver_text(j, "outcome"), "open") == 0) {
+        wait_for_other(l, j);
+        return;
+    }
+    free(take_ptr(l->tried));
+    if (file_read(AT_FDCWD, path, LAYOUT_TEXT_MAX, &file, NULL, &e) < 0) {
+        fail(l, e.text);
+        return;
+    }
+    l->tried = text_dup(file);
+    struct layout_order o = { .text = file,
+                              .file = (char *)(uintptr_t)path,
+                              .label = l->wish,
+                              .of_pool = true,
+                              .pool = POOL_KUBERNETES,
+                              .wait = true,
+                              .agreed = true,
+                              .move_idle = true };
+    auto_json json_t *order = layout_order_to_json(&o);
+    log_line(LOG_NOTE, "the node's label asks for the layout '%s'", l->wish);
+    ask(l, "POST", "/v1/layout", order, ordered);
+}
+
+/* ---- the node ---- */
+
+static void written(void *arg, int code, json_t *node, const char *why)
+{
+    struct label *l = arg;
+    (void)node;
+    l->writing = NULL;
+    l->written = code == 0;
+    if (code < 0)
+        tell_trouble(l, "the node's label " STATE " stays as it is", why);
+    else
+        l->trouble[0] = '\0';
+    soon(l, code < 0 ? 5 * CLOCK_SECOND : 0);
+}
+
+static void write_state(struct label *l)
+{
+    auto_json json_t *patch = json_pack("{s:{s:{s:s},s:{s:s}}}", "metadata", "labels", STATE,
+                                        l->state, "annotations", DONE, l->done);
+    l->writing = apiserver_ask(l->plugin->api, "PATCH", l->plugin->numbers.path, patch, written, l);
+}
+
+static bool is_over(const struct label *l)
+{
+    return strcmp(l->state, "success") == 0 || strcmp(l->state, "failed") == 0;
+}
+
+/* Compares the content, because a ConfigMap is updated by replacing a link to its directory. */
+static bool file_changed(const struct label *l)
+{
+    auto_free char *file = NULL;
+    return file_read(AT_FDCWD, l->plugin->settings.layouts, LAYOUT_TEXT_MAX, &file, NULL, NULL) >=
+               0 &&
+           !text_same(file, l->tried);
+}
+
+static void step(void *arg)
+{
+    struct label *l = arg;
+    if (l->asking || l->writing || !l->wish)
+        return; /* whoever answers comes back here */
+    bool failed = l->wish[0] && strcmp(l->state, "failed") == 0;
+    bool other =
+        l->wish[0] && (l->retry || strcmp(l->wish, l->done) != 0 || (failed && file_changed(l)));
+    if (other && l->ordered) {
+        ask(l, "POST", "/v1/layout/stop", NULL, stopped);
+    } else if (other) {
+        set(&l->done, l->wish);
+        l->written = l->retry = false;
+        say(l, "pending");
+    } else if (!l->written) {
+        write_state(l);
+    } else if (l->ordered) {
+        ask(l, "GET", "/v1/layout", NULL, looked);
+    } else if (l->wish[0] && !is_over(l)) {
+        ask(l, "GET", "/v1/layout", NULL, may_order);
+    } else if (failed) {
+        soon(l, FILE_POLL_US);
+    }
+}
+
+static void heard(void *arg, enum apiserver_news news, json_t *node)
+{
+    struct label *l = arg;
+    if (news != APISERVER_IS)
+        return;
+    const json_t *labels = apiserver_value(node, "metadata.labels"),
+                 *notes = apiserver_value(node, "metadata.annotations");
+    const char *wish = json_string_value(json_object_get(labels, WISH)),
+               *state = json_string_value(json_object_get(labels, STATE)),
+               *done = json_string_value(json_object_get(notes, DONE));
+    if (!l->wish) { /* the first look: how far was it? */
+        set(&l->done, done ? done : "");
+        set(&l->state, state ? state : "");
+        l->written = true;
+        l->retry = text_same(state, "failed");
+    }
+    l->retry = l->retry || !wish || !wish[0];
+    set(&l->wish, wish ? wish : "");
+    if (!l->timer.on || (l->written && is_over(l)))
+        soon(l, 0);
+}
+
+struct label *label_new(struct plugin *p)
+{
+    struct label *l = mem_new(sizeof *l);
+    *l = (struct label){ .plugin = p, .timer = { .due = step, .arg = l } };
+    auto_free char *path = text_fmt("/api/v1/nodes?fieldSelector=metadata.name%%3D%s", p->node);
+    l->watch = apiserver_follow(p->api, path, heard, l);
+    return l;
+}
+
+void label_free(struct label *l)
+{
+    if (!l)
+        return;
+    loop_stop(l->plugin->loop, &l->timer);
+    apiserver_unfollow(l->watch);
+    apiserver_drop(l->writing);
+    ask_drop(l->asking);
+    free(l->wish);
+    free(l->state);
+    free(l->done);
+    free(l->tried);
+    free(l);
+}

@@ -1,0 +1,144 @@
+#include "kubernetes/device-plugin/labels/node_labeller.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/cleanup.h"
+#include "base/file.h"
+#include "base/log.h"
+#include "kubernetes/device-plugin/labels/feature_labels.h"
+#include "kubernetes/transport/log_once.h"
+#include "kubernetes/device-plugin/state.h"
+#include "base/parse/json_fields.h"
+
+#define SETTLE_US (CLOCK_SECOND / 2) /* cards are cut in steps */
+#define AGAIN_US (600 * CLOCK_SECOND)
+#define DEPLOY_LABEL "nvidia.com/gpu.deploy.device-plugin"
+#define MACHINE "/sys/class/dmi/id/product_name"
+#define MACHINE_MAX 4096u
+
+struct describe {
+    struct plugin *plugin;
+    struct apiserver_call *asking;
+    struct timer timer;
+    char *machine;
+    json_t *labels;    /* as they should be; NULL: the cards are not known yet */
+    bool was_selected; /* DEPLOY_LABEL has selected this plugin */
+    bool retiring, retired;
+    char trouble[256]; /* told already */
+};
+
+static void soon(struct describe *d, int64_t span_us)
+{
+    if (!d->timer.on)
+        loop_after(d->plugin->loop, &d->timer, span_us);
+}
+
+static void fail(struct describe *d, int code, const char *why)
+{
+    if (code != -EAGAIN && once_new(d->trouble, sizeof d->trouble, why)) {
+        log_line(LOG_WARN,
+                 "the labels that describe the cards (--feature-labels) are not written: %s", why);
+    }
+    d->retired = d->retiring && code != -EAGAIN;
+    soon(d, code == -EAGAIN ? SETTLE_US : code == -EACCES ? AGAIN_US : 10 * CLOCK_SECOND);
+}
+
+static void patched(void *arg, int code, json_t *node, const char *why)
+{
+    struct describe *d = arg;
+    (void)node;
+    d->asking = NULL;
+    if (code < 0) {
+        fail(d, code, why);
+        return;
+    }
+    d->trouble[0] = '\0';
+    d->retired = d->retiring;
+    soon(d, AGAIN_US);
+}
+
+static void told(void *arg, int code, json_t *node, const char *why)
+{
+    struct describe *d = arg;
+    d->asking = NULL;
+    if (code < 0) {
+        fail(d, code, why);
+        return;
+    }
+    const json_t *deploy = json_object_get(apiserver_value(node, "metadata.labels"), DEPLOY_LABEL);
+    bool selected = text_same(json_string_value(deploy), "divvy");
+    d->was_selected = d->was_selected || selected;
+    if (d->retiring && !selected)
+        (void)json_object_clear(d->labels); /* it is an object */
+    auto_json json_t *patch = feature_labels_patch(node, d->labels);
+    d->retired = d->retiring && !patch;
+    if (patch)
+        d->asking =
+            apiserver_ask(d->plugin->api, "PATCH", d->plugin->numbers.path, patch, patched, d);
+    else
+        soon(d, AGAIN_US);
+}
+
+static void look(void *arg)
+{
+    struct describe *d = arg;
+    if (d->asking)
+        soon(d, SETTLE_US); /* its answer is about older labels */
+    else
+        d->asking = apiserver_ask(d->plugin->api, "GET", d->plugin->numbers.path, NULL, told, d);
+}
+
+void describe_take(struct describe *d, const char *inventory)
+{
+    if (!d || d->retiring)
+        return;
+    const struct settings *s = &d->plugin->settings;
+    const struct device *only =
+        s->strategy == STRATEGY_SINGLE ? devices_most(&d->plugin->devices) : NULL;
+    json_t *labels =
+        s->features ? feature_labels_of(inventory, s->strategy, only, d->machine) : json_object();
+    feature_labels_replicate(labels, &s->time_slicing);
+    bool same = d->labels && json_equal(d->labels, labels);
+    json_decref(d->labels);
+    d->labels = labels;
+    if (!same)
+        loop_after(d->plugin->loop, &d->timer, SETTLE_US);
+}
+
+void describe_retire(struct describe *d)
+{
+    if (!d || !d->was_selected || d->retiring)
+        return;
+    d->retiring = true;
+    apiserver_drop(take_ptr(d->asking));
+    loop_after(d->plugin->loop, &d->timer, 0);
+}
+
+bool describe_is_retired(const struct describe *d)
+{
+    return !d || !d->retiring || d->retired;
+}
+
+struct describe *describe_new(struct plugin *p)
+{
+    struct describe *d = mem_new(sizeof *d);
+    *d = (struct describe){ .plugin = p, .timer = { .due = look, .arg = d } };
+    auto_free char *path = text_fmt("%s" MACHINE, p->settings.root);
+    if (file_read(AT_FDCWD, path, MACHINE_MAX, &d->machine, NULL, NULL) < 0)
+        d->machine = text_dup(""); /* a machine without such a name */
+    return d;
+}
+
+void describe_free(struct describe *d)
+{
+    if (!d)
+        return;
+    loop_stop(d->plugin->loop, &d->timer);
+    apiserver_drop(d->asking);
+    json_decref(d->labels);
+    free(d->machine);
+    free(d);
+}

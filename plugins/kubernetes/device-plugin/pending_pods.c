@@ -1,0 +1,568 @@
+#include "kubernetes/device-plugin/pending_pods.h"
+
+#include <errno.h>
+#include <stdlib.h>
+#include <string.h>
+#include <time.h>
+
+#include "base/cleanup.h"
+#include "base/log.h"
+#include "kubernetes/device-plugin/slice_demand.h"
+#include "kubernetes/device-plugin/node_affinity.h"
+#include "kubernetes/device-plugin/replicas.h"
+#include "kubernetes/device-plugin/pod_requests.h"
+#include "kubernetes/device-plugin/state.h"
+#include "core/proto/gpu_json.h"
+#include "core/proto/layout_request.h"
+
+#define ANSWER_US (20 * CLOCK_SECOND)
+#define AGAIN_US (30 * CLOCK_SECOND)
+#define EVENT_US (30 * CLOCK_MINUTE) /* events expire after an hour */
+#define SOON_US CLOCK_SECOND
+#define PROMISE_US CLOCK_MINUTE     /* a slice is kept so long for the pod that it was cut for */
+#define TAKEN_US (2 * CLOCK_SECOND) /* the pod has a node: by then divvyd knows who has the slice */
+#define COUNT_MAX 1000u             /* of a kind, for one pod */
+#define LEASE_SECONDS 300           /* a node that took a pod and went away is not waited for */
+
+struct pod {
+    char *uid, *name; /* name: "ml/train" */
+    struct demand demand;
+    char *needs;    /* of a node; JSON text, which is far smaller than its tree */
+    int64_t due_us; /* boot time */
+    bool ours;      /* this node cuts for it */
+    bool seen;      /* since the last whole list */
+};
+
+/* What was cut for one pod serves no other, though nobody has it yet. */
+struct promise {
+    char *uid;
+    struct demand demand;
+    int64_t until_us; /* boot time */
+};
+
+struct waiting {
+    struct plugin *plugin;
+    struct apiserver_watch *watch;
+    struct pod *pods;
+    size_t count, alloc;
+    struct promise *promises;
+    size_t promise_count, promise_alloc;
+    struct timer timer;
+    int64_t not_before_us; /* boot time */
+    int64_t put_off_us;    /* for so long the next time */
+    /* The one that is looked after. */
+    char *uid; /* NULL: none */
+    char profile[PROFILE_NAME_SIZE];
+    char *layout; /* what it takes */
+    struct apiserver_call *leasing;
+    struct ask *asking;
+};
+
+static struct pod *find(const struct waiting *w, const char *uid)
+{
+    for (size_t i = 0; uid && i < w->count; i++)
+        if (strcmp(w->pods[i].uid, uid) == 0)
+            return &w->pods[i];
+    return NULL;
+}
+
+static void plan_next(struct waiting *w)
+{
+    int64_t next_us = INT64_MAX;
+    for (size_t i = 0; i < w->count; i++)
+        next_us = w->pods[i].due_us < next_us ? w->pods[i].due_us : next_us;
+    if (w->count && !w->uid)
+        loop_at(w->plugin->loop, &w->timer,
+                next_us > w->not_before_us ? next_us : w->not_before_us);
+}
+
+static void look_again(struct waiting *w, int64_t span_us)
+{
+    struct pod *pod = find(w, w->uid);
+    if (pod)
+        pod->due_us = clock_now().boot_us + span_us;
+    free(take_ptr(w->uid));
+    free(take_ptr(w->layout));
+    plan_next(w);
+}
+
+/* Whatever became of it: the pod is gone by the next time, or it is tried again. */
+static void end(struct waiting *w)
+{
+    look_again(w, AGAIN_US);
+}
+
+/* Something else comes first, and may be over in a moment. */
+static void put_off(struct waiting *w)
+{
+    int64_t span_us = w->put_off_us;
+    w->put_off_us = span_us * 2 < AGAIN_US ? span_us * 2 : AGAIN_US;
+    w->not_before_us = clock_now().boot_us + SOON_US;
+    look_again(w, span_us);
+}
+
+/* ---- promises ---- */
+
+static struct promise *promise_of(const struct waiting *w, const char *uid)
+{
+    for (size_t i = 0; i < w->promise_count; i++)
+        if (strcmp(w->promises[i].uid, uid) == 0)
+            return &w->promises[i];
+    return NULL;
+}
+
+static void promise(struct waiting *w, const struct pod *pod)
+{
+    struct promise *p = promise_of(w, pod->uid);
+    if (!p) {
+        ARRAY_ROOM(w->promises, w->promise_alloc, w->promise_count + 1);
+        p = &w->promises[w->promise_count++];
+        *p = (struct promise){ .uid = text_dup(pod->uid), .demand = pod->demand };
+    }
+    p->until_us = clock_now().boot_us + PROMISE_US;
+}
+
+/* The pod has a node, or is gone. */
+static void promise_ends(struct waiting *w, const struct pod *pod)
+{
+    struct promise *p = promise_of(w, pod->uid);
+    int64_t end_us = clock_now().boot_us + TAKEN_US;
+    if (p && p->until_us > end_us)
+        p->until_us = end_us;
+}
+
+static struct demand with_promises(struct waiting *w, const struct pod *pod)
+{
+    struct demand all = pod->demand;
+    int64_t now_us = clock_now().boot_us;
+    for (size_t i = w->promise_count; i > 0; i--) {
+        struct promise *p = &w->promises[i - 1];
+        if (p->until_us > now_us) {
+            if (strcmp(p->uid, pod->uid) != 0)
+                demand_join(&all, &p->demand);
+            continue;
+        }
+        free(p->uid);
+        *p = w->promises[--w->promise_count];
+    }
+    return all;
+}
+
+/* ---- its Lease ---- */
+
+static char *lease_path(const struct waiting *w, const char *uid)
+{
+    return text_fmt("/apis/coordination.k8s.io/v1/namespaces/%s/leases%s%s",
+                    apiserver_namespace(w->plugin->api), uid[0] ? "/divvy-" : "", uid);
+}
+
+static void let_go(void *arg, int code, json_t *answer, const char *why)
+{
+    (void)arg; /* it ends by itself, else */
+    (void)code;
+    (void)answer;
+    (void)why;
+}
+
+static void delete_lease(const struct waiting *w, const char *uid)
+{
+    auto_free char *path = lease_path(w, uid);
+    (void)apiserver_ask(w->plugin->api, "DELETE", path, NULL, let_go, NULL);
+}
+
+static void release(struct waiting *w, struct pod *pod)
+{
+    if (pod->ours)
+        delete_lease(w, pod->uid);
+    pod->ours = false;
+}
+
+static json_t *lease_spec(const struct waiting *w)
+{
+    char now[40];
+    struct tm tm;
+    time_t seconds = time(NULL);
+    (void)gmtime_r(&seconds, &tm);
+    (void)strftime(now, sizeof now, "%Y-%m-%dT%H:%M:%S.000000Z", &tm); /* it fits */
+    return json_pack("{s:s,s:i,s:s}", "holderIdentity", w->plugin->node, "leaseDurationSeconds",
+                     LEASE_SECONDS, "renewTime", now);
+}
+
+/* It is ours, or has ended. */
+static bool may_take(const struct waiting *w, const json_t *lease)
+{
+    struct tm tm = { .tm_year = 0 };
+    const char *end = strptime(apiserver_text(lease, "spec.renewTime"), "%Y-%m-%dT%H:%M:%S", &tm);
+    bool ended = !end || timegm(&tm) + LEASE_SECONDS < time(NULL);
+    return ended || strcmp(apiserver_text(lease, "spec.holderIdentity"), w->plugin->node) == 0;
+}
+
+/* ---- a cut ---- */
+
+static bool needs_several(const struct demand *d)
+{
+    return d->count > 1 || d->kinds[0].count > 1;
+}
+
+static void ordered(void *arg, int code, const char *text)
+{
+    struct waiting *w = arg;
+    struct pod *pod = find(w, w->uid);
+    auto_json json_t *j = NULL;
+    w->asking = NULL;
+    if (code == 0)
+        (void)json_parse(text, strlen(text), "divvyd's answer", &j, NULL);
+    const char *outcome = apiserver_text(j, "outcome"), *why = apiserver_text(j, "reason");
+    bool taken = strcmp(outcome, "open") == 0 || strcmp(outcome, "done") == 0;
+    if (pod && taken) {
+        promise(w, pod);
+        w->put_off_us = SOON_US;
+        w->not_before_us = clock_now().boot_us + SOON_US;
+        look_again(w, needs_several(&pod->demand) ? SOON_US : AGAIN_US);
+        return;
+    }
+    if (pod)
+        release(w, pod);                         /* another node may */
+    bool later = code < 0 && code != -EREMOTEIO; /* another change is under way, or it is away */
+    if (pod && !(later && w->put_off_us < AGAIN_US))
+        log_line(LOG_NOTE, "no slice %s is cut for pod %s: %s", w->profile, pod->name,
+                 code < 0 ? text : why);
+    if (later)
+        put_off(w);
+    else
+        end(w);
+}
+
+static void read_lease(void *arg, int code, json_t *lease, const char *why);
+
+static void leased(void *arg, int code, json_t *lease, const char *why)
+{
+    struct waiting *w = arg;
+    struct pod *pod = find(w, w->uid);
+    auto_free char *path = lease_path(w, w->uid);
+    w->leasing = NULL;
+    if (code == -EEXIST) {
+        w->leasing = apiserver_ask(w->plugin->api, "GET", path, NULL, read_lease, w);
+        return;
+    }
+    if (code < 0 && code != -EAGAIN && code != -ENOENT)
+        log_line(LOG_WARN, "no slices are cut for pods: %s", why);
+    bool ours =
+        code == 0 && strcmp(apiserver_text(lease, "spec.holderIdentity"), w->plugin->node) == 0;
+    if (!pod && ours) /* it went meanwhile, and nobody else would delete it */
+        delete_lease(w, w->uid);
+    if (!pod || !ours) {
+        end(w);
+        return;
+    }
+    pod->ours = true;
+    log_line(LOG_NOTE, "pod %s waits: a slice %s is cut for it", pod->name, w->profile);
+    struct layout_order o = {
+        .text = w->layout, .of_pool = true, .pool = POOL_KUBERNETES, .agreed = true
+    };
+    auto_json json_t *order = layout_order_to_json(&o);
+    auto_free char *text = json_dumps(order, JSON_COMPACT);
+    w->asking = ask_divvyd(w->plugin->loop, w->plugin->settings.root, "POST", "/v1/layout", text,
+                           ANSWER_US, ordered, w);
+}
+
+/* Its version goes along: of two that take it over only one succeeds. */
+static void read_lease(void *arg, int code, json_t *lease, const char *why)
+{
+    struct waiting *w = arg;
+    auto_free char *path = lease_path(w, w->uid);
+    (void)why; /* it is gone again, and is tried again */
+    w->leasing = NULL;
+    if (code < 0 || !may_take(w, lease)) {
+        end(w);
+        return;
+    }
+    json_put(lease, "spec", lease_spec(w));
+    w->leasing = apiserver_ask(w->plugin->api, "PUT", path, lease, leased, w);
+}
+
+/* A slice on a node that the pod cannot go to helps nobody, and keeps the others from making one. */
+static void told_node(void *arg, int code, json_t *node, const char *why)
+{
+    struct waiting *w = arg;
+    const struct pod *pod = find(w, w->uid);
+    (void)why; /* who may not read it decides without */
+    w->leasing = NULL;
+    auto_json json_t *needs = pod ? json_loads(pod->needs, 0, NULL) : NULL;
+    if (!pod || (code == 0 && !(fits_node(needs, node) &&
+                                requests_fit(json_object_get(needs, "requests"), node)))) {
+        end(w);
+        return;
+    }
+    auto_free char *name = text_fmt("divvy-%s", pod->uid), *path = lease_path(w, "");
+    auto_json json_t *lease =
+        json_pack("{s:s,s:s,s:{s:s},s:o}", "apiVersion", "coordination.k8s.io/v1", "kind", "Lease",
+                  "metadata", "name", name, "spec", lease_spec(w));
+    w->leasing = apiserver_ask(w->plugin->api, "POST", path, lease, leased, w);
+}
+
+/* The resource name and the replicas that a new slice of a profile would get. */
+static struct device offered_as(const struct plugin *p, const char *profile)
+{
+    struct device slice = { .slice = true, .healthy = true };
+    struct devices one = { .list = &slice, .count = 1 };
+    const struct pods none = PODS_INIT;
+    AUTO(text) struct text remark = TEXT_INIT;
+    text_fit(slice.kind, sizeof slice.kind, profile);
+    devices_name(&one, &none, &p->settings, &remark);
+    return slice;
+}
+
+/* With time-slicing, pods request replicas, and one slice serves several. */
+static struct demand in_slices(const struct plugin *p, struct demand d)
+{
+    for (size_t i = 0; i < d.count; i++) {
+        const struct device slice = offered_as(p, d.kinds[i].profile);
+        uint32_t each = replicas_listed(&slice);
+        d.kinds[i].count = (d.kinds[i].count + each - 1) / each;
+    }
+    return d;
+}
+
+static void looked(void *arg, int code, const char *text)
+{
+    struct waiting *w = arg;
+    const struct pod *pod = find(w, w->uid);
+    AUTO(inventory) struct inventory cards = { .cards = NULL };
+    AUTO(text) struct text layout = TEXT_INIT;
+    auto_json json_t *j = NULL;
+    w->asking = NULL;
+    if (!pod) {
+        end(w);
+        return;
+    }
+    if (code < 0 || json_parse(text, strlen(text), "divvyd's answer", &j, NULL) < 0 ||
+        inventory_from_json(j, &cards, NULL) < 0) {
+        put_off(w);
+        return;
+    }
+    const struct demand all = in_slices(w->plugin, with_promises(w, pod));
+    const struct demand own = in_slices(w->plugin, pod->demand);
+    const char *profile = demand_missing(&cards, &all);
+    if (!profile || !demand_has(&pod->demand, profile)) {
+        end(w);
+        return;
+    }
+    if (!demand_may_fit(&cards, &own) || !demand_layout(&cards, &all, profile, &layout)) {
+        if (demand_may_change(&cards))
+            put_off(w);
+        else
+            end(w);
+        return;
+    }
+    text_fit(w->profile, sizeof w->profile, profile);
+    w->layout = text_take(&layout);
+    auto_free char *path = text_fmt("/api/v1/nodes/%s", w->plugin->node);
+    w->leasing = apiserver_ask(w->plugin->api, "GET", path, NULL, told_node, w);
+}
+
+/* ---- requests that this node never meets ---- */
+
+/* Explains the first profile that is not offered under the requested name; NULL: all are. */
+static char *explain_unoffered(const struct plugin *p, const struct demand *d)
+{
+    for (size_t i = 0; i < d->count; i++) {
+        struct device slice = offered_as(p, d->kinds[i].profile);
+        const char *suffix = d->kinds[i].renamed ? REPLICAS_SUFFIX : "";
+        char profile[PROFILE_NAME_SIZE];
+        if (demand_profile(slice.resource, profile) && text_same(profile, slice.kind) &&
+            replicas_is_renamed(slice.resource) == d->kinds[i].renamed)
+            continue;
+        for (char *plus; (plus = strchr(slice.kind, '+'));)
+            *plus = '.';
+        if (p->settings.strategy == STRATEGY_MIXED)
+            return text_fmt("Node %s does not offer " DEMAND_PREFIX
+                            "%s%s: its configuration renames that resource. Request %s instead.",
+                            p->node, slice.kind, suffix, slice.resource);
+        bool single = p->settings.strategy == STRATEGY_SINGLE;
+        return text_fmt(
+            "Node %s does not offer " DEMAND_PREFIX
+            "%s%s: with MIG strategy %s. Request %s instead, or ask an administrator to "
+            "set MIG_STRATEGY=mixed.",
+            p->node, slice.kind, suffix,
+            single ? "single, slices are not named by profile"
+                   : "none, only whole GPUs are offered",
+            single ? slice.resource : "nvidia.com/gpu");
+    }
+    return NULL;
+}
+
+static void event_sent(void *arg, int code, json_t *event, const char *why)
+{
+    struct waiting *w = arg;
+    bool failed = code < 0 && code != -EEXIST;
+    (void)event;
+    w->leasing = NULL;
+    if (failed)
+        log_line(LOG_WARN, "cannot create an event: %s", why);
+    w->not_before_us = clock_now().boot_us + SOON_US;
+    look_again(w, failed && code != -EACCES ? AGAIN_US : EVENT_US);
+}
+
+static void send_event(struct waiting *w, const struct pod *pod, const char *message)
+{
+    char now[40];
+    struct tm tm;
+    time_t seconds = time(NULL);
+    (void)gmtime_r(&seconds, &tm);
+    (void)strftime(now, sizeof now, "%Y-%m-%dT%H:%M:%SZ", &tm); /* it fits */
+    size_t slash = strcspn(pod->name, "/");
+    auto_free char *space = text_fmt("%.*s", (int)slash, pod->name);
+    auto_free char *name = text_fmt("divvy-not-offered.%s", pod->uid);
+    auto_free char *path = text_fmt("/api/v1/namespaces/%s/events", space);
+    auto_json json_t *event = json_pack("{s:s,s:s,s:{s:s}}", "apiVersion", "v1", "kind", "Event",
+                                        "metadata", "name", name);
+    json_put(event, "involvedObject",
+             json_pack("{s:s,s:s,s:s,s:s,s:s}", "apiVersion", "v1", "kind", "Pod", "namespace",
+                       space, "name", pod->name + slash + 1, "uid", pod->uid));
+    json_put(event, "source",
+             json_pack("{s:s,s:s}", "component", "divvy-device-plugin", "host", w->plugin->node));
+    json_put_text(event, "type", "Warning");
+    json_put_text(event, "reason", "MIGResourceNotOffered");
+    json_put_text(event, "message", message);
+    json_put_text(event, "firstTimestamp", now);
+    json_put_text(event, "lastTimestamp", now);
+    json_put_i64(event, "count", 1);
+    log_line(LOG_NOTE, "no slice is created for pod %s: %s", pod->name, message);
+    w->leasing = apiserver_ask(w->plugin->api, "POST", path, event, event_sent, w);
+}
+
+static void begin(void *arg)
+{
+    struct waiting *w = arg;
+    const struct pod *first = NULL;
+    for (size_t i = 0; i < w->count; i++)
+        if (!first || w->pods[i].due_us < first->due_us)
+            first = &w->pods[i];
+    if (!first || w->uid)
+        return;
+    if (first->due_us > clock_now().boot_us) { /* the timer was set for a pod that is gone */
+        plan_next(w);
+        return;
+    }
+    w->uid = text_dup(first->uid);
+    auto_free char *message = explain_unoffered(w->plugin, &first->demand);
+    if (message)
+        send_event(w, first, message);
+    else if (!w->plugin->settings.cut_after_us)
+        look_again(w, EVENT_US);
+    else
+        w->asking = ask_divvyd(w->plugin->loop, w->plugin->settings.root, "GET", "/v1/inventory",
+                               NULL, ANSWER_US, looked, w);
+}
+
+/* ---- who waits ---- */
+
+static void remove_pod(struct waiting *w, struct pod *pod)
+{
+    release(w, pod);
+    promise_ends(w, pod);
+    free(pod->uid);
+    free(pod->name);
+    free(pod->needs);
+    *pod = w->pods[--w->count];
+}
+
+static struct demand demand_of(json_t *requests)
+{
+    struct demand d = { .count = 0 };
+    const char *resource;
+    json_t *amount;
+    json_object_foreach(requests, resource, amount)
+    {
+        double n = json_number_value(amount);
+        if (n >= 1)
+            demand_add(&d, resource, n < COUNT_MAX ? (uint32_t)n : COUNT_MAX);
+    }
+    return d;
+}
+
+static struct pod *add_pod(struct waiting *w, const json_t *object, const struct demand *demand)
+{
+    auto_free char *unoffered = explain_unoffered(w->plugin, demand);
+    ARRAY_ROOM(w->pods, w->alloc, w->count + 1);
+    struct pod *pod = &w->pods[w->count++];
+    *pod =
+        (struct pod){ .uid = text_dup(apiserver_text(object, "metadata.uid")), .demand = *demand };
+    pod->name = text_fmt("%s/%s", apiserver_text(object, "metadata.namespace"),
+                         apiserver_text(object, "metadata.name"));
+    pod->due_us = clock_now().boot_us + (unoffered ? 0 : w->plugin->settings.cut_after_us);
+    plan_next(w);
+    return pod;
+}
+
+static void forget_unseen(struct waiting *w)
+{
+    for (size_t i = w->count; i > 0; i--)
+        if (!w->pods[i - 1].seen)
+            remove_pod(w, &w->pods[i - 1]);
+}
+
+static void heard(void *arg, enum apiserver_news news, json_t *object)
+{
+    struct waiting *w = arg;
+    if (news == APISERVER_LISTING) {
+        for (size_t i = 0; i < w->count; i++)
+            w->pods[i].seen = false;
+        return;
+    }
+    if (news == APISERVER_ALL) {
+        forget_unseen(w);
+        return;
+    }
+    const char *uid = apiserver_text(object, "metadata.uid");
+    struct pod *pod = find(w, uid);
+    const json_t *spec = json_object_get(object, "spec");
+    auto_json json_t *requests = requests_of(spec), *needs = fits_keep(spec);
+    const struct demand demand = demand_of(requests);
+    if (news == APISERVER_GONE || !demand.count || !requests_are_unmet(object)) {
+        if (pod)
+            remove_pod(w, pod);
+        return;
+    }
+    if (!pod)
+        pod = add_pod(w, object, &demand);
+    pod->seen = true;
+    json_put(needs, "requests", take_ptr(requests));
+    free(pod->needs); /* tolerations can be added to a pending pod */
+    pod->needs = json_dumps(needs, JSON_COMPACT);
+}
+
+/* ---- its life ---- */
+
+struct waiting *waiting_new(struct plugin *p)
+{
+    struct waiting *w = mem_new(sizeof *w);
+    *w =
+        (struct waiting){ .plugin = p, .timer = { .due = begin, .arg = w }, .put_off_us = SOON_US };
+    w->watch = apiserver_follow_matching(
+        p->api, "/api/v1/pods?fieldSelector=spec.nodeName%3D,status.phase%3DPending", DEMAND_PREFIX,
+        heard, w);
+    return w;
+}
+
+void waiting_free(struct waiting *w)
+{
+    if (!w)
+        return;
+    loop_stop(w->plugin->loop, &w->timer);
+    apiserver_unfollow(w->watch);
+    apiserver_drop(w->leasing);
+    ask_drop(w->asking);
+    while (w->count) {
+        w->pods[0].ours = false; /* the slice is still cut */
+        remove_pod(w, &w->pods[0]);
+    }
+    for (size_t i = 0; i < w->promise_count; i++)
+        free(w->promises[i].uid);
+    free(w->promises);
+    free(w->pods);
+    free(w->uid);
+    free(w->layout);
+    free(w);
+}

@@ -1,0 +1,256 @@
+#include "kubernetes/device-plugin/slice_demand.h"
+
+#include <string.h>
+
+#include "base/cleanup.h"
+#include "config/layout_file.h"
+#include "kubernetes/device-plugin/replicas.h"
+#include "core/plan/layout.h"
+
+#define IDLE_MAX 7u /* more slices than that does no card have */
+
+bool demand_profile(const char *resource, char ret[PROFILE_NAME_SIZE])
+{
+    if (!text_starts(resource, DEMAND_PREFIX))
+        return false;
+    text_fit(ret, PROFILE_NAME_SIZE, resource + strlen(DEMAND_PREFIX));
+    char *suffix = strrchr(ret, '.');
+    if (text_same(suffix, REPLICAS_SUFFIX))
+        *suffix = '\0';
+    char *unit = strstr(ret, "gb."); /* of what comes after the size, the first '.' was a '+' */
+    if (unit)
+        unit[2] = '+';
+    return true;
+}
+
+static struct demand_kind *find_kind(struct demand *d, const char *profile)
+{
+    for (size_t i = 0; i < d->count; i++)
+        if (strcmp(d->kinds[i].profile, profile) == 0)
+            return &d->kinds[i];
+    if (d->count == DEMAND_KINDS_MAX)
+        return NULL;
+    struct demand_kind *new = &d->kinds[d->count++];
+    text_fit(new->profile, sizeof new->profile, profile);
+    new->count = 0;
+    return new;
+}
+
+void demand_add(struct demand *d, const char *resource, uint32_t count)
+{
+    char profile[PROFILE_NAME_SIZE];
+    struct demand_kind *kind =
+        count && demand_profile(resource, profile) ? find_kind(d, profile) : NULL;
+    if (!kind)
+        return;
+    kind->count += count;
+    kind->renamed = replicas_is_renamed(resource);
+}
+
+void demand_join(struct demand *d, const struct demand *more)
+{
+    for (size_t i = 0; i < more->count; i++) {
+        struct demand_kind *kind = find_kind(d, more->kinds[i].profile);
+        if (kind)
+            kind->count += more->kinds[i].count;
+    }
+}
+
+bool demand_has(const struct demand *d, const char *profile)
+{
+    for (size_t i = 0; i < d->count; i++)
+        if (strcmp(d->kinds[i].profile, profile) == 0)
+            return true;
+    return false;
+}
+
+/* Would a job get MIG turned on there? Then a pod does, too. */
+static bool may_turn(const struct inventory_card *c)
+{
+    return c->card.mig_capable && card_mode_cuts(c->mode) && !c->laid_out && !c->no_turn &&
+           !c->mode_stays && health_takes_jobs(c->health.state) && inventory_card_free(c);
+}
+
+/* Will it be cut for a pod at all? */
+static bool is_open(const struct inventory_card *c)
+{
+    return c->pool == POOL_KUBERNETES && c->card.health == CARD_OK && !c->quarantined &&
+           !c->reserved[0] && !c->no_cuts && !c->changing && (c->card.mig_now || may_turn(c));
+}
+
+/* ---- idle slices ---- */
+
+/* The next pod could have it. */
+static bool is_idle(const struct inventory_card *c, size_t slice)
+{
+    const struct inventory_part *part = &c->slices[slice];
+    return part->holder.kind == HOLDER_NOBODY && !part->leaving &&
+           health_takes_jobs(part->health.state);
+}
+
+/*
+ * As for a job: what others have made stays, unless an administrator's layout has it. All are in use,
+ * since the kubelet offers them; divvyd waits until it does not.
+ */
+static bool may_go(const struct inventory_card *c, size_t slice)
+{
+    return is_idle(c, slice) && (!c->slices[slice].adopted || c->laid_out);
+}
+
+/* `gone` has a bit for each slice that may go. */
+static bool goes(const struct inventory_card *c, size_t slice, unsigned gone)
+{
+    unsigned bit = 0;
+    for (size_t i = 0; i < slice; i++)
+        bit += may_go(c, i);
+    return may_go(c, slice) && bit < IDLE_MAX && gone >> bit & 1;
+}
+
+/* How many there are of a kind, without those that go from the card `of`. */
+static uint32_t count_idle(const struct inventory *inv, const char *profile,
+                           const struct inventory_card *of, unsigned gone)
+{
+    uint32_t n = 0;
+    for (size_t i = 0; i < inv->card_count; i++) {
+        const struct inventory_card *c = &inv->cards[i];
+        bool other; /* spelling */
+        const struct profile *p = layout_find_profile(&c->card.board, profile, &other);
+        for (size_t k = 0; p && is_open(c) && k < c->card.slice_count; k++)
+            n += c->card.slices[k].profile_id == p->id && is_idle(c, k) &&
+                 !(c == of && goes(c, k, gone));
+    }
+    return n;
+}
+
+const char *demand_missing(const struct inventory *inv, const struct demand *d)
+{
+    for (size_t i = 0; i < d->count; i++)
+        if (count_idle(inv, d->kinds[i].profile, NULL, 0) < d->kinds[i].count)
+            return d->kinds[i].profile;
+    return NULL;
+}
+
+/* Instances of a profile that fit on a GPU once its idle slices are removed. */
+static uint32_t count_possible(const struct inventory_card *c, const struct profile *p)
+{
+    uint32_t n = 0;
+    for (uint32_t i = 0; i < p->start_count; i++) {
+        bool blocked = false;
+        for (size_t k = 0; !blocked && k < c->card.slice_count; k++) {
+            const struct slice *s = &c->card.slices[k];
+            blocked = !is_idle(c, k) && s->start < p->starts[i] + p->units &&
+                      p->starts[i] < s->start + s->units;
+        }
+        n += !blocked;
+    }
+    return n < p->max ? n : p->max;
+}
+
+bool demand_may_fit(const struct inventory *inv, const struct demand *d)
+{
+    uint32_t needed = 0, total = 0; /* compute slices */
+    for (size_t i = 0; i < inv->card_count; i++)
+        if (is_open(&inv->cards[i]))
+            total += inv->cards[i].card.board.slices;
+    for (size_t k = 0; k < d->count; k++) {
+        uint32_t possible = 0, size = 0;
+        for (size_t i = 0; i < inv->card_count; i++) {
+            const struct inventory_card *c = &inv->cards[i];
+            /* The scheduler matches names exactly. */
+            const struct profile *p = board_profile_by_name(&c->card.board, d->kinds[k].profile);
+            if (!p || !is_open(c))
+                continue;
+            possible += count_possible(c, p);
+            size = p->slices;
+        }
+        if (possible < d->kinds[k].count)
+            return false;
+        needed += size * d->kinds[k].count;
+    }
+    return needed <= total;
+}
+
+/* ---- a layout ---- */
+
+struct search {
+    const struct inventory *inv;
+    const struct demand *demand;
+    const char *profile;
+    struct text *ret;
+};
+
+/* Else the pod would wait for what goes. */
+static bool leaves_enough(const struct search *x, const struct inventory_card *c, unsigned gone)
+{
+    for (size_t i = 0; gone && i < x->demand->count; i++) {
+        const struct demand_kind *kind = &x->demand->kinds[i];
+        uint32_t left = count_idle(x->inv, kind->profile, c, gone);
+        if (left < kind->count && left < count_idle(x->inv, kind->profile, NULL, 0))
+            return false;
+    }
+    return true;
+}
+
+/* The card without the slices that go, and one more of the profile. */
+static bool try_without(const struct search *x, const struct inventory_card *c, unsigned gone)
+{
+    const struct layout_writing how = { .without = SIZE_MAX, .with = x->profile };
+    AUTO(layout_change) struct layout_change ch = LAYOUT_CHANGE_INIT;
+    AUTO(layout_list) struct layout_list list = LAYOUT_LIST_INIT;
+    AUTO(text) struct text t = TEXT_INIT;
+    auto_free struct slice *slices = mem_new((c->card.slice_count + 1) * sizeof *slices);
+    struct inventory_card less = *c;
+    less.card.slices = slices;
+    less.card.slice_count = 0;
+    for (size_t i = 0; i < c->card.slice_count; i++)
+        if (!goes(c, i, gone))
+            slices[less.card.slice_count++] = c->card.slices[i];
+    text_add(&t, "cards:\n");
+    layout_add_card(&t, &less, &how);
+    if (layout_list_parse("a pod's layout", t.buf, t.len, &list, NULL) < 0)
+        return false;
+    layout_plan(c, &list.layouts[0].wishes[0], &ch);
+    if (ch.verdict != LAYOUT_TO_DO || ch.moved)
+        return false;
+    text_add(x->ret, t.buf);
+    return true;
+}
+
+/* The same without any `fewest` of its idle slices. */
+static bool try_card(const struct search *x, const struct inventory_card *c, int fewest)
+{
+    size_t idle = 0;
+    for (size_t i = 0; i < c->card.slice_count; i++)
+        idle += may_go(c, i);
+    idle = idle < IDLE_MAX ? idle : IDLE_MAX;
+    for (unsigned gone = 0; is_open(c) && gone < 1u << idle; gone++)
+        if (__builtin_popcount(gone) == fewest && leaves_enough(x, c, gone) &&
+            try_without(x, c, gone))
+            return true;
+    return false;
+}
+
+bool demand_layout(const struct inventory *inv, const struct demand *d, const char *profile,
+                   struct text *ret)
+{
+    const struct search x = { .inv = inv, .demand = d, .profile = profile, .ret = ret };
+    for (int fewest = 0; fewest <= (int)IDLE_MAX; fewest++)
+        for (size_t i = 0; i < inv->card_count; i++)
+            if (inv->cards[i].card.mig_now && try_card(&x, &inv->cards[i], fewest))
+                return true;
+    for (size_t i = 0; i < inv->card_count; i++)
+        if (!inv->cards[i].card.mig_now && try_card(&x, &inv->cards[i], 0))
+            return true;
+    return false;
+}
+
+bool demand_may_change(const struct inventory *inv)
+{
+    for (size_t i = 0; i < inv->card_count; i++) {
+        const struct inventory_card *c = &inv->cards[i];
+        if (c->pool == POOL_KUBERNETES && c->card.health == CARD_OK && !c->quarantined &&
+            (c->changing || c->no_cuts || c->reserved[0]))
+            return true;
+    }
+    return false;
+}

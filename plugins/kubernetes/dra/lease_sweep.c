@@ -1,0 +1,170 @@
+#include "kubernetes/dra/lease_sweep.h"
+
+#include <errno.h>
+#include <inttypes.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/cleanup.h"
+#include "base/log.h"
+#include "base/text.h"
+#include "kubernetes/transport/divvyd_client.h"
+#include "kubernetes/dra/claims.h"
+#include "kubernetes/dra/resource_slices.h"
+#include "base/parse/json_fields.h"
+
+#define EVERY_US (10 * CLOCK_MINUTE)
+#define AGAIN_US CLOCK_SECOND
+#define ANSWER_US (20 * CLOCK_SECOND)
+
+struct sweep {
+    struct loop *loop;
+    struct apiserver *api;
+    const char *root;
+    struct timer again;
+    struct ask *asking;
+    struct apiserver_call *reading;
+    json_t *leases; /* divvyd's answer */
+    size_t at;      /* in there */
+    bool once_more; /* a kubelet has registered since it began */
+    bool failed;    /* some claim could not be looked at, or a slice not be given back */
+    int64_t wait_us;
+    uint64_t lease; /* whose claim is looked for */
+    struct claim_name claim;
+};
+
+/* After a boot the API server is often away, and pods wait for what nobody needs. */
+static void end(struct sweep *s)
+{
+    json_decref(take_ptr(s->leases));
+    loop_after(s->loop, &s->again, s->once_more ? 0 : s->failed ? s->wait_us : EVERY_US);
+    s->wait_us = !s->failed ? AGAIN_US : s->wait_us * 2 < EVERY_US ? s->wait_us * 2 : EVERY_US;
+    s->once_more = s->failed = false;
+}
+
+static void fail(struct sweep *s)
+{
+    s->failed = true;
+    end(s);
+}
+
+static void next(struct sweep *s);
+
+static void given_back(void *arg, int code, const char *text)
+{
+    struct sweep *s = arg;
+    (void)text;
+    s->asking = NULL;
+    if (code == 0)
+        log_line(LOG_NOTE,
+                 "claim %s/%s is over, though the kubelet did not say so: its slice is free",
+                 s->claim.space, s->claim.name);
+    s->failed = s->failed || code < 0;
+    next(s);
+}
+
+static void give_back(struct sweep *s)
+{
+    auto_free char *path = text_fmt("/v1/leases/%" PRIu64, s->lease);
+    s->asking = ask_divvyd(s->loop, s->root, "DELETE", path, NULL, ANSWER_US, given_back, s);
+}
+
+static void told_slices(void *arg, int code, json_t *answer, const char *why)
+{
+    struct sweep *s = arg;
+    (void)answer, (void)why;
+    s->reading = NULL;
+    if (code == 0)
+        give_back(s);
+    else
+        fail(s);
+}
+
+static void told_claim(void *arg, int code, json_t *object, const char *why)
+{
+    struct sweep *s = arg;
+    (void)why;
+    s->reading = NULL;
+    if (code == -ENOENT) /* this one, or all of them, as with a server that has DRA switched off? */
+        s->reading =
+            apiserver_ask(s->api, "GET", DRA_API "/resourceslices?limit=1", NULL, told_slices, s);
+    else if (code < 0)
+        fail(s); /* nobody knows */
+    else if (claim_is_over(object, &s->claim))
+        give_back(s);
+    else
+        next(s);
+}
+
+static void next(struct sweep *s)
+{
+    const json_t *list = json_object_get(s->leases, "leases");
+    while (s->at < json_array_size(list)) {
+        AUTO(lease) struct lease l = { .id = 0 };
+        if (lease_from_json(json_array_get(list, s->at++), &l, NULL) < 0)
+            continue;
+        if (text_same(l.kind, "kubernetes") &&
+            (text_starts(l.ref, "GPU-") || text_starts(l.ref, "MIG-")))
+            log_line(LOG_WARN,
+                     "the device plugin left a lease for %s; when that pod is gone, run: divvy "
+                     "lease end %" PRIu64,
+                     l.name, l.id);
+        claim_name_done(&s->claim);
+        if (!claim_of_lease(&l, &s->claim))
+            continue;
+        auto_free char *path = claim_path(&s->claim);
+        s->lease = l.id;
+        s->reading = apiserver_ask(s->api, "GET", path, NULL, told_claim, s);
+        return;
+    }
+    end(s);
+}
+
+static void told_leases(void *arg, int code, const char *text)
+{
+    struct sweep *s = arg;
+    s->asking = NULL;
+    s->at = 0;
+    if (code < 0 || json_parse(text, strlen(text), "divvyd's answer", &s->leases, NULL) < 0)
+        fail(s);
+    else
+        next(s);
+}
+
+static void begin(void *arg)
+{
+    struct sweep *s = arg;
+    if (!s->asking && !s->reading)
+        s->asking =
+            ask_divvyd(s->loop, s->root, "GET", "/v1/leases", NULL, ANSWER_US, told_leases, s);
+}
+
+void sweep_begin(struct sweep *s)
+{
+    s->once_more = s->asking || s->reading;
+    begin(s);
+}
+
+struct sweep *sweep_new(struct loop *l, struct apiserver *api, const char *root)
+{
+    struct sweep *s = mem_new(sizeof *s);
+    *s = (struct sweep){ .loop = l,
+                         .api = api,
+                         .root = root,
+                         .again = { .due = begin, .arg = s },
+                         .wait_us = AGAIN_US };
+    loop_after(l, &s->again, EVERY_US);
+    return s;
+}
+
+void sweep_free(struct sweep *s)
+{
+    if (!s)
+        return;
+    loop_stop(s->loop, &s->again);
+    ask_drop(s->asking);
+    apiserver_drop(s->reading);
+    json_decref(s->leases);
+    claim_name_done(&s->claim);
+    free(s);
+}

@@ -1,0 +1,329 @@
+#include "kubernetes/dra/resource_slices.h"
+
+#include <inttypes.h>
+#include <string.h>
+
+#include "base/text.h"
+#include "base/parse/json_fields.h"
+
+#define API_VERSION "resource.k8s.io/v1"
+#define SUM DRA_DRIVER "/sum"
+#define TAINT DRA_DRIVER "/health"
+#define SET "card"
+#define TEXT_MAX 64u /* of an attribute */
+
+/* ---- names and numbers ---- */
+
+static void add_small(struct text *t, const char *s)
+{
+    for (; *s; s++)
+        text_addf(t, "%c", *s >= 'A' && *s <= 'Z' ? *s + 32 : *s == '/' ? '-' : *s);
+}
+
+char *slices_pool(const char *node, const struct inventory_card *c)
+{
+    struct text t = TEXT_INIT;
+    text_addf(&t, "%s/", node);
+    add_small(&t, c->card.uuid);
+    return text_take(&t);
+}
+
+/* As Kubernetes would write it: "40Gi", "9728Mi". */
+static char *quantity(uint64_t bytes)
+{
+    static const char *const units[] = { "", "Ki", "Mi", "Gi" };
+    size_t i = 0;
+    for (; bytes && bytes % 1024 == 0 && i < 3; i++)
+        bytes /= 1024;
+    return text_fmt("%" PRIu64 "%s", bytes, units[i]);
+}
+
+static void put_value(json_t *values, const char *name, const char *value)
+{
+    json_t *one = json_object();
+    json_put_text(one, "value", value);
+    json_put(values, name, one);
+}
+
+static void put_number(json_t *values, const char *name, uint64_t n)
+{
+    auto_free char *value = text_fmt("%" PRIu64, n);
+    put_value(values, name, value);
+}
+
+static void put_attribute(json_t *attributes, const char *name, const char *text)
+{
+    char fits[TEXT_MAX + 1];
+    json_t *one = json_object();
+    text_fit(fits, sizeof fits, text);
+    json_put_text(one, "string", fits);
+    json_put(attributes, name, one);
+}
+
+/* ---- a device ---- */
+
+static json_t *attributes_of(const struct card *c, const struct offer *o)
+{
+    json_t *a = json_object();
+    put_attribute(a, "type", o->profile ? "mig" : "gpu");
+    put_attribute(a, "productName", c->board.name);
+    put_attribute(a, o->profile ? "parentUUID" : "uuid", c->uuid);
+    put_attribute(a, "profile", o->profile ? o->profile->name : "none"); /* a missing one ends a
+                                                                            selector in an error */
+    return a;
+}
+
+static json_t *capacity_of(const struct card *c, const struct offer *o)
+{
+    const struct profile *p = o->profile;
+    const struct board *b = &c->board;
+    auto_free char *memory = quantity(p ? p->mem_bytes : c->mem_total_bytes);
+    json_t *all = json_object();
+    put_value(all, "memory", memory);
+    put_number(all, "multiprocessors", p ? p->sms : b->sms);
+    put_number(all, "copyEngines", p ? p->copy_engines : b->copy_engines);
+    put_number(all, "decoders", p ? p->decoders : b->decoders);
+    put_number(all, "encoders", p ? p->encoders : b->encoders);
+    put_number(all, "jpegEngines", p ? p->jpegs : b->jpegs);
+    put_number(all, "ofaEngines", p ? p->ofas : b->ofas);
+    return all;
+}
+
+static json_t *taint(enum offer_state state, bool evict)
+{
+    json_t *t = json_object();
+    json_put_text(t, "key", TAINT);
+    json_put_text(t, "value", state == OFFER_SICK ? "sick" : "closed");
+    json_put_text(t, "effect", state == OFFER_SICK && evict ? "NoExecute" : "NoSchedule");
+    return t;
+}
+
+static json_t *consumption(json_t *take_counters)
+{
+    json_t *one = json_object(), *list = json_array();
+    json_put_text(one, "counterSet", SET);
+    json_put(one, "counters", take_counters);
+    json_add(list, one);
+    return list;
+}
+
+static json_t *device_of(const struct inventory_card *c, const struct offers *all,
+                         const struct offer *o, bool evict)
+{
+    json_t *d = json_object(), *counters = json_object();
+    json_put_text(d, "name", o->name);
+    json_put(d, "attributes", attributes_of(&c->card, o));
+    json_put(d, "capacity", capacity_of(&c->card, o));
+    for (uint32_t i = 0; i < all->counter_count; i++)
+        if (offer_takes(c, o, i))
+            put_number(counters, all->counters[i].name, offer_takes(c, o, i));
+    if (json_object_size(counters))
+        json_put(d, "consumesCounters", consumption(counters));
+    else
+        json_decref(counters);
+    if (o->state != OFFER_WELL) {
+        json_t *taints = json_array();
+        json_add(taints, taint(o->state, evict));
+        json_put(d, "taints", taints);
+    }
+    return d;
+}
+
+static json_t *shared_counters(const struct offers *o)
+{
+    json_t *set = json_object(), *counters = json_object(), *list = json_array();
+    for (uint32_t i = 0; i < o->counter_count; i++) {
+        auto_free char *value = text_fmt("%u", o->counters[i].total);
+        put_value(counters, o->counters[i].name, value);
+    }
+    json_put_text(set, "name", SET);
+    json_put(set, "counters", counters);
+    json_add(list, set);
+    return list;
+}
+
+/* ---- an object ---- */
+
+static json_t *owner(const struct slices_form *form)
+{
+    json_t *one = json_object(), *list = json_array();
+    json_put_text(one, "apiVersion", "v1");
+    json_put_text(one, "kind", "Node");
+    json_put_text(one, "name", form->node);
+    json_put_text(one, "uid", form->node_uid);
+    json_add(list, one);
+    return list;
+}
+
+/* FNV-1a: it tells changes, and keeps no secret. */
+static char *sum_of(const json_t *spec)
+{
+    auto_free char *words = json_dumps(spec, JSON_COMPACT | JSON_SORT_KEYS);
+    uint64_t sum = UINT64_C(14695981039346656037);
+    for (const char *c = words; c && *c; c++)
+        sum = (sum ^ (unsigned char)*c) * UINT64_C(1099511628211);
+    return text_fmt("%016" PRIx64, sum);
+}
+
+static json_t *object_of(const struct slices_form *form, const char *pool, const char *kind,
+                         unsigned count, json_t *take_spec)
+{
+    json_t *o = json_object(), *meta = json_object(), *notes = json_object(), *in = json_object();
+    AUTO(text) struct text name = TEXT_INIT;
+    add_small(&name, pool);
+    text_addf(&name, "-%s", kind);
+    json_put_text(in, "name", pool);
+    json_put_u64(in, "resourceSliceCount", count);
+    json_put_text(take_spec, "driver", DRA_DRIVER);
+    json_put_text(take_spec, "nodeName", form->node);
+    json_put(take_spec, "pool", in);
+    auto_free char *sum = sum_of(take_spec);
+    json_put_text(notes, SUM, sum);
+    json_put_u64(in, "generation", 1); /* whoever writes it knows the last one */
+    json_put_text(meta, "name", name.buf);
+    json_put(meta, "annotations", notes);
+    if (form->node_uid[0])
+        json_put(meta, "ownerReferences", owner(form));
+    json_put_text(o, "apiVersion", API_VERSION);
+    json_put_text(o, "kind", "ResourceSlice");
+    json_put(o, "metadata", meta);
+    json_put(o, "spec", take_spec);
+    return o;
+}
+
+void slices_of_card(const struct inventory_card *c, const struct offers *o,
+                    const struct slices_form *form, json_t *ret)
+{
+    auto_free char *pool = slices_pool(form->node, c);
+    json_t *devices = json_array(), *spec = json_object();
+    bool apart = form->apart && o->counter_count;
+    for (uint32_t i = 0; i < o->count; i++)
+        json_add(devices, device_of(c, o, &o->list[i], form->evict));
+    json_put(spec, "devices", devices);
+    if (!o->count) {
+        json_decref(spec);
+        return;
+    }
+    if (apart) {
+        json_t *counters = json_object();
+        json_put(counters, "sharedCounters", shared_counters(o));
+        json_add(ret, object_of(form, pool, "counters", 2, counters));
+    } else if (o->counter_count) {
+        json_put(spec, "sharedCounters", shared_counters(o));
+    }
+    json_add(ret, object_of(form, pool, "devices", apart ? 2 : 1, spec));
+}
+
+/* ---- what a server keeps ---- */
+
+json_t *slices_sample(const struct slices_form *form)
+{
+    static const struct offer_rules rules = { .counters = true, .taints = true };
+    struct inventory_card c = { .card.uuid = "sample",
+                                .pool = POOL_KUBERNETES,
+                                .quarantined = true };
+    struct offers offers;
+    json_t *list = json_array();
+    c.card.mig_capable = true;
+    c.card.board = (struct board){ .name = "sample", .units = 1, .slices = 1, .profile_count = 1 };
+    c.card.board.profiles[0] =
+        (struct profile){ .name = "1g.1gb", .slices = 1, .units = 1, .max = 1, .start_count = 1 };
+    c.mode = MODE_AUTO;
+    offers_of_card(&c, &rules, &offers);
+    slices_of_card(&c, &offers, form, list);
+    json_t *last = json_incref(json_array_get(list, json_array_size(list) - 1));
+    json_decref(list);
+    return last;
+}
+
+static json_t *spec_of(const json_t *object, const char *member)
+{
+    return json_object_get(json_object_get(object, "spec"), member);
+}
+
+static bool a_device_has(const json_t *object, const char *member)
+{
+    const json_t *devices = spec_of(object, "devices");
+    for (size_t i = 0; i < json_array_size(devices); i++)
+        if (json_array_size(json_object_get(json_array_get(devices, i), member)))
+            return true;
+    return false;
+}
+
+bool slices_have_counters(const json_t *object)
+{
+    return json_array_size(spec_of(object, "sharedCounters")) ||
+           a_device_has(object, "consumesCounters");
+}
+
+bool slices_have_taints(const json_t *object)
+{
+    return a_device_has(object, "taints");
+}
+
+static const char *kept_sum(const json_t *object)
+{
+    const json_t *notes = json_object_get(json_object_get(object, "metadata"), "annotations");
+    return json_string_value(json_object_get(notes, SUM));
+}
+
+bool slices_same(const json_t *a, const json_t *b)
+{
+    const char *one = kept_sum(a);
+    return one && text_same(one, kept_sum(b));
+}
+
+/* ---- classes ---- */
+
+static json_t *class_of(const char *resource, const char *attribute, const char *value)
+{
+    json_t *o = json_object(), *meta = json_object(), *spec = json_object();
+    json_t *selectors = json_array(), *selector = json_object(), *cel = json_object();
+    auto_free char *name = text_fmt("divvy-%s", resource);
+    auto_free char *extended = text_fmt("nvidia.com/%s", resource);
+    auto_free char *expression = text_fmt("device.driver == '" DRA_DRIVER
+                                          "' && device.attributes['" DRA_DRIVER "'].%s == '%s'",
+                                          attribute, value);
+    json_put_text(cel, "expression", expression);
+    json_put(selector, "cel", cel);
+    json_add(selectors, selector);
+    json_put(spec, "selectors", selectors);
+    json_put_text(spec, "extendedResourceName", extended);
+    json_put_text(meta, "name", name);
+    json_put_text(o, "apiVersion", API_VERSION);
+    json_put_text(o, "kind", "DeviceClass");
+    json_put(o, "metadata", meta);
+    json_put(o, "spec", spec);
+    return o;
+}
+
+static bool has_class(const json_t *items, const json_t *class)
+{
+    for (size_t i = 0; i < json_array_size(items); i++)
+        if (json_equal(json_array_get(items, i), class))
+            return true;
+    return false;
+}
+
+void slices_add_classes(const struct board *b, json_t *ret)
+{
+    if (!json_array_size(ret))
+        json_add(ret, class_of("gpu", "type", "gpu"));
+    for (uint32_t i = 0; i < b->profile_count; i++) {
+        auto_free char *resource = text_fmt("mig-%s", b->profiles[i].name);
+        for (char *c = resource; *c; c++)
+            *c = *c == '+' ? '.' : *c; /* as NVIDIA's plugin has it */
+        json_t *class = class_of(resource, "profile", b->profiles[i].name);
+        if (has_class(ret, class))
+            json_decref(class);
+        else
+            json_add(ret, class);
+    }
+}
+
+json_t *slices_any_mig_class(void)
+{
+    json_t *class = class_of("mig", "type", "mig");
+    (void)json_object_del(json_object_get(class, "spec"), "extendedResourceName"); /* it exists */
+    return class;
+}

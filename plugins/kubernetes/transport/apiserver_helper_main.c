@@ -1,0 +1,155 @@
+/* divvy-kubernetes-asks KUBECONFIG URL: asks the API server for a program that stays small. */
+#include <errno.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/socket.h>
+
+#include "base/cleanup.h"
+#include "base/log.h"
+#include "base/text.h"
+#include "kubernetes/transport/apiserver.h"
+#include "kubernetes/transport/apiserver_helper.h"
+#include "base/parse/json_fields.h"
+
+struct far {
+    struct loop loop;
+    struct apiserver *api;
+    struct watch wire;
+    struct text in;
+    struct errand *errands;
+    bool over;
+};
+
+/* A question or a watch of the other program. */
+struct errand {
+    struct far *far;
+    uint64_t n;
+    struct apiserver_call *call;
+    struct apiserver_watch *watch;
+    struct errand *next;
+};
+
+static void forget(struct errand *x)
+{
+    for (struct errand **at = &x->far->errands; *at; at = &(*at)->next)
+        if (*at == x) {
+            *at = x->next;
+            break;
+        }
+    free(x);
+}
+
+/* Whoever asked reads all the time, so this never waits for long. */
+static void say(struct far *f, json_t *take)
+{
+    auto_json json_t *j = take;
+    auto_free char *text = json_dumps(j, JSON_COMPACT);
+    auto_free char *line = text_fmt("%s\n", text ? text : "{}");
+    for (size_t at = 0, len = strlen(line); at < len && !f->over;) {
+        ssize_t n = send(STDIN_FILENO, line + at, len - at, MSG_NOSIGNAL);
+        f->over = n < 0 && errno != EINTR;
+        at += n > 0 ? (size_t)n : 0;
+    }
+}
+
+/* What is long, and of no use there. */
+static json_t *shorter(json_t *object)
+{
+    (void)json_object_del(apiserver_value(object, "metadata"), "managedFields");
+    (void)json_object_del(apiserver_value(object, "status"), "images");
+    return object ? json_incref(object) : json_null();
+}
+
+static void told(void *arg, int code, json_t *answer, const char *why)
+{
+    struct errand *x = arg;
+    json_t *j = json_object();
+    json_put_u64(j, "n", x->n);
+    json_put_i64(j, "code", code);
+    json_put(j, "answer", shorter(answer));
+    json_put_text(j, "why", why);
+    say(x->far, j);
+    forget(x);
+}
+
+static void heard(void *arg, enum apiserver_news news, json_t *object)
+{
+    struct errand *x = arg;
+    json_t *j = json_object();
+    json_put_u64(j, "n", x->n);
+    json_put_i64(j, "news", news);
+    json_put(j, "object", shorter(object));
+    say(x->far, j);
+}
+
+static void drop(struct far *f, uint64_t n)
+{
+    struct errand *x = f->errands;
+    while (x && x->n != n)
+        x = x->next;
+    if (!x)
+        return; /* its answer is on the way */
+    apiserver_drop(x->call);
+    apiserver_unfollow(x->watch);
+    forget(x);
+}
+
+static void obey(struct far *f, const json_t *j)
+{
+    uint64_t n = (uint64_t)json_integer_value(json_object_get(j, "n"));
+    const char *follow = apiserver_text(j, "follow");
+    json_t *body = json_object_get(j, "body");
+    if (json_object_get(j, "drop")) {
+        drop(f, n);
+        return;
+    }
+    struct errand *x = mem_new(sizeof *x);
+    *x = (struct errand){ .far = f, .n = n, .next = f->errands };
+    f->errands = x;
+    if (follow[0])
+        x->watch = apiserver_follow_matching(f->api, follow, apiserver_text(j, "match"), heard, x);
+    else
+        x->call = apiserver_ask(f->api, apiserver_text(j, "method"), apiserver_text(j, "path"),
+                                json_is_null(body) ? NULL : body, told, x);
+}
+
+static void ready(void *arg, uint32_t events)
+{
+    struct far *f = arg;
+    char buf[16384];
+    (void)events;
+    ssize_t n = recv(STDIN_FILENO, buf, sizeof buf, MSG_DONTWAIT);
+    f->over = f->over || n == 0 || (n < 0 && errno != EAGAIN && errno != EINTR);
+    text_addn(&f->in, buf, n > 0 ? (size_t)n : 0);
+    size_t taken = 0;
+    for (char *end; (end = memchr(f->in.buf + taken, '\n', f->in.len - taken));) {
+        auto_json json_t *j =
+            json_loadb(f->in.buf + taken, (size_t)(end - f->in.buf) - taken, 0, NULL);
+        taken = (size_t)(end - f->in.buf) + 1;
+        obey(f, j);
+    }
+    auto_free char *rest = text_dup(f->in.buf + taken);
+    text_clear(&f->in);
+    text_add(&f->in, rest);
+}
+
+int main(int argc, char **argv)
+{
+    struct far f = { .in = TEXT_INIT, .wire = { .fd = STDIN_FILENO, .ready = ready, .arg = &f } };
+    struct err e = ERR_INIT;
+    log_init(APISERVER_FAR_PROGRAM, LOG_NOTE);
+    if (argc != 3) {
+        log_line(LOG_ERROR, "divvy-device-plugin starts this program; it is of no use by itself");
+        return 2;
+    }
+    const struct apiserver_place place = { .kubeconfig = argv[1][0] ? argv[1] : NULL,
+                                           .url = argv[2][0] ? argv[2] : NULL };
+    if (loop_open(&f.loop, &e) < 0 || apiserver_open(&f.loop, &place, &f.api, &e) < 0) {
+        log_line(LOG_ERROR, "%s", e.text);
+        return EXIT_FAILURE;
+    }
+    loop_watch(&f.loop, &f.wire, EPOLLIN);
+    while (!f.over)
+        loop_turn(&f.loop);
+    return EXIT_SUCCESS; /* the kernel clears up: nobody is told any more */
+}

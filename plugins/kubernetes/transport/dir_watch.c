@@ -1,0 +1,83 @@
+#include "kubernetes/transport/dir_watch.h"
+
+#include <errno.h>
+#include <string.h>
+#include <sys/inotify.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "base/cleanup.h"
+#include "base/log.h"
+#include "base/text.h"
+
+#define LOOK_US CLOCK_SECOND
+
+static void told(void *arg, uint32_t events)
+{
+    struct folders *f = arg;
+    char buf[4096];
+    (void)events;
+    while (read(f->watch.fd, buf, sizeof buf) > 0)
+        continue;
+    f->changed(f->arg);
+}
+
+static void look(void *arg)
+{
+    struct folders *f = arg;
+    loop_after(f->loop, &f->timer, LOOK_US);
+    f->changed(f->arg);
+}
+
+void folders_watch(struct folders *f, struct loop *l, const char *const *paths)
+{
+    f->loop = l;
+    f->timer = (struct timer){ .due = look, .arg = f };
+    f->watch =
+        (struct watch){ .fd = inotify_init1(IN_CLOEXEC | IN_NONBLOCK), .ready = told, .arg = f };
+    bool all = f->watch.fd >= 0;
+    for (; all && *paths; paths++)
+        all =
+            inotify_add_watch(f->watch.fd, *paths,
+                              IN_CREATE | IN_DELETE | IN_MOVE | IN_DELETE_SELF | IN_MOVE_SELF) >= 0;
+    if (!all)
+        log_line(LOG_INFO, "the kubelet's folders are looked at each second: %s", strerror(errno));
+    if (f->watch.fd >= 0)
+        loop_watch(l, &f->watch, EPOLLIN);
+    loop_after(l, &f->timer, LOOK_US);
+}
+
+void folders_leave(struct folders *f)
+{
+    if (!f->loop)
+        return;
+    loop_stop(f->loop, &f->timer);
+    loop_leave(f->loop, &f->watch);
+    if (f->watch.fd >= 0)
+        (void)close(f->watch.fd);
+    f->loop = NULL;
+}
+
+bool folder_is_at(int fd, const char *path)
+{
+    struct stat open, there;
+    return fstat(fd, &open) == 0 && stat(path, &there) == 0 && open.st_nlink &&
+           open.st_ino == there.st_ino && open.st_dev == there.st_dev;
+}
+
+/* When the kubelet created its socket in this directory; 0: there is none. */
+static time_t socket_time(const char *directory)
+{
+    struct stat st;
+    auto_free char *path = text_fmt("%s/kubelet.sock", directory);
+    return stat(path, &st) == 0 ? st.st_mtime : 0;
+}
+
+char *folders_device_plugins(const char *root, const char *standard)
+{
+    auto_free char *own = text_fmt("%s/device-plugins", root);
+    auto_free char *pods = text_fmt("%s/pod-resources", root);
+    bool absent = access(own, F_OK) < 0 && access(root, F_OK) == 0 && access(standard, F_OK) == 0;
+    bool stale = socket_time(pods) && socket_time(standard) > socket_time(own);
+    return absent || stale ? text_dup(standard) : take_ptr(own);
+}

@@ -1,0 +1,149 @@
+#include "kubernetes/transport/divvyd_client.h"
+
+#include <errno.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/socket.h>
+#include <sys/un.h>
+
+#include "base/cleanup.h"
+#include "base/paths.h"
+#include "client/rpc/http.h"
+#include "libdivvy/divvy.h"
+
+#define ANSWER_MAX (16u * 1024u * 1024u)
+
+struct ask {
+    struct loop *loop;
+    struct watch watch;
+    struct timer timer;
+    struct text request;
+    size_t sent;
+    struct http_answer answer;
+    ask_told_fn *told;
+    void *arg;
+    struct err err; /* it could not even be sent */
+};
+
+static int address_of(const char *root, struct sockaddr_un *ret, struct err *e)
+{
+    *ret = (struct sockaddr_un){ .sun_family = AF_UNIX };
+    if (strlen(root) + sizeof PLACE_SOCKET > sizeof ret->sun_path)
+        return err_set(e, -ENAMETOOLONG, "%.200s is too long a path for Divvy's folder", root);
+    (void)snprintf(ret->sun_path, sizeof ret->sun_path, "%s" PLACE_SOCKET, root); /* it fits */
+    return 0;
+}
+
+int ask_check(const char *root, struct err *e)
+{
+    struct sockaddr_un at;
+    return address_of(root, &at, e);
+}
+
+void ask_drop(struct ask *a)
+{
+    if (!a)
+        return;
+    loop_stop(a->loop, &a->timer);
+    loop_leave(a->loop, &a->watch);
+    if (a->watch.fd >= 0)
+        (void)close(a->watch.fd);
+    text_done(&a->request);
+    http_answer_done(&a->answer);
+    free(a);
+}
+
+static void finish(struct ask *a, int code, const char *text)
+{
+    loop_stop(a->loop, &a->timer);
+    loop_leave(a->loop, &a->watch);
+    a->told(a->arg, code, text);
+    ask_drop(a);
+}
+
+static void late(void *arg)
+{
+    struct ask *a = arg;
+    finish(a, a->err.code ? a->err.code : -ETIMEDOUT,
+           a->err.code ? a->err.text : "divvyd did not answer in time");
+}
+
+static int code_of(unsigned status)
+{
+    bool later = status == 503 || status == 429; /* 429: too many are connected */
+    return later ? -EAGAIN : status == 409 ? -EBUSY : -EREMOTEIO;
+}
+
+static void answered(struct ask *a)
+{
+    char why[ERR_TEXT_MAX];
+    if (a->answer.status < 300) {
+        finish(a, 0, a->answer.body.buf);
+        return;
+    }
+    int r = divvy_value(a->answer.body.buf, "error.message", why, sizeof why);
+    if (r < 0 && r != -ENOSPC) /* of a long one the beginning will do */
+        text_fit(why, sizeof why, "divvyd refused it without a word");
+    finish(a, code_of(a->answer.status), why);
+}
+
+static void ready(void *arg, uint32_t events)
+{
+    struct ask *a = arg;
+    struct err e = ERR_INIT;
+    char buf[16384];
+    if (a->sent < a->request.len && events & EPOLLOUT) {
+        ssize_t n =
+            send(a->watch.fd, a->request.buf + a->sent, a->request.len - a->sent, MSG_NOSIGNAL);
+        a->sent += n > 0 ? (size_t)n : 0;
+        if (a->sent == a->request.len || (n < 0 && errno != EAGAIN))
+            loop_watch(a->loop, &a->watch, EPOLLIN); /* who is turned away gets an answer, too */
+        return;
+    }
+    ssize_t n = recv(a->watch.fd, buf, sizeof buf, 0);
+    if (n < 0 && (errno == EAGAIN || errno == EINTR))
+        return;
+    int r = n > 0 ? http_feed(&a->answer, buf, (size_t)n, &e) : http_end(&a->answer, &e);
+    if (r == HTTP_DONE)
+        answered(a);
+    else if (r < 0)
+        finish(a, -EHOSTDOWN, "divvyd ended the connection");
+}
+
+static int dial(struct ask *a, const char *root)
+{
+    struct sockaddr_un at;
+    int r = address_of(root, &at, &a->err);
+    if (r < 0)
+        return r;
+    a->watch.fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
+    if (a->watch.fd < 0 || connect(a->watch.fd, (const struct sockaddr *)&at, sizeof at) < 0)
+        return err_set(&a->err, -EHOSTDOWN, "divvyd does not answer at %s: %s", at.sun_path,
+                       strerror(errno));
+    return 0;
+}
+
+struct ask *ask_divvyd(struct loop *l, const char *root, const char *method, const char *path,
+                       const char *json, int64_t timeout_us, ask_told_fn *told, void *arg)
+{
+    struct ask *a = mem_new(sizeof *a);
+    *a = (struct ask){ .loop = l,
+                       .watch = { .fd = -1, .ready = ready, .arg = a },
+                       .timer = { .due = late, .arg = a },
+                       .request = TEXT_INIT,
+                       .answer = HTTP_ANSWER_INIT(ANSWER_MAX),
+                       .told = told,
+                       .arg = arg };
+    text_addf(&a->request, "%s %s HTTP/1.1\r\nHost: divvy\r\nConnection: close\r\n", method, path);
+    if (json)
+        text_addf(&a->request, "Content-Type: application/json\r\n");
+    text_addf(&a->request, "Content-Length: %zu\r\n\r\n%s", json ? strlen(json) : 0,
+              json ? json : "");
+    if (dial(a, root) < 0) {
+        loop_after(l, &a->timer, 0); /* told in the loop, as all others are */
+        return a;
+    }
+    loop_watch(l, &a->watch, EPOLLOUT);
+    loop_after(l, &a->timer, timeout_us);
+    return a;
+}
