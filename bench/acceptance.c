@@ -52,7 +52,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "lib/boards.h"
+#include "lib/gpu_models.h"
 #include "core/plan/occupancy.h"
 #include "core/plan/place.h"
 

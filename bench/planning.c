@@ -16,7 +16,7 @@
 #include <stdlib.h>
 #include <time.h>
 
-#include "lib/dice.h"
+#include "lib/random.h"
 #include "lib/layouts.h"
 #include "core/plan/occupancy.h"
 #include "core/plan/place.h"

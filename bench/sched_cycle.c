@@ -16,7 +16,7 @@
 #include <stdlib.h>
 #include <time.h>
 
-#include "lib/dice.h"
+#include "lib/random.h"
 #include "lib/server.h"
 
 #define TURNS 300

@@ -8,7 +8,7 @@
 #include "daemon/gpus/gpus.h"
 #include "daemon/daemon.h"
 #include "daemon/jobs/jobs.h"
-#include "lib/three_people.h"
+#include "lib/three_users.h"
 
 static size_t told[NEWS_IDENTITY + 1]; /* of each kind of news */
 

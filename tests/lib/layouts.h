@@ -4,7 +4,7 @@
 #ifndef DIVVY_TESTS_LAYOUTS_H
 #define DIVVY_TESTS_LAYOUTS_H
 
-#include "lib/boards.h"
+#include "lib/gpu_models.h"
 #include "config/gpu_model_file.h"
 #include "config/layout_file.h"
 #include "core/gpu/gpu_address.h"

@@ -7,7 +7,7 @@
 
 #include <stdlib.h>
 
-#include "lib/boards.h"
+#include "lib/gpu_models.h"
 #include "core/job/charge.h"
 #include "core/gpu/sharing.h"
 #include "core/sched/sched.h"

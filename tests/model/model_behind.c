@@ -10,7 +10,7 @@
  *
  *     DIVVY_TEST_SEED=N model_behind    the same lists again
  */
-#include "lib/dice.h"
+#include "lib/random.h"
 #include "lib/queued_server.h"
 
 #define LISTS 1500

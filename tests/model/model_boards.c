@@ -15,7 +15,7 @@
 #include <unistd.h>
 
 #include "lib/layouts.h"
-#include "lib/maximal.h"
+#include "lib/maximal_layouts.h"
 #include "host/apply/apply.h"
 #include "base/cleanup.h"
 #include "base/file.h"

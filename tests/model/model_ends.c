@@ -5,7 +5,7 @@
  *
  *     DIVVY_TEST_SEED=N model_ends    the same servers again
  */
-#include "lib/dice.h"
+#include "lib/random.h"
 #include "lib/queued_server.h"
 #include "core/sched/state.h"
 

@@ -11,7 +11,7 @@
 
 #include <cmocka.h>
 
-#include "lib/dice.h"
+#include "lib/random.h"
 #include "lib/layouts.h"
 #include "core/plan/occupancy.h"
 

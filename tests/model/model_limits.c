@@ -13,7 +13,7 @@
 
 #include <stdlib.h>
 
-#include "lib/dice.h"
+#include "lib/random.h"
 #include "lib/server.h"
 
 #define STREAMS 120

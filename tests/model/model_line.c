@@ -14,7 +14,7 @@
 
 #include <stdlib.h>
 
-#include "lib/dice.h"
+#include "lib/random.h"
 #include "lib/server.h"
 #include "core/sched/state.h"
 

@@ -12,8 +12,8 @@
 
 #include <cmocka.h>
 
-#include "lib/boards.h"
-#include "lib/dice.h"
+#include "lib/gpu_models.h"
+#include "lib/random.h"
 #include "base/cleanup.h"
 #include "core/gpu/gpu_address.h"
 #include "core/gpu/gpu_model_match.h"

@@ -12,7 +12,7 @@
 #include <stdint.h>
 #include <cmocka.h>
 
-#include "lib/dice.h"
+#include "lib/random.h"
 #include "core/replay/stats.h"
 
 #define STREAMS 400

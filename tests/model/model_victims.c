@@ -13,7 +13,7 @@
 #include <stdint.h>
 #include <cmocka.h>
 
-#include "lib/dice.h"
+#include "lib/random.h"
 #include "lib/server.h"
 #include "core/plan/simulate.h"
 #include "core/sched/node_resources.h"

@@ -7,11 +7,11 @@ dra = static_library('dra',
   dra_messages[1],
   'claims.c',
   'driver.c',
+  'lease_sweep.c',
   'offer.c',
   'prepare.c',
   'publish.c',
   'resource_slices.c',
-  'lease_sweep.c',
   dependencies: [apiserver_dep, grant_dep])
 dra_dep = declare_dependency(link_with: [dra, dra_messages_lib], sources: dra_messages[1],
   include_directories: include_directories('.'), dependencies: [apiserver_dep, grant_dep])

@@ -1,14 +1,14 @@
 transport_needs = [rpc_dep, config_dep, libdivvy_dep, curl_dep, nghttp2_dep, protobuf_c_dep]
 transport = static_library('transport',
-  'apiserver_json.c',
   'apiserver_config.c',
-  'divvyd_client.c',
+  'apiserver_json.c',
   'dir_watch.c',
+  'divvyd_client.c',
   'grpc.c',
   'grpc_socket.c',
+  'inventory_watch.c',
   'json_items.c',
   'list_split.c',
-  'inventory_watch.c',
   'loop.c',
   'node.c',
   'nvidia_plugin.c',
@@ -17,6 +17,6 @@ transport_dep = declare_dependency(link_with: transport, include_directories: ku
   dependencies: transport_needs)
 
 # The direct API server client, which loads libcurl and its dependencies. The device plugin stays
-# small by using a short-lived helper program instead (apiserver_far.h).
+# small by using a short-lived helper program instead (apiserver_helper.h).
 apiserver = static_library('apiserver', 'apiserver.c', 'apiserver_watch.c', dependencies: transport_dep)
 apiserver_dep = declare_dependency(link_with: apiserver, dependencies: transport_dep)

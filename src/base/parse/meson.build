@@ -1,10 +1,10 @@
 parse = static_library('parse',
   'json_fields.c',
   'shell_quote.c',
-  'time_parse.c',
+  'string_table.c',
   'suggest.c',
   'text_file.c',
-  'string_table.c',
+  'time_parse.c',
   dependencies: jansson_dep,
   kwargs: module)
 parse_dep = declare_dependency(link_with: parse,

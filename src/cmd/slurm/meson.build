@@ -2,8 +2,8 @@
 # that is put on the PATH of jobs.
 slurm_command_names = ['sacct', 'sacctmgr', 'salloc', 'sbatch', 'scancel', 'scontrol', 'sinfo', 'squeue', 'sshare']
 slurm_commands = executable('slurm-commands',
-  'sshare_sacctmgr.c',
   'command.c',
+  'env_options.c',
   'job_query.c',
   'main.c',
   'node_query.c',
@@ -16,7 +16,7 @@ slurm_commands = executable('slurm-commands',
   'scontrol_update.c',
   'sinfo.c',
   'squeue.c',
-  'env_options.c',
+  'sshare_sacctmgr.c',
   dependencies: [submit_dep, slurm_format_dep],
   install: true, install_dir: get_option('libexecdir') / 'divvy',
   kwargs: module)

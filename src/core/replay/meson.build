@@ -1,7 +1,7 @@
 replay = static_library('replay',
-  'stats.c',
   'event_queue.c',
   'replay.c',
+  'stats.c',
   'trace.c',
   'trace_history.c',
   'trace_table.c',

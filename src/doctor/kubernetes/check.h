@@ -8,7 +8,7 @@
  *     kubelet_check(&site, &found);
  *
  * A new rule is a function in check.c or check_cluster.c, its line in the list there, and a site in
- * tests/unit/doctor/kubernetes/test_kubelet_check.c on which it speaks.
+ * tests/unit/doctor/kubernetes/test_check.c on which it speaks.
  */
 #ifndef DIVVY_DOCTOR_KUBERNETES_CHECK_H
 #define DIVVY_DOCTOR_KUBERNETES_CHECK_H

@@ -1,11 +1,11 @@
 grant = static_library('grant',
   'cdi_facts.c',
   'cdi_spec.c',
-  'graphics.c',
-  'ldcache.c',
   'device_nodes.c',
   'device_numbers.c',
   'environment.c',
+  'graphics.c',
+  'ldcache.c',
   dependencies: jansson_dep,
   c_args: libexec_arg,
   kwargs: module)

@@ -9,7 +9,7 @@
  *     slurm_check(&site, &found);
  *
  * A new rule is a function in check_devices.c or check_jobs.c, its line in the list there, and
- * a site in tests/unit/slurm/conf/test_slurm_check.c on which it speaks.
+ * a site in tests/unit/slurm/conf/test_check.c on which it speaks.
  */
 #ifndef DIVVY_SLURM_CONF_CHECK_H
 #define DIVVY_SLURM_CONF_CHECK_H

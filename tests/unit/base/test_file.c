@@ -19,7 +19,7 @@
 #include "base/cleanup.h"
 #include "base/file.h"
 #include "base/text.h"
-#include "lib/dice.h"
+#include "lib/random.h"
 
 #define CONTENT_SIZE 65536
 #define CANNOT 77 /* a child's exit: what the test needs is not there */

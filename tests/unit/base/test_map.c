@@ -11,7 +11,7 @@
 #include "base/cleanup.h"
 #include "base/map.h"
 #include "base/text.h"
-#include "lib/dice.h"
+#include "lib/random.h"
 
 #define KEYS 512 /* few enough that they meet, many enough that the table grows */
 #define EVENTS 200000

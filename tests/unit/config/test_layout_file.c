@@ -5,7 +5,7 @@
 
 #include <cmocka.h>
 
-#include "lib/boards.h"
+#include "lib/gpu_models.h"
 #include "config/layout_file.h"
 
 static void refused(const char *text, const char *expected)

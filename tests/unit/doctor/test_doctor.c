@@ -5,7 +5,7 @@
 #include <stddef.h>
 #include <cmocka.h>
 
-#include "lib/boards.h"
+#include "lib/gpu_models.h"
 #include "base/strv.h"
 #include "doctor/doctor.h"
 #include "doctor/gather.h"

@@ -17,7 +17,7 @@
 #include "base/cleanup.h"
 #include "base/file.h"
 #include "sim/process.h"
-#include "lib/sim_boards.h"
+#include "lib/sim_gpu_models.h"
 #include "lib/host.h"
 
 static char dir[64];

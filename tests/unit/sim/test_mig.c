@@ -9,7 +9,7 @@
 
 #include "host/nvml/nvml.h"
 #include "sim/mig.h"
-#include "lib/sim_boards.h"
+#include "lib/sim_gpu_models.h"
 
 struct bench {
     struct sim_board boards[1];

@@ -18,7 +18,7 @@
 #include "host/nvml/nvml.h"
 #include "sim/mig.h"
 #include "sim/process.h"
-#include "lib/sim_boards.h"
+#include "lib/sim_gpu_models.h"
 
 #define MIB ((uint64_t)1 << 20)
 

@@ -1,9 +1,9 @@
 srun = static_library('srun',
-  'gpu_binding.c',
   'env.c',
-  'output_label.c',
   'filename_pattern.c',
+  'gpu_binding.c',
   'options.c',
+  'output_label.c',
   dependencies: jansson_dep,
   kwargs: module)
 srun_dep = declare_dependency(link_with: srun,

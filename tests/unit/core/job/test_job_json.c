@@ -12,7 +12,7 @@
 #include <stdlib.h>
 
 #include "base/cleanup.h"
-#include "lib/dice.h"
+#include "lib/random.h"
 #include "base/strv.h"
 #include "core/job/job_json.h"
 

@@ -6,7 +6,7 @@
 #include <cmocka.h>
 
 #include "lib/layouts.h"
-#include "lib/maximal.h"
+#include "lib/maximal_layouts.h"
 #include "core/plan/occupancy.h"
 #include "core/messages/reason.h"
 

@@ -5,7 +5,7 @@
 
 #include <cmocka.h>
 
-#include "lib/boards.h"
+#include "lib/gpu_models.h"
 #include "core/plan/occupancy.h"
 
 static const struct profile *named(const struct board *b, const char *name)

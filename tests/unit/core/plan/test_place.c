@@ -8,7 +8,7 @@
 #include <cmocka.h>
 
 #include "base/cleanup.h"
-#include "lib/boards.h"
+#include "lib/gpu_models.h"
 #include "core/plan/place.h"
 #include "core/messages/reason.h"
 

@@ -7,7 +7,7 @@
 #include <errno.h>
 
 #include "base/cleanup.h"
-#include "lib/boards.h"
+#include "lib/gpu_models.h"
 #include "base/parse/json_fields.h"
 #include "core/plan/plan.h"
 

@@ -9,7 +9,7 @@
 #include <cmocka.h>
 
 #include "base/file.h"
-#include "lib/boards.h"
+#include "lib/gpu_models.h"
 #include "core/replay/stats.h"
 
 struct replayed {

@@ -7,7 +7,7 @@
 
 #include <math.h>
 
-#include "lib/dice.h"
+#include "lib/random.h"
 #include "core/sched/fairtree.h"
 
 /* As a real Slurm printed them after some jobs: sshare -a -l, with FAIR_TREE. */

@@ -13,8 +13,8 @@
 #include "daemon/gpus/gpus.h"
 #include "daemon/daemon.h"
 #include "daemon/jobs/jobs.h"
-#include "lib/store_folder.h"
-#include "lib/three_people.h"
+#include "lib/store_dir.h"
+#include "lib/three_users.h"
 
 /* ---- the API, and processes of a dead supervisor; all other rooms are there ---- */
 

@@ -9,7 +9,7 @@
 #include "daemon/commit/commit.h"
 #include "daemon/daemon.h"
 #include "daemon/store/db.h"
-#include "lib/store_folder.h"
+#include "lib/store_dir.h"
 
 static struct daemon d;
 static size_t refused, given;

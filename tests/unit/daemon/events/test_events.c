@@ -11,7 +11,7 @@
 #include "daemon/daemon.h"
 #include "daemon/events/events.h"
 #include "daemon/events/feed.h"
-#include "lib/store_folder.h"
+#include "lib/store_dir.h"
 
 /* ---- the feed ---- */
 

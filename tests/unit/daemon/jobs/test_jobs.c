@@ -7,7 +7,7 @@
 #include <errno.h>
 
 #include "lib/around_jobs.h"
-#include "lib/store_folder.h"
+#include "lib/store_dir.h"
 
 static struct daemon d;
 

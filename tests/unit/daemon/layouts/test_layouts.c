@@ -14,7 +14,7 @@
 #include "core/plan/plan.h"
 #include "daemon/store/meta.h"
 #include "lib/picture.h"
-#include "lib/store_folder.h"
+#include "lib/store_dir.h"
 
 #define KEPT                                                                                       \
     "{\"slices\":[{\"slice\":\"2g.20gb@0\",\"profile_id\":14,\"slices\":2,\"uuid\":\"MIG-a\"}]}"

@@ -10,7 +10,7 @@
 #include "daemon/leases/policy.h"
 #include "core/proto/lease.h"
 #include "daemon/store/leases.h"
-#include "lib/store_folder.h"
+#include "lib/store_dir.h"
 
 /* ---- what follows from what is seen ---- */
 

@@ -7,7 +7,7 @@
 #include <errno.h>
 
 #include "lib/around_jobs.h"
-#include "lib/boards.h"
+#include "lib/gpu_models.h"
 #include "base/strv.h"
 #include "daemon/attempts/attempts.h"
 #include "daemon/attempts/gpu_env.h"
@@ -18,7 +18,7 @@
 #include "daemon/leases/leases.h"
 #include "daemon/maintenance/windows.h"
 #include "daemon/queue/queue.h"
-#include "lib/store_folder.h"
+#include "lib/store_dir.h"
 
 static struct daemon d;
 static struct cut *cut; /* what is made for a job */

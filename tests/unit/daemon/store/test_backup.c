@@ -9,7 +9,7 @@
 #include <sys/stat.h>
 
 #include "daemon/store/backup.h"
-#include "lib/store_folder.h"
+#include "lib/store_dir.h"
 
 static void three_private_copies_are_kept_whatever_the_date(void **state)
 {

@@ -8,7 +8,7 @@
 
 #include "base/strv.h"
 #include "daemon/store/environment.h"
-#include "lib/store_folder.h"
+#include "lib/store_dir.h"
 
 static int64_t keep(struct store *s, char *const *env)
 {

@@ -12,7 +12,7 @@
 
 #include "daemon/store/db.h"
 #include "daemon/store/disk_reserve.h"
-#include "lib/store_folder.h"
+#include "lib/store_dir.h"
 
 static void what_was_committed_is_there_again(void **state)
 {

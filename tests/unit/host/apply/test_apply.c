@@ -13,7 +13,7 @@
 #include "host/apply/pending_reboot.h"
 #include "base/cleanup.h"
 #include "base/file.h"
-#include "lib/boards.h"
+#include "lib/gpu_models.h"
 #include "core/gpu/predict_step.h"
 #include "base/parse/json_fields.h"
 

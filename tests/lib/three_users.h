@@ -1,0 +1,47 @@
+/*
+ * three_users.h - the room people/ of a server that knows alice, bert and carol, and no
+ * group. For one program that has a room of the daemon without a daemon.
+ */
+#ifndef DIVVY_TESTS_THREE_PEOPLE_H
+#define DIVVY_TESTS_THREE_PEOPLE_H
+
+#include <string.h>
+
+#include "daemon/users/users.h"
+
+enum { ALICE = 1001, BERT, CAROL };
+
+const char *intern(struct daemon *of, const char *word)
+{
+    static const char *const known[] = { "alice", "bert", "carol", "nlp", "normal", "" };
+    (void)of;
+    for (size_t i = 0; i < sizeof known / sizeof *known; i++)
+        if (strcmp(known[i], word) == 0)
+            return known[i];
+    fail_msg("who is %s?", word);
+    return NULL;
+}
+
+const char *user_name(struct daemon *of, uid_t uid)
+{
+    return intern(of, uid == ALICE ? "alice" : uid == BERT ? "bert" : "carol");
+}
+
+const char *user_name_kept(struct daemon *of, uid_t uid)
+{
+    return user_name(of, uid);
+}
+
+int people_check_known(struct daemon *of, uid_t uid, struct err *e)
+{
+    (void)of, (void)uid, (void)e;
+    return 0;
+}
+
+enum membership people_in_group(struct daemon *of, const struct api_caller *who, const char *group)
+{
+    (void)of, (void)who, (void)group;
+    return MEMBER_NO;
+}
+
+#endif

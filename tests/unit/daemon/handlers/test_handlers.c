@@ -1,0 +1,382 @@
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#include <cmocka.h>
+#include <errno.h>
+
+#include "lib/gpu_models.h"
+#include "daemon/handlers/handlers.h"
+#include "daemon/gpus/gpus.h"
+#include "daemon/reconfig/mode_services.h"
+#include "daemon/daemon.h"
+#include "daemon/jobs/jobs.h"
+#include "daemon/leases/leases.h"
+#include "daemon/reload/reload.h"
+#include "daemon/unmanaged/unmanaged.h"
+#include "lib/store_dir.h"
+#include "lib/three_users.h"
+
+/* ---- people and the API, as far as they are asked; all other rooms are there ---- */
+
+bool people_let_in(void *ctx, const struct api_caller *who)
+{
+    (void)ctx, (void)who;
+    return true;
+}
+
+const char *people_trouble(const struct daemon *of)
+{
+    (void)of;
+    return NULL;
+}
+
+bool api_drain(struct api *api)
+{
+    (void)api;
+    return true;
+}
+
+void api_job_changed(struct api *api, uint64_t id)
+{
+    (void)api, (void)id;
+}
+
+bool api_has_left(const struct api_request *req)
+{
+    (void)req;
+    return false;
+}
+
+void api_answer_error(struct api_request *req, const struct err *e)
+{
+    (void)req, (void)e;
+}
+
+void api_add_failure(json_t *failed, uint64_t id, const struct err *e)
+{
+    (void)failed, (void)id, (void)e;
+}
+
+struct api_jobs {
+    struct text lines; /* each job as people name it */
+    size_t silent;     /* wait, and nobody says why */
+};
+
+struct api_jobs *api_jobs_new(uint32_t limit)
+{
+    (void)limit;
+    return mem_new(sizeof(struct api_jobs));
+}
+
+void api_jobs_free(struct api_jobs *out)
+{
+    if (out)
+        text_done(&out->lines);
+    free(out);
+}
+
+bool api_jobs_add(struct api_jobs *out, const struct job_view *v, enum job_view_for whom,
+                  uint64_t last)
+{
+    (void)whom, (void)last;
+    text_add(&out->lines, out->lines.len ? " " : "");
+    job_view_add_id(&out->lines, v);
+    out->silent += v->state == JOB_PENDING && !v->reason;
+    return true;
+}
+
+bool api_jobs_add_text(struct api_jobs *out, const char *json, uint64_t number)
+{
+    (void)out, (void)json, (void)number;
+    return true;
+}
+
+void api_jobs_more(struct api_jobs *out, uint64_t after)
+{
+    (void)out, (void)after;
+}
+
+void api_jobs_older(struct api_jobs *out)
+{
+    (void)out;
+}
+
+/* ---- a server with one card, and a queue that its divvyd finds when it starts ---- */
+
+#define CARD "GPU-aaaaaaaa-0000-0000-0000-000000000000"
+
+static const struct api_ops *const ask = &daemon_api_ops;
+static struct daemon d;
+
+static void expect_nothing(const struct daemon *of, struct card *c)
+{
+    (void)of, (void)c;
+}
+
+static void say_nothing(struct daemon *of)
+{
+    (void)of;
+}
+
+static int set_up(void **state)
+{
+    int r = make_folder(state);
+    d = (struct daemon){
+        .cgroup_root = folder,
+        .reload = reload_new(false),
+        .paths = { .config = "/nonexistent/divvy.yaml", .driver_root = folder, .state = folder }
+    };
+    cards_open(&d, &(struct cards_events){
+                       .expect = expect_nothing, .hold = jobs_hold, .mark = say_nothing });
+    jobs_open(&d);
+    ok(store_open(folder, clock_boot_id(), &d.store, &err));
+    divvyd_config_init(&d.config);
+    d.config.default_pool = POOL_QUEUE;
+    commit_open(&d);
+    changes_open(&d);
+    answers_open(&d);
+    ok(mode_services_open(&d, &err));
+    ok(leases_load(&d, &err));
+    ok(strangers_load(&d, &err));
+    assert_true(turn_write(&d));
+    return r;
+}
+
+static int tear_down(void **state)
+{
+    answers_forget(&d);
+    answers_close(&d);
+    strangers_done(&d);
+    leases_done(&d);
+    jobs_done(&d);
+    jobs_close(&d);
+    cards_done(&d);
+    cards_close(&d);
+    mode_services_close(&d);
+    changes_close(&d);
+    commit_close(&d);
+    reload_free(d.reload);
+    divvyd_config_done(&d.config);
+    store_close(d.store);
+    return remove_folder(state);
+}
+
+static uint64_t submit(uid_t uid, const char *array, const char *dependency)
+{
+    AUTO(job_spec) struct job_spec spec;
+    struct job_submit who = { .uid = uid, .gid = uid, .user = user_name(&d, uid) };
+    uint64_t id = 0;
+    fill_spec(&spec, "train");
+    spec.request = (struct request){ .kind = REQUEST_CARDS, .count = 1 };
+    spec.array = array ? text_dup(array) : NULL;
+    spec.dependency = dependency ? text_dup(dependency) : NULL;
+    ok(store_add_job(d.store, &who, &spec, clock_now(), &id, &err));
+    return id;
+}
+
+/* It has the card, since now. */
+static struct now start(uint64_t id)
+{
+    struct placed card = { .part = { .kind = PART_CARD, .card_uuid = CARD, .mem_ppm = PPM } };
+    struct place place = { .items = &card, .count = 1 };
+    struct now now = clock_now();
+    ok(store_add_attempt(d.store, id, 1, &place, now, &err));
+    ok(store_attempt_started(d.store, id, 1, now, &err));
+    ok(store_set_state(d.store, id, JOB_RUNNING, JOB_PENDING, "", now, &err));
+    return now;
+}
+
+static void begin(void)
+{
+    struct snapshot s = { .taken = clock_now() };
+    struct card *c = snapshot_add_card(&s);
+    c->board = board_a100_80();
+    memcpy(c->uuid, CARD, sizeof CARD);
+    ok(cards_load(&d, &err));
+    ok(jobs_load(&d, &err));
+    cards_take(&d, &s);
+    waits_turn(&d);
+    struct sched_decision next;
+    sched_cycle(d.sched, clock_now());
+    assert_int_equal(sched_next(d.sched, cards_now(&d), clock_now(), &next), 0);
+}
+
+static struct job_view view_of(uint64_t id)
+{
+    struct job_view v;
+    ok(ask->job(&d, id, &v, &err));
+    return v;
+}
+
+/* ---- stories ---- */
+
+static void a_job_that_waits_is_told_who_has_its_card_and_until_when(void **state)
+{
+    (void)state;
+    uint64_t runs = submit(ALICE, NULL, NULL), waits = submit(BERT, NULL, NULL);
+    struct now since = start(runs);
+    begin();
+    struct job_view v = view_of(waits);
+    assert_int_equal(v.state, JOB_PENDING);
+    assert_true(text_starts(v.reason, "waits for 1 whole card: gpu0 until "));
+    assert_non_null(strstr(v.reason, " (#1 alice)"));
+    assert_string_equal(v.expected_place, "gpu0");
+    int64_t wait_us = v.expected_start_wall_us - since.wall_us;
+    assert_int_equal((wait_us + CLOCK_MINUTE / 2) / CLOCK_MINUTE, 60); /* its time limit */
+    v = view_of(runs);
+    assert_null(v.reason);
+    assert_int_equal(v.place.count, 1);
+    assert_int_equal(v.start_wall_us, since.wall_us);
+}
+
+static const char *term(const struct why_view *v, const char *what)
+{
+    for (size_t i = 0; i < v->term_count; i++)
+        if (strcmp(v->terms[i].what, what) == 0)
+            return v->terms[i].text;
+    return "";
+}
+
+static void a_job_that_is_not_in_line_is_told_so(void **state)
+{
+    (void)state;
+    uint64_t runs = submit(ALICE, NULL, NULL), waits = submit(BERT, NULL, "afterok:1");
+    (void)start(runs);
+    begin();
+    assert_string_equal(view_of(waits).reason, "waits for #1 to complete");
+    struct why_view why;
+    ok(ask->why(&d, waits, &why, &err));
+    assert_string_equal(why.summary, "#2 waits for #1 to complete");
+    assert_string_equal(term(&why, "order"), "not in line as long as that is so");
+    assert_null(why.ahead);
+    why_view_done(&why);
+    assert_int_equal(ask->why(&d, 7, &why, &err), -ENOENT);
+}
+
+static void tasks_that_wait_alike_are_one_line_of_a_list(void **state)
+{
+    (void)state;
+    struct job_filter filter = { .fold = true };
+    uint64_t runs = submit(ALICE, NULL, NULL), array = submit(BERT, "0-9", NULL);
+    (void)start(runs);
+    ok(store_set_hold(d.store, array + 4, JOB_HOLD_USER, &err));
+    begin();
+    for (int fold = 1; fold >= 0; fold--) {
+        struct api_jobs *list = api_jobs_new(99);
+        filter.fold = fold;
+        ok(ask->jobs(&d, &filter, list, &err));
+        assert_string_equal(list->lines.buf, fold ? "1 2_[0-3] 2_4 2_[5-9]"
+                                                  : "1 2_0 2_1 2_2 2_3 2_4 2_5 2_6 2_7 2_8 2_9");
+        api_jobs_free(list);
+    }
+}
+
+static void many_that_wait_for_others_keep_nobody_from_a_reason(void **state)
+{
+    (void)state;
+    struct job_filter filter = { .fold = false };
+    uint64_t runs = submit(ALICE, NULL, NULL);
+    for (int i = 0; i < 100; i++)
+        (void)submit(BERT, NULL, "afterok:1");
+    (void)submit(BERT, NULL, NULL);
+    (void)start(runs);
+    begin();
+    struct api_jobs *list = api_jobs_new(999);
+    ok(ask->jobs(&d, &filter, list, &err));
+    assert_int_equal(list->silent, 0);
+    api_jobs_free(list);
+}
+
+static void a_job_that_ended_is_told_from_the_store(void **state)
+{
+    (void)state;
+    uint64_t id = submit(ALICE, NULL, NULL);
+    struct job_exit exit = { .kind = EXIT_CODE, .value = 7 };
+    struct now now = start(id);
+    ok(store_end_attempt(d.store, id, 1, JOB_FAILED, &exit, 0, now, &err));
+    ok(store_set_state(d.store, id, JOB_FAILED, JOB_PENDING, "exit code 7", now, &err));
+    begin();
+    assert_null(jobs_find(&d, id));
+    struct job_view v = view_of(id);
+    assert_int_equal(v.state, JOB_FAILED);
+    assert_int_equal(v.exit.value, 7);
+    assert_string_equal(v.command.argv[1], "train.py");
+    assert_null(v.why); /* an older release wrote the words alone */
+    struct why_view why;
+    ok(ask->why(&d, id, &why, &err));
+    assert_string_equal(why.summary, "#1 is failed on gpu0: exit code 7");
+    why_view_done(&why);
+}
+
+static void why_a_job_ended_is_its_exit_where_nothing_else_was_said(void **state)
+{
+    (void)state;
+    uint64_t id = submit(ALICE, NULL, NULL);
+    struct job_exit exit = { .kind = EXIT_CODE, .value = 7 };
+    struct now now = start(id);
+    ok(store_end_attempt(d.store, id, 1, JOB_FAILED, &exit, 0, now, &err));
+    ok(store_set_state(d.store, id, JOB_FAILED, JOB_PENDING, "", now, &err));
+    begin();
+    struct job_view v = view_of(id);
+    assert_null(v.reason);
+    assert_int_equal(v.why->clauses[0].code, REASON_EXIT_CODE);
+    assert_int_equal(v.why->clauses[0].count, 7);
+    struct job_facts facts = v.facts;
+    auto_json json_t *list = json_pack("[{s:s, s:s}]", "code", "cancelled", "user", "bert");
+    ok(store_set_why(d.store, &facts, list, &err));
+    v = view_of(id);
+    assert_int_equal(v.why->clauses[0].code, REASON_CANCELLED);
+    assert_string_equal(v.why->clauses[0].user, "bert");
+}
+
+/* ---- Prometheus ---- */
+
+static size_t walked;
+
+void *__real_map_next(const struct map *m, size_t *i);
+void *__wrap_map_next(const struct map *m, size_t *i);
+
+void *__wrap_map_next(const struct map *m, size_t *i)
+{
+    void *next = __real_map_next(m, i);
+    walked += next != NULL;
+    return next;
+}
+
+static void what_prometheus_is_told_costs_no_look_at_each_job(void **state)
+{
+    (void)state;
+    AUTO(text) struct text page = TEXT_INIT;
+    (void)start(submit(ALICE, NULL, NULL));
+    for (int i = 0; i < 300; i++)
+        (void)submit(BERT, NULL, NULL);
+    begin();
+    walked = 0;
+    ask->metrics(&d, false, &page);
+    assert_int_equal(walked, 0);
+    assert_non_null(strstr(page.buf, "state=\"pending\"} 300\n"));
+    assert_non_null(strstr(page.buf, "holder=\"job\",user=\"alice\""));
+    struct daemon_view v;
+    ask->daemon(&d, &v);
+    assert_int_equal(walked, 0);
+    assert_int_equal(v.jobs[JOB_PENDING], 300);
+    assert_int_equal(v.jobs[JOB_RUNNING], 1);
+}
+
+#define STORY(f) cmocka_unit_test_setup_teardown(f, set_up, tear_down)
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        STORY(a_job_that_waits_is_told_who_has_its_card_and_until_when),
+        STORY(a_job_that_is_not_in_line_is_told_so),
+        STORY(tasks_that_wait_alike_are_one_line_of_a_list),
+        STORY(many_that_wait_for_others_keep_nobody_from_a_reason),
+        STORY(a_job_that_ended_is_told_from_the_store),
+        STORY(why_a_job_ended_is_its_exit_where_nothing_else_was_said),
+        STORY(what_prometheus_is_told_costs_no_look_at_each_job),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

@@ -1,0 +1,406 @@
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#include <cmocka.h>
+#include <errno.h>
+
+#include "daemon/gpus/gpus.h"
+#include "daemon/reconfig/reconfig.h"
+#include "daemon/reconfig/mode_services.h"
+#include "daemon/reconfig/blockers.h"
+#include "daemon/daemon.h"
+#include "lib/picture.h"
+#include "daemon/store/jobs.h"
+#include "lib/store_dir.h"
+
+/* ---- the rooms around it, as far as it asks them ---- */
+
+static struct {
+    bool services_run;             /* monitors that are in the way */
+    int step_code;                 /* whether `act` takes a step */
+    size_t sent, releases;         /* steps that it got; how often `watch` was asked to let go */
+    size_t obstacles, quarantined; /* cards that are passed over from here on */
+    size_t recorded;               /* slices that became Divvy's own */
+} around;
+
+static struct daemon d;
+static struct card_memory memory;
+
+struct card_memory *cards_find(const struct daemon *of, const char *uuid)
+{
+    (void)of;
+    return strcmp(uuid, memory.row.uuid) == 0 ? &memory : NULL;
+}
+
+uint64_t cards_generation(const struct daemon *of, const char *uuid, uint32_t gi, uint32_t ci)
+{
+    (void)of, (void)uuid;
+    return 100 * gi + ci;
+}
+
+void cards_step_done(struct daemon *of, const struct step *s, uint64_t job_id)
+{
+    (void)of, (void)job_id;
+    around.recorded += s->kind == STEP_CI_CREATE;
+}
+
+void cards_quarantine(struct daemon *of, const char *uuid, const char *why)
+{
+    (void)of, (void)uuid, (void)why;
+    around.quarantined++;
+}
+
+int cards_lock(struct daemon *of, struct card_memory *m, struct err *e)
+{
+    (void)of, (void)m, (void)e;
+    return 0;
+}
+
+void cards_no_turn(struct daemon *of, const char *uuid)
+{
+    (void)of, (void)uuid;
+}
+
+void cards_changed(struct daemon *of)
+{
+    (void)of;
+}
+
+void children_refresh(struct children *c)
+{
+    (void)c;
+}
+
+void children_release(struct children *c)
+{
+    (void)c;
+    around.releases++;
+}
+
+bool children_can_step(const struct children *c)
+{
+    (void)c;
+    return true;
+}
+
+int children_step(struct children *c, const struct step *s, struct err *e)
+{
+    (void)c, (void)s, (void)e;
+    around.sent += around.step_code == 0;
+    return around.step_code;
+}
+
+bool turn_write(struct daemon *of)
+{
+    return store_is_open(of->store) || store_begin(of->store, NULL) == 0;
+}
+
+void obstacles_failed(struct daemon *of, const struct apply *a)
+{
+    (void)of, (void)a;
+    around.obstacles++;
+}
+
+void obstacles_over(struct daemon *of, const struct plan *done)
+{
+    (void)of, (void)done;
+}
+
+bool mode_services_away(const struct daemon *of)
+{
+    (void)of;
+    return !around.services_run;
+}
+
+/* ---- a card, and a slice that is to be made on it ---- */
+
+static struct plan plan;
+static struct cut cut;
+static size_t overs;
+
+static void on_over(struct daemon *of, struct cut *c)
+{
+    assert_ptr_equal(of, &d);
+    assert_false(c->open);
+    overs++;
+}
+
+static int set_up(void **state)
+{
+    int r = make_folder(state);
+    memset(&around, 0, sizeof around);
+    overs = 0;
+    cut = (struct cut){ .open = false };
+    d = (struct daemon){ .store = r == 0 ? open_store() : NULL };
+    memory = (struct card_memory){ .row.uuid = "GPU-a" };
+    memcpy(memory.last.uuid, "GPU-a", sizeof "GPU-a");
+    plan = (struct plan)PLAN_INIT;
+    plan_add(&plan, STEP_GI_CREATE, &memory.last);
+    struct step *ci = plan_add(&plan, STEP_CI_CREATE, &memory.last);
+    struct step *gi = &plan.steps[0]; /* the second one may have moved it */
+    gi->start = ci->start = 4;
+    gi->units = ci->units = 2;
+    gi->profile_id = ci->profile_id = 14;
+    picture_show(&d, &memory);
+    changes_open(&d);
+    return r;
+}
+
+static int tear_down(void **state)
+{
+    apply_done(&cut.apply);
+    plan_done(&plan);
+    changes_close(&d);
+    picture_done(&d);
+    store_close(d.store);
+    return remove_folder(state);
+}
+
+static int count_row(const struct journal_row *row, void *arg)
+{
+    enum journal_state *last = arg;
+    *last = row->state;
+    return 0;
+}
+
+/* What the journal of the open cut says; -1: none is open. */
+static int journal(void)
+{
+    int last = -1;
+    ok(store_each_open_step(d.store, count_row, &last, &err));
+    return last;
+}
+
+/* To the end of a turn: before the commit, and after it. */
+static void turn(void)
+{
+    cuts_prepare(&d);
+    if (store_is_open(d.store))
+        ok(store_commit(d.store, &err));
+    cuts_send(&d);
+}
+
+static void answer(int code)
+{
+    const struct err why = { .code = code, .text = "the driver said no" };
+    struct step done = *apply_next(&cut.apply);
+    done.gi = 5;
+    done.ci = 0;
+    memcpy(done.uuid, "MIG-a", sizeof "MIG-a");
+    cut_step_answer(&d, code, code ? NULL : &done, &why);
+}
+
+static void a_step_is_in_the_store_before_it_is_sent(void **state)
+{
+    (void)state;
+    struct placed item = { .part = { .kind = PART_SLICE, .start = 4, .profile_id = 14 } };
+    struct place place = { .items = &item, .count = 1 };
+    memcpy(item.card_uuid, "GPU-a", sizeof "GPU-a");
+    assert_true(cut_begin_for(&d, &cut, &plan, "alice", on_over));
+    assert_int_equal(journal(), JOURNAL_PLANNED);
+    cuts_prepare(&d);
+    assert_int_equal(journal(), JOURNAL_SENT);
+    assert_true(memory.changing);
+    assert_int_equal(around.sent, 0);
+    turn();
+    assert_int_equal(around.sent, 1);
+    answer(0);
+    assert_false(memory.changing);
+    assert_int_equal(overs, 0);
+    turn();
+    answer(0);
+    assert_int_equal(around.sent, 2);
+    assert_int_equal(overs, 1);
+    assert_int_equal(journal(), -1);
+    assert_int_equal(cut.apply.state, APPLY_DONE);
+    cut_fill_place(&d, &cut, &place);
+    assert_int_equal(item.gi, 5);
+    assert_int_equal(item.generation, 500);
+    assert_string_equal(item.uuid, "MIG-a");
+}
+
+static void what_failed_is_undone_and_its_card_passed_over_for_jobs(void **state)
+{
+    (void)state;
+    const struct place nowhere = { .count = 0 };
+    assert_true(turn_write(&d));
+    uint64_t id = add_job(d.store, "train");
+    ok(store_add_attempt(d.store, id, 1, &nowhere, noon, &err));
+    cut_begin_job(&d, &cut, &plan, id, 1, on_over);
+    assert_true(cuts_of_jobs_on(&d, "GPU-a"));
+    assert_false(cuts_of_jobs_on(&d, "GPU-b"));
+    turn();
+    answer(0);
+    turn();
+    answer(-EIO);
+    assert_int_equal(cut.apply.state, APPLY_BACK);
+    while (!overs) {
+        turn();
+        answer(0);
+    }
+    assert_int_equal(cut.apply.state, APPLY_ROLLED_BACK);
+    assert_int_equal(around.obstacles, 1);
+    assert_int_equal(around.quarantined, 0);
+    assert_false(cuts_touch(&d, NULL));
+}
+
+static void a_card_that_cannot_be_put_back_takes_nobody(void **state)
+{
+    (void)state;
+    assert_true(cut_begin_for(&d, &cut, &plan, "alice", on_over));
+    turn();
+    answer(0);
+    for (int i = 0; i < 9 && !overs; i++) {
+        turn();
+        answer(-EIO);
+    }
+    assert_int_equal(cut.apply.state, APPLY_STUCK);
+    assert_true(around.quarantined > 0);
+}
+
+/* `act` was killed in the middle: nobody knows what it did. */
+static void nothing_is_begun_before_a_lost_step_was_looked_up(void **state)
+{
+    (void)state;
+    assert_true(cut_begin_for(&d, &cut, &plan, "alice", on_over));
+    turn();
+    answer(-ETIMEDOUT);
+    assert_true(cuts_unsure(&d));
+    turn();
+    assert_int_equal(around.sent, 1);
+    memory.seen = memory.last.mig_now = memory.last.mig_pending = true;
+    cuts_recover(&d); /* this picture is older */
+    assert_true(cuts_unsure(&d));
+    struct now later = clock_now();
+    later.boot_us += CLOCK_SECOND;
+    picture_taken(&d, later);
+    cuts_recover(&d);
+    assert_false(cuts_unsure(&d));
+    turn(); /* it was not done: once more */
+    assert_int_equal(around.sent, 2);
+}
+
+static void a_mode_waits_until_everybody_has_let_go(void **state)
+{
+    (void)state;
+    AUTO(plan) struct plan mode = PLAN_INIT;
+    (void)plan_add(&mode, STEP_MIG_ON, &memory.last);
+    around.services_run = true;
+    assert_true(cut_begin_for(&d, &cut, &mode, "alice", on_over));
+    assert_true(cuts_need_cards_alone(&d));
+    turn();
+    assert_false(cuts_prepared(&d));
+    around.services_run = false;
+    turn();
+    turn();
+    assert_int_equal(around.releases, 1);
+    assert_int_equal(around.sent, 0);
+    cuts_released(&d);
+    assert_int_equal(around.sent, 1);
+}
+
+static void a_card_that_does_not_answer_is_not_waited_for(void **state)
+{
+    (void)state;
+    memory.silent = true;
+    assert_true(cut_begin_for(&d, &cut, &plan, "alice", on_over));
+    turn();
+    assert_int_equal(around.sent, 0);
+    assert_int_equal(overs, 1);
+    assert_int_equal(cut.apply.code, -ENODEV);
+}
+
+static bool is_alices(const struct journal_row *row, void *arg)
+{
+    (void)arg;
+    return strcmp(row->who, "alice") == 0;
+}
+
+static void it_is_taken_up_by_whoever_knows_it_as_his(void **state)
+{
+    (void)state;
+    struct cut again = { .open = false };
+    assert_true(cut_begin_for(&d, &cut, &plan, "alice", on_over));
+    turn();
+    cut_forget(&d, &cut); /* divvyd is killed */
+    changes_close(&d);
+    changes_open(&d);
+    assert_int_equal(cut_resume(&d, &again, is_alices, NULL, on_over, &err), 1);
+    assert_true(cuts_unsure(&d));
+    assert_true(again.apply.under_way);
+    assert_true(cuts_touch(&d, "GPU-a"));
+    cut_forget(&d, &again);
+    apply_done(&again.apply);
+}
+
+/* The GPU hangs in the second step, then answers again and shows `left`. */
+static void hang_and_return(struct slice left)
+{
+    assert_true(cut_begin_for(&d, &cut, &plan, "alice", on_over));
+    turn();
+    answer(0);
+    turn();
+    answer(-ETIMEDOUT);
+    memory.silent = true;
+    picture_taken(&d, (struct now){ .boot_us = clock_now().boot_us + CLOCK_SECOND });
+    cuts_recover(&d);
+    assert_int_equal(cut.apply.state, APPLY_STUCK);
+    memory.last.slices = &left;
+    memory.last.slice_count = 1;
+    cuts_clean_up(&d);
+    assert_false(cuts_touch(&d, NULL));
+    memory.silent = false;
+    cuts_clean_up(&d);
+    memory.last.slices = NULL;
+    memory.last.slice_count = 0;
+}
+
+static void the_cleanup_after_a_hang_is_resumed_from_the_journal(void **state)
+{
+    (void)state;
+    hang_and_return((struct slice){ .gi = 5, .ci = NOT_AN_INSTANCE, .start = 4, .profile_id = 14 });
+    changes_unload(&d);
+    assert_false(cuts_touch(&d, NULL));
+    ok(changes_load(&d, &err));
+    const struct cut *cleanup = cuts_next(&d, &(size_t){ 0 });
+    assert_non_null(cleanup);
+    assert_int_equal(apply_next(&cleanup->apply)->kind, STEP_GI_DESTROY);
+    assert_int_equal(apply_next(&cleanup->apply)->gi, 5);
+    changes_unload(&d);
+}
+
+static void a_slice_completed_during_a_hang_is_recorded(void **state)
+{
+    (void)state;
+    hang_and_return((struct slice){ .gi = 5, .start = 4, .profile_id = 14 });
+    assert_int_equal(around.recorded, 1);
+    assert_false(cuts_touch(&d, NULL));
+}
+
+static void an_unrelated_empty_instance_survives_a_hang(void **state)
+{
+    (void)state;
+    hang_and_return((struct slice){ .gi = 3, .ci = NOT_AN_INSTANCE, .profile_id = 14 });
+    assert_false(cuts_touch(&d, NULL));
+}
+
+#define STORY(f) cmocka_unit_test_setup_teardown(f, set_up, tear_down)
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        STORY(a_step_is_in_the_store_before_it_is_sent),
+        STORY(what_failed_is_undone_and_its_card_passed_over_for_jobs),
+        STORY(a_card_that_cannot_be_put_back_takes_nobody),
+        STORY(nothing_is_begun_before_a_lost_step_was_looked_up),
+        STORY(a_mode_waits_until_everybody_has_let_go),
+        STORY(a_card_that_does_not_answer_is_not_waited_for),
+        STORY(it_is_taken_up_by_whoever_knows_it_as_his),
+        STORY(the_cleanup_after_a_hang_is_resumed_from_the_journal),
+        STORY(a_slice_completed_during_a_hang_is_recorded),
+        STORY(an_unrelated_empty_instance_survives_a_hang),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

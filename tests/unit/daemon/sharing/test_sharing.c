@@ -1,0 +1,277 @@
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#include <cmocka.h>
+#include <string.h>
+#include <systemd/sd-event.h>
+
+#include "lib/gpu_models.h"
+#include "daemon/gpus/gpus.h"
+#include "daemon/daemon.h"
+#include "daemon/jobs/jobs.h"
+#include "daemon/sharing/sharing.h"
+#include "host/jobdir/jobdir.h"
+#include "lib/store_dir.h"
+#include "lib/three_users.h"
+
+#define CARD "GPU-11111111-1111-1111-1111-111111111111"
+#define GIB (UINT64_C(1) << 30)
+
+static struct daemon d;
+static size_t changes; /* that whoever watches a job was told */
+
+void api_job_changed(struct api *api, uint64_t id)
+{
+    (void)api, (void)id;
+    changes++;
+}
+
+void api_jobs_free(struct api_jobs *out)
+{
+    (void)out;
+}
+
+static void expect_nothing(const struct daemon *of, struct card *c)
+{
+    (void)of, (void)c;
+}
+
+/* ---- a card that two jobs share, 6 GiB each ---- */
+
+static int set_up(void **state)
+{
+    static char no_cgroup[] = "";
+    int r = make_folder(state);
+    d = (struct daemon){ .cgroup_root = no_cgroup,
+                         .paths.root = folder,
+                         .paths.driver_root = folder };
+    divvyd_config_init(&d.config);
+    d.config.default_pool = POOL_QUEUE;
+    d.config.default_mode = MODE_SHARED;
+    changes = 0;
+    ok(store_open(folder, clock_boot_id(), &d.store, &err));
+    ok(sd_event_new(&d.event));
+    d.notify = notify_new(&(struct notify_setup){ .hook = NULL });
+    commit_open(&d);
+    cards_open(&d, &(struct cards_events){
+                       .expect = expect_nothing, .hold = jobs_hold, .mark = shares_mark });
+    jobs_open(&d);
+    changes_open(&d);
+    ok(shares_open(&d, &err));
+    ok(cards_load(&d, &err));
+    ok(jobs_load(&d, &err));
+    return r;
+}
+
+static int tear_down(void **state)
+{
+    if (store_is_open(d.store))
+        ok(store_commit(d.store, &err));
+    shares_close(&d);
+    jobs_done(&d);
+    jobs_close(&d);
+    cards_done(&d);
+    cards_close(&d);
+    changes_close(&d);
+    commit_close(&d);
+    notify_free(d.notify);
+    divvyd_config_done(&d.config);
+    store_close(d.store);
+    sd_event_unref(d.event);
+    return remove_folder(state);
+}
+
+static struct job *run(uint64_t promised_bytes)
+{
+    AUTO(job_spec) struct job_spec spec;
+    struct job_submit who = { .uid = ALICE, .gid = ALICE, .user = "alice" };
+    struct placed share = { .part = { .kind = PART_SHARE, .mem_bytes = promised_bytes } };
+    struct place place = { .items = &share, .count = 1 };
+    struct now now = clock_now();
+    uint64_t id = 0;
+    memcpy(share.card_uuid, CARD, sizeof CARD);
+    fill_spec(&spec, "train");
+    assert_true(turn_write(&d));
+    ok(store_add_job(d.store, &who, &spec, now, &id, &err));
+    ok(store_add_attempt(d.store, id, 1, &place, now, &err));
+    ok(store_attempt_started(d.store, id, 1, now, &err));
+    ok(store_set_state(d.store, id, JOB_RUNNING, JOB_PENDING, "", now, &err));
+    jobs_done(&d);
+    jobs_drop_todo(&d);
+    ok(jobs_load(&d, &err));
+    return jobs_find(&d, id);
+}
+
+/* What each of the jobs, from 1 on, holds at that second; UINT64_MAX: not told. */
+static void see(int second, const uint64_t *held, size_t count)
+{
+    struct snapshot s = { .taken = later(second * CLOCK_SECOND) };
+    struct card *c = snapshot_add_card(&s);
+    c->board = board_rtx4090();
+    memcpy(c->uuid, CARD, sizeof CARD);
+    (void)snprintf(c->bus_id, sizeof c->bus_id, "00000000:07:00.0");
+    c->known = KNOW_MEMORY | KNOW_PROCESSES;
+    c->mem_total_bytes = 24 * GIB;
+    c->processes = mem_new(count * sizeof *c->processes);
+    c->process_count = count;
+    for (size_t i = 0; i < count; i++) {
+        c->processes[i] = (struct gpu_process){ .pid = 100 + (pid_t)i, .mem_bytes = held[i] };
+        c->mem_used_bytes += held[i] == UINT64_MAX ? GIB : held[i];
+    }
+    cards_take(&d, &s);
+    struct card_memory *m = cards_find(&d, CARD);
+    free(m->owners);
+    m->owners = mem_new(count * sizeof *m->owners);
+    for (size_t i = 0; i < count; i++)
+        m->owners[i] = i + 1;
+    shares_snapshot(&d);
+}
+
+static bool is_told(const struct job *j, int second)
+{
+    auto_free char *words = shares_words(j, later(second * CLOCK_SECOND).boot_us);
+    return words != NULL;
+}
+
+/* ---- stories ---- */
+
+static void who_takes_more_is_told_and_ended_and_his_neighbour_is_not(void **state)
+{
+    (void)state;
+    const uint64_t held[] = { 6 * GIB, 9 * GIB };
+    (void)run(6 * GIB);
+    struct job *over = run(6 * GIB);
+    struct job *kept = jobs_find(&d, 1);
+    int told = -1;
+    int second = 0;
+    for (; over->state == JOB_RUNNING && second < 20; second++) {
+        see(second, held, 2);
+        if (told < 0 && is_told(over, second))
+            told = second;
+        assert_false(is_told(kept, second));
+    }
+    assert_in_range(told, 2, 3);
+    assert_in_range(second - 1, 12, 14);
+    assert_int_equal(changes, 2);
+    assert_int_equal(over->state, JOB_ENDING);
+    assert_int_equal(over->verdict, JOB_OOM);
+    assert_int_equal(over->attempt->stop_reason, JOBDIR_STOP_MEMORY);
+    assert_string_equal(over->reason, "it had 9.0 GiB of gpu0's memory and was promised 6.0 GiB");
+    assert_int_equal(kept->state, JOB_RUNNING);
+    for (; second < 40; second++) /* it takes its time to end */
+        see(second, held, 2);
+    assert_int_equal(kept->state, JOB_RUNNING);
+}
+
+static void what_the_driver_does_not_tell_is_held_against_nobody(void **state)
+{
+    (void)state;
+    const uint64_t held[] = { UINT64_MAX };
+    struct job *j = run(6 * GIB);
+    for (int second = 0; second < 30; second++)
+        see(second, held, 1);
+    assert_int_equal(j->state, JOB_RUNNING);
+    assert_false(is_told(j, 30));
+}
+
+static void who_gives_it_back_hears_no_more_of_it(void **state)
+{
+    (void)state;
+    const uint64_t much[] = { 9 * GIB }, enough[] = { 6 * GIB };
+    struct job *j = run(6 * GIB);
+    for (int second = 0; second < 8; second++)
+        see(second, much, 1);
+    assert_true(is_told(j, 8));
+    see(8, enough, 1);
+    assert_false(is_told(j, 8));
+    for (int second = 9; second < 18; second++)
+        see(second, much, 1);
+    assert_int_equal(j->state, JOB_RUNNING); /* the time begins anew */
+}
+
+/* What a supervisor would have the output say; NULL: nothing new. */
+static char *read_note(int64_t *last_us)
+{
+    auto_close int dir = -1;
+    ok(jobdir_open(d.paths.jobs, 1, 1, &dir, &err));
+    return jobdir_read_note(dir, last_us);
+}
+
+static void its_output_says_it_once_for_each_time(void **state)
+{
+    (void)state;
+    const uint64_t much[] = { 9 * GIB }, enough[] = { 6 * GIB };
+    auto_free char *jobs = text_fmt("%s/jobs", folder);
+    auto_free char *own = jobdir_path(jobs, 1, 1);
+    int64_t last_us = 0;
+    int second = 0;
+    ok(file_mkdirs(own, 0700, &err));
+    d.paths.jobs = jobs;
+    (void)run(6 * GIB);
+    for (; second < 4; second++)
+        see(second, much, 1);
+    auto_free char *told = read_note(&last_us);
+    assert_non_null(told);
+    assert_string_equal(told,
+                        "this job is using 9.0 GiB of gpu0's memory; it will be killed in 10s "
+                        "unless it drops below 6.0 GiB");
+    shares_close(&d); /* as another divvyd would find it */
+    ok(shares_open(&d, &err));
+    changes = 0;
+    for (; second < 8; second++)
+        see(second, much, 1);
+    assert_true(is_told(jobs_find(&d, 1), second));
+    assert_null(read_note(&last_us));
+    assert_int_equal(changes, 1);
+    see(second++, enough, 1);
+    assert_int_equal(changes, 2); /* who watches it sees that it is fine again */
+    for (int end = second + 4; second < end; second++)
+        see(second, much, 1);
+    auto_free char *again = read_note(&last_us);
+    assert_non_null(again);
+    d.paths.jobs = NULL;
+}
+
+static void memory_is_held_when_it_is_for_all_of_them(void **state)
+{
+    (void)state;
+    const uint64_t held[] = { GIB, UINT64_MAX };
+    (void)run(6 * GIB);
+    struct job *other = run(6 * GIB);
+    struct job *one = jobs_find(&d, 1);
+    see(0, held, 2);
+    const struct inventory_card *c = &cards_now(&d)->cards[0];
+    assert_int_equal(c->share_count, 2);
+    for (size_t i = 0; i < 2; i++)
+        assert_true(c->shares[i].used_bytes ==
+                    (c->shares[i].holder.job_id == 1 ? GIB : SHARE_USED_UNKNOWN));
+    assert_false(c->memory_held);
+    cards_find(&d, CARD)->memory_held = true; /* it was tried */
+    one->attempt->started_boot_us = other->attempt->started_boot_us = 1;
+    one->attempt->cards_held = true;
+    cards_stale(&d);
+    assert_false(cards_now(&d)->cards[0].memory_held);
+    other->attempt->cards_held = true;
+    cards_stale(&d);
+    assert_true(cards_now(&d)->cards[0].memory_held);
+    cards_find(&d, CARD)->row.pool = POOL_KUBERNETES; /* nobody sets a limit for pods */
+    cards_changed(&d);
+    assert_false(cards_now(&d)->cards[0].memory_held);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test_setup_teardown(who_takes_more_is_told_and_ended_and_his_neighbour_is_not,
+                                        set_up, tear_down),
+        cmocka_unit_test_setup_teardown(what_the_driver_does_not_tell_is_held_against_nobody,
+                                        set_up, tear_down),
+        cmocka_unit_test_setup_teardown(who_gives_it_back_hears_no_more_of_it, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(its_output_says_it_once_for_each_time, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(memory_is_held_when_it_is_for_all_of_them, set_up,
+                                        tear_down),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

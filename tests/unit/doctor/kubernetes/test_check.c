@@ -1,0 +1,221 @@
+/* Healthy nodes of Kubernetes, and what may be wrong with each. */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include <cmocka.h>
+
+#include "base/cleanup.h"
+#include "lib/gpu_models.h"
+#include "doctor/kubernetes/check.h"
+
+/* "key=value" changes a field of a healthy node; each site is that node with one or two changes. */
+struct change {
+    const char *field, *value;
+};
+
+#define DUMP                                                                                       \
+    "version = 2\n"                                                                                \
+    "[plugins]\n"                                                                                  \
+    "  [plugins.\"io.containerd.grpc.v1.cri\"]\n"                                                  \
+    "    cdi_spec_dirs = [\"/etc/cdi\", \"/var/run/cdi\"]\n"                                       \
+    "    enable_cdi = true\n"
+#define GATES                                                                                      \
+    "kubernetes_feature_enabled{name=\"DRAPartitionableDevices\",stage=\"ALPHA\"} 1\n"             \
+    "kubernetes_feature_enabled{name=\"DRAExtendedResource\",stage=\"ALPHA\"} 1\n"                 \
+    "kubernetes_feature_enabled{name=\"DRADeviceTaints\",stage=\"ALPHA\"} 1\n"
+
+static void set(char **place, const char *value)
+{
+    free(*place);
+    *place = text_dup(value);
+}
+
+static void change(struct kubelet_site *s, const char *field, const char *value)
+{
+    static const struct {
+        const char *name;
+        size_t at;
+    } texts[] = {
+        { "version", offsetof(struct kubelet_site, version) },
+        { "runtime_version", offsetof(struct kubelet_site, runtime_version) },
+        { "runtime_config", offsetof(struct kubelet_site, runtime_config) },
+        { "cdi", offsetof(struct kubelet_site, cdi) },
+        { "cdi_content", offsetof(struct kubelet_site, cdi_content) },
+        { "runtime_file", offsetof(struct kubelet_site, runtime_file) },
+        { "root_dir", offsetof(struct kubelet_site, root_dir) },
+        { "allocatable", offsetof(struct kubelet_site, allocatable) },
+        { "labels", offsetof(struct kubelet_site, labels) },
+        { "gates", offsetof(struct kubelet_site, gates) },
+    };
+    for (size_t i = 0; i < sizeof texts / sizeof *texts; i++)
+        if (strcmp(texts[i].name, field) == 0)
+            set((char **)((char *)s + texts[i].at), value);
+    if (strcmp(field, "wrong_root") == 0)
+        s->wrong_root = true;
+    if (strcmp(field, "theirs") == 0)
+        s->theirs = true;
+    if (strcmp(field, "plugin") == 0)
+        s->plugin = false;
+    if (strcmp(field, "driver") == 0)
+        s->driver = true;
+    if (strcmp(field, "crio") == 0) {
+        s->runtime = RUNTIME_CRIO;
+        set(&s->runtime_version, "1.28.4");
+    }
+    if (strcmp(field, "pool") == 0)
+        s->inv.cards[0].pool = POOL_QUEUE;
+    if (strcmp(field, "cut") == 0)
+        s->inv.cards[0].card.mig_now = true;
+}
+
+static void make(struct kubelet_site *s)
+{
+    *s = (struct kubelet_site){ .node = text_dup("gpu01"),
+                                .runtime = RUNTIME_CONTAINERD,
+                                .runtime_version = text_dup("1.7.24"),
+                                .runtime_config = text_dup(DUMP),
+                                .cdi = text_dup("/run/cdi/divvy.json"),
+                                .plugin = true,
+                                .labels = text_dup("{\"nvidia.com/gpu.deploy.device-plugin\":"
+                                                   "\"divvy\"}"),
+                                .version = text_dup("v1.34.3"),
+                                .gates = text_dup(GATES) };
+    inventory_add(&s->inv, board_a100_80())->pool = POOL_KUBERNETES;
+}
+
+static void test_on_a_healthy_node_nothing_is_found(void **state)
+{
+    static const struct change fine[][2] = {
+        { { "node", "" }, { "node", "" } },
+        { { "driver", "" }, { "plugin", "" } },
+        { { "runtime_version", "2.1.0" }, { "runtime_config", "cdi_spec_dirs = ['/run/cdi']\n" } },
+        { { "crio", "" }, { "runtime_config", "# cdi_spec_dirs = [\n# \"/etc/cdi\",\n# ]\n" } },
+        { { "crio", "" }, { "runtime_config", "cdi_spec_dirs = [\n\t\"/run/cdi\",\n]\n" } },
+        { { "runtime_config", NULL }, { "labels", NULL } },
+        { { "cut", "" }, { "driver", "" } },
+        { { "root_dir", "/data/kubelet" }, { "allocatable", "{\"nvidia.com/gpu\":\"0\"}" } },
+        { { "driver", "" }, { "allocatable", "{\"hugepages-1Gi\":\"0\"}" } },
+    };
+    (void)state;
+    for (size_t i = 0; i < sizeof fine / sizeof *fine; i++) {
+        AUTO(kubelet_site) struct kubelet_site s;
+        AUTO(findings) struct findings found = FINDINGS_INIT;
+        make(&s);
+        change(&s, fine[i][0].field, fine[i][0].value);
+        change(&s, fine[i][1].field, fine[i][1].value);
+        kubelet_check(&s, &found);
+        if (found.count)
+            fail_msg("%zu: %s", i, found.list[0].what);
+    }
+}
+
+static const struct {
+    struct change change, other;
+    const char *id, *next; /* `next` is the beginning of one of the lines */
+} faults[] = {
+    { { "pool", "" }, { "", "" }, "no-cards", "sudo divvy pool gpu0 kubernetes" },
+    { { "cut", "" }, { "", "" }, "empty-card", "sudo divvy slice create gpu0 1g.10gb" },
+    { { "cdi_content", "\"/lib/libcuda.so.1\" \"hooks\"" },
+      { "", "" },
+      "no-uvm",
+      "sudo modprobe nvidia-uvm" },
+    { { "cdi_content", "\"/dev/nvidia-uvm\"" }, { "", "" }, "no-libraries", "--set driverRoot" },
+    { { "cdi_content", "\"/dev/nvidia-uvm\" \"/lib/libcuda.so.1\"" }, { "", "" }, "no-hook", NULL },
+    { { "root_dir", "/data/kubelet" },
+      { "wrong_root", "" },
+      "kubelet-root",
+      "--kubelet /data/kubelet" },
+    { { "driver", "" },
+      { "allocatable", "{\"nvidia.com/gpu\":\"0\"}" },
+      "stale-resources",
+      "kubectl patch node gpu01" },
+    { { "runtime_config", "" },
+      { "runtime_file", "/k3s/agent/etc/containerd/config.toml" },
+      "cdi-off",
+      "sudo cp -n /k3s/agent/etc/containerd/config.toml "
+      "/k3s/agent/etc/containerd/config.toml.tmpl" },
+    { { "runtime_config", "" },
+      { "runtime_file", "/etc/k0s/containerd.toml" },
+      "cdi-off",
+      "sudo systemctl try-restart 'k0s*'" },
+    { { "runtime_config", "" },
+      { "runtime_file", "/var/snap/microk8s/1/args/containerd.toml" },
+      "cdi-off",
+      "sudo snap restart" },
+    { { "cdi", NULL }, { "", "" }, "no-cdi-file", "cdi: on" },
+    { { "runtime_version", "1.6.20~ds1" },
+      { "runtime_config", "" },
+      "old-runtime",
+      "DEVICE_LIST_STRATEGY=envvar" },
+    { { "crio", "" }, { "runtime_version", "1.22.1" }, "old-runtime", "DEVICE_LIST" },
+    { { "runtime_config", "enable_cdi = false # why?\n" },
+      { "", "" },
+      "cdi-off",
+      "[plugins.\"io.containerd.grpc.v1.cri\"]" },
+    { { "runtime_config", "version = 2\n" }, { "", "" }, "cdi-off", "  enable_cdi = true" },
+    { { "runtime_version", "2.0.4" },
+      { "runtime_config", "  enable_cdi = false\n" },
+      "cdi-off",
+      "[plugins.'io.containerd.cri.v1.runtime']" },
+    { { "runtime_config", "enable_cdi = true\ncdi_spec_dirs = [\"/etc/cdi\"]\n" },
+      { "", "" },
+      "cdi-folder",
+      NULL },
+    { { "theirs", "" },
+      { "labels", "{\"nvidia.com/gpu.deploy.device-plugin\":\"true\"}" },
+      "two-plugins",
+      "kubectl label --overwrite node gpu01 nvidia.com/gpu.deploy.device-plugin=divvy" },
+    { { "theirs", "" },
+      { "labels", "{}" },
+      "two-plugins",
+      "kubectl -n kube-system patch daemonset" },
+    { { "plugin", "" }, { "", "" }, "no-plugin", "kubectl -n divvy get pods" },
+    { { "plugin", "" }, { "labels", "{}" }, "no-plugin", "sudo systemctl enable --now" },
+    { { "labels", "{\"nvidia.com/gpu.deploy.mig-manager\":\"true\"}" },
+      { "", "" },
+      "two-managers",
+      "kubectl label --overwrite node gpu01 nvidia.com/gpu.deploy.mig-manager=divvy" },
+    { { "version", "v1.28.9+k3s1" },
+      { "", "" },
+      "old-kubelet",
+      "DEVICE_LIST_STRATEGY=cdi-annotations" },
+    { { "driver", "" },
+      { "gates",
+        "kubernetes_feature_enabled{name=\"DRAPartitionableDevices\",stage=\"ALPHA\"} 0\n" },
+      "gate-partitionable",
+      "--feature-gates=DRAPartitionableDevices=true" },
+};
+
+static void test_each_fault_is_found_and_has_its_remedy(void **state)
+{
+    (void)state;
+    for (size_t i = 0; i < sizeof faults / sizeof *faults; i++) {
+        AUTO(kubelet_site) struct kubelet_site s;
+        AUTO(findings) struct findings found = FINDINGS_INIT;
+        make(&s);
+        change(&s, faults[i].change.field, faults[i].change.value);
+        change(&s, faults[i].other.field, faults[i].other.value);
+        kubelet_check(&s, &found);
+        if (found.count != 1 || strcmp(found.list[0].id, faults[i].id) != 0)
+            fail_msg("%zu: %zu findings, %s in place of %s", i, found.count,
+                     found.count ? found.list[0].id : "none", faults[i].id);
+        bool has = !faults[i].next;
+        for (char **next = found.list[0].next; next && *next; next++)
+            has = has || text_starts(*next, faults[i].next);
+        if (!has)
+            fail_msg("%s has no '%s'", faults[i].id, faults[i].next);
+    }
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_on_a_healthy_node_nothing_is_found),
+        cmocka_unit_test(test_each_fault_is_found_and_has_its_remedy),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

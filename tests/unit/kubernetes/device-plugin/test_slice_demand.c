@@ -1,0 +1,234 @@
+/* What a card has to become for a pod that waits: what somebody has stays, and so does most of the rest. */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include <cmocka.h>
+
+#include "base/cleanup.h"
+#include "lib/gpu_models.h"
+#include "kubernetes/device-plugin/slice_demand.h"
+
+static struct inventory_card *card_in(struct inventory *inv)
+{
+    struct inventory_card *c = inventory_add(inv, board_a100_80());
+    c->pool = POOL_KUBERNETES;
+    c->card.mig_now = true;
+    return c;
+}
+
+static void test_names_of_resources_are_profiles(void **state)
+{
+    static const struct {
+        const char *resource, *profile;
+    } cases[] = { { "nvidia.com/mig-1g.10gb", "1g.10gb" },
+                  { "nvidia.com/mig-1g.10gb.me", "1g.10gb+me" },
+                  { "nvidia.com/mig-1g.24gb.me.all", "1g.24gb+me.all" },
+                  { "nvidia.com/gpu", NULL } };
+    char profile[PROFILE_NAME_SIZE];
+    (void)state;
+    for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
+        assert_int_equal(demand_profile(cases[i].resource, profile), cases[i].profile != NULL);
+        if (cases[i].profile)
+            assert_string_equal(profile, cases[i].profile);
+    }
+}
+
+/* What makes one more slice of a pod that needs only that; "": nothing does, or it is there. */
+static char *layout_for(const struct inventory *inv, const char *profile)
+{
+    struct demand d = { .kinds = { { .count = 1 } }, .count = 1 };
+    struct text layout = TEXT_INIT;
+    text_fit(d.kinds[0].profile, sizeof d.kinds[0].profile, profile);
+    const char *missing = demand_missing(inv, &d);
+    if (missing)
+        (void)demand_layout(inv, &d, missing, &layout);
+    return text_take(&layout);
+}
+
+static void assert_no_layout(const struct inventory *inv, const char *profile)
+{
+    auto_free char *layout = layout_for(inv, profile);
+    assert_string_equal(layout, "");
+}
+
+static void test_the_fewest_idle_slices_go(void **state)
+{
+    AUTO(inventory) struct inventory inv = { 0 };
+    struct inventory_card *c = card_in(&inv);
+    (void)state;
+    (void)card_cut(c, "2g.20gb", 0, 0);
+    (void)card_cut(c, "1g.10gb", 4, 41);
+    (void)card_cut(c, "1g.10gb", 5, 0);
+    assert_no_layout(&inv, "1g.10gb"); /* there is one */
+    auto_free char *layout = layout_for(&inv, "3g.40gb");
+    assert_null(strstr(layout, "2g.20gb"));
+    assert_non_null(strstr(layout, "1g.10gb@4"));
+    assert_non_null(strstr(layout, "1g.10gb@5"));
+    assert_non_null(strstr(layout, "3g.40gb"));
+}
+
+static void test_what_somebody_has_stays(void **state)
+{
+    AUTO(inventory) struct inventory inv = { 0 };
+    struct inventory_card *c = card_in(&inv);
+    (void)state;
+    (void)card_cut(c, "2g.20gb", 0, 41);
+    (void)card_cut(c, "1g.10gb", 4, 42);
+    assert_no_layout(&inv, "3g.40gb");
+    auto_free char *layout = layout_for(&inv, "2g.20gb");
+    assert_non_null(strstr(layout, "1g.10gb@4"));
+    c->pool = POOL_QUEUE;
+    assert_no_layout(&inv, "2g.20gb");
+}
+
+static void test_what_no_job_would_have_cut_away_stays(void **state)
+{
+    AUTO(inventory) struct inventory inv = { 0 };
+    struct inventory_card *c = card_in(&inv);
+    struct inventory_part *slice = card_cut(c, "4g.40gb", 0, 0);
+    (void)state;
+    slice->adopted = slice->in_use = true;
+    assert_no_layout(&inv, "7g.80gb");
+    c->laid_out = true;
+    auto_free char *layout = layout_for(&inv, "7g.80gb");
+    assert_non_null(strstr(layout, "7g.80gb"));
+    assert_null(strstr(layout, "4g.40gb"));
+}
+
+static void test_a_sick_slice_serves_no_pod(void **state)
+{
+    AUTO(inventory) struct inventory inv = { 0 };
+    (void)state;
+    card_cut(card_in(&inv), "3g.40gb", 0, 0)->health.state = HEALTH_SICK;
+    auto_free char *layout = layout_for(&inv, "3g.40gb");
+    assert_non_null(strstr(layout, "3g.40gb@0"));
+    assert_non_null(strstr(layout, "- 3g.40gb\n"));
+}
+
+static void test_a_pod_gets_all_that_its_containers_need(void **state)
+{
+    AUTO(inventory) struct inventory inv = { 0 };
+    AUTO(text) struct text layout = TEXT_INIT;
+    struct demand d = { .count = 0 };
+    struct inventory_card *c = card_in(&inv);
+    (void)state;
+    (void)card_cut(c, "1g.10gb", 0, 0);
+    (void)card_cut(c, "1g.10gb", 1, 0);
+    (void)card_cut(c, "3g.40gb", 4, 41);
+    demand_add(&d, "cpu", 8);
+    demand_add(&d, "nvidia.com/mig-1g.10gb", 1);
+    demand_add(&d, "nvidia.com/mig-1g.10gb", 1);
+    assert_int_equal(d.count, 1);
+    assert_null(demand_missing(&inv, &d));
+    demand_add(&d, "nvidia.com/mig-1g.10gb", 1);
+    assert_string_equal(demand_missing(&inv, &d), "1g.10gb");
+    d.kinds[0].count = 1;
+    demand_add(&d, "nvidia.com/mig-3g.40gb", 1);
+    assert_string_equal(demand_missing(&inv, &d), "3g.40gb");
+    assert_false(demand_layout(&inv, &d, "3g.40gb", &layout)); /* without its other one */
+    demand_add(&d, "nvidia.com/mig-2g.20gb", 1);
+    assert_true(demand_layout(&inv, &d, "2g.20gb", &layout));
+    assert_non_null(strstr(layout.buf, "1g.10gb@"));
+}
+
+static void test_what_is_cut_for_one_pod_is_not_for_the_next(void **state)
+{
+    AUTO(inventory) struct inventory inv = { 0 };
+    AUTO(text) struct text layout = TEXT_INIT;
+    struct demand own = { .count = 0 }, first = { .count = 0 };
+    struct inventory_card *c = card_in(&inv);
+    (void)state;
+    (void)card_cut(c, "3g.40gb", 0, 0);
+    demand_add(&own, "nvidia.com/mig-3g.40gb", 1);
+    demand_add(&first, "nvidia.com/mig-3g.40gb", 1);
+    demand_add(&first, "nvidia.com/mig-4g.40gb", 1);
+    assert_null(demand_missing(&inv, &own));
+    demand_join(&own, &first);
+    assert_string_equal(demand_missing(&inv, &own), "3g.40gb");
+    assert_true(demand_has(&own, "4g.40gb"));
+    assert_true(demand_layout(&inv, &own, "3g.40gb", &layout));
+    assert_non_null(strstr(layout.buf, "3g.40gb@0"));
+    assert_false(demand_may_change(&inv));
+    c->changing = true;
+    assert_true(demand_may_change(&inv));
+    c->pool = POOL_QUEUE;
+    assert_false(demand_may_change(&inv));
+}
+
+/* One card is cut and in use; the other is whole, and may be cut. */
+static struct inventory_card *whole_beside_busy(struct inventory *inv)
+{
+    (void)card_cut(card_in(inv), "4g.40gb", 0, 41);
+    struct inventory_card *whole = card_in(inv);
+    whole->card.mig_now = whole->card.mig_pending = false;
+    return whole;
+}
+
+static void test_mig_is_turned_on_where_no_other_card_has_room(void **state)
+{
+    AUTO(inventory) struct inventory inv = { 0 };
+    (void)state;
+    (void)whole_beside_busy(&inv);
+    auto_free char *small = layout_for(&inv, "3g.40gb"), *large = layout_for(&inv, "4g.40gb");
+    assert_non_null(strstr(small, "gpu0"));
+    assert_non_null(strstr(large, "gpu1"));
+    assert_non_null(strstr(large, "mode: auto"));
+}
+
+static void test_a_card_that_stays_whole_is_not_cut(void **state)
+{
+    const struct holder pod = { .kind = HOLDER_LEASE };
+    (void)state;
+    for (int why = 0; why < 7; why++) {
+        AUTO(inventory) struct inventory inv = { 0 };
+        struct inventory_card *c = whole_beside_busy(&inv);
+        c->mode = why == 0 ? MODE_WHOLE : why == 1 ? MODE_SHARED : MODE_AUTO;
+        c->no_turn = why == 2;
+        c->mode_stays = why == 3;
+        c->laid_out = why == 4;
+        c->card.mig_capable = why != 5;
+        if (why == 6)
+            c->holder = pod;
+        assert_no_layout(&inv, "4g.40gb");
+    }
+}
+
+static void test_a_pod_must_fit_as_a_whole(void **state)
+{
+    AUTO(inventory) struct inventory inv = { 0 };
+    struct inventory_card *c = card_in(&inv);
+    struct demand two = { .kinds = { { "3g.40gb", 2 } }, .count = 1 };
+    struct demand mixed = { .kinds = { { "7g.80gb", 1 }, { "1g.10gb", 1 } }, .count = 2 };
+    (void)state;
+    (void)card_cut(c, "1g.10gb", 0, 0);
+    assert_true(demand_may_fit(&inv, &two));
+    assert_false(demand_may_fit(&inv, &mixed));
+    (void)card_cut(c, "1g.10gb", 4, 41);
+    assert_false(demand_may_fit(&inv, &two));
+    (void)card_in(&inv);
+    assert_true(demand_may_fit(&inv, &two));
+    assert_true(demand_may_fit(&inv, &mixed));
+    struct demand similar = { .kinds = { { "3g.39gb", 1 } }, .count = 1 };
+    assert_false(demand_may_fit(&inv, &similar));
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_a_pod_must_fit_as_a_whole),
+        cmocka_unit_test(test_names_of_resources_are_profiles),
+        cmocka_unit_test(test_the_fewest_idle_slices_go),
+        cmocka_unit_test(test_what_somebody_has_stays),
+        cmocka_unit_test(test_what_no_job_would_have_cut_away_stays),
+        cmocka_unit_test(test_a_sick_slice_serves_no_pod),
+        cmocka_unit_test(test_a_pod_gets_all_that_its_containers_need),
+        cmocka_unit_test(test_what_is_cut_for_one_pod_is_not_for_the_next),
+        cmocka_unit_test(test_mig_is_turned_on_where_no_other_card_has_room),
+        cmocka_unit_test(test_a_card_that_stays_whole_is_not_cut),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

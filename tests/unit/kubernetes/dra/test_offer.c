@@ -1,0 +1,427 @@
+/* What of a card is offered to Kubernetes: exactly what can stand together, and nothing that cannot be had. */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include <cmocka.h>
+
+#include "base/cleanup.h"
+#include "lib/gpu_models.h"
+#include "config/gpu_model_file.h"
+#include "kubernetes/dra/resource_slices.h"
+#include "core/plan/occupancy.h"
+
+static const struct offer_rules all = { .counters = true, .taints = true };
+
+static struct inventory_card *card_in(struct inventory *inv, struct board b)
+{
+    struct inventory_card *c = inventory_add(inv, b);
+    c->pool = POOL_KUBERNETES;
+    return c;
+}
+
+static const struct offer *offered(const struct offers *o, const char *name)
+{
+    for (uint32_t i = 0; i < o->count; i++)
+        if (strcmp(o->list[i].name, name) == 0)
+            return &o->list[i];
+    return NULL;
+}
+
+/* ---- what can stand together ---- */
+
+struct walk {
+    const struct inventory_card *card;
+    const struct offers *offers;
+    uint32_t left[COUNTERS_MAX];
+    size_t sets;
+};
+
+static bool counters_admit(const struct walk *w, const struct offer *o)
+{
+    for (uint32_t i = 0; i < w->offers->counter_count; i++)
+        if (offer_takes(w->card, o, i) > w->left[i])
+            return false;
+    return true;
+}
+
+static void take(struct walk *w, const struct offer *o, bool back)
+{
+    for (uint32_t i = 0; i < w->offers->counter_count; i++)
+        w->left[i] += back ? offer_takes(w->card, o, i) : 0 - offer_takes(w->card, o, i);
+}
+
+/* Every set that the planner has, once: at each the counters admit the same further slices. */
+static void walk(struct walk *w, const struct occupancy *o, uint32_t from)
+{
+    const struct board *b = &w->card->card.board;
+    w->sets++;
+    for (uint32_t i = 0; i < w->offers->count; i++) {
+        const struct offer *next = &w->offers->list[i];
+        bool fits = next->profile ? occupancy_fits(o, b, next->profile, next->start) : !o->units;
+        if (fits != counters_admit(w, next))
+            fail_msg("%s: %s after %#x", b->name, next->name, o->units);
+        if (!fits || !next->profile || next->start < from)
+            continue;
+        struct occupancy with = *o;
+        occupancy_add(&with, b, next->profile, next->start);
+        take(w, next, false);
+        walk(w, &with, next->start + 1);
+        take(w, next, true);
+    }
+}
+
+static void test_the_counters_admit_what_the_planner_does_on_every_board(void **state)
+{
+    AUTO(field_words) struct field_words keys = { 0 };
+    size_t cut = 0;
+    (void)state;
+    assert_int_equal(board_keys(&keys, NULL), 0);
+    for (size_t i = 0; i < keys.count; i++) {
+        AUTO(inventory) struct inventory inv = { 0 };
+        struct offers o;
+        struct occupancy nothing = { 0 };
+        auto_free struct board *b = mem_new(sizeof *b);
+        assert_int_equal(board_find(keys.words[i], b, NULL), 0);
+        struct walk w = { .card = card_in(&inv, *b), .offers = &o };
+        offers_of_card(w.card, &all, &o);
+        size_t places = 1;
+        for (uint32_t k = 0; k < b->profile_count; k++)
+            places += b->profiles[k].start_count;
+        assert_int_equal(o.count, places);
+        for (uint32_t k = 0; k < o.counter_count; k++)
+            w.left[k] = o.counters[k].total;
+        if (!b->profile_count)
+            continue;
+        walk(&w, &nothing, 0);
+        assert_true(w.sets > 10);
+        cut++;
+    }
+    assert_true(cut >= 13);
+}
+
+static void test_an_a100_has_compute_memory_and_engines(void **state)
+{
+    AUTO(inventory) struct inventory inv = { 0 };
+    struct offers o;
+    const struct inventory_card *c = card_in(&inv, board_a100_80());
+    (void)state;
+    offers_of_card(c, &all, &o);
+    assert_int_equal(o.count, 26);
+    assert_int_equal(o.counter_count, 12);
+    assert_string_equal(o.counters[7].name, "memory-7");
+    assert_string_equal(o.counters[8].name, "compute");
+    assert_int_equal(o.counters[8].total, 7);
+    const struct offer *two = offered(&o, "2g-20gb-4");
+    assert_non_null(two);
+    assert_int_equal(offer_takes(c, two, 3), 0);
+    assert_int_equal(offer_takes(c, two, 4), 1);
+    assert_int_equal(offer_takes(c, two, 5), 1);
+    assert_int_equal(offer_takes(c, two, 8), 2);
+    assert_int_equal(offer_takes(c, offered(&o, "card"), 8), 7);
+}
+
+/* The scheduler takes the first one: a small slice shall not lie where only a large one can. */
+static void test_places_that_leave_the_most_room_come_first(void **state)
+{
+    static const char *const first[][2] = { { "1g-10gb-6", "1g-10gb-4" },
+                                            { "2g-20gb-4", "2g-20gb-0" },
+                                            { "3g-40gb-4", "3g-40gb-0" } };
+    AUTO(inventory) struct inventory inv = { 0 };
+    struct offers o;
+    (void)state;
+    offers_of_card(card_in(&inv, board_a100_80()), &all, &o);
+    for (size_t i = 0; i < sizeof first / sizeof *first; i++) {
+        const struct offer *one = offered(&o, first[i][0]);
+        assert_non_null(one);
+        assert_string_equal(one[1].name, first[i][1]);
+        assert_true(one == o.list || one[-1].profile != one->profile);
+    }
+}
+
+/* ---- what stays ---- */
+
+static void test_what_is_there_for_good_takes_its_part_from_the_counters(void **state)
+{
+    AUTO(inventory) struct inventory inv = { 0 };
+    struct offers o;
+    struct inventory_card *c = card_in(&inv, board_a100_80());
+    (void)state;
+    card_cut(c, "1g.10gb", 0, 0)->adopted = true;
+    card_cut(c, "2g.20gb", 2, 41);
+    (void)card_cut(c, "1g.10gb", 6, 0);
+    offers_of_card(c, &all, &o);
+    assert_true(offered(&o, "1g-10gb-0")->stays);
+    assert_int_equal(offer_takes(c, offered(&o, "1g-10gb-0"), 0), 0);
+    assert_null(offered(&o, "1g-20gb-0"));
+    assert_null(offered(&o, "2g-20gb-2"));
+    assert_null(offered(&o, "card"));
+    assert_false(offered(&o, "1g-10gb-6")->stays);
+    assert_non_null(offered(&o, "3g-40gb-4"));
+    assert_int_equal(o.counters[0].total, 0);
+    assert_int_equal(o.counters[1].total, 1);
+    assert_int_equal(o.counters[8].total, 4);
+}
+
+static void test_without_counters_only_what_exists_is_offered(void **state)
+{
+    AUTO(inventory) struct inventory inv = { 0 };
+    struct offers o;
+    static const struct offer_rules none = { .taints = true };
+    (void)state;
+    offers_of_card(card_in(&inv, board_a100_80()), &none, &o);
+    assert_int_equal(o.count, 1);
+    assert_string_equal(o.list[0].name, "card");
+    struct inventory_card *c = &inv.cards[0];
+    (void)card_cut(c, "1g.10gb", 0, 0);
+    (void)card_cut(c, "2g.20gb", 2, 0);
+    offers_of_card(c, &none, &o);
+    assert_int_equal(o.count, 2);
+    assert_int_equal(o.counter_count, 0);
+    assert_non_null(offered(&o, "1g-10gb-0"));
+    assert_non_null(offered(&o, "2g-20gb-2"));
+}
+
+static void test_a_layout_is_offered_as_it_is(void **state)
+{
+    AUTO(inventory) struct inventory inv = { 0 };
+    struct offers o;
+    struct inventory_card *c = card_in(&inv, board_a100_80());
+    (void)state;
+    c->laid_out = true;
+    (void)card_cut(c, "3g.40gb", 4, 0);
+    offers_of_card(c, &all, &o);
+    assert_int_equal(o.count, 1);
+    assert_string_equal(o.list[0].name, "3g-40gb-4");
+}
+
+/* ---- claims, and what is ill ---- */
+
+static void test_what_a_claim_has_is_offered_to_the_end(void **state)
+{
+    AUTO(inventory) struct inventory inv = { 0 };
+    struct offers o;
+    const uint64_t leases[] = { 7 };
+    struct offer_rules rules = { .leases = leases, .lease_count = 1 };
+    struct inventory_card *c = card_in(&inv, board_a100_80());
+    (void)state;
+    card_cut(c, "2g.20gb", 2, 0)->holder = (struct holder){ .kind = HOLDER_LEASE, .lease_id = 7 };
+    (void)card_cut(c, "1g.10gb", 6, 0);
+    c->pool = POOL_QUEUE;
+    c->health.state = HEALTH_LOST;
+    offers_of_card(c, &rules, &o);
+    assert_int_equal(o.count, 1);
+    assert_string_equal(o.list[0].name, "2g-20gb-2");
+    assert_true(o.list[0].held);
+    assert_int_equal(o.list[0].state, OFFER_SICK);
+    rules.counters = true;
+    offers_of_card(c, &rules, &o);
+    assert_int_equal(o.count, 1);
+    assert_int_equal(offer_takes(c, &o.list[0], 2), 1);
+}
+
+static void test_a_sick_slice_takes_what_lies_over_it_along(void **state)
+{
+    AUTO(inventory) struct inventory inv = { 0 };
+    struct offers o;
+    struct inventory_card *c = card_in(&inv, board_a100_80());
+    struct offer_rules rules = all;
+    (void)state;
+    card_cut(c, "1g.10gb", 5, 0)->health.state = HEALTH_SICK;
+    offers_of_card(c, &rules, &o);
+    assert_int_equal(offered(&o, "1g-10gb-5")->state, OFFER_SICK);
+    assert_int_equal(offered(&o, "3g-40gb-4")->state, OFFER_SICK);
+    assert_int_equal(offered(&o, "card")->state, OFFER_SICK);
+    assert_int_equal(offered(&o, "3g-40gb-0")->state, OFFER_WELL);
+    rules.taints = false;
+    offers_of_card(c, &rules, &o);
+    assert_null(offered(&o, "1g-10gb-5"));
+    assert_non_null(offered(&o, "1g-10gb-6"));
+}
+
+static void test_nobody_new_comes_while_nothing_can_be_cut(void **state)
+{
+    AUTO(inventory) struct inventory inv = { 0 };
+    struct offers o;
+    const uint64_t leases[] = { 7 };
+    struct offer_rules rules = {
+        .counters = true, .taints = true, .closed = true, .leases = leases, .lease_count = 1
+    };
+    struct inventory_card *c = card_in(&inv, board_a100_80());
+    (void)state;
+    card_cut(c, "2g.20gb", 2, 41)->holder = (struct holder){ .kind = HOLDER_LEASE, .lease_id = 7 };
+    offers_of_card(c, &rules, &o);
+    assert_int_equal(o.count, 26);
+    for (uint32_t i = 0; i < o.count; i++)
+        assert_int_equal(o.list[i].state, OFFER_CLOSED);
+    rules.taints = false; /* then they cannot be told from others, and only what is held stays */
+    offers_of_card(c, &rules, &o);
+    assert_int_equal(o.count, 1);
+    assert_string_equal(o.list[0].name, "2g-20gb-2");
+}
+
+/* ---- names ---- */
+
+static void test_each_offer_has_a_name_that_is_found_again(void **state)
+{
+    AUTO(field_words) struct field_words keys = { 0 };
+    (void)state;
+    assert_int_equal(board_keys(&keys, NULL), 0);
+    for (size_t i = 0; i < keys.count; i++) {
+        AUTO(inventory) struct inventory inv = { 0 };
+        struct offers o;
+        auto_free struct board *b = mem_new(sizeof *b);
+        assert_int_equal(board_find(keys.words[i], b, NULL), 0);
+        const struct inventory_card *c = card_in(&inv, *b);
+        offers_of_card(c, &all, &o);
+        for (uint32_t k = 0; k < o.count; k++) {
+            const struct profile *p = o.list[k].profile;
+            AUTO(text) struct text part = TEXT_INIT;
+            auto_free char *want =
+                p ? text_fmt("gpu0/%s@%u", p->name, o.list[k].start) : text_dup("gpu0");
+            assert_int_equal(strspn(o.list[k].name, "abcdefghijklmnopqrstuvwxyz0123456789-"),
+                             strlen(o.list[k].name));
+            struct part found;
+            assert_int_equal(offer_find(c, o.list[k].name, &found, NULL), 0);
+            part_add_text(&part, &found);
+            assert_string_equal(part.buf, want);
+        }
+    }
+}
+
+static void test_a_name_that_is_none_is_refused(void **state)
+{
+    AUTO(inventory) struct inventory inv = { 0 };
+    struct part part;
+    struct err e = ERR_INIT;
+    (void)state;
+    assert_int_equal(offer_find(card_in(&inv, board_a30()), "1g-10gb-0", &part, &e), -ENOENT);
+    assert_string_equal(e.text, "gpu0 has no slice 1g-10gb-0");
+}
+
+/* ---- objects ---- */
+
+static json_t *objects_of(const struct inventory_card *c, bool apart)
+{
+    struct offers o;
+    const struct slices_form form = { .node = "n1", .node_uid = "u-1", .apart = apart };
+    json_t *list = json_array();
+    offers_of_card(c, &all, &o);
+    slices_of_card(c, &o, &form, list);
+    return list;
+}
+
+static char *at(json_t *j, const char *const *path)
+{
+    for (; *path; path++)
+        j = json_is_array(j) ? json_array_get(j, (size_t)strtoul(*path, NULL, 10))
+                             : json_object_get(j, *path);
+    return j ? json_dumps(j, JSON_COMPACT | JSON_ENCODE_ANY | JSON_SORT_KEYS) : text_dup("");
+}
+
+#define assert_at(j, want, ...)                                                                    \
+    do {                                                                                           \
+        auto_free char *got_ = at(j, (const char *const[]){ __VA_ARGS__, NULL });                  \
+        assert_string_equal(got_, want);                                                           \
+    } while (0)
+
+static void test_a_card_is_one_object_with_counters_and_devices(void **state)
+{
+    AUTO(inventory) struct inventory inv = { 0 };
+    struct inventory_card *c = card_in(&inv, board_a30());
+    (void)state;
+    card_cut(c, "1g.6gb", 3, 0)->health.state = HEALTH_SICK;
+    auto_json json_t *list = objects_of(c, false);
+    assert_int_equal(json_array_size(list), 1);
+    json_t *o = json_array_get(list, 0);
+    assert_at(o, "\"n1/gpu-00000000-0000-0000-0000-000000000000\"", "spec", "pool", "name");
+    assert_at(o, "\"n1-gpu-00000000-0000-0000-0000-000000000000-devices\"", "metadata", "name");
+    assert_at(o, "\"u-1\"", "metadata", "ownerReferences", "0", "uid");
+    assert_at(o, "\"4\"", "spec", "sharedCounters", "0", "counters", "compute", "value");
+    assert_at(o, "\"1g-6gb-3\"", "spec", "devices", "3", "name");
+    assert_at(o, "[{\"effect\":\"NoSchedule\",\"key\":\"gpu.divvy/health\",\"value\":\"sick\"}]",
+              "spec", "devices", "3", "taints");
+    assert_at(o, "\"5952Mi\"", "spec", "devices", "3", "capacity", "memory", "value");
+    /* A selector fails on a missing key. */
+    assert_at(o, "\"0\"", "spec", "devices", "3", "capacity", "encoders", "value");
+}
+
+static void test_counters_can_stand_apart(void **state)
+{
+    AUTO(inventory) struct inventory inv = { 0 };
+    (void)state;
+    auto_json json_t *list = objects_of(card_in(&inv, board_a30()), true);
+    assert_int_equal(json_array_size(list), 2);
+    assert_at(list, "2", "0", "spec", "pool", "resourceSliceCount");
+    assert_at(list, "", "0", "spec", "devices");
+    assert_at(list, "", "1", "spec", "sharedCounters");
+    assert_true(slices_have_counters(json_array_get(list, 1)));
+}
+
+static void test_a_change_is_known_by_its_sum(void **state)
+{
+    AUTO(inventory) struct inventory inv = { 0 };
+    struct inventory_card *c = card_in(&inv, board_a30());
+    (void)state;
+    auto_json json_t *before = objects_of(c, false), *same = objects_of(c, false);
+    json_t *kept = json_array_get(same, 0);
+    (void)json_object_del(json_object_get(kept, "spec"), "sharedCounters"); /* as a server may */
+    assert_true(slices_same(json_array_get(before, 0), kept));
+    c->health.state = HEALTH_SICK;
+    auto_json json_t *after = objects_of(c, false);
+    assert_false(slices_same(json_array_get(before, 0), json_array_get(after, 0)));
+}
+
+static void test_a_sample_has_all_that_may_be_dropped(void **state)
+{
+    (void)state;
+    for (int apart = 0; apart < 2; apart++) {
+        const struct slices_form form = { .node = "n1", .node_uid = "", .apart = apart };
+        auto_json json_t *sample = slices_sample(&form);
+        assert_true(slices_have_counters(sample));
+        assert_true(slices_have_taints(sample));
+        (void)json_object_clear(json_object_get(sample, "spec"));
+        assert_false(slices_have_counters(sample));
+        assert_false(slices_have_taints(sample));
+    }
+}
+
+static void test_each_profile_has_a_class_with_nvidias_name(void **state)
+{
+    const struct board a30 = board_a30(), a100 = board_a100_80();
+    (void)state;
+    auto_json json_t *list = json_array();
+    slices_add_classes(&a30, list);
+    slices_add_classes(&a100, list);
+    slices_add_classes(&a30, list);
+    assert_int_equal(json_array_size(list), 1 + 5 + 7);
+    assert_at(list, "\"nvidia.com/gpu\"", "0", "spec", "extendedResourceName");
+    assert_at(list, "\"nvidia.com/mig-1g.6gb.me\"", "2", "spec", "extendedResourceName");
+    assert_at(list, "\"divvy-mig-1g.6gb.me\"", "2", "metadata", "name");
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_the_counters_admit_what_the_planner_does_on_every_board),
+        cmocka_unit_test(test_an_a100_has_compute_memory_and_engines),
+        cmocka_unit_test(test_places_that_leave_the_most_room_come_first),
+        cmocka_unit_test(test_what_is_there_for_good_takes_its_part_from_the_counters),
+        cmocka_unit_test(test_without_counters_only_what_exists_is_offered),
+        cmocka_unit_test(test_a_layout_is_offered_as_it_is),
+        cmocka_unit_test(test_what_a_claim_has_is_offered_to_the_end),
+        cmocka_unit_test(test_a_sick_slice_takes_what_lies_over_it_along),
+        cmocka_unit_test(test_nobody_new_comes_while_nothing_can_be_cut),
+        cmocka_unit_test(test_each_offer_has_a_name_that_is_found_again),
+        cmocka_unit_test(test_a_name_that_is_none_is_refused),
+        cmocka_unit_test(test_a_card_is_one_object_with_counters_and_devices),
+        cmocka_unit_test(test_counters_can_stand_apart),
+        cmocka_unit_test(test_a_change_is_known_by_its_sum),
+        cmocka_unit_test(test_a_sample_has_all_that_may_be_dropped),
+        cmocka_unit_test(test_each_profile_has_a_class_with_nvidias_name),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

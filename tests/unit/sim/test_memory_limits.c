@@ -1,0 +1,134 @@
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+#include <stdlib.h>
+
+#include <cmocka.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#include "base/cleanup.h"
+#include "base/file.h"
+#include "sim/memory_limits.h"
+#include "lib/sim_gpu_models.h"
+
+#define MIB ((uint64_t)1 << 20)
+
+static char dir[64], cgroup[128];
+static struct machine *machine;
+
+/* A machine with a card, and a cgroup; "" where none can be made. */
+static int put_up(void **state)
+{
+    (void)state;
+    static const uint32_t cards[1] = { 0 };
+    struct sim_board board = sim_a100();
+    struct machine_plan plan = {
+        .boards = &board, .board_count = 1, .cards = cards, .card_count = 1
+    };
+    (void)snprintf(dir, sizeof dir, "/tmp/divvy-test-limits-XXXXXX");
+    assert_non_null(mkdtemp(dir));
+    assert_int_equal(machine_make(dir, &plan, NULL), 0);
+    assert_int_equal(machine_open(dir, &machine, NULL), 0);
+    const char *root =
+        access("/sys/fs/cgroup/unified", F_OK) == 0 ? "/sys/fs/cgroup/unified" : "/sys/fs/cgroup";
+    (void)snprintf(cgroup, sizeof cgroup, "%s/divvy-test-%d", root, (int)getpid());
+    if (mkdir(cgroup, 0755) < 0)
+        cgroup[0] = '\0';
+    return 0;
+}
+
+static int take_down(void **state)
+{
+    (void)state;
+    if (cgroup[0])
+        (void)rmdir(cgroup); /* gone where a test removed it */
+    machine_close(machine);
+    (void)file_remove_tree(AT_FDCWD, dir, NULL); /* best effort; the folder is the test's own */
+    return 0;
+}
+
+static void need_cgroup(void)
+{
+    if (cgroup[0])
+        return;
+    print_message("# no cgroup can be made here\n");
+    skip();
+}
+
+/* What CUDA would say to a process in the cgroup that takes so much. */
+static int taken_inside(uint64_t mib)
+{
+    pid_t pid = fork();
+    assert_true(pid >= 0);
+    if (pid == 0) {
+        struct sim_use u = { .gi = SIM_NO_INSTANCE,
+                             .ci = SIM_NO_INSTANCE,
+                             .memory_bytes = mib * MIB };
+        char procs[160];
+        (void)snprintf(procs, sizeof procs, "%s/cgroup.procs", cgroup);
+        int fd = open(procs, O_WRONLY | O_CLOEXEC);
+        if (fd < 0 || write(fd, "0", 1) != 1)
+            _exit(1);
+        _exit(sim_use_set(machine, &u, 1, NULL) == -ENOMEM ? 2 : 0);
+    }
+    int status;
+    assert_int_equal(waitpid(pid, &status, 0), pid);
+    return WEXITSTATUS(status);
+}
+
+static void a_limit_holds_those_inside_and_nobody_else(void **state)
+{
+    (void)state;
+    need_cgroup();
+    struct sim_use outside = { .gi = SIM_NO_INSTANCE,
+                               .ci = SIM_NO_INSTANCE,
+                               .memory_bytes = 4096 * MIB };
+    assert_int_equal(sim_limit_set(machine, 0, cgroup, 1024 * MIB, 1024 * MIB, NULL), 0);
+    assert_int_equal(sim_use_set(machine, &outside, 1, NULL), 0);
+    assert_int_equal(taken_inside(1024), 0);
+    assert_int_equal(taken_inside(1025), 2);
+    assert_int_equal(sim_limit_set(machine, 0, cgroup, 0, SIM_NO_LIMIT, NULL), 0);
+    assert_int_equal(taken_inside(1025), 0);
+    assert_int_equal(sim_use_set(machine, NULL, 0, NULL), 0);
+}
+
+static void what_cannot_have_a_limit_is_refused(void **state)
+{
+    (void)state;
+    need_cgroup();
+    assert_int_equal(sim_limit_set(machine, 0, "/sys/fs/cgroup", MIB, MIB, NULL), -EINVAL);
+    assert_int_equal(sim_limit_set(machine, 0, "/tmp", MIB, MIB, NULL), -EINVAL);
+    assert_int_equal(sim_limit_set(machine, 0, cgroup, 2 * MIB, MIB, NULL), -EINVAL);
+}
+
+static void a_limit_outlives_its_cgroup(void **state)
+{
+    (void)state;
+    need_cgroup();
+    AUTO(sim_limits) struct sim_limits all;
+    assert_int_equal(sim_limit_set(machine, 0, cgroup, MIB, MIB, NULL), 0);
+    assert_int_equal(rmdir(cgroup), 0);
+    assert_int_equal(mkdir(cgroup, 0755), 0); /* another one of the same name */
+    sim_limits_read(machine, &all);
+    assert_int_equal(all.count, 1);
+    assert_true(sim_limit_is_left(&all.list[0]));
+    assert_null(sim_limit_of(&all, 0, cgroup));
+    assert_int_equal(taken_inside(64), 0);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(a_limit_holds_those_inside_and_nobody_else),
+        cmocka_unit_test(what_cannot_have_a_limit_is_refused),
+        cmocka_unit_test(a_limit_outlives_its_cgroup),
+    };
+    return cmocka_run_group_tests(tests, put_up, take_down);
+}
