@@ -10,7 +10,7 @@
  *
  * Every rule has two halves: where on a card (once for each state of a card)
  * and on which card. `place_request` is what the scheduler does: the place on a
- * card is asked of it, the card is compared by occupancy_worth, and before the
+ * card is asked of it, the card is compared by occupancy_score, and before the
  * table is printed it is run itself, on eight cards, against the same arrivals.
  *
  * What was tried, on 100 cards (uniform, small, big, bimodal; ± 0.2):
@@ -59,7 +59,7 @@
 #define KINDS 6
 #define PLACES 18
 #define STATES_MAX 1024
-#define CARDS_MAX 100
+#define GPUS_MAX 100
 #define NOWHERE (-1)
 
 struct kind {
@@ -98,7 +98,7 @@ struct state {
     int with[PLACES], without[PLACES];
 };
 
-static struct board board;
+static struct gpu_model gpu_model;
 static struct spot spots[PLACES];
 static struct state states[STATES_MAX];
 static int state_count;
@@ -130,7 +130,7 @@ static void list_spots(void)
 {
     int n = 0;
     for (int k = 0; k < KINDS; k++) {
-        const struct profile *p = board_profile_by_name(&board, kinds[k].name);
+        const struct profile *p = gpu_model_profile_by_name(&gpu_model, kinds[k].name);
         for (uint32_t i = 0; i < p->start_count; i++)
             spots[n++] = (struct spot){ .profile = p, .kind = k, .start = p->starts[i] };
     }
@@ -149,7 +149,7 @@ static int state_of(uint32_t set)
     *s = (struct state){ .set = set };
     for (int i = 0; i < PLACES; i++)
         if (set >> i & 1) {
-            occupancy_add(&s->o, &board, spots[i].profile, spots[i].start);
+            occupancy_add(&s->o, &gpu_model, spots[i].profile, spots[i].start);
             s->used += spots[i].profile->units;
         }
     return state_count++;
@@ -160,7 +160,7 @@ static void list_states(void)
     (void)state_of(0); /* the first: nothing there */
     for (int i = 0; i < state_count; i++)
         for (int k = 0; k < PLACES; k++) {
-            bool fits = occupancy_fits(&states[i].o, &board, spots[k].profile, spots[k].start);
+            bool fits = occupancy_fits(&states[i].o, &gpu_model, spots[k].profile, spots[k].start);
             states[i].with[k] = fits ? state_of(states[i].set | 1u << k) : NOWHERE;
         }
     for (int i = 0; i < state_count; i++)
@@ -193,7 +193,7 @@ static double units_of_places(const struct occupancy *o)
 {
     double units = 0;
     for (int i = 0; i < PLACES; i++)
-        if (occupancy_fits(o, &board, spots[i].profile, spots[i].start))
+        if (occupancy_fits(o, &gpu_model, spots[i].profile, spots[i].start))
             units += spots[i].profile->units;
     return units;
 }
@@ -215,36 +215,36 @@ static int spot_of_least_lost(const struct state *s, int kind)
 }
 
 /* The inventory of one card in this state, everything busy. */
-static void fill_card(struct inventory_card *c, const struct state *s)
+static void fill_gpu(struct inventory_gpu *c, const struct state *s)
 {
-    card_turn(c, true);
+    gpu_turn(c, true);
     for (int i = 0; i < PLACES; i++)
         if (s->set >> i & 1)
-            (void)card_cut(c, spots[i].profile->name, spots[i].start, 1);
+            (void)gpu_cut(c, spots[i].profile->name, spots[i].start, 1);
 }
 
 /* The card and spot that place_request gives; NOWHERE. */
-static int ask_place(const struct inventory *inv, int kind, uint32_t *ret_card)
+static int ask_place(const struct inventory *inv, int kind, uint32_t *ret_gpu)
 {
     struct request r = { .kind = REQUEST_SLICES, .count = 1 };
-    struct place place;
+    struct placement place;
     struct plan plan;
     (void)snprintf(r.profile, sizeof r.profile, "%s", kinds[kind].name);
     if (place_request(inv, &r, NULL, &place, &plan, NULL) != PLACE_NOW)
         return NOWHERE;
     int spot = spot_at(kind, place.items[0].start);
-    *ret_card = place.items[0].ordinal;
-    place_done(&place);
+    *ret_gpu = place.items[0].ordinal;
+    placement_done(&place);
     plan_done(&plan);
     return spot;
 }
 
 static int spot_of_place_request(const struct state *s, int kind)
 {
-    struct inventory inv = { .cards = NULL };
-    uint32_t card;
-    fill_card(inventory_add(&inv, board), s);
-    int spot = ask_place(&inv, kind, &card);
+    struct inventory inv = { .gpus = NULL };
+    uint32_t gpu;
+    fill_gpu(inventory_add(&inv, gpu_model), s);
+    int spot = ask_place(&inv, kind, &gpu);
     inventory_done(&inv);
     return spot;
 }
@@ -273,10 +273,10 @@ static double merit_capability(const struct state *before, const struct state *a
 /* Sixteen times the mean of its worth now, five times, and when any one slice has gone. */
 static uint32_t worth_later(const struct state *s)
 {
-    uint32_t sum = 5 * occupancy_worth(&s->o, &board), n = 5;
+    uint32_t sum = 5 * occupancy_score(&s->o, &gpu_model), n = 5;
     for (int i = 0; i < PLACES; i++)
         if (s->without[i] != NOWHERE) {
-            sum += occupancy_worth(&states[s->without[i]].o, &board);
+            sum += occupancy_score(&states[s->without[i]].o, &gpu_model);
             n++;
         }
     return 16 * sum / n;
@@ -284,7 +284,8 @@ static uint32_t worth_later(const struct state *s)
 
 static double merit_worth(const struct state *before, const struct state *after)
 {
-    double now = (double)occupancy_worth(&after->o, &board) - occupancy_worth(&before->o, &board);
+    double now =
+        (double)occupancy_score(&after->o, &gpu_model) - occupancy_score(&before->o, &gpu_model);
     return 1e6 * now + (double)worth_later(after) - worth_later(before);
 }
 
@@ -303,12 +304,12 @@ static void fill_rule(struct rule *r, const char *name, spot_fn *where, merit_fn
 
 struct departure {
     double at;
-    int card, spot;
+    int gpu, spot;
 };
 
 /* A heap, the soonest first. */
 struct departures {
-    struct departure list[CARDS_MAX * 8];
+    struct departure list[GPUS_MAX * 8];
     int count;
 };
 
@@ -335,7 +336,7 @@ static struct departure pop(struct departures *d)
 }
 
 struct world {
-    int cards[CARDS_MAX]; /* their states */
+    int gpus[GPUS_MAX]; /* their states */
     int count;
     struct departures leaving;
     double now;
@@ -345,7 +346,7 @@ static double mean_units(const struct mix *m)
 {
     double mean = 0;
     for (int k = 0; k < KINDS; k++)
-        mean += m->shares[k] * board_profile_by_name(&board, kinds[k].name)->units;
+        mean += m->shares[k] * gpu_model_profile_by_name(&gpu_model, kinds[k].name)->units;
     return mean;
 }
 
@@ -358,13 +359,13 @@ static int draw_kind(const struct mix *m)
     return k;
 }
 
-static int best_card(const struct world *w, const struct rule *r, int kind)
+static int best_gpu(const struct world *w, const struct rule *r, int kind)
 {
     int best = NOWHERE;
     for (int i = 0; i < w->count; i++) {
-        int s = w->cards[i];
+        int s = w->gpus[i];
         if (r->spot[s][kind] != NOWHERE &&
-            (best == NOWHERE || r->merit[s][kind] > r->merit[w->cards[best]][kind]))
+            (best == NOWHERE || r->merit[s][kind] > r->merit[w->gpus[best]][kind]))
             best = i;
     }
     return best;
@@ -373,15 +374,15 @@ static int best_card(const struct world *w, const struct rule *r, int kind)
 /* What place_request says, which must be the card and spot of the rule. */
 static void check_place(const struct world *w, const struct rule *r, int kind)
 {
-    struct inventory inv = { .cards = NULL };
-    uint32_t card = 0;
+    struct inventory inv = { .gpus = NULL };
+    uint32_t gpu = 0;
     for (int i = 0; i < w->count; i++)
-        fill_card(inventory_add(&inv, board), &states[w->cards[i]]);
-    int spot = ask_place(&inv, kind, &card);
-    int expected = best_card(w, r, kind);
+        fill_gpu(inventory_add(&inv, gpu_model), &states[w->gpus[i]]);
+    int spot = ask_place(&inv, kind, &gpu);
+    int expected = best_gpu(w, r, kind);
     bool same = expected == NOWHERE
                     ? spot == NOWHERE
-                    : (int)card == expected && spot == r->spot[w->cards[expected]][kind];
+                    : (int)gpu == expected && spot == r->spot[w->gpus[expected]][kind];
     inventory_done(&inv);
     if (same)
         return;
@@ -396,33 +397,33 @@ static int arrive(struct world *w, const struct rule *r, int kind, double interv
     w->now += interval;
     while (w->leaving.count && w->leaving.list[0].at <= w->now) {
         struct departure d = pop(&w->leaving);
-        w->cards[d.card] = states[w->cards[d.card]].without[d.spot];
+        w->gpus[d.gpu] = states[w->gpus[d.gpu]].without[d.spot];
     }
-    int card = best_card(w, r, kind);
+    int gpu = best_gpu(w, r, kind);
     double stay = draw_exponential(); /* drawn in any case: all rules see the same arrivals */
-    if (card == NOWHERE)
+    if (gpu == NOWHERE)
         return NOWHERE;
-    int spot = r->spot[w->cards[card]][kind];
-    w->cards[card] = states[w->cards[card]].with[spot];
-    push(&w->leaving, (struct departure){ w->now + stay, card, spot });
-    return card;
+    int spot = r->spot[w->gpus[gpu]][kind];
+    w->gpus[gpu] = states[w->gpus[gpu]].with[spot];
+    push(&w->leaving, (struct departure){ w->now + stay, gpu, spot });
+    return gpu;
 }
 
-static double simulate(int cards, const struct mix *m, const struct rule *r, long arrivals)
+static double simulate(int gpus, const struct mix *m, const struct rule *r, long arrivals)
 {
     static struct world w;
-    double rate = 8.0 * cards / mean_units(m), asked = 0, accepted = 0;
-    w = (struct world){ .count = cards };
+    double rate = 8.0 * gpus / mean_units(m), asked = 0, accepted = 0;
+    w = (struct world){ .count = gpus };
     random_state = 88172645463325252u;
     for (long n = 0; n < arrivals; n++) {
         double interval = draw_exponential() / rate;
         int kind = draw_kind(m);
-        double units = board_profile_by_name(&board, kinds[kind].name)->units;
-        int card = arrive(&w, r, kind, interval);
+        double units = gpu_model_profile_by_name(&gpu_model, kinds[kind].name)->units;
+        int gpu = arrive(&w, r, kind, interval);
         if (n < arrivals / 10)
             continue;
         asked += units;
-        accepted += card == NOWHERE ? 0 : units;
+        accepted += gpu == NOWHERE ? 0 : units;
     }
     return 100 * accepted / asked;
 }
@@ -446,33 +447,33 @@ static void check_rule(const struct rule *r, long arrivals)
  * Kaufman-Roberts: the occupation of `cards` × 8 units when everything is repacked at every
  * arrival, and starts and compute slices are no matter.
  */
-static double bound(int cards, const struct mix *m)
+static double bound(int gpus, const struct mix *m)
 {
-    static double q[8 * CARDS_MAX + 1];
-    int capacity = 8 * cards;
+    static double q[8 * GPUS_MAX + 1];
+    int capacity = 8 * gpus;
     double rate = capacity / mean_units(m), total = 0, accepted = 0;
     for (int n = 0; n <= capacity; n++) {
         q[n] = n == 0;
         for (int k = 0; n && k < KINDS; k++) {
-            int units = (int)board_profile_by_name(&board, kinds[k].name)->units;
+            int units = (int)gpu_model_profile_by_name(&gpu_model, kinds[k].name)->units;
             if (units <= n)
                 q[n] += rate * m->shares[k] * units * q[n - units] / n;
         }
         total += q[n];
     }
     for (int k = 0; k < KINDS; k++) {
-        int units = (int)board_profile_by_name(&board, kinds[k].name)->units;
+        int units = (int)gpu_model_profile_by_name(&gpu_model, kinds[k].name)->units;
         for (int n = 0; n + units <= capacity; n++)
             accepted += q[n] / total * rate * m->shares[k] * units;
     }
     return 100 * accepted / capacity;
 }
 
-static void print_row(const char *name, int cards, const struct rule *r, long arrivals)
+static void print_row(const char *name, int gpus, const struct rule *r, long arrivals)
 {
     printf("  %-40s", name);
     for (size_t m = 0; m < MIXES; m++) {
-        printf(" %8.2f", r ? simulate(cards, &mixes[m], r, arrivals) : bound(cards, &mixes[m]));
+        printf(" %8.2f", r ? simulate(gpus, &mixes[m], r, arrivals) : bound(gpus, &mixes[m]));
         (void)fflush(stdout);
     }
     printf("\n");
@@ -487,7 +488,7 @@ int main(int argc, char **argv)
         (void)fprintf(stderr, "usage: bench_acceptance [ARRIVALS], at least 10\n");
         return 2;
     }
-    board = board_a100_80();
+    gpu_model = gpu_model_a100_80();
     list_spots();
     list_states();
     fill_rule(&rules[0], "first card, the driver's place", spot_of_driver, merit_none);

@@ -16,7 +16,7 @@
 #include "base/file.h"
 #include "core/replay/stats.h"
 
-#define CARDS 512
+#define GPUS 512
 
 static double seconds_now(void)
 {
@@ -25,7 +25,7 @@ static double seconds_now(void)
     return (double)ts.tv_sec + (double)ts.tv_nsec / 1e9;
 }
 
-static void print(const char *name, const struct replay_figures *f, double took)
+static void print(const char *name, const struct replay_stats *f, double took)
 {
     printf("%-44s %9.0f %9.0f %8.1f %8.1f %6.3f %6.3f %8llu %6.1f s\n", name, f->completion_mean_s,
            f->wait_mean_s, f->slowdown_mean, f->worst_slowdown, f->jain, f->compute,
@@ -35,13 +35,13 @@ static void print(const char *name, const struct replay_figures *f, double took)
 
 static void run(const struct trace *t, const char *name, const struct replay_policy *policy)
 {
-    struct bulk bulk = { .cards = CARDS, .free = CARDS };
-    struct inventory inv = { .bulk = &bulk };
+    struct counted_gpus counted_gpus = { .gpus = GPUS, .free = GPUS };
+    struct inventory inv = { .counted_gpus = &counted_gpus };
     AUTO(replay_result) struct replay_result res = REPLAY_RESULT_INIT;
-    AUTO(replay_figures) struct replay_figures f = REPLAY_FIGURES_INIT;
+    AUTO(replay_stats) struct replay_stats f = REPLAY_STATS_INIT;
     double begun = seconds_now();
     replay_run(t, &inv, policy, &res);
-    replay_figures(t, &res, &f);
+    replay_stats_compute(t, &res, &f);
     print(name, &f, seconds_now() - begun);
     if (res.preemptions && !policy->work_lost) {
         struct replay_policy lost = *policy;
@@ -72,7 +72,7 @@ struct oracle {
 
 static void oracle_add(struct oracle *o, const struct trace *t, size_t job)
 {
-    if (t->jobs[job].request.count > CARDS)
+    if (t->jobs[job].request.count > GPUS)
         return;
     ARRAY_ROOM(o->list, o->alloc, o->count + 1);
     size_t at = o->count++;
@@ -106,14 +106,14 @@ static void oracle_pass(struct oracle *o, const struct trace *t, int64_t at_us)
 /* Chooses who runs; the moment at which the first of them ends. */
 static int64_t oracle_choose(struct oracle *o, const struct trace *t)
 {
-    uint32_t free_cards = CARDS;
+    uint32_t free_gpus = GPUS;
     int64_t first = INT64_MAX;
     for (size_t i = 0; i < o->count; i++) {
         uint32_t need = t->jobs[o->list[i].job].request.count;
-        o->list[i].runs = need <= free_cards;
+        o->list[i].runs = need <= free_gpus;
         if (!o->list[i].runs)
             continue;
-        free_cards -= need;
+        free_gpus -= need;
         first = o->now_us + o->list[i].left_us < first ? o->now_us + o->list[i].left_us : first;
     }
     return first;
@@ -140,22 +140,22 @@ static void all(const struct trace *t)
 {
     struct replay_policy p = plain();
     p.sched.order.share = 0;
-    p.inside = BRANCH_FIFO;
+    p.inside = ACCOUNT_POLICY_FIFO;
     p.pooled = true;
     p.sched.strict = true;
     run(t, "first come, first served, strictly", &p);
     p.sched.strict = false;
     run(t, "what does not fit is skipped", &p);
-    p.inside = BRANCH_LAS;
+    p.inside = ACCOUNT_POLICY_LAS;
     p.sched.preempt_las = true;
     run(t, "las over all, preemption", &p);
     p = plain();
-    p.inside = BRANCH_FIFO;
+    p.inside = ACCOUNT_POLICY_FIFO;
     run(t, "fair between accounts, fifo inside, skipping", &p);
     p.sched.preempt_shares = true;
     run(t, "fair, fifo inside, preemption", &p);
     p.sched.preempt_shares = false;
-    p.inside = BRANCH_LAS;
+    p.inside = ACCOUNT_POLICY_LAS;
     run(t, "fair between accounts, las inside, skipping", &p);
     p.sched.preempt_las = true;
     run(t, "fair, las inside, preemption inside", &p);
@@ -171,7 +171,7 @@ static void all(const struct trace *t)
 
 struct change {
     int64_t at_us;
-    int cards, waiting;
+    int gpus, waiting;
 };
 
 static int by_time(const void *a, const void *b)
@@ -181,27 +181,27 @@ static int by_time(const void *a, const void *b)
 }
 
 /* Cards that are idle while somebody waits, on the average. Without preemption. */
-static double idle_cards(const struct trace *t, const struct replay_result *res)
+static double idle_gpus(const struct trace *t, const struct replay_result *res)
 {
     struct change *list = mem_new((3 * t->count + 1) * sizeof *list);
     size_t n = 0;
     double idle = 0, time = 0;
     for (size_t i = 0; i < t->count; i++) {
-        int cards = (int)t->jobs[i].request.count;
+        int gpus = (int)t->jobs[i].request.count;
         int64_t at = res->jobs[i].start_us;
         if (at < 0)
             continue;
         list[n++] = (struct change){ t->jobs[i].submit_us, 0, 1 };
-        list[n++] = (struct change){ at, cards, -1 };
-        list[n++] = (struct change){ at + t->jobs[i].run_us, -cards, 0 };
+        list[n++] = (struct change){ at, gpus, -1 };
+        list[n++] = (struct change){ at + t->jobs[i].run_us, -gpus, 0 };
     }
     qsort(list, n, sizeof *list, by_time);
     int used = 0, waiting = 0;
     for (size_t i = 0; i + 1 < n; i++) {
-        used += list[i].cards;
+        used += list[i].gpus;
         waiting += list[i].waiting;
         double lasts = (double)(list[i + 1].at_us - list[i].at_us);
-        idle += waiting > 0 ? lasts * (CARDS - used) : 0;
+        idle += waiting > 0 ? lasts * (GPUS - used) : 0;
         time += waiting > 0 ? lasts : 0;
     }
     free(list);
@@ -214,8 +214,8 @@ static double mean_wait_s(const struct trace *t, const struct replay_result *res
     double sum = 0;
     size_t n = 0;
     for (size_t i = 0; i < t->count; i++) {
-        uint32_t cards = t->jobs[i].request.count;
-        if (cards < least || cards > most || res->jobs[i].start_us < 0 ||
+        uint32_t gpus = t->jobs[i].request.count;
+        if (gpus < least || gpus > most || res->jobs[i].start_us < 0 ||
             (t->jobs[i].run_us > HOUR_US) != longer)
             continue;
         sum += (double)(res->jobs[i].start_us - t->jobs[i].submit_us) / 1e6;
@@ -227,22 +227,22 @@ static double mean_wait_s(const struct trace *t, const struct replay_result *res
 /* Where backfill differs from skipping: docs/admin/scheduling.md. */
 static void who_waits(const struct trace *t, const char *name, const struct replay_policy *policy)
 {
-    struct bulk bulk = { .cards = CARDS, .free = CARDS };
-    struct inventory inv = { .bulk = &bulk };
+    struct counted_gpus counted_gpus = { .gpus = GPUS, .free = GPUS };
+    struct inventory inv = { .counted_gpus = &counted_gpus };
     AUTO(replay_result) struct replay_result res = REPLAY_RESULT_INIT;
     replay_run(t, &inv, policy, &res);
     printf("%-44s %5.1f cards idle; waits: 1 card %.0f and longer %.0f, above 8 %.0f and longer "
            "%.0f\n",
-           name, idle_cards(t, &res), mean_wait_s(t, &res, 1, 1, false),
-           mean_wait_s(t, &res, 1, 1, true), mean_wait_s(t, &res, 9, CARDS, false),
-           mean_wait_s(t, &res, 9, CARDS, true));
+           name, idle_gpus(t, &res), mean_wait_s(t, &res, 1, 1, false),
+           mean_wait_s(t, &res, 1, 1, true), mean_wait_s(t, &res, 9, GPUS, false),
+           mean_wait_s(t, &res, 9, GPUS, true));
 }
 
 static void waits(struct trace *t)
 {
     struct replay_policy p = plain();
     p.sched.order.share = 0;
-    p.inside = BRANCH_FIFO;
+    p.inside = ACCOUNT_POLICY_FIFO;
     p.pooled = true;
     who_waits(t, "what does not fit is skipped", &p);
     p.sched.strict = true;
@@ -261,7 +261,7 @@ static void backfill(struct trace *t)
 {
     struct replay_policy p = plain();
     trace_guess_limits(t, 4, 1);
-    p.inside = BRANCH_FIFO;
+    p.inside = ACCOUNT_POLICY_FIFO;
     p.pooled = true;
     p.sched.order.share = 0;
     p.sched.reservations = 1;
@@ -269,9 +269,9 @@ static void backfill(struct trace *t)
     p.sched.reservations = 8;
     run(t, "one line, 8 reservations, limits x 1 to 4", &p);
     p = plain();
-    p.inside = BRANCH_FIFO;
+    p.inside = ACCOUNT_POLICY_FIFO;
     run(t, "fair, fifo inside, 8 reservations", &p);
-    p.inside = BRANCH_LAS;
+    p.inside = ACCOUNT_POLICY_LAS;
     run(t, "fair, las inside, 8 reservations", &p);
 }
 
@@ -291,7 +291,7 @@ int main(int argc, char **argv)
         (void)fprintf(stderr, "bench_philly: %s\n", e.text);
         return 1;
     }
-    printf("%zu jobs of %zu accounts on %d cards\n", t.count, t.accounts.count, CARDS);
+    printf("%zu jobs of %zu accounts on %d cards\n", t.count, t.accounts.count, GPUS);
     printf("%-44s %9s %9s %8s %8s %6s %6s %8s\n", "", "completed", "waited", "slowdown", "worst",
            "Jain", "busy", "preempt");
     oracle(&t);

@@ -68,18 +68,18 @@ struct placing {
 static void place_one(void *arg)
 {
     struct placing *p = arg;
-    struct place place;
+    struct placement place;
     struct plan plan;
     if (place_request(&p->inv, &p->request, NULL, &place, &plan, NULL) != PLACE_NOW)
         return;
-    place_done(&place);
+    placement_done(&place);
     plan_done(&plan);
 }
 
 /* Up to `tries` slices where they happen to fit; one in `idle` is idle, none where that is 0. */
-static void fill_at_random(struct dice *d, struct inventory_card *c, uint64_t tries, uint64_t idle)
+static void fill_at_random(struct dice *d, struct inventory_gpu *c, uint64_t tries, uint64_t idle)
 {
-    const struct board *b = &c->card.board;
+    const struct gpu_model *b = &c->gpu.gpu_model;
     struct occupancy o = { 0 };
     for (; tries > 0; tries--) {
         const struct profile *p = &b->profiles[dice_below(d, b->profile_count)];
@@ -87,7 +87,7 @@ static void fill_at_random(struct dice *d, struct inventory_card *c, uint64_t tr
         if (!occupancy_fits(&o, b, p, start))
             continue;
         occupancy_add(&o, b, p, start);
-        (void)card_cut(c, p->name, start, idle && dice_below(d, idle) == 0 ? 0 : 7);
+        (void)gpu_cut(c, p->name, start, idle && dice_below(d, idle) == 0 ? 0 : 7);
     }
 }
 
@@ -100,8 +100,8 @@ static void placing_times(const char *what, uint64_t idle)
     for (size_t i = 0; i < 600; i++) {
         struct placing p = { .request = { .kind = REQUEST_SLICES, .count = 1 } };
         for (int k = 0; k < 8; k++) {
-            struct inventory_card *c = inventory_add(&p.inv, board_a100_80());
-            card_turn(c, true);
+            struct inventory_gpu *c = inventory_add(&p.inv, gpu_model_a100_80());
+            gpu_turn(c, true);
             fill_at_random(&d, c, dice_below(&d, 10), idle);
         }
         (void)snprintf(p.request.profile, sizeof p.request.profile, "%s", profiles[i % 6]);
@@ -116,20 +116,20 @@ static void placing_times(const char *what, uint64_t idle)
 struct hard {
     struct inventory inv;
     struct layout layout; /* one wish */
-    size_t cards;
+    size_t gpus;
 };
 
-static void plan_cards(void *arg)
+static void plan_gpus(void *arg)
 {
     struct hard *h = arg;
-    for (size_t i = 0; i < h->cards; i++) {
+    for (size_t i = 0; i < h->gpus; i++) {
         AUTO(layout_change) struct layout_change ch = LAYOUT_CHANGE_INIT;
-        layout_plan(&h->inv.cards[0], &h->layout.wishes[0], &ch);
+        layout_plan(&h->inv.gpus[0], &h->layout.rules[0], &ch);
     }
 }
 
 /* Half of the wishes are counted against what fits an empty card, or few would be possible. */
-static char *wish_at_random(struct dice *d, const struct board *b)
+static char *wish_at_random(struct dice *d, const struct gpu_model *b)
 {
     struct text t = TEXT_INIT;
     struct occupancy o = { 0 };
@@ -148,13 +148,13 @@ static char *wish_at_random(struct dice *d, const struct board *b)
     return text_take(&t);
 }
 
-static void hard_begin(struct hard *h, struct dice *d, const char *board, char **ret_wish)
+static void hard_begin(struct hard *h, struct dice *d, const char *gpu_model, char **ret_wish)
 {
     struct err e = ERR_INIT;
-    *h = (struct hard){ .cards = 1 };
-    struct inventory_card *c = layouts_card(&h->inv, board);
+    *h = (struct hard){ .gpus = 1 };
+    struct inventory_gpu *c = layouts_gpu(&h->inv, gpu_model);
     fill_at_random(d, c, dice_below(d, 16), 2);
-    *ret_wish = wish_at_random(d, &c->card.board);
+    *ret_wish = wish_at_random(d, &c->gpu.gpu_model);
     auto_free char *text = text_fmt("cards: [{card: gpu0, %s}]", *ret_wish);
     if (layout_parse("wish", text, strlen(text), &h->layout, &e) < 0) {
         (void)fprintf(stderr, "bench: %s\n", e.text);
@@ -168,7 +168,7 @@ static void hard_done(struct hard *h)
     layout_done(&h->layout);
 }
 
-static void hardest_of(const char *board)
+static void hardest_of(const char *gpu_model)
 {
     double most = 0;
     uint64_t seed = 0;
@@ -177,18 +177,18 @@ static void hardest_of(const char *board)
     for (uint64_t i = 1; i <= 1500; i++) {
         struct dice d = { .state = i };
         auto_free char *said = NULL;
-        hard_begin(&h, &d, board, &said);
-        double took = us_of(plan_cards, &h, REPEAT_PLAN);
+        hard_begin(&h, &d, gpu_model, &said);
+        double took = us_of(plan_gpus, &h, REPEAT_PLAN);
         seed = took > most ? i : seed;
         most = took > most ? took : most;
         hard_done(&h);
     }
     struct dice d = { .state = seed };
-    hard_begin(&h, &d, board, &wish);
-    auto_free char *there = layouts_text(&h.inv.cards[0].card);
-    h.cards = 8;
-    printf("%-16s 8 cards %8.3f ms   %s on %s\n", board, us_of(plan_cards, &h, REPEAT_PLAN) / 1e3,
-           wish, *there ? there : "nothing");
+    hard_begin(&h, &d, gpu_model, &wish);
+    auto_free char *there = layouts_text(&h.inv.gpus[0].gpu);
+    h.gpus = 8;
+    printf("%-16s 8 cards %8.3f ms   %s on %s\n", gpu_model,
+           us_of(plan_gpus, &h, REPEAT_PLAN) / 1e3, wish, *there ? there : "nothing");
     (void)fflush(stdout);
     hard_done(&h);
 }
@@ -204,30 +204,30 @@ struct orders {
 
 static bool whole_wish(const struct orders *o)
 {
-    AUTO(inventory) struct inventory inv = { .cards = NULL };
+    AUTO(inventory) struct inventory inv = { .gpus = NULL };
     AUTO(layout_change) struct layout_change ch = LAYOUT_CHANGE_INIT;
     AUTO(text) struct text wish = TEXT_INIT;
-    card_turn(inventory_add(&inv, board_a100_80()), true);
+    gpu_turn(inventory_add(&inv, gpu_model_a100_80()), true);
     for (size_t i = 0; i < o->depth; i++)
         text_addf(&wish, "%s%s", i ? ", " : "slices: [", five[o->order[i]]);
     text_add(&wish, "]");
-    layouts_plan(&inv.cards[0], wish.buf, &ch);
+    layouts_plan(&inv.gpus[0], wish.buf, &ch);
     return ch.verdict == LAYOUT_TO_DO;
 }
 
 static bool one_by_one(const struct orders *o)
 {
-    AUTO(inventory) struct inventory inv = { .cards = NULL };
-    card_turn(inventory_add(&inv, board_a100_80()), true);
+    AUTO(inventory) struct inventory inv = { .gpus = NULL };
+    gpu_turn(inventory_add(&inv, gpu_model_a100_80()), true);
     for (size_t i = 0; i < o->depth; i++) {
         struct request r = { .kind = REQUEST_SLICES, .count = 1 };
-        struct place place;
+        struct placement place;
         struct plan plan;
         (void)snprintf(r.profile, sizeof r.profile, "%s", five[o->order[i]]);
         if (place_request(&inv, &r, NULL, &place, &plan, NULL) != PLACE_NOW)
             return false;
-        (void)card_cut(&inv.cards[0], r.profile, place.items[0].start, i + 1);
-        place_done(&place);
+        (void)gpu_cut(&inv.gpus[0], r.profile, place.items[0].start, i + 1);
+        placement_done(&place);
         plan_done(&plan);
     }
     return true;
@@ -235,10 +235,10 @@ static bool one_by_one(const struct orders *o)
 
 static bool by_the_driver(const struct orders *o)
 {
-    struct board b = board_a100_80();
+    struct gpu_model b = gpu_model_a100_80();
     struct occupancy there = { 0 };
     for (size_t i = 0; i < o->depth; i++) {
-        const struct profile *p = board_profile_by_name(&b, five[o->order[i]]);
+        const struct profile *p = gpu_model_profile_by_name(&b, five[o->order[i]]);
         const char *at = driver_orders[o->order[i]];
         while (*at && !occupancy_fits(&there, &b, p, (uint32_t)(*at - 'a')))
             at++;
@@ -250,12 +250,12 @@ static bool by_the_driver(const struct orders *o)
 }
 
 /* Could the set be there at all? Trying every start, since the planner is what is measured. */
-static bool holds(const struct orders *o, const struct board *b, const struct occupancy *there,
+static bool holds(const struct orders *o, const struct gpu_model *b, const struct occupancy *there,
                   size_t from)
 {
     if (from == o->depth)
         return true;
-    const struct profile *p = board_profile_by_name(b, five[o->order[from]]);
+    const struct profile *p = gpu_model_profile_by_name(b, five[o->order[from]]);
     for (uint32_t k = 0; k < p->start_count; k++) {
         struct occupancy with = *there;
         if (!occupancy_fits(there, b, p, p->starts[k]))
@@ -267,7 +267,7 @@ static bool holds(const struct orders *o, const struct board *b, const struct oc
     return false;
 }
 
-static void all_orders(struct orders *o, const struct board *b)
+static void all_orders(struct orders *o, const struct gpu_model *b)
 {
     const struct occupancy empty = { 0 };
     for (size_t i = 0; i < 5; i++) {
@@ -285,17 +285,17 @@ static void all_orders(struct orders *o, const struct board *b)
 
 int main(void)
 {
-    static const char *const boards[] = { "a100-80gb", "h100-80gb-sxm", "b200-180gb", "a30",
-                                          "rtx-pro-6000" };
+    static const char *const gpu_models[] = { "a100-80gb", "h100-80gb-sxm", "b200-180gb", "a30",
+                                              "rtx-pro-6000" };
     struct orders o = { .depth = 0 };
-    struct board b = board_a100_80();
+    struct gpu_model b = gpu_model_a100_80();
     all_orders(&o, &b);
     printf("%zu orders on an empty A100: as a layout %zu fail; one by one, place_request %zu, "
            "the driver %zu\n",
            o.count, o.layout_fails, o.place_fails, o.driver_fails);
     placing_times("place_request, 8 cards, all that is there busy", 0);
     placing_times("place_request, 8 cards, half of it idle", 2);
-    for (size_t i = 0; i < sizeof boards / sizeof *boards; i++)
-        hardest_of(boards[i]);
+    for (size_t i = 0; i < sizeof gpu_models / sizeof *gpu_models; i++)
+        hardest_of(gpu_models[i]);
     return 0;
 }

@@ -38,14 +38,14 @@ static struct request request_of(uint64_t n)
 {
     static const char *const profiles[] = { "1g.10gb", "2g.20gb", "3g.40gb", "4g.40gb", "7g.80gb" };
     if (n >= KINDS)
-        return (struct request){ .kind = REQUEST_NEED,
+        return (struct request){ .kind = REQUEST_BY_SIZE,
                                  .count = 1,
                                  .mem_bytes = 4 * GIB + n * 32 * MIB };
     if (n < 5)
         return ask_slices(profiles[n], 1);
     if (n < 6)
         return ask_slices("1g.10gb", 4);
-    return ask_cards(n == 6 ? 1 : 4);
+    return ask_gpus(n == 6 ? 1 : 4);
 }
 
 static void submit(struct bench *b, uint64_t users, uint64_t kinds)
@@ -139,7 +139,7 @@ static void run(size_t jobs, uint64_t users, uint64_t kinds, size_t held)
     double before = mib_used();
     b.queue = sched_new(&policy);
     for (int i = 0; i < 8; i++)
-        (void)inventory_add(&b.inv, board_a100_80());
+        (void)inventory_add(&b.inv, gpu_model_a100_80());
     while (sched_pending(b.queue) < jobs)
         submit(&b, users, kinds);
     double bytes = (double)sched_bytes(b.queue) / (double)jobs;

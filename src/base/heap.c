@@ -4,26 +4,26 @@
 
 #include "base/text.h"
 
-void pile_done(struct pile *h)
+void heap_done(struct heap *h)
 {
     free(h->items);
-    *h = (struct pile)PILE_INIT;
+    *h = (struct heap)HEAP_INIT;
 }
 
-static void set(struct pile *h, size_t at, struct pile_item item)
+static void set(struct heap *h, size_t at, struct heap_item item)
 {
     h->items[at] = item;
     *item.slot = (uint32_t)(at + 1);
 }
 
-static void rise(struct pile *h, size_t at, struct pile_item item)
+static void rise(struct heap *h, size_t at, struct heap_item item)
 {
     for (; at && item.key < h->items[(at - 1) / 2].key; at = (at - 1) / 2)
         set(h, at, h->items[(at - 1) / 2]);
     set(h, at, item);
 }
 
-static void sink(struct pile *h, size_t at, struct pile_item item)
+static void sink(struct heap *h, size_t at, struct heap_item item)
 {
     for (;;) {
         size_t child = 2 * at + 1;
@@ -38,7 +38,7 @@ static void sink(struct pile *h, size_t at, struct pile_item item)
 }
 
 /* Something stands at `at` no more; `item` goes there, or where it belongs. */
-static void settle(struct pile *h, size_t at, struct pile_item item)
+static void settle(struct heap *h, size_t at, struct heap_item item)
 {
     if (at && item.key < h->items[(at - 1) / 2].key)
         rise(h, at, item);
@@ -46,9 +46,9 @@ static void settle(struct pile *h, size_t at, struct pile_item item)
         sink(h, at, item);
 }
 
-void pile_put(struct pile *h, int64_t key, void *of, uint32_t *slot)
+void heap_put(struct heap *h, int64_t key, void *of, uint32_t *slot)
 {
-    struct pile_item item = { .key = key, .of = of, .slot = slot };
+    struct heap_item item = { .key = key, .of = of, .slot = slot };
     if (*slot) {
         settle(h, *slot - 1, item);
         return;
@@ -58,23 +58,23 @@ void pile_put(struct pile *h, int64_t key, void *of, uint32_t *slot)
     rise(h, h->count - 1, item);
 }
 
-void pile_take(struct pile *h, uint32_t *slot)
+void heap_remove(struct heap *h, uint32_t *slot)
 {
     if (!*slot)
         return;
     size_t at = *slot - 1;
-    struct pile_item last = h->items[--h->count];
+    struct heap_item last = h->items[--h->count];
     if (at < h->count)
         settle(h, at, last);
     *slot = 0;
 }
 
-void *pile_first(const struct pile *h)
+void *heap_min(const struct heap *h)
 {
     return h->count ? h->items[0].of : NULL;
 }
 
-int64_t pile_first_key(const struct pile *h)
+int64_t heap_min_key(const struct heap *h)
 {
     return h->count ? h->items[0].key : INT64_MAX;
 }
@@ -87,7 +87,7 @@ static size_t after(size_t at)
     return at ? at + 1 : SIZE_MAX;
 }
 
-void *pile_within(const struct pile *h, int64_t most, size_t *i)
+void *heap_next_at_most(const struct heap *h, int64_t most, size_t *i)
 {
     for (size_t at = *i; at != SIZE_MAX; at = after(at)) {
         if (at >= h->count || h->items[at].key > most)

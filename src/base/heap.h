@@ -5,10 +5,10 @@
  * and that the pile keeps. So it can be given another number, or be taken out,
  * wherever it stands. Things are borrowed.
  *
- *     AUTO(pile) struct pile h = PILE_INIT;
- *     pile_put(&h, job->until_us, job, &job->slot);
- *     struct job *soonest = pile_first(&h);
- *     pile_take(&h, &soonest->slot);
+ *     AUTO(pile) struct heap h = HEAP_INIT;
+ *     heap_put(&h, job->until_us, job, &job->slot);
+ *     struct job *soonest = heap_min(&h);
+ *     heap_remove(&h, &soonest->slot);
  *
  * Equal numbers go in any order, the same one for the same calls.
  */
@@ -18,36 +18,36 @@
 #include <stddef.h>
 #include <stdint.h>
 
-struct pile_item {
+struct heap_item {
     int64_t key;
     void *of;
     uint32_t *slot; /* its index + 1 */
 };
 
-struct pile {
-    struct pile_item *items;
+struct heap {
+    struct heap_item *items;
     size_t count, alloc;
 };
 
-#define PILE_INIT                                                                                  \
+#define HEAP_INIT                                                                                  \
     {                                                                                              \
         .items = NULL, .count = 0, .alloc = 0                                                      \
     }
 
-void pile_done(struct pile *h);
+void heap_done(struct heap *h);
 
 /* In it, or in it with another number. O(log n). */
-void pile_put(struct pile *h, int64_t key, void *of, uint32_t *slot);
+void heap_put(struct heap *h, int64_t key, void *of, uint32_t *slot);
 /* Out of it; one that is in no pile stays out. O(log n). */
-void pile_take(struct pile *h, uint32_t *slot);
-void *pile_first(const struct pile *h);       /* NULL: empty */
-int64_t pile_first_key(const struct pile *h); /* INT64_MAX: empty */
+void heap_remove(struct heap *h, uint32_t *slot);
+void *heap_min(const struct heap *h);       /* NULL: empty */
+int64_t heap_min_key(const struct heap *h); /* INT64_MAX: empty */
 
 /*
  * Those with a number of at most `most`, in no order, at a cost of how many
- * they are: for (size_t i = 0; (v = pile_within(&h, most, &i)); ). The pile
+ * they are: for (size_t i = 0; (v = heap_next_at_most(&h, most, &i)); ). The pile
  * must not change meanwhile.
  */
-void *pile_within(const struct pile *h, int64_t most, size_t *i);
+void *heap_next_at_most(const struct heap *h, int64_t most, size_t *i);
 
 #endif

@@ -12,7 +12,7 @@
 
 /* One question: `wanted` is what was asked for, for the message. */
 struct walk {
-    const struct secure *rule;
+    const struct secure_path_rules *rule;
     const char *wanted;
     unsigned links;
 };
@@ -93,7 +93,7 @@ static int walk(struct walk *w, const char *path, struct err *e)
     return r < 0 ? r : 0;
 }
 
-int secure_check(const struct secure *s, const char *path, struct err *e)
+int secure_path_check(const struct secure_path_rules *s, const char *path, struct err *e)
 {
     struct walk w = { .rule = s, .wanted = path };
     if (path[0] != '/')

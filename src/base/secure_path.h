@@ -9,8 +9,8 @@
  * symbolic link is followed, and what it leads to is held to the same.
  * (munge's path_is_secure has the same idea.)
  *
- *     struct secure s = { .owner = 0, .refused = 022 };
- *     r = secure_check(&s, "/var/lib/divvy", e);
+ *     struct secure_path_rules s = { .owner = 0, .refused = 022 };
+ *     r = secure_path_check(&s, "/var/lib/divvy", e);
  */
 #ifndef DIVVY_BASE_SECURE_PATH_H
 #define DIVVY_BASE_SECURE_PATH_H
@@ -19,7 +19,7 @@
 
 #include "base/err.h"
 
-struct secure {
+struct secure_path_rules {
     uid_t owner;     /* who may own it, beside root */
     mode_t refused;  /* bits of 022 that may not be set */
     const char *top; /* directories above this one are not looked at; NULL: all are */
@@ -30,6 +30,6 @@ struct secure {
  * with it and the command that mends it; -ENOENT when there is nothing at
  * `path`, but what is above is safe; -ELOOP for links that go round.
  */
-int secure_check(const struct secure *s, const char *path, struct err *e);
+int secure_path_check(const struct secure_path_rules *s, const char *path, struct err *e);
 
 #endif

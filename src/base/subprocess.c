@@ -37,7 +37,7 @@ struct told {
 };
 
 struct watcher {
-    const struct run *run;
+    const struct subprocess *run;
     const char *program; /* its file */
     const char *trouble; /* the sentence for when it cannot be started */
     int tell;
@@ -46,7 +46,7 @@ struct watcher {
     int process; /* the same, as a descriptor */
     int sent;    /* to end it; 0: nothing yet */
     size_t kept;
-    char bytes[RUN_KEEP_MAX];
+    char bytes[SUBPROCESS_OUTPUT_MAX];
 };
 
 /* ---- in the new processes: only what is safe after a fork ---------------- */
@@ -82,7 +82,7 @@ static int lift(int fd)
 
 static _Noreturn void become(const struct watcher *w, int output)
 {
-    const struct run *r = w->run;
+    const struct subprocess *r = w->run;
     int nothing = lift(open("/dev/null", O_RDONLY | O_CLOEXEC));
     bool ready = nothing >= 0 && dup2(nothing, 0) == 0 && dup3(w->tell, TELL, O_CLOEXEC) == TELL &&
                  (r->shown || (dup2(output, 1) == 1 && dup2(output, 2) == 2));
@@ -97,7 +97,8 @@ static _Noreturn void become(const struct watcher *w, int output)
 /* The end of what was said is what says why. */
 static void keep(struct watcher *w, const char *bytes, size_t n)
 {
-    size_t room = w->run->keep_bytes < RUN_KEEP_MAX ? w->run->keep_bytes : RUN_KEEP_MAX;
+    size_t room =
+        w->run->keep_bytes < SUBPROCESS_OUTPUT_MAX ? w->run->keep_bytes : SUBPROCESS_OUTPUT_MAX;
     if (n > room) {
         bytes += n - room;
         n = room;
@@ -207,7 +208,7 @@ static _Noreturn void stand_between(struct watcher *w)
 
 /* ---- in the caller ------------------------------------------------------- */
 
-int run_start(const struct run *r, int *ret_fd, struct err *e)
+int subprocess_start(const struct subprocess *r, int *ret_fd, struct err *e)
 {
     int ends[2];
     const char *name = r->argv[0];
@@ -235,17 +236,17 @@ int run_start(const struct run *r, int *ret_fd, struct err *e)
     return 0;
 }
 
-void run_stop(int fd)
+void subprocess_stop(int fd)
 {
     (void)shutdown(fd, SHUT_WR); /* nothing was ever sent there: that it ends is the word */
 }
 
-int run_read(int fd, struct run_end *ret, struct err *e)
+int subprocess_read_result(int fd, struct subprocess_result *ret, struct err *e)
 {
     struct told t;
-    auto_free char *bytes = mem_new(RUN_KEEP_MAX + 1);
+    auto_free char *bytes = mem_new(SUBPROCESS_OUTPUT_MAX + 1);
     struct iovec parts[] = { { .iov_base = &t, .iov_len = sizeof t },
-                             { .iov_base = bytes, .iov_len = RUN_KEEP_MAX } };
+                             { .iov_base = bytes, .iov_len = SUBPROCESS_OUTPUT_MAX } };
     struct msghdr m = { .msg_iov = parts, .msg_iovlen = 2 };
     ssize_t n;
     while ((n = recvmsg(fd, &m, 0)) < 0 && errno == EINTR)
@@ -259,24 +260,24 @@ int run_read(int fd, struct run_end *ret, struct err *e)
     if (t.failed)
         return err_set(e, -t.failed, "%s: %s", bytes, strerror(t.failed));
     int sig = WIFSIGNALED(t.status) ? WTERMSIG(t.status) : 0;
-    *ret = (struct run_end){ .status = sig ? 128 + sig : WEXITSTATUS(t.status),
-                             .signal = sig,
-                             .late = t.late,
-                             .alive = t.alive,
-                             .said = take_ptr(bytes),
-                             .said_len = len };
+    *ret = (struct subprocess_result){ .status = sig ? 128 + sig : WEXITSTATUS(t.status),
+                                       .signal = sig,
+                                       .late = t.late,
+                                       .alive = t.alive,
+                                       .said = take_ptr(bytes),
+                                       .output_len = len };
     return 0;
 }
 
-int run_wait(const struct run *r, struct run_end *ret, struct err *e)
+int subprocess_run(const struct subprocess *r, struct subprocess_result *ret, struct err *e)
 {
     auto_close int fd = -1;
-    int code = run_start(r, &fd, e);
-    return code < 0 ? code : run_read(fd, ret, e);
+    int code = subprocess_start(r, &fd, e);
+    return code < 0 ? code : subprocess_read_result(fd, ret, e);
 }
 
 /* The last line that has something in it, if people can read it. */
-static char *last_line(const struct run_end *end)
+static char *last_line(const struct subprocess_result *end)
 {
     const char *said = end->said ? end->said : "";
     size_t len = strlen(said);
@@ -290,7 +291,7 @@ static char *last_line(const struct run_end *end)
                     text_is_printable(line) ? line : "");
 }
 
-int run_judge(const struct run_end *end, const char *who, struct err *e)
+int subprocess_check_result(const struct subprocess_result *end, const char *who, struct err *e)
 {
     if (!end->late && end->status == 0)
         return 0;
@@ -307,10 +308,10 @@ int run_judge(const struct run_end *end, const char *who, struct err *e)
     return err_set(e, -EIO, "%s ended with %d%s", who, end->status, line);
 }
 
-void run_end_done(struct run_end *end)
+void subprocess_result_done(struct subprocess_result *end)
 {
     free(end->said);
-    *end = (struct run_end)RUN_END_INIT;
+    *end = (struct subprocess_result)SUBPROCESS_RESULT_INIT;
 }
 
 static int place_descriptors(posix_spawn_file_actions_t *files, const int *fds, size_t count)
@@ -322,8 +323,8 @@ static int place_descriptors(posix_spawn_file_actions_t *files, const int *fds, 
     return r;
 }
 
-int run_spawn(char *const *argv, char *const *env, const int *fds, size_t count, pid_t *ret,
-              struct err *e)
+int subprocess_spawn(char *const *argv, char *const *env, const int *fds, size_t count, pid_t *ret,
+                     struct err *e)
 {
     posix_spawnattr_t attr;
     posix_spawn_file_actions_t files;

@@ -6,11 +6,11 @@
  * /dev/null, and it leads a session and a process group of its own. What it writes
  * never makes it wait: the last `keep_bytes` are kept, the rest is read and dropped.
  *
- *     struct run r = { .argv = argv, .limit_us = CLOCK_MINUTE, .keep_bytes = 1024 };
- *     AUTO(run_end) struct run_end end = RUN_END_INIT;
- *     int code = run_wait(&r, &end, e);
+ *     struct subprocess r = { .argv = argv, .limit_us = CLOCK_MINUTE, .keep_bytes = 1024 };
+ *     AUTO(run_end) struct subprocess_result end = SUBPROCESS_RESULT_INIT;
+ *     int code = subprocess_run(&r, &end, e);
  *     if (code == 0)
- *         code = run_judge(&end, "the reset command", e);
+ *         code = subprocess_check_result(&end, "the reset command", e);
  *
  * A small process between the two (the watcher) starts the program, keeps its time
  * limit and tells how it ended. So that is learnt even where the caller ignores
@@ -27,60 +27,60 @@
 
 #include "base/err.h"
 
-#define RUN_KEEP_MAX 65536u
+#define SUBPROCESS_OUTPUT_MAX 65536u
 
-struct run {
+struct subprocess {
     char *const *argv; /* argv[0]: a path, or a name that is looked for along the caller's PATH */
     char *const *env;  /* NULL: the caller's */
     const char *dir;   /* where it runs; NULL: where the caller does */
     int64_t limit_us;  /* then its group gets TERM, and KILL within 2 s; 0: no limit */
-    size_t keep_bytes; /* of the end of what it writes to 1 and 2; at most RUN_KEEP_MAX */
+    size_t keep_bytes; /* of the end of what it writes to 1 and 2; at most SUBPROCESS_OUTPUT_MAX */
     bool shown;        /* it writes where the caller does, instead; nothing is kept */
     bool tied;         /* ends when the caller does, as at its limit; else it runs on */
     bool swept;        /* what it leaves behind in its group is killed */
 };
 
-struct run_end {
+struct subprocess_result {
     int status; /* what it exited with; 128 and the signal that killed it */
     int signal; /* that killed it; 0: none did */
-    bool late;  /* it was ended at its limit, or by run_stop */
+    bool late;  /* it was ended at its limit, or by subprocess_stop */
     bool alive; /* but does not die: it hangs in the kernel, in a driver or on a disk. It is left */
     char *said; /* with a NUL at its end; never NULL once it is read */
-    size_t said_len;
+    size_t output_len;
 };
 
-#define RUN_END_INIT                                                                               \
+#define SUBPROCESS_RESULT_INIT                                                                     \
     {                                                                                              \
         .status = -1, .said = NULL                                                                 \
     }
 
 /*
  * Runs it and waits for its end, however long that takes. 0 says only that it ran;
- * see run_judge. Negative, with a text that names it: it could not be started
+ * see subprocess_check_result. Negative, with a text that names it: it could not be started
  * (-ENOENT: there is no such program), or its watcher was killed (-EIO).
  */
-int run_wait(const struct run *r, struct run_end *ret, struct err *e);
+int subprocess_run(const struct subprocess *r, struct subprocess_result *ret, struct err *e);
 
 /*
  * For an event loop: starts it and returns at once. *ret_fd becomes readable when it
- * has ended, or could not be started; then run_read does not block. The caller
+ * has ended, or could not be started; then subprocess_read_result does not block. The caller
  * closes it, earlier if it does not want to know. `r` is not needed afterwards.
  */
-int run_start(const struct run *r, int *ret_fd, struct err *e);
+int subprocess_start(const struct subprocess *r, int *ret_fd, struct err *e);
 
 /* Ends one that is `tied`, as at its limit. How it ended is read as ever. */
-void run_stop(int fd);
+void subprocess_stop(int fd);
 
-/* How it ended; once. Codes as for run_wait. Reaps the watcher. */
-int run_read(int fd, struct run_end *ret, struct err *e);
+/* How it ended; once. Codes as for subprocess_run. Reaps the watcher. */
+int subprocess_read_result(int fd, struct subprocess_result *ret, struct err *e);
 
 /*
  * 0 when it exited with 0. Else what happened, with the last line that it wrote:
  * "`who` ended with 3: no such service". -ETIMEDOUT at its limit, else -EIO.
  */
-int run_judge(const struct run_end *end, const char *who, struct err *e);
+int subprocess_check_result(const struct subprocess_result *end, const char *who, struct err *e);
 
-void run_end_done(struct run_end *end);
+void subprocess_result_done(struct subprocess_result *end);
 
 /*
  * For a process that the caller talks to, or that outlives it: starts argv[0], a path,
@@ -91,7 +91,7 @@ void run_end_done(struct run_end *end);
  * which a fork does not. *ret (or NULL) is its pid; unless the caller ignores SIGCHLD,
  * he reaps it.
  */
-int run_spawn(char *const *argv, char *const *env, const int *fds, size_t count, pid_t *ret,
-              struct err *e);
+int subprocess_spawn(char *const *argv, char *const *env, const int *fds, size_t count, pid_t *ret,
+                     struct err *e);
 
 #endif

@@ -10,18 +10,18 @@
 
 #define SHARE_MAX 1000000.0
 #define USER_PENDING 20000 /* so many jobs of one user wait where nothing else is said */
-#define CARDS_MAX 100000.0 /* of one server, and some */
+#define GPUS_MAX 100000.0  /* of one server, and some */
 
 static const struct field_choice insides[] = {
     { "users", INSIDE_USERS }, { "fifo", INSIDE_FIFO }, { "las", INSIDE_LAS }, { NULL }
 };
 
-void shares_config_init(struct divvyd_config *c)
+void accounts_qos_config_init(struct divvyd_config *c)
 {
     c->limits = c->user_limits = (struct limits)LIMITS_NONE;
     c->user_limits.pending = USER_PENDING;
     c->default_qos = text_dup(QOS_DEFAULT);
-    c->order = (struct config_order){ .share = 1, .age_max_us = 7 * CLOCK_DAY };
+    c->order = (struct config_priority_weights){ .share = 1, .age_max_us = 7 * CLOCK_DAY };
     c->las_us[0] = CLOCK_HOUR;
     c->las_us[1] = 10 * CLOCK_HOUR;
     c->las_count = 2;
@@ -31,14 +31,14 @@ static void account_done(struct config_account *a)
 {
     free(a->name);
     free(a->parent);
-    field_words_done(&a->users);
-    field_words_done(&a->groups);
+    field_strings_done(&a->users);
+    field_strings_done(&a->groups);
     for (size_t i = 0; i < a->user_share_count; i++)
         free(a->user_shares[i].user);
     free(a->user_shares);
 }
 
-void shares_config_done(struct divvyd_config *c)
+void accounts_qos_config_done(struct divvyd_config *c)
 {
     for (size_t i = 0; i < c->account_count; i++)
         account_done(&c->accounts[i]);
@@ -47,7 +47,7 @@ void shares_config_done(struct divvyd_config *c)
         qos_done(&c->qos[i]);
     free(c->qos);
     for (size_t i = 0; i < c->charge_count; i++)
-        free(c->charges[i].board);
+        free(c->charges[i].gpu_model);
     free(c->charges);
     free(c->default_qos);
 }
@@ -63,12 +63,12 @@ static int need_map(const struct yaml_node *n, const char *what, struct err *e)
 /* ---- limits ---------------------------------------------------------------- */
 
 /* A number of cards, "2.5", as ppm of one. */
-static int read_cards_worth(const struct yaml_node *n, const struct field *f, void *place,
-                            struct err *e)
+static int read_gpus_worth(const struct yaml_node *n, const struct field *f, void *place,
+                           struct err *e)
 {
     (void)f;
     double x;
-    int r = yaml_node_double(n, 0, CARDS_MAX, &x, e);
+    int r = yaml_node_double(n, 0, GPUS_MAX, &x, e);
     if (r == 0)
         *(uint64_t *)place = (uint64_t)(x * PPM + 0.5);
     return r;
@@ -82,7 +82,7 @@ static int read_compute(const struct yaml_node *n, const struct field *f, void *
     size_t len = n->kind == YAML_IS_SCALAR ? strlen(n->text) : 0;
     uint64_t percent;
     if (!len || n->text[len - 1] != '%')
-        return read_cards_worth(n, f, &l->compute_ppm, e);
+        return read_gpus_worth(n, f, &l->compute_ppm, e);
     auto_free char *number = text_fmt("%.*s", (int)len - 1, n->text);
     if (text_parse_u64(number, 1, 100, "compute", &percent, NULL) < 0)
         return yaml_node_fail(n, e, "compute: '%.64s' is not a part; write 1%% to 100%%, like 50%%",
@@ -143,8 +143,8 @@ static int read_rate(const struct yaml_node *n, const struct field *f, void *pla
 #define AT(member) offsetof(struct limits, member)
 static const struct field limit_fields[] = {
     { "compute", read_compute, 0 },
-    { "memory", read_cards_worth, AT(mem_ppm) },
-    { "cards", field_u64, AT(cards), .max = UINT32_MAX },
+    { "memory", read_gpus_worth, AT(mem_ppm) },
+    { "cards", field_u64, AT(gpus), .max = UINT32_MAX },
     { "slices", read_slices, 0 },
     { "running", field_u64, AT(running), .max = UINT32_MAX },
     { "pending", field_u64, AT(pending), .max = UINT32_MAX },
@@ -154,7 +154,7 @@ static const struct field limit_fields[] = {
 };
 #undef AT
 
-int shares_read_limits(const struct yaml_node *n, const struct field *f, void *place, struct err *e)
+int config_read_limits(const struct yaml_node *n, const struct field *f, void *place, struct err *e)
 {
     const struct limits *l = place;
     int r = field_read_map(n, limit_fields, place, e);
@@ -181,8 +181,8 @@ static int read_user_shares(const struct yaml_node *n, const struct field *f, vo
     int r = need_map(n, "user_shares", e);
     for (const struct yaml_node *k = n->first; k && r >= 0; k = k->next) {
         ARRAY_ROOM(a->user_shares, a->user_share_alloc, a->user_share_count + 1);
-        struct config_user_share *u = &a->user_shares[a->user_share_count++];
-        *u = (struct config_user_share){ .user = text_dup(k->key) };
+        struct config_user_fairshare *u = &a->user_shares[a->user_share_count++];
+        *u = (struct config_user_fairshare){ .user = text_dup(k->key) };
         r = yaml_node_double(k, 0, SHARE_MAX, &u->share, e);
     }
     return r;
@@ -190,14 +190,14 @@ static int read_user_shares(const struct yaml_node *n, const struct field *f, vo
 
 #define AT(member) offsetof(struct config_account, member)
 static const struct field account_fields[] = {
-    { "users", field_list_words, AT(users) },
-    { "groups", field_list_words, AT(groups) },
+    { "users", field_string_list, AT(users) },
+    { "groups", field_string_list, AT(groups) },
     { "share", read_share, AT(share) },
     { "parent", field_string, AT(parent) },
     { "user_shares", read_user_shares, 0 },
-    { "inside", field_choice_word, AT(inside), .choices = insides },
-    { "limits", shares_read_limits, AT(limits) },
-    { "user_limits", shares_read_limits, AT(user_limits) },
+    { "inside", field_enum, AT(inside), .choices = insides },
+    { "limits", config_read_limits, AT(limits) },
+    { "user_limits", config_read_limits, AT(user_limits) },
     { NULL },
 };
 #undef AT
@@ -217,7 +217,7 @@ static int read_account(const struct yaml_node *n, struct divvyd_config *c, stru
     return yaml_node_is_null(n) ? 0 : field_read_map(n, account_fields, a, e);
 }
 
-int shares_read_accounts(const struct yaml_node *n, const struct field *f, void *place,
+int config_read_accounts(const struct yaml_node *n, const struct field *f, void *place,
                          struct err *e)
 {
     (void)f;
@@ -234,11 +234,11 @@ int shares_read_accounts(const struct yaml_node *n, const struct field *f, void 
 
 static int read_strv(const struct yaml_node *n, const struct field *f, void *place, struct err *e)
 {
-    struct field_words w = { .words = NULL };
-    int r = field_list_words(n, f, &w, e);
+    struct field_strings w = { .words = NULL };
+    int r = field_string_list(n, f, &w, e);
     for (size_t i = 0; i < w.count && r >= 0; i++)
         strv_add(place, w.words[i]);
-    field_words_done(&w);
+    field_strings_done(&w);
     return r;
 }
 
@@ -280,8 +280,8 @@ static int read_factor(const struct yaml_node *n, const struct field *f, void *p
 static const struct field qos_fields[] = {
     { "priority", field_u32, AT(priority), .max = 1000000 },
     { "charge", read_factor, AT(charge) },
-    { "limits", shares_read_limits, AT(limits) },
-    { "user_limits", shares_read_limits, AT(user_limits) },
+    { "limits", config_read_limits, AT(limits) },
+    { "user_limits", config_read_limits, AT(user_limits) },
     { "preempts", read_strv, AT(preempts) },
     { "preempt", read_preempt, 0 },
     { "grace", read_grace, AT(grace_us) },
@@ -305,7 +305,7 @@ static int read_class(const struct yaml_node *n, struct divvyd_config *c, struct
     return yaml_node_is_null(n) ? 0 : field_read_map(n, qos_fields, q, e);
 }
 
-int shares_read_qos(const struct yaml_node *n, const struct field *f, void *place, struct err *e)
+int config_read_qos(const struct yaml_node *n, const struct field *f, void *place, struct err *e)
 {
     (void)f;
     int r = need_map(n, "qos", e);
@@ -324,7 +324,7 @@ static int read_weight(const struct yaml_node *n, const struct field *f, void *p
     return yaml_node_double(n, f->min ? -SHARE_MAX : 0, SHARE_MAX, place, e);
 }
 
-#define AT(member) offsetof(struct config_order, member)
+#define AT(member) offsetof(struct config_priority_weights, member)
 static const struct field order_fields[] = {
     { "share", read_weight, AT(share) },           { "age", read_weight, AT(age) },
     { "size", read_weight, AT(size), .min = 1 }, /* may be below 0 */
@@ -332,7 +332,8 @@ static const struct field order_fields[] = {
 };
 #undef AT
 
-int shares_read_order(const struct yaml_node *n, const struct field *f, void *place, struct err *e)
+int config_read_priority_weights(const struct yaml_node *n, const struct field *f, void *place,
+                                 struct err *e)
 {
     (void)f;
     struct divvyd_config *c = place;
@@ -342,7 +343,7 @@ int shares_read_order(const struct yaml_node *n, const struct field *f, void *pl
     return r;
 }
 
-int shares_read_las(const struct yaml_node *n, const struct field *f, void *place, struct err *e)
+int config_read_las(const struct yaml_node *n, const struct field *f, void *place, struct err *e)
 {
     (void)f;
     struct divvyd_config *c = place;
@@ -362,7 +363,7 @@ int shares_read_las(const struct yaml_node *n, const struct field *f, void *plac
     return 0;
 }
 
-int shares_read_charge(const struct yaml_node *n, const struct field *f, void *place, struct err *e)
+int config_read_charge(const struct yaml_node *n, const struct field *f, void *place, struct err *e)
 {
     (void)f;
     struct divvyd_config *c = place;
@@ -370,7 +371,7 @@ int shares_read_charge(const struct yaml_node *n, const struct field *f, void *p
     for (const struct yaml_node *k = n->first; k && r >= 0; k = k->next) {
         ARRAY_ROOM(c->charges, c->charge_alloc, c->charge_count + 1);
         struct config_charge *w = &c->charges[c->charge_count++];
-        *w = (struct config_charge){ .board = text_dup(k->key) };
+        *w = (struct config_charge){ .gpu_model = text_dup(k->key) };
         r = yaml_node_double(k, 0, 1000, &w->factor, e);
     }
     return r;
@@ -467,7 +468,8 @@ static int check_words(const struct yaml_node *root, const struct divvyd_config 
     return 0;
 }
 
-int shares_config_check(const struct yaml_node *root, const struct divvyd_config *c, struct err *e)
+int accounts_qos_config_check(const struct yaml_node *root, const struct divvyd_config *c,
+                              struct err *e)
 {
     int r = 0;
     for (size_t i = 0; i < c->account_count && r >= 0; i++) {

@@ -27,32 +27,32 @@
 #define CONFIG_LAS_MAX 8u    /* thresholds */
 
 /* In which order the jobs of an account go among themselves. */
-enum config_inside {
+enum config_account_order {
     INSIDE_USERS = 0, /* each user has a share of his own */
     INSIDE_FIFO,      /* first come, first served, whose they are does not matter */
     INSIDE_LAS,       /* least attained service: jobs that had little so far go first */
 };
 
-struct config_user_share {
+struct config_user_fairshare {
     char *user;
     double share;
 };
 
 struct config_account {
     char *name;
-    char *parent;              /* NULL: none */
-    struct field_words users;  /* user names; "*" is everybody who is in no other account */
-    struct field_words groups; /* Unix groups */
-    double share;              /* weight against its siblings; 0: after all others */
-    int inside;                /* enum config_inside */
-    struct config_user_share *user_shares; /* users not named have 1 */
+    char *parent;                /* NULL: none */
+    struct field_strings users;  /* user names; "*" is everybody who is in no other account */
+    struct field_strings groups; /* Unix groups */
+    double share;                /* weight against its siblings; 0: after all others */
+    int inside;                  /* enum config_account_order */
+    struct config_user_fairshare *user_shares; /* users not named have 1 */
     size_t user_share_count, user_share_alloc;
     struct limits limits;      /* of all jobs of it and of the accounts below it */
     struct limits user_limits; /* of each user's jobs in it and below */
 };
 
 /* Weights of what decides between the users and accounts that wait in one tier. */
-struct config_order {
+struct config_priority_weights {
     double share; /* times the fair share factor, 0 to 1 */
     double age;   /* times waited / age_max, at most 1 */
     double size;  /* times the part of all cards that the job takes; below 0: small ones first */
@@ -60,22 +60,23 @@ struct config_order {
 };
 
 struct config_charge {
-    char *board; /* the card's name as the driver says it, "NVIDIA " may be left out */
+    char *gpu_model; /* the card's name as the driver says it, "NVIDIA " may be left out */
     double factor;
 };
 
-field_read_fn shares_read_accounts, shares_read_qos, shares_read_order, shares_read_las,
-    shares_read_charge;
+field_read_fn config_read_accounts, config_read_qos, config_read_priority_weights, config_read_las,
+    config_read_charge;
 /*
  * To a struct limits. Where the field has `min` 1, compute may be a part of all cards, "50%": that
  * is for each user of the server, since it holds only while somebody else waits.
  */
-field_read_fn shares_read_limits;
+field_read_fn config_read_limits;
 
 struct divvyd_config;
-void shares_config_init(struct divvyd_config *c);
-void shares_config_done(struct divvyd_config *c);
+void accounts_qos_config_init(struct divvyd_config *c);
+void accounts_qos_config_done(struct divvyd_config *c);
 /* What can only be seen when all is read: parents, classes that are named. -EINVAL. */
-int shares_config_check(const struct yaml_node *root, const struct divvyd_config *c, struct err *e);
+int accounts_qos_config_check(const struct yaml_node *root, const struct divvyd_config *c,
+                              struct err *e);
 
 #endif

@@ -18,9 +18,10 @@ static const struct field_choice modes[] = { { "whole", MODE_WHOLE },
                                              { "auto", MODE_AUTO },
                                              { "shared", MODE_SHARED },
                                              { NULL } };
-static const struct field_choice isolations[] = {
-    { "auto", GATE_AUTO }, { "require", GATE_REQUIRE }, { "none", GATE_NEVER }, { NULL }
-};
+static const struct field_choice isolations[] = { { "auto", DEVICE_FILTER_AUTO },
+                                                  { "require", DEVICE_FILTER_REQUIRE },
+                                                  { "none", DEVICE_FILTER_NEVER },
+                                                  { NULL } };
 static const struct field_choice launches[] = {
     { "auto", LAUNCH_AUTO }, { "systemd", LAUNCH_SYSTEMD }, { "direct", LAUNCH_DIRECT }, { NULL }
 };
@@ -43,7 +44,7 @@ void divvyd_config_init(struct divvyd_config *c)
         .operators = text_dup("divvy"),
         .cdi = text_dup("off"),
         .docker_socket = text_dup("/run/docker.sock"),
-        .isolation = GATE_AUTO,
+        .isolation = DEVICE_FILTER_AUTO,
         .task_limits = { .pids_max = CONFIG_PIDS_DEFAULT },
         .launch = LAUNCH_AUTO,
         .log_level = LOG_NOTE,
@@ -52,7 +53,7 @@ void divvyd_config_init(struct divvyd_config *c)
         .mode_hold_us = 10 * CLOCK_MINUTE,
         .prolog_time_us = CLOCK_MINUTE,
         .idle = { .grace_us = 10 * CLOCK_MINUTE, .load_percent = 1, .cpu_percent = IDLE_CPU_UNSET },
-        .strangers = { .end_after_us = 10 * CLOCK_MINUTE },
+        .unmanaged = { .end_after_us = 10 * CLOCK_MINUTE },
         .event_time_us = CLOCK_MINUTE,
         .kill_wait_us = 30 * CLOCK_SECOND,
         .driver_timeout_us = 30 * CLOCK_SECOND,
@@ -65,7 +66,7 @@ void divvyd_config_init(struct divvyd_config *c)
         .maintenance = { .command = text_dup("systemctl") },
         .health = { .quarantine = true },
     };
-    shares_config_init(c);
+    accounts_qos_config_init(c);
 }
 
 void divvyd_config_done(struct divvyd_config *c)
@@ -77,55 +78,55 @@ void divvyd_config_done(struct divvyd_config *c)
     free(c->operators);
     free(c->cdi);
     free(c->docker_socket);
-    free(c->default_card);
+    free(c->default_gpu);
     free(c->prolog);
     free(c->event_hook);
     free(c->epilog);
-    field_words_done(&c->idle.exempt);
-    field_words_done(&c->strangers.expected);
-    field_words_done(&c->maintenance.services);
-    field_words_done(&c->mode_services);
-    field_words_done(&c->lease_users);
+    field_strings_done(&c->idle.exempt);
+    field_strings_done(&c->unmanaged.expected);
+    field_strings_done(&c->maintenance.services);
+    field_strings_done(&c->mode_services);
+    field_strings_done(&c->lease_users);
     free(c->maintenance.command);
-    remarks_done(&c->remarks);
-    for (size_t i = 0; i < c->card_count; i++)
-        free(c->cards[i].which);
-    free(c->cards);
-    shares_config_done(c);
+    config_warnings_done(&c->config_warnings);
+    for (size_t i = 0; i < c->gpu_count; i++)
+        free(c->gpus[i].which);
+    free(c->gpus);
+    accounts_qos_config_done(c);
     *c = (struct divvyd_config){ .driver_root = NULL };
 }
 
-static const struct field card_fields[] = {
-    { "pool", field_choice_word, offsetof(struct config_card, pool), .choices = pools },
-    { "mode", field_choice_word, offsetof(struct config_card, mode), .choices = modes },
+static const struct field gpu_fields[] = {
+    { "pool", field_enum, offsetof(struct config_gpu, pool), .choices = pools },
+    { "mode", field_enum, offsetof(struct config_gpu, mode), .choices = modes },
     { NULL },
 };
 
-static bool names_a_card(const char *s)
+static bool names_a_gpu(const char *s)
 {
     return text_starts(s, "GPU-") || strchr(s, ':');
 }
 
-static int read_card(const struct yaml_node *n, struct divvyd_config *c, struct err *e)
+static int read_gpu(const struct yaml_node *n, struct divvyd_config *c, struct err *e)
 {
-    struct config_card card = { .pool = c->default_pool, .mode = c->default_mode };
-    if (!names_a_card(n->key))
+    struct config_gpu gpu = { .pool = c->default_pool, .mode = c->default_mode };
+    if (!names_a_gpu(n->key))
         return yaml_node_fail_key(
             n, e,
             "cards: '%.64s' is neither 'default', 'managed', a UUID (GPU-...) nor a PCI address "
             "(0000:07:00.0); divvy gpus --json lists them",
             n->key);
-    int r = field_read_map(n, card_fields, &card, e);
+    int r = field_read_map(n, gpu_fields, &gpu, e);
     if (r < 0)
         return r;
-    card.which = text_dup(n->key);
-    ARRAY_ROOM(c->cards, c->card_alloc, c->card_count + 1);
-    c->cards[c->card_count++] = card;
+    gpu.which = text_dup(n->key);
+    ARRAY_ROOM(c->gpus, c->gpu_alloc, c->gpu_count + 1);
+    c->gpus[c->gpu_count++] = gpu;
     return 0;
 }
 
 /* "default" first, wherever it stands: the others begin from it. */
-static int read_cards(const struct yaml_node *n, const struct field *f, void *place, struct err *e)
+static int read_gpus(const struct yaml_node *n, const struct field *f, void *place, struct err *e)
 {
     (void)f;
     struct divvyd_config *c = place;
@@ -133,16 +134,16 @@ static int read_cards(const struct yaml_node *n, const struct field *f, void *pl
         return yaml_node_fail(n, e, "cards must be a map of UUIDs, not %s",
                               yaml_node_kind_name(n->kind));
     const struct yaml_node *def = yaml_node_get(n, "default");
-    struct config_card card = { .pool = c->default_pool, .mode = c->default_mode };
-    int r = def && !yaml_node_is_null(def) ? field_read_map(def, card_fields, &card, e) : 0;
-    c->default_pool = card.pool;
-    c->default_mode = card.mode;
+    struct config_gpu gpu = { .pool = c->default_pool, .mode = c->default_mode };
+    int r = def && !yaml_node_is_null(def) ? field_read_map(def, gpu_fields, &gpu, e) : 0;
+    c->default_pool = gpu.pool;
+    c->default_mode = gpu.mode;
     const struct yaml_node *managed = yaml_node_get(n, "managed");
     if (r >= 0 && managed && !yaml_node_is_null(managed))
-        r = yaml_node_bool(managed, &c->cards_managed, e);
+        r = yaml_node_bool(managed, &c->gpus_managed, e);
     for (const struct yaml_node *k = n->first; k && r >= 0; k = k->next)
         if (k != def && k != managed)
-            r = read_card(k, c, e);
+            r = read_gpu(k, c, e);
     return r;
 }
 
@@ -165,25 +166,26 @@ static int read_cdi(const struct yaml_node *n, const struct field *f, void *plac
 static int read_either(const struct yaml_node *n, const struct field *f, void *place, struct err *e)
 {
     int value = 0;
-    int r = field_choice_word(n, f, &value, e);
+    int r = field_enum(n, f, &value, e);
     if (r >= 0)
         *(bool *)place = value != 0;
     return r;
 }
 
 /* Words for a kind of card, as `--card` takes them. */
-static int read_card_kind(const struct yaml_node *n, const struct field *f, void *place,
-                          struct err *e)
+static int read_gpu_kind(const struct yaml_node *n, const struct field *f, void *place,
+                         struct err *e)
 {
     struct err why = ERR_INIT;
     char **words = place;
     int r = field_string(n, f, place, e);
     if (r < 0)
         return r;
-    if (strlen(*words) >= REQUEST_CARD_SIZE)
+    if (strlen(*words) >= REQUEST_GPU_TYPE_SIZE)
         return yaml_node_fail(n, e, "%s: at most %d characters work; a100 is enough", f->key,
-                              REQUEST_CARD_SIZE - 1);
-    return board_words_check(*words, f->key, &why) < 0 ? yaml_node_fail(n, e, "%s", why.text) : 0;
+                              REQUEST_GPU_TYPE_SIZE - 1);
+    return gpu_model_patterns_check(*words, f->key, &why) < 0 ? yaml_node_fail(n, e, "%s", why.text)
+                                                              : 0;
 }
 
 static const struct field_choice share_words[] = { { "auto", TASK_LIMIT_AUTO },
@@ -210,11 +212,9 @@ static int read_pids(const struct yaml_node *n, const struct field *f, void *pla
 }
 
 static const struct field task_limits_fields[] = {
-    { "memory", field_choice_word, offsetof(struct config_task_limits, memory),
-      .choices = share_words },
-    { "cpu", field_choice_word, offsetof(struct config_task_limits, cpu), .choices = share_words },
-    { "cpuset", field_choice_word, offsetof(struct config_task_limits, cpuset),
-      .choices = near_words },
+    { "memory", field_enum, offsetof(struct config_task_limits, memory), .choices = share_words },
+    { "cpu", field_enum, offsetof(struct config_task_limits, cpu), .choices = share_words },
+    { "cpuset", field_enum, offsetof(struct config_task_limits, cpuset), .choices = near_words },
     { "pids", read_pids, 0 },
     { NULL },
 };
@@ -222,12 +222,12 @@ static const struct field task_limits_fields[] = {
 /* "auto" and "off"; anything else is for the caller to read. */
 static bool read_count(const struct yaml_node *n, int *ret)
 {
-    *ret = COUNT_SAID;
+    *ret = COUNT_EXPLICIT;
     if (n->kind == YAML_IS_SCALAR && strcmp(n->text, "auto") == 0)
         *ret = COUNT_AUTO;
     else if (n->kind == YAML_IS_SCALAR && strcmp(n->text, "off") == 0)
         *ret = COUNT_OFF;
-    return *ret != COUNT_SAID;
+    return *ret != COUNT_EXPLICIT;
 }
 
 static int read_node_cpus(const struct yaml_node *n, const struct field *f, void *place,
@@ -280,15 +280,15 @@ static const struct field node_fields[] = {
 };
 
 static const struct field between_fields[] = {
-    { "settings", read_either, offsetof(struct config_between, keep_settings),
+    { "settings", read_either, offsetof(struct config_between_owners, keep_settings),
       .choices = settings_words },
-    { "shared_memory", read_either, offsetof(struct config_between, keep_shm),
+    { "shared_memory", read_either, offsetof(struct config_between_owners, keep_shm),
       .choices = shm_words },
     { NULL },
 };
 
 static const struct field maintenance_fields[] = {
-    { "services", field_list_words, offsetof(struct config_maintenance, services) },
+    { "services", field_string_list, offsetof(struct config_maintenance, services) },
     { "command", field_string, offsetof(struct config_maintenance, command) },
     { NULL },
 };
@@ -339,10 +339,10 @@ static const struct field_choice then_words[] = {
 static const struct field idle_fields[] = {
     { "after", field_duration, offsetof(struct config_idle, after_us), .required = true },
     { "grace", field_duration, offsetof(struct config_idle, grace_us) },
-    { "then", field_choice_word, offsetof(struct config_idle, then), .choices = then_words },
+    { "then", field_enum, offsetof(struct config_idle, then), .choices = then_words },
     { "load", field_u32, offsetof(struct config_idle, load_percent), .max = 99 },
     { "cpu", field_u32, offsetof(struct config_idle, cpu_percent), .max = 100 },
-    { "exempt", field_list_words, offsetof(struct config_idle, exempt) },
+    { "exempt", field_string_list, offsetof(struct config_idle, exempt) },
     { NULL },
 };
 
@@ -362,15 +362,15 @@ static int read_retention(const struct yaml_node *n, const struct field *f, void
 {
     (void)f;
     int64_t *us = place;
-    int r = yaml_node_duration_or_ask(n, ". Until then nothing is deleted", us, e);
+    int r = yaml_node_duration_or_warn(n, ". Until then nothing is deleted", us, e);
     if (r > 0)
         *us = CONFIG_KEEP_ALL_US;
     return r;
 }
 
 static const struct field keep_fields[] = {
-    { "part", read_part, offsetof(struct config_keep, part_ppm), .required = true },
-    { "for", field_duration, offsetof(struct config_keep, for_us), .required = true },
+    { "part", read_part, offsetof(struct config_short_job_reserve, part_ppm), .required = true },
+    { "for", field_duration, offsetof(struct config_short_job_reserve, for_us), .required = true },
     { NULL },
 };
 
@@ -399,7 +399,7 @@ static const struct field config_fields[] = {
     { "nvml", field_path, AT(nvml) },
     { "cgroup_root", field_path, AT(cgroup_root) },
     { "cdi", read_cdi, AT(cdi) },
-    { "docker", field_choice_word, AT(docker), .choices = docker_words },
+    { "docker", field_enum, AT(docker), .choices = docker_words },
     { "docker_socket", field_path, AT(docker_socket) },
     { "prolog", field_path, AT(prolog) },
     { "event_hook", field_path, AT(event_hook) },
@@ -409,29 +409,29 @@ static const struct field config_fields[] = {
     { "idle", field_map, AT(idle), .sub = idle_fields },
     { "keep", field_map, AT(keep), .sub = keep_fields },
     { "long_jobs", field_map, AT(long_jobs), .sub = long_jobs_fields },
-    { "strangers", strangers_read, AT(strangers) },
+    { "strangers", config_read_unmanaged, AT(unmanaged) },
     { "operators", field_string, AT(operators) },
-    { "lease_users", field_list_words, AT(lease_users) },
-    { "isolation", field_choice_word, AT(isolation), .choices = isolations },
+    { "lease_users", field_string_list, AT(lease_users) },
+    { "isolation", field_enum, AT(isolation), .choices = isolations },
     { "bind", read_either, AT(bind_auto), .choices = bind_words },
     { "pam", read_either, AT(pam), .choices = switch_words },
     { "task_limits", field_map, AT(task_limits), .sub = task_limits_fields },
     { "node", field_map, AT(node), .sub = node_fields },
     { "between_owners", field_map, AT(between), .sub = between_fields },
-    { "launch", field_choice_word, AT(launch), .choices = launches },
-    { "log_level", field_choice_word, AT(log_level), .choices = levels },
-    { "cards", read_cards, 0 },
+    { "launch", field_enum, AT(launch), .choices = launches },
+    { "log_level", field_enum, AT(log_level), .choices = levels },
+    { "cards", read_gpus, 0 },
     { "mode_hold", field_duration, AT(mode_hold_us) },
-    { "mode_services", field_list_words, AT(mode_services) },
+    { "mode_services", field_string_list, AT(mode_services) },
     { "default_time", field_duration, AT(default_time_us) },
-    { "default_card", read_card_kind, AT(default_card) },
+    { "default_card", read_gpu_kind, AT(default_gpu) },
     { "max_time", field_duration, AT(max_time_us) },
     { "kill_wait", field_duration, AT(kill_wait_us) },
     { "driver_timeout", field_duration, AT(driver_timeout_us) },
     { "slice_activity", field_bool, AT(slice_activity) },
     { "dcgm_names", read_either, AT(dcgm_names), .choices = switch_words },
     { "dcgm_counters", field_path, AT(dcgm_counters) },
-    { "dcgm_host_label", field_choice_word, AT(dcgm_lowercase_host), .choices = host_labels },
+    { "dcgm_host_label", field_enum, AT(dcgm_lowercase_host), .choices = host_labels },
     { "retention", read_retention, AT(retention_us) },
     { "usage_retention", read_retention, AT(usage_retention_us) },
     { "half_life", field_duration, AT(half_life_us) },
@@ -439,16 +439,16 @@ static const struct field config_fields[] = {
     { "restore_time", field_duration, AT(restore_time_us) },
     { "maintenance", field_map, AT(maintenance), .sub = maintenance_fields },
     { "health", field_map, AT(health), .sub = health_fields },
-    { "accounts", shares_read_accounts, 0 },
-    { "limits", shares_read_limits, AT(limits) },
-    { "user_limits", shares_read_limits, AT(user_limits), .min = 1 },
-    { "qos", shares_read_qos, 0 },
+    { "accounts", config_read_accounts, 0 },
+    { "limits", config_read_limits, AT(limits) },
+    { "user_limits", config_read_limits, AT(user_limits), .min = 1 },
+    { "qos", config_read_qos, 0 },
     { "default_qos", field_string, AT(default_qos) },
-    { "order", shares_read_order, 0 },
-    { "las", shares_read_las, 0 },
+    { "order", config_read_priority_weights, 0 },
+    { "las", config_read_las, 0 },
     { "preempt_las", read_either, AT(preempt_las), .choices = switch_words },
     { "preempt_shares", read_either, AT(preempt_shares), .choices = switch_words },
-    { "charge", shares_read_charge, 0 },
+    { "charge", config_read_charge, 0 },
     { NULL },
 };
 
@@ -501,15 +501,15 @@ static int read_root(struct yaml_tree *t, struct divvyd_config *ret, struct err 
     if (r >= 0)
         r = check_idle(t->root, &c, e);
     if (r >= 0)
-        r = shares_config_check(t->root, &c, e);
+        r = accounts_qos_config_check(t->root, &c, e);
     if (r < 0) {
         divvyd_config_done(&c);
         return r;
     }
     if (c.dcgm_counters && !yaml_node_get(t->root, "dcgm_names"))
         c.dcgm_names = true;
-    c.remarks = t->remarks;
-    t->remarks = (struct remarks)REMARKS_INIT;
+    c.config_warnings = t->config_warnings;
+    t->config_warnings = (struct config_warnings)CONFIG_WARNINGS_INIT;
     *ret = c;
     return 0;
 }
@@ -529,14 +529,14 @@ int divvyd_config_read(const char *path, struct divvyd_config *ret, struct err *
     return r < 0 ? r : read_root(t, ret, e);
 }
 
-struct config_card divvyd_config_card(const struct divvyd_config *c, const char *uuid,
-                                      const char *bus_id)
+struct config_gpu divvyd_config_gpu(const struct divvyd_config *c, const char *uuid,
+                                    const char *bus_id)
 {
-    struct config_card card = { .pool = c->default_pool, .mode = c->default_mode };
-    for (size_t i = 0; i < c->card_count; i++)
-        if (strcmp(c->cards[i].which, uuid) == 0 || strcmp(c->cards[i].which, bus_id) == 0)
-            card = (struct config_card){ .pool = c->cards[i].pool, .mode = c->cards[i].mode };
-    return card;
+    struct config_gpu gpu = { .pool = c->default_pool, .mode = c->default_mode };
+    for (size_t i = 0; i < c->gpu_count; i++)
+        if (strcmp(c->gpus[i].which, uuid) == 0 || strcmp(c->gpus[i].which, bus_id) == 0)
+            gpu = (struct config_gpu){ .pool = c->gpus[i].pool, .mode = c->gpus[i].mode };
+    return gpu;
 }
 
 const struct config_account *divvyd_config_account(const struct divvyd_config *c, const char *name)
@@ -555,11 +555,11 @@ const struct qos *divvyd_config_qos(const struct divvyd_config *c, const char *n
     return NULL;
 }
 
-double divvyd_config_charge(const struct divvyd_config *c, const struct board *b)
+double divvyd_config_charge(const struct divvyd_config *c, const struct gpu_model *b)
 {
     for (size_t i = 0; i < c->charge_count; i++)
-        if (strcasecmp(c->charges[i].board, b->name) == 0 ||
-            strcasecmp(c->charges[i].board, board_short_name(b)) == 0)
+        if (strcasecmp(c->charges[i].gpu_model, b->name) == 0 ||
+            strcasecmp(c->charges[i].gpu_model, gpu_model_short_name(b)) == 0)
             return c->charges[i].factor;
     return 1;
 }

@@ -22,10 +22,10 @@
 #include "core/gpu/inventory.h"
 
 /* What happens where a job cannot be kept away from other cards. */
-enum config_gate {
-    GATE_AUTO = 0, /* as much as the machine allows; shown as it is */
-    GATE_REQUIRE,  /* no gate: no job */
-    GATE_NEVER,    /* never try */
+enum config_device_filter {
+    DEVICE_FILTER_AUTO = 0, /* as much as the machine allows; shown as it is */
+    DEVICE_FILTER_REQUIRE,  /* no gate: no job */
+    DEVICE_FILTER_NEVER,    /* never try */
 };
 
 /* Who starts the supervisors of jobs. */
@@ -56,7 +56,7 @@ struct config_task_limits {
 enum config_count {
     COUNT_AUTO = 0, /* what the machine has */
     COUNT_OFF,      /* not at all */
-    COUNT_SAID,
+    COUNT_EXPLICIT,
 };
 
 /* What jobs may be promised of the machine beside its cards; divvy.yaml's node. */
@@ -67,18 +67,18 @@ struct config_node {
     uint64_t mem_bytes;
 };
 
-enum config_idle_then { IDLE_WARN = 0, IDLE_END, IDLE_REQUEUE };
+enum config_idle_action { IDLE_WARN = 0, IDLE_END, IDLE_REQUEUE };
 
 #define IDLE_CPU_UNSET UINT32_MAX
 
 /* What follows when a job does nothing with what it holds; divvy.yaml's idle. */
 struct config_idle {
-    int64_t after_us;          /* idle so long: its owner is warned; 0: nothing follows */
-    int64_t grace_us;          /* from the warning to what follows; 10 min */
-    int then;                  /* enum config_idle_then */
-    uint32_t load_percent;     /* a card that is no busier does nothing; 1 */
-    uint32_t cpu_percent;      /* nor do processes that take less of one CPU; or IDLE_CPU_UNSET */
-    struct field_words exempt; /* classes that are left alone */
+    int64_t after_us;            /* idle so long: its owner is warned; 0: nothing follows */
+    int64_t grace_us;            /* from the warning to what follows; 10 min */
+    int then;                    /* enum config_idle_action */
+    uint32_t load_percent;       /* a card that is no busier does nothing; 1 */
+    uint32_t cpu_percent;        /* nor do processes that take less of one CPU; or IDLE_CPU_UNSET */
+    struct field_strings exempt; /* classes that are left alone */
 };
 
 #define CONFIG_RESERVATIONS_MAX 64
@@ -87,7 +87,7 @@ struct config_idle {
 #define CONFIG_KEEP_ALL_US (36525 * CLOCK_DAY)
 
 /* A part of all cards, kept for jobs that are attached or short; divvy.yaml's keep. */
-struct config_keep {
+struct config_short_job_reserve {
     uint32_t part_ppm; /* 0: none */
     int64_t for_us;    /* short: of at most this time limit */
 };
@@ -99,16 +99,16 @@ struct config_long_jobs {
 };
 
 /* What is done between two owners of a card; divvy.yaml's between_owners. */
-struct config_between {
+struct config_between_owners {
     bool keep_settings; /* compute mode and clocks stay as the last one left them */
     bool keep_shm;      /* and so does his shared memory */
 };
 
 /* What a card is when it is seen first; `divvy pool` and `divvy mode` change it later. */
-struct config_card {
+struct config_gpu {
     char *which; /* UUID, or PCI address "0000:07:00.0" */
-    int pool;    /* enum card_pool */
-    int mode;    /* enum card_mode */
+    int pool;    /* enum gpu_pool */
+    int mode;    /* enum gpu_mode */
 };
 
 /* May a job's container be made by docker's daemon, which is root? */
@@ -136,13 +136,13 @@ struct config_health {
 
 /* What `divvy maintenance` stops and starts again. */
 struct config_maintenance {
-    struct field_words services; /* in the order in which they are stopped */
-    char *command;               /* called as COMMAND stop|start SERVICE; "systemctl" */
+    struct field_strings services; /* in the order in which they are stopped */
+    char *command;                 /* called as COMMAND stop|start SERVICE; "systemctl" */
 };
 
 struct divvyd_config {
-    struct field_words mode_services; /* stopped while a MIG mode is changed, in this order */
-    char *driver_root;                /* NULL: DIVVY_DRIVER_ROOT, else "/" */
+    struct field_strings mode_services; /* stopped while a MIG mode is changed, in this order */
+    char *driver_root;                  /* NULL: DIVVY_DRIVER_ROOT, else "/" */
     char *nvml;        /* library to open; NULL: DIVVY_NVML, else libnvidia-ml.so.1 */
     char *cgroup_root; /* cgroup directory for jobs; NULL: below divvyd's own */
     char *cdi;         /* "off", "on", or the path of the CDI specification to keep; default off */
@@ -153,12 +153,12 @@ struct divvyd_config {
     int64_t event_time_us;  /* how long it may take; 1 min */
     int64_t prolog_time_us; /* how long each of them may take; 1 min */
     char *operators;        /* Unix group that may do everything; default "divvy" */
-    struct field_words lease_users; /* they make leases, too */
-    int isolation;                  /* enum config_gate */
-    struct config_between between;
+    struct field_strings lease_users; /* they make leases, too */
+    int isolation;                    /* enum config_device_filter */
+    struct config_between_owners between;
     struct config_idle idle;
-    struct config_strangers strangers;
-    struct config_keep keep;
+    struct config_unmanaged unmanaged;
+    struct config_short_job_reserve keep;
     struct config_long_jobs long_jobs;
     bool bind_auto; /* jobs without --bind get indexes behind a device filter; default: UUIDs */
     bool pam;       /* a PAM session for each attempt; default off */
@@ -166,13 +166,13 @@ struct divvyd_config {
     struct config_node node;
     int launch;              /* enum config_launch */
     int log_level;           /* enum log_level; default LOG_NOTE */
-    int default_pool;        /* enum card_pool; default POOL_OFF */
-    int default_mode;        /* enum card_mode; default MODE_AUTO */
+    int default_pool;        /* enum gpu_pool; default POOL_OFF */
+    int default_mode;        /* enum gpu_mode; default MODE_AUTO */
     int64_t mode_hold_us;    /* an auto card stays empty so long before its mode changes; 10 min */
     int64_t default_time_us; /* limit of a job that names none; 0: none */
-    char *default_card;      /* kind of a job that names none (core/gpu/gpu_model_match.h); NULL: any */
-    int64_t max_time_us;     /* the longest limit that may be asked; 0: any */
-    int64_t kill_wait_us;    /* between SIGTERM and SIGKILL; 30 s */
+    char *default_gpu;   /* kind of a job that names none (core/gpu/gpu_model_match.h); NULL: any */
+    int64_t max_time_us; /* the longest limit that may be asked; 0: any */
+    int64_t kill_wait_us;      /* between SIGTERM and SIGKILL; 30 s */
     int64_t driver_timeout_us; /* a driver call past this marks its card unresponsive; 30 s */
     bool slice_activity;       /* what slices do is asked of cards that can tell; true */
     bool dcgm_names;           /* metrics have the names of dcgm-exporter, too; off */
@@ -185,9 +185,9 @@ struct divvyd_config {
     struct config_health health;
     int64_t restore_time_us;    /* a card waits so long for its layout to be restored; 2 min */
     int64_t usage_retention_us; /* history and usage are kept so long; 400 days */
-    bool cards_managed; /* pool and mode of known cards are as the file says, at each start */
-    struct config_card *cards;
-    size_t card_count, card_alloc;
+    bool gpus_managed; /* pool and mode of known cards are as the file says, at each start */
+    struct config_gpu *gpus;
+    size_t gpu_count, gpu_alloc;
     struct config_account *accounts; /* in the order of the file */
     size_t account_count, account_alloc;
     struct limits limits;      /* of all jobs on this server */
@@ -195,14 +195,15 @@ struct divvyd_config {
     struct qos *qos;           /* in the order of the file */
     size_t qos_count, qos_alloc;
     char *default_qos; /* of a job that names no class; "normal", which needs no entry */
-    struct config_order order;
+    struct config_priority_weights order;
     int64_t las_us[CONFIG_LAS_MAX]; /* rising: card time after which a job goes further back */
     size_t las_count;
     bool preempt_las;    /* inside an account with las: who had more goes for who had less */
     bool preempt_shares; /* jobs of a larger share go for a smaller one */
     struct config_charge *charges; /* what a card's time costs; 1 for those not named */
     size_t charge_count, charge_alloc;
-    struct remarks remarks; /* what in the file is hardly meant as it stands there */
+    struct config_warnings
+        config_warnings; /* what in the file is hardly meant as it stands there */
 };
 
 /* The defaults; what divvyd_config_done undoes. */
@@ -219,13 +220,13 @@ int divvyd_config_parse(const char *file, const char *text, size_t len, struct d
                         struct err *e);
 
 /* What it says of this card, by its UUID, its PCI address or for all; `which` is NULL. */
-struct config_card divvyd_config_card(const struct divvyd_config *c, const char *uuid,
-                                      const char *bus_id);
+struct config_gpu divvyd_config_gpu(const struct divvyd_config *c, const char *uuid,
+                                    const char *bus_id);
 /* The account of this name, or NULL. Borrowed from `c`. */
 const struct config_account *divvyd_config_account(const struct divvyd_config *c, const char *name);
 /* The class of this name, or NULL. Borrowed from `c`. */
 const struct qos *divvyd_config_qos(const struct divvyd_config *c, const char *name);
 /* What the time of a card of this board costs; found by its name, with or without NVIDIA. */
-double divvyd_config_charge(const struct divvyd_config *c, const struct board *b);
+double divvyd_config_charge(const struct divvyd_config *c, const struct gpu_model *b);
 
 #endif

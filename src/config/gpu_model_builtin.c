@@ -2,9 +2,9 @@
 
 #include <string.h>
 
-bool board_known(const char *text, size_t len, struct board *ret)
+bool gpu_model_find_builtin(const char *text, size_t len, struct gpu_model *ret)
 {
-    const struct board_known *k = board_table;
+    const struct gpu_model_builtin *k = gpu_model_table;
     while (k->text && (k->len != len || memcmp(k->text, text, len) != 0))
         k++;
     if (!k->text)

@@ -15,23 +15,23 @@
 
 #include "core/gpu/gpu_model.h"
 
-/* Bytes of a struct board from `at` on; all others are 0. */
-struct board_run {
+/* Bytes of a struct gpu_model from `at` on; all others are 0. */
+struct gpu_model_byte_range {
     uint32_t at, len;
     const char *bytes;
 };
 
-struct board_known {
+struct gpu_model_builtin {
     const char *text; /* of the file */
     size_t len;
-    const struct board_run *runs;
+    const struct gpu_model_byte_range *runs;
     size_t run_count;
 };
 
 /* Made by the build; ends with one that has no text. */
-extern const struct board_known board_table[];
+extern const struct gpu_model_builtin gpu_model_table[];
 
 /* Fills `ret` and says true when this very text is a file of this version. */
-bool board_known(const char *text, size_t len, struct board *ret);
+bool gpu_model_find_builtin(const char *text, size_t len, struct gpu_model *ret);
 
 #endif

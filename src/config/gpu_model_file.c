@@ -17,12 +17,13 @@ static const struct field_choice activations[] = { { "gpu_reset", MIG_BY_RESET }
                                                    { NULL } };
 
 /* NVML_DEVICE_ARCH_* */
-const struct field_choice board_archs[] = { { "volta", 5 }, { "turing", 6 }, { "ampere", 7 },
-                                            { "ada", 8 },   { "hopper", 9 }, { "blackwell", 10 },
-                                            { NULL } };
+const struct field_choice gpu_model_archs[] = { { "volta", 5 },  { "turing", 6 },
+                                                { "ampere", 7 }, { "ada", 8 },
+                                                { "hopper", 9 }, { "blackwell", 10 },
+                                                { NULL } };
 
 /* NVML_BRAND_* */
-const struct field_choice board_brands[] = {
+const struct field_choice gpu_model_brands[] = {
     { "tesla", 2 }, { "geforce", 5 }, { "nvidia_rtx", 13 }, { "nvidia", 14 }, { NULL }
 };
 
@@ -51,7 +52,7 @@ static int read_starts(const struct yaml_node *n, const struct field *f, void *p
 {
     (void)f;
     struct profile *p = place;
-    int r = read_numbers(n, "starts", BOARD_UNITS_MAX - 1, p->starts, BOARD_UNITS_MAX,
+    int r = read_numbers(n, "starts", GPU_MODEL_UNITS_MAX - 1, p->starts, GPU_MODEL_UNITS_MAX,
                          &p->start_count, e);
     if (r < 0)
         return r;
@@ -65,8 +66,8 @@ static int read_order(const struct yaml_node *n, const struct field *f, void *pl
 {
     (void)f;
     struct profile *p = place;
-    return read_numbers(n, "order", BOARD_UNITS_MAX - 1, p->order, BOARD_UNITS_MAX, &p->order_count,
-                        e);
+    return read_numbers(n, "order", GPU_MODEL_UNITS_MAX - 1, p->order, GPU_MODEL_UNITS_MAX,
+                        &p->order_count, e);
 }
 
 static int read_profile_engines(const struct yaml_node *n, const struct field *f, void *place,
@@ -139,18 +140,18 @@ static int read_compute(const struct yaml_node *n, const struct field *f, void *
 static int read_unconfirmed(const struct yaml_node *n, const struct field *f, void *place,
                             struct err *e)
 {
-    struct field_words words = { .words = NULL };
-    int r = field_list_words(n, f, &words, e);
+    struct field_strings words = { .words = NULL };
+    int r = field_string_list(n, f, &words, e);
     if (r >= 0)
         *(bool *)place = words.count > 0;
-    field_words_done(&words);
+    field_strings_done(&words);
     return r;
 }
 
 static int read_cc(const struct yaml_node *n, const struct field *f, void *place, struct err *e)
 {
     (void)f;
-    struct board *b = place;
+    struct gpu_model *b = place;
     const char *text;
     int r = yaml_node_text(n, &text, e);
     if (r < 0)
@@ -173,12 +174,12 @@ static const struct field profile_fields[] = {
     { "index", field_u32, offsetof(struct profile, index), .max = 63, .required = true },
     { "slices", field_u32, offsetof(struct profile, slices), .min = 1, .max = CI_SLICES_MAX,
       .required = true },
-    { "units", field_u32, offsetof(struct profile, units), .min = 1, .max = BOARD_UNITS_MAX,
+    { "units", field_u32, offsetof(struct profile, units), .min = 1, .max = GPU_MODEL_UNITS_MAX,
       .required = true },
     { "memory_mib", field_mib, offsetof(struct profile, mem_bytes), .min = 1, .required = true },
     { "sms", field_u32, offsetof(struct profile, sms), .max = 10000, .required = true },
     { "engines", read_profile_engines, 0, .required = true },
-    { "max", field_u32, offsetof(struct profile, max), .min = 1, .max = BOARD_UNITS_MAX,
+    { "max", field_u32, offsetof(struct profile, max), .min = 1, .max = GPU_MODEL_UNITS_MAX,
       .required = true },
     { "starts", read_starts, 0, .required = true },
     { "order", read_order, 0 },
@@ -188,7 +189,7 @@ static const struct field profile_fields[] = {
 };
 
 /* The card may run past its last compute slice's unit, but no instance past the card's end. */
-static int check_profile(const struct yaml_node *n, const struct board *b, struct profile *p,
+static int check_profile(const struct yaml_node *n, const struct gpu_model *b, struct profile *p,
                          struct err *e)
 {
     for (uint32_t i = 0; i < p->start_count; i++)
@@ -229,7 +230,7 @@ static int name_cis(const struct yaml_node *n, struct profile *p, struct err *e)
     return 0;
 }
 
-static int read_profile(const struct yaml_node *n, struct board *b, struct err *e)
+static int read_profile(const struct yaml_node *n, struct gpu_model *b, struct err *e)
 {
     struct profile p = { .id = 0 };
     int r = field_read_map(n, profile_fields, &p, e);
@@ -250,12 +251,12 @@ static int read_profile(const struct yaml_node *n, struct board *b, struct err *
 }
 
 /* Last in the table of mig: the profiles are checked against units and slices. */
-static int read_profiles(const struct yaml_node *mig, struct board *b, struct err *e)
+static int read_profiles(const struct yaml_node *mig, struct gpu_model *b, struct err *e)
 {
     const struct yaml_node *list = yaml_node_get(mig, "profiles");
-    if (list->kind != YAML_IS_LIST || list->count == 0 || list->count > BOARD_PROFILES_MAX)
+    if (list->kind != YAML_IS_LIST || list->count == 0 || list->count > GPU_MODEL_PROFILES_MAX)
         return yaml_node_fail(list, e, "profiles must be a list of 1 to %d maps",
-                              BOARD_PROFILES_MAX);
+                              GPU_MODEL_PROFILES_MAX);
     for (const struct yaml_node *c = list->first; c; c = c->next) {
         int r = read_profile(c, b, e);
         if (r < 0)
@@ -274,11 +275,11 @@ static int later(const struct yaml_node *n, const struct field *f, void *place, 
 }
 
 static const struct field mig_fields[] = {
-    { "activation", field_choice_word, offsetof(struct board, activation), .choices = activations,
+    { "activation", field_enum, offsetof(struct gpu_model, activation), .choices = activations,
       .required = true },
-    { "units", field_u32, offsetof(struct board, units), .min = 1, .max = BOARD_UNITS_MAX,
+    { "units", field_u32, offsetof(struct gpu_model, units), .min = 1, .max = GPU_MODEL_UNITS_MAX,
       .required = true },
-    { "slices", field_u32, offsetof(struct board, slices), .min = 1, .max = CI_SLICES_MAX,
+    { "slices", field_u32, offsetof(struct gpu_model, slices), .min = 1, .max = CI_SLICES_MAX,
       .required = true },
     { "profiles", later, 0, .required = true },
     { NULL },
@@ -304,12 +305,12 @@ static int read_pci(const struct yaml_node *n, const struct field *f, void *plac
 
 static int read_also(const struct yaml_node *n, const struct field *f, void *place, struct err *e)
 {
-    struct board *b = place;
-    if (n->kind != YAML_IS_LIST || n->count > BOARD_ALSO_MAX)
+    struct gpu_model *b = place;
+    if (n->kind != YAML_IS_LIST || n->count > GPU_MODEL_OTHER_PCI_IDS_MAX)
         return yaml_node_fail(n, e, "also must be a list of at most %d PCI device ids",
-                              BOARD_ALSO_MAX);
+                              GPU_MODEL_OTHER_PCI_IDS_MAX);
     for (const struct yaml_node *c = n->first; c; c = c->next) {
-        int r = read_pci(c, f, &b->also_pci[b->also_count++], e);
+        int r = read_pci(c, f, &b->other_pci_ids[b->also_count++], e);
         if (r < 0)
             return r;
     }
@@ -317,94 +318,96 @@ static int read_also(const struct yaml_node *n, const struct field *f, void *pla
 }
 
 static const struct field power_fields[] = {
-    { "idle", field_milliwatt, offsetof(struct board, power_idle_mw), .required = true },
-    { "limit", field_milliwatt, offsetof(struct board, power_limit_mw), .min = 1,
+    { "idle", field_milliwatt, offsetof(struct gpu_model, power_idle_mw), .required = true },
+    { "limit", field_milliwatt, offsetof(struct gpu_model, power_limit_mw), .min = 1,
       .required = true },
     { NULL },
 };
 
 static const struct field engine_fields[] = {
-    { "copy", field_u32, offsetof(struct board, copy_engines), .max = 64 },
-    { "decoders", field_u32, offsetof(struct board, decoders), .max = 64 },
-    { "encoders", field_u32, offsetof(struct board, encoders), .max = 64 },
-    { "jpegs", field_u32, offsetof(struct board, jpegs), .max = 64 },
-    { "ofas", field_u32, offsetof(struct board, ofas), .max = 64 },
+    { "copy", field_u32, offsetof(struct gpu_model, copy_engines), .max = 64 },
+    { "decoders", field_u32, offsetof(struct gpu_model, decoders), .max = 64 },
+    { "encoders", field_u32, offsetof(struct gpu_model, encoders), .max = 64 },
+    { "jpegs", field_u32, offsetof(struct gpu_model, jpegs), .max = 64 },
+    { "ofas", field_u32, offsetof(struct gpu_model, ofas), .max = 64 },
     { NULL },
 };
 
 static const struct field clock_fields[] = {
-    { "idle", field_u32, offsetof(struct board, clock_idle_mhz), .max = 20000 },
-    { "max", field_u32, offsetof(struct board, clock_max_mhz), .max = 20000 },
-    { "memory", field_u32, offsetof(struct board, clock_memory_mhz), .max = 50000 },
+    { "idle", field_u32, offsetof(struct gpu_model, clock_idle_mhz), .max = 20000 },
+    { "max", field_u32, offsetof(struct gpu_model, clock_max_mhz), .max = 20000 },
+    { "memory", field_u32, offsetof(struct gpu_model, clock_memory_mhz), .max = 50000 },
     { NULL },
 };
 
 static const struct field temperature_fields[] = {
-    { "slowdown", field_u32, offsetof(struct board, temp_slowdown_c), .max = 150 },
-    { "shutdown", field_u32, offsetof(struct board, temp_shutdown_c), .max = 150 },
+    { "slowdown", field_u32, offsetof(struct gpu_model, temp_slowdown_c), .max = 150 },
+    { "shutdown", field_u32, offsetof(struct gpu_model, temp_shutdown_c), .max = 150 },
     { NULL },
 };
 
 static const struct field pcie_fields[] = {
-    { "gen", field_u32, offsetof(struct board, pcie_gen), .min = 1, .max = 8 },
-    { "width", field_u32, offsetof(struct board, pcie_width), .min = 1, .max = 32 },
+    { "gen", field_u32, offsetof(struct gpu_model, pcie_gen), .min = 1, .max = 8 },
+    { "width", field_u32, offsetof(struct gpu_model, pcie_width), .min = 1, .max = 32 },
     { NULL },
 };
 
-static const struct field board_fields[] = {
-    { "board", field_chars, offsetof(struct board, key), .size = BOARD_KEY_SIZE, .required = true },
-    { "name", field_chars, offsetof(struct board, name), .size = BOARD_NAME_SIZE,
+static const struct field gpu_model_fields[] = {
+    { "board", field_chars, offsetof(struct gpu_model, key), .size = GPU_MODEL_KEY_SIZE,
       .required = true },
-    { "pci_device", read_pci, offsetof(struct board, pci_device_id), .required = true },
+    { "name", field_chars, offsetof(struct gpu_model, name), .size = GPU_MODEL_NAME_SIZE,
+      .required = true },
+    { "pci_device", read_pci, offsetof(struct gpu_model, pci_device_id), .required = true },
     { "also", read_also, 0 },
-    { "arch", field_choice_word, offsetof(struct board, arch), .choices = board_archs,
+    { "arch", field_enum, offsetof(struct gpu_model, arch), .choices = gpu_model_archs,
       .required = true },
     { "compute_capability", read_cc, 0, .required = true },
-    { "memory_mib", field_mib, offsetof(struct board, mem_bytes), .min = 1, .required = true },
-    { "sms", field_u32, offsetof(struct board, sms), .min = 1, .max = 10000, .required = true },
+    { "memory_mib", field_mib, offsetof(struct gpu_model, mem_bytes), .min = 1, .required = true },
+    { "sms", field_u32, offsetof(struct gpu_model, sms), .min = 1, .max = 10000, .required = true },
     { "power_w", field_map, 0, .sub = power_fields, .required = true },
     { "engines", field_map, 0, .sub = engine_fields, .required = true },
-    { "brand", field_choice_word, offsetof(struct board, brand), .choices = board_brands },
-    { "reserved_mib", field_mib, offsetof(struct board, reserved_bytes) },
-    { "cores_per_sm", field_u32, offsetof(struct board, cores_per_sm), .max = 1024 },
+    { "brand", field_enum, offsetof(struct gpu_model, brand), .choices = gpu_model_brands },
+    { "reserved_mib", field_mib, offsetof(struct gpu_model, reserved_bytes) },
+    { "cores_per_sm", field_u32, offsetof(struct gpu_model, cores_per_sm), .max = 1024 },
     { "clock_mhz", field_map, 0, .sub = clock_fields },
     { "temperature_c", field_map, 0, .sub = temperature_fields },
     { "pcie", field_map, 0, .sub = pcie_fields },
-    { "ecc", field_bool, offsetof(struct board, ecc) },
-    { "fan", field_bool, offsetof(struct board, fan) },
-    { "min_driver", field_chars, offsetof(struct board, min_driver), .size = 24 },
+    { "ecc", field_bool, offsetof(struct gpu_model, ecc) },
+    { "fan", field_bool, offsetof(struct gpu_model, fan) },
+    { "min_driver", field_chars, offsetof(struct gpu_model, min_driver), .size = 24 },
     { "mig", read_mig, 0 },
     { "answers", later, 0 },     /* read by divvy-sim */
     { "memory_kind", later, 0 }, /* read by divvy-sim */
-    { "unconfirmed", read_unconfirmed, offsetof(struct board, unconfirmed) },
+    { "unconfirmed", read_unconfirmed, offsetof(struct gpu_model, unconfirmed) },
     { NULL },
 };
 
-static int read_root(const struct yaml_tree *t, struct board *ret, struct err *e)
+static int read_root(const struct yaml_tree *t, struct gpu_model *ret, struct err *e)
 {
-    struct board *b = mem_new(sizeof *b); /* some 20 KiB: not for the stack of every caller */
-    int r = field_read_map(t->root, board_fields, b, e);
+    struct gpu_model *b = mem_new(sizeof *b); /* some 20 KiB: not for the stack of every caller */
+    int r = field_read_map(t->root, gpu_model_fields, b, e);
     if (r >= 0)
         *ret = *b;
     free(b);
     return r;
 }
 
-int board_parse(const char *file, const char *text, size_t len, struct board *ret, struct err *e)
+int gpu_model_parse(const char *file, const char *text, size_t len, struct gpu_model *ret,
+                    struct err *e)
 {
     AUTO_PTR(yaml_tree_free) struct yaml_tree *t = NULL;
-    if (board_known(text, len, ret))
+    if (gpu_model_find_builtin(text, len, ret))
         return 0;
     int r = yaml_tree_parse(file, text, len, &t, e);
     return r < 0 ? r : read_root(t, ret, e);
 }
 
-int board_read(const char *path, struct board *ret, struct err *e)
+int gpu_model_read(const char *path, struct gpu_model *ret, struct err *e)
 {
     auto_free char *text = NULL;
     size_t len = 0;
-    int r = typed_read(AT_FDCWD, path, YAML_BYTES_MAX, &text, &len, e);
-    return r < 0 ? r : board_parse(path, text, len, ret, e);
+    int r = text_file_read(AT_FDCWD, path, YAML_BYTES_MAX, &text, &len, e);
+    return r < 0 ? r : gpu_model_parse(path, text, len, ret, e);
 }
 
 /* Asked once: it cannot change, and reading all boards would ask for each. */
@@ -449,10 +452,10 @@ static int each_dir(dir_fn *f, void *arg, struct err *e)
 static int add_keys(const char *dir, void *arg, struct err *e)
 {
     (void)e;
-    struct field_words *keys = arg;
+    struct field_strings *keys = arg;
     auto_dir DIR *d = opendir(dir);
     if (!d)
-        return 0; /* one of several places; board_keys complains when all are empty */
+        return 0; /* one of several places; gpu_model_keys complains when all are empty */
     struct dirent *entry;
     while ((entry = readdir(d))) {
         size_t len = strlen(entry->d_name);
@@ -469,7 +472,7 @@ static int by_name(const void *a, const void *b)
     return strcmp(*(char *const *)a, *(char *const *)b);
 }
 
-static void drop_doubles(struct field_words *keys)
+static void drop_doubles(struct field_strings *keys)
 {
     size_t kept = 0;
     for (size_t i = 0; i < keys->count; i++) {
@@ -481,9 +484,9 @@ static void drop_doubles(struct field_words *keys)
     keys->count = kept;
 }
 
-int board_keys(struct field_words *ret, struct err *e)
+int gpu_model_keys(struct field_strings *ret, struct err *e)
 {
-    struct field_words keys = { .words = NULL };
+    struct field_strings keys = { .words = NULL };
     int r = each_dir(add_keys, &keys, e);
     if (r >= 0 && keys.words) {
         qsort(keys.words, keys.count, sizeof *keys.words, by_name);
@@ -491,7 +494,7 @@ int board_keys(struct field_words *ret, struct err *e)
         *ret = keys;
         return 0;
     }
-    field_words_done(&keys);
+    field_strings_done(&keys);
     auto_free char *path = search_path();
     return r < 0 ? r
                  : err_set(e, -ENOENT,
@@ -516,11 +519,11 @@ static int find_in(const char *dir, void *arg, struct err *e)
 
 static int fail_unknown(const char *key, struct err *e)
 {
-    struct field_words keys;
-    int r = board_keys(&keys, e);
+    struct field_strings keys;
+    int r = gpu_model_keys(&keys, e);
     if (r < 0)
         return r;
-    const char *near = nearest_name(key, (const char *const *)keys.words, keys.count);
+    const char *near = suggest_name(key, (const char *const *)keys.words, keys.count);
     AUTO(text) struct text all = TEXT_INIT;
     for (size_t i = 0; i < keys.count; i++)
         text_addf(&all, "%s%s", i ? ", " : "", keys.words[i]);
@@ -529,11 +532,11 @@ static int fail_unknown(const char *key, struct err *e)
                     near, all.buf);
     else
         r = err_set(e, -ENOENT, "there is no board '%.64s'; known are %s", key, all.buf);
-    field_words_done(&keys);
+    field_strings_done(&keys);
     return r;
 }
 
-int board_path(const char *key, char **ret_path, struct err *e)
+int gpu_model_path(const char *key, char **ret_path, struct err *e)
 {
     struct wanted w = { .key = key, .ret_path = ret_path };
     if (!*key || strchr(key, '/') || key[0] == '.')
@@ -544,12 +547,12 @@ int board_path(const char *key, char **ret_path, struct err *e)
     return r == 0 ? fail_unknown(key, e) : 0;
 }
 
-int board_find(const char *key, struct board *ret, struct err *e)
+int gpu_model_find(const char *key, struct gpu_model *ret, struct err *e)
 {
     auto_free char *path = NULL;
-    int r = board_path(key, &path, e);
+    int r = gpu_model_path(key, &path, e);
     if (r >= 0)
-        r = board_read(path, ret, e);
+        r = gpu_model_read(path, ret, e);
     if (r < 0)
         return r;
     if (strcmp(ret->key, key) != 0)
@@ -558,40 +561,41 @@ int board_find(const char *key, struct board *ret, struct err *e)
     return 0;
 }
 
-static bool same_device(const struct board *b, const char *name, uint32_t pci_device_id)
+static bool same_device(const struct gpu_model *b, const char *name, uint32_t pci_device_id)
 {
     if (pci_device_id && b->pci_device_id == pci_device_id)
         return true;
     for (uint32_t i = 0; i < b->also_count; i++)
-        if (pci_device_id && b->also_pci[i] == pci_device_id)
+        if (pci_device_id && b->other_pci_ids[i] == pci_device_id)
             return true;
     const char *plain = text_starts(name, "NVIDIA ") ? name + strlen("NVIDIA ") : name;
-    return strcmp(board_short_name(b), plain) == 0;
+    return strcmp(gpu_model_short_name(b), plain) == 0;
 }
 
-int board_find_device(const char *name, uint32_t pci_device_id, struct board *ret, struct err *e)
+int gpu_model_find_device(const char *name, uint32_t pci_device_id, struct gpu_model *ret,
+                          struct err *e)
 {
-    struct field_words keys;
-    auto_free struct board *b = mem_new(sizeof *b);
-    int r = board_keys(&keys, e);
+    struct field_strings keys;
+    auto_free struct gpu_model *b = mem_new(sizeof *b);
+    int r = gpu_model_keys(&keys, e);
     if (r < 0)
         return r;
     r = err_set(e, -ENOENT, "no board file describes %.96s", name);
     for (size_t i = 0; r == -ENOENT && i < keys.count; i++)
-        if (board_find(keys.words[i], b, NULL) == 0 && same_device(b, name, pci_device_id))
+        if (gpu_model_find(keys.words[i], b, NULL) == 0 && same_device(b, name, pci_device_id))
             r = 0;
-    field_words_done(&keys);
+    field_strings_done(&keys);
     if (r == 0)
         *ret = *b;
     return r;
 }
 
 /* Compute instances are told of GPU instances that are there; the file knows them of all. */
-static void know_parts(struct board *own, const struct board *b)
+static void know_parts(struct gpu_model *own, const struct gpu_model *b)
 {
     for (uint32_t i = 0; i < own->profile_count; i++) {
         struct profile *p = &own->profiles[i];
-        const struct profile *known = board_profile_by_id(b, p->id);
+        const struct profile *known = gpu_model_profile_by_id(b, p->id);
         if (!known || known->slices != p->slices || known->ci_count <= p->ci_count)
             continue;
         p->ci_count = known->ci_count;
@@ -599,7 +603,7 @@ static void know_parts(struct board *own, const struct board *b)
     }
 }
 
-void board_know(struct board *own, const struct board *file)
+void gpu_model_merge_file(struct gpu_model *own, const struct gpu_model *file)
 {
     memcpy(own->key, file->key, sizeof own->key);
     know_parts(own, file);

@@ -1,5 +1,5 @@
 /*
- * board-table FILE... - a step of the build: board files as C (gpu_model_builtin.h).
+ * model-table-gen FILE... - a step of the build: board files as C (gpu_model_builtin.h).
  *
  * It is linked with the readers of the program itself, and with a table that is
  * empty, so that what it prints is what they say.
@@ -16,7 +16,7 @@
 
 #define GAP 8 /* as many zeros are cheaper to write than another run */
 
-const struct board_known board_table[] = { { .text = NULL } };
+const struct gpu_model_builtin gpu_model_table[] = { { .text = NULL } };
 
 static void print_bytes(const unsigned char *bytes, size_t len)
 {
@@ -36,10 +36,10 @@ static size_t run_end(const unsigned char *bytes, size_t at, size_t size)
     return end;
 }
 
-static void print_runs(size_t number, const struct board *b)
+static void print_runs(size_t number, const struct gpu_model *b)
 {
     const unsigned char *bytes = (const unsigned char *)b;
-    (void)printf("static const struct board_run runs_%zu[] = {\n", number);
+    (void)printf("static const struct gpu_model_byte_range runs_%zu[] = {\n", number);
     for (size_t at = 0; at < sizeof *b; at++) {
         if (!bytes[at])
             continue;
@@ -52,14 +52,14 @@ static void print_runs(size_t number, const struct board *b)
     (void)printf("};\n");
 }
 
-static int print_board(size_t number, const char *path, struct err *e)
+static int print_gpu_model(size_t number, const char *path, struct err *e)
 {
     auto_free char *text = NULL;
-    auto_free struct board *b = mem_new(sizeof *b);
+    auto_free struct gpu_model *b = mem_new(sizeof *b);
     size_t len = 0;
     int r = file_read(AT_FDCWD, path, 1u << 20, &text, &len, e);
     if (r == 0)
-        r = board_parse(path, text, len, b, e);
+        r = gpu_model_parse(path, text, len, b, e);
     if (r < 0)
         return r;
     print_runs(number, b);
@@ -74,11 +74,11 @@ int main(int argc, char **argv)
     struct err e = ERR_INIT;
     (void)printf("#include \"config/gpu_model_builtin.h\"\n");
     for (int i = 1; i < argc; i++)
-        if (print_board((size_t)i, argv[i], &e) < 0) {
+        if (print_gpu_model((size_t)i, argv[i], &e) < 0) {
             (void)fprintf(stderr, "%s\n", e.text);
             return 1;
         }
-    (void)printf("const struct board_known board_table[] = {\n");
+    (void)printf("const struct gpu_model_builtin gpu_model_table[] = {\n");
     for (int i = 1; i < argc; i++)
         (void)printf(
             "  { text_%d, sizeof text_%d - 1, runs_%d, sizeof runs_%d / sizeof *runs_%d },\n", i, i,

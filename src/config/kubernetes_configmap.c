@@ -22,7 +22,7 @@ static bool has_key(const char *text, const char *const *keys)
     return false;
 }
 
-int config_map_open(struct yaml_tree **t, const char *const *keys, struct err *e)
+int configmap_unwrap(struct yaml_tree **t, const char *const *keys, struct err *e)
 {
     const struct yaml_node *root = (*t)->root;
     if (!is_config_map(root))
@@ -35,7 +35,7 @@ int config_map_open(struct yaml_tree **t, const char *const *keys, struct err *e
     if (!n)
         return yaml_node_fail(data ? data : root, e,
                               "this ConfigMap holds no file with %s: below its data", keys[0]);
-    int r = yaml_tree_inside(n, &inside, e);
+    int r = yaml_tree_parse_embedded(n, &inside, e);
     if (r < 0)
         return r;
     yaml_tree_free(*t);

@@ -18,6 +18,6 @@
  * Where *t is a ConfigMap, the tree of the first file in it that has one of `keys` (ends with NULL)
  * on top takes its place. -EINVAL: there is none, or it cannot be read; *t is as it was.
  */
-int config_map_open(struct yaml_tree **t, const char *const *keys, struct err *e);
+int configmap_unwrap(struct yaml_tree **t, const char *const *keys, struct err *e);
 
 #endif

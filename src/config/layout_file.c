@@ -26,26 +26,26 @@ static bool is_profile(const char *word, size_t len)
 }
 
 /* "@4" or "@4.0"; false for anything else. */
-static bool parse_at(const char *at, struct layout_piece *p)
+static bool parse_at(const char *at, struct layout_slice *p)
 {
     uint64_t n;
     auto_free char *start = text_dup(at + 1);
     char *dot = strchr(start, '.');
     if (dot) {
         *dot = '\0';
-        if (text_parse_u64(dot + 1, 0, BOARD_UNITS_MAX - 1, "slice", &n, NULL) < 0)
+        if (text_parse_u64(dot + 1, 0, GPU_MODEL_UNITS_MAX - 1, "slice", &n, NULL) < 0)
             return false;
         p->ci_start = (uint32_t)n;
     }
-    if (text_parse_u64(start, 0, BOARD_UNITS_MAX - 1, "unit", &n, NULL) < 0)
+    if (text_parse_u64(start, 0, GPU_MODEL_UNITS_MAX - 1, "unit", &n, NULL) < 0)
         return false;
     p->start = (uint32_t)n;
     return true;
 }
 
-int layout_piece_parse(const char *word, struct layout_piece *ret, struct err *e)
+int layout_slice_parse(const char *word, struct layout_slice *ret, struct err *e)
 {
-    struct layout_piece p = { .count = 1, .start = LAYOUT_ANYWHERE, .ci_start = LAYOUT_ANYWHERE };
+    struct layout_slice p = { .count = 1, .start = LAYOUT_ANYWHERE, .ci_start = LAYOUT_ANYWHERE };
     const char *at = strchr(word, '@');
     size_t len = at ? (size_t)(at - word) : strlen(word);
     if (!is_profile(word, len) || (at && !parse_at(at, &p)))
@@ -55,31 +55,31 @@ int layout_piece_parse(const char *word, struct layout_piece *ret, struct err *e
     return 0;
 }
 
-int layout_read_piece(const struct yaml_node *n, const char *word, struct layout_piece *ret,
+int layout_read_slice(const struct yaml_node *n, const char *word, struct layout_slice *ret,
                       struct err *e)
 {
     struct err why = ERR_INIT;
-    if (layout_piece_parse(word, ret, &why) < 0)
+    if (layout_slice_parse(word, ret, &why) < 0)
         return yaml_node_fail(n, e, "%s", why.text);
     ret->line = n->key ? n->key_line : n->line;
     ret->column = n->key ? n->key_column : n->column;
     return 0;
 }
 
-static int check_room(const struct yaml_node *n, const struct layout_wish *w, struct err *e)
+static int check_room(const struct yaml_node *n, const struct layout_rule *w, struct err *e)
 {
-    if (w->piece_count < LAYOUT_PIECES_MAX)
+    if (w->piece_count < LAYOUT_SLICES_MAX)
         return 0;
     return yaml_node_fail(n, e, "more slices than any card has; at most %u fit here",
-                          LAYOUT_PIECES_MAX);
+                          LAYOUT_SLICES_MAX);
 }
 
 /* "1g.10gb: 3" */
-static int read_counted(const struct yaml_node *n, struct layout_wish *w, struct err *e)
+static int read_counted(const struct yaml_node *n, struct layout_rule *w, struct err *e)
 {
-    struct layout_piece p;
+    struct layout_slice p;
     uint64_t count;
-    int r = layout_read_piece(n, n->key ? n->key : "", &p, e);
+    int r = layout_read_slice(n, n->key ? n->key : "", &p, e);
     if (r == 0)
         r = check_room(n, w, e);
     if (r == 0)
@@ -90,13 +90,13 @@ static int read_counted(const struct yaml_node *n, struct layout_wish *w, struct
     if (p.start != LAYOUT_ANYWHERE && p.count > 1)
         return yaml_node_fail(n, e, "%s can be there once, not %u times", n->key, p.count);
     if (p.count)
-        *layout_add_piece(w) = p;
+        *layout_add_slice(w) = p;
     return 0;
 }
 
-static int read_listed(const struct yaml_node *n, struct layout_wish *w, struct err *e)
+static int read_listed(const struct yaml_node *n, struct layout_rule *w, struct err *e)
 {
-    struct layout_piece p;
+    struct layout_slice p;
     const char *word;
     if (n->kind == YAML_IS_MAP) {
         int r = 0;
@@ -106,17 +106,17 @@ static int read_listed(const struct yaml_node *n, struct layout_wish *w, struct 
     }
     int r = yaml_node_text(n, &word, e);
     if (r == 0)
-        r = layout_read_piece(n, word, &p, e);
+        r = layout_read_slice(n, word, &p, e);
     if (r == 0)
         r = check_room(n, w, e);
     if (r == 0)
-        *layout_add_piece(w) = p;
+        *layout_add_slice(w) = p;
     return r;
 }
 
 static int read_slices(const struct yaml_node *n, const struct field *f, void *place, struct err *e)
 {
-    struct layout_wish *w = place;
+    struct layout_rule *w = place;
     int r = 0;
     (void)f; /* the whole wish is filled */
     w->has_slices = true;
@@ -128,17 +128,17 @@ static int read_slices(const struct yaml_node *n, const struct field *f, void *p
     return r;
 }
 
-static int read_claim(const struct yaml_node *n, struct layout_wish *w, struct err *e)
+static int read_claim(const struct yaml_node *n, struct layout_rule *w, struct err *e)
 {
-    struct layout_claim claim = { .line = n->line, .column = n->column };
+    struct layout_selector claim = { .line = n->line, .column = n->column };
     struct err why = ERR_INIT;
     const char *word;
     int r = yaml_node_text(n, &word, e);
     if (r < 0)
         return r;
-    if (layout_claim_parse(word, &claim, &why) < 0)
+    if (layout_selector_parse(word, &claim, &why) < 0)
         return yaml_node_fail(n, e, "%s", why.text);
-    *layout_add_claim(w) = claim;
+    *layout_add_selector(w) = claim;
     return 0;
 }
 
@@ -157,14 +157,14 @@ static int read_claims(const struct yaml_node *n, const struct field *f, void *p
 
 static int read_mode(const struct yaml_node *n, const struct field *f, void *place, struct err *e)
 {
-    struct layout_wish *w = place;
+    struct layout_rule *w = place;
     struct err why = ERR_INIT;
     const char *word;
     (void)f; /* the whole wish is filled */
     int r = yaml_node_text(n, &word, e);
     if (r < 0)
         return r;
-    if (card_mode_parse(word, &w->mode, &why) < 0)
+    if (gpu_mode_parse(word, &w->mode, &why) < 0)
         return yaml_node_fail(n, e, "%s", why.text);
     w->has_mode = true;
     return 0;
@@ -180,7 +180,7 @@ static int read_uuids(const struct yaml_node *n, const struct field *f, void *pl
 }
 
 /* What each slice was when the file was saved. */
-static int take_uuids(const struct yaml_node *n, struct layout_wish *w, struct err *e)
+static int take_uuids(const struct yaml_node *n, struct layout_rule *w, struct err *e)
 {
     if (!n)
         return 0;
@@ -208,7 +208,7 @@ static const struct field wish_fields[] = {
     { NULL },
 };
 
-static int read_wish(const struct yaml_node *n, struct layout_wish *w, struct err *e)
+static int read_wish(const struct yaml_node *n, struct layout_rule *w, struct err *e)
 {
     w->line = n->line;
     w->column = n->column;
@@ -217,24 +217,24 @@ static int read_wish(const struct yaml_node *n, struct layout_wish *w, struct er
         return r;
     if (!w->has_mode && !w->has_slices)
         return yaml_node_fail(n, e, "this asks for nothing; add slices:, or mode: whole");
-    if (w->has_mode && !card_mode_cuts(w->mode) && w->piece_count)
+    if (w->has_mode && !gpu_mode_allows_slices(w->mode) && w->piece_count)
         return yaml_node_fail(yaml_node_get(n, "slices"), e,
                               "a %s card has no slices; leave them out, or write mode: slices",
-                              card_mode_word(w->mode));
+                              gpu_mode_name(w->mode));
     return take_uuids(yaml_node_get(n, "uuids"), w, e);
 }
 
 /* What is said twice in the file itself; two names of one card show only on the cards. */
 static int check_claims(const struct layout *l, struct err *e)
 {
-    for (size_t i = 0; i < l->wish_count; i++)
-        for (size_t k = 0; k < l->wishes[i].claim_count; k++) {
-            const struct layout_claim *a = &l->wishes[i].claims[k];
+    for (size_t i = 0; i < l->rule_count; i++)
+        for (size_t k = 0; k < l->rules[i].claim_count; k++) {
+            const struct layout_selector *a = &l->rules[i].claims[k];
             for (size_t m = 0; m <= i; m++)
-                for (size_t o = 0; o < (m == i ? k : l->wishes[m].claim_count); o++) {
-                    const struct layout_claim *b = &l->wishes[m].claims[o];
-                    bool same = a->kind == CLAIM_ORDINAL ? a->ordinal == b->ordinal
-                                                         : strcmp(a->word, b->word) == 0;
+                for (size_t o = 0; o < (m == i ? k : l->rules[m].claim_count); o++) {
+                    const struct layout_selector *b = &l->rules[m].claims[o];
+                    bool same = a->kind == SELECTOR_ORDINAL ? a->ordinal == b->ordinal
+                                                            : strcmp(a->word, b->word) == 0;
                     if (a->kind == b->kind && same)
                         return err_set(e, -EINVAL,
                                        "%s:%u:%u: %s is already in line %u; name each card once",
@@ -244,22 +244,22 @@ static int check_claims(const struct layout *l, struct err *e)
     return 0;
 }
 
-static int read_cards(const struct yaml_node *n, const struct field *f, void *place, struct err *e)
+static int read_gpus(const struct yaml_node *n, const struct field *f, void *place, struct err *e)
 {
     struct layout *l = place;
     int r = 0;
     (void)f; /* the whole layout is filled */
     if (n->kind != YAML_IS_LIST)
         return yaml_node_fail(n, e, "cards must be a list: '- card: gpu0' and so on");
-    if (n->count > LAYOUT_WISHES_MAX)
-        return yaml_node_fail(n, e, "more than %u entries in one file", LAYOUT_WISHES_MAX);
+    if (n->count > LAYOUT_RULES_MAX)
+        return yaml_node_fail(n, e, "more than %u entries in one file", LAYOUT_RULES_MAX);
     for (const struct yaml_node *c = n->first; r == 0 && c; c = c->next)
-        r = read_wish(c, layout_add_wish(l), e);
+        r = read_wish(c, layout_add_rule(l), e);
     return r;
 }
 
 static const struct field layout_fields[] = {
-    { "cards", read_cards, 0, .required = true },
+    { "cards", read_gpus, 0, .required = true },
     { NULL },
 };
 
@@ -310,7 +310,7 @@ static int list_from_tree(struct yaml_tree **tree, struct layout_list *ret, stru
 {
     static const char *const keys[] = { "mig-configs", "cards", NULL };
     struct layout l = LAYOUT_INIT;
-    int r = config_map_open(tree, keys, e);
+    int r = configmap_unwrap(tree, keys, e);
     if (r < 0)
         return r;
     const struct yaml_tree *t = *tree;
@@ -339,57 +339,57 @@ int layout_list_read(const char *path, struct layout_list *ret, struct err *e)
     if (input) {
         auto_free char *data = NULL;
         size_t len;
-        r = typed_read(AT_FDCWD, "/dev/stdin", YAML_BYTES_MAX, &data, &len, e);
+        r = text_file_read(AT_FDCWD, "/dev/stdin", YAML_BYTES_MAX, &data, &len, e);
         return r < 0 ? r : layout_list_parse("standard input", data, len, ret, e);
     }
     r = yaml_tree_read(path, &t, e);
     return r < 0 ? r : list_from_tree(&t, ret, e);
 }
 
-static bool is_exported(const struct card *c)
+static bool is_exported(const struct gpu *c)
 {
-    return c->health == CARD_OK && (c->uuid[0] || c->bus_id[0]);
+    return c->health == GPU_OK && (c->uuid[0] || c->bus_id[0]);
 }
 
 /* "2g.20gb@4"; false for what no file can ask for. */
-static bool add_slice(struct text *t, const struct card *c, const struct slice *s)
+static bool add_slice(struct text *t, const struct gpu *c, const struct slice *s)
 {
     AUTO(text) struct text address = TEXT_INIT;
-    if (!board_profile_by_id(&c->board, s->profile_id))
+    if (!gpu_model_profile_by_id(&c->gpu_model, s->profile_id))
         return false;
-    address_add(&address, c, s);
+    address_add_text(&address, c, s);
     text_add(t, strchr(address.buf, '/') + 1);
     return true;
 }
 
 /* What is to be written: jobs may have changed what a card is now, not what it may become. */
-static const char *mode_word(const struct inventory_card *c, bool cut)
+static const char *mode_word(const struct inventory_gpu *c, bool cut)
 {
     if (c->owners_known && (c->mode == MODE_AUTO || c->mode == MODE_SHARED))
-        return card_mode_word(c->mode);
-    return card_mode_word(cut ? MODE_SLICES : MODE_WHOLE);
+        return gpu_mode_name(c->mode);
+    return gpu_mode_name(cut ? MODE_SLICES : MODE_WHOLE);
 }
 
 /* One line for each slice: what it is, or its UUID. */
-static void add_lines(struct text *t, const struct inventory_card *c,
-                      const struct layout_writing *how, bool uuids)
+static void add_lines(struct text *t, const struct inventory_gpu *c,
+                      const struct layout_write_options *how, bool uuids)
 {
-    for (size_t k = 0; k < c->card.slice_count; k++) {
+    for (size_t k = 0; k < c->gpu.slice_count; k++) {
         AUTO(text) struct text slice = TEXT_INIT;
-        if (k == how->without || !add_slice(&slice, &c->card, &c->card.slices[k]))
+        if (k == how->without || !add_slice(&slice, &c->gpu, &c->gpu.slices[k]))
             continue;
         text_addf(t, uuids ? "      - \"%s\"\n" : "      - %s\n",
-                  uuids ? c->card.slices[k].uuid : slice.buf);
+                  uuids ? c->gpu.slices[k].uuid : slice.buf);
     }
 }
 
-void layout_add_card(struct text *t, const struct inventory_card *c,
-                     const struct layout_writing *how)
+void layout_add_gpu(struct text *t, const struct inventory_gpu *c,
+                    const struct layout_write_options *how)
 {
     AUTO(text) struct text slices = TEXT_INIT;
-    bool cut = c->card.mig_now || how->with;
-    text_addf(t, "  - card: %s # gpu%u, %s\n", c->card.uuid[0] ? c->card.uuid : c->card.bus_id,
-              c->card.ordinal, board_short_name(&c->card.board));
+    bool cut = c->gpu.mig_now || how->with;
+    text_addf(t, "  - card: %s # gpu%u, %s\n", c->gpu.uuid[0] ? c->gpu.uuid : c->gpu.bus_id,
+              c->gpu.ordinal, gpu_model_short_name(&c->gpu.gpu_model));
     text_addf(t, "    mode: %s\n", mode_word(c, cut));
     if (!cut)
         return;
@@ -405,36 +405,36 @@ void layout_add_card(struct text *t, const struct inventory_card *c,
 
 void layout_add_export(struct text *t, const struct inventory *inv, bool uuids)
 {
-    const struct layout_writing how = { .without = SIZE_MAX, .uuids = uuids };
-    text_add(t, inv->card_count ? "cards:\n" : "cards: []\n");
-    for (size_t i = 0; i < inv->card_count; i++)
-        if (is_exported(&inv->cards[i].card))
-            layout_add_card(t, &inv->cards[i], &how);
+    const struct layout_write_options how = { .without = SIZE_MAX, .uuids = uuids };
+    text_add(t, inv->gpu_count ? "cards:\n" : "cards: []\n");
+    for (size_t i = 0; i < inv->gpu_count; i++)
+        if (is_exported(&inv->gpus[i].gpu))
+            layout_add_gpu(t, &inv->gpus[i], &how);
 }
 
 json_t *layout_export_json(const struct inventory *inv)
 {
     json_t *j = json_object();
-    json_t *cards = json_array();
-    for (size_t i = 0; i < inv->card_count; i++) {
-        const struct card *c = &inv->cards[i].card;
+    json_t *gpus = json_array();
+    for (size_t i = 0; i < inv->gpu_count; i++) {
+        const struct gpu *c = &inv->gpus[i].gpu;
         if (!is_exported(c))
             continue;
-        json_t *card = json_object();
+        json_t *gpu = json_object();
         json_t *slices = json_array();
-        json_put_text(card, "card", c->uuid[0] ? c->uuid : c->bus_id);
-        json_put_text(card, "mode", mode_word(&inv->cards[i], c->mig_now));
+        json_put_text(gpu, "card", c->uuid[0] ? c->uuid : c->bus_id);
+        json_put_text(gpu, "mode", mode_word(&inv->gpus[i], c->mig_now));
         for (size_t k = 0; k < c->slice_count; k++) {
             AUTO(text) struct text slice = TEXT_INIT;
             if (add_slice(&slice, c, &c->slices[k]))
                 (void)json_array_append_new(slices, json_string(slice.buf)); /* a short list */
         }
         if (c->mig_now)
-            json_put(card, "slices", slices);
+            json_put(gpu, "slices", slices);
         else
             json_decref(slices);
-        (void)json_array_append_new(cards, card); /* out of memory: a short list */
+        (void)json_array_append_new(gpus, gpu); /* out of memory: a short list */
     }
-    json_put(j, "cards", cards);
+    json_put(j, "cards", gpus);
     return j;
 }

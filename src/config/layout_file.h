@@ -52,11 +52,11 @@ int layout_list_parse(const char *file, const char *text, size_t len, struct lay
                       struct err *e);
 
 /* "2g.20gb", "2g.20gb@4" or "1c.3g.40gb@4.0" of a node; count 1. */
-int layout_read_piece(const struct yaml_node *n, const char *word, struct layout_piece *ret,
+int layout_read_slice(const struct yaml_node *n, const char *word, struct layout_slice *ret,
                       struct err *e);
 
 /* The same from a word alone; -EINVAL without a place. */
-int layout_piece_parse(const char *word, struct layout_piece *ret, struct err *e);
+int layout_slice_parse(const char *word, struct layout_slice *ret, struct err *e);
 
 /*
  * Appends the file that asks for what the cards are now, in exact placements.
@@ -67,15 +67,15 @@ int layout_piece_parse(const char *word, struct layout_piece *ret, struct err *e
 void layout_add_export(struct text *t, const struct inventory *inv, bool uuids);
 
 /* How one card of it is written. */
-struct layout_writing {
+struct layout_write_options {
     size_t without;   /* this slice of the card is left out; SIZE_MAX: none */
     const char *with; /* and this one added, "2g.20gb@4"; NULL: none */
     bool uuids;
 };
 
 /* Appends the wish for one card, to stand below "cards:". */
-void layout_add_card(struct text *t, const struct inventory_card *c,
-                     const struct layout_writing *how);
+void layout_add_gpu(struct text *t, const struct inventory_gpu *c,
+                    const struct layout_write_options *how);
 
 /* The same as JSON, which is a layout file, too. New reference. */
 json_t *layout_export_json(const struct inventory *inv);

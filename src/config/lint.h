@@ -16,20 +16,20 @@
  * And does a class preempt another one that is never preempted (class_never_preempted), or a rule
  * look at jobs that run longer than any may (rule_never_acts)?
  */
-void doubts_add(const struct divvyd_config *c, uint64_t cards, struct remarks *ret);
+void config_lint(const struct divvyd_config *c, uint64_t gpus, struct config_warnings *ret);
 
 /*
  * The file speaks of new cards. Was it changed since this one got its pool and mode, in a way that
  * the card does not follow (code card_differs)? `said` is what it said then, `says` what it does.
  */
-void doubts_add_card(uint32_t ordinal, const struct config_card *is, const struct config_card *said,
-                     const struct config_card *says, struct remarks *ret);
+void config_lint_gpu(uint32_t ordinal, const struct config_gpu *is, const struct config_gpu *said,
+                     const struct config_gpu *says, struct config_warnings *ret);
 
 /*
  * Does it name cards or boards, and none of them is here (codes card_absent, charge_absent,
  * default_card_absent)? One file may serve many machines: one name that fits is enough.
  */
-void doubts_add_absent(const struct divvyd_config *c, const struct inventory *inv,
-                       struct remarks *ret);
+void config_lint_absent_gpus(const struct divvyd_config *c, const struct inventory *inv,
+                             struct config_warnings *ret);
 
 #endif

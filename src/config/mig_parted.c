@@ -8,13 +8,13 @@
 #define NVIDIA 0x10deu /* the vendor, as PCI numbers it */
 
 struct entry {
-    struct layout_wish *wish;
+    struct layout_rule *wish;
     const struct yaml_node *devices; /* mig-devices */
     bool enabled;
 };
 
 /* "0x20B010DE" or in decimal; a subsystem behind ":" is nothing that a card tells here. */
-static int read_filter(const struct yaml_node *n, struct layout_wish *w, struct err *e)
+static int read_filter(const struct yaml_node *n, struct layout_rule *w, struct err *e)
 {
     const char *word;
     int r = yaml_node_text(n, &word, e);
@@ -61,17 +61,17 @@ static int read_filters(const struct yaml_node *n, const struct field *f, void *
     return r;
 }
 
-static void add_claim(struct layout_wish *w, const struct yaml_node *n, enum claim_kind kind,
-                      uint64_t ordinal)
+static void add_claim(struct layout_rule *w, const struct yaml_node *n,
+                      enum layout_selector_kind kind, uint64_t ordinal)
 {
-    struct layout_claim *claim = layout_add_claim(w);
+    struct layout_selector *claim = layout_add_selector(w);
     auto_free char *word = text_fmt("%llu", (unsigned long long)ordinal);
     claim->kind = kind;
     claim->ordinal = (uint32_t)ordinal;
     claim->line = n->line;
     claim->column = n->column;
-    memcpy(claim->word, kind == CLAIM_ALL ? "all" : word,
-           kind == CLAIM_ALL ? sizeof "all" : strlen(word) + 1);
+    memcpy(claim->word, kind == SELECTOR_ALL ? "all" : word,
+           kind == SELECTOR_ALL ? sizeof "all" : strlen(word) + 1);
 }
 
 static int read_devices(const struct yaml_node *n, const struct field *f, void *place,
@@ -82,7 +82,7 @@ static int read_devices(const struct yaml_node *n, const struct field *f, void *
     int r = 0;
     (void)f; /* the whole entry is filled */
     if (n->kind == YAML_IS_SCALAR && strcmp(n->text, "all") == 0) {
-        add_claim(entry->wish, n, CLAIM_ALL, 0);
+        add_claim(entry->wish, n, SELECTOR_ALL, 0);
         return 0;
     }
     if (n->kind != YAML_IS_LIST)
@@ -91,7 +91,7 @@ static int read_devices(const struct yaml_node *n, const struct field *f, void *
         r = c->quoted ? yaml_node_fail(c, e, "a device is a number without quotes")
                       : yaml_node_u64(c, 0, 99999, &ordinal, e);
         if (r == 0)
-            add_claim(entry->wish, c, CLAIM_ORDINAL, ordinal);
+            add_claim(entry->wish, c, SELECTOR_ORDINAL, ordinal);
     }
     return r;
 }
@@ -121,11 +121,11 @@ static const struct field entry_fields[] = {
     { NULL },
 };
 
-static int read_profile(const struct yaml_node *n, struct layout_wish *w, struct err *e)
+static int read_profile(const struct yaml_node *n, struct layout_rule *w, struct err *e)
 {
-    struct layout_piece p;
+    struct layout_slice p;
     uint64_t count;
-    int r = layout_read_piece(n, n->key ? n->key : "", &p, e);
+    int r = layout_read_slice(n, n->key ? n->key : "", &p, e);
     if (r == 0 && p.start != LAYOUT_ANYWHERE)
         r = yaml_node_fail_key(
             n, e, "mig-parted files do not say where a slice begins; write %.32s", p.profile);
@@ -133,18 +133,18 @@ static int read_profile(const struct yaml_node *n, struct layout_wish *w, struct
         r = yaml_node_u64(n, 0, LAYOUT_COUNT_MAX, &count, e);
     if (r == 0 && !count)
         r = yaml_node_fail(n, e, "%s: 0 asks for nothing; leave it out", n->key);
-    if (r == 0 && w->piece_count == LAYOUT_PIECES_MAX)
+    if (r == 0 && w->piece_count == LAYOUT_SLICES_MAX)
         r = yaml_node_fail_key(n, e, "more profiles than any card has");
     if (r < 0)
         return r;
     p.count = (uint32_t)count;
-    *layout_add_piece(w) = p;
+    *layout_add_slice(w) = p;
     return 0;
 }
 
 static int read_profiles(const struct yaml_node *at, struct entry *entry, struct err *e)
 {
-    struct layout_wish *w = entry->wish;
+    struct layout_rule *w = entry->wish;
     int r = 0;
     w->has_mode = true;
     w->mode = entry->enabled ? MODE_SLICES : MODE_WHOLE;
@@ -159,7 +159,7 @@ static int read_profiles(const struct yaml_node *at, struct entry *entry, struct
     return r;
 }
 
-static int read_entry(const struct yaml_node *n, struct layout_wish *w, struct err *e)
+static int read_entry(const struct yaml_node *n, struct layout_rule *w, struct err *e)
 {
     struct entry entry = { .wish = w };
     w->line = n->line;
@@ -179,10 +179,10 @@ static int read_label(const struct yaml_node *n, struct layout_list *list, struc
         return yaml_node_fail_key(n, e, "control characters are not allowed in a label");
     if (n->kind != YAML_IS_LIST || !n->count)
         return yaml_node_fail_key(n, e, "%.64s must be a list of at least one entry", n->key);
-    if (n->count > LAYOUT_WISHES_MAX)
-        return yaml_node_fail_key(n, e, "more than %u entries in one label", LAYOUT_WISHES_MAX);
+    if (n->count > LAYOUT_RULES_MAX)
+        return yaml_node_fail_key(n, e, "more than %u entries in one label", LAYOUT_RULES_MAX);
     for (const struct yaml_node *c = n->first; r == 0 && c; c = c->next)
-        r = read_entry(c, layout_add_wish(l), e);
+        r = read_entry(c, layout_add_rule(l), e);
     return r;
 }
 

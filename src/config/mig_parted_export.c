@@ -10,18 +10,18 @@
 #include "core/gpu/gpu_address.h"
 #include "base/parse/json_fields.h"
 
-#define STATE_CARDS_MAX 256
+#define STATE_GPUS_MAX 256
 
-static bool is_told(const struct card *c)
+static bool is_told(const struct gpu *c)
 {
-    return c->health == CARD_OK && c->uuid[0];
+    return c->health == GPU_OK && c->uuid[0];
 }
 
 /* ---- export ---- */
 
-static char *id_word(const struct card *c)
+static char *id_word(const struct gpu *c)
 {
-    return text_fmt("0x%08" PRIX32, c->board.pci_device_id);
+    return text_fmt("0x%08" PRIX32, c->gpu_model.pci_device_id);
 }
 
 static json_t *entry(bool enabled, json_t *take_devices, json_t *take_slices)
@@ -35,17 +35,17 @@ static json_t *entry(bool enabled, json_t *take_devices, json_t *take_slices)
 }
 
 /* {"1g.5gb": 2}, by the names of the compute instances. */
-static json_t *count_slices(const struct card *c, size_t *unsaid)
+static json_t *count_slices(const struct gpu *c, size_t *unsaid)
 {
     json_t *counts = json_object();
     for (size_t i = 0; i < c->slice_count; i++) {
         AUTO(text) struct text address = TEXT_INIT;
         if (c->slices[i].ci == NOT_AN_INSTANCE ||
-            !board_profile_by_id(&c->board, c->slices[i].profile_id)) {
+            !gpu_model_profile_by_id(&c->gpu_model, c->slices[i].profile_id)) {
             *unsaid += 1;
             continue;
         }
-        address_add(&address, c, &c->slices[i]);
+        address_add_text(&address, c, &c->slices[i]);
         char *name = strchr(address.buf, '/') + 1;
         name[strcspn(name, "@")] = '\0';
         json_int_t n = json_integer_value(json_object_get(counts, name));
@@ -58,14 +58,14 @@ static json_t *count_slices(const struct card *c, size_t *unsaid)
 struct alike {
     bool enabled;
     json_t *slices;
-    bool cards[STATE_CARDS_MAX];
+    bool gpus[STATE_GPUS_MAX];
 };
 
-static size_t group_cards(const struct inventory *inv, struct alike *groups, size_t *unsaid)
+static size_t group_gpus(const struct inventory *inv, struct alike *groups, size_t *unsaid)
 {
     size_t n = 0;
-    for (size_t i = 0; i < inv->card_count && i < STATE_CARDS_MAX; i++) {
-        const struct card *c = &inv->cards[i].card;
+    for (size_t i = 0; i < inv->gpu_count && i < STATE_GPUS_MAX; i++) {
+        const struct gpu *c = &inv->gpus[i].gpu;
         if (!is_told(c))
             continue;
         json_t *slices = c->mig_now ? count_slices(c, unsaid) : json_object();
@@ -74,19 +74,19 @@ static size_t group_cards(const struct inventory *inv, struct alike *groups, siz
             g++;
         if (g == n)
             groups[n++] = (struct alike){ .enabled = c->mig_now, .slices = json_incref(slices) };
-        groups[g].cards[i] = true;
+        groups[g].gpus[i] = true;
         json_decref(slices);
     }
     return n;
 }
 
 /* The device ids of a group, each once; of all cards where it is NULL. */
-static json_t *ids_of(const struct inventory *inv, const bool *cards)
+static json_t *ids_of(const struct inventory *inv, const bool *gpus)
 {
     json_t *ids = json_array();
-    for (size_t i = 0; i < inv->card_count && i < STATE_CARDS_MAX; i++) {
-        bool there = !is_told(&inv->cards[i].card) || (cards && !cards[i]);
-        auto_free char *word = id_word(&inv->cards[i].card);
+    for (size_t i = 0; i < inv->gpu_count && i < STATE_GPUS_MAX; i++) {
+        bool there = !is_told(&inv->gpus[i].gpu) || (gpus && !gpus[i]);
+        auto_free char *word = id_word(&inv->gpus[i].gpu);
         for (size_t k = 0; !there && k < json_array_size(ids); k++)
             there = strcmp(json_string_value(json_array_get(ids, k)), word) == 0;
         if (!there)
@@ -95,7 +95,7 @@ static json_t *ids_of(const struct inventory *inv, const bool *cards)
     return ids;
 }
 
-static bool has_id(const json_t *ids, const struct card *c)
+static bool has_id(const json_t *ids, const struct gpu *c)
 {
     auto_free char *word = id_word(c);
     for (size_t k = 0; k < json_array_size(ids); k++)
@@ -109,9 +109,9 @@ static json_t *devices_of(const struct inventory *inv, const struct alike *g, co
 {
     json_t *numbers = json_array();
     bool all = true;
-    for (size_t i = 0; i < inv->card_count && i < STATE_CARDS_MAX; i++) {
-        const struct card *c = &inv->cards[i].card;
-        if (g->cards[i])
+    for (size_t i = 0; i < inv->gpu_count && i < STATE_GPUS_MAX; i++) {
+        const struct gpu *c = &inv->gpus[i].gpu;
+        if (g->gpus[i])
             json_add(numbers, json_integer(c->ordinal));
         else
             all = all && !(is_told(c) && has_id(ids, c));
@@ -124,7 +124,7 @@ static json_t *devices_of(const struct inventory *inv, const struct alike *g, co
 
 static json_t *group_entry(const struct inventory *inv, struct alike *g, bool filtered)
 {
-    json_t *ids = ids_of(inv, g->cards);
+    json_t *ids = ids_of(inv, g->gpus);
     json_t *j = entry(g->enabled, devices_of(inv, g, ids), g->slices);
     if (filtered && json_array_size(ids) == 1)
         json_put(j, "device-filter", json_incref(json_array_get(ids, 0)));
@@ -144,12 +144,12 @@ static json_t *spec_of(json_t *take_configs)
 
 json_t *mig_state_export(const struct inventory *inv, const char *label, size_t *ret_unsaid)
 {
-    auto_free struct alike *groups = mem_new(STATE_CARDS_MAX * sizeof *groups);
+    auto_free struct alike *groups = mem_new(STATE_GPUS_MAX * sizeof *groups);
     auto_json json_t *all_ids = ids_of(inv, NULL);
     json_t *list = json_array();
     json_t *configs = json_object();
     *ret_unsaid = 0;
-    size_t n = group_cards(inv, groups, ret_unsaid);
+    size_t n = group_gpus(inv, groups, ret_unsaid);
     for (size_t g = 0; g < n; g++)
         json_add(list, group_entry(inv, &groups[g], n > 1 && json_array_size(all_ids) > 1));
     json_put(configs, label, list);
@@ -160,7 +160,7 @@ json_t *mig_state_export(const struct inventory *inv, const char *label, size_t 
 
 /* Adds the device to the label's entry of these slices, made when there is none. */
 static void add_to_label(json_t *configs, const char *label, json_t *take_slices,
-                         const struct card *c, bool filtered)
+                         const struct gpu *c, bool filtered)
 {
     auto_free char *id = id_word(c);
     json_t *list = json_object_get(configs, label);
@@ -187,7 +187,7 @@ static void add_to_label(json_t *configs, const char *label, json_t *take_slices
     json_add(list, e);
 }
 
-static void add_profile(json_t *configs, const struct card *c, const struct profile *p,
+static void add_profile(json_t *configs, const struct gpu *c, const struct profile *p,
                         bool filtered)
 {
     auto_free char *label = text_fmt("all-%s", p->name);
@@ -199,7 +199,7 @@ static void add_profile(json_t *configs, const struct card *c, const struct prof
 }
 
 /* Of the profiles with so many compute slices the one that fits most often. */
-static const struct profile *commonest(const struct board *b, uint32_t slices)
+static const struct profile *commonest(const struct gpu_model *b, uint32_t slices)
 {
     const struct profile *best = NULL;
     for (uint32_t i = 0; i < b->profile_count; i++)
@@ -208,11 +208,11 @@ static const struct profile *commonest(const struct board *b, uint32_t slices)
     return best;
 }
 
-static void add_balanced(json_t *configs, const struct card *c, bool filtered)
+static void add_balanced(json_t *configs, const struct gpu *c, bool filtered)
 {
-    const struct profile *one = commonest(&c->board, 1), *two = commonest(&c->board, 2);
-    const struct profile *three = c->board.slices >= 7 ? commonest(&c->board, 3) : NULL;
-    if (!one || !two || (c->board.slices >= 7 && !three))
+    const struct profile *one = commonest(&c->gpu_model, 1), *two = commonest(&c->gpu_model, 2);
+    const struct profile *three = c->gpu_model.slices >= 7 ? commonest(&c->gpu_model, 3) : NULL;
+    if (!one || !two || (c->gpu_model.slices >= 7 && !three))
         return; /* no such parts to balance */
     json_t *slices = json_object();
     json_put_u64(slices, one->name, 2);
@@ -222,19 +222,19 @@ static void add_balanced(json_t *configs, const struct card *c, bool filtered)
     add_to_label(configs, "all-balanced", slices, c, filtered);
 }
 
-static bool can_be_cut(const struct inventory_card *c)
+static bool can_be_cut(const struct inventory_gpu *c)
 {
-    return is_told(&c->card) && c->card.mig_capable && c->card.board.profile_count;
+    return is_told(&c->gpu) && c->gpu.mig_capable && c->gpu.gpu_model.profile_count;
 }
 
 static bool differ(const struct inventory *inv)
 {
-    const struct card *first = NULL;
-    for (size_t i = 0; i < inv->card_count; i++) {
-        if (!can_be_cut(&inv->cards[i]))
+    const struct gpu *first = NULL;
+    for (size_t i = 0; i < inv->gpu_count; i++) {
+        if (!can_be_cut(&inv->gpus[i]))
             continue;
-        first = first ? first : &inv->cards[i].card;
-        if (first->board.pci_device_id != inv->cards[i].card.board.pci_device_id)
+        first = first ? first : &inv->gpus[i].gpu;
+        if (first->gpu_model.pci_device_id != inv->gpus[i].gpu.gpu_model.pci_device_id)
             return true;
     }
     return false;
@@ -249,12 +249,12 @@ json_t *mig_state_generate(const struct inventory *inv)
     json_add(on, entry(true, json_string("all"), json_object()));
     json_put(configs, "all-disabled", off);
     json_put(configs, "all-enabled", on);
-    for (size_t i = 0; i < inv->card_count; i++) {
-        const struct card *c = &inv->cards[i].card;
-        if (!can_be_cut(&inv->cards[i]))
+    for (size_t i = 0; i < inv->gpu_count; i++) {
+        const struct gpu *c = &inv->gpus[i].gpu;
+        if (!can_be_cut(&inv->gpus[i]))
             continue;
-        for (uint32_t p = 0; p < c->board.profile_count; p++)
-            add_profile(configs, c, &c->board.profiles[p], filtered);
+        for (uint32_t p = 0; p < c->gpu_model.profile_count; p++)
+            add_profile(configs, c, &c->gpu_model.profiles[p], filtered);
         add_balanced(configs, c, filtered);
     }
     return spec_of(configs);
@@ -354,10 +354,10 @@ static json_t *ci_state(const struct profile *p, const struct slice *s)
 }
 
 /* The GPU instance that begins at slice `i`, and how many entries of the list are its. */
-static json_t *gi_state(const struct card *c, size_t i, size_t *ret_count)
+static json_t *gi_state(const struct gpu *c, size_t i, size_t *ret_count)
 {
     const struct slice *s = &c->slices[i];
-    const struct profile *p = board_profile_by_id(&c->board, s->profile_id);
+    const struct profile *p = gpu_model_profile_by_id(&c->gpu_model, s->profile_id);
     json_t *place = json_object();
     json_t *cis = json_array();
     json_t *j = json_object();
@@ -379,8 +379,8 @@ json_t *mig_state_checkpoint(const struct inventory *inv)
     json_t *devices = json_array();
     json_t *state = json_object();
     json_t *j = json_object();
-    for (size_t i = 0; i < inv->card_count; i++) {
-        const struct card *c = &inv->cards[i].card;
+    for (size_t i = 0; i < inv->gpu_count; i++) {
+        const struct gpu *c = &inv->gpus[i].gpu;
         json_t *device = json_object();
         json_t *gis = json_array();
         size_t n = 1;
@@ -406,12 +406,12 @@ json_t *mig_state_checkpoint(const struct inventory *inv)
 
 struct restoring {
     const char *file;
-    const struct card *card;
-    struct layout_wish *wish;
+    const struct gpu *gpu;
+    struct layout_rule *wish;
     struct err *e;
 };
 
-static const struct profile *by_index(const struct board *b, uint64_t index)
+static const struct profile *by_index(const struct gpu_model *b, uint64_t index)
 {
     for (uint32_t i = 0; i < b->profile_count; i++)
         if (b->profiles[i].index == index)
@@ -431,7 +431,7 @@ static int add_ci(const struct restoring *r, const struct profile *p, uint32_t s
     struct fields f;
     fields_open(&f, j, "a compute instance", r->e);
     uint64_t index = fields_u64(&f, "ProfileID", FIELD_REQUIRED, 0, UINT32_MAX, 0);
-    int code = fields_close(&f, FIELDS_OPEN);
+    int code = fields_close(&f, FIELDS_LENIENT);
     uint32_t slices = ci_slices(index);
     if (code < 0)
         return code;
@@ -439,10 +439,10 @@ static int add_ci(const struct restoring *r, const struct profile *p, uint32_t s
         return err_set(r->e, -ENOTSUP,
                        "%s: compute instances of kind %" PRIu64 " do not exist in a %s", r->file,
                        index, p->name);
-    if (r->wish->piece_count == LAYOUT_PIECES_MAX)
+    if (r->wish->piece_count == LAYOUT_SLICES_MAX)
         return err_set(r->e, -EINVAL, "%s: more slices than any card has", r->file);
-    struct layout_piece *piece = layout_add_piece(r->wish);
-    *piece = (struct layout_piece){ .count = 1, .start = start, .ci_start = LAYOUT_ANYWHERE };
+    struct layout_slice *piece = layout_add_slice(r->wish);
+    *piece = (struct layout_slice){ .count = 1, .start = start, .ci_start = LAYOUT_ANYWHERE };
     if (slices == p->slices)
         (void)snprintf(piece->profile, sizeof piece->profile, "%s", p->name);
     else
@@ -458,16 +458,16 @@ static int add_gi(const struct restoring *r, json_t *j)
     uint64_t index = fields_u64(&f, "ProfileID", FIELD_REQUIRED, 0, UINT32_MAX, 0);
     json_t *place = fields_object(&f, "Placement", FIELD_REQUIRED);
     json_t *cis = fields_array(&f, "ComputeInstances", FIELD_OPTIONAL, PROFILE_CI_MAX);
-    int code = fields_close(&f, FIELDS_OPEN);
+    int code = fields_close(&f, FIELDS_LENIENT);
     if (code < 0)
         return code;
     fields_open(&at, place, "a placement", r->e);
-    uint64_t start = fields_u64(&at, "Start", FIELD_REQUIRED, 0, BOARD_UNITS_MAX - 1, 0);
-    code = fields_close(&at, FIELDS_OPEN);
-    const struct profile *p = by_index(&r->card->board, index);
+    uint64_t start = fields_u64(&at, "Start", FIELD_REQUIRED, 0, GPU_MODEL_UNITS_MAX - 1, 0);
+    code = fields_close(&at, FIELDS_LENIENT);
+    const struct profile *p = by_index(&r->gpu->gpu_model, index);
     if (code == 0 && !p)
         return err_set(r->e, -ENOTSUP, "%s: gpu%" PRIu32 " has no profile of kind %" PRIu64,
-                       r->file, r->card->ordinal, index);
+                       r->file, r->gpu->ordinal, index);
     for (size_t i = 0; code == 0 && i < json_array_size(cis); i++)
         code = add_ci(r, p, (uint32_t)start, json_array_get(cis, i));
     return code;
@@ -478,26 +478,26 @@ static int add_device(const char *file, json_t *j, const struct inventory *inv, 
 {
     struct fields f;
     fields_open(&f, j, "a device", e);
-    const char *uuid = fields_text(&f, "UUID", FIELD_REQUIRED, CARD_UUID_SIZE - 1);
+    const char *uuid = fields_text(&f, "UUID", FIELD_REQUIRED, GPU_UUID_SIZE - 1);
     uint64_t mode = fields_u64(&f, "MigMode", FIELD_REQUIRED, 0, 1, 0);
-    json_t *gis = fields_array(&f, "GpuInstances", FIELD_OPTIONAL, LAYOUT_PIECES_MAX);
-    int code = fields_close(&f, FIELDS_OPEN);
+    json_t *gis = fields_array(&f, "GpuInstances", FIELD_OPTIONAL, LAYOUT_SLICES_MAX);
+    int code = fields_close(&f, FIELDS_LENIENT);
     if (code < 0)
         return code;
-    const struct inventory_card *c = inventory_uuid(inv, uuid);
+    const struct inventory_gpu *c = inventory_gpu_by_uuid(inv, uuid);
     if (!c)
         return err_set(e, -ENODEV,
                        "%s: %s is not in this machine, so nothing was restored; remove it from the "
                        "file to restore the others",
                        file, uuid);
-    struct layout_wish *w = layout_add_wish(l);
-    struct layout_claim *claim = layout_add_claim(w);
-    claim->kind = CLAIM_UUID;
+    struct layout_rule *w = layout_add_rule(l);
+    struct layout_selector *claim = layout_add_selector(w);
+    claim->kind = SELECTOR_UUID;
     (void)snprintf(claim->word, sizeof claim->word, "%s", uuid);
     w->has_mode = true;
     w->mode = mode ? MODE_SLICES : MODE_WHOLE;
     w->has_slices = mode;
-    struct restoring r = { .file = file, .card = &c->card, .wish = w, .e = e };
+    struct restoring r = { .file = file, .gpu = &c->gpu, .wish = w, .e = e };
     for (size_t i = 0; mode && code == 0 && i < json_array_size(gis); i++)
         code = add_gi(&r, json_array_get(gis, i));
     return code;
@@ -514,12 +514,12 @@ int mig_state_from_checkpoint(const char *file, json_t *j, const struct inventor
     json_t *state = fields_object(&f, "MigState", FIELD_REQUIRED);
     if (version && strcmp(version, "v1") != 0)
         fields_fail(&f, "version '%s' is not known; v1 is", version);
-    int code = fields_close(&f, FIELDS_OPEN);
+    int code = fields_close(&f, FIELDS_LENIENT);
     if (code < 0)
         return code;
     fields_open(&s, state, file, e);
-    json_t *devices = fields_array(&s, "Devices", FIELD_REQUIRED, LAYOUT_WISHES_MAX);
-    code = fields_close(&s, FIELDS_OPEN);
+    json_t *devices = fields_array(&s, "Devices", FIELD_REQUIRED, LAYOUT_RULES_MAX);
+    code = fields_close(&s, FIELDS_LENIENT);
     for (size_t i = 0; code == 0 && i < json_array_size(devices); i++)
         code = add_device(file, json_array_get(devices, i), inv, &l, e);
     if (code < 0)

@@ -16,7 +16,7 @@
 static const char *const point_words[MIG_HOOK_POINTS] = { "apply-start", "pre-apply-mode",
                                                           "pre-apply-config", "apply-exit" };
 
-const char *mig_hook_word(enum mig_hook_point p)
+const char *mig_hook_name(enum mig_hook_point p)
 {
     return point_words[p];
 }
@@ -27,15 +27,15 @@ void mig_hooks_done(struct mig_hooks *h)
         for (size_t i = 0; i < h->count[p]; i++) {
             free(h->list[p][i].workdir);
             free(h->list[p][i].command);
-            field_words_done(&h->list[p][i].args);
-            field_words_done(&h->list[p][i].envs);
+            field_strings_done(&h->list[p][i].args);
+            field_strings_done(&h->list[p][i].envs);
         }
         free(h->list[p]);
     }
     *h = (struct mig_hooks)MIG_HOOKS_INIT;
 }
 
-static void add_word(struct field_words *w, char *take_word)
+static void add_word(struct field_strings *w, char *take_word)
 {
     ARRAY_ROOM(w->words, w->alloc, w->count + 1);
     w->words[w->count++] = take_word;
@@ -44,7 +44,7 @@ static void add_word(struct field_words *w, char *take_word)
 /* Scripts stand here: newlines and the like are allowed. */
 static int read_args(const struct yaml_node *n, const struct field *f, void *place, struct err *e)
 {
-    struct field_words *words = place;
+    struct field_strings *words = place;
     int r = 0;
     (void)f; /* nothing of it is needed */
     if (n->kind != YAML_IS_LIST)
@@ -62,7 +62,7 @@ static int read_args(const struct yaml_node *n, const struct field *f, void *pla
 
 static int read_envs(const struct yaml_node *n, const struct field *f, void *place, struct err *e)
 {
-    struct field_words *words = place;
+    struct field_strings *words = place;
     int r = 0;
     (void)f; /* nothing of it is needed */
     if (n->kind != YAML_IS_MAP)
@@ -111,7 +111,7 @@ static int find_point(const struct yaml_node *n, int *ret, struct err *e)
             *ret = p;
             return 0;
         }
-    const char *near = nearest_name(n->key, point_words, MIG_HOOK_POINTS);
+    const char *near = suggest_name(n->key, point_words, MIG_HOOK_POINTS);
     return yaml_node_fail_key(n, e, "there is no hook '%.64s'; %s%s%s", n->key,
                               near ? "did you mean " : "there are ",
                               near ? near
@@ -157,7 +157,7 @@ static int from_tree(struct yaml_tree **t, struct mig_hooks *ret, struct err *e)
 {
     static const char *const keys[] = { "hooks", NULL };
     AUTO(mig_hooks) struct mig_hooks h = MIG_HOOKS_INIT;
-    int r = config_map_open(t, keys, e);
+    int r = configmap_unwrap(t, keys, e);
     if (r == 0)
         r = field_read_map((*t)->root, file_fields, &h, e);
     if (r < 0)

@@ -22,8 +22,8 @@ enum mig_hook_point { MIG_HOOK_START = 0, MIG_HOOK_MODE, MIG_HOOK_CONFIG, MIG_HO
 struct mig_hook {
     char *workdir; /* NULL: where the caller is */
     char *command;
-    struct field_words args;
-    struct field_words envs; /* "NAME=value" */
+    struct field_strings args;
+    struct field_strings envs; /* "NAME=value" */
 };
 
 struct mig_hooks {
@@ -39,7 +39,7 @@ struct mig_hooks {
 void mig_hooks_done(struct mig_hooks *h);
 
 /* "apply-start", "pre-apply-mode", … */
-const char *mig_hook_word(enum mig_hook_point p);
+const char *mig_hook_name(enum mig_hook_point p);
 
 /* -ENOENT, -EINVAL with file:line:column, -EFBIG. The caller ends `ret`. */
 int mig_hooks_read(const char *path, struct mig_hooks *ret, struct err *e);

@@ -192,7 +192,7 @@ static int read_word(struct reader *r, struct err *e)
     if (check_typography(r, begin, e) < 0 || (r->command && check_shell_syntax(r, begin, e) < 0))
         return -EINVAL;
     struct script_options *o = r->ret;
-    if (o->count == SCRIPT_WORDS_MAX)
+    if (o->count == SCRIPT_ARGS_MAX)
         return fail(r, begin, e, "too many options (more than 1024 words)");
     script_options_add(o, r->line, text_take(&word));
     return 0;
@@ -316,8 +316,8 @@ int script_parse_sbatch(const char *file, const char *text, size_t len, struct s
     return parse_marked(file, SBATCH, text, len, ret, e);
 }
 
-int script_words(const char *file, unsigned line, const char *text, size_t len,
-                 struct script_options *ret, struct err *e)
+int script_split_args(const char *file, unsigned line, const char *text, size_t len,
+                      struct script_options *ret, struct err *e)
 {
     AUTO(script_options) struct script_options o = SCRIPT_OPTIONS_INIT;
     struct reader r = {

@@ -25,7 +25,7 @@
 #include "base/err.h"
 
 #define SCRIPT_BYTES_MAX (1024u * 1024u)
-#define SCRIPT_WORDS_MAX 1024u
+#define SCRIPT_ARGS_MAX 1024u
 
 struct script_options {
     char **argv;  /* the words, then NULL; argv itself is NULL when there are none */
@@ -53,15 +53,15 @@ void script_options_add(struct script_options *o, unsigned line, char *take_word
 /*
  * Reads the options out of a script's text. -EINVAL with file:line:column for
  * an open quote, a trailing backslash, a $ or `, a NUL byte or more than
- * SCRIPT_WORDS_MAX words; -EFBIG above SCRIPT_BYTES_MAX. `ret` must be
+ * SCRIPT_ARGS_MAX words; -EFBIG above SCRIPT_BYTES_MAX. `ret` must be
  * initialised, is filled on success only, and is script_options_done's.
  */
 int script_parse(const char *file, const char *text, size_t len, struct script_options *ret,
                  struct err *e);
 
 /* The words of one line, as behind #DIVVY; `line` is its number in messages. */
-int script_words(const char *file, unsigned line, const char *text, size_t len,
-                 struct script_options *ret, struct err *e);
+int script_split_args(const char *file, unsigned line, const char *text, size_t len,
+                      struct script_options *ret, struct err *e);
 
 /* The same of a script's #SBATCH lines; slurm/options/sbatch.h makes options of ours of them. */
 int script_parse_sbatch(const char *file, const char *text, size_t len, struct script_options *ret,

@@ -2,20 +2,20 @@
 
 #include "base/clock.h"
 
-static const struct field_choice actions[] = { { "report", STRANGERS_REPORT },
-                                               { "end", STRANGERS_END },
+static const struct field_choice actions[] = { { "report", UNMANAGED_REPORT },
+                                               { "end", UNMANAGED_END },
                                                { NULL } };
 
 static const struct field end_fields[] = {
-    { "after", field_duration, offsetof(struct config_strangers, end_after_us) },
+    { "after", field_duration, offsetof(struct config_unmanaged, end_after_us) },
     { NULL },
 };
 
 /* {after: 10m}, or the time alone. */
 static int read_end(const struct yaml_node *n, const struct field *f, void *place, struct err *e)
 {
-    struct config_strangers *s = place;
-    s->action = STRANGERS_END;
+    struct config_unmanaged *s = place;
+    s->action = UNMANAGED_END;
     int r = n->kind == YAML_IS_SCALAR ? field_duration(n, f, &s->end_after_us, e)
                                       : field_read_map(n, end_fields, s, e);
     if (r >= 0 && s->end_after_us < CLOCK_SECOND)
@@ -25,20 +25,21 @@ static int read_end(const struct yaml_node *n, const struct field *f, void *plac
 
 static const struct field fields[] = {
     { "end", read_end, 0 },
-    { "action", field_choice_word, offsetof(struct config_strangers, action), .choices = actions },
-    { "expected", field_list_words, offsetof(struct config_strangers, expected) },
+    { "action", field_enum, offsetof(struct config_unmanaged, action), .choices = actions },
+    { "expected", field_string_list, offsetof(struct config_unmanaged, expected) },
     { NULL },
 };
 
-int strangers_read(const struct yaml_node *n, const struct field *f, void *place, struct err *e)
+int config_read_unmanaged(const struct yaml_node *n, const struct field *f, void *place,
+                          struct err *e)
 {
     const struct field action = { .key = f->key, .choices = actions };
-    struct config_strangers *s = place;
+    struct config_unmanaged *s = place;
     if (n->kind == YAML_IS_SCALAR)
-        return field_choice_word(n, &action, &s->action, e);
+        return field_enum(n, &action, &s->action, e);
     int r = field_read_map(n, fields, s, e);
     const struct yaml_node *said = r >= 0 ? yaml_node_get(n, "action") : NULL;
     if (said && !yaml_node_is_null(said)) /* it wins, wherever it stands */
-        r = field_choice_word(said, &action, &s->action, e);
+        r = field_enum(said, &action, &s->action, e);
     return r;
 }

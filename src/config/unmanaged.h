@@ -12,15 +12,15 @@
 
 #include "config/yaml_fields.h"
 
-enum config_strangers_action { STRANGERS_REPORT = 0, STRANGERS_END };
+enum config_unmanaged_action { UNMANAGED_REPORT = 0, UNMANAGED_END };
 
-struct config_strangers {
-    int action;                  /* enum config_strangers_action */
-    int64_t end_after_us;        /* their owner is told, and so much later they are ended; 10 min */
-    struct field_words expected; /* users and programs that are none */
+struct config_unmanaged {
+    int action;           /* enum config_unmanaged_action */
+    int64_t end_after_us; /* their owner is told, and so much later they are ended; 10 min */
+    struct field_strings expected; /* users and programs that are none */
 };
 
-/* A struct config_strangers, from a map or one word. */
-field_read_fn strangers_read;
+/* A struct config_unmanaged, from a map or one word. */
+field_read_fn config_read_unmanaged;
 
 #endif

@@ -48,7 +48,7 @@ void yaml_tree_free(struct yaml_tree *t)
         return;
     node_free(t->root);
     node_free(t->idle);
-    remarks_done(&t->remarks);
+    config_warnings_done(&t->config_warnings);
     free(t->text);
     free(t->file);
     free(t);
@@ -478,7 +478,7 @@ static int read_file(const char *path, bool lenient, struct yaml_tree **ret_tree
 {
     auto_free char *text = NULL;
     size_t len = 0;
-    int r = typed_read(AT_FDCWD, path, YAML_BYTES_MAX, &text, &len, e);
+    int r = text_file_read(AT_FDCWD, path, YAML_BYTES_MAX, &text, &len, e);
     return r < 0 ? r : parse(path, text, len, lenient, ret_tree, e);
 }
 
@@ -506,7 +506,7 @@ static const char *block_end(const char *at, size_t outside)
     return end;
 }
 
-int yaml_tree_inside(const struct yaml_node *n, struct yaml_tree **ret_tree, struct err *e)
+int yaml_tree_parse_embedded(const struct yaml_node *n, struct yaml_tree **ret_tree, struct err *e)
 {
     AUTO(text) struct text t = TEXT_INIT;
     if (!n->literal) {
@@ -654,11 +654,11 @@ static void ask_unit(const struct yaml_node *n, const char *text, const char *me
     else
         text_addf(&t, "Without a unit it is minutes; write %sm, or %ss, %sh or %sd", text, text,
                   text, text);
-    remarks_add(&n->tree->remarks, "time_without_unit", "%s%s", t.buf, meanwhile);
+    config_warnings_add(&n->tree->config_warnings, "time_without_unit", "%s%s", t.buf, meanwhile);
 }
 
-int yaml_node_duration_or_ask(const struct yaml_node *n, const char *meanwhile, int64_t *ret_us,
-                              struct err *e)
+int yaml_node_duration_or_warn(const struct yaml_node *n, const char *meanwhile, int64_t *ret_us,
+                               struct err *e)
 {
     const char *text = "";
     int r = yaml_node_text(n, &text, e);
@@ -675,6 +675,6 @@ int yaml_node_duration_or_ask(const struct yaml_node *n, const char *meanwhile, 
 
 int yaml_node_duration(const struct yaml_node *n, int64_t *ret_us, struct err *e)
 {
-    int r = yaml_node_duration_or_ask(n, "", ret_us, e);
+    int r = yaml_node_duration_or_warn(n, "", ret_us, e);
     return r < 0 ? r : 0;
 }

@@ -59,7 +59,7 @@ struct yaml_tree {
     struct yaml_node *root; /* never NULL */
     struct yaml_node *idle; /* what a "<<" named and a map had itself */
     size_t nodes;
-    struct remarks remarks; /* what was read from it and is to be asked about */
+    struct config_warnings config_warnings; /* what was read from it and is to be asked about */
 };
 
 /* Reads a file. -ENOENT when it is not there, -EINVAL for its content, -EFBIG. Caller frees. */
@@ -91,7 +91,7 @@ const struct yaml_node *yaml_node_get(const struct yaml_node *n, const char *key
  * The tree of a file that stands as a text in this one, as in Kubernetes' ConfigMaps. Its places are
  * those of this file where the text is a block of lines; else its name says where it stands.
  */
-int yaml_tree_inside(const struct yaml_node *n, struct yaml_tree **ret_tree, struct err *e);
+int yaml_tree_parse_embedded(const struct yaml_node *n, struct yaml_tree **ret_tree, struct err *e);
 
 /* True for an empty plain scalar, "~" and "null": a key that stands there without a value. */
 bool yaml_node_is_null(const struct yaml_node *n);
@@ -114,8 +114,8 @@ int yaml_node_size(const struct yaml_node *n, uint64_t *ret_bytes, struct err *e
  * `meanwhile`, and returns 1 in that case.
  */
 int yaml_node_duration(const struct yaml_node *n, int64_t *ret_us, struct err *e);
-int yaml_node_duration_or_ask(const struct yaml_node *n, const char *meanwhile, int64_t *ret_us,
-                              struct err *e);
+int yaml_node_duration_or_warn(const struct yaml_node *n, const char *meanwhile, int64_t *ret_us,
+                               struct err *e);
 
 /* "a map", "a list", "a word": for messages. */
 const char *yaml_node_kind_name(enum yaml_node_kind kind);

@@ -7,12 +7,12 @@
 
 #define FIELDS_MAX 64
 
-void field_words_done(struct field_words *w)
+void field_strings_done(struct field_strings *w)
 {
     for (size_t i = 0; i < w->count; i++)
         free(w->words[i]);
     free(w->words);
-    *w = (struct field_words){ .words = NULL };
+    *w = (struct field_strings){ .words = NULL };
 }
 
 static const struct field *find(const struct field *fields, const char *key)
@@ -32,7 +32,7 @@ static int fail_unknown(const struct yaml_node *n, const struct field *fields, s
         text_addf(&all, "%s%s", count ? ", " : "", fields->key);
         names[count++] = fields->key;
     }
-    const char *near = nearest_name(n->key, names, count);
+    const char *near = suggest_name(n->key, names, count);
     if (near)
         return yaml_node_fail_key(n, e, "there is no key '%.64s' here; did you mean '%s'?", n->key,
                                   near);
@@ -182,7 +182,7 @@ int field_path(const struct yaml_node *n, const struct field *f, void *place, st
     return field_string(n, f, place, e);
 }
 
-int field_choice_word(const struct yaml_node *n, const struct field *f, void *place, struct err *e)
+int field_enum(const struct yaml_node *n, const struct field *f, void *place, struct err *e)
 {
     const char *text;
     int r = read_printable(n, &text, e);
@@ -199,7 +199,7 @@ int field_choice_word(const struct yaml_node *n, const struct field *f, void *pl
     return yaml_node_fail(n, e, "%s: '%.64s' is not one of %s", f->key, text, all.buf);
 }
 
-static int add_word(const struct yaml_node *n, struct field_words *w, struct err *e)
+static int add_word(const struct yaml_node *n, struct field_strings *w, struct err *e)
 {
     const char *text;
     int r = read_printable(n, &text, e);
@@ -210,7 +210,7 @@ static int add_word(const struct yaml_node *n, struct field_words *w, struct err
     return 0;
 }
 
-int field_list_words(const struct yaml_node *n, const struct field *f, void *place, struct err *e)
+int field_string_list(const struct yaml_node *n, const struct field *f, void *place, struct err *e)
 {
     (void)f;
     if (n->kind == YAML_IS_MAP)

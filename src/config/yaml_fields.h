@@ -38,18 +38,18 @@ struct field {
     uint64_t max;                       /* numbers: largest value; 0: 2^32-1 */
     uint64_t min;                       /* numbers: smallest value */
     size_t size;                        /* field_chars: bytes of the array */
-    const struct field_choice *choices; /* field_choice_word: ends with word NULL */
+    const struct field_choice *choices; /* field_enum: ends with word NULL */
     const struct field *sub;            /* field_map: table of the nested map */
     bool required;
 };
 
 /* A growing list of words; owned. */
-struct field_words {
+struct field_strings {
     char **words;
     size_t count;
     size_t alloc;
 };
-void field_words_done(struct field_words *w);
+void field_strings_done(struct field_strings *w);
 
 /*
  * Reads `map` into `ret`. On failure `ret` may be half filled; the caller
@@ -69,8 +69,8 @@ field_read_fn field_duration;    /* int64_t µs, "10m" */
 field_read_fn field_chars;       /* char[size], printable, must fit */
 field_read_fn field_string;      /* char *, owned, replaced; printable */
 field_read_fn field_path;        /* as field_string; must be absolute */
-field_read_fn field_choice_word; /* int or enum */
-field_read_fn field_list_words;  /* struct field_words; a list, or one word */
+field_read_fn field_enum;        /* int or enum */
+field_read_fn field_string_list; /* struct field_strings; a list, or one word */
 field_read_fn field_map;         /* a struct at `offset`, by `sub` */
 
 #endif

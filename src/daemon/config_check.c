@@ -45,41 +45,42 @@ static void check_group(const char *where, const char *name, struct text *t)
 static void check_program(const char *where, const char *path, struct text *t)
 {
     struct err e = ERR_INIT;
-    struct secure secure = { .owner = geteuid(), .refused = 022 };
+    struct secure_path_rules secure = { .owner = geteuid(), .refused = 022 };
     if (path && access(path, X_OK) < 0)
         text_addf(t, "%s: %s cannot be run: %s\n", where, path, strerror(errno));
-    else if (path && secure_check(&secure, path, &e) < 0)
+    else if (path && secure_path_check(&secure, path, &e) < 0)
         text_addf(t, "%s: it will not be run: %s\n", where, e.text);
 }
 
 /* Cards that no file describes tell their profiles themselves, so this is a doubt, not a fault. */
-static bool any_board_has(const char *profile)
+static bool any_gpu_model_has(const char *profile)
 {
-    struct field_words keys = { .count = 0 };
-    struct board b;
-    bool found = board_keys(&keys, NULL) < 0;
+    struct field_strings keys = { .count = 0 };
+    struct gpu_model b;
+    bool found = gpu_model_keys(&keys, NULL) < 0;
     for (size_t i = 0; i < keys.count && !found; i++)
-        found = board_find(keys.words[i], &b, NULL) >= 0 && board_profile_by_name(&b, profile);
-    field_words_done(&keys);
+        found =
+            gpu_model_find(keys.words[i], &b, NULL) >= 0 && gpu_model_profile_by_name(&b, profile);
+    field_strings_done(&keys);
     return found;
 }
 
-static void check_card_kind(const char *words, struct text *t)
+static void check_gpu_kind(const char *words, struct text *t)
 {
-    struct field_words keys = { .count = 0 };
-    struct board b;
-    bool found = !words || board_keys(&keys, NULL) < 0;
+    struct field_strings keys = { .count = 0 };
+    struct gpu_model b;
+    bool found = !words || gpu_model_keys(&keys, NULL) < 0;
     for (size_t i = 0; i < keys.count && !found; i++)
-        found = board_find(keys.words[i], &b, NULL) >= 0 && board_means(&b, words);
+        found = gpu_model_find(keys.words[i], &b, NULL) >= 0 && gpu_model_matches(&b, words);
     if (!found)
         text_addf(t, "default_card: no known card is called %s\n", words);
-    field_words_done(&keys);
+    field_strings_done(&keys);
 }
 
 static void check_limits(const char *where, const struct limits *l, struct text *t)
 {
     for (uint32_t i = 0; i < l->slice_count; i++)
-        if (!any_board_has(l->slices[i].profile))
+        if (!any_gpu_model_has(l->slices[i].profile))
             text_addf(t, "%s: no known board has the profile %s\n", where, l->slices[i].profile);
 }
 
@@ -107,7 +108,7 @@ static void check_class(const struct qos *q, struct text *t)
     check_limits(where, &q->user_limits, t);
 }
 
-void check_machine(const struct divvyd_config *c, struct text *ret)
+void config_check_host(const struct divvyd_config *c, struct text *ret)
 {
     for (size_t i = 0; i < c->account_count; i++)
         check_account(&c->accounts[i], ret);
@@ -115,41 +116,41 @@ void check_machine(const struct divvyd_config *c, struct text *ret)
         check_class(&c->qos[i], ret);
     check_limits("limits", &c->limits, ret);
     check_limits("user_limits", &c->user_limits, ret);
-    check_card_kind(c->default_card, ret);
+    check_gpu_kind(c->default_gpu, ret);
     check_program("prolog", c->prolog, ret);
     check_program("epilog", c->epilog, ret);
     check_program("event_hook", c->event_hook, ret);
 }
 
-struct check_cards {
+struct check_gpus {
     struct store *store;
     struct divvyd_config *config;
 };
 
-static int check_card(const struct card_row *row, void *arg)
+static int check_gpu(const struct gpu_row *row, void *arg)
 {
-    struct check_cards *c = arg;
-    struct config_card said;
-    struct board b;
-    if (card_file_said(c->store, row->uuid, &said, NULL) == 0)
-        card_file_doubts(c->config, row, &said, &c->config->remarks);
-    if (c->config->dcgm_names && card_mode_cuts(row->mode) &&
-        board_find_device(row->name, 0, &b, NULL) >= 0)
-        dcgm_add_doubt(&c->config->remarks, row->ordinal, &b);
+    struct check_gpus *c = arg;
+    struct config_gpu said;
+    struct gpu_model b;
+    if (gpu_config_load_applied(c->store, row->uuid, &said, NULL) == 0)
+        gpu_config_add_warnings(c->config, row, &said, &c->config->config_warnings);
+    if (c->config->dcgm_names && gpu_mode_allows_slices(row->mode) &&
+        gpu_model_find_device(row->name, 0, &b, NULL) >= 0)
+        dcgm_add_warning(&c->config->config_warnings, row->ordinal, &b);
     return 0;
 }
 
-static void check_cards(const char *state, struct divvyd_config *config)
+static void check_gpus(const char *state, struct divvyd_config *config)
 {
     AUTO_PTR(store_close) struct store *store = NULL;
-    struct check_cards c = { .config = config };
+    struct check_gpus c = { .config = config };
     if (store_open_reader(state, &store, NULL) < 0)
         return; /* nothing is known yet, or not to this user */
     c.store = store;
-    (void)store_each_card(store, check_card, &c, NULL); /* as above */
+    (void)store_each_gpu(store, check_gpu, &c, NULL); /* as above */
 }
 
-int check_main(const char *path, const char *state, bool alone, const char *no_pam)
+int config_check_main(const char *path, const char *state, bool alone, const char *no_pam)
 {
     struct err e = ERR_INIT;
     struct divvyd_config c;
@@ -163,13 +164,13 @@ int check_main(const char *path, const char *state, bool alone, const char *no_p
         divvyd_config_done(&c);
         return EXIT_FAILURE;
     }
-    check_machine(&c, &said);
+    config_check_host(&c, &said);
     if (!alone)
-        doubts_add(&c, 0, &c.remarks);
-    check_cards(state, &c);
-    counters_file_add_warnings(c.dcgm_counters, &c.remarks);
-    for (size_t i = 0; i < c.remarks.count; i++)
-        text_addf(&said, "%s\n", c.remarks.list[i].text);
+        config_lint(&c, 0, &c.config_warnings);
+    check_gpus(state, &c);
+    counters_file_add_warnings(c.dcgm_counters, &c.config_warnings);
+    for (size_t i = 0; i < c.config_warnings.count; i++)
+        text_addf(&said, "%s\n", c.config_warnings.list[i].text);
     divvyd_config_done(&c);
     int n = printf("%s%s%s can be used\n", said.len ? said.buf : "", said.len ? "otherwise " : "",
                    path);

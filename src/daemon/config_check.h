@@ -12,7 +12,7 @@
 #include "config/divvyd_config.h"
 
 /* A line each about what is not there on this machine; asks the name service. */
-void check_machine(const struct divvyd_config *c, struct text *ret);
+void config_check_host(const struct divvyd_config *c, struct text *ret);
 
 /*
  * Reads the file, prints what it found to standard output, or why it cannot be
@@ -21,6 +21,6 @@ void check_machine(const struct divvyd_config *c, struct text *ret);
  * `no_pam`: why it would not with `pam: on`; NULL: it would.
  * Of cards that are known already the store in `state` tells, where it is there and may be read.
  */
-int check_main(const char *path, const char *state, bool alone, const char *no_pam);
+int config_check_main(const char *path, const char *state, bool alone, const char *no_pam);
 
 #endif

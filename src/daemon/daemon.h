@@ -49,7 +49,7 @@ struct daemon {
     bool private_root; /* not root: own uid only, no user switch */
     int64_t started_wall_us;
     sd_event *event;
-    sd_event_source *turn, *api_io, *api_timer, *wake_timer, *look_timer, *moment_timer,
+    sd_event_source *turn, *api_io, *api_timer, *wake_timer, *poll_timer, *wall_timer,
         *commit_timer, *sigterm, *sigint;
     struct store *store;
     struct commit *commit;
@@ -57,10 +57,10 @@ struct daemon {
     struct api *api;
     struct sched *sched;
     struct notify *notify;
-    struct answers *answers;
-    struct bin bin; /* folders to be removed */
+    struct handlers *answers;
+    struct trash bin; /* folders to be removed */
     struct launcher launcher;
-    struct units *units; /* NULL: supervisors are started by divvyd itself */
+    struct systemd_units *units; /* NULL: supervisors are started by divvyd itself */
     char **child_options;
     enum isolation isolation; /* what the gate gives here */
     char isolation_why[ERR_TEXT_MAX];
@@ -68,46 +68,46 @@ struct daemon {
     char *cgroup_root; /* "": no cgroups; isolation_why or tracking tells */
 
     /* What each room knows, behind its header. */
-    struct cards *cards;
+    struct gpus *gpus;
     struct jobs *jobs;
-    struct people *people;
+    struct user_resolver *people;
     struct layouts *layouts;
     struct leases *leases;
-    struct shares *shares;
+    struct sharing_monitor *shares;
     struct offers *offers;
-    struct strangers *strangers;
-    struct health_room *health;
+    struct unmanaged_state *unmanaged;
+    struct health_tracker *health;
     struct maintenance *maintenance;
-    struct windows *windows;     /* maintenance that is planned */
-    struct obstacles *obstacles; /* NULL: none were met */
+    struct windows *windows;    /* maintenance that is planned */
+    struct blockers *obstacles; /* NULL: none were met */
     struct mode_services *mode_services;
-    struct changes *changes;
+    struct reconfig_state *changes;
     struct reload *reload;
-    struct upkeep *upkeep;
+    struct housekeeping *housekeeping;
 
     struct cdi_driver *cdi_driver; /* NULL: no CDI specification is kept */
     char *cdi_written;             /* what the specification was made of; NULL: it is not there */
-    struct times cycles, commits;  /* how long they took, since the start */
-    bool serves;                   /* the API is answered */
-    int64_t serve_boot_us;         /* from then on at the latest, cards or not */
+    struct duration_histogram cycles, commits; /* how long they took, since the start */
+    bool serves;                               /* the API is answered */
+    int64_t serve_boot_us;                     /* from then on at the latest, cards or not */
 
     /* What this turn has to do. */
     bool schedule;
-    bool go_on;           /* this turn did its part of many things: others are answered first */
-    bool look_soon;       /* something of a dead supervisor is being killed */
-    struct stray *strays; /* attempts that the store knows nothing of */
-    size_t stray_count, stray_alloc;
+    bool go_on;     /* this turn did its part of many things: others are answered first */
+    bool poll_soon; /* something of a dead supervisor is being killed */
+    struct orphan_attempt *orphans; /* attempts that the store knows nothing of */
+    size_t orphan_count, orphan_alloc;
     const char *paused; /* why no job is started for now; static text, or NULL */
 };
 
 /* ---- loop.c ---- */
 /* Who says what of an inventory that is made. */
-extern const struct cards_events turn_inventory;
-int turn_open(struct daemon *d, struct err *e);
+extern const struct inventory_callbacks daemon_inventory_callbacks;
+int daemon_loop_open(struct daemon *d, struct err *e);
 /* Every room reads the store, or forgets what it knows of it. */
-int turn_load(struct daemon *d, struct err *e);
-void turn_unload(struct daemon *d);
+int daemon_load_state(struct daemon *d, struct err *e);
+void daemon_unload_state(struct daemon *d);
 /* The children saw the cards: every room is told, in its order. */
-void turn_snapshot(struct daemon *d, struct snapshot *take);
+void daemon_on_snapshot(struct daemon *d, struct snapshot *take);
 
 #endif

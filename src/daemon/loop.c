@@ -33,67 +33,67 @@
 #include "daemon/housekeeping/housekeeping.h"
 
 #define ROUNDS_MAX 64
-static void answer(struct daemon *d, struct owed *o)
+static void answer(struct daemon *d, struct deferred_reply *o)
 {
     switch (o->kind) {
-    case OWED_SUBMITTED:
-        notes_prepend_slice(d, o->id, &o->note);
+    case DEFERRED_SUBMITTED:
+        submit_warn_small_slice(d, o->id, &o->note);
         submit_note_share(d, o->id, &o->note);
         submit_note_lease(d, o->id, &o->note);
-        api_answer_submitted(o->request, o->id, submit_cards(d, o->id), o->note);
+        api_respond_submitted(o->request, o->id, submit_gpu_types(d, o->id), o->note);
         break;
-    case OWED_BATCH: /* which cards they have is known now */
-        json_put(o->json, "cards", submit_cards_of(d, json_object_get(o->json, "ids")));
-        api_answer_json(o->request, take_ptr(o->json));
+    case DEFERRED_BATCH: /* which cards they have is known now */
+        json_put(o->json, "cards", submit_gpu_types_of(d, json_object_get(o->json, "ids")));
+        api_respond_json(o->request, take_ptr(o->json));
         break;
-    case OWED_OK:
-        api_answer_ok(o->request, o->note);
+    case DEFERRED_OK:
+        api_respond_ok(o->request, o->note);
         break;
-    case OWED_JSON:
-        api_answer_json(o->request, take_ptr(o->json));
+    case DEFERRED_JSON:
+        api_respond_json(o->request, take_ptr(o->json));
         break;
-    case OWED_JOBS:
-        api_answer_jobs(o->request, take_ptr(o->jobs));
+    case DEFERRED_JOBS:
+        api_respond_jobs(o->request, take_ptr(o->jobs));
         break;
-    case OWED_ERROR:
-        api_answer_error(o->request, &o->err);
+    case DEFERRED_ERROR:
+        api_respond_error(o->request, &o->err);
         break;
     }
 }
 
 /* ---- who is told of what, in which order ---- */
 
-void turn_snapshot(struct daemon *d, struct snapshot *take)
+void daemon_on_snapshot(struct daemon *d, struct snapshot *take)
 {
-    cards_take(d, take);
-    owners_claim(d);
-    strangers_snapshot(d);   /* and whose are those that no job owns? */
+    gpus_apply_snapshot(d, take);
+    process_owners_resolve(d);
+    unmanaged_snapshot(d);   /* and whose are those that no job owns? */
     maintenance_snapshot(d); /* is the driver of the version that is expected? */
     layouts_snapshot(d);     /* who may have lost the slices that he keeps? */
-    idle_look(d, cards_taken(d));
-    cuts_recover(d); /* was a step done whose answer got lost? */
-    cuts_clean_up(d);
-    if (!cuts_unsure(d))
-        cards_reconcile(d); /* before that, its slice would be taken for a stranger's */
-    recover_slices(d);      /* who has one that is gone? */
-    health_snapshot(d);     /* what do they say of themselves? */
+    idle_accounting_update(d, gpus_snapshot_time(d));
+    reconfig_recover(d); /* was a step done whose answer got lost? */
+    reconfig_clean_up(d);
+    if (!reconfig_outcome_unknown(d))
+        gpus_reconcile(d); /* before that, its slice would be taken for a stranger's */
+    recover_slices(d);     /* who has one that is gone? */
+    health_snapshot(d);    /* what do they say of themselves? */
     samples_take(d);
-    shares_snapshot(d); /* who has more of a shared card than he was promised? */
-    attempts_clear(d);  /* whose cards are empty now? */
-    leases_clear(d);    /* and whose process is gone? */
-    tidy_learn(d);
+    sharing_snapshot(d);       /* who has more of a shared card than he was promised? */
+    attempts_release_ended(d); /* whose cards are empty now? */
+    leases_snapshot(d);        /* and whose process is gone? */
+    gpu_cleanup_record_baseline(d);
 }
 
 /* What the store has, at a start and after a commit that failed. */
-int turn_load(struct daemon *d, struct err *e)
+int daemon_load_state(struct daemon *d, struct err *e)
 {
-    int r = cards_load(d, e);
+    int r = gpus_load(d, e);
     if (r == 0)
-        r = changes_load(d, e);
+        r = reconfig_load(d, e);
     if (r == 0)
         r = jobs_load(d, e);
     if (r == 0)
-        slices_load(d);
+        job_slices_resume(d);
     if (r == 0)
         r = offers_load(d, e);
     if (r == 0)
@@ -101,51 +101,51 @@ int turn_load(struct daemon *d, struct err *e)
     if (r == 0)
         r = leases_load(d, e);
     if (r == 0)
-        r = strangers_load(d, e);
+        r = unmanaged_load(d, e);
     if (r == 0)
         r = health_load(d, e);
     if (r == 0)
         r = maintenance_load(d, e);
-    return r == 0 ? windows_load(d, e) : r;
+    return r == 0 ? maintenance_windows_load(d, e) : r;
 }
 
 /* It is thrown away, in the opposite order. */
-void turn_unload(struct daemon *d)
+void daemon_unload_state(struct daemon *d)
 {
-    windows_done(d);
+    maintenance_windows_done(d);
     maintenance_done(d);
     health_done(d);
-    strangers_done(d);
+    unmanaged_done(d);
     leases_done(d);
     layouts_done(d);
     offers_done(d);
     jobs_done(d);
-    changes_unload(d);
-    cards_done(d);
+    reconfig_unload(d);
+    gpus_done(d);
 }
 
 /* Who has what of an inventory that was just made; strangers have what is left. */
 static void hold_inventory(struct daemon *d)
 {
-    jobs_hold(d);
-    leases_hold(d);
-    strangers_hold(d);
+    jobs_mark_allocations(d);
+    leases_mark_allocations(d);
+    unmanaged_mark_allocations(d);
 }
 
 /* And what each room has to say of it. */
 static void mark_inventory(struct daemon *d)
 {
-    shares_mark(d);
+    sharing_mark(d);
     offers_mark(d);
     layouts_mark(d);
     health_mark(d);
     maintenance_mark(d);
-    obstacles_mark(d);
-    cuts_unlock(d);
+    blockers_mark(d);
+    reconfig_unlock(d);
 }
 
-const struct cards_events turn_inventory = {
-    .expect = cuts_expect,
+const struct inventory_callbacks daemon_inventory_callbacks = {
+    .expect = reconfig_predict_gpu,
     .hold = hold_inventory,
     .mark = mark_inventory,
 };
@@ -160,34 +160,34 @@ static void start_over(struct daemon *d, const struct err *why)
 {
     struct err e = ERR_INIT;
     commit_log(d, "the last changes were not stored: ", why);
-    leases_unsaved(d, why);
-    owed_give(d, answer, why);
-    notify_forget(d->notify);
-    people_unsaved(d);
-    events_unsaved(d);
-    api_events_told(d->api);
-    mode_services_unsaved(d);
-    jobs_drop_todo(d);
-    changes_start_over(d);
+    leases_on_commit_failed(d, why);
+    deferred_replies_send(d, answer, why);
+    notify_discard(d->notify);
+    users_on_commit_failed(d);
+    events_on_commit_failed(d);
+    api_notify_events(d->api);
+    mode_services_on_commit_failed(d);
+    jobs_drop_deferred(d);
+    reconfig_reset_state(d);
     commit_stall(d, why);
-    struct health_room *ill = health_keep(d);
-    turn_unload(d);
-    int r = turn_load(d, &e);
+    struct health_tracker *ill = health_detach(d);
+    daemon_unload_state(d);
+    int r = daemon_load_state(d, &e);
     health_restore(d, ill);
     if (r < 0) {
         log_line(LOG_ERROR, "the store cannot be read either; ending: %s", e.text);
         (void)sd_event_exit(d->event, EXIT_FAILURE); /* the loop is ours */
         return;
     }
-    cards_forget_snapshot(d);
-    children_refresh(cards_children(d));
+    gpus_forget_snapshot(d);
+    driver_workers_refresh(gpus_driver_workers(d));
 }
 
 static void carry_out(struct daemon *d)
 {
     struct job *j;
-    while ((j = jobs_take_todo(d)))
-        attempt_carry_out(j);
+    while ((j = jobs_take_deferred(d)))
+        attempt_run_actions(j);
 }
 
 /* True while there may be more to do without waiting. */
@@ -196,57 +196,57 @@ static bool round_done(struct daemon *d)
     struct err e = ERR_INIT;
     bool stalled = commit_stalled_us(d) != 0;
     if (!stalled) {
-        offers_turn(d);
-        leases_turn(d);
-        strangers_turn(d);
-        health_turn(d);
-        maintenance_turn(d);
-        if (!maintenance_away(d) && !maintenance_unchecked(d))
-            layouts_turn(d);
-        waits_clock(d);
-        windows_clock(d);
-        waits_turn(d);
+        offers_expire(d);
+        leases_tick(d);
+        unmanaged_tick(d);
+        health_tick(d);
+        maintenance_tick(d);
+        if (!maintenance_driver_released(d) && !maintenance_versions_unchecked(d))
+            layouts_tick(d);
+        eligibility_check_times(d);
+        maintenance_windows_expire(d);
+        eligibility_tick(d);
     }
     if (!stalled && d->schedule && !d->go_on) {
-        leases_seek(d); /* what was theirs a moment ago is not free for jobs */
+        leases_reallocate(d); /* what was theirs a moment ago is not free for jobs */
         jobs_schedule(d);
     }
     if (!stalled) {
-        mode_services_turn(d);
-        cuts_prepare(d);
+        mode_services_tick(d);
+        reconfig_prepare(d);
     }
     owner_hooks_submit(d);
-    answers_turn(d);
+    handlers_tick(d);
     if (!stalled)
-        events_turn(d);
+        events_tick(d);
     if (commit_due(d)) {
         KILLPOINT(COMMIT);
         int64_t begun_us = clock_now().boot_us;
         int r = store_commit(d->store, &e);
-        times_add(&d->commits, clock_now().boot_us - begun_us);
+        duration_histogram_add(&d->commits, clock_now().boot_us - begun_us);
         if (r < 0) {
             start_over(d, &e);
             api_run(d->api); /* the refusals go out now: nothing else may come for long */
-            return owed_count(d) > 0;
+            return deferred_reply_count(d) > 0;
         }
         KILLPOINT(COMMITTED);
         layouts_committed(d);
     }
-    if (!store_is_open(d->store))
+    if (!store_in_transaction(d->store))
         notify_run(d->notify);
-    bool answered = owed_count(d) > 0;
-    owed_give(d, answer, NULL);
-    upkeep_before_launch(d);
+    bool answered = deferred_reply_count(d) > 0;
+    deferred_replies_send(d, answer, NULL);
+    housekeeping_before_launch(d);
     carry_out(d);
-    if (cuts_prepared(d))
-        cdi_follow(d); /* before a slice goes, nothing may name it any more */
-    cuts_send(d);
+    if (reconfig_prepared(d))
+        cdi_update(d); /* before a slice goes, nothing may name it any more */
+    reconfig_send(d);
     bool again = !stalled && mode_services_run(d);
-    archive_turn(d);
-    if (answered || api_owes(d->api))
+    history_worker_tick(d);
+    if (answered || api_has_pending_responses(d->api))
         api_run(d->api);
-    return again || commit_due(d) || owed_count(d) || jobs_have_todo(d) ||
-           ((d->schedule || waits_are_stale(d)) && !stalled && !d->go_on);
+    return again || commit_due(d) || deferred_reply_count(d) || jobs_have_deferred(d) ||
+           ((d->schedule || eligibility_is_stale(d)) && !stalled && !d->go_on);
 }
 
 static void set_timer(sd_event_source *s, int64_t at_us)
@@ -270,20 +270,20 @@ static void set_timers(struct daemon *d)
         wake = stalled_us;
     else if (d->go_on)
         wake = now.boot_us;
-    else if (cuts_prepared(d)) /* `act` is being started again */
+    else if (reconfig_prepared(d)) /* `act` is being started again */
         wake = now.boot_us + CLOCK_SECOND / 5;
     set_timer(d->wake_timer, wake);
     int64_t due = commit_due_us(d), offer = offers_next_us(d);
     set_timer(d->commit_timer, offer < due ? offer : due);
-    int64_t window = windows_next_us(d);
+    int64_t window = maintenance_windows_next_us(d);
     int64_t lease = leases_next_us(d);
-    int64_t moment = waits_next_us(d);
+    int64_t moment = eligibility_next_us(d);
     moment = window < moment ? window : moment;
     moment = lease < moment ? lease : moment;
-    set_timer(d->moment_timer, stalled_us ? INT64_MAX : moment);
-    if (d->look_soon)
-        set_timer(d->look_timer, now.boot_us + CLOCK_SECOND / 10);
-    d->look_soon = false;
+    set_timer(d->wall_timer, stalled_us ? INT64_MAX : moment);
+    if (d->poll_soon)
+        set_timer(d->poll_timer, now.boot_us + CLOCK_SECOND / 10);
+    d->poll_soon = false;
 }
 
 /*
@@ -292,8 +292,8 @@ static void set_timers(struct daemon *d)
  */
 static bool waits_for_driver_start(const struct daemon *d, int64_t now_us)
 {
-    int64_t starting_us = cards_children(d)->starting_boot_us;
-    return !cards_seen(d) && !jobs_active_count(d) && starting_us &&
+    int64_t starting_us = gpus_driver_workers(d)->starting_boot_us;
+    return !gpus_have_snapshot(d) && !jobs_active_count(d) && starting_us &&
            now_us - starting_us < 3 * CLOCK_SECOND && now_us < d->serve_boot_us + CLOCK_MINUTE;
 }
 
@@ -308,7 +308,7 @@ static void serve_when_known(struct daemon *d)
         return;
     int64_t now_us = clock_now().boot_us;
     bool late = now_us > d->serve_boot_us && !waits_for_driver_start(d, now_us);
-    bool known = people_groups_settled(d) && (cards_seen(d) || cards_trouble(d));
+    bool known = users_groups_resolved(d) && (gpus_have_snapshot(d) || gpus_driver_error(d));
     if (!known && !late)
         return;
     d->serves = true;
@@ -321,15 +321,15 @@ static int on_turn(sd_event_source *s, void *user)
 {
     struct daemon *d = user;
     (void)s; /* the daemon's own */
-    answers_forget(d);
+    handlers_free_scratch(d);
     d->go_on = false;
     for (int i = 0; i < ROUNDS_MAX && round_done(d); i++)
         ;
-    (void)cards_now(d);
-    cards_tell_news(d);
+    (void)gpus_current_inventory(d);
+    gpus_emit_changes(d);
     if (events_publish(d))
-        api_events_told(d->api);
-    cdi_follow(d);
+        api_notify_events(d->api);
+    cdi_update(d);
     serve_when_known(d);
     set_timers(d);
     return 0;
@@ -385,10 +385,10 @@ static int on_look(sd_event_source *s, uint64_t usec, void *user)
     (void)usec; /* as above */
     for (size_t i = jobs_active_count(d); i > 0; i--)
         if (i <= jobs_active_count(d))
-            attempt_look(jobs_active(d, i - 1));
-    recover_strays(d);
-    units_poll(d);
-    upkeep_poll(d);
+            attempt_reconcile(jobs_active(d, i - 1));
+    recover_orphans(d);
+    systemd_units_poll(d);
+    housekeeping_poll(d);
     d->schedule = d->schedule || d->paused;
     int64_t stalled_us = commit_stalled_us(d); /* until then no attempt is looked at */
     set_timer(s,
@@ -402,12 +402,12 @@ static int on_stop(sd_event_source *s, const struct signalfd_siginfo *si, void *
     (void)s; /* one handler for both signals */
     log_line(LOG_NOTE, "stopping because of %s; jobs keep running",
              si->ssi_signo == SIGTERM ? "SIGTERM" : "SIGINT");
-    strangers_keep(d);
-    samples_keep(d);
+    unmanaged_flush(d);
+    samples_save(d);
     return sd_event_exit(d->event, 0);
 }
 
-int turn_open(struct daemon *d, struct err *e)
+int daemon_loop_open(struct daemon *d, struct err *e)
 {
     uint64_t soon = (uint64_t)clock_now().boot_us;
     int r = sd_event_add_post(d->event, &d->turn, on_turn, d);
@@ -420,12 +420,12 @@ int turn_open(struct daemon *d, struct err *e)
     if (r >= 0)
         r = sd_event_add_time(d->event, &d->wake_timer, CLOCK_BOOTTIME, soon, 1000, on_wake, d);
     if (r >= 0)
-        r = sd_event_add_time(d->event, &d->look_timer, CLOCK_BOOTTIME, soon, 1000, on_look, d);
+        r = sd_event_add_time(d->event, &d->poll_timer, CLOCK_BOOTTIME, soon, 1000, on_look, d);
     if (r >= 0)
         r = sd_event_add_time(d->event, &d->commit_timer, CLOCK_BOOTTIME, soon, 1000, on_moment, d);
     if (r >= 0)
-        r = sd_event_add_time(d->event, &d->moment_timer, CLOCK_REALTIME, UINT64_MAX, 1000,
-                              on_moment, d);
+        r = sd_event_add_time(d->event, &d->wall_timer, CLOCK_REALTIME, UINT64_MAX, 1000, on_moment,
+                              d);
     if (r >= 0)
         r = sd_event_add_signal(d->event, &d->sigterm, SIGTERM, on_stop, d);
     if (r >= 0)

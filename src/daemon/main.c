@@ -44,7 +44,7 @@ const char *argp_program_version = "divvyd " DIVVY_VERSION;
 struct arguments {
     const char *root, *config, *child, *alive, *driver_root, *nvml;
     const char *self; /* resolved once: an upgrade replaces the file */
-    bool verbose, no_activity, card_activity, check;
+    bool verbose, no_activity, gpu_activity, check;
 };
 
 #define SERVE_US (3 * CLOCK_SECOND) /* a driver that is silent for so long is told of */
@@ -60,7 +60,7 @@ enum {
     OPT_DRIVER_ROOT,
     OPT_NVML,
     OPT_NO_ACTIVITY,
-    OPT_CARD_ACTIVITY
+    OPT_GPU_ACTIVITY
 };
 
 static const struct argp_option options[] = {
@@ -75,7 +75,7 @@ static const struct argp_option options[] = {
     { "child", OPT_CHILD, "KIND", OPTION_HIDDEN, "Serve the driver on descriptor 3", 0 },
     { "alive", OPT_ALIVE, "FILE", OPTION_HIDDEN, "Hold FILE locked while carrying out steps", 0 },
     { "no-activity", OPT_NO_ACTIVITY, NULL, OPTION_HIDDEN, "Do not ask what slices do", 0 },
-    { "card-activity", OPT_CARD_ACTIVITY, NULL, OPTION_HIDDEN, "Ask what whole cards do", 0 },
+    { "card-activity", OPT_GPU_ACTIVITY, NULL, OPTION_HIDDEN, "Ask what whole cards do", 0 },
     { 0 },
 };
 
@@ -110,8 +110,8 @@ static error_t parse(int key, char *arg, struct argp_state *state)
     case OPT_NO_ACTIVITY:
         a->no_activity = true;
         return 0;
-    case OPT_CARD_ACTIVITY:
-        a->card_activity = true;
+    case OPT_GPU_ACTIVITY:
+        a->gpu_activity = true;
         return 0;
     case OPT_ALIVE:
         a->alive = arg;
@@ -135,17 +135,18 @@ static const struct argp argp = {
 
 /* ---- a child that holds the driver ---- */
 
-static bool board_by_name(const char *name, uint32_t pci_device_id, struct board *ret, void *arg)
+static bool gpu_model_by_name(const char *name, uint32_t pci_device_id, struct gpu_model *ret,
+                              void *arg)
 {
     (void)arg; /* boards need no context */
-    return board_find_device(name, pci_device_id, ret, NULL) >= 0;
+    return gpu_model_find_device(name, pci_device_id, ret, NULL) >= 0;
 }
 
 static int limit_memory(const struct arguments *a, const char *lines)
 {
     struct err e = ERR_INIT;
     struct driver_options o = { .nvml = a->nvml, .driver_root = a->driver_root };
-    int r = memory_limit_lines(&o, lines, &e);
+    int r = memory_limit_apply_lines(&o, lines, &e);
     if (r < 0)
         log_line(LOG_ERROR, "%s", e.text);
     return r == -ENOTSUP ? MEMORY_LIMIT_NONE : r < 0 ? EXIT_FAILURE : EXIT_SUCCESS;
@@ -156,15 +157,15 @@ static int child_main(const struct arguments *a)
     struct err e = ERR_INIT;
     enum driver_child_kind kind;
     if (strcmp(a->child, "people") == 0)
-        return lookup_child_main(LOOKUP_FD);
+        return nss_lookup_child_main(LOOKUP_FD);
     if (strncmp(a->child, "hook:", 5) == 0)
         return admin_hook_main(a->child + 5);
     if (strncmp(a->child, "archive:", 8) == 0)
-        return archive_child_main(a->child + 8, STDIN_FILENO);
+        return history_worker_child_main(a->child + 8, STDIN_FILENO);
     if (text_starts(a->child, LEASES_CONFINE_CHILD))
         return leases_confine_child_main(a->child + strlen(LEASES_CONFINE_CHILD));
-    if (text_starts(a->child, UPKEEP_BACKUP_CHILD))
-        return upkeep_backup_main(a->child + strlen(UPKEEP_BACKUP_CHILD));
+    if (text_starts(a->child, HOUSEKEEPING_BACKUP_CHILD))
+        return housekeeping_backup_main(a->child + strlen(HOUSEKEEPING_BACKUP_CHILD));
     if (text_starts(a->child, MEMORY_LIMIT_CHILD))
         return limit_memory(a, a->child + strlen(MEMORY_LIMIT_CHILD));
     if (driver_child_parse(a->child, &kind, &e) < 0) {
@@ -174,11 +175,11 @@ static int child_main(const struct arguments *a)
     struct driver_options o = { .nvml = a->nvml,
                                 .driver_root = a->driver_root,
                                 .no_activity = a->no_activity,
-                                .card_activity = a->card_activity,
-                                .board = board_by_name };
+                                .gpu_activity = a->gpu_activity,
+                                .gpu_model = gpu_model_by_name };
     auto_close int alive = -1;
     if (kind == DRIVER_CHILD_ACT && a->alive)
-        alive = driver_child_hold(a->alive, &e);
+        alive = driver_child_lock(a->alive, &e);
     if (e.code < 0) {
         log_line(LOG_ERROR, "%s", e.text);
         return EXIT_FAILURE;
@@ -218,7 +219,7 @@ static char *sibling(const char *self, const char *name)
 }
 
 /* A folder with nothing else in it. */
-static char *srun_folder(const char *self)
+static char *srun_dir(const char *self)
 {
     const char *slash = strrchr(self, '/');
     char *built = text_fmt("%.*s/srun", slash ? (int)(slash - self) : 1, slash ? self : ".");
@@ -248,7 +249,7 @@ static char *config_path(const struct arguments *a, const char *root)
     auto_free char *here = getcwd(NULL, 0);
     if (a->config && a->config[0] != '/')
         return text_fmt("%s/%s", here ? here : "", a->config);
-    return a->config ? text_dup(a->config) : file_under(root, PLACE_CONFIG);
+    return a->config ? text_dup(a->config) : file_under(root, PATH_CONFIG_FILE);
 }
 
 /* The system's folders are root's. */
@@ -271,14 +272,14 @@ static int paths_open(struct paths *p, const struct arguments *a, struct err *e)
     if (r < 0)
         return r;
     p->config = config_path(a, p->root);
-    p->state = file_under(p->root, PLACE_STATE);
-    p->jobs = file_under(p->root, PLACE_JOBS);
-    p->run = file_under(p->root, PLACE_RUN);
-    p->attach = file_under(p->root, PLACE_ATTACH);
-    p->socket = file_under(p->root, PLACE_SOCKET);
+    p->state = file_under(p->root, PATH_STATE_DIR);
+    p->jobs = file_under(p->root, PATH_JOBS_DIR);
+    p->run = file_under(p->root, PATH_RUN_DIR);
+    p->attach = file_under(p->root, PATH_ATTACH_DIR);
+    p->socket = file_under(p->root, PATH_DAEMON_SOCKET);
     p->self = text_dup(a->self);
     p->supervisor = sibling(p->self, "divvy-supervise");
-    p->srun = srun_folder(p->self);
+    p->srun = srun_dir(p->self);
     r = make_state(p, e);
     if (r == 0)
         r = file_mkdirs(p->jobs, 0700, e);
@@ -323,7 +324,7 @@ static int config_open(struct daemon *d, const struct arguments *a, struct err *
     if (d->config.dcgm_names)
         strv_add(&d->child_options, "--card-activity");
     log_init("divvyd", a->verbose ? LOG_TRACE : (enum log_level)d->config.log_level);
-    remarks_log(&d->config.remarks);
+    status_warnings_log(&d->config.config_warnings);
     return 0;
 }
 
@@ -343,12 +344,12 @@ static void isolation_open(struct daemon *d)
     if (e.code < 0) {
         free(d->cgroup_root);
         d->cgroup_root = text_dup("");
-    } else if (d->config.isolation == GATE_NEVER) {
+    } else if (d->config.isolation == DEVICE_FILTER_NEVER) {
         (void)err_set(&e, -ENOTSUP, "divvy.yaml says isolation: none");
     } else if (grant_is_wsl2(d->paths.driver_root)) {
         (void)err_set(&e, -ENOTSUP, "on WSL2 all GPUs are behind one device node, /dev/dxg");
     } else {
-        d->isolation = gate_probe(&d->cgroup_host, d->cgroup_root, &e);
+        d->isolation = device_filter_probe(&d->cgroup_host, d->cgroup_root, &e);
     }
     if (d->cgroup_root[0])
         cgroup_root_hold(&d->cgroup_host, d->cgroup_root);
@@ -356,9 +357,9 @@ static void isolation_open(struct daemon *d)
         (void)snprintf(d->isolation_why, sizeof d->isolation_why, "%s", e.text); /* same size */
 }
 
-static int gate_required(const struct daemon *d, struct err *e)
+static int device_filter_required(const struct daemon *d, struct err *e)
 {
-    if (d->config.isolation != GATE_REQUIRE || d->isolation != ISOLATION_NONE)
+    if (d->config.isolation != DEVICE_FILTER_REQUIRE || d->isolation != ISOLATION_NONE)
         return 0;
     return err_set(
         e, -ENOTSUP,
@@ -398,7 +399,7 @@ static int api_start(struct daemon *d, struct err *e)
     if (r < 0)
         (void)close(fd); /* api_open did not take it */
     else
-        people_tell_operators(d);
+        users_update_operators(d);
     return r;
 }
 
@@ -406,30 +407,30 @@ static int api_start(struct daemon *d, struct err *e)
 
 static void on_snapshot(void *ctx, struct snapshot *take)
 {
-    turn_snapshot(ctx, take);
+    daemon_on_snapshot(ctx, take);
 }
 
 static void on_no_driver(void *ctx, const struct err *why)
 {
     struct daemon *d = ctx;
-    if (cards_in_trouble(d, why->text)) {
+    if (gpus_set_driver_error(d, why->text)) {
         log_line(LOG_WARN, "%s", why->text);
-        cards_changed(d); /* none takes a job now */
+        gpus_changed(d); /* none takes a job now */
     }
     layouts_driver_gone(d);
     maintenance_no_driver(d, why);
-    attempts_clear(d);
+    attempts_release_ended(d);
 }
 
-static void on_step(void *ctx, int code, const struct step *done, const struct err *why)
+static void on_step(void *ctx, int code, const struct mig_step *done, const struct err *why)
 {
-    cut_step_answer(ctx, code, done, why);
+    reconfig_on_step_result(ctx, code, done, why);
 }
 
 static void on_restored(void *ctx, int code, const struct driver_restore *what,
                         const struct err *why)
 {
-    tidy_restored(ctx, code, what, why);
+    gpu_cleanup_on_restored(ctx, code, what, why);
 }
 
 /* What a card told of itself. */
@@ -441,11 +442,11 @@ static void on_fault(struct daemon *d, const struct driver_event *ev)
                        .ci = ev->ci,
                        .pid = ev->pid,
                        .wall_us = clock_now().wall_us };
-    memcpy(f.card_uuid, ev->uuid, sizeof f.card_uuid);
+    memcpy(f.gpu_uuid, ev->uuid, sizeof f.gpu_uuid);
     if (xid_has_severity(ev->xid) && ev->severity != EVENT_ERROR)
         f.action = XID_IGNORED; /* the driver's recovery action still applies */
-    cards_note_xid(d, &f);
-    cards_tell_fault(d, &f);
+    gpus_record_xid(d, &f);
+    gpus_emit_fault(d, &f);
     health_fault(d, &f);
 }
 
@@ -457,23 +458,23 @@ static void on_event(void *ctx, const struct driver_event *ev)
                  (unsigned long long)ev->xid, ev->bus_id,
                  ev->severity == EVENT_NONFATAL ? " (not fatal)" : "");
     if (ev->nvswitch && ev->severity == EVENT_ERROR)
-        health_switch_fault(d, ev->xid);
+        health_nvswitch_fault(d, ev->xid);
     else if (ev->xid && !ev->nvswitch)
         on_fault(d, ev);
-    children_refresh(cards_children(d));
+    driver_workers_refresh(gpus_driver_workers(d));
 }
 
 static void on_released(void *ctx)
 {
-    cuts_released(ctx);
+    reconfig_on_driver_released(ctx);
 }
 
-static void on_silent(void *ctx, const struct driver_skip *card, bool silent)
+static void on_silent(void *ctx, const struct driver_skip *gpu, bool silent)
 {
-    cards_silent(ctx, card, silent);
+    gpus_set_unresponsive(ctx, gpu, silent);
 }
 
-static const struct children_events child_events = {
+static const struct driver_workers_events child_events = {
     .snapshot = on_snapshot,
     .no_driver = on_no_driver,
     .step = on_step,
@@ -483,27 +484,27 @@ static const struct children_events child_events = {
     .silent = on_silent,
 };
 
-static int children_start(struct daemon *d, struct err *e)
+static int driver_workers_start(struct daemon *d, struct err *e)
 {
     int64_t limit = d->config.driver_timeout_us;
     auto_free char *alive = text_fmt("%s/act.alive", d->paths.run);
     struct err still = ERR_INIT;
-    int r = driver_child_wait_alone(alive, OLD_HAND_MS, &still);
+    int r = driver_child_wait_unlocked(alive, OLD_HAND_MS, &still);
     if (r < 0 && r != -EBUSY)
         return err_set(e, r, "%s", still.text);
     if (r < 0) /* a card that hangs for it hangs for us: it is found out as any other */
         log_line(LOG_WARN, "%s", still.text);
     strv_add(&d->child_options, "--alive");
     strv_add(&d->child_options, alive);
-    struct children_settings s = { .program = d->paths.self,
-                                   .options = d->child_options,
-                                   .call_limit_us = limit,
-                                   .step_limit_us = limit * 6,
-                                   .snapshot_every_us = SNAPSHOT_US,
-                                   .paused = maintenance_away(d),
-                                   .probe_every_us = limit * 2,
-                                   .logged = health_logged(d) };
-    return children_open(cards_children(d), d->event, &s, &child_events, d, e);
+    struct driver_workers_settings s = { .program = d->paths.self,
+                                         .options = d->child_options,
+                                         .call_limit_us = limit,
+                                         .step_limit_us = limit * 6,
+                                         .snapshot_every_us = SNAPSHOT_US,
+                                         .paused = maintenance_driver_released(d),
+                                         .probe_every_us = limit * 2,
+                                         .logged = health_kmsg_position(d) };
+    return driver_workers_open(gpus_driver_workers(d), d->event, &s, &child_events, d, e);
 }
 
 static int loop_open(struct daemon *d, struct err *e)
@@ -522,7 +523,7 @@ static int loop_open(struct daemon *d, struct err *e)
 
 static int daemon_open(struct daemon *d, const struct arguments *a, struct err *e)
 {
-    cards_open(d, &turn_inventory);
+    gpus_open(d, &daemon_inventory_callbacks);
     jobs_open(d);
     d->private_root = geteuid() != 0;
     d->started_wall_us = clock_now().wall_us;
@@ -538,40 +539,40 @@ static int daemon_open(struct daemon *d, const struct arguments *a, struct err *
         return r;
     KILLPOINT(STORE_OPENED);
     commit_open(d);
-    upkeep_open(d);
+    housekeeping_open(d);
     events_open(d);
-    answers_open(d);
-    archive_check_store(d);
+    handlers_open(d);
+    history_worker_check_store(d);
     d->notify = notify_new(&(struct notify_setup){ .loop = d->event,
                                                    .root = d->paths.root,
                                                    .self = d->paths.self,
                                                    .hook = d->config.event_hook,
                                                    .limit_us = d->config.event_time_us });
-    changes_open(d);
+    reconfig_open(d);
     isolation_open(d);
     cdi_open(d);
-    r = gate_required(d, e);
+    r = device_filter_required(d, e);
     if (r == 0)
-        r = shares_open(d, e);
+        r = sharing_open(d, e);
     if (r == 0 && d->config.pam)
         r = pam_possible(d->paths.config, d->paths.self, d->paths.root, d->private_root, e);
     if (r == 0)
-        r = units_open(d, e);
+        r = systemd_units_open(d, e);
     if (r == 0)
-        r = people_open(d, e);
+        r = users_open(d, e);
     if (r == 0)
         r = api_start(d, e);
     if (r == 0)
-        r = turn_load(d, e);
+        r = daemon_load_state(d, e);
     if (r == 0)
         r = mode_services_open(d, e);
     KILLPOINT(LOADED);
     if (r == 0)
-        r = children_start(d, e);
+        r = driver_workers_start(d, e);
     if (r == 0)
-        r = turn_open(d, e);
+        r = daemon_loop_open(d, e);
     if (r == 0)
-        r = bin_open(&d->bin, d->event, d->paths.jobs, attempt_gone, d, e);
+        r = trash_open(&d->bin, d->event, d->paths.jobs, attempt_remove_remnants, d, e);
     if (r == 0)
         r = reload_open(d, e);
     if (r == 0)
@@ -583,25 +584,25 @@ static int daemon_open(struct daemon *d, const struct arguments *a, struct err *
 static void daemon_close(struct daemon *d)
 {
     reload_close(d);
-    children_close(cards_children(d));
-    shares_close(d);
+    driver_workers_close(gpus_driver_workers(d));
+    sharing_close(d);
     mode_services_close(d);
     cdi_done(d);
-    obstacles_done(d);
-    turn_unload(d);
-    units_close(d);
+    blockers_done(d);
+    daemon_unload_state(d);
+    systemd_units_close(d);
     notify_free(d->notify);
-    changes_close(d);
+    reconfig_close(d);
     if (d->api)
         api_close(d->api);
-    people_close(d);
-    answers_close(d);
-    upkeep_close(d);
+    users_close(d);
+    handlers_close(d);
+    housekeeping_close(d);
     store_close(d->store);
-    bin_close(&d->bin);
+    trash_close(&d->bin);
     launcher_close(&d->launcher);
     sd_event_source **sources[] = { &d->turn,         &d->api_io,     &d->api_timer,
-                                    &d->wake_timer,   &d->look_timer, &d->moment_timer,
+                                    &d->wake_timer,   &d->poll_timer, &d->wall_timer,
                                     &d->commit_timer, &d->sigterm,    &d->sigint };
     for (size_t i = 0; i < sizeof sources / sizeof *sources; i++)
         *sources[i] = sd_event_source_disable_unref(*sources[i]);
@@ -614,8 +615,8 @@ static void daemon_close(struct daemon *d)
     events_close(d);
     commit_close(d);
     jobs_close(d);
-    cards_close(d);
-    free(d->strays);
+    gpus_close(d);
+    free(d->orphans);
     divvyd_config_done(&d->config);
     paths_close(&d->paths);
 }
@@ -652,11 +653,11 @@ int main(int argc, char **argv)
     auto_free char *self = own_path();
     a.self = self;
     auto_free char *config = a.check ? config_path(&a, root_of(&a)) : NULL;
-    auto_free char *state = file_under(root_of(&a), PLACE_STATE);
+    auto_free char *state = file_under(root_of(&a), PATH_STATE_DIR);
     if (config) {
         bool alone = geteuid() != 0 && !text_same(root_of(&a), "/");
         int pam = pam_possible(config, self, root_of(&a), alone, &e);
-        return check_main(config, state, alone, pam < 0 ? e.text : NULL);
+        return config_check_main(config, state, alone, pam < 0 ? e.text : NULL);
     }
     struct reload *reload = reload_new(a.config != NULL);
     int status = RELOAD_EXIT;

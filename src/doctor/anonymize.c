@@ -9,12 +9,12 @@
 
 #define NAME_MAX_BYTES 256u
 
-void masks_done(struct masks *m)
+void anonymizer_done(struct anonymizer *m)
 {
     for (size_t i = 0; i < m->count; i++)
         free(m->list[i].name);
     free(m->list);
-    *m = (struct masks)MASKS_INIT;
+    *m = (struct anonymizer)ANONYMIZER_INIT;
 }
 
 static bool in_word(char c)
@@ -40,7 +40,7 @@ static bool is_product(const char *name)
     return false;
 }
 
-void masks_add(struct masks *m, const char *kind, const char *name)
+void anonymizer_add(struct anonymizer *m, const char *kind, const char *name)
 {
     size_t same = 1;
     if (!name || !name[0] || !name[1] || strlen(name) > NAME_MAX_BYTES || !has_letter(name) ||
@@ -49,11 +49,12 @@ void masks_add(struct masks *m, const char *kind, const char *name)
     for (size_t i = 0; i < m->count; i++) {
         if (strcasecmp(m->list[i].name, name) == 0)
             return;
-        same += text_starts(m->list[i].stands_in, kind);
+        same += text_starts(m->list[i].replacement, kind);
     }
     ARRAY_ROOM(m->list, m->alloc, m->count + 1);
-    struct mask new = { .name = text_dup(name) };
-    (void)snprintf(new.stands_in, sizeof new.stands_in, "%s%zu", kind, same); /* kinds are short */
+    struct pseudonym new = { .name = text_dup(name) };
+    (void)snprintf(new.replacement, sizeof new.replacement, "%s%zu", kind,
+                   same); /* kinds are short */
     size_t at = m->count++;
     for (; at && strlen(m->list[at - 1].name) < strlen(name); at--)
         m->list[at] = m->list[at - 1];
@@ -69,10 +70,10 @@ static size_t name_len(const char *s)
     return len;
 }
 
-static void add_part(struct masks *m, const char *from, size_t len)
+static void add_part(struct anonymizer *m, const char *from, size_t len)
 {
     auto_free char *name = text_fmt("%.*s", (int)(len > NAME_MAX_BYTES ? 0 : len), from);
-    masks_add(m, "person", name);
+    anonymizer_add(m, "person", name);
 }
 
 /* "example.org"; but "getty@tty1.service" is one of systemd's units. */
@@ -88,7 +89,7 @@ static bool is_domain(const char *s)
     return last && has_letter(last);
 }
 
-void masks_learn(struct masks *m, const char *text)
+void anonymizer_learn(struct anonymizer *m, const char *text)
 {
     for (const char *at = text; (at = strstr(at, "/home/"));) {
         at += strlen("/home/");
@@ -103,7 +104,7 @@ void masks_learn(struct masks *m, const char *text)
     }
 }
 
-static const struct mask *mask_at(const struct masks *m, const char *s, size_t *ret_len)
+static const struct pseudonym *mask_at(const struct anonymizer *m, const char *s, size_t *ret_len)
 {
     for (size_t i = 0; i < m->count; i++) {
         size_t len = strlen(m->list[i].name);
@@ -115,14 +116,14 @@ static const struct mask *mask_at(const struct masks *m, const char *s, size_t *
     return NULL;
 }
 
-void masks_apply(const struct masks *m, const char *text, struct text *ret)
+void anonymizer_apply(const struct anonymizer *m, const char *text, struct text *ret)
 {
     bool begins = true;
     while (*text) {
         size_t len = 1;
-        const struct mask *found = begins ? mask_at(m, text, &len) : NULL;
+        const struct pseudonym *found = begins ? mask_at(m, text, &len) : NULL;
         if (found)
-            text_add(ret, found->stands_in);
+            text_add(ret, found->replacement);
         else
             text_addn(ret, text, len);
         begins = !in_word(text[len - 1]);

@@ -5,25 +5,25 @@
 #include "base/cleanup.h"
 #include "doctor/line_rules.h"
 
-static const struct paste_rule *const lists[] = { smi_rules, cut_rules, run_rules };
+static const struct command_rule *const lists[] = { smi_rules, mig_create_rules, launch_rules };
 
-const struct paste_rule *paste_rule(size_t n)
+const struct command_rule *command_rule(size_t n)
 {
     for (size_t i = 0; i < sizeof lists / sizeof *lists; i++)
-        for (const struct paste_rule *r = lists[i]; r->id; r++)
+        for (const struct command_rule *r = lists[i]; r->id; r++)
             if (n-- == 0)
                 return r;
     return NULL;
 }
 
-const struct command *pasted_command(const struct pasted *p)
+const struct command *command_context_current(const struct command_context *p)
 {
     return &p->all->list[p->at];
 }
 
 const struct line_rule *line_rule(size_t n)
 {
-    static const struct line_rule *const all[] = { setting_rules, message_rules };
+    static const struct line_rule *const all[] = { setting_rules, error_message_rules };
     for (size_t i = 0; i < sizeof all / sizeof *all; i++)
         for (const struct line_rule *r = all[i]; r->id; r++)
             if (n-- == 0)
@@ -49,7 +49,7 @@ static void add_inner(struct commands *all, size_t at)
     static const char *const shells[] = { "ssh", "bash", "sh", "su", "pdsh", "clush" };
     bool runs = false;
     for (size_t i = 0; i < sizeof shells / sizeof *shells; i++)
-        runs = runs || command_behind(&all->list[at], shells[i]);
+        runs = runs || command_args_after(&all->list[at], shells[i]);
     for (size_t i = 0; runs && i < all->list[at].count; i++) {
         const char *word = all->list[at].words[i]; /* the list may move, its words do not */
         if (strchr(word, ' '))
@@ -60,14 +60,14 @@ static void add_inner(struct commands *all, size_t at)
 static void look_at_commands(const struct facts *f, const char *file, struct commands *all,
                              struct findings *ret)
 {
-    const struct paste_rule *r;
+    const struct command_rule *r;
     for (size_t i = 0; i < all->count; i++)
         add_inner(all, i);
-    for (struct pasted p = { .all = all }; p.at < all->count; p.at++)
-        for (size_t i = 0; (r = paste_rule(i)); i++) {
+    for (struct command_context p = { .all = all }; p.at < all->count; p.at++)
+        for (size_t i = 0; (r = command_rule(i)); i++) {
             size_t before = ret->count;
             r->look(f, &p, ret);
-            sign(ret, before, r->id, r->severity, file, pasted_command(&p)->line);
+            sign(ret, before, r->id, r->severity, file, command_context_current(&p)->line);
         }
 }
 
@@ -104,8 +104,8 @@ static void look_at_lines(const struct facts *f, const char *file, const char *t
     }
 }
 
-void paste_text(const struct facts *f, const char *file, const char *text, size_t len,
-                struct findings *ret)
+void command_check_text(const struct facts *f, const char *file, const char *text, size_t len,
+                        struct findings *ret)
 {
     AUTO(commands) struct commands all = COMMANDS_INIT;
     auto_free char *copy = mem_new(len + 1);
@@ -116,7 +116,7 @@ void paste_text(const struct facts *f, const char *file, const char *text, size_
     look_at_lines(f, file, copy, ret);
 }
 
-void paste_words(const struct facts *f, char *const *words, struct findings *ret)
+void command_check_args(const struct facts *f, char *const *words, struct findings *ret)
 {
     AUTO(commands) struct commands all = COMMANDS_INIT;
     const char *first = words[0];
@@ -130,5 +130,5 @@ void paste_words(const struct facts *f, char *const *words, struct findings *ret
     for (size_t i = 0; words[i]; i++)
         text_addf(&line, "%s%s", i ? " " : "", words[i]);
     look_at_lines(f, NULL, line.buf, ret);
-    findings_settle(ret, f->root);
+    findings_finalize(ret, f->root);
 }

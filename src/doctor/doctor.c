@@ -3,7 +3,7 @@
 #include "base/cleanup.h"
 #include "doctor/rules/rules.h"
 
-static const struct rule *const lists[] = { driver_rules,   card_rules,    mode_rules,
+static const struct rule *const lists[] = { driver_rules,   gpu_rules,     mig_mode_rules,
                                             slice_rules,    session_rules, container_rules,
                                             scheduler_rules };
 
@@ -16,7 +16,7 @@ const struct rule *doctor_rule(size_t n)
     return NULL;
 }
 
-void doctor_look(const struct facts *f, struct findings *ret)
+void doctor_diagnose(const struct facts *f, struct findings *ret)
 {
     const struct rule *r;
     for (size_t i = 0; (r = doctor_rule(i)); i++) {
@@ -27,22 +27,22 @@ void doctor_look(const struct facts *f, struct findings *ret)
             ret->list[before].severity = r->severity;
         }
     }
-    findings_settle(ret, f->root);
+    findings_finalize(ret, f->root);
 }
 
-void some_cards_done(struct some_cards *s)
+void gpu_selection_done(struct gpu_selection *s)
 {
     text_done(&s->names);
     text_done(&s->numbers);
 }
 
-bool some_cards(const struct facts *f, card_test_fn test, struct some_cards *ret)
+bool gpu_selection_find(const struct facts *f, gpu_test_fn test, struct gpu_selection *ret)
 {
     size_t count = 0;
-    for (size_t i = 0; i < f->inv.card_count; i++)
+    for (size_t i = 0; i < f->inv.gpu_count; i++)
         count += test(f, i);
-    for (size_t i = 0; i < f->inv.card_count; i++) {
-        const struct card *c = &f->inv.cards[i].card;
+    for (size_t i = 0; i < f->inv.gpu_count; i++) {
+        const struct gpu *c = &f->inv.gpus[i].gpu;
         if (!test(f, i))
             continue;
         if (!ret->count++)

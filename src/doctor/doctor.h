@@ -6,7 +6,7 @@
  * worry anybody, and on a healthy server all of them are silent.
  *
  *     AUTO(findings) struct findings found = FINDINGS_INIT;
- *     doctor_look(&facts, &found);
+ *     doctor_diagnose(&facts, &found);
  *
  * A new rule: its function in the file of its subject, its line in the list there, and in
  * tests/unit/doctor/test_doctor.c a machine on which it speaks and one on which it does not (the
@@ -28,6 +28,6 @@ struct rule {
 const struct rule *doctor_rule(size_t n);
 
 /* Everything that the facts prove, the worst first. */
-void doctor_look(const struct facts *f, struct findings *ret);
+void doctor_diagnose(const struct facts *f, struct findings *ret);
 
 #endif

@@ -12,7 +12,7 @@ const char *const facts_tools[] = { "nvidia-smi",     "nvidia-modprobe", "nvidia
 
 void facts_done(struct facts *f)
 {
-    for (size_t i = 0; f->keepers && i < f->inv.card_count; i++)
+    for (size_t i = 0; f->keepers && i < f->inv.gpu_count; i++)
         free(f->keepers[i].list);
     free(f->keepers);
     inventory_done(&f->inv);
@@ -22,7 +22,7 @@ void facts_done(struct facts *f)
     strv_free(f->missing_nodes);
     strv_free(f->programs);
     strv_free(f->tools);
-    free(f->daemon_trouble);
+    free(f->daemon_error);
     free(f->config_warning);
     free(f->disk_shortage);
     free(f->cdi);
@@ -43,7 +43,7 @@ bool strv_has(char *const *v, const char *word)
     return false;
 }
 
-bool facts_runs(const struct facts *f, const char *comm)
+bool facts_is_running(const struct facts *f, const char *comm)
 {
     return strv_has(f->programs, comm);
 }
@@ -53,7 +53,7 @@ bool facts_installed(const struct facts *f, const char *tool)
     return strv_has(f->tools, tool);
 }
 
-size_t facts_gpus(const struct facts *f, const char *driver)
+size_t facts_count_pci_gpus(const struct facts *f, const char *driver)
 {
     size_t n = 0;
     for (size_t i = 0; i < f->device_count; i++) {
@@ -63,29 +63,29 @@ size_t facts_gpus(const struct facts *f, const char *driver)
     return n;
 }
 
-unsigned facts_branch(const struct facts *f)
+unsigned facts_driver_branch(const struct facts *f)
 {
     const char *version = f->inv.driver_version[0] ? f->inv.driver_version : f->module;
     return (unsigned)strtoul(version, NULL, 10); /* "": 0 */
 }
 
-bool facts_managed(const struct facts *f, const struct card *c)
+bool facts_is_managed(const struct facts *f, const struct gpu *c)
 {
-    const struct inventory_card *own = inventory_uuid(&f->managed, c->uuid);
+    const struct inventory_gpu *own = inventory_gpu_by_uuid(&f->managed, c->uuid);
     return own && own->pool != POOL_OFF;
 }
 
-bool facts_queued(const struct facts *f, const struct card *c)
+bool facts_is_in_queue_pool(const struct facts *f, const struct gpu *c)
 {
-    const struct inventory_card *own = inventory_uuid(&f->managed, c->uuid);
+    const struct inventory_gpu *own = inventory_gpu_by_uuid(&f->managed, c->uuid);
     return own && own->pool == POOL_QUEUE;
 }
 
-size_t facts_parts(const struct facts *f)
+size_t facts_count_usable_devices(const struct facts *f)
 {
     size_t n = 0;
-    for (size_t i = 0; i < f->inv.card_count; i++) {
-        const struct card *c = &f->inv.cards[i].card;
+    for (size_t i = 0; i < f->inv.gpu_count; i++) {
+        const struct gpu *c = &f->inv.gpus[i].gpu;
         n += !c->mig_now;
         for (size_t k = 0; c->mig_now && k < c->slice_count; k++)
             n += c->slices[k].ci != NOT_AN_INSTANCE;
@@ -93,22 +93,22 @@ size_t facts_parts(const struct facts *f)
     return n;
 }
 
-void facts_name_cards(struct facts *f)
+void facts_name_gpus(struct facts *f)
 {
     bool nameless = false;
-    for (size_t i = 0; i < f->inv.card_count; i++)
-        nameless = nameless || !f->inv.cards[i].card.bus_id[0];
-    for (size_t i = 0; i < f->inv.card_count; i++) {
-        struct card *c = &f->inv.cards[i].card;
-        const struct inventory_card *own = inventory_uuid(&f->managed, c->uuid);
+    for (size_t i = 0; i < f->inv.gpu_count; i++)
+        nameless = nameless || !f->inv.gpus[i].gpu.bus_id[0];
+    for (size_t i = 0; i < f->inv.gpu_count; i++) {
+        struct gpu *c = &f->inv.gpus[i].gpu;
+        const struct inventory_gpu *own = inventory_gpu_by_uuid(&f->managed, c->uuid);
         if (own)
-            c->ordinal = own->card.ordinal;
+            c->ordinal = own->gpu.ordinal;
         else if (nameless)
             c->ordinal = c->index; /* NVML counts in the same order */
     }
 }
 
-struct keeper *keepers_add(struct keepers *k)
+struct gpu_client *gpu_clients_add(struct gpu_clients *k)
 {
     ARRAY_ROOM(k->list, k->alloc, k->count + 1);
     return &k->list[k->count++];

@@ -21,16 +21,16 @@ struct pci_device {
 };
 
 /* Why somebody has a card open. */
-enum keeper_kind {
-    KEEPER_PROCESS = 0,
-    KEEPER_JOB,       /* of Divvy: `id` is "41" */
-    KEEPER_CONTAINER, /* `id` is its short id */
-    KEEPER_SERVICE,   /* a monitor, or another daemon that is known */
-    KEEPER_DISPLAY,
+enum gpu_client_kind {
+    GPU_CLIENT_PROCESS = 0,
+    GPU_CLIENT_JOB,       /* of Divvy: `id` is "41" */
+    GPU_CLIENT_CONTAINER, /* `id` is its short id */
+    GPU_CLIENT_SERVICE,   /* a monitor, or another daemon that is known */
+    GPU_CLIENT_DISPLAY,
 };
 
-struct keeper {
-    enum keeper_kind kind;
+struct gpu_client {
+    enum gpu_client_kind kind;
     pid_t pid;
     char name[64]; /* comm */
     char id[32];
@@ -40,8 +40,8 @@ struct keeper {
 };
 
 /* Everybody who has one card open. */
-struct keepers {
-    struct keeper *list;
+struct gpu_clients {
+    struct gpu_client *list;
     size_t count, alloc;
     bool seen; /* false: the caller may not look at the processes of others */
     bool drm;  /* nvidia_drm drives the display and holds every card */
@@ -78,13 +78,13 @@ struct facts {
     char kernel[80];
 
     /* the driver */
-    bool asked;             /* false: `driver_code` and `inv` say nothing */
-    int driver_code;        /* 0, or as driver_open; -ETIMEDOUT: it does not answer */
-    char driver_says[512];  /* its words; "" */
-    int64_t patience_us;    /* how long it was waited for */
-    char module[32];        /* version of the loaded kernel module; "" */
-    char library[32];       /* version of the installed library; "" */
-    enum fact module_built; /* is there one for this kernel? */
+    bool asked;                  /* false: `driver_code` and `inv` say nothing */
+    int driver_code;             /* 0, or as driver_open; -ETIMEDOUT: it does not answer */
+    char driver_error_text[512]; /* its words; "" */
+    int64_t patience_us;         /* how long it was waited for */
+    char module[32];             /* version of the loaded kernel module; "" */
+    char library[32];            /* version of the installed library; "" */
+    enum fact module_built;      /* is there one for this kernel? */
     enum fact secure_boot;
     struct pci_device *devices; /* NVIDIA's */
     size_t device_count, device_alloc;
@@ -97,7 +97,7 @@ struct facts {
 
     /* cards, as the driver shows them to this caller */
     struct inventory inv;
-    struct keepers *keepers; /* one a card, in its order; NULL: not looked */
+    struct gpu_clients *keepers; /* one a card, in its order; NULL: not looked */
 
     /* the same as divvyd has them, with who may give them out; without divvyd no card */
     struct inventory managed;
@@ -105,7 +105,7 @@ struct facts {
     enum fact configured; /* and somebody has set it up */
     bool jobs_wait;       /* in its queue */
     char *config_warning; /* why divvy.yaml is not in force; NULL */
-    char *daemon_trouble; /* why it has no driver; NULL */
+    char *daemon_error;   /* why it has no driver; NULL */
     char *disk_shortage;  /* of its state directory (base/disk.h); NULL: none */
 
     char **programs; /* that run, as /proc/PID/comm has them */
@@ -133,30 +133,30 @@ void facts_done(struct facts *f);
 extern const char *const facts_tools[];
 
 bool strv_has(char *const *v, const char *word);
-bool facts_runs(const struct facts *f, const char *comm);
+bool facts_is_running(const struct facts *f, const char *comm);
 bool facts_installed(const struct facts *f, const char *tool);
 
 /* Graphics cards on the bus, whoever has them; `driver` NULL: all. */
-size_t facts_gpus(const struct facts *f, const char *driver);
+size_t facts_count_pci_gpus(const struct facts *f, const char *driver);
 
 /* The branch of the loaded driver: 550; 0: not known. */
-unsigned facts_branch(const struct facts *f);
+unsigned facts_driver_branch(const struct facts *f);
 
 /* Does divvyd cut and hand out this card? */
-bool facts_managed(const struct facts *f, const struct card *c);
+bool facts_is_managed(const struct facts *f, const struct gpu *c);
 
 /* And to its own queue's jobs, of which one may have a slice that no process has opened yet? */
-bool facts_queued(const struct facts *f, const struct card *c);
+bool facts_is_in_queue_pool(const struct facts *f, const struct gpu *c);
 
 /* Cards and slices that a program could be given now. */
-size_t facts_parts(const struct facts *f);
+size_t facts_count_usable_devices(const struct facts *f);
 
 /*
  * Names cards as Divvy does: after divvyd, where it knows them, else by their order. One that
  * hangs may have no address, and must not shift the names of the others.
  */
-void facts_name_cards(struct facts *f);
+void facts_name_gpus(struct facts *f);
 
-struct keeper *keepers_add(struct keepers *k);
+struct gpu_client *gpu_clients_add(struct gpu_clients *k);
 
 #endif

@@ -65,7 +65,7 @@ void gather(const struct gather_options *o, struct facts *ret)
     see_programs(ret);
     see_tools(ret);
     gather_driver(o, ret);
-    gather_keepers(root, ret);
+    gather_gpu_clients(root, ret);
     gather_system(root, ret);
-    gather_others(root, ret);
+    gather_integrations(root, ret);
 }

@@ -31,26 +31,26 @@ void gather(const struct gather_options *o, struct facts *ret);
 /* Cards, or how the driver failed. A card that hangs is left out and asked no more. */
 void gather_driver(const struct gather_options *o, struct facts *f);
 /* Who has each card open. After gather_driver. */
-void gather_keepers(const char *root, struct facts *f);
+void gather_gpu_clients(const char *root, struct facts *f);
 /* Modules, versions and device files. */
 void gather_system(const char *root, struct facts *f);
 
 /* What container runtimes, Slurm and the kubelet have been told. */
-void gather_others(const char *root, struct facts *f);
+void gather_integrations(const char *root, struct facts *f);
 
 /* The kernel's lines about GPUs; nothing where this caller may not read them. */
 void gather_kernel_log(const char *root, struct text *ret);
 /* Of any log those lines that are about GPUs. */
-void log_lines_of_gpus(const char *text, struct text *ret);
+void log_filter_gpu_lines(const char *text, struct text *ret);
 
 /* Of the file in which the kubelet keeps what device plugins offered. */
-void kubelet_read(const char *text, struct kubelet_facts *ret);
+void kubelet_parse_checkpoint(const char *text, struct kubelet_facts *ret);
 
 /*
  * Which container is a process in? `cgroup` is its /proc/PID/cgroup. Fills in id and engine
  * ("docker", "podman", "kubernetes", or "" for another), and says whether it is in one.
  */
-bool container_of(const char *cgroup, struct keeper *ret);
+bool container_from_cgroup(const char *cgroup, struct gpu_client *ret);
 
 /* "550.163.01" out of /proc/driver/nvidia/version; "" when there is none. */
 void module_version(const char *text, char *ret, size_t size);

@@ -59,11 +59,11 @@ static int ask_once(struct asking *a, struct snapshot *ret, struct err *e)
     struct driver_reply reply = { .code = 0 };
     if (driver_child_start(a->options->child, &c, e) < 0)
         return -ECHILD;
-    int r = driver_child_ask_snapshot(c, a->skips, a->skip_count, NULL, e);
+    int r = driver_child_request_snapshot(c, a->skips, a->skip_count, NULL, e);
     if (r == 0)
         r = wait_reply(c, a->options, &reply, e);
     a->limit_us = limit_us(c, a->options);
-    const struct driver_skip *at = r == -ETIMEDOUT ? driver_child_at(c, NULL) : NULL;
+    const struct driver_skip *at = r == -ETIMEDOUT ? driver_child_current_gpu(c, NULL) : NULL;
     if (at && a->skip_count < HANGING_MAX) {
         a->skips[a->skip_count++] = *at;
         r = -EAGAIN;
@@ -107,7 +107,7 @@ void gather_driver(const struct gather_options *o, struct facts *f)
     f->asked = true;
     f->patience_us = a.limit_us;
     f->driver_code = known_code(r);
-    text_fit(f->driver_says, sizeof f->driver_says, e.text);
+    text_fit(f->driver_error_text, sizeof f->driver_error_text, e.text);
     if (r == 0)
         inventory_from_snapshot(&s, &f->inv);
 }

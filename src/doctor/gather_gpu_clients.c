@@ -24,7 +24,7 @@ static const char *find_id(const char *text)
     return NULL;
 }
 
-bool container_of(const char *cgroup, struct keeper *ret)
+bool container_from_cgroup(const char *cgroup, struct gpu_client *ret)
 {
     static const char *const engines[][2] = { { "kubepods", "kubernetes" },
                                               { "libpod", "podman" },
@@ -39,51 +39,52 @@ bool container_of(const char *cgroup, struct keeper *ret)
     return true;
 }
 
-static bool in_container(pid_t pid, struct keeper *ret)
+static bool in_container(pid_t pid, struct gpu_client *ret)
 {
     auto_free char *path = text_fmt("/proc/%d/cgroup", (int)pid);
     auto_free char *text = NULL;
-    return file_read(AT_FDCWD, path, 1u << 16, &text, NULL, NULL) == 0 && container_of(text, ret);
+    return file_read(AT_FDCWD, path, 1u << 16, &text, NULL, NULL) == 0 &&
+           container_from_cgroup(text, ret);
 }
 
-static void say_stop(struct keeper *k, const struct opener *o)
+static void say_stop(struct gpu_client *k, const struct opener *o)
 {
-    if (k->kind == KEEPER_JOB)
+    if (k->kind == GPU_CLIENT_JOB)
         (void)snprintf(k->stop, sizeof k->stop, "divvy cancel %s", k->id);
-    else if (k->kind == KEEPER_CONTAINER && strcmp(k->engine, "kubernetes") == 0)
+    else if (k->kind == GPU_CLIENT_CONTAINER && strcmp(k->engine, "kubernetes") == 0)
         (void)snprintf(k->stop, sizeof k->stop, "sudo crictl ps --id %s", k->id);
-    else if (k->kind == KEEPER_CONTAINER && k->engine[0])
+    else if (k->kind == GPU_CLIENT_CONTAINER && k->engine[0])
         (void)snprintf(k->stop, sizeof k->stop, "sudo %s stop %s", k->engine, k->id);
     else if (o->service)
         (void)snprintf(k->stop, sizeof k->stop, "sudo %s", o->service->stop);
 }
 
-static void add(struct keepers *list, const struct opener *o)
+static void add(struct gpu_clients *list, const struct opener *o)
 {
-    struct keeper *k = keepers_add(list);
-    *k = (struct keeper){ .pid = o->pid };
+    struct gpu_client *k = gpu_clients_add(list);
+    *k = (struct gpu_client){ .pid = o->pid };
     text_fit(k->name, sizeof k->name, o->name);
     if (o->service)
         text_fit(k->title, sizeof k->title, o->service->name);
     if (o->job[0]) {
-        k->kind = KEEPER_JOB;
+        k->kind = GPU_CLIENT_JOB;
         (void)snprintf(k->id, sizeof k->id, "%.*s", (int)strcspn(o->job, "."), o->job);
     } else if (in_container(o->pid, k)) {
-        k->kind = KEEPER_CONTAINER;
+        k->kind = GPU_CLIENT_CONTAINER;
     } else if (o->service) {
         bool display = strcmp(o->service->name, "the display") == 0;
-        k->kind = display ? KEEPER_DISPLAY : KEEPER_SERVICE;
+        k->kind = display ? GPU_CLIENT_DISPLAY : GPU_CLIENT_SERVICE;
     }
     say_stop(k, o);
 }
 
-void gather_keepers(const char *root, struct facts *f)
+void gather_gpu_clients(const char *root, struct facts *f)
 {
     size_t hidden = 0;
-    f->keepers = mem_new(f->inv.card_count * sizeof *f->keepers);
-    for (size_t i = 0; i < f->inv.card_count; i++) {
+    f->keepers = mem_new(f->inv.gpu_count * sizeof *f->keepers);
+    for (size_t i = 0; i < f->inv.gpu_count; i++) {
         AUTO(openers) struct openers o = OPENERS_INIT;
-        openers_find(root, &f->inv.cards[i].card, NOT_AN_INSTANCE, &o);
+        openers_find(root, &f->inv.gpus[i].gpu, NOT_AN_INSTANCE, &o);
         for (size_t k = 0; k < o.count; k++)
             add(&f->keepers[i], &o.list[k]);
         f->keepers[i].seen = !o.hidden;

@@ -25,15 +25,15 @@ static int read_below(const char *root, const char *path, char **ret)
 }
 
 /* False: there is such a folder, and it may not be read. */
-static bool add_cdi(const char *root, const char *folder, struct text *all, struct facts *f)
+static bool add_cdi(const char *root, const char *dir, struct text *all, struct facts *f)
 {
-    auto_free char *path = file_under(root, folder);
+    auto_free char *path = file_under(root, dir);
     auto_dir DIR *d = opendir(path);
     if (!d)
         return errno == ENOENT;
     bool complete = true;
     for (struct dirent *entry; (entry = readdir(d));) {
-        auto_free char *name = text_fmt("%s/%s", folder, entry->d_name);
+        auto_free char *name = text_fmt("%s/%s", dir, entry->d_name);
         auto_free char *text = NULL;
         int r = entry->d_name[0] == '.' ? 0 : read_below(root, name, &text);
         complete = complete && (r == 0 || r == -ENOENT);
@@ -59,14 +59,14 @@ static void see_cdi(const char *root, struct facts *f)
 
 static void see_slurm(const char *root, struct facts *f)
 {
-    static const char *const folders[] = { "/etc/slurm", "/etc/slurm-llnl", "/run/slurm/conf" };
+    static const char *const dirs[] = { "/etc/slurm", "/etc/slurm-llnl", "/run/slurm/conf" };
     bool found = false;
-    for (size_t i = 0; !found && i < sizeof folders / sizeof *folders; i++) {
+    for (size_t i = 0; !found && i < sizeof dirs / sizeof *dirs; i++) {
         AUTO(slurm_site) struct slurm_site site = SLURM_SITE_INIT;
-        auto_free char *folder = file_under(root, folders[i]);
-        found = slurm_site_read(folder, NULL, &site, NULL) == 0;
+        auto_free char *dir = file_under(root, dirs[i]);
+        found = slurm_site_read(dir, NULL, &site, NULL) == 0;
         if (found)
-            slurm_look(&site.conf, &site.gres, site.node, &f->slurm);
+            slurm_facts_read(&site.conf, &site.gres, site.node, &f->slurm);
     }
     for (size_t i = 0; f->slurm.files && f->slurm.files[i]; i++) {
         auto_free char *path = file_under(root, f->slurm.files[i]);
@@ -75,7 +75,7 @@ static void see_slurm(const char *root, struct facts *f)
     }
 }
 
-void kubelet_read(const char *text, struct kubelet_facts *ret)
+void kubelet_parse_checkpoint(const char *text, struct kubelet_facts *ret)
 {
     auto_json json_t *j = json_loads(text, 0, NULL);
     json_t *all = json_object_get(json_object_get(j, "Data"), "RegisteredDevices");
@@ -104,12 +104,12 @@ static void see_kubelet(const char *root, struct facts *f)
     auto_free char *text = NULL;
     int r = read_below(root, KUBELET, &text);
     if (r == 0)
-        kubelet_read(text, &f->kubelet);
+        kubelet_parse_checkpoint(text, &f->kubelet);
     else if (r != -ENOENT)
         strv_add(&f->unseen, "what the kubelet gives out; root may read it");
 }
 
-void gather_others(const char *root, struct facts *f)
+void gather_integrations(const char *root, struct facts *f)
 {
     see_cdi(root, f);
     see_slurm(root, f);

@@ -12,7 +12,7 @@
 #define LOG_MAX (8u << 20)
 #define RECORD_MAX 8192u /* as the kernel has it */
 
-void log_lines_of_gpus(const char *text, struct text *ret)
+void log_filter_gpu_lines(const char *text, struct text *ret)
 {
     static const char *const words[] = { "nvidia",   "nvrm", "xid", "nouveau", "nvlink",
                                          "nvswitch", "gpu",  "mig", "driver",  "cdi" };
@@ -44,5 +44,5 @@ void gather_kernel_log(const char *root, struct text *ret)
             break;
         text_addn(&all, record, (size_t)n);
     }
-    log_lines_of_gpus(all.buf, ret);
+    log_filter_gpu_lines(all.buf, ret);
 }

@@ -134,10 +134,10 @@ static void see_modules(const char *root, struct facts *f)
 
 static void see_library(const char *root, struct facts *f)
 {
-    static const char *const folders[] = { "/usr/lib/x86_64-linux-gnu",
-                                           "/usr/lib/aarch64-linux-gnu", "/usr/lib64", "/usr/lib" };
-    for (size_t i = 0; i < sizeof folders / sizeof *folders && !f->library[0]; i++) {
-        auto_free char *name = text_fmt("%s/libnvidia-ml.so.1", folders[i]);
+    static const char *const dirs[] = { "/usr/lib/x86_64-linux-gnu", "/usr/lib/aarch64-linux-gnu",
+                                        "/usr/lib64", "/usr/lib" };
+    for (size_t i = 0; i < sizeof dirs / sizeof *dirs && !f->library[0]; i++) {
+        auto_free char *name = text_fmt("%s/libnvidia-ml.so.1", dirs[i]);
         auto_free char *path = file_under(root, name);
         auto_free char *real = realpath(path, NULL);
         const char *version = real ? strstr(real, ".so.") : NULL;
@@ -172,19 +172,19 @@ static void see_ctl(const char *root, struct facts *f)
 
 static void see_nodes(const char *root, struct facts *f)
 {
-    AUTO(grant_numbers) struct grant_numbers n = GRANT_NUMBERS_INIT;
+    AUTO(device_numbers) struct device_numbers n = DEVICE_NUMBERS_INIT;
     AUTO(grant) struct grant g = GRANT_INIT;
-    if (f->driver_code || f->contained != FACT_NO || grant_numbers_read(root, &n, NULL) < 0)
+    if (f->driver_code || f->contained != FACT_NO || device_numbers_read(root, &n, NULL) < 0)
         return;
-    grant_common(&n, &g);
-    for (size_t i = 0; i < f->inv.card_count; i++) {
-        const struct card *c = &f->inv.cards[i].card;
-        struct part card = part_of_card(c);
-        if (c->health == CARD_OK && !c->mig_now)
-            (void)grant_part(&n, c, &card, &g, NULL);
-        for (size_t k = 0; c->health == CARD_OK && c->mig_now && k < c->slice_count; k++) {
-            struct part slice = part_of_slice(c, &c->slices[k], 0);
-            (void)grant_part(&n, c, &slice, &g, NULL);
+    grant_common_nodes(&n, &g);
+    for (size_t i = 0; i < f->inv.gpu_count; i++) {
+        const struct gpu *c = &f->inv.gpus[i].gpu;
+        struct allocation gpu = allocation_of_gpu(c);
+        if (c->health == GPU_OK && !c->mig_now)
+            (void)grant_allocation(&n, c, &gpu, &g, NULL);
+        for (size_t k = 0; c->health == GPU_OK && c->mig_now && k < c->slice_count; k++) {
+            struct allocation slice = allocation_of_slice(c, &c->slices[k], 0);
+            (void)grant_allocation(&n, c, &slice, &g, NULL);
         }
     }
     for (size_t i = 0; i < g.count; i++) {

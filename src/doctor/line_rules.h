@@ -24,6 +24,6 @@ struct line_rule {
 const struct line_rule *line_rule(size_t n);
 
 extern const struct line_rule setting_rules[];
-extern const struct line_rule message_rules[];
+extern const struct line_rule error_message_rules[];
 
 #endif

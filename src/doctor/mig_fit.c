@@ -9,19 +9,20 @@ struct instance {
     bool busy;
 };
 
-static size_t instances_of(const struct card *c, struct instance *ret)
+static size_t instances_of(const struct gpu *c, struct instance *ret)
 {
     size_t n = 0;
-    for (size_t i = 0; i < c->slice_count && n < ROOM_MAX; i++) {
+    for (size_t i = 0; i < c->slice_count && n < MIG_FIT_MAX; i++) {
         const struct slice *s = &c->slices[i];
         bool again = n && ret[n - 1].gi == s->gi; /* slices of one instance stand together */
         if (again)
             continue;
-        ret[n++] = (struct instance){ .gi = s->gi,
-                                      .profile = board_profile_by_id(&c->board, s->profile_id),
-                                      .start = s->start,
-                                      .units = s->units,
-                                      .busy = !(c->known & KNOW_PROCESSES) };
+        ret[n++] =
+            (struct instance){ .gi = s->gi,
+                               .profile = gpu_model_profile_by_id(&c->gpu_model, s->profile_id),
+                               .start = s->start,
+                               .units = s->units,
+                               .busy = !(c->known & KNOWN_PROCESSES) };
     }
     for (size_t i = 0; i < n; i++)
         for (size_t k = 0; k < c->process_count; k++)
@@ -30,7 +31,7 @@ static size_t instances_of(const struct card *c, struct instance *ret)
 }
 
 /* Of all but those whose bit is set in `gone`. */
-static struct occupancy occupied(const struct board *b, const struct instance *list, size_t n,
+static struct occupancy occupied(const struct gpu_model *b, const struct instance *list, size_t n,
                                  uint32_t gone)
 {
     struct occupancy o = { .units = 0 };
@@ -46,15 +47,15 @@ static struct occupancy occupied(const struct board *b, const struct instance *l
 }
 
 /* Any arrangement; `starts` is filled when there is one. */
-static bool arrange(const struct board *b, struct occupancy o, const struct room_want *wants,
-                    size_t n, uint32_t *starts)
+static bool arrange(const struct gpu_model *b, struct occupancy o,
+                    const struct mig_fit_request *wants, size_t n, uint32_t *starts)
 {
     if (!n)
         return true;
     const struct profile *p = wants->profile;
     for (uint32_t i = 0; i < p->start_count; i++) {
         uint32_t start = p->starts[i];
-        if ((wants->start != ROOM_ANYWHERE && wants->start != start) ||
+        if ((wants->start != MIG_FIT_ANYWHERE && wants->start != start) ||
             !occupancy_fits(&o, b, p, start))
             continue;
         struct occupancy more = o;
@@ -67,17 +68,17 @@ static bool arrange(const struct board *b, struct occupancy o, const struct room
 }
 
 /* As the driver places them. */
-static void as_typed(const struct board *b, struct occupancy o, const struct room_want *wants,
-                     size_t n, struct room_answer *ret)
+static void as_typed(const struct gpu_model *b, struct occupancy o,
+                     const struct mig_fit_request *wants, size_t n, struct mig_fit_result *ret)
 {
     ret->known = true;
     for (size_t i = 0; i < n; i++) {
         const struct profile *p = wants[i].profile;
-        uint32_t fits[BOARD_UNITS_MAX], count = 0;
+        uint32_t fits[GPU_MODEL_UNITS_MAX], count = 0;
         bool ordered = p->order_count > 0;
         for (uint32_t k = 0; k < (ordered ? p->order_count : p->start_count); k++) {
             uint32_t start = ordered ? p->order[k] : p->starts[k];
-            if ((wants[i].start == ROOM_ANYWHERE || wants[i].start == start) &&
+            if ((wants[i].start == MIG_FIT_ANYWHERE || wants[i].start == start) &&
                 occupancy_fits(&o, b, p, start))
                 fits[count++] = start;
         }
@@ -90,50 +91,51 @@ static void as_typed(const struct board *b, struct occupancy o, const struct roo
 }
 
 /* The fewest idle instances without which all would fit. */
-static void without_idle(const struct board *b, const struct instance *there, size_t n,
-                         const struct room_want *wants, size_t count, struct room_answer *ret)
+static void without_idle(const struct gpu_model *b, const struct instance *there, size_t n,
+                         const struct mig_fit_request *wants, size_t count,
+                         struct mig_fit_result *ret)
 {
     uint32_t busy = 0, best = 0;
-    for (size_t i = 0; i < n && i < ROOM_MAX; i++)
+    for (size_t i = 0; i < n && i < MIG_FIT_MAX; i++)
         busy |= (uint32_t)there[i].busy << i;
-    for (uint32_t gone = 1; n < ROOM_MAX && gone < 1u << n; gone++) {
+    for (uint32_t gone = 1; n < MIG_FIT_MAX && gone < 1u << n; gone++) {
         bool fewer = !best || __builtin_popcount(gone) < __builtin_popcount(best);
         if (!(gone & busy) && fewer &&
             arrange(b, occupied(b, there, n, gone), wants, count, ret->starts))
             best = gone;
     }
     ret->fits_without_idle = best != 0;
-    for (size_t i = 0; i < n && i < ROOM_MAX; i++)
+    for (size_t i = 0; i < n && i < MIG_FIT_MAX; i++)
         if (best >> i & 1)
             ret->idle[ret->idle_count++] = there[i].gi;
 }
 
-void room_ask(const struct card *c, const struct room_want *wants, size_t count, bool empty,
-              struct room_answer *ret)
+void mig_fit_check(const struct gpu *c, const struct mig_fit_request *wants, size_t count,
+                   bool empty, struct mig_fit_result *ret)
 {
-    struct instance there[ROOM_MAX];
+    struct instance there[MIG_FIT_MAX];
     size_t n = empty ? 0 : instances_of(c, there);
-    struct occupancy o = occupied(&c->board, there, n, 0);
-    *ret = (struct room_answer){ .known = false };
-    as_typed(&c->board, o, wants, count, ret);
-    ret->fits_elsewhere = arrange(&c->board, o, wants, count, ret->starts);
+    struct occupancy o = occupied(&c->gpu_model, there, n, 0);
+    *ret = (struct mig_fit_result){ .known = false };
+    as_typed(&c->gpu_model, o, wants, count, ret);
+    ret->fits_elsewhere = arrange(&c->gpu_model, o, wants, count, ret->starts);
     if (!ret->fits_elsewhere)
-        without_idle(&c->board, there, n, wants, count, ret);
+        without_idle(&c->gpu_model, there, n, wants, count, ret);
     ret->known = ret->known || !ret->fits_elsewhere; /* no order helps */
     ret->fits = ret->fits && ret->fits_elsewhere;
 }
 
-void room_add_free(struct text *t, const struct card *c)
+void mig_fit_format_free(struct text *t, const struct gpu *c)
 {
-    struct instance there[ROOM_MAX];
+    struct instance there[MIG_FIT_MAX];
     size_t n = instances_of(c, there);
-    struct occupancy o = occupied(&c->board, there, n, 0);
+    struct occupancy o = occupied(&c->gpu_model, there, n, 0);
     size_t before = t->len;
-    for (uint32_t i = 0; i < c->board.profile_count; i++) {
-        const struct profile *p = &c->board.profiles[i];
+    for (uint32_t i = 0; i < c->gpu_model.profile_count; i++) {
+        const struct profile *p = &c->gpu_model.profiles[i];
         bool fits = false;
         for (uint32_t k = 0; k < p->start_count; k++)
-            fits = fits || occupancy_fits(&o, &c->board, p, p->starts[k]);
+            fits = fits || occupancy_fits(&o, &c->gpu_model, p, p->starts[k]);
         if (fits)
             text_addf(t, "%s%s", t->len > before ? ", " : "", p->name);
     }

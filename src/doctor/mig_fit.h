@@ -12,29 +12,29 @@
 #include "core/gpu/gpu.h"
 #include "core/plan/occupancy.h"
 
-#define ROOM_MAX 16u /* instances in one command, or on a card */
-#define ROOM_ANYWHERE UINT32_MAX
+#define MIG_FIT_MAX 16u /* instances in one command, or on a card */
+#define MIG_FIT_ANYWHERE UINT32_MAX
 
-struct room_want {
+struct mig_fit_request {
     const struct profile *profile;
-    uint32_t start; /* where it is to be; ROOM_ANYWHERE */
+    uint32_t start; /* where it is to be; MIG_FIT_ANYWHERE */
 };
 
-struct room_answer {
+struct mig_fit_result {
     bool known;          /* false: the driver's order is not known, and it matters */
     bool fits;           /* as it is typed */
     bool fits_elsewhere; /* all of them, at `starts`, and nothing has to go */
-    uint32_t starts[ROOM_MAX];
-    bool fits_without_idle;  /* once these instances are gone, which nobody uses */
-    uint32_t idle[ROOM_MAX]; /* their ids */
+    uint32_t starts[MIG_FIT_MAX];
+    bool fits_without_idle;     /* once these instances are gone, which nobody uses */
+    uint32_t idle[MIG_FIT_MAX]; /* their ids */
     size_t idle_count;
 };
 
-/* `empty`: as if nothing were on the card. At most ROOM_MAX wants. */
-void room_ask(const struct card *c, const struct room_want *wants, size_t count, bool empty,
-              struct room_answer *ret);
+/* `empty`: as if nothing were on the card. At most MIG_FIT_MAX wants. */
+void mig_fit_check(const struct gpu *c, const struct mig_fit_request *wants, size_t count,
+                   bool empty, struct mig_fit_result *ret);
 
 /* "1g.10gb and 2g.20gb": what could still be made, one at a time; "nothing". */
-void room_add_free(struct text *t, const struct card *c);
+void mig_fit_format_free(struct text *t, const struct gpu *c);
 
 #endif

@@ -186,7 +186,7 @@ static bool names(const char *word, const char *program)
     return strcmp(name, program) == 0;
 }
 
-char *const *command_behind(const struct command *c, const char *program)
+char *const *command_args_after(const struct command *c, const char *program)
 {
     for (size_t i = 0; i < c->count; i++)
         if (names(c->words[i], program))
@@ -194,7 +194,7 @@ char *const *command_behind(const struct command *c, const char *program)
     return NULL;
 }
 
-const char *command_sets(const struct command *c, const char *variable)
+const char *command_variable_value(const struct command *c, const char *variable)
 {
     size_t len = strlen(variable);
     for (size_t i = 0; i < c->count; i++) {
@@ -212,12 +212,12 @@ const char *command_sets(const struct command *c, const char *variable)
     return NULL;
 }
 
-bool word_is_plain(const char *word)
+bool shell_word_is_literal(const char *word)
 {
     return word[0] && !strpbrk(word, "$`{}<>*?");
 }
 
-void words_add(struct text *t, char *const *words)
+void shell_format_args(struct text *t, char *const *words)
 {
     for (size_t i = 0; words[i]; i++) {
         const char *w = words[i];

@@ -44,18 +44,18 @@ void commands_add(struct commands *c, char *const *words, unsigned line);
  * The words behind a program, whatever stands in front of it (sudo, env, ExecStart=, a path);
  * NULL: the command does not run it.
  */
-char *const *command_behind(const struct command *c, const char *program);
+char *const *command_args_after(const struct command *c, const char *program);
 
 /*
  * What a variable is set to: "X=1 prog", "export X=1", "-e X=1", and as others write it,
  * os.environ["X"] = "1" and X: "1". NULL: it is not.
  */
-const char *command_sets(const struct command *c, const char *variable);
+const char *command_variable_value(const struct command *c, const char *variable);
 
 /* Does a program get this word as it stands here? */
-bool word_is_plain(const char *word);
+bool shell_word_is_literal(const char *word);
 
 /* Appends words as they may be typed. */
-void words_add(struct text *t, char *const *words);
+void shell_format_args(struct text *t, char *const *words);
 
 #endif

@@ -15,11 +15,11 @@ static const struct smi_option {
     enum takes takes;
     size_t place; /* 0: none (`mig` is there) */
 } main_options[] = {
-    { "-i", "--id", VALUE, offsetof(struct smi, cards) },
+    { "-i", "--id", VALUE, offsetof(struct smi, gpus) },
     { "-mig", "--multi-instance-gpu", VALUE, offsetof(struct smi, mode) },
     { "-c", "--compute-mode", VALUE, offsetof(struct smi, compute) },
 }, mig_options[] = {
-    { "-i", "--id", VALUE, offsetof(struct smi, cards) },
+    { "-i", "--id", VALUE, offsetof(struct smi, gpus) },
     { "-gi", "--gpu-instance-id", VALUE, offsetof(struct smi, gi) },
     { "-ci", "--compute-instance-id", VALUE, 0 },
     { "-cgi", "--create-gpu-instance", VALUE, offsetof(struct smi, cgi) },
@@ -92,7 +92,7 @@ void smi_read(char *const *words, struct smi *ret)
 }
 
 /* "0", "GPU-…", "00000000:07:00.0", "07:00.0" */
-static bool means(const char *word, size_t len, const struct card *c)
+static bool means(const char *word, size_t len, const struct gpu *c)
 {
     auto_free char *one = text_fmt("%.*s", (int)len, word);
     auto_free char *index = text_fmt("%u", c->index);
@@ -101,9 +101,9 @@ static bool means(const char *word, size_t len, const struct card *c)
            (strchr(one, ':') && strcasecmp(c->bus_id + more, one) == 0);
 }
 
-static bool is_meant(const struct smi *s, const struct card *c)
+static bool is_meant(const struct smi *s, const struct gpu *c)
 {
-    for (const char *at = s->cards; *at;) {
+    for (const char *at = s->gpus; *at;) {
         size_t len = strcspn(at, ",");
         if (means(at, len, c))
             return true;
@@ -112,15 +112,15 @@ static bool is_meant(const struct smi *s, const struct card *c)
     return false;
 }
 
-size_t smi_cards(const struct facts *f, const struct smi *s, size_t *ret, size_t max)
+size_t smi_gpus(const struct facts *f, const struct smi *s, size_t *ret, size_t max)
 {
     size_t n = 0;
     bool any_on = false;
-    for (size_t i = 0; i < f->inv.card_count; i++)
-        any_on = any_on || f->inv.cards[i].card.mig_now;
-    for (size_t i = 0; i < f->inv.card_count && n < max; i++) {
-        const struct card *c = &f->inv.cards[i].card;
-        bool meant = s->cards  ? is_meant(s, c)
+    for (size_t i = 0; i < f->inv.gpu_count; i++)
+        any_on = any_on || f->inv.gpus[i].gpu.mig_now;
+    for (size_t i = 0; i < f->inv.gpu_count && n < max; i++) {
+        const struct gpu *c = &f->inv.gpus[i].gpu;
+        bool meant = s->gpus   ? is_meant(s, c)
                      : !s->mig ? true
                      : any_on  ? c->mig_now
                                : c->mig_capable;

@@ -10,7 +10,7 @@
 
 struct smi {
     bool mig;            /* its subcommand */
-    const char *cards;   /* -i; NULL: all */
+    const char *gpus;    /* -i; NULL: all */
     const char *gi;      /* -gi */
     const char *mode;    /* -mig 1 */
     const char *compute; /* -c EXCLUSIVE_PROCESS */
@@ -28,6 +28,6 @@ void smi_read(char *const *words, struct smi *ret);
  * The cards that a command is about, as places in f->inv: at most `max`. Without -i `mig` means
  * those in MIG mode, or where none is, all that could be.
  */
-size_t smi_cards(const struct facts *f, const struct smi *s, size_t *ret, size_t max);
+size_t smi_gpus(const struct facts *f, const struct smi *s, size_t *ret, size_t max);
 
 #endif

@@ -16,20 +16,20 @@ static bool is_number(const char *word)
 /* All cards answered, and those in MIG mode said what slices they have. */
 static bool all_seen(const struct facts *f)
 {
-    for (size_t i = 0; i < f->inv.card_count; i++) {
-        const struct card *c = &f->inv.cards[i].card;
-        if (c->health != CARD_OK || (c->mig_now && !(c->known & KNOW_SLICES)))
+    for (size_t i = 0; i < f->inv.gpu_count; i++) {
+        const struct gpu *c = &f->inv.gpus[i].gpu;
+        if (c->health != GPU_OK || (c->mig_now && !(c->known & KNOWN_SLICES)))
             return false;
     }
-    return f->inv.card_count > 0 && !f->session.in_job;
+    return f->inv.gpu_count > 0 && !f->session.in_job;
 }
 
 /* CUDA takes the first letters of a card's UUID, too. */
 static bool is_here(const struct facts *f, const char *word)
 {
     bool old = text_starts(word, "MIG-GPU-");
-    for (size_t i = 0; i < f->inv.card_count; i++) {
-        const struct card *c = &f->inv.cards[i].card;
+    for (size_t i = 0; i < f->inv.gpu_count; i++) {
+        const struct gpu *c = &f->inv.gpus[i].gpu;
         if (text_starts(c->uuid, word) || (old && text_starts(word + strlen("MIG-"), c->uuid)))
             return true;
         for (size_t k = 0; k < c->slice_count; k++)
@@ -41,52 +41,52 @@ static bool is_here(const struct facts *f, const char *word)
 
 static bool any_mig(const struct facts *f)
 {
-    for (size_t i = 0; i < f->inv.card_count; i++)
-        if (f->inv.cards[i].card.mig_now)
+    for (size_t i = 0; i < f->inv.gpu_count; i++)
+        if (f->inv.gpus[i].gpu.mig_now)
             return true;
     return false;
 }
 
-static bool boards_differ(const struct facts *f)
+static bool gpu_models_differ(const struct facts *f)
 {
-    for (size_t i = 1; i < f->inv.card_count; i++)
-        if (strcmp(f->inv.cards[i].card.board.name, f->inv.cards[0].card.board.name) != 0)
+    for (size_t i = 1; i < f->inv.gpu_count; i++)
+        if (strcmp(f->inv.gpus[i].gpu.gpu_model.name, f->inv.gpus[0].gpu.gpu_model.name) != 0)
             return true;
     return false;
 }
 
-static enum visible_fault judge_word(const struct facts *f, const char *word)
+static enum visible_problem judge_word(const struct facts *f, const char *word)
 {
     bool uuid = text_starts(word, "GPU-") || text_starts(word, "MIG-");
     if (strcmp(word, "-1") == 0 || strcmp(word, "NoDevFiles") == 0)
-        return VISIBLE_FINE; /* on purpose */
+        return VISIBLE_OK; /* on purpose */
     if (!uuid && !is_number(word))
-        return VISIBLE_FORM;
+        return VISIBLE_BAD_SYNTAX;
     if (uuid)
-        return all_seen(f) && !is_here(f, word) ? VISIBLE_GONE : VISIBLE_FINE;
-    if (all_seen(f) && !any_mig(f) && strtoul(word, NULL, 10) >= f->inv.card_count)
-        return VISIBLE_BEYOND;
+        return all_seen(f) && !is_here(f, word) ? VISIBLE_UNKNOWN_UUID : VISIBLE_OK;
+    if (all_seen(f) && !any_mig(f) && strtoul(word, NULL, 10) >= f->inv.gpu_count)
+        return VISIBLE_OUT_OF_RANGE;
     bool by_bus = f->session.cuda_order && strcmp(f->session.cuda_order, "PCI_BUS_ID") == 0;
-    return boards_differ(f) && !by_bus ? VISIBLE_ORDER : VISIBLE_FINE;
+    return gpu_models_differ(f) && !by_bus ? VISIBLE_AMBIGUOUS_ORDER : VISIBLE_OK;
 }
 
 /* *ret_word: what is meant; the caller frees it. */
-static enum visible_fault judge(const struct facts *f, const char *value, char **ret_word)
+static enum visible_problem judge(const struct facts *f, const char *value, char **ret_word)
 {
     size_t slices = 0;
-    for (const char *at = value; at && word_is_plain(value) && *at;) {
+    for (const char *at = value; at && shell_word_is_literal(value) && *at;) {
         size_t len = strcspn(at, ",");
         auto_free char *word = text_fmt("%.*s", (int)len, at);
-        enum visible_fault fault = judge_word(f, word);
+        enum visible_problem fault = judge_word(f, word);
         slices += text_starts(word, "MIG-");
-        if (fault != VISIBLE_FINE) {
+        if (fault != VISIBLE_OK) {
             *ret_word = take_ptr(word);
             return fault;
         }
         at += len + (at[len] == ',');
     }
-    unsigned branch = facts_branch(f);
-    return slices > 1 && branch && branch < SEVERAL_SINCE ? VISIBLE_SEVERAL : VISIBLE_FINE;
+    unsigned branch = facts_driver_branch(f);
+    return slices > 1 && branch && branch < SEVERAL_SINCE ? VISIBLE_SEVERAL_SLICES : VISIBLE_OK;
 }
 
 static void say_form(const char *word, struct findings *ret)
@@ -109,7 +109,7 @@ static void say_gone(const char *word, struct findings *ret)
 
 static void say_beyond(const struct facts *f, const char *word, struct findings *ret)
 {
-    size_t n = f->inv.card_count;
+    size_t n = f->inv.gpu_count;
     struct finding *x = finding_add(ret, "there is no GPU number %s here", word);
     finding_why(x,
                 "CUDA_VISIBLE_DEVICES may name 0 to %zu. Programs that count on more say "
@@ -125,7 +125,7 @@ static void say_several(const struct facts *f, struct findings *ret)
     finding_why(x,
                 "With driver %u a process can use one slice; PyTorch then counts one GPU. Start "
                 "a process for each slice, or take a larger slice:",
-                facts_branch(f));
+                facts_driver_branch(f));
     finding_next(x, "nvidia-smi mig -lgip");
 }
 
@@ -138,28 +138,28 @@ static void say_order(const char *word, struct findings *ret)
     finding_next(x, "export CUDA_DEVICE_ORDER=PCI_BUS_ID");
 }
 
-void visible_find(const struct facts *f, const char *value, enum visible_fault what,
-                  struct findings *ret)
+void visible_devices_check(const struct facts *f, const char *value, enum visible_problem what,
+                           struct findings *ret)
 {
     auto_free char *word = NULL;
     if (judge(f, value, &word) != what)
         return;
     switch (what) {
-    case VISIBLE_FINE:
+    case VISIBLE_OK:
         break;
-    case VISIBLE_FORM:
+    case VISIBLE_BAD_SYNTAX:
         say_form(word, ret);
         break;
-    case VISIBLE_GONE:
+    case VISIBLE_UNKNOWN_UUID:
         say_gone(word, ret);
         break;
-    case VISIBLE_BEYOND:
+    case VISIBLE_OUT_OF_RANGE:
         say_beyond(f, word, ret);
         break;
-    case VISIBLE_SEVERAL:
+    case VISIBLE_SEVERAL_SLICES:
         say_several(f, ret);
         break;
-    case VISIBLE_ORDER:
+    case VISIBLE_AMBIGUOUS_ORDER:
         say_order(word, ret);
         break;
     }

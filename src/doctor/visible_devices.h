@@ -9,17 +9,17 @@
 
 #include "doctor/doctor.h"
 
-enum visible_fault {
-    VISIBLE_FINE = 0,
-    VISIBLE_FORM,    /* "0:1", "gpu0", "all": other programs take these */
-    VISIBLE_GONE,    /* a UUID that no card or slice here has */
-    VISIBLE_BEYOND,  /* a number that is too high */
-    VISIBLE_SEVERAL, /* slices of which only the first counts */
-    VISIBLE_ORDER,   /* a number that may mean another card than in nvidia-smi */
+enum visible_problem {
+    VISIBLE_OK = 0,
+    VISIBLE_BAD_SYNTAX,      /* "0:1", "gpu0", "all": other programs take these */
+    VISIBLE_UNKNOWN_UUID,    /* a UUID that no card or slice here has */
+    VISIBLE_OUT_OF_RANGE,    /* a number that is too high */
+    VISIBLE_SEVERAL_SLICES,  /* slices of which only the first counts */
+    VISIBLE_AMBIGUOUS_ORDER, /* a number that may mean another card than in nvidia-smi */
 };
 
 /* Adds a finding when that is what is wrong with `value` (NULL: the variable is not set). */
-void visible_find(const struct facts *f, const char *value, enum visible_fault what,
-                  struct findings *ret);
+void visible_devices_check(const struct facts *f, const char *value, enum visible_problem what,
+                           struct findings *ret);
 
 #endif

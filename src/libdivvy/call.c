@@ -54,14 +54,14 @@ int divvy_open(const char *root, struct divvy **ret, char *why, size_t why_size)
     if (!d)
         return say(why, why_size, -ENOMEM, "there is no memory left");
     d->address.sun_family = AF_UNIX;
-    if (len + sizeof PLACE_SOCKET > sizeof d->address.sun_path) {
+    if (len + sizeof PATH_DAEMON_SOCKET > sizeof d->address.sun_path) {
         free(d);
         return say(why, why_size, -EINVAL,
                    "the path of Divvy's folder has %zu bytes, and at most %zu work", len,
-                   sizeof d->address.sun_path - sizeof PLACE_SOCKET);
+                   sizeof d->address.sun_path - sizeof PATH_DAEMON_SOCKET);
     }
-    (void)snprintf(d->address.sun_path, sizeof d->address.sun_path, "%.*s" PLACE_SOCKET, (int)len,
-                   root ? root : ""); /* it has room, as was seen */
+    (void)snprintf(d->address.sun_path, sizeof d->address.sun_path, "%.*s" PATH_DAEMON_SOCKET,
+                   (int)len, root ? root : ""); /* it has room, as was seen */
     *ret = d;
     return 0;
 }
@@ -155,11 +155,11 @@ static ssize_t receive(const struct call *c, char *buf, size_t size)
 /* The body, which the caller frees, and its status. */
 static int read_answer(const struct call *c, unsigned *ret_status, char **ret)
 {
-    char head[ANSWER_HEAD_MAX];
-    struct answer_head h;
+    char head[RESPONSE_HEAD_MAX];
+    struct response_head h;
     size_t len = 0;
     int r;
-    while ((r = answer_head_read(head, len, &h)) == 0) {
+    while ((r = response_head_parse(head, len, &h)) == 0) {
         ssize_t n = receive(c, head + len, sizeof head - len);
         if (n < 0)
             return (int)n;

@@ -32,13 +32,13 @@ static bool read_status(const char *line, const char *end, unsigned *ret)
     return true;
 }
 
-int answer_head_read(const char *text, size_t len, struct answer_head *ret)
+int response_head_parse(const char *text, size_t len, struct response_head *ret)
 {
     static const char name[] = "Content-Length:";
     const char *blank = memmem(text, len, "\r\n\r\n", 4);
     if (!blank)
-        return len >= ANSWER_HEAD_MAX ? -EPROTO : 0;
-    struct answer_head h = { .size = (size_t)(blank - text) + 4 };
+        return len >= RESPONSE_HEAD_MAX ? -EPROTO : 0;
+    struct response_head h = { .size = (size_t)(blank - text) + 4 };
     bool counted = false;
     const char *end = memmem(text, len, "\r\n", 2);
     if (!read_status(text, end, &h.status))

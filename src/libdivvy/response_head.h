@@ -8,9 +8,9 @@
 
 #include <stddef.h>
 
-#define ANSWER_HEAD_MAX 4096u
+#define RESPONSE_HEAD_MAX 4096u
 
-struct answer_head {
+struct response_head {
     unsigned status;    /* 200 to 599 */
     size_t size;        /* of the head itself: the body begins there */
     size_t body_length; /* at most DIVVY_ANSWER_MAX */
@@ -20,6 +20,6 @@ struct answer_head {
  * 1 with `ret` when the first `len` bytes of an answer hold its whole head; 0: more are
  * needed; -EPROTO: not such an answer; -EFBIG: its body is too large.
  */
-int answer_head_read(const char *text, size_t len, struct answer_head *ret);
+int response_head_parse(const char *text, size_t len, struct response_head *ret);
 
 #endif

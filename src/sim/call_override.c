@@ -82,7 +82,7 @@ static const struct code *codes_of(const char *function)
     return text_starts(function, "nvml") ? nvml_codes : cuda_codes;
 }
 
-static int parse_code(const char *word, struct sim_answer *a, struct err *e)
+static int parse_code(const char *word, struct sim_override *a, struct err *e)
 {
     const struct code *codes = codes_of(a->function);
     const char *prefix = codes == nvml_codes ? "NVML_ERROR_" : "CUDA_ERROR_";
@@ -108,10 +108,11 @@ static int parse_code(const char *word, struct sim_answer *a, struct err *e)
     return 0;
 }
 
-int sim_answer_parse(const char *function, const char *text, struct sim_answer *ret, struct err *e)
+int sim_override_parse(const char *function, const char *text, struct sim_override *ret,
+                       struct err *e)
 {
     static const char letters[] = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_";
-    struct sim_answer a = { .gpus = SIM_ALL_GPUS };
+    struct sim_override a = { .gpus = SIM_ALL_GPUS };
     size_t len = strspn(function, letters);
     if (function[len] || len >= sizeof a.function ||
         !(text_starts(function, "nvml") || text_starts(function, "cu")))
@@ -133,7 +134,7 @@ int sim_answer_parse(const char *function, const char *text, struct sim_answer *
     return 0;
 }
 
-void sim_answer_format(const struct sim_answer *a, struct text *ret)
+void sim_override_format(const struct sim_override *a, struct text *ret)
 {
     const struct code *c = codes_of(a->function);
     while (c->name && c->value != a->code)
@@ -146,11 +147,11 @@ void sim_answer_format(const struct sim_answer *a, struct text *ret)
         text_addf(ret, "%sdelay:%u", a->code ? "," : "", a->delay_ms);
 }
 
-void sim_answers_remove(struct sim_answers *all, const char *function, uint32_t gpus)
+void sim_overrides_remove(struct sim_overrides *all, const char *function, uint32_t gpus)
 {
     uint32_t kept = 0;
     for (uint32_t i = 0; i < all->count; i++) {
-        struct sim_answer a = all->list[i];
+        struct sim_override a = all->list[i];
         if (!function || text_same(a.function, function))
             a.gpus &= ~gpus;
         if (a.gpus)
@@ -159,19 +160,20 @@ void sim_answers_remove(struct sim_answers *all, const char *function, uint32_t 
     all->count = kept;
 }
 
-int sim_answers_set(struct sim_answers *all, const struct sim_answer *a, struct err *e)
+int sim_overrides_set(struct sim_overrides *all, const struct sim_override *a, struct err *e)
 {
-    sim_answers_remove(all, a->function, a->gpus);
+    sim_overrides_remove(all, a->function, a->gpus);
     if (!a->code && !a->delay_ms)
         return 0;
-    if (all->count == SIM_ANSWERS_MAX)
-        return err_set(e, -ENOSPC, "a simulated machine holds at most %d answers", SIM_ANSWERS_MAX);
+    if (all->count == SIM_OVERRIDES_MAX)
+        return err_set(e, -ENOSPC, "a simulated machine holds at most %d answers",
+                       SIM_OVERRIDES_MAX);
     all->list[all->count++] = *a;
     return 0;
 }
 
-const struct sim_answer *sim_answers_find(const struct sim_answers *all, const char *function,
-                                          uint32_t gpus)
+const struct sim_override *sim_overrides_find(const struct sim_overrides *all, const char *function,
+                                              uint32_t gpus)
 {
     for (uint32_t i = 0; i < all->count; i++)
         if ((all->list[i].gpus & gpus) && text_same(all->list[i].function, function))

@@ -18,14 +18,14 @@
 #define CAPS "dev/nvidia-caps"
 #define CAPABILITIES "proc/driver/nvidia/capabilities"
 
-uint32_t sim_cap_gi_minor(uint32_t card_minor, uint32_t gi)
+uint32_t sim_cap_gi_minor(uint32_t gpu_minor, uint32_t gi)
 {
-    return 3 + 135 * card_minor + 9 * gi;
+    return 3 + 135 * gpu_minor + 9 * gi;
 }
 
-uint32_t sim_cap_ci_minor(uint32_t card_minor, uint32_t gi, uint32_t ci)
+uint32_t sim_cap_ci_minor(uint32_t gpu_minor, uint32_t gi, uint32_t ci)
 {
-    return sim_cap_gi_minor(card_minor, gi) + 1 + ci;
+    return sim_cap_gi_minor(gpu_minor, gi) + 1 + ci;
 }
 
 /* ---- small writes below a folder ---- */
@@ -240,8 +240,8 @@ static int put_nodes(int root, const struct sim_state *st, const struct majors *
     int rc = 0;
     for (size_t i = 0; i < sizeof fixed / sizeof *fixed && rc >= 0; i++)
         rc = put_node(root, fixed[i].path, real, fixed[i].number, 0666, e);
-    for (uint32_t i = 0; i < st->card_count && rc >= 0; i++) {
-        uint32_t minor = st->cards[i].minor;
+    for (uint32_t i = 0; i < st->gpu_count && rc >= 0; i++) {
+        uint32_t minor = st->gpus[i].minor;
         auto_free char *path = text_fmt("dev/nvidia%" PRIu32, minor);
         rc = put_node(root, path, real, makedev(majors->nvidia, minor), 0666, e);
     }
@@ -264,12 +264,12 @@ static int put_mig_minors(int root, struct err *e)
 {
     AUTO(text) struct text t = TEXT_INIT;
     text_addf(&t, "config %u\nmonitor %u\n", SIM_CAP_CONFIG, SIM_CAP_MONITOR);
-    for (uint32_t card = 0; card < 32; card++) {
+    for (uint32_t gpu = 0; gpu < 32; gpu++) {
         for (uint32_t gi = 0; gi < SIM_GI_MAX; gi++) {
-            text_addf(&t, "gpu%u/gi%u/access %u\n", card, gi, sim_cap_gi_minor(card, gi));
+            text_addf(&t, "gpu%u/gi%u/access %u\n", gpu, gi, sim_cap_gi_minor(gpu, gi));
             for (uint32_t ci = 0; ci < SIM_CI_MAX; ci++)
-                text_addf(&t, "gpu%u/gi%u/ci%u/access %u\n", card, gi, ci,
-                          sim_cap_ci_minor(card, gi, ci));
+                text_addf(&t, "gpu%u/gi%u/ci%u/access %u\n", gpu, gi, ci,
+                          sim_cap_ci_minor(gpu, gi, ci));
         }
     }
     return put(root, "proc/driver/nvidia-caps/mig-minors", 0444, t.buf, e);
@@ -309,12 +309,12 @@ static int put_driver_files(int root, const struct sim_state *st, struct err *e)
     return rc < 0 ? rc : put_mig_minors(root, e);
 }
 
-static char *bdf_of(const struct sim_card *c)
+static char *bdf_of(const struct sim_gpu *c)
 {
     return text_fmt("%04x:%02x:%02x.0", c->pci_domain, c->pci_bus, c->pci_device);
 }
 
-static int put_information(int root, const struct sim_card *c, const struct sim_board *b,
+static int put_information(int root, const struct sim_gpu *c, const struct sim_gpu_model *b,
                            struct err *e)
 {
     auto_free char *bdf = bdf_of(c);
@@ -331,7 +331,8 @@ static int put_information(int root, const struct sim_card *c, const struct sim_
                          b->name, 128 + c->minor, c->uuid, bdf, c->minor);
 }
 
-static int put_sysfs(int root, const struct sim_card *c, const struct sim_board *b, struct err *e)
+static int put_sysfs(int root, const struct sim_gpu *c, const struct sim_gpu_model *b,
+                     struct err *e)
 {
     auto_free char *bdf = bdf_of(c);
     auto_free char *dir = text_fmt("sys/bus/pci/devices/%s", bdf);
@@ -362,13 +363,13 @@ static int put_sysfs(int root, const struct sim_card *c, const struct sim_board 
 
 static int put_all(int root, const struct machine *m, const struct sim_state *st, struct err *e)
 {
-    static const char *const folders[] = { "dev/nvidia-caps", "proc/driver/nvidia/gpus",
-                                           "proc/driver/nvidia-caps",
-                                           "proc/driver/nvidia/capabilities/mig",
-                                           "sys/bus/pci/devices" };
+    static const char *const dirs[] = { "dev/nvidia-caps", "proc/driver/nvidia/gpus",
+                                        "proc/driver/nvidia-caps",
+                                        "proc/driver/nvidia/capabilities/mig",
+                                        "sys/bus/pci/devices" };
     int rc = 0;
-    for (size_t i = 0; i < sizeof folders / sizeof *folders && rc >= 0; i++)
-        rc = make_dirs(root, folders[i], e);
+    for (size_t i = 0; i < sizeof dirs / sizeof *dirs && rc >= 0; i++)
+        rc = make_dirs(root, dirs[i], e);
     struct majors majors;
     if (rc >= 0)
         rc = put(root, "dev/kmsg", 0644, "", e);
@@ -378,15 +379,15 @@ static int put_all(int root, const struct machine *m, const struct sim_state *st
         rc = put_nodes(root, st, &majors, e);
     if (rc >= 0)
         rc = put_driver_files(root, st, e);
-    for (uint32_t i = 0; i < st->card_count && rc >= 0; i++) {
-        const struct sim_board *b = &machine_boards(m)[st->cards[i].board];
-        rc = put_information(root, &st->cards[i], b, e);
+    for (uint32_t i = 0; i < st->gpu_count && rc >= 0; i++) {
+        const struct sim_gpu_model *b = &machine_gpu_models(m)[st->gpus[i].gpu_model];
+        rc = put_information(root, &st->gpus[i], b, e);
         if (rc >= 0)
-            rc = put_sysfs(root, &st->cards[i], b, e);
+            rc = put_sysfs(root, &st->gpus[i], b, e);
     }
     for (uint32_t i = 0; i < st->host.first_minor && rc >= 0; i++) {
-        const struct sim_card other = { .pci_bus = i + 1 }; /* another container's GPU */
-        rc = put_sysfs(root, &other, machine_boards(m), e);
+        const struct sim_gpu other = { .pci_bus = i + 1 }; /* another container's GPU */
+        rc = put_sysfs(root, &other, machine_gpu_models(m), e);
     }
     return rc;
 }
@@ -424,7 +425,7 @@ int sim_root_make(const struct machine *m, struct err *e)
     auto_free char *path = text_fmt("%s/root.new", machine_dir(m));
     rc = put_all(root, m, st, e);
     if (rc >= 0)
-        rc = sim_root_adapt(path, st, machine_boards(m), e);
+        rc = sim_root_adapt(path, st, machine_gpu_models(m), e);
     if (rc < 0)
         return rc;
     rc = put_root_in_place(dir, m, e);
@@ -436,7 +437,7 @@ int sim_root_make(const struct machine *m, struct err *e)
 struct wanted {
     int root;
     bool caps[CAP_MINORS];
-    bool open_to_all[SIM_CARDS_MAX]; /* by the card's minor */
+    bool open_to_all[SIM_GPUS_MAX]; /* by the card's minor */
 };
 
 /* Removes entries "prefixN" of a folder unless keep[N]; ids are below `max`. */
@@ -488,17 +489,17 @@ static int sync_gi(struct wanted *w, const char *mig, uint32_t minor, const stru
     return rc < 0 ? rc : remove_others(w->root, dir, "ci", keep, SIM_CI_MAX, e);
 }
 
-static int sync_card(struct wanted *w, const struct sim_card *card, struct err *e)
+static int sync_gpu(struct wanted *w, const struct sim_gpu *gpu, struct err *e)
 {
-    auto_free char *mig = text_fmt(CAPABILITIES "/gpu%" PRIu32 "/mig", card->minor);
-    if (!card->mig_current)
+    auto_free char *mig = text_fmt(CAPABILITIES "/gpu%" PRIu32 "/mig", gpu->minor);
+    if (!gpu->mig_current)
         return file_remove_tree(w->root, mig, e);
     bool keep[SIM_GI_MAX] = { false };
     int rc = make_dirs(w->root, mig, e);
     for (uint32_t g = 0; g < SIM_GI_MAX && rc >= 0; g++) {
-        keep[g] = card->gi[g].used;
+        keep[g] = gpu->gi[g].used;
         if (keep[g])
-            rc = sync_gi(w, mig, card->minor, &card->gi[g], g, e);
+            rc = sync_gi(w, mig, gpu->minor, &gpu->gi[g], g, e);
     }
     return rc < 0 ? rc : remove_others(w->root, mig, "gi", keep, SIM_GI_MAX, e);
 }
@@ -512,14 +513,14 @@ static int renew_node(int root, const char *path, bool real, struct err *e)
     return unlinkat(root, path, 0) < 0 ? err_sys(e, "cannot remove the device node %s", path) : 0;
 }
 
-static int sync_card_nodes(const struct wanted *w, const struct sim_state *st, struct err *e)
+static int sync_gpu_nodes(const struct wanted *w, const struct sim_state *st, struct err *e)
 {
     struct majors majors;
     struct stat ctl;
     int rc = read_majors(w->root, &majors, e);
     bool real = fstatat(w->root, "dev/nvidiactl", &ctl, 0) == 0 && S_ISCHR(ctl.st_mode);
-    for (uint32_t i = 0; i < st->card_count && rc >= 0 && real; i++) {
-        uint32_t minor = st->cards[i].minor;
+    for (uint32_t i = 0; i < st->gpu_count && rc >= 0 && real; i++) {
+        uint32_t minor = st->gpus[i].minor;
         auto_free char *path = text_fmt("dev/nvidia%" PRIu32, minor);
         rc = renew_node(w->root, path, !w->open_to_all[minor], e);
         if (rc >= 0)
@@ -533,7 +534,7 @@ static int sync_card_nodes(const struct wanted *w, const struct sim_state *st, s
 static bool is_open_to_all(const struct wanted *w, uint32_t minor)
 {
     return minor >= sim_cap_gi_minor(0, 0) &&
-           w->open_to_all[(minor - sim_cap_gi_minor(0, 0)) / 135 % SIM_CARDS_MAX];
+           w->open_to_all[(minor - sim_cap_gi_minor(0, 0)) / 135 % SIM_GPUS_MAX];
 }
 
 static int sync_nodes(struct wanted *w, struct err *e)
@@ -571,11 +572,11 @@ int sim_root_sync(const struct machine *m, struct err *e)
         return 0;
     w->root = root;
     w->caps[SIM_CAP_CONFIG] = w->caps[SIM_CAP_MONITOR] = true;
-    for (uint32_t i = 0; i < st->card_count; i++)
-        w->open_to_all[st->cards[i].minor] = st->cards[i].faults & SIM_FAULT_OPEN_TO_ALL;
-    int rc = sync_card_nodes(w, st, e);
-    for (uint32_t i = 0; i < st->card_count && rc >= 0; i++)
-        rc = sync_card(w, &st->cards[i], e);
+    for (uint32_t i = 0; i < st->gpu_count; i++)
+        w->open_to_all[st->gpus[i].minor] = st->gpus[i].faults & SIM_FAULT_OPEN_TO_ALL;
+    int rc = sync_gpu_nodes(w, st, e);
+    for (uint32_t i = 0; i < st->gpu_count && rc >= 0; i++)
+        rc = sync_gpu(w, &st->gpus[i], e);
     return rc < 0 ? rc : sync_nodes(w, e);
 }
 
@@ -609,20 +610,20 @@ int sim_root_may_open(const char *root, const char *node)
     return try_open(AT_FDCWD, dxg, O_RDWR);
 }
 
-int sim_root_may_use_card(const char *root, uint32_t card_minor)
+int sim_root_may_use_gpu(const char *root, uint32_t gpu_minor)
 {
-    auto_free char *node = text_fmt("dev/nvidia%" PRIu32, card_minor);
+    auto_free char *node = text_fmt("dev/nvidia%" PRIu32, gpu_minor);
     int rc = sim_root_may_open(root, "dev/nvidiactl");
     return rc < 0 ? rc : sim_root_may_open(root, node);
 }
 
-int sim_root_may_use_instance(const char *root, uint32_t card_minor, uint32_t gi, uint32_t ci)
+int sim_root_may_use_instance(const char *root, uint32_t gpu_minor, uint32_t gi, uint32_t ci)
 {
-    auto_free char *node = text_fmt(CAPS "/nvidia-cap%" PRIu32, sim_cap_gi_minor(card_minor, gi));
+    auto_free char *node = text_fmt(CAPS "/nvidia-cap%" PRIu32, sim_cap_gi_minor(gpu_minor, gi));
     int rc = sim_root_may_open(root, node);
     if (rc < 0 || ci == SIM_NO_INSTANCE)
         return rc;
     free(node);
-    node = text_fmt(CAPS "/nvidia-cap%" PRIu32, sim_cap_ci_minor(card_minor, gi, ci));
+    node = text_fmt(CAPS "/nvidia-cap%" PRIu32, sim_cap_ci_minor(gpu_minor, gi, ci));
     return sim_root_may_open(root, node);
 }

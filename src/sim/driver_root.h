@@ -31,8 +31,8 @@
 /* Minor numbers below nvidia-caps, as /proc/driver/nvidia-caps/mig-minors lists them. */
 #define SIM_CAP_CONFIG 1u
 #define SIM_CAP_MONITOR 2u
-uint32_t sim_cap_gi_minor(uint32_t card_minor, uint32_t gi);
-uint32_t sim_cap_ci_minor(uint32_t card_minor, uint32_t gi, uint32_t ci);
+uint32_t sim_cap_gi_minor(uint32_t gpu_minor, uint32_t gi);
+uint32_t sim_cap_ci_minor(uint32_t gpu_minor, uint32_t gi, uint32_t ci);
 
 /*
  * Makes root/ anew, whole: built beside and renamed; an older one is removed.
@@ -55,7 +55,7 @@ char *sim_root_path(const struct machine *m);
  */
 int sim_root_may_open(const char *root, const char *node);
 /* The same for a card, and for an instance: its GI node and (unless SIM_NO_INSTANCE) CI node. */
-int sim_root_may_use_card(const char *root, uint32_t card_minor);
-int sim_root_may_use_instance(const char *root, uint32_t card_minor, uint32_t gi, uint32_t ci);
+int sim_root_may_use_gpu(const char *root, uint32_t gpu_minor);
+int sim_root_may_use_instance(const char *root, uint32_t gpu_minor, uint32_t gi, uint32_t ci);
 
 #endif

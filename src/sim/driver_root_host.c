@@ -52,7 +52,7 @@ static int put_node(const char *root, const char *name, dev_t number, struct err
     return rc;
 }
 
-static int put_drm(const char *root, const struct sim_card *c, const char *kind, uint32_t n,
+static int put_drm(const char *root, const struct sim_gpu *c, const char *kind, uint32_t n,
                    struct err *e)
 {
     auto_free char *bus = text_fmt("%04x:%02x:%02x.0", c->pci_domain, c->pci_bus, c->pci_device);
@@ -70,7 +70,7 @@ static int put_drm(const char *root, const struct sim_card *c, const char *kind,
     return rc < 0 ? rc : put_node(root, node, makedev(DRM_MAJOR, DRM_MINOR_OFFSET + n), e);
 }
 
-static int put_meminfo(const char *root, const struct sim_board *b, struct err *e)
+static int put_meminfo(const char *root, const struct sim_gpu_model *b, struct err *e)
 {
     unsigned long long total_kib = (unsigned long long)b->memory_mib << 10;
     unsigned long long free_kib = total_kib - total_kib / 16;
@@ -95,16 +95,16 @@ static int put_wsl2(const char *root, struct err *e)
     return rc;
 }
 
-int sim_root_adapt(const char *root, const struct sim_state *st, const struct sim_board *boards,
-                   struct err *e)
+int sim_root_adapt(const char *root, const struct sim_state *st,
+                   const struct sim_gpu_model *gpu_models, struct err *e)
 {
     if (st->host.wsl2)
         return put_wsl2(root, e);
     int rc = 0;
-    for (uint32_t i = 0; i < st->card_count && rc >= 0; i++) {
-        const struct sim_card *c = &st->cards[i];
-        if (boards[c->board].memory_kind == SIM_MEMORY_SYSTEM)
-            rc = put_meminfo(root, &boards[c->board], e);
+    for (uint32_t i = 0; i < st->gpu_count && rc >= 0; i++) {
+        const struct sim_gpu *c = &st->gpus[i];
+        if (gpu_models[c->gpu_model].memory_kind == SIM_MEMORY_SYSTEM)
+            rc = put_meminfo(root, &gpu_models[c->gpu_model], e);
         if (rc >= 0 && st->host.drm)
             rc = put_drm(root, c, "card", c->minor, e);
         if (rc >= 0 && st->host.drm)

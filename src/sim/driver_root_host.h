@@ -11,7 +11,7 @@
 #include "sim/state.h"
 
 /* Adapts the otherwise complete directory `root` to the host. */
-int sim_root_adapt(const char *root, const struct sim_state *st, const struct sim_board *boards,
-                   struct err *e);
+int sim_root_adapt(const char *root, const struct sim_state *st,
+                   const struct sim_gpu_model *gpu_models, struct err *e);
 
 #endif

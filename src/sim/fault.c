@@ -34,7 +34,7 @@ static const struct {
     { "extra-memory", SIM_FAULT_EXTRA_MEMORY },
     { "no-events", SIM_FAULT_NO_EVENTS },
     { "no-memory-limits", SIM_FAULT_NO_LIMITS },
-    { "no-process-memory", SIM_FAULT_NO_COUNT },
+    { "no-process-memory", SIM_FAULT_NO_PROCESS_MEMORY },
     { "host-pids", SIM_FAULT_HOST_PIDS },
     { "no-admin", SIM_FAULT_NO_ADMIN },
     { "nvswitch", SIM_FAULT_NVSWITCH },
@@ -68,7 +68,7 @@ struct victim {
 
 static int unknown_fault(const char *words, struct err *e)
 {
-    return err_set(e, -EINVAL, "no fault is called \"%.40s\"; there are " SIM_FAULT_WORDS, words);
+    return err_set(e, -EINVAL, "no fault is called \"%.40s\"; there are " SIM_FAULT_NAMES, words);
 }
 
 /* Digits at `*s`, up to `max`; moves behind them. */
@@ -117,7 +117,7 @@ static bool takes_number(const char *words, const char *word, uint32_t max, uint
     return true;
 }
 
-static int check_victim(const struct sim_card *c, uint32_t card, const struct victim *v,
+static int check_victim(const struct sim_gpu *c, uint32_t gpu, const struct victim *v,
                         struct err *e)
 {
     if (v->gi == SIM_NO_INSTANCE)
@@ -125,22 +125,22 @@ static int check_victim(const struct sim_card *c, uint32_t card, const struct vi
     if (v->gi >= SIM_GI_MAX || !c->gi[v->gi].used)
         return err_set(e, -EINVAL,
                        "gpu%u has no GPU instance %u; divvy-sim status shows those that it has",
-                       card, v->gi);
+                       gpu, v->gi);
     if (v->ci != SIM_NO_INSTANCE && (v->ci >= SIM_CI_MAX || !c->gi[v->gi].ci[v->ci].used))
         return err_set(e, -EINVAL, "GPU instance %u of gpu%u has no compute instance %u", v->gi,
-                       card, v->ci);
+                       gpu, v->ci);
     return 0;
 }
 
-static int raise_xid(struct sim_state *st, uint32_t card, uint32_t xid, const struct victim *v,
+static int raise_xid(struct sim_state *st, uint32_t gpu, uint32_t xid, const struct victim *v,
                      struct err *e)
 {
-    struct sim_card *c = &st->cards[card];
-    int rc = check_victim(c, card, v, e);
+    struct sim_gpu *c = &st->gpus[gpu];
+    int rc = check_victim(c, gpu, v, e);
     if (rc < 0)
         return rc;
     c->last_xid = xid;
-    sim_event_add(st, card, nvmlEventTypeXidCriticalError, xid, v->gi, v->ci);
+    sim_event_add(st, gpu, nvmlEventTypeXidCriticalError, xid, v->gi, v->ci);
     st->events[st->last_event % SIM_EVENTS_MAX].pid = v->pid;
     st->events[st->last_event % SIM_EVENTS_MAX].severity = v->severity;
     if (xid == XID_OFF_THE_BUS)
@@ -148,10 +148,10 @@ static int raise_xid(struct sim_state *st, uint32_t card, uint32_t xid, const st
     return 0;
 }
 
-static int count_sram(struct sim_card *c, uint32_t card, uint32_t n, const struct victim *v,
+static int count_sram(struct sim_gpu *c, uint32_t gpu, uint32_t n, const struct victim *v,
                       struct err *e)
 {
-    int rc = check_victim(c, card, v, e);
+    int rc = check_victim(c, gpu, v, e);
     if (rc < 0)
         return rc;
     c->errors.sram += n;
@@ -161,7 +161,7 @@ static int count_sram(struct sim_card *c, uint32_t card, uint32_t n, const struc
     return 0;
 }
 
-static bool set_recovery(struct sim_card *c, const char *words)
+static bool set_recovery(struct sim_gpu *c, const char *words)
 {
     if (!take_word(&words, "recovery:"))
         return false;
@@ -173,7 +173,7 @@ static bool set_recovery(struct sim_card *c, const char *words)
     return false;
 }
 
-static bool set_fabric(struct sim_card *c, const char *words)
+static bool set_fabric(struct sim_gpu *c, const char *words)
 {
     for (uint32_t i = 0; i < sizeof fabric_words / sizeof *fabric_words; i++)
         if (strcmp(words, fabric_words[i]) == 0) {
@@ -184,7 +184,7 @@ static bool set_fabric(struct sim_card *c, const char *words)
     return false;
 }
 
-static bool set_bit(struct sim_card *c, const char *words)
+static bool set_bit(struct sim_gpu *c, const char *words)
 {
     for (size_t i = 0; i < sizeof fault_words / sizeof fault_words[0]; i++)
         if (strcmp(words, fault_words[i].word) == 0) {
@@ -195,7 +195,7 @@ static bool set_bit(struct sim_card *c, const char *words)
     return false;
 }
 
-static void clear(struct sim_card *c)
+static void clear(struct sim_gpu *c)
 {
     c->faults = 0;
     c->slow_ms = 0;
@@ -209,17 +209,17 @@ static void clear(struct sim_card *c)
         c->gi[i].sram_errors = 0;
 }
 
-int sim_fault_set(struct sim_state *st, uint32_t card, const char *words, struct err *e)
+int sim_fault_set(struct sim_state *st, uint32_t gpu, const char *words, struct err *e)
 {
-    struct sim_card *c = &st->cards[card];
+    struct sim_gpu *c = &st->gpus[gpu];
     struct victim v;
     uint32_t n;
     if (set_bit(c, words) || set_recovery(c, words) || set_fabric(c, words))
         return 0;
     if (takes_number(words, "xid", 100000, &n, &v))
-        return raise_xid(st, card, n, &v, e);
+        return raise_xid(st, gpu, n, &v, e);
     if (takes_number(words, "sram", 1000000, &n, &v))
-        return count_sram(c, card, n, &v, e);
+        return count_sram(c, gpu, n, &v, e);
     if (strcmp(words, "none") == 0) {
         clear(c);
     } else if (takes_number(words, "ecc", 1000000, &n, NULL)) {
@@ -236,7 +236,7 @@ int sim_fault_set(struct sim_state *st, uint32_t card, const char *words, struct
     } else if (takes_number(words, "host-pids", PID_MAX, &n, NULL)) {
         c->host_pid = n;
     } else if (takes_number(words, "sxid", 100000, &n, &v)) {
-        sim_event_add(st, card, SIM_EVENT_SXID, n, SIM_NO_INSTANCE, SIM_NO_INSTANCE);
+        sim_event_add(st, gpu, SIM_EVENT_SXID, n, SIM_NO_INSTANCE, SIM_NO_INSTANCE);
         st->events[st->last_event % SIM_EVENTS_MAX].severity = v.severity;
     } else {
         return unknown_fault(words, e);
@@ -250,7 +250,7 @@ static void tell_number(struct text *t, const char *word, uint32_t n)
         text_addf(t, "%s%s:%u", t->len ? " " : "", word, n);
 }
 
-void sim_fault_tell(const struct sim_card *c, struct text *ret)
+void sim_fault_format(const struct sim_gpu *c, struct text *ret)
 {
     for (size_t i = 0; i < sizeof fault_words / sizeof fault_words[0]; i++)
         if (c->faults & fault_words[i].bit)
@@ -268,28 +268,28 @@ void sim_fault_tell(const struct sim_card *c, struct text *ret)
         text_addf(ret, "%srecovery:%s", ret->len ? " " : "", recovery_words[c->errors.recovery]);
 }
 
-uint32_t sim_reported_pid(const struct sim_card *c, uint32_t pid)
+uint32_t sim_reported_pid(const struct sim_gpu *c, uint32_t pid)
 {
     if (c->host_pid)
         return c->host_pid;
     return c->faults & SIM_FAULT_HOST_PIDS ? (pid + PID_MAX / 2) % PID_MAX : pid;
 }
 
-void sim_fault_mend(struct sim_card *c, enum sim_mends how)
+void sim_fault_clear_after(struct sim_gpu *c, enum sim_recovery how)
 {
     c->errors.memory = c->errors.sram = 0;
     c->faults &= ~(uint32_t)SIM_FAULT_RETIRE_PENDING;
-    if (how == SIM_MENDS_REBOOT)
+    if (how == SIM_RECOVERY_REBOOT)
         c->fabric = SIM_FABRIC_READY;
-    if (how == SIM_MENDS_RESET)
+    if (how == SIM_RECOVERY_RESET)
         c->faults &=
             ~(uint32_t)(SIM_FAULT_LOST | SIM_FAULT_RESET_REQUIRED | SIM_FAULT_REMAP_PENDING);
-    if (how == SIM_MENDS_REBOOT) /* how the machine is made, and what only a hand can mend */
+    if (how == SIM_RECOVERY_REBOOT) /* how the machine is made, and what only a hand can mend */
         c->faults &= SIM_FAULT_PASSTHROUGH | SIM_FAULT_NVLINK | SIM_FAULT_REMAP_FAILED |
                      SIM_FAULT_HOT | SIM_FAULT_POWER_BRAKE | SIM_FAULT_HOST_PIDS |
                      SIM_FAULT_NO_ADMIN | SIM_FAULT_NVSWITCH;
-    if (how == SIM_MENDS_REBOOT ||
-        (how == SIM_MENDS_RESET && c->errors.recovery != NVML_GPU_RECOVERY_REBOOT &&
+    if (how == SIM_RECOVERY_REBOOT ||
+        (how == SIM_RECOVERY_RESET && c->errors.recovery != NVML_GPU_RECOVERY_REBOOT &&
          c->errors.recovery < RECOVERY_IMEX))
         c->errors.recovery = NVML_GPU_RECOVERY_NONE;
 }

@@ -8,7 +8,7 @@ static uint32_t larger(uint32_t a, uint32_t b)
     return a > b ? a : b;
 }
 
-static void fill_engines(struct sim_board *b)
+static void fill_engines(struct sim_gpu_model *b)
 {
     struct sim_engines max = { 0 };
     for (uint32_t i = 0; i < b->profile_count; i++) {
@@ -45,7 +45,7 @@ static bool has_start(const struct sim_profile *p, uint32_t start)
 }
 
 /* A whole, a half, a quarter or an eighth: instance ids are made from that. */
-static bool span_is_sound(const struct sim_board *b, struct sim_span s)
+static bool span_is_sound(const struct sim_gpu_model *b, struct sim_span s)
 {
     if (s.size == 0 || s.size > b->units || b->units % s.size != 0)
         return false;
@@ -54,7 +54,8 @@ static bool span_is_sound(const struct sim_board *b, struct sim_span s)
            s.start <= b->units - s.size;
 }
 
-static int check_ci_profiles(const struct sim_board *b, const struct sim_profile *p, struct err *e)
+static int check_ci_profiles(const struct sim_gpu_model *b, const struct sim_profile *p,
+                             struct err *e)
 {
     if (p->ci_count == 0 || p->ci_count > SIM_CI_PROFILES_MAX)
         return err_set(e, -EINVAL, "board %s: %s has %u compute instance profiles, not 1 to %d",
@@ -70,7 +71,7 @@ static int check_ci_profiles(const struct sim_board *b, const struct sim_profile
     return 0;
 }
 
-static int check_profile(const struct sim_board *b, struct sim_profile *p, struct err *e)
+static int check_profile(const struct sim_gpu_model *b, struct sim_profile *p, struct err *e)
 {
     if (p->name[0] == '\0' || p->slices == 0 || p->slices > b->slices || p->memory_mib == 0 ||
         p->max_instances == 0)
@@ -98,7 +99,7 @@ static int check_profile(const struct sim_board *b, struct sim_profile *p, struc
     return check_ci_profiles(b, p, e);
 }
 
-int sim_board_check(struct sim_board *b, struct err *e)
+int sim_gpu_model_check(struct sim_gpu_model *b, struct err *e)
 {
     if (b->key[0] == '\0' || b->name[0] == '\0' || b->memory_mib == 0 ||
         b->reserved_mib >= b->memory_mib)
@@ -120,7 +121,7 @@ int sim_board_check(struct sim_board *b, struct err *e)
     return 0;
 }
 
-const struct sim_profile *sim_board_profile(const struct sim_board *b, uint32_t id)
+const struct sim_profile *sim_gpu_model_profile(const struct sim_gpu_model *b, uint32_t id)
 {
     for (uint32_t i = 0; i < b->profile_count; i++)
         if (b->profiles[i].id == id)
@@ -128,7 +129,7 @@ const struct sim_profile *sim_board_profile(const struct sim_board *b, uint32_t 
     return NULL;
 }
 
-const struct sim_profile *sim_board_profile_at(const struct sim_board *b, uint32_t index)
+const struct sim_profile *sim_gpu_model_profile_at(const struct sim_gpu_model *b, uint32_t index)
 {
     for (uint32_t i = 0; i < b->profile_count; i++)
         if (b->profiles[i].index == index)
@@ -136,7 +137,8 @@ const struct sim_profile *sim_board_profile_at(const struct sim_board *b, uint32
     return NULL;
 }
 
-const struct sim_profile *sim_board_profile_named(const struct sim_board *b, const char *name)
+const struct sim_profile *sim_gpu_model_profile_named(const struct sim_gpu_model *b,
+                                                      const char *name)
 {
     for (uint32_t i = 0; i < b->profile_count; i++)
         if (strcmp(b->profiles[i].name, name) == 0)

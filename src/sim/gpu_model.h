@@ -77,7 +77,7 @@ enum sim_memory_kind {
     SIM_MEMORY_SYSTEM, /* the GPU uses system memory, and NVML reports no total */
 };
 
-struct sim_board {
+struct sim_gpu_model {
     char key[32];       /* "a100-80gb" */
     char name[64];      /* "NVIDIA A100-SXM4-80GB" */
     char arch_name[16]; /* "Ampere" */
@@ -93,7 +93,7 @@ struct sim_board {
     uint32_t cores_per_sm;      /* 0: not known */
     uint32_t units;             /* memory units; 0 without MIG */
     uint32_t slices;            /* compute slices; 0 without MIG */
-    struct sim_engines engines; /* all there are; sim_board_check fills 0s from the profiles */
+    struct sim_engines engines; /* all there are; sim_gpu_model_check fills 0s from the profiles */
     enum sim_mig_enable mig_enable;
     enum sim_memory_kind memory_kind;
     bool ecc;               /* memory with ECC */
@@ -120,13 +120,14 @@ struct sim_board {
  * with the profile and field named; the board is then half filled and of no
  * use.
  */
-int sim_board_check(struct sim_board *b, struct err *e);
+int sim_gpu_model_check(struct sim_gpu_model *b, struct err *e);
 
 /* The profile with this id, or with this NVML index; NULL when the board has none. */
-const struct sim_profile *sim_board_profile(const struct sim_board *b, uint32_t id);
-const struct sim_profile *sim_board_profile_at(const struct sim_board *b, uint32_t index);
+const struct sim_profile *sim_gpu_model_profile(const struct sim_gpu_model *b, uint32_t id);
+const struct sim_profile *sim_gpu_model_profile_at(const struct sim_gpu_model *b, uint32_t index);
 /* By name ("2g.20gb"), for tools. */
-const struct sim_profile *sim_board_profile_named(const struct sim_board *b, const char *name);
+const struct sim_profile *sim_gpu_model_profile_named(const struct sim_gpu_model *b,
+                                                      const char *name);
 
 const struct sim_ci_profile *sim_ci_profile(const struct sim_profile *p, uint32_t id);
 const struct sim_ci_profile *sim_ci_profile_at(const struct sim_profile *p, uint32_t index);

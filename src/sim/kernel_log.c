@@ -57,7 +57,7 @@ static void begin(struct writing *w, const char *module)
               clock_now().boot_us, module);
 }
 
-static void add_xid(struct writing *w, const struct sim_card *c, const struct sim_event *ev)
+static void add_xid(struct writing *w, const struct sim_gpu *c, const struct sim_event *ev)
 {
     auto_free char *name = name_of(ev->pid);
     begin(w, "NVRM");
@@ -86,10 +86,10 @@ static void add_sxid(struct writing *w, const struct sim_event *ev)
 {
     begin(w, "nvidia-nvswitch0");
     text_addf(&w->t, "SXid (PCI:0000:f0:00.0): %" PRIu64 ", %s, Link %02u simulated error\n",
-              ev->data, ev->severity == SIM_SEVERITY_FATAL ? "Fatal" : "Non-fatal", ev->card);
+              ev->data, ev->severity == SIM_SEVERITY_FATAL ? "Fatal" : "Non-fatal", ev->gpu);
 }
 
-static void add_lost(struct writing *w, const struct sim_card *c)
+static void add_lost(struct writing *w, const struct sim_gpu *c)
 {
     begin(w, "NVRM");
     text_addf(&w->t, "GPU %04x:%02x:%02x.0: GPU has fallen off the bus.\n", c->pci_domain,
@@ -102,13 +102,13 @@ static void add_all(struct writing *w, const struct sim_state *before,
     for (uint64_t seq = before->last_event + 1; seq <= after->last_event; seq++) {
         const struct sim_event *ev = &after->events[seq % SIM_EVENTS_MAX];
         if (ev->seq == seq && ev->type == nvmlEventTypeXidCriticalError)
-            add_xid(w, &after->cards[ev->card], ev);
+            add_xid(w, &after->gpus[ev->gpu], ev);
         if (ev->seq == seq && ev->type == SIM_EVENT_SXID)
             add_sxid(w, ev);
     }
-    for (uint32_t i = 0; i < after->card_count; i++)
-        if (after->cards[i].faults & ~before->cards[i].faults & SIM_FAULT_LOST)
-            add_lost(w, &after->cards[i]);
+    for (uint32_t i = 0; i < after->gpu_count; i++)
+        if (after->gpus[i].faults & ~before->gpus[i].faults & SIM_FAULT_LOST)
+            add_lost(w, &after->gpus[i]);
 }
 
 int kernel_log_faults(const struct machine *m, const struct sim_state *before,

@@ -41,8 +41,8 @@ char *machine_default_dir(void)
 
 static int check_file(const char *dir, const struct sim_file *f, struct err *e)
 {
-    if (f->magic != SIM_FILE_MAGIC || f->size != sizeof *f || f->board_count > SIM_BOARDS_MAX ||
-        f->card_count > SIM_CARDS_MAX)
+    if (f->magic != SIM_FILE_MAGIC || f->size != sizeof *f ||
+        f->gpu_model_count > SIM_GPU_MODELS_MAX || f->gpu_count > SIM_GPUS_MAX)
         return err_set(e, -EINVAL,
                        "%s/state is not a simulated machine of this version; take it down and up "
                        "again (divvy-sim down, divvy-sim up)",
@@ -110,22 +110,22 @@ const char *machine_dir(const struct machine *m)
     return m->dir;
 }
 
-const struct sim_board *machine_boards(const struct machine *m)
+const struct sim_gpu_model *machine_gpu_models(const struct machine *m)
 {
-    return m->file->boards;
+    return m->file->gpu_models;
 }
 
-uint32_t machine_board_count(const struct machine *m)
+uint32_t machine_gpu_model_count(const struct machine *m)
 {
-    return m->file->board_count;
+    return m->file->gpu_model_count;
 }
 
-uint32_t machine_card_count(const struct machine *m)
+uint32_t machine_gpu_count(const struct machine *m)
 {
-    return m->file->card_count;
+    return m->file->gpu_count;
 }
 
-bool machine_is_ours(const struct machine *m)
+bool machine_is_writable(const struct machine *m)
 {
     return faccessat(m->dir_fd, "state", W_OK, AT_EACCESS) == 0;
 }
@@ -166,19 +166,19 @@ void machine_read(const struct machine *m, struct sim_state *ret_state)
     read_slot(m, 0, sizeof *ret_state, ret_state);
 }
 
-void machine_card(const struct machine *m, uint32_t ordinal, struct sim_card *ret_card)
+void machine_gpu(const struct machine *m, uint32_t ordinal, struct sim_gpu *ret_gpu)
 {
-    read_slot(m, offsetof(struct sim_state, cards) + ordinal * sizeof *ret_card, sizeof *ret_card,
-              ret_card);
+    read_slot(m, offsetof(struct sim_state, gpus) + ordinal * sizeof *ret_gpu, sizeof *ret_gpu,
+              ret_gpu);
 }
 
-struct sim_answers *machine_answers(const struct machine *m)
+struct sim_overrides *machine_overrides(const struct machine *m)
 {
     uint32_t count;
     read_slot(m, offsetof(struct sim_state, answers.count), sizeof count, &count);
     if (count == 0)
         return NULL;
-    struct sim_answers *all = mem_new(sizeof *all);
+    struct sim_overrides *all = mem_new(sizeof *all);
     read_slot(m, offsetof(struct sim_state, answers), sizeof *all, all);
     return all;
 }
@@ -194,8 +194,8 @@ uint32_t machine_timeslice(const struct machine *m, uint32_t ordinal)
 {
     uint32_t timeslice;
     read_slot(m,
-              offsetof(struct sim_state, cards) + ordinal * sizeof(struct sim_card) +
-                  offsetof(struct sim_card, timeslice),
+              offsetof(struct sim_state, gpus) + ordinal * sizeof(struct sim_gpu) +
+                  offsetof(struct sim_gpu, timeslice),
               sizeof timeslice, &timeslice);
     return timeslice;
 }
@@ -223,7 +223,7 @@ uint64_t machine_last_event(const struct machine *m)
 
 void machine_profile_name(const struct machine *m, const char *name, char ret_name[64])
 {
-    struct sim_rename renames[SIM_RENAMES_MAX];
+    struct sim_profile_rename renames[SIM_RENAMES_MAX];
     uint32_t count;
     read_slot(m, offsetof(struct sim_state, rename_count), sizeof count, &count);
     read_slot(m, offsetof(struct sim_state, renames), sizeof renames, renames);
@@ -235,7 +235,7 @@ void machine_library_version(const struct machine *m, char ret_version[40])
     read_slot(m, offsetof(struct sim_state, installed.version), 40, ret_version);
 }
 
-bool machine_library_fits(const struct machine *m, const char *version)
+bool machine_library_is_compatible(const struct machine *m, const char *version)
 {
     char loaded[sizeof((struct sim_state *)0)->driver_version];
     read_slot(m, offsetof(struct sim_state, driver_version), sizeof loaded, loaded);
@@ -258,16 +258,16 @@ void machine_sleep(uint32_t ms)
         ;
 }
 
-void machine_gate(const struct machine *m, uint32_t ordinal, struct sim_card *ret_card)
+void machine_apply_delay_faults(const struct machine *m, uint32_t ordinal, struct sim_gpu *ret_gpu)
 {
     uint64_t version = machine_version(m);
-    machine_card(m, ordinal, ret_card);
-    if (ret_card->slow_ms > 0)
-        machine_sleep(ret_card->slow_ms);
-    while ((ret_card->faults & SIM_FAULT_HANG) && !machine_is_gone(m)) {
+    machine_gpu(m, ordinal, ret_gpu);
+    if (ret_gpu->slow_ms > 0)
+        machine_sleep(ret_gpu->slow_ms);
+    while ((ret_gpu->faults & SIM_FAULT_HANG) && !machine_is_gone(m)) {
         machine_wait(m, version, HANG_LOOK_MS);
         version = machine_version(m);
-        machine_card(m, ordinal, ret_card);
+        machine_gpu(m, ordinal, ret_gpu);
     }
 }
 

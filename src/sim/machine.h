@@ -26,9 +26,9 @@
  *
  *     struct machine *m;
  *     if (machine_open(NULL, &m, e) < 0) ...          // NULL: machine_default_dir()
- *     struct sim_card card;
- *     machine_card(m, 0, &card);
- *     const struct sim_board *board = &machine_boards(m)[card.board];
+ *     struct sim_gpu card;
+ *     machine_gpu(m, 0, &card);
+ *     const struct sim_gpu_model *board = &machine_gpu_models(m)[card.board];
  *     machine_close(m);
  *
  * Changing (all of it or nothing):
@@ -40,8 +40,8 @@
  *     if (rc == 0)
  *         rc = machine_edit_commit(&edit);            // otherwise: nothing changed
  *
- * A reboot is sim_reboot(edit.state, machine_boards(m)); a reset
- * sim_card_reset(edit.state, card, sim_card_busy(m, card)). Reboots forget
+ * A reboot is sim_reboot(edit.state, machine_gpu_models(m)); a reset
+ * sim_gpu_reset(edit.state, card, sim_gpu_busy(m, card)). Reboots forget
  * instances, faults, settings and registered processes; boards that keep their
  * MIG mode (SIM_MIG_GPU_RESET) come back in the pending one, others with MIG
  * off.
@@ -51,7 +51,7 @@
 
 #include "sim/state.h"
 
-#define SIM_BOARDS_MAX 16
+#define SIM_GPU_MODELS_MAX 16
 
 struct machine;
 
@@ -80,23 +80,23 @@ void machine_close(struct machine *m);
 
 const char *machine_dir(const struct machine *m);
 /* Never changes while the machine is up; valid until machine_close. */
-const struct sim_board *machine_boards(const struct machine *m);
-uint32_t machine_board_count(const struct machine *m);
-uint32_t machine_card_count(const struct machine *m);
+const struct sim_gpu_model *machine_gpu_models(const struct machine *m);
+uint32_t machine_gpu_model_count(const struct machine *m);
+uint32_t machine_gpu_count(const struct machine *m);
 /* May this process change the machine? (Its owner and root may.) */
-bool machine_is_ours(const struct machine *m);
+bool machine_is_writable(const struct machine *m);
 /* Taken down meanwhile? All reads then show the last state. */
 bool machine_is_gone(const struct machine *m);
-/* CLOCK_BOOTTIME of machine_make, microseconds. */
+/* CLOCK_BOOTTIME of machine_create, microseconds. */
 int64_t machine_up_us(const struct machine *m);
 
 /* A consistent copy of everything (about 100 kB). */
 void machine_read(const struct machine *m, struct sim_state *ret_state);
-/* A consistent copy of one card; ordinal < machine_card_count(). */
-void machine_card(const struct machine *m, uint32_t ordinal, struct sim_card *ret_card);
+/* A consistent copy of one card; ordinal < machine_gpu_count(). */
+void machine_gpu(const struct machine *m, uint32_t ordinal, struct sim_gpu *ret_gpu);
 
 /* A copy of the answers, which the caller frees; NULL when there are none. */
-struct sim_answers *machine_answers(const struct machine *m);
+struct sim_overrides *machine_overrides(const struct machine *m);
 
 /* Single numbers of the state, without a copy of it all. */
 uint32_t machine_branch(const struct machine *m); /* sim_branch() */
@@ -109,7 +109,7 @@ void machine_profile_name(const struct machine *m, const char *name, char ret_na
 /* Of the library that a program which starts now gets. */
 void machine_library_version(const struct machine *m, char ret_version[40]);
 /* Does a library of that version work with the driver that is loaded? */
-bool machine_library_fits(const struct machine *m, const char *version);
+bool machine_library_is_compatible(const struct machine *m, const char *version);
 
 /* Number of the present state; grows by one with every change. */
 uint64_t machine_version(const struct machine *m);
@@ -124,7 +124,7 @@ void machine_sleep(uint32_t ms);
  * card hangs, blocks until that fault is cleared or the machine is gone.
  * Returns the card as it is afterwards.
  */
-void machine_gate(const struct machine *m, uint32_t ordinal, struct sim_card *ret_card);
+void machine_apply_delay_faults(const struct machine *m, uint32_t ordinal, struct sim_gpu *ret_gpu);
 
 /*
  * Takes the lock and a copy to change. -EACCES when the caller is neither
@@ -142,15 +142,15 @@ int machine_lock(const struct machine *m, struct err *e);
 
 /* ---- making and removing (machine_create.c; not part of the driver library) ---- */
 
-struct machine_plan {
-    const struct sim_board *boards; /* checked with sim_board_check */
-    uint32_t board_count;
-    const uint32_t *cards; /* for each card, in PCI order, the position of its board */
-    uint32_t card_count;
-    const char *driver_version;        /* NULL: 550.163.01 */
-    uint32_t cuda_version;             /* 0: 12040 */
-    uint64_t seed;                     /* UUIDs and serials follow from this and the ordinal */
-    const struct sim_answers *answers; /* NULL: none */
+struct machine_spec {
+    const struct sim_gpu_model *gpu_models; /* checked with sim_gpu_model_check */
+    uint32_t gpu_model_count;
+    const uint32_t *gpus; /* for each card, in PCI order, the position of its board */
+    uint32_t gpu_count;
+    const char *driver_version;          /* NULL: 550.163.01 */
+    uint32_t cuda_version;               /* 0: 12040 */
+    uint64_t seed;                       /* UUIDs and serials follow from this and the ordinal */
+    const struct sim_overrides *answers; /* NULL: none */
     struct sim_host host;
 };
 
@@ -158,7 +158,7 @@ struct machine_plan {
  * Makes a machine in `dir` (which may exist): whole or not at all. All cards
  * have MIG off. -EEXIST when one is up there, -EINVAL for a bad plan.
  */
-int machine_make(const char *dir, const struct machine_plan *plan, struct err *e);
+int machine_create(const char *dir, const struct machine_spec *plan, struct err *e);
 
 /*
  * Takes the machine down: open handles see it gone; state, lock and procs are

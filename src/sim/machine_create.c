@@ -19,25 +19,25 @@
 #define FIRST_BUS 0x07U
 #define BUS_STEP 7U /* 32 cards end at bus 0xE0 */
 
-static int check_plan(const struct machine_plan *p, struct err *e)
+static int check_plan(const struct machine_spec *p, struct err *e)
 {
-    if (p->card_count == 0 || p->card_count > SIM_CARDS_MAX)
-        return err_set(e, -EINVAL, "a simulated machine has 1 to %d cards, not %u", SIM_CARDS_MAX,
-                       p->card_count);
-    if (p->host.first_minor + p->card_count > SIM_CARDS_MAX)
+    if (p->gpu_count == 0 || p->gpu_count > SIM_GPUS_MAX)
+        return err_set(e, -EINVAL, "a simulated machine has 1 to %d cards, not %u", SIM_GPUS_MAX,
+                       p->gpu_count);
+    if (p->host.first_minor + p->gpu_count > SIM_GPUS_MAX)
         return err_set(e, -EINVAL, "the highest minor number is %d; start at a lower one",
-                       SIM_CARDS_MAX - 1);
-    if (p->board_count == 0 || p->board_count > SIM_BOARDS_MAX)
+                       SIM_GPUS_MAX - 1);
+    if (p->gpu_model_count == 0 || p->gpu_model_count > SIM_GPU_MODELS_MAX)
         return err_set(e, -EINVAL, "a simulated machine has 1 to %d kinds of boards, not %u",
-                       SIM_BOARDS_MAX, p->board_count);
-    for (uint32_t i = 0; i < p->card_count; i++)
-        if (p->cards[i] >= p->board_count)
-            return err_set(e, -EINVAL, "card %u has board %u of %u", i, p->cards[i],
-                           p->board_count);
+                       SIM_GPU_MODELS_MAX, p->gpu_model_count);
+    for (uint32_t i = 0; i < p->gpu_count; i++)
+        if (p->gpus[i] >= p->gpu_model_count)
+            return err_set(e, -EINVAL, "card %u has board %u of %u", i, p->gpus[i],
+                           p->gpu_model_count);
     return 0;
 }
 
-static void name_card(struct sim_card *c, uint64_t seed, uint32_t ordinal)
+static void name_gpu(struct sim_gpu *c, uint64_t seed, uint32_t ordinal)
 {
     char identity[80];
     (void)snprintf(identity, sizeof identity, "divvy-sim card %llu/%u", (unsigned long long)seed,
@@ -53,22 +53,22 @@ static void name_card(struct sim_card *c, uint64_t seed, uint32_t ordinal)
                    (unsigned long long)(number % 1000000000000ULL));
 }
 
-static void plug_card(struct sim_card *c, const struct machine_plan *p, uint32_t ordinal)
+static void plug_gpu(struct sim_gpu *c, const struct machine_spec *p, uint32_t ordinal)
 {
-    c->board = p->cards[ordinal];
+    c->gpu_model = p->gpus[ordinal];
     c->minor = p->host.first_minor + ordinal;
     c->pci_bus = FIRST_BUS + BUS_STEP * c->minor;
-    name_card(c, p->seed, ordinal);
+    name_gpu(c, p->seed, ordinal);
 }
 
-static void fill(struct sim_file *f, const struct machine_plan *p)
+static void fill(struct sim_file *f, const struct machine_spec *p)
 {
     f->magic = SIM_FILE_MAGIC;
     f->size = sizeof *f;
     f->up_us = clock_now().boot_us;
-    f->board_count = p->board_count;
-    f->card_count = p->card_count;
-    memcpy(f->boards, p->boards, p->board_count * sizeof f->boards[0]);
+    f->gpu_model_count = p->gpu_model_count;
+    f->gpu_count = p->gpu_count;
+    memcpy(f->gpu_models, p->gpu_models, p->gpu_model_count * sizeof f->gpu_models[0]);
     struct sim_state *st = &f->slots[0];
     (void)snprintf(st->driver_version, sizeof st->driver_version, "%s",
                    p->driver_version ? p->driver_version : "550.163.01"); /* cut is all right */
@@ -79,9 +79,9 @@ static void fill(struct sim_file *f, const struct machine_plan *p)
     st->host = p->host;
     if (p->answers)
         st->answers = *p->answers;
-    st->card_count = p->card_count;
-    for (uint32_t i = 0; i < p->card_count; i++)
-        plug_card(&st->cards[i], p, i);
+    st->gpu_count = p->gpu_count;
+    for (uint32_t i = 0; i < p->gpu_count; i++)
+        plug_gpu(&st->gpus[i], p, i);
 }
 
 /* Sticky and for everybody, whatever the umask. */
@@ -113,7 +113,7 @@ static int open_dir(const char *dir, struct err *e)
     return fd < 0 ? err_sys(e, "cannot open %s", dir) : fd;
 }
 
-int machine_make(const char *dir, const struct machine_plan *plan, struct err *e)
+int machine_create(const char *dir, const struct machine_spec *plan, struct err *e)
 {
     int rc = check_plan(plan, e);
     if (rc == 0)
@@ -134,7 +134,7 @@ int machine_make(const char *dir, const struct machine_plan *plan, struct err *e
     fill(f, plan);
     rc = make_procs(dir_fd, dir, e);
     if (rc == 0)
-        rc = turns_make(dir_fd, dir, e);
+        rc = time_slicer_create_file(dir_fd, dir, e);
     if (rc == 0)
         rc = file_replace(dir_fd, "state", f, sizeof *f, 0644, e);
     if (rc == 0 && fchmodat(dir_fd, "state", 0644, 0) < 0)

@@ -19,11 +19,11 @@ struct sim_file {
     uint64_t magic;
     uint64_t size; /* sizeof(struct sim_file): another layout has another size */
     int64_t up_us;
-    uint32_t board_count;
-    uint32_t card_count;
+    uint32_t gpu_model_count;
+    uint32_t gpu_count;
     uint64_t active; /* atomic; its low half is also what machine_wait sleeps on */
     uint64_t gone;   /* atomic; not 0: the machine was taken down */
-    struct sim_board boards[SIM_BOARDS_MAX];
+    struct sim_gpu_model gpu_models[SIM_GPU_MODELS_MAX];
     struct sim_state slots[2];
 };
 

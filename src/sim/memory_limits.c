@@ -45,8 +45,8 @@ void sim_limits_read(const struct machine *m, struct sim_limits *ret)
         struct sim_limit one;
         int at = 0;
         *end = '\0';
-        if (sscanf(line, "%" SCNu32 " %" SCNu64 " %" SCNu64 " %" SCNu64 " %n", &one.card,
-                   &one.inode, &one.soft_bytes, &one.hard_bytes, &at) == 4 &&
+        if (sscanf(line, "%" SCNu32 " %" SCNu64 " %" SCNu64 " %" SCNu64 " %n", &one.gpu, &one.inode,
+                   &one.soft_bytes, &one.hard_bytes, &at) == 4 &&
             at > 0) {
             one.cgroup = line + at;
             add(ret, &one);
@@ -61,7 +61,7 @@ static int write_all(const struct machine *m, const struct sim_limits *l, struct
     if (dir < 0)
         return err_sys(e, "cannot open %s", machine_dir(m));
     for (size_t i = 0; i < l->count; i++)
-        text_addf(&t, "%" PRIu32 " %" PRIu64 " %" PRIu64 " %" PRIu64 " %s\n", l->list[i].card,
+        text_addf(&t, "%" PRIu32 " %" PRIu64 " %" PRIu64 " %" PRIu64 " %s\n", l->list[i].gpu,
                   l->list[i].inode, l->list[i].soft_bytes, l->list[i].hard_bytes,
                   l->list[i].cgroup);
     if (!l->count)
@@ -79,7 +79,7 @@ static uint64_t inode_of(const char *cgroup)
     return stat(cgroup, &st) == 0 && S_ISDIR(st.st_mode) ? st.st_ino : 0;
 }
 
-bool sim_limit_is_left(const struct sim_limit *l)
+bool sim_limit_is_orphaned(const struct sim_limit *l)
 {
     return inode_of(l->cgroup) != l->inode;
 }
@@ -126,12 +126,12 @@ static bool process_is(pid_t pid, const char *cgroup, match_fn match)
     return false;
 }
 
-uint64_t sim_limit_used(const struct sim_proc *procs, uint32_t count, uint32_t card,
+uint64_t sim_limit_used(const struct sim_proc *procs, uint32_t count, uint32_t gpu,
                         const char *cgroup)
 {
     uint64_t sum = 0;
     for (uint32_t i = 0; i < count; i++) {
-        uint64_t bytes = sim_memory_used(&procs[i], 1, card, SIM_NO_INSTANCE);
+        uint64_t bytes = sim_memory_used(&procs[i], 1, gpu, SIM_NO_INSTANCE);
         if (bytes && process_is(procs[i].pid, cgroup, is_below) &&
             __builtin_add_overflow(sum, bytes, &sum))
             return UINT64_MAX;
@@ -149,14 +149,14 @@ static int check_cgroup(const char *cgroup, struct err *e)
     return 0;
 }
 
-static int check_used(const struct machine *m, uint32_t card, const char *cgroup,
+static int check_used(const struct machine *m, uint32_t gpu, const char *cgroup,
                       uint64_t hard_bytes, struct err *e)
 {
     struct sim_proc *list = NULL;
     uint32_t count = 0;
     int rc = sim_procs_read(m, &list, &count, e);
     auto_free struct sim_proc *procs = list;
-    if (rc == 0 && sim_limit_used(procs, count, card, cgroup) > hard_bytes)
+    if (rc == 0 && sim_limit_used(procs, count, gpu, cgroup) > hard_bytes)
         return err_set(e, -EINVAL, "more than that is in use in %s", cgroup);
     return rc;
 }
@@ -165,7 +165,7 @@ static void put(struct sim_limits *l, const struct sim_limit *one)
 {
     for (size_t i = l->count; i > 0; i--) {
         struct sim_limit *old = &l->list[i - 1];
-        if (old->card != one->card || old->inode != one->inode)
+        if (old->gpu != one->gpu || old->inode != one->inode)
             continue;
         free(old->cgroup);
         *old = l->list[--l->count];
@@ -174,10 +174,10 @@ static void put(struct sim_limits *l, const struct sim_limit *one)
         add(l, one);
 }
 
-int sim_limit_set(const struct machine *m, uint32_t card, const char *cgroup, uint64_t soft_bytes,
+int sim_limit_set(const struct machine *m, uint32_t gpu, const char *cgroup, uint64_t soft_bytes,
                   uint64_t hard_bytes, struct err *e)
 {
-    if (!machine_is_ours(m))
+    if (!machine_is_writable(m))
         return err_set(e, -EACCES, "only the machine's owner and root may set limits");
     if (soft_bytes > hard_bytes)
         return err_set(e, -EINVAL, "the soft limit is above the hard one");
@@ -185,12 +185,12 @@ int sim_limit_set(const struct machine *m, uint32_t card, const char *cgroup, ui
     if (rc < 0)
         return rc;
     auto_close int lock_fd = machine_lock(m, e); /* nobody takes memory meanwhile */
-    rc = lock_fd < 0 ? lock_fd : check_used(m, card, cgroup, hard_bytes, e);
+    rc = lock_fd < 0 ? lock_fd : check_used(m, gpu, cgroup, hard_bytes, e);
     if (rc < 0)
         return rc;
     AUTO(sim_limits) struct sim_limits all;
     sim_limits_read(m, &all);
-    put(&all, &(struct sim_limit){ .card = card,
+    put(&all, &(struct sim_limit){ .gpu = gpu,
                                    .inode = inode_of(cgroup),
                                    .soft_bytes = soft_bytes,
                                    .hard_bytes = hard_bytes,
@@ -198,12 +198,12 @@ int sim_limit_set(const struct machine *m, uint32_t card, const char *cgroup, ui
     return write_all(m, &all, e);
 }
 
-const struct sim_limit *sim_limit_of(const struct sim_limits *l, uint32_t card, const char *cgroup)
+const struct sim_limit *sim_limit_of(const struct sim_limits *l, uint32_t gpu, const char *cgroup)
 {
     const struct sim_limit *found = NULL;
     for (size_t i = 0; i < l->count; i++) {
         const struct sim_limit *one = &l->list[i];
-        if (one->card == card && is_below(cgroup, one->cgroup) && !sim_limit_is_left(one) &&
+        if (one->gpu == gpu && is_below(cgroup, one->cgroup) && !sim_limit_is_orphaned(one) &&
             (!found || strlen(one->cgroup) > strlen(found->cgroup)))
             found = one;
     }
@@ -212,7 +212,7 @@ const struct sim_limit *sim_limit_of(const struct sim_limits *l, uint32_t card, 
 
 /* ---- holding ---- */
 
-int sim_limits_check(const struct machine *m, uint32_t card, uint64_t wanted,
+int sim_limits_check(const struct machine *m, uint32_t gpu, uint64_t wanted,
                      const struct sim_proc *procs, uint32_t count, struct err *e)
 {
     AUTO(sim_limits) struct sim_limits all;
@@ -222,32 +222,32 @@ int sim_limits_check(const struct machine *m, uint32_t card, uint64_t wanted,
     uint64_t have = 0;
     for (uint32_t i = 0; i < count; i++)
         if (procs[i].pid == getpid())
-            have = sim_memory_used(&procs[i], 1, card, SIM_NO_INSTANCE);
+            have = sim_memory_used(&procs[i], 1, gpu, SIM_NO_INSTANCE);
     if (wanted <= have)
         return 0; /* what is given back is never refused */
     for (size_t i = 0; i < all.count; i++) {
         const struct sim_limit *l = &all.list[i];
-        if (l->card != card || sim_limit_is_left(l) || !process_is(getpid(), l->cgroup, is_below))
+        if (l->gpu != gpu || sim_limit_is_orphaned(l) || !process_is(getpid(), l->cgroup, is_below))
             continue;
-        uint64_t others = sim_limit_used(procs, count, card, l->cgroup) - have;
+        uint64_t others = sim_limit_used(procs, count, gpu, l->cgroup) - have;
         if (others > l->hard_bytes || wanted > l->hard_bytes - others)
             return err_set(e, -ENOMEM, "%s may have %" PRIu64 " MiB of gpu%u", l->cgroup,
-                           l->hard_bytes >> 20, card);
+                           l->hard_bytes >> 20, gpu);
     }
     return 0;
 }
 
-bool sim_limit_shown(const struct machine *m, uint32_t card, const struct sim_proc *procs,
+bool sim_limit_shown(const struct machine *m, uint32_t gpu, const struct sim_proc *procs,
                      uint32_t count, uint64_t *ret_total, uint64_t *ret_used)
 {
     AUTO(sim_limits) struct sim_limits all;
     sim_limits_read(m, &all);
     for (size_t i = 0; i < all.count; i++) {
         const struct sim_limit *l = &all.list[i];
-        if (l->card != card || sim_limit_is_left(l) || !process_is(getpid(), l->cgroup, is_same))
+        if (l->gpu != gpu || sim_limit_is_orphaned(l) || !process_is(getpid(), l->cgroup, is_same))
             continue;
         *ret_total = l->hard_bytes;
-        *ret_used = sim_limit_used(procs, count, card, l->cgroup);
+        *ret_used = sim_limit_used(procs, count, gpu, l->cgroup);
         return true;
     }
     return false;

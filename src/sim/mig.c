@@ -5,7 +5,7 @@
 
 #include "host/nvml/nvml.h"
 
-uint32_t mig_gi_id(const struct sim_board *b, struct sim_span span)
+uint32_t mig_gi_id(const struct sim_gpu_model *b, struct sim_span span)
 {
     uint32_t parts = b->units / span.size; /* 1, 2, 4 or 8 */
     return parts - 1 + span.start / span.size;
@@ -31,7 +31,7 @@ struct taken {
     struct sim_engines engines;
 };
 
-static struct taken sum_taken(const struct sim_board *b, const struct sim_card *c,
+static struct taken sum_taken(const struct sim_gpu_model *b, const struct sim_gpu *c,
                               const struct sim_profile *p)
 {
     struct taken t = { 0 };
@@ -50,7 +50,7 @@ static struct taken sum_taken(const struct sim_board *b, const struct sim_card *
 }
 
 /* Copy engines are shared out, not counted: 8 on a card whose slices name 7. */
-static bool sums_allow(const struct sim_board *b, const struct taken *t,
+static bool sums_allow(const struct sim_gpu_model *b, const struct taken *t,
                        const struct sim_profile *p)
 {
     return t->instances < p->max_instances && t->slices + p->slices <= b->slices &&
@@ -60,7 +60,7 @@ static bool sums_allow(const struct sim_board *b, const struct taken *t,
            t->engines.ofa + p->engines.ofa <= b->engines.ofa;
 }
 
-static bool old_driver_forbids(const struct sim_board *b, const struct sim_card *c,
+static bool old_driver_forbids(const struct sim_gpu_model *b, const struct sim_gpu *c,
                                const struct sim_profile *p, uint32_t branch)
 {
     if (branch >= 510 || b->slices != 7 || (p->slices != 3 && p->slices != 4))
@@ -71,8 +71,8 @@ static bool old_driver_forbids(const struct sim_board *b, const struct sim_card 
     return false;
 }
 
-bool mig_gi_fits(const struct sim_board *b, const struct sim_card *c, const struct sim_profile *p,
-                 uint32_t start, uint32_t branch)
+bool mig_gi_fits(const struct sim_gpu_model *b, const struct sim_gpu *c,
+                 const struct sim_profile *p, uint32_t start, uint32_t branch)
 {
     const struct sim_span *span = placement_at(p, start);
     struct taken t = sum_taken(b, c, p);
@@ -85,10 +85,10 @@ bool mig_gi_fits(const struct sim_board *b, const struct sim_card *c, const stru
 }
 
 /* Placements of one profile never overlap each other, so taking any is as good as another. */
-uint32_t mig_gi_remaining(const struct sim_board *b, const struct sim_card *c,
+uint32_t mig_gi_remaining(const struct sim_gpu_model *b, const struct sim_gpu *c,
                           const struct sim_profile *p, uint32_t branch)
 {
-    struct sim_card copy = *c;
+    struct sim_gpu copy = *c;
     uint32_t n = 0;
     for (uint32_t i = 0; i < p->placement_count; i++) {
         struct sim_span span = p->placements[i];
@@ -101,7 +101,7 @@ uint32_t mig_gi_remaining(const struct sim_board *b, const struct sim_card *c,
     return n;
 }
 
-static uint32_t first_start(const struct sim_board *b, const struct sim_card *c,
+static uint32_t first_start(const struct sim_gpu_model *b, const struct sim_gpu *c,
                             const struct sim_profile *p, uint32_t branch)
 {
     for (uint32_t i = 0; i < p->start_count; i++)
@@ -110,12 +110,12 @@ static uint32_t first_start(const struct sim_board *b, const struct sim_card *c,
     return MIG_ANYWHERE;
 }
 
-int mig_gi_create(struct sim_state *st, const struct sim_board *boards, uint32_t card,
+int mig_gi_create(struct sim_state *st, const struct sim_gpu_model *gpu_models, uint32_t gpu,
                   uint32_t profile_id, uint32_t start, uint32_t *ret_gi)
 {
-    struct sim_card *c = &st->cards[card];
-    const struct sim_board *b = &boards[c->board];
-    const struct sim_profile *p = sim_board_profile(b, profile_id);
+    struct sim_gpu *c = &st->gpus[gpu];
+    const struct sim_gpu_model *b = &gpu_models[c->gpu_model];
+    const struct sim_profile *p = sim_gpu_model_profile(b, profile_id);
     if (!c->mig_current)
         return -EOPNOTSUPP;
     if (!p || (start != MIG_ANYWHERE && !placement_at(p, start)))
@@ -130,14 +130,14 @@ int mig_gi_create(struct sim_state *st, const struct sim_board *boards, uint32_t
                                  .incarnation = ++c->last_incarnation,
                                  .profile = (uint32_t)(p - b->profiles),
                                  .span = span };
-    sim_event_add(st, card, nvmlEventMigConfigChange, 0, id, SIM_NO_INSTANCE);
+    sim_event_add(st, gpu, nvmlEventMigConfigChange, 0, id, SIM_NO_INSTANCE);
     *ret_gi = id;
     return 0;
 }
 
-int mig_gi_destroy(struct sim_state *st, uint32_t card, uint32_t gi, bool busy)
+int mig_gi_destroy(struct sim_state *st, uint32_t gpu, uint32_t gi, bool busy)
 {
-    struct sim_card *c = &st->cards[card];
+    struct sim_gpu *c = &st->gpus[gpu];
     if (gi >= SIM_GI_MAX || !c->gi[gi].used)
         return -ENOENT;
     for (uint32_t i = 0; i < SIM_CI_MAX; i++)
@@ -147,7 +147,7 @@ int mig_gi_destroy(struct sim_state *st, uint32_t card, uint32_t gi, bool busy)
     if (c->faults & SIM_FAULT_DESTROY_LIES)
         return 0;
     c->gi[gi] = (struct sim_gi){ 0 };
-    sim_event_add(st, card, nvmlEventMigConfigChange, 0, gi, SIM_NO_INSTANCE);
+    sim_event_add(st, gpu, nvmlEventMigConfigChange, 0, gi, SIM_NO_INSTANCE);
     return 0;
 }
 
@@ -203,14 +203,14 @@ static int choose_ci_span(const struct sim_profile *p, const struct sim_gi *g,
     return known ? -ENOSPC : -EINVAL;
 }
 
-int mig_ci_create(struct sim_state *st, const struct sim_board *boards, uint32_t card, uint32_t gi,
-                  uint32_t ci_profile_id, uint32_t start, uint32_t *ret_ci)
+int mig_ci_create(struct sim_state *st, const struct sim_gpu_model *gpu_models, uint32_t gpu,
+                  uint32_t gi, uint32_t ci_profile_id, uint32_t start, uint32_t *ret_ci)
 {
-    struct sim_card *c = &st->cards[card];
+    struct sim_gpu *c = &st->gpus[gpu];
     if (gi >= SIM_GI_MAX || !c->gi[gi].used)
         return -ENOENT;
     struct sim_gi *g = &c->gi[gi];
-    const struct sim_profile *p = &boards[c->board].profiles[g->profile];
+    const struct sim_profile *p = &gpu_models[c->gpu_model].profiles[g->profile];
     const struct sim_ci_profile *cp = sim_ci_profile(p, ci_profile_id);
     struct sim_span span;
     if (!cp)
@@ -225,16 +225,16 @@ int mig_ci_create(struct sim_state *st, const struct sim_board *boards, uint32_t
                                      .incarnation = ++c->last_incarnation,
                                      .profile = (uint32_t)(cp - p->ci),
                                      .span = span };
-        sim_event_add(st, card, nvmlEventMigConfigChange, 0, gi, id);
+        sim_event_add(st, gpu, nvmlEventMigConfigChange, 0, gi, id);
         *ret_ci = id;
         return 0;
     }
     return -ENOSPC;
 }
 
-int mig_ci_destroy(struct sim_state *st, uint32_t card, uint32_t gi, uint32_t ci, bool busy)
+int mig_ci_destroy(struct sim_state *st, uint32_t gpu, uint32_t gi, uint32_t ci, bool busy)
 {
-    struct sim_card *c = &st->cards[card];
+    struct sim_gpu *c = &st->gpus[gpu];
     if (gi >= SIM_GI_MAX || ci >= SIM_CI_MAX || !c->gi[gi].used || !c->gi[gi].ci[ci].used)
         return -ENOENT;
     if (busy || c->faults & SIM_FAULT_SLICES_IN_USE)
@@ -242,11 +242,11 @@ int mig_ci_destroy(struct sim_state *st, uint32_t card, uint32_t gi, uint32_t ci
     if (c->faults & SIM_FAULT_DESTROY_LIES)
         return 0;
     c->gi[gi].ci[ci] = (struct sim_ci){ 0 };
-    sim_event_add(st, card, nvmlEventMigConfigChange, 0, gi, ci);
+    sim_event_add(st, gpu, nvmlEventMigConfigChange, 0, gi, ci);
     return 0;
 }
 
-bool mig_device_at(const struct sim_card *c, uint32_t index, uint32_t *ret_gi, uint32_t *ret_ci)
+bool mig_device_at(const struct sim_gpu *c, uint32_t index, uint32_t *ret_gi, uint32_t *ret_ci)
 {
     for (uint32_t gi = 0; gi < SIM_GI_MAX; gi++)
         for (uint32_t ci = 0; c->gi[gi].used && ci < SIM_CI_MAX; ci++)
@@ -258,7 +258,7 @@ bool mig_device_at(const struct sim_card *c, uint32_t index, uint32_t *ret_gi, u
     return false;
 }
 
-uint32_t mig_device_index(const struct sim_card *c, uint32_t gi, uint32_t ci)
+uint32_t mig_device_index(const struct sim_gpu *c, uint32_t gi, uint32_t ci)
 {
     uint32_t at_gi, at_ci;
     for (uint32_t i = 0; mig_device_at(c, i, &at_gi, &at_ci); i++)
@@ -267,7 +267,7 @@ uint32_t mig_device_index(const struct sim_card *c, uint32_t gi, uint32_t ci)
     return MIG_ANYWHERE;
 }
 
-const char *mig_device_profile(const struct sim_board *b, const struct sim_card *c, uint32_t gi,
+const char *mig_device_profile(const struct sim_gpu_model *b, const struct sim_gpu *c, uint32_t gi,
                                uint32_t ci)
 {
     const struct sim_gi *g = &c->gi[gi];

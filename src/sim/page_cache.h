@@ -12,6 +12,6 @@
 /* Records a use. Does nothing on other GPUs. The caller holds the machine's lock. */
 void page_cache_fill(const struct machine *m, const struct sim_use *use);
 
-uint64_t page_cache_bytes(const struct machine *m, uint32_t card);
+uint64_t page_cache_bytes(const struct machine *m, uint32_t gpu);
 
 #endif

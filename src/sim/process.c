@@ -41,7 +41,7 @@ static bool read_small(const char *path, char *buf, size_t size)
     return true;
 }
 
-bool sim_process_started(pid_t pid, uint64_t *ret_ticks)
+bool sim_process_start_time(pid_t pid, uint64_t *ret_ticks)
 {
     char path[48], buf[1024];
     /* The main thread's file: qemu-user makes up the start time in a process's own stat. */
@@ -133,7 +133,7 @@ static bool record_is_sane(const struct record *r, const struct machine *m)
     if (r->magic != RECORD_MAGIC || r->use_count == 0 || r->use_count > SIM_USES_MAX)
         return false;
     for (uint32_t i = 0; i < r->use_count; i++)
-        if (r->uses[i].card >= machine_card_count(m))
+        if (r->uses[i].gpu >= machine_gpu_count(m))
             return false;
     return true;
 }
@@ -176,7 +176,7 @@ static bool record_is_live(const struct record *r, pid_t pid, uid_t owner, uint3
 {
     uint64_t ticks;
     uid_t uid;
-    return r->boot == boot && sim_process_started(pid, &ticks) && ticks == r->start_ticks &&
+    return r->boot == boot && sim_process_start_time(pid, &ticks) && ticks == r->start_ticks &&
            effective_uid(pid, &uid) && uid == owner;
 }
 
@@ -243,27 +243,27 @@ int sim_procs_read(const struct machine *m, struct sim_proc **ret_procs, uint32_
 
 /* ---- registering ---- */
 
-static bool instance_exists(const struct sim_card *c, const struct sim_use *u)
+static bool instance_exists(const struct sim_gpu *c, const struct sim_use *u)
 {
     return c->mig_current && u->gi < SIM_GI_MAX && u->ci < SIM_CI_MAX && c->gi[u->gi].used &&
            c->gi[u->gi].ci[u->ci].used;
 }
 
-static int check_place(const struct machine *m, const struct sim_use *u, struct sim_card *ret_card,
+static int check_place(const struct machine *m, const struct sim_use *u, struct sim_gpu *ret_gpu,
                        struct err *e)
 {
-    if (u->card >= machine_card_count(m))
-        return err_set(e, -ENODEV, "there is no gpu%u; the machine has %u cards", u->card,
-                       machine_card_count(m));
-    machine_card(m, u->card, ret_card);
-    if (ret_card->faults & SIM_FAULT_LOST)
-        return err_set(e, -ENODEV, "gpu%u is lost", u->card);
+    if (u->gpu >= machine_gpu_count(m))
+        return err_set(e, -ENODEV, "there is no gpu%u; the machine has %u cards", u->gpu,
+                       machine_gpu_count(m));
+    machine_gpu(m, u->gpu, ret_gpu);
+    if (ret_gpu->faults & SIM_FAULT_LOST)
+        return err_set(e, -ENODEV, "gpu%u is lost", u->gpu);
     bool whole = u->gi == SIM_NO_INSTANCE && u->ci == SIM_NO_INSTANCE;
-    if (whole && ret_card->mig_current)
+    if (whole && ret_gpu->mig_current)
         return err_set(e, -EINVAL, "gpu%u has MIG on: only its compute instances can be used",
-                       u->card);
-    if (!whole && !instance_exists(ret_card, u))
-        return err_set(e, -ENOENT, "gpu%u has no compute instance %u in GPU instance %u", u->card,
+                       u->gpu);
+    if (!whole && !instance_exists(ret_gpu, u))
+        return err_set(e, -ENOENT, "gpu%u has no compute instance %u in GPU instance %u", u->gpu,
                        u->ci, u->gi);
     return 0;
 }
@@ -272,32 +272,32 @@ static bool others_use(const struct sim_proc *procs, uint32_t count, const struc
 {
     for (uint32_t i = 0; i < count; i++)
         for (uint32_t j = 0; procs[i].pid != getpid() && j < procs[i].use_count; j++)
-            if (procs[i].uses[j].card == u->card && procs[i].uses[j].gi == u->gi &&
+            if (procs[i].uses[j].gpu == u->gpu && procs[i].uses[j].gi == u->gi &&
                 procs[i].uses[j].ci == u->ci)
                 return true;
     return false;
 }
 
 static int check_memory(const struct machine *m, const struct sim_use *uses, uint32_t n,
-                        const struct sim_use *u, const struct sim_card *c,
+                        const struct sim_use *u, const struct sim_gpu *c,
                         const struct sim_proc *procs, uint32_t count, struct err *e)
 {
-    uint64_t usable = sim_memory_usable(&machine_boards(m)[c->board], c, u->gi);
+    uint64_t usable = sim_memory_usable(&machine_gpu_models(m)[c->gpu_model], c, u->gi);
     uint64_t wanted = 0, taken = 0;
     if (c->faults & SIM_FAULT_HALF_MEMORY)
         usable /= 2;
     if (c->faults & SIM_FAULT_EXTRA_MEMORY)
         usable *= 2;
     for (uint32_t i = 0; i < n; i++)
-        if (uses[i].card == u->card && uses[i].gi == u->gi &&
+        if (uses[i].gpu == u->gpu && uses[i].gi == u->gi &&
             __builtin_add_overflow(wanted, uses[i].memory_bytes, &wanted))
             wanted = UINT64_MAX;
     for (uint32_t i = 0; i < count; i++)
         if (procs[i].pid != getpid())
-            taken += sim_memory_used(&procs[i], 1, u->card, u->gi);
+            taken += sim_memory_used(&procs[i], 1, u->gpu, u->gi);
     if (taken > usable || wanted > usable - taken)
-        return err_set(e, -ENOMEM, "gpu%u has %llu MiB free there, %llu MiB were asked for",
-                       u->card, (unsigned long long)(taken > usable ? 0 : (usable - taken) >> 20),
+        return err_set(e, -ENOMEM, "gpu%u has %llu MiB free there, %llu MiB were asked for", u->gpu,
+                       (unsigned long long)(taken > usable ? 0 : (usable - taken) >> 20),
                        (unsigned long long)(wanted >> 20));
     return 0;
 }
@@ -310,18 +310,18 @@ static int check_uses(const struct machine *m, const struct sim_use *uses, uint3
     int rc = n > 0 ? sim_procs_read(m, &list, &count, e) : 0;
     auto_free struct sim_proc *procs = list;
     for (uint32_t i = 0; rc == 0 && i < n; i++) {
-        struct sim_card c;
+        struct sim_gpu c;
         rc = check_place(m, &uses[i], &c, e);
         if (rc == 0 && c.compute_mode == NVML_COMPUTEMODE_PROHIBITED)
-            rc = err_set(e, -EACCES, "gpu%u is in compute mode PROHIBITED", uses[i].card);
+            rc = err_set(e, -EACCES, "gpu%u is in compute mode PROHIBITED", uses[i].gpu);
         if (rc == 0 && c.compute_mode == NVML_COMPUTEMODE_EXCLUSIVE_PROCESS &&
             others_use(procs, count, &uses[i]))
             rc = err_set(e, -EBUSY, "gpu%u is in compute mode EXCLUSIVE_PROCESS and has a process",
-                         uses[i].card);
+                         uses[i].gpu);
         if (rc == 0)
             rc = check_memory(m, uses, n, &uses[i], &c, procs, count, e);
         if (rc == 0 && uses[i].gi == SIM_NO_INSTANCE)
-            rc = sim_limits_check(m, uses[i].card, uses[i].memory_bytes, procs, count, e);
+            rc = sim_limits_check(m, uses[i].gpu, uses[i].memory_bytes, procs, count, e);
     }
     return rc;
 }
@@ -359,7 +359,7 @@ int sim_use_set(struct machine *m, const struct sim_use *uses, uint32_t count, s
     struct record r = { .magic = RECORD_MAGIC, .use_count = count };
     if (count > SIM_USES_MAX)
         return err_set(e, -EINVAL, "a process can use %d instances, not %u", SIM_USES_MAX, count);
-    if (!sim_process_started(getpid(), &r.start_ticks))
+    if (!sim_process_start_time(getpid(), &r.start_ticks))
         return err_set(e, -ENOSYS, "/proc does not show when this process started");
     auto_close int lock_fd = machine_lock(m, e);
     if (lock_fd < 0)
@@ -384,7 +384,7 @@ int sim_use_set(struct machine *m, const struct sim_use *uses, uint32_t count, s
 
 /* ---- sums ---- */
 
-static bool any_use(const struct machine *m, uint32_t card, uint32_t gi, uint32_t ci)
+static bool any_use(const struct machine *m, uint32_t gpu, uint32_t gi, uint32_t ci)
 {
     struct sim_proc *list = NULL;
     uint32_t count = 0;
@@ -394,46 +394,47 @@ static bool any_use(const struct machine *m, uint32_t card, uint32_t gi, uint32_
     for (uint32_t i = 0; i < count; i++)
         for (uint32_t j = 0; j < procs[i].use_count; j++) {
             const struct sim_use *u = &procs[i].uses[j];
-            if (u->card == card && (gi == SIM_NO_INSTANCE || u->gi == gi) &&
+            if (u->gpu == gpu && (gi == SIM_NO_INSTANCE || u->gi == gi) &&
                 (ci == SIM_NO_INSTANCE || u->ci == ci))
                 return true;
         }
     return false;
 }
 
-bool sim_card_busy(const struct machine *m, uint32_t card)
+bool sim_gpu_busy(const struct machine *m, uint32_t gpu)
 {
-    return any_use(m, card, SIM_NO_INSTANCE, SIM_NO_INSTANCE);
+    return any_use(m, gpu, SIM_NO_INSTANCE, SIM_NO_INSTANCE);
 }
 
-bool sim_gi_busy(const struct machine *m, uint32_t card, uint32_t gi)
+bool sim_gi_busy(const struct machine *m, uint32_t gpu, uint32_t gi)
 {
-    return any_use(m, card, gi, SIM_NO_INSTANCE);
+    return any_use(m, gpu, gi, SIM_NO_INSTANCE);
 }
 
-bool sim_ci_busy(const struct machine *m, uint32_t card, uint32_t gi, uint32_t ci)
+bool sim_ci_busy(const struct machine *m, uint32_t gpu, uint32_t gi, uint32_t ci)
 {
-    return any_use(m, card, gi, ci);
+    return any_use(m, gpu, gi, ci);
 }
 
-uint64_t sim_memory_used(const struct sim_proc *procs, uint32_t count, uint32_t card, uint32_t gi)
+uint64_t sim_memory_used(const struct sim_proc *procs, uint32_t count, uint32_t gpu, uint32_t gi)
 {
     uint64_t sum = 0;
     for (uint32_t i = 0; i < count; i++)
         for (uint32_t j = 0; j < procs[i].use_count; j++) {
             const struct sim_use *u = &procs[i].uses[j];
-            if (u->card == card && (gi == SIM_NO_INSTANCE || u->gi == gi) &&
+            if (u->gpu == gpu && (gi == SIM_NO_INSTANCE || u->gi == gi) &&
                 __builtin_add_overflow(sum, u->memory_bytes, &sum))
                 return UINT64_MAX; /* somebody lies; no sum of theirs wraps to a small one */
         }
     return sum;
 }
 
-uint64_t sim_memory_usable(const struct sim_board *board, const struct sim_card *c, uint32_t gi)
+uint64_t sim_memory_usable(const struct sim_gpu_model *gpu_model, const struct sim_gpu *c,
+                           uint32_t gi)
 {
     if (gi < SIM_GI_MAX && c->gi[gi].used)
-        return (uint64_t)board->profiles[c->gi[gi].profile].memory_mib << 20;
-    return (uint64_t)(board->memory_mib - board->reserved_mib) << 20;
+        return (uint64_t)gpu_model->profiles[c->gi[gi].profile].memory_mib << 20;
+    return (uint64_t)(gpu_model->memory_mib - gpu_model->reserved_mib) << 20;
 }
 
 /* A compute instance's part of its GPU instance, or that one's of the card, in ppm. */
@@ -449,36 +450,37 @@ static uint64_t ci_ppm_of_gi(const struct sim_profile *p, const struct sim_gi *g
     return part_ppm(g->ci[ci].span.size, p->slices);
 }
 
-uint32_t sim_gi_load(const struct sim_board *board, const struct sim_card *c,
-                     const struct sim_proc *procs, uint32_t count, uint32_t card, uint32_t gi)
+uint32_t sim_gi_load(const struct sim_gpu_model *gpu_model, const struct sim_gpu *c,
+                     const struct sim_proc *procs, uint32_t count, uint32_t gpu, uint32_t gi)
 {
     const struct sim_gi *g = &c->gi[gi];
-    const struct sim_profile *p = &board->profiles[g->profile];
+    const struct sim_profile *p = &gpu_model->profiles[g->profile];
     uint64_t sum = 0;
     for (uint32_t i = 0; i < count; i++)
         for (uint32_t j = 0; j < procs[i].use_count; j++) {
             const struct sim_use *u = &procs[i].uses[j];
             uint32_t load = u->load_percent > 100 ? 100 : u->load_percent;
-            if (u->card == card && u->gi == gi)
+            if (u->gpu == gpu && u->gi == gi)
                 sum += load * ci_ppm_of_gi(p, g, u->ci) / 1000000;
         }
     return sum > 100 ? 100 : (uint32_t)sum;
 }
 
-uint32_t sim_card_load(const struct sim_board *board, const struct sim_card *c,
-                       const struct sim_proc *procs, uint32_t count, uint32_t card)
+uint32_t sim_gpu_load(const struct sim_gpu_model *gpu_model, const struct sim_gpu *c,
+                      const struct sim_proc *procs, uint32_t count, uint32_t gpu)
 {
     uint64_t sum = 0;
     if (!c->mig_current) {
         for (uint32_t i = 0; i < count; i++)
             for (uint32_t j = 0; j < procs[i].use_count; j++)
-                if (procs[i].uses[j].card == card)
+                if (procs[i].uses[j].gpu == gpu)
                     sum +=
                         procs[i].uses[j].load_percent > 100 ? 100 : procs[i].uses[j].load_percent;
     }
     for (uint32_t gi = 0; c->mig_current && gi < SIM_GI_MAX; gi++)
         if (c->gi[gi].used)
-            sum += sim_gi_load(board, c, procs, count, card, gi) *
-                   part_ppm(board->profiles[c->gi[gi].profile].slices, board->slices) / 1000000;
+            sum += sim_gi_load(gpu_model, c, procs, count, gpu, gi) *
+                   part_ppm(gpu_model->profiles[c->gi[gi].profile].slices, gpu_model->slices) /
+                   1000000;
     return sum > 100 ? 100 : (uint32_t)sum;
 }

@@ -32,8 +32,8 @@ enum sim_use_kind {
 };
 
 struct sim_use {
-    uint32_t card; /* ordinal */
-    uint32_t gi;   /* both SIM_NO_INSTANCE for the whole card */
+    uint32_t gpu; /* ordinal */
+    uint32_t gi;  /* both SIM_NO_INSTANCE for the whole card */
     uint32_t ci;
     uint32_t kind;         /* enum sim_use_kind */
     uint32_t load_percent; /* of its card or slice, 0 to 100 */
@@ -73,22 +73,23 @@ int sim_procs_read(const struct machine *m, struct sim_proc **ret_procs, uint32_
                    struct err *e);
 
 /* When a process began, as field 22 of /proc/PID/stat has it; false: it is gone, or hidden. */
-bool sim_process_started(pid_t pid, uint64_t *ret_ticks);
+bool sim_process_start_time(pid_t pid, uint64_t *ret_ticks);
 
 /* Does a live process use the card; the GPU instance; the compute instance? */
-bool sim_card_busy(const struct machine *m, uint32_t card);
-bool sim_gi_busy(const struct machine *m, uint32_t card, uint32_t gi);
-bool sim_ci_busy(const struct machine *m, uint32_t card, uint32_t gi, uint32_t ci);
+bool sim_gpu_busy(const struct machine *m, uint32_t gpu);
+bool sim_gi_busy(const struct machine *m, uint32_t gpu, uint32_t gi);
+bool sim_ci_busy(const struct machine *m, uint32_t gpu, uint32_t gi, uint32_t ci);
 
 /* Sums over `procs`: bytes used on the card (gi SIM_NO_INSTANCE: everywhere on it, else there). */
-uint64_t sim_memory_used(const struct sim_proc *procs, uint32_t count, uint32_t card, uint32_t gi);
+uint64_t sim_memory_used(const struct sim_proc *procs, uint32_t count, uint32_t gpu, uint32_t gi);
 /* Bytes that processes can have there: the GPU instance's memory, or the card's less the reserve. */
-uint64_t sim_memory_usable(const struct sim_board *board, const struct sim_card *c, uint32_t gi);
+uint64_t sim_memory_usable(const struct sim_gpu_model *gpu_model, const struct sim_gpu *c,
+                           uint32_t gi);
 /* Load of the whole card, 0 to 100: loads add up, each weighed by its slice's part of the card. */
-uint32_t sim_card_load(const struct sim_board *board, const struct sim_card *c,
-                       const struct sim_proc *procs, uint32_t count, uint32_t card);
+uint32_t sim_gpu_load(const struct sim_gpu_model *gpu_model, const struct sim_gpu *c,
+                      const struct sim_proc *procs, uint32_t count, uint32_t gpu);
 /* Load of one GPU instance, 0 to 100, relative to it. */
-uint32_t sim_gi_load(const struct sim_board *board, const struct sim_card *c,
-                     const struct sim_proc *procs, uint32_t count, uint32_t card, uint32_t gi);
+uint32_t sim_gi_load(const struct sim_gpu_model *gpu_model, const struct sim_gpu *c,
+                     const struct sim_proc *procs, uint32_t count, uint32_t gpu, uint32_t gi);
 
 #endif

@@ -8,24 +8,24 @@
 static const struct sim_server servers[] = {
     { .name = "hgx",
       .driver = "570.133.20",
-      .boards = { "h100-80gb-sxm:8" },
+      .gpu_models = { "h100-80gb-sxm:8" },
       .faults = { "nvswitch" },
       .mig_gpus = 1u << 6 | 1u << 7,
       .persistence = true },
     { .name = "lab",
       .driver = "535.161.08",
-      .boards = { "a100-80gb", "a100-40gb", "rtx4090:2" },
+      .gpu_models = { "a100-80gb", "a100-40gb", "rtx4090:2" },
       .faults = { "slow-start:50" },
       .host = { .drm = true } },
     { .name = "rented",
       .driver = "550.163.01",
-      .boards = { "h100-80gb-sxm" },
+      .gpu_models = { "h100-80gb-sxm" },
       .faults = { "no-admin", "host-pids" },
       .host = { .first_minor = 3 },
       .persistence = true },
     { .name = "unified",
       .driver = "580.95.05",
-      .boards = { "gb10", "gh200-96gb" },
+      .gpu_models = { "gb10", "gh200-96gb" },
       .persistence = true },
 };
 
@@ -45,8 +45,8 @@ int sim_server_find(const char *name, const struct sim_server **ret, struct err 
 int sim_server_apply(const struct sim_server *s, struct sim_state *st, struct err *e)
 {
     int rc = 0;
-    for (uint32_t i = 0; i < st->card_count; i++) {
-        struct sim_card *c = &st->cards[i];
+    for (uint32_t i = 0; i < st->gpu_count; i++) {
+        struct sim_gpu *c = &st->gpus[i];
         c->persistence = s->persistence;
         c->mig_current = c->mig_pending = s->mig_gpus & 1u << i;
         for (const char *const *fault = s->faults; *fault && rc >= 0; fault++)
@@ -67,7 +67,7 @@ int sim_host_parse(const char *list, struct sim_host *host, struct err *e)
         else if (text_same(word, "wsl2"))
             host->wsl2 = true;
         else if (text_starts(word, "minor:"))
-            rc = text_parse_u64(word + strlen("minor:"), 0, SIM_CARDS_MAX - 1, "minor", &minor, e);
+            rc = text_parse_u64(word + strlen("minor:"), 0, SIM_GPUS_MAX - 1, "minor", &minor, e);
         else
             rc = err_set(e, -EINVAL, "--with: unknown feature '%.64s'; use drm, wsl2 or minor:N",
                          word);

@@ -9,8 +9,8 @@
 struct sim_server {
     const char *name;
     const char *driver;
-    const char *boards[4]; /* as on the command line; ends with NULL */
-    const char *faults[4]; /* of every GPU; ends with NULL */
+    const char *gpu_models[4]; /* as on the command line; ends with NULL */
+    const char *faults[4];     /* of every GPU; ends with NULL */
     struct sim_host host;
     uint32_t mig_gpus; /* MIG is enabled on these, one bit per ordinal */
     bool persistence;

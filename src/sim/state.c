@@ -23,21 +23,21 @@ bool sim_branch_plans_without_mig(const struct sim_state *st)
     return sim_branch(st) >= 550;
 }
 
-void sim_event_add(struct sim_state *st, uint32_t card, uint64_t type, uint64_t data, uint32_t gi,
+void sim_event_add(struct sim_state *st, uint32_t gpu, uint64_t type, uint64_t data, uint32_t gi,
                    uint32_t ci)
 {
     st->last_event++;
     st->events[st->last_event % SIM_EVENTS_MAX] = (struct sim_event){
-        .seq = st->last_event, .type = type, .data = data, .card = card, .gi = gi, .ci = ci
+        .seq = st->last_event, .type = type, .data = data, .gpu = gpu, .gi = gi, .ci = ci
     };
 }
 
-static void config_changed(struct sim_state *st, uint32_t card)
+static void config_changed(struct sim_state *st, uint32_t gpu)
 {
-    sim_event_add(st, card, nvmlEventMigConfigChange, 0, SIM_NO_INSTANCE, SIM_NO_INSTANCE);
+    sim_event_add(st, gpu, nvmlEventMigConfigChange, 0, SIM_NO_INSTANCE, SIM_NO_INSTANCE);
 }
 
-uint32_t sim_card_instances(const struct sim_card *c)
+uint32_t sim_gpu_instances(const struct sim_gpu *c)
 {
     uint32_t n = 0;
     for (uint32_t i = 0; i < SIM_GI_MAX; i++)
@@ -45,49 +45,49 @@ uint32_t sim_card_instances(const struct sim_card *c)
     return n;
 }
 
-static void forget_instances(struct sim_card *c)
+static void forget_instances(struct sim_gpu *c)
 {
     memset(c->gi, 0, sizeof c->gi);
 }
 
-int sim_card_set_mig(struct sim_state *st, const struct sim_board *boards, uint32_t card, bool on,
-                     bool busy)
+int sim_gpu_set_mig(struct sim_state *st, const struct sim_gpu_model *gpu_models, uint32_t gpu,
+                    bool on, bool busy)
 {
-    struct sim_card *c = &st->cards[card];
-    if (boards[c->board].mig_enable == SIM_MIG_NONE)
+    struct sim_gpu *c = &st->gpus[gpu];
+    if (gpu_models[c->gpu_model].mig_enable == SIM_MIG_NONE)
         return -EOPNOTSUPP;
     c->mig_pending = on;
     if (c->mig_current == on)
         return 0;
-    if (busy || (c->faults & SIM_FAULT_IN_USE) || sim_card_instances(c) > 0)
+    if (busy || (c->faults & SIM_FAULT_IN_USE) || sim_gpu_instances(c) > 0)
         return -EBUSY;
-    bool pends =
-        c->faults & SIM_FAULT_PASSTHROUGH && boards[c->board].mig_enable == SIM_MIG_GPU_RESET;
+    bool pends = c->faults & SIM_FAULT_PASSTHROUGH &&
+                 gpu_models[c->gpu_model].mig_enable == SIM_MIG_GPU_RESET;
     if (c->faults & SIM_FAULT_RESET_REQUIRED || pends)
         return -EINPROGRESS;
     c->mig_current = on;
-    config_changed(st, card);
+    config_changed(st, gpu);
     return 0;
 }
 
-int sim_card_reset(struct sim_state *st, uint32_t card, bool busy)
+int sim_gpu_reset(struct sim_state *st, uint32_t gpu, bool busy)
 {
-    struct sim_card *c = &st->cards[card];
+    struct sim_gpu *c = &st->gpus[gpu];
     if (busy || (c->faults & SIM_FAULT_IN_USE))
         return -EBUSY;
     if (c->faults & SIM_FAULT_PASSTHROUGH)
         return -EOPNOTSUPP;
-    bool changes = c->mig_current != c->mig_pending || sim_card_instances(c) > 0;
+    bool changes = c->mig_current != c->mig_pending || sim_gpu_instances(c) > 0;
     forget_instances(c);
     c->leak_mib = 0;
-    sim_fault_mend(c, SIM_MENDS_RESET);
+    sim_fault_clear_after(c, SIM_RECOVERY_RESET);
     c->mig_current = c->mig_pending;
     if (changes)
-        config_changed(st, card);
+        config_changed(st, gpu);
     return 0;
 }
 
-void sim_profile_name(const struct sim_rename *renames, uint32_t count, const char *name,
+void sim_profile_name(const struct sim_profile_rename *renames, uint32_t count, const char *name,
                       char ret_name[64])
 {
     const char *part = strstr(name, "c.");
@@ -100,25 +100,25 @@ void sim_profile_name(const struct sim_rename *renames, uint32_t count, const ch
 
 static void load_driver(struct sim_state *st)
 {
-    const struct sim_package *p = &st->installed;
+    const struct sim_driver_package *p = &st->installed;
     memcpy(st->driver_version, p->version, sizeof st->driver_version);
     st->cuda_version = p->cuda_version;
     memcpy(st->renames, p->renames, sizeof st->renames);
     st->rename_count = p->rename_count;
-    for (uint32_t i = 0; i < st->card_count; i++)
-        st->cards[i].uuid_series = p->uuid_series;
+    for (uint32_t i = 0; i < st->gpu_count; i++)
+        st->gpus[i].uuid_series = p->uuid_series;
 }
 
-void sim_reload(struct sim_state *st, const struct sim_board *boards)
+void sim_reload(struct sim_state *st, const struct sim_gpu_model *gpu_models)
 {
     st->boot++;
     load_driver(st);
-    for (uint32_t i = 0; i < st->card_count; i++) {
-        struct sim_card *c = &st->cards[i];
+    for (uint32_t i = 0; i < st->gpu_count; i++) {
+        struct sim_gpu *c = &st->gpus[i];
         forget_instances(c);
         c->leak_mib = 0;
-        sim_fault_mend(c, SIM_MENDS_RELOAD);
-        bool kept = boards[c->board].mig_enable == SIM_MIG_GPU_RESET && c->mig_pending;
+        sim_fault_clear_after(c, SIM_RECOVERY_RELOAD);
+        bool kept = gpu_models[c->gpu_model].mig_enable == SIM_MIG_GPU_RESET && c->mig_pending;
         c->mig_current = c->mig_pending = kept;
         c->persistence = false;
         c->compute_mode = NVML_COMPUTEMODE_DEFAULT;
@@ -129,24 +129,24 @@ void sim_reload(struct sim_state *st, const struct sim_board *boards)
     }
 }
 
-void sim_reboot(struct sim_state *st, const struct sim_board *boards)
+void sim_reboot(struct sim_state *st, const struct sim_gpu_model *gpu_models)
 {
-    sim_reload(st, boards);
-    for (uint32_t i = 0; i < st->card_count; i++) {
-        struct sim_card *c = &st->cards[i];
-        sim_fault_mend(c, SIM_MENDS_REBOOT);
+    sim_reload(st, gpu_models);
+    for (uint32_t i = 0; i < st->gpu_count; i++) {
+        struct sim_gpu *c = &st->gpus[i];
+        sim_fault_clear_after(c, SIM_RECOVERY_REBOOT);
         c->slow_ms = 0;
         c->fail_create_nth = 0;
         c->last_xid = 0;
     }
 }
 
-bool sim_create_fails(struct sim_card *c)
+bool sim_create_fails(struct sim_gpu *c)
 {
     return c->fail_create_nth > 0 && --c->fail_create_nth == 0;
 }
 
-void sim_mig_uuid(const struct sim_card *c, uint32_t gi, uint32_t ci, char ret_uuid[48])
+void sim_mig_uuid(const struct sim_gpu *c, uint32_t gi, uint32_t ci, char ret_uuid[48])
 {
     char identity[128];
     char text[UUID_TEXT_SIZE];

@@ -25,10 +25,10 @@
 
 /* ---- pure ---- */
 
-int64_t sim_turn_us(uint32_t timeslice)
+int64_t sim_quantum_us(uint32_t timeslice)
 {
-    static const int64_t lengths[] = { SIM_TURN_US, SIM_TURN_US / 2, SIM_TURN_US * 2,
-                                       SIM_TURN_US * 4 }; /* the real ones are not published */
+    static const int64_t lengths[] = { SIM_QUANTUM_US, SIM_QUANTUM_US / 2, SIM_QUANTUM_US * 2,
+                                       SIM_QUANTUM_US * 4 }; /* the real ones are not published */
     return lengths[timeslice < 4 ? timeslice : 0];
 }
 
@@ -37,14 +37,14 @@ static int64_t left_of(const struct sim_runner *r)
     return r->pid ? r->asked_us - r->done_us : 0;
 }
 
-int64_t sim_lane_add(struct sim_lane *l, uint32_t runner, int64_t length_us)
+int64_t sim_runqueue_add(struct sim_runqueue *l, uint32_t runner, int64_t length_us)
 {
     l->runners[runner].asked_us += length_us;
     return l->runners[runner].asked_us;
 }
 
 /* The next one with work behind `from`, which comes last itself. */
-static uint32_t next_runner(const struct sim_lane *l, uint32_t from)
+static uint32_t next_runner(const struct sim_runqueue *l, uint32_t from)
 {
     for (uint32_t i = 1; i <= SIM_RUNNERS_MAX; i++) {
         uint32_t at = (from + i) % SIM_RUNNERS_MAX;
@@ -59,37 +59,37 @@ static int64_t least(int64_t a, int64_t b)
     return a < b ? a : b;
 }
 
-void sim_lane_go(struct sim_lane *l, int64_t now_us, int64_t turn_us)
+void sim_runqueue_advance(struct sim_runqueue *l, int64_t now_us, int64_t turn_us)
 {
     while (l->at_us < now_us) {
         struct sim_runner *r = &l->runners[l->turn];
-        if (left_of(r) <= 0 || l->turn_left_us <= 0) {
+        if (left_of(r) <= 0 || l->quantum_left_us <= 0) {
             uint32_t next = next_runner(l, l->turn);
             if (next == NOBODY) {
                 l->at_us = now_us;
                 return;
             }
             l->turn = next;
-            l->turn_left_us = turn_us;
+            l->quantum_left_us = turn_us;
             continue;
         }
-        int64_t step = least(least(left_of(r), l->turn_left_us), now_us - l->at_us);
+        int64_t step = least(least(left_of(r), l->quantum_left_us), now_us - l->at_us);
         r->done_us += step;
-        l->turn_left_us -= step;
+        l->quantum_left_us -= step;
         l->at_us += step;
         if (left_of(r) == 0)
-            l->turn_left_us = 0; /* what he asks for next is for his next turn */
+            l->quantum_left_us = 0; /* what he asks for next is for his next turn */
     }
 }
 
-int64_t sim_lane_end(const struct sim_lane *l, uint32_t runner, int64_t target_us, int64_t until_us,
-                     int64_t turn_us)
+int64_t sim_runqueue_finish_time(const struct sim_runqueue *l, uint32_t runner, int64_t target_us,
+                                 int64_t until_us, int64_t turn_us)
 {
-    struct sim_lane ahead = *l;
+    struct sim_runqueue ahead = *l;
     while (ahead.runners[runner].done_us < target_us && ahead.at_us < until_us)
-        sim_lane_go(&ahead,
-                    least(until_us, ahead.at_us + target_us - ahead.runners[runner].done_us),
-                    turn_us);
+        sim_runqueue_advance(
+            &ahead, least(until_us, ahead.at_us + target_us - ahead.runners[runner].done_us),
+            turn_us);
     return ahead.at_us;
 }
 
@@ -98,16 +98,16 @@ int64_t sim_lane_end(const struct sim_lane *l, uint32_t runner, int64_t target_u
 struct turns_file {
     int32_t holder; /* atomic: the process that changes it; 0: nobody */
     uint32_t reserved;
-    struct sim_lane lanes[LANES_MAX];
+    struct sim_runqueue lanes[LANES_MAX];
 };
 
-struct turns {
+struct time_slicer {
     const struct machine *machine;
     struct turns_file *file;
     bool shared; /* else it is this process's own memory */
 };
 
-int turns_make(int dir_fd, const char *dir, struct err *e)
+int time_slicer_create_file(int dir_fd, const char *dir, struct err *e)
 {
     auto_close int fd =
         openat(dir_fd, "turns", O_RDWR | O_CREAT | O_TRUNC | O_CLOEXEC | O_NOFOLLOW, 0600);
@@ -116,9 +116,9 @@ int turns_make(int dir_fd, const char *dir, struct err *e)
     return 0;
 }
 
-struct turns *turns_open(const struct machine *m)
+struct time_slicer *time_slicer_open(const struct machine *m)
 {
-    struct turns *t = mem_new(sizeof *t);
+    struct time_slicer *t = mem_new(sizeof *t);
     auto_free char *path = text_fmt("%s/turns", machine_dir(m));
     auto_close int fd = open(path, O_RDWR | O_CLOEXEC | O_NOFOLLOW);
     struct stat st;
@@ -131,7 +131,7 @@ struct turns *turns_open(const struct machine *m)
     return t;
 }
 
-void turns_close(struct turns *t)
+void time_slicer_close(struct time_slicer *t)
 {
     if (!t)
         return;
@@ -148,7 +148,7 @@ static void pause_us(long us)
 }
 
 /* Held for less than a microsecond, but by whoever was killed with it. */
-static void lock(struct turns *t)
+static void lock(struct time_slicer *t)
 {
     int32_t me = getpid();
     for (;;) {
@@ -163,17 +163,18 @@ static void lock(struct turns *t)
     }
 }
 
-static void unlock(struct turns *t)
+static void unlock(struct time_slicer *t)
 {
     __atomic_store_n(&t->file->holder, 0, __ATOMIC_RELEASE);
 }
 
-static bool is_here(const struct sim_lane *l, const struct sim_seat *s)
+static bool is_here(const struct sim_runqueue *l, const struct sim_runner_id *s)
 {
-    return l->used && l->card == s->card && l->gi == s->gi && l->ci == s->ci;
+    return l->used && l->gpu == s->gpu && l->gi == s->gi && l->ci == s->ci;
 }
 
-static struct sim_lane *find_lane(struct turns *t, const struct sim_seat *s, int64_t now_us)
+static struct sim_runqueue *find_lane(struct time_slicer *t, const struct sim_runner_id *s,
+                                      int64_t now_us)
 {
     size_t at = LANES_MAX;
     for (size_t i = 0; i < LANES_MAX; i++) {
@@ -185,10 +186,10 @@ static struct sim_lane *find_lane(struct turns *t, const struct sim_seat *s, int
             at = i;
     }
     /* 0: more places than there can be, so somebody wrote here */
-    struct sim_lane *found = &t->file->lanes[at < LANES_MAX ? at : 0];
+    struct sim_runqueue *found = &t->file->lanes[at < LANES_MAX ? at : 0];
     if (!is_here(found, s))
-        *found = (struct sim_lane){
-            .card = s->card, .gi = s->gi, .ci = s->ci, .used = 1, .at_us = now_us
+        *found = (struct sim_runqueue){
+            .gpu = s->gpu, .gi = s->gi, .ci = s->ci, .used = 1, .at_us = now_us
         };
     if (found->turn >= SIM_RUNNERS_MAX || found->at_us > now_us + BACK_US ||
         found->at_us < now_us - BACK_US)
@@ -196,17 +197,17 @@ static struct sim_lane *find_lane(struct turns *t, const struct sim_seat *s, int
     return found;
 }
 
-static void take_out_dead(struct sim_lane *l)
+static void take_out_dead(struct sim_runqueue *l)
 {
     for (uint32_t i = 0; i < SIM_RUNNERS_MAX; i++) {
         struct sim_runner *r = &l->runners[i];
         uint64_t ticks = 0;
-        if (r->pid && (!sim_process_started(r->pid, &ticks) || ticks != r->start_ticks))
+        if (r->pid && (!sim_process_start_time(r->pid, &ticks) || ticks != r->start_ticks))
             *r = (struct sim_runner){ .pid = 0 };
     }
 }
 
-static uint32_t find_runner(const struct sim_lane *l, const struct sim_seat *s)
+static uint32_t find_runner(const struct sim_runqueue *l, const struct sim_runner_id *s)
 {
     for (uint32_t i = 0; i < SIM_RUNNERS_MAX; i++)
         if (l->runners[i].pid == s->pid && l->runners[i].start_ticks == s->start_ticks)
@@ -215,7 +216,7 @@ static uint32_t find_runner(const struct sim_lane *l, const struct sim_seat *s)
 }
 
 /* The caller's place; the last one is for all who find no other. */
-static uint32_t sit_down(struct sim_lane *l, const struct sim_seat *s)
+static uint32_t sit_down(struct sim_runqueue *l, const struct sim_runner_id *s)
 {
     uint32_t at = find_runner(l, s);
     for (uint32_t i = 0; at == NOBODY && i < SIM_RUNNERS_MAX; i++)
@@ -226,45 +227,46 @@ static uint32_t sit_down(struct sim_lane *l, const struct sim_seat *s)
     return at;
 }
 
-static bool is_alone(const struct sim_lane *l, uint32_t runner)
+static bool is_alone(const struct sim_runqueue *l, uint32_t runner)
 {
     return next_runner(l, runner) == runner;
 }
 
-int64_t turns_add(struct turns *t, const struct sim_seat *s, int64_t length_us)
+int64_t time_slicer_add(struct time_slicer *t, const struct sim_runner_id *s, int64_t length_us)
 {
     int64_t now_us = clock_now().boot_us;
-    int64_t turn_us = sim_turn_us(machine_timeslice(t->machine, s->card));
+    int64_t turn_us = sim_quantum_us(machine_timeslice(t->machine, s->gpu));
     lock(t);
-    struct sim_lane *l = find_lane(t, s, now_us);
-    sim_lane_go(l, now_us, turn_us);
-    int64_t target_us = sim_lane_add(l, sit_down(l, s), length_us);
+    struct sim_runqueue *l = find_lane(t, s, now_us);
+    sim_runqueue_advance(l, now_us, turn_us);
+    int64_t target_us = sim_runqueue_add(l, sit_down(l, s), length_us);
     unlock(t);
     return target_us;
 }
 
-int64_t turns_done(struct turns *t, const struct sim_seat *s, int64_t target_us,
-                   int64_t *ret_look_us)
+int64_t time_slicer_progress(struct time_slicer *t, const struct sim_runner_id *s,
+                             int64_t target_us, int64_t *ret_look_us)
 {
     int64_t now_us = clock_now().boot_us;
-    int64_t turn_us = sim_turn_us(machine_timeslice(t->machine, s->card));
+    int64_t turn_us = sim_quantum_us(machine_timeslice(t->machine, s->gpu));
     lock(t);
-    struct sim_lane *l = find_lane(t, s, now_us);
+    struct sim_runqueue *l = find_lane(t, s, now_us);
     uint32_t me = find_runner(l, s);
     if (me != NOBODY && !is_alone(l, me))
         take_out_dead(l);
-    sim_lane_go(l, now_us, turn_us);
+    sim_runqueue_advance(l, now_us, turn_us);
     int64_t done_us = me == NOBODY ? target_us : l->runners[me].done_us;
     int64_t until_us = me != NOBODY && is_alone(l, me) ? now_us + LOOK_ALONE_US : now_us + LOOK_US;
-    *ret_look_us = done_us >= target_us ? 0 : sim_lane_end(l, me, target_us, until_us, turn_us);
+    *ret_look_us =
+        done_us >= target_us ? 0 : sim_runqueue_finish_time(l, me, target_us, until_us, turn_us);
     unlock(t);
     return done_us;
 }
 
-void turns_leave(struct turns *t, const struct sim_seat *s)
+void time_slicer_leave(struct time_slicer *t, const struct sim_runner_id *s)
 {
     lock(t);
-    struct sim_lane *l = find_lane(t, s, clock_now().boot_us);
+    struct sim_runqueue *l = find_lane(t, s, clock_now().boot_us);
     uint32_t me = find_runner(l, s);
     if (me != NOBODY)
         l->runners[me] = (struct sim_runner){ .pid = 0 };

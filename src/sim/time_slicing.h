@@ -6,11 +6,11 @@
  * Who has nothing to do is passed over, and his time is the others'.
  *
  * Nobody's kernels run here, so nobody has to keep time either: what has been done until
- * now is worked out whenever somebody asks. That is pure, on a struct sim_lane and a time
+ * now is worked out whenever somebody asks. That is pure, on a struct sim_runqueue and a time
  * that is handed in:
  *
- *     int64_t mine = sim_lane_add(&lane, 0, 3000);      // 3 ms of work for runner 0
- *     sim_lane_go(&lane, now_us, SIM_TURN_US);
+ *     int64_t mine = sim_runqueue_add(&lane, 0, 3000);      // 3 ms of work for runner 0
+ *     sim_runqueue_advance(&lane, now_us, SIM_QUANTUM_US);
  *     bool over = lane.runners[0].done_us >= mine;
  *
  * Below it stands the file `turns` of the machine, which all processes map and change: they
@@ -24,7 +24,7 @@
 
 #include "sim/machine.h"
 
-#define SIM_TURN_US 2000
+#define SIM_QUANTUM_US 2000
 #define SIM_RUNNERS_MAX 64
 
 struct sim_runner {
@@ -35,52 +35,52 @@ struct sim_runner {
 };
 
 /* Those who share one card, or one compute instance. */
-struct sim_lane {
-    uint32_t card, gi, ci;
+struct sim_runqueue {
+    uint32_t gpu, gi, ci;
     uint32_t used;
     int64_t at_us; /* what was done until then is worked out */
-    int64_t turn_left_us;
+    int64_t quantum_left_us;
     uint32_t turn; /* whose it is */
     uint32_t reserved;
     struct sim_runner runners[SIM_RUNNERS_MAX];
 };
 
 /* Queues work of a runner behind his own. Returns what `done_us` is when that has been done. */
-int64_t sim_lane_add(struct sim_lane *l, uint32_t runner, int64_t length_us);
+int64_t sim_runqueue_add(struct sim_runqueue *l, uint32_t runner, int64_t length_us);
 /* Works out who has done what until `now_us`. */
-void sim_lane_go(struct sim_lane *l, int64_t now_us, int64_t turn_us);
+void sim_runqueue_advance(struct sim_runqueue *l, int64_t now_us, int64_t turn_us);
 /* When a runner will have done `target_us`, if nobody comes or asks for more; at most `until_us`. */
-int64_t sim_lane_end(const struct sim_lane *l, uint32_t runner, int64_t target_us, int64_t until_us,
-                     int64_t turn_us);
+int64_t sim_runqueue_finish_time(const struct sim_runqueue *l, uint32_t runner, int64_t target_us,
+                                 int64_t until_us, int64_t turn_us);
 
 /* Microseconds of a turn for 0 to 3: nvidia-smi's default, short, medium, long. */
-int64_t sim_turn_us(uint32_t timeslice);
+int64_t sim_quantum_us(uint32_t timeslice);
 
 /* ---- the file that all share ---- */
 
-struct turns;
+struct time_slicer;
 
 /* Who asks, and where. */
-struct sim_seat {
-    uint32_t card, gi, ci; /* as in struct sim_use */
+struct sim_runner_id {
+    uint32_t gpu, gi, ci; /* as in struct sim_use */
     pid_t pid;
-    uint64_t start_ticks; /* sim_process_started */
+    uint64_t start_ticks; /* sim_process_start_time */
 };
 
 /* Never fails: where the file cannot be had, this process is alone on its card. */
-struct turns *turns_open(const struct machine *m);
-void turns_close(struct turns *t);
-/* As sim_lane_add, for now. */
-int64_t turns_add(struct turns *t, const struct sim_seat *s, int64_t length_us);
+struct time_slicer *time_slicer_open(const struct machine *m);
+void time_slicer_close(struct time_slicer *t);
+/* As sim_runqueue_add, for now. */
+int64_t time_slicer_add(struct time_slicer *t, const struct sim_runner_id *s, int64_t length_us);
 /*
  * What was done until now. `ret_look_us`: when to look again for `target_us`; 0 once it has
  * been done.
  */
-int64_t turns_done(struct turns *t, const struct sim_seat *s, int64_t target_us,
-                   int64_t *ret_look_us);
-void turns_leave(struct turns *t, const struct sim_seat *s);
+int64_t time_slicer_progress(struct time_slicer *t, const struct sim_runner_id *s,
+                             int64_t target_us, int64_t *ret_look_us);
+void time_slicer_leave(struct time_slicer *t, const struct sim_runner_id *s);
 
 /* For machine_create.c: the file, empty and for everybody; -errno. */
-int turns_make(int dir_fd, const char *dir, struct err *e);
+int time_slicer_create_file(int dir_fd, const char *dir, struct err *e);
 
 #endif

@@ -23,7 +23,7 @@ enum { FD_LISTENER, FD_GUEST, FD_CLIENT, FD_MASTER };
 #define END_OF_FILE 4 /* what a terminal takes for the end of input: ^D */
 
 struct packet {
-    struct attach_head head;
+    struct attach_header head;
     char body[ATTACH_BODY_MAX];
 };
 
@@ -54,11 +54,11 @@ static int open_listener(struct attach *a, gid_t gid, struct err *e)
     const char *slash = strrchr(a->path, '/');
     if (!slash || slash == a->path)
         return err_set(e, -EINVAL, "the attach socket %s is not an absolute path", a->path);
-    auto_free char *folder = text_fmt("%.*s", (int)(slash - a->path), a->path);
+    auto_free char *directory = text_fmt("%.*s", (int)(slash - a->path), a->path);
     auto_free char *hidden = text_fmt(".%s", slash + 1);
-    auto_close int dir = open(folder, O_PATH | O_DIRECTORY | O_CLOEXEC);
+    auto_close int dir = open(directory, O_PATH | O_DIRECTORY | O_CLOEXEC);
     if (dir < 0)
-        return err_sys(e, "cannot open %s", folder);
+        return err_sys(e, "cannot open %s", directory);
     a->listener = socket(AF_UNIX, SOCK_SEQPACKET | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
     if (a->listener < 0)
         return err_sys(e, "cannot make the attach socket");
@@ -132,7 +132,7 @@ void attach_fds(const struct attach *a, struct pollfd ret[ATTACH_FDS])
 
 static int send_packet(int sock, enum attach_type type, const void *body, size_t len)
 {
-    struct attach_head head = { .type = type };
+    struct attach_header head = { .type = type };
     struct iovec iov[2] = { { .iov_base = &head, .iov_len = sizeof head },
                             { .iov_base = (void *)(uintptr_t)body, .iov_len = len } };
     struct msghdr msg = { .msg_iov = iov, .msg_iovlen = 2 };
@@ -169,7 +169,7 @@ static void accept_client(struct attach *a)
         return;
     }
     a->guest = sock;
-    a->guest_pid = peer.pid;
+    a->pending_pid = peer.pid;
     a->asked_len = 0;
 }
 
@@ -214,7 +214,7 @@ static enum attach_event drop_client(struct attach *a)
 static enum attach_event drop_guest(struct attach *a)
 {
     close_fd(&a->guest);
-    close_streams(a->guest_streams);
+    close_streams(a->pending_streams);
     return ATTACH_NOTHING;
 }
 
@@ -243,7 +243,7 @@ static const char *why_no_client(const struct attach *a, const struct attach_hel
         return "another client is attached to this job";
     if (!(hello->flags & ATTACH_PTY) != !a->pty)
         return a->pty ? "this job has a terminal; attach from one" : "this job has no terminal";
-    return a->pty || three(a->guest_streams) ? NULL : no_streams;
+    return a->pty || three(a->pending_streams) ? NULL : no_streams;
 }
 
 static int welcome(int sock)
@@ -261,15 +261,15 @@ static enum attach_event greet(struct attach *a, const struct attach_hello *hell
     a->client = take_fd_from(&a->guest);
     for (int i = 0; i < 3; i++) {
         close_fd(&a->streams[i]);
-        a->streams[i] = take_fd_from(&a->guest_streams[i]);
+        a->streams[i] = take_fd_from(&a->pending_streams[i]);
     }
-    return welcome(a->client) < 0 ? drop_client(a) : ATTACH_CAME;
+    return welcome(a->client) < 0 ? drop_client(a) : ATTACH_CONNECTED;
 }
 
 /* -E2BIG: more than anything that can be run. */
 static int add_asked(struct attach *a, const char *bytes, size_t len)
 {
-    if (len > ATTACH_ASKED_MAX - a->asked_len)
+    if (len > ATTACH_STRINGS_MAX - a->asked_len)
         return -E2BIG;
     ARRAY_ROOM(a->asked, a->asked_alloc, a->asked_len + len + 1);
     memcpy(a->asked + a->asked_len, bytes, len);
@@ -285,11 +285,11 @@ static enum attach_event enter(struct attach *a, const char *body, size_t len)
     memcpy(&a->enter, body, sizeof a->enter);
     if (a->enter.version != ATTACH_VERSION)
         return refuse_guest(a, other_version);
-    if (!(a->enter.flags & ATTACH_PTY) && !three(a->guest_streams))
+    if (!(a->enter.flags & ATTACH_PTY) && !three(a->pending_streams))
         return refuse_guest(a, no_streams);
     if (add_asked(a, body + sizeof a->enter, len - sizeof a->enter) < 0)
         return refuse_guest(a, too_much);
-    return ATTACH_VISIT;
+    return ATTACH_EXEC_REQUESTED;
 }
 
 static enum attach_event handle_guest(struct attach *a, const struct packet *p, size_t len)
@@ -304,7 +304,7 @@ static enum attach_event handle_guest(struct attach *a, const struct packet *p, 
     if (p->head.type == ATTACH_ENTER && len >= sizeof a->enter)
         return enter(a, p->body, len);
     if (p->head.type == ATTACH_STEP_NUMBER)
-        return ATTACH_COUNTS;
+        return ATTACH_STEP_ID_REQUESTED;
     return drop_guest(a);
 }
 
@@ -324,7 +324,7 @@ static enum attach_event handle(struct attach *a, const struct packet *p, size_t
         const struct attach_signal *asked = body;
         if (asked->signal >= 1 && asked->signal < (uint32_t)SIGRTMIN) {
             a->signal = (int)asked->signal;
-            return ATTACH_ASKED;
+            return ATTACH_SIGNAL_REQUESTED;
         }
     }
     return ATTACH_NOTHING;
@@ -354,7 +354,7 @@ static ssize_t receive(int sock, struct packet *p, int streams[3])
 static enum attach_event read_guest(struct attach *a)
 {
     struct packet p;
-    ssize_t n = receive(a->guest, &p, a->guest_streams);
+    ssize_t n = receive(a->guest, &p, a->pending_streams);
     if (n == -EAGAIN)
         return ATTACH_NOTHING;
     return n < 0 ? drop_guest(a) : handle_guest(a, &p, (size_t)n);
@@ -432,7 +432,7 @@ void attach_streams(const struct attach *a, int ret[3])
         ret[i] = a->pty ? a->slave : a->streams[i];
 }
 
-void attach_handed(struct attach *a)
+void attach_close_task_streams(struct attach *a)
 {
     close_fd(&a->slave);
     close_streams(a->streams);
@@ -448,7 +448,7 @@ static const char *next_string(const char **p, const char *end)
     return found;
 }
 
-static void read_step(const char *p, const char *end, struct attach_visit *ret)
+static void read_step(const char *p, const char *end, struct attach_exec_request *ret)
 {
     uint64_t count = 0;
     ret->step = true;
@@ -462,9 +462,9 @@ static void read_step(const char *p, const char *end, struct attach_visit *ret)
 }
 
 /* What is no such word asks for nothing. */
-static void read_cards(const char *words, struct attach_cards *ret)
+static void read_gpus(const char *words, struct attach_gpus *ret)
 {
-    struct attach_cards c = { .all = 0 };
+    struct attach_gpus c = { .all = 0 };
     int end = 0;
     if (sscanf(words, "%9" SCNu32 ":%9" SCNu32 ":%9" SCNu32 "%n", &c.all, &c.from, &c.count,
                &end) == 3 &&
@@ -473,18 +473,18 @@ static void read_cards(const char *words, struct attach_cards *ret)
 }
 
 /* Strings with a NUL each: TERM, then the arguments, or what makes a step. */
-static int read_visit(const struct attach *from, unsigned tasks, struct attach_visit *ret)
+static int read_visit(const struct attach *from, unsigned tasks, struct attach_exec_request *ret)
 {
     const char *p = from->asked ? from->asked : "";
     const char *end = p + from->asked_len;
     const char *term = next_string(&p, end);
-    *ret = (struct attach_visit){ .task = from->enter.task,
-                                  .alone = from->enter.flags & ATTACH_ALONE,
-                                  .here = from->enter.flags & ATTACH_HERE,
-                                  .goes_on = from->enter.flags & ATTACH_STEP_GOES_ON,
-                                  .pid = from->guest_pid };
+    *ret = (struct attach_exec_request){ .task = from->enter.task,
+                                         .alone = from->enter.flags & ATTACH_EXCLUSIVE,
+                                         .here = from->enter.flags & ATTACH_EXACT_TASK,
+                                         .goes_on = from->enter.flags & ATTACH_STEP_CONTINUES,
+                                         .pid = from->pending_pid };
     if (from->enter.flags & ATTACH_STEP) {
-        read_cards(term, &ret->cards);
+        read_gpus(term, &ret->gpus);
         read_step(p, end, ret);
     } else if (*term) {
         ret->term = text_dup(term);
@@ -494,7 +494,7 @@ static int read_visit(const struct attach *from, unsigned tasks, struct attach_v
     return ret->argv && ret->task < tasks ? 0 : -EINVAL;
 }
 
-void attach_visit_done(struct attach_visit *v)
+void attach_exec_request_done(struct attach_exec_request *v)
 {
     free(v->term);
     free(v->cwd);
@@ -502,15 +502,15 @@ void attach_visit_done(struct attach_visit *v)
     strv_free(v->env);
 }
 
-int attach_take_visit(struct attach *from, gid_t gid, unsigned tasks, struct attach *ret,
-                      struct attach_visit *ret_visit)
+int attach_take_exec_request(struct attach *from, gid_t gid, unsigned tasks, struct attach *ret,
+                             struct attach_exec_request *ret_visit)
 {
     struct err e = ERR_INIT;
     bool pty = from->enter.flags & ATTACH_PTY;
     init(ret, from->uid, pty);
     ret->client = take_fd_from(&from->guest);
     for (int i = 0; i < 3; i++)
-        ret->streams[i] = take_fd_from(&from->guest_streams[i]);
+        ret->streams[i] = take_fd_from(&from->pending_streams[i]);
     int r = read_visit(from, tasks, ret_visit);
     if (r < 0)
         err_set(&e, r, "there is no command, or the job has no task %u", from->enter.task);
@@ -520,7 +520,7 @@ int attach_take_visit(struct attach *from, gid_t gid, unsigned tasks, struct att
         set_window(ret, from->enter.rows, from->enter.columns);
         return 0;
     }
-    attach_visit_done(ret_visit);
+    attach_exec_request_done(ret_visit);
     attach_refuse(ret, e.text);
     return r;
 }
@@ -530,14 +530,14 @@ int attach_welcome(struct attach *visitor)
     return welcome(visitor->client);
 }
 
-void attach_tell_number(struct attach *a, uint32_t number)
+void attach_send_step_id(struct attach *a, uint32_t number)
 {
     struct attach_step_number body = { .number = number };
     (void)send_packet(a->guest, ATTACH_STEP_NUMBER, &body, sizeof body); /* it may have gone */
     (void)drop_guest(a);                                                 /* nothing comes of it */
 }
 
-void attach_refuse_guest(struct attach *a, const char *why)
+void attach_refuse_pending(struct attach *a, const char *why)
 {
     (void)refuse_guest(a, why); /* nothing comes of it */
 }
@@ -548,7 +548,7 @@ void attach_refuse(struct attach *visitor, const char *why)
     attach_done(visitor);
 }
 
-void attach_refuse_now(struct attach *visitor, const char *why)
+void attach_refuse_retryable(struct attach *visitor, const char *why)
 {
     refuse(take_fd_from(&visitor->client), true, why);
     attach_done(visitor);
@@ -598,7 +598,7 @@ void attach_done(struct attach *a)
     close_fd(&a->slave);
     close_fd(&a->guest);
     close_streams(a->streams);
-    close_streams(a->guest_streams);
+    close_streams(a->pending_streams);
     free(a->asked);
     if (a->listener >= 0 && a->path)
         (void)unlink(a->path); /* the daemon clears what stays */

@@ -43,14 +43,14 @@ static void set_trouble(struct attempt *a, enum exit_kind kind, const char *text
 
 static void tasks_over(struct attempt *a)
 {
-    if (a->stage == STAGE_ENDING && ending_spares(&a->ending)) {
-        keepers_over(&a->keepers, &a->tree);
-        visits_end(&a->visits); /* nothing of the job's own: a shell there would not hear TERM */
+    if (a->stage == STAGE_TERMINATING && termination_spares_orphans(&a->ending)) {
+        shell_guard_tasks_ended(&a->shell_guard, &a->tree);
+        job_execs_end(&a->execs); /* nothing of the job's own: a shell there would not hear TERM */
         return;
     }
     bool settle = a->spec->job.container.image && !a->ending.killed_us && tree_populated(&a->tree);
     a->ending.due_us = boot_us() + (settle ? SETTLE_US : 0); /* look and kill at once */
-    a->stage = STAGE_CLEARING;
+    a->stage = STAGE_CLEANUP;
 }
 
 /* Nothing of the user's has run: the held children end when they are let go. */
@@ -59,11 +59,11 @@ static void drop_held(struct attempt *a, enum exit_kind kind, const char *text)
     set_trouble(a, kind, text);
     for (size_t i = 0; i < a->spec->task_count; i++)
         payload_drop(&a->tasks[i].process);
-    a->stage = STAGE_ENDING;
-    ending_begin(&a->ending, SIGKILL, boot_us() + CLOCK_SECOND);
+    a->stage = STAGE_TERMINATING;
+    termination_begin(&a->ending, SIGKILL, boot_us() + CLOCK_SECOND);
 }
 
-void attempt_begin_end(struct attempt *a, enum jobdir_stop why, int first_signal)
+void attempt_terminate(struct attempt *a, enum jobdir_stop why, int first_signal)
 {
     if (a->stage > STAGE_RUNNING)
         return; /* the first reason counts */
@@ -72,8 +72,8 @@ void attempt_begin_end(struct attempt *a, enum jobdir_stop why, int first_signal
         drop_held(a, EXIT_NONE, "");
         return;
     }
-    a->stage = STAGE_ENDING;
-    ending_begin(&a->ending, first_signal, boot_us());
+    a->stage = STAGE_TERMINATING;
+    termination_begin(&a->ending, first_signal, boot_us());
     attempt_tick(a, a->ending.due_us);
 }
 
@@ -83,21 +83,21 @@ void attempt_stop(struct attempt *a, enum jobdir_stop why, const struct jobdir_n
 {
     if (a->stage == STAGE_RUNNING && n->signal) {
         a->ending.notice = *n;
-        attempt_begin_end(a, why, SIGTERM);
-    } else if (a->stage == STAGE_ENDING && a->ending.in_grace && !n->signal) {
+        attempt_terminate(a, why, SIGTERM);
+    } else if (a->stage == STAGE_TERMINATING && a->ending.in_grace && !n->signal) {
         if (a->stop == JOBDIR_STOP_NONE)
             a->stop = why;
         a->ending.due_us = boot_us();
         attempt_tick(a, a->ending.due_us);
     } else {
-        attempt_begin_end(a, why, SIGTERM);
+        attempt_terminate(a, why, SIGTERM);
     }
 }
 
 /*
  * docker's clients are beside the tree. One that has nothing running yet would
  * go on to start it, one whose container was killed long ago hangs. What the
- * daemon makes of it all the same is removed by container_clear.
+ * daemon makes of it all the same is removed by container_remove.
  */
 static void end_clients(struct attempt *a, int sig, int64_t now_us)
 {
@@ -113,15 +113,15 @@ static void end_clients(struct attempt *a, int sig, int64_t now_us)
 static void send_next(struct attempt *a, int64_t now_us)
 {
     bool notice = a->ending.notice.signal;
-    int sig = ending_take(&a->ending, now_us, limit_at(a));
+    int sig = termination_next_signal(&a->ending, now_us, limit_at(a));
     if (!notice)
         end_clients(a, sig, now_us);
-    a->keepers.contained = a->spec->job.container.image;
-    a->keepers.terminal = a->spec->job.pty && a->tasks[0].running ? a->tasks[0].process.pid : 0;
+    a->shell_guard.contained = a->spec->job.container.image;
+    a->shell_guard.terminal = a->spec->job.pty && a->tasks[0].running ? a->tasks[0].process.pid : 0;
     if (sig == SIGKILL)
         tree_signal(&a->tree, sig);
     else
-        keepers_signal(&a->keepers, &a->tree, sig, now_us);
+        shell_guard_signal(&a->shell_guard, &a->tree, sig, now_us);
 }
 
 static void give_up(struct attempt *a)
@@ -129,20 +129,20 @@ static void give_up(struct attempt *a)
     set_trouble(a, EXIT_LOST, "a process of it could not be killed for 60 seconds");
     log_line(LOG_ERROR, "job %" PRIu64 ".%" PRIu32 ": %s", a->spec->job_id, a->spec->attempt,
              a->trouble);
-    a->stage = STAGE_OVER;
+    a->stage = STAGE_DONE;
 }
 
 static void clear(struct attempt *a, int64_t now_us)
 {
     if (!tree_populated(&a->tree)) {
-        a->stage = STAGE_OVER;
+        a->stage = STAGE_DONE;
         return;
     }
-    ending_begin(&a->ending, SIGKILL, now_us);
+    termination_begin(&a->ending, SIGKILL, now_us);
     send_next(a, now_us);
     attempt_reap(a);
     if (!tree_populated(&a->tree))
-        a->stage = STAGE_OVER;
+        a->stage = STAGE_DONE;
 }
 
 /* ---- time --------------------------------------------------------------- */
@@ -170,7 +170,7 @@ void attempt_set_limit(struct attempt *a, int64_t limit_us)
 static int64_t warning_at(const struct attempt *a)
 {
     int64_t limit = limit_at(a);
-    const struct job_warning *w = &a->spec->job.warning;
+    const struct job_warn_signal *w = &a->spec->job.warning;
     if (!limit || !w->signal || a->warned || a->stage != STAGE_RUNNING)
         return 0;
     int64_t at = limit - w->before_us;
@@ -204,10 +204,10 @@ static int64_t stage_deadline(const struct attempt *a)
         return a->started.boot_us + a->spec->attach_wait_us;
     case STAGE_RUNNING:
         return limit_at(a);
-    case STAGE_ENDING:
-    case STAGE_CLEARING:
+    case STAGE_TERMINATING:
+    case STAGE_CLEANUP:
         return a->ending.due_us;
-    case STAGE_OVER:
+    case STAGE_DONE:
         break;
     }
     return 0;
@@ -220,8 +220,8 @@ static int64_t sooner(int64_t a_us, int64_t b_us)
 
 int64_t attempt_deadline(const struct attempt *a)
 {
-    return sooner(sooner(sooner(stage_deadline(a), warning_at(a)), a->keepers.look_us),
-                  sooner(sooner(a->oom_us, a->door_us), reminder_at(a)));
+    return sooner(sooner(sooner(stage_deadline(a), warning_at(a)), a->shell_guard.look_us),
+                  sooner(sooner(a->oom_us, a->listen_at_us), reminder_at(a)));
 }
 
 void attempt_oom(struct attempt *a)
@@ -248,42 +248,42 @@ static void open_door(struct attempt *a)
 {
     const struct jobdir_spec *s = a->spec;
     struct err e = ERR_INIT;
-    a->door_us = 0;
+    a->listen_at_us = 0;
     if (attach_listen(&a->attach, s->attach_socket, s->uid, s->gid, false, &e) < 0)
         log_line(LOG_WARN, "nobody can attach: %s", e.text);
     a->attach.no_client = true;
 }
 
-void attempt_visit(struct attempt *a)
+void attempt_exec(struct attempt *a)
 {
     if (a->stage == STAGE_RUNNING)
-        visits_take(&a->visits, a->spec, &a->tree.cgroup, &a->attach);
+        job_execs_start(&a->execs, a->spec, &a->tree.cgroup, &a->attach);
     else
-        attach_refuse_guest(&a->attach, a->stage == STAGE_HELD
-                                            ? "the job has not begun yet: it waits for its client"
-                                            : "the job is ending");
+        attach_refuse_pending(&a->attach, a->stage == STAGE_HELD
+                                              ? "the job has not begun yet: it waits for its client"
+                                              : "the job is ending");
 }
 
 /* What dies of it leaves the others until then to act on it. */
 static void tell(struct attempt *a, const struct job_signal *s, int64_t until_us)
 {
     auto_free pid_t *shells = mem_new(a->spec->task_count * sizeof *shells);
-    struct warn_party party = { .tree = &a->tree,
-                                .visits = &a->visits,
-                                .shells = shells,
-                                .contained = a->spec->job.container.image };
+    struct signal_targets party = { .tree = &a->tree,
+                                    .execs = &a->execs,
+                                    .shells = shells,
+                                    .contained = a->spec->job.container.image };
     for (size_t i = 0; i < a->spec->task_count; i++)
         if (a->tasks[i].running)
             shells[party.count++] = a->tasks[i].process.pid;
     if (s->signal != SIGKILL)
-        a->passed = (struct ending_passed){ s->signal, until_us };
-    warn_send(s, &party);
+        a->passed = (struct forwarded_signal){ s->signal, until_us };
+    signal_deliver(s, &party);
 }
 
 /* The signal that it wants before its time limit. */
 static void warn(struct attempt *a)
 {
-    const struct job_warning *w = &a->spec->job.warning;
+    const struct job_warn_signal *w = &a->spec->job.warning;
     a->warned = true;
     tell(a, &(struct job_signal){ .signal = w->signal, .to = w->to, .step = JOB_SIGNAL_NO_STEP },
          limit_at(a));
@@ -297,12 +297,12 @@ void attempt_signal(struct attempt *a, const struct job_signal *s)
 
 void attempt_tick(struct attempt *a, int64_t now_us)
 {
-    if (a->door_us && now_us >= a->door_us)
+    if (a->listen_at_us && now_us >= a->listen_at_us)
         open_door(a);
     if (a->oom_us && now_us >= a->oom_us)
         look_for_oom(a);
-    if (a->keepers.look_us && now_us >= a->keepers.look_us)
-        keepers_look(&a->keepers, &a->tree, now_us);
+    if (a->shell_guard.look_us && now_us >= a->shell_guard.look_us)
+        shell_guard_poll(&a->shell_guard, &a->tree, now_us);
     if (reminder_at(a) && now_us >= reminder_at(a))
         remind(a, now_us);
     if (warning_at(a) && now_us >= warning_at(a)) {
@@ -314,10 +314,10 @@ void attempt_tick(struct attempt *a, int64_t now_us)
     if (a->stage == STAGE_HELD)
         drop_held(a, EXIT_NOT_STARTED, "no client came to attach; divvy run was gone");
     else if (a->stage == STAGE_RUNNING)
-        attempt_begin_end(a, JOBDIR_STOP_TIMEOUT, SIGTERM);
+        attempt_terminate(a, JOBDIR_STOP_TIMEOUT, SIGTERM);
     else if (a->ending.killed_us && now_us - a->ending.killed_us >= CANNOT_KILL_US)
         give_up(a);
-    else if (a->stage == STAGE_CLEARING || (a->running == 0 && a->ending.signal == SIGKILL))
+    else if (a->stage == STAGE_CLEANUP || (a->running == 0 && a->ending.signal == SIGKILL))
         clear(a, now_us);
     else
         send_next(a, now_us);
@@ -343,24 +343,24 @@ static bool is_elsewhere(void *user, pid_t pid)
 /* A client's signals reach the tasks' own groups: TERM is for the others, too. */
 static void go_on_as_told(struct attempt *a)
 {
-    a->stage = STAGE_ENDING;
+    a->stage = STAGE_TERMINATING;
     if (a->passed.signal == SIGTERM)
         tree_signal_some(&a->tree, SIGTERM, is_elsewhere, a);
 }
 
 /* What outlives the tasks is not asked a second time: its time is cut short. */
-void attempt_pass(struct attempt *a, int sig)
+void attempt_forward_signal(struct attempt *a, int sig)
 {
     int64_t now_us = boot_us();
     bool ends = sig == SIGINT || sig == SIGTERM || sig == SIGQUIT;
-    if (a->stage == STAGE_ENDING && a->running == 0 && ends) {
+    if (a->stage == STAGE_TERMINATING && a->running == 0 && ends) {
         a->ending.due_us = now_us;
         return;
     }
     for (size_t i = 0; i < a->spec->task_count && a->stage >= STAGE_RUNNING; i++)
         if (a->tasks[i].running)
             (void)kill(-a->tasks[i].process.pid, sig); /* it may have ended */
-    a->passed = (struct ending_passed){ sig, now_us + a->spec->kill_grace_us };
+    a->passed = (struct forwarded_signal){ sig, now_us + a->spec->kill_grace_us };
 }
 
 static void task_ended(struct attempt *a, unsigned i, int status, const struct rusage *used)
@@ -377,17 +377,18 @@ static void task_ended(struct attempt *a, unsigned i, int status, const struct r
     if (oom_kills < t->oom_kills)
         oom_kills = t->oom_kills;
     if (!payload_report(&t->process, &t->exit))
-        verdict_task(status, oom_kills, a->stop, &t->exit);
-    if (verdict_failed(&t->exit) && a->first_failed < 0)
+        exit_status_of_task(status, oom_kills, a->stop, &t->exit);
+    if (exit_status_is_failure(&t->exit) && a->first_failed < 0)
         a->first_failed = (int)i;
-    bool last = a->running == 0, ends_others = verdict_failed(&t->exit) && !a->spec->job.keep_going;
+    bool last = a->running == 0,
+         ends_others = exit_status_is_failure(&t->exit) && !a->spec->job.keep_going;
     if (a->stage == STAGE_RUNNING && (last || ends_others) &&
-        ending_after(&a->ending, &a->passed, status))
+        termination_after_forwarded_signal(&a->ending, &a->passed, status))
         go_on_as_told(a);
     if (last)
         tasks_over(a);
     else if (ends_others)
-        attempt_begin_end(a, JOBDIR_STOP_NONE, SIGTERM);
+        attempt_terminate(a, JOBDIR_STOP_NONE, SIGTERM);
 }
 
 void attempt_reap(struct attempt *a)
@@ -398,7 +399,7 @@ void attempt_reap(struct attempt *a)
         pid_t pid = wait4(-1, &status, WNOHANG, &used);
         if (pid <= 0)
             return;
-        if (visits_reaped(&a->visits, pid, status))
+        if (job_execs_reaped(&a->execs, pid, status))
             continue;
         for (unsigned i = 0; i < a->spec->task_count; i++)
             if (a->tasks[i].running && a->tasks[i].process.pid == pid)
@@ -432,9 +433,9 @@ void attempt_release(struct attempt *a)
     }
     if (nothing >= 0)
         (void)close(nothing); /* the tasks have it */
-    attach_handed(&a->attach);
+    attach_close_task_streams(&a->attach);
     if (a->spec->attach_socket && !a->spec->job.attached && !a->attach.path)
-        a->door_us = boot_us() + DOOR_US;
+        a->listen_at_us = boot_us() + DOOR_US;
     KILLPOINT(SUPERVISE_LETGO);
 }
 
@@ -523,7 +524,7 @@ static int open_session(struct attempt *a, struct err *e)
     if (a->spec->pam && a->tree.cgroup.kind == CGROUP_NONE)
         return err_set(e, -ENOTSUP, "no PAM session without cgroups: %s",
                        a->started.tracking_reason);
-    a->visits.session = &a->session;
+    a->execs.session = &a->session;
     int r = session_open(&a->session, a->spec, a->dir, e);
     if (r == -ECANCELED)
         a->stop = jobdir_read_stop(a->dir, NULL);
@@ -540,11 +541,11 @@ static int begin(struct attempt *a, struct err *e)
     if (r < 0)
         return r;
     fill_started(a);
-    card_limits_clear_old(s);
+    gpu_memory_limits_clear_old(s);
     r = tree_open(s, &a->tree, &a->started, e);
     KILLPOINT(SUPERVISE_TREE);
     if (r == 0)
-        a->cards_limited = card_limits_set(s, &a->tree.cgroup, &a->started);
+        a->gpus_limited = gpu_memory_limits_set(s, &a->tree.cgroup, &a->started);
     if (r == 0)
         r = open_session(a, e);
     if (r == 0)
@@ -577,7 +578,7 @@ static void fill_exit(struct attempt *a, struct jobdir_exit *x)
             t->exit.kind = EXIT_CODE;
         x->tasks[i] = t->exit;
     }
-    verdict_job(x->tasks, x->task_count, a->first_failed, a->stop, &x->job);
+    exit_status_of_job(x->tasks, x->task_count, a->first_failed, a->stop, &x->job);
     if (a->trouble_kind != EXIT_NONE) {
         x->job.kind = a->trouble_kind;
         x->job.value = 0;
@@ -604,12 +605,12 @@ static int write_exit(struct attempt *a, const struct jobdir_exit *x, bool ran, 
 
 static void remove_leftovers(const struct attempt *a)
 {
-    struct leftover l = {
+    struct shm_cleanup l = {
         .shm = "/dev/shm", .proc = "/proc", .uid = a->spec->uid, .since_wall_us = a->started.wall_us
     };
     if (!a->spec->remove_shm || l.uid == 0 || l.uid == geteuid() || a->trouble_kind == EXIT_LOST)
         return;
-    unsigned n = leftover_remove(&l);
+    unsigned n = shm_cleanup_run(&l);
     if (n)
         log_line(LOG_NOTE, "removed %u pieces of shared memory that were left", n);
 }
@@ -620,16 +621,16 @@ static int finish(struct attempt *a, bool ran, struct err *e)
     fill_exit(a, &x);
     KILLPOINT(SUPERVISE_OVER);
     if (ran && a->spec->job.container.image && a->trouble_kind != EXIT_LOST)
-        container_clear(a->spec, &a->tree);
-    if (a->cards_limited)
-        a->tree.kept = card_limits_clear(a->spec, &a->tree.cgroup) < 0;
+        container_remove(a->spec, &a->tree);
+    if (a->gpus_limited)
+        a->tree.kept = gpu_memory_limits_clear(a->spec, &a->tree.cgroup) < 0;
     session_close(&a->session);
     if (ran)
         remove_leftovers(a);
     run_epilog(a, &x);
     int r = write_exit(a, &x, ran, e);
     KILLPOINT(SUPERVISE_EXIT);
-    visits_done(&a->visits);
+    job_execs_done(&a->execs);
     if (a->attach.path)
         attach_end(&a->attach, &x.job);
     jobdir_exit_done(&x);
@@ -675,6 +676,6 @@ int attempt_run(int dir, const struct jobdir_spec *spec, struct err *e)
     r = finish(&a, r == 0, e);
     jobdir_started_done(&a.started);
     free(a.tasks);
-    keepers_done(&a.keepers);
+    shell_guard_done(&a.shell_guard);
     return r;
 }

@@ -22,9 +22,9 @@
 enum stage {
     STAGE_HELD, /* tasks made, nothing of the user's runs: waits for a client */
     STAGE_RUNNING,
-    STAGE_ENDING,   /* told to end: HUP or a notice, TERM, KILL; what outlives its tasks, too */
-    STAGE_CLEARING, /* every task has ended by itself; what they left is killed */
-    STAGE_OVER,     /* nothing lives, or it cannot be killed */
+    STAGE_TERMINATING, /* told to end: HUP or a notice, TERM, KILL; what outlives its tasks, too */
+    STAGE_CLEANUP,     /* every task has ended by itself; what they left is killed */
+    STAGE_DONE,        /* nothing lives, or it cannot be killed */
 };
 
 struct attempt_task {
@@ -40,17 +40,17 @@ struct attempt {
     struct jobdir_started started;
     struct tree tree;
     struct session session;
-    struct attach attach; /* path NULL: nobody can attach (yet) */
-    int64_t limit_us;     /* the time limit: the spec's, or the file `limit`'s; 0: none */
-    bool warned;          /* the signal before the time limit was sent */
-    bool reminded;        /* the attached client was warned of the current time limit */
-    bool cards_limited;   /* the driver was asked to hold it to its part of shared cards */
-    struct ending ending; /* the signals of STAGE_ENDING and STAGE_CLEARING */
-    struct ending_passed passed;
+    struct attach attach;      /* path NULL: nobody can attach (yet) */
+    int64_t limit_us;          /* the time limit: the spec's, or the file `limit`'s; 0: none */
+    bool warned;               /* the signal before the time limit was sent */
+    bool reminded;             /* the attached client was warned of the current time limit */
+    bool gpus_limited;         /* the driver was asked to hold it to its part of shared cards */
+    struct termination ending; /* the signals of STAGE_TERMINATING and STAGE_CLEANUP */
+    struct forwarded_signal passed;
     int64_t noted_us; /* of jobdir_read_note */
-    struct keepers keepers;
-    int64_t door_us; /* when to make its socket, for a job that is not attached; 0: not */
-    struct visits visits;
+    struct shell_guard shell_guard;
+    int64_t listen_at_us; /* when to make its socket, for a job that is not attached; 0: not */
+    struct job_execs execs;
     struct attempt_task *tasks;
     unsigned running;
     int first_failed; /* -1: none */
@@ -71,7 +71,7 @@ struct attempt {
 int attempt_run(int dir, const struct jobdir_spec *spec, struct err *e);
 
 /* Parts, for loop.c. */
-void attempt_begin_end(struct attempt *a, enum jobdir_stop why, int first_signal);
+void attempt_terminate(struct attempt *a, enum jobdir_stop why, int first_signal);
 /* As the file `stop` says; one without a notice cuts short what time another one gave. */
 void attempt_stop(struct attempt *a, enum jobdir_stop why, const struct jobdir_notice *n);
 /* It has another time limit from now on. */
@@ -79,14 +79,14 @@ void attempt_set_limit(struct attempt *a, int64_t limit_us);
 void attempt_release(struct attempt *a);
 void attempt_reap(struct attempt *a);
 /* The client wants the tasks to get a signal, as a terminal would send it. */
-void attempt_pass(struct attempt *a, int sig);
+void attempt_forward_signal(struct attempt *a, int sig);
 /* A signal that somebody sends it, not to end it. */
 void attempt_signal(struct attempt *a, const struct job_signal *s);
 /* Some task has reached its memory limit; the kernel is about to kill one process of it. */
 void attempt_oom(struct attempt *a);
 void attempt_tick(struct attempt *a, int64_t now_us);
-/* Somebody wants to run a command inside: after ATTACH_VISIT. */
-void attempt_visit(struct attempt *a);
+/* Somebody wants to run a command inside: after ATTACH_EXEC_REQUESTED. */
+void attempt_exec(struct attempt *a);
 int64_t attempt_deadline(const struct attempt *a);
 
 #endif

@@ -59,16 +59,16 @@ static bool has_any(const char *text, const char *const words[], size_t count)
 
 #define HAS_ANY(text, words) has_any(text, words, sizeof(words) / sizeof *(words))
 
-enum script_place script_needs(const char *text)
+enum script_path_need script_classify(const char *text)
 {
     static const char *const names[] = { "$0", "${0", "BASH_SOURCE", ".sh.file", "%x" };
-    static const char *const folders[] = { "dirname", "realpath",    "readlink", "${0%",
-                                           "${0:",    "BASH_SOURCE", ".sh.file", "%x" };
+    static const char *const dirs[] = { "dirname", "realpath",    "readlink", "${0%",
+                                        "${0:",    "BASH_SOURCE", ".sh.file", "%x" };
     if (!names_shell(text))
-        return SCRIPT_BESIDE; /* Python and others look there for modules without being told */
+        return SCRIPT_NEEDS_DIR; /* Python and others look there for modules without being told */
     if (!HAS_ANY(text, names))
-        return SCRIPT_ANYWHERE;
-    return HAS_ANY(text, folders) ? SCRIPT_BESIDE : SCRIPT_NAMED;
+        return SCRIPT_NEEDS_NO_PATH;
+    return HAS_ANY(text, dirs) ? SCRIPT_NEEDS_DIR : SCRIPT_NEEDS_NAME;
 }
 
 static char *own_path(const struct job_spec *job)
@@ -99,17 +99,17 @@ static bool has_text(const char *path, const char *text)
     return true;
 }
 
-char **script_in_place(const struct job_spec *job, char **ret_warning)
+char **script_file_argv(const struct job_spec *job, char **ret_warning)
 {
     auto_free char *program = NULL;
     auto_free char *argument = NULL;
-    enum script_place needs = script_needs(job->script);
+    enum script_path_need needs = script_classify(job->script);
     *ret_warning = NULL;
-    if (needs == SCRIPT_ANYWHERE || !read_head(job->script, &program, &argument))
+    if (needs == SCRIPT_NEEDS_NO_PATH || !read_head(job->script, &program, &argument))
         return NULL;
     auto_free char *path = own_path(job);
     if (!has_text(path, job->script)) {
-        if (needs == SCRIPT_BESIDE)
+        if (needs == SCRIPT_NEEDS_DIR)
             *ret_warning =
                 text_fmt("%s was changed or removed after it was submitted. The submitted text "
                          "runs, and cannot find by its own name what lies beside the file.",

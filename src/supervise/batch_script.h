@@ -8,7 +8,7 @@
  * edited file would confuse them: a shell script runs from its file only when it
  * asks for its own name.
  *
- *     char **words = script_in_place(&spec->job, &warning);
+ *     char **words = script_file_argv(&spec->job, &warning);
  *     if (words)
  *         execve(words[0], words, env);
  */
@@ -17,14 +17,14 @@
 
 #include "core/job/job.h"
 
-enum script_place {
-    SCRIPT_ANYWHERE = 0, /* it does not ask where it lies */
-    SCRIPT_NAMED,        /* a shell script that uses its own name, as in `echo "usage: $0"` */
-    SCRIPT_BESIDE,       /* it may look for its folder */
+enum script_path_need {
+    SCRIPT_NEEDS_NO_PATH = 0, /* it does not ask where it lies */
+    SCRIPT_NEEDS_NAME,        /* a shell script that uses its own name, as in `echo "usage: $0"` */
+    SCRIPT_NEEDS_DIR,         /* it may look for its folder */
 };
 
 /* What a text that begins with "#!" needs. Pure. */
-enum script_place script_needs(const char *text);
+enum script_path_need script_classify(const char *text);
 
 /*
  * The command that runs the job's script from its file: the interpreter and its
@@ -33,6 +33,6 @@ enum script_place script_needs(const char *text);
  * is not NULL, says what will be missed. The caller frees both. To be asked as
  * the job's user: reads the file.
  */
-char **script_in_place(const struct job_spec *job, char **ret_warning);
+char **script_file_argv(const struct job_spec *job, char **ret_warning);
 
 #endif

@@ -54,7 +54,7 @@ static void mark(struct family *f, pid_t top)
     }
 }
 
-int descend_each(pid_t top, descend_fn each, void *user, struct err *e)
+int descendants_each(pid_t top, descendants_fn each, void *user, struct err *e)
 {
     auto_dir DIR *proc = opendir("/proc");
     if (!proc)

@@ -12,7 +12,7 @@
 #include "base/err.h"
 
 /* Calls `each` for all of them. Returns how many. One that forks meanwhile may be missed. */
-typedef void (*descend_fn)(void *user, pid_t pid);
-int descend_each(pid_t top, descend_fn each, void *user, struct err *e);
+typedef void (*descendants_fn)(void *user, pid_t pid);
+int descendants_each(pid_t top, descendants_fn each, void *user, struct err *e);
 
 #endif

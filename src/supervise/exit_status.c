@@ -20,14 +20,15 @@ static void set_stopped(struct job_exit *x, enum jobdir_stop stopped, int signal
         set(x, EXIT_OOM, signal, "it used more memory of a shared card than it was promised");
     else if (stopped == JOBDIR_STOP_PREEMPT)
         set(x, EXIT_CANCELLED, signal, "preempted");
-    else if (stopped == JOBDIR_STOP_OUTSIDE)
+    else if (stopped == JOBDIR_STOP_EXTERNAL)
         set(x, EXIT_INTERRUPTED, signal,
             "ended from outside of Divvy: the machine shut down, or its unit was stopped");
     else
         set(x, EXIT_CANCELLED, signal, "");
 }
 
-void verdict_task(int status, uint64_t oom_kills, enum jobdir_stop stopped, struct job_exit *ret)
+void exit_status_of_task(int status, uint64_t oom_kills, enum jobdir_stop stopped,
+                         struct job_exit *ret)
 {
     bool signaled = WIFSIGNALED(status);
     int value = signaled ? WTERMSIG(status) : WEXITSTATUS(status);
@@ -39,13 +40,13 @@ void verdict_task(int status, uint64_t oom_kills, enum jobdir_stop stopped, stru
         set(ret, signaled ? EXIT_SIGNAL : EXIT_CODE, value, "");
 }
 
-bool verdict_failed(const struct job_exit *x)
+bool exit_status_is_failure(const struct job_exit *x)
 {
     return x->kind != EXIT_CODE || x->value != 0;
 }
 
-void verdict_job(const struct job_exit *tasks, size_t count, int first_failed,
-                 enum jobdir_stop stopped, struct job_exit *ret)
+void exit_status_of_job(const struct job_exit *tasks, size_t count, int first_failed,
+                        enum jobdir_stop stopped, struct job_exit *ret)
 {
     *ret = tasks[first_failed >= 0 ? first_failed : 0];
     ret->task = first_failed >= 0 ? first_failed : 0;

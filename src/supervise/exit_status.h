@@ -1,8 +1,8 @@
 /*
  * exit_status.h - how a task, and a job of tasks, ended. Pure.
  *
- *     verdict_task(status, oom_kills, stopped, &t->exit);
- *     verdict_job(exits, count, first_failed, stopped, &job);
+ *     exit_status_of_task(status, oom_kills, stopped, &t->exit);
+ *     exit_status_of_job(exits, count, first_failed, stopped, &job);
  */
 #ifndef DIVVY_SUPERVISE_EXIT_STATUS_H
 #define DIVVY_SUPERVISE_EXIT_STATUS_H
@@ -14,15 +14,16 @@
  * running under, JOBDIR_STOP_NONE for one that ended by itself. Sets kind and
  * value, and text where a person needs one; other fields stay.
  */
-void verdict_task(int status, uint64_t oom_kills, enum jobdir_stop stopped, struct job_exit *ret);
+void exit_status_of_task(int status, uint64_t oom_kills, enum jobdir_stop stopped,
+                         struct job_exit *ret);
 
-bool verdict_failed(const struct job_exit *x);
+bool exit_status_is_failure(const struct job_exit *x);
 
 /*
  * The job's own: what stopped it while something ran, else the first failure,
  * else task 0's. Memory is the largest task's, CPU time the sum.
  */
-void verdict_job(const struct job_exit *tasks, size_t count, int first_failed,
-                 enum jobdir_stop stopped, struct job_exit *ret);
+void exit_status_of_job(const struct job_exit *tasks, size_t count, int first_failed,
+                        enum jobdir_stop stopped, struct job_exit *ret);
 
 #endif

@@ -18,10 +18,10 @@
 /* "UUID BYTES CGROUP" for each card of a task; all 0 to clear them. */
 static void add_lines(struct text *t, const struct jobdir_limits *l, const char *cgroup, bool clear)
 {
-    for (size_t i = 0; l->cards && l->cards[i]; i++) {
-        const char *equals = strchr(l->cards[i], '=');
+    for (size_t i = 0; l->gpus && l->gpus[i]; i++) {
+        const char *equals = strchr(l->gpus[i], '=');
         if (equals)
-            text_addf(t, "%.*s %s %s\n", (int)(equals - l->cards[i]), l->cards[i],
+            text_addf(t, "%.*s %s %s\n", (int)(equals - l->gpus[i]), l->gpus[i],
                       clear ? "0" : equals + 1, cgroup);
     }
 }
@@ -29,26 +29,27 @@ static void add_lines(struct text *t, const struct jobdir_limits *l, const char 
 static bool are_wanted(const struct jobdir_spec *s)
 {
     for (size_t i = 0; s->limiter && i < s->task_count; i++)
-        if (s->tasks[i].limits.cards)
+        if (s->tasks[i].limits.gpus)
             return true;
     return false;
 }
 
 static int run_limiter(const struct jobdir_spec *s, const char *lines, struct err *e)
 {
-    AUTO(run_end) struct run_end end = RUN_END_INIT;
+    AUTO(subprocess_result) struct subprocess_result end = SUBPROCESS_RESULT_INIT;
     auto_free char *what = text_fmt("memory:%s", lines);
     char **words = NULL;
     for (size_t i = 0; s->limiter[i]; i++)
         strv_add(&words, s->limiter[i]);
     strv_add(&words, "--child");
     strv_add(&words, what);
-    struct run r = {
+    struct subprocess r = {
         .argv = words, .limit_us = LIMIT_US, .keep_bytes = SAID_BYTES, .tied = true, .swept = true
     };
-    int code = run_wait(&r, &end, e);
+    int code = subprocess_run(&r, &end, e);
     strv_free(words);
-    return code < 0 ? code : run_judge(&end, "the program that limits memory of cards", e);
+    return code < 0 ? code
+                    : subprocess_check_result(&end, "the program that limits memory of cards", e);
 }
 
 static int limit(const struct jobdir_spec *s, const struct cgroup *c, bool clear, struct err *e)
@@ -63,7 +64,7 @@ static int limit(const struct jobdir_spec *s, const struct cgroup *c, bool clear
     return run_limiter(s, lines.buf, e);
 }
 
-int card_limits_clear(const struct jobdir_spec *s, const struct cgroup *c)
+int gpu_memory_limits_clear(const struct jobdir_spec *s, const struct cgroup *c)
 {
     struct err e = ERR_INIT;
     int r = limit(s, c, true, &e);
@@ -72,8 +73,8 @@ int card_limits_clear(const struct jobdir_spec *s, const struct cgroup *c)
     return r;
 }
 
-bool card_limits_set(const struct jobdir_spec *s, const struct cgroup *c,
-                     struct jobdir_started *ret)
+bool gpu_memory_limits_set(const struct jobdir_spec *s, const struct cgroup *c,
+                           struct jobdir_started *ret)
 {
     struct err e = ERR_INIT;
     if (!are_wanted(s) || c->kind == CGROUP_NONE)
@@ -82,11 +83,11 @@ bool card_limits_set(const struct jobdir_spec *s, const struct cgroup *c,
     if (r < 0) /* whoever watches the card does it without */
         log_line(LOG_WARN, "%s", e.text);
     for (size_t i = 0; i < s->task_count; i++)
-        ret->tasks[i].cards_enforced = r == 0 && s->tasks[i].limits.cards;
+        ret->tasks[i].gpus_enforced = r == 0 && s->tasks[i].limits.gpus;
     return true;
 }
 
-void card_limits_clear_old(const struct jobdir_spec *s)
+void gpu_memory_limits_clear_old(const struct jobdir_spec *s)
 {
     if (!are_wanted(s))
         return;
@@ -95,5 +96,5 @@ void card_limits_clear_old(const struct jobdir_spec *s)
     auto_free char *name = text_fmt("%" PRIu64 ".%" PRIu32, s->job_id, s->attempt);
     cgroup_host_detect(NULL, NULL, &host);
     if (cgroup_open(&host, s->cgroup_root, name, &c, NULL) == 0 && c.tasks)
-        (void)card_limits_clear(s, &c); /* it is told, and goes on without */
+        (void)gpu_memory_limits_clear(s, &c); /* it is told, and goes on without */
 }

@@ -18,13 +18,13 @@
  * Of the cgroup that a supervisor left which was killed, and that is about to be removed: by the
  * next one, if it had not written `started`, or by the service manager with the job's unit.
  */
-void card_limits_clear_old(const struct jobdir_spec *s);
+void gpu_memory_limits_clear_old(const struct jobdir_spec *s);
 
 /* Sets what the tasks want of it. True: they may be there, and have to be cleared. */
-bool card_limits_set(const struct jobdir_spec *s, const struct cgroup *c,
-                     struct jobdir_started *ret);
+bool gpu_memory_limits_set(const struct jobdir_spec *s, const struct cgroup *c,
+                           struct jobdir_started *ret);
 
 /* Nothing of the job lives. Negative, and said: some may be left, and the cgroup has to stay. */
-int card_limits_clear(const struct jobdir_spec *s, const struct cgroup *c);
+int gpu_memory_limits_clear(const struct jobdir_spec *s, const struct cgroup *c);
 
 #endif

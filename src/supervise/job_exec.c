@@ -10,18 +10,18 @@
 #include "base/strv.h"
 #include "supervise/exit_status.h"
 
-static struct visitor *free_place(struct visits *v)
+static struct job_exec *free_place(struct job_execs *v)
 {
     for (size_t i = 0; i < v->count; i++)
         if (v->all[i].process.pid == 0)
             return &v->all[i];
-    if (v->count == VISITS_MAX)
+    if (v->count == JOB_EXECS_MAX)
         return NULL;
     ARRAY_ROOM(v->all, v->alloc, v->count + 1);
     return &v->all[v->count++];
 }
 
-static unsigned steps_in(const struct visits *v, unsigned task)
+static unsigned steps_in(const struct job_execs *v, unsigned task)
 {
     unsigned n = 0;
     for (size_t i = 0; i < v->count; i++)
@@ -30,7 +30,7 @@ static unsigned steps_in(const struct visits *v, unsigned task)
 }
 
 /* The task that it wishes, or the next one with fewer steps. */
-static unsigned choose_task(const struct visits *v, unsigned wish, unsigned tasks)
+static unsigned choose_task(const struct job_execs *v, unsigned wish, unsigned tasks)
 {
     unsigned best = wish;
     for (unsigned i = 1; i < tasks; i++) {
@@ -67,19 +67,19 @@ static uint32_t count_words(const char *words)
  * Where its step is to have cards of its own. Only a job with one task has several in one place.
  * -EAGAIN, -EINVAL.
  */
-static int take_cards(struct visits *v, const struct jobdir_spec *spec,
-                      const struct attach_visit *visit, struct err *e)
+static int take_gpus(struct job_execs *v, const struct jobdir_spec *spec,
+                     const struct attach_exec_request *visit, struct err *e)
 {
-    if (!visit->cards.all || visit->here || spec->task_count != 1)
+    if (!visit->gpus.all || visit->here || spec->task_count != 1)
         return 0;
     uint32_t there = count_words(variable(spec->tasks[0].env, "NVIDIA_VISIBLE_DEVICES"));
-    return steps_take_cards(&v->steps, steps_of(&v->steps, visit->pid), visit->cards.all, there,
-                            !visit->alone, e);
+    return steps_allocate_gpus(&v->steps, steps_of(&v->steps, visit->pid), visit->gpus.all, there,
+                               !visit->alone, e);
 }
 
 /* NULL: it may begin now. Two half-begun steps could wait for each other for ever. */
-static const char *why_not_yet(struct visits *v, const struct jobdir_spec *spec,
-                               struct attach_visit *visit)
+static const char *why_not_yet(struct job_execs *v, const struct jobdir_spec *spec,
+                               struct attach_exec_request *visit)
 {
     unsigned tasks = (unsigned)spec->task_count;
     if (visit->here) /* who started it may be waiting for it */
@@ -116,8 +116,8 @@ static void add(char ***env, const char *name, const char *value)
 }
 
 /* What names its cards one by one, and by which name the step is told of it. */
-static void add_cards(char *const *env, const struct step *own, const struct attach_cards *c,
-                      char ***ret)
+static void add_gpus(char *const *env, const struct job_step *own, const struct attach_gpus *c,
+                     char ***ret)
 {
     static const char *const names[][2] = { { "CUDA_VISIBLE_DEVICES", "CUDA_VISIBLE_DEVICES" },
                                             { "NVIDIA_VISIBLE_DEVICES", "NVIDIA_VISIBLE_DEVICES" },
@@ -125,15 +125,15 @@ static void add_cards(char *const *env, const struct step *own, const struct att
                                             { "SLURM_JOB_GPUS", "SLURM_STEP_GPUS" } };
     for (size_t i = 0; i < sizeof names / sizeof *names; i++) {
         const char *all = variable(env, names[i][0]);
-        auto_free char *some = all ? steps_pick(all, own, c) : NULL;
+        auto_free char *some = all ? steps_select_gpus(all, own, c) : NULL;
         if (some)
             add(ret, names[i][1], some);
     }
 }
 
 /* Which slice or cards it has: what else the job was told of Slurm is for srun to say anew. */
-static char **step_env(const struct jobdir_spec *spec, const struct attach_visit *visit,
-                       const struct step *own)
+static char **step_env(const struct jobdir_spec *spec, const struct attach_exec_request *visit,
+                       const struct job_step *own)
 {
     char **all = NULL;
     char *const *env = spec->tasks[visit->task].env;
@@ -142,8 +142,8 @@ static char **step_env(const struct jobdir_spec *spec, const struct attach_visit
     for (size_t i = 0; spec->task_count > 1 && env && env[i]; i++)
         if (!text_starts(env[i], "SLURM_") && !text_starts(env[i], "PATH="))
             strv_add(&all, env[i]);
-    if (own->card_count && !visit->here)
-        add_cards(env, own, &visit->cards, &all);
+    if (own->gpu_count && !visit->here)
+        add_gpus(env, own, &visit->gpus, &all);
     else if (gpus && !visit->here)
         add(&all, "SLURM_STEP_GPUS", gpus);
     add(&all, "SLURM_STEP_ID", number);
@@ -152,7 +152,8 @@ static char **step_env(const struct jobdir_spec *spec, const struct attach_visit
 }
 
 static struct jobdir_task *tasks_of_step(const struct jobdir_spec *spec,
-                                         const struct attach_visit *visit, const struct step *own)
+                                         const struct attach_exec_request *visit,
+                                         const struct job_step *own)
 {
     struct jobdir_task *tasks = mem_new(spec->task_count * sizeof *tasks);
     memcpy(tasks, spec->tasks, spec->task_count * sizeof *tasks);
@@ -161,9 +162,9 @@ static struct jobdir_task *tasks_of_step(const struct jobdir_spec *spec,
 }
 
 /* The job's spec with another command; what is not replaced is borrowed. */
-static int start(struct visitor *w, const struct jobdir_spec *spec, const struct session *session,
-                 const struct cgroup *cgroup, const struct attach_visit *visit,
-                 const struct step *own_step, struct err *e)
+static int start(struct job_exec *w, const struct jobdir_spec *spec, const struct session *session,
+                 const struct cgroup *cgroup, const struct attach_exec_request *visit,
+                 const struct job_step *own_step, struct err *e)
 {
     struct jobdir_spec own = *spec;
     struct payload p = {
@@ -189,41 +190,41 @@ static int start(struct visitor *w, const struct jobdir_spec *spec, const struct
         return r;
     attach_streams(&w->attach, streams);
     r = payload_release(&w->process, streams, w->attach.pty, e);
-    attach_handed(&w->attach);
+    attach_close_task_streams(&w->attach);
     return r;
 }
 
-void visits_take(struct visits *v, const struct jobdir_spec *spec, const struct cgroup *cgroup,
-                 struct attach *from)
+void job_execs_start(struct job_execs *v, const struct jobdir_spec *spec,
+                     const struct cgroup *cgroup, struct attach *from)
 {
     struct err e = ERR_INIT;
-    struct attach_visit visit;
+    struct attach_exec_request visit;
     struct attach attach;
-    struct step *own = NULL;
+    struct job_step *own = NULL;
     const char *later = NULL;
     int r = 0;
-    if (attach_take_visit(from, spec->gid, (unsigned)spec->task_count, &attach, &visit) < 0)
+    if (attach_take_exec_request(from, spec->gid, (unsigned)spec->task_count, &attach, &visit) < 0)
         return;
     if (visit.step)
-        r = take_cards(v, spec, &visit, &e);
+        r = take_gpus(v, spec, &visit, &e);
     if (visit.step)
         later = r == -EAGAIN ? e.text : r < 0 ? NULL : why_not_yet(v, spec, &visit);
-    struct visitor *w = later || r < 0 ? NULL : free_place(v);
+    struct job_exec *w = later || r < 0 ? NULL : free_place(v);
     if (visit.step && w)
         own = steps_of(&v->steps, visit.pid);
     if (r < 0 && !later) {
         attach_refuse(&attach, e.text);
     } else if (later) {
-        attach_refuse_now(&attach, later);
+        attach_refuse_retryable(&attach, later);
     } else if (!w) {
         attach_refuse(&attach, "too many clients are attached to this job already");
     } else {
-        *w = (struct visitor){ .attach = attach,
-                               .process = PAYLOAD_PROCESS_INIT,
-                               .step = visit.step,
-                               .task = visit.task,
-                               .number = own ? own->number : 0,
-                               .srun = visit.step ? visit.pid : 0 };
+        *w = (struct job_exec){ .attach = attach,
+                                .process = PAYLOAD_PROCESS_INIT,
+                                .step = visit.step,
+                                .task = visit.task,
+                                .number = own ? own->number : 0,
+                                .srun = visit.step ? visit.pid : 0 };
         if (start(w, spec, v->session, cgroup, &visit, own, &e) < 0) {
             log_line(LOG_WARN, "a command could not be run inside the job: %s", e.text);
             attach_refuse(&w->attach, e.text);
@@ -235,10 +236,10 @@ void visits_take(struct visits *v, const struct jobdir_spec *spec, const struct 
             (void)attach_welcome(&w->attach); /* who left meanwhile is found to be gone */
         }
     }
-    attach_visit_done(&visit);
+    attach_exec_request_done(&visit);
 }
 
-size_t visits_fds(const struct visits *v, struct pollfd ret[VISITS_FDS])
+size_t job_execs_fds(const struct job_execs *v, struct pollfd ret[JOB_EXECS_FDS])
 {
     for (size_t i = 0; i < v->count; i++) {
         if (v->all[i].process.pid)
@@ -249,53 +250,53 @@ size_t visits_fds(const struct visits *v, struct pollfd ret[VISITS_FDS])
     return v->count * ATTACH_FDS;
 }
 
-void visits_ready(struct visits *v, const struct pollfd *fds)
+void job_execs_ready(struct job_execs *v, const struct pollfd *fds)
 {
     for (size_t i = 0; i < v->count; i++) {
-        struct visitor *w = &v->all[i];
+        struct job_exec *w = &v->all[i];
         if (!w->process.pid)
             continue;
         enum attach_event ev = attach_ready(&w->attach, &fds[i * ATTACH_FDS]);
-        if (ev == ATTACH_ASKED)
+        if (ev == ATTACH_SIGNAL_REQUESTED)
             (void)kill(-w->process.pid, w->attach.signal); /* it may have ended */
         else if (ev == ATTACH_LOST)
             (void)kill(-w->process.pid, SIGHUP); /* what goes on all the same ends with the job */
     }
 }
 
-bool visits_reaped(struct visits *v, pid_t pid, int status)
+bool job_execs_reaped(struct job_execs *v, pid_t pid, int status)
 {
     for (size_t i = 0; i < v->count; i++) {
-        struct visitor *w = &v->all[i];
+        struct job_exec *w = &v->all[i];
         struct job_exit x = { .kind = EXIT_NONE };
         if (w->process.pid != pid)
             continue;
         if (!payload_report(&w->process, &x))
-            verdict_task(status, 0, JOBDIR_STOP_NONE, &x);
+            exit_status_of_task(status, 0, JOBDIR_STOP_NONE, &x);
         attach_end(&w->attach, &x);
         if (w->step)
-            steps_left(&v->steps, w->srun);
+            steps_process_exited(&v->steps, w->srun);
         w->process.pid = 0;
         return true;
     }
     return false;
 }
 
-void visits_signal_steps(const struct visits *v, int sig)
+void job_execs_signal_steps(const struct job_execs *v, int sig)
 {
     for (size_t i = 0; i < v->count; i++)
         if (v->all[i].process.pid && v->all[i].step)
             (void)kill(-v->all[i].process.pid, sig); /* it may have ended */
 }
 
-void visits_end(const struct visits *v)
+void job_execs_end(const struct job_execs *v)
 {
     for (size_t i = 0; i < v->count; i++)
         if (v->all[i].process.pid && !v->all[i].step)
             (void)kill(-v->all[i].process.pid, SIGKILL); /* it may have ended */
 }
 
-void visits_done(struct visits *v)
+void job_execs_done(struct job_execs *v)
 {
     for (size_t i = 0; i < v->count; i++)
         if (v->all[i].process.pid) {

@@ -13,8 +13,8 @@ static void forget_ended(struct steps *s)
 {
     size_t kept = 0;
     for (size_t i = 0; i < s->count; i++)
-        if (!s->all[i].processes && warn_has_ended(s->all[i].srun))
-            free(s->all[i].cards);
+        if (!s->all[i].processes && signal_target_has_exited(s->all[i].srun))
+            free(s->all[i].gpus);
         else
             s->all[kept++] = s->all[i];
     s->count = kept;
@@ -23,12 +23,12 @@ static void forget_ended(struct steps *s)
 void steps_done(struct steps *s)
 {
     for (size_t i = 0; i < s->count; i++)
-        free(s->all[i].cards);
+        free(s->all[i].gpus);
     free(s->all);
     *s = (struct steps){ .all = NULL };
 }
 
-static struct step *find(struct steps *s, pid_t srun)
+static struct job_step *find(struct steps *s, pid_t srun)
 {
     for (size_t i = 0; i < s->count; i++)
         if (s->all[i].srun == srun)
@@ -36,20 +36,20 @@ static struct step *find(struct steps *s, pid_t srun)
     return NULL;
 }
 
-struct step *steps_of(struct steps *s, pid_t srun)
+struct job_step *steps_of(struct steps *s, pid_t srun)
 {
     forget_ended(s);
-    struct step *found = find(s, srun);
+    struct job_step *found = find(s, srun);
     if (found)
         return found;
     ARRAY_ROOM(s->all, s->alloc, s->count + 1);
-    s->all[s->count] = (struct step){ .srun = srun, .number = s->next++ };
+    s->all[s->count] = (struct job_step){ .srun = srun, .number = s->next++ };
     return &s->all[s->count++];
 }
 
-void steps_left(struct steps *s, pid_t srun)
+void steps_process_exited(struct steps *s, pid_t srun)
 {
-    struct step *own = find(s, srun);
+    struct job_step *own = find(s, srun);
     if (own && own->processes)
         own->processes--;
 }
@@ -59,8 +59,8 @@ static uint32_t *count_uses(const struct steps *s, uint32_t there)
 {
     uint32_t *uses = mem_new((there + 1) * sizeof *uses);
     for (size_t i = 0; i < s->count; i++)
-        for (uint32_t k = 0; k < s->all[i].card_count; k++)
-            uses[s->all[i].cards[k]]++;
+        for (uint32_t k = 0; k < s->all[i].gpu_count; k++)
+            uses[s->all[i].gpus[k]]++;
     return uses;
 }
 
@@ -72,10 +72,10 @@ static uint32_t count_of(const uint32_t *uses, uint32_t there, uint32_t most)
     return n;
 }
 
-int steps_take_cards(struct steps *s, struct step *own, uint32_t want, uint32_t there, bool overlap,
-                     struct err *e)
+int steps_allocate_gpus(struct steps *s, struct job_step *own, uint32_t want, uint32_t there,
+                        bool overlap, struct err *e)
 {
-    if (own->card_count)
+    if (own->gpu_count)
         return 0;
     if (!want || want > there)
         return err_set(e, -EINVAL, "this step asks for %" PRIu32 " GPUs, and the job has %" PRIu32,
@@ -87,24 +87,24 @@ int steps_take_cards(struct steps *s, struct step *own, uint32_t want, uint32_t 
     while (count_of(uses, there, most) < want)
         most++;
     uint32_t spare = count_of(uses, there, most) - want; /* of those that are used as much */
-    own->cards = mem_new(want * sizeof *own->cards);
+    own->gpus = mem_new(want * sizeof *own->gpus);
     for (uint32_t i = there; i-- > 0;) {
         if (uses[i] > most)
             continue;
         if (spare && uses[i] == most)
             spare--;
         else
-            own->cards[want - ++own->card_count] = i;
+            own->gpus[want - ++own->gpu_count] = i;
     }
     return 0;
 }
 
-char *steps_pick(const char *words, const struct step *own, const struct attach_cards *c)
+char *steps_select_gpus(const char *words, const struct job_step *own, const struct attach_gpus *c)
 {
     AUTO(text) struct text t = TEXT_INIT;
-    for (uint32_t i = c->from; i < own->card_count && i - c->from < c->count; i++) {
+    for (uint32_t i = c->from; i < own->gpu_count && i - c->from < c->count; i++) {
         const char *word = words;
-        for (uint32_t k = own->cards[i]; k && *word; k--) {
+        for (uint32_t k = own->gpus[i]; k && *word; k--) {
             word = strchrnul(word, ',');
             word += *word == ',';
         }

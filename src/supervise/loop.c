@@ -20,7 +20,7 @@ enum {
     FD_OOM,
     FD_ATTACH,
     FD_VISITS = FD_ATTACH + ATTACH_FDS,
-    FD_COUNT = FD_VISITS + VISITS_FDS
+    FD_COUNT = FD_VISITS + JOB_EXECS_FDS
 };
 
 #define LOOK_MS 1000 /* so often for `stop`, where the kernel does not tell (no CONFIG_DNOTIFY) */
@@ -47,7 +47,7 @@ static int open_signals(struct err *e)
  * (fs.inotify.max_user_instances), all supervisors are root, and the 129th job
  * could not start.
  */
-static bool watch_folder(int dir)
+static bool watch_dir(int dir)
 {
     return fcntl(dir, F_SETOWN, getpid()) == 0 &&
            fcntl(dir, F_NOTIFY, DN_CREATE | DN_RENAME | DN_MULTISHOT) == 0;
@@ -58,7 +58,7 @@ int loop_open(struct loop *l, int dir, struct err *e)
     l->signals = open_signals(e);
     if (l->signals < 0)
         return -EMFILE;
-    l->watched = watch_folder(dir);
+    l->watched = watch_dir(dir);
     l->timer = timerfd_create(CLOCK_BOOTTIME, TFD_CLOEXEC | TFD_NONBLOCK);
     return l->timer < 0 ? err_sys(e, "cannot make a timer") : 0;
 }
@@ -93,17 +93,17 @@ static void tell_note(struct attempt *a)
     if (text && a->spec->job.attached)
         attach_note(&a->attach, text);
     else if (text)
-        note_add(a->spec, text);
+        output_note_add(a->spec, text);
 }
 
 /* Once: then it is ending. Who is attached is told by his client. */
 static void tell_end(const struct attempt *a, const char *text)
 {
     if (a->stage == STAGE_RUNNING && text[0] && !a->spec->job.attached)
-        note_add(a->spec, text);
+        output_note_add(a->spec, text);
 }
 
-static void look_at_folder(struct attempt *a)
+static void look_at_dir(struct attempt *a)
 {
     struct jobdir_notice notice;
     struct job_signal s;
@@ -126,29 +126,30 @@ static void take_signals(struct attempt *a, int fd)
     struct signalfd_siginfo info;
     while (read(fd, &info, sizeof info) == (ssize_t)sizeof info)
         if (info.ssi_signo == SIGIO)
-            look_at_folder(a);
+            look_at_dir(a);
         else if (info.ssi_signo != SIGCHLD)
-            attempt_stop(a, JOBDIR_STOP_OUTSIDE, &at_once);
+            attempt_stop(a, JOBDIR_STOP_EXTERNAL, &at_once);
     attempt_reap(a);
 }
 
 static void take_attach(struct attempt *a, const struct pollfd *fds)
 {
     enum attach_event ev = attach_ready(&a->attach, fds);
-    if (ev == ATTACH_CAME && a->stage == STAGE_HELD)
+    if (ev == ATTACH_CONNECTED && a->stage == STAGE_HELD)
         attempt_release(a);
-    else if (ev == ATTACH_CAME)
-        attach_handed(&a->attach); /* somebody who came later sees a terminal, not new streams */
-    else if (ev == ATTACH_VISIT)
-        attempt_visit(a);
-    else if (ev == ATTACH_COUNTS)
-        attach_tell_number(&a->attach, steps_of(&a->visits.steps, a->attach.guest_pid)->number);
-    else if (ev == ATTACH_ASKED)
-        attempt_pass(a, a->attach.signal);
+    else if (ev == ATTACH_CONNECTED)
+        attach_close_task_streams(
+            &a->attach); /* somebody who came later sees a terminal, not new streams */
+    else if (ev == ATTACH_EXEC_REQUESTED)
+        attempt_exec(a);
+    else if (ev == ATTACH_STEP_ID_REQUESTED)
+        attach_send_step_id(&a->attach, steps_of(&a->execs.steps, a->attach.pending_pid)->number);
+    else if (ev == ATTACH_SIGNAL_REQUESTED)
+        attempt_forward_signal(a, a->attach.signal);
     else if (ev == ATTACH_LOST && !a->spec->job.keep_on_hangup)
-        attempt_begin_end(a, JOBDIR_STOP_CANCEL, SIGHUP);
-    if (ev == ATTACH_ASKED)
-        visits_signal_steps(&a->visits, a->attach.signal);
+        attempt_terminate(a, JOBDIR_STOP_CANCEL, SIGHUP);
+    if (ev == ATTACH_SIGNAL_REQUESTED)
+        job_execs_signal_steps(&a->execs, a->attach.signal);
 }
 
 /* How many there are. */
@@ -160,17 +161,17 @@ static size_t fill_fds(const struct attempt *a, const struct loop *l, struct pol
         (struct pollfd){ .fd = a->running == 0 ? a->tree.events : -1, .events = POLLPRI };
     fds[FD_OOM] = (struct pollfd){ .fd = a->tree.oom, .events = POLLIN };
     attach_fds(&a->attach, &fds[FD_ATTACH]);
-    return FD_VISITS + visits_fds(&a->visits, &fds[FD_VISITS]);
+    return FD_VISITS + job_execs_fds(&a->execs, &fds[FD_VISITS]);
 }
 
 /* When the tasks have ended, each death may have been the last. */
 static void look_if_empty(struct attempt *a)
 {
     bool settling = a->spec->job.container.image != NULL; /* it may be over without a KILL */
-    bool looks = a->stage == STAGE_ENDING ||
-                 (a->stage == STAGE_CLEARING && (a->ending.killed_us || settling));
+    bool looks = a->stage == STAGE_TERMINATING ||
+                 (a->stage == STAGE_CLEANUP && (a->ending.killed_us || settling));
     if (looks && a->running == 0 && !tree_populated(&a->tree))
-        a->stage = STAGE_OVER;
+        a->stage = STAGE_DONE;
 }
 
 static void turn(struct attempt *a, const struct loop *l, const struct pollfd *fds)
@@ -180,7 +181,7 @@ static void turn(struct attempt *a, const struct loop *l, const struct pollfd *f
         look_if_empty(a);
     }
     if (!l->watched)
-        look_at_folder(a);
+        look_at_dir(a);
     if (fds[FD_TIMER].revents)
         drain(l->timer);
     if (fds[FD_TREE].revents) {
@@ -191,16 +192,16 @@ static void turn(struct attempt *a, const struct loop *l, const struct pollfd *f
         drain(a->tree.oom);
         attempt_oom(a);
     }
-    visits_ready(&a->visits, &fds[FD_VISITS]);
+    job_execs_ready(&a->execs, &fds[FD_VISITS]);
     take_attach(a, &fds[FD_ATTACH]);
-    if (a->stage != STAGE_OVER)
+    if (a->stage != STAGE_DONE)
         attempt_tick(a, clock_now().boot_us);
 }
 
 void loop_run(const struct loop *l, struct attempt *a)
 {
-    look_at_folder(a); /* asked before we watched */
-    while (a->stage != STAGE_OVER) {
+    look_at_dir(a); /* asked before we watched */
+    while (a->stage != STAGE_DONE) {
         struct pollfd fds[FD_COUNT];
         arm(l, attempt_deadline(a));
         size_t count = fill_fds(a, l, fds);

@@ -23,7 +23,7 @@ struct loop {
 void loop_signals(sigset_t *ret);
 /* Before anything is started: afterwards nothing of it can fail. */
 int loop_open(struct loop *l, int dir, struct err *e);
-/* Turns until STAGE_OVER. */
+/* Turns until STAGE_DONE. */
 void loop_run(const struct loop *l, struct attempt *a);
 void loop_done(struct loop *l);
 

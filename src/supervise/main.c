@@ -147,10 +147,10 @@ static int clear(const char *path)
     auto_close int dir = open(path, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
     int r = dir < 0 ? err_sys(&e, "cannot open %s", path) : jobdir_read_spec(dir, &spec, &e);
     if (r == 0)
-        r = container_find(&spec.job.container, &h, &e);
+        r = container_find_runtime(&spec.job.container, &h, &e);
     if (r < 0)
         log_line(LOG_ERROR, "%s", e.text);
-    else if (docker_clear(&spec, h.program) < 0)
+    else if (docker_remove(&spec, h.program) < 0)
         return 1;
     return printf("cleared\n") < 0;
 }
@@ -162,7 +162,7 @@ static int unlimit(const char *path)
     struct jobdir_exit x = { .tasks = NULL };
     auto_close int dir = open(path, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
     if (dir >= 0 && jobdir_read_exit(dir, &x, NULL) < 0 && jobdir_read_spec(dir, &spec, NULL) == 0)
-        card_limits_clear_old(&spec);
+        gpu_memory_limits_clear_old(&spec);
     jobdir_exit_done(&x);
     return 0;
 }

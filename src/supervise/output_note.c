@@ -11,7 +11,7 @@
 
 #define WAIT_MS 2000
 
-void note_add(const struct jobdir_spec *s, const char *text)
+void output_note_add(const struct jobdir_spec *s, const char *text)
 {
     int ends[2];
     int status = 0;
@@ -22,7 +22,7 @@ void note_add(const struct jobdir_spec *s, const char *text)
     auto_close int ended = ends[0];
     pid_t pid = fork();
     if (pid == 0)
-        child_note(s, ends[1], text);
+        child_write_note(s, ends[1], text);
     (void)close(ends[1]); /* the child's: it closes when that ends */
     struct pollfd p = { .fd = ended, .events = POLLIN };
     bool in_time = pid > 0 && poll(&p, 1, WAIT_MS) > 0; /* else it is reaped with the others */

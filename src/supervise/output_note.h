@@ -13,6 +13,6 @@
  * Adds it to the file that has the errors of task 0, by a process that has become the user.
  * Waits for that, at most 2 s: a file system may hang. Nothing for jobs without such a file.
  */
-void note_add(const struct jobdir_spec *s, const char *text);
+void output_note_add(const struct jobdir_spec *s, const char *text);
 
 #endif

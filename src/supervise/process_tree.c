@@ -46,13 +46,13 @@ static int set_limits(const struct jobdir_spec *s, struct tree *t, struct jobdir
     return 0;
 }
 
-static int make_gate(const struct jobdir_task *task, const struct gate *closed, struct gate *ret,
-                     struct err *e)
+static int make_device_filter(const struct jobdir_task *task, const struct device_filter *closed,
+                              struct device_filter *ret, struct err *e)
 {
     *ret = *closed;
     int r = 0;
     for (size_t i = 0; r == 0 && i < task->device_count; i++)
-        r = gate_grant(ret, task->devices[i].major, task->devices[i].minor, e);
+        r = device_filter_grant(ret, task->devices[i].major, task->devices[i].minor, e);
     return r;
 }
 
@@ -74,23 +74,23 @@ static void bind_by_uuid(struct jobdir_task *t)
 static int close_gates(const struct jobdir_spec *s, struct tree *t, struct jobdir_started *ret,
                        struct err *e)
 {
-    struct gate closed = GATE_INIT;
+    struct device_filter closed = DEVICE_FILTER_INIT;
     struct err why = ERR_INIT;
-    int r = s->gate ? gate_close_driver(&closed, s->driver_root, &why)
-                    : err_set(&why, -ENOTSUP, "not asked for");
+    int r = s->device_filter ? device_filter_deny_driver(&closed, s->driver_root, &why)
+                             : err_set(&why, -ENOTSUP, "not asked for");
     enum isolation weakest = r < 0 ? ISOLATION_NONE : ISOLATION_BPF;
     for (unsigned i = 0; weakest != ISOLATION_NONE && i < s->task_count; i++) {
-        struct gate g;
-        r = make_gate(&s->tasks[i], &closed, &g, e);
+        struct device_filter g;
+        r = make_device_filter(&s->tasks[i], &closed, &g, e);
         if (r < 0)
             return err_wrap(e, r, "the gate of task %u", i);
-        enum isolation got = gate_attach(&g, &t->cgroup, i, &why);
+        enum isolation got = device_filter_attach(&g, &t->cgroup, i, &why);
         if (got < weakest)
             weakest = got;
     }
-    for (size_t i = 0; s->gate && weakest == ISOLATION_NONE && i < s->task_count; i++)
+    for (size_t i = 0; s->device_filter && weakest == ISOLATION_NONE && i < s->task_count; i++)
         bind_by_uuid(&s->tasks[i]);
-    FILL(ret->isolation, "%s", isolation_word(weakest));
+    FILL(ret->isolation, "%s", isolation_name(weakest));
     if (weakest == ISOLATION_NONE)
         FILL(ret->isolation_reason, "%s", why.text);
     return 0;
@@ -118,7 +118,7 @@ int tree_open(const struct jobdir_spec *s, struct tree *t, struct jobdir_started
         FILL(ret->tracking_reason, "%s", why.text);
     else
         ret->cgroup = cgroup_find_root(&t->cgroup, s->cgroup_root);
-    FILL(ret->tracking, "%s", cgroup_kind_word(t->cgroup.kind));
+    FILL(ret->tracking, "%s", cgroup_kind_name(t->cgroup.kind));
     int r = set_limits(s, t, ret, e);
     if (r == 0 && cgroup_oom_fd(&t->cgroup, &t->oom, NULL) < 0)
         t->oom = -1;
@@ -147,7 +147,7 @@ void tree_signal_some(const struct tree *t, int sig, tree_choose_fn chosen, void
     struct sending s = { .sig = sig, .chosen = chosen, .user = user };
     /* What fails here is seen by tree_populated, which is asked until it says no. */
     if (t->cgroup.kind == CGROUP_NONE)
-        (void)descend_each(getpid(), send_one, &s, NULL);
+        (void)descendants_each(getpid(), send_one, &s, NULL);
     else
         (void)cgroup_each_pid(&t->cgroup, CGROUP_EVERY_TASK, send_one, &s, NULL);
 }

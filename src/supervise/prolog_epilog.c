@@ -60,38 +60,38 @@ static char **environment(const struct hook *h, const struct jobdir_spec *s)
 }
 
 /* Waits for its end, and brings it about when the attempt is told to stop. */
-static int wait_for(const struct hook *h, int fd, struct run_end *ret, struct err *e)
+static int wait_for(const struct hook *h, int fd, struct subprocess_result *ret, struct err *e)
 {
     struct pollfd p = { .fd = fd, .events = POLLIN };
     bool stopped = false;
     while (!stopped && poll(&p, 1, h->dir >= 0 ? LOOK_MS : -1) <= 0)
         stopped = h->dir >= 0 && jobdir_read_stop(h->dir, NULL) != JOBDIR_STOP_NONE;
     if (stopped)
-        run_stop(fd);
-    int r = run_read(fd, ret, e);
+        subprocess_stop(fd);
+    int r = subprocess_read_result(fd, ret, e);
     return stopped ? err_set(e, -ECANCELED, "told to stop during the %s", h->name) : r;
 }
 
 int hook_run(const struct hook *h, const struct jobdir_spec *spec, struct err *e)
 {
-    struct secure secure = { .owner = geteuid(), .refused = 022 };
-    AUTO(run_end) struct run_end end = RUN_END_INIT;
+    struct secure_path_rules secure = { .owner = geteuid(), .refused = 022 };
+    AUTO(subprocess_result) struct subprocess_result end = SUBPROCESS_RESULT_INIT;
     auto_close int fd = -1;
-    int r = secure_check(&secure, h->program, e);
+    int r = secure_path_check(&secure, h->program, e);
     if (r < 0)
         return err_wrap(e, r, "the %s is not run", h->name);
     char **env = environment(h, spec);
     char *const words[] = { (char *)(uintptr_t)h->program, NULL };
-    struct run run = { .argv = words,
-                       .env = env,
-                       .limit_us = spec->hook_limit_us,
-                       .keep_bytes = SAID_BYTES,
-                       .tied = true,
-                       .swept = true };
-    r = run_start(&run, &fd, e);
+    struct subprocess run = { .argv = words,
+                              .env = env,
+                              .limit_us = spec->hook_limit_us,
+                              .keep_bytes = SAID_BYTES,
+                              .tied = true,
+                              .swept = true };
+    r = subprocess_start(&run, &fd, e);
     strv_free(env);
     if (r == 0)
         r = wait_for(h, fd, &end, e);
     auto_free char *who = text_fmt("the %s %s", h->name, h->program);
-    return r < 0 ? r : run_judge(&end, who, e);
+    return r < 0 ? r : subprocess_check_result(&end, who, e);
 }

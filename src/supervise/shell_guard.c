@@ -13,13 +13,13 @@
 #define STOP_TRIES 50
 #define STOP_WAIT_NS 1000000
 
-void keepers_done(struct keepers *k)
+void shell_guard_done(struct shell_guard *k)
 {
     free(k->held);
-    *k = (struct keepers){ .held = NULL };
+    *k = (struct shell_guard){ .held = NULL };
 }
 
-enum keeper_role keeper_role(const char *status)
+enum container_role container_role(const char *status)
 {
     static const char *const inits[] = { "podman-init", "catatonit", "docker-init", "tini",
                                          "dumb-init" };
@@ -27,31 +27,32 @@ enum keeper_role keeper_role(const char *status)
     char name[32] = "";
     int outer = 0, inner = 0;
     if (!line || sscanf(line, "\nNSpid: %d%*[\t ]%d", &outer, &inner) != 2)
-        return KEEPER_OUTSIDE;
+        return CONTAINER_ROLE_OUTSIDE;
     if (inner != 1)
-        return KEEPER_INSIDE;
+        return CONTAINER_ROLE_INSIDE;
     (void)sscanf(status, "Name: %31s", name); /* none: "" */
     for (size_t i = 0; i < sizeof inits / sizeof *inits; i++)
         if (strcmp(name, inits[i]) == 0)
-            return KEEPER_INIT;
-    return KEEPER_FIRST;
+            return CONTAINER_ROLE_INIT;
+    return CONTAINER_ROLE_FIRST;
 }
 
-static enum keeper_role role_of(pid_t pid)
+static enum container_role role_of(pid_t pid)
 {
-    auto_free char *status = warn_read_status(pid);
-    return status ? keeper_role(status) : KEEPER_OUTSIDE;
+    auto_free char *status = signal_target_read_status(pid);
+    return status ? container_role(status) : CONTAINER_ROLE_OUTSIDE;
 }
 
 /* A container ends with its first process, or with what its init has started. */
 static bool keeps_container(pid_t pid)
 {
-    enum keeper_role role = role_of(pid);
-    return role == KEEPER_FIRST ||
-           (role == KEEPER_INSIDE && role_of(warn_parent(pid)) == KEEPER_INIT);
+    enum container_role role = role_of(pid);
+    return role == CONTAINER_ROLE_FIRST ||
+           (role == CONTAINER_ROLE_INSIDE &&
+            role_of(signal_target_parent(pid)) == CONTAINER_ROLE_INIT);
 }
 
-static bool is_held(const struct keepers *k, pid_t pid)
+static bool is_held(const struct shell_guard *k, pid_t pid)
 {
     for (size_t i = 0; i < k->count; i++)
         if (k->held[i] == pid)
@@ -60,12 +61,12 @@ static bool is_held(const struct keepers *k, pid_t pid)
 }
 
 /* A signal that comes before it has stopped would end it all the same. */
-static void hold(struct keepers *k, pid_t pid, int sig)
+static void hold(struct shell_guard *k, pid_t pid, int sig)
 {
-    if (is_held(k, pid) || !warn_passes(pid, sig) || kill(pid, SIGSTOP) < 0)
+    if (is_held(k, pid) || !signal_skips_process(pid, sig) || kill(pid, SIGSTOP) < 0)
         return;
     for (int tries = 0; tries < STOP_TRIES; tries++) {
-        auto_free char *status = warn_read_status(pid);
+        auto_free char *status = signal_target_read_status(pid);
         if (status && strstr(status, "\nState:\tT")) {
             ARRAY_ROOM(k->held, k->alloc, k->count + 1);
             k->held[k->count++] = pid;
@@ -77,7 +78,7 @@ static void hold(struct keepers *k, pid_t pid, int sig)
 }
 
 struct walk {
-    struct keepers *k;
+    struct shell_guard *k;
     int sig;
     bool inside; /* something of a container runs */
     bool others;
@@ -86,13 +87,13 @@ struct walk {
 static bool hears(void *user, pid_t pid)
 {
     const struct walk *w = user;
-    return !w->inside || role_of(pid) >= KEEPER_FIRST;
+    return !w->inside || role_of(pid) >= CONTAINER_ROLE_FIRST;
 }
 
 static bool look_inside(void *user, pid_t pid)
 {
     struct walk *w = user;
-    w->inside = w->inside || role_of(pid) >= KEEPER_FIRST;
+    w->inside = w->inside || role_of(pid) >= CONTAINER_ROLE_FIRST;
     return false;
 }
 
@@ -114,11 +115,11 @@ static bool is_free(void *user, pid_t pid)
 static bool note_others(void *user, pid_t pid)
 {
     struct walk *w = user;
-    w->others = w->others || (is_free(w, pid) && !warn_has_ended(pid));
+    w->others = w->others || (is_free(w, pid) && !signal_target_has_exited(pid));
     return false;
 }
 
-void keepers_signal(struct keepers *k, const struct tree *t, int sig, int64_t now_us)
+void shell_guard_signal(struct shell_guard *k, const struct tree *t, int sig, int64_t now_us)
 {
     struct walk w = { .k = k, .sig = sig };
     if (k->contained)
@@ -133,7 +134,7 @@ void keepers_signal(struct keepers *k, const struct tree *t, int sig, int64_t no
     tree_signal_some(t, SIGCONT, is_free, &w); /* what is stopped could not hear it */
 }
 
-void keepers_over(const struct keepers *k, const struct tree *t)
+void shell_guard_tasks_ended(const struct shell_guard *k, const struct tree *t)
 {
     struct walk w = { .inside = false };
     if (k->passed_by)
@@ -142,7 +143,7 @@ void keepers_over(const struct keepers *k, const struct tree *t)
         tree_signal(t, SIGTERM);
 }
 
-void keepers_look(struct keepers *k, const struct tree *t, int64_t now_us)
+void shell_guard_poll(struct shell_guard *k, const struct tree *t, int64_t now_us)
 {
     struct walk w = { .k = k, .inside = k->contained };
     tree_signal_some(t, 0, note_others, &w);

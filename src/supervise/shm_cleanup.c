@@ -37,7 +37,7 @@ static void found_done(struct found *f)
     free(f->segments);
 }
 
-static bool is_ours(const struct leftover *l, const struct statx *s)
+static bool is_ours(const struct shm_cleanup *l, const struct statx *s)
 {
     int64_t born_us = s->stx_btime.tv_sec * CLOCK_SECOND + s->stx_btime.tv_nsec / 1000;
     return s->stx_uid == l->uid && s->stx_mask & STATX_BTIME && born_us >= l->since_wall_us &&
@@ -49,7 +49,7 @@ static int look(int dir, const char *name, struct statx *ret)
     return statx(dir, name, AT_SYMLINK_NOFOLLOW, STATX_BASIC_STATS | STATX_BTIME, ret);
 }
 
-static void find_files(const struct leftover *l, struct found *f)
+static void find_files(const struct shm_cleanup *l, struct found *f)
 {
     auto_dir DIR *d = opendir(l->shm);
     for (struct dirent *entry; d && (entry = readdir(d));) {
@@ -66,7 +66,7 @@ static void find_files(const struct leftover *l, struct found *f)
 }
 
 /* Columns: key shmid perms size cpid lpid nattch uid gid cuid cgid atime dtime ctime … */
-static void find_segments(const struct leftover *l, struct found *f)
+static void find_segments(const struct shm_cleanup *l, struct found *f)
 {
     auto_free char *path = text_fmt("%s/sysvipc/shm", l->proc);
     auto_free char *table = NULL;
@@ -98,7 +98,7 @@ static bool is_of(const char *status, uid_t uid)
            real == uid || effective == uid || saved == uid;
 }
 
-static bool has_process(const struct leftover *l)
+static bool has_process(const struct shm_cleanup *l)
 {
     auto_dir DIR *d = opendir(l->proc);
     if (!d)
@@ -137,7 +137,7 @@ static bool remove_tree(int dir, const char *name, int depth)
     return unlinkat(dir, name, AT_REMOVEDIR) == 0;
 }
 
-static unsigned remove_found(const struct leftover *l, const struct found *f)
+static unsigned remove_found(const struct shm_cleanup *l, const struct found *f)
 {
     unsigned removed = 0;
     auto_close int dir = open(l->shm, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
@@ -151,7 +151,7 @@ static unsigned remove_found(const struct leftover *l, const struct found *f)
     return removed;
 }
 
-unsigned leftover_remove(const struct leftover *l)
+unsigned shm_cleanup_run(const struct shm_cleanup *l)
 {
     struct found f = { .count = 0 };
     unsigned removed = 0;

@@ -8,9 +8,9 @@
  * the attempt began. A file whose time of birth the kernel does not tell stays,
  * and so do the locks of podman, which belong to containers that may come back.
  *
- *     struct leftover l = { .shm = "/dev/shm", .proc = "/proc", .uid = 1001,
+ *     struct shm_cleanup l = { .shm = "/dev/shm", .proc = "/proc", .uid = 1001,
  *                           .since_wall_us = started.wall_us };
- *     n = leftover_remove(&l);
+ *     n = shm_cleanup_run(&l);
  */
 #ifndef DIVVY_SUPERVISE_SHM_CLEANUP_H
 #define DIVVY_SUPERVISE_SHM_CLEANUP_H
@@ -18,7 +18,7 @@
 #include <stdint.h>
 #include <sys/types.h>
 
-struct leftover {
+struct shm_cleanup {
     const char *shm, *proc; /* where they stand; others only in tests */
     uid_t uid;
     int64_t since_wall_us;
@@ -29,6 +29,6 @@ struct leftover {
  * that were. 0 when there was none, or a process of the user lives. What cannot
  * be removed is left.
  */
-unsigned leftover_remove(const struct leftover *l);
+unsigned shm_cleanup_run(const struct shm_cleanup *l);
 
 #endif

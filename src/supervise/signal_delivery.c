@@ -24,7 +24,7 @@ static const char *base_name(const char *path)
     return slash ? slash + 1 : path;
 }
 
-bool warn_passes_by(const char *program, const char *words, const char *status, int sig)
+bool signal_skips_shell(const char *program, const char *words, const char *status, int sig)
 {
     static const char *const shells[] = { "sh",   "bash", "dash", "zsh", "ksh",
                                           "mksh", "ash",  "fish", "csh", "tcsh" };
@@ -48,7 +48,7 @@ static char *read_proc(pid_t pid, const char *name, size_t max, size_t *ret_len)
     return file_read(AT_FDCWD, path, max, &text, ret_len, NULL) < 0 ? NULL : text;
 }
 
-bool warn_passes(pid_t pid, int sig)
+bool signal_skips_process(pid_t pid, int sig)
 {
     auto_free char *link = text_fmt("/proc/%d/exe", (int)pid);
     auto_free char *words = read_proc(pid, "cmdline", COMMAND_BYTES, NULL);
@@ -56,25 +56,25 @@ bool warn_passes(pid_t pid, int sig)
     char program[4096];
     ssize_t n = readlink(link, program, sizeof program - 1);
     program[n > 0 ? n : 0] = '\0';
-    return words && status && warn_passes_by(program, words, status, sig);
+    return words && status && signal_skips_shell(program, words, status, sig);
 }
 
-char *warn_read_status(pid_t pid)
+char *signal_target_read_status(pid_t pid)
 {
     return read_proc(pid, "status", STATUS_BYTES, NULL);
 }
 
-pid_t warn_parent(pid_t pid)
+pid_t signal_target_parent(pid_t pid)
 {
     int parent = 0;
-    auto_free char *status = warn_read_status(pid);
+    auto_free char *status = signal_target_read_status(pid);
     const char *line = status ? strstr(status, "\nPPid:") : NULL;
     return line && sscanf(line, "\nPPid: %d", &parent) == 1 ? parent : 0;
 }
 
-bool warn_has_ended(pid_t pid)
+bool signal_target_has_exited(pid_t pid)
 {
-    auto_free char *status = warn_read_status(pid);
+    auto_free char *status = signal_target_read_status(pid);
     return !status || strstr(status, "\nState:\tZ") || strstr(status, "\nState:\tX");
 }
 
@@ -84,7 +84,7 @@ bool warn_has_ended(pid_t pid)
 static void tell_step(pid_t pid, int sig, int depth)
 {
     auto_free char *name = text_fmt("task/%d/children", (int)pid);
-    auto_free char *children = depth < DEPTH_MAX && warn_passes(pid, sig)
+    auto_free char *children = depth < DEPTH_MAX && signal_skips_process(pid, sig)
                                    ? read_proc(pid, name, STATUS_BYTES, NULL)
                                    : NULL;
     if (!children || !children[strspn(children, " \n")]) {
@@ -96,7 +96,7 @@ static void tell_step(pid_t pid, int sig, int depth)
         tell_step((pid_t)child, sig, depth + 1);
 }
 
-static unsigned tell_steps(const struct visits *v, int sig)
+static unsigned tell_steps(const struct job_execs *v, int sig)
 {
     unsigned steps = 0;
     for (size_t i = 0; i < v->count; i++)
@@ -108,7 +108,7 @@ static unsigned tell_steps(const struct visits *v, int sig)
 }
 
 /* All that it started, as a client of that step would send it. */
-static void tell_one_step(const struct visits *v, int64_t number, int sig)
+static void tell_one_step(const struct job_execs *v, int64_t number, int sig)
 {
     for (size_t i = 0; i < v->count; i++)
         if (v->all[i].process.pid && v->all[i].step && v->all[i].number == number)
@@ -118,7 +118,7 @@ static void tell_one_step(const struct visits *v, int64_t number, int sig)
 /* ---- a script without steps ---- */
 
 struct script {
-    const struct warn_party *party;
+    const struct signal_targets *party;
     int signal;
 };
 
@@ -136,11 +136,11 @@ static bool runs_script(pid_t pid)
 
 static bool is_below_script(pid_t pid)
 {
-    pid = warn_parent(pid);
+    pid = signal_target_parent(pid);
     for (int i = 0; i < DEPTH_MAX && pid > 1; i++) {
         if (runs_script(pid))
             return true;
-        pid = warn_parent(pid);
+        pid = signal_target_parent(pid);
     }
     return false;
 }
@@ -151,7 +151,7 @@ static bool is_program(void *user, pid_t pid)
     for (size_t i = 0; i < s->party->count; i++)
         if (pid == s->party->shells[i])
             return false;
-    if (warn_passes(pid, s->signal))
+    if (signal_skips_process(pid, s->signal))
         return false;
     return !s->party->contained || (!runs_script(pid) && is_below_script(pid));
 }
@@ -159,22 +159,22 @@ static bool is_program(void *user, pid_t pid)
 static bool is_no_deaf_shell(void *user, pid_t pid)
 {
     const struct script *s = user;
-    return !warn_passes(pid, s->signal);
+    return !signal_skips_process(pid, s->signal);
 }
 
-void warn_send(const struct job_signal *s, const struct warn_party *p)
+void signal_deliver(const struct job_signal *s, const struct signal_targets *p)
 {
     struct script script = { .party = p, .signal = s->signal };
     if (s->step != JOB_SIGNAL_NO_STEP) {
-        tell_one_step(p->visits, s->step, s->signal);
+        tell_one_step(p->execs, s->step, s->signal);
         return;
     }
-    if (s->to == WARNING_ALL && s->spares_shells)
+    if (s->to == SIGNAL_TARGET_ALL && s->spares_shells)
         tree_signal_some(p->tree, s->signal, is_no_deaf_shell, &script);
-    else if (s->to == WARNING_ALL)
+    else if (s->to == SIGNAL_TARGET_ALL)
         tree_signal(p->tree, s->signal);
-    for (size_t i = 0; i < p->count && s->to == WARNING_SHELL; i++)
+    for (size_t i = 0; i < p->count && s->to == SIGNAL_TARGET_SHELL; i++)
         (void)kill(p->shells[i], s->signal); /* it may have ended */
-    if (s->to == WARNING_PROGRAMS && !tell_steps(p->visits, s->signal))
+    if (s->to == SIGNAL_TARGET_PROGRAMS && !tell_steps(p->execs, s->signal))
         tree_signal_some(p->tree, s->signal, is_program, &script);
 }

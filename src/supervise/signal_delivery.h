@@ -6,7 +6,7 @@
  * goes past shells to what they run. Where srun runs steps, it is for the first
  * process of each, as Slurm has it: what that starts is its own to tell.
  *
- *     warn_send(&signal, &party);
+ *     signal_deliver(&signal, &party);
  */
 #ifndef DIVVY_SUPERVISE_SIGNAL_DELIVERY_H
 #define DIVVY_SUPERVISE_SIGNAL_DELIVERY_H
@@ -15,22 +15,22 @@
 #include "supervise/job_exec.h"
 
 /* Whom there is in the job. */
-struct warn_party {
+struct signal_targets {
     const struct tree *tree;
-    const struct visits *visits;
+    const struct job_execs *execs;
     const pid_t *shells; /* the first process of each task, which runs the script or command */
     size_t count;
     bool contained; /* the job runs in a container */
 };
-void warn_send(const struct job_signal *s, const struct warn_party *p);
+void signal_deliver(const struct job_signal *s, const struct signal_targets *p);
 
 /* Is it such a shell? */
-bool warn_passes(pid_t pid, int sig);
+bool signal_skips_process(pid_t pid, int sig);
 /* /proc/PID/status, which the caller frees, and what it says. NULL, 0: it is gone. */
-char *warn_read_status(pid_t pid);
-pid_t warn_parent(pid_t pid);
+char *signal_target_read_status(pid_t pid);
+pid_t signal_target_parent(pid_t pid);
 /* Is it gone, or only waited for by its parent? */
-bool warn_has_ended(pid_t pid);
+bool signal_target_has_exited(pid_t pid);
 
 /*
  * Would a process do nothing with `sig` but die, and take the way on with it? A
@@ -38,6 +38,6 @@ bool warn_has_ended(pid_t pid);
  * name tells a script's), `words` how it was called, `status` its /proc/PID/status.
  * Pure.
  */
-bool warn_passes_by(const char *program, const char *words, const char *status, int sig);
+bool signal_skips_shell(const char *program, const char *words, const char *status, int sig);
 
 #endif

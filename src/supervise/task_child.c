@@ -141,7 +141,7 @@ static int shut_doors(const struct child *c, struct err *e)
     return 0;
 }
 
-static int enter_folder(const struct jobdir_spec *s, struct err *e)
+static int enter_dir(const struct jobdir_spec *s, struct err *e)
 {
     if (chdir(s->job.cwd) < 0)
         return err_sys(e, "cannot enter the working directory %s", s->job.cwd);
@@ -152,14 +152,14 @@ static int enter_folder(const struct jobdir_spec *s, struct err *e)
  * "runs/%j/log": nobody can make that folder before the job has its number, and programs that
  * make it then are slower than a job that starts at once.
  */
-static bool make_folder(const char *path)
+static bool make_dir(const char *path)
 {
-    auto_free char *folder = text_dup(path);
-    char *slash = strrchr(folder, '/');
-    if (!slash || slash == folder)
+    auto_free char *dir = text_dup(path);
+    char *slash = strrchr(dir, '/');
+    if (!slash || slash == dir)
         return false;
     *slash = '\0';
-    return file_mkdirs(folder, 0755, NULL) == 0;
+    return file_mkdirs(dir, 0755, NULL) == 0;
 }
 
 /* As the user: never another's file by a link, never a device that blocks. */
@@ -173,7 +173,7 @@ static int open_output(const struct child *c, const char *output, int *ret_fd, s
     int anew = s->attempt == 1 && !s->job.append ? O_TRUNC : 0;
     int flags = O_WRONLY | O_CREAT | O_APPEND | O_NOFOLLOW | O_NOCTTY | O_NONBLOCK | O_CLOEXEC;
     int fd = open(path, flags | anew, 0666);
-    if (fd < 0 && errno == ENOENT && make_folder(path))
+    if (fd < 0 && errno == ENOENT && make_dir(path))
         fd = open(path, flags | anew, 0666);
     if (fd < 0 && errno == ELOOP)
         return err_set(e, -ELOOP, "the output %s is a symbolic link; name the file itself", path);
@@ -245,7 +245,7 @@ static int prepare_client(const struct child *c, struct err *e)
     (void)umask(022);
     int r = act_as_user(s, e);
     if (r == 0)
-        r = enter_folder(s, e);
+        r = enter_dir(s, e);
     if (r == 0)
         r = docker_reachable(c->reach, e);
     if (r == 0 && !s->job.attached)
@@ -279,7 +279,7 @@ static int prepare(const struct child *c, struct err *e)
     if (r == 0)
         r = shut_doors(c, e);
     if (r == 0)
-        r = enter_folder(s, e);
+        r = enter_dir(s, e);
     if (r == 0 && !s->job.attached)
         r = use_file(c, e);
     return r;
@@ -354,7 +354,7 @@ static _Noreturn void run_runtime(struct child c)
 static void run_in_place(const struct child *c)
 {
     char *warning;
-    char **words = script_in_place(&c->spec->job, &warning);
+    char **words = script_file_argv(&c->spec->job, &warning);
     if (words)
         (void)execve(words[0], words, c->env); /* the text fails in the same way, and tells why */
     if (warning)
@@ -387,13 +387,13 @@ void child_run(const struct child *c)
 {
     struct err e = ERR_INIT;
     int streams[3];
-    char byte = CHILD_BORN;
+    char byte = CHILD_STARTED;
     (void)send(c->go, &byte, 1, MSG_NOSIGNAL); /* a supervisor that is gone is seen below */
     close_others(c);
     if (prepare(c, &e) < 0)
         give_up(c, 126, e.text);
     byte = CHILD_READY;
-    if (c->says_ready)
+    if (c->reports_ready)
         (void)send(c->go, &byte, 1, MSG_NOSIGNAL); /* the same */
     int got = wait_for_go(c->go, &byte, streams);
     if (got < 0)
@@ -433,14 +433,14 @@ static int add_line(const struct jobdir_spec *s, const char *text, struct err *e
     return file_write_all(fd, line, strlen(line), e);
 }
 
-void child_note(const struct jobdir_spec *s, int last, const char *text)
+void child_write_note(const struct jobdir_spec *s, int last, const char *text)
 {
     struct err e = ERR_INIT;
     (void)dup2(last, 3);
     fds_close(4, INT_MAX); /* the supervisor's lock above all */
     int r = become_user(s, false, &e);
     if (r == 0)
-        r = enter_folder(s, &e);
+        r = enter_dir(s, &e);
     if (r == 0)
         r = add_line(s, text, &e);
     _exit(r < 0);

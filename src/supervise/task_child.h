@@ -6,8 +6,8 @@
 
 #include "supervise/pam/session.h"
 
-#define CHILD_BORN 'b'  /* the child's first word on `go` */
-#define CHILD_READY 'r' /* the second of one that `says_ready`: its output is open */
+#define CHILD_STARTED 'b' /* the child's first word on `go` */
+#define CHILD_READY 'r'   /* the second of one that `reports_ready`: its output is open */
 #define CHILD_GO 'g'
 #define CHILD_GO_TERMINAL 't'
 #define CHILD_PROCS_MAX 16
@@ -17,13 +17,13 @@ struct child {
     unsigned task;
     const struct session *session; /* NULL: none */
     char **env;
-    int script;       /* memory file to exec instead of argv[0], or for the words; -1: none */
-    char **words;     /* of a container's runtime, whose path is the first; NULL: job.argv */
-    bool says_ready;  /* the supervisor waits for that; unread, it would break the connection */
-    bool client;      /* root runs the words, beside the job, for its user: docker.h */
-    char **reach;     /* what the user has to be able to reach then */
-    int go, told;     /* the child's ends */
-    const int *procs; /* cgroup.procs files to write "0" to */
+    int script;         /* memory file to exec instead of argv[0], or for the words; -1: none */
+    char **words;       /* of a container's runtime, whose path is the first; NULL: job.argv */
+    bool reports_ready; /* the supervisor waits for that; unread, it would break the connection */
+    bool client;        /* root runs the words, beside the job, for its user: docker.h */
+    char **reach;       /* what the user has to be able to reach then */
+    int go, told;       /* the child's ends */
+    const int *procs;   /* cgroup.procs files to write "0" to */
     int procs_count;
 };
 
@@ -36,6 +36,6 @@ struct child_report {
 _Noreturn void child_run(const struct child *c);
 
 /* Of output_note.h: adds the line as the job's user, and ends; `last` is closed by that, and not before. */
-_Noreturn void child_note(const struct jobdir_spec *s, int last, const char *text);
+_Noreturn void child_write_note(const struct jobdir_spec *s, int last, const char *text);
 
 #endif

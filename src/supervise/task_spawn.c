@@ -83,16 +83,16 @@ static bool is_stale(const struct jobdir_spec *s, const char *variable)
 {
     static const char *const names[] = { "XDG_RUNTIME_DIR=",
                                          "DBUS_SESSION_BUS_ADDRESS=unix:path=" };
-    static const char folders[] = "/run/user/";
+    static const char dirs[] = "/run/user/";
     struct stat st;
     for (size_t i = 0; i < sizeof names / sizeof *names; i++) {
         if (!text_starts(variable, names[i]))
             continue;
-        const char *folder = variable + strlen(names[i]);
-        if (!text_starts(folder, folders))
+        const char *dir = variable + strlen(names[i]);
+        if (!text_starts(dir, dirs))
             return false;
-        size_t len = strlen(folders) + strcspn(folder + strlen(folders), "/,;");
-        auto_free char *own = text_fmt("%.*s", (int)len, folder);
+        size_t len = strlen(dirs) + strcspn(dir + strlen(dirs), "/,;");
+        auto_free char *own = text_fmt("%.*s", (int)len, dir);
         return lstat(own, &st) < 0 || st.st_uid != s->uid;
     }
     return false;
@@ -178,7 +178,7 @@ static pid_t start_child(const struct plan *plan, bool into, struct err *e)
                                .env = plan->env,
                                .script = plan->script,
                                .words = plan->words,
-                               .says_ready = plan->p->together,
+                               .reports_ready = plan->p->together,
                                .client = plan->client,
                                .reach = plan->reach,
                                .go = plan->go[1],
@@ -242,16 +242,16 @@ static int docker_script(const struct payload *p, struct docker_host *d, struct 
 {
     const char *script = p->spec->job.script;
     auto_free char *link = text_fmt("/proc/self/fd/%d", p->dir);
-    auto_free char *folder = NULL;
+    auto_free char *dir = NULL;
     if (!script)
         return 0;
     int r = file_replace(p->dir, "script", script, strlen(script), 0555, e);
     if (r < 0)
         return r;
-    folder = realpath(link, NULL);
-    if (!folder)
+    dir = realpath(link, NULL);
+    if (!dir)
         return err_sys(e, "cannot find the job folder");
-    d->script = text_fmt("%s/script", folder);
+    d->script = text_fmt("%s/script", dir);
     return 0;
 }
 
@@ -274,15 +274,15 @@ static int take_docker(struct plan *plan, int *ret_fd, struct err *e)
     AUTO(container_host) struct container_host h = CONTAINER_HOST_INIT;
     AUTO(docker_host) struct docker_host d = DOCKER_HOST_INIT;
     plan->client = true;
-    int r = container_find(&p->spec->job.container, &h, e);
+    int r = container_find_runtime(&p->spec->job.container, &h, e);
     if (r == 0 && p->inside) {
-        plan->words = docker_inside_words(p->spec, p->task, h.program);
+        plan->words = docker_exec_argv(p->spec, p->task, h.program);
     } else if (r == 0) {
-        r = docker_look(p->spec, p->cgroup, p->task, &d, e);
+        r = docker_probe(p->spec, p->cgroup, p->task, &d, e);
         if (r == 0)
             r = docker_script(p, &d, e);
         if (r == 0)
-            r = docker_run_words(p->spec, p->task, &d, h.program, &plan->words, e);
+            r = docker_run_argv(p->spec, p->task, &d, h.program, &plan->words, e);
         plan->reach = take_ptr(d.reach);
     }
     return r < 0 ? r : take_variables(plan, ret_fd, e);
@@ -301,11 +301,11 @@ static int take_runtime(struct plan *plan, struct err *e)
         plan->words = strv_copy(p->spec->job.argv);
     } else {
         h = &found;
-        r = container_find(&p->spec->job.container, &found, e);
+        r = container_find_runtime(&p->spec->job.container, &found, e);
         if (r == 0 && p->inside)
-            plan->words = container_inside_words(p->spec, p->task, h);
+            plan->words = container_exec_argv(p->spec, p->task, h);
         else if (r == 0)
-            r = container_run_words(p->spec, p->task, h, &plan->words, e);
+            r = container_run_argv(p->spec, p->task, h, &plan->words, e);
     }
     if (r == 0 && plan->words)
         plan->env = container_environment(plan->env, p->spec, p->task, h);

@@ -6,13 +6,13 @@
 #define HANGUP_GRACE_US (2 * CLOCK_SECOND)
 #define KILL_AGAIN_US (CLOCK_SECOND / 10)
 
-void ending_begin(struct ending *n, int first, int64_t now_us)
+void termination_begin(struct termination *n, int first, int64_t now_us)
 {
     n->signal = first;
     n->due_us = now_us;
 }
 
-static int take_notice(struct ending *n, int64_t now_us, int64_t limit_us)
+static int take_notice(struct termination *n, int64_t now_us, int64_t limit_us)
 {
     int sig = n->notice.signal;
     int64_t end_us = now_us + n->notice.grace_us;
@@ -23,7 +23,7 @@ static int take_notice(struct ending *n, int64_t now_us, int64_t limit_us)
     return sig;
 }
 
-int ending_take(struct ending *n, int64_t now_us, int64_t limit_us)
+int termination_next_signal(struct termination *n, int64_t now_us, int64_t limit_us)
 {
     int sig = n->signal;
     if (n->notice.signal)
@@ -38,16 +38,17 @@ int ending_take(struct ending *n, int64_t now_us, int64_t limit_us)
     return sig;
 }
 
-bool ending_spares(const struct ending *n)
+bool termination_spares_orphans(const struct termination *n)
 {
     return n->signal && !n->killed_us;
 }
 
-bool ending_after(struct ending *n, const struct ending_passed *p, int status)
+bool termination_after_forwarded_signal(struct termination *n, const struct forwarded_signal *p,
+                                        int status)
 {
     if (!p->signal || !WIFSIGNALED(status) || WTERMSIG(status) != p->signal)
         return false;
-    ending_begin(n, p->signal == SIGTERM ? SIGKILL : SIGTERM, p->until_us);
+    termination_begin(n, p->signal == SIGTERM ? SIGKILL : SIGTERM, p->until_us);
     n->in_grace = p->signal != SIGTERM;
     return true;
 }

@@ -37,7 +37,7 @@ static bool label(void *arg, json_t *object)
     return true;
 }
 
-static void heard(void *arg, enum apiserver_news news, json_t *object)
+static void heard(void *arg, enum apiserver_event news, json_t *object)
 {
     static const char *const names[] = { "is", "gone", "all" };
     (void)arg;
@@ -50,7 +50,7 @@ int main(int argc, char **argv)
     struct err e = ERR_INIT;
     struct loop loop;
     struct apiserver *api = NULL;
-    struct apiserver_place place = { .url = NULL };
+    struct apiserver_config place = { .url = NULL };
     if (argc < 4 || loop_open(&loop, &e) < 0)
         return 2;
     log_init("asks_apiserver", LOG_INFO);
@@ -67,14 +67,14 @@ int main(int argc, char **argv)
     words = argv + 3;
     json_t *body = argc > 5 ? json_loads(argv[5], 0, NULL) : NULL;
     if (strcmp(argv[2], "follow") == 0)
-        (void)apiserver_follow(api, words[0], heard, NULL);
+        (void)apiserver_watch_start(api, words[0], heard, NULL);
     else if (strcmp(argv[2], "label") == 0)
-        (void)apiserver_change(api, words[0], label, told, NULL);
+        (void)apiserver_update(api, words[0], label, told, NULL);
     else
-        (void)apiserver_ask(api, words[0], words[1], body, told, NULL);
+        (void)apiserver_request(api, words[0], words[1], body, told, NULL);
     json_decref(body);
     while (!over)
-        loop_turn(&loop);
+        loop_iterate(&loop);
     apiserver_close(api);
     loop_close(&loop);
     return 0;

@@ -17,17 +17,17 @@
 #include <string.h>
 #include <unistd.h>
 
-static FILE *in_folder(const char *name)
+static FILE *in_dir(const char *name)
 {
     char path[4096];
-    const char *folder = getenv("DIRECTORY");
-    (void)snprintf(path, sizeof path, "%s/%s", folder ? folder : "/nowhere", name);
+    const char *dir = getenv("DIRECTORY");
+    (void)snprintf(path, sizeof path, "%s/%s", dir ? dir : "/nowhere", name);
     return fopen(path, "re");
 }
 
 static int is_there(const char *name)
 {
-    FILE *f = in_folder(name);
+    FILE *f = in_dir(name);
     if (f)
         (void)fclose(f); /* only read */
     return f != NULL;
@@ -47,7 +47,7 @@ static int find(const char *file, unsigned *number, char name[64])
     unsigned n;
     char word[64];
     int found = 0;
-    FILE *f = in_folder(file);
+    FILE *f = in_dir(file);
     while (f && !found && fscanf(f, "%u %63s", &n, word) == 2)
         found = name[0] ? strcmp(word, name) == 0 : n == *number;
     if (f)

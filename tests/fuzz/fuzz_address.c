@@ -18,7 +18,7 @@ static void try_address(const char *s)
     if (!a.has_slice || a.has_ci_start)
         return;
     AUTO(text) struct text t = TEXT_INIT;
-    address_add_place(&t, a.ordinal, a.profile, a.start);
+    address_add_placement(&t, a.ordinal, a.profile, a.start);
     struct address again;
     assert(address_parse(t.buf, &again, &e) == 0);
     assert(again.ordinal == a.ordinal && again.start == a.start);

@@ -30,7 +30,7 @@ static void try_many(const char *data, size_t size)
         assert(e.code < 0 && e.text[0] && !specs);
         return;
     }
-    assert(count >= 1 && count <= JOB_MANY_MAX);
+    assert(count >= 1 && count <= JOB_BATCH_MAX);
     for (size_t i = 0; i < count; i++) {
         assert(specs[i].name && specs[i].cwd[0] == '/' && specs[i].argv[0][0]);
         job_spec_done(&specs[i]);
@@ -50,13 +50,13 @@ static void try_tasks(const char *data, size_t size)
     assert(count >= 1 && count <= API_TASKS_MAX && items[count - 1].id);
 }
 
-static void try_card(const char *data, size_t size)
+static void try_gpu(const char *data, size_t size)
 {
     int pool = -1;
     int mode = -1;
-    if (api_read_set_card(data, size, &pool, &mode, NULL) == 0)
+    if (api_read_set_gpu(data, size, &pool, &mode, NULL) == 0)
         assert((pool >= 0 || mode >= 0) && pool <= POOL_KUBERNETES && mode <= MODE_SHARED);
-    (void)api_read_nothing(data, size, NULL); /* any answer will do: it must only come back */
+    (void)api_read_empty_body(data, size, NULL); /* any answer will do: it must only come back */
 }
 
 /* What was asked for comes back whole from the store's form. */
@@ -101,7 +101,7 @@ static void try_parameters(const char *data, size_t size)
     if (api_read_wait(p, n, &until, &us, NULL) == 0)
         assert(us >= 0 && us <= API_WAIT_MAX_US);
     uint64_t after = 0;
-    if (api_read_listen(p, n, &after, &us, NULL) == 0)
+    if (api_read_events(p, n, &after, &us, NULL) == 0)
         assert(after <= INT64_MAX && us >= 0 && us <= API_WAIT_MAX_US);
 }
 
@@ -110,7 +110,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     try_submit((const char *)data, size);
     try_many((const char *)data, size);
     try_tasks((const char *)data, size);
-    try_card((const char *)data, size);
+    try_gpu((const char *)data, size);
     try_lease((const char *)data, size);
     try_parameters((const char *)data, size);
     return 0;

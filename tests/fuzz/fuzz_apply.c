@@ -20,7 +20,7 @@ static void carry_to_the_end(struct apply *a)
     size_t most = 4 * (a->plan.count + a->back.count) + 4;
     for (size_t n = 0; apply_next(a); n++) {
         assert(n < most);
-        struct step done = *apply_next(a);
+        struct mig_step done = *apply_next(a);
         apply_begin(a);
         apply_result(a, n % 3 == 2 ? -EBUSY : 0, &done, NULL);
     }

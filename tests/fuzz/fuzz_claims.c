@@ -11,7 +11,7 @@
 static void read_names(const uint8_t *data, size_t size)
 {
     AUTO(claim_names) struct claim_names names = { .list = NULL };
-    auto_free char *refusal = claims_refusal(data, size);
+    auto_free char *refusal = claims_registration_error(data, size);
     struct err e = ERR_INIT;
     int r = claim_names_read(data, size, &names, &e);
     assert(r == 0 || (r == -EPROTO && e.text[0] && !names.list));

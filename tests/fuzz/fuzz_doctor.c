@@ -12,13 +12,13 @@
 static void read_files(const char *text)
 {
     AUTO(facts) struct facts f = FACTS_INIT;
-    struct keeper k = { .pid = 1 };
+    struct gpu_client k = { .pid = 1 };
     char version[32];
     AUTO(slurm_lines) struct slurm_lines lines = SLURM_LINES_INIT;
     slurm_lines_parse("slurm.conf", text, &lines);
-    slurm_look(&lines, &lines, "node7", &f.slurm);
-    kubelet_read(text, &f.kubelet);
-    (void)container_of(text, &k); /* as is the next: only that it ends */
+    slurm_facts_read(&lines, &lines, "node7", &f.slurm);
+    kubelet_parse_checkpoint(text, &f.kubelet);
+    (void)container_from_cgroup(text, &k); /* as is the next: only that it ends */
     (void)module_listed(text);
     module_version(text, version, sizeof version);
     assert(strlen(version) < sizeof version);
@@ -26,10 +26,10 @@ static void read_files(const char *text)
 
 static void mask(const char *text)
 {
-    AUTO(masks) struct masks m = MASKS_INIT;
+    AUTO(anonymizer) struct anonymizer m = ANONYMIZER_INIT;
     AUTO(text) struct text t = TEXT_INIT;
-    masks_learn(&m, text);
-    masks_apply(&m, text, &t);
+    anonymizer_learn(&m, text);
+    anonymizer_apply(&m, text, &t);
     assert(m.count || strcmp(t.buf, text) == 0);
 }
 
@@ -40,7 +40,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     auto_free char *text = mem_new(size + 1);
     if (size)
         memcpy(text, data, size);
-    paste_text(&none, "fuzz", text, size, &found);
+    command_check_text(&none, "fuzz", text, size, &found);
     for (size_t i = 0; i < found.count; i++)
         assert(found.list[i].what[0] && found.list[i].line >= 1);
     read_files(text);

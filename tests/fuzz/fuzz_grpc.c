@@ -37,7 +37,7 @@ static void keep(struct far *f, struct grpc_call *c)
         return;
     }
     f->kept[i] = c;
-    grpc_keep(c, gone, &f->kept[i]);
+    grpc_on_cancel(c, gone, &f->kept[i]);
 }
 
 static void asked(void *arg, struct grpc_call *c, const char *path, const void *message, size_t len)
@@ -55,8 +55,8 @@ static void asked(void *arg, struct grpc_call *c, const char *path, const void *
     } else if (strstr(path, "/GetPreferredAllocation")) {
         r = message_preferred(message, len, &f->devices, &s, &answer, &e);
     } else if (strstr(path, "/PreStartContainer")) {
-        r = message_ids(message, len, &ids, &e);
-        ids_free(ids);
+        r = message_prestart_ids(message, len, &ids, &e);
+        device_ids_free(ids);
         if (r == 0) {
             keep(f, c);
             return;
@@ -69,14 +69,14 @@ static void asked(void *arg, struct grpc_call *c, const char *path, const void *
         for (size_t i = 0; i < KEPT_MAX; i++) {
             struct grpc_call *waits = take_ptr(f->kept[i]);
             if (waits)
-                grpc_answer(waits, "", 0);
+                grpc_respond(waits, "", 0);
         }
     }
     assert(r == 0 || e.text[0]);
     if (r < 0)
         grpc_fail(c, GRPC_INVALID, e.text);
     else
-        grpc_answer(c, answer.buf, answer.len);
+        grpc_respond(c, answer.buf, answer.len);
 }
 
 /* ---- a question ---- */
@@ -103,7 +103,7 @@ static void send_all(struct far *f, int fd, bool client, const uint8_t *data, si
     for (size_t at = 0; at < size && !is_over(f, client); at += piece) {
         ssize_t n = send(fd, data + at, size - at < piece ? size - at : piece, MSG_NOSIGNAL);
         if (n > 0 || !is_over(f, client))
-            loop_turn(&f->loop); /* there is something to read, or the end */
+            loop_iterate(&f->loop); /* there is something to read, or the end */
         while (recv(fd, answer, sizeof answer, MSG_DONTWAIT) > 0)
             ;
     }
@@ -122,9 +122,9 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0, fds) < 0)
         return 0;
     f.devices = (struct devices){ .list = &device, .count = 1 };
-    struct grpc_question *question = NULL;
+    struct grpc_client_call *question = NULL;
     if (client) {
-        question = question_new(&f.loop, fds[0], &request, told, &f);
+        question = grpc_client_call_new(&f.loop, fds[0], &request, told, &f);
     } else {
         f.server.conns = conn_new(&f.loop, fds[0], &f.server);
         conn_flush(f.server.conns);
@@ -133,11 +133,11 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     (void)close(fds[1]);
     bool dropped = size % 2 && !is_over(&f, client);
     if (dropped && client)
-        grpc_question_drop(question);
+        grpc_client_call_cancel(question);
     else if (dropped)
         conn_drop(f.server.conns);
     while (!dropped && !is_over(&f, client))
-        loop_turn(&f.loop);
+        loop_iterate(&f.loop);
     assert(!client || f.told == !dropped);
     for (size_t i = 0; i < KEPT_MAX; i++)
         assert(!f.kept[i]);

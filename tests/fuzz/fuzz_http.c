@@ -9,7 +9,7 @@
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     struct err e = ERR_INIT;
-    AUTO(http_answer) struct http_answer a = HTTP_ANSWER_INIT(4096);
+    AUTO(http_response) struct http_response a = HTTP_RESPONSE_INIT(4096);
     size_t piece = size ? 1 + data[0] % 64u : 1;
     int r = HTTP_MORE;
     for (size_t at = 0; at < size && r == HTTP_MORE; at += piece) {

@@ -14,7 +14,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     uint64_t number = 0;
     if (!kernel_line_fault(line, &ev))
         return 0;
-    assert(kernel_line_number(line, &number));
+    assert(kernel_line_sequence(line, &number));
     assert(ev.xid && ev.pid >= 0 && strlen(ev.bus_id) == strlen("00000000:07:00.0"));
     auto_free char *same = text_fmt("4,1,1,-;NVRM: Xid (PCI:%s): 1, x", ev.bus_id);
     assert(kernel_line_fault(same, &again));

@@ -82,10 +82,10 @@ static void start(const uint8_t *data, size_t size)
     AUTO(text) struct text none = TEXT_INIT;
     struct err e = ERR_INIT;
     char **ids = NULL;
-    int r = message_ids(data, size, &ids, &e);
+    int r = message_prestart_ids(data, size, &ids, &e);
     if (!ids)
         refused(r, &e, &none);
-    ids_free(ids);
+    device_ids_free(ids);
 }
 
 /* Each device that is there gets one lease, in the name of whoever has it. */
@@ -100,7 +100,7 @@ static void list(const uint8_t *data, size_t size, const struct devices *d)
         assert(e.code == -EPROTO && e.text[0] && !pods.list);
         return;
     }
-    while ((next = pods_next(&pods, &none, d, &at)).step != POD_DONE) {
+    while ((next = pods_next_step(&pods, &none, d, &at)).step != POD_DONE) {
         struct pod_lease lease = { .number = 1 };
         assert(next.step == POD_LEASE && strchr(next.holder->pod, '/'));
         assert(strcmp(next.device->id, next.holder->id) == 0);

@@ -11,9 +11,9 @@ static const struct {
     uint32_t id, slices, units;
 } rows[] = { { "1g.10gb", 19, 1, 1 }, { "2g.20gb", 14, 2, 2 }, { "7g.80gb", 0, 7, 8 } };
 
-static void fill(struct inventory_card *c)
+static void fill(struct inventory_gpu *c)
 {
-    struct board *b = &c->card.board;
+    struct gpu_model *b = &c->gpu.gpu_model;
     b->units = 8;
     b->slices = 7;
     for (uint32_t i = 0; i < 3; i++) {
@@ -27,15 +27,15 @@ static void fill(struct inventory_card *c)
         for (uint32_t n = 1; n <= p->slices; n++)
             p->cis[p->ci_count++] = (struct ci_profile){ .id = n, .slices = n, .max = 7 / n };
     }
-    c->card.mig_capable = true;
-    c->card.mig_now = c->card.mig_pending = true;
-    c->card.known = KNOW_SLICES;
+    c->gpu.mig_capable = true;
+    c->gpu.mig_now = c->gpu.mig_pending = true;
+    c->gpu.known = KNOWN_SLICES;
 }
 
-static void try_wish(const struct layout_wish *w)
+static void try_wish(const struct layout_rule *w)
 {
     AUTO(layout_change) struct layout_change ch = LAYOUT_CHANGE_INIT;
-    auto_free struct inventory_card *c = mem_new(sizeof *c);
+    auto_free struct inventory_gpu *c = mem_new(sizeof *c);
     fill(c);
     layout_plan(c, w, &ch);
     assert(ch.verdict != LAYOUT_BUSY && ch.verdict != LAYOUT_UNREACHABLE);
@@ -52,7 +52,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         return 0;
     }
     for (size_t i = 0; i < l.count; i++)
-        for (size_t k = 0; k < l.layouts[i].wish_count; k++)
-            try_wish(&l.layouts[i].wishes[k]);
+        for (size_t k = 0; k < l.layouts[i].rule_count; k++)
+            try_wish(&l.layouts[i].rules[k]);
     return 0;
 }

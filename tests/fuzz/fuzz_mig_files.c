@@ -9,7 +9,7 @@
 #include "base/parse/json_fields.h"
 #include "core/plan/layout.h"
 
-static void add_profile(struct board *b, const char *name, uint32_t index, uint32_t slices,
+static void add_profile(struct gpu_model *b, const char *name, uint32_t index, uint32_t slices,
                         uint32_t units)
 {
     struct profile *p = &b->profiles[b->profile_count++];
@@ -42,25 +42,25 @@ static void try_checkpoint(const char *data, size_t size)
     struct err e = ERR_INIT;
     auto_json json_t *j = NULL;
     AUTO(layout) struct layout l = LAYOUT_INIT;
-    AUTO(inventory) struct inventory inv = { .card_count = 1 };
-    inv.cards = mem_new(sizeof *inv.cards);
-    struct card *c = &inv.cards[0].card;
+    AUTO(inventory) struct inventory inv = { .gpu_count = 1 };
+    inv.gpus = mem_new(sizeof *inv.gpus);
+    struct gpu *c = &inv.gpus[0].gpu;
     (void)snprintf(c->uuid, sizeof c->uuid, "GPU-1");
-    c->board.units = 8;
-    c->board.slices = 7;
-    add_profile(&c->board, "1g.10gb", 0, 1, 1);
-    add_profile(&c->board, "3g.40gb", 2, 3, 4);
+    c->gpu_model.units = 8;
+    c->gpu_model.slices = 7;
+    add_profile(&c->gpu_model, "1g.10gb", 0, 1, 1);
+    add_profile(&c->gpu_model, "3g.40gb", 2, 3, 4);
     c->mig_capable = c->mig_now = c->mig_pending = true;
-    c->known = KNOW_SLICES;
+    c->known = KNOWN_SLICES;
     if (json_parse(data, size, "fuzz", &j, &e) < 0)
         return;
     if (mig_state_from_checkpoint("fuzz", j, &inv, &l, &e) < 0) {
-        assert(e.code < 0 && e.text[0] && !l.wish_count);
+        assert(e.code < 0 && e.text[0] && !l.rule_count);
         return;
     }
-    for (size_t i = 0; i < l.wish_count; i++) {
+    for (size_t i = 0; i < l.rule_count; i++) {
         AUTO(layout_change) struct layout_change ch = LAYOUT_CHANGE_INIT;
-        layout_plan(&inv.cards[0], &l.wishes[i], &ch);
+        layout_plan(&inv.gpus[0], &l.rules[i], &ch);
         assert((ch.verdict > LAYOUT_TO_DO) == (ch.refusal.count != 0));
     }
 }

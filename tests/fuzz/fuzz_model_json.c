@@ -47,12 +47,12 @@ static void nothing_to_end(const void *p)
     (void)p;
 }
 
-TRY(board, board, nothing_to_end);
-TRY(card, card, card_done);
+TRY(gpu_model, gpu_model, nothing_to_end);
+TRY(gpu, gpu, gpu_done);
 TRY(snapshot, snapshot, snapshot_done);
 TRY(inventory, inventory, inventory_done);
 TRY(request, request, nothing_to_end);
-TRY(place, place, place_done);
+TRY(placement, placement, placement_done);
 TRY(exit, job_exit, nothing_to_end);
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
@@ -63,12 +63,12 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         assert(e.text[0] && text_is_printable(e.text));
         return 0;
     }
-    try_board(j);
-    try_card(j);
+    try_gpu_model(j);
+    try_gpu(j);
     try_snapshot(j);
     try_inventory(j);
     try_request(j);
-    try_place(j);
+    try_placement(j);
     try_exit(j);
     json_decref(j);
     return 0;

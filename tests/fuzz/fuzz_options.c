@@ -32,14 +32,14 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     auto_free char *text = mem_new(size + 1);
     memcpy(text, data, size);
     size_t n = split(text, words, lines);
-    if (job_option_words("job.sh", words, lines, n, &o, &e) < 0) {
+    if (job_options_parse_directives("job.sh", words, lines, n, &o, &e) < 0) {
         assert(e.text[0]);
         return 0;
     }
-    struct submit_place where = { .cwd = "/", .environ_ = env, .command = command };
+    struct submit_context where = { .cwd = "/", .environ_ = env, .command = command };
     struct job_spec spec = { .name = NULL };
     auto_free char *left_out = NULL;
-    int r = job_options_spec(&o, &where, &spec, &left_out, &e);
+    int r = job_options_to_spec(&o, &where, &spec, &left_out, &e);
     assert(r < 0 ? e.text[0] && !spec.name : job_spec_check(&spec, NULL) == 0 || !spec.account);
     job_spec_done(&spec);
     return 0;

@@ -11,20 +11,20 @@ static void simulate(const struct recording *r)
 {
     struct err e = ERR_INIT;
     auto_free struct recorded_model *m = mem_new(sizeof *m);
-    auto_free struct sim_board *board = mem_new(sizeof *board);
+    auto_free struct sim_gpu_model *gpu_model = mem_new(sizeof *gpu_model);
     auto_free struct sim_state *state = mem_new(sizeof *state);
     AUTO(text) struct text file = TEXT_INIT;
     recorded_model_derive(r, 0, NULL, m);
     text_add(&file, "board: fuzz\n");
     recorded_model_format(m, &file);
-    recorded_answers_format(r, 0, m, &file);
-    if (board_parse("fuzz.yaml", file.buf, file.len, &m->board, &e) < 0 ||
-        command_compile_board(&m->board, board, &e) < 0)
+    recorded_overrides_format(r, 0, m, &file);
+    if (gpu_model_parse("fuzz.yaml", file.buf, file.len, &m->gpu_model, &e) < 0 ||
+        command_compile_gpu_model(&m->gpu_model, gpu_model, &e) < 0)
         return;
-    state->card_count = r->gpu_count;
-    recording_restore(r, board, state);
-    for (uint32_t i = 0; i < state->card_count; i++)
-        assert(state->cards[i].minor < SIM_CARDS_MAX);
+    state->gpu_count = r->gpu_count;
+    recording_restore(r, gpu_model, state);
+    for (uint32_t i = 0; i < state->gpu_count; i++)
+        assert(state->gpus[i].minor < SIM_GPUS_MAX);
 }
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)

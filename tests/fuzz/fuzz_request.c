@@ -7,9 +7,9 @@
 #include "core/gpu/gpu_request.h"
 
 /* Each way is a profile of the board or the whole card; the whole card is the last. */
-static void hold_fits(const struct request *r, const struct board *b)
+static void hold_fits(const struct request *r, const struct gpu_model *b)
 {
-    struct fit fits[BOARD_PROFILES_MAX + 1];
+    struct request_fit fits[GPU_MODEL_PROFILES_MAX + 1];
     size_t n = request_fits(r, b, fits);
     assert(n <= b->profile_count + 1);
     for (size_t i = 0; i < n; i++) {
@@ -18,9 +18,9 @@ static void hold_fits(const struct request *r, const struct board *b)
         assert(fits[i].dominant_ppm > 0 && fits[i].dominant_ppm <= PPM);
         assert(i == 0 || fits[i - 1].dominant_ppm <= fits[i].dominant_ppm);
         uint64_t has = p ? p->mem_bytes : b->mem_bytes;
-        if (r->kind == REQUEST_NEED && (r->exact || !fits[i].rounded))
+        if (r->kind == REQUEST_BY_SIZE && (r->exact || !fits[i].rounded))
             assert(has >= r->mem_bytes);
-        assert(!fits[i].rounded || (r->kind == REQUEST_NEED && has < r->mem_bytes));
+        assert(!fits[i].rounded || (r->kind == REQUEST_BY_SIZE && has < r->mem_bytes));
     }
 }
 
@@ -31,13 +31,14 @@ static void hold_request(const struct request *r)
         assert(e.code < 0 && text_is_printable(e.text) && e.text[0]);
         return;
     }
-    struct board *(*const boards[])(void) = { board_a100_80gb, board_a30, board_rtx_pro_6000 };
+    struct gpu_model *(*const gpu_models[])(void) = { gpu_model_a100_80gb, gpu_model_a30,
+                                                      gpu_model_rtx_pro_6000 };
     for (size_t i = 0; i < 3; i++) {
-        auto_free struct board *b = boards[i]();
+        auto_free struct gpu_model *b = gpu_models[i]();
         hold_fits(r, b);
     }
     AUTO(text) struct text shown = TEXT_INIT;
-    request_add(&shown, r);
+    request_add_text(&shown, r);
     assert(shown.len > 0 && text_is_printable(shown.buf));
     assert(request_tasks(r) >= 1 && request_tasks(r) <= REQUEST_TASKS_MAX);
 }
@@ -70,7 +71,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         hold_request(&r);
     uint32_t ppm = 0;
     if (request_parse_fraction(s, "--gpu-compute", &ppm, &e) == 0) {
-        r = (struct request){ .kind = REQUEST_NEED, .count = 1, .compute_ppm = ppm };
+        r = (struct request){ .kind = REQUEST_BY_SIZE, .count = 1, .compute_ppm = ppm };
         hold_request(&r);
     }
     try_bytes(data, size);

@@ -13,7 +13,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         assert(e.code < 0 && e.text[0] && !o.count);
         return 0;
     }
-    assert(o.count <= SCRIPT_WORDS_MAX && (!o.count || !o.argv[o.count]));
+    assert(o.count <= SCRIPT_ARGS_MAX && (!o.count || !o.argv[o.count]));
     for (size_t i = 0; i < o.count; i++)
         assert(o.argv[i] && o.lines[i] >= 1 && (!i || o.lines[i] >= o.lines[i - 1]));
     return 0;

@@ -10,8 +10,8 @@
 
 static void read_head(const char *text, size_t len)
 {
-    struct answer_head h;
-    if (answer_head_read(text, len, &h) == 1)
+    struct response_head h;
+    if (response_head_parse(text, len, &h) == 1)
         assert(h.status >= 200 && h.status <= 599 && h.size <= len &&
                h.body_length <= DIVVY_ANSWER_MAX);
 }

@@ -10,31 +10,31 @@
 #include "daemon/jobs/jobs.h"
 #include "lib/three_users.h"
 
-static size_t told[NEWS_IDENTITY + 1]; /* of each kind of news */
+static size_t told[NOTIFICATION_IDENTITY + 1]; /* of each kind of news */
 
-struct card_memory *cards_find(const struct daemon *of, const char *uuid)
+struct gpu_record *gpus_find(const struct daemon *of, const char *uuid)
 {
     (void)of, (void)uuid;
     return NULL;
 }
 
-void cards_changed(struct daemon *of)
+void gpus_changed(struct daemon *of)
 {
-    cards_stale(of);
+    gpus_invalidate(of);
     of->schedule = true;
 }
 
-void cut_cancel(struct daemon *of, struct cut *c)
+void reconfig_cancel(struct daemon *of, struct reconfig *c)
 {
     (void)of, (void)c;
 }
 
-void cut_forget(struct daemon *of, struct cut *c)
+void reconfig_forget(struct daemon *of, struct reconfig *c)
 {
     (void)of, (void)c;
 }
 
-void notify_job(struct notify *n, const struct news *news)
+void notify_job(struct notify *n, const struct job_notification *news)
 {
     (void)n;
     told[news->kind]++;

@@ -3,7 +3,7 @@
  * units, four in four, four in twelve. Numbers as nvidia-smi mig -lgip and
  * -lgipp print them; independent of boards/ and its reader.
  *
- *     struct board *b = board_a100_80gb();
+ *     struct gpu_model *b = gpu_model_a100_80gb();
  *     ...
  *     free(b);
  */
@@ -43,7 +43,7 @@ static inline void geometry_add_cis(struct profile *p)
     }
 }
 
-static inline void geometry_add(struct board *b, const struct geometry_row *row)
+static inline void geometry_add(struct gpu_model *b, const struct geometry_row *row)
 {
     struct profile *p = &b->profiles[b->profile_count++];
     (void)snprintf(p->name, sizeof p->name, "%s", row->name); /* fits */
@@ -61,11 +61,11 @@ static inline void geometry_add(struct board *b, const struct geometry_row *row)
 }
 
 /* Heap, zeroed but for what is given; the caller frees. */
-static inline struct board *geometry_new(const char *name, uint32_t slices, uint32_t units,
-                                         uint64_t mem_mib, const struct geometry_row *rows,
-                                         size_t n)
+static inline struct gpu_model *geometry_new(const char *name, uint32_t slices, uint32_t units,
+                                             uint64_t mem_mib, const struct geometry_row *rows,
+                                             size_t n)
 {
-    struct board *b = mem_new(sizeof *b);
+    struct gpu_model *b = mem_new(sizeof *b);
     (void)snprintf(b->name, sizeof b->name, "%s", name); /* fits */
     b->activation = MIG_BY_RESET;
     b->slices = slices;
@@ -76,7 +76,7 @@ static inline struct board *geometry_new(const char *name, uint32_t slices, uint
     return b;
 }
 
-static inline struct board *board_a100_80gb(void)
+static inline struct gpu_model *gpu_model_a100_80gb(void)
 {
     static const struct geometry_row rows[] = {
         { "1g.10gb", 19, 0, 1, 1, 9728, 0, 0, 7, "0123456" },
@@ -90,7 +90,7 @@ static inline struct board *board_a100_80gb(void)
     return geometry_new("NVIDIA A100-SXM4-80GB", 7, 8, 81920, rows, 7);
 }
 
-static inline struct board *board_a30(void)
+static inline struct gpu_model *gpu_model_a30(void)
 {
     static const struct geometry_row rows[] = {
         { "1g.6gb", 14, 0, 1, 1, 5952, 0, 0, 4, "0123" },
@@ -102,7 +102,7 @@ static inline struct board *board_a30(void)
     return geometry_new("NVIDIA A30", 4, 4, 24576, rows, 5);
 }
 
-static inline struct board *board_rtx_pro_6000(void)
+static inline struct gpu_model *gpu_model_rtx_pro_6000(void)
 {
     static const struct geometry_row rows[] = {
         { "1g.24gb", 14, 0, 1, 3, 24192, 1, 0, 4, "0369" },

@@ -40,7 +40,7 @@ static const struct profile_row a30_rows[] = {
     { "4g.24gb", 0, 3, 4, 4, 24000, 4, 1, 1, 1, "a" },
 };
 
-static inline void board_add_row(struct board *b, const struct profile_row *r)
+static inline void gpu_model_add_row(struct gpu_model *b, const struct profile_row *r)
 {
     struct profile *p = &b->profiles[b->profile_count++];
     *p = (struct profile){ .id = r->id,
@@ -60,16 +60,16 @@ static inline void board_add_row(struct board *b, const struct profile_row *r)
     };
 }
 
-static inline struct board board_of(const char *name, enum mig_activation activation,
-                                    uint64_t mem_gib, uint32_t units, uint32_t slices,
-                                    const struct profile_row *rows, size_t n)
+static inline struct gpu_model gpu_model_of(const char *name, enum mig_activation activation,
+                                            uint64_t mem_gib, uint32_t units, uint32_t slices,
+                                            const struct profile_row *rows, size_t n)
 {
-    struct board b = {
+    struct gpu_model b = {
         .activation = activation, .units = units, .slices = slices, .mem_bytes = mem_gib * GIB
     };
     snprintf(b.name, sizeof b.name, "%s", name);
     for (size_t i = 0; i < n; i++)
-        board_add_row(&b, &rows[i]);
+        gpu_model_add_row(&b, &rows[i]);
     if (n) {
         b.decoders = rows[n - 1].decoders;
         b.jpegs = rows[n - 1].jpegs;
@@ -78,72 +78,72 @@ static inline struct board board_of(const char *name, enum mig_activation activa
     return b;
 }
 
-static inline struct board board_a100_80(void)
+static inline struct gpu_model gpu_model_a100_80(void)
 {
-    return board_of("NVIDIA A100-SXM4-80GB", MIG_BY_RESET, 80, 8, 7, a100_80_rows, 7);
+    return gpu_model_of("NVIDIA A100-SXM4-80GB", MIG_BY_RESET, 80, 8, 7, a100_80_rows, 7);
 }
 
-static inline struct board board_a30(void)
+static inline struct gpu_model gpu_model_a30(void)
 {
-    return board_of("NVIDIA A30", MIG_BY_RESET, 24, 4, 4, a30_rows, 5);
+    return gpu_model_of("NVIDIA A30", MIG_BY_RESET, 24, 4, 4, a30_rows, 5);
 }
 
-static inline struct board board_rtx4090(void)
+static inline struct gpu_model gpu_model_rtx4090(void)
 {
-    return board_of("NVIDIA GeForce RTX 4090", MIG_NONE, 24, 0, 0, NULL, 0);
+    return gpu_model_of("NVIDIA GeForce RTX 4090", MIG_NONE, 24, 0, 0, NULL, 0);
 }
 
 /* A healthy card of pool queue in mode auto, MIG off, empty since boot + 1 µs. */
-static inline struct inventory_card *inventory_add(struct inventory *inv, struct board b)
+static inline struct inventory_gpu *inventory_add(struct inventory *inv, struct gpu_model b)
 {
-    struct inventory_card *cards = mem_new((inv->card_count + 1) * sizeof *cards);
-    if (inv->card_count)
-        if (inv->card_count)
-            memcpy(cards, inv->cards, inv->card_count * sizeof *cards);
-    free(inv->cards);
-    inv->cards = cards;
-    struct inventory_card *c = &cards[inv->card_count];
+    struct inventory_gpu *gpus = mem_new((inv->gpu_count + 1) * sizeof *gpus);
+    if (inv->gpu_count)
+        if (inv->gpu_count)
+            memcpy(gpus, inv->gpus, inv->gpu_count * sizeof *gpus);
+    free(inv->gpus);
+    inv->gpus = gpus;
+    struct inventory_gpu *c = &gpus[inv->gpu_count];
     c->pool = POOL_QUEUE;
     c->mode = MODE_AUTO;
     c->owners_known = true;
     c->idle_since_boot_us = 1;
-    c->card.board = b;
-    c->card.mig_capable = b.activation != MIG_NONE;
-    c->card.mem_total_bytes = b.mem_bytes;
-    c->card.ordinal = (uint32_t)inv->card_count;
-    c->card.minor = c->card.ordinal;
-    snprintf(c->card.uuid, sizeof c->card.uuid, "GPU-%08u-0000-0000-0000-000000000000",
-             c->card.ordinal);
-    inv->card_count++;
+    c->gpu.gpu_model = b;
+    c->gpu.mig_capable = b.activation != MIG_NONE;
+    c->gpu.mem_total_bytes = b.mem_bytes;
+    c->gpu.ordinal = (uint32_t)inv->gpu_count;
+    c->gpu.minor = c->gpu.ordinal;
+    snprintf(c->gpu.uuid, sizeof c->gpu.uuid, "GPU-%08u-0000-0000-0000-000000000000",
+             c->gpu.ordinal);
+    inv->gpu_count++;
     return c;
 }
 
-static inline void card_turn(struct inventory_card *c, bool on)
+static inline void gpu_turn(struct inventory_gpu *c, bool on)
 {
-    c->card.mig_now = c->card.mig_pending = on;
-    c->card.known |= KNOW_SLICES;
+    c->gpu.mig_now = c->gpu.mig_pending = on;
+    c->gpu.known |= KNOWN_SLICES;
 }
 
 /* A slice with its one compute instance; job 0 is idle. Kept in order of starts. */
-static inline struct inventory_part *card_cut(struct inventory_card *c, const char *profile,
-                                              uint32_t start, uint64_t job)
+static inline struct inventory_allocation *gpu_cut(struct inventory_gpu *c, const char *profile,
+                                                   uint32_t start, uint64_t job)
 {
-    const struct profile *p = board_profile_by_name(&c->card.board, profile);
-    card_turn(c, true);
-    (void)card_add_slice(&c->card);
-    struct inventory_part *more = mem_new(c->card.slice_count * sizeof *more);
+    const struct profile *p = gpu_model_profile_by_name(&c->gpu.gpu_model, profile);
+    gpu_turn(c, true);
+    (void)gpu_add_slice(&c->gpu);
+    struct inventory_allocation *more = mem_new(c->gpu.slice_count * sizeof *more);
     size_t at = 0;
-    while (at + 1 < c->card.slice_count && c->card.slices[at].start < start)
+    while (at + 1 < c->gpu.slice_count && c->gpu.slices[at].start < start)
         at++;
-    size_t after = c->card.slice_count - 1 - at;
-    memmove(&c->card.slices[at + 1], &c->card.slices[at], after * sizeof *c->card.slices);
+    size_t after = c->gpu.slice_count - 1 - at;
+    memmove(&c->gpu.slices[at + 1], &c->gpu.slices[at], after * sizeof *c->gpu.slices);
     if (c->slices) {
         memcpy(more, c->slices, at * sizeof *more);
         memcpy(more + at + 1, c->slices + at, after * sizeof *more);
     }
     free(c->slices);
     c->slices = more;
-    struct slice *s = &c->card.slices[at];
+    struct slice *s = &c->gpu.slices[at];
     *s = (struct slice){ .gi = 20 * p->units + start,
                          .ci = 0,
                          .profile_id = p->id,
@@ -152,8 +152,8 @@ static inline struct inventory_part *card_cut(struct inventory_card *c, const ch
                          .ci_profile_id = p->cis[0].id,
                          .ci_slices = p->slices,
                          .full = true };
-    snprintf(s->uuid, sizeof s->uuid, "MIG-%u-%u-%u", c->card.ordinal, s->gi, s->ci);
-    more[at] = (struct inventory_part){ .generation = 100 + start };
+    snprintf(s->uuid, sizeof s->uuid, "MIG-%u-%u-%u", c->gpu.ordinal, s->gi, s->ci);
+    more[at] = (struct inventory_allocation){ .generation = 100 + start };
     if (job) {
         more[at].holder = (struct holder){ .kind = HOLDER_JOB, .job_id = job, .user = "alice" };
         c->idle_since_boot_us = 0;
@@ -161,7 +161,7 @@ static inline struct inventory_part *card_cut(struct inventory_card *c, const ch
     return &more[at];
 }
 
-static inline void card_hold(struct inventory_card *c, uint64_t job, int64_t until_boot_us)
+static inline void gpu_hold(struct inventory_gpu *c, uint64_t job, int64_t until_boot_us)
 {
     c->holder = (struct holder){
         .kind = HOLDER_JOB, .job_id = job, .user = "carol", .until_boot_us = until_boot_us

@@ -8,11 +8,11 @@
 #include "core/plan/occupancy.h"
 
 struct maximal {
-    const struct board *board;
-    const struct profile *profiles[BOARD_UNITS_MAX];
-    uint32_t starts[BOARD_UNITS_MAX]; /* ascending */
-    size_t count;                     /* of slices */
-    size_t found;                     /* layouts before this one */
+    const struct gpu_model *gpu_model;
+    const struct profile *profiles[GPU_MODEL_UNITS_MAX];
+    uint32_t starts[GPU_MODEL_UNITS_MAX]; /* ascending */
+    size_t count;                         /* of slices */
+    size_t found;                         /* layouts before this one */
     void (*fn)(const struct maximal *m, void *arg);
     void *arg;
 };
@@ -28,8 +28,8 @@ static inline char *maximal_text(const struct maximal *m, const char *between)
 
 static inline void maximal_walk(struct maximal *m, const struct occupancy *o, uint32_t from)
 {
-    const struct board *b = m->board;
-    if (!occupancy_room(o, b)) {
+    const struct gpu_model *b = m->gpu_model;
+    if (!occupancy_free_placements(o, b)) {
         m->fn(m, m->arg);
         m->found++;
         return;
@@ -48,10 +48,10 @@ static inline void maximal_walk(struct maximal *m, const struct occupancy *o, ui
 }
 
 /* Calls fn for each, by first unit; how many there are. */
-static inline size_t maximal_each(const struct board *b,
+static inline size_t maximal_each(const struct gpu_model *b,
                                   void (*fn)(const struct maximal *m, void *arg), void *arg)
 {
-    struct maximal m = { .board = b, .fn = fn, .arg = arg };
+    struct maximal m = { .gpu_model = b, .fn = fn, .arg = arg };
     struct occupancy nothing = { 0 };
     maximal_walk(&m, &nothing, 0);
     return m.found;

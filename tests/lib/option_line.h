@@ -28,7 +28,7 @@ static inline int parse_line(const char *line, struct job_options *ret, struct e
         lines[n] = 3;
         words[n++] = w;
     }
-    return job_option_words("train.sh", words, lines, n, ret, e);
+    return job_options_parse_directives("train.sh", words, lines, n, ret, e);
 }
 
 #endif

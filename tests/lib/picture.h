@@ -10,27 +10,27 @@
 
 #include "daemon/gpus/state.h"
 
-static const struct cards_events picture_events;
+static const struct inventory_callbacks picture_events;
 
 /* `m` is borrowed; the caller ends the list with picture_done. */
-static inline void picture_show(struct daemon *d, struct card_memory *m)
+static inline void picture_show(struct daemon *d, struct gpu_record *m)
 {
-    cards_open(d, &picture_events);
-    ARRAY_ROOM(d->cards->list, d->cards->alloc, 1);
-    d->cards->list[0] = m;
-    d->cards->count = 1;
+    gpus_open(d, &picture_events);
+    ARRAY_ROOM(d->gpus->list, d->gpus->alloc, 1);
+    d->gpus->list[0] = m;
+    d->gpus->count = 1;
 }
 
 static inline void picture_taken(struct daemon *d, struct now at)
 {
-    d->cards->came = true;
-    d->cards->taken = at;
+    d->gpus->came = true;
+    d->gpus->taken = at;
 }
 
 static inline void picture_done(struct daemon *d)
 {
-    free(d->cards->list);
-    cards_close(d);
+    free(d->gpus->list);
+    gpus_close(d);
 }
 
 #endif

@@ -37,7 +37,7 @@ static inline void begin_queue(const struct sched_policy *policy)
 /* No card yet, and nobody waits. */
 static inline void begin_server(const struct sched_policy *policy)
 {
-    inv = (struct inventory){ .cards = NULL };
+    inv = (struct inventory){ .gpus = NULL };
     now = (struct now){ .boot_us = CLOCK_DAY, .wall_us = INT64_C(1790000000) * CLOCK_SECOND };
     start_count = 0;
     begin_queue(policy);
@@ -60,9 +60,9 @@ static inline void pass(int64_t us)
 
 static inline const char *hold_counted(uint64_t id)
 {
-    struct bulk_hold hold = { .job_id = id, .cards = 1, .since_boot_us = now.boot_us };
+    struct counted_gpus_hold hold = { .job_id = id, .gpus = 1, .since_boot_us = now.boot_us };
     hold.until_boot_us = limits[id] ? now.boot_us + limits[id] : INT64_MAX;
-    return bulk_hold(inv.bulk, &hold) ? NULL : "takes more cards than there are";
+    return counted_gpus_hold(inv.counted_gpus, &hold) ? NULL : "takes more cards than there are";
 }
 
 /* All that can start do; where cards are only counted, each takes one. */
@@ -73,8 +73,8 @@ static inline void cycle(void)
     sched_cycle(queue, now);
     while (sched_next(queue, &inv, now, &d) > 0) {
         assert_true(d.job_id < QUEUED_MOST && start_count < QUEUED_MOST);
-        const char *wrong =
-            inv.bulk ? hold_counted(d.job_id) : server_apply(&inv, &d, limits[d.job_id], now);
+        const char *wrong = inv.counted_gpus ? hold_counted(d.job_id)
+                                             : server_apply(&inv, &d, limits[d.job_id], now);
         if (wrong)
             fail_msg("job %d %s", (int)d.job_id, wrong);
         backfilled[start_count] = d.backfill;
@@ -102,7 +102,7 @@ static inline struct told why(uint64_t id)
     struct told told;
     struct sched_explanation x;
     sched_explain(queue, &inv, id, now, &x);
-    words_add_reason(&t, &x.reason, now);
+    format_reason(&t, &x.reason, now);
     memcpy(&told, &x, sizeof x);
     text_fit(told.text, sizeof told.text, t.buf);
     return told;
@@ -113,7 +113,7 @@ static inline int hand_in(const struct sched_job *job, struct err *e)
 {
     struct reason why;
     int r = sched_admit(queue, &inv, job, now, &why);
-    return r < 0 ? words_set_err(e, r, &why, now) : r;
+    return r < 0 ? format_reason_to_err(e, r, &why, now) : r;
 }
 
 /* These and no others have started since it was asked last, in this order. */

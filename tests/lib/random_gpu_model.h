@@ -43,19 +43,19 @@ static inline void profile_random(struct profile *p, struct dice *d)
         *numbers[i] = dice_u32(d);
     dice_text(d, p->name, sizeof p->name);
     p->mem_bytes = dice_below(d, INT64_MAX);
-    p->start_count = (uint32_t)dice_below(d, BOARD_UNITS_MAX + 1);
-    p->order_count = (uint32_t)dice_below(d, BOARD_UNITS_MAX + 1);
+    p->start_count = (uint32_t)dice_below(d, GPU_MODEL_UNITS_MAX + 1);
+    p->order_count = (uint32_t)dice_below(d, GPU_MODEL_UNITS_MAX + 1);
     for (uint32_t i = 0; i < p->start_count; i++)
-        p->starts[i] = (uint8_t)dice_below(d, BOARD_UNITS_MAX);
+        p->starts[i] = (uint8_t)dice_below(d, GPU_MODEL_UNITS_MAX);
     for (uint32_t i = 0; i < p->order_count; i++)
-        p->order[i] = (uint8_t)dice_below(d, BOARD_UNITS_MAX);
+        p->order[i] = (uint8_t)dice_below(d, GPU_MODEL_UNITS_MAX);
     p->ci_count = (uint32_t)dice_below(d, PROFILE_CI_MAX + 1);
     for (uint32_t i = 0; i < p->ci_count; i++)
         ci_random(&p->cis[i], d);
     p->unconfirmed = dice_bool(d);
 }
 
-static inline void board_random(struct board *b, struct dice *d)
+static inline void gpu_model_random(struct gpu_model *b, struct dice *d)
 {
     uint32_t *const numbers[] = {
         &b->units,
@@ -95,7 +95,7 @@ static inline void board_random(struct board *b, struct dice *d)
     b->unconfirmed = dice_bool(d);
     b->profile_count = (uint32_t)dice_below(d, 4);
     if (dice_below(d, 50) == 0)
-        b->profile_count = BOARD_PROFILES_MAX;
+        b->profile_count = GPU_MODEL_PROFILES_MAX;
     for (uint32_t i = 0; i < b->profile_count; i++)
         profile_random(&b->profiles[i], d);
 }
@@ -135,7 +135,7 @@ static inline void assert_same_profile(const struct profile *a, const struct pro
         assert_same_ci(&a->cis[i], &b->cis[i]);
 }
 
-static inline void assert_same_simulated(const struct board *a, const struct board *b)
+static inline void assert_same_simulated(const struct gpu_model *a, const struct gpu_model *b)
 {
     assert_int_equal(a->pci_device_id, b->pci_device_id);
     assert_int_equal(a->arch, b->arch);
@@ -163,7 +163,7 @@ static inline void assert_same_simulated(const struct board *a, const struct boa
     assert_string_equal(a->min_driver, b->min_driver);
 }
 
-static inline void assert_same_board(const struct board *a, const struct board *b)
+static inline void assert_same_gpu_model(const struct gpu_model *a, const struct gpu_model *b)
 {
     assert_string_equal(a->key, b->key);
     assert_string_equal(a->name, b->name);

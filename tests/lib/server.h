@@ -12,26 +12,26 @@
 #include "core/gpu/sharing.h"
 #include "core/sched/sched.h"
 
-static inline void server_remove_slice(struct inventory_card *c, size_t at)
+static inline void server_remove_slice(struct inventory_gpu *c, size_t at)
 {
-    size_t after = c->card.slice_count - at - 1;
-    memmove(&c->card.slices[at], &c->card.slices[at + 1], after * sizeof *c->card.slices);
+    size_t after = c->gpu.slice_count - at - 1;
+    memmove(&c->gpu.slices[at], &c->gpu.slices[at + 1], after * sizeof *c->gpu.slices);
     memmove(&c->slices[at], &c->slices[at + 1], after * sizeof *c->slices);
-    c->card.slice_count--;
+    c->gpu.slice_count--;
 }
 
-static inline size_t server_slice_at(const struct inventory_card *c, uint32_t start)
+static inline size_t server_slice_at(const struct inventory_gpu *c, uint32_t start)
 {
-    for (size_t i = 0; i < c->card.slice_count; i++)
-        if (c->card.slices[i].start == start)
+    for (size_t i = 0; i < c->gpu.slice_count; i++)
+        if (c->gpu.slices[i].start == start)
             return i;
     return SIZE_MAX;
 }
 
-static inline bool server_overlaps(const struct inventory_card *c, uint32_t start, uint32_t units)
+static inline bool server_overlaps(const struct inventory_gpu *c, uint32_t start, uint32_t units)
 {
-    for (size_t i = 0; i < c->card.slice_count; i++) {
-        const struct slice *s = &c->card.slices[i];
+    for (size_t i = 0; i < c->gpu.slice_count; i++) {
+        const struct slice *s = &c->gpu.slices[i];
         if (s->start < start + units && start < s->start + s->units)
             return true;
     }
@@ -39,17 +39,17 @@ static inline bool server_overlaps(const struct inventory_card *c, uint32_t star
 }
 
 /* NULL: carried out; else what is wrong with the step. */
-static inline const char *server_step(struct inventory_card *c, const struct step *step)
+static inline const char *server_step(struct inventory_gpu *c, const struct mig_step *step)
 {
     size_t at = server_slice_at(c, step->start);
     switch (step->kind) {
     case STEP_MIG_ON:
     case STEP_MIG_OFF:
-        if (!inventory_card_free(c) || c->card.slice_count)
+        if (!inventory_gpu_free(c) || c->gpu.slice_count)
             return "turns the mode of a card in use";
-        if (c->card.mig_now == (step->kind == STEP_MIG_ON))
+        if (c->gpu.mig_now == (step->kind == STEP_MIG_ON))
             return "turns a mode that is there already";
-        card_turn(c, step->kind == STEP_MIG_ON);
+        gpu_turn(c, step->kind == STEP_MIG_ON);
         return NULL;
     case STEP_GI_DESTROY:
         if (at == SIZE_MAX || c->slices[at].holder.kind != HOLDER_NOBODY)
@@ -57,9 +57,9 @@ static inline const char *server_step(struct inventory_card *c, const struct ste
         server_remove_slice(c, at);
         return NULL;
     case STEP_GI_CREATE:
-        if (!c->card.mig_now || server_overlaps(c, step->start, step->units))
+        if (!c->gpu.mig_now || server_overlaps(c, step->start, step->units))
             return "cuts where something is";
-        (void)card_cut(c, step->profile, step->start, 0);
+        (void)gpu_cut(c, step->profile, step->start, 0);
         return NULL;
     case STEP_CI_DESTROY:
         return at == SIZE_MAX || c->slices[at].holder.kind != HOLDER_NOBODY
@@ -74,12 +74,13 @@ static inline const char *server_step(struct inventory_card *c, const struct ste
 }
 
 /* One share of a card for a job, and never more promised than it has. */
-static inline const char *server_share(struct inventory_card *c, const struct placed *item,
+static inline const char *server_share(struct inventory_gpu *c, const struct placement_item *item,
                                        const struct holder *hold)
 {
-    if (c->mode != MODE_SHARED || c->card.mig_now || c->holder.kind != HOLDER_NOBODY)
+    if (c->mode != MODE_SHARED || c->gpu.mig_now || c->holder.kind != HOLDER_NOBODY)
         return "takes a share of a card that is not shared";
-    if (inventory_promised(c, INT64_MIN) + item->mem_bytes > sharing_room(&c->card))
+    if (inventory_share_limits_bytes(c, INT64_MIN) + item->mem_bytes >
+        sharing_capacity_bytes(&c->gpu))
         return "is promised more memory than its card has left";
     for (size_t i = 0; i < c->share_count; i++)
         if (c->shares[i].holder.job_id == hold->job_id)
@@ -89,29 +90,30 @@ static inline const char *server_share(struct inventory_card *c, const struct pl
     return NULL;
 }
 
-static inline const char *server_hold(struct inventory_card *c, const struct placed *item,
+static inline const char *server_hold(struct inventory_gpu *c, const struct placement_item *item,
                                       const struct holder *hold)
 {
-    size_t at = item->kind == PART_CARD ? 0 : server_slice_at(c, item->start);
-    if (item->kind == PART_SHARE)
+    size_t at = item->kind == ALLOCATION_GPU ? 0 : server_slice_at(c, item->start);
+    if (item->kind == ALLOCATION_SHARE)
         return server_share(c, item, hold);
-    if (item->kind == PART_CARD && (!inventory_card_free(c) || c->card.mig_now))
+    if (item->kind == ALLOCATION_GPU && (!inventory_gpu_free(c) || c->gpu.mig_now))
         return "takes a whole card that is in use";
-    if (item->kind != PART_CARD && (at == SIZE_MAX || c->slices[at].holder.kind != HOLDER_NOBODY ||
-                                    c->card.slices[at].profile_id != item->profile_id))
+    if (item->kind != ALLOCATION_GPU &&
+        (at == SIZE_MAX || c->slices[at].holder.kind != HOLDER_NOBODY ||
+         c->gpu.slices[at].profile_id != item->profile_id))
         return "takes a slice that is busy or not there";
-    *(item->kind == PART_CARD ? &c->holder : &c->slices[at].holder) = *hold;
+    *(item->kind == ALLOCATION_GPU ? &c->holder : &c->slices[at].holder) = *hold;
     c->idle_since_boot_us = 0;
     return NULL;
 }
 
 /* True if the allocation has GPUs of several models. */
-static inline bool server_mixes(const struct inventory *inv, const struct place *p)
+static inline bool server_mixes(const struct inventory *inv, const struct placement *p)
 {
     for (size_t i = 1; i < p->count; i++) {
-        const struct inventory_card *a = inventory_uuid(inv, p->items[0].card_uuid);
-        const struct inventory_card *b = inventory_uuid(inv, p->items[i].card_uuid);
-        if (a && b && strcmp(a->card.board.name, b->card.board.name) != 0)
+        const struct inventory_gpu *a = inventory_gpu_by_uuid(inv, p->items[0].gpu_uuid);
+        const struct inventory_gpu *b = inventory_gpu_by_uuid(inv, p->items[i].gpu_uuid);
+        if (a && b && strcmp(a->gpu.gpu_model.name, b->gpu.gpu_model.name) != 0)
             return true;
     }
     return false;
@@ -126,11 +128,11 @@ static inline const char *server_apply(struct inventory *inv, const struct sched
     memcpy(hold.user, "carol", 6);
     const char *wrong = NULL;
     for (size_t i = 0; !wrong && i < d->plan.count; i++) {
-        struct inventory_card *c = inventory_uuid(inv, d->plan.steps[i].card_uuid);
+        struct inventory_gpu *c = inventory_gpu_by_uuid(inv, d->plan.steps[i].gpu_uuid);
         wrong = c ? server_step(c, &d->plan.steps[i]) : "step on a card that is not there";
     }
     for (size_t i = 0; !wrong && i < d->place.count; i++) {
-        struct inventory_card *c = inventory_uuid(inv, d->place.items[i].card_uuid);
+        struct inventory_gpu *c = inventory_gpu_by_uuid(inv, d->place.items[i].gpu_uuid);
         wrong = c ? server_hold(c, &d->place.items[i], &hold) : "place on a card that is not there";
     }
     return wrong;
@@ -138,38 +140,38 @@ static inline const char *server_apply(struct inventory *inv, const struct sched
 
 static inline void server_end(struct inventory *inv, uint64_t job_id, struct now now)
 {
-    for (size_t i = 0; i < inv->card_count; i++) {
-        struct inventory_card *c = &inv->cards[i];
-        bool was_free = inventory_card_free(c);
+    for (size_t i = 0; i < inv->gpu_count; i++) {
+        struct inventory_gpu *c = &inv->gpus[i];
+        bool was_free = inventory_gpu_free(c);
         if (c->holder.job_id == job_id)
             c->holder = (struct holder){ .kind = HOLDER_NOBODY };
-        for (size_t k = 0; k < c->card.slice_count; k++)
+        for (size_t k = 0; k < c->gpu.slice_count; k++)
             if (c->slices[k].holder.job_id == job_id)
                 c->slices[k].holder = (struct holder){ .kind = HOLDER_NOBODY };
         for (size_t k = c->share_count; k-- > 0;)
             if (c->shares[k].holder.job_id == job_id)
                 c->shares[k] = c->shares[--c->share_count];
-        if (!was_free && inventory_card_free(c))
+        if (!was_free && inventory_gpu_free(c))
             c->idle_since_boot_us = now.boot_us;
     }
 }
 
 /* Has an administrator the card while a job of that limit (0: none), started now, would be on it? */
-static inline bool server_is_closed(const struct sched_closed *closed, size_t count, uint32_t card,
-                                    int64_t limit_us, struct now now)
+static inline bool server_is_closed(const struct sched_maintenance *closed, size_t count,
+                                    uint32_t gpu, int64_t limit_us, struct now now)
 {
     for (size_t i = 0; i < count; i++) {
-        const struct sched_closed *c = &closed[i];
-        if (c->ordinal == card && c->until_us > now.boot_us &&
+        const struct sched_maintenance *c = &closed[i];
+        if (c->ordinal == gpu && c->until_us > now.boot_us &&
             (!limit_us || c->from_us < now.boot_us + limit_us))
             return true;
     }
     return false;
 }
 
-static inline struct request ask_cards(uint32_t n)
+static inline struct request ask_gpus(uint32_t n)
 {
-    return (struct request){ .kind = REQUEST_CARDS, .count = n };
+    return (struct request){ .kind = REQUEST_GPUS, .count = n };
 }
 
 static inline struct request ask_slices(const char *profile, uint32_t n)

@@ -85,29 +85,29 @@ static inline void sim_test_profile(struct sim_profile *p, const struct sim_row 
     sim_test_cis(p);
 }
 
-static inline struct sim_board sim_test_board(const char *key, const struct sim_row *rows, size_t n,
-                                              uint32_t units, uint32_t slices,
-                                              enum sim_mig_enable enable)
+static inline struct sim_gpu_model sim_test_gpu_model(const char *key, const struct sim_row *rows,
+                                                      size_t n, uint32_t units, uint32_t slices,
+                                                      enum sim_mig_enable enable)
 {
-    struct sim_board b = { .arch = enable == SIM_MIG_GPU_RESET ? 7 : 9,
-                           .cc_major = 8,
-                           .memory_mib = 81920,
-                           .reserved_mib = 640,
-                           .sm = 108,
-                           .units = units,
-                           .slices = slices,
-                           .mig_enable = enable,
-                           .ecc = true,
-                           .passive = true,
-                           .power_idle_mw = 60000,
-                           .power_limit_mw = 400000,
-                           .temp_slowdown_c = 89,
-                           .profile_count = (uint32_t)n };
+    struct sim_gpu_model b = { .arch = enable == SIM_MIG_GPU_RESET ? 7 : 9,
+                               .cc_major = 8,
+                               .memory_mib = 81920,
+                               .reserved_mib = 640,
+                               .sm = 108,
+                               .units = units,
+                               .slices = slices,
+                               .mig_enable = enable,
+                               .ecc = true,
+                               .passive = true,
+                               .power_idle_mw = 60000,
+                               .power_limit_mw = 400000,
+                               .temp_slowdown_c = 89,
+                               .profile_count = (uint32_t)n };
     (void)snprintf(b.key, sizeof b.key, "%s", key);
     (void)snprintf(b.name, sizeof b.name, "NVIDIA %s", key);
     for (size_t i = 0; i < n; i++)
         sim_test_profile(&b.profiles[i], &rows[i]);
-    int rc = sim_board_check(&b, NULL);
+    int rc = sim_gpu_model_check(&b, NULL);
     assert(rc == 0);
     (void)rc;
     return b;
@@ -115,25 +115,25 @@ static inline struct sim_board sim_test_board(const char *key, const struct sim_
 
 #define SIM_ROWS(rows) rows, sizeof(rows) / sizeof(rows)[0]
 
-static inline struct sim_board sim_a100(void)
+static inline struct sim_gpu_model sim_a100(void)
 {
-    return sim_test_board("A100", SIM_ROWS(a100_rows), 8, 7, SIM_MIG_GPU_RESET);
+    return sim_test_gpu_model("A100", SIM_ROWS(a100_rows), 8, 7, SIM_MIG_GPU_RESET);
 }
 
 /* Hopper's rules on the same geometry. */
-static inline struct sim_board sim_hopper(void)
+static inline struct sim_gpu_model sim_hopper(void)
 {
-    return sim_test_board("H100", SIM_ROWS(a100_rows), 8, 7, SIM_MIG_IMMEDIATE);
+    return sim_test_gpu_model("H100", SIM_ROWS(a100_rows), 8, 7, SIM_MIG_IMMEDIATE);
 }
 
-static inline struct sim_board sim_a30(void)
+static inline struct sim_gpu_model sim_a30(void)
 {
-    return sim_test_board("A30", SIM_ROWS(a30_rows), 4, 4, SIM_MIG_GPU_RESET);
+    return sim_test_gpu_model("A30", SIM_ROWS(a30_rows), 4, 4, SIM_MIG_GPU_RESET);
 }
 
-static inline struct sim_board sim_rtx_pro_6000(void)
+static inline struct sim_gpu_model sim_rtx_pro_6000(void)
 {
-    return sim_test_board("RTX", SIM_ROWS(rtx_pro_6000_rows), 12, 4, SIM_MIG_IMMEDIATE);
+    return sim_test_gpu_model("RTX", SIM_ROWS(rtx_pro_6000_rows), 12, 4, SIM_MIG_IMMEDIATE);
 }
 
 #endif

@@ -17,30 +17,30 @@
 #define BOOT_A "aaaaaaaa-0000-4000-8000-000000000001"
 #define BOOT_B "bbbbbbbb-0000-4000-8000-000000000002"
 
-static char folder[64];
+static char directory[64];
 static struct err err;
 
 static const struct now noon = { .boot_us = 1000 * CLOCK_SECOND,
                                  .wall_us = INT64_C(1790000000) * CLOCK_SECOND };
 
-static inline int make_folder(void **state)
+static inline int make_dir(void **state)
 {
     (void)state;
     err.text[0] = '\0';
-    strcpy(folder, "/tmp/test-store-XXXXXX");
-    return mkdtemp(folder) ? 0 : -1;
+    strcpy(directory, "/tmp/test-store-XXXXXX");
+    return mkdtemp(directory) ? 0 : -1;
 }
 
-static inline int remove_folder(void **state)
+static inline int remove_dir(void **state)
 {
     (void)state;
-    return file_remove_tree(AT_FDCWD, folder, NULL);
+    return file_remove_tree(AT_FDCWD, directory, NULL);
 }
 
 static inline struct store *open_store(void)
 {
     struct store *s = NULL;
-    if (store_open(folder, BOOT_A, &s, &err) < 0)
+    if (store_open(directory, BOOT_A, &s, &err) < 0)
         fail_msg("%s", err.text);
     return s;
 }
@@ -54,7 +54,7 @@ static inline void fill_spec(struct job_spec *spec, const char *name)
 {
     *spec = (struct job_spec){ .name = text_dup(name), .account = text_dup("nlp") };
     spec->request = (struct request){ .kind = REQUEST_SLICES, .count = 2, .profile = "2g.20gb" };
-    memcpy(spec->request.card, "a100", sizeof "a100");
+    memcpy(spec->request.gpu, "a100", sizeof "a100");
     spec->limit_us = CLOCK_HOUR;
     spec->mem_bytes = UINT64_C(3) << 30;
     spec->cpu_milli = 1500;
@@ -70,7 +70,7 @@ static inline uint64_t add_job(struct store *s, const char *name)
 {
     static const gid_t groups[] = { 27, 4000000000u };
     AUTO(job_spec) struct job_spec spec;
-    struct job_submit who = {
+    struct job_submitter who = {
         .uid = 1001, .gid = 1001, .user = "alice", .groups = groups, .group_count = 2
     };
     uint64_t id = 0;

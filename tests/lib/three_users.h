@@ -27,18 +27,18 @@ const char *user_name(struct daemon *of, uid_t uid)
     return intern(of, uid == ALICE ? "alice" : uid == BERT ? "bert" : "carol");
 }
 
-const char *user_name_kept(struct daemon *of, uid_t uid)
+const char *user_name_cached(struct daemon *of, uid_t uid)
 {
     return user_name(of, uid);
 }
 
-int people_check_known(struct daemon *of, uid_t uid, struct err *e)
+int users_check_known(struct daemon *of, uid_t uid, struct err *e)
 {
     (void)of, (void)uid, (void)e;
     return 0;
 }
 
-enum membership people_in_group(struct daemon *of, const struct api_caller *who, const char *group)
+enum membership users_in_group(struct daemon *of, const struct api_caller *who, const char *group)
 {
     (void)of, (void)who, (void)group;
     return MEMBER_NO;

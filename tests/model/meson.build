@@ -23,17 +23,17 @@ endforeach
 # Hears what cycles ask of line.c, on its way.
 test('model line',
   executable('model_line', 'model_line.c', dependencies: [sched_dep, test_dep],
-    link_args: ['-Wl,--wrap=line_next', '-Wl,--wrap=line_first_of']),
+    link_args: ['-Wl,--wrap=priority_next', '-Wl,--wrap=priority_first_of_query']),
   suite: 'model', protocol: 'tap', env: ['CMOCKA_MESSAGE_OUTPUT=TAP'], timeout: 300)
 
 # Hears how often a choice asks what a card serves, on its way.
 test('model victims',
   executable('model_victims', 'model_victims.c', dependencies: [sched_dep, test_dep],
-    link_args: ['-Wl,--wrap=place_served']),
+    link_args: ['-Wl,--wrap=place_count_tasks']),
   suite: 'model', protocol: 'tap', env: ['CMOCKA_MESSAGE_OUTPUT=TAP'], timeout: 300)
 
 # Hears how often a cycle goes round, on its way.
 test('model ends',
   executable('model_ends', 'model_ends.c', dependencies: [sched_dep, messages_dep, test_dep],
-    link_args: '-Wl,--wrap=node_look'),
+    link_args: '-Wl,--wrap=node_refresh'),
   suite: 'model', protocol: 'tap', env: ['CMOCKA_MESSAGE_OUTPUT=TAP'], timeout: 300)

@@ -43,7 +43,7 @@ static struct request random_request(struct dice *d, const struct list *l)
     static const char *const profiles[] = { "1g.10gb", "2g.20gb", "3g.40gb", "4g.40gb", "7g.80gb" };
     size_t most = l->a100s > l->others ? l->a100s : l->others;
     if (dice_below(d, 2))
-        return ask_cards(1 + (uint32_t)dice_below(d, most));
+        return ask_gpus(1 + (uint32_t)dice_below(d, most));
     return ask_slices(profiles[dice_below(d, 5)], 1 + (uint32_t)dice_below(d, l->a100s));
 }
 
@@ -66,14 +66,14 @@ static void roll_list(struct dice *d, struct list *l)
 static void begin(const struct list *l)
 {
     struct sched_policy policy = SCHED_POLICY_DEFAULT;
-    policy.order = (struct sched_order){ .share = 0 };
+    policy.order = (struct sched_priority_weights){ .share = 0 };
     policy.mode_hold_us = l->mode_hold_us;
     policy.reservations = l->reservations;
     begin_server(&policy);
     for (size_t i = 0; i < l->a100s; i++)
-        (void)inventory_add(&inv, board_a100_80());
+        (void)inventory_add(&inv, gpu_model_a100_80());
     for (size_t i = 0; i < l->others; i++)
-        (void)inventory_add(&inv, board_rtx4090());
+        (void)inventory_add(&inv, gpu_model_rtx4090());
 }
 
 static int64_t since_begin_us(void)
@@ -138,7 +138,7 @@ static void play(const struct list *l, size_t count, struct outcome *ret)
             submit(come + 1, &l->jobs[come]);
         cycle();
         if (l->tells)
-            sched_foresee(queue, &inv, now);
+            sched_estimate_starts(queue, &inv, now);
         note_starts(ret);
     }
     for (uint64_t id = 1; id <= count; id++)
@@ -157,7 +157,7 @@ static void tell(const struct list *l, const struct outcome *all)
            minutes(l->mode_hold_us));
     for (size_t i = 0; i < l->count; i++) {
         AUTO(text) struct text t = TEXT_INIT;
-        request_add(&t, &l->jobs[i].request);
+        request_add_text(&t, &l->jobs[i].request);
         printf("# %zu comes at %d min for %d min, asks for %s; starts at %d\n", i + 1,
                minutes(l->jobs[i].submit_us), minutes(l->jobs[i].limit_us), t.buf,
                minutes(all->started_us[i + 1]));

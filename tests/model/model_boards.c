@@ -51,7 +51,7 @@ static struct snapshot look(const struct walk *w)
     return s;
 }
 
-static void assert_same(const struct card *a, const struct card *b)
+static void assert_same(const struct gpu *a, const struct gpu *b)
 {
     assert_int_equal(a->slice_count, b->slice_count);
     for (size_t i = 0; i < a->slice_count; i++) {
@@ -78,7 +78,7 @@ static void fail_first(struct walk *w, const struct plan *p, const struct snapsh
         assert_int_equal(apply_run(&a, w->driver, NULL, &e), -ENOSPC);
         assert_int_equal(a.state, APPLY_ROLLED_BACK);
         AUTO(snapshot) struct snapshot after = look(w);
-        assert_same(&before->cards[0], &after.cards[0]);
+        assert_same(&before->gpus[0], &after.gpus[0]);
         w->failed++;
     }
 }
@@ -86,18 +86,18 @@ static void fail_first(struct walk *w, const struct plan *p, const struct snapsh
 static void become(const struct maximal *m, void *arg)
 {
     struct walk *w = arg;
-    if (m->found % (m->board->units > 4 ? TAKE_NTH : 1))
+    if (m->found % (m->gpu_model->units > 4 ? TAKE_NTH : 1))
         return;
     auto_free char *list = maximal_text(m, ", ");
     auto_free char *expected = maximal_text(m, " ");
     auto_free char *wish = text_fmt("slices: [%s]", list);
     AUTO(snapshot) struct snapshot before = look(w);
-    AUTO(inventory) struct inventory inv = { .cards = NULL };
+    AUTO(inventory) struct inventory inv = { .gpus = NULL };
     AUTO(layout_change) struct layout_change ch = LAYOUT_CHANGE_INIT;
     AUTO(apply) struct apply a;
     struct err e = ERR_INIT;
     inventory_from_snapshot(&before, &inv);
-    layouts_plan(&inv.cards[0], wish, &ch);
+    layouts_plan(&inv.gpus[0], wish, &ch);
     if (ch.verdict > LAYOUT_TO_DO)
         fail_msg("%s: %s", wish, ch.why);
     if (w->done++ % FAIL_NTH == 1)
@@ -106,12 +106,12 @@ static void become(const struct maximal *m, void *arg)
     if (apply_run(&a, w->driver, NULL, &e) < 0)
         fail_msg("%s: %s", wish, e.text);
     AUTO(snapshot) struct snapshot after = look(w);
-    auto_free char *is = layouts_text(&after.cards[0]);
+    auto_free char *is = layouts_text(&after.gpus[0]);
     assert_string_equal(is, expected);
 }
 
 /* Models such as the H100 and H800 have the same layouts: one of them is enough. */
-static bool is_new_geometry(const struct board *b, struct text *seen)
+static bool is_new_geometry(const struct gpu_model *b, struct text *seen)
 {
     AUTO(text) struct text t = TEXT_INIT;
     text_addf(&t, "<%d", b->activation);
@@ -127,7 +127,7 @@ static bool is_new_geometry(const struct board *b, struct text *seen)
     return is_new;
 }
 
-static bool walk_board(const char *key, struct text *seen)
+static bool walk_gpu_model(const char *key, struct text *seen)
 {
     AUTO_PTR(driver_close) struct driver *d = NULL;
     struct walk w = { .done = 0 };
@@ -138,9 +138,9 @@ static bool walk_board(const char *key, struct text *seen)
         fail_msg("%s: %s", key, e.text);
     w.driver = d;
     AUTO(snapshot) struct snapshot s = look(&w);
-    bool cut = s.cards[0].mig_capable && is_new_geometry(&s.cards[0].board, seen);
+    bool cut = s.gpus[0].mig_capable && is_new_geometry(&s.gpus[0].gpu_model, seen);
     if (cut) {
-        size_t found = maximal_each(&s.cards[0].board, become, &w);
+        size_t found = maximal_each(&s.gpus[0].gpu_model, become, &w);
         printf("# %s: %zu of %zu maximal layouts, %zu failures undone\n", key, w.done, found,
                w.failed);
         assert_true(w.done > 0 && w.failed > 0);
@@ -149,27 +149,27 @@ static bool walk_board(const char *key, struct text *seen)
     return cut;
 }
 
-static void maximal_layouts_of_every_board_become_each_other(void **state)
+static void maximal_layouts_of_every_gpu_model_become_each_other(void **state)
 {
     (void)state;
-    AUTO(field_words) struct field_words keys = { .words = NULL };
+    AUTO(field_strings) struct field_strings keys = { .words = NULL };
     AUTO(text) struct text seen = TEXT_INIT;
     size_t cut = 0;
-    assert_int_equal(board_keys(&keys, NULL), 0);
+    assert_int_equal(gpu_model_keys(&keys, NULL), 0);
     for (size_t i = 0; i < keys.count; i++)
-        cut += walk_board(keys.words[i], &seen);
+        cut += walk_gpu_model(keys.words[i], &seen);
     assert_true(cut >= 10);
 }
 
 int main(void)
 {
     char dir[] = "/tmp/divvy-boards-XXXXXX";
-    const char *folder = getenv("DIVVY_TEST_BIN");
-    if (!folder || !mkdtemp(dir)) {
+    const char *directory = getenv("DIVVY_TEST_BIN");
+    if (!directory || !mkdtemp(dir)) {
         puts("1..0 # SKIP the simulated driver is not built (DIVVY_TEST_BIN)");
         return 0;
     }
-    bin = text_dup(folder);
+    bin = text_dup(directory);
     auto_free char *machine = text_fmt("%s/sim", dir);
     auto_free char *lib = text_fmt("%s/sim/lib/libnvidia-ml.so.1", bin);
     auto_free char *root = text_fmt("%s/root", machine);
@@ -177,7 +177,7 @@ int main(void)
     setenv("DIVVY_NVML", lib, 1);
     setenv("DIVVY_DRIVER_ROOT", root, 1);
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(maximal_layouts_of_every_board_become_each_other),
+        cmocka_unit_test(maximal_layouts_of_every_gpu_model_become_each_other),
     };
     int failed = cmocka_run_group_tests(tests, NULL, NULL);
     (void)file_remove_tree(AT_FDCWD, dir, NULL); /* under /tmp */

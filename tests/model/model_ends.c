@@ -13,18 +13,18 @@
 #define EVENTS 100
 #define ROUNDS_MAX 200
 
-void __real_node_look(struct sched *s, const struct inventory *cards);
-void __wrap_node_look(struct sched *s, const struct inventory *cards);
+void __real_node_refresh(struct sched *s, const struct inventory *gpus);
+void __wrap_node_refresh(struct sched *s, const struct inventory *gpus);
 
 static unsigned int rounds;
 static bool never_agrees;
 
-void __wrap_node_look(struct sched *s, const struct inventory *cards)
+void __wrap_node_refresh(struct sched *s, const struct inventory *gpus)
 {
     if (++rounds > ROUNDS_MAX && !never_agrees)
         fail_msg("a cycle goes round and round");
-    __real_node_look(s, cards);
-    s->bookings.dropped |= never_agrees;
+    __real_node_refresh(s, gpus);
+    s->timed_reservations.dropped |= never_agrees;
 }
 
 static struct request random_request(struct dice *d)
@@ -34,9 +34,9 @@ static struct request random_request(struct dice *d)
     case 0:
         return (struct request){ .kind = REQUEST_NOTHING };
     case 1:
-        return ask_cards(1 + (uint32_t)dice_below(d, 2));
+        return ask_gpus(1 + (uint32_t)dice_below(d, 2));
     case 2:
-        return (struct request){ .kind = REQUEST_NEED,
+        return (struct request){ .kind = REQUEST_BY_SIZE,
                                  .count = 1,
                                  .mem_bytes = (1 + dice_below(d, 79)) * GIB };
     default:
@@ -61,21 +61,21 @@ static void hand_one_in(struct dice *d, uint64_t id)
 
 static void close_some(struct dice *d)
 {
-    struct sched_closed list[2];
+    struct sched_maintenance list[2];
     size_t n = dice_below(d, 3);
     for (size_t i = 0; i < n; i++) {
         int64_t from_us = now.boot_us + (int64_t)dice_below(d, 3) * CLOCK_HOUR;
-        list[i] = (struct sched_closed){ .ordinal = (uint32_t)dice_below(d, inv.card_count),
-                                         .from_us = from_us,
-                                         .until_us = from_us + CLOCK_HOUR };
+        list[i] = (struct sched_maintenance){ .ordinal = (uint32_t)dice_below(d, inv.gpu_count),
+                                              .from_us = from_us,
+                                              .until_us = from_us + CLOCK_HOUR };
     }
-    sched_set_closed(queue, list, n);
+    sched_set_maintenance(queue, list, n);
 }
 
 static void happen(struct dice *d, uint64_t id)
 {
-    static const enum card_pool pools[] = { POOL_QUEUE, POOL_QUEUE, POOL_KUBERNETES, POOL_OFF };
-    struct inventory_card *c = &inv.cards[dice_below(d, inv.card_count)];
+    static const enum gpu_pool pools[] = { POOL_QUEUE, POOL_QUEUE, POOL_KUBERNETES, POOL_OFF };
+    struct inventory_gpu *c = &inv.gpus[dice_below(d, inv.gpu_count)];
     switch (dice_below(d, 10)) {
     case 0:
         c->pool = pools[dice_below(d, 4)];
@@ -113,7 +113,7 @@ static void each_cycle_ends(void **state)
             policy.long_jobs = (struct sched_long_jobs){ PPM / 2, CLOCK_HOUR / 2, QOS_DEFAULT };
         begin_server(&policy);
         for (uint64_t n = 1 + dice_below(&d, 3); n > 0; n--)
-            (void)inventory_add(&inv, board_a100_80());
+            (void)inventory_add(&inv, gpu_model_a100_80());
         for (uint64_t id = 1; id <= EVENTS; id++) {
             happen(&d, id);
             rounds = 0;
@@ -128,10 +128,10 @@ static void one_that_would_not_end_is_given_up(void **state)
     struct sched_policy policy = SCHED_POLICY_DEFAULT;
     (void)state;
     begin_server(&policy);
-    (void)inventory_add(&inv, board_a100_80());
+    (void)inventory_add(&inv, gpu_model_a100_80());
     for (uint64_t id = 1; id <= 2; id++) {
         struct sched_job job = {
-            .id = id, .uid = 1000, .user = "carol", .account = "nlp", .request = ask_cards(1)
+            .id = id, .uid = 1000, .user = "carol", .account = "nlp", .request = ask_gpus(1)
         };
         limits[id] = 0;
         assert_int_equal(hand_in(&job, NULL), 0);

@@ -33,7 +33,7 @@ struct job {
     bool runs, over;
     bool is_long; /* and so it leaves alone what is kept for others */
     int account, user, class;
-    struct place place;
+    struct placement place;
     int64_t limit_us, ends_us;
 };
 
@@ -60,7 +60,7 @@ static void roll_limits(struct dice *d, struct limits *l)
         return;
     switch (dice_below(d, 5)) {
     case 0:
-        l->cards = 1 + dice_below(d, 3);
+        l->gpus = 1 + dice_below(d, 3);
         break;
     case 1:
         l->compute_ppm = 300000 + dice_below(d, 2000000);
@@ -89,13 +89,15 @@ static const struct limits *guard(struct world *w, struct dice *d, int account, 
 
 static void roll_tree(struct world *w, struct dice *d)
 {
-    static const enum sched_inside leaf[] = { BRANCH_USERS, BRANCH_FIFO, BRANCH_LAS };
+    static const enum sched_account_policy leaf[] = { ACCOUNT_POLICY_USERS, ACCOUNT_POLICY_FIFO,
+                                                      ACCOUNT_POLICY_LAS };
     for (int i = 0; i < ACCOUNTS; i++) {
-        struct sched_branch b = { .name = account_names[i],
-                                  .parent = parents[i] < 0 ? NULL : account_names[parents[i]],
-                                  .weight = 1 + (double)dice_below(d, 5),
-                                  .inside =
-                                      i == 0 || i == 3 ? BRANCH_USERS : leaf[dice_below(d, 3)] };
+        struct sched_account_config b = {
+            .name = account_names[i],
+            .parent = parents[i] < 0 ? NULL : account_names[parents[i]],
+            .weight = 1 + (double)dice_below(d, 5),
+            .inside = i == 0 || i == 3 ? ACCOUNT_POLICY_USERS : leaf[dice_below(d, 3)]
+        };
         b.limits = guard(w, d, i, -1, false);
         b.user_limits = guard(w, d, i, -1, true);
         sched_set_account(w->queue, &b);
@@ -133,13 +135,14 @@ static uint64_t slices_of(const struct job *j, const char *profile)
 {
     uint64_t n = 0;
     for (size_t i = 0; i < j->place.count; i++)
-        n += j->place.items[i].kind != PART_CARD && strcmp(j->place.items[i].profile, profile) == 0;
+        n += j->place.items[i].kind != ALLOCATION_GPU &&
+             strcmp(j->place.items[i].profile, profile) == 0;
     return n;
 }
 
 static void check_guard(const struct world *w, const struct guard *g, int user)
 {
-    uint64_t cards = 0, compute = 0, mem = 0, running = 0, slices[LIMIT_SLICES_MAX] = { 0 };
+    uint64_t gpus = 0, compute = 0, mem = 0, running = 0, slices[LIMIT_SLICES_MAX] = { 0 };
     for (uint64_t id = 1; id <= w->last; id++) {
         const struct job *j = &w->jobs[id];
         if (!concerns(g, j, user))
@@ -148,11 +151,11 @@ static void check_guard(const struct world *w, const struct guard *g, int user)
         compute += charge_compute_ppm(&j->place);
         mem += charge_mem_ppm(&j->place);
         for (size_t i = 0; i < j->place.count; i++)
-            cards += j->place.items[i].kind == PART_CARD;
+            gpus += j->place.items[i].kind == ALLOCATION_GPU;
         for (uint32_t k = 0; k < g->limits.slice_count; k++)
             slices[k] += slices_of(j, g->limits.slices[k].profile);
     }
-    assert_true(cards <= g->limits.cards);
+    assert_true(gpus <= g->limits.gpus);
     assert_true(compute <= g->limits.compute_ppm);
     assert_true(mem <= g->limits.mem_ppm);
     assert_true(running <= g->limits.running);
@@ -162,7 +165,7 @@ static void check_guard(const struct world *w, const struct guard *g, int user)
 
 static void check_keep(const struct world *w)
 {
-    uint64_t compute = 0, mem = 0, most = w->inv.card_count * (PPM - w->keep_ppm);
+    uint64_t compute = 0, mem = 0, most = w->inv.gpu_count * (PPM - w->keep_ppm);
     for (uint64_t id = 1; id <= w->last; id++) {
         const struct job *j = &w->jobs[id];
         compute += j->runs && j->is_long ? charge_compute_ppm(&j->place) : 0;
@@ -193,7 +196,7 @@ static void cycle(struct world *w, struct dice *d)
         j->runs = true;
         uint64_t minutes = (uint64_t)(j->limit_us / CLOCK_MINUTE);
         j->ends_us = w->now.boot_us + (1 + (int64_t)dice_below(d, minutes)) * CLOCK_MINUTE;
-        place_copy(&s.place, &j->place);
+        placement_copy(&s.place, &j->place);
         sched_start(w->queue, s.job_id, &s.place, charge_dominant_ppm(&s.place), w->now.boot_us);
         check_limits(w);
         sched_decision_done(&s);
@@ -205,9 +208,9 @@ static struct request roll_request(struct dice *d)
     static const char *const profiles[] = { "1g.10gb", "2g.20gb", "3g.40gb", "7g.80gb" };
     switch (dice_below(d, 4)) {
     case 0:
-        return ask_cards(1 + (uint32_t)dice_below(d, 3));
+        return ask_gpus(1 + (uint32_t)dice_below(d, 3));
     case 1:
-        return (struct request){ .kind = REQUEST_NEED,
+        return (struct request){ .kind = REQUEST_BY_SIZE,
                                  .count = 1,
                                  .mem_bytes = (4 + dice_below(d, 60)) * GIB };
     default:
@@ -258,7 +261,7 @@ static bool next_end(struct world *w, struct dice *d)
     bool again = dice_below(d, 8) == 0;
     j->runs = false;
     j->over = !again;
-    place_done(&j->place);
+    placement_done(&j->place);
     if (again)
         sched_requeue(w->queue, first, w->now.boot_us);
     else
@@ -296,7 +299,7 @@ static uint64_t run(uint64_t seed)
     w->queue = sched_new(&policy);
     w->now = (struct now){ .boot_us = CLOCK_DAY, .wall_us = 100 * CLOCK_DAY };
     for (int i = 0; i < 4; i++)
-        (void)inventory_add(&w->inv, i < 3 ? board_a100_80() : board_a30());
+        (void)inventory_add(&w->inv, i < 3 ? gpu_model_a100_80() : gpu_model_a30());
     roll_tree(w, &d);
     while (w->last < JOBS && w->refused < 10 * JOBS) {
         submit(w, &d);
@@ -351,7 +354,7 @@ static void who_used_least_waits_for_those_with_reservations_at_most(void **stat
         w->queue = sched_new(&policy);
         w->now = (struct now){ .boot_us = CLOCK_DAY, .wall_us = 100 * CLOCK_DAY };
         for (int i = 0; i < 4; i++)
-            (void)inventory_add(&w->inv, board_a100_80());
+            (void)inventory_add(&w->inv, gpu_model_a100_80());
         while (w->last < JOBS - 1)
             submit(w, &d);
         cycle(w, &d);
@@ -373,7 +376,7 @@ static void who_used_least_waits_for_those_with_reservations_at_most(void **stat
         assert_true(w->jobs[late.id].runs);
         assert_true(w->now.boot_us - since <= 2 * (policy.reservations + 1) * CLOCK_HOUR);
         for (uint64_t id = 1; id <= w->last; id++)
-            place_done(&w->jobs[id].place);
+            placement_done(&w->jobs[id].place);
         sched_free(w->queue);
         inventory_done(&w->inv);
         free(w);
@@ -387,7 +390,7 @@ struct street {
     struct inventory inv;
     struct sched *queue;
     struct now now;
-    uint64_t cards, most; /* that a user may have while somebody else waits */
+    uint64_t gpus, most; /* that a user may have while somebody else waits */
     uint64_t has[USERS], waits[USERS];
     int whose[JOBS + 1];
     uint64_t runs[8], running, last, over;
@@ -398,19 +401,19 @@ static void open_street(struct street *st, struct dice *d)
     struct sched_policy policy = SCHED_POLICY_DEFAULT;
     struct limits each = LIMITS_NONE;
     policy.mode_hold_us = 0;
-    *st = (struct street){ .queue = sched_new(&policy), .cards = 1 + dice_below(d, 8) };
+    *st = (struct street){ .queue = sched_new(&policy), .gpus = 1 + dice_below(d, 8) };
     st->now = (struct now){ .boot_us = CLOCK_DAY, .wall_us = 100 * CLOCK_DAY };
-    for (uint64_t i = 0; i < st->cards; i++)
-        (void)inventory_add(&st->inv, board_a100_80());
+    for (uint64_t i = 0; i < st->gpus; i++)
+        (void)inventory_add(&st->inv, gpu_model_a100_80());
     each.compute_part_ppm = 100000 + (uint32_t)dice_below(d, 900000);
-    st->most = each.compute_part_ppm * st->cards / PPM;
+    st->most = each.compute_part_ppm * st->gpus / PPM;
     st->most += !st->most;
     sched_set_limits(st->queue, NULL, &each);
 }
 
 static void come(struct street *st, struct dice *d)
 {
-    struct request r = ask_cards(1);
+    struct request r = ask_gpus(1);
     int user = (int)dice_below(d, USERS);
     struct sched_job j = { .id = ++st->last,
                            .uid = (uid_t)(1000 + user),
@@ -464,7 +467,7 @@ static void nobody_is_over_his_part_before_one_who_is_not(void **state)
                 begin(&st, &s);
                 sched_decision_done(&s);
             }
-            assert_true(st.running == st.cards || !sched_pending(st.queue)); /* all is lent */
+            assert_true(st.running == st.gpus || !sched_pending(st.queue)); /* all is lent */
             st.now.boot_us += CLOCK_MINUTE;
             if (st.running)
                 leave(&st, &d);

@@ -25,12 +25,14 @@
 #define USERS 5
 #define CLASSES 3
 
-struct entry *__real_line_next(struct sched *s, const struct inventory *inv, struct now now);
-struct entry *__wrap_line_next(struct sched *s, const struct inventory *inv, struct now now);
-struct entry *__real_line_first_of(struct sched *s, const struct inventory *inv,
-                                   const struct question *q, int64_t limit_us, struct now now);
-struct entry *__wrap_line_first_of(struct sched *s, const struct inventory *inv,
-                                   const struct question *q, int64_t limit_us, struct now now);
+struct entry *__real_priority_next(struct sched *s, const struct inventory *inv, struct now now);
+struct entry *__wrap_priority_next(struct sched *s, const struct inventory *inv, struct now now);
+struct entry *__real_priority_first_of_query(struct sched *s, const struct inventory *inv,
+                                             const struct fit_query *q, int64_t limit_us,
+                                             struct now now);
+struct entry *__wrap_priority_first_of_query(struct sched *s, const struct inventory *inv,
+                                             const struct fit_query *q, int64_t limit_us,
+                                             struct now now);
 
 static uint64_t asked, told, differ;
 static const char *what_differs;
@@ -45,13 +47,13 @@ static void differs(const char *what)
 
 struct candidate {
     struct entry *entry;
-    struct turn turn;
+    struct job_priority turn;
     bool compared; /* by attained service, inside a leaf */
 };
 
 /* Those that ask this alone, of that limit at most, whatever was answered. */
 struct asked_for {
-    const struct question *question;
+    const struct fit_query *question;
     int64_t limit_us;
 };
 
@@ -59,9 +61,9 @@ static bool entry_may(const struct sched *s, const struct entry *e, const struct
 {
     if (f)
         return e->limit_us <= f->limit_us;
-    enum answer answer = question_answer(s, e->shape->question);
-    return answer == ANSWER_OPEN ||
-           (answer == ANSWER_SHORT && e->limit_us <= e->shape->question->short_us);
+    enum fit_result answer = fit_query_result(s, e->shape->question);
+    return answer == FIT_UNKNOWN ||
+           (answer == FIT_SHORT_ONLY && e->limit_us <= e->shape->question->short_us);
 }
 
 /* The first in line below this node of those that may be tried. */
@@ -76,15 +78,16 @@ static struct entry *first_below(const struct sched *s, const struct asked_for *
 }
 
 static struct candidate first_of_shape(struct sched *s, const struct inventory *inv,
-                                       struct shape *sh, const struct asked_for *f, int64_t now_us)
+                                       struct job_group *sh, const struct asked_for *f,
+                                       int64_t now_us)
 {
     struct candidate c = { .entry = first_below(s, f, sh->root, NULL) };
     if (!c.entry || sh->limited == s->cycle)
         return (struct candidate){ .entry = NULL };
-    question_look(s, inv, sh->question);
-    if (sh->meter_count && meters_full(sh).meter)
+    fit_query_refresh(s, inv, sh->question);
+    if (sh->meter_count && limit_counters_check(sh).meter)
         return (struct candidate){ .entry = NULL };
-    c.turn = turn_of(s, c.entry, now_us);
+    c.turn = priority_of(s, c.entry, now_us);
     return c;
 }
 
@@ -117,11 +120,11 @@ static bool across_before(const struct candidate *a, const struct candidate *b, 
 
 /* The best of a leaf; `f`: of those alone; NULL: of all that may be tried. */
 static struct candidate first_of_leaf(struct sched *s, const struct inventory *inv,
-                                      const struct leaf *l, const struct asked_for *f,
+                                      const struct fairshare_leaf *l, const struct asked_for *f,
                                       int64_t now_us)
 {
     struct candidate best = { .entry = NULL };
-    for (struct shape *sh = l->shapes; sh; sh = sh->next) {
+    for (struct job_group *sh = l->shapes; sh; sh = sh->next) {
         struct candidate c = { .entry = NULL };
         if (!f || sh->question == f->question)
             c = first_of_shape(s, inv, sh, f, now_us);
@@ -135,12 +138,12 @@ static struct candidate first_of_leaf(struct sched *s, const struct inventory *i
  * An account that goes by service, or whoever has nice jobs, may get a better candidate
  * than it had, and is not looked for before its turn: `mine` alone of those is compared.
  */
-static bool is_compared(const struct leaf *l, const struct entry *mine)
+static bool is_compared(const struct fairshare_leaf *l, const struct entry *mine)
 {
     bool nice = false;
-    for (const struct shape *sh = l->shapes; sh; sh = sh->next)
+    for (const struct job_group *sh = l->shapes; sh; sh = sh->next)
         nice = nice || sh->nice;
-    return (l->account->inside != BRANCH_LAS && !nice) || !mine || mine->shape->leaf == l;
+    return (l->account->inside != ACCOUNT_POLICY_LAS && !nice) || !mine || mine->shape->leaf == l;
 }
 
 /* Of all leaves; `f`: as above; `mine`: NULL, or see is_compared. */
@@ -165,9 +168,9 @@ static void check_ranks(const struct sched *s)
     size_t n = s->account_count + s->leaf_count;
     auto_free struct fairtree_node *fresh = mem_dup(s->tree, n * sizeof *fresh);
     for (size_t i = 0; i < s->leaf_count; i++) {
-        const struct leaf *l = s->leaves[i];
+        const struct fairshare_leaf *l = s->leaves[i];
         fresh[l->node].usage =
-            l->used_card_us + (double)l->running_ppm / PPM * (double)s->policy.advance_us;
+            l->used_gpu_us + (double)l->running_ppm / PPM * (double)s->policy.advance_us;
     }
     for (size_t i = 0; i < n; i++)
         fresh[i].rank = 0;
@@ -178,9 +181,9 @@ static void check_ranks(const struct sched *s)
             differs("ranks");
 }
 
-struct entry *__wrap_line_next(struct sched *s, const struct inventory *inv, struct now now)
+struct entry *__wrap_priority_next(struct sched *s, const struct inventory *inv, struct now now)
 {
-    struct entry *got = __real_line_next(s, inv, now);
+    struct entry *got = __real_priority_next(s, inv, now);
     bool cut_off = s->policy.strict && !got && s->passed_over;
     struct entry *want = cut_off ? NULL : first_of_all(s, inv, NULL, got, now);
     asked++;
@@ -192,10 +195,11 @@ struct entry *__wrap_line_next(struct sched *s, const struct inventory *inv, str
     return got;
 }
 
-struct entry *__wrap_line_first_of(struct sched *s, const struct inventory *inv,
-                                   const struct question *q, int64_t limit_us, struct now now)
+struct entry *__wrap_priority_first_of_query(struct sched *s, const struct inventory *inv,
+                                             const struct fit_query *q, int64_t limit_us,
+                                             struct now now)
 {
-    struct entry *got = __real_line_first_of(s, inv, q, limit_us, now);
+    struct entry *got = __real_priority_first_of_query(s, inv, q, limit_us, now);
     asked++;
     struct asked_for f = { .question = q, .limit_us = limit_us };
     if (got != first_of_all(s, inv, &f, NULL, now))
@@ -260,14 +264,14 @@ static void roll_accounts(struct world *w)
 {
     for (size_t i = 0; i < ACCOUNTS; i++) {
         struct limits all = LIMITS_NONE, each = LIMITS_NONE;
-        struct sched_branch b = { .name = accounts[i],
-                                  .weight = 1 + (double)roll(w, 3),
-                                  .limits = &all,
-                                  .user_limits = &each };
+        struct sched_account_config b = { .name = accounts[i],
+                                          .weight = 1 + (double)roll(w, 3),
+                                          .limits = &all,
+                                          .user_limits = &each };
         b.parent = parents[i] < 0 ? NULL : accounts[parents[i]];
-        b.inside = (enum sched_inside)roll(w, 3);
+        b.inside = (enum sched_account_policy)roll(w, 3);
         if (i == ACCOUNTS - 1)
-            b.inside = BRANCH_LAS;
+            b.inside = ACCOUNT_POLICY_LAS;
         if (roll(w, 3) == 0)
             all.running = 1 + roll(w, 4);
         if (roll(w, 3) == 0)
@@ -303,15 +307,16 @@ static void world_init(struct world *w, uint64_t seed)
     roll_accounts(w);
     if (roll(w, 2))
         roll_classes(w);
-    uint64_t cards = 1 + roll(w, 3);
-    w->widest = (uint32_t)cards;
+    uint64_t gpus = 1 + roll(w, 3);
+    w->widest = (uint32_t)gpus;
     if (roll(w, 4) == 0) {
         w->widest = 8;
-        w->inv.bulk = mem_new(sizeof *w->inv.bulk);
-        *w->inv.bulk = (struct bulk){ .cards = 8, .free = 8 };
+        w->inv.counted_gpus = mem_new(sizeof *w->inv.counted_gpus);
+        *w->inv.counted_gpus = (struct counted_gpus){ .gpus = 8, .free = 8 };
     } else {
-        for (uint64_t i = 0; i < cards; i++)
-            inventory_add(&w->inv, board_a100_80())->mode = roll(w, 4) ? MODE_AUTO : MODE_SLICES;
+        for (uint64_t i = 0; i < gpus; i++)
+            inventory_add(&w->inv, gpu_model_a100_80())->mode =
+                roll(w, 4) ? MODE_AUTO : MODE_SLICES;
     }
 }
 
@@ -324,10 +329,10 @@ static void world_done(struct world *w)
 static struct request roll_request(struct world *w)
 {
     static const char *const profiles[] = { "1g.10gb", "2g.20gb", "3g.40gb", "4g.40gb", "7g.80gb" };
-    if (w->inv.bulk || roll(w, 4) == 0)
-        return ask_cards(1 + (uint32_t)roll(w, w->widest));
+    if (w->inv.counted_gpus || roll(w, 4) == 0)
+        return ask_gpus(1 + (uint32_t)roll(w, w->widest));
     if (roll(w, 4) == 0)
-        return (struct request){ .kind = REQUEST_NEED,
+        return (struct request){ .kind = REQUEST_BY_SIZE,
                                  .count = 1,
                                  .mem_bytes = (4 + roll(w, 70)) * GIB };
     return ask_slices(profiles[roll(w, 5)], 1 + (uint32_t)roll(w, 3) / 2);
@@ -349,7 +354,7 @@ static void submit(struct world *w)
     job.submit_us = w->now.boot_us;
     job.attached = roll(w, 5) == 0;
     job.nice = roll(w, 10) ? 0 : (uint32_t)roll(w, 4);
-    job.attained_card_us = roll(w, 3) ? 0 : (double)roll(w, 12) * (double)CLOCK_HOUR;
+    job.attained_gpu_us = roll(w, 3) ? 0 : (double)roll(w, 12) * (double)CLOCK_HOUR;
     w->jobs[job.id] = (struct job){ .phase = WAITS, .limit_us = job.limit_us };
     w->jobs[job.id].ends_us = 1 + (int64_t)roll(w, 60) * CLOCK_MINUTE; /* takes so long */
     sched_add(w->queue, &job);
@@ -358,18 +363,18 @@ static void submit(struct world *w)
 static void carry_out(struct world *w, const struct sched_decision *d)
 {
     struct job *j = &w->jobs[d->job_id];
-    struct bulk_hold h = { .job_id = d->job_id, .since_boot_us = w->now.boot_us };
+    struct counted_gpus_hold h = { .job_id = d->job_id, .since_boot_us = w->now.boot_us };
     AUTO(text) struct text t = TEXT_INIT;
-    place_add_text(&t, &d->place);
+    placement_add_text(&t, &d->place);
     note(w, d->job_id);
     for (const char *p = t.buf; p && *p; p++)
         note(w, (unsigned char)*p);
     assert_true(j->phase == WAITS);
     for (size_t i = 0; i < d->place.count; i++)
-        h.cards += d->place.items[i].kind == PART_CARD;
+        h.gpus += d->place.items[i].kind == ALLOCATION_GPU;
     h.until_boot_us = j->limit_us ? w->now.boot_us + j->limit_us : INT64_MAX;
-    if (w->inv.bulk)
-        assert_true(bulk_hold(w->inv.bulk, &h));
+    if (w->inv.counted_gpus)
+        assert_true(counted_gpus_hold(w->inv.counted_gpus, &h));
     else
         assert_null(server_apply(&w->inv, d, j->limit_us, w->now));
     j->phase = RUNS;
@@ -380,8 +385,8 @@ static void carry_out(struct world *w, const struct sched_decision *d)
 static void leave(struct world *w, uint64_t id, bool requeue)
 {
     struct job *j = &w->jobs[id];
-    if (w->inv.bulk)
-        assert_true(bulk_end(w->inv.bulk, id));
+    if (w->inv.counted_gpus)
+        assert_true(counted_gpus_release(w->inv.counted_gpus, id));
     else
         server_end(&w->inv, id, w->now);
     j->phase = requeue ? WAITS : OVER;

@@ -84,7 +84,7 @@ struct world {
     uint64_t digest; /* of all starts */
     const char *wrong;
     uint64_t wrong_id;
-    struct sched_closed closed[WINDOWS];
+    struct sched_maintenance closed[WINDOWS];
     size_t closed_count;
     bool loud; /* tell what happens */
 };
@@ -96,7 +96,7 @@ static const char *const account_names[ACCOUNTS] = { "alice", "bob", "carol" };
 /* Of memory, small and large: on slices and on cards that several have. */
 static struct request roll_need(struct dice *d)
 {
-    return (struct request){ .kind = REQUEST_NEED,
+    return (struct request){ .kind = REQUEST_BY_SIZE,
                              .count = 1 + (uint32_t)dice_below(d, 6) / 4,
                              .spread = dice_below(d, 4) == 0,
                              .mem_bytes = (1 + dice_below(d, 90)) * GIB / 4 };
@@ -111,9 +111,9 @@ static struct request roll_request(struct dice *d, bool crowd)
     if (kind == 10 || (crowd && kind % 2))
         return (struct request){ .kind = REQUEST_NOTHING };
     if (kind < 3)
-        return ask_cards(1 + (uint32_t)dice_below(d, 3));
+        return ask_gpus(1 + (uint32_t)dice_below(d, 3));
     if (kind < 5)
-        return (struct request){ .kind = REQUEST_NEED,
+        return (struct request){ .kind = REQUEST_BY_SIZE,
                                  .count = 1 + (uint32_t)dice_below(d, 2),
                                  .mem_bytes = (4 + dice_below(d, 60)) * GIB };
     return ask_slices(profiles[dice_below(d, 5)], 1 + (uint32_t)dice_below(d, 3) / 2);
@@ -157,8 +157,8 @@ static void roll_stream(uint64_t seed, struct stream *st)
 static void world_init(struct world *w, uint64_t seed, bool loud)
 {
     struct dice d = { .state = seed ^ 0x5eed };
-    static const enum card_mode modes[] = { MODE_AUTO, MODE_AUTO, MODE_AUTO, MODE_SLICES,
-                                            MODE_WHOLE };
+    static const enum gpu_mode modes[] = { MODE_AUTO, MODE_AUTO, MODE_AUTO, MODE_SLICES,
+                                           MODE_WHOLE };
     memset(w, 0, sizeof *w);
     w->loud = loud;
     w->policy = (struct sched_policy)SCHED_POLICY_DEFAULT;
@@ -176,13 +176,15 @@ static void world_init(struct world *w, uint64_t seed, bool loud)
     w->policy.node.shrink = w->policy.node.mem_bytes / GIB % 2;
     w->queue = sched_new(&w->policy);
     w->now = (struct now){ .boot_us = CLOCK_DAY, .wall_us = 100 * CLOCK_DAY };
-    uint64_t cards = 2 + dice_below(&d, 7);
+    uint64_t gpus = 2 + dice_below(&d, 7);
     bool mixed = dice_bool(&d);
-    for (uint64_t i = 0; i < cards; i++) {
+    for (uint64_t i = 0; i < gpus; i++) {
         bool old = dice_below(&d, 6) == 0;
-        struct inventory_card *c = inventory_add(&w->inv, old ? board_rtx4090() : board_a100_80());
+        struct inventory_gpu *c =
+            inventory_add(&w->inv, old ? gpu_model_rtx4090() : gpu_model_a100_80());
         if (!old && mixed && i % 3 == 2) /* cut alike, and another kind */
-            (void)snprintf(c->card.board.name, sizeof c->card.board.name, "NVIDIA H100 80GB HBM3");
+            (void)snprintf(c->gpu.gpu_model.name, sizeof c->gpu.gpu_model.name,
+                           "NVIDIA H100 80GB HBM3");
         c->mode = old ? MODE_WHOLE : modes[dice_below(&d, 5)];
         if (some_are_shared && dice_below(&d, 3))
             c->mode = MODE_SHARED;
@@ -227,11 +229,11 @@ static bool asks_same(const struct world *w, const struct job *a, const struct j
 
 /* Of the whole machine; what is not counted is 0. */
 static struct sched_amount amount_on(const struct world *w, const struct job *j,
-                                     const struct place *p)
+                                     const struct placement *p)
 {
     const struct sched_node *node = &w->policy.node;
     uint32_t tasks = request_tasks(&j->request) ? request_tasks(&j->request) : 1;
-    double mem = 0, cpu = 0, cards = (double)w->inv.card_count * PPM;
+    double mem = 0, cpu = 0, gpus = (double)w->inv.gpu_count * PPM;
     for (size_t i = 0; i < p->count; i++) {
         mem += p->items[i].mem_ppm;
         cpu += p->items[i].compute_ppm;
@@ -239,9 +241,9 @@ static struct sched_amount amount_on(const struct world *w, const struct job *j,
     struct sched_amount a = { .cpu_milli = (uint64_t)j->cpu_milli * tasks,
                               .mem_bytes = j->mem_bytes * tasks };
     if (!a.mem_bytes && node->mem_shares)
-        a.mem_bytes = (uint64_t)((double)node->mem_bytes * mem / cards);
+        a.mem_bytes = (uint64_t)((double)node->mem_bytes * mem / gpus);
     if (!a.cpu_milli && node->cpu_shares)
-        a.cpu_milli = (uint64_t)((double)node->cpu_milli * cpu / cards);
+        a.cpu_milli = (uint64_t)((double)node->cpu_milli * cpu / gpus);
     return (struct sched_amount){ .cpu_milli = node->cpu_milli ? a.cpu_milli : 0,
                                   .mem_bytes = node->mem_bytes ? a.mem_bytes : 0,
                                   .jobs = places_of(w, j) };
@@ -266,7 +268,8 @@ static uint64_t shrunk(uint64_t full, uint64_t whole, uint64_t taken)
 }
 
 /* Defaults shrink to what is free, down to half. */
-static struct sched_amount granted_on(struct world *w, const struct job *j, const struct place *p)
+static struct sched_amount granted_on(struct world *w, const struct job *j,
+                                      const struct placement *p)
 {
     const struct sched_node *node = &w->policy.node;
     struct sched_amount a = amount_on(w, j, p), taken = sched_node_used(w->queue, &w->inv);
@@ -302,7 +305,7 @@ static bool near(uint64_t a, uint64_t b)
     return a < b + JOBS_MAX && b < a + JOBS_MAX;
 }
 
-static void check_machine(struct world *w, uint64_t id)
+static void config_check_host(struct world *w, uint64_t id)
 {
     struct sched_amount mine = used(w), told = sched_node_used(w->queue, &w->inv);
     const struct sched_node *node = &w->policy.node;
@@ -329,9 +332,9 @@ static void check_order(struct world *w, uint64_t id)
     }
 }
 
-static bool is_closed(const struct world *w, uint32_t card, int64_t limit_us)
+static bool is_closed(const struct world *w, uint32_t gpu, int64_t limit_us)
 {
-    return server_is_closed(w->closed, w->closed_count, card, limit_us, w->now);
+    return server_is_closed(w->closed, w->closed_count, gpu, limit_us, w->now);
 }
 
 static void check_windows(struct world *w, const struct sched_decision *d)
@@ -373,7 +376,7 @@ static void start(struct world *w, const struct sched_decision *d)
 {
     struct job *j = &w->jobs[d->job_id];
     AUTO(text) struct text t = TEXT_INIT;
-    place_add_text(&t, &d->place);
+    placement_add_text(&t, &d->place);
     tell(w, d->job_id, d->backfill ? "fills in on" : "starts on", t.buf);
     for (const char *p = t.buf; *p; p++)
         w->digest = (w->digest ^ (unsigned char)*p) * UINT64_C(0x100000001b3);
@@ -385,7 +388,7 @@ static void start(struct world *w, const struct sched_decision *d)
     check_order(w, d->job_id);
     check_windows(w, d);
     pass_promises_on(w, d);
-    if (server_mixes(&w->inv, &d->place) && !place_mixes(&w->inv, &j->request))
+    if (server_mixes(&w->inv, &d->place) && !place_mixes_models(&w->inv, &j->request))
         wrong(w, d->job_id, "mixes GPU models although one model has enough");
     const char *bad = server_apply(&w->inv, d, j->limit_us, w->now);
     if (bad)
@@ -396,7 +399,7 @@ static void start(struct world *w, const struct sched_decision *d)
     j->ends_us = w->now.boot_us + j->runs_us;
     j->has = granted_on(w, j, &d->place);
     sched_start(w->queue, d->job_id, &d->place, charge_dominant_ppm(&d->place), w->now.boot_us);
-    check_machine(w, d->job_id);
+    config_check_host(w, d->job_id);
 }
 
 static void forget_promise(struct world *w, uint64_t id)
@@ -409,10 +412,10 @@ static uint64_t digest_of(const struct sched_reservation *r)
 {
     AUTO(text) struct text t = TEXT_INIT;
     uint64_t digest = (uint64_t)r->when_us;
-    for (size_t i = 0; i < r->card_count; i++)
-        digest = (digest ^ r->cards[i]) * UINT64_C(0x100000001b3);
+    for (size_t i = 0; i < r->gpu_count; i++)
+        digest = (digest ^ r->gpus[i]) * UINT64_C(0x100000001b3);
     if (r->place)
-        place_add_text(&t, r->place);
+        placement_add_text(&t, r->place);
     for (size_t i = 0; i < t.len; i++)
         digest = (digest ^ (unsigned char)t.buf[i]) * UINT64_C(0x100000001b3);
     return digest;
@@ -425,7 +428,7 @@ static void tell_promise(const struct world *w, const struct sched_reservation *
         return;
     if (r->place) {
         text_addf(&t, "%.1f min on ", (double)(r->when_us - CLOCK_DAY) / (double)CLOCK_MINUTE);
-        place_add_text(&t, r->place);
+        placement_add_text(&t, r->place);
     } else {
         text_add(&t, "a time that nobody knows");
     }
@@ -485,7 +488,7 @@ static bool in_the_way(const struct world *w, const struct sched_reservation *a,
         return false;
     for (size_t i = 0; i < a->place->count; i++)
         for (size_t k = 0; k < b->place->count; k++)
-            if (part_excludes(&a->place->items[i].part, &b->place->items[k].part))
+            if (allocation_conflicts(&a->place->items[i].part, &b->place->items[k].part))
                 return true;
     return false;
 }
@@ -494,13 +497,13 @@ static bool in_the_way(const struct world *w, const struct sched_reservation *a,
 static void check_foreseen(struct world *w)
 {
     struct sched_reservation r, other;
-    (void)sched_foresee(w->queue, &w->inv, w->now);
+    (void)sched_estimate_starts(w->queue, &w->inv, w->now);
     for (size_t i = 0; sched_reservation(w->queue, i, &r); i++) {
         if (!r.told)
             continue;
         if (w->jobs[r.job_id].phase != WAITS)
             wrong(w, r.job_id, "is told a start and does not wait");
-        if (i >= SCHED_TOLD)
+        if (i >= SCHED_ESTIMATES_MAX)
             wrong(w, r.job_id, "is told a start, and is not among the first");
         for (size_t k = 0; k < i && sched_reservation(w->queue, k, &other); k++)
             if (other.job_id == r.job_id || (other.place && in_the_way(w, &other, &r)))
@@ -511,23 +514,23 @@ static void check_foreseen(struct world *w)
 static bool could_start(struct world *w, const struct job *j)
 {
     struct sched_reservation r;
-    enum card_ban bans[8] = { BAN_NOTHING };
-    struct place place;
+    enum gpu_restriction bans[8] = { RESTRICT_NONE };
+    struct placement place;
     struct plan plan;
     for (size_t i = 0; sched_reservation(w->queue, i, &r) && !r.told; i++) {
-        for (size_t k = 0; k < r.card_count; k++)
-            bans[r.cards[k]] = BAN_ALL;
+        for (size_t k = 0; k < r.gpu_count; k++)
+            bans[r.gpus[k]] = RESTRICT_ALL;
         for (size_t k = 0; r.place && k < r.place->count; k++)
-            bans[r.place->items[k].ordinal] = BAN_ALL;
+            bans[r.place->items[k].ordinal] = RESTRICT_ALL;
     }
-    for (size_t i = 0; i < w->inv.card_count; i++)
-        if (is_closed(w, w->inv.cards[i].card.ordinal, j->limit_us))
-            bans[i] = BAN_ALL;
+    for (size_t i = 0; i < w->inv.gpu_count; i++)
+        if (is_closed(w, w->inv.gpus[i].gpu.ordinal, j->limit_us))
+            bans[i] = RESTRICT_ALL;
     struct place_rules rules = { .bans = bans };
     if (place_request(&w->inv, &j->request, &rules, &place, &plan, NULL) != PLACE_NOW)
         return false;
     struct sched_amount needs = amount_on(w, j, &place);
-    place_done(&place);
+    placement_done(&place);
     plan_done(&plan);
     return machine_has(w, needs);
 }
@@ -555,7 +558,7 @@ static void check_reasons(struct world *w)
             continue;
         sched_explain(w->queue, &w->inv, id, w->now, &x);
         AUTO(text) struct text said = TEXT_INIT;
-        words_add_reason(&said, &x.reason, w->now);
+        format_reason(&said, &x.reason, w->now);
         if ((x.why == WHY_RUNNING) != (j->phase == RUNS) ||
             (x.why == WHY_HELD) != (j->phase == HELD))
             wrong(w, id, "is told another state than its own");
@@ -675,7 +678,7 @@ static void submit(struct world *w, const struct event *ev)
                                 .nice = some_are_nice && ev->which % 4 == 0 ? 1 + ev->which % 3 : 0,
                                 .limit_us = ev->limit_us,
                                 .runs_us = ev->us };
-    request_add(&t, &ev->request);
+    request_add_text(&t, &ev->request);
     text_addf(&t, " for %s, limit %.1f min, takes %.1f min", account_names[ev->account],
               (double)ev->limit_us / (double)CLOCK_MINUTE, (double)ev->us / (double)CLOCK_MINUTE);
     text_addf(&t, ", %g GiB, %g CPUs%s", (double)ev->mem_bytes / GIB, ev->cpu_milli / 1000.0,
@@ -735,26 +738,27 @@ static void say_windows(struct world *w)
         if (w->closed[i].until_us > w->now.boot_us)
             w->closed[n++] = w->closed[i];
     w->closed_count = n;
-    sched_set_closed(w->queue, w->closed, n);
+    sched_set_maintenance(w->queue, w->closed, n);
 }
 
 /* What a window takes, nobody can be promised: those that were begin anew. */
-static void close_card(struct world *w, size_t at, uint32_t card, const struct event *ev)
+static void close_gpu(struct world *w, size_t at, uint32_t gpu, const struct event *ev)
 {
     int64_t from_us = w->now.boot_us + ev->us;
-    w->closed[at] = (struct sched_closed){ card, from_us, from_us + CLOCK_MINUTE + ev->limit_us };
+    w->closed[at] =
+        (struct sched_maintenance){ gpu, from_us, from_us + CLOCK_MINUTE + ev->limit_us };
     for (uint64_t id = 1; id <= w->last_id; id++)
         w->jobs[id].promised_us = 0;
-    tell(w, card, "is the ordinal of a card that is closed", "");
+    tell(w, gpu, "is the ordinal of a card that is closed", "");
 }
 
 static void change_windows(struct world *w, const struct event *ev)
 {
     size_t n = w->closed_count, at = n ? ev->which % n : 0;
     if (ev->kind == EV_CLOSE && n < WINDOWS)
-        close_card(w, w->closed_count++, ev->which % (uint32_t)w->inv.card_count, ev);
+        close_gpu(w, w->closed_count++, ev->which % (uint32_t)w->inv.gpu_count, ev);
     else if (ev->kind == EV_MOVE && n)
-        close_card(w, at, w->closed[at].ordinal, ev);
+        close_gpu(w, at, w->closed[at].ordinal, ev);
     else if (ev->kind == EV_REOPEN && n)
         w->closed[at] = w->closed[--w->closed_count];
     say_windows(w);
@@ -798,8 +802,8 @@ static void drain(struct world *w)
     for (uint64_t id = 1; id <= w->last_id; id++)
         if (w->jobs[id].phase != OVER)
             wrong(w, id, "never had its turn");
-    for (size_t i = 0; i < w->inv.card_count; i++)
-        if (!inventory_card_free(&w->inv.cards[i]))
+    for (size_t i = 0; i < w->inv.gpu_count; i++)
+        if (!inventory_gpu_free(&w->inv.gpus[i]))
             wrong(w, 0, "a card is held by nobody");
 }
 
@@ -871,7 +875,7 @@ static void nice_jobs_cost_nobody_else_his_promise(void **state)
 }
 
 /* On cards that several jobs have at once no more is promised than there is, now or later. */
-static void what_is_promised_of_a_card_fits_it(void **state)
+static void what_is_promised_of_a_gpu_fits_it(void **state)
 {
     (void)state;
     struct dice d = dice_new(20261224);
@@ -902,9 +906,9 @@ static void a_wide_job_does_not_starve_behind_small_ones(void **state)
     for (int round = 0; round < 40; round++) {
         bool endless = dice_bool(&d);
         world_init(&w, dice_roll(&d), false);
-        for (size_t i = 0; i < w.inv.card_count; i++)
-            w.inv.cards[i].mode = w.inv.cards[i].card.mig_capable ? MODE_AUTO : MODE_WHOLE;
-        struct event wide = { .request = ask_cards((uint32_t)w.inv.card_count),
+        for (size_t i = 0; i < w.inv.gpu_count; i++)
+            w.inv.gpus[i].mode = w.inv.gpus[i].gpu.mig_capable ? MODE_AUTO : MODE_WHOLE;
+        struct event wide = { .request = ask_gpus((uint32_t)w.inv.gpu_count),
                               .us = CLOCK_HOUR,
                               .limit_us = CLOCK_HOUR };
         uint64_t wide_id = 0;
@@ -975,8 +979,8 @@ static void share_server(struct world *w, uint64_t seed)
     world_init(w, seed, false);
     w->policy.mode_hold_us = 0;
     sched_set_policy(w->queue, &w->policy, w->now);
-    for (size_t i = 0; i < w->inv.card_count; i++)
-        w->inv.cards[i].mode = w->inv.cards[i].card.mig_capable ? MODE_SLICES : MODE_WHOLE;
+    for (size_t i = 0; i < w->inv.gpu_count; i++)
+        w->inv.gpus[i].mode = w->inv.gpus[i].gpu.mig_capable ? MODE_SLICES : MODE_WHOLE;
     for (int a = 0; a < ACCOUNTS; a++)
         sched_set_weight(w->queue, account_names[a], weights[a]);
 }
@@ -1012,7 +1016,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(random_streams_keep_every_promise),
         cmocka_unit_test(nice_jobs_cost_nobody_else_his_promise),
-        cmocka_unit_test(what_is_promised_of_a_card_fits_it),
+        cmocka_unit_test(what_is_promised_of_a_gpu_fits_it),
         cmocka_unit_test(rare_streams_keep_every_promise),
         cmocka_unit_test(a_wide_job_does_not_starve_behind_small_ones),
         cmocka_unit_test(a_full_server_is_shared_by_weight),

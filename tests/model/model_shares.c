@@ -22,7 +22,7 @@
 
 struct stream {
     struct trace trace;
-    uint32_t cards, accounts;
+    uint32_t gpus, accounts;
 };
 
 static int streams(void)
@@ -33,7 +33,7 @@ static int streams(void)
 
 static const char *const names[ACCOUNTS_MAX] = { "alice", "bob", "carol", "dave" };
 
-static void add(struct trace *t, int64_t submit_s, int64_t run_s, int64_t limit_s, uint32_t cards,
+static void add(struct trace *t, int64_t submit_s, int64_t run_s, int64_t limit_s, uint32_t gpus,
                 const char *account)
 {
     struct trace_job j = { .submit_us = submit_s * CLOCK_SECOND,
@@ -41,35 +41,35 @@ static void add(struct trace *t, int64_t submit_s, int64_t run_s, int64_t limit_
                            .limit_us = limit_s * CLOCK_SECOND,
                            .wait_us = -1,
                            .id = t->count + 1,
-                           .request = { .kind = REQUEST_CARDS, .count = cards },
-                           .account = trace_name(&t->accounts, account),
-                           .user = trace_name(&t->users, account),
+                           .request = { .kind = REQUEST_GPUS, .count = gpus },
+                           .account = trace_intern_name(&t->accounts, account),
+                           .user = trace_intern_name(&t->users, account),
                            .qos = UINT32_MAX };
     trace_add(t, &j);
 }
 
 /* Limits are exact where `exact`; else runs end at up to a third of them. */
-static void roll_stream(struct dice *d, bool exact, uint32_t most_cards, struct stream *st)
+static void roll_stream(struct dice *d, bool exact, uint32_t most_gpus, struct stream *st)
 {
     int64_t at = 0;
     *st = (struct stream){ .trace = TRACE_INIT };
     st->accounts = 2 + (uint32_t)dice_below(d, ACCOUNTS_MAX - 1);
-    st->cards = st->accounts * (1 + (uint32_t)dice_below(d, 4));
+    st->gpus = st->accounts * (1 + (uint32_t)dice_below(d, 4));
     for (int i = 0; i < JOBS; i++) {
         int64_t limit = 3 + (int64_t)dice_below(d, LONGEST_S - 2);
         int64_t run = exact ? limit : 1 + (int64_t)dice_below(d, (uint64_t)limit);
-        uint32_t most = most_cards ? most_cards : st->cards;
+        uint32_t most = most_gpus ? most_gpus : st->gpus;
         at += (int64_t)dice_below(d, 30);
         add(&st->trace, at, run, limit, 1 + (uint32_t)dice_below(d, most),
             names[dice_below(d, st->accounts)]);
     }
 }
 
-static void replay(const struct trace *t, uint32_t cards, const struct replay_policy *p,
+static void replay(const struct trace *t, uint32_t gpus, const struct replay_policy *p,
                    struct replay_result *ret)
 {
-    struct bulk bulk = { .cards = cards, .free = cards };
-    struct inventory inv = { .bulk = &bulk };
+    struct counted_gpus counted_gpus = { .gpus = gpus, .free = gpus };
+    struct inventory inv = { .counted_gpus = &counted_gpus };
     replay_run(t, &inv, p, ret);
 }
 
@@ -77,7 +77,7 @@ static struct replay_policy one_line(uint32_t reservations)
 {
     struct replay_policy p = { .sched = SCHED_POLICY_DEFAULT,
                                .pooled = true,
-                               .inside = BRANCH_FIFO };
+                               .inside = ACCOUNT_POLICY_FIFO };
     p.sched.order.share = 0;
     p.sched.reservations = reservations;
     return p;
@@ -87,7 +87,7 @@ static struct replay_policy one_line(uint32_t reservations)
 static void roll_sizes(struct dice *d, struct stream *st)
 {
     roll_stream(d, true, 0, st);
-    st->cards = JOBS;
+    st->gpus = JOBS;
     for (uint32_t i = 0; i < JOBS; i++) {
         struct request *r = &st->trace.jobs[i].request;
         uint32_t k = (uint32_t)dice_below(d, i + 1);
@@ -111,12 +111,12 @@ static void nobody_is_delayed_by_who_came_later(void **state)
         struct stream st;
         AUTO(replay_result) struct replay_result all = REPLAY_RESULT_INIT;
         roll_sizes(&d, &st);
-        replay(&st.trace, st.cards, &p, &all);
+        replay(&st.trace, st.gpus, &p, &all);
         for (size_t n = 1; n < JOBS; n++) {
             AUTO(replay_result) struct replay_result until = REPLAY_RESULT_INIT;
             struct trace first = st.trace;
             first.count = n;
-            replay(&first, st.cards, &p, &until);
+            replay(&first, st.gpus, &p, &until);
             if (all.jobs[n - 1].start_us > until.jobs[n - 1].start_us)
                 fail_msg("stream %d: job %zu starts later for those behind it", i, n);
         }
@@ -138,7 +138,7 @@ static void nobody_starves(void **state)
         AUTO(replay_result) struct replay_result res = REPLAY_RESULT_INIT;
         int64_t serial = 0; /* the end of a line of one after another */
         roll_stream(&d, false, 0, &st);
-        replay(&st.trace, st.cards, &p, &res);
+        replay(&st.trace, st.gpus, &p, &res);
         for (size_t k = 0; k < st.trace.count; k++) {
             const struct trace_job *j = &st.trace.jobs[k];
             serial = serial > j->submit_us ? serial : j->submit_us;
@@ -153,7 +153,7 @@ static void nobody_starves(void **state)
 
 static struct replay_policy fair(bool preempt)
 {
-    struct replay_policy p = { .sched = SCHED_POLICY_DEFAULT, .inside = BRANCH_FIFO };
+    struct replay_policy p = { .sched = SCHED_POLICY_DEFAULT, .inside = ACCOUNT_POLICY_FIFO };
     p.sched.preempt_shares = preempt;
     return p;
 }
@@ -224,12 +224,12 @@ static void nobody_is_worse_off_than_with_a_part_of_his_own(void **state)
             struct stream st;
             AUTO(replay_result) struct replay_result shared = REPLAY_RESULT_INIT;
             roll_stream(&d, true, 1, &st);
-            replay(&st.trace, st.cards, &p, &shared);
+            replay(&st.trace, st.gpus, &p, &shared);
             for (uint32_t a = 0; a < st.trace.accounts.count; a++) {
                 AUTO(trace) struct trace own;
                 AUTO(replay_result) struct replay_result alone = REPLAY_RESULT_INIT;
                 only(&st.trace, a, &own);
-                replay(&own, st.cards / st.accounts, &p, &alone);
+                replay(&own, st.gpus / st.accounts, &p, &alone);
                 double later = completion_s(&st.trace, &shared, a) - completion_s(&own, &alone, 0);
                 worst = later > worst ? later : worst;
             }
@@ -249,11 +249,11 @@ static void the_same_jobs_make_the_same_schedule(void **state)
         struct stream st;
         AUTO(replay_result) struct replay_result one = REPLAY_RESULT_INIT, two = REPLAY_RESULT_INIT;
         struct replay_policy p = fair(dice_bool(&d));
-        p.inside = dice_bool(&d) ? BRANCH_LAS : BRANCH_USERS;
+        p.inside = dice_bool(&d) ? ACCOUNT_POLICY_LAS : ACCOUNT_POLICY_USERS;
         p.sched.preempt_las = dice_bool(&d);
         roll_stream(&d, false, 0, &st);
-        replay(&st.trace, st.cards, &p, &one);
-        replay(&st.trace, st.cards, &p, &two);
+        replay(&st.trace, st.gpus, &p, &one);
+        replay(&st.trace, st.gpus, &p, &two);
         for (size_t k = 0; k < st.trace.count; k++) {
             assert_true(one.jobs[k].start_us == two.jobs[k].start_us && one.jobs[k].start_us >= 0);
             assert_true(one.jobs[k].end_us == two.jobs[k].end_us);

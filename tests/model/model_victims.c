@@ -45,7 +45,7 @@ struct world {
     struct now now;
     struct job jobs[JOBS + 1];
     uint64_t last;
-    struct sched_closed closed[2];
+    struct sched_maintenance closed[2];
     size_t closed_count;
     bool shares; /* accounts push each other out, not classes */
     const char *wrong;
@@ -59,15 +59,15 @@ enum { SPARE = 0, CHEAP, KEPT, URGENT };
 /* What one choice asked. */
 static size_t questions;
 
-uint32_t __real_place_served(const struct inventory *inv, const struct request *r,
-                             const struct place_rules *rules);
-uint32_t __wrap_place_served(const struct inventory *inv, const struct request *r,
-                             const struct place_rules *rules);
-uint32_t __wrap_place_served(const struct inventory *inv, const struct request *r,
-                             const struct place_rules *rules)
+uint32_t __real_place_count_tasks(const struct inventory *inv, const struct request *r,
+                                  const struct place_rules *rules);
+uint32_t __wrap_place_count_tasks(const struct inventory *inv, const struct request *r,
+                                  const struct place_rules *rules);
+uint32_t __wrap_place_count_tasks(const struct inventory *inv, const struct request *r,
+                                  const struct place_rules *rules)
 {
     questions++;
-    return __real_place_served(inv, r, rules);
+    return __real_place_count_tasks(inv, r, rules);
 }
 
 /* ---- the world ------------------------------------------------------------------ */
@@ -87,16 +87,16 @@ static void set_class(struct world *w, int at)
     qos_done(&q);
 }
 
-static void add_cards(struct world *w, struct dice *d)
+static void add_gpus(struct world *w, struct dice *d)
 {
-    static const enum card_mode modes[] = { MODE_AUTO, MODE_AUTO, MODE_SLICES, MODE_WHOLE };
+    static const enum gpu_mode modes[] = { MODE_AUTO, MODE_AUTO, MODE_SLICES, MODE_WHOLE };
     uint64_t kind = dice_below(d, 4); /* all alike, or of each something */
     for (uint64_t i = 2 + dice_below(d, 3); i > 0; i--) {
-        uint64_t board = kind < 2 ? 0 : dice_below(d, 4);
-        struct inventory_card *c = inventory_add(&w->inv, board == 3   ? board_rtx4090()
-                                                          : board == 2 ? board_a30()
-                                                                       : board_a100_80());
-        c->mode = board == 3 ? MODE_WHOLE : modes[dice_below(d, 4)];
+        uint64_t gpu_model = kind < 2 ? 0 : dice_below(d, 4);
+        struct inventory_gpu *c = inventory_add(&w->inv, gpu_model == 3   ? gpu_model_rtx4090()
+                                                         : gpu_model == 2 ? gpu_model_a30()
+                                                                          : gpu_model_a100_80());
+        c->mode = gpu_model == 3 ? MODE_WHOLE : modes[dice_below(d, 4)];
     }
 }
 
@@ -124,13 +124,13 @@ static void world_init(struct world *w, struct dice *d)
     w->policy.node = roll_machine(d);
     w->queue = sched_new(&w->policy);
     for (size_t i = 0; i < ACCOUNTS; i++) {
-        struct sched_branch b = { .name = accounts[i], .inside = BRANCH_FIFO };
+        struct sched_account_config b = { .name = accounts[i], .inside = ACCOUNT_POLICY_FIFO };
         b.weight = (double)(1 + dice_below(d, 3));
         sched_set_account(w->queue, &b);
     }
     for (int i = SPARE; i <= URGENT; i++)
         set_class(w, i);
-    add_cards(w, d);
+    add_gpus(w, d);
 }
 
 static void world_done(struct world *w)
@@ -139,14 +139,15 @@ static void world_done(struct world *w)
     sched_free(w->queue);
 }
 
-static bool is_closed(const struct world *w, uint32_t card, int64_t limit_us)
+static bool is_closed(const struct world *w, uint32_t gpu, int64_t limit_us)
 {
-    return server_is_closed(w->closed, w->closed_count, card, limit_us, w->now);
+    return server_is_closed(w->closed, w->closed_count, gpu, limit_us, w->now);
 }
 
 /* ---- the machine ------------------------------------------------------------------- */
 
-static struct node_need need_on(const struct world *w, const struct job *j, const struct place *p)
+static struct node_need need_on(const struct world *w, const struct job *j,
+                                const struct placement *p)
 {
     const struct sched_node *node = &w->policy.node;
     uint64_t tasks = request_tasks(&j->request) ? request_tasks(&j->request) : 1;
@@ -165,8 +166,10 @@ static bool machine_has(const struct world *w, const struct node_need *used,
     const struct sched_node *has = &w->policy.node;
     struct node_need sum = *used;
     node_add(&sum, n);
-    uint64_t cpu = sum.cpu_milli + sched_node_part(has->cpu_milli, sum.cpu_ppm, w->inv.card_count);
-    uint64_t mem = sum.mem_bytes + sched_node_part(has->mem_bytes, sum.mem_ppm, w->inv.card_count);
+    uint64_t cpu =
+        sum.cpu_milli + sched_node_fraction(has->cpu_milli, sum.cpu_ppm, w->inv.gpu_count);
+    uint64_t mem =
+        sum.mem_bytes + sched_node_fraction(has->mem_bytes, sum.mem_ppm, w->inv.gpu_count);
     return (!has->cpu_milli || !(n->cpu_milli || n->cpu_ppm) || cpu <= has->cpu_milli) &&
            (!has->mem_bytes || !(n->mem_bytes || n->mem_ppm) || mem <= has->mem_bytes);
 }
@@ -245,9 +248,9 @@ static struct request roll_request(struct dice *d)
     if (kind == 8)
         return (struct request){ .kind = REQUEST_NOTHING, .count = 1 };
     if (kind < 2)
-        return ask_cards(1 + (uint32_t)dice_below(d, 2));
+        return ask_gpus(1 + (uint32_t)dice_below(d, 2));
     if (kind < 3)
-        return (struct request){ .kind = REQUEST_NEED,
+        return (struct request){ .kind = REQUEST_BY_SIZE,
                                  .count = 1 + (uint32_t)dice_below(d, 2),
                                  .mem_bytes = (4 + dice_below(d, 60)) * GIB };
     struct request r = ask_slices(profiles[dice_below(d, 8)], 1 + (uint32_t)dice_below(d, 4) / 2);
@@ -309,12 +312,12 @@ static void roll_windows(struct world *w, struct dice *d)
 {
     w->closed_count = dice_below(d, 3);
     for (size_t i = 0; i < w->closed_count; i++) {
-        struct sched_closed *c = &w->closed[i];
-        c->ordinal = (uint32_t)dice_below(d, w->inv.card_count);
+        struct sched_maintenance *c = &w->closed[i];
+        c->ordinal = (uint32_t)dice_below(d, w->inv.gpu_count);
         c->from_us = w->now.boot_us + (int64_t)dice_below(d, 300) * CLOCK_MINUTE;
         c->until_us = c->from_us + (int64_t)(1 + dice_below(d, 120)) * CLOCK_MINUTE;
     }
-    sched_set_closed(w->queue, w->closed, w->closed_count);
+    sched_set_maintenance(w->queue, w->closed, w->closed_count);
 }
 
 /* ---- by trying every set ------------------------------------------------------------ */
@@ -353,14 +356,14 @@ static double held_of(const struct world *w, int account)
 /* The least of a card that it could take, on any board here. */
 static double need_of(const struct world *w, const struct request *r)
 {
-    struct fit fits[BOARD_PROFILES_MAX + 1];
+    struct request_fit fits[GPU_MODEL_PROFILES_MAX + 1];
     uint64_t least = UINT64_MAX;
     if (r->kind == REQUEST_NOTHING)
         return 0;
-    if (r->kind == REQUEST_CARDS)
+    if (r->kind == REQUEST_GPUS)
         return (double)r->count * PPM;
-    for (size_t i = 0; i < w->inv.card_count; i++)
-        for (size_t n = request_fits(r, &w->inv.cards[i].card.board, fits), k = 0; k < n; k++)
+    for (size_t i = 0; i < w->inv.gpu_count; i++)
+        for (size_t n = request_fits(r, &w->inv.gpus[i].gpu.gpu_model, fits), k = 0; k < n; k++)
             least = fits[k].dominant_ppm < least ? fits[k].dominant_ppm : least;
     return (double)(least * r->count);
 }
@@ -393,25 +396,25 @@ static bool allowed(struct world *w, uint64_t id, uint32_t set)
 
 static bool fits_without(struct world *w, uint64_t id, uint32_t set)
 {
-    AUTO(inventory) struct inventory copy = { .cards = NULL };
-    enum card_ban bans[8] = { BAN_NOTHING };
+    AUTO(inventory) struct inventory copy = { .gpus = NULL };
+    enum gpu_restriction bans[8] = { RESTRICT_NONE };
     struct place_rules rules = { .bans = bans };
-    struct place place;
+    struct placement place;
     struct plan plan;
     struct node_need others = used(w);
-    for (size_t i = 0; i < w->inv.card_count; i++)
-        if (is_closed(w, w->inv.cards[i].card.ordinal, w->jobs[id].limit_us))
-            bans[i] = BAN_ALL;
-    carry_copy(&w->inv, &copy);
+    for (size_t i = 0; i < w->inv.gpu_count; i++)
+        if (is_closed(w, w->inv.gpus[i].gpu.ordinal, w->jobs[id].limit_us))
+            bans[i] = RESTRICT_ALL;
+    simulate_copy_inventory(&w->inv, &copy);
     for (size_t i = 0; i < candidate_count; i++)
         if (set >> i & 1) {
-            carry_end(&copy, candidates[i], w->now.boot_us);
+            simulate_job_end(&copy, candidates[i], w->now.boot_us);
             node_sub(&others, &w->jobs[candidates[i]].has);
         }
     if (place_request(&copy, &w->jobs[id].request, &rules, &place, &plan, NULL) != PLACE_NOW)
         return false;
     struct node_need need = need_on(w, &w->jobs[id], &place);
-    place_done(&place);
+    placement_done(&place);
     plan_done(&plan);
     return machine_has(w, &others, &need);
 }
@@ -582,7 +585,7 @@ static void those_go_that_trying_every_set_gives(void **state)
            seen.for_cardless);
     assert_true(seen.cardless > 20 && seen.for_cardless > 20);
     assert_true(seen.second_starts > 0);
-    assert_true(seen.most_questions <= VICTIMS_QUESTIONS);
+    assert_true(seen.most_questions <= VICTIMS_QUERIES_MAX);
 }
 
 int main(void)

@@ -88,7 +88,7 @@ endif
 
 # Functions that a test intercepts, to count their calls or to make them fail.
 wrapped = {
-  'core/sched/sched_cost': ['place_request', 'line_next'],
+  'core/sched/sched_cost': ['place_request', 'priority_next'],
   'daemon/handlers/handlers': ['map_next'],
   'libdivvy/divvy': ['malloc', 'calloc', 'asprintf'],
 }

@@ -26,7 +26,7 @@ static char *wanted(const struct plugin *p)
     for (size_t i = 0; i < p->endpoint_count; i++) {
         const char *resource = endpoint_resource(p->endpoints[i]);
         text_addf(&t, "%s %zu%s\n", resource, devices_offered(&p->devices, resource),
-                  endpoint_is_known(p->endpoints[i]) ? "" : " unknown");
+                  endpoint_is_registered(p->endpoints[i]) ? "" : " unknown");
     }
     return text_take(&t);
 }
@@ -34,39 +34,39 @@ static char *wanted(const struct plugin *p)
 static void over(struct plugin *p)
 {
     p->numbers.busy = false;
-    tell_divvyd(p);
-    numbers_look(p); /* something else may have changed meanwhile */
+    offers_send(p);
+    allocatable_sync(p); /* something else may have changed meanwhile */
 }
 
 /* Off the kubelet's list. */
 static void leave(struct plugin *p)
 {
     AUTO(text) struct text names = TEXT_INIT;
-    devices_leave(&p->devices, &names);
+    devices_withdraw(&p->devices, &names);
     log_line(LOG_NOTE, "%s takes no new pods: %s", names.buf,
              p->retired ? "divvy-device-plugin ends" : "divvyd wants it back");
-    cards_show(p);
+    device_sync_publish(p);
 }
 
 /* Slices do not wait for ever for a server that is away or says no. */
 static void stuck(struct plugin *p, int code, const char *why)
 {
-    struct numbers *n = &p->numbers;
-    if (once_new(n->trouble, sizeof n->trouble, why))
+    struct allocatable *n = &p->numbers;
+    if (log_once_is_new(n->trouble, sizeof n->trouble, why))
         log_line(LOG_WARN, "the numbers of the node are not changed: %s", why);
-    tell_divvyd(p);
+    offers_send(p);
     bool later = code == -EHOSTDOWN || code == -EBUSY || code == -EAGAIN;
     if (later && clock_now().boot_us - n->since_us < PATIENCE_US) {
         loop_after(p->loop, &n->timer, CLOCK_SECOND);
         return;
     }
     n->retry_us = clock_now().boot_us + RETRY_US;
-    if (devices_leaving(&p->devices))
+    if (devices_need_withdrawal(&p->devices))
         leave(p);
     over(p);
 }
 
-static apiserver_told_fn told_pods;
+static apiserver_response_fn told_pods;
 
 /* Small pages, because each is parsed whole. A continue token is URL-safe base64. */
 static void list_pods(struct plugin *p, const char *token)
@@ -74,15 +74,15 @@ static void list_pods(struct plugin *p, const char *token)
     auto_free char *path = text_fmt("/api/v1/pods?fieldSelector=spec.nodeName%%3D%s,"
                                     "status.phase%%3DPending&limit=20%s%s",
                                     p->node, token[0] ? "&continue=" : "", token);
-    p->numbers.asking = apiserver_ask(p->api, "GET", path, NULL, told_pods, p);
+    p->numbers.asking = apiserver_request(p->api, "GET", path, NULL, told_pods, p);
 }
 
 static void told_pods(void *arg, int code, json_t *pods, const char *why)
 {
     struct plugin *p = arg;
-    struct numbers *n = &p->numbers;
+    struct allocatable *n = &p->numbers;
     n->asking = NULL;
-    auto_free char *now = wanted(p), *awaited = code == 0 ? node_awaits(pods) : NULL;
+    auto_free char *now = wanted(p), *awaited = code == 0 ? node_unadmitted_pod(pods) : NULL;
     if (code < 0 && code != -EACCES) {
         stuck(p, code, why);
         return;
@@ -110,7 +110,7 @@ static void patched(void *arg, int code, json_t *node, const char *why)
     p->numbers.asking = NULL;
     if (code < 0)
         stuck(p, code, why);
-    else if (devices_leaving(&p->devices))
+    else if (devices_need_withdrawal(&p->devices))
         loop_after(p->loop, &p->numbers.timer, SETTLE_US);
     else
         over(p);
@@ -123,9 +123,9 @@ static json_t *difference(const struct plugin *p, const json_t *node)
     for (size_t i = 0; i < p->endpoint_count; i++) {
         const char *resource = endpoint_resource(p->endpoints[i]);
         int64_t ours = (int64_t)devices_offered(&p->devices, resource);
-        int64_t theirs = node_offers(node, resource);
-        if (theirs == ours || endpoint_is_taken(p->endpoints[i]) ||
-            (theirs < ours && !endpoint_is_known(p->endpoints[i])))
+        int64_t theirs = node_allocatable(node, resource);
+        if (theirs == ours || endpoint_is_served_by_nvidia(p->endpoints[i]) ||
+            (theirs < ours && !endpoint_is_registered(p->endpoints[i])))
             continue;
         auto_free char *number = text_fmt("%" PRId64, ours);
         json_put_text(numbers, resource, number);
@@ -140,7 +140,7 @@ static json_t *difference(const struct plugin *p, const json_t *node)
 static void told_node(void *arg, int code, json_t *node, const char *why)
 {
     struct plugin *p = arg;
-    struct numbers *n = &p->numbers;
+    struct allocatable *n = &p->numbers;
     n->asking = NULL;
     if (code < 0) {
         stuck(p, code, why);
@@ -152,8 +152,8 @@ static void told_node(void *arg, int code, json_t *node, const char *why)
     auto_json json_t *patch = difference(p, node);
     if (patch) {
         auto_free char *path = text_fmt("%s/status", n->path);
-        n->asking = apiserver_ask(p->api, "PATCH", path, patch, patched, p);
-    } else if (devices_leaving(&p->devices)) {
+        n->asking = apiserver_request(p->api, "PATCH", path, patch, patched, p);
+    } else if (devices_need_withdrawal(&p->devices)) {
         list_pods(p, "");
     } else {
         over(p);
@@ -163,13 +163,13 @@ static void told_node(void *arg, int code, json_t *node, const char *why)
 static void look(void *arg)
 {
     struct plugin *p = arg;
-    p->numbers.asking = apiserver_ask(p->api, "GET", p->numbers.path, NULL, told_node, p);
+    p->numbers.asking = apiserver_request(p->api, "GET", p->numbers.path, NULL, told_node, p);
 }
 
-void numbers_look(struct plugin *p)
+void allocatable_sync(struct plugin *p)
 {
-    struct numbers *n = &p->numbers;
-    bool leaving = devices_leaving(&p->devices);
+    struct allocatable *n = &p->numbers;
+    bool leaving = devices_need_withdrawal(&p->devices);
     if (n->busy || (!leaving && clock_now().boot_us < n->retry_us))
         return;
     if (!p->api) {
@@ -190,16 +190,16 @@ void numbers_look(struct plugin *p)
     loop_after(p->loop, &n->timer, leaving ? 0 : SHOWN_US);
 }
 
-void numbers_begin(struct plugin *p)
+void allocatable_start(struct plugin *p)
 {
-    p->numbers = (struct numbers){ .timer = { .due = look, .arg = p },
-                                   .path = text_fmt("/api/v1/nodes/%s", p->node) };
+    p->numbers = (struct allocatable){ .timer = { .due = look, .arg = p },
+                                       .path = text_fmt("/api/v1/nodes/%s", p->node) };
 }
 
-void numbers_end(struct plugin *p)
+void allocatable_stop(struct plugin *p)
 {
-    loop_stop(p->loop, &p->numbers.timer);
-    apiserver_drop(p->numbers.asking);
+    loop_cancel_timer(p->loop, &p->numbers.timer);
+    apiserver_cancel(p->numbers.asking);
     free(p->numbers.path);
     free(p->numbers.wanted);
 }

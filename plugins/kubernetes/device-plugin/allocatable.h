@@ -26,7 +26,7 @@
 
 struct plugin;
 
-struct numbers {
+struct allocatable {
     struct apiserver_call *asking;
     struct timer timer;
     char *path;        /* of the node */
@@ -38,10 +38,10 @@ struct numbers {
     char trouble[256]; /* told already */
 };
 
-void numbers_begin(struct plugin *p);
-void numbers_end(struct plugin *p);
+void allocatable_start(struct plugin *p);
+void allocatable_stop(struct plugin *p);
 
 /* The devices have changed: takes the steps that follow, if any do. */
-void numbers_look(struct plugin *p);
+void allocatable_sync(struct plugin *p);
 
 #endif

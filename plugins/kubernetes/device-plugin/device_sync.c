@@ -18,20 +18,20 @@ static struct endpoint *endpoint_for(struct plugin *p, const char *resource)
     for (size_t i = 0; i < p->endpoint_count; i++)
         if (strcmp(endpoint_resource(p->endpoints[i]), resource) == 0)
             return p->endpoints[i];
-    if (endpoint_new(p->loop, p->sockets, resource, plugin_asked, p, &new, &e) < 0) {
+    if (endpoint_new(p->loop, p->sockets, resource, plugin_handle_request, p, &new, &e) < 0) {
         log_line(LOG_ERROR, "%s", e.text);
         return NULL;
     }
     ARRAY_ROOM(p->endpoints, p->endpoint_alloc, p->endpoint_count + 1);
     p->endpoints[p->endpoint_count++] = new;
-    rounds_soon(p, KNOWN_US); /* then the scheduler may know, too */
+    reconcile_schedule(p, KNOWN_US); /* then the scheduler may know, too */
     return new;
 }
 
-void cards_show(struct plugin *p)
+void device_sync_publish(struct plugin *p)
 {
     AUTO(text) struct text remark = TEXT_INIT;
-    devices_name(&p->devices, &p->pods, &p->settings, &remark);
+    devices_assign_resources(&p->devices, &p->pods, &p->settings, &remark);
     if (remark.len && strncmp(remark.buf, p->remark, sizeof p->remark - 1) != 0)
         log_line(LOG_WARN, "%s", remark.buf);
     text_fit(p->remark, sizeof p->remark, remark.buf);
@@ -41,10 +41,10 @@ void cards_show(struct plugin *p)
     for (size_t i = 0; i < p->endpoint_count; i++) { /* an empty one, where a kind is gone */
         AUTO(text) struct text list = TEXT_INIT;
         message_list(&p->devices, endpoint_resource(p->endpoints[i]), &list);
-        endpoint_show(p->endpoints[i], &list);
+        endpoint_set_device_list(p->endpoints[i], &list);
     }
-    numbers_look(p);
-    tell_divvyd(p);
+    allocatable_sync(p);
+    offers_send(p);
 }
 
 /* ---- what changed, for the log ---- */
@@ -65,7 +65,7 @@ static void tell(const struct plugin *p, const struct devices *before)
     }
 }
 
-bool cards_take(struct plugin *p, const char *json)
+bool device_sync_update(struct plugin *p, const char *json)
 {
     struct err e = ERR_INIT;
     struct devices now = DEVICES_INIT;
@@ -73,16 +73,16 @@ bool cards_take(struct plugin *p, const char *json)
         log_line(LOG_ERROR, "%s", e.text);
         return false;
     }
-    shares_split(&now, json, p->settings.share_bytes);
+    gpu_shares_split(&now, json, p->settings.share_bytes);
     if (p->retired)
         devices_retire(&now);
     struct devices before = p->devices;
-    devices_keep(&now, &before, &p->pods);
+    devices_carry_over(&now, &before, &p->pods);
     p->devices = now;
     tell(p, &before);
     devices_done(&before);
-    cards_show(p);
-    describe_take(p->describe, json);
+    device_sync_publish(p);
+    node_labeller_update(p->describe, json);
     return true;
 }
 
@@ -90,15 +90,15 @@ bool cards_take(struct plugin *p, const char *json)
 
 static void seen(void *arg, const char *inventory)
 {
-    (void)cards_take(arg, inventory); /* the log says what was wrong */
+    (void)device_sync_update(arg, inventory); /* the log says what was wrong */
 }
 
-void cards_begin(struct plugin *p)
+void device_sync_start(struct plugin *p)
 {
-    p->look = look_new(p->loop, p->settings.root, seen, p);
+    p->look = inventory_watch_new(p->loop, p->settings.root, seen, p);
 }
 
-void cards_end(struct plugin *p)
+void device_sync_stop(struct plugin *p)
 {
-    look_free(p->look);
+    inventory_watch_free(p->look);
 }

@@ -48,7 +48,7 @@ static bool is_null(const char *value)
 /* A daemon that does not judge parts says nothing of their health. */
 static bool is_well(const char *state)
 {
-    return !items_is(state, "sick") && !items_is(state, "lost");
+    return !json_item_equals(state, "sick") && !json_item_equals(state, "lost");
 }
 
 /* Those that compute on a card. */
@@ -69,15 +69,15 @@ static void read_users(const char *processes, struct users *ret)
 {
     static const char *const names[] = { "pid", "gi", "ci", "graphics" };
     const char *v[4];
-    struct items list = items_in(processes);
-    for (char *p; (p = items_next(&list));) {
-        items_members(p, names, v, 4);
-        if (items_is(v[3], "true"))
+    struct json_items list = json_items_in_value(processes);
+    for (char *p; (p = json_items_next(&list));) {
+        json_item_members(p, names, v, 4);
+        if (json_item_equals(v[3], "true"))
             continue;
         ARRAY_ROOM(ret->list, ret->alloc, ret->count + 1);
-        ret->list[ret->count++] = (struct user){ .gi = items_number(v[1], -1),
-                                                 .ci = items_number(v[2], -1),
-                                                 .pid = (uint32_t)items_number(v[0], 1) };
+        ret->list[ret->count++] = (struct user){ .gi = json_item_number(v[1], -1),
+                                                 .ci = json_item_number(v[2], -1),
+                                                 .pid = (uint32_t)json_item_number(v[0], 1) };
     }
 }
 
@@ -91,35 +91,35 @@ static uint32_t user_of(const struct users *u, int64_t gi, int64_t ci)
 }
 
 /* A slice that shares its GPU instance has no name of NVIDIA's. */
-static void read_slice(struct devices *d, const struct device *card, const struct users *users,
+static void read_slice(struct devices *d, const struct device *gpu, const struct users *users,
                        char *json)
 {
     enum { UUID, ADDRESS, PROFILE, GI, CI, FULL, LEAVING, STATE, COUNT };
     static const char *const names[COUNT] = { "uuid", "address", "profile", "gi",
                                               "ci",   "full",    "leaving", "health_state" };
     const char *v[COUNT];
-    struct device slice = *card;
-    items_members(json, names, v, COUNT);
+    struct device slice = *gpu;
+    json_item_members(json, names, v, COUNT);
     slice.slice = true;
-    items_text(v[UUID], slice.id, sizeof slice.id);
-    items_text(v[ADDRESS], slice.address, sizeof slice.address);
-    items_text(v[PROFILE], slice.kind, sizeof slice.kind);
-    bool well = card->healthy && is_well(v[STATE]);
-    slice.leaves = well && (card->leaves || items_is(v[LEAVING], "true"));
+    json_item_text(v[UUID], slice.id, sizeof slice.id);
+    json_item_text(v[ADDRESS], slice.address, sizeof slice.address);
+    json_item_text(v[PROFILE], slice.kind, sizeof slice.kind);
+    bool well = gpu->healthy && is_well(v[STATE]);
+    slice.leaves = well && (gpu->leaves || json_item_equals(v[LEAVING], "true"));
     slice.healthy = well && !slice.leaves;
-    slice.user = user_of(users, items_number(v[GI], -1), items_number(v[CI], -1));
-    if (slice.id[0] && items_is(v[FULL], "true"))
+    slice.user = user_of(users, json_item_number(v[GI], -1), json_item_number(v[CI], -1));
+    if (slice.id[0] && json_item_equals(v[FULL], "true"))
         (void)add(d, &slice);
 }
 
-static void read_card(struct devices *d, char *json)
+static void read_gpu(struct devices *d, char *json)
 {
     enum {
         POOL,
         GPU,
         UUID,
         NUMA,
-        BOARD,
+        GPU_MODEL,
         HEALTH,
         STATE,
         QUARANTINE,
@@ -135,40 +135,39 @@ static void read_card(struct devices *d, char *json)
                                               "reserved", "changing", "mig_now",      "slices",
                                               "processes" };
     const char *v[COUNT], *name;
-    struct device card = { .numa = -1 };
-    items_members(json, names, v, COUNT);
-    auto_free char *address = text_fmt("gpu%" PRId64, items_number(v[GPU], 0));
-    text_fit(card.address, sizeof card.address, address);
-    card.numa = (int)items_number(v[NUMA], -1);
-    items_text(v[UUID], card.id, sizeof card.id);
-    memcpy(card.card, card.id, sizeof card.card);
-    card.healthy = items_is(v[HEALTH], "ok") && is_well(v[STATE]);
-    card.later =
-        items_is(v[CHANGING], "true"); /* then its slices serve on, but for those that go */
-    card.elsewhere = !items_is(v[POOL], "kubernetes");
-    card.leaves =
-        card.elsewhere || !is_null(v[QUARANTINE]) || (!is_null(v[RESERVED]) && !card.later);
-    struct items slices = items_in(v[SLICES]);
-    char *slice = items_next(&slices);
-    if (!items_is(v[HEALTH], "ok") && !slice && card.elsewhere)
+    struct device gpu = { .numa = -1 };
+    json_item_members(json, names, v, COUNT);
+    auto_free char *address = text_fmt("gpu%" PRId64, json_item_number(v[GPU], 0));
+    text_fit(gpu.address, sizeof gpu.address, address);
+    gpu.numa = (int)json_item_number(v[NUMA], -1);
+    json_item_text(v[UUID], gpu.id, sizeof gpu.id);
+    memcpy(gpu.gpu, gpu.id, sizeof gpu.gpu);
+    gpu.healthy = json_item_equals(v[HEALTH], "ok") && is_well(v[STATE]);
+    gpu.later =
+        json_item_equals(v[CHANGING], "true"); /* then its slices serve on, but for those that go */
+    gpu.elsewhere = !json_item_equals(v[POOL], "kubernetes");
+    gpu.leaves = gpu.elsewhere || !is_null(v[QUARANTINE]) || (!is_null(v[RESERVED]) && !gpu.later);
+    struct json_items slices = json_items_in_value(v[SLICES]);
+    char *slice = json_items_next(&slices);
+    if (!json_item_equals(v[HEALTH], "ok") && !slice && gpu.elsewhere)
         return;
-    if (!items_is(v[HEALTH], "ok") && !slice) {
+    if (!json_item_equals(v[HEALTH], "ok") && !slice) {
         ARRAY_ROOM(d->silent, d->silent_alloc, d->silent_count + 1);
-        memcpy(d->silent[d->silent_count++], card.id, sizeof card.id);
+        memcpy(d->silent[d->silent_count++], gpu.id, sizeof gpu.id);
         return;
     }
     AUTO(users) struct users users = { .list = NULL };
     read_users(v[PROCESSES], &users);
-    for (; slice && items_is(v[MIG], "true"); slice = items_next(&slices))
-        read_slice(d, &card, &users, slice);
-    if (items_is(v[MIG], "true"))
+    for (; slice && json_item_equals(v[MIG], "true"); slice = json_items_next(&slices))
+        read_slice(d, &gpu, &users, slice);
+    if (json_item_equals(v[MIG], "true"))
         return;
-    items_members((char *)(uintptr_t)v[BOARD], (const char *const[]){ "name" }, &name, 1);
-    items_text(name, card.kind, sizeof card.kind);
-    card.leaves = card.healthy && (card.leaves || card.later);
-    card.healthy = card.healthy && !card.leaves;
-    card.user = user_of(&users, -1, -1);
-    (void)add(d, &card);
+    json_item_members((char *)(uintptr_t)v[GPU_MODEL], (const char *const[]){ "name" }, &name, 1);
+    json_item_text(name, gpu.kind, sizeof gpu.kind);
+    gpu.leaves = gpu.healthy && (gpu.leaves || gpu.later);
+    gpu.healthy = gpu.healthy && !gpu.leaves;
+    gpu.user = user_of(&users, -1, -1);
+    (void)add(d, &gpu);
 }
 
 /* Looked at as a whole once: while cards are cut there are ten a second, and the kubelet waits. */
@@ -178,13 +177,13 @@ int devices_read(const char *json, struct devices *ret, struct err *e)
     const char *v[2] = { "null", "null" };
     auto_free char *text = text_dup(json);
     if (divvy_value(json, "", NULL, 0) > 0)
-        items_members(text, names, v, 2);
-    struct devices d = { .taken_us = items_number(v[0], 0) }; /* 0: an old look */
-    struct items cards = items_in(v[1]);
-    if (!cards.at)
+        json_item_members(text, names, v, 2);
+    struct devices d = { .taken_us = json_item_number(v[0], 0) }; /* 0: an old look */
+    struct json_items gpus = json_items_in_value(v[1]);
+    if (!gpus.at)
         return err_set(e, -EPROTO, "divvyd's answer has no cards");
-    for (char *card; (card = items_next(&cards));)
-        read_card(&d, card);
+    for (char *gpu; (gpu = json_items_next(&gpus));)
+        read_gpu(&d, gpu);
     *ret = d;
     return 0;
 }
@@ -196,10 +195,10 @@ static bool is_ours(const char *resource)
     return text_starts(resource, DOMAIN) || text_starts(resource, SHARES_DOMAIN);
 }
 
-static bool is_silent(const struct devices *d, const char *card)
+static bool is_silent(const struct devices *d, const char *gpu)
 {
     for (size_t i = 0; i < d->silent_count; i++)
-        if (strcmp(d->silent[i], card) == 0)
+        if (strcmp(d->silent[i], gpu) == 0)
             return true;
     return false;
 }
@@ -220,12 +219,12 @@ static bool was_shared(struct devices *d, const struct device *share)
 {
     bool there = false;
     for (size_t i = 0; i < d->count; i++)
-        if (!d->list[i].share && strcmp(d->list[i].card, share->card) == 0)
+        if (!d->list[i].share && strcmp(d->list[i].gpu, share->gpu) == 0)
             there = d->list[i].later = true;
     return there;
 }
 
-void devices_keep(struct devices *d, const struct devices *before, const struct pods *pods)
+void devices_carry_over(struct devices *d, const struct devices *before, const struct pods *pods)
 {
     for (size_t i = d->count; i > 0; i--) {
         struct device *x = &d->list[i - 1];
@@ -247,7 +246,7 @@ void devices_keep(struct devices *d, const struct devices *before, const struct 
             same = add(d, old);
             same->leaves = true;
             same->given_us = given ? old->given_us : 0;
-        } else if (given || pods_find(pods, old->id) || is_silent(d, old->card)) {
+        } else if (given || pods_find(pods, old->id) || is_silent(d, old->gpu)) {
             same = add(d, old);
             same->healthy = same->leaves = false;
             same->gone = true;
@@ -265,7 +264,7 @@ void devices_keep(struct devices *d, const struct devices *before, const struct 
     }
 }
 
-void devices_again(struct devices *d, const struct pods *pods)
+void devices_prune(struct devices *d, const struct pods *pods)
 {
     struct devices now = { .taken_us = d->taken_us,
                            .silent = take_ptr(d->silent),
@@ -274,7 +273,7 @@ void devices_again(struct devices *d, const struct pods *pods)
     for (size_t i = 0; i < d->count; i++)
         if (!d->list[i].gone)
             (void)add(&now, &d->list[i]);
-    devices_keep(&now, d, pods);
+    devices_carry_over(&now, d, pods);
     devices_done(d);
     *d = now;
 }
@@ -295,7 +294,7 @@ static bool must_leave(const struct device *x)
     return x->leaves && x->healthy && x->resource[0];
 }
 
-bool devices_leaving(const struct devices *d)
+bool devices_need_withdrawal(const struct devices *d)
 {
     for (size_t i = 0; i < d->count; i++)
         if (must_leave(&d->list[i]))
@@ -309,7 +308,7 @@ void devices_retire(struct devices *d)
         d->list[i].leaves = d->list[i].leaves || d->list[i].healthy;
 }
 
-void devices_leave(struct devices *d, struct text *ret)
+void devices_withdraw(struct devices *d, struct text *ret)
 {
     for (size_t i = 0; i < d->count; i++)
         if (must_leave(&d->list[i])) {
@@ -320,7 +319,7 @@ void devices_leave(struct devices *d, struct text *ret)
 
 /* ---- names ---- */
 
-const struct device *devices_most(const struct devices *d)
+const struct device *devices_most_common(const struct devices *d)
 {
     const struct device *best = NULL;
     size_t most = 0;
@@ -372,18 +371,18 @@ static void name(struct device *x, const struct settings *s)
 static bool is_held_otherwise(const struct device *x, const struct pods *pods)
 {
     if (x->share)
-        return pods_find(pods, x->card);
+        return pods_find(pods, x->gpu);
     for (size_t i = 0; i < pods->count; i++)
         if (text_starts(pods->list[i].id, x->id) &&
-            text_starts(pods->list[i].id + strlen(x->id), SHARES_NUMBER))
+            text_starts(pods->list[i].id + strlen(x->id), SHARES_ID_SEPARATOR))
             return true;
     return false;
 }
 
-void devices_name(struct devices *d, const struct pods *pods, const struct settings *s,
-                  struct text *remark)
+void devices_assign_resources(struct devices *d, const struct pods *pods, const struct settings *s,
+                              struct text *remark)
 {
-    const struct device *only = s->strategy == STRATEGY_SINGLE ? devices_most(d) : NULL;
+    const struct device *only = s->strategy == STRATEGY_SINGLE ? devices_most_common(d) : NULL;
     size_t left_out = 0;
     for (size_t i = 0; i < d->count; i++) {
         struct device *x = &d->list[i];
@@ -398,7 +397,7 @@ void devices_name(struct devices *d, const struct pods *pods, const struct setti
         if (x->later || (x->elsewhere && !x->healthy) || is_held_otherwise(x, pods))
             continue;
         if (x->share)
-            shares_name(x);
+            gpu_shares_set_resource(x);
         else if (is_listed(x, s->strategy, only))
             name(x, s);
         else

@@ -5,11 +5,11 @@
  * count. A strategy gives each a resource; what has none is not listed, and `remark` says
  * why. What a pod has stays on the list until that pod is gone, whatever became of the
  * slice: else the node would offer one too many. What divvyd wants back stays healthy here until
- * devices_leave takes it off the list: allocatable.h says when that harms nobody.
+ * devices_withdraw takes it off the list: allocatable.h says when that harms nobody.
  *
  *     r = devices_read(answer, &now, e);
- *     devices_keep(&now, &before, &pods);
- *     devices_name(&now, &pods, &settings, &remark);
+ *     devices_carry_over(&now, &before, &pods);
+ *     devices_assign_resources(&now, &pods, &settings, &remark);
  */
 #ifndef DIVVY_KUBERNETES_DEVICE_PLUGIN_DEVICES_H
 #define DIVVY_KUBERNETES_DEVICE_PLUGIN_DEVICES_H
@@ -21,14 +21,14 @@
 #include "kubernetes/device-plugin/settings.h"
 
 #define DEVICE_ID_SIZE 96u
-#define DEVICE_WORD_SIZE 96u
+#define DEVICE_NAME_SIZE 96u
 
 struct device {
     char id[DEVICE_ID_SIZE];         /* its UUID */
-    char card[DEVICE_ID_SIZE];       /* UUID of its card */
-    char address[DEVICE_WORD_SIZE];  /* "gpu0", "gpu0/2g.20gb@4" */
-    char kind[DEVICE_WORD_SIZE];     /* the profile, or the card's name */
-    char resource[DEVICE_WORD_SIZE]; /* "nvidia.com/mig-1g.10gb"; "": not listed */
+    char gpu[DEVICE_ID_SIZE];        /* UUID of its card */
+    char address[DEVICE_NAME_SIZE];  /* "gpu0", "gpu0/2g.20gb@4" */
+    char kind[DEVICE_NAME_SIZE];     /* the profile, or the card's name */
+    char resource[DEVICE_NAME_SIZE]; /* "nvidia.com/mig-1g.10gb"; "": not listed */
     uint32_t replicas;               /* with time-slicing (replicas.h); 0: exclusive */
     bool slice;
     bool share;   /* of a card that is shared (gpu_shares.h) */
@@ -66,30 +66,30 @@ int devices_read(const char *json, struct devices *ret, struct err *e);
  * that now belong to another pool or are not shared any more, what is gone though a pod has it,
  * and the slices of cards that do not answer. What pods have is known from them alone, too.
  */
-void devices_keep(struct devices *d, const struct devices *before, const struct pods *pods);
+void devices_carry_over(struct devices *d, const struct devices *before, const struct pods *pods);
 
 /*
  * The same devices after the pods have changed: what is gone leaves with its pod.
  */
-void devices_again(struct devices *d, const struct pods *pods);
+void devices_prune(struct devices *d, const struct pods *pods);
 
 /* One of the kind of which there are most, the first of several; strategy single offers these. */
-const struct device *devices_most(const struct devices *d);
+const struct device *devices_most_common(const struct devices *d);
 
 /* How many of a resource new pods may have, once those that leave have left. */
 size_t devices_offered(const struct devices *d, const char *resource);
 /* Is one still listed that has to leave? */
-bool devices_leaving(const struct devices *d);
+bool devices_need_withdrawal(const struct devices *d);
 /* All that take pods have to leave: nobody serves them soon. */
 void devices_retire(struct devices *d);
 /* They take no new pods from now on. Appends their addresses. */
-void devices_leave(struct devices *d, struct text *ret);
+void devices_withdraw(struct devices *d, struct text *ret);
 
 /*
  * Their resources. One that a pod has keeps that under which the pod got it: else the kubelet would
  * give it out twice. Appends to `remark` what is not listed, and what would help; for the log.
  */
-void devices_name(struct devices *d, const struct pods *pods, const struct settings *s,
-                  struct text *remark);
+void devices_assign_resources(struct devices *d, const struct pods *pods, const struct settings *s,
+                              struct text *remark);
 
 #endif

@@ -25,13 +25,13 @@ struct kubelet {
 
 struct endpoint {
     struct loop *loop;
-    char *folder, *resource, *name; /* of its socket */
+    char *dir, *resource, *name; /* of its socket */
     char *path;
     struct kubelet kubelet; /* that it was registered with, or tried to */
-    endpoint_asked_fn *asked;
+    endpoint_handler_fn *asked;
     void *arg;
     struct grpc_server *server;
-    struct grpc_question *registering;
+    struct grpc_client_call *registering;
     struct grpc_call *stream; /* of the list; NULL: the kubelet has none open */
     struct text list;
     struct timer timer;
@@ -45,27 +45,27 @@ const char *endpoint_resource(const struct endpoint *p)
     return p->resource;
 }
 
-bool endpoint_is_known(const struct endpoint *p)
+bool endpoint_is_registered(const struct endpoint *p)
 {
     return p->stream != NULL;
 }
 
-bool endpoint_is_taken(const struct endpoint *p)
+bool endpoint_is_served_by_nvidia(const struct endpoint *p)
 {
     return p->taken;
 }
 
 static void fail(struct endpoint *p, const char *why)
 {
-    if (once_new(p->trouble, sizeof p->trouble, why))
+    if (log_once_is_new(p->trouble, sizeof p->trouble, why))
         log_line(LOG_WARN, "%s is not registered: %s", p->resource, why);
 }
 
 static void close_all(struct endpoint *p)
 {
     if (p->stream)
-        grpc_keep(p->stream, NULL, NULL); /* we know */
-    grpc_question_drop(take_ptr(p->registering));
+        grpc_on_cancel(p->stream, NULL, NULL); /* we know */
+    grpc_client_call_cancel(take_ptr(p->registering));
     p->stream = NULL;
     grpc_server_close(take_ptr(p->server));
 }
@@ -93,12 +93,12 @@ static void hear(void *arg, struct grpc_call *c, const char *path, const void *m
     if (strcmp(name, "GetDevicePluginOptions") == 0) {
         AUTO(text) struct text options = TEXT_INIT;
         message_options(&options);
-        grpc_answer(c, options.buf, options.len);
+        grpc_respond(c, options.buf, options.len);
     } else if (strcmp(name, "ListAndWatch") == 0) {
         if (p->stream)
-            grpc_keep(p->stream, NULL, NULL); /* only the newest counts */
+            grpc_on_cancel(p->stream, NULL, NULL); /* only the newest counts */
         p->stream = c;
-        grpc_keep(c, stream_gone, p);
+        grpc_on_cancel(c, stream_gone, p);
         grpc_stream(c, p->list.buf, p->list.len);
     } else {
         p->asked(p->arg, c, name, message, len);
@@ -127,7 +127,7 @@ static void registered(void *arg, enum grpc_status status, const char *text, con
 static struct kubelet find_kubelet(const struct endpoint *p)
 {
     struct stat st;
-    auto_free char *path = text_fmt("%s/kubelet.sock", p->folder);
+    auto_free char *path = text_fmt("%s/kubelet.sock", p->dir);
     if (stat(path, &st) < 0)
         return (struct kubelet){ .inode = 0 };
     return (struct kubelet){ .inode = st.st_ino, .made = st.st_mtim };
@@ -144,13 +144,13 @@ static void begin(void *arg)
     struct endpoint *p = arg;
     struct err e = ERR_INIT;
     AUTO(text) struct text m = TEXT_INIT;
-    auto_free char *kubelet = text_fmt("%s/kubelet.sock", p->folder);
+    auto_free char *kubelet = text_fmt("%s/kubelet.sock", p->dir);
     if (p->stream)
         return;
     close_all(p);
     p->kubelet = find_kubelet(p);
     (void)unlink(p->path); /* ours: who serves this kubelet has the lock of its folder */
-    p->taken = others_offer(p->folder, without_domain(p->resource));
+    p->taken = nvidia_plugin_offers(p->dir, without_domain(p->resource));
     if (p->taken) {
         fail(p,
              "NVIDIA's device plugin offers it on this node; 'divvy kubernetes check' says how to "
@@ -165,18 +165,18 @@ static void begin(void *arg)
                                     .len = m.len,
                                     .timeout_us = REGISTER_US };
     if (grpc_serve(p->loop, p->path, hear, p, &p->server, &e) < 0 ||
-        grpc_ask(p->loop, &r, registered, p, &p->registering, &e) < 0) {
+        grpc_client_call_start(p->loop, &r, registered, p, &p->registering, &e) < 0) {
         fail(p, e.text);
         reset(p, p->wait_us);
     }
 }
 
-int endpoint_new(struct loop *l, const char *folder, const char *resource, endpoint_asked_fn *asked,
+int endpoint_new(struct loop *l, const char *dir, const char *resource, endpoint_handler_fn *asked,
                  void *arg, struct endpoint **ret, struct err *e)
 {
     struct endpoint *p = mem_new(sizeof *p);
     *p = (struct endpoint){ .loop = l,
-                            .folder = text_dup(folder),
+                            .dir = text_dup(dir),
                             .resource = text_dup(resource),
                             .name = text_fmt("divvy-%s.sock", without_domain(resource)),
                             .asked = asked,
@@ -184,7 +184,7 @@ int endpoint_new(struct loop *l, const char *folder, const char *resource, endpo
                             .list = TEXT_INIT,
                             .timer = { .due = begin, .arg = p },
                             .wait_us = AGAIN_US };
-    p->path = text_fmt("%s/%s", folder, p->name);
+    p->path = text_fmt("%s/%s", dir, p->name);
     if (strlen(p->path) > 107) {
         int r = err_set(e, -ENAMETOOLONG, "%.200s: a socket's path has at most 107 characters",
                         p->path);
@@ -200,19 +200,19 @@ void endpoint_free(struct endpoint *p)
 {
     if (!p)
         return;
-    loop_stop(p->loop, &p->timer);
+    loop_cancel_timer(p->loop, &p->timer);
     if (p->server)
         (void)unlink(p->path);
     close_all(p);
     text_done(&p->list);
-    free(p->folder);
+    free(p->dir);
     free(p->resource);
     free(p->name);
     free(p->path);
     free(p);
 }
 
-void endpoint_show(struct endpoint *p, const struct text *list)
+void endpoint_set_device_list(struct endpoint *p, const struct text *list)
 {
     if (p->list.len == list->len && memcmp(p->list.buf, list->buf, list->len) == 0)
         return;
@@ -222,7 +222,7 @@ void endpoint_show(struct endpoint *p, const struct text *list)
         grpc_stream(p->stream, p->list.buf, p->list.len);
 }
 
-void endpoint_look(struct endpoint *p)
+void endpoint_check_registration(struct endpoint *p)
 {
     struct stat st;
     const struct kubelet k = find_kubelet(p), *old = &p->kubelet;

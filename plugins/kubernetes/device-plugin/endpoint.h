@@ -16,13 +16,13 @@
 struct endpoint;
 
 /* Who answers: all calls but the stream of the list. */
-typedef grpc_asked_fn endpoint_asked_fn;
+typedef grpc_handler_fn endpoint_handler_fn;
 
 /*
  * Serves `resource` in `folder`, the kubelet's for device plugins, and registers at once. `asked` is
  * called for what the kubelet asks of it. -ENAMETOOLONG: the folder's path.
  */
-int endpoint_new(struct loop *l, const char *folder, const char *resource, endpoint_asked_fn *asked,
+int endpoint_new(struct loop *l, const char *dir, const char *resource, endpoint_handler_fn *asked,
                  void *arg, struct endpoint **ret, struct err *e);
 /* Ends it and removes its socket. NULL is fine. */
 void endpoint_free(struct endpoint *p);
@@ -30,15 +30,15 @@ void endpoint_free(struct endpoint *p);
 const char *endpoint_resource(const struct endpoint *p);
 
 /* Has the kubelet its list? */
-bool endpoint_is_known(const struct endpoint *p);
+bool endpoint_is_registered(const struct endpoint *p);
 
 /* Does NVIDIA's plugin offer it, so that this one waits? */
-bool endpoint_is_taken(const struct endpoint *p);
+bool endpoint_is_served_by_nvidia(const struct endpoint *p);
 
 /* The list as the kubelet shall know it from now on. Sent only if it is another one. */
-void endpoint_show(struct endpoint *p, const struct text *list);
+void endpoint_set_device_list(struct endpoint *p, const struct text *list);
 
 /* Registers at once where its socket has vanished, or the kubelet is another one since. */
-void endpoint_look(struct endpoint *p);
+void endpoint_check_registration(struct endpoint *p);
 
 #endif

@@ -13,15 +13,15 @@
 #define GIB (UINT64_C(1) << 30)
 #define MIB (UINT64_C(1) << 20)
 
-void shares_card(const char *id, char ret[DEVICE_ID_SIZE])
+void gpu_shares_parent_uuid(const char *id, char ret[DEVICE_ID_SIZE])
 {
     text_fit(ret, DEVICE_ID_SIZE, id);
-    char *number = strstr(ret, SHARES_NUMBER);
+    char *number = strstr(ret, SHARES_ID_SEPARATOR);
     if (number)
         *number = '\0';
 }
 
-void shares_name(struct device *x)
+void gpu_shares_set_resource(struct device *x)
 {
     auto_free char *name = text_fmt(SHARES_DOMAIN "gpu-%s", x->kind);
     text_fit(x->resource, sizeof x->resource, name);
@@ -34,17 +34,17 @@ static void add(struct devices *d, const struct device *x)
 }
 
 /* The size as divvyd reads it in "gpu0/shared.6gb". */
-static void add_shares(struct devices *d, const struct device *card, uint64_t n, uint64_t bytes)
+static void add_shares(struct devices *d, const struct device *gpu, uint64_t n, uint64_t bytes)
 {
     bool whole = bytes % GIB == 0;
     for (uint64_t i = 0; i < n; i++) {
-        struct device x = *card;
+        struct device x = *gpu;
         x.share = true;
         x.user = 0; /* nobody can tell whose a process on the card is */
-        auto_free char *id = text_fmt("%s" SHARES_NUMBER "%" PRIu64, card->id, i);
+        auto_free char *id = text_fmt("%s" SHARES_ID_SEPARATOR "%" PRIu64, gpu->id, i);
         auto_free char *kind =
             text_fmt("%" PRIu64 "%s", bytes / (whole ? GIB : MIB), whole ? "gb" : "mb");
-        auto_free char *address = text_fmt("%s/shared.%s", card->address, kind);
+        auto_free char *address = text_fmt("%s/shared.%s", gpu->address, kind);
         text_fit(x.id, sizeof x.id, id);
         text_fit(x.kind, sizeof x.kind, kind);
         text_fit(x.address, sizeof x.address, address);
@@ -57,7 +57,7 @@ static void split(struct devices *d, char *json, uint64_t share_bytes)
     static const char *const names[] = { "uuid", "shared" };
     const char *v[2];
     char uuid[DEVICE_ID_SIZE] = "", room[32] = "0", open[8] = "";
-    items_members(json, names, v, 2);
+    json_item_members(json, names, v, 2);
     if (divvy_value(v[0], "", uuid, sizeof uuid) < 0 ||
         divvy_value(v[1], "room_bytes", room, sizeof room) < 0 ||
         divvy_value(v[1], "open", open, sizeof open) < 0)
@@ -66,20 +66,20 @@ static void split(struct devices *d, char *json, uint64_t share_bytes)
     struct device *found = n ? devices_find(d, uuid) : NULL;
     if (!found)
         return;
-    struct device card = *found;
+    struct device gpu = *found;
     if (strcmp(open, "true") != 0) { /* its mode has changed, and somebody has one still */
-        card.leaves = card.leaves || card.healthy;
-        card.healthy = false;
+        gpu.leaves = gpu.leaves || gpu.healthy;
+        gpu.healthy = false;
     }
     *found = d->list[--d->count];
-    add_shares(d, &card, n, share_bytes);
+    add_shares(d, &gpu, n, share_bytes);
 }
 
-void shares_split(struct devices *d, const char *json, uint64_t share_bytes)
+void gpu_shares_split(struct devices *d, const char *json, uint64_t share_bytes)
 {
     if (!share_bytes)
         return;
-    AUTO(items) struct items cards = items_of(json, "cards");
-    for (char *card; (card = items_next(&cards));)
-        split(d, card, share_bytes);
+    AUTO(json_items) struct json_items gpus = json_items_at_path(json, "cards");
+    for (char *gpu; (gpu = json_items_next(&gpus));)
+        split(d, gpu, share_bytes);
 }

@@ -11,15 +11,15 @@
 #include "kubernetes/device-plugin/devices.h"
 
 /* `json` is the answer that `d` was read from. 0 bytes: such cards stay whole. */
-void shares_split(struct devices *d, const char *json, uint64_t share_bytes);
+void gpu_shares_split(struct devices *d, const char *json, uint64_t share_bytes);
 
 /* Between the card's UUID and the number of the share. */
-#define SHARES_NUMBER "::"
+#define SHARES_ID_SEPARATOR "::"
 
 /* The resource of a share: "divvy/gpu-6gb". */
-void shares_name(struct device *x);
+void gpu_shares_set_resource(struct device *x);
 
 /* The UUID of its card; of another device the id itself. */
-void shares_card(const char *id, char ret[DEVICE_ID_SIZE]);
+void gpu_shares_parent_uuid(const char *id, char ret[DEVICE_ID_SIZE]);
 
 #endif

@@ -17,7 +17,7 @@
 #define LOOKUP_US (5 * CLOCK_SECOND) /* after this, a device is leased without its pod's name */
 
 /* One device of one pod in the checkpoint. */
-struct allocation {
+struct kubelet_allocation {
     char *uid, *container, *resource, *id;
     char *pod;            /* "namespace/name"; NULL: not known */
     int64_t since_us;     /* first missed in the list (boot time); 0: never */
@@ -25,17 +25,17 @@ struct allocation {
     bool in_file, in_api; /* seen in the latest read, and in the latest list of pods */
 };
 
-struct unlisted {
+struct kubelet_checkpoint {
     struct plugin *plugin;
-    struct allocation *list;
+    struct kubelet_allocation *list;
     size_t count, alloc;
     struct apiserver_watch *watch;
     char warning[256]; /* already logged */
 };
 
-static void remove_at(struct unlisted *u, size_t i)
+static void remove_at(struct kubelet_checkpoint *u, size_t i)
 {
-    struct allocation *a = &u->list[i];
+    struct kubelet_allocation *a = &u->list[i];
     free(a->uid);
     free(a->container);
     free(a->resource);
@@ -46,7 +46,7 @@ static void remove_at(struct unlisted *u, size_t i)
 
 /* ---- the checkpoint ---- */
 
-static void read_device(struct unlisted *u, const json_t *entry, const char *id)
+static void read_device(struct kubelet_checkpoint *u, const json_t *entry, const char *id)
 {
     const char *uid = apiserver_text(entry, "PodUID");
     if (!id || !uid[0] || !(text_starts(id, "MIG-") || text_starts(id, "GPU-")))
@@ -58,14 +58,14 @@ static void read_device(struct unlisted *u, const json_t *entry, const char *id)
         }
     ARRAY_ROOM(u->list, u->alloc, u->count + 1);
     u->list[u->count++] =
-        (struct allocation){ .uid = text_dup(uid),
-                             .container = text_dup(apiserver_text(entry, "ContainerName")),
-                             .resource = text_dup(apiserver_text(entry, "ResourceName")),
-                             .id = text_dup(id),
-                             .in_file = true };
+        (struct kubelet_allocation){ .uid = text_dup(uid),
+                                     .container = text_dup(apiserver_text(entry, "ContainerName")),
+                                     .resource = text_dup(apiserver_text(entry, "ResourceName")),
+                                     .id = text_dup(id),
+                                     .in_file = true };
 }
 
-static void read_entry(struct unlisted *u, const json_t *entry)
+static void read_entry(struct kubelet_checkpoint *u, const json_t *entry)
 {
     const char *numa_node;
     json_t *ids;
@@ -76,7 +76,7 @@ static void read_entry(struct unlisted *u, const json_t *entry)
     }
 }
 
-void unlisted_read(struct unlisted *u)
+void kubelet_checkpoint_read(struct kubelet_checkpoint *u)
 {
     struct err e = ERR_INIT;
     auto_free char *path = text_fmt("%s/kubelet_internal_checkpoint", u->plugin->sockets);
@@ -86,7 +86,7 @@ void unlisted_read(struct unlisted *u)
     const json_t *entries = apiserver_value(file, "Data.PodDeviceEntries");
     if (!entries) { /* what is known stays */
         if (r != -ENOENT &&
-            once_new(u->warning, sizeof u->warning, r < 0 ? e.text : "unknown format"))
+            log_once_is_new(u->warning, sizeof u->warning, r < 0 ? e.text : "unknown format"))
             log_line(LOG_WARN,
                      "cannot read %s (%s); do not repartition GPUs while init containers use them",
                      path, u->warning);
@@ -113,39 +113,40 @@ static const char *kubelet_uid(const json_t *pod)
     return uid ? uid : apiserver_text(pod, "metadata.uid");
 }
 
-static void pod_changed(void *arg, enum apiserver_news news, json_t *pod)
+static void pod_changed(void *arg, enum apiserver_event news, json_t *pod)
 {
-    struct unlisted *u = arg;
+    struct kubelet_checkpoint *u = arg;
     const char *phase = apiserver_text(pod, "status.phase"), *uid = kubelet_uid(pod);
     for (size_t i = 0; i < u->count; i++) {
-        struct allocation *a = &u->list[i];
+        struct kubelet_allocation *a = &u->list[i];
         if (a->settled || !a->since_us || (pod && !text_same(a->uid, uid)))
             continue;
-        if (news == APISERVER_LISTING) {
+        if (news == APISERVER_LIST_BEGIN) {
             a->in_api = false;
             continue;
         }
         if (pod) {
-            a->in_api = news == APISERVER_IS && !text_same(phase, "Succeeded") &&
+            a->in_api = news == APISERVER_UPDATED && !text_same(phase, "Succeeded") &&
                         !text_same(phase, "Failed");
             free(a->pod);
             a->pod = text_fmt("%s/%s", apiserver_text(pod, "metadata.namespace"),
                               apiserver_text(pod, "metadata.name"));
         }
         a->settled = !a->in_api;
-        rounds_soon(u->plugin, 0);
+        reconcile_schedule(u->plugin, 0);
     }
 }
 
 /* False also where the kubelet's pods directory is not visible, as in a container. */
-static bool directory_is_gone(const struct unlisted *u, const struct allocation *a)
+static bool directory_is_gone(const struct kubelet_checkpoint *u,
+                              const struct kubelet_allocation *a)
 {
     auto_free char *all = text_fmt("%s/pods", u->plugin->settings.kubelet);
     auto_free char *own = text_fmt("%s/%s", all, a->uid);
     return access(all, X_OK) == 0 && access(own, F_OK) < 0 && errno == ENOENT;
 }
 
-static bool is_listed(const struct pods *pods, const struct allocation *a)
+static bool is_listed(const struct pods *pods, const struct kubelet_allocation *a)
 {
     auto_free char *id = text_dup(a->id);
     struct pod_device wanted = { .resource = a->resource, .id = id };
@@ -156,7 +157,7 @@ static bool is_listed(const struct pods *pods, const struct allocation *a)
     return false;
 }
 
-void unlisted_add(struct unlisted *u, struct pods *pods)
+void kubelet_checkpoint_add_unlisted(struct kubelet_checkpoint *u, struct pods *pods)
 {
     struct plugin *p = u->plugin;
     size_t listed = pods->count;
@@ -165,7 +166,7 @@ void unlisted_add(struct unlisted *u, struct pods *pods)
         if (is_listed(pods, &u->list[i]))
             u->list[i].settled = true;
     for (size_t i = 0; i < u->count; i++) {
-        struct allocation *a = &u->list[i];
+        struct kubelet_allocation *a = &u->list[i];
         if (a->settled)
             continue;
         if (!a->since_us) {
@@ -187,25 +188,25 @@ void unlisted_add(struct unlisted *u, struct pods *pods)
         replicas_split_id(&pods->list[pods->count - 1]);
     }
     if (relist || pods->count == listed)
-        apiserver_unfollow(take_ptr(u->watch));
+        apiserver_watch_stop(take_ptr(u->watch));
     if (p->api && !u->watch && pods->count > listed) {
         auto_free char *path = text_fmt("/api/v1/pods?fieldSelector=spec.nodeName%%3D%s", p->node);
-        u->watch = apiserver_follow_matching(p->api, path, "\"limits\"", pod_changed, u);
+        u->watch = apiserver_watch_start_matching(p->api, path, "\"limits\"", pod_changed, u);
     }
 }
 
-struct unlisted *unlisted_new(struct plugin *p)
+struct kubelet_checkpoint *kubelet_checkpoint_new(struct plugin *p)
 {
-    struct unlisted *u = mem_new(sizeof *u);
+    struct kubelet_checkpoint *u = mem_new(sizeof *u);
     u->plugin = p;
     return u;
 }
 
-void unlisted_free(struct unlisted *u)
+void kubelet_checkpoint_free(struct kubelet_checkpoint *u)
 {
     if (!u)
         return;
-    apiserver_unfollow(u->watch);
+    apiserver_watch_stop(u->watch);
     while (u->count)
         remove_at(u, u->count - 1);
     free(u->list);

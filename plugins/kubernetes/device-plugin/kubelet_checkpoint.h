@@ -13,15 +13,15 @@
 
 struct plugin;
 struct pods;
-struct unlisted;
+struct kubelet_checkpoint;
 
-struct unlisted *unlisted_new(struct plugin *p);
+struct kubelet_checkpoint *kubelet_checkpoint_new(struct plugin *p);
 /* NULL is fine. */
-void unlisted_free(struct unlisted *u);
+void kubelet_checkpoint_free(struct kubelet_checkpoint *u);
 
 /* Reads the checkpoint. Call it before requesting the list, so that no entry is newer than that. */
-void unlisted_read(struct unlisted *u);
+void kubelet_checkpoint_read(struct kubelet_checkpoint *u);
 /* Adds the devices that the kubelet's list omits. */
-void unlisted_add(struct unlisted *u, struct pods *pods);
+void kubelet_checkpoint_add_unlisted(struct kubelet_checkpoint *u, struct pods *pods);
 
 #endif

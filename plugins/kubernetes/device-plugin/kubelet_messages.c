@@ -52,7 +52,7 @@ struct listed {
 static Kubelet__Device *list_device(struct listed *x, const struct device *device, uint32_t replica)
 {
     auto_free char *id =
-        device->replicas ? text_fmt("%s" SHARES_NUMBER "%u", device->id, replica) : NULL;
+        device->replicas ? text_fmt("%s" SHARES_ID_SEPARATOR "%u", device->id, replica) : NULL;
     text_fit(x->id, sizeof x->id, id ? id : device->id);
     kubelet__device__init(&x->device);
     x->device.id = x->id;
@@ -138,14 +138,14 @@ static void give_device(struct given *g, const struct device *x, const char *id,
                         const struct settings *s)
 {
     size_t i = g->message.n_cdi, k = g->message.n_mounts;
-    char card[DEVICE_ID_SIZE];
+    char gpu[DEVICE_ID_SIZE];
     AUTO(text) struct text name = TEXT_INIT;
-    shares_card(id, card);
-    if (x && (x->share || x->replicas) && g->ids.len && strstr(g->ids.buf, card))
+    gpu_shares_parent_uuid(id, gpu);
+    if (x && (x->share || x->replicas) && g->ids.len && strstr(g->ids.buf, gpu))
         return; /* its container has the card already */
-    add_cdi_name(&name, x && x->share ? NULL : x, card, s->by_address);
+    add_cdi_name(&name, x && x->share ? NULL : x, gpu, s->by_address);
     text_addf(&g->words, "%s%s", g->words.len ? "," : "", name.buf);
-    text_addf(&g->ids, "%s%s", g->ids.len ? "," : "", card);
+    text_addf(&g->ids, "%s%s", g->ids.len ? "," : "", gpu);
     if (s->lists & LIST_CDI_CRI) {
         kubelet__cdi_name__init(&g->names[i]);
         g->names[i].name = keep(g, text_take(&name));
@@ -155,7 +155,7 @@ static void give_device(struct given *g, const struct device *x, const char *id,
     if (s->lists & LIST_VOLUME_MOUNTS) {
         kubelet__mount__init(&g->mounts[k]);
         g->mounts[k].host_path = (char *)(uintptr_t) "/dev/null";
-        g->mounts[k].container_path = keep(g, text_fmt(BY_VOLUMES "/%s", card));
+        g->mounts[k].container_path = keep(g, text_fmt(BY_VOLUMES "/%s", gpu));
         g->by_mount[k] = &g->mounts[k];
         g->message.n_mounts++;
     }
@@ -178,7 +178,7 @@ static void give_nodes(struct given *g, const Kubelet__Ids *ids, const json_t *c
     g->paths = json_object();
     for (size_t i = 0; i < ids->n_ids; i++) {
         char uuid[DEVICE_ID_SIZE];
-        shares_card(ids->ids[i], uuid);
+        gpu_shares_parent_uuid(ids->ids[i], uuid);
         device_nodes_add(cdi, uuid, g->paths);
     }
     g->nodes = mem_new((json_object_size(g->paths) + 1) * sizeof *g->nodes);
@@ -300,8 +300,8 @@ static size_t cost(const struct choice *all, size_t count, const struct choice *
         const struct device *x = all[i].device;
         if (!x)
             continue;
-        beside += !all[i].taken && strcmp(x->card, c->device->card) == 0;
-        own += all[i].taken && strcmp(x->card, c->device->card) == 0;
+        beside += !all[i].taken && strcmp(x->gpu, c->device->gpu) == 0;
+        own += all[i].taken && strcmp(x->gpu, c->device->gpu) == 0;
         near += x->numa == c->device->numa;
         apart += all[i].taken && x->numa != c->device->numa;
     }
@@ -399,7 +399,7 @@ int message_preferred(const void *request, size_t len, const struct devices *d,
     return 0;
 }
 
-int message_ids(const void *request, size_t len, char ***ret, struct err *e)
+int message_prestart_ids(const void *request, size_t len, char ***ret, struct err *e)
 {
     Kubelet__Ids *asked = kubelet__ids__unpack(NULL, len, request);
     if (!asked)
@@ -412,7 +412,7 @@ int message_ids(const void *request, size_t len, char ***ret, struct err *e)
     return 0;
 }
 
-void ids_free(char **ids)
+void device_ids_free(char **ids)
 {
     for (size_t i = 0; ids && ids[i]; i++)
         free(ids[i]);

@@ -35,8 +35,8 @@ int message_allocate(const void *request, size_t len, struct devices *d, const s
 int message_preferred(const void *request, size_t len, const struct devices *d,
                       const struct settings *s, struct text *ret, struct err *e);
 
-/* PreStartContainer asks for these. -EPROTO. Caller ends the list with ids_free. */
-int message_ids(const void *request, size_t len, char ***ret, struct err *e);
-void ids_free(char **ids); /* NULL is fine */
+/* PreStartContainer asks for these. -EPROTO. Caller ends the list with device_ids_free. */
+int message_prestart_ids(const void *request, size_t len, char ***ret, struct err *e);
+void device_ids_free(char **ids); /* NULL is fine */
 
 #endif

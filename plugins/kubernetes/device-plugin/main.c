@@ -112,7 +112,7 @@ static int read_settings(const struct arguments *a, struct settings *ret, struct
     for (const char *line = s.warnings.buf, *end; (end = strchr(line, '\n')); line = end + 1)
         log_line(LOG_WARN, "%.*s", (int)(end - line), line);
     if (r == 0)
-        r = ask_check(s.root, e);
+        r = divvyd_check_socket_path(s.root, e);
     if (r < 0)
         return r;
     *ret = s;
@@ -153,7 +153,7 @@ static void reload(struct life *life)
         log_line(LOG_ERROR, "goes on as before: %s", e.text);
         return;
     }
-    plugin_set(life->plugin, &s);
+    plugin_set_settings(life->plugin, &s);
     log_line(LOG_NOTE, "has read its settings again");
 }
 
@@ -203,7 +203,7 @@ int main(int argc, char **argv)
     loop_watch(&life.loop, &life.signals, EPOLLIN);
     while (!life.over && !plugin_is_lost(life.plugin) &&
            !(life.ending && plugin_is_retired(life.plugin)))
-        loop_turn(&life.loop);
+        loop_iterate(&life.loop);
     int status = life.over || life.ending ? EXIT_SUCCESS : EXIT_FAILURE;
     if (status != EXIT_SUCCESS)
         log_line(LOG_ERROR, "the kubelet's folder was removed");

@@ -97,7 +97,7 @@ static bool tolerates(const json_t *spec, const char *key, const char *value, co
     return false;
 }
 
-bool fits_node(const json_t *spec, const json_t *node)
+bool node_affinity_matches(const json_t *spec, const json_t *node)
 {
     json_t *taint;
     size_t i;
@@ -114,7 +114,7 @@ bool fits_node(const json_t *spec, const json_t *node)
     return is_selected(spec, node);
 }
 
-json_t *fits_keep(const json_t *spec)
+json_t *node_affinity_extract(const json_t *spec)
 {
     static const char *const parts[] = { "nodeSelector", "affinity", "tolerations" };
     json_t *kept = json_object();

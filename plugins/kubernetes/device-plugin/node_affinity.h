@@ -10,10 +10,10 @@
 #include <jansson.h>
 #include <stdbool.h>
 
-/* `spec` is the pod's, or as much of it as fits_keep has kept. */
-bool fits_node(const json_t *spec, const json_t *node);
+/* `spec` is the pod's, or as much of it as node_affinity_extract has kept. */
+bool node_affinity_matches(const json_t *spec, const json_t *node);
 
 /* The parts of a pod's spec that count. New reference. */
-json_t *fits_keep(const json_t *spec);
+json_t *node_affinity_extract(const json_t *spec);
 
 #endif

@@ -77,12 +77,12 @@ static char *offer(const struct plugin *p)
     text_add(&t, "{\"kind\":\"kubernetes\",\"for_ms\":" COUNTS_MS ",\"parts\":[");
     size_t begin = t.len;
     for (size_t i = 0; i < p->devices.count; i++) {
-        shares_card(p->devices.list[i].id, id); /* a UUID of divvyd: nothing to escape */
+        gpu_shares_parent_uuid(p->devices.list[i].id, id); /* a UUID of divvyd: nothing to escape */
         if (!is_offered(p, &p->devices.list[i]) || strstr(t.buf, id)) /* a card has many shares */
             continue;
         text_addf(&t, "%s\"%s\"", t.len > begin ? "," : "", id);
         if (p->devices.list[i].share)
-            text_addf(&t, ",\"%s" SHARES_NUMBER "\"", id);
+            text_addf(&t, ",\"%s" SHARES_ID_SEPARATOR "\"", id);
     }
     text_add(&t, "]");
     add_warning(&t, p);
@@ -94,27 +94,27 @@ static char *offer(const struct plugin *p)
 static void told(void *arg, int code, const char *text)
 {
     struct plugin *p = arg;
-    struct telling *t = &p->telling;
+    struct offers_state *t = &p->telling;
     t->asking = NULL;
     if (code == 0) {
         t->trouble[0] = '\0';
-        tell_divvyd(p); /* it may be another one by now */
+        offers_send(p); /* it may be another one by now */
         return;
     }
     if (code == -EREMOTEIO && !t->basic &&
         (strstr(text, "warning") || strstr(text, "containers"))) {
         t->basic = true;
-        tell_divvyd(p);
+        offers_send(p);
         return;
     }
-    if (once_new(t->trouble, sizeof t->trouble, text))
+    if (log_once_is_new(t->trouble, sizeof t->trouble, text))
         log_line(LOG_WARN, "divvyd is not told what Kubernetes may give out: %s", text);
     free(take_ptr(t->offer)); /* with the next look at the cards */
 }
 
-void tell_divvyd(struct plugin *p)
+void offers_send(struct plugin *p)
 {
-    struct telling *t = &p->telling;
+    struct offers_state *t = &p->telling;
     int64_t now_us = clock_now().boot_us;
     auto_free char *now = offer(p);
     if (t->asking || !p->devices.taken_us ||
@@ -123,12 +123,12 @@ void tell_divvyd(struct plugin *p)
     free(t->offer);
     t->offer = take_ptr(now);
     t->since_us = now_us;
-    t->asking =
-        ask_divvyd(p->loop, p->settings.root, "POST", "/v1/offers", t->offer, ANSWER_US, told, p);
+    t->asking = divvyd_call_start(p->loop, p->settings.root, "POST", "/v1/offers", t->offer,
+                                  ANSWER_US, told, p);
 }
 
-void tell_end(struct plugin *p)
+void offers_stop(struct plugin *p)
 {
-    ask_drop(p->telling.asking);
+    divvyd_call_cancel(p->telling.asking);
     free(p->telling.offer);
 }

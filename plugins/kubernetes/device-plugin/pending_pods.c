@@ -40,7 +40,7 @@ struct promise {
     int64_t until_us; /* boot time */
 };
 
-struct waiting {
+struct pending_pods {
     struct plugin *plugin;
     struct apiserver_watch *watch;
     struct pod *pods;
@@ -55,10 +55,10 @@ struct waiting {
     char profile[PROFILE_NAME_SIZE];
     char *layout; /* what it takes */
     struct apiserver_call *leasing;
-    struct ask *asking;
+    struct divvyd_call *asking;
 };
 
-static struct pod *find(const struct waiting *w, const char *uid)
+static struct pod *find(const struct pending_pods *w, const char *uid)
 {
     for (size_t i = 0; uid && i < w->count; i++)
         if (strcmp(w->pods[i].uid, uid) == 0)
@@ -66,7 +66,7 @@ static struct pod *find(const struct waiting *w, const char *uid)
     return NULL;
 }
 
-static void plan_next(struct waiting *w)
+static void plan_next(struct pending_pods *w)
 {
     int64_t next_us = INT64_MAX;
     for (size_t i = 0; i < w->count; i++)
@@ -76,7 +76,7 @@ static void plan_next(struct waiting *w)
                 next_us > w->not_before_us ? next_us : w->not_before_us);
 }
 
-static void look_again(struct waiting *w, int64_t span_us)
+static void look_again(struct pending_pods *w, int64_t span_us)
 {
     struct pod *pod = find(w, w->uid);
     if (pod)
@@ -87,13 +87,13 @@ static void look_again(struct waiting *w, int64_t span_us)
 }
 
 /* Whatever became of it: the pod is gone by the next time, or it is tried again. */
-static void end(struct waiting *w)
+static void end(struct pending_pods *w)
 {
     look_again(w, AGAIN_US);
 }
 
 /* Something else comes first, and may be over in a moment. */
-static void put_off(struct waiting *w)
+static void put_off(struct pending_pods *w)
 {
     int64_t span_us = w->put_off_us;
     w->put_off_us = span_us * 2 < AGAIN_US ? span_us * 2 : AGAIN_US;
@@ -103,7 +103,7 @@ static void put_off(struct waiting *w)
 
 /* ---- promises ---- */
 
-static struct promise *promise_of(const struct waiting *w, const char *uid)
+static struct promise *promise_of(const struct pending_pods *w, const char *uid)
 {
     for (size_t i = 0; i < w->promise_count; i++)
         if (strcmp(w->promises[i].uid, uid) == 0)
@@ -111,7 +111,7 @@ static struct promise *promise_of(const struct waiting *w, const char *uid)
     return NULL;
 }
 
-static void promise(struct waiting *w, const struct pod *pod)
+static void promise(struct pending_pods *w, const struct pod *pod)
 {
     struct promise *p = promise_of(w, pod->uid);
     if (!p) {
@@ -123,7 +123,7 @@ static void promise(struct waiting *w, const struct pod *pod)
 }
 
 /* The pod has a node, or is gone. */
-static void promise_ends(struct waiting *w, const struct pod *pod)
+static void promise_ends(struct pending_pods *w, const struct pod *pod)
 {
     struct promise *p = promise_of(w, pod->uid);
     int64_t end_us = clock_now().boot_us + TAKEN_US;
@@ -131,7 +131,7 @@ static void promise_ends(struct waiting *w, const struct pod *pod)
         p->until_us = end_us;
 }
 
-static struct demand with_promises(struct waiting *w, const struct pod *pod)
+static struct demand with_promises(struct pending_pods *w, const struct pod *pod)
 {
     struct demand all = pod->demand;
     int64_t now_us = clock_now().boot_us;
@@ -139,7 +139,7 @@ static struct demand with_promises(struct waiting *w, const struct pod *pod)
         struct promise *p = &w->promises[i - 1];
         if (p->until_us > now_us) {
             if (strcmp(p->uid, pod->uid) != 0)
-                demand_join(&all, &p->demand);
+                demand_merge(&all, &p->demand);
             continue;
         }
         free(p->uid);
@@ -150,7 +150,7 @@ static struct demand with_promises(struct waiting *w, const struct pod *pod)
 
 /* ---- its Lease ---- */
 
-static char *lease_path(const struct waiting *w, const char *uid)
+static char *lease_path(const struct pending_pods *w, const char *uid)
 {
     return text_fmt("/apis/coordination.k8s.io/v1/namespaces/%s/leases%s%s",
                     apiserver_namespace(w->plugin->api), uid[0] ? "/divvy-" : "", uid);
@@ -164,20 +164,20 @@ static void let_go(void *arg, int code, json_t *answer, const char *why)
     (void)why;
 }
 
-static void delete_lease(const struct waiting *w, const char *uid)
+static void delete_lease(const struct pending_pods *w, const char *uid)
 {
     auto_free char *path = lease_path(w, uid);
-    (void)apiserver_ask(w->plugin->api, "DELETE", path, NULL, let_go, NULL);
+    (void)apiserver_request(w->plugin->api, "DELETE", path, NULL, let_go, NULL);
 }
 
-static void release(struct waiting *w, struct pod *pod)
+static void release(struct pending_pods *w, struct pod *pod)
 {
     if (pod->ours)
         delete_lease(w, pod->uid);
     pod->ours = false;
 }
 
-static json_t *lease_spec(const struct waiting *w)
+static json_t *lease_spec(const struct pending_pods *w)
 {
     char now[40];
     struct tm tm;
@@ -189,7 +189,7 @@ static json_t *lease_spec(const struct waiting *w)
 }
 
 /* It is ours, or has ended. */
-static bool may_take(const struct waiting *w, const json_t *lease)
+static bool may_take(const struct pending_pods *w, const json_t *lease)
 {
     struct tm tm = { .tm_year = 0 };
     const char *end = strptime(apiserver_text(lease, "spec.renewTime"), "%Y-%m-%dT%H:%M:%S", &tm);
@@ -206,7 +206,7 @@ static bool needs_several(const struct demand *d)
 
 static void ordered(void *arg, int code, const char *text)
 {
-    struct waiting *w = arg;
+    struct pending_pods *w = arg;
     struct pod *pod = find(w, w->uid);
     auto_json json_t *j = NULL;
     w->asking = NULL;
@@ -237,12 +237,12 @@ static void read_lease(void *arg, int code, json_t *lease, const char *why);
 
 static void leased(void *arg, int code, json_t *lease, const char *why)
 {
-    struct waiting *w = arg;
+    struct pending_pods *w = arg;
     struct pod *pod = find(w, w->uid);
     auto_free char *path = lease_path(w, w->uid);
     w->leasing = NULL;
     if (code == -EEXIST) {
-        w->leasing = apiserver_ask(w->plugin->api, "GET", path, NULL, read_lease, w);
+        w->leasing = apiserver_request(w->plugin->api, "GET", path, NULL, read_lease, w);
         return;
     }
     if (code < 0 && code != -EAGAIN && code != -ENOENT)
@@ -257,19 +257,19 @@ static void leased(void *arg, int code, json_t *lease, const char *why)
     }
     pod->ours = true;
     log_line(LOG_NOTE, "pod %s waits: a slice %s is cut for it", pod->name, w->profile);
-    struct layout_order o = {
+    struct layout_request o = {
         .text = w->layout, .of_pool = true, .pool = POOL_KUBERNETES, .agreed = true
     };
-    auto_json json_t *order = layout_order_to_json(&o);
+    auto_json json_t *order = layout_request_to_json(&o);
     auto_free char *text = json_dumps(order, JSON_COMPACT);
-    w->asking = ask_divvyd(w->plugin->loop, w->plugin->settings.root, "POST", "/v1/layout", text,
-                           ANSWER_US, ordered, w);
+    w->asking = divvyd_call_start(w->plugin->loop, w->plugin->settings.root, "POST", "/v1/layout",
+                                  text, ANSWER_US, ordered, w);
 }
 
 /* Its version goes along: of two that take it over only one succeeds. */
 static void read_lease(void *arg, int code, json_t *lease, const char *why)
 {
-    struct waiting *w = arg;
+    struct pending_pods *w = arg;
     auto_free char *path = lease_path(w, w->uid);
     (void)why; /* it is gone again, and is tried again */
     w->leasing = NULL;
@@ -278,19 +278,19 @@ static void read_lease(void *arg, int code, json_t *lease, const char *why)
         return;
     }
     json_put(lease, "spec", lease_spec(w));
-    w->leasing = apiserver_ask(w->plugin->api, "PUT", path, lease, leased, w);
+    w->leasing = apiserver_request(w->plugin->api, "PUT", path, lease, leased, w);
 }
 
 /* A slice on a node that the pod cannot go to helps nobody, and keeps the others from making one. */
 static void told_node(void *arg, int code, json_t *node, const char *why)
 {
-    struct waiting *w = arg;
+    struct pending_pods *w = arg;
     const struct pod *pod = find(w, w->uid);
     (void)why; /* who may not read it decides without */
     w->leasing = NULL;
     auto_json json_t *needs = pod ? json_loads(pod->needs, 0, NULL) : NULL;
-    if (!pod || (code == 0 && !(fits_node(needs, node) &&
-                                requests_fit(json_object_get(needs, "requests"), node)))) {
+    if (!pod || (code == 0 && !(node_affinity_matches(needs, node) &&
+                                pod_requests_fit(json_object_get(needs, "requests"), node)))) {
         end(w);
         return;
     }
@@ -298,7 +298,7 @@ static void told_node(void *arg, int code, json_t *node, const char *why)
     auto_json json_t *lease =
         json_pack("{s:s,s:s,s:{s:s},s:o}", "apiVersion", "coordination.k8s.io/v1", "kind", "Lease",
                   "metadata", "name", name, "spec", lease_spec(w));
-    w->leasing = apiserver_ask(w->plugin->api, "POST", path, lease, leased, w);
+    w->leasing = apiserver_request(w->plugin->api, "POST", path, lease, leased, w);
 }
 
 /* The resource name and the replicas that a new slice of a profile would get. */
@@ -309,7 +309,7 @@ static struct device offered_as(const struct plugin *p, const char *profile)
     const struct pods none = PODS_INIT;
     AUTO(text) struct text remark = TEXT_INIT;
     text_fit(slice.kind, sizeof slice.kind, profile);
-    devices_name(&one, &none, &p->settings, &remark);
+    devices_assign_resources(&one, &none, &p->settings, &remark);
     return slice;
 }
 
@@ -326,9 +326,9 @@ static struct demand in_slices(const struct plugin *p, struct demand d)
 
 static void looked(void *arg, int code, const char *text)
 {
-    struct waiting *w = arg;
+    struct pending_pods *w = arg;
     const struct pod *pod = find(w, w->uid);
-    AUTO(inventory) struct inventory cards = { .cards = NULL };
+    AUTO(inventory) struct inventory gpus = { .gpus = NULL };
     AUTO(text) struct text layout = TEXT_INIT;
     auto_json json_t *j = NULL;
     w->asking = NULL;
@@ -337,19 +337,19 @@ static void looked(void *arg, int code, const char *text)
         return;
     }
     if (code < 0 || json_parse(text, strlen(text), "divvyd's answer", &j, NULL) < 0 ||
-        inventory_from_json(j, &cards, NULL) < 0) {
+        inventory_from_json(j, &gpus, NULL) < 0) {
         put_off(w);
         return;
     }
     const struct demand all = in_slices(w->plugin, with_promises(w, pod));
     const struct demand own = in_slices(w->plugin, pod->demand);
-    const char *profile = demand_missing(&cards, &all);
+    const char *profile = demand_missing(&gpus, &all);
     if (!profile || !demand_has(&pod->demand, profile)) {
         end(w);
         return;
     }
-    if (!demand_may_fit(&cards, &own) || !demand_layout(&cards, &all, profile, &layout)) {
-        if (demand_may_change(&cards))
+    if (!demand_may_fit(&gpus, &own) || !demand_layout(&gpus, &all, profile, &layout)) {
+        if (demand_may_change(&gpus))
             put_off(w);
         else
             end(w);
@@ -358,7 +358,7 @@ static void looked(void *arg, int code, const char *text)
     text_fit(w->profile, sizeof w->profile, profile);
     w->layout = text_take(&layout);
     auto_free char *path = text_fmt("/api/v1/nodes/%s", w->plugin->node);
-    w->leasing = apiserver_ask(w->plugin->api, "GET", path, NULL, told_node, w);
+    w->leasing = apiserver_request(w->plugin->api, "GET", path, NULL, told_node, w);
 }
 
 /* ---- requests that this node never meets ---- */
@@ -394,7 +394,7 @@ static char *explain_unoffered(const struct plugin *p, const struct demand *d)
 
 static void event_sent(void *arg, int code, json_t *event, const char *why)
 {
-    struct waiting *w = arg;
+    struct pending_pods *w = arg;
     bool failed = code < 0 && code != -EEXIST;
     (void)event;
     w->leasing = NULL;
@@ -404,7 +404,7 @@ static void event_sent(void *arg, int code, json_t *event, const char *why)
     look_again(w, failed && code != -EACCES ? AGAIN_US : EVENT_US);
 }
 
-static void send_event(struct waiting *w, const struct pod *pod, const char *message)
+static void send_event(struct pending_pods *w, const struct pod *pod, const char *message)
 {
     char now[40];
     struct tm tm;
@@ -429,12 +429,12 @@ static void send_event(struct waiting *w, const struct pod *pod, const char *mes
     json_put_text(event, "lastTimestamp", now);
     json_put_i64(event, "count", 1);
     log_line(LOG_NOTE, "no slice is created for pod %s: %s", pod->name, message);
-    w->leasing = apiserver_ask(w->plugin->api, "POST", path, event, event_sent, w);
+    w->leasing = apiserver_request(w->plugin->api, "POST", path, event, event_sent, w);
 }
 
 static void begin(void *arg)
 {
-    struct waiting *w = arg;
+    struct pending_pods *w = arg;
     const struct pod *first = NULL;
     for (size_t i = 0; i < w->count; i++)
         if (!first || w->pods[i].due_us < first->due_us)
@@ -452,13 +452,13 @@ static void begin(void *arg)
     else if (!w->plugin->settings.cut_after_us)
         look_again(w, EVENT_US);
     else
-        w->asking = ask_divvyd(w->plugin->loop, w->plugin->settings.root, "GET", "/v1/inventory",
-                               NULL, ANSWER_US, looked, w);
+        w->asking = divvyd_call_start(w->plugin->loop, w->plugin->settings.root, "GET",
+                                      "/v1/inventory", NULL, ANSWER_US, looked, w);
 }
 
 /* ---- who waits ---- */
 
-static void remove_pod(struct waiting *w, struct pod *pod)
+static void remove_pod(struct pending_pods *w, struct pod *pod)
 {
     release(w, pod);
     promise_ends(w, pod);
@@ -482,7 +482,8 @@ static struct demand demand_of(json_t *requests)
     return d;
 }
 
-static struct pod *add_pod(struct waiting *w, const json_t *object, const struct demand *demand)
+static struct pod *add_pod(struct pending_pods *w, const json_t *object,
+                           const struct demand *demand)
 {
     auto_free char *unoffered = explain_unoffered(w->plugin, demand);
     ARRAY_ROOM(w->pods, w->alloc, w->count + 1);
@@ -496,31 +497,31 @@ static struct pod *add_pod(struct waiting *w, const json_t *object, const struct
     return pod;
 }
 
-static void forget_unseen(struct waiting *w)
+static void forget_unseen(struct pending_pods *w)
 {
     for (size_t i = w->count; i > 0; i--)
         if (!w->pods[i - 1].seen)
             remove_pod(w, &w->pods[i - 1]);
 }
 
-static void heard(void *arg, enum apiserver_news news, json_t *object)
+static void heard(void *arg, enum apiserver_event news, json_t *object)
 {
-    struct waiting *w = arg;
-    if (news == APISERVER_LISTING) {
+    struct pending_pods *w = arg;
+    if (news == APISERVER_LIST_BEGIN) {
         for (size_t i = 0; i < w->count; i++)
             w->pods[i].seen = false;
         return;
     }
-    if (news == APISERVER_ALL) {
+    if (news == APISERVER_LIST_END) {
         forget_unseen(w);
         return;
     }
     const char *uid = apiserver_text(object, "metadata.uid");
     struct pod *pod = find(w, uid);
     const json_t *spec = json_object_get(object, "spec");
-    auto_json json_t *requests = requests_of(spec), *needs = fits_keep(spec);
+    auto_json json_t *requests = pod_requests_of(spec), *needs = node_affinity_extract(spec);
     const struct demand demand = demand_of(requests);
-    if (news == APISERVER_GONE || !demand.count || !requests_are_unmet(object)) {
+    if (news == APISERVER_DELETED || !demand.count || !pod_is_unschedulable(object)) {
         if (pod)
             remove_pod(w, pod);
         return;
@@ -535,25 +536,26 @@ static void heard(void *arg, enum apiserver_news news, json_t *object)
 
 /* ---- its life ---- */
 
-struct waiting *waiting_new(struct plugin *p)
+struct pending_pods *pending_pods_new(struct plugin *p)
 {
-    struct waiting *w = mem_new(sizeof *w);
-    *w =
-        (struct waiting){ .plugin = p, .timer = { .due = begin, .arg = w }, .put_off_us = SOON_US };
-    w->watch = apiserver_follow_matching(
+    struct pending_pods *w = mem_new(sizeof *w);
+    *w = (struct pending_pods){ .plugin = p,
+                                .timer = { .due = begin, .arg = w },
+                                .put_off_us = SOON_US };
+    w->watch = apiserver_watch_start_matching(
         p->api, "/api/v1/pods?fieldSelector=spec.nodeName%3D,status.phase%3DPending", DEMAND_PREFIX,
         heard, w);
     return w;
 }
 
-void waiting_free(struct waiting *w)
+void pending_pods_free(struct pending_pods *w)
 {
     if (!w)
         return;
-    loop_stop(w->plugin->loop, &w->timer);
-    apiserver_unfollow(w->watch);
-    apiserver_drop(w->leasing);
-    ask_drop(w->asking);
+    loop_cancel_timer(w->plugin->loop, &w->timer);
+    apiserver_watch_stop(w->watch);
+    apiserver_cancel(w->leasing);
+    divvyd_call_cancel(w->asking);
     while (w->count) {
         w->pods[0].ours = false; /* the slice is still cut */
         remove_pod(w, &w->pods[0]);

@@ -14,10 +14,10 @@
 #define DIVVY_KUBERNETES_DEVICE_PLUGIN_PENDING_PODS_H
 
 struct plugin;
-struct waiting;
+struct pending_pods;
 
-struct waiting *waiting_new(struct plugin *p);
+struct pending_pods *pending_pods_new(struct plugin *p);
 /* NULL is fine. */
-void waiting_free(struct waiting *w);
+void pending_pods_free(struct pending_pods *w);
 
 #endif

@@ -17,7 +17,8 @@
 
 /* ---- the kubelet asks ---- */
 
-void plugin_asked(void *arg, struct grpc_call *c, const char *name, const void *message, size_t len)
+void plugin_handle_request(void *arg, struct grpc_call *c, const char *name, const void *message,
+                           size_t len)
 {
     struct plugin *p = arg;
     struct err e = ERR_INIT;
@@ -28,13 +29,13 @@ void plugin_asked(void *arg, struct grpc_call *c, const char *name, const void *
         auto_json json_t *cdi = device_nodes_load(&p->settings);
         r = message_allocate(message, len, &p->devices, &p->settings, cdi, clock_now().boot_us,
                              &answer, &e);
-        rounds_soon(p, NAMED_US);
+        reconcile_schedule(p, NAMED_US);
     } else if (strcmp(name, "GetPreferredAllocation") == 0) {
         r = message_preferred(message, len, &p->devices, &p->settings, &answer, &e);
     } else if (strcmp(name, "PreStartContainer") == 0) {
-        r = message_ids(message, len, &ids, &e);
+        r = message_prestart_ids(message, len, &ids, &e);
         if (r == 0) {
-            rounds_start(p, c, ids);
+            reconcile_add_prestart(p, c, ids);
             return;
         }
     } else {
@@ -44,20 +45,20 @@ void plugin_asked(void *arg, struct grpc_call *c, const char *name, const void *
     if (r < 0)
         grpc_fail(c, GRPC_INVALID, e.text);
     else
-        grpc_answer(c, answer.buf, answer.len);
+        grpc_respond(c, answer.buf, answer.len);
 }
 
 /* ---- its folder ---- */
 
-static void look_at_folder(void *arg)
+static void look_at_dir(void *arg)
 {
     struct plugin *p = arg;
-    p->lost = !folder_is_at(p->lock, p->sockets);
+    p->lost = !dir_is_at(p->lock, p->sockets);
     for (size_t i = 0; !p->lost && i < p->endpoint_count; i++)
-        endpoint_look(p->endpoints[i]);
+        endpoint_check_registration(p->endpoints[i]);
 }
 
-static int take_folder(struct plugin *p, struct err *e)
+static int take_dir(struct plugin *p, struct err *e)
 {
     p->lock = open(p->sockets, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     if (p->lock < 0)
@@ -65,15 +66,15 @@ static int take_folder(struct plugin *p, struct err *e)
     if (flock(p->lock, LOCK_EX | LOCK_NB) < 0)
         return err_set(e, -EBUSY, "another divvy-device-plugin serves the kubelet at %s",
                        p->settings.kubelet);
-    folders_watch(&p->folder, p->loop, (const char *const[]){ p->sockets, NULL });
+    dir_watch_start(&p->dir, p->loop, (const char *const[]){ p->sockets, NULL });
     return 0;
 }
 
 /* A pod has its service account, a service its kubeconfig; without both the rest works. */
 static int find_server(struct plugin *p, struct err *e)
 {
-    const struct apiserver_place place = { .kubeconfig = p->settings.kubeconfig,
-                                           .url = p->settings.server };
+    const struct apiserver_config place = { .kubeconfig = p->settings.kubeconfig,
+                                            .url = p->settings.server };
     int r = node_name(p->settings.node, &p->node, e);
     if (r == 0)
         r = apiserver_open(p->loop, &place, &p->api, e);
@@ -88,40 +89,40 @@ static int find_server(struct plugin *p, struct err *e)
 
 static void watch_pending_pods(struct plugin *p)
 {
-    waiting_free(take_ptr(p->waiting));
+    pending_pods_free(take_ptr(p->waiting));
     if (p->api && (p->settings.cut_after_us || p->settings.strategy == STRATEGY_SINGLE))
-        p->waiting = waiting_new(p);
+        p->waiting = pending_pods_new(p);
 }
 
 int plugin_open(struct loop *l, struct settings *take, struct plugin **ret, struct err *e)
 {
     struct plugin *p = mem_new(sizeof *p);
     *p = (struct plugin){
-        .loop = l, .settings = *take, .lock = -1, .folder = { .changed = look_at_folder, .arg = p }
+        .loop = l, .settings = *take, .lock = -1, .dir = { .changed = look_at_dir, .arg = p }
     };
     *take = (struct settings)SETTINGS_INIT;
-    p->sockets = folders_device_plugins(p->settings.kubelet, KUBELET_DEVICE_PLUGINS);
+    p->sockets = kubelet_device_plugin_dir(p->settings.kubelet, KUBELET_DEVICE_PLUGINS);
     p->pod_socket = text_fmt("%s/pod-resources/kubelet.sock", p->settings.kubelet);
-    int r = take_folder(p, e);
+    int r = take_dir(p, e);
     if (r == 0)
         r = find_server(p, e);
     if (r < 0) {
         plugin_close(p);
         return r;
     }
-    numbers_begin(p);
+    allocatable_start(p);
     if (p->api)
-        p->describe = describe_new(p);
+        p->describe = node_labeller_new(p);
     if (p->settings.layouts && p->api)
-        p->label = label_new(p);
+        p->label = mig_config_label_new(p);
     watch_pending_pods(p);
-    cards_begin(p);
-    rounds_begin(p);
+    device_sync_start(p);
+    reconcile_start(p);
     *ret = p;
     return 0;
 }
 
-void plugin_set(struct plugin *p, struct settings *take)
+void plugin_set_settings(struct plugin *p, struct settings *take)
 {
     char *kubelet = p->settings.kubelet, *root = p->settings.root;
     bool changed =
@@ -136,7 +137,7 @@ void plugin_set(struct plugin *p, struct settings *take)
     *take = (struct settings)SETTINGS_INIT;
     if (changed)
         watch_pending_pods(p);
-    cards_show(p);
+    device_sync_publish(p);
 }
 
 bool plugin_is_lost(const struct plugin *p)
@@ -147,15 +148,15 @@ bool plugin_is_lost(const struct plugin *p)
 void plugin_retire(struct plugin *p)
 {
     p->retired = true;
-    describe_retire(p->describe);
+    node_labeller_retire(p->describe);
     devices_retire(&p->devices);
-    cards_show(p);
+    device_sync_publish(p);
 }
 
 bool plugin_is_retired(const struct plugin *p)
 {
-    return !p->numbers.busy && !devices_leaving(&p->devices) && !p->telling.asking &&
-           describe_is_retired(p->describe);
+    return !p->numbers.busy && !devices_need_withdrawal(&p->devices) && !p->telling.asking &&
+           node_labeller_is_retired(p->describe);
 }
 
 void plugin_close(struct plugin *p)
@@ -164,16 +165,16 @@ void plugin_close(struct plugin *p)
         return;
     for (size_t i = 0; i < p->endpoint_count; i++) /* first: containers that wait are told */
         endpoint_free(p->endpoints[i]);
-    cards_end(p);
-    rounds_end(p);
-    numbers_end(p);
-    label_free(p->label);
-    describe_free(p->describe);
-    waiting_free(p->waiting);
-    tell_end(p);
+    device_sync_stop(p);
+    reconcile_stop(p);
+    allocatable_stop(p);
+    mig_config_label_free(p->label);
+    node_labeller_free(p->describe);
+    pending_pods_free(p->waiting);
+    offers_stop(p);
     apiserver_close(p->api);
     free(p->endpoints);
-    folders_leave(&p->folder);
+    dir_watch_stop(&p->dir);
     if (p->lock >= 0)
         (void)close(p->lock);
     devices_done(&p->devices);

@@ -32,7 +32,7 @@ struct plugin;
 int plugin_open(struct loop *l, struct settings *take, struct plugin **ret, struct err *e);
 
 /* Other settings from now on; takes them. Folders stay as they were. */
-void plugin_set(struct plugin *p, struct settings *take);
+void plugin_set_settings(struct plugin *p, struct settings *take);
 
 /* The kubelet's folder went away: nothing more can come. */
 bool plugin_is_lost(const struct plugin *p);

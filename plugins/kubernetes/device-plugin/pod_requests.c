@@ -58,7 +58,7 @@ static void raise_to(json_t *peak, json_t *amounts)
     }
 }
 
-json_t *requests_of(const json_t *spec)
+json_t *pod_requests_of(const json_t *spec)
 {
     auto_json json_t *running = json_object(), *own = json_object();
     json_t *peak = json_object(), *container;
@@ -81,7 +81,7 @@ json_t *requests_of(const json_t *spec)
     return peak;
 }
 
-bool requests_fit(const json_t *requests, const json_t *node)
+bool pod_requests_fit(const json_t *requests, const json_t *node)
 {
     const char *name;
     json_t *amount;
@@ -94,7 +94,7 @@ bool requests_fit(const json_t *requests, const json_t *node)
     return true;
 }
 
-bool requests_are_unmet(const json_t *pod)
+bool pod_is_unschedulable(const json_t *pod)
 {
     json_t *condition;
     size_t i;

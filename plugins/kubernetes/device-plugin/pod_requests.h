@@ -12,12 +12,12 @@
 #include <stdbool.h>
 
 /* A number for each resource name. New reference. */
-json_t *requests_of(const json_t *spec);
+json_t *pod_requests_of(const json_t *spec);
 
 /* False: a request exceeds the node's allocatable amount. GPUs are ignored: their counts change. */
-bool requests_fit(const json_t *requests, const json_t *node);
+bool pod_requests_fit(const json_t *requests, const json_t *node);
 
 /* The scheduler found no node for the pod, and would place it if one had the resources. */
-bool requests_are_unmet(const json_t *pod);
+bool pod_is_unschedulable(const json_t *pod);
 
 #endif

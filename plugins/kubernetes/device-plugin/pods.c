@@ -107,10 +107,10 @@ static void read_lease(struct pod_leases *l, const char *json)
 int pod_leases_read(const char *json, struct pod_leases *ret, struct err *e)
 {
     struct pod_leases l = { .list = NULL };
-    AUTO(items) struct items leases = items_of(json, "leases");
+    AUTO(json_items) struct json_items leases = json_items_at_path(json, "leases");
     if (!leases.text)
         return err_set(e, -EPROTO, "divvyd's answer has no leases");
-    for (char *lease; (lease = items_next(&leases));)
+    for (char *lease; (lease = json_items_next(&leases));)
         read_lease(&l, lease);
     *ret = l;
     return 0;
@@ -157,7 +157,8 @@ static const struct device *device_of(const struct devices *d, const struct pod_
     return NULL;
 }
 
-bool pods_need_look(const struct pods *p, const struct pod_leases *l, const struct devices *d)
+bool pods_need_inventory_refresh(const struct pods *p, const struct pod_leases *l,
+                                 const struct devices *d)
 {
     for (size_t i = 0; p->asked_us && i < l->count; i++)
         if (!has_pod(p, &l->list[i]) && d->taken_us <= p->asked_us)
@@ -180,15 +181,15 @@ static bool is_first_holder(const struct pods *p, const struct pod_device *holde
     return true;
 }
 
-struct pod_next pods_next(const struct pods *p, struct pod_leases *l, const struct devices *d,
-                          size_t *at)
+struct pod_next pods_next_step(const struct pods *p, struct pod_leases *l, const struct devices *d,
+                               size_t *at)
 {
     struct pod_next next = { .step = POD_DONE };
     if (!p->asked_us)
         return next;
     for (size_t i = l->count; i > 0; i--) /* first what is over: the next pod may wait for it */
         if (is_over(p, d, &l->list[i - 1])) {
-            next.step = POD_GIVE_BACK;
+            next.step = POD_RELEASE;
             next.lease = l->list[i - 1];
             l->list[i - 1] = l->list[--l->count];
             return next;
@@ -226,7 +227,7 @@ bool pods_may_start(const struct pods *p, const struct pod_leases *l, const stru
         r = err_set(ret_why, -EAGAIN, "process %" PRIu32 " still uses %s", x->user, x->address);
     else if (holder && !(lease && lease->held)) /* no holder: no checkpoint to read */
         r = err_set(ret_why, -EAGAIN, "divvyd has not given %s to this pod yet", x->address);
-    else if (cdi && !strstr(cdi, x->share ? x->card : x->id))
+    else if (cdi && !strstr(cdi, x->share ? x->gpu : x->id))
         r = err_set(ret_why, -EAGAIN, "the CDI file does not describe %s yet", x->address);
     return r == 0;
 }

@@ -68,8 +68,8 @@ struct devices;
 
 enum pod_step {
     POD_DONE = 0,
-    POD_LEASE,     /* `device` is to be leased for `holder` */
-    POD_GIVE_BACK, /* `lease`; it is out of the list then */
+    POD_LEASE,   /* `device` is to be leased for `holder` */
+    POD_RELEASE, /* `lease`; it is out of the list then */
 };
 
 struct pod_next {
@@ -83,11 +83,12 @@ struct pod_next {
  * The next step; begin with *at 0 and call it until POD_DONE. Each is given once, so that one which
  * fails keeps no other back.
  */
-struct pod_next pods_next(const struct pods *p, struct pod_leases *l, const struct devices *d,
-                          size_t *at);
+struct pod_next pods_next_step(const struct pods *p, struct pod_leases *l, const struct devices *d,
+                               size_t *at);
 
 /* Is there a lease whose pod is gone, and nobody has looked at the cards since? */
-bool pods_need_look(const struct pods *p, const struct pod_leases *l, const struct devices *d);
+bool pods_need_inventory_refresh(const struct pods *p, const struct pod_leases *l,
+                                 const struct devices *d);
 
 /*
  * May a container that was given this device start, as it asked at `since_us`? Else `ret_why` says

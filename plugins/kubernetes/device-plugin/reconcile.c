@@ -25,23 +25,24 @@
 #define CDI_MAX (8u * 1024u * 1024u)
 
 static void ask(struct plugin *p, const char *method, const char *path, const char *json,
-                ask_told_fn *told)
+                divvyd_response_fn *told)
 {
-    p->asking = ask_divvyd(p->loop, p->settings.root, method, path, json, DIVVYD_US, told, p);
+    p->asking =
+        divvyd_call_start(p->loop, p->settings.root, method, path, json, DIVVYD_US, told, p);
 }
 
 /* ---- containers that wait ---- */
 
-static void start_free(struct start *s)
+static void start_free(struct prestart_call *s)
 {
     struct plugin *p = s->plugin;
-    for (struct start **at = &p->starts; *at; at = &(*at)->next)
+    for (struct prestart_call **at = &p->starts; *at; at = &(*at)->next)
         if (*at == s) {
             *at = s->next;
             break;
         }
-    loop_stop(p->loop, &s->late);
-    ids_free(s->ids);
+    loop_cancel_timer(p->loop, &s->late);
+    device_ids_free(s->ids);
     free(s);
 }
 
@@ -52,29 +53,29 @@ static void start_gone(void *arg)
 
 static void start_late(void *arg)
 {
-    struct start *s = arg;
+    struct prestart_call *s = arg;
     log_line(LOG_WARN, "a container cannot start yet: %s", s->why);
     grpc_fail(s->call, GRPC_UNAVAILABLE, s->why); /* the kubelet asks again */
     start_free(s);
 }
 
-void rounds_start(struct plugin *p, struct grpc_call *call, char **ids)
+void reconcile_add_prestart(struct plugin *p, struct grpc_call *call, char **ids)
 {
-    struct start *s = mem_new(sizeof *s);
-    *s = (struct start){ .plugin = p,
-                         .call = call,
-                         .ids = ids,
-                         .since_us = clock_now().boot_us,
-                         .late = { .due = start_late, .arg = s },
-                         .next = p->starts };
+    struct prestart_call *s = mem_new(sizeof *s);
+    *s = (struct prestart_call){ .plugin = p,
+                                 .call = call,
+                                 .ids = ids,
+                                 .since_us = clock_now().boot_us,
+                                 .late = { .due = start_late, .arg = s },
+                                 .next = p->starts };
     text_fit(s->why, sizeof s->why, "the kubelet or divvyd does not answer");
     p->starts = s;
-    grpc_keep(call, start_gone, s);
+    grpc_on_cancel(call, start_gone, s);
     loop_after(p->loop, &s->late, START_US);
-    rounds_soon(p, 0);
+    reconcile_schedule(p, 0);
 }
 
-static bool may_start(const struct plugin *p, struct start *s, const char *cdi)
+static bool may_start(const struct plugin *p, struct prestart_call *s, const char *cdi)
 {
     struct err why = ERR_INIT;
     for (size_t i = 0; s->ids[i]; i++) {
@@ -94,13 +95,13 @@ static void start_all(struct plugin *p)
     auto_free char *cdi = NULL;
     if (p->starts) /* without that file another one describes them, and nobody here knows */
         (void)file_read(AT_FDCWD, path, CDI_MAX, &cdi, NULL, NULL);
-    for (struct start *s = p->starts, *next; s; s = next) {
+    for (struct prestart_call *s = p->starts, *next; s; s = next) {
         next = s->next;
         if (!may_start(p, s, cdi))
             continue;
         struct grpc_call *call = s->call;
         start_free(s);
-        grpc_answer(call, "", 0);
+        grpc_respond(call, "", 0);
     }
 }
 
@@ -139,7 +140,7 @@ static void stepped(void *arg, int code, const char *text)
     struct plugin *p = arg;
     p->asking = NULL;
     if (code < 0 && p->step_device[0]) {
-        if (once_new(p->refusal, sizeof p->refusal, text))
+        if (log_once_is_new(p->refusal, sizeof p->refusal, text))
             log_line(LOG_WARN, "%s is not leased: %s", p->step_device, text);
         text_fit(p->refused_device, sizeof p->refused_device, p->step_device);
     } else if (strcmp(p->refused_device, p->step_device) == 0) {
@@ -175,11 +176,11 @@ static void lease(struct plugin *p, const struct pod_device *holder, const struc
 
 static void step(struct plugin *p)
 {
-    struct pod_next next = pods_next(&p->pods, &p->leases, &p->devices, &p->at);
+    struct pod_next next = pods_next_step(&p->pods, &p->leases, &p->devices, &p->at);
     p->step_device[0] = '\0';
     if (next.step == POD_LEASE) {
         lease(p, next.holder, next.device);
-    } else if (next.step == POD_GIVE_BACK) {
+    } else if (next.step == POD_RELEASE) {
         auto_free char *path = text_fmt("/v1/leases/%" PRIu64, next.lease.number);
         log_line(LOG_INFO, "%s is given back", next.lease.id);
         ask(p, "DELETE", path, NULL, stepped);
@@ -198,7 +199,7 @@ static void looked(void *arg, int code, const char *text)
     struct plugin *p = arg;
     p->asking = NULL;
     if (code == 0)
-        (void)cards_take(p, text); /* the log says what was wrong */
+        (void)device_sync_update(p, text); /* the log says what was wrong */
     step(p);
 }
 
@@ -215,7 +216,7 @@ static void told_leases(void *arg, int code, const char *text)
     p->leases = leases;
     p->at = 0;
     p->stepped = false;
-    if (pods_need_look(&p->pods, &p->leases, &p->devices) || p->starts)
+    if (pods_need_inventory_refresh(&p->pods, &p->leases, &p->devices) || p->starts)
         ask(p, "GET", "/v1/inventory?fresh=true", NULL, looked);
     else
         step(p);
@@ -237,11 +238,11 @@ static void told_pods(void *arg, enum grpc_status status, const char *text, cons
         return;
     }
     p->silence[0] = '\0';
-    unlisted_add(p->unlisted, &pods);
+    kubelet_checkpoint_add_unlisted(p->unlisted, &pods);
     pods_done(&p->pods);
     p->pods = pods;
-    devices_again(&p->devices, &p->pods);
-    cards_show(p);
+    devices_prune(&p->devices, &p->pods);
+    device_sync_publish(p);
     ask(p, "GET", "/v1/leases", NULL, told_leases);
 }
 
@@ -251,14 +252,14 @@ static void begin(void *arg)
     struct err e = ERR_INIT;
     p->running = true;
     p->asked_us = clock_now().boot_us;
-    unlisted_read(p->unlisted);
+    kubelet_checkpoint_read(p->unlisted);
     const struct grpc_request r = { .socket = p->pod_socket,
                                     .path = "/v1.PodResourcesLister/List",
                                     .message = "",
                                     .timeout_us = KUBELET_US };
-    if (grpc_ask(p->loop, &r, told_pods, p, &p->listing, &e) >= 0)
+    if (grpc_client_call_start(p->loop, &r, told_pods, p, &p->listing, &e) >= 0)
         return;
-    if (once_new(p->silence, sizeof p->silence, e.text))
+    if (log_once_is_new(p->silence, sizeof p->silence, e.text))
         log_line(LOG_WARN,
                  "cannot reach %s, so no container gets a GPU; if the kubelet runs with "
                  "--root-dir, pass that directory as --kubelet",
@@ -266,7 +267,7 @@ static void begin(void *arg)
     end(p); /* the kubelet is away; it has all pods when it comes back */
 }
 
-void rounds_soon(struct plugin *p, int64_t span_us)
+void reconcile_schedule(struct plugin *p, int64_t span_us)
 {
     if (p->running)
         p->again = true;
@@ -274,17 +275,17 @@ void rounds_soon(struct plugin *p, int64_t span_us)
         loop_after(p->loop, &p->round, span_us);
 }
 
-void rounds_begin(struct plugin *p)
+void reconcile_start(struct plugin *p)
 {
-    p->unlisted = unlisted_new(p);
+    p->unlisted = kubelet_checkpoint_new(p);
     p->round = (struct timer){ .due = begin, .arg = p };
     loop_after(p->loop, &p->round, 0);
 }
 
-void rounds_end(struct plugin *p)
+void reconcile_stop(struct plugin *p)
 {
-    loop_stop(p->loop, &p->round);
-    unlisted_free(p->unlisted);
-    grpc_question_drop(p->listing);
-    ask_drop(p->asking);
+    loop_cancel_timer(p->loop, &p->round);
+    kubelet_checkpoint_free(p->unlisted);
+    grpc_client_call_cancel(p->listing);
+    divvyd_call_cancel(p->asking);
 }

@@ -45,10 +45,10 @@ void replicas_keep(struct device *x, const struct pods *pods, const struct time_
 
 void replicas_split_id(struct pod_device *p)
 {
-    char *mark = strstr(p->id, SHARES_NUMBER);
+    char *mark = strstr(p->id, SHARES_ID_SEPARATOR);
     if (!mark || text_starts(p->resource, SHARES_DOMAIN))
         return;
-    unsigned long number = strtoul(mark + strlen(SHARES_NUMBER), NULL, 10);
+    unsigned long number = strtoul(mark + strlen(SHARES_ID_SEPARATOR), NULL, 10);
     p->replica = number < REPLICAS_MAX ? (uint32_t)number + 1 : REPLICAS_MAX;
     *mark = '\0';
 }
@@ -56,7 +56,7 @@ void replicas_split_id(struct pod_device *p)
 struct device *replicas_find(const struct devices *d, const char *id)
 {
     char uuid[DEVICE_ID_SIZE];
-    shares_card(id, uuid);
+    gpu_shares_parent_uuid(id, uuid);
     struct device *x = devices_find(d, uuid);
     return x && x->replicas && x->resource[0] ? x : devices_find(d, id);
 }

@@ -191,8 +191,8 @@ static int take_socket(struct settings *s, const struct setting *what, const cha
                   what->option, value);
         return 0;
     }
-    auto_free char *folder = text_fmt("%.*s", (int)(len - end), value);
-    return take_kubelet(s, what, folder, e);
+    auto_free char *dir = text_fmt("%.*s", (int)(len - end), value);
+    return take_kubelet(s, what, dir, e);
 }
 
 /* As Go reads them, and with a few words more. */

@@ -23,14 +23,14 @@ bool demand_profile(const char *resource, char ret[PROFILE_NAME_SIZE])
     return true;
 }
 
-static struct demand_kind *find_kind(struct demand *d, const char *profile)
+static struct demand_entry *find_kind(struct demand *d, const char *profile)
 {
     for (size_t i = 0; i < d->count; i++)
         if (strcmp(d->kinds[i].profile, profile) == 0)
             return &d->kinds[i];
-    if (d->count == DEMAND_KINDS_MAX)
+    if (d->count == DEMAND_PROFILES_MAX)
         return NULL;
-    struct demand_kind *new = &d->kinds[d->count++];
+    struct demand_entry *new = &d->kinds[d->count++];
     text_fit(new->profile, sizeof new->profile, profile);
     new->count = 0;
     return new;
@@ -39,7 +39,7 @@ static struct demand_kind *find_kind(struct demand *d, const char *profile)
 void demand_add(struct demand *d, const char *resource, uint32_t count)
 {
     char profile[PROFILE_NAME_SIZE];
-    struct demand_kind *kind =
+    struct demand_entry *kind =
         count && demand_profile(resource, profile) ? find_kind(d, profile) : NULL;
     if (!kind)
         return;
@@ -47,10 +47,10 @@ void demand_add(struct demand *d, const char *resource, uint32_t count)
     kind->renamed = replicas_is_renamed(resource);
 }
 
-void demand_join(struct demand *d, const struct demand *more)
+void demand_merge(struct demand *d, const struct demand *more)
 {
     for (size_t i = 0; i < more->count; i++) {
-        struct demand_kind *kind = find_kind(d, more->kinds[i].profile);
+        struct demand_entry *kind = find_kind(d, more->kinds[i].profile);
         if (kind)
             kind->count += more->kinds[i].count;
     }
@@ -65,40 +65,42 @@ bool demand_has(const struct demand *d, const char *profile)
 }
 
 /* Would a job get MIG turned on there? Then a pod does, too. */
-static bool may_turn(const struct inventory_card *c)
+static bool may_turn(const struct inventory_gpu *c)
 {
-    return c->card.mig_capable && card_mode_cuts(c->mode) && !c->laid_out && !c->no_turn &&
-           !c->mode_stays && health_takes_jobs(c->health.state) && inventory_card_free(c);
+    return c->gpu.mig_capable && gpu_mode_allows_slices(c->mode) && !c->has_layout &&
+           !c->mig_needs_reboot && !c->mig_mode_blocked && health_accepts_jobs(c->health.state) &&
+           inventory_gpu_free(c);
 }
 
 /* Will it be cut for a pod at all? */
-static bool is_open(const struct inventory_card *c)
+static bool is_open(const struct inventory_gpu *c)
 {
-    return c->pool == POOL_KUBERNETES && c->card.health == CARD_OK && !c->quarantined &&
-           !c->reserved[0] && !c->no_cuts && !c->changing && (c->card.mig_now || may_turn(c));
+    return c->pool == POOL_KUBERNETES && c->gpu.health == GPU_OK && !c->quarantined &&
+           !c->reserved[0] && !c->reconfig_paused && !c->changing &&
+           (c->gpu.mig_now || may_turn(c));
 }
 
 /* ---- idle slices ---- */
 
 /* The next pod could have it. */
-static bool is_idle(const struct inventory_card *c, size_t slice)
+static bool is_idle(const struct inventory_gpu *c, size_t slice)
 {
-    const struct inventory_part *part = &c->slices[slice];
+    const struct inventory_allocation *part = &c->slices[slice];
     return part->holder.kind == HOLDER_NOBODY && !part->leaving &&
-           health_takes_jobs(part->health.state);
+           health_accepts_jobs(part->health.state);
 }
 
 /*
  * As for a job: what others have made stays, unless an administrator's layout has it. All are in use,
  * since the kubelet offers them; divvyd waits until it does not.
  */
-static bool may_go(const struct inventory_card *c, size_t slice)
+static bool may_go(const struct inventory_gpu *c, size_t slice)
 {
-    return is_idle(c, slice) && (!c->slices[slice].adopted || c->laid_out);
+    return is_idle(c, slice) && (!c->slices[slice].adopted || c->has_layout);
 }
 
 /* `gone` has a bit for each slice that may go. */
-static bool goes(const struct inventory_card *c, size_t slice, unsigned gone)
+static bool goes(const struct inventory_gpu *c, size_t slice, unsigned gone)
 {
     unsigned bit = 0;
     for (size_t i = 0; i < slice; i++)
@@ -108,15 +110,15 @@ static bool goes(const struct inventory_card *c, size_t slice, unsigned gone)
 
 /* How many there are of a kind, without those that go from the card `of`. */
 static uint32_t count_idle(const struct inventory *inv, const char *profile,
-                           const struct inventory_card *of, unsigned gone)
+                           const struct inventory_gpu *of, unsigned gone)
 {
     uint32_t n = 0;
-    for (size_t i = 0; i < inv->card_count; i++) {
-        const struct inventory_card *c = &inv->cards[i];
+    for (size_t i = 0; i < inv->gpu_count; i++) {
+        const struct inventory_gpu *c = &inv->gpus[i];
         bool other; /* spelling */
-        const struct profile *p = layout_find_profile(&c->card.board, profile, &other);
-        for (size_t k = 0; p && is_open(c) && k < c->card.slice_count; k++)
-            n += c->card.slices[k].profile_id == p->id && is_idle(c, k) &&
+        const struct profile *p = layout_find_profile(&c->gpu.gpu_model, profile, &other);
+        for (size_t k = 0; p && is_open(c) && k < c->gpu.slice_count; k++)
+            n += c->gpu.slices[k].profile_id == p->id && is_idle(c, k) &&
                  !(c == of && goes(c, k, gone));
     }
     return n;
@@ -131,13 +133,13 @@ const char *demand_missing(const struct inventory *inv, const struct demand *d)
 }
 
 /* Instances of a profile that fit on a GPU once its idle slices are removed. */
-static uint32_t count_possible(const struct inventory_card *c, const struct profile *p)
+static uint32_t count_possible(const struct inventory_gpu *c, const struct profile *p)
 {
     uint32_t n = 0;
     for (uint32_t i = 0; i < p->start_count; i++) {
         bool blocked = false;
-        for (size_t k = 0; !blocked && k < c->card.slice_count; k++) {
-            const struct slice *s = &c->card.slices[k];
+        for (size_t k = 0; !blocked && k < c->gpu.slice_count; k++) {
+            const struct slice *s = &c->gpu.slices[k];
             blocked = !is_idle(c, k) && s->start < p->starts[i] + p->units &&
                       p->starts[i] < s->start + s->units;
         }
@@ -149,15 +151,16 @@ static uint32_t count_possible(const struct inventory_card *c, const struct prof
 bool demand_may_fit(const struct inventory *inv, const struct demand *d)
 {
     uint32_t needed = 0, total = 0; /* compute slices */
-    for (size_t i = 0; i < inv->card_count; i++)
-        if (is_open(&inv->cards[i]))
-            total += inv->cards[i].card.board.slices;
+    for (size_t i = 0; i < inv->gpu_count; i++)
+        if (is_open(&inv->gpus[i]))
+            total += inv->gpus[i].gpu.gpu_model.slices;
     for (size_t k = 0; k < d->count; k++) {
         uint32_t possible = 0, size = 0;
-        for (size_t i = 0; i < inv->card_count; i++) {
-            const struct inventory_card *c = &inv->cards[i];
+        for (size_t i = 0; i < inv->gpu_count; i++) {
+            const struct inventory_gpu *c = &inv->gpus[i];
             /* The scheduler matches names exactly. */
-            const struct profile *p = board_profile_by_name(&c->card.board, d->kinds[k].profile);
+            const struct profile *p =
+                gpu_model_profile_by_name(&c->gpu.gpu_model, d->kinds[k].profile);
             if (!p || !is_open(c))
                 continue;
             possible += count_possible(c, p);
@@ -180,10 +183,10 @@ struct search {
 };
 
 /* Else the pod would wait for what goes. */
-static bool leaves_enough(const struct search *x, const struct inventory_card *c, unsigned gone)
+static bool leaves_enough(const struct search *x, const struct inventory_gpu *c, unsigned gone)
 {
     for (size_t i = 0; gone && i < x->demand->count; i++) {
-        const struct demand_kind *kind = &x->demand->kinds[i];
+        const struct demand_entry *kind = &x->demand->kinds[i];
         uint32_t left = count_idle(x->inv, kind->profile, c, gone);
         if (left < kind->count && left < count_idle(x->inv, kind->profile, NULL, 0))
             return false;
@@ -192,24 +195,24 @@ static bool leaves_enough(const struct search *x, const struct inventory_card *c
 }
 
 /* The card without the slices that go, and one more of the profile. */
-static bool try_without(const struct search *x, const struct inventory_card *c, unsigned gone)
+static bool try_without(const struct search *x, const struct inventory_gpu *c, unsigned gone)
 {
-    const struct layout_writing how = { .without = SIZE_MAX, .with = x->profile };
+    const struct layout_write_options how = { .without = SIZE_MAX, .with = x->profile };
     AUTO(layout_change) struct layout_change ch = LAYOUT_CHANGE_INIT;
     AUTO(layout_list) struct layout_list list = LAYOUT_LIST_INIT;
     AUTO(text) struct text t = TEXT_INIT;
-    auto_free struct slice *slices = mem_new((c->card.slice_count + 1) * sizeof *slices);
-    struct inventory_card less = *c;
-    less.card.slices = slices;
-    less.card.slice_count = 0;
-    for (size_t i = 0; i < c->card.slice_count; i++)
+    auto_free struct slice *slices = mem_new((c->gpu.slice_count + 1) * sizeof *slices);
+    struct inventory_gpu less = *c;
+    less.gpu.slices = slices;
+    less.gpu.slice_count = 0;
+    for (size_t i = 0; i < c->gpu.slice_count; i++)
         if (!goes(c, i, gone))
-            slices[less.card.slice_count++] = c->card.slices[i];
+            slices[less.gpu.slice_count++] = c->gpu.slices[i];
     text_add(&t, "cards:\n");
-    layout_add_card(&t, &less, &how);
+    layout_add_gpu(&t, &less, &how);
     if (layout_list_parse("a pod's layout", t.buf, t.len, &list, NULL) < 0)
         return false;
-    layout_plan(c, &list.layouts[0].wishes[0], &ch);
+    layout_plan(c, &list.layouts[0].rules[0], &ch);
     if (ch.verdict != LAYOUT_TO_DO || ch.moved)
         return false;
     text_add(x->ret, t.buf);
@@ -217,10 +220,10 @@ static bool try_without(const struct search *x, const struct inventory_card *c, 
 }
 
 /* The same without any `fewest` of its idle slices. */
-static bool try_card(const struct search *x, const struct inventory_card *c, int fewest)
+static bool try_gpu(const struct search *x, const struct inventory_gpu *c, int fewest)
 {
     size_t idle = 0;
-    for (size_t i = 0; i < c->card.slice_count; i++)
+    for (size_t i = 0; i < c->gpu.slice_count; i++)
         idle += may_go(c, i);
     idle = idle < IDLE_MAX ? idle : IDLE_MAX;
     for (unsigned gone = 0; is_open(c) && gone < 1u << idle; gone++)
@@ -235,21 +238,21 @@ bool demand_layout(const struct inventory *inv, const struct demand *d, const ch
 {
     const struct search x = { .inv = inv, .demand = d, .profile = profile, .ret = ret };
     for (int fewest = 0; fewest <= (int)IDLE_MAX; fewest++)
-        for (size_t i = 0; i < inv->card_count; i++)
-            if (inv->cards[i].card.mig_now && try_card(&x, &inv->cards[i], fewest))
+        for (size_t i = 0; i < inv->gpu_count; i++)
+            if (inv->gpus[i].gpu.mig_now && try_gpu(&x, &inv->gpus[i], fewest))
                 return true;
-    for (size_t i = 0; i < inv->card_count; i++)
-        if (!inv->cards[i].card.mig_now && try_card(&x, &inv->cards[i], 0))
+    for (size_t i = 0; i < inv->gpu_count; i++)
+        if (!inv->gpus[i].gpu.mig_now && try_gpu(&x, &inv->gpus[i], 0))
             return true;
     return false;
 }
 
 bool demand_may_change(const struct inventory *inv)
 {
-    for (size_t i = 0; i < inv->card_count; i++) {
-        const struct inventory_card *c = &inv->cards[i];
-        if (c->pool == POOL_KUBERNETES && c->card.health == CARD_OK && !c->quarantined &&
-            (c->changing || c->no_cuts || c->reserved[0]))
+    for (size_t i = 0; i < inv->gpu_count; i++) {
+        const struct inventory_gpu *c = &inv->gpus[i];
+        if (c->pool == POOL_KUBERNETES && c->gpu.health == GPU_OK && !c->quarantined &&
+            (c->changing || c->reconfig_paused || c->reserved[0]))
             return true;
     }
     return false;

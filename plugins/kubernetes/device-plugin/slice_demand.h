@@ -12,15 +12,15 @@
 #include "core/gpu/inventory.h"
 
 #define DEMAND_PREFIX "nvidia.com/mig-"
-#define DEMAND_KINDS_MAX 8u
+#define DEMAND_PROFILES_MAX 8u
 
 /* All slices that a pod needs at the same time. */
 struct demand {
-    struct demand_kind {
+    struct demand_entry {
         char profile[PROFILE_NAME_SIZE];
         uint32_t count;
         bool renamed; /* requested with REPLICAS_SUFFIX */
-    } kinds[DEMAND_KINDS_MAX];
+    } kinds[DEMAND_PROFILES_MAX];
     size_t count;
 };
 
@@ -31,7 +31,7 @@ bool demand_profile(const char *resource, char ret[PROFILE_NAME_SIZE]);
 void demand_add(struct demand *d, const char *resource, uint32_t count);
 
 /* What another one needs as well. */
-void demand_join(struct demand *d, const struct demand *more);
+void demand_merge(struct demand *d, const struct demand *more);
 bool demand_has(const struct demand *d, const char *profile);
 
 /* A profile of which too few slices are idle; NULL: the pod waits for something else. */

@@ -15,19 +15,19 @@
 #include "kubernetes/device-plugin/pending_pods.h"
 
 /* A container that waits in PreStartContainer. */
-struct start {
+struct prestart_call {
     struct plugin *plugin;
     struct grpc_call *call;
     char **ids;
     int64_t since_us;
     struct timer late;
     char why[ERR_TEXT_MAX]; /* it waits */
-    struct start *next;
+    struct prestart_call *next;
 };
 
 /* What divvyd was told last. */
-struct telling {
-    struct ask *asking;
+struct offers_state {
+    struct divvyd_call *asking;
     char *offer;
     bool basic; /* an older divvyd rejects "warning" and "containers" */
     int64_t since_us;
@@ -38,7 +38,7 @@ struct plugin {
     struct loop *loop;
     struct settings settings;
     int lock; /* the kubelet's folder, which only one of us has */
-    struct folders folder;
+    struct dir_watch dir;
     char *sockets, *pod_socket;
     bool lost, retired;
 
@@ -50,58 +50,58 @@ struct plugin {
 
     struct apiserver *api; /* NULL: there is no access */
     char *node;
-    struct numbers numbers;
-    struct telling telling;
-    struct label *label;
-    struct describe *describe; /* NULL: as api */
-    struct waiting *waiting;
+    struct allocatable numbers;
+    struct offers_state telling;
+    struct mig_config_label *label;
+    struct node_labeller *describe; /* NULL: as api */
+    struct pending_pods *waiting;
 
     /* device_sync.c */
-    struct look *look;
+    struct inventory_watch *look;
     char remark[512]; /* told already */
 
     /* reconcile.c */
-    struct unlisted *unlisted;
+    struct kubelet_checkpoint *unlisted;
     struct timer round;
-    struct grpc_question *listing;
-    struct ask *asking;
+    struct grpc_client_call *listing;
+    struct divvyd_call *asking;
     int64_t asked_us;
     size_t at;
     bool running, again; /* another one is wanted after it */
     bool stepped;
     char step_device[DEVICE_ID_SIZE];                  /* being leased */
     char refused_device[DEVICE_ID_SIZE], refusal[512]; /* the last that could not be */
-    struct start *starts;
+    struct prestart_call *starts;
     char silence[256]; /* why the kubelet does not tell of its pods; told already */
 };
 
 /* ---- plugin.c ---- */
 
 /* What the kubelet asks of any resource; the calls end in `name`. */
-endpoint_asked_fn plugin_asked;
+endpoint_handler_fn plugin_handle_request;
 
 /* ---- device_sync.c ---- */
 
-void cards_begin(struct plugin *p);
-void cards_end(struct plugin *p);
+void device_sync_start(struct plugin *p);
+void device_sync_stop(struct plugin *p);
 /* An answer to GET /v1/inventory. False: it was none. */
-bool cards_take(struct plugin *p, const char *json);
+bool device_sync_update(struct plugin *p, const char *json);
 /* Pods, devices or settings have changed: names, and the lists of all resources. */
-void cards_show(struct plugin *p);
+void device_sync_publish(struct plugin *p);
 
 /* ---- offers.c ---- */
 
 /* What may be given to pods has changed, or has not been told for a while. */
-void tell_divvyd(struct plugin *p);
-void tell_end(struct plugin *p);
+void offers_send(struct plugin *p);
+void offers_stop(struct plugin *p);
 
 /* ---- reconcile.c ---- */
 
-void rounds_begin(struct plugin *p);
-void rounds_end(struct plugin *p);
+void reconcile_start(struct plugin *p);
+void reconcile_stop(struct plugin *p);
 /* A round is wanted so soon; one that runs is followed by another. */
-void rounds_soon(struct plugin *p, int64_t span_us);
+void reconcile_schedule(struct plugin *p, int64_t span_us);
 /* A container waits from now on; takes the ids. */
-void rounds_start(struct plugin *p, struct grpc_call *call, char **ids);
+void reconcile_add_prestart(struct plugin *p, struct grpc_call *call, char **ids);
 
 #endif

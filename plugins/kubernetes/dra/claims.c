@@ -77,7 +77,7 @@ int claim_names_read(const void *message, size_t len, struct claim_names *ret, s
     return r;
 }
 
-void claims_say_plugin(const char *endpoint, struct text *ret)
+void claims_add_plugin_info(const char *endpoint, struct text *ret)
 {
     char *versions[] = { word("v1.DRAPlugin"), word("v1beta1.DRAPlugin") };
     Dra__Plugin m = DRA__PLUGIN__INIT;
@@ -89,7 +89,7 @@ void claims_say_plugin(const char *endpoint, struct text *ret)
     pack(&m.base, ret);
 }
 
-char *claims_refusal(const void *message, size_t len)
+char *claims_registration_error(const void *message, size_t len)
 {
     Dra__Registered *m = dra__registered__unpack(NULL, len, message);
     char *why = !m        ? text_dup("its message cannot be read")
@@ -146,7 +146,7 @@ int claim_read(const json_t *object, const struct claim_name *name, struct claim
     return 0;
 }
 
-bool claim_is_over(const json_t *object, const struct claim_name *name)
+bool claim_is_released(const json_t *object, const struct claim_name *name)
 {
     return strcmp(apiserver_text(object, "metadata.uid"), name->uid) != 0 ||
            !json_is_object(apiserver_value(object, "status.allocation"));
@@ -195,8 +195,8 @@ bool claim_has_lease(const char *uid, const struct lease_key *key)
 /* ---- answers ---- */
 
 /* Messages one after the other are one message with all their entries. */
-void claims_add_result(const char *uid, const struct claim *c, char *const *cdi, const char *error,
-                       struct text *ret)
+void claims_add_prepare_result(const char *uid, const struct claim *c, char *const *cdi,
+                               const char *error, struct text *ret)
 {
     Dra__Results m = DRA__RESULTS__INIT;
     Dra__Entry entry = DRA__ENTRY__INIT, *entries[] = { &entry };
@@ -227,7 +227,7 @@ void claims_add_result(const char *uid, const struct claim *c, char *const *cdi,
     pack(&m.base, ret);
 }
 
-void claims_add_end(const char *uid, const char *error, struct text *ret)
+void claims_add_unprepare_result(const char *uid, const char *error, struct text *ret)
 {
     Dra__Ends m = DRA__ENDS__INIT;
     Dra__EndEntry entry = DRA__END_ENTRY__INIT, *entries[] = { &entry };

@@ -33,9 +33,9 @@ void claim_names_done(struct claim_names *c);
 int claim_names_read(const void *message, size_t len, struct claim_names *ret, struct err *e);
 
 /* GetInfo: `endpoint` is the path of the driver's socket. Added to `ret`, as the answers below. */
-void claims_say_plugin(const char *endpoint, struct text *ret);
+void claims_add_plugin_info(const char *endpoint, struct text *ret);
 /* NotifyRegistrationStatus: NULL, or why the kubelet refused. Caller frees. */
-char *claims_refusal(const void *message, size_t len);
+char *claims_registration_error(const void *message, size_t len);
 
 /* ---- what the API server says ---- */
 
@@ -59,7 +59,7 @@ int claim_read(const json_t *object, const struct claim_name *name, struct claim
                struct err *e);
 
 /* Nobody has it any more: its object is that of another one, or has no devices. */
-bool claim_is_over(const json_t *object, const struct claim_name *name);
+bool claim_is_released(const json_t *object, const struct claim_name *name);
 /* Its path in the API server. Caller frees. */
 char *claim_path(const struct claim_name *name);
 
@@ -76,8 +76,8 @@ bool claim_has_lease(const char *uid, const struct lease_key *key);
 /* ---- answers, claim by claim ---- */
 
 /* `cdi` has a name for each device. With `error` nothing else counts. */
-void claims_add_result(const char *uid, const struct claim *c, char *const *cdi, const char *error,
-                       struct text *ret);
-void claims_add_end(const char *uid, const char *error, struct text *ret);
+void claims_add_prepare_result(const char *uid, const struct claim *c, char *const *cdi,
+                               const char *error, struct text *ret);
+void claims_add_unprepare_result(const char *uid, const char *error, struct text *ret);
 
 #endif

@@ -18,17 +18,17 @@
 
 #define ANSWER_US (20 * CLOCK_SECOND)
 #define REGISTRY "%s/plugins_registry"
-#define FOLDER "%s/plugins/" DRA_DRIVER
+#define DIR "%s/plugins/" DRA_DRIVER
 #define AWAY_US CLOCK_MINUTE /* longer than a restart, with a driver that is slow */
 
 /* ---- divvyd's cards become objects ---- */
 
-const struct inventory_card *driver_card(const struct driver *d, const char *pool)
+const struct inventory_gpu *driver_gpu(const struct driver *d, const char *pool)
 {
-    for (size_t i = 0; i < d->cards.card_count; i++) {
-        auto_free char *own = slices_pool(d->settings->node, &d->cards.cards[i]);
+    for (size_t i = 0; i < d->gpus.gpu_count; i++) {
+        auto_free char *own = resource_slices_pool_name(d->settings->node, &d->gpus.gpus[i]);
         if (strcmp(pool, own) == 0)
-            return &d->cards.cards[i];
+            return &d->gpus.gpus[i];
     }
     return NULL;
 }
@@ -36,20 +36,20 @@ const struct inventory_card *driver_card(const struct driver *d, const char *poo
 static void publish(void *arg)
 {
     struct driver *d = arg;
-    const struct slices_form *form = publish_form(d->publisher);
+    const struct resource_slices_format *form = publish_format(d->publisher);
     struct offer_rules rules = { .closed = d->away || d->taken,
                                  .leases = d->leases,
                                  .lease_count = d->lease_count };
     if (!form || !d->seen || d->retired)
         return;
-    publish_keeps(d->publisher, &rules);
+    publish_server_features(d->publisher, &rules);
     json_t *objects = json_array();
-    for (size_t i = 0; i < d->cards.card_count; i++) {
+    for (size_t i = 0; i < d->gpus.gpu_count; i++) {
         struct offers offers;
-        if (!d->cards.cards[i].card.uuid[0])
+        if (!d->gpus.gpus[i].gpu.uuid[0])
             continue;
-        offers_of_card(&d->cards.cards[i], &rules, &offers);
-        slices_of_card(&d->cards.cards[i], &offers, form, objects);
+        offers_of_gpu(&d->gpus.gpus[i], &rules, &offers);
+        resource_slices_of_gpu(&d->gpus.gpus[i], &offers, form, objects);
     }
     publish_set(d->publisher, objects);
 }
@@ -73,7 +73,7 @@ static void gone(void *arg)
 /* Else a card could be given out twice. */
 static void look_for_others(struct driver *d)
 {
-    bool taken = others_offer(d->plugins, NULL);
+    bool taken = nvidia_plugin_offers(d->plugins, NULL);
     if (taken != d->taken)
         log_line(
             taken ? LOG_WARN : LOG_NOTE, "NVIDIA's device plugin %s",
@@ -111,18 +111,18 @@ static void seen(void *arg, const char *text)
 {
     struct driver *d = arg;
     struct err e = ERR_INIT;
-    struct inventory cards;
+    struct inventory gpus;
     auto_json json_t *j = NULL;
     if (json_parse(text, strlen(text), "divvyd's answer", &j, &e) < 0 ||
-        inventory_from_json(j, &cards, &e) < 0) {
+        inventory_from_json(j, &gpus, &e) < 0) {
         log_line(LOG_ERROR, "%s", e.text);
         return;
     }
-    inventory_done(&d->cards);
-    d->cards = cards;
-    ask_drop(d->asking);
-    d->asking = ask_divvyd(d->loop, d->settings->root, "GET", "/v1/leases", NULL, ANSWER_US,
-                           told_leases, d);
+    inventory_done(&d->gpus);
+    d->gpus = gpus;
+    divvyd_call_cancel(d->asking);
+    d->asking = divvyd_call_start(d->loop, d->settings->root, "GET", "/v1/leases", NULL, ANSWER_US,
+                                  told_leases, d);
 }
 
 /* ---- the kubelet asks ---- */
@@ -139,22 +139,22 @@ static void registering(void *arg, struct grpc_call *c, const char *path, const 
     struct driver *d = arg;
     AUTO(text) struct text answer = TEXT_INIT;
     if (strcmp(call_of(path), "GetInfo") == 0) {
-        claims_say_plugin(d->calls, &answer);
+        claims_add_plugin_info(d->calls, &answer);
         sweep_begin(d->sweep); /* a new one may have forgotten what its pods had */
     } else if (strcmp(call_of(path), "NotifyRegistrationStatus") == 0) {
-        auto_free char *why = claims_refusal(message, len);
+        auto_free char *why = claims_registration_error(message, len);
         if (!why)
             log_line(LOG_NOTE, "the kubelet has registered " DRA_DRIVER);
-        else if (once_new(d->refusal, sizeof d->refusal, why))
+        else if (log_once_is_new(d->refusal, sizeof d->refusal, why))
             log_line(LOG_ERROR, "the kubelet refused " DRA_DRIVER ": %s", why);
         if (!why)
             d->refusal[0] = '\0';
-        publish_again(d->publisher); /* a new one has deleted our objects */
+        publish_recheck_features(d->publisher); /* a new one has deleted our objects */
     } else {
         grpc_fail(c, GRPC_UNIMPLEMENTED, "there is no such call");
         return;
     }
-    grpc_answer(c, answer.buf, answer.len);
+    grpc_respond(c, answer.buf, answer.len);
 }
 
 static void asked(void *arg, struct grpc_call *c, const char *path, const void *message, size_t len)
@@ -170,9 +170,9 @@ static void asked(void *arg, struct grpc_call *c, const char *path, const void *
 
 static int serve_calls(struct driver *d, struct err *e)
 {
-    auto_free char *folder = text_fmt(FOLDER, d->settings->kubelet);
+    auto_free char *dir = text_fmt(DIR, d->settings->kubelet);
     grpc_server_close(take_ptr(d->at_calls));
-    int r = file_mkdirs(folder, 0750, e); /* it may have been removed with the socket */
+    int r = file_mkdirs(dir, 0750, e); /* it may have been removed with the socket */
     if (r < 0)
         return r;
     (void)unlink(d->calls); /* of one that was killed: we have the lock */
@@ -191,27 +191,27 @@ static int serve(struct driver *d, struct err *e)
     return r;
 }
 
-static void look_at_folders(void *arg)
+static void look_at_dirs(void *arg)
 {
     struct driver *d = arg;
     struct err e = ERR_INIT;
     auto_free char *registry = text_fmt(REGISTRY, d->settings->kubelet);
-    d->lost = !folder_is_at(d->lock, d->plugins) || access(registry, F_OK) < 0;
+    d->lost = !dir_is_at(d->lock, d->plugins) || access(registry, F_OK) < 0;
     if (d->lost)
         return;
     int r = serve(d, &e);
-    if (once_new(d->trouble, sizeof d->trouble, r < 0 ? e.text : "") && r < 0)
+    if (log_once_is_new(d->trouble, sizeof d->trouble, r < 0 ? e.text : "") && r < 0)
         log_line(LOG_ERROR, "%s", e.text);
 }
 
-static int take_folder(struct driver *d, struct err *e)
+static int take_dir(struct driver *d, struct err *e)
 {
     const char *kubelet = d->settings->kubelet;
-    auto_free char *folder = text_fmt(FOLDER, kubelet);
+    auto_free char *dir = text_fmt(DIR, kubelet);
     auto_free char *registry = text_fmt(REGISTRY, kubelet);
-    d->calls = text_fmt("%s/dra.sock", folder);
+    d->calls = text_fmt("%s/dra.sock", dir);
     d->registry = text_fmt("%s/" DRA_DRIVER "-reg.sock", registry);
-    d->plugins = folders_device_plugins(kubelet, KUBELET_DEVICE_PLUGINS);
+    d->plugins = kubelet_device_plugin_dir(kubelet, KUBELET_DEVICE_PLUGINS);
     d->lock = open(d->plugins, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     if (d->lock < 0)
         return err_sys(e, "no kubelet has its folder at %s (--kubelet names another)", d->plugins);
@@ -222,9 +222,9 @@ static int take_folder(struct driver *d, struct err *e)
             kubelet);
     if (access(registry, F_OK) < 0)
         return err_sys(e, "cannot use %s (--kubelet must name the kubelet's --root-dir)", registry);
-    int r = file_mkdirs(folder, 0750, e);
+    int r = file_mkdirs(dir, 0750, e);
     if (r == 0)
-        folders_watch(&d->folders, d->loop, (const char *const[]){ registry, folder, NULL });
+        dir_watch_start(&d->dirs, d->loop, (const char *const[]){ registry, dir, NULL });
     return r;
 }
 
@@ -237,13 +237,13 @@ int driver_open(struct loop *l, const struct driver_settings *s, struct apiserve
                           .api = api,
                           .lock = -1,
                           .late = { .due = gone, .arg = d },
-                          .folders = { .changed = look_at_folders, .arg = d } };
-    int r = take_folder(d, e);
+                          .dirs = { .changed = look_at_dirs, .arg = d } };
+    int r = take_dir(d, e);
     if (r == 0) {
-        const struct publisher_user user = { .known = publish, .serves = serves, .arg = d };
+        const struct publisher_callbacks user = { .known = publish, .serves = serves, .arg = d };
         d->publisher = publish_new(l, api, s->node, s->evict, &user);
         d->sweep = sweep_new(l, api, s->root);
-        d->look = look_new(l, s->root, seen, d);
+        d->look = inventory_watch_new(l, s->root, seen, d);
         r = serve(d, e);
     }
     if (r < 0)
@@ -279,13 +279,13 @@ void driver_close(struct driver *d)
         (void)unlink(d->calls);
     grpc_server_close(d->at_registry);
     grpc_server_close(d->at_calls);
-    loop_stop(d->loop, &d->late);
-    look_free(d->look);
-    ask_drop(d->asking);
+    loop_cancel_timer(d->loop, &d->late);
+    inventory_watch_free(d->look);
+    divvyd_call_cancel(d->asking);
     publish_free(d->publisher);
     sweep_free(d->sweep);
-    inventory_done(&d->cards);
-    folders_leave(&d->folders);
+    inventory_done(&d->gpus);
+    dir_watch_stop(&d->dirs);
     if (d->lock >= 0)
         (void)close(d->lock);
     free(d->leases);

@@ -22,7 +22,7 @@ struct sweep {
     struct apiserver *api;
     const char *root;
     struct timer again;
-    struct ask *asking;
+    struct divvyd_call *asking;
     struct apiserver_call *reading;
     json_t *leases; /* divvyd's answer */
     size_t at;      /* in there */
@@ -66,7 +66,7 @@ static void given_back(void *arg, int code, const char *text)
 static void give_back(struct sweep *s)
 {
     auto_free char *path = text_fmt("/v1/leases/%" PRIu64, s->lease);
-    s->asking = ask_divvyd(s->loop, s->root, "DELETE", path, NULL, ANSWER_US, given_back, s);
+    s->asking = divvyd_call_start(s->loop, s->root, "DELETE", path, NULL, ANSWER_US, given_back, s);
 }
 
 static void told_slices(void *arg, int code, json_t *answer, const char *why)
@@ -86,11 +86,11 @@ static void told_claim(void *arg, int code, json_t *object, const char *why)
     (void)why;
     s->reading = NULL;
     if (code == -ENOENT) /* this one, or all of them, as with a server that has DRA switched off? */
-        s->reading =
-            apiserver_ask(s->api, "GET", DRA_API "/resourceslices?limit=1", NULL, told_slices, s);
+        s->reading = apiserver_request(s->api, "GET", DRA_API "/resourceslices?limit=1", NULL,
+                                       told_slices, s);
     else if (code < 0)
         fail(s); /* nobody knows */
-    else if (claim_is_over(object, &s->claim))
+    else if (claim_is_released(object, &s->claim))
         give_back(s);
     else
         next(s);
@@ -114,7 +114,7 @@ static void next(struct sweep *s)
             continue;
         auto_free char *path = claim_path(&s->claim);
         s->lease = l.id;
-        s->reading = apiserver_ask(s->api, "GET", path, NULL, told_claim, s);
+        s->reading = apiserver_request(s->api, "GET", path, NULL, told_claim, s);
         return;
     }
     end(s);
@@ -135,8 +135,8 @@ static void begin(void *arg)
 {
     struct sweep *s = arg;
     if (!s->asking && !s->reading)
-        s->asking =
-            ask_divvyd(s->loop, s->root, "GET", "/v1/leases", NULL, ANSWER_US, told_leases, s);
+        s->asking = divvyd_call_start(s->loop, s->root, "GET", "/v1/leases", NULL, ANSWER_US,
+                                      told_leases, s);
 }
 
 void sweep_begin(struct sweep *s)
@@ -161,9 +161,9 @@ void sweep_free(struct sweep *s)
 {
     if (!s)
         return;
-    loop_stop(s->loop, &s->again);
-    ask_drop(s->asking);
-    apiserver_drop(s->reading);
+    loop_cancel_timer(s->loop, &s->again);
+    divvyd_call_cancel(s->asking);
+    apiserver_cancel(s->reading);
     json_decref(s->leases);
     claim_name_done(&s->claim);
     free(s);

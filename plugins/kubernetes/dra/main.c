@@ -39,7 +39,7 @@ static const struct argp_option options[] = {
 
 struct arguments {
     struct driver_settings settings;
-    struct apiserver_place place;
+    struct apiserver_config place;
     bool classes, verbose;
 };
 
@@ -89,17 +89,17 @@ static int fail(const struct err *e, int status)
 static int print_classes(void)
 {
     struct err e = ERR_INIT;
-    AUTO(field_words) struct field_words keys = { 0 };
-    auto_free struct board *b = mem_new(sizeof *b);
+    AUTO(field_strings) struct field_strings keys = { 0 };
+    auto_free struct gpu_model *b = mem_new(sizeof *b);
     auto_json json_t *list = json_object();
     json_t *items = json_array();
-    int r = board_keys(&keys, &e);
+    int r = gpu_model_keys(&keys, &e);
     for (size_t i = 0; r == 0 && i < keys.count; i++) {
-        r = board_find(keys.words[i], b, &e);
+        r = gpu_model_find(keys.words[i], b, &e);
         if (r == 0)
-            slices_add_classes(b, items);
+            device_classes_add(b, items);
     }
-    json_add(items, slices_any_mig_class());
+    json_add(items, device_class_any_mig());
     json_put_text(list, "apiVersion", "v1");
     json_put_text(list, "kind", "List");
     json_put(list, "items", items);
@@ -164,13 +164,13 @@ static int run(const struct arguments *a, struct err *e)
     if (r == 0)
         loop_watch(&life.loop, &life.signals, EPOLLIN);
     while (r == 0 && !life.over && !(life.ending && driver_is_retired(life.driver))) {
-        loop_turn(&life.loop);
+        loop_iterate(&life.loop);
         if (driver_is_lost(life.driver))
             r = err_set(e, -ENOENT, "the kubelet's folder was removed");
     }
     driver_close(life.driver);
     apiserver_close(api);
-    loop_leave(&life.loop, &life.signals);
+    loop_unwatch(&life.loop, &life.signals);
     loop_close(&life.loop);
     (void)close(life.signals.fd);
     return r;
@@ -204,7 +204,7 @@ int main(int argc, char **argv)
     const char *named = getenv("NODE_NAME");
     auto_free char *node = NULL;
     if (node_name(a.settings.node ? a.settings.node : named, &node, &e) < 0 ||
-        ask_check(a.settings.root, &e) < 0)
+        divvyd_check_socket_path(a.settings.root, &e) < 0)
         return fail(&e, 2);
     a.settings.node = node;
     return run(&a, &e) < 0 ? fail(&e, EXIT_FAILURE) : EXIT_SUCCESS;

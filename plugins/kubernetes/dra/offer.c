@@ -30,12 +30,13 @@ static void name_offer(const struct profile *p, uint32_t start, char ret[OFFER_N
     text_fit(ret, OFFER_NAME_SIZE, p ? t.buf : WHOLE);
 }
 
-int offer_find(const struct inventory_card *c, const char *name, struct part *ret, struct err *e)
+int offer_find(const struct inventory_gpu *c, const char *name, struct allocation *ret,
+               struct err *e)
 {
-    const struct board *b = &c->card.board;
+    const struct gpu_model *b = &c->gpu.gpu_model;
     char own[OFFER_NAME_SIZE];
     if (strcmp(name, WHOLE) == 0) {
-        *ret = part_of_card(&c->card);
+        *ret = allocation_of_gpu(&c->gpu);
         return 0;
     }
     for (uint32_t i = 0; i < b->profile_count; i++)
@@ -44,10 +45,10 @@ int offer_find(const struct inventory_card *c, const char *name, struct part *re
             name_offer(p, p->starts[k], own);
             if (strcmp(name, own) != 0)
                 continue;
-            *ret = part_to_cut(&c->card, p, p->starts[k], p->units);
+            *ret = allocation_of_planned_slice(&c->gpu, p, p->starts[k], p->units);
             return 0;
         }
-    return err_set(e, -ENOENT, "gpu%u has no slice %.64s", c->card.ordinal, name);
+    return err_set(e, -ENOENT, "gpu%u has no slice %.64s", c->gpu.ordinal, name);
 }
 
 /* ---- counters ---- */
@@ -57,7 +58,7 @@ enum sum { SUM_COMPUTE, SUM_DECODERS, SUM_ENCODERS, SUM_JPEGS, SUM_OFAS, SUMS };
 
 static const char *const sum_names[SUMS] = { "compute", "decoders", "encoders", "jpegs", "ofas" };
 
-static uint32_t sum_of_board(const struct board *b, uint32_t sum)
+static uint32_t sum_of_gpu_model(const struct gpu_model *b, uint32_t sum)
 {
     const uint32_t sums[SUMS] = { b->slices, b->decoders, b->encoders, b->jpegs, b->ofas };
     return sums[sum];
@@ -76,11 +77,11 @@ static uint32_t sum_taken(const struct occupancy *o, uint32_t sum)
 }
 
 /* Must the number of its instances be counted, or do places and sums allow no more anyway? */
-static bool is_numbered(const struct board *b, const struct profile *p)
+static bool is_numbered(const struct gpu_model *b, const struct profile *p)
 {
     bool more = p->max && p->start_count > p->max;
     for (uint32_t i = 0; i < SUMS; i++) {
-        uint32_t each = sum_of_profile(p, i), all = sum_of_board(b, i);
+        uint32_t each = sum_of_profile(p, i), all = sum_of_gpu_model(b, i);
         more = more && !(each && all && all / each <= p->max);
     }
     return more;
@@ -92,14 +93,14 @@ struct counted {
     const struct profile *profile;
 };
 
-static bool counted_at(const struct board *b, uint32_t index, struct counted *ret)
+static bool counted_at(const struct gpu_model *b, uint32_t index, struct counted *ret)
 {
     uint32_t at = b->units;
     *ret = (struct counted){ .unit = index, .sum = SUMS };
     if (index < at)
         return true;
     for (uint32_t i = 0; i < SUMS; i++)
-        if (sum_of_board(b, i) && at++ == index) {
+        if (sum_of_gpu_model(b, i) && at++ == index) {
             *ret = (struct counted){ .unit = UINT32_MAX, .sum = i };
             return true;
         }
@@ -111,38 +112,39 @@ static bool counted_at(const struct board *b, uint32_t index, struct counted *re
     return false;
 }
 
-static uint32_t board_has(const struct board *b, const struct counted *c)
+static uint32_t gpu_model_has(const struct gpu_model *b, const struct counted *c)
 {
-    return c->profile ? c->profile->max : c->sum < SUMS ? sum_of_board(b, c->sum) : 1;
+    return c->profile ? c->profile->max : c->sum < SUMS ? sum_of_gpu_model(b, c->sum) : 1;
 }
 
-static uint32_t is_taken(const struct board *b, const struct occupancy *o, const struct counted *c)
+static uint32_t is_taken(const struct gpu_model *b, const struct occupancy *o,
+                         const struct counted *c)
 {
     if (c->profile)
         return o->instances[c->profile - b->profiles];
     return c->sum < SUMS ? sum_taken(o, c->sum) : o->units >> c->unit & 1;
 }
 
-uint32_t offer_takes(const struct inventory_card *c, const struct offer *o, uint32_t index)
+uint32_t offer_counter_usage(const struct inventory_gpu *c, const struct offer *o, uint32_t index)
 {
-    const struct board *b = &c->card.board;
+    const struct gpu_model *b = &c->gpu.gpu_model;
     struct counted counted;
     struct occupancy alone = { 0 };
     if (o->stays || !counted_at(b, index, &counted))
         return 0;
     if (!o->profile)
-        return board_has(b, &counted);
+        return gpu_model_has(b, &counted);
     occupancy_add(&alone, b, o->profile, o->start);
     return is_taken(b, &alone, &counted);
 }
 
-static void count(const struct board *b, const struct occupancy *stays, struct offers *ret)
+static void count(const struct gpu_model *b, const struct occupancy *stays, struct offers *ret)
 {
     struct counted c;
     for (uint32_t i = 0; i < COUNTERS_MAX && counted_at(b, i, &c); i++) {
         AUTO(text) struct text name = TEXT_INIT;
         struct counter *new = &ret->counters[ret->counter_count++];
-        uint32_t all = board_has(b, &c), taken = is_taken(b, stays, &c);
+        uint32_t all = gpu_model_has(b, &c), taken = is_taken(b, stays, &c);
         if (c.profile) {
             text_add(&name, "number-");
             name_profile(c.profile, &name);
@@ -159,7 +161,7 @@ static void count(const struct board *b, const struct occupancy *stays, struct o
 /* ---- what is offered ---- */
 
 struct offering {
-    const struct inventory_card *card;
+    const struct inventory_gpu *gpu;
     const struct offer_rules *rules;
     struct occupancy stays; /* what no pod can have cut away */
     uint32_t sick;          /* units */
@@ -177,18 +179,18 @@ static bool has_claim(const struct offer_rules *rules, const struct holder *h)
 
 static enum offer_state state_of(const struct offering *x, uint32_t units)
 {
-    const struct inventory_card *c = x->card;
-    enum card_closed closed = inventory_card_closed_next(c, CLOSED_POOL);
-    if (closed == CLOSED_HEALTH || !health_takes_jobs(c->health.state) || x->sick & units)
-        return OFFER_SICK;
-    return closed == CARD_OPEN && !x->rules->closed ? OFFER_WELL : OFFER_CLOSED;
+    const struct inventory_gpu *c = x->gpu;
+    enum gpu_closed_reason closed = inventory_gpu_closed_next(c, CLOSED_POOL);
+    if (closed == CLOSED_HEALTH || !health_accepts_jobs(c->health.state) || x->sick & units)
+        return OFFER_UNHEALTHY;
+    return closed == GPU_OPEN && !x->rules->closed ? OFFER_HEALTHY : OFFER_CLOSED;
 }
 
 static void add(struct offering *x, const struct profile *p, uint32_t start, bool stays, bool held)
 {
     struct offer o = { .profile = p, .start = start, .stays = stays, .held = held };
     o.state = state_of(x, p ? occupancy_mask(p, start) : UINT32_MAX);
-    bool closed = x->card->pool != POOL_KUBERNETES || (o.state && !x->rules->taints);
+    bool closed = x->gpu->pool != POOL_KUBERNETES || (o.state && !x->rules->taints);
     if ((closed && !held) || x->ret->count == OFFERS_MAX)
         return;
     name_offer(p, start, o.name);
@@ -196,34 +198,34 @@ static void add(struct offering *x, const struct profile *p, uint32_t start, boo
 }
 
 /* The mode that a card has, or could have once it is empty. */
-static bool may_have_mig(const struct inventory_card *c, bool on)
+static bool may_have_mig(const struct inventory_gpu *c, bool on)
 {
     bool never = c->mode == (on ? MODE_WHOLE : MODE_SLICES);
-    return !never && (c->card.mig_now == on || !(c->no_turn || c->mode_stays));
+    return !never && (c->gpu.mig_now == on || !(c->mig_needs_reboot || c->mig_mode_blocked));
 }
 
 /* The slices of one GPU instance, which lie side by side; returns the next one. */
 static size_t add_instance(struct offering *x, size_t first)
 {
-    const struct inventory_card *c = x->card;
-    const struct slice *s = &c->card.slices[first];
-    const struct profile *p = board_profile_by_id(&c->card.board, s->profile_id);
+    const struct inventory_gpu *c = x->gpu;
+    const struct slice *s = &c->gpu.slices[first];
+    const struct profile *p = gpu_model_profile_by_id(&c->gpu.gpu_model, s->profile_id);
     bool held = false, others = !p, kept = !x->cuts;
     size_t i = first;
-    for (; i < c->card.slice_count && c->card.slices[i].start == s->start; i++) {
-        const struct inventory_part *part = &c->slices[i];
+    for (; i < c->gpu.slice_count && c->gpu.slices[i].start == s->start; i++) {
+        const struct inventory_allocation *part = &c->slices[i];
         bool claim = has_claim(x->rules, &part->holder);
         held = held || claim;
         others = others || (part->holder.kind != HOLDER_NOBODY && !claim);
         others = others || (part->leaving && !claim);
         kept = kept || part->adopted || (part->in_use && !claim);
-        if (!health_takes_jobs(part->health.state))
+        if (!health_accepts_jobs(part->health.state))
             x->sick |= ((UINT32_C(1) << s->units) - 1) << s->start;
     }
     if (!others && !kept)
         return i;
     if (p)
-        occupancy_add(&x->stays, &c->card.board, p, s->start);
+        occupancy_add(&x->stays, &c->gpu.gpu_model, p, s->start);
     else
         occupancy_add_units(&x->stays, s->start, s->units);
     if (p && (held || (!others && s->full && i == first + 1)))
@@ -234,10 +236,10 @@ static size_t add_instance(struct offering *x, size_t first)
 /* Is there a slice of a claim in that place? */
 static bool is_held(const struct offering *x, const struct profile *p, uint32_t start)
 {
-    const struct card *card = &x->card->card;
-    for (size_t i = 0; i < card->slice_count; i++)
-        if (card->slices[i].profile_id == p->id && card->slices[i].start == start &&
-            has_claim(x->rules, &x->card->slices[i].holder))
+    const struct gpu *gpu = &x->gpu->gpu;
+    for (size_t i = 0; i < gpu->slice_count; i++)
+        if (gpu->slices[i].profile_id == p->id && gpu->slices[i].start == start &&
+            has_claim(x->rules, &x->gpu->slices[i].holder))
             return true;
     return false;
 }
@@ -247,17 +249,17 @@ static bool is_held(const struct offering *x, const struct profile *p, uint32_t 
  * leaves the most room for others.
  */
 static uint32_t sort_places(const struct offering *x, const struct profile *p,
-                            uint32_t ret[BOARD_UNITS_MAX])
+                            uint32_t ret[GPU_MODEL_UNITS_MAX])
 {
-    const struct board *b = &x->card->card.board;
-    uint32_t rooms[BOARD_UNITS_MAX], count = 0;
+    const struct gpu_model *b = &x->gpu->gpu.gpu_model;
+    uint32_t rooms[GPU_MODEL_UNITS_MAX], count = 0;
     for (uint32_t i = 0; i < p->start_count; i++) {
         struct occupancy with = x->stays;
         uint32_t at = count;
         if (!occupancy_fits(&x->stays, b, p, p->starts[i]))
             continue;
         occupancy_add(&with, b, p, p->starts[i]);
-        uint32_t room = occupancy_room(&with, b);
+        uint32_t room = occupancy_free_placements(&with, b);
         for (; at && rooms[at - 1] < room; at--) {
             rooms[at] = rooms[at - 1];
             ret[at] = ret[at - 1];
@@ -271,32 +273,32 @@ static uint32_t sort_places(const struct offering *x, const struct profile *p,
 
 static void add_places(struct offering *x)
 {
-    const struct board *b = &x->card->card.board;
+    const struct gpu_model *b = &x->gpu->gpu.gpu_model;
     for (uint32_t i = 0; i < b->profile_count; i++) {
         const struct profile *p = &b->profiles[i];
-        uint32_t starts[BOARD_UNITS_MAX], count = sort_places(x, p, starts);
+        uint32_t starts[GPU_MODEL_UNITS_MAX], count = sort_places(x, p, starts);
         for (uint32_t k = 0; k < count; k++)
             add(x, p, starts[k], false, is_held(x, p, starts[k]));
     }
 }
 
-void offers_of_card(const struct inventory_card *c, const struct offer_rules *rules,
-                    struct offers *ret)
+void offers_of_gpu(const struct inventory_gpu *c, const struct offer_rules *rules,
+                   struct offers *ret)
 {
-    const struct board *b = &c->card.board;
-    struct offering x = { .card = c, .rules = rules, .ret = ret };
+    const struct gpu_model *b = &c->gpu.gpu_model;
+    struct offering x = { .gpu = c, .rules = rules, .ret = ret };
     bool held = has_claim(rules, &c->holder);
-    bool cuttable = c->card.mig_capable && b->profile_count;
-    bool changes = rules->counters && !c->laid_out && !c->no_cuts;
+    bool cuttable = c->gpu.mig_capable && b->profile_count;
+    bool changes = rules->counters && !c->has_layout && !c->reconfig_paused;
     ret->count = ret->counter_count = 0;
     if (c->holder.kind != HOLDER_NOBODY && !held)
         return; /* somebody else has all of it */
     x.cuts = cuttable && changes && may_have_mig(c, true);
-    for (size_t i = 0; c->card.mig_now && i < c->card.slice_count;)
+    for (size_t i = 0; c->gpu.mig_now && i < c->gpu.slice_count;)
         i = add_instance(&x, i);
     if (x.cuts)
         add_places(&x);
-    bool whole = may_have_mig(c, false) && !x.stays.units && (!c->card.mig_now || changes);
+    bool whole = may_have_mig(c, false) && !x.stays.units && (!c->gpu.mig_now || changes);
     if (held || whole)
         add(&x, NULL, 0, !x.cuts, held);
     if (x.cuts)

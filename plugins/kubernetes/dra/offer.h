@@ -26,9 +26,9 @@
 #define COUNTERS_MAX 32u    /* the same */
 
 enum offer_state {
-    OFFER_WELL = 0,
+    OFFER_HEALTHY = 0,
     OFFER_CLOSED, /* takes nobody new for now: maintenance, a new layout */
-    OFFER_SICK,
+    OFFER_UNHEALTHY,
 };
 
 struct offer {
@@ -60,13 +60,14 @@ struct offer_rules {
 };
 
 /* `ret` borrows from the card. */
-void offers_of_card(const struct inventory_card *c, const struct offer_rules *rules,
-                    struct offers *ret);
+void offers_of_gpu(const struct inventory_gpu *c, const struct offer_rules *rules,
+                   struct offers *ret);
 
 /* How much of the counter at `index` an offer takes. */
-uint32_t offer_takes(const struct inventory_card *c, const struct offer *o, uint32_t index);
+uint32_t offer_counter_usage(const struct inventory_gpu *c, const struct offer *o, uint32_t index);
 
 /* The part that an offer's name means. -ENOENT: this card has no such part. */
-int offer_find(const struct inventory_card *c, const char *name, struct part *ret, struct err *e);
+int offer_find(const struct inventory_gpu *c, const char *name, struct allocation *ret,
+               struct err *e);
 
 #endif

@@ -30,11 +30,11 @@ struct preparing {
     size_t at;          /* the claim */
     struct claim claim; /* as the API server has it */
     bool read;
-    struct part part; /* the device that is leased now */
-    char **cdi;       /* of its devices so far */
+    struct allocation part; /* the device that is leased now */
+    char **cdi;             /* of its devices so far */
     size_t cdi_count;
     struct apiserver_call *reading;
-    struct ask *asking;
+    struct divvyd_call *asking;
     struct timer again, late;
     char why[ERR_TEXT_MAX]; /* it is not done yet */
     struct text answer;
@@ -58,10 +58,10 @@ static void forget_claim(struct preparing *p)
 static void preparing_free(void *arg)
 {
     struct preparing *p = arg;
-    loop_stop(p->driver->loop, &p->again);
-    loop_stop(p->driver->loop, &p->late);
-    apiserver_drop(p->reading);
-    ask_drop(p->asking);
+    loop_cancel_timer(p->driver->loop, &p->again);
+    loop_cancel_timer(p->driver->loop, &p->late);
+    apiserver_cancel(p->reading);
+    divvyd_call_cancel(p->asking);
     forget_claim(p);
     claim_names_done(&p->names);
     text_done(&p->answer);
@@ -76,9 +76,9 @@ static void finish(struct preparing *p, const char *error)
         log_line(LOG_WARN, "claim %s/%s %s: %s", n->space, n->name,
                  p->back ? "still has its slices" : "has no slice yet", error);
     if (p->back)
-        claims_add_end(n->uid, error, &p->answer);
+        claims_add_unprepare_result(n->uid, error, &p->answer);
     else
-        claims_add_result(n->uid, &p->claim, p->cdi, error, &p->answer);
+        claims_add_prepare_result(n->uid, &p->claim, p->cdi, error, &p->answer);
     forget_claim(p);
     if (p->at < p->names.count) {
         loop_after(p->driver->loop, &p->again, 0);
@@ -88,14 +88,14 @@ static void finish(struct preparing *p, const char *error)
     struct grpc_call *call = p->call;
     p->answer = (struct text)TEXT_INIT;
     preparing_free(p);
-    grpc_answer(call, answer.buf, answer.len);
+    grpc_respond(call, answer.buf, answer.len);
 }
 
 static void late(void *arg)
 {
     struct preparing *p = arg;
-    apiserver_drop(take_ptr(p->reading));
-    ask_drop(take_ptr(p->asking));
+    apiserver_cancel(take_ptr(p->reading));
+    divvyd_call_cancel(take_ptr(p->asking));
     for (size_t left = p->names.count - p->at; left; left--) {
         char why[ERR_TEXT_MAX];
         memcpy(why, p->why, sizeof why);
@@ -110,10 +110,10 @@ static void try_again(struct preparing *p, const char *why)
 }
 
 static void ask(struct preparing *p, const char *method, const char *path, const char *json,
-                ask_told_fn *told)
+                divvyd_response_fn *told)
 {
-    p->asking = ask_divvyd(p->driver->loop, p->driver->settings->root, method, path, json, WHOLE_US,
-                           told, p);
+    p->asking = divvyd_call_start(p->driver->loop, p->driver->settings->root, method, path, json,
+                                  WHOLE_US, told, p);
 }
 
 /* ---- slices for a claim ---- */
@@ -129,9 +129,9 @@ static bool is_described(const struct preparing *p, const char *name)
 static void given_back(void *arg, int code, const char *text);
 
 /* A claim may be used again, and get another device; its lease is still that of the first one. */
-static bool is_other(const struct part *a, const struct part *b)
+static bool is_other(const struct allocation *a, const struct allocation *b)
 {
-    return a->kind != b->kind || strcmp(a->card_uuid, b->card_uuid) != 0 ||
+    return a->kind != b->kind || strcmp(a->gpu_uuid, b->gpu_uuid) != 0 ||
            a->profile_id != b->profile_id || a->start != b->start;
 }
 
@@ -181,7 +181,7 @@ static void lease(struct preparing *p)
     size_t len = strlen(p->claim.pod);
     claim_lease_id(n->uid, p->cdi_count, id);
     pod = text_dup(len > JOB_NAME_MAX ? p->claim.pod + len - JOB_NAME_MAX : p->claim.pod);
-    part_add_text(&part, &p->part);
+    allocation_add_text(&part, &p->part);
     json_put_text(holder, "kind", "kubernetes");
     json_put_text(holder, "id", id);
     json_put_text(holder, "name", pod);
@@ -203,13 +203,13 @@ static void next_device(struct preparing *p)
         finish(p, NULL);
         return;
     }
-    const struct inventory_card *card = driver_card(p->driver, device->pool);
+    const struct inventory_gpu *gpu = driver_gpu(p->driver, device->pool);
     if (device->admin)
         finish(p, "adminAccess is not supported; divvy gpus shows who uses which slice");
-    else if (!card)
+    else if (!gpu)
         try_again(p,
                   p->driver->seen ? "its card is not there" : "divvyd has not told of the cards");
-    else if (offer_find(card, device->name, &p->part, &e) < 0)
+    else if (offer_find(gpu, device->name, &p->part, &e) < 0)
         finish(p, e.text);
     else
         lease(p);
@@ -283,7 +283,7 @@ static void next(void *arg)
         next_device(p);
     } else {
         auto_free char *path = claim_path(&p->names.list[p->at]);
-        p->reading = apiserver_ask(p->driver->api, "GET", path, NULL, told_claim, p);
+        p->reading = apiserver_request(p->driver->api, "GET", path, NULL, told_claim, p);
     }
 }
 
@@ -298,7 +298,7 @@ void prepare_begin(struct driver *d, struct grpc_call *c, const void *message, s
     }
     if (!names.count) {
         claim_names_done(&names);
-        grpc_answer(c, "", 0);
+        grpc_respond(c, "", 0);
         return;
     }
     struct preparing *p = mem_new(sizeof *p);
@@ -310,7 +310,7 @@ void prepare_begin(struct driver *d, struct grpc_call *c, const void *message, s
                              .late = { .due = late, .arg = p },
                              .why = "divvyd or the API server does not answer",
                              .answer = TEXT_INIT };
-    grpc_keep(c, preparing_free, p);
+    grpc_on_cancel(c, preparing_free, p);
     loop_after(d->loop, &p->late, WHOLE_US);
     next(p);
 }

@@ -19,8 +19,8 @@
 struct publisher {
     struct loop *loop;
     struct apiserver *api;
-    struct publisher_user user;
-    struct slices_form form;
+    struct publisher_callbacks user;
+    struct resource_slices_format form;
     char *node_uid;
     bool asked_node, sampled; /* both are known */
     bool counters, taints;    /* are kept */
@@ -65,7 +65,7 @@ static void later(struct publisher *p)
 
 static void fail(struct publisher *p, const char *why)
 {
-    if (once_new(p->trouble, sizeof p->trouble, why))
+    if (log_once_is_new(p->trouble, sizeof p->trouble, why))
         log_line(LOG_WARN, "cannot publish the cards: %s", why);
     later(p);
 }
@@ -110,7 +110,7 @@ static void told_sample(void *arg, int code, json_t *answer, const char *why)
         fail(p, why);
     } else {
         fine(p);
-        learn(p, slices_have_counters(answer), slices_have_taints(answer));
+        learn(p, resource_slices_have_counters(answer), resource_slices_have_taints(answer));
         step(p);
     }
 }
@@ -164,12 +164,12 @@ static void lose(struct publisher *p, const json_t *object)
     p->lost = text_dup(apiserver_text(object, "metadata.uid"));
 }
 
-static void news(void *arg, enum apiserver_news what, json_t *object)
+static void news(void *arg, enum apiserver_event what, json_t *object)
 {
     struct publisher *p = arg;
-    if (what == APISERVER_IS)
+    if (what == APISERVER_UPDATED)
         keep(p, object);
-    else if (what == APISERVER_GONE)
+    else if (what == APISERVER_DELETED)
         lose(p, object);
     else
         p->listed = true;
@@ -195,8 +195,9 @@ static void told_written(void *arg, int code, json_t *answer, const char *why)
         fail(p, why);
     } else {
         const json_t *asked = wanted_of(p, name);
-        bool counters = !slices_have_counters(asked) || slices_have_counters(answer);
-        bool taints = !slices_have_taints(asked) || slices_have_taints(answer);
+        bool counters =
+            !resource_slices_have_counters(asked) || resource_slices_have_counters(answer);
+        bool taints = !resource_slices_have_taints(asked) || resource_slices_have_taints(answer);
         fine(p);
         keep(p, answer);
         if (!counters || !taints)
@@ -238,20 +239,20 @@ static bool write_one(struct publisher *p, const json_t *wanted)
     const json_t *old = json_object_get(p->there, name_of(wanted));
     json_int_t most = newest(p, wanted);
     bool behind = old && generation(old) < most;
-    if (old && slices_same(old, wanted) && !behind)
+    if (old && resource_slices_equal(old, wanted) && !behind)
         return false;
     auto_json json_t *new = json_deep_copy(wanted);
     json_put(apiserver_value(new, "spec.pool"), "generation",
              json_integer(behind || (!old && most) ? most : most + 1));
     p->writing = text_dup(name_of(wanted));
     if (!old) {
-        p->call = apiserver_ask(p->api, "POST", SLICES, new, told_written, p);
+        p->call = apiserver_request(p->api, "POST", SLICES, new, told_written, p);
         return true;
     }
     auto_free char *path = text_fmt(SLICES "/%s", p->writing);
     json_put_text(json_object_get(new, "metadata"), "resourceVersion",
                   apiserver_text(old, "metadata.resourceVersion"));
-    p->call = apiserver_ask(p->api, "PUT", path, new, told_written, p);
+    p->call = apiserver_request(p->api, "PUT", path, new, told_written, p);
     return true;
 }
 
@@ -264,7 +265,7 @@ static void write_next(struct publisher *p)
             continue;
         auto_free char *path = text_fmt(SLICES "/%s", name);
         p->writing = text_dup(name);
-        p->call = apiserver_ask(p->api, "DELETE", path, NULL, told_deleted, p);
+        p->call = apiserver_request(p->api, "DELETE", path, NULL, told_deleted, p);
         return;
     }
     bool early = false;
@@ -290,10 +291,10 @@ static void step(void *arg)
         return;
     if (!p->asked_node) {
         auto_free char *path = text_fmt("/api/v1/nodes/%s", p->form.node);
-        p->call = apiserver_ask(p->api, "GET", path, NULL, told_node, p);
+        p->call = apiserver_request(p->api, "GET", path, NULL, told_node, p);
     } else if (!p->sampled) {
-        auto_json json_t *sample = slices_sample(&p->form);
-        p->call = apiserver_ask(p->api, "POST", SLICES "?dryRun=All", sample, told_sample, p);
+        auto_json json_t *sample = resource_slices_sample(&p->form);
+        p->call = apiserver_request(p->api, "POST", SLICES "?dryRun=All", sample, told_sample, p);
     } else if (p->listed && p->wanted) {
         write_next(p);
     }
@@ -310,7 +311,7 @@ static void still_early(void *arg)
 /* ---- its life ---- */
 
 struct publisher *publish_new(struct loop *l, struct apiserver *api, const char *node, bool evict,
-                              const struct publisher_user *user)
+                              const struct publisher_callbacks *user)
 {
     struct publisher *p = mem_new(sizeof *p);
     auto_free char *path =
@@ -325,7 +326,7 @@ struct publisher *publish_new(struct loop *l, struct apiserver *api, const char 
                              .again = { .due = step, .arg = p },
                              .early = { .due = still_early, .arg = p },
                              .wait_us = AGAIN_US };
-    p->watch = apiserver_follow(api, path, news, p);
+    p->watch = apiserver_watch_start(api, path, news, p);
     step(p);
     return p;
 }
@@ -334,10 +335,10 @@ void publish_free(struct publisher *p)
 {
     if (!p)
         return;
-    apiserver_drop(p->call);
-    apiserver_unfollow(p->watch);
-    loop_stop(p->loop, &p->again);
-    loop_stop(p->loop, &p->early);
+    apiserver_cancel(p->call);
+    apiserver_watch_stop(p->watch);
+    loop_cancel_timer(p->loop, &p->again);
+    loop_cancel_timer(p->loop, &p->early);
     json_decref(p->there);
     json_decref(p->wanted);
     free(p->node_uid);
@@ -346,12 +347,12 @@ void publish_free(struct publisher *p)
     free(p);
 }
 
-const struct slices_form *publish_form(const struct publisher *p)
+const struct resource_slices_format *publish_format(const struct publisher *p)
 {
     return p->sampled ? &p->form : NULL;
 }
 
-void publish_keeps(const struct publisher *p, struct offer_rules *ret)
+void publish_server_features(const struct publisher *p, struct offer_rules *ret)
 {
     ret->counters = p->counters;
     ret->taints = p->taints;
@@ -370,7 +371,7 @@ bool publish_is_done(const struct publisher *p)
     return p->done;
 }
 
-void publish_again(struct publisher *p)
+void publish_recheck_features(struct publisher *p)
 {
     p->sampled = p->asked_node = p->form.apart = false;
     step(p);

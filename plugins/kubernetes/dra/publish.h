@@ -9,11 +9,11 @@
  * are watched, and made again; but only once it knows its driver: it turns away a pod that comes
  * earlier ("DRA driver gpu.divvy is not registered"), and tries again after more than a minute.
  *
- *     const struct publisher_user user = { .known = known, .serves = serves, .arg = me };
+ *     const struct publisher_callbacks user = { .known = known, .serves = serves, .arg = me };
  *     struct publisher *p = publish_new(loop, api, "n1", false, &user);
  *     static void known(void *arg)         // what the server keeps is known, or has changed
  *     {
- *         publish_set(p, objects);         // for publish_form(p), and what publish_keeps says
+ *         publish_set(p, objects);         // for publish_format(p), and what publish_server_features says
  *     }
  */
 #ifndef DIVVY_KUBERNETES_DRA_PUBLISH_H
@@ -24,7 +24,7 @@
 
 struct publisher;
 
-struct publisher_user {
+struct publisher_callbacks {
     void (*known)(void *arg);  /* is called in the loop */
     bool (*serves)(void *arg); /* would the kubelet bring us a pod that came now? */
     void *arg;
@@ -32,14 +32,14 @@ struct publisher_user {
 
 /* `node` is borrowed for as long as this lives. */
 struct publisher *publish_new(struct loop *l, struct apiserver *api, const char *node, bool evict,
-                              const struct publisher_user *user);
+                              const struct publisher_callbacks *user);
 /* The objects stay. NULL is fine. */
 void publish_free(struct publisher *p);
 
 /* NULL: nobody knows yet what the server keeps. */
-const struct slices_form *publish_form(const struct publisher *p);
+const struct resource_slices_format *publish_format(const struct publisher *p);
 /* Fills in what the server keeps; the leases are the caller's. */
-void publish_keeps(const struct publisher *p, struct offer_rules *ret);
+void publish_server_features(const struct publisher *p, struct offer_rules *ret);
 
 /* These are wanted from now on, and no others; a list, which is taken. */
 void publish_set(struct publisher *p, json_t *take_objects);
@@ -47,6 +47,6 @@ void publish_set(struct publisher *p, json_t *take_objects);
 bool publish_is_done(const struct publisher *p);
 
 /* A kubelet has started, perhaps after an upgrade: asks again what the server keeps. */
-void publish_again(struct publisher *p);
+void publish_recheck_features(struct publisher *p);
 
 #endif

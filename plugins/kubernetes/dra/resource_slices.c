@@ -20,11 +20,11 @@ static void add_small(struct text *t, const char *s)
         text_addf(t, "%c", *s >= 'A' && *s <= 'Z' ? *s + 32 : *s == '/' ? '-' : *s);
 }
 
-char *slices_pool(const char *node, const struct inventory_card *c)
+char *resource_slices_pool_name(const char *node, const struct inventory_gpu *c)
 {
     struct text t = TEXT_INIT;
     text_addf(&t, "%s/", node);
-    add_small(&t, c->card.uuid);
+    add_small(&t, c->gpu.uuid);
     return text_take(&t);
 }
 
@@ -62,21 +62,21 @@ static void put_attribute(json_t *attributes, const char *name, const char *text
 
 /* ---- a device ---- */
 
-static json_t *attributes_of(const struct card *c, const struct offer *o)
+static json_t *attributes_of(const struct gpu *c, const struct offer *o)
 {
     json_t *a = json_object();
     put_attribute(a, "type", o->profile ? "mig" : "gpu");
-    put_attribute(a, "productName", c->board.name);
+    put_attribute(a, "productName", c->gpu_model.name);
     put_attribute(a, o->profile ? "parentUUID" : "uuid", c->uuid);
     put_attribute(a, "profile", o->profile ? o->profile->name : "none"); /* a missing one ends a
                                                                             selector in an error */
     return a;
 }
 
-static json_t *capacity_of(const struct card *c, const struct offer *o)
+static json_t *capacity_of(const struct gpu *c, const struct offer *o)
 {
     const struct profile *p = o->profile;
-    const struct board *b = &c->board;
+    const struct gpu_model *b = &c->gpu_model;
     auto_free char *memory = quantity(p ? p->mem_bytes : c->mem_total_bytes);
     json_t *all = json_object();
     put_value(all, "memory", memory);
@@ -93,8 +93,8 @@ static json_t *taint(enum offer_state state, bool evict)
 {
     json_t *t = json_object();
     json_put_text(t, "key", TAINT);
-    json_put_text(t, "value", state == OFFER_SICK ? "sick" : "closed");
-    json_put_text(t, "effect", state == OFFER_SICK && evict ? "NoExecute" : "NoSchedule");
+    json_put_text(t, "value", state == OFFER_UNHEALTHY ? "sick" : "closed");
+    json_put_text(t, "effect", state == OFFER_UNHEALTHY && evict ? "NoExecute" : "NoSchedule");
     return t;
 }
 
@@ -107,21 +107,21 @@ static json_t *consumption(json_t *take_counters)
     return list;
 }
 
-static json_t *device_of(const struct inventory_card *c, const struct offers *all,
+static json_t *device_of(const struct inventory_gpu *c, const struct offers *all,
                          const struct offer *o, bool evict)
 {
     json_t *d = json_object(), *counters = json_object();
     json_put_text(d, "name", o->name);
-    json_put(d, "attributes", attributes_of(&c->card, o));
-    json_put(d, "capacity", capacity_of(&c->card, o));
+    json_put(d, "attributes", attributes_of(&c->gpu, o));
+    json_put(d, "capacity", capacity_of(&c->gpu, o));
     for (uint32_t i = 0; i < all->counter_count; i++)
-        if (offer_takes(c, o, i))
-            put_number(counters, all->counters[i].name, offer_takes(c, o, i));
+        if (offer_counter_usage(c, o, i))
+            put_number(counters, all->counters[i].name, offer_counter_usage(c, o, i));
     if (json_object_size(counters))
         json_put(d, "consumesCounters", consumption(counters));
     else
         json_decref(counters);
-    if (o->state != OFFER_WELL) {
+    if (o->state != OFFER_HEALTHY) {
         json_t *taints = json_array();
         json_add(taints, taint(o->state, evict));
         json_put(d, "taints", taints);
@@ -144,7 +144,7 @@ static json_t *shared_counters(const struct offers *o)
 
 /* ---- an object ---- */
 
-static json_t *owner(const struct slices_form *form)
+static json_t *owner(const struct resource_slices_format *form)
 {
     json_t *one = json_object(), *list = json_array();
     json_put_text(one, "apiVersion", "v1");
@@ -165,8 +165,8 @@ static char *sum_of(const json_t *spec)
     return text_fmt("%016" PRIx64, sum);
 }
 
-static json_t *object_of(const struct slices_form *form, const char *pool, const char *kind,
-                         unsigned count, json_t *take_spec)
+static json_t *object_of(const struct resource_slices_format *form, const char *pool,
+                         const char *kind, unsigned count, json_t *take_spec)
 {
     json_t *o = json_object(), *meta = json_object(), *notes = json_object(), *in = json_object();
     AUTO(text) struct text name = TEXT_INIT;
@@ -191,10 +191,10 @@ static json_t *object_of(const struct slices_form *form, const char *pool, const
     return o;
 }
 
-void slices_of_card(const struct inventory_card *c, const struct offers *o,
-                    const struct slices_form *form, json_t *ret)
+void resource_slices_of_gpu(const struct inventory_gpu *c, const struct offers *o,
+                            const struct resource_slices_format *form, json_t *ret)
 {
-    auto_free char *pool = slices_pool(form->node, c);
+    auto_free char *pool = resource_slices_pool_name(form->node, c);
     json_t *devices = json_array(), *spec = json_object();
     bool apart = form->apart && o->counter_count;
     for (uint32_t i = 0; i < o->count; i++)
@@ -216,21 +216,20 @@ void slices_of_card(const struct inventory_card *c, const struct offers *o,
 
 /* ---- what a server keeps ---- */
 
-json_t *slices_sample(const struct slices_form *form)
+json_t *resource_slices_sample(const struct resource_slices_format *form)
 {
     static const struct offer_rules rules = { .counters = true, .taints = true };
-    struct inventory_card c = { .card.uuid = "sample",
-                                .pool = POOL_KUBERNETES,
-                                .quarantined = true };
+    struct inventory_gpu c = { .gpu.uuid = "sample", .pool = POOL_KUBERNETES, .quarantined = true };
     struct offers offers;
     json_t *list = json_array();
-    c.card.mig_capable = true;
-    c.card.board = (struct board){ .name = "sample", .units = 1, .slices = 1, .profile_count = 1 };
-    c.card.board.profiles[0] =
+    c.gpu.mig_capable = true;
+    c.gpu.gpu_model =
+        (struct gpu_model){ .name = "sample", .units = 1, .slices = 1, .profile_count = 1 };
+    c.gpu.gpu_model.profiles[0] =
         (struct profile){ .name = "1g.1gb", .slices = 1, .units = 1, .max = 1, .start_count = 1 };
     c.mode = MODE_AUTO;
-    offers_of_card(&c, &rules, &offers);
-    slices_of_card(&c, &offers, form, list);
+    offers_of_gpu(&c, &rules, &offers);
+    resource_slices_of_gpu(&c, &offers, form, list);
     json_t *last = json_incref(json_array_get(list, json_array_size(list) - 1));
     json_decref(list);
     return last;
@@ -250,13 +249,13 @@ static bool a_device_has(const json_t *object, const char *member)
     return false;
 }
 
-bool slices_have_counters(const json_t *object)
+bool resource_slices_have_counters(const json_t *object)
 {
     return json_array_size(spec_of(object, "sharedCounters")) ||
            a_device_has(object, "consumesCounters");
 }
 
-bool slices_have_taints(const json_t *object)
+bool resource_slices_have_taints(const json_t *object)
 {
     return a_device_has(object, "taints");
 }
@@ -267,7 +266,7 @@ static const char *kept_sum(const json_t *object)
     return json_string_value(json_object_get(notes, SUM));
 }
 
-bool slices_same(const json_t *a, const json_t *b)
+bool resource_slices_equal(const json_t *a, const json_t *b)
 {
     const char *one = kept_sum(a);
     return one && text_same(one, kept_sum(b));
@@ -305,7 +304,7 @@ static bool has_class(const json_t *items, const json_t *class)
     return false;
 }
 
-void slices_add_classes(const struct board *b, json_t *ret)
+void device_classes_add(const struct gpu_model *b, json_t *ret)
 {
     if (!json_array_size(ret))
         json_add(ret, class_of("gpu", "type", "gpu"));
@@ -321,7 +320,7 @@ void slices_add_classes(const struct board *b, json_t *ret)
     }
 }
 
-json_t *slices_any_mig_class(void)
+json_t *device_class_any_mig(void)
 {
     json_t *class = class_of("mig", "type", "mig");
     (void)json_object_del(json_object_get(class, "spec"), "extendedResourceName"); /* it exists */

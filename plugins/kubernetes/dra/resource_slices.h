@@ -18,7 +18,7 @@
 #define DRA_API "/apis/resource.k8s.io/v1"
 
 /* For whom, and in which form. */
-struct slices_form {
+struct resource_slices_format {
     const char *node;
     const char *node_uid; /* its objects go with it; "": not known */
     bool apart;           /* counters in an object of their own */
@@ -26,29 +26,29 @@ struct slices_form {
 };
 
 /* "NODE/gpu-8932f937-…". Caller frees. */
-char *slices_pool(const char *node, const struct inventory_card *c);
+char *resource_slices_pool_name(const char *node, const struct inventory_gpu *c);
 
 /* Adds the card's objects to the list `ret`. Nothing where nothing is offered. */
-void slices_of_card(const struct inventory_card *c, const struct offers *o,
-                    const struct slices_form *form, json_t *ret);
+void resource_slices_of_gpu(const struct inventory_gpu *c, const struct offers *o,
+                            const struct resource_slices_format *form, json_t *ret);
 
 /* A small one that is never stored, to learn what an API server keeps. New reference. */
-json_t *slices_sample(const struct slices_form *form);
+json_t *resource_slices_sample(const struct resource_slices_format *form);
 
 /* What is there of a sample, or of any of ours. */
-bool slices_have_counters(const json_t *object);
-bool slices_have_taints(const json_t *object);
+bool resource_slices_have_counters(const json_t *object);
+bool resource_slices_have_taints(const json_t *object);
 
 /* Do both say the same, whatever the server made of one of them? */
-bool slices_same(const json_t *a, const json_t *b);
+bool resource_slices_equal(const json_t *a, const json_t *b);
 
 /*
  * Adds the DeviceClasses for a board that are not in the list yet: one for each profile, and first
  * that for whole cards. Pods name them, or "nvidia.com/mig-1g.10gb" as a resource.
  */
-void slices_add_classes(const struct board *b, json_t *ret);
+void device_classes_add(const struct gpu_model *b, json_t *ret);
 
 /* The DeviceClass divvy-mig: a slice of any profile, for claims only. Caller owns it. */
-json_t *slices_any_mig_class(void);
+json_t *device_class_any_mig(void);
 
 #endif

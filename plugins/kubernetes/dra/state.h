@@ -15,7 +15,7 @@ struct driver {
     const struct driver_settings *settings;
     struct apiserver *api;
     int lock; /* the kubelet's folder for plugins, which only one of us has */
-    struct folders folders;
+    struct dir_watch dirs;
     char *registry, *calls; /* paths of the sockets */
     char *plugins;          /* the kubelet's device plugin directory */
     struct grpc_server *at_registry, *at_calls;
@@ -23,9 +23,9 @@ struct driver {
     char refusal[256]; /* the kubelet's, told already */
     char trouble[256]; /* with the sockets, told already */
 
-    struct look *look;
-    struct ask *asking; /* for leases */
-    struct inventory cards;
+    struct inventory_watch *look;
+    struct divvyd_call *asking; /* for leases */
+    struct inventory gpus;
     bool seen;         /* the cards are known */
     bool away;         /* divvyd has not answered for long */
     bool taken;        /* NVIDIA's device plugin offers the cards */
@@ -37,7 +37,7 @@ struct driver {
 };
 
 /* The card behind a pool's name, or NULL. */
-const struct inventory_card *driver_card(const struct driver *d, const char *pool);
+const struct inventory_gpu *driver_gpu(const struct driver *d, const char *pool);
 
 /* ---- prepare.c ---- */
 

@@ -52,7 +52,7 @@ static int watch_socket(CURL *easy, curl_socket_t fd, int what, void *arg, void 
     (void)easy;
     if (what == CURL_POLL_REMOVE) {
         if (wire)
-            loop_leave(a->loop, &wire->watch);
+            loop_unwatch(a->loop, &wire->watch);
         free(wire);
         return 0;
     }
@@ -71,7 +71,7 @@ static int set_timeout(CURLM *multi, long ms, void *arg)
     struct apiserver *a = arg;
     (void)multi;
     if (ms < 0)
-        loop_stop(a->loop, &a->timeout);
+        loop_cancel_timer(a->loop, &a->timeout);
     else
         loop_after(a->loop, &a->timeout, ms * 1000);
     return 0;
@@ -205,7 +205,7 @@ static void begin(struct apiserver_call *c)
 }
 
 static struct apiserver_call *call_new(struct apiserver *a, const char *method, const char *path,
-                                       apiserver_told_fn *told, void *arg)
+                                       apiserver_response_fn *told, void *arg)
 {
     static const char *const methods[] = { "GET", "POST", "PUT", "PATCH", "DELETE" };
     struct apiserver_call *c = mem_new(sizeof *c);
@@ -231,8 +231,8 @@ static void set_body(struct apiserver_call *c, const json_t *body)
     c->list = json_is_array(body);
 }
 
-struct apiserver_call *apiserver_ask(struct apiserver *a, const char *method, const char *path,
-                                     const json_t *body, apiserver_told_fn *told, void *arg)
+struct apiserver_call *apiserver_request(struct apiserver *a, const char *method, const char *path,
+                                         const json_t *body, apiserver_response_fn *told, void *arg)
 {
     struct apiserver_call *c = call_new(a, method, path, told, arg);
     set_body(c, body);
@@ -240,8 +240,8 @@ struct apiserver_call *apiserver_ask(struct apiserver *a, const char *method, co
     return c;
 }
 
-struct apiserver_call *apiserver_change(struct apiserver *a, const char *path,
-                                        apiserver_change_fn *change, apiserver_told_fn *told,
+struct apiserver_call *apiserver_update(struct apiserver *a, const char *path,
+                                        apiserver_update_fn *change, apiserver_response_fn *told,
                                         void *arg)
 {
     struct apiserver_call *c = call_new(a, "GET", path, told, arg);
@@ -251,7 +251,8 @@ struct apiserver_call *apiserver_change(struct apiserver *a, const char *path,
 }
 
 struct apiserver_call *apiserver_stream(struct apiserver *a, const char *path,
-                                        apiserver_line_fn *line, apiserver_told_fn *told, void *arg)
+                                        apiserver_line_fn *line, apiserver_response_fn *told,
+                                        void *arg)
 {
     struct apiserver_call *c = call_new(a, "GET", path, told, arg);
     c->line = line;
@@ -260,7 +261,8 @@ struct apiserver_call *apiserver_stream(struct apiserver *a, const char *path,
 }
 
 struct apiserver_call *apiserver_page(struct apiserver *a, const char *path,
-                                      apiserver_line_fn *item, apiserver_told_fn *told, void *arg)
+                                      apiserver_line_fn *item, apiserver_response_fn *told,
+                                      void *arg)
 {
     struct apiserver_call *c = call_new(a, "GET", path, told, arg);
     c->line = item;
@@ -269,7 +271,7 @@ struct apiserver_call *apiserver_page(struct apiserver *a, const char *path,
     return c;
 }
 
-void apiserver_drop(struct apiserver_call *c)
+void apiserver_cancel(struct apiserver_call *c)
 {
     if (!c)
         return;
@@ -352,9 +354,9 @@ static void finish(struct apiserver_call *c)
     int code = understand(c, &answer, &e);
     if (change(c, code, answer))
         return;
-    apiserver_told_fn *told = c->told;
+    apiserver_response_fn *told = c->told;
     void *arg = c->arg;
-    apiserver_drop(c);
+    apiserver_cancel(c);
     told(arg, code, answer, e.text);
 }
 
@@ -415,7 +417,7 @@ const char *apiserver_namespace(const struct apiserver *a)
     return a->login.space;
 }
 
-int apiserver_open(struct loop *l, const struct apiserver_place *place, struct apiserver **ret,
+int apiserver_open(struct loop *l, const struct apiserver_config *place, struct apiserver **ret,
                    struct err *e)
 {
     struct apiserver_login login = APISERVER_LOGIN_INIT;
@@ -445,12 +447,12 @@ void apiserver_close(struct apiserver *a)
     if (!a)
         return;
     while (a->watches)
-        apiserver_unfollow(a->watches);
+        apiserver_watch_stop(a->watches);
     while (a->calls)
-        apiserver_drop(a->calls);
+        apiserver_cancel(a->calls);
     (void)curl_multi_cleanup(a->multi); /* of NULL, too */
-    loop_stop(a->loop, &a->timeout);
-    loop_stop(a->loop, &a->work);
+    loop_cancel_timer(a->loop, &a->timeout);
+    loop_cancel_timer(a->loop, &a->work);
     apiserver_login_done(&a->login);
     free(a);
 }

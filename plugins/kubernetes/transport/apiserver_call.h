@@ -26,7 +26,7 @@ struct apiserver_login {
     {                                                                                              \
         .url = NULL, .files = { -1, -1, -1 }                                                       \
     }
-int apiserver_login_read(const struct apiserver_place *place, struct apiserver_login *ret,
+int apiserver_login_read(const struct apiserver_config *place, struct apiserver_login *ret,
                          struct err *e);
 void apiserver_login_done(struct apiserver_login *l);
 
@@ -60,19 +60,20 @@ struct apiserver_call {
     bool splits;             /* the response is a list: `in` gets its items, `envelope` the rest */
     struct list_split split;
     struct text envelope;
-    apiserver_change_fn *change;
+    apiserver_update_fn *change;
     unsigned tries;
-    apiserver_told_fn *told;
+    apiserver_response_fn *told;
     void *arg;
 };
 
-/* As apiserver_ask with GET; each line of the answer is told while it comes, and the end as well. */
+/* As apiserver_request with GET; each line of the answer is told while it comes, and the end as well. */
 struct apiserver_call *apiserver_stream(struct apiserver *a, const char *path,
-                                        apiserver_line_fn *line, apiserver_told_fn *told,
+                                        apiserver_line_fn *line, apiserver_response_fn *told,
                                         void *arg);
 
 /* The same for one page of a list: `item` gets each item, then `told` gets the list's metadata. */
 struct apiserver_call *apiserver_page(struct apiserver *a, const char *path,
-                                      apiserver_line_fn *item, apiserver_told_fn *told, void *arg);
+                                      apiserver_line_fn *item, apiserver_response_fn *told,
+                                      void *arg);
 
 #endif

@@ -30,12 +30,12 @@ void apiserver_login_done(struct apiserver_login *l)
 
 /* ---- a pod's surroundings ---- */
 
-static int read_account(struct apiserver_login *l, const char *folder, struct err *e)
+static int read_account(struct apiserver_login *l, const char *dir, struct err *e)
 {
     const char *host = getenv("KUBERNETES_SERVICE_HOST"), *port = getenv("KUBERNETES_SERVICE_PORT");
-    auto_free char *space = text_fmt("%s/namespace", folder);
-    l->token_file = text_fmt("%s/token", folder);
-    l->ca = text_fmt("%s/ca.crt", folder);
+    auto_free char *space = text_fmt("%s/namespace", dir);
+    l->token_file = text_fmt("%s/token", dir);
+    l->ca = text_fmt("%s/ca.crt", dir);
     if (!host || !host[0] || access(l->token_file, R_OK) < 0)
         return err_set(e, -ENOENT,
                        "no API server of Kubernetes is named, and this is no pod with a service "
@@ -205,7 +205,7 @@ static int read_config(struct apiserver_login *l, const char *path, struct err *
 
 /* ---- one of them ---- */
 
-int apiserver_login_read(const struct apiserver_place *place, struct apiserver_login *ret,
+int apiserver_login_read(const struct apiserver_config *place, struct apiserver_login *ret,
                          struct err *e)
 {
     struct apiserver_login l = APISERVER_LOGIN_INIT;

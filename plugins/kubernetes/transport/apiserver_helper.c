@@ -22,10 +22,10 @@ struct errand {
     struct apiserver *server;
     struct errand *next;
     uint64_t n;
-    char *follow;            /* NULL: a question */
-    char *match;             /* of a watch */
-    apiserver_told_fn *told; /* of a question */
-    apiserver_news_fn *news; /* of a watch */
+    char *follow;                /* NULL: a question */
+    char *match;                 /* of a watch */
+    apiserver_response_fn *told; /* of a question */
+    apiserver_event_fn *news;    /* of a watch */
     void *arg;
     bool lost; /* the program ended before it answered */
 };
@@ -50,7 +50,7 @@ static struct far *far_of(struct apiserver *a)
 
 static void hang_up(struct far *f)
 {
-    loop_leave(f->server.loop, &f->wire);
+    loop_unwatch(f->server.loop, &f->wire);
     if (f->wire.fd >= 0)
         (void)close(f->wire.fd); /* and it ends */
     f->wire.fd = -1;
@@ -89,7 +89,7 @@ static bool start(struct far *f)
         return true;
     if (socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, ends) < 0)
         return false;
-    int r = run_spawn(argv, NULL, (const int[]){ ends[1], -1 }, 2, NULL, &e);
+    int r = subprocess_spawn(argv, NULL, (const int[]){ ends[1], -1 }, 2, NULL, &e);
     (void)close(ends[1]);
     f->wire.fd = ends[0];
     if (r < 0) {
@@ -152,7 +152,7 @@ static void forget(struct errand *x)
 
 static void answer(struct errand *x, int code, json_t *object, const char *why)
 {
-    apiserver_told_fn *told = x->told;
+    apiserver_response_fn *told = x->told;
     void *arg = x->arg;
     forget(x);
     told(arg, code, object, why);
@@ -165,7 +165,7 @@ static void hear(struct far *f, json_t *j)
     int news = (int)json_integer_value(json_object_get(j, "news")),
         code = (int)json_integer_value(json_object_get(j, "code"));
     if (x && x->follow) /* null of JSON is nothing here */
-        x->news(x->arg, (enum apiserver_news)news, json_is_null(object) ? NULL : object);
+        x->news(x->arg, (enum apiserver_event)news, json_is_null(object) ? NULL : object);
     else if (x)
         answer(x, code, json_is_null(answered) ? NULL : answered, apiserver_text(j, "why"));
 }
@@ -235,7 +235,7 @@ static void tell_lost(void *arg)
         return;
     x->lost = false;
     loop_after(f->server.loop, &f->lost, 0);
-    answer(x, -EHOSTDOWN, NULL, APISERVER_FAR_PROGRAM " ended, and asks no more");
+    answer(x, -EHOSTDOWN, NULL, APISERVER_HELPER_PROGRAM " ended, and asks no more");
 }
 
 static struct errand *add(struct apiserver *a, void *arg)
@@ -259,8 +259,8 @@ static void give_up(struct errand *x)
     forget(x);
 }
 
-struct apiserver_call *apiserver_ask(struct apiserver *a, const char *method, const char *path,
-                                     const json_t *body, apiserver_told_fn *told, void *arg)
+struct apiserver_call *apiserver_request(struct apiserver *a, const char *method, const char *path,
+                                         const json_t *body, apiserver_response_fn *told, void *arg)
 {
     struct errand *x = add(a, arg);
     x->told = told;
@@ -268,21 +268,21 @@ struct apiserver_call *apiserver_ask(struct apiserver *a, const char *method, co
     return (struct apiserver_call *)x;
 }
 
-void apiserver_drop(struct apiserver_call *c)
+void apiserver_cancel(struct apiserver_call *c)
 {
     if (c)
         give_up((struct errand *)c);
 }
 
-struct apiserver_watch *apiserver_follow(struct apiserver *a, const char *path,
-                                         apiserver_news_fn *news, void *arg)
+struct apiserver_watch *apiserver_watch_start(struct apiserver *a, const char *path,
+                                              apiserver_event_fn *news, void *arg)
 {
-    return apiserver_follow_matching(a, path, "", news, arg);
+    return apiserver_watch_start_matching(a, path, "", news, arg);
 }
 
-struct apiserver_watch *apiserver_follow_matching(struct apiserver *a, const char *path,
-                                                  const char *match, apiserver_news_fn *news,
-                                                  void *arg)
+struct apiserver_watch *apiserver_watch_start_matching(struct apiserver *a, const char *path,
+                                                       const char *match, apiserver_event_fn *news,
+                                                       void *arg)
 {
     struct errand *x = add(a, arg);
     x->match = text_dup(match);
@@ -292,7 +292,7 @@ struct apiserver_watch *apiserver_follow_matching(struct apiserver *a, const cha
     return (struct apiserver_watch *)x;
 }
 
-void apiserver_unfollow(struct apiserver_watch *w)
+void apiserver_watch_stop(struct apiserver_watch *w)
 {
     if (w)
         give_up((struct errand *)w);
@@ -316,13 +316,13 @@ static char *find_program(void)
     char self[4096];
     ssize_t n = readlink("/proc/self/exe", self, sizeof self);
     const char *slash = n > 0 ? memrchr(self, '/', (size_t)n) : NULL;
-    auto_free char *beside = text_fmt("%.*s/" APISERVER_FAR_PROGRAM,
+    auto_free char *beside = text_fmt("%.*s/" APISERVER_HELPER_PROGRAM,
                                       slash ? (int)(slash - self) : 1, slash ? self : ".");
     return access(beside, X_OK) == 0 ? take_ptr(beside)
-                                     : text_dup(DIVVY_LIBEXECDIR "/" APISERVER_FAR_PROGRAM);
+                                     : text_dup(DIVVY_LIBEXECDIR "/" APISERVER_HELPER_PROGRAM);
 }
 
-int apiserver_open(struct loop *l, const struct apiserver_place *place, struct apiserver **ret,
+int apiserver_open(struct loop *l, const struct apiserver_config *place, struct apiserver **ret,
                    struct err *e)
 {
     struct apiserver_login login = APISERVER_LOGIN_INIT;
@@ -353,9 +353,9 @@ void apiserver_close(struct apiserver *a)
     hang_up(f);
     while (f->errands)
         forget(f->errands);
-    loop_stop(a->loop, &f->idle);
-    loop_stop(a->loop, &f->lost);
-    loop_stop(a->loop, &f->resume);
+    loop_cancel_timer(a->loop, &f->idle);
+    loop_cancel_timer(a->loop, &f->lost);
+    loop_cancel_timer(a->loop, &f->resume);
     apiserver_login_done(&a->login);
     text_done(&f->in);
     text_done(&f->out);

@@ -14,11 +14,11 @@
  *     {"n": 1, "code": 0, "answer": {…}, "why": ""}                           told
  *     {"n": 2, "news": 0, "object": {…}}
  *
- * apiserver_change is not there: who needs it reads, and writes with the version that it read.
+ * apiserver_update is not there: who needs it reads, and writes with the version that it read.
  */
 #ifndef DIVVY_KUBERNETES_TRANSPORT_APISERVER_HELPER_H
 #define DIVVY_KUBERNETES_TRANSPORT_APISERVER_HELPER_H
 
-#define APISERVER_FAR_PROGRAM "divvy-kubernetes-asks"
+#define APISERVER_HELPER_PROGRAM "divvy-kubernetes-asks"
 
 #endif

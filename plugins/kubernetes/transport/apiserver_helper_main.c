@@ -72,7 +72,7 @@ static void told(void *arg, int code, json_t *answer, const char *why)
     forget(x);
 }
 
-static void heard(void *arg, enum apiserver_news news, json_t *object)
+static void heard(void *arg, enum apiserver_event news, json_t *object)
 {
     struct errand *x = arg;
     json_t *j = json_object();
@@ -89,8 +89,8 @@ static void drop(struct far *f, uint64_t n)
         x = x->next;
     if (!x)
         return; /* its answer is on the way */
-    apiserver_drop(x->call);
-    apiserver_unfollow(x->watch);
+    apiserver_cancel(x->call);
+    apiserver_watch_stop(x->watch);
     forget(x);
 }
 
@@ -107,10 +107,11 @@ static void obey(struct far *f, const json_t *j)
     *x = (struct errand){ .far = f, .n = n, .next = f->errands };
     f->errands = x;
     if (follow[0])
-        x->watch = apiserver_follow_matching(f->api, follow, apiserver_text(j, "match"), heard, x);
+        x->watch =
+            apiserver_watch_start_matching(f->api, follow, apiserver_text(j, "match"), heard, x);
     else
-        x->call = apiserver_ask(f->api, apiserver_text(j, "method"), apiserver_text(j, "path"),
-                                json_is_null(body) ? NULL : body, told, x);
+        x->call = apiserver_request(f->api, apiserver_text(j, "method"), apiserver_text(j, "path"),
+                                    json_is_null(body) ? NULL : body, told, x);
 }
 
 static void ready(void *arg, uint32_t events)
@@ -137,19 +138,19 @@ int main(int argc, char **argv)
 {
     struct far f = { .in = TEXT_INIT, .wire = { .fd = STDIN_FILENO, .ready = ready, .arg = &f } };
     struct err e = ERR_INIT;
-    log_init(APISERVER_FAR_PROGRAM, LOG_NOTE);
+    log_init(APISERVER_HELPER_PROGRAM, LOG_NOTE);
     if (argc != 3) {
         log_line(LOG_ERROR, "divvy-device-plugin starts this program; it is of no use by itself");
         return 2;
     }
-    const struct apiserver_place place = { .kubeconfig = argv[1][0] ? argv[1] : NULL,
-                                           .url = argv[2][0] ? argv[2] : NULL };
+    const struct apiserver_config place = { .kubeconfig = argv[1][0] ? argv[1] : NULL,
+                                            .url = argv[2][0] ? argv[2] : NULL };
     if (loop_open(&f.loop, &e) < 0 || apiserver_open(&f.loop, &place, &f.api, &e) < 0) {
         log_line(LOG_ERROR, "%s", e.text);
         return EXIT_FAILURE;
     }
     loop_watch(&f.loop, &f.wire, EPOLLIN);
     while (!f.over)
-        loop_turn(&f.loop);
+        loop_iterate(&f.loop);
     return EXIT_SUCCESS; /* the kernel clears up: nobody is told any more */
 }

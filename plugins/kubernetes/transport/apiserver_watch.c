@@ -23,7 +23,7 @@ struct apiserver_watch {
     struct apiserver *server;
     struct apiserver_watch *next;
     char *path, *match;
-    apiserver_news_fn *news;
+    apiserver_event_fn *news;
     void *arg;
     struct apiserver_call *call;
     struct timer again;
@@ -71,7 +71,7 @@ static void is_there(struct apiserver_watch *w, json_t *object)
     free(k->uid);
     k->uid = text_dup(apiserver_text(object, "metadata.uid"));
     k->round = w->round;
-    w->news(w->arg, APISERVER_IS, object);
+    w->news(w->arg, APISERVER_UPDATED, object);
 }
 
 static void is_gone(struct apiserver_watch *w, json_t *object)
@@ -81,7 +81,7 @@ static void is_gone(struct apiserver_watch *w, json_t *object)
     struct known *k = map_remove_name(&w->known, key);
     if (k)
         known_free(k);
-    w->news(w->arg, APISERVER_GONE, object);
+    w->news(w->arg, APISERVER_DELETED, object);
 }
 
 /* What an earlier list had and this one has not. */
@@ -142,7 +142,7 @@ static void heard(void *arg, const char *json, size_t len)
     json_t *object = json_object_get(event, "object");
     if (strcmp(type, "ERROR") == 0) { /* 410 above all: that version is too old */
         free(take_ptr(w->version));
-        apiserver_drop(take_ptr(w->call));
+        apiserver_cancel(take_ptr(w->call));
         later(w, NULL);
         return;
     }
@@ -157,7 +157,7 @@ static void heard(void *arg, const char *json, size_t len)
         is_there(w, object);
     w->busy = false;
     if (w->over)
-        apiserver_unfollow(w);
+        apiserver_watch_stop(w);
 }
 
 static void watch_ended(void *arg, int code, json_t *answer, const char *why)
@@ -180,7 +180,7 @@ static void begin_list(struct apiserver_watch *w, const char *from);
 static void announce_list(struct apiserver_watch *w)
 {
     if (w->match[0] && w->announced != w->round)
-        w->news(w->arg, APISERVER_LISTING, NULL);
+        w->news(w->arg, APISERVER_LIST_BEGIN, NULL);
     w->announced = w->round;
 }
 
@@ -195,7 +195,7 @@ static void listed_item(void *arg, const char *json, size_t len)
         is_there(w, item);
     w->busy = false;
     if (w->over)
-        apiserver_unfollow(w);
+        apiserver_watch_stop(w);
 }
 
 static void listed(void *arg, int code, json_t *answer, const char *why)
@@ -212,11 +212,11 @@ static void listed(void *arg, int code, json_t *answer, const char *why)
     if (!more[0] && !w->over) {
         forget_old(w);
         if (!w->over)
-            w->news(w->arg, APISERVER_ALL, NULL);
+            w->news(w->arg, APISERVER_LIST_END, NULL);
     }
     w->busy = false;
     if (w->over) {
-        apiserver_unfollow(w);
+        apiserver_watch_stop(w);
     } else if (more[0]) {
         begin_list(w, more);
     } else {
@@ -263,15 +263,15 @@ static void go_on(void *arg)
 
 /* ---- its life ---- */
 
-struct apiserver_watch *apiserver_follow(struct apiserver *a, const char *path,
-                                         apiserver_news_fn *news, void *arg)
+struct apiserver_watch *apiserver_watch_start(struct apiserver *a, const char *path,
+                                              apiserver_event_fn *news, void *arg)
 {
-    return apiserver_follow_matching(a, path, "", news, arg);
+    return apiserver_watch_start_matching(a, path, "", news, arg);
 }
 
-struct apiserver_watch *apiserver_follow_matching(struct apiserver *a, const char *path,
-                                                  const char *match, apiserver_news_fn *news,
-                                                  void *arg)
+struct apiserver_watch *apiserver_watch_start_matching(struct apiserver *a, const char *path,
+                                                       const char *match, apiserver_event_fn *news,
+                                                       void *arg)
 {
     struct apiserver_watch *w = mem_new(sizeof *w);
     *w = (struct apiserver_watch){ .server = a,
@@ -288,7 +288,7 @@ struct apiserver_watch *apiserver_follow_matching(struct apiserver *a, const cha
     return w;
 }
 
-void apiserver_unfollow(struct apiserver_watch *w)
+void apiserver_watch_stop(struct apiserver_watch *w)
 {
     if (!w)
         return;
@@ -300,8 +300,8 @@ void apiserver_unfollow(struct apiserver_watch *w)
             *at = w->next;
             break;
         }
-    loop_stop(w->server->loop, &w->again);
-    apiserver_drop(w->call);
+    loop_cancel_timer(w->server->loop, &w->again);
+    apiserver_cancel(w->call);
     size_t i = 0;
     for (struct known *k; (k = map_next(&w->known, &i));)
         known_free(k);

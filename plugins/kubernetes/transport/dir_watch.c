@@ -14,7 +14,7 @@
 
 static void told(void *arg, uint32_t events)
 {
-    struct folders *f = arg;
+    struct dir_watch *f = arg;
     char buf[4096];
     (void)events;
     while (read(f->watch.fd, buf, sizeof buf) > 0)
@@ -24,12 +24,12 @@ static void told(void *arg, uint32_t events)
 
 static void look(void *arg)
 {
-    struct folders *f = arg;
+    struct dir_watch *f = arg;
     loop_after(f->loop, &f->timer, LOOK_US);
     f->changed(f->arg);
 }
 
-void folders_watch(struct folders *f, struct loop *l, const char *const *paths)
+void dir_watch_start(struct dir_watch *f, struct loop *l, const char *const *paths)
 {
     f->loop = l;
     f->timer = (struct timer){ .due = look, .arg = f };
@@ -47,18 +47,18 @@ void folders_watch(struct folders *f, struct loop *l, const char *const *paths)
     loop_after(l, &f->timer, LOOK_US);
 }
 
-void folders_leave(struct folders *f)
+void dir_watch_stop(struct dir_watch *f)
 {
     if (!f->loop)
         return;
-    loop_stop(f->loop, &f->timer);
-    loop_leave(f->loop, &f->watch);
+    loop_cancel_timer(f->loop, &f->timer);
+    loop_unwatch(f->loop, &f->watch);
     if (f->watch.fd >= 0)
         (void)close(f->watch.fd);
     f->loop = NULL;
 }
 
-bool folder_is_at(int fd, const char *path)
+bool dir_is_at(int fd, const char *path)
 {
     struct stat open, there;
     return fstat(fd, &open) == 0 && stat(path, &there) == 0 && open.st_nlink &&
@@ -73,7 +73,7 @@ static time_t socket_time(const char *directory)
     return stat(path, &st) == 0 ? st.st_mtime : 0;
 }
 
-char *folders_device_plugins(const char *root, const char *standard)
+char *kubelet_device_plugin_dir(const char *root, const char *standard)
 {
     auto_free char *own = text_fmt("%s/device-plugins", root);
     auto_free char *pods = text_fmt("%s/pod-resources", root);

@@ -5,15 +5,15 @@
  * node may have them all (fs.inotify.max_user_instances): so `changed` is called each second as
  * well, whether anything has or not. What there is, stat() says.
  *
- *     struct folders f = { .changed = look, .arg = me };
- *     folders_watch(&f, loop, (const char *const[]){ "/var/lib/kubelet/device-plugins", NULL });
+ *     struct dir_watch f = { .changed = look, .arg = me };
+ *     dir_watch_start(&f, loop, (const char *const[]){ "/var/lib/kubelet/device-plugins", NULL });
  */
 #ifndef DIVVY_KUBERNETES_TRANSPORT_DIR_WATCH_H
 #define DIVVY_KUBERNETES_TRANSPORT_DIR_WATCH_H
 
 #include "kubernetes/transport/loop.h"
 
-struct folders {
+struct dir_watch {
     void (*changed)(void *arg); /* may leave them */
     void *arg;
     struct loop *loop; /* this and what follows: inside */
@@ -22,12 +22,12 @@ struct folders {
 };
 
 /* Begins; the list ends with NULL. */
-void folders_watch(struct folders *f, struct loop *l, const char *const *paths);
+void dir_watch_start(struct dir_watch *f, struct loop *l, const char *const *paths);
 /* Nothing happens when they were not watched. */
-void folders_leave(struct folders *f);
+void dir_watch_stop(struct dir_watch *f);
 
 /* Is the folder that is open at `fd` still the one at `path`? inotify is silent while it is open. */
-bool folder_is_at(int fd, const char *path);
+bool dir_is_at(int fd, const char *path);
 
 #define KUBELET_DEVICE_PLUGINS "/var/lib/kubelet/device-plugins"
 
@@ -38,6 +38,6 @@ bool folder_is_at(int fd, const char *path);
  * plugins in `standard` (KUBELET_DEVICE_PLUGINS). So ROOT/device-plugins is used only if it exists
  * and is not left over from copying the directory.
  */
-char *folders_device_plugins(const char *root, const char *standard);
+char *kubelet_device_plugin_dir(const char *root, const char *standard);
 
 #endif

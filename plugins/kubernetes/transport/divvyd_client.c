@@ -13,14 +13,14 @@
 
 #define ANSWER_MAX (16u * 1024u * 1024u)
 
-struct ask {
+struct divvyd_call {
     struct loop *loop;
     struct watch watch;
     struct timer timer;
     struct text request;
     size_t sent;
-    struct http_answer answer;
-    ask_told_fn *told;
+    struct http_response answer;
+    divvyd_response_fn *told;
     void *arg;
     struct err err; /* it could not even be sent */
 };
@@ -28,42 +28,43 @@ struct ask {
 static int address_of(const char *root, struct sockaddr_un *ret, struct err *e)
 {
     *ret = (struct sockaddr_un){ .sun_family = AF_UNIX };
-    if (strlen(root) + sizeof PLACE_SOCKET > sizeof ret->sun_path)
+    if (strlen(root) + sizeof PATH_DAEMON_SOCKET > sizeof ret->sun_path)
         return err_set(e, -ENAMETOOLONG, "%.200s is too long a path for Divvy's folder", root);
-    (void)snprintf(ret->sun_path, sizeof ret->sun_path, "%s" PLACE_SOCKET, root); /* it fits */
+    (void)snprintf(ret->sun_path, sizeof ret->sun_path, "%s" PATH_DAEMON_SOCKET,
+                   root); /* it fits */
     return 0;
 }
 
-int ask_check(const char *root, struct err *e)
+int divvyd_check_socket_path(const char *root, struct err *e)
 {
     struct sockaddr_un at;
     return address_of(root, &at, e);
 }
 
-void ask_drop(struct ask *a)
+void divvyd_call_cancel(struct divvyd_call *a)
 {
     if (!a)
         return;
-    loop_stop(a->loop, &a->timer);
-    loop_leave(a->loop, &a->watch);
+    loop_cancel_timer(a->loop, &a->timer);
+    loop_unwatch(a->loop, &a->watch);
     if (a->watch.fd >= 0)
         (void)close(a->watch.fd);
     text_done(&a->request);
-    http_answer_done(&a->answer);
+    http_response_done(&a->answer);
     free(a);
 }
 
-static void finish(struct ask *a, int code, const char *text)
+static void finish(struct divvyd_call *a, int code, const char *text)
 {
-    loop_stop(a->loop, &a->timer);
-    loop_leave(a->loop, &a->watch);
+    loop_cancel_timer(a->loop, &a->timer);
+    loop_unwatch(a->loop, &a->watch);
     a->told(a->arg, code, text);
-    ask_drop(a);
+    divvyd_call_cancel(a);
 }
 
 static void late(void *arg)
 {
-    struct ask *a = arg;
+    struct divvyd_call *a = arg;
     finish(a, a->err.code ? a->err.code : -ETIMEDOUT,
            a->err.code ? a->err.text : "divvyd did not answer in time");
 }
@@ -74,7 +75,7 @@ static int code_of(unsigned status)
     return later ? -EAGAIN : status == 409 ? -EBUSY : -EREMOTEIO;
 }
 
-static void answered(struct ask *a)
+static void answered(struct divvyd_call *a)
 {
     char why[ERR_TEXT_MAX];
     if (a->answer.status < 300) {
@@ -89,7 +90,7 @@ static void answered(struct ask *a)
 
 static void ready(void *arg, uint32_t events)
 {
-    struct ask *a = arg;
+    struct divvyd_call *a = arg;
     struct err e = ERR_INIT;
     char buf[16384];
     if (a->sent < a->request.len && events & EPOLLOUT) {
@@ -110,7 +111,7 @@ static void ready(void *arg, uint32_t events)
         finish(a, -EHOSTDOWN, "divvyd ended the connection");
 }
 
-static int dial(struct ask *a, const char *root)
+static int dial(struct divvyd_call *a, const char *root)
 {
     struct sockaddr_un at;
     int r = address_of(root, &at, &a->err);
@@ -123,17 +124,18 @@ static int dial(struct ask *a, const char *root)
     return 0;
 }
 
-struct ask *ask_divvyd(struct loop *l, const char *root, const char *method, const char *path,
-                       const char *json, int64_t timeout_us, ask_told_fn *told, void *arg)
+struct divvyd_call *divvyd_call_start(struct loop *l, const char *root, const char *method,
+                                      const char *path, const char *json, int64_t timeout_us,
+                                      divvyd_response_fn *told, void *arg)
 {
-    struct ask *a = mem_new(sizeof *a);
-    *a = (struct ask){ .loop = l,
-                       .watch = { .fd = -1, .ready = ready, .arg = a },
-                       .timer = { .due = late, .arg = a },
-                       .request = TEXT_INIT,
-                       .answer = HTTP_ANSWER_INIT(ANSWER_MAX),
-                       .told = told,
-                       .arg = arg };
+    struct divvyd_call *a = mem_new(sizeof *a);
+    *a = (struct divvyd_call){ .loop = l,
+                               .watch = { .fd = -1, .ready = ready, .arg = a },
+                               .timer = { .due = late, .arg = a },
+                               .request = TEXT_INIT,
+                               .answer = HTTP_RESPONSE_INIT(ANSWER_MAX),
+                               .told = told,
+                               .arg = arg };
     text_addf(&a->request, "%s %s HTTP/1.1\r\nHost: divvy\r\nConnection: close\r\n", method, path);
     if (json)
         text_addf(&a->request, "Content-Type: application/json\r\n");

@@ -9,7 +9,7 @@
 
 #include "kubernetes/transport/loop.h"
 
-struct ask;
+struct divvyd_call;
 
 /*
  * `code` 0: `text` is divvyd's JSON, there for the time of the call. Else it is a sentence that says
@@ -19,18 +19,19 @@ struct ask;
  *   -EBUSY                  something else has to end first
  *   -EREMOTEIO              it refuses
  */
-typedef void ask_told_fn(void *arg, int code, const char *text);
+typedef void divvyd_response_fn(void *arg, int code, const char *text);
 
 /* Divvy's socket below `root`, which ends without a slash. -ENAMETOOLONG with a sentence. */
-int ask_check(const char *root, struct err *e);
+int divvyd_check_socket_path(const char *root, struct err *e);
 
 /*
  * Sends it. `told` is called exactly once, later, after `timeout_us` at the latest; the question is
  * gone then.
  */
-struct ask *ask_divvyd(struct loop *l, const char *root, const char *method, const char *path,
-                       const char *json, int64_t timeout_us, ask_told_fn *told, void *arg);
+struct divvyd_call *divvyd_call_start(struct loop *l, const char *root, const char *method,
+                                      const char *path, const char *json, int64_t timeout_us,
+                                      divvyd_response_fn *told, void *arg);
 /* Gives it up; nobody is told. NULL is fine. */
-void ask_drop(struct ask *a);
+void divvyd_call_cancel(struct divvyd_call *a);
 
 #endif

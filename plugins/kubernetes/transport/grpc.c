@@ -71,7 +71,7 @@ static void conn_free(struct grpc_conn *conn)
         call_free(c);
     }
     nghttp2_session_del(conn->session);
-    loop_leave(conn->loop, &conn->watch);
+    loop_unwatch(conn->loop, &conn->watch);
     (void)close(conn->watch.fd);
     text_done(&conn->out);
     free(conn);
@@ -89,14 +89,14 @@ void conn_drop(struct grpc_conn *conn)
         conn_free(conn);
 }
 
-void question_over(struct grpc_question *q, enum grpc_status status, const char *text,
-                   const void *message, size_t len)
+void grpc_client_call_finish(struct grpc_client_call *q, enum grpc_status status, const char *text,
+                             const void *message, size_t len)
 {
-    grpc_told_fn *told = q->told;
+    grpc_response_fn *told = q->told;
     void *arg = q->arg;
     q->conn->question = NULL;
     q->conn->over = true;
-    loop_stop(q->loop, &q->timer);
+    loop_cancel_timer(q->loop, &q->timer);
     free(q);
     told(arg, status, text, message, len);
 }
@@ -106,7 +106,7 @@ static void conn_end(struct grpc_conn *conn)
 {
     conn->busy++;
     if (conn->question)
-        question_over(conn->question, GRPC_UNAVAILABLE, "the connection ended", NULL, 0);
+        grpc_client_call_finish(conn->question, GRPC_UNAVAILABLE, "the connection ended", NULL, 0);
     for (struct grpc_call *c; conn->server && (c = conn->calls);) {
         void (*gone)(void *arg) = c->answered ? NULL : c->gone;
         void *arg = c->arg;
@@ -274,11 +274,11 @@ static void tell_client(struct grpc_conn *conn, const struct grpc_call *c)
     size_t len = 0;
     const void *message = c->status == GRPC_OK ? message_of(&c->in, &len, &why) : NULL;
     if (message)
-        question_over(conn->question, GRPC_OK, "", message, len);
+        grpc_client_call_finish(conn->question, GRPC_OK, "", message, len);
     else if (c->status > 0)
-        question_over(conn->question, (enum grpc_status)c->status, c->said.buf, NULL, 0);
+        grpc_client_call_finish(conn->question, (enum grpc_status)c->status, c->said.buf, NULL, 0);
     else
-        question_over(conn->question, GRPC_INTERNAL, "the answer is not whole", NULL, 0);
+        grpc_client_call_finish(conn->question, GRPC_INTERNAL, "the answer is not whole", NULL, 0);
 }
 
 static int on_close(nghttp2_session *s, int32_t stream, uint32_t code, void *user)
@@ -377,7 +377,7 @@ static void respond(struct grpc_call *c)
         conn_flush(conn);
 }
 
-void grpc_answer(struct grpc_call *c, const void *message, size_t len)
+void grpc_respond(struct grpc_call *c, const void *message, size_t len)
 {
     call_set_message(&c->later, message, len);
     c->answered = true;
@@ -409,7 +409,7 @@ void grpc_fail(struct grpc_call *c, enum grpc_status status, const char *text)
         conn_flush(conn);
 }
 
-void grpc_keep(struct grpc_call *c, void (*gone)(void *arg), void *arg)
+void grpc_on_cancel(struct grpc_call *c, void (*gone)(void *arg), void *arg)
 {
     c->gone = gone;
     c->arg = arg;

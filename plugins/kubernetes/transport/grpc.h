@@ -8,14 +8,14 @@
  *     static void asked(void *arg, struct grpc_call *c, const char *path, const void *m, size_t n)
  *     {
  *         if (strcmp(path, "/v1beta1.DevicePlugin/Allocate") == 0)
- *             grpc_answer(c, answer, len);
+ *             grpc_respond(c, answer, len);
  *         else
  *             grpc_fail(c, GRPC_UNIMPLEMENTED, "there is no such call");
  *     }
  *     grpc_serve(loop, "/run/x.sock", asked, arg, &server, e);
  *
  * Invariants. Each call is answered once, or streamed to until its end; a call that the
- * other side gave up is told to whoever keeps it (grpc_keep), and is gone then. A stream
+ * other side gave up is told to whoever keeps it (grpc_on_cancel), and is gone then. A stream
  * that cannot be written to gets the latest message later, not a queue of them.
  */
 #ifndef DIVVY_KUBERNETES_TRANSPORT_GRPC_H
@@ -40,19 +40,19 @@ enum grpc_status {
 
 struct grpc_call;
 struct grpc_server;
-struct grpc_question;
+struct grpc_client_call;
 
 /* ---- server ---- */
 
 /* `path` and the message are there for the time of the call. */
-typedef void grpc_asked_fn(void *arg, struct grpc_call *c, const char *path, const void *message,
-                           size_t len);
+typedef void grpc_handler_fn(void *arg, struct grpc_call *c, const char *path, const void *message,
+                             size_t len);
 
 /*
  * Listens at `path`, where nothing may be yet. -EADDRINUSE and others; -ENAMETOOLONG beyond what
  * a socket can have.
  */
-int grpc_serve(struct loop *l, const char *path, grpc_asked_fn *asked, void *arg,
+int grpc_serve(struct loop *l, const char *path, grpc_handler_fn *asked, void *arg,
                struct grpc_server **ret, struct err *e);
 /* Ends all its connections, and tells whoever keeps a call. Leaves the file. NULL is fine. */
 void grpc_server_close(struct grpc_server *s);
@@ -60,18 +60,18 @@ void grpc_server_close(struct grpc_server *s);
 bool grpc_server_is_used(const struct grpc_server *s);
 
 /* All three send at once what the other side takes. The call is gone after the first two. */
-void grpc_answer(struct grpc_call *c, const void *message, size_t len);
+void grpc_respond(struct grpc_call *c, const void *message, size_t len);
 void grpc_fail(struct grpc_call *c, enum grpc_status status, const char *text);
 void grpc_stream(struct grpc_call *c, const void *message, size_t len);
 
 /* `gone` is called when the call ends before it was answered. NULL: nobody is told. */
-void grpc_keep(struct grpc_call *c, void (*gone)(void *arg), void *arg);
+void grpc_on_cancel(struct grpc_call *c, void (*gone)(void *arg), void *arg);
 
 /* ---- client ---- */
 
 /* `status` GRPC_OK: the message; else `text` says why, and there is none. */
-typedef void grpc_told_fn(void *arg, enum grpc_status status, const char *text, const void *message,
-                          size_t len);
+typedef void grpc_response_fn(void *arg, enum grpc_status status, const char *text,
+                              const void *message, size_t len);
 
 struct grpc_request {
     const char *socket, *path;
@@ -84,9 +84,9 @@ struct grpc_request {
  * Asks whoever listens at the socket. `told` is called exactly once, later, after `timeout_us` at
  * the latest; the question is gone then. Negative: nobody listens there, and it is not called.
  */
-int grpc_ask(struct loop *l, const struct grpc_request *r, grpc_told_fn *told, void *arg,
-             struct grpc_question **ret, struct err *e);
+int grpc_client_call_start(struct loop *l, const struct grpc_request *r, grpc_response_fn *told,
+                           void *arg, struct grpc_client_call **ret, struct err *e);
 /* Gives it up; nobody is told. NULL is fine. */
-void grpc_question_drop(struct grpc_question *q);
+void grpc_client_call_cancel(struct grpc_client_call *q);
 
 #endif

@@ -32,8 +32,8 @@ struct grpc_conn {
     struct loop *loop;
     struct watch watch;
     nghttp2_session *session;
-    struct grpc_server *server;     /* NULL: a client's, or nobody is to be told any more */
-    struct grpc_question *question; /* a client's */
+    struct grpc_server *server;        /* NULL: a client's, or nobody is to be told any more */
+    struct grpc_client_call *question; /* a client's */
     struct grpc_call *calls;
     struct grpc_conn *next;
     struct text out;
@@ -45,16 +45,16 @@ struct grpc_conn {
 struct grpc_server {
     struct loop *loop;
     struct watch watch;
-    grpc_asked_fn *asked;
+    grpc_handler_fn *asked;
     void *arg;
     struct grpc_conn *conns;
 };
 
-struct grpc_question {
+struct grpc_client_call {
     struct loop *loop;
     struct grpc_conn *conn;
     struct timer timer;
-    grpc_told_fn *told;
+    grpc_response_fn *told;
     void *arg;
 };
 
@@ -80,10 +80,10 @@ ssize_t call_read(nghttp2_session *s, int32_t stream, uint8_t *buf, size_t room,
                   nghttp2_data_source *source, void *user);
 
 /* Sends the question on a connection that is there. Takes the file. */
-struct grpc_question *question_new(struct loop *l, int fd, const struct grpc_request *r,
-                                   grpc_told_fn *told, void *arg);
+struct grpc_client_call *grpc_client_call_new(struct loop *l, int fd, const struct grpc_request *r,
+                                              grpc_response_fn *told, void *arg);
 /* Tells who asked, once; the question is gone then, and its connection ends. */
-void question_over(struct grpc_question *q, enum grpc_status status, const char *text,
-                   const void *message, size_t len);
+void grpc_client_call_finish(struct grpc_client_call *q, enum grpc_status status, const char *text,
+                             const void *message, size_t len);
 
 #endif

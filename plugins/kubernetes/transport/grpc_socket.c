@@ -31,7 +31,7 @@ static void server_ready(void *arg, uint32_t events)
     conn_flush(conn);
 }
 
-int grpc_serve(struct loop *l, const char *path, grpc_asked_fn *asked, void *arg,
+int grpc_serve(struct loop *l, const char *path, grpc_handler_fn *asked, void *arg,
                struct grpc_server **ret, struct err *e)
 {
     struct sockaddr_un at;
@@ -58,7 +58,7 @@ void grpc_server_close(struct grpc_server *s)
         next = conn->next;
         conn_drop(conn);
     }
-    loop_leave(s->loop, &s->watch);
+    loop_unwatch(s->loop, &s->watch);
     (void)close(s->watch.fd);
     free(s);
 }
@@ -70,14 +70,14 @@ bool grpc_server_is_used(const struct grpc_server *s)
 
 static void question_late(void *arg)
 {
-    struct grpc_question *q = arg;
+    struct grpc_client_call *q = arg;
     struct grpc_conn *conn = q->conn;
-    question_over(q, GRPC_DEADLINE, "there was no answer in time", NULL, 0);
+    grpc_client_call_finish(q, GRPC_DEADLINE, "there was no answer in time", NULL, 0);
     conn_drop(conn);
 }
 
-struct grpc_question *question_new(struct loop *l, int fd, const struct grpc_request *r,
-                                   grpc_told_fn *told, void *arg)
+struct grpc_client_call *grpc_client_call_new(struct loop *l, int fd, const struct grpc_request *r,
+                                              grpc_response_fn *told, void *arg)
 {
     const nghttp2_nv head[] = { PAIR(":method", "POST", 4),
                                 PAIR(":scheme", "http", 4),
@@ -86,12 +86,12 @@ struct grpc_question *question_new(struct loop *l, int fd, const struct grpc_req
                                 PAIR("content-type", "application/grpc", 16),
                                 PAIR("te", "trailers", 8) };
     struct grpc_conn *conn = conn_new(l, fd, NULL);
-    struct grpc_question *q = mem_new(sizeof *q);
-    *q = (struct grpc_question){ .loop = l,
-                                 .conn = conn,
-                                 .timer = { .due = question_late, .arg = q },
-                                 .told = told,
-                                 .arg = arg };
+    struct grpc_client_call *q = mem_new(sizeof *q);
+    *q = (struct grpc_client_call){ .loop = l,
+                                    .conn = conn,
+                                    .timer = { .due = question_late, .arg = q },
+                                    .told = told,
+                                    .arg = arg };
     conn->question = q;
     struct grpc_call *c = call_new(conn, 0);
     call_set_message(&c->later, r->message, r->len);
@@ -103,8 +103,8 @@ struct grpc_question *question_new(struct loop *l, int fd, const struct grpc_req
     return q;
 }
 
-int grpc_ask(struct loop *l, const struct grpc_request *r, grpc_told_fn *told, void *arg,
-             struct grpc_question **ret, struct err *e)
+int grpc_client_call_start(struct loop *l, const struct grpc_request *r, grpc_response_fn *told,
+                           void *arg, struct grpc_client_call **ret, struct err *e)
 {
     struct sockaddr_un at;
     auto_close int fd = open_socket(r->socket, &at, e);
@@ -112,15 +112,15 @@ int grpc_ask(struct loop *l, const struct grpc_request *r, grpc_told_fn *told, v
         return fd;
     if (connect(fd, (const struct sockaddr *)&at, sizeof at) < 0)
         return err_sys(e, "nobody answers at %s", r->socket);
-    *ret = question_new(l, take_fd(fd), r, told, arg);
+    *ret = grpc_client_call_new(l, take_fd(fd), r, told, arg);
     return 0;
 }
 
-void grpc_question_drop(struct grpc_question *q)
+void grpc_client_call_cancel(struct grpc_client_call *q)
 {
     if (!q)
         return;
-    loop_stop(q->loop, &q->timer);
+    loop_cancel_timer(q->loop, &q->timer);
     conn_drop(q->conn);
     free(q);
 }

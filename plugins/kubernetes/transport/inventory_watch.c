@@ -14,12 +14,12 @@
 #define ANSWER_US (20 * CLOCK_SECOND)
 #define AGAIN_US CLOCK_SECOND
 
-struct look {
+struct inventory_watch {
     struct loop *loop;
     const char *root;
-    look_fn *seen;
+    inventory_watch_fn *seen;
     void *arg;
-    struct ask *asking;
+    struct divvyd_call *asking;
     struct timer again;
     char after[24];    /* the last event */
     char trouble[256]; /* told already */
@@ -27,9 +27,9 @@ struct look {
 
 static void listen(void *arg);
 
-static void trouble(struct look *k, const char *why)
+static void trouble(struct inventory_watch *k, const char *why)
 {
-    if (once_new(k->trouble, sizeof k->trouble, why))
+    if (log_once_is_new(k->trouble, sizeof k->trouble, why))
         log_line(LOG_WARN, "%s; until it answers, Kubernetes sees no changes", why);
     text_fit(k->after, sizeof k->after, "0"); /* it is looked at again */
     loop_after(k->loop, &k->again, AGAIN_US);
@@ -37,7 +37,7 @@ static void trouble(struct look *k, const char *why)
 
 static void looked(void *arg, int code, const char *text)
 {
-    struct look *k = arg;
+    struct inventory_watch *k = arg;
     k->asking = NULL;
     if (code < 0) {
         trouble(k, text);
@@ -53,37 +53,38 @@ static void looked(void *arg, int code, const char *text)
 /* After each answer the cards are looked at, whether there was an event or not. */
 static void heard(void *arg, int code, const char *text)
 {
-    struct look *k = arg;
+    struct inventory_watch *k = arg;
     k->asking = NULL;
     if (code < 0 || divvy_value(text, "last", k->after, sizeof k->after) < 0)
         trouble(k, code < 0 ? text : "divvyd's answer has no events");
     else
         k->asking =
-            ask_divvyd(k->loop, k->root, "GET", "/v1/inventory", NULL, ANSWER_US, looked, k);
+            divvyd_call_start(k->loop, k->root, "GET", "/v1/inventory", NULL, ANSWER_US, looked, k);
 }
 
 static void listen(void *arg)
 {
-    struct look *k = arg;
+    struct inventory_watch *k = arg;
     auto_free char *path = text_fmt("/v1/events?after=%s&timeout_ms=" LISTEN_MS, k->after);
-    k->asking = ask_divvyd(k->loop, k->root, "GET", path, NULL, 2 * ANSWER_US, heard, k);
+    k->asking = divvyd_call_start(k->loop, k->root, "GET", path, NULL, 2 * ANSWER_US, heard, k);
 }
 
-struct look *look_new(struct loop *l, const char *root, look_fn *seen, void *arg)
+struct inventory_watch *inventory_watch_new(struct loop *l, const char *root,
+                                            inventory_watch_fn *seen, void *arg)
 {
-    struct look *k = mem_new(sizeof *k);
-    *k = (struct look){ .loop = l, .root = root, .seen = seen, .arg = arg };
+    struct inventory_watch *k = mem_new(sizeof *k);
+    *k = (struct inventory_watch){ .loop = l, .root = root, .seen = seen, .arg = arg };
     k->again = (struct timer){ .due = listen, .arg = k };
     text_fit(k->after, sizeof k->after, "0");
     listen(k);
     return k;
 }
 
-void look_free(struct look *k)
+void inventory_watch_free(struct inventory_watch *k)
 {
     if (!k)
         return;
-    loop_stop(k->loop, &k->again);
-    ask_drop(k->asking);
+    loop_cancel_timer(k->loop, &k->again);
+    divvyd_call_cancel(k->asking);
     free(k);
 }

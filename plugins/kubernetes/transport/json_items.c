@@ -8,30 +8,30 @@
 #include "base/text.h"
 #include "libdivvy/divvy.h"
 
-struct items items_of(const char *json, const char *path)
+struct json_items json_items_at_path(const char *json, const char *path)
 {
-    struct items i = { .text = NULL };
+    struct json_items i = { .text = NULL };
     int size = divvy_value(json, path, NULL, 0);
     if (size <= 0)
         return i;
     i.text = mem_new((size_t)size + 1);
     if (divvy_value(json, path, i.text, (size_t)size + 1) < 0 || i.text[0] != '[') {
-        items_done(&i);
+        json_items_done(&i);
         return i;
     }
     i.at = i.text + 1;
     return i;
 }
 
-struct items items_in(const char *value)
+struct json_items json_items_in_value(const char *value)
 {
-    return (struct items){ .at = *value == '[' ? (char *)(uintptr_t)value + 1 : NULL };
+    return (struct json_items){ .at = *value == '[' ? (char *)(uintptr_t)value + 1 : NULL };
 }
 
-void items_done(struct items *i)
+void json_items_done(struct json_items *i)
 {
     free(i->text);
-    *i = (struct items){ .text = NULL };
+    *i = (struct json_items){ .text = NULL };
 }
 
 /* It is valid JSON, as divvy_value has seen: only strings and depth matter. */
@@ -53,7 +53,7 @@ static char *end_of(char *at)
     }
 }
 
-char *items_next(struct items *i)
+char *json_items_next(struct json_items *i)
 {
     if (!i->at)
         return NULL;
@@ -64,12 +64,12 @@ char *items_next(struct items *i)
     return none ? NULL : item;
 }
 
-void items_members(char *object, const char *const *names, const char **ret, size_t count)
+void json_item_members(char *object, const char *const *names, const char **ret, size_t count)
 {
-    struct items members = { .at = *object == '{' ? object + 1 : NULL };
+    struct json_items members = { .at = *object == '{' ? object + 1 : NULL };
     for (size_t i = 0; i < count; i++)
         ret[i] = "null";
-    for (char *m; (m = items_next(&members));) {
+    for (char *m; (m = json_items_next(&members));) {
         size_t len = strcspn(m + 1, "\"");
         for (size_t i = 0; i < count; i++)
             if (strlen(names[i]) == len && strncmp(m + 1, names[i], len) == 0)
@@ -77,20 +77,20 @@ void items_members(char *object, const char *const *names, const char **ret, siz
     }
 }
 
-void items_text(const char *value, char *ret, size_t size)
+void json_item_text(const char *value, char *ret, size_t size)
 {
     char text[256] = "";
     (void)divvy_value(value, "", text, sizeof text); /* as much as there is room for */
     text_fit(ret, size, text);
 }
 
-int64_t items_number(const char *value, int64_t otherwise)
+int64_t json_item_number(const char *value, int64_t otherwise)
 {
     char text[32];
     return divvy_value(value, "", text, sizeof text) > 0 ? strtoll(text, NULL, 10) : otherwise;
 }
 
-bool items_is(const char *value, const char *word)
+bool json_item_equals(const char *value, const char *word)
 {
     char text[64];
     return divvy_value(value, "", text, sizeof text) >= 0 && strcmp(text, word) == 0;

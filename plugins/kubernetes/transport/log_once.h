@@ -1,7 +1,7 @@
 /*
  * log_once.h - a trouble that stays is told once, though what it hinders is tried again each second.
  *
- *     if (once_new(p->trouble, sizeof p->trouble, why))
+ *     if (log_once_is_new(p->trouble, sizeof p->trouble, why))
  *         log_line(LOG_WARN, "%s is not registered: %s", p->resource, why);
  */
 #ifndef DIVVY_KUBERNETES_TRANSPORT_LOG_ONCE_H
@@ -13,7 +13,7 @@
 #include "base/text.h"
 
 /* Is it another text than the last one? Remembers as much of it as fits; "" forgets. */
-static inline bool once_new(char *last, size_t size, const char *text)
+static inline bool log_once_is_new(char *last, size_t size, const char *text)
 {
     auto_free char *before = text_dup(last);
     text_fit(last, size, text);

@@ -25,14 +25,14 @@ void loop_watch(struct loop *l, struct watch *w, uint32_t events)
     w->on = true;
 }
 
-void loop_leave(struct loop *l, struct watch *w)
+void loop_unwatch(struct loop *l, struct watch *w)
 {
     if (w->on)
         (void)epoll_ctl(l->epoll, EPOLL_CTL_DEL, w->fd, NULL); /* it was there */
     w->on = false;
 }
 
-void loop_stop(struct loop *l, struct timer *t)
+void loop_cancel_timer(struct loop *l, struct timer *t)
 {
     for (struct timer **p = &l->timers; t->on && *p; p = &(*p)->next)
         if (*p == t) {
@@ -45,7 +45,7 @@ void loop_stop(struct loop *l, struct timer *t)
 void loop_at(struct loop *l, struct timer *t, int64_t at_us)
 {
     struct timer **p = &l->timers;
-    loop_stop(l, t);
+    loop_cancel_timer(l, t);
     while (*p && (*p)->at_us <= at_us)
         p = &(*p)->next;
     t->at_us = at_us;
@@ -69,7 +69,7 @@ static int wait_ms(const struct loop *l)
 }
 
 /* One event at a time: what it does may end others that were ready as well. */
-void loop_turn(struct loop *l)
+void loop_iterate(struct loop *l)
 {
     struct epoll_event ev;
     int n = epoll_wait(l->epoll, &ev, 1, wait_ms(l));
@@ -79,7 +79,7 @@ void loop_turn(struct loop *l)
     }
     struct timer *t = l->timers;
     if (t && t->at_us <= clock_now().boot_us) {
-        loop_stop(l, t);
+        loop_cancel_timer(l, t);
         t->due(t->arg);
     }
 }

@@ -8,9 +8,9 @@
  *     loop_watch(l, &w, EPOLLIN);
  *     loop_at(l, &me->timer, clock_now().boot_us + CLOCK_SECOND);
  *     while (!ended)
- *         loop_turn(l);
+ *         loop_iterate(l);
  *
- * Nothing in it blocks but loop_turn.
+ * Nothing in it blocks but loop_iterate.
  */
 #ifndef DIVVY_KUBERNETES_TRANSPORT_LOOP_H
 #define DIVVY_KUBERNETES_TRANSPORT_LOOP_H
@@ -48,14 +48,14 @@ void loop_close(struct loop *l);
 /* Begins to wait for `events` of its file, or changes what it waits for. */
 void loop_watch(struct loop *l, struct watch *w, uint32_t events);
 /* Before its file is closed. Nothing happens when it was not watched. */
-void loop_leave(struct loop *l, struct watch *w);
+void loop_unwatch(struct loop *l, struct watch *w);
 
 /* `due` is called once, then or soon after. Another time replaces the first. */
 void loop_at(struct loop *l, struct timer *t, int64_t at_us);
 void loop_after(struct loop *l, struct timer *t, int64_t span_us);
-void loop_stop(struct loop *l, struct timer *t);
+void loop_cancel_timer(struct loop *l, struct timer *t);
 
 /* Waits for the next thing that happens, and has it done. */
-void loop_turn(struct loop *l);
+void loop_iterate(struct loop *l);
 
 #endif

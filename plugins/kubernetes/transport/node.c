@@ -26,7 +26,7 @@ int node_name(const char *named, char **ret, struct err *e)
     return 0;
 }
 
-int64_t node_offers(const json_t *node, const char *resource)
+int64_t node_allocatable(const json_t *node, const char *resource)
 {
     const json_t *all = apiserver_value(node, "status.allocatable");
     const char *number = json_string_value(json_object_get(all, resource));
@@ -55,7 +55,7 @@ static bool wants_device(const json_t *pod)
            want_device(apiserver_value(pod, "spec.initContainers"));
 }
 
-char *node_awaits(const json_t *pods)
+char *node_unadmitted_pod(const json_t *pods)
 {
     json_t *one;
     size_t i;

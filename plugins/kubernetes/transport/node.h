@@ -19,13 +19,13 @@
 int node_name(const char *named, char **ret, struct err *e);
 
 /* How many of a resource the scheduler may give to pods here; 0: it is not known there. */
-int64_t node_offers(const json_t *node, const char *resource);
+int64_t node_allocatable(const json_t *node, const char *resource);
 
 /*
  * "ml/train": a pod of this list that was sent here, wants a device of ours, and has not been
  * taken up by the kubelet; NULL: there is none. The kubelet writes when it began with a pod, and by
  * then the pod has its devices. Caller frees.
  */
-char *node_awaits(const json_t *pods);
+char *node_unadmitted_pod(const json_t *pods);
 
 #endif

@@ -11,10 +11,10 @@
 
 #define SOCKETS "nvidia-"
 
-static bool listens(const char *folder, const char *name)
+static bool listens(const char *dir, const char *name)
 {
     struct sockaddr_un address = { .sun_family = AF_UNIX };
-    auto_free char *path = text_fmt("%s/%s", folder, name);
+    auto_free char *path = text_fmt("%s/%s", dir, name);
     if (strlen(path) >= sizeof address.sun_path)
         return false;
     text_fit(address.sun_path, sizeof address.sun_path, path);
@@ -22,12 +22,12 @@ static bool listens(const char *folder, const char *name)
     return connect(fd, (const struct sockaddr *)&address, sizeof address) == 0 || errno == EAGAIN;
 }
 
-bool others_offer(const char *folder, const char *name)
+bool nvidia_plugin_offers(const char *dir, const char *name)
 {
     auto_free char *one = text_fmt(SOCKETS "%s.sock", name ? name : "");
-    auto_dir DIR *d = name ? NULL : opendir(folder);
-    bool found = name && listens(folder, one);
+    auto_dir DIR *d = name ? NULL : opendir(dir);
+    bool found = name && listens(dir, one);
     for (struct dirent *entry; !found && d && (entry = readdir(d));)
-        found = text_starts(entry->d_name, SOCKETS) && listens(folder, entry->d_name);
+        found = text_starts(entry->d_name, SOCKETS) && listens(dir, entry->d_name);
     return found;
 }

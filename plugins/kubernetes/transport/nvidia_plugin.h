@@ -10,6 +10,6 @@
 #include <stdbool.h>
 
 /* `folder` is the kubelet's for device plugins; `name` "mig-1g.10gb" without a domain; NULL: anything. */
-bool others_offer(const char *folder, const char *name);
+bool nvidia_plugin_offers(const char *dir, const char *name);
 
 #endif

@@ -41,7 +41,7 @@ int fields_close(struct fields *f, enum fields_rule rule)
 {
     const char *key;
     json_t *value;
-    if (f->code || rule == FIELDS_OPEN)
+    if (f->code || rule == FIELDS_LENIENT)
         return f->code;
     json_object_foreach(f->object, key, value)
     {

@@ -30,7 +30,7 @@
 #define FIELD_WALL_MAX_US (INT64_C(31556952000) * CLOCK_SECOND)
 
 enum field_need { FIELD_REQUIRED, FIELD_OPTIONAL };
-enum fields_rule { FIELDS_STRICT, FIELDS_OPEN };
+enum fields_rule { FIELDS_STRICT, FIELDS_LENIENT };
 
 struct fields {
     json_t *object;

@@ -14,7 +14,7 @@ static bool is_plain(const char *word)
     return word[0] != '\0';
 }
 
-void line_add_word(struct text *t, const char *word)
+void shell_quote_arg(struct text *t, const char *word)
 {
     if (is_plain(word)) {
         text_add(t, word);
@@ -30,16 +30,16 @@ void line_add_word(struct text *t, const char *word)
     text_add(t, "'");
 }
 
-void line_add(struct text *t, char *const *words, size_t n)
+void shell_quote_args(struct text *t, char *const *words, size_t n)
 {
     for (size_t i = 0; i < n; i++) {
         if (t->len && t->buf[t->len - 1] != ' ')
             text_add(t, " ");
-        line_add_word(t, words[i]);
+        shell_quote_arg(t, words[i]);
     }
 }
 
-bool line_is_operator(const char *word)
+bool shell_is_operator(const char *word)
 {
     return word[0] && !word[strspn(word, "&|;<>()")];
 }
@@ -57,7 +57,7 @@ static void add_inner(struct text *t, const char *word)
     text_add(t, "\"");
 }
 
-void line_add_shell(struct text *t, char *const *words, const char *more)
+void shell_quote_bash_command(struct text *t, char *const *words, const char *more)
 {
     AUTO(text) struct text inner = TEXT_INIT;
     if (words[0] && !words[1]) /* a whole command in quotes */
@@ -69,5 +69,5 @@ void line_add_shell(struct text *t, char *const *words, const char *more)
     if (more)
         text_addf(&inner, " && %s", more);
     char *all[] = { (char *)"bash", (char *)"-c", inner.buf };
-    line_add(t, all, 3);
+    shell_quote_args(t, all, 3);
 }

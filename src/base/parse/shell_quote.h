@@ -3,8 +3,8 @@
  *
  * For messages that repeat what was typed, corrected:
  *
- *     line_add(&t, argv, 3);     // python3 train.py --name 'my run'
- *     line_add_shell(&t, argv);  // bash -c 'cd x && python3 train.py'
+ *     shell_quote_args(&t, argv, 3);     // python3 train.py --name 'my run'
+ *     shell_quote_bash_command(&t, argv);  // bash -c 'cd x && python3 train.py'
  *
  * Pure.
  */
@@ -14,18 +14,18 @@
 #include "base/text.h"
 
 /* Appends one word, in quotes where a shell would change it. */
-void line_add_word(struct text *t, const char *word);
+void shell_quote_arg(struct text *t, const char *word);
 
 /* Appends n words with spaces between them, and one before them where `t` does not end with one. */
-void line_add(struct text *t, char *const *words, size_t n);
+void shell_quote_args(struct text *t, char *const *words, size_t n);
 
 /*
  * Appends bash -c '…' with words that were meant for a shell (NULL-terminated): its operators
  * and variables work there. `more` (may be NULL) is what follows in the same shell.
  */
-void line_add_shell(struct text *t, char *const *words, const char *more);
+void shell_quote_bash_command(struct text *t, char *const *words, const char *more);
 
 /* Is it one of a shell's operators, as && and | are? */
-bool line_is_operator(const char *word);
+bool shell_is_operator(const char *word);
 
 #endif

@@ -2,7 +2,7 @@
 
 #include <string.h>
 
-int word_find(const char *word, const char *const *words, size_t count)
+int string_table_find(const char *word, const char *const *words, size_t count)
 {
     for (size_t i = 0; word && i < count; i++)
         if (words[i] && strcmp(word, words[i]) == 0)

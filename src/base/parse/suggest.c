@@ -40,7 +40,7 @@ static unsigned distance(const char *a, const char *b)
     return rows[la % 3][lb];
 }
 
-const char *nearest_name(const char *given, const char *const *names, size_t count)
+const char *suggest_name(const char *given, const char *const *names, size_t count)
 {
     size_t len = strlen(given);
     if (!len || len > NAME_MAX_BYTES)
@@ -62,7 +62,7 @@ const char *nearest_name(const char *given, const char *const *names, size_t cou
     return best;
 }
 
-bool nearest_is_slip(const char *given, const char *name)
+bool suggest_is_typo(const char *given, const char *name)
 {
     return strlen(given) <= NAME_MAX_BYTES && strlen(name) <= NAME_MAX_BYTES &&
            distance(given, name) <= 1;

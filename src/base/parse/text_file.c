@@ -43,8 +43,8 @@ static void end_lines(char *text, size_t len)
             *p = '\n';
 }
 
-int typed_read(int dirfd, const char *path, size_t max, char **ret_text, size_t *ret_len,
-               struct err *e)
+int text_file_read(int dirfd, const char *path, size_t max, char **ret_text, size_t *ret_len,
+                   struct err *e)
 {
     auto_free char *data = NULL;
     size_t len = 0;
@@ -70,7 +70,7 @@ int typed_read(int dirfd, const char *path, size_t max, char **ret_text, size_t 
     return 0;
 }
 
-unsigned typed_invalid_line(const char *text, size_t len)
+unsigned text_file_invalid_line(const char *text, size_t len)
 {
     if (strlen(text) == len && text_is_utf8(text))
         return 0;

@@ -5,7 +5,7 @@
  * character, and a spreadsheet for the Mac ends lines with CR alone. Nobody who
  * typed the text sees that, so it does not count:
  *
- *     r = typed_read(AT_FDCWD, "jobs.txt", MAX, &text, &len, e);   // UTF-8, without a mark
+ *     r = text_file_read(AT_FDCWD, "jobs.txt", MAX, &text, &len, e);   // UTF-8, without a mark
  *
  * CR before a newline stays in a text of one byte a character: readers know it.
  */
@@ -17,10 +17,10 @@
 #include "base/err.h"
 
 /* As file_read (base/file.h). */
-int typed_read(int dirfd, const char *path, size_t max, char **ret_text, size_t *ret_len,
-               struct err *e);
+int text_file_read(int dirfd, const char *path, size_t max, char **ret_text, size_t *ret_len,
+                   struct err *e);
 
 /* The first line, from 1, that has a NUL or is not UTF-8; 0: none. text[len] must be NUL. */
-unsigned typed_invalid_line(const char *text, size_t len);
+unsigned text_file_invalid_line(const char *text, size_t len);
 
 #endif

@@ -176,8 +176,8 @@ static int read_day(const char *words, int64_t now_wall_us, int64_t *ret)
     return 0;
 }
 
-int moment_parse(const char *words, int64_t now_wall_us, const char *what, int64_t *ret_wall_us,
-                 struct err *e)
+int timestamp_parse(const char *words, int64_t now_wall_us, const char *what, int64_t *ret_wall_us,
+                    struct err *e)
 {
     int64_t span = 0;
     int r;
@@ -197,17 +197,17 @@ int moment_parse(const char *words, int64_t now_wall_us, const char *what, int64
     return r < 0 ? wrong(words, what, e) : 0;
 }
 
-int moment_parse_end(const char *words, int64_t now_wall_us, int64_t begin_wall_us,
-                     const char *what, int64_t *ret_wall_us, struct err *e)
+int timestamp_parse_end(const char *words, int64_t now_wall_us, int64_t begin_wall_us,
+                        const char *what, int64_t *ret_wall_us, struct err *e)
 {
     static const char *const once[] = { "now", "today", "tomorrow" };
     int64_t at = 0;
-    int r = moment_parse(words, now_wall_us, what, &at, e);
+    int r = timestamp_parse(words, now_wall_us, what, &at, e);
     if (r < 0)
         return r;
     *ret_wall_us = at;
     for (size_t i = 0; i < sizeof once / sizeof *once; i++)
         if (strncasecmp(words, once[i], strlen(once[i])) == 0)
             return 0;
-    return at > begin_wall_us ? 0 : moment_parse(words, begin_wall_us, what, ret_wall_us, e);
+    return at > begin_wall_us ? 0 : timestamp_parse(words, begin_wall_us, what, ret_wall_us, e);
 }

@@ -6,7 +6,7 @@
  * from its midnight on. Pure but for the time zone:
  * what time it is now is handed in.
  *
- *     moment_parse("now+2h", clock_now().wall_us, "--begin", &at_us, e);
+ *     timestamp_parse("now+2h", clock_now().wall_us, "--begin", &at_us, e);
  */
 #ifndef DIVVY_BASE_PARSE_TIME_PARSE_H
 #define DIVVY_BASE_PARSE_TIME_PARSE_H
@@ -16,13 +16,13 @@
 #include "base/err.h"
 
 /* µs since 1970. -EINVAL with the forms that work; `what` names the option. */
-int moment_parse(const char *words, int64_t now_wall_us, const char *what, int64_t *ret_wall_us,
-                 struct err *e);
+int timestamp_parse(const char *words, int64_t now_wall_us, const char *what, int64_t *ret_wall_us,
+                    struct err *e);
 /*
  * The end of something that begins at `begin_wall_us`: of times that come again, as "06:00" or
  * "Mon 08:00", the first after it.
  */
-int moment_parse_end(const char *words, int64_t now_wall_us, int64_t begin_wall_us,
-                     const char *what, int64_t *ret_wall_us, struct err *e);
+int timestamp_parse_end(const char *words, int64_t now_wall_us, int64_t begin_wall_us,
+                        const char *what, int64_t *ret_wall_us, struct err *e);
 
 #endif

@@ -6,17 +6,17 @@
 static void must(int r, const struct err *e)
 {
     if (r < 0)
-        verb_refuse("%s", e->text);
+        subcommand_reject_args("%s", e->text);
 }
 
-bool period_parse(int key, const char *arg, struct period *p)
+bool date_range_parse(int key, const char *arg, struct date_range *p)
 {
     struct err e = ERR_INIT;
     if (key != 'm' && key != 'f' && key != 't')
         return false;
     *(key == 'm' ? &p->by_month : &p->by_day) = true;
     if (p->by_month && p->by_day)
-        verb_refuse("--month says all; leave --from and --to out");
+        subcommand_reject_args("--month says all; leave --from and --to out");
     if (key == 'm')
         must(month_parse(arg, &p->from_day, &p->to_day, &e), &e);
     if (key == 'f')
@@ -28,7 +28,7 @@ bool period_parse(int key, const char *arg, struct period *p)
     return true;
 }
 
-bool period_settle(struct period *p, int32_t from_day, int32_t to_day)
+bool date_range_apply_defaults(struct date_range *p, int32_t from_day, int32_t to_day)
 {
     if (!p->from_day)
         p->from_day = from_day;

@@ -20,12 +20,12 @@ static void handle(void (*handler)(int))
             (void)sigaction(signals[i], &action, NULL); /* known signals: cannot fail */
 }
 
-void interrupt_note(void)
+void interrupt_catch(void)
 {
     handle(on_signal);
 }
 
-void interrupt_obey(void)
+void interrupt_restore_default(void)
 {
     handle(SIG_DFL);
 }

@@ -1,7 +1,7 @@
 /*
  * interrupt.h - Ctrl-C is noted, so that a verb puts back what it changed before it ends.
  *
- *     interrupt_note();
+ *     interrupt_catch();
  *     while (!interrupted && work is left)   a request or a sleep ends with EINTR when one comes
  *         do some;
  *     put everything back;
@@ -16,9 +16,9 @@
 extern volatile sig_atomic_t interrupted;
 
 /* From here on SIGINT, SIGTERM, SIGHUP and SIGQUIT are noted in `interrupted`, unless ignored. */
-void interrupt_note(void);
+void interrupt_catch(void);
 
 /* From here on they end the program, as they usually do. */
-void interrupt_obey(void);
+void interrupt_restore_default(void);
 
 #endif

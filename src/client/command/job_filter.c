@@ -12,8 +12,8 @@ static int unknown_state(const char *word, struct err *e)
 {
     const char *names[JOB_STATES + 1] = { [JOB_STATES] = "waiting" };
     for (int i = 0; i < JOB_STATES; i++)
-        names[i] = job_state_word((enum job_state)i);
-    const char *near = nearest_name(word, names, JOB_STATES + 1);
+        names[i] = job_state_name((enum job_state)i);
+    const char *near = suggest_name(word, names, JOB_STATES + 1);
     if (near)
         return err_set(e, -EINVAL, "'%.32s' is not a state; did you mean %s?", word, near);
     return err_set(e, -EINVAL, "'%.32s' is not a state; 'divvy queue --help' lists them", word);
@@ -52,14 +52,14 @@ static bool take_option(int key, const char *arg, struct filter *f)
         f->mine = true;
         return true;
     case 'u':
-        verb_take_name(f->user, sizeof f->user, arg);
+        subcommand_parse_name(f->user, sizeof f->user, arg);
         return true;
     case 'A':
-        verb_take_name(f->account, sizeof f->account, arg);
+        subcommand_parse_name(f->account, sizeof f->account, arg);
         return true;
     case 't':
         if (filter_add_states(arg, &f->states, &e) < 0)
-            verb_refuse("%s", e.text);
+            subcommand_reject_args("%s", e.text);
         return true;
     default:
         return false;
@@ -71,7 +71,7 @@ bool filter_parse(int key, const char *arg, struct filter *f)
     if (!take_option(key, arg, f))
         return false;
     if (f->mine && f->user[0])
-        verb_refuse("--mine and --user each say whose; leave one out");
+        subcommand_reject_args("--mine and --user each say whose; leave one out");
     return true;
 }
 
@@ -82,7 +82,7 @@ static void copy_name(char *ret, size_t size, const char *name)
     ret[len] = '\0';
 }
 
-void filter_of_jobs(const struct filter *f, struct job_filter *ret)
+void filter_to_job_filter(const struct filter *f, struct job_filter *ret)
 {
     *ret = (struct job_filter){ .has_uid = f->mine,
                                 .uid = f->mine ? getuid() : 0,
@@ -91,7 +91,8 @@ void filter_of_jobs(const struct filter *f, struct job_filter *ret)
     copy_name(ret->account, sizeof ret->account, f->account);
 }
 
-void filter_of_history(const struct session *s, const struct filter *f, struct history_filter *ret)
+void filter_to_history_filter(const struct session *s, const struct filter *f,
+                              struct history_filter *ret)
 {
     auto_free char *number = text_fmt("%u", (unsigned)getuid());
     const char *own = s->caller_name ? s->caller_name() : NULL;

@@ -17,7 +17,7 @@ struct filter {
 };
 
 /* clang-format off: rows of a table */
-/* `letter` is --mine's: 'M' beside PERIOD_OPTIONS, whose --month has the 'm'; else 'm'. */
+/* `letter` is --mine's: 'M' beside DATE_RANGE_OPTIONS, whose --month has the 'm'; else 'm'. */
 #define FILTER_OPTIONS(letter)                                                                     \
     { "mine", (letter), NULL, 0, "only your own", 1 },                                             \
         { "me", 0, NULL, OPTION_ALIAS | OPTION_HIDDEN, NULL, 1 },                                  \
@@ -31,14 +31,15 @@ struct filter {
     }
 /* clang-format on */
 
-/* True when the key was one of these. Ends with verb_refuse on what cannot be. */
+/* True when the key was one of these. Ends with subcommand_reject_args on what cannot be. */
 bool filter_parse(int key, const char *arg, struct filter *f);
 
 /* Adds "waiting,running" to *states. -EINVAL, with the nearest, for what is no state. */
 int filter_add_states(const char *words, uint32_t *states, struct err *e);
 
 /* For the daemon. It knows jobs by the uid of their owner, and the past by his name. */
-void filter_of_jobs(const struct filter *f, struct job_filter *ret);
-void filter_of_history(const struct session *s, const struct filter *f, struct history_filter *ret);
+void filter_to_job_filter(const struct filter *f, struct job_filter *ret);
+void filter_to_history_filter(const struct session *s, const struct filter *f,
+                              struct history_filter *ret);
 
 #endif

@@ -6,18 +6,18 @@
 
 #include "core/job/array.h"
 
-void ids_done(struct ids *l)
+void job_ids_done(struct job_ids *l)
 {
     for (size_t i = 0; i < l->count; i++)
         free(l->items[i].indices);
     free(l->items);
-    *l = (struct ids){ .items = NULL };
+    *l = (struct job_ids){ .items = NULL };
 }
 
-void ids_add(struct ids *l, uint64_t id)
+void job_ids_add(struct job_ids *l, uint64_t id)
 {
     ARRAY_ROOM(l->items, l->alloc, l->count + 1);
-    l->items[l->count++] = (struct id){ .id = id };
+    l->items[l->count++] = (struct job_id_arg){ .id = id };
 }
 
 /* "7" or "[3-9,12]", or with the limit that divvy queue shows: "[8-95%4]". */
@@ -34,7 +34,7 @@ static char *read_indices(const char *words)
     return NULL;
 }
 
-void ids_take(struct ids *l, const char *word)
+void job_ids_parse_arg(struct job_ids *l, const char *word)
 {
     auto_free char *digits = text_dup(word[0] == '#' ? word + 1 : word);
     char *under = strchr(digits, '_');
@@ -45,15 +45,17 @@ void ids_take(struct ids *l, const char *word)
     if (under)
         indices = read_indices(under);
     if (text_parse_u64(digits, 1, INT64_MAX, "job", &id, NULL) < 0 || (under && !indices))
-        verb_refuse("'%.64s' is not a job number; 'divvy queue' lists them, as in 41, or 41_7 and "
-                    "41_[3-9] for tasks of an array",
-                    word);
-    ids_add(l, id);
+        subcommand_reject_args(
+            "'%.64s' is not a job number; 'divvy queue' lists them, as in 41, or 41_7 and "
+            "41_[3-9] for tasks of an array",
+            word);
+    job_ids_add(l, id);
     l->items[l->count - 1].indices = indices;
 }
 
 /* Adds the tasks that `id` names to `ret`. */
-static int add_tasks(const struct id *id, const struct job_view *v, struct ids *ret, struct err *e)
+static int add_tasks(const struct job_id_arg *id, const struct job_view *v, struct job_ids *ret,
+                     struct err *e)
 {
     AUTO(job_array) struct job_array all = { .indices = NULL };
     AUTO(job_array) struct job_array some = { .indices = NULL };
@@ -67,38 +69,38 @@ static int add_tasks(const struct id *id, const struct job_view *v, struct ids *
         if (at < 0)
             return err_set(e, -ENOENT, "array %" PRIu64 " has no task %u; it has %s", id->id,
                            some.indices[i], v->array);
-        ids_add(ret, id->id + (uint64_t)at);
+        job_ids_add(ret, id->id + (uint64_t)at);
         ret->items[ret->count - 1].by_index = id->indices != NULL;
     }
     return r;
 }
 
-static int resolve(struct client *c, const struct id *id, bool whole, struct ids *ret,
+static int resolve(struct client *c, const struct job_id_arg *id, bool whole, struct job_ids *ret,
                    struct err *e)
 {
     struct job_view v = { .id = 0 };
     if (!id->indices && !whole) {
-        ids_add(ret, id->id);
+        job_ids_add(ret, id->id);
         return 0;
     }
-    int r = whole ? client_job_to_wait_for(c, id->id, &v, e) : client_job(c, id->id, &v, e);
+    int r = whole ? client_job_with_retry(c, id->id, &v, e) : client_job(c, id->id, &v, e);
     if (r == 0 && (id->indices || (v.array && v.array_id == id->id)))
         r = add_tasks(id, &v, ret, e);
     else if (r == 0)
-        ids_add(ret, id->id);
+        job_ids_add(ret, id->id);
     job_view_done(&v);
     return r;
 }
 
-int ids_resolve(const struct session *s, struct client *c, bool whole, struct ids *l)
+int job_ids_resolve(const struct session *s, struct client *c, bool whole, struct job_ids *l)
 {
-    AUTO(ids) struct ids resolved = { .verb = l->verb };
+    AUTO(job_ids) struct job_ids resolved = { .subcommand = l->subcommand };
     struct err e = ERR_INIT;
     int status = STATUS_OK;
     for (size_t i = 0; i < l->count; i++)
         if (resolve(c, &l->items[i], whole, &resolved, &e) < 0)
-            status = verb_fail(s, &e);
-    struct ids asked = *l;
+            status = subcommand_fail(s, &e);
+    struct job_ids asked = *l;
     *l = resolved;
     resolved = asked;
     return status;
@@ -106,63 +108,64 @@ int ids_resolve(const struct session *s, struct client *c, bool whole, struct id
 
 static error_t parse(int key, char *arg, struct argp_state *state)
 {
-    struct ids *l = state->input;
+    struct job_ids *l = state->input;
     if (key == ARGP_KEY_ARG)
-        ids_take(l, arg);
+        job_ids_parse_arg(l, arg);
     else if (key == ARGP_KEY_NO_ARGS)
-        verb_refuse("which job? divvy %s 41", l->verb);
+        subcommand_reject_args("which job? divvy %s 41", l->subcommand);
     return key == ARGP_KEY_ARG ? 0 : ARGP_ERR_UNKNOWN;
 }
 
-int ids_each(struct session *s, int argc, char **argv, const char *verb, const char *doc, ids_fn fn)
+int job_ids_for_each(struct session *s, int argc, char **argv, const char *subcommand,
+                     const char *doc, job_ids_fn fn)
 {
-    AUTO(ids) struct ids jobs = { .verb = verb };
+    AUTO(job_ids) struct job_ids jobs = { .subcommand = subcommand };
     AUTO(text) struct text t = TEXT_INIT;
     int status = STATUS_OK;
-    struct verb_words words = { .parser = parse, .args = "ID...", .doc = doc };
-    verb_parse(s, &words, argc, argv, &jobs);
-    AUTO_PTR(client_close) struct client *c = verb_connect(s, &status);
+    struct subcommand_syntax words = { .parser = parse, .args = "ID...", .doc = doc };
+    subcommand_parse(s, &words, argc, argv, &jobs);
+    AUTO_PTR(client_close) struct client *c = subcommand_connect(s, &status);
     if (c)
-        status = ids_resolve(s, c, false, &jobs);
+        status = job_ids_resolve(s, c, false, &jobs);
     for (size_t i = 0; c && i < jobs.count; i++) {
         int one = fn(s, c, &jobs.items[i], &t);
         status = status == STATUS_OK ? one : status;
     }
-    int printed = t.len ? verb_print(&t) : STATUS_OK;
+    int printed = t.len ? subcommand_print(&t) : STATUS_OK;
     return status == STATUS_OK ? printed : status;
 }
 
-int ids_act_on(const struct session *s, struct client *c, const struct id *id, enum job_action what,
-               json_t *jobs)
+int job_ids_send_action(const struct session *s, struct client *c, const struct job_id_arg *id,
+                        enum job_action what, json_t *jobs)
 {
     struct err e = ERR_INIT;
     auto_free char *note = NULL;
-    if (client_act(c, id->id, what, id->indices, &note, &e) < 0)
-        return verb_fail(s, &e);
+    if (client_job_action(c, id->id, what, id->indices, &note, &e) < 0)
+        return subcommand_fail(s, &e);
     if (note)
-        verb_note("%s", note);
+        subcommand_note("%s", note);
     if (jobs)
         (void)json_array_append_new(jobs, json_integer((json_int_t)id->id));
     return STATUS_OK;
 }
 
-int ids_act(struct session *s, int argc, char **argv, const char *verb, const char *doc,
-            enum job_action what)
+int job_ids_run_action(struct session *s, int argc, char **argv, const char *subcommand,
+                       const char *doc, enum job_action what)
 {
-    AUTO(ids) struct ids jobs = { .verb = verb };
+    AUTO(job_ids) struct job_ids jobs = { .subcommand = subcommand };
     int status = STATUS_OK;
-    struct verb_words words = { .parser = parse, .args = "ID...", .doc = doc };
-    verb_parse(s, &words, argc, argv, &jobs);
-    AUTO_PTR(client_close) struct client *c = verb_connect(s, &status);
+    struct subcommand_syntax words = { .parser = parse, .args = "ID...", .doc = doc };
+    subcommand_parse(s, &words, argc, argv, &jobs);
+    AUTO_PTR(client_close) struct client *c = subcommand_connect(s, &status);
     auto_json json_t *done = json_array();
     for (size_t i = 0; c && i < jobs.count; i++) {
-        int one = ids_act_on(s, c, &jobs.items[i], what, done);
+        int one = job_ids_send_action(s, c, &jobs.items[i], what, done);
         status = status == STATUS_OK ? one : status;
     }
     if (c && s->json) {
         auto_json json_t *j = json_object();
         json_put(j, "jobs", json_incref(done));
-        (void)verb_print_json(j); /* the status tells of failures */
+        (void)subcommand_print_json(j); /* the status tells of failures */
     }
     return status;
 }

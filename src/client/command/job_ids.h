@@ -7,46 +7,46 @@
 
 #include "client/command/subcommand.h"
 
-struct id {
+struct job_id_arg {
     uint64_t id;
     char *indices; /* of tasks, as in core/job/array.h; NULL: the job, or the whole array */
-    bool by_index; /* after ids_resolve: it was written as a task, as in 41_0 */
+    bool by_index; /* after job_ids_resolve: it was written as a task, as in 41_0 */
 };
 
-struct ids {
-    struct id *items;
+struct job_ids {
+    struct job_id_arg *items;
     size_t count, alloc;
-    const char *verb; /* ids_each's */
+    const char *subcommand; /* job_ids_for_each's */
 };
 
-void ids_done(struct ids *l);
+void job_ids_done(struct job_ids *l);
 
-/* For a verb's parser, on ARGP_KEY_ARG: appends; what is no job ends in verb_refuse. */
-void ids_take(struct ids *l, const char *word);
-void ids_add(struct ids *l, uint64_t id);
+/* For a verb's parser, on ARGP_KEY_ARG: appends; what is no job ends in subcommand_reject_args. */
+void job_ids_parse_arg(struct job_ids *l, const char *word);
+void job_ids_add(struct job_ids *l, uint64_t id);
 
 /*
  * Asks the daemon which jobs the tasks are: afterwards no item has indices.
  * With `whole`, the number of an array becomes all its tasks. Prints what is wrong.
  */
-int ids_resolve(const struct session *s, struct client *c, bool whole, struct ids *l);
+int job_ids_resolve(const struct session *s, struct client *c, bool whole, struct job_ids *l);
 
 /* What a verb does about one job: adds to `ret` or prints JSON. Gives the exit status. */
-typedef int (*ids_fn)(const struct session *s, struct client *c, const struct id *id,
-                      struct text *ret);
+typedef int (*job_ids_fn)(const struct session *s, struct client *c, const struct job_id_arg *id,
+                          struct text *ret);
 
 /*
  * All of a verb that only takes jobs: reads them, calls `fn` for each, prints.
  * Without any it asks "which job? divvy VERB 41". The first failure's status.
  */
-int ids_each(struct session *s, int argc, char **argv, const char *verb, const char *doc,
-             ids_fn fn);
+int job_ids_for_each(struct session *s, int argc, char **argv, const char *subcommand,
+                     const char *doc, job_ids_fn fn);
 
 /* The same for a verb that the daemon carries out, on arrays at once. */
-int ids_act(struct session *s, int argc, char **argv, const char *verb, const char *doc,
-            enum job_action what);
+int job_ids_run_action(struct session *s, int argc, char **argv, const char *subcommand,
+                       const char *doc, enum job_action what);
 /* One of them. `jobs` (may be NULL) gets its number, when it was done. */
-int ids_act_on(const struct session *s, struct client *c, const struct id *id, enum job_action what,
-               json_t *jobs);
+int job_ids_send_action(const struct session *s, struct client *c, const struct job_id_arg *id,
+                        enum job_action what, json_t *jobs);
 
 #endif

@@ -12,12 +12,12 @@
 #define TOLD_MAX 8 /* names in a sentence */
 
 /* Names of the tree's accounts or users, each once. Borrowed; the list is the caller's. */
-static const char **collect(const struct share_view *tree, bool users, size_t *ret_count)
+static const char **collect(const struct fairshare_report *tree, bool users, size_t *ret_count)
 {
     const char **names = mem_new((tree->count + 1) * sizeof *names);
     size_t n = 0;
     for (size_t i = 0; i < tree->count; i++) {
-        const struct share_row *row = &tree->rows[i];
+        const struct fairshare_row *row = &tree->rows[i];
         const char *name = users ? row->user : row->user ? NULL : row->account;
         bool again = !name;
         for (size_t k = 0; k < n && !again; k++)
@@ -40,7 +40,7 @@ static int refuse(const char *what, const char *given, const char **names, size_
                   struct err *e)
 {
     AUTO(text) struct text t = TEXT_INIT;
-    const char *near = nearest_name(given, names, count);
+    const char *near = suggest_name(given, names, count);
     if (near)
         text_addf(&t, "; did you mean %s?", near);
     for (size_t i = 0; !near && i < count && i < TOLD_MAX; i++)
@@ -50,7 +50,7 @@ static int refuse(const char *what, const char *given, const char **names, size_
     return err_set(e, -ENOENT, "there is no %s '%.64s' here%s", what, given, t.buf);
 }
 
-static int check(const struct share_view *tree, bool users, const char *given, struct err *e)
+static int check(const struct fairshare_report *tree, bool users, const char *given, struct err *e)
 {
     size_t count = 0;
     if (!given[0] || is_user_here(given)) /* an account of his own comes with his first job */
@@ -62,20 +62,21 @@ static int check(const struct share_view *tree, bool users, const char *given, s
     return refuse(users ? "user" : "account", given, names, count, e);
 }
 
-int names_check(const struct share_view *tree, const char *user, const char *account, struct err *e)
+int name_check_user_account(const struct fairshare_report *tree, const char *user,
+                            const char *account, struct err *e)
 {
     int r = check(tree, true, user, e);
     return r < 0 ? r : check(tree, false, account, e);
 }
 
-int verb_check_names(const struct session *s, struct client *c, const char *user,
-                     const char *account)
+int subcommand_check_names(const struct session *s, struct client *c, const char *user,
+                           const char *account)
 {
     struct err e = ERR_INIT;
-    struct share_view tree = { .rows = NULL };
-    if ((!user[0] && !account[0]) || client_shares(c, &tree, NULL) < 0)
+    struct fairshare_report tree = { .rows = NULL };
+    if ((!user[0] && !account[0]) || client_fairshare(c, &tree, NULL) < 0)
         return STATUS_OK;
-    int r = names_check(&tree, user, account, &e);
-    share_view_done(&tree);
-    return r < 0 ? verb_fail(s, &e) : STATUS_OK;
+    int r = name_check_user_account(&tree, user, account, &e);
+    fairshare_report_done(&tree);
+    return r < 0 ? subcommand_fail(s, &e) : STATUS_OK;
 }

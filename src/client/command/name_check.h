@@ -11,7 +11,7 @@
  * which no user of this machine has, is a slip. Either may be "". -ENOENT and a
  * sentence with the nearest name, or those there are.
  */
-int names_check(const struct share_view *tree, const char *user, const char *account,
-                struct err *e);
+int name_check_user_account(const struct fairshare_report *tree, const char *user,
+                            const char *account, struct err *e);
 
 #endif

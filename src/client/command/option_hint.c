@@ -67,11 +67,11 @@ static char *line_with(char *const *words, size_t at, size_t used, const char *i
 {
     AUTO(text) struct text t = TEXT_INIT;
     text_add(&t, "divvy");
-    line_add(&t, words, at);
+    shell_quote_args(&t, words, at);
     if (instead)
         text_addf(&t, " %s", instead);
     for (size_t i = at + used; words[i]; i++)
-        line_add(&t, words + i, 1);
+        shell_quote_args(&t, words + i, 1);
     return text_take(&t);
 }
 
@@ -92,7 +92,7 @@ static char *translate(const struct habit *h, char *const *words, size_t *ret_us
     if (!h->ours)
         return NULL;
     text_add(&t, h->ours);
-    line_add_word(&t, value ? value : "VALUE");
+    shell_quote_arg(&t, value ? value : "VALUE");
     return text_take(&t);
 }
 
@@ -102,7 +102,7 @@ static char *renamed(const char *word, const char *near)
     AUTO(text) struct text t = TEXT_INIT;
     text_addf(&t, "--%s", near);
     if (equals)
-        line_add_word(&t, equals);
+        shell_quote_arg(&t, equals);
     return text_take(&t);
 }
 
@@ -118,7 +118,7 @@ char *hint_for_option(char *const *words, size_t at, const char *near)
     } else if (h) {
         ours = translate(h, words + at, &used);
     } else {
-        used = sbatch_option(words + at, &ours);
+        used = sbatch_translate_option(words + at, &ours);
         why = used && !ours ? "Divvy has nothing like it" : NULL;
     }
     if (!used && !near)

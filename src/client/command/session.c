@@ -15,7 +15,7 @@ static bool take(const char *option, int argc, char **argv, int *i, char **ret)
     return true;
 }
 
-int session_globals(struct session *s, int argc, char **argv)
+int session_parse_global_options(struct session *s, int argc, char **argv)
 {
     int i = 1;
     for (; i < argc && argv[i][0] == '-'; i++) {

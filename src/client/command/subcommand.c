@@ -11,7 +11,7 @@
 #include "client/render/table.h"
 #include "base/parse/suggest.h"
 
-const char *verb_speaker = "divvy";
+const char *subcommand_message_prefix = "divvy";
 
 /* Long sentences are broken to the width of a terminal, and go on below their first word. */
 static void print_error(const char *words)
@@ -23,11 +23,11 @@ static void print_error(const char *words)
     t.untitled = true;
     table_column(&t, "", 0);
     table_column(&t, "", TABLE_WRAP);
-    table_cell(&t, verb_speaker);
+    table_cell(&t, subcommand_message_prefix);
     table_cell(&t, words);
     table_draw(&t, &s, &out);
-    out.buf[strlen(verb_speaker)] = ':'; /* the first column of the gap */
-    (void)fputs(out.buf, stderr);        /* nowhere else to say it */
+    out.buf[strlen(subcommand_message_prefix)] = ':'; /* the first column of the gap */
+    (void)fputs(out.buf, stderr);                     /* nowhere else to say it */
 }
 
 static int failure_status(int code)
@@ -45,13 +45,13 @@ static int failure_status(int code)
     }
 }
 
-int verb_fail(const struct session *s, const struct err *e)
+int subcommand_fail(const struct session *s, const struct err *e)
 {
     print_error(e->text);
     return s->own_failure ? s->own_failure : failure_status(e->code);
 }
 
-int verb_usage(const struct session *s, const char *fmt, ...)
+int subcommand_usage_error(const struct session *s, const char *fmt, ...)
 {
     auto_free char *words = NULL;
     va_list ap;
@@ -63,7 +63,7 @@ int verb_usage(const struct session *s, const char *fmt, ...)
     return s->own_failure ? s->own_failure : STATUS_USAGE;
 }
 
-void verb_note(const char *fmt, ...)
+void subcommand_note(const char *fmt, ...)
 {
     auto_free char *words = NULL;
     va_list ap;
@@ -74,31 +74,31 @@ void verb_note(const char *fmt, ...)
     print_error(words);
 }
 
-struct client *verb_connect(const struct session *s, int *ret_status)
+struct client *subcommand_connect(const struct session *s, int *ret_status)
 {
     struct client *c = NULL;
     struct err e = ERR_INIT;
     if (client_open(s->root, &c, &e) < 0)
-        *ret_status = verb_fail(s, &e);
+        *ret_status = subcommand_fail(s, &e);
     return c;
 }
 
-int verb_print(const struct text *t)
+int subcommand_print(const struct text *t)
 {
     if (fwrite(t->buf, 1, t->len, stdout) == t->len && fflush(stdout) == 0)
         return STATUS_OK;
     if (errno != EPIPE)
-        verb_note("cannot write to standard output: %s", strerror(errno));
+        subcommand_note("cannot write to standard output: %s", strerror(errno));
     return STATUS_REFUSED;
 }
 
-int verb_print_json(json_t *j)
+int subcommand_print_json(json_t *j)
 {
     AUTO(text) struct text t = TEXT_INIT;
     auto_free char *s = json_dumps(j, JSON_INDENT(2));
     text_add(&t, s ? s : "null");
     text_add(&t, "\n");
-    return verb_print(&t);
+    return subcommand_print(&t);
 }
 
 #define KEY_ROOT 0x1001
@@ -124,7 +124,7 @@ struct parse {
     argp_parser_t parser;
 };
 
-static const struct parse *current; /* for verb_refuse, which has argp's state alone */
+static const struct parse *current; /* for subcommand_reject_args, which has argp's state alone */
 
 static void help(const struct parse *p, unsigned flags)
 {
@@ -176,7 +176,7 @@ static const char *nearest_option(const struct argp_option *own, const char *wor
     const char *names[96];
     size_t n = 0;
     bool letter = word[1] != '-';
-    const char *slurms = sbatch_nearest(word);
+    const char *slurms = sbatch_suggest_divvy_option(word);
     if (letter && !slurms)
         return NULL;
     auto_free char *given = text_fmt("%.*s", (int)strcspn(word + 2, "="), word + 2);
@@ -189,7 +189,7 @@ static const char *nearest_option(const struct argp_option *own, const char *wor
     for (const struct argp_option *o = common_options; o->name || o->key || o->doc; o++)
         if (o->name)
             names[n++] = o->name;
-    return letter ? NULL : nearest_name(given, names, n);
+    return letter ? NULL : suggest_name(given, names, n);
 }
 
 static const struct argp_option *find_any(const struct parse *p, const char *word)
@@ -227,24 +227,29 @@ static int explain(const struct parse *p, char *const *words, int at)
     const struct session *s = p->session;
     const char *word = words[at];
     if (word[0] != '-' || !word[1])
-        return verb_usage(s, "unexpected argument '%.64s'; see '%s --help'", word, p->name);
+        return subcommand_usage_error(s, "unexpected argument '%.64s'; see '%s --help'", word,
+                                      p->name);
     const struct argp_option *o = has_unknown_letter(p, word) ? NULL : find_any(p, word);
     if (o && o->name)
-        return verb_usage(s, "--%s %s", o->name, o->arg ? "needs a value" : "takes no value");
+        return subcommand_usage_error(s, "--%s %s", o->name,
+                                      o->arg ? "needs a value" : "takes no value");
     if (strcmp(word, "--host") == 0 || text_starts(word, "--host="))
-        return verb_usage(s, "--host stands before the verb, as in 'divvy --host gpu01 gpus'");
+        return subcommand_usage_error(
+            s, "--host stands before the verb, as in 'divvy --host gpu01 gpus'");
     const char *near = nearest_option(p->argp->options, word);
-    bool submits = strcmp(s->verb, "submit") == 0 || strcmp(s->verb, "run") == 0;
+    bool submits = strcmp(s->subcommand, "submit") == 0 || strcmp(s->subcommand, "run") == 0;
     auto_free char *hint = submits ? hint_for_option(words, (size_t)at, near) : NULL;
     if (hint)
-        return verb_usage(s, "%s", hint);
+        return subcommand_usage_error(s, "%s", hint);
     if (near)
-        return verb_usage(s, "there is no option '%.64s'; did you mean --%s?", word, near);
-    return verb_usage(s, "there is no option '%.64s'; '%s --help' lists them", word, p->name);
+        return subcommand_usage_error(s, "there is no option '%.64s'; did you mean --%s?", word,
+                                      near);
+    return subcommand_usage_error(s, "there is no option '%.64s'; '%s --help' lists them", word,
+                                  p->name);
 }
 
 /* argp hands one input to one parser; the verb's own gets the verb's. */
-static error_t parse_verb(int key, char *arg, struct argp_state *state)
+static error_t parse_subcommand(int key, char *arg, struct argp_state *state)
 {
     struct parse *p = state->input;
     if (key == ARGP_KEY_INIT) {
@@ -261,13 +266,14 @@ static error_t parse_verb(int key, char *arg, struct argp_state *state)
     return r;
 }
 
-void verb_parse(struct session *s, const struct verb_words *words, int argc, char **argv, void *arg)
+void subcommand_parse(struct session *s, const struct subcommand_syntax *words, int argc,
+                      char **argv, void *arg)
 {
     static const struct argp_child children[] = { { &common_argp, 0, NULL, 0 }, { 0 } };
     struct argp argp = {
-        words->options, parse_verb, words->args, words->doc, children, NULL, NULL
+        words->options, parse_subcommand, words->args, words->doc, children, NULL, NULL
     };
-    auto_free char *name = text_fmt("divvy %s", s->verb);
+    auto_free char *name = text_fmt("divvy %s", s->subcommand);
     struct parse p = { s, &argp, name, arg, words->parser };
     unsigned flags = words->flags | ARGP_NO_ERRS | ARGP_NO_HELP;
     int at = 0;
@@ -279,7 +285,7 @@ void verb_parse(struct session *s, const struct verb_words *words, int argc, cha
     current = NULL;
 }
 
-void verb_refuse(const char *fmt, ...)
+void subcommand_reject_args(const char *fmt, ...)
 {
     auto_free char *words = NULL;
     va_list ap;
@@ -287,14 +293,15 @@ void verb_refuse(const char *fmt, ...)
     if (vasprintf(&words, fmt, ap) < 0)
         abort(); /* out of memory: as in base/text.h */
     va_end(ap);
-    exit(verb_usage(current->session, "%s", words));
+    exit(subcommand_usage_error(current->session, "%s", words));
 }
 
-void verb_take_name(char *ret, size_t size, const char *name)
+void subcommand_parse_name(char *ret, size_t size, const char *name)
 {
     if (!*name) /* would stand for everybody's */
-        verb_refuse("the name is empty");
+        subcommand_reject_args("the name is empty");
     if (strlen(name) >= size)
-        verb_refuse("'%.32s…' is too long for a name; at most %zu bytes work", name, size - 1);
+        subcommand_reject_args("'%.32s…' is too long for a name; at most %zu bytes work", name,
+                               size - 1);
     memcpy(ret, name, strlen(name) + 1);
 }

@@ -41,7 +41,7 @@ static void add_finding(const struct finding *x, const struct screen *s, size_t 
 {
     static const enum colour colours[] = { COLOUR_DIM, COLOUR_WAIT, COLOUR_BAD };
     AUTO(text) struct text what = TEXT_INIT;
-    const char *word = severity_word(x->severity);
+    const char *word = severity_name(x->severity);
     screen_add(s, t, colours[x->severity], word);
     text_add(t, ": ");
     if (x->file && x->line)

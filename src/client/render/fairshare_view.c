@@ -7,7 +7,7 @@
 #include "base/clock.h"
 #include "client/render/table.h"
 
-static void cell_who(struct table *t, const struct share_row *r)
+static void cell_who(struct table *t, const struct fairshare_row *r)
 {
     AUTO(text) struct text name = TEXT_INIT;
     for (uint32_t i = 0; i < r->depth; i++)
@@ -18,12 +18,12 @@ static void cell_who(struct table *t, const struct share_row *r)
     table_cell(t, name.buf);
 }
 
-static void draw_row(struct table *t, const struct share_row *r)
+static void draw_row(struct table *t, const struct fairshare_row *r)
 {
     cell_who(t, r);
     table_cellf(t, "%g", r->weight);
     table_cellf(t, "%.1f%%", 100 * r->share);
-    table_cellf(t, "%.2f", r->used_card_us / (double)CLOCK_HOUR);
+    table_cellf(t, "%.2f", r->used_gpu_us / (double)CLOCK_HOUR);
     table_cellf(t, "%.1f%%", 100 * r->usage);
     if (isfinite(r->level))
         table_cellf(t, "%.3f", r->level);
@@ -37,7 +37,7 @@ static void draw_row(struct table *t, const struct share_row *r)
     table_cellf(t, "%u", r->pending);
 }
 
-void shares_draw(const struct share_view *v, const struct screen *s, struct text *ret)
+void fairshare_draw(const struct fairshare_report *v, const struct screen *s, struct text *ret)
 {
     static const char *const titles[] = { "WEIGHT", "SHARE", "CARD-H",  "USED",
                                           "LEVEL",  "RANK",  "RUNNING", "WAITING" };
@@ -46,7 +46,7 @@ void shares_draw(const struct share_view *v, const struct screen *s, struct text
         text_add(ret, "Nobody has used anything yet, and divvy.yaml names no accounts.\n");
         return;
     }
-    table_column(&t, "ACCOUNT / USER", TABLE_CUT);
+    table_column(&t, "ACCOUNT / USER", TABLE_TRUNCATE);
     for (size_t i = 0; i < sizeof titles / sizeof *titles; i++)
         table_column(&t, titles[i], TABLE_RIGHT);
     for (size_t i = 0; i < v->count; i++)

@@ -5,6 +5,6 @@
 #include "client/render/screen.h"
 #include "core/proto/fairshare_report.h"
 
-void shares_draw(const struct share_view *v, const struct screen *s, struct text *ret);
+void fairshare_draw(const struct fairshare_report *v, const struct screen *s, struct text *ret);
 
 #endif

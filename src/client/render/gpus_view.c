@@ -27,8 +27,8 @@ static struct pen pen_of(const struct screen *s)
 /* A card that is being drawn. */
 struct drawing {
     const struct inventory *inv;
-    const struct inventory_card *c;
-    const struct gpus_look *look;
+    const struct inventory_gpu *c;
+    const struct gpus_view_options *look;
     struct pen pen;
     size_t unit_wide;
     struct text *ret;
@@ -43,7 +43,7 @@ static void add_gib(struct text *t, bool known, uint64_t used_bytes, uint64_t to
         text_add(t, "n/a");
 }
 
-static void cell_number(struct table *t, const struct card *c, unsigned bit, uint32_t value,
+static void cell_number(struct table *t, const struct gpu *c, unsigned bit, uint32_t value,
                         const char *unit)
 {
     if (c->known & bit)
@@ -53,56 +53,58 @@ static void cell_number(struct table *t, const struct card *c, unsigned bit, uin
 }
 
 /* Without a daemon nobody knows who may hand a card out. */
-static const char *pool_word(const struct inventory_card *c)
+static const char *pool_word(const struct inventory_gpu *c)
 {
-    return c->owners_known ? card_pool_word(c->pool) : "n/a";
+    return c->owners_known ? gpu_pool_name(c->pool) : "n/a";
 }
 
 /* Or it was, and somebody still has a share. */
-static bool is_shared(const struct inventory_card *c)
+static bool is_shared(const struct inventory_gpu *c)
 {
-    return !c->card.mig_now && (c->mode == MODE_SHARED || c->share_count);
+    return !c->gpu.mig_now && (c->mode == MODE_SHARED || c->share_count);
 }
 
-const char *gpus_sharing_word(const struct inventory_card *c)
+const char *gpus_sharing_text(const struct inventory_gpu *c)
 {
-    if (c->card.health == CARD_LOST)
+    if (c->gpu.health == GPU_LOST)
         return "n/a"; /* nobody can ask it */
-    return c->card.mig_now ? "slices" : is_shared(c) ? "shared" : "whole";
+    return c->gpu.mig_now ? "slices" : is_shared(c) ? "shared" : "whole";
 }
 
 /* What the driver says; where that is nothing, what Divvy holds against it. */
-static const char *health_word(const struct inventory_card *c)
+static const char *health_word(const struct inventory_gpu *c)
 {
-    if (c->card.health != CARD_OK)
-        return card_health_word(c->card.health);
-    if (c->quarantined && health_takes_jobs(c->health.state))
+    if (c->gpu.health != GPU_OK)
+        return gpu_health_name(c->gpu.health);
+    if (c->quarantined && health_accepts_jobs(c->health.state))
         return "quarantined"; /* for another reason */
-    return health_state_word(c->health.state);
+    return health_state_name(c->health.state);
 }
 
-static void cell_health(struct table *t, const struct inventory_card *c)
+static void cell_health(struct table *t, const struct inventory_gpu *c)
 {
-    enum card_closed why = inventory_card_closed_next(c, CLOSED_POOL);
+    enum gpu_closed_reason why = inventory_gpu_closed_next(c, CLOSED_POOL);
     bool bad = why == CLOSED_HEALTH || why == CLOSED_QUARANTINE;
     table_cell(t, health_word(c));
-    table_tint(t, bad ? COLOUR_BAD : c->health.state != HEALTH_OK ? COLOUR_WAIT : COLOUR_GOOD);
+    table_set_colour(t, bad                            ? COLOUR_BAD
+                        : c->health.state != HEALTH_OK ? COLOUR_WAIT
+                                                       : COLOUR_GOOD);
 }
 
-static void add_card_row(struct table *t, const struct inventory_card *c)
+static void add_gpu_row(struct table *t, const struct inventory_gpu *c)
 {
     AUTO(text) struct text mem = TEXT_INIT;
-    const char *name = board_short_name(&c->card.board);
-    table_cellf(t, "%u", c->card.ordinal);
+    const char *name = gpu_model_short_name(&c->gpu.gpu_model);
+    table_cellf(t, "%u", c->gpu.ordinal);
     table_cell(t, name[0] ? name : "unknown card");
     table_cell(t, pool_word(c));
-    table_cell(t, gpus_sharing_word(c));
-    add_gib(&mem, (c->card.known & KNOW_MEMORY) != 0, c->card.mem_used_bytes,
-            c->card.mem_total_bytes);
+    table_cell(t, gpus_sharing_text(c));
+    add_gib(&mem, (c->gpu.known & KNOWN_MEMORY) != 0, c->gpu.mem_used_bytes,
+            c->gpu.mem_total_bytes);
     table_cell(t, mem.buf);
-    cell_number(t, &c->card, KNOW_LOAD, c->card.load_percent, "%");
-    cell_number(t, &c->card, KNOW_TEMPERATURE, c->card.temperature_c, "");
-    cell_number(t, &c->card, KNOW_POWER, (c->card.power_mw + 500) / 1000, "");
+    cell_number(t, &c->gpu, KNOWN_LOAD, c->gpu.load_percent, "%");
+    cell_number(t, &c->gpu, KNOWN_TEMPERATURE, c->gpu.temperature_c, "");
+    cell_number(t, &c->gpu, KNOWN_POWER, (c->gpu.power_mw + 500) / 1000, "");
     cell_health(t, c);
 }
 
@@ -110,7 +112,7 @@ static void head_lines(const struct inventory *inv, const struct screen *s, stru
 {
     AUTO(table) struct table t = TABLE_INIT;
     table_column(&t, "GPU", 0);
-    table_column(&t, "CARD", TABLE_CUT);
+    table_column(&t, "CARD", TABLE_TRUNCATE);
     table_column(&t, "POOL", 0);
     table_column(&t, "SHARING", 0);
     table_column(&t, "MEMORY", TABLE_RIGHT);
@@ -118,8 +120,8 @@ static void head_lines(const struct inventory *inv, const struct screen *s, stru
     table_column(&t, s->utf8 ? "°C" : "C", TABLE_RIGHT);
     table_column(&t, "W", TABLE_RIGHT);
     table_column(&t, "HEALTH", 0);
-    for (size_t i = 0; i < inv->card_count; i++)
-        add_card_row(&t, &inv->cards[i]);
+    for (size_t i = 0; i < inv->gpu_count; i++)
+        add_gpu_row(&t, &inv->gpus[i]);
     table_draw(&t, s, ret);
 }
 
@@ -131,7 +133,7 @@ static void add_line(const struct drawing *d, enum colour colour, const char *wo
     table_column(&t, "", TABLE_WRAP);
     table_cell(&t, "   "); /* with the gap: INDENT */
     table_cell(&t, words);
-    table_tint(&t, colour);
+    table_set_colour(&t, colour);
     table_draw(&t, d->look->screen, d->ret);
 }
 
@@ -140,12 +142,12 @@ static void add_line(const struct drawing *d, enum colour colour, const char *wo
 static void add_ruler(const struct drawing *d)
 {
     AUTO(text) struct text line = TEXT_INIT;
-    for (uint32_t u = 0; u < d->c->card.board.units; u++) {
+    for (uint32_t u = 0; u < d->c->gpu.gpu_model.units; u++) {
         while (line.len < u * d->unit_wide)
             text_add(&line, " ");
         text_addf(&line, "%u", u);
     }
-    cells_add_times(d->ret, " ", INDENT);
+    text_add_repeated(d->ret, " ", INDENT);
     screen_add(d->look->screen, d->ret, COLOUR_DIM, line.buf);
     text_add(d->ret, "\n");
 }
@@ -155,19 +157,19 @@ static void add_box(const struct drawing *d, size_t units, const char *label, co
 {
     size_t inner = units * d->unit_wide - 2;
     AUTO(text) struct text words = TEXT_INIT;
-    bool roomy = cells_wide(label) + 3 <= inner;
+    bool roomy = text_display_width(label) + 3 <= inner;
     text_add(&words, roomy ? (fill == d->pen.dot ? fill : " ") : "");
-    cells_add_cut(&words, label, inner);
+    text_add_truncated(&words, label, inner);
     text_add(&words, roomy && fill != d->pen.dot ? " " : "");
     text_add(d->ret, d->pen.left);
     text_add(d->ret, words.buf);
-    size_t wide = cells_wide(words.buf);
-    cells_add_times(d->ret, fill, wide < inner ? inner - wide : 0);
+    size_t wide = text_display_width(words.buf);
+    text_add_repeated(d->ret, fill, wide < inner ? inner - wide : 0);
     text_add(d->ret, d->pen.right);
 }
 
 /* The first slice in list order of each GPU instance stands for it. */
-static bool begins_instance(const struct card *c, size_t i)
+static bool begins_instance(const struct gpu *c, size_t i)
 {
     for (size_t k = 0; k < i; k++)
         if (c->slices[k].gi == c->slices[i].gi)
@@ -175,7 +177,7 @@ static bool begins_instance(const struct card *c, size_t i)
     return true;
 }
 
-static size_t instance_slices(const struct card *c, uint32_t gi)
+static size_t instance_slices(const struct gpu *c, uint32_t gi)
 {
     size_t n = 0;
     for (size_t i = 0; i < c->slice_count; i++)
@@ -184,7 +186,7 @@ static size_t instance_slices(const struct card *c, uint32_t gi)
 }
 
 /* The slice whose instance covers a memory unit; slice_count: none. */
-static size_t slice_at(const struct card *c, uint32_t unit)
+static size_t slice_at(const struct gpu *c, uint32_t unit)
 {
     for (size_t i = 0; i < c->slice_count; i++)
         if (begins_instance(c, i) && unit >= c->slices[i].start &&
@@ -193,10 +195,10 @@ static size_t slice_at(const struct card *c, uint32_t unit)
     return c->slice_count;
 }
 
-static void label_instance(struct text *t, const struct card *c, size_t i)
+static void label_instance(struct text *t, const struct gpu *c, size_t i)
 {
     const struct slice *s = &c->slices[i];
-    const struct profile *p = board_profile_by_id(&c->board, s->profile_id);
+    const struct profile *p = gpu_model_profile_by_id(&c->gpu_model, s->profile_id);
     size_t n = instance_slices(c, s->gi);
     if (p)
         text_add(t, p->name);
@@ -211,19 +213,19 @@ static void label_instance(struct text *t, const struct card *c, size_t i)
 }
 
 /* Free units in a row from `unit` on. */
-static uint32_t free_run(const struct card *c, uint32_t unit)
+static uint32_t free_run(const struct gpu *c, uint32_t unit)
 {
     uint32_t n = 0;
-    while (unit + n < c->board.units && slice_at(c, unit + n) == c->slice_count)
+    while (unit + n < c->gpu_model.units && slice_at(c, unit + n) == c->slice_count)
         n++;
     return n;
 }
 
 static void add_boxes(const struct drawing *d)
 {
-    const struct card *c = &d->c->card;
-    cells_add_times(d->ret, " ", INDENT);
-    for (uint32_t u = 0; u < c->board.units;) {
+    const struct gpu *c = &d->c->gpu;
+    text_add_repeated(d->ret, " ", INDENT);
+    for (uint32_t u = 0; u < c->gpu_model.units;) {
         size_t i = slice_at(c, u);
         if (i == c->slice_count) {
             uint32_t n = free_run(c, u);
@@ -234,7 +236,7 @@ static void add_boxes(const struct drawing *d)
         AUTO(text) struct text label = TEXT_INIT;
         label_instance(&label, c, i);
         uint32_t end = c->slices[i].start + c->slices[i].units;
-        end = end > c->board.units ? c->board.units : end;
+        end = end > c->gpu_model.units ? c->gpu_model.units : end;
         add_box(d, end - u, label.buf, d->pen.line);
         u = end;
     }
@@ -244,9 +246,9 @@ static void add_boxes(const struct drawing *d)
 /* The line of holders below the boxes. Sets bits of slices that need a line of their own. */
 static void add_holders(const struct drawing *d, bool *needs_line)
 {
-    const struct card *c = &d->c->card;
+    const struct gpu *c = &d->c->gpu;
     AUTO(text) struct text line = TEXT_INIT;
-    for (uint32_t u = 0; u < c->board.units;) {
+    for (uint32_t u = 0; u < c->gpu_model.units;) {
         size_t i = slice_at(c, u);
         if (i == c->slice_count) {
             u += free_run(c, u);
@@ -254,19 +256,19 @@ static void add_holders(const struct drawing *d, bool *needs_line)
         }
         size_t wide = c->slices[i].units * d->unit_wide;
         size_t from = u * d->unit_wide + (wide > 12 ? 2 : 1);
-        size_t have = cells_wide(line.buf);
-        cells_add_times(&line, " ", from > have ? from - have : 0);
+        size_t have = text_display_width(line.buf);
+        text_add_repeated(&line, " ", from > have ? from - have : 0);
         bool several = instance_slices(c, c->slices[i].gi) > 1;
         if (several)
             text_add(&line, "see below");
-        else if (!hold_add_fitting(&line, d->inv, d->c, &d->c->slices[i].holder, d->look,
-                                   wide - (wide > 12 ? 3 : 2)))
+        else if (!holder_format_to_width(&line, d->inv, d->c, &d->c->slices[i].holder, d->look,
+                                         wide - (wide > 12 ? 3 : 2)))
             needs_line[i] = d->c->slices[i].holder.kind != HOLDER_NOBODY;
         u = c->slices[i].start + c->slices[i].units;
     }
     if (!line.len)
         return;
-    cells_add_times(d->ret, " ", INDENT);
+    text_add_repeated(d->ret, " ", INDENT);
     text_add(d->ret, line.buf);
     text_add(d->ret, "\n");
 }
@@ -274,9 +276,9 @@ static void add_holders(const struct drawing *d, bool *needs_line)
 /* With the details it takes two lines: a UUID leaves no room for who has it. */
 static void add_slice_line(const struct drawing *d, size_t i)
 {
-    const struct slice *s = &d->c->card.slices[i];
+    const struct slice *s = &d->c->gpu.slices[i];
     AUTO(text) struct text line = TEXT_INIT;
-    address_add(&line, &d->c->card, s);
+    address_add_text(&line, &d->c->gpu, s);
     text_add(&line, "  ");
     if (d->look->details) {
         text_addf(&line, "%s  ", s->uuid[0] ? s->uuid : "no UUID");
@@ -289,13 +291,13 @@ static void add_slice_line(const struct drawing *d, size_t i)
         text_clear(&line);
         text_add(&line, "  ");
     }
-    gpus_add_hold(&line, d->inv, d->c, &d->c->slices[i].holder, d->look);
+    gpus_add_holder(&line, d->inv, d->c, &d->c->slices[i].holder, d->look);
     add_line(d, COLOUR_NONE, line.buf);
 }
 
 static void add_picture(const struct drawing *d)
 {
-    const struct card *c = &d->c->card;
+    const struct gpu *c = &d->c->gpu;
     auto_free bool *needs_line = mem_new((c->slice_count + 1) * sizeof *needs_line);
     add_ruler(d);
     add_boxes(d);
@@ -307,23 +309,23 @@ static void add_picture(const struct drawing *d)
 
 /* ---- the lines below a card ---- */
 
-static bool shown_by_hold(const struct inventory_card *c, const struct gpu_process *p)
+static bool shown_by_hold(const struct inventory_gpu *c, const struct gpu_process *p)
 {
-    const struct inventory_part *part;
-    for (size_t i = 0; (part = inventory_part(c, i)); i++)
+    const struct inventory_allocation *part;
+    for (size_t i = 0; (part = inventory_allocation(c, i)); i++)
         if (part->holder.kind != HOLDER_NOBODY && part->holder.pid == p->pid)
             return true;
     return false;
 }
 
 /* Whose it is was decided; or it is where a job or a lease is, and taken for theirs. */
-static bool is_known(const struct inventory_card *c, const struct gpu_process *p)
+static bool is_known(const struct inventory_gpu *c, const struct gpu_process *p)
 {
-    if (p->standing != STANDING_UNKNOWN)
-        return p->standing != STANDING_STRANGER;
-    const struct inventory_part *part;
-    for (size_t i = 0; (part = inventory_part(c, i)); i++) {
-        bool elsewhere = i && i <= c->card.slice_count && c->card.slices[i - 1].gi != p->gi;
+    if (p->ownership != OWNERSHIP_UNKNOWN)
+        return p->ownership != OWNERSHIP_UNMANAGED;
+    const struct inventory_allocation *part;
+    for (size_t i = 0; (part = inventory_allocation(c, i)); i++) {
+        bool elsewhere = i && i <= c->gpu.slice_count && c->gpu.slices[i - 1].gi != p->gi;
         if (!elsewhere && (part->holder.kind == HOLDER_JOB || part->holder.kind == HOLDER_LEASE))
             return true;
     }
@@ -333,14 +335,14 @@ static bool is_known(const struct inventory_card *c, const struct gpu_process *p
 /* Processes that no box and no line told of. */
 static void add_processes(const struct drawing *d)
 {
-    for (size_t i = 0; i < d->c->card.process_count; i++) {
-        const struct gpu_process *p = &d->c->card.processes[i];
+    for (size_t i = 0; i < d->c->gpu.process_count; i++) {
+        const struct gpu_process *p = &d->c->gpu.processes[i];
         if (shown_by_hold(d->c, p) || is_known(d->c, p))
             continue;
         AUTO(text) struct text line = TEXT_INIT;
-        struct holder h = { .kind = d->c->owners_known ? HOLDER_STRANGER : HOLDER_UNKNOWN,
+        struct holder h = { .kind = d->c->owners_known ? HOLDER_UNMANAGED : HOLDER_UNKNOWN,
                             .pid = p->pid };
-        gpus_add_hold(&line, d->inv, d->c, &h, d->look);
+        gpus_add_holder(&line, d->inv, d->c, &h, d->look);
         add_line(d, COLOUR_WAIT, line.buf);
     }
 }
@@ -348,8 +350,8 @@ static void add_processes(const struct drawing *d)
 static void add_whole(const struct drawing *d)
 {
     AUTO(text) struct text line = TEXT_INIT;
-    gpus_add_hold(&line, d->inv, d->c, &d->c->holder, d->look);
-    if (!d->c->card.mig_capable)
+    gpus_add_holder(&line, d->inv, d->c, &d->c->holder, d->look);
+    if (!d->c->gpu.mig_capable)
         text_add(&line, " (no MIG on this card)");
     add_line(d, COLOUR_NONE, line.buf);
 }
@@ -362,18 +364,18 @@ static void add_size_of(struct text *t, uint64_t bytes, uint64_t of_bytes)
 }
 
 /* "shared, cooperative: 14.0 GiB of 23.2 GiB promised" */
-static void add_promises(struct text *t, const struct inventory_card *c)
+static void add_promises(struct text *t, const struct inventory_gpu *c)
 {
-    uint64_t promised = inventory_promised(c, INT64_MIN);
-    text_addf(t, "%s: ", sharing_word(c->memory_held));
+    uint64_t promised = inventory_share_limits_bytes(c, INT64_MIN);
+    text_addf(t, "%s: ", sharing_mode_text(c->share_limits_enforced));
     if (promised)
-        add_size_of(t, promised, sharing_room(&c->card));
+        add_size_of(t, promised, sharing_capacity_bytes(&c->gpu));
     else
-        text_add_size(t, sharing_room(&c->card));
+        text_add_size(t, sharing_capacity_bytes(&c->gpu));
     text_add(t, promised ? " promised" : " free");
     if (c->mode != MODE_SHARED)
         text_addf(t, "; takes no new job, and is %s when the last has gone",
-                  card_mode_word(c->mode));
+                  gpu_mode_name(c->mode));
 }
 
 static void add_shares(const struct drawing *d)
@@ -390,25 +392,25 @@ static void add_shares(const struct drawing *d)
         text_clear(&line);
         text_add(&line, "  ");
         if (s->used_bytes != SHARE_USED_UNKNOWN)
-            words_add_share(&line, s->used_bytes, s->mem_bytes);
+            format_share_usage(&line, s->used_bytes, s->mem_bytes);
         else
             text_add_size(&line, s->mem_bytes);
         text_add(&line, "  ");
-        gpus_add_hold(&line, d->inv, d->c, &s->holder, d->look);
+        gpus_add_holder(&line, d->inv, d->c, &s->holder, d->look);
         add_line(d, COLOUR_NONE, line.buf);
     }
 }
 
-static void add_window(struct text *t, const struct card_window *w, int64_t now_wall_us)
+static void add_window(struct text *t, const struct maintenance_window *w, int64_t now_wall_us)
 {
     text_add(t, "maintenance ");
     if (w->from_wall_us > now_wall_us) {
         text_add(t, "from ");
-        when_add(t, w->from_wall_us, now_wall_us);
+        screen_add_timestamp(t, w->from_wall_us, now_wall_us);
         text_add(t, " ");
     }
     text_add(t, "until ");
-    when_add(t, w->until_wall_us, now_wall_us);
+    screen_add_timestamp(t, w->until_wall_us, now_wall_us);
 }
 
 static void add_windows(const struct drawing *d)
@@ -421,30 +423,30 @@ static void add_windows(const struct drawing *d)
 }
 
 /* Has one begun, so that the card takes nobody? */
-static const struct card_window *window_now(const struct inventory *inv,
-                                            const struct inventory_card *c)
+static const struct maintenance_window *window_now(const struct inventory *inv,
+                                                   const struct inventory_gpu *c)
 {
     bool begun = c->planned_count && c->planned[0].from_wall_us <= inv->now.wall_us;
     return begun ? &c->planned[0] : NULL;
 }
 
-static void add_in_the_way(struct text *t, const struct inventory_card *c)
+static void add_in_the_way(struct text *t, const struct inventory_gpu *c)
 {
-    auto_free char *words = cells_clean(c->in_the_way);
-    text_addf(t, "%s cannot be changed now: %s", c->mode_stays ? "MIG" : "its slices", words);
+    auto_free char *words = text_sanitize_for_terminal(c->in_the_way);
+    text_addf(t, "%s cannot be changed now: %s", c->mig_mode_blocked ? "MIG" : "its slices", words);
 }
 
 /* Of a card that works on, and of slices that do not. */
 static void add_health(const struct drawing *d)
 {
-    const struct inventory_card *c = d->c;
-    if (c->health_reason[0] && c->card.health == CARD_OK && !c->quarantined)
+    const struct inventory_gpu *c = d->c;
+    if (c->health_reason[0] && c->gpu.health == GPU_OK && !c->quarantined)
         add_line(d, COLOUR_WAIT, c->health_reason);
-    for (size_t i = 0; i < c->card.slice_count && !c->quarantined; i++) {
+    for (size_t i = 0; i < c->gpu.slice_count && !c->quarantined; i++) {
         AUTO(text) struct text line = TEXT_INIT;
-        if (health_takes_jobs(c->slices[i].health.state) || c->card.health != CARD_OK)
+        if (health_accepts_jobs(c->slices[i].health.state) || c->gpu.health != GPU_OK)
             continue;
-        address_add(&line, &c->card, &c->card.slices[i]);
+        address_add_text(&line, &c->gpu, &c->gpu.slices[i]);
         text_addf(&line, " takes no jobs: %s", c->slices[i].health_reason);
         add_line(d, COLOUR_BAD, line.buf);
     }
@@ -452,31 +454,31 @@ static void add_health(const struct drawing *d)
 
 static void add_trouble(const struct drawing *d)
 {
-    const struct card *c = &d->c->card;
-    if (c->health != CARD_OK) {
+    const struct gpu *c = &d->c->gpu;
+    if (c->health != GPU_OK) {
         auto_free char *words =
-            cells_clean(c->trouble[0] ? c->trouble : "the driver gives no reason");
+            text_sanitize_for_terminal(c->trouble[0] ? c->trouble : "the driver gives no reason");
         add_line(d, COLOUR_BAD, words);
     }
     if (d->c->quarantined) {
         AUTO(text) struct text line = TEXT_INIT;
-        auto_free char *words = cells_clean(d->c->quarantine);
+        auto_free char *words = text_sanitize_for_terminal(d->c->quarantine);
         text_addf(&line, "takes no jobs: %s", words);
         add_line(d, COLOUR_BAD, line.buf);
     }
     add_health(d);
     if (d->c->reserved[0]) {
         AUTO(text) struct text line = TEXT_INIT;
-        auto_free char *words = cells_clean(d->c->reserved);
+        auto_free char *words = text_sanitize_for_terminal(d->c->reserved);
         text_addf(&line, "reserved: %s", words);
         add_line(d, COLOUR_WAIT, line.buf);
     }
     if (c->mig_now != c->mig_pending) {
         AUTO(text) struct text line = TEXT_INIT;
         text_addf(&line, "MIG turns %s with the next %s", c->mig_pending ? "on" : "off",
-                  d->c->no_turn ? "reboot of this machine" : "reset of this card");
+                  d->c->mig_needs_reboot ? "reboot of this machine" : "reset of this card");
         add_line(d, COLOUR_WAIT, line.buf);
-    } else if (d->c->no_turn) {
+    } else if (d->c->mig_needs_reboot) {
         add_line(d, COLOUR_WAIT, "MIG can be turned here only with a reboot of this machine");
     }
     if (c->slices_fixed)
@@ -491,22 +493,22 @@ static void add_trouble(const struct drawing *d)
 static void add_identity(const struct drawing *d)
 {
     AUTO(text) struct text line = TEXT_INIT;
-    const struct card *c = &d->c->card;
+    const struct gpu *c = &d->c->gpu;
     text_addf(&line, "%s  %s  mode %s", c->uuid[0] ? c->uuid : "no UUID", c->bus_id,
-              card_mode_word(d->c->mode));
+              gpu_mode_name(d->c->mode));
     add_line(d, COLOUR_DIM, line.buf);
 }
 
 static void add_below(const struct drawing *d)
 {
-    const struct card *c = &d->c->card;
+    const struct gpu *c = &d->c->gpu;
     if (d->look->details)
         add_identity(d);
     add_trouble(d);
     add_windows(d);
-    if (c->health != CARD_OK && !c->slice_count && d->c->holder.kind == HOLDER_NOBODY)
+    if (c->health != GPU_OK && !c->slice_count && d->c->holder.kind == HOLDER_NOBODY)
         return;
-    if (c->mig_now && (c->known & KNOW_SLICES || c->slice_count) && c->board.units)
+    if (c->mig_now && (c->known & KNOWN_SLICES || c->slice_count) && c->gpu_model.units)
         add_picture(d);
     else if (c->mig_now)
         add_line(d, COLOUR_WAIT, "its slices cannot be listed");
@@ -517,20 +519,20 @@ static void add_below(const struct drawing *d)
     add_processes(d);
 }
 
-static void draw_pictures(const struct inventory *inv, const struct gpus_look *look,
+static void draw_pictures(const struct inventory *inv, const struct gpus_view_options *look,
                           struct text *ret)
 {
     AUTO(text) struct text heads = TEXT_INIT;
     head_lines(inv, look->screen, &heads);
     const char *line = heads.buf;
-    for (size_t i = 0; i <= inv->card_count; i++) {
+    for (size_t i = 0; i <= inv->gpu_count; i++) {
         size_t len = strcspn(line, "\n") + 1;
         text_addn(ret, line, len);
         line += len;
         if (!i)
             continue;
-        struct drawing d = { inv, &inv->cards[i - 1], look, pen_of(look->screen), 0, ret };
-        uint32_t units = d.c->card.board.units ? d.c->card.board.units : 1;
+        struct drawing d = { inv, &inv->gpus[i - 1], look, pen_of(look->screen), 0, ret };
+        uint32_t units = d.c->gpu.gpu_model.units ? d.c->gpu.gpu_model.units : 1;
         size_t wide = look->screen->width < PICTURE_WIDE + INDENT + 1
                           ? look->screen->width - INDENT - 1
                           : PICTURE_WIDE;
@@ -561,51 +563,52 @@ static void cell_word(struct table *t, const char *s)
 
 /* Appends the unmanaged processes on a slice (NULL: on the GPU itself) that no row names. */
 static void add_unmanaged(struct text *t, const struct inventory *inv,
-                          const struct inventory_card *c, const struct slice *s,
-                          const struct gpus_look *look)
+                          const struct inventory_gpu *c, const struct slice *s,
+                          const struct gpus_view_options *look)
 {
-    for (size_t i = 0; i < c->card.process_count; i++) {
-        const struct gpu_process *p = &c->card.processes[i];
-        if (p->standing != STANDING_STRANGER || shown_by_hold(c, p) ||
-            card_slice(&c->card, p->gi, p->ci) != s)
+    for (size_t i = 0; i < c->gpu.process_count; i++) {
+        const struct gpu_process *p = &c->gpu.processes[i];
+        if (p->ownership != OWNERSHIP_UNMANAGED || shown_by_hold(c, p) ||
+            gpu_slice(&c->gpu, p->gi, p->ci) != s)
             continue;
         text_add(t, "; ");
-        gpus_add_hold(t, inv, c, &(struct holder){ .kind = HOLDER_STRANGER, .pid = p->pid }, look);
+        gpus_add_holder(t, inv, c, &(struct holder){ .kind = HOLDER_UNMANAGED, .pid = p->pid },
+                        look);
     }
 }
 
-static void cells_of_card(struct table *t, const struct inventory *inv,
-                          const struct inventory_card *c, const struct gpus_look *look)
+static void cells_of_gpu(struct table *t, const struct inventory *inv,
+                         const struct inventory_gpu *c, const struct gpus_view_options *look)
 {
     AUTO(text) struct text holder = TEXT_INIT;
-    bool mem = (c->card.known & KNOW_MEMORY) != 0;
-    table_cellf(t, "gpu%u", c->card.ordinal);
-    cell_word(t, board_short_name(&c->card.board));
+    bool mem = (c->gpu.known & KNOWN_MEMORY) != 0;
+    table_cellf(t, "gpu%u", c->gpu.ordinal);
+    cell_word(t, gpu_model_short_name(&c->gpu.gpu_model));
     table_cell(t, pool_word(c));
-    table_cell(t, gpus_sharing_word(c));
-    cell_mib(t, mem, c->card.mem_used_bytes);
-    cell_mib(t, mem, c->card.mem_total_bytes);
-    cell_number(t, &c->card, KNOW_LOAD, c->card.load_percent, "");
-    cell_number(t, &c->card, KNOW_TEMPERATURE, c->card.temperature_c, "");
-    cell_number(t, &c->card, KNOW_POWER, (c->card.power_mw + 500) / 1000, "");
+    table_cell(t, gpus_sharing_text(c));
+    cell_mib(t, mem, c->gpu.mem_used_bytes);
+    cell_mib(t, mem, c->gpu.mem_total_bytes);
+    cell_number(t, &c->gpu, KNOWN_LOAD, c->gpu.load_percent, "");
+    cell_number(t, &c->gpu, KNOWN_TEMPERATURE, c->gpu.temperature_c, "");
+    cell_number(t, &c->gpu, KNOWN_POWER, (c->gpu.power_mw + 500) / 1000, "");
     cell_word(t, health_word(c));
-    cell_word(t, c->card.uuid);
-    if (c->card.health != CARD_OK)
-        text_add(&holder, c->card.trouble[0] ? c->card.trouble : "n/a");
+    cell_word(t, c->gpu.uuid);
+    if (c->gpu.health != GPU_OK)
+        text_add(&holder, c->gpu.trouble[0] ? c->gpu.trouble : "n/a");
     else if (c->quarantined)
         text_add(&holder, c->quarantine);
     else if (c->reserved[0] && c->holder.kind == HOLDER_NOBODY)
         text_addf(&holder, "reserved: %s", c->reserved);
-    else if (window_now(inv, c) && inventory_card_free(c))
+    else if (window_now(inv, c) && inventory_gpu_free(c))
         add_window(&holder, window_now(inv, c), inv->now.wall_us);
-    else if (c->no_turn && c->holder.kind == HOLDER_NOBODY)
+    else if (c->mig_needs_reboot && c->holder.kind == HOLDER_NOBODY)
         text_addf(&holder, "MIG waits for a reboot of this machine");
-    else if (c->card.mig_now)
+    else if (c->gpu.mig_now)
         text_add(&holder, "-");
     else if (is_shared(c) && c->holder.kind == HOLDER_NOBODY)
         add_promises(&holder, c);
     else
-        gpus_add_hold(&holder, inv, c, &c->holder, look);
+        gpus_add_holder(&holder, inv, c, &c->holder, look);
     add_unmanaged(&holder, inv, c, NULL, look);
     if (c->in_the_way[0]) {
         text_add(&holder, "; ");
@@ -615,15 +618,16 @@ static void cells_of_card(struct table *t, const struct inventory *inv,
 }
 
 static void cells_of_slice(struct table *t, const struct inventory *inv,
-                           const struct inventory_card *c, size_t i, const struct gpus_look *look)
+                           const struct inventory_gpu *c, size_t i,
+                           const struct gpus_view_options *look)
 {
-    const struct slice *s = &c->card.slices[i];
+    const struct slice *s = &c->gpu.slices[i];
     AUTO(text) struct text address = TEXT_INIT;
     AUTO(text) struct text profile = TEXT_INIT;
     AUTO(text) struct text holder = TEXT_INIT;
-    address_add(&address, &c->card, s);
-    slice_add_profile(&profile, &c->card, s);
-    gpus_add_hold(&holder, inv, c, &c->slices[i].holder, look);
+    address_add_text(&address, &c->gpu, s);
+    slice_add_profile(&profile, &c->gpu, s);
+    gpus_add_holder(&holder, inv, c, &c->slices[i].holder, look);
     add_unmanaged(&holder, inv, c, s, look);
     table_cell(t, address.buf);
     cell_word(t, profile.buf);
@@ -636,22 +640,22 @@ static void cells_of_slice(struct table *t, const struct inventory *inv,
     else
         table_cell(t, "n/a");
     table_cell(t, "n/a"), table_cell(t, "n/a");
-    cell_word(t, c->card.health != CARD_OK ? card_health_word(c->card.health)
-                                           : health_state_word(c->slices[i].health.state));
+    cell_word(t, c->gpu.health != GPU_OK ? gpu_health_name(c->gpu.health)
+                                         : health_state_name(c->slices[i].health.state));
     cell_word(t, s->uuid);
     table_cell(t, holder.buf);
 }
 
 /* One of those who share it. */
 static void cells_of_share(struct table *t, const struct inventory *inv,
-                           const struct inventory_card *c, const struct inventory_share *s,
-                           const struct gpus_look *look)
+                           const struct inventory_gpu *c, const struct inventory_share *s,
+                           const struct gpus_view_options *look)
 {
     AUTO(text) struct text address = TEXT_INIT;
     AUTO(text) struct text holder = TEXT_INIT;
-    struct part part = part_to_share(&c->card, s->mem_bytes);
-    part_add_text(&address, &part);
-    gpus_add_hold(&holder, inv, c, &s->holder, look);
+    struct allocation part = allocation_of_share(&c->gpu, s->mem_bytes);
+    allocation_add_text(&address, &part);
+    gpus_add_holder(&holder, inv, c, &s->holder, look);
     table_cell(t, address.buf);
     cell_word(t, part.profile);
     table_cell(t, pool_word(c));
@@ -660,11 +664,11 @@ static void cells_of_share(struct table *t, const struct inventory *inv,
     cell_mib(t, true, s->mem_bytes);
     table_cell(t, "n/a"), table_cell(t, "n/a"), table_cell(t, "n/a");
     cell_word(t, health_word(c));
-    cell_word(t, c->card.uuid);
+    cell_word(t, c->gpu.uuid);
     table_cell(t, holder.buf);
 }
 
-static void draw_columns(const struct inventory *inv, const struct gpus_look *look,
+static void draw_columns(const struct inventory *inv, const struct gpus_view_options *look,
                          struct text *ret)
 {
     static const char *const titles[] = { "ADDRESS",  "WHAT",      "POOL", "SHARING",
@@ -673,19 +677,19 @@ static void draw_columns(const struct inventory *inv, const struct gpus_look *lo
     AUTO(table) struct table t = TABLE_INIT;
     for (size_t i = 0; i < sizeof titles / sizeof *titles; i++)
         table_column(&t, titles[i], i >= 4 && i <= 8 ? TABLE_RIGHT : 0);
-    for (size_t i = 0; i < inv->card_count; i++) {
-        cells_of_card(&t, inv, &inv->cards[i], look);
-        for (size_t k = 0; k < inv->cards[i].card.slice_count; k++)
-            cells_of_slice(&t, inv, &inv->cards[i], k, look);
-        for (size_t k = 0; k < inv->cards[i].share_count; k++)
-            cells_of_share(&t, inv, &inv->cards[i], &inv->cards[i].shares[k], look);
+    for (size_t i = 0; i < inv->gpu_count; i++) {
+        cells_of_gpu(&t, inv, &inv->gpus[i], look);
+        for (size_t k = 0; k < inv->gpus[i].gpu.slice_count; k++)
+            cells_of_slice(&t, inv, &inv->gpus[i], k, look);
+        for (size_t k = 0; k < inv->gpus[i].share_count; k++)
+            cells_of_share(&t, inv, &inv->gpus[i], &inv->gpus[i].shares[k], look);
     }
     table_draw(&t, look->screen, ret);
 }
 
-void gpus_draw(const struct inventory *inv, const struct gpus_look *look, struct text *ret)
+void gpus_draw(const struct inventory *inv, const struct gpus_view_options *look, struct text *ret)
 {
-    if (!inv->card_count)
+    if (!inv->gpu_count)
         text_add(ret, "There is no NVIDIA card here.\n");
     else if (look->screen->tty)
         draw_pictures(inv, look, ret);

@@ -12,7 +12,7 @@
 #include "client/render/screen.h"
 #include "core/gpu/inventory.h"
 
-struct gpus_look {
+struct gpus_view_options {
     const struct screen *screen;
     bool details; /* UUIDs, bus ids and memory of each slice as well */
     /* Name of a user, borrowed until the next call; NULL: unknown, shown as a number. */
@@ -20,13 +20,13 @@ struct gpus_look {
     void *user_arg;
 };
 
-void gpus_draw(const struct inventory *inv, const struct gpus_look *look, struct text *ret);
+void gpus_draw(const struct inventory *inv, const struct gpus_view_options *look, struct text *ret);
 
 /* "whole" or "slices" as it is now; "n/a" for a card that is lost. */
-const char *gpus_sharing_word(const struct inventory_card *c);
+const char *gpus_sharing_text(const struct inventory_gpu *c);
 
 /* Who has it: "#41 alice serve 2h13m", "idle", "pid 8121 python3 (dave) is not a Divvy job". */
-void gpus_add_hold(struct text *t, const struct inventory *inv, const struct inventory_card *c,
-                   const struct holder *h, const struct gpus_look *look);
+void gpus_add_holder(struct text *t, const struct inventory *inv, const struct inventory_gpu *c,
+                     const struct holder *h, const struct gpus_view_options *look);
 
 #endif

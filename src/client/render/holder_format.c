@@ -7,21 +7,21 @@
 #include "base/cleanup.h"
 #include "client/render/table.h"
 
-static const struct gpu_process *find_process(const struct inventory_card *c, pid_t pid)
+static const struct gpu_process *find_process(const struct inventory_gpu *c, pid_t pid)
 {
-    for (size_t i = 0; i < c->card.process_count; i++)
-        if (c->card.processes[i].pid == pid)
-            return &c->card.processes[i];
+    for (size_t i = 0; i < c->gpu.process_count; i++)
+        if (c->gpu.processes[i].pid == pid)
+            return &c->gpu.processes[i];
     return NULL;
 }
 
 static void add_process(struct text *t, const struct gpu_process *p, pid_t pid,
-                        const struct gpus_look *look)
+                        const struct gpus_view_options *look)
 {
     text_addf(t, "pid %d", (int)pid);
     if (!p)
         return;
-    auto_free char *name = cells_clean(p->name);
+    auto_free char *name = text_sanitize_for_terminal(p->name);
     const char *user =
         p->uid != (uid_t)-1 && look->user_name ? look->user_name(p->uid, look->user_arg) : NULL;
     if (name[0])
@@ -33,26 +33,27 @@ static void add_process(struct text *t, const struct gpu_process *p, pid_t pid,
 }
 
 static void add_job(struct text *t, const struct inventory *inv, const struct holder *h,
-                    enum hold_words words)
+                    enum holder_detail words)
 {
     text_addf(t, "%s%" PRIu64, h->kind == HOLDER_JOB ? "#" : "lease ", h->job_id);
-    if (words <= HOLD_WORDS_USER && h->user[0])
+    if (words <= HOLDER_DETAIL_USER && h->user[0])
         text_addf(t, " %s", h->user);
-    if (words == HOLD_WORDS_ALL && h->name[0])
+    if (words == HOLDER_DETAIL_FULL && h->name[0])
         text_addf(t, " %s", h->name);
-    if (words <= HOLD_WORDS_TIME && h->since_boot_us) {
+    if (words <= HOLDER_DETAIL_TIME && h->since_boot_us) {
         text_add(t, " ");
-        since_add(t, h->since_boot_us, inv->now.boot_us);
+        screen_add_elapsed(t, h->since_boot_us, inv->now.boot_us);
     }
 }
 
-void hold_add(struct text *t, const struct inventory *inv, const struct inventory_card *c,
-              const struct holder *h, const struct gpus_look *look, enum hold_words words)
+void holder_format(struct text *t, const struct inventory *inv, const struct inventory_gpu *c,
+                   const struct holder *h, const struct gpus_view_options *look,
+                   enum holder_detail words)
 {
     const struct gpu_process *p;
     switch (h->kind) {
     case HOLDER_NOBODY:
-        if (c->card.health == CARD_OK && !c->card.mig_now && !(c->card.known & KNOW_PROCESSES))
+        if (c->gpu.health == GPU_OK && !c->gpu.mig_now && !(c->gpu.known & KNOWN_PROCESSES))
             text_add(t, "processes not known");
         else
             text_add(t, c->owners_known ? "idle" : "no process");
@@ -61,38 +62,39 @@ void hold_add(struct text *t, const struct inventory *inv, const struct inventor
     case HOLDER_LEASE:
         add_job(t, inv, h, words);
         break;
-    case HOLDER_STRANGER:
+    case HOLDER_UNMANAGED:
     case HOLDER_UNKNOWN:
         p = find_process(c, h->pid);
-        if (words == HOLD_WORDS_LEAST)
+        if (words == HOLDER_DETAIL_MINIMAL)
             text_add(t, "in use");
         else
-            add_process(t, words == HOLD_WORDS_ALL ? p : NULL, h->pid, look);
-        if (words == HOLD_WORDS_ALL && p && p->job_id)
+            add_process(t, words == HOLDER_DETAIL_FULL ? p : NULL, h->pid, look);
+        if (words == HOLDER_DETAIL_FULL && p && p->job_id)
             text_addf(t, " was started by #%" PRIu64, p->job_id);
-        else if (words == HOLD_WORDS_ALL)
-            text_add(t, h->kind == HOLDER_STRANGER ? " is not a Divvy job" : ", owner unknown");
+        else if (words == HOLDER_DETAIL_FULL)
+            text_add(t, h->kind == HOLDER_UNMANAGED ? " is not a Divvy job" : ", owner unknown");
         break;
     }
 }
 
-bool hold_add_fitting(struct text *t, const struct inventory *inv, const struct inventory_card *c,
-                      const struct holder *h, const struct gpus_look *look, size_t wide)
+bool holder_format_to_width(struct text *t, const struct inventory *inv,
+                            const struct inventory_gpu *c, const struct holder *h,
+                            const struct gpus_view_options *look, size_t wide)
 {
-    for (int words = HOLD_WORDS_ALL; words <= HOLD_WORDS_LEAST; words++) {
+    for (int words = HOLDER_DETAIL_FULL; words <= HOLDER_DETAIL_MINIMAL; words++) {
         AUTO(text) struct text try = TEXT_INIT;
-        hold_add(&try, inv, c, h, look, (enum hold_words)words);
-        if (!try.len || cells_wide(try.buf) > wide)
+        holder_format(&try, inv, c, h, look, (enum holder_detail)words);
+        if (!try.len || text_display_width(try.buf) > wide)
             continue;
         text_add(t, try.buf);
-        bool foreign = h->kind == HOLDER_STRANGER || h->kind == HOLDER_UNKNOWN;
-        return foreign ? words == HOLD_WORDS_ALL : words <= HOLD_WORDS_USER;
+        bool foreign = h->kind == HOLDER_UNMANAGED || h->kind == HOLDER_UNKNOWN;
+        return foreign ? words == HOLDER_DETAIL_FULL : words <= HOLDER_DETAIL_USER;
     }
     return false;
 }
 
-void gpus_add_hold(struct text *t, const struct inventory *inv, const struct inventory_card *c,
-                   const struct holder *h, const struct gpus_look *look)
+void gpus_add_holder(struct text *t, const struct inventory *inv, const struct inventory_gpu *c,
+                     const struct holder *h, const struct gpus_view_options *look)
 {
-    hold_add(t, inv, c, h, look, HOLD_WORDS_ALL);
+    holder_format(t, inv, c, h, look, HOLDER_DETAIL_FULL);
 }

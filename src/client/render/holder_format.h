@@ -7,21 +7,23 @@
 #include "client/render/gpus_view.h"
 
 /* From most words to fewest. */
-enum hold_words {
-    HOLD_WORDS_ALL = 0, /* #57 bob train-7b 41m   pid 8121 python3 (dave) is not a Divvy job */
-    HOLD_WORDS_TIME,    /* #57 bob 41m */
-    HOLD_WORDS_USER,    /* #57 bob                pid 8121 */
-    HOLD_WORDS_LEAST,   /* #57                    in use */
+enum holder_detail {
+    HOLDER_DETAIL_FULL = 0, /* #57 bob train-7b 41m   pid 8121 python3 (dave) is not a Divvy job */
+    HOLDER_DETAIL_TIME,     /* #57 bob 41m */
+    HOLDER_DETAIL_USER,     /* #57 bob                pid 8121 */
+    HOLDER_DETAIL_MINIMAL,  /* #57                    in use */
 };
 
-void hold_add(struct text *t, const struct inventory *inv, const struct inventory_card *c,
-              const struct holder *h, const struct gpus_look *look, enum hold_words words);
+void holder_format(struct text *t, const struct inventory *inv, const struct inventory_gpu *c,
+                   const struct holder *h, const struct gpus_view_options *look,
+                   enum holder_detail words);
 
 /*
  * The most words that take at most `wide` columns; nothing when none do. False
  * when the reader cannot tell from them whose it is.
  */
-bool hold_add_fitting(struct text *t, const struct inventory *inv, const struct inventory_card *c,
-                      const struct holder *h, const struct gpus_look *look, size_t wide);
+bool holder_format_to_width(struct text *t, const struct inventory *inv,
+                            const struct inventory_gpu *c, const struct holder *h,
+                            const struct gpus_view_options *look, size_t wide);
 
 #endif

@@ -14,7 +14,7 @@ static void add_number(struct text *t, const struct job_view *v)
     text_add(t, " ");
 }
 
-void job_words_wait(struct text *t, const struct job_view *v)
+void job_format_pending(struct text *t, const struct job_view *v)
 {
     add_number(t, v);
     if (v->reason && text_starts(v->reason, "waits ")) /* it says so itself */
@@ -35,7 +35,7 @@ static void add_time_limit(struct text *t, const struct job_view *v)
 /* Why it was cancelled, preempted or lost is its reason; else the supervisor's text. */
 static void add_reason(struct text *t, const struct job_view *v)
 {
-    const char *word = job_state_word(v->state);
+    const char *word = job_state_name(v->state);
     const char *why = v->reason ? v->reason : v->exit.text;
     if (text_starts(why, word)) /* "cancelled by bob" */
         text_addf(t, "was %s", why);
@@ -43,7 +43,7 @@ static void add_reason(struct text *t, const struct job_view *v)
         text_addf(t, "was %s%s%s", word, why[0] ? ": " : "", why);
 }
 
-void job_words_end(struct text *t, const struct job_view *v)
+void job_format_end(struct text *t, const struct job_view *v)
 {
     const struct job_exit *x = &v->exit;
     const char *more = x->text[0] ? ": " : "";
@@ -72,16 +72,16 @@ void job_words_end(struct text *t, const struct job_view *v)
     }
 }
 
-bool job_words_share(struct text *t, const struct job_view *v)
+bool job_format_share_usage(struct text *t, const struct job_view *v)
 {
     if (!v->sharing || !v->place.count || v->share_used_bytes == SHARE_USED_UNKNOWN)
         return false;
     text_add(t, "has ");
-    words_add_share(t, v->share_used_bytes, v->place.items[0].mem_bytes);
+    format_share_usage(t, v->share_used_bytes, v->place.items[0].mem_bytes);
     return true;
 }
 
-void job_words_now(struct text *t, const struct job_view *v)
+void job_format_status(struct text *t, const struct job_view *v)
 {
     AUTO(text) struct text share = TEXT_INIT;
     static const char *const doing[JOB_STATES] = {
@@ -90,22 +90,22 @@ void job_words_now(struct text *t, const struct job_view *v)
         [JOB_ENDING] = "is ending",     [JOB_COMPLETED] = "has completed"
     };
     if (!doing[v->state]) {
-        job_words_end(t, v);
+        job_format_end(t, v);
         return;
     }
     add_number(t, v);
     text_add(t, doing[v->state]);
     if (v->place.count && !job_state_ended(v->state)) {
         text_add(t, " on ");
-        place_add_text(t, &v->place);
-        if (!v->reason && job_words_share(&share, v))
+        placement_add_text(t, &v->place);
+        if (!v->reason && job_format_share_usage(&share, v))
             text_addf(t, " and %s", share.buf);
     }
     if (v->reason && !job_state_ended(v->state))
         text_addf(t, ": %s", v->reason);
 }
 
-void job_words_no_gpu(struct text *t, uint64_t id)
+void job_format_no_gpu_hint(struct text *t, uint64_t id)
 {
     text_addf(t, "#%" PRIu64 " runs without a GPU; for one: --gpus 1 or --gpu-mem 18G", id);
 }
@@ -189,7 +189,7 @@ static bool is_shell(const char *word)
     return is_one_of(name, strlen(name), names);
 }
 
-bool job_words_want_gpu(char *const *argv, const char *script)
+bool job_seems_to_need_gpu(char *const *argv, const char *script)
 {
     AUTO(text) struct text line = TEXT_INIT;
     if (script) /* which may be one of Python's */

@@ -14,24 +14,24 @@
 #include "core/job/api_views.h"
 
 /* Appends why it has not started. */
-void job_words_wait(struct text *t, const struct job_view *v);
+void job_format_pending(struct text *t, const struct job_view *v);
 
 /* Appends how it ended; nothing where it completed, or has not ended. */
-void job_words_end(struct text *t, const struct job_view *v);
+void job_format_end(struct text *t, const struct job_view *v);
 
 /* Appends what it does, and where; of one that has ended, how. */
-void job_words_now(struct text *t, const struct job_view *v);
+void job_format_status(struct text *t, const struct job_view *v);
 
 /* Appends "has 3.1 GiB of 4.0 GiB" of a card that it shares; false: that is not known. */
-bool job_words_share(struct text *t, const struct job_view *v);
+bool job_format_share_usage(struct text *t, const struct job_view *v);
 
 /* Appends that it has no GPU, and how to ask for one. */
-void job_words_no_gpu(struct text *t, uint64_t id);
+void job_format_no_gpu_hint(struct text *t, uint64_t id);
 
 /*
  * Does a command, or a script's text (NULL: none), look as if it wanted a GPU? python and
  * what starts its programs do; -c and the like are looked through, arguments are not.
  */
-bool job_words_want_gpu(char *const *argv, const char *script);
+bool job_seems_to_need_gpu(char *const *argv, const char *script);
 
 #endif

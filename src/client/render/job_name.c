@@ -41,7 +41,7 @@ static bool is_script(const char *word)
     return false;
 }
 
-size_t job_name_at(char *const *command)
+size_t job_name_arg_index(char *const *command)
 {
     bool python = command[0] && is_python(base_name(command[0]));
     if (!command[0] || !runs_scripts(base_name(command[0])))
@@ -61,7 +61,7 @@ size_t job_name_at(char *const *command)
 
 char *job_name_of(char *const *command)
 {
-    size_t at = command ? job_name_at(command) : 0;
+    size_t at = command ? job_name_arg_index(command) : 0;
     char *name = text_dup(command && command[0] ? base_name(command[at]) : "");
     size_t len = strlen(name);
     if (len > JOB_NAME_MAX) {
@@ -76,12 +76,12 @@ char *job_name_of(char *const *command)
     return text_dup("job");
 }
 
-void job_name_add_line(struct text *t, const char *name, char *const *command)
+void job_name_add_with_args(struct text *t, const char *name, char *const *command)
 {
     auto_free char *usual = command ? job_name_of(command) : NULL;
     text_add(t, name);
     if (!command || !text_same(usual, name))
         return;
-    for (size_t i = job_name_at(command) + 1; command[0] && command[i]; i++)
-        line_add(t, command + i, 1);
+    for (size_t i = job_name_arg_index(command) + 1; command[0] && command[i]; i++)
+        shell_quote_args(t, command + i, 1);
 }

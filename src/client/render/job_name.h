@@ -17,9 +17,9 @@
 char *job_name_of(char *const *command);
 
 /* Which word of the command that is; 0: the program itself. */
-size_t job_name_at(char *const *command);
+size_t job_name_arg_index(char *const *command);
 
 /* Appends the name, and the arguments where it is the one that the command gives. */
-void job_name_add_line(struct text *t, const char *name, char *const *command);
+void job_name_add_with_args(struct text *t, const char *name, char *const *command);
 
 #endif

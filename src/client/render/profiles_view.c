@@ -6,18 +6,18 @@
 #include "client/render/table.h"
 #include "core/plan/availability.h"
 
-uint32_t profiles_free(const struct inventory_card *c, const struct profile *p)
+uint32_t profiles_count_available(const struct inventory_gpu *c, const struct profile *p)
 {
-    AUTO(stock) struct stock s = STOCK_INIT;
-    struct inventory_card one = *c;
-    struct inventory inv = { .cards = &one, .card_count = 1 };
+    AUTO(search_space) struct search_space s = SEARCH_SPACE_INIT;
+    struct inventory_gpu one = *c;
+    struct inventory inv = { .gpus = &one, .gpu_count = 1 };
     if (!c->owners_known) {
         one.pool = POOL_QUEUE; /* who may hand it out, nobody says */
         one.mode = MODE_AUTO;
     }
-    size_t index = (size_t)(p - c->card.board.profiles);
-    stock_init(&s, &inv, NULL, (struct stock_view){ .at_boot_us = INT64_MIN });
-    return outlook_free(&s.cards[0], &s.cards[0].board->profiles[index]);
+    size_t index = (size_t)(p - c->gpu.gpu_model.profiles);
+    search_space_init(&s, &inv, NULL, (struct search_view){ .at_boot_us = INT64_MIN });
+    return availability_count_free(&s.gpus[0], &s.gpus[0].gpu_model->profiles[index]);
 }
 
 static void add_engines(struct text *t, const struct profile *p)
@@ -46,7 +46,7 @@ static void add_starts(struct text *t, const struct profile *p)
 }
 
 static void add_profile(struct table *t, const struct profile *p,
-                        const struct inventory_card *const *cards, size_t count)
+                        const struct inventory_gpu *const *gpus, size_t count)
 {
     AUTO(text) struct text mem = TEXT_INIT;
     AUTO(text) struct text engines = TEXT_INIT;
@@ -63,14 +63,14 @@ static void add_profile(struct table *t, const struct profile *p,
     table_cellf(t, "%u", p->max);
     if (count) {
         for (size_t i = 0; i < count; i++)
-            n += profiles_free(cards[i], p);
+            n += profiles_count_available(gpus[i], p);
         table_cellf(t, "%u", n);
     }
     table_cell(t, starts.buf);
     table_cell(t, engines.buf);
 }
 
-void profiles_draw(const struct board *b, const struct inventory_card *const *cards, size_t count,
+void profiles_draw(const struct gpu_model *b, const struct inventory_gpu *const *gpus, size_t count,
                    const struct screen *s, struct text *ret)
 {
     AUTO(table) struct table t = TABLE_INIT;
@@ -89,7 +89,7 @@ void profiles_draw(const struct board *b, const struct inventory_card *const *ca
     table_column(&t, "STARTS", 0);
     table_column(&t, "ENGINES", TABLE_WRAP);
     for (uint32_t i = 0; i < b->profile_count; i++)
-        add_profile(&t, &b->profiles[i], cards, count);
+        add_profile(&t, &b->profiles[i], gpus, count);
     table_draw(&t, s, ret);
     for (uint32_t i = 0; i < b->profile_count; i++)
         if (b->profiles[i].unconfirmed) {

@@ -8,7 +8,7 @@
 #include "core/gpu/inventory.h"
 
 /* `cards`: those of this board, for the column of what is free now; count 0: no such column. */
-void profiles_draw(const struct board *b, const struct inventory_card *const *cards, size_t count,
+void profiles_draw(const struct gpu_model *b, const struct inventory_gpu *const *gpus, size_t count,
                    const struct screen *s, struct text *ret);
 
 /*
@@ -19,6 +19,6 @@ void profiles_draw(const struct board *b, const struct inventory_card *const *ca
  * another pool than the queue's, or that takes nothing now. Without a daemon
  * nobody knows pools: then what the card has room for.
  */
-uint32_t profiles_free(const struct inventory_card *c, const struct profile *p);
+uint32_t profiles_count_available(const struct inventory_gpu *c, const struct profile *p);
 
 #endif

@@ -8,15 +8,15 @@
 #include "core/job/charge.h"
 #include "core/job/job_json.h"
 
-void queue_sums_done(struct queue_sums *q)
+void queue_summary_done(struct queue_summary *q)
 {
     for (size_t i = 0; i < q->count; i++)
         free(q->items[i].key);
     free(q->items);
-    *q = (struct queue_sums){ .items = NULL };
+    *q = (struct queue_summary){ .items = NULL };
 }
 
-static struct queue_sum *sum_of(struct queue_sums *q, const char *key)
+static struct queue_summary_row *sum_of(struct queue_summary *q, const char *key)
 {
     size_t from = 0, to = q->count;
     while (from < to) {
@@ -31,11 +31,11 @@ static struct queue_sum *sum_of(struct queue_sums *q, const char *key)
     }
     ARRAY_ROOM(q->items, q->alloc, q->count + 1);
     memmove(&q->items[from + 1], &q->items[from], (q->count++ - from) * sizeof *q->items);
-    q->items[from] = (struct queue_sum){ .key = text_dup(key) };
+    q->items[from] = (struct queue_summary_row){ .key = text_dup(key) };
     return &q->items[from];
 }
 
-static void count_job(struct queue_sum *q, const struct job_view *v)
+static void count_job(struct queue_summary_row *q, const struct job_view *v)
 {
     int64_t at = v->expected_start_wall_us;
     uint32_t tasks = v->array_tasks > 1 ? v->array_tasks : 1;
@@ -52,7 +52,7 @@ static void count_job(struct queue_sum *q, const struct job_view *v)
     }
 }
 
-void queue_sums_add(struct queue_sums *q, const struct job_view *v)
+void queue_summary_add(struct queue_summary *q, const struct job_view *v)
 {
     const char *key = q->by_user ? v->user : v->account;
     count_job(sum_of(q, key ? key : ""), v);
@@ -65,14 +65,14 @@ static void cell(struct table *t, double x, int digits)
     table_cell(t, words);
 }
 
-void queue_sums_draw(const struct queue_sums *q, int64_t now_wall_us, const struct screen *s,
-                     struct text *ret)
+void queue_summary_draw(const struct queue_summary *q, int64_t now_wall_us, const struct screen *s,
+                        struct text *ret)
 {
     AUTO(table) struct table t = TABLE_INIT;
     uint32_t ended = 0;
     for (size_t i = 0; i < q->count; i++)
         ended += q->items[i].ended;
-    table_column(&t, q->by_user ? "USER" : "ACCOUNT", TABLE_CUT);
+    table_column(&t, q->by_user ? "USER" : "ACCOUNT", TABLE_TRUNCATE);
     table_column(&t, "RUNNING", TABLE_RIGHT);
     table_column(&t, "WAITING", TABLE_RIGHT);
     if (ended)
@@ -81,10 +81,10 @@ void queue_sums_draw(const struct queue_sums *q, int64_t now_wall_us, const stru
     table_column(&t, "MEMORY", TABLE_RIGHT);
     table_column(&t, "NEXT START", 0);
     for (size_t i = 0; i < q->count; i++) {
-        const struct queue_sum *one = &q->items[i];
+        const struct queue_summary_row *one = &q->items[i];
         AUTO(text) struct text next = TEXT_INIT;
         if (one->next_start_wall_us)
-            when_add(&next, one->next_start_wall_us, now_wall_us);
+            screen_add_timestamp(&next, one->next_start_wall_us, now_wall_us);
         table_cell(&t, one->key);
         cell(&t, one->running, 0);
         cell(&t, one->waiting, 0);
@@ -97,12 +97,12 @@ void queue_sums_draw(const struct queue_sums *q, int64_t now_wall_us, const stru
     table_draw(&t, s, ret);
 }
 
-json_t *queue_sums_json(const struct queue_sums *q)
+json_t *queue_summary_json(const struct queue_summary *q)
 {
     json_t *j = json_object();
     json_t *lines = json_array();
     for (size_t i = 0; i < q->count; i++) {
-        const struct queue_sum *one = &q->items[i];
+        const struct queue_summary_row *one = &q->items[i];
         json_t *line = json_object();
         json_put_text(line, "key", one->key);
         json_put_u64(line, "running", one->running);

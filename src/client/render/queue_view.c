@@ -14,7 +14,7 @@
 /* "pending" is the state; for people it waits. */
 static const char *state_word(const struct job_view *v)
 {
-    return v->state == JOB_PENDING ? "waiting" : job_state_word(v->state);
+    return v->state == JOB_PENDING ? "waiting" : job_state_name(v->state);
 }
 
 static enum colour state_colour(enum job_state s)
@@ -88,7 +88,7 @@ static const char *reason_alone(const struct job_view *v)
 {
     AUTO(text) struct text begin = TEXT_INIT;
     text_add(&begin, "waits for ");
-    request_add(&begin, &v->request);
+    request_add_text(&begin, &v->request);
     text_add(&begin, ": ");
     return v->reason + (text_starts(v->reason, begin.buf) ? begin.len : 0);
 }
@@ -98,7 +98,7 @@ static void add_preempted(struct text *t, const struct job_preempted *p, int64_t
     if (p->times > 1)
         text_addf(t, "%u times, the last ", p->times);
     text_add(t, "at ");
-    when_add(t, p->wall_us, now_wall_us);
+    screen_add_timestamp(t, p->wall_us, now_wall_us);
     text_add(t, p->by ? " for " : "");
     job_preempted_add_by(t, p);
 }
@@ -110,16 +110,16 @@ static void add_where_or_why(struct text *t, const struct job_view *v, int64_t n
         return;
     }
     if (v->place.count) {
-        place_add_text(t, &v->place);
+        placement_add_text(t, &v->place);
         if ((v->state == JOB_RUNNING || v->state == JOB_ENDING) && v->reason)
             text_addf(t, "; %s", v->reason);
         return;
     }
     if (v->expected_start_wall_us) {
         text_add(t, "starts about ");
-        when_add(t, v->expected_start_wall_us, now_wall_us);
-        if (v->expected_place)
-            text_addf(t, " on %s", v->expected_place);
+        screen_add_timestamp(t, v->expected_start_wall_us, now_wall_us);
+        if (v->expected_placement)
+            text_addf(t, " on %s", v->expected_placement);
     }
     if (v->reason)
         text_addf(t, "%s%s", t->len ? ": " : "", reason_alone(v));
@@ -146,9 +146,9 @@ void queue_table_add(struct queue_table *q, const struct job_view *v, int64_t no
     AUTO(text) struct text where = TEXT_INIT;
     AUTO(text) struct text id = TEXT_INIT;
     AUTO(text) struct text name = TEXT_INIT;
-    job_name_add_line(&name, v->name, v->argv);
-    request_add(&asks, &v->request);
-    since_add(&since, state_since(v), now_wall_us);
+    job_name_add_with_args(&name, v->name, v->argv);
+    request_add_text(&asks, &v->request);
+    screen_add_elapsed(&since, state_since(v), now_wall_us);
     add_where_or_why(&where, v, now_wall_us);
     job_view_add_id(&id, v);
     table_cell(t, id.buf);
@@ -157,7 +157,7 @@ void queue_table_add(struct queue_table *q, const struct job_view *v, int64_t no
     table_cell(t, name.buf);
     table_cell(t, asks.buf);
     table_cell(t, state_word(v));
-    table_tint(t, state_colour(v->state));
+    table_set_colour(t, state_colour(v->state));
     table_cell(t, since.buf);
     table_cell(t, where.buf);
 }
@@ -165,10 +165,10 @@ void queue_table_add(struct queue_table *q, const struct job_view *v, int64_t no
 static void add_columns(struct table *t)
 {
     table_column(t, "ID", 0);
-    table_column(t, "USER", TABLE_CUT);
-    table_column(t, "ACCOUNT", TABLE_CUT);
-    table_column(t, "NAME", TABLE_CUT | TABLE_APART);
-    table_column(t, "ASKS", TABLE_CUT_LATE);
+    table_column(t, "USER", TABLE_TRUNCATE);
+    table_column(t, "ACCOUNT", TABLE_TRUNCATE);
+    table_column(t, "NAME", TABLE_TRUNCATE | TABLE_ELIDE_COMMON);
+    table_column(t, "ASKS", TABLE_TRUNCATE_LAST);
     table_column(t, "STATE", 0);
     table_column(t, "SINCE", 0);
     table_column(t, "WHERE / WHY", TABLE_BELOW);
@@ -191,7 +191,7 @@ void queue_table_done(struct queue_table *q)
 
 void queue_table_draw(struct queue_table *q, const struct screen *s, struct text *ret)
 {
-    table_line_up(q->parts, SECTIONS);
+    table_align(q->parts, SECTIONS);
     for (size_t i = 0; i < SECTIONS; i++)
         table_draw(&q->parts[i], s, ret);
 }
@@ -211,10 +211,10 @@ static void row_time(struct table *t, const char *what, int64_t wall_us, int64_t
     AUTO(text) struct text words = TEXT_INIT;
     if (!wall_us)
         return;
-    when_add(&words, wall_us, now_wall_us);
+    screen_add_timestamp(&words, wall_us, now_wall_us);
     if (wall_us <= now_wall_us) {
         text_add(&words, ", ");
-        since_add(&words, wall_us, now_wall_us);
+        screen_add_elapsed(&words, wall_us, now_wall_us);
         text_add(&words, " ago");
     }
     row(t, what, words.buf);
@@ -231,7 +231,7 @@ static void rows_who(struct table *t, const struct job_view *v)
     if (v->qos && v->qos[0])
         text_addf(&who, ", class %s", v->qos);
     row(t, "user", who.buf);
-    request_add(&asks, &v->request);
+    request_add_text(&asks, &v->request);
     text_add(&asks, v->request.spread ? ", on different cards" : "");
     text_add(&asks, v->request.exact ? ", exactly" : "");
     text_add(&asks, v->request.or_7g ? ", or full slices" : "");
@@ -293,7 +293,7 @@ static void row_needs(struct table *t, const struct job_view *v)
 static void row_sharing(struct table *t, const struct job_view *v)
 {
     AUTO(text) struct text has = TEXT_INIT;
-    bool known = job_words_share(&has, v);
+    bool known = job_format_share_usage(&has, v);
     auto_free char *words =
         text_fmt("%s%s%s", v->sharing, known ? "; it " : "", known ? has.buf : "");
     row(t, "sharing", words);
@@ -302,15 +302,15 @@ static void row_sharing(struct table *t, const struct job_view *v)
 static void rows_where(struct table *t, const struct job_view *v)
 {
     for (size_t i = 0; i < v->place.count; i++) {
-        const struct placed *p = &v->place.items[i];
+        const struct placement_item *p = &v->place.items[i];
         AUTO(text) struct text words = TEXT_INIT;
-        part_add_text(&words, &p->part);
+        allocation_add_text(&words, &p->part);
         text_addf(&words, "  %s", p->uuid);
         if (v->tasks > 1)
             text_addf(&words, "  task %u", p->task);
         row(t, i ? "" : "place", words.buf);
     }
-    row(t, "card", v->board);
+    row(t, "card", v->gpu_model);
     if (v->sharing) {
         row_sharing(t, v); /* nothing keeps those apart who share a card */
     } else if (v->isolation) {
@@ -332,7 +332,7 @@ static void rows_times(struct table *t, const struct job_view *v, int64_t now_wa
     row_time(t, "deadline", v->deadline_wall_us, now_wall_us);
     row_time(t, "submitted", v->submit_wall_us, now_wall_us);
     row_time(t, "expected", v->expected_start_wall_us, now_wall_us);
-    row(t, "expected on", v->expected_place);
+    row(t, "expected on", v->expected_placement);
     row_time(t, "started", v->start_wall_us, now_wall_us);
     row_time(t, "ended", v->end_wall_us, now_wall_us);
     if (v->attempt > 1) {
@@ -376,9 +376,9 @@ static void row_gpu_use(struct table *t, const struct job_view *v)
         text_addf(&used, ", busy for %u%% of the time", (unsigned)x->gpu_load_percent);
     else
         text_addf(&used, ", activity n/a%s",
-                  v->place.items[0].kind == PART_CARD    ? ""
-                  : v->place.items[0].kind == PART_SHARE ? " (not reported for shares)"
-                                                         : " (not reported for slices)");
+                  v->place.items[0].kind == ALLOCATION_GPU     ? ""
+                  : v->place.items[0].kind == ALLOCATION_SHARE ? " (not reported for shares)"
+                                                               : " (not reported for slices)");
     row(t, "", used.buf);
 }
 
@@ -436,7 +436,7 @@ void job_draw(const struct job_view *v, int64_t now_wall_us, const struct screen
               struct text *ret)
 {
     AUTO(table) struct table t = TABLE_INIT;
-    auto_free char *name = cells_clean(v->name);
+    auto_free char *name = text_sanitize_for_terminal(v->name);
     t.untitled = true;
     table_column(&t, "", 0);
     table_column(&t, "", TABLE_WRAP);

@@ -42,7 +42,7 @@ void screen_add(const struct screen *s, struct text *t, enum colour c, const cha
         text_addf(t, "%s%s\033[0m", codes[c], words);
 }
 
-void when_add(struct text *t, int64_t wall_us, int64_t now_wall_us)
+void screen_add_timestamp(struct text *t, int64_t wall_us, int64_t now_wall_us)
 {
     time_t at = (time_t)(wall_us / CLOCK_SECOND);
     time_t now = (time_t)(now_wall_us / CLOCK_SECOND);
@@ -63,7 +63,7 @@ void when_add(struct text *t, int64_t wall_us, int64_t now_wall_us)
     text_addn(t, buf, n);
 }
 
-void since_add(struct text *t, int64_t from_us, int64_t now_us)
+void screen_add_elapsed(struct text *t, int64_t from_us, int64_t now_us)
 {
     if (!from_us)
         text_add(t, "-");

@@ -30,8 +30,8 @@ enum colour { COLOUR_NONE = 0, COLOUR_GOOD, COLOUR_WAIT, COLOUR_BAD, COLOUR_DIM,
 void screen_add(const struct screen *s, struct text *t, enum colour c, const char *words);
 
 /* "16:40" today, "Mon 16:40" within a week, "2026-11-30 16:40" else: local time. */
-void when_add(struct text *t, int64_t wall_us, int64_t now_wall_us);
+void screen_add_timestamp(struct text *t, int64_t wall_us, int64_t now_wall_us);
 /* Since then, "2h13m"; "-" for 0. Never negative. */
-void since_add(struct text *t, int64_t from_us, int64_t now_us);
+void screen_add_elapsed(struct text *t, int64_t from_us, int64_t now_us);
 
 #endif

@@ -28,14 +28,14 @@ void table_column(struct table *t, const char *title, unsigned flags)
 
 void table_cell(struct table *t, const char *s)
 {
-    auto_free char *words = cells_clean(s ? s : "-");
+    auto_free char *words = text_sanitize_for_terminal(s ? s : "-");
     t->last = t->cells.len;
     text_addn(&t->cells, &(char){ COLOUR_NONE }, 1);
     text_addn(&t->cells, words, strlen(words) + 1);
     t->cell_count++;
 }
 
-void table_tint(struct table *t, enum colour c)
+void table_set_colour(struct table *t, enum colour c)
 {
     t->cells.buf[t->last] = (char)c;
 }
@@ -60,12 +60,12 @@ void table_cellf(struct table *t, const char *fmt, ...)
 static void measure(const struct table *t, size_t widths[TABLE_COLUMNS_MAX])
 {
     for (size_t c = 0; c < t->column_count; c++) {
-        size_t title = t->untitled ? 0 : cells_wide(t->titles[c]);
+        size_t title = t->untitled ? 0 : text_display_width(t->titles[c]);
         widths[c] = title > t->least[c] ? title : t->least[c];
     }
     const char *cell = t->cells.buf;
     for (size_t i = 0; t->column_count && i < t->cell_count; i++, cell = next(cell)) {
-        size_t wide = cells_wide(cell + 1);
+        size_t wide = text_display_width(cell + 1);
         size_t c = i % t->column_count;
         widths[c] = wide > widths[c] ? wide : widths[c];
     }
@@ -104,8 +104,8 @@ static void shrink(const struct table *t, size_t width, size_t widths[TABLE_COLU
         size_t wrapped = width > rest + WRAP_MIN ? width - rest : WRAP_MIN;
         widths[last] = wrapped < widths[last] ? wrapped : widths[last];
     }
-    cut(t, TABLE_CUT, width, widths);
-    cut(t, TABLE_CUT_LATE, width, widths);
+    cut(t, TABLE_TRUNCATE, width, widths);
+    cut(t, TABLE_TRUNCATE_LAST, width, widths);
 }
 
 /* Bytes of `s` that fit in `wide` columns when it is broken at a space; at least one word. */
@@ -117,7 +117,7 @@ static size_t line_bytes(const char *s, size_t wide)
             continue;
         AUTO(text) struct text piece = TEXT_INIT;
         text_addn(&piece, s, i);
-        if (best && cells_wide(piece.buf) > wide)
+        if (best && text_display_width(piece.buf) > wide)
             return best;
         best = i;
         if (!s[i])
@@ -135,7 +135,7 @@ static void add_wrapped(struct text *ret, const char *s, size_t indent, size_t w
         if (!*s)
             return;
         text_add(ret, "\n");
-        cells_add_times(ret, " ", indent);
+        text_add_repeated(ret, " ", indent);
     }
 }
 
@@ -155,7 +155,7 @@ static void add_below(const struct row *r, const char *words, struct text *ret)
     while (r->ret->len && r->ret->buf[r->ret->len - 1] == ' ')
         r->ret->buf[--r->ret->len] = '\0';
     text_add(ret, "\n");
-    cells_add_times(ret, " ", BELOW_INDENT);
+    text_add_repeated(ret, " ", BELOW_INDENT);
     add_wrapped(ret, words, BELOW_INDENT,
                 width > BELOW_INDENT + WRAP_MIN ? width - BELOW_INDENT : WRAP_MIN);
 }
@@ -177,7 +177,7 @@ static void add_cut(const struct row *r, size_t c, const char *cell, struct text
 {
     AUTO(text) struct text t = TEXT_INIT;
     size_t from = 0;
-    if (r->table->flags[c] & TABLE_APART && cells_wide(cell) > r->widths[c]) {
+    if (r->table->flags[c] & TABLE_ELIDE_COMMON && text_display_width(cell) > r->widths[c]) {
         size_t above = differs_at(cell, r->above, c), below = differs_at(cell, r->below, c);
         from = above > below ? above : below;
     }
@@ -186,7 +186,7 @@ static void add_cut(const struct row *r, size_t c, const char *cell, struct text
         text_add(&t, "…");
     }
     text_add(&t, cell + from);
-    cells_add_cut(ret, t.buf, r->widths[c]);
+    text_add_truncated(ret, t.buf, r->widths[c]);
 }
 
 static void add_cell(const struct row *r, size_t c, const char *cell, enum colour colour,
@@ -195,14 +195,14 @@ static void add_cell(const struct row *r, size_t c, const char *cell, enum colou
     const struct table *t = r->table;
     AUTO(text) struct text words = TEXT_INIT;
     bool last = c + 1 == t->column_count;
-    size_t wide = cells_wide(cell);
+    size_t wide = text_display_width(cell);
     if (t->flags[c] & TABLE_RIGHT)
-        cells_add_times(r->ret, " ", wide < r->widths[c] ? r->widths[c] - wide : 0);
+        text_add_repeated(r->ret, " ", wide < r->widths[c] ? r->widths[c] - wide : 0);
     if (last && t->flags[c] & TABLE_BELOW && r->wraps && wide > r->widths[c])
         add_below(r, cell, &words);
     else if (last && t->flags[c] & TABLE_WRAP && r->wraps)
         add_wrapped(&words, cell, indent, r->widths[c]);
-    else if (t->flags[c] & (TABLE_CUT | TABLE_CUT_LATE))
+    else if (t->flags[c] & (TABLE_TRUNCATE | TABLE_TRUNCATE_LAST))
         add_cut(r, c, cell, &words);
     else
         text_add(&words, cell);
@@ -210,10 +210,10 @@ static void add_cell(const struct row *r, size_t c, const char *cell, enum colou
     if (last)
         return;
     if (!(t->flags[c] & TABLE_RIGHT)) {
-        size_t drawn = cells_wide(words.buf);
-        cells_add_times(r->ret, " ", drawn < r->widths[c] ? r->widths[c] - drawn : 0);
+        size_t drawn = text_display_width(words.buf);
+        text_add_repeated(r->ret, " ", drawn < r->widths[c] ? r->widths[c] - drawn : 0);
     }
-    cells_add_times(r->ret, " ", GAP);
+    text_add_repeated(r->ret, " ", GAP);
 }
 
 /* A row whose last cells are empty ends with its last letter. */
@@ -292,7 +292,7 @@ void table_next_page(struct table *t)
     t->untitled = true;
 }
 
-void table_line_up(struct table *tables, size_t count)
+void table_align(struct table *tables, size_t count)
 {
     size_t most[TABLE_COLUMNS_MAX] = { 0 };
     for (size_t i = 0; i < count; i++) {

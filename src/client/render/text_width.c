@@ -45,7 +45,7 @@ static size_t decode(const unsigned char *p, uint32_t *ret_code)
     return n;
 }
 
-size_t cells_wide(const char *s)
+size_t text_display_width(const char *s)
 {
     size_t wide = 0;
     uint32_t code = 0;
@@ -57,9 +57,9 @@ size_t cells_wide(const char *s)
     return wide;
 }
 
-void cells_add_cut(struct text *t, const char *s, size_t wide)
+void text_add_truncated(struct text *t, const char *s, size_t wide)
 {
-    if (cells_wide(s) <= wide) {
+    if (text_display_width(s) <= wide) {
         text_add(t, s);
         return;
     }
@@ -79,13 +79,13 @@ void cells_add_cut(struct text *t, const char *s, size_t wide)
         text_add(t, "…");
 }
 
-void cells_add_times(struct text *t, const char *s, size_t n)
+void text_add_repeated(struct text *t, const char *s, size_t n)
 {
     for (size_t i = 0; i < n; i++)
         text_add(t, s);
 }
 
-char *cells_clean(const char *s)
+char *text_sanitize_for_terminal(const char *s)
 {
     struct text t = TEXT_INIT;
     uint32_t code = 0;

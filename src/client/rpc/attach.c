@@ -50,8 +50,8 @@ static int connect_at(int sock, const char *path)
     const char *slash = strrchr(path, '/');
     if (!slash)
         return -EINVAL;
-    auto_free char *folder = text_fmt("%.*s", (int)(slash - path) + 1, path);
-    auto_close int dir = open(folder, O_PATH | O_DIRECTORY | O_CLOEXEC);
+    auto_free char *directory = text_fmt("%.*s", (int)(slash - path) + 1, path);
+    auto_close int dir = open(directory, O_PATH | O_DIRECTORY | O_CLOEXEC);
     if (dir < 0)
         return -errno;
     auto_free char *at = text_fmt("/proc/self/fd/%d%s", dir, slash);
@@ -263,7 +263,7 @@ static int take_packet(struct relay *r, struct job_exit *ret, struct err *e)
         return err_set(e, -EPROTO, "%.*s", (int)len, p.body);
     if (p.head.type != ATTACH_EXIT)
         return 0;
-    int code = packet_read_end(p.body, len, ret, e);
+    int code = packet_parse_exit(p.body, len, ret, e);
     return code < 0 ? code : 1;
 }
 
@@ -312,7 +312,7 @@ int attach_relay(int sock, bool pty, struct job_exit *ret, struct err *e)
     return relay(sock, pty, NULL, ret, e);
 }
 
-int attach_give(int sock, const int streams[3], struct err *e)
+int attach_pass_streams(int sock, const int streams[3], struct err *e)
 {
     struct attach_hello hello = { .version = ATTACH_VERSION };
     int code = packet_send(sock, ATTACH_HELLO, &hello, sizeof hello, streams);

@@ -49,7 +49,7 @@ int attach_relay(int sock, bool pty, struct job_exit *ret, struct err *e);
  * For who reads the output of a job himself: gives it `streams` (borrowed) as its standard input,
  * output and error, and returns at once. The job is hung up when `sock` is closed before its end.
  */
-int attach_give(int sock, const int streams[3], struct err *e);
+int attach_pass_streams(int sock, const int streams[3], struct err *e);
 
 /*
  * As attach_relay, for a command of one's own inside the job: as `task`'s process, in

@@ -16,18 +16,18 @@
 
 int client_get(struct client *c, const char *path, json_t **ret, struct err *e)
 {
-    return client_ask(c, "GET", path, NULL, ASK_MS, ret, e);
+    return client_request(c, "GET", path, NULL, ASK_MS, ret, e);
 }
 
 int client_post(struct client *c, const char *path, json_t *body, json_t **ret, struct err *e)
 {
-    return client_ask(c, "POST", path, body, ASK_MS, ret, e);
+    return client_request(c, "POST", path, body, ASK_MS, ret, e);
 }
 
 int client_delete(struct client *c, const char *path, struct err *e)
 {
     auto_json json_t *answer = NULL;
-    return client_ask(c, "DELETE", path, NULL, ASK_MS, &answer, e);
+    return client_request(c, "DELETE", path, NULL, ASK_MS, &answer, e);
 }
 
 static char *take_note(json_t *answer)
@@ -38,7 +38,7 @@ static char *take_note(json_t *answer)
 void client_submitted_done(struct client_submitted *s)
 {
     free(s->note);
-    json_decref(s->cards);
+    json_decref(s->gpus);
     *s = (struct client_submitted){ .id = 0 };
 }
 
@@ -46,7 +46,7 @@ static int submit(struct client *c, const char *path, json_t *body, struct clien
                   struct err *e)
 {
     auto_json json_t *answer = NULL;
-    int r = client_ask(c, "POST", path, body, ASK_MS, &answer, e);
+    int r = client_request(c, "POST", path, body, ASK_MS, &answer, e);
     if (r < 0)
         return r;
     json_int_t id = json_integer_value(json_object_get(answer, "id"));
@@ -54,7 +54,7 @@ static int submit(struct client *c, const char *path, json_t *body, struct clien
         return err_set(e, -EREMOTEIO, "divvyd accepted the job but returned no job number");
     *ret = (struct client_submitted){ .id = (uint64_t)id,
                                       .note = take_note(answer),
-                                      .cards = json_incref(json_object_get(answer, "cards")) };
+                                      .gpus = json_incref(json_object_get(answer, "cards")) };
     return 0;
 }
 
@@ -65,8 +65,8 @@ int client_submit(struct client *c, const struct job_spec *spec, struct client_s
     return submit(c, "/v1/jobs", body, ret, e);
 }
 
-int client_again(struct client *c, uint64_t id, json_t *change, struct client_submitted *ret,
-                 struct err *e)
+int client_resubmit(struct client *c, uint64_t id, json_t *change, struct client_submitted *ret,
+                    struct err *e)
 {
     auto_free char *path = text_fmt("/v1/jobs/%" PRIu64 "/again", id);
     return submit(c, path, change, ret, e);
@@ -110,7 +110,7 @@ void client_batch_done(struct client_batch *b)
 {
     json_decref(b->ids);
     json_decref(b->notes);
-    json_decref(b->cards);
+    json_decref(b->gpus);
     *b = (struct client_batch){ .ids = NULL };
 }
 
@@ -120,7 +120,7 @@ int client_submit_many(struct client *c, const struct job_spec *specs, size_t co
     auto_json json_t *body = many_to_json(specs, count);
     auto_json json_t *answer = NULL;
     *ret = (struct client_batch){ .refused = count };
-    int r = client_ask(c, "POST", "/v1/batch", body, ASK_MS, &answer, e);
+    int r = client_request(c, "POST", "/v1/batch", body, ASK_MS, &answer, e);
     if (r < 0)
         return r;
     json_t *refused = json_object_get(answer, "refused");
@@ -129,7 +129,7 @@ int client_submit_many(struct client *c, const struct job_spec *specs, size_t co
         return err_set(e, -EREMOTEIO, "divvyd answered for %zu jobs, but %zu were sent", n, count);
     ret->ids = json_incref(json_object_get(answer, "ids"));
     ret->notes = json_incref(json_object_get(answer, "notes"));
-    ret->cards = json_incref(json_object_get(answer, "cards"));
+    ret->gpus = json_incref(json_object_get(answer, "cards"));
     json_int_t at = json_integer_value(json_object_get(refused, "index"));
     if (n < count && at >= 0 && (size_t)at < count)
         ret->refused = (size_t)at;
@@ -155,7 +155,7 @@ static void add_states(struct text *t, uint32_t states)
     for (int s = 0; s < JOB_STATES; s++) {
         if (!(states >> s & 1))
             continue;
-        text_addf(t, "%s%s", before, job_state_word((enum job_state)s));
+        text_addf(t, "%s%s", before, job_state_name((enum job_state)s));
         before = ",";
     }
 }
@@ -200,7 +200,7 @@ static int read_page(json_t *page, struct job_list *l, struct err *e)
     for (; l->count < json_array_size(jobs); l->count++) {
         if (job_view_from_json(json_array_get(jobs, l->count), &l->jobs[l->count], e) < 0)
             return err_wrap(e, -EREMOTEIO, "divvyd's answer");
-        client_words_job(&l->jobs[l->count]);
+        client_format_job_reason(&l->jobs[l->count]);
     }
     return 0;
 }
@@ -238,7 +238,7 @@ int client_usage(struct client *c, struct ledger *ret, struct err *e)
     day_text(ret->from_day, from);
     day_text(ret->to_day, to);
     auto_free char *path =
-        text_fmt("/v1/usage?by=%s&from=%s&to=%s", ledger_by_word(ret->by), from, to);
+        text_fmt("/v1/usage?by=%s&from=%s&to=%s", ledger_by_name(ret->by), from, to);
     int r = client_get(c, path, &answer, e);
     if (r < 0)
         return r;
@@ -281,7 +281,7 @@ static int read_job(json_t *answer, struct job_view *ret, struct err *e)
 {
     if (job_view_from_json(answer, ret, e) < 0)
         return err_wrap(e, -EREMOTEIO, "divvyd's answer");
-    client_words_job(ret);
+    client_format_job_reason(ret);
     return 0;
 }
 
@@ -293,22 +293,22 @@ int client_job(struct client *c, uint64_t id, struct job_view *ret, struct err *
     return r < 0 ? r : read_job(answer, ret, e);
 }
 
-static int act(struct client *c, uint64_t id, const char *verb, json_t *take_body,
+static int act(struct client *c, uint64_t id, const char *subcommand, json_t *take_body,
                const char *indices, char **ret_note, struct err *e)
 {
-    auto_free char *path = text_fmt("/v1/jobs/%" PRIu64 "/%s", id, verb);
+    auto_free char *path = text_fmt("/v1/jobs/%" PRIu64 "/%s", id, subcommand);
     auto_json json_t *body = take_body;
     auto_json json_t *answer = NULL;
     if (indices)
         json_put_text(body, "indices", indices);
-    int r = client_ask(c, "POST", path, body, ASK_MS, &answer, e);
+    int r = client_request(c, "POST", path, body, ASK_MS, &answer, e);
     if (r == 0)
         *ret_note = take_note(answer);
     return r;
 }
 
-int client_act(struct client *c, uint64_t id, enum job_action what, const char *indices,
-               char **ret_note, struct err *e)
+int client_job_action(struct client *c, uint64_t id, enum job_action what, const char *indices,
+                      char **ret_note, struct err *e)
 {
     static const char *const words[] = { [JOB_ACTION_CANCEL] = "cancel",
                                          [JOB_ACTION_HOLD] = "hold",
@@ -327,7 +327,7 @@ int client_change(struct client *c, uint64_t id, json_t *change, char **ret_note
 {
     auto_free char *path = text_fmt("/v1/jobs/%" PRIu64, id);
     auto_json json_t *answer = NULL;
-    int r = client_ask(c, "PATCH", path, change, ASK_MS, &answer, e);
+    int r = client_request(c, "PATCH", path, change, ASK_MS, &answer, e);
     if (r == 0)
         *ret_note = take_note(answer);
     return r;
@@ -357,7 +357,7 @@ static int poll_job(struct client *c, uint64_t id, enum client_until until, int6
     auto_free char *path = text_fmt("/v1/jobs/%" PRIu64 "/wait?until=%s&timeout_ms=%" PRId64, id,
                                     until_words[until], for_us / 1000);
     auto_json json_t *answer = NULL;
-    int r = client_ask(c, "GET", path, NULL, (int)(for_us / 1000) + ASK_MS, &answer, e);
+    int r = client_request(c, "GET", path, NULL, (int)(for_us / 1000) + ASK_MS, &answer, e);
     return r < 0 ? r : read_job(answer, ret, e);
 }
 
@@ -373,7 +373,7 @@ static void pause_shortly(void)
     (void)nanosleep(&pause, NULL); /* shorter is as good */
 }
 
-int client_job_to_wait_for(struct client *c, uint64_t id, struct job_view *ret, struct err *e)
+int client_job_with_retry(struct client *c, uint64_t id, struct job_view *ret, struct err *e)
 {
     int64_t seen_us = clock_now().boot_us; /* client_open found it */
     int r;
@@ -426,13 +426,13 @@ int client_inventory(struct client *c, struct inventory *ret, struct err *e)
     return get_inventory(c, "/v1/inventory", ret, e);
 }
 
-int client_look(struct client *c, struct inventory *ret, struct err *e)
+int client_refresh_inventory(struct client *c, struct inventory *ret, struct err *e)
 {
     return get_inventory(c, "/v1/inventory?fresh=true", ret, e);
 }
 
-int client_set_card(struct client *c, uint32_t ordinal, const char *pool, const char *mode,
-                    char **ret_note, struct err *e)
+int client_set_gpu(struct client *c, uint32_t ordinal, const char *pool, const char *mode,
+                   char **ret_note, struct err *e)
 {
     auto_free char *path = text_fmt("/v1/cards/%u", ordinal);
     auto_json json_t *body = json_object();
@@ -441,13 +441,13 @@ int client_set_card(struct client *c, uint32_t ordinal, const char *pool, const 
         json_put_text(body, "pool", pool);
     if (mode)
         json_put_text(body, "mode", mode);
-    int r = client_ask(c, "PATCH", path, body, ASK_MS, &answer, e);
+    int r = client_request(c, "PATCH", path, body, ASK_MS, &answer, e);
     if (r == 0)
         *ret_note = take_note(answer);
     return r;
 }
 
-int client_daemon(struct client *c, struct daemon_view *ret, struct err *e)
+int client_daemon_status(struct client *c, struct daemon_view *ret, struct err *e)
 {
     auto_json json_t *answer = NULL;
     int r = client_get(c, "/v1/status", &answer, e);
@@ -456,11 +456,11 @@ int client_daemon(struct client *c, struct daemon_view *ret, struct err *e)
     return r;
 }
 
-int client_shares(struct client *c, struct share_view *ret, struct err *e)
+int client_fairshare(struct client *c, struct fairshare_report *ret, struct err *e)
 {
     auto_json json_t *answer = NULL;
     int r = client_get(c, "/v1/shares", &answer, e);
-    if (r == 0 && share_view_from_json(answer, ret, e) < 0)
+    if (r == 0 && fairshare_report_from_json(answer, ret, e) < 0)
         r = err_wrap(e, -EREMOTEIO, "divvyd's answer");
     return r;
 }
@@ -473,6 +473,6 @@ int client_why(struct client *c, uint64_t id, struct why_view *ret, struct err *
     if (r == 0 && why_view_from_json(answer, ret, e) < 0)
         r = err_wrap(e, -EREMOTEIO, "divvyd's answer");
     if (r == 0)
-        client_words_why(ret);
+        client_format_why_reason(ret);
     return r;
 }

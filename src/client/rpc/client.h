@@ -38,7 +38,7 @@
 #include "core/job/api_views.h"
 
 #define CLIENT_TIMEOUT_S 30
-#define CLIENT_ANSWER_MAX (256u * 1024u * 1024u) /* bytes of an answer */
+#define CLIENT_RESPONSE_MAX (256u * 1024u * 1024u) /* bytes of an answer */
 
 struct client;
 
@@ -51,7 +51,7 @@ struct job_list {
 /* `root` NULL or "": DIVVY_ROOT, else "/". Connects. -EHOSTDOWN, -EACCES. */
 int client_open(const char *root, struct client **ret, struct err *e);
 /* The same, tried again until then (boot time) while no daemon is there: one that just starts. */
-int client_open_by(const char *root, int64_t until_boot_us, struct client **ret, struct err *e);
+int client_open_until(const char *root, int64_t until_boot_us, struct client **ret, struct err *e);
 void client_close(struct client *c); /* NULL is fine */
 
 /* The root that client_open would take. Caller frees. */
@@ -60,8 +60,8 @@ char *client_root(const char *root);
 /* What divvyd says of a job that it took. */
 struct client_submitted {
     uint64_t id;
-    char *note;    /* a remark; or NULL */
-    json_t *cards; /* names of the kinds of card that it may run on; NULL or []: all are alike */
+    char *note;   /* a remark; or NULL */
+    json_t *gpus; /* names of the kinds of card that it may run on; NULL or []: all are alike */
 };
 void client_submitted_done(struct client_submitted *s);
 
@@ -72,13 +72,13 @@ int client_submit(struct client *c, const struct job_spec *spec, struct client_s
 struct client_batch {
     json_t *ids;   /* NULL: none was taken */
     json_t *notes; /* texts, null where there is none */
-    json_t *cards; /* lists as in client_submitted */
+    json_t *gpus;  /* lists as in client_submitted */
     size_t refused;
 };
 void client_batch_done(struct client_batch *b);
 
 /*
- * 1 to JOB_MANY_MAX jobs in one transaction. All of them, and 0; or the first
+ * 1 to JOB_BATCH_MAX jobs in one transaction. All of them, and 0; or the first
  * of them (often none), and why specs[ret->refused] was not; `count`
  * there: the request as a whole failed. Those that were taken are on disk.
  * `ret` is always set, and for client_batch_done.
@@ -94,7 +94,7 @@ void job_list_done(struct job_list *l);
 /* Ended by job_view_done. -ENOENT. */
 int client_job(struct client *c, uint64_t id, struct job_view *ret, struct err *e);
 /* The same for who is going to wait for it: a daemon that is restarted just now is waited for, too. */
-int client_job_to_wait_for(struct client *c, uint64_t id, struct job_view *ret, struct err *e);
+int client_job_with_retry(struct client *c, uint64_t id, struct job_view *ret, struct err *e);
 /*
  * Cancels (it has been told to end), holds, releases or requeues a job or all
  * of an array; with `indices` ("3-9") tasks of the array that begins with `id`.
@@ -102,14 +102,14 @@ int client_job_to_wait_for(struct client *c, uint64_t id, struct job_view *ret, 
  * remark; the caller frees it. In a job that ends itself by this the process
  * ignores SIGTERM from then on: whoever called it wants to know whether it worked.
  */
-int client_act(struct client *c, uint64_t id, enum job_action what, const char *indices,
-               char **ret_note, struct err *e);
+int client_job_action(struct client *c, uint64_t id, enum job_action what, const char *indices,
+                      char **ret_note, struct err *e);
 
-/* Changes it as core/proto/job_change.h says; `change` is borrowed. *ret_note as in client_act. */
+/* Changes it as core/proto/job_change.h says; `change` is borrowed. *ret_note as in client_job_action. */
 int client_change(struct client *c, uint64_t id, json_t *change, char **ret_note, struct err *e);
 /* Submits one that is or was there once more, with that change, which may be empty. */
-int client_again(struct client *c, uint64_t id, json_t *change, struct client_submitted *ret,
-                 struct err *e);
+int client_resubmit(struct client *c, uint64_t id, json_t *change, struct client_submitted *ret,
+                    struct err *e);
 
 /* The same with a signal for what runs of it. -EBUSY: nothing runs. */
 int client_signal(struct client *c, uint64_t id, const struct job_signal *s, const char *indices,
@@ -129,14 +129,14 @@ int client_wait(struct client *c, uint64_t id, enum client_until until, int64_t 
 /* Ended by inventory_done. */
 int client_inventory(struct client *c, struct inventory *ret, struct err *e);
 /* The same once the driver was asked anew: for those who compare it with what they want. */
-int client_look(struct client *c, struct inventory *ret, struct err *e);
-/* NULL leaves pool or mode as it is. *ret_note as in client_act. */
-int client_set_card(struct client *c, uint32_t ordinal, const char *pool, const char *mode,
-                    char **ret_note, struct err *e);
+int client_refresh_inventory(struct client *c, struct inventory *ret, struct err *e);
+/* NULL leaves pool or mode as it is. *ret_note as in client_job_action. */
+int client_set_gpu(struct client *c, uint32_t ordinal, const char *pool, const char *mode,
+                   char **ret_note, struct err *e);
 /* Ended by daemon_view_done. */
-int client_daemon(struct client *c, struct daemon_view *ret, struct err *e);
-/* Ended by share_view_done. */
-int client_shares(struct client *c, struct share_view *ret, struct err *e);
+int client_daemon_status(struct client *c, struct daemon_view *ret, struct err *e);
+/* Ended by fairshare_report_done. */
+int client_fairshare(struct client *c, struct fairshare_report *ret, struct err *e);
 /* Ended by why_view_done. */
 int client_why(struct client *c, uint64_t id, struct why_view *ret, struct err *e);
 

@@ -36,7 +36,7 @@ int client_open(const char *root, struct client **ret, struct err *e)
 {
     struct client *c = mem_new(sizeof *c);
     *c = (struct client){ .root = client_root(root), .fd = -1 };
-    c->path = file_under(c->root, PLACE_SOCKET);
+    c->path = file_under(c->root, PATH_DAEMON_SOCKET);
     int r = client_dial(c, e);
     if (r < 0) {
         client_close(c);
@@ -46,7 +46,7 @@ int client_open(const char *root, struct client **ret, struct err *e)
     return 0;
 }
 
-int client_open_by(const char *root, int64_t until_boot_us, struct client **ret, struct err *e)
+int client_open_until(const char *root, int64_t until_boot_us, struct client **ret, struct err *e)
 {
     const struct timespec pause = { .tv_nsec = DIAL_AGAIN_NS };
     int r;
@@ -82,7 +82,7 @@ static char *private_root(void)
 {
     const char *home = getenv("HOME");
     auto_free char *root = text_fmt("%s/divvy", home && home[0] == '/' ? home : "");
-    auto_free char *socket = text_fmt("%s" PLACE_SOCKET, root);
+    auto_free char *socket = text_fmt("%s" PATH_DAEMON_SOCKET, root);
     return home && access(socket, F_OK) == 0 ? take_ptr(root) : NULL;
 }
 
@@ -147,7 +147,7 @@ static int wait_readable(const struct client *c, int64_t until_us, struct err *e
 }
 
 /* -EPIPE: the connection was closed before anything of an answer came. */
-static int read_answer(struct client *c, int64_t until_us, struct http_answer *a, struct err *e)
+static int read_answer(struct client *c, int64_t until_us, struct http_response *a, struct err *e)
 {
     char buf[65536];
     bool began = false;
@@ -183,7 +183,7 @@ static int send_request(struct client *c, const struct text *request)
 
 /* One try on the connection there is. -EPIPE: it was closed, and nothing was answered. */
 static int exchange(struct client *c, const struct text *request, int timeout_ms,
-                    struct http_answer *a, struct err *e)
+                    struct http_response *a, struct err *e)
 {
     int64_t until_us = clock_now().boot_us + (int64_t)timeout_ms * 1000;
     int r = client_dial(c, e);
@@ -231,7 +231,7 @@ static int refused(unsigned status, json_t *json, struct err *e)
     return err_set(e, code, "%s", message);
 }
 
-static int take_answer(const struct http_answer *a, json_t **ret, struct err *e)
+static int take_answer(const struct http_response *a, json_t **ret, struct err *e)
 {
     auto_json json_t *json = NULL;
     int r = json_parse(a->body.buf, a->body.len, "divvyd's answer", &json, e);
@@ -246,7 +246,7 @@ static int take_answer(const struct http_answer *a, json_t **ret, struct err *e)
 
 /* The request goes out, and whatever comes back is in `a`. */
 static int ask(struct client *c, const char *method, const char *path, const char *body,
-               int timeout_ms, struct http_answer *a, struct err *e)
+               int timeout_ms, struct http_response *a, struct err *e)
 {
     AUTO(text) struct text request = TEXT_INIT;
     add_request(&request, method, path, body);
@@ -263,10 +263,10 @@ static int ask(struct client *c, const char *method, const char *path, const cha
     return r;
 }
 
-int client_ask(struct client *c, const char *method, const char *path, json_t *body, int timeout_ms,
-               json_t **ret, struct err *e)
+int client_request(struct client *c, const char *method, const char *path, json_t *body,
+                   int timeout_ms, json_t **ret, struct err *e)
 {
-    AUTO(http_answer) struct http_answer a = HTTP_ANSWER_INIT(CLIENT_ANSWER_MAX);
+    AUTO(http_response) struct http_response a = HTTP_RESPONSE_INIT(CLIENT_RESPONSE_MAX);
     auto_free char *text = body ? json_dumps(body, JSON_COMPACT) : NULL;
     if (body && !text)
         return err_set(e, -EINVAL,
@@ -278,7 +278,7 @@ int client_ask(struct client *c, const char *method, const char *path, json_t *b
 int client_get_text(struct client *c, const char *path, int timeout_ms, struct text *ret,
                     struct err *e)
 {
-    AUTO(http_answer) struct http_answer a = HTTP_ANSWER_INIT(CLIENT_ANSWER_MAX);
+    AUTO(http_response) struct http_response a = HTTP_RESPONSE_INIT(CLIENT_RESPONSE_MAX);
     int r = ask(c, "GET", path, NULL, timeout_ms, &a, e);
     if (r == 0 && a.status >= 300)
         return take_answer(&a, NULL, e);

@@ -5,14 +5,14 @@
 #include <strings.h>
 #include <sys/types.h>
 
-void http_answer_done(struct http_answer *a)
+void http_response_done(struct http_response *a)
 {
     text_done(&a->body);
     text_done(&a->line);
 }
 
 /* "HTTP/1.1 200 OK" */
-static int take_status(struct http_answer *a, const char *line, struct err *e)
+static int take_status(struct http_response *a, const char *line, struct err *e)
 {
     bool is_http = strncmp(line, "HTTP/1.", 7) == 0 && strlen(line) >= 12 && line[8] == ' ';
     uint64_t n = 0;
@@ -27,7 +27,7 @@ static int take_status(struct http_answer *a, const char *line, struct err *e)
     return 0;
 }
 
-static int take_length(struct http_answer *a, const char *value, struct err *e)
+static int take_length(struct http_response *a, const char *value, struct err *e)
 {
     uint64_t n = 0;
     if (text_parse_u64(value, 0, INT64_MAX, "Content-Length", &n, e) < 0)
@@ -41,7 +41,7 @@ static int take_length(struct http_answer *a, const char *value, struct err *e)
     return 0;
 }
 
-static int take_header(struct http_answer *a, char *line, struct err *e)
+static int take_header(struct http_response *a, char *line, struct err *e)
 {
     char *colon = strchr(line, ':');
     if (!colon)
@@ -63,7 +63,7 @@ static int take_header(struct http_answer *a, char *line, struct err *e)
 }
 
 /* The empty line: what kind of body follows? */
-static void end_headers(struct http_answer *a)
+static void end_headers(struct http_response *a)
 {
     if (a->status < 200) {
         a->state = HTTP_STATUS; /* "100 Continue": the answer is still to come */
@@ -90,7 +90,7 @@ static int hex_digit(char c)
 }
 
 /* "1a2b" or "1a2b;extension" */
-static int take_chunk_size(struct http_answer *a, const char *line, struct err *e)
+static int take_chunk_size(struct http_response *a, const char *line, struct err *e)
 {
     uint64_t n = 0;
     const char *p = line;
@@ -106,7 +106,7 @@ static int take_chunk_size(struct http_answer *a, const char *line, struct err *
     return 0;
 }
 
-static int take_line(struct http_answer *a, char *line, struct err *e)
+static int take_line(struct http_response *a, char *line, struct err *e)
 {
     switch (a->state) {
     case HTTP_STATUS:
@@ -137,7 +137,7 @@ static int take_line(struct http_answer *a, char *line, struct err *e)
 }
 
 /* Bytes up to and with the next newline; how many were used. */
-static ssize_t eat_line(struct http_answer *a, const char *data, size_t n, struct err *e)
+static ssize_t eat_line(struct http_response *a, const char *data, size_t n, struct err *e)
 {
     const char *newline = memchr(data, '\n', n);
     size_t used = newline ? (size_t)(newline - data) + 1 : n;
@@ -154,7 +154,7 @@ static ssize_t eat_line(struct http_answer *a, const char *data, size_t n, struc
     return r < 0 ? r : (ssize_t)used;
 }
 
-static ssize_t eat_body(struct http_answer *a, const char *data, size_t n, struct err *e)
+static ssize_t eat_body(struct http_response *a, const char *data, size_t n, struct err *e)
 {
     bool counted = a->state != HTTP_BODY_TO_END;
     size_t used = counted && n > a->left ? (size_t)a->left : n;
@@ -174,7 +174,7 @@ static bool in_body(enum http_state s)
     return s == HTTP_BODY || s == HTTP_BODY_TO_END || s == HTTP_CHUNK;
 }
 
-int http_feed(struct http_answer *a, const char *data, size_t n, struct err *e)
+int http_feed(struct http_response *a, const char *data, size_t n, struct err *e)
 {
     while (n) {
         if (a->state == HTTP_COMPLETE)
@@ -188,7 +188,7 @@ int http_feed(struct http_answer *a, const char *data, size_t n, struct err *e)
     return a->state == HTTP_COMPLETE ? HTTP_DONE : HTTP_MORE;
 }
 
-int http_end(struct http_answer *a, struct err *e)
+int http_end(struct http_response *a, struct err *e)
 {
     a->closes = true;
     if (a->state == HTTP_BODY_TO_END)

@@ -5,7 +5,7 @@
  * Content-Length, in chunks, or up to the end of the connection. No I/O: bytes
  * are fed in, so that a test or a fuzzer can feed anything.
  *
- *     AUTO(http_answer) struct http_answer a = HTTP_ANSWER_INIT(max);
+ *     AUTO(http_response) struct http_response a = HTTP_RESPONSE_INIT(max);
  *     while ((r = http_feed(&a, buf, n, e)) == HTTP_MORE)
  *         n = read more; on the end of the connection: r = http_end(&a, e);
  *     // a.status, a.body
@@ -35,7 +35,7 @@ enum http_state {
     HTTP_COMPLETE,
 };
 
-struct http_answer {
+struct http_response {
     enum http_state state;
     unsigned status; /* 100 to 599 */
     bool closes;     /* the connection is of no use afterwards */
@@ -48,21 +48,21 @@ struct http_answer {
     struct text line;
 };
 
-#define HTTP_ANSWER_INIT(max_)                                                                     \
+#define HTTP_RESPONSE_INIT(max_)                                                                   \
     {                                                                                              \
         .state = HTTP_STATUS, .body = TEXT_INIT, .max = (max_), .line = TEXT_INIT                  \
     }
 
-void http_answer_done(struct http_answer *a);
+void http_response_done(struct http_response *a);
 
 /*
  * Takes `n` bytes. HTTP_MORE, or HTTP_DONE when the answer is whole (bytes
  * behind it are an error: nothing was asked yet). -EPROTO: no HTTP; -EFBIG:
  * beyond a limit.
  */
-int http_feed(struct http_answer *a, const char *data, size_t n, struct err *e);
+int http_feed(struct http_response *a, const char *data, size_t n, struct err *e);
 
 /* The connection has ended. HTTP_DONE, or -EPROTO when the answer is not whole. */
-int http_end(struct http_answer *a, struct err *e);
+int http_end(struct http_response *a, struct err *e);
 
 #endif

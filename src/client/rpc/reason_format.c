@@ -17,11 +17,11 @@ static char *say(json_t *facts, struct now now)
     struct reason r;
     if (!read_facts(facts, &r))
         return NULL;
-    words_add_reason(&t, &r, now);
+    format_reason(&t, &r, now);
     return t.len ? text_take(&t) : NULL;
 }
 
-void client_words_job(struct job_view *v)
+void client_format_job_reason(struct job_view *v)
 {
     if (v->reason)
         v->said = say(json_object_get(v->json, "reason_facts"), clock_now());
@@ -29,13 +29,13 @@ void client_words_job(struct job_view *v)
         v->reason = v->said;
 }
 
-void client_words_why(struct why_view *v)
+void client_format_why_reason(struct why_view *v)
 {
     AUTO(text) struct text summary = TEXT_INIT;
     struct now now = clock_now();
     struct reason r;
     if (read_facts(v->facts, &r)) {
-        words_add_wait(&summary, v->id, &r, now);
+        format_wait_reason(&summary, v->id, &r, now);
         v->summary = v->said = text_take(&summary);
     }
     for (size_t i = 0; i < v->term_count; i++) {

@@ -11,7 +11,7 @@
 #include "core/job/api_views.h"
 
 /* Both were made by a reader. */
-void client_words_job(struct job_view *v);
-void client_words_why(struct why_view *v);
+void client_format_job_reason(struct job_view *v);
+void client_format_why_reason(struct why_view *v);
 
 #endif

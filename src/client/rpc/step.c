@@ -39,12 +39,12 @@ static void add_string(struct text *t, const char *s)
     text_addn(t, s, strlen(s) + 1);
 }
 
-static void add_strings(struct text *t, const struct step_ask *ask)
+static void add_strings(struct text *t, const struct step_request *ask)
 {
-    const struct attach_cards *c = &ask->cards;
+    const struct attach_gpus *c = &ask->gpus;
     auto_free char *count = text_fmt("%zu", strv_count(ask->argv));
-    auto_free char *cards = text_fmt("%" PRIu32 ":%" PRIu32 ":%" PRIu32, c->all, c->from, c->count);
-    add_string(t, c->all ? cards : "");
+    auto_free char *gpus = text_fmt("%" PRIu32 ":%" PRIu32 ":%" PRIu32, c->all, c->from, c->count);
+    add_string(t, c->all ? gpus : "");
     add_string(t, ask->cwd);
     add_string(t, count);
     for (size_t i = 0; ask->argv[i]; i++)
@@ -53,19 +53,19 @@ static void add_strings(struct text *t, const struct step_ask *ask)
         add_string(t, ask->env[i]);
 }
 
-static int say_all(int sock, const struct step_ask *ask, struct err *e)
+static int say_all(int sock, const struct step_request *ask, struct err *e)
 {
     AUTO(text) struct text strings = TEXT_INIT;
     struct attach_enter enter = { .version = ATTACH_VERSION,
-                                  .flags = ATTACH_STEP | (ask->alone ? ATTACH_ALONE : 0) |
-                                           (ask->here ? ATTACH_HERE : 0) |
-                                           (ask->goes_on ? ATTACH_STEP_GOES_ON : 0),
+                                  .flags = ATTACH_STEP | (ask->alone ? ATTACH_EXCLUSIVE : 0) |
+                                           (ask->here ? ATTACH_EXACT_TASK : 0) |
+                                           (ask->goes_on ? ATTACH_STEP_CONTINUES : 0),
                                   .task = ask->task };
     int r = 0;
     add_strings(&strings, ask);
-    if (strings.len > ATTACH_ASKED_MAX)
+    if (strings.len > ATTACH_STRINGS_MAX)
         return err_set(e, -E2BIG, "the command and its environment have %zu bytes, %d work",
-                       strings.len, ATTACH_ASKED_MAX);
+                       strings.len, ATTACH_STRINGS_MAX);
     for (size_t at = 0; r == 0 && at < strings.len; at += ATTACH_BODY_MAX) {
         size_t left = strings.len - at;
         r = say(sock, ATTACH_MORE, strings.buf + at,
@@ -104,7 +104,7 @@ static int await_welcome(int sock, struct err *e)
     }
 }
 
-int step_start(const char *path, const struct step_ask *ask, int *ret_sock, struct err *e)
+int step_start(const char *path, const struct step_request *ask, int *ret_sock, struct err *e)
 {
     auto_close int sock = -1;
     int r = attach_open(path, SOCKET_US, &sock, e);
@@ -117,7 +117,7 @@ int step_start(const char *path, const struct step_ask *ask, int *ret_sock, stru
     return r;
 }
 
-uint32_t step_number(const char *path)
+uint32_t step_next_id(const char *path)
 {
     auto_close int sock = -1;
     struct packet p;
@@ -131,7 +131,7 @@ uint32_t step_number(const char *path)
     return said.number;
 }
 
-int step_take(int sock, struct job_exit *ret, struct err *e)
+int step_read_exit(int sock, struct job_exit *ret, struct err *e)
 {
     struct packet p;
     ssize_t n = receive(sock, &p, e);
@@ -141,7 +141,7 @@ int step_take(int sock, struct job_exit *ret, struct err *e)
         return (int)n;
     if (p.head.type != ATTACH_EXIT)
         return 0;
-    int r = packet_read_end(p.body, (size_t)n, ret, e);
+    int r = packet_parse_exit(p.body, (size_t)n, ret, e);
     return r < 0 ? r : 1;
 }
 
@@ -151,7 +151,7 @@ void step_signal(int sock, int signal)
     (void)packet_send(sock, ATTACH_SIGNAL, &asked, sizeof asked, NULL); /* gone: seen soon */
 }
 
-pid_t step_supervisor(int sock)
+pid_t step_supervisor_pid(int sock)
 {
     struct ucred peer = { .pid = 0 };
     socklen_t len = sizeof peer;

@@ -9,7 +9,7 @@
 
 int packet_send(int sock, enum attach_type type, const void *body, size_t len, const int streams[3])
 {
-    struct attach_head head = { .type = type };
+    struct attach_header head = { .type = type };
     struct iovec iov[2] = { { .iov_base = &head, .iov_len = sizeof head },
                             { .iov_base = (void *)(uintptr_t)body, .iov_len = len } };
     union {
@@ -30,7 +30,7 @@ int packet_send(int sock, enum attach_type type, const void *body, size_t len, c
     return sendmsg(sock, &msg, MSG_NOSIGNAL) < 0 ? -errno : 0;
 }
 
-int packet_read_end(const char *text, size_t len, struct job_exit *ret, struct err *e)
+int packet_parse_exit(const char *text, size_t len, struct job_exit *ret, struct err *e)
 {
     auto_json json_t *j = NULL;
     int r = json_parse(text, len, "the end of the job", &j, e);

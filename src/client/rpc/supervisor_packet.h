@@ -11,7 +11,7 @@
 #include "core/job/job.h"
 
 struct packet {
-    struct attach_head head;
+    struct attach_header head;
     char body[ATTACH_BODY_MAX];
 };
 
@@ -20,6 +20,6 @@ int packet_send(int sock, enum attach_type type, const void *body, size_t len,
                 const int streams[3]);
 
 /* The body of an ATTACH_EXIT. -EINVAL. */
-int packet_read_end(const char *text, size_t len, struct job_exit *ret, struct err *e);
+int packet_parse_exit(const char *text, size_t len, struct job_exit *ret, struct err *e);
 
 #endif

@@ -17,7 +17,7 @@
 #define ENDED "#%" PRIu64 " has ended, and so the command was stopped"
 
 struct attach_call {
-    struct ids jobs;
+    struct job_ids jobs;
     char **argv;
     uint64_t task;
     bool no_pty;
@@ -39,13 +39,14 @@ static const struct argp_option options[] = {
 static void take_argument(struct attach_call *c, char *arg, const struct argp_state *state)
 {
     if (c->jobs.count == 0)
-        ids_take(&c->jobs, arg);
+        job_ids_parse_arg(&c->jobs, arg);
     else if (state->quoted && state->next > state->quoted)
         strv_add(&c->argv, arg);
     else
-        verb_refuse("unexpected argument '%.64s'; write -- before a command: divvy attach %" PRIu64
-                    " -- %.64s",
-                    arg, c->jobs.items[0].id, arg);
+        subcommand_reject_args(
+            "unexpected argument '%.64s'; write -- before a command: divvy attach %" PRIu64
+            " -- %.64s",
+            arg, c->jobs.items[0].id, arg);
 }
 
 static error_t parse(int key, char *arg, struct argp_state *state)
@@ -55,7 +56,7 @@ static error_t parse(int key, char *arg, struct argp_state *state)
     switch (key) {
     case 't':
         if (text_parse_u64(arg, 0, REQUEST_TASKS_MAX - 1, "task", &c->task, &e) < 0)
-            verb_refuse("--task: %s", e.text);
+            subcommand_reject_args("--task: %s", e.text);
         return 0;
     case KEY_NO_PTY:
         c->no_pty = true;
@@ -64,7 +65,7 @@ static error_t parse(int key, char *arg, struct argp_state *state)
         take_argument(c, arg, state);
         return 0;
     case ARGP_KEY_NO_ARGS:
-        verb_refuse("which job? divvy attach 41");
+        subcommand_reject_args("which job? divvy attach 41");
     default:
         return ARGP_ERR_UNKNOWN;
     }
@@ -87,13 +88,13 @@ static int check(const struct session *s, const struct job_view *v)
         return STATUS_OK;
     if (job_state_ended(v->state))
         err_set(&e, -ESRCH, "#%" PRIu64 " has ended (%s); there is nothing to attach to", v->id,
-                job_state_word(v->state));
+                job_state_name(v->state));
     else if (v->state == JOB_ENDING)
         err_set(&e, -ESRCH, "#%" PRIu64 " is ending", v->id);
     else
         err_set(&e, -EAGAIN, "#%" PRIu64 " is not running yet; for the reason: divvy why %" PRIu64,
                 v->id, v->id);
-    return verb_fail(s, &e);
+    return subcommand_fail(s, &e);
 }
 
 /* Whatever is in a job is killed when it ends: then that is said, and not only the status. */
@@ -104,7 +105,7 @@ static void tell_ended(struct client *c, uint64_t id)
         job_state_ended(v.state)) {
         if (isatty(STDERR_FILENO) == 1)
             (void)fputs("\n", stderr); /* there is a shell's prompt */
-        verb_note(ENDED, id);
+        subcommand_note(ENDED, id);
     }
     job_view_done(&v);
 }
@@ -114,7 +115,7 @@ static int enter(const struct session *s, struct client *c, const struct attach_
 {
     auto_free char *root = client_root(s->root);
     auto_free char *below =
-        text_fmt(PLACE_ATTACH "/%" PRIu64 ".%u.sock", v->id, (unsigned)v->attempt);
+        text_fmt(PATH_ATTACH_DIR "/%" PRIu64 ".%u.sock", v->id, (unsigned)v->attempt);
     auto_free char *path = file_under(root, below);
     auto_close int sock = -1;
     struct err e = ERR_INIT;
@@ -127,38 +128,38 @@ static int enter(const struct session *s, struct client *c, const struct attach_
     if (r == -EPIPE)
         err_set(&e, -EPIPE, ENDED, v->id);
     if (r < 0)
-        return verb_fail(s, &e);
+        return subcommand_fail(s, &e);
     if (end.kind == EXIT_NOT_STARTED)
-        verb_note("%s", end.text);
+        subcommand_note("%s", end.text);
     else if (end.kind == EXIT_SIGNAL)
         tell_ended(c, v->id);
     return job_exit_status(&end);
 }
 
-int verb_attach(struct session *s, int argc, char **argv)
+int subcommand_attach(struct session *s, int argc, char **argv)
 {
     struct attach_call call = { .argv = NULL };
     struct job_view v = { .id = 0 };
     struct err e = ERR_INIT;
     int status = STATUS_OK;
-    struct verb_words words = {
+    struct subcommand_syntax words = {
         .options = options, .parser = parse, .args = "ID [-- COMMAND...]", .doc = doc
     };
-    s->own_failure = STATUS_OURS;
-    verb_parse(s, &words, argc, argv, &call);
+    s->own_failure = STATUS_DIVVY_FAILED;
+    subcommand_parse(s, &words, argc, argv, &call);
     if (!call.argv)
         strv_add(&call.argv, own_shell());
-    AUTO_PTR(client_close) struct client *c = verb_connect(s, &status);
+    AUTO_PTR(client_close) struct client *c = subcommand_connect(s, &status);
     if (c)
-        status = ids_resolve(s, c, false, &call.jobs);
+        status = job_ids_resolve(s, c, false, &call.jobs);
     if (c && status == STATUS_OK && client_job(c, call.jobs.items[0].id, &v, &e) < 0)
-        status = verb_fail(s, &e);
+        status = subcommand_fail(s, &e);
     else if (c && status == STATUS_OK)
         status = check(s, &v);
     if (c && status == STATUS_OK)
         status = enter(s, c, &call, &v);
     job_view_done(&v);
     strv_free(call.argv);
-    ids_done(&call.jobs);
+    job_ids_done(&call.jobs);
     return status;
 }

@@ -101,16 +101,16 @@ static int read_options(const struct job_options *o, json_t **ret, struct err *e
     auto_free char *left_out = NULL;
     char *nothing[] = { NULL };
     char *command[] = { (char *)"true", NULL };
-    struct submit_place where = {
+    struct submit_context where = {
         .cwd = "/", .environ_ = nothing, .command = command, .now_wall_us = clock_now().wall_us
     };
-    int r = job_options_spec(o, &where, &spec, &left_out, e);
+    int r = job_options_to_spec(o, &where, &spec, &left_out, e);
     if (r == 0)
         *ret = job_spec_to_json(&spec, false);
     return r;
 }
 
-int change_make(const struct job_options *o, int64_t limit_us, json_t **ret, struct err *e)
+int change_from_options(const struct job_options *o, int64_t limit_us, json_t **ret, struct err *e)
 {
     struct job_options said = *o; /* its words are borrowed, and none is ended here */
     const struct job_option_value *v;
@@ -119,7 +119,7 @@ int change_make(const struct job_options *o, int64_t limit_us, json_t **ret, str
     auto_json json_t *change = json_object();
     bool none[ROWS] = { false }, given[ROWS] = { false };
     int r = 0;
-    for (size_t i = 0; r == 0 && (v = job_options_given(o, &i, &name));) {
+    for (size_t i = 0; r == 0 && (v = job_options_next_given(o, &i, &name));) {
         size_t at = find(name);
         if (v == &o->values[OPT_ARRAY]) {
             r = change_array(v->words, change, e);
@@ -137,7 +137,7 @@ int change_make(const struct job_options *o, int64_t limit_us, json_t **ret, str
         if (none[at] || relative)
             said.values[v - o->values].words = NULL;
     }
-    if (said.values[OPT_CARD].words && !job_options_ask_gpu(&said))
+    if (said.values[OPT_GPU].words && !job_options_request_gpu(&said))
         said.values[OPT_GPUS].words = "1"; /* or whatever the job asks for, which stays */
     auto_json json_t *spec = NULL;
     if (r == 0)
@@ -157,7 +157,7 @@ int change_make(const struct job_options *o, int64_t limit_us, json_t **ret, str
 /* ---- the verb ---- */
 
 struct change_call {
-    struct ids jobs;
+    struct job_ids jobs;
     struct job_options options;
 };
 
@@ -178,11 +178,12 @@ static error_t parse(int key, char *arg, struct argp_state *state)
     if (job_option_set(&c->options, key, arg))
         return 0;
     if (key == ARGP_KEY_ARG)
-        ids_take(&c->jobs, arg);
+        job_ids_parse_arg(&c->jobs, arg);
     if (key == ARGP_KEY_END && !c->jobs.count)
-        verb_refuse("which job? divvy change 41 --time 4h");
-    if (key == ARGP_KEY_END && !job_options_given(&c->options, &i, &name))
-        verb_refuse("what is to be changed? For instance --time 4h; divvy change --help lists it");
+        subcommand_reject_args("which job? divvy change 41 --time 4h");
+    if (key == ARGP_KEY_END && !job_options_next_given(&c->options, &i, &name))
+        subcommand_reject_args(
+            "what is to be changed? For instance --time 4h; divvy change --help lists it");
     return key == ARGP_KEY_ARG || key == ARGP_KEY_END ? 0 : ARGP_ERR_UNKNOWN;
 }
 
@@ -203,7 +204,7 @@ static const struct argp_option *options(void)
 }
 
 static int change_one(const struct session *s, struct client *c, const struct change_call *call,
-                      const struct id *id)
+                      const struct job_id_arg *id)
 {
     struct job_view v = { .limit_us = 0 };
     struct err e = ERR_INIT;
@@ -211,34 +212,35 @@ static int change_one(const struct session *s, struct client *c, const struct ch
     auto_json json_t *change = NULL;
     int r = 0;
     if (id->indices)
-        return verb_usage(s,
-                          "the tasks of an array are changed together: divvy change %" PRIu64
-                          " changes all that wait",
-                          id->id);
+        return subcommand_usage_error(
+            s,
+            "the tasks of an array are changed together: divvy change %" PRIu64
+            " changes all that wait",
+            id->id);
     if (change_is_relative(&call->options))
         r = client_job(c, id->id, &v, &e);
     int64_t limit_us = v.limit_us;
     job_view_done(&v);
     if (r < 0)
-        return verb_fail(s, &e);
-    if (change_make(&call->options, limit_us, &change, &e) < 0)
-        return verb_usage(s, "%s", e.text);
+        return subcommand_fail(s, &e);
+    if (change_from_options(&call->options, limit_us, &change, &e) < 0)
+        return subcommand_usage_error(s, "%s", e.text);
     if (client_change(c, id->id, change, &note, &e) < 0)
-        return verb_fail(s, &e);
+        return subcommand_fail(s, &e);
     if (note)
-        verb_note("%s", note);
+        subcommand_note("%s", note);
     return STATUS_OK;
 }
 
-int verb_change(struct session *s, int argc, char **argv)
+int subcommand_change(struct session *s, int argc, char **argv)
 {
     struct change_call call = { .options = JOB_OPTIONS_INIT };
-    struct verb_words words = {
+    struct subcommand_syntax words = {
         .options = options(), .parser = parse, .args = "ID...", .doc = doc
     };
     int status = STATUS_OK;
-    verb_parse(s, &words, argc, argv, &call);
-    AUTO_PTR(client_close) struct client *c = verb_connect(s, &status);
+    subcommand_parse(s, &words, argc, argv, &call);
+    AUTO_PTR(client_close) struct client *c = subcommand_connect(s, &status);
     auto_json json_t *answer = json_object();
     json_t *jobs = json_array();
     json_put(answer, "jobs", jobs);
@@ -249,8 +251,8 @@ int verb_change(struct session *s, int argc, char **argv)
         status = status == STATUS_OK ? one : status;
     }
     if (c && s->json)
-        (void)verb_print_json(answer); /* the status tells of failures */
+        (void)subcommand_print_json(answer); /* the status tells of failures */
     job_options_done(&call.options);
-    ids_done(&call.jobs);
+    job_ids_done(&call.jobs);
     return status;
 }

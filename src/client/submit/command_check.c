@@ -49,7 +49,7 @@ static char *search_path(const char *cwd, char *const *env)
     }
 }
 
-bool program_in_path(const char *name, const char *cwd, char *const *env)
+bool command_in_path(const char *name, const char *cwd, char *const *env)
 {
     auto_free char *path = search_path(cwd, env);
     auto_free char *found = name[0] && !strchr(name, '/') ? file_find_program(path, name) : NULL;
@@ -71,12 +71,12 @@ static bool ends_with(const char *s, const char *end)
 }
 
 /* "divvy submit --gpus 1 -- FIRST train.py --lr 0.1", from argv[at] on. */
-static char *line_with(const struct program_call *c, const char *first, size_t at)
+static char *line_with(const struct command_check_input *c, const char *first, size_t at)
 {
     AUTO(text) struct text t = TEXT_INIT;
     text_addf(&t, "%s -- %s", c->before, first);
     for (size_t i = at; c->argv[i]; i++)
-        line_add(&t, c->argv + i, 1);
+        shell_quote_args(&t, c->argv + i, 1);
     return text_take(&t);
 }
 
@@ -103,7 +103,7 @@ static const char *const condas[] = { "conda", "mamba", "micromamba" };
 static size_t first_operator(char *const *argv)
 {
     size_t i = 0;
-    while (argv[i] && !line_is_operator(argv[i]))
+    while (argv[i] && !shell_is_operator(argv[i]))
         i++;
     return i;
 }
@@ -122,18 +122,18 @@ static bool is_activate(char *const *argv)
 }
 
 /* Fails always, as a program: it changes the shell that calls it. */
-static int refuse_activate(const struct program_call *c, struct err *e)
+static int refuse_activate(const struct command_check_input *c, struct err *e)
 {
     AUTO(text) struct text t = TEXT_INIT;
     char *const *rest = c->argv + first_operator(c->argv);
-    const char *name = c->argv[2] && !line_is_operator(c->argv[2]) ? c->argv[2] : "base";
+    const char *name = c->argv[2] && !shell_is_operator(c->argv[2]) ? c->argv[2] : "base";
     text_addf(&t, "%s -- %s run %s%s", c->before, c->argv[0],
               strcmp(base_name(c->argv[0]), "conda") == 0 ? "--no-capture-output " : "",
               strchr(name, '/') ? "-p" : "-n");
-    line_add(&t, (char *[]){ (char *)name }, 1);
+    shell_quote_args(&t, (char *[]){ (char *)name }, 1);
     if (rest[0] && rest[1])
         for (size_t i = 1; rest[i]; i++)
-            line_add(&t, rest + i, 1);
+            shell_quote_args(&t, rest + i, 1);
     else
         text_add(&t, " python3 train.py");
     return err_set(e, -ENOENT,
@@ -142,24 +142,24 @@ static int refuse_activate(const struct program_call *c, struct err *e)
                    c->argv[0], t.buf);
 }
 
-static int refuse_shell_word(const struct program_call *c, struct err *e)
+static int refuse_shell_word(const struct command_check_input *c, struct err *e)
 {
     AUTO(text) struct text t = TEXT_INIT;
     const char *word = c->argv[0];
     bool alone = !c->argv[first_operator(c->argv)];
     bool prepares = is_word_of(word, preparing, COUNT(preparing));
     text_addf(&t, "%s -- ", c->before);
-    line_add_shell(&t, c->argv, prepares && alone ? "python3 train.py" : NULL);
+    shell_quote_bash_command(&t, c->argv, prepares && alone ? "python3 train.py" : NULL);
     return err_set(e, -ENOENT, "%s is a word of the shell, not a program. Let a shell run it%s: %s",
                    word, prepares && alone ? ", together with what follows" : "", t.buf);
 }
 
-static int refuse_setting(const struct program_call *c, struct err *e)
+static int refuse_setting(const struct command_check_input *c, struct err *e)
 {
     AUTO(text) struct text t = TEXT_INIT;
     if (c->argv[first_operator(c->argv)]) {
         text_addf(&t, "%s -- ", c->before);
-        line_add_shell(&t, c->argv, NULL);
+        shell_quote_bash_command(&t, c->argv, NULL);
     } else {
         auto_free char *line = line_with(c, "env", 0);
         text_add(&t, line);
@@ -169,13 +169,13 @@ static int refuse_setting(const struct program_call *c, struct err *e)
 }
 
 /* "python3 train.py" in quotes. */
-static int refuse_quoted(const struct program_call *c, struct err *e)
+static int refuse_quoted(const struct command_check_input *c, struct err *e)
 {
     AUTO(text) struct text t = TEXT_INIT;
     bool shell = strpbrk(c->argv[0], "&|;<>()$`\"'*?") != NULL;
     text_addf(&t, "%s -- ", c->before);
     if (shell)
-        line_add_shell(&t, c->argv, NULL);
+        shell_quote_bash_command(&t, c->argv, NULL);
     else
         text_add(&t, c->argv[0]);
     return err_set(e, -ENOENT,
@@ -183,7 +183,7 @@ static int refuse_quoted(const struct program_call *c, struct err *e)
                    c->argv[0], shell ? "let a shell run it" : "leave them out", t.buf);
 }
 
-int program_check_words(const struct program_call *c, struct err *e)
+int command_check_shell_syntax(const struct command_check_input *c, struct err *e)
 {
     const char *word = c->argv[0];
     if (is_activate(c->argv))
@@ -198,15 +198,15 @@ int program_check_words(const struct program_call *c, struct err *e)
 /* ---- a program that is not there, or cannot be executed ---- */
 
 /* The name in `folder` that was meant. Caller frees. */
-static char *near_file(const char *folder, const char *name)
+static char *near_file(const char *directory, const char *name)
 {
     char *names[NEAR_MAX];
     size_t n = 0;
-    auto_dir DIR *dir = opendir(folder);
+    auto_dir DIR *dir = opendir(directory);
     for (struct dirent *d = dir ? readdir(dir) : NULL; d && n < NEAR_MAX; d = readdir(dir))
         if (d->d_name[0] != '.' && d->d_type != DT_DIR)
             names[n++] = text_dup(d->d_name);
-    char *found = text_dup(nearest_name(name, (const char *const *)names, n));
+    char *found = text_dup(suggest_name(name, (const char *const *)names, n));
     while (n)
         free(names[--n]);
     return found;
@@ -219,7 +219,7 @@ static const char *interpreter_of(const char *file)
 }
 
 /* `file` is there, below the job's folder, and not yet a command. */
-static char *line_for_file(const struct program_call *c, const char *file)
+static char *line_for_file(const struct command_check_input *c, const char *file)
 {
     auto_free char *path = below(c->cwd, file);
     const char *with = access(path, X_OK) == 0 ? NULL : interpreter_of(file);
@@ -228,17 +228,17 @@ static char *line_for_file(const struct program_call *c, const char *file)
         text_addf(&first, "%s ", with);
     else if (!strchr(file, '/'))
         text_add(&first, "./");
-    line_add_word(&first, file);
+    shell_quote_arg(&first, file);
     return line_with(c, first.buf, 1);
 }
 
-static int refuse_missing_path(const struct program_call *c, struct err *e)
+static int refuse_missing_path(const struct command_check_input *c, struct err *e)
 {
     const char *name = c->argv[0];
     auto_free char *path = below(c->cwd, name);
     size_t len = (size_t)(strrchr(path, '/') - path);
-    auto_free char *folder = text_fmt("%.*s", len ? (int)len : 1, path);
-    auto_free char *near = near_file(folder, base_name(name));
+    auto_free char *directory = text_fmt("%.*s", len ? (int)len : 1, path);
+    auto_free char *near = near_file(directory, base_name(name));
     const char *in = name[0] == '/' ? "" : " in ";
     if (!near)
         return err_set(e, -ENOENT, "there is no program %.200s%s%.200s", name, in,
@@ -250,17 +250,17 @@ static int refuse_missing_path(const struct program_call *c, struct err *e)
 }
 
 /* A program that people misspell, or a file of this folder. NULL: nothing is near. */
-static char *line_for_slip(const struct program_call *c)
+static char *line_for_slip(const struct command_check_input *c)
 {
     static const char *const programs[] = { "python3", "python", "bash", "torchrun", "accelerate" };
-    const char *program = nearest_name(c->argv[0], programs, COUNT(programs));
-    if (program && program_in_path(program, c->cwd, c->env))
+    const char *program = suggest_name(c->argv[0], programs, COUNT(programs));
+    if (program && command_in_path(program, c->cwd, c->env))
         return line_with(c, program, 1);
     auto_free char *near = near_file(c->cwd, c->argv[0]);
     return near ? line_for_file(c, near) : NULL;
 }
 
-static int refuse_missing_name(const struct program_call *c, struct err *e)
+static int refuse_missing_name(const struct command_check_input *c, struct err *e)
 {
     const char *name = c->argv[0];
     auto_free char *path = below(c->cwd, name);
@@ -276,7 +276,7 @@ static int refuse_missing_name(const struct program_call *c, struct err *e)
                    name[0] ? name : "''", c->cwd, line ? "; did you mean: " : "", line ? line : "");
 }
 
-static int refuse_file(const struct program_call *c, const char *path, struct err *e)
+static int refuse_file(const struct command_check_input *c, const char *path, struct err *e)
 {
     const char *name = c->argv[0];
     struct stat st;
@@ -290,7 +290,7 @@ static int refuse_file(const struct program_call *c, const char *path, struct er
                    name, name);
 }
 
-int program_check_interpreter(const char *name, const char *text, struct err *e)
+int command_check_interpreter(const char *name, const char *text, struct err *e)
 {
     const char *with = text + 2 + strspn(text_starts(text, "#!") ? text + 2 : "", " \t");
     size_t len = text_starts(text, "#!") ? strcspn(with, " \t\n") : 0;
@@ -312,19 +312,19 @@ static int check_file(const char *name, const char *path, struct err *e)
     char begin[256] = "";
     auto_close int fd = open(path, O_RDONLY | O_CLOEXEC | O_NONBLOCK);
     ssize_t n = fd < 0 ? 0 : read(fd, begin, sizeof begin - 1);
-    return n > 0 ? program_check_interpreter(name, begin, e) : 0;
+    return n > 0 ? command_check_interpreter(name, begin, e) : 0;
 }
 
-int program_check(const struct program_call *c, struct err *e)
+int command_check(const struct command_check_input *c, struct err *e)
 {
     const char *name = c->argv[0];
     auto_free char *path = below(c->cwd, name);
     struct stat st = { .st_mode = 0 };
     bool named = strchr(name, '/') == NULL;
-    bool there = named ? program_in_path(name, c->cwd, c->env)
+    bool there = named ? command_in_path(name, c->cwd, c->env)
                        : stat(path, &st) == 0 || (errno != ENOENT && errno != ENOTDIR);
     if (!there || is_activate(c->argv)) {
-        int r = program_check_words(c, e);
+        int r = command_check_shell_syntax(c, e);
         return r < 0 ? r : named ? refuse_missing_name(c, e) : refuse_missing_path(c, e);
     }
     if (!named && (access(path, X_OK) < 0 || S_ISDIR(st.st_mode)))
@@ -357,7 +357,7 @@ static size_t script_at(char *const *argv)
 /* "conda run --cwd DIR": a word that looks like a script may lie elsewhere. */
 static size_t likely_script_at(char *const *argv)
 {
-    size_t at = job_name_at(argv);
+    size_t at = job_name_arg_index(argv);
     for (size_t i = 1; i < at; i++)
         if (argv[i][0] == '-' && (strstr(argv[i], "wd") || strstr(argv[i], "dir") ||
                                   strcmp(argv[i], "-m") == 0 || strcmp(argv[i], "-C") == 0))
@@ -366,7 +366,7 @@ static size_t likely_script_at(char *const *argv)
 }
 
 /* A shell also looks for its script in PATH, where it need not be executable. */
-static bool readable_in_path(const struct program_call *c, const char *name)
+static bool readable_in_path(const struct command_check_input *c, const char *name)
 {
     auto_free char *search = search_path(c->cwd, c->env);
     char *save = NULL;
@@ -378,7 +378,7 @@ static bool readable_in_path(const struct program_call *c, const char *name)
     return false;
 }
 
-int program_check_script(const struct program_call *c, struct err *e)
+int command_check_script_arg(const struct command_check_input *c, struct err *e)
 {
     size_t sure = script_at(c->argv);
     size_t at = sure ? sure : likely_script_at(c->argv);
@@ -390,22 +390,22 @@ int program_check_script(const struct program_call *c, struct err *e)
     /* ENOTDIR is no proof: Python runs app.zip/tool. */
     if (!at || stat(path, &st) == 0 || errno != ENOENT || shell_finds)
         return 0;
-    auto_free char *folder = text_fmt("%.*s", (int)(strrchr(path, '/') - path), path);
-    auto_free char *near = near_file(folder, base_name(name));
+    auto_free char *directory = text_fmt("%.*s", (int)(strrchr(path, '/') - path), path);
+    auto_free char *near = near_file(directory, base_name(name));
     AUTO(text) struct text t = TEXT_INIT;
     if (near) {
         auto_free char *meant = text_fmt("%.*s%s", (int)(base_name(name) - name), name, near);
         text_addf(&t, "; did you mean: %s --", c->before);
-        line_add(&t, c->argv, at);
-        line_add(&t, &meant, 1);
+        shell_quote_args(&t, c->argv, at);
+        shell_quote_args(&t, &meant, 1);
         for (size_t i = at + 1; c->argv[i]; i++)
-            line_add(&t, c->argv + i, 1);
+            shell_quote_args(&t, c->argv + i, 1);
     }
     return err_set(e, sure ? -ENOENT : -EAGAIN, "there is no file %.200s%s%.200s%s", name,
                    name[0] == '/' ? "" : " in ", name[0] == '/' ? "" : c->cwd, t.buf);
 }
 
-char *program_literal_variable(char *const *argv)
+char *command_unexpanded_variable(char *const *argv)
 {
     static const char *const ours[] = { "DIVVY_", "SLURM_", "CUDA_VISIBLE_DEVICES" };
     for (size_t i = 0; argv[i]; i++) {

@@ -73,7 +73,7 @@ static bool is_assignment(const char *word)
     return len && word[len] == '=';
 }
 
-const char *gpu_launcher_in_words(char *const *words)
+const char *gpu_launcher_in_argv(char *const *words)
 {
     while (words && *words && is_assignment(*words))
         words++;
@@ -130,7 +130,7 @@ const char *gpu_launcher_in_script(const char *text)
     while (*text && !found) {
         char **words = NULL;
         text = read_command(text, &words);
-        found = gpu_launcher_in_words(words);
+        found = gpu_launcher_in_argv(words);
         strv_free(words);
     }
     return found;

@@ -5,7 +5,7 @@
  * join slices of a card. A job that asks for several slices and starts one of
  * these fails after it has waited for all of them; this tells it before.
  *
- *     gpu_launcher_in_words((char *[]){ "srun", "torchrun", "train.py", NULL })   "torchrun"
+ *     gpu_launcher_in_argv((char *[]){ "srun", "torchrun", "train.py", NULL })   "torchrun"
  *
  * A script's text tells only so much: a variable's value, or what another file
  * does, is not looked at. Pure.
@@ -16,7 +16,7 @@
 #include <stdbool.h>
 
 /* Its name; NULL: the command starts none. */
-const char *gpu_launcher_in_words(char *const *words);
+const char *gpu_launcher_in_argv(char *const *words);
 /* The same of a shell script. */
 const char *gpu_launcher_in_script(const char *text);
 

@@ -12,10 +12,12 @@
 /* An option, who reads it, and what people are told of it. */
 struct row {
     const char *name;
-    int letter;             /* 0: none */
-    const char *arg;        /* what is written for its value in the help; NULL: it takes none */
-    enum job_option option; /* by which client/submit/job_spec.c and others find it; OPT_PLAIN: nobody asks */
-    const char *field;      /* of core/job/job_fields.c, which it fills; NULL: client/submit/job_spec.c reads it */
+    int letter;      /* 0: none */
+    const char *arg; /* what is written for its value in the help; NULL: it takes none */
+    enum job_option
+        option; /* by which client/submit/job_spec.c and others find it; OPT_PLAIN: nobody asks */
+    const char *
+        field; /* of core/job/job_fields.c, which it fills; NULL: client/submit/job_spec.c reads it */
     const char *doc;
     int group;
 };
@@ -37,7 +39,7 @@ static const struct row table[] = {
       1 },
     { "spread", 0, NULL, OPT_SPREAD, NULL,
       "tasks on different cards, so that one failed card does not end them all", 1 },
-    { "card", 0, "KIND[,KIND]", OPT_CARD, "card",
+    { "card", 0, "KIND[,KIND]", OPT_GPU, "card",
       "only on these kinds of cards, as in a100 or a100,h100; from a list, a job gets one kind",
       1 },
     { "exact", 0, NULL, OPT_EXACT, NULL, "refuse slices that are a little smaller than --gpu-mem",
@@ -182,8 +184,8 @@ bool job_option_set(struct job_options *o, int key, const char *arg)
     return true;
 }
 
-const struct job_option_value *job_options_fact(const struct job_options *o, size_t *i,
-                                                const char **ret_name, const char **ret_field)
+const struct job_option_value *job_options_next_field(const struct job_options *o, size_t *i,
+                                                      const char **ret_name, const char **ret_field)
 {
     for (; *i < ROWS; ++*i) {
         const struct row *t = &table[*i];
@@ -198,8 +200,8 @@ const struct job_option_value *job_options_fact(const struct job_options *o, siz
     return NULL;
 }
 
-const struct job_option_value *job_options_given(const struct job_options *o, size_t *i,
-                                                 const char **ret_name)
+const struct job_option_value *job_options_next_given(const struct job_options *o, size_t *i,
+                                                      const char **ret_name)
 {
     while (*i < ROWS) {
         const struct row *t = &table[(*i)++];
@@ -245,7 +247,7 @@ static int unknown_option(const char *file, unsigned line, const char *word, str
     for (const struct row *t = table; t < table + ROWS; t++)
         if (t->name)
             names[n++] = t->name;
-    const char *near = nearest_name(given, names, n);
+    const char *near = suggest_name(given, names, n);
     if (near)
         return err_set(e, -EINVAL, "%s:%u: there is no option '%.64s'; did you mean --%s?", file,
                        line, word, near);
@@ -294,8 +296,8 @@ static int take_words(const char *file, char *const *words, const unsigned *line
     return used;
 }
 
-int job_option_words(const char *file, char *const *words, const unsigned *lines, size_t n,
-                     struct job_options *ret, struct err *e)
+int job_options_parse_directives(const char *file, char *const *words, const unsigned *lines,
+                                 size_t n, struct job_options *ret, struct err *e)
 {
     for (size_t i = 0; i < n;) {
         int used = take_words(file, words, lines, i, n, ret, e);
@@ -306,7 +308,7 @@ int job_option_words(const char *file, char *const *words, const unsigned *lines
     return 0;
 }
 
-bool job_options_ask_gpu(const struct job_options *o)
+bool job_options_request_gpu(const struct job_options *o)
 {
     return o->values[OPT_GPUS].words || o->values[OPT_SLICE].words ||
            o->values[OPT_GPU_MEM].words || o->values[OPT_GPU_COMPUTE].words;
@@ -314,7 +316,7 @@ bool job_options_ask_gpu(const struct job_options *o)
 
 void job_options_merge(struct job_options *o, const struct job_options *below)
 {
-    bool own_gpu = job_options_ask_gpu(o);
+    bool own_gpu = job_options_request_gpu(o);
     for (size_t k = 0; k < JOB_OPTION_SLOTS; k++) {
         bool about_gpu = k <= OPT_OR_7G;
         if (!o->values[k].words && !(about_gpu && own_gpu))

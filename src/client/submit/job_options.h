@@ -9,7 +9,7 @@
  * whatever GPU the script asks for. What they mean is read by client/submit/job_spec.h.
  *
  *     AUTO(job_options) struct job_options cmd = JOB_OPTIONS_INIT, script = …;
- *     job_option_words("train.sh", words, lines, n, &script, e);   // #DIVVY lines
+ *     job_options_parse_directives("train.sh", words, lines, n, &script, e);   // #DIVVY lines
  *     job_options_merge(&cmd, &script);
  *
  * Pure: reads no clock, file or environment.
@@ -33,7 +33,7 @@ enum job_option {
     OPT_TASKS,
     OPT_SPREAD,
     OPT_EXACT,
-    OPT_CARD,
+    OPT_GPU,
     OPT_OR_7G,
     OPT_BIND,
     OPT_NAME,
@@ -89,22 +89,23 @@ bool job_option_set(struct job_options *o, int key, const char *arg);
  * Options from a script's words; lines[i] is where word i stood. -EINVAL with
  * file and line: unknown (with the nearest), without a value, no option at all.
  */
-int job_option_words(const char *file, char *const *words, const unsigned *lines, size_t n,
-                     struct job_options *ret, struct err *e);
+int job_options_parse_directives(const char *file, char *const *words, const unsigned *lines,
+                                 size_t n, struct job_options *ret, struct err *e);
 
 /*
  * The next option from row *i on (0 at first) that was given and is a fact of the job by
  * itself, the name of the option and the key of job_field_parse. NULL: there are no more.
  */
-const struct job_option_value *job_options_fact(const struct job_options *o, size_t *i,
-                                                const char **ret_name, const char **ret_field);
+const struct job_option_value *job_options_next_field(const struct job_options *o, size_t *i,
+                                                      const char **ret_name,
+                                                      const char **ret_field);
 
 /* The same of every option that was given. */
-const struct job_option_value *job_options_given(const struct job_options *o, size_t *i,
-                                                 const char **ret_name);
+const struct job_option_value *job_options_next_given(const struct job_options *o, size_t *i,
+                                                      const char **ret_name);
 
 /* Do they say which GPU the job gets? */
-bool job_options_ask_gpu(const struct job_options *o);
+bool job_options_request_gpu(const struct job_options *o);
 
 /* Fills what `o` leaves open from `below`. */
 void job_options_merge(struct job_options *o, const struct job_options *below);

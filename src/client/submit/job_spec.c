@@ -17,7 +17,7 @@
 
 /* ---- the request ---- */
 
-int spec_gpu_mem(const char *words, const char *what, uint64_t *ret_bytes, struct err *e)
+int job_spec_parse_gpu_mem(const char *words, const char *what, uint64_t *ret_bytes, struct err *e)
 {
     uint64_t bytes = 0;
     int r = text_parse_size(words, what, &bytes, e);
@@ -72,7 +72,7 @@ static int read_kind(const struct job_options *o, struct request *r, struct err 
                     "--gpus: '%.64s' is not a number of cards; a part of a card: --gpu-mem 18G; a "
                     "kind of card: --gpus 1 --card a100",
                     v->words);
-        r->kind = REQUEST_CARDS;
+        r->kind = REQUEST_GPUS;
         r->count = (uint32_t)n;
         return wrong(v, code, e);
     }
@@ -81,14 +81,14 @@ static int read_kind(const struct job_options *o, struct request *r, struct err 
         return wrong(v, request_parse_slice(v->words, r, e), e);
     v = &o->values[OPT_GPU_MEM];
     if (v->words) {
-        r->kind = REQUEST_NEED;
-        int code = wrong(v, spec_gpu_mem(v->words, "--gpu-mem", &r->mem_bytes, e), e);
+        r->kind = REQUEST_BY_SIZE;
+        int code = wrong(v, job_spec_parse_gpu_mem(v->words, "--gpu-mem", &r->mem_bytes, e), e);
         if (code < 0)
             return code;
     }
     v = &o->values[OPT_GPU_COMPUTE];
     if (v->words) {
-        r->kind = REQUEST_NEED;
+        r->kind = REQUEST_BY_SIZE;
         return wrong(v, request_parse_fraction(v->words, "--gpu-compute", &r->compute_ppm, e), e);
     }
     return 0;
@@ -110,11 +110,11 @@ static int read_tasks(const struct job_options *o, struct request *r, struct err
     if (r->kind == REQUEST_SLICES && r->count > 1 && r->count != n)
         return err_set(e, -EINVAL, "--slice asks for %u tasks and --tasks for %u; leave one out",
                        r->count, (unsigned)n);
-    if (n > 1 && (r->kind == REQUEST_CARDS || r->kind == REQUEST_NOTHING))
+    if (n > 1 && (r->kind == REQUEST_GPUS || r->kind == REQUEST_NOTHING))
         return err_set(e, -EINVAL,
                        "--tasks goes with --slice or --gpu-mem, where each task gets one slice; "
                        "with --gpus one task gets all cards");
-    if (r->kind == REQUEST_SLICES || r->kind == REQUEST_NEED)
+    if (r->kind == REQUEST_SLICES || r->kind == REQUEST_BY_SIZE)
         r->count = (uint32_t)n;
     return 0;
 }
@@ -126,7 +126,7 @@ static int needs_gpu(const struct job_options *o, const struct request *r, struc
         const char *name;
     } parts[] = { { OPT_SPREAD, "--spread" },
                   { OPT_EXACT, "--exact" },
-                  { OPT_CARD, "--card" },
+                  { OPT_GPU, "--card" },
                   { OPT_OR_7G, "--or-7g" } };
     for (size_t i = 0; i < sizeof parts / sizeof *parts; i++)
         if (o->values[parts[i].option].words && r->kind == REQUEST_NOTHING)
@@ -383,13 +383,13 @@ static char *join(const char *dir, const char *path)
 }
 
 /* %x, %u and %N are known here; in what they stand for, a % is no sign. */
-static char *file_name(const struct job_spec *s, const struct submit_place *where,
+static char *file_name(const struct job_spec *s, const struct submit_context *where,
                        const char *words)
 {
     AUTO(text) struct text t = TEXT_INIT;
-    struct file_sign sign;
+    struct filename_specifier sign;
     for (const char *p = words; *p; p += sign.len) {
-        sign = file_sign(p);
+        sign = filename_specifier(p);
         const char *with = sign.letter == 'x'   ? s->name
                            : sign.letter == 'u' ? where->user
                            : sign.letter == 'N' ? where->host
@@ -422,14 +422,14 @@ static int read_facts(const struct job_options *o, struct job_spec *s, struct er
     const struct job_option_value *v;
     const char *name, *field;
     int r = 0;
-    for (size_t i = 0; r == 0 && (v = job_options_fact(o, &i, &name, &field));) {
+    for (size_t i = 0; r == 0 && (v = job_options_next_field(o, &i, &name, &field));) {
         auto_free char *what = text_fmt("--%s", name);
         r = wrong(v, job_field_parse(field, v->words, what, s, e), e);
     }
     return r;
 }
 
-static int read_texts(const struct job_options *o, const struct submit_place *where,
+static int read_texts(const struct job_options *o, const struct submit_context *where,
                       struct job_spec *s, struct err *e)
 {
     const struct job_option_value *v = o->values;
@@ -457,7 +457,7 @@ static int read_texts(const struct job_options *o, const struct submit_place *wh
         r = wrong(&v[OPT_TIME], err_set(e, -EINVAL, "--time: a limit of 0 leaves no time to run"),
                   e);
     if (r == 0 && v[OPT_SIGNAL].words) {
-        r = job_warning_parse(v[OPT_SIGNAL].words, &s->warning, e);
+        r = job_warn_signal_parse(v[OPT_SIGNAL].words, &s->warning, e);
         r = wrong(&v[OPT_SIGNAL], r < 0 ? err_wrap(e, r, "--signal") : r, e);
     }
     if (r == 0 && v[OPT_BIND].words) {
@@ -467,19 +467,20 @@ static int read_texts(const struct job_options *o, const struct submit_place *wh
     return r;
 }
 
-static int read_mail(const struct job_options *o, const struct submit_place *where,
+static int read_mail(const struct job_options *o, const struct submit_context *where,
                      struct job_spec *s, struct err *e)
 {
     const struct job_option_value *type = &o->values[OPT_MAIL_TYPE];
     AUTO(job_spec) struct job_spec unsent = { .name = NULL }; /* looked at all the same */
     if (!type->words)
         return 0;
-    return wrong(
-        type,
-        mail_take(type->words, o->values[OPT_MAIL_USER].words, where->no_mail ? &unsent : s, e), e);
+    return wrong(type,
+                 mail_add_hooks(type->words, o->values[OPT_MAIL_USER].words,
+                                where->no_mail ? &unsent : s, e),
+                 e);
 }
 
-static int read_order(const struct job_options *o, const struct submit_place *where,
+static int read_order(const struct job_options *o, const struct submit_context *where,
                       struct job_spec *s, struct err *e)
 {
     const struct job_option_value *begin = &o->values[OPT_BEGIN];
@@ -487,13 +488,13 @@ static int read_order(const struct job_options *o, const struct submit_place *wh
     int r = 0;
     s->hold = o->values[OPT_HOLD].words ? JOB_HOLD_USER : JOB_HOLD_NONE;
     if (begin->words)
-        r = wrong(begin,
-                  moment_parse(begin->words, where->now_wall_us, "--begin", &s->begin_wall_us, e),
-                  e);
+        r = wrong(
+            begin,
+            timestamp_parse(begin->words, where->now_wall_us, "--begin", &s->begin_wall_us, e), e);
     if (r == 0 && deadline->words)
         r = wrong(deadline,
-                  moment_parse_end(deadline->words, where->now_wall_us, s->begin_wall_us,
-                                   "--deadline", &s->deadline_wall_us, e),
+                  timestamp_parse_end(deadline->words, where->now_wall_us, s->begin_wall_us,
+                                      "--deadline", &s->deadline_wall_us, e),
                   e);
     return r;
 }
@@ -516,7 +517,7 @@ static int check_words(const struct job_spec *s, struct err *e)
         return err_set(e, -EINVAL,
                        "the script is not UTF-8 text in line %u; save it as UTF-8, or convert it: "
                        "iconv -f ENCODING -t UTF-8 OLD > NEW",
-                       typed_invalid_line(s->script, strlen(s->script)));
+                       text_file_invalid_line(s->script, strlen(s->script)));
     return 0;
 }
 
@@ -532,8 +533,8 @@ static int check_spec(struct job_spec *s, struct err *e)
     return job_spec_check(&whole, e);
 }
 
-int job_options_spec(const struct job_options *o, const struct submit_place *where,
-                     struct job_spec *ret, char **ret_left_out, struct err *e)
+int job_options_to_spec(const struct job_options *o, const struct submit_context *where,
+                        struct job_spec *ret, char **ret_left_out, struct err *e)
 {
     AUTO(job_spec) struct job_spec s = { .name = NULL };
     struct env_list env = { .v = NULL, .left_out = TEXT_INIT };

@@ -7,8 +7,8 @@
  * What comes out would pass the daemon's own check, but for an account that
  * nobody named.
  *
- *     struct submit_place where = { .cwd = "/home/alice", .environ_ = environ, … };
- *     job_options_spec(&options, &where, &spec, &left_out, e);
+ *     struct submit_context where = { .cwd = "/home/alice", .environ_ = environ, … };
+ *     job_options_to_spec(&options, &where, &spec, &left_out, e);
  *
  * Pure: reads no clock, file or environment.
  */
@@ -19,7 +19,7 @@
 #include "core/job/job.h"
 
 /* Where and with what a job is submitted. All borrowed. */
-struct submit_place {
+struct submit_context {
     const char *cwd;          /* absolute */
     char *const *environ_;    /* of the caller */
     char *const *command;     /* NULL-terminated */
@@ -38,10 +38,10 @@ struct submit_place {
  * -EINVAL, -ERANGE, -E2BIG with the option's name, and file and line for
  * what stood in a script.
  */
-int job_options_spec(const struct job_options *o, const struct submit_place *where,
-                     struct job_spec *ret, char **ret_left_out, struct err *e);
+int job_options_to_spec(const struct job_options *o, const struct submit_context *where,
+                        struct job_spec *ret, char **ret_left_out, struct err *e);
 
 /* How much memory of a GPU: a size that somebody can mean. -EINVAL, -ERANGE; `what` as in text.h. */
-int spec_gpu_mem(const char *words, const char *what, uint64_t *ret_bytes, struct err *e);
+int job_spec_parse_gpu_mem(const char *words, const char *what, uint64_t *ret_bytes, struct err *e);
 
 #endif

@@ -14,7 +14,7 @@
 static bool may_have_prolog(const struct session *session)
 {
     auto_free char *root = client_root(session->root);
-    auto_free char *path = file_under(root, PLACE_CONFIG);
+    auto_free char *path = file_under(root, PATH_CONFIG_FILE);
     auto_free char *text = NULL;
     int r = file_read(AT_FDCWD, path, CONFIG_MAX, &text, NULL, NULL);
     return r == 0 ? strstr(text, "prolog:") || strstr(text, "pam: on") : r != -ENOENT;
@@ -30,7 +30,7 @@ static bool has_unfinished_jobs(struct client *c)
 {
     struct daemon_view status = { .json = NULL };
     bool found = false;
-    if (client_daemon(c, &status, NULL) < 0)
+    if (client_daemon_status(c, &status, NULL) < 0)
         return false;
     for (int state = 0; state < JOB_STATES; state++)
         found = found || (status.jobs[state] && !job_state_ended((enum job_state)state));
@@ -41,12 +41,12 @@ static bool has_unfinished_jobs(struct client *c)
 /* Leases, unmanaged processes, faults and maintenance delay a job even in an empty queue. */
 static bool has_unavailable_gpu(struct client *c)
 {
-    AUTO(inventory) struct inventory inv = { .cards = NULL };
+    AUTO(inventory) struct inventory inv = { .gpus = NULL };
     if (client_inventory(c, &inv, NULL) < 0)
         return false;
-    for (size_t i = 0; i < inv.card_count; i++) {
-        enum card_closed closed = inventory_card_closed(&inv.cards[i]);
-        if (closed != CLOSED_POOL && (closed != CARD_OPEN || !inventory_card_free(&inv.cards[i])))
+    for (size_t i = 0; i < inv.gpu_count; i++) {
+        enum gpu_closed_reason closed = inventory_gpu_closed(&inv.gpus[i]);
+        if (closed != CLOSED_POOL && (closed != GPU_OPEN || !inventory_gpu_free(&inv.gpus[i])))
             return true;
     }
     return false;
@@ -71,22 +71,23 @@ static int warn(const struct err *problem, struct err *e)
 int preflight_check(const struct session *session, const struct preflight *p,
                     const struct job_spec *spec, struct err *e)
 {
-    struct program_call call = {
+    struct command_check_input call = {
         .argv = spec->argv, .cwd = spec->cwd, .env = spec->env, .before = p->before
     };
     struct err problem = ERR_INIT;
     if (spec->container.image) /* its programs and its entry point are unknown */
-        return !spec->script && program_check_words(&call, &problem) < 0 ? warn(&problem, e) : 0;
+        return !spec->script && command_check_shell_syntax(&call, &problem) < 0 ? warn(&problem, e)
+                                                                                : 0;
     int r = 0;
     if (spec->script)
-        r = program_check_interpreter(spec->argv[0], spec->script, &problem);
+        r = command_check_interpreter(spec->argv[0], spec->script, &problem);
     else if (!spec->srun_tasks || strcmp(spec->argv[0], "srun") != 0) /* the job provides srun */
-        r = program_check(&call, &problem);
+        r = command_check(&call, &problem);
     bool bad_command = r < 0 && !spec->script;
     if (bad_command && p->must_exist)
         return err_set(e, r, "%s", problem.text);
     if (r == 0 && !spec->script) {
-        r = program_check_script(&call, &problem);
+        r = command_check_script_arg(&call, &problem);
         /* run and submit --wait exit as the interpreter does, so it has to run. */
         if (r == -EAGAIN || (r < 0 && session->own_failure))
             return warn(&problem, e);
@@ -94,7 +95,7 @@ int preflight_check(const struct session *session, const struct preflight *p,
     if (r == 0)
         return 0;
     bool is_path = spec->argv[0][0] == '/' || text_starts(spec->argv[0], "./");
-    bool needs_shell = bad_command && !is_path && program_check_words(&call, NULL) < 0;
+    bool needs_shell = bad_command && !is_path && command_check_shell_syntax(&call, NULL) < 0;
     if (is_deferred(session, spec) ||
         (!needs_shell && (p->follows_jobs || may_wait(session, spec))))
         return warn(&problem, e);

@@ -58,18 +58,18 @@ static int give_up(const struct session *s, struct client *c, uint64_t id)
     auto_free char *note = NULL;
     int sig = interrupted;
     interrupted = 0;
-    if (client_act(c, id, JOB_ACTION_CANCEL, NULL, &note, &e) < 0 && e.code != -EALREADY)
-        return verb_fail(s, &e);
-    verb_note("#%" PRIu64 " was taken out of the queue", id);
+    if (client_job_action(c, id, JOB_ACTION_CANCEL, NULL, &note, &e) < 0 && e.code != -EALREADY)
+        return subcommand_fail(s, &e);
+    subcommand_note("#%" PRIu64 " was taken out of the queue", id);
     return 128 + sig;
 }
 
 static void tell_waiting(const struct session *s, const struct job_view *v)
 {
     AUTO(text) struct text t = TEXT_INIT;
-    job_words_wait(&t, v);
+    job_format_pending(&t, v);
     if (!s->json)
-        verb_note("%s", t.buf);
+        subcommand_note("%s", t.buf);
 }
 
 /* Until it may be attached to. `ret` is set on STATUS_OK. */
@@ -88,7 +88,7 @@ static int wait_for_start(const struct session *s, struct client *c, uint64_t id
             return give_up(s, c, id);
         }
         if (r < 0 && r != -EINTR)
-            return verb_fail(s, &e);
+            return subcommand_fail(s, &e);
         if (r == 0 && v.state >= JOB_STARTING) {
             *ret = v;
             return STATUS_OK;
@@ -105,7 +105,7 @@ static char *attach_path(const struct session *s, const struct job_view *v)
 {
     auto_free char *root = client_root(s->root);
     auto_free char *below =
-        text_fmt(PLACE_ATTACH "/%" PRIu64 ".%u.sock", v->id, (unsigned)v->attempt);
+        text_fmt(PATH_ATTACH_DIR "/%" PRIu64 ".%u.sock", v->id, (unsigned)v->attempt);
     return file_under(root, below);
 }
 
@@ -124,7 +124,7 @@ static int ask_end(const struct session *s, struct client *c, uint64_t id, uint3
     struct job_view v = { .id = 0 };
     for (;;) {
         if (client_wait(c, id, CLIENT_UNTIL_ENDED, QUIET_US, &v, &e) < 0)
-            return verb_fail(s, &e);
+            return subcommand_fail(s, &e);
         if (job_state_ended(v.state))
             break;
         bool back = went_back(&v, attempt);
@@ -132,8 +132,8 @@ static int ask_end(const struct session *s, struct client *c, uint64_t id, uint3
         if (back)
             return GOES_BACK;
     }
-    submission_tell_end(&v);
-    int status = v.exit.kind == EXIT_NONE ? STATUS_OURS : job_exit_status(&v.exit);
+    submission_report_end(&v);
+    int status = v.exit.kind == EXIT_NONE ? STATUS_DIVVY_FAILED : job_exit_status(&v.exit);
     job_view_done(&v);
     return status;
 }
@@ -141,13 +141,14 @@ static int ask_end(const struct session *s, struct client *c, uint64_t id, uint3
 static void tell_exit(uint64_t id, const struct job_exit *x)
 {
     if (x->kind == EXIT_TIMEOUT)
-        verb_note("#%" PRIu64 " reached its time limit; --time asks for more", id);
+        subcommand_note("#%" PRIu64 " reached its time limit; --time asks for more", id);
     else if (x->kind == EXIT_OOM)
-        verb_note("#%" PRIu64 " exceeded its RAM limit and was killed; raise it with --mem", id);
+        subcommand_note("#%" PRIu64 " exceeded its RAM limit and was killed; raise it with --mem",
+                        id);
     else if (x->kind == EXIT_CANCELLED)
-        verb_note("#%" PRIu64 " was cancelled", id);
+        subcommand_note("#%" PRIu64 " was cancelled", id);
     else if (x->kind != EXIT_CODE && x->kind != EXIT_SIGNAL && x->text[0])
-        verb_note("#%" PRIu64 ": %s", id, x->text);
+        subcommand_note("#%" PRIu64 ": %s", id, x->text);
 }
 
 /* Somebody else ended it, or a rule did, as for idle jobs: divvyd knows who, and why. */
@@ -155,7 +156,7 @@ static void ask_and_tell(struct client *c, uint64_t id, const struct job_exit *x
 {
     struct job_view v = { .id = 0 };
     if (client_wait(c, id, CLIENT_UNTIL_ENDED, QUIET_US, &v, NULL) == 0 && job_state_ended(v.state))
-        submission_tell_end(&v);
+        submission_report_end(&v);
     else
         tell_exit(id, x);
     job_view_done(&v);
@@ -167,7 +168,7 @@ static void report_share_failure(struct client *c, uint64_t id, const struct job
     struct job_view v = { .id = 0 };
     int r = client_wait(c, id, CLIENT_UNTIL_ENDED, QUIET_US, &v, NULL);
     if (r == 0 && v.reason && (v.state == JOB_OOM || v.state == JOB_FAILED))
-        submission_tell_end(&v);
+        submission_report_end(&v);
     else
         tell_exit(id, x);
     job_view_done(&v);
@@ -221,14 +222,15 @@ static int attach(const struct session *s, struct client *c, const struct job_vi
         r = connect_to_attempt(c, v, path, wait_us, &sock, &e);
         wait_us = RETRY_US; /* from now on the end is looked for, too */
         if (r == 0) {
-            interrupt_obey(); /* the relay takes them from here */
+            interrupt_restore_default(); /* the relay takes them from here */
             r = attach_relay(sock, pty, &end, &e);
         }
     } while ((r == -EPIPE || r == -ENOENT) && starts_again(c, v));
     if (r == 0) {
         if (end.kind == EXIT_CANCELLED || end.kind == EXIT_OOM)
             ask_and_tell(c, v->id, &end);
-        else if (v->place.count && v->place.items[0].kind == PART_SHARE && job_exit_status(&end))
+        else if (v->place.count && v->place.items[0].kind == ALLOCATION_SHARE &&
+                 job_exit_status(&end))
             report_share_failure(c, v->id, &end);
         else
             tell_exit(v->id, &end);
@@ -240,7 +242,7 @@ static int attach(const struct session *s, struct client *c, const struct job_vi
         return 128 + SIGHUP;
     if (r == -EPIPE || r == -ENOENT)
         return ask_end(s, c, v->id, v->attempt);
-    return verb_fail(s, &e);
+    return subcommand_fail(s, &e);
 }
 
 static int run_job(struct session *s, struct job_spec *spec)
@@ -248,14 +250,14 @@ static int run_job(struct session *s, struct job_spec *spec)
     int status = STATUS_OK;
     AUTO(client_submitted) struct client_submitted job = { .id = 0 };
     struct job_view v = { .id = 0 };
-    AUTO_PTR(client_close) struct client *c = verb_connect(s, &status);
+    AUTO_PTR(client_close) struct client *c = subcommand_connect(s, &status);
     if (c)
         status = submission_send(s, c, spec, &job);
     if (status != STATUS_OK)
         return status;
-    submission_tell_no_gpu(spec, job.id);
+    submission_warn_no_gpu(spec, job.id);
     do {
-        interrupt_note();
+        interrupt_catch();
         status = wait_for_start(s, c, job.id, &v);
         if (status != STATUS_OK)
             return status;
@@ -266,7 +268,7 @@ static int run_job(struct session *s, struct job_spec *spec)
     return status;
 }
 
-int verb_run(struct session *s, int argc, char **argv)
+int subcommand_run(struct session *s, int argc, char **argv)
 {
     struct run_call call = { .keep = false };
     AUTO(job_spec) struct job_spec spec = { .name = NULL };
@@ -276,13 +278,13 @@ int verb_run(struct session *s, int argc, char **argv)
         if (o->key != 'o')
             options[n++] = *o;
     memcpy(options + n, own_options, sizeof own_options);
-    s->own_failure = STATUS_OURS;
-    struct verb_words words = { .options = options,
-                                .parser = parse,
-                                .args = "[--] COMMAND [ARGUMENT...]",
-                                .doc = doc,
-                                .flags = ARGP_IN_ORDER };
-    verb_parse(s, &words, argc, argv, &call);
+    s->own_failure = STATUS_DIVVY_FAILED;
+    struct subcommand_syntax words = { .options = options,
+                                       .parser = parse,
+                                       .args = "[--] COMMAND [ARGUMENT...]",
+                                       .doc = doc,
+                                       .flags = ARGP_IN_ORDER };
+    subcommand_parse(s, &words, argc, argv, &call);
     int status = submission_spec(s, &call.submission, false, &spec);
     if (status != STATUS_OK)
         return status;

@@ -43,9 +43,9 @@ static char *typed_before(const struct session *session, const struct submission
     size_t n = s->words ? (size_t)(s->command - s->words) : 0;
     if (n && s->quoted)
         n--;
-    text_addf(&t, "divvy %s", session->verb);
+    text_addf(&t, "divvy %s", session->subcommand);
     if (n > 1)
-        line_add(&t, s->words + 1, n - 1);
+        shell_quote_args(&t, s->words + 1, n - 1);
     return text_take(&t);
 }
 
@@ -65,7 +65,7 @@ static bool is_script(const char *path)
 static int read_script(const char *path, const char *before, char **ret_text, size_t *ret_len,
                        struct err *e)
 {
-    int r = typed_read(AT_FDCWD, path, SCRIPT_MAX, ret_text, ret_len, e);
+    int r = text_file_read(AT_FDCWD, path, SCRIPT_MAX, ret_text, ret_len, e);
     const char *here = strchr(path, '/') ? "" : "./";
     if (r == -EFBIG)
         return err_set(e, -EINVAL,
@@ -91,7 +91,7 @@ static int refuse_plain_text(char *const *command, const char *before, struct er
     bool python = dot && strcmp(dot, ".py") == 0;
     text_addf(&t, "%s -- %s", before, python ? "python3" : "bash");
     for (size_t i = 0; command[i]; i++)
-        line_add(&t, command + i, 1);
+        shell_quote_args(&t, command + i, 1);
     return err_set(e, -EINVAL, "%.200s has no #! line; name the program that runs it: %s",
                    command[0], t.buf);
 }
@@ -99,11 +99,12 @@ static int refuse_plain_text(char *const *command, const char *before, struct er
 static void tell_near(const char *path, const struct script_options *o, const char *mark)
 {
     if (o->warning)
-        verb_note("%s:%u: %s", path, o->warning_line, o->warning);
+        subcommand_note("%s:%u: %s", path, o->warning_line, o->warning);
     if (o->near_line)
-        verb_note("%s:%u: this line is ignored; it has to begin with %s, in capital letters, and a "
-                  "plain blank",
-                  path, o->near_line, mark);
+        subcommand_note(
+            "%s:%u: this line is ignored; it has to begin with %s, in capital letters, and a "
+            "plain blank",
+            path, o->near_line, mark);
 }
 
 /* Options of the #DIVVY lines go below those of the command line. */
@@ -119,9 +120,10 @@ static int take_script_options(char *const *command, const char *before, const c
         return refuse_plain_text(command, before, e);
     tell_near(path, words, "#DIVVY");
     if (words->late_line)
-        verb_note("%s:%u: this #DIVVY line is ignored, because it comes after the first command",
-                  path, words->late_line);
-    return job_option_words(path, words->argv, words->lines, words->count, ret, e);
+        subcommand_note(
+            "%s:%u: this #DIVVY line is ignored, because it comes after the first command", path,
+            words->late_line);
+    return job_options_parse_directives(path, words->argv, words->lines, words->count, ret, e);
 }
 
 /* Those of sbatch's own line in front of those of the script. */
@@ -165,17 +167,19 @@ static int take_sbatch_options(const char *path, const char *text, size_t len, b
     if (r == 0 && first)
         put_first(&found, first);
     if (r == 0)
-        r = sbatch_words(path, &found, own_gpu, ours, &note, e);
+        r = sbatch_translate(path, &found, own_gpu, ours, &note, e);
     if (r == 0 && first)
         r = sbatch_check_names(path, &found, e);
     if (r == 0 && note)
-        verb_note("%s", note);
+        subcommand_note("%s", note);
     if (r == 0)
         tell_near(path, &found, "#SBATCH");
     if (r == 0 && found.late_line)
-        verb_note("%s:%u: this #SBATCH line is ignored, because it comes after the first command",
-                  path, found.late_line);
-    return r < 0 ? r : job_option_words(path, ours->argv, ours->lines, ours->count, ret, e);
+        subcommand_note(
+            "%s:%u: this #SBATCH line is ignored, because it comes after the first command", path,
+            found.late_line);
+    return r < 0 ? r
+                 : job_options_parse_directives(path, ours->argv, ours->lines, ours->count, ret, e);
 }
 
 static int check_directory(const char *cwd, struct err *e)
@@ -254,17 +258,18 @@ static char *script_of(const struct job_spec *s)
 static void warn_of_slices(const struct job_spec *s)
 {
     const struct request *r = &s->request;
-    if ((r->kind != REQUEST_SLICES && r->kind != REQUEST_NEED) || r->count < 2)
+    if ((r->kind != REQUEST_SLICES && r->kind != REQUEST_BY_SIZE) || r->count < 2)
         return;
     const char *launcher =
-        s->script ? gpu_launcher_in_script(s->script) : gpu_launcher_in_words(s->argv);
+        s->script ? gpu_launcher_in_script(s->script) : gpu_launcher_in_argv(s->argv);
     auto_free char *text = launcher || s->script ? NULL : script_of(s);
     if (text)
         launcher = gpu_launcher_in_script(text);
     if (launcher)
-        verb_note("%s cannot train on %u slices together: NCCL does not join slices; ask for one "
-                  "larger slice, or for whole cards (--gpus 2)",
-                  launcher, r->count);
+        subcommand_note(
+            "%s cannot train on %u slices together: NCCL does not join slices; ask for one "
+            "larger slice, or for whole cards (--gpus 2)",
+            launcher, r->count);
 }
 
 /* The program that hands over mails, which is seldom on the PATH. */
@@ -275,7 +280,7 @@ static bool has_sendmail(const char *cwd)
     for (size_t i = 0; i < sizeof places / sizeof *places; i++)
         if (access(places[i], X_OK) == 0)
             return true;
-    return program_in_path("sendmail", cwd, environ);
+    return command_in_path("sendmail", cwd, environ);
 }
 
 static int make_spec(const struct session *session, const struct submission *s, const char *script,
@@ -288,27 +293,28 @@ static int make_spec(const struct session *session, const struct submission *s, 
     if (!cwd)
         return err_set(e, -EINVAL, "the working directory is gone: %s; change to another one",
                        strerror(errno));
-    struct submit_place where = { .cwd = cwd,
-                                  .environ_ = environ,
-                                  .command = s->command,
-                                  .script = script,
-                                  .attached = attached,
-                                  .no_mail =
-                                      s->options.values[OPT_MAIL_TYPE].words && !has_sendmail(cwd),
-                                  .user = names_caller(s, script) ? session->caller_name() : NULL,
-                                  .host = host,
-                                  .now_wall_us = clock_now().wall_us,
-                                  .account_hint = getenv("DIVVY_ACCOUNT") };
-    int r = job_options_spec(&s->options, &where, ret, &left_out, e);
+    struct submit_context where = { .cwd = cwd,
+                                    .environ_ = environ,
+                                    .command = s->command,
+                                    .script = script,
+                                    .attached = attached,
+                                    .no_mail = s->options.values[OPT_MAIL_TYPE].words &&
+                                               !has_sendmail(cwd),
+                                    .user = names_caller(s, script) ? session->caller_name() : NULL,
+                                    .host = host,
+                                    .now_wall_us = clock_now().wall_us,
+                                    .account_hint = getenv("DIVVY_ACCOUNT") };
+    int r = job_options_to_spec(&s->options, &where, ret, &left_out, e);
     if (r < 0)
         return r;
     if (where.no_mail && !s->quiet)
-        verb_note(
+        subcommand_note(
             "--mail-type: no mail will be sent, because this server has no sendmail; %s--on-end "
             "COMMAND can tell you in another way",
-            strcmp(verb_speaker, "sbatch") == 0 ? "in a script, #DIVVY " : "");
+            strcmp(subcommand_message_prefix, "sbatch") == 0 ? "in a script, #DIVVY " : "");
     if (left_out && !s->quiet)
-        verb_note("left out of the job's environment because they are not UTF-8: %s", left_out);
+        subcommand_note("left out of the job's environment because they are not UTF-8: %s",
+                        left_out);
     r = check_paths(s, ret, e);
     if (r == 0 && !s->quiet)
         warn_of_slices(ret);
@@ -323,7 +329,7 @@ static void warn(const struct submission *s, const char *text)
     if (s->warnings)
         strv_add(s->warnings, text);
     else if (!s->quiet)
-        verb_note("%s", text);
+        subcommand_note("%s", text);
 }
 
 /* The default name was the interpreter's in the first release, and is the script's now. */
@@ -358,14 +364,15 @@ static void warn_of_variable(const struct session *session, const struct submiss
                              const struct job_spec *spec)
 {
     AUTO(text) struct text t = TEXT_INIT;
-    auto_free char *variable = spec->script ? NULL : program_literal_variable(spec->argv);
+    auto_free char *variable = spec->script ? NULL : command_unexpanded_variable(spec->argv);
     if (!variable || s->quiet)
         return;
     auto_free char *before = typed_before(session, s);
-    line_add_shell(&t, spec->argv, NULL);
-    verb_note("the command gets the word %s as it is, because no shell runs it; for its value: "
-              "%s -- %s",
-              variable, before, t.buf);
+    shell_quote_bash_command(&t, spec->argv, NULL);
+    subcommand_note(
+        "the command gets the word %s as it is, because no shell runs it; for its value: "
+        "%s -- %s",
+        variable, before, t.buf);
 }
 
 int submission_make(const struct session *session, const struct submission *s, struct job_spec *ret,
@@ -384,7 +391,7 @@ int submission_make(const struct session *session, const struct submission *s, s
 /* As a shell, and as the job itself would have ended. */
 static int refuse_program(const struct session *session, const struct err *e)
 {
-    int status = verb_usage(session, "%s", e->text);
+    int status = subcommand_usage_error(session, "%s", e->text);
     return session->own_failure ? (e->code == -ENOENT ? 127 : 126) : status;
 }
 
@@ -424,8 +431,8 @@ static int take_script(const struct session *session, struct submission *s, stru
         r = take_script_options(s->command, before, ret->text, len, &ret->divvy, &ret->below, e);
     if (r == 0)
         r = take_sbatch_options(s->command[0], ret->text, len,
-                                job_options_ask_gpu(&s->options) ||
-                                    job_options_ask_gpu(&ret->below),
+                                job_options_request_gpu(&s->options) ||
+                                    job_options_request_gpu(&ret->below),
                                 s->slurm, &ret->slurm, &ret->lowest, e);
     if (r == 0 && s->slurm)
         lift_options(&ret->lowest, &s->options);
@@ -444,8 +451,9 @@ int submission_spec(const struct session *session, struct submission *s, bool ma
     struct err e = ERR_INIT;
     int r = 0;
     if (!s->command)
-        return verb_usage(session, "which command? divvy %s -- ./train.sh%s", session->verb,
-                          may_be_script ? ", or a script: divvy submit train.sh" : "");
+        return subcommand_usage_error(session, "which command? divvy %s -- ./train.sh%s",
+                                      session->subcommand,
+                                      may_be_script ? ", or a script: divvy submit train.sh" : "");
     if (!session->caller_name && names_caller(s, NULL))
         return session->hand_over(session);
     bool unmarked = may_be_script && !s->quoted;
@@ -459,7 +467,7 @@ int submission_spec(const struct session *session, struct submission *s, bool ma
         warn_of_singleton(s, ret);
     job_options_done(&s->options); /* the job has copies */
     if (r < 0)
-        return verb_usage(session, "%s", e.text);
+        return subcommand_usage_error(session, "%s", e.text);
     r = check_program(session, s, ret, unmarked, &e);
     if (r < 0)
         return refuse_program(session, &e);
@@ -472,22 +480,22 @@ int submission_send(const struct session *session, struct client *c, const struc
 {
     struct err e = ERR_INIT;
     if (client_submit(c, spec, ret, &e) < 0)
-        return verb_fail(session, &e);
+        return subcommand_fail(session, &e);
     if (ret->note)
-        verb_note("%s", ret->note);
+        subcommand_note("%s", ret->note);
     return STATUS_OK;
 }
 
-void submission_tell_no_gpu(const struct job_spec *spec, uint64_t id)
+void submission_warn_no_gpu(const struct job_spec *spec, uint64_t id)
 {
     AUTO(text) struct text t = TEXT_INIT;
-    if (spec->request.kind != REQUEST_NOTHING || !job_words_want_gpu(spec->argv, spec->script))
+    if (spec->request.kind != REQUEST_NOTHING || !job_seems_to_need_gpu(spec->argv, spec->script))
         return;
-    job_words_no_gpu(&t, id);
-    verb_note("%s", t.buf);
+    job_format_no_gpu_hint(&t, id);
+    subcommand_note("%s", t.buf);
 }
 
-void submission_tell_end(const struct job_view *v)
+void submission_report_end(const struct job_view *v)
 {
     AUTO(text) struct text limit = TEXT_INIT;
     AUTO(text) struct text words = TEXT_INIT;
@@ -496,21 +504,21 @@ void submission_tell_end(const struct job_view *v)
         return;
     case JOB_TIMEOUT:
         text_add_limit(&limit, v->limit_us);
-        verb_note("#%" PRIu64 " reached its time limit of %s; --time asks for more", v->id,
-                  limit.buf);
+        subcommand_note("#%" PRIu64 " reached its time limit of %s; --time asks for more", v->id,
+                        limit.buf);
         return;
     case JOB_OOM:
-        job_words_end(&words, v);
-        verb_note("%s", words.buf);
+        job_format_end(&words, v);
+        subcommand_note("%s", words.buf);
         return;
     default:
-        if (v->reason && text_starts(v->reason, job_state_word(v->state))) /* "cancelled by bob" */
-            verb_note("#%" PRIu64 " was %s", v->id, v->reason);
+        if (v->reason && text_starts(v->reason, job_state_name(v->state))) /* "cancelled by bob" */
+            subcommand_note("#%" PRIu64 " was %s", v->id, v->reason);
         else if (v->reason)
-            verb_note("#%" PRIu64 " %s: %s", v->id, job_state_word(v->state), v->reason);
+            subcommand_note("#%" PRIu64 " %s: %s", v->id, job_state_name(v->state), v->reason);
         else if (v->exit.text[0])
-            verb_note("#%" PRIu64 " %s: %s", v->id, job_state_word(v->state), v->exit.text);
+            subcommand_note("#%" PRIu64 " %s: %s", v->id, job_state_name(v->state), v->exit.text);
         else if (v->state != JOB_FAILED)
-            verb_note("#%" PRIu64 " %s", v->id, job_state_word(v->state));
+            subcommand_note("#%" PRIu64 " %s", v->id, job_state_name(v->state));
     }
 }

@@ -48,9 +48,9 @@ int submission_send(const struct session *session, struct client *c, const struc
                     struct client_submitted *ret);
 
 /* On standard error, when a job that looks as if it wanted a GPU asks for none. */
-void submission_tell_no_gpu(const struct job_spec *spec, uint64_t id);
+void submission_warn_no_gpu(const struct job_spec *spec, uint64_t id);
 
 /* How the job ended, for a person, on standard error, where its own output does not tell. */
-void submission_tell_end(const struct job_view *v);
+void submission_report_end(const struct job_view *v);
 
 #endif

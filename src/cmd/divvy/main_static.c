@@ -18,8 +18,10 @@
 
 static const struct {
     const char *name;
-    verb_fn run;
-} quick[] = { { "submit", verb_submit }, { "run", verb_run }, { "wait", verb_wait } };
+    subcommand_fn run;
+} quick[] = { { "submit", subcommand_submit },
+              { "run", subcommand_run },
+              { "wait", subcommand_wait } };
 
 /* Beside this program, or where it was installed. */
 static int hand_over(const struct session *s)
@@ -32,12 +34,12 @@ static int hand_over(const struct session *s)
     (void)signal(SIGPIPE, SIG_DFL); /* as it was when this program began */
     (void)execv(beside, s->argv);   /* comes back only when it fails, as the next */
     (void)execv(DIVVY_LIBEXECDIR "/" ALL, s->argv);
-    verb_note("cannot start " DIVVY_LIBEXECDIR "/" ALL ", which belongs to it: %s",
-              strerror(errno));
+    subcommand_note("cannot start " DIVVY_LIBEXECDIR "/" ALL ", which belongs to it: %s",
+                    strerror(errno));
     return STATUS_REFUSED;
 }
 
-static verb_fn find(const char *word)
+static subcommand_fn find(const char *word)
 {
     for (size_t i = 0; i < sizeof quick / sizeof *quick; i++)
         if (strcmp(quick[i].name, word) == 0)
@@ -48,14 +50,14 @@ static verb_fn find(const char *word)
 int main(int argc, char **argv)
 {
     struct session s = { .hand_over = hand_over, .argv = argv };
-    int at = session_globals(&s, argc, argv);
+    int at = session_parse_global_options(&s, argc, argv);
     bool ours = at < argc && !s.hosts && !session_is_mig_parted(argc, argv);
-    verb_fn run = ours ? find(argv[at]) : NULL;
+    subcommand_fn run = ours ? find(argv[at]) : NULL;
     int status;
     (void)signal(SIGPIPE, SIG_IGN); /* cannot fail */
     json_object_seed(1);            /* or it opens /dev/urandom: against whom? */
     if (run) {
-        s.verb = argv[at];
+        s.subcommand = argv[at];
         s.screen = screen_of_stdout();
         status = run(&s, argc - at, argv + at);
     } else {

@@ -30,7 +30,7 @@ struct hosts {
     bool json;
 };
 
-int hosts_add_word(struct text *t, const char *word, struct err *e)
+int hosts_quote_arg(struct text *t, const char *word, struct err *e)
 {
     if (!text_is_printable(word) || strpbrk(word, "'\\!"))
         return err_set(e, -EINVAL,
@@ -101,12 +101,12 @@ static int add_command(const struct session *s, int argc, char **argv, bool json
     text_add(t, "divvy");
     if (s->root) {
         text_add(t, " --root ");
-        r = hosts_add_word(t, s->root, e);
+        r = hosts_quote_arg(t, s->root, e);
     }
     text_add(t, json ? " --json" : "");
     for (int i = 0; r == 0 && i < argc; i++) {
         text_add(t, " ");
-        r = hosts_add_word(t, argv[i], e);
+        r = hosts_quote_arg(t, argv[i], e);
     }
     return r;
 }
@@ -134,7 +134,7 @@ static int start(struct host *h, char *ssh, char *command, struct err *e)
     /* Only our ends may be asked without waiting: ssh is to wait for us. */
     if (fcntl(out_write, F_SETFL, 0) < 0 || fcntl(err_write, F_SETFL, 0) < 0)
         return err_sys(e, "cannot use a pipe");
-    int r = run_spawn(argv, NULL, (int[]){ -1, out_write, err_write }, 3, &h->pid, e);
+    int r = subprocess_spawn(argv, NULL, (int[]){ -1, out_write, err_write }, 3, &h->pid, e);
     if (r < 0)
         return r;
     h->out = take_fd(out_read);
@@ -170,7 +170,7 @@ static void finish(struct host *h, int wait_status)
 {
     h->pid = 0;
     h->status = WIFEXITED(wait_status) ? WEXITSTATUS(wait_status) : 255;
-    (void)take(&h->out, &h->said, CLIENT_ANSWER_MAX); /* nothing comes after this */
+    (void)take(&h->out, &h->said, CLIENT_RESPONSE_MAX); /* nothing comes after this */
     (void)take(&h->err, &h->complained, COMPLAINT_MAX);
     hang_up(&h->out);
     hang_up(&h->err);
@@ -189,7 +189,7 @@ static void give_up(struct host *h)
 static void look(struct host *h, int64_t until_us)
 {
     int status = 0;
-    if (h->out >= 0 && !take(&h->out, &h->said, CLIENT_ANSWER_MAX))
+    if (h->out >= 0 && !take(&h->out, &h->said, CLIENT_RESPONSE_MAX))
         hang_up(&h->out);
     if (h->err >= 0 && !take(&h->err, &h->complained, COMPLAINT_MAX))
         hang_up(&h->err);
@@ -272,7 +272,7 @@ static int print_json(struct hosts *h)
             o->status = STATUS_REFUSED;
         json_put(all, o->name, one ? one : failure_json(&o->failure));
     }
-    return verb_print_json(all);
+    return subcommand_print_json(all);
 }
 
 static void note_lines(const struct host *h)
@@ -281,7 +281,7 @@ static void note_lines(const struct host *h)
         size_t len = strcspn(line, "\r\n");
         const char *from = text_starts(line, "divvy: ") ? line + strlen("divvy: ") : line;
         if (len)
-            verb_note("%s: %.*s", h->name, (int)(len - (size_t)(from - line)), from);
+            subcommand_note("%s: %.*s", h->name, (int)(len - (size_t)(from - line)), from);
         line += len + strspn(line + len, "\r\n");
     }
 }
@@ -294,23 +294,23 @@ static int print_parts(const struct session *s, const struct hosts *h)
         const struct host *o = &h->list[i];
         AUTO(text) struct text t = TEXT_INIT;
         if (o->failure.code) {
-            verb_note("%s: %s", o->name, o->failure.text);
+            subcommand_note("%s: %s", o->name, o->failure.text);
             continue;
         }
         text_add(&t, any ? "\n" : "");
         screen_add(&s->screen, &t, COLOUR_BOLD, o->name);
         text_add(&t, "\n");
         text_addn(&t, o->said.buf, o->said.len);
-        status = verb_print(&t);
+        status = subcommand_print(&t);
         note_lines(o);
         any = true;
     }
     return status;
 }
 
-static bool only_reads(const char *verb)
+static bool only_reads(const char *subcommand)
 {
-    return strcmp(verb, "gpus") == 0 || strcmp(verb, "queue") == 0;
+    return strcmp(subcommand, "gpus") == 0 || strcmp(subcommand, "queue") == 0;
 }
 
 /* Wherever it stands, and as short as it may be written. */
@@ -322,20 +322,21 @@ static bool asks_for_json(int argc, char **argv)
     return false;
 }
 
-int hosts_ask(const struct session *s, int argc, char **argv)
+int hosts_run(const struct session *s, int argc, char **argv)
 {
     struct err e = ERR_INIT;
     AUTO(hosts) struct hosts h = { .json = s->json || asks_for_json(argc, argv) };
     AUTO(text) struct text command = TEXT_INIT;
     const char *path = getenv("PATH");
     if (argc < 1 || !only_reads(argv[0]))
-        return verb_usage(s, "--host works with gpus and queue; for more, log in: ssh %.*s",
-                          (int)strcspn(s->hosts, ","), s->hosts);
+        return subcommand_usage_error(
+            s, "--host works with gpus and queue; for more, log in: ssh %.*s",
+            (int)strcspn(s->hosts, ","), s->hosts);
     if (read_names(&h, s->hosts, &e) < 0 || add_command(s, argc, argv, h.json, &command, &e) < 0)
-        return verb_usage(s, "%s", e.text);
+        return subcommand_usage_error(s, "%s", e.text);
     auto_free char *ssh = file_find_program(path ? path : "/usr/bin:/bin", "ssh");
     if (!ssh)
-        return verb_usage(s, "--host needs ssh, and it is not installed here");
+        return subcommand_usage_error(s, "--host needs ssh, and it is not installed here");
     for (size_t i = 0; i < h.count; i++)
         if (start(&h.list[i], ssh, command.buf, &h.list[i].failure) < 0)
             h.list[i].status = STATUS_REFUSED;

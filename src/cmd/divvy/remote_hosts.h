@@ -16,12 +16,12 @@
  * Asks s->hosts; argv[0] is the verb, which must be one that only reads. With --json prints one
  * object by host. STATUS_OK, or the status of the first that failed.
  */
-int hosts_ask(const struct session *s, int argc, char **argv);
+int hosts_run(const struct session *s, int argc, char **argv);
 
 /*
  * Appends `word` so that whatever shell the other server has takes it as it is. -EINVAL for what
  * shells read in different ways: a quote, a backslash, an exclamation mark, a control character.
  */
-int hosts_add_word(struct text *t, const char *word, struct err *e);
+int hosts_quote_arg(struct text *t, const char *word, struct err *e);
 
 #endif

@@ -12,16 +12,16 @@
 /* Of no password: for names that nobody has, so that they take as long as others. */
 #define NOBODYS "$2y$10$QOauhQNbBCuQDKes6eFzPeMqBSjb7Mr5DUmpZ/VcEd00UAV/LDeSi"
 
-void guard_init(struct guard *g, const struct web *w)
+void basic_auth_init(struct basic_auth *g, const struct web_config *w)
 {
-    *g = (struct guard){ .web = w, .work = mem_new(sizeof *g->work) };
+    *g = (struct basic_auth){ .web = w, .work = mem_new(sizeof *g->work) };
     g->known = mem_new((w->user_count + 1) * sizeof *g->known);
     (void)gnutls_rnd(GNUTLS_RND_KEY, g->salt, sizeof g->salt); /* it ends the program, or works */
     (void)pthread_mutex_init(&g->lock, NULL);                  /* cannot fail on Linux */
     (void)pthread_mutex_init(&g->slow, NULL);
 }
 
-void guard_done(struct guard *g)
+void basic_auth_done(struct basic_auth *g)
 {
     (void)pthread_mutex_destroy(&g->lock); /* nobody has them any more */
     (void)pthread_mutex_destroy(&g->slow);
@@ -29,7 +29,7 @@ void guard_done(struct guard *g)
     free(g->work);
 }
 
-char *guard_read(const char *authorization, const char **ret_password)
+char *basic_auth_parse_header(const char *authorization, const char **ret_password)
 {
     static const char scheme[] = "Basic ";
     gnutls_datum_t plain = { .data = NULL };
@@ -55,23 +55,25 @@ char *guard_read(const char *authorization, const char **ret_password)
     return name;
 }
 
-static void digest(const struct guard *g, const char *password, unsigned char ret[GUARD_DIGEST])
+static void digest(const struct basic_auth *g, const char *password,
+                   unsigned char ret[BASIC_AUTH_DIGEST_SIZE])
 {
-    memset(ret, 0, GUARD_DIGEST);
+    memset(ret, 0, BASIC_AUTH_DIGEST_SIZE);
     (void)gnutls_hmac_fast(GNUTLS_MAC_SHA256, g->salt, sizeof g->salt, password, strlen(password),
                            ret); /* zeros are never taken for known, see below */
 }
 
-static bool is_known(struct guard *g, size_t user, const unsigned char mine[GUARD_DIGEST])
+static bool is_known(struct basic_auth *g, size_t user,
+                     const unsigned char mine[BASIC_AUTH_DIGEST_SIZE])
 {
-    static const unsigned char none[GUARD_DIGEST];
+    static const unsigned char none[BASIC_AUTH_DIGEST_SIZE];
     (void)pthread_mutex_lock(&g->lock);
-    bool same = gnutls_memcmp(g->known[user], mine, GUARD_DIGEST) == 0;
+    bool same = gnutls_memcmp(g->known[user], mine, BASIC_AUTH_DIGEST_SIZE) == 0;
     (void)pthread_mutex_unlock(&g->lock);
-    return same && memcmp(mine, none, GUARD_DIGEST) != 0;
+    return same && memcmp(mine, none, BASIC_AUTH_DIGEST_SIZE) != 0;
 }
 
-static bool fits(struct guard *g, const char *password, const char *hash)
+static bool fits(struct basic_auth *g, const char *password, const char *hash)
 {
     (void)pthread_mutex_lock(&g->slow);
     const char *mine = crypt_rn(password, hash, g->work, sizeof *g->work);
@@ -81,14 +83,14 @@ static bool fits(struct guard *g, const char *password, const char *hash)
     return same;
 }
 
-bool guard_lets_in(struct guard *g, const char *authorization)
+bool basic_auth_allows(struct basic_auth *g, const char *authorization)
 {
     const char *password = "";
     size_t user = 0;
-    unsigned char mine[GUARD_DIGEST];
+    unsigned char mine[BASIC_AUTH_DIGEST_SIZE];
     if (!g->web->user_count)
         return true;
-    auto_free char *name = guard_read(authorization, &password);
+    auto_free char *name = basic_auth_parse_header(authorization, &password);
     if (!name)
         return false;
     while (user < g->web->user_count && strcmp(g->web->users[user].name, name) != 0)
@@ -103,7 +105,7 @@ bool guard_lets_in(struct guard *g, const char *authorization)
     if (!fits(g, password, g->web->users[user].hash))
         return false;
     (void)pthread_mutex_lock(&g->lock);
-    memcpy(g->known[user], mine, GUARD_DIGEST);
+    memcpy(g->known[user], mine, BASIC_AUTH_DIGEST_SIZE);
     (void)pthread_mutex_unlock(&g->lock);
     return true;
 }

@@ -140,7 +140,7 @@ static unsigned port_of(int fd)
 
 /* ---- its life ---- */
 
-static void tell(const struct web *w, unsigned port)
+static void tell(const struct web_config *w, unsigned port)
 {
     log_line(LOG_NOTE, "listens on port %u: %s, %s", port, w->cert ? "HTTPS" : "plain HTTP",
              w->user_count                             ? "with a password"
@@ -149,7 +149,7 @@ static void tell(const struct web *w, unsigned port)
 }
 
 /* NULL if none is lost. Replacing passwords with client certificates, or the reverse, loses none. */
-static const char *lost_protection(const struct web *old, const struct web *new)
+static const char *lost_protection(const struct web_config *old, const struct web_config *new)
 {
     bool gains_passwords = new->user_count && !old->user_count;
     bool gains_certificates =
@@ -164,8 +164,8 @@ static const char *lost_protection(const struct web *old, const struct web *new)
 }
 
 /* A full disk or an editor can truncate the file at any line; that must not expose the metrics. */
-static int check_protection(const struct web *old, const struct web *new, const char *config,
-                            struct err *e)
+static int check_protection(const struct web_config *old, const struct web_config *new,
+                            const char *config, struct err *e)
 {
     const char *lost = lost_protection(old, new);
     if (new->empty && !old->empty)
@@ -190,9 +190,9 @@ static struct server *reload(struct server *old, const char *config, struct scra
 {
     struct err e = ERR_INIT;
     struct server *s = NULL;
-    AUTO(web) struct web w = { .cert_file = NULL };
-    if (web_read(config, &w, &e) < 0 || check_protection(server_web(old), &w, config, &e) < 0 ||
-        server_check(&w, &e) < 0) {
+    AUTO(web_config) struct web_config w = { .cert_file = NULL };
+    if (web_config_read(config, &w, &e) < 0 ||
+        check_protection(server_web_config(old), &w, config, &e) < 0 || server_check(&w, &e) < 0) {
         if (strcmp(state->trouble, e.text) != 0)
             log_line(LOG_ERROR, "goes on as before: %s", e.text);
         text_fit(state->trouble, sizeof state->trouble, e.text);
@@ -203,7 +203,7 @@ static struct server *reload(struct server *old, const char *config, struct scra
     int fd = server_stop(old);
     unsigned port = port_of(fd);
     if (server_start(fd, &w, scrape, &s, &e) == 0) {
-        tell(server_web(s), port);
+        tell(server_web_config(s), port);
         return s;
     }
     log_line(LOG_ERROR, "%s", e.text);
@@ -213,7 +213,7 @@ static struct server *reload(struct server *old, const char *config, struct scra
 
 static bool has_changed(const char *config, const struct server *s, const struct state *state)
 {
-    uint64_t now = web_stamp(config, server_web(s));
+    uint64_t now = web_config_stamp(config, server_web_config(s));
     return !state->stamp || (now && now != state->stamp);
 }
 
@@ -221,13 +221,13 @@ static int serve(struct server *s, const char *config, struct scrape *scrape,
                  const sigset_t *signals)
 {
     const struct timespec second = { .tv_sec = 1 };
-    struct state state = { .stamp = server_web(s)->stamp };
+    struct state state = { .stamp = server_web_config(s)->stamp };
     int64_t looked_us = clock_now().boot_us;
     int told = 0;
     while (s && told != SIGTERM && told != SIGINT) {
         told = sigtimedwait(signals, NULL, &second);
         int64_t now_us = clock_now().boot_us;
-        server_look(s);
+        server_expire_connections(s);
         if (told == SIGHUP)
             state.trouble[0] = '\0';
         if (told == SIGHUP || (now_us - looked_us > FILES_US && has_changed(config, s, &state)))
@@ -253,11 +253,11 @@ int main(int argc, char **argv)
     struct err e = ERR_INIT;
     struct scrape scrape;
     struct server *s = NULL;
-    AUTO(web) struct web w = { .cert_file = NULL };
+    AUTO(web_config) struct web_config w = { .cert_file = NULL };
     sigset_t signals;
     (void)argp_parse(&argp, argc, argv, 0, NULL, &a); /* ends the program on a mistake */
     log_init("divvy-exporter", a.verbose ? LOG_INFO : LOG_NOTE);
-    if (web_read(a.config, &w, &e) < 0)
+    if (web_config_read(a.config, &w, &e) < 0)
         return fail(&e);
     if (a.check)
         return server_check(&w, &e) < 0 ? fail(&e) : EXIT_SUCCESS;
@@ -273,7 +273,7 @@ int main(int argc, char **argv)
     scrape_init(&scrape, a.root);
     if (server_start(fd, &w, &scrape, &s, &e) < 0)
         return fail(&e);
-    tell(server_web(s), port_of(fd));
+    tell(server_web_config(s), port_of(fd));
     int status = serve(s, a.config, &scrape, &signals);
     scrape_done(&scrape);
     return status;

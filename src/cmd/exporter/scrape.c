@@ -2,7 +2,7 @@
 
 #include "client/rpc/client.h"
 
-struct scrape_answer {
+struct scrape_response {
     unsigned readers;
     bool there;
     struct text page;
@@ -22,7 +22,7 @@ void scrape_done(struct scrape *s)
     (void)pthread_mutex_destroy(&s->lock);
 }
 
-static void ask_divvyd(const struct scrape *s, bool dcgm, struct scrape_answer *a)
+static void ask_divvyd(const struct scrape *s, bool dcgm, struct scrape_response *a)
 {
     AUTO_PTR(client_close) struct client *c = NULL;
     if (client_open(s->root, &c, &a->err) == 0)
@@ -31,7 +31,7 @@ static void ask_divvyd(const struct scrape *s, bool dcgm, struct scrape_answer *
 }
 
 /* With the lock held. */
-static int take(struct scrape_answer *a, struct text *ret, struct err *e)
+static int take(struct scrape_response *a, struct text *ret, struct err *e)
 {
     int code = a->err.code;
     if (code < 0)
@@ -45,17 +45,17 @@ static int take(struct scrape_answer *a, struct text *ret, struct err *e)
     return code;
 }
 
-int scrape_ask(struct scrape *s, bool dcgm, struct text *ret, struct err *e)
+int scrape_fetch(struct scrape *s, bool dcgm, struct text *ret, struct err *e)
 {
     (void)pthread_mutex_lock(&s->lock);
-    struct scrape_answer *a = s->open[dcgm];
+    struct scrape_response *a = s->open[dcgm];
     if (a) {
         a->readers++;
         while (!a->there)
             (void)pthread_cond_wait(&s->ended, &s->lock);
     } else {
         a = s->open[dcgm] = mem_new(sizeof *a);
-        *a = (struct scrape_answer){ .readers = 1, .page = TEXT_INIT };
+        *a = (struct scrape_response){ .readers = 1, .page = TEXT_INIT };
         (void)pthread_mutex_unlock(&s->lock);
         ask_divvyd(s, dcgm, a);
         (void)pthread_mutex_lock(&s->lock);

@@ -25,8 +25,8 @@ struct visitor {
 
 struct server {
     struct MHD_Daemon *mhd;
-    struct web web;
-    struct guard guard;
+    struct web_config web;
+    struct basic_auth guard;
     struct scrape *scrape;
     pthread_mutex_t lock; /* of the visitors */
     struct visitor *visitors;
@@ -78,7 +78,7 @@ static void on_connection(void *ctx, struct MHD_Connection *mhd, void **context,
     (void)pthread_mutex_unlock(&s->lock);
 }
 
-void server_look(struct server *s)
+void server_expire_connections(struct server *s)
 {
     int64_t oldest_us = clock_now().boot_us - SERVER_STEP_S * CLOCK_SECOND;
     (void)pthread_mutex_lock(&s->lock);
@@ -135,7 +135,7 @@ static void give_metrics(struct server *s, struct MHD_Connection *mhd, struct re
 {
     struct err e = ERR_INIT;
     const char *dcgm = MHD_lookup_connection_value(mhd, MHD_GET_ARGUMENT_KIND, "dcgm");
-    if (scrape_ask(s->scrape, dcgm && strcmp(dcgm, "1") == 0, &r->body, &e) < 0) {
+    if (scrape_fetch(s->scrape, dcgm && strcmp(dcgm, "1") == 0, &r->body, &e) < 0) {
         log_line(LOG_WARN, "%s", e.text);
         say(r, MHD_HTTP_SERVICE_UNAVAILABLE, e.text);
         return;
@@ -169,7 +169,7 @@ static void route(struct server *s, struct MHD_Connection *mhd, const char *url,
         MHD_lookup_connection_value(mhd, MHD_HEADER_KIND, MHD_HTTP_HEADER_AUTHORIZATION);
     if (!is_certified(s, mhd))
         say(r, MHD_HTTP_FORBIDDEN, "this server wants a certificate of a client that it knows");
-    else if (!guard_lets_in(&s->guard, who))
+    else if (!basic_auth_allows(&s->guard, who))
         say(r, MHD_HTTP_UNAUTHORIZED, "this server wants a name and its password");
     else if (strcmp(method, "GET") != 0 && strcmp(method, "HEAD") != 0)
         say(r, MHD_HTTP_METHOD_NOT_ALLOWED, "there is nothing here but to read");
@@ -226,7 +226,7 @@ static gnutls_datum_t datum(const char *text)
 }
 
 /* libmicrohttpd would only say that it cannot start. */
-int server_check(const struct web *w, struct err *e)
+int server_check(const struct web_config *w, struct err *e)
 {
     gnutls_certificate_credentials_t c = NULL;
     if (!w->cert)
@@ -247,7 +247,7 @@ int server_check(const struct web *w, struct err *e)
     return r < 0 ? -EINVAL : 0;
 }
 
-static char *priorities(const struct web *w)
+static char *priorities(const struct web_config *w)
 {
     static const char *const names[] = { "1.0", "1.1", "1.2", "1.3" };
     struct text t = TEXT_INIT;
@@ -262,7 +262,7 @@ static char *priorities(const struct web *w)
 
 static struct MHD_Daemon *start_mhd(struct server *s, int listen_fd)
 {
-    const struct web *w = &s->web;
+    const struct web_config *w = &s->web;
     auto_free char *order = priorities(w);
     struct MHD_OptionItem tls[5] = { { MHD_OPTION_END, 0, NULL } };
     unsigned n = 0;
@@ -287,33 +287,33 @@ static struct MHD_Daemon *start_mhd(struct server *s, int listen_fd)
 
 static void server_free(struct server *s)
 {
-    guard_done(&s->guard);
-    web_done(&s->web);
+    basic_auth_done(&s->guard);
+    web_config_done(&s->web);
     (void)pthread_mutex_destroy(&s->lock); /* all threads have ended */
     free(s);
 }
 
-int server_start(int listen_fd, struct web *take_web, struct scrape *scrape, struct server **ret,
-                 struct err *e)
+int server_start(int listen_fd, struct web_config *take_web, struct scrape *scrape,
+                 struct server **ret, struct err *e)
 {
     if (server_check(take_web, e) < 0)
         return -EINVAL;
     struct server *s = mem_new(sizeof *s);
     *s = (struct server){ .web = *take_web, .scrape = scrape };
     (void)pthread_mutex_init(&s->lock, NULL); /* cannot fail on Linux */
-    guard_init(&s->guard, &s->web);
+    basic_auth_init(&s->guard, &s->web);
     s->mhd = start_mhd(s, listen_fd);
     if (!s->mhd) {
-        s->web = (struct web){ .cert_file = NULL }; /* the caller's still */
+        s->web = (struct web_config){ .cert_file = NULL }; /* the caller's still */
         server_free(s);
         return err_set(e, -EIO, "the HTTP server cannot start; --verbose tells more");
     }
-    *take_web = (struct web){ .cert_file = NULL };
+    *take_web = (struct web_config){ .cert_file = NULL };
     *ret = s;
     return 0;
 }
 
-const struct web *server_web(const struct server *s)
+const struct web_config *server_web_config(const struct server *s)
 {
     return &s->web;
 }

@@ -20,20 +20,20 @@
 struct server;
 
 /* Do certificate, key and authority fit? -EINVAL. */
-int server_check(const struct web *w, struct err *e);
+int server_check(const struct web_config *w, struct err *e);
 
 /*
  * Serves on a listening socket, which is the server's while it runs. `scrape` is borrowed;
  * `web` is taken on success. -EINVAL as server_check.
  */
-int server_start(int listen_fd, struct web *take_web, struct scrape *scrape, struct server **ret,
-                 struct err *e);
+int server_start(int listen_fd, struct web_config *take_web, struct scrape *scrape,
+                 struct server **ret, struct err *e);
 
 /* Hangs up on those who take too long. To be called every second. */
-void server_look(struct server *s);
+void server_expire_connections(struct server *s);
 
 /* The configuration it runs with; borrowed. */
-const struct web *server_web(const struct server *s);
+const struct web_config *server_web_config(const struct server *s);
 
 /*
  * Stops accepting, ends all connections, and gives the socket back, which listens on: who

@@ -25,7 +25,7 @@ static const struct field_choice client_auths[] = {
     { NULL }
 };
 
-void web_done(struct web *w)
+void web_config_done(struct web_config *w)
 {
     free(w->cert_file);
     free(w->key_file);
@@ -43,7 +43,7 @@ void web_done(struct web *w)
         free(w->headers[i].value);
     }
     free(w->headers);
-    *w = (struct web){ .cert_file = NULL };
+    *w = (struct web_config){ .cert_file = NULL };
 }
 
 /* A key that other exporters know. */
@@ -80,14 +80,14 @@ static int take_file(const struct yaml_node *n, const struct field *f, void *pla
 }
 
 static const struct field tls_fields[] = {
-    { "cert_file", take_file, offsetof(struct web, cert_file), .required = true },
-    { "key_file", take_file, offsetof(struct web, key_file), .required = true },
-    { "client_ca_file", take_file, offsetof(struct web, client_ca_file) },
-    { "client_auth_type", field_choice_word, offsetof(struct web, client_auth),
+    { "cert_file", take_file, offsetof(struct web_config, cert_file), .required = true },
+    { "key_file", take_file, offsetof(struct web_config, key_file), .required = true },
+    { "client_ca_file", take_file, offsetof(struct web_config, client_ca_file) },
+    { "client_auth_type", field_enum, offsetof(struct web_config, client_auth),
       .choices = client_auths },
-    { "min_version", field_choice_word, offsetof(struct web, min_version), .choices = versions },
-    { "max_version", field_choice_word, offsetof(struct web, max_version), .choices = versions },
-    { "prefer_server_cipher_suites", field_bool, offsetof(struct web, own_order) },
+    { "min_version", field_enum, offsetof(struct web_config, min_version), .choices = versions },
+    { "max_version", field_enum, offsetof(struct web_config, max_version), .choices = versions },
+    { "prefer_server_cipher_suites", field_bool, offsetof(struct web_config, own_order) },
     { "cipher_suites", refuse },
     { "curve_preferences", refuse },
     { "client_allowed_sans", refuse },
@@ -99,7 +99,7 @@ static const struct field tls_fields[] = {
 
 static int read_tls(const struct yaml_node *n, const struct field *f, void *place, struct err *e)
 {
-    struct web *w = place;
+    struct web_config *w = place;
     (void)f;
     int r = field_read_map(n, tls_fields, w, e);
     if (r < 0)
@@ -121,7 +121,7 @@ static bool is_bcrypt(const char *hash)
 
 static int read_users(const struct yaml_node *n, const struct field *f, void *place, struct err *e)
 {
-    struct web *w = place;
+    struct web_config *w = place;
     (void)f;
     if (n->kind != YAML_IS_MAP)
         return yaml_node_fail(n, e, "basic_auth_users must be a map (name: hash), not %s",
@@ -145,7 +145,7 @@ static int read_users(const struct yaml_node *n, const struct field *f, void *pl
 
 static int take_header(const struct yaml_node *n, const struct field *f, void *place, struct err *e)
 {
-    struct web *w = place;
+    struct web_config *w = place;
     char *value = NULL;
     int r = field_string(n, f, &value, e);
     if (r < 0 || !value[0]) {
@@ -199,23 +199,26 @@ static uint64_t add_file(uint64_t sum, const char *path)
     return sum ? sum : 1;
 }
 
-uint64_t web_stamp(const char *path, const struct web *w)
+uint64_t web_config_stamp(const char *path, const struct web_config *w)
 {
     uint64_t sum = add_file(UINT64_C(14695981039346656037), path);
     return add_file(add_file(add_file(sum, w->cert_file), w->key_file), w->client_ca_file);
 }
 
-int web_read(const char *path, struct web *ret, struct err *e)
+int web_config_read(const char *path, struct web_config *ret, struct err *e)
 {
-    AUTO(web)
-    struct web w = { .min_version = WEB_TLS_12, .max_version = WEB_TLS_13, .own_order = true };
+    AUTO(web_config)
+    struct web_config w = { .min_version = WEB_TLS_12,
+                            .max_version = WEB_TLS_13,
+                            .own_order = true };
     AUTO_PTR(yaml_tree_free) struct yaml_tree *t = NULL;
     int r = yaml_tree_read(path, &t, e);
     if (r == 0)
         r = field_read_map(t->root, fields, &w, e);
     w.empty = r == 0 && !t->root->first;
     if (r == 0)
-        w.stamp = web_stamp(path, &w); /* before they are read: what is written meanwhile is seen */
+        w.stamp = web_config_stamp(
+            path, &w); /* before they are read: what is written meanwhile is seen */
     if (r == 0)
         r = load(w.cert_file, "cert_file", &w.cert, e);
     if (r == 0)
@@ -225,6 +228,6 @@ int web_read(const char *path, struct web *ret, struct err *e)
     if (r < 0)
         return r;
     *ret = w;
-    w = (struct web){ .cert_file = NULL };
+    w = (struct web_config){ .cert_file = NULL };
     return 0;
 }

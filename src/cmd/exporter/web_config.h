@@ -39,7 +39,7 @@ struct web_header {
     char *name, *value;
 };
 
-struct web {
+struct web_config {
     char *cert_file, *key_file; /* NULL: plain HTTP */
     char *client_ca_file;
     char *cert, *key, *client_ca; /* what is in them */
@@ -54,11 +54,11 @@ struct web {
     uint64_t stamp; /* of these files: another one when any was written anew */
 };
 
-/* Reads it and the files it names. -ENOENT, -EACCES, -EINVAL with line and column. Ended by web_done. */
-int web_read(const char *path, struct web *ret, struct err *e);
-void web_done(struct web *w);
+/* Reads it and the files it names. -ENOENT, -EACCES, -EINVAL with line and column. Ended by web_config_done. */
+int web_config_read(const char *path, struct web_config *ret, struct err *e);
+void web_config_done(struct web_config *w);
 
 /* What ret->stamp would be if it were read now; 0: it cannot be told. */
-uint64_t web_stamp(const char *path, const struct web *w);
+uint64_t web_config_stamp(const char *path, const struct web_config *w);
 
 #endif

@@ -48,12 +48,12 @@ int command_usage(void)
     return EXIT_FAILURE;
 }
 
-bool command_is_here(const char *names)
+bool command_nodelist_has_host(const char *names)
 {
-    return slurm_names_have(names, command_host());
+    return slurm_hostlist_has(names, command_host());
 }
 
-void command_ignores(const struct option *options, int index, int letter)
+void command_warn_ignored(const struct option *options, int index, int letter)
 {
     if (text_same(optarg, SLURM_PARTITION) || text_same(optarg, command_host()))
         return;
@@ -65,7 +65,7 @@ void command_ignores(const struct option *options, int index, int letter)
 
 int command_version(void)
 {
-    (void)puts("slurm " SLURM_VERSION_LIKE " (commands of divvy " DIVVY_VERSION ")");
+    (void)puts("slurm " SLURM_EMULATED_VERSION " (commands of divvy " DIVVY_VERSION ")");
     return EXIT_SUCCESS;
 }
 
@@ -73,7 +73,7 @@ struct client *command_connect(void)
 {
     struct client *c = NULL;
     struct err e = ERR_INIT;
-    if (client_open_by(NULL, clock_now().boot_us + STARTS_US, &c, &e) == 0)
+    if (client_open_until(NULL, clock_now().boot_us + STARTS_US, &c, &e) == 0)
         return c;
     (void)command_fail("%s", e.text);
     return NULL;

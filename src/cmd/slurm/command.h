@@ -34,9 +34,9 @@ void command_note(const char *fmt, ...) __attribute__((format(printf, 1, 2)));
 /* getopt has told what is wrong with an option; always 1. */
 int command_usage(void);
 /* Does a list of machines have this one? Jobs that have not begun are on none. */
-bool command_is_here(const char *names);
+bool command_nodelist_has_host(const char *names);
 /* An option that has no meaning here; told, unless its value is right anyway. */
-void command_ignores(const struct option *options, int index, int letter);
+void command_warn_ignored(const struct option *options, int index, int letter);
 /* "slurm 22.05.8 …", as --version has it; always 0. */
 int command_version(void);
 
@@ -45,7 +45,7 @@ int command_version(void);
  * nothing of it. `prefix`: "SBATCH_". Gives "SBATCH_TIMELIMIT=5", those that were taken, with a blank
  * between them; NULL: none. Caller frees.
  */
-char *command_take_variables(const char *prefix, struct script_options *ret);
+char *command_add_env_options(const char *prefix, struct script_options *ret);
 
 /* Connects, and waits for a daemon that just starts; NULL: it was told. */
 struct client *command_connect(void);

@@ -32,7 +32,7 @@ static const struct {
     { "TIMELIMIT", "time", false },
 };
 
-char *command_take_variables(const char *prefix, struct script_options *ret)
+char *command_add_env_options(const char *prefix, struct script_options *ret)
 {
     AUTO(text) struct text taken = TEXT_INIT;
     for (size_t i = 0; i < sizeof variables / sizeof *variables; i++) {
@@ -41,7 +41,7 @@ char *command_take_variables(const char *prefix, struct script_options *ret)
         auto_free char *word =
             text_fmt("--%s%s%s", variables[i].option, variables[i].flag ? "" : "=",
                      variables[i].flag || !value ? "" : value);
-        if (!value || (!variables[i].flag && !value[0]) || sbatch_is_said(ret, word))
+        if (!value || (!variables[i].flag && !value[0]) || sbatch_is_given(ret, word))
             continue;
         script_options_add(ret, 0, take_ptr(word));
         text_addf(&taken, "%s%s=%.64s", taken.len ? " " : "", name, value);

@@ -6,16 +6,16 @@
 #include "cmd/slurm/command.h"
 #include "core/job/array.h"
 
-void jobs_done(struct jobs *l)
+void jobs_done(struct job_query *l)
 {
     for (size_t i = 0; i < l->count; i++)
         job_view_done(&l->list[i]);
     free(l->list);
-    *l = (struct jobs){ .list = NULL };
+    *l = (struct job_query){ .list = NULL };
 }
 
 /* Its place by number: lists come in that order, so it is nearly always the last. */
-static void add(struct jobs *l, struct job_view *take)
+static void add(struct job_query *l, struct job_view *take)
 {
     size_t at = l->count;
     while (at > 0 && l->list[at - 1].id > take->id)
@@ -36,9 +36,9 @@ static void add(struct jobs *l, struct job_view *take)
  * Puts those of `more` between them, which are in order, too: of what ended there may be as many as of
  * what waits, and each has a lower number. One that is in both is as `more` has it.
  */
-static void merge(struct jobs *l, struct jobs *more)
+static void merge(struct job_query *l, struct job_query *more)
 {
-    struct jobs all = { .list = NULL, .older = l->older, .details = l->details };
+    struct job_query all = { .list = NULL, .older = l->older, .details = l->details };
     size_t i = 0, k = 0;
     ARRAY_ROOM(all.list, all.alloc, l->count + more->count + 1);
     while (i < l->count || k < more->count) {
@@ -49,14 +49,14 @@ static void merge(struct jobs *l, struct jobs *more)
     }
     free(l->list);
     free(more->list);
-    *more = (struct jobs){ .list = NULL };
+    *more = (struct job_query){ .list = NULL };
     *l = all;
 }
 
-int jobs_add_found(struct client *c, const struct job_filter *filter, struct jobs *ret,
-                   struct err *e)
+int jobs_add_by_filter(struct client *c, const struct job_filter *filter, struct job_query *ret,
+                       struct err *e)
 {
-    struct jobs found = { .list = NULL };
+    struct job_query found = { .list = NULL };
     struct job_filter f = *filter;
     f.details = ret->details;
     int more = 1;
@@ -72,8 +72,7 @@ int jobs_add_found(struct client *c, const struct job_filter *filter, struct job
     return more;
 }
 
-int jobs_parse_one(const char *word, size_t len, uint64_t *ret_id, char **ret_indices,
-                   struct err *e)
+int jobs_parse_id(const char *word, size_t len, uint64_t *ret_id, char **ret_indices, struct err *e)
 {
     auto_free char *id = text_fmt("%.*s", (int)len, word);
     AUTO(job_array) struct job_array a = { .indices = NULL };
@@ -96,7 +95,7 @@ int jobs_parse_one(const char *word, size_t len, uint64_t *ret_id, char **ret_in
 
 /* All of an array that is in the list of jobs, which is much faster than one by one. */
 static int add_listed(struct client *c, const struct job_view *first, size_t count, bool fold,
-                      struct jobs *ret, struct err *e)
+                      struct job_query *ret, struct err *e)
 {
     static const uint32_t both[] = { 0, JOB_STATES_ENDED }; /* those that have not ended first */
     int r = 0;
@@ -108,7 +107,7 @@ static int add_listed(struct client *c, const struct job_view *first, size_t cou
                                 .has_uid = true,
                                 .uid = first->uid,
                                 .states = both[i] };
-        struct jobs found = { .list = NULL };
+        struct job_query found = { .list = NULL };
         for (r = 1; r > 0;) {
             struct job_list page = { .jobs = NULL };
             r = client_jobs(c, &f, &page, e);
@@ -124,7 +123,7 @@ static int add_listed(struct client *c, const struct job_view *first, size_t cou
     return r;
 }
 
-static bool has(const struct jobs *l, uint64_t id)
+static bool has(const struct job_query *l, uint64_t id)
 {
     size_t from = 0, to = l->count;
     while (from < to) {
@@ -139,7 +138,7 @@ static bool has(const struct jobs *l, uint64_t id)
 
 /* Tasks of an array. Of a long list those that ended long ago are missing. */
 static int add_tasks(struct client *c, const struct job_view *first, const char *indices, bool fold,
-                     struct jobs *ret, struct err *e)
+                     struct job_query *ret, struct err *e)
 {
     AUTO(job_array) struct job_array all = { .indices = NULL };
     AUTO(job_array) struct job_array some = { .indices = NULL };
@@ -163,7 +162,7 @@ static int add_tasks(struct client *c, const struct job_view *first, const char 
 }
 
 static int add_named(struct client *c, uint64_t id, const char *indices, bool fold,
-                     struct jobs *ret, struct err *e)
+                     struct job_query *ret, struct err *e)
 {
     struct job_view v = { .id = 0 };
     int r = client_job(c, id, &v, e);
@@ -182,7 +181,8 @@ static int add_named(struct client *c, uint64_t id, const char *indices, bool fo
     return 0;
 }
 
-int jobs_add_named(struct client *c, const char *words, bool fold, struct jobs *ret, struct err *e)
+int jobs_add_by_id(struct client *c, const char *words, bool fold, struct job_query *ret,
+                   struct err *e)
 {
     int missing = 0;
     for (const char *p = words; *p;) {
@@ -192,7 +192,7 @@ int jobs_add_named(struct client *c, const char *words, bool fold, struct jobs *
         for (bool inside = false; p[len] && (inside || p[len] != ','); len++)
             inside = p[len] == '[' || (inside && p[len] != ']');
         if (len) {
-            int r = jobs_parse_one(p, len, &id, &indices, e);
+            int r = jobs_parse_id(p, len, &id, &indices, e);
             if (r == 0)
                 r = add_named(c, id, indices, fold, ret, e);
             if (r < 0 && r != -ENOENT)
@@ -204,7 +204,7 @@ int jobs_add_named(struct client *c, const char *words, bool fold, struct jobs *
     return missing;
 }
 
-void jobs_keep(struct jobs *l, bool (*keep)(const struct job_view *v, const void *arg),
+void jobs_keep(struct job_query *l, bool (*keep)(const struct job_view *v, const void *arg),
                const void *arg)
 {
     size_t kept = 0;
@@ -225,7 +225,7 @@ struct slurm_job jobs_row(const struct job_view *v, int64_t now_wall_us)
 }
 
 struct told {
-    const struct jobs *jobs;
+    const struct job_query *jobs;
     size_t count;
     int64_t now_wall_us;
     json_t *(*make)(const struct slurm_job *row);
@@ -240,7 +240,7 @@ static json_t *tell_next(void *arg)
     return t->make(&row);
 }
 
-int jobs_print_json(const struct jobs *l, int64_t now_wall_us, json_t *take_answer,
+int jobs_print_json(const struct job_query *l, int64_t now_wall_us, json_t *take_answer,
                     json_t *(*make)(const struct slurm_job *row))
 {
     struct told t = { .jobs = l, .now_wall_us = now_wall_us, .make = make };
@@ -266,7 +266,7 @@ static void join(struct job_view *v, const struct job_view *more)
     add_indices(&all, more);
     if (job_array_parse(all.buf, &a, NULL) < 0)
         return;
-    job_array_add_words(&words, a.indices, a.count);
+    job_array_add_text(&words, a.indices, a.count);
     (void)json_object_set_new(v->json, "joined", json_string(words.buf)); /* which owns its texts */
     v->indices = json_string_value(json_object_get(v->json, "joined"));
 }
@@ -276,7 +276,7 @@ static bool is_new_task(const struct job_view *v)
     return v->array_id && v->state == JOB_PENDING && !v->attempt;
 }
 
-void jobs_join_waiting(struct jobs *l)
+void jobs_merge_pending_tasks(struct job_query *l)
 {
     size_t kept = 0;
     for (size_t i = 0; i < l->count; i++) {
@@ -306,13 +306,13 @@ bool jobs_list_has(const char *list, const char *word)
     return false;
 }
 
-bool jobs_are_of(const char *users, const struct job_view *v)
+bool jobs_match_user(const char *users, const struct job_view *v)
 {
     auto_free char *uid = text_fmt("%u", (unsigned)v->uid);
     return jobs_list_has(users, v->user) || jobs_list_has(users, uid);
 }
 
-void jobs_ask_user(const char *users, struct job_filter *ret)
+void jobs_filter_by_user(const char *users, struct job_filter *ret)
 {
     if (users && !strchr(users, ',') && strlen(users) < sizeof ret->user &&
         users[strspn(users, "0123456789")])

@@ -2,14 +2,14 @@
 
 #include "cmd/slurm/command.h"
 
-int node_ask(struct client *c, struct slurm_node *ret)
+int node_query(struct client *c, struct slurm_node *ret)
 {
-    struct inventory inv = { .cards = NULL };
+    struct inventory inv = { .gpus = NULL };
     struct daemon_view d = { .version = NULL };
     struct err e = ERR_INIT;
     int r = client_inventory(c, &inv, &e);
     if (r == 0)
-        r = client_daemon(c, &d, &e);
+        r = client_daemon_status(c, &d, &e);
     if (r == 0) {
         ret->host = command_host();
         ret->now_wall_us = clock_now().wall_us;

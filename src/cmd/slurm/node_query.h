@@ -8,6 +8,6 @@
 #include "slurm/format/columns.h"
 
 /* Fills `ret`, which is slurm_node_done's. 1: it was told why not. */
-int node_ask(struct client *c, struct slurm_node *ret);
+int node_query(struct client *c, struct slurm_node *ret);
 
 #endif

@@ -148,10 +148,10 @@ static int take(struct call *c, int key, int index)
         return slurm_states_parse(optarg, &c->states, &e) < 0 ? command_fail("%s", e.text) : 0;
     else if (key == '?')
         return command_usage();
-    else if (key == 'N' && command_is_here(optarg))
+    else if (key == 'N' && command_nodelist_has_host(optarg))
         c->here = true;
     else if (strchr("CFgiIkKrRNWx", key)) /* filters; the others ask for what is so anyway */
-        command_ignores(options, index, key);
+        command_warn_ignored(options, index, key);
     return 0;
 }
 
@@ -162,9 +162,10 @@ static int settle(struct call *c)
     int r = 0;
     c->to_wall_us = INT64_MAX;
     if (c->from || !c->jobs)
-        r = slurm_moment_parse(c->from ? c->from : "today", c->now_wall_us, &c->from_wall_us, &e);
+        r = slurm_timestamp_parse(c->from ? c->from : "today", c->now_wall_us, &c->from_wall_us,
+                                  &e);
     if (r == 0 && c->to && strcmp(c->to, "now") != 0)
-        r = slurm_moment_parse(c->to, c->now_wall_us, &c->to_wall_us, &e);
+        r = slurm_timestamp_parse(c->to, c->now_wall_us, &c->to_wall_us, &e);
     return r < 0 ? command_fail("%s", e.text) : 0;
 }
 
@@ -175,24 +176,24 @@ static bool is_wanted(const struct job_view *v, const void *arg)
     bool own = c->everybody || c->users || c->jobs || v->uid == getuid() || getuid() == 0;
     return own && (!c->here || v->start_wall_us) && v->submit_wall_us < c->to_wall_us &&
            (!v->end_wall_us || v->end_wall_us >= c->from_wall_us) &&
-           (!c->states || (c->states >> slurm_accounted(v) & 1)) &&
+           (!c->states || (c->states >> slurm_sacct_state(v) & 1)) &&
            jobs_list_has(c->names, v->name) && jobs_list_has(c->accounts, v->account) &&
-           jobs_list_has(c->qos, v->qos) && jobs_are_of(c->users, v);
+           jobs_list_has(c->qos, v->qos) && jobs_match_user(c->users, v);
 }
 
 /* Those that run come first: one that ends meanwhile is then found among the others. */
-static int find(struct client *client, const struct call *c, struct jobs *ret)
+static int find(struct client *client, const struct call *c, struct job_query *ret)
 {
     struct err e = ERR_INIT;
     struct job_filter f = { .has_uid = !c->everybody && !c->users && getuid() != 0,
                             .uid = getuid() };
-    int r = c->jobs ? jobs_add_named(client, c->jobs, false, ret, &e) : 0;
-    jobs_ask_user(c->users, &f);
+    int r = c->jobs ? jobs_add_by_id(client, c->jobs, false, ret, &e) : 0;
+    jobs_filter_by_user(c->users, &f);
     if (!c->jobs)
-        r = jobs_add_found(client, &f, ret, &e);
+        r = jobs_add_by_filter(client, &f, ret, &e);
     f.states = JOB_STATES_ENDED;
     if (!c->jobs && r == 0)
-        r = jobs_add_found(client, &f, ret, &e);
+        r = jobs_add_by_filter(client, &f, ret, &e);
     if (ret->older && ret->count && ret->list[0].end_wall_us > c->from_wall_us)
         command_note("only the newest %u jobs that ended are listed; for older ones: divvy history",
                      JOB_LIST_MAX);
@@ -203,36 +204,36 @@ static int list_fields(void)
 {
     AUTO(text) struct text t = TEXT_INIT;
     unsigned n = 0;
-    for (const struct slurm_field *f = slurm_account_fields; f->add; f = slurm_field_next(f))
+    for (const struct slurm_field *f = slurm_sacct_fields; f->add; f = slurm_field_next(f))
         text_addf(&t, "%-19s%s", f->name, ++n % 4 ? " " : "\n");
     text_add(&t, n % 4 ? "\n" : "");
     return command_print(&t);
 }
 
-static void add_rows(const struct slurm_form *form, const struct jobs *l, const struct call *c,
-                     struct text *t)
+static void add_rows(const struct slurm_format *form, const struct job_query *l,
+                     const struct call *c, struct text *t)
 {
     for (size_t i = 0; i < l->count; i++) {
         struct slurm_job row = jobs_row(&l->list[i], c->now_wall_us);
-        slurm_form_row(form, &row, t);
+        slurm_format_row(form, &row, t);
         row.batch = true;
         if (!c->alone && row.v->start_wall_us)
-            slurm_form_row(form, &row, t);
+            slurm_format_row(form, &row, t);
     }
 }
 
 static json_t *with_steps(const struct slurm_job *row)
 {
-    return slurm_json_accounted(row, true);
+    return slurm_json_sacct_job(row, true);
 }
 
 static json_t *without_steps(const struct slurm_job *row)
 {
-    return slurm_json_accounted(row, false);
+    return slurm_json_sacct_job(row, false);
 }
 
 /* Of the jobs that were named: the text that was submitted, where its caller may see it. */
-static int print_scripts(struct client *client, const struct jobs *l)
+static int print_scripts(struct client *client, const struct job_query *l)
 {
     AUTO(text) struct text t = TEXT_INIT;
     for (size_t i = 0; i < l->count; i++) {
@@ -252,12 +253,12 @@ static int print_scripts(struct client *client, const struct jobs *l)
 
 static int run(struct call *c)
 {
-    AUTO(slurm_form) struct slurm_form form = SLURM_FORM_INIT;
+    AUTO(slurm_format) struct slurm_format form = SLURM_FORMAT_INIT;
     AUTO(text) struct text unknown = TEXT_INIT;
     AUTO(text) struct text t = TEXT_INIT;
-    AUTO(jobs) struct jobs jobs = { .list = NULL };
+    AUTO(jobs) struct job_query jobs = { .list = NULL };
     const char *fields = c->fields ? c->fields : getenv("SACCT_FORMAT");
-    slurm_form_names(fields ? fields : USUAL, '%', slurm_account_fields, &form, &unknown);
+    slurm_format_parse_names(fields ? fields : USUAL, '%', slurm_sacct_fields, &form, &unknown);
     if (unknown.len)
         return command_fail("Invalid field requested: \"%s\"", unknown.buf);
     form.accounting = true;
@@ -268,18 +269,18 @@ static int run(struct call *c)
         return command_fail("--batch-script needs a job, as in: sacct -B -j 41");
     if (settle(c))
         return EXIT_FAILURE;
-    jobs.details = c->json || slurm_form_wants_details(&form);
+    jobs.details = c->json || slurm_format_wants_details(&form);
     AUTO_PTR(client_close) struct client *client = command_connect();
     if (!client || find(client, c, &jobs))
         return EXIT_FAILURE;
     jobs_keep(&jobs, is_wanted, c);
     if (c->json)
-        return jobs_print_json(&jobs, c->now_wall_us, slurm_json_answer(SLURM_JSON_ACCOUNTS),
+        return jobs_print_json(&jobs, c->now_wall_us, slurm_json_envelope(SLURM_JSON_ACCOUNTS),
                                c->alone ? without_steps : with_steps);
     if (c->scripts)
         return print_scripts(client, &jobs);
     if (!c->headless)
-        slurm_form_titles(&form, &t);
+        slurm_format_header(&form, &t);
     add_rows(&form, &jobs, c, &t);
     return command_print(&t);
 }

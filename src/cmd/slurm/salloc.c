@@ -119,7 +119,7 @@ static int take_options(struct call *c, int argc, char **argv)
     /* So that srun is there, whatever else was said. */
     script_options_add(&c->options, 0, text_dup("--nodes=1"));
     while (i < argc && argv[i][0] == '-' && strcmp(argv[i], "--") != 0) {
-        if (text_same(sbatch_flag(argv[i]), "test-only"))
+        if (text_same(sbatch_submit_flag(argv[i]), "test-only"))
             return command_fail("to check a job without running it: sbatch --test-only");
         if (strcmp(argv[i], "--no-shell") == 0)
             return command_fail("GPUs are given back when the command ends; to keep them: sbatch "
@@ -132,7 +132,7 @@ static int take_options(struct call *c, int argc, char **argv)
             i += (int)n;
             continue;
         }
-        n = sbatch_length(argv + i);
+        n = sbatch_option_arg_count(argv + i);
         if (!n || i + (int)n > argc)
             return command_fail(
                 n ? "option '%.64s' requires an argument" : "unrecognized option '%.64s'", argv[i]);
@@ -147,12 +147,12 @@ static int take_options(struct call *c, int argc, char **argv)
 static int run(struct call *c, const char *const *command, char **words)
 {
     static const char each[] = "--srun=each";
-    struct session s = { .verb = "run", .caller_name = command_user };
+    struct session s = { .subcommand = "run", .caller_name = command_user };
     AUTO(script_options) struct script_options ours = SCRIPT_OPTIONS_INIT;
     auto_free char *note = NULL;
     char **line = NULL;
     struct err e = ERR_INIT;
-    if (sbatch_words(command_name, &c->options, false, &ours, &note, &e) < 0)
+    if (sbatch_translate(command_name, &c->options, false, &ours, &note, &e) < 0)
         return command_fail("%s", e.text);
     if (note)
         command_note("%s", note);
@@ -168,8 +168,8 @@ static int run(struct call *c, const char *const *command, char **words)
         strv_add(&line, *command);
     for (; *words; words++)
         strv_add(&line, *words);
-    verb_speaker = command_name;
-    int status = verb_run(&s, (int)strv_count(line), line);
+    subcommand_message_prefix = command_name;
+    int status = subcommand_run(&s, (int)strv_count(line), line);
     strv_free(line);
     return status;
 }
@@ -177,7 +177,7 @@ static int run(struct call *c, const char *const *command, char **words)
 /* A process beside those of a job that runs already: `divvy attach`. */
 static int enter(const struct call *c, char **words)
 {
-    struct session s = { .verb = "attach", .caller_name = command_user };
+    struct session s = { .subcommand = "attach", .caller_name = command_user };
     char **line = NULL;
     strv_add(&line, "attach");
     if (!c->pty)
@@ -186,8 +186,8 @@ static int enter(const struct call *c, char **words)
     strv_add(&line, "--");
     for (; *words; words++)
         strv_add(&line, *words);
-    verb_speaker = command_name;
-    int status = verb_attach(&s, (int)strv_count(line), line);
+    subcommand_message_prefix = command_name;
+    int status = subcommand_attach(&s, (int)strv_count(line), line);
     strv_free(line);
     return status;
 }
@@ -214,8 +214,8 @@ int command_salloc(int argc, char **argv)
     int status = take_options(&c, argc, argv);
     if (!status && c.job)
         status = command_fail(JOBID " is for srun, as in: srun " JOBID "=%.64s --pty bash", c.job);
-    free(command_take_variables("SALLOC_", &c.options));
-    if (!sbatch_is_said(&c.options, name))
+    free(command_add_env_options("SALLOC_", &c.options));
+    if (!sbatch_is_given(&c.options, name))
         script_options_add(&c.options, 0, text_dup(name));
     if (!status)
         status = run(&c, begin, c.command < argc ? argv + c.command : usual);

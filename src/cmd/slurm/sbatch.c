@@ -34,7 +34,7 @@ struct call {
 
 static bool take_flag(struct call *c, const char *word)
 {
-    const char *name = sbatch_flag(word);
+    const char *name = sbatch_submit_flag(word);
     bool *flag = text_same(name, "parsable")    ? &c->parsable
                  : text_same(name, "wait")      ? &c->wait
                  : text_same(name, "test-only") ? &c->test_only
@@ -52,7 +52,7 @@ static void take_flags_of_script(struct call *c, const char *text)
     if (script_parse_sbatch("", text, strlen(text), &found, NULL) < 0)
         return;
     for (size_t i = 0; i < found.count; i++) {
-        size_t n = sbatch_length(found.argv + i);
+        size_t n = sbatch_option_arg_count(found.argv + i);
         (void)take_flag(c, found.argv[i]); /* or it is for the job */
         i += n == 2;
     }
@@ -87,9 +87,9 @@ static int take_options(struct call *c, int argc, char **argv)
         i += own;
         if (own)
             continue;
-        size_t n = sbatch_length(argv + i);
+        size_t n = sbatch_option_arg_count(argv + i);
         if (!n) {
-            auto_free char *why = sbatch_unknown(argv[i]);
+            auto_free char *why = sbatch_unknown_option_text(argv[i]);
             (void)command_fail("%s", why);
             return -1;
         }
@@ -110,7 +110,7 @@ static char *read_script(const struct call *c, const char *path)
     size_t len = 0;
     if (c->wrap)
         return text_fmt("#!/bin/sh\n# This script was created by sbatch --wrap.\n\n%s\n", c->wrap);
-    int r = typed_read(AT_FDCWD, path ? path : "/dev/stdin", SCRIPT_MAX, &text, &len, NULL);
+    int r = text_file_read(AT_FDCWD, path ? path : "/dev/stdin", SCRIPT_MAX, &text, &len, NULL);
     if (r == -EFBIG)
         (void)command_fail("%.200s has more than 256 KiB; call what is long from a short script",
                            path ? path : "the script");
@@ -176,7 +176,7 @@ static int submit(const struct call *c, const struct job_spec *spec)
     if (job.note && !c->quiet)
         command_note("%s", job.note);
     if (!c->quiet && spec->request.kind == REQUEST_NOTHING &&
-        job_words_want_gpu(spec->argv, spec->script))
+        job_seems_to_need_gpu(spec->argv, spec->script))
         command_note("job %" PRIu64 " runs without a GPU; for one: sbatch --gpus=1", job.id);
     if (c->parsable)
         text_addf(&t, "%" PRIu64 "\n", job.id);
@@ -201,7 +201,7 @@ static void name_whole(struct job_spec *spec)
 
 static int run(struct call *c, int argc, char **argv, int at)
 {
-    struct session s = { .verb = "submit", .caller_name = command_user };
+    struct session s = { .subcommand = "submit", .caller_name = command_user };
     AUTO(job_spec) struct job_spec spec = { .name = NULL };
     const char *path = !c->wrap && at < argc ? argv[at] : NULL;
     bool input = !path || strcmp(path, "/dev/stdin") == 0 || strcmp(path, "-") == 0;
@@ -217,7 +217,7 @@ static int run(struct call *c, int argc, char **argv, int at)
     struct submission job = { .command = at < argc ? argv + at : alone,
                               .text = text,
                               .slurm = &c->options };
-    verb_speaker = "sbatch";
+    subcommand_message_prefix = "sbatch";
     int status = submission_spec(&s, &job, true, &spec);
     if (status != STATUS_OK) {
         tell_variables(c);
@@ -241,7 +241,7 @@ int command_sbatch(int argc, char **argv)
     if (argc > 1 && (strcmp(argv[1], "--help") == 0 || strcmp(argv[1], "-h") == 0))
         return fputs(help, stdout) < 0;
     int at = take_options(&call, argc, argv);
-    call.variables = command_take_variables("SBATCH_", &call.options);
+    call.variables = command_add_env_options("SBATCH_", &call.options);
     call.wait |= getenv("SBATCH_WAIT") != NULL;
     if (at >= 0)
         status = run(&call, argc, argv, at);

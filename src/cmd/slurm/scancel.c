@@ -112,7 +112,7 @@ static int take(struct call *c, int key, int index)
         c->qos = optarg;
         return 0;
     case 'w':
-        c->here = command_is_here(optarg);
+        c->here = command_nodelist_has_host(optarg);
         return c->here ? 0 : refuse(key, index);
     case 'p':
         return text_same(optarg, SLURM_PARTITION) ? 0 : refuse(key, index);
@@ -139,12 +139,12 @@ static int send_signal(struct client *client, const struct call *c, uint64_t id,
     auto_free char *note = NULL;
     uint64_t number = 0;
     struct job_signal s = { .signal = c->signals ? c->signal.signal : SIGTERM,
-                            .to = c->full    ? WARNING_ALL
-                                  : c->batch ? WARNING_SHELL
-                                             : WARNING_PROGRAMS,
+                            .to = c->full    ? SIGNAL_TARGET_ALL
+                                  : c->batch ? SIGNAL_TARGET_SHELL
+                                             : SIGNAL_TARGET_PROGRAMS,
                             .step = JOB_SIGNAL_NO_STEP };
     if (step && strcmp(step, "batch") == 0)
-        s.to = WARNING_SHELL;
+        s.to = SIGNAL_TARGET_SHELL;
     else if (step && text_parse_u64(step, 0, INT32_MAX, "step", &number, e) < 0)
         return e->code;
     else if (step)
@@ -223,7 +223,7 @@ static int cancel_named(struct client *client, struct call *c, char **words)
             bool inside = false;
             for (end = p; *end && (inside || *end != ','); end++)
                 inside = *end == '[' || (inside && *end != ']');
-            if (jobs_parse_one(p, (size_t)(end - p), &id, &indices, &e) < 0)
+            if (jobs_parse_id(p, (size_t)(end - p), &id, &indices, &e) < 0)
                 return command_fail("%s", e.text);
             auto_free char *word = text_fmt("%.*s", (int)(end - p), p);
             const char *dot = strchr(word, '.');
@@ -238,29 +238,29 @@ static bool is_chosen(const struct job_view *v, const void *arg)
 {
     const struct call *c = arg;
     return (!c->states || (c->states >> v->state & 1)) && (!c->me || v->uid == getuid()) &&
-           (!c->here || v->start_wall_us) && jobs_are_of(c->user, v) &&
+           (!c->here || v->start_wall_us) && jobs_match_user(c->user, v) &&
            jobs_list_has(c->account, v->account) && jobs_list_has(c->name, v->name) &&
            jobs_list_has(c->qos, v->qos);
 }
 
 /* Of the numbers that were given, or of all. */
-static int find(struct client *client, const struct call *c, char **words, struct jobs *ret,
+static int find(struct client *client, const struct call *c, char **words, struct job_query *ret,
                 struct err *e)
 {
     struct job_filter f = { .has_uid = c->me || (!c->user && getuid() != 0),
                             .uid = getuid(),
                             .fold = true };
-    jobs_ask_user(c->user, &f); /* an operator may mean somebody else's */
-    int r = *words ? 0 : jobs_add_found(client, &f, ret, e);
+    jobs_filter_by_user(c->user, &f); /* an operator may mean somebody else's */
+    int r = *words ? 0 : jobs_add_by_filter(client, &f, ret, e);
     for (; *words && (r == 0 || r == -ENOENT); words++)
-        r = jobs_add_named(client, *words, true, ret, e);
+        r = jobs_add_by_id(client, *words, true, ret, e);
     return r == -ENOENT ? 0 : r;
 }
 
 /* Those that wait go first: the room of the others is not for them. */
 static int cancel_chosen(struct client *client, struct call *c, char **words)
 {
-    AUTO(jobs) struct jobs jobs = { .list = NULL };
+    AUTO(jobs) struct job_query jobs = { .list = NULL };
     struct err e = ERR_INIT;
     int status = EXIT_SUCCESS;
     if (find(client, c, words, &jobs, &e) < 0)

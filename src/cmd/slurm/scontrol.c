@@ -61,7 +61,7 @@ static int show_hostnames(const char *list)
     const char *own = getenv("SLURM_JOB_NODELIST");
     if (!list && !own)
         return command_fail("host list is empty");
-    (void)slurm_each_name(list ? list : own, print_name, &t); /* print_name never ends it */
+    (void)slurm_hostlist_for_each(list ? list : own, print_name, &t); /* print_name never ends it */
     return command_print(&t);
 }
 
@@ -80,12 +80,12 @@ static bool is_known(const struct job_view *v, const void *arg)
 {
     const int64_t *now_wall_us = arg;
     return !job_state_ended(v->state) ||
-           v->end_wall_us >= *now_wall_us - SLURM_KEEPS_S * CLOCK_SECOND;
+           v->end_wall_us >= *now_wall_us - SLURM_MIN_JOB_AGE_S * CLOCK_SECOND;
 }
 
 static int show_jobs(const struct call *c, const char *words)
 {
-    AUTO(jobs) struct jobs jobs = { .details = true };
+    AUTO(jobs) struct job_query jobs = { .details = true };
     AUTO(text) struct text t = TEXT_INIT;
     struct err e = ERR_INIT;
     struct job_filter all = { .fold = true };
@@ -93,8 +93,8 @@ static int show_jobs(const struct call *c, const char *words)
     AUTO_PTR(client_close) struct client *client = command_connect();
     if (!client)
         return EXIT_FAILURE;
-    int r = words ? jobs_add_named(client, words, true, &jobs, &e)
-                  : jobs_add_found(client, &all, &jobs, &e);
+    int r = words ? jobs_add_by_id(client, words, true, &jobs, &e)
+                  : jobs_add_by_filter(client, &all, &jobs, &e);
     if (r < 0 && r != -ENOENT)
         return command_fail("%s", e.text);
     jobs_keep(&jobs, is_known, &now_wall_us);
@@ -116,7 +116,7 @@ static int show_machine(const struct call *c, const char *what, const char *name
     AUTO(slurm_node) struct slurm_node node = SLURM_NODE_INIT;
     AUTO(text) struct text t = TEXT_INIT;
     AUTO_PTR(client_close) struct client *client = command_connect();
-    if (!client || node_ask(client, &node))
+    if (!client || node_query(client, &node))
         return EXIT_FAILURE;
     if (is(what, "config", 1)) {
         scontrol_add_config(&t, &node);
@@ -126,7 +126,7 @@ static int show_machine(const struct call *c, const char *what, const char *name
                                 name);
         scontrol_add_partition(&t, &node, c->one_line);
     } else {
-        if (name && !slurm_names_have(name, node.host))
+        if (name && !slurm_hostlist_has(name, node.host))
             return command_fail("Node %.64s not found; this one is %s", name, node.host);
         scontrol_add_node(&t, &node, c->one_line);
     }
@@ -180,9 +180,9 @@ static int act(const struct call *c, enum job_action what, char **words)
             p += strncasecmp(p, "JobId=", strlen("JobId=")) == 0 ? strlen("JobId=") : 0;
             for (end = p; *end && (inside || *end != ','); end++)
                 inside = *end == '[' || (inside && *end != ']');
-            int r = jobs_parse_one(p, (size_t)(end - p), &id, &indices, &e);
+            int r = jobs_parse_id(p, (size_t)(end - p), &id, &indices, &e);
             if (r == 0)
-                r = client_act(client, id, what, indices, &note, &e);
+                r = client_job_action(client, id, what, indices, &note, &e);
             bool done = r == 0 || (r == -EALREADY && what == JOB_ACTION_RELEASE);
             if (!done && !c->quiet)
                 (void)command_fail("%s%s%.*s", r == -ENOENT ? "Invalid job id specified" : e.text,
@@ -223,7 +223,7 @@ static int write_script(const struct call *c, char **words)
     if (!words[0] || !is(words[0], "batch_script", 5) || !words[1])
         return command_fail(
             "what can be written is a job's script: write batch_script ID [FILE|-]");
-    if (jobs_parse_one(words[1], strlen(words[1]), &id, &indices, &e) < 0)
+    if (jobs_parse_id(words[1], strlen(words[1]), &id, &indices, &e) < 0)
         return command_fail("%s", e.text);
     AUTO_PTR(client_close) struct client *client = command_connect();
     if (!client)
@@ -247,13 +247,13 @@ static int write_script(const struct call *c, char **words)
 }
 
 /* What Slurm can do with a job and Divvy cannot, and the way there is. */
-static int refuse(const char *verb, const char *id)
+static int refuse(const char *subcommand, const char *id)
 {
     id = id ? id : "ID";
-    if (is(verb, "top", 3))
+    if (is(subcommand, "top", 3))
         return command_fail("a job cannot be moved to the top; let your others start after it: "
                             "scontrol update JobId=OTHER Nice=100");
-    if (is(verb, "resume", 3))
+    if (is(subcommand, "resume", 3))
         return command_fail("no job is suspended here; one that is held: scontrol release %.64s",
                             id);
     return command_fail("a job cannot be suspended, because it would keep its GPU memory; to let "
@@ -264,7 +264,7 @@ static int refuse(const char *verb, const char *id)
 /* "jobname=train" of hold and release: all of the caller's that are called so. */
 static int act_on_named(const struct call *c, enum job_action what, const char *name)
 {
-    AUTO(jobs) struct jobs jobs = { .list = NULL };
+    AUTO(jobs) struct job_query jobs = { .list = NULL };
     struct err e = ERR_INIT;
     struct job_filter mine = {
         .has_uid = true, .uid = getuid(), .fold = true, .states = 1u << JOB_PENDING
@@ -274,7 +274,7 @@ static int act_on_named(const struct call *c, enum job_action what, const char *
     int status = EXIT_SUCCESS;
     if (!client)
         return EXIT_FAILURE;
-    if (jobs_add_found(client, &mine, &jobs, &e) < 0)
+    if (jobs_add_by_filter(client, &mine, &jobs, &e) < 0)
         return command_fail("%s", e.text);
     for (size_t i = 0; i < jobs.count; i++) {
         AUTO(text) struct text id = TEXT_INIT;
@@ -305,28 +305,28 @@ static int ping(void)
 
 static int run(const struct call *c, char **words)
 {
-    const char *verb = words[0];
-    if (is(verb, "show", 2))
+    const char *subcommand = words[0];
+    if (is(subcommand, "show", 2))
         return show(c, words + 1);
-    if (is(verb, "hold", 4) || is(verb, "uhold", 5))
+    if (is(subcommand, "hold", 4) || is(subcommand, "uhold", 5))
         return hold_or_release(c, JOB_ACTION_HOLD, words + 1);
-    if (is(verb, "release", 3))
+    if (is(subcommand, "release", 3))
         return hold_or_release(c, JOB_ACTION_RELEASE, words + 1);
-    if (is(verb, "requeuehold", 8))
+    if (is(subcommand, "requeuehold", 8))
         return act(c, JOB_ACTION_REQUEUE_HOLD, words + 1);
-    if (is(verb, "requeue", 3))
+    if (is(subcommand, "requeue", 3))
         return act(c, JOB_ACTION_REQUEUE, words + 1);
-    if (is(verb, "ping", 3))
+    if (is(subcommand, "ping", 3))
         return ping();
-    if (is(verb, "version", 4))
+    if (is(subcommand, "version", 4))
         return command_version();
-    if (is(verb, "update", 3))
+    if (is(subcommand, "update", 3))
         return scontrol_update(words + 1);
-    if (is(verb, "write", 5))
+    if (is(subcommand, "write", 5))
         return write_script(c, words + 1);
-    if (is(verb, "suspend", 2) || is(verb, "resume", 3) || is(verb, "top", 3))
-        return refuse(verb, words[1]);
-    return command_fail("invalid keyword: %.64s; scontrol --help lists what there is", verb);
+    if (is(subcommand, "suspend", 2) || is(subcommand, "resume", 3) || is(subcommand, "top", 3))
+        return refuse(subcommand, words[1]);
+    return command_fail("invalid keyword: %.64s; scontrol --help lists what there is", subcommand);
 }
 
 int command_scontrol(int argc, char **argv)

@@ -55,26 +55,27 @@ static void add_times(struct text *t, const struct slurm_job *j)
 {
     const struct job_view *v = j->v;
     text_add(t, "\n   RunTime=");
-    slurm_add_clock(t, slurm_ran_us(v, j->now_wall_us));
+    slurm_add_sacct_duration(t, slurm_elapsed_us(v, j->now_wall_us));
     text_add(t, " TimeLimit=");
     if (v->limit_us)
-        slurm_add_clock(t, v->limit_us);
+        slurm_add_sacct_duration(t, v->limit_us);
     else
         text_add(t, "UNLIMITED");
     text_add(t, " TimeMin=N/A\n   SubmitTime=");
-    slurm_add_moment(t, v->submit_wall_us, "Unknown");
+    slurm_add_timestamp(t, v->submit_wall_us, "Unknown");
     text_add(t, " EligibleTime=");
-    slurm_add_moment(t, slurm_eligible_us(v), "Unknown");
+    slurm_add_timestamp(t, slurm_eligible_us(v), "Unknown");
     text_add(t, "\n   AccrueTime=");
-    slurm_add_moment(t, v->submit_wall_us, "Unknown");
+    slurm_add_timestamp(t, v->submit_wall_us, "Unknown");
     text_add(t, "\n   StartTime=");
-    slurm_add_moment(t, v->start_wall_us ? v->start_wall_us : v->expected_start_wall_us, "Unknown");
+    slurm_add_timestamp(t, v->start_wall_us ? v->start_wall_us : v->expected_start_wall_us,
+                        "Unknown");
     text_add(t, " EndTime=");
-    slurm_add_moment(t, slurm_end_us(v), "Unknown");
+    slurm_add_timestamp(t, slurm_end_us(v), "Unknown");
     text_add(t, " Deadline=");
-    slurm_add_moment(t, v->deadline_wall_us, "N/A");
+    slurm_add_timestamp(t, v->deadline_wall_us, "N/A");
     text_add(t, "\n   SuspendTime=None SecsPreSuspend=0 LastSchedEval=");
-    slurm_add_moment(t, v->start_wall_us ? v->start_wall_us : j->now_wall_us, "Unknown");
+    slurm_add_timestamp(t, v->start_wall_us ? v->start_wall_us : j->now_wall_us, "Unknown");
     text_add(t, " Scheduler=Main");
 }
 
@@ -157,7 +158,7 @@ void scontrol_add_node(struct text *t, const struct slurm_node *n, bool one_line
               " CPUEfctv=%" PRIu64 " CPUTot=%" PRIu64 " CPULoad=N/A\n   AvailableFeatures=(null)"
               "\n   ActiveFeatures=(null)\n   Gres=%s\n   NodeAddr=%s NodeHostName=%s Version=%s",
               n->host, used, cpus, cpus, n->gres.len ? n->gres.buf : "(null)", n->host, n->host,
-              SLURM_VERSION_LIKE);
+              SLURM_EMULATED_VERSION);
     text_addf(&r,
               "\n   RealMemory=%" PRIu64 " AllocMem=%" PRIu64 " FreeMem=%" PRIu64
               " Sockets=%" PRIu64
@@ -193,7 +194,7 @@ void scontrol_add_partition(struct text *t, const struct slurm_node *n, bool one
 void scontrol_add_config(struct text *t, const struct slurm_node *n)
 {
     auto_free char *max = text_fmt("%u", JOB_ARRAY_TASKS_MAX + 1);
-    auto_free char *keeps = text_fmt("%d sec", SLURM_KEEPS_S);
+    auto_free char *keeps = text_fmt("%d sec", SLURM_MIN_JOB_AGE_S);
     const struct {
         const char *key, *value;
     } lines[] = {
@@ -202,11 +203,11 @@ void scontrol_add_config(struct text *t, const struct slurm_node *n)
         { "MaxArraySize", max },
         { "MinJobAge", keeps },
         { "SelectType", "select/cons_tres" },
-        { "SLURM_VERSION", SLURM_VERSION_LIKE },
+        { "SLURM_VERSION", SLURM_EMULATED_VERSION },
         { "SlurmctldHost[0]", n->host },
     };
     text_add(t, "Configuration data as of ");
-    slurm_add_moment(t, n->now_wall_us, "Unknown");
+    slurm_add_timestamp(t, n->now_wall_us, "Unknown");
     text_add(t, "\n");
     for (size_t i = 0; i < sizeof lines / sizeof *lines; i++)
         text_addf(t, "%-23s = %s\n", lines[i].key, lines[i].value);

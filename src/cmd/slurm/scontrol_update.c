@@ -69,7 +69,7 @@ static size_t find(const char *word, size_t len)
 static int take_away(struct update *u, size_t at)
 {
     auto_free char *word = text_fmt("--%s", keys[at].option);
-    const char *ours = sbatch_nearest(word);
+    const char *ours = sbatch_suggest_divvy_option(word);
     if (!ours)
         return command_fail("%s needs a value", keys[at].key);
     script_options_add(&u->ours, 0, text_fmt("--%s=none", ours));
@@ -127,14 +127,15 @@ static int translate(struct update *u)
     AUTO(script_options) struct script_options more = SCRIPT_OPTIONS_INIT;
     auto_free char *note = NULL;
     struct err e = ERR_INIT;
-    if (sbatch_words("scontrol", &u->said, false, &more, &note, &e) < 0)
+    if (sbatch_translate("scontrol", &u->said, false, &more, &note, &e) < 0)
         return command_fail("%s", e.text);
     for (size_t i = 0; i < more.count; i++)
         if (!is_for_scripts(more.argv[i]))
             script_options_add(&u->ours, 0, text_dup(more.argv[i]));
     if (note)
         command_note("%s", note);
-    if (job_option_words(NULL, u->ours.argv, u->ours.lines, u->ours.count, &u->options, &e) < 0)
+    if (job_options_parse_directives(NULL, u->ours.argv, u->ours.lines, u->ours.count, &u->options,
+                                     &e) < 0)
         return command_fail("%s", e.text);
     return 0;
 }
@@ -149,7 +150,7 @@ static int update_one(struct client *c, const struct update *u, uint64_t id)
     int64_t limit_us = v.limit_us;
     job_view_done(&v);
     if (r == 0)
-        r = change_make(&u->options, limit_us, &change, &e);
+        r = change_from_options(&u->options, limit_us, &change, &e);
     if (r == 0 && json_object_size(change))
         r = client_change(c, id, change, &note, &e);
     if (r < 0)
@@ -168,7 +169,7 @@ static int update_all(const struct update *u)
         struct err e = ERR_INIT;
         auto_free char *indices = NULL;
         uint64_t id = 0;
-        if (jobs_parse_one(p, strcspn(p, ","), &id, &indices, &e) < 0)
+        if (jobs_parse_id(p, strcspn(p, ","), &id, &indices, &e) < 0)
             return command_fail("%s", e.text);
         if (indices)
             return command_fail("the tasks of an array are changed together: JobId=%" PRIu64, id);

@@ -78,7 +78,7 @@ static int take(struct call *c, int key, int index)
     case 'p':
     case 'M':
     case 'i':
-        command_ignores(options, index, key);
+        command_warn_ignored(options, index, key);
         return 0;
     default:
         return 0; /* it is so anyway */
@@ -103,7 +103,7 @@ static const char *format_of(const struct call *c)
 /* Nothing is down here while this answers, and no reason is given. */
 static bool is_shown(const struct call *c, const struct slurm_node *n)
 {
-    return !c->reasons && !c->dead && (!c->nodes || slurm_names_have(c->nodes, n->host)) &&
+    return !c->reasons && !c->dead && (!c->nodes || slurm_hostlist_has(c->nodes, n->host)) &&
            (!c->states || slurm_list_has(c->states, slurm_node_state(n, true)) ||
             slurm_list_has(c->states, slurm_node_state(n, false)));
 }
@@ -120,13 +120,13 @@ static json_t *next_json(void *arg)
 static int print_json(const struct call *c, const struct slurm_node *n)
 {
     n = is_shown(c, n) ? n : NULL;
-    return command_print_list(slurm_json_answer(SLURM_JSON_NODES), next_json, &n);
+    return command_print_list(slurm_json_envelope(SLURM_JSON_NODES), next_json, &n);
 }
 
 int command_sinfo(int argc, char **argv)
 {
     struct call call = { .format = getenv("SINFO_FORMAT") };
-    AUTO(slurm_form) struct slurm_form form = SLURM_FORM_INIT;
+    AUTO(slurm_format) struct slurm_format form = SLURM_FORMAT_INIT;
     AUTO(slurm_node) struct slurm_node node = SLURM_NODE_INIT;
     AUTO(text) struct text unknown = TEXT_INIT;
     AUTO(text) struct text t = TEXT_INIT;
@@ -144,22 +144,22 @@ int command_sinfo(int argc, char **argv)
             return EXIT_FAILURE;
     }
     if (call.fields)
-        slurm_form_names(call.fields, ':', slurm_node_fields, &form, &unknown);
+        slurm_format_parse_names(call.fields, ':', slurm_sinfo_fields, &form, &unknown);
     else
-        slurm_form_letters(format_of(&call), slurm_node_fields, &form, &unknown);
+        slurm_format_parse_letters(format_of(&call), slurm_sinfo_fields, &form, &unknown);
     if (unknown.len)
         (void)command_fail("Invalid node format specification: %s",
                            unknown.buf); /* the others are */
     AUTO_PTR(client_close) struct client *client = command_connect();
-    if (!client || node_ask(client, &node))
+    if (!client || node_query(client, &node))
         return EXIT_FAILURE;
     if (call.json)
         return print_json(&call, &node);
     if (call.is_long && !call.headless)
         slurm_add_date(&t, node.now_wall_us);
     if (!call.headless)
-        slurm_form_titles(&form, &t);
+        slurm_format_header(&form, &t);
     if (is_shown(&call, &node))
-        slurm_form_row(&form, &node, &t);
+        slurm_format_row(&form, &node, &t);
     return command_print(&t);
 }

@@ -138,19 +138,19 @@ static int take(struct call *c, int key, int index)
     case '?':
         return command_usage();
     case 'w':
-        if (command_is_here(optarg)) {
+        if (command_nodelist_has_host(optarg)) {
             c->here = true;
             return 0;
         }
         __attribute__((fallthrough));
     default:
-        command_ignores(options, index, key);
+        command_warn_ignored(options, index, key);
         return 0;
     }
 }
 
 /* Such a one has no jobs, and the list is empty. */
-static void name_strangers(const char *users)
+static void name_unmanaged(const char *users)
 {
     for (const char *p = users ? users : ""; *p;) {
         size_t len = strcspn(p, ",");
@@ -166,21 +166,21 @@ static bool is_wanted(const struct job_view *v, const void *arg)
 {
     const struct call *c = arg;
     bool ended = job_state_ended(v->state);
-    if (ended && v->end_wall_us < c->now_wall_us - SLURM_KEEPS_S * CLOCK_SECOND)
+    if (ended && v->end_wall_us < c->now_wall_us - SLURM_MIN_JOB_AGE_S * CLOCK_SECOND)
         return false;
     if (c->states ? !(c->states >> v->state & 1) : ended)
         return false;
     return (!c->me || v->uid == getuid()) && (!c->here || v->start_wall_us) &&
            jobs_list_has(c->accounts, v->account) && jobs_list_has(c->names, v->name) &&
-           jobs_list_has(c->qos, v->qos) && jobs_are_of(c->users, v);
+           jobs_list_has(c->qos, v->qos) && jobs_match_user(c->users, v);
 }
 
-static int find(struct client *client, const struct call *c, struct jobs *ret)
+static int find(struct client *client, const struct call *c, struct job_query *ret)
 {
     struct err e = ERR_INIT;
     struct job_filter f = { .has_uid = c->me, .uid = getuid(), .fold = !c->each };
     if (c->jobs) {
-        int r = jobs_add_named(client, c->jobs, !c->each, ret, &e);
+        int r = jobs_add_by_id(client, c->jobs, !c->each, ret, &e);
         /* Several of them are looked for in the list of all, where it does not matter. */
         if (r == -ENOENT && !strchr(c->jobs, ',')) {
             (void)fputs("slurm_load_jobs error: Invalid job id specified\n", stderr);
@@ -188,54 +188,54 @@ static int find(struct client *client, const struct call *c, struct jobs *ret)
         }
         return r < 0 && r != -ENOENT ? command_fail("%s", e.text) : 0;
     }
-    jobs_ask_user(c->users, &f);
-    int r = jobs_add_found(client, &f, ret, &e);
+    jobs_filter_by_user(c->users, &f);
+    int r = jobs_add_by_filter(client, &f, ret, &e);
     f.states = c->states & JOB_STATES_ENDED;
     if (r == 0 && f.states)
-        r = jobs_add_found(client, &f, ret, &e);
+        r = jobs_add_by_filter(client, &f, ret, &e);
     return r < 0 ? command_fail("%s", e.text) : 0;
 }
 
 /* Those that wait come first, where no order was asked for. */
-static void add_rows(const struct slurm_form *form, const struct jobs *l, const struct call *c,
-                     struct text *t)
+static void add_rows(const struct slurm_format *form, const struct job_query *l,
+                     const struct call *c, struct text *t)
 {
     for (int waiting = 1; waiting >= 0; waiting--)
         for (size_t i = 0; i < l->count; i++) {
             struct slurm_job row = jobs_row(&l->list[i], c->now_wall_us);
             if (c->order ? waiting : (row.v->state == JOB_PENDING) == waiting)
-                slurm_form_row(form, &row, t);
+                slurm_format_row(form, &row, t);
         }
 }
 
-static int show(struct client *client, struct call *c, const struct slurm_form *form)
+static int show(struct client *client, struct call *c, const struct slurm_format *form)
 {
     AUTO(text) struct text t = TEXT_INIT;
-    AUTO(jobs) struct jobs jobs = { .list = NULL };
-    bool files = slurm_form_has(form, "StdOut") || slurm_form_has(form, "StdErr");
-    jobs.details = c->json || slurm_form_wants_details(form);
+    AUTO(jobs) struct job_query jobs = { .list = NULL };
+    bool files = slurm_format_has(form, "StdOut") || slurm_format_has(form, "StdErr");
+    jobs.details = c->json || slurm_format_wants_details(form);
     c->each |= files; /* each task has its own */
     c->now_wall_us = clock_now().wall_us;
     if (find(client, c, &jobs))
         return EXIT_FAILURE;
     jobs_keep(&jobs, is_wanted, c);
     if (!c->each)
-        jobs_join_waiting(&jobs);
+        jobs_merge_pending_tasks(&jobs);
     if (c->order)
-        slurm_order(jobs.list, jobs.count, c->order, c->now_wall_us);
+        slurm_sort_jobs(jobs.list, jobs.count, c->order, c->now_wall_us);
     if (c->json)
-        return jobs_print_json(&jobs, c->now_wall_us, slurm_json_answer(SLURM_JSON_JOBS),
+        return jobs_print_json(&jobs, c->now_wall_us, slurm_json_envelope(SLURM_JSON_JOBS),
                                slurm_json_job);
     if (c->dated && !c->headless)
         slurm_add_date(&t, c->now_wall_us);
     if (!c->headless)
-        slurm_form_titles(form, &t);
+        slurm_format_header(form, &t);
     add_rows(form, &jobs, c, &t);
     return command_print(&t);
 }
 
 /* Until it is ended, or nobody reads it any more. */
-static int repeat(struct client *client, struct call *c, const struct slurm_form *form)
+static int repeat(struct client *client, struct call *c, const struct slurm_format *form)
 {
     int status = show(client, c, form);
     while (c->every_s && !status && puts("") != EOF) {
@@ -248,7 +248,7 @@ static int repeat(struct client *client, struct call *c, const struct slurm_form
 int command_squeue(int argc, char **argv)
 {
     struct call call = { .format = getenv("SQUEUE_FORMAT"), .order = getenv("SQUEUE_SORT") };
-    AUTO(slurm_form) struct slurm_form form = SLURM_FORM_INIT;
+    AUTO(slurm_format) struct slurm_format form = SLURM_FORMAT_INIT;
     AUTO(text) struct text unknown = TEXT_INIT;
     int index = -1;
     for (int key; (key = getopt_long(argc, argv, "ho:O:t:u:A:j:n:rlap:q:w:M:S:R:L:i:s::vVP",
@@ -264,13 +264,14 @@ int command_squeue(int argc, char **argv)
     if (optind < argc)
         return command_fail("Unrecognized option: %.64s", argv[optind]);
     if (call.fields)
-        slurm_form_names(call.fields, ':', slurm_queue_fields, &form, &unknown);
+        slurm_format_parse_names(call.fields, ':', slurm_squeue_fields, &form, &unknown);
     else
-        slurm_form_letters(call.format ? call.format : USUAL, slurm_queue_fields, &form, &unknown);
+        slurm_format_parse_letters(call.format ? call.format : USUAL, slurm_squeue_fields, &form,
+                                   &unknown);
     if (unknown.len)
         (void)command_fail("Invalid job format specification: %s",
                            unknown.buf); /* the others are */
-    name_strangers(call.users);
+    name_unmanaged(call.users);
     AUTO_PTR(client_close) struct client *client = command_connect();
     return client ? repeat(client, &call, &form) : EXIT_FAILURE;
 }

@@ -15,10 +15,10 @@ struct call {
 };
 
 static int make_form(const struct call *c, const char *usual, const struct slurm_field *fields,
-                     struct slurm_form *ret)
+                     struct slurm_format *ret)
 {
     AUTO(text) struct text unknown = TEXT_INIT;
-    slurm_form_names(c->fields ? c->fields : usual, '%', fields, ret, &unknown);
+    slurm_format_parse_names(c->fields ? c->fields : usual, '%', fields, ret, &unknown);
     if (unknown.len)
         return command_fail("Invalid field requested: \"%s\"", unknown.buf);
     ret->accounting = true;
@@ -27,13 +27,13 @@ static int make_form(const struct call *c, const char *usual, const struct slurm
     return 0;
 }
 
-static int ask(struct share_view *ret)
+static int ask(struct fairshare_report *ret)
 {
     struct err e = ERR_INIT;
     AUTO_PTR(client_close) struct client *client = command_connect();
     if (!client)
         return EXIT_FAILURE;
-    return client_shares(client, ret, &e) < 0 ? command_fail("%s", e.text) : 0;
+    return client_fairshare(client, ret, &e) < 0 ? command_fail("%s", e.text) : 0;
 }
 
 /* ---- sshare ---- */
@@ -61,21 +61,21 @@ static const char share_help[] =
 
 static int print_shares(const struct call *c)
 {
-    AUTO(slurm_form) struct slurm_form form = SLURM_FORM_INIT;
-    AUTO(share_view) struct share_view v = { .rows = NULL };
+    AUTO(slurm_format) struct slurm_format form = SLURM_FORMAT_INIT;
+    AUTO(fairshare_report) struct fairshare_report v = { .rows = NULL };
     AUTO(text) struct text t = TEXT_INIT;
     if (make_form(c, "Account,User,RawShares,NormShares,RawUsage,EffectvUsage,FairShare",
-                  slurm_share_fields, &form) ||
+                  slurm_sshare_fields, &form) ||
         ask(&v))
         return EXIT_FAILURE;
     if (!c->headless)
-        slurm_form_titles(&form, &t);
+        slurm_format_header(&form, &t);
     for (size_t i = 0; i < v.count; i++) {
         const char *user = v.rows[i].user ? v.rows[i].user : "";
-        struct slurm_share row = { .row = &v.rows[i], .user = user };
+        struct slurm_fairshare_row row = { .row = &v.rows[i], .user = user };
         if ((user[0] ? jobs_list_has(c->users, user) : !c->own) &&
             jobs_list_has(c->accounts, v.rows[i].account))
-            slurm_form_row(&form, &row, &t);
+            slurm_format_row(&form, &row, &t);
     }
     return command_print(&t);
 }
@@ -155,23 +155,26 @@ static void take_word(struct call *c, const char *word, bool of_users)
  * Whom an account lets in is decided when he submits, and may be a group's matter: so of a user
  * who is named all accounts are listed.
  */
-static void add_members(const struct call *c, const struct slurm_form *form,
-                        const struct share_view *v, bool of_users, struct text *t)
+static void add_members(const struct call *c, const struct slurm_format *form,
+                        const struct fairshare_report *v, bool of_users, struct text *t)
 {
     for (size_t i = 0; i < v->count; i++) {
-        const struct share_row *r = &v->rows[i];
+        const struct fairshare_row *r = &v->rows[i];
         bool named = of_users && c->users;
-        struct slurm_share row = { .row = r, .user = named ? c->users : r->user ? r->user : "" };
+        struct slurm_fairshare_row row = { .row = r,
+                                           .user = named     ? c->users
+                                                   : r->user ? r->user
+                                                             : "" };
         if ((of_users && !named ? r->user != NULL : !r->user) &&
             jobs_list_has(c->accounts, r->account))
-            slurm_form_row(form, &row, t);
+            slurm_format_row(form, &row, t);
     }
 }
 
 static int show(struct call *c, const char *what, char **words)
 {
-    AUTO(slurm_form) struct slurm_form form = SLURM_FORM_INIT;
-    AUTO(share_view) struct share_view v = { .rows = NULL };
+    AUTO(slurm_format) struct slurm_format form = SLURM_FORMAT_INIT;
+    AUTO(fairshare_report) struct fairshare_report v = { .rows = NULL };
     AUTO(text) struct text t = TEXT_INIT;
     bool of_users = strncasecmp(what, "user", 4) == 0 || strncasecmp(what, "assoc", 5) == 0;
     if (!of_users && strncasecmp(what, "account", 4) != 0)
@@ -182,10 +185,10 @@ static int show(struct call *c, const char *what, char **words)
     const char *usual = !of_users        ? "Account,Descr,Org"
                         : what[0] == 'u' ? "User,DefaultAccount,AdminLevel"
                                          : "Cluster,Account,User,Share,QOS";
-    if (make_form(c, usual, slurm_member_fields, &form) || ask(&v))
+    if (make_form(c, usual, slurm_sacctmgr_fields, &form) || ask(&v))
         return EXIT_FAILURE;
     if (!c->headless)
-        slurm_form_titles(&form, &t);
+        slurm_format_header(&form, &t);
     add_members(c, &form, &v, of_users, &t);
     return command_print(&t);
 }
@@ -204,10 +207,11 @@ int command_sacctmgr(int argc, char **argv)
         c.parsable |= key == 'p' || key == 'P';
         c.ends |= key == 'p';
     }
-    const char *verb = optind < argc ? argv[optind] : "";
-    if (optind + 1 < argc && (strcasecmp(verb, "show") == 0 || strcasecmp(verb, "list") == 0))
+    const char *subcommand = optind < argc ? argv[optind] : "";
+    if (optind + 1 < argc &&
+        (strcasecmp(subcommand, "show") == 0 || strcasecmp(subcommand, "list") == 0))
         return show(&c, argv[optind + 1], argv + optind + 2);
-    if (verb[0] && optind + 1 < argc)
+    if (subcommand[0] && optind + 1 < argc)
         return command_fail("accounts are changed in /etc/divvy/divvy.yaml, under accounts:");
     (void)fputs(manager_help, stderr);
     return EXIT_FAILURE;

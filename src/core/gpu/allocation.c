@@ -10,40 +10,42 @@
 #include "core/gpu/gpu_address.h"
 #include "core/gpu/gpu_request.h"
 
-static struct part part_on(const struct card *c, enum part_kind kind)
+static struct allocation part_on(const struct gpu *c, enum allocation_kind kind)
 {
-    struct part p = {
+    struct allocation p = {
         .kind = kind, .ordinal = c->ordinal, .gi = NOT_AN_INSTANCE, .ci = NOT_AN_INSTANCE
     };
-    memcpy(p.card_uuid, c->uuid, sizeof p.card_uuid);
+    memcpy(p.gpu_uuid, c->uuid, sizeof p.gpu_uuid);
     return p;
 }
 
-struct part part_of_card(const struct card *c)
+struct allocation allocation_of_gpu(const struct gpu *c)
 {
-    struct part p = part_on(c, PART_CARD);
+    struct allocation p = part_on(c, ALLOCATION_GPU);
     memcpy(p.uuid, c->uuid, sizeof p.uuid);
     p.compute_ppm = p.mem_ppm = PPM;
     return p;
 }
 
-struct part part_to_cut(const struct card *c, const struct profile *profile, uint32_t start,
-                        uint32_t units)
+struct allocation allocation_of_planned_slice(const struct gpu *c, const struct profile *profile,
+                                              uint32_t start, uint32_t units)
 {
-    struct part p = part_on(c, PART_SLICE);
+    struct allocation p = part_on(c, ALLOCATION_SLICE);
     p.profile_id = profile->id;
     memcpy(p.profile, profile->name, sizeof p.profile);
     p.start = start;
     p.units = units;
-    p.compute_ppm = profile_compute_ppm(&c->board, profile);
-    p.mem_ppm = profile_mem_ppm(&c->board, profile);
+    p.compute_ppm = profile_compute_ppm(&c->gpu_model, profile);
+    p.mem_ppm = profile_mem_ppm(&c->gpu_model, profile);
     return p;
 }
 
-struct part part_of_slice(const struct card *c, const struct slice *s, uint64_t generation)
+struct allocation allocation_of_slice(const struct gpu *c, const struct slice *s,
+                                      uint64_t generation)
 {
-    const struct profile *profile = board_profile_by_id(&c->board, s->profile_id);
-    struct part p = profile ? part_to_cut(c, profile, s->start, s->units) : part_on(c, PART_SLICE);
+    const struct profile *profile = gpu_model_profile_by_id(&c->gpu_model, s->profile_id);
+    struct allocation p = profile ? allocation_of_planned_slice(c, profile, s->start, s->units)
+                                  : part_on(c, ALLOCATION_SLICE);
     AUTO(text) struct text name = TEXT_INIT;
     slice_add_profile(&name, c, s);
     (void)snprintf(p.profile, sizeof p.profile, "%s", name.buf); /* names fit */
@@ -77,10 +79,10 @@ static void name_share(char *ret, size_t size, uint64_t mem_bytes)
     text_fit(ret, size, t.buf);
 }
 
-struct part part_to_share(const struct card *c, uint64_t mem_bytes)
+struct allocation allocation_of_share(const struct gpu *c, uint64_t mem_bytes)
 {
-    struct part p = part_on(c, PART_SHARE);
-    uint64_t total = c->board.mem_bytes;
+    struct allocation p = part_on(c, ALLOCATION_SHARE);
+    uint64_t total = c->gpu_model.mem_bytes;
     name_share(p.profile, sizeof p.profile, mem_bytes);
     memcpy(p.uuid, c->uuid, sizeof p.uuid);
     p.mem_bytes = mem_bytes;
@@ -90,34 +92,34 @@ struct part part_to_share(const struct card *c, uint64_t mem_bytes)
     return p;
 }
 
-bool part_excludes(const struct part *a, const struct part *b)
+bool allocation_conflicts(const struct allocation *a, const struct allocation *b)
 {
     if (a->ordinal != b->ordinal)
         return false;
-    if (a->kind == PART_CARD || b->kind == PART_CARD)
+    if (a->kind == ALLOCATION_GPU || b->kind == ALLOCATION_GPU)
         return true;
-    if (a->kind == PART_SHARE && b->kind == PART_SHARE)
+    if (a->kind == ALLOCATION_SHARE && b->kind == ALLOCATION_SHARE)
         return false;
-    if (a->kind == PART_SHARE || b->kind == PART_SHARE)
+    if (a->kind == ALLOCATION_SHARE || b->kind == ALLOCATION_SHARE)
         return true; /* a card is shared as it is, or cut */
     if (a->gi != NOT_AN_INSTANCE && a->gi == b->gi && a->ci != b->ci)
         return false; /* two compute instances share a GPU instance */
     return a->start < b->start + b->units && b->start < a->start + a->units;
 }
 
-void part_add_text(struct text *t, const struct part *p)
+void allocation_add_text(struct text *t, const struct allocation *p)
 {
-    if (p->kind == PART_CARD)
+    if (p->kind == ALLOCATION_GPU)
         text_addf(t, "gpu%u", p->ordinal);
-    else if (p->kind == PART_SHARE)
+    else if (p->kind == ALLOCATION_SHARE)
         text_addf(t, "gpu%u/%s", p->ordinal, p->profile);
     else
-        address_add_place(t, p->ordinal, p->profile, p->start);
+        address_add_placement(t, p->ordinal, p->profile, p->start);
     if (p->ci_slices)
         text_addf(t, ".%u", p->ci_start);
 }
 
-bool part_parse_share(const char *word, uint32_t *ret_ordinal, uint64_t *ret_mem_bytes)
+bool allocation_parse_share(const char *word, uint32_t *ret_ordinal, uint64_t *ret_mem_bytes)
 {
     static const char digits[] = "0123456789";
     const char *number = text_starts(word, "gpu") ? word + strlen("gpu") : "";
@@ -143,10 +145,10 @@ static void put_instance(json_t *j, const char *key, uint32_t id)
     json_put_u64(j, key, id == NOT_AN_INSTANCE ? UINT64_MAX : id);
 }
 
-void part_put(json_t *j, const struct part *p)
+void allocation_put_json(json_t *j, const struct allocation *p)
 {
-    bool whole = p->kind == PART_CARD;
-    json_put_text(j, "card_uuid", p->card_uuid);
+    bool whole = p->kind == ALLOCATION_GPU;
+    json_put_text(j, "card_uuid", p->gpu_uuid);
     json_put_u64(j, "gpu", p->ordinal);
     json_put_text(j, "kind", kind_words[p->kind]);
     json_put_bool(j, "whole", whole); /* what `kind` was called before there could be more */
@@ -156,7 +158,7 @@ void part_put(json_t *j, const struct part *p)
     if (whole)
         return;
     json_put_text(j, "profile", p->profile);
-    if (p->kind == PART_SHARE) {
+    if (p->kind == ALLOCATION_SHARE) {
         json_put_u64(j, "mem_bytes", p->mem_bytes);
         return;
     }
@@ -173,17 +175,17 @@ void part_put(json_t *j, const struct part *p)
 }
 
 /* Places that were written before there were kinds say only whether it is the whole card. */
-static enum part_kind get_kind(struct fields *f)
+static enum allocation_kind get_kind(struct fields *f)
 {
     const char *word = fields_text(f, "kind", FIELD_OPTIONAL, 16);
     bool whole = fields_bool(f, "whole", false);
-    int kind = word ? WORD_FIND(word, kind_words) : -1;
-    return kind >= 0 ? (enum part_kind)kind : whole ? PART_CARD : PART_SLICE;
+    int kind = word ? STRING_TABLE_FIND(word, kind_words) : -1;
+    return kind >= 0 ? (enum allocation_kind)kind : whole ? ALLOCATION_GPU : ALLOCATION_SLICE;
 }
 
-void part_get(struct fields *f, struct part *ret)
+void allocation_get_json(struct fields *f, struct allocation *ret)
 {
-    fields_copy(f, "card_uuid", FIELD_REQUIRED, ret->card_uuid, sizeof ret->card_uuid);
+    fields_copy(f, "card_uuid", FIELD_REQUIRED, ret->gpu_uuid, sizeof ret->gpu_uuid);
     ret->ordinal = (uint32_t)fields_u64(f, "gpu", FIELD_REQUIRED, 0, UINT32_MAX, 0);
     ret->kind = get_kind(f);
     ret->compute_ppm = (uint32_t)fields_u64(f, "compute_ppm", FIELD_OPTIONAL, 0, PPM, 0);
@@ -191,12 +193,13 @@ void part_get(struct fields *f, struct part *ret)
     fields_copy(f, "uuid", FIELD_OPTIONAL, ret->uuid, sizeof ret->uuid);
     ret->profile_id = (uint32_t)fields_u64(f, "profile_id", FIELD_OPTIONAL, 0, UINT32_MAX, 0);
     fields_copy(f, "profile", FIELD_OPTIONAL, ret->profile, sizeof ret->profile);
-    ret->start = (uint32_t)fields_u64(f, "start", FIELD_OPTIONAL, 0, BOARD_UNITS_MAX, 0);
-    ret->units = (uint32_t)fields_u64(f, "units", FIELD_OPTIONAL, 0, BOARD_UNITS_MAX, 0);
+    ret->start = (uint32_t)fields_u64(f, "start", FIELD_OPTIONAL, 0, GPU_MODEL_UNITS_MAX, 0);
+    ret->units = (uint32_t)fields_u64(f, "units", FIELD_OPTIONAL, 0, GPU_MODEL_UNITS_MAX, 0);
     ret->gi = (uint32_t)fields_u64(f, "gi", FIELD_OPTIONAL, 0, UINT32_MAX, NOT_AN_INSTANCE);
     ret->ci = (uint32_t)fields_u64(f, "ci", FIELD_OPTIONAL, 0, UINT32_MAX, NOT_AN_INSTANCE);
-    ret->ci_start = (uint32_t)fields_u64(f, "ci_start", FIELD_OPTIONAL, 0, BOARD_UNITS_MAX, 0);
-    ret->ci_slices = (uint32_t)fields_u64(f, "ci_slices", FIELD_OPTIONAL, 0, BOARD_UNITS_MAX, 0);
+    ret->ci_start = (uint32_t)fields_u64(f, "ci_start", FIELD_OPTIONAL, 0, GPU_MODEL_UNITS_MAX, 0);
+    ret->ci_slices =
+        (uint32_t)fields_u64(f, "ci_slices", FIELD_OPTIONAL, 0, GPU_MODEL_UNITS_MAX, 0);
     ret->generation = fields_u64(f, "generation", FIELD_OPTIONAL, 0, INT64_MAX, 0);
     ret->mem_bytes = fields_u64(f, "mem_bytes", FIELD_OPTIONAL, 0, INT64_MAX, 0);
 }

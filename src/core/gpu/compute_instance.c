@@ -9,13 +9,13 @@ static uint32_t read_part(const char *name, int *ret_end)
     return sscanf(name, "%2uc.%n", &n, ret_end) == 1 && *ret_end ? n : 0;
 }
 
-const char *instance_part_whole(const char *name)
+const char *compute_instance_parent_profile(const char *name)
 {
     int end;
     return read_part(name, &end) ? name + end : name;
 }
 
-uint32_t instance_part(const char *name, const struct profile *p)
+uint32_t compute_instance_slices(const char *name, const struct profile *p)
 {
     int end;
     uint32_t n = read_part(name, &end);

@@ -1,8 +1,8 @@
 /*
  * compute_instance.h - slices that are a part of a larger one, whose memory they share.
  *
- *     instance_part("1c.3g.40gb", p)    1: one compute slice of a 3g.40gb, which is `p`
- *     instance_part("3g.40gb", p)       0: all of it
+ *     compute_instance_slices("1c.3g.40gb", p)    1: one compute slice of a 3g.40gb, which is `p`
+ *     compute_instance_slices("3g.40gb", p)       0: all of it
  *
  * Pure.
  */
@@ -12,9 +12,9 @@
 #include "core/gpu/gpu_model.h"
 
 /* "1c.3g.40gb" is "3g.40gb"; other names stay as they are. */
-const char *instance_part_whole(const char *name);
+const char *compute_instance_parent_profile(const char *name);
 
 /* How many compute slices of `p` the name means; 0: all, or `p` is NULL. */
-uint32_t instance_part(const char *name, const struct profile *p);
+uint32_t compute_instance_slices(const char *name, const struct profile *p);
 
 #endif

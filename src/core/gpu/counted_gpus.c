@@ -5,15 +5,15 @@
 
 #include "base/text.h"
 
-void bulk_done(struct bulk *b)
+void counted_gpus_done(struct counted_gpus *b)
 {
     free(b->holds);
     memset(b, 0, sizeof *b);
 }
 
-void bulk_copy(const struct bulk *b, struct bulk *ret)
+void counted_gpus_copy(const struct counted_gpus *b, struct counted_gpus *ret)
 {
-    struct bulk copy = *b;
+    struct counted_gpus copy = *b;
     copy.holds = NULL;
     copy.alloc = 0;
     ARRAY_ROOM(copy.holds, copy.alloc, b->count + 1);
@@ -23,7 +23,7 @@ void bulk_copy(const struct bulk *b, struct bulk *ret)
 }
 
 /* The first that ends later than this. */
-static size_t place_of(const struct bulk *b, int64_t until_us)
+static size_t place_of(const struct counted_gpus *b, int64_t until_us)
 {
     size_t low = 0, high = b->count;
     while (low < high) {
@@ -36,46 +36,46 @@ static size_t place_of(const struct bulk *b, int64_t until_us)
     return low;
 }
 
-bool bulk_hold(struct bulk *b, const struct bulk_hold *h)
+bool counted_gpus_hold(struct counted_gpus *b, const struct counted_gpus_hold *h)
 {
-    if (h->cards > b->free)
+    if (h->gpus > b->free)
         return false;
     size_t at = place_of(b, h->until_boot_us);
     ARRAY_ROOM(b->holds, b->alloc, b->count + 1);
     memmove(&b->holds[at + 1], &b->holds[at], (b->count - at) * sizeof *b->holds);
     b->holds[at] = *h;
     b->count++;
-    b->free -= h->cards;
+    b->free -= h->gpus;
     return true;
 }
 
-bool bulk_end(struct bulk *b, uint64_t job_id)
+bool counted_gpus_release(struct counted_gpus *b, uint64_t job_id)
 {
     for (size_t i = 0; i < b->count; i++) {
         if (b->holds[i].job_id != job_id)
             continue;
-        b->free += b->holds[i].cards;
+        b->free += b->holds[i].gpus;
         memmove(&b->holds[i], &b->holds[i + 1], (--b->count - i) * sizeof *b->holds);
         return true;
     }
     return false;
 }
 
-uint32_t bulk_free_at(const struct bulk *b, int64_t boot_us)
+uint32_t counted_gpus_free_at(const struct counted_gpus *b, int64_t boot_us)
 {
     uint32_t n = b->free;
     for (size_t i = 0; i < b->count && b->holds[i].until_boot_us <= boot_us; i++)
-        n += b->holds[i].cards;
+        n += b->holds[i].gpus;
     return n;
 }
 
-int64_t bulk_soonest_us(const struct bulk *b, uint32_t cards, int64_t now_us)
+int64_t counted_gpus_soonest_us(const struct counted_gpus *b, uint32_t gpus, int64_t now_us)
 {
     uint32_t n = b->free;
     size_t i = 0;
-    for (; n < cards && i < b->count && b->holds[i].until_boot_us < INT64_MAX; i++)
-        n += b->holds[i].cards;
-    if (n < cards)
+    for (; n < gpus && i < b->count && b->holds[i].until_boot_us < INT64_MAX; i++)
+        n += b->holds[i].gpus;
+    if (n < gpus)
         return INT64_MAX;
     int64_t at = i ? b->holds[i - 1].until_boot_us : now_us;
     return at > now_us ? at : now_us;

@@ -5,24 +5,24 @@
 
 #include "base/text.h"
 
-bool card_memory_attributable(const struct card *c)
+bool gpu_memory_attributable(const struct gpu *c)
 {
     /* Older drivers cannot report that a GPU is a NUMA node. */
     static const char *const coherent[] = { "GH200", "GB200", "GB300", "GB10" };
     for (size_t i = 0; i < sizeof coherent / sizeof *coherent; i++)
-        if (strstr(c->board.name, coherent[i]))
+        if (strstr(c->gpu_model.name, coherent[i]))
             return false;
-    return c->known & KNOW_PROCESSES && !c->mem_unattributed;
+    return c->known & KNOWN_PROCESSES && !c->mem_unattributed;
 }
 
-void card_done(struct card *c)
+void gpu_done(struct gpu *c)
 {
     free(c->slices);
     free(c->processes);
     memset(c, 0, sizeof *c);
 }
 
-void card_copy(const struct card *c, struct card *ret)
+void gpu_copy(const struct gpu *c, struct gpu *ret)
 {
     *ret = *c;
     ret->slices = mem_dup(c->slices, c->slice_count * sizeof *c->slices);
@@ -42,7 +42,7 @@ static int by_place(const void *a, const void *b)
     return x->ci < y->ci ? -1 : x->ci > y->ci;
 }
 
-void card_sort_slices(struct card *c)
+void gpu_sort_slices(struct gpu *c)
 {
     if (c->slice_count > 1)
         qsort(c->slices, c->slice_count, sizeof *c->slices, by_place);
@@ -50,38 +50,38 @@ void card_sort_slices(struct card *c)
 
 void snapshot_done(struct snapshot *s)
 {
-    for (size_t i = 0; i < s->card_count; i++)
-        card_done(&s->cards[i]);
-    free(s->cards);
+    for (size_t i = 0; i < s->gpu_count; i++)
+        gpu_done(&s->gpus[i]);
+    free(s->gpus);
     *s = (struct snapshot)SNAPSHOT_INIT;
 }
 
 void snapshot_copy(const struct snapshot *s, struct snapshot *ret)
 {
     *ret = *s;
-    ret->cards = mem_new(s->card_count * sizeof *s->cards);
-    ret->card_alloc = s->card_count;
-    for (size_t i = 0; i < s->card_count; i++)
-        card_copy(&s->cards[i], &ret->cards[i]);
+    ret->gpus = mem_new(s->gpu_count * sizeof *s->gpus);
+    ret->gpu_alloc = s->gpu_count;
+    for (size_t i = 0; i < s->gpu_count; i++)
+        gpu_copy(&s->gpus[i], &ret->gpus[i]);
 }
 
-struct card *snapshot_card(const struct snapshot *s, const char *uuid)
+struct gpu *snapshot_gpu(const struct snapshot *s, const char *uuid)
 {
-    for (size_t i = 0; i < s->card_count; i++)
-        if (uuid[0] && strcmp(s->cards[i].uuid, uuid) == 0)
-            return &s->cards[i];
+    for (size_t i = 0; i < s->gpu_count; i++)
+        if (uuid[0] && strcmp(s->gpus[i].uuid, uuid) == 0)
+            return &s->gpus[i];
     return NULL;
 }
 
-struct card *snapshot_ordinal(const struct snapshot *s, uint32_t ordinal)
+struct gpu *snapshot_gpu_by_ordinal(const struct snapshot *s, uint32_t ordinal)
 {
-    for (size_t i = 0; i < s->card_count; i++)
-        if (s->cards[i].ordinal == ordinal)
-            return &s->cards[i];
+    for (size_t i = 0; i < s->gpu_count; i++)
+        if (s->gpus[i].ordinal == ordinal)
+            return &s->gpus[i];
     return NULL;
 }
 
-struct slice *card_slice(const struct card *c, uint32_t gi, uint32_t ci)
+struct slice *gpu_slice(const struct gpu *c, uint32_t gi, uint32_t ci)
 {
     for (size_t i = 0; i < c->slice_count; i++)
         if (c->slices[i].gi == gi && c->slices[i].ci == ci)
@@ -89,17 +89,17 @@ struct slice *card_slice(const struct card *c, uint32_t gi, uint32_t ci)
     return NULL;
 }
 
-struct card *snapshot_add_card(struct snapshot *s)
+struct gpu *snapshot_add_gpu(struct snapshot *s)
 {
-    ARRAY_ROOM(s->cards, s->card_alloc, s->card_count + 1);
-    struct card *c = &s->cards[s->card_count++];
+    ARRAY_ROOM(s->gpus, s->gpu_alloc, s->gpu_count + 1);
+    struct gpu *c = &s->gpus[s->gpu_count++];
     memset(c, 0, sizeof *c);
     c->minor = UINT32_MAX;
     c->numa_node = -1;
     return c;
 }
 
-struct slice *card_add_slice(struct card *c)
+struct slice *gpu_add_slice(struct gpu *c)
 {
     ARRAY_ROOM(c->slices, c->slice_alloc, c->slice_count + 1);
     struct slice *s = &c->slices[c->slice_count++];
@@ -108,7 +108,7 @@ struct slice *card_add_slice(struct card *c)
     return s;
 }
 
-struct gpu_process *card_add_process(struct card *c)
+struct gpu_process *gpu_add_process(struct gpu *c)
 {
     ARRAY_ROOM(c->processes, c->process_alloc, c->process_count + 1);
     struct gpu_process *p = &c->processes[c->process_count++];
@@ -120,30 +120,30 @@ struct gpu_process *card_add_process(struct card *c)
 
 static int by_bus_id(const void *a, const void *b)
 {
-    return strcmp(((const struct card *)a)->bus_id, ((const struct card *)b)->bus_id);
+    return strcmp(((const struct gpu *)a)->bus_id, ((const struct gpu *)b)->bus_id);
 }
 
-void snapshot_number(struct snapshot *s)
+void snapshot_assign_ordinals(struct snapshot *s)
 {
-    if (s->card_count > 1)
-        qsort(s->cards, s->card_count, sizeof *s->cards, by_bus_id);
-    for (size_t i = 0; i < s->card_count; i++)
-        s->cards[i].ordinal = (uint32_t)i;
+    if (s->gpu_count > 1)
+        qsort(s->gpus, s->gpu_count, sizeof *s->gpus, by_bus_id);
+    for (size_t i = 0; i < s->gpu_count; i++)
+        s->gpus[i].ordinal = (uint32_t)i;
 }
 
-const char *card_health_word(enum card_health h)
+const char *gpu_health_name(enum gpu_health h)
 {
     static const char *const words[] = {
-        [CARD_OK] = "ok",
-        [CARD_LOST] = "lost",
-        [CARD_UNRESPONSIVE] = "unresponsive",
-        [CARD_RESET_REQUIRED] = "reset required",
-        [CARD_HIDDEN] = "hidden",
+        [GPU_OK] = "ok",
+        [GPU_LOST] = "lost",
+        [GPU_UNRESPONSIVE] = "unresponsive",
+        [GPU_RESET_REQUIRED] = "reset required",
+        [GPU_HIDDEN] = "hidden",
     };
     return words[h];
 }
 
-const struct card_peer *card_peer(const struct card *c, const char *bus_id)
+const struct gpu_peer *gpu_peer(const struct gpu *c, const char *bus_id)
 {
     for (uint32_t i = 0; i < c->peer_count; i++)
         if (strcmp(c->peers[i].bus_id, bus_id) == 0)

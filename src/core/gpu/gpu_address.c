@@ -73,9 +73,9 @@ int address_parse(const char *s, struct address *ret, struct err *e)
     return 0;
 }
 
-void slice_add_profile(struct text *t, const struct card *c, const struct slice *s)
+void slice_add_profile(struct text *t, const struct gpu *c, const struct slice *s)
 {
-    const struct profile *p = board_profile_by_id(&c->board, s->profile_id);
+    const struct profile *p = gpu_model_profile_by_id(&c->gpu_model, s->profile_id);
     bool part = p && s->ci != NOT_AN_INSTANCE && !s->full;
     const struct ci_profile *ci = part ? profile_ci_by_id(p, s->ci_profile_id) : NULL;
     if (!p)
@@ -86,21 +86,21 @@ void slice_add_profile(struct text *t, const struct card *c, const struct slice 
         text_add(t, ci ? ci->name : p->name);
 }
 
-void address_add(struct text *t, const struct card *c, const struct slice *s)
+void address_add_text(struct text *t, const struct gpu *c, const struct slice *s)
 {
     AUTO(text) struct text profile = TEXT_INIT;
     slice_add_profile(&profile, c, s);
-    address_add_place(t, c->ordinal, profile.buf, s->start);
+    address_add_placement(t, c->ordinal, profile.buf, s->start);
     if (s->ci != NOT_AN_INSTANCE && !s->full)
         text_addf(t, ".%u", s->ci_start);
 }
 
-void address_add_place(struct text *t, uint32_t ordinal, const char *profile, uint32_t start)
+void address_add_placement(struct text *t, uint32_t ordinal, const char *profile, uint32_t start)
 {
     text_addf(t, "gpu%u/%s@%u", ordinal, profile, start);
 }
 
-struct slice *address_find(const struct address *a, const struct card *c)
+struct slice *address_find(const struct address *a, const struct gpu *c)
 {
     for (size_t i = 0; a->ordinal == c->ordinal && i < c->slice_count; i++) {
         struct slice *s = &c->slices[i];

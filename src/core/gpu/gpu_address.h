@@ -25,13 +25,13 @@ struct address {
 int address_parse(const char *s, struct address *ret, struct err *e);
 
 /* Slice `s` of card `c`; a GPU instance without a compute instance is "gpu0/2g.20gb@4" too. */
-void address_add(struct text *t, const struct card *c, const struct slice *s);
-void address_add_place(struct text *t, uint32_t ordinal, const char *profile, uint32_t start);
+void address_add_text(struct text *t, const struct gpu *c, const struct slice *s);
+void address_add_placement(struct text *t, uint32_t ordinal, const char *profile, uint32_t start);
 
 /* The name of the profile of a slice; "profile 21" style when the board does not know it. */
-void slice_add_profile(struct text *t, const struct card *c, const struct slice *s);
+void slice_add_profile(struct text *t, const struct gpu *c, const struct slice *s);
 
 /* The slice of `c` that an address names, or NULL: another card's address names none. */
-struct slice *address_find(const struct address *a, const struct card *c);
+struct slice *address_find(const struct address *a, const struct gpu *c);
 
 #endif

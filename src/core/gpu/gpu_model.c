@@ -5,7 +5,7 @@
 
 #include "base/text.h"
 
-const struct profile *board_profile_by_id(const struct board *b, uint32_t id)
+const struct profile *gpu_model_profile_by_id(const struct gpu_model *b, uint32_t id)
 {
     for (uint32_t i = 0; i < b->profile_count; i++)
         if (b->profiles[i].id == id)
@@ -20,7 +20,7 @@ bool profile_name_matches(const char *name, const char *asked)
     return strcasecmp(name, asked) == 0;
 }
 
-const struct profile *board_profile_by_name(const struct board *b, const char *name)
+const struct profile *gpu_model_profile_by_name(const struct gpu_model *b, const char *name)
 {
     for (uint32_t i = 0; i < b->profile_count; i++)
         if (profile_name_matches(b->profiles[i].name, name))
@@ -58,15 +58,15 @@ bool profile_starts_at(const struct profile *p, uint32_t start)
     return false;
 }
 
-const char *board_short_name(const struct board *b)
+const char *gpu_model_short_name(const struct gpu_model *b)
 {
     return text_starts(b->name, "NVIDIA ") ? b->name + strlen("NVIDIA ") : b->name;
 }
 
-char *board_profiles_sentence(const struct board *b)
+char *gpu_model_profiles_text(const struct gpu_model *b)
 {
     struct text t = TEXT_INIT;
-    text_add(&t, b->name[0] ? board_short_name(b) : "A card that does not answer");
+    text_add(&t, b->name[0] ? gpu_model_short_name(b) : "A card that does not answer");
     if (!b->name[0])
         text_add(&t, " does not list its profiles");
     else if (!b->profile_count)
@@ -86,12 +86,12 @@ static uint32_t part_ppm(uint32_t part, uint32_t whole)
     return (uint32_t)((uint64_t)part * 1000000 / whole);
 }
 
-uint32_t profile_compute_ppm(const struct board *b, const struct profile *p)
+uint32_t profile_compute_ppm(const struct gpu_model *b, const struct profile *p)
 {
     return part_ppm(p->slices, b->slices);
 }
 
-uint32_t profile_mem_ppm(const struct board *b, const struct profile *p)
+uint32_t profile_mem_ppm(const struct gpu_model *b, const struct profile *p)
 {
     return part_ppm(p->units, b->units);
 }

@@ -21,20 +21,20 @@
 
 #include "base/err.h"
 
-#define BOARD_PROFILES_MAX 24
-#define BOARD_UNITS_MAX 16
+#define GPU_MODEL_PROFILES_MAX 24
+#define GPU_MODEL_UNITS_MAX 16
 #define PROFILE_CI_MAX 10
 #define PROFILE_NAME_SIZE 32
-#define BOARD_NAME_SIZE 96
-#define BOARD_KEY_SIZE 32
-#define BOARD_ALSO_MAX 8
+#define GPU_MODEL_NAME_SIZE 96
+#define GPU_MODEL_KEY_SIZE 32
+#define GPU_MODEL_OTHER_PCI_IDS_MAX 8
 
 /* How a change of the MIG mode becomes current. */
 enum mig_activation {
-    MIG_NONE = 0,  /* the card cannot be cut */
-    MIG_BY_RESET,  /* Ampere: the driver resets the card; kept over a reboot */
-    MIG_IMMEDIATE, /* Hopper and later: at once; lost on a reboot */
-    MIG_NOT_TOLD,  /* capable, and the driver does not say which (field 184 missing) */
+    MIG_NONE = 0,           /* the card cannot be cut */
+    MIG_BY_RESET,           /* Ampere: the driver resets the card; kept over a reboot */
+    MIG_IMMEDIATE,          /* Hopper and later: at once; lost on a reboot */
+    MIG_ACTIVATION_UNKNOWN, /* capable, and the driver does not say which (field 184 missing) */
 };
 
 /* A kind of compute instance inside a GPU instance. */
@@ -58,27 +58,29 @@ struct profile {
     uint32_t copy_engines, decoders, encoders, jpegs, ofas;
     uint32_t max; /* at most so many on an empty card */
     uint32_t start_count;
-    uint8_t starts[BOARD_UNITS_MAX]; /* allowed first memory units, ascending */
+    uint8_t starts[GPU_MODEL_UNITS_MAX]; /* allowed first memory units, ascending */
     uint32_t order_count;
-    uint8_t order[BOARD_UNITS_MAX]; /* starts as the driver itself picks them; 0 entries: unknown.
+    uint8_t
+        order[GPU_MODEL_UNITS_MAX]; /* starts as the driver itself picks them; 0 entries: unknown.
                                         Only the simulated driver needs it. */
     uint32_t ci_count;
     struct ci_profile cis[PROFILE_CI_MAX];
     bool unconfirmed; /* some number of it is inferred, not seen on hardware */
 };
 
-struct board {
-    char key[BOARD_KEY_SIZE];   /* "a100-80gb"; "" when asked of a driver */
-    char name[BOARD_NAME_SIZE]; /* "NVIDIA A100-SXM4-80GB", as NVML says it */
+struct gpu_model {
+    char key[GPU_MODEL_KEY_SIZE];   /* "a100-80gb"; "" when asked of a driver */
+    char name[GPU_MODEL_NAME_SIZE]; /* "NVIDIA A100-SXM4-80GB", as NVML says it */
     enum mig_activation activation;
     uint32_t units;     /* memory units; 0 when it cannot be cut */
     uint32_t slices;    /* compute slices of a cut card */
     uint64_t mem_bytes; /* total memory of the card */
     uint32_t sms;       /* multiprocessors of the whole card; 0: not told */
     uint32_t profile_count;
-    struct profile profiles[BOARD_PROFILES_MAX];
+    struct profile profiles[GPU_MODEL_PROFILES_MAX];
     /* What a simulated card needs beyond that; 0 or "" when asked of a driver. */
-    uint32_t also_pci[BOARD_ALSO_MAX]; /* other device ids that are cut the same way */
+    uint32_t
+        other_pci_ids[GPU_MODEL_OTHER_PCI_IDS_MAX]; /* other device ids that are cut the same way */
     uint32_t also_count;
     uint32_t pci_device_id;      /* device << 16 | vendor, as nvmlPciInfo_t has it */
     uint32_t arch;               /* NVML_DEVICE_ARCH_* */
@@ -98,8 +100,8 @@ struct board {
 };
 
 /* NULL when there is none. The name is matched by board_name_matches. */
-const struct profile *board_profile_by_id(const struct board *b, uint32_t id);
-const struct profile *board_profile_by_name(const struct board *b, const char *name);
+const struct profile *gpu_model_profile_by_id(const struct gpu_model *b, uint32_t id);
+const struct profile *gpu_model_profile_by_name(const struct gpu_model *b, const char *name);
 
 /* The compute instance profile that fills the whole GPU instance; NULL: none known. */
 const struct ci_profile *profile_full_ci(const struct profile *p);
@@ -118,16 +120,16 @@ bool profile_name_matches(const char *name, const char *asked);
  * "A100-SXM4-80GB has 1g.10gb, 1g.10gb+me, …": the sentence that every refusal of a
  * profile ends with. Caller frees.
  */
-char *board_profiles_sentence(const struct board *b);
+char *gpu_model_profiles_text(const struct gpu_model *b);
 
 /* The board's name without "NVIDIA " in front; inside b->name, not to be freed. */
-const char *board_short_name(const struct board *b);
+const char *gpu_model_short_name(const struct gpu_model *b);
 
 /*
  * The part of the whole card that a profile is, in ppm (1,000,000 is all of
  * it): compute slices of all compute slices, memory units of all memory units.
  */
-uint32_t profile_compute_ppm(const struct board *b, const struct profile *p);
-uint32_t profile_mem_ppm(const struct board *b, const struct profile *p);
+uint32_t profile_compute_ppm(const struct gpu_model *b, const struct profile *p);
+uint32_t profile_mem_ppm(const struct gpu_model *b, const struct profile *p);
 
 #endif

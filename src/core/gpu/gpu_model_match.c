@@ -78,7 +78,7 @@ static bool is_sxm(struct word_part p, const char *name)
            !in_name(nvl, name);
 }
 
-static bool means(const struct board *b, const char *word, const char *end)
+static bool means(const struct gpu_model *b, const char *word, const char *end)
 {
     bool any = false;
     for (struct word_part p = next_part(word, end); p.s; p = next_part(p.s + p.len, end)) {
@@ -91,7 +91,7 @@ static bool means(const struct board *b, const char *word, const char *end)
     return any;
 }
 
-bool board_means(const struct board *b, const char *words)
+bool gpu_model_matches(const struct gpu_model *b, const char *words)
 {
     if (!*words)
         return true;
@@ -111,7 +111,7 @@ static bool names_something(const char *word, const char *end)
     return false;
 }
 
-int board_words_check(const char *words, const char *what, struct err *e)
+int gpu_model_patterns_check(const char *words, const char *what, struct err *e)
 {
     size_t n = 0;
     for (const char *end = words; n == 0 || *end; n++) {
@@ -123,13 +123,13 @@ int board_words_check(const char *words, const char *what, struct err *e)
                            "a100,rtx4090",
                            what, words);
     }
-    if (n > BOARD_WORDS_MAX)
+    if (n > GPU_MODEL_PATTERNS_MAX)
         return err_set(e, -EINVAL, "%s: at most %d kinds of cards can be named", what,
-                       BOARD_WORDS_MAX);
+                       GPU_MODEL_PATTERNS_MAX);
     return 0;
 }
 
-static bool known(const struct board *const *list, size_t n, const struct board *b)
+static bool known(const struct gpu_model *const *list, size_t n, const struct gpu_model *b)
 {
     for (size_t i = 0; i < n; i++)
         if (strcmp(list[i]->name, b->name) == 0)
@@ -137,14 +137,14 @@ static bool known(const struct board *const *list, size_t n, const struct board 
     return false;
 }
 
-size_t boards_meant(const struct inventory *inv, const char *words, const struct board **ret,
-                    size_t max)
+size_t gpu_models_matching(const struct inventory *inv, const char *words,
+                           const struct gpu_model **ret, size_t max)
 {
     size_t n = 0;
-    const struct board **all = mem_new((inv->card_count + 1) * sizeof(*all));
-    for (size_t i = 0; i < inv->card_count; i++) {
-        const struct board *b = &inv->cards[i].card.board;
-        if (!board_means(b, words) || known(all, n, b))
+    const struct gpu_model **all = mem_new((inv->gpu_count + 1) * sizeof(*all));
+    for (size_t i = 0; i < inv->gpu_count; i++) {
+        const struct gpu_model *b = &inv->gpus[i].gpu.gpu_model;
+        if (!gpu_model_matches(b, words) || known(all, n, b))
             continue;
         size_t at = n++;
         for (; at > 0 && b->mem_bytes < all[at - 1]->mem_bytes; at--)

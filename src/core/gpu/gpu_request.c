@@ -9,11 +9,11 @@
 
 int request_check(const struct request *r, struct err *e)
 {
-    if (r->card[0] && r->kind == REQUEST_NOTHING)
+    if (r->gpu[0] && r->kind == REQUEST_NOTHING)
         return err_set(e, -EINVAL,
                        "--card chooses the kind of card; also say how much you need, with --gpus, "
                        "--slice or --gpu-mem");
-    if (r->card[0] && board_words_check(r->card, "--card", e) < 0)
+    if (r->gpu[0] && gpu_model_patterns_check(r->gpu, "--card", e) < 0)
         return -EINVAL;
     if (r->kind == REQUEST_NOTHING)
         return 0;
@@ -22,23 +22,23 @@ int request_check(const struct request *r, struct err *e)
                        REQUEST_TASKS_MAX, r->count);
     if (r->kind == REQUEST_SLICES && !r->profile[0])
         return err_set(e, -EINVAL, "a slice needs a profile, as in --slice 2g.20gb");
-    if (r->kind == REQUEST_NEED && !r->mem_bytes && !r->compute_ppm)
+    if (r->kind == REQUEST_BY_SIZE && !r->mem_bytes && !r->compute_ppm)
         return err_set(e, -EINVAL, "say how much memory you need, as in --gpu-mem 18G");
     if (r->profile[0] && r->kind != REQUEST_SLICES)
         return err_set(e, -EINVAL, "a profile goes only with --slice");
     if (!text_is_printable(r->profile))
         return err_set(e, -EINVAL, "the profile has characters that are not printable UTF-8");
-    if ((r->mem_bytes || r->compute_ppm) && r->kind != REQUEST_NEED)
+    if ((r->mem_bytes || r->compute_ppm) && r->kind != REQUEST_BY_SIZE)
         return err_set(e, -EINVAL, "--gpu-mem and --gpu-compute do not go with --gpus or --slice");
     if (r->compute_ppm > PPM)
         return err_set(e, -ERANGE, "--gpu-compute is a part of one card, at most 1");
-    if (r->or_7g && r->kind != REQUEST_CARDS)
+    if (r->or_7g && r->kind != REQUEST_GPUS)
         return err_set(e, -EINVAL, "--or-7g goes with --gpus");
-    if (r->exact && r->kind != REQUEST_NEED)
+    if (r->exact && r->kind != REQUEST_BY_SIZE)
         return err_set(e, -EINVAL, "--exact goes with --gpu-mem");
     if (r->together && r->kind != REQUEST_SLICES)
         return err_set(e, -EINVAL, "only slices can be given to one task together");
-    if (r->spread && r->kind == REQUEST_CARDS)
+    if (r->spread && r->kind == REQUEST_GPUS)
         return err_set(e, -EINVAL,
                        "--spread is only for slices; --gpus always gives different cards");
     return 0;
@@ -85,7 +85,7 @@ int request_parse_fraction(const char *s, const char *what, uint32_t *ret_ppm, s
     return 0;
 }
 
-static uint32_t dominant(const struct board *b, const struct profile *p)
+static uint32_t dominant(const struct gpu_model *b, const struct profile *p)
 {
     uint32_t compute = profile_compute_ppm(b, p);
     uint32_t mem = profile_mem_ppm(b, p);
@@ -104,16 +104,16 @@ static bool mem_enough(const struct request *r, uint64_t has, bool *ret_rounded)
     return has + has / 100 * REQUEST_SLACK_PERCENT >= r->mem_bytes;
 }
 
-static bool profile_serves(const struct request *r, const struct board *b, const struct profile *p,
-                           bool *ret_rounded)
+static bool profile_serves(const struct request *r, const struct gpu_model *b,
+                           const struct profile *p, bool *ret_rounded)
 {
     *ret_rounded = false;
     switch (r->kind) {
     case REQUEST_SLICES:
-        return profile_name_matches(p->name, instance_part_whole(r->profile));
-    case REQUEST_CARDS:
+        return profile_name_matches(p->name, compute_instance_parent_profile(r->profile));
+    case REQUEST_GPUS:
         return r->or_7g && p->units == b->units && p->slices == b->slices;
-    case REQUEST_NEED: /* both parts are rounded: one ppm apart is the same fraction */
+    case REQUEST_BY_SIZE: /* both parts are rounded: one ppm apart is the same fraction */
         return profile_compute_ppm(b, p) + 1 >= r->compute_ppm &&
                mem_enough(r, p->mem_bytes, ret_rounded);
     case REQUEST_NOTHING:
@@ -122,7 +122,7 @@ static bool profile_serves(const struct request *r, const struct board *b, const
     return false;
 }
 
-static bool fit_before(const struct fit *a, const struct fit *b)
+static bool fit_before(const struct request_fit *a, const struct request_fit *b)
 {
     if (a->dominant_ppm != b->dominant_ppm)
         return a->dominant_ppm < b->dominant_ppm;
@@ -133,7 +133,7 @@ static bool fit_before(const struct fit *a, const struct fit *b)
     return a->profile->id < b->profile->id;
 }
 
-static size_t insert_fit(struct fit *list, size_t n, struct fit f)
+static size_t insert_fit(struct request_fit *list, size_t n, struct request_fit f)
 {
     size_t i = n;
     for (; i > 0 && fit_before(&f, &list[i - 1]); i--)
@@ -142,25 +142,25 @@ static size_t insert_fit(struct fit *list, size_t n, struct fit f)
     return n + 1;
 }
 
-size_t request_fits(const struct request *r, const struct board *b,
-                    struct fit ret[BOARD_PROFILES_MAX + 1])
+size_t request_fits(const struct request *r, const struct gpu_model *b,
+                    struct request_fit ret[GPU_MODEL_PROFILES_MAX + 1])
 {
     size_t n = 0;
     bool rounded;
-    if (!board_means(b, r->card))
+    if (!gpu_model_matches(b, r->gpu))
         return 0;
     for (uint32_t i = 0; i < b->profile_count; i++) {
         const struct profile *p = &b->profiles[i];
         if (!profile_serves(r, b, p, &rounded))
             continue;
-        struct fit f = { .profile = p, .dominant_ppm = dominant(b, p), .rounded = rounded };
-        uint32_t part = instance_part(r->profile, p);
+        struct request_fit f = { .profile = p, .dominant_ppm = dominant(b, p), .rounded = rounded };
+        uint32_t part = compute_instance_slices(r->profile, p);
         f.dominant_ppm = part ? f.dominant_ppm * part / p->slices : f.dominant_ppm;
         n = insert_fit(ret, n, f);
     }
-    struct fit whole = { .profile = NULL, .dominant_ppm = PPM, .rounded = false };
-    if (r->kind == REQUEST_CARDS ||
-        (r->kind == REQUEST_NEED && mem_enough(r, b->mem_bytes, &whole.rounded)))
+    struct request_fit whole = { .profile = NULL, .dominant_ppm = PPM, .rounded = false };
+    if (r->kind == REQUEST_GPUS ||
+        (r->kind == REQUEST_BY_SIZE && mem_enough(r, b->mem_bytes, &whole.rounded)))
         ret[n++] = whole;
     return n;
 }
@@ -177,13 +177,13 @@ static void add_need(struct text *t, const struct request *r)
         text_addf(t, "%.3g%% compute", r->compute_ppm / 10000.0);
 }
 
-void request_add(struct text *t, const struct request *r)
+void request_add_text(struct text *t, const struct request *r)
 {
     switch (r->kind) {
     case REQUEST_NOTHING:
         text_add(t, "no GPU");
         break;
-    case REQUEST_CARDS:
+    case REQUEST_GPUS:
         text_addf(t, "%u whole card%s", r->count, r->count == 1 ? "" : "s");
         break;
     case REQUEST_SLICES:
@@ -191,12 +191,12 @@ void request_add(struct text *t, const struct request *r)
             text_addf(t, "%u x ", r->count);
         text_add(t, r->profile);
         break;
-    case REQUEST_NEED:
+    case REQUEST_BY_SIZE:
         add_need(t, r);
         break;
     }
-    if (r->card[0])
-        text_addf(t, " (%s)", r->card);
+    if (r->gpu[0])
+        text_addf(t, " (%s)", r->gpu);
 }
 
 bool request_same(const struct request *a, const struct request *b)
@@ -204,7 +204,7 @@ bool request_same(const struct request *a, const struct request *b)
     return a->kind == b->kind && a->count == b->count && strcmp(a->profile, b->profile) == 0 &&
            a->mem_bytes == b->mem_bytes && a->compute_ppm == b->compute_ppm &&
            a->or_7g == b->or_7g && a->spread == b->spread && a->exact == b->exact &&
-           a->together == b->together && strcmp(a->card, b->card) == 0;
+           a->together == b->together && strcmp(a->gpu, b->gpu) == 0;
 }
 
 static uint64_t mix(uint64_t h, uint64_t v)
@@ -217,7 +217,7 @@ uint64_t request_hash(const struct request *r)
     uint64_t h = mix(r->kind, r->count);
     for (const char *p = r->profile; *p; p++)
         h = mix(h, (unsigned char)*p);
-    for (const char *p = r->card; *p; p++)
+    for (const char *p = r->gpu; *p; p++)
         h = mix(h, (unsigned char)*p);
     h = mix(h, r->mem_bytes);
     h = mix(h, r->compute_ppm);
@@ -226,6 +226,6 @@ uint64_t request_hash(const struct request *r)
 
 uint32_t request_tasks(const struct request *r)
 {
-    bool each = r->kind == REQUEST_SLICES || r->kind == REQUEST_NEED;
+    bool each = r->kind == REQUEST_SLICES || r->kind == REQUEST_BY_SIZE;
     return each && !r->together ? r->count : 1;
 }

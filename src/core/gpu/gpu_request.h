@@ -16,31 +16,31 @@
 #include "core/gpu/gpu_model.h"
 
 #define REQUEST_TASKS_MAX 128
-#define REQUEST_CARD_SIZE 64 /* bytes, with the NUL */
+#define REQUEST_GPU_TYPE_SIZE 64 /* bytes, with the NUL */
 #define PPM 1000000u
 
 enum request_kind {
     REQUEST_NOTHING = 0, /* no GPU: CUDA_VISIBLE_DEVICES is empty */
-    REQUEST_CARDS,       /* --gpus N */
+    REQUEST_GPUS,        /* --gpus N */
     REQUEST_SLICES,      /* --slice PROFILE[:N] */
-    REQUEST_NEED,        /* --gpu-mem SIZE [--gpu-compute FRACTION] */
+    REQUEST_BY_SIZE,     /* --gpu-mem SIZE [--gpu-compute FRACTION] */
 };
 
 struct request {
     enum request_kind kind;
     uint32_t count; /* cards of one task, or tasks with one slice each; 1 to REQUEST_TASKS_MAX */
     char profile[PROFILE_NAME_SIZE]; /* REQUEST_SLICES, else "" */
-    uint64_t mem_bytes;              /* REQUEST_NEED; 0: no matter */
-    uint32_t compute_ppm;            /* REQUEST_NEED; 0: no matter */
+    uint64_t mem_bytes;              /* REQUEST_BY_SIZE; 0: no matter */
+    uint32_t compute_ppm;            /* REQUEST_BY_SIZE; 0: no matter */
     bool or_7g;                      /* a card's full slice is as good as a whole card */
     bool spread;                     /* tasks on different cards */
     bool together;                   /* REQUEST_SLICES: one task has them all */
     bool exact;                      /* a size slightly above a profile's memory does not take it */
-    char card[REQUEST_CARD_SIZE];    /* a board's name, or several: "a100,h100"; "": any */
+    char gpu[REQUEST_GPU_TYPE_SIZE]; /* a board's name, or several: "a100,h100"; "": any */
 };
 
 /* A profile (or the whole card, profile NULL) that is enough for one task. */
-struct fit {
+struct request_fit {
     const struct profile *profile;
     uint32_t dominant_ppm; /* the larger of its memory and compute part */
     bool rounded;          /* taken although up to REQUEST_SLACK_PERCENT short of the size asked */
@@ -61,15 +61,15 @@ int request_parse_fraction(const char *s, const char *what, uint32_t *ret_ppm, s
  * All ways in which one task of `r` can be met on a card of this board, best
  * first: by dominant share, then by compute, then by profile id, which puts a
  * plain profile before its +me, +gfx and -me forms on every board. With
- * REQUEST_NEED the whole card is the last resort. Returns the number written
- * to `ret`, at most BOARD_PROFILES_MAX + 1; 0: this board cannot serve it, or
+ * REQUEST_BY_SIZE the whole card is the last resort. Returns the number written
+ * to `ret`, at most GPU_MODEL_PROFILES_MAX + 1; 0: this board cannot serve it, or
  * is not one that the request names.
  */
-size_t request_fits(const struct request *r, const struct board *b,
-                    struct fit ret[BOARD_PROFILES_MAX + 1]);
+size_t request_fits(const struct request *r, const struct gpu_model *b,
+                    struct request_fit ret[GPU_MODEL_PROFILES_MAX + 1]);
 
 /* "2g.20gb", "3 x 1g.10gb", "2 whole cards (a100)", "18.0 GiB", "no GPU". */
-void request_add(struct text *t, const struct request *r);
+void request_add_text(struct text *t, const struct request *r);
 
 bool request_same(const struct request *a, const struct request *b);
 uint64_t request_hash(const struct request *r);

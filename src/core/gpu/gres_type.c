@@ -12,7 +12,7 @@ static bool is_profile(const char *s, const char *end)
            isdigit((unsigned char)s[digits + 2]);
 }
 
-const char *gpu_kind_profile(const char *s, const char *end)
+const char *gres_type_profile(const char *s, const char *end)
 {
     for (const char *p = s; p < end; p++)
         if ((p == s || !isalnum((unsigned char)p[-1])) && is_profile(p, end))
@@ -20,7 +20,7 @@ const char *gpu_kind_profile(const char *s, const char *end)
     return end;
 }
 
-bool gpu_kind_says_mig(const char *s, const char *end)
+bool gres_type_has_mig(const char *s, const char *end)
 {
     for (const char *p = s; p < end; p++) {
         const char *part = p;
@@ -32,11 +32,11 @@ bool gpu_kind_says_mig(const char *s, const char *end)
     return false;
 }
 
-const char *gpu_kind_card_end(const char *s, const char *end)
+const char *gres_type_model_end(const char *s, const char *end)
 {
     while (end > s && !isalnum((unsigned char)end[-1]))
         end--;
     bool mig = end - s >= 3 && strncasecmp(end - 3, "mig", 3) == 0 &&
                (end - s == 3 || !isalnum((unsigned char)end[-4]));
-    return mig ? gpu_kind_card_end(s, end - 3) : end;
+    return mig ? gres_type_model_end(s, end - 3) : end;
 }

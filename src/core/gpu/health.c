@@ -17,39 +17,39 @@ static const char *const fault_words[FAULT_KINDS] = {
     [FAULT_RECOVERY] = "recovery",
     [FAULT_HOT] = "hot",
     [FAULT_POWER] = "power",
-    [FAULT_SILENT] = "silent",
+    [FAULT_UNRESPONSIVE] = "silent",
     [FAULT_GONE] = "gone",
-    [FAULT_BY_HAND] = "by_hand",
+    [FAULT_MANUAL] = "by_hand",
     [FAULT_UNREPORTED] = "unreported",
     [FAULT_FABRIC] = "fabric",
     [FAULT_SXID] = "sxid",
     [FAULT_RETIRE_PENDING] = "retire_pending",
 };
 
-const char *health_state_word(enum health_state s)
+const char *health_state_name(enum health_state s)
 {
     return state_words[s];
 }
 
-enum health_state health_state_of(const char *word)
+enum health_state health_state_from_name(const char *word)
 {
-    int i = WORD_FIND(word, state_words);
+    int i = STRING_TABLE_FIND(word, state_words);
     return i >= 0 ? (enum health_state)i : word ? HEALTH_SUSPECT : HEALTH_OK;
 }
 
-bool health_takes_jobs(enum health_state s)
+bool health_accepts_jobs(enum health_state s)
 {
     return s < HEALTH_SICK;
 }
 
-const char *fault_word(enum fault_kind k)
+const char *fault_kind_name(enum fault_kind k)
 {
     return fault_words[k];
 }
 
-enum fault_kind fault_of(const char *word)
+enum fault_kind fault_kind_from_name(const char *word)
 {
-    int i = WORD_FIND(word, fault_words);
+    int i = STRING_TABLE_FIND(word, fault_words);
     return i >= 0 ? (enum fault_kind)i : FAULT_NONE;
 }
 

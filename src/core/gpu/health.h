@@ -7,7 +7,7 @@
  * who holds the part.
  *
  *     struct health h = { .state = HEALTH_SICK, .cause = FAULT_XID, .number = 79 };
- *     if (!health_takes_jobs(h.state))
+ *     if (!health_accepts_jobs(h.state))
  *         ...
  */
 #ifndef DIVVY_CORE_GPU_HEALTH_H
@@ -34,12 +34,12 @@ enum fault_kind {
     FAULT_ECC, /* number: errors that could not be corrected, since the driver was loaded */
     FAULT_REMAP_PENDING,  /* rows of memory are replaced with the next reset */
     FAULT_REMAP_FAILED,   /* and there are none left to replace them */
-    FAULT_RECOVERY,       /* number: what the driver asks for (enum card_recovery) */
+    FAULT_RECOVERY,       /* number: what the driver asks for (enum gpu_recovery) */
     FAULT_HOT,            /* slower, because it is too hot */
     FAULT_POWER,          /* slower, because its power is braked from outside */
-    FAULT_SILENT,         /* the driver does not answer for it */
+    FAULT_UNRESPONSIVE,   /* the driver does not answer for it */
     FAULT_GONE,           /* fell off the bus, or is not listed any more */
-    FAULT_BY_HAND,        /* an administrator took it out */
+    FAULT_MANUAL,         /* an administrator took it out */
     FAULT_UNREPORTED,     /* nobody would tell of its errors */
     FAULT_FABRIC,         /* number: FABRIC_PENDING or FABRIC_FAILED */
     FAULT_SXID,           /* number: a fatal error of an NVSwitch in this machine */
@@ -58,7 +58,7 @@ struct fault {
     enum fault_kind kind;
     uint64_t number;
     enum xid_action action;
-    char card_uuid[CARD_UUID_SIZE];
+    char gpu_uuid[GPU_UUID_SIZE];
     uint32_t gi, ci; /* NOT_AN_INSTANCE: the whole card */
     pid_t pid;       /* of the process that it names; 0: none */
     int64_t wall_us; /* when it happened, or was seen first */
@@ -72,15 +72,15 @@ struct health {
 };
 
 /* "ok", "unwatched", "suspect", "degraded", "sick", "lost". */
-const char *health_state_word(enum health_state s);
+const char *health_state_name(enum health_state s);
 /* NULL: ok. One of a later version: suspect. */
-enum health_state health_state_of(const char *word);
-bool health_takes_jobs(enum health_state s);
+enum health_state health_state_from_name(const char *word);
+bool health_accepts_jobs(enum health_state s);
 
 /* "xid", "ecc", "remap_pending" …: in JSON, the store and metrics. */
-const char *fault_word(enum fault_kind k);
+const char *fault_kind_name(enum fault_kind k);
 /* NULL, or one of a later version: none. */
-enum fault_kind fault_of(const char *word);
+enum fault_kind fault_kind_from_name(const char *word);
 
 /* Whether this XID is a fault only if the kernel log marks the report as fatal (NVLink 5). */
 bool xid_has_severity(uint64_t number);

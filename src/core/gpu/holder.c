@@ -7,14 +7,14 @@
 
 static const char *const kind_words[] = { "none", "job", "lease", "foreign", "unknown" };
 
-const char *holder_kind_word(enum holder_kind k)
+const char *holder_kind_name(enum holder_kind k)
 {
     return kind_words[k];
 }
 
 enum holder_kind holder_kind_parse(const char *word)
 {
-    int i = WORD_FIND(word, kind_words);
+    int i = STRING_TABLE_FIND(word, kind_words);
     return i < 0 ? HOLDER_UNKNOWN : (enum holder_kind)i;
 }
 
@@ -23,7 +23,7 @@ bool holder_has_limit(const struct holder *h)
     return (h->kind == HOLDER_JOB || h->kind == HOLDER_LEASE) && h->until_boot_us;
 }
 
-bool holder_stays(const struct holder *h, int64_t at_boot_us)
+bool holder_may_remain_at(const struct holder *h, int64_t at_boot_us)
 {
     return h->kind != HOLDER_NOBODY && (!holder_has_limit(h) || h->until_boot_us > at_boot_us);
 }

@@ -11,36 +11,36 @@
 
 void layout_done(struct layout *l)
 {
-    for (size_t i = 0; i < l->wish_count; i++) {
-        free(l->wishes[i].claims);
-        free(l->wishes[i].pieces);
-        free(l->wishes[i].devices);
+    for (size_t i = 0; i < l->rule_count; i++) {
+        free(l->rules[i].claims);
+        free(l->rules[i].pieces);
+        free(l->rules[i].devices);
     }
-    free(l->wishes);
+    free(l->rules);
     free(l->file);
     free(l->label);
     *l = (struct layout)LAYOUT_INIT;
 }
 
-struct layout_wish *layout_add_wish(struct layout *l)
+struct layout_rule *layout_add_rule(struct layout *l)
 {
-    ARRAY_ROOM(l->wishes, l->wish_alloc, l->wish_count + 1);
-    return &l->wishes[l->wish_count++];
+    ARRAY_ROOM(l->rules, l->rule_alloc, l->rule_count + 1);
+    return &l->rules[l->rule_count++];
 }
 
-struct layout_claim *layout_add_claim(struct layout_wish *w)
+struct layout_selector *layout_add_selector(struct layout_rule *w)
 {
     ARRAY_ROOM(w->claims, w->claim_alloc, w->claim_count + 1);
     return &w->claims[w->claim_count++];
 }
 
-struct layout_piece *layout_add_piece(struct layout_wish *w)
+struct layout_slice *layout_add_slice(struct layout_rule *w)
 {
     ARRAY_ROOM(w->pieces, w->piece_alloc, w->piece_count + 1);
     return &w->pieces[w->piece_count++];
 }
 
-void layout_add_device(struct layout_wish *w, uint32_t id)
+void layout_add_device(struct layout_rule *w, uint32_t id)
 {
     ARRAY_ROOM(w->devices, w->device_alloc, w->device_count + 1);
     w->devices[w->device_count++] = id;
@@ -70,9 +70,9 @@ static bool is_number(const char *word)
     return word[0] && strspn(word, "0123456789") == strlen(word);
 }
 
-int layout_claim_parse(const char *word, struct layout_claim *ret, struct err *e)
+int layout_selector_parse(const char *word, struct layout_selector *ret, struct err *e)
 {
-    struct layout_claim c = { .line = ret->line, .column = ret->column };
+    struct layout_selector c = { .line = ret->line, .column = ret->column };
     struct address a;
     unsigned bus[4];
     uint64_t n = 0;
@@ -83,22 +83,22 @@ int layout_claim_parse(const char *word, struct layout_claim *ret, struct err *e
                        word);
     memcpy(c.word, word, strlen(word) + 1);
     if (strcmp(word, "all") == 0) {
-        c.kind = CLAIM_ALL;
+        c.kind = SELECTOR_ALL;
     } else if (is_number(word)) {
         int r = text_parse_u64(word, 0, 99999, "card", &n, e);
         if (r < 0)
             return r;
-        c.kind = CLAIM_ORDINAL;
+        c.kind = SELECTOR_ORDINAL;
         c.ordinal = (uint32_t)n;
     } else if (address_parse(word, &a, NULL) == 0) {
         if (a.has_slice)
             return err_set(e, -EINVAL, "'%s' is a slice; write the card: gpu%u", word, a.ordinal);
-        c.kind = CLAIM_ORDINAL;
+        c.kind = SELECTOR_ORDINAL;
         c.ordinal = a.ordinal;
     } else if (strncasecmp(word, "GPU-", 4) == 0) {
-        c.kind = CLAIM_UUID;
+        c.kind = SELECTOR_UUID;
     } else {
-        c.kind = parse_bus(word, bus) ? CLAIM_BUS : CLAIM_BOARD;
+        c.kind = parse_bus(word, bus) ? SELECTOR_BUS_ID : SELECTOR_GPU_MODEL;
     }
     *ret = c;
     return 0;
@@ -110,39 +110,39 @@ static bool same_bus(const char *a, const char *b)
     return parse_bus(a, x) && parse_bus(b, y) && memcmp(x, y, sizeof x) == 0;
 }
 
-static bool is_board(const char *word, const struct board *b)
+static bool is_gpu_model(const char *word, const struct gpu_model *b)
 {
     return (b->key[0] && strcasecmp(word, b->key) == 0) || strcasecmp(word, b->name) == 0 ||
-           strcasecmp(word, board_short_name(b)) == 0;
+           strcasecmp(word, gpu_model_short_name(b)) == 0;
 }
 
-bool layout_claim_covers(const struct layout_claim *claim, const struct card *c)
+bool layout_selector_matches(const struct layout_selector *claim, const struct gpu *c)
 {
     switch (claim->kind) {
-    case CLAIM_ALL:
+    case SELECTOR_ALL:
         return true;
-    case CLAIM_ORDINAL:
+    case SELECTOR_ORDINAL:
         return c->ordinal == claim->ordinal;
-    case CLAIM_UUID:
+    case SELECTOR_UUID:
         return strcasecmp(c->uuid, claim->word) == 0;
-    case CLAIM_BUS:
+    case SELECTOR_BUS_ID:
         return same_bus(c->bus_id, claim->word);
-    case CLAIM_BOARD:
-        return is_board(claim->word, &c->board);
+    case SELECTOR_GPU_MODEL:
+        return is_gpu_model(claim->word, &c->gpu_model);
     }
     return false;
 }
 
-int layout_wish_mig(const struct layout_wish *w)
+int layout_rule_mig_mode(const struct layout_rule *w)
 {
-    if (w->has_mode && !card_mode_cuts(w->mode))
+    if (w->has_mode && !gpu_mode_allows_slices(w->mode))
         return 0;
     if (w->has_slices || (w->has_mode && w->mode == MODE_SLICES))
         return 1;
     return -1;
 }
 
-bool layout_wish_is_for(const struct layout_wish *w, const struct board *b)
+bool layout_rule_matches_model(const struct layout_rule *w, const struct gpu_model *b)
 {
     if (!w->device_count)
         return true;
@@ -150,66 +150,66 @@ bool layout_wish_is_for(const struct layout_wish *w, const struct board *b)
         if (w->devices[i] == b->pci_device_id)
             return true;
         for (uint32_t k = 0; k < b->also_count; k++)
-            if (w->devices[i] == b->also_pci[k])
+            if (w->devices[i] == b->other_pci_ids[k])
                 return true;
     }
     return false;
 }
 
-static const struct layout_claim *claim_on(const struct layout_wish *w, const struct card *c)
+static const struct layout_selector *claim_on(const struct layout_rule *w, const struct gpu *c)
 {
-    if (!layout_wish_is_for(w, &c->board))
+    if (!layout_rule_matches_model(w, &c->gpu_model))
         return NULL;
     for (size_t i = 0; i < w->claim_count; i++) {
-        bool cannot = w->claims[i].kind == CLAIM_ALL && !c->mig_capable && layout_wish_mig(w) == 1;
-        if (!cannot && layout_claim_covers(&w->claims[i], c))
+        bool cannot =
+            w->claims[i].kind == SELECTOR_ALL && !c->mig_capable && layout_rule_mig_mode(w) == 1;
+        if (!cannot && layout_selector_matches(&w->claims[i], c))
             return &w->claims[i];
     }
     return NULL;
 }
 
-static int check_here(const struct layout *l, const struct layout_claim *claim,
+static int check_here(const struct layout *l, const struct layout_selector *claim,
                       const struct inventory *inv, struct err *e)
 {
-    if (claim->kind == CLAIM_ALL || claim->kind == CLAIM_BOARD)
+    if (claim->kind == SELECTOR_ALL || claim->kind == SELECTOR_GPU_MODEL)
         return 0;
-    for (size_t i = 0; i < inv->card_count; i++)
-        if (layout_claim_covers(claim, &inv->cards[i].card))
+    for (size_t i = 0; i < inv->gpu_count; i++)
+        if (layout_selector_matches(claim, &inv->gpus[i].gpu))
             return 0;
     AUTO(text) struct text all = TEXT_INIT;
-    for (size_t i = 0; i < inv->card_count; i++)
-        text_addf(&all, "%sgpu%u", i ? ", " : "", inv->cards[i].card.ordinal);
+    for (size_t i = 0; i < inv->gpu_count; i++)
+        text_addf(&all, "%sgpu%u", i ? ", " : "", inv->gpus[i].gpu.ordinal);
     return err_set(e, -EINVAL, "%s:%u:%u: there is no card %s here; there is %s", l->file,
                    claim->line, claim->column, claim->word, all.len ? all.buf : "none");
 }
 
-static int assign_card(const struct layout *l, const struct card *c,
-                       const struct layout_wish **ret_wish, struct err *e)
+static int assign_gpu(const struct layout *l, const struct gpu *c,
+                      const struct layout_rule **ret_wish, struct err *e)
 {
-    const struct layout_claim *first = NULL;
+    const struct layout_selector *first = NULL;
     *ret_wish = NULL;
-    for (size_t i = 0; i < l->wish_count; i++) {
-        const struct layout_claim *claim = claim_on(&l->wishes[i], c);
+    for (size_t i = 0; i < l->rule_count; i++) {
+        const struct layout_selector *claim = claim_on(&l->rules[i], c);
         if (!claim)
             continue;
         if (first && !l->last_wins)
             return err_set(e, -EINVAL, "%s:%u:%u: gpu%u is already in line %u; name each card once",
                            l->file, claim->line, claim->column, c->ordinal, first->line);
         first = claim;
-        *ret_wish = &l->wishes[i];
+        *ret_wish = &l->rules[i];
     }
     return 0;
 }
 
 int layout_assign(const struct layout *l, const struct inventory *inv,
-                  const struct layout_wish **ret_wishes, struct err *e)
+                  const struct layout_rule **ret_wishes, struct err *e)
 {
     int r = 0;
-    for (size_t i = 0; r == 0 && i < l->wish_count; i++)
-        for (size_t k = 0; r == 0 && !l->wishes[i].device_count && k < l->wishes[i].claim_count;
-             k++)
-            r = check_here(l, &l->wishes[i].claims[k], inv, e);
-    for (size_t i = 0; r == 0 && i < inv->card_count; i++)
-        r = assign_card(l, &inv->cards[i].card, &ret_wishes[i], e);
+    for (size_t i = 0; r == 0 && i < l->rule_count; i++)
+        for (size_t k = 0; r == 0 && !l->rules[i].device_count && k < l->rules[i].claim_count; k++)
+            r = check_here(l, &l->rules[i].claims[k], inv, e);
+    for (size_t i = 0; r == 0 && i < inv->gpu_count; i++)
+        r = assign_gpu(l, &inv->gpus[i].gpu, &ret_wishes[i], e);
     return r;
 }

@@ -7,15 +7,15 @@
 #include "core/gpu/gpu_address.h"
 #include "base/parse/json_fields.h"
 
-static const char *const kind_words[STEP_KINDS] = { "mig_on",    "mig_off",    "mig_store",
-                                                    "reset",     "ci_destroy", "gi_destroy",
-                                                    "gi_create", "ci_create" };
+static const char *const kind_words[MIG_STEP_KINDS] = { "mig_on",    "mig_off",    "mig_store",
+                                                        "reset",     "ci_destroy", "gi_destroy",
+                                                        "gi_create", "ci_create" };
 
-void step_init(struct step *s, enum step_kind kind, const struct card *c)
+void mig_step_init(struct mig_step *s, enum mig_step_kind kind, const struct gpu *c)
 {
     memset(s, 0, sizeof *s);
     s->kind = kind;
-    memcpy(s->card_uuid, c->uuid, sizeof s->card_uuid);
+    memcpy(s->gpu_uuid, c->uuid, sizeof s->gpu_uuid);
     s->ordinal = c->ordinal;
     s->gi = NOT_AN_INSTANCE;
     s->ci = NOT_AN_INSTANCE;
@@ -23,14 +23,14 @@ void step_init(struct step *s, enum step_kind kind, const struct card *c)
     s->was_pending = c->mig_pending;
 }
 
-bool step_is_mode(const struct step *s)
+bool mig_step_changes_mode(const struct mig_step *s)
 {
     return s->kind == STEP_MIG_ON || s->kind == STEP_MIG_OFF;
 }
 
 /* Back to the current mode, unless it is current still; then to the stored one, where it differs. */
-static size_t reverse_mode(const struct step *s, bool only_stored,
-                           struct step ret[STEP_REVERSE_MAX])
+static size_t reverse_mode(const struct mig_step *s, bool only_stored,
+                           struct mig_step ret[MIG_STEP_REVERSE_MAX])
 {
     bool turned = s->was_on != (s->kind == STEP_MIG_ON);
     bool differed = s->was_on != s->was_pending;
@@ -46,9 +46,10 @@ static size_t reverse_mode(const struct step *s, bool only_stored,
     return n;
 }
 
-size_t step_reverse(const struct step *s, bool only_stored, struct step ret[STEP_REVERSE_MAX])
+size_t mig_step_reverse(const struct mig_step *s, bool only_stored,
+                        struct mig_step ret[MIG_STEP_REVERSE_MAX])
 {
-    static const int opposites[STEP_KINDS] = {
+    static const int opposites[MIG_STEP_KINDS] = {
         [STEP_MIG_STORE] = -1,
         [STEP_RESET] = -1,
         [STEP_CI_DESTROY] = STEP_CI_CREATE,
@@ -56,13 +57,13 @@ size_t step_reverse(const struct step *s, bool only_stored, struct step ret[STEP
         [STEP_GI_CREATE] = STEP_GI_DESTROY,
         [STEP_CI_CREATE] = STEP_CI_DESTROY,
     };
-    if (step_is_mode(s))
+    if (mig_step_changes_mode(s))
         return reverse_mode(s, only_stored, ret);
     int kind = opposites[s->kind];
     if (kind < 0)
         return 0;
-    struct step back = *s;
-    back.kind = (enum step_kind)kind;
+    struct mig_step back = *s;
+    back.kind = (enum mig_step_kind)kind;
     if (back.kind == STEP_GI_CREATE)
         back.gi = NOT_AN_INSTANCE;
     if (back.kind == STEP_CI_CREATE) {
@@ -74,12 +75,12 @@ size_t step_reverse(const struct step *s, bool only_stored, struct step ret[STEP
     return 1;
 }
 
-const char *step_kind_word(enum step_kind k)
+const char *mig_step_kind_name(enum mig_step_kind k)
 {
     return kind_words[k];
 }
 
-void step_add_text(struct text *t, const struct step *s)
+void mig_step_add_text(struct text *t, const struct mig_step *s)
 {
     switch (s->kind) {
     case STEP_MIG_ON:
@@ -107,7 +108,7 @@ void step_add_text(struct text *t, const struct step *s)
         text_add(t, "create the compute instance of ");
         break;
     }
-    address_add_place(t, s->ordinal, s->profile, s->start);
+    address_add_placement(t, s->ordinal, s->profile, s->start);
 }
 
 static void put_instance(json_t *j, const char *key, uint32_t id)
@@ -115,11 +116,11 @@ static void put_instance(json_t *j, const char *key, uint32_t id)
     json_put(j, key, id == NOT_AN_INSTANCE ? json_null() : json_integer(id));
 }
 
-json_t *step_to_json(const struct step *s)
+json_t *mig_step_to_json(const struct mig_step *s)
 {
     json_t *j = json_object();
     json_put_text(j, "do", kind_words[s->kind]);
-    json_put_text(j, "card", s->card_uuid);
+    json_put_text(j, "card", s->gpu_uuid);
     json_put_u64(j, "gpu", s->ordinal);
     if (s->kind <= STEP_RESET) {
         json_put_bool(j, "was_on", s->was_on);
@@ -141,13 +142,13 @@ json_t *step_to_json(const struct step *s)
     return j;
 }
 
-static enum step_kind read_kind(struct fields *f)
+static enum mig_step_kind read_kind(struct fields *f)
 {
     const char *word = fields_text(f, "do", FIELD_REQUIRED, 16);
-    int k = WORD_FIND(word, kind_words);
+    int k = STRING_TABLE_FIND(word, kind_words);
     if (word && k < 0)
         fields_fail(f, "'%s' is not a step", word);
-    return k < 0 ? STEP_RESET : (enum step_kind)k;
+    return k < 0 ? STEP_RESET : (enum mig_step_kind)k;
 }
 
 static uint32_t read_u32(struct fields *f, const char *key, uint32_t absent)
@@ -155,18 +156,18 @@ static uint32_t read_u32(struct fields *f, const char *key, uint32_t absent)
     return (uint32_t)fields_u64(f, key, FIELD_OPTIONAL, 0, UINT32_MAX, absent);
 }
 
-int step_from_json(json_t *j, struct step *ret, struct err *e)
+int mig_step_from_json(json_t *j, struct mig_step *ret, struct err *e)
 {
     struct fields f;
-    struct step s = { .kind = STEP_RESET };
+    struct mig_step s = { .kind = STEP_RESET };
     fields_open(&f, j, "step", e);
     s.kind = read_kind(&f);
-    fields_copy(&f, "card", FIELD_REQUIRED, s.card_uuid, sizeof s.card_uuid);
+    fields_copy(&f, "card", FIELD_REQUIRED, s.gpu_uuid, sizeof s.gpu_uuid);
     s.ordinal = read_u32(&f, "gpu", 0);
     s.profile_id = read_u32(&f, "profile_id", 0);
     fields_copy(&f, "profile", FIELD_OPTIONAL, s.profile, sizeof s.profile);
-    s.start = (uint32_t)fields_u64(&f, "start", FIELD_OPTIONAL, 0, BOARD_UNITS_MAX, 0);
-    s.units = (uint32_t)fields_u64(&f, "units", FIELD_OPTIONAL, 0, BOARD_UNITS_MAX, 0);
+    s.start = (uint32_t)fields_u64(&f, "start", FIELD_OPTIONAL, 0, GPU_MODEL_UNITS_MAX, 0);
+    s.units = (uint32_t)fields_u64(&f, "units", FIELD_OPTIONAL, 0, GPU_MODEL_UNITS_MAX, 0);
     s.gi = read_u32(&f, "gi", NOT_AN_INSTANCE);
     s.ci_profile_id = read_u32(&f, "ci_profile_id", 0);
     s.ci_start = read_u32(&f, "ci_start", 0);
@@ -176,7 +177,7 @@ int step_from_json(json_t *j, struct step *ret, struct err *e)
     /* What was written without them had one mode, current and stored: the other one. */
     s.was_on = fields_bool(&f, "was_on", s.kind == STEP_MIG_OFF);
     s.was_pending = fields_bool(&f, "was_pending", s.was_on);
-    int code = fields_close(&f, FIELDS_OPEN);
+    int code = fields_close(&f, FIELDS_LENIENT);
     if (code == 0)
         *ret = s;
     return code;

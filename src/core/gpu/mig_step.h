@@ -19,7 +19,7 @@
 
 #include "core/gpu/inventory.h"
 
-enum step_kind {
+enum mig_step_kind {
     STEP_MIG_ON = 0,
     STEP_MIG_OFF,
     STEP_MIG_STORE, /* the pending mode alone: nothing is reset for it */
@@ -29,11 +29,11 @@ enum step_kind {
     STEP_GI_CREATE,
     STEP_CI_CREATE,
 };
-#define STEP_KINDS 8
+#define MIG_STEP_KINDS 8
 
-struct step {
-    enum step_kind kind;
-    char card_uuid[CARD_UUID_SIZE];
+struct mig_step {
+    enum mig_step_kind kind;
+    char gpu_uuid[GPU_UUID_SIZE];
     uint32_t ordinal; /* for messages */
     uint32_t profile_id;
     char profile[PROFILE_NAME_SIZE];
@@ -43,14 +43,14 @@ struct step {
     uint32_t ci_profile_id;
     uint32_t ci_start, ci_slices; /* create: ci_slices 0 means all of the GPU instance */
     uint32_t ci;                  /* as gi */
-    char uuid[CARD_UUID_SIZE];    /* CI create: the MIG UUID, once done */
+    char uuid[GPU_UUID_SIZE];     /* CI create: the MIG UUID, once done */
     bool was_on, was_pending; /* MIG mode of the card when it was planned: current, and stored */
 };
 
 /* All fields set: gi and ci to NOT_AN_INSTANCE, the rest from the card or zero. */
-void step_init(struct step *s, enum step_kind kind, const struct card *c);
+void mig_step_init(struct mig_step *s, enum mig_step_kind kind, const struct gpu *c);
 
-#define STEP_REVERSE_MAX 2
+#define MIG_STEP_REVERSE_MAX 2
 
 /*
  * The steps that take `s` back, first to be done first; how many. Once `s` was
@@ -59,18 +59,19 @@ void step_init(struct step *s, enum step_kind kind, const struct card *c);
  * same place; a reset has no opposite. A card that had another mode stored than
  * current gets both again: what was only stored is never turned by a reset.
  */
-size_t step_reverse(const struct step *s, bool only_stored, struct step ret[STEP_REVERSE_MAX]);
+size_t mig_step_reverse(const struct mig_step *s, bool only_stored,
+                        struct mig_step ret[MIG_STEP_REVERSE_MAX]);
 
 /* MIG_ON, MIG_OFF. */
-bool step_is_mode(const struct step *s);
+bool mig_step_changes_mode(const struct mig_step *s);
 
 /* "create 2g.20gb at gpu0 @4", "turn MIG on on gpu0", for journals, logs and `layout plan`. */
-void step_add_text(struct text *t, const struct step *s);
+void mig_step_add_text(struct text *t, const struct mig_step *s);
 /* "mig_on", "gi_create", …: in JSON. */
-const char *step_kind_word(enum step_kind k);
+const char *mig_step_kind_name(enum mig_step_kind k);
 /* New reference. */
-json_t *step_to_json(const struct step *s);
+json_t *mig_step_to_json(const struct mig_step *s);
 /* Open reader: journals of other versions. -EINVAL. */
-int step_from_json(json_t *j, struct step *ret, struct err *e);
+int mig_step_from_json(json_t *j, struct mig_step *ret, struct err *e);
 
 #endif

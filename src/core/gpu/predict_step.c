@@ -3,27 +3,27 @@
 #include <stdlib.h>
 #include <string.h>
 
-static void drop_slice(struct card *c, size_t i)
+static void drop_slice(struct gpu *c, size_t i)
 {
     memmove(&c->slices[i], &c->slices[i + 1], (c->slice_count - i - 1) * sizeof *c->slices);
     c->slice_count--;
 }
 
-static void set_mode(struct card *c, bool on)
+static void set_mode(struct gpu *c, bool on)
 {
     if (c->mig_now != on)
         c->slice_count = 0;
     c->mig_now = c->mig_pending = on;
-    c->known = on ? c->known | KNOW_SLICES : c->known & ~(unsigned int)KNOW_SLICES;
+    c->known = on ? c->known | KNOWN_SLICES : c->known & ~(unsigned int)KNOWN_SLICES;
 }
 
 /* Is `s` of the GPU instance that the step is about? Placement is its identity. */
-static bool same_instance(const struct slice *s, const struct step *step)
+static bool same_instance(const struct slice *s, const struct mig_step *step)
 {
     return s->start == step->start && s->profile_id == step->profile_id;
 }
 
-static void create_gi(struct card *c, const struct step *step)
+static void create_gi(struct gpu *c, const struct mig_step *step)
 {
     for (size_t i = 0; i < c->slice_count; i++)
         if (same_instance(&c->slices[i], step)) {
@@ -31,16 +31,16 @@ static void create_gi(struct card *c, const struct step *step)
                 c->slices[i].gi = step->gi;
             return;
         }
-    struct slice *s = card_add_slice(c);
+    struct slice *s = gpu_add_slice(c);
     s->gi = step->gi;
     s->profile_id = step->profile_id;
     s->start = step->start;
     s->units = step->units;
 }
 
-static void fill_ci(struct card *c, struct slice *s, const struct step *step)
+static void fill_ci(struct gpu *c, struct slice *s, const struct mig_step *step)
 {
-    const struct profile *p = board_profile_by_id(&c->board, step->profile_id);
+    const struct profile *p = gpu_model_profile_by_id(&c->gpu_model, step->profile_id);
     uint32_t all = p ? p->slices : step->ci_slices;
     if (step->gi != NOT_AN_INSTANCE)
         s->gi = step->gi;
@@ -53,7 +53,7 @@ static void fill_ci(struct card *c, struct slice *s, const struct step *step)
 }
 
 /* The slice of the instance that this compute instance is, or may become; NULL: the instance is missing. */
-static struct slice *room_for_ci(struct card *c, const struct step *step, bool *ret_other)
+static struct slice *room_for_ci(struct gpu *c, const struct mig_step *step, bool *ret_other)
 {
     *ret_other = false;
     for (size_t i = 0; i < c->slice_count; i++) {
@@ -67,12 +67,12 @@ static struct slice *room_for_ci(struct card *c, const struct step *step, bool *
     return NULL;
 }
 
-static void create_ci(struct card *c, const struct step *step)
+static void create_ci(struct gpu *c, const struct mig_step *step)
 {
     bool other;
     struct slice *s = room_for_ci(c, step, &other);
     if (!s && other) {
-        s = card_add_slice(c);
+        s = gpu_add_slice(c);
         s->profile_id = step->profile_id;
         s->start = step->start;
         s->units = step->units;
@@ -82,7 +82,7 @@ static void create_ci(struct card *c, const struct step *step)
         fill_ci(c, s, step);
 }
 
-static void destroy_ci(struct card *c, const struct step *step)
+static void destroy_ci(struct gpu *c, const struct mig_step *step)
 {
     size_t of_instance = 0;
     for (size_t i = 0; i < c->slice_count; i++)
@@ -103,14 +103,14 @@ static void destroy_ci(struct card *c, const struct step *step)
     }
 }
 
-static void destroy_gi(struct card *c, const struct step *step)
+static void destroy_gi(struct gpu *c, const struct mig_step *step)
 {
     for (size_t i = c->slice_count; i > 0; i--)
         if (same_instance(&c->slices[i - 1], step))
             drop_slice(c, i - 1);
 }
 
-void card_expect(struct card *c, const struct step *s)
+void gpu_predict_step(struct gpu *c, const struct mig_step *s)
 {
     switch (s->kind) {
     case STEP_MIG_ON:
@@ -139,5 +139,5 @@ void card_expect(struct card *c, const struct step *s)
         destroy_gi(c, s);
         break;
     }
-    card_sort_slices(c);
+    gpu_sort_slices(c);
 }

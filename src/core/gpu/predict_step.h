@@ -16,6 +16,6 @@
  * that is about something which is not there (or there already) does nothing.
  * A reset takes all instances away and makes the stored mode (was_pending) current.
  */
-void card_expect(struct card *c, const struct step *s);
+void gpu_predict_step(struct gpu *c, const struct mig_step *s);
 
 #endif

@@ -4,21 +4,23 @@
 
 #define LEAST_SPARE (UINT64_C(256) << 20)
 
-uint64_t sharing_room(const struct card *c)
+uint64_t sharing_capacity_bytes(const struct gpu *c)
 {
-    uint64_t total = c->board.mem_bytes, kept = c->board.reserved_bytes;
-    (void)meters_get(&c->meters, METER_MEM_RESERVED_BYTES, &kept); /* else as the board says */
+    uint64_t total = c->gpu_model.mem_bytes, kept = c->gpu_model.reserved_bytes;
+    (void)telemetry_get(&c->meters, TELEMETRY_MEM_RESERVED_BYTES,
+                        &kept); /* else as the board says */
     uint64_t spare = total / 50 > LEAST_SPARE ? total / 50 : LEAST_SPARE;
     return total > kept + spare ? total - kept - spare : 0;
 }
 
-bool sharing_gives(const struct inventory_card *c, const struct request *r)
+bool sharing_can_serve(const struct inventory_gpu *c, const struct request *r)
 {
-    return c->mode == MODE_SHARED && r->kind == REQUEST_NEED && r->mem_bytes && !r->compute_ppm &&
-           board_means(&c->card.board, r->card) && r->mem_bytes <= sharing_room(&c->card);
+    return c->mode == MODE_SHARED && r->kind == REQUEST_BY_SIZE && r->mem_bytes &&
+           !r->compute_ppm && gpu_model_matches(&c->gpu.gpu_model, r->gpu) &&
+           r->mem_bytes <= sharing_capacity_bytes(&c->gpu);
 }
 
-const char *sharing_word(bool memory_held)
+const char *sharing_mode_text(bool share_limits_enforced)
 {
-    return memory_held ? "shared, memory held" : "shared, cooperative";
+    return share_limits_enforced ? "shared, memory held" : "shared, cooperative";
 }

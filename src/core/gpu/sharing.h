@@ -18,15 +18,15 @@
  * keeps, and without 2 % (256 MiB at least) for what programs take beside their own.
  * 0: its memory is not known.
  */
-uint64_t sharing_room(const struct card *c);
+uint64_t sharing_capacity_bytes(const struct gpu *c);
 
 /*
  * Could a task of that request have a share of the card, if nobody else had one? A share is
  * promised memory, and no compute.
  */
-bool sharing_gives(const struct inventory_card *c, const struct request *r);
+bool sharing_can_serve(const struct inventory_gpu *c, const struct request *r);
 
 /* "shared, memory held": the driver refuses more; "shared, cooperative": who takes more is ended. */
-const char *sharing_word(bool memory_held);
+const char *sharing_mode_text(bool share_limits_enforced);
 
 #endif

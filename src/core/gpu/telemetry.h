@@ -5,8 +5,8 @@
  * decided by it. Each is a whole number; ratios are in millionths. What the driver does not
  * tell is not there, and never 0.
  *
- *     meters_set(&c->meters, METER_SM_MHZ, 1410);
- *     if (meters_get(&c->meters, METER_ENERGY_MJ, &mj))
+ *     telemetry_set(&c->meters, TELEMETRY_SM_MHZ, 1410);
+ *     if (telemetry_get(&c->meters, TELEMETRY_ENERGY_MJ, &mj))
  *         …
  */
 #ifndef DIVVY_CORE_GPU_TELEMETRY_H
@@ -18,61 +18,61 @@
 
 #include "base/err.h"
 
-enum meter_kind {
-    METER_SM_MHZ = 0,
-    METER_MEM_MHZ,
-    METER_MEM_TEMPERATURE_C,
-    METER_MEM_RESERVED_BYTES, /* by the driver; not in what is used */
-    METER_MEM_LOAD_PERCENT,   /* of the time in which memory was read or written */
-    METER_ENCODER_PERCENT,
-    METER_DECODER_PERCENT,
-    METER_ENERGY_MJ, /* since the driver was loaded */
-    METER_PCIE_REPLAYS,
+enum telemetry_kind {
+    TELEMETRY_SM_MHZ = 0,
+    TELEMETRY_MEM_MHZ,
+    TELEMETRY_MEM_TEMPERATURE_C,
+    TELEMETRY_MEM_RESERVED_BYTES, /* by the driver; not in what is used */
+    TELEMETRY_MEM_LOAD_PERCENT,   /* of the time in which memory was read or written */
+    TELEMETRY_ENCODER_PERCENT,
+    TELEMETRY_DECODER_PERCENT,
+    TELEMETRY_ENERGY_MJ, /* since the driver was loaded */
+    TELEMETRY_PCIE_REPLAYS,
     /* Between the last two looks, where the card has such counters (GPM: Hopper and later). */
-    METER_GRAPHICS_PPM,
-    METER_SM_PPM,
-    METER_OCCUPANCY_PPM,
-    METER_TENSOR_PPM,
-    METER_DRAM_PPM,
-    METER_FP64_PPM,
-    METER_FP32_PPM,
-    METER_FP16_PPM,
-    METER_PCIE_SENT_BYTES, /* in a second */
-    METER_PCIE_RECEIVED_BYTES,
+    TELEMETRY_GRAPHICS_PPM,
+    TELEMETRY_SM_PPM,
+    TELEMETRY_OCCUPANCY_PPM,
+    TELEMETRY_TENSOR_PPM,
+    TELEMETRY_DRAM_PPM,
+    TELEMETRY_FP64_PPM,
+    TELEMETRY_FP32_PPM,
+    TELEMETRY_FP16_PPM,
+    TELEMETRY_PCIE_SENT_BYTES, /* in a second */
+    TELEMETRY_PCIE_RECEIVED_BYTES,
     /* Of whole GPUs; sampled every few seconds. */
-    METER_ECC_CORRECTED,
-    METER_ECC_CORRECTED_LIFETIME,
-    METER_ECC_UNCORRECTED_LIFETIME,
-    METER_RETIRED_PAGES_SBE,
-    METER_RETIRED_PAGES_DBE,
-    METER_NVLINK_CRC_FLIT_ERRORS,
-    METER_NVLINK_CRC_DATA_ERRORS,
-    METER_NVLINK_REPLAY_ERRORS,
-    METER_NVLINK_RECOVERY_ERRORS,
-    METER_THROTTLE_POWER_NS,
-    METER_THROTTLE_THERMAL_NS,
-    METER_THROTTLE_SYNC_BOOST_NS,
-    METER_THROTTLE_BOARD_LIMIT_NS,
-    METER_THROTTLE_LOW_UTILIZATION_NS,
-    METER_THROTTLE_RELIABILITY_NS,
-    METER_NVLINK_BYTES, /* per second: both directions of all links */
-    METERS,
+    TELEMETRY_ECC_CORRECTED,
+    TELEMETRY_ECC_CORRECTED_LIFETIME,
+    TELEMETRY_ECC_UNCORRECTED_LIFETIME,
+    TELEMETRY_RETIRED_PAGES_SBE,
+    TELEMETRY_RETIRED_PAGES_DBE,
+    TELEMETRY_NVLINK_CRC_FLIT_ERRORS,
+    TELEMETRY_NVLINK_CRC_DATA_ERRORS,
+    TELEMETRY_NVLINK_REPLAY_ERRORS,
+    TELEMETRY_NVLINK_RECOVERY_ERRORS,
+    TELEMETRY_THROTTLE_POWER_NS,
+    TELEMETRY_THROTTLE_THERMAL_NS,
+    TELEMETRY_THROTTLE_SYNC_BOOST_NS,
+    TELEMETRY_THROTTLE_GPU_MODEL_LIMIT_NS,
+    TELEMETRY_THROTTLE_LOW_UTILIZATION_NS,
+    TELEMETRY_THROTTLE_RELIABILITY_NS,
+    TELEMETRY_NVLINK_BYTES, /* per second: both directions of all links */
+    TELEMETRY_KINDS,
 };
 
-struct meters {
-    uint64_t known; /* bits by enum meter_kind */
-    uint64_t values[METERS];
+struct telemetry {
+    uint64_t known; /* bits by enum telemetry_kind */
+    uint64_t values[TELEMETRY_KINDS];
 };
 
-void meters_set(struct meters *m, enum meter_kind which, uint64_t value);
+void telemetry_set(struct telemetry *m, enum telemetry_kind which, uint64_t value);
 /* False where it is not known; *ret stays. */
-bool meters_get(const struct meters *m, enum meter_kind which, uint64_t *ret);
+bool telemetry_get(const struct telemetry *m, enum telemetry_kind which, uint64_t *ret);
 /* The one takes over what the other knows. */
-void meters_add(struct meters *m, const struct meters *more);
+void telemetry_merge(struct telemetry *m, const struct telemetry *more);
 
 /* {"sm_mhz": 1410, …} with those that are known. New reference. */
-json_t *meters_to_json(const struct meters *m);
+json_t *telemetry_to_json(const struct telemetry *m);
 /* `j` may be NULL: nothing is known. -EINVAL. */
-int meters_from_json(json_t *j, struct meters *ret, struct err *e);
+int telemetry_from_json(json_t *j, struct telemetry *ret, struct err *e);
 
 #endif

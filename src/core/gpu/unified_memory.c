@@ -3,7 +3,7 @@
 #include <ctype.h>
 #include <string.h>
 
-bool board_is_unified(const struct board *b)
+bool gpu_model_is_unified(const struct gpu_model *b)
 {
     const char *at = strstr(b->name, "GB10");
     return at && !isdigit((unsigned char)at[strlen("GB10")]); /* GB100 is the B200's chip */
@@ -11,8 +11,8 @@ bool board_is_unified(const struct board *b)
 
 uint64_t unified_budget_bytes(const struct inventory *inv)
 {
-    for (size_t i = 0; i < inv->card_count; i++)
-        if (board_is_unified(&inv->cards[i].card.board))
-            return inv->cards[i].card.board.mem_bytes;
+    for (size_t i = 0; i < inv->gpu_count; i++)
+        if (gpu_model_is_unified(&inv->gpus[i].gpu.gpu_model))
+            return inv->gpus[i].gpu.gpu_model.mem_bytes;
     return 0;
 }

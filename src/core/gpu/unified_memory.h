@@ -11,7 +11,7 @@
 
 #define MACHINE_MEMORY_PERCENT 95u /* available to jobs; the rest is reserved for the system */
 
-bool board_is_unified(const struct board *b);
+bool gpu_model_is_unified(const struct gpu_model *b);
 
 /* The memory that jobs divide between --mem and --gpu-mem; 0: no GPU has unified memory. */
 uint64_t unified_budget_bytes(const struct inventory *inv);

@@ -35,7 +35,7 @@ static bool same_part(const struct health_fault *a, const struct health_fault *b
 }
 
 /* Has the same card told this number, too, right before or after? */
-static bool came_with(const struct health_sight *s, const struct fault *f, uint64_t number)
+static bool came_with(const struct health_input *s, const struct fault *f, uint64_t number)
 {
     for (size_t i = 0; i < s->fault_count; i++) {
         const struct fault *other = &s->faults[i].fault;
@@ -56,7 +56,7 @@ static enum xid_class own_class(const struct fault *f)
 }
 
 /* An error of two bits is followed by what became of it. */
-static enum xid_class class_of(const struct health_sight *s, const struct fault *f)
+static enum xid_class class_of(const struct health_input *s, const struct fault *f)
 {
     bool double_bit = f->number == 48 || (f->number == 171 && came_with(s, f, 48));
     if (double_bit && f->action == XID_BY_CATALOG && came_with(s, f, 94) && !came_with(s, f, 95) &&
@@ -66,7 +66,7 @@ static enum xid_class class_of(const struct health_sight *s, const struct fault 
 }
 
 /* Did somebody's program meet one of its own kind of faults on the part of `of`, within a day? */
-static bool met_there(const struct health_sight *s, const struct health_fault *f,
+static bool met_there(const struct health_input *s, const struct health_fault *f,
                       const struct health_fault *of)
 {
     if (f->fault.kind != FAULT_XID || f->uid == (uid_t)-1 || !same_part(f, of) ||
@@ -76,7 +76,7 @@ static bool met_there(const struct health_sight *s, const struct health_fault *f
     return class == XID_PROGRAM || class == XID_CONTAINED;
 }
 
-static size_t people_on_part_of(const struct health_sight *s, const struct health_fault *of)
+static size_t people_on_part_of(const struct health_input *s, const struct health_fault *of)
 {
     size_t count = 0;
     for (size_t i = 0; i < s->fault_count; i++) {
@@ -88,26 +88,26 @@ static size_t people_on_part_of(const struct health_sight *s, const struct healt
     return count;
 }
 
-static enum health_state state_by_xid(const struct health_sight *s, const struct health_fault *f)
+static enum health_state state_by_xid(const struct health_input *s, const struct health_fault *f)
 {
     switch (class_of(s, &f->fault)) {
     case XID_NOTE:
         break;
     case XID_PROGRAM:
     case XID_CONTAINED:
-        return people_on_part_of(s, f) >= HEALTH_PEOPLE ? HEALTH_SUSPECT : HEALTH_OK;
+        return people_on_part_of(s, f) >= HEALTH_SUSPECT_USERS ? HEALTH_SUSPECT : HEALTH_OK;
     case XID_RESET:
         return HEALTH_SICK;
     case XID_REBOOT:
         return HEALTH_LOST;
-    case XID_LOOK:
+    case XID_INVESTIGATE:
         return HEALTH_SUSPECT;
     }
     return HEALTH_OK;
 }
 
 /* What one fault makes of the part that it is about. */
-static enum health_state state_by(const struct health_sight *s, const struct health_fault *f)
+static enum health_state state_by(const struct health_input *s, const struct health_fault *f)
 {
     switch (f->fault.kind) {
     case FAULT_XID:
@@ -116,7 +116,8 @@ static enum health_state state_by(const struct health_sight *s, const struct hea
         return names_slice(&f->fault) ? HEALTH_SICK : HEALTH_SUSPECT;
     case FAULT_HOT:
     case FAULT_POWER:
-        return s->now_wall_us - f->fault.wall_us < HEALTH_SLOW_US ? HEALTH_OK : HEALTH_DEGRADED;
+        return s->now_wall_us - f->fault.wall_us < HEALTH_THROTTLE_MIN_US ? HEALTH_OK
+                                                                          : HEALTH_DEGRADED;
     case FAULT_RETIRE_PENDING:
     case FAULT_REMAP_PENDING:
         return HEALTH_DEGRADED;
@@ -126,9 +127,9 @@ static enum health_state state_by(const struct health_sight *s, const struct hea
         return health_recovery_disables(f->fault.number) ? HEALTH_SICK : HEALTH_SUSPECT;
     case FAULT_FABRIC:
     case FAULT_REMAP_FAILED:
-    case FAULT_BY_HAND:
+    case FAULT_MANUAL:
         return HEALTH_SICK;
-    case FAULT_SILENT:
+    case FAULT_UNRESPONSIVE:
     case FAULT_GONE:
         return HEALTH_LOST;
     case FAULT_UNREPORTED:
@@ -140,53 +141,55 @@ static enum health_state state_by(const struct health_sight *s, const struct hea
     return HEALTH_OK;
 }
 
-static bool keeps_to_slice(const struct health_fault *f)
+static bool confined_to_slice(const struct health_fault *f)
 {
     const struct xid *x = xid_find(f->fault.kind == FAULT_XID ? f->fault.number : 0);
     bool ruins = f->fault.kind == FAULT_XID && (x->class == XID_RESET || x->class == XID_REBOOT);
-    return names_slice(&f->fault) && (!ruins || x->keeps_to_slice);
+    return names_slice(&f->fault) && (!ruins || x->confined_to_slice);
 }
 
-static void worsen_by(struct health *h, const struct health_sight *s, const struct health_fault *f)
+static void worsen_by(struct health *h, const struct health_input *s, const struct health_fault *f)
 {
     worsen(h, state_by(s, f), f->fault.kind, f->fault.number, f->fault.wall_us);
 }
 
 /* A part of it is of no use, and the rest works on until it is reset. */
-static void carry(struct health *card, const struct health *part)
+static void carry(struct health *gpu, const struct health *part)
 {
-    if (!health_takes_jobs(part->state))
-        worsen(card, HEALTH_DEGRADED, part->cause, part->number, part->since_wall_us);
+    if (!health_accepts_jobs(part->state))
+        worsen(gpu, HEALTH_DEGRADED, part->cause, part->number, part->since_wall_us);
 }
 
-void health_judge(const struct health_sight *s, struct health *ret_card, struct health *ret_slices)
+void health_evaluate(const struct health_input *s, struct health *ret_gpu,
+                     struct health *ret_slices)
 {
     struct health whole = { .state = HEALTH_OK }, gone = { .state = HEALTH_OK };
     for (size_t i = 0; i < s->fault_count; i++) {
         const struct health_fault *f = &s->faults[i];
-        if (!keeps_to_slice(f))
+        if (!confined_to_slice(f))
             worsen_by(&whole, s, f);
         else if (f->slice_gone)
             worsen_by(&gone, s, f);
     }
-    *ret_card = whole;
-    carry(ret_card, &gone);
-    for (size_t i = 0; i < s->card->slice_count; i++) {
+    *ret_gpu = whole;
+    carry(ret_gpu, &gone);
+    for (size_t i = 0; i < s->gpu->slice_count; i++) {
         struct health *h = &ret_slices[i];
         *h = (struct health){ .state = HEALTH_OK };
         for (size_t k = 0; k < s->fault_count; k++)
-            if (keeps_to_slice(&s->faults[k]) && is_on(&s->faults[k], &s->card->slices[i]))
+            if (confined_to_slice(&s->faults[k]) && is_on(&s->faults[k], &s->gpu->slices[i]))
                 worsen_by(h, s, &s->faults[k]);
-        carry(ret_card, h);
-        if (!health_takes_jobs(whole.state) && whole.state >= h->state)
+        carry(ret_gpu, h);
+        if (!health_accepts_jobs(whole.state) && whole.state >= h->state)
             *h = whole;
     }
 }
 
-bool health_fault_lasts(const struct fault *f)
+bool health_fault_persists(const struct fault *f)
 {
     enum xid_class class = own_class(f);
-    return f->kind != FAULT_XID || class == XID_RESET || class == XID_REBOOT || class == XID_LOOK;
+    return f->kind != FAULT_XID || class == XID_RESET || class == XID_REBOOT ||
+           class == XID_INVESTIGATE;
 }
 
 bool health_fault_ends_with_reset(const struct fault *f)
@@ -223,15 +226,15 @@ enum health_cleared health_cleared_by(const struct health *h)
     case FAULT_XID:
         if (xid_find(h->number)->class == XID_REBOOT)
             return CLEARED_BY_REBOOT;
-        return h->state == HEALTH_SUSPECT ? CLEARED_BY_HAND : CLEARED_BY_RESET;
+        return h->state == HEALTH_SUSPECT ? CLEARED_BY_OPERATOR : CLEARED_BY_RESET;
     case FAULT_ECC:
     case FAULT_REMAP_PENDING:
         return CLEARED_BY_RESET;
     case FAULT_RECOVERY:
         return cleared_recovery(h->number);
     case FAULT_REMAP_FAILED:
-    case FAULT_BY_HAND:
-        return CLEARED_BY_HAND;
+    case FAULT_MANUAL:
+        return CLEARED_BY_OPERATOR;
     case FAULT_SXID:
     case FAULT_RETIRE_PENDING:
         return CLEARED_BY_REBOOT;
@@ -239,7 +242,7 @@ enum health_cleared health_cleared_by(const struct health *h)
     case FAULT_NONE:
     case FAULT_HOT:
     case FAULT_POWER:
-    case FAULT_SILENT:
+    case FAULT_UNRESPONSIVE:
     case FAULT_GONE:
     case FAULT_UNREPORTED:
     case FAULT_KINDS:
@@ -255,9 +258,9 @@ bool health_fault_is_conclusive(const struct fault *f)
            (f->kind == FAULT_RECOVERY && cleared_recovery(f->number) == CLEARED_BY_REBOOT);
 }
 
-bool health_may_take_out(size_t others, size_t cards)
+bool health_may_quarantine(size_t others, size_t gpus)
 {
-    return others == 0 || (others + 1) * 3 <= cards;
+    return others == 0 || (others + 1) * 3 <= gpus;
 }
 
 bool health_same_event(const struct fault *a, const struct fault *b)
@@ -266,5 +269,5 @@ bool health_same_event(const struct fault *a, const struct fault *b)
     bool one_slice = !names_slice(a) || !names_slice(b) || (a->gi == b->gi && a->ci == b->ci);
     bool one_process = !a->pid || !b->pid || a->pid == b->pid;
     return a->kind == b->kind && a->number == b->number && apart <= TWICE_US && one_slice &&
-           one_process && strcmp(a->card_uuid, b->card_uuid) == 0;
+           one_process && strcmp(a->gpu_uuid, b->gpu_uuid) == 0;
 }

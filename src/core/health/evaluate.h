@@ -6,8 +6,8 @@
  * nobody anything, unless three people met it on one part within a day.
  *
  *     struct health card, slices[8];
- *     struct health_sight s = { .card = c, .faults = list, .fault_count = n, .now_wall_us = … };
- *     health_judge(&s, &card, slices);
+ *     struct health_input s = { .card = c, .faults = list, .fault_count = n, .now_wall_us = … };
+ *     health_evaluate(&s, &card, slices);
  *     if (health_cleared_by(&card) == CLEARED_BY_RESET)
  *         …
  */
@@ -16,9 +16,12 @@
 
 #include "core/gpu/health.h"
 
-#define HEALTH_PEOPLE 3u /* so many met a program's fault on one part in a day: it is suspect */
-#define HEALTH_SLOW_US (10 * CLOCK_SECOND) /* heat or a brake that is over sooner costs nothing */
-#define HEALTH_MANY_US (10 * CLOCK_MINUTE) /* cards that fall ill within this time do so at once */
+#define HEALTH_SUSPECT_USERS                                                                       \
+    3u /* so many met a program's fault on one part in a day: it is suspect */
+#define HEALTH_THROTTLE_MIN_US                                                                     \
+    (10 * CLOCK_SECOND) /* heat or a brake that is over sooner costs nothing */
+#define HEALTH_MASS_FAILURE_WINDOW_US                                                              \
+    (10 * CLOCK_MINUTE) /* cards that fall ill within this time do so at once */
 
 struct health_fault {
     struct fault fault;
@@ -27,39 +30,40 @@ struct health_fault {
 };
 
 /* All that counts now: what happened and was not cleared, and what the card says (indicators.h). */
-struct health_sight {
-    const struct card *card;
+struct health_input {
+    const struct gpu *gpu;
     const struct health_fault *faults; /* by time */
     size_t fault_count;
     int64_t now_wall_us;
 };
 
 /* `ret_slices` has room for all of the card's, in their order. */
-void health_judge(const struct health_sight *s, struct health *ret_card, struct health *ret_slices);
+void health_evaluate(const struct health_input *s, struct health *ret_gpu,
+                     struct health *ret_slices);
 
 /* Does it count until something clears it? A program's fault does for a day. */
-bool health_fault_lasts(const struct fault *f);
+bool health_fault_persists(const struct fault *f);
 /* Is it over when the card was reset? */
 bool health_fault_ends_with_reset(const struct fault *f);
 
-/* Whether this recovery action (enum card_recovery) takes a GPU out of service. */
+/* Whether this recovery action (enum gpu_recovery) takes a GPU out of service. */
 bool health_recovery_disables(uint64_t action);
 
 enum health_cleared {
     CLEARED_BY_ITSELF = 0, /* as soon as its sign is gone */
     CLEARED_BY_RESET,
     CLEARED_BY_REBOOT,
-    CLEARED_BY_HAND,
+    CLEARED_BY_OPERATOR,
 };
 
 /* The least that clears it; a person always can. */
 enum health_cleared health_cleared_by(const struct health *h);
 
 /*
- * May one more card be taken out? `others` were within HEALTH_MANY_US, of `cards`. The first
+ * May one more card be taken out? `others` were within HEALTH_MASS_FAILURE_WINDOW_US, of `cards`. The first
  * always; when more than a third would go at once, it is less likely that the cards are ill.
  */
-bool health_may_take_out(size_t others, size_t cards);
+bool health_may_quarantine(size_t others, size_t gpus);
 /* Whether no job can run after this fault, so that the limit above does not apply. */
 bool health_fault_is_conclusive(const struct fault *f);
 

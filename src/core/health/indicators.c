@@ -4,82 +4,82 @@
 
 #include "core/health/evaluate.h"
 
-/* Bits of card_signs.slowdown, as NVML has them. */
+/* Bits of gpu_signs.slowdown, as NVML has them. */
 #define SLOW_BY_HEAT (0x20u | 0x40u)
 #define SLOW_BY_BRAKE 0x80u
 
-struct health_pardon health_pardon_of(const struct card *c)
+struct health_baseline health_baseline_of(const struct gpu *c)
 {
-    struct health_pardon p = { .signs = c->signs };
-    for (size_t i = 0; i < c->slice_count && p.slice_count < HEALTH_PARDONS_MAX; i++) {
+    struct health_baseline p = { .indicators = c->indicators };
+    for (size_t i = 0; i < c->slice_count && p.slice_count < HEALTH_BASELINE_SLICES_MAX; i++) {
         const struct slice *s = &c->slices[i];
         if (s->sram_known && s->sram_uncorrected)
             p.slices[p.slice_count++] =
-                (struct slice_pardon){ .gi = s->gi, .ci = s->ci, .errors = s->sram_uncorrected };
+                (struct slice_baseline){ .gi = s->gi, .ci = s->ci, .errors = s->sram_uncorrected };
     }
     return p;
 }
 
 /* 1: it says so; 0: it says that it is not so; -1: it says nothing of it. */
-static int told(const struct card *c, unsigned int known, bool so)
+static int told(const struct gpu *c, unsigned int known, bool so)
 {
     return c->known & known ? so : -1;
 }
 
-static int recovery(const struct card *c, const struct health_pardon *p, uint64_t *ret_number)
+static int recovery(const struct gpu *c, const struct health_baseline *p, uint64_t *ret_number)
 {
-    *ret_number = c->signs.recovery;
-    if (c->health == CARD_RESET_REQUIRED) {
+    *ret_number = c->indicators.recovery;
+    if (c->health == GPU_RESET_REQUIRED) {
         *ret_number = RECOVERY_RESET;
         return 1;
     }
-    bool wants = c->signs.recovery != RECOVERY_NONE && c->signs.recovery != p->signs.recovery;
-    return c->known & KNOW_RECOVERY ? wants : c->health == CARD_OK ? 0 : -1;
+    bool wants =
+        c->indicators.recovery != RECOVERY_NONE && c->indicators.recovery != p->indicators.recovery;
+    return c->known & KNOWN_RECOVERY ? wants : c->health == GPU_OK ? 0 : -1;
 }
 
 /* Of the card as a whole. */
-static int ask(const struct card *c, const struct health_pardon *p, enum fault_kind kind,
+static int ask(const struct gpu *c, const struct health_baseline *p, enum fault_kind kind,
                uint64_t *ret_number)
 {
-    const struct card_signs *s = &c->signs;
+    const struct health_indicators *s = &c->indicators;
     *ret_number = 0;
     switch (kind) {
     case FAULT_GONE:
-        return c->health == CARD_UNRESPONSIVE ? -1 : c->health == CARD_LOST;
-    case FAULT_SILENT:
-        return c->health == CARD_UNRESPONSIVE;
+        return c->health == GPU_UNRESPONSIVE ? -1 : c->health == GPU_LOST;
+    case FAULT_UNRESPONSIVE:
+        return c->health == GPU_UNRESPONSIVE;
     case FAULT_RECOVERY:
         return recovery(c, p, ret_number);
     case FAULT_REMAP_FAILED:
-        return told(c, KNOW_REMAP, s->remap_failed && !p->signs.remap_failed);
+        return told(c, KNOWN_REMAP, s->remap_failed && !p->indicators.remap_failed);
     case FAULT_REMAP_PENDING:
-        return told(c, KNOW_REMAP, s->remap_pending && !p->signs.remap_pending);
+        return told(c, KNOWN_REMAP, s->remap_pending && !p->indicators.remap_pending);
     case FAULT_HOT:
-        return told(c, KNOW_SLOWDOWN, (s->slowdown & SLOW_BY_HEAT) != 0);
+        return told(c, KNOWN_SLOWDOWN, (s->slowdown & SLOW_BY_HEAT) != 0);
     case FAULT_POWER:
-        return told(c, KNOW_SLOWDOWN, (s->slowdown & SLOW_BY_BRAKE) != 0);
+        return told(c, KNOWN_SLOWDOWN, (s->slowdown & SLOW_BY_BRAKE) != 0);
     case FAULT_ECC:
         *ret_number = s->ecc_uncorrected;
-        return told(c, KNOW_ECC, s->ecc_uncorrected > p->signs.ecc_uncorrected);
+        return told(c, KNOWN_ECC, s->ecc_uncorrected > p->indicators.ecc_uncorrected);
     case FAULT_UNREPORTED:
-        return told(c, KNOW_REPORTS, s->unreported);
+        return told(c, KNOWN_REPORTS, s->unreported);
     case FAULT_RETIRE_PENDING:
-        return told(c, KNOW_RETIRED, s->retire_pending);
+        return told(c, KNOWN_RETIRED, s->retire_pending);
     case FAULT_FABRIC:
         *ret_number = s->fabric;
-        return c->health != CARD_OK ? -1
-                                    : s->fabric == FABRIC_PENDING || s->fabric == FABRIC_FAILED;
+        return c->health != GPU_OK ? -1 : s->fabric == FABRIC_PENDING || s->fabric == FABRIC_FAILED;
     case FAULT_SXID:
     case FAULT_NONE:
     case FAULT_XID:
-    case FAULT_BY_HAND:
+    case FAULT_MANUAL:
     case FAULT_KINDS:
         break;
     }
     return -1;
 }
 
-static bool is_broken(const struct slice *s, const struct health_pardon *p)
+static bool is_broken(const struct slice *s, const struct health_baseline *p)
 {
     uint64_t pardoned = 0;
     for (size_t i = 0; i < p->slice_count; i++)
@@ -88,19 +88,19 @@ static bool is_broken(const struct slice *s, const struct health_pardon *p)
     return s->sram_known && s->sram_uncorrected > pardoned;
 }
 
-size_t health_signs(const struct card *c, const struct health_pardon *p, int64_t now_wall_us,
-                    struct fault ret[HEALTH_SIGNS_MAX])
+size_t health_indicator_faults(const struct gpu *c, const struct health_baseline *p,
+                               int64_t now_wall_us, struct fault ret[HEALTH_INDICATORS_MAX])
 {
     size_t n = 0;
     struct fault f = { .gi = NOT_AN_INSTANCE, .ci = NOT_AN_INSTANCE, .wall_us = now_wall_us };
-    memcpy(f.card_uuid, c->uuid, sizeof f.card_uuid);
+    memcpy(f.gpu_uuid, c->uuid, sizeof f.gpu_uuid);
     for (int kind = FAULT_NONE; kind < FAULT_KINDS; kind++) {
         f.kind = (enum fault_kind)kind;
         if (ask(c, p, f.kind, &f.number) == 1)
             ret[n++] = f;
     }
     f.kind = FAULT_ECC;
-    for (size_t i = 0; i < c->slice_count && n < HEALTH_SIGNS_MAX; i++) {
+    for (size_t i = 0; i < c->slice_count && n < HEALTH_INDICATORS_MAX; i++) {
         const struct slice *s = &c->slices[i];
         f.gi = s->gi;
         f.ci = s->ci;
@@ -111,12 +111,13 @@ size_t health_signs(const struct card *c, const struct health_pardon *p, int64_t
     return n;
 }
 
-bool health_sign_over(const struct card *c, const struct health_pardon *p, const struct fault *f)
+bool health_indicator_cleared(const struct gpu *c, const struct health_baseline *p,
+                              const struct fault *f)
 {
     uint64_t number;
     if (f->gi != NOT_AN_INSTANCE) {
-        const struct slice *s = card_slice(c, f->gi, f->ci);
-        return c->health == CARD_OK && !(s && is_broken(s, p));
+        const struct slice *s = gpu_slice(c, f->gi, f->ci);
+        return c->health == GPU_OK && !(s && is_broken(s, p));
     }
     int now = ask(c, p, f->kind, &number);
     bool other = f->kind == FAULT_RECOVERY || f->kind == FAULT_FABRIC ? number != f->number
@@ -124,7 +125,7 @@ bool health_sign_over(const struct card *c, const struct health_pardon *p, const
     return now == 0 || (now == 1 && other); /* fewer errors than before are new ones */
 }
 
-bool health_sign_shows_reset(const struct fault *f)
+bool health_indicator_needs_reset(const struct fault *f)
 {
     if (f->gi != NOT_AN_INSTANCE)
         return false;

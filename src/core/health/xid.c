@@ -19,9 +19,9 @@ static const struct xid list[] = {
     { 45, 45, XID_NOTE, .words = "clean-up after an earlier error" },
     { 46, 46, XID_RESET, true, true, "GPU stopped processing" },
     { 48, 48, XID_RESET, true, true, "double-bit ECC error" },
-    { 54, 54, XID_LOOK, false, true, "auxiliary power is not connected" },
+    { 54, 54, XID_INVESTIGATE, false, true, "auxiliary power is not connected" },
     { 60, 60, XID_PROGRAM, .words = "" },
-    { 61, 61, XID_LOOK, false, true, "breakpoint of the internal micro-controller" },
+    { 61, 61, XID_INVESTIGATE, false, true, "breakpoint of the internal micro-controller" },
     { 62, 62, XID_RESET, false, true, "internal micro-controller halt" },
     { 63, 63, XID_NOTE, .words = "a row of memory is to be replaced" },
     { 64, 64, XID_RESET, false, true, "a row of memory could not be replaced" },
@@ -31,7 +31,7 @@ static const struct xid list[] = {
     { 70, 72, XID_PROGRAM, .words = "" },
     { 74, 74, XID_RESET, false, true, "NVLink error" },
     { 75, 77, XID_PROGRAM, .words = "" },
-    { 78, 78, XID_LOOK, .words = "vGPU start error" },
+    { 78, 78, XID_INVESTIGATE, .words = "vGPU start error" },
     { 79, 79, XID_REBOOT, false, true, "GPU has fallen off the bus" },
     { 80, 80, XID_PROGRAM, .words = "" },
     { 82, 86, XID_PROGRAM, .words = "" },
@@ -55,14 +55,14 @@ static const struct xid list[] = {
     { 141, 141, XID_NOTE, .words = "" },
     { 143, 143, XID_RESET, false, true, "GPU initialization error" },
     { 144, 150, XID_RESET, false, true, "NVLink error" },
-    { 151, 151, XID_LOOK, .words = "key rotation error" },
+    { 151, 151, XID_INVESTIGATE, .words = "key rotation error" },
     { 152, 153, XID_NOTE, .words = "" },
     { 154, 154, XID_NOTE, .words = "the driver asks for something else than before" },
     { 155, 155, XID_RESET, false, true, "NVLink error" },
     { 156, 156, XID_RESET, false, true, "a resource was retired" },
     { 157, 157, XID_NOTE, .words = "" },
     { 158, 158, XID_RESET, false, true, "fatal timeout" },
-    { 159, 159, XID_LOOK, .words = "" },
+    { 159, 159, XID_INVESTIGATE, .words = "" },
     { 160, 162, XID_NOTE, .words = "" },
     { 171, 171, XID_RESET, true, true, "uncorrectable error in the GPU's memory" },
     { 172, 172, XID_RESET, true, true, "uncorrectable error inside the GPU" },
@@ -70,7 +70,7 @@ static const struct xid list[] = {
 
 const struct xid *xid_find(uint64_t number)
 {
-    static const struct xid unknown = { .class = XID_LOOK, .words = "" };
+    static const struct xid unknown = { .class = XID_INVESTIGATE, .words = "" };
     for (size_t i = 0; i < sizeof list / sizeof *list; i++)
         if (number >= list[i].first && number <= list[i].last)
             return &list[i];

@@ -14,20 +14,20 @@
 #include <stdint.h>
 
 enum xid_class {
-    XID_NOTE = 0,  /* tells what was done, or comes with another one that says more */
-    XID_PROGRAM,   /* a program did something wrong, and ended */
-    XID_CONTAINED, /* the card did, and it cost one program alone */
-    XID_RESET,     /* the card, or one slice of it, is of no use before a reset */
-    XID_REBOOT,    /* the same, and only a reboot helps */
-    XID_LOOK,      /* for a person */
+    XID_NOTE = 0,    /* tells what was done, or comes with another one that says more */
+    XID_PROGRAM,     /* a program did something wrong, and ended */
+    XID_CONTAINED,   /* the card did, and it cost one program alone */
+    XID_RESET,       /* the card, or one slice of it, is of no use before a reset */
+    XID_REBOOT,      /* the same, and only a reboot helps */
+    XID_INVESTIGATE, /* for a person */
 };
 
 struct xid {
     uint32_t first, last; /* one meaning for all of these numbers */
     enum xid_class class;
-    bool keeps_to_slice; /* where it names a GPU instance, the others work on */
-    bool of_card;        /* no program could have done it: who ran there may run again elsewhere */
-    const char *words;   /* as the catalog calls it; "": it does not */
+    bool confined_to_slice; /* where it names a GPU instance, the others work on */
+    bool of_gpu;       /* no program could have done it: who ran there may run again elsewhere */
+    const char *words; /* as the catalog calls it; "": it does not */
 };
 
 /* Never NULL. */

@@ -53,17 +53,17 @@ static json_t *array_to_json(const struct job_view *v)
 
 static void put_order(json_t *j, const struct job_view *v)
 {
-    json_put_text(j, "hold", v->hold ? job_hold_word(v->hold) : NULL);
+    json_put_text(j, "hold", v->hold ? job_hold_name(v->hold) : NULL);
     json_put_text(j, "dependency", v->dependency);
     json_put(j, "array", array_to_json(v));
 }
 
-static json_t *addresses(const struct place *p)
+static json_t *addresses(const struct placement *p)
 {
     json_t *list = json_array();
     for (size_t i = 0; i < p->count; i++) {
         AUTO(text) struct text t = TEXT_INIT;
-        part_add_text(&t, &p->items[i].part);
+        allocation_add_text(&t, &p->items[i].part);
         json_t *address = json_string(t.buf); /* NULL: a driver named a profile in no UTF-8 */
         json_add(list, address ? address : json_null());
     }
@@ -73,7 +73,7 @@ static json_t *addresses(const struct place *p)
 static void put_asks(json_t *j, const struct request *r)
 {
     AUTO(text) struct text asks = TEXT_INIT;
-    request_add(&asks, r);
+    request_add_text(&asks, r);
     json_put_text(j, "asks", asks.buf);
     json_put(j, "request", request_to_json(r));
 }
@@ -123,7 +123,7 @@ static int read_enforced(json_t *list)
 {
     int bits = list ? 0 : -1;
     for (size_t i = 0; i < json_array_size(list); i++) {
-        int k = WORD_FIND(json_string_value(json_array_get(list, i)), enforced_words);
+        int k = STRING_TABLE_FIND(json_string_value(json_array_get(list, i)), enforced_words);
         bits |= k < 0 ? 0 : 1 << k;
     }
     return bits;
@@ -156,27 +156,27 @@ static int read_preempted(json_t *j, struct job_preempted *p, struct err *e)
     p->wall_us = fields_i64(&f, "wall_us", FIELD_OPTIONAL, INT64_MIN, INT64_MAX, 0);
     p->by = fields_u64(&f, "by", FIELD_OPTIONAL, 0, INT64_MAX, 0);
     p->user = fields_text(&f, "user", FIELD_OPTIONAL, TEXT_FIELD_MAX);
-    return fields_close(&f, FIELDS_OPEN);
+    return fields_close(&f, FIELDS_LENIENT);
 }
 
-json_t *job_view_to_json(const struct job_view *v, enum job_view_for whom)
+json_t *job_view_to_json(const struct job_view *v, enum job_visibility whom)
 {
     json_t *j = json_object();
     job_fields_put(j, v, JOB_FORM_VIEW);
-    json_put_text(j, "state", job_state_word(v->state));
+    json_put_text(j, "state", job_state_name(v->state));
     json_put_text(j, "reason", v->reason);
-    json_put_text(j, "reason_code", v->why ? reason_first_word(v->why) : NULL);
+    json_put_text(j, "reason_code", v->why ? reason_first_code_name(v->why) : NULL);
     json_put(j, "reason_facts", v->why ? reason_to_json(v->why) : json_null());
     put_asks(j, &v->request);
-    json_put(j, "place", place_to_json(&v->place));
+    json_put(j, "place", placement_to_json(&v->place));
     json_put(j, "addresses", addresses(&v->place));
-    json_put_text(j, "board", v->board);
+    json_put_text(j, "board", v->gpu_model);
     json_put_u64(j, "attempt", v->attempt);
     json_put_u64(j, "tasks", v->tasks);
     put_time(j, "start_wall_us", v->start_wall_us);
     put_time(j, "end_wall_us", v->end_wall_us);
     put_time(j, "expected_start_wall_us", v->expected_start_wall_us);
-    json_put_text(j, "expected_place", v->expected_place);
+    json_put_text(j, "expected_place", v->expected_placement);
     json_put(j, "preempted", preempted_to_json(&v->preempted));
     put_order(j, v);
     bool ended = v->exit.kind != EXIT_NONE;
@@ -228,7 +228,7 @@ static int read_array(json_t *j, struct job_view *v, struct err *e)
     v->array_tasks = (uint32_t)fields_u64(&f, "tasks", FIELD_OPTIONAL, 0, UINT32_MAX, 1);
     v->indices = fields_text(&f, "indices", FIELD_OPTIONAL, TEXT_FIELD_MAX);
     v->array = fields_text(&f, "all", FIELD_OPTIONAL, TEXT_FIELD_MAX);
-    return fields_close(&f, FIELDS_OPEN);
+    return fields_close(&f, FIELDS_LENIENT);
 }
 
 static void read_view_order(struct fields *f, struct job_view *v)
@@ -244,7 +244,7 @@ static void read_view_words(struct fields *f, struct job_view *v)
     job_fields_get(f, v, JOB_FORM_VIEW);
     job_fields_get(f, v, JOB_FORM_OWNER);
     v->reason = fields_text(f, "reason", FIELD_OPTIONAL, TEXT_FIELD_MAX);
-    v->board = fields_text(f, "board", FIELD_OPTIONAL, TEXT_FIELD_MAX);
+    v->gpu_model = fields_text(f, "board", FIELD_OPTIONAL, TEXT_FIELD_MAX);
     v->isolation = fields_text(f, "isolation", FIELD_OPTIONAL, TEXT_FIELD_MAX);
     v->isolation_why = fields_text(f, "isolation_why", FIELD_OPTIONAL, TEXT_FIELD_MAX);
     v->sharing = fields_text(f, "sharing", FIELD_OPTIONAL, TEXT_FIELD_MAX);
@@ -257,7 +257,7 @@ static void read_view_words(struct fields *f, struct job_view *v)
     v->start_wall_us = read_time(f, "start_wall_us");
     v->end_wall_us = read_time(f, "end_wall_us");
     v->expected_start_wall_us = read_time(f, "expected_start_wall_us");
-    v->expected_place = fields_text(f, "expected_place", FIELD_OPTIONAL, TEXT_FIELD_MAX);
+    v->expected_placement = fields_text(f, "expected_place", FIELD_OPTIONAL, TEXT_FIELD_MAX);
 }
 
 int job_view_from_json(json_t *j, struct job_view *ret, struct err *e)
@@ -275,7 +275,7 @@ int job_view_from_json(json_t *j, struct job_view *ret, struct err *e)
     json_t *exit = fields_object(&f, "exit", FIELD_OPTIONAL);
     v.enforced = read_enforced(fields_array(&f, "enforced", FIELD_OPTIONAL, 16));
     json_t *argv = fields_array(&f, "argv", FIELD_OPTIONAL, JOB_ARGS_MAX);
-    int code = fields_close(&f, FIELDS_OPEN);
+    int code = fields_close(&f, FIELDS_LENIENT);
     if (code == 0)
         code = request_from_json(request, &v.request, e);
     if (code == 0 && array)
@@ -285,7 +285,7 @@ int job_view_from_json(json_t *j, struct job_view *ret, struct err *e)
     if (code == 0 && exit)
         code = exit_from_json(exit, &v.exit, e);
     if (code == 0 && place)
-        code = place_from_json(place, &v.place, e);
+        code = placement_from_json(place, &v.place, e);
     if (code < 0)
         return code;
     if (argv)
@@ -298,7 +298,7 @@ int job_view_from_json(json_t *j, struct job_view *ret, struct err *e)
 void job_view_done(struct job_view *v)
 {
     if (v->json) {
-        place_done(&v->place);
+        placement_done(&v->place);
         free((void *)v->argv);
         json_decref(v->json);
     }
@@ -317,42 +317,42 @@ bool job_filter_matches(const struct job_filter *f, enum job_state state, uid_t 
     return !f->account[0] || (account && strcmp(f->account, account) == 0);
 }
 
-enum job_view_for job_filter_view(const struct job_filter *f, uid_t owner)
+enum job_visibility job_filter_visibility(const struct job_filter *f, uid_t owner)
 {
     return f->details && (f->sees_all || f->viewer == owner) ? JOB_VIEW_PRIVATE : JOB_VIEW_PUBLIC;
 }
 
 /* What nobody can say is null: without any, or beyond the last size that is told apart. */
-static json_t *promises_to_json(const struct promises *p)
+static json_t *promises_to_json(const struct estimate_accuracy *p)
 {
     json_t *j = json_object();
     json_t *jobs = json_array();
-    uint64_t count = promises_count(p);
-    int64_t bound = promises_bound_us(p, 90);
-    for (uint32_t i = 0; i < PROMISE_SIZES; i++)
+    uint64_t count = estimate_accuracy_count(p);
+    int64_t bound = estimate_accuracy_bound_us(p, 90);
+    for (uint32_t i = 0; i < ESTIMATE_ERROR_BUCKETS; i++)
         json_add(jobs, json_integer((json_int_t)p->jobs[i]));
     json_put_u64(j, "count", count);
     json_put_u64(j, "late", p->late);
-    json_put_u64(j, "mean_off_us", count ? (uint64_t)promises_mean_us(p) : UINT64_MAX);
+    json_put_u64(j, "mean_off_us", count ? (uint64_t)estimate_accuracy_mean_us(p) : UINT64_MAX);
     json_put_u64(j, "p90_off_us", count && bound != INT64_MAX ? (uint64_t)bound : UINT64_MAX);
     json_put(j, "by_size", jobs);
     return j;
 }
 
-static int read_promises(json_t *j, struct promises *ret, struct err *e)
+static int read_promises(json_t *j, struct estimate_accuracy *ret, struct err *e)
 {
     struct fields f;
-    struct promises p = { .late = 0 };
+    struct estimate_accuracy p = { .late = 0 };
     fields_open(&f, j, "expected_starts", e);
     p.late = fields_u64(&f, "late", FIELD_OPTIONAL, 0, INT64_MAX, 0);
     uint64_t mean = fields_u64(&f, "mean_off_us", FIELD_OPTIONAL, 0, INT64_MAX, 0);
-    json_t *sizes = fields_array(&f, "by_size", FIELD_OPTIONAL, PROMISE_SIZES);
-    for (uint32_t i = 0; sizes && i < PROMISE_SIZES; i++) {
+    json_t *sizes = fields_array(&f, "by_size", FIELD_OPTIONAL, ESTIMATE_ERROR_BUCKETS);
+    for (uint32_t i = 0; sizes && i < ESTIMATE_ERROR_BUCKETS; i++) {
         json_int_t n = json_integer_value(json_array_get(sizes, i));
         p.jobs[i] = n > 0 ? (uint64_t)n : 0;
     }
-    p.off_us = (double)mean * (double)promises_count(&p);
-    int r = fields_close(&f, FIELDS_OPEN);
+    p.off_us = (double)mean * (double)estimate_accuracy_count(&p);
+    int r = fields_close(&f, FIELDS_LENIENT);
     if (r == 0)
         *ret = p;
     return r;
@@ -377,7 +377,7 @@ static int read_node(json_t *j, struct daemon_view *v, struct err *e)
     v->mem_used_bytes = fields_u64(&f, "mem_used_bytes", FIELD_OPTIONAL, 0, INT64_MAX, 0);
     v->cpu_milli = fields_u64(&f, "cpu_milli", FIELD_OPTIONAL, 0, INT64_MAX, 0);
     v->cpu_used_milli = fields_u64(&f, "cpu_used_milli", FIELD_OPTIONAL, 0, INT64_MAX, 0);
-    return fields_close(&f, FIELDS_OPEN);
+    return fields_close(&f, FIELDS_LENIENT);
 }
 
 json_t *daemon_view_to_json(const struct daemon_view *v)
@@ -390,19 +390,19 @@ json_t *daemon_view_to_json(const struct daemon_view *v)
     json_put_bool(j, "private_root", v->private_root);
     put_time(j, "started_wall_us", v->started_wall_us);
     json_put_text(j, "driver_version", v->driver_version);
-    json_put_text(j, "driver_trouble", v->driver_trouble);
-    json_put_text(j, "directory_trouble", v->directory_trouble);
+    json_put_text(j, "driver_trouble", v->driver_problem);
+    json_put_text(j, "directory_trouble", v->directory_problem);
     json_put_text(j, "isolation", v->isolation);
     json_put_text(j, "isolation_why", v->isolation_why);
     for (int s = 0; s < JOB_STATES; s++)
-        json_put_u64(jobs, job_state_word((enum job_state)s), v->jobs[s]);
+        json_put_u64(jobs, job_state_name((enum job_state)s), v->jobs[s]);
     json_put(j, "jobs", jobs);
     json_put(j, "expected_starts", promises_to_json(&v->promises));
     json_put(j, "node", node_to_json(v));
-    json_put_u64(j, "cards", v->cards);
-    json_put_u64(j, "cards_queue", v->cards_queue);
-    json_put_u64(j, "cards_trouble", v->cards_trouble);
-    json_put(j, "warnings", v->warnings ? remarks_to_json(v->warnings) : json_array());
+    json_put_u64(j, "cards", v->gpus);
+    json_put_u64(j, "cards_queue", v->gpus_queue);
+    json_put_u64(j, "cards_trouble", v->gpus_unhealthy);
+    json_put(j, "warnings", v->warnings ? config_warnings_to_json(v->warnings) : json_array());
     return j;
 }
 
@@ -411,9 +411,9 @@ static int read_job_counts(json_t *jobs, uint32_t counts[JOB_STATES], struct err
     struct fields f;
     fields_open(&f, jobs, "jobs", e);
     for (int s = 0; s < JOB_STATES; s++)
-        counts[s] = (uint32_t)fields_u64(&f, job_state_word((enum job_state)s), FIELD_OPTIONAL, 0,
+        counts[s] = (uint32_t)fields_u64(&f, job_state_name((enum job_state)s), FIELD_OPTIONAL, 0,
                                          UINT32_MAX, 0);
-    return fields_close(&f, FIELDS_OPEN);
+    return fields_close(&f, FIELDS_LENIENT);
 }
 
 int daemon_view_from_json(json_t *j, struct daemon_view *ret, struct err *e)
@@ -427,17 +427,17 @@ int daemon_view_from_json(json_t *j, struct daemon_view *ret, struct err *e)
     v.private_root = fields_bool(&f, "private_root", false);
     v.started_wall_us = read_time(&f, "started_wall_us");
     v.driver_version = fields_text(&f, "driver_version", FIELD_OPTIONAL, 128);
-    v.driver_trouble = fields_text(&f, "driver_trouble", FIELD_OPTIONAL, TEXT_FIELD_MAX);
-    v.directory_trouble = fields_text(&f, "directory_trouble", FIELD_OPTIONAL, TEXT_FIELD_MAX);
+    v.driver_problem = fields_text(&f, "driver_trouble", FIELD_OPTIONAL, TEXT_FIELD_MAX);
+    v.directory_problem = fields_text(&f, "directory_trouble", FIELD_OPTIONAL, TEXT_FIELD_MAX);
     v.isolation = fields_text(&f, "isolation", FIELD_OPTIONAL, TEXT_FIELD_MAX);
     v.isolation_why = fields_text(&f, "isolation_why", FIELD_OPTIONAL, TEXT_FIELD_MAX);
-    v.cards = (uint32_t)fields_u64(&f, "cards", FIELD_OPTIONAL, 0, UINT32_MAX, 0);
-    v.cards_queue = (uint32_t)fields_u64(&f, "cards_queue", FIELD_OPTIONAL, 0, UINT32_MAX, 0);
-    v.cards_trouble = (uint32_t)fields_u64(&f, "cards_trouble", FIELD_OPTIONAL, 0, UINT32_MAX, 0);
+    v.gpus = (uint32_t)fields_u64(&f, "cards", FIELD_OPTIONAL, 0, UINT32_MAX, 0);
+    v.gpus_queue = (uint32_t)fields_u64(&f, "cards_queue", FIELD_OPTIONAL, 0, UINT32_MAX, 0);
+    v.gpus_unhealthy = (uint32_t)fields_u64(&f, "cards_trouble", FIELD_OPTIONAL, 0, UINT32_MAX, 0);
     json_t *jobs = fields_object(&f, "jobs", FIELD_REQUIRED);
     json_t *promises = fields_object(&f, "expected_starts", FIELD_OPTIONAL);
     json_t *node = fields_object(&f, "node", FIELD_OPTIONAL);
-    int code = fields_close(&f, FIELDS_OPEN);
+    int code = fields_close(&f, FIELDS_LENIENT);
     if (code == 0)
         code = read_job_counts(jobs, v.jobs, e);
     if (code == 0 && promises)
@@ -511,7 +511,7 @@ static int read_terms(json_t *list, struct why_view *v, struct err *e)
         term.what = fields_text(&f, "what", FIELD_REQUIRED, TEXT_FIELD_MAX);
         term.text = fields_text(&f, "text", FIELD_REQUIRED, TEXT_FIELD_MAX);
         term.facts = fields_array(&f, "facts", FIELD_OPTIONAL, 4096);
-        code = fields_close(&f, FIELDS_OPEN);
+        code = fields_close(&f, FIELDS_LENIENT);
         if (code == 0)
             *add_term(v) = term;
     }
@@ -528,7 +528,7 @@ int why_view_from_json(json_t *j, struct why_view *ret, struct err *e)
     v.facts = fields_array(&f, "reason_facts", FIELD_OPTIONAL, 4096);
     json_t *terms = fields_array(&f, "terms", FIELD_OPTIONAL, 4096);
     json_t *sooner = fields_array(&f, "sooner", FIELD_OPTIONAL, 4096);
-    int code = fields_close(&f, FIELDS_OPEN);
+    int code = fields_close(&f, FIELDS_LENIENT);
     if (code == 0)
         code = read_terms(terms, &v, e);
     if (code < 0) {

@@ -38,12 +38,12 @@ struct job_preempted {
 };
 
 struct job_view {
-    JOB_FACTS; /* mem_bytes and cpu_milli: as asked for, or what holds by its share; 0: not told */
+    JOB_ATTRS; /* mem_bytes and cpu_milli: as asked for, or what holds by its share; 0: not told */
     JOB_COMMAND;        /* NULL for others than its owner and operators */
     const char *reason; /* why it waits, or why it ended so, for a person; NULL: nothing to say */
     const struct reason *why; /* why it waits, for programs; NULL: not told, or made by a reader */
-    struct place place;       /* empty until it was placed; kept after the end */
-    const char *board;        /* of that place, where the machine has several kinds of card; NULL */
+    struct placement place;   /* empty until it was placed; kept after the end */
+    const char *gpu_model;    /* of that place, where the machine has several kinds of card; NULL */
     uint32_t attempt;         /* 0: never started */
     uint32_t tasks;
     int64_t start_wall_us, end_wall_us;
@@ -51,7 +51,7 @@ struct job_view {
     uint32_t array_tasks; /* above 1: so many that wait alike, of which this is the first */
     const char *indices;  /* theirs, as in core/job/array.h; NULL with one */
     int64_t expected_start_wall_us; /* 0: not known, or it did start */
-    const char *expected_place;     /* "gpu0/3g.40gb@4"; NULL: not known, or it did start */
+    const char *expected_placement; /* "gpu0/3g.40gb@4"; NULL: not known, or it did start */
     struct job_preempted preempted;
     struct job_exit exit;      /* kind EXIT_NONE while it has not ended */
     uint32_t pids;             /* of each task; these are never asked for: what holds */
@@ -68,7 +68,7 @@ struct job_view {
 };
 
 /* What may be shown to whom. */
-enum job_view_for {
+enum job_visibility {
     JOB_VIEW_PUBLIC,  /* everybody on the machine: who, what for, where, since when */
     JOB_VIEW_PRIVATE, /* owner and operators: also command, directory, output, script */
 };
@@ -77,7 +77,7 @@ enum job_view_for {
 void job_preempted_add_by(struct text *t, const struct job_preempted *p);
 
 /* New reference; never NULL. Beside the fields it carries "asks" and "addresses" in words. */
-json_t *job_view_to_json(const struct job_view *v, enum job_view_for whom);
+json_t *job_view_to_json(const struct job_view *v, enum job_visibility whom);
 /* Open reader: fields of later versions are ignored. `ret` is job_view_done's. -EINVAL. */
 int job_view_from_json(json_t *j, struct job_view *ret, struct err *e);
 void job_view_done(struct job_view *v);
@@ -117,7 +117,7 @@ struct history_filter {
 bool job_filter_matches(const struct job_filter *f, enum job_state state, uid_t uid,
                         const char *user, const char *account);
 /* What of a job of `owner` this list may show. */
-enum job_view_for job_filter_view(const struct job_filter *f, uid_t owner);
+enum job_visibility job_filter_visibility(const struct job_filter *f, uid_t owner);
 
 /* What `divvy status` shows. */
 struct daemon_view {
@@ -127,17 +127,18 @@ struct daemon_view {
     bool private_root;
     int64_t started_wall_us;
     const char *driver_version;    /* NULL: none */
-    const char *directory_trouble; /* what the user directory leaves unanswered; NULL: nothing */
-    const char *driver_trouble;    /* why there is no driver, or it does not answer; NULL: fine */
+    const char *directory_problem; /* what the user directory leaves unanswered; NULL: nothing */
+    const char *driver_problem;    /* why there is no driver, or it does not answer; NULL: fine */
     const char *isolation;         /* what jobs get here: "bpf", "v1", "none" */
     const char *isolation_why;     /* why not more; NULL */
     uint32_t jobs[JOB_STATES]; /* how many are in each state; ended ones since the store began */
-    struct promises promises;  /* of starts that were announced, since the store began */
+    struct estimate_accuracy promises;  /* of starts that were announced, since the store began */
     uint64_t mem_bytes, mem_used_bytes; /* of the machine, for jobs; 0: not counted */
     uint64_t cpu_milli, cpu_used_milli;
-    uint32_t cards, cards_queue, cards_trouble; /* all; in pool queue; not healthy or quarantined */
-    const struct remarks *warnings; /* about the configuration; NULL: none, and after from_json */
-    json_t *json;                   /* as in job_view */
+    uint32_t gpus, gpus_queue, gpus_unhealthy; /* all; in pool queue; not healthy or quarantined */
+    const struct config_warnings
+        *warnings; /* about the configuration; NULL: none, and after from_json */
+    json_t *json;  /* as in job_view */
 };
 
 json_t *daemon_view_to_json(const struct daemon_view *v);

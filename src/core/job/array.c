@@ -87,9 +87,9 @@ int job_array_parse(const char *words, struct job_array *ret, struct err *e)
 {
     AUTO(job_array) struct job_array a = { .indices = NULL };
     uint64_t most = 0;
-    if (strlen(words) > JOB_ARRAY_WORDS_MAX)
+    if (strlen(words) > JOB_ARRAY_TEXT_MAX)
         return err_set(e, -E2BIG, "array: more than %d bytes; ranges are shorter, as in 0-99",
-                       JOB_ARRAY_WORDS_MAX);
+                       JOB_ARRAY_TEXT_MAX);
     auto_free char *copy = text_dup(words);
     char *percent = strchr(copy, '%');
     if (percent)
@@ -124,7 +124,7 @@ static size_t run_of(const uint32_t *indices, size_t count, uint32_t *ret_step)
     return n;
 }
 
-void job_array_add_words(struct text *t, const uint32_t *indices, size_t count)
+void job_array_add_text(struct text *t, const uint32_t *indices, size_t count)
 {
     for (size_t i = 0, n; i < count; i += n) {
         uint32_t step;
@@ -144,9 +144,9 @@ char *job_array_output(const char *output, uint64_t array_id, uint32_t index)
     struct text t = TEXT_INIT;
     if (!output)
         return NULL;
-    struct file_sign sign;
+    struct filename_specifier sign;
     for (const char *p = output; *p; p += sign.len) {
-        sign = file_sign(p);
+        sign = filename_specifier(p);
         if (sign.letter == 'A')
             text_addf(&t, "%0*" PRIu64, sign.width, array_id);
         else if (sign.letter == 'a')

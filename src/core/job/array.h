@@ -17,7 +17,7 @@
 
 #define JOB_ARRAY_TASKS_MAX 20000u
 #define JOB_ARRAY_INDEX_MAX 4194303u
-#define JOB_ARRAY_WORDS_MAX 4096 /* bytes of an array as it is written */
+#define JOB_ARRAY_TEXT_MAX 4096 /* bytes of an array as it is written */
 
 struct job_array {
     uint32_t *indices; /* ascending, each once */
@@ -37,7 +37,7 @@ int job_array_parse(const char *words, struct job_array *ret, struct err *e);
 int64_t job_array_position(const struct job_array *a, uint32_t index);
 
 /* "0-95,97" for `count` ascending indices; equal steps above 1 as "1-9:2". */
-void job_array_add_words(struct text *t, const uint32_t *indices, size_t count);
+void job_array_add_text(struct text *t, const uint32_t *indices, size_t count);
 
 /*
  * An output file's name for one task: %A becomes the array's number, %a the

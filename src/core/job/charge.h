@@ -13,15 +13,15 @@
 #include "core/job/job.h"
 
 /* The larger of compute and memory part, summed over what was placed. ppm of a card. */
-uint64_t charge_dominant_ppm(const struct place *p);
-uint64_t charge_compute_ppm(const struct place *p);
-uint64_t charge_mem_ppm(const struct place *p);
+uint64_t charge_dominant_ppm(const struct placement *p);
+uint64_t charge_compute_ppm(const struct placement *p);
+uint64_t charge_mem_ppm(const struct placement *p);
 
 /*
  * Usage after decay: usage × 2^(-elapsed / half_life). Both in µs; half_life 0
  * means no decay; a negative elapsed (a clock that was set back) counts as 0,
  * so usage never grows by it. Unit of usage: card·µs, as double.
  */
-double charge_decay(double usage_card_us, int64_t elapsed_us, int64_t half_life_us);
+double charge_decay(double usage_gpu_us, int64_t elapsed_us, int64_t half_life_us);
 
 #endif

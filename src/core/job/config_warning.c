@@ -6,7 +6,7 @@
 
 #include "base/parse/json_fields.h"
 
-void remarks_add(struct remarks *r, const char *code, const char *fmt, ...)
+void config_warnings_add(struct config_warnings *r, const char *code, const char *fmt, ...)
 {
     char *text = NULL;
     va_list ap;
@@ -15,26 +15,26 @@ void remarks_add(struct remarks *r, const char *code, const char *fmt, ...)
         abort(); /* out of memory: as in base/text.h */
     va_end(ap);
     ARRAY_ROOM(r->list, r->alloc, r->count + 1);
-    r->list[r->count++] = (struct remark){ .code = text_dup(code), .text = text };
+    r->list[r->count++] = (struct config_warning){ .code = text_dup(code), .text = text };
 }
 
-void remarks_add_all(struct remarks *r, const struct remarks *from)
+void config_warnings_add_all(struct config_warnings *r, const struct config_warnings *from)
 {
     for (size_t i = 0; i < from->count; i++)
-        remarks_add(r, from->list[i].code, "%s", from->list[i].text);
+        config_warnings_add(r, from->list[i].code, "%s", from->list[i].text);
 }
 
-void remarks_done(struct remarks *r)
+void config_warnings_done(struct config_warnings *r)
 {
     for (size_t i = 0; i < r->count; i++) {
         free(r->list[i].code);
         free(r->list[i].text);
     }
     free(r->list);
-    *r = (struct remarks)REMARKS_INIT;
+    *r = (struct config_warnings)CONFIG_WARNINGS_INIT;
 }
 
-json_t *remarks_to_json(const struct remarks *r)
+json_t *config_warnings_to_json(const struct config_warnings *r)
 {
     json_t *list = json_array();
     for (size_t i = 0; i < r->count; i++) {
@@ -46,7 +46,7 @@ json_t *remarks_to_json(const struct remarks *r)
     return list;
 }
 
-void remarks_add_lines(struct text *t, const json_t *list)
+void config_warnings_add_lines(struct text *t, const json_t *list)
 {
     size_t i;
     json_t *j;

@@ -6,9 +6,9 @@
  * which stays as it is, and a sentence for people with what would be better.
  * `divvyd --check`, the log and `divvy status` tell the same ones.
  *
- *     struct remarks r = REMARKS_INIT;
- *     remarks_add(&r, "time_without_unit", "retention: 30 what? …");
- *     remarks_done(&r);
+ *     struct config_warnings r = CONFIG_WARNINGS_INIT;
+ *     config_warnings_add(&r, "time_without_unit", "retention: 30 what? …");
+ *     config_warnings_done(&r);
  */
 #ifndef DIVVY_CORE_JOB_CONFIG_WARNING_H
 #define DIVVY_CORE_JOB_CONFIG_WARNING_H
@@ -18,31 +18,31 @@
 
 #include "base/text.h"
 
-#define REMARK_CONFIG_CHANGED "config_changed" /* divvy.yaml is not in force */
+#define CONFIG_WARNING_FILE_CHANGED "config_changed" /* divvy.yaml is not in force */
 
-struct remark {
+struct config_warning {
     char *code; /* "time_without_unit": lower case, digits and _ */
     char *text; /* one sentence, without a newline */
 };
 
-struct remarks {
-    struct remark *list;
+struct config_warnings {
+    struct config_warning *list;
     size_t count, alloc;
 };
-#define REMARKS_INIT                                                                               \
+#define CONFIG_WARNINGS_INIT                                                                       \
     {                                                                                              \
         .list = NULL                                                                               \
     }
 
-void remarks_add(struct remarks *r, const char *code, const char *fmt, ...)
+void config_warnings_add(struct config_warnings *r, const char *code, const char *fmt, ...)
     __attribute__((format(printf, 3, 4)));
 /* Copies those of `from` behind those in `r`. */
-void remarks_add_all(struct remarks *r, const struct remarks *from);
-void remarks_done(struct remarks *r);
+void config_warnings_add_all(struct config_warnings *r, const struct config_warnings *from);
+void config_warnings_done(struct config_warnings *r);
 
 /* [{"code": …, "text": …}, …]; the caller's. */
-json_t *remarks_to_json(const struct remarks *r);
+json_t *config_warnings_to_json(const struct config_warnings *r);
 /* Their sentences, a line each. Whatever else is in `list` is passed over; NULL is an empty one. */
-void remarks_add_lines(struct text *t, const json_t *list);
+void config_warnings_add_lines(struct text *t, const json_t *list);
 
 #endif

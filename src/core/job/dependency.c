@@ -12,7 +12,7 @@ static const char *const kind_words[] = { "after", "afterok", "afternotok", "aft
                                           "singleton" };
 #define KINDS (sizeof kind_words / sizeof *kind_words)
 
-const char *depend_kind_word(enum depend_kind k)
+const char *depend_kind_name(enum depend_kind k)
 {
     return kind_words[k];
 }
@@ -43,7 +43,7 @@ static int read_delay(const char *word, struct depend *d, struct err *e)
         return err_set(
             e, -EINVAL,
             "--dependency: +MINUTES works only with after, as in after:41+%.16s, not with %s", word,
-            depend_kind_word(d->kind));
+            depend_kind_name(d->kind));
     int r =
         text_parse_u64(word, 0, DEPEND_DELAY_MAX, "--dependency: the minutes after +", &minutes, e);
     d->delay_minutes = (uint32_t)minutes;
@@ -74,7 +74,7 @@ static int read_job(char *word, struct depend *d, struct err *e)
 
 static int find_kind(const char *word, enum depend_kind *ret, struct err *e)
 {
-    int i = WORD_FIND(word, kind_words);
+    int i = STRING_TABLE_FIND(word, kind_words);
     if (i < 0)
         return err_set(
             e, -EINVAL,
@@ -116,8 +116,8 @@ static int read_term(char *term, struct depend_list *l, struct err *e)
 int depend_parse(const char *words, struct depend_list *ret, struct err *e)
 {
     AUTO(depend_list) struct depend_list l = { .any = strchr(words, '?') != NULL };
-    if (strlen(words) > DEPEND_WORDS_MAX)
-        return err_set(e, -E2BIG, "--dependency: more than %d bytes", DEPEND_WORDS_MAX);
+    if (strlen(words) > DEPEND_TEXT_MAX)
+        return err_set(e, -E2BIG, "--dependency: more than %d bytes", DEPEND_TEXT_MAX);
     if (l.any && strchr(words, ','))
         return err_set(e, -EINVAL,
                        "--dependency: use either , (all of them) or ? (one of them), not both");
@@ -135,7 +135,7 @@ int depend_parse(const char *words, struct depend_list *ret, struct err *e)
     return 0;
 }
 
-void depend_add(struct text *t, const struct depend *d)
+void depend_add_text(struct text *t, const struct depend *d)
 {
     text_add(t, kind_words[d->kind]);
     if (d->kind != DEPEND_SINGLETON)
@@ -146,16 +146,16 @@ void depend_add(struct text *t, const struct depend *d)
         text_addf(t, "+%" PRIu32, d->delay_minutes);
 }
 
-void depend_list_add(struct text *t, const struct depend_list *l)
+void depend_list_add_text(struct text *t, const struct depend_list *l)
 {
     for (size_t i = 0; i < l->count; i++) {
         if (i)
             text_add(t, l->any ? "?" : ",");
-        depend_add(t, &l->items[i]);
+        depend_add_text(t, &l->items[i]);
     }
 }
 
-enum depend_answer depend_judge(enum depend_kind kind, const struct depend_facts *f)
+enum depend_status depend_evaluate(enum depend_kind kind, const struct depend_counts *f)
 {
     switch (kind) {
     case DEPEND_AFTER:
@@ -175,9 +175,10 @@ enum depend_answer depend_judge(enum depend_kind kind, const struct depend_facts
     return f->live ? DEPEND_WAITS : DEPEND_MET;
 }
 
-enum depend_answer depend_look(struct depend *d, const struct depend_facts *f, int64_t now_wall_us)
+enum depend_status depend_evaluate_with_delay(struct depend *d, const struct depend_counts *f,
+                                              int64_t now_wall_us)
 {
-    enum depend_answer answer = depend_judge(d->kind, f);
+    enum depend_status answer = depend_evaluate(d->kind, f);
     d->due_wall_us = 0;
     if (answer != DEPEND_MET || !d->delay_minutes || !f->begun_wall_us)
         return answer;

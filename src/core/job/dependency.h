@@ -16,7 +16,7 @@
 #include "base/text.h"
 
 #define DEPEND_MAX 64           /* of one job */
-#define DEPEND_WORDS_MAX 4096   /* bytes, as they are written */
+#define DEPEND_TEXT_MAX 4096    /* bytes, as they are written */
 #define DEPEND_DELAY_MAX 525600 /* minutes: a year */
 
 enum depend_kind {
@@ -47,13 +47,13 @@ void depend_list_done(struct depend_list *l);
 
 /* -EINVAL, -E2BIG with what is wrong and what would work. */
 int depend_parse(const char *words, struct depend_list *ret, struct err *e);
-const char *depend_kind_word(enum depend_kind k);
+const char *depend_kind_name(enum depend_kind k);
 /* As depend_parse reads it. */
-void depend_add(struct text *t, const struct depend *d);
-void depend_list_add(struct text *t, const struct depend_list *l);
+void depend_add_text(struct text *t, const struct depend *d);
+void depend_list_add_text(struct text *t, const struct depend_list *l);
 
 /* How it is with what a dependency names: a job, a task, or all tasks of an array. */
-struct depend_facts {
+struct depend_counts {
     uint64_t count;     /* jobs that it names; 0: none is known any more */
     uint64_t unstarted; /* of them: that have never started */
     uint64_t live;      /* that have not ended */
@@ -63,11 +63,12 @@ struct depend_facts {
     int64_t begun_wall_us;
 };
 
-enum depend_answer { DEPEND_WAITS, DEPEND_MET, DEPEND_NEVER };
+enum depend_status { DEPEND_WAITS, DEPEND_MET, DEPEND_NEVER };
 
 /* `f` is about at least one job. Not for DEPEND_SINGLETON. */
-enum depend_answer depend_judge(enum depend_kind kind, const struct depend_facts *f);
+enum depend_status depend_evaluate(enum depend_kind kind, const struct depend_counts *f);
 /* The same with its delay, of which it takes note in `d`: `due_wall_us` and `dropped`. */
-enum depend_answer depend_look(struct depend *d, const struct depend_facts *f, int64_t now_wall_us);
+enum depend_status depend_evaluate_with_delay(struct depend *d, const struct depend_counts *f,
+                                              int64_t now_wall_us);
 
 #endif

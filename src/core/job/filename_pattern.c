@@ -5,13 +5,13 @@
 
 #define WIDTH_MAX 10
 
-struct file_sign file_sign(const char *p)
+struct filename_specifier filename_specifier(const char *p)
 {
     size_t digits = *p == '%' ? strspn(p + 1, "0123456789") : 0;
     if (*p != '%' || !p[1 + digits])
-        return (struct file_sign){ .len = 1 };
+        return (struct filename_specifier){ .len = 1 };
     long width = digits ? strtol(p + 1, NULL, 10) : 0;
-    return (struct file_sign){ .letter = p[1 + digits],
-                               .width = width > WIDTH_MAX ? WIDTH_MAX : (int)width,
-                               .len = digits + 2 };
+    return (struct filename_specifier){ .letter = p[1 + digits],
+                                        .width = width > WIDTH_MAX ? WIDTH_MAX : (int)width,
+                                        .len = digits + 2 };
 }

@@ -2,7 +2,7 @@
  * filename_pattern.h - signs in the names of a job's files: "%j", "%3a", "%%".
  *
  *     for (const char *p = name; *p; p += s.len) {
- *         s = file_sign(p);              // letter 0: the character at p, and no sign
+ *         s = filename_specifier(p);              // letter 0: the character at p, and no sign
  *         if (s.letter == 'j') text_addf(&t, "%0*" PRIu64, s.width, id); …
  *     }
  *
@@ -14,13 +14,13 @@
 
 #include <stddef.h>
 
-struct file_sign {
+struct filename_specifier {
     char letter; /* 0: none */
     int width;   /* 0: none */
     size_t len;  /* at least 1 */
 };
 
 /* `p` is not empty. */
-struct file_sign file_sign(const char *p);
+struct filename_specifier filename_specifier(const char *p);
 
 #endif

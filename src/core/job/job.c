@@ -39,8 +39,8 @@ int job_next_state(enum job_state from, enum job_event ev, enum job_state verdic
     if (to == BY_VERDICT && job_state_ended(verdict))
         to = (int)verdict;
     if (to < 0)
-        return err_set(e, -EINVAL, "a job that is %s cannot be %s", job_state_word(from),
-                       job_event_word(ev));
+        return err_set(e, -EINVAL, "a job that is %s cannot be %s", job_state_name(from),
+                       job_event_name(ev));
     *ret = (enum job_state)to;
     return 0;
 }
@@ -60,19 +60,19 @@ static const char *const exit_words[] = {
     "cancelled", "not started", "lost",     "interrupted",
 };
 
-const char *job_state_word(enum job_state s)
+const char *job_state_name(enum job_state s)
 {
     return state_words[s];
 }
 
-const char *job_event_word(enum job_event ev)
+const char *job_event_name(enum job_event ev)
 {
     return event_words[ev];
 }
 
 int job_state_parse(const char *word, enum job_state *ret)
 {
-    int i = WORD_FIND(word, state_words);
+    int i = STRING_TABLE_FIND(word, state_words);
     if (i < 0)
         return -EINVAL;
     *ret = (enum job_state)i;
@@ -81,28 +81,28 @@ int job_state_parse(const char *word, enum job_state *ret)
 
 static const char *const hold_words[] = { "", "user", "operator" };
 
-const char *job_hold_word(enum job_hold h)
+const char *job_hold_name(enum job_hold h)
 {
     return hold_words[h];
 }
 
 int job_hold_parse(const char *word, enum job_hold *ret)
 {
-    int i = WORD_FIND(word, hold_words);
+    int i = STRING_TABLE_FIND(word, hold_words);
     if (i < 0)
         return -EINVAL;
     *ret = (enum job_hold)i;
     return 0;
 }
 
-const char *exit_kind_word(enum exit_kind k)
+const char *exit_kind_name(enum exit_kind k)
 {
     return exit_words[k];
 }
 
 int exit_kind_parse(const char *word, enum exit_kind *ret)
 {
-    int i = WORD_FIND(word, exit_words);
+    int i = STRING_TABLE_FIND(word, exit_words);
     if (i < 0)
         return -EINVAL;
     *ret = (enum exit_kind)i;
@@ -133,7 +133,7 @@ int job_exit_status(const struct job_exit *x)
     return 125;
 }
 
-enum job_state job_exit_verdict(const struct job_exit *x)
+enum job_state job_exit_final_state(const struct job_exit *x)
 {
     static const enum job_state by_kind[] = {
         [EXIT_NONE] = JOB_LOST,          [EXIT_CODE] = JOB_FAILED,
@@ -145,42 +145,42 @@ enum job_state job_exit_verdict(const struct job_exit *x)
     return x->kind == EXIT_CODE && x->value == 0 ? JOB_COMPLETED : by_kind[x->kind];
 }
 
-void place_done(struct place *p)
+void placement_done(struct placement *p)
 {
     free(p->items);
-    *p = (struct place){ .items = NULL };
+    *p = (struct placement){ .items = NULL };
 }
 
-void place_copy(const struct place *p, struct place *ret)
+void placement_copy(const struct placement *p, struct placement *ret)
 {
-    *ret = (struct place){ .items = mem_dup(p->items, p->count * sizeof *p->items),
-                           .count = p->count,
-                           .alloc = p->count };
+    *ret = (struct placement){ .items = mem_dup(p->items, p->count * sizeof *p->items),
+                               .count = p->count,
+                               .alloc = p->count };
 }
 
-struct placed *place_add(struct place *p)
+struct placement_item *placement_add(struct placement *p)
 {
     ARRAY_ROOM(p->items, p->alloc, p->count + 1);
-    struct placed *item = &p->items[p->count++];
+    struct placement_item *item = &p->items[p->count++];
     memset(item, 0, sizeof *item);
     item->gi = item->ci = NOT_AN_INSTANCE;
     return item;
 }
 
-void place_add_text(struct text *t, const struct place *p)
+void placement_add_text(struct text *t, const struct placement *p)
 {
     for (size_t i = 0; i < p->count; i++) {
-        const struct placed *item = &p->items[i];
+        const struct placement_item *item = &p->items[i];
         if (i)
             text_add(t, ", ");
-        part_add_text(t, &item->part);
+        allocation_add_text(t, &item->part);
     }
 }
 
-int job_tells(const struct job_spec *s)
+int job_notify_flags(const struct job_spec *s)
 {
-    return (s->on_start ? JOB_TELLS_START : 0) | (s->on_end ? JOB_TELLS_END : 0) |
-           (s->tells_only ? JOB_TELLS_ONLY : 0) | (s->tell_once ? JOB_TELLS_ONCE : 0);
+    return (s->on_start ? JOB_NOTIFY_START : 0) | (s->on_end ? JOB_NOTIFY_END : 0) |
+           (s->notify_only ? JOB_NOTIFY_ONLY : 0) | (s->notify_once ? JOB_NOTIFY_ONCE : 0);
 }
 
 void job_spec_done(struct job_spec *s)
@@ -197,9 +197,9 @@ char *job_output_path(const char *output, uint64_t id, uint32_t task)
     struct text t = TEXT_INIT;
     if (!output)
         return NULL;
-    struct file_sign sign;
+    struct filename_specifier sign;
     for (const char *p = output; *p; p += sign.len) {
-        sign = file_sign(p);
+        sign = filename_specifier(p);
         if (sign.letter == 'j')
             text_addf(&t, "%0*" PRIu64, sign.width, id);
         else if (sign.letter == 't')
@@ -214,9 +214,9 @@ char *job_output_path(const char *output, uint64_t id, uint32_t task)
 
 bool job_output_by_task(const char *output)
 {
-    struct file_sign sign;
+    struct filename_specifier sign;
     for (const char *p = output; p && *p; p += sign.len) {
-        sign = file_sign(p);
+        sign = filename_specifier(p);
         if (sign.letter == 't')
             return true;
     }
@@ -270,8 +270,9 @@ static int check_tell(const char *command, const char *option, struct err *e)
 {
     if (!command)
         return 0;
-    if (!command[0] || strlen(command) > JOB_TELL_MAX)
-        return err_set(e, -EINVAL, "%s: a command of 1 to %d bytes works", option, JOB_TELL_MAX);
+    if (!command[0] || strlen(command) > JOB_NOTIFY_COMMAND_MAX)
+        return err_set(e, -EINVAL, "%s: a command of 1 to %d bytes works", option,
+                       JOB_NOTIFY_COMMAND_MAX);
     return text_is_utf8(command) ? 0 : err_set(e, -EINVAL, "%s: the command is not UTF-8", option);
 }
 
@@ -337,7 +338,7 @@ int job_spec_check(const struct job_spec *s, struct err *e)
     if (r == 0 && s->mem_bytes && s->mem_bytes < JOB_MEM_MIN)
         return err_set(e, -EINVAL, "a limit of less than 1M of memory leaves no room to start");
     if (r == 0 && s->limit_us)
-        r = job_warning_check(&s->warning, s->limit_us, e);
+        r = job_warn_signal_check(&s->warning, s->limit_us, e);
     if (r == 0)
         r = check_order(s, e);
     if (r == 0)

@@ -21,18 +21,19 @@
 
 #define JOB_ACCOUNT_MAX 64
 #define JOB_QOS_MAX 32
-#define JOB_TELL_MAX 4096      /* bytes of --on-start and --on-end */
-#define JOB_ARGS_MAX 4096      /* arguments of a command */
-#define JOB_COMMAND_MAX 131072 /* bytes of all arguments together */
+#define JOB_NOTIFY_COMMAND_MAX 4096 /* bytes of --on-start and --on-end */
+#define JOB_ARGS_MAX 4096           /* arguments of a command */
+#define JOB_COMMAND_MAX 131072      /* bytes of all arguments together */
 #define JOB_CPU_MILLI_MAX 65536000
-#define JOB_NICE_MAX 2147483645           /* as in Slurm */
-#define JOB_MEM_MIN 1048576               /* less than a MiB starts nothing */
-#define JOB_MEM_ALL (UINT64_C(1) << 50)   /* all that the machine has for jobs */
-#define JOB_MEM_ALL_WORDS "1024T"         /* the same, as it is typed */
-#define JOB_LIMIT_MOST (3653 * CLOCK_DAY) /* the longest that may be asked for here, or no limit */
-#define JOB_LIMIT_MOST_WORDS "3653d"
+#define JOB_NICE_MAX 2147483645         /* as in Slurm */
+#define JOB_MEM_MIN 1048576             /* less than a MiB starts nothing */
+#define JOB_MEM_ALL (UINT64_C(1) << 50) /* all that the machine has for jobs */
+#define JOB_MEM_ALL_TEXT "1024T"        /* the same, as it is typed */
+#define JOB_TIME_LIMIT_MAX                                                                         \
+    (3653 * CLOCK_DAY) /* the longest that may be asked for here, or no limit */
+#define JOB_TIME_LIMIT_MAX_TEXT "3653d"
 #define JOB_ENV_MAX 131072 /* bytes of the environment */
-#define JOB_MANY_MAX 256   /* jobs in one request: what a turn of the loop may take */
+#define JOB_BATCH_MAX 256  /* jobs in one request: what a turn of the loop may take */
 
 enum job_state {
     JOB_PENDING = 0,
@@ -74,9 +75,9 @@ int job_next_state(enum job_state from, enum job_event ev, enum job_state verdic
 
 bool job_state_ended(enum job_state s);
 /* PENDING … "pending", lower case as shown to people and in the API. */
-const char *job_state_word(enum job_state s);
+const char *job_state_name(enum job_state s);
 int job_state_parse(const char *word, enum job_state *ret);
-const char *job_event_word(enum job_event ev);
+const char *job_event_name(enum job_event ev);
 
 /* How a process ended, as the supervisor found it. */
 enum exit_kind {
@@ -105,27 +106,27 @@ struct job_exit {
     char text[256];
 };
 
-const char *exit_kind_word(enum exit_kind k);
+const char *exit_kind_name(enum exit_kind k);
 int exit_kind_parse(const char *word, enum exit_kind *ret);
 /* What `divvy run` and `divvy wait` exit with: the code, 128 + signal, 124 for a time-out … */
 int job_exit_status(const struct job_exit *x);
 /* The final state that an exit earns by itself. */
-enum job_state job_exit_verdict(const struct job_exit *x);
+enum job_state job_exit_final_state(const struct job_exit *x);
 
-struct place {
-    struct placed *items;
+struct placement {
+    struct placement_item *items;
     size_t count, alloc;
 };
 
-void place_done(struct place *p);
-void place_copy(const struct place *p, struct place *ret);
-struct placed *place_add(struct place *p);
+void placement_done(struct placement *p);
+void placement_copy(const struct placement *p, struct placement *ret);
+struct placement_item *placement_add(struct placement *p);
 /* "gpu0/2g.20gb@4, gpu1/2g.20gb@0", or "gpu0, gpu1" for whole cards. */
-void place_add_text(struct text *t, const struct place *p);
+void placement_add_text(struct text *t, const struct placement *p);
 
 /* Who keeps a job from starting. An owner cannot release what an operator holds. */
 enum job_hold { JOB_HOLD_NONE = 0, JOB_HOLD_USER, JOB_HOLD_OPERATOR };
-const char *job_hold_word(enum job_hold h); /* "", "user", "operator" */
+const char *job_hold_name(enum job_hold h); /* "", "user", "operator" */
 int job_hold_parse(const char *word, enum job_hold *ret);
 
 /* What can be asked of a job that is there. */
@@ -146,7 +147,7 @@ enum job_bind { BIND_DEFAULT = 0, BIND_UUID, BIND_INDEX, BIND_NONE };
  * in the store's rows, the daemon's jobs and the API's views, and copied as a whole.
  * Whose the strings are is said where it is embedded.
  */
-struct job_facts {
+struct job_attrs {
     uint64_t id;
     uid_t uid;
     gid_t gid;
@@ -170,10 +171,10 @@ struct job_facts {
 };
 
 /* Its members are the embedding struct's, too (-fms-extensions): j->id, j->facts.id */
-#define JOB_FACTS                                                                                  \
+#define JOB_ATTRS                                                                                  \
     union {                                                                                        \
-        struct job_facts;                                                                          \
-        struct job_facts facts;                                                                    \
+        struct job_attrs;                                                                          \
+        struct job_attrs facts;                                                                    \
     }
 
 /* What it runs, and where: for its owner and operators. */
@@ -196,9 +197,9 @@ struct job_command {
  * Strings are owned; NULL where it says so. Plain members have a line in job_fields.c.
  */
 struct job_spec {
-    JOB_FACTS; /* but for what it gets by being submitted: number, user, state, time, array's place */
+    JOB_ATTRS; /* but for what it gets by being submitted: number, user, state, time, array's place */
     JOB_COMMAND;
-    struct job_warning warning;     /* a signal before that limit */
+    struct job_warn_signal warning; /* a signal before that limit */
     char **env;                     /* NULL-terminated "NAME=value" */
     const char *submit_dir;         /* where it was submitted; NULL: in cwd */
     struct job_container container; /* image NULL: none */
@@ -206,7 +207,7 @@ struct job_spec {
     const char *dependency;         /* as in core/job/dependency.h; NULL: none */
     enum job_bind bind;
     const char *on_start, *on_end; /* for sh -c: told of it by a job of its own; NULL: nothing */
-    bool tell_once;        /* on_start with an array's first task, on_end when all have ended */
+    bool notify_once;      /* on_start with an array's first task, on_end when all have ended */
     bool append;           /* its output goes behind what the file has */
     bool keep_invalid;     /* it stays when its dependency cannot be met any more */
     bool no_requeue;       /* it is never started a second time */
@@ -214,17 +215,17 @@ struct job_spec {
     bool keep_on_hangup;   /* a lost client does not end an attached job */
     bool requeue_on_fault; /* tried again when its card failed under it */
     bool pty;
-    bool tells_only; /* it runs what another one's on_start or on_end says; not in JSON */
+    bool notify_only; /* it runs what another one's on_start or on_end says; not in JSON */
 };
 
 /* What a job is to tell its owner, as bits; or that it does nothing but that. */
-enum job_tells {
-    JOB_TELLS_START = 1 << 0,
-    JOB_TELLS_END = 1 << 1,
-    JOB_TELLS_ONLY = 1 << 2,
-    JOB_TELLS_ONCE = 1 << 3
+enum job_notify_flags {
+    JOB_NOTIFY_START = 1 << 0,
+    JOB_NOTIFY_END = 1 << 1,
+    JOB_NOTIFY_ONLY = 1 << 2,
+    JOB_NOTIFY_ONCE = 1 << 3
 };
-int job_tells(const struct job_spec *s);
+int job_notify_flags(const struct job_spec *s);
 
 void job_spec_done(struct job_spec *s);
 /* Sizes, UTF-8, required fields, request_check. -EINVAL or -E2BIG with a sentence. */

@@ -25,7 +25,7 @@ enum job_form {
     JOB_FORM_SPEC,  /* struct job_spec, as it is submitted; its strings are owned */
     JOB_FORM_VIEW,  /* struct job_view, for everybody; strings are borrowed from the JSON */
     JOB_FORM_OWNER, /* the same, what only owner and operators get to see */
-    JOB_FORM_ROW,   /* struct job_facts: what the store keeps without a column of its own */
+    JOB_FORM_ROW,   /* struct job_attrs: what the store keeps without a column of its own */
 };
 
 /* In a view what is not there is null; in the other forms it is left out, or has its zero. */

@@ -11,14 +11,14 @@
 static const char *const request_words[] = { "nothing", "cards", "slices", "need" };
 static const char *const bind_words[] = { "uuid", "index", "none" };
 
-const char *job_bind_word(enum job_bind b)
+const char *job_bind_name(enum job_bind b)
 {
     return b == BIND_DEFAULT ? NULL : bind_words[b - BIND_UUID];
 }
 
 int job_bind_parse(const char *word, enum job_bind *ret, struct err *e)
 {
-    int i = WORD_FIND(word, bind_words);
+    int i = STRING_TABLE_FIND(word, bind_words);
     if (i < 0)
         return err_set(e, -EINVAL, "'%.32s' is not a way to bind; it is uuid, index or none", word);
     *ret = (enum job_bind)(BIND_UUID + i);
@@ -32,7 +32,7 @@ json_t *request_to_json(const struct request *r)
     json_put_u64(j, "count", r->count);
     if (r->kind == REQUEST_SLICES)
         json_put_text(j, "profile", r->profile);
-    if (r->kind == REQUEST_NEED) {
+    if (r->kind == REQUEST_BY_SIZE) {
         json_put_u64(j, "mem_bytes", r->mem_bytes);
         json_put_u64(j, "compute_ppm", r->compute_ppm);
     }
@@ -45,7 +45,7 @@ json_t *request_to_json(const struct request *r)
 static enum request_kind read_request_kind(struct fields *f)
 {
     const char *word = fields_text(f, "kind", FIELD_REQUIRED, 16);
-    int i = WORD_FIND(word, request_words);
+    int i = STRING_TABLE_FIND(word, request_words);
     if (word && i < 0)
         fields_fail(f, "'kind' is nothing, cards, slices or need, not '%s'", word);
     return i < 0 ? REQUEST_NOTHING : (enum request_kind)i;
@@ -65,7 +65,7 @@ static int read_request(json_t *j, enum fields_rule rule, struct request *ret, s
     r.spread = fields_bool(&f, "spread", false);
     r.exact = fields_bool(&f, "exact", false);
     r.together = ret->together; /* as with card: it stands beside the request */
-    memcpy(r.card, ret->card, sizeof r.card);
+    memcpy(r.gpu, ret->gpu, sizeof r.gpu);
     int code = fields_close(&f, rule);
     if (code == 0)
         code = request_check(&r, e);
@@ -79,37 +79,37 @@ int request_from_json(json_t *j, struct request *ret, struct err *e)
     return read_request(j, FIELDS_STRICT, ret, e);
 }
 
-json_t *place_to_json(const struct place *p)
+json_t *placement_to_json(const struct placement *p)
 {
     json_t *list = json_array();
     for (size_t i = 0; i < p->count; i++) {
-        const struct placed *item = &p->items[i];
+        const struct placement_item *item = &p->items[i];
         json_t *j = json_object();
-        part_put(j, &item->part);
+        allocation_put_json(j, &item->part);
         json_put_u64(j, "task", item->task);
         json_add(list, j);
     }
     return list;
 }
 
-static int placed_from_json(json_t *j, struct placed *item, struct err *e)
+static int placed_from_json(json_t *j, struct placement_item *item, struct err *e)
 {
     struct fields f;
     fields_open(&f, j, "place", e);
-    part_get(&f, &item->part);
+    allocation_get_json(&f, &item->part);
     item->task = (uint32_t)fields_u64(&f, "task", FIELD_OPTIONAL, 0, REQUEST_TASKS_MAX, 0);
-    return fields_close(&f, FIELDS_OPEN);
+    return fields_close(&f, FIELDS_LENIENT);
 }
 
-int place_from_json(json_t *j, struct place *ret, struct err *e)
+int placement_from_json(json_t *j, struct placement *ret, struct err *e)
 {
     if (!json_is_array(j))
         return err_set(e, -EINVAL, "place: must be a list");
-    struct place p = { .items = NULL };
+    struct placement p = { .items = NULL };
     for (size_t i = 0; i < json_array_size(j); i++) {
-        int r = placed_from_json(json_array_get(j, i), place_add(&p), e);
+        int r = placed_from_json(json_array_get(j, i), placement_add(&p), e);
         if (r < 0) {
-            place_done(&p);
+            placement_done(&p);
             return r;
         }
     }
@@ -120,7 +120,7 @@ int place_from_json(json_t *j, struct place *ret, struct err *e)
 json_t *exit_to_json(const struct job_exit *x)
 {
     json_t *j = json_object();
-    json_put_text(j, "kind", exit_kind_word(x->kind));
+    json_put_text(j, "kind", exit_kind_name(x->kind));
     json_put_i64(j, "value", x->value);
     json_put_i64(j, "task", x->task);
     json_put_i64(j, "ended_boot_us", x->ended_boot_us);
@@ -154,7 +154,7 @@ int exit_from_json(json_t *j, struct job_exit *ret, struct err *e)
     x.gpu_load_known = load <= 100;
     x.gpu_load_percent = x.gpu_load_known ? (uint32_t)load : 0;
     fields_copy(&f, "text", FIELD_OPTIONAL, x.text, sizeof x.text);
-    int code = fields_close(&f, FIELDS_OPEN);
+    int code = fields_close(&f, FIELDS_LENIENT);
     if (code == 0)
         *ret = x;
     return code;
@@ -189,10 +189,10 @@ json_t *job_spec_to_json(const struct job_spec *s, bool with_env)
     job_fields_put(j, s, JOB_FORM_SPEC);
     json_put(j, "request", request_to_json(&s->request));
     if (s->warning.signal) {
-        json_put_text(j, "signal", signal_word(s->warning.signal));
+        json_put_text(j, "signal", signal_to_name(s->warning.signal));
         json_put_i64(j, "signal_before_us", s->warning.before_us);
-        if (s->warning.to != WARNING_ALL)
-            json_put_text(j, "signal_to", warning_to_word(s->warning.to));
+        if (s->warning.to != SIGNAL_TARGET_ALL)
+            json_put_text(j, "signal_to", signal_target_name(s->warning.to));
     }
     json_put(j, "argv", json_strv(s->argv));
     if (with_env)
@@ -202,7 +202,7 @@ json_t *job_spec_to_json(const struct job_spec *s, bool with_env)
     if (s->hold)
         json_put_bool(j, "hold", true);
     if (s->bind != BIND_DEFAULT)
-        json_put_text(j, "bind", job_bind_word(s->bind));
+        json_put_text(j, "bind", job_bind_name(s->bind));
     return j;
 }
 
@@ -223,7 +223,7 @@ static void read_spec_warning(struct fields *f, struct job_spec *s)
     int64_t before_us =
         fields_i64(f, "signal_before_us", FIELD_OPTIONAL, 0, TEXT_DURATION_MAX_US, 0);
     const char *to = fields_text(f, "signal_to", FIELD_OPTIONAL, 16);
-    if (to && warning_to_parse(to, &s->warning.to, &inner) < 0)
+    if (to && signal_target_parse(to, &s->warning.to, &inner) < 0)
         fields_fail(f, "%s", inner.text);
     if (word)
         s->warning.before_us = before_us ? before_us : CLOCK_MINUTE;
@@ -259,7 +259,7 @@ int job_spec_from_json(json_t *j, struct job_spec *ret, struct err *e)
     return read_spec(j, FIELDS_STRICT, ret, e);
 }
 
-int job_spec_from_json_open(json_t *j, struct job_spec *ret, struct err *e)
+int job_spec_from_json_lenient(json_t *j, struct job_spec *ret, struct err *e)
 {
-    return read_spec(j, FIELDS_OPEN, ret, e);
+    return read_spec(j, FIELDS_LENIENT, ret, e);
 }

@@ -15,7 +15,7 @@
 #include "core/job/job.h"
 
 json_t *request_to_json(const struct request *r);
-json_t *place_to_json(const struct place *p);
+json_t *placement_to_json(const struct placement *p);
 json_t *exit_to_json(const struct job_exit *x);
 /* Without the environment unless `with_env`: the store keeps that apart, once per content. */
 json_t *job_spec_to_json(const struct job_spec *s, bool with_env);
@@ -27,11 +27,11 @@ json_t *job_spec_to_json(const struct job_spec *s, bool with_env);
 int request_from_json(json_t *j, struct request *ret, struct err *e);
 int job_spec_from_json(json_t *j, struct job_spec *ret, struct err *e);
 /* Ignores fields that it does not know: for files that another release may have written. */
-int job_spec_from_json_open(json_t *j, struct job_spec *ret, struct err *e);
-int place_from_json(json_t *j, struct place *ret, struct err *e);
+int job_spec_from_json_lenient(json_t *j, struct job_spec *ret, struct err *e);
+int placement_from_json(json_t *j, struct placement *ret, struct err *e);
 int exit_from_json(json_t *j, struct job_exit *ret, struct err *e);
 
-const char *job_bind_word(enum job_bind b);
+const char *job_bind_name(enum job_bind b);
 int job_bind_parse(const char *word, enum job_bind *ret, struct err *e);
 
 #endif

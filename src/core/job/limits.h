@@ -21,7 +21,7 @@
 enum limit_kind {
     LIMIT_COMPUTE = 0,
     LIMIT_MEMORY,
-    LIMIT_CARDS,
+    LIMIT_GPUS,
     LIMIT_SLICES,
     LIMIT_RUNNING,
     LIMIT_PENDING, /* from here on: a refusal */
@@ -37,7 +37,7 @@ struct limit_slices {
 
 struct limits {
     uint64_t compute_ppm, mem_ppm; /* of one card, summed over all running jobs */
-    uint64_t cards;                /* whole cards held by running jobs */
+    uint64_t gpus;                 /* whole cards held by running jobs */
     uint64_t running;              /* jobs that hold something, or run without a GPU */
     uint64_t pending;              /* jobs that wait, held ones too */
     uint64_t submits;              /* so many at once, and then one each submits_per_us / submits */
@@ -50,7 +50,7 @@ struct limits {
 
 #define LIMITS_NONE                                                                                \
     {                                                                                              \
-        .compute_ppm = LIMIT_NONE, .mem_ppm = LIMIT_NONE, .cards = LIMIT_NONE,                     \
+        .compute_ppm = LIMIT_NONE, .mem_ppm = LIMIT_NONE, .gpus = LIMIT_NONE,                      \
         .running = LIMIT_NONE, .pending = LIMIT_NONE, .submits = LIMIT_NONE                        \
     }
 

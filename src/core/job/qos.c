@@ -38,7 +38,7 @@ char *qos_preempt_text(const struct qos *q)
     static const char *const words[] = { "never", "requeue", "cancel" };
     if (q->preempt != PREEMPT_SIGNAL)
         return text_dup(words[q->preempt]);
-    const char *word = signal_word(q->signal);
+    const char *word = signal_to_name(q->signal);
     return word ? text_fmt("signal:%s", word) : text_fmt("signal:%d", q->signal);
 }
 

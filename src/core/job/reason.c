@@ -40,12 +40,12 @@ static const struct {
     unsigned int facts;
 } codes[REASON_CODES] = {
     [REASON_NONE] = { "none", 0 },
-    [REASON_TOLD] = { "told", TEXT },
+    [REASON_VERBATIM] = { "told", TEXT },
     [REASON_NO_ROOM] = { "no_room", REQUEST },
     [REASON_RESERVED] = { "reserved", REQUEST },
     [REASON_NEXT] = { "next", REQUEST | NAME | COUNT },
-    [REASON_KEPT] = { "kept", JOB },
-    [REASON_MACHINE_KEPT] = { "machine_kept", JOB },
+    [REASON_GPUS_RESERVED] = { "kept", JOB },
+    [REASON_NODE_RESERVED] = { "machine_kept", JOB },
     [REASON_MAINTENANCE] = { "maintenance", GPU | FROM | UNTIL },
     [REASON_HELD] = { "held", UNTIL | TEXT },
     [REASON_HELD_OWNER] = { "held_by_owner", JOB },
@@ -68,57 +68,57 @@ static const struct {
     [REASON_TO_COMPLETE] = { "to_complete", A_JOB },
     [REASON_TO_FAIL] = { "to_fail", A_JOB },
     [REASON_TO_END] = { "to_end", A_JOB },
-    [REASON_NAMESAKE] = { "namesake", A_JOB },
+    [REASON_SINGLETON] = { "namesake", A_JOB },
     [REASON_DROPPED] = { "dropped", A_JOB },
-    [REASON_NO_CARD] = { "no_card", 0 },
-    [REASON_NO_CARD_OPEN] = { "no_card_open", 0 },
-    [REASON_UNKNOWN_CARD] = { "unknown_card", REQUEST },
+    [REASON_NO_GPU] = { "no_card", 0 },
+    [REASON_NO_GPU_OPEN] = { "no_card_open", 0 },
+    [REASON_UNKNOWN_GPU] = { "unknown_card", REQUEST },
     [REASON_UNKNOWN_PROFILE] = { "unknown_profile", REQUEST },
     [REASON_TOO_LARGE] = { "too_large", REQUEST | GPU | TEXT | MAX },
-    [REASON_FEW_CARDS] = { "few_cards", ASKS | MAX },
+    [REASON_FEW_GPUS] = { "few_cards", ASKS | MAX },
     [REASON_FEW_WHOLE] = { "few_whole", REQUEST | MAX },
-    [REASON_FEW_ALIKE] = { "few_alike", REQUEST | MAX },
+    [REASON_FEW_OF_ONE_TYPE] = { "few_alike", REQUEST | MAX },
     [REASON_FEW_SLICES] = { "few_slices", REQUEST | MAX },
     [REASON_MODE] = { "mode", REQUEST },
     [REASON_NO_SLICES] = { "no_slices", 0 },
     [REASON_SHARE_MEMORY] = { "share_memory", GPU },
     [REASON_BUSY] = { "busy", REQUEST | COUNT },
-    [REASON_BUSY_ALIKE] = { "busy_alike", REQUEST | COUNT },
-    [REASON_ONE_KIND] = { "one_kind", 0 },
-    [REASON_KIND] = { "kind", TEXT | COUNT },
+    [REASON_BUSY_ONE_TYPE] = { "busy_alike", REQUEST | COUNT },
+    [REASON_ONE_GPU_TYPE] = { "one_kind", 0 },
+    [REASON_GPU_TYPE] = { "kind", TEXT | COUNT },
     [REASON_PROFILES] = { "profiles", TEXT },
     [REASON_NEAREST] = { "nearest", PROFILE | COUNT },
-    [REASON_CARD_FREE] = { "card_free", GPU },
-    [REASON_CARD_KEPT] = { "card_kept", GPU },
-    [REASON_CARD_FITS] = { "card_fits", GPU },
-    [REASON_CARD_HELD] = { "card_held", GPU | HOLDER | UNTIL | COUNT },
-    [REASON_CARD_HEALTH] = { "card_health", GPU | TEXT },
-    [REASON_CARD_CLOSED] = { "card_closed", GPU | TEXT },
-    [REASON_CARD_MIG_ON] = { "card_mig_on", GPU },
-    [REASON_CARD_MIG_OFF] = { "card_mig_off", GPU },
-    [REASON_CARD_STUCK] = { "card_stuck", GPU | TEXT },
-    [REASON_CARD_LAYOUT] = { "card_layout", GPU },
-    [REASON_CARD_FOUND] = { "card_found", GPU },
-    [REASON_CARD_QUARANTINE] = { "card_quarantine", GPU | TEXT },
-    [REASON_CARD_RESERVED] = { "card_reserved", GPU | TEXT },
-    [REASON_CARD_PROMISED] = { "card_promised", GPU },
-    [REASON_CARD_RESET] = { "card_reset", GPU },
-    [REASON_CARD_TAKEN] = { "card_taken", GPU | HOLDER },
-    [REASON_CARD_SHARED] = { "card_shared", GPU | USED | MAX },
-    [REASON_CARD_OVERUSED] = { "card_overused", GPU | USED },
-    [REASON_CARD_USED] = { "card_used", GPU | HOLDER | COUNT },
-    [REASON_CARD_KEEPS] = { "card_keeps", GPU },
-    [REASON_CARD_FIXED] = { "card_fixed", GPU | TEXT },
-    [REASON_CARD_UNCUT] = { "card_uncut", GPU },
-    [REASON_CARD_STAYS_ON] = { "card_stays_on", GPU },
-    [REASON_CARD_STAYS_OFF] = { "card_stays_off", GPU },
-    [REASON_CARD_FOREIGN] = { "card_foreign", GPU },
-    [REASON_CARD_WHOLE] = { "card_whole", GPU },
-    [REASON_CARD_PASSED] = { "card_passed", GPU },
+    [REASON_GPU_FREE] = { "card_free", GPU },
+    [REASON_GPU_RESERVED_FOR_IT] = { "card_kept", GPU },
+    [REASON_GPU_FITS] = { "card_fits", GPU },
+    [REASON_GPU_HELD] = { "card_held", GPU | HOLDER | UNTIL | COUNT },
+    [REASON_GPU_HEALTH] = { "card_health", GPU | TEXT },
+    [REASON_GPU_CLOSED] = { "card_closed", GPU | TEXT },
+    [REASON_GPU_MIG_ON] = { "card_mig_on", GPU },
+    [REASON_GPU_MIG_OFF] = { "card_mig_off", GPU },
+    [REASON_GPU_STUCK] = { "card_stuck", GPU | TEXT },
+    [REASON_GPU_LAYOUT] = { "card_layout", GPU },
+    [REASON_GPU_FOUND] = { "card_found", GPU },
+    [REASON_GPU_QUARANTINE] = { "card_quarantine", GPU | TEXT },
+    [REASON_GPU_RESERVED] = { "card_reserved", GPU | TEXT },
+    [REASON_GPU_RESERVED_FOR_OTHER] = { "card_promised", GPU },
+    [REASON_GPU_RESET] = { "card_reset", GPU },
+    [REASON_GPU_TAKEN] = { "card_taken", GPU | HOLDER },
+    [REASON_GPU_SHARED] = { "card_shared", GPU | USED | MAX },
+    [REASON_GPU_OVERUSED] = { "card_overused", GPU | USED },
+    [REASON_GPU_USED] = { "card_used", GPU | HOLDER | COUNT },
+    [REASON_GPU_KEEPS_LAYOUT] = { "card_keeps", GPU },
+    [REASON_GPU_FIXED] = { "card_fixed", GPU | TEXT },
+    [REASON_GPU_RECONFIG_PAUSED] = { "card_uncut", GPU },
+    [REASON_GPU_STAYS_ON] = { "card_stays_on", GPU },
+    [REASON_GPU_STAYS_OFF] = { "card_stays_off", GPU },
+    [REASON_GPU_FOREIGN] = { "card_foreign", GPU },
+    [REASON_GPU_WHOLE] = { "card_whole", GPU },
+    [REASON_GPU_PASSED] = { "card_passed", GPU },
     [REASON_OTHERS] = { "others", 0 },
-    [REASON_MORE_CARDS] = { "more_cards", COUNT },
+    [REASON_MORE_GPUS] = { "more_cards", COUNT },
     [REASON_JOB_BEFORE] = { "job_before", JOB | COUNT },
-    [REASON_CARD_SERVICE] = { "card_service", GPU | UNTIL },
+    [REASON_GPU_MAINTENANCE] = { "card_service", GPU | UNTIL },
     [REASON_JOB_HAS] = { "job_has", JOB | USER | USED | UNTIL },
     [REASON_ROOM_BY] = { "room_by", JOB | UNTIL },
     [REASON_NO_END] = { "no_end", 0 },
@@ -128,7 +128,7 @@ static const struct {
     [REASON_EXPECTED] = { "expected", FROM | TEXT },
     [REASON_MADE_ROOM] = { "made_room", FROM | JOB | USER | COUNT },
     [REASON_AHEAD] = { "ahead", IN_LINE },
-    [REASON_KEPT_FOR] = { "kept_for", IN_LINE },
+    [REASON_RESERVED_FOR] = { "kept_for", IN_LINE },
     [REASON_USES] = { "uses", HOLDER | FROM | UNTIL },
     [REASON_CANCELLED] = { "cancelled", USER },
     [REASON_REQUEUED] = { "requeued", USER },
@@ -143,24 +143,24 @@ static const struct {
     [REASON_NOT_STARTED] = { "not_started", TEXT },
     [REASON_LOST] = { "lost", TEXT },
     [REASON_INTERRUPTED] = { "interrupted", TEXT },
-    [REASON_CARD_FAILED] = { "card_failed", GPU | COUNT },
+    [REASON_GPU_FAILED] = { "card_failed", GPU | COUNT },
     [REASON_SLICE_GONE] = { "slice_gone", TEXT },
     [REASON_PROGRAM_FAULT] = { "program_fault", COUNT },
     [REASON_CROWDED_OUT] = { "crowded_out", GPU | JOB | USED | MAX },
     [REASON_IDLE] = { "idle", LENGTH | TEXT },
     [REASON_NEVER] = { "never", TEXT },
     [REASON_DEADLINE_LOST] = { "deadline_lost", UNTIL },
-    [REASON_UNCUT] = { "uncut", TEXT },
+    [REASON_RECONFIG_FAILED] = { "uncut", TEXT },
     [REASON_REBOOT] = { "reboot", TEXT },
-    [REASON_CUT_BUSY] = { "cut_busy", 0 },
+    [REASON_RECONFIG_BUSY] = { "cut_busy", 0 },
     [REASON_MIG_ON_BUSY] = { "mig_on_busy", 0 },
     [REASON_MIG_OFF_BUSY] = { "mig_off_busy", 0 },
-    [REASON_PART_USED] = { "part_used", TEXT | HOLDER },
-    [REASON_CUT_NEVER] = { "cut_never", TEXT },
+    [REASON_ALLOCATION_USED] = { "part_used", TEXT | HOLDER },
+    [REASON_LAYOUT_IMPOSSIBLE] = { "cut_never", TEXT },
     [REASON_SUM] = { "sum", ASKS | MAX | NAME },
     [REASON_PROFILE_MAX] = { "profile_max", ASKS | MAX | PROFILE },
     [REASON_OVERLAP] = { "overlap", TEXT },
-    [REASON_BESIDE] = { "beside", ASKS },
+    [REASON_BESIDE_UNKNOWN_SLICE] = { "beside", ASKS },
     [REASON_ARRANGEMENT] = { "arrangement", 0 },
     [REASON_NO_PROFILE] = { "no_profile", TEXT | NAME | PROFILE },
     [REASON_CI_SIZE] = { "ci_size", PROFILE | ASKS },
@@ -170,8 +170,8 @@ static const struct {
     [REASON_PROFILE_START] = { "profile_start", PROFILE | ASKS | TEXT },
     [REASON_SLICE_UNKNOWN] = { "slice_unknown", 0 },
     [REASON_RESET_FIRST] = { "reset_first", TEXT },
-    [REASON_CARD_ILL] = { "card_ill", NAME | TEXT },
-    [REASON_CARD_NO_MIG] = { "card_no_mig", TEXT },
+    [REASON_GPU_UNHEALTHY] = { "card_ill", NAME | TEXT },
+    [REASON_GPU_NO_MIG] = { "card_no_mig", TEXT },
     [REASON_SLICES_HIDDEN] = { "slices_hidden", 0 },
 };
 
@@ -184,11 +184,12 @@ static const struct fact {
 } facts[] = {
 #define NUMBER(bit, key, member, never_zero)                                                       \
     {                                                                                              \
-        bit, key, offsetof(struct clause, member), 0, never_zero                                   \
+        bit, key, offsetof(struct reason_clause, member), 0, never_zero                            \
     }
 #define WORDS(bit, key, member)                                                                    \
     {                                                                                              \
-        bit, key, offsetof(struct clause, member), sizeof((struct clause *)0)->member, true        \
+        bit, key, offsetof(struct reason_clause, member),                                          \
+            sizeof((struct reason_clause *)0)->member, true                                        \
     }
     NUMBER(GPU, "gpu", gpu, false),
     NUMBER(JOB, "job", job, true),
@@ -209,7 +210,7 @@ static const struct fact {
 #define FACTS (sizeof facts / sizeof *facts)
 
 static const char *const limit_words[LIMIT_KINDS] = {
-    [LIMIT_COMPUTE] = "compute", [LIMIT_MEMORY] = "memory",   [LIMIT_CARDS] = "cards",
+    [LIMIT_COMPUTE] = "compute", [LIMIT_MEMORY] = "memory",   [LIMIT_GPUS] = "cards",
     [LIMIT_SLICES] = "slices",   [LIMIT_RUNNING] = "running", [LIMIT_PENDING] = "pending",
     [LIMIT_SUBMITS] = "submits", [LIMIT_TIME] = "time",
 };
@@ -218,7 +219,7 @@ static const char *const scope_words[] = { "account", "class", "server", "long" 
 
 /* ---- making one -------------------------------------------------------------- */
 
-void reason_add(struct reason *r, const struct clause *c)
+void reason_add(struct reason *r, const struct reason_clause *c)
 {
     if (r->count < REASON_CLAUSES_MAX)
         r->clauses[r->count++] = *c;
@@ -232,28 +233,28 @@ void reason_add_exit(struct reason *r, const struct job_exit *x, int64_t limit_u
         [EXIT_CANCELLED] = REASON_CANCELLED, [EXIT_NOT_STARTED] = REASON_NOT_STARTED,
         [EXIT_LOST] = REASON_LOST,           [EXIT_INTERRUPTED] = REASON_INTERRUPTED,
     };
-    struct clause c = { .code = codes_of[x->kind],
-                        .count = x->value > 0 ? (uint64_t)x->value : 0,
-                        .length_us = limit_us };
+    struct reason_clause c = { .code = codes_of[x->kind],
+                               .count = x->value > 0 ? (uint64_t)x->value : 0,
+                               .length_us = limit_us };
     if (x->kind == EXIT_NONE || (x->kind == EXIT_CODE && !x->value))
         return;
     text_fit(c.text, sizeof c.text, x->text);
     reason_add(r, &c);
 }
 
-int64_t reason_moment(int64_t boot_us, struct now now)
+int64_t reason_timestamp(int64_t boot_us, struct now now)
 {
     return boot_us && boot_us != INT64_MAX ? now.wall_us + (boot_us - now.boot_us) : 0;
 }
 
-const char *reason_word(enum reason_code code)
+const char *reason_code_name(enum reason_code code)
 {
     return codes[code].word;
 }
 
-const char *reason_first_word(const struct reason *r)
+const char *reason_first_code_name(const struct reason *r)
 {
-    return r->count ? reason_word(r->clauses[0].code) : NULL;
+    return r->count ? reason_code_name(r->clauses[0].code) : NULL;
 }
 
 /* ---- JSON -------------------------------------------------------------------- */
@@ -261,7 +262,7 @@ const char *reason_first_word(const struct reason *r)
 static json_t *holder_to_json(const struct holder *h)
 {
     json_t *j = json_object();
-    json_put_text(j, "kind", holder_kind_word(h->kind));
+    json_put_text(j, "kind", holder_kind_name(h->kind));
     if (h->kind == HOLDER_JOB || h->kind == HOLDER_LEASE)
         json_put_u64(j, h->kind == HOLDER_JOB ? "job" : "lease", h->job_id);
     json_put_text(j, "user", h->user[0] ? h->user : NULL);
@@ -280,10 +281,10 @@ static int read_holder(json_t *j, struct holder *h, struct err *e)
     fields_copy(&f, "user", FIELD_OPTIONAL, h->user, sizeof h->user);
     fields_copy(&f, "name", FIELD_OPTIONAL, h->name, sizeof h->name);
     h->pid = (pid_t)fields_i64(&f, "pid", FIELD_OPTIONAL, 0, INT32_MAX, 0);
-    return fields_close(&f, FIELDS_OPEN);
+    return fields_close(&f, FIELDS_LENIENT);
 }
 
-static void put_fact(json_t *j, const struct clause *c, const struct fact *f)
+static void put_fact(json_t *j, const struct reason_clause *c, const struct fact *f)
 {
     const char *at = (const char *)c + f->at;
     uint64_t n;
@@ -295,11 +296,11 @@ static void put_fact(json_t *j, const struct clause *c, const struct fact *f)
     json_put_u64(j, f->key, n || !f->never_zero ? n : UINT64_MAX);
 }
 
-static json_t *clause_to_json(const struct clause *c)
+static json_t *clause_to_json(const struct reason_clause *c)
 {
     unsigned int has = codes[c->code].facts;
     json_t *j = json_object();
-    json_put_text(j, "code", reason_word(c->code));
+    json_put_text(j, "code", reason_code_name(c->code));
     if (has & KIND) {
         json_put_text(j, "limit", limit_words[c->limit]);
         json_put_text(j, "scope", scope_words[c->scope]);
@@ -315,7 +316,7 @@ static json_t *clause_to_json(const struct clause *c)
         json_put(j, "holder", holder_to_json(&c->holder));
     if (has & REQUEST) {
         json_put(j, "request", request_to_json(&c->request));
-        json_put_text(j, "card", c->request.card[0] ? c->request.card : NULL);
+        json_put_text(j, "card", c->request.gpu[0] ? c->request.gpu : NULL);
         if (c->request.together)
             json_put_bool(j, "together", true);
     }
@@ -332,7 +333,7 @@ json_t *reason_to_json(const struct reason *r)
     return list;
 }
 
-static void read_fact(struct fields *f, struct clause *c, const struct fact *fact)
+static void read_fact(struct fields *f, struct reason_clause *c, const struct fact *fact)
 {
     char *at = (char *)c + fact->at;
     if (fact->size) {
@@ -347,7 +348,7 @@ static void read_fact(struct fields *f, struct clause *c, const struct fact *fac
 static unsigned int read_word(struct fields *f, const char *key, const char *const *words, size_t n)
 {
     const char *word = fields_text(f, key, FIELD_REQUIRED, 32);
-    int i = word_find(word, words, n);
+    int i = string_table_find(word, words, n);
     if (word && i < 0)
         fields_fail(f, "%s: '%s' is not known", key, word);
     return i < 0 ? 0 : (unsigned int)i;
@@ -362,7 +363,7 @@ static enum reason_code read_code(struct fields *f)
     return REASON_NONE;
 }
 
-static int read_clause(json_t *j, struct clause *c, struct err *e)
+static int read_clause(json_t *j, struct reason_clause *c, struct err *e)
 {
     struct fields f;
     fields_open(&f, j, "reason", e);
@@ -380,10 +381,10 @@ static int read_clause(json_t *j, struct clause *c, struct err *e)
     json_t *holder = has & HOLDER ? fields_object(&f, "holder", FIELD_REQUIRED) : NULL;
     json_t *request = has & REQUEST ? fields_object(&f, "request", FIELD_REQUIRED) : NULL;
     if (has & REQUEST) {
-        fields_copy(&f, "card", FIELD_OPTIONAL, c->request.card, sizeof c->request.card);
+        fields_copy(&f, "card", FIELD_OPTIONAL, c->request.gpu, sizeof c->request.gpu);
         c->request.together = fields_bool(&f, "together", false);
     }
-    int r = fields_close(&f, FIELDS_OPEN);
+    int r = fields_close(&f, FIELDS_LENIENT);
     if (r == 0 && holder)
         r = read_holder(holder, &c->holder, e);
     if (r == 0 && request)
@@ -401,7 +402,7 @@ int reason_from_json(json_t *list, struct reason *ret, struct err *e)
     if (!json_is_array(list))
         return err_set(e, -EINVAL, "the reason is not a list");
     for (size_t i = 0; i < json_array_size(list); i++) {
-        struct clause c = { .code = REASON_NONE };
+        struct reason_clause c = { .code = REASON_NONE };
         int code = read_clause(json_array_get(list, i), &c, e);
         if (code < 0)
             return code;

@@ -19,7 +19,7 @@ static const struct {
     { SIGURG, "URG" },   { SIGWINCH, "WINCH" },
 };
 
-const char *signal_word(int sig)
+const char *signal_to_name(int sig)
 {
     for (size_t i = 0; i < sizeof words / sizeof *words; i++)
         if (words[i].signal == sig)
@@ -45,25 +45,25 @@ int signal_parse(const char *word, int *ret, struct err *e)
 
 static const char *const whom[] = { "all", "programs", "shell" };
 
-const char *warning_to_word(enum warning_to to)
+const char *signal_target_name(enum signal_target to)
 {
     return whom[to];
 }
 
-int warning_to_parse(const char *word, enum warning_to *ret, struct err *e)
+int signal_target_parse(const char *word, enum signal_target *ret, struct err *e)
 {
-    int i = WORD_FIND(word, whom);
+    int i = STRING_TABLE_FIND(word, whom);
     if (i < 0)
         return err_set(e, -EINVAL,
                        "'%.32s' is not a receiver of the signal; write all, programs or shell",
                        word);
-    *ret = (enum warning_to)i;
+    *ret = (enum signal_target)i;
     return 0;
 }
 
-int job_warning_parse(const char *text, struct job_warning *ret, struct err *e)
+int job_warn_signal_parse(const char *text, struct job_warn_signal *ret, struct err *e)
 {
-    struct job_warning w = { .before_us = CLOCK_MINUTE };
+    struct job_warn_signal w = { .before_us = CLOCK_MINUTE };
     auto_free char *name = text_dup(text);
     char *at = strchr(name, '@'), *colon = strchr(name, ':'), *word = name;
     int r = 0;
@@ -72,7 +72,7 @@ int job_warning_parse(const char *text, struct job_warning *ret, struct err *e)
     if (colon && (!at || colon < at)) {
         *colon = '\0';
         word = colon + 1;
-        r = warning_to_parse(name, &w.to, e);
+        r = signal_target_parse(name, &w.to, e);
     }
     if (r == 0)
         r = signal_parse(word, &w.signal, e);
@@ -83,7 +83,7 @@ int job_warning_parse(const char *text, struct job_warning *ret, struct err *e)
     return r;
 }
 
-int job_warning_check(const struct job_warning *w, int64_t limit_us, struct err *e)
+int job_warn_signal_check(const struct job_warn_signal *w, int64_t limit_us, struct err *e)
 {
     if (!w->signal)
         return 0;

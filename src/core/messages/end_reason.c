@@ -8,22 +8,22 @@
 
 /* ---- what was done ----------------------------------------------------------- */
 
-static void say_done(struct saying *s, const struct clause *c)
+static void say_done(struct reason_formatter *s, const struct reason_clause *c)
 {
     text_addf(s->t, "%s%s%s", c->code == REASON_CANCELLED ? "cancelled" : "requeued",
               c->user[0] ? " by " : "", c->user);
 }
 
-static void say_retried(struct saying *s, const struct clause *c)
+static void say_retried(struct reason_formatter *s, const struct reason_clause *c)
 {
     text_add(s->t,
              c->code == REASON_RETRIED ? "tried again" : "waits, and is tried again every minute");
 }
 
-static void say_preempted(struct saying *s, const struct clause *c)
+static void say_preempted(struct reason_formatter *s, const struct reason_clause *c)
 {
-    text_addf(s->t, "preempted for %s%s%s", saying_job(c, c->job).text, c->user[0] ? " of " : "",
-              c->user);
+    text_addf(s->t, "preempted for %s%s%s", formatter_job_label(c, c->job).text,
+              c->user[0] ? " of " : "", c->user);
     if (c->text[0])
         text_addf(s->t, " (%s)", c->text);
 }
@@ -31,32 +31,32 @@ static void say_preempted(struct saying *s, const struct clause *c)
 /* ---- what led to it ---------------------------------------------------------- */
 
 /* True: something was done for it, which was said before. */
-static bool follows(struct saying *s, const struct clause *c)
+static bool follows(struct reason_formatter *s, const struct reason_clause *c)
 {
     bool after = c > s->reason->clauses;
     text_add(s->t, after ? ": " : "");
     return after;
 }
 
-static void say_exit_code(struct saying *s, const struct clause *c)
+static void say_exit_code(struct reason_formatter *s, const struct reason_clause *c)
 {
     (void)follows(s, c);
     text_addf(s->t, "exit code %" PRIu64, c->count);
 }
 
-static void say_signal(struct saying *s, const struct clause *c)
+static void say_signal(struct reason_formatter *s, const struct reason_clause *c)
 {
     (void)follows(s, c);
     text_addf(s->t, "killed by signal %" PRIu64 " (%s)", c->count, strsignal((int)c->count));
 }
 
-static void say_out_of_memory(struct saying *s, const struct clause *c)
+static void say_out_of_memory(struct reason_formatter *s, const struct reason_clause *c)
 {
     (void)follows(s, c);
     text_add(s->t, "it used more memory than its limit");
 }
 
-static void say_over_share(struct saying *s, const struct clause *c)
+static void say_over_share(struct reason_formatter *s, const struct reason_clause *c)
 {
     (void)follows(s, c);
     text_add(s->t, "it had ");
@@ -65,7 +65,7 @@ static void say_over_share(struct saying *s, const struct clause *c)
     text_add_size(s->t, c->max);
 }
 
-static void say_time_limit(struct saying *s, const struct clause *c)
+static void say_time_limit(struct reason_formatter *s, const struct reason_clause *c)
 {
     (void)follows(s, c);
     text_add(s->t, "it reached its time limit");
@@ -76,7 +76,7 @@ static void say_time_limit(struct saying *s, const struct clause *c)
 }
 
 /* Somebody else's words, and what to say without them. */
-static void say_text(struct saying *s, const struct clause *c)
+static void say_text(struct reason_formatter *s, const struct reason_clause *c)
 {
     static const char *const words[REASON_CODES] = {
         [REASON_NOT_STARTED] = "it could not be started",
@@ -91,7 +91,7 @@ static void say_text(struct saying *s, const struct clause *c)
         text_addf(s->t, ": %s", c->text);
 }
 
-static void say_card_failed(struct saying *s, const struct clause *c)
+static void say_gpu_failed(struct reason_formatter *s, const struct reason_clause *c)
 {
     (void)follows(s, c);
     text_addf(s->t, "gpu%" PRIu64 " failed while it was running", c->gpu);
@@ -99,31 +99,31 @@ static void say_card_failed(struct saying *s, const struct clause *c)
         text_addf(s->t, " (XID %" PRIu64 ")", c->count);
 }
 
-static void say_slice_gone(struct saying *s, const struct clause *c)
+static void say_slice_gone(struct reason_formatter *s, const struct reason_clause *c)
 {
     (void)follows(s, c);
     text_addf(s->t, "%s is gone: another program removed it while it was running",
               c->text[0] ? c->text : "its slice");
 }
 
-static void say_program_fault(struct saying *s, const struct clause *c)
+static void say_program_fault(struct reason_formatter *s, const struct reason_clause *c)
 {
     (void)follows(s, c);
     text_add(s->t, "its program caused ");
-    words_add_fault(s->t, FAULT_XID, c->count);
+    format_fault(s->t, FAULT_XID, c->count);
 }
 
-static void say_crowded_out(struct saying *s, const struct clause *c)
+static void say_crowded_out(struct reason_formatter *s, const struct reason_clause *c)
 {
     (void)follows(s, c);
     text_addf(s->t, "gpu%" PRIu64 " may have run out of memory: %s was using ", c->gpu,
-              saying_job(c, c->job).text);
+              formatter_job_label(c, c->job).text);
     text_add_size(s->t, c->used);
     text_add(s->t, " with a share of ");
     text_add_size(s->t, c->max);
 }
 
-static void say_idle(struct saying *s, const struct clause *c)
+static void say_idle(struct reason_formatter *s, const struct reason_clause *c)
 {
     (void)follows(s, c);
     text_add(s->t, "it was idle for ");
@@ -131,24 +131,24 @@ static void say_idle(struct saying *s, const struct clause *c)
     text_addf(s->t, ": %s", c->text);
 }
 
-static void say_deadline_lost(struct saying *s, const struct clause *c)
+static void say_deadline_lost(struct reason_formatter *s, const struct reason_clause *c)
 {
     (void)follows(s, c);
     text_add(s->t, "it could no longer end by its deadline (");
-    words_add_date(s->t, c->until_wall_us, s->now);
+    format_date(s->t, c->until_wall_us, s->now);
     text_add(s->t, ")");
 }
 
-static void say_uncut(struct saying *s, const struct clause *c)
+static void say_uncut(struct reason_formatter *s, const struct reason_clause *c)
 {
     (void)follows(s, c);
     text_addf(s->t, "%s: %s",
-              c->code == REASON_UNCUT ? "its slices could not be cut"
-                                      : "MIG is on after a reboot of this machine",
+              c->code == REASON_RECONFIG_FAILED ? "its slices could not be cut"
+                                                : "MIG is on after a reboot of this machine",
               c->text);
 }
 
-const say_fn ending_says[REASON_CODES] = {
+const format_clause_fn end_formatters[REASON_CODES] = {
     [REASON_CANCELLED] = say_done,
     [REASON_REQUEUED] = say_done,
     [REASON_PREEMPTED] = say_preempted,
@@ -162,13 +162,13 @@ const say_fn ending_says[REASON_CODES] = {
     [REASON_NOT_STARTED] = say_text,
     [REASON_LOST] = say_text,
     [REASON_INTERRUPTED] = say_text,
-    [REASON_CARD_FAILED] = say_card_failed,
+    [REASON_GPU_FAILED] = say_gpu_failed,
     [REASON_SLICE_GONE] = say_slice_gone,
     [REASON_PROGRAM_FAULT] = say_program_fault,
     [REASON_CROWDED_OUT] = say_crowded_out,
     [REASON_IDLE] = say_idle,
     [REASON_NEVER] = say_text,
     [REASON_DEADLINE_LOST] = say_deadline_lost,
-    [REASON_UNCUT] = say_uncut,
+    [REASON_RECONFIG_FAILED] = say_uncut,
     [REASON_REBOOT] = say_uncut,
 };

@@ -29,7 +29,7 @@ static void add_recovery(struct text *t, uint64_t action)
                   action);
 }
 
-void words_add_fault(struct text *t, enum fault_kind kind, uint64_t number)
+void format_fault(struct text *t, enum fault_kind kind, uint64_t number)
 {
     static const char *const says[FAULT_KINDS] = {
         [FAULT_NONE] = "nothing",
@@ -37,9 +37,9 @@ void words_add_fault(struct text *t, enum fault_kind kind, uint64_t number)
         [FAULT_REMAP_FAILED] = "its memory is broken, and no rows are left to replace it",
         [FAULT_HOT] = "it is slowed down because it is too hot",
         [FAULT_POWER] = "it is slowed down because its power supply brakes it",
-        [FAULT_SILENT] = "it does not answer the driver",
+        [FAULT_UNRESPONSIVE] = "it does not answer the driver",
         [FAULT_GONE] = "the driver has lost it",
-        [FAULT_BY_HAND] = "an administrator took it out",
+        [FAULT_MANUAL] = "an administrator took it out",
         [FAULT_UNREPORTED] = "neither the driver nor the kernel's log reports its errors",
         [FAULT_RETIRE_PENDING] = "faulty pages of its memory are retired with the next reboot",
     };
@@ -59,25 +59,25 @@ void words_add_fault(struct text *t, enum fault_kind kind, uint64_t number)
         text_add(t, says[kind]);
 }
 
-void words_add_health(struct text *t, const struct health *h)
+void format_health(struct text *t, const struct health *h)
 {
     if (h->state == HEALTH_OK)
         return;
     if (h->state == HEALTH_DEGRADED && (h->cause == FAULT_XID || h->cause == FAULT_ECC))
         text_add(t, "a part of it is of no use before a reset: ");
     if (h->state == HEALTH_SUSPECT && h->cause == FAULT_XID &&
-        xid_find(h->number)->class != XID_LOOK)
-        text_addf(t, "programs of %u people failed on it within a day: ", HEALTH_PEOPLE);
-    words_add_fault(t, h->cause, h->number);
+        xid_find(h->number)->class != XID_INVESTIGATE)
+        text_addf(t, "programs of %u people failed on it within a day: ", HEALTH_SUSPECT_USERS);
+    format_fault(t, h->cause, h->number);
 }
 
-const char *words_cleared_by(enum health_cleared by)
+const char *health_cleared_by_text(enum health_cleared by)
 {
     static const char *const words[] = {
         [CLEARED_BY_ITSELF] = "itself",
         [CLEARED_BY_RESET] = "a reset",
         [CLEARED_BY_REBOOT] = "a reboot",
-        [CLEARED_BY_HAND] = "divvy health clear",
+        [CLEARED_BY_OPERATOR] = "divvy health clear",
     };
     return words[by];
 }

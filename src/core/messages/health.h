@@ -10,9 +10,9 @@
 #include "core/health/evaluate.h"
 
 /* Nothing where it is well. */
-void words_add_health(struct text *t, const struct health *h);
+void format_health(struct text *t, const struct health *h);
 /* "XID 31 (GPU memory page fault)", "it is too hot": as it stands in a history. */
-void words_add_fault(struct text *t, enum fault_kind kind, uint64_t number);
-const char *words_cleared_by(enum health_cleared by);
+void format_fault(struct text *t, enum fault_kind kind, uint64_t number);
+const char *health_cleared_by_text(enum health_cleared by);
 
 #endif

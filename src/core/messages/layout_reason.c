@@ -5,16 +5,16 @@
 
 /* ---- who is in the way ------------------------------------------------------- */
 
-static void say_busy(struct saying *s, const struct clause *c)
+static void say_busy(struct reason_formatter *s, const struct reason_clause *c)
 {
     static const char *const possible[REASON_CODES] = {
-        [REASON_CUT_BUSY] = "possible",
+        [REASON_RECONFIG_BUSY] = "possible",
         [REASON_MIG_ON_BUSY] = "MIG can be turned on",
         [REASON_MIG_OFF_BUSY] = "MIG can be turned off",
     };
     const char *what = possible[c->code], *between = "";
     text_add(s->t, "in use: ");
-    for (; (c = saying_next(s, c, REASON_PART_USED)); between = ", ") {
+    for (; (c = formatter_next_clause(s, c, REASON_ALLOCATION_USED)); between = ", ") {
         text_addf(s->t, "%s%s (", between, c->text);
         holder_add_text(s->t, &c->holder, (struct now){ .boot_us = 0 });
         text_add(s->t, ")");
@@ -24,28 +24,28 @@ static void say_busy(struct saying *s, const struct clause *c)
 
 /* ---- it never fits ----------------------------------------------------------- */
 
-static void say_text(struct saying *s, const struct clause *c)
+static void say_text(struct reason_formatter *s, const struct reason_clause *c)
 {
     text_add(s->t, c->text);
 }
 
-static void say_sum(struct saying *s, const struct clause *c)
+static void say_sum(struct reason_formatter *s, const struct reason_clause *c)
 {
     text_addf(s->t, ": needs %" PRIu64 " of %" PRIu64 " %s", c->asks, c->max, c->name);
 }
 
-static void say_profile_max(struct saying *s, const struct clause *c)
+static void say_profile_max(struct reason_formatter *s, const struct reason_clause *c)
 {
     text_addf(s->t, ": needs %" PRIu64 " %s, and a card holds at most %" PRIu64, c->asks,
               c->profile, c->max);
 }
 
-static void say_overlap(struct saying *s, const struct clause *c)
+static void say_overlap(struct reason_formatter *s, const struct reason_clause *c)
 {
     text_addf(s->t, ": %s would have the same memory units", c->text);
 }
 
-static void say_beside(struct saying *s, const struct clause *c)
+static void say_beside(struct reason_formatter *s, const struct reason_clause *c)
 {
     text_addf(s->t,
               ": the slice at %" PRIu64 ", of a profile that this version does not know, is left "
@@ -53,7 +53,7 @@ static void say_beside(struct saying *s, const struct clause *c)
               c->asks);
 }
 
-static void say_arrangement(struct saying *s, const struct clause *c)
+static void say_arrangement(struct reason_formatter *s, const struct reason_clause *c)
 {
     (void)c; /* it has no facts */
     text_add(s->t, ": the sums fit, and no arrangement of them does, since each profile begins "
@@ -62,13 +62,13 @@ static void say_arrangement(struct saying *s, const struct clause *c)
 
 /* ---- there is no such thing -------------------------------------------------- */
 
-static void say_no_profile(struct saying *s, const struct clause *c)
+static void say_no_profile(struct reason_formatter *s, const struct reason_clause *c)
 {
     text_addf(s->t, "this card has no %s; %s%s%s", c->name, c->text,
               c->profile[0] ? ". Nearest: " : "", c->profile);
 }
 
-static void say_ci(struct saying *s, const struct clause *c)
+static void say_ci(struct reason_formatter *s, const struct reason_clause *c)
 {
     if (c->code == REASON_CI_SIZE)
         text_addf(s->t, "%s cannot hold a compute instance of %" PRIu64 " slices", c->profile,
@@ -83,13 +83,13 @@ static void say_ci(struct saying *s, const struct clause *c)
                   c->profile, c->asks);
 }
 
-static void say_profile_start(struct saying *s, const struct clause *c)
+static void say_profile_start(struct reason_formatter *s, const struct reason_clause *c)
 {
     text_addf(s->t, "%s cannot begin at %" PRIu64 "; it begins at %s", c->profile, c->asks,
               c->text);
 }
 
-static void say_slice_unknown(struct saying *s, const struct clause *c)
+static void say_slice_unknown(struct reason_formatter *s, const struct reason_clause *c)
 {
     (void)c;
     text_add(s->t, "it has slices of a profile that this version does not know; they are left "
@@ -98,37 +98,37 @@ static void say_slice_unknown(struct saying *s, const struct clause *c)
 
 /* ---- the card itself --------------------------------------------------------- */
 
-static void say_reset_first(struct saying *s, const struct clause *c)
+static void say_reset_first(struct reason_formatter *s, const struct reason_clause *c)
 {
     text_add(s->t, c->text[0] ? c->text : "the driver wants a reset of it before anything else");
 }
 
-static void say_card_ill(struct saying *s, const struct clause *c)
+static void say_gpu_ill(struct reason_formatter *s, const struct reason_clause *c)
 {
     text_addf(s->t, "the card is %s%s%s", c->name, c->text[0] ? ": " : "", c->text);
 }
 
-static void say_card_no_mig(struct saying *s, const struct clause *c)
+static void say_gpu_no_mig(struct reason_formatter *s, const struct reason_clause *c)
 {
     text_addf(s->t, "%s cannot be cut (no MIG); mode: whole is what it can be", c->text);
 }
 
-static void say_slices_hidden(struct saying *s, const struct clause *c)
+static void say_slices_hidden(struct reason_formatter *s, const struct reason_clause *c)
 {
     (void)c;
     text_add(s->t, "the driver does not list its slices");
 }
 
-const say_fn layout_says[REASON_CODES] = {
-    [REASON_CUT_BUSY] = say_busy,
+const format_clause_fn layout_formatters[REASON_CODES] = {
+    [REASON_RECONFIG_BUSY] = say_busy,
     [REASON_MIG_ON_BUSY] = say_busy,
     [REASON_MIG_OFF_BUSY] = say_busy,
-    [REASON_PART_USED] = NULL, /* say_busy names them */
-    [REASON_CUT_NEVER] = say_text,
+    [REASON_ALLOCATION_USED] = NULL, /* say_busy names them */
+    [REASON_LAYOUT_IMPOSSIBLE] = say_text,
     [REASON_SUM] = say_sum,
     [REASON_PROFILE_MAX] = say_profile_max,
     [REASON_OVERLAP] = say_overlap,
-    [REASON_BESIDE] = say_beside,
+    [REASON_BESIDE_UNKNOWN_SLICE] = say_beside,
     [REASON_ARRANGEMENT] = say_arrangement,
     [REASON_NO_PROFILE] = say_no_profile,
     [REASON_CI_SIZE] = say_ci,
@@ -138,7 +138,7 @@ const say_fn layout_says[REASON_CODES] = {
     [REASON_PROFILE_START] = say_profile_start,
     [REASON_SLICE_UNKNOWN] = say_slice_unknown,
     [REASON_RESET_FIRST] = say_reset_first,
-    [REASON_CARD_ILL] = say_card_ill,
-    [REASON_CARD_NO_MIG] = say_card_no_mig,
+    [REASON_GPU_UNHEALTHY] = say_gpu_ill,
+    [REASON_GPU_NO_MIG] = say_gpu_no_mig,
     [REASON_SLICES_HIDDEN] = say_slices_hidden,
 };

@@ -4,11 +4,11 @@
 #include "core/messages/timestamp.h"
 #include "core/messages/formatter.h"
 
-static void say_starts(struct saying *s, const struct clause *c)
+static void say_starts(struct reason_formatter *s, const struct reason_clause *c)
 {
     int64_t in_us = c->from_wall_us - s->now.wall_us;
     text_add(s->t, "about ");
-    words_add_date(s->t, c->from_wall_us, s->now);
+    format_date(s->t, c->from_wall_us, s->now);
     text_add(s->t, ", in ");
     text_add_duration(s->t, in_us > 0 ? in_us : 0);
     text_addf(s->t, "%s, on %s",
@@ -19,36 +19,37 @@ static void say_starts(struct saying *s, const struct clause *c)
               c->text);
 }
 
-static void say_made_room(struct saying *s, const struct clause *c)
+static void say_made_room(struct reason_formatter *s, const struct reason_clause *c)
 {
     if (c->count > 1)
         text_addf(s->t, "%" PRIu64 " times, the last ", c->count);
     text_add(s->t, "at ");
-    words_add_date(s->t, c->from_wall_us, s->now);
+    format_date(s->t, c->from_wall_us, s->now);
     if (c->job)
-        text_addf(s->t, " for %s%s%s", saying_job(c, c->job).text, c->user[0] ? " of " : "",
-                  c->user);
+        text_addf(s->t, " for %s%s%s", formatter_job_label(c, c->job).text,
+                  c->user[0] ? " of " : "", c->user);
 }
 
 /* "#41 (alice of nlp, train, 2g.20gb, about 16:40)" */
-static void say_ahead(struct saying *s, const struct clause *c)
+static void say_ahead(struct reason_formatter *s, const struct reason_clause *c)
 {
     text_addf(s->t, "%s%s (%s%s%s, %s, ", c > s->reason->clauses ? ", " : "",
-              saying_job(c, c->job).text, c->user, c->name[0] ? " of " : "", c->name, c->text);
-    request_add(s->t, &c->request);
+              formatter_job_label(c, c->job).text, c->user, c->name[0] ? " of " : "", c->name,
+              c->text);
+    request_add_text(s->t, &c->request);
     if (c->from_wall_us > s->now.wall_us) {
         text_add(s->t, ", about ");
-        words_add_date(s->t, c->from_wall_us, s->now);
+        format_date(s->t, c->from_wall_us, s->now);
     }
     text_add(s->t, ")");
-    if (c->code == REASON_KEPT_FOR)
+    if (c->code == REASON_RESERVED_FOR)
         text_add(s->t, ", which has a reservation there that nobody may delay");
     else if (c->count)
         text_addf(s->t, " and %" PRIu64 " more", c->count);
 }
 
 /* "until 16:40: " */
-static void add_until(struct saying *s, const struct clause *c)
+static void add_until(struct reason_formatter *s, const struct reason_clause *c)
 {
     if (!c->until_wall_us) {
         text_add(s->t, "without a time limit: ");
@@ -56,20 +57,21 @@ static void add_until(struct saying *s, const struct clause *c)
     }
     text_add(s->t, "until ");
     if (c->until_wall_us > s->now.wall_us)
-        words_add_date(s->t, c->until_wall_us, s->now);
+        format_date(s->t, c->until_wall_us, s->now);
     else
         text_add(s->t, "any moment now");
     text_add(s->t, ": ");
 }
 
-static void say_uses(struct saying *s, const struct clause *c)
+static void say_uses(struct reason_formatter *s, const struct reason_clause *c)
 {
     const struct holder *h = &c->holder;
     const char *of = h->user[0] ? " of " : "";
     text_add(s->t, c > s->reason->clauses ? "; " : "");
     if (h->kind == HOLDER_JOB) {
         add_until(s, c);
-        text_addf(s->t, "%s%s%s (%s)", saying_job(c, h->job_id).text, of, h->user, h->name);
+        text_addf(s->t, "%s%s%s (%s)", formatter_job_label(c, h->job_id).text, of, h->user,
+                  h->name);
     } else if (h->kind == HOLDER_LEASE) {
         add_until(s, c);
         text_addf(s->t, "lease %" PRIu64 "%s%s", h->lease_id, of, h->user);
@@ -86,8 +88,8 @@ static void say_uses(struct saying *s, const struct clause *c)
         text_addf(s->t, ", pid %d", (int)h->pid);
 }
 
-const say_fn line_says[REASON_CODES] = {
+const format_clause_fn queue_formatters[REASON_CODES] = {
     [REASON_STARTS] = say_starts,       [REASON_EXPECTED] = say_starts,
     [REASON_MADE_ROOM] = say_made_room, [REASON_AHEAD] = say_ahead,
-    [REASON_KEPT_FOR] = say_ahead,      [REASON_USES] = say_uses,
+    [REASON_RESERVED_FOR] = say_ahead,  [REASON_USES] = say_uses,
 };

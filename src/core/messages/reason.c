@@ -6,7 +6,7 @@
 #include "core/messages/timestamp.h"
 #include "core/messages/formatter.h"
 
-struct job_label saying_job(const struct clause *c, uint64_t id)
+struct job_label formatter_job_label(const struct reason_clause *c, uint64_t id)
 {
     struct job_label label; /* large enough for both forms */
     if (c->array_id)
@@ -17,48 +17,49 @@ struct job_label saying_job(const struct clause *c, uint64_t id)
     return label;
 }
 
-const char *saying_many(uint64_t n)
+const char *formatter_plural(uint64_t n)
 {
     return n == 1 ? "" : "s";
 }
 
-const struct clause *saying_next(const struct saying *s, const struct clause *c,
-                                 enum reason_code code)
+const struct reason_clause *formatter_next_clause(const struct reason_formatter *s,
+                                                  const struct reason_clause *c,
+                                                  enum reason_code code)
 {
     bool last = c + 1 == s->reason->clauses + s->reason->count;
     return !last && c[1].code == code ? c + 1 : NULL;
 }
 
-uint32_t saying_fitting(struct saying *s, const struct clause *c)
+uint32_t formatter_add_fitting_gpus(struct reason_formatter *s, const struct reason_clause *c)
 {
     uint32_t n = 0;
-    while ((c = saying_next(s, c, REASON_CARD_FITS)))
+    while ((c = formatter_next_clause(s, c, REASON_GPU_FITS)))
         text_addf(s->t, n++ ? ", gpu%" PRIu64 : "gpu%" PRIu64, c->gpu);
     return n;
 }
 
-void saying_gpu(struct saying *s, const struct clause *c)
+void formatter_add_gpu(struct reason_formatter *s, const struct reason_clause *c)
 {
-    text_addf(s->t, "%sgpu%" PRIu64, s->cards++ ? "; " : ": ", c->gpu);
+    text_addf(s->t, "%sgpu%" PRIu64, s->gpus++ ? "; " : ": ", c->gpu);
 }
 
 /* ---- what is the matter ------------------------------------------------------ */
 
-static void say_told(struct saying *s, const struct clause *c)
+static void say_told(struct reason_formatter *s, const struct reason_clause *c)
 {
     text_add(s->t, c > s->reason->clauses ? "; " : "");
     text_add(s->t, c->text);
 }
 
-static void say_waits(struct saying *s, const struct clause *c)
+static void say_waits(struct reason_formatter *s, const struct reason_clause *c)
 {
     text_add(s->t, "waits for ");
-    request_add(s->t, &c->request);
+    request_add_text(s->t, &c->request);
 }
 
-static void say_next(struct saying *s, const struct clause *c)
+static void say_next(struct reason_formatter *s, const struct reason_clause *c)
 {
-    request_add(s->t, &c->request);
+    request_add_text(s->t, &c->request);
     text_add(s->t, " can be had: starts next");
     if (c->count)
         text_addf(s->t, ", unless the %" PRIu64 " ahead in %s take%s it first", c->count, c->name,
@@ -66,32 +67,32 @@ static void say_next(struct saying *s, const struct clause *c)
 }
 
 /* The cards that fit it follow. */
-static void say_kept(struct saying *s, const struct clause *c)
+static void say_kept(struct reason_formatter *s, const struct reason_clause *c)
 {
     if (!c->job) {
         text_add(s->t, "what would do is kept for others");
         return;
     }
-    uint32_t cards = saying_fitting(s, c);
-    text_addf(s->t, " would do, but %s kept for %s", cards == 1 ? "is" : "are",
-              saying_job(c, c->job).text);
+    uint32_t gpus = formatter_add_fitting_gpus(s, c);
+    text_addf(s->t, " would do, but %s kept for %s", gpus == 1 ? "is" : "are",
+              formatter_job_label(c, c->job).text);
 }
 
-static void say_machine_kept(struct saying *s, const struct clause *c)
+static void say_machine_kept(struct reason_formatter *s, const struct reason_clause *c)
 {
     text_addf(s->t, "the machine has room for it now, but that is kept for %s",
-              saying_job(c, c->job).text);
+              formatter_job_label(c, c->job).text);
 }
 
-static void say_maintenance(struct saying *s, const struct clause *c)
+static void say_maintenance(struct reason_formatter *s, const struct reason_clause *c)
 {
     bool later = c->from_wall_us > s->now.wall_us;
     text_addf(s->t, "gpu%" PRIu64 " would do, but maintenance ", c->gpu);
     text_add(s->t, later ? "begins there at " : "goes on there until ");
-    words_add_moment(s->t, later ? c->from_wall_us : c->until_wall_us, s->now);
+    format_timestamp(s->t, later ? c->from_wall_us : c->until_wall_us, s->now);
 }
 
-static void say_held(struct saying *s, const struct clause *c)
+static void say_held(struct reason_formatter *s, const struct reason_clause *c)
 {
     if (c->text[0]) {
         text_add(s->t, c->text);
@@ -99,53 +100,53 @@ static void say_held(struct saying *s, const struct clause *c)
     }
     text_add(s->t, c->until_wall_us ? "held until " : "held until it is released");
     if (c->until_wall_us)
-        words_add_moment(s->t, c->until_wall_us, s->now);
+        format_timestamp(s->t, c->until_wall_us, s->now);
 }
 
-static void say_held_owner(struct saying *s, const struct clause *c)
+static void say_held_owner(struct reason_formatter *s, const struct reason_clause *c)
 {
     text_addf(s->t, "held until it is released: divvy release %" PRIu64, c->job);
 }
 
-static void say_held_operator(struct saying *s, const struct clause *c)
+static void say_held_operator(struct reason_formatter *s, const struct reason_clause *c)
 {
     (void)c; /* it has no facts */
     text_add(s->t, "held by an operator, who alone can release it");
 }
 
-static void say_begins(struct saying *s, const struct clause *c)
+static void say_begins(struct reason_formatter *s, const struct reason_clause *c)
 {
     text_add(s->t, "begins at ");
-    words_add_date(s->t, c->from_wall_us, s->now);
+    format_date(s->t, c->from_wall_us, s->now);
 }
 
-static void add_minutes(struct text *t, const struct clause *c)
+static void add_minutes(struct text *t, const struct reason_clause *c)
 {
     uint64_t minutes = (uint64_t)(c->length_us / CLOCK_MINUTE);
-    text_addf(t, "%" PRIu64 " minute%s", minutes, saying_many(minutes));
+    text_addf(t, "%" PRIu64 " minute%s", minutes, formatter_plural(minutes));
 }
 
 /* "10 minutes after #41 began: at 16:50" */
-static void add_delay(struct saying *s, const struct clause *c)
+static void add_delay(struct reason_formatter *s, const struct reason_clause *c)
 {
     add_minutes(s->t, c);
     text_addf(s->t, " after #%s %s: at ", c->text,
               c->code == REASON_DROPPED ? "was cancelled" : "began");
-    words_add_date(s->t, c->from_wall_us, s->now);
+    format_date(s->t, c->from_wall_us, s->now);
 }
 
 /* Terms of a dependency follow each other; what begins then and what is waited for are apart. */
-static void say_term(struct saying *s, const struct clause *c)
+static void say_term(struct reason_formatter *s, const struct reason_clause *c)
 {
     static const char *const how[REASON_CODES] = {
         [REASON_TO_START] = "to start",
         [REASON_TO_COMPLETE] = "to complete",
         [REASON_TO_FAIL] = "to fail",
         [REASON_TO_END] = "to end",
-        [REASON_NAMESAKE] = "of the same name to end",
+        [REASON_SINGLETON] = "of the same name to end",
         [REASON_DROPPED] = "to start",
     };
-    const struct clause *all = s->reason->clauses;
+    const struct reason_clause *all = s->reason->clauses;
     bool first = c <= all + 1, due = c->from_wall_us;
     if (!first)
         text_add(s->t, all->code == REASON_DEPENDENCY_ANY ? " or " : ", ");
@@ -165,25 +166,25 @@ static void say_term(struct saying *s, const struct clause *c)
         text_addf(s->t, " and %" PRIu64 " more", c->count);
 }
 
-static void say_array(struct saying *s, const struct clause *c)
+static void say_array(struct reason_formatter *s, const struct reason_clause *c)
 {
     text_addf(s->t, "at most %" PRIu64 " tasks of its array run at a time", c->max);
 }
 
-static void say_deadline(struct saying *s, const struct clause *c)
+static void say_deadline(struct reason_formatter *s, const struct reason_clause *c)
 {
     text_add(s->t, "waits for an earlier place than the next one, about ");
-    words_add_date(s->t, c->from_wall_us, s->now);
+    format_date(s->t, c->from_wall_us, s->now);
     text_add(s->t, ": for its deadline ");
-    words_add_date(s->t, c->until_wall_us, s->now);
+    format_date(s->t, c->until_wall_us, s->now);
     text_add(s->t, " it must start by ");
-    words_add_date(s->t, c->until_wall_us - c->length_us, s->now);
+    format_date(s->t, c->until_wall_us - c->length_us, s->now);
     text_add(s->t, ", or is cancelled then");
 }
 
 /* ---- limits ------------------------------------------------------------------ */
 
-static void add_scope(struct text *t, const struct clause *c)
+static void add_scope(struct text *t, const struct reason_clause *c)
 {
     if (c->user[0])
         text_addf(t, "%s %s ", c->user, c->scope == SCOPE_SERVER ? "on" : "in");
@@ -191,7 +192,7 @@ static void add_scope(struct text *t, const struct clause *c)
     case SCOPE_ACCOUNT:
         text_add(t, c->name);
         break;
-    case SCOPE_CLASS:
+    case SCOPE_QOS:
         text_addf(t, "class %s", c->name);
         break;
     case SCOPE_SERVER:
@@ -205,7 +206,7 @@ static void add_scope(struct text *t, const struct clause *c)
     }
 }
 
-static void add_worth(struct text *t, const struct clause *c, const char *of)
+static void add_worth(struct text *t, const struct reason_clause *c, const char *of)
 {
     text_addf(t, " may have the %s of %.4g card%s ", of, (double)c->max / PPM,
               c->max == PPM ? "" : "s");
@@ -217,27 +218,28 @@ static void add_worth(struct text *t, const struct clause *c, const char *of)
               (double)c->asks / PPM);
 }
 
-static void add_counted(struct text *t, const struct clause *c, const char *what)
+static void add_counted(struct text *t, const struct reason_clause *c, const char *what)
 {
     text_addf(
         t, " may have %" PRIu64 " %s%s%s%s at a time, has %" PRIu64 ", and this asks for %" PRIu64,
-        c->max, what, saying_many(c->max), c->profile[0] ? " " : "", c->profile, c->used, c->asks);
+        c->max, what, formatter_plural(c->max), c->profile[0] ? " " : "", c->profile, c->used,
+        c->asks);
 }
 
-static void add_long_jobs(struct text *t, const struct clause *c)
+static void add_long_jobs(struct text *t, const struct reason_clause *c)
 {
     text_addf(t, "%s's jobs longer than ", c->user);
     text_add_limit(t, c->length_us);
     text_addf(t, " may use %.4g GPU%s in total (long_jobs)", (double)c->max / PPM,
               c->max == PPM ? "" : "s");
     if (c->code == REASON_LIMIT && c->job)
-        text_addf(t, ", and %s goes first", saying_job(c, c->job).text);
+        text_addf(t, ", and %s goes first", formatter_job_label(c, c->job).text);
     else
         text_addf(t, " and use %.4g; this one needs %.4g%s", (double)c->used / PPM,
                   (double)c->asks / PPM, c->asks > c->max ? ", so it runs after them" : "");
 }
 
-static void add_limit(struct text *t, const struct clause *c)
+static void add_limit(struct text *t, const struct reason_clause *c)
 {
     if (c->scope == SCOPE_LONG && c->user[0]) {
         add_long_jobs(t, c);
@@ -251,7 +253,7 @@ static void add_limit(struct text *t, const struct clause *c)
     case LIMIT_MEMORY:
         add_worth(t, c, "memory");
         break;
-    case LIMIT_CARDS:
+    case LIMIT_GPUS:
         add_counted(t, c, "whole card");
         break;
     case LIMIT_SLICES:
@@ -259,11 +261,11 @@ static void add_limit(struct text *t, const struct clause *c)
         break;
     case LIMIT_RUNNING:
         text_addf(t, " may run %" PRIu64 " job%s at a time and runs %" PRIu64, c->max,
-                  saying_many(c->max), c->used);
+                  formatter_plural(c->max), c->used);
         break;
     case LIMIT_PENDING:
         text_addf(t, " may have %" PRIu64 " job%s waiting and has %" PRIu64, c->max,
-                  saying_many(c->max), c->used);
+                  formatter_plural(c->max), c->used);
         break;
     case LIMIT_SUBMITS:
         text_addf(t, " may hand in %" PRIu64 " jobs in ", c->max);
@@ -279,13 +281,13 @@ static void add_limit(struct text *t, const struct clause *c)
     }
 }
 
-static void say_limit(struct saying *s, const struct clause *c)
+static void say_limit(struct reason_formatter *s, const struct reason_clause *c)
 {
     text_add(s->t, "waits for a limit: ");
     add_limit(s->t, c);
 }
 
-static void say_over_limit(struct saying *s, const struct clause *c)
+static void say_over_limit(struct reason_formatter *s, const struct reason_clause *c)
 {
     add_limit(s->t, c);
     if (c->limit == LIMIT_SUBMITS) {
@@ -304,16 +306,16 @@ static void say_over_limit(struct saying *s, const struct clause *c)
     }
 }
 
-static void say_room_by(struct saying *s, const struct clause *c)
+static void say_room_by(struct reason_formatter *s, const struct reason_clause *c)
 {
     if (!c->until_wall_us) {
         text_addf(s->t, "; %s has no time limit, so nobody can say when there is room",
-                  saying_job(c, c->job).text);
+                  formatter_job_label(c, c->job).text);
         return;
     }
     text_add(s->t, "; room by ");
-    words_add_moment(s->t, c->until_wall_us, s->now);
-    text_addf(s->t, ", when %s ends at the latest", saying_job(c, c->job).text);
+    format_timestamp(s->t, c->until_wall_us, s->now);
+    text_addf(s->t, ", when %s ends at the latest", formatter_job_label(c, c->job).text);
 }
 
 /* ---- the machine's memory and CPUs --------------------------------------------- */
@@ -326,7 +328,7 @@ static void add_amount(struct text *t, bool memory, uint64_t n)
         text_addf(t, "%g", (double)n / 1000);
 }
 
-static void say_machine(struct saying *s, const struct clause *c)
+static void say_machine(struct reason_formatter *s, const struct reason_clause *c)
 {
     bool memory = c->code == REASON_MEMORY;
     text_add(s->t, "waits for ");
@@ -341,17 +343,17 @@ static void say_machine(struct saying *s, const struct clause *c)
     text_add(s->t, memory || c->used + 1000 >= c->max ? " is free" : " are free");
 }
 
-static void say_jobs(struct saying *s, const struct clause *c)
+static void say_jobs(struct reason_formatter *s, const struct reason_clause *c)
 {
     text_addf(s->t, "%" PRIu64 " job%s without a GPU %s running, the most at once here", c->used,
-              saying_many(c->used), c->used == 1 ? "is" : "are");
+              formatter_plural(c->used), c->used == 1 ? "is" : "are");
 }
 
 /* Of what the clause before this one is about. */
-static void say_job_has(struct saying *s, const struct clause *c)
+static void say_job_has(struct reason_formatter *s, const struct reason_clause *c)
 {
     enum reason_code of = c > s->reason->clauses ? c[-1].code : REASON_JOBS;
-    text_addf(s->t, "; %s", saying_job(c, c->job).text);
+    text_addf(s->t, "; %s", formatter_job_label(c, c->job).text);
     if (c->user[0])
         text_addf(s->t, " (%s)", c->user);
     text_add(s->t, of == REASON_JOBS ? " runs" : " has ");
@@ -363,11 +365,11 @@ static void say_job_has(struct saying *s, const struct clause *c)
         text_add(s->t, " and ends any moment now");
     } else {
         text_add(s->t, " until ");
-        words_add_moment(s->t, c->until_wall_us, s->now);
+        format_timestamp(s->t, c->until_wall_us, s->now);
     }
 }
 
-static void say_machine_never(struct saying *s, const struct clause *c)
+static void say_machine_never(struct reason_formatter *s, const struct reason_clause *c)
 {
     bool memory = c->code == REASON_MEMORY_NEVER;
     text_add(s->t, "asks for ");
@@ -377,7 +379,7 @@ static void say_machine_never(struct saying *s, const struct clause *c)
     text_add(s->t, " for jobs");
 }
 
-static void say_machine_asked(struct saying *s, const struct clause *c)
+static void say_machine_asked(struct reason_formatter *s, const struct reason_clause *c)
 {
     bool memory = c->code == REASON_MEMORY_ASKED;
     const char *option = memory ? "--mem" : "--cpus";
@@ -401,29 +403,29 @@ static void say_machine_asked(struct saying *s, const struct clause *c)
 
 /* ---- who has it ---------------------------------------------------------------- */
 
-static void say_card(struct saying *s, const struct clause *c)
+static void say_gpu(struct reason_formatter *s, const struct reason_clause *c)
 {
     static const char *const words[REASON_CODES] = {
-        [REASON_CARD_FREE] = " is free",
-        [REASON_CARD_KEPT] = " is free and kept for it",
-        [REASON_CARD_HEALTH] = " is ",
-        [REASON_CARD_MIG_ON] = " waits for a reset that turns MIG on",
-        [REASON_CARD_MIG_OFF] = " waits for a reset that turns MIG off",
+        [REASON_GPU_FREE] = " is free",
+        [REASON_GPU_RESERVED_FOR_IT] = " is free and kept for it",
+        [REASON_GPU_HEALTH] = " is ",
+        [REASON_GPU_MIG_ON] = " waits for a reset that turns MIG on",
+        [REASON_GPU_MIG_OFF] = " waits for a reset that turns MIG off",
     };
-    saying_gpu(s, c);
+    formatter_add_gpu(s, c);
     text_add(s->t, words[c->code]);
-    if (c->code == REASON_CARD_HEALTH)
+    if (c->code == REASON_GPU_HEALTH)
         text_add(s->t, c->text);
 }
 
-static void say_card_shut(struct saying *s, const struct clause *c)
+static void say_gpu_shut(struct reason_formatter *s, const struct reason_clause *c)
 {
-    saying_gpu(s, c);
+    formatter_add_gpu(s, c);
     text_addf(s->t, " %s (%s)",
-              c->code == REASON_CARD_CLOSED ? "takes no jobs" : "cannot be changed now", c->text);
+              c->code == REASON_GPU_CLOSED ? "takes no jobs" : "cannot be changed now", c->text);
 }
 
-static void add_holder(struct saying *s, const struct clause *c)
+static void add_holder(struct reason_formatter *s, const struct reason_clause *c)
 {
     const struct holder *h = &c->holder;
     if (h->kind != HOLDER_JOB && h->kind != HOLDER_LEASE) {
@@ -433,55 +435,55 @@ static void add_holder(struct saying *s, const struct clause *c)
     }
     if (c->until_wall_us > s->now.wall_us) {
         text_add(s->t, " until ");
-        words_add_moment(s->t, c->until_wall_us, s->now);
+        format_timestamp(s->t, c->until_wall_us, s->now);
     } else {
         text_add(s->t, c->until_wall_us ? " any moment now" : " without a time limit");
     }
     const char *whose =
         h->user[0] || h->kind == HOLDER_JOB ? h->user : h->name; /* a pod has no user */
     if (h->kind == HOLDER_JOB)
-        text_addf(s->t, " (%s", saying_job(c, h->job_id).text);
+        text_addf(s->t, " (%s", formatter_job_label(c, h->job_id).text);
     else
         text_addf(s->t, " (lease %" PRIu64, h->lease_id);
     text_addf(s->t, "%s%s)", whose[0] ? " " : "", whose);
 }
 
-static void say_card_held(struct saying *s, const struct clause *c)
+static void say_gpu_held(struct reason_formatter *s, const struct reason_clause *c)
 {
-    const struct clause *before = c > s->reason->clauses ? c - 1 : c;
-    if (before->code == REASON_CARD_SHARED && before->gpu == c->gpu)
+    const struct reason_clause *before = c > s->reason->clauses ? c - 1 : c;
+    if (before->code == REASON_GPU_SHARED && before->gpu == c->gpu)
         text_add(s->t, ", the longest");
     else
-        saying_gpu(s, c);
+        formatter_add_gpu(s, c);
     add_holder(s, c);
     if (c->count)
         text_addf(s->t, " and %" PRIu64 " more", c->count);
 }
 
-static void say_more_cards(struct saying *s, const struct clause *c)
+static void say_more_gpus(struct reason_formatter *s, const struct reason_clause *c)
 {
     text_addf(s->t, "; and %" PRIu64 " more cards", c->count);
 }
 
 /* One sentence for all who follow each other. */
-static void say_job_before(struct saying *s, const struct clause *c)
+static void say_job_before(struct reason_formatter *s, const struct reason_clause *c)
 {
     bool first = c == s->reason->clauses || c[-1].code != REASON_JOB_BEFORE;
-    text_addf(s->t, "%s %s", first ? ";" : ",", saying_job(c, c->job).text);
-    if (saying_next(s, c, REASON_JOB_BEFORE))
+    text_addf(s->t, "%s %s", first ? ";" : ",", formatter_job_label(c, c->job).text);
+    if (formatter_next_clause(s, c, REASON_JOB_BEFORE))
         return;
     if (c->count)
         text_addf(s->t, " and %" PRIu64 " more", c->count);
     text_add(s->t, first && !c->count ? " goes there first" : " go there first");
 }
 
-static void say_service(struct saying *s, const struct clause *c)
+static void say_service(struct reason_formatter *s, const struct reason_clause *c)
 {
     text_addf(s->t, "; maintenance on gpu%" PRIu64 " until ", c->gpu);
-    words_add_moment(s->t, c->until_wall_us, s->now);
+    format_timestamp(s->t, c->until_wall_us, s->now);
 }
 
-static void say_no_end(struct saying *s, const struct clause *c)
+static void say_no_end(struct reason_formatter *s, const struct reason_clause *c)
 {
     (void)c;
     text_add(s->t, ": what is in the way has no time limit");
@@ -489,26 +491,26 @@ static void say_no_end(struct saying *s, const struct clause *c)
 
 /* ---- what would help ----------------------------------------------------------- */
 
-static void say_no_limit(struct saying *s, const struct clause *c)
+static void say_no_limit(struct reason_formatter *s, const struct reason_clause *c)
 {
     (void)c;
     text_add(s->t, ", and this has no time limit");
 }
 
-static void say_shorter(struct saying *s, const struct clause *c)
+static void say_shorter(struct reason_formatter *s, const struct reason_clause *c)
 {
     text_add(s->t, "; with a time limit of at most ");
     text_add_duration(s->t, c->length_us / CLOCK_MINUTE * CLOCK_MINUTE);
     text_add(s->t, " it could start now");
 }
 
-static const say_fn says[REASON_CODES] = {
-    [REASON_TOLD] = say_told,
+static const format_clause_fn says[REASON_CODES] = {
+    [REASON_VERBATIM] = say_told,
     [REASON_NO_ROOM] = say_waits,
     [REASON_RESERVED] = say_waits,
     [REASON_NEXT] = say_next,
-    [REASON_KEPT] = say_kept,
-    [REASON_MACHINE_KEPT] = say_machine_kept,
+    [REASON_GPUS_RESERVED] = say_kept,
+    [REASON_NODE_RESERVED] = say_machine_kept,
     [REASON_MAINTENANCE] = say_maintenance,
     [REASON_HELD] = say_held,
     [REASON_HELD_OWNER] = say_held_owner,
@@ -520,7 +522,7 @@ static const say_fn says[REASON_CODES] = {
     [REASON_TO_COMPLETE] = say_term,
     [REASON_TO_FAIL] = say_term,
     [REASON_TO_END] = say_term,
-    [REASON_NAMESAKE] = say_term,
+    [REASON_SINGLETON] = say_term,
     [REASON_DROPPED] = say_term,
     [REASON_ARRAY] = say_array,
     [REASON_DEADLINE] = say_deadline,
@@ -533,18 +535,18 @@ static const say_fn says[REASON_CODES] = {
     [REASON_CPUS_NEVER] = say_machine_never,
     [REASON_MEMORY_ASKED] = say_machine_asked,
     [REASON_CPUS_ASKED] = say_machine_asked,
-    [REASON_CARD_FREE] = say_card,
-    [REASON_CARD_KEPT] = say_card,
-    [REASON_CARD_FITS] = NULL, /* say_kept names them */
-    [REASON_CARD_HELD] = say_card_held,
-    [REASON_CARD_HEALTH] = say_card,
-    [REASON_CARD_CLOSED] = say_card_shut,
-    [REASON_CARD_MIG_ON] = say_card,
-    [REASON_CARD_MIG_OFF] = say_card,
-    [REASON_CARD_STUCK] = say_card_shut,
-    [REASON_MORE_CARDS] = say_more_cards,
+    [REASON_GPU_FREE] = say_gpu,
+    [REASON_GPU_RESERVED_FOR_IT] = say_gpu,
+    [REASON_GPU_FITS] = NULL, /* say_kept names them */
+    [REASON_GPU_HELD] = say_gpu_held,
+    [REASON_GPU_HEALTH] = say_gpu,
+    [REASON_GPU_CLOSED] = say_gpu_shut,
+    [REASON_GPU_MIG_ON] = say_gpu,
+    [REASON_GPU_MIG_OFF] = say_gpu,
+    [REASON_GPU_STUCK] = say_gpu_shut,
+    [REASON_MORE_GPUS] = say_more_gpus,
     [REASON_JOB_BEFORE] = say_job_before,
-    [REASON_CARD_SERVICE] = say_service,
+    [REASON_GPU_MAINTENANCE] = say_service,
     [REASON_JOB_HAS] = say_job_has,
     [REASON_ROOM_BY] = say_room_by,
     [REASON_NO_END] = say_no_end,
@@ -552,13 +554,14 @@ static const say_fn says[REASON_CODES] = {
     [REASON_SHORTER] = say_shorter,
 };
 
-void words_add_reason(struct text *t, const struct reason *r, struct now now)
+void format_reason(struct text *t, const struct reason *r, struct now now)
 {
-    static const say_fn *const all[] = { says, refusal_says, line_says, ending_says, layout_says };
-    struct saying s = { .t = t, .reason = r, .now = now };
+    static const format_clause_fn *const all[] = { says, refusal_formatters, queue_formatters,
+                                                   end_formatters, layout_formatters };
+    struct reason_formatter s = { .t = t, .reason = r, .now = now };
     for (uint32_t i = 0; i < r->count; i++) {
         enum reason_code code = r->clauses[i].code;
-        say_fn say = NULL;
+        format_clause_fn say = NULL;
         for (size_t k = 0; k < sizeof all / sizeof *all && !say; k++)
             say = all[k][code];
         if (say)
@@ -566,25 +569,25 @@ void words_add_reason(struct text *t, const struct reason *r, struct now now)
     }
 }
 
-void words_add_wait(struct text *t, uint64_t id, const struct reason *r, struct now now)
+void format_wait_reason(struct text *t, uint64_t id, const struct reason *r, struct now now)
 {
     AUTO(text) struct text why = TEXT_INIT;
-    words_add_reason(&why, r, now);
+    format_reason(&why, r, now);
     const char *words = why.len ? why.buf : "waits for its turn";
     bool sentence = text_starts(words, "waits ") || text_starts(words, "asks ");
     text_addf(t, "#%" PRIu64 " %s%s", id, sentence ? "" : "waits: ", words);
 }
 
-void words_fit_reason(char *ret, size_t size, const struct reason *r, struct now now)
+void format_reason_to_buffer(char *ret, size_t size, const struct reason *r, struct now now)
 {
     AUTO(text) struct text t = TEXT_INIT;
-    words_add_reason(&t, r, now);
+    format_reason(&t, r, now);
     text_fit(ret, size, t.buf);
 }
 
-int words_set_err(struct err *e, int code, const struct reason *r, struct now now)
+int format_reason_to_err(struct err *e, int code, const struct reason *r, struct now now)
 {
     AUTO(text) struct text t = TEXT_INIT;
-    words_add_reason(&t, r, now);
+    format_reason(&t, r, now);
     return err_set(e, code, "%s", t.buf);
 }

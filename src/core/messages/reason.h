@@ -11,12 +11,12 @@
 #include "base/text.h"
 #include "core/job/reason.h"
 
-void words_add_reason(struct text *t, const struct reason *r, struct now now);
+void format_reason(struct text *t, const struct reason *r, struct now now);
 /* The same as a sentence of its own: "#62 waits for ...", "#62 waits: held until 16:40". */
-void words_add_wait(struct text *t, uint64_t id, const struct reason *r, struct now now);
+void format_wait_reason(struct text *t, uint64_t id, const struct reason *r, struct now now);
 /* As much of it as fits into a buffer. */
-void words_fit_reason(char *ret, size_t size, const struct reason *r, struct now now);
+void format_reason_to_buffer(char *ret, size_t size, const struct reason *r, struct now now);
 /* Sets the sentence as an error's and returns `code`, as err_set does. */
-int words_set_err(struct err *e, int code, const struct reason *r, struct now now);
+int format_reason_to_err(struct err *e, int code, const struct reason *r, struct now now);
 
 #endif

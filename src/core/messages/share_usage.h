@@ -10,6 +10,6 @@
 
 #include "base/text.h"
 
-void words_add_share(struct text *t, uint64_t used_bytes, uint64_t promised_bytes);
+void format_share_usage(struct text *t, uint64_t used_bytes, uint64_t share_limit_bytes);
 
 #endif

@@ -2,7 +2,7 @@
 
 #include <time.h>
 
-void words_add_moment(struct text *t, int64_t wall_us, struct now now)
+void format_timestamp(struct text *t, int64_t wall_us, struct now now)
 {
     struct tm tm;
     char words[32];
@@ -15,7 +15,7 @@ void words_add_moment(struct text *t, int64_t wall_us, struct now now)
         text_add_duration(t, in_us);
 }
 
-void words_add_date(struct text *t, int64_t wall_us, struct now now)
+void format_date(struct text *t, int64_t wall_us, struct now now)
 {
     time_t at = (time_t)(wall_us / CLOCK_SECOND);
     time_t today = (time_t)(now.wall_us / CLOCK_SECOND);

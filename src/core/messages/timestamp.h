@@ -7,8 +7,8 @@
 #include "base/text.h"
 
 /* "16:40", and the day where it is not within the next 20 hours: "2026-03-01 16:40". */
-void words_add_moment(struct text *t, int64_t wall_us, struct now now);
+void format_timestamp(struct text *t, int64_t wall_us, struct now now);
 /* "16:40" on this day, else "Sun 01 Mar 2026 16:40". */
-void words_add_date(struct text *t, int64_t wall_us, struct now now);
+void format_date(struct text *t, int64_t wall_us, struct now now);
 
 #endif

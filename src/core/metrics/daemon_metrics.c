@@ -15,7 +15,7 @@ static double seconds(double us)
 
 /* ---- divvyd itself ---- */
 
-static void add_daemon(struct metrics *m, const struct divvy_facts *f)
+static void add_daemon(struct metrics *m, const struct metrics_input *f)
 {
     AUTO(text) struct text labels = TEXT_INIT;
     metrics_label(&labels, "version", f->version);
@@ -36,22 +36,24 @@ static void add_daemon(struct metrics *m, const struct divvy_facts *f)
         metrics_row(m, "", seconds((double)(f->now.wall_us - f->now.boot_us + f->seen_boot_us)));
 }
 
-static void add_times(struct metrics *m, const char *name, const char *help, const struct times *t)
+static void add_times(struct metrics *m, const char *name, const char *help,
+                      const struct duration_histogram *t)
 {
     metrics_family(m, name, METRICS_HISTOGRAM, help);
     if (t)
-        metrics_histogram(m, "", times_bounds, t->counts, TIMES_BOUNDS, t->sum_s);
+        metrics_histogram(m, "", duration_histogram_bounds, t->counts, DURATION_HISTOGRAM_BOUNDS,
+                          t->sum_s);
 }
 
 static void add_steps(struct metrics *m, const struct metrics_steps *s)
 {
-    static const char *const words[STEP_KINDS] = {
+    static const char *const words[MIG_STEP_KINDS] = {
         [STEP_MIG_ON] = "mig_on",    [STEP_MIG_OFF] = "mig_off",    [STEP_RESET] = "reset",
         [STEP_GI_CREATE] = "create", [STEP_GI_DESTROY] = "destroy",
     }; /* the others come with one of these */
     metrics_family(m, "divvy_card_changes_total", METRICS_COUNTER,
                    "Slices created and destroyed, MIG modes changed, cards reset.");
-    for (size_t i = 0; s && i < STEP_KINDS; i++)
+    for (size_t i = 0; s && i < MIG_STEP_KINDS; i++)
         for (int failed = 0; words[i] && failed < 2; failed++) {
             AUTO(text) struct text labels = TEXT_INIT;
             metrics_label(&labels, "change", words[i]);
@@ -62,14 +64,14 @@ static void add_steps(struct metrics *m, const struct metrics_steps *s)
 
 /* ---- what could be had ---- */
 
-static void room_labels(const struct metrics_room *r, struct text *ret)
+static void room_labels(const struct metrics_availability *r, struct text *ret)
 {
     text_clear(ret);
-    metrics_label(ret, "model", board_short_name(r->board));
+    metrics_label(ret, "model", gpu_model_short_name(r->gpu_model));
     metrics_label(ret, "profile", r->profile ? r->profile : "whole");
 }
 
-static void add_rooms(struct metrics *m, const struct divvy_facts *f)
+static void add_rooms(struct metrics *m, const struct metrics_input *f)
 {
     AUTO(text) struct text labels = TEXT_INIT;
     metrics_family(m, "divvy_free", METRICS_GAUGE,
@@ -94,7 +96,7 @@ static void add_rooms(struct metrics *m, const struct divvy_facts *f)
 
 static double weight_of(const struct metrics_account *a)
 {
-    return a->used_card_us + (double)a->jobs * (double)CLOCK_HOUR;
+    return a->used_gpu_us + (double)a->jobs * (double)CLOCK_HOUR;
 }
 
 static int by_weight(const void *a, const void *b)
@@ -118,7 +120,7 @@ static size_t fold_accounts(struct metrics_account *list, size_t count)
     others->name = METRICS_OTHERS;
     others->share = others->usage = -1; /* of siblings of several accounts there is no sum */
     for (size_t i = METRICS_ACCOUNTS + 1; i < count; i++) {
-        others->used_card_us += list[i].used_card_us;
+        others->used_gpu_us += list[i].used_gpu_us;
         others->running_ppm += list[i].running_ppm;
         others->jobs += list[i].jobs;
     }
@@ -137,10 +139,10 @@ static double account_usage(const struct metrics_account *a)
 
 static double account_used(const struct metrics_account *a)
 {
-    return seconds(a->used_card_us);
+    return seconds(a->used_gpu_us);
 }
 
-static double account_cards(const struct metrics_account *a)
+static double account_gpus(const struct metrics_account *a)
 {
     return (double)a->running_ppm / 1e6;
 }
@@ -159,7 +161,7 @@ static void add_accounts(struct metrics *m, const struct metrics_account *list, 
         { "divvy_account_used_card_seconds",
           "What its jobs have used, in seconds of a whole card; older use counts less.",
           account_used },
-        { "divvy_account_cards", "What its jobs have now, in whole cards.", account_cards },
+        { "divvy_account_cards", "What its jobs have now, in whole cards.", account_gpus },
     };
     for (size_t k = 0; k < sizeof families / sizeof *families; k++) {
         metrics_family(m, families[k].name, METRICS_GAUGE, families[k].help);
@@ -195,7 +197,7 @@ static struct metrics_jobs *find_jobs(struct metrics_jobs *list, size_t count,
 }
 
 /* By the accounts that have rows. */
-static size_t fold_jobs(const struct divvy_facts *f, size_t accounts, struct metrics_jobs *ret)
+static size_t fold_jobs(const struct metrics_input *f, size_t accounts, struct metrics_jobs *ret)
 {
     AUTO(map) struct map shown = MAP_INIT;
     size_t n = 0;
@@ -215,7 +217,7 @@ static size_t fold_jobs(const struct divvy_facts *f, size_t accounts, struct met
     return n;
 }
 
-static void add_jobs(struct metrics *m, const struct divvy_facts *f, size_t accounts)
+static void add_jobs(struct metrics *m, const struct metrics_input *f, size_t accounts)
 {
     auto_free struct metrics_jobs *rows = mem_new((f->jobs_count + 1) * sizeof *rows);
     size_t count = fold_jobs(f, accounts, rows);
@@ -233,19 +235,21 @@ static void add_jobs(struct metrics *m, const struct divvy_facts *f, size_t acco
                    "Jobs that ended since divvyd was started, by how.");
     for (int s = JOB_COMPLETED; f->ended && s < JOB_STATES; s++) {
         AUTO(text) struct text labels = TEXT_INIT;
-        metrics_label(&labels, "state", job_state_word((enum job_state)s));
+        metrics_label(&labels, "state", job_state_name((enum job_state)s));
         metrics_row_u64(m, labels.buf, f->ended[s]);
     }
 }
 
-static void add_promises(struct metrics *m, const struct promises *p)
+static void add_promises(struct metrics *m, const struct estimate_accuracy *p)
 {
-    static const double bounds[PROMISE_SIZES - 1] = { 10, 60, 300, 900, 3600, 14400, 86400 };
+    static const double bounds[ESTIMATE_ERROR_BUCKETS - 1] = {
+        10, 60, 300, 900, 3600, 14400, 86400
+    };
     metrics_family(m, "divvy_start_error_seconds", METRICS_HISTOGRAM,
                    "How far the start that a job was told first was off, early or late.");
     if (!p)
         return;
-    metrics_histogram(m, "", bounds, p->jobs, PROMISE_SIZES - 1, seconds(p->off_us));
+    metrics_histogram(m, "", bounds, p->jobs, ESTIMATE_ERROR_BUCKETS - 1, seconds(p->off_us));
     metrics_family(m, "divvy_starts_late_total", METRICS_COUNTER,
                    "Jobs that started more than 10 seconds later than they were told first.");
     metrics_row_u64(m, "", p->late);
@@ -265,7 +269,7 @@ static size_t lease_kind(const struct lease *l)
     return i;
 }
 
-static void add_leases(struct metrics *m, const struct divvy_facts *f)
+static void add_leases(struct metrics *m, const struct metrics_input *f)
 {
     uint64_t count[LEASE_KINDS] = { 0 };
     for (size_t i = 0; i < f->lease_count; i++)
@@ -279,7 +283,7 @@ static void add_leases(struct metrics *m, const struct divvy_facts *f)
     }
 }
 
-void divvy_metrics(const struct divvy_facts *f, struct text *page)
+void divvy_metrics(const struct metrics_input *f, struct text *page)
 {
     struct metrics m = { .page = page };
     size_t accounts = fold_accounts(f->accounts, f->account_count);
@@ -288,7 +292,7 @@ void divvy_metrics(const struct divvy_facts *f, struct text *page)
     add_jobs(&m, f, accounts);
     add_promises(&m, f->promises);
     add_accounts(&m, f->accounts, accounts);
-    cards_metrics(&m, f);
+    gpu_metrics(&m, f);
     add_leases(&m, f);
     add_steps(&m, f->steps);
     add_times(&m, "divvy_cycle_seconds", "How long divvyd took to decide who starts next.",

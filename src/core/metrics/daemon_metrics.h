@@ -11,7 +11,7 @@
  * so they can be joined. Where compute instances share a GPU instance, their holders are
  * named in one row: "alice,bob".
  *
- *     struct divvy_facts f = { .now = clock_now(), .inventory = cards_now(d), … };
+ *     struct metrics_input f = { .now = clock_now(), .inventory = gpus_now(d), … };
  *     divvy_metrics(&f, &page);
  */
 #ifndef DIVVY_CORE_METRICS_DAEMON_METRICS_H
@@ -36,14 +36,14 @@ struct metrics_jobs {
 struct metrics_account {
     const char *name;
     double share, usage;  /* its part among its siblings of what is due, and of what was used */
-    double used_card_us;  /* decayed; its own, without accounts below it */
+    double used_gpu_us;   /* decayed; its own, without accounts below it */
     uint64_t running_ppm; /* of a card, the same */
     uint32_t jobs;        /* that have not ended */
 };
 
 /* What of one kind could be had. */
-struct metrics_room {
-    const struct board *board;
+struct metrics_availability {
+    const struct gpu_model *gpu_model;
     const char *profile; /* NULL: the whole card */
     uint32_t free;
     int64_t next_boot_us; /* INT64_MAX: nobody knows */
@@ -63,18 +63,18 @@ typedef struct metrics_holder (*metrics_holder_fn)(void *arg, const struct holde
 typedef uint32_t (*metrics_slurm_job_fn)(void *arg, pid_t pid);
 
 struct metrics_steps {
-    uint64_t done[STEP_KINDS], failed[STEP_KINDS];
+    uint64_t done[MIG_STEP_KINDS], failed[MIG_STEP_KINDS];
 };
 
 /* A program that nobody started with Divvy. */
-struct metrics_stranger {
-    const struct part *part;
+struct metrics_unmanaged {
+    const struct allocation *part;
     const char *user; /* "": not known */
     int64_t since_boot_us;
 };
 
 /* All borrowed. */
-struct divvy_facts {
+struct metrics_input {
     struct now now;
     const char *version;
     int64_t started_wall_us;
@@ -85,22 +85,22 @@ struct divvy_facts {
     metrics_slurm_job_fn slurm_job; /* may be NULL */
     void *holder_arg;               /* of both */
     int64_t slurm_sync_wall_us;     /* the last successful round of `divvy slurm sync`; 0: none */
-    const struct metrics_room *rooms;
+    const struct metrics_availability *rooms;
     size_t room_count;
     struct metrics_account *accounts; /* are put into another order */
     size_t account_count;
     const struct metrics_jobs *jobs;
     size_t jobs_count;
     const uint64_t *ended; /* by enum job_state, since divvyd started */
-    const struct promises *promises;
-    const struct times *cycles, *commits;
+    const struct estimate_accuracy *promises;
+    const struct duration_histogram *cycles, *commits;
     const struct metrics_steps *steps;
-    const struct metrics_stranger *strangers;
-    size_t stranger_count;
+    const struct metrics_unmanaged *unmanaged;
+    size_t unmanaged_count;
     const struct lease *const *leases;
     size_t lease_count;
 };
 
-void divvy_metrics(const struct divvy_facts *f, struct text *page);
+void divvy_metrics(const struct metrics_input *f, struct text *page);
 
 #endif

@@ -12,7 +12,7 @@
 
 /* What a row is about: a card, or a GPU instance of one. */
 struct row {
-    const struct inventory_card *card;
+    const struct inventory_gpu *gpu;
     const struct slice *slice; /* the first of the instance; NULL: the card */
     size_t first, count;       /* its slices; count 0: the card */
     uint64_t xid;              /* the last; 0: none */
@@ -51,10 +51,10 @@ static int find_label(const struct dcgm_counter *c)
     return -1;
 }
 
-static void add_field_labels(struct row *r, const struct dcgm_facts *f)
+static void add_field_labels(struct row *r, const struct dcgm_input *f)
 {
-    const struct card *c = &r->card->card;
-    const char *values[] = { f->inventory->driver_version, c->board.name, c->uuid, c->bus_id };
+    const struct gpu *c = &r->gpu->gpu;
+    const char *values[] = { f->inventory->driver_version, c->gpu_model.name, c->uuid, c->bus_id };
     if (!f->counters.count)
         metrics_label(&r->labels, label_fields[0], values[0]);
     for (size_t i = 0; i < f->counters.count; i++) {
@@ -64,17 +64,17 @@ static void add_field_labels(struct row *r, const struct dcgm_facts *f)
     }
 }
 
-static void add_labels(struct row *r, const struct dcgm_facts *f)
+static void add_labels(struct row *r, const struct dcgm_input *f)
 {
-    const struct card *c = &r->card->card;
+    const struct gpu *c = &r->gpu->gpu;
     auto_free char *device = text_fmt("nvidia%u", c->minor == UINT32_MAX ? c->index : c->minor);
     metrics_label_u64(&r->labels, "gpu", c->index);
     metrics_label(&r->labels, "UUID", c->uuid);
     metrics_label(&r->labels, "pci_bus_id", c->bus_id);
     metrics_label(&r->labels, "device", device);
-    metrics_label(&r->labels, "modelName", c->board.name);
+    metrics_label(&r->labels, "modelName", c->gpu_model.name);
     if (r->slice) {
-        const struct profile *p = board_profile_by_id(&c->board, r->slice->profile_id);
+        const struct profile *p = gpu_model_profile_by_id(&c->gpu_model, r->slice->profile_id);
         metrics_label(&r->labels, "GPU_I_PROFILE", p ? p->name : "");
         metrics_label_u64(&r->labels, "GPU_I_ID", r->slice->gi);
     }
@@ -86,14 +86,14 @@ static void add_labels(struct row *r, const struct dcgm_facts *f)
 /* After the card itself those who share it. */
 static const struct holder *holder_at(const struct row *r, size_t i)
 {
-    return r->count ? &r->card->slices[r->first + i].holder
-           : i      ? &r->card->shares[i - 1].holder
-                    : &r->card->holder;
+    return r->count ? &r->gpu->slices[r->first + i].holder
+           : i      ? &r->gpu->shares[i - 1].holder
+                    : &r->gpu->holder;
 }
 
 static size_t holders_in(const struct row *r)
 {
-    return r->count ? r->count : 1 + r->card->share_count;
+    return r->count ? r->count : 1 + r->gpu->share_count;
 }
 
 static void add_workload(struct row *r, const struct text *own)
@@ -134,7 +134,7 @@ static void add_lease_workloads(struct row *r, struct metrics_holder h)
     }
 }
 
-static void add_workloads(struct row *r, const struct dcgm_facts *f)
+static void add_workloads(struct row *r, const struct dcgm_input *f)
 {
     uint32_t gi = r->slice ? r->slice->gi : NOT_AN_INSTANCE;
     for (size_t i = 0; i < holders_in(r); i++) {
@@ -146,40 +146,39 @@ static void add_workloads(struct row *r, const struct dcgm_facts *f)
             add_lease_workloads(r, f->holder(f->holder_arg, h));
         add_workload(r, &own);
     }
-    for (size_t i = 0; i < r->card->card.process_count; i++) {
+    for (size_t i = 0; i < r->gpu->gpu.process_count; i++) {
         AUTO(text) struct text own = TEXT_INIT;
-        uint32_t job = cards_slurm_job(r->card, i, gi, f->slurm_job, f->holder_arg);
+        uint32_t job = gpu_process_slurm_job(r->gpu, i, gi, f->slurm_job, f->holder_arg);
         if (job)
             metrics_label_u64(&own, "hpc_job", job);
         add_workload(r, &own);
     }
 }
 
-static void add_row(struct rows *rows, const struct dcgm_facts *f, struct row r)
+static void add_row(struct rows *rows, const struct dcgm_input *f, struct row r)
 {
     ARRAY_ROOM(rows->list, rows->alloc, rows->count + 1);
     r.labels = (struct text)TEXT_INIT;
-    r.xid = f->xid(f->xid_arg, r.card->card.uuid, r.slice ? r.card->slices[r.first].generation : 0);
+    r.xid = f->xid(f->xid_arg, r.gpu->gpu.uuid, r.slice ? r.gpu->slices[r.first].generation : 0);
     add_labels(&r, f);
     add_workloads(&r, f);
     rows->list[rows->count++] = r;
 }
 
 /* Compute instances of one GPU instance stand one after the other. */
-static void list_rows(struct rows *rows, const struct dcgm_facts *f)
+static void list_rows(struct rows *rows, const struct dcgm_input *f)
 {
-    for (size_t i = 0; i < f->inventory->card_count; i++) {
-        const struct inventory_card *c = &f->inventory->cards[i];
-        struct row r = { .card = c };
-        if (!c->card.uuid[0])
+    for (size_t i = 0; i < f->inventory->gpu_count; i++) {
+        const struct inventory_gpu *c = &f->inventory->gpus[i];
+        struct row r = { .gpu = c };
+        if (!c->gpu.uuid[0])
             continue;
         add_row(rows, f, r);
-        for (size_t k = 0; k < c->card.slice_count; k += r.count) {
-            r.slice = &c->card.slices[k];
+        for (size_t k = 0; k < c->gpu.slice_count; k += r.count) {
+            r.slice = &c->gpu.slices[k];
             r.first = k;
             r.count = 1;
-            while (k + r.count < c->card.slice_count &&
-                   c->card.slices[k + r.count].gi == r.slice->gi)
+            while (k + r.count < c->gpu.slice_count && c->gpu.slices[k + r.count].gi == r.slice->gi)
                 r.count++;
             if (r.slice->gi != NOT_AN_INSTANCE)
                 add_row(rows, f, r);
@@ -206,54 +205,54 @@ struct series {
     enum metrics_type type;
     enum form form;
     read_fn read;
-    int which;      /* enum meter_kind, or of the reader's own */
+    int which;      /* enum telemetry_kind, or of the reader's own */
     double divisor; /* of a FRACTION */
 };
 
-static bool of_meter(const struct meters *m, const struct series *s, struct value *ret)
+static bool of_meter(const struct telemetry *m, const struct series *s, struct value *ret)
 {
-    if (!meters_get(m, (enum meter_kind)s->which, &ret->whole))
+    if (!telemetry_get(m, (enum telemetry_kind)s->which, &ret->whole))
         return false;
     ret->fraction = s->divisor > 0 ? (double)ret->whole / s->divisor : 0;
     return true;
 }
 
-static bool card_meter(const struct row *r, const struct series *s, struct value *ret)
+static bool gpu_meter(const struct row *r, const struct series *s, struct value *ret)
 {
-    return !r->slice && of_meter(&r->card->card.meters, s, ret);
+    return !r->slice && of_meter(&r->gpu->gpu.meters, s, ret);
 }
 
 /* Of an instance, and of a card that has none. */
 static bool own_meter(const struct row *r, const struct series *s, struct value *ret)
 {
-    return of_meter(r->slice ? &r->slice->meters : &r->card->card.meters, s, ret);
+    return of_meter(r->slice ? &r->slice->meters : &r->gpu->gpu.meters, s, ret);
 }
 
 enum {
-    CARD_TEMPERATURE,
-    CARD_POWER,
-    CARD_POWER_LIMIT,
-    CARD_LOAD,
-    CARD_ECC,
-    CARD_SLOWDOWN,
-    CARD_RETIRING,
-    CARD_REMAPPING
+    GPU_TEMPERATURE,
+    GPU_POWER,
+    GPU_POWER_LIMIT,
+    GPU_LOAD,
+    GPU_ECC,
+    GPU_SLOWDOWN,
+    GPU_RETIRING,
+    GPU_REMAPPING
 };
 
-static bool card_reading(const struct row *r, const struct series *s, struct value *ret)
+static bool gpu_reading(const struct row *r, const struct series *s, struct value *ret)
 {
-    const struct card *c = &r->card->card;
+    const struct gpu *c = &r->gpu->gpu;
     const struct {
         unsigned int bit;
         uint64_t value;
-    } readings[] = { [CARD_TEMPERATURE] = { KNOW_TEMPERATURE, c->temperature_c },
-                     [CARD_POWER] = { KNOW_POWER, c->power_mw },
-                     [CARD_LOAD] = { KNOW_LOAD, c->load_percent },
-                     [CARD_POWER_LIMIT] = { KNOW_POWER_LIMIT, c->power_limit_mw },
-                     [CARD_ECC] = { KNOW_ECC, c->signs.ecc_uncorrected },
-                     [CARD_SLOWDOWN] = { KNOW_SLOWDOWN, c->signs.slowdown },
-                     [CARD_RETIRING] = { KNOW_RETIRED, c->signs.retire_pending },
-                     [CARD_REMAPPING] = { KNOW_REMAP, c->signs.remap_pending } };
+    } readings[] = { [GPU_TEMPERATURE] = { KNOWN_TEMPERATURE, c->temperature_c },
+                     [GPU_POWER] = { KNOWN_POWER, c->power_mw },
+                     [GPU_LOAD] = { KNOWN_LOAD, c->load_percent },
+                     [GPU_POWER_LIMIT] = { KNOWN_POWER_LIMIT, c->power_limit_mw },
+                     [GPU_ECC] = { KNOWN_ECC, c->indicators.ecc_uncorrected },
+                     [GPU_SLOWDOWN] = { KNOWN_SLOWDOWN, c->indicators.slowdown },
+                     [GPU_RETIRING] = { KNOWN_RETIRED, c->indicators.retire_pending },
+                     [GPU_REMAPPING] = { KNOWN_REMAP, c->indicators.remap_pending } };
     if (r->slice || !(c->known & readings[s->which].bit))
         return false;
     ret->whole = readings[s->which].value;
@@ -266,14 +265,15 @@ enum { MEM_TOTAL, MEM_USED, MEM_FREE };
 /* The memory of an instance belongs to all that is in it; that of a card with instances is theirs. */
 static bool memory(const struct row *r, const struct series *s, struct value *ret)
 {
-    const struct card *c = &r->card->card;
+    const struct gpu *c = &r->gpu->gpu;
     uint64_t total = r->slice ? r->slice->mem_total_bytes : c->mem_total_bytes;
     uint64_t used = r->slice ? r->slice->mem_used_bytes : c->mem_used_bytes;
     uint64_t kept = 0;
-    if (r->slice ? !r->slice->mem_known : !(c->known & KNOW_MEMORY) || c->slice_count)
+    if (r->slice ? !r->slice->mem_known : !(c->known & KNOWN_MEMORY) || c->slice_count)
         return false;
     if (!r->slice)
-        (void)meters_get(&c->meters, METER_MEM_RESERVED_BYTES, &kept); /* or it is in `used` */
+        (void)telemetry_get(&c->meters, TELEMETRY_MEM_RESERVED_BYTES,
+                            &kept); /* or it is in `used` */
     uint64_t free = total > used + kept ? total - used - kept : 0;
     ret->whole = (s->which == MEM_TOTAL ? total : s->which == MEM_USED ? used : free) / MIB;
     return true;
@@ -281,7 +281,7 @@ static bool memory(const struct row *r, const struct series *s, struct value *re
 
 static bool reserved(const struct row *r, const struct series *s, struct value *ret)
 {
-    if (r->card->card.slice_count || !card_meter(r, s, ret))
+    if (r->gpu->gpu.slice_count || !gpu_meter(r, s, ret))
         return false;
     ret->whole /= MIB;
     return true;
@@ -291,12 +291,12 @@ enum { ROWS_UNCORRECTABLE, ROWS_CORRECTABLE, ROWS_FAILED };
 
 static bool rows_replaced(const struct row *r, const struct series *s, struct value *ret)
 {
-    const struct card *c = &r->card->card;
-    if (r->slice || !(c->known & KNOW_REMAP))
+    const struct gpu *c = &r->gpu->gpu;
+    if (r->slice || !(c->known & KNOWN_REMAP))
         return false;
-    ret->whole = s->which == ROWS_UNCORRECTABLE ? c->signs.rows_uncorrectable
-                 : s->which == ROWS_CORRECTABLE ? c->signs.rows_correctable
-                                                : c->signs.remap_failed;
+    ret->whole = s->which == ROWS_UNCORRECTABLE ? c->indicators.rows_uncorrectable
+                 : s->which == ROWS_CORRECTABLE ? c->indicators.rows_correctable
+                                                : c->indicators.remap_failed;
     return true;
 }
 
@@ -304,7 +304,7 @@ static bool last_xid(const struct row *r, const struct series *s, struct value *
 {
     (void)s;
     ret->whole = r->xid;
-    return r->card->card.health != CARD_HIDDEN;
+    return r->gpu->gpu.health != GPU_HIDDEN;
 }
 
 #define GAUGE METRICS_GAUGE, WHOLE
@@ -312,30 +312,30 @@ static bool last_xid(const struct row *r, const struct series *s, struct value *
 #define RATIO METRICS_GAUGE, FRACTION, own_meter
 
 static const struct series all[] = {
-    { "DCGM_FI_DEV_SM_CLOCK", "SM clock frequency (in MHz).", GAUGE, card_meter, METER_SM_MHZ },
-    { "DCGM_FI_DEV_MEM_CLOCK", "Memory clock frequency (in MHz).", GAUGE, card_meter,
-      METER_MEM_MHZ },
-    { "DCGM_FI_DEV_MEMORY_TEMP", "Memory temperature (in C).", GAUGE, card_meter,
-      METER_MEM_TEMPERATURE_C },
-    { "DCGM_FI_DEV_GPU_TEMP", "GPU temperature (in C).", GAUGE, card_reading, CARD_TEMPERATURE },
-    { "DCGM_FI_DEV_POWER_USAGE", "Power draw (in W).", METRICS_GAUGE, FRACTION, card_reading,
-      CARD_POWER },
+    { "DCGM_FI_DEV_SM_CLOCK", "SM clock frequency (in MHz).", GAUGE, gpu_meter, TELEMETRY_SM_MHZ },
+    { "DCGM_FI_DEV_MEM_CLOCK", "Memory clock frequency (in MHz).", GAUGE, gpu_meter,
+      TELEMETRY_MEM_MHZ },
+    { "DCGM_FI_DEV_MEMORY_TEMP", "Memory temperature (in C).", GAUGE, gpu_meter,
+      TELEMETRY_MEM_TEMPERATURE_C },
+    { "DCGM_FI_DEV_GPU_TEMP", "GPU temperature (in C).", GAUGE, gpu_reading, GPU_TEMPERATURE },
+    { "DCGM_FI_DEV_POWER_USAGE", "Power draw (in W).", METRICS_GAUGE, FRACTION, gpu_reading,
+      GPU_POWER },
     { "DCGM_FI_DEV_TOTAL_ENERGY_CONSUMPTION", "Total energy consumption since boot (in mJ).",
-      COUNTER, card_meter, METER_ENERGY_MJ },
-    { "DCGM_FI_DEV_PCIE_REPLAY_COUNTER", "Total number of PCIe retries.", COUNTER, card_meter,
-      METER_PCIE_REPLAYS },
-    { "DCGM_FI_DEV_GPU_UTIL", "GPU utilization (in %).", GAUGE, card_reading, CARD_LOAD },
-    { "DCGM_FI_DEV_MEM_COPY_UTIL", "Memory utilization (in %).", GAUGE, card_meter,
-      METER_MEM_LOAD_PERCENT },
-    { "DCGM_FI_DEV_ENC_UTIL", "Encoder utilization (in %).", GAUGE, card_meter,
-      METER_ENCODER_PERCENT },
-    { "DCGM_FI_DEV_DEC_UTIL", "Decoder utilization (in %).", GAUGE, card_meter,
-      METER_DECODER_PERCENT },
+      COUNTER, gpu_meter, TELEMETRY_ENERGY_MJ },
+    { "DCGM_FI_DEV_PCIE_REPLAY_COUNTER", "Total number of PCIe retries.", COUNTER, gpu_meter,
+      TELEMETRY_PCIE_REPLAYS },
+    { "DCGM_FI_DEV_GPU_UTIL", "GPU utilization (in %).", GAUGE, gpu_reading, GPU_LOAD },
+    { "DCGM_FI_DEV_MEM_COPY_UTIL", "Memory utilization (in %).", GAUGE, gpu_meter,
+      TELEMETRY_MEM_LOAD_PERCENT },
+    { "DCGM_FI_DEV_ENC_UTIL", "Encoder utilization (in %).", GAUGE, gpu_meter,
+      TELEMETRY_ENCODER_PERCENT },
+    { "DCGM_FI_DEV_DEC_UTIL", "Decoder utilization (in %).", GAUGE, gpu_meter,
+      TELEMETRY_DECODER_PERCENT },
     { "DCGM_FI_DEV_XID_ERRORS", "Value of the last XID error encountered.", GAUGE, last_xid },
     { "DCGM_FI_DEV_FB_FREE", "Framebuffer memory free (in MiB).", GAUGE, memory, MEM_FREE },
     { "DCGM_FI_DEV_FB_USED", "Framebuffer memory used (in MiB).", GAUGE, memory, MEM_USED },
     { "DCGM_FI_DEV_FB_RESERVED", "Framebuffer memory reserved (in MiB).", GAUGE, reserved,
-      METER_MEM_RESERVED_BYTES },
+      TELEMETRY_MEM_RESERVED_BYTES },
     { "DCGM_FI_DEV_FB_TOTAL", "Framebuffer memory total (in MiB).", GAUGE, memory, MEM_TOTAL },
     { "DCGM_FI_DEV_UNCORRECTABLE_REMAPPED_ROWS", "Number of remapped rows for uncorrectable errors",
       COUNTER, rows_replaced, ROWS_UNCORRECTABLE },
@@ -343,75 +343,75 @@ static const struct series all[] = {
       COUNTER, rows_replaced, ROWS_CORRECTABLE },
     { "DCGM_FI_DEV_ROW_REMAP_FAILURE", "Whether remapping of rows has failed", GAUGE, rows_replaced,
       ROWS_FAILED },
-    { "DCGM_FI_DEV_ROW_REMAP_PENDING", "Whether remapping of rows is pending.", GAUGE, card_reading,
-      CARD_REMAPPING },
+    { "DCGM_FI_DEV_ROW_REMAP_PENDING", "Whether remapping of rows is pending.", GAUGE, gpu_reading,
+      GPU_REMAPPING },
     { "DCGM_FI_DEV_ECC_SBE_VOL_TOTAL", "Total number of single-bit volatile ECC errors.", COUNTER,
-      card_meter, METER_ECC_CORRECTED },
+      gpu_meter, TELEMETRY_ECC_CORRECTED },
     { "DCGM_FI_DEV_ECC_DBE_VOL_TOTAL", "Total number of double-bit volatile ECC errors.", COUNTER,
-      card_reading, CARD_ECC },
+      gpu_reading, GPU_ECC },
     { "DCGM_FI_DEV_ECC_SBE_AGG_TOTAL", "Total number of single-bit persistent ECC errors.", COUNTER,
-      card_meter, METER_ECC_CORRECTED_LIFETIME },
+      gpu_meter, TELEMETRY_ECC_CORRECTED_LIFETIME },
     { "DCGM_FI_DEV_ECC_DBE_AGG_TOTAL", "Total number of double-bit persistent ECC errors.", COUNTER,
-      card_meter, METER_ECC_UNCORRECTED_LIFETIME },
-    { "DCGM_FI_DEV_RETIRED_SBE", "Pages retired after single-bit errors.", COUNTER, card_meter,
-      METER_RETIRED_PAGES_SBE },
-    { "DCGM_FI_DEV_RETIRED_DBE", "Pages retired after double-bit errors.", COUNTER, card_meter,
-      METER_RETIRED_PAGES_DBE },
-    { "DCGM_FI_DEV_RETIRED_PENDING", "Whether pages await retirement.", GAUGE, card_reading,
-      CARD_RETIRING },
+      gpu_meter, TELEMETRY_ECC_UNCORRECTED_LIFETIME },
+    { "DCGM_FI_DEV_RETIRED_SBE", "Pages retired after single-bit errors.", COUNTER, gpu_meter,
+      TELEMETRY_RETIRED_PAGES_SBE },
+    { "DCGM_FI_DEV_RETIRED_DBE", "Pages retired after double-bit errors.", COUNTER, gpu_meter,
+      TELEMETRY_RETIRED_PAGES_DBE },
+    { "DCGM_FI_DEV_RETIRED_PENDING", "Whether pages await retirement.", GAUGE, gpu_reading,
+      GPU_RETIRING },
     { "DCGM_FI_DEV_ENFORCED_POWER_LIMIT", "Power limit in force (in W).", METRICS_GAUGE, FRACTION,
-      card_reading, CARD_POWER_LIMIT },
+      gpu_reading, GPU_POWER_LIMIT },
     { "DCGM_FI_DEV_CLOCK_THROTTLE_REASONS", "Current reasons for reduced clocks (bit mask).", GAUGE,
-      card_reading, CARD_SLOWDOWN },
+      gpu_reading, GPU_SLOWDOWN },
     { "DCGM_FI_DEV_POWER_VIOLATION", "Time throttled by the power limit (in ns).", COUNTER,
-      card_meter, METER_THROTTLE_POWER_NS },
-    { "DCGM_FI_DEV_THERMAL_VIOLATION", "Time throttled by temperature (in ns).", COUNTER,
-      card_meter, METER_THROTTLE_THERMAL_NS },
+      gpu_meter, TELEMETRY_THROTTLE_POWER_NS },
+    { "DCGM_FI_DEV_THERMAL_VIOLATION", "Time throttled by temperature (in ns).", COUNTER, gpu_meter,
+      TELEMETRY_THROTTLE_THERMAL_NS },
     { "DCGM_FI_DEV_SYNC_BOOST_VIOLATION", "Time throttled by sync boost (in ns).", COUNTER,
-      card_meter, METER_THROTTLE_SYNC_BOOST_NS },
+      gpu_meter, TELEMETRY_THROTTLE_SYNC_BOOST_NS },
     { "DCGM_FI_DEV_BOARD_LIMIT_VIOLATION", "Time throttled by the board limit (in ns).", COUNTER,
-      card_meter, METER_THROTTLE_BOARD_LIMIT_NS },
+      gpu_meter, TELEMETRY_THROTTLE_GPU_MODEL_LIMIT_NS },
     { "DCGM_FI_DEV_LOW_UTIL_VIOLATION", "Time throttled by low utilization (in ns).", COUNTER,
-      card_meter, METER_THROTTLE_LOW_UTILIZATION_NS },
+      gpu_meter, TELEMETRY_THROTTLE_LOW_UTILIZATION_NS },
     { "DCGM_FI_DEV_RELIABILITY_VIOLATION", "Time throttled by the reliability limit (in ns).",
-      COUNTER, card_meter, METER_THROTTLE_RELIABILITY_NS },
+      COUNTER, gpu_meter, TELEMETRY_THROTTLE_RELIABILITY_NS },
     { "DCGM_FI_DEV_NVLINK_CRC_FLIT_ERROR_COUNT_TOTAL",
-      "NVLink flow-control CRC errors on all links.", COUNTER, card_meter,
-      METER_NVLINK_CRC_FLIT_ERRORS },
+      "NVLink flow-control CRC errors on all links.", COUNTER, gpu_meter,
+      TELEMETRY_NVLINK_CRC_FLIT_ERRORS },
     { "DCGM_FI_DEV_NVLINK_CRC_DATA_ERROR_COUNT_TOTAL", "NVLink data CRC errors on all links.",
-      COUNTER, card_meter, METER_NVLINK_CRC_DATA_ERRORS },
+      COUNTER, gpu_meter, TELEMETRY_NVLINK_CRC_DATA_ERRORS },
     { "DCGM_FI_DEV_NVLINK_REPLAY_ERROR_COUNT_TOTAL", "NVLink retries on all links.", COUNTER,
-      card_meter, METER_NVLINK_REPLAY_ERRORS },
+      gpu_meter, TELEMETRY_NVLINK_REPLAY_ERRORS },
     { "DCGM_FI_DEV_NVLINK_RECOVERY_ERROR_COUNT_TOTAL", "NVLink recovery errors on all links.",
-      COUNTER, card_meter, METER_NVLINK_RECOVERY_ERRORS },
+      COUNTER, gpu_meter, TELEMETRY_NVLINK_RECOVERY_ERRORS },
     /* A rate in DCGM too, although dcgm-exporter's default file calls it a counter. */
     { "DCGM_FI_DEV_NVLINK_BANDWIDTH_TOTAL", "NVLink throughput of all links (in 1,000 KiB/s).",
-      METRICS_GAUGE, FRACTION, card_meter, METER_NVLINK_BYTES, DCGM_NVLINK_UNIT_BYTES },
+      METRICS_GAUGE, FRACTION, gpu_meter, TELEMETRY_NVLINK_BYTES, DCGM_NVLINK_UNIT_BYTES },
     { "DCGM_FI_PROF_GR_ENGINE_ACTIVE", "Ratio of time the graphics engine is active.", RATIO,
-      METER_GRAPHICS_PPM, 1e6 },
+      TELEMETRY_GRAPHICS_PPM, 1e6 },
     { "DCGM_FI_PROF_SM_ACTIVE", "The ratio of cycles an SM has at least 1 warp assigned.", RATIO,
-      METER_SM_PPM, 1e6 },
+      TELEMETRY_SM_PPM, 1e6 },
     { "DCGM_FI_PROF_SM_OCCUPANCY", "The ratio of number of warps resident on an SM.", RATIO,
-      METER_OCCUPANCY_PPM, 1e6 },
+      TELEMETRY_OCCUPANCY_PPM, 1e6 },
     { "DCGM_FI_PROF_PIPE_TENSOR_ACTIVE", "Ratio of cycles the tensor (HMMA) pipe is active.", RATIO,
-      METER_TENSOR_PPM, 1e6 },
+      TELEMETRY_TENSOR_PPM, 1e6 },
     { "DCGM_FI_PROF_PIPE_FP64_ACTIVE", "Ratio of cycles the fp64 pipes are active.", RATIO,
-      METER_FP64_PPM, 1e6 },
+      TELEMETRY_FP64_PPM, 1e6 },
     { "DCGM_FI_PROF_PIPE_FP32_ACTIVE", "Ratio of cycles the fp32 pipes are active.", RATIO,
-      METER_FP32_PPM, 1e6 },
+      TELEMETRY_FP32_PPM, 1e6 },
     { "DCGM_FI_PROF_PIPE_FP16_ACTIVE", "Ratio of cycles the fp16 pipes are active.", RATIO,
-      METER_FP16_PPM, 1e6 },
+      TELEMETRY_FP16_PPM, 1e6 },
     { "DCGM_FI_PROF_DRAM_ACTIVE",
       "Ratio of cycles the device memory interface is active sending or receiving data.", RATIO,
-      METER_DRAM_PPM, 1e6 },
+      TELEMETRY_DRAM_PPM, 1e6 },
     { "DCGM_FI_PROF_PCIE_TX_BYTES",
       "The rate of data transmitted over the PCIe bus - including both protocol headers and data "
       "payloads - in bytes per second.",
-      GAUGE, card_meter, METER_PCIE_SENT_BYTES },
+      GAUGE, gpu_meter, TELEMETRY_PCIE_SENT_BYTES },
     { "DCGM_FI_PROF_PCIE_RX_BYTES",
       "The rate of data received over the PCIe bus - including both protocol headers and data "
       "payloads - in bytes per second.",
-      GAUGE, card_meter, METER_PCIE_RECEIVED_BYTES },
+      GAUGE, gpu_meter, TELEMETRY_PCIE_RECEIVED_BYTES },
 };
 #define ALL (sizeof all / sizeof *all)
 
@@ -451,13 +451,13 @@ static void write_xid(struct metrics *m, const struct series *s, const struct ro
     write_value(m, s, labels.buf, v);
 }
 
-static void write_missing(const struct dcgm_facts *f, struct text *page)
+static void write_missing(const struct dcgm_input *f, struct text *page)
 {
-    for (size_t i = 0; i < f->inventory->card_count; i++) {
+    for (size_t i = 0; i < f->inventory->gpu_count; i++) {
         AUTO(text) struct text missing = TEXT_INIT;
-        const struct card *c = &f->inventory->cards[i].card;
+        const struct gpu *c = &f->inventory->gpus[i].gpu;
         if (c->mig_now)
-            dcgm_add_missing(&missing, &c->board);
+            dcgm_add_missing(&missing, &c->gpu_model);
         if (missing.len)
             text_addf(page, "# gpu%u has slices, and only DCGM itself could tell of them: %s\n",
                       c->ordinal, missing.buf);
@@ -498,7 +498,7 @@ static void write_selected(struct metrics *m, const struct dcgm_counters *counte
     }
 }
 
-void dcgm_metrics(const struct dcgm_facts *f, struct text *page)
+void dcgm_metrics(const struct dcgm_input *f, struct text *page)
 {
     AUTO(rows) struct rows rows = { .list = NULL };
     struct metrics m = { .page = page };
@@ -520,7 +520,7 @@ void dcgm_add_unsupported(struct text *t, const struct dcgm_counters *counters)
             text_addf(t, "%s%s", t->len ? ", " : "", counters->list[i].name);
 }
 
-void dcgm_add_missing(struct text *t, const struct board *b)
+void dcgm_add_missing(struct text *t, const struct gpu_model *b)
 {
     if (b->activation != MIG_BY_RESET) /* Ampere: no GPM */
         return;
@@ -529,13 +529,14 @@ void dcgm_add_missing(struct text *t, const struct board *b)
             text_addf(t, "%s%s", t->len ? ", " : "", s->name);
 }
 
-void dcgm_add_doubt(struct remarks *ret, uint32_t ordinal, const struct board *b)
+void dcgm_add_warning(struct config_warnings *ret, uint32_t ordinal, const struct gpu_model *b)
 {
     AUTO(text) struct text missing = TEXT_INIT;
     dcgm_add_missing(&missing, b);
     if (missing.len)
-        remarks_add(ret, "dcgm_names_incomplete",
-                    "dcgm_names: slices of gpu%u (%s) have none of these series, which only DCGM "
-                    "itself can read: %s",
-                    ordinal, board_short_name(b), missing.buf);
+        config_warnings_add(
+            ret, "dcgm_names_incomplete",
+            "dcgm_names: slices of gpu%u (%s) have none of these series, which only DCGM "
+            "itself can read: %s",
+            ordinal, gpu_model_short_name(b), missing.buf);
 }

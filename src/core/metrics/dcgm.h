@@ -10,7 +10,7 @@
  * Pure. Where Ampere cards have slices the page begins with a comment that names the series
  * which are missing there: only DCGM itself can read those counters.
  *
- *     struct dcgm_facts f = { .inventory = cards_now(d), .hostname = "gpu01" };
+ *     struct dcgm_input f = { .inventory = gpus_now(d), .hostname = "gpu01" };
  *     dcgm_metrics(&f, &page);
  */
 #ifndef DIVVY_CORE_METRICS_DCGM_H
@@ -25,7 +25,7 @@
 /* The last XID of a slice by its generation, or of the card as a whole (0); 0: none. */
 typedef uint64_t (*dcgm_xid_fn)(void *arg, const char *uuid, uint64_t generation);
 
-struct dcgm_facts {
+struct dcgm_input {
     const struct inventory *inventory;
     const char *hostname; /* NULL: no such label */
     dcgm_xid_fn xid;
@@ -37,14 +37,14 @@ struct dcgm_facts {
     void *holder_arg;               /* of both */
 };
 
-void dcgm_metrics(const struct dcgm_facts *f, struct text *page);
+void dcgm_metrics(const struct dcgm_input *f, struct text *page);
 
 /* Lists the fields of a counters file that Divvy exports on no GPU, separated by ", ". */
 void dcgm_add_unsupported(struct text *t, const struct dcgm_counters *counters);
 
 /* "DCGM_FI_PROF_…, …": what nobody but DCGM can tell of such a card's slices; "" for others. */
-void dcgm_add_missing(struct text *t, const struct board *b);
+void dcgm_add_missing(struct text *t, const struct gpu_model *b);
 /* The same as a remark, for a card that has slices or may get some. */
-void dcgm_add_doubt(struct remarks *ret, uint32_t ordinal, const struct board *b);
+void dcgm_add_warning(struct config_warnings *ret, uint32_t ordinal, const struct gpu_model *b);
 
 #endif

@@ -6,7 +6,7 @@
 #include "base/cleanup.h"
 #include "core/gpu/sharing.h"
 
-static void card_labels(const struct card *c, struct text *ret)
+static void gpu_labels(const struct gpu *c, struct text *ret)
 {
     text_clear(ret);
     metrics_label_u64(ret, "gpu", c->ordinal);
@@ -15,17 +15,17 @@ static void card_labels(const struct card *c, struct text *ret)
 
 /* ---- cards ---- */
 
-static void add_cards(struct metrics *m, const struct inventory *inv)
+static void add_gpus(struct metrics *m, const struct inventory *inv)
 {
     metrics_family(m, "divvy_card_info", METRICS_GAUGE,
                    "Each card, who hands it out (pool), and whether whole or in slices (mode).");
-    for (size_t i = 0; i < inv->card_count; i++) {
-        const struct inventory_card *c = &inv->cards[i];
+    for (size_t i = 0; i < inv->gpu_count; i++) {
+        const struct inventory_gpu *c = &inv->gpus[i];
         AUTO(text) struct text labels = TEXT_INIT;
-        card_labels(&c->card, &labels);
-        metrics_label(&labels, "model", board_short_name(&c->card.board));
-        metrics_label(&labels, "pool", card_pool_word(c->pool));
-        metrics_label(&labels, "mode", card_mode_word(c->mode));
+        gpu_labels(&c->gpu, &labels);
+        metrics_label(&labels, "model", gpu_model_short_name(&c->gpu.gpu_model));
+        metrics_label(&labels, "pool", gpu_pool_name(c->pool));
+        metrics_label(&labels, "mode", gpu_mode_name(c->mode));
         metrics_row(m, labels.buf, 1);
     }
 }
@@ -38,14 +38,14 @@ static void add_closed(struct metrics *m, const struct inventory *inv)
                                          [CLOSED_MODE] = "reset" };
     metrics_family(m, "divvy_card_closed", METRICS_GAUGE,
                    "1 for each reason why no job starts on a card of the queue now.");
-    for (size_t i = 0; i < inv->card_count; i++) {
-        const struct inventory_card *c = &inv->cards[i];
-        enum card_closed why = CLOSED_POOL;
+    for (size_t i = 0; i < inv->gpu_count; i++) {
+        const struct inventory_gpu *c = &inv->gpus[i];
+        enum gpu_closed_reason why = CLOSED_POOL;
         if (c->pool != POOL_QUEUE)
             continue;
-        while ((why = inventory_card_closed_next(c, why)) != CARD_OPEN) {
+        while ((why = inventory_gpu_closed_next(c, why)) != GPU_OPEN) {
             AUTO(text) struct text labels = TEXT_INIT;
-            card_labels(&c->card, &labels);
+            gpu_labels(&c->gpu, &labels);
             metrics_label(&labels, "reason", words[why]);
             metrics_row(m, labels.buf, 1);
         }
@@ -56,20 +56,20 @@ static void add_undecided(struct metrics *m, const struct inventory *inv)
 {
     metrics_family(m, "divvy_card_undecided", METRICS_GAUGE,
                    "1 for a sick GPU that stays in service because too many failed at once.");
-    for (size_t i = 0; i < inv->card_count; i++) {
-        if (!inv->cards[i].undecided)
+    for (size_t i = 0; i < inv->gpu_count; i++) {
+        if (!inv->gpus[i].quarantine_withheld)
             continue;
         AUTO(text) struct text labels = TEXT_INIT;
-        card_labels(&inv->cards[i].card, &labels);
+        gpu_labels(&inv->gpus[i].gpu, &labels);
         metrics_row(m, labels.buf, 1);
     }
 }
 
-static void add_slurm_sync(struct metrics *m, const struct divvy_facts *f)
+static void add_slurm_sync(struct metrics *m, const struct metrics_input *f)
 {
     bool needed = false;
-    for (size_t i = 0; i < f->inventory->card_count; i++)
-        needed |= f->inventory->cards[i].pool == POOL_SLURM;
+    for (size_t i = 0; i < f->inventory->gpu_count; i++)
+        needed |= f->inventory->gpus[i].pool == POOL_SLURM;
     metrics_family(m, "divvy_slurm_sync_timestamp_seconds", METRICS_GAUGE,
                    "When divvy slurm sync last succeeded, since 1970; 0 if not since boot.");
     if (needed)
@@ -80,13 +80,14 @@ static void add_shared(struct metrics *m, const struct inventory *inv)
 {
     metrics_family(m, "divvy_card_shared_bytes", METRICS_GAUGE,
                    "Memory of a shared card: promised to those who share it, and free for others.");
-    for (size_t i = 0; i < inv->card_count; i++) {
-        const struct inventory_card *c = &inv->cards[i];
-        uint64_t promised = inventory_promised(c, INT64_MIN), room = sharing_room(&c->card);
+    for (size_t i = 0; i < inv->gpu_count; i++) {
+        const struct inventory_gpu *c = &inv->gpus[i];
+        uint64_t promised = inventory_share_limits_bytes(c, INT64_MIN),
+                 room = sharing_capacity_bytes(&c->gpu);
         const uint64_t bytes[] = { promised, room > promised ? room - promised : 0 };
         for (int k = 0; k < 2 && (c->mode == MODE_SHARED || c->share_count); k++) {
             AUTO(text) struct text labels = TEXT_INIT;
-            card_labels(&c->card, &labels);
+            gpu_labels(&c->gpu, &labels);
             metrics_label(&labels, "state", k ? "free" : "promised");
             metrics_row(m, labels.buf, (double)bytes[k]);
         }
@@ -98,8 +99,8 @@ static void add_shared_used(struct metrics *m, const struct inventory *inv)
     metrics_family(m, "divvy_card_shared_used_bytes", METRICS_GAUGE,
                    "Memory of a shared card that the jobs on it use; missing if the driver does "
                    "not tell it for one of them.");
-    for (size_t i = 0; i < inv->card_count; i++) {
-        const struct inventory_card *c = &inv->cards[i];
+    for (size_t i = 0; i < inv->gpu_count; i++) {
+        const struct inventory_gpu *c = &inv->gpus[i];
         uint64_t sum = 0;
         bool known = c->mode == MODE_SHARED || c->share_count;
         for (size_t k = 0; k < c->share_count; k++) {
@@ -109,7 +110,7 @@ static void add_shared_used(struct metrics *m, const struct inventory *inv)
             sum += c->shares[k].used_bytes;
         }
         AUTO(text) struct text labels = TEXT_INIT;
-        card_labels(&c->card, &labels);
+        gpu_labels(&c->gpu, &labels);
         if (known)
             metrics_row(m, labels.buf, (double)sum);
     }
@@ -119,53 +120,54 @@ static void add_shared_used(struct metrics *m, const struct inventory *inv)
 
 /* The part of a card that dcgm-exporter has a row for: the card, or a GPU instance. */
 struct instance {
-    const struct inventory_card *card;
+    const struct inventory_gpu *gpu;
     size_t first, count; /* of its slices; count 0: the card */
 };
 
-typedef void instance_fn(struct metrics *m, const struct divvy_facts *f, const struct instance *i);
+typedef void instance_fn(struct metrics *m, const struct metrics_input *f,
+                         const struct instance *i);
 
-static void each_instance(struct metrics *m, const struct divvy_facts *f, instance_fn *fn)
+static void each_instance(struct metrics *m, const struct metrics_input *f, instance_fn *fn)
 {
-    for (size_t i = 0; i < f->inventory->card_count; i++) {
-        const struct inventory_card *c = &f->inventory->cards[i];
-        struct instance one = { .card = c };
+    for (size_t i = 0; i < f->inventory->gpu_count; i++) {
+        const struct inventory_gpu *c = &f->inventory->gpus[i];
+        struct instance one = { .gpu = c };
         fn(m, f, &one);
-        for (size_t k = 0; k < c->card.slice_count; k += one.count) {
+        for (size_t k = 0; k < c->gpu.slice_count; k += one.count) {
             one.first = k;
             one.count = 1;
-            while (k + one.count < c->card.slice_count &&
-                   c->card.slices[k + one.count].gi == c->card.slices[k].gi)
+            while (k + one.count < c->gpu.slice_count &&
+                   c->gpu.slices[k + one.count].gi == c->gpu.slices[k].gi)
                 one.count++;
-            if (c->card.slices[k].gi != NOT_AN_INSTANCE) /* it is still to be cut */
+            if (c->gpu.slices[k].gi != NOT_AN_INSTANCE) /* it is still to be cut */
                 fn(m, f, &one);
         }
     }
 }
 
 /* After the card itself those who share it. */
-static const struct inventory_part *part_at(const struct instance *i, size_t n)
+static const struct inventory_allocation *part_at(const struct instance *i, size_t n)
 {
-    return i->count ? &i->card->slices[i->first + n]
-           : n      ? &i->card->shares[n - 1].part
-                    : &i->card->part;
+    return i->count ? &i->gpu->slices[i->first + n]
+           : n      ? &i->gpu->shares[n - 1].part
+                    : &i->gpu->part;
 }
 
 static size_t parts_in(const struct instance *i)
 {
-    return i->count ? i->count : 1 + i->card->share_count;
+    return i->count ? i->count : 1 + i->gpu->share_count;
 }
 
 static void instance_labels(const struct instance *i, struct text *ret)
 {
-    card_labels(&i->card->card, ret);
+    gpu_labels(&i->gpu->gpu, ret);
     if (i->count)
-        metrics_label_u64(ret, "GPU_I_ID", i->card->card.slices[i->first].gi);
+        metrics_label_u64(ret, "GPU_I_ID", i->gpu->gpu.slices[i->first].gi);
 }
 
 /* ---- health ---- */
 
-static void add_health(struct metrics *m, const struct divvy_facts *f, const struct instance *i)
+static void add_health(struct metrics *m, const struct metrics_input *f, const struct instance *i)
 {
     (void)f; /* it is in the inventory */
     const struct health *worst = &part_at(i, 0)->health;
@@ -176,9 +178,9 @@ static void add_health(struct metrics *m, const struct divvy_facts *f, const str
         return;
     AUTO(text) struct text labels = TEXT_INIT;
     instance_labels(i, &labels);
-    metrics_label(&labels, "state", health_state_word(worst->state));
+    metrics_label(&labels, "state", health_state_name(worst->state));
     if (worst->cause != FAULT_NONE)
-        metrics_label(&labels, "cause", fault_word(worst->cause));
+        metrics_label(&labels, "cause", fault_kind_name(worst->cause));
     if (worst->cause == FAULT_XID)
         metrics_label_u64(&labels, "xid", worst->number);
     metrics_row(m, labels.buf, 1);
@@ -240,12 +242,12 @@ static void add_pod(struct names *n, const char *pod)
     }
 }
 
-static void add_names(struct names *n, const struct divvy_facts *f, const struct holder *h)
+static void add_names(struct names *n, const struct metrics_input *f, const struct holder *h)
 {
     if (h->kind == HOLDER_NOBODY)
         return;
     struct metrics_holder more = f->holder(f->holder_arg, h);
-    add_word(&n->holder, holder_kind_word(h->kind));
+    add_word(&n->holder, holder_kind_name(h->kind));
     add_word(&n->user, more.user ? more.user : h->user);
     add_word(&n->account, more.account ? more.account : "");
     add_pod(n, more.pod);
@@ -258,18 +260,18 @@ static void add_names(struct names *n, const struct divvy_facts *f, const struct
         add_number(&n->lease, h->lease_id);
 }
 
-uint32_t cards_slurm_job(const struct inventory_card *c, size_t n, uint32_t gi,
-                         metrics_slurm_job_fn fn, void *arg)
+uint32_t gpu_process_slurm_job(const struct inventory_gpu *c, size_t n, uint32_t gi,
+                               metrics_slurm_job_fn fn, void *arg)
 {
-    const struct gpu_process *p = &c->card.processes[n];
+    const struct gpu_process *p = &c->gpu.processes[n];
     return fn && c->pool != POOL_QUEUE && p->gi == gi ? fn(arg, p->pid) : 0;
 }
 
-static void add_slurm_jobs(struct names *n, const struct divvy_facts *f, const struct instance *i)
+static void add_slurm_jobs(struct names *n, const struct metrics_input *f, const struct instance *i)
 {
-    uint32_t gi = i->count ? i->card->card.slices[i->first].gi : NOT_AN_INSTANCE;
-    for (size_t k = 0; k < i->card->card.process_count; k++) {
-        uint32_t job = cards_slurm_job(i->card, k, gi, f->slurm_job, f->holder_arg);
+    uint32_t gi = i->count ? i->gpu->gpu.slices[i->first].gi : NOT_AN_INSTANCE;
+    for (size_t k = 0; k < i->gpu->gpu.process_count; k++) {
+        uint32_t job = gpu_process_slurm_job(i->gpu, k, gi, f->slurm_job, f->holder_arg);
         if (job)
             add_number(&n->slurm_job, job);
     }
@@ -282,7 +284,7 @@ static void add_label(struct text *labels, const char *name, const struct text *
         metrics_label(labels, name, value->buf);
 }
 
-static void add_holder(struct metrics *m, const struct divvy_facts *f, const struct instance *i)
+static void add_holder(struct metrics *m, const struct metrics_input *f, const struct instance *i)
 {
     AUTO(text) struct text labels = TEXT_INIT;
     AUTO(names)
@@ -299,8 +301,9 @@ static void add_holder(struct metrics *m, const struct divvy_facts *f, const str
     for (size_t k = 1; !i->count && k < parts_in(i); k++) /* those who share the card */
         add_names(&n, f, &part_at(i, k)->holder);
     if (i->count) {
-        const struct card *c = &i->card->card;
-        const struct profile *p = board_profile_by_id(&c->board, c->slices[i->first].profile_id);
+        const struct gpu *c = &i->gpu->gpu;
+        const struct profile *p =
+            gpu_model_profile_by_id(&c->gpu_model, c->slices[i->first].profile_id);
         metrics_label(&labels, "profile", p ? p->name : "unknown");
     }
     add_slurm_jobs(&n, f, i);
@@ -315,7 +318,7 @@ static void add_holder(struct metrics *m, const struct divvy_facts *f, const str
     metrics_row(m, labels.buf, 1);
 }
 
-static void add_idle(struct metrics *m, const struct divvy_facts *f, const struct instance *i)
+static void add_idle(struct metrics *m, const struct metrics_input *f, const struct instance *i)
 {
     int64_t since = 0;
     bool busy = false;
@@ -336,21 +339,22 @@ static void add_idle(struct metrics *m, const struct divvy_facts *f, const struc
 
 /* ---- programs that nobody started with Divvy ---- */
 
-static bool is_on(const struct metrics_stranger *s, const struct instance *i)
+static bool is_on(const struct metrics_unmanaged *s, const struct instance *i)
 {
-    const struct card *c = &i->card->card;
-    if (strcmp(s->part->card_uuid, c->uuid) != 0)
+    const struct gpu *c = &i->gpu->gpu;
+    if (strcmp(s->part->gpu_uuid, c->uuid) != 0)
         return false;
-    return i->count ? s->part->kind == PART_SLICE && s->part->gi == c->slices[i->first].gi
-                    : s->part->kind == PART_CARD;
+    return i->count ? s->part->kind == ALLOCATION_SLICE && s->part->gi == c->slices[i->first].gi
+                    : s->part->kind == ALLOCATION_GPU;
 }
 
-static void add_strangers(struct metrics *m, const struct divvy_facts *f, const struct instance *i)
+static void add_unmanaged(struct metrics *m, const struct metrics_input *f,
+                          const struct instance *i)
 {
     int64_t longest_us = -1;
     AUTO(text) struct text labels = TEXT_INIT, users = TEXT_INIT;
-    for (size_t k = 0; k < f->stranger_count; k++) {
-        const struct metrics_stranger *s = &f->strangers[k];
+    for (size_t k = 0; k < f->unmanaged_count; k++) {
+        const struct metrics_unmanaged *s = &f->unmanaged[k];
         int64_t us = f->now.boot_us - s->since_boot_us;
         if (!is_on(s, i))
             continue;
@@ -369,11 +373,11 @@ static void add_strangers(struct metrics *m, const struct divvy_facts *f, const 
 
 /* ---- all of it ---- */
 
-void cards_metrics(struct metrics *m, const struct divvy_facts *f)
+void gpu_metrics(struct metrics *m, const struct metrics_input *f)
 {
     if (!f->inventory)
         return;
-    add_cards(m, f->inventory);
+    add_gpus(m, f->inventory);
     add_closed(m, f->inventory);
     add_undecided(m, f->inventory);
     add_slurm_sync(m, f);
@@ -384,7 +388,7 @@ void cards_metrics(struct metrics *m, const struct divvy_facts *f)
     each_instance(m, f, add_health);
     metrics_family(m, "divvy_stranger_seconds", METRICS_GAUGE,
                    "For how long a program that is not a Divvy job has been on it.");
-    each_instance(m, f, add_strangers);
+    each_instance(m, f, add_unmanaged);
     metrics_family(m, "divvy_holder_info", METRICS_GAUGE,
                    "Who has each card and slice. To be joined on UUID and GPU_I_ID.");
     each_instance(m, f, add_holder);

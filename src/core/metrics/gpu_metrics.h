@@ -7,10 +7,10 @@
 #include "core/metrics/daemon_metrics.h"
 #include "core/metrics/prometheus.h"
 
-void cards_metrics(struct metrics *m, const struct divvy_facts *f);
+void gpu_metrics(struct metrics *m, const struct metrics_input *f);
 
 /* The Slurm job of the card's n-th process, if that runs on GPU instance `gi`; else 0. */
-uint32_t cards_slurm_job(const struct inventory_card *c, size_t n, uint32_t gi,
-                         metrics_slurm_job_fn fn, void *arg);
+uint32_t gpu_process_slurm_job(const struct inventory_gpu *c, size_t n, uint32_t gi,
+                               metrics_slurm_job_fn fn, void *arg);
 
 #endif

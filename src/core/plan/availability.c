@@ -6,7 +6,7 @@
 #include "core/plan/gpu_types.h"
 #include "core/plan/release_times.h"
 
-void outlook_done(struct outlook *o)
+void availability_done(struct availability *o)
 {
     free(o->rows);
 }
@@ -14,101 +14,104 @@ void outlook_done(struct outlook *o)
 /* ---- one card ---- */
 
 /* Idle ones that stay as they are, and count as taken for all others. */
-static uint32_t stay_idle(const struct stock_card *c, const struct profile *p)
+static uint32_t stay_idle(const struct search_gpu *c, const struct profile *p)
 {
     uint32_t n = 0;
     for (size_t i = 0; i < c->piece_count; i++) {
-        const struct stock_piece *piece = &c->pieces[i];
-        bool whole = piece->count == 1 && c->from->card.slices[piece->first].full;
-        n += piece->state == PIECE_IDLE && piece->profile == p && whole &&
-             (piece->kept || c->no_cuts) && !(c->kept_units & occupancy_mask(p, piece->start));
+        const struct search_instance *piece = &c->pieces[i];
+        bool whole = piece->count == 1 && c->from->gpu.slices[piece->first].full;
+        n += piece->state == SEARCH_INSTANCE_IDLE && piece->profile == p && whole &&
+             (piece->kept || c->reconfig_paused) &&
+             !(c->reserved_units & occupancy_mask(p, piece->start));
     }
     return n;
 }
 
 /* All placements of a profile are of one size, so taking the first that fit is best. */
-static uint32_t to_be_made(const struct stock_card *c, const struct profile *p)
+static uint32_t to_be_made(const struct search_gpu *c, const struct profile *p)
 {
     struct occupancy o = c->busy;
     uint32_t n = 0;
-    if (c->no_cuts || (!c->mig && !c->may_turn))
+    if (c->reconfig_paused || (!c->mig && !c->may_turn))
         return 0;
     for (uint32_t i = 0; i < p->start_count; i++)
-        if (occupancy_fits(&o, c->board, p, p->starts[i])) {
-            occupancy_add(&o, c->board, p, p->starts[i]);
+        if (occupancy_fits(&o, c->gpu_model, p, p->starts[i])) {
+            occupancy_add(&o, c->gpu_model, p, p->starts[i]);
             n++;
         }
     return n;
 }
 
-uint32_t outlook_free(const struct stock_card *c, const struct profile *p)
+uint32_t availability_count_free(const struct search_gpu *c, const struct profile *p)
 {
     if (c->closed || c->held)
         return 0;
     if (!p)
-        return c->free && !c->no_whole && stock_card_gives_whole(c) && (!c->mig || c->may_turn);
-    return stock_card_gives_slices(c) && !c->no_slices ? stay_idle(c, p) + to_be_made(c, p) : 0;
+        return c->free && !c->no_whole && search_gpu_offers_whole(c) && (!c->mig || c->may_turn);
+    return search_gpu_offers_slices(c) && !c->no_slices ? stay_idle(c, p) + to_be_made(c, p) : 0;
 }
 
 /* ---- all cards ---- */
 
-static bool has_kind(const struct outlook *o, const struct board *b, const struct profile *p)
+static bool has_kind(const struct availability *o, const struct gpu_model *b,
+                     const struct profile *p)
 {
     for (size_t i = 0; i < o->count; i++)
-        if (kind_same(o->rows[i].board, b) &&
+        if (gpu_types_equal(o->rows[i].gpu_model, b) &&
             (p ? o->rows[i].profile && o->rows[i].profile->id == p->id : !o->rows[i].profile))
             return true;
     return false;
 }
 
-static void add_row(struct outlook *o, const struct board *b, const struct profile *p)
+static void add_row(struct availability *o, const struct gpu_model *b, const struct profile *p)
 {
     if (has_kind(o, b, p))
         return;
     ARRAY_ROOM(o->rows, o->alloc, o->count + 1);
     o->rows[o->count++] =
-        (struct outlook_row){ .board = b, .profile = p, .next_boot_us = INT64_MAX };
+        (struct availability_row){ .gpu_model = b, .profile = p, .next_boot_us = INT64_MAX };
 }
 
-static void list_rows(struct outlook *o, const struct inventory *inv)
+static void list_rows(struct availability *o, const struct inventory *inv)
 {
-    for (size_t i = 0; i < inv->card_count; i++) {
-        const struct inventory_card *from = &inv->cards[i];
-        const struct board *b = &from->card.board;
-        const struct stock_card c = { .from = from, .board = b };
+    for (size_t i = 0; i < inv->gpu_count; i++) {
+        const struct inventory_gpu *from = &inv->gpus[i];
+        const struct gpu_model *b = &from->gpu.gpu_model;
+        const struct search_gpu c = { .from = from, .gpu_model = b };
         if (from->pool != POOL_QUEUE)
             continue;
-        if (stock_card_gives_whole(&c))
+        if (search_gpu_offers_whole(&c))
             add_row(o, b, NULL);
-        for (uint32_t k = 0; stock_card_gives_slices(&c) && k < b->profile_count; k++)
+        for (uint32_t k = 0; search_gpu_offers_slices(&c) && k < b->profile_count; k++)
             add_row(o, b, &b->profiles[k]);
     }
 }
 
 /* The same profile on another card of that kind, whose driver may list them in another order. */
-static const struct profile *same_profile(const struct stock_card *c, const struct profile *p)
+static const struct profile *same_profile(const struct search_gpu *c, const struct profile *p)
 {
-    return board_profile_by_id(c->board, p->id);
+    return gpu_model_profile_by_id(c->gpu_model, p->id);
 }
 
-static uint32_t free_of(const struct stock *s, const struct outlook_row *r, bool one_is_enough)
+static uint32_t free_of(const struct search_space *s, const struct availability_row *r,
+                        bool one_is_enough)
 {
     uint32_t n = 0;
-    for (size_t i = 0; i < s->card_count && !(n && one_is_enough); i++) {
-        const struct stock_card *c = &s->cards[i];
+    for (size_t i = 0; i < s->gpu_count && !(n && one_is_enough); i++) {
+        const struct search_gpu *c = &s->gpus[i];
         const struct profile *p = r->profile ? same_profile(c, r->profile) : NULL;
-        if (kind_same(c->board, r->board) && (p || !r->profile))
-            n += outlook_free(c, p);
+        if (gpu_types_equal(c->gpu_model, r->gpu_model) && (p || !r->profile))
+            n += availability_count_free(c, p);
     }
     return n;
 }
 
 /* True: a row is still without a moment. `first`: whoever is there is there, past his limit or not. */
-static bool look_at(struct outlook *o, const struct stock *s, int64_t at_us, bool first)
+static bool look_at(struct availability *o, const struct search_space *s, int64_t at_us, bool first)
 {
     bool open = false;
     for (size_t i = 0; i < o->count; i++) {
-        struct outlook_row *r = &o->rows[i];
+        struct availability_row *r = &o->rows[i];
         if (r->next_boot_us != INT64_MAX)
             continue;
         uint32_t n = free_of(s, r, !first);
@@ -128,10 +131,11 @@ static int by_time(const void *a, const void *b)
     return x < y ? -1 : x > y;
 }
 
-static struct moments all_moments(const struct inventory *inv, const struct place_rules *rules,
-                                  struct now now, const struct place_ahead *a)
+static struct release_times all_moments(const struct inventory *inv,
+                                        const struct place_rules *rules, struct now now,
+                                        const struct place_lookahead *a)
 {
-    struct moments m = moments_list(inv, rules ? rules->bans : NULL, now);
+    struct release_times m = release_times_list(inv, rules ? rules->bans : NULL, now);
     ARRAY_ROOM(m.list, m.alloc, m.count + a->also_count);
     for (size_t i = 0; i < a->also_count; i++)
         if (a->also[i] > now.boot_us)
@@ -140,11 +144,12 @@ static struct moments all_moments(const struct inventory *inv, const struct plac
     return m;
 }
 
-struct outlook outlook_of(const struct inventory *inv, const struct place_rules *rules,
-                          struct now now, const struct place_ahead *a)
+struct availability availability_compute(const struct inventory *inv,
+                                         const struct place_rules *rules, struct now now,
+                                         const struct place_lookahead *a)
 {
-    struct outlook o = { .rows = NULL };
-    AUTO(moments) struct moments m = all_moments(inv, rules, now, a);
+    struct availability o = { .rows = NULL };
+    AUTO(release_times) struct release_times m = all_moments(inv, rules, now, a);
     list_rows(&o, inv);
     bool open = o.count > 0;
     for (size_t i = 0; open && i <= m.count; i++) {
@@ -153,8 +158,9 @@ struct outlook outlook_of(const struct inventory *inv, const struct place_rules 
         if (i > 1 && at_us == m.list[i - 2])
             continue;
         then.kept = a->kept ? a->kept(a->arg, at_us) : NULL;
-        AUTO(stock) struct stock s = STOCK_INIT;
-        stock_init(&s, inv, &then, (struct stock_view){ .at_boot_us = i ? at_us : INT64_MIN });
+        AUTO(search_space) struct search_space s = SEARCH_SPACE_INIT;
+        search_space_init(&s, inv, &then,
+                          (struct search_view){ .at_boot_us = i ? at_us : INT64_MIN });
         open = look_at(&o, &s, at_us, i == 0);
     }
     return o;

@@ -11,21 +11,21 @@ struct look {
     const struct inventory *inv;
     const struct request *request;
     struct place_rules rules;
-    const struct place_ahead *ahead;
+    const struct place_lookahead *ahead;
 };
 
 /* NULL for `ret`: only whether it fits. */
-static bool fits_at(const struct look *l, int64_t at_us, bool beside_others, struct place *ret)
+static bool fits_at(const struct look *l, int64_t at_us, bool beside_others, struct placement *ret)
 {
     struct place_rules rules = l->rules;
     struct plan plan;
-    AUTO(stock) struct stock s = STOCK_INIT;
+    AUTO(search_space) struct search_space s = SEARCH_SPACE_INIT;
     rules.kept = beside_others ? l->ahead->kept(l->ahead->arg, at_us) : NULL;
-    stock_init(&s, l->inv, &rules, (struct stock_view){ .at_boot_us = at_us });
-    if (search_take(&s, l->request) != search_wanted(l->request))
+    search_space_init(&s, l->inv, &rules, (struct search_view){ .at_boot_us = at_us });
+    if (search_take(&s, l->request) != search_task_count(l->request))
         return false;
     if (ret) {
-        stock_write(&s, ret, &plan);
+        search_space_result(&s, ret, &plan);
         plan_done(&plan); /* by then there will be other steps */
     }
     return true;
@@ -39,7 +39,7 @@ static int by_time(const void *a, const void *b)
 }
 
 /* Those of use, ascending, each once. */
-static void all_moments(struct moments *m, const struct place_ahead *a, struct now now)
+static void all_moments(struct release_times *m, const struct place_lookahead *a, struct now now)
 {
     size_t n = 0;
     ARRAY_ROOM(m->list, m->alloc, m->count + a->also_count);
@@ -54,7 +54,7 @@ static void all_moments(struct moments *m, const struct place_ahead *a, struct n
 }
 
 /* The first at which it would fit without the others; m->count: at none. What fits stays so. */
-static size_t first_alone(const struct look *l, const struct moments *m)
+static size_t first_alone(const struct look *l, const struct release_times *m)
 {
     size_t low = 0, high = m->count;
     if (!m->count || !fits_at(l, m->list[m->count - 1], false, NULL))
@@ -71,28 +71,29 @@ static size_t first_alone(const struct look *l, const struct moments *m)
     return low;
 }
 
-static bool room_at(const struct place_ahead *a, int64_t at_us, const struct place *p)
+static bool room_at(const struct place_lookahead *a, int64_t at_us, const struct placement *p)
 {
     return !a->room || a->room(a->arg, at_us, p);
 }
 
 /* Beside the others, and with room for it besides. */
-static bool goes_at(const struct look *l, int64_t at_us, struct place *ret)
+static bool goes_at(const struct look *l, int64_t at_us, struct placement *ret)
 {
     if (!room_at(l->ahead, at_us, NULL) || !fits_at(l, at_us, true, ret))
         return false;
     if (room_at(l->ahead, at_us, ret))
         return true;
-    place_done(ret);
+    placement_done(ret);
     return false;
 }
 
 bool place_earliest(const struct inventory *inv, const struct request *r,
-                    const struct place_rules *rules, struct now now, const struct place_ahead *a,
-                    struct place *ret_place, int64_t *ret_when_boot_us)
+                    const struct place_rules *rules, struct now now,
+                    const struct place_lookahead *a, struct placement *ret_place,
+                    int64_t *ret_when_boot_us)
 {
     struct look l = { .inv = inv, .request = r, .rules = *rules, .ahead = a };
-    AUTO(moments) struct moments m = moments_list(inv, rules->bans, now);
+    AUTO(release_times) struct release_times m = release_times_list(inv, rules->bans, now);
     all_moments(&m, a, now);
     for (size_t i = first_alone(&l, &m); i < m.count; i++)
         if (goes_at(&l, m.list[i], ret_place)) {

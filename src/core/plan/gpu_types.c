@@ -4,55 +4,55 @@
 
 #include "core/gpu/gpu_model_match.h"
 
-bool kind_same(const struct board *a, const struct board *b)
+bool gpu_types_equal(const struct gpu_model *a, const struct gpu_model *b)
 {
     return a == b || strcmp(a->name, b->name) == 0;
 }
 
-void kinds_name(struct stock *s, const struct request *r)
+void gpu_types_filter_requested(struct search_space *s, const struct request *r)
 {
-    for (size_t i = 0; r->card[0] && i < s->card_count; i++)
-        s->cards[i].left_out |= !board_means(s->cards[i].board, r->card);
+    for (size_t i = 0; r->gpu[0] && i < s->gpu_count; i++)
+        s->gpus[i].left_out |= !gpu_model_matches(s->gpus[i].gpu_model, r->gpu);
 }
 
-void kinds_keep(struct stock *s, const struct board *kind)
+void gpu_types_keep_only(struct search_space *s, const struct gpu_model *kind)
 {
-    for (size_t i = 0; i < s->card_count; i++)
-        if (!kind_same(s->cards[i].board, kind))
-            s->cards[i].left_out = true;
+    for (size_t i = 0; i < s->gpu_count; i++)
+        if (!gpu_types_equal(s->gpus[i].gpu_model, kind))
+            s->gpus[i].left_out = true;
 }
 
-void kinds_drop(struct stock *s, const struct board *kind)
+void gpu_types_exclude(struct search_space *s, const struct gpu_model *kind)
 {
-    for (size_t i = 0; i < s->card_count; i++)
-        if (kind_same(s->cards[i].board, kind))
-            s->cards[i].left_out = true;
+    for (size_t i = 0; i < s->gpu_count; i++)
+        if (gpu_types_equal(s->gpus[i].gpu_model, kind))
+            s->gpus[i].left_out = true;
 }
 
-static bool is_open(const struct stock_card *c)
+static bool is_open(const struct search_gpu *c)
 {
     return !c->closed && !c->left_out;
 }
 
-bool kinds_are_several(const struct stock *s)
+bool gpu_types_several_eligible(const struct search_space *s)
 {
-    const struct board *first = NULL;
-    for (size_t i = 0; i < s->card_count; i++) {
-        if (!is_open(&s->cards[i]))
+    const struct gpu_model *first = NULL;
+    for (size_t i = 0; i < s->gpu_count; i++) {
+        if (!is_open(&s->gpus[i]))
             continue;
-        if (first && !kind_same(first, s->cards[i].board))
+        if (first && !gpu_types_equal(first, s->gpus[i].gpu_model))
             return true;
-        first = s->cards[i].board;
+        first = s->gpus[i].gpu_model;
     }
     return false;
 }
 
-bool kinds_installed_differ(const struct inventory *inv, const struct request *r)
+bool gpu_types_several_installed(const struct inventory *inv, const struct request *r)
 {
-    const struct board *first = NULL;
-    for (size_t i = 0; i < inv->card_count; i++) {
-        const struct board *b = &inv->cards[i].card.board;
-        if ((first && kind_same(first, b)) || !board_means(b, r->card))
+    const struct gpu_model *first = NULL;
+    for (size_t i = 0; i < inv->gpu_count; i++) {
+        const struct gpu_model *b = &inv->gpus[i].gpu.gpu_model;
+        if ((first && gpu_types_equal(first, b)) || !gpu_model_matches(b, r->gpu))
             continue;
         if (first)
             return true;

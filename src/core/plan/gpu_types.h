@@ -1,5 +1,5 @@
 /*
- * gpu_types.h - inside plan/: a job gets GPUs of one model where possible (see search_mixes).
+ * gpu_types.h - inside plan/: a job gets GPUs of one model where possible (see search_mixes_models).
  *
  * Programs split their work evenly over what they get, and a card that is
  * slower or smaller than the others holds all of them up. So one kind (the same
@@ -11,17 +11,17 @@
 
 #include "core/plan/search_space.h"
 
-bool kind_same(const struct board *a, const struct board *b);
+bool gpu_types_equal(const struct gpu_model *a, const struct gpu_model *b);
 
 /* Leaves out the cards that the request does not name. */
-void kinds_name(struct stock *s, const struct request *r);
+void gpu_types_filter_requested(struct search_space *s, const struct request *r);
 /* Leaves out all kinds but this one, or this one. */
-void kinds_keep(struct stock *s, const struct board *kind);
-void kinds_drop(struct stock *s, const struct board *kind);
+void gpu_types_keep_only(struct search_space *s, const struct gpu_model *kind);
+void gpu_types_exclude(struct search_space *s, const struct gpu_model *kind);
 
 /* Are cards of more than one kind open to the question? */
-bool kinds_are_several(const struct stock *s);
+bool gpu_types_several_eligible(const struct search_space *s);
 /* True if the request matches installed GPUs of more than one model, free or not. */
-bool kinds_installed_differ(const struct inventory *inv, const struct request *r);
+bool gpu_types_several_installed(const struct inventory *inv, const struct request *r);
 
 #endif

@@ -16,12 +16,12 @@ static const char *const verdict_words[] = {
 };
 static const char *const fate_words[] = { "keep", "destroy", "create", "move away", "move here" };
 
-const char *layout_verdict_word(enum layout_verdict v)
+const char *layout_verdict_name(enum layout_verdict v)
 {
     return verdict_words[v];
 }
 
-const char *layout_fate_word(enum layout_fate f)
+const char *layout_action_name(enum layout_action f)
 {
     return fate_words[f];
 }
@@ -35,10 +35,10 @@ void layout_change_done(struct layout_change *ch)
 
 /* One card on its way to an answer. */
 struct planning {
-    const struct inventory_card *from;
-    const struct card *card;
-    const struct board *board;
-    const struct layout_wish *wish;
+    const struct inventory_gpu *from;
+    const struct gpu *gpu;
+    const struct gpu_model *gpu_model;
+    const struct layout_rule *wish;
     struct solve_gi have[SOLVE_MAX];
     size_t have_count;
     struct wanted want;
@@ -49,7 +49,7 @@ struct planning {
 static void refuse(struct planning *p, enum layout_verdict v, enum reason_code code,
                    const char *name, const char *text)
 {
-    struct clause c = { .code = code };
+    struct reason_clause c = { .code = code };
     text_fit(c.name, sizeof c.name, name);
     text_fit(c.text, sizeof c.text, text);
     p->ret->verdict = v;
@@ -58,22 +58,22 @@ static void refuse(struct planning *p, enum layout_verdict v, enum reason_code c
 
 /* ---- what is there ---- */
 
-static bool in_use(const struct inventory_card *c, size_t slice)
+static bool in_use(const struct inventory_gpu *c, size_t slice)
 {
     return c->slices[slice].holder.kind != HOLDER_NOBODY;
 }
 
 static void add_have(struct planning *p, size_t slice)
 {
-    assert(p->card->slices);
-    const struct slice *s = &p->card->slices[slice];
+    assert(p->gpu->slices);
+    const struct slice *s = &p->gpu->slices[slice];
     struct solve_gi *gi = p->have_count ? &p->have[p->have_count - 1] : NULL;
-    const struct slice *last = gi ? &p->card->slices[gi->index] : s;
+    const struct slice *last = gi ? &p->gpu->slices[gi->index] : s;
     if (!gi || last->gi != s->gi || last->start != s->start) {
         if (p->have_count == SOLVE_MAX)
             return; /* no card has as many */
         gi = &p->have[p->have_count++];
-        *gi = (struct solve_gi){ .profile = board_profile_by_id(p->board, s->profile_id),
+        *gi = (struct solve_gi){ .profile = gpu_model_profile_by_id(p->gpu_model, s->profile_id),
                                  .start = s->start,
                                  .units = s->units,
                                  .index = slice };
@@ -92,7 +92,7 @@ static void add_have(struct planning *p, size_t slice)
 
 static void add_user(struct planning *p, const char *where, const struct holder *h)
 {
-    struct clause c = { .code = REASON_PART_USED, .holder = *h };
+    struct reason_clause c = { .code = REASON_ALLOCATION_USED, .holder = *h };
     text_fit(c.text, sizeof c.text, where);
     reason_add(&p->ret->refusal, &c);
 }
@@ -100,22 +100,22 @@ static void add_user(struct planning *p, const char *where, const struct holder 
 static void add_blocker(struct planning *p, size_t slice)
 {
     AUTO(text) struct text where = TEXT_INIT;
-    address_add(&where, p->card, &p->card->slices[slice]);
+    address_add_text(&where, p->gpu, &p->gpu->slices[slice]);
     add_user(p, where.buf, &p->from->slices[slice].holder);
 }
 
 /* Everybody on the card is in the way of a change of its mode. False: nobody is there. */
 static bool refuse_turn(struct planning *p, enum reason_code code)
 {
-    auto_free char *card = text_fmt("gpu%u", p->card->ordinal);
-    if (inventory_card_free(p->from))
+    auto_free char *gpu = text_fmt("gpu%u", p->gpu->ordinal);
+    if (inventory_gpu_free(p->from))
         return false;
     refuse(p, LAYOUT_BUSY, code, "", "");
     if (p->from->holder.kind != HOLDER_NOBODY)
-        add_user(p, card, &p->from->holder);
+        add_user(p, gpu, &p->from->holder);
     for (size_t i = 0; i < p->from->share_count; i++)
-        add_user(p, card, &p->from->shares[i].holder);
-    for (size_t i = 0; i < p->card->slice_count; i++)
+        add_user(p, gpu, &p->from->shares[i].holder);
+    for (size_t i = 0; i < p->gpu->slice_count; i++)
         if (in_use(p->from, i))
             add_blocker(p, i);
     return true;
@@ -123,17 +123,18 @@ static bool refuse_turn(struct planning *p, enum reason_code code)
 
 /* ---- steps and lines ---- */
 
-static struct layout_line *add_line(struct planning *p, enum layout_fate fate, size_t slice)
+static struct layout_slice_change *add_line(struct planning *p, enum layout_action fate,
+                                            size_t slice)
 {
     struct layout_change *r = p->ret;
     ARRAY_ROOM(r->lines, r->line_alloc, r->line_count + 1);
-    struct layout_line *l = &r->lines[r->line_count++];
-    *l = (struct layout_line){ .fate = fate, .slice = slice, .ci_start = LAYOUT_ANYWHERE };
+    struct layout_slice_change *l = &r->lines[r->line_count++];
+    *l = (struct layout_slice_change){ .fate = fate, .slice = slice, .ci_start = LAYOUT_ANYWHERE };
     if (slice == SIZE_MAX)
         return l;
-    const struct slice *s = &p->card->slices[slice];
+    const struct slice *s = &p->gpu->slices[slice];
     AUTO(text) struct text name = TEXT_INIT;
-    slice_add_profile(&name, p->card, s);
+    slice_add_profile(&name, p->gpu, s);
     (void)snprintf(l->profile, sizeof l->profile, "%s", name.buf);
     l->start = s->start;
     l->ci_start = s->ci == NOT_AN_INSTANCE || s->full ? LAYOUT_ANYWHERE : s->ci_start;
@@ -141,10 +142,10 @@ static struct layout_line *add_line(struct planning *p, enum layout_fate fate, s
     return l;
 }
 
-static struct step *add_step(struct planning *p, enum step_kind kind, const struct profile *profile,
-                             uint32_t start)
+static struct mig_step *add_step(struct planning *p, enum mig_step_kind kind,
+                                 const struct profile *profile, uint32_t start)
 {
-    struct step *s = plan_add(&p->ret->steps, kind, p->card);
+    struct mig_step *s = plan_add(&p->ret->steps, kind, p->gpu);
     s->profile_id = profile->id;
     memcpy(s->profile, profile->name, sizeof s->profile);
     s->start = start;
@@ -154,8 +155,8 @@ static struct step *add_step(struct planning *p, enum step_kind kind, const stru
 
 static void destroy_ci(struct planning *p, const struct solve_gi *gi, size_t slice)
 {
-    const struct slice *s = &p->card->slices[slice];
-    struct step *step = add_step(p, STEP_CI_DESTROY, gi->profile, gi->start);
+    const struct slice *s = &p->gpu->slices[slice];
+    struct mig_step *step = add_step(p, STEP_CI_DESTROY, gi->profile, gi->start);
     step->gi = s->gi;
     step->ci = s->ci;
     step->ci_profile_id = s->ci_profile_id;
@@ -168,10 +169,10 @@ static void destroy_gi(struct planning *p, const struct solve_gi *gi)
 {
     for (uint32_t i = 0; i < gi->ci_count; i++)
         destroy_ci(p, gi, gi->cis[i].index);
-    add_step(p, STEP_GI_DESTROY, gi->profile, gi->start)->gi = p->card->slices[gi->index].gi;
+    add_step(p, STEP_GI_DESTROY, gi->profile, gi->start)->gi = p->gpu->slices[gi->index].gi;
 }
 
-static void gi_lines(struct planning *p, const struct solve_gi *gi, enum layout_fate fate)
+static void gi_lines(struct planning *p, const struct solve_gi *gi, enum layout_action fate)
 {
     for (uint32_t i = 0; i < gi->ci_count; i++)
         (void)add_line(p, fate, gi->cis[i].index);
@@ -180,17 +181,17 @@ static void gi_lines(struct planning *p, const struct solve_gi *gi, enum layout_
 }
 
 static void create_ci(struct planning *p, const struct solve_gi *gi, uint32_t start, uint32_t ci,
-                      uint32_t ci_start, enum layout_fate fate, uint32_t gi_id)
+                      uint32_t ci_start, enum layout_action fate, uint32_t gi_id)
 {
     const struct solve_ci *want = &gi->cis[ci];
     bool part = want->slices < gi->profile->slices;
     const struct ci_profile *kind = part ? profile_ci_by_id(gi->profile, want->id) : NULL;
-    struct step *s = add_step(p, STEP_CI_CREATE, gi->profile, start);
+    struct mig_step *s = add_step(p, STEP_CI_CREATE, gi->profile, start);
     s->gi = gi_id;
     s->ci_profile_id = want->id;
     s->ci_slices = want->slices;
     s->ci_start = ci_start;
-    struct layout_line *l = add_line(p, fate, SIZE_MAX);
+    struct layout_slice_change *l = add_line(p, fate, SIZE_MAX);
     AUTO(text) struct text name = TEXT_INIT;
     if (part && !kind)
         text_addf(&name, "%uc.", want->slices);
@@ -204,29 +205,29 @@ static void create_ci(struct planning *p, const struct solve_gi *gi, uint32_t st
 /* What is in the way of nothing stays; inside what stays compute instances may change. */
 static void destroy_all(struct planning *p)
 {
-    int away[BOARD_PROFILES_MAX] = { 0 };
+    int away[GPU_MODEL_PROFILES_MAX] = { 0 };
     for (size_t w = 0; w < p->want.count; w++)
-        away[p->want.gis[w].profile - p->board->profiles]++;
+        away[p->want.gis[w].profile - p->gpu_model->profiles]++;
     for (size_t h = 0; h < p->have_count; h++)
         if (p->have[h].profile && p->found.kept[h] != SOLVE_MAX)
-            away[p->have[h].profile - p->board->profiles]--;
+            away[p->have[h].profile - p->gpu_model->profiles]--;
     for (size_t h = 0; h < p->have_count; h++) {
         const struct solve_gi *gi = &p->have[h];
         if (!gi->profile) {
-            gi_lines(p, gi, FATE_KEEP);
+            gi_lines(p, gi, LAYOUT_ACTION_KEEP);
             continue;
         }
         if (p->found.kept[h] == SOLVE_MAX) {
-            bool moves = away[gi->profile - p->board->profiles]-- > 0;
+            bool moves = away[gi->profile - p->gpu_model->profiles]-- > 0;
             destroy_gi(p, gi);
-            gi_lines(p, gi, moves ? FATE_MOVE_AWAY : FATE_DESTROY);
+            gi_lines(p, gi, moves ? LAYOUT_ACTION_MOVE_AWAY : LAYOUT_ACTION_DESTROY);
             continue;
         }
         for (uint32_t i = 0; i < gi->ci_count; i++) {
             bool kept = p->found.ci_kept[h][i] != SOLVE_CIS;
             if (!kept)
                 destroy_ci(p, gi, gi->cis[i].index);
-            (void)add_line(p, kept ? FATE_KEEP : FATE_DESTROY, gi->cis[i].index);
+            (void)add_line(p, kept ? LAYOUT_ACTION_KEEP : LAYOUT_ACTION_DESTROY, gi->cis[i].index);
             p->ret->kept += kept;
         }
     }
@@ -254,7 +255,8 @@ static uint32_t moved_away(const struct planning *p, const struct profile *profi
     uint32_t n = 0;
     for (size_t h = 0; h < p->have_count; h++)
         for (size_t i = 0; i < p->ret->line_count; i++)
-            n += p->have[h].profile == profile && p->ret->lines[i].fate == FATE_MOVE_AWAY &&
+            n += p->have[h].profile == profile &&
+                 p->ret->lines[i].fate == LAYOUT_ACTION_MOVE_AWAY &&
                  p->ret->lines[i].slice == p->have[h].index;
     return n;
 }
@@ -264,14 +266,14 @@ static void create_gi(struct planning *p, size_t want, uint32_t *left_to_move)
     const struct solve_gi *gi = &p->want.gis[want];
     uint32_t start = p->found.starts[want];
     size_t have = have_of(p, want);
-    uint32_t *left = &left_to_move[gi->profile - p->board->profiles];
-    enum layout_fate fate = FATE_CREATE;
+    uint32_t *left = &left_to_move[gi->profile - p->gpu_model->profiles];
+    enum layout_action fate = LAYOUT_ACTION_CREATE;
     if (have == SOLVE_MAX) {
-        fate = *left > 0 ? FATE_MOVE_HERE : FATE_CREATE;
+        fate = *left > 0 ? LAYOUT_ACTION_MOVE_HERE : LAYOUT_ACTION_CREATE;
         *left -= *left > 0;
         (void)add_step(p, STEP_GI_CREATE, gi->profile, start);
     }
-    uint32_t id = have == SOLVE_MAX ? NOT_AN_INSTANCE : p->card->slices[p->have[have].index].gi;
+    uint32_t id = have == SOLVE_MAX ? NOT_AN_INSTANCE : p->gpu->slices[p->have[have].index].gi;
     for (uint32_t i = 0; i < gi->ci_count; i++)
         if (!ci_there(p, have, i))
             create_ci(p, gi, start, i, p->found.ci_starts[want][i], fate, id);
@@ -279,10 +281,10 @@ static void create_gi(struct planning *p, size_t want, uint32_t *left_to_move)
 
 static void create_all(struct planning *p)
 {
-    uint32_t left[BOARD_PROFILES_MAX];
-    for (uint32_t i = 0; i < p->board->profile_count; i++)
-        left[i] = moved_away(p, &p->board->profiles[i]);
-    for (uint32_t at = 0; at < BOARD_UNITS_MAX; at++)
+    uint32_t left[GPU_MODEL_PROFILES_MAX];
+    for (uint32_t i = 0; i < p->gpu_model->profile_count; i++)
+        left[i] = moved_away(p, &p->gpu_model->profiles[i]);
+    for (uint32_t at = 0; at < GPU_MODEL_UNITS_MAX; at++)
         for (size_t w = 0; w < p->want.count; w++)
             if (p->found.starts[w] == at)
                 create_gi(p, w, left);
@@ -290,7 +292,7 @@ static void create_all(struct planning *p)
 
 static int by_place(const void *a, const void *b)
 {
-    const struct layout_line *x = a, *y = b;
+    const struct layout_slice_change *x = a, *y = b;
     if (x->start != y->start)
         return x->start < y->start ? -1 : 1;
     uint32_t cx = x->ci_start == LAYOUT_ANYWHERE ? 0 : x->ci_start;
@@ -308,7 +310,8 @@ static void finish(struct planning *p)
     if (r->line_count)
         qsort(r->lines, r->line_count, sizeof *r->lines, by_place);
     for (size_t i = 0; i < r->line_count; i++)
-        r->destroyed += r->lines[i].fate == FATE_DESTROY || r->lines[i].fate == FATE_MOVE_AWAY;
+        r->destroyed += r->lines[i].fate == LAYOUT_ACTION_DESTROY ||
+                        r->lines[i].fate == LAYOUT_ACTION_MOVE_AWAY;
     r->moved = p->found.moved;
     r->verdict = r->steps.count ? LAYOUT_TO_DO : LAYOUT_AS_WANTED;
 }
@@ -317,15 +320,15 @@ static void finish(struct planning *p)
 static void offer_nearest(struct planning *p)
 {
     struct solve_result r;
-    uint32_t counts[BOARD_PROFILES_MAX] = { 0 };
+    uint32_t counts[GPU_MODEL_PROFILES_MAX] = { 0 };
     AUTO(text) struct text t = TEXT_INIT;
-    solve(p->board, p->want.gis, p->want.count, p->have, p->have_count, true, &r);
+    solve(p->gpu_model, p->want.gis, p->want.count, p->have, p->have_count, true, &r);
     if (!r.found || r.busy_lost || r.left_out == p->want.count)
         return;
     for (size_t w = 0; w < p->want.count; w++)
         if (r.starts[w] != SOLVE_ANYWHERE)
-            counts[p->want.gis[w].profile - p->board->profiles]++;
-    wanted_add_list(&t, p->board, counts);
+            counts[p->want.gis[w].profile - p->gpu_model->profiles]++;
+    wanted_instances_format(&t, p->gpu_model, counts);
     (void)snprintf(p->ret->nearest, sizeof p->ret->nearest, "%s", t.buf);
 }
 
@@ -335,7 +338,7 @@ static bool add_overlap(struct planning *p)
     for (size_t i = 0; i < p->want.count; i++)
         for (size_t k = 0; k < i; k++) {
             const struct solve_gi *a = &p->want.gis[k], *b = &p->want.gis[i];
-            struct clause c = { .code = REASON_OVERLAP };
+            struct reason_clause c = { .code = REASON_OVERLAP };
             if (a->start == SOLVE_ANYWHERE || b->start == SOLVE_ANYWHERE ||
                 a->start + a->units <= b->start || b->start + b->units <= a->start)
                 continue;
@@ -353,7 +356,8 @@ static bool add_unknown(struct planning *p)
     for (size_t h = 0; h < p->have_count; h++)
         if (!p->have[h].profile) {
             reason_add(&p->ret->refusal,
-                       &(struct clause){ .code = REASON_BESIDE, .asks = p->have[h].start });
+                       &(struct reason_clause){ .code = REASON_BESIDE_UNKNOWN_SLICE,
+                                                .asks = p->have[h].start });
             return true;
         }
     return false;
@@ -362,21 +366,22 @@ static bool add_unknown(struct planning *p)
 static void refuse_impossible(struct planning *p)
 {
     AUTO(text) struct text t = TEXT_INIT;
-    wanted_add_list(&t, p->board, p->want.asked);
-    refuse(p, LAYOUT_IMPOSSIBLE, REASON_CUT_NEVER, "", t.buf);
-    if (wanted_check_sums(p->board, &p->want, &p->ret->refusal) == 0 && !add_overlap(p) &&
-        !add_unknown(p))
-        reason_add(&p->ret->refusal, &(struct clause){ .code = REASON_ARRANGEMENT });
+    wanted_instances_format(&t, p->gpu_model, p->want.asked);
+    refuse(p, LAYOUT_IMPOSSIBLE, REASON_LAYOUT_IMPOSSIBLE, "", t.buf);
+    if (wanted_instances_check_totals(p->gpu_model, &p->want, &p->ret->refusal) == 0 &&
+        !add_overlap(p) && !add_unknown(p))
+        reason_add(&p->ret->refusal, &(struct reason_clause){ .code = REASON_ARRANGEMENT });
 }
 
 static bool sums_fit(const struct planning *p)
 {
-    return p->want.count < SOLVE_MAX && wanted_check_sums(p->board, &p->want, NULL) == 0;
+    return p->want.count < SOLVE_MAX &&
+           wanted_instances_check_totals(p->gpu_model, &p->want, NULL) == 0;
 }
 
 static void refuse_busy(struct planning *p)
 {
-    refuse(p, LAYOUT_BUSY, REASON_CUT_BUSY, "", "");
+    refuse(p, LAYOUT_BUSY, REASON_RECONFIG_BUSY, "", "");
     for (size_t h = 0; h < p->have_count; h++)
         for (uint32_t i = 0; i < p->have[h].ci_count; i++) {
             bool goes = p->found.kept[h] == SOLVE_MAX || p->found.ci_kept[h][i] == SOLVE_CIS;
@@ -388,28 +393,28 @@ static void refuse_busy(struct planning *p)
 
 static void turn_on(struct planning *p)
 {
-    bool on = p->card->mig_now && p->card->mig_pending;
+    bool on = p->gpu->mig_now && p->gpu->mig_pending;
     if (on)
         return;
     p->ret->turn = 1;
-    (void)plan_add(&p->ret->steps, STEP_MIG_ON, p->card);
-    if (!p->card->mig_now)
+    (void)plan_add(&p->ret->steps, STEP_MIG_ON, p->gpu);
+    if (!p->gpu->mig_now)
         (void)refuse_turn(p, REASON_MIG_ON_BUSY);
 }
 
 static void plan_slices(struct planning *p)
 {
-    bool on = p->card->mig_now;
-    for (size_t i = 0; on && i < p->card->slice_count; i++)
+    bool on = p->gpu->mig_now;
+    for (size_t i = 0; on && i < p->gpu->slice_count; i++)
         add_have(p, i);
-    int code = wanted_read(p->board, p->wish, &p->want, &p->ret->refusal);
+    int code = wanted_instances_resolve(p->gpu_model, p->wish, &p->want, &p->ret->refusal);
     (void)snprintf(p->ret->warning, sizeof p->ret->warning, "%s", p->want.warning);
     if (code < 0) {
         p->ret->verdict = LAYOUT_INVALID;
         return;
     }
     if (sums_fit(p))
-        solve(p->board, p->want.gis, p->want.count, p->have, p->have_count, false, &p->found);
+        solve(p->gpu_model, p->want.gis, p->want.count, p->have, p->have_count, false, &p->found);
     if (!p->found.found) {
         refuse_impossible(p);
         offer_nearest(p);
@@ -429,12 +434,12 @@ static void plan_slices(struct planning *p)
 
 static void plan_whole(struct planning *p)
 {
-    if (!p->card->mig_capable || (!p->card->mig_now && !p->card->mig_pending))
+    if (!p->gpu->mig_capable || (!p->gpu->mig_now && !p->gpu->mig_pending))
         return;
     p->ret->turn = 0;
-    if (p->card->mig_now && refuse_turn(p, REASON_MIG_OFF_BUSY))
+    if (p->gpu->mig_now && refuse_turn(p, REASON_MIG_OFF_BUSY))
         return;
-    for (size_t i = 0; p->card->mig_now && i < p->card->slice_count; i++)
+    for (size_t i = 0; p->gpu->mig_now && i < p->gpu->slice_count; i++)
         add_have(p, i);
     for (size_t h = 0; h < p->have_count; h++) {
         if (!p->have[h].profile) {
@@ -442,37 +447,37 @@ static void plan_whole(struct planning *p)
             return;
         }
         destroy_gi(p, &p->have[h]);
-        gi_lines(p, &p->have[h], FATE_DESTROY);
+        gi_lines(p, &p->have[h], LAYOUT_ACTION_DESTROY);
     }
-    (void)plan_add(&p->ret->steps, STEP_MIG_OFF, p->card);
+    (void)plan_add(&p->ret->steps, STEP_MIG_OFF, p->gpu);
     finish(p);
 }
 
 /* What is in the way of looking at all. */
-static bool refuse_card(struct planning *p, int mig)
+static bool refuse_gpu(struct planning *p, int mig)
 {
-    const struct card *c = p->card;
-    if (c->health == CARD_RESET_REQUIRED)
+    const struct gpu *c = p->gpu;
+    if (c->health == GPU_RESET_REQUIRED)
         refuse(p, LAYOUT_NEEDS_RESET, REASON_RESET_FIRST, "", c->trouble);
-    else if (c->health != CARD_OK)
-        refuse(p, LAYOUT_UNREACHABLE, REASON_CARD_ILL, card_health_word(c->health), c->trouble);
+    else if (c->health != GPU_OK)
+        refuse(p, LAYOUT_UNREACHABLE, REASON_GPU_UNHEALTHY, gpu_health_name(c->health), c->trouble);
     else if (mig == 1 && !c->mig_capable)
-        refuse(p, LAYOUT_INVALID, REASON_CARD_NO_MIG, "", board_short_name(&c->board));
-    else if (mig == 1 && c->mig_now && (c->slices_fixed || !(c->known & KNOW_SLICES)))
+        refuse(p, LAYOUT_INVALID, REASON_GPU_NO_MIG, "", gpu_model_short_name(&c->gpu_model));
+    else if (mig == 1 && c->mig_now && (c->slices_fixed || !(c->known & KNOWN_SLICES)))
         refuse(p, LAYOUT_UNREACHABLE, REASON_SLICES_HIDDEN, "", "");
     return p->ret->verdict != LAYOUT_AS_WANTED;
 }
 
-void layout_plan(const struct inventory_card *c, const struct layout_wish *w,
+void layout_plan(const struct inventory_gpu *c, const struct layout_rule *w,
                  struct layout_change *ret)
 {
     auto_free struct planning *p = mem_new(sizeof *p);
-    int mig = layout_wish_mig(w);
+    int mig = layout_rule_mig_mode(w);
     *ret = (struct layout_change){ .turn = -1 };
     *p = (struct planning){
-        .from = c, .card = &c->card, .board = &c->card.board, .wish = w, .ret = ret
+        .from = c, .gpu = &c->gpu, .gpu_model = &c->gpu.gpu_model, .wish = w, .ret = ret
     };
-    if (mig < 0 || refuse_card(p, mig))
+    if (mig < 0 || refuse_gpu(p, mig))
         return;
     if (mig == 0)
         plan_whole(p);

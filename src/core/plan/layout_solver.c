@@ -15,7 +15,7 @@ struct inside {
 };
 
 struct solving {
-    const struct board *board;
+    const struct gpu_model *gpu_model;
     const struct solve_gi *wants, *have;
     size_t want_count, have_count;
     bool leave_out;
@@ -117,13 +117,13 @@ static size_t find_have(const struct solving *s, size_t want)
 /* Instances that go, and are wanted elsewhere. */
 static uint32_t count_moved(const struct solving *s, const uint32_t *kept)
 {
-    int balance[BOARD_PROFILES_MAX] = { 0 }; /* gone ones less those left to be made */
+    int balance[GPU_MODEL_PROFILES_MAX] = { 0 }; /* gone ones less those left to be made */
     uint32_t moved = 0;
     for (size_t h = 0; h < s->have_count; h++)
         if (s->have[h].profile && kept[h] == SOLVE_MAX)
-            balance[s->have[h].profile - s->board->profiles]++;
+            balance[s->have[h].profile - s->gpu_model->profiles]++;
     for (size_t w = 0; w < s->want_count; w++) {
-        int *left = &balance[s->wants[w].profile - s->board->profiles];
+        int *left = &balance[s->wants[w].profile - s->gpu_model->profiles];
         if (s->starts[w] != SOLVE_ANYWHERE && find_have(s, w) == SOLVE_MAX && *left > 0) {
             moved++;
             (*left)--;
@@ -189,7 +189,8 @@ static void compare(struct solving *s, const struct occupancy *o)
     cost[COST_ROOM] = s->ret->found && !cheaper(cost, s->best) &&
                               memcmp(cost, s->best, COST_ROOM * sizeof *cost) != 0
                           ? 0 /* worse in any case */
-                          : BOARD_PROFILES_MAX * BOARD_UNITS_MAX - occupancy_room(o, s->board);
+                          : GPU_MODEL_PROFILES_MAX * GPU_MODEL_UNITS_MAX -
+                                occupancy_free_placements(o, s->gpu_model);
     if (!s->ret->found || cheaper(cost, s->best))
         keep_best(s, cost, kept);
 }
@@ -218,13 +219,13 @@ static void descend(struct solving *s, size_t i, const struct occupancy *o)
         uint32_t start = w->profile->starts[k];
         if ((twin && start <= s->starts[i - 1]) ||
             (w->start != SOLVE_ANYWHERE && w->start != start) ||
-            !occupancy_fits(o, s->board, w->profile, start))
+            !occupancy_fits(o, s->gpu_model, w->profile, start))
             continue;
         s->starts[i] = start;
         if (!s->inside[i][SOLVE_MAX].fits)
             continue;
         struct occupancy with = *o;
-        occupancy_add(&with, s->board, w->profile, start);
+        occupancy_add(&with, s->gpu_model, w->profile, start);
         descend(s, i + 1, &with);
     }
     if (!s->leave_out || (s->ret->found && !s->best[COST_BUSY] &&
@@ -279,7 +280,7 @@ static int by_ci(const void *a, const void *b)
     return r ? r : by_number(x->start, y->start);
 }
 
-void solve(const struct board *b, struct solve_gi *wants, size_t want_count,
+void solve(const struct gpu_model *b, struct solve_gi *wants, size_t want_count,
            const struct solve_gi *have, size_t have_count, bool leave_out, struct solve_result *ret)
 {
     struct solving *s = calloc(1, sizeof *s);
@@ -289,7 +290,7 @@ void solve(const struct board *b, struct solve_gi *wants, size_t want_count,
     for (size_t w = 0; w < want_count; w++)
         qsort(wants[w].cis, wants[w].ci_count, sizeof *wants[w].cis, by_ci);
     qsort(wants, want_count, sizeof *wants, by_size);
-    *s = (struct solving){ .board = b,
+    *s = (struct solving){ .gpu_model = b,
                            .wants = wants,
                            .want_count = want_count,
                            .have = have,

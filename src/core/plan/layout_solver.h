@@ -5,7 +5,7 @@
  * all that hold the best is taken, by, in this order: fewest wanted ones left
  * out (none, unless leaving out is allowed); fewest busy slices lost; fewest
  * idle ones destroyed; fewest of these made again elsewhere; most room for what
- * may come (occupancy_room); lowest starts. The order in which things are
+ * may come (occupancy_free_placements); lowest starts. The order in which things are
  * wanted or there never matters.
  *
  * It does not refuse to lose what is busy: it says so, and the caller knows
@@ -57,7 +57,7 @@ struct solve_result {
  * place is left out, and what is busy is lost last of all. `have` has no more
  * than SOLVE_MAX entries, as `wants`.
  */
-void solve(const struct board *b, struct solve_gi *wants, size_t want_count,
+void solve(const struct gpu_model *b, struct solve_gi *wants, size_t want_count,
            const struct solve_gi *have, size_t have_count, bool leave_out,
            struct solve_result *ret);
 

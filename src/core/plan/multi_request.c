@@ -30,16 +30,16 @@ struct packing {
 
 /* ---- search ---- */
 
-static struct occupancy used_on(const struct inventory_card *c, const struct place_kept *kept)
+static struct occupancy used_on(const struct inventory_gpu *c, const struct reserved_capacity *kept)
 {
     struct occupancy o = { .units = 0 };
-    for (size_t i = 0; i < c->card.slice_count; i++) {
-        const struct slice *s = &c->card.slices[i];
-        const struct profile *p = board_profile_by_id(&c->card.board, s->profile_id);
+    for (size_t i = 0; i < c->gpu.slice_count; i++) {
+        const struct slice *s = &c->gpu.slices[i];
+        const struct profile *p = gpu_model_profile_by_id(&c->gpu.gpu_model, s->profile_id);
         if (c->slices[i].holder.kind == HOLDER_NOBODY || (o.units & 1u << s->start))
             continue;
         if (p)
-            occupancy_add(&o, &c->card.board, p, s->start);
+            occupancy_add(&o, &c->gpu.gpu_model, p, s->start);
         else
             occupancy_add_units(&o, s->start, s->units);
     }
@@ -50,14 +50,15 @@ static struct occupancy used_on(const struct inventory_card *c, const struct pla
 
 /* place_request has the last word on health, modes and fixed layouts. */
 static bool place_pick(const struct inventory *inv, const struct place_rules *rules,
-                       const struct pick *p, struct place *ret_place, struct plan *ret_plan)
+                       const struct pick *p, struct placement *ret_place, struct plan *ret_plan)
 {
     struct inventory alone = *inv;
     struct place_rules pinned = *rules;
-    struct place_kept kept = rules->kept ? rules->kept[p->gpu] : (struct place_kept){ 0 };
+    struct reserved_capacity kept =
+        rules->kept ? rules->kept[p->gpu] : (struct reserved_capacity){ 0 };
     struct request one = *p->request;
-    alone.cards += p->gpu;
-    alone.card_count = 1;
+    alone.gpus += p->gpu;
+    alone.gpu_count = 1;
     kept.more.units |= ~occupancy_mask(p->profile, p->start);
     pinned.bans = rules->bans ? rules->bans + p->gpu : NULL;
     pinned.kept = &kept;
@@ -67,12 +68,12 @@ static bool place_pick(const struct inventory *inv, const struct place_rules *ru
 
 static uint32_t allowed_starts(const struct packing *s, const struct request *request, size_t gpu)
 {
-    const struct board *b = &s->inv->cards[gpu].card.board;
+    const struct gpu_model *b = &s->inv->gpus[gpu].gpu.gpu_model;
     struct pick p = { .request = request, .gpu = gpu };
     uint32_t starts = 0;
-    p.profile = board_profile_by_name(b, request->profile);
+    p.profile = gpu_model_profile_by_name(b, request->profile);
     for (uint32_t i = 0; p.profile && i < p.profile->start_count; i++) {
-        AUTO(place) struct place place = { .items = NULL };
+        AUTO(placement) struct placement place = { .items = NULL };
         AUTO(plan) struct plan plan = PLAN_INIT;
         p.start = p.profile->starts[i];
         if (occupancy_fits(&s->used[gpu], b, p.profile, p.start) &&
@@ -84,7 +85,7 @@ static uint32_t allowed_starts(const struct packing *s, const struct request *re
 
 static bool is_available(const struct packing *s, const struct pick *p)
 {
-    const struct board *b = &s->inv->cards[p->gpu].card.board;
+    const struct gpu_model *b = &s->inv->gpus[p->gpu].gpu.gpu_model;
     return (p->allowed[p->gpu] & 1u << p->start) &&
            occupancy_fits(&s->used[p->gpu], b, p->profile, p->start);
 }
@@ -92,8 +93,9 @@ static bool is_available(const struct packing *s, const struct pick *p)
 static size_t count_positions(const struct packing *s, struct pick p)
 {
     size_t count = 0;
-    for (p.gpu = 0; p.gpu < s->inv->card_count; p.gpu++) {
-        p.profile = board_profile_by_name(&s->inv->cards[p.gpu].card.board, p.request->profile);
+    for (p.gpu = 0; p.gpu < s->inv->gpu_count; p.gpu++) {
+        p.profile =
+            gpu_model_profile_by_name(&s->inv->gpus[p.gpu].gpu.gpu_model, p.request->profile);
         for (uint32_t i = 0; p.profile && i < p.profile->start_count; i++) {
             p.start = p.profile->starts[i];
             count += is_available(s, &p);
@@ -120,12 +122,13 @@ static bool may_fit(const struct packing *s, size_t n)
  */
 static bool set_position(const struct packing *s, size_t at, struct pick *p)
 {
-    size_t gpus = s->inv->card_count;
+    size_t gpus = s->inv->gpu_count;
     p->gpu = s->spread ? at % gpus : at / STARTS;
     p->start = STARTS - 1 - (uint32_t)(s->spread ? at / gpus : at % STARTS);
     if (!(p->allowed[p->gpu] & 1u << p->start))
         return false;
-    p->profile = board_profile_by_name(&s->inv->cards[p->gpu].card.board, p->request->profile);
+    p->profile =
+        gpu_model_profile_by_name(&s->inv->gpus[p->gpu].gpu.gpu_model, p->request->profile);
     return true;
 }
 
@@ -138,10 +141,10 @@ static bool pack(struct packing *s, size_t n, size_t next)
         return false;
     struct pick *p = &s->picks[n];
     bool repeats = n && s->picks[n - 1].request == p->request;
-    for (size_t at = repeats ? next : 0; at < s->inv->card_count * STARTS; at++) {
+    for (size_t at = repeats ? next : 0; at < s->inv->gpu_count * STARTS; at++) {
         if (!set_position(s, at, p) || !is_available(s, p))
             continue;
-        const struct board *b = &s->inv->cards[p->gpu].card.board;
+        const struct gpu_model *b = &s->inv->gpus[p->gpu].gpu.gpu_model;
         occupancy_add(&s->used[p->gpu], b, p->profile, p->start);
         if (pack(s, n + 1, at + 1))
             return true;
@@ -174,37 +177,37 @@ static int as_requested(const void *a, const void *b)
 }
 
 /* Plans one pick after the other, each on the inventory that the earlier ones leave. */
-static bool plan_picks(const struct packing *s, struct place *place, struct plan *plan)
+static bool plan_picks(const struct packing *s, struct placement *place, struct plan *plan)
 {
-    AUTO(inventory) struct inventory copy = { .card_count = 0 };
-    carry_copy(s->inv, &copy);
+    AUTO(inventory) struct inventory copy = { .gpu_count = 0 };
+    simulate_copy_inventory(s->inv, &copy);
     for (size_t i = 0; i < s->count; i++) {
-        AUTO(place) struct place one = { .items = NULL };
+        AUTO(placement) struct placement one = { .items = NULL };
         AUTO(plan) struct plan steps = PLAN_INIT;
         if (!place_pick(&copy, s->rules, &s->picks[i], &one, &steps))
             return false;
-        (void)carry_job(&copy, &one, &steps, &(struct holder){ .kind = HOLDER_LEASE });
+        (void)simulate_job_start(&copy, &one, &steps, &(struct holder){ .kind = HOLDER_LEASE });
         one.items[0].task = (uint32_t)i;
-        *place_add(place) = one.items[0];
+        *placement_add(place) = one.items[0];
         for (size_t k = 0; k < steps.count; k++)
             plan_add_step(plan, &steps.steps[k]);
     }
     return true;
 }
 
-bool mixed_place(const struct inventory *inv, const struct mixed *m, struct place *ret_place,
-                 struct plan *ret_plan)
+bool multi_request_place(const struct inventory *inv, const struct multi_request *m,
+                         struct placement *ret_place, struct plan *ret_plan)
 {
     if (m->count == 1)
         return place_request(inv, m->requests, m->rules, ret_place, ret_plan, NULL) == PLACE_NOW;
-    auto_free struct occupancy *used = mem_new((inv->card_count + 1) * sizeof *used);
+    auto_free struct occupancy *used = mem_new((inv->gpu_count + 1) * sizeof *used);
     struct packing s = { .inv = inv, .rules = m->rules, .used = used };
-    for (size_t i = 0; i < inv->card_count; i++)
-        used[i] = used_on(&inv->cards[i], m->rules->kept ? &m->rules->kept[i] : NULL);
-    auto_free uint32_t *allowed = mem_new((m->count * inv->card_count + 1) * sizeof *allowed);
+    for (size_t i = 0; i < inv->gpu_count; i++)
+        used[i] = used_on(&inv->gpus[i], m->rules->kept ? &m->rules->kept[i] : NULL);
+    auto_free uint32_t *allowed = mem_new((m->count * inv->gpu_count + 1) * sizeof *allowed);
     for (size_t i = 0; i < m->count; i++) {
-        uint32_t *row = allowed + i * inv->card_count;
-        for (size_t gpu = 0; gpu < inv->card_count; gpu++)
+        uint32_t *row = allowed + i * inv->gpu_count;
+        for (size_t gpu = 0; gpu < inv->gpu_count; gpu++)
             row[gpu] = allowed_starts(&s, &m->requests[i], gpu);
         for (uint32_t k = 0; k < m->requests[i].count; k++)
             s.picks[s.count++] = (struct pick){ .request = &m->requests[i], .allowed = row };
@@ -213,11 +216,11 @@ bool mixed_place(const struct inventory *inv, const struct mixed *m, struct plac
     if (!search(&s))
         return false;
     qsort(s.picks, s.count, sizeof *s.picks, as_requested);
-    AUTO(place) struct place place = { .items = NULL };
+    AUTO(placement) struct placement place = { .items = NULL };
     AUTO(plan) struct plan plan = PLAN_INIT;
     if (!plan_picks(&s, &place, &plan))
         return false;
-    place_copy(&place, ret_place);
+    placement_copy(&place, ret_place);
     plan_copy(&plan, ret_plan);
     return true;
 }
@@ -241,9 +244,9 @@ static bool leaves_before(const struct holder *a, const struct holder *b, uint64
 
 static bool release_next(struct inventory *inv, uint64_t waiting)
 {
-    struct inventory_part *first = NULL, *p;
-    for (size_t i = 0; i < inv->card_count; i++)
-        for (size_t k = 0; (p = inventory_part(&inv->cards[i], k)); k++)
+    struct inventory_allocation *first = NULL, *p;
+    for (size_t i = 0; i < inv->gpu_count; i++)
+        for (size_t k = 0; (p = inventory_allocation(&inv->gpus[i], k)); k++)
             if (p->holder.kind != HOLDER_NOBODY &&
                 (!first || leaves_before(&p->holder, &first->holder, waiting)))
                 first = p;
@@ -254,13 +257,13 @@ static bool release_next(struct inventory *inv, uint64_t waiting)
     return true;
 }
 
-bool mixed_reserve(const struct inventory *inv, const struct mixed *m, uint64_t lease_id,
-                   struct place *ret)
+bool multi_request_reserve(const struct inventory *inv, const struct multi_request *m,
+                           uint64_t lease_id, struct placement *ret)
 {
-    AUTO(inventory) struct inventory copy = { .card_count = 0 };
+    AUTO(inventory) struct inventory copy = { .gpu_count = 0 };
     AUTO(plan) struct plan plan = PLAN_INIT;
-    carry_copy(inv, &copy);
-    while (!mixed_place(&copy, m, ret, &plan))
+    simulate_copy_inventory(inv, &copy);
+    while (!multi_request_place(&copy, m, ret, &plan))
         if (!release_next(&copy, lease_id))
             return false;
     return true;

@@ -7,7 +7,7 @@ uint32_t occupancy_mask(const struct profile *p, uint32_t start)
     return ((UINT32_C(1) << p->units) - 1) << start;
 }
 
-void occupancy_add(struct occupancy *o, const struct board *b, const struct profile *p,
+void occupancy_add(struct occupancy *o, const struct gpu_model *b, const struct profile *p,
                    uint32_t start)
 {
     o->units |= occupancy_mask(p, start);
@@ -19,7 +19,7 @@ void occupancy_add(struct occupancy *o, const struct board *b, const struct prof
     o->instances[p - b->profiles]++;
 }
 
-void occupancy_remove(struct occupancy *o, const struct board *b, const struct profile *p,
+void occupancy_remove(struct occupancy *o, const struct gpu_model *b, const struct profile *p,
                       uint32_t start)
 {
     o->units &= ~occupancy_mask(p, start);
@@ -44,7 +44,7 @@ void occupancy_add_all(struct occupancy *o, const struct occupancy *more)
     o->encoders += more->encoders;
     o->jpegs += more->jpegs;
     o->ofas += more->ofas;
-    for (size_t i = 0; i < BOARD_PROFILES_MAX; i++)
+    for (size_t i = 0; i < GPU_MODEL_PROFILES_MAX; i++)
         o->instances[i] = (uint8_t)(o->instances[i] + more->instances[i]);
 }
 
@@ -53,7 +53,7 @@ static uint32_t most_of(uint32_t a, uint32_t b)
     return a > b ? a : b;
 }
 
-void occupancy_widen(struct occupancy *o, const struct occupancy *other)
+void occupancy_union(struct occupancy *o, const struct occupancy *other)
 {
     o->units |= other->units;
     o->slices = most_of(o->slices, other->slices);
@@ -61,7 +61,7 @@ void occupancy_widen(struct occupancy *o, const struct occupancy *other)
     o->encoders = most_of(o->encoders, other->encoders);
     o->jpegs = most_of(o->jpegs, other->jpegs);
     o->ofas = most_of(o->ofas, other->ofas);
-    for (size_t i = 0; i < BOARD_PROFILES_MAX; i++)
+    for (size_t i = 0; i < GPU_MODEL_PROFILES_MAX; i++)
         o->instances[i] = (uint8_t)most_of(o->instances[i], other->instances[i]);
 }
 
@@ -70,14 +70,14 @@ static uint32_t beyond(uint32_t a, uint32_t b)
     return a > b ? a - b : 0;
 }
 
-void occupancy_lessen(struct occupancy *o, const struct occupancy *less)
+void occupancy_subtract(struct occupancy *o, const struct occupancy *less)
 {
     o->slices = beyond(o->slices, less->slices);
     o->decoders = beyond(o->decoders, less->decoders);
     o->encoders = beyond(o->encoders, less->encoders);
     o->jpegs = beyond(o->jpegs, less->jpegs);
     o->ofas = beyond(o->ofas, less->ofas);
-    for (size_t i = 0; i < BOARD_PROFILES_MAX; i++)
+    for (size_t i = 0; i < GPU_MODEL_PROFILES_MAX; i++)
         o->instances[i] = (uint8_t)beyond(o->instances[i], less->instances[i]);
 }
 
@@ -93,7 +93,7 @@ static uint32_t rest(uint32_t used, uint32_t limit)
     return used < limit ? limit - used : 0;
 }
 
-static struct left sums_left(const struct occupancy *o, const struct board *b)
+static struct left sums_left(const struct occupancy *o, const struct gpu_model *b)
 {
     return (struct left){ .slices = rest(o->slices, b->slices),
                           .decoders = rest(o->decoders, b->decoders),
@@ -102,7 +102,7 @@ static struct left sums_left(const struct occupancy *o, const struct board *b)
                           .ofas = rest(o->ofas, b->ofas) };
 }
 
-static bool sums_fit(const struct left *left, const struct occupancy *o, const struct board *b,
+static bool sums_fit(const struct left *left, const struct occupancy *o, const struct gpu_model *b,
                      const struct profile *p)
 {
     return p->slices <= left->slices && p->decoders <= left->decoders &&
@@ -110,7 +110,7 @@ static bool sums_fit(const struct left *left, const struct occupancy *o, const s
            (!p->max || o->instances[p - b->profiles] < p->max);
 }
 
-bool occupancy_fits(const struct occupancy *o, const struct board *b, const struct profile *p,
+bool occupancy_fits(const struct occupancy *o, const struct gpu_model *b, const struct profile *p,
                     uint32_t start)
 {
     struct left left = sums_left(o, b);
@@ -118,7 +118,7 @@ bool occupancy_fits(const struct occupancy *o, const struct board *b, const stru
            sums_fit(&left, o, b, p);
 }
 
-uint32_t occupancy_room(const struct occupancy *o, const struct board *b)
+uint32_t occupancy_free_placements(const struct occupancy *o, const struct gpu_model *b)
 {
     struct left left = sums_left(o, b);
     uint32_t room = 0;
@@ -137,10 +137,10 @@ uint32_t occupancy_room(const struct occupancy *o, const struct board *b)
 
 /* Every place that is free and needs 1 to 8 compute slices, by where it begins. */
 struct places {
-    uint32_t counts[BOARD_UNITS_MAX];
+    uint32_t counts[GPU_MODEL_UNITS_MAX];
     struct {
         uint8_t units, slices;
-    } lists[BOARD_UNITS_MAX][BOARD_PROFILES_MAX];
+    } lists[GPU_MODEL_UNITS_MAX][GPU_MODEL_PROFILES_MAX];
 };
 
 static void add_place(struct places *f, const struct profile *p, uint32_t start)
@@ -154,7 +154,8 @@ static void add_place(struct places *f, const struct profile *p, uint32_t start)
 }
 
 /* Returns what they are worth, summed over the profiles, and lists them. */
-static uint32_t list_places(const struct occupancy *o, const struct board *b, struct places *ret)
+static uint32_t list_places(const struct occupancy *o, const struct gpu_model *b,
+                            struct places *ret)
 {
     struct left left = sums_left(o, b);
     uint32_t worth = 0;
@@ -203,7 +204,7 @@ static filled fill_place(uint32_t units, uint32_t slices, filled after)
 
 static uint32_t fill(const struct places *f, uint32_t units, uint32_t slices)
 {
-    filled rows[BOARD_UNITS_MAX + 1];
+    filled rows[GPU_MODEL_UNITS_MAX + 1];
     rows[units] = EACH * FILLED;
     for (uint32_t start = units; start-- > 0;) {
         rows[start] = rows[start + 1];
@@ -217,15 +218,16 @@ static uint32_t fill(const struct places *f, uint32_t units, uint32_t slices)
     return slices ? (uint32_t)(rows[0] >> (8 * byte) & 0xff) - FILLED : 0;
 }
 
-uint32_t occupancy_fill(const struct occupancy *o, const struct board *b)
+uint32_t occupancy_usable_units(const struct occupancy *o, const struct gpu_model *b)
 {
     struct places free;
     return list_places(o, b, &free) ? fill(&free, b->units, rest(o->slices, b->slices)) : 0;
 }
 
-uint32_t occupancy_worth(const struct occupancy *o, const struct board *b)
+uint32_t occupancy_score(const struct occupancy *o, const struct gpu_model *b)
 {
     struct places free;
     uint32_t worth = list_places(o, b, &free);
-    return worth ? worth + WORTH_FILL * fill(&free, b->units, rest(o->slices, b->slices)) : 0;
+    return worth ? worth + SCORE_PER_USABLE_UNIT * fill(&free, b->units, rest(o->slices, b->slices))
+                 : 0;
 }

@@ -16,9 +16,9 @@
  *
  * MIG modes: an `auto` card is turned when nobody holds it. A card in mode `slices`
  * or `whole` is only ever turned towards that mode. Who wants a card left in the
- * mode that it has says so by what is kept of it (struct place_kept). Of several
+ * mode that it has says so by what is kept of it (struct reserved_capacity). Of several
  * whole cards the best connected are taken (core/plan/topology.h). All that a request
- * gets is of one kind of card, unless place_mixes.
+ * gets is of one kind of card, unless place_mixes_models.
  */
 #ifndef DIVVY_CORE_PLAN_PLACE_H
 #define DIVVY_CORE_PLAN_PLACE_H
@@ -28,14 +28,14 @@
 #include "core/plan/plan.h"
 
 /* What the caller forbids on a card, beside what the inventory already says. */
-enum card_ban {
-    BAN_NOTHING = 0,
-    BAN_ALL,      /* reserved (draining), or not managed by the queue: takes nothing */
-    BAN_NEW_CUTS, /* idle slices may be used, nothing may be destroyed or created */
+enum gpu_restriction {
+    RESTRICT_NONE = 0,
+    RESTRICT_ALL,      /* reserved (draining), or not managed by the queue: takes nothing */
+    RESTRICT_RECONFIG, /* idle slices may be used, nothing may be destroyed or created */
 };
 
 /* What of a card is kept for others, though nobody holds it yet. */
-struct place_kept {
+struct reserved_capacity {
     bool whole;            /* it is not to be had whole */
     bool slices;           /* nor slices of it */
     struct occupancy more; /* units that nothing may lie on, and sums beside what is held now */
@@ -43,11 +43,11 @@ struct place_kept {
 };
 
 struct place_rules {
-    const enum card_ban *bans;     /* one per inventory card, in its order; NULL: none */
-    const struct place_kept *kept; /* the same */
-    bool no_shares;                /* leases: nobody could tell whose a program on the card is */
-    bool avoid_busy;               /* a share prefers a quiet GPU to the tightest fit */
-    bool slices_of_all;            /* ignore pools (layout tools); false: POOL_QUEUE only */
+    const enum gpu_restriction *bans;     /* one per inventory card, in its order; NULL: none */
+    const struct reserved_capacity *kept; /* the same */
+    bool no_shares;     /* leases: nobody could tell whose a program on the card is */
+    bool avoid_busy;    /* a share prefers a quiet GPU to the tightest fit */
+    bool slices_of_all; /* ignore pools (layout tools); false: POOL_QUEUE only */
 };
 
 /* Why a request does not go anywhere now. */
@@ -65,7 +65,7 @@ enum place_verdict {
  * is quicker.
  */
 enum place_verdict place_request(const struct inventory *inv, const struct request *r,
-                                 const struct place_rules *rules, struct place *ret_place,
+                                 const struct place_rules *rules, struct placement *ret_place,
                                  struct plan *ret_plan, struct reason *ret_why);
 
 /*
@@ -73,8 +73,8 @@ enum place_verdict place_request(const struct inventory *inv, const struct reque
  * where place_request says PLACE_NOW. What a card serves does not depend on the other cards, so
  * with all but one banned this is that card's part, and the parts add up. Not for counted cards.
  */
-uint32_t place_served(const struct inventory *inv, const struct request *r,
-                      const struct place_rules *rules);
+uint32_t place_count_tasks(const struct inventory *inv, const struct request *r,
+                           const struct place_rules *rules);
 
 /*
  * Could this server serve the request if nobody used it? Cards that are lost
@@ -85,32 +85,33 @@ enum place_verdict place_possible(const struct inventory *inv, const struct requ
                                   const struct place_rules *rules, struct reason *ret_why);
 
 /* True if the installed GPUs can serve the request only with a mix of models. */
-bool place_mixes(const struct inventory *inv, const struct request *r);
+bool place_mixes_models(const struct inventory *inv, const struct request *r);
 
 /*
  * Names the usual kind of card (divvy.yaml's default_card; NULL: none) in a request that names
  * none. Where that can never serve it, any may: the request stays as it is.
  */
-void place_default(const struct inventory *inv, const char *usual, struct request *r);
+void place_apply_default_type(const struct inventory *inv, const char *usual, struct request *r);
 
 /*
  * The kinds of card of which one could serve the request if nobody used this
  * server, those with the least memory first: what it gets is of one of them.
- * `ret` has room for card_count, and borrows from `inv`. Returns how many; 0 for counted cards
+ * `ret` has room for gpu_count, and borrows from `inv`. Returns how many; 0 for counted cards
  * and for a mix.
  */
-size_t place_kinds(const struct inventory *inv, const struct request *r, const struct board **ret);
+size_t place_list_gpu_types(const struct inventory *inv, const struct request *r,
+                            const struct gpu_model **ret);
 
 /*
  * When would it go, if those who hold what is in the way end at their limits?
- * Fills `ret_cards` (inventory indices, room for card_count) with the cards
+ * Fills `ret_gpus` (inventory indices, room for gpu_count) with the cards
  * that free soonest and together serve the request, and `ret_when_boot_us`.
  * Returns the number of cards, 0 when some holder has no limit on every
  * choice (then *ret_when is INT64_MAX) or it is PLACE_NEVER. This is the
  * reservation of one of whom nobody can say when he starts; sched/ names the others by place_earliest.
  */
-size_t place_soonest(const struct inventory *inv, const struct request *r,
-                     const struct place_rules *rules, struct now now, size_t *ret_cards,
-                     int64_t *ret_when_boot_us);
+size_t place_soonest_gpus(const struct inventory *inv, const struct request *r,
+                          const struct place_rules *rules, struct now now, size_t *ret_gpus,
+                          int64_t *ret_when_boot_us);
 
 #endif

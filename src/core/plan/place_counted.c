@@ -1,11 +1,11 @@
 #include "core/plan/place_counted.h"
 
-static uint32_t cards_of(const struct request *r)
+static uint32_t gpus_of(const struct request *r)
 {
-    return r->kind == REQUEST_CARDS ? r->count : 0;
+    return r->kind == REQUEST_GPUS ? r->count : 0;
 }
 
-static void tell(struct reason *ret, struct clause c)
+static void tell(struct reason *ret, struct reason_clause c)
 {
     if (!ret)
         return;
@@ -13,40 +13,41 @@ static void tell(struct reason *ret, struct clause c)
     reason_add(ret, &c);
 }
 
-enum place_verdict bulk_possible(const struct bulk *b, const struct request *r,
-                                 struct reason *ret_why)
+enum place_verdict place_counted_possible(const struct counted_gpus *b, const struct request *r,
+                                          struct reason *ret_why)
 {
-    if (r->kind != REQUEST_CARDS && r->kind != REQUEST_NOTHING) {
-        tell(ret_why, (struct clause){ .code = REASON_NO_SLICES });
+    if (r->kind != REQUEST_GPUS && r->kind != REQUEST_NOTHING) {
+        tell(ret_why, (struct reason_clause){ .code = REASON_NO_SLICES });
         return PLACE_NEVER;
     }
-    if (cards_of(r) <= b->cards)
+    if (gpus_of(r) <= b->gpus)
         return PLACE_LATER;
     tell(ret_why,
-         (struct clause){ .code = REASON_FEW_CARDS, .asks = cards_of(r), .max = b->cards });
+         (struct reason_clause){ .code = REASON_FEW_GPUS, .asks = gpus_of(r), .max = b->gpus });
     return PLACE_NEVER;
 }
 
-static void fill(struct place *place, uint32_t cards)
+static void fill(struct placement *place, uint32_t gpus)
 {
-    *place = (struct place){ .items = NULL };
-    for (uint32_t i = 0; i < cards; i++) {
-        struct placed *item = place_add(place);
-        item->part = part_of_card(&(struct card){ .ordinal = i, .uuid = "any" });
+    *place = (struct placement){ .items = NULL };
+    for (uint32_t i = 0; i < gpus; i++) {
+        struct placement_item *item = placement_add(place);
+        item->part = allocation_of_gpu(&(struct gpu){ .ordinal = i, .uuid = "any" });
     }
 }
 
-enum place_verdict bulk_request(const struct bulk *b, const struct request *r,
-                                struct place *ret_place, struct plan *ret_plan,
-                                struct reason *ret_why)
+enum place_verdict place_counted_request(const struct counted_gpus *b, const struct request *r,
+                                         struct placement *ret_place, struct plan *ret_plan,
+                                         struct reason *ret_why)
 {
-    if (bulk_possible(b, r, ret_why) == PLACE_NEVER)
+    if (place_counted_possible(b, r, ret_why) == PLACE_NEVER)
         return PLACE_NEVER;
-    if (cards_of(r) > b->free) {
-        tell(ret_why, (struct clause){ .code = REASON_BUSY, .request = *r, .count = b->free });
+    if (gpus_of(r) > b->free) {
+        tell(ret_why,
+             (struct reason_clause){ .code = REASON_BUSY, .request = *r, .count = b->free });
         return PLACE_LATER;
     }
-    fill(ret_place, cards_of(r));
+    fill(ret_place, gpus_of(r));
     *ret_plan = (struct plan){ .steps = NULL };
     return PLACE_NOW;
 }

@@ -9,11 +9,11 @@
 #include "core/plan/place.h"
 
 /* As place_possible; slices and needs are never had of cards without geometry. */
-enum place_verdict bulk_possible(const struct bulk *b, const struct request *r,
-                                 struct reason *ret_why);
+enum place_verdict place_counted_possible(const struct counted_gpus *b, const struct request *r,
+                                          struct reason *ret_why);
 /* As place_request, with an empty plan. */
-enum place_verdict bulk_request(const struct bulk *b, const struct request *r,
-                                struct place *ret_place, struct plan *ret_plan,
-                                struct reason *ret_why);
+enum place_verdict place_counted_request(const struct counted_gpus *b, const struct request *r,
+                                         struct placement *ret_place, struct plan *ret_plan,
+                                         struct reason *ret_why);
 
 #endif

@@ -2,7 +2,7 @@
  * plan.h - an ordered list of steps from the present layout to a wanted one.
  *
  *     AUTO(plan) struct plan p = PLAN_INIT;
- *     struct step *s = plan_add(&p, STEP_GI_CREATE, card);
+ *     struct mig_step *s = plan_add(&p, STEP_GI_CREATE, card);
  *     s->profile_id = …;
  */
 #ifndef DIVVY_CORE_PLAN_PLAN_H
@@ -11,7 +11,7 @@
 #include "core/gpu/mig_step.h"
 
 struct plan {
-    struct step *steps;
+    struct mig_step *steps;
     size_t count, alloc;
 };
 
@@ -23,9 +23,9 @@ struct plan {
 void plan_done(struct plan *p);
 /* Deep copy; `ret` need not be initialised. */
 void plan_copy(const struct plan *p, struct plan *ret);
-/* A new step at the end, as step_init leaves it; valid until the next addition. */
-struct step *plan_add(struct plan *p, enum step_kind kind, const struct card *c);
-void plan_add_step(struct plan *p, const struct step *s);
+/* A new step at the end, as mig_step_init leaves it; valid until the next addition. */
+struct mig_step *plan_add(struct plan *p, enum mig_step_kind kind, const struct gpu *c);
+void plan_add_step(struct plan *p, const struct mig_step *s);
 
 /* An array of steps. */
 json_t *plan_to_json(const struct plan *p);

@@ -9,13 +9,13 @@
 
 /*
  * Why this server can never serve the request; `served` of it it could. `s` is
- * made with the view `nobody` and, but for kinds_name, untouched.
+ * made with the view `nobody` and, but for gpu_types_filter_requested, untouched.
  */
-void refuse_never(const struct stock *s, const struct request *asks, uint32_t served,
-                  struct reason *ret);
+void rejection_explain_never(const struct search_space *s, const struct request *asks,
+                             uint32_t served, struct reason *ret);
 
 /* Why not now: what holds the cards that could serve it. `s` is as above. */
-void refuse_later(const struct stock *s, const struct request *asks, uint32_t served,
-                  struct reason *ret);
+void rejection_explain_later(const struct search_space *s, const struct request *asks,
+                             uint32_t served, struct reason *ret);
 
 #endif

@@ -11,33 +11,34 @@ static int by_time(const void *a, const void *b)
     return x < y ? -1 : x > y;
 }
 
-void moments_done(struct moments *m)
+void release_times_done(struct release_times *m)
 {
     free(m->list);
 }
 
-static void add_time(struct moments *m, int64_t at)
+static void add_time(struct release_times *m, int64_t at)
 {
     ARRAY_ROOM(m->list, m->alloc, m->count + 1);
     m->list[m->count++] = at;
 }
 
 /* A holder frees something at its limit. */
-static void add_hold(struct moments *m, const struct holder *h, struct now now)
+static void add_hold(struct release_times *m, const struct holder *h, struct now now)
 {
     if (holder_has_limit(h) && h->until_boot_us > now.boot_us)
         add_time(m, h->until_boot_us);
 }
 
-struct moments moments_list(const struct inventory *inv, const enum card_ban *bans, struct now now)
+struct release_times release_times_list(const struct inventory *inv,
+                                        const enum gpu_restriction *bans, struct now now)
 {
-    struct moments m = { .list = NULL };
-    for (size_t i = 0; i < inv->card_count; i++) {
-        const struct inventory_card *c = &inv->cards[i];
-        if (bans && bans[i] == BAN_ALL)
+    struct release_times m = { .list = NULL };
+    for (size_t i = 0; i < inv->gpu_count; i++) {
+        const struct inventory_gpu *c = &inv->gpus[i];
+        if (bans && bans[i] == RESTRICT_ALL)
             continue;
-        const struct inventory_part *p;
-        for (size_t k = 0; (p = inventory_part(c, k)); k++)
+        const struct inventory_allocation *p;
+        for (size_t k = 0; (p = inventory_allocation(c, k)); k++)
             add_hold(&m, &p->holder, now);
     }
     add_time(&m, now.boot_us);

@@ -18,7 +18,7 @@ enum way { WAY_REUSE = 0, WAY_COMPLETE, WAY_CREATE, WAY_DESTROY, WAY_TURN };
 
 /* One thing that could be taken; fields from `dominant` on are its merit, smaller is better. */
 struct choice {
-    struct stock_card *card;       /* NULL: nothing yet */
+    struct search_gpu *gpu;        /* NULL: nothing yet */
     const struct profile *profile; /* NULL: the whole card, or a share */
     bool share;
     uint32_t ci; /* compute slices of a part of an instance; 0: all */
@@ -26,31 +26,31 @@ struct choice {
     size_t slice;     /* of a piece that has several */
     uint32_t destroy; /* bits of pieces */
     uint32_t dominant;
-    uint32_t card_mib; /* see least_card */
+    uint32_t gpu_mib; /* see least_gpu */
     uint32_t fit;
     enum way way;
     uint32_t destroyed;
-    uint32_t worth;     /* occupancy_worth lost; 0 while places of one card are compared */
+    uint32_t worth;     /* occupancy_score lost; 0 while places of one card are compared */
     uint32_t later;     /* see lost_later; only of cards that lose as much */
-    uint32_t lost;      /* places lost, occupancy_room; 0 while cards are compared */
+    uint32_t lost;      /* places lost, occupancy_free_placements; 0 while cards are compared */
     uint32_t lost_idle; /* the same when idle pieces count as taken */
     uint32_t ordinal;
     uint32_t start;
 };
 
-uint32_t search_wanted(const struct request *r)
+uint32_t search_task_count(const struct request *r)
 {
     return r->kind == REQUEST_NOTHING ? 0 : r->count;
 }
 
 static bool better(const struct choice *a, const struct choice *b)
 {
-    const uint32_t ka[] = { a->dominant,  a->card_mib, a->fit,   a->way,
-                            a->destroyed, a->worth,    a->later, a->lost,
-                            a->lost_idle, a->ordinal,  a->start };
-    const uint32_t kb[] = { b->dominant,  b->card_mib, b->fit,   b->way,
-                            b->destroyed, b->worth,    b->later, b->lost,
-                            b->lost_idle, b->ordinal,  b->start };
+    const uint32_t ka[] = { a->dominant,  a->gpu_mib, a->fit,   a->way,
+                            a->destroyed, a->worth,   a->later, a->lost,
+                            a->lost_idle, a->ordinal, a->start };
+    const uint32_t kb[] = { b->dominant,  b->gpu_mib, b->fit,   b->way,
+                            b->destroyed, b->worth,   b->later, b->lost,
+                            b->lost_idle, b->ordinal, b->start };
     for (size_t i = 0; i < sizeof ka / sizeof *ka; i++)
         if (ka[i] != kb[i])
             return ka[i] < kb[i];
@@ -59,36 +59,38 @@ static bool better(const struct choice *a, const struct choice *b)
 
 static void offer(struct choice *best, const struct choice *c)
 {
-    if (!best->card || better(c, best))
+    if (!best->gpu || better(c, best))
         *best = *c;
 }
 
-static uint32_t room_left(const struct stock_card *c, const struct occupancy *o,
+static uint32_t room_left(const struct search_gpu *c, const struct occupancy *o,
                           const struct profile *p, uint32_t start)
 {
     struct occupancy with = *o;
-    occupancy_add(&with, c->board, p, start);
-    return occupancy_room(&with, c->board);
+    occupancy_add(&with, c->gpu_model, p, start);
+    return occupancy_free_placements(&with, c->gpu_model);
 }
 
 /* What others will have beside it, from some moment on, leaves nothing for it? */
-static bool is_kept(const struct stock_card *c, const struct stock_piece *p)
+static bool is_kept(const struct search_gpu *c, const struct search_instance *p)
 {
-    if (c->kept_units & occupancy_mask(p->profile, p->start))
+    if (c->reserved_units & occupancy_mask(p->profile, p->start))
         return true;
-    return c->keeps_more && !p->kept && !occupancy_fits(&c->busy, c->board, p->profile, p->start);
+    return c->keeps_more && !p->kept &&
+           !occupancy_fits(&c->busy, c->gpu_model, p->profile, p->start);
 }
 
 static void offer_pieces(struct choice *best, struct choice base)
 {
-    struct stock_card *c = base.card;
+    struct search_gpu *c = base.gpu;
     for (size_t i = 0; i < c->piece_count; i++) {
-        const struct stock_piece *p = &c->pieces[i];
-        if (p->state != PIECE_IDLE || p->profile != base.profile || p->count != 1 || is_kept(c, p))
+        const struct search_instance *p = &c->pieces[i];
+        if (p->state != SEARCH_INSTANCE_IDLE || p->profile != base.profile || p->count != 1 ||
+            is_kept(c, p))
             continue;
-        const struct slice *s = &c->from->card.slices[p->first];
+        const struct slice *s = &c->from->gpu.slices[p->first];
         bool bare = slice_is_bare(s);
-        if ((bare && c->no_cuts) || (!bare && !s->full))
+        if ((bare && c->reconfig_paused) || (!bare && !s->full))
             continue;
         base.piece = i;
         base.way = bare ? WAY_COMPLETE : WAY_REUSE;
@@ -101,14 +103,15 @@ static void offer_pieces(struct choice *best, struct choice base)
 /* Such slices are an administrator's: they are used, and never cut for a job. */
 static void offer_ci(struct choice *best, struct choice base)
 {
-    const struct stock_card *c = base.card;
+    const struct search_gpu *c = base.gpu;
     for (size_t i = 0; i < c->piece_count; i++) {
-        const struct stock_piece *p = &c->pieces[i];
-        bool idle = p->state == PIECE_IDLE;
-        if (p->state == PIECE_DESTROYED || p->profile != base.profile || (idle && is_kept(c, p)))
+        const struct search_instance *p = &c->pieces[i];
+        bool idle = p->state == SEARCH_INSTANCE_IDLE;
+        if (p->state == SEARCH_INSTANCE_DESTROYED || p->profile != base.profile ||
+            (idle && is_kept(c, p)))
             continue;
         for (size_t k = 0; k < p->count; k++) {
-            uint32_t has = c->from->card.slices[p->first + k].ci_slices;
+            uint32_t has = c->from->gpu.slices[p->first + k].ci_slices;
             if (!(p->free >> k & 1) || (has ? has : 1) != base.ci) /* not told by every driver */
                 continue;
             base.piece = i;
@@ -123,21 +126,21 @@ static void offer_ci(struct choice *best, struct choice base)
     }
 }
 
-static struct occupancy without(const struct stock_card *c, uint32_t destroy)
+static struct occupancy without(const struct search_gpu *c, uint32_t destroy)
 {
     struct occupancy o = c->all;
     for (size_t i = 0; i < c->piece_count; i++)
         if (destroy >> i & 1)
-            occupancy_remove(&o, c->board, c->pieces[i].profile, c->pieces[i].start);
+            occupancy_remove(&o, c->gpu_model, c->pieces[i].profile, c->pieces[i].start);
     return o;
 }
 
-static bool may_go(const struct stock_piece *p)
+static bool may_go(const struct search_instance *p)
 {
-    return p->state == PIECE_IDLE && !p->kept;
+    return p->state == SEARCH_INSTANCE_IDLE && !p->kept;
 }
 
-static uint32_t idle_pieces(const struct stock_card *c)
+static uint32_t idle_pieces(const struct search_gpu *c)
 {
     uint32_t idle = 0;
     for (size_t i = 0; i < c->piece_count; i++)
@@ -147,7 +150,7 @@ static uint32_t idle_pieces(const struct stock_card *c)
 }
 
 /* Idle pieces that lie where the new one would. */
-static uint32_t in_the_way(const struct stock_card *c, uint32_t units)
+static uint32_t in_the_way(const struct search_gpu *c, uint32_t units)
 {
     uint32_t bits = 0;
     for (size_t i = 0; i < c->piece_count; i++)
@@ -164,18 +167,18 @@ static uint32_t in_the_way(const struct stock_card *c, uint32_t units)
  */
 static bool fewest_to_destroy(const struct choice *c, uint32_t start, uint32_t *ret_destroy)
 {
-    const struct stock_card *card = c->card;
-    uint32_t forced = in_the_way(card, occupancy_mask(c->profile, start));
-    uint32_t others = idle_pieces(card) & ~forced;
+    const struct search_gpu *gpu = c->gpu;
+    uint32_t forced = in_the_way(gpu, occupancy_mask(c->profile, start));
+    uint32_t others = idle_pieces(gpu) & ~forced;
     uint32_t best = UINT32_MAX;
     uint32_t best_room = 0;
     uint32_t subset = 0;
     do {
         bool smaller =
             best == UINT32_MAX || __builtin_popcount(subset | forced) <= __builtin_popcount(best);
-        struct occupancy o = without(card, subset | forced);
-        if (smaller && occupancy_fits(&o, card->board, c->profile, start)) {
-            uint32_t room = subset ? room_left(card, &o, c->profile, start) : 0;
+        struct occupancy o = without(gpu, subset | forced);
+        if (smaller && occupancy_fits(&o, gpu->gpu_model, c->profile, start)) {
+            uint32_t room = subset ? room_left(gpu, &o, c->profile, start) : 0;
             bool fewer = best == UINT32_MAX ||
                          __builtin_popcount(subset | forced) < __builtin_popcount(best);
             if (fewer || room > best_room) {
@@ -193,22 +196,22 @@ static bool fewest_to_destroy(const struct choice *c, uint32_t start, uint32_t *
 
 static void offer_new(struct choice *best, struct choice base)
 {
-    struct stock_card *c = base.card;
+    struct search_gpu *c = base.gpu;
     const struct profile *p = base.profile;
-    if (c->no_cuts || (!c->mig && !c->may_turn))
+    if (c->reconfig_paused || (!c->mig && !c->may_turn))
         return;
     bool idle = memcmp(&c->all, &c->busy, sizeof c->all) != 0;
-    uint32_t room_all = idle ? occupancy_room(&c->all, c->board) : c->room;
+    uint32_t room_all = idle ? occupancy_free_placements(&c->all, c->gpu_model) : c->room;
     for (uint32_t k = 0; k < p->start_count; k++) {
         base.start = p->starts[k];
-        if (!occupancy_fits(&c->busy, c->board, p, base.start) ||
+        if (!occupancy_fits(&c->busy, c->gpu_model, p, base.start) ||
             !fewest_to_destroy(&base, base.start, &base.destroy))
             continue;
         struct occupancy o = without(c, base.destroy);
         base.destroyed = (uint32_t)__builtin_popcount(base.destroy);
         base.way = !c->mig ? WAY_TURN : base.destroy ? WAY_DESTROY : WAY_CREATE;
         base.lost = c->room - room_left(c, &c->busy, p, base.start);
-        base.lost_idle = BOARD_PROFILES_MAX * BOARD_UNITS_MAX +
+        base.lost_idle = GPU_MODEL_PROFILES_MAX * GPU_MODEL_UNITS_MAX +
                          (idle ? room_all - room_left(c, &o, p, base.start) : base.lost);
         offer(best, &base);
     }
@@ -218,31 +221,31 @@ static void offer_new(struct choice *best, struct choice base)
  * Where several kinds are named, or memory says what is enough, an equal part of the card with the
  * least memory will do: what is small leaves the large card to others. 0: it does not matter.
  */
-static uint32_t least_card(const struct request *r, const struct board *b)
+static uint32_t least_gpu(const struct request *r, const struct gpu_model *b)
 {
-    return r->card[0] || r->kind == REQUEST_NEED ? (uint32_t)(b->mem_bytes >> 20) : 0;
+    return r->gpu[0] || r->kind == REQUEST_BY_SIZE ? (uint32_t)(b->mem_bytes >> 20) : 0;
 }
 
-static bool whole_choice(struct stock_card *c, const struct request *r, struct choice *ret)
+static bool whole_choice(struct search_gpu *c, const struct request *r, struct choice *ret)
 {
     if (c->closed || c->left_out || c->held || c->used || c->no_whole || !c->free ||
-        !stock_card_gives_whole(c) || stock_card_keeps_whole(c, r))
+        !search_gpu_offers_whole(c) || search_gpu_withholds_whole(c, r))
         return false;
     if (c->mig && !c->may_turn)
         return false;
-    *ret = (struct choice){ .card = c,
+    *ret = (struct choice){ .gpu = c,
                             .dominant = PPM,
-                            .card_mib = least_card(r, c->board),
+                            .gpu_mib = least_gpu(r, c->gpu_model),
                             .way = c->mig ? WAY_TURN : WAY_REUSE,
                             .destroyed = (uint32_t)c->piece_count,
-                            .ordinal = c->from->card.ordinal };
+                            .ordinal = c->from->gpu.ordinal };
     return true;
 }
 
 /* A new instance cannot be better than one of the same fit that is there. */
 static bool reused(const struct choice *best, const struct choice *base)
 {
-    return best->card && best->dominant == base->dominant && best->card_mib <= base->card_mib &&
+    return best->gpu && best->dominant == base->dominant && best->gpu_mib <= base->gpu_mib &&
            best->fit == base->fit && best->way == WAY_REUSE;
 }
 
@@ -251,17 +254,17 @@ static bool reused(const struct choice *best, const struct choice *base)
  * because that is to be had sooner: it would keep far more than it asked for.
  * Cards that are kept for somebody count: else keeping one would let more go.
  */
-static bool parts_are_enough(const struct stock *s, const struct request *r)
+static bool parts_are_enough(const struct search_space *s, const struct request *r)
 {
-    struct fit fits[BOARD_PROFILES_MAX + 1];
-    for (size_t i = 0; r->kind == REQUEST_NEED && i < s->card_count; i++) {
-        const struct stock_card *c = &s->cards[i];
+    struct request_fit fits[GPU_MODEL_PROFILES_MAX + 1];
+    for (size_t i = 0; r->kind == REQUEST_BY_SIZE && i < s->gpu_count; i++) {
+        const struct search_gpu *c = &s->gpus[i];
         bool there = c->closed != CLOSED_POOL && c->closed != CLOSED_HEALTH &&
                      c->closed != CLOSED_QUARANTINE;
-        if (there && !c->left_out && stock_card_gives_share(c, r))
+        if (there && !c->left_out && search_gpu_offers_share(c, r))
             return true;
-        bool fixed = c->whole_only || c->from->card.slices_fixed;
-        if (there && !fixed && stock_card_gives_slices(c) && request_fits(r, c->board, fits) &&
+        bool fixed = c->whole_only || c->from->gpu.slices_fixed;
+        if (there && !fixed && search_gpu_offers_slices(c) && request_fits(r, c->gpu_model, fits) &&
             fits[0].dominant_ppm < PPM)
             return true;
     }
@@ -270,31 +273,32 @@ static bool parts_are_enough(const struct stock *s, const struct request *r)
 
 static uint32_t worth_lost(const struct choice *c)
 {
-    const struct stock_card *card = c->card;
-    struct occupancy with = card->busy;
-    if (!c->profile || (c->way <= WAY_COMPLETE && card->pieces[c->piece].kept))
+    const struct search_gpu *gpu = c->gpu;
+    struct occupancy with = gpu->busy;
+    if (!c->profile || (c->way <= WAY_COMPLETE && gpu->pieces[c->piece].kept))
         return 0;
-    occupancy_add(&with, card->board, c->profile, c->start);
-    return occupancy_worth(&card->busy, card->board) - occupancy_worth(&with, card->board);
+    occupancy_add(&with, gpu->gpu_model, c->profile, c->start);
+    return occupancy_score(&gpu->busy, gpu->gpu_model) - occupancy_score(&with, gpu->gpu_model);
 }
 
 /* `o` is what may not be touched of the card, and perhaps a piece more. */
-static uint32_t worth_later(const struct stock_card *c, const struct occupancy *o,
+static uint32_t worth_later(const struct search_gpu *c, const struct occupancy *o,
                             const struct choice *more)
 {
-    uint32_t sum = LATER_NOW * occupancy_worth(o, c->board);
+    uint32_t sum = LATER_NOW * occupancy_score(o, c->gpu_model);
     uint32_t n = LATER_NOW;
     for (size_t i = 0; i < c->piece_count; i++) {
-        const struct stock_piece *p = &c->pieces[i];
-        if (!p->profile || p->kept || (p->state != PIECE_BUSY && p->state != PIECE_TAKEN))
+        const struct search_instance *p = &c->pieces[i];
+        if (!p->profile || p->kept ||
+            (p->state != SEARCH_INSTANCE_BUSY && p->state != SEARCH_INSTANCE_ASSIGNED))
             continue;
         struct occupancy left = *o;
-        occupancy_remove(&left, c->board, p->profile, p->start);
-        sum += occupancy_worth(&left, c->board);
+        occupancy_remove(&left, c->gpu_model, p->profile, p->start);
+        sum += occupancy_score(&left, c->gpu_model);
         n++;
     }
     if (more) {
-        sum += occupancy_worth(&c->busy, c->board);
+        sum += occupancy_score(&c->busy, c->gpu_model);
         n++;
     }
     return LATER_SCALE * sum / n;
@@ -306,18 +310,19 @@ static uint32_t worth_later(const struct stock_card *c, const struct occupancy *
  */
 static uint32_t lost_later(const struct choice *c)
 {
-    const struct stock_card *card = c->card;
-    assert(card);
-    struct occupancy with = card->busy;
-    occupancy_add(&with, card->board, c->profile, c->start);
-    return LATER_MAX + worth_later(card, &card->busy, NULL) - worth_later(card, &with, c);
+    const struct search_gpu *gpu = c->gpu;
+    assert(gpu);
+    struct occupancy with = gpu->busy;
+    occupancy_add(&with, gpu->gpu_model, c->profile, c->start);
+    return LATER_MAX + worth_later(gpu, &gpu->busy, NULL) - worth_later(gpu, &with, c);
 }
 
-static bool same_pieces(const struct stock_card *a, const struct stock_card *b)
+static bool same_pieces(const struct search_gpu *a, const struct search_gpu *b)
 {
-    bool same = a->piece_count == b->piece_count && strcmp(a->board->name, b->board->name) == 0;
+    bool same =
+        a->piece_count == b->piece_count && strcmp(a->gpu_model->name, b->gpu_model->name) == 0;
     for (size_t i = 0; same && i < a->piece_count; i++) {
-        const struct stock_piece *p = &a->pieces[i], *q = &b->pieces[i];
+        const struct search_instance *p = &a->pieces[i], *q = &b->pieces[i];
         same = p->profile && q->profile && p->profile->id == q->profile->id &&
                p->start == q->start && p->state == q->state && p->kept == q->kept;
     }
@@ -326,9 +331,8 @@ static bool same_pieces(const struct stock_card *a, const struct stock_card *b)
 
 static bool equal_so_far(const struct choice *a, const struct choice *b)
 {
-    return a->card && a->dominant == b->dominant && a->card_mib == b->card_mib &&
-           a->fit == b->fit && a->way == b->way && a->destroyed == b->destroyed &&
-           a->worth == b->worth;
+    return a->gpu && a->dominant == b->dominant && a->gpu_mib == b->gpu_mib && a->fit == b->fit &&
+           a->way == b->way && a->destroyed == b->destroyed && a->worth == b->worth;
 }
 
 /* Looks further where two cards are equal so far. It is dear, and seldom needed. */
@@ -336,7 +340,7 @@ static void look_later(struct choice *best, struct choice *here)
 {
     if (!here->worth || !equal_so_far(best, here))
         return;
-    if (same_pieces(best->card, here->card)) {
+    if (same_pieces(best->gpu, here->gpu)) {
         here->later = best->later;
         return;
     }
@@ -348,16 +352,16 @@ static void look_later(struct choice *best, struct choice *here)
 /* The best place of a profile on one card, by room; and that one against other cards', by worth. */
 static void offer_profile(struct choice *best, const struct choice *base)
 {
-    struct choice here = { .card = NULL };
+    struct choice here = { .gpu = NULL };
     if (base->ci) {
         offer_ci(best, *base);
         return;
     }
-    if (base->card->mig)
+    if (base->gpu->mig)
         offer_pieces(&here, *base);
     if (!reused(best, base) && !reused(&here, base))
         offer_new(&here, *base);
-    if (!here.card)
+    if (!here.gpu)
         return;
     here.worth = worth_lost(&here);
     here.lost = here.lost_idle = 0; /* fewer places of another kind are no merit of a card */
@@ -365,29 +369,29 @@ static void offer_profile(struct choice *best, const struct choice *base)
     offer(best, &here);
 }
 
-static void offer_card(struct choice *best, struct stock_card *c, const struct request *r,
-                       bool parts_only)
+static void offer_gpu(struct choice *best, struct search_gpu *c, const struct request *r,
+                      bool parts_only)
 {
-    struct fit fits[BOARD_PROFILES_MAX + 1];
+    struct request_fit fits[GPU_MODEL_PROFILES_MAX + 1];
     if (c->closed || c->left_out || c->held || (r->spread && c->used))
         return;
-    size_t n = request_fits(r, c->board, fits);
+    size_t n = request_fits(r, c->gpu_model, fits);
     size_t rank = 0;
-    bool whole_only = c->whole_only && r->kind == REQUEST_NEED;
+    bool whole_only = c->whole_only && r->kind == REQUEST_BY_SIZE;
     for (size_t i = 0; i < n; i++) {
-        if (best->card && fits[i].dominant_ppm > best->dominant)
+        if (best->gpu && fits[i].dominant_ppm > best->dominant)
             return;
         if (fits[i].dominant_ppm < PPM || fits[rank].dominant_ppm < PPM)
             rank = i; /* all of a card is all of a card, in one piece or as a slice */
         struct choice whole;
-        if (fits[i].profile && !whole_only && !c->no_slices && stock_card_gives_slices(c)) {
-            struct choice base = { .card = c,
+        if (fits[i].profile && !whole_only && !c->no_slices && search_gpu_offers_slices(c)) {
+            struct choice base = { .gpu = c,
                                    .profile = fits[i].profile,
-                                   .ci = instance_part(r->profile, fits[i].profile),
+                                   .ci = compute_instance_slices(r->profile, fits[i].profile),
                                    .dominant = fits[i].dominant_ppm,
-                                   .card_mib = least_card(r, c->board),
+                                   .gpu_mib = least_gpu(r, c->gpu_model),
                                    .fit = (uint32_t)rank,
-                                   .ordinal = c->from->card.ordinal };
+                                   .ordinal = c->from->gpu.ordinal };
             offer_profile(best, &base);
         } else if (!fits[i].profile && (whole_only || !parts_only) && whole_choice(c, r, &whole)) {
             whole.fit = (uint32_t)rank;
@@ -398,19 +402,19 @@ static void offer_card(struct choice *best, struct stock_card *c, const struct r
 
 /* ---- shares ------------------------------------------------------------------- */
 
-static void offer_share(struct choice *best, struct stock_card *c, const struct request *r)
+static void offer_share(struct choice *best, struct search_gpu *c, const struct request *r)
 {
     if (c->closed || c->left_out || c->held || c->used || c->no_slices ||
-        !stock_card_gives_share(c, r) || r->mem_bytes > c->left_bytes || (c->mig && !c->may_turn))
+        !search_gpu_offers_share(c, r) || r->mem_bytes > c->left_bytes || (c->mig && !c->may_turn))
         return;
-    struct choice share = { .card = c,
+    struct choice share = { .gpu = c,
                             .share = true,
                             .dominant = c->avoided ? (uint32_t)c->from->share_count : 0,
-                            .card_mib = least_card(r, c->board),
+                            .gpu_mib = least_gpu(r, c->gpu_model),
                             .way = c->mig ? WAY_TURN : WAY_REUSE,
                             .destroyed = (uint32_t)c->piece_count,
                             .worth = (uint32_t)((c->left_bytes - r->mem_bytes) >> 20),
-                            .ordinal = c->from->card.ordinal };
+                            .ordinal = c->from->gpu.ordinal };
     offer(best, &share);
 }
 
@@ -420,36 +424,37 @@ static bool fills(const struct request *r, const struct choice *c)
     return c->profile && r->mem_bytes >= c->profile->mem_bytes / 4 * 3;
 }
 
-static void take(struct stock *s, const struct request *r, const struct choice *c, uint32_t task)
+static void take(struct search_space *s, const struct request *r, const struct choice *c,
+                 uint32_t task)
 {
     if (c->share)
-        stock_take_share(s, c->card, r->mem_bytes, task);
+        search_assign_share(s, c->gpu, r->mem_bytes, task);
     else if (!c->profile)
-        stock_take_whole(s, c->card, task);
+        search_assign_whole(s, c->gpu, task);
     else if (c->ci)
-        stock_take_ci(s, c->card, c->piece, c->slice, task);
+        search_assign_ci(s, c->gpu, c->piece, c->slice, task);
     else if (c->way <= WAY_COMPLETE)
-        stock_take_piece(s, c->card, c->piece, task);
+        search_assign_instance(s, c->gpu, c->piece, task);
     else
-        stock_take_new(s, c->card, c->profile, c->start, c->destroy, task);
+        search_assign_new(s, c->gpu, c->profile, c->start, c->destroy, task);
 }
 
-static struct choice best_choice(struct stock *s, const struct request *r, bool parts_only)
+static struct choice best_choice(struct search_space *s, const struct request *r, bool parts_only)
 {
-    struct choice best = { .card = NULL };
-    struct choice share = { .card = NULL };
-    for (size_t i = 0; i < s->card_count; i++) {
-        offer_card(&best, &s->cards[i], r, parts_only);
-        offer_share(&share, &s->cards[i], r);
+    struct choice best = { .gpu = NULL };
+    struct choice share = { .gpu = NULL };
+    for (size_t i = 0; i < s->gpu_count; i++) {
+        offer_gpu(&best, &s->gpus[i], r, parts_only);
+        offer_share(&share, &s->gpus[i], r);
     }
-    return share.card && !(best.card && fills(r, &best)) ? share : best;
+    return share.gpu && !(best.gpu && fills(r, &best)) ? share : best;
 }
 
-static uint32_t take_tasks(struct stock *s, const struct request *r, bool parts_only)
+static uint32_t take_tasks(struct search_space *s, const struct request *r, bool parts_only)
 {
     for (uint32_t task = 0; task < r->count; task++) {
         struct choice best = best_choice(s, r, parts_only);
-        if (!best.card)
+        if (!best.gpu)
             return task;
         take(s, r, &best, r->together ? 0 : task);
     }
@@ -465,43 +470,44 @@ static int by_ordinal(const void *a, const void *b)
 {
     const struct choice *x = a;
     const struct choice *y = b;
-    uint32_t first = x->card->from->card.ordinal;
-    uint32_t second = y->card->from->card.ordinal;
+    uint32_t first = x->gpu->from->gpu.ordinal;
+    uint32_t second = y->gpu->from->gpu.ordinal;
     return first < second ? -1 : first > second;
 }
 
 /* In their own order: a job's first device is its lowest card. */
-static void take_whole_cards(struct stock *s, struct choice *picked, size_t n)
+static void take_whole_gpus(struct search_space *s, struct choice *picked, size_t n)
 {
     qsort(picked, n, sizeof *picked, by_ordinal);
     for (size_t i = 0; i < n; i++)
-        stock_take_whole(s, picked[i].card, 0);
+        search_assign_whole(s, picked[i].gpu, 0);
 }
 
 /* The list is in order of merit; of equally good sets the first is taken. */
-static void take_best_connected(struct stock *s, const struct choice *list, size_t n, size_t want)
+static void take_best_connected(struct search_space *s, const struct choice *list, size_t n,
+                                size_t want)
 {
-    const struct card *cards[CONNECT_MAX] = { NULL };
-    uint32_t costs[CONNECT_MAX] = { 0 };
-    size_t chosen[CONNECT_MAX];
-    if (n > CONNECT_MAX)
-        n = CONNECT_MAX;
+    const struct gpu *gpus[TOPOLOGY_GPUS_MAX] = { NULL };
+    uint32_t costs[TOPOLOGY_GPUS_MAX] = { 0 };
+    size_t chosen[TOPOLOGY_GPUS_MAX];
+    if (n > TOPOLOGY_GPUS_MAX)
+        n = TOPOLOGY_GPUS_MAX;
     for (size_t i = 0; i < n; i++) {
-        cards[i] = &list[i].card->from->card;
+        gpus[i] = &list[i].gpu->from->gpu;
         costs[i] = 1000 * (uint32_t)list[i].way + list[i].destroyed;
     }
-    connect_choose(cards, costs, n, want, chosen);
+    topology_choose_gpus(gpus, costs, n, want, chosen);
     auto_free struct choice *picked = mem_new(want * sizeof *picked);
     for (size_t i = 0; i < want; i++)
         picked[i] = list[chosen[i]];
-    take_whole_cards(s, picked, want);
+    take_whole_gpus(s, picked, want);
 }
 
-static uint32_t of_kind(const struct choice *list, size_t n, const struct board *kind)
+static uint32_t of_kind(const struct choice *list, size_t n, const struct gpu_model *kind)
 {
     uint32_t same = 0;
     for (size_t i = 0; i < n; i++)
-        same += kind_same(list[i].card->board, kind);
+        same += gpu_types_equal(list[i].gpu->gpu_model, kind);
     return same;
 }
 
@@ -512,7 +518,7 @@ static size_t drop_few(struct choice *list, size_t n, uint32_t want, uint32_t *r
     auto_free struct choice *all = mem_dup(list, (n + 1) * sizeof *list);
     *ret_most = 0;
     for (size_t i = 0; i < n; i++) {
-        uint32_t same = of_kind(all, n, all[i].card->board);
+        uint32_t same = of_kind(all, n, all[i].gpu->gpu_model);
         *ret_most = same > *ret_most ? same : *ret_most;
         if (same >= want)
             list[kept++] = all[i];
@@ -524,17 +530,17 @@ static size_t only_first_kind(struct choice *list, size_t n)
 {
     size_t kept = 0;
     for (size_t i = 0; i < n; i++)
-        if (kind_same(list[i].card->board, list[0].card->board))
+        if (gpu_types_equal(list[i].gpu->gpu_model, list[0].gpu->gpu_model))
             list[kept++] = list[i];
     return kept;
 }
 
-static uint32_t take_cards(struct stock *s, const struct request *r, bool mixed)
+static uint32_t take_gpus(struct search_space *s, const struct request *r, bool mixed)
 {
-    auto_free struct choice *list = mem_new((s->card_count + 1) * sizeof *list);
+    auto_free struct choice *list = mem_new((s->gpu_count + 1) * sizeof *list);
     size_t n = 0;
-    for (size_t i = 0; i < s->card_count; i++)
-        n += whole_choice(&s->cards[i], r, &list[n]);
+    for (size_t i = 0; i < s->gpu_count; i++)
+        n += whole_choice(&s->gpus[i], r, &list[n]);
     uint32_t most = (uint32_t)n;
     if (!mixed)
         n = drop_few(list, n, r->count, &most);
@@ -542,32 +548,32 @@ static uint32_t take_cards(struct stock *s, const struct request *r, bool mixed)
         return most;
     qsort(list, n, sizeof *list, by_merit);
     /* the least one that is named; too many to compare */
-    if (!mixed && (r->card[0] || n > CONNECT_MAX))
+    if (!mixed && (r->gpu[0] || n > TOPOLOGY_GPUS_MAX))
         n = only_first_kind(list, n);
-    if (r->count < n && r->count <= CONNECT_MAX) {
+    if (r->count < n && r->count <= TOPOLOGY_GPUS_MAX) {
         take_best_connected(s, list, n, r->count);
         return r->count;
     }
-    take_whole_cards(s, list, r->count);
+    take_whole_gpus(s, list, r->count);
     return r->count;
 }
 
 /* One card, where a slice that is all of it is as good: whatever changes the least. */
-static uint32_t take_card_or_7g(struct stock *s, const struct request *r)
+static uint32_t take_gpu_or_7g(struct search_space *s, const struct request *r)
 {
-    struct choice best = { .card = NULL };
-    for (size_t i = 0; i < s->card_count; i++) {
-        struct choice one = { .card = NULL };
-        offer_card(&one, &s->cards[i], r, false);
+    struct choice best = { .gpu = NULL };
+    for (size_t i = 0; i < s->gpu_count; i++) {
+        struct choice one = { .gpu = NULL };
+        offer_gpu(&one, &s->gpus[i], r, false);
         struct choice whole;
-        if (whole_choice(&s->cards[i], r, &whole) && (!one.card || whole.way < one.way))
+        if (whole_choice(&s->gpus[i], r, &whole) && (!one.gpu || whole.way < one.way))
             one = whole;
         one.fit = 0;
         one.dominant = 0;
-        if (one.card)
+        if (one.gpu)
             offer(&best, &one);
     }
-    if (!best.card)
+    if (!best.gpu)
         return 0;
     take(s, r, &best, 0);
     return 1;
@@ -576,49 +582,51 @@ static uint32_t take_card_or_7g(struct stock *s, const struct request *r)
 /* ---- of one kind -------------------------------------------------------------- */
 
 /* From the first kind that serves all of it; else the most that one would. */
-static uint32_t take_of_one_kind(struct stock *s, const struct request *r, bool parts_only)
+static uint32_t take_of_one_kind(struct search_space *s, const struct request *r, bool parts_only)
 {
     uint32_t most = 0;
-    size_t bytes = s->card_count * sizeof *s->cards;
-    struct stock left = { .cards = mem_dup(s->cards, bytes), .card_count = s->card_count };
-    for (struct choice first; (first = best_choice(s, r, parts_only)).card;) {
-        const struct board *kind = first.card->board;
-        kinds_keep(s, kind);
+    size_t bytes = s->gpu_count * sizeof *s->gpus;
+    struct search_space left = { .gpus = mem_dup(s->gpus, bytes), .gpu_count = s->gpu_count };
+    for (struct choice first; (first = best_choice(s, r, parts_only)).gpu;) {
+        const struct gpu_model *kind = first.gpu->gpu_model;
+        gpu_types_keep_only(s, kind);
         uint32_t served = take_tasks(s, r, parts_only);
         most = served > most ? served : most;
         if (served == r->count)
             break;
-        kinds_drop(&left, kind);
-        memcpy(s->cards, left.cards, bytes);
-        s->taking_count = 0;
+        gpu_types_exclude(&left, kind);
+        memcpy(s->gpus, left.gpus, bytes);
+        s->assignment_count = 0;
     }
-    free(left.cards);
+    free(left.gpus);
     return most;
 }
 
-static uint32_t take_request(struct stock *s, const struct request *r, bool mixed)
+static uint32_t take_request(struct search_space *s, const struct request *r, bool mixed)
 {
-    kinds_name(s, r);
+    gpu_types_filter_requested(s, r);
     if (r->kind == REQUEST_NOTHING)
         return 0;
-    if (r->kind == REQUEST_CARDS)
-        return r->or_7g && r->count == 1 ? take_card_or_7g(s, r) : take_cards(s, r, mixed);
+    if (r->kind == REQUEST_GPUS)
+        return r->or_7g && r->count == 1 ? take_gpu_or_7g(s, r) : take_gpus(s, r, mixed);
     bool parts_only = parts_are_enough(s, r);
-    return !mixed && r->count > 1 && kinds_are_several(s) ? take_of_one_kind(s, r, parts_only)
-                                                          : take_tasks(s, r, parts_only);
+    return !mixed && r->count > 1 && gpu_types_several_eligible(s)
+               ? take_of_one_kind(s, r, parts_only)
+               : take_tasks(s, r, parts_only);
 }
 
-bool search_mixes(const struct inventory *inv, const struct request *r,
-                  const struct place_rules *rules)
+bool search_mixes_models(const struct inventory *inv, const struct request *r,
+                         const struct place_rules *rules)
 {
-    if (search_wanted(r) < 2 || strchr(r->card, ',') || !kinds_installed_differ(inv, r))
+    if (search_task_count(r) < 2 || strchr(r->gpu, ',') || !gpu_types_several_installed(inv, r))
         return false;
-    AUTO(stock) struct stock idle = STOCK_INIT;
-    stock_init(&idle, inv, rules, (struct stock_view){ .nobody = true, .at_boot_us = INT64_MIN });
+    AUTO(search_space) struct search_space idle = SEARCH_SPACE_INIT;
+    search_space_init(&idle, inv, rules,
+                      (struct search_view){ .nobody = true, .at_boot_us = INT64_MIN });
     return take_request(&idle, r, false) < r->count;
 }
 
-uint32_t search_take(struct stock *s, const struct request *r)
+uint32_t search_take(struct search_space *s, const struct request *r)
 {
-    return take_request(s, r, search_mixes(s->inventory, r, s->rules));
+    return take_request(s, r, search_mixes_models(s->inventory, r, s->rules));
 }

@@ -6,27 +6,28 @@
 #include "base/text.h"
 #include "core/gpu/sharing.h"
 
-static bool hold_counts(const struct holder *h, struct stock_view view)
+static bool hold_counts(const struct holder *h, struct search_view view)
 {
-    return !view.nobody && holder_stays(h, view.at_boot_us);
+    return !view.nobody && holder_may_remain_at(h, view.at_boot_us);
 }
 
-static enum card_closed closed_for(const struct inventory_card *c, const struct place_rules *rules,
-                                   enum card_ban ban, struct stock_view view)
+static enum gpu_closed_reason closed_for(const struct inventory_gpu *c,
+                                         const struct place_rules *rules, enum gpu_restriction ban,
+                                         struct search_view view)
 {
     bool any_pool = rules && rules->slices_of_all;
-    enum card_closed why = inventory_card_closed_next(c, any_pool ? CLOSED_POOL : CARD_OPEN);
+    enum gpu_closed_reason why = inventory_gpu_closed_next(c, any_pool ? CLOSED_POOL : GPU_OPEN);
     if (view.nobody)
-        return why == CLOSED_POOL ? why : CARD_OPEN;
-    return ban == BAN_ALL && (why == CARD_OPEN || why == CLOSED_MODE) ? CLOSED_RESERVED : why;
+        return why == CLOSED_POOL ? why : GPU_OPEN;
+    return ban == RESTRICT_ALL && (why == GPU_OPEN || why == CLOSED_MODE) ? CLOSED_RESERVED : why;
 }
 
-static void account_piece(struct stock_card *c, const struct stock_piece *p, bool busy)
+static void account_piece(struct search_gpu *c, const struct search_instance *p, bool busy)
 {
     struct occupancy *both[2] = { &c->all, busy ? &c->busy : NULL };
     for (int i = 0; i < 2; i++) {
         if (both[i] && p->profile)
-            occupancy_add(both[i], c->board, p->profile, p->start);
+            occupancy_add(both[i], c->gpu_model, p->profile, p->start);
         else if (both[i])
             occupancy_add_units(both[i], p->start, p->units);
     }
@@ -36,29 +37,29 @@ static void account_piece(struct stock_card *c, const struct stock_piece *p, boo
  * Slices of one GPU instance lie side by side in the card's list. Planned ones have no id yet, so
  * it is the first unit that tells them apart.
  */
-static size_t add_piece(struct stock_card *c, size_t first, struct stock_view view)
+static size_t add_piece(struct search_gpu *c, size_t first, struct search_view view)
 {
-    const struct card *card = &c->from->card;
-    const struct slice *s = &card->slices[first];
-    struct stock_piece p = { .profile = board_profile_by_id(c->board, s->profile_id),
-                             .start = s->start,
-                             .units = s->units,
-                             .first = first };
+    const struct gpu *gpu = &c->from->gpu;
+    const struct slice *s = &gpu->slices[first];
+    struct search_instance p = { .profile = gpu_model_profile_by_id(c->gpu_model, s->profile_id),
+                                 .start = s->start,
+                                 .units = s->units,
+                                 .first = first };
     bool busy = c->held || !p.profile;
-    for (size_t i = first; i < card->slice_count && card->slices[i].start == s->start; i++) {
-        const struct inventory_part *one = &c->from->slices[i];
+    for (size_t i = first; i < gpu->slice_count && gpu->slices[i].start == s->start; i++) {
+        const struct inventory_allocation *one = &c->from->slices[i];
         bool taken = hold_counts(&one->holder, view);
         taken = taken || (one->leaving && !view.nobody);
-        taken = taken || (!health_takes_jobs(one->health.state) && !view.nobody);
+        taken = taken || (!health_accepts_jobs(one->health.state) && !view.nobody);
         busy = busy || taken;
-        if (!taken && !c->held && !card->slices[i].full && !slice_is_bare(&card->slices[i]))
+        if (!taken && !c->held && !gpu->slices[i].full && !slice_is_bare(&gpu->slices[i]))
             p.free |= UINT32_C(1) << p.count;
         p.kept =
             p.kept || c->from->slices[i].adopted || (c->from->slices[i].in_use && !view.nobody);
         p.count++;
     }
-    p.state = busy ? PIECE_BUSY : PIECE_IDLE;
-    if (c->piece_count < STOCK_PIECES_MAX / 2)
+    p.state = busy ? SEARCH_INSTANCE_BUSY : SEARCH_INSTANCE_IDLE;
+    if (c->piece_count < SEARCH_INSTANCES_MAX / 2)
         c->pieces[c->piece_count++] = p;
     account_piece(c, &p, busy || p.kept);
     c->keeps = c->keeps || p.kept;
@@ -66,78 +67,80 @@ static size_t add_piece(struct stock_card *c, size_t first, struct stock_view vi
     return first + p.count;
 }
 
-static bool may_turn(const struct stock_card *c, struct stock_view view)
+static bool may_turn(const struct search_gpu *c, struct search_view view)
 {
-    const struct inventory_card *from = c->from;
-    if (!c->free || c->keeps || c->no_cuts || !from->card.mig_capable)
+    const struct inventory_gpu *from = c->from;
+    if (!c->free || c->keeps || c->reconfig_paused || !from->gpu.mig_capable)
         return false;
-    if ((from->no_turn || from->mode_stays) && !view.nobody)
+    if ((from->mig_needs_reboot || from->mig_mode_blocked) && !view.nobody)
         return false;
     if (from->mode != MODE_AUTO)
         return (from->mode == MODE_SLICES) != c->mig; /* towards the only mode it may have */
     return true;
 }
 
-static void add_shares(struct stock_card *c, struct stock_view view)
+static void add_shares(struct search_gpu *c, struct search_view view)
 {
-    uint64_t room = c->from->mode == MODE_SHARED ? sharing_room(&c->from->card) : 0;
-    uint64_t committed = view.nobody ? 0 : inventory_committed(c->from, view.at_boot_us);
+    uint64_t room = c->from->mode == MODE_SHARED ? sharing_capacity_bytes(&c->from->gpu) : 0;
+    uint64_t committed = view.nobody ? 0 : inventory_committed_bytes(c->from, view.at_boot_us);
     c->free = c->free && !committed;
     c->left_bytes = room > committed ? room - committed : 0;
 }
 
-static void keep(struct stock_card *c, const struct place_kept *k)
+static void keep(struct search_gpu *c, const struct reserved_capacity *k)
 {
     c->left_bytes -= k->shared_bytes < c->left_bytes ? k->shared_bytes : c->left_bytes;
     c->no_whole = k->whole;
     c->no_slices = k->slices;
-    c->kept_units = k->more.units;
+    c->reserved_units = k->more.units;
     c->keeps_more = k->more.units || k->more.slices;
     occupancy_add_all(&c->busy, &k->more);
     occupancy_add_all(&c->all, &k->more);
 }
 
-static void open_card(struct stock_card *c, const struct inventory *inv, size_t index,
-                      const struct place_rules *rules, struct stock_view view)
+static void open_gpu(struct search_gpu *c, const struct inventory *inv, size_t index,
+                     const struct place_rules *rules, struct search_view view)
 {
-    enum card_ban ban = rules && rules->bans && !view.nobody ? rules->bans[index] : BAN_NOTHING;
-    c->from = &inv->cards[index];
-    c->board = &c->from->card.board;
+    enum gpu_restriction ban =
+        rules && rules->bans && !view.nobody ? rules->bans[index] : RESTRICT_NONE;
+    c->from = &inv->gpus[index];
+    c->gpu_model = &c->from->gpu.gpu_model;
     c->index = index;
     c->no_share = rules && rules->no_shares;
     c->avoided = rules && rules->avoid_busy && c->from->busy;
     c->closed = closed_for(c->from, rules, ban, view);
-    c->no_cuts = ban == BAN_NEW_CUTS || c->from->laid_out || (c->from->no_cuts && !view.nobody);
-    c->mig = c->from->card.mig_now;
+    c->reconfig_paused = ban == RESTRICT_RECONFIG || c->from->has_layout ||
+                         (c->from->reconfig_paused && !view.nobody);
+    c->mig = c->from->gpu.mig_now;
     c->whole_only = !view.nobody && !c->mig && c->from->mode == MODE_AUTO &&
-                    (c->from->mig_refused || c->from->no_turn);
+                    (c->from->mig_refused || c->from->mig_needs_reboot);
     if (c->closed)
         return; /* nobody looks further */
     c->held = hold_counts(&c->from->holder, view);
     c->free = !c->held;
-    for (size_t i = 0; c->mig && i < c->from->card.slice_count;)
+    for (size_t i = 0; c->mig && i < c->from->gpu.slice_count;)
         i = add_piece(c, i, view);
     add_shares(c, view);
     if (rules && rules->kept && !view.nobody)
         keep(c, &rules->kept[index]);
     c->may_turn = may_turn(c, view);
-    c->room = occupancy_room(&c->busy, c->board);
+    c->room = occupancy_free_placements(&c->busy, c->gpu_model);
 }
 
-void stock_init(struct stock *s, const struct inventory *inv, const struct place_rules *rules,
-                struct stock_view view)
+void search_space_init(struct search_space *s, const struct inventory *inv,
+                       const struct place_rules *rules, struct search_view view)
 {
-    *s = (struct stock){ .inventory = inv, .rules = rules, .card_count = inv->card_count };
-    s->cards = mem_new(inv->card_count * sizeof *s->cards);
-    for (size_t i = 0; i < inv->card_count; i++)
-        open_card(&s->cards[i], inv, i, rules, view);
+    *s = (struct search_space){ .inventory = inv, .rules = rules, .gpu_count = inv->gpu_count };
+    s->gpus = mem_new(inv->gpu_count * sizeof *s->gpus);
+    for (size_t i = 0; i < inv->gpu_count; i++)
+        open_gpu(&s->gpus[i], inv, i, rules, view);
 }
 
-void stock_done(struct stock *s)
+void search_space_done(struct search_space *s)
 {
-    free(s->cards);
-    free(s->takings);
-    *s = (struct stock){ .cards = NULL };
+    free(s->gpus);
+    free(s->assignments);
+    *s = (struct search_space){ .gpus = NULL };
 }
 
 bool slice_is_bare(const struct slice *s)
@@ -145,102 +148,107 @@ bool slice_is_bare(const struct slice *s)
     return s->ci == NOT_AN_INSTANCE && s->ci_slices == 0;
 }
 
-bool stock_card_gives_whole(const struct stock_card *c)
+bool search_gpu_offers_whole(const struct search_gpu *c)
 {
     return c->from->mode != MODE_SLICES;
 }
 
-bool stock_card_gives_slices(const struct stock_card *c)
+bool search_gpu_offers_slices(const struct search_gpu *c)
 {
-    return card_mode_cuts(c->from->mode) && c->from->card.mig_capable && c->board->profile_count;
+    return gpu_mode_allows_slices(c->from->mode) && c->from->gpu.mig_capable &&
+           c->gpu_model->profile_count;
 }
 
-bool stock_card_gives_share(const struct stock_card *c, const struct request *r)
+bool search_gpu_offers_share(const struct search_gpu *c, const struct request *r)
 {
-    return !c->no_share && sharing_gives(c->from, r);
+    return !c->no_share && sharing_can_serve(c->from, r);
 }
 
-bool stock_card_keeps_whole(const struct stock_card *c, const struct request *r)
+bool search_gpu_withholds_whole(const struct search_gpu *c, const struct request *r)
 {
-    return c->from->mode == MODE_SHARED && r->kind == REQUEST_NEED && !r->mem_bytes;
+    return c->from->mode == MODE_SHARED && r->kind == REQUEST_BY_SIZE && !r->mem_bytes;
 }
 
-static void add_taking(struct stock *s, struct stock_taking t)
+static void add_taking(struct search_space *s, struct search_assignment t)
 {
-    ARRAY_ROOM(s->takings, s->taking_alloc, s->taking_count + 1);
-    s->takings[s->taking_count++] = t;
-    t.card->used = true;
-    t.card->free = false;
+    ARRAY_ROOM(s->assignments, s->assignment_alloc, s->assignment_count + 1);
+    s->assignments[s->assignment_count++] = t;
+    t.gpu->used = true;
+    t.gpu->free = false;
 }
 
 /* Nobody has anything of it where it is cut. */
-static void uncut(struct stock_card *c)
+static void uncut(struct search_gpu *c)
 {
     if (c->mig) {
-        c->turn = TURN_OFF;
+        c->turn = MIG_SWITCH_OFF;
         c->mig = false;
     }
     for (size_t i = 0; i < c->piece_count; i++)
-        c->pieces[i].state = PIECE_DESTROYED;
+        c->pieces[i].state = SEARCH_INSTANCE_DESTROYED;
 }
 
-void stock_take_whole(struct stock *s, struct stock_card *c, uint32_t task)
+void search_assign_whole(struct search_space *s, struct search_gpu *c, uint32_t task)
 {
     uncut(c);
     c->held = true;
-    add_taking(s, (struct stock_taking){ .card = c, .whole = true, .task = task });
+    add_taking(s, (struct search_assignment){ .gpu = c, .whole = true, .task = task });
 }
 
-void stock_take_share(struct stock *s, struct stock_card *c, uint64_t mem_bytes, uint32_t task)
+void search_assign_share(struct search_space *s, struct search_gpu *c, uint64_t mem_bytes,
+                         uint32_t task)
 {
     uncut(c);
     c->left_bytes -= mem_bytes;
-    add_taking(s, (struct stock_taking){ .card = c, .share_bytes = mem_bytes, .task = task });
+    add_taking(s, (struct search_assignment){ .gpu = c, .share_bytes = mem_bytes, .task = task });
 }
 
-void stock_take_piece(struct stock *s, struct stock_card *c, size_t piece, uint32_t task)
+void search_assign_instance(struct search_space *s, struct search_gpu *c, size_t piece,
+                            uint32_t task)
 {
-    struct stock_piece *p = &c->pieces[piece];
-    p->state = PIECE_TAKEN;
+    struct search_instance *p = &c->pieces[piece];
+    p->state = SEARCH_INSTANCE_ASSIGNED;
     if (!p->kept)
-        occupancy_add(&c->busy, c->board, p->profile, p->start);
-    c->room = occupancy_room(&c->busy, c->board);
-    add_taking(s, (struct stock_taking){ .card = c, .piece = piece, .task = task });
+        occupancy_add(&c->busy, c->gpu_model, p->profile, p->start);
+    c->room = occupancy_free_placements(&c->busy, c->gpu_model);
+    add_taking(s, (struct search_assignment){ .gpu = c, .piece = piece, .task = task });
 }
 
-void stock_take_ci(struct stock *s, struct stock_card *c, size_t piece, size_t slice, uint32_t task)
+void search_assign_ci(struct search_space *s, struct search_gpu *c, size_t piece, size_t slice,
+                      uint32_t task)
 {
-    struct stock_piece *p = &c->pieces[piece];
+    struct search_instance *p = &c->pieces[piece];
     p->free &= ~(UINT32_C(1) << slice);
-    if (p->state == PIECE_IDLE && !p->kept)
-        occupancy_add(&c->busy, c->board, p->profile, p->start);
-    p->state = PIECE_BUSY; /* nothing is to be done with it */
-    c->room = occupancy_room(&c->busy, c->board);
-    add_taking(s, (struct stock_taking){ .card = c, .piece = piece, .slice = slice, .task = task });
+    if (p->state == SEARCH_INSTANCE_IDLE && !p->kept)
+        occupancy_add(&c->busy, c->gpu_model, p->profile, p->start);
+    p->state = SEARCH_INSTANCE_BUSY; /* nothing is to be done with it */
+    c->room = occupancy_free_placements(&c->busy, c->gpu_model);
+    add_taking(
+        s, (struct search_assignment){ .gpu = c, .piece = piece, .slice = slice, .task = task });
 }
 
-void stock_take_new(struct stock *s, struct stock_card *c, const struct profile *p, uint32_t start,
-                    uint32_t destroy, uint32_t task)
+void search_assign_new(struct search_space *s, struct search_gpu *c, const struct profile *p,
+                       uint32_t start, uint32_t destroy, uint32_t task)
 {
     for (size_t i = 0; i < c->piece_count; i++) {
         if (!(destroy >> i & 1))
             continue;
-        c->pieces[i].state = PIECE_DESTROYED;
-        occupancy_remove(&c->all, c->board, c->pieces[i].profile, c->pieces[i].start);
+        c->pieces[i].state = SEARCH_INSTANCE_DESTROYED;
+        occupancy_remove(&c->all, c->gpu_model, c->pieces[i].profile, c->pieces[i].start);
     }
     if (!c->mig) {
-        c->turn = TURN_ON;
+        c->turn = MIG_SWITCH_ON;
         c->mig = true;
     }
     size_t piece = c->piece_count++;
-    c->pieces[piece] = (struct stock_piece){
-        .profile = p, .start = start, .units = p->units, .state = PIECE_IDLE
+    c->pieces[piece] = (struct search_instance){
+        .profile = p, .start = start, .units = p->units, .state = SEARCH_INSTANCE_IDLE
     };
-    occupancy_add(&c->all, c->board, p, start);
-    stock_take_piece(s, c, piece, task);
+    occupancy_add(&c->all, c->gpu_model, p, start);
+    search_assign_instance(s, c, piece, task);
 }
 
-static void fill_step(struct step *step, const struct stock_piece *p)
+static void fill_step(struct mig_step *step, const struct search_instance *p)
 {
     step->profile_id = p->profile->id;
     memcpy(step->profile, p->profile->name, sizeof step->profile);
@@ -248,15 +256,15 @@ static void fill_step(struct step *step, const struct stock_piece *p)
     step->units = p->units;
 }
 
-static void write_destroy(const struct stock_card *c, const struct stock_piece *p,
+static void write_destroy(const struct search_gpu *c, const struct search_instance *p,
                           struct plan *plan)
 {
-    const struct card *card = &c->from->card;
+    const struct gpu *gpu = &c->from->gpu;
     for (size_t i = p->first; i < p->first + p->count; i++) {
-        const struct slice *s = &card->slices[i];
+        const struct slice *s = &gpu->slices[i];
         if (s->ci == NOT_AN_INSTANCE)
             continue;
-        struct step *step = plan_add(plan, STEP_CI_DESTROY, card);
+        struct mig_step *step = plan_add(plan, STEP_CI_DESTROY, gpu);
         fill_step(step, p);
         step->gi = s->gi;
         step->ci = s->ci;
@@ -265,67 +273,69 @@ static void write_destroy(const struct stock_card *c, const struct stock_piece *
         step->ci_slices = s->ci_slices;
         memcpy(step->uuid, s->uuid, sizeof step->uuid);
     }
-    struct step *step = plan_add(plan, STEP_GI_DESTROY, card);
+    struct mig_step *step = plan_add(plan, STEP_GI_DESTROY, gpu);
     fill_step(step, p);
-    step->gi = card->slices[p->first].gi;
+    step->gi = gpu->slices[p->first].gi;
 }
 
-static void write_create(const struct stock_card *c, const struct stock_piece *p, struct plan *plan)
+static void write_create(const struct search_gpu *c, const struct search_instance *p,
+                         struct plan *plan)
 {
-    const struct card *card = &c->from->card;
+    const struct gpu *gpu = &c->from->gpu;
     const struct ci_profile *ci = profile_full_ci(p->profile);
     bool made = p->count == 0;
-    if (!made && !slice_is_bare(&card->slices[p->first]))
+    if (!made && !slice_is_bare(&gpu->slices[p->first]))
         return; /* reused as it is */
     if (made)
-        fill_step(plan_add(plan, STEP_GI_CREATE, card), p);
-    struct step *step = plan_add(plan, STEP_CI_CREATE, card);
+        fill_step(plan_add(plan, STEP_GI_CREATE, gpu), p);
+    struct mig_step *step = plan_add(plan, STEP_CI_CREATE, gpu);
     fill_step(step, p);
-    step->gi = made ? NOT_AN_INSTANCE : card->slices[p->first].gi;
+    step->gi = made ? NOT_AN_INSTANCE : gpu->slices[p->first].gi;
     step->ci_profile_id = ci ? ci->id : 0;
     step->ci_slices = ci ? ci->slices : 0;
 }
 
-static void write_card(const struct stock_card *c, struct plan *plan)
+static void write_gpu(const struct search_gpu *c, struct plan *plan)
 {
     for (size_t i = 0; i < c->piece_count; i++)
-        if (c->pieces[i].state == PIECE_DESTROYED)
+        if (c->pieces[i].state == SEARCH_INSTANCE_DESTROYED)
             write_destroy(c, &c->pieces[i], plan);
-    if (c->turn != TURN_NOT)
-        (void)plan_add(plan, c->turn == TURN_ON ? STEP_MIG_ON : STEP_MIG_OFF, &c->from->card);
+    if (c->turn != MIG_SWITCH_NONE)
+        (void)plan_add(plan, c->turn == MIG_SWITCH_ON ? STEP_MIG_ON : STEP_MIG_OFF, &c->from->gpu);
     for (size_t i = 0; i < c->piece_count; i++)
-        if (c->pieces[i].state == PIECE_TAKEN)
+        if (c->pieces[i].state == SEARCH_INSTANCE_ASSIGNED)
             write_create(c, &c->pieces[i], plan);
 }
 
 /* What it will have: the slice that is there, or one that is cut for it. */
-static struct part taken_part(const struct stock_taking *t)
+static struct allocation taken_part(const struct search_assignment *t)
 {
-    const struct inventory_card *from = t->card->from;
+    const struct inventory_gpu *from = t->gpu->from;
     if (t->whole)
-        return part_of_card(&from->card);
+        return allocation_of_gpu(&from->gpu);
     if (t->share_bytes)
-        return part_to_share(&from->card, t->share_bytes);
-    const struct stock_piece *p = &t->card->pieces[t->piece];
+        return allocation_of_share(&from->gpu, t->share_bytes);
+    const struct search_instance *p = &t->gpu->pieces[t->piece];
     size_t at = p->first + t->slice;
-    if (p->count && !slice_is_bare(&from->card.slices[at]))
-        return part_of_slice(&from->card, &from->card.slices[at], from->slices[at].generation);
-    return part_to_cut(&from->card, p->profile, p->start, p->units);
+    if (p->count && !slice_is_bare(&from->gpu.slices[at]))
+        return allocation_of_slice(&from->gpu, &from->gpu.slices[at], from->slices[at].generation);
+    return allocation_of_planned_slice(&from->gpu, p->profile, p->start, p->units);
 }
 
-static void write_taking(const struct stock_taking *t, struct place *place)
+static void write_taking(const struct search_assignment *t, struct placement *place)
 {
-    struct placed *item = place_add(place);
+    struct placement_item *item = placement_add(place);
     item->part = taken_part(t);
     item->task = t->task;
 }
 
-void stock_write(const struct stock *s, struct place *ret_place, struct plan *ret_plan)
+void search_space_result(const struct search_space *s, struct placement *ret_place,
+                         struct plan *ret_plan)
 {
-    *ret_place = (struct place){ .items = NULL };
+    *ret_place = (struct placement){ .items = NULL };
     *ret_plan = (struct plan)PLAN_INIT;
-    for (size_t i = 0; i < s->taking_count; i++)
-        write_taking(&s->takings[i], ret_place);
-    for (size_t i = 0; i < s->card_count; i++)
-        write_card(&s->cards[i], ret_plan);
+    for (size_t i = 0; i < s->assignment_count; i++)
+        write_taking(&s->assignments[i], ret_place);
+    for (size_t i = 0; i < s->gpu_count; i++)
+        write_gpu(&s->gpus[i], ret_plan);
 }

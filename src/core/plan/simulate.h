@@ -13,13 +13,13 @@
 #include "core/plan/plan.h"
 
 /* The steps alone. Returns how many of them change a card: instances made and destroyed, modes. */
-uint32_t carry_steps(struct inventory *inv, const struct plan *plan);
-/* The steps, then the job's holds on what was placed. Returns what carry_steps does. */
-uint32_t carry_job(struct inventory *inv, const struct place *place, const struct plan *plan,
-                   const struct holder *hold);
+uint32_t simulate_steps(struct inventory *inv, const struct plan *plan);
+/* The steps, then the job's holds on what was placed. Returns what simulate_steps does. */
+uint32_t simulate_job_start(struct inventory *inv, const struct placement *place,
+                            const struct plan *plan, const struct holder *hold);
 /* The job holds nothing any more; what it leaves empty is idle since then. */
-void carry_end(struct inventory *inv, uint64_t job_id, int64_t now_us);
+void simulate_job_end(struct inventory *inv, uint64_t job_id, int64_t now_us);
 /* Deep copy of cards, slices and holds; processes are left out. inventory_done ends it. */
-void carry_copy(const struct inventory *inv, struct inventory *ret);
+void simulate_copy_inventory(const struct inventory *inv, struct inventory *ret);
 
 #endif

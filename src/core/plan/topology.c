@@ -19,31 +19,31 @@ struct score {
 #define LINKS_MOST 64u
 
 struct choosing {
-    const struct card *const *cards;
+    const struct gpu *const *gpus;
     const uint32_t *costs;
     size_t n, want;
-    uint32_t links[CONNECT_MAX], near[CONNECT_MAX]; /* of each card to all others */
-    size_t chosen[CONNECT_MAX];
+    uint32_t links[TOPOLOGY_GPUS_MAX], near[TOPOLOGY_GPUS_MAX]; /* of each card to all others */
+    size_t chosen[TOPOLOGY_GPUS_MAX];
     bool mixed; /* a set may combine models */
     bool any;
     struct score best;
-    size_t best_chosen[CONNECT_MAX];
+    size_t best_chosen[TOPOLOGY_GPUS_MAX];
 };
 
-static int32_t node_of(const struct card *c)
+static int32_t node_of(const struct gpu *c)
 {
-    return c->known & KNOW_NUMA ? c->numa_node : -1;
+    return c->known & KNOWN_NUMA ? c->numa_node : -1;
 }
 
-static uint32_t links_of(const struct card_peer *p)
+static uint32_t links_of(const struct gpu_peer *p)
 {
     uint32_t links = p ? p->nvlinks : 0;
     return links < LINKS_MOST ? links : LINKS_MOST;
 }
 
-static uint32_t path_of(const struct card_peer *p)
+static uint32_t path_of(const struct gpu_peer *p)
 {
-    return p && p->path < CARD_PATH_FARTHEST ? p->path : CARD_PATH_FARTHEST;
+    return p && p->path < GPU_PATH_FARTHEST ? p->path : GPU_PATH_FARTHEST;
 }
 
 /* Of sets as good inside, the one with the fewest links to all others has the fewest to the rest. */
@@ -51,29 +51,29 @@ static void sum_links(struct choosing *c)
 {
     for (size_t i = 0; i < c->n; i++)
         for (size_t k = 0; k < c->n; k++) {
-            const struct card_peer *p = k == i ? NULL : card_peer(c->cards[i], c->cards[k]->bus_id);
+            const struct gpu_peer *p = k == i ? NULL : gpu_peer(c->gpus[i], c->gpus[k]->bus_id);
             c->links[i] += links_of(p);
-            c->near[i] += CARD_PATH_FARTHEST - path_of(p);
+            c->near[i] += GPU_PATH_FARTHEST - path_of(p);
         }
 }
 
-static bool same_board(const struct choosing *c, size_t i, size_t k)
+static bool same_gpu_model(const struct choosing *c, size_t i, size_t k)
 {
-    return strcmp(c->cards[i]->board.name, c->cards[k]->board.name) == 0;
+    return strcmp(c->gpus[i]->gpu_model.name, c->gpus[k]->gpu_model.name) == 0;
 }
 
 /* Adds what card `i` costs beside the first `count` chosen ones. */
-static void add_card(const struct choosing *c, size_t i, size_t count, struct score *s)
+static void add_gpu(const struct choosing *c, size_t i, size_t count, struct score *s)
 {
     s->cost += c->costs[i];
     s->torn_links += c->links[i];
     s->torn_near += c->near[i];
     for (size_t k = 0; k < count; k++) {
-        const struct card *other = c->cards[c->chosen[k]];
-        const struct card_peer *p = card_peer(c->cards[i], other->bus_id);
+        const struct gpu *other = c->gpus[c->chosen[k]];
+        const struct gpu_peer *p = gpu_peer(c->gpus[i], other->bus_id);
         s->links_missing += LINKS_MOST - links_of(p);
         s->path += path_of(p);
-        s->far += node_of(c->cards[i]) != node_of(other);
+        s->far += node_of(c->gpus[i]) != node_of(other);
     }
 }
 
@@ -110,9 +110,9 @@ static void try_all(struct choosing *c, size_t from, size_t count, struct score 
     }
     for (size_t i = from; i + (c->want - count) <= c->n; i++) {
         struct score s = so_far;
-        if (count && !c->mixed && !same_board(c, i, c->chosen[0]))
+        if (count && !c->mixed && !same_gpu_model(c, i, c->chosen[0]))
             continue;
-        add_card(c, i, count, &s);
+        add_gpu(c, i, count, &s);
         if (c->any && !better(&s, &c->best))
             continue;
         c->chosen[count] = i;
@@ -131,16 +131,16 @@ static bool has(const struct choosing *c, size_t i, size_t count)
 static void grow_from(struct choosing *c, size_t first)
 {
     struct score so_far = { .cost = 0 };
-    add_card(c, first, 0, &so_far);
+    add_gpu(c, first, 0, &so_far);
     c->chosen[0] = first;
     for (size_t count = 1; count < c->want; count++) {
         struct score next = so_far;
         size_t pick = c->n;
         for (size_t i = 0; i < c->n; i++) {
             struct score s = so_far;
-            if (has(c, i, count) || (!c->mixed && !same_board(c, i, first)))
+            if (has(c, i, count) || (!c->mixed && !same_gpu_model(c, i, first)))
                 continue;
-            add_card(c, i, count, &s);
+            add_gpu(c, i, count, &s);
             if (pick == c->n || better(&s, &next)) {
                 pick = i;
                 next = s;
@@ -159,20 +159,20 @@ static int by_position(const void *a, const void *b)
     return x < y ? -1 : x > y;
 }
 
-void connect_choose(const struct card *const *cards, const uint32_t *costs, size_t n, size_t want,
-                    size_t *ret_chosen)
+void topology_choose_gpus(const struct gpu *const *gpus, const uint32_t *costs, size_t n,
+                          size_t want, size_t *ret_chosen)
 {
     auto_free struct choosing *c = mem_new(sizeof *c);
-    c->cards = cards;
+    c->gpus = gpus;
     c->costs = costs;
-    c->n = n < CONNECT_MAX ? n : CONNECT_MAX;
+    c->n = n < TOPOLOGY_GPUS_MAX ? n : TOPOLOGY_GPUS_MAX;
     c->want = want;
     size_t alike = 0;
     for (size_t i = 0; i < c->n; i++)
-        alike += same_board(c, i, 0);
+        alike += same_gpu_model(c, i, 0);
     c->mixed = alike < want;
     sum_links(c);
-    if (c->n <= CONNECT_EXACT)
+    if (c->n <= TOPOLOGY_EXACT_MAX)
         try_all(c, 0, 0, (struct score){ .cost = 0 });
     else
         for (size_t i = 0; i < c->n; i++)

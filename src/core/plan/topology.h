@@ -4,7 +4,7 @@
  * By the sum over all pairs: most NVLinks, then the shortest PCIe paths, then
  * the fewest pairs on different NUMA nodes; then by the cards' own cost; then by
  * what is torn from the cards that are left, so that one card is not taken out
- * of a bridged pair while a single one is free; then the first in the list. Exact up to CONNECT_EXACT cards; beyond that the set
+ * of a bridged pair while a single one is free; then the first in the list. Exact up to TOPOLOGY_EXACT_MAX cards; beyond that the set
  * is grown card by card from each possible first one. All cards of a set have the
  * same board, unless no board has enough.
  */
@@ -13,15 +13,15 @@
 
 #include "core/gpu/gpu.h"
 
-#define CONNECT_EXACT 12u
-#define CONNECT_MAX 64u
+#define TOPOLOGY_EXACT_MAX 12u
+#define TOPOLOGY_GPUS_MAX 64u
 
 /*
- * Chooses `want` (at least 1) of `n` cards, at most CONNECT_MAX. Either every board among them
+ * Chooses `want` (at least 1) of `n` cards, at most TOPOLOGY_GPUS_MAX. Either every board among them
  * has that many cards, or none has. `costs` has one number each.
  * `ret_chosen` gets their positions, ascending.
  */
-void connect_choose(const struct card *const *cards, const uint32_t *costs, size_t n, size_t want,
-                    size_t *ret_chosen);
+void topology_choose_gpus(const struct gpu *const *gpus, const uint32_t *costs, size_t n,
+                          size_t want, size_t *ret_chosen);
 
 #endif

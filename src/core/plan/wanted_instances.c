@@ -51,11 +51,12 @@ static bool same_size(uint32_t a, uint32_t b)
     return 40 * apart <= most || (apart <= 1 && 10 * apart <= most);
 }
 
-const struct profile *layout_find_profile(const struct board *b, const char *word, bool *ret_other)
+const struct profile *layout_find_profile(const struct gpu_model *b, const char *word,
+                                          bool *ret_other)
 {
     struct spelling s, own;
     *ret_other = false;
-    const struct profile *p = board_profile_by_name(b, word);
+    const struct profile *p = gpu_model_profile_by_name(b, word);
     if (p || !spell(word, &s))
         return p;
     for (uint32_t i = 0; i < b->profile_count; i++) {
@@ -92,14 +93,14 @@ static bool find_ci(const struct profile *p, uint32_t slices, uint32_t *ret_id)
 
 /* One piece of the wish, understood. */
 struct reading {
-    const struct board *board;
-    const struct layout_piece *piece;
+    const struct gpu_model *gpu_model;
+    const struct layout_slice *piece;
     const struct profile *profile;
     struct solve_ci ci;
     struct wanted *ret;
 };
 
-static int refuse(struct reason *why, const struct clause *c)
+static int refuse(struct reason *why, const struct reason_clause *c)
 {
     reason_add(why, c);
     return -EINVAL;
@@ -109,21 +110,22 @@ static int refuse(struct reason *why, const struct clause *c)
 static int refuse_profile(struct reason *why, enum reason_code code, const char *profile,
                           uint32_t asks)
 {
-    struct clause c = { .code = code, .asks = asks };
+    struct reason_clause c = { .code = code, .asks = asks };
     text_fit(c.profile, sizeof c.profile, profile);
     return refuse(why, &c);
 }
 
 static int no_profile(const struct reading *r, struct reason *why)
 {
-    auto_free char *all = board_profiles_sentence(r->board);
+    auto_free char *all = gpu_model_profiles_text(r->gpu_model);
     const struct profile *near = NULL;
     struct spelling s, own;
-    struct clause c = { .code = r->board->profile_count ? REASON_NO_PROFILE : REASON_TOLD };
+    struct reason_clause c = { .code = r->gpu_model->profile_count ? REASON_NO_PROFILE
+                                                                   : REASON_VERBATIM };
     text_fit(c.text, sizeof c.text, all);
     text_fit(c.name, sizeof c.name, r->piece->profile);
-    for (uint32_t i = 0; spell(r->piece->profile, &s) && i < r->board->profile_count; i++) {
-        const struct profile *p = &r->board->profiles[i];
+    for (uint32_t i = 0; spell(r->piece->profile, &s) && i < r->gpu_model->profile_count; i++) {
+        const struct profile *p = &r->gpu_model->profiles[i];
         if (spell(p->name, &own) && own.slices == s.slices && strcasecmp(own.rest, s.rest) == 0 &&
             (!near || p->units < near->units))
             near = p;
@@ -144,7 +146,7 @@ static int understand(struct reading *r, struct reason *why)
 {
     struct spelling s = { .ci_slices = 0 };
     bool other;
-    r->profile = layout_find_profile(r->board, r->piece->profile, &other);
+    r->profile = layout_find_profile(r->gpu_model, r->piece->profile, &other);
     if (!r->profile)
         return no_profile(r, why);
     if (other)
@@ -179,7 +181,7 @@ static int check_place(const struct reading *r, struct reason *why)
         return 0;
     for (uint32_t i = 0; i < p->start_count; i++)
         text_addf(&all, "%s%u", i ? (i + 1 == p->start_count ? " or " : ", ") : "", p->starts[i]);
-    struct clause c = { .code = REASON_PROFILE_START, .asks = r->piece->start };
+    struct reason_clause c = { .code = REASON_PROFILE_START, .asks = r->piece->start };
     text_fit(c.profile, sizeof c.profile, p->name);
     text_fit(c.text, sizeof c.text, all.buf);
     return refuse(why, &c);
@@ -203,14 +205,14 @@ static bool may_join(const struct reading *r, const struct solve_gi *gi)
         return false;
     with.start = r->profile->starts[0];
     with.cis[with.ci_count++] = r->ci;
-    solve(r->board, &with, 1, NULL, 0, false, &result);
+    solve(r->gpu_model, &with, 1, NULL, 0, false, &result);
     return result.found;
 }
 
 static void add_gi(struct reading *r)
 {
     struct wanted *w = r->ret;
-    w->asked[r->profile - r->board->profiles]++;
+    w->asked[r->profile - r->gpu_model->profiles]++;
     if (w->count == SOLVE_MAX)
         return; /* the sums are beyond any board */
     struct solve_gi *gi = &w->gis[w->count++];
@@ -263,14 +265,14 @@ static int by_packing(const void *a, const void *b)
     return (x->ci.start > y->ci.start) - (x->ci.start < y->ci.start);
 }
 
-int wanted_read(const struct board *b, const struct layout_wish *w, struct wanted *ret,
-                struct reason *why)
+int wanted_instances_resolve(const struct gpu_model *b, const struct layout_rule *w,
+                             struct wanted *ret, struct reason *why)
 {
     auto_free struct reading *list = mem_new((w->piece_count + 1) * sizeof *list);
     int code = 0;
     *ret = (struct wanted){ .count = 0 };
     for (size_t i = 0; code == 0 && i < w->piece_count; i++) {
-        list[i] = (struct reading){ .board = b, .piece = &w->pieces[i], .ret = ret };
+        list[i] = (struct reading){ .gpu_model = b, .piece = &w->pieces[i], .ret = ret };
         code = understand(&list[i], why);
     }
     if (code == 0)
@@ -282,7 +284,7 @@ int wanted_read(const struct board *b, const struct layout_wish *w, struct wante
 
 static int beyond(struct reason *why, const char *what, uint64_t needs, uint32_t has)
 {
-    struct clause c = { .code = REASON_SUM, .asks = needs, .max = has };
+    struct reason_clause c = { .code = REASON_SUM, .asks = needs, .max = has };
     text_fit(c.name, sizeof c.name, what);
     if (why)
         reason_add(why, &c);
@@ -291,14 +293,15 @@ static int beyond(struct reason *why, const char *what, uint64_t needs, uint32_t
 
 static int too_many(struct reason *why, const struct profile *p, uint32_t needs)
 {
-    struct clause c = { .code = REASON_PROFILE_MAX, .asks = needs, .max = p->max };
+    struct reason_clause c = { .code = REASON_PROFILE_MAX, .asks = needs, .max = p->max };
     text_fit(c.profile, sizeof c.profile, p->name);
     if (why)
         reason_add(why, &c);
     return -ENOSPC;
 }
 
-int wanted_check_sums(const struct board *b, const struct wanted *w, struct reason *why)
+int wanted_instances_check_totals(const struct gpu_model *b, const struct wanted *w,
+                                  struct reason *why)
 {
     uint64_t units = 0, slices = 0, decoders = 0, encoders = 0, jpegs = 0, ofas = 0;
     for (uint32_t i = 0; i < b->profile_count; i++) {
@@ -328,10 +331,10 @@ int wanted_check_sums(const struct board *b, const struct wanted *w, struct reas
     return 0;
 }
 
-void wanted_add_list(struct text *t, const struct board *b, const uint32_t *counts)
+void wanted_instances_format(struct text *t, const struct gpu_model *b, const uint32_t *counts)
 {
     size_t n = 0;
-    for (uint32_t units = BOARD_UNITS_MAX; units > 0; units--)
+    for (uint32_t units = GPU_MODEL_UNITS_MAX; units > 0; units--)
         for (uint32_t i = 0; i < b->profile_count; i++) {
             if (!counts[i] || b->profiles[i].units != units)
                 continue;

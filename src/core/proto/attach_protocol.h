@@ -3,7 +3,7 @@
  *
  * A SOCK_SEQPACKET unix socket, made by the supervisor, 0600 and the user's;
  * the peer's uid (SO_PEERCRED) must be the job's or 0. A message is one
- * packet: a struct attach_head and then its body, both in host order, since
+ * packet: a struct attach_header and then its body, both in host order, since
  * both ends are on one machine. Unknown types are ignored, unknown versions
  * refused with ATTACH_ERROR.
  *
@@ -28,16 +28,16 @@
  *
  * With ATTACH_STEP the strings of ENTER are: "" or which of the job's cards it
  * is to see, the folder to run in, the number of arguments, the arguments, and
- * then a whole environment. The task is then a wish: with ATTACH_ALONE a free
+ * then a whole environment. The task is then a wish: with ATTACH_EXCLUSIVE a free
  * task is taken (BUSY: there is none), else the one with the fewest steps; with
- * ATTACH_HERE it is that task, whoever has it. While ATTACH_STEP_GOES_ON was the
+ * ATTACH_EXACT_TASK it is that task, whoever has it. While ATTACH_STEP_CONTINUES was the
  * last word of a process, no other process begins a step.
  *
  *     STEP_NUMBER                     STEP_NUMBER {number}, then close: of the
  *                                     step that this client is about to start
  *
- * Cards are "ALL:FROM:COUNT" (struct attach_cards) of a job that has one task.
- * Its step has ALL cards, which no other that asks has; with ATTACH_ALONE it
+ * Cards are "ALL:FROM:COUNT" (struct attach_gpus) of a job that has one task.
+ * Its step has ALL cards, which no other that asks has; with ATTACH_EXCLUSIVE it
  * waits for them (BUSY).
  *
  * HELLO attaches to the job itself, one client at a time, and only to a job
@@ -56,8 +56,8 @@
 #include <stdint.h>
 
 #define ATTACH_VERSION 1
-#define ATTACH_BODY_MAX 16384   /* bytes in one packet after the head */
-#define ATTACH_ASKED_MAX 524288 /* of all strings of an ENTER together */
+#define ATTACH_BODY_MAX 16384     /* bytes in one packet after the head */
+#define ATTACH_STRINGS_MAX 524288 /* of all strings of an ENTER together */
 
 enum attach_type {
     ATTACH_HELLO = 1,
@@ -78,12 +78,12 @@ enum attach_type {
 enum attach_flag {
     ATTACH_PTY = 1 << 0, /* with HELLO it must agree with job_spec.pty */
     ATTACH_STEP = 1 << 1,
-    ATTACH_ALONE = 1 << 2,
-    ATTACH_STEP_GOES_ON = 1 << 3,
-    ATTACH_HERE = 1 << 4,
+    ATTACH_EXCLUSIVE = 1 << 2,
+    ATTACH_STEP_CONTINUES = 1 << 3,
+    ATTACH_EXACT_TASK = 1 << 4,
 };
 
-struct attach_head {
+struct attach_header {
     uint32_t type; /* enum attach_type */
 };
 
@@ -102,7 +102,7 @@ struct attach_enter {
 };
 
 /* A process sees `count` of `all` cards of its step, from the one at `from`. All 0: all of the job. */
-struct attach_cards {
+struct attach_gpus {
     uint32_t all, from, count;
 };
 

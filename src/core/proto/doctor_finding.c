@@ -84,7 +84,7 @@ static bool comes_later(const struct finding *a, const struct finding *b)
 }
 
 /* In place, and stable: lists are short. */
-void findings_settle(struct findings *f, bool root)
+void findings_finalize(struct findings *f, bool root)
 {
     for (size_t i = 0; i < f->count; i++) {
         struct finding x = f->list[i];
@@ -97,7 +97,7 @@ void findings_settle(struct findings *f, bool root)
     }
 }
 
-const char *severity_word(enum severity s)
+const char *severity_name(enum severity s)
 {
     static const char *const words[] = { "note", "trouble", "broken" };
     return words[s];
@@ -110,7 +110,7 @@ json_t *findings_json(const struct findings *f)
         const struct finding *x = &f->list[i];
         json_t *j = json_object();
         json_put_text(j, "id", x->id);
-        json_put_text(j, "severity", severity_word(x->severity));
+        json_put_text(j, "severity", severity_name(x->severity));
         json_put_text(j, "what", x->what);
         json_put_text(j, "why", x->why);
         json_put(j, "next", x->next ? json_strv(x->next) : json_array());

@@ -50,10 +50,10 @@ void finding_why(struct finding *x, const char *fmt, ...) __attribute__((format(
 void finding_next(struct finding *x, const char *fmt, ...) __attribute__((format(printf, 2, 3)));
 
 /* The worst first, those of a file by line; else as they came. For root commands lose their sudo. */
-void findings_settle(struct findings *f, bool root);
+void findings_finalize(struct findings *f, bool root);
 
 /* "note", "trouble", "broken". */
-const char *severity_word(enum severity s);
+const char *severity_name(enum severity s);
 
 /* New reference: a list of {"id", "severity", "what", "why", "next", "file", "line"}. */
 json_t *findings_json(const struct findings *f);

@@ -8,22 +8,22 @@
 
 #define ROWS_MAX 1000000u
 
-void share_view_done(struct share_view *v)
+void fairshare_report_done(struct fairshare_report *v)
 {
     free(v->rows);
     if (v->json)
         json_decref(v->json);
-    *v = (struct share_view){ .rows = NULL };
+    *v = (struct fairshare_report){ .rows = NULL };
 }
 
-struct share_row *share_view_add(struct share_view *v)
+struct fairshare_row *fairshare_report_add(struct fairshare_report *v)
 {
     ARRAY_ROOM(v->rows, v->alloc, v->count + 1);
-    v->rows[v->count] = (struct share_row){ .account = NULL };
+    v->rows[v->count] = (struct fairshare_row){ .account = NULL };
     return &v->rows[v->count++];
 }
 
-static json_t *row_to_json(const struct share_row *r)
+static json_t *row_to_json(const struct fairshare_row *r)
 {
     json_t *j = json_object();
     json_put_text(j, "account", r->account);
@@ -33,7 +33,7 @@ static json_t *row_to_json(const struct share_row *r)
     json_put_u64(j, "depth", r->depth);
     json_put(j, "weight", json_real(r->weight));
     json_put(j, "share", json_real(r->share));
-    json_put_i64(j, "used_card_us", (int64_t)r->used_card_us);
+    json_put_i64(j, "used_card_us", (int64_t)r->used_gpu_us);
     json_put(j, "usage", json_real(r->usage));
     json_put(j, "level_fairness", isfinite(r->level) ? json_real(r->level) : json_null());
     json_put(j, "factor", json_real(r->factor));
@@ -44,7 +44,7 @@ static json_t *row_to_json(const struct share_row *r)
     return j;
 }
 
-json_t *share_view_to_json(const struct share_view *v)
+json_t *fairshare_report_to_json(const struct fairshare_report *v)
 {
     json_t *j = json_object();
     json_t *rows = json_array();
@@ -61,7 +61,7 @@ static double number(json_t *j, const char *key, double absent)
     return json_is_number(n) ? json_number_value(n) : absent;
 }
 
-static int read_row(json_t *j, struct share_row *r, struct err *e)
+static int read_row(json_t *j, struct fairshare_row *r, struct err *e)
 {
     struct fields f;
     fields_open(&f, j, "share", e);
@@ -76,25 +76,25 @@ static int read_row(json_t *j, struct share_row *r, struct err *e)
     r->pending = (uint32_t)fields_u64(&f, "waiting", FIELD_OPTIONAL, 0, UINT32_MAX, 0);
     r->weight = number(j, "weight", 1);
     r->share = number(j, "share", 0);
-    r->used_card_us = number(j, "used_card_us", 0);
+    r->used_gpu_us = number(j, "used_card_us", 0);
     r->usage = number(j, "usage", 0);
     r->level = number(j, "level_fairness", INFINITY);
     r->factor = number(j, "factor", 0);
-    return fields_close(&f, FIELDS_OPEN);
+    return fields_close(&f, FIELDS_LENIENT);
 }
 
-int share_view_from_json(json_t *j, struct share_view *ret, struct err *e)
+int fairshare_report_from_json(json_t *j, struct fairshare_report *ret, struct err *e)
 {
     struct fields f;
-    struct share_view v = { .rows = NULL };
+    struct fairshare_report v = { .rows = NULL };
     fields_open(&f, j, "shares", e);
     v.half_life_us = fields_i64(&f, "half_life_us", FIELD_OPTIONAL, 0, INT64_MAX, 0);
     json_t *rows = fields_array(&f, "shares", FIELD_REQUIRED, ROWS_MAX);
-    int code = fields_close(&f, FIELDS_OPEN);
+    int code = fields_close(&f, FIELDS_LENIENT);
     for (size_t i = 0; code == 0 && i < json_array_size(rows); i++)
-        code = read_row(json_array_get(rows, i), share_view_add(&v), e);
+        code = read_row(json_array_get(rows, i), fairshare_report_add(&v), e);
     if (code < 0) {
-        share_view_done(&v);
+        fairshare_report_done(&v);
         return code;
     }
     v.json = json_incref(j);

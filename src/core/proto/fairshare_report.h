@@ -10,7 +10,7 @@
 
 #include "base/parse/json_fields.h"
 
-struct share_row {
+struct fairshare_row {
     const char *account;
     const char *parent;   /* NULL: top */
     const char *user;     /* NULL: the account itself */
@@ -18,7 +18,7 @@ struct share_row {
     uint32_t depth;       /* accounts above it; a user stands one below his account */
     double weight;        /* as configured */
     double share;         /* its part among its siblings, 0 to 1 */
-    double used_card_us;  /* decayed */
+    double used_gpu_us;   /* decayed */
     double usage;         /* its part of what its siblings used, 0 to 1 */
     double level;         /* level fairness: share / usage; INFINITY: nothing used (null in JSON) */
     double factor;        /* 0 to 1, 1 for whoever goes first */
@@ -27,16 +27,16 @@ struct share_row {
     uint32_t running, pending;
 };
 
-struct share_view {
-    struct share_row *rows; /* owned */
+struct fairshare_report {
+    struct fairshare_row *rows; /* owned */
     size_t count, alloc;
     int64_t half_life_us;
     json_t *json; /* owner of the strings, where a reader made it; else NULL */
 };
 
-void share_view_done(struct share_view *v);
-struct share_row *share_view_add(struct share_view *v); /* zeroed */
-json_t *share_view_to_json(const struct share_view *v);
-int share_view_from_json(json_t *j, struct share_view *ret, struct err *e);
+void fairshare_report_done(struct fairshare_report *v);
+struct fairshare_row *fairshare_report_add(struct fairshare_report *v); /* zeroed */
+json_t *fairshare_report_to_json(const struct fairshare_report *v);
+int fairshare_report_from_json(json_t *j, struct fairshare_report *ret, struct err *e);
 
 #endif

@@ -9,12 +9,12 @@
 #include "core/gpu/sharing.h"
 #include "core/proto/indicators_json.h"
 
-static json_t *slice_to_json(const struct card *c, const struct slice *s)
+static json_t *slice_to_json(const struct gpu *c, const struct slice *s)
 {
     AUTO(text) struct text address = TEXT_INIT;
     AUTO(text) struct text profile = TEXT_INIT;
     json_t *j = json_object();
-    address_add(&address, c, s);
+    address_add_text(&address, c, s);
     slice_add_profile(&profile, c, s);
     json_put_text(j, "address", address.buf);
     json_put_text(j, "profile", profile.buf);
@@ -34,7 +34,7 @@ static json_t *slice_to_json(const struct card *c, const struct slice *s)
     json_put_u64(j, "load_since_boot_us",
                  s->load_known ? (uint64_t)s->load_since_boot_us : UINT64_MAX);
     json_put_u64(j, "sram_uncorrected", s->sram_known ? s->sram_uncorrected : UINT64_MAX);
-    json_put(j, "meters", meters_to_json(&s->meters));
+    json_put(j, "meters", telemetry_to_json(&s->meters));
     return j;
 }
 
@@ -73,8 +73,8 @@ static int slice_from_json(json_t *j, struct slice *s, struct err *e)
     s->profile_id = fields_u32(&f, "profile_id");
     s->gi = (uint32_t)fields_u64(&f, "gi", FIELD_REQUIRED, 0, UINT32_MAX, 0);
     s->ci = (uint32_t)fields_u64(&f, "ci", FIELD_OPTIONAL, 0, UINT32_MAX, NOT_AN_INSTANCE);
-    s->start = (uint32_t)fields_u64(&f, "start", FIELD_REQUIRED, 0, BOARD_UNITS_MAX, 0);
-    s->units = (uint32_t)fields_u64(&f, "units", FIELD_REQUIRED, 0, BOARD_UNITS_MAX, 0);
+    s->start = (uint32_t)fields_u64(&f, "start", FIELD_REQUIRED, 0, GPU_MODEL_UNITS_MAX, 0);
+    s->units = (uint32_t)fields_u64(&f, "units", FIELD_REQUIRED, 0, GPU_MODEL_UNITS_MAX, 0);
     s->ci_profile_id = fields_u32(&f, "ci_profile_id");
     s->ci_start = fields_u32(&f, "ci_start");
     s->ci_slices = fields_u32(&f, "ci_slices");
@@ -84,8 +84,8 @@ static int slice_from_json(json_t *j, struct slice *s, struct err *e)
     read_load(&f, s);
     read_sram(&f, s);
     json_t *meters = fields_object(&f, "meters", FIELD_OPTIONAL);
-    int code = fields_close(&f, FIELDS_OPEN);
-    return code < 0 ? code : meters_from_json(meters, &s->meters, e);
+    int code = fields_close(&f, FIELDS_LENIENT);
+    return code < 0 ? code : telemetry_from_json(meters, &s->meters, e);
 }
 
 static json_t *process_to_json(const struct gpu_process *p)
@@ -100,8 +100,8 @@ static json_t *process_to_json(const struct gpu_process *p)
     json_put_bool(j, "graphics", p->graphics);
     if (p->load_known)
         json_put_u64(j, "load_percent", p->load_percent);
-    if (p->standing != STANDING_UNKNOWN)
-        json_put_bool(j, "stranger", p->standing == STANDING_STRANGER);
+    if (p->ownership != OWNERSHIP_UNKNOWN)
+        json_put_bool(j, "stranger", p->ownership == OWNERSHIP_UNMANAGED);
     if (p->job_id)
         json_put_u64(j, "job", p->job_id);
     json_put_text(j, "name", p->name);
@@ -122,10 +122,10 @@ static int process_from_json(json_t *j, struct gpu_process *p, struct err *e)
     p->load_known = json_is_integer(json_object_get(j, "load_percent"));
     p->load_percent = (uint32_t)fields_u64(&f, "load_percent", FIELD_OPTIONAL, 0, 100, 0);
     if (json_object_get(j, "stranger"))
-        p->standing = fields_bool(&f, "stranger", false) ? STANDING_STRANGER : STANDING_KNOWN;
+        p->ownership = fields_bool(&f, "stranger", false) ? OWNERSHIP_UNMANAGED : OWNERSHIP_MANAGED;
     p->job_id = fields_u64(&f, "job", FIELD_OPTIONAL, 0, INT64_MAX, 0);
     fields_copy(&f, "name", FIELD_OPTIONAL, p->name, sizeof p->name);
-    return fields_close(&f, FIELDS_OPEN);
+    return fields_close(&f, FIELDS_LENIENT);
 }
 
 /* Readings: null in JSON while their `known` bit is not set. */
@@ -134,27 +134,27 @@ static const struct reading {
     unsigned int bit;
     size_t offset;
 } readings[] = {
-    { "temperature_c", KNOW_TEMPERATURE, offsetof(struct card, temperature_c) },
-    { "power_mw", KNOW_POWER, offsetof(struct card, power_mw) },
-    { "power_limit_mw", KNOW_POWER_LIMIT, offsetof(struct card, power_limit_mw) },
-    { "load_percent", KNOW_LOAD, offsetof(struct card, load_percent) },
-    { "compute_mode", KNOW_COMPUTE_MODE, offsetof(struct card, settings.compute_mode) },
-    { "app_sm_mhz", KNOW_APP_CLOCKS, offsetof(struct card, settings.app_sm_mhz) },
-    { "app_mem_mhz", KNOW_APP_CLOCKS, offsetof(struct card, settings.app_mem_mhz) },
+    { "temperature_c", KNOWN_TEMPERATURE, offsetof(struct gpu, temperature_c) },
+    { "power_mw", KNOWN_POWER, offsetof(struct gpu, power_mw) },
+    { "power_limit_mw", KNOWN_POWER_LIMIT, offsetof(struct gpu, power_limit_mw) },
+    { "load_percent", KNOWN_LOAD, offsetof(struct gpu, load_percent) },
+    { "compute_mode", KNOWN_COMPUTE_MODE, offsetof(struct gpu, settings.compute_mode) },
+    { "app_sm_mhz", KNOWN_APP_CLOCKS, offsetof(struct gpu, settings.app_sm_mhz) },
+    { "app_mem_mhz", KNOWN_APP_CLOCKS, offsetof(struct gpu, settings.app_mem_mhz) },
 };
 
-static void put_readings(json_t *j, const struct card *c)
+static void put_readings(json_t *j, const struct gpu *c)
 {
     for (size_t i = 0; i < sizeof readings / sizeof *readings; i++) {
         const uint32_t *value = (const uint32_t *)((const char *)c + readings[i].offset);
         json_put_u64(j, readings[i].key, c->known & readings[i].bit ? *value : UINT64_MAX);
     }
-    json_put_u64(j, "mem_total_bytes", c->known & KNOW_MEMORY ? c->mem_total_bytes : UINT64_MAX);
-    json_put_u64(j, "mem_used_bytes", c->known & KNOW_MEMORY ? c->mem_used_bytes : UINT64_MAX);
-    json_put(j, "numa_node", c->known & KNOW_NUMA ? json_integer(c->numa_node) : json_null());
+    json_put_u64(j, "mem_total_bytes", c->known & KNOWN_MEMORY ? c->mem_total_bytes : UINT64_MAX);
+    json_put_u64(j, "mem_used_bytes", c->known & KNOWN_MEMORY ? c->mem_used_bytes : UINT64_MAX);
+    json_put(j, "numa_node", c->known & KNOWN_NUMA ? json_integer(c->numa_node) : json_null());
 }
 
-static void read_readings(struct fields *f, struct card *c)
+static void read_readings(struct fields *f, struct gpu *c)
 {
     for (size_t i = 0; i < sizeof readings / sizeof *readings; i++) {
         uint64_t n = fields_u64(f, readings[i].key, FIELD_OPTIONAL, 0, UINT32_MAX, UINT64_MAX);
@@ -164,14 +164,14 @@ static void read_readings(struct fields *f, struct card *c)
         c->known |= readings[i].bit;
     }
     if (read_memory(f, &c->mem_total_bytes, &c->mem_used_bytes))
-        c->known |= KNOW_MEMORY;
+        c->known |= KNOWN_MEMORY;
     /* -1, too, is none: so the kernel writes it */
     c->numa_node = (int32_t)fields_i64(f, "numa_node", FIELD_OPTIONAL, -1, INT32_MAX, -1);
     if (c->numa_node >= 0)
-        c->known |= KNOW_NUMA;
+        c->known |= KNOWN_NUMA;
 }
 
-static json_t *peers_to_json(const struct card *c)
+static json_t *peers_to_json(const struct gpu *c)
 {
     json_t *list = json_array();
     for (uint32_t i = 0; i < c->peer_count; i++) {
@@ -184,17 +184,17 @@ static json_t *peers_to_json(const struct card *c)
     return list;
 }
 
-static int peers_from_json(json_t *list, struct card *c, struct err *e)
+static int peers_from_json(json_t *list, struct gpu *c, struct err *e)
 {
     for (size_t i = 0; list && i < json_array_size(list); i++) {
         struct fields f;
-        struct card_peer *p = &c->peers[c->peer_count];
+        struct gpu_peer *p = &c->peers[c->peer_count];
         fields_open(&f, json_array_get(list, i), "peer", e);
         fields_copy(&f, "bus_id", FIELD_REQUIRED, p->bus_id, sizeof p->bus_id);
         p->nvlinks = fields_u32(&f, "nvlinks");
-        p->path = (uint32_t)fields_u64(&f, "path", FIELD_OPTIONAL, 0, CARD_PATH_FARTHEST,
-                                       CARD_PATH_FARTHEST);
-        int code = fields_close(&f, FIELDS_OPEN);
+        p->path = (uint32_t)fields_u64(&f, "path", FIELD_OPTIONAL, 0, GPU_PATH_FARTHEST,
+                                       GPU_PATH_FARTHEST);
+        int code = fields_close(&f, FIELDS_LENIENT);
         if (code < 0)
             return code;
         c->peer_count++;
@@ -202,7 +202,7 @@ static int peers_from_json(json_t *list, struct card *c, struct err *e)
     return 0;
 }
 
-json_t *card_to_json(const struct card *c)
+json_t *gpu_to_json(const struct gpu *c)
 {
     json_t *j = json_object();
     json_put_u64(j, "gpu", c->ordinal);
@@ -210,57 +210,57 @@ json_t *card_to_json(const struct card *c)
     json_put_text(j, "bus_id", c->bus_id);
     json_put_u64(j, "index", c->index);
     json_put(j, "minor", c->minor == UINT32_MAX ? json_null() : json_integer(c->minor));
-    json_put_text(j, "health", card_health_word(c->health));
+    json_put_text(j, "health", gpu_health_name(c->health));
     json_put_text(j, "trouble", c->trouble[0] ? c->trouble : NULL);
-    json_put(j, "board", board_to_json(&c->board));
+    json_put(j, "board", gpu_model_to_json(&c->gpu_model));
     json_put_bool(j, "mig_capable", c->mig_capable);
     json_put_bool(j, "mig_now", c->mig_now);
     json_put_bool(j, "mig_pending", c->mig_pending);
     json_put_bool(j, "slices_fixed", c->slices_fixed);
     json_put_bool(j, "mem_unattributed", c->mem_unattributed);
     put_readings(j, c);
-    json_put(j, "signs", signs_to_json(c));
-    json_put(j, "meters", meters_to_json(&c->meters));
+    json_put(j, "signs", health_indicators_to_json(c));
+    json_put(j, "meters", telemetry_to_json(&c->meters));
     json_put(j, "peers", peers_to_json(c));
     json_put_u64(j, "xid_last", c->xid_last);
     json_t *slices = json_array();
     for (size_t i = 0; i < c->slice_count; i++)
         json_add(slices, slice_to_json(c, &c->slices[i]));
     json_put(j, "slices",
-             c->known & KNOW_SLICES || c->slice_count ? slices
-                                                      : (json_decref(slices), json_null()));
+             c->known & KNOWN_SLICES || c->slice_count ? slices
+                                                       : (json_decref(slices), json_null()));
     json_t *processes = json_array();
     for (size_t i = 0; i < c->process_count; i++)
         json_add(processes, process_to_json(&c->processes[i]));
     json_put(j, "processes",
-             c->known & KNOW_PROCESSES ? processes : (json_decref(processes), json_null()));
+             c->known & KNOWN_PROCESSES ? processes : (json_decref(processes), json_null()));
     return j;
 }
 
-static enum card_health read_health(struct fields *f)
+static enum gpu_health read_health(struct fields *f)
 {
     const char *word = fields_text(f, "health", FIELD_OPTIONAL, 32);
-    for (int h = CARD_OK; word && h <= CARD_HIDDEN; h++)
-        if (strcmp(word, card_health_word((enum card_health)h)) == 0)
-            return (enum card_health)h;
-    return word ? CARD_UNRESPONSIVE : CARD_OK;
+    for (int h = GPU_OK; word && h <= GPU_HIDDEN; h++)
+        if (strcmp(word, gpu_health_name((enum gpu_health)h)) == 0)
+            return (enum gpu_health)h;
+    return word ? GPU_UNRESPONSIVE : GPU_OK;
 }
 
-static int read_lists(struct card *c, json_t *slices, json_t *processes, struct err *e)
+static int read_lists(struct gpu *c, json_t *slices, json_t *processes, struct err *e)
 {
     int code = 0;
     for (size_t i = 0; code == 0 && slices && i < json_array_size(slices); i++)
-        code = slice_from_json(json_array_get(slices, i), card_add_slice(c), e);
+        code = slice_from_json(json_array_get(slices, i), gpu_add_slice(c), e);
     for (size_t i = 0; code == 0 && processes && i < json_array_size(processes); i++)
-        code = process_from_json(json_array_get(processes, i), card_add_process(c), e);
+        code = process_from_json(json_array_get(processes, i), gpu_add_process(c), e);
     if (slices)
-        c->known |= KNOW_SLICES;
+        c->known |= KNOWN_SLICES;
     if (processes)
-        c->known |= KNOW_PROCESSES;
+        c->known |= KNOWN_PROCESSES;
     return code;
 }
 
-static int read_card(json_t *j, struct card *c, struct err *e)
+static int read_gpu(json_t *j, struct gpu *c, struct err *e)
 {
     struct fields f;
     fields_open(&f, j, "card", e);
@@ -278,31 +278,31 @@ static int read_card(json_t *j, struct card *c, struct err *e)
     c->mem_unattributed = fields_bool(&f, "mem_unattributed", false);
     c->xid_last = fields_u64(&f, "xid_last", FIELD_OPTIONAL, 0, INT64_MAX, 0);
     read_readings(&f, c);
-    json_t *board = fields_object(&f, "board", FIELD_REQUIRED);
+    json_t *gpu_model = fields_object(&f, "board", FIELD_REQUIRED);
     json_t *slices = fields_array(&f, "slices", FIELD_OPTIONAL, 256);
     json_t *processes = fields_array(&f, "processes", FIELD_OPTIONAL, 65536);
-    json_t *peers = fields_array(&f, "peers", FIELD_OPTIONAL, CARD_PEERS_MAX);
-    json_t *signs = fields_object(&f, "signs", FIELD_OPTIONAL);
+    json_t *peers = fields_array(&f, "peers", FIELD_OPTIONAL, GPU_PEERS_MAX);
+    json_t *indicators = fields_object(&f, "signs", FIELD_OPTIONAL);
     json_t *meters = fields_object(&f, "meters", FIELD_OPTIONAL);
-    int code = fields_close(&f, FIELDS_OPEN);
+    int code = fields_close(&f, FIELDS_LENIENT);
     if (code == 0)
-        code = signs_from_json(signs, c, e);
+        code = health_indicators_from_json(indicators, c, e);
     if (code == 0)
-        code = meters_from_json(meters, &c->meters, e);
+        code = telemetry_from_json(meters, &c->meters, e);
     if (code == 0)
-        code = board_from_json(board, &c->board, e);
+        code = gpu_model_from_json(gpu_model, &c->gpu_model, e);
     if (code == 0)
         code = peers_from_json(peers, c, e);
     return code < 0 ? code : read_lists(c, slices, processes, e);
 }
 
-int card_from_json(json_t *j, struct card *ret, struct err *e)
+int gpu_from_json(json_t *j, struct gpu *ret, struct err *e)
 {
-    struct card *c = mem_new(sizeof *c);
-    auto_free struct card *owned = c;
-    int code = read_card(j, c, e);
+    struct gpu *c = mem_new(sizeof *c);
+    auto_free struct gpu *owned = c;
+    int code = read_gpu(j, c, e);
     if (code < 0)
-        card_done(c);
+        gpu_done(c);
     else
         *ret = *owned;
     return code;
@@ -323,15 +323,15 @@ json_t *snapshot_to_json(const struct snapshot *s)
 {
     json_t *j = snapshot_head(&s->taken, s->driver_version, s->cuda_version);
     json_put_text(j, "nvml_version", s->nvml_version);
-    json_t *cards = json_array();
-    for (size_t i = 0; i < s->card_count; i++)
-        json_add(cards, card_to_json(&s->cards[i]));
-    json_put(j, "cards", cards);
+    json_t *gpus = json_array();
+    for (size_t i = 0; i < s->gpu_count; i++)
+        json_add(gpus, gpu_to_json(&s->gpus[i]));
+    json_put(j, "cards", gpus);
     return j;
 }
 
-static json_t *open_cards(struct fields *f, json_t *j, const char *what, struct now *now,
-                          char driver_version[32], char cuda_version[16], struct err *e)
+static json_t *open_gpus(struct fields *f, json_t *j, const char *what, struct now *now,
+                         char driver_version[32], char cuda_version[16], struct err *e)
 {
     fields_open(f, j, what, e);
     now->boot_us = fields_i64(f, "taken_boot_us", FIELD_OPTIONAL, 0, INT64_MAX, 0);
@@ -345,11 +345,11 @@ int snapshot_from_json(json_t *j, struct snapshot *ret, struct err *e)
 {
     struct fields f;
     struct snapshot s = SNAPSHOT_INIT;
-    json_t *cards = open_cards(&f, j, "snapshot", &s.taken, s.driver_version, s.cuda_version, e);
+    json_t *gpus = open_gpus(&f, j, "snapshot", &s.taken, s.driver_version, s.cuda_version, e);
     fields_copy(&f, "nvml_version", FIELD_OPTIONAL, s.nvml_version, sizeof s.nvml_version);
-    int code = fields_close(&f, FIELDS_OPEN);
-    for (size_t i = 0; code == 0 && i < json_array_size(cards); i++)
-        code = read_card(json_array_get(cards, i), snapshot_add_card(&s), e);
+    int code = fields_close(&f, FIELDS_LENIENT);
+    for (size_t i = 0; code == 0 && i < json_array_size(gpus); i++)
+        code = read_gpu(json_array_get(gpus, i), snapshot_add_gpu(&s), e);
     if (code < 0)
         snapshot_done(&s);
     else
@@ -362,7 +362,7 @@ static json_t *hold_to_json(const struct holder *h)
     if (h->kind == HOLDER_NOBODY)
         return json_null();
     json_t *j = json_object();
-    json_put_text(j, "kind", holder_kind_word(h->kind));
+    json_put_text(j, "kind", holder_kind_name(h->kind));
     json_put_text(j, "name", h->name);
     json_put_text(j, "user", h->user[0] ? h->user : NULL);
     json_put(j, "pid", h->pid ? json_integer(h->pid) : json_null());
@@ -399,10 +399,10 @@ static int hold_from_json(json_t *j, struct holder *h, struct err *e)
     h->task = fields_u32(&f, "task");
     h->since_boot_us = fields_i64(&f, "since_boot_us", FIELD_OPTIONAL, INT64_MIN, INT64_MAX, 0);
     h->until_boot_us = fields_i64(&f, "until_boot_us", FIELD_OPTIONAL, 0, INT64_MAX, 0);
-    return fields_close(&f, FIELDS_OPEN);
+    return fields_close(&f, FIELDS_LENIENT);
 }
 
-static json_t *windows_to_json(const struct inventory_card *c)
+static json_t *windows_to_json(const struct inventory_gpu *c)
 {
     json_t *list = json_array();
     for (uint32_t i = 0; i < c->planned_count; i++) {
@@ -414,51 +414,51 @@ static json_t *windows_to_json(const struct inventory_card *c)
     return list;
 }
 
-static int read_windows(json_t *list, struct inventory_card *c, struct err *e)
+static int read_windows(json_t *list, struct inventory_gpu *c, struct err *e)
 {
     int code = 0;
     for (size_t i = 0; code == 0 && i < json_array_size(list); i++) {
         struct fields f;
-        struct card_window *w = &c->planned[c->planned_count++];
+        struct maintenance_window *w = &c->planned[c->planned_count++];
         fields_open(&f, json_array_get(list, i), "window", e);
         w->from_wall_us = fields_i64(&f, "from_wall_us", FIELD_REQUIRED, 0, INT64_MAX, 0);
         w->until_wall_us = fields_i64(&f, "until_wall_us", FIELD_REQUIRED, 0, INT64_MAX, 0);
-        code = fields_close(&f, FIELDS_OPEN);
+        code = fields_close(&f, FIELDS_LENIENT);
     }
     return code;
 }
 
-static void put_health(json_t *j, const struct inventory_part *p)
+static void put_health(json_t *j, const struct inventory_allocation *p)
 {
-    json_put_text(j, "health_state", health_state_word(p->health.state));
-    json_put_text(j, "health_cause", p->health.cause ? fault_word(p->health.cause) : NULL);
+    json_put_text(j, "health_state", health_state_name(p->health.state));
+    json_put_text(j, "health_cause", p->health.cause ? fault_kind_name(p->health.cause) : NULL);
     json_put_u64(j, "health_number", p->health.number);
     json_put(j, "health_since",
              p->health.since_wall_us ? json_integer(p->health.since_wall_us) : json_null());
     json_put_text(j, "health_reason", p->health_reason[0] ? p->health_reason : NULL);
 }
 
-static void read_part_health(struct fields *f, struct inventory_part *p)
+static void read_part_health(struct fields *f, struct inventory_allocation *p)
 {
-    p->health.state = health_state_of(fields_text(f, "health_state", FIELD_OPTIONAL, 32));
-    p->health.cause = fault_of(fields_text(f, "health_cause", FIELD_OPTIONAL, 32));
+    p->health.state = health_state_from_name(fields_text(f, "health_state", FIELD_OPTIONAL, 32));
+    p->health.cause = fault_kind_from_name(fields_text(f, "health_cause", FIELD_OPTIONAL, 32));
     p->health.number = fields_u64(f, "health_number", FIELD_OPTIONAL, 0, INT64_MAX, 0);
     p->health.since_wall_us = fields_i64(f, "health_since", FIELD_OPTIONAL, 0, INT64_MAX, 0);
     fields_copy(f, "health_reason", FIELD_OPTIONAL, p->health_reason, sizeof p->health_reason);
 }
 
 /* Null where nobody has or gets a share. */
-static json_t *shared_to_json(const struct inventory_card *c)
+static json_t *shared_to_json(const struct inventory_gpu *c)
 {
     if (c->mode != MODE_SHARED && !c->share_count)
         return json_null();
     json_t *j = json_object();
     json_t *shares = json_array();
     json_put_bool(j, "open", c->mode == MODE_SHARED);
-    json_put_text(j, "words", sharing_word(c->memory_held));
-    json_put_bool(j, "memory_held", c->memory_held);
-    json_put_u64(j, "room_bytes", sharing_room(&c->card));
-    json_put_u64(j, "promised_bytes", inventory_promised(c, INT64_MIN));
+    json_put_text(j, "words", sharing_mode_text(c->share_limits_enforced));
+    json_put_bool(j, "memory_held", c->share_limits_enforced);
+    json_put_u64(j, "room_bytes", sharing_capacity_bytes(&c->gpu));
+    json_put_u64(j, "promised_bytes", inventory_share_limits_bytes(c, INT64_MIN));
     for (size_t i = 0; i < c->share_count; i++) {
         json_t *share = json_object();
         json_put_u64(share, "mem_bytes", c->shares[i].mem_bytes);
@@ -472,7 +472,7 @@ static json_t *shared_to_json(const struct inventory_card *c)
     return j;
 }
 
-static int read_shared(json_t *j, struct inventory_card *c, struct err *e)
+static int read_shared(json_t *j, struct inventory_gpu *c, struct err *e)
 {
     struct fields f;
     if (!j)
@@ -480,9 +480,9 @@ static int read_shared(json_t *j, struct inventory_card *c, struct err *e)
     fields_open(&f, j, "shared", e);
     if (fields_bool(&f, "open", false))
         c->mode = MODE_SHARED;
-    c->memory_held = fields_bool(&f, "memory_held", false);
+    c->share_limits_enforced = fields_bool(&f, "memory_held", false);
     json_t *shares = fields_array(&f, "shares", FIELD_OPTIONAL, 4096);
-    int code = fields_close(&f, FIELDS_OPEN);
+    int code = fields_close(&f, FIELDS_LENIENT);
     for (size_t i = 0; code == 0 && i < json_array_size(shares); i++) {
         struct holder h = { .kind = HOLDER_NOBODY };
         fields_open(&f, json_array_get(shares, i), "share", e);
@@ -490,7 +490,7 @@ static int read_shared(json_t *j, struct inventory_card *c, struct err *e)
         uint64_t used_bytes =
             fields_u64(&f, "used_bytes", FIELD_OPTIONAL, 0, INT64_MAX, SHARE_USED_UNKNOWN);
         json_t *hold = fields_object(&f, "hold", FIELD_OPTIONAL);
-        code = fields_close(&f, FIELDS_OPEN);
+        code = fields_close(&f, FIELDS_LENIENT);
         if (code == 0)
             code = hold_from_json(hold, &h, e);
         if (code == 0) {
@@ -501,29 +501,29 @@ static int read_shared(json_t *j, struct inventory_card *c, struct err *e)
     return code;
 }
 
-static json_t *inventory_card_to_json(const struct inventory_card *c)
+static json_t *inventory_gpu_to_json(const struct inventory_gpu *c)
 {
-    json_t *j = card_to_json(&c->card);
+    json_t *j = gpu_to_json(&c->gpu);
     json_t *slices = json_object_get(j, "slices");
-    json_put_text(j, "pool", card_pool_word(c->pool));
+    json_put_text(j, "pool", gpu_pool_name(c->pool));
     /* What reads older answers knows no other word for a card that is not cut. */
-    json_put_text(j, "mode", card_mode_word(c->mode == MODE_SHARED ? MODE_WHOLE : c->mode));
+    json_put_text(j, "mode", gpu_mode_name(c->mode == MODE_SHARED ? MODE_WHOLE : c->mode));
     json_put(j, "shared", shared_to_json(c));
     json_put_bool(j, "owners_known", c->owners_known);
     json_put_text(j, "quarantine", c->quarantined ? c->quarantine : NULL);
     put_health(j, &c->part);
-    json_put_bool(j, "laid_out", c->laid_out);
-    json_put_bool(j, "no_turn", c->no_turn);
-    json_put_bool(j, "mode_stays", c->mode_stays);
+    json_put_bool(j, "laid_out", c->has_layout);
+    json_put_bool(j, "no_turn", c->mig_needs_reboot);
+    json_put_bool(j, "mode_stays", c->mig_mode_blocked);
     json_put_bool(j, "mig_refused", c->mig_refused);
     json_put_bool(j, "changing", c->changing);
-    json_put_bool(j, "no_cuts", c->no_cuts);
+    json_put_bool(j, "no_cuts", c->reconfig_paused);
     json_put_text(j, "in_the_way", c->in_the_way[0] ? c->in_the_way : NULL);
     json_put_text(j, "reserved", c->reserved[0] ? c->reserved : NULL);
     json_put(j, "planned", windows_to_json(c));
     json_put_i64(j, "idle_since_boot_us", c->idle_since_boot_us);
     json_put(j, "hold", hold_to_json(&c->holder));
-    for (size_t i = 0; i < c->card.slice_count; i++) {
+    for (size_t i = 0; i < c->gpu.slice_count; i++) {
         json_t *s = json_array_get(slices, i);
         json_put_u64(s, "generation", c->slices[i].generation);
         put_health(s, &c->slices[i]);
@@ -540,17 +540,17 @@ json_t *inventory_to_json(const struct inventory *inv)
     json_t *j = snapshot_head(&inv->now, inv->driver_version, inv->cuda_version);
     json_put_bool(j, "from_daemon", inv->from_daemon);
     json_put_bool(j, "stops_services", inv->stops_services);
-    json_t *cards = json_array();
-    for (size_t i = 0; i < inv->card_count; i++)
-        json_add(cards, inventory_card_to_json(&inv->cards[i]));
-    json_put(j, "cards", cards);
+    json_t *gpus = json_array();
+    for (size_t i = 0; i < inv->gpu_count; i++)
+        json_add(gpus, inventory_gpu_to_json(&inv->gpus[i]));
+    json_put(j, "cards", gpus);
     return j;
 }
 
-static int read_holds(json_t *slices, struct inventory_card *c, struct err *e)
+static int read_holds(json_t *slices, struct inventory_gpu *c, struct err *e)
 {
-    c->slices = mem_new(c->card.slice_count * sizeof *c->slices);
-    for (size_t i = 0; i < c->card.slice_count; i++) {
+    c->slices = mem_new(c->gpu.slice_count * sizeof *c->slices);
+    for (size_t i = 0; i < c->gpu.slice_count; i++) {
         struct fields f;
         fields_open(&f, json_array_get(slices, i), "slice", e);
         c->slices[i].generation = fields_u64(&f, "generation", FIELD_OPTIONAL, 0, INT64_MAX, 0);
@@ -559,7 +559,7 @@ static int read_holds(json_t *slices, struct inventory_card *c, struct err *e)
         c->slices[i].leaving = fields_bool(&f, "leaving", false);
         c->slices[i].in_use = fields_bool(&f, "in_use", false);
         json_t *hold = fields_object(&f, "hold", FIELD_OPTIONAL);
-        int code = fields_close(&f, FIELDS_OPEN);
+        int code = fields_close(&f, FIELDS_LENIENT);
         if (code == 0)
             code = hold_from_json(hold, &c->slices[i].holder, e);
         if (code < 0)
@@ -568,37 +568,37 @@ static int read_holds(json_t *slices, struct inventory_card *c, struct err *e)
     return 0;
 }
 
-static int inventory_card_from_json(json_t *j, struct inventory_card *c, struct err *e)
+static int inventory_gpu_from_json(json_t *j, struct inventory_gpu *c, struct err *e)
 {
     struct fields f;
-    int code = read_card(j, &c->card, e);
+    int code = read_gpu(j, &c->gpu, e);
     if (code < 0)
         return code;
     fields_open(&f, j, "card", e);
     const char *pool = fields_text(&f, "pool", FIELD_REQUIRED, 16);
     const char *mode = fields_text(&f, "mode", FIELD_REQUIRED, 16);
-    if (pool && card_pool_parse(pool, &c->pool, NULL) < 0)
+    if (pool && gpu_pool_parse(pool, &c->pool, NULL) < 0)
         fields_fail(&f, "'%s' is not a pool", pool);
-    if (mode && card_mode_parse(mode, &c->mode, NULL) < 0)
+    if (mode && gpu_mode_parse(mode, &c->mode, NULL) < 0)
         fields_fail(&f, "'%s' is not a mode", mode);
     c->owners_known = fields_bool(&f, "owners_known", false);
     c->quarantined = fields_text(&f, "quarantine", FIELD_OPTIONAL, sizeof c->quarantine - 1);
     fields_copy(&f, "quarantine", FIELD_OPTIONAL, c->quarantine, sizeof c->quarantine);
     read_part_health(&f, &c->part);
-    c->laid_out = fields_bool(&f, "laid_out", false);
-    c->no_turn = fields_bool(&f, "no_turn", false);
-    c->mode_stays = fields_bool(&f, "mode_stays", false);
+    c->has_layout = fields_bool(&f, "laid_out", false);
+    c->mig_needs_reboot = fields_bool(&f, "no_turn", false);
+    c->mig_mode_blocked = fields_bool(&f, "mode_stays", false);
     c->mig_refused = fields_bool(&f, "mig_refused", false);
     c->changing = fields_bool(&f, "changing", false);
-    c->no_cuts = fields_bool(&f, "no_cuts", false);
+    c->reconfig_paused = fields_bool(&f, "no_cuts", false);
     fields_copy(&f, "in_the_way", FIELD_OPTIONAL, c->in_the_way, sizeof c->in_the_way);
     fields_copy(&f, "reserved", FIELD_OPTIONAL, c->reserved, sizeof c->reserved);
-    json_t *planned = fields_array(&f, "planned", FIELD_OPTIONAL, CARD_WINDOWS_MAX);
+    json_t *planned = fields_array(&f, "planned", FIELD_OPTIONAL, GPU_MAINTENANCE_WINDOWS_MAX);
     c->idle_since_boot_us = fields_i64(&f, "idle_since_boot_us", FIELD_OPTIONAL, 0, INT64_MAX, 0);
     json_t *hold = fields_object(&f, "hold", FIELD_OPTIONAL);
     json_t *shared = fields_object(&f, "shared", FIELD_OPTIONAL);
     json_t *slices = fields_array(&f, "slices", FIELD_OPTIONAL, 256);
-    code = fields_close(&f, FIELDS_OPEN);
+    code = fields_close(&f, FIELDS_LENIENT);
     if (code == 0)
         code = hold_from_json(hold, &c->holder, e);
     if (code == 0)
@@ -611,19 +611,18 @@ static int inventory_card_from_json(json_t *j, struct inventory_card *c, struct 
 int inventory_from_json(json_t *j, struct inventory *ret, struct err *e)
 {
     struct fields f;
-    struct inventory inv = { .cards = NULL };
-    json_t *cards =
-        open_cards(&f, j, "inventory", &inv.now, inv.driver_version, inv.cuda_version, e);
+    struct inventory inv = { .gpus = NULL };
+    json_t *gpus = open_gpus(&f, j, "inventory", &inv.now, inv.driver_version, inv.cuda_version, e);
     inv.from_daemon = fields_bool(&f, "from_daemon", false);
     inv.stops_services = fields_bool(&f, "stops_services", false);
-    int code = fields_close(&f, FIELDS_OPEN);
+    int code = fields_close(&f, FIELDS_LENIENT);
     if (code < 0)
         return code;
-    inv.card_count = json_array_size(cards);
-    inv.cards = mem_new(inv.card_count * sizeof *inv.cards);
-    for (size_t i = 0; code == 0 && i < inv.card_count; i++) {
-        inv.cards[i].card.minor = UINT32_MAX;
-        code = inventory_card_from_json(json_array_get(cards, i), &inv.cards[i], e);
+    inv.gpu_count = json_array_size(gpus);
+    inv.gpus = mem_new(inv.gpu_count * sizeof *inv.gpus);
+    for (size_t i = 0; code == 0 && i < inv.gpu_count; i++) {
+        inv.gpus[i].gpu.minor = UINT32_MAX;
+        code = inventory_gpu_from_json(json_array_get(gpus, i), &inv.gpus[i], e);
     }
     if (code < 0)
         inventory_done(&inv);

@@ -12,12 +12,12 @@
 #include "core/gpu/inventory.h"
 
 /* New references; never NULL. */
-json_t *card_to_json(const struct card *c);
+json_t *gpu_to_json(const struct gpu *c);
 json_t *snapshot_to_json(const struct snapshot *s);
 json_t *inventory_to_json(const struct inventory *inv);
 
 /* `ret` is filled only on success; then the caller ends it with its _done. -EINVAL. */
-int card_from_json(json_t *j, struct card *ret, struct err *e);
+int gpu_from_json(json_t *j, struct gpu *ret, struct err *e);
 int snapshot_from_json(json_t *j, struct snapshot *ret, struct err *e);
 int inventory_from_json(json_t *j, struct inventory *ret, struct err *e);
 

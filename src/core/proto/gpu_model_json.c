@@ -36,7 +36,7 @@ static json_t *ci_profile_to_json(const struct ci_profile *p)
 #define PROFILE_NUMBERS(X) \
     X(id) X(index) X(slices) X(units) X(sms) X(copy_engines) X(decoders) X(encoders) X(jpegs) \
     X(ofas) X(max)
-#define BOARD_NUMBERS(X) \
+#define GPU_MODEL_NUMBERS(X) \
     X(sms) X(pci_device_id) X(arch) X(cc_major) X(cc_minor) \
     X(power_idle_mw) X(power_limit_mw) X(copy_engines) X(decoders) X(encoders) X(jpegs) X(ofas) \
     X(brand) X(cores_per_sm) X(clock_idle_mhz) X(clock_max_mhz) X(clock_memory_mhz) \
@@ -62,17 +62,17 @@ static json_t *profile_to_json(const struct profile *p)
 }
 
 /* A board file tells all of it; a driver leaves 0 where it is silent. */
-static uint64_t told(const struct board *b, uint64_t n)
+static uint64_t told(const struct gpu_model *b, uint64_t n)
 {
     return n || b->key[0] ? n : UINT64_MAX;
 }
 
-static void put_flag(json_t *j, const char *key, const struct board *b, bool flag)
+static void put_flag(json_t *j, const char *key, const struct gpu_model *b, bool flag)
 {
     json_put(j, key, flag || b->key[0] ? json_boolean(flag) : json_null());
 }
 
-json_t *board_to_json(const struct board *b)
+json_t *gpu_model_to_json(const struct gpu_model *b)
 {
     json_t *j = json_object();
     json_put_text(j, "key", b->key);
@@ -85,7 +85,7 @@ json_t *board_to_json(const struct board *b)
     put_flag(j, "ecc", b, b->ecc);
     put_flag(j, "fan", b, b->fan);
 #define PUT(field) json_put_u64(j, #field, told(b, b->field));
-    BOARD_NUMBERS(PUT)
+    GPU_MODEL_NUMBERS(PUT)
 #undef PUT
     if (b->cc_major)
         json_put_u64(j, "cc_minor", b->cc_minor); /* 8.0 */
@@ -100,14 +100,14 @@ json_t *board_to_json(const struct board *b)
 
 static uint32_t read_numbers(struct fields *f, const char *key, uint8_t *v)
 {
-    json_t *list = fields_array(f, key, FIELD_OPTIONAL, BOARD_UNITS_MAX);
+    json_t *list = fields_array(f, key, FIELD_OPTIONAL, GPU_MODEL_UNITS_MAX);
     size_t n = list ? json_array_size(list) : 0;
     for (size_t i = 0; i < n; i++) {
         json_t *item = json_array_get(list, i);
         json_int_t value = json_integer_value(item);
         if (!json_is_integer(item))
             fields_fail(f, "'%s' must be a list of whole numbers", key);
-        else if (value < 0 || value >= BOARD_UNITS_MAX)
+        else if (value < 0 || value >= GPU_MODEL_UNITS_MAX)
             fields_fail(f, "'%s' has a start outside of the board", key);
         v[i] = (uint8_t)value;
     }
@@ -124,7 +124,7 @@ static int ci_profile_from_json(json_t *j, struct ci_profile *ret, struct err *e
     ret->sms = fields_u32(&f, "sms");
     ret->max = fields_u32(&f, "max");
     fields_copy(&f, "name", FIELD_OPTIONAL, ret->name, sizeof ret->name);
-    return fields_close(&f, FIELDS_OPEN);
+    return fields_close(&f, FIELDS_LENIENT);
 }
 
 static int profile_from_json(json_t *j, struct profile *ret, struct err *e)
@@ -140,7 +140,7 @@ static int profile_from_json(json_t *j, struct profile *ret, struct err *e)
     ret->order_count = read_numbers(&f, "order", ret->order);
     ret->unconfirmed = fields_bool(&f, "unconfirmed", false);
     json_t *cis = fields_array(&f, "compute_instances", FIELD_OPTIONAL, PROFILE_CI_MAX);
-    int code = fields_close(&f, FIELDS_OPEN);
+    int code = fields_close(&f, FIELDS_LENIENT);
     for (size_t i = 0; code == 0 && cis && i < json_array_size(cis); i++)
         code = ci_profile_from_json(json_array_get(cis, i), &ret->cis[ret->ci_count++], e);
     return code;
@@ -149,15 +149,15 @@ static int profile_from_json(json_t *j, struct profile *ret, struct err *e)
 static enum mig_activation read_activation(struct fields *f)
 {
     const char *word = fields_text(f, "activation", FIELD_OPTIONAL, 16);
-    int i = WORD_FIND(word, activation_words);
-    return i < 0 ? MIG_NOT_TOLD : (enum mig_activation)i;
+    int i = STRING_TABLE_FIND(word, activation_words);
+    return i < 0 ? MIG_ACTIVATION_UNKNOWN : (enum mig_activation)i;
 }
 
-int board_from_json(json_t *j, struct board *ret, struct err *e)
+int gpu_model_from_json(json_t *j, struct gpu_model *ret, struct err *e)
 {
     struct fields f;
-    struct board *b = mem_new(sizeof *b);
-    auto_free struct board *owned = b;
+    struct gpu_model *b = mem_new(sizeof *b);
+    auto_free struct gpu_model *owned = b;
     fields_open(&f, j, "board", e);
     fields_copy(&f, "key", FIELD_OPTIONAL, b->key, sizeof b->key);
     fields_copy(&f, "name", FIELD_OPTIONAL, b->name, sizeof b->name);
@@ -170,11 +170,11 @@ int board_from_json(json_t *j, struct board *ret, struct err *e)
     b->ecc = fields_bool(&f, "ecc", false);
     b->fan = fields_bool(&f, "fan", false);
 #define READ(field) b->field = fields_u32(&f, #field);
-    BOARD_NUMBERS(READ)
+    GPU_MODEL_NUMBERS(READ)
 #undef READ
     b->unconfirmed = fields_bool(&f, "unconfirmed", false);
-    json_t *profiles = fields_array(&f, "profiles", FIELD_OPTIONAL, BOARD_PROFILES_MAX);
-    int code = fields_close(&f, FIELDS_OPEN);
+    json_t *profiles = fields_array(&f, "profiles", FIELD_OPTIONAL, GPU_MODEL_PROFILES_MAX);
+    int code = fields_close(&f, FIELDS_LENIENT);
     for (size_t i = 0; code == 0 && profiles && i < json_array_size(profiles); i++)
         code = profile_from_json(json_array_get(profiles, i), &b->profiles[b->profile_count++], e);
     if (code == 0)

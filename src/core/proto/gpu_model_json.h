@@ -12,9 +12,9 @@
 #include "base/parse/json_fields.h"
 
 /* New reference; never NULL. */
-json_t *board_to_json(const struct board *b);
+json_t *gpu_model_to_json(const struct gpu_model *b);
 
 /* `ret` is filled only on success. -EINVAL. */
-int board_from_json(json_t *j, struct board *ret, struct err *e);
+int gpu_model_from_json(json_t *j, struct gpu_model *ret, struct err *e);
 
 #endif

@@ -3,18 +3,18 @@
 #include <errno.h>
 #include <string.h>
 
-int health_order_from_json(json_t *j, struct health_order *ret, struct err *e)
+int health_request_from_json(json_t *j, struct health_request *ret, struct err *e)
 {
     struct fields f;
-    struct health_order o = { .count = 0 };
+    struct health_request o = { .count = 0 };
     fields_open(&f, j, "health", e);
     const char *action = fields_text(&f, "action", FIELD_REQUIRED, 16);
-    json_t *gpus = fields_array(&f, "gpus", FIELD_REQUIRED, HEALTH_CARDS_MAX);
+    json_t *gpus = fields_array(&f, "gpus", FIELD_REQUIRED, HEALTH_GPUS_MAX);
     int r = fields_close(&f, FIELDS_STRICT);
     if (r < 0)
         return r;
     if (strcmp(action, "out") == 0)
-        o.action = HEALTH_TAKE_OUT;
+        o.action = HEALTH_QUARANTINE;
     else if (strcmp(action, "clear") != 0)
         return err_set(e, -EINVAL, "health: 'action' is clear or out, not '%s'", action);
     for (size_t i = 0; i < json_array_size(gpus); i++) {

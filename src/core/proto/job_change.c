@@ -57,7 +57,7 @@ static int merge(json_t *job, json_t *change, struct err *e)
                 return r;
             continue;
         }
-        if (WORD_FIND(key, keys) < 0)
+        if (STRING_TABLE_FIND(key, keys) < 0)
             return err_set(e, -EINVAL, "'%.64s' of a job cannot be changed", key);
         if (json_is_null(value))
             (void)json_object_del(job, key); /* it need not be there */
@@ -75,7 +75,7 @@ int job_change_apply(const struct job_spec *s, json_t *change, struct job_spec *
         r = job_spec_from_json(job, ret, e);
     if (r < 0)
         return r;
-    ret->tells_only = s->tells_only;
+    ret->notify_only = s->notify_only;
     if (s->srun_tasks && s->srun_tasks == request_tasks(&s->request)) /* one for each */
         ret->srun_tasks = request_tasks(&ret->request);
     return 0;

@@ -18,7 +18,7 @@ static const char *word_of(int sig)
     for (size_t i = 0; i < sizeof harder / sizeof *harder; i++)
         if (harder[i].signal == sig)
             return harder[i].word;
-    return signal_word(sig);
+    return signal_to_name(sig);
 }
 
 static int parse_signal(const char *word, int *ret, struct err *e)
@@ -42,7 +42,7 @@ int job_signal_parse(const char *text, struct job_signal *ret, struct err *e)
     if (colon) {
         auto_free char *whom = text_fmt("%.*s", (int)(colon - text), text);
         s.spares_shells = false;
-        r = warning_to_parse(whom, &s.to, e);
+        r = signal_target_parse(whom, &s.to, e);
     }
     if (r == 0)
         r = parse_signal(colon ? colon + 1 : text, &s.signal, e);
@@ -55,7 +55,7 @@ void job_signal_put(json_t *object, const struct job_signal *s)
 {
     json_put_text(object, "signal", word_of(s->signal));
     if (!s->spares_shells)
-        json_put_text(object, "to", warning_to_word(s->to));
+        json_put_text(object, "to", signal_target_name(s->to));
     if (s->step != JOB_SIGNAL_NO_STEP)
         json_put_i64(object, "step", s->step);
 }
@@ -68,7 +68,7 @@ void job_signal_get(struct fields *f, struct job_signal *ret)
     *ret = (struct job_signal){ .spares_shells = !to };
     if (word && parse_signal(word, &ret->signal, &inner) < 0)
         fields_fail(f, "%s", inner.text);
-    if (to && warning_to_parse(to, &ret->to, &inner) < 0)
+    if (to && signal_target_parse(to, &ret->to, &inner) < 0)
         fields_fail(f, "%s", inner.text);
     ret->step = fields_i64(f, "step", FIELD_OPTIONAL, 0, INT32_MAX, JOB_SIGNAL_NO_STEP);
 }

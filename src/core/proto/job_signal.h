@@ -18,8 +18,8 @@
 
 struct job_signal {
     int signal;
-    enum warning_to to;
-    bool spares_shells; /* with WARNING_ALL: not those that would only die of it */
+    enum signal_target to;
+    bool spares_shells; /* with SIGNAL_TARGET_ALL: not those that would only die of it */
     int64_t step;       /* number of a step of srun, from 0, which alone gets it; or NO_STEP */
 };
 

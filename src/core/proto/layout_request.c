@@ -11,17 +11,17 @@ static const char *const outcome_words[] = { "open",   "done",     "partly",
                                              "in use", "no reset", "refused",
                                              "failed", "stopped",  "needs reboot" };
 
-void layout_order_done(struct layout_order *o)
+void layout_request_done(struct layout_request *o)
 {
     free(o->text);
     free(o->file);
     free(o->label);
     free(o->make);
     free(o->unmake);
-    *o = (struct layout_order)LAYOUT_ORDER_INIT;
+    *o = (struct layout_request)LAYOUT_REQUEST_INIT;
 }
 
-json_t *layout_order_to_json(const struct layout_order *o)
+json_t *layout_request_to_json(const struct layout_request *o)
 {
     json_t *j = json_object();
     json_put_text(j, "text", o->text);
@@ -29,7 +29,7 @@ json_t *layout_order_to_json(const struct layout_order *o)
     json_put_text(j, "label", o->label);
     json_put_text(j, "make", o->make);
     json_put_text(j, "unmake", o->unmake);
-    json_put_text(j, "pool", o->of_pool ? card_pool_word(o->pool) : NULL);
+    json_put_text(j, "pool", o->of_pool ? gpu_pool_name(o->pool) : NULL);
     json_put_bool(j, "wait", o->wait);
     json_put_bool(j, "agreed", o->agreed);
     json_put_bool(j, "move_idle", o->move_idle);
@@ -41,10 +41,10 @@ static char *take(struct fields *f, const char *key, size_t max)
     return text_dup(fields_text(f, key, FIELD_OPTIONAL, max));
 }
 
-int layout_order_from_json(json_t *j, struct layout_order *ret, struct err *e)
+int layout_request_from_json(json_t *j, struct layout_request *ret, struct err *e)
 {
     struct fields f;
-    AUTO(layout_order) struct layout_order o = LAYOUT_ORDER_INIT;
+    AUTO(layout_request) struct layout_request o = LAYOUT_REQUEST_INIT;
     fields_open(&f, j, "the layout", e);
     o.text = take(&f, "text", LAYOUT_TEXT_MAX);
     o.file = take(&f, "file", 4096);
@@ -53,7 +53,7 @@ int layout_order_from_json(json_t *j, struct layout_order *ret, struct err *e)
     o.unmake = take(&f, "unmake", 128);
     const char *pool = fields_text(&f, "pool", FIELD_OPTIONAL, 16);
     o.of_pool = pool != NULL;
-    if (pool && card_pool_parse(pool, &o.pool, NULL) < 0)
+    if (pool && gpu_pool_parse(pool, &o.pool, NULL) < 0)
         fields_fail(&f, "'%s' is not a pool", pool);
     o.wait = fields_bool(&f, "wait", false);
     o.agreed = fields_bool(&f, "agreed", false);
@@ -66,18 +66,18 @@ int layout_order_from_json(json_t *j, struct layout_order *ret, struct err *e)
             e, -EINVAL,
             "the layout: give one of 'text' (a layout file), 'make' and 'unmake' (a slice)");
     *ret = o;
-    o = (struct layout_order)LAYOUT_ORDER_INIT;
+    o = (struct layout_request)LAYOUT_REQUEST_INIT;
     return 0;
 }
 
-const char *layout_outcome_word(enum layout_outcome o)
+const char *layout_outcome_name(enum layout_outcome o)
 {
     return outcome_words[o];
 }
 
 int layout_outcome_parse(const char *word, enum layout_outcome *ret, struct err *e)
 {
-    int i = WORD_FIND(word, outcome_words);
+    int i = STRING_TABLE_FIND(word, outcome_words);
     if (i < 0)
         return err_set(e, -EINVAL, "'%.32s' is not the result of a layout change", word);
     *ret = (enum layout_outcome)i;

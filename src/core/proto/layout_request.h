@@ -7,8 +7,8 @@
  * or one to be destroyed. It is what POST /v1/layout carries and what the
  * store keeps until the order is over.
  *
- *     AUTO(layout_order) struct layout_order o = LAYOUT_ORDER_INIT;
- *     r = layout_order_from_json(body, &o, e);
+ *     AUTO(layout_order) struct layout_request o = LAYOUT_REQUEST_INIT;
+ *     r = layout_request_from_json(body, &o, e);
  */
 #ifndef DIVVY_CORE_PROTO_LAYOUT_REQUEST_H
 #define DIVVY_CORE_PROTO_LAYOUT_REQUEST_H
@@ -18,29 +18,29 @@
 
 #define LAYOUT_TEXT_MAX (512u * 1024u)
 
-struct layout_order {
+struct layout_request {
     char *text;   /* of a layout file; NULL with make or unmake */
     char *file;   /* its name; NULL: "the layout" */
     char *label;  /* NULL: it has one layout */
     char *make;   /* "gpu0/2g.20gb@4", or without a place */
     char *unmake; /* the address of a slice */
     bool of_pool; /* only cards of `pool`; others are not touched, whatever it names */
-    enum card_pool pool;
+    enum gpu_pool pool;
     bool wait;      /* for who is in the way; new jobs stay away meanwhile */
     bool agreed;    /* idle slices may be destroyed, MIG modes may be turned */
     bool move_idle; /* idle slices may be made again elsewhere */
 };
 
-#define LAYOUT_ORDER_INIT                                                                          \
+#define LAYOUT_REQUEST_INIT                                                                        \
     {                                                                                              \
         .text = NULL                                                                               \
     }
 
-void layout_order_done(struct layout_order *o);
+void layout_request_done(struct layout_request *o);
 /* New reference. */
-json_t *layout_order_to_json(const struct layout_order *o);
+json_t *layout_request_to_json(const struct layout_request *o);
 /* Strictly. -EINVAL: not exactly one of text, make and unmake, or too long. */
-int layout_order_from_json(json_t *j, struct layout_order *ret, struct err *e);
+int layout_request_from_json(json_t *j, struct layout_request *ret, struct err *e);
 
 /* How an order ended. */
 enum layout_outcome {
@@ -56,7 +56,7 @@ enum layout_outcome {
 };
 
 /* "open", "done", "partly", "in use", "no reset", "refused", "failed", "stopped", "needs reboot". */
-const char *layout_outcome_word(enum layout_outcome o);
+const char *layout_outcome_name(enum layout_outcome o);
 /* -EINVAL for what is none of these. */
 int layout_outcome_parse(const char *word, enum layout_outcome *ret, struct err *e);
 

@@ -12,7 +12,7 @@
 
 void lease_done(struct lease *l)
 {
-    place_done(&l->place);
+    placement_done(&l->place);
 }
 
 static void shift(int64_t *wall_us, int64_t step_us)
@@ -37,7 +37,7 @@ static const char *const states[] = {
     [LEASE_PREPARING] = "preparing", [LEASE_HELD] = "held", [LEASE_WAITING] = "waiting"
 };
 
-const char *lease_state_word(enum lease_state s)
+const char *lease_state_name(enum lease_state s)
 {
     return states[s];
 }
@@ -50,11 +50,11 @@ static bool is_kind(const char *s)
     return s[0] && strspn(s, "abcdefghijklmnopqrstuvwxyz0123456789-") == strlen(s);
 }
 
-static int read_holder(json_t *j, enum fields_rule strict, struct lease_order *o, struct err *e)
+static int read_holder(json_t *j, enum fields_rule strict, struct lease_request *o, struct err *e)
 {
     struct fields f;
     if (!j) {
-        (void)snprintf(o->kind, sizeof o->kind, LEASE_BY_HAND); /* it fits */
+        (void)snprintf(o->kind, sizeof o->kind, LEASE_KIND_MANUAL); /* it fits */
         return 0;
     }
     fields_open(&f, j, "holder", e);
@@ -112,17 +112,17 @@ int lease_step_from_json(json_t *j, struct lease_step *ret, struct err *e)
     return r;
 }
 
-size_t lease_requests(const struct lease_order *o, struct request ret[LEASE_REQUESTS_MAX])
+size_t lease_gpu_requests(const struct lease_request *o, struct request ret[LEASE_REQUESTS_MAX])
 {
     ret[0] = o->request;
     for (size_t i = 0; i < o->also_count; i++) {
         ret[i + 1] = o->also[i];
-        memcpy(ret[i + 1].card, o->request.card, sizeof o->request.card);
+        memcpy(ret[i + 1].gpu, o->request.gpu, sizeof o->request.gpu);
     }
     return o->also_count + 1;
 }
 
-static int read_while(json_t *j, enum fields_rule strict, struct lease_while *w, struct err *e)
+static int read_while(json_t *j, enum fields_rule strict, struct lease_lifetime *w, struct err *e)
 {
     struct fields f;
     if (!j)
@@ -142,14 +142,14 @@ static int read_while(json_t *j, enum fields_rule strict, struct lease_while *w,
 }
 
 /* What both forms have. The rest of them is open in `f`. */
-static int read_order(struct fields *f, enum fields_rule strict, struct lease_order *o,
+static int read_order(struct fields *f, enum fields_rule strict, struct lease_request *o,
                       struct err *e)
 {
-    char card[REQUEST_CARD_SIZE] = "";
+    char gpu[REQUEST_GPU_TYPE_SIZE] = "";
     json_t *holder = fields_object(f, "holder", FIELD_OPTIONAL);
     json_t *lives = fields_object(f, "while", FIELD_OPTIONAL);
     json_t *request = fields_object(f, "request", FIELD_OPTIONAL);
-    fields_copy(f, "card", FIELD_OPTIONAL, card, sizeof card);
+    fields_copy(f, "card", FIELD_OPTIONAL, gpu, sizeof gpu);
     fields_copy(f, "part", FIELD_OPTIONAL, o->part, sizeof o->part);
     fields_copy(f, "reason", FIELD_OPTIONAL, o->reason, sizeof o->reason);
     o->until_wall_us =
@@ -170,24 +170,25 @@ static int read_order(struct fields *f, enum fields_rule strict, struct lease_or
     for (; r == 0 && o->also_count < json_array_size(also); o->also_count++)
         r = request_from_json(json_array_get(also, o->also_count), &o->also[o->also_count], e);
     if (r == 0)
-        memcpy(o->request.card, card, sizeof card);
+        memcpy(o->request.gpu, gpu, sizeof gpu);
     return r;
 }
 
-static int check(const struct lease_order *o, struct err *e)
+static int check(const struct lease_request *o, struct err *e)
 {
     struct address a;
     uint64_t share;
     if (o->part[0] && o->request.kind != REQUEST_NOTHING)
         return err_set(e, -EINVAL, "a lease has 'part' or 'request', not both");
-    if (o->request.card[0] && o->request.kind == REQUEST_NOTHING)
+    if (o->request.gpu[0] && o->request.kind == REQUEST_NOTHING)
         return err_set(e, -EINVAL, "'card' goes with 'request'; 'part' names its card");
     if (o->until_wall_us && o->duration_us)
         return err_set(e, -EINVAL, "a lease has 'until_wall_us' or 'duration_us', not both");
     if (o->end && !o->until_wall_us && !o->duration_us)
         return err_set(e, -EINVAL, "to end what uses it when its time is over, it needs a time");
     if (o->part[0])
-        return part_parse_share(o->part, &a.ordinal, &share) ? 0 : address_parse(o->part, &a, e);
+        return allocation_parse_share(o->part, &a.ordinal, &share) ? 0
+                                                                   : address_parse(o->part, &a, e);
     if (o->request.kind == REQUEST_NOTHING)
         return err_set(e, -EINVAL,
                        "say what is wanted: 'part', as gpu0 or gpu0/2g.20gb@4, or "
@@ -195,10 +196,10 @@ static int check(const struct lease_order *o, struct err *e)
     return request_check(&o->request, e);
 }
 
-static int check_slurm_slices(const struct lease_order *o, struct err *e)
+static int check_slurm_slices(const struct lease_request *o, struct err *e)
 {
     struct request all[LEASE_REQUESTS_MAX];
-    size_t count = lease_requests(o, all), slices = 0;
+    size_t count = lease_gpu_requests(o, all), slices = 0;
     for (size_t i = 0; i < count; i++) {
         if (strcmp(o->kind, "slurm") != 0 || !o->ref[0] || all[i].kind != REQUEST_SLICES)
             return err_set(e, -EINVAL,
@@ -217,10 +218,10 @@ static int check_slurm_slices(const struct lease_order *o, struct err *e)
     return 0;
 }
 
-int lease_order_from_json(json_t *j, struct lease_order *ret, struct err *e)
+int lease_request_from_json(json_t *j, struct lease_request *ret, struct err *e)
 {
     struct fields f;
-    struct lease_order o = { .until_wall_us = 0 };
+    struct lease_request o = { .until_wall_us = 0 };
     fields_open(&f, j, "lease", e);
     int r = read_order(&f, FIELDS_STRICT, &o, e);
     if (r == 0)
@@ -239,7 +240,7 @@ static void put_text(json_t *j, const char *key, const char *s)
     json_put_text(j, key, s[0] ? s : NULL);
 }
 
-static json_t *holder_json(const struct lease_order *o)
+static json_t *holder_json(const struct lease_request *o)
 {
     json_t *j = json_object();
     json_put_text(j, "kind", o->kind);
@@ -251,7 +252,7 @@ static json_t *holder_json(const struct lease_order *o)
     return j;
 }
 
-static json_t *while_json(const struct lease_while *w)
+static json_t *while_json(const struct lease_lifetime *w)
 {
     if (!w->pid && !w->cgroup[0])
         return json_null();
@@ -266,12 +267,12 @@ static json_t *while_json(const struct lease_while *w)
     return j;
 }
 
-static json_t *parts_json(const struct place *p)
+static json_t *parts_json(const struct placement *p)
 {
-    json_t *list = place_to_json(p);
+    json_t *list = placement_to_json(p);
     for (size_t i = 0; i < p->count; i++) {
         AUTO(text) struct text address = TEXT_INIT;
-        part_add_text(&address, &p->items[i].part);
+        allocation_add_text(&address, &p->items[i].part);
         json_put_text(json_array_get(list, i), "address", address.buf);
     }
     return list;
@@ -281,7 +282,7 @@ json_t *lease_to_json(const struct lease *l)
 {
     json_t *j = json_object();
     json_put_u64(j, "id", l->id);
-    json_put_text(j, "state", lease_state_word(l->state));
+    json_put_text(j, "state", lease_state_name(l->state));
     json_put(j, "holder", holder_json(&l->order));
     put_text(j, "reason", l->reason);
     json_put_text(j, "by", l->by);
@@ -296,7 +297,7 @@ json_t *lease_to_json(const struct lease *l)
     put_text(j, "part", l->part);
     json_put(j, "request",
              l->request.kind == REQUEST_NOTHING ? json_null() : request_to_json(&l->request));
-    put_text(j, "card", l->request.card);
+    put_text(j, "card", l->request.gpu);
     json_t *also = json_array();
     for (size_t i = 0; i < l->also_count; i++)
         json_add(also, request_to_json(&l->also[i]));
@@ -309,7 +310,7 @@ json_t *lease_to_json(const struct lease *l)
 
 static enum lease_state read_state(struct fields *f)
 {
-    int s = WORD_FIND(fields_text(f, "state", FIELD_REQUIRED, 16), states);
+    int s = STRING_TABLE_FIND(fields_text(f, "state", FIELD_REQUIRED, 16), states);
     return s < 0 ? LEASE_WAITING : (enum lease_state)s;
 }
 
@@ -329,9 +330,9 @@ int lease_from_json(json_t *j, struct lease *ret, struct err *e)
     l.used = fields_bool(&f, "used", false);
     l.charged_wall_us = fields_i64(&f, "charged_wall_us", FIELD_OPTIONAL, 0, INT64_MAX, 0);
     json_t *parts = fields_array(&f, "parts", FIELD_REQUIRED, REQUEST_TASKS_MAX);
-    int r = read_order(&f, FIELDS_OPEN, &l.order, e);
+    int r = read_order(&f, FIELDS_LENIENT, &l.order, e);
     if (r == 0)
-        r = place_from_json(parts, &l.place, e);
+        r = placement_from_json(parts, &l.place, e);
     if (r == 0)
         *ret = l;
     return r;

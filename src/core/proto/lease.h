@@ -2,7 +2,7 @@
  * lease.h - a part that somebody has whom Divvy does not run: a Slurm job, a pod, a
  * virtual machine, a colleague who needs a card by hand.
  *
- * What is asked for is a struct lease_order, as POST /v1/leases has it; what came of it
+ * What is asked for is a struct lease_request, as POST /v1/leases has it; what came of it
  * is a struct lease, as GET /v1/leases tells it and the store keeps it: one JSON form
  * for both.
  *
@@ -19,14 +19,14 @@
 #define LEASE_KIND_SIZE 17u
 #define LEASE_REF_SIZE 129u
 #define LEASE_REASON_SIZE 201u
-#define LEASE_PART_SIZE 64u /* an address */
+#define LEASE_ADDRESS_SIZE 64u /* an address */
 #define LEASE_CGROUP_SIZE 1025u
 #define LEASE_REQUESTS_MAX 8u /* different profiles in one lease */
 
-#define LEASE_BY_HAND "hand" /* the kind of one that a person asked for */
+#define LEASE_KIND_MANUAL "hand" /* the kind of one that a person asked for */
 
 /* It lasts as long as this lives; neither: until its time is over, or it is given back. */
-struct lease_while {
+struct lease_lifetime {
     pid_t pid;            /* 0: no process */
     uint64_t start_ticks; /* which tells it from later ones of that number */
     char boot[40];
@@ -39,7 +39,7 @@ struct lease_key {
     char ref[LEASE_REF_SIZE];   /* "": none */
 };
 
-struct lease_order {
+struct lease_request {
     union {
         struct lease_key; /* its members are ours, too */
         struct lease_key key;
@@ -49,11 +49,11 @@ struct lease_order {
     char account[JOB_ACCOUNT_MAX + 1]; /* who pays; "": his own */
     char name[JOB_NAME_MAX + 1];       /* of the job or pod, for people */
     char reason[LEASE_REASON_SIZE];
-    int64_t until_wall_us;      /* 0: without end */
-    int64_t duration_us;        /* elapsed time, from which divvyd derives until_wall_us; 0: none */
-    struct request request;     /* what is wanted; kind REQUEST_NOTHING: `part` says it */
-    char part[LEASE_PART_SIZE]; /* "gpu3", "gpu0/2g.20gb@4"; "": any that will do */
-    struct lease_while lives;
+    int64_t until_wall_us;  /* 0: without end */
+    int64_t duration_us;    /* elapsed time, from which divvyd derives until_wall_us; 0: none */
+    struct request request; /* what is wanted; kind REQUEST_NOTHING: `part` says it */
+    char part[LEASE_ADDRESS_SIZE]; /* "gpu3", "gpu0/2g.20gb@4"; "": any that will do */
+    struct lease_lifetime lives;
     bool end; /* when its time is over, its user's programs on it are ended */
 
     /* For slices of kind "slurm" only: */
@@ -77,8 +77,8 @@ enum lease_state {
 
 struct lease {
     union {
-        struct lease_order; /* its members are ours, too */
-        struct lease_order order;
+        struct lease_request; /* its members are ours, too */
+        struct lease_request order;
     };
     uint64_t id;
     enum lease_state state;
@@ -89,8 +89,8 @@ struct lease {
     /* Only in the database: the boot that it was created in, and wall minus boot time then. */
     char boot_id[BOOT_ID_SIZE];
     int64_t clock_offset_us;
-    bool used;          /* a process of its holder was told of it */
-    struct place place; /* owned */
+    bool used;              /* a process of its holder was told of it */
+    struct placement place; /* owned */
 };
 
 void lease_done(struct lease *l);
@@ -101,7 +101,7 @@ void lease_done(struct lease *l);
  */
 bool lease_follow_clock(struct lease *l, struct now now, const char *boot_id);
 
-const char *lease_state_word(enum lease_state s);
+const char *lease_state_name(enum lease_state s);
 
 /* {"kind": "slurm", "id": "4711"}, strictly; both are needed. -EINVAL. */
 int lease_key_from_json(json_t *j, struct lease_key *ret, struct err *e);
@@ -110,10 +110,10 @@ int lease_key_from_json(json_t *j, struct lease_key *ret, struct err *e);
 int lease_step_from_json(json_t *j, struct lease_step *ret, struct err *e);
 
 /* Copies `request` and `also` into one array, and returns their number. */
-size_t lease_requests(const struct lease_order *o, struct request ret[LEASE_REQUESTS_MAX]);
+size_t lease_gpu_requests(const struct lease_request *o, struct request ret[LEASE_REQUESTS_MAX]);
 
 /* A body of POST /v1/leases, strictly. -EINVAL with a sentence. */
-int lease_order_from_json(json_t *j, struct lease_order *ret, struct err *e);
+int lease_request_from_json(json_t *j, struct lease_request *ret, struct err *e);
 
 json_t *lease_to_json(const struct lease *l);
 /* `ret` is filled only on success, and is for lease_done. -EINVAL. */

@@ -6,7 +6,7 @@
 
 #include "base/parse/string_table.h"
 
-static bool read_gpus(json_t *list, struct maintenance_order *o)
+static bool read_gpus(json_t *list, struct maintenance_request *o)
 {
     for (size_t i = 0; i < json_array_size(list); i++) {
         json_t *gpu = json_array_get(list, i);
@@ -27,9 +27,9 @@ static const char *const actions[] = {
     [MAINTENANCE_PASS] = "pass",
 };
 
-static int read_action(const char *word, struct maintenance_order *o, struct err *e)
+static int read_action(const char *word, struct maintenance_request *o, struct err *e)
 {
-    int i = WORD_FIND(word, actions);
+    int i = STRING_TABLE_FIND(word, actions);
     if (i < 0)
         return err_set(e, -EINVAL,
                        "maintenance: 'action' is begin, end, plan, cancel, try, refuse or pass, "
@@ -40,7 +40,7 @@ static int read_action(const char *word, struct maintenance_order *o, struct err
 }
 
 /* What is said must belong to the action, and what it needs must be said. */
-static int check(const struct maintenance_order *o, struct err *e)
+static int check(const struct maintenance_request *o, struct err *e)
 {
     bool plan = o->action == MAINTENANCE_PLAN;
     bool refuse = o->action == MAINTENANCE_REFUSE;
@@ -73,13 +73,13 @@ static int check(const struct maintenance_order *o, struct err *e)
     return 0;
 }
 
-int maintenance_order_from_json(json_t *j, struct maintenance_order *ret, struct err *e)
+int maintenance_request_from_json(json_t *j, struct maintenance_request *ret, struct err *e)
 {
     struct fields f;
-    struct maintenance_order o = { .count = 0 };
+    struct maintenance_request o = { .count = 0 };
     fields_open(&f, j, "maintenance", e);
     const char *action = fields_text(&f, "action", FIELD_REQUIRED, 16);
-    json_t *gpus = fields_array(&f, "gpus", FIELD_OPTIONAL, MAINTENANCE_CARDS_MAX);
+    json_t *gpus = fields_array(&f, "gpus", FIELD_OPTIONAL, MAINTENANCE_GPUS_MAX);
     o.from_wall_us =
         (int64_t)fields_u64(&f, "from_wall_us", FIELD_OPTIONAL, 0, FIELD_WALL_MAX_US, 0);
     o.until_wall_us =

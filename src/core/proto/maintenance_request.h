@@ -6,7 +6,7 @@
 
 #include "base/parse/json_fields.h"
 
-#define MAINTENANCE_CARDS_MAX 64u
+#define MAINTENANCE_GPUS_MAX 64u
 
 #define MAINTENANCE_REASON_MAX 200u
 
@@ -20,13 +20,13 @@ enum maintenance_action {
     MAINTENANCE_PASS,   /* a card was cut, filled and cleared: its kind is known with this driver */
 };
 
-struct maintenance_order {
+struct maintenance_request {
     enum maintenance_action action;
     int64_t from_wall_us, until_wall_us;     /* PLAN */
     char reason[MAINTENANCE_REASON_MAX + 1]; /* PLAN, REFUSE; "": none */
     uint64_t id;                             /* CANCEL; TRY: the job */
     bool verify; /* END: cards stay out until they were tried, and somebody puts them back */
-    uint32_t gpus[MAINTENANCE_CARDS_MAX];
+    uint32_t gpus[MAINTENANCE_GPUS_MAX];
     size_t count; /* 0: all cards */
 };
 
@@ -37,6 +37,6 @@ struct maintenance_order {
  * "gpus": [0]}, {"action": "refuse", "gpus": [0], "reason": "…"} or {"action": "pass", "gpus": [0]},
  * strictly. -EINVAL.
  */
-int maintenance_order_from_json(json_t *j, struct maintenance_order *ret, struct err *e);
+int maintenance_request_from_json(json_t *j, struct maintenance_request *ret, struct err *e);
 
 #endif

@@ -35,7 +35,7 @@ int offer_from_json(json_t *j, struct offer *ret, struct err *e)
     fields_open(&f, j, "the body", e);
     fields_copy(&f, "kind", FIELD_REQUIRED, o.kind, sizeof o.kind);
     fields_copy(&f, "warning", FIELD_OPTIONAL, o.warning, sizeof o.warning);
-    o.parts = fields_strv(&f, "parts", FIELD_REQUIRED, OFFER_PARTS_MAX, OFFER_PARTS_MAX * 128u);
+    o.parts = fields_strv(&f, "parts", FIELD_REQUIRED, OFFER_DEVICES_MAX, OFFER_DEVICES_MAX * 128u);
     o.containers = read_containers(&f);
     o.for_us = 1000 * fields_i64(&f, "for_ms", FIELD_OPTIONAL, 1, OFFER_MAX_US / 1000,
                                  CLOCK_MINUTE / 1000);

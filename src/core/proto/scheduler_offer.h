@@ -8,7 +8,7 @@
 
 #include "core/proto/lease.h"
 
-#define OFFER_PARTS_MAX 1024u
+#define OFFER_DEVICES_MAX 1024u
 #define OFFER_CONTAINERS_MAX 1024u /* of one lease */
 #define OFFER_SHARES "::"          /* after the UUID of a card */
 #define OFFER_MAX_US (10 * CLOCK_MINUTE)

@@ -14,7 +14,7 @@
 #define HOUR_US 3.6e9
 #define LINES_MAX 1000000
 
-void held_add(struct held *to, const struct held *more)
+void usage_totals_add(struct usage_totals *to, const struct usage_totals *more)
 {
     to->parts += more->parts;
     to->asked += more->asked;
@@ -30,14 +30,14 @@ void held_add(struct held *to, const struct held *more)
 
 static const char *const words[] = { "user", "account", "profile", "card" };
 
-const char *ledger_by_word(enum ledger_by by)
+const char *ledger_by_name(enum ledger_by by)
 {
     return words[by];
 }
 
 int ledger_by_parse(const char *word, enum ledger_by *ret, struct err *e)
 {
-    int i = WORD_FIND(word, words);
+    int i = STRING_TABLE_FIND(word, words);
     if (i < 0)
         return err_set(e, -EINVAL, "by: '%.32s' is none of user, account, profile, card", word);
     *ret = (enum ledger_by)i;
@@ -57,7 +57,7 @@ void ledger_done(struct ledger *l)
     *l = (struct ledger)LEDGER_INIT;
 }
 
-void ledger_book(struct ledger *l, const char *key, const struct held *h)
+void ledger_add_usage(struct ledger *l, const char *key, const struct usage_totals *h)
 {
     struct ledger_line *line = map_get_name(&l->by_key, key);
     if (!line) {
@@ -67,7 +67,7 @@ void ledger_book(struct ledger *l, const char *key, const struct held *h)
         l->lines[l->count++] = line;
         map_put_name(&l->by_key, line->key, line);
     }
-    held_add(&line->sum, h);
+    usage_totals_add(&line->sum, h);
 }
 
 static int most_had(const void *a, const void *b)
@@ -88,9 +88,9 @@ void ledger_sort(struct ledger *l)
 
 /* ---- JSON ---- */
 
-static void put_hours(json_t *j, const char *key, double card_us)
+static void put_hours(json_t *j, const char *key, double gpu_us)
 {
-    json_put(j, key, json_real(round(card_us / HOUR_US * 1e6) / 1e6));
+    json_put(j, key, json_real(round(gpu_us / HOUR_US * 1e6) / 1e6));
 }
 
 /* Nothing known is no number. */
@@ -102,7 +102,7 @@ static void put_known_hours(json_t *j, const char *key, double part, double of)
         json_put(j, key, json_null());
 }
 
-json_t *held_to_json(const struct held *h)
+json_t *usage_totals_to_json(const struct usage_totals *h)
 {
     json_t *j = json_object();
     json_put_u64(j, "parts", h->parts);
@@ -119,7 +119,7 @@ json_t *held_to_json(const struct held *h)
 
 static json_t *line_to_json(const struct ledger_line *line)
 {
-    json_t *j = held_to_json(&line->sum);
+    json_t *j = usage_totals_to_json(&line->sum);
     put_hours(j, "outside_card_hours", line->sum.outside);
     json_put_text(j, "key", line->key);
     return j;
@@ -132,7 +132,7 @@ json_t *ledger_to_json(const struct ledger *l)
     json_t *lines = json_array();
     day_text(l->from_day, from);
     day_text(l->to_day, to);
-    json_put_text(j, "by", ledger_by_word(l->by));
+    json_put_text(j, "by", ledger_by_name(l->by));
     json_put_text(j, "from", from);
     json_put_text(j, "to", to);
     for (size_t i = 0; i < l->count; i++)
@@ -152,19 +152,19 @@ static int line_from_json(struct ledger *l, json_t *line, struct err *e)
     struct fields f;
     fields_open(&f, line, "a line of usage", e);
     const char *key = fields_text(&f, "key", FIELD_REQUIRED, 255);
-    struct held h = { .parts = fields_u64(&f, "parts", FIELD_REQUIRED, 0, INT64_MAX, 0),
-                      .asked = hours(line, "asked_card_hours"),
-                      .held = hours(line, "held_card_hours"),
-                      .compute = hours(line, "compute_card_hours"),
-                      .mem = hours(line, "memory_card_hours"),
-                      .seen = hours(line, "seen_card_hours"),
-                      .idle = hours(line, "idle_card_hours"),
-                      .measured = hours(line, "measured_card_hours"),
-                      .busy = hours(line, "busy_card_hours"),
-                      .outside = hours(line, "outside_card_hours") };
-    int r = fields_close(&f, FIELDS_OPEN);
+    struct usage_totals h = { .parts = fields_u64(&f, "parts", FIELD_REQUIRED, 0, INT64_MAX, 0),
+                              .asked = hours(line, "asked_card_hours"),
+                              .held = hours(line, "held_card_hours"),
+                              .compute = hours(line, "compute_card_hours"),
+                              .mem = hours(line, "memory_card_hours"),
+                              .seen = hours(line, "seen_card_hours"),
+                              .idle = hours(line, "idle_card_hours"),
+                              .measured = hours(line, "measured_card_hours"),
+                              .busy = hours(line, "busy_card_hours"),
+                              .outside = hours(line, "outside_card_hours") };
+    int r = fields_close(&f, FIELDS_LENIENT);
     if (r == 0)
-        ledger_book(l, key, &h);
+        ledger_add_usage(l, key, &h);
     return r;
 }
 
@@ -177,7 +177,7 @@ int ledger_from_json(json_t *j, struct ledger *ret, struct err *e)
     const char *from = fields_text(&f, "from", FIELD_REQUIRED, 16);
     const char *to = fields_text(&f, "to", FIELD_REQUIRED, 16);
     json_t *lines = fields_array(&f, "lines", FIELD_REQUIRED, LINES_MAX);
-    int r = fields_close(&f, FIELDS_OPEN);
+    int r = fields_close(&f, FIELDS_LENIENT);
     if (r == 0)
         r = ledger_by_parse(by, &l.by, e);
     if (r == 0)

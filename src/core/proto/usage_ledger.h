@@ -18,7 +18,7 @@
  * at all where seen is 0; the same for busy/measured.
  *
  *     AUTO(ledger) struct ledger l = LEDGER_INIT;
- *     ledger_book(&l, "alice", &(struct held){ .parts = 1, .held = 3.6e9 });
+ *     ledger_add_usage(&l, "alice", &(struct usage_totals){ .parts = 1, .held = 3.6e9 });
  */
 #ifndef DIVVY_CORE_PROTO_USAGE_LEDGER_H
 #define DIVVY_CORE_PROTO_USAGE_LEDGER_H
@@ -27,7 +27,7 @@
 #include "base/parse/json_fields.h"
 
 /* Sums; card·µs but for `parts`. */
-struct held {
+struct usage_totals {
     uint64_t parts; /* slices and whole cards handed out; counted on the day of their end */
     double asked, held;
     double compute, mem; /* the two shares that `held` is the larger of */
@@ -36,19 +36,19 @@ struct held {
     double outside;
 };
 
-void held_add(struct held *to, const struct held *more);
+void usage_totals_add(struct usage_totals *to, const struct usage_totals *more);
 
 /* {"parts", "asked_card_hours", "held_card_hours", …}; null where nothing was seen or measured. */
-json_t *held_to_json(const struct held *h);
+json_t *usage_totals_to_json(const struct usage_totals *h);
 
-enum ledger_by { LEDGER_BY_USER = 0, LEDGER_BY_ACCOUNT, LEDGER_BY_PROFILE, LEDGER_BY_CARD };
+enum ledger_by { LEDGER_BY_USER = 0, LEDGER_BY_ACCOUNT, LEDGER_BY_PROFILE, LEDGER_BY_GPU };
 /* "user", "account", "profile", "card". */
-const char *ledger_by_word(enum ledger_by by);
+const char *ledger_by_name(enum ledger_by by);
 int ledger_by_parse(const char *word, enum ledger_by *ret, struct err *e);
 
 struct ledger_line {
     char *key; /* owned: a user, an account, "2g.20gb" or "whole", "gpu0" */
-    struct held sum;
+    struct usage_totals sum;
 };
 
 struct ledger {
@@ -66,11 +66,11 @@ struct ledger {
 
 void ledger_done(struct ledger *l);
 /* Adds to the line of `key`, which is made where it is missing. */
-void ledger_book(struct ledger *l, const char *key, const struct held *h);
+void ledger_add_usage(struct ledger *l, const char *key, const struct usage_totals *h);
 /* Who had most first, held or outside; then by key. */
 void ledger_sort(struct ledger *l);
 
-/* {"by", "from", "to", "lines": […]}: a line is held_to_json with its "key"
+/* {"by", "from", "to", "lines": […]}: a line is usage_totals_to_json with its "key"
  * and "outside_card_hours". */
 json_t *ledger_to_json(const struct ledger *l);
 /* `ret` is ledger_done's. -EINVAL. */

@@ -5,18 +5,18 @@
 
 #include "base/text.h"
 
-void heap_done(struct heap *h)
+void event_queue_done(struct event_queue *h)
 {
     free(h->items);
-    *h = (struct heap){ .items = NULL };
+    *h = (struct event_queue){ .items = NULL };
 }
 
-static bool before(const struct moment *a, const struct moment *b)
+static bool before(const struct replay_event *a, const struct replay_event *b)
 {
     return a->at_us != b->at_us ? a->at_us < b->at_us : a->job < b->job;
 }
 
-void heap_put(struct heap *h, struct moment m)
+void event_queue_push(struct event_queue *h, struct replay_event m)
 {
     ARRAY_ROOM(h->items, h->alloc, h->count + 1);
     size_t at = h->count++;
@@ -25,10 +25,10 @@ void heap_put(struct heap *h, struct moment m)
     h->items[at] = m;
 }
 
-struct moment heap_take(struct heap *h)
+struct replay_event event_queue_pop(struct event_queue *h)
 {
     assert(h->count);
-    struct moment first = h->items[0], last = h->items[--h->count];
+    struct replay_event first = h->items[0], last = h->items[--h->count];
     size_t at = 0;
     for (size_t child; (child = 2 * at + 1) < h->count; at = child) {
         if (child + 1 < h->count && before(&h->items[child + 1], &h->items[child]))

@@ -11,20 +11,20 @@
 #include <stddef.h>
 #include <stdint.h>
 
-struct moment {
+struct replay_event {
     int64_t at_us;
     size_t job;
     uint64_t attempt; /* of the job; an older one's moment means nothing any more */
 };
 
-struct heap {
-    struct moment *items;
+struct event_queue {
+    struct replay_event *items;
     size_t count, alloc;
 };
 
-void heap_done(struct heap *h);
-void heap_put(struct heap *h, struct moment m);
+void event_queue_done(struct event_queue *h);
+void event_queue_push(struct event_queue *h, struct replay_event m);
 /* The first; the heap must not be empty. */
-struct moment heap_take(struct heap *h);
+struct replay_event event_queue_pop(struct event_queue *h);
 
 #endif

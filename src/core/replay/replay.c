@@ -28,7 +28,7 @@ struct world {
     struct sched *queue;
     struct inventory inv;
     struct running *running; /* one per job of the trace */
-    struct heap ends;
+    struct event_queue ends;
     size_t next; /* job to be submitted */
     int64_t origin_us;
     struct now now;
@@ -56,11 +56,11 @@ static const char *account_of(const struct world *w, size_t job)
 /* As it would be asked of these cards: the trace may be of a server that had others. */
 static struct request request_of(const struct world *w, size_t job)
 {
-    const struct board *any;
+    const struct gpu_model *any;
     struct request r = w->trace->jobs[job].request;
-    if (!boards_meant(&w->inv, r.card, &any, 1))
-        r.card[0] = '\0';
-    place_default(&w->inv, w->policy->default_card, &r);
+    if (!gpu_models_matching(&w->inv, r.gpu, &any, 1))
+        r.gpu[0] = '\0';
+    place_apply_default_type(&w->inv, w->policy->default_gpu, &r);
     return r;
 }
 
@@ -101,28 +101,28 @@ static void start(struct world *w, const struct sched_decision *d)
                            .job_id = d->job_id,
                            .since_boot_us = w->now.boot_us };
     hold.until_boot_us = limit ? w->now.boot_us + limit : 0;
-    w->result->recuts += carry_job(&w->inv, &d->place, &d->plan, &hold);
+    w->result->recuts += simulate_job_start(&w->inv, &d->place, &d->plan, &hold);
     w->result->starts++;
     r->share_ppm = charge_dominant_ppm(&d->place);
     r->compute_ppm = charge_compute_ppm(&d->place);
     r->mem_ppm = charge_mem_ppm(&d->place);
     if (r->start_us < 0 && run->told_us)
-        promises_add(&w->result->told, w->now.boot_us - run->told_us);
+        estimate_accuracy_add(&w->result->told, w->now.boot_us - run->told_us);
     if (r->start_us < 0)
         r->start_us = w->now.wall_us;
     r->cut_short = limit && limit < run->left_us;
     run->since_us = w->now.boot_us;
-    heap_put(&w->ends,
-             (struct moment){ .at_us = w->now.boot_us + (r->cut_short ? limit : run->left_us),
-                              .job = job,
-                              .attempt = ++run->attempt });
+    event_queue_push(&w->ends, (struct replay_event){
+                                   .at_us = w->now.boot_us + (r->cut_short ? limit : run->left_us),
+                                   .job = job,
+                                   .attempt = ++run->attempt });
     sched_start(w->queue, d->job_id, &d->place, r->share_ppm, w->now.boot_us);
 }
 
-static void end(struct world *w, const struct moment *m)
+static void end(struct world *w, const struct replay_event *m)
 {
     struct replay_job *r = &w->result->jobs[m->job];
-    carry_end(&w->inv, m->job + 1, w->now.boot_us);
+    simulate_job_end(&w->inv, m->job + 1, w->now.boot_us);
     sched_end(w->queue, m->job + 1, w->now.boot_us);
     r->held_us += w->now.boot_us - w->running[m->job].since_us;
     r->end_us = w->now.wall_us;
@@ -135,7 +135,7 @@ static int64_t boot_of(const struct world *w, int64_t wall_us)
     return wall_us - w->origin_us + BOOT_US;
 }
 
-static bool outdated(const struct world *w, const struct moment *m)
+static bool outdated(const struct world *w, const struct replay_event *m)
 {
     return m->attempt != w->running[m->job].attempt;
 }
@@ -143,7 +143,7 @@ static bool outdated(const struct world *w, const struct moment *m)
 static int64_t next_end_us(struct world *w)
 {
     while (w->ends.count && outdated(w, &w->ends.items[0]))
-        (void)heap_take(&w->ends); /* of an attempt that was preempted */
+        (void)event_queue_pop(&w->ends); /* of an attempt that was preempted */
     return w->ends.count ? w->ends.items[0].at_us : INT64_MAX;
 }
 
@@ -163,7 +163,7 @@ static void happen(struct world *w, int64_t at_us)
     w->now.boot_us = at_us;
     w->now.wall_us = at_us - BOOT_US + w->origin_us;
     while (next_end_us(w) <= at_us) {
-        struct moment m = heap_take(&w->ends);
+        struct replay_event m = event_queue_pop(&w->ends);
         end(w, &m);
     }
     for (; w->next < w->trace->count && boot_of(w, w->trace->jobs[w->next].submit_us) <= at_us;
@@ -175,7 +175,7 @@ static void happen(struct world *w, int64_t at_us)
 static void tell_starts(struct world *w)
 {
     struct sched_reservation r;
-    (void)sched_foresee(w->queue, &w->inv, w->now);
+    (void)sched_estimate_starts(w->queue, &w->inv, w->now);
     for (size_t i = 0; sched_reservation(w->queue, i, &r); i++) {
         struct running *run = &w->running[r.job_id - 1];
         if (!run->told_us && r.when_us != INT64_MAX)
@@ -201,7 +201,7 @@ static void stop(struct world *w, size_t job)
 {
     struct running *run = &w->running[job];
     int64_t ran = w->now.boot_us - run->since_us;
-    carry_end(&w->inv, job + 1, w->now.boot_us);
+    simulate_job_end(&w->inv, job + 1, w->now.boot_us);
     sched_requeue(w->queue, job + 1, w->now.boot_us);
     run->attempt++;
     if (!w->policy->work_lost)
@@ -225,7 +225,7 @@ static void cycle(struct world *w)
 
 static void set_account(struct world *w, const char *name)
 {
-    struct sched_branch b = { .name = name, .weight = 1, .inside = w->policy->inside };
+    struct sched_account_config b = { .name = name, .weight = 1, .inside = w->policy->inside };
     sched_set_account(w->queue, &b);
 }
 
@@ -261,7 +261,7 @@ static void world_init(struct world *w, const struct trace *t, const struct inve
     w->now = (struct now){ .boot_us = BOOT_US, .wall_us = w->origin_us };
     w->queue = sched_new(&p->sched);
     w->running = mem_new(t->count * sizeof *w->running);
-    carry_copy(inv, &w->inv);
+    simulate_copy_inventory(inv, &w->inv);
     set_accounts(w);
 }
 
@@ -269,7 +269,7 @@ static void world_done(struct world *w)
 {
     sched_free(w->queue);
     inventory_done(&w->inv);
-    heap_done(&w->ends);
+    event_queue_done(&w->ends);
     free(w->running);
 }
 
@@ -278,7 +278,7 @@ void replay_run(const struct trace *t, const struct inventory *inv, const struct
 {
     struct world w;
     *ret = (struct replay_result){ .jobs = mem_new(t->count * sizeof *ret->jobs) };
-    ret->cards = inv->bulk ? inv->bulk->cards : (uint32_t)inv->card_count;
+    ret->gpus = inv->counted_gpus ? inv->counted_gpus->gpus : (uint32_t)inv->gpu_count;
     for (size_t i = 0; i < t->count; i++)
         ret->jobs[i].start_us = ret->jobs[i].end_us = -1;
     world_init(&w, t, inv, p, ret);

@@ -8,7 +8,7 @@
  *
  *     AUTO(replay_result) struct replay_result res = REPLAY_RESULT_INIT;
  *     replay_run(&trace, &inv, &policy, &res);
- *     replay_figures(&trace, &res, &figures);
+ *     replay_stats_compute(&trace, &res, &figures);
  */
 #ifndef DIVVY_CORE_REPLAY_REPLAY_H
 #define DIVVY_CORE_REPLAY_REPLAY_H
@@ -19,14 +19,14 @@
 
 struct replay_policy {
     struct sched_policy sched;
-    bool pooled;              /* all jobs as if of one account: shares do not matter */
-    enum sched_inside inside; /* of accounts that have no branch */
-    int64_t default_time_us;  /* limit of jobs that name none; 0: none */
-    bool work_lost;           /* a preempted job starts over; else it resumes at no cost */
-    bool tells;               /* starts are foreseen after each cycle, and counted; slower */
-    const char *default_card; /* kind of card of those that name none; NULL: any */
+    bool pooled;                      /* all jobs as if of one account: shares do not matter */
+    enum sched_account_policy inside; /* of accounts that have no branch */
+    int64_t default_time_us;          /* limit of jobs that name none; 0: none */
+    bool work_lost;                   /* a preempted job starts over; else it resumes at no cost */
+    bool tells;              /* starts are foreseen after each cycle, and counted; slower */
+    const char *default_gpu; /* kind of card of those that name none; NULL: any */
     /* As for sched_set_account, sched_set_qos and sched_set_limits; borrowed. */
-    const struct sched_branch *branches;
+    const struct sched_account_config *branches;
     size_t branch_count;
     const struct qos *qos;
     size_t qos_count;
@@ -46,11 +46,12 @@ struct replay_job {
 
 struct replay_result {
     struct replay_job *jobs; /* trace->count of them, in its order */
-    uint32_t cards;          /* of the server */
+    uint32_t gpus;           /* of the server */
     uint64_t cycles, starts, preemptions, recuts;
-    size_t never;         /* jobs that can never start */
-    size_t over_limit;    /* those of them that fit the server, but not the policy's limits */
-    struct promises told; /* with `tells`: how far the start was off that each was told first */
+    size_t never;      /* jobs that can never start */
+    size_t over_limit; /* those of them that fit the server, but not the policy's limits */
+    struct estimate_accuracy
+        told; /* with `tells`: how far the start was off that each was told first */
 };
 
 #define REPLAY_RESULT_INIT                                                                         \

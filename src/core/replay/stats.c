@@ -5,7 +5,7 @@
 
 #include "base/text.h"
 
-void replay_figures_done(struct replay_figures *f)
+void replay_stats_done(struct replay_stats *f)
 {
     free(f->accounts);
     memset(f, 0, sizeof *f);
@@ -13,7 +13,7 @@ void replay_figures_done(struct replay_figures *f)
 
 double replay_slowdown(int64_t completion_us, int64_t run_us)
 {
-    int64_t run = run_us > SLOWDOWN_RUN_US ? run_us : SLOWDOWN_RUN_US;
+    int64_t run = run_us > SLOWDOWN_MIN_RUN_US ? run_us : SLOWDOWN_MIN_RUN_US;
     double x = (double)completion_us / (double)run;
     return x > 1 ? x : 1;
 }
@@ -77,17 +77,17 @@ static void samples_done(struct samples *s)
 }
 
 static void add_to_account(struct replay_account *a, double wait_s, double completion_s,
-                           double slow, double card_hours)
+                           double slow, double gpu_hours)
 {
     a->jobs++;
     a->wait_s += wait_s;
     a->completion_s += completion_s;
     a->slowdown += slow;
-    a->card_hours += card_hours;
+    a->gpu_hours += gpu_hours;
 }
 
 static void take_job(const struct trace_job *t, const struct replay_job *r, struct samples *s,
-                     struct replay_figures *f)
+                     struct replay_stats *f)
 {
     double wait = (double)(r->start_us - t->submit_us) / 1e6;
     double completion = (double)(r->end_us - t->submit_us) / 1e6;
@@ -103,7 +103,7 @@ static void take_job(const struct trace_job *t, const struct replay_job *r, stru
     f->cut_short += r->cut_short;
 }
 
-static void find_worst(struct replay_figures *f, size_t least_jobs)
+static void find_worst(struct replay_stats *f, size_t least_jobs)
 {
     for (size_t i = 0; i < f->account_count; i++) {
         const struct replay_account *a = &f->accounts[i];
@@ -114,7 +114,7 @@ static void find_worst(struct replay_figures *f, size_t least_jobs)
     }
 }
 
-static void settle_accounts(struct replay_figures *f)
+static void settle_accounts(struct replay_stats *f)
 {
     double sum = 0, squares = 0;
     size_t n = 0;
@@ -130,12 +130,12 @@ static void settle_accounts(struct replay_figures *f)
         squares += 1 / (a->slowdown * a->slowdown);
     }
     f->jain = n ? sum * sum / ((double)n * squares) : 0;
-    find_worst(f, FIGURES_JOBS_MIN);
+    find_worst(f, REPLAY_STATS_JOBS_MIN);
     if (!f->worst)
         find_worst(f, 1);
 }
 
-static void settle(struct samples *s, struct replay_figures *f)
+static void settle(struct samples *s, struct replay_stats *f)
 {
     f->wait_mean_s = mean(&s->wait);
     f->completion_mean_s = mean(&s->completion);
@@ -151,17 +151,17 @@ static void settle(struct samples *s, struct replay_figures *f)
     f->slowdown_p95 = quantile(&s->slowdown, 0.95);
 }
 
-void replay_figures(const struct trace *t, const struct replay_result *r,
-                    struct replay_figures *ret)
+void replay_stats_compute(const struct trace *t, const struct replay_result *r,
+                          struct replay_stats *ret)
 {
     struct samples s;
     int64_t last = t->count ? t->jobs[0].submit_us : 0;
     int64_t first = last;
-    *ret = (struct replay_figures){ .account_count = t->accounts.count, .never = r->never };
+    *ret = (struct replay_stats){ .account_count = t->accounts.count, .never = r->never };
     ret->over_limit = r->over_limit;
     ret->recuts = r->recuts;
     ret->preemptions = r->preemptions;
-    ret->told = promises_count(&r->told);
+    ret->told = estimate_accuracy_count(&r->told);
     ret->late = r->told.late;
     ret->accounts = mem_new((t->accounts.count + 1) * sizeof *ret->accounts);
     for (size_t i = 0; i < t->accounts.count; i++)
@@ -175,7 +175,7 @@ void replay_figures(const struct trace *t, const struct replay_result *r,
     }
     ret->jobs = s.wait.count;
     ret->span_s = (double)(last - first) / 1e6;
-    double room = ret->span_s * r->cards;
+    double room = ret->span_s * r->gpus;
     ret->compute = room > 0 ? ret->compute / room : 0;
     ret->mem = room > 0 ? ret->mem / room : 0;
     settle(&s, ret);

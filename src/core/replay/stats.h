@@ -20,20 +20,20 @@
 
 #include "core/replay/replay.h"
 
-#define SLOWDOWN_RUN_US (600 * CLOCK_SECOND)
+#define SLOWDOWN_MIN_RUN_US (600 * CLOCK_SECOND)
 
 /* The mean of fewer jobs is luck: such an account is never called the worst. */
-#define FIGURES_JOBS_MIN 10
+#define REPLAY_STATS_JOBS_MIN 10
 
 struct replay_account {
     const char *name; /* borrowed from the trace */
     size_t jobs;
     double wait_s, completion_s; /* means */
     double slowdown;             /* mean */
-    double card_hours;
+    double gpu_hours;
 };
 
-struct replay_figures {
+struct replay_stats {
     size_t jobs, never, over_limit, cut_short;
     double wait_mean_s, wait_p50_s, wait_p95_s, wait_max_s;
     double completion_mean_s, completion_p50_s, completion_p95_s;
@@ -49,14 +49,14 @@ struct replay_figures {
     size_t account_count;
 };
 
-#define REPLAY_FIGURES_INIT                                                                        \
+#define REPLAY_STATS_INIT                                                                          \
     {                                                                                              \
         .accounts = NULL                                                                           \
     }
 
-void replay_figures_done(struct replay_figures *f);
-void replay_figures(const struct trace *t, const struct replay_result *r,
-                    struct replay_figures *ret);
+void replay_stats_done(struct replay_stats *f);
+void replay_stats_compute(const struct trace *t, const struct replay_result *r,
+                          struct replay_stats *ret);
 
 /* Bounded slowdown of one job that was done after this long. */
 double replay_slowdown(int64_t completion_us, int64_t run_us);

@@ -30,7 +30,7 @@ void trace_done(struct trace *t)
     memset(t, 0, sizeof *t);
 }
 
-uint32_t trace_name(struct trace_names *n, const char *word)
+uint32_t trace_intern_name(struct trace_names *n, const char *word)
 {
     uintptr_t known = (uintptr_t)map_get_name(&n->by_word, word);
     if (known)
@@ -75,7 +75,7 @@ static bool seconds(const char *word, int64_t *ret_us)
     return true;
 }
 
-int trace_check_span(const char *file, unsigned line, const char *word, struct err *e)
+int trace_check_seconds(const char *file, unsigned line, const char *word, struct err *e)
 {
     if (number(word) <= YEARS_MAX)
         return 0;
@@ -110,7 +110,7 @@ static bool read_zone(const char *word, int64_t *ret_us)
     return true;
 }
 
-bool trace_time(const char *word, bool local, int64_t *ret_us)
+bool trace_parse_time(const char *word, bool local, int64_t *ret_us)
 {
     struct tm tm = { .tm_isdst = 0 };
     int64_t part_us = 0, zone_us = 0;
@@ -136,7 +136,7 @@ bool trace_time(const char *word, bool local, int64_t *ret_us)
     return true;
 }
 
-bool trace_duration(const char *word, int64_t *ret_us)
+bool trace_parse_duration(const char *word, int64_t *ret_us)
 {
     static const char *const none[] = { "",        "-",      "none", "UNLIMITED", "Partition_Limit",
                                         "Unknown", "INVALID" };
@@ -181,7 +181,7 @@ static int by_submit(const void *a, const void *b)
 int trace_parse(const char *file, const char *text, size_t len, struct trace *ret, struct err *e)
 {
     AUTO(trace) struct trace t = TRACE_INIT;
-    unsigned invalid = typed_invalid_line(text, len);
+    unsigned invalid = text_file_invalid_line(text, len);
     if (invalid)
         return err_set(e, -EINVAL,
                        "%s:%u: not UTF-8 text; save it as UTF-8 (in a spreadsheet: CSV UTF-8)",

@@ -95,25 +95,25 @@ void trace_guess_limits(struct trace *t, double most, uint64_t seed);
 /* ---- inside replay/: for the readers of the forms ---- */
 
 /* The index of the word, made when it is not there. */
-uint32_t trace_name(struct trace_names *n, const char *word);
+uint32_t trace_intern_name(struct trace_names *n, const char *word);
 /* Appends, or counts as left out what cannot be replayed. */
 void trace_add(struct trace *t, const struct trace_job *job);
 /*
  * Seconds with a fraction, or a date and time, into µs. Without a zone that is UTC, or `local`: as
  * the clock on the wall showed it. False: neither.
  */
-bool trace_time(const char *word, bool local, int64_t *ret_us);
+bool trace_parse_time(const char *word, bool local, int64_t *ret_us);
 /* The cards or slices of "cpu=8,gres/gpu:a100=2,mem=64G": the most exact one counts. */
-void trace_tres(const char *tres, struct request *r);
+void trace_parse_tres(const char *tres, struct request *r);
 /* The same from AllocGRES or ReqGRES of older Slurm releases: "gpu:2", "gpu:v100:2". */
-void trace_gres(const char *gres, struct request *r);
+void trace_parse_gres(const char *gres, struct request *r);
 /* Its CPUs and memory for each task of job->request; what Slurm writes otherwise is not told. */
-void trace_tres_machine(const char *tres, struct trace_job *job);
-bool trace_cpus(const char *word, uint64_t *ret_milli);
+void trace_parse_tres_cpu_mem(const char *tres, struct trace_job *job);
+bool trace_parse_cpus(const char *word, uint64_t *ret_milli);
 /* -ERANGE for a number of seconds that is too large for both; 0 for all else. */
-int trace_check_span(const char *file, unsigned line, const char *word, struct err *e);
+int trace_check_seconds(const char *file, unsigned line, const char *word, struct err *e);
 /* Seconds, or a duration; "", UNLIMITED and the like are 0. False: neither. */
-bool trace_duration(const char *word, int64_t *ret_us);
+bool trace_parse_duration(const char *word, int64_t *ret_us);
 
 int trace_read_table(const char *file, char *text, struct trace *t, struct err *e);
 int trace_read_plain(const char *file, char *text, struct trace *t, struct err *e);

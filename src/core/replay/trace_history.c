@@ -19,12 +19,12 @@ static int add_job(json_t *j, struct trace *t, struct err *e)
     job.run_us = ran ? v.end_wall_us - v.start_wall_us : 0;
     job.wait_us = v.start_wall_us >= v.submit_wall_us ? v.start_wall_us - v.submit_wall_us : -1;
     job.attached = v.attached;
-    job.user = trace_name(&t->users, v.user);
-    job.account = trace_name(&t->accounts, v.account ? v.account : v.user);
+    job.user = trace_intern_name(&t->users, v.user);
+    job.account = trace_intern_name(&t->accounts, v.account ? v.account : v.user);
     job.qos = UINT32_MAX;
     json_t *qos = json_object_get(j, "qos");
     if (json_is_string(qos))
-        job.qos = trace_name(&t->qos, json_string_value(qos));
+        job.qos = trace_intern_name(&t->qos, json_string_value(qos));
     trace_add(t, &job);
     job_view_done(&v);
     return 0;

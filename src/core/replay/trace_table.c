@@ -145,10 +145,10 @@ static char *next_cell(char **at, char between)
 /* "GPU mem" and "gpu-mem" are gpu_mem, "Alloc TRES" is AllocTRES. */
 static bool is_named(const char *word, const char *name)
 {
-    static const char signs[] = " _-";
+    static const char indicators[] = " _-";
     for (;; word++, name++) {
-        word += strspn(word, signs);
-        name += strspn(name, signs);
+        word += strspn(word, indicators);
+        name += strspn(name, indicators);
         if (!*word || tolower((unsigned char)*word) != *name)
             return !*word && !*name;
     }
@@ -240,7 +240,7 @@ static int bad(const struct table *t, const char *what, const char *word, const 
 static int bad_time(const struct table *t, const char *what, const char *word, const char *wanted,
                     struct err *e)
 {
-    int r = trace_check_span(t->file, t->line, word, e);
+    int r = trace_check_seconds(t->file, t->line, word, e);
     return r < 0 ? r : bad(t, what, word, wanted, e);
 }
 
@@ -269,13 +269,13 @@ static int read_machine(const struct table *t, struct trace_job *job, struct err
     const char *memory = t->cells[COL_MEMORY], *cpus = t->cells[COL_CPUS];
     uint64_t milli = 0;
     if (t->has[COL_TRES]) {
-        trace_tres_machine(t->cells[COL_TRES], job);
+        trace_parse_tres_cpu_mem(t->cells[COL_TRES], job);
         return 0;
     }
     int r = read_size(t, "memory", memory, &job->mem_bytes, e);
     if (r < 0)
         return r;
-    if (cpus[0] && !trace_cpus(cpus, &milli))
+    if (cpus[0] && !trace_parse_cpus(cpus, &milli))
         return bad(t, "cpus", cpus, "number", e);
     job->cpu_milli = (uint32_t)milli;
     return 0;
@@ -284,11 +284,11 @@ static int read_machine(const struct table *t, struct trace_job *job, struct err
 static int read_request(const struct table *t, struct request *r, struct err *e)
 {
     uint64_t n = 1;
-    *r = (struct request){ .kind = REQUEST_CARDS, .count = 1 };
+    *r = (struct request){ .kind = REQUEST_GPUS, .count = 1 };
     if (t->has[COL_TRES] || (t->has[COL_GRES] && !t->has[COL_GPUS])) {
-        trace_tres(t->cells[COL_TRES], r);
+        trace_parse_tres(t->cells[COL_TRES], r);
         if (r->kind == REQUEST_NOTHING) /* GPUs are a TRES only with AccountingStorageTRES */
-            trace_gres(t->cells[COL_GRES], r);
+            trace_parse_gres(t->cells[COL_GRES], r);
         return 0;
     }
     if (t->cells[COL_SLICE][0]) {
@@ -298,7 +298,7 @@ static int read_request(const struct table *t, struct request *r, struct err *e)
         return 0;
     }
     if (t->cells[COL_MEM][0] || t->cells[COL_COMPUTE][0]) {
-        r->kind = REQUEST_NEED;
+        r->kind = REQUEST_BY_SIZE;
         int code = read_size(t, "gpu_mem", t->cells[COL_MEM], &r->mem_bytes, e);
         if (code < 0)
             return code;
@@ -313,7 +313,7 @@ static int read_request(const struct table *t, struct request *r, struct err *e)
     if (t->cells[COL_GPUS][0] &&
         text_parse_u64(t->cells[COL_GPUS], 0, UINT32_MAX, "gpus", &n, NULL) < 0)
         return bad(t, "gpus", t->cells[COL_GPUS], "number", e);
-    r->kind = n ? REQUEST_CARDS : REQUEST_NOTHING;
+    r->kind = n ? REQUEST_GPUS : REQUEST_NOTHING;
     r->count = (uint32_t)n;
     return 0;
 }
@@ -339,15 +339,15 @@ static int read_times(struct table *t, struct trace_job *job, struct err *e)
 {
     const char *start = t->cells[COL_START], *end = t->cells[COL_END], *run = t->cells[COL_RUN];
     int64_t start_us = 0, end_us = 0;
-    if (!trace_time(t->cells[COL_SUBMIT], t->slurm, &job->submit_us))
+    if (!trace_parse_time(t->cells[COL_SUBMIT], t->slurm, &job->submit_us))
         return bad_time(t, "submitted", t->cells[COL_SUBMIT], A_TIME, e);
     note_number(t, t->cells[COL_SUBMIT]);
-    if (!not_told(start) && !trace_time(start, t->slurm, &start_us))
+    if (!not_told(start) && !trace_parse_time(start, t->slurm, &start_us))
         return bad_time(t, "started", start, A_TIME, e);
-    if (!not_told(end) && !trace_time(end, t->slurm, &end_us))
+    if (!not_told(end) && !trace_parse_time(end, t->slurm, &end_us))
         return bad_time(t, "ended", end, A_TIME, e);
     job->wait_us = not_told(start) || start_us < job->submit_us ? -1 : start_us - job->submit_us;
-    if (run[0] && !trace_duration(run, &job->run_us))
+    if (run[0] && !trace_parse_duration(run, &job->run_us))
         return bad_time(t, "run", run, "duration", e);
     if (!not_told(start) && !not_told(end) && !clock_went_back(t, job->run_us, end_us - start_us))
         job->run_us = end_us - start_us;
@@ -379,7 +379,7 @@ static int read_limit(const struct table *t, struct trace_job *job, struct err *
         r = check_point(t, "limit", t->cells[COL_LIMIT], e);
     if (r < 0)
         return r;
-    if (!trace_duration(t->cells[COL_LIMIT], &job->limit_us))
+    if (!trace_parse_duration(t->cells[COL_LIMIT], &job->limit_us))
         return bad_time(t, "limit", t->cells[COL_LIMIT], "duration", e);
     /* Or a word, or a number that stands for no limit. */
     if (text_parse_u64(t->cells[COL_LIMIT_MINUTES], 0, TEXT_DURATION_MAX_US / CLOCK_MINUTE, "limit",
@@ -457,10 +457,10 @@ static int read_job(struct table *t, struct trace *trace, struct err *e)
     if (job.request.kind == REQUEST_NOTHING)
         job.run_us = 0;                            /* takes no card: left out */
     job.id = strtoull(t->cells[COL_ID], NULL, 10); /* 0 where it is no number: its place */
-    job.user = trace_name(&trace->users, user[0] ? user : "-");
-    job.account = trace_name(&trace->accounts, account[0] ? account : user[0] ? user : "-");
+    job.user = trace_intern_name(&trace->users, user[0] ? user : "-");
+    job.account = trace_intern_name(&trace->accounts, account[0] ? account : user[0] ? user : "-");
     if (t->cells[COL_QOS][0])
-        job.qos = trace_name(&trace->qos, unescaped(t->cells[COL_QOS]));
+        job.qos = trace_intern_name(&trace->qos, unescaped(t->cells[COL_QOS]));
     add_row(trace, &job, t->line);
     return 0;
 }
@@ -580,24 +580,24 @@ static int read_numbers(const char *file, unsigned number, char *line, struct tr
     char *words[5], *save = NULL;
     size_t n = 0;
     struct trace_job job = { .wait_us = -1, .qos = UINT32_MAX };
-    uint64_t cards;
+    uint64_t gpus;
     for (char *w = strtok_r(line, " \t", &save); w && n < 5; w = strtok_r(NULL, " \t", &save))
         words[n++] = w;
     if (n == 0)
         return 0;
     for (size_t i = 0; i < 2 && n == 4; i++)
-        if (trace_check_span(file, number, words[i], e) < 0)
+        if (trace_check_seconds(file, number, words[i], e) < 0)
             return -ERANGE;
-    if (n != 4 || !trace_time(words[0], false, &job.submit_us) ||
-        !trace_duration(words[1], &job.run_us) ||
-        text_parse_u64(words[2], 0, UINT32_MAX, "cards", &cards, NULL) < 0)
+    if (n != 4 || !trace_parse_time(words[0], false, &job.submit_us) ||
+        !trace_parse_duration(words[1], &job.run_us) ||
+        text_parse_u64(words[2], 0, UINT32_MAX, "cards", &gpus, NULL) < 0)
         return err_set(e, -EINVAL,
                        "%s:%u: not three numbers and an account: submit time and duration in "
                        "seconds, cards, account",
                        file, number);
-    job.request = (struct request){ .kind = REQUEST_CARDS, .count = (uint32_t)cards };
-    job.account = trace_name(&t->accounts, words[3]);
-    job.user = trace_name(&t->users, words[3]);
+    job.request = (struct request){ .kind = REQUEST_GPUS, .count = (uint32_t)gpus };
+    job.account = trace_intern_name(&t->accounts, words[3]);
+    job.user = trace_intern_name(&t->users, words[3]);
     add_row(t, &job, number);
     return 0;
 }

@@ -14,16 +14,17 @@
 /* "a100", "2g.20gb", "a100_mig_2g.20gb": false when it says no more than gpu. */
 static bool read_type(const char *type, struct request *r)
 {
-    const char *end = type + strlen(type), *profile = gpu_kind_profile(type, end);
-    const char *card = gpu_kind_card_end(type, profile);
+    const char *end = type + strlen(type), *profile = gres_type_profile(type, end);
+    const char *gpu = gres_type_model_end(type, profile);
     struct request one = *r;
     if (profile < end && request_parse_slice(profile, &one, NULL) < 0)
         return false;
     if (profile == end)
-        one.kind = REQUEST_CARDS;
-    (void)snprintf(one.card, sizeof one.card, "%.*s", (int)(card - type), type); /* or it is cut */
-    if ((size_t)(card - type) >= sizeof one.card || board_words_check(one.card, "card", NULL) < 0)
-        one.card[0] = '\0';
+        one.kind = REQUEST_GPUS;
+    (void)snprintf(one.gpu, sizeof one.gpu, "%.*s", (int)(gpu - type), type); /* or it is cut */
+    if ((size_t)(gpu - type) >= sizeof one.gpu ||
+        gpu_model_patterns_check(one.gpu, "card", NULL) < 0)
+        one.gpu[0] = '\0';
     *r = one;
     return true;
 }
@@ -42,8 +43,8 @@ static void add_gpus(bool mig, const char *type, uint32_t count, struct request 
         return;
     }
     bool adds = typed->kind == one.kind;
-    if (adds && !text_same(typed->card, one.card))
-        one.card[0] = '\0';
+    if (adds && !text_same(typed->gpu, one.gpu))
+        one.gpu[0] = '\0';
     one.count = count + (adds ? typed->count : 0);
     *typed = one;
 }
@@ -51,10 +52,10 @@ static void add_gpus(bool mig, const char *type, uint32_t count, struct request 
 static void apply_total(uint32_t total, struct request *r)
 {
     if (r->kind != REQUEST_SLICES && total > r->count)
-        *r = (struct request){ .kind = REQUEST_CARDS, .count = total };
+        *r = (struct request){ .kind = REQUEST_GPUS, .count = total };
 }
 
-void trace_tres(const char *tres, struct request *r)
+void trace_parse_tres(const char *tres, struct request *r)
 {
     auto_free char *words = text_dup(tres);
     char *save = NULL;
@@ -70,7 +71,7 @@ void trace_tres(const char *tres, struct request *r)
     apply_total(total, r);
 }
 
-void trace_gres(const char *gres, struct request *r)
+void trace_parse_gres(const char *gres, struct request *r)
 {
     auto_free char *words = text_dup(gres);
     char *save = NULL;
@@ -90,7 +91,7 @@ void trace_gres(const char *gres, struct request *r)
     apply_total(total, r);
 }
 
-bool trace_cpus(const char *word, uint64_t *ret_milli)
+bool trace_parse_cpus(const char *word, uint64_t *ret_milli)
 {
     char *end;
     double n = strtod(word, &end);
@@ -100,14 +101,14 @@ bool trace_cpus(const char *word, uint64_t *ret_milli)
     return true;
 }
 
-void trace_tres_machine(const char *tres, struct trace_job *job)
+void trace_parse_tres_cpu_mem(const char *tres, struct trace_job *job)
 {
     auto_free char *words = text_dup(tres);
     char *save = NULL;
     uint64_t mem = 0, milli = 0;
     uint32_t tasks = request_tasks(&job->request);
     for (char *w = strtok_r(words, ",", &save); w; w = strtok_r(NULL, ",", &save)) {
-        if (text_starts(w, "cpu=") && !trace_cpus(w + 4, &milli))
+        if (text_starts(w, "cpu=") && !trace_parse_cpus(w + 4, &milli))
             milli = 0;
         if (text_starts(w, "mem=") && text_parse_size(w + 4, "mem", &mem, NULL) < 0)
             mem = 0;

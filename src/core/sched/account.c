@@ -11,7 +11,7 @@
 static void tree_changed(struct sched *s)
 {
     s->tree_stale = true;
-    s->stock_taken = false;
+    s->holdings_current = false;
 }
 
 struct account *account_get(struct sched *s, const char *name)
@@ -23,7 +23,7 @@ struct account *account_get(struct sched *s, const char *name)
     a->name = text_dup(name);
     a->index = (uint32_t)s->account_count;
     a->weight = 1;
-    fence_init(&a->fence, SCOPE_ACCOUNT, name);
+    limit_scope_init(&a->fence, SCOPE_ACCOUNT, name);
     ARRAY_ROOM(s->accounts, s->account_alloc, s->account_count + 1);
     s->accounts[s->account_count++] = a;
     map_put_name(&s->accounts_by_name, a->name, a);
@@ -44,7 +44,7 @@ void account_free(struct account *a)
 {
     drop_user_shares(a);
     map_done(&a->leaves);
-    fence_done(&a->fence);
+    limit_scope_done(&a->fence);
     free(a->name);
     free(a);
 }
@@ -62,11 +62,12 @@ static char *name_of(uid_t uid, const char *user)
     return user && *user ? text_dup(user) : text_fmt("%u", uid);
 }
 
-struct leaf *leaf_get(struct sched *s, struct account *a, uid_t uid, const char *user)
+struct fairshare_leaf *fairshare_leaf_get(struct sched *s, struct account *a, uid_t uid,
+                                          const char *user)
 {
-    bool by_user = a->inside == BRANCH_USERS;
+    bool by_user = a->inside == ACCOUNT_POLICY_USERS;
     uint64_t key = by_user ? (uint64_t)uid + 1 : 0;
-    struct leaf *l = map_get(&a->leaves, key);
+    struct fairshare_leaf *l = map_get(&a->leaves, key);
     if (l)
         return l;
     l = mem_new(sizeof *l);
@@ -83,9 +84,9 @@ struct leaf *leaf_get(struct sched *s, struct account *a, uid_t uid, const char 
     return l;
 }
 
-void leaf_free(struct leaf *l)
+void fairshare_leaf_free(struct fairshare_leaf *l)
 {
-    for (struct shape *sh = l->shapes, *next; sh; sh = next) {
+    for (struct job_group *sh = l->shapes, *next; sh; sh = next) {
         next = sh->next;
         free(sh->meters);
         free(sh);
@@ -94,7 +95,7 @@ void leaf_free(struct leaf *l)
     free(l);
 }
 
-void sched_set_account(struct sched *s, const struct sched_branch *b)
+void sched_set_account(struct sched *s, const struct sched_account_config *b)
 {
     struct account *a = account_get(s, b->name);
     drop_user_shares(a);
@@ -104,9 +105,9 @@ void sched_set_account(struct sched *s, const struct sched_branch *b)
     a->user_shares = mem_new((b->user_count + 1) * sizeof *a->user_shares);
     for (size_t i = 0; i < b->user_count; i++)
         a->user_shares[a->user_share_count++] =
-            (struct sched_user_share){ .user = text_dup(b->users[i].user),
-                                       .weight = b->users[i].weight };
-    fence_set(&a->fence, b->limits, b->user_limits);
+            (struct sched_user_weight){ .user = text_dup(b->users[i].user),
+                                        .weight = b->users[i].weight };
+    limit_scope_set(&a->fence, b->limits, b->user_limits);
     tree_changed(s);
 }
 
@@ -118,7 +119,7 @@ void sched_set_weight(struct sched *s, const char *account, double weight)
 
 void sched_set_limits(struct sched *s, const struct limits *all, const struct limits *each_user)
 {
-    fence_set(&s->fence, all, each_user);
+    limit_scope_set(&s->fence, all, each_user);
 }
 
 /* ---- usage ----------------------------------------------------------------- */
@@ -134,40 +135,42 @@ static double held(uint64_t ppm, int64_t elapsed_us, int64_t half_life_us)
     return share * -expm1(-elapsed * rate) / rate;
 }
 
-void leaf_settle(const struct sched *s, struct leaf *l, int64_t now_us)
+void fairshare_leaf_settle(const struct sched *s, struct fairshare_leaf *l, int64_t now_us)
 {
     if (l->stamp_us == INT64_MIN)
         l->stamp_us = now_us;
     int64_t elapsed = now_us - l->stamp_us;
     if (elapsed <= 0)
         return;
-    l->used_card_us = charge_decay(l->used_card_us, elapsed, s->policy.half_life_us);
+    l->used_gpu_us = charge_decay(l->used_gpu_us, elapsed, s->policy.half_life_us);
     if (l->running_ppm)
-        l->used_card_us += held(l->running_ppm, elapsed, s->policy.half_life_us);
+        l->used_gpu_us += held(l->running_ppm, elapsed, s->policy.half_life_us);
     l->stamp_us = now_us;
 }
 
-void leaf_give_back(const struct sched *s, struct leaf *l, uint64_t ppm, int64_t since_us)
+void fairshare_leaf_refund(const struct sched *s, struct fairshare_leaf *l, uint64_t ppm,
+                           int64_t since_us)
 {
     if (l->stamp_us <= since_us)
         return;
-    double left = l->used_card_us - held(ppm, l->stamp_us - since_us, s->policy.half_life_us);
-    l->used_card_us = left > 0 ? left : 0;
+    double left = l->used_gpu_us - held(ppm, l->stamp_us - since_us, s->policy.half_life_us);
+    l->used_gpu_us = left > 0 ? left : 0;
 }
 
 void sched_set_usage(struct sched *s, const char *account, uid_t uid, const char *user,
-                     double used_card_us, int64_t as_of_us)
+                     double used_gpu_us, int64_t as_of_us)
 {
-    struct leaf *l = leaf_get(s, account_get(s, account), uid, user);
-    l->used_card_us = used_card_us > 0 ? used_card_us : 0;
+    struct fairshare_leaf *l = fairshare_leaf_get(s, account_get(s, account), uid, user);
+    l->used_gpu_us = used_gpu_us > 0 ? used_gpu_us : 0;
     l->stamp_us = as_of_us;
 }
 
-void sched_name_user(struct sched *s, uid_t uid, const char *user)
+void sched_set_user_name(struct sched *s, uid_t uid, const char *user)
 {
     for (size_t i = 0; i < s->account_count; i++) {
         struct account *a = s->accounts[i];
-        struct leaf *l = a->inside == BRANCH_USERS ? map_get(&a->leaves, (uint64_t)uid + 1) : NULL;
+        struct fairshare_leaf *l =
+            a->inside == ACCOUNT_POLICY_USERS ? map_get(&a->leaves, (uint64_t)uid + 1) : NULL;
         if (!l || strcmp(l->user, user) == 0)
             continue;
         free(l->user);
@@ -180,18 +183,18 @@ void sched_name_user(struct sched *s, uid_t uid, const char *user)
 double sched_usage(struct sched *s, const char *account, uid_t uid, struct now now)
 {
     struct account *a = map_get_name(&s->accounts_by_name, account);
-    uint64_t key = a && a->inside == BRANCH_USERS ? (uint64_t)uid + 1 : 0;
-    struct leaf *l = a ? map_get(&a->leaves, key) : NULL;
+    uint64_t key = a && a->inside == ACCOUNT_POLICY_USERS ? (uint64_t)uid + 1 : 0;
+    struct fairshare_leaf *l = a ? map_get(&a->leaves, key) : NULL;
     if (!l)
         return 0;
-    leaf_settle(s, l, now.boot_us);
-    return l->used_card_us;
+    fairshare_leaf_settle(s, l, now.boot_us);
+    return l->used_gpu_us;
 }
 
-bool sched_is_pooled(const struct sched *s, const char *account)
+bool sched_account_is_leaf(const struct sched *s, const char *account)
 {
     const struct account *a = map_get_name(&s->accounts_by_name, account);
-    return a && a->inside != BRANCH_USERS;
+    return a && a->inside != ACCOUNT_POLICY_USERS;
 }
 
 /* ---- the tree -------------------------------------------------------------- */
@@ -228,7 +231,7 @@ static void plant(struct sched *s)
                                                .shares = a->weight };
     }
     for (size_t i = 0; i < s->leaf_count; i++) {
-        struct leaf *l = s->leaves[i];
+        struct fairshare_leaf *l = s->leaves[i];
         l->node = (uint32_t)n;
         s->tree[n++] =
             (struct fairtree_node){ .parent = l->account->node, .leaf = true, .shares = l->weight };
@@ -236,15 +239,15 @@ static void plant(struct sched *s)
     s->tree_stale = false;
 }
 
-void tree_rank(struct sched *s, int64_t now_us)
+void fairshare_rank(struct sched *s, int64_t now_us)
 {
     if (s->tree_stale)
         plant(s);
     for (size_t i = 0; i < s->leaf_count; i++) {
-        struct leaf *l = s->leaves[i];
-        leaf_settle(s, l, now_us);
+        struct fairshare_leaf *l = s->leaves[i];
+        fairshare_leaf_settle(s, l, now_us);
         s->tree[l->node].usage =
-            l->used_card_us + (double)l->running_ppm / PPM * (double)s->policy.advance_us;
+            l->used_gpu_us + (double)l->running_ppm / PPM * (double)s->policy.advance_us;
     }
     fairtree_rank(s->tree, s->account_count + s->leaf_count);
 }
@@ -265,9 +268,9 @@ static struct sched_account facts(const struct sched *s, const struct account *a
     };
 }
 
-static void add_leaf(struct sched_account *f, const struct leaf *l)
+static void add_leaf(struct sched_account *f, const struct fairshare_leaf *l)
 {
-    f->used_card_us += l->used_card_us;
+    f->used_gpu_us += l->used_gpu_us;
     f->running_ppm += l->running_ppm;
     f->running += l->running;
     f->pending += l->pending;
@@ -289,7 +292,7 @@ static struct sched_account account_facts(const struct sched *s, const struct ac
     return f;
 }
 
-static struct sched_account leaf_facts(const struct sched *s, const struct leaf *l)
+static struct sched_account leaf_facts(const struct sched *s, const struct fairshare_leaf *l)
 {
     const struct fairtree_node *n = &s->tree[l->node];
     struct sched_account f = facts(s, l->account);
@@ -322,13 +325,13 @@ static void tell_below(struct sched *s, const struct account *top, sched_account
 
 void sched_each_account(struct sched *s, struct now now, sched_account_fn fn, void *arg)
 {
-    tree_rank(s, now.boot_us);
+    fairshare_rank(s, now.boot_us);
     tell_below(s, NULL, fn, arg);
 }
 
-void sched_each_own(struct sched *s, struct now now, sched_account_fn fn, void *arg)
+void sched_each_account_own_usage(struct sched *s, struct now now, sched_account_fn fn, void *arg)
 {
-    tree_rank(s, now.boot_us);
+    fairshare_rank(s, now.boot_us);
     auto_free struct sched_account *own = mem_new((s->account_count + 1) * sizeof *own);
     for (size_t i = 0; i < s->account_count; i++) /* they come first in the tree */
         own[s->accounts[i]->node] = facts(s, s->accounts[i]);
@@ -343,7 +346,7 @@ bool sched_account(struct sched *s, const char *account, struct now now, struct 
     const struct account *a = map_get_name(&s->accounts_by_name, account);
     if (!a)
         return false;
-    tree_rank(s, now.boot_us);
+    fairshare_rank(s, now.boot_us);
     *ret = account_facts(s, a);
     return true;
 }

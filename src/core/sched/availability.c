@@ -7,21 +7,21 @@ struct looking {
 };
 
 /* What is promised to those who wait, and what administrators have, from then on. */
-static const struct place_kept *kept_then(void *arg, int64_t at_boot_us)
+static const struct reserved_capacity *kept_then(void *arg, int64_t at_boot_us)
 {
     const struct looking *l = arg;
-    struct place_kept *kept = kept_scratch(l->sched, l->inv);
-    struct span sp = { .from_us = at_boot_us,
-                       .until_us = later(at_boot_us, l->limit_us),
-                       .without = SIZE_MAX,
-                       .first = SIZE_MAX,
-                       .now = at_boot_us == l->now_us };
-    kept_all(l->sched, l->inv, &sp, kept);
+    struct reserved_capacity *kept = reserved_capacity_scratch(l->sched, l->inv);
+    struct reservation_window sp = { .from_us = at_boot_us,
+                                     .until_us = later(at_boot_us, l->limit_us),
+                                     .without = SIZE_MAX,
+                                     .first = SIZE_MAX,
+                                     .now = at_boot_us == l->now_us };
+    reserved_capacity_compute(l->sched, l->inv, &sp, kept);
     return kept;
 }
 
 /* When what is kept is over. */
-static size_t list_ends(const struct bookings *b, int64_t *ret)
+static size_t list_ends(const struct reservations *b, int64_t *ret)
 {
     size_t n = 0;
     for (size_t i = 0; i < b->closed_count; i++)
@@ -32,19 +32,19 @@ static size_t list_ends(const struct bookings *b, int64_t *ret)
     return n;
 }
 
-struct outlook sched_outlook(struct sched *s, const struct inventory *inv, int64_t limit_us,
-                             struct now now)
+struct availability sched_availability(struct sched *s, const struct inventory *inv,
+                                       int64_t limit_us, struct now now)
 {
-    const struct bookings *b = &s->bookings;
+    const struct reservations *b = &s->timed_reservations;
     struct looking l = {
         .sched = s, .inv = inv, .limit_us = limit_us ? limit_us : INT64_MAX, .now_us = now.boot_us
     };
     auto_free int64_t *ends = mem_new((b->count + b->closed_count + 1) * sizeof *ends);
-    struct place_ahead ahead = { .kept = b->count || b->closed_count ? kept_then : NULL,
-                                 .arg = &l,
-                                 .also = ends };
+    struct place_lookahead ahead = { .kept = b->count || b->closed_count ? kept_then : NULL,
+                                     .arg = &l,
+                                     .also = ends };
     ahead.also_count = list_ends(b, ends);
-    reserve_look(s, inv);
-    struct place_rules rules = reserve_rules(s, true);
-    return outlook_of(inv, &rules, now, &ahead);
+    untimed_reservation_refresh(s, inv);
+    struct place_rules rules = untimed_reservation_rules(s, true);
+    return availability_compute(inv, &rules, now, &ahead);
 }

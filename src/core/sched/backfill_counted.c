@@ -16,60 +16,62 @@ static int64_t later(int64_t at_us, int64_t by_us)
 }
 
 /* How many are free then, if all end at their limits and start as planned. */
-static int64_t free_at(const struct sched *s, const struct bulk *b, int64_t at_us)
+static int64_t free_at(const struct sched *s, const struct counted_gpus *b, int64_t at_us)
 {
-    int64_t n = bulk_free_at(b, at_us);
+    int64_t n = counted_gpus_free_at(b, at_us);
     for (size_t i = 0; i < s->planned_count; i++)
         if (s->planned[i].from_us <= at_us && at_us < s->planned[i].until_us)
-            n -= s->planned[i].cards;
+            n -= s->planned[i].gpus;
     return n;
 }
 
 /* The first start after `from_us` that is planned and would suffer; INT64_MAX: none. */
-static int64_t next_conflict_us(const struct sched *s, const struct bulk *b, uint32_t cards,
+static int64_t next_conflict_us(const struct sched *s, const struct counted_gpus *b, uint32_t gpus,
                                 int64_t from_us)
 {
     int64_t first = INT64_MAX;
     for (size_t i = 0; i < s->planned_count; i++) {
         int64_t at = s->planned[i].from_us;
-        if (at > from_us && at < first && free_at(s, b, at) < cards)
+        if (at > from_us && at < first && free_at(s, b, at) < gpus)
             first = at;
     }
     return first;
 }
 
-int64_t counted_most_us(const struct sched *s, const struct bulk *b, uint32_t cards, int64_t now_us)
+int64_t counted_max_runtime_us(const struct sched *s, const struct counted_gpus *b, uint32_t gpus,
+                               int64_t now_us)
 {
-    if (free_at(s, b, now_us) < cards)
+    if (free_at(s, b, now_us) < gpus)
         return 0;
-    int64_t at = next_conflict_us(s, b, cards, now_us);
+    int64_t at = next_conflict_us(s, b, gpus, now_us);
     return at == INT64_MAX ? INT64_MAX : at - now_us;
 }
 
 /* Does it fit at that moment, for as long as it may take? */
-static bool fits_at(struct sched *s, const struct bulk *b, const struct planned *p, int64_t at_us)
+static bool fits_at(struct sched *s, const struct counted_gpus *b,
+                    const struct counted_reservation *p, int64_t at_us)
 {
     int64_t limit_us = p->until_us - p->from_us;
-    return free_at(s, b, at_us) >= p->cards &&
-           next_conflict_us(s, b, p->cards, at_us) >= later(at_us, limit_us) &&
+    return free_at(s, b, at_us) >= p->gpus &&
+           next_conflict_us(s, b, p->gpus, at_us) >= later(at_us, limit_us) &&
            node_fits_from(s, &p->need, NODE_VIEW_ALL, at_us, limit_us);
 }
 
 /* The first moment at which somebody ends who has of the machine what it needs. */
-static int64_t soonest_room_us(struct sched *s, const struct bulk *b, const struct planned *p,
-                               int64_t now_us)
+static int64_t soonest_room_us(struct sched *s, const struct counted_gpus *b,
+                               const struct counted_reservation *p, int64_t now_us)
 {
-    size_t n = node_moment_count(s, &p->need);
+    size_t n = node_release_time_count(s, &p->need);
     auto_free int64_t *ends = mem_new((n + 1) * sizeof *ends);
-    n = node_moments(s, n, ends);
+    n = node_release_times(s, n, ends);
     for (size_t i = 0; i < n; i++)
         if (ends[i] > now_us && fits_at(s, b, p, ends[i]))
             return ends[i];
     return INT64_MAX;
 }
 
-static int64_t soonest_us(struct sched *s, const struct bulk *b, const struct planned *p,
-                          int64_t now_us)
+static int64_t soonest_us(struct sched *s, const struct counted_gpus *b,
+                          const struct counted_reservation *p, int64_t now_us)
 {
     int64_t soonest = soonest_room_us(s, b, p, now_us);
     for (size_t i = 0; i < s->planned_count; i++) {
@@ -87,10 +89,11 @@ static int64_t soonest_us(struct sched *s, const struct bulk *b, const struct pl
     return soonest;
 }
 
-void counted_plan(struct sched *s, const struct bulk *b, const struct entry *e, int64_t now_us)
+void counted_reserve(struct sched *s, const struct counted_gpus *b, const struct entry *e,
+                     int64_t now_us)
 {
-    const struct question *q = e->shape->question;
-    struct planned p = { .cards = q->request.count, .need = node_least(s, q) };
+    const struct fit_query *q = e->shape->question;
+    struct counted_reservation p = { .gpus = q->request.count, .need = node_need_min(s, q) };
     if (s->planned_count >= s->policy.reservations)
         return;
     p.until_us = e->limit_us;
@@ -104,7 +107,7 @@ void counted_plan(struct sched *s, const struct bulk *b, const struct entry *e, 
     node_add(&s->node.booked, &p.need);
 }
 
-void counted_forget(struct sched *s)
+void counted_clear(struct sched *s)
 {
     while (s->planned_count > 0)
         node_sub(&s->node.booked, &s->planned[--s->planned_count].need);
@@ -112,14 +115,14 @@ void counted_forget(struct sched *s)
 
 void counted_claim(struct sched *s, const struct entry *e, int64_t now_us)
 {
-    uint64_t leaving = 0, cards = e->shape->question->request.count;
+    uint64_t leaving = 0, gpus = e->shape->question->request.count;
     for (size_t i = 0; i < s->leaf_count; i++)
         leaving += s->leaves[i]->leaving_ppm / PPM;
-    if (s->claim_planned == s->cycle || leaving >= cards)
+    if (s->claim_planned == s->cycle || leaving >= gpus)
         return;
     s->claim_planned = s->cycle;
     ARRAY_ROOM(s->planned, s->planned_alloc, s->planned_count + 1);
-    s->planned[s->planned_count++] = (struct planned){ .from_us = now_us,
-                                                       .until_us = INT64_MAX,
-                                                       .cards = (uint32_t)(cards - leaving) };
+    s->planned[s->planned_count++] = (struct counted_reservation){
+        .from_us = now_us, .until_us = INT64_MAX, .gpus = (uint32_t)(gpus - leaving)
+    };
 }

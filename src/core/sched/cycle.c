@@ -8,15 +8,15 @@
 
 void sched_decision_done(struct sched_decision *d)
 {
-    place_done(&d->place);
+    placement_done(&d->place);
     plan_done(&d->plan);
     memset(d, 0, sizeof *d);
 }
 
 static void release_due(struct sched *s, int64_t now_us)
 {
-    while (pile_first_key(&s->held) <= now_us) {
-        const struct entry *e = pile_first(&s->held);
+    while (heap_min_key(&s->held) <= now_us) {
+        const struct entry *e = heap_min(&s->held);
         sched_release(s, e->id);
     }
 }
@@ -24,25 +24,25 @@ static void release_due(struct sched *s, int64_t now_us)
 void sched_cycle(struct sched *s, struct now now)
 {
     release_due(s, now.boot_us);
-    preempt_settle(s, now.boot_us);
-    line_changed(s);
+    preempt_update_levels(s, now.boot_us);
+    priority_invalidate(s);
     s->begun = ++s->cycle;
-    ask_forget(s);
-    s->bookings.stale = true;
+    query_cache_clear(s);
+    s->timed_reservations.stale = true;
     s->holder_asked = false;
     s->passed_over = false;
-    counted_forget(s);
+    counted_clear(s);
     s->node.stale = true;
 }
 
 /* A booking went, so there may be room where there was none: all are asked again. */
 static void begin_anew(struct sched *s)
 {
-    s->bookings.dropped = false;
+    s->timed_reservations.dropped = false;
     s->cycle++;
-    s->line_stale = true;
+    s->heap_stale = true;
     s->holder_asked = false;
-    ask_forget(s);
+    query_cache_clear(s);
 }
 
 /*
@@ -51,7 +51,7 @@ static void begin_anew(struct sched *s)
  */
 static bool goes_round(struct sched *s)
 {
-    return s->bookings.dropped && ++s->rounds < ROUNDS_MAX;
+    return s->timed_reservations.dropped && ++s->rounds < ROUNDS_MAX;
 }
 
 /* ---- one question ------------------------------------------------------------ */
@@ -61,30 +61,30 @@ static enum place_verdict ask(struct sched *s, const struct inventory *inv, stru
                               struct sched_decision *d)
 {
     *d = (struct sched_decision){ .job_id = e->id };
-    return ask_place(s, inv, e->shape->question, e->shape, level, with_bans, now, d);
+    return fit_query_place(s, inv, e->shape->question, e->shape, level, with_bans, now, d);
 }
 
-static bool fits(struct sched *s, const struct inventory *inv, struct question *q, size_t level,
+static bool fits(struct sched *s, const struct inventory *inv, struct fit_query *q, size_t level,
                  bool with_bans, struct now now)
 {
     struct sched_decision d = { .job_id = 0 };
-    if (ask_place(s, inv, q, NULL, level, with_bans, now, &d) != PLACE_NOW)
+    if (fit_query_place(s, inv, q, NULL, level, with_bans, now, &d) != PLACE_NOW)
         return false;
     sched_decision_done(&d);
     return true;
 }
 
 /* How long the machine has what it needs there from now on; NULL: what it needs at least. */
-static int64_t room_us(struct sched *s, const struct inventory *inv, struct question *q,
-                       const struct place *p, struct node_view v, struct now now)
+static int64_t room_us(struct sched *s, const struct inventory *inv, struct fit_query *q,
+                       const struct placement *p, struct node_view v, struct now now)
 {
-    question_look(s, inv, q);
-    struct node_need need = p ? node_on(s, q, p) : node_least(s, q);
-    return node_most_us(s, &need, v, now);
+    fit_query_refresh(s, inv, q);
+    struct node_need need = p ? node_need_for_placement(s, q, p) : node_need_min(s, q);
+    return node_max_runtime_us(s, &need, v, now);
 }
 
 /* The longest limit below `level` with which the question has a place now; 0: none has. */
-static int64_t longest_us(struct sched *s, const struct inventory *inv, struct question *q,
+static int64_t longest_us(struct sched *s, const struct inventory *inv, struct fit_query *q,
                           size_t level, bool with_bans, struct now now)
 {
     size_t low = 0, high = level;
@@ -97,14 +97,14 @@ static int64_t longest_us(struct sched *s, const struct inventory *inv, struct q
         else
             high = mid;
     }
-    return booking_level_us(s, low, now);
+    return reservation_level_us(s, low, now);
 }
 
 /*
  * What its limit of `limit_us` and that level could not start with; shorter ones may. False: there
  * was room, but it would turn the mode of cards that are kept; so nobody else can tell from it.
  */
-static bool answer(struct sched *s, const struct inventory *inv, struct question *q, size_t level,
+static bool answer(struct sched *s, const struct inventory *inv, struct fit_query *q, size_t level,
                    int64_t limit_us, struct now now)
 {
     int64_t room = room_us(s, inv, q, NULL, NODE_VIEW_ALL, now);
@@ -117,17 +117,17 @@ static bool answer(struct sched *s, const struct inventory *inv, struct question
     }
     most = room < most ? room : most;
     if (most > 0 && most < limit_us)
-        question_set(s, q, ANSWER_SHORT, most);
+        fit_query_set_result(s, q, FIT_SHORT_ONLY, most);
     else
-        question_set(s, q, ANSWER_NO, 0);
+        fit_query_set_result(s, q, FIT_NOT_NOW, 0);
     return most < limit_us;
 }
 
 /* What was booked can start at once: its turn came before something ended for it. */
 static bool is_due(const struct sched *s, const struct entry *e, struct now now)
 {
-    size_t at = booking_of(s, e);
-    return at != SIZE_MAX && s->bookings.list[at].from_us <= now.boot_us;
+    size_t at = reservation_find(s, e);
+    return at != SIZE_MAX && s->timed_reservations.list[at].from_us <= now.boot_us;
 }
 
 /*
@@ -138,58 +138,60 @@ static void book_until(struct sched *s, const struct inventory *inv, const struc
                        struct now now)
 {
     struct entry *first;
-    while (booking_room(s, NULL) && (first = line_first_unbooked(s, inv, NULL, now)) && first != e)
-        if (!ask_reservation(s, inv, first, now))
+    while (reservation_slot_available(s, NULL) &&
+           (first = priority_first_unreserved(s, inv, NULL, now)) && first != e)
+        if (!fit_query_reserve(s, inv, first, now))
             first->shape->question->undated = s->cycle;
         else if (is_due(s, first, now))
-            s->bookings.dropped = true; /* then all are asked again */
+            s->timed_reservations.dropped = true; /* then all are asked again */
 }
 
 /* A start is kept for the first of its request; not where a limit took it one in this cycle. */
 static void book(struct sched *s, const struct inventory *inv, struct entry *e, struct now now)
 {
-    if (booking_of(s, e) == SIZE_MAX && !e->shape->question->booked &&
-        e->shape->limited < s->begun && !lend_stops(s, inv, e->shape, NULL))
-        (void)ask_reservation(s, inv, e,
-                              now); /* where none can be had, the next may have better luck */
+    if (reservation_find(s, e) == SIZE_MAX && !e->shape->question->booked &&
+        e->shape->limited < s->begun && !soft_limit_exceeded(s, inv, e->shape, NULL))
+        (void)fit_query_reserve(s, inv, e,
+                                now); /* where none can be had, the next may have better luck */
 }
 
 /* It does not fit, and others may be before it from here on. */
 static void does_not_fit(struct sched *s, const struct inventory *inv, struct entry *e,
                          size_t level, enum place_verdict verdict, struct now now)
 {
-    struct question *q = e->shape->question;
+    struct fit_query *q = e->shape->question;
     if (verdict == PLACE_NEVER) {
-        question_set(s, q, ANSWER_NEVER, 0);
-        ask_speak(s, inv, q);
+        fit_query_set_result(s, q, FIT_NEVER, 0);
+        query_cache_set_representative(s, inv, q);
         return;
     }
     s->passed_over = true;
     bool lacks = answer(s, inv, q, level, e->limit_us, now);
     book(s, inv, e, now);
-    if (lacks && !booking_room(s, NULL))
-        ask_speak(s, inv, q);
+    if (lacks && !reservation_slot_available(s, NULL))
+        query_cache_set_representative(s, inv, q);
 }
 
 /* Has the machine too little for it there? NULL: anywhere. Then its question has an answer. */
 static bool lacks_room(struct sched *s, const struct inventory *inv, struct entry *e,
-                       const struct place *p, struct now now)
+                       const struct placement *p, struct now now)
 {
-    struct question *q = e->shape->question;
+    struct fit_query *q = e->shape->question;
     int64_t most = room_us(s, inv, q, p, NODE_VIEW_ALL, now);
     if (most >= e->limit_us)
         return false;
-    struct node_need least = node_least(s, q);
-    if (node_over(s, &least)) {
-        question_set(s, q, ANSWER_NEVER, 0);
+    struct node_need least = node_need_min(s, q);
+    if (node_exceeds_capacity(s, &least)) {
+        fit_query_set_result(s, q, FIT_NEVER, 0);
         return true;
     }
     s->passed_over = true;
-    question_set(s, q, most > 0 ? ANSWER_SHORT : ANSWER_NO, most);
-    if (!inv->bulk)
+    fit_query_set_result(s, q, most > 0 ? FIT_SHORT_ONLY : FIT_NOT_NOW, most);
+    if (!inv->counted_gpus)
         book(s, inv, e, now);
-    if (!p && !booking_room(s, NULL)) /* what a place gives may differ for another limit */
-        ask_speak(s, inv, q);
+    if (!p &&
+        !reservation_slot_available(s, NULL)) /* what a place gives may differ for another limit */
+        query_cache_set_representative(s, inv, q);
     return true;
 }
 
@@ -208,11 +210,11 @@ static bool try_kept(struct sched *s, const struct inventory *inv, struct entry 
 static bool try_counted(struct sched *s, const struct inventory *inv, struct entry *e,
                         struct now now, struct sched_decision *d)
 {
-    struct question *q = e->shape->question;
+    struct fit_query *q = e->shape->question;
     enum place_verdict verdict = ask(s, inv, e, 0, false, now, d);
     int64_t most = INT64_MAX;
-    if (verdict == PLACE_NOW && q->request.kind == REQUEST_CARDS)
-        most = counted_most_us(s, inv->bulk, q->request.count, now.boot_us);
+    if (verdict == PLACE_NOW && q->request.kind == REQUEST_GPUS)
+        most = counted_max_runtime_us(s, inv->counted_gpus, q->request.count, now.boot_us);
     int64_t room = room_us(s, inv, q, NULL, NODE_VIEW_ALL, now);
     most = room < most ? room : most;
     if (verdict == PLACE_NOW && e->limit_us <= most)
@@ -220,13 +222,14 @@ static bool try_counted(struct sched *s, const struct inventory *inv, struct ent
     if (verdict == PLACE_NOW)
         sched_decision_done(d);
     if (verdict == PLACE_NEVER) {
-        question_set(s, q, ANSWER_NEVER, 0);
+        fit_query_set_result(s, q, FIT_NEVER, 0);
         return false;
     }
     s->passed_over = true;
-    if (!lend_stops(s, inv, e->shape, NULL))
-        counted_plan(s, inv->bulk, e, now.boot_us);
-    question_set(s, q, verdict == PLACE_NOW && most > 0 ? ANSWER_SHORT : ANSWER_NO, most);
+    if (!soft_limit_exceeded(s, inv, e->shape, NULL))
+        counted_reserve(s, inv->counted_gpus, e, now.boot_us);
+    fit_query_set_result(s, q, verdict == PLACE_NOW && most > 0 ? FIT_SHORT_ONLY : FIT_NOT_NOW,
+                         most);
     return false;
 }
 
@@ -234,11 +237,11 @@ static bool try_counted(struct sched *s, const struct inventory *inv, struct ent
 static bool try_start(struct sched *s, const struct inventory *inv, struct entry *e, struct now now,
                       struct sched_decision *d)
 {
-    if (inv->bulk)
+    if (inv->counted_gpus)
         return try_counted(s, inv, e, now, d);
     if (lacks_room(s, inv, e, NULL, now))
         return false;
-    size_t level = booking_level(s, inv, e->limit_us, now);
+    size_t level = reservation_level(s, inv, e->limit_us, now);
     enum place_verdict verdict = ask(s, inv, e, level, true, now, d);
     if (verdict == PLACE_NOW || try_kept(s, inv, e, level, now, d)) {
         if (!lacks_room(s, inv, e, &d->place, now))
@@ -255,7 +258,7 @@ static bool try_start(struct sched *s, const struct inventory *inv, struct entry
 /* It fits, but there it would have too much: the shape is passed over until something changes. */
 static bool stopped(struct sched *s, struct entry *e, struct sched_decision *d)
 {
-    if (!e->shape->meter_count || !meters_over(e->shape, &d->place).meter)
+    if (!e->shape->meter_count || !limit_counters_check_placement(e->shape, &d->place).meter)
         return false;
     e->shape->limited = s->cycle;
     sched_decision_done(d);
@@ -269,18 +272,18 @@ static bool stopped(struct sched *s, struct entry *e, struct sched_decision *d)
  */
 static void pass_on(struct sched *s, const struct inventory *inv, struct now now)
 {
-    const struct question *q = s->reservation.entry->shape->question;
-    struct entry *e = line_first_of(s, inv, q, INT64_MAX, now);
-    if (e && booking_of(s, e) == SIZE_MAX)
+    const struct fit_query *q = s->reservation.entry->shape->question;
+    struct entry *e = priority_first_of_query(s, inv, q, INT64_MAX, now);
+    if (e && reservation_find(s, e) == SIZE_MAX)
         s->reservation.entry = e;
 }
 
 /* Where it would fit but for a limit, or a limit stops it anywhere, nothing is kept for it. */
 static bool is_limited(struct sched *s, const struct inventory *inv, struct entry *e)
 {
-    question_look(s, inv, e->shape->question);
+    fit_query_refresh(s, inv, e->shape->question);
     return e->shape->meter_count &&
-           (meters_full(e->shape).meter || lend_stops(s, inv, e->shape, NULL));
+           (limit_counters_check(e->shape).meter || soft_limit_exceeded(s, inv, e->shape, NULL));
 }
 
 /* Short enough for cards that are kept for one of whom nobody can say when he starts. */
@@ -293,12 +296,13 @@ static bool is_short(const struct sched *s, const struct entry *e)
 static enum place_verdict ask_beside(struct sched *s, const struct inventory *inv, size_t at,
                                      bool only_before, struct now now, struct sched_decision *d)
 {
-    struct entry *e = s->bookings.list[at].entry;
-    struct question *q = e->shape->question;
-    bool kept = !is_short(s, e) && reserve_counts(s, e, s->bookings.list[at].serial);
-    struct place_rules rules = reserve_rules(s, kept);
+    struct entry *e = s->timed_reservations.list[at].entry;
+    struct fit_query *q = e->shape->question;
+    bool kept =
+        !is_short(s, e) && untimed_reservation_applies(s, e, s->timed_reservations.list[at].serial);
+    struct place_rules rules = untimed_reservation_rules(s, kept);
     struct node_view v = { .without = at, .first = only_before ? at : SIZE_MAX, .kept = kept };
-    rules.kept = booking_kept_from(s, inv, at, only_before, now);
+    rules.kept = reserved_capacity_of_others(s, inv, at, only_before, now);
     enum place_verdict verdict = balance_place(s, inv, e->shape, &rules, &d->place, &d->plan);
     if (verdict != PLACE_NOW || room_us(s, inv, q, &d->place, v, now) >= e->limit_us)
         return verdict;
@@ -310,9 +314,9 @@ static enum place_verdict ask_beside(struct sched *s, const struct inventory *in
 static enum place_verdict ask_booked(struct sched *s, const struct inventory *inv, size_t at,
                                      struct now now, struct sched_decision *d)
 {
-    *d = (struct sched_decision){ .job_id = s->bookings.list[at].entry->id };
+    *d = (struct sched_decision){ .job_id = s->timed_reservations.list[at].entry->id };
     enum place_verdict v = ask_beside(s, inv, at, false, now, d);
-    bool last = at + 1 == s->bookings.count;
+    bool last = at + 1 == s->timed_reservations.count;
     return v != PLACE_LATER || last ? v : ask_beside(s, inv, at, true, now, d);
 }
 
@@ -320,58 +324,58 @@ static enum place_verdict ask_booked(struct sched *s, const struct inventory *in
 static void stays_booked(struct sched *s, const struct inventory *inv, size_t at, bool may_fit,
                          struct now now)
 {
-    struct entry *e = s->bookings.list[at].entry;
+    struct entry *e = s->timed_reservations.list[at].entry;
     s->passed_over = true;
     if (may_fit)
-        (void)answer(s, inv, e->shape->question, booking_level(s, inv, e->limit_us, now),
+        (void)answer(s, inv, e->shape->question, reservation_level(s, inv, e->limit_us, now),
                      e->limit_us, now); /* who comes to the same is asked himself */
     else
-        question_set(s, e->shape->question, ANSWER_NO, 0);
+        fit_query_set_result(s, e->shape->question, FIT_NOT_NOW, 0);
 }
 
 /* Who takes a booking that can start. */
 static struct entry *whose_turn(struct sched *s, const struct inventory *inv, size_t at,
                                 struct now now)
 {
-    struct entry *e = s->bookings.list[at].entry;
-    struct entry *first = line_first_of(s, inv, e->shape->question, e->limit_us, now);
+    struct entry *e = s->timed_reservations.list[at].entry;
+    struct entry *first = priority_first_of_query(s, inv, e->shape->question, e->limit_us, now);
     if (!first || first == e)
         return e;
-    booking_hand_over(s, at, first);
+    reservation_transfer(s, at, first);
     return first;
 }
 
 /* Could it go now, if nothing were kept for anybody? */
 static enum place_verdict ask_alone_with_room(struct sched *s, const struct inventory *inv,
-                                              struct question *q)
+                                              struct fit_query *q)
 {
-    enum place_verdict verdict = ask_alone(s, inv, q);
-    struct node_need least = node_least(s, q);
+    enum place_verdict verdict = fit_query_place_unreserved(s, inv, q);
+    struct node_need least = node_need_min(s, q);
     if (verdict != PLACE_NOW || node_fits_now(s, &least))
         return verdict;
-    return node_over(s, &least) ? PLACE_NEVER : PLACE_LATER;
+    return node_exceeds_capacity(s, &least) ? PLACE_NEVER : PLACE_LATER;
 }
 
 /* True: starts as `d` says; else it stays booked or, by a limit or for good, does not. */
 static bool booked_starts(struct sched *s, const struct inventory *inv, size_t at, struct now now,
                           struct sched_decision *d)
 {
-    struct entry *e = s->bookings.list[at].entry;
-    struct question *q = e->shape->question;
+    struct entry *e = s->timed_reservations.list[at].entry;
+    struct fit_query *q = e->shape->question;
     if (e != s->claim && is_limited(s, inv, e)) {
-        booking_drop(s, at);
+        reservation_drop(s, at);
         return false;
     }
     enum place_verdict verdict = ask_alone_with_room(s, inv, q);
     bool may_fit = verdict == PLACE_NOW;
-    if (may_fit && s->bookings.list[at].from_us > now.boot_us && !is_short(s, e))
+    if (may_fit && s->timed_reservations.list[at].from_us > now.boot_us && !is_short(s, e))
         verdict = PLACE_LATER; /* those in front of it are in the way */
     else if (may_fit)
         verdict = ask_booked(s, inv, at, now, d);
     if (verdict == PLACE_NOW) {
         e = whose_turn(s, inv, at, now);
         d->job_id = e->id;
-        at = booking_of(s, e);
+        at = reservation_find(s, e);
     }
     if (verdict == PLACE_NOW && !stopped(s, e, d))
         return true;
@@ -379,9 +383,9 @@ static bool booked_starts(struct sched *s, const struct inventory *inv, size_t a
         stays_booked(s, inv, at, may_fit, now);
         return false;
     }
-    booking_drop(s, at);
+    reservation_drop(s, at);
     if (verdict == PLACE_NEVER)
-        question_set(s, q, ANSWER_NEVER, 0);
+        fit_query_set_result(s, q, FIT_NEVER, 0);
     return false;
 }
 
@@ -389,19 +393,19 @@ static bool booked_starts(struct sched *s, const struct inventory *inv, size_t a
 static bool bookings_start(struct sched *s, const struct inventory *inv, struct now now,
                            struct sched_decision *ret)
 {
-    bookings_recall(s, inv, now);
-    if (!s->bookings.count)
+    reservations_restore_suspended(s, inv, now);
+    if (!s->timed_reservations.count)
         return false;
     do {
-        if (s->bookings.dropped)
-            ask_forget(s);
-        s->bookings.dropped = false;
-        bookings_tend(s, inv, now);
-        for (size_t i = 0; i < s->bookings.count;) {
-            size_t count = s->bookings.count;
+        if (s->timed_reservations.dropped)
+            query_cache_clear(s);
+        s->timed_reservations.dropped = false;
+        reservations_update(s, inv, now);
+        for (size_t i = 0; i < s->timed_reservations.count;) {
+            size_t count = s->timed_reservations.count;
             if (booked_starts(s, inv, i, now, ret))
                 return true;
-            i += s->bookings.count == count;
+            i += s->timed_reservations.count == count;
         }
     } while (goes_round(s));
     return false;
@@ -427,52 +431,53 @@ static bool holder_starts(struct sched *s, const struct inventory *inv, struct n
         return false;
     pass_on(s, inv, now);
     struct entry *e = s->reservation.entry;
-    size_t level = booking_level(s, inv, e->limit_us, now);
+    size_t level = reservation_level(s, inv, e->limit_us, now);
     if (is_limited(s, inv, e)) {
-        reserve_clear(s);
+        untimed_reservation_clear(s);
         return false;
     }
     enum place_verdict verdict = ask_holder(s, inv, e, level, now, ret);
     if (verdict == PLACE_NOW && !stopped(s, e, ret))
         return true;
     if (verdict != PLACE_LATER) {
-        reserve_clear(s);
+        untimed_reservation_clear(s);
         if (verdict == PLACE_NEVER)
-            question_set(s, e->shape->question, ANSWER_NEVER, 0);
+            fit_query_set_result(s, e->shape->question, FIT_NEVER, 0);
         return false;
     }
     s->passed_over = true;
-    if (!ask_reservation(s, inv, e, now))
-        reserve_lose(s); /* without cards to name it gives its place up, but not its turn */
-    (void)answer(s, inv, e->shape->question, booking_level(s, inv, e->limit_us, now), e->limit_us,
-                 now);
+    if (!fit_query_reserve(s, inv, e, now))
+        untimed_reservation_suspend(
+            s); /* without cards to name it gives its place up, but not its turn */
+    (void)answer(s, inv, e->shape->question, reservation_level(s, inv, e->limit_us, now),
+                 e->limit_us, now);
     return false;
 }
 
 static bool holders_start(struct sched *s, const struct inventory *inv, struct now now,
                           struct sched_decision *ret)
 {
-    if (s->holder_asked || inv->bulk)
+    if (s->holder_asked || inv->counted_gpus)
         return false;
     s->holder_asked = true;
-    reserve_lend(s, inv, now);
+    untimed_reservation_update_backfill(s, inv, now);
     return bookings_start(s, inv, now, ret) || holder_starts(s, inv, now, ret);
 }
 
 /* What those leave who go for it is nobody else's; where it would not do any more, it is over. */
 static void claim_waits(struct sched *s, const struct inventory *inv, struct now now)
 {
-    struct place place;
+    struct placement place;
     struct entry *e = s->claim;
     if (!preempt_place(s, inv, e, now, &place)) {
         s->claim = NULL;
         return;
     }
-    if (inv->bulk)
+    if (inv->counted_gpus)
         counted_claim(s, e, now.boot_us);
-    else if (booking_claim(s, e, &place, now))
+    else if (reservation_claim_preempted(s, e, &place, now))
         begin_anew(s);
-    place_done(&place);
+    placement_done(&place);
 }
 
 /* Room was made for it. */
@@ -480,15 +485,16 @@ static bool claim_starts(struct sched *s, const struct inventory *inv, struct no
                          struct sched_decision *ret)
 {
     struct entry *e = s->claim;
-    struct place_rules rules = reserve_rules(s, false);
+    struct place_rules rules = untimed_reservation_rules(s, false);
     if (!e)
         return false;
-    question_look(s, inv, e->shape->question);
-    rules.kept = inv->bulk ? NULL : booking_kept_closed(s, inv, e->limit_us, now);
+    fit_query_refresh(s, inv, e->shape->question);
+    rules.kept =
+        inv->counted_gpus ? NULL : reserved_capacity_of_maintenance(s, inv, e->limit_us, now);
     *ret = (struct sched_decision){ .job_id = e->id };
     if (place_request(inv, &e->shape->question->request, &rules, &ret->place, &ret->plan, NULL) ==
         PLACE_NOW) {
-        struct node_need need = node_on(s, e->shape->question, &ret->place);
+        struct node_need need = node_need_for_placement(s, e->shape->question, &ret->place);
         bool room = node_fits_now(s, &need);
         if (room && !stopped(s, e, ret))
             return true;
@@ -503,9 +509,9 @@ static bool claim_starts(struct sched *s, const struct inventory *inv, struct no
 static void book_more(struct sched *s, const struct inventory *inv, struct now now)
 {
     struct entry *e;
-    while (s->bookings.count + (s->reservation.entry != NULL) < s->policy.reservations &&
-           (e = line_first_unbooked(s, inv, NULL, now)))
-        if (!ask_reservation(s, inv, e, now))
+    while (s->timed_reservations.count + (s->reservation.entry != NULL) < s->policy.reservations &&
+           (e = priority_first_unreserved(s, inv, NULL, now)))
+        if (!fit_query_reserve(s, inv, e, now))
             e->shape->question->undated = s->cycle;
 }
 
@@ -513,14 +519,14 @@ static void book_more(struct sched *s, const struct inventory *inv, struct now n
 static bool line_starts(struct sched *s, const struct inventory *inv, struct now now,
                         struct sched_decision *ret)
 {
-    for (struct entry *e; (e = line_next(s, inv, now));) {
-        if (s->passed_over && !inv->bulk)
+    for (struct entry *e; (e = priority_next(s, inv, now));) {
+        if (s->passed_over && !inv->counted_gpus)
             book_until(s, inv, e, now);
         if (try_start(s, inv, e, now, ret) && !stopped(s, e, ret)) {
             ret->backfill = s->passed_over;
             return true;
         }
-        if (s->policy.strict && question_answer(s, e->shape->question) != ANSWER_NEVER &&
+        if (s->policy.strict && fit_query_result(s, e->shape->question) != FIT_NEVER &&
             e->shape->limited != s->cycle)
             s->line_count = 0;
     }
@@ -533,13 +539,13 @@ int sched_next(struct sched *s, const struct inventory *inv, struct now now,
     struct sched_decision d;
     s->rounds = 0;
     do {
-        if (s->bookings.dropped)
+        if (s->timed_reservations.dropped)
             begin_anew(s);
-        s->bookings.stale = true; /* something started, maybe */
-        node_look(s, inv);
-        reserve_look(s, inv);
-        keep_look(s, inv, false);
-        lend_look(s, inv);
+        s->timed_reservations.stale = true; /* something started, maybe */
+        node_refresh(s, inv);
+        untimed_reservation_refresh(s, inv);
+        short_job_reserve_refresh(s, inv, false);
+        soft_limit_refresh(s, inv);
         if (claim_starts(s, inv, now, &d) || holders_start(s, inv, now, &d)) {
             *ret = d;
             return 1;
@@ -549,8 +555,8 @@ int sched_next(struct sched *s, const struct inventory *inv, struct now now,
                 *ret = d;
                 return 1;
             }
-        } while (lend_opens(s));
-        if (!inv->bulk)
+        } while (soft_limit_relax(s));
+        if (!inv->counted_gpus)
             book_more(s, inv, now);
     } while (goes_round(s)); /* one was booked in front of others */
     return 0;
@@ -559,7 +565,7 @@ int sched_next(struct sched *s, const struct inventory *inv, struct now now,
 int64_t sched_wake_us(const struct sched *s)
 {
     int64_t wake = s->pending && s->policy.preempt_las ? s->crossing_us : INT64_MAX;
-    if (pile_first_key(&s->held) < wake)
-        wake = pile_first_key(&s->held);
+    if (heap_min_key(&s->held) < wake)
+        wake = heap_min_key(&s->held);
     return wake;
 }

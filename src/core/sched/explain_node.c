@@ -75,9 +75,9 @@ static const char *user_of(const struct inventory *inv, const struct entry *e)
 {
     if (e->shape->leaf->user)
         return e->shape->leaf->user;
-    for (size_t i = 0; i < inv->card_count; i++) {
-        const struct inventory_part *p;
-        for (size_t k = 0; (p = inventory_part(&inv->cards[i], k)); k++)
+    for (size_t i = 0; i < inv->gpu_count; i++) {
+        const struct inventory_allocation *p;
+        for (size_t k = 0; (p = inventory_allocation(&inv->gpus[i], k)); k++)
             if (p->holder.kind == HOLDER_JOB && p->holder.job_id == e->id)
                 return p->holder.user;
     }
@@ -88,10 +88,11 @@ static void add_giver(struct reason *r, const struct inventory *inv, const struc
                       struct now now)
 {
     bool leaves = g->at_us <= now.boot_us || g->entry->run->leaving;
-    struct clause c = { .code = REASON_JOB_HAS,
-                        .job = g->entry->id,
-                        .used = g->amount,
-                        .until_wall_us = reason_moment(leaves ? now.boot_us : g->at_us, now) };
+    struct reason_clause c = { .code = REASON_JOB_HAS,
+                               .job = g->entry->id,
+                               .used = g->amount,
+                               .until_wall_us =
+                                   reason_timestamp(leaves ? now.boot_us : g->at_us, now) };
     if (g->at_us == INT64_MAX)
         c.until_wall_us = 0;
     text_fit(c.user, sizeof c.user, user_of(inv, g->entry));
@@ -103,9 +104,9 @@ static void tell_too_small(const struct sched *s, const struct inventory *inv, c
 {
     static const enum reason_code codes[] = { REASON_MEMORY, REASON_CPUS, REASON_JOBS };
     struct giver g = last_giver(s, p);
-    reason_add(
-        &x->reason,
-        &(struct clause){ .code = codes[p->of], .asks = p->asks, .used = p->used, .max = p->has });
+    reason_add(&x->reason,
+               &(struct reason_clause){
+                   .code = codes[p->of], .asks = p->asks, .used = p->used, .max = p->has });
     if (g.entry)
         add_giver(&x->reason, inv, &g, now);
     if (!x->earliest_boot_us && g.entry && g.at_us < INT64_MAX)
@@ -118,16 +119,17 @@ static void tell_over(const struct sched *s, const struct node_need *n, struct s
     const struct sched_node *node = &s->policy.node;
     bool memory = a.mem_bytes > node->mem_bytes;
     reason_add(&x->reason,
-               &(struct clause){ .code = memory ? REASON_MEMORY_NEVER : REASON_CPUS_NEVER,
-                                 .asks = memory ? a.mem_bytes : a.cpu_milli,
-                                 .max = memory ? node->mem_bytes : node->cpu_milli });
+               &(struct reason_clause){ .code = memory ? REASON_MEMORY_NEVER : REASON_CPUS_NEVER,
+                                        .asks = memory ? a.mem_bytes : a.cpu_milli,
+                                        .max = memory ? node->mem_bytes : node->cpu_milli });
 }
 
 /* Whose start would come too late if it began now. */
 static uint64_t in_the_way(const struct sched *s, int64_t limit_us, struct now now)
 {
-    size_t at = booking_in_the_way(s, limit_us, false, now);
-    const struct entry *e = at != SIZE_MAX ? s->bookings.list[at].entry : s->reservation.entry;
+    size_t at = reservation_find_blocking(s, limit_us, false, now);
+    const struct entry *e =
+        at != SIZE_MAX ? s->timed_reservations.list[at].entry : s->reservation.entry;
     return e ? e->id : 0;
 }
 
@@ -137,35 +139,36 @@ static void tell_kept(const struct sched *s, const struct entry *e, int64_t most
     x->why = WHY_DRAINING;
     x->short_limit_us = most_us;
     x->reserved_for = in_the_way(s, e->limit_us, now);
-    reason_add(&x->reason, &(struct clause){ .code = REASON_MACHINE_KEPT, .job = x->reserved_for });
-    why_add_sooner(&x->reason, most_us);
+    reason_add(&x->reason,
+               &(struct reason_clause){ .code = REASON_NODE_RESERVED, .job = x->reserved_for });
+    explain_add_shorter_limit(&x->reason, most_us);
 }
 
 static bool tell_waits(const struct sched *s, const struct inventory *inv,
                        const struct node_need *need, struct now now, struct sched_explanation *x)
 {
     struct lack p;
-    struct node_need least = node_floor(s, need);
+    struct node_need least = node_need_floor(s, need);
     if (!too_small(s, &least, &p))
         return false;
     tell_too_small(s, inv, &p, now, x);
     return true;
 }
 
-bool why_node_waits(struct sched *s, const struct inventory *inv, const struct entry *e,
-                    struct now now, struct sched_explanation *x)
+bool explain_node_shortage(struct sched *s, const struct inventory *inv, const struct entry *e,
+                           struct now now, struct sched_explanation *x)
 {
-    struct node_need least = node_least(s, e->shape->question);
+    struct node_need least = node_need_min(s, e->shape->question);
     return tell_waits(s, inv, &least, now, x);
 }
 
-bool why_node(struct sched *s, const struct inventory *inv, const struct entry *e,
-              const struct place *place, struct now now, struct sched_explanation *x)
+bool explain_node(struct sched *s, const struct inventory *inv, const struct entry *e,
+                  const struct placement *place, struct now now, struct sched_explanation *x)
 {
-    const struct question *q = e->shape->question;
-    struct node_need least = node_least(s, q);
-    struct node_need need = place ? node_on(s, q, place) : least;
-    if (node_over(s, &least)) {
+    const struct fit_query *q = e->shape->question;
+    struct node_need least = node_need_min(s, q);
+    struct node_need need = place ? node_need_for_placement(s, q, place) : least;
+    if (node_exceeds_capacity(s, &least)) {
         x->why = WHY_NEVER;
         tell_over(s, &least, x);
         return true;
@@ -174,7 +177,7 @@ bool why_node(struct sched *s, const struct inventory *inv, const struct entry *
         x->why = WHY_NO_ROOM;
         return true;
     }
-    int64_t most = node_most_us(s, &need, NODE_VIEW_ALL, now);
+    int64_t most = node_max_runtime_us(s, &need, NODE_VIEW_ALL, now);
     if (most < e->limit_us)
         tell_kept(s, e, most, now, x);
     return most < e->limit_us;

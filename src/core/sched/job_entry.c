@@ -46,7 +46,7 @@ static struct entry *update(struct entry *t)
     if (shortest(t->right) < least)
         least = shortest(t->right);
     t->shortest_us = least;
-    t->size = 1 + tree_size(t->left) + tree_size(t->right);
+    t->size = 1 + job_tree_size(t->left) + job_tree_size(t->right);
     return t;
 }
 
@@ -76,20 +76,20 @@ static struct entry *merge(struct entry *left, struct entry *right)
     return update(right);
 }
 
-struct entry *tree_insert(struct entry *root, struct entry *e)
+struct entry *job_tree_insert(struct entry *root, struct entry *e)
 {
     if (!root || above(e, root)) {
         split(root, e, &e->left, &e->right);
         return update(e);
     }
     if (entry_before(e, root))
-        root->left = tree_insert(root->left, e);
+        root->left = job_tree_insert(root->left, e);
     else
-        root->right = tree_insert(root->right, e);
+        root->right = job_tree_insert(root->right, e);
     return update(root);
 }
 
-struct entry *tree_remove(struct entry *root, struct entry *e)
+struct entry *job_tree_remove(struct entry *root, struct entry *e)
 {
     if (root == e) {
         root = merge(e->left, e->right);
@@ -97,13 +97,13 @@ struct entry *tree_remove(struct entry *root, struct entry *e)
         return root;
     }
     if (entry_before(e, root))
-        root->left = tree_remove(root->left, e);
+        root->left = job_tree_remove(root->left, e);
     else
-        root->right = tree_remove(root->right, e);
+        root->right = job_tree_remove(root->right, e);
     return update(root);
 }
 
-struct entry *tree_first(struct entry *root)
+struct entry *job_tree_first(struct entry *root)
 {
     while (root && root->left)
         root = root->left;
@@ -116,7 +116,7 @@ static void least(int64_t *us, int64_t other_us)
         *us = other_us;
 }
 
-struct entry *tree_first_within(struct entry *root, int64_t limit_us, int64_t *ret_until_us)
+struct entry *job_tree_first_within(struct entry *root, int64_t limit_us, int64_t *ret_until_us)
 {
     int64_t before_us = INT64_MAX;
     while (shortest(root) <= limit_us && root) {
@@ -135,10 +135,10 @@ struct entry *tree_first_within(struct entry *root, int64_t limit_us, int64_t *r
     return NULL;
 }
 
-struct entry *tree_at(struct entry *root, uint32_t before)
+struct entry *job_tree_at(struct entry *root, uint32_t before)
 {
     while (root) {
-        uint32_t left = tree_size(root->left);
+        uint32_t left = job_tree_size(root->left);
         if (before == left)
             return root;
         if (before > left) {
@@ -151,12 +151,12 @@ struct entry *tree_at(struct entry *root, uint32_t before)
     return NULL;
 }
 
-uint32_t tree_before(const struct entry *root, const struct entry *e)
+uint32_t job_tree_count_before(const struct entry *root, const struct entry *e)
 {
     uint32_t n = 0;
     while (root) {
         if (entry_before(root, e)) {
-            n += 1 + tree_size(root->left);
+            n += 1 + job_tree_size(root->left);
             root = root->right;
         } else {
             root = root->left;

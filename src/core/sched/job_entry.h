@@ -20,10 +20,10 @@
 enum entry_state { ENTRY_PENDING = 0, ENTRY_HELD, ENTRY_RUNNING };
 
 /* What only a running job needs. */
-struct run {
-    struct place place; /* what it holds; empty: nothing */
-    uint64_t share_ppm; /* of a card, as its account pays it */
-    uint64_t held_ppm;  /* dominant share of what it holds: its service */
+struct running_job {
+    struct placement place; /* what it holds; empty: nothing */
+    uint64_t share_ppm;     /* of a card, as its account pays it */
+    uint64_t held_ppm;      /* dominant share of what it holds: its service */
     int64_t since_us;
     struct node_need need;       /* of the machine */
     struct sched_amount granted; /* upper bounds of its defaults in `need`; 0: none */
@@ -34,16 +34,16 @@ struct entry {
     uint64_t id;
     uint64_t order;
     int64_t limit_us; /* INT64_MAX: without end */
-    struct shape *shape;
+    struct job_group *shape;
     struct entry *next;         /* same bucket of the table; or next free one */
     struct entry *left, *right; /* pending: the tree; running: before and after in the list */
     union {
-        int64_t shortest_us;   /* pending: the least limit at and below this node */
-        int64_t held_until_us; /* held */
-        struct run *run;       /* running: owned */
+        int64_t shortest_us;     /* pending: the least limit at and below this node */
+        int64_t held_until_us;   /* held */
+        struct running_job *run; /* running: owned */
     };
-    int64_t submit_us;       /* its age counts from then */
-    double attained_card_us; /* service of the attempts that are over */
+    int64_t submit_us;      /* its age counts from then */
+    double attained_gpu_us; /* service of the attempts that are over */
     union {
         uint32_t size; /* pending: nodes at and below this one */
         uint32_t slot; /* held: its place among them */
@@ -53,20 +53,20 @@ struct entry {
 };
 
 /* The root after it; `e` is not in any tree before, or no more. */
-struct entry *tree_insert(struct entry *root, struct entry *e);
-struct entry *tree_remove(struct entry *root, struct entry *e);
+struct entry *job_tree_insert(struct entry *root, struct entry *e);
+struct entry *job_tree_remove(struct entry *root, struct entry *e);
 
-struct entry *tree_first(struct entry *root); /* NULL: empty */
+struct entry *job_tree_first(struct entry *root); /* NULL: empty */
 /*
  * The first in line with a limit of at most this; NULL: there is none. It is
  * the answer for every limit from its own up to (without) `ret_until_us`.
  */
-struct entry *tree_first_within(struct entry *root, int64_t limit_us, int64_t *ret_until_us);
+struct entry *job_tree_first_within(struct entry *root, int64_t limit_us, int64_t *ret_until_us);
 /* The one before which so many stand; NULL: there are no more. */
-struct entry *tree_at(struct entry *root, uint32_t before);
+struct entry *job_tree_at(struct entry *root, uint32_t before);
 /* How many stand before this place in line. */
-uint32_t tree_before(const struct entry *root, const struct entry *e);
-static inline uint32_t tree_size(const struct entry *root)
+uint32_t job_tree_count_before(const struct entry *root, const struct entry *e);
+static inline uint32_t job_tree_size(const struct entry *root)
 {
     return root ? root->size : 0;
 }

@@ -4,13 +4,13 @@
 #include <stdlib.h>
 #include <string.h>
 
-enum answer question_answer(const struct sched *s, struct question *q)
+enum fit_result fit_query_result(const struct sched *s, struct fit_query *q)
 {
     if (q->cycle == s->cycle && (!q->heard || q->heard == s->spoken))
         return q->answer;
-    const struct question *other = ask_speaker(s, q);
+    const struct fit_query *other = query_cache_representative(s, q);
     if (!other)
-        return ANSWER_OPEN;
+        return FIT_UNKNOWN;
     q->cycle = s->cycle;
     q->heard = s->spoken;
     q->answer = other->answer;
@@ -19,17 +19,18 @@ enum answer question_answer(const struct sched *s, struct question *q)
     return q->answer;
 }
 
-void question_set(struct sched *s, struct question *q, enum answer answer, int64_t short_us)
+void fit_query_set_result(struct sched *s, struct fit_query *q, enum fit_result answer,
+                          int64_t short_us)
 {
-    ask_hush(s, q);
+    query_cache_drop_representative(s, q);
     q->cycle = s->cycle;
     q->heard = 0;
     q->answer = answer;
     q->short_us = short_us;
-    s->line_wide = true;
-    if (q->never != (answer == ANSWER_NEVER))
-        lend_changed(s);
-    q->never = answer == ANSWER_NEVER;
+    s->heap_has_blocked = true;
+    if (q->never != (answer == FIT_NEVER))
+        soft_limit_invalidate(s);
+    q->never = answer == FIT_NEVER;
 }
 
 static uint64_t question_hash(const struct request *r, const struct node_need *said)
@@ -38,10 +39,10 @@ static uint64_t question_hash(const struct request *r, const struct node_need *s
     return ((request_hash(r) * odd ^ said->cpu_milli) * odd ^ said->mem_bytes) * odd ^ said->jobs;
 }
 
-static void question_link(struct sched *s, struct question *q, struct question *same_hash)
+static void question_link(struct sched *s, struct fit_query *q, struct fit_query *same_hash)
 {
     q->same_hash = same_hash;
-    map_put(&s->questions_by_hash, q->hash, q);
+    map_put(&s->queries_by_hash, q->hash, q);
     q->next = s->questions;
     if (q->next)
         q->next->before = q;
@@ -49,15 +50,15 @@ static void question_link(struct sched *s, struct question *q, struct question *
     s->question_count++;
 }
 
-static void question_unlink(struct sched *s, struct question *q)
+static void question_unlink(struct sched *s, struct fit_query *q)
 {
-    struct question *first = map_remove(&s->questions_by_hash, q->hash);
-    struct question **at = &first;
+    struct fit_query *first = map_remove(&s->queries_by_hash, q->hash);
+    struct fit_query **at = &first;
     while (*at != q)
         at = &(*at)->same_hash;
     *at = q->same_hash;
     if (first)
-        map_put(&s->questions_by_hash, q->hash, first);
+        map_put(&s->queries_by_hash, q->hash, first);
     if (q->next)
         q->next->before = q->before;
     if (q->before)
@@ -67,15 +68,15 @@ static void question_unlink(struct sched *s, struct question *q)
     s->question_count--;
 }
 
-static struct question *question_get(struct sched *s, const struct request *r,
-                                     const struct node_need *said)
+static struct fit_query *question_get(struct sched *s, const struct request *r,
+                                      const struct node_need *said)
 {
     uint64_t hash = question_hash(r, said);
-    struct question *first = map_get(&s->questions_by_hash, hash);
-    for (struct question *q = first; q; q = q->same_hash)
-        if (request_same(&q->request, r) && node_same(&q->said, said))
+    struct fit_query *first = map_get(&s->queries_by_hash, hash);
+    for (struct fit_query *q = first; q; q = q->same_hash)
+        if (request_same(&q->request, r) && node_needs_equal(&q->said, said))
             return q;
-    struct question *q = mem_new(sizeof *q);
+    struct fit_query *q = mem_new(sizeof *q);
     q->request = *r;
     q->said = *said;
     q->hash = hash;
@@ -83,35 +84,36 @@ static struct question *question_get(struct sched *s, const struct request *r,
     return q;
 }
 
-static void question_drop(struct sched *s, struct question *q)
+static void question_drop(struct sched *s, struct fit_query *q)
 {
     if (--q->shapes > 0)
         return;
     question_unlink(s, q);
-    ask_hush(s, q);
-    pile_done(&q->waiting);
+    query_cache_drop_representative(s, q);
+    heap_done(&q->waiting);
     free(q);
 }
 
 /* Jobs of several users are told apart where limits tell them apart. */
-static bool shape_same(const struct shape *sh, const struct question *q, const struct class *c,
-                       struct meter **meters, uint32_t count)
+static bool job_group_same(const struct job_group *sh, const struct fit_query *q,
+                           const struct sched_qos *c, struct limit_counter **meters, uint32_t count)
 {
     return sh->question == q && sh->class == c && sh->meter_count == count &&
-           (!count || memcmp(sh->meters, meters, count * sizeof(struct meter *)) == 0);
+           (!count || memcmp(sh->meters, meters, count * sizeof(struct limit_counter *)) == 0);
 }
 
-struct shape *shape_get(struct sched *s, struct leaf *l, const struct sched_job *job)
+struct job_group *job_group_get(struct sched *s, struct fairshare_leaf *l,
+                                const struct sched_job *job)
 {
-    struct class *c = class_get(s, job->qos && *job->qos ? job->qos : QOS_DEFAULT);
+    struct sched_qos *c = sched_qos_get(s, job->qos && *job->qos ? job->qos : QOS_DEFAULT);
     uint32_t count;
-    auto_free struct meter **meters = meters_find(s, l->account, c, job, &count);
-    struct node_need said = node_said(s, job);
-    struct question *q = question_get(s, &job->request, &said);
-    for (struct shape *sh = q->shapes ? l->shapes : NULL; sh; sh = sh->next)
-        if (sh->nice == job->nice && shape_same(sh, q, c, meters, count))
+    auto_free struct limit_counter **meters = limit_counters_find(s, l->account, c, job, &count);
+    struct node_need said = node_need_requested(s, job);
+    struct fit_query *q = question_get(s, &job->request, &said);
+    for (struct job_group *sh = q->shapes ? l->shapes : NULL; sh; sh = sh->next)
+        if (sh->nice == job->nice && job_group_same(sh, q, c, meters, count))
             return sh;
-    struct shape *sh = mem_new(sizeof *sh);
+    struct job_group *sh = mem_new(sizeof *sh);
     sh->leaf = l;
     sh->nice = job->nice;
     sh->class = c;
@@ -124,9 +126,9 @@ struct shape *shape_get(struct sched *s, struct leaf *l, const struct sched_job 
     return sh;
 }
 
-void shape_drop(struct sched *s, struct shape *sh)
+void job_group_drop(struct sched *s, struct job_group *sh)
 {
-    struct shape **at = &sh->leaf->shapes;
+    struct job_group **at = &sh->leaf->shapes;
     if (--sh->jobs > 0)
         return;
     while (*at != sh)
@@ -137,7 +139,7 @@ void shape_drop(struct sched *s, struct shape *sh)
     free(sh);
 }
 
-int shape_compare(const struct shape *a, const struct shape *b)
+int job_group_compare(const struct job_group *a, const struct job_group *b)
 {
     uint32_t x = a->class->priority, y = b->class->priority;
     if (x != y)
@@ -145,86 +147,87 @@ int shape_compare(const struct shape *a, const struct shape *b)
     return a->leaf != b->leaf || a->nice == b->nice ? 0 : a->nice < b->nice ? -1 : 1;
 }
 
-bool shape_is_layered(const struct shape *sh)
+bool job_group_has_local_priority(const struct job_group *sh)
 {
-    return sh->nice || sh->leaf->account->inside == BRANCH_LAS;
+    return sh->nice || sh->leaf->account->inside == ACCOUNT_POLICY_LAS;
 }
 
-void shape_overtake(struct sched *s, const struct entry *e)
+void job_group_overtake(struct sched *s, const struct entry *e)
 {
     const struct entry *holder = s->reservation.entry;
-    if (holder && line_is_ahead(e, holder))
-        reserve_lose(s);
-    else if (holder && shape_compare(e->shape, holder->shape) < 0) {
-        reserve_clear(s);
-        s->bookings.dropped = true; /* who has a booking may start on what is left of its cards */
+    if (holder && priority_outranks(e, holder))
+        untimed_reservation_suspend(s);
+    else if (holder && job_group_compare(e->shape, holder->shape) < 0) {
+        untimed_reservation_clear(s);
+        s->timed_reservations.dropped =
+            true; /* who has a booking may start on what is left of its cards */
     }
-    for (size_t i = s->bookings.count; i-- > 0;) {
-        const struct entry *other = s->bookings.list[i].entry;
-        if (line_is_ahead(e, other))
-            booking_lose(s, i);
-        else if (other != s->claim && shape_compare(e->shape, other->shape) < 0)
-            booking_drop(s, i); /* its owner puts it behind: it is promised another start */
+    for (size_t i = s->timed_reservations.count; i-- > 0;) {
+        const struct entry *other = s->timed_reservations.list[i].entry;
+        if (priority_outranks(e, other))
+            reservation_suspend(s, i);
+        else if (other != s->claim && job_group_compare(e->shape, other->shape) < 0)
+            reservation_drop(s, i); /* its owner puts it behind: it is promised another start */
     }
 }
 
 /* Tells its question who waits now. */
-static void shape_waits(struct shape *sh)
+static void job_group_waits(struct job_group *sh)
 {
-    struct pile *waiting = &sh->question->waiting;
+    struct heap *waiting = &sh->question->waiting;
     sh->within = NULL;
     sh->shortest_us = sh->root ? sh->root->shortest_us : INT64_MAX;
     if (!sh->root)
-        pile_take(waiting, &sh->slot);
+        heap_remove(waiting, &sh->slot);
     else
-        pile_put(waiting, sh->shortest_us, sh, &sh->slot);
+        heap_put(waiting, sh->shortest_us, sh, &sh->slot);
 }
 
-static void set_first(struct shape *sh, struct entry *e)
+static void set_first(struct job_group *sh, struct entry *e)
 {
     sh->first = e;
     sh->first_order = e ? e->order : 0;
 }
 
-void shape_put(struct entry *e)
+void job_group_enqueue(struct entry *e)
 {
-    struct shape *sh = e->shape;
-    struct leaf *l = sh->leaf;
+    struct job_group *sh = e->shape;
+    struct fairshare_leaf *l = sh->leaf;
     e->state = ENTRY_PENDING;
     e->left = e->right = NULL;
-    sh->root = tree_insert(sh->root, e);
-    shape_waits(sh);
+    sh->root = job_tree_insert(sh->root, e);
+    job_group_waits(sh);
     if (!sh->first || entry_before(e, sh->first))
         set_first(sh, e);
     if (!l->first || entry_before(e, l->first))
         l->first = e;
 }
 
-static struct entry *find_first(const struct leaf *l)
+static struct entry *find_first(const struct fairshare_leaf *l)
 {
     struct entry *first = NULL;
-    for (const struct shape *sh = l->shapes; sh; sh = sh->next)
+    for (const struct job_group *sh = l->shapes; sh; sh = sh->next)
         if (sh->first && (!first || entry_before(sh->first, first)))
             first = sh->first;
     return first;
 }
 
-void shape_take(struct entry *e)
+void job_group_dequeue(struct entry *e)
 {
-    struct shape *sh = e->shape;
-    sh->root = tree_remove(sh->root, e);
-    shape_waits(sh);
+    struct job_group *sh = e->shape;
+    sh->root = job_tree_remove(sh->root, e);
+    job_group_waits(sh);
     if (sh->first == e)
-        set_first(sh, tree_first(sh->root));
+        set_first(sh, job_tree_first(sh->root));
     if (sh->leaf->first == e)
         sh->leaf->first = find_first(sh->leaf);
 }
 
-struct entry *shape_first_within(struct shape *sh, int64_t limit_us)
+struct entry *job_group_first_within(struct job_group *sh, int64_t limit_us)
 {
     if (sh->within && sh->within_us <= limit_us && limit_us < sh->within_until_us)
         return sh->within;
-    sh->within = tree_first_within(sh->root, limit_us, &sh->within_until_us);
+    sh->within = job_tree_first_within(sh->root, limit_us, &sh->within_until_us);
     sh->within_us = sh->within->limit_us;
     return sh->within;
 }

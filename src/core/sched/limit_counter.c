@@ -8,17 +8,17 @@
 
 /* ---- fences ---------------------------------------------------------------- */
 
-void fence_init(struct fence *f, enum reason_scope scope, const char *name)
+void limit_scope_init(struct limit_scope *f, enum reason_scope scope, const char *name)
 {
-    *f = (struct fence){
+    *f = (struct limit_scope){
         .scope = scope, .name = text_dup(name), .all = LIMITS_NONE, .each_user = LIMITS_NONE
     };
-    f->meter = (struct meter){ .limits = &f->all, .fence = f };
+    f->meter = (struct limit_counter){ .limits = &f->all, .fence = f };
 }
 
-static void drop_users(struct fence *f)
+static void drop_users(struct limit_scope *f)
 {
-    struct meter *m;
+    struct limit_counter *m;
     for (size_t i = 0; (m = map_next(&f->users, &i));) {
         free(m->user);
         free(m);
@@ -26,71 +26,72 @@ static void drop_users(struct fence *f)
     map_done(&f->users);
 }
 
-void fence_done(struct fence *f)
+void limit_scope_done(struct limit_scope *f)
 {
     drop_users(f);
     free(f->name);
 }
 
-void fence_set(struct fence *f, const struct limits *all, const struct limits *each_user)
+void limit_scope_set(struct limit_scope *f, const struct limits *all,
+                     const struct limits *each_user)
 {
     f->all = all ? *all : (struct limits)LIMITS_NONE;
     f->each_user = each_user ? *each_user : (struct limits)LIMITS_NONE;
 }
 
-static struct meter *user_meter(struct fence *f, uid_t uid, const char *user)
+static struct limit_counter *user_meter(struct limit_scope *f, uid_t uid, const char *user)
 {
-    struct meter *m = map_get(&f->users, (uint64_t)uid + 1);
+    struct limit_counter *m = map_get(&f->users, (uint64_t)uid + 1);
     if (m)
         return m;
     m = mem_new(sizeof *m);
-    *m = (struct meter){ .limits = &f->each_user, .fence = f };
+    *m = (struct limit_counter){ .limits = &f->each_user, .fence = f };
     m->user = user && *user ? text_dup(user) : text_fmt("%u", uid);
     map_put(&f->users, (uint64_t)uid + 1, m);
     return m;
 }
 
-void keep_init(struct sched *s)
+void short_job_reserve_init(struct sched *s)
 {
-    fence_init(&s->keep, SCOPE_LONG, NULL);
+    limit_scope_init(&s->keep, SCOPE_LONG, NULL);
     s->keep.over_us = s->policy.keep_for_us;
 }
 
-static bool takes_jobs(const struct inventory_card *c, bool all)
+static bool takes_jobs(const struct inventory_gpu *c, bool all)
 {
-    enum card_closed why = inventory_card_closed(c);
+    enum gpu_closed_reason why = inventory_gpu_closed(c);
     /* What is kept is a part of all cards: one that is closed for a while counts. */
     return why != CLOSED_POOL && (all || (why != CLOSED_HEALTH && why != CLOSED_QUARANTINE));
 }
 
-uint64_t meters_cards(const struct inventory *inv, bool all)
+uint64_t limit_counters_gpu_total(const struct inventory *inv, bool all)
 {
-    uint64_t cards = inv->bulk ? inv->bulk->cards : 0;
-    for (size_t i = 0; i < inv->card_count; i++)
-        cards += takes_jobs(&inv->cards[i], all);
-    return cards;
+    uint64_t gpus = inv->counted_gpus ? inv->counted_gpus->gpus : 0;
+    for (size_t i = 0; i < inv->gpu_count; i++)
+        gpus += takes_jobs(&inv->gpus[i], all);
+    return gpus;
 }
 
-void keep_look(struct sched *s, const struct inventory *inv, bool all)
+void short_job_reserve_refresh(struct sched *s, const struct inventory *inv, bool all)
 {
     if (s->policy.keep_ppm)
         s->keep.all.compute_ppm = s->keep.all.mem_ppm =
-            meters_cards(inv, all) * (PPM - s->policy.keep_ppm);
+            limit_counters_gpu_total(inv, all) * (PPM - s->policy.keep_ppm);
 }
 
 struct found {
-    struct meter **meters;
+    struct limit_counter **meters;
     uint32_t count;
     size_t alloc;
 };
 
-static void add(struct found *f, struct meter *m)
+static void add(struct found *f, struct limit_counter *m)
 {
     ARRAY_ROOM(f->meters, f->alloc, f->count + 1);
     f->meters[f->count++] = m;
 }
 
-static void find_in(struct found *found, struct fence *f, uid_t uid, const char *user)
+static void find_in(struct found *found, struct limit_scope *f, uid_t uid, const char *user)
 {
     if (limits_any(&f->all))
         add(found, &f->meter);
@@ -104,8 +105,8 @@ static bool is_long(const struct sched *s, const struct sched_job *job)
            (job->limit_us <= 0 || job->limit_us > s->policy.keep_for_us);
 }
 
-struct meter **meters_find(struct sched *s, struct account *a, struct class *c,
-                           const struct sched_job *job, uint32_t *ret_count)
+struct limit_counter **limit_counters_find(struct sched *s, struct account *a, struct sched_qos *c,
+                                           const struct sched_job *job, uint32_t *ret_count)
 {
     struct found found = { .meters = NULL };
     for (; a; a = a->parent)
@@ -123,7 +124,8 @@ struct meter **meters_find(struct sched *s, struct account *a, struct class *c,
     return found.meters;
 }
 
-bool meters_by_user(const struct sched *s, const struct account *a, const struct class *c)
+bool limit_counters_are_per_user(const struct sched *s, const struct account *a,
+                                 const struct sched_qos *c)
 {
     bool by_user = limits_any(&s->fence.each_user) || limits_any(&c->fence.each_user);
     for (; a && !by_user; a = a->parent)
@@ -135,26 +137,26 @@ bool meters_by_user(const struct sched *s, const struct account *a, const struct
 
 /* The least it will take, or, with a place, just what it takes. */
 struct take {
-    uint64_t compute_ppm, mem_ppm, cards;
+    uint64_t compute_ppm, mem_ppm, gpus;
     const struct request *request; /* NULL: `place` tells the slices */
-    const struct place *place;
+    const struct placement *place;
 };
 
-static struct take take_of_place(const struct place *p)
+static struct take take_of_place(const struct placement *p)
 {
     struct take t = { .compute_ppm = charge_compute_ppm(p),
                       .mem_ppm = charge_mem_ppm(p),
                       .place = p };
     for (size_t i = 0; i < p->count; i++)
-        t.cards += p->items[i].kind == PART_CARD;
+        t.gpus += p->items[i].kind == ALLOCATION_GPU;
     return t;
 }
 
-static struct take take_of_need(const struct question *q)
+static struct take take_of_need(const struct fit_query *q)
 {
     return (struct take){ .compute_ppm = q->need.compute_ppm,
                           .mem_ppm = q->need.mem_ppm,
-                          .cards = q->need.cards,
+                          .gpus = q->need.gpus,
                           .request = &q->request };
 }
 
@@ -167,28 +169,29 @@ static uint64_t slices_of(const struct take *t, const char *profile)
                    ? t->request->count
                    : 0;
     for (size_t i = 0; i < t->place->count; i++)
-        n += t->place->items[i].kind != PART_CARD &&
+        n += t->place->items[i].kind != ALLOCATION_GPU &&
              profile_name_matches(t->place->items[i].profile, profile);
     return n;
 }
 
-static bool over(struct excess *x, const struct meter *m, enum limit_kind kind, uint64_t used,
-                 uint64_t asks, uint64_t max)
+static bool over(struct limit_excess *x, const struct limit_counter *m, enum limit_kind kind,
+                 uint64_t used, uint64_t asks, uint64_t max)
 {
     if (max == LIMIT_NONE || asks == 0 || used + asks <= max)
         return false;
-    *x = (struct excess){ .meter = m, .kind = kind, .used = used, .asks = asks, .max = max };
+    *x = (struct limit_excess){ .meter = m, .kind = kind, .used = used, .asks = asks, .max = max };
     return true;
 }
 
 /* With `empty`, as if nothing else ran. */
-static bool check(const struct meter *m, const struct take *t, bool empty, struct excess *x)
+static bool check(const struct limit_counter *m, const struct take *t, bool empty,
+                  struct limit_excess *x)
 {
     const struct limits *l = m->limits;
     if (m->fence->scope == SCOPE_LONG && m->user)
         return !empty && long_jobs_exceeded(m, t->compute_ppm, t->mem_ppm, x);
     if (over(x, m, LIMIT_RUNNING, empty ? 0 : m->running, 1, l->running) ||
-        over(x, m, LIMIT_CARDS, empty ? 0 : m->cards, t->cards, l->cards) ||
+        over(x, m, LIMIT_GPUS, empty ? 0 : m->gpus, t->gpus, l->gpus) ||
         over(x, m, LIMIT_COMPUTE, empty ? 0 : m->compute_ppm, t->compute_ppm, l->compute_ppm) ||
         over(x, m, LIMIT_MEMORY, empty ? 0 : m->mem_ppm, t->mem_ppm, l->mem_ppm))
         return true;
@@ -201,28 +204,29 @@ static bool check(const struct meter *m, const struct take *t, bool empty, struc
     return false;
 }
 
-static struct excess check_all(const struct shape *sh, const struct take *t, bool empty)
+static struct limit_excess check_all(const struct job_group *sh, const struct take *t, bool empty)
 {
-    struct excess x = { .meter = NULL };
+    struct limit_excess x = { .meter = NULL };
     for (uint32_t i = 0; i < sh->meter_count; i++)
         if (check(sh->meters[i], t, empty, &x))
             break;
     return x;
 }
 
-struct excess meters_full(const struct shape *sh)
+struct limit_excess limit_counters_check(const struct job_group *sh)
 {
     struct take t = take_of_need(sh->question);
     return check_all(sh, &t, false);
 }
 
-struct excess meters_over(const struct shape *sh, const struct place *p)
+struct limit_excess limit_counters_check_placement(const struct job_group *sh,
+                                                   const struct placement *p)
 {
     struct take t = take_of_place(p);
     return check_all(sh, &t, false);
 }
 
-struct excess meters_never(const struct shape *sh)
+struct limit_excess limit_counters_check_possible(const struct job_group *sh)
 {
     struct take t = take_of_need(sh->question);
     return check_all(sh, &t, true);
@@ -235,14 +239,14 @@ static bool within(uint64_t asks, uint32_t jobs, uint64_t max)
 
 static bool allows(const struct limits *l, const struct take *t, uint32_t jobs)
 {
-    bool all = within(1, jobs, l->running) && within(t->cards, jobs, l->cards) &&
+    bool all = within(1, jobs, l->running) && within(t->gpus, jobs, l->gpus) &&
                within(t->compute_ppm, jobs, l->compute_ppm) && within(t->mem_ppm, jobs, l->mem_ppm);
     for (uint32_t i = 0; i < l->slice_count; i++)
         all = all && within(slices_of(t, l->slices[i].profile), jobs, l->slices[i].max);
     return all;
 }
 
-bool meters_allow(const struct shape *sh, uint32_t jobs)
+bool limit_counters_allow_jobs(const struct job_group *sh, uint32_t jobs)
 {
     struct take t = take_of_need(sh->question);
     for (uint32_t i = 0; i < sh->meter_count; i++)
@@ -253,13 +257,13 @@ bool meters_allow(const struct shape *sh, uint32_t jobs)
 
 /* ---- counting -------------------------------------------------------------- */
 
-void meters_take(const struct shape *sh, const struct place *p)
+void limit_counters_charge(const struct job_group *sh, const struct placement *p)
 {
     struct take t = take_of_place(p);
     for (uint32_t i = 0; i < sh->meter_count; i++) {
-        struct meter *m = sh->meters[i];
+        struct limit_counter *m = sh->meters[i];
         m->running++;
-        m->cards += t.cards;
+        m->gpus += t.gpus;
         m->compute_ppm += t.compute_ppm;
         m->mem_ppm += t.mem_ppm;
         for (uint32_t k = 0; k < m->limits->slice_count; k++)
@@ -267,13 +271,13 @@ void meters_take(const struct shape *sh, const struct place *p)
     }
 }
 
-void meters_give(const struct shape *sh, const struct place *p)
+void limit_counters_release(const struct job_group *sh, const struct placement *p)
 {
     struct take t = take_of_place(p);
     for (uint32_t i = 0; i < sh->meter_count; i++) {
-        struct meter *m = sh->meters[i];
+        struct limit_counter *m = sh->meters[i];
         m->running--;
-        m->cards -= t.cards;
+        m->gpus -= t.gpus;
         m->compute_ppm -= t.compute_ppm;
         m->mem_ppm -= t.mem_ppm;
         for (uint32_t k = 0; k < m->limits->slice_count; k++)
@@ -281,7 +285,7 @@ void meters_give(const struct shape *sh, const struct place *p)
     }
 }
 
-void meters_wait(const struct shape *sh, int jobs)
+void limit_counters_add_pending(const struct job_group *sh, int jobs)
 {
     for (uint32_t i = 0; i < sh->meter_count; i++)
         sh->meters[i]->pending += (uint64_t)jobs; /* wraps, as it should */
@@ -293,10 +297,10 @@ static int64_t submit_each_us(const struct limits *l)
     return each > 0 ? each : 1;
 }
 
-void meters_submitted(const struct shape *sh, int64_t at_us)
+void limit_counters_add_submit(const struct job_group *sh, int64_t at_us)
 {
     for (uint32_t i = 0; i < sh->meter_count; i++) {
-        struct meter *m = sh->meters[i];
+        struct limit_counter *m = sh->meters[i];
         if (m->limits->submits == LIMIT_NONE)
             continue;
         int64_t from = m->submits_until_us > at_us ? m->submits_until_us : at_us;
@@ -304,34 +308,35 @@ void meters_submitted(const struct shape *sh, int64_t at_us)
     }
 }
 
-static bool refuse(const struct meter *m, int64_t limit_us, uint32_t jobs, int64_t now_us,
-                   struct excess *x, int64_t *ret_frees_us)
+static bool refuse(const struct limit_counter *m, int64_t limit_us, uint32_t jobs, int64_t now_us,
+                   struct limit_excess *x, int64_t *ret_frees_us)
 {
     const struct limits *l = m->limits;
     if (over(x, m, LIMIT_PENDING, m->pending, jobs, l->pending))
         return true;
     if (l->time_us > 0 && (limit_us <= 0 || limit_us > l->time_us)) {
-        *x = (struct excess){ .meter = m,
-                              .kind = LIMIT_TIME,
-                              .asks = (uint64_t)(limit_us > 0 ? limit_us : 0),
-                              .max = (uint64_t)l->time_us };
+        *x = (struct limit_excess){ .meter = m,
+                                    .kind = LIMIT_TIME,
+                                    .asks = (uint64_t)(limit_us > 0 ? limit_us : 0),
+                                    .max = (uint64_t)l->time_us };
         return true;
     }
     int64_t each = submit_each_us(l);
     int64_t ahead = m->submits_until_us > now_us ? m->submits_until_us - now_us : 0;
     if (l->submits == LIMIT_NONE || ahead + each <= each * (int64_t)l->submits)
         return false;
-    *x = (struct excess){
+    *x = (struct limit_excess){
         .meter = m, .kind = LIMIT_SUBMITS, .used = l->submits, .asks = 1, .max = l->submits
     };
     *ret_frees_us = now_us + ahead + each - each * (int64_t)l->submits;
     return true;
 }
 
-struct excess meters_refuse(const struct shape *sh, int64_t limit_us, uint32_t jobs, int64_t now_us,
-                            int64_t *ret_frees_us)
+struct limit_excess limit_counters_check_submit(const struct job_group *sh, int64_t limit_us,
+                                                uint32_t jobs, int64_t now_us,
+                                                int64_t *ret_frees_us)
 {
-    struct excess x = { .meter = NULL };
+    struct limit_excess x = { .meter = NULL };
     *ret_frees_us = INT64_MAX;
     for (uint32_t i = 0; i < sh->meter_count; i++)
         if (refuse(sh->meters[i], limit_us, jobs, now_us, &x, ret_frees_us))
@@ -355,9 +360,9 @@ static int by_end(const void *a, const void *b)
     return x->job < y->job ? -1 : x->job > y->job;
 }
 
-static uint64_t gives(const struct entry *e, const struct excess *x)
+static uint64_t gives(const struct entry *e, const struct limit_excess *x)
 {
-    const struct shape *sh = e->shape;
+    const struct job_group *sh = e->shape;
     struct take t = take_of_place(&e->run->place);
     uint32_t i = 0;
     while (i < sh->meter_count && sh->meters[i] != x->meter)
@@ -369,8 +374,8 @@ static uint64_t gives(const struct entry *e, const struct excess *x)
         return t.compute_ppm;
     case LIMIT_MEMORY:
         return t.mem_ppm;
-    case LIMIT_CARDS:
-        return t.cards;
+    case LIMIT_GPUS:
+        return t.gpus;
     case LIMIT_SLICES:
         return slices_of(&t, x->meter->limits->slices[x->slice].profile);
     case LIMIT_RUNNING:
@@ -380,7 +385,7 @@ static uint64_t gives(const struct entry *e, const struct excess *x)
     }
 }
 
-int64_t excess_ends_us(const struct sched *s, const struct excess *x, uint64_t *ret_job)
+int64_t limit_excess_ends_us(const struct sched *s, const struct limit_excess *x, uint64_t *ret_job)
 {
     auto_free struct giver *givers = mem_new((s->running + 1) * sizeof *givers);
     size_t n = 0;
@@ -405,16 +410,16 @@ int64_t excess_ends_us(const struct sched *s, const struct excess *x, uint64_t *
     return INT64_MAX;
 }
 
-struct clause excess_clause(const struct excess *x)
+struct reason_clause limit_excess_clause(const struct limit_excess *x)
 {
-    const struct meter *m = x->meter;
-    struct clause c = { .limit = x->kind,
-                        .scope = m->fence->scope,
-                        .job = x->reserved_for,
-                        .length_us = m->fence->over_us,
-                        .asks = x->asks,
-                        .used = x->used,
-                        .max = x->max };
+    const struct limit_counter *m = x->meter;
+    struct reason_clause c = { .limit = x->kind,
+                               .scope = m->fence->scope,
+                               .job = x->reserved_for,
+                               .length_us = m->fence->over_us,
+                               .asks = x->asks,
+                               .used = x->used,
+                               .max = x->max };
     if (x->kind == LIMIT_SUBMITS)
         c.length_us = m->limits->submits_per_us;
     if (x->kind == LIMIT_SLICES)

@@ -17,44 +17,45 @@
 #include "core/job/reason.h"
 
 struct sched;
-struct shape;
+struct job_group;
 struct account;
-struct class;
+struct sched_qos;
 struct sched_job;
 
-struct meter {
+struct limit_counter {
     const struct limits *limits; /* of the fence */
-    const struct fence *fence;
+    const struct limit_scope *fence;
     char *user; /* owned; NULL: all of them */
-    uint64_t compute_ppm, mem_ppm, cards, running, pending;
+    uint64_t compute_ppm, mem_ppm, gpus, running, pending;
     uint64_t slices[LIMIT_SLICES_MAX]; /* by index in limits->slices */
     int64_t submits_until_us;          /* the allowance is used up to that time */
     uint64_t first_job, first_ppm;     /* long_jobs.h: the first pending job, and its size */
 };
 
-struct fence {
+struct limit_scope {
     enum reason_scope scope;
     char *name;      /* owned: of the account or class; NULL */
     int64_t over_us; /* SCOPE_LONG: what may run longer than this */
     struct limits all, each_user;
-    struct meter meter; /* of `all` */
-    struct map users;   /* uid + 1 -> meter of `each_user` */
+    struct limit_counter meter; /* of `all` */
+    struct map users;           /* uid + 1 -> meter of `each_user` */
 };
 
-void fence_init(struct fence *f, enum reason_scope scope, const char *name);
-void fence_done(struct fence *f);
+void limit_scope_init(struct limit_scope *f, enum reason_scope scope, const char *name);
+void limit_scope_done(struct limit_scope *f);
 /* The fence around all that is neither short nor attached, as the policy has it. */
-void keep_init(struct sched *s);
+void short_job_reserve_init(struct sched *s);
 /* The cards of the queue there are; by `all`, those too that take nothing at the moment. */
-uint64_t meters_cards(const struct inventory *inv, bool all);
+uint64_t limit_counters_gpu_total(const struct inventory *inv, bool all);
 /* Measures it by these. */
-void keep_look(struct sched *s, const struct inventory *inv, bool all);
+void short_job_reserve_refresh(struct sched *s, const struct inventory *inv, bool all);
 /* Before anything counts against it. */
-void fence_set(struct fence *f, const struct limits *all, const struct limits *each_user);
+void limit_scope_set(struct limit_scope *f, const struct limits *all,
+                     const struct limits *each_user);
 
 /* What one thing takes of a meter, and how much may be. */
-struct excess {
-    const struct meter *meter; /* NULL: nothing is exceeded */
+struct limit_excess {
+    const struct limit_counter *meter; /* NULL: nothing is exceeded */
     enum limit_kind kind;
     uint32_t slice; /* LIMIT_SLICES: index in limits->slices */
     uint64_t used, asks, max;
@@ -63,33 +64,37 @@ struct excess {
 };
 
 /* The meters of a user's jobs; account and class may be NULL. The list is the caller's. */
-struct meter **meters_find(struct sched *s, struct account *a, struct class *c,
-                           const struct sched_job *job, uint32_t *ret_count);
+struct limit_counter **limit_counters_find(struct sched *s, struct account *a, struct sched_qos *c,
+                                           const struct sched_job *job, uint32_t *ret_count);
 /* Do any of these limits tell users apart? */
-bool meters_by_user(const struct sched *s, const struct account *a, const struct class *c);
+bool limit_counters_are_per_user(const struct sched *s, const struct account *a,
+                                 const struct sched_qos *c);
 /* Would a job of this shape go over a limit wherever it was placed? By its question's need. */
-struct excess meters_full(const struct shape *sh);
+struct limit_excess limit_counters_check(const struct job_group *sh);
 /* Would it, on this place? */
-struct excess meters_over(const struct shape *sh, const struct place *p);
+struct limit_excess limit_counters_check_placement(const struct job_group *sh,
+                                                   const struct placement *p);
 /* May so many of its jobs run at a time, if nothing else does? */
-bool meters_allow(const struct shape *sh, uint32_t jobs);
+bool limit_counters_allow_jobs(const struct job_group *sh, uint32_t jobs);
 /* Does it ask for more than it could ever have? */
-struct excess meters_never(const struct shape *sh);
-void meters_take(const struct shape *sh, const struct place *p);
-void meters_give(const struct shape *sh, const struct place *p);
+struct limit_excess limit_counters_check_possible(const struct job_group *sh);
+void limit_counters_charge(const struct job_group *sh, const struct placement *p);
+void limit_counters_release(const struct job_group *sh, const struct placement *p);
 /* A job more or less that waits. */
-void meters_wait(const struct shape *sh, int jobs);
-void meters_submitted(const struct shape *sh, int64_t at_us);
+void limit_counters_add_pending(const struct job_group *sh, int jobs);
+void limit_counters_add_submit(const struct job_group *sh, int64_t at_us);
 /* What handing in one more job at that time, with that limit of wall time, would exceed. */
-struct excess meters_refuse(const struct shape *sh, int64_t limit_us, uint32_t jobs, int64_t now_us,
-                            int64_t *ret_frees_us);
+struct limit_excess limit_counters_check_submit(const struct job_group *sh, int64_t limit_us,
+                                                uint32_t jobs, int64_t now_us,
+                                                int64_t *ret_frees_us);
 
 /*
  * Which of the running jobs end in time to make room under that limit, by
  * their own limits. INT64_MAX: nobody can say.
  */
-int64_t excess_ends_us(const struct sched *s, const struct excess *x, uint64_t *ret_job);
+int64_t limit_excess_ends_us(const struct sched *s, const struct limit_excess *x,
+                             uint64_t *ret_job);
 /* The limit, what is used of it and what is asked, as facts of a reason; without its code. */
-struct clause excess_clause(const struct excess *x);
+struct reason_clause limit_excess_clause(const struct limit_excess *x);
 
 #endif

@@ -4,32 +4,33 @@
 #include "core/gpu/sharing.h"
 #include "core/sched/long_jobs.h"
 
-static bool shares_busy_gpu(const struct inventory *inv, const struct place *p)
+static bool shares_busy_gpu(const struct inventory *inv, const struct placement *p)
 {
     for (size_t i = 0; i < p->count; i++)
-        if (p->items[i].kind == PART_SHARE && inventory_card(inv, p->items[i].ordinal)->busy)
+        if (p->items[i].kind == ALLOCATION_SHARE && inventory_gpu(inv, p->items[i].ordinal)->busy)
             return true;
     return false;
 }
 
 /* Does `r` fit the GPU now, but not after a share of `bytes` has been placed there? */
-static bool displaces(const struct inventory_card *c, uint64_t bytes, const struct request *r)
+static bool displaces(const struct inventory_gpu *c, uint64_t bytes, const struct request *r)
 {
-    if (sharing_gives(c, r)) {
-        uint64_t needed = inventory_committed(c, INT64_MIN) + r->mem_bytes;
-        return needed <= sharing_room(&c->card) && needed + bytes > sharing_room(&c->card);
+    if (sharing_can_serve(c, r)) {
+        uint64_t needed = inventory_committed_bytes(c, INT64_MIN) + r->mem_bytes;
+        return needed <= sharing_capacity_bytes(&c->gpu) &&
+               needed + bytes > sharing_capacity_bytes(&c->gpu);
     }
-    bool whole = r->kind == REQUEST_CARDS || (r->kind == REQUEST_NEED && r->mem_bytes &&
-                                              r->mem_bytes <= c->card.board.mem_bytes);
-    return whole && inventory_card_free(c) && board_means(&c->card.board, r->card);
+    bool whole = r->kind == REQUEST_GPUS || (r->kind == REQUEST_BY_SIZE && r->mem_bytes &&
+                                             r->mem_bytes <= c->gpu.gpu_model.mem_bytes);
+    return whole && inventory_gpu_free(c) && gpu_model_matches(&c->gpu.gpu_model, r->gpu);
 }
 
 static bool is_awaited(const struct sched *s, const struct inventory *inv,
-                       const struct question *own, const struct place *p)
+                       const struct fit_query *own, const struct placement *p)
 {
     for (size_t i = 0; i < p->count; i++) {
-        const struct inventory_card *c = inventory_card(inv, p->items[i].ordinal);
-        for (const struct question *q = s->questions; q; q = q->next)
+        const struct inventory_gpu *c = inventory_gpu(inv, p->items[i].ordinal);
+        for (const struct fit_query *q = s->questions; q; q = q->next)
             if (q != own && (q->waiting.count || q->booked) && !q->never &&
                 displaces(c, p->items[i].mem_bytes, &q->request))
                 return true;
@@ -38,29 +39,29 @@ static bool is_awaited(const struct sched *s, const struct inventory *inv,
 }
 
 enum place_verdict balance_place(const struct sched *s, const struct inventory *inv,
-                                 const struct shape *sh, const struct place_rules *rules,
-                                 struct place *ret_place, struct plan *ret_plan)
+                                 const struct job_group *sh, const struct place_rules *rules,
+                                 struct placement *ret_place, struct plan *ret_plan)
 {
-    const struct question *q = sh->question;
+    const struct fit_query *q = sh->question;
     enum place_verdict verdict = place_request(inv, &q->request, rules, ret_place, ret_plan, NULL);
     if (verdict != PLACE_NOW || !shares_busy_gpu(inv, ret_place))
         return verdict;
     struct place_rules quiet = *rules;
-    struct place place;
+    struct placement place;
     struct plan plan;
-    size_t size = inv->card_count * sizeof *rules->bans;
-    auto_free enum card_ban *bans = rules->bans ? mem_dup(rules->bans, size) : mem_new(size);
+    size_t size = inv->gpu_count * sizeof *rules->bans;
+    auto_free enum gpu_restriction *bans = rules->bans ? mem_dup(rules->bans, size) : mem_new(size);
     long_jobs_confine(s, inv, sh, bans);
     quiet.bans = bans;
     quiet.avoid_busy = true;
     if (place_request(inv, &q->request, &quiet, &place, &plan, NULL) != PLACE_NOW)
         return PLACE_NOW;
     if (is_awaited(s, inv, q, &place)) {
-        place_done(&place);
+        placement_done(&place);
         plan_done(&plan);
         return PLACE_NOW;
     }
-    place_done(ret_place);
+    placement_done(ret_place);
     plan_done(ret_plan);
     *ret_place = place;
     *ret_plan = plan;

@@ -12,7 +12,7 @@
 
 /* As place_request, and with the same verdict; only the GPU of a share may differ. */
 enum place_verdict balance_place(const struct sched *s, const struct inventory *inv,
-                                 const struct shape *sh, const struct place_rules *rules,
-                                 struct place *ret_place, struct plan *ret_plan);
+                                 const struct job_group *sh, const struct place_rules *rules,
+                                 struct placement *ret_place, struct plan *ret_plan);
 
 #endif

@@ -3,9 +3,9 @@
 #include "core/sched/state.h"
 
 /* By jobs of the default class: a class that only urgent jobs preempt still locks others out. */
-static bool is_preemptible(const struct sched *s, const struct class *c)
+static bool is_preemptible(const struct sched *s, const struct sched_qos *c)
 {
-    const struct class *ordinary = class_find(s, s->policy.long_jobs.default_qos);
+    const struct sched_qos *ordinary = sched_qos_find(s, s->policy.long_jobs.default_qos);
     return c && ordinary && c->preempt != PREEMPT_NEVER && c->index < QOS_MAX &&
            ordinary->preempts >> c->index & 1;
 }
@@ -13,13 +13,13 @@ static bool is_preemptible(const struct sched *s, const struct class *c)
 void long_jobs_init(struct sched *s)
 {
     int64_t over_us = s->policy.long_jobs.over_us;
-    fence_init(&s->long_jobs, SCOPE_LONG, NULL);
-    fence_init(&s->multiday_jobs, SCOPE_LONG, NULL);
+    limit_scope_init(&s->long_jobs, SCOPE_LONG, NULL);
+    limit_scope_init(&s->multiday_jobs, SCOPE_LONG, NULL);
     s->long_jobs.over_us = over_us;
     s->multiday_jobs.over_us = over_us > CLOCK_DAY ? over_us : CLOCK_DAY;
 }
 
-bool long_jobs_counts(const struct sched *s, const struct fence *f, const struct class *c,
+bool long_jobs_counts(const struct sched *s, const struct limit_scope *f, const struct sched_qos *c,
                       const struct sched_job *job)
 {
     return s->policy.long_jobs.per_user_ppm && job->request.kind != REQUEST_NOTHING &&
@@ -31,8 +31,8 @@ static uint64_t larger(uint64_t a, uint64_t b)
     return a > b ? a : b;
 }
 
-bool long_jobs_exceeded(const struct meter *m, uint64_t compute_ppm, uint64_t mem_ppm,
-                        struct excess *ret)
+bool long_jobs_exceeded(const struct limit_counter *m, uint64_t compute_ppm, uint64_t mem_ppm,
+                        struct limit_excess *ret)
 {
     uint64_t used = larger(m->compute_ppm, m->mem_ppm), asks = larger(compute_ppm, mem_ppm);
     uint64_t total = larger(m->compute_ppm + compute_ppm, m->mem_ppm + mem_ppm);
@@ -41,17 +41,17 @@ bool long_jobs_exceeded(const struct meter *m, uint64_t compute_ppm, uint64_t me
     bool reserved = asks < m->first_ppm && total + m->first_ppm > max;
     if (!asks || (!full && !reserved))
         return false;
-    *ret = (struct excess){ .meter = m,
-                            .kind =
-                                total > m->compute_ppm + compute_ppm ? LIMIT_MEMORY : LIMIT_COMPUTE,
-                            .used = used,
-                            .asks = asks,
-                            .max = max,
-                            .reserved_for = full ? 0 : m->first_job };
+    *ret = (struct limit_excess){ .meter = m,
+                                  .kind = total > m->compute_ppm + compute_ppm ? LIMIT_MEMORY
+                                                                               : LIMIT_COMPUTE,
+                                  .used = used,
+                                  .asks = asks,
+                                  .max = max,
+                                  .reserved_for = full ? 0 : m->first_job };
     return true;
 }
 
-static struct meter *meter_of(const struct fence *f, const struct shape *sh)
+static struct limit_counter *meter_of(const struct limit_scope *f, const struct job_group *sh)
 {
     for (size_t i = 0; i < sh->meter_count; i++)
         if (sh->meters[i]->fence == f)
@@ -59,63 +59,63 @@ static struct meter *meter_of(const struct fence *f, const struct shape *sh)
     return NULL;
 }
 
-static bool precedes(const struct shape *a, const struct shape *b)
+static bool precedes(const struct job_group *a, const struct job_group *b)
 {
-    int order = shape_compare(a, b);
+    int order = job_group_compare(a, b);
     return order ? order < 0 : entry_before(a->first, b->first);
 }
 
-/* These are the last of a shape's meters, so meters_full reports any other limit first. */
-static void consider(struct sched *s, const struct inventory *inv, const struct fence *f,
-                     const struct shape *sh)
+/* These are the last of a shape's meters, so limit_counters_check reports any other limit first. */
+static void consider(struct sched *s, const struct inventory *inv, const struct limit_scope *f,
+                     const struct job_group *sh)
 {
-    struct meter *m = meter_of(f, sh);
+    struct limit_counter *m = meter_of(f, sh);
     if (!m || !sh->first)
         return;
     if (m->first_job && !precedes(sh, entries_get(&s->entries, m->first_job)->shape))
         return;
-    question_look(s, inv, sh->question);
-    const struct meter *full = meters_full(sh).meter;
+    fit_query_refresh(s, inv, sh->question);
+    const struct limit_counter *full = limit_counters_check(sh).meter;
     if (!full || full == m || full->fence == &s->long_jobs)
         m->first_job = sh->first->id;
 }
 
 /* A job that cannot run on the healthy GPUs must not hold up the user's other jobs. */
-static void reserve(const struct sched *s, const struct inventory *inv, uint64_t cards,
-                    struct meter *m)
+static void reserve(const struct sched *s, const struct inventory *inv, uint64_t gpus,
+                    struct limit_counter *m)
 {
-    const struct question *q = entries_get(&s->entries, m->first_job)->shape->question;
-    if (q->need.compute_ppm <= cards * PPM &&
-        (inv->bulk || place_possible(inv, &q->request, NULL, NULL) != PLACE_NEVER))
+    const struct fit_query *q = entries_get(&s->entries, m->first_job)->shape->question;
+    if (q->need.compute_ppm <= gpus * PPM &&
+        (inv->counted_gpus || place_possible(inv, &q->request, NULL, NULL) != PLACE_NEVER))
         m->first_ppm = larger(q->need.compute_ppm, q->need.mem_ppm);
 }
 
-static void update_fence(struct sched *s, const struct inventory *inv, struct fence *f,
+static void update_fence(struct sched *s, const struct inventory *inv, struct limit_scope *f,
                          uint64_t max)
 {
-    struct meter *m;
+    struct limit_counter *m;
     f->each_user.compute_ppm = f->each_user.mem_ppm = max;
     for (size_t i = 0; (m = map_next(&f->users, &i));)
         m->first_job = m->first_ppm = 0;
     for (size_t i = 0; max != UINT64_MAX && i < s->leaf_count; i++)
-        for (const struct shape *sh = s->leaves[i]->shapes; sh; sh = sh->next)
+        for (const struct job_group *sh = s->leaves[i]->shapes; sh; sh = sh->next)
             consider(s, inv, f, sh);
     for (size_t i = 0; (m = map_next(&f->users, &i));)
         if (m->first_job)
-            reserve(s, inv, meters_cards(inv, false), m);
+            reserve(s, inv, limit_counters_gpu_total(inv, false), m);
 }
 
 void long_jobs_update(struct sched *s, const struct inventory *inv)
 {
-    if (!s->policy.long_jobs.per_user_ppm || s->lend.long_jobs_current)
+    if (!s->policy.long_jobs.per_user_ppm || s->soft_limit.long_jobs_current)
         return;
-    s->lend.long_jobs_current = true;
-    uint64_t max = meters_cards(inv, false) * s->policy.long_jobs.per_user_ppm;
+    s->soft_limit.long_jobs_current = true;
+    uint64_t max = limit_counters_gpu_total(inv, false) * s->policy.long_jobs.per_user_ppm;
     update_fence(s, inv, &s->multiday_jobs, max && max < PPM ? max : UINT64_MAX);
     update_fence(s, inv, &s->long_jobs, larger(max, PPM));
 }
 
-static bool runs_on(const struct sched *s, const struct meter *m, uint32_t ordinal)
+static bool runs_on(const struct sched *s, const struct limit_counter *m, uint32_t ordinal)
 {
     for (const struct entry *e = s->runs; e; e = e->right)
         for (size_t i = 0; i < e->run->place.count; i++)
@@ -124,16 +124,16 @@ static bool runs_on(const struct sched *s, const struct meter *m, uint32_t ordin
     return false;
 }
 
-void long_jobs_confine(const struct sched *s, const struct inventory *inv, const struct shape *sh,
-                       enum card_ban *bans)
+void long_jobs_confine(const struct sched *s, const struct inventory *inv,
+                       const struct job_group *sh, enum gpu_restriction *bans)
 {
-    const struct meter *m = meter_of(&s->long_jobs, sh);
+    const struct limit_counter *m = meter_of(&s->long_jobs, sh);
     uint64_t used = 0;
-    for (size_t i = 0; m && i < inv->card_count; i++)
-        used += runs_on(s, m, inv->cards[i].card.ordinal);
+    for (size_t i = 0; m && i < inv->gpu_count; i++)
+        used += runs_on(s, m, inv->gpus[i].gpu.ordinal);
     if (!m || (used + 1) * PPM <= m->limits->compute_ppm)
         return;
-    for (size_t i = 0; i < inv->card_count; i++)
-        if (!runs_on(s, m, inv->cards[i].card.ordinal))
-            bans[i] = BAN_ALL;
+    for (size_t i = 0; i < inv->gpu_count; i++)
+        if (!runs_on(s, m, inv->gpus[i].gpu.ordinal))
+            bans[i] = RESTRICT_ALL;
 }

@@ -20,18 +20,18 @@
 
 void long_jobs_init(struct sched *s);
 /* Does the job count against `f`, one of the two fences? `c` may be NULL. */
-bool long_jobs_counts(const struct sched *s, const struct fence *f, const struct class *c,
+bool long_jobs_counts(const struct sched *s, const struct limit_scope *f, const struct sched_qos *c,
                       const struct sched_job *job);
 /* Sizes the limit for this inventory, and finds each user's first pending long job. */
 void long_jobs_update(struct sched *s, const struct inventory *inv);
 /* Would a job's compute or GPU memory exceed the user's meter `m`? Fills `ret` if so. */
-bool long_jobs_exceeded(const struct meter *m, uint64_t compute_ppm, uint64_t mem_ppm,
-                        struct excess *ret);
+bool long_jobs_exceeded(const struct limit_counter *m, uint64_t compute_ppm, uint64_t mem_ppm,
+                        struct limit_excess *ret);
 /*
- * Sets BAN_ALL for the GPUs to which a share of this shape must not spread: all but those of its
+ * Sets RESTRICT_ALL for the GPUs to which a share of this shape must not spread: all but those of its
  * user's long jobs, if these are on as many GPUs as the limit allows. `bans` has one item per GPU.
  */
-void long_jobs_confine(const struct sched *s, const struct inventory *inv, const struct shape *sh,
-                       enum card_ban *bans);
+void long_jobs_confine(const struct sched *s, const struct inventory *inv,
+                       const struct job_group *sh, enum gpu_restriction *bans);
 
 #endif

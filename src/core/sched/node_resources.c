@@ -39,7 +39,7 @@ void node_sub(struct node_need *sum, const struct node_need *n)
     sum->jobs -= n->jobs;
 }
 
-bool node_same(const struct node_need *a, const struct node_need *b)
+bool node_needs_equal(const struct node_need *a, const struct node_need *b)
 {
     return a->cpu_milli == b->cpu_milli && a->mem_bytes == b->mem_bytes &&
            a->cpu_ppm == b->cpu_ppm && a->mem_ppm == b->mem_ppm && a->jobs == b->jobs;
@@ -50,7 +50,7 @@ static uint64_t times(uint64_t each, uint32_t tasks, uint64_t most)
     return each > most / tasks ? most : each * tasks;
 }
 
-struct node_need node_said(const struct sched *s, const struct sched_job *job)
+struct node_need node_need_requested(const struct sched *s, const struct sched_job *job)
 {
     const struct sched_node *has = &s->policy.node;
     struct node_need n = { .cpu_milli = 0 };
@@ -73,12 +73,12 @@ static bool by_part(uint64_t has, bool shares, uint64_t said)
 /* GPU memory of all its tasks, where that comes out of the machine's. */
 static uint64_t unified_bytes(const struct sched *s, const struct request *r)
 {
-    if (!s->node.unified_bytes || !s->policy.node.mem_bytes || r->kind != REQUEST_NEED)
+    if (!s->node.unified_bytes || !s->policy.node.mem_bytes || r->kind != REQUEST_BY_SIZE)
         return 0;
     return times(r->mem_bytes, r->count, MOST_BYTES);
 }
 
-struct node_need node_least(const struct sched *s, const struct question *q)
+struct node_need node_need_min(const struct sched *s, const struct fit_query *q)
 {
     const struct sched_node *has = &s->policy.node;
     struct node_need n = q->said;
@@ -90,7 +90,8 @@ struct node_need node_least(const struct sched *s, const struct question *q)
     return n;
 }
 
-struct node_need node_on(const struct sched *s, const struct question *q, const struct place *p)
+struct node_need node_need_for_placement(const struct sched *s, const struct fit_query *q,
+                                         const struct placement *p)
 {
     const struct sched_node *has = &s->policy.node;
     struct node_need n = q->said;
@@ -104,11 +105,11 @@ struct node_need node_on(const struct sched *s, const struct question *q, const 
     return n;
 }
 
-uint64_t sched_node_part(uint64_t whole, uint64_t ppm, size_t cards)
+uint64_t sched_node_fraction(uint64_t whole, uint64_t ppm, size_t gpus)
 {
-    uint64_t all = (uint64_t)cards * PPM;
-    if (!cards || ppm == all)
-        return cards ? whole : 0;
+    uint64_t all = (uint64_t)gpus * PPM;
+    if (!gpus || ppm == all)
+        return gpus ? whole : 0;
     return (uint64_t)((double)whole * ((double)ppm / (double)all));
 }
 
@@ -116,15 +117,15 @@ struct sched_amount node_amount(const struct sched *s, const struct node_need *n
 {
     const struct sched_node *has = &s->policy.node;
     return (struct sched_amount){
-        .cpu_milli = n->cpu_milli + sched_node_part(has->cpu_milli, n->cpu_ppm, s->node.cards),
-        .mem_bytes = n->mem_bytes + sched_node_part(has->mem_bytes, n->mem_ppm, s->node.cards),
+        .cpu_milli = n->cpu_milli + sched_node_fraction(has->cpu_milli, n->cpu_ppm, s->node.gpus),
+        .mem_bytes = n->mem_bytes + sched_node_fraction(has->mem_bytes, n->mem_ppm, s->node.gpus),
         .jobs = n->jobs,
     };
 }
 
 /* ---- defaults that shrink ---------------------------------------------------- */
 
-struct node_need node_floor(const struct sched *s, const struct node_need *n)
+struct node_need node_need_floor(const struct sched *s, const struct node_need *n)
 {
     struct node_need least = *n;
     if (s->policy.node.shrink) {
@@ -138,13 +139,13 @@ struct node_need node_floor(const struct sched *s, const struct node_need *n)
 static uint64_t largest_ppm(const struct sched *s, uint64_t whole, uint64_t most, uint64_t base,
                             uint64_t low, uint64_t high)
 {
-    if (sched_node_part(whole, base + high, s->node.cards) <= most)
+    if (sched_node_fraction(whole, base + high, s->node.gpus) <= most)
         return high;
-    if (sched_node_part(whole, base + low, s->node.cards) > most)
+    if (sched_node_fraction(whole, base + low, s->node.gpus) > most)
         return low;
-    while (high - low > 1) { /* a search rounds exactly as sched_node_part does */
+    while (high - low > 1) { /* a search rounds exactly as sched_node_fraction does */
         uint64_t mid = low + (high - low) / 2;
-        if (sched_node_part(whole, base + mid, s->node.cards) <= most)
+        if (sched_node_fraction(whole, base + mid, s->node.gpus) <= most)
             low = mid;
         else
             high = mid;
@@ -157,11 +158,11 @@ static uint64_t remaining(uint64_t whole, uint64_t used)
     return used < whole ? whole - used : 0;
 }
 
-struct node_need node_shrink(const struct sched *s, const struct node_need *n,
-                             const struct node_need *used)
+struct node_need node_need_shrink(const struct sched *s, const struct node_need *n,
+                                  const struct node_need *used)
 {
     const struct sched_node *has = &s->policy.node;
-    struct node_need least = node_floor(s, n), got = *n;
+    struct node_need least = node_need_floor(s, n), got = *n;
     if (used->cpu_milli)
         got.cpu_ppm = largest_ppm(s, has->cpu_milli, remaining(has->cpu_milli, used->cpu_milli),
                                   used->cpu_ppm, least.cpu_ppm, n->cpu_ppm);
@@ -177,8 +178,8 @@ static void recount(struct sched *s)
     const struct sched_node *has = &s->policy.node;
     s->node.held = (struct node_need){ .cpu_milli = 0 };
     for (const struct entry *e = s->runs; e; e = e->right) {
-        struct run *r = e->run;
-        r->need = node_on(s, e->shape->question, &r->place);
+        struct running_job *r = e->run;
+        r->need = node_need_for_placement(s, e->shape->question, &r->place);
         if (r->granted.cpu_milli)
             r->need.cpu_ppm =
                 largest_ppm(s, has->cpu_milli, r->granted.cpu_milli, 0, 0, r->need.cpu_ppm);
@@ -191,13 +192,13 @@ static void recount(struct sched *s)
     s->node.stale = true;
 }
 
-void node_look(struct sched *s, const struct inventory *inv)
+void node_refresh(struct sched *s, const struct inventory *inv)
 {
     struct node *n = &s->node;
-    uint32_t cards = inv->bulk ? inv->bulk->cards : (uint32_t)inv->card_count;
+    uint32_t gpus = inv->counted_gpus ? inv->counted_gpus->gpus : (uint32_t)inv->gpu_count;
     uint64_t unified = unified_budget_bytes(inv);
-    bool changed = n->recount || cards != n->cards || unified != n->unified_bytes;
-    n->cards = cards;
+    bool changed = n->recount || gpus != n->gpus || unified != n->unified_bytes;
+    n->gpus = gpus;
     n->unified_bytes = unified;
     if (unified && s->policy.node.mem_auto)
         s->policy.node.mem_bytes = unified;
@@ -245,12 +246,12 @@ static bool fits(const struct sched *s, const struct node_need *n, const struct 
            (!n->jobs || a.jobs <= s->policy.node.jobs);
 }
 
-bool node_meet(const struct node_need *a, const struct node_need *b)
+bool node_needs_overlap(const struct node_need *a, const struct node_need *b)
 {
     return (needs_cpu(a) && needs_cpu(b)) || (needs_mem(a) && needs_mem(b)) || (a->jobs && b->jobs);
 }
 
-bool node_over(const struct sched *s, const struct node_need *n)
+bool node_exceeds_capacity(const struct sched *s, const struct node_need *n)
 {
     struct node_need nobody = { .cpu_milli = 0 };
     return needs_any(n) && !fits(s, n, &nobody);
@@ -258,7 +259,7 @@ bool node_over(const struct sched *s, const struct node_need *n)
 
 bool node_fits_now(const struct sched *s, const struct node_need *n)
 {
-    struct node_need least = node_floor(s, n);
+    struct node_need least = node_need_floor(s, n);
     return !needs_any(n) || fits(s, &least, &s->node.held);
 }
 
@@ -275,14 +276,14 @@ bool node_fits_without_leaving(const struct sched *s, const struct node_need *n)
 {
     if (!needs_any(n))
         return true;
-    struct node_need used = node_without_leaving(s), least = node_floor(s, n);
+    struct node_need used = node_without_leaving(s), least = node_need_floor(s, n);
     return fits(s, &least, &used);
 }
 
 static struct node_need kept_need(const struct sched *s)
 {
     const struct entry *e = s->reservation.entry;
-    return e ? node_least(s, e->shape->question) : (struct node_need){ .cpu_milli = 0 };
+    return e ? node_need_min(s, e->shape->question) : (struct node_need){ .cpu_milli = 0 };
 }
 
 /* With everybody who is here or is to come at once: then nobody need look at times. */
@@ -301,17 +302,17 @@ static bool fits_beside_all(const struct sched *s, const struct node_need *n)
 
 /* ---- those that run, as time goes on ----------------------------------------- */
 
-void node_started(struct sched *s, const struct entry *e)
+void node_job_started(struct sched *s, const struct entry *e)
 {
-    struct node_need full = node_on(s, e->shape->question, &e->run->place);
-    e->run->need = node_shrink(s, &full, &s->node.held);
-    if (!node_same(&full, &e->run->need))
+    struct node_need full = node_need_for_placement(s, e->shape->question, &e->run->place);
+    e->run->need = node_need_shrink(s, &full, &s->node.held);
+    if (!node_needs_equal(&full, &e->run->need))
         e->run->granted = node_amount(s, &e->run->need);
     node_add(&s->node.held, &e->run->need);
     s->node.stale = true;
 }
 
-void node_ended(struct sched *s, const struct entry *e)
+void node_job_ended(struct sched *s, const struct entry *e)
 {
     node_sub(&s->node.held, &e->run->need);
     s->node.stale = true;
@@ -362,16 +363,16 @@ static struct node_need running_at(const struct sched *s, int64_t at_us)
     return low < n->end_count ? n->ends[low].still : (struct node_need){ .cpu_milli = 0 };
 }
 
-bool node_is_endless(struct sched *s, const struct node_need *n)
+bool node_blocked_indefinitely(struct sched *s, const struct node_need *n)
 {
     if (!needs_any(n))
         return false;
     list_ends(s);
-    struct node_need used = running_at(s, INT64_MAX - 1), least = node_floor(s, n);
+    struct node_need used = running_at(s, INT64_MAX - 1), least = node_need_floor(s, n);
     return !fits(s, &least, &used);
 }
 
-int64_t node_oldest_us(const struct sched *s, int64_t now_us)
+int64_t node_oldest_unlimited_us(const struct sched *s, int64_t now_us)
 {
     int64_t oldest = 0;
     for (const struct entry *e = s->runs; e; e = e->right)
@@ -381,7 +382,7 @@ int64_t node_oldest_us(const struct sched *s, int64_t now_us)
     return oldest;
 }
 
-size_t node_moment_count(struct sched *s, const struct node_need *n)
+size_t node_release_time_count(struct sched *s, const struct node_need *n)
 {
     if (fits_beside_all(s, n))
         return 0;
@@ -389,7 +390,7 @@ size_t node_moment_count(struct sched *s, const struct node_need *n)
     return s->node.end_count;
 }
 
-size_t node_moments(const struct sched *s, size_t count, int64_t *ret)
+size_t node_release_times(const struct sched *s, size_t count, int64_t *ret)
 {
     size_t n = 0;
     for (size_t i = 0; i < count; i++)
@@ -407,7 +408,7 @@ struct slot {
 
 static size_t slot_count(const struct sched *s)
 {
-    return s->bookings.count + s->planned_count;
+    return s->timed_reservations.count + s->planned_count;
 }
 
 /* False: that one does not count. */
@@ -415,11 +416,11 @@ static bool slot_at(const struct sched *s, const struct node_view *v, size_t i, 
 {
     if (i == v->without || i >= v->first)
         return false;
-    if (i < s->bookings.count) {
-        const struct booking *b = &s->bookings.list[i];
+    if (i < s->timed_reservations.count) {
+        const struct reservation *b = &s->timed_reservations.list[i];
         *ret = (struct slot){ b->from_us, b->until_us, &b->need };
     } else {
-        const struct planned *p = &s->planned[i - s->bookings.count];
+        const struct counted_reservation *p = &s->planned[i - s->timed_reservations.count];
         *ret = (struct slot){ p->from_us, p->until_us, &p->need };
     }
     return true;
@@ -470,12 +471,13 @@ static int64_t most_us(const struct sched *s, const struct node_need *n, const s
     return at == INT64_MAX ? INT64_MAX : at - now_us;
 }
 
-int64_t node_most_us(struct sched *s, const struct node_need *n, struct node_view v, struct now now)
+int64_t node_max_runtime_us(struct sched *s, const struct node_need *n, struct node_view v,
+                            struct now now)
 {
     if (fits_beside_all(s, n))
         return INT64_MAX;
     list_ends(s);
-    struct node_need got = node_shrink(s, n, &s->node.held);
+    struct node_need got = node_need_shrink(s, n, &s->node.held);
     int64_t most = most_us(s, &got, &v, true, now.boot_us);
     if (!v.kept || !s->reservation.entry)
         return most;
@@ -493,7 +495,7 @@ bool node_fits_from(struct sched *s, const struct node_need *n, struct node_view
         return true;
     list_ends(s);
     struct node_need used = used_at(s, &v, at_us, at_us), running = running_at(s, at_us);
-    struct node_need got = node_shrink(s, n, &running);
+    struct node_need got = node_need_shrink(s, n, &running);
     if (!fits(s, &got, &used))
         return false;
     int64_t at = next_conflict_us(s, &got, &v, at_us);
@@ -504,7 +506,7 @@ bool node_fits_from(struct sched *s, const struct node_need *n, struct node_view
 
 struct sched_amount sched_node_used(struct sched *s, const struct inventory *inv)
 {
-    node_look(s, inv);
+    node_refresh(s, inv);
     return node_amount(s, &s->node.held);
 }
 
@@ -514,9 +516,9 @@ bool sched_node_needs(struct sched *s, const struct inventory *inv, uint64_t id,
     const struct entry *e = entries_get(&s->entries, id);
     if (!e)
         return false;
-    node_look(s, inv);
-    question_look(s, inv, e->shape->question);
-    struct node_need least = node_least(s, e->shape->question);
+    node_refresh(s, inv);
+    fit_query_refresh(s, inv, e->shape->question);
+    struct node_need least = node_need_min(s, e->shape->question);
     *ret = node_amount(s, e->state == ENTRY_RUNNING ? &e->run->need : &least);
     return true;
 }
@@ -524,15 +526,15 @@ bool sched_node_needs(struct sched *s, const struct inventory *inv, uint64_t id,
 int sched_node_check(const struct sched *s, const struct sched_job *job, struct reason *ret_why)
 {
     const struct sched_node *node = &s->policy.node;
-    struct node_need said = node_said(s, job);
+    struct node_need said = node_need_requested(s, job);
     uint64_t gpu_bytes = unified_bytes(s, &job->request);
     said.mem_bytes += gpu_bytes;
-    struct clause c = { .code = REASON_MEMORY_ASKED,
-                        .used = gpu_bytes,
-                        .count = request_tasks(&job->request),
-                        .asks = said.mem_bytes,
-                        .each = job->mem_bytes,
-                        .max = node->mem_bytes };
+    struct reason_clause c = { .code = REASON_MEMORY_ASKED,
+                               .used = gpu_bytes,
+                               .count = request_tasks(&job->request),
+                               .asks = said.mem_bytes,
+                               .each = job->mem_bytes,
+                               .max = node->mem_bytes };
     if (said.mem_bytes <= node->mem_bytes) {
         c.code = REASON_CPUS_ASKED;
         c.asks = said.cpu_milli;

@@ -27,7 +27,7 @@
 #include "core/sched/sched.h"
 
 struct entry;
-struct question;
+struct fit_query;
 
 /* Of one job, all its tasks together; or of many. */
 struct node_need {
@@ -45,7 +45,7 @@ struct node_end {
 struct node {
     struct node_need held;   /* by those that run */
     struct node_need booked; /* by those that have a start kept for them */
-    uint32_t cards;          /* of the inventory that was looked at last */
+    uint32_t gpus;           /* of the inventory that was looked at last */
     uint64_t unified_bytes;  /* its unified_budget_bytes */
     bool recount;            /* the needs of running jobs are out of date */
     bool stale;              /* `ends` is not of now */
@@ -67,35 +67,36 @@ struct node_view {
 
 void node_done(struct node *n);
 /* Parts are of the cards of this inventory from now on. */
-void node_look(struct sched *s, const struct inventory *inv);
+void node_refresh(struct sched *s, const struct inventory *inv);
 
 void node_add(struct node_need *sum, const struct node_need *n);
 void node_sub(struct node_need *sum, const struct node_need *n);
 /* Is there something of which both need? */
-bool node_meet(const struct node_need *a, const struct node_need *b);
-bool node_same(const struct node_need *a, const struct node_need *b);
+bool node_needs_overlap(const struct node_need *a, const struct node_need *b);
+bool node_needs_equal(const struct node_need *a, const struct node_need *b);
 
 /* What a job says, as far as it is counted here. */
-struct node_need node_said(const struct sched *s, const struct sched_job *job);
-/* What a job with this question needs at least; after question_look. */
-struct node_need node_least(const struct sched *s, const struct question *q);
+struct node_need node_need_requested(const struct sched *s, const struct sched_job *job);
+/* What a job with this question needs at least; after fit_query_refresh. */
+struct node_need node_need_min(const struct sched *s, const struct fit_query *q);
 /* And what it needs on that place; NULL: none. */
-struct node_need node_on(const struct sched *s, const struct question *q, const struct place *p);
+struct node_need node_need_for_placement(const struct sched *s, const struct fit_query *q,
+                                         const struct placement *p);
 
 /* The same need with its defaults at their minimum. */
-struct node_need node_floor(const struct sched *s, const struct node_need *n);
+struct node_need node_need_floor(const struct sched *s, const struct node_need *n);
 /* And with its defaults reduced to what `used` leaves, but not below that minimum. */
-struct node_need node_shrink(const struct sched *s, const struct node_need *n,
-                             const struct node_need *used);
+struct node_need node_need_shrink(const struct sched *s, const struct node_need *n,
+                                  const struct node_need *used);
 
 /* What it comes to on this machine, now that its cards are known. */
 struct sched_amount node_amount(const struct sched *s, const struct node_need *n);
 /* Is that more than there is, or than there would be with nobody here? */
-bool node_over(const struct sched *s, const struct node_need *n);
+bool node_exceeds_capacity(const struct sched *s, const struct node_need *n);
 
 /* It runs from now on, which sets run->need; it ran up to now. */
-void node_started(struct sched *s, const struct entry *e);
-void node_ended(struct sched *s, const struct entry *e);
+void node_job_started(struct sched *s, const struct entry *e);
+void node_job_ended(struct sched *s, const struct entry *e);
 
 /* Is there room for one more beside all that run, and nobody else? */
 bool node_fits_now(const struct sched *s, const struct node_need *n);
@@ -104,21 +105,21 @@ struct node_need node_without_leaving(const struct sched *s);
 /* As node_fits_now, then. */
 bool node_fits_without_leaving(const struct sched *s, const struct node_need *n);
 /* How long it may run from now on and be in nobody's way; INT64_MAX: for ever; 0: not at all. */
-int64_t node_most_us(struct sched *s, const struct node_need *n, struct node_view v,
-                     struct now now);
+int64_t node_max_runtime_us(struct sched *s, const struct node_need *n, struct node_view v,
+                            struct now now);
 /* Is there room for it from that moment on for so long, if those that run keep their limits? */
 bool node_fits_from(struct sched *s, const struct node_need *n, struct node_view v, int64_t at_us,
                     int64_t limit_us);
 /* Nobody can say when there is room, because of those that run without a limit. */
-bool node_is_endless(struct sched *s, const struct node_need *n);
+bool node_blocked_indefinitely(struct sched *s, const struct node_need *n);
 /* How long the oldest of those has run; 0: there are none. */
-int64_t node_oldest_us(const struct sched *s, int64_t now_us);
+int64_t node_oldest_unlimited_us(const struct sched *s, int64_t now_us);
 
 /*
  * Moments at which there may be room for it: how many there are at most, none
  * where it fits in with everybody; then those themselves, into `ret`.
  */
-size_t node_moment_count(struct sched *s, const struct node_need *n);
-size_t node_moments(const struct sched *s, size_t count, int64_t *ret);
+size_t node_release_time_count(struct sched *s, const struct node_need *n);
+size_t node_release_times(const struct sched *s, size_t count, int64_t *ret);
 
 #endif

@@ -25,7 +25,7 @@ void sched_preemption_done(struct sched_preemption *p)
 
 static bool by_service(const struct entry *e)
 {
-    return e->shape->leaf->account->inside == BRANCH_LAS;
+    return e->shape->leaf->account->inside == ACCOUNT_POLICY_LAS;
 }
 
 static uint16_t level_now(const struct sched *s, const struct entry *e, int64_t now_us)
@@ -33,7 +33,7 @@ static uint16_t level_now(const struct sched *s, const struct entry *e, int64_t 
     uint16_t level = 0;
     if (!by_service(e))
         return 0;
-    double had = e->attained_card_us;
+    double had = e->attained_gpu_us;
     if (now_us > e->run->since_us)
         had += (double)(now_us - e->run->since_us) * (double)e->run->held_ppm / PPM;
     while (level < s->policy.las_count && had >= (double)s->policy.las_us[level])
@@ -46,7 +46,7 @@ static int64_t crossing_us(const struct sched *s, const struct entry *e)
 {
     if (!by_service(e) || e->level >= s->policy.las_count || !e->run->held_ppm)
         return INT64_MAX;
-    double left = ((double)s->policy.las_us[e->level] - e->attained_card_us) * PPM;
+    double left = ((double)s->policy.las_us[e->level] - e->attained_gpu_us) * PPM;
     return e->run->since_us + (int64_t)(left / (double)e->run->held_ppm) + 1;
 }
 
@@ -59,25 +59,25 @@ static void note_crossing(struct sched *s, const struct entry *e)
 
 void preempt_started(struct sched *s, struct entry *e)
 {
-    s->stock_taken = false;
+    s->holdings_current = false;
     note_crossing(s, e);
 }
 
 void preempt_ended(struct sched *s, struct entry *e)
 {
-    struct leaf *l = e->shape->leaf;
-    s->stock_taken = false;
+    struct fairshare_leaf *l = e->shape->leaf;
+    s->holdings_current = false;
     l->held_ppm -= e->run->held_ppm;
     if (e->run->leaving)
         l->leaving_ppm -= e->run->held_ppm;
 }
 
-void preempt_settle(struct sched *s, int64_t now_us)
+void preempt_update_levels(struct sched *s, int64_t now_us)
 {
     if (now_us < s->crossing_us)
         return;
     s->crossing_us = INT64_MAX;
-    s->stock_taken = false;
+    s->holdings_current = false;
     for (struct entry *e = s->runs; e; e = e->right) {
         e->level = level_now(s, e, now_us);
         note_crossing(s, e);
@@ -87,12 +87,12 @@ void preempt_settle(struct sched *s, int64_t now_us)
 /* ---- who may go for whom --------------------------------------------------- */
 
 /* What a leaf holds of its due, where that is a part of all cards. */
-static double part_of(const struct leaf *l, double ppm)
+static double part_of(const struct fairshare_leaf *l, double ppm)
 {
     return l->due > 0 ? ppm / l->due : ppm > 0 ? INFINITY : 0;
 }
 
-static double due_of(const struct sched *s, const struct leaf *l)
+static double due_of(const struct sched *s, const struct fairshare_leaf *l)
 {
     double due = s->tree[l->node].norm_shares;
     for (const struct account *a = l->account; a; a = a->parent)
@@ -102,27 +102,28 @@ static double due_of(const struct sched *s, const struct leaf *l)
 }
 
 /* What those hold who are told to go is not the leaf's own any more. */
-static double keeps_ppm(const struct leaf *l)
+static double keeps_ppm(const struct fairshare_leaf *l)
 {
     return (double)(l->held_ppm - l->leaving_ppm);
 }
 
 static bool evens_out(const struct entry *e, double need_ppm, const struct entry *v)
 {
-    const struct leaf *gains = e->shape->leaf, *loses = v->shape->leaf;
+    const struct fairshare_leaf *gains = e->shape->leaf, *loses = v->shape->leaf;
     return part_of(gains, keeps_ppm(gains) + need_ppm) <=
            part_of(loses, keeps_ppm(loses) - (double)v->run->held_ppm);
 }
 
 /* By what they have used, as Fair Tree has it: what is left over goes by the same order. */
-static bool ranks_before(const struct sched *s, const struct leaf *a, const struct leaf *b)
+static bool ranks_before(const struct sched *s, const struct fairshare_leaf *a,
+                         const struct fairshare_leaf *b)
 {
     return s->tree[a->node].rank < s->tree[b->node].rank;
 }
 
 static bool class_says(const struct entry *e, const struct entry *v)
 {
-    const struct class *mine = e->shape->class, *its = v->shape->class;
+    const struct sched_qos *mine = e->shape->class, *its = v->shape->class;
     return its->preempt != PREEMPT_NEVER && mine->preempts >> its->index & 1;
 }
 
@@ -135,15 +136,15 @@ static bool stays(const struct entry *v)
 /* One without cards makes room only by what it has of the machine. */
 static bool gives_machine(const struct sched *s, const struct entry *e, const struct entry *v)
 {
-    struct node_need least = node_least(s, e->shape->question);
-    return node_meet(&v->run->need, &least);
+    struct node_need least = node_need_min(s, e->shape->question);
+    return node_needs_overlap(&v->run->need, &least);
 }
 
 /*
  * A class stands above those that it pushes out. If shares could take back what a class has taken,
  * jobs would go for each other in a circle.
  */
-static bool same_tier(const struct class *a, const struct class *b)
+static bool same_tier(const struct sched_qos *a, const struct sched_qos *b)
 {
     return a->priority == b->priority && a->height == b->height;
 }
@@ -168,9 +169,9 @@ static bool may_go(const struct sched *s, const struct entry *e, double need_ppm
 
 static void take_stock(struct sched *s)
 {
-    if (s->stock_taken)
+    if (s->holdings_current)
         return;
-    s->stock_taken = true;
+    s->holdings_current = true;
     for (size_t i = 0; i < s->leaf_count; i++) {
         memset(&s->leaves[i]->levels, 0, sizeof s->leaves[i]->levels);
         s->leaves[i]->due = due_of(s, s->leaves[i]);
@@ -178,7 +179,7 @@ static void take_stock(struct sched *s)
     for (size_t i = 0; i < s->class_count; i++)
         s->classes[i]->held_ppm = s->classes[i]->cardless = 0;
     for (const struct entry *e = s->runs; e; e = e->right) {
-        struct levels *l = &e->shape->leaf->levels;
+        struct service_levels *l = &e->shape->leaf->levels;
         if (e->run->leaving)
             continue;
         l->ppm[e->level] += e->run->held_ppm;
@@ -192,8 +193,8 @@ static void take_stock(struct sched *s)
 /* No more than this of cards can be had for `e`. */
 static double most_ppm(const struct sched *s, const struct entry *e, double need_ppm)
 {
-    const struct leaf *mine = e->shape->leaf;
-    const struct levels *l = &mine->levels;
+    const struct fairshare_leaf *mine = e->shape->leaf;
+    const struct service_levels *l = &mine->levels;
     double sum = 0, after = part_of(mine, keeps_ppm(mine) + need_ppm);
     for (size_t i = 0; i < s->class_count; i++)
         if (e->shape->class->preempts >> i & 1)
@@ -204,7 +205,7 @@ static double most_ppm(const struct sched *s, const struct entry *e, double need
             sum += (double)l->ppm[i];
     }
     for (size_t i = 0; s->policy.preempt_shares && i < s->leaf_count; i++) {
-        const struct leaf *other = s->leaves[i];
+        const struct fairshare_leaf *other = s->leaves[i];
         double over = other->held_ppm ? keeps_ppm(other) - after * other->due : 0;
         sum += over > 0 && ranks_before(s, mine, other) ? over : 0;
     }
@@ -222,7 +223,7 @@ static bool may_push_cardless(const struct sched *s, const struct entry *e)
 
 static double free_ppm(const struct inventory *inv)
 {
-    return inv->bulk ? (double)inv->bulk->free * PPM : 0;
+    return inv->counted_gpus ? (double)inv->counted_gpus->free * PPM : 0;
 }
 
 /* ---- a choice -------------------------------------------------------------- */
@@ -263,9 +264,9 @@ static void list_candidates(struct sched *s, const struct entry *e, double need_
         qsort(c->list, c->count, sizeof *c->list, by_going);
 }
 
-void preempt_mark(struct entry *v, bool leaving)
+void preempt_mark_leaving(struct entry *v, bool leaving)
 {
-    struct leaf *l = v->shape->leaf;
+    struct fairshare_leaf *l = v->shape->leaf;
     v->run->leaving = leaving;
     if (leaving)
         l->leaving_ppm += v->run->held_ppm;
@@ -273,13 +274,13 @@ void preempt_mark(struct entry *v, bool leaving)
         l->leaving_ppm -= v->run->held_ppm;
 }
 
-void sched_leaving(struct sched *s, uint64_t id)
+void sched_mark_leaving(struct sched *s, uint64_t id)
 {
     struct entry *e = entries_get(&s->entries, id);
     if (!e || e->state != ENTRY_RUNNING || e->run->leaving)
         return;
-    preempt_mark(e, true);
-    s->stock_taken = false;
+    preempt_mark_leaving(e, true);
+    s->holdings_current = false;
     s->node.stale = true;
 }
 
@@ -293,7 +294,8 @@ static uint64_t leaving_ppm(const struct sched *s)
     return sum;
 }
 
-uint64_t preempt_lacks_ppm(const struct sched *s, const struct bulk *b, const struct entry *e)
+uint64_t preempt_shortfall_ppm(const struct sched *s, const struct counted_gpus *b,
+                               const struct entry *e)
 {
     uint64_t have = (uint64_t)b->free * PPM + leaving_ppm(s);
     uint64_t need = (uint64_t)e->shape->question->request.count * PPM;
@@ -301,50 +303,52 @@ uint64_t preempt_lacks_ppm(const struct sched *s, const struct bulk *b, const st
 }
 
 /* Would a limit stop it there (NULL: anywhere), when all are gone that are told to go? */
-static bool is_over(const struct sched *s, const struct entry *e, const struct place *place)
+static bool is_over(const struct sched *s, const struct entry *e, const struct placement *place)
 {
     if (!e->shape->meter_count)
         return false;
     for (const struct entry *v = s->runs; v; v = v->right)
         if (v->run->leaving)
-            meters_give(v->shape, &v->run->place);
-    struct excess x = place ? meters_over(e->shape, place) : meters_full(e->shape);
+            limit_counters_release(v->shape, &v->run->place);
+    struct limit_excess x =
+        place ? limit_counters_check_placement(e->shape, place) : limit_counters_check(e->shape);
     for (const struct entry *v = s->runs; v; v = v->right)
         if (v->run->leaving)
-            meters_take(v->shape, &v->run->place);
+            limit_counters_charge(v->shape, &v->run->place);
     return x.meter;
 }
 
-void preempt_without(const struct sched *s, const struct inventory *inv, struct now now,
-                     struct inventory *ret)
+void preempt_inventory_after(const struct sched *s, const struct inventory *inv, struct now now,
+                             struct inventory *ret)
 {
-    carry_copy(inv, ret);
+    simulate_copy_inventory(inv, ret);
     for (const struct entry *v = s->runs; v; v = v->right)
         if (v->run->leaving)
-            carry_end(ret, v->id, now.boot_us);
+            simulate_job_end(ret, v->id, now.boot_us);
 }
 
 bool preempt_place(struct sched *s, const struct inventory *inv, const struct entry *e,
-                   struct now now, struct place *ret)
+                   struct now now, struct placement *ret)
 {
-    struct place place = { .items = NULL };
+    struct placement place = { .items = NULL };
     struct plan plan;
-    if (inv->bulk) {
-        struct node_need least = node_least(s, e->shape->question);
+    if (inv->counted_gpus) {
+        struct node_need least = node_need_min(s, e->shape->question);
         *ret = place;
-        return !preempt_lacks_ppm(s, inv->bulk, e) && node_fits_without_leaving(s, &least) &&
-               !is_over(s, e, NULL);
+        return !preempt_shortfall_ppm(s, inv->counted_gpus, e) &&
+               node_fits_without_leaving(s, &least) && !is_over(s, e, NULL);
     }
-    AUTO(inventory) struct inventory copy = { .cards = NULL };
-    struct place_rules rules = { .kept = booking_kept_closed(s, inv, e->limit_us, now) };
-    preempt_without(s, inv, now, &copy);
+    AUTO(inventory) struct inventory copy = { .gpus = NULL };
+    struct place_rules rules = { .kept =
+                                     reserved_capacity_of_maintenance(s, inv, e->limit_us, now) };
+    preempt_inventory_after(s, inv, now, &copy);
     if (place_request(&copy, &e->shape->question->request, &rules, &place, &plan, NULL) !=
         PLACE_NOW)
         return false;
     plan_done(&plan);
-    struct node_need need = node_on(s, e->shape->question, &place);
+    struct node_need need = node_need_for_placement(s, e->shape->question, &place);
     if (!node_fits_without_leaving(s, &need) || is_over(s, e, &place)) {
-        place_done(&place);
+        placement_done(&place);
         return false;
     }
     *ret = place;
@@ -354,17 +358,17 @@ bool preempt_place(struct sched *s, const struct inventory *inv, const struct en
 static bool fits(struct sched *s, const struct inventory *inv, const struct entry *e,
                  struct now now)
 {
-    struct place place;
+    struct placement place;
     if (!preempt_place(s, inv, e, now, &place))
         return false;
-    place_done(&place);
+    placement_done(&place);
     return true;
 }
 
 /* ---- the fewest ------------------------------------------------------------- */
 
 /* The most of its cards that may go, so that it keeps no less of its due than `after`. */
-static uint64_t cap_of(const struct leaf *l, double after)
+static uint64_t cap_of(const struct fairshare_leaf *l, double after)
 {
     double keeps = keeps_ppm(l);
     double cap = l->due > 0 ? floor(keeps - after * l->due) : keeps - 1;
@@ -379,7 +383,7 @@ static uint64_t cap_of(const struct leaf *l, double after)
 static void list_caps(const struct sched *s, const struct entry *e, double need_ppm,
                       const struct choice *c, struct caps *ret)
 {
-    const struct leaf *mine = e->shape->leaf;
+    const struct fairshare_leaf *mine = e->shape->leaf;
     double after = part_of(mine, keeps_ppm(mine) + need_ppm);
     bool any = false;
     ret->group = mem_new((c->count + 1) * sizeof *ret->group);
@@ -410,7 +414,7 @@ static void caps_done(struct caps *caps)
 static void mark_all(const struct choice *c, bool leaving)
 {
     for (size_t i = 0; i < c->count; i++)
-        preempt_mark(c->list[i], leaving);
+        preempt_mark_leaving(c->list[i], leaving);
 }
 
 /* Would it fit if all went that may? Most questions end here. */
@@ -431,9 +435,9 @@ static void spare(struct sched *s, const struct inventory *inv, const struct ent
 {
     size_t n = 0;
     for (size_t i = c->count; i-- > 0;) {
-        preempt_mark(c->list[i], false);
+        preempt_mark_leaving(c->list[i], false);
         if (!fits(s, inv, e, now))
-            preempt_mark(c->list[i], true);
+            preempt_mark_leaving(c->list[i], true);
     }
     for (size_t i = 0; i < c->count; i++)
         if (c->list[i]->run->leaving)
@@ -450,7 +454,7 @@ static bool choose_in_order(struct sched *s, const struct inventory *inv, const 
         struct entry *v = c->list[i];
         if (!may_go(s, e, need_ppm, v)) /* of its leaf enough have gone already */
             continue;
-        preempt_mark(v, true);
+        preempt_mark_leaving(v, true);
         c->list[n++] = v;
         if (fits(s, inv, e, now)) {
             c->count = n;
@@ -459,7 +463,7 @@ static bool choose_in_order(struct sched *s, const struct inventory *inv, const 
         }
     }
     while (n-- > 0)
-        preempt_mark(c->list[n], false);
+        preempt_mark_leaving(c->list[n], false);
     return false;
 }
 
@@ -468,9 +472,9 @@ static bool choose_fewest(struct sched *s, const struct inventory *inv, const st
 {
     struct caps caps;
     list_caps(s, e, need_ppm, c, &caps);
-    enum victims_answer answer = preempt_fewest(s, inv, e, &caps.all, now, c);
+    enum victims_result answer = preempt_fewest(s, inv, e, &caps.all, now, c);
     caps_done(&caps);
-    if (answer == VICTIMS_DEAR && choose_in_order(s, inv, e, need_ppm, now, c))
+    if (answer == VICTIMS_TOO_COSTLY && choose_in_order(s, inv, e, need_ppm, now, c))
         answer = VICTIMS_FOUND;
     if (answer == VICTIMS_FOUND)
         mark_all(c, true);
@@ -492,13 +496,13 @@ static bool choose(struct sched *s, const struct inventory *inv, const struct en
 /* Who waits and goes first, with what decides between them. */
 struct waiting {
     struct entry *entry;
-    struct turn turn;
+    struct job_priority turn;
 };
 
 static int by_turn(const void *x, const void *y)
 {
     const struct waiting *a = x, *b = y;
-    int first = shape_compare(a->entry->shape, b->entry->shape);
+    int first = job_group_compare(a->entry->shape, b->entry->shape);
     if (first)
         return first;
     if (a->entry->shape->leaf == b->entry->shape->leaf && a->entry->level != b->entry->level)
@@ -510,7 +514,7 @@ static int by_turn(const void *x, const void *y)
 
 static double need_ppm(const struct inventory *inv, const struct entry *e)
 {
-    if (inv->bulk)
+    if (inv->counted_gpus)
         return (double)e->shape->question->request.count * PPM;
     return (double)e->shape->question->need.dominant_ppm;
 }
@@ -522,19 +526,20 @@ static size_t list_waiting(struct sched *s, const struct inventory *inv, struct 
     size_t n = 0, alloc = 0;
     take_stock(s);
     for (size_t i = 0; i < s->leaf_count; i++)
-        for (struct shape *sh = s->leaves[i]->shapes; sh; sh = sh->next) {
+        for (struct job_group *sh = s->leaves[i]->shapes; sh; sh = sh->next) {
             struct entry *e = sh->first;
-            if (!e || question_answer(s, sh->question) == ANSWER_NEVER || sh->limited == s->cycle)
+            if (!e || fit_query_result(s, sh->question) == FIT_NEVER || sh->limited == s->cycle)
                 continue;
-            question_look(s, inv, sh->question); /* nobody may have looked at it in this cycle */
-            if (lend_stops(s, inv, sh, NULL))
+            fit_query_refresh(s, inv,
+                              sh->question); /* nobody may have looked at it in this cycle */
+            if (soft_limit_exceeded(s, inv, sh, NULL))
                 continue;
             double need = need_ppm(inv, e), most = most_ppm(s, e, need);
             if ((most <= 0 && !may_push_cardless(s, e)) ||
-                (inv->bulk && most + free_ppm(inv) < need))
+                (inv->counted_gpus && most + free_ppm(inv) < need))
                 continue;
             ARRAY_ROOM(*ret, alloc, n + 1);
-            (*ret)[n++] = (struct waiting){ .entry = e, .turn = turn_of(s, e, now.boot_us) };
+            (*ret)[n++] = (struct waiting){ .entry = e, .turn = priority_of(s, e, now.boot_us) };
         }
     if (n > 1)
         qsort(*ret, n, sizeof **ret, by_turn);
@@ -557,7 +562,7 @@ int sched_preempt(struct sched *s, const struct inventory *inv, struct now now,
     int found = 0;
     if (!s->pending || s->claim || !anybody_may(s))
         return 0;
-    line_rank(s, inv, now);
+    priority_refresh(s, inv, now);
     size_t n = list_waiting(s, inv, now, &waiting);
     for (size_t i = 0; i < n && !found; i++) {
         struct entry *e = waiting[i].entry;
@@ -568,7 +573,7 @@ int sched_preempt(struct sched *s, const struct inventory *inv, struct now now,
         for (size_t k = 0; k < c.count; k++)
             ret->victims[ret->count++] = c.list[k]->id;
         s->claim = e;
-        s->stock_taken = false;
+        s->holdings_current = false;
         s->node.stale = true;
         found = 1;
     }

@@ -15,33 +15,33 @@ struct asking {
     const struct choice *c;
     struct inventory copy; /* those are gone who are told to go */
     struct place_rules rules;
-    struct place_kept *kept;
-    enum card_ban *bans;
-    const struct board *kind; /* only such cards serve; NULL: all do */
-    struct victims_card *cards;
+    struct reserved_capacity *kept;
+    enum gpu_restriction *bans;
+    const struct gpu_model *kind; /* only such cards serve; NULL: all do */
+    struct victims_gpu *gpus;
     struct victims_sum sums[3];
     uint64_t *gives[3];
-    struct victims problem;
+    struct victim_search problem;
 };
 
 static bool fits_without(void *arg, const size_t *chosen, size_t count)
 {
     const struct asking *a = arg;
-    struct place place;
+    struct placement place;
     for (size_t i = 0; i < count; i++)
-        preempt_mark(a->c->list[chosen[i]], true);
+        preempt_mark_leaving(a->c->list[chosen[i]], true);
     bool fits = preempt_place(a->s, a->inv, a->e, a->now, &place);
     for (size_t i = 0; i < count; i++)
-        preempt_mark(a->c->list[chosen[i]], false);
+        preempt_mark_leaving(a->c->list[chosen[i]], false);
     if (fits)
-        place_done(&place);
+        placement_done(&place);
     return fits;
 }
 
 /* ---- cards ------------------------------------------------------------------- */
 
 /* The slices of a card, and after them the card itself. */
-static void set_gone(const struct asking *a, const struct victims_card *on, struct holder *h,
+static void set_gone(const struct asking *a, const struct victims_gpu *on, struct holder *h,
                      uint32_t gone)
 {
     for (size_t i = 0; i < on->count; i++)
@@ -49,66 +49,67 @@ static void set_gone(const struct asking *a, const struct victims_card *on, stru
             h->kind = gone >> i & 1 ? HOLDER_NOBODY : HOLDER_JOB;
 }
 
-static uint32_t serves(void *arg, size_t card, uint32_t gone)
+static uint32_t serves(void *arg, size_t gpu, uint32_t gone)
 {
     struct asking *a = arg;
-    struct inventory_card *c = &a->copy.cards[card];
+    struct inventory_gpu *c = &a->copy.gpus[gpu];
     const struct request *r = &a->e->shape->question->request;
-    if (a->kind && strcmp(a->kind->name, c->card.board.name) != 0)
+    if (a->kind && strcmp(a->kind->name, c->gpu.gpu_model.name) != 0)
         return 0;
-    struct inventory_part *p;
-    for (size_t i = 0; (p = inventory_part(c, i)); i++)
-        set_gone(a, &a->cards[card], &p->holder, gone);
-    a->bans[card] = BAN_NOTHING;
-    uint32_t n = place_served(&a->copy, r, &a->rules);
-    a->bans[card] = BAN_ALL;
+    struct inventory_allocation *p;
+    for (size_t i = 0; (p = inventory_allocation(c, i)); i++)
+        set_gone(a, &a->gpus[gpu], &p->holder, gone);
+    a->bans[gpu] = RESTRICT_NONE;
+    uint32_t n = place_count_tasks(&a->copy, r, &a->rules);
+    a->bans[gpu] = RESTRICT_ALL;
     return n < r->count ? n : r->count;
 }
 
-static bool is_on(struct inventory_card *c, uint64_t job_id)
+static bool is_on(struct inventory_gpu *c, uint64_t job_id)
 {
-    const struct inventory_part *p;
-    for (size_t i = 0; (p = inventory_part(c, i)); i++)
+    const struct inventory_allocation *p;
+    for (size_t i = 0; (p = inventory_allocation(c, i)); i++)
         if (p->holder.kind == HOLDER_JOB && p->holder.job_id == job_id)
             return true;
     return false;
 }
 
 /* False: more than can be told apart are on it. */
-static bool list_on(const struct asking *a, struct inventory_card *c, struct victims_card *ret)
+static bool list_on(const struct asking *a, struct inventory_gpu *c, struct victims_gpu *ret)
 {
     for (size_t v = 0; v < a->c->count; v++) {
         if (!is_on(c, a->c->list[v]->id))
             continue;
-        if (ret->count == VICTIMS_ON_CARD)
+        if (ret->count == VICTIMS_PER_GPU_MAX)
             return false;
         ret->on[ret->count++] = v;
     }
-    struct inventory_part *p;
-    for (size_t i = 0; (p = inventory_part(c, i)); i++)
+    struct inventory_allocation *p;
+    for (size_t i = 0; (p = inventory_allocation(c, i)); i++)
         if (p->holder.kind == HOLDER_NOBODY)
             p->holder.job_id = 0; /* of nobody who could come back */
     return true;
 }
 
-static bool begin_cards(struct asking *a)
+static bool begin_gpus(struct asking *a)
 {
-    size_t n = a->inv->card_count;
-    const struct place_kept *kept = booking_kept_closed(a->s, a->inv, a->e->limit_us, a->now);
+    size_t n = a->inv->gpu_count;
+    const struct reserved_capacity *kept =
+        reserved_capacity_of_maintenance(a->s, a->inv, a->e->limit_us, a->now);
     const struct request *r = &a->e->shape->question->request;
     bool told = true;
-    preempt_without(a->s, a->inv, a->now, &a->copy);
-    a->cards = mem_new((n + 1) * sizeof *a->cards);
+    preempt_inventory_after(a->s, a->inv, a->now, &a->copy);
+    a->gpus = mem_new((n + 1) * sizeof *a->gpus);
     a->bans = mem_new((n + 1) * sizeof *a->bans);
     a->kept = kept && n ? mem_dup(kept, n * sizeof *kept) : NULL;
     a->rules = (struct place_rules){ .bans = a->bans, .kept = a->kept };
     for (size_t i = 0; i < n; i++) {
-        told = told && list_on(a, &a->copy.cards[i], &a->cards[i]);
-        a->bans[i] = BAN_ALL;
+        told = told && list_on(a, &a->copy.gpus[i], &a->gpus[i]);
+        a->bans[i] = RESTRICT_ALL;
     }
     a->problem.want = r->kind == REQUEST_NOTHING ? 0 : r->count;
-    a->problem.cards = a->cards;
-    a->problem.card_count = n;
+    a->problem.gpus = a->gpus;
+    a->problem.gpu_count = n;
     a->problem.serves = serves;
     return told;
 }
@@ -125,9 +126,9 @@ static uint64_t *add_sum(struct asking *a, uint64_t need)
     return a->gives[at];
 }
 
-static void count_cards(struct asking *a)
+static void count_gpus(struct asking *a)
 {
-    uint64_t *gives = add_sum(a, preempt_lacks_ppm(a->s, a->inv->bulk, a->e));
+    uint64_t *gives = add_sum(a, preempt_shortfall_ppm(a->s, a->inv->counted_gpus, a->e));
     for (size_t i = 0; i < a->c->count; i++)
         gives[i] = a->c->list[i]->run->held_ppm;
 }
@@ -137,8 +138,8 @@ static void count_machine(struct asking *a)
 {
     const struct sched_node *has = &a->s->policy.node;
     struct node_need used = node_without_leaving(a->s);
-    struct node_need least = node_least(a->s, a->e->shape->question);
-    least = node_floor(a->s, &least);
+    struct node_need least = node_need_min(a->s, a->e->shape->question);
+    least = node_need_floor(a->s, &least);
     node_add(&used, &least);
     struct sched_amount sum = node_amount(a->s, &used), own = node_amount(a->s, &least);
     uint64_t *cpu = own.cpu_milli && sum.cpu_milli > has->cpu_milli
@@ -163,7 +164,7 @@ static void end(struct asking *a)
 {
     free(a->kept);
     free(a->bans);
-    free(a->cards);
+    free(a->gpus);
     for (size_t i = 0; i < a->problem.sum_count; i++)
         free(a->gives[i]);
     inventory_done(&a->copy);
@@ -181,18 +182,19 @@ static bool goes_before(const size_t *a, size_t n, const size_t *b, size_t of_b)
 }
 
 /* Cards of one kind serve a job, so the parts that they serve add up for each kind alone. */
-static enum victims_answer fewest_of_one_kind(struct asking *a, size_t *ret, size_t *ret_count)
+static enum victims_result fewest_of_one_kind(struct asking *a, size_t *ret, size_t *ret_count)
 {
-    auto_free const struct board **kinds = mem_new((a->inv->card_count + 1) * sizeof(*kinds));
-    size_t n = boards_meant(a->inv, a->e->shape->question->request.card, kinds, a->inv->card_count);
+    auto_free const struct gpu_model **kinds = mem_new((a->inv->gpu_count + 1) * sizeof(*kinds));
+    size_t n =
+        gpu_models_matching(a->inv, a->e->shape->question->request.gpu, kinds, a->inv->gpu_count);
     auto_free size_t *chosen = mem_new((a->c->count + 1) * sizeof *chosen);
     *ret_count = 0;
     for (size_t i = 0; i < n; i++) {
         size_t count = 0;
         a->kind = kinds[i];
-        enum victims_answer answer = victims_fewest(&a->problem, chosen, &count);
-        if (answer == VICTIMS_DEAR)
-            return VICTIMS_DEAR;
+        enum victims_result answer = victims_fewest(&a->problem, chosen, &count);
+        if (answer == VICTIMS_TOO_COSTLY)
+            return VICTIMS_TOO_COSTLY;
         if (answer != VICTIMS_FOUND || !goes_before(chosen, count, ret, *ret_count))
             continue;
         memcpy(ret, chosen, count * sizeof *ret);
@@ -201,7 +203,7 @@ static enum victims_answer fewest_of_one_kind(struct asking *a, size_t *ret, siz
     return *ret_count ? VICTIMS_FOUND : VICTIMS_NONE;
 }
 
-enum victims_answer preempt_fewest(struct sched *s, const struct inventory *inv,
+enum victims_result preempt_fewest(struct sched *s, const struct inventory *inv,
                                    const struct entry *e, const struct victims_caps *caps,
                                    struct now now, struct choice *c)
 {
@@ -212,12 +214,12 @@ enum victims_answer preempt_fewest(struct sched *s, const struct inventory *inv,
     a.problem.caps = *caps;
     a.problem.fits = fits_without;
     a.problem.arg = &a;
-    if (inv->bulk)
-        count_cards(&a);
+    if (inv->counted_gpus)
+        count_gpus(&a);
     count_machine(&a);
-    bool told = inv->bulk || begin_cards(&a);
-    enum victims_answer answer = VICTIMS_DEAR;
-    if (told && a.problem.want > 1 && !place_mixes(inv, &e->shape->question->request))
+    bool told = inv->counted_gpus || begin_gpus(&a);
+    enum victims_result answer = VICTIMS_TOO_COSTLY;
+    if (told && a.problem.want > 1 && !place_mixes_models(inv, &e->shape->question->request))
         answer = fewest_of_one_kind(&a, chosen, &n);
     else if (told)
         answer = victims_fewest(&a.problem, chosen, &n);

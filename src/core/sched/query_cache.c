@@ -14,25 +14,25 @@ static uint64_t mix(uint64_t h, uint64_t v)
 }
 
 /* Cards of one model stand for each other. */
-static bool told_before(const struct inventory *inv, size_t card)
+static bool told_before(const struct inventory *inv, size_t gpu)
 {
-    const struct board *b = &inv->cards[card].card.board;
-    for (size_t i = 0; i < card; i++) {
-        const struct board *other = &inv->cards[i].card.board;
+    const struct gpu_model *b = &inv->gpus[gpu].gpu.gpu_model;
+    for (size_t i = 0; i < gpu; i++) {
+        const struct gpu_model *other = &inv->gpus[i].gpu.gpu_model;
         if (other->profile_count == b->profile_count && strcmp(other->name, b->name) == 0)
             return true;
     }
     return false;
 }
 
-static uint64_t boards_key(const struct inventory *inv)
+static uint64_t gpu_models_key(const struct inventory *inv)
 {
     uint64_t h = 1;
-    for (size_t i = 0; i < inv->card_count; i++) {
-        const struct board *b = &inv->cards[i].card.board;
+    for (size_t i = 0; i < inv->gpu_count; i++) {
+        const struct gpu_model *b = &inv->gpus[i].gpu.gpu_model;
         for (const char *p = b->name; *p; p++)
             h = mix(h, (unsigned char)*p);
-        h = mix(h, b->profile_count << 1 | (inv->cards[i].mode == MODE_SHARED));
+        h = mix(h, b->profile_count << 1 | (inv->gpus[i].mode == MODE_SHARED));
     }
     return h ? h : 1;
 }
@@ -40,19 +40,21 @@ static uint64_t boards_key(const struct inventory *inv)
 /* There are few senses (profiles times counts), and users cannot choose their hashes. */
 static uint64_t find_sense(const struct inventory *inv, const struct request *r)
 {
-    struct fit fits[BOARD_PROFILES_MAX + 1];
+    struct request_fit fits[GPU_MODEL_PROFILES_MAX + 1];
     uint64_t h =
         mix(mix(r->kind, r->count), (uint64_t)(r->spread | r->or_7g << 1 | r->together << 2));
-    for (size_t i = 0; i < inv->card_count; i++) {
-        if (sharing_gives(&inv->cards[i], r) || board_is_unified(&inv->cards[i].card.board))
+    for (size_t i = 0; i < inv->gpu_count; i++) {
+        if (sharing_can_serve(&inv->gpus[i], r) ||
+            gpu_model_is_unified(&inv->gpus[i].gpu.gpu_model))
             h = mix(h, r->mem_bytes); /* its size matters, and not only profiles */
         if (told_before(inv, i))
             continue;
-        size_t n = request_fits(r, &inv->cards[i].card.board, fits);
+        size_t n = request_fits(r, &inv->gpus[i].gpu.gpu_model, fits);
         h = mix(h, n);
         for (size_t k = 0; k < n; k++)
             h = mix(h, fits[k].profile
-                           ? fits[k].profile->id | instance_part(r->profile, fits[k].profile) << 16
+                           ? fits[k].profile->id |
+                                 compute_instance_slices(r->profile, fits[k].profile) << 16
                            : UINT32_MAX);
     }
     return h;
@@ -65,22 +67,22 @@ static void least(uint64_t *n, uint64_t other)
 }
 
 /* The least of each, over all ways on all boards: no place takes less. */
-static struct need find_need(const struct inventory *inv, const struct request *r)
+static struct gpu_demand find_need(const struct inventory *inv, const struct request *r)
 {
-    struct fit fits[BOARD_PROFILES_MAX + 1];
-    struct need n = { .compute_ppm = UINT64_MAX,
-                      .mem_ppm = UINT64_MAX,
-                      .dominant_ppm = UINT64_MAX };
+    struct request_fit fits[GPU_MODEL_PROFILES_MAX + 1];
+    struct gpu_demand n = { .compute_ppm = UINT64_MAX,
+                            .mem_ppm = UINT64_MAX,
+                            .dominant_ppm = UINT64_MAX };
     if (r->kind == REQUEST_NOTHING)
-        return (struct need){ .cards = 0 };
-    if (r->kind == REQUEST_CARDS) {
+        return (struct gpu_demand){ .gpus = 0 };
+    if (r->kind == REQUEST_GPUS) {
         uint64_t all = (uint64_t)r->count * PPM;
-        return (struct need){ all, all, all, .cards = r->or_7g ? 0 : r->count };
+        return (struct gpu_demand){ all, all, all, .gpus = r->or_7g ? 0 : r->count };
     }
-    for (size_t i = 0; i < inv->card_count; i++) {
-        const struct board *b = &inv->cards[i].card.board;
-        if (sharing_gives(&inv->cards[i], r)) {
-            struct part share = part_to_share(&inv->cards[i].card, r->mem_bytes);
+    for (size_t i = 0; i < inv->gpu_count; i++) {
+        const struct gpu_model *b = &inv->gpus[i].gpu.gpu_model;
+        if (sharing_can_serve(&inv->gpus[i], r)) {
+            struct allocation share = allocation_of_share(&inv->gpus[i].gpu, r->mem_bytes);
             least(&n.compute_ppm, share.compute_ppm);
             least(&n.mem_ppm, share.mem_ppm);
             least(&n.dominant_ppm, share.mem_ppm);
@@ -89,7 +91,7 @@ static struct need find_need(const struct inventory *inv, const struct request *
             continue;
         for (size_t count = request_fits(r, b, fits), k = 0; k < count; k++) {
             const struct profile *p = fits[k].profile;
-            uint32_t part = instance_part(r->profile, p), all = part ? p->slices : 1;
+            uint32_t part = compute_instance_slices(r->profile, p), all = part ? p->slices : 1;
             part = part ? part : 1;
             least(&n.compute_ppm, p ? profile_compute_ppm(b, p) * part / all : PPM);
             least(&n.mem_ppm, p ? profile_mem_ppm(b, p) * part / all : PPM);
@@ -97,70 +99,73 @@ static struct need find_need(const struct inventory *inv, const struct request *
         }
     }
     if (n.dominant_ppm == UINT64_MAX)
-        return (struct need){ .cards = 0 };
-    return (struct need){ n.compute_ppm * r->count, n.mem_ppm * r->count, n.dominant_ppm * r->count,
-                          .cards = 0 };
+        return (struct gpu_demand){ .gpus = 0 };
+    return (struct gpu_demand){ n.compute_ppm * r->count, n.mem_ppm * r->count,
+                                n.dominant_ppm * r->count, .gpus = 0 };
 }
 
-void question_look(struct sched *s, const struct inventory *inv, struct question *q)
+void fit_query_refresh(struct sched *s, const struct inventory *inv, struct fit_query *q)
 {
-    if (!s->boards)
-        s->boards = boards_key(inv);
-    if (q->boards == s->boards)
+    if (!s->gpu_models)
+        s->gpu_models = gpu_models_key(inv);
+    if (q->gpu_models == s->gpu_models)
         return;
     q->sense = find_sense(inv, &q->request);
     q->need = find_need(inv, &q->request);
-    q->boards = s->boards;
+    q->gpu_models = s->gpu_models;
 }
 
-static uint64_t sense_of(struct sched *s, const struct inventory *inv, struct question *q)
+static uint64_t sense_of(struct sched *s, const struct inventory *inv, struct fit_query *q)
 {
-    question_look(s, inv, q);
+    fit_query_refresh(s, inv, q);
     return q->sense;
 }
 
 static void forget_answers(struct sched *s)
 {
-    s->line_stale |= s->speakers.count > 0; /* who left it for such an answer may try again */
+    s->heap_stale |=
+        s->representatives.count > 0; /* who left it for such an answer may try again */
     map_done(&s->refused);
-    map_done(&s->speakers);
+    map_done(&s->representatives);
     s->spoken++;
 }
 
-void ask_forget(struct sched *s)
+void query_cache_clear(struct sched *s)
 {
     forget_answers(s);
-    s->boards = 0;
+    s->gpu_models = 0;
 }
 
 /* ---- who speaks for whom ------------------------------------------------------ */
 
 /* Questions that come to the same, and say the same of the machine. */
-static uint64_t like(const struct question *q)
+static uint64_t like(const struct fit_query *q)
 {
     return mix(mix(mix(q->sense, q->said.cpu_milli), q->said.mem_bytes), q->said.jobs);
 }
 
-const struct question *ask_speaker(const struct sched *s, const struct question *q)
+const struct fit_query *query_cache_representative(const struct sched *s, const struct fit_query *q)
 {
-    if (!s->speakers.count || q->boards != s->boards)
+    if (!s->representatives.count || q->gpu_models != s->gpu_models)
         return NULL;
-    const struct question *other = map_get(&s->speakers, like(q));
-    return other && other->sense == q->sense && node_same(&other->said, &q->said) ? other : NULL;
+    const struct fit_query *other = map_get(&s->representatives, like(q));
+    return other && other->sense == q->sense && node_needs_equal(&other->said, &q->said) ? other
+                                                                                         : NULL;
 }
 
-void ask_speak(struct sched *s, const struct inventory *inv, struct question *q)
+void query_cache_set_representative(struct sched *s, const struct inventory *inv,
+                                    struct fit_query *q)
 {
-    question_look(s, inv, q);
-    map_put(&s->speakers, like(q), q);
+    fit_query_refresh(s, inv, q);
+    map_put(&s->representatives, like(q), q);
     s->spoken++;
 }
 
-void ask_hush(struct sched *s, const struct question *q)
+void query_cache_drop_representative(struct sched *s, const struct fit_query *q)
 {
-    if (map_get(&s->speakers, like(q)) != q)
+    if (map_get(&s->representatives, like(q)) != q)
         return;
-    (void)map_remove(&s->speakers, like(q));
+    (void)map_remove(&s->representatives, like(q));
     s->spoken++;
 }
 
@@ -170,9 +175,9 @@ void ask_hush(struct sched *s, const struct question *q)
 enum asked { ASKED_ALONE = 1, ASKED_SOONEST, ASKED_UNRESERVED, ASKED_ALL };
 
 /* `starting`: the shape of the job that gets the place; NULL if only the verdict matters. */
-static enum place_verdict ask(struct sched *s, const struct inventory *inv, struct question *q,
-                              const struct shape *starting, const struct place_rules *rules,
-                              uint64_t key, struct place *ret_place, struct plan *ret_plan)
+static enum place_verdict ask(struct sched *s, const struct inventory *inv, struct fit_query *q,
+                              const struct job_group *starting, const struct place_rules *rules,
+                              uint64_t key, struct placement *ret_place, struct plan *ret_plan)
 {
     static const enum place_verdict verdicts[] = { PLACE_NOW, PLACE_LATER, PLACE_NEVER };
     const enum place_verdict *known = map_get(&s->refused, key);
@@ -187,39 +192,44 @@ static enum place_verdict ask(struct sched *s, const struct inventory *inv, stru
     return verdict;
 }
 
-enum place_verdict ask_place(struct sched *s, const struct inventory *inv, struct question *q,
-                             const struct shape *starting, size_t level, bool with_bans,
-                             struct now now, struct sched_decision *ret)
+enum place_verdict fit_query_place(struct sched *s, const struct inventory *inv,
+                                   struct fit_query *q, const struct job_group *starting,
+                                   size_t level, bool with_bans, struct now now,
+                                   struct sched_decision *ret)
 {
-    struct place_rules rules = reserve_rules(s, with_bans);
-    rules.kept = inv->bulk ? NULL : booking_kept(s, inv, level, now);
+    struct place_rules rules = untimed_reservation_rules(s, with_bans);
+    rules.kept = inv->counted_gpus ? NULL : reserved_capacity_at_level(s, inv, level, now);
     uint64_t key = mix(sense_of(s, inv, q), rules.bans ? ASKED_UNRESERVED : ASKED_ALL);
     return ask(s, inv, q, starting, &rules, mix(key, level), &ret->place, &ret->plan);
 }
 
-enum place_verdict ask_alone(struct sched *s, const struct inventory *inv, struct question *q)
+enum place_verdict fit_query_place_unreserved(struct sched *s, const struct inventory *inv,
+                                              struct fit_query *q)
 {
-    struct place_rules rules = reserve_rules(s, false);
-    struct place place;
+    struct place_rules rules = untimed_reservation_rules(s, false);
+    struct placement place;
     struct plan plan;
     enum place_verdict verdict =
         ask(s, inv, q, NULL, &rules, mix(sense_of(s, inv, q), ASKED_ALONE), &place, &plan);
     if (verdict == PLACE_NOW) {
-        place_done(&place);
+        placement_done(&place);
         plan_done(&plan);
     }
     return verdict;
 }
 
-bool ask_reservation(struct sched *s, const struct inventory *inv, struct entry *e, struct now now)
+bool fit_query_reserve(struct sched *s, const struct inventory *inv, struct entry *e,
+                       struct now now)
 {
     static const bool no = false;
-    question_look(s, inv, e->shape->question);
+    fit_query_refresh(s, inv, e->shape->question);
     uint64_t key = mix(like(e->shape->question), ASKED_SOONEST);
-    if (!booking_room(s, e) || (s->reservation.entry != e && map_get(&s->refused, key)))
+    if (!reservation_slot_available(s, e) ||
+        (s->reservation.entry != e && map_get(&s->refused, key)))
         return false; /* who has cards keeps them, though there are none for his like */
-    if (booking_make(s, inv, e, now) ||
-        ((!s->reservation.entry || s->reservation.entry == e) && reserve_for(s, inv, e, now))) {
+    if (reservation_create(s, inv, e, now) ||
+        ((!s->reservation.entry || s->reservation.entry == e) &&
+         untimed_reservation_create(s, inv, e, now))) {
         forget_answers(s); /* with more that is kept, others */
         return true;
     }

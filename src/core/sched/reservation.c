@@ -10,10 +10,10 @@
 #include "core/sched/reserved_capacity.h"
 #include "core/sched/state.h"
 
-void bookings_done(struct bookings *b)
+void reservations_done(struct reservations *b)
 {
     for (size_t i = 0; i < b->count; i++)
-        place_done(&b->list[i].place);
+        placement_done(&b->list[i].place);
     free(b->closed);
     free(b->steps);
     free(b->levels);
@@ -26,27 +26,28 @@ void bookings_done(struct bookings *b)
 struct ahead {
     struct sched *s;
     const struct inventory *inv;
-    struct span span;
+    struct reservation_window span;
     int64_t limit_us;
-    const struct question *question;
+    const struct fit_query *question;
     bool kept; /* what is kept for one of whom nobody can say when he starts counts */
 };
 
-static const struct place_kept *kept_ahead(void *arg, int64_t at_boot_us)
+static const struct reserved_capacity *kept_ahead(void *arg, int64_t at_boot_us)
 {
     struct ahead *a = arg;
-    struct place_kept *kept = kept_scratch(a->s, a->inv);
+    struct reserved_capacity *kept = reserved_capacity_scratch(a->s, a->inv);
     a->span.from_us = at_boot_us;
     a->span.until_us = later(at_boot_us, a->limit_us);
-    kept_all(a->s, a->inv, &a->span, kept);
+    reserved_capacity_compute(a->s, a->inv, &a->span, kept);
     return kept;
 }
 
 /* Has the machine what it needs then? */
-static bool room_ahead(void *arg, int64_t at_boot_us, const struct place *p)
+static bool room_ahead(void *arg, int64_t at_boot_us, const struct placement *p)
 {
     const struct ahead *a = arg;
-    struct node_need need = p ? node_on(a->s, a->question, p) : node_least(a->s, a->question);
+    struct node_need need =
+        p ? node_need_for_placement(a->s, a->question, p) : node_need_min(a->s, a->question);
     struct node_view v = { .without = a->span.without, .first = a->span.first, .kept = a->kept };
     return node_fits_from(a->s, &need, v, at_boot_us, a->limit_us);
 }
@@ -55,7 +56,7 @@ static bool room_ahead(void *arg, int64_t at_boot_us, const struct place *p)
 static size_t list_ends(const struct sched *s, size_t first, int64_t *ret)
 {
     size_t n = 0;
-    const struct bookings *b = &s->bookings;
+    const struct reservations *b = &s->timed_reservations;
     for (size_t i = 0; i < b->closed_count; i++)
         ret[n++] = b->closed[i].until_us;
     for (size_t i = 0; i < b->count && i < first; i++)
@@ -73,13 +74,13 @@ struct seat {
     int64_t from_us; /* it has no start before that; 0: not known */
 };
 
-static enum card_ban *ban_old(const struct sched *s, const struct inventory *inv,
-                              const enum card_ban *other)
+static enum gpu_restriction *ban_old(const struct sched *s, const struct inventory *inv,
+                                     const enum gpu_restriction *other)
 {
-    enum card_ban *bans = mem_new((inv->card_count + 1) * sizeof *bans);
-    for (size_t i = 0; i < inv->card_count; i++) {
-        bool fresh = s->bookings.fresh.cards >> inv->cards[i].card.ordinal % 64 & 1;
-        bans[i] = !fresh ? BAN_ALL : other ? other[i] : BAN_NOTHING;
+    enum gpu_restriction *bans = mem_new((inv->gpu_count + 1) * sizeof *bans);
+    for (size_t i = 0; i < inv->gpu_count; i++) {
+        bool fresh = s->timed_reservations.fresh.gpus >> inv->gpus[i].gpu.ordinal % 64 & 1;
+        bans[i] = !fresh ? RESTRICT_ALL : other ? other[i] : RESTRICT_NONE;
     }
     return bans;
 }
@@ -89,28 +90,29 @@ static enum card_ban *ban_old(const struct sched *s, const struct inventory *inv
  * either. Where it is of one part, that is its own.
  */
 static bool first_on_fresh(const struct sched *s, const struct inventory *inv,
-                           const struct question *q, const struct place_rules *rules,
-                           struct now now, const struct place_ahead *ahead, struct booking *ret)
+                           const struct fit_query *q, const struct place_rules *rules,
+                           struct now now, const struct place_lookahead *ahead,
+                           struct reservation *ret)
 {
     struct request one = q->request;
     struct place_rules there = *rules;
-    auto_free enum card_ban *bans = ban_old(s, inv, rules->bans);
+    auto_free enum gpu_restriction *bans = ban_old(s, inv, rules->bans);
     there.bans = bans;
     one.count = 1;
     return place_earliest(inv, &one, &there, now, ahead, &ret->place, &ret->from_us);
 }
 
 static bool first_start(const struct sched *s, const struct inventory *inv, struct seat seat,
-                        const struct place_rules *rules, struct now now, struct place_ahead *ahead,
-                        struct booking *ret)
+                        const struct place_rules *rules, struct now now,
+                        struct place_lookahead *ahead, struct reservation *ret)
 {
-    const struct question *q = ret->entry->shape->question;
+    const struct fit_query *q = ret->entry->shape->question;
     if (seat.sooner && q->request.kind != REQUEST_NOTHING) {
         if (!first_on_fresh(s, inv, q, rules, now, ahead, ret))
             return false;
         if (q->request.count == 1)
             return true;
-        place_done(&ret->place);
+        placement_done(&ret->place);
         ahead->from_us = ret->from_us;
     }
     return place_earliest(inv, &q->request, rules, now, ahead, &ret->place, &ret->from_us);
@@ -118,53 +120,56 @@ static bool first_start(const struct sched *s, const struct inventory *inv, stru
 
 /* Beside those before it, or (`all`) beside everybody else. */
 static bool search(struct sched *s, const struct inventory *inv, struct entry *e, struct seat seat,
-                   bool all, int64_t before_us, struct now now, struct booking *ret)
+                   bool all, int64_t before_us, struct now now, struct reservation *ret)
 {
-    struct question *q = e->shape->question;
+    struct fit_query *q = e->shape->question;
     struct ahead a = { .s = s, .inv = inv, .limit_us = e->limit_us, .question = q };
-    a.kept = reserve_counts(s, e, seat.serial);
-    struct place_rules rules = reserve_rules(s, a.kept);
-    question_look(s, inv, q);
-    struct node_need least = node_least(s, q);
-    size_t more = node_moment_count(s, &least);
+    a.kept = untimed_reservation_applies(s, e, seat.serial);
+    struct place_rules rules = untimed_reservation_rules(s, a.kept);
+    fit_query_refresh(s, inv, q);
+    struct node_need least = node_need_min(s, q);
+    size_t more = node_release_time_count(s, &least);
     auto_free int64_t *ends =
-        mem_new((s->bookings.count + s->bookings.closed_count + more + 1) * sizeof *ends);
-    struct place_ahead ahead = { .kept = kept_ahead, .room = room_ahead, .arg = &a, .also = ends };
+        mem_new((s->timed_reservations.count + s->timed_reservations.closed_count + more + 1) *
+                sizeof *ends);
+    struct place_lookahead ahead = {
+        .kept = kept_ahead, .room = room_ahead, .arg = &a, .also = ends
+    };
     a.span.without = seat.taken ? seat.at : SIZE_MAX;
     a.span.first = all ? SIZE_MAX : seat.at;
     ahead.also_count = list_ends(s, a.span.first, ends);
-    ahead.also_count += node_moments(s, more, ends + ahead.also_count);
+    ahead.also_count += node_release_times(s, more, ends + ahead.also_count);
     ahead.from_us = seat.from_us;
     ahead.before_us = before_us;
-    *ret = (struct booking){ .entry = e, .serial = seat.serial };
+    *ret = (struct reservation){ .entry = e, .serial = seat.serial };
     if (!first_start(s, inv, seat, &rules, now, &ahead, ret))
         return false;
-    ret->need = node_on(s, q, &ret->place);
+    ret->need = node_need_for_placement(s, q, &ret->place);
     ret->until_us = later(ret->from_us, e->limit_us);
     return true;
 }
 
 /* The first start that those before it let it have; if there is a choice, in nobody else's way. */
 static bool find(struct sched *s, const struct inventory *inv, struct entry *e, struct seat seat,
-                 int64_t before_us, struct now now, struct booking *ret)
+                 int64_t before_us, struct now now, struct reservation *ret)
 {
-    struct booking other;
+    struct reservation other;
     if (!search(s, inv, e, seat, false, before_us, now, ret))
         return false;
     seat.from_us = ret->from_us;
-    if (seat.at + seat.taken == s->bookings.count ||
+    if (seat.at + seat.taken == s->timed_reservations.count ||
         !search(s, inv, e, seat, true, later(ret->from_us, 1), now, &other))
         return true;
-    struct booking *worse = other.from_us <= ret->from_us ? ret : &other;
-    place_done(&worse->place);
+    struct reservation *worse = other.from_us <= ret->from_us ? ret : &other;
+    placement_done(&worse->place);
     if (worse == ret)
         *ret = other;
     return true;
 }
 
-static void insert(struct sched *s, size_t at, const struct booking *b)
+static void insert(struct sched *s, size_t at, const struct reservation *b)
 {
-    struct bookings *all = &s->bookings;
+    struct reservations *all = &s->timed_reservations;
     assert(all->count < SCHED_RESERVATIONS_MAX);
     memmove(&all->list[at + 1], &all->list[at], (all->count - at) * sizeof *all->list);
     all->list[at] = *b;
@@ -183,70 +188,70 @@ static uint64_t serial_of(const struct sched *s, const struct entry *e)
 {
     if (s->reservation.entry == e)
         return s->reservation.serial;
-    for (size_t i = 0; i < s->bookings.lost_count; i++)
-        if (s->bookings.lost[i].entry == e)
-            return s->bookings.lost[i].serial;
+    for (size_t i = 0; i < s->timed_reservations.lost_count; i++)
+        if (s->timed_reservations.lost[i].entry == e)
+            return s->timed_reservations.lost[i].serial;
     return 0;
 }
 
-uint64_t booking_serial(struct sched *s, const struct entry *e)
+uint64_t reservation_serial(struct sched *s, const struct entry *e)
 {
     uint64_t serial = serial_of(s, e);
-    return serial ? serial : ++s->bookings.last_serial;
+    return serial ? serial : ++s->timed_reservations.last_serial;
 }
 
 static size_t seat_of(const struct sched *s, const struct entry *e)
 {
     uint64_t serial = serial_of(s, e);
-    size_t at = s->bookings.count;
+    size_t at = s->timed_reservations.count;
     for (; at > 0; at--) {
-        const struct booking *b = &s->bookings.list[at - 1];
-        bool before = serial && serial < b->serial && !line_is_ahead(b->entry, e);
-        if (b->entry == s->claim || (!before && !line_is_ahead(e, b->entry)))
+        const struct reservation *b = &s->timed_reservations.list[at - 1];
+        bool before = serial && serial < b->serial && !priority_outranks(b->entry, e);
+        if (b->entry == s->claim || (!before && !priority_outranks(e, b->entry)))
             break;
     }
     return at;
 }
 
-void booking_remember(struct sched *s, struct entry *e, uint64_t serial)
+void reservation_keep_position(struct sched *s, struct entry *e, uint64_t serial)
 {
-    struct bookings *b = &s->bookings;
+    struct reservations *b = &s->timed_reservations;
     size_t at = b->lost_count;
     if (at == SCHED_RESERVATIONS_MAX)
         return;
     for (; at > 0 && b->lost[at - 1].serial > serial; at--)
         b->lost[at] = b->lost[at - 1];
-    b->lost[at] = (struct promised){ .entry = e, .serial = serial };
+    b->lost[at] = (struct suspended_reservation){ .entry = e, .serial = serial };
     b->lost_count++;
 }
 
-void booking_forget(struct sched *s, const struct entry *e)
+void reservation_drop_position(struct sched *s, const struct entry *e)
 {
-    struct bookings *b = &s->bookings;
+    struct reservations *b = &s->timed_reservations;
     size_t n = 0;
-    foresee_drop_of(s, e);
+    start_estimate_drop(s, e);
     for (size_t i = 0; i < b->lost_count; i++)
         if (b->lost[i].entry != e)
             b->lost[n++] = b->lost[i];
     b->lost_count = n;
 }
 
-void booking_lose(struct sched *s, size_t at)
+void reservation_suspend(struct sched *s, size_t at)
 {
-    struct booking *b = &s->bookings.list[at];
-    booking_remember(s, b->entry, b->serial);
-    booking_drop(s, at);
+    struct reservation *b = &s->timed_reservations.list[at];
+    reservation_keep_position(s, b->entry, b->serial);
+    reservation_drop(s, at);
 }
 
-void bookings_recall(struct sched *s, const struct inventory *inv, struct now now)
+void reservations_restore_suspended(struct sched *s, const struct inventory *inv, struct now now)
 {
-    const struct bookings *b = &s->bookings;
+    const struct reservations *b = &s->timed_reservations;
     for (size_t i = 0; i < b->lost_count;) {
         struct entry *e = b->lost[i].entry, *first;
-        while ((first = line_first_unbooked(s, inv, e, now)))
-            if (!ask_reservation(s, inv, first, now))
+        while ((first = priority_first_unreserved(s, inv, e, now)))
+            if (!fit_query_reserve(s, inv, first, now))
                 first->shape->question->undated = s->cycle;
-        (void)ask_reservation(s, inv, e, now); /* else it waits on, and keeps its turn */
+        (void)fit_query_reserve(s, inv, e, now); /* else it waits on, and keeps its turn */
         i += i < b->lost_count && b->lost[i].entry == e;
     }
 }
@@ -254,181 +259,183 @@ void bookings_recall(struct sched *s, const struct inventory *inv, struct now no
 static bool is_full(const struct sched *s, const struct entry *e)
 {
     const struct entry *kept = s->reservation.entry;
-    size_t all = s->bookings.count + (kept && kept != e);
+    size_t all = s->timed_reservations.count + (kept && kept != e);
     return all >= s->policy.reservations || all >= SCHED_RESERVATIONS_MAX;
 }
 
-bool booking_room(const struct sched *s, const struct entry *e)
+bool reservation_slot_available(const struct sched *s, const struct entry *e)
 {
-    return !is_full(s, e) || (e && seat_of(s, e) < s->bookings.count);
+    return !is_full(s, e) || (e && seat_of(s, e) < s->timed_reservations.count);
 }
 
-bool booking_make(struct sched *s, const struct inventory *inv, struct entry *e, struct now now)
+bool reservation_create(struct sched *s, const struct inventory *inv, struct entry *e,
+                        struct now now)
 {
-    struct booking b;
-    struct seat seat = { .at = seat_of(s, e), .serial = booking_serial(s, e) };
-    assert(booking_of(s, e) == SIZE_MAX && booking_room(s, e));
+    struct reservation b;
+    struct seat seat = { .at = seat_of(s, e), .serial = reservation_serial(s, e) };
+    assert(reservation_find(s, e) == SIZE_MAX && reservation_slot_available(s, e));
     if (!find(s, inv, e, seat, INT64_MAX, now, &b))
         return false;
     if (is_full(s, e))
-        booking_lose(s, s->bookings.count - 1);
+        reservation_suspend(s, s->timed_reservations.count - 1);
     if (s->reservation.entry == e)
-        reserve_clear(s);
-    booking_forget(s, e);
+        untimed_reservation_clear(s);
+    reservation_drop_position(s, e);
     insert(s, seat.at, &b);
     return true;
 }
 
-bool booking_make_last(struct sched *s, const struct inventory *inv, struct entry *e,
-                       struct now now)
+bool reservation_push_tentative(struct sched *s, const struct inventory *inv, struct entry *e,
+                                struct now now)
 {
-    struct booking b;
-    struct seat seat = { .at = s->bookings.count, .serial = UINT64_MAX };
+    struct reservation b;
+    struct seat seat = { .at = s->timed_reservations.count, .serial = UINT64_MAX };
     if (!find(s, inv, e, seat, INT64_MAX, now, &b))
         return false;
     insert(s, seat.at, &b);
     return true;
 }
 
-static void take(struct sched *s, const struct booking *b)
+static void take(struct sched *s, const struct reservation *b)
 {
     b->entry->shape->question->booked--;
     b->entry->shape->booked--;
     node_sub(&s->node.booked, &b->need);
-    s->bookings.stale = true;
+    s->timed_reservations.stale = true;
 }
 
-struct booking booking_take_last(struct sched *s)
+struct reservation reservation_pop_tentative(struct sched *s)
 {
-    struct booking b = s->bookings.list[--s->bookings.count];
+    struct reservation b = s->timed_reservations.list[--s->timed_reservations.count];
     take(s, &b);
     return b;
 }
 
-static bool same_place(const struct place *a, const struct place *b)
+static bool same_place(const struct placement *a, const struct placement *b)
 {
     bool same = a->count == b->count;
     for (size_t i = 0; same && i < a->count; i++) {
-        const struct placed *x = &a->items[i], *y = &b->items[i];
+        const struct placement_item *x = &a->items[i], *y = &b->items[i];
         same = x->ordinal == y->ordinal && x->kind == y->kind && x->start == y->start &&
                x->profile_id == y->profile_id && x->mem_bytes == y->mem_bytes;
     }
     return same;
 }
 
-bool booking_claim(struct sched *s, struct entry *e, const struct place *place, struct now now)
+bool reservation_claim_preempted(struct sched *s, struct entry *e, const struct placement *place,
+                                 struct now now)
 {
-    struct booking b = { .entry = e, .from_us = now.boot_us };
+    struct reservation b = { .entry = e, .from_us = now.boot_us };
     const struct entry *kept = s->reservation.entry;
     size_t most = s->policy.reservations < SCHED_RESERVATIONS_MAX ? s->policy.reservations
                                                                   : SCHED_RESERVATIONS_MAX;
-    if (booking_of(s, e) == 0 && same_place(&s->bookings.list[0].place, place) &&
-        s->bookings.list[0].from_us <= now.boot_us)
+    if (reservation_find(s, e) == 0 && same_place(&s->timed_reservations.list[0].place, place) &&
+        s->timed_reservations.list[0].from_us <= now.boot_us)
         return false;
-    booking_drop_of(s, e);
+    reservation_drop_of(s, e);
     if (kept && kept != e)
-        reserve_lose(s);
-    reserve_clear(s);
-    while (s->bookings.count && s->bookings.count >= most)
-        booking_lose(s, s->bookings.count - 1);
-    booking_forget(s, e);
+        untimed_reservation_suspend(s);
+    untimed_reservation_clear(s);
+    while (s->timed_reservations.count && s->timed_reservations.count >= most)
+        reservation_suspend(s, s->timed_reservations.count - 1);
+    reservation_drop_position(s, e);
     b.until_us = later(now.boot_us, e->limit_us);
-    b.need = node_on(s, e->shape->question, place);
-    place_copy(place, &b.place);
+    b.need = node_need_for_placement(s, e->shape->question, place);
+    placement_copy(place, &b.place);
     insert(s, 0, &b);
     return true;
 }
 
-static void replace(struct sched *s, size_t at, const struct booking *b)
+static void replace(struct sched *s, size_t at, const struct reservation *b)
 {
-    struct booking *old = &s->bookings.list[at];
-    booking_fresh(s, &old->place, old->until_us);
+    struct reservation *old = &s->timed_reservations.list[at];
+    reservation_note_freed(s, &old->place, old->until_us);
     node_sub(&s->node.booked, &old->need);
     node_add(&s->node.booked, &b->need);
-    place_done(&old->place);
+    placement_done(&old->place);
     *old = *b;
-    s->bookings.stale = true;
+    s->timed_reservations.stale = true;
 }
 
-void booking_fresh(struct sched *s, const struct place *place, int64_t until_us)
+void reservation_note_freed(struct sched *s, const struct placement *place, int64_t until_us)
 {
-    struct fresh *f = &s->bookings.fresh;
+    struct freed_capacity *f = &s->timed_reservations.fresh;
     const struct sched_node *node = &s->policy.node;
     bool machine = node->mem_bytes || node->cpu_milli || node->jobs;
     if (!place || machine)
-        f->cards = UINT64_MAX;
+        f->gpus = UINT64_MAX;
     for (size_t i = 0; place && i < place->count; i++)
-        f->cards |= UINT64_C(1) << place->items[i].ordinal % 64;
+        f->gpus |= UINT64_C(1) << place->items[i].ordinal % 64;
     if (!place)
         f->until_us = INT64_MAX;
     else if (until_us > f->until_us)
         f->until_us = until_us;
 }
 
-void booking_drop(struct sched *s, size_t at)
+void reservation_drop(struct sched *s, size_t at)
 {
-    struct bookings *b = &s->bookings;
-    booking_fresh(s, &b->list[at].place, b->list[at].until_us);
+    struct reservations *b = &s->timed_reservations;
+    reservation_note_freed(s, &b->list[at].place, b->list[at].until_us);
     take(s, &b->list[at]);
-    place_done(&b->list[at].place);
+    placement_done(&b->list[at].place);
     b->count--;
     memmove(&b->list[at], &b->list[at + 1], (b->count - at) * sizeof *b->list);
     b->dropped = true;
 }
 
-void booking_started(struct sched *s, const struct entry *e, const struct place *place)
+void reservation_started(struct sched *s, const struct entry *e, const struct placement *place)
 {
-    size_t at = booking_of(s, e);
-    struct fresh before = s->bookings.fresh;
+    size_t at = reservation_find(s, e);
+    struct freed_capacity before = s->timed_reservations.fresh;
     if (at == SIZE_MAX)
         return;
-    bool same = place && same_place(&s->bookings.list[at].place, place);
-    booking_drop(s, at);
+    bool same = place && same_place(&s->timed_reservations.list[at].place, place);
+    reservation_drop(s, at);
     if (same)
-        s->bookings.fresh = before;
+        s->timed_reservations.fresh = before;
 }
 
-size_t booking_of(const struct sched *s, const struct entry *e)
+size_t reservation_find(const struct sched *s, const struct entry *e)
 {
-    for (size_t i = 0; e->shape->question->booked && i < s->bookings.count; i++)
-        if (s->bookings.list[i].entry == e)
+    for (size_t i = 0; e->shape->question->booked && i < s->timed_reservations.count; i++)
+        if (s->timed_reservations.list[i].entry == e)
             return i;
     return SIZE_MAX;
 }
 
-size_t booking_of_question(const struct sched *s, const struct question *q)
+size_t reservation_find_by_query(const struct sched *s, const struct fit_query *q)
 {
-    for (size_t i = 0; q->booked && i < s->bookings.count; i++)
-        if (s->bookings.list[i].entry->shape->question == q)
+    for (size_t i = 0; q->booked && i < s->timed_reservations.count; i++)
+        if (s->timed_reservations.list[i].entry->shape->question == q)
             return i;
     return SIZE_MAX;
 }
 
-void booking_drop_of(struct sched *s, const struct entry *e)
+void reservation_drop_of(struct sched *s, const struct entry *e)
 {
-    size_t at = booking_of(s, e);
+    size_t at = reservation_find(s, e);
     if (at != SIZE_MAX)
-        booking_drop(s, at);
+        reservation_drop(s, at);
 }
 
 /* ---- as time goes on ------------------------------------------------------------ */
 
 /* Do two that are booked want the same at the same time? */
-static bool booked_twice(const struct booking *a, const struct booking *b)
+static bool booked_twice(const struct reservation *a, const struct reservation *b)
 {
     if (!overlap(a->from_us, a->until_us, b->from_us, b->until_us))
         return false;
     for (size_t i = 0; i < a->place.count; i++)
         for (size_t k = 0; k < b->place.count; k++)
-            if (part_excludes(&a->place.items[i].part, &b->place.items[k].part))
+            if (allocation_conflicts(&a->place.items[i].part, &b->place.items[k].part))
                 return true;
     return false;
 }
 
-static bool is_closed(const struct sched *s, const struct booking *b, uint32_t ordinal)
+static bool is_closed(const struct sched *s, const struct reservation *b, uint32_t ordinal)
 {
-    for (size_t i = 0; i < s->bookings.closed_count; i++) {
-        const struct sched_closed *c = &s->bookings.closed[i];
+    for (size_t i = 0; i < s->timed_reservations.closed_count; i++) {
+        const struct sched_maintenance *c = &s->timed_reservations.closed[i];
         if (c->ordinal == ordinal && overlap(b->from_us, b->until_us, c->from_us, c->until_us))
             return true;
     }
@@ -436,53 +443,57 @@ static bool is_closed(const struct sched *s, const struct booking *b, uint32_t o
 }
 
 /* Will it be free by then, as far as limits tell? */
-static bool item_holds(const struct sched *s, const struct inventory_card *c,
-                       const struct placed *item, int64_t from_us)
+static bool item_holds(const struct sched *s, const struct inventory_gpu *c,
+                       const struct placement_item *item, int64_t from_us)
 {
-    enum card_closed why = inventory_card_closed(c);
-    bool open = why == CARD_OPEN || why == CLOSED_MODE; /* a reset will have come by then */
-    if (!open || stays_until_after(s, &c->holder, from_us))
+    enum gpu_closed_reason why = inventory_gpu_closed(c);
+    bool open = why == GPU_OPEN || why == CLOSED_MODE; /* a reset will have come by then */
+    if (!open || holder_remains_after(s, &c->holder, from_us))
         return false;
-    if (item->kind == PART_SHARE && c->mode != MODE_SHARED)
+    if (item->kind == ALLOCATION_SHARE && c->mode != MODE_SHARED)
         return false;
-    for (size_t i = 0; item->kind != PART_SHARE && i < c->share_count; i++)
-        if (stays_until_after(s, &c->shares[i].holder, from_us))
+    for (size_t i = 0; item->kind != ALLOCATION_SHARE && i < c->share_count; i++)
+        if (holder_remains_after(s, &c->shares[i].holder, from_us))
             return false;
-    for (size_t i = 0; i < c->card.slice_count; i++) {
-        const struct slice *sl = &c->card.slices[i];
-        bool meets = item->kind != PART_SLICE ||
+    for (size_t i = 0; i < c->gpu.slice_count; i++) {
+        const struct slice *sl = &c->gpu.slices[i];
+        bool meets = item->kind != ALLOCATION_SLICE ||
                      (sl->start < item->start + item->units && item->start < sl->start + sl->units);
-        if (meets && (stays_until_after(s, &c->slices[i].holder, from_us) ||
-                      !health_takes_jobs(c->slices[i].health.state)))
+        if (meets && (holder_remains_after(s, &c->slices[i].holder, from_us) ||
+                      !health_accepts_jobs(c->slices[i].health.state)))
             return false;
     }
     return true;
 }
 
 /* Is it still promised no more than it has, with all before it? */
-static bool promise_holds(const struct sched *s, const struct inventory_card *c, size_t at,
-                          const struct placed *item)
+static bool promise_holds(const struct sched *s, const struct inventory_gpu *c, size_t at,
+                          const struct placement_item *item)
 {
-    const struct booking *b = &s->bookings.list[at];
-    struct span sp = { .from_us = b->from_us, .until_us = b->until_us, .without = at, .first = at };
-    return item->kind != PART_SHARE ||
-           kept_promises(s, c, &sp) + item->mem_bytes <= sharing_room(&c->card);
+    const struct reservation *b = &s->timed_reservations.list[at];
+    struct reservation_window sp = {
+        .from_us = b->from_us, .until_us = b->until_us, .without = at, .first = at
+    };
+    return item->kind != ALLOCATION_SHARE ||
+           reserved_capacity_shared_bytes(s, c, &sp) + item->mem_bytes <=
+               sharing_capacity_bytes(&c->gpu);
 }
 
 /* Will the machine have what it needs, beside those before it? */
 static bool node_holds(struct sched *s, size_t at)
 {
-    const struct booking *b = &s->bookings.list[at];
+    const struct reservation *b = &s->timed_reservations.list[at];
     struct node_view v = { .without = at, .first = at };
-    v.kept = reserve_counts(s, b->entry, b->serial);
+    v.kept = untimed_reservation_applies(s, b->entry, b->serial);
     return node_fits_from(s, &b->need, v, b->from_us, b->entry->limit_us);
 }
 
 /* Are its cards kept by now for one in front of it, of whom nobody can say when he starts? */
-static bool is_reserved(const struct sched *s, const struct booking *b)
+static bool is_reserved(const struct sched *s, const struct reservation *b)
 {
-    const struct reservation *res = &s->reservation;
-    for (size_t i = 0; reserve_counts(s, b->entry, b->serial) && i < b->place.count; i++)
+    const struct untimed_reservation *res = &s->reservation;
+    for (size_t i = 0; untimed_reservation_applies(s, b->entry, b->serial) && i < b->place.count;
+         i++)
         for (size_t k = 0; k < res->count; k++)
             if (res->ordinals[k] == b->place.items[i].ordinal)
                 return true;
@@ -491,48 +502,48 @@ static bool is_reserved(const struct sched *s, const struct booking *b)
 
 static bool holds(struct sched *s, const struct inventory *inv, size_t at)
 {
-    const struct booking *b = &s->bookings.list[at];
+    const struct reservation *b = &s->timed_reservations.list[at];
     if (is_reserved(s, b))
         return false;
     for (size_t i = 0; i < b->place.count; i++) {
-        size_t card = card_index(inv, b->place.items[i].ordinal);
-        if (card == inv->card_count || is_closed(s, b, b->place.items[i].ordinal) ||
-            !item_holds(s, &inv->cards[card], &b->place.items[i], b->from_us) ||
-            !promise_holds(s, &inv->cards[card], at, &b->place.items[i]))
+        size_t gpu = gpu_index(inv, b->place.items[i].ordinal);
+        if (gpu == inv->gpu_count || is_closed(s, b, b->place.items[i].ordinal) ||
+            !item_holds(s, &inv->gpus[gpu], &b->place.items[i], b->from_us) ||
+            !promise_holds(s, &inv->gpus[gpu], at, &b->place.items[i]))
             return false;
     }
     for (size_t i = 0; i < at; i++)
-        if (booked_twice(&s->bookings.list[i], b))
+        if (booked_twice(&s->timed_reservations.list[i], b))
             return false;
     return node_holds(s, at);
 }
 
 static void give(struct sched *s, size_t at, struct entry *e)
 {
-    struct booking *b = &s->bookings.list[at];
+    struct reservation *b = &s->timed_reservations.list[at];
     int64_t until_us = later(b->from_us, e->limit_us);
     if (until_us < b->until_us)
-        booking_fresh(s, &b->place, b->until_us); /* the rest of it is for those behind */
+        reservation_note_freed(s, &b->place, b->until_us); /* the rest of it is for those behind */
     b->entry->shape->booked--;
     e->shape->booked++;
     b->entry = e;
     b->until_us = until_us;
     b->anew = true;
-    s->bookings.stale = true;
+    s->timed_reservations.stale = true;
 }
 
-void booking_hand_over(struct sched *s, size_t at, struct entry *e)
+void reservation_transfer(struct sched *s, size_t at, struct entry *e)
 {
-    struct entry *from = s->bookings.list[at].entry;
-    size_t other = booking_of(s, e);
-    booking_forget(s, e);
+    struct entry *from = s->timed_reservations.list[at].entry;
+    size_t other = reservation_find(s, e);
+    reservation_drop_position(s, e);
     give(s, at, e);
     if (other != SIZE_MAX)
         give(s, other, from);
 }
 
 /* Who should have started and could not yet will take as long from now. */
-static void slide(struct booking *b, struct now now)
+static void slide(struct reservation *b, struct now now)
 {
     if (b->from_us >= now.boot_us)
         return;
@@ -557,24 +568,19 @@ static uint64_t hold_key(uint64_t h, const struct holder *hold)
 static uint64_t room_key(const struct inventory *inv)
 {
     uint64_t h = 1;
-    for (size_t i = 0; i < inv->card_count; i++) {
-        const struct inventory_card *c = &inv->cards[i];
-        const bool facts[] = { c->card.health == CARD_OK,
-                               c->quarantined,
-                               c->reserved[0],
-                               c->card.mig_now,
-                               c->card.mig_pending,
-                               c->no_turn,
-                               c->no_cuts,
-                               c->mode_stays,
-                               c->mig_refused,
-                               c->laid_out };
+    for (size_t i = 0; i < inv->gpu_count; i++) {
+        const struct inventory_gpu *c = &inv->gpus[i];
+        const bool facts[] = { c->gpu.health == GPU_OK, c->quarantined,
+                               c->reserved[0],          c->gpu.mig_now,
+                               c->gpu.mig_pending,      c->mig_needs_reboot,
+                               c->reconfig_paused,      c->mig_mode_blocked,
+                               c->mig_refused,          c->has_layout };
         for (size_t k = 0; k < sizeof facts / sizeof *facts; k++)
             h = h << 1 | (h >> 63 ^ facts[k]);
         h = hold_key(mix(mix(h, (uint64_t)c->pool), (uint64_t)c->mode), &c->holder);
-        for (size_t k = 0; k < c->card.slice_count; k++)
-            h = hold_key(mix(h, c->card.slices[k].start << 3 |
-                                    (uint32_t)health_takes_jobs(c->slices[k].health.state) << 2 |
+        for (size_t k = 0; k < c->gpu.slice_count; k++)
+            h = hold_key(mix(h, c->gpu.slices[k].start << 3 |
+                                    (uint32_t)health_accepts_jobs(c->slices[k].health.state) << 2 |
                                     (uint32_t)c->slices[k].in_use << 1 | c->slices[k].leaving),
                          &c->slices[k].holder);
         for (size_t k = 0; k < c->share_count; k++)
@@ -584,10 +590,10 @@ static uint64_t room_key(const struct inventory *inv)
 }
 
 /* Only who would have had the room that is fresh, or begins while it is, can go sooner by it. */
-static int64_t sooner_than(const struct sched *s, const struct booking *b)
+static int64_t sooner_than(const struct sched *s, const struct reservation *b)
 {
-    const struct fresh *f = &s->bookings.fresh;
-    if (!f->cards)
+    const struct freed_capacity *f = &s->timed_reservations.fresh;
+    if (!f->gpus)
         return 0;
     return b->from_us < f->until_us ? b->from_us : f->until_us;
 }
@@ -597,9 +603,9 @@ static int64_t sooner_than(const struct sched *s, const struct booking *b)
  * only fresh room makes it sooner; and what has no room any more is later.
  */
 static bool find_again(struct sched *s, const struct inventory *inv, size_t at, struct now now,
-                       struct booking *ret)
+                       struct reservation *ret)
 {
-    const struct booking *old = &s->bookings.list[at];
+    const struct reservation *old = &s->timed_reservations.list[at];
     struct seat seat = { .at = at, .taken = true, .sooner = true, .serial = old->serial };
     int64_t before_us = sooner_than(s, old);
     if (!old->anew && before_us > now.boot_us &&
@@ -613,38 +619,38 @@ static bool find_again(struct sched *s, const struct inventory *inv, size_t at, 
 /* False: it lost its start. */
 static bool tend(struct sched *s, const struct inventory *inv, size_t at, struct now now)
 {
-    struct booking b;
-    slide(&s->bookings.list[at], now);
+    struct reservation b;
+    slide(&s->timed_reservations.list[at], now);
     bool found = find_again(s, inv, at, now, &b);
     if (found)
         replace(s, at, &b);
-    else if (s->bookings.list[at].anew || !holds(s, inv, at))
-        booking_lose(s, at);
+    else if (s->timed_reservations.list[at].anew || !holds(s, inv, at))
+        reservation_suspend(s, at);
     else
         return true;
     return found;
 }
 
 /* In order, since each depends on those before it alone. */
-void bookings_tend(struct sched *s, const struct inventory *inv, struct now now)
+void reservations_update(struct sched *s, const struct inventory *inv, struct now now)
 {
-    struct bookings *all = &s->bookings;
+    struct reservations *all = &s->timed_reservations;
     uint64_t key = room_key(inv);
     if (key != all->room)
-        booking_fresh(s, NULL, 0);
+        reservation_note_freed(s, NULL, 0);
     for (size_t i = 0; i < all->count;)
         i += tend(s, inv, i, now);
-    all->fresh = (struct fresh){ .cards = 0 };
+    all->fresh = (struct freed_capacity){ .gpus = 0 };
     all->room = key;
     all->stale = true;
 }
 
-size_t booking_in_the_way(const struct sched *s, int64_t limit_us, bool cards, struct now now)
+size_t reservation_find_blocking(const struct sched *s, int64_t limit_us, bool gpus, struct now now)
 {
     size_t first = SIZE_MAX;
-    const struct booking *list = s->bookings.list;
-    for (size_t i = 0; i < s->bookings.count; i++)
-        if ((list[i].place.count || !cards) && list[i].from_us < later(now.boot_us, limit_us) &&
+    const struct reservation *list = s->timed_reservations.list;
+    for (size_t i = 0; i < s->timed_reservations.count; i++)
+        if ((list[i].place.count || !gpus) && list[i].from_us < later(now.boot_us, limit_us) &&
             (first == SIZE_MAX || list[i].from_us < list[first].from_us))
             first = i;
     return first;

@@ -8,32 +8,34 @@
 
 /* ---- what is kept ------------------------------------------------------------ */
 
-static const struct booking *counts(const struct sched *s, const struct span *sp, size_t i)
+static const struct reservation *counts(const struct sched *s, const struct reservation_window *sp,
+                                        size_t i)
 {
-    return i == sp->without || i >= sp->first ? NULL : &s->bookings.list[i];
+    return i == sp->without || i >= sp->first ? NULL : &s->timed_reservations.list[i];
 }
 
 /* What of a card's slices is held at that moment; INT64_MIN: now, by whomever. */
-static struct occupancy held_at(const struct inventory_card *c, int64_t at_us)
+static struct occupancy held_at(const struct inventory_gpu *c, int64_t at_us)
 {
     struct occupancy o = { .units = 0 };
-    const struct board *b = &c->card.board;
-    for (size_t i = 0; i < c->card.slice_count;) {
-        const struct slice *sl = &c->card.slices[i];
-        const struct profile *p = board_profile_by_id(b, sl->profile_id);
+    const struct gpu_model *b = &c->gpu.gpu_model;
+    for (size_t i = 0; i < c->gpu.slice_count;) {
+        const struct slice *sl = &c->gpu.slices[i];
+        const struct profile *p = gpu_model_profile_by_id(b, sl->profile_id);
         bool busy = !p;
-        for (; i < c->card.slice_count && c->card.slices[i].start == sl->start; i++)
+        for (; i < c->gpu.slice_count && c->gpu.slices[i].start == sl->start; i++)
             busy = busy || c->slices[i].adopted || c->slices[i].leaving || c->slices[i].in_use ||
-                   holder_stays(&c->slices[i].holder, at_us);
+                   holder_may_remain_at(&c->slices[i].holder, at_us);
         if (busy && p)
             occupancy_add(&o, b, p, sl->start);
     }
     return o;
 }
 
-static void add_item(struct occupancy *o, const struct board *b, const struct placed *item)
+static void add_item(struct occupancy *o, const struct gpu_model *b,
+                     const struct placement_item *item)
 {
-    const struct profile *p = board_profile_by_id(b, item->profile_id);
+    const struct profile *p = gpu_model_profile_by_id(b, item->profile_id);
     if (p)
         occupancy_add(o, b, p, item->start);
     else
@@ -41,77 +43,78 @@ static void add_item(struct occupancy *o, const struct board *b, const struct pl
 }
 
 /* Slices of the card that are held or booked at that moment. */
-static struct occupancy taken_at(const struct sched *s, const struct span *sp,
-                                 const struct inventory_card *c, int64_t at_us)
+static struct occupancy taken_at(const struct sched *s, const struct reservation_window *sp,
+                                 const struct inventory_gpu *c, int64_t at_us)
 {
     struct occupancy o = held_at(c, at_us);
-    for (size_t i = 0; i < s->bookings.count; i++) {
-        const struct booking *b = counts(s, sp, i);
+    for (size_t i = 0; i < s->timed_reservations.count; i++) {
+        const struct reservation *b = counts(s, sp, i);
         if (!b || at_us < b->from_us || at_us >= b->until_us)
             continue;
         for (size_t k = 0; k < b->place.count; k++)
-            if (b->place.items[k].kind == PART_SLICE &&
-                b->place.items[k].ordinal == c->card.ordinal)
-                add_item(&o, &c->card.board, &b->place.items[k]);
+            if (b->place.items[k].kind == ALLOCATION_SLICE &&
+                b->place.items[k].ordinal == c->gpu.ordinal)
+                add_item(&o, &c->gpu.gpu_model, &b->place.items[k]);
     }
     return o;
 }
 
 /* Sums are as great as they will be at any moment of the span, beyond what they are at its begin. */
-static void keep_sums(const struct sched *s, const struct span *sp, const struct inventory_card *c,
-                      struct place_kept *kept)
+static void keep_sums(const struct sched *s, const struct reservation_window *sp,
+                      const struct inventory_gpu *c, struct reserved_capacity *kept)
 {
     struct occupancy most = { .units = 0 };
     struct occupancy base = held_at(c, sp->now ? INT64_MIN : sp->from_us);
-    for (size_t i = 0; i < s->bookings.count; i++) {
-        const struct booking *b = counts(s, sp, i);
+    for (size_t i = 0; i < s->timed_reservations.count; i++) {
+        const struct reservation *b = counts(s, sp, i);
         if (!b || !overlap(sp->from_us, sp->until_us, b->from_us, b->until_us))
             continue;
         int64_t at = b->from_us > sp->from_us ? b->from_us : sp->from_us;
         struct occupancy o = taken_at(s, sp, c, at);
-        occupancy_widen(&most, &o);
+        occupancy_union(&most, &o);
     }
     uint32_t units = kept->more.units;
-    occupancy_lessen(&most, &base);
+    occupancy_subtract(&most, &base);
     kept->more = most;
     kept->more.units = units;
 }
 
 /* ---- those who share a card -------------------------------------------------- */
 
-bool stays_until_after(const struct sched *s, const struct holder *h, int64_t at_us)
+bool holder_remains_after(const struct sched *s, const struct holder *h, int64_t at_us)
 {
     const struct entry *e = h->kind == HOLDER_JOB ? entries_get(&s->entries, h->job_id) : NULL;
-    return holder_stays(h, at_us) && !(e && e->state == ENTRY_RUNNING && e->run->leaving);
+    return holder_may_remain_at(h, at_us) && !(e && e->state == ENTRY_RUNNING && e->run->leaving);
 }
 
 /* Those who have it and those who are booked. */
-static uint64_t promised_at(const struct sched *s, const struct span *sp,
-                            const struct inventory_card *c, int64_t at_us)
+static uint64_t promised_at(const struct sched *s, const struct reservation_window *sp,
+                            const struct inventory_gpu *c, int64_t at_us)
 {
     bool all = sp->now && at_us == sp->from_us;
-    uint64_t sum = all ? inventory_committed(c, INT64_MIN) : 0;
+    uint64_t sum = all ? inventory_committed_bytes(c, INT64_MIN) : 0;
     for (size_t i = 0; !all && i < c->share_count; i++)
-        if (stays_until_after(s, &c->shares[i].holder, at_us))
+        if (holder_remains_after(s, &c->shares[i].holder, at_us))
             sum += c->shares[i].mem_bytes + c->shares[i].excess_bytes;
-    for (size_t i = 0; i < s->bookings.count; i++) {
-        const struct booking *b = counts(s, sp, i);
+    for (size_t i = 0; i < s->timed_reservations.count; i++) {
+        const struct reservation *b = counts(s, sp, i);
         if (!b || at_us < b->from_us || at_us >= b->until_us)
             continue;
         for (size_t k = 0; k < b->place.count; k++)
-            if (b->place.items[k].kind == PART_SHARE &&
-                b->place.items[k].ordinal == c->card.ordinal)
+            if (b->place.items[k].kind == ALLOCATION_SHARE &&
+                b->place.items[k].ordinal == c->gpu.ordinal)
                 sum += b->place.items[k].mem_bytes;
     }
     return sum;
 }
 
 /* It rises only when one begins. */
-uint64_t kept_promises(const struct sched *s, const struct inventory_card *c, const struct span *sp)
+uint64_t reserved_capacity_shared_bytes(const struct sched *s, const struct inventory_gpu *c,
+                                        const struct reservation_window *sp)
 {
     uint64_t most = promised_at(s, sp, c, sp->from_us);
-    for (size_t i = 0; i < s->bookings.count; i++) {
-        const struct booking *b = counts(s, sp, i);
+    for (size_t i = 0; i < s->timed_reservations.count; i++) {
+        const struct reservation *b = counts(s, sp, i);
         if (!b || b->from_us <= sp->from_us || b->from_us >= sp->until_us)
             continue;
         uint64_t then = promised_at(s, sp, c, b->from_us);
@@ -120,28 +123,29 @@ uint64_t kept_promises(const struct sched *s, const struct inventory_card *c, co
     return most;
 }
 
-static void keep_promises(const struct sched *s, const struct span *sp,
-                          const struct inventory_card *c, struct place_kept *kept)
+static void keep_promises(const struct sched *s, const struct reservation_window *sp,
+                          const struct inventory_gpu *c, struct reserved_capacity *kept)
 {
-    uint64_t most = kept_promises(s, c, sp);
-    uint64_t there = inventory_committed(c, sp->now ? INT64_MIN : sp->from_us);
+    uint64_t most = reserved_capacity_shared_bytes(s, c, sp);
+    uint64_t there = inventory_committed_bytes(c, sp->now ? INT64_MIN : sp->from_us);
     kept->shared_bytes = most > there ? most - there : 0;
 }
 
 /* ---- modes and places -------------------------------------------------------- */
 
 /* The MIG mode that it has then: who was on it last needed it so. */
-static bool mig_at(const struct sched *s, const struct span *sp, const struct inventory_card *c)
+static bool mig_at(const struct sched *s, const struct reservation_window *sp,
+                   const struct inventory_gpu *c)
 {
-    bool mig = c->card.mig_now;
+    bool mig = c->gpu.mig_now;
     int64_t last_us = INT64_MIN;
-    for (size_t i = 0; i < s->bookings.count; i++) {
-        const struct booking *b = counts(s, sp, i);
+    for (size_t i = 0; i < s->timed_reservations.count; i++) {
+        const struct reservation *b = counts(s, sp, i);
         if (!b || b->until_us > sp->from_us || b->until_us < last_us)
             continue;
         for (size_t k = 0; k < b->place.count; k++)
-            if (b->place.items[k].ordinal == c->card.ordinal) {
-                mig = b->place.items[k].kind == PART_SLICE;
+            if (b->place.items[k].ordinal == c->gpu.ordinal) {
+                mig = b->place.items[k].kind == ALLOCATION_SLICE;
                 last_us = b->until_us;
             }
     }
@@ -149,22 +153,23 @@ static bool mig_at(const struct sched *s, const struct span *sp, const struct in
 }
 
 /* Does it begin so soon that the card stays in the mode that it has, and that this one needs? */
-static bool keeps_mode(const struct sched *s, const struct span *sp, const struct booking *b,
-                       const struct placed *item, const struct inventory_card *c)
+static bool keeps_mode(const struct sched *s, const struct reservation_window *sp,
+                       const struct reservation *b, const struct placement_item *item,
+                       const struct inventory_gpu *c)
 {
     return c->mode == MODE_AUTO && b->from_us >= sp->from_us &&
            b->from_us - sp->from_us <= s->policy.mode_hold_us &&
-           mig_at(s, sp, c) == (item->kind == PART_SLICE);
+           mig_at(s, sp, c) == (item->kind == ALLOCATION_SLICE);
 }
 
-static void keep_item(const struct sched *s, const struct span *sp, const struct booking *b,
-                      const struct placed *item, const struct inventory_card *c,
-                      struct place_kept *kept)
+static void keep_item(const struct sched *s, const struct reservation_window *sp,
+                      const struct reservation *b, const struct placement_item *item,
+                      const struct inventory_gpu *c, struct reserved_capacity *kept)
 {
     bool here = overlap(sp->from_us, sp->until_us, b->from_us, b->until_us);
     bool mode = here || keeps_mode(s, sp, b, item, c);
-    bool whole = item->kind == PART_CARD;
-    if (item->kind == PART_SHARE) { /* how much of it: keep_promises */
+    bool whole = item->kind == ALLOCATION_GPU;
+    if (item->kind == ALLOCATION_SHARE) { /* how much of it: keep_promises */
         kept->whole |= here;
         return;
     }
@@ -174,63 +179,68 @@ static void keep_item(const struct sched *s, const struct span *sp, const struct
         kept->more.units |= ((UINT32_C(1) << item->units) - 1) << item->start;
 }
 
-void kept_all(const struct sched *s, const struct inventory *inv, const struct span *sp,
-              struct place_kept *ret)
+void reserved_capacity_compute(const struct sched *s, const struct inventory *inv,
+                               const struct reservation_window *sp, struct reserved_capacity *ret)
 {
-    memset(ret, 0, inv->card_count * sizeof *ret);
-    for (size_t i = 0; i < s->bookings.closed_count; i++) {
-        const struct sched_closed *c = &s->bookings.closed[i];
-        size_t at = card_index(inv, c->ordinal);
-        if (at < inv->card_count && overlap(sp->from_us, sp->until_us, c->from_us, c->until_us))
+    memset(ret, 0, inv->gpu_count * sizeof *ret);
+    for (size_t i = 0; i < s->timed_reservations.closed_count; i++) {
+        const struct sched_maintenance *c = &s->timed_reservations.closed[i];
+        size_t at = gpu_index(inv, c->ordinal);
+        if (at < inv->gpu_count && overlap(sp->from_us, sp->until_us, c->from_us, c->until_us))
             ret[at].whole = ret[at].slices = true;
     }
-    for (size_t i = 0; i < s->bookings.count; i++) {
-        const struct booking *b = counts(s, sp, i);
+    for (size_t i = 0; i < s->timed_reservations.count; i++) {
+        const struct reservation *b = counts(s, sp, i);
         for (size_t k = 0; b && k < b->place.count; k++) {
-            size_t at = card_index(inv, b->place.items[k].ordinal);
-            if (at < inv->card_count)
-                keep_item(s, sp, b, &b->place.items[k], &inv->cards[at], &ret[at]);
+            size_t at = gpu_index(inv, b->place.items[k].ordinal);
+            if (at < inv->gpu_count)
+                keep_item(s, sp, b, &b->place.items[k], &inv->gpus[at], &ret[at]);
         }
     }
-    for (size_t i = 0; i < inv->card_count; i++) {
+    for (size_t i = 0; i < inv->gpu_count; i++) {
         if (ret[i].more.units)
-            keep_sums(s, sp, &inv->cards[i], &ret[i]);
-        else if (ret[i].whole && inv->cards[i].mode == MODE_SHARED)
-            keep_promises(s, sp, &inv->cards[i], &ret[i]);
+            keep_sums(s, sp, &inv->gpus[i], &ret[i]);
+        else if (ret[i].whole && inv->gpus[i].mode == MODE_SHARED)
+            keep_promises(s, sp, &inv->gpus[i], &ret[i]);
     }
 }
 
-struct place_kept *kept_scratch(struct sched *s, const struct inventory *inv)
+struct reserved_capacity *reserved_capacity_scratch(struct sched *s, const struct inventory *inv)
 {
-    ARRAY_ROOM(s->bookings.scratch, s->bookings.scratch_alloc, inv->card_count + 1);
-    return s->bookings.scratch;
+    ARRAY_ROOM(s->timed_reservations.scratch, s->timed_reservations.scratch_alloc,
+               inv->gpu_count + 1);
+    return s->timed_reservations.scratch;
 }
 
-const struct place_kept *booking_kept_from(struct sched *s, const struct inventory *inv, size_t at,
-                                           bool only_before, struct now now)
+const struct reserved_capacity *reserved_capacity_of_others(struct sched *s,
+                                                            const struct inventory *inv, size_t at,
+                                                            bool only_before, struct now now)
 {
-    struct span sp = { .from_us = now.boot_us,
-                       .until_us = later(now.boot_us, s->bookings.list[at].entry->limit_us),
-                       .without = at,
-                       .first = only_before ? at : SIZE_MAX,
-                       .now = true };
-    struct place_kept *kept = kept_scratch(s, inv);
-    kept_all(s, inv, &sp, kept);
+    struct reservation_window sp = {
+        .from_us = now.boot_us,
+        .until_us = later(now.boot_us, s->timed_reservations.list[at].entry->limit_us),
+        .without = at,
+        .first = only_before ? at : SIZE_MAX,
+        .now = true
+    };
+    struct reserved_capacity *kept = reserved_capacity_scratch(s, inv);
+    reserved_capacity_compute(s, inv, &sp, kept);
     return kept;
 }
 
-const struct place_kept *booking_kept_closed(struct sched *s, const struct inventory *inv,
-                                             int64_t limit_us, struct now now)
+const struct reserved_capacity *reserved_capacity_of_maintenance(struct sched *s,
+                                                                 const struct inventory *inv,
+                                                                 int64_t limit_us, struct now now)
 {
-    struct span sp = { .from_us = now.boot_us,
-                       .until_us = later(now.boot_us, limit_us),
-                       .without = SIZE_MAX,
-                       .first = 0,
-                       .now = true };
-    if (!s->bookings.closed_count)
+    struct reservation_window sp = { .from_us = now.boot_us,
+                                     .until_us = later(now.boot_us, limit_us),
+                                     .without = SIZE_MAX,
+                                     .first = 0,
+                                     .now = true };
+    if (!s->timed_reservations.closed_count)
         return NULL;
-    struct place_kept *kept = kept_scratch(s, inv);
-    kept_all(s, inv, &sp, kept);
+    struct reserved_capacity *kept = reserved_capacity_scratch(s, inv);
+    reserved_capacity_compute(s, inv, &sp, kept);
     return kept;
 }
 
@@ -243,7 +253,7 @@ static int by_time(const void *a, const void *b)
     return x < y ? -1 : x > y;
 }
 
-static void add_step(struct bookings *b, int64_t at_us, struct now now)
+static void add_step(struct reservations *b, int64_t at_us, struct now now)
 {
     if (at_us <= now.boot_us)
         return;
@@ -253,7 +263,7 @@ static void add_step(struct bookings *b, int64_t at_us, struct now now)
 
 static void list_steps(struct sched *s, struct now now)
 {
-    struct bookings *b = &s->bookings;
+    struct reservations *b = &s->timed_reservations;
     size_t n = 0;
     b->step_count = 0;
     for (size_t i = 0; i < b->closed_count; i++)
@@ -271,48 +281,51 @@ static void list_steps(struct sched *s, struct now now)
 
 static void look(struct sched *s, const struct inventory *inv, struct now now)
 {
-    struct bookings *b = &s->bookings;
+    struct reservations *b = &s->timed_reservations;
     if (!b->stale)
         return;
     b->stale = false;
     list_steps(s, now);
-    ARRAY_ROOM(b->levels, b->level_alloc, (b->step_count + 1) * (inv->card_count + 1));
+    ARRAY_ROOM(b->levels, b->level_alloc, (b->step_count + 1) * (inv->gpu_count + 1));
     ARRAY_ROOM(b->made, b->made_alloc, b->step_count + 1);
     memset(b->made, 0, (b->step_count + 1) * sizeof *b->made);
 }
 
-size_t booking_level(struct sched *s, const struct inventory *inv, int64_t limit_us, struct now now)
+size_t reservation_level(struct sched *s, const struct inventory *inv, int64_t limit_us,
+                         struct now now)
 {
     size_t level = 0;
     look(s, inv, now);
-    while (level < s->bookings.step_count &&
-           s->bookings.steps[level] < later(now.boot_us, limit_us))
+    while (level < s->timed_reservations.step_count &&
+           s->timed_reservations.steps[level] < later(now.boot_us, limit_us))
         level++;
     return level;
 }
 
-int64_t booking_level_us(const struct sched *s, size_t level, struct now now)
+int64_t reservation_level_us(const struct sched *s, size_t level, struct now now)
 {
-    const struct bookings *b = &s->bookings;
+    const struct reservations *b = &s->timed_reservations;
     return level < b->step_count ? b->steps[level] - now.boot_us : INT64_MAX;
 }
 
-const struct place_kept *booking_kept(struct sched *s, const struct inventory *inv, size_t level,
-                                      struct now now)
+const struct reserved_capacity *reserved_capacity_at_level(struct sched *s,
+                                                           const struct inventory *inv,
+                                                           size_t level, struct now now)
 {
-    struct bookings *b = &s->bookings;
+    struct reservations *b = &s->timed_reservations;
     look(s, inv, now);
     if (!b->count && !b->closed_count)
         return NULL;
     assert(level <= b->step_count);
-    struct place_kept *kept = &b->levels[level * inv->card_count];
+    struct reserved_capacity *kept = &b->levels[level * inv->gpu_count];
     if (!b->made[level]) {
-        struct span sp = { .from_us = now.boot_us,
-                           .until_us = later(now.boot_us, booking_level_us(s, level, now)),
-                           .without = SIZE_MAX,
-                           .first = SIZE_MAX,
-                           .now = true };
-        kept_all(s, inv, &sp, kept);
+        struct reservation_window sp = { .from_us = now.boot_us,
+                                         .until_us = later(now.boot_us,
+                                                           reservation_level_us(s, level, now)),
+                                         .without = SIZE_MAX,
+                                         .first = SIZE_MAX,
+                                         .now = true };
+        reserved_capacity_compute(s, inv, &sp, kept);
         b->made[level] = true;
     }
     return kept;

@@ -8,7 +8,7 @@
 #include "core/sched/state.h"
 
 /* Bookings that count, for a start that lasts from `from_us` to `until_us`. */
-struct span {
+struct reservation_window {
     int64_t from_us, until_us;
     size_t without; /* this booking does not */
     size_t first;   /* only so many of the first do */
@@ -16,15 +16,15 @@ struct span {
 };
 
 /* What is kept of each card in that time; `ret` has room for all. */
-void kept_all(const struct sched *s, const struct inventory *inv, const struct span *sp,
-              struct place_kept *ret);
-/* As holder_stays, but for those who are told to go. */
-bool stays_until_after(const struct sched *s, const struct holder *h, int64_t at_us);
+void reserved_capacity_compute(const struct sched *s, const struct inventory *inv,
+                               const struct reservation_window *sp, struct reserved_capacity *ret);
+/* As holder_may_remain_at, but for those who are told to go. */
+bool holder_remains_after(const struct sched *s, const struct holder *h, int64_t at_us);
 /* The most that those are promised together, at any moment of that time, who share the card. */
-uint64_t kept_promises(const struct sched *s, const struct inventory_card *c,
-                       const struct span *sp);
+uint64_t reserved_capacity_shared_bytes(const struct sched *s, const struct inventory_gpu *c,
+                                        const struct reservation_window *sp);
 /* Room for all cards, until the next call. */
-struct place_kept *kept_scratch(struct sched *s, const struct inventory *inv);
+struct reserved_capacity *reserved_capacity_scratch(struct sched *s, const struct inventory *inv);
 
 static inline int64_t later(int64_t at_us, int64_t by_us)
 {
@@ -37,10 +37,10 @@ static inline bool overlap(int64_t from_us, int64_t until_us, int64_t other_from
     return from_us < other_until_us && other_from_us < until_us;
 }
 
-static inline size_t card_index(const struct inventory *inv, uint32_t ordinal)
+static inline size_t gpu_index(const struct inventory *inv, uint32_t ordinal)
 {
     size_t i = 0;
-    while (i < inv->card_count && inv->cards[i].card.ordinal != ordinal)
+    while (i < inv->gpu_count && inv->gpus[i].gpu.ordinal != ordinal)
         i++;
     return i;
 }

@@ -14,7 +14,7 @@
  *     }
  *
  * Shares. Accounts form a tree; its leaves are the users in an account, or the
- * account as one (enum sched_inside). A leaf pays for its running jobs: their
+ * account as one (enum sched_account_policy). A leaf pays for its running jobs: their
  * share of a card, times what the card costs, times what the class costs, per
  * time, decaying by the half-life. Fair Tree (fairtree.h) ranks the leaves by
  * what they and all above them have used, and by what runs now × advance. That
@@ -29,7 +29,7 @@
  *   3. place in line (`order`, else the id).
  * Inside a leaf the factor is the same for all, and the less nice job goes before
  * points; where everybody in an account is one leaf, that is so among all of them. In
- * accounts with BRANCH_LAS the job that has passed fewer thresholds of attained
+ * accounts with ACCOUNT_POLICY_LAS the job that has passed fewer thresholds of attained
  * service goes next. Between leaves nobody's nice counts.
  *
  * Limits. A job that would exceed a limit of its user, of an account above it,
@@ -92,10 +92,11 @@ struct sched;
 
 #define SCHED_LAS_MAX 8
 #define SCHED_RESERVATIONS_MAX 64
-#define SCHED_TOLD 8 /* of those that wait, so many are told a start, however many are kept */
+#define SCHED_ESTIMATES_MAX                                                                        \
+    8 /* of those that wait, so many are told a start, however many are kept */
 
 /* Weights of what makes points; see above. */
-struct sched_order {
+struct sched_priority_weights {
     double share, age, size;
     int64_t age_max_us; /* above 0 where age weighs anything */
 };
@@ -124,12 +125,13 @@ struct sched_policy {
                               in that mode, within this time */
     uint32_t reservations; /* so many of those that wait, the first in line, are never delayed by
                               who is behind them; at most SCHED_RESERVATIONS_MAX. The next are
-                              told a start, too: sched_foresee */
+                              told a start, too: sched_estimate_starts */
     bool strict;           /* nobody passes the first that does not fit */
-    struct sched_order order;
+    struct sched_priority_weights order;
     int64_t las_us[SCHED_LAS_MAX]; /* rising thresholds of attained service, card·µs */
     uint32_t las_count;
-    bool preempt_las;    /* inside an account with BRANCH_LAS: who had more goes for who had less */
+    bool
+        preempt_las; /* inside an account with ACCOUNT_POLICY_LAS: who had more goes for who had less */
     bool preempt_shares; /* between accounts: jobs of a larger share go for a smaller one */
     /* Fixed by sched_new: */
     uint32_t keep_ppm;   /* this part of all cards is kept for short and attached jobs */
@@ -154,23 +156,23 @@ void sched_set_policy(struct sched *s, const struct sched_policy *policy, struct
 /* ---- accounts ------------------------------------------------------------------------------ */
 
 /* Who inside an account has a share of his own, and how its jobs go among themselves. */
-enum sched_inside {
-    BRANCH_USERS = 0, /* each user; his jobs first come, first served */
-    BRANCH_FIFO,      /* nobody: the account is one leaf, first come, first served */
-    BRANCH_LAS,       /* nobody; the job that has had least service goes first */
+enum sched_account_policy {
+    ACCOUNT_POLICY_USERS = 0, /* each user; his jobs first come, first served */
+    ACCOUNT_POLICY_FIFO,      /* nobody: the account is one leaf, first come, first served */
+    ACCOUNT_POLICY_LAS,       /* nobody; the job that has had least service goes first */
 };
 
-struct sched_user_share {
+struct sched_user_weight {
     const char *user;
     double weight;
 };
 
-struct sched_branch {
+struct sched_account_config {
     const char *name;
     const char *parent; /* NULL: none. Made when it is not there; the caller makes no rings. */
     double weight;      /* against its siblings, 0 or more */
-    enum sched_inside inside;
-    const struct sched_user_share *users; /* weights other than 1 */
+    enum sched_account_policy inside;
+    const struct sched_user_weight *users; /* weights other than 1 */
     size_t user_count;
     const struct limits *limits;      /* of all its jobs and those of accounts below; NULL: none */
     const struct limits *user_limits; /* of each user's; NULL: none */
@@ -180,7 +182,7 @@ struct sched_branch {
  * Says what an account is, before it has jobs (asserted). Accounts nobody set
  * come into being by their first job or usage: at the top, of weight 1.
  */
-void sched_set_account(struct sched *s, const struct sched_branch *b);
+void sched_set_account(struct sched *s, const struct sched_account_config *b);
 /* Its weight alone, at any time. */
 void sched_set_weight(struct sched *s, const char *account, double weight);
 /* Limits of the whole server, before any job; each may be NULL. */
@@ -198,13 +200,13 @@ void sched_set_qos(struct sched *s, const struct qos *q);
  * matter, and it is the account's.
  */
 void sched_set_usage(struct sched *s, const char *account, uid_t uid, const char *user,
-                     double used_card_us, int64_t as_of_us);
+                     double used_gpu_us, int64_t as_of_us);
 /* This user is called so now; his weight is the one that his accounts give to that name. */
-void sched_name_user(struct sched *s, uid_t uid, const char *user);
+void sched_set_user_name(struct sched *s, uid_t uid, const char *user);
 /* What whoever pays for this user's jobs there has used, settled up to now; 0: nobody there. */
 double sched_usage(struct sched *s, const char *account, uid_t uid, struct now now);
 /* Is the account one leaf, with a usage of its own? */
-bool sched_is_pooled(const struct sched *s, const char *account);
+bool sched_account_is_leaf(const struct sched *s, const char *account);
 
 /* A node of the share tree. */
 struct sched_account {
@@ -212,9 +214,9 @@ struct sched_account {
     const char *parent; /* NULL: top */
     const char *user;   /* a user in it; NULL: the account itself */
     uid_t uid;          /* of that user */
-    enum sched_inside inside;
+    enum sched_account_policy inside;
     double weight;
-    double used_card_us;  /* decayed and settled up to `now`; of an account: all below it */
+    double used_gpu_us;   /* decayed and settled up to `now`; of an account: all below it */
     uint64_t running_ppm; /* of a card as charged, summed over its running jobs */
     uint32_t running, pending;
     double norm_shares, norm_usage; /* its part of its siblings' shares and usage, 0 to 1 */
@@ -229,7 +231,7 @@ void sched_each_account(struct sched *s, struct now now, sched_account_fn fn, vo
  * Accounts alone, each with what its own users have and not what is below it: one look at each
  * share, however deep the tree is. Settles usage up to now.
  */
-void sched_each_own(struct sched *s, struct now now, sched_account_fn fn, void *arg);
+void sched_each_account_own_usage(struct sched *s, struct now now, sched_account_fn fn, void *arg);
 /* One account; false: no such account. */
 bool sched_account(struct sched *s, const char *account, struct now now, struct sched_account *ret);
 
@@ -240,12 +242,12 @@ bool sched_account(struct sched *s, const char *account, struct now now, struct 
  * NULL: "normal"; `request` passed request_check; of its times only the limit counts.
  */
 struct sched_job {
-    JOB_FACTS;
-    uint64_t order;          /* place in line within the account; 0: the id */
-    int64_t submit_us;       /* boot time; its age and the submit rate count from then */
-    double attained_card_us; /* service of attempts that are over */
-    bool aside;              /* without a card, and needs no place among those */
-    uint32_t tasks;          /* of sched_admit: handed in together; 0: one */
+    JOB_ATTRS;
+    uint64_t order;         /* place in line within the account; 0: the id */
+    int64_t submit_us;      /* boot time; its age and the submit rate count from then */
+    double attained_gpu_us; /* service of attempts that are over */
+    bool aside;             /* without a card, and needs no place among those */
+    uint32_t tasks;         /* of sched_admit: handed in together; 0: one */
 };
 
 /*
@@ -277,7 +279,7 @@ void sched_release(struct sched *s, uint64_t id);
  * `since` is when it began, or the stamp of the usage that was loaded, if
  * that is later). Asserted: the job is known and pending.
  */
-void sched_start(struct sched *s, uint64_t id, const struct place *place, uint64_t share_ppm,
+void sched_start(struct sched *s, uint64_t id, const struct placement *place, uint64_t share_ppm,
                  int64_t since_us);
 /* It holds nothing any more: pays up to `at_us` and is forgotten. Unknown ids do nothing. */
 void sched_end(struct sched *s, uint64_t id, int64_t at_us);
@@ -287,9 +289,9 @@ void sched_end(struct sched *s, uint64_t id, int64_t at_us);
  */
 void sched_requeue(struct sched *s, uint64_t id, int64_t at_us);
 /* One that runs has another time limit from now on; 0: none. Unknown ids do nothing. */
-void sched_set_limit(struct sched *s, uint64_t id, int64_t limit_us);
+void sched_set_time_limit(struct sched *s, uint64_t id, int64_t limit_us);
 /* Service so far, this attempt's too: dominant share × time, card·µs, not decayed. 0: not here. */
-double sched_attained(const struct sched *s, uint64_t id, int64_t now_us);
+double sched_attained_service(const struct sched *s, uint64_t id, int64_t now_us);
 
 size_t sched_pending(const struct sched *s);
 size_t sched_running(const struct sched *s);
@@ -301,7 +303,7 @@ struct sched_amount {
     uint64_t cpu_milli, mem_bytes, jobs;
 };
 /* What this many ppm of one card are of `whole`, where so many cards share it. */
-uint64_t sched_node_part(uint64_t whole, uint64_t ppm, size_t cards);
+uint64_t sched_node_fraction(uint64_t whole, uint64_t ppm, size_t gpus);
 /* Does it say more than the machine has? -EINVAL and a reason, which may be NULL. */
 int sched_node_check(const struct sched *s, const struct sched_job *job, struct reason *ret_why);
 /* What those that run need together; of what sched_policy says that there is. */
@@ -314,19 +316,19 @@ bool sched_node_needs(struct sched *s, const struct inventory *inv, uint64_t id,
 void sched_node_restore(struct sched *s, uint64_t id, struct sched_amount granted);
 
 /* An administrator has the card in that time: nobody runs on it then who was not there before. */
-struct sched_closed {
+struct sched_maintenance {
     uint32_t ordinal;
     int64_t from_us, until_us; /* boot time */
 };
 /* Replaces all that were said before; the list is copied. */
-void sched_set_closed(struct sched *s, const struct sched_closed *list, size_t count);
+void sched_set_maintenance(struct sched *s, const struct sched_maintenance *list, size_t count);
 
 /* ---- a cycle ------------------------------------------------------------------------------- */
 
 /* One start. */
 struct sched_decision {
     uint64_t job_id;
-    struct place place;
+    struct placement place;
     struct plan plan; /* empty: nothing is to be cut */
     bool backfill;    /* it goes before others that wait longer, and delays none of them */
 };
@@ -389,14 +391,14 @@ int sched_preempt(struct sched *s, const struct inventory *inv, struct now now,
                   struct sched_preemption *ret);
 
 /* A running job was told to end, for whatever reason: nobody else need go for what it holds. */
-void sched_leaving(struct sched *s, uint64_t id);
+void sched_mark_leaving(struct sched *s, uint64_t id);
 
 /*
  * To be said where somebody wants to know: those in line behind the reservations are told when they
- * would start as things are, SCHED_TOLD in all. Nothing is kept for them, so others may go before
+ * would start as things are, SCHED_ESTIMATES_MAX in all. Nothing is kept for them, so others may go before
  * them. True: there are new ones. Costs nothing until the next cycle.
  */
-bool sched_foresee(struct sched *s, const struct inventory *inv, struct now now);
+bool sched_estimate_starts(struct sched *s, const struct inventory *inv, struct now now);
 
 /*
  * When another cycle is worth while although nothing happened: a hold that
@@ -409,63 +411,63 @@ int64_t sched_wake_us(const struct sched *s);
  * (0: without end), so that no start that is kept for a job comes later for it? As place_request;
  * `own` forbids more, and may be NULL. Changes nothing.
  */
-enum place_verdict sched_beside(struct sched *s, const struct inventory *inv,
-                                const struct request *r, int64_t limit_us,
-                                const struct place_rules *own, struct place *ret_place,
-                                struct plan *ret_plan, struct reason *ret_why);
+enum place_verdict sched_place_external(struct sched *s, const struct inventory *inv,
+                                        const struct request *r, int64_t limit_us,
+                                        const struct place_rules *own, struct placement *ret_place,
+                                        struct plan *ret_plan, struct reason *ret_why);
 
 /*
  * What each kind of part would be for whoever comes now with that limit (0: without end): how many
  * are free, and when the next one is, beside what is kept for those who wait. Others may come
- * before him. Changes nothing; ended by the caller (outlook_done).
+ * before him. Changes nothing; ended by the caller (availability_done).
  */
-struct outlook sched_outlook(struct sched *s, const struct inventory *inv, int64_t limit_us,
-                             struct now now);
+struct availability sched_availability(struct sched *s, const struct inventory *inv,
+                                       int64_t limit_us, struct now now);
 
 /* ---- why ----------------------------------------------------------------------------------- */
 
 enum sched_why {
     WHY_UNKNOWN = 0, /* no such job here */
     WHY_RUNNING,
-    WHY_NEXT,     /* fits: starts with the next cycle */
-    WHY_RESERVED, /* among the first that do not fit: a start is kept for it, or cards are */
-    WHY_DRAINING, /* fits, but would still be there when a start is kept for another */
-    WHY_CLOSED,   /* fits, but would still be there when an administrator has the cards */
-    WHY_NO_ROOM,  /* does not fit, and is not among the first */
-    WHY_HELD,     /* sched_hold */
-    WHY_NEVER,    /* no card here can serve it as things are (a card was lost, left the pool …) */
-    WHY_LIMIT,    /* a limit of its user, its account, its class or the server stops it */
+    WHY_NEXT,        /* fits: starts with the next cycle */
+    WHY_RESERVED,    /* among the first that do not fit: a start is kept for it, or cards are */
+    WHY_DRAINING,    /* fits, but would still be there when a start is kept for another */
+    WHY_MAINTENANCE, /* fits, but would still be there when an administrator has the cards */
+    WHY_NO_ROOM,     /* does not fit, and is not among the first */
+    WHY_HELD,        /* sched_hold */
+    WHY_NEVER, /* no card here can serve it as things are (a card was lost, left the pool …) */
+    WHY_LIMIT, /* a limit of its user, its account, its class or the server stops it */
 };
 
-#define SCHED_WHY_CARDS 16
+#define SCHED_WHY_GPUS 16
 
 struct sched_explanation {
     enum sched_why why;
     const char *account; /* borrowed from sched, as `user` and `qos` */
     const char *user;    /* whose share decides; NULL: the account's as one */
     const char *qos;
-    enum sched_inside inside;
+    enum sched_account_policy inside;
     uint32_t ahead;                   /* jobs that share with it and are before it */
     uint32_t rank, leaves;            /* of its share: 1 goes first, of so many */
     double account_level, user_level; /* level fairness; INFINITY: nothing used */
     uint32_t tier;                    /* priority of its class */
     double factor, age, size;         /* 0 to 1 each; points is their weighted sum */
     double points;
-    struct sched_order order; /* the weights */
-    uint32_t level;           /* BRANCH_LAS: thresholds of attained service it has passed */
-    double attained_card_us;
+    struct sched_priority_weights order; /* the weights */
+    uint32_t level; /* ACCOUNT_POLICY_LAS: thresholds of attained service it has passed */
+    double attained_gpu_us;
     enum limit_kind limit;    /* WHY_LIMIT */
     int64_t limit_frees_us;   /* WHY_LIMIT: room by then at the latest; 0: not known */
     uint64_t reserved_for;    /* whose reservation is in the way, else the first; 0: nobody's */
     int64_t expected_boot_us; /* WHY_RESERVED: the start that is kept for it; WHY_NO_ROOM,
-                                 WHY_DRAINING, WHY_CLOSED: what sched_foresee told; 0: not known */
-    const struct place *expected_place; /* and where; borrowed; NULL: not known */
-    int64_t earliest_boot_us; /* no earlier than this, if nobody were ahead; 0: not known */
-    int64_t short_limit_us;   /* with a limit of at most this it would start now; 0: no such */
-    int64_t held_until_us;    /* WHY_HELD; INT64_MAX: until released */
-    uint32_t card_count;      /* WHY_RESERVED, WHY_NO_ROOM: the cards it waits for */
-    uint32_t cards[SCHED_WHY_CARDS]; /* ordinals */
-    struct reason reason;            /* empty: WHY_UNKNOWN, WHY_RUNNING */
+                                 WHY_DRAINING, WHY_MAINTENANCE: what sched_estimate_starts told; 0: not known */
+    const struct placement *expected_placement; /* and where; borrowed; NULL: not known */
+    int64_t earliest_boot_us;      /* no earlier than this, if nobody were ahead; 0: not known */
+    int64_t short_limit_us;        /* with a limit of at most this it would start now; 0: no such */
+    int64_t held_until_us;         /* WHY_HELD; INT64_MAX: until released */
+    uint32_t gpu_count;            /* WHY_RESERVED, WHY_NO_ROOM: the cards it waits for */
+    uint32_t gpus[SCHED_WHY_GPUS]; /* ordinals */
+    struct reason reason;          /* empty: WHY_UNKNOWN, WHY_RUNNING */
 };
 
 /*
@@ -485,10 +487,10 @@ bool sched_goes_before(const struct sched *s, uint64_t a, uint64_t b, struct now
 /* A start that is kept for a job, or only told; all borrowed, until something changes. */
 struct sched_reservation {
     uint64_t job_id;
-    int64_t when_us;           /* INT64_MAX: nobody can say, and then cards are kept */
-    const struct place *place; /* NULL: cards are kept */
-    const uint32_t *cards;     /* their ordinals */
-    size_t card_count;
+    int64_t when_us;               /* INT64_MAX: nobody can say, and then cards are kept */
+    const struct placement *place; /* NULL: cards are kept */
+    const uint32_t *gpus;          /* their ordinals */
+    size_t gpu_count;
     bool told; /* and not kept */
 };
 /* The i-th, as of the last cycle, kept ones first; false: no more. None on counted cards. */

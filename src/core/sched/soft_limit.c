@@ -3,22 +3,22 @@
 #include "core/sched/long_jobs.h"
 #include "core/sched/state.h"
 
-void lend_changed(struct sched *s)
+void soft_limit_invalidate(struct sched *s)
 {
-    s->lend.looked = s->lend.open = s->lend.long_jobs_current = false;
+    s->soft_limit.looked = s->soft_limit.open = s->soft_limit.long_jobs_current = false;
 }
 
-void lend_look(struct sched *s, const struct inventory *inv)
+void soft_limit_refresh(struct sched *s, const struct inventory *inv)
 {
     uint64_t part = s->fence.each_user.compute_part_ppm;
-    uint64_t max = part * meters_cards(inv, false);
+    uint64_t max = part * limit_counters_gpu_total(inv, false);
     if (part)
-        s->lend.max_ppm = max > PPM ? max : PPM;
+        s->soft_limit.max_ppm = max > PPM ? max : PPM;
     long_jobs_update(s, inv);
 }
 
 /* What counts of its user, on the whole server. */
-static const struct meter *of_user(const struct sched *s, const struct shape *sh)
+static const struct limit_counter *of_user(const struct sched *s, const struct job_group *sh)
 {
     uint32_t i = 0;
     while (i < sh->meter_count && sh->meters[i]->limits != &s->fence.each_user)
@@ -27,31 +27,32 @@ static const struct meter *of_user(const struct sched *s, const struct shape *sh
 }
 
 /* By what it takes at least. */
-static bool is_over(const struct sched *s, const struct meter *m, const struct shape *sh)
+static bool is_over(const struct sched *s, const struct limit_counter *m,
+                    const struct job_group *sh)
 {
     uint64_t asks = sh->question->need.compute_ppm;
-    return m && asks && m->compute_ppm && m->compute_ppm + asks > s->lend.max_ppm;
+    return m && asks && m->compute_ppm && m->compute_ppm + asks > s->soft_limit.max_ppm;
 }
 
 /* Does it wait for cards that it may have? One that no card here can serve does not. */
-static bool waits_within(struct sched *s, const struct inventory *inv, const struct shape *sh,
-                         const struct meter *m)
+static bool waits_within(struct sched *s, const struct inventory *inv, const struct job_group *sh,
+                         const struct limit_counter *m)
 {
     if (!sh->first || sh->question->never)
         return false;
-    question_look(s, inv, sh->question);
-    return sh->question->need.compute_ppm && !is_over(s, m, sh) && !meters_full(sh).meter;
+    fit_query_refresh(s, inv, sh->question);
+    return sh->question->need.compute_ppm && !is_over(s, m, sh) && !limit_counters_check(sh).meter;
 }
 
 static void find_waiting(struct sched *s, const struct inventory *inv)
 {
-    struct lend *l = &s->lend;
+    struct soft_limit *l = &s->soft_limit;
     l->looked = true;
     l->waits[0] = l->waits[1] = NULL;
     for (size_t i = 0; i < s->leaf_count; i++)
-        for (const struct shape *sh = s->leaves[i]->first ? s->leaves[i]->shapes : NULL; sh;
+        for (const struct job_group *sh = s->leaves[i]->first ? s->leaves[i]->shapes : NULL; sh;
              sh = sh->next) {
-            const struct meter *m = of_user(s, sh);
+            const struct limit_counter *m = of_user(s, sh);
             if (!m || m == l->waits[0] || !waits_within(s, inv, sh, m))
                 continue;
             l->waits[l->waits[0] != NULL] = m;
@@ -60,38 +61,38 @@ static void find_waiting(struct sched *s, const struct inventory *inv)
         }
 }
 
-bool lend_stops(struct sched *s, const struct inventory *inv, const struct shape *sh,
-                struct excess *ret_over)
+bool soft_limit_exceeded(struct sched *s, const struct inventory *inv, const struct job_group *sh,
+                         struct limit_excess *ret_over)
 {
-    if (!s->lend.max_ppm)
+    if (!s->soft_limit.max_ppm)
         return false;
-    question_look(s, inv, sh->question);
-    const struct meter *m = of_user(s, sh);
+    fit_query_refresh(s, inv, sh->question);
+    const struct limit_counter *m = of_user(s, sh);
     if (!is_over(s, m, sh))
         return false;
-    if (!s->lend.looked)
+    if (!s->soft_limit.looked)
         find_waiting(s, inv);
-    const struct meter *waits = s->lend.waits[s->lend.waits[0] == m];
+    const struct limit_counter *waits = s->soft_limit.waits[s->soft_limit.waits[0] == m];
     if (waits && ret_over)
-        *ret_over = (struct excess){ .meter = m,
-                                     .kind = LIMIT_COMPUTE,
-                                     .used = m->compute_ppm,
-                                     .asks = sh->question->need.compute_ppm,
-                                     .max = s->lend.max_ppm,
-                                     .waits = waits->user };
+        *ret_over = (struct limit_excess){ .meter = m,
+                                           .kind = LIMIT_COMPUTE,
+                                           .used = m->compute_ppm,
+                                           .asks = sh->question->need.compute_ppm,
+                                           .max = s->soft_limit.max_ppm,
+                                           .waits = waits->user };
     return waits;
 }
 
-bool lend_waits(struct sched *s, const struct inventory *inv, const struct shape *sh)
+bool soft_limit_defers(struct sched *s, const struct inventory *inv, const struct job_group *sh)
 {
-    return !s->lend.open && lend_stops(s, inv, sh, NULL);
+    return !s->soft_limit.open && soft_limit_exceeded(s, inv, sh, NULL);
 }
 
-bool lend_opens(struct sched *s)
+bool soft_limit_relax(struct sched *s)
 {
-    if (!s->lend.max_ppm || s->lend.open || s->policy.strict)
+    if (!s->soft_limit.max_ppm || s->soft_limit.open || s->policy.strict)
         return false;
-    s->lend.open = true;
-    s->line_stale = true;
+    s->soft_limit.open = true;
+    s->heap_stale = true;
     return true;
 }

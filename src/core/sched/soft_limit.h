@@ -19,23 +19,24 @@
 
 #include "core/sched/limit_counter.h"
 
-struct lend {
-    uint64_t max_ppm;             /* a user's part of the cards there are; 0: not limited so */
-    const struct meter *waits[2]; /* of two users with a job that waits within their parts */
-    bool looked;                  /* `waits` is that of now */
-    bool long_jobs_current;       /* long_jobs_update has run since the last change */
-    bool open;                    /* nobody else can start now: they may */
+struct soft_limit {
+    uint64_t max_ppm; /* a user's part of the cards there are; 0: not limited so */
+    const struct limit_counter
+        *waits[2];          /* of two users with a job that waits within their parts */
+    bool looked;            /* `waits` is that of now */
+    bool long_jobs_current; /* long_jobs_update has run since the last change */
+    bool open;              /* nobody else can start now: they may */
 };
 
 /* Somebody came, went, started or ended. */
-void lend_changed(struct sched *s);
+void soft_limit_invalidate(struct sched *s);
 /* Measures the part by the cards that take jobs; calls long_jobs_update. */
-void lend_look(struct sched *s, const struct inventory *inv);
+void soft_limit_refresh(struct sched *s, const struct inventory *inv);
 /* Would one more job of this shape be over its user's part, while somebody else waits? */
-bool lend_stops(struct sched *s, const struct inventory *inv, const struct shape *sh,
-                struct excess *ret_over);
+bool soft_limit_exceeded(struct sched *s, const struct inventory *inv, const struct job_group *sh,
+                         struct limit_excess *ret_over);
 /* The same, unless nobody else can start in this cycle. */
-bool lend_waits(struct sched *s, const struct inventory *inv, const struct shape *sh);
+bool soft_limit_defers(struct sched *s, const struct inventory *inv, const struct job_group *sh);
 /* All others were tried: true once in a cycle, where that lets anybody else try. */
-bool lend_opens(struct sched *s);
+bool soft_limit_relax(struct sched *s);
 #endif

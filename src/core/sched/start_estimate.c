@@ -4,31 +4,31 @@
 
 #include "core/sched/state.h"
 
-static void drop(struct foreseen *f, size_t at)
+static void drop(struct start_estimates *f, size_t at)
 {
-    place_done(&f->list[at].place);
+    placement_done(&f->list[at].place);
     f->count--;
     memmove(&f->list[at], &f->list[at + 1], (f->count - at) * sizeof *f->list);
 }
 
-void foresee_forget(struct sched *s)
+void start_estimates_clear(struct sched *s)
 {
-    while (s->foreseen.count)
-        drop(&s->foreseen, s->foreseen.count - 1);
+    while (s->estimates.count)
+        drop(&s->estimates, s->estimates.count - 1);
 }
 
-void foresee_drop_of(struct sched *s, const struct entry *e)
+void start_estimate_drop(struct sched *s, const struct entry *e)
 {
-    const struct booking *b = foresee_of(s, e);
+    const struct reservation *b = start_estimate_find(s, e);
     if (b)
-        drop(&s->foreseen, (size_t)(b - s->foreseen.list));
+        drop(&s->estimates, (size_t)(b - s->estimates.list));
 }
 
-const struct booking *foresee_of(const struct sched *s, const struct entry *e)
+const struct reservation *start_estimate_find(const struct sched *s, const struct entry *e)
 {
-    for (size_t i = 0; i < s->foreseen.count; i++)
-        if (s->foreseen.list[i].entry == e)
-            return &s->foreseen.list[i];
+    for (size_t i = 0; i < s->estimates.count; i++)
+        if (s->estimates.list[i].entry == e)
+            return &s->estimates.list[i];
     return NULL;
 }
 
@@ -36,36 +36,36 @@ const struct booking *foresee_of(const struct sched *s, const struct entry *e)
 static void book_behind(struct sched *s, const struct inventory *inv, struct now now)
 {
     struct entry *e;
-    auto_free struct stand *heads = line_heads(s, inv, now);
-    size_t asked = s->bookings.count + (s->reservation.entry != NULL);
-    for (; asked < SCHED_TOLD && (e = line_first_head(s, heads));
-         line_next_head(s, inv, heads, e, now)) {
-        struct question *q = e->shape->question;
+    auto_free struct priority_key *heads = priority_heads(s, inv, now);
+    size_t asked = s->timed_reservations.count + (s->reservation.entry != NULL);
+    for (; asked < SCHED_ESTIMATES_MAX && (e = priority_first_head(s, heads));
+         priority_next_head(s, inv, heads, e, now)) {
+        struct fit_query *q = e->shape->question;
         if (q->undated == s->cycle)
             continue;
-        if (!booking_make_last(s, inv, e, now))
+        if (!reservation_push_tentative(s, inv, e, now))
             q->undated = s->cycle;
         asked++;
     }
 }
 
-bool sched_foresee(struct sched *s, const struct inventory *inv, struct now now)
+bool sched_estimate_starts(struct sched *s, const struct inventory *inv, struct now now)
 {
-    struct foreseen *f = &s->foreseen;
-    size_t kept = s->bookings.count;
+    struct start_estimates *f = &s->estimates;
+    size_t kept = s->timed_reservations.count;
     if (f->cycle == s->cycle)
         return false;
     f->cycle = s->cycle;
-    foresee_forget(s);
-    if (inv->bulk || !s->policy.reservations || kept >= SCHED_TOLD)
+    start_estimates_clear(s);
+    if (inv->counted_gpus || !s->policy.reservations || kept >= SCHED_ESTIMATES_MAX)
         return false;
-    node_look(s, inv);
-    reserve_look(s, inv);
-    keep_look(s, inv, false);
-    lend_look(s, inv);
+    node_refresh(s, inv);
+    untimed_reservation_refresh(s, inv);
+    short_job_reserve_refresh(s, inv, false);
+    soft_limit_refresh(s, inv);
     book_behind(s, inv, now);
-    f->count = s->bookings.count - kept;
+    f->count = s->timed_reservations.count - kept;
     for (size_t i = f->count; i > 0; i--)
-        f->list[i - 1] = booking_take_last(s);
+        f->list[i - 1] = reservation_pop_tentative(s);
     return true;
 }

@@ -11,16 +11,16 @@
 
 #include "core/sched/reservation.h"
 
-struct foreseen {
-    struct booking list[SCHED_TOLD]; /* whose turn comes first is before the others */
+struct start_estimates {
+    struct reservation list[SCHED_ESTIMATES_MAX]; /* whose turn comes first is before the others */
     size_t count;
     uint64_t cycle; /* after which they were planned */
 };
 
-void foresee_forget(struct sched *s);
+void start_estimates_clear(struct sched *s);
 /* That job has a start by now that is kept, or does not wait any more. */
-void foresee_drop_of(struct sched *s, const struct entry *e);
+void start_estimate_drop(struct sched *s, const struct entry *e);
 /* Its start; NULL: none is told. */
-const struct booking *foresee_of(const struct sched *s, const struct entry *e);
+const struct reservation *start_estimate_find(const struct sched *s, const struct entry *e);
 
 #endif

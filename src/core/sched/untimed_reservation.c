@@ -18,65 +18,65 @@ struct shadow {
 static void shadow_init(struct shadow *sh, const struct inventory *inv)
 {
     sh->inv = *inv;
-    sh->inv.cards = mem_dup(inv->cards, inv->card_count * sizeof *inv->cards);
-    for (size_t i = 0; i < inv->card_count; i++) {
-        const struct inventory_card *c = &inv->cards[i];
-        sh->inv.cards[i].slices = mem_dup(c->slices, c->card.slice_count * sizeof *c->slices);
-        sh->inv.cards[i].shares = mem_dup(c->shares, c->share_count * sizeof *c->shares);
+    sh->inv.gpus = mem_dup(inv->gpus, inv->gpu_count * sizeof *inv->gpus);
+    for (size_t i = 0; i < inv->gpu_count; i++) {
+        const struct inventory_gpu *c = &inv->gpus[i];
+        sh->inv.gpus[i].slices = mem_dup(c->slices, c->gpu.slice_count * sizeof *c->slices);
+        sh->inv.gpus[i].shares = mem_dup(c->shares, c->share_count * sizeof *c->shares);
     }
 }
 
 static void shadow_done(struct shadow *sh)
 {
-    for (size_t i = 0; i < sh->inv.card_count; i++) {
-        free(sh->inv.cards[i].slices);
-        free(sh->inv.cards[i].shares);
+    for (size_t i = 0; i < sh->inv.gpu_count; i++) {
+        free(sh->inv.gpus[i].slices);
+        free(sh->inv.gpus[i].shares);
     }
-    free(sh->inv.cards);
+    free(sh->inv.gpus);
 }
 
-struct place_rules reserve_rules(const struct sched *s, bool with_bans)
+struct place_rules untimed_reservation_rules(const struct sched *s, bool with_bans)
 {
     return (struct place_rules){
         .bans = with_bans && s->reservation.entry ? s->bans : NULL,
     };
 }
 
-bool reserve_counts(const struct sched *s, const struct entry *e, uint64_t serial)
+bool untimed_reservation_applies(const struct sched *s, const struct entry *e, uint64_t serial)
 {
-    const struct reservation *res = &s->reservation;
+    const struct untimed_reservation *res = &s->reservation;
     return res->entry && res->entry != e && res->serial < serial;
 }
 
-void reserve_lose(struct sched *s)
+void untimed_reservation_suspend(struct sched *s)
 {
     if (s->reservation.entry)
-        booking_remember(s, s->reservation.entry, s->reservation.serial);
-    reserve_clear(s);
+        reservation_keep_position(s, s->reservation.entry, s->reservation.serial);
+    untimed_reservation_clear(s);
 }
 
-void reserve_clear(struct sched *s)
+void untimed_reservation_clear(struct sched *s)
 {
     if (s->reservation.entry) {
-        ask_forget(s);
-        booking_fresh(s, NULL, 0);
+        query_cache_clear(s);
+        reservation_note_freed(s, NULL, 0);
     }
     s->reservation.entry = NULL;
     s->reservation.count = 0;
 }
 
-void reserve_look(struct sched *s, const struct inventory *inv)
+void untimed_reservation_refresh(struct sched *s, const struct inventory *inv)
 {
-    struct reservation *res = &s->reservation;
+    struct untimed_reservation *res = &s->reservation;
     size_t n = 0;
-    ARRAY_ROOM(s->bans, s->ban_alloc, inv->card_count + 1);
-    memset(s->bans, 0, inv->card_count * sizeof *s->bans);
+    ARRAY_ROOM(s->bans, s->ban_alloc, inv->gpu_count + 1);
+    memset(s->bans, 0, inv->gpu_count * sizeof *s->bans);
     for (size_t k = 0; k < res->count; k++)
-        for (size_t i = 0; i < inv->card_count; i++)
-            if (inv->cards[i].card.ordinal == res->ordinals[k]) {
-                s->bans[i] = BAN_ALL;
+        for (size_t i = 0; i < inv->gpu_count; i++)
+            if (inv->gpus[i].gpu.ordinal == res->ordinals[k]) {
+                s->bans[i] = RESTRICT_ALL;
                 res->ordinals[n] = res->ordinals[k];
-                res->cards[n++] = i;
+                res->gpus[n++] = i;
                 break;
             }
     res->count = n;
@@ -91,19 +91,19 @@ static void bound_hold(struct holder *h, int64_t now_us)
 
 static void bound_holds(struct shadow *sh, int64_t now_us)
 {
-    for (size_t i = 0; i < sh->inv.card_count; i++) {
-        struct inventory_part *p;
-        for (size_t k = 0; (p = inventory_part(&sh->inv.cards[i], k)); k++)
+    for (size_t i = 0; i < sh->inv.gpu_count; i++) {
+        struct inventory_allocation *p;
+        for (size_t k = 0; (p = inventory_allocation(&sh->inv.gpus[i], k)); k++)
             bound_hold(&p->holder, now_us);
     }
 }
 
 /* How long the longest of the holders without a limit has been on this card. */
-static int64_t oldest_age(const struct inventory_card *c, int64_t now_us)
+static int64_t oldest_age(const struct inventory_gpu *c, int64_t now_us)
 {
     int64_t age = 0;
-    const struct inventory_part *p;
-    for (size_t k = 0; (p = inventory_part(c, k)); k++) {
+    const struct inventory_allocation *p;
+    for (size_t k = 0; (p = inventory_allocation(c, k)); k++) {
         const struct holder *h = &p->holder;
         if (h->kind == HOLDER_JOB && h->until_boot_us == 0 && now_us - h->since_boot_us > age)
             age = now_us - h->since_boot_us;
@@ -112,13 +112,14 @@ static int64_t oldest_age(const struct inventory_card *c, int64_t now_us)
 }
 
 /* All cards but those that are reserved now. */
-static void ban_others(const struct sched *s, const struct inventory *inv, enum card_ban *bans)
+static void ban_others(const struct sched *s, const struct inventory *inv,
+                       enum gpu_restriction *bans)
 {
-    for (size_t i = 0; i < inv->card_count; i++) {
-        bans[i] = BAN_ALL;
+    for (size_t i = 0; i < inv->gpu_count; i++) {
+        bans[i] = RESTRICT_ALL;
         for (size_t k = 0; k < s->reservation.count; k++)
-            if (s->reservation.ordinals[k] == inv->cards[i].card.ordinal)
-                bans[i] = BAN_NOTHING;
+            if (s->reservation.ordinals[k] == inv->gpus[i].gpu.ordinal)
+                bans[i] = RESTRICT_NONE;
     }
 }
 
@@ -127,45 +128,45 @@ static void ban_others(const struct sched *s, const struct inventory *inv, enum 
  * on while they would serve; else those whose holders are youngest.
  */
 static size_t without_end(struct sched *s, const struct inventory *inv, const struct entry *e,
-                          struct now now, size_t *cards)
+                          struct now now, size_t *gpus)
 {
     struct shadow sh;
     int64_t when;
-    struct place_rules rules = reserve_rules(s, false);
+    struct place_rules rules = untimed_reservation_rules(s, false);
     size_t n = 0;
     shadow_init(&sh, inv);
     bound_holds(&sh, now.boot_us);
     if (s->reservation.entry == e && s->reservation.count) {
-        auto_free enum card_ban *bans = mem_new((inv->card_count + 1) * sizeof *bans);
+        auto_free enum gpu_restriction *bans = mem_new((inv->gpu_count + 1) * sizeof *bans);
         ban_others(s, inv, bans);
         rules.bans = bans;
-        n = place_soonest(&sh.inv, &e->shape->question->request, &rules, now, cards, &when);
+        n = place_soonest_gpus(&sh.inv, &e->shape->question->request, &rules, now, gpus, &when);
     }
     rules.bans = NULL;
     if (n == 0)
-        n = place_soonest(&sh.inv, &e->shape->question->request, &rules, now, cards, &when);
+        n = place_soonest_gpus(&sh.inv, &e->shape->question->request, &rules, now, gpus, &when);
     shadow_done(&sh);
     return n;
 }
 
-static bool keeps_others(const struct reservation *res, const struct inventory *inv,
-                         const size_t *cards, size_t n)
+static bool keeps_others(const struct untimed_reservation *res, const struct inventory *inv,
+                         const size_t *gpus, size_t n)
 {
     bool others = res->count != n;
     for (size_t i = 0; !others && i < n; i++)
-        others = res->ordinals[i] != inv->cards[cards[i]].card.ordinal;
+        others = res->ordinals[i] != inv->gpus[gpus[i]].gpu.ordinal;
     return others;
 }
 
-static void keep_cards(struct sched *s, const struct inventory *inv, const size_t *cards, size_t n)
+static void keep_gpus(struct sched *s, const struct inventory *inv, const size_t *gpus, size_t n)
 {
-    struct reservation *res = &s->reservation;
-    ARRAY_ROOM(res->cards, res->alloc, n);
+    struct untimed_reservation *res = &s->reservation;
+    ARRAY_ROOM(res->gpus, res->alloc, n);
     ARRAY_ROOM(res->ordinals, res->ordinal_alloc, n);
     res->count = n;
     for (size_t i = 0; i < n; i++) {
-        res->cards[i] = cards[i];
-        res->ordinals[i] = inv->cards[cards[i]].card.ordinal;
+        res->gpus[i] = gpus[i];
+        res->ordinals[i] = inv->gpus[gpus[i]].gpu.ordinal;
     }
 }
 
@@ -175,54 +176,57 @@ static void keep_cards(struct sched *s, const struct inventory *inv, const size_
  */
 static bool lacks_node(struct sched *s, const struct inventory *inv, const struct entry *e)
 {
-    struct question *q = e->shape->question;
-    if (ask_alone(s, inv, q) == PLACE_NEVER)
+    struct fit_query *q = e->shape->question;
+    if (fit_query_place_unreserved(s, inv, q) == PLACE_NEVER)
         return false;
-    question_look(s, inv, q);
-    struct node_need least = node_least(s, q);
-    return node_is_endless(s, &least);
+    fit_query_refresh(s, inv, q);
+    struct node_need least = node_need_min(s, q);
+    return node_blocked_indefinitely(s, &least);
 }
 
 /* Nobody whose end is not known is thought to stay for less than he has been there. */
-void reserve_lend(struct sched *s, const struct inventory *inv, struct now now)
+void untimed_reservation_update_backfill(struct sched *s, const struct inventory *inv,
+                                         struct now now)
 {
-    struct reservation *res = &s->reservation;
+    struct untimed_reservation *res = &s->reservation;
     if (!res->entry)
         return;
-    res->short_us = lacks_node(s, inv, res->entry) ? node_oldest_us(s, now.boot_us) : 0;
+    res->short_us = lacks_node(s, inv, res->entry) ? node_oldest_unlimited_us(s, now.boot_us) : 0;
     for (size_t i = 0; i < res->count; i++) {
-        int64_t age = oldest_age(&inv->cards[res->cards[i]], now.boot_us);
+        int64_t age = oldest_age(&inv->gpus[res->gpus[i]], now.boot_us);
         res->short_us = age > res->short_us ? age : res->short_us;
     }
     if (res->short_us > SHORT_MAX_US)
         res->short_us = SHORT_MAX_US;
 }
 
-bool reserve_for(struct sched *s, const struct inventory *inv, struct entry *e, struct now now)
+bool untimed_reservation_create(struct sched *s, const struct inventory *inv, struct entry *e,
+                                struct now now)
 {
-    struct reservation *res = &s->reservation;
-    struct place_rules rules = reserve_rules(s, false);
-    auto_free size_t *cards = mem_new((inv->card_count + 1) * sizeof *cards);
+    struct untimed_reservation *res = &s->reservation;
+    struct place_rules rules = untimed_reservation_rules(s, false);
+    auto_free size_t *gpus = mem_new((inv->gpu_count + 1) * sizeof *gpus);
     int64_t when;
-    size_t n = place_soonest(inv, &e->shape->question->request, &rules, now, cards, &when);
-    n = n ? 0 : without_end(s, inv, e, now, cards); /* where it can be told, a booking says it */
+    size_t n = place_soonest_gpus(inv, &e->shape->question->request, &rules, now, gpus, &when);
+    n = n ? 0 : without_end(s, inv, e, now, gpus); /* where it can be told, a booking says it */
     if (n == 0 && !lacks_node(s, inv, e)) {
         if (res->entry == e)
-            reserve_clear(s);
+            untimed_reservation_clear(s);
         return false;
     }
-    if (res->entry != e || keeps_others(res, inv, cards, n))
-        s->bookings.dropped |= s->bookings.count > 0; /* those behind it may have to go back */
-    keep_cards(s, inv, cards, n);
-    res->serial = booking_serial(s, e);
+    if (res->entry != e || keeps_others(res, inv, gpus, n))
+        s->timed_reservations.dropped |=
+            s->timed_reservations.count > 0; /* those behind it may have to go back */
+    keep_gpus(s, inv, gpus, n);
+    res->serial = reservation_serial(s, e);
     res->entry = e;
-    booking_forget(s, e);
-    reserve_lend(s, inv, now);
-    reserve_look(s, inv);
+    reservation_drop_position(s, e);
+    untimed_reservation_update_backfill(s, inv, now);
+    untimed_reservation_refresh(s, inv);
     return true;
 }
 
-static struct sched_reservation booked_as(const struct booking *b, bool told)
+static struct sched_reservation booked_as(const struct reservation *b, bool told)
 {
     return (struct sched_reservation){
         .job_id = b->entry->id, .when_us = b->from_us, .place = &b->place, .told = told
@@ -231,32 +235,32 @@ static struct sched_reservation booked_as(const struct booking *b, bool told)
 
 bool sched_reservation(const struct sched *s, size_t i, struct sched_reservation *ret)
 {
-    const struct reservation *res = &s->reservation;
-    if (i < s->bookings.count) {
-        *ret = booked_as(&s->bookings.list[i], false);
+    const struct untimed_reservation *res = &s->reservation;
+    if (i < s->timed_reservations.count) {
+        *ret = booked_as(&s->timed_reservations.list[i], false);
         return true;
     }
-    i -= s->bookings.count;
+    i -= s->timed_reservations.count;
     if (res->entry && i == 0) {
         *ret = (struct sched_reservation){ .job_id = res->entry->id,
                                            .when_us = INT64_MAX,
-                                           .cards = res->ordinals,
-                                           .card_count = res->count };
+                                           .gpus = res->ordinals,
+                                           .gpu_count = res->count };
         return true;
     }
     i -= res->entry != NULL;
-    if (i >= s->foreseen.count)
+    if (i >= s->estimates.count)
         return false;
-    *ret = booked_as(&s->foreseen.list[i], true);
+    *ret = booked_as(&s->estimates.list[i], true);
     return true;
 }
 
-void sched_set_closed(struct sched *s, const struct sched_closed *list, size_t count)
+void sched_set_maintenance(struct sched *s, const struct sched_maintenance *list, size_t count)
 {
-    struct bookings *b = &s->bookings;
+    struct reservations *b = &s->timed_reservations;
     free(b->closed);
     b->closed = count ? mem_dup(list, count * sizeof *list) : NULL;
     b->closed_count = count;
     b->stale = true;
-    booking_fresh(s, NULL, 0);
+    reservation_note_freed(s, NULL, 0);
 }

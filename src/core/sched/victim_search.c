@@ -6,7 +6,7 @@
 #include "base/cleanup.h"
 #include "base/text.h"
 
-#define SUBSETS (1u << VICTIMS_ON_CARD)
+#define SUBSETS (1u << VICTIMS_PER_GPU_MAX)
 #define WEIGHT 720720u /* of one candidate; divided among the cards that it is on */
 #define NEVER UINT64_MAX
 
@@ -16,7 +16,7 @@ struct gift {
 };
 
 struct search {
-    const struct victims *v;
+    const struct victim_search *v;
     size_t *chosen; /* descending */
     size_t count;
     bool *gone;       /* each candidate: is it among them? */
@@ -82,20 +82,20 @@ static bool sums_can(const struct search *s, size_t prefix, size_t more)
 
 static bool may_ask(struct search *s)
 {
-    s->dear = s->dear || s->questions == VICTIMS_QUESTIONS;
+    s->dear = s->dear || s->questions == VICTIMS_QUERIES_MAX;
     s->questions += !s->dear;
     return !s->dear;
 }
 
-static uint32_t serves(struct search *s, size_t card, uint32_t subset)
+static uint32_t serves(struct search *s, size_t gpu, uint32_t subset)
 {
-    uint16_t *known = &s->memo[card * SUBSETS + subset];
+    uint16_t *known = &s->memo[gpu * SUBSETS + subset];
     if (!*known && may_ask(s))
-        *known = (uint16_t)(1 + s->v->serves(s->v->arg, card, subset));
+        *known = (uint16_t)(1 + s->v->serves(s->v->arg, gpu, subset));
     return *known ? *known - 1u : 0; /* given up: no matter what */
 }
 
-static uint64_t weight_of(const struct search *s, const struct victims_card *c, uint32_t subset)
+static uint64_t weight_of(const struct search *s, const struct victims_gpu *c, uint32_t subset)
 {
     uint64_t sum = 0;
     for (size_t i = 0; i < c->count; i++)
@@ -110,9 +110,9 @@ static void offer(uint64_t *least, uint64_t cost)
 }
 
 /* The least that it takes for the card to serve so many; of the first `prefix`, and `more` of them. */
-static void list_costs(struct search *s, size_t card, size_t prefix, size_t more)
+static void list_costs(struct search *s, size_t gpu, size_t prefix, size_t more)
 {
-    const struct victims_card *c = &s->v->cards[card];
+    const struct victims_gpu *c = &s->v->gpus[gpu];
     uint32_t fixed = 0, open = 0, m = 0;
     for (uint32_t t = 0; t <= s->v->want; t++)
         s->here[t] = NEVER;
@@ -122,12 +122,12 @@ static void list_costs(struct search *s, size_t card, size_t prefix, size_t more
     }
     do {
         if ((size_t)__builtin_popcount(m) <= more)
-            offer(&s->here[serves(s, card, fixed | m)], weight_of(s, c, m));
+            offer(&s->here[serves(s, gpu, fixed | m)], weight_of(s, c, m));
         m = (m - open) & open;
     } while (m);
 }
 
-static void add_card(struct search *s)
+static void add_gpu(struct search *s)
 {
     uint32_t want = s->v->want;
     for (uint32_t t = 0; t <= want; t++)
@@ -148,9 +148,9 @@ static uint64_t least_cost(struct search *s, size_t prefix, size_t more)
     uint32_t want = s->v->want;
     for (uint32_t t = 0; t <= want; t++)
         s->costs[t] = t ? NEVER : 0;
-    for (size_t i = 0; i < s->v->card_count && s->costs[want]; i++) {
+    for (size_t i = 0; i < s->v->gpu_count && s->costs[want]; i++) {
         list_costs(s, i, prefix, more);
-        add_card(s);
+        add_gpu(s);
     }
     return s->costs[want];
 }
@@ -160,7 +160,7 @@ static uint64_t least_cost(struct search *s, size_t prefix, size_t more)
 /* Not ruled out: with so many more of the first `prefix` it is enough. */
 static bool can(struct search *s, size_t prefix, size_t more)
 {
-    s->dear = s->dear || s->steps == VICTIMS_STEPS;
+    s->dear = s->dear || s->steps == VICTIMS_STEPS_MAX;
     if (s->dear)
         return false;
     s->steps++;
@@ -235,7 +235,7 @@ static bool search(struct search *s, size_t prefix, size_t more)
 
 static bool begin(struct search *s)
 {
-    const struct victims *v = s->v;
+    const struct victim_search *v = s->v;
     size_t n = v->count + 1;
     s->gone = mem_new(n * sizeof *s->gone);
     s->weight = mem_new(n * sizeof *s->weight);
@@ -244,13 +244,13 @@ static bool begin(struct search *s)
         s->gifts[i] = list_gifts(v->sums[i].gives, v->count);
     s->loses = mem_new((v->caps.group_count + 1) * sizeof *s->loses);
     s->under = mem_new((v->caps.group_count + 1) * sizeof *s->under);
-    s->memo = mem_new((v->card_count * SUBSETS + 1) * sizeof *s->memo);
+    s->memo = mem_new((v->gpu_count * SUBSETS + 1) * sizeof *s->memo);
     s->costs = mem_new((v->want + 1) * sizeof *s->costs);
     s->merged = mem_new((v->want + 1) * sizeof *s->merged);
     s->here = mem_new((v->want + 1) * sizeof *s->here);
-    for (size_t i = 0; i < v->card_count; i++)
-        for (size_t k = 0; k < v->cards[i].count; k++)
-            s->weight[v->cards[i].on[k]]++;
+    for (size_t i = 0; i < v->gpu_count; i++)
+        for (size_t k = 0; k < v->gpus[i].count; k++)
+            s->weight[v->gpus[i].on[k]]++;
     for (size_t i = 0; i < v->count; i++)
         s->weight[i] = s->weight[i] ? WEIGHT / s->weight[i] : 0;
     return v->count > 0;
@@ -271,7 +271,7 @@ static void end(struct search *s)
     free(s->here);
 }
 
-enum victims_answer victims_fewest(const struct victims *v, size_t *ret, size_t *ret_count)
+enum victims_result victims_fewest(const struct victim_search *v, size_t *ret, size_t *ret_count)
 {
     struct search s = { .v = v, .chosen = ret };
     bool found = false;
@@ -281,5 +281,5 @@ enum victims_answer victims_fewest(const struct victims *v, size_t *ret, size_t 
     end(&s);
     if (found)
         *ret_count = s.count;
-    return found ? VICTIMS_FOUND : s.dear ? VICTIMS_DEAR : VICTIMS_NONE;
+    return found ? VICTIMS_FOUND : s.dear ? VICTIMS_TOO_COSTLY : VICTIMS_NONE;
 }

@@ -10,14 +10,14 @@
  *
  * What must be reached is told in two ways. Cards: how many tasks a card
  * serves depends only on who goes of those on it, so each card is asked once
- * for each such subset that is small enough, at most 2^VICTIMS_ON_CARD times, and
+ * for each such subset that is small enough, at most 2^VICTIMS_PER_GPU_MAX times, and
  * cards are put together from these numbers; who is on several cards counts
  * once. Sums: numbers that add up over whoever goes (counted cards, and the
  * machine's CPUs and memory). A last word (`fits`) is asked of each set that
  * reaches both, and may refuse it.
  *
- * Cost: at most VICTIMS_QUESTIONS questions (`serves` and `fits` together) and
- * VICTIMS_STEPS looks at the numbers. Who needs more is told so, and chooses in
+ * Cost: at most VICTIMS_QUERIES_MAX questions (`serves` and `fits` together) and
+ * VICTIMS_STEPS_MAX looks at the numbers. Who needs more is told so, and chooses in
  * another way.
  */
 #ifndef DIVVY_CORE_SCHED_VICTIM_SEARCH_H
@@ -27,13 +27,13 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#define VICTIMS_ON_CARD 8u
-#define VICTIMS_QUESTIONS 4096u
-#define VICTIMS_STEPS 4000u
+#define VICTIMS_PER_GPU_MAX 8u
+#define VICTIMS_QUERIES_MAX 4096u
+#define VICTIMS_STEPS_MAX 4000u
 
-struct victims_card {
-    size_t count;               /* of the candidates, so many are on it */
-    size_t on[VICTIMS_ON_CARD]; /* who; ascending */
+struct victims_gpu {
+    size_t count;                   /* of the candidates, so many are on it */
+    size_t on[VICTIMS_PER_GPU_MAX]; /* who; ascending */
 };
 
 /* Reached when what those give who go adds up to `need`. */
@@ -51,13 +51,13 @@ struct victims_caps {
     size_t group_count;
 };
 
-struct victims {
+struct victim_search {
     size_t count;  /* candidates */
     uint32_t want; /* tasks that the cards must serve; 0: cards do not matter */
-    const struct victims_card *cards;
-    size_t card_count;
+    const struct victims_gpu *gpus;
+    size_t gpu_count;
     /* How many it serves, `want` at most, with those gone whose bits (in `on`) are set. */
-    uint32_t (*serves)(void *arg, size_t card, uint32_t gone);
+    uint32_t (*serves)(void *arg, size_t gpu, uint32_t gone);
     const struct victims_sum *sums;
     size_t sum_count;
     struct victims_caps caps;                                    /* group_count 0: none */
@@ -65,13 +65,13 @@ struct victims {
     void *arg;
 };
 
-enum victims_answer {
+enum victims_result {
     VICTIMS_FOUND = 0,
-    VICTIMS_NONE, /* not if all went that may */
-    VICTIMS_DEAR, /* it was given up: more questions or steps than allowed */
+    VICTIMS_NONE,       /* not if all went that may */
+    VICTIMS_TOO_COSTLY, /* it was given up: more questions or steps than allowed */
 };
 
 /* One or more of them, descending; `ret` has room for all. That none need go was asked before. */
-enum victims_answer victims_fewest(const struct victims *v, size_t *ret, size_t *ret_count);
+enum victims_result victims_fewest(const struct victim_search *v, size_t *ret, size_t *ret_count);
 
 #endif

@@ -23,14 +23,14 @@ bool process_is_mps_server(const struct gpu_process *p)
     return strcmp(p->name, "nvidia-cuda-mps") == 0; /* the kernel keeps 15 characters */
 }
 
-static struct census take_census(const struct card *c, const uint64_t *owners,
-                                 const struct part *part, uint64_t job_id)
+static struct census take_census(const struct gpu *c, const uint64_t *owners,
+                                 const struct allocation *part, uint64_t job_id)
 {
     struct census n = { .all = 0 };
     for (size_t i = 0; i < c->process_count; i++) {
         const struct gpu_process *p = &c->processes[i];
         /* The oldest version of the process list names no instances. */
-        if (part->kind == PART_SLICE && p->gi != part->gi && p->gi != NOT_AN_INSTANCE)
+        if (part->kind == ALLOCATION_SLICE && p->gi != part->gi && p->gi != NOT_AN_INSTANCE)
             continue;
         n.all++;
         n.mps_servers += process_is_mps_server(p);
@@ -47,19 +47,18 @@ static struct census take_census(const struct card *c, const uint64_t *owners,
 }
 
 /* With an empty process list, this shows that the driver hides processes. */
-static bool shows_use(const struct card *c, const struct slice *s)
+static bool shows_use(const struct gpu *c, const struct slice *s)
 {
     if (!s)
-        return c->known & KNOW_LOAD && c->load_percent > 0;
+        return c->known & KNOWN_LOAD && c->load_percent > 0;
     return (s->load_known && s->load_percent > 0) ||
            (s->mem_known && s->mem_used_bytes > EMPTY_SLICE_BYTES);
 }
 
-static void attribute_share_load(const struct card *c, const struct census *n,
-                                 struct attribution *a)
+static void attribute_share_load(const struct gpu *c, const struct census *n, struct attribution *a)
 {
     bool alone = n->own && n->own == n->all;
-    if (!(c->known & KNOW_LOAD))
+    if (!(c->known & KNOWN_LOAD))
         return;
     if (alone || c->load_percent == 0) {
         a->load_known = true;
@@ -71,11 +70,12 @@ static void attribute_share_load(const struct card *c, const struct census *n,
     }
 }
 
-struct attribution attribution_of(const struct card *c, const uint64_t *owners,
-                                  const struct part *part, uint64_t job_id)
+struct attribution attribution_of(const struct gpu *c, const uint64_t *owners,
+                                  const struct allocation *part, uint64_t job_id)
 {
-    const struct slice *s = part->kind == PART_SLICE ? card_slice(c, part->gi, part->ci) : NULL;
-    bool listed = owners && c->known & KNOW_PROCESSES;
+    const struct slice *s =
+        part->kind == ALLOCATION_SLICE ? gpu_slice(c, part->gi, part->ci) : NULL;
+    bool listed = owners && c->known & KNOWN_PROCESSES;
     struct census n = listed ? take_census(c, owners, part, job_id) : (struct census){ .all = 0 };
     struct attribution a = { .mem_bytes = n.mem_bytes };
     if (n.own)
@@ -83,10 +83,10 @@ struct attribution attribution_of(const struct card *c, const uint64_t *owners,
     else if (listed && !n.unresolved && !n.mps_servers && (n.all || !shows_use(c, s)))
         a.presence = PRESENCE_NONE;
     a.mem_known = a.presence != PRESENCE_UNKNOWN && !n.mem_missing;
-    if (part->kind == PART_SHARE) {
+    if (part->kind == ALLOCATION_SHARE) {
         attribute_share_load(c, &n, &a);
-    } else if (part->kind == PART_CARD) {
-        a.load_known = c->known & KNOW_LOAD;
+    } else if (part->kind == ALLOCATION_GPU) {
+        a.load_known = c->known & KNOWN_LOAD;
         a.load_percent = c->load_percent;
     } else if (s) {
         a.load_known = s->load_known;

@@ -28,8 +28,8 @@ struct attribution {
 };
 
 /* `owners` has the job ID of each process of `c` (0: none), or is NULL if that is not known. */
-struct attribution attribution_of(const struct card *c, const uint64_t *owners,
-                                  const struct part *part, uint64_t job_id);
+struct attribution attribution_of(const struct gpu *c, const uint64_t *owners,
+                                  const struct allocation *part, uint64_t job_id);
 
 /* Does its PID name a local process? If not, its owner is unknown. */
 bool process_is_resolved(const struct gpu_process *p);

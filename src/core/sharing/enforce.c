@@ -14,78 +14,78 @@
 /* After a longer gap nobody knows what was in between. */
 #define GAP_US (5 * CLOCK_SECOND)
 
-uint64_t referee_most(uint64_t promised_bytes)
+uint64_t enforce_threshold_bytes(uint64_t share_limit_bytes)
 {
-    uint64_t spare = promised_bytes / SPARE_OF;
+    uint64_t spare = share_limit_bytes / SPARE_OF;
     uint64_t most;
     spare = spare > SPARE_BYTES ? spare : SPARE_BYTES;
-    return __builtin_add_overflow(promised_bytes, spare, &most) ? UINT64_MAX : most;
+    return __builtin_add_overflow(share_limit_bytes, spare, &most) ? UINT64_MAX : most;
 }
 
-int64_t referee_end_us(const struct referee_record *r)
+int64_t enforce_deadline_us(const struct enforce_record *r)
 {
     return r->told_us + 10 * CLOCK_SECOND;
 }
 
-static bool is_over(const struct referee_seat *s)
+static bool is_over(const struct enforce_job *s)
 {
-    return s->known && s->held_bytes > referee_most(s->promised_bytes);
+    return s->known && s->held_bytes > enforce_threshold_bytes(s->share_limit_bytes);
 }
 
-static enum referee_word look_at(struct referee_seat *s, int64_t now_us)
+static enum enforce_action look_at(struct enforce_job *s, int64_t now_us)
 {
-    struct referee_record *r = &s->record;
+    struct enforce_record *r = &s->record;
     if (!is_over(s) || now_us - r->seen_us > GAP_US)
-        *r = (struct referee_record){ .over_us = 0 };
+        *r = (struct enforce_record){ .over_us = 0 };
     r->seen_us = now_us;
     if (!is_over(s) || s->ending)
-        return REFEREE_FINE;
+        return ENFORCE_WITHIN_LIMIT;
     if (!r->over_us)
         r->over_us = now_us;
     if (!r->told_us && now_us - r->over_us >= TELL_US) {
         r->told_us = now_us;
-        return REFEREE_TELL;
+        return ENFORCE_WARN;
     }
-    return r->told_us && now_us - r->told_us >= END_US ? REFEREE_END : REFEREE_OVER;
+    return r->told_us && now_us - r->told_us >= END_US ? ENFORCE_TERMINATE : ENFORCE_OVER_LIMIT;
 }
 
-static uint64_t excess(const struct referee_seat *s)
+static uint64_t excess(const struct enforce_job *s)
 {
-    return s->held_bytes - s->promised_bytes;
+    return s->held_bytes - s->share_limit_bytes;
 }
 
 /* While somebody is ending, what he has is as good as free. */
-static void make_room(struct referee_seat *seats, size_t count)
+static void make_room(struct enforce_job *seats, size_t count)
 {
-    struct referee_seat *worst = NULL;
+    struct enforce_job *worst = NULL;
     for (size_t i = 0; i < count; i++) {
-        struct referee_seat *s = &seats[i];
-        if (s->word == REFEREE_END || (s->ending && is_over(s)))
+        struct enforce_job *s = &seats[i];
+        if (s->word == ENFORCE_TERMINATE || (s->ending && is_over(s)))
             return;
-        if (s->word != REFEREE_FINE && (!worst || excess(s) > excess(worst)))
+        if (s->word != ENFORCE_WITHIN_LIMIT && (!worst || excess(s) > excess(worst)))
             worst = s;
     }
     if (worst)
-        worst->word = REFEREE_END;
+        worst->word = ENFORCE_TERMINATE;
 }
 
-static uint64_t growth(const struct referee_processes *before, const struct referee_process *p)
+static uint64_t growth(const struct enforce_processes *before, const struct enforce_process *p)
 {
     for (size_t i = 0; i < before->count; i++) {
-        const struct referee_process *was = &before->list[i];
+        const struct enforce_process *was = &before->list[i];
         if (was->pid == p->pid && was->start_ticks == p->start_ticks)
             return p->mem_bytes > was->mem_bytes ? p->mem_bytes - was->mem_bytes : 0;
     }
     return p->mem_bytes;
 }
 
-const struct referee_process *referee_grown(const struct referee_processes *before,
-                                            const struct referee_processes *now)
+const struct enforce_process *enforce_most_grown_process(const struct enforce_processes *before,
+                                                         const struct enforce_processes *now)
 {
-    const struct referee_process *worst = NULL;
+    const struct enforce_process *worst = NULL;
     uint64_t most = 0;
     for (size_t i = 0; i < now->count; i++) {
-        const struct referee_process *p = &now->list[i];
+        const struct enforce_process *p = &now->list[i];
         uint64_t bytes = growth(before, p);
         if (!worst || bytes > most || (bytes == most && p->start_ticks >= worst->start_ticks)) {
             worst = p;
@@ -95,8 +95,8 @@ const struct referee_process *referee_grown(const struct referee_processes *befo
     return worst;
 }
 
-void referee_look(const struct referee_card *c, struct referee_seat *seats, size_t count,
-                  int64_t now_us)
+void enforce_check(const struct enforce_gpu *c, struct enforce_job *seats, size_t count,
+                   int64_t now_us)
 {
     for (size_t i = 0; i < count; i++)
         seats[i].word = look_at(&seats[i], now_us);

@@ -5,7 +5,7 @@
  * caller keeps in between what is known of him. Called with each reading of a card, about
  * every second:
  *
- *     referee_look(&card, seats, count, now_us);
+ *     enforce_check(&card, seats, count, now_us);
  *     switch (seats[i].word) …
  *
  * Who holds more than his promise and a little is told after two seconds and ended ten later,
@@ -24,53 +24,53 @@
 #include <stdint.h>
 #include <sys/types.h>
 
-enum referee_word {
-    REFEREE_FINE = 0, /* within his promise, or nobody can say */
-    REFEREE_OVER,     /* over it, and nothing is due */
-    REFEREE_TELL,     /* he is to be told now */
-    REFEREE_END,      /* he is to be ended now */
+enum enforce_action {
+    ENFORCE_WITHIN_LIMIT = 0, /* within his promise, or nobody can say */
+    ENFORCE_OVER_LIMIT,       /* over it, and nothing is due */
+    ENFORCE_WARN,             /* he is to be told now */
+    ENFORCE_TERMINATE,        /* he is to be ended now */
 };
 
 /* What is known of a job's time on a card; all 0 at first. */
-struct referee_record {
+struct enforce_record {
     int64_t over_us; /* the first of the readings running that showed him over; 0: he is not */
     int64_t told_us; /* 0: not told */
     int64_t seen_us; /* the last reading */
 };
 
 /* A job on a card that others share. */
-struct referee_seat {
-    uint64_t promised_bytes;
+struct enforce_job {
+    uint64_t share_limit_bytes;
     bool known; /* the driver told how much each of his processes holds */
     uint64_t held_bytes;
     bool ending; /* he is being ended already, for whatever reason */
-    struct referee_record record;
-    enum referee_word word; /* the answer */
+    struct enforce_record record;
+    enum enforce_action word; /* the answer */
 };
 
-struct referee_card {
+struct enforce_gpu {
     uint64_t total_bytes; /* 0: not known */
     uint64_t free_bytes;
 };
 
 /* The most that a job may hold before it counts as more than was promised. */
-uint64_t referee_most(uint64_t promised_bytes);
+uint64_t enforce_threshold_bytes(uint64_t share_limit_bytes);
 
-void referee_look(const struct referee_card *c, struct referee_seat *seats, size_t count,
-                  int64_t now_us);
+void enforce_check(const struct enforce_gpu *c, struct enforce_job *seats, size_t count,
+                   int64_t now_us);
 
 /* When a job that was told will be ended, if it gives nothing back. */
-int64_t referee_end_us(const struct referee_record *r);
+int64_t enforce_deadline_us(const struct enforce_record *r);
 
 /* The GPU memory of one process of a job. */
-struct referee_process {
+struct enforce_process {
     pid_t pid;
     uint64_t start_ticks;
     uint64_t mem_bytes;
 };
 
-struct referee_processes {
-    struct referee_process *list; /* owned */
+struct enforce_processes {
+    struct enforce_process *list; /* owned */
     size_t count, alloc;
 };
 
@@ -78,7 +78,7 @@ struct referee_processes {
  * The process of `now` that grew most since `before`, the last reading within the limit; of equal
  * ones the newest. A process that is not in `before` grew from zero. NULL if `now` is empty.
  */
-const struct referee_process *referee_grown(const struct referee_processes *before,
-                                            const struct referee_processes *now);
+const struct enforce_process *enforce_most_grown_process(const struct enforce_processes *before,
+                                                         const struct enforce_processes *now);
 
 #endif

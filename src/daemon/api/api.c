@@ -53,16 +53,16 @@ static void connection_changed(void *ctx, struct MHD_Connection *mhd, void **con
         *c = (struct api_connection){ .api = ctx, .fd = info->connect_fd };
         /* It was asked and judged at accept; should the kernel not tell now, it is nobody. */
         if (api_caller_read(c->fd, &c->caller, NULL) < 0 ||
-            api_caller_judge(&c->caller, &c->api->cfg, c->api->own_uid, NULL) < 0)
+            api_caller_authorize(&c->caller, &c->api->cfg, c->api->own_uid, NULL) < 0)
             c->caller = (struct api_caller){ .uid = (uid_t)-1, .gid = (gid_t)-1 };
-        patience_add(c->api, c);
+        connection_track(c->api, c);
         *context = c;
         return;
     }
     if (!c)
         return;
     count_connection(c->api, c->caller.uid, -1);
-    patience_remove(c);
+    connection_untrack(c);
     api_caller_done(&c->caller);
     free(c);
     *context = NULL;
@@ -103,7 +103,7 @@ static void admit(struct api *api, int take_fd_)
     struct sockaddr_un addr = { .sun_family = AF_UNIX };
     int r = api_caller_read(fd, &c, &e);
     if (r == 0)
-        r = api_caller_judge(&c, &api->cfg, api->own_uid, &e);
+        r = api_caller_authorize(&c, &api->cfg, api->own_uid, &e);
     if (r == 0)
         r = check_room(api, &c, &e);
     uid_t uid = c.uid;
@@ -173,17 +173,17 @@ static void request_suspend(struct api_request *req)
 static enum MHD_Result send_answer(struct api_request *req)
 {
     if (req->shared) {
-        patience_phase(req->from, PHASE_TAKES);
-        return shared_send(req);
+        connection_set_phase(req->from, PHASE_SENDING_RESPONSE);
+        return list_cache_send(req);
     }
-    shared_told(req);
+    list_cache_note_private_response(req);
     struct MHD_Response *response =
         MHD_create_response_from_buffer(req->answer_len, req->answer, MHD_RESPMEM_MUST_FREE);
     if (!response)
         return MHD_NO;
     req->answer = NULL; /* the response has it */
-    patience_hold(req->from, req->answer_len);
-    patience_phase(req->from, PHASE_TAKES);
+    connection_add_buffered(req->from, req->answer_len);
+    connection_set_phase(req->from, PHASE_SENDING_RESPONSE);
     (void)MHD_add_response_header(response, "Content-Type",
                                   req->content_type ? req->content_type : "application/json");
     if (req->api->draining)
@@ -207,7 +207,7 @@ static enum MHD_Result check_header(void *ctx, enum MHD_ValueKind kind, const ch
 {
     struct api_request *req = ctx;
     (void)kind; /* asked for headers alone */
-    return web_page_check(name, value, &req->foreign) < 0 ? MHD_NO : MHD_YES;
+    return csrf_check_header(name, value, &req->foreign) < 0 ? MHD_NO : MHD_YES;
 }
 
 /* The one answer that does not wait for the end, which may never come; libmicrohttpd has none. */
@@ -227,12 +227,12 @@ static enum MHD_Result take_piece(struct api_request *req, const char *data, siz
         return MHD_YES;
     if (req->passed_over || req->body.len + size > API_BODY_MAX)
         return pass_over(req, size);
-    if (req->no_room || !patience_room(req->from, size)) {
+    if (req->no_room || !connection_may_buffer(req->from, size)) {
         req->no_room = true;
         return MHD_YES;
     }
     text_addn(&req->body, data, size);
-    patience_hold(req->from, size);
+    connection_add_buffered(req->from, size);
     return MHD_YES;
 }
 
@@ -251,17 +251,17 @@ static void refuse_early(struct api_request *req)
 static bool is_let_in(const struct api_request *req)
 {
     const struct api_config *c = &req->api->cfg;
-    return !c->ops->let_in || c->ops->let_in(c->ctx, &req->from->caller);
+    return !c->ops->admit_caller || c->ops->admit_caller(c->ctx, &req->from->caller);
 }
 
 static void route(struct api_request *req, const char *method, const char *url)
 {
-    req->at_door = strcmp(method, "GET") != 0 && !is_let_in(req);
-    if (req->at_door)
+    req->awaits_admission = strcmp(method, "GET") != 0 && !is_let_in(req);
+    if (req->awaits_admission)
         return;
     req->routed = true;
     /* Who is an operator may have become known since he connected. Strangers were turned away. */
-    (void)api_caller_judge(&req->from->caller, &req->api->cfg, req->api->own_uid, NULL);
+    (void)api_caller_authorize(&req->from->caller, &req->api->cfg, req->api->own_uid, NULL);
     request_route(req, method, url);
 }
 
@@ -277,7 +277,7 @@ static enum MHD_Result on_request(void *ctx, struct MHD_Connection *mhd, const c
             return MHD_NO;
         (void)MHD_get_connection_values(mhd, MHD_HEADER_KIND, check_header, req); /* into foreign */
         req->too_large = announces_too_much(mhd);
-        req->no_room = !patience_room(req->from, 1);
+        req->no_room = !connection_may_buffer(req->from, 1);
         if (!req->too_large)
             return MHD_YES;
     }
@@ -288,7 +288,7 @@ static enum MHD_Result on_request(void *ctx, struct MHD_Connection *mhd, const c
     if (!req->status)
         refuse_early(req);
     if (!req->routed && !req->status) {
-        patience_phase(req->from, PHASE_WAITS);
+        connection_set_phase(req->from, PHASE_PROCESSING);
         route(req, method, url);
     }
     if (req->status)
@@ -307,8 +307,8 @@ static void request_over(void *ctx, struct MHD_Connection *mhd, void **context,
     if (!req)
         return;
     if (req->from) {
-        patience_let_go(req->from);
-        patience_phase(req->from, PHASE_ASKS);
+        connection_release_buffered(req->from);
+        connection_set_phase(req->from, PHASE_READING_REQUEST);
     }
     req->mhd = NULL;
     if (api->closing)
@@ -317,7 +317,7 @@ static void request_over(void *ctx, struct MHD_Connection *mhd, void **context,
         return; /* freed by the answer that is still to come */
     text_done(&req->body);
     free(req->answer);
-    shared_leave(req);
+    list_cache_release(req);
     free(req);
 }
 
@@ -386,7 +386,7 @@ void api_close(struct api *api)
         request_reply_problem(api->suspended, 503, "unavailable", "divvyd is stopping");
     if (api->mhd)
         MHD_stop_daemon(api->mhd);
-    shared_done(api);
+    list_cache_done(api);
     map_done(&api->per_uid);
     map_done(&api->held_by);
     if (api->epoll_fd >= 0)
@@ -403,7 +403,7 @@ int api_fd(const struct api *api)
     return api->epoll_fd;
 }
 
-bool api_owes(const struct api *api)
+bool api_has_pending_responses(const struct api *api)
 {
     return api->owed > 0;
 }
@@ -417,7 +417,8 @@ bool api_drain(struct api *api)
     for (const struct api_request *req = api->suspended; req; req = req->next)
         idle += req->waits;
     for (const struct api_connection *c = api->open; c; c = c->next)
-        idle += c->phase == PHASE_ASKS && !c->held && now_us - c->since_boot_us > IDLE_US;
+        idle +=
+            c->phase == PHASE_READING_REQUEST && !c->held && now_us - c->since_boot_us > IDLE_US;
     return idle >= api->connections && !api->owed;
 }
 
@@ -425,18 +426,18 @@ bool api_drain(struct api *api)
 static void hung_up(struct api_request *req)
 {
     req->hung_up = true;
-    if (req->waits || req->at_door)
+    if (req->waits || req->awaits_admission)
         request_reply_problem(req, 503, "unavailable", "nobody listens");
 }
 
-void api_look_at_callers(struct api *api)
+void api_recheck_callers(struct api *api)
 {
     struct api_request *next;
     for (struct api_request *req = api->suspended; req; req = next) {
         next = req->next;
-        if (!req->at_door || !is_let_in(req))
+        if (!req->awaits_admission || !is_let_in(req))
             continue;
-        req->at_door = req->suspended = false;
+        req->awaits_admission = req->suspended = false;
         request_unlink(req);
         MHD_resume_connection(req->mhd); /* on_request goes on where it was */
     }
@@ -455,7 +456,7 @@ static void look_at_waits(struct api *api)
     for (struct api_request *req = api->suspended; req; req = next) {
         next = req->next;
         if (req->waits && (req->look || now.boot_us >= req->deadline_boot_us))
-            wait_look(req, now);
+            long_poll_check(req, now);
     }
 }
 
@@ -477,7 +478,7 @@ void api_run(struct api *api)
             hung_up(events[i].data.ptr);
     }
     look_at_waits(api);
-    patience_look(api, api_now(api));
+    connections_close_slow(api, api_now(api));
     int rounds = 0;
     do
         (void)MHD_run(api->mhd); /* its failures are those of single connections */
@@ -493,7 +494,7 @@ int64_t api_timeout_us(const struct api *api, struct now now)
 {
     MHD_UNSIGNED_LONG_LONG ms = 0;
     int64_t us = MHD_get_timeout(api->mhd, &ms) == MHD_YES ? (int64_t)ms * 1000 : -1;
-    us = sooner(us, patience_timeout_us(api, now));
+    us = sooner(us, connections_timeout_us(api, now));
     for (const struct api_request *req = api->suspended; req; req = req->next) {
         if (!req->waits)
             continue;

@@ -18,16 +18,16 @@
  *     sleep at most:  api_timeout_us(api, now)
  *
  * Reading ops (job, jobs, inventory, daemon, why) fill views at once. Writing
- * ops (submit, act, set_card) get a `struct api_request` and answer when the
+ * ops (submit, act, set_gpu) get a `struct api_request` and answer when the
  * transaction of that turn is on disk, with exactly one api_answer_…() each:
  * in the op itself or any time later. A client that has left meanwhile makes
  * no difference: the call is still owed, and is then silent.
  *
- * Where the daemon has to find out first who somebody is, `let_in` says no, and the
- * request waits until api_look_at_callers finds it let in.
+ * Where the daemon has to find out first who somebody is, `admit_caller` says no, and the
+ * request waits until api_recheck_callers finds it let in.
  *
  * Long polls (`GET /v1/jobs/ID/wait`, `GET /v1/events`) are kept here: the daemon calls
- * api_job_changed whenever a job's state changed, api_events_told when there are new
+ * api_job_changed whenever a job's state changed, api_notify_events when there are new
  * events, and nothing more.
  *
  * Whoever connects costs little: so many connections in all and by user, a
@@ -85,23 +85,23 @@ void api_add_failure(json_t *failed, uint64_t id, const struct err *e);
 struct api_ops {
     /*
      * Is it known who this is? Asked before each request that may change something,
-     * and again whenever api_look_at_callers is called; until it says true the request
+     * and again whenever api_recheck_callers is called; until it says true the request
      * waits, and nobody else does. NULL: always.
      */
-    bool (*let_in)(void *ctx, const struct api_caller *who);
+    bool (*admit_caller)(void *ctx, const struct api_caller *who);
 
     /*
      * Queue a job. The spec is the daemon's from here on (job_spec_done). It has
      * passed job_spec_check, but for `account`, which is NULL when none was
      * named: the daemon fills in the user's own, or refuses. Answer:
-     * api_answer_submitted, or api_answer_error.
+     * api_respond_submitted, or api_respond_error.
      */
     void (*submit)(void *ctx, struct api_request *req, const struct api_caller *who,
                    struct job_spec *take_spec);
     /*
-     * Queue 1 to JOB_MANY_MAX jobs in one transaction. The list and its specs are
+     * Queue 1 to JOB_BATCH_MAX jobs in one transaction. The list and its specs are
      * the daemon's from here on; each has passed what `submit`'s has. Answer:
-     * api_answer_json with {"ids", "notes", "cards", "refused"} (docs/openapi.yaml).
+     * api_respond_json with {"ids", "notes", "cards", "refused"} (docs/openapi.yaml).
      */
     void (*submit_many)(void *ctx, struct api_request *req, const struct api_caller *who,
                         struct job_spec *take_specs, size_t count);
@@ -110,8 +110,8 @@ struct api_ops {
      * Cancel, hold, release or requeue a job that exists and is `who`'s, or
      * anybody's for an operator; ended jobs come here, too (say -EALREADY).
      * `indices` (as in core/job/array.h; borrowed): tasks of the array that begins
-     * with this job; NULL: the job, or all of that array. Answer: api_answer_ok
-     * (it is told to end, say, it need not be over), or api_answer_error.
+     * with this job; NULL: the job, or all of that array. Answer: api_respond_ok
+     * (it is told to end, say, it need not be over), or api_respond_error.
      */
     void (*act)(void *ctx, struct api_request *req, const struct api_caller *who, uint64_t id,
                 enum job_action what, const char *indices);
@@ -119,7 +119,7 @@ struct api_ops {
     /*
      * The same for many, in their order and in one transaction, so that nothing starts in
      * between. `who` may do that to each. `take_failed`: those that were refused before.
-     * Answer: api_answer_json with {"done", "failed"} (docs/openapi.yaml).
+     * Answer: api_respond_json with {"done", "failed"} (docs/openapi.yaml).
      */
     void (*act_many)(void *ctx, struct api_request *req, const struct api_caller *who,
                      const struct api_tasks *items, size_t count, enum job_action what,
@@ -131,7 +131,7 @@ struct api_ops {
 
     /*
      * Changes a job that exists, as `act`. `take_change` (core/proto/job_change.h) is the daemon's
-     * from here on. Answer: api_answer_ok or api_answer_error.
+     * from here on. Answer: api_respond_ok or api_respond_error.
      */
     void (*change)(void *ctx, struct api_request *req, const struct api_caller *who, uint64_t id,
                    json_t *take_change);
@@ -140,41 +140,41 @@ struct api_ops {
                   json_t *take_change);
 
     /*
-     * Pool or mode of a card, or both: -1 leaves it, else enum card_pool, enum
-     * card_mode. `who` is an operator. Answer: api_answer_ok or api_answer_error.
+     * Pool or mode of a card, or both: -1 leaves it, else enum gpu_pool, enum
+     * gpu_mode. `who` is an operator. Answer: api_respond_ok or api_respond_error.
      */
-    void (*set_card)(void *ctx, struct api_request *req, const struct api_caller *who,
-                     uint32_t ordinal, int pool, int mode);
+    void (*set_gpu)(void *ctx, struct api_request *req, const struct api_caller *who,
+                    uint32_t ordinal, int pool, int mode);
 
     /*
-     * Change layouts. The order is the daemon's from here on (layout_order_done).
-     * `who` is an operator. Answer: api_answer_json with the change as it is then
-     * (it may go on for long), or api_answer_error.
+     * Change layouts. The order is the daemon's from here on (layout_request_done).
+     * `who` is an operator. Answer: api_respond_json with the change as it is then
+     * (it may go on for long), or api_respond_error.
      */
     void (*change_layout)(void *ctx, struct api_request *req, const struct api_caller *who,
-                          struct layout_order *take_order);
-    /* Calls the open change off. Answer: api_answer_ok or api_answer_error. */
+                          struct layout_request *take_order);
+    /* Calls the open change off. Answer: api_respond_ok or api_respond_error. */
     void (*stop_layout)(void *ctx, struct api_request *req, const struct api_caller *who);
     /*
-     * Begin or end maintenance. `who` is an operator. Answer: api_answer_json with
-     * how it stands then, or api_answer_error.
+     * Begin or end maintenance. `who` is an operator. Answer: api_respond_json with
+     * how it stands then, or api_respond_error.
      */
     void (*change_maintenance)(void *ctx, struct api_request *req, const struct api_caller *who,
-                               const struct maintenance_order *o);
+                               const struct maintenance_request *o);
     /* New reference; never NULL. */
     json_t *(*maintenance)(void *ctx);
-    /* Cards are well, or are to be out. `who` is an operator. Answer: api_answer_json, or an error. */
+    /* Cards are well, or are to be out. `who` is an operator. Answer: api_respond_json, or an error. */
     void (*change_health)(void *ctx, struct api_request *req, const struct api_caller *who,
-                          const struct health_order *o);
+                          const struct health_request *o);
     /* New reference; never NULL. */
     json_t *(*health)(void *ctx);
     /* Starts a reload of the configuration. 1: started; 0: the file is unchanged. */
     int (*reload)(void *ctx, struct err *e);
 
-    /* A lease (core/proto/lease.h). Answer: api_answer_json with it when its slice is there, or an error. */
+    /* A lease (core/proto/lease.h). Answer: api_respond_json with it when its slice is there, or an error. */
     void (*make_lease)(void *ctx, struct api_request *req, const struct api_caller *who,
-                       const struct lease_order *o);
-    /* Answer: api_answer_ok or api_answer_error. */
+                       const struct lease_request *o);
+    /* Answer: api_respond_ok or api_respond_error. */
     void (*end_lease)(void *ctx, struct api_request *req, const struct api_caller *who,
                       uint64_t id);
     /* All; one, or -ENOENT; what its holder is told and may open. New references. */
@@ -205,27 +205,27 @@ struct api_ops {
     int (*jobs)(void *ctx, const struct job_filter *filter, struct api_jobs *out, struct err *e);
     /*
      * The same where the filter names states of jobs that ended, of which there may be millions,
-     * or wants details, which the store has. Answer: api_answer_jobs or api_answer_error.
+     * or wants details, which the store has. Answer: api_respond_jobs or api_respond_error.
      */
-    void (*past_jobs)(void *ctx, struct api_request *req, const struct job_filter *filter);
+    void (*ended_jobs)(void *ctx, struct api_request *req, const struct job_filter *filter);
 
     /* The cards as they are now; borrowed until the next turn. Never NULL on 0. */
     int (*inventory)(void *ctx, const struct inventory **ret, struct err *e);
     /*
      * The same after a look at the driver that began later than this. Answer:
-     * api_answer_json with it; where no look succeeds within seconds, with the last one.
+     * api_respond_json with it; where no look succeeds within seconds, with the last one.
      */
     void (*look)(void *ctx, struct api_request *req);
 
     void (*daemon)(void *ctx, struct daemon_view *ret);
 
-    /* Attempts that ended, in that order. Answer: api_answer_jobs or api_answer_error. */
+    /* Attempts that ended, in that order. Answer: api_respond_jobs or api_respond_error. */
     void (*history)(void *ctx, struct api_request *req, const struct history_filter *filter);
 
     /* Fills in the lines of a ledger whose `by` and days are set; ended by the caller. */
     int (*usage)(void *ctx, struct ledger *ret, struct err *e);
-    /* The share tree; ended by the caller (share_view_done). */
-    void (*shares)(void *ctx, struct share_view *ret);
+    /* The share tree; ended by the caller (fairshare_report_done). */
+    void (*shares)(void *ctx, struct fairshare_report *ret);
 
     /*
      * What happened after the event of that number, as JSON text: 1 and `ret`, which is the
@@ -273,7 +273,7 @@ void api_run(struct api *api);
 /* Microseconds until api_run must be called even without the descriptor; -1: never. */
 int64_t api_timeout_us(const struct api *api, struct now now);
 /* Requests that are owed an answer: true while a turn has something to commit for. */
-bool api_owes(const struct api *api);
+bool api_has_pending_responses(const struct api *api);
 /*
  * Stops accepting connections for good; new clients wait in the socket's backlog. True once only
  * long polls and idle connections are left, whose clients reconnect by themselves.
@@ -284,40 +284,40 @@ bool api_drain(struct api *api);
 void api_job_changed(struct api *api, uint64_t id);
 
 /* There are new events: whoever waits for some is looked at in the next api_run. */
-void api_events_told(struct api *api);
+void api_notify_events(struct api *api);
 
 /* Requests whose callers are let in meanwhile go on in the next api_run. */
-void api_look_at_callers(struct api *api);
+void api_recheck_callers(struct api *api);
 /* Members of this group are operators from their next request on; `there` false: there is none. */
 void api_set_operators(struct api *api, bool there, gid_t gid);
 
 /* ---- answers: exactly one for each request that an op was given ---- */
 
 /* Will nobody read its answer? It is owed all the same. */
-bool api_has_left(const struct api_request *req);
+bool api_client_disconnected(const struct api_request *req);
 
 /* `note`: something the submitter should know ("you get a 1g.10gb slice …"); NULL: nothing. */
-/* `take_cards`: names of the kinds of card that it may run on; NULL: nothing to choose from. */
-void api_answer_submitted(struct api_request *req, uint64_t id, json_t *take_cards,
-                          const char *note);
-void api_answer_ok(struct api_request *req, const char *note);
-void api_answer_json(struct api_request *req, json_t *take_json);
+/* `take_gpus`: names of the kinds of card that it may run on; NULL: nothing to choose from. */
+void api_respond_submitted(struct api_request *req, uint64_t id, json_t *take_gpus,
+                           const char *note);
+void api_respond_ok(struct api_request *req, const char *note);
+void api_respond_json(struct api_request *req, json_t *take_json);
 /*
  * The code of `e` chooses the status: -EINVAL and -ERANGE 400, -EPERM and
  * -EACCES 403, -ENOENT 404, -EBUSY, -EEXIST and -EALREADY 409, -E2BIG and -EFBIG
  * 413, -EDQUOT and -EAGAIN 429, -ENOSPC, -EROFS, -EIO and -ENODEV 503, else 500.
  */
-void api_answer_error(struct api_request *req, const struct err *e);
+void api_respond_error(struct api_request *req, const struct err *e);
 
 /* ---- lists ---- */
 
-/* A page of at most `limit` jobs. Ended by api_jobs_free or api_answer_jobs. */
+/* A page of at most `limit` jobs. Ended by api_jobs_free or api_respond_jobs. */
 struct api_jobs *api_jobs_new(uint32_t limit);
 void api_jobs_free(struct api_jobs *out); /* NULL is fine */
 DEFINE_AUTO_PTR(struct api_jobs, api_jobs_free);
 
 /* False: the page is full, stop. `last` is the largest id that `v` tells of. */
-bool api_jobs_add(struct api_jobs *out, const struct job_view *v, enum job_view_for whom,
+bool api_jobs_add(struct api_jobs *out, const struct job_view *v, enum job_visibility whom,
                   uint64_t last);
 /* The same with a job that is JSON already; `number` is its place in the list, for the next page. */
 bool api_jobs_add_text(struct api_jobs *out, const char *json, uint64_t number);
@@ -328,6 +328,6 @@ void api_jobs_more(struct api_jobs *out, uint64_t after);
 void api_jobs_older(struct api_jobs *out);
 
 /* {"jobs": […], "next": …}, and "older": true where that was said. */
-void api_answer_jobs(struct api_request *req, struct api_jobs *take_out);
+void api_respond_jobs(struct api_request *req, struct api_jobs *take_out);
 
 #endif

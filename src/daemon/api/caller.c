@@ -47,8 +47,8 @@ static bool in_group(const struct api_caller *c, gid_t gid)
     return c->gid == gid;
 }
 
-int api_caller_judge(struct api_caller *c, const struct api_config *cfg, uid_t daemon_uid,
-                     struct err *e)
+int api_caller_authorize(struct api_caller *c, const struct api_config *cfg, uid_t daemon_uid,
+                         struct err *e)
 {
     bool master = c->uid == 0 || c->uid == daemon_uid;
     if (cfg->private_root && !master)

@@ -7,19 +7,19 @@
 #define TAKE_ANSWER_S 60
 #define LOOK_US CLOCK_SECOND
 
-void patience_add(struct api *api, struct api_connection *c)
+void connection_track(struct api *api, struct api_connection *c)
 {
     c->next = api->open;
     if (c->next)
         c->next->prev = c;
     api->open = c;
-    patience_phase(c, PHASE_ASKS);
+    connection_set_phase(c, PHASE_READING_REQUEST);
 }
 
-void patience_remove(struct api_connection *c)
+void connection_untrack(struct api_connection *c)
 {
     struct api *api = c->api;
-    patience_let_go(c);
+    connection_release_buffered(c);
     if (c->prev)
         c->prev->next = c->next;
     else
@@ -28,7 +28,7 @@ void patience_remove(struct api_connection *c)
         c->next->prev = c->prev;
 }
 
-void patience_phase(struct api_connection *c, enum api_phase phase)
+void connection_set_phase(struct api_connection *c, enum api_phase phase)
 {
     c->phase = phase;
     c->since_boot_us = api_now(c->api).boot_us;
@@ -49,24 +49,24 @@ static void set_uid_held(struct api *api, uid_t uid, size_t bytes)
         (void)map_remove(&api->held_by, uid); /* it holds nothing any more */
 }
 
-bool patience_room(const struct api_connection *c, size_t more)
+bool connection_may_buffer(const struct api_connection *c, size_t more)
 {
     const struct api *api = c->api;
     size_t own = uid_held(api, c->caller.uid) + more;
-    if (own <= API_HELD_SMALL)
+    if (own <= API_BUFFERED_SMALL)
         return true; /* whatever others hold */
-    return api->held + more <= API_HELD_MAX &&
-           (c->caller.is_operator || own <= API_HELD_BY_UID_MAX);
+    return api->held + more <= API_BUFFERED_MAX &&
+           (c->caller.is_operator || own <= API_BUFFERED_BY_UID_MAX);
 }
 
-void patience_hold(struct api_connection *c, size_t more)
+void connection_add_buffered(struct api_connection *c, size_t more)
 {
     c->held += more;
     c->api->held += more;
     set_uid_held(c->api, c->caller.uid, uid_held(c->api, c->caller.uid) + more);
 }
 
-void patience_let_go(struct api_connection *c)
+void connection_release_buffered(struct api_connection *c)
 {
     c->api->held -= c->held;
     set_uid_held(c->api, c->caller.uid, uid_held(c->api, c->caller.uid) - c->held);
@@ -78,12 +78,12 @@ void patience_let_go(struct api_connection *c)
 static bool too_slow(const struct api_connection *c, struct now now)
 {
     int64_t waited = now.boot_us - c->since_boot_us;
-    if (c->phase == PHASE_ASKS)
+    if (c->phase == PHASE_READING_REQUEST)
         return waited > c->api->cfg.half_request_s * CLOCK_SECOND;
-    return c->phase == PHASE_TAKES && waited > TAKE_ANSWER_S * CLOCK_SECOND;
+    return c->phase == PHASE_SENDING_RESPONSE && waited > TAKE_ANSWER_S * CLOCK_SECOND;
 }
 
-void patience_look(struct api *api, struct now now)
+void connections_close_slow(struct api *api, struct now now)
 {
     if (now.boot_us < api->look_boot_us)
         return;
@@ -93,7 +93,7 @@ void patience_look(struct api *api, struct now now)
             (void)shutdown(c->fd, SHUT_RDWR); /* libmicrohttpd finds it closed and lets go */
 }
 
-int64_t patience_timeout_us(const struct api *api, struct now now)
+int64_t connections_timeout_us(const struct api *api, struct now now)
 {
     if (!api->open)
         return -1;

@@ -36,7 +36,7 @@ static int check_host(const char *host, struct err *e)
                    host);
 }
 
-int web_page_check(const char *name, const char *value, struct err *e)
+int csrf_check_header(const char *name, const char *value, struct err *e)
 {
     size_t len = strcspn(name, " \t");
     if (is_named(name, len, "host"))

@@ -8,9 +8,9 @@
  * that: it adds Origin to every POST and Sec-Fetch-* to what goes to localhost,
  * and a page whose own name was made to lead to the relay has that name in Host.
  *
- *     web_page_check("Sec-Fetch-Site", "cross-site", e)    -EPERM
- *     web_page_check("Host", "gpu1.example.org:8080", e)   -EPERM
- *     web_page_check("Host", "localhost:8080", e)          0
+ *     csrf_check_header("Sec-Fetch-Site", "cross-site", e)    -EPERM
+ *     csrf_check_header("Host", "gpu1.example.org:8080", e)   -EPERM
+ *     csrf_check_header("Host", "localhost:8080", e)          0
  *
  * Pure.
  */
@@ -24,6 +24,6 @@
  * Origin and Sec-Fetch-*, whatever they say, and for a Host with a dot that is
  * not 127.0.0.1. Names count in any case; a port does not count.
  */
-int web_page_check(const char *name, const char *value, struct err *e);
+int csrf_check_header(const char *name, const char *value, struct err *e);
 
 #endif

@@ -43,7 +43,7 @@ bool api_jobs_add_text(struct api_jobs *out, const char *json, uint64_t number)
     return true;
 }
 
-bool api_jobs_add(struct api_jobs *out, const struct job_view *v, enum job_view_for whom,
+bool api_jobs_add(struct api_jobs *out, const struct job_view *v, enum job_visibility whom,
                   uint64_t last)
 {
     if (out->count == out->limit) /* spares the work */
@@ -76,5 +76,5 @@ void jobs_reply(struct api_request *req, struct api_jobs *out)
     else
         text_add(&out->text, ",\"next\":null}");
     size_t len = out->text.len;
-    shared_offer(req, text_take(&out->text), len);
+    list_cache_add(req, text_take(&out->text), len);
 }

@@ -15,8 +15,8 @@
 #define GOOD_MAX_US CLOCK_SECOND
 #define PIECE 65536u
 
-struct shared {
-    struct shared *next;
+struct list_cache_entry {
+    struct list_cache_entry *next;
     struct api *api;
     void *key;
     size_t key_len;
@@ -29,7 +29,7 @@ struct shared {
 
 static ssize_t read_piece(void *cls, uint64_t pos, char *buf, size_t max)
 {
-    const struct shared *s = cls;
+    const struct list_cache_entry *s = cls;
     size_t left = pos < s->len ? s->len - (size_t)pos : 0;
     size_t n = left < max ? left : max;
     memcpy(buf, s->text + pos, n);
@@ -39,7 +39,7 @@ static ssize_t read_piece(void *cls, uint64_t pos, char *buf, size_t max)
 /* Nobody is given it any more, and its last reader is done. */
 static void let_go(void *cls)
 {
-    struct shared *s = cls;
+    struct list_cache_entry *s = cls;
     s->api->held -= s->len;
     free(s->key);
     free(s->text);
@@ -47,13 +47,13 @@ static void let_go(void *cls)
 }
 
 /* The connections that read it keep the response, and so all of it, until they are done. */
-static void unuse(struct shared *s)
+static void unuse(struct list_cache_entry *s)
 {
     if (--s->users == 0)
         MHD_destroy_response(s->response);
 }
 
-static bool is_news_to(const struct api *api, uid_t uid, const struct shared *s)
+static bool is_news_to(const struct api *api, uid_t uid, const struct list_cache_entry *s)
 {
     int64_t told_us = (int64_t)(intptr_t)map_get(&api->told, uid);
     return told_us <= s->begun_us;
@@ -62,8 +62,8 @@ static bool is_news_to(const struct api *api, uid_t uid, const struct shared *s)
 static void forget_old(struct api *api, int64_t now_us)
 {
     size_t count = 0;
-    for (struct shared **at = &api->shared; *at;) {
-        struct shared *s = *at;
+    for (struct list_cache_entry **at = &api->shared; *at;) {
+        struct list_cache_entry *s = *at;
         if (now_us < s->until_us && ++count < LISTS_MAX) {
             at = &s->next;
             continue;
@@ -73,31 +73,31 @@ static void forget_old(struct api *api, int64_t now_us)
     }
 }
 
-static void reply(struct api_request *req, struct shared *s)
+static void reply(struct api_request *req, struct list_cache_entry *s)
 {
     req->shared = s;
     s->users++;
     request_reply_text(req, 200, NULL, 0);
 }
 
-enum MHD_Result shared_send(struct api_request *req)
+enum MHD_Result list_cache_send(struct api_request *req)
 {
     return MHD_queue_response(req->mhd, req->status, req->shared->response);
 }
 
-void shared_leave(struct api_request *req)
+void list_cache_release(struct api_request *req)
 {
     free(take_ptr(req->list_key));
     if (req->shared)
         unuse(take_ptr(req->shared));
 }
 
-bool shared_reply(struct api_request *req, const void *key, size_t len)
+bool list_cache_reply(struct api_request *req, const void *key, size_t len)
 {
     struct api *api = req->api;
     int64_t now_us = api_now(api).boot_us;
     forget_old(api, now_us);
-    for (struct shared *s = api->shared; s; s = s->next)
+    for (struct list_cache_entry *s = api->shared; s; s = s->next)
         if (s->key_len == len && memcmp(s->key, key, len) == 0 &&
             is_news_to(api, req->from->caller.uid, s)) {
             reply(req, s);
@@ -110,7 +110,7 @@ bool shared_reply(struct api_request *req, const void *key, size_t len)
     return false;
 }
 
-void shared_offer(struct api_request *req, char *take_text, size_t len)
+void list_cache_add(struct api_request *req, char *take_text, size_t len)
 {
     struct api *api = req->api;
     auto_free char *text = take_text;
@@ -118,13 +118,14 @@ void shared_offer(struct api_request *req, char *take_text, size_t len)
         return;
     int64_t now_us = api_now(api).boot_us;
     int64_t good_us = (now_us - req->list_begun_us) * GOOD_FOR;
-    struct shared *s = mem_new(sizeof *s);
-    *s = (struct shared){ .api = api,
-                          .users = 1,
-                          .text = take_ptr(text),
-                          .len = len,
-                          .begun_us = req->list_begun_us,
-                          .until_us = now_us + (good_us < GOOD_MAX_US ? good_us : GOOD_MAX_US) };
+    struct list_cache_entry *s = mem_new(sizeof *s);
+    *s = (struct list_cache_entry){ .api = api,
+                                    .users = 1,
+                                    .text = take_ptr(text),
+                                    .len = len,
+                                    .begun_us = req->list_begun_us,
+                                    .until_us =
+                                        now_us + (good_us < GOOD_MAX_US ? good_us : GOOD_MAX_US) };
     s->key = take_ptr(req->list_key);
     s->key_len = req->list_key_len;
     api->held += len;
@@ -137,14 +138,14 @@ void shared_offer(struct api_request *req, char *take_text, size_t len)
     reply(req, s);
 }
 
-void shared_told(struct api_request *req)
+void list_cache_note_private_response(struct api_request *req)
 {
     int64_t now_us = api_now(req->api).boot_us;
     if (now_us) /* 0 is no value for a map, and long ago */
         map_put(&req->api->told, req->from->caller.uid, (void *)(intptr_t)now_us);
 }
 
-void shared_done(struct api *api)
+void list_cache_done(struct api *api)
 {
     forget_old(api, INT64_MAX);
     map_done(&api->told);

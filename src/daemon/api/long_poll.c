@@ -24,7 +24,7 @@ static void look_at_events(struct api_request *req, struct now now)
         request_reply_text(req, 200, text, len);
 }
 
-void wait_look(struct api_request *req, struct now now)
+void long_poll_check(struct api_request *req, struct now now)
 {
     struct api *api = req->api;
     struct job_view v = { .id = 0 };
@@ -51,7 +51,7 @@ void api_job_changed(struct api *api, uint64_t id)
             r->look = true;
 }
 
-void api_events_told(struct api *api)
+void api_notify_events(struct api *api)
 {
     for (struct api_request *r = api->suspended; r; r = r->next)
         r->look = r->look || (r->waits && r->listens);

@@ -16,9 +16,9 @@
 #include "base/map.h"
 
 enum api_phase {
-    PHASE_ASKS,  /* its next request is not whole yet */
-    PHASE_WAITS, /* for us */
-    PHASE_TAKES, /* its answer */
+    PHASE_READING_REQUEST,  /* its next request is not whole yet */
+    PHASE_PROCESSING,       /* for us */
+    PHASE_SENDING_RESPONSE, /* its answer */
 };
 
 struct api_connection {
@@ -43,15 +43,15 @@ struct api_request {
     bool routed;
     bool suspended;
     bool hung_up;             /* the client, while it waited */
-    bool at_door;             /* its caller is not let in yet */
+    bool awaits_admission;    /* its caller is not let in yet */
     bool owed;                /* an op has it and will answer */
     unsigned status;          /* 0: no answer yet */
     const char *allow;        /* with 405: what would work */
     const char *content_type; /* NULL: JSON */
     char *answer;
     size_t answer_len;
-    struct shared *shared; /* in place of `answer` */
-    void *list_key;        /* what it asks for, while that may be shared; owned */
+    struct list_cache_entry *shared; /* in place of `answer` */
+    void *list_key;                  /* what it asks for, while that may be shared; owned */
     size_t list_key_len;
     int64_t list_begun_us;
     uint64_t id; /* {id} or {gpu} of the path; of one that listens, the last event it knows */
@@ -73,10 +73,10 @@ struct api {
     struct map per_uid; /* uid -> number of connections, as a pointer value */
     unsigned connections;
     struct api_connection *open;
-    struct map held_by;    /* uid -> bytes of requests and answers, as a pointer value */
-    size_t held;           /* of all */
-    int64_t look_boot_us;  /* slow ones are looked for again then */
-    struct shared *shared; /* lists that others may be given, too */
+    struct map held_by;              /* uid -> bytes of requests and answers, as a pointer value */
+    size_t held;                     /* of all */
+    int64_t look_boot_us;            /* slow ones are looked for again then */
+    struct list_cache_entry *shared; /* lists that others may be given, too */
     struct map told; /* uid -> boot µs of the last answer that was his alone, as a pointer value */
     struct api_request *suspended;
     size_t owed;
@@ -110,7 +110,7 @@ bool caller_owns(const struct api_caller *c, const struct job_view *v);
 void request_unlink(struct api_request *req);
 
 /* Answers a long poll if there is something to say or its time is over. */
-void wait_look(struct api_request *req, struct now now);
+void long_poll_check(struct api_request *req, struct now now);
 struct now api_now(const struct api *api);
 
 /* ---- list_cache.c ---- */
@@ -118,35 +118,35 @@ struct now api_now(const struct api *api);
 /*
  * Answers with a list that was just made for the same `key`, if there is one that is no
  * older than what this caller was told last. Else false, and the list that is made
- * is to be given to shared_offer.
+ * is to be given to list_cache_add.
  */
-bool shared_reply(struct api_request *req, const void *key, size_t len);
-void shared_offer(struct api_request *req, char *take_text, size_t len);
-/* Queues the answer that shared_reply or shared_offer gave. */
-enum MHD_Result shared_send(struct api_request *req);
+bool list_cache_reply(struct api_request *req, const void *key, size_t len);
+void list_cache_add(struct api_request *req, char *take_text, size_t len);
+/* Queues the answer that list_cache_reply or list_cache_add gave. */
+enum MHD_Result list_cache_send(struct api_request *req);
 /* The request is over. */
-void shared_leave(struct api_request *req);
+void list_cache_release(struct api_request *req);
 /* The caller got an answer that was his alone. */
-void shared_told(struct api_request *req);
-void shared_done(struct api *api);
+void list_cache_note_private_response(struct api_request *req);
+void list_cache_done(struct api *api);
 
 /* ---- connection_limits.c ---- */
-#define API_HELD_MAX (64u * 1024u * 1024u)
-#define API_HELD_BY_UID_MAX (16u * 1024u * 1024u) /* operators have no such cap */
-#define API_HELD_SMALL (64u * 1024u)              /* so much everybody may hold at any time */
+#define API_BUFFERED_MAX (64u * 1024u * 1024u)
+#define API_BUFFERED_BY_UID_MAX (16u * 1024u * 1024u) /* operators have no such cap */
+#define API_BUFFERED_SMALL (64u * 1024u)              /* so much everybody may hold at any time */
 
-void patience_add(struct api *api, struct api_connection *c);
-void patience_remove(struct api_connection *c);
+void connection_track(struct api *api, struct api_connection *c);
+void connection_untrack(struct api_connection *c);
 /* Its time starts anew. */
-void patience_phase(struct api_connection *c, enum api_phase phase);
+void connection_set_phase(struct api_connection *c, enum api_phase phase);
 /* May this connection hold so many bytes more? */
-bool patience_room(const struct api_connection *c, size_t more);
-void patience_hold(struct api_connection *c, size_t more);
+bool connection_may_buffer(const struct api_connection *c, size_t more);
+void connection_add_buffered(struct api_connection *c, size_t more);
 /* All that it holds. */
-void patience_let_go(struct api_connection *c);
+void connection_release_buffered(struct api_connection *c);
 /* Closes connections that are too slow with their request, or with taking the answer. */
-void patience_look(struct api *api, struct now now);
+void connections_close_slow(struct api *api, struct now now);
 /* When that is due again; -1: nobody is connected. */
-int64_t patience_timeout_us(const struct api *api, struct now now);
+int64_t connections_timeout_us(const struct api *api, struct now now);
 
 #endif

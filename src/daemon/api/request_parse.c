@@ -72,7 +72,7 @@ int api_read_submit_many(const char *body, size_t len, struct job_spec **ret, si
         return r;
     fields_open(&f, json, "the body", e);
     char **env = fields_strv(&f, "env", FIELD_OPTIONAL, JOB_ENV_MAX, JOB_ENV_MAX);
-    json_t *jobs = fields_array(&f, "jobs", FIELD_REQUIRED, JOB_MANY_MAX);
+    json_t *jobs = fields_array(&f, "jobs", FIELD_REQUIRED, JOB_BATCH_MAX);
     r = fields_close(&f, FIELDS_STRICT);
     if (r == 0)
         r = read_many(jobs, env, ret, ret_count, e);
@@ -83,9 +83,9 @@ int api_read_submit_many(const char *body, size_t len, struct job_spec **ret, si
 static void read_pool(struct fields *f, int *ret)
 {
     const char *word = fields_text(f, "pool", FIELD_OPTIONAL, 32);
-    enum card_pool pool;
+    enum gpu_pool pool;
     struct err inner = ERR_INIT;
-    if (word && card_pool_parse(word, &pool, &inner) < 0)
+    if (word && gpu_pool_parse(word, &pool, &inner) < 0)
         fields_fail(f, "%s", inner.text);
     else if (word)
         *ret = (int)pool;
@@ -94,15 +94,15 @@ static void read_pool(struct fields *f, int *ret)
 static void read_mode(struct fields *f, int *ret)
 {
     const char *word = fields_text(f, "mode", FIELD_OPTIONAL, 32);
-    enum card_mode mode;
+    enum gpu_mode mode;
     struct err inner = ERR_INIT;
-    if (word && card_mode_parse(word, &mode, &inner) < 0)
+    if (word && gpu_mode_parse(word, &mode, &inner) < 0)
         fields_fail(f, "%s", inner.text);
     else if (word)
         *ret = (int)mode;
 }
 
-int api_read_set_card(const char *body, size_t len, int *ret_pool, int *ret_mode, struct err *e)
+int api_read_set_gpu(const char *body, size_t len, int *ret_pool, int *ret_mode, struct err *e)
 {
     auto_json json_t *json = NULL;
     int r = json_parse(body, len, "the body", &json, e);
@@ -124,11 +124,11 @@ int api_read_set_card(const char *body, size_t len, int *ret_pool, int *ret_mode
     return 0;
 }
 
-int api_read_layout(const char *body, size_t len, struct layout_order *ret, struct err *e)
+int api_read_layout(const char *body, size_t len, struct layout_request *ret, struct err *e)
 {
     auto_json json_t *json = NULL;
     int r = json_parse(body, len, "the body", &json, e);
-    return r < 0 ? r : layout_order_from_json(json, ret, e);
+    return r < 0 ? r : layout_request_from_json(json, ret, e);
 }
 
 int api_read_indices(const char *body, size_t len, char **ret, bool *ret_hold, struct err *e)
@@ -142,7 +142,7 @@ int api_read_indices(const char *body, size_t len, char **ret, bool *ret_hold, s
         return r;
     struct fields f;
     fields_open(&f, json, "the body", e);
-    const char *indices = fields_text(&f, "indices", FIELD_OPTIONAL, JOB_ARRAY_WORDS_MAX);
+    const char *indices = fields_text(&f, "indices", FIELD_OPTIONAL, JOB_ARRAY_TEXT_MAX);
     if (ret_hold)
         *ret_hold = fields_bool(&f, "hold", false);
     r = fields_close(&f, FIELDS_STRICT);
@@ -173,7 +173,7 @@ int api_read_signal(const char *body, size_t len, struct job_signal *ret, char *
         return r;
     fields_open(&f, json, "the body", e);
     job_signal_get(&f, &s);
-    const char *indices = fields_text(&f, "indices", FIELD_OPTIONAL, JOB_ARRAY_WORDS_MAX);
+    const char *indices = fields_text(&f, "indices", FIELD_OPTIONAL, JOB_ARRAY_TEXT_MAX);
     r = fields_close(&f, FIELDS_STRICT);
     if (r < 0)
         return r;
@@ -187,7 +187,7 @@ static int read_task(json_t *json, struct api_tasks *ret, struct err *e)
     struct fields f;
     fields_open(&f, json, "a job", e);
     ret->id = fields_u64(&f, "id", FIELD_REQUIRED, 1, INT64_MAX, 0);
-    ret->indices = fields_text(&f, "indices", FIELD_OPTIONAL, JOB_ARRAY_WORDS_MAX);
+    ret->indices = fields_text(&f, "indices", FIELD_OPTIONAL, JOB_ARRAY_TEXT_MAX);
     return fields_close(&f, FIELDS_STRICT);
 }
 
@@ -217,30 +217,31 @@ int api_read_tasks(const char *body, size_t len, json_t **ret_json, struct api_t
     return 0;
 }
 
-int api_read_health(const char *body, size_t len, struct health_order *ret, struct err *e)
+int api_read_health(const char *body, size_t len, struct health_request *ret, struct err *e)
 {
     auto_json json_t *json = NULL;
     int r = json_parse(body, len, "the body", &json, e);
-    return r < 0 ? r : health_order_from_json(json, ret, e);
+    return r < 0 ? r : health_request_from_json(json, ret, e);
 }
 
-int api_read_maintenance(const char *body, size_t len, struct maintenance_order *ret, struct err *e)
+int api_read_maintenance(const char *body, size_t len, struct maintenance_request *ret,
+                         struct err *e)
 {
     auto_json json_t *json = NULL;
     int r = json_parse(body, len, "the body", &json, e);
     if (r == 0)
-        r = maintenance_order_from_json(json, ret, e);
+        r = maintenance_request_from_json(json, ret, e);
     if (r == 0)
         text_make_printable(ret->reason);
     return r;
 }
 
-int api_read_lease(const char *body, size_t len, struct lease_order *ret, struct err *e)
+int api_read_lease(const char *body, size_t len, struct lease_request *ret, struct err *e)
 {
     auto_json json_t *json = NULL;
     int r = json_parse(body, len, "the body", &json, e);
     if (r == 0)
-        r = lease_order_from_json(json, ret, e);
+        r = lease_request_from_json(json, ret, e);
     if (r < 0)
         return r;
     char *const words[] = { ret->ref, ret->user, ret->name, ret->reason };
@@ -278,7 +279,7 @@ int api_read_offer(const char *body, size_t len, struct offer *ret, struct err *
     return r < 0 ? r : offer_from_json(json, ret, e);
 }
 
-int api_read_nothing(const char *body, size_t len, struct err *e)
+int api_read_empty_body(const char *body, size_t len, struct err *e)
 {
     auto_json json_t *json = NULL;
     if (len == 0)
@@ -580,7 +581,7 @@ static int listen_after(const char *value, void *ret, struct err *e)
     return text_parse_u64(value, 0, INT64_MAX, "after", &((struct wait_parameters *)ret)->after, e);
 }
 
-int api_read_listen(const struct api_parameter *p, size_t n, uint64_t *ret_after,
+int api_read_events(const struct api_parameter *p, size_t n, uint64_t *ret_after,
                     int64_t *ret_timeout_us, struct err *e)
 {
     static const struct parameter table[] = {

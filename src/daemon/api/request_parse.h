@@ -22,20 +22,20 @@ int api_read_submit_many(const char *body, size_t len, struct job_spec **ret, si
                          struct err *e);
 
 /* PATCH /v1/cards/N: pool and mode, -1 where absent; at least one is there. -EINVAL. */
-int api_read_set_card(const char *body, size_t len, int *ret_pool, int *ret_mode, struct err *e);
+int api_read_set_gpu(const char *body, size_t len, int *ret_pool, int *ret_mode, struct err *e);
 
-/* POST /v1/layout. `ret` is layout_order_done's. -EINVAL. */
-int api_read_layout(const char *body, size_t len, struct layout_order *ret, struct err *e);
+/* POST /v1/layout. `ret` is layout_request_done's. -EINVAL. */
+int api_read_layout(const char *body, size_t len, struct layout_request *ret, struct err *e);
 
 /* POST /v1/maintenance. -EINVAL. */
-int api_read_maintenance(const char *body, size_t len, struct maintenance_order *ret,
+int api_read_maintenance(const char *body, size_t len, struct maintenance_request *ret,
                          struct err *e);
 
 /* POST /v1/health. -EINVAL. */
-int api_read_health(const char *body, size_t len, struct health_order *ret, struct err *e);
+int api_read_health(const char *body, size_t len, struct health_request *ret, struct err *e);
 
 /* POST /v1/leases. -EINVAL. */
-int api_read_lease(const char *body, size_t len, struct lease_order *ret, struct err *e);
+int api_read_lease(const char *body, size_t len, struct lease_request *ret, struct err *e);
 
 /* {"kind": "slurm", "id": "4711"}. -EINVAL. */
 int api_read_lease_key(const char *body, size_t len, struct lease_key *ret, struct err *e);
@@ -61,7 +61,7 @@ int api_read_signal(const char *body, size_t len, struct job_signal *ret, char *
 int api_read_tasks(const char *body, size_t len, json_t **ret_json, struct api_tasks **ret,
                    size_t *ret_count, struct err *e);
 /* A body that must be empty or "{}". -EINVAL. */
-int api_read_nothing(const char *body, size_t len, struct err *e);
+int api_read_empty_body(const char *body, size_t len, struct err *e);
 
 /* What stands behind the "?", decoded, in its order. Borrowed. */
 struct api_parameter {
@@ -84,7 +84,7 @@ int api_read_history(const struct api_parameter *p, size_t n, struct history_fil
 int api_read_usage(const struct api_parameter *p, size_t n, struct ledger *ret, struct err *e);
 
 /* GET /v1/events: after (the last event that is known; 0: none), timeout_ms as below. -EINVAL. */
-int api_read_listen(const struct api_parameter *p, size_t n, uint64_t *ret_after,
+int api_read_events(const struct api_parameter *p, size_t n, uint64_t *ret_after,
                     int64_t *ret_timeout_us, struct err *e);
 
 /* STARTING: its supervisor was asked to start it, so that somebody may attach. */

@@ -66,7 +66,7 @@ void request_unlink(struct api_request *req)
     req->prev = req->next = NULL;
 }
 
-bool api_has_left(const struct api_request *req)
+bool api_client_disconnected(const struct api_request *req)
 {
     return !req->mhd || req->hung_up;
 }
@@ -120,22 +120,22 @@ static void settle(struct api_request *req)
         return;
     text_done(&req->body);
     free(req->answer);
-    shared_leave(req);
+    list_cache_release(req);
     free(req);
 }
 
-void api_answer_submitted(struct api_request *req, uint64_t id, json_t *take_cards,
-                          const char *note)
+void api_respond_submitted(struct api_request *req, uint64_t id, json_t *take_gpus,
+                           const char *note)
 {
     json_t *j = json_object();
     json_put_u64(j, "id", id);
     json_put_text(j, "note", note);
-    json_put(j, "cards", take_cards ? take_cards : json_array());
+    json_put(j, "cards", take_gpus ? take_gpus : json_array());
     request_reply(req, 201, j);
     settle(req);
 }
 
-void api_answer_ok(struct api_request *req, const char *note)
+void api_respond_ok(struct api_request *req, const char *note)
 {
     json_t *j = json_object();
     json_put_text(j, "note", note);
@@ -143,20 +143,20 @@ void api_answer_ok(struct api_request *req, const char *note)
     settle(req);
 }
 
-void api_answer_json(struct api_request *req, json_t *take_json)
+void api_respond_json(struct api_request *req, json_t *take_json)
 {
     request_reply(req, 200, take_json);
     settle(req);
 }
 
-void api_answer_jobs(struct api_request *req, struct api_jobs *take_out)
+void api_respond_jobs(struct api_request *req, struct api_jobs *take_out)
 {
     jobs_reply(req, take_out);
     api_jobs_free(take_out);
     settle(req);
 }
 
-void api_answer_error(struct api_request *req, const struct err *e)
+void api_respond_error(struct api_request *req, const struct err *e)
 {
     request_reply_error(req, e);
     settle(req);

@@ -51,10 +51,10 @@ static int get_status(struct route_call *c, struct err *e)
 static int get_shares(struct route_call *c, struct err *e)
 {
     (void)e; /* cannot fail */
-    struct share_view v = { .rows = NULL };
+    struct fairshare_report v = { .rows = NULL };
     c->ops->shares(c->ctx, &v);
-    request_reply(c->req, 200, share_view_to_json(&v));
-    share_view_done(&v);
+    request_reply(c->req, 200, fairshare_report_to_json(&v));
+    fairshare_report_done(&v);
     return 0;
 }
 
@@ -96,17 +96,17 @@ static int get_inventory(struct route_call *c, struct err *e)
     return r;
 }
 
-static int patch_card(struct route_call *c, struct err *e)
+static int patch_gpu(struct route_call *c, struct err *e)
 {
     int pool = -1;
     int mode = -1;
     if (c->req->id > UINT32_MAX)
         return err_set(e, -ENOENT, "there is no gpu%" PRIu64 " here", c->req->id);
-    int r = api_read_set_card(c->req->body.buf, c->req->body.len, &pool, &mode, e);
+    int r = api_read_set_gpu(c->req->body.buf, c->req->body.len, &pool, &mode, e);
     if (r < 0)
         return r;
     owe(c->req);
-    c->ops->set_card(c->ctx, c->req, c->who, (uint32_t)c->req->id, pool, mode);
+    c->ops->set_gpu(c->ctx, c->req, c->who, (uint32_t)c->req->id, pool, mode);
     return 0;
 }
 
@@ -119,7 +119,7 @@ static int get_layout(struct route_call *c, struct err *e)
 
 static int post_layout(struct route_call *c, struct err *e)
 {
-    struct layout_order order = LAYOUT_ORDER_INIT;
+    struct layout_request order = LAYOUT_REQUEST_INIT;
     int r = api_read_layout(c->req->body.buf, c->req->body.len, &order, e);
     if (r < 0)
         return r;
@@ -137,7 +137,7 @@ static int get_maintenance(struct route_call *c, struct err *e)
 
 static int post_maintenance(struct route_call *c, struct err *e)
 {
-    struct maintenance_order order;
+    struct maintenance_request order;
     int r = api_read_maintenance(c->req->body.buf, c->req->body.len, &order, e);
     if (r < 0)
         return r;
@@ -155,7 +155,7 @@ static int get_health(struct route_call *c, struct err *e)
 
 static int post_health(struct route_call *c, struct err *e)
 {
-    struct health_order order;
+    struct health_request order;
     int r = api_read_health(c->req->body.buf, c->req->body.len, &order, e);
     if (r < 0)
         return r;
@@ -202,7 +202,7 @@ static int get_grant(struct route_call *c, struct err *e)
 
 static int post_lease(struct route_call *c, struct err *e)
 {
-    struct lease_order order;
+    struct lease_request order;
     int r = api_read_lease(c->req->body.buf, c->req->body.len, &order, e);
     if (r < 0)
         return r;
@@ -247,7 +247,7 @@ static int post_offer(struct route_call *c, struct err *e)
 
 static int delete_lease(struct route_call *c, struct err *e)
 {
-    int r = api_read_nothing(c->req->body.buf, c->req->body.len, e);
+    int r = api_read_empty_body(c->req->body.buf, c->req->body.len, e);
     if (r < 0)
         return r;
     owe(c->req);
@@ -257,7 +257,7 @@ static int delete_lease(struct route_call *c, struct err *e)
 
 static int stop_layout(struct route_call *c, struct err *e)
 {
-    int r = api_read_nothing(c->req->body.buf, c->req->body.len, e);
+    int r = api_read_empty_body(c->req->body.buf, c->req->body.len, e);
     if (r < 0)
         return r;
     owe(c->req);
@@ -296,11 +296,11 @@ static int list_jobs(struct route_call *c, struct err *e)
         filter.sees_all = c->who->is_operator;
         filter.viewer = filter.sees_all ? 0 : c->who->uid;
     }
-    if (r < 0 || shared_reply(c->req, &filter, sizeof filter))
+    if (r < 0 || list_cache_reply(c->req, &filter, sizeof filter))
         return r;
     if (filter.details || filter.states & JOB_STATES_ENDED) {
         owe(c->req);
-        c->ops->past_jobs(c->ctx, c->req, &filter);
+        c->ops->ended_jobs(c->ctx, c->req, &filter);
         return 0;
     }
     AUTO_PTR(api_jobs_free) struct api_jobs *out = api_jobs_new(filter.limit);
@@ -314,7 +314,7 @@ static int list_history(struct route_call *c, struct err *e)
 {
     struct history_filter filter;
     int r = api_read_history(c->parameters, c->parameter_count, &filter, e);
-    if (r < 0 || shared_reply(c->req, &filter, sizeof filter))
+    if (r < 0 || list_cache_reply(c->req, &filter, sizeof filter))
         return r;
     owe(c->req);
     c->ops->history(c->ctx, c->req, &filter);
@@ -338,7 +338,7 @@ static int get_job(struct route_call *c, struct err *e)
     int r = c->ops->job(c->ctx, c->req->id, &v, e);
     if (r < 0)
         return r;
-    enum job_view_for whom = caller_owns(c->who, &v) ? JOB_VIEW_PRIVATE : JOB_VIEW_PUBLIC;
+    enum job_visibility whom = caller_owns(c->who, &v) ? JOB_VIEW_PRIVATE : JOB_VIEW_PUBLIC;
     request_reply(c->req, 200, job_view_to_json(&v, whom));
     return 0;
 }
@@ -353,7 +353,7 @@ static int wait_job(struct route_call *c, struct err *e)
     struct now now = api_now(req->api);
     req->deadline_boot_us = now.boot_us + timeout_us;
     req->waits = true;
-    wait_look(req, now);
+    long_poll_check(req, now);
     return 0;
 }
 
@@ -361,13 +361,13 @@ static int get_events(struct route_call *c, struct err *e)
 {
     struct api_request *req = c->req;
     int64_t timeout_us = 0;
-    int r = api_read_listen(c->parameters, c->parameter_count, &req->id, &timeout_us, e);
+    int r = api_read_events(c->parameters, c->parameter_count, &req->id, &timeout_us, e);
     if (r < 0)
         return r;
     struct now now = api_now(req->api);
     req->deadline_boot_us = now.boot_us + timeout_us;
     req->waits = req->listens = true;
-    wait_look(req, now);
+    long_poll_check(req, now);
     return 0;
 }
 
@@ -487,7 +487,7 @@ static const struct route routes[] = {
     { "GET", "/v1/status", ANYBODY, false, get_status },
     { "GET", "/v1/inventory", ANYBODY, true, get_inventory },
     { "GET", "/v1/shares", ANYBODY, false, get_shares },
-    { "PATCH", "/v1/cards/{}", OPERATOR, false, patch_card },
+    { "PATCH", "/v1/cards/{}", OPERATOR, false, patch_gpu },
     { "GET", "/v1/layout", ANYBODY, false, get_layout },
     { "POST", "/v1/layout", OPERATOR, false, post_layout },
     { "GET", "/v1/maintenance", ANYBODY, false, get_maintenance },

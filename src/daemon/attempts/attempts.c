@@ -49,7 +49,7 @@ static int fill_spec(struct job *j, struct jobdir_spec *s, struct err *e)
         j->request; /* of an array's task that runs once more, the spec may be another's */
     s->job.mem_bytes = j->mem_bytes;
     s->job.cpu_milli = j->cpu_milli;
-    s->job.limit_us = waits_limit(j, j->limit_us, clock_now().wall_us);
+    s->job.limit_us = eligibility_time_limit(j, j->limit_us, clock_now().wall_us);
     bool array = j->waits && j->waits->array.count;
     const char **files[] = { &s->job.output, &s->job.error };
     for (size_t i = 0; i < 2; i++) {
@@ -62,12 +62,12 @@ static int fill_spec(struct job *j, struct jobdir_spec *s, struct err *e)
     s->uid = j->uid;
     s->gid = j->gid;
     s->user = text_dup(j->user);
-    place_copy(&j->attempt->place, &s->place);
+    placement_copy(&j->attempt->place, &s->place);
     s->kill_grace_us = d->config.kill_wait_us;
     s->attach_wait_us = ATTACH_WAIT_US;
     s->root = text_dup(d->paths.root);
     s->driver_root = text_dup(d->paths.driver_root);
-    s->cgroup_root = text_dup(units_cgroup_root(d));
+    s->cgroup_root = text_dup(systemd_units_cgroup_root(d));
     s->attach_socket = attach_path(d, j->id, s->attempt);
     s->prolog = text_dup(d->config.prolog);
     s->epilog = text_dup(d->config.epilog);
@@ -80,7 +80,7 @@ static int fill_spec(struct job *j, struct jobdir_spec *s, struct err *e)
     return r;
 }
 
-static int on_folder(sd_event_source *s, const struct inotify_event *ev, void *user)
+static int on_dir(sd_event_source *s, const struct inotify_event *ev, void *user)
 {
     struct job *j = user;
     (void)s; /* the attempt's own */
@@ -88,20 +88,20 @@ static int on_folder(sd_event_source *s, const struct inotify_event *ev, void *u
         return 0; /* a temporary file; a write that keeps failing must not trigger itself */
     if (jobdir_lock_closed(ev))
         j->attempt->launched_boot_us = 0;
-    attempt_look(j); /* whatever it was */
+    attempt_reconcile(j); /* whatever it was */
     return 0;
 }
 
-static void watch_folder(struct job *j, const char *path)
+static void watch_dir(struct job *j, const char *path)
 {
     struct attempt *a = j->attempt;
     if (a->watch)
         return;
     int r = sd_event_add_inotify(j->daemon->event, &a->watch, path, IN_MOVED_TO | IN_CLOSE_WRITE,
-                                 on_folder, j);
+                                 on_dir, j);
     if (r < 0 && !a->unwatched) {
         log_line(LOG_INFO, "%s is looked at twice a second: %s", path, strerror(-r));
-        j->daemon->look_soon = true;
+        j->daemon->poll_soon = true;
     }
     a->unwatched = r < 0;
 }
@@ -109,31 +109,31 @@ static void watch_folder(struct job *j, const char *path)
 void attempt_watch(struct job *j)
 {
     auto_free char *path = jobdir_path(j->daemon->paths.jobs, j->id, j->attempt->number);
-    watch_folder(j, path);
+    watch_dir(j, path);
 }
 
 static int launch(struct job *j, struct err *e)
 {
     struct daemon *d = j->daemon;
     struct jobdir_spec spec = { .job_id = 0 };
-    auto_free char *folder = jobdir_path(d->paths.jobs, j->id, j->attempt->number);
+    auto_free char *dir = jobdir_path(d->paths.jobs, j->id, j->attempt->number);
     KILLPOINT(LAUNCH);
     int r = fill_spec(j, &spec, e);
     if (r == 0)
         r = jobdir_create(d->paths.jobs, &spec, e);
-    if (r == -EEXIST && recover_torn_folder(d, j->id, spec.attempt))
+    if (r == -EEXIST && recover_corrupt_dir(d, j->id, spec.attempt))
         r = jobdir_create(d->paths.jobs, &spec, e);
     jobdir_spec_done(&spec);
     if (r < 0 && r != -EEXIST)
         return r;
     KILLPOINT(FOLDER_MADE);
-    watch_folder(j, folder);
+    watch_dir(j, dir);
     j->attempt->launched_boot_us = clock_now().boot_us;
     r = 0;
     if (d->units)
-        units_start(j);
+        systemd_units_start(j);
     else
-        r = launcher_start(d, folder, e);
+        r = launcher_start(d, dir, e);
     KILLPOINT(SUPERVISOR_MADE);
     return r;
 }
@@ -145,19 +145,20 @@ static void requeue(struct job *j, const struct reason *fault)
     bool later = j->attempt->later;
     struct err e = ERR_INIT;
     struct reason why = { .count = 0 };
-    reason_add(&why, &(struct clause){ .code = later ? REASON_RETRIED_LATER : REASON_RETRIED });
+    reason_add(&why,
+               &(struct reason_clause){ .code = later ? REASON_RETRIED_LATER : REASON_RETRIED });
     if (fault && fault->count)
         reason_add(&why, &fault->clauses[0]);
     else
         reason_add_exit(&why, &j->attempt->exit, j->limit_us);
-    if (!job_move(j, JOB_EV_REQUEUE, j->attempt->asked ? NULL : &why))
+    if (!job_transition(j, JOB_EV_REQUEUE, j->attempt->asked ? NULL : &why))
         return; /* a failed store starts over */
     if (store_set_requeue(j->daemon->store, j->id, false, &e) < 0)
         log_line(LOG_ERROR, "job %" PRIu64 ": %s", j->id, e.text);
     if (later && !j->blocked)
         sched_hold(j->daemon->sched, j->id, clock_now().boot_us + LATER_US);
     j->leftover = number;
-    job_todo(j);
+    job_defer_action(j);
 }
 
 static void fail_start(struct job *j, const struct err *why)
@@ -171,14 +172,14 @@ static void fail_start(struct job *j, const struct err *why)
     (void)snprintf(x->text, sizeof x->text, "%.*s", (int)sizeof x->text - 1, why->text);
     j->attempt->exit_seen_boot_us = now.boot_us;
     j->verdict = JOB_FAILED;
-    j->attempt->requeue =
-        recover_gone(j->daemon, &j->attempt->place) && j->attempt->number < FAULTS_TRIES;
-    if (!job_move(j, JOB_EV_EXITED, NULL))
+    j->attempt->requeue = recover_find_missing(j->daemon, &j->attempt->place) &&
+                          j->attempt->number < FAULTS_ATTEMPTS_MAX;
+    if (!job_transition(j, JOB_EV_EXITED, NULL))
         return; /* a failed store starts over */
     if (j->attempt->requeue)
         requeue(j, NULL);
     else
-        (void)job_move(j, JOB_EV_CLEARED, NULL); /* nothing ever ran; the same */
+        (void)job_transition(j, JOB_EV_CLEARED, NULL); /* nothing ever ran; the same */
 }
 
 void attempt_start_failed(struct job *j, const struct err *why)
@@ -197,11 +198,11 @@ void attempt_start_failed(struct job *j, const struct err *why)
 static void clear(struct job *j)
 {
     struct reason fault = { .count = 0 };
-    faults_judge(j, &fault);
+    faults_classify_exit(j, &fault);
     if (j->attempt->requeue)
         requeue(j, &fault);
     else /* a failed store starts over */
-        (void)job_move(j, JOB_EV_CLEARED, fault.count ? &fault : NULL);
+        (void)job_transition(j, JOB_EV_CLEARED, fault.count ? &fault : NULL);
 }
 
 static void try_clear(struct job *j)
@@ -211,14 +212,15 @@ static void try_clear(struct job *j)
     if (j->state != JOB_ENDING || !a->exit_seen_boot_us)
         return;
     bool superseded = recover_superseded(j);
-    if (!superseded && !cards_clear(j->daemon, &a->place, j->id, a->exit_seen_boot_us) &&
+    if (!superseded &&
+        !gpus_placement_is_vacant(j->daemon, &a->place, j->id, a->exit_seen_boot_us) &&
         waited <= CLEAR_WAIT_US)
-        children_refresh_since(cards_children(j->daemon), a->exit_seen_boot_us);
-    else if (superseded || tidy_cards(j, waited))
+        driver_workers_refresh_since(gpus_driver_workers(j->daemon), a->exit_seen_boot_us);
+    else if (superseded || gpu_cleanup_poll(j, waited))
         clear(j);
 }
 
-void attempts_clear(struct daemon *d)
+void attempts_release_ended(struct daemon *d)
 {
     for (size_t i = jobs_active_count(d); i > 0; i--)
         if (i <= jobs_active_count(d))
@@ -247,11 +249,12 @@ static void take_exit(struct job *j, const struct job_exit *x, enum job_event ev
     if (was_stopped(j, JOB_FAILED, x)) /* its slice is gone */
         j->attempt->exit.kind = EXIT_INTERRUPTED;
     else if (!was_stopped(j, JOB_PREEMPTED, x) && !was_stopped(j, JOB_OOM, x))
-        j->verdict = job_exit_verdict(x);
+        j->verdict = job_exit_final_state(x);
     if (j->state != JOB_ENDING) {
-        if (!job_move(j, ev, why))
+        if (!job_transition(j, ev, why))
             return;
-    } else if (turn_note(d) && job_write(j, JOB_ENDING, j->verdict, why, now, &e) < 0) {
+    } else if (commit_begin_lazy_write(d) &&
+               job_write(j, JOB_ENDING, j->verdict, why, now, &e) < 0) {
         log_line(LOG_ERROR, "job %" PRIu64 ": %s", j->id, e.text);
     }
     try_clear(j);
@@ -272,9 +275,9 @@ static int enforced_limits(const struct jobdir_started *s)
 static void take_limits(struct attempt *a, const struct jobdir_started *s)
 {
     a->enforced = enforced_limits(s);
-    a->cards_held = s->task_count;
+    a->gpu_memory_enforced = s->task_count;
     for (size_t i = 0; i < s->task_count; i++)
-        a->cards_held = a->cards_held && s->tasks[i].cards_enforced;
+        a->gpu_memory_enforced = a->gpu_memory_enforced && s->tasks[i].gpus_enforced;
     if (!s->task_count)
         return;
     a->mem_bytes = s->tasks[0].mem_bytes;
@@ -307,16 +310,16 @@ static void take_started(struct job *j, int dir)
     if (s.isolation_reason[0])
         a->isolation_why = text_dup(s.isolation_reason);
     take_limits(a, &s);
-    card_limits_learn(d, a);
+    gpu_memory_limits_learn(d, a);
     take_pids(a, &s);
     struct now at = { .boot_us = a->started_boot_us, .wall_us = s.wall_us };
-    if (j->state == JOB_STARTING && turn_note(d) &&
+    if (j->state == JOB_STARTING && commit_begin_lazy_write(d) &&
         store_attempt_started(d->store, j->id, a->number, at, &e) < 0)
         log_line(LOG_ERROR, "job %" PRIu64 ": %s", j->id, e.text);
     if (j->state == JOB_STARTING)
-        (void)job_move(j, JOB_EV_STARTED, NULL); /* a failed store starts over */
+        (void)job_transition(j, JOB_EV_STARTED, NULL); /* a failed store starts over */
     KILLPOINT(STARTED_READ);
-    cards_stale(d);
+    gpus_invalidate(d);
     jobdir_started_done(&s);
 }
 
@@ -331,17 +334,17 @@ static bool clear_orphans(struct job *j, int dir)
     bool same_boot =
         jobdir_read_started(dir, &s, NULL) == 0 && strcmp(s.boot_id, clock_boot_id()) == 0;
     bool coming =
-        same_boot && !docker_cleared(j, dir); /* it would be born into no cgroup of ours */
+        same_boot && !docker_cleanup_poll(j, dir); /* it would be born into no cgroup of ours */
     int left = 0;
     if (same_boot && s.cgroup && cgroup_open(&d->cgroup_host, s.cgroup, name, &c, &e) == 0) {
         left = cgroup_populated(&c, &e);
         if (left > 0)
             (void)cgroup_kill(&c, &e); /* looked at again */
         else if (!coming)
-            card_limits_remove(d, &c);
+            gpu_memory_limits_remove(d, &c);
         cgroup_done(&c);
     } else if (same_boot) {
-        left = stray_signal(d->paths.root, name, SIGKILL, &e);
+        left = env_tracking_signal(d->paths.root, name, SIGKILL, &e);
     }
     jobdir_started_done(&s);
     return left <= 0 && !coming;
@@ -369,11 +372,11 @@ static void take_vanished(struct job *j, int dir, const char *why)
         struct reason lost = { .count = 0 };
         reason_add_exit(&lost, &x, 0);
         j->verdict = JOB_LOST;
-        if (!job_move(j, JOB_EV_VANISHED, &lost))
+        if (!job_transition(j, JOB_EV_VANISHED, &lost))
             return;
     }
     if (dir >= 0 && !clear_orphans(j, dir)) {
-        j->daemon->look_soon = true;
+        j->daemon->poll_soon = true;
         return;
     }
     take_exit(j, &x, JOB_EV_VANISHED);
@@ -382,15 +385,15 @@ static void take_vanished(struct job *j, int dir, const char *why)
 /* The card, not the machine: the others go on. */
 static void quarantine_place(struct job *j, const char *why)
 {
-    const struct place *p = &j->attempt->place;
+    const struct placement *p = &j->attempt->place;
     auto_free char *words = text_fmt("#%" PRIu64 ": %s", j->id, why);
     for (size_t i = 0; i < p->count; i++)
-        if (i == 0 || strcmp(p->items[i].card_uuid, p->items[i - 1].card_uuid) != 0)
-            cards_quarantine(j->daemon, p->items[i].card_uuid, words);
+        if (i == 0 || strcmp(p->items[i].gpu_uuid, p->items[i - 1].gpu_uuid) != 0)
+            gpus_quarantine(j->daemon, p->items[i].gpu_uuid, words);
 }
 
 /* What an end says about the cards that it was on. */
-static void judge_cards(struct job *j, const struct jobdir_exit *x)
+static void judge_gpus(struct job *j, const struct jobdir_exit *x)
 {
     struct attempt *a = j->attempt;
     if (x->job.kind == EXIT_LOST)
@@ -415,8 +418,8 @@ static void take_end(struct job *j, int dir)
     }
     KILLPOINT(EXIT_READ);
     if (x.job.kind == EXIT_INTERRUPTED)
-        units_suspect_shutdown(j->daemon);
-    judge_cards(j, &x);
+        systemd_units_suspect_shutdown(j->daemon);
+    judge_gpus(j, &x);
     j->attempt->later = x.later && j->verdict != JOB_CANCELLED;
     j->attempt->requeue = j->attempt->requeue || j->attempt->later;
     take_exit(j, &x.job, JOB_EV_EXITED);
@@ -445,7 +448,7 @@ static bool is_on_its_way(const struct attempt *a)
 }
 
 /* Its slice went before a supervisor took it up, as with a reboot: nothing of it may run. */
-static void give_up_start(struct job *j, int dir, const struct placed *gone)
+static void give_up_start(struct job *j, int dir, const struct placement_item *gone)
 {
     struct err e = ERR_INIT;
     AUTO(text) struct text where = TEXT_INIT;
@@ -453,7 +456,7 @@ static void give_up_start(struct job *j, int dir, const struct placed *gone)
     if (dir >= 0 && (jobdir_stop(dir, JOBDIR_STOP_CANCEL, NULL, NULL) < 0 ||
                      jobdir_claim(dir, &lock, NULL) < 0))
         return; /* a supervisor has it, and tells the end itself */
-    part_add_text(&where, &gone->part);
+    allocation_add_text(&where, &gone->part);
     (void)err_set(&e, -ENODEV, "%s was gone before it started", where.buf);
     log_line(LOG_WARN, "job %" PRIu64 ": %s", j->id, e.text);
     fail_start(j, &e);
@@ -461,17 +464,17 @@ static void give_up_start(struct job *j, int dir, const struct placed *gone)
 
 static void relaunch(struct job *j, int dir)
 {
-    if (!cards_seen(j->daemon))
+    if (!gpus_have_snapshot(j->daemon))
         return; /* the cards have to be known before a task can be bound to them */
     if (is_on_its_way(j->attempt))
         return; /* looked at again every few seconds */
-    const struct placed *gone = recover_gone(j->daemon, &j->attempt->place);
+    const struct placement_item *gone = recover_find_missing(j->daemon, &j->attempt->place);
     if (gone) {
         give_up_start(j, dir, gone);
         return;
     }
     j->attempt->launch = true;
-    job_todo(j);
+    job_defer_action(j);
 }
 
 /*
@@ -489,7 +492,7 @@ static void look_new(struct job *j, int dir)
         take_vanished(j, dir, "its folder is gone");
 }
 
-void attempt_look(struct job *j)
+void attempt_reconcile(struct job *j)
 {
     struct err e = ERR_INIT;
     struct attempt *a = j->attempt;
@@ -518,7 +521,7 @@ void attempt_look(struct job *j)
     case JOBDIR_STARTED_ALIVE:
         take_started(j, dir);
         if (a->stop)
-            job_todo(j);
+            job_defer_action(j);
         break;
     case JOBDIR_STARTED_DEAD:
         take_started(j, dir);
@@ -546,7 +549,7 @@ static void write_stop(struct job *j)
     if (r == 0)
         r = jobdir_stop(dir, j->attempt->stop_reason, &notice, &e);
     KILLPOINT(STOP_WRITTEN);
-    j->attempt->stop = disk_is_full_error(r); /* attempt_look tries again */
+    j->attempt->stop = disk_is_full_error(r); /* attempt_reconcile tries again */
     if (r < 0 && r != -ENOENT)
         log_line(LOG_ERROR, "job %" PRIu64 " cannot be stopped: %s", j->id, e.text);
 }
@@ -561,7 +564,7 @@ static void write_limit(struct job *j)
     a->limit = false;
     int r = jobdir_open(j->daemon->paths.jobs, j->id, a->number, &dir, &e);
     if (r == 0)
-        r = jobdir_limit(dir, waits_limit(j, j->limit_us, from_wall_us), &e);
+        r = jobdir_write_limit(dir, eligibility_time_limit(j, j->limit_us, from_wall_us), &e);
     if (r < 0 && r != -ENOENT)
         log_line(LOG_ERROR, "job %" PRIu64 " keeps its old time limit: %s", j->id, e.text);
 }
@@ -572,22 +575,22 @@ int attempt_remove_files(struct daemon *d, uint64_t job_id, uint32_t attempt, st
     auto_free char *attach = attach_path(d, job_id, attempt);
     (void)unlink(attach); /* of a supervisor that was killed; mostly there is none */
     char *gone = NULL;
-    int r = jobdir_put_away(d->paths.jobs, job_id, attempt, &gone, e);
+    int r = jobdir_move_to_trash(d->paths.jobs, job_id, attempt, &gone, e);
     if (r < 0)
         return r == -ENOENT ? 0 : r;
-    bin_add(&d->bin, gone);
+    trash_add(&d->bin, gone);
     return 0;
 }
 
 /* Its supervisor removes it, unless that was killed between the end and this. */
-void attempt_gone(void *user, uint64_t job_id, uint32_t attempt)
+void attempt_remove_remnants(void *user, uint64_t job_id, uint32_t attempt)
 {
     struct daemon *d = user;
     AUTO(cgroup) struct cgroup c = CGROUP_INIT;
-    const char *root = units_cgroup_root(d);
+    const char *root = systemd_units_cgroup_root(d);
     auto_free char *name = text_fmt("%" PRIu64 ".%u", job_id, attempt);
     if (root[0] == '/' && cgroup_open(&d->cgroup_host, root, name, &c, NULL) == 0)
-        card_limits_remove(d, &c);
+        gpu_memory_limits_remove(d, &c);
 }
 
 static void forget(struct job *j)
@@ -601,7 +604,7 @@ static void forget(struct job *j)
     job_forget(j);
 }
 
-void attempt_carry_out(struct job *j)
+void attempt_run_actions(struct job *j)
 {
     struct err e = ERR_INIT;
     struct attempt *a = j->attempt;
@@ -617,7 +620,7 @@ void attempt_carry_out(struct job *j)
     if (a->launch) {
         a->launch = false;
         int r = launch(j, &e);
-        if (r < 0 && !disk_is_full_error(r)) { /* then attempt_look tries again */
+        if (r < 0 && !disk_is_full_error(r)) { /* then attempt_reconcile tries again */
             log_line(LOG_ERROR, "job %" PRIu64 ": %s", j->id, e.text);
             fail_start(j, &e);
             return;
@@ -638,7 +641,7 @@ static int sweep_one(void *user, uint64_t job_id, uint32_t attempt, struct err *
     (void)e; /* one folder that cannot be looked at does not end the walk */
     if (j && j->attempt && j->attempt->number == attempt) {
         attempt_watch(j);
-        recover_limit(j);
+        recover_time_limit(j);
         return 0;
     }
     recover_unknown(d, job_id, attempt);
@@ -648,7 +651,7 @@ static int sweep_one(void *user, uint64_t job_id, uint32_t attempt, struct err *
 static void sweep_garbage(void *user, const char *name)
 {
     struct daemon *d = user;
-    bin_add(&d->bin, text_dup(name));
+    trash_add(&d->bin, text_dup(name));
 }
 
 void attempts_sweep(struct daemon *d)
@@ -659,17 +662,17 @@ void attempts_sweep(struct daemon *d)
     for (size_t i = jobs_active_count(d); i > 0; i--)
         if (i <= jobs_active_count(d)) {
             struct job *j = jobs_active(d, i - 1);
-            attempt_look(j);
+            attempt_reconcile(j);
             if (j->attempt && j->state == JOB_ENDING && !j->attempt->exit_seen_boot_us) {
                 j->attempt->stop =
                     true; /* asked before the last daemon ended, and not on disk for sure */
                 j->attempt->stop_reason = j->verdict == JOB_PREEMPTED ? JOBDIR_STOP_PREEMPT
                                           : j->verdict == JOB_OOM     ? JOBDIR_STOP_MEMORY
                                                                       : JOBDIR_STOP_CANCEL;
-                job_todo(j);
+                job_defer_action(j);
             } else if (j->attempt && j->state == JOB_RUNNING) { /* the same with a changed limit */
                 j->attempt->limit = true;
-                job_todo(j);
+                job_defer_action(j);
             }
         }
 }

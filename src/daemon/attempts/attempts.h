@@ -16,13 +16,13 @@
 #include "daemon/store/jobs.h"
 
 struct daemon;
-struct card_memory;
+struct gpu_record;
 struct cgroup;
 struct driver_restore;
 struct job;
 struct attempt;
 
-struct stray {
+struct orphan_attempt {
     uint64_t job_id;
     uint32_t attempt;
 };
@@ -30,26 +30,27 @@ struct stray {
 /* ---- attempts.c ---- */
 
 /* Compares the folder with the picture and moves the job where it stands. */
-void attempt_look(struct job *j);
+void attempt_reconcile(struct job *j);
 /* To be told of changes in its folder, which is there. */
 void attempt_watch(struct job *j);
 /* Folders of attempts that the store does not know, or knows as ended. */
 void attempts_sweep(struct daemon *d);
 /* After the commit. */
-void attempt_carry_out(struct job *j);
+void attempt_run_actions(struct job *j);
 /* Its supervisor could not be started. Nothing happens unless it is still to start. */
 void attempt_start_failed(struct job *j, const struct err *why);
 /* A snapshot came: are the slices of ended attempts free? */
-void attempts_clear(struct daemon *d);
+void attempts_release_ended(struct daemon *d);
 
 /* ---- recover.c ---- */
 
 /* A card or slice of this place that is gone, so that nothing can be bound to it; NULL: none is. */
-const struct placed *recover_gone(const struct daemon *d, const struct place *p);
+const struct placement_item *recover_find_missing(const struct daemon *d,
+                                                  const struct placement *p);
 /* Ends what runs on slices that another program has removed, as if their card had failed. */
 void recover_slices(struct daemon *d);
 /* Removes the folder of an attempt that never began and cannot be read. True: it is to be made again. */
-bool recover_torn_folder(struct daemon *d, uint64_t job_id, uint32_t attempt);
+bool recover_corrupt_dir(struct daemon *d, uint64_t job_id, uint32_t attempt);
 /*
  * A folder of which the store knows nothing, as after an older store was put
  * back. The job is recreated from the directory if necessary, and takes the attempt up. Only an
@@ -57,15 +58,15 @@ bool recover_torn_folder(struct daemon *d, uint64_t job_id, uint32_t attempt);
  */
 void recover_unknown(struct daemon *d, uint64_t job_id, uint32_t attempt);
 /* After a restore, the time limit in the job's directory is newer than the database's. */
-void recover_limit(struct job *j);
+void recover_time_limit(struct job *j);
 /* True for a vanished attempt whose GPU another job holds by now, so it must not be cleaned up. */
 bool recover_superseded(const struct job *j);
 /* Removes what recover_unknown told to end, once it has. */
-void recover_strays(struct daemon *d);
+void recover_orphans(struct daemon *d);
 /* Files of an attempt that is over; the folder last. */
 int attempt_remove_files(struct daemon *d, uint64_t job_id, uint32_t attempt, struct err *e);
 /* For the bin: what a supervisor that was killed after the end left besides its folder. */
-void attempt_gone(void *user, uint64_t job_id, uint32_t attempt);
+void attempt_remove_remnants(void *user, uint64_t job_id, uint32_t attempt);
 
 /* ---- gpu_binding.c ---- */
 
@@ -75,21 +76,21 @@ int bind_tasks(struct daemon *d, const struct job *j, struct jobdir_spec *spec, 
 /* ---- cgroup_limits.c ---- */
 
 /* Fills the limits of one task of `spec` from its place. */
-void limits_bind(struct daemon *d, struct jobdir_spec *s, uint32_t task, const struct place *p);
+void limits_bind(struct daemon *d, struct jobdir_spec *s, uint32_t task, const struct placement *p);
 
 /* ---- gpu_memory_limits.c ---- */
 
 /* Has the driver hold a task to its shares, on cards where it can. */
-void card_limits_bind(const struct daemon *d, struct jobdir_spec *s, uint32_t task,
-                      const struct place *p);
+void gpu_memory_limits_bind(const struct daemon *d, struct jobdir_spec *s, uint32_t task,
+                            const struct placement *p);
 /* The driver held an attempt to its shares: then it can, also where nobody tries it any more. */
-void card_limits_learn(const struct daemon *d, const struct attempt *a);
+void gpu_memory_limits_learn(const struct daemon *d, const struct attempt *a);
 /* divvyd as the program of host/driver/memory_limit.h. The caller ends it with strv_free. */
-char **card_limits_program(const struct daemon *d, const char *lines);
+char **gpu_memory_limits_program(const struct daemon *d, const char *lines);
 /* Removes the empty cgroups of a supervisor that died, and what limits it may have left first. */
-void card_limits_remove(const struct daemon *d, struct cgroup *take);
+void gpu_memory_limits_remove(const struct daemon *d, struct cgroup *take);
 /* The same for those that had to stay, as their card did not answer; now one does. */
-void card_limits_sweep(struct daemon *d);
+void gpu_memory_limits_sweep(struct daemon *d);
 
 /* ---- container.c ---- */
 
@@ -106,7 +107,7 @@ void container_bind(const struct daemon *d, struct jobdir_spec *s);
 /* Removes what an earlier divvyd left: until the cards are known it may be wrong. */
 void cdi_open(struct daemon *d);
 /* Writes the specification anew when cards or slices are not as it says. */
-void cdi_follow(struct daemon *d);
+void cdi_update(struct daemon *d);
 void cdi_done(struct daemon *d);
 
 /* ---- docker_cleanup.c ---- */
@@ -116,31 +117,32 @@ void cdi_done(struct daemon *d);
  * whose supervisor died, and nothing on its way? `dir` is its folder. Begins to
  * remove them if not; to be asked again soon. Jobs without any: true at once.
  */
-bool docker_cleared(struct job *j, int dir);
-void docker_forget(struct attempt *a);
+bool docker_cleanup_poll(struct job *j, int dir);
+void docker_cleanup_done(struct attempt *a);
 
 /* ---- process_owners.c ---- */
 
 /* Finds the live job of each process that the last snapshot showed, by its cgroup or ancestors. */
-void owners_claim(struct daemon *d);
+void process_owners_resolve(struct daemon *d);
 
 /* ---- usage_samples.c ---- */
 
 /* With a fresh snapshot: what each attempt has of its cards now. */
 void samples_take(struct daemon *d);
 /* Before divvyd ends: writes down what was seen, and commits. */
-void samples_keep(struct daemon *d);
+void samples_save(struct daemon *d);
 /* Memory that a job's processes have on one card; false where the driver does not tell one's. */
-bool samples_memory(const struct card_memory *m, uint64_t job_id, uint64_t *ret_bytes);
+bool samples_memory(const struct gpu_record *m, uint64_t job_id, uint64_t *ret_bytes);
 /* How busy this part of what j holds was since j has it; false: not told. */
-bool samples_load(const struct job *j, const struct placed *item, uint32_t *ret_percent);
+bool samples_utilization(const struct job *j, const struct placement_item *item,
+                         uint32_t *ret_percent);
 /* Into the exit of an attempt that ended. */
 void samples_fill_exit(struct attempt *a);
 
 /* ---- idle_accounting.c ---- */
 
 /* Counts, for every running attempt, what it used of what it holds since the last snapshot. */
-void idle_look(struct daemon *d, struct now taken);
+void idle_accounting_update(struct daemon *d, struct now taken);
 
 /* ---- idle_timeout.c ---- */
 
@@ -149,9 +151,9 @@ void idle_look(struct daemon *d, struct now taken);
  * missed in between. Warns its owner, and ends or requeues it, as divvy.yaml's
  * `idle` says. What was not seen is held against nobody: the clock begins anew.
  */
-void idle_hold_look(struct job *j, int64_t since_us, int64_t until_us, bool seen);
+void idle_timeout_check(struct job *j, int64_t since_us, int64_t until_us, bool seen);
 /* What its owner is warned of; NULL: nothing. The caller frees. */
-char *idle_words(const struct job *j, int64_t now_us);
+char *idle_warning_text(const struct job *j, int64_t now_us);
 
 /* ---- output_note.c ---- */
 
@@ -167,15 +169,15 @@ void attempt_end_note(const struct job *j, struct jobdir_notice *n);
 /* ---- gpu_cleanup.c ---- */
 
 /* With a fresh snapshot: keeps in mind how cards look that nobody has. */
-void tidy_learn(struct daemon *d);
+void gpu_cleanup_record_baseline(struct daemon *d);
 /*
  * Of an attempt whose processes are gone: true when its cards are as the next
  * owner may find them, or take no more jobs. False: something is being set back
  * or waited for; asked again when that is answered, and with each snapshot.
  */
-bool tidy_cards(struct job *j, int64_t waited_us);
+bool gpu_cleanup_poll(struct job *j, int64_t waited_us);
 /* The answer of `act`; `what` NULL: it went away. */
-void tidy_restored(struct daemon *d, int code, const struct driver_restore *what,
-                   const struct err *why);
+void gpu_cleanup_on_restored(struct daemon *d, int code, const struct driver_restore *what,
+                             const struct err *why);
 
 #endif

@@ -55,12 +55,13 @@ static char *near_path(const char *bus_id)
  * The CPUs that sysfs says are near the task's cards, as far as they are ours;
  * NULL where nothing is said, or where they are fewer than the task may use.
  */
-static char *cpus_near(struct daemon *d, const struct place *p, uint32_t task, uint32_t cpu_milli)
+static char *cpus_near(struct daemon *d, const struct placement *p, uint32_t task,
+                       uint32_t cpu_milli)
 {
     cpu_set_t near, ours, both;
     CPU_ZERO(&near);
     for (size_t i = 0; i < p->count; i++) {
-        const struct card_memory *m = cards_find(d, p->items[i].card_uuid);
+        const struct gpu_record *m = gpus_find(d, p->items[i].gpu_uuid);
         auto_free char *list = NULL;
         if (p->items[i].task != task || !m || !m->seen)
             continue;
@@ -79,7 +80,7 @@ static char *cpus_near(struct daemon *d, const struct place *p, uint32_t task, u
 }
 
 /* What a task has of all cards of the machine together, in ppm of one card. */
-static uint64_t part_ppm(const struct place *p, uint32_t task, bool memory)
+static uint64_t part_ppm(const struct placement *p, uint32_t task, bool memory)
 {
     uint64_t ppm = 0;
     for (size_t i = 0; i < p->count; i++)
@@ -97,18 +98,18 @@ static uint64_t at_least(uint64_t n, uint64_t least)
 static uint64_t default_of(const struct daemon *d, uint64_t whole, uint64_t granted,
                            uint64_t task_ppm, uint64_t job_ppm)
 {
-    size_t cards = cards_inventory(d)->card_count; /* as the queue counts them */
-    if (granted && granted < sched_node_part(whole, job_ppm, cards))
+    size_t gpus = gpus_cached_inventory(d)->gpu_count; /* as the queue counts them */
+    if (granted && granted < sched_node_fraction(whole, job_ppm, gpus))
         return (uint64_t)((double)granted * ((double)task_ppm / (double)job_ppm));
-    return sched_node_part(whole, task_ppm, cards);
+    return sched_node_fraction(whole, task_ppm, gpus);
 }
 
 /* For what was not asked; a job without a card has no share to measure by. */
 static void fill_shares(struct daemon *d, const struct job *j, struct jobdir_limits *l,
-                        uint32_t task, const struct place *p)
+                        uint32_t task, const struct placement *p)
 {
     const struct config_task_limits *c = &d->config.task_limits;
-    bool counts_gpu_mem = j->request.mem_bytes && unified_budget_bytes(cards_inventory(d));
+    bool counts_gpu_mem = j->request.mem_bytes && unified_budget_bytes(gpus_cached_inventory(d));
     uint64_t memory = default_of(d, node_memory(d), counts_gpu_mem ? 0 : j->needs_mem_bytes,
                                  part_ppm(p, task, true), charge_mem_ppm(p));
     uint64_t milli = default_of(d, node_cpu_milli(d), j->needs_cpu_milli, part_ppm(p, task, false),
@@ -123,7 +124,7 @@ static void fill_shares(struct daemon *d, const struct job *j, struct jobdir_lim
         l->pids = c->pids_max;
 }
 
-void limits_bind(struct daemon *d, struct jobdir_spec *s, uint32_t task, const struct place *p)
+void limits_bind(struct daemon *d, struct jobdir_spec *s, uint32_t task, const struct placement *p)
 {
     struct jobdir_limits *l = &s->tasks[task].limits;
     l->mem_bytes = s->job.mem_bytes;

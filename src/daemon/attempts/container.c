@@ -78,7 +78,7 @@ int container_check(const struct daemon *d, struct job_spec *s, uid_t uid, struc
  */
 static void name_devices(const struct daemon *d, struct jobdir_spec *s)
 {
-    const struct place *p = &s->place;
+    const struct placement *p = &s->place;
     if (!d->paths.cdi || !d->cdi_written || strcmp(d->paths.driver_root, "/") != 0)
         return;
     for (size_t i = 0; i < p->count; i++)
@@ -108,7 +108,7 @@ void container_bind(const struct daemon *d, struct jobdir_spec *s)
     bind_docker(d, s);
     if (s->job.request.kind == REQUEST_NOTHING)
         return;
-    if (cdi_facts_read(d->paths.driver_root, cards_driver_version(d), &f, &e) < 0) {
+    if (cdi_facts_read(d->paths.driver_root, gpus_driver_version(d), &f, &e) < 0) {
         log_line(LOG_WARN, "the container of job %llu gets no files of the driver: %s",
                  (unsigned long long)s->job_id, e.text);
         return;
@@ -157,9 +157,9 @@ void cdi_open(struct daemon *d)
 }
 
 /* Its mode is about to change: it is neither whole nor cut. */
-static bool changes_mode(const struct daemon *d, const struct card *c)
+static bool changes_mode(const struct daemon *d, const struct gpu *c)
 {
-    const struct card_memory *m = cards_find(d, c->uuid);
+    const struct gpu_record *m = gpus_find(d, c->uuid);
     return !m || m->last.mig_now != c->mig_now;
 }
 
@@ -167,11 +167,11 @@ static bool changes_mode(const struct daemon *d, const struct card *c)
 static char *picture(const struct daemon *d)
 {
     struct text t = TEXT_INIT;
-    text_add(&t, cards_driver_version(d));
-    for (size_t i = 0; i < cards_inventory(d)->card_count; i++) {
-        const struct card *c = &cards_inventory(d)->cards[i].card;
+    text_add(&t, gpus_driver_version(d));
+    for (size_t i = 0; i < gpus_cached_inventory(d)->gpu_count; i++) {
+        const struct gpu *c = &gpus_cached_inventory(d)->gpus[i].gpu;
         text_addf(&t, "\n%s gpu%u minor %u %s %d%d", c->uuid, c->ordinal, c->minor,
-                  card_health_word(c->health), c->mig_now, changes_mode(d, c));
+                  gpu_health_name(c->health), c->mig_now, changes_mode(d, c));
         for (size_t k = 0; k < c->slice_count; k++) {
             const struct slice *s = &c->slices[k];
             text_addf(&t, " %u/%u=%s", s->gi, s->ci, s->uuid);
@@ -183,35 +183,35 @@ static char *picture(const struct daemon *d)
 static int write_spec(const struct daemon *d, const char *words, struct err *e)
 {
     char *slash = strrchr(d->paths.cdi, '/');
-    auto_free char *folder = text_fmt("%.*s/", (int)(slash - d->paths.cdi), d->paths.cdi);
-    int r = file_mkdirs(folder, 0755, e);
+    auto_free char *directory = text_fmt("%.*s/", (int)(slash - d->paths.cdi), d->paths.cdi);
+    int r = file_mkdirs(directory, 0755, e);
     if (r < 0)
         return r;
-    auto_close int dir = open(folder, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    auto_close int dir = open(directory, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     if (dir < 0)
-        return err_sys(e, "cannot open %s", folder);
+        return err_sys(e, "cannot open %s", directory);
     return file_replace(dir, slash + 1, words, strlen(words), 0644, e);
 }
 
 static int make_spec(const struct daemon *d, json_t **ret, struct err *e)
 {
     AUTO(cdi_facts) struct cdi_facts f = CDI_FACTS_INIT;
-    struct inventory inv = *cards_inventory(d);
-    int r = cdi_facts_read(d->paths.driver_root, cards_driver_version(d), &f, e);
+    struct inventory inv = *gpus_cached_inventory(d);
+    int r = cdi_facts_read(d->paths.driver_root, gpus_driver_version(d), &f, e);
     if (r < 0)
         return r;
     if (!f.numbers.uvm_major && !d->cdi_driver->lacks_uvm)
         log_line(LOG_WARN, "CUDA fails in containers that start before the module nvidia-uvm is "
                            "loaded; run: modprobe nvidia-uvm");
     d->cdi_driver->lacks_uvm = !f.numbers.uvm_major;
-    inv.cards = mem_new((inv.card_count + 1) * sizeof *inv.cards);
-    inv.card_count = 0;
-    for (size_t i = 0; i < cards_inventory(d)->card_count; i++)
-        if (!changes_mode(d, &cards_inventory(d)->cards[i].card))
-            inv.cards[inv.card_count++] =
-                cards_inventory(d)->cards[i]; /* borrows what it points to */
+    inv.gpus = mem_new((inv.gpu_count + 1) * sizeof *inv.gpus);
+    inv.gpu_count = 0;
+    for (size_t i = 0; i < gpus_cached_inventory(d)->gpu_count; i++)
+        if (!changes_mode(d, &gpus_cached_inventory(d)->gpus[i].gpu))
+            inv.gpus[inv.gpu_count++] =
+                gpus_cached_inventory(d)->gpus[i]; /* borrows what it points to */
     *ret = cdi_spec(&inv, &f, CDI_KIND);
-    free(inv.cards);
+    free(inv.gpus);
     return 0;
 }
 
@@ -234,13 +234,13 @@ static bool is_outdated(struct daemon *d)
  * slice that is about to go is not in it any more, and one that is not cut yet
  * has no UUID. So what is written never names more than there is.
  */
-void cdi_follow(struct daemon *d)
+void cdi_update(struct daemon *d)
 {
     struct err e = ERR_INIT;
     auto_json json_t *j = NULL;
-    if (!d->paths.cdi || !cards_seen(d))
+    if (!d->paths.cdi || !gpus_have_snapshot(d))
         return;
-    (void)cards_now(d);
+    (void)gpus_current_inventory(d);
     auto_free char *now = picture(d);
     if (!is_outdated(d) && text_same(now, d->cdi_written))
         return;

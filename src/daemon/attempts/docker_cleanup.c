@@ -11,7 +11,7 @@
 
 #define AGAIN_US CLOCK_SECOND
 
-void docker_forget(struct attempt *a)
+void docker_cleanup_done(struct attempt *a)
 {
     if (a->clearing.said)
         (void)close(a->clearing.said); /* what it does is right in any case */
@@ -21,8 +21,8 @@ void docker_forget(struct attempt *a)
 static void begin(struct job *j)
 {
     struct err e = ERR_INIT;
-    struct docker_clearing *c = &j->attempt->clearing;
-    auto_free char *folder = jobdir_path(j->daemon->paths.jobs, j->id, j->attempt->number);
+    struct docker_cleanup *c = &j->attempt->clearing;
+    auto_free char *dir = jobdir_path(j->daemon->paths.jobs, j->id, j->attempt->number);
     int ends[2];
     c->again_us = clock_now().boot_us + AGAIN_US;
     if (pipe2(ends, O_CLOEXEC | O_NONBLOCK) < 0)
@@ -30,8 +30,8 @@ static void begin(struct job *j)
     auto_close int theirs = ends[1];
     c->said = ends[0];
     /* It says a word when it is done, since the kernel reaps our children. */
-    char *const argv[] = { j->daemon->paths.supervisor, (char *)"--clear", folder, NULL };
-    if (run_spawn(argv, NULL, (int[]){ -1, theirs }, 2, NULL, &e) < 0)
+    char *const argv[] = { j->daemon->paths.supervisor, (char *)"--clear", dir, NULL };
+    if (subprocess_spawn(argv, NULL, (int[]){ -1, theirs }, 2, NULL, &e) < 0)
         log_line(LOG_ERROR, "job %" PRIu64 ": %s", j->id, e.text);
 }
 
@@ -45,9 +45,9 @@ static bool is_dockers(int dir)
     return docker;
 }
 
-bool docker_cleared(struct job *j, int dir)
+bool docker_cleanup_poll(struct job *j, int dir)
 {
-    struct docker_clearing *c = &j->attempt->clearing;
+    struct docker_cleanup *c = &j->attempt->clearing;
     char word;
     if (c->done)
         return true;
@@ -58,7 +58,7 @@ bool docker_cleared(struct job *j, int dir)
     ssize_t n = c->said ? read(c->said, &word, 1) : 0;
     c->done = n == 1;
     if (n >= 0)
-        docker_forget(j->attempt);
+        docker_cleanup_done(j->attempt);
     if (!c->done && !c->said && clock_now().boot_us >= c->again_us)
         begin(j);
     return c->done;

@@ -24,7 +24,7 @@
 
 /* Those of one task. */
 struct parts {
-    struct part *list;
+    struct allocation *list;
     size_t count;
 };
 
@@ -33,7 +33,7 @@ static void parts_done(struct parts *p)
     free(p->list);
 }
 
-static struct parts parts_of(const struct place *p, uint32_t task)
+static struct parts parts_of(const struct placement *p, uint32_t task)
 {
     struct parts parts = { .list = mem_new((p->count + 1) * sizeof *parts.list) };
     for (size_t i = 0; i < p->count; i++)
@@ -73,34 +73,34 @@ static void open_node(struct jobdir_task *t, const char *driver_root, const stru
  * Without a gate nothing is closed, and a slice's task starts also where the
  * driver lists no capabilities; a whole card's does where there are no nodes.
  */
-static int grant_one(struct daemon *d, const struct grant_numbers *n, const struct part *p,
-                     bool gate, struct grant *g, struct err *e)
+static int grant_one(struct daemon *d, const struct device_numbers *n, const struct allocation *p,
+                     bool device_filter, struct grant *g, struct err *e)
 {
-    const struct card_memory *m = cards_find(d, p->card_uuid);
-    bool needed = gate && p->kind == PART_SLICE;
+    const struct gpu_record *m = gpus_find(d, p->gpu_uuid);
+    bool needed = device_filter && p->kind == ALLOCATION_SLICE;
     if (!m || !m->seen)
         return err_set(e, -ENODEV, "gpu%u is not there any more", p->ordinal);
-    int r = grant_part(n, &m->last, p, g, needed ? e : NULL);
+    int r = grant_allocation(n, &m->last, p, g, needed ? e : NULL);
     if (r == 0)
         grant_graphics(d->paths.driver_root, &m->last, p, g);
     if (r == 0 || needed)
         return r;
-    struct part card = part_of_card(&m->last);
-    (void)grant_part(n, &m->last, &card, g, NULL);
+    struct allocation gpu = allocation_of_gpu(&m->last);
+    (void)grant_allocation(n, &m->last, &gpu, g, NULL);
     return 0;
 }
 
-static int grant_task(struct daemon *d, const struct grant_numbers *n, const struct parts *parts,
-                      bool gate, struct jobdir_task *t, struct err *e)
+static int grant_task(struct daemon *d, const struct device_numbers *n, const struct parts *parts,
+                      bool device_filter, struct jobdir_task *t, struct err *e)
 {
     AUTO(grant) struct grant g = GRANT_INIT;
     for (size_t i = 0; i < parts->count; i++) {
-        int r = grant_one(d, n, &parts->list[i], gate, &g, e);
+        int r = grant_one(d, n, &parts->list[i], device_filter, &g, e);
         if (r < 0)
             return r;
     }
     if (parts->count)
-        grant_common(n, &g);
+        grant_common_nodes(n, &g);
     for (size_t i = 0; i < g.count; i++)
         open_node(t, d->paths.driver_root, &g.nodes[i]);
     return 0;
@@ -146,15 +146,15 @@ static void tell_slurm_array(const struct job *j, struct jobdir_task *t)
 }
 
 /* Numbers of its cards, as nvidia-smi has them. */
-static void tell_slurm_gpus(const struct place *p, struct jobdir_task *t)
+static void tell_slurm_gpus(const struct placement *p, struct jobdir_task *t)
 {
-    AUTO(text) struct text cards = TEXT_INIT;
+    AUTO(text) struct text gpus = TEXT_INIT;
     for (size_t i = 0; i < p->count; i++)
-        text_addf(&cards, "%s%" PRIu32, i ? "," : "", p->items[i].ordinal);
+        text_addf(&gpus, "%s%" PRIu32, i ? "," : "", p->items[i].ordinal);
     if (!p->count)
         return;
     add_number(t, "SLURM_GPUS_ON_NODE", p->count);
-    add_env(t, "SLURM_JOB_GPUS", cards.buf);
+    add_env(t, "SLURM_JOB_GPUS", gpus.buf);
 }
 
 /* CPUs of the whole job, at least one. */
@@ -232,7 +232,7 @@ static void tell_task(struct daemon *d, const struct job *j, struct jobdir_spec 
     for (size_t i = 0; i < parts->count; i++) {
         if (i)
             text_add(&slices, ",");
-        part_add_text(&slices, &parts->list[i]);
+        allocation_add_text(&slices, &parts->list[i]);
     }
     gpu_env_add(d, s, parts->list, parts->count, &t->env);
     add_number(t, "DIVVY_JOB_ID", j->id);
@@ -250,10 +250,10 @@ static void tell_task(struct daemon *d, const struct job *j, struct jobdir_spec 
 }
 
 /* What is not known is not granted: a slice's task does not start behind a gate then. */
-static void read_numbers(const struct daemon *d, struct grant_numbers *ret)
+static void read_numbers(const struct daemon *d, struct device_numbers *ret)
 {
     struct err e = ERR_INIT;
-    if (grant_numbers_read(d->paths.driver_root, ret, &e) < 0)
+    if (device_numbers_read(d->paths.driver_root, ret, &e) < 0)
         log_line(LOG_WARN, "device nodes of the cards are not known: %s", e.text);
     else if (!ret->uvm_major)
         log_line(LOG_WARN, "the module nvidia-uvm is not loaded, and CUDA does not work without "
@@ -262,11 +262,11 @@ static void read_numbers(const struct daemon *d, struct grant_numbers *ret)
 
 int bind_tasks(struct daemon *d, const struct job *j, struct jobdir_spec *s, struct err *e)
 {
-    AUTO(grant_numbers) struct grant_numbers n = GRANT_NUMBERS_INIT;
-    const struct place *place = &j->attempt->place;
+    AUTO(device_numbers) struct device_numbers n = DEVICE_NUMBERS_INIT;
+    const struct placement *place = &j->attempt->place;
     uint32_t tasks = request_tasks(&j->request);
     int r = 0;
-    s->gate = d->isolation != ISOLATION_NONE;
+    s->device_filter = d->isolation != ISOLATION_NONE;
     gpu_env_prepare(d, s);
     if (place->count && !grant_is_wsl2(d->paths.driver_root))
         read_numbers(d, &n);
@@ -274,9 +274,9 @@ int bind_tasks(struct daemon *d, const struct job *j, struct jobdir_spec *s, str
         AUTO(parts) struct parts parts = parts_of(place, i);
         struct jobdir_task *t = jobdir_spec_add_task(s); /* additions move them */
         limits_bind(d, s, i, place);
-        card_limits_bind(d, s, i, place);
+        gpu_memory_limits_bind(d, s, i, place);
         tell_task(d, j, s, i, &parts);
-        r = grant_task(d, &n, &parts, s->gate, t, e);
+        r = grant_task(d, &n, &parts, s->device_filter, t, e);
     }
     return r;
 }

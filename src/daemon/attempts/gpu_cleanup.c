@@ -11,21 +11,21 @@
 #include "daemon/jobs/jobs.h"
 #include "core/gpu/gpu_address.h"
 
-#define SETTINGS (KNOW_COMPUTE_MODE | KNOW_APP_CLOCKS)
+#define SETTINGS (KNOWN_COMPUTE_MODE | KNOWN_APP_CLOCKS)
 /* The driver gives memory back a moment after the process went. */
 #define MEMORY_WAIT_US (5 * CLOCK_SECOND)
 #define RESTORE_WAIT_US (30 * CLOCK_SECOND)
 /* So much an empty slice or card may have in use: the driver's own, by generation and mode. */
 #define SLICE_OWN_BYTES (UINT64_C(512) << 20)
-#define CARD_OWN_BYTES (UINT64_C(1536) << 20)
+#define GPU_OWN_BYTES (UINT64_C(1536) << 20)
 #define COMPUTE_PROHIBITED 2u
 #define MORE_BYTES (UINT64_C(256) << 20) /* than when it was seen empty */
 
 static bool is_on(const struct job *j, const char *uuid)
 {
-    const struct place *p = &j->attempt->place;
+    const struct placement *p = &j->attempt->place;
     for (size_t i = 0; i < p->count; i++)
-        if (strcmp(p->items[i].card_uuid, uuid) == 0)
+        if (strcmp(p->items[i].gpu_uuid, uuid) == 0)
             return true;
     return false;
 }
@@ -39,36 +39,36 @@ static bool has_job(const struct daemon *d, const char *uuid, const struct job *
 }
 
 /* Which of the settings differ, of those that both know. */
-static unsigned int differing(const struct card_memory *m)
+static unsigned int differing(const struct gpu_record *m)
 {
-    const struct card_settings *now = &m->last.settings;
-    const struct card_settings *then = &m->row.settings;
+    const struct gpu_settings *now = &m->last.settings;
+    const struct gpu_settings *then = &m->row.settings;
     unsigned int both = m->last.known & m->row.settings_known & SETTINGS;
     unsigned int differ = 0;
     if (now->compute_mode != then->compute_mode)
-        differ |= KNOW_COMPUTE_MODE;
+        differ |= KNOWN_COMPUTE_MODE;
     if (now->app_sm_mhz != then->app_sm_mhz || now->app_mem_mhz != then->app_mem_mhz)
-        differ |= KNOW_APP_CLOCKS;
+        differ |= KNOWN_APP_CLOCKS;
     return differ & both;
 }
 
-static void learn_settings(struct daemon *d, struct card_memory *m)
+static void learn_settings(struct daemon *d, struct gpu_record *m)
 {
     struct err e = ERR_INIT;
-    struct card_settings s = m->row.settings;
+    struct gpu_settings s = m->row.settings;
     unsigned int known = m->last.known & SETTINGS;
     if ((known & ~m->row.settings_known) == 0 && !differing(m))
         return;
-    if (known & KNOW_COMPUTE_MODE)
+    if (known & KNOWN_COMPUTE_MODE)
         s.compute_mode = m->last.settings.compute_mode;
-    if (known & KNOW_APP_CLOCKS) {
+    if (known & KNOWN_APP_CLOCKS) {
         s.app_sm_mhz = m->last.settings.app_sm_mhz;
         s.app_mem_mhz = m->last.settings.app_mem_mhz;
     }
-    if (!turn_write(d))
+    if (!commit_begin_write(d))
         return;
     known |= m->row.settings_known; /* with MIG on a card tells less, and what it told holds */
-    if (store_set_card_settings(d->store, m->row.uuid, &s, known, &e) < 0) {
+    if (store_set_gpu_settings(d->store, m->row.uuid, &s, known, &e) < 0) {
         log_line(LOG_ERROR, "the store's cards: %s", e.text);
         return;
     }
@@ -76,16 +76,16 @@ static void learn_settings(struct daemon *d, struct card_memory *m)
     m->row.settings_known = known;
 }
 
-void tidy_learn(struct daemon *d)
+void gpu_cleanup_record_baseline(struct daemon *d)
 {
-    for (size_t i = 0; i < cards_count(d); i++) {
-        struct card_memory *m = cards_at(d, i);
-        const struct card *c = &m->last;
-        if (!m->present || c->health != CARD_OK || m->row.quarantine[0] || m->restore_boot_us ||
+    for (size_t i = 0; i < gpus_count(d); i++) {
+        struct gpu_record *m = gpus_at(d, i);
+        const struct gpu *c = &m->last;
+        if (!m->present || c->health != GPU_OK || m->row.quarantine[0] || m->restore_boot_us ||
             has_job(d, m->row.uuid, NULL))
             continue;
         learn_settings(d, m);
-        if (c->mig_now || c->process_count || !(c->known & KNOW_MEMORY))
+        if (c->mig_now || c->process_count || !(c->known & KNOWN_MEMORY))
             continue;
         m->idle_used_bytes = c->mem_used_bytes;
         m->idle_known = true;
@@ -94,23 +94,23 @@ void tidy_learn(struct daemon *d)
 
 /* ---- memory ---- */
 
-static uint64_t left_on_card(const struct card_memory *m)
+static uint64_t left_on_gpu(const struct gpu_record *m)
 {
-    const struct card *c = &m->last;
-    uint64_t own = m->idle_known ? m->idle_used_bytes + MORE_BYTES : CARD_OWN_BYTES;
+    const struct gpu *c = &m->last;
+    uint64_t own = m->idle_known ? m->idle_used_bytes + MORE_BYTES : GPU_OWN_BYTES;
     uint64_t reserved;
-    if (!meters_get(&c->meters, METER_MEM_RESERVED_BYTES, &reserved) && own < CARD_OWN_BYTES)
-        own = CARD_OWN_BYTES; /* the older query counts the driver's reserve as used */
-    bool told = c->known & KNOW_MEMORY && card_memory_attributable(c);
+    if (!telemetry_get(&c->meters, TELEMETRY_MEM_RESERVED_BYTES, &reserved) && own < GPU_OWN_BYTES)
+        own = GPU_OWN_BYTES; /* the older query counts the driver's reserve as used */
+    bool told = c->known & KNOWN_MEMORY && gpu_memory_attributable(c);
     return told && !c->process_count && c->mem_used_bytes > own ? c->mem_used_bytes : 0;
 }
 
 /* Memory belongs to the GPU instance: whoever else is in it may have taken it. */
-static uint64_t left_on_slice(const struct card_memory *m, const struct placed *item)
+static uint64_t left_on_slice(const struct gpu_record *m, const struct placement_item *item)
 {
-    const struct card *c = &m->last;
-    const struct slice *s = card_slice(c, item->gi, item->ci);
-    if (!s || !s->mem_known || !card_memory_attributable(c) || !s->full)
+    const struct gpu *c = &m->last;
+    const struct slice *s = gpu_slice(c, item->gi, item->ci);
+    if (!s || !s->mem_known || !gpu_memory_attributable(c) || !s->full)
         return 0;
     for (size_t i = 0; i < c->process_count; i++)
         if (c->processes[i].gi == item->gi)
@@ -121,24 +121,24 @@ static uint64_t left_on_slice(const struct card_memory *m, const struct placed *
 /* Is any of its memory in use by nobody? True as long as that may pass by itself. */
 static bool memory_waits(struct job *j, int64_t waited_us)
 {
-    const struct place *p = &j->attempt->place;
+    const struct placement *p = &j->attempt->place;
     for (size_t i = 0; i < p->count; i++) {
-        const struct placed *item = &p->items[i];
-        const struct card_memory *m = cards_find(j->daemon, item->card_uuid);
-        if (!m || !m->present || m->silent || m->last.health != CARD_OK)
+        const struct placement_item *item = &p->items[i];
+        const struct gpu_record *m = gpus_find(j->daemon, item->gpu_uuid);
+        if (!m || !m->present || m->silent || m->last.health != GPU_OK)
             continue;
-        uint64_t left = item->kind != PART_SLICE ? left_on_card(m) : left_on_slice(m, item);
+        uint64_t left = item->kind != ALLOCATION_SLICE ? left_on_gpu(m) : left_on_slice(m, item);
         if (left && waited_us < MEMORY_WAIT_US)
             return true;
         if (!left)
             continue;
         AUTO(text) struct text why = TEXT_INIT;
         text_addf(&why, "#%" PRIu64 " is gone, and ", j->id);
-        part_add_text(&why, &item->part);
+        allocation_add_text(&why, &item->part);
         text_add(&why, " has ");
         text_add_size(&why, left);
         text_add(&why, " in use by no process; a reset of the card frees it");
-        cards_quarantine(j->daemon, item->card_uuid, why.buf);
+        gpus_quarantine(j->daemon, item->gpu_uuid, why.buf);
     }
     return false;
 }
@@ -148,14 +148,14 @@ static bool memory_waits(struct job *j, int64_t waited_us)
 /* Only root can lock clocks, and a whole card's owner alone is not noticed by others. */
 static bool may_have_locked(const struct job *j, const char *uuid)
 {
-    const struct place *p = &j->attempt->place;
+    const struct placement *p = &j->attempt->place;
     for (size_t i = 0; i < p->count; i++)
-        if (p->items[i].kind == PART_CARD && strcmp(p->items[i].card_uuid, uuid) == 0)
+        if (p->items[i].kind == ALLOCATION_GPU && strcmp(p->items[i].gpu_uuid, uuid) == 0)
             return j->uid == 0 && !j->daemon->private_root && !j->attempt->unlocked;
     return false;
 }
 
-static void ask_restore(struct job *j, struct card_memory *m, unsigned int differ, bool unlock)
+static void ask_restore(struct job *j, struct gpu_record *m, unsigned int differ, bool unlock)
 {
     struct err e = ERR_INIT;
     struct driver_restore r = { .known = differ, .settings = m->row.settings, .unlock = unlock };
@@ -163,24 +163,24 @@ static void ask_restore(struct job *j, struct card_memory *m, unsigned int diffe
     if (differ)
         log_line(LOG_NOTE, "#%" PRIu64 " left gpu%u with another %s; it is set back", j->id,
                  m->row.ordinal,
-                 differ == SETTINGS            ? "compute mode and other clocks"
-                 : differ == KNOW_COMPUTE_MODE ? "compute mode"
-                                               : "application clock");
-    if (children_restore(cards_children(j->daemon), &r, &e) == 0)
+                 differ == SETTINGS             ? "compute mode and other clocks"
+                 : differ == KNOWN_COMPUTE_MODE ? "compute mode"
+                                                : "application clock");
+    if (driver_workers_restore(gpus_driver_workers(j->daemon), &r, &e) == 0)
         m->restore_boot_us = clock_now().boot_us;
     else
-        j->daemon->look_soon = true; /* `act` is being started again */
+        j->daemon->poll_soon = true; /* `act` is being started again */
 }
 
 static bool settings_wait(struct job *j, int64_t waited_us)
 {
     bool waits = false;
     struct daemon *d = j->daemon;
-    if (cards_trouble(d))
+    if (gpus_driver_error(d))
         return false; /* what it set went with the driver */
-    for (size_t i = 0; i < cards_count(d); i++) {
-        struct card_memory *m = cards_at(d, i);
-        if (!is_on(j, m->row.uuid) || !m->present || m->silent || m->last.health != CARD_OK ||
+    for (size_t i = 0; i < gpus_count(d); i++) {
+        struct gpu_record *m = gpus_at(d, i);
+        if (!is_on(j, m->row.uuid) || !m->present || m->silent || m->last.health != GPU_OK ||
             m->row.quarantine[0] || has_job(d, m->row.uuid, j))
             continue;
         unsigned int differ = differing(m);
@@ -191,7 +191,7 @@ static bool settings_wait(struct job *j, int64_t waited_us)
             auto_free char *why = text_fmt(
                 "#%" PRIu64 " changed its clocks or compute mode, and they could not be restored",
                 j->id);
-            cards_quarantine(d, m->row.uuid, why);
+            gpus_quarantine(d, m->row.uuid, why);
             continue;
         }
         waits = true;
@@ -201,7 +201,7 @@ static bool settings_wait(struct job *j, int64_t waited_us)
     return waits;
 }
 
-bool tidy_cards(struct job *j, int64_t waited_us)
+bool gpu_cleanup_poll(struct job *j, int64_t waited_us)
 {
     if (memory_waits(j, waited_us))
         return false;
@@ -215,13 +215,12 @@ static void mark_unlocked(struct daemon *d, const char *uuid)
             jobs_active(d, i)->attempt->unlocked = true;
 }
 
-static void take_restored(struct daemon *d, struct card_memory *m,
-                          const struct driver_restore *what)
+static void take_restored(struct daemon *d, struct gpu_record *m, const struct driver_restore *what)
 {
-    struct card_settings *s = &m->last.settings;
-    if (what->known & KNOW_COMPUTE_MODE)
+    struct gpu_settings *s = &m->last.settings;
+    if (what->known & KNOWN_COMPUTE_MODE)
         s->compute_mode = what->settings.compute_mode;
-    if (what->known & KNOW_APP_CLOCKS) {
+    if (what->known & KNOWN_APP_CLOCKS) {
         s->app_sm_mhz = what->settings.app_sm_mhz;
         s->app_mem_mhz = what->settings.app_mem_mhz;
     }
@@ -234,28 +233,28 @@ static void take_restored(struct daemon *d, struct card_memory *m,
  * A failed restore disables a GPU only if the job is known to have left it changed. A setting that
  * divvyd may not change was not changed by its job either, but by the host's administrator.
  */
-static bool failure_is_harmless(const struct card_memory *m, int code,
+static bool failure_is_harmless(const struct gpu_record *m, int code,
                                 const struct driver_restore *what)
 {
     bool refused = code == -EACCES || code == -ENOTSUP;
     return !what->known || (refused && m->last.settings.compute_mode != COMPUTE_PROHIBITED);
 }
 
-void tidy_restored(struct daemon *d, int code, const struct driver_restore *what,
-                   const struct err *why)
+void gpu_cleanup_on_restored(struct daemon *d, int code, const struct driver_restore *what,
+                             const struct err *why)
 {
     if (!what) {
-        for (size_t i = 0; i < cards_count(d); i++)
-            cards_at(d, i)->restore_boot_us = 0;
-        d->look_soon = true;
+        for (size_t i = 0; i < gpus_count(d); i++)
+            gpus_at(d, i)->restore_boot_us = 0;
+        d->poll_soon = true;
         return;
     }
-    struct card_memory *m = cards_find(d, what->uuid);
+    struct gpu_record *m = gpus_find(d, what->uuid);
     if (!m)
         return;
     m->restore_boot_us = 0;
     if (code == -ENODEV) { /* is the card gone, or the driver? The next snapshot tells */
-        children_refresh(cards_children(d));
+        driver_workers_refresh(gpus_driver_workers(d));
         return;
     }
     if (code < 0 && failure_is_harmless(m, code, what)) {
@@ -264,9 +263,9 @@ void tidy_restored(struct daemon *d, int code, const struct driver_restore *what
         mark_unlocked(d, m->row.uuid);
     } else if (code < 0) {
         auto_free char *words = text_fmt("between two owners: %s", why->text);
-        cards_quarantine(d, what->uuid, words);
+        gpus_quarantine(d, what->uuid, words);
     } else {
         take_restored(d, m, what);
     }
-    attempts_clear(d);
+    attempts_release_ended(d);
 }

@@ -53,19 +53,19 @@ static bool filter_separates(const struct daemon *d, const struct jobdir_spec *s
 {
     struct stat st;
     auto_free char *path = file_under(d->paths.driver_root, "/dev/nvidiactl");
-    return s->gate && stat(path, &st) == 0 && S_ISCHR(st.st_mode);
+    return s->device_filter && stat(path, &st) == 0 && S_ISCHR(st.st_mode);
 }
 
 static enum job_bind resolve(const struct daemon *d, const struct jobdir_spec *s)
 {
     size_t slices = 0;
     for (size_t i = 0; i < s->place.count; i++)
-        slices += s->place.items[i].kind == PART_SLICE;
+        slices += s->place.items[i].kind == ALLOCATION_SLICE;
     if (s->job.bind == BIND_DEFAULT) { /* an index selects a GPU, not one of several slices on it */
         bool ambiguous = slices && s->place.count > request_tasks(&s->job.request);
         return d->config.bind_auto && !ambiguous && filter_separates(d, s) ? BIND_INDEX : BIND_UUID;
     }
-    if (s->gate || (s->job.bind == BIND_INDEX && !slices && !s->job.container.image))
+    if (s->device_filter || (s->job.bind == BIND_INDEX && !slices && !s->job.container.image))
         return s->job.bind;
     return BIND_UUID;
 }
@@ -86,11 +86,11 @@ void gpu_env_prepare(const struct daemon *d, struct jobdir_spec *s)
 /* Its position in PCI order among the GPUs that CUDA can open: neither its minor nor its gpuN. */
 static size_t machine_index(const struct daemon *d, const char *uuid)
 {
-    const struct card_memory *own = cards_find(d, uuid);
+    const struct gpu_record *own = gpus_find(d, uuid);
     size_t index = 0;
-    for (size_t i = 0; own && i < cards_count(d); i++) {
-        const struct card_memory *m = cards_at(d, i);
-        index += m->present && m->last.health != CARD_HIDDEN && m->last.health != CARD_LOST &&
+    for (size_t i = 0; own && i < gpus_count(d); i++) {
+        const struct gpu_record *m = gpus_at(d, i);
+        index += m->present && m->last.health != GPU_HIDDEN && m->last.health != GPU_LOST &&
                  strcmp(m->last.bus_id, own->last.bus_id) < 0;
     }
     return index;
@@ -127,19 +127,19 @@ static uint64_t pool_bytes(uint64_t share_bytes)
     return share_bytes > 2 * spare ? share_bytes - spare : share_bytes / 2;
 }
 
-static void add_share(const struct daemon *d, const struct job_spec *job, const struct part *share,
-                      char ***env)
+static void add_share(const struct daemon *d, const struct job_spec *job,
+                      const struct allocation *share, char ***env)
 {
-    const struct card_memory *m = cards_find(d, share->card_uuid);
+    const struct gpu_record *m = gpus_find(d, share->gpu_uuid);
     auto_free char *bytes = text_fmt("%" PRIu64, share->mem_bytes);
     set(env, "DIVVY_GPU_MEM_BYTES", bytes);
-    if (!m || !m->last.board.mem_bytes)
+    if (!m || !m->last.gpu_model.mem_bytes)
         return;
-    uint64_t visible = m->memory_held ? share->mem_bytes : m->last.board.mem_bytes;
+    uint64_t visible = m->share_limits_enforced ? share->mem_bytes : m->last.gpu_model.mem_bytes;
     auto_free char *fraction =
         text_fmt("%.6f", (double)pool_bytes(share->mem_bytes) / (double)visible);
     set(env, FRACTION, fraction);
-    if (m->memory_held)
+    if (m->share_limits_enforced)
         return;
     if (!jax_is_configured(job))
         set(env, JAX_FRACTION, fraction);
@@ -147,28 +147,28 @@ static void add_share(const struct daemon *d, const struct job_spec *job, const 
         set(env, TF_GROWTH, "true");
 }
 
-void gpu_env_add(const struct daemon *d, const struct jobdir_spec *s, const struct part *parts,
-                 size_t count, char ***env)
+void gpu_env_add(const struct daemon *d, const struct jobdir_spec *s,
+                 const struct allocation *parts, size_t count, char ***env)
 {
-    bool by_position = s->job.bind == BIND_INDEX && !s->gate;
+    bool by_position = s->job.bind == BIND_INDEX && !s->device_filter;
     if (by_position) {
         AUTO(text) struct text indexes = TEXT_INIT;
         for (size_t i = 0; i < count; i++)
-            text_addf(&indexes, "%s%zu", i ? "," : "", machine_index(d, parts[i].card_uuid));
+            text_addf(&indexes, "%s%zu", i ? "," : "", machine_index(d, parts[i].gpu_uuid));
         set(env, "CUDA_VISIBLE_DEVICES", indexes.buf);
     }
     grant_env(parts, count, by_position ? BIND_NONE : s->job.bind, env);
-    if (count && parts[0].kind == PART_SHARE)
+    if (count && parts[0].kind == ALLOCATION_SHARE)
         add_share(d, &s->job, &parts[0], env);
 }
 
 const char *gpu_env_advice(const struct daemon *d, const struct job_spec *job)
 {
-    const struct inventory *inv = cards_inventory(d);
+    const struct inventory *inv = gpus_cached_inventory(d);
     if (!command_has(job, "vllm") || command_has(job, "utilization"))
         return NULL;
-    for (size_t i = 0; i < inv->card_count; i++)
-        if (sharing_gives(&inv->cards[i], &job->request) && !inv->cards[i].memory_held)
+    for (size_t i = 0; i < inv->gpu_count; i++)
+        if (sharing_can_serve(&inv->gpus[i], &job->request) && !inv->gpus[i].share_limits_enforced)
             return "on a shared GPU vLLM takes 90% of all memory and is killed; in a script or sh "
                    "-c, add "
                    "--gpu-memory-utilization ${" FRACTION ":-0.9}";

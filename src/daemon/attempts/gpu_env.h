@@ -24,8 +24,8 @@ struct daemon;
 void gpu_env_prepare(const struct daemon *d, struct jobdir_spec *s);
 
 /* Appends the variables of a task that holds `parts`. `env` as in strv_add. */
-void gpu_env_add(const struct daemon *d, const struct jobdir_spec *s, const struct part *parts,
-                 size_t count, char ***env);
+void gpu_env_add(const struct daemon *d, const struct jobdir_spec *s,
+                 const struct allocation *parts, size_t count, char ***env);
 
 /* Advice for a command that preallocates and can only be limited by an option; NULL: none. */
 const char *gpu_env_advice(const struct daemon *d, const struct job_spec *job);

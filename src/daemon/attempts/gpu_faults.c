@@ -16,20 +16,20 @@
 /* How long a program may take to exit after it ran out of GPU memory or lost a process. */
 #define OVERUSE_WINDOW_US (30 * CLOCK_SECOND)
 
-bool faults_is_cards(uint64_t xid)
+bool faults_is_hardware_xid(uint64_t xid)
 {
-    return xid_find(xid)->of_card;
+    return xid_find(xid)->of_gpu;
 }
 
-static bool is_about(const struct placed *item, const struct fault *f)
+static bool is_about(const struct placement_item *item, const struct fault *f)
 {
-    if (strcmp(item->card_uuid, f->card_uuid) != 0)
+    if (strcmp(item->gpu_uuid, f->gpu_uuid) != 0)
         return false;
-    return item->kind != PART_SLICE || f->gi == NOT_AN_INSTANCE ||
+    return item->kind != ALLOCATION_SLICE || f->gi == NOT_AN_INSTANCE ||
            (f->gi == item->gi && (f->ci == NOT_AN_INSTANCE || f->ci == item->ci));
 }
 
-bool faults_concerns(const struct place *p, const struct fault *f)
+bool faults_affects_placement(const struct placement *p, const struct fault *f)
 {
     for (size_t i = 0; i < p->count; i++)
         if (is_about(&p->items[i], f))
@@ -37,29 +37,29 @@ bool faults_concerns(const struct place *p, const struct fault *f)
     return false;
 }
 
-static bool is_shared(const struct daemon *d, const char *card_uuid)
+static bool is_shared(const struct daemon *d, const char *gpu_uuid)
 {
     size_t count = 0;
     for (size_t i = 0; i < jobs_active_count(d); i++) {
-        const struct place *p = &jobs_active(d, i)->attempt->place;
+        const struct placement *p = &jobs_active(d, i)->attempt->place;
         for (size_t k = 0; k < p->count; k++)
             count +=
-                p->items[k].kind == PART_SHARE && strcmp(p->items[k].card_uuid, card_uuid) == 0;
+                p->items[k].kind == ALLOCATION_SHARE && strcmp(p->items[k].gpu_uuid, gpu_uuid) == 0;
     }
     return count > 1;
 }
 
-bool faults_is_of(const struct job *j, const struct fault *f)
+bool faults_affects_job(const struct job *j, const struct fault *f)
 {
-    if (!j->attempt->started_boot_us || !faults_concerns(&j->attempt->place, f))
+    if (!j->attempt->started_boot_us || !faults_affects_placement(&j->attempt->place, f))
         return false;
-    if (faults_is_cards(f->number))
+    if (faults_is_hardware_xid(f->number))
         return true;
-    uint64_t named = cards_job_of(j->daemon, f->card_uuid, f->pid);
-    return named ? named == j->id : !is_shared(j->daemon, f->card_uuid);
+    uint64_t named = gpus_job_of_process(j->daemon, f->gpu_uuid, f->pid);
+    return named ? named == j->id : !is_shared(j->daemon, f->gpu_uuid);
 }
 
-bool faults_explains(const struct attempt_fault *f, int64_t ended_boot_us)
+bool faults_caused_exit(const struct attempt_fault *f, int64_t ended_boot_us)
 {
     return f->boot_us && ended_boot_us - f->boot_us <= FAULTS_WINDOW_US;
 }
@@ -68,57 +68,59 @@ static void note(struct job *j, uint64_t xid, int64_t now_us)
 {
     struct err e = ERR_INIT;
     struct attempt *a = j->attempt;
-    if (faults_explains(&a->fault, now_us) && faults_is_cards(a->fault.xid) &&
-        !faults_is_cards(xid))
+    if (faults_caused_exit(&a->fault, now_us) && faults_is_hardware_xid(a->fault.xid) &&
+        !faults_is_hardware_xid(xid))
         return; /* that its program failed follows from that */
     a->fault = (struct attempt_fault){ .boot_us = now_us, .xid = xid };
     log_line(LOG_WARN, "job %" PRIu64 " of %s runs on it", j->id, j->user);
-    if (turn_note(j->daemon) &&
+    if (commit_begin_lazy_write(j->daemon) &&
         store_set_fault(j->daemon->store, j->id, a->number, &a->fault, &e) < 0)
         log_line(LOG_ERROR, "job %" PRIu64 ": %s", j->id, e.text);
 }
 
-void faults_note(struct daemon *d, const struct fault *f)
+void faults_record(struct daemon *d, const struct fault *f)
 {
     int64_t now_us = clock_now().boot_us;
-    if (!faults_is_cards(f->number) && xid_find(f->number)->class != XID_PROGRAM)
+    if (!faults_is_hardware_xid(f->number) && xid_find(f->number)->class != XID_PROGRAM)
         return;
     for (size_t i = 0; i < jobs_active_count(d); i++) {
         struct job *j = jobs_active(d, i);
-        if (faults_is_of(j, f))
+        if (faults_affects_job(j, f))
             note(j, f->number, now_us);
     }
 }
 
 /* The card that is not there any more, or had a fault shortly before the end; NULL: none. */
-static const struct card_memory *failed_card(const struct job *j)
+static const struct gpu_record *failed_gpu(const struct job *j)
 {
     const struct attempt *a = j->attempt;
     int64_t ended_us = a->exit.ended_boot_us ? a->exit.ended_boot_us : a->exit_seen_boot_us;
     for (size_t i = 0; a->started_boot_us && i < a->place.count; i++) {
-        const struct card_memory *m = cards_find(j->daemon, a->place.items[i].card_uuid);
-        bool lost = m && (!m->present || m->last.health == CARD_LOST);
-        bool failed = faults_explains(&a->fault, ended_us) && faults_is_cards(a->fault.xid);
+        const struct gpu_record *m = gpus_find(j->daemon, a->place.items[i].gpu_uuid);
+        bool lost = m && (!m->present || m->last.health == GPU_LOST);
+        bool failed =
+            faults_caused_exit(&a->fault, ended_us) && faults_is_hardware_xid(a->fault.xid);
         if (lost || (m && failed))
             return m;
     }
     return NULL;
 }
 
-static struct clause what_failed(const struct job *j, const struct card_memory *m,
-                                 const struct placed *gone)
+static struct reason_clause what_failed(const struct job *j, const struct gpu_record *m,
+                                        const struct placement_item *gone)
 {
-    struct clause c = { .code = REASON_SLICE_GONE };
+    struct reason_clause c = { .code = REASON_SLICE_GONE };
     AUTO(text) struct text where = TEXT_INIT;
     if (!m) {
-        part_add_text(&where, &gone->part);
+        allocation_add_text(&where, &gone->part);
         text_fit(c.text, sizeof c.text, where.buf);
         return c;
     }
-    return (struct clause){ .code = REASON_CARD_FAILED,
-                            .gpu = m->row.ordinal,
-                            .count = faults_is_cards(j->attempt->fault.xid) ? j->attempt->fault.xid
-                                                                            : 0 };
+    return (struct reason_clause){ .code = REASON_GPU_FAILED,
+                                   .gpu = m->row.ordinal,
+                                   .count = faults_is_hardware_xid(j->attempt->fault.xid)
+                                                ? j->attempt->fault.xid
+                                                : 0 };
 }
 
 /* Its owner is told what the driver says of his program. */
@@ -126,8 +128,9 @@ static void add_own_fault(const struct job *j, struct reason *why)
 {
     const struct attempt *a = j->attempt;
     int64_t ended_us = a->exit.ended_boot_us ? a->exit.ended_boot_us : a->exit_seen_boot_us;
-    if (j->verdict == JOB_FAILED && faults_explains(&a->fault, ended_us))
-        reason_add(why, &(struct clause){ .code = REASON_PROGRAM_FAULT, .count = a->fault.xid });
+    if (j->verdict == JOB_FAILED && faults_caused_exit(&a->fault, ended_us))
+        reason_add(why,
+                   &(struct reason_clause){ .code = REASON_PROGRAM_FAULT, .count = a->fault.xid });
 }
 
 /* Adds it to the reason, if it happened during the attempt and shortly before its end. */
@@ -137,11 +140,11 @@ static bool add_overuse(const struct attempt *a, const struct share_overuse *o,
     if (!a->started_boot_us || o->boot_us < a->started_boot_us ||
         a->exit_seen_boot_us - o->boot_us > OVERUSE_WINDOW_US)
         return false;
-    reason_add(why, &(struct clause){ .code = code,
-                                      .gpu = o->ordinal,
-                                      .job = o->job_id,
-                                      .used = o->used_bytes,
-                                      .max = o->limit_bytes });
+    reason_add(why, &(struct reason_clause){ .code = code,
+                                             .gpu = o->ordinal,
+                                             .job = o->job_id,
+                                             .used = o->used_bytes,
+                                             .max = o->limit_bytes });
     return true;
 }
 
@@ -155,22 +158,22 @@ static void add_memory_cause(struct job *j, struct reason *why)
         a->exit.kind = EXIT_OOM;
     }
     for (size_t i = 0; !why->count && i < a->place.count; i++) {
-        const struct card_memory *m = cards_find(j->daemon, a->place.items[i].card_uuid);
+        const struct gpu_record *m = gpus_find(j->daemon, a->place.items[i].gpu_uuid);
         if (m && m->overuse.job_id != j->id && a->exit.kind != EXIT_NOT_STARTED)
             (void)add_overuse(a, &m->overuse, REASON_CROWDED_OUT, why); /* ends the loop */
     }
 }
 
-void faults_judge(struct job *j, struct reason *why)
+void faults_classify_exit(struct job *j, struct reason *why)
 {
     struct err e = ERR_INIT;
     struct attempt *a = j->attempt;
     AUTO(job_spec) struct job_spec spec = { .name = NULL };
     AUTO(text) struct text words = TEXT_INIT;
     bool failed = j->verdict == JOB_FAILED || j->verdict == JOB_LOST;
-    const struct card_memory *m = failed ? failed_card(j) : NULL;
-    const struct placed *gone =
-        failed && a->started_boot_us ? recover_gone(j->daemon, &a->place) : NULL;
+    const struct gpu_record *m = failed ? failed_gpu(j) : NULL;
+    const struct placement_item *gone =
+        failed && a->started_boot_us ? recover_find_missing(j->daemon, &a->place) : NULL;
     if (!m && !gone && a->exit.kind != EXIT_INTERRUPTED) {
         add_own_fault(j, why);
         if (j->verdict == JOB_FAILED && !why->count)
@@ -179,13 +182,13 @@ void faults_judge(struct job *j, struct reason *why)
     }
     a->faulted = true;
     if (m || gone) {
-        struct clause c = what_failed(j, m, gone);
+        struct reason_clause c = what_failed(j, m, gone);
         reason_add(why, &c);
-        words_add_reason(&words, why, clock_now());
+        format_reason(&words, why, clock_now());
     }
-    job_tell_why(j, NEWS_FAULT, words.buf, why);
-    if (a->number >= FAULTS_TRIES || store_job_spec(j->daemon->store, j->id, &spec, &e) < 0 ||
-        !spec.requeue_on_fault)
+    job_notify_reason(j, NOTIFICATION_FAULT, words.buf, why);
+    if (a->number >= FAULTS_ATTEMPTS_MAX ||
+        store_job_spec(j->daemon->store, j->id, &spec, &e) < 0 || !spec.requeue_on_fault)
         return;
     if (words.len)
         text_fit(a->exit.text, sizeof a->exit.text, words.buf);
@@ -193,29 +196,29 @@ void faults_judge(struct job *j, struct reason *why)
 }
 
 /* The state of an allocation whose GPU or slice has failed, or NULL. */
-static const char *failed_state(const struct inventory_card *c, const struct placed *item)
+static const char *failed_state(const struct inventory_gpu *c, const struct placement_item *item)
 {
     const struct slice *s =
-        item->kind == PART_SLICE ? card_slice(&c->card, item->gi, item->ci) : NULL;
-    const struct health *h = s ? &c->slices[s - c->card.slices].health : &c->health;
-    if (c->card.health == CARD_LOST || c->card.health == CARD_UNRESPONSIVE)
-        return card_health_word(c->card.health);
-    return health_takes_jobs(h->state) || h->cause == FAULT_BY_HAND ? NULL
-                                                                    : health_state_word(h->state);
+        item->kind == ALLOCATION_SLICE ? gpu_slice(&c->gpu, item->gi, item->ci) : NULL;
+    const struct health *h = s ? &c->slices[s - c->gpu.slices].health : &c->health;
+    if (c->gpu.health == GPU_LOST || c->gpu.health == GPU_UNRESPONSIVE)
+        return gpu_health_name(c->gpu.health);
+    return health_accepts_jobs(h->state) || h->cause == FAULT_MANUAL ? NULL
+                                                                     : health_state_name(h->state);
 }
 
 char *faults_warning(const struct job *j)
 {
     for (size_t i = 0; j->state == JOB_RUNNING && i < j->attempt->place.count; i++) {
-        const struct placed *item = &j->attempt->place.items[i];
-        const struct inventory_card *c =
-            inventory_uuid(cards_inventory(j->daemon), item->card_uuid);
+        const struct placement_item *item = &j->attempt->place.items[i];
+        const struct inventory_gpu *c =
+            inventory_gpu_by_uuid(gpus_cached_inventory(j->daemon), item->gpu_uuid);
         const char *state = c ? failed_state(c, item) : NULL;
         if (!state)
             continue;
         AUTO(text) struct text where = TEXT_INIT;
-        part_add_text(&where, &item->part);
-        return text_fmt("%s is %s; see divvy health gpu%u", where.buf, state, c->card.ordinal);
+        allocation_add_text(&where, &item->part);
+        return text_fmt("%s is %s; see divvy health gpu%u", where.buf, state, c->gpu.ordinal);
     }
     return NULL;
 }

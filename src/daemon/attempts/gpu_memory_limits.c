@@ -24,7 +24,7 @@ static char **program(const struct daemon *d)
     return words;
 }
 
-char **card_limits_program(const struct daemon *d, const char *lines)
+char **gpu_memory_limits_program(const struct daemon *d, const char *lines)
 {
     auto_free char *what = text_fmt(MEMORY_LIMIT_CHILD "%s", lines);
     char **words = program(d);
@@ -33,27 +33,27 @@ char **card_limits_program(const struct daemon *d, const char *lines)
     return words;
 }
 
-void card_limits_bind(const struct daemon *d, struct jobdir_spec *s, uint32_t task,
-                      const struct place *p)
+void gpu_memory_limits_bind(const struct daemon *d, struct jobdir_spec *s, uint32_t task,
+                            const struct placement *p)
 {
     for (size_t i = 0; i < p->count; i++) {
-        const struct placed *item = &p->items[i];
-        const struct card_memory *m = cards_find(d, item->card_uuid);
-        if (item->kind != PART_SHARE || item->task != task || !m || !m->memory_held)
+        const struct placement_item *item = &p->items[i];
+        const struct gpu_record *m = gpus_find(d, item->gpu_uuid);
+        if (item->kind != ALLOCATION_SHARE || item->task != task || !m || !m->share_limits_enforced)
             continue;
-        auto_free char *limit = text_fmt("%s=%" PRIu64, item->card_uuid, item->mem_bytes);
-        strv_add(&s->tasks[task].limits.cards, limit);
+        auto_free char *limit = text_fmt("%s=%" PRIu64, item->gpu_uuid, item->mem_bytes);
+        strv_add(&s->tasks[task].limits.gpus, limit);
         if (!s->limiter)
             s->limiter = program(d);
     }
 }
 
-void card_limits_learn(const struct daemon *d, const struct attempt *a)
+void gpu_memory_limits_learn(const struct daemon *d, const struct attempt *a)
 {
-    for (size_t i = 0; a->cards_held && i < a->place.count; i++) {
-        struct card_memory *m = cards_find(d, a->place.items[i].card_uuid);
+    for (size_t i = 0; a->gpu_memory_enforced && i < a->place.count; i++) {
+        struct gpu_record *m = gpus_find(d, a->place.items[i].gpu_uuid);
         if (m)
-            m->memory_held = true;
+            m->share_limits_enforced = true;
     }
 }
 
@@ -79,16 +79,16 @@ static void remove_tree(const struct daemon *d, const struct cgroup *c)
     cgroup_remove_others(&d->cgroup_host, c);
 }
 
-/* What still has a limit stays: card_limits_sweep comes by once the driver answers. */
+/* What still has a limit stays: gpu_memory_limits_sweep comes by once the driver answers. */
 static int on_end(sd_event_source *source, int fd, uint32_t revents, void *user)
 {
     struct removal *r = user;
-    AUTO(run_end) struct run_end end = RUN_END_INIT;
+    AUTO(subprocess_result) struct subprocess_result end = SUBPROCESS_RESULT_INIT;
     struct err e = ERR_INIT;
     (void)revents; /* the removal's own */
-    int code = run_read(fd, &end, &e);
+    int code = subprocess_read_result(fd, &end, &e);
     if (code == 0 && end.status != MEMORY_LIMIT_NONE)
-        code = run_judge(&end, "the program that limits memory of cards", &e);
+        code = subprocess_check_result(&end, "the program that limits memory of cards", &e);
     if (code == 0)
         remove_tree(r->daemon, &r->cgroup);
     else
@@ -100,8 +100,8 @@ static int on_end(sd_event_source *source, int fd, uint32_t revents, void *user)
 /* Is there a card where jobs may have limits? Mostly there is none, and nobody is asked. */
 static bool any_limits(const struct daemon *d)
 {
-    for (size_t i = 0; i < cards_count(d); i++)
-        if (cards_at(d, i)->row.mode == MODE_SHARED || cards_at(d, i)->memory_held)
+    for (size_t i = 0; i < gpus_count(d); i++)
+        if (gpus_at(d, i)->row.mode == MODE_SHARED || gpus_at(d, i)->share_limits_enforced)
             return true;
     return false;
 }
@@ -113,21 +113,21 @@ static char *lines_of(const struct cgroup *c)
     for (unsigned i = 0; i < c->tasks; i++) {
         auto_free char *path = cgroup_task_path(c, i);
         if (path)
-            text_addf(&t, MEMORY_LIMIT_EVERY_CARD " 0 %s\n", path);
+            text_addf(&t, MEMORY_LIMIT_EVERY_GPU " 0 %s\n", path);
     }
     return t.len ? text_take(&t) : NULL;
 }
 
 static int clear_limits(const struct daemon *d, const char *lines, int *ret_fd, struct err *e)
 {
-    char **words = card_limits_program(d, lines);
-    struct run run = { .argv = words, .limit_us = LIMIT_US, .keep_bytes = 1024 };
-    int r = run_start(&run, ret_fd, e);
+    char **words = gpu_memory_limits_program(d, lines);
+    struct subprocess run = { .argv = words, .limit_us = LIMIT_US, .keep_bytes = 1024 };
+    int r = subprocess_start(&run, ret_fd, e);
     strv_free(words);
     return r;
 }
 
-void card_limits_remove(const struct daemon *d, struct cgroup *take)
+void gpu_memory_limits_remove(const struct daemon *d, struct cgroup *take)
 {
     struct err e = ERR_INIT;
     sd_event_source *source = NULL;
@@ -164,10 +164,10 @@ static void sweep_one(void *user, const char *name)
     uint32_t attempt;
     if (jobdir_parse_name(name, &id, &attempt) && !is_in_use(d, id) &&
         cgroup_open(&d->cgroup_host, d->cgroup_root, name, &c, NULL) == 0)
-        card_limits_remove(d, &c);
+        gpu_memory_limits_remove(d, &c);
 }
 
-void card_limits_sweep(struct daemon *d)
+void gpu_memory_limits_sweep(struct daemon *d)
 {
     cgroup_root_each(&d->cgroup_host, d->cgroup_root, sweep_one, d);
 }

@@ -9,20 +9,20 @@
 /* After a longer gap (a driver that was silent, a machine that slept) nothing is known of it. */
 #define GAP_US (30 * CLOCK_SECOND)
 
-static double share_of(const struct placed *item)
+static double share_of(const struct placement_item *item)
 {
     uint32_t ppm = item->compute_ppm > item->mem_ppm ? item->compute_ppm : item->mem_ppm;
     return ppm / 1e6;
 }
 
 /* Unknown is not idle: such time is not measured. */
-static void take_busy(struct job *j, const struct placed *item, double card_us)
+static void take_busy(struct job *j, const struct placement_item *item, double gpu_us)
 {
     uint32_t percent = 0;
-    if (!samples_load(j, item, &percent))
+    if (!samples_utilization(j, item, &percent))
         return;
-    j->attempt->samples.measured_card_us += card_us;
-    j->attempt->samples.busy_card_us += card_us * percent / 100;
+    j->attempt->samples.measured_gpu_us += gpu_us;
+    j->attempt->samples.busy_gpu_us += gpu_us * percent / 100;
 }
 
 static void look_at(struct daemon *d, struct job *j, int64_t since_us, int64_t until_us)
@@ -30,33 +30,34 @@ static void look_at(struct daemon *d, struct job *j, int64_t since_us, int64_t u
     struct attempt *a = j->attempt;
     double span = (double)(until_us - since_us);
     for (size_t i = 0; i < a->place.count; i++) {
-        const struct placed *item = &a->place.items[i];
-        const struct card_memory *m = cards_find(d, item->card_uuid);
+        const struct placement_item *item = &a->place.items[i];
+        const struct gpu_record *m = gpus_find(d, item->gpu_uuid);
         if (!m || !m->present || !m->owners)
             continue;
         take_busy(j, item, share_of(item) * span);
         enum presence presence = attribution_of(&m->last, m->owners, &item->part, j->id).presence;
         if (presence != PRESENCE_UNKNOWN)
-            a->samples.seen_card_us += share_of(item) * span;
+            a->samples.seen_gpu_us += share_of(item) * span;
         if (presence == PRESENCE_NONE)
-            a->samples.idle_card_us += share_of(item) * span;
+            a->samples.idle_gpu_us += share_of(item) * span;
     }
 }
 
-void idle_look(struct daemon *d, struct now taken)
+void idle_accounting_update(struct daemon *d, struct now taken)
 {
     for (size_t i = 0; i < jobs_active_count(d); i++) {
         struct job *j = jobs_active(d, i);
         struct attempt *a = j->attempt;
         if (j->state != JOB_RUNNING || !a->started_boot_us)
             continue;
-        int64_t since = a->samples.looked_boot_us ? a->samples.looked_boot_us : a->started_boot_us;
+        int64_t since =
+            a->samples.sampled_boot_us ? a->samples.sampled_boot_us : a->started_boot_us;
         if (taken.boot_us <= since)
             continue;
-        bool seen = a->samples.looked_boot_us && taken.boot_us - since <= GAP_US;
+        bool seen = a->samples.sampled_boot_us && taken.boot_us - since <= GAP_US;
         if (taken.boot_us - since <= GAP_US)
             look_at(d, j, since, taken.boot_us);
-        a->samples.looked_boot_us = taken.boot_us;
-        idle_hold_look(j, since, taken.boot_us, seen);
+        a->samples.sampled_boot_us = taken.boot_us;
+        idle_timeout_check(j, since, taken.boot_us, seen);
     }
 }

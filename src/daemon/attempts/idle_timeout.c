@@ -46,13 +46,13 @@ static bool cpu_of_pid(pid_t pid, int64_t *sum_us)
 }
 
 /* Of its processes on its cards: what can be known where no cgroup counts for the whole job. */
-static int64_t cpu_of_card_processes(const struct job *j)
+static int64_t cpu_of_gpu_processes(const struct job *j)
 {
-    const struct place *p = &j->attempt->place;
+    const struct placement *p = &j->attempt->place;
     int64_t sum_us = 0;
     for (size_t i = 0; i < p->count; i++) {
-        const struct card_memory *m = cards_find(j->daemon, p->items[i].card_uuid);
-        bool again = i > 0 && strcmp(p->items[i].card_uuid, p->items[i - 1].card_uuid) == 0;
+        const struct gpu_record *m = gpus_find(j->daemon, p->items[i].gpu_uuid);
+        bool again = i > 0 && strcmp(p->items[i].gpu_uuid, p->items[i - 1].gpu_uuid) == 0;
         for (size_t k = 0; m && m->owners && !again && k < m->last.process_count; k++)
             if (m->owners[k] == j->id && !cpu_of_pid(m->last.processes[k].pid, &sum_us))
                 return -1;
@@ -92,10 +92,10 @@ static uint32_t cpu_threshold(const struct config_idle *c)
 /* Since the last look. Unknown counts as busy: it ends nobody. */
 static enum look look_at_cpu(struct job *j, int64_t span_us)
 {
-    struct idle_hold *h = &j->attempt->idle;
+    struct idle_timeout *h = &j->attempt->idle;
     int64_t now_us = cpu_of_cgroup(j);
     if (!now_us)
-        now_us = cpu_of_card_processes(j);
+        now_us = cpu_of_gpu_processes(j);
     int64_t before_us = h->cpu_us;
     h->cpu_us = now_us;
     if (now_us < 0 || before_us < 0 || now_us < before_us || span_us <= 0)
@@ -106,23 +106,24 @@ static enum look look_at_cpu(struct job *j, int64_t span_us)
 }
 
 /* The video engines are not included in the GPU's utilization. */
-static bool codes_video(const struct card *c, uint32_t threshold)
+static bool codes_video(const struct gpu *c, uint32_t threshold)
 {
     uint64_t percent = 0;
-    return (meters_get(&c->meters, METER_ENCODER_PERCENT, &percent) && percent > threshold) ||
-           (meters_get(&c->meters, METER_DECODER_PERCENT, &percent) && percent > threshold);
+    return (telemetry_get(&c->meters, TELEMETRY_ENCODER_PERCENT, &percent) &&
+            percent > threshold) ||
+           (telemetry_get(&c->meters, TELEMETRY_DECODER_PERCENT, &percent) && percent > threshold);
 }
 
-/* One allocation. Sets the flags of look_at_cards, and never clears them. */
-static enum look look_at_part(const struct job *j, const struct placed *item, bool *ask_cpu,
+/* One allocation. Sets the flags of look_at_gpus, and never clears them. */
+static enum look look_at_part(const struct job *j, const struct placement_item *item, bool *ask_cpu,
                               bool *processes)
 {
-    const struct card_memory *m = cards_find(j->daemon, item->card_uuid);
+    const struct gpu_record *m = gpus_find(j->daemon, item->gpu_uuid);
     uint32_t threshold = j->daemon->config.idle.load_percent, percent = 0;
-    if (!m || !m->present || m->silent || !m->owners || !(m->last.known & KNOW_PROCESSES))
+    if (!m || !m->present || m->silent || !m->owners || !(m->last.known & KNOWN_PROCESSES))
         return LOOK_NONE;
     enum presence presence = attribution_of(&m->last, m->owners, &item->part, j->id).presence;
-    bool measured = samples_load(j, item, &percent);
+    bool measured = samples_utilization(j, item, &percent);
     if (measured && percent > threshold)
         return LOOK_BUSY;
     if (presence == PRESENCE_NONE)
@@ -130,18 +131,18 @@ static enum look look_at_part(const struct job *j, const struct placed *item, bo
     *processes = true;
     if (codes_video(&m->last, threshold))
         return LOOK_BUSY;
-    if (measured || (m->last.known & KNOW_LOAD && m->last.load_percent <= threshold))
+    if (measured || (m->last.known & KNOWN_LOAD && m->last.load_percent <= threshold))
         return LOOK_IDLE;
-    if (item->kind != PART_SLICE || presence == PRESENCE_UNKNOWN)
+    if (item->kind != ALLOCATION_SLICE || presence == PRESENCE_UNKNOWN)
         return LOOK_NONE;
     *ask_cpu = true;
     return LOOK_IDLE;
 }
 
 /* What its GPUs alone show. *ret_ask_cpu: it has processes on a slice that reports no activity. */
-static enum look look_at_cards(const struct job *j, bool *ret_ask_cpu, bool *ret_processes)
+static enum look look_at_gpus(const struct job *j, bool *ret_ask_cpu, bool *ret_processes)
 {
-    const struct place *p = &j->attempt->place;
+    const struct placement *p = &j->attempt->place;
     enum look look = p->count ? LOOK_IDLE : LOOK_BUSY;
     *ret_ask_cpu = *ret_processes = false;
     for (size_t i = 0; look == LOOK_IDLE && i < p->count; i++)
@@ -163,7 +164,7 @@ static bool only_warns(const struct job *j)
 }
 
 /* These texts are part of `reason` in the API. */
-static const char *what_was_seen(const struct idle_hold *h)
+static const char *what_was_seen(const struct idle_timeout *h)
 {
     static const char *const words[] = { [IDLE_NO_PROCESS] = "no process on what it holds",
                                          [IDLE_NO_LOAD] = "what it holds has nothing to do",
@@ -179,12 +180,12 @@ static bool may_requeue(const struct job *j)
            !spec.attached;
 }
 
-char *idle_words(const struct job *j, int64_t now_us)
+char *idle_warning_text(const struct job *j, int64_t now_us)
 {
     const struct config_idle *c = &j->daemon->config.idle;
     if (j->state != JOB_RUNNING || !j->attempt->idle.warned_boot_us)
         return NULL;
-    const struct idle_hold *h = &j->attempt->idle;
+    const struct idle_timeout *h = &j->attempt->idle;
     AUTO(text) struct text t = TEXT_INIT;
     text_add(&t, "idle for ");
     text_add_duration(&t, now_us > h->since_boot_us ? now_us - h->since_boot_us : 0);
@@ -192,7 +193,7 @@ char *idle_words(const struct job *j, int64_t now_us)
     if (only_warns(j))
         return text_take(&t);
     int64_t left = h->warned_boot_us + c->grace_us - now_us;
-    text_addf(&t, "; it %s in ", h->goes_back ? "goes back to the queue" : "is ended");
+    text_addf(&t, "; it %s in ", h->requeues ? "goes back to the queue" : "is ended");
     text_add_duration(&t, left > 0 ? left : 0);
     text_add(&t, " unless it begins to use it");
     return text_take(&t);
@@ -201,7 +202,7 @@ char *idle_words(const struct job *j, int64_t now_us)
 static void warn_in_output(const struct job *j, int64_t now_us)
 {
     const struct config_idle *c = &j->daemon->config.idle;
-    const struct idle_hold *h = &j->attempt->idle;
+    const struct idle_timeout *h = &j->attempt->idle;
     AUTO(text) struct text t = TEXT_INIT;
     text_add(&t, "this job has been idle for ");
     text_add_duration(&t, now_us - h->since_boot_us);
@@ -211,7 +212,7 @@ static void warn_in_output(const struct job *j, int64_t now_us)
         text_add(&t,
                  h->how == IDLE_NO_LOAD ? ": its GPU is idle" : ": no process is using its GPU");
     if (!only_warns(j)) {
-        text_addf(&t, "; it will be %s in ", h->goes_back ? "requeued" : "cancelled");
+        text_addf(&t, "; it will be %s in ", h->requeues ? "requeued" : "cancelled");
         text_add_duration(&t, c->grace_us);
         text_add(&t, " unless it uses the GPU");
     }
@@ -220,12 +221,12 @@ static void warn_in_output(const struct job *j, int64_t now_us)
 
 static void warn(struct job *j, int64_t now_us)
 {
-    struct idle_hold *h = &j->attempt->idle;
+    struct idle_timeout *h = &j->attempt->idle;
     h->warned_boot_us = now_us;
-    h->goes_back = j->daemon->config.idle.then == IDLE_REQUEUE && may_requeue(j);
-    auto_free char *why = idle_words(j, now_us);
+    h->requeues = j->daemon->config.idle.then == IDLE_REQUEUE && may_requeue(j);
+    auto_free char *why = idle_warning_text(j, now_us);
     warn_in_output(j, now_us);
-    job_tell(j, NEWS_IDLE, why);
+    job_notify(j, NOTIFICATION_IDLE, why);
     log_line(LOG_NOTE, "job %" PRIu64 " of %s is %s", j->id, j->user, why);
     if (only_warns(j) && j->daemon->config.idle.then != IDLE_WARN)
         log_line(LOG_WARN,
@@ -238,24 +239,25 @@ static void warn(struct job *j, int64_t now_us)
 static void end(struct job *j, int64_t now_us)
 {
     struct err e = ERR_INIT;
-    const struct idle_hold *h = &j->attempt->idle;
+    const struct idle_timeout *h = &j->attempt->idle;
     AUTO(text) struct text words = TEXT_INIT;
     struct reason why = { .count = 0 };
-    struct clause idle = { .code = REASON_IDLE, .length_us = now_us - h->since_boot_us };
+    struct reason_clause idle = { .code = REASON_IDLE, .length_us = now_us - h->since_boot_us };
     text_fit(idle.text, sizeof idle.text, what_was_seen(h));
-    reason_add(&why, &(struct clause){ .code = h->goes_back ? REASON_REQUEUED : REASON_CANCELLED });
+    reason_add(&why,
+               &(struct reason_clause){ .code = h->requeues ? REASON_REQUEUED : REASON_CANCELLED });
     reason_add(&why, &idle);
-    words_add_reason(&words, &why, clock_now());
+    format_reason(&words, &why, clock_now());
     log_line(LOG_NOTE, "job %" PRIu64 " of %s: %s", j->id, j->user, words.buf);
-    if (h->goes_back && job_requeue(j, &why, &e) < 0)
+    if (h->requeues && job_requeue(j, &why, &e) < 0)
         log_line(LOG_ERROR, "job %" PRIu64 ": %s", j->id, e.text);
-    else if (!h->goes_back)
+    else if (!h->requeues)
         (void)job_stop(j, JOB_CANCELLED, JOBDIR_STOP_CANCEL, &why); /* tried again when it fails */
 }
 
 static bool is_exempt(const struct job *j)
 {
-    const struct field_words *w = &j->daemon->config.idle.exempt;
+    const struct field_strings *w = &j->daemon->config.idle.exempt;
     for (size_t i = 0; i < w->count; i++)
         if (strcmp(w->words[i], j->qos) == 0)
             return true;
@@ -265,7 +267,7 @@ static bool is_exempt(const struct job *j)
 static void follow(struct job *j, int64_t now_us)
 {
     const struct config_idle *c = &j->daemon->config.idle;
-    const struct idle_hold *h = &j->attempt->idle;
+    const struct idle_timeout *h = &j->attempt->idle;
     if (!h->warned_boot_us && now_us - h->since_boot_us >= c->after_us)
         warn(j, now_us);
     else if (h->warned_boot_us && !only_warns(j) && now_us - h->warned_boot_us >= c->grace_us)
@@ -275,16 +277,16 @@ static void follow(struct job *j, int64_t now_us)
 /* Whatever was known before is not held against it any more. */
 static void forget(struct job *j)
 {
-    struct idle_hold *h = &j->attempt->idle;
+    struct idle_timeout *h = &j->attempt->idle;
     bool warned = h->warned_boot_us;
     h->since_boot_us = h->warned_boot_us = 0;
     if (warned)
         api_job_changed(j->daemon->api, j->id);
 }
 
-void idle_hold_look(struct job *j, int64_t since_us, int64_t until_us, bool seen)
+void idle_timeout_check(struct job *j, int64_t since_us, int64_t until_us, bool seen)
 {
-    struct idle_hold *h = &j->attempt->idle;
+    struct idle_timeout *h = &j->attempt->idle;
     bool ask_cpu, processes;
     bool follows =
         j->daemon->config.idle.after_us; /* else it is only counted: metrics tell of it */
@@ -294,7 +296,7 @@ void idle_hold_look(struct job *j, int64_t since_us, int64_t until_us, bool seen
         forget(j);
         h->cpu_us = -1;
     }
-    enum look look = look_at_cards(j, &ask_cpu, &processes);
+    enum look look = look_at_gpus(j, &ask_cpu, &processes);
     if (look == LOOK_IDLE && ask_cpu) /* which costs a few files each time */
         look = follows ? look_at_cpu(j, until_us - since_us) : LOOK_NONE;
     else

@@ -31,7 +31,7 @@ static int on_end(sd_event_source *s, int fd, uint32_t revents, void *user)
     for (size_t i = jobs_active_count(d); i > 0; i--)
         if (i <= jobs_active_count(d)) {
             jobs_active(d, i - 1)->attempt->launched_boot_us = 0; /* it may not have come to that */
-            attempt_look(jobs_active(d, i - 1));
+            attempt_reconcile(jobs_active(d, i - 1));
         }
     return 0;
 }
@@ -48,7 +48,7 @@ static int open_launcher(struct daemon *d, struct err *e)
     auto_close int theirs = ends[1];
     l->fd = ends[0];
     /* Its standard error is ours until it has a log of its own: one that cannot run is heard. */
-    int r = run_spawn(argv, NULL, (int[]){ theirs, -1 }, 2, NULL, e);
+    int r = subprocess_spawn(argv, NULL, (int[]){ theirs, -1 }, 2, NULL, e);
     if (r == 0 && (r = sd_event_add_io(d->event, &l->io, l->fd, EPOLLIN, on_end, d)) < 0)
         err_set(e, r, "cannot watch the launcher: %s", strerror(-r));
     if (r < 0)
@@ -56,22 +56,22 @@ static int open_launcher(struct daemon *d, struct err *e)
     return r;
 }
 
-static int ask(struct daemon *d, const char *folder, struct err *e)
+static int ask(struct daemon *d, const char *dir, struct err *e)
 {
     struct launcher *l = &d->launcher;
-    const char *name = strrchr(folder, '/') + 1; /* a path below `jobs` */
+    const char *name = strrchr(dir, '/') + 1; /* a path below `jobs` */
     int r = l->fd < 0 ? open_launcher(d, e) : 0;
     if (r == 0 && send(l->fd, name, strlen(name), MSG_NOSIGNAL | MSG_DONTWAIT) < 0)
         r = err_sys(e, "cannot ask the launcher"); /* behind by hundreds, or dead */
     return r;
 }
 
-int launcher_start(struct daemon *d, const char *folder, struct err *e)
+int launcher_start(struct daemon *d, const char *dir, struct err *e)
 {
-    char *const argv[] = { d->paths.supervisor, (char *)folder, NULL };
-    if (ask(d, folder, NULL) == 0)
+    char *const argv[] = { d->paths.supervisor, (char *)dir, NULL };
+    if (ask(d, dir, NULL) == 0)
         return 0;
-    return run_spawn(argv, NULL, (int[]){ -1, -1 }, 2, NULL, e);
+    return subprocess_spawn(argv, NULL, (int[]){ -1, -1 }, 2, NULL, e);
 }
 
 void launcher_close(struct launcher *l)

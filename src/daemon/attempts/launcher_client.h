@@ -23,7 +23,7 @@ struct launcher {
 };
 
 /* A supervisor for the folder. It outlives this process, and is a session of its own. */
-int launcher_start(struct daemon *d, const char *folder, struct err *e);
+int launcher_start(struct daemon *d, const char *dir, struct err *e);
 /* The launcher ends by itself; what it started does not. */
 void launcher_close(struct launcher *l);
 

@@ -64,10 +64,10 @@ static const struct job *owner_of(const struct daemon *d, const struct gpu_proce
     return j ? j : by_ancestors(d, p->pid);
 }
 
-void owners_claim(struct daemon *d)
+void process_owners_resolve(struct daemon *d)
 {
-    for (size_t i = 0; i < cards_count(d); i++) {
-        struct card_memory *m = cards_at(d, i);
+    for (size_t i = 0; i < gpus_count(d); i++) {
+        struct gpu_record *m = gpus_at(d, i);
         if (m->owners || !m->seen)
             continue; /* as it was when they were found */
         m->owners = mem_new(m->last.process_count * sizeof *m->owners);

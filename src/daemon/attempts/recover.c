@@ -15,16 +15,16 @@
 
 /* ---- a place that is gone ---- */
 
-static bool item_gone(const struct daemon *d, const struct placed *item)
+static bool item_gone(const struct daemon *d, const struct placement_item *item)
 {
-    const struct card_memory *m = cards_find(d, item->card_uuid);
-    if (!m || !m->seen || !m->present || m->last.health == CARD_LOST)
+    const struct gpu_record *m = gpus_find(d, item->gpu_uuid);
+    if (!m || !m->seen || !m->present || m->last.health == GPU_LOST)
         return true;
-    return item->kind == PART_SLICE && item->generation &&
-           cards_generation(d, item->card_uuid, item->gi, item->ci) != item->generation;
+    return item->kind == ALLOCATION_SLICE && item->generation &&
+           gpus_slice_generation(d, item->gpu_uuid, item->gi, item->ci) != item->generation;
 }
 
-const struct placed *recover_gone(const struct daemon *d, const struct place *p)
+const struct placement_item *recover_find_missing(const struct daemon *d, const struct placement *p)
 {
     for (size_t i = 0; i < p->count; i++)
         if (item_gone(d, &p->items[i]))
@@ -33,19 +33,19 @@ const struct placed *recover_gone(const struct daemon *d, const struct place *p)
 }
 
 /* The same one is there, as where an older store was put back: it only does not know it. */
-static bool is_there(const struct card_memory *m, const struct placed *item)
+static bool is_there(const struct gpu_record *m, const struct placement_item *item)
 {
-    const struct slice *s = card_slice(&m->last, item->gi, item->ci);
+    const struct slice *s = gpu_slice(&m->last, item->gi, item->ci);
     return s && strcmp(s->uuid, item->uuid) == 0;
 }
 
 /* Its card is well: another program removed the slice. */
-static void end_without_slice(struct job *j, const struct placed *gone)
+static void end_without_slice(struct job *j, const struct placement_item *gone)
 {
     struct reason why = { .count = 0 };
-    struct clause c = { .code = REASON_SLICE_GONE };
+    struct reason_clause c = { .code = REASON_SLICE_GONE };
     AUTO(text) struct text where = TEXT_INIT;
-    part_add_text(&where, &gone->part);
+    allocation_add_text(&where, &gone->part);
     text_fit(c.text, sizeof c.text, where.buf);
     reason_add(&why, &c);
     log_line(LOG_WARN, "job %" PRIu64 " of %s is ended: %s is gone, which it had", j->id, j->user,
@@ -58,31 +58,32 @@ static void reclaim_slices(struct job *j)
 {
     struct err e = ERR_INIT;
     struct daemon *d = j->daemon;
-    struct place *p = &j->attempt->place;
+    struct placement *p = &j->attempt->place;
     for (size_t i = 0; i < p->count; i++) {
-        struct placed *item = &p->items[i];
-        const struct card_memory *m = cards_find(d, item->card_uuid);
-        uint64_t known = cards_generation(d, item->card_uuid, item->gi, item->ci);
-        if (!m || !known || known == item->generation || !is_there(m, item) || !turn_write(d))
+        struct placement_item *item = &p->items[i];
+        const struct gpu_record *m = gpus_find(d, item->gpu_uuid);
+        uint64_t known = gpus_slice_generation(d, item->gpu_uuid, item->gi, item->ci);
+        if (!m || !known || known == item->generation || !is_there(m, item) ||
+            !commit_begin_write(d))
             continue;
-        cards_claim_slice(d, m, card_slice(&m->last, item->gi, item->ci), j->id);
-        item->generation = cards_generation(d, item->card_uuid, item->gi, item->ci);
-        if (store_set_place(d->store, j->id, j->attempt->number, p, &e) < 0)
+        gpus_claim_slice(d, m, gpu_slice(&m->last, item->gi, item->ci), j->id);
+        item->generation = gpus_slice_generation(d, item->gpu_uuid, item->gi, item->ci);
+        if (store_set_placement(d->store, j->id, j->attempt->number, p, &e) < 0)
             log_line(LOG_ERROR, "job %" PRIu64 ": %s", j->id, e.text);
     }
 }
 
-static bool items_conflict(const struct placed *a, const struct placed *b)
+static bool items_conflict(const struct placement_item *a, const struct placement_item *b)
 {
-    if (!text_same(a->card_uuid, b->card_uuid))
+    if (!text_same(a->gpu_uuid, b->gpu_uuid))
         return false;
-    if (a->kind != b->kind || a->kind == PART_CARD)
+    if (a->kind != b->kind || a->kind == ALLOCATION_GPU)
         return true;
-    return a->kind == PART_SLICE && a->start < b->start + b->units &&
+    return a->kind == ALLOCATION_SLICE && a->start < b->start + b->units &&
            b->start < a->start + a->units;
 }
 
-static bool places_conflict(const struct place *a, const struct place *b)
+static bool places_conflict(const struct placement *a, const struct placement *b)
 {
     for (size_t i = 0; i < a->count; i++)
         for (size_t k = 0; k < b->count; k++)
@@ -107,17 +108,17 @@ void recover_slices(struct daemon *d)
         struct job *j = jobs_active(d, i - 1);
         if (j->attempt->started_boot_us && store_was_restored(d->store))
             reclaim_slices(j);
-        const struct placed *gone =
-            j->state == JOB_RUNNING ? recover_gone(d, &j->attempt->place) : NULL;
-        const struct card_memory *m = gone ? cards_find(d, gone->card_uuid) : NULL;
-        if (m && m->present && m->last.health == CARD_OK && !m->changing && !is_there(m, gone))
+        const struct placement_item *gone =
+            j->state == JOB_RUNNING ? recover_find_missing(d, &j->attempt->place) : NULL;
+        const struct gpu_record *m = gone ? gpus_find(d, gone->gpu_uuid) : NULL;
+        if (m && m->present && m->last.health == GPU_OK && !m->changing && !is_there(m, gone))
             end_without_slice(j, gone);
     }
 }
 
 /* ---- a folder that a power cut tore ---- */
 
-bool recover_torn_folder(struct daemon *d, uint64_t job_id, uint32_t attempt)
+bool recover_corrupt_dir(struct daemon *d, uint64_t job_id, uint32_t attempt)
 {
     struct err e = ERR_INIT;
     struct jobdir_spec spec = { .job_id = 0 };
@@ -139,7 +140,7 @@ bool recover_torn_folder(struct daemon *d, uint64_t job_id, uint32_t attempt)
 
 static int note_lost_attempts(struct job *j, uint32_t until, struct err *e)
 {
-    struct place nowhere = { .items = NULL };
+    struct placement nowhere = { .items = NULL };
     struct now now = clock_now();
     int r = 0;
     for (uint32_t n = j->attempts + 1; r == 0 && n < until; n++) {
@@ -151,20 +152,20 @@ static int note_lost_attempts(struct job *j, uint32_t until, struct err *e)
 }
 
 /* As if it had been placed and made ready by us: its folder tells the rest. */
-static int take_up(struct job *j, uint32_t number, const struct place *place, struct err *e)
+static int take_up(struct job *j, uint32_t number, const struct placement *place, struct err *e)
 {
     struct daemon *d = j->daemon;
     struct now now = clock_now();
-    if (!turn_write(d))
-        return err_set(e, -ENOSPC, "%s", turn_trouble(d));
+    if (!commit_begin_write(d))
+        return err_set(e, -ENOSPC, "%s", commit_last_error(d));
     int r = note_lost_attempts(j, number, e);
     if (r == 0)
         r = store_add_attempt(d->store, j->id, number, place, now, e);
     if (r < 0)
         return r;
     attempt_new(j, number, place)->placed_boot_us = now.boot_us;
-    sched_start(d->sched, j->id, place, charge_of(d, place), now.boot_us);
-    if (!job_move(j, JOB_EV_PLACE, NULL) || !job_move(j, JOB_EV_READY, NULL))
+    sched_start(d->sched, j->id, place, placement_cost_ppm(d, place), now.boot_us);
+    if (!job_transition(j, JOB_EV_PLACE, NULL) || !job_transition(j, JOB_EV_READY, NULL))
         return err_set(e, -EIO, "the store took no write");
     attempt_watch(j);
     return 0;
@@ -197,13 +198,13 @@ static struct job *add_missing_job(struct daemon *d, int dir, uint64_t id, struc
     AUTO(jobdir_started) struct jobdir_started started = JOBDIR_STARTED_INIT;
     struct job_query query = { .id = id };
     struct now submitted = clock_now();
-    struct job_submit by = { .id = id,
-                             .uid = s->uid,
-                             .gid = s->gid,
-                             .user = s->user ? s->user : "",
-                             .groups = s->groups,
-                             .group_count = s->group_count };
-    if (store_each_job(d->store, &query, found_row, NULL, &e) != 0 || !turn_write(d))
+    struct job_submitter by = { .id = id,
+                                .uid = s->uid,
+                                .gid = s->gid,
+                                .user = s->user ? s->user : "",
+                                .groups = s->groups,
+                                .group_count = s->group_count };
+    if (store_each_job(d->store, &query, found_row, NULL, &e) != 0 || !commit_begin_write(d))
         return NULL;
     if (jobdir_read_started(dir, &started, NULL) == 0)
         submitted.wall_us = started.wall_us;
@@ -222,16 +223,16 @@ static bool make_pending(struct job *j)
     struct daemon *d = j->daemon;
     if (j->state == JOB_STARTING || j->state == JOB_RUNNING) {
         j->verdict = JOB_LOST;
-        (void)job_move(j, JOB_EV_VANISHED, NULL); /* its state is checked below */
+        (void)job_transition(j, JOB_EV_VANISHED, NULL); /* its state is checked below */
     }
     if (j->state == JOB_ENDING) {
-        j->attempt->faulted = true;              /* its end is unknown, so it is not charged */
-        (void)job_move(j, JOB_EV_REQUEUE, NULL); /* checked below too */
+        j->attempt->faulted = true; /* its end is unknown, so it is not charged */
+        (void)job_transition(j, JOB_EV_REQUEUE, NULL); /* checked below too */
     }
-    if (j->state != JOB_PENDING || !turn_write(d))
+    if (j->state != JOB_PENDING || !commit_begin_write(d))
         return false;
     j->hold = JOB_HOLD_NONE;
-    waits_hold(j);
+    eligibility_on_hold_change(j);
     return store_set_hold(d->store, j->id, j->hold, NULL) == 0 &&
            store_set_requeue(d->store, j->id, false, NULL) == 0;
 }
@@ -241,11 +242,12 @@ static void take_limit(struct job *j, int dir, int64_t limit_us)
 {
     struct err e = ERR_INIT;
     (void)jobdir_read_limit(dir, &limit_us); /* usually there is none */
-    if (limit_us != j->limit_us && turn_write(j->daemon) && job_set_limit(j, limit_us, &e) < 0)
+    if (limit_us != j->limit_us && commit_begin_write(j->daemon) &&
+        job_set_limit(j, limit_us, &e) < 0)
         log_line(LOG_ERROR, "job %" PRIu64 ": %s", j->id, e.text);
 }
 
-void recover_limit(struct job *j)
+void recover_time_limit(struct job *j)
 {
     auto_close int dir = -1;
     if (store_was_restored(j->daemon->store) &&
@@ -280,15 +282,16 @@ static void tell_to_end(struct daemon *d, int dir, uint64_t job_id, uint32_t att
              "an attempt %" PRIu64 ".%u is running but is not in the store; it is being stopped",
              job_id, attempt);
     (void)jobdir_stop(dir, JOBDIR_STOP_CANCEL, NULL, NULL); /* swept again at the next start */
-    ARRAY_ROOM(d->strays, d->stray_alloc, d->stray_count + 1);
-    d->strays[d->stray_count++] = (struct stray){ job_id, attempt };
+    ARRAY_ROOM(d->orphans, d->orphan_alloc, d->orphan_count + 1);
+    d->orphans[d->orphan_count++] = (struct orphan_attempt){ job_id, attempt };
 }
 
 /* The number may be in somebody's mail: it is not given to another job. */
 static void reserve_number(struct daemon *d, uint64_t job_id)
 {
     struct err e = ERR_INIT;
-    if (!jobs_find(d, job_id) && turn_write(d) && store_reserve_job(d->store, job_id, &e) < 0)
+    if (!jobs_find(d, job_id) && commit_begin_write(d) &&
+        store_reserve_job_ids(d->store, job_id, &e) < 0)
         log_line(LOG_ERROR, "%s", e.text);
 }
 
@@ -312,7 +315,7 @@ void recover_unknown(struct daemon *d, uint64_t job_id, uint32_t attempt)
 }
 
 /* Over, or gone. */
-static bool stray_ended(struct daemon *d, const struct stray *s)
+static bool stray_ended(struct daemon *d, const struct orphan_attempt *s)
 {
     auto_close int dir = -1;
     if (jobdir_open(d->paths.jobs, s->job_id, s->attempt, &dir, NULL) < 0)
@@ -321,13 +324,13 @@ static bool stray_ended(struct daemon *d, const struct stray *s)
     return state == JOBDIR_ENDED || state == JOBDIR_STARTED_DEAD;
 }
 
-void recover_strays(struct daemon *d)
+void recover_orphans(struct daemon *d)
 {
-    for (size_t i = d->stray_count; i > 0; i--) {
-        struct stray s = d->strays[i - 1];
+    for (size_t i = d->orphan_count; i > 0; i--) {
+        struct orphan_attempt s = d->orphans[i - 1];
         if (!stray_ended(d, &s))
             continue;
         (void)attempt_remove_files(d, s.job_id, s.attempt, NULL); /* swept again at a start */
-        d->strays[i - 1] = d->strays[--d->stray_count];
+        d->orphans[i - 1] = d->orphans[--d->orphan_count];
     }
 }

@@ -21,7 +21,7 @@
 #define UNIT_FORMAT "divvy-job@%" PRIu64 ".%" PRIu32 ".service"
 #define TEMPLATE "divvy-job@.service"
 
-struct units {
+struct systemd_units {
     sd_bus *bus;      /* NULL: not connected yet */
     bool unreachable; /* the log says so already */
     bool paused;      /* no attempt is created until the manager says that it is not stopping */
@@ -62,7 +62,7 @@ static const char *trouble(const struct daemon *d)
     return "";
 }
 
-int units_open(struct daemon *d, struct err *e)
+int systemd_units_open(struct daemon *d, struct err *e)
 {
     const char *why = trouble(d);
     if (d->config.launch == LAUNCH_DIRECT || (d->config.launch == LAUNCH_AUTO && why[0])) {
@@ -78,7 +78,7 @@ int units_open(struct daemon *d, struct err *e)
     return 0;
 }
 
-static void hang_up(struct units *u)
+static void hang_up(struct systemd_units *u)
 {
     if (!u->bus)
         return;
@@ -87,7 +87,7 @@ static void hang_up(struct units *u)
     u->bus = sd_bus_close_unref(u->bus);
 }
 
-void units_close(struct daemon *d)
+void systemd_units_close(struct daemon *d)
 {
     if (d->units)
         hang_up(d->units);
@@ -95,7 +95,7 @@ void units_close(struct daemon *d)
     d->units = NULL;
 }
 
-const char *units_cgroup_root(const struct daemon *d)
+const char *systemd_units_cgroup_root(const struct daemon *d)
 {
     /* Only there is what systemd delegates all that a tree needs. */
     return d->units && d->cgroup_host.kind == CGROUP_V2 && d->cgroup_root[0] ? "self"
@@ -108,7 +108,8 @@ const char *units_cgroup_root(const struct daemon *d)
 static struct job *asked_for(struct daemon *d, uint64_t id, uint32_t attempt)
 {
     struct job *j = jobs_find(d, id);
-    return j && j->attempt && j->attempt->number == attempt && j->attempt->unit_asked ? j : NULL;
+    return j && j->attempt && j->attempt->number == attempt && j->attempt->unit_requested ? j
+                                                                                          : NULL;
 }
 
 static bool is_for_later(const char *error)
@@ -141,13 +142,13 @@ static int on_answer(sd_bus_message *m, void *user, sd_bus_error *ret_error)
     if (!error || !j)
         return 0; /* it is queued; JobRemoved tells the rest */
     struct err e = ERR_INIT;
-    j->attempt->unit_asked = false;
+    j->attempt->unit_requested = false;
     (void)err_set(&e, -EIO, "systemd does not start " UNIT_FORMAT ": %s", call->job_id,
                   call->attempt, error->message ? error->message : error->name);
     if (is_for_later(error->name)) {
         j->attempt->launched_boot_us = 0;
         log_line(LOG_WARN, "%s; tried again", e.text);
-        call->daemon->units->paused = true; /* until units_poll has learned why */
+        call->daemon->units->paused = true; /* until systemd_units_poll has learned why */
     } else {
         attempt_start_failed(j, &e);
     }
@@ -185,7 +186,7 @@ static int on_job_removed(sd_bus_message *m, void *user, sd_bus_error *ret_error
     if (!j)
         return 0;
     struct err e = ERR_INIT;
-    j->attempt->unit_asked = false;
+    j->attempt->unit_requested = false;
     if (!came_to_nothing(result))
         return 0; /* what it did stands in its folder */
     (void)err_set(&e, -EIO, "systemd could not start %s (%s); journalctl -u %s says why", unit,
@@ -201,7 +202,7 @@ static int on_disconnected(sd_bus_message *m, void *user, sd_bus_error *ret_erro
     (void)m, (void)ret_error; /* it says nothing more */
     log_line(LOG_WARN, "the system bus went away");
     for (size_t i = 0; i < jobs_active_count(d); i++) {
-        jobs_active(d, i)->attempt->unit_asked = false;
+        jobs_active(d, i)->attempt->unit_requested = false;
         jobs_active(d, i)->attempt->launched_boot_us = 0;
     }
     return 0;
@@ -224,7 +225,7 @@ static int listen_to(struct daemon *d, sd_bus *bus)
 
 static int connect_bus(struct daemon *d, struct err *e)
 {
-    struct units *u = d->units;
+    struct systemd_units *u = d->units;
     if (u->bus && sd_bus_is_open(u->bus) > 0)
         return 0;
     hang_up(u);
@@ -255,17 +256,17 @@ static int ask(struct daemon *d, struct call *take_call, struct err *e)
     return 0;
 }
 
-void units_start(struct job *j)
+void systemd_units_start(struct job *j)
 {
     struct err e = ERR_INIT;
     struct daemon *d = j->daemon;
-    if (j->attempt->unit_asked)
+    if (j->attempt->unit_requested)
         return;
     struct call call = { .daemon = d, .job_id = j->id, .attempt = j->attempt->number };
     int r = connect_bus(d, &e);
     if (r == 0)
         r = ask(d, mem_dup(&call, sizeof call), &e);
-    j->attempt->unit_asked = r == 0;
+    j->attempt->unit_requested = r == 0;
     if (r < 0)
         j->attempt->launched_boot_us = 0;
     if (r < 0 && !d->units->unreachable)
@@ -278,7 +279,7 @@ void units_start(struct job *j)
 static int on_system_state(sd_bus_message *m, void *user, sd_bus_error *ret_error)
 {
     struct daemon *d = user;
-    struct units *u = d->units;
+    struct systemd_units *u = d->units;
     const sd_bus_error *error = sd_bus_message_get_error(m);
     const char *state = "";
     (void)ret_error; /* a reply */
@@ -294,11 +295,11 @@ static int on_system_state(sd_bus_message *m, void *user, sd_bus_error *ret_erro
     return 0;
 }
 
-void units_poll(struct daemon *d)
+void systemd_units_poll(struct daemon *d)
 {
     struct err e = ERR_INIT;
-    struct units *u = d->units;
-    if (!units_paused(d))
+    struct systemd_units *u = d->units;
+    if (!systemd_units_paused(d))
         return;
     int r = connect_bus(d, &e);
     if (r < 0 && !u->unreachable)
@@ -310,16 +311,16 @@ void units_poll(struct daemon *d)
                                        "ss", MANAGER_INTERFACE, "SystemState");
 }
 
-void units_suspect_shutdown(struct daemon *d)
+void systemd_units_suspect_shutdown(struct daemon *d)
 {
     if (!d->units)
         return;
     d->units->paused = true;
     d->units->state_query = sd_bus_slot_unref(d->units->state_query); /* its reply may be stale */
-    units_poll(d);
+    systemd_units_poll(d);
 }
 
-bool units_paused(const struct daemon *d)
+bool systemd_units_paused(const struct daemon *d)
 {
     return d->units && d->units->paused;
 }

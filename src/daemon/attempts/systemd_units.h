@@ -10,7 +10,7 @@
  * Invariants: nothing here waits for an answer. An attempt is asked for once at
  * a time. "No" fails its start with the manager's words; "not now" (a machine
  * that is shutting down, a bus that went away) leaves it STARTING, to be asked
- * for again by attempt_look.
+ * for again by attempt_reconcile.
  */
 #ifndef DIVVY_DAEMON_ATTEMPTS_SYSTEMD_UNITS_H
 #define DIVVY_DAEMON_ATTEMPTS_SYSTEMD_UNITS_H
@@ -27,25 +27,25 @@ struct job;
  * systemd runs, the root is "/" and the template unit is installed. With
  * `systemd` -ENOTSUP and the one that is missing.
  */
-int units_open(struct daemon *d, struct err *e);
-void units_close(struct daemon *d);
+int systemd_units_open(struct daemon *d, struct err *e);
+void systemd_units_close(struct daemon *d);
 
 /*
  * Asks for the unit of j's attempt. Where nobody can be asked (a bus that is
- * being restarted) the log says so, and attempt_look has it asked again.
+ * being restarted) the log says so, and attempt_reconcile has it asked again.
  */
-void units_start(struct job *j);
+void systemd_units_start(struct job *j);
 
 /*
  * A shutdown stops the jobs' units before divvyd. An attempt created then cannot start, and loses
  * its slice in the reboot. So when a unit is stopped from outside or refused, scheduling pauses
- * until the manager's SystemState is known not to be "stopping". units_poll repeats the query.
+ * until the manager's SystemState is known not to be "stopping". systemd_units_poll repeats the query.
  */
-void units_suspect_shutdown(struct daemon *d);
-bool units_paused(const struct daemon *d);
-void units_poll(struct daemon *d);
+void systemd_units_suspect_shutdown(struct daemon *d);
+bool systemd_units_paused(const struct daemon *d);
+void systemd_units_poll(struct daemon *d);
 
 /* The root of the attempts' cgroups as their spec names it (cgroup.h). Borrowed. */
-const char *units_cgroup_root(const struct daemon *d);
+const char *systemd_units_cgroup_root(const struct daemon *d);
 
 #endif

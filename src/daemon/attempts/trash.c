@@ -10,12 +10,12 @@
 
 #define QUIET_US CLOCK_SECOND
 
-static void remove_folder(const struct bin *b, const char *name)
+static void remove_dir(const struct trash *b, const char *name)
 {
     uint64_t job_id;
     uint32_t attempt;
     struct err e = ERR_INIT;
-    if (jobdir_parse_put_away(name, &job_id, &attempt))
+    if (jobdir_parse_trash_name(name, &job_id, &attempt))
         b->last(b->user, job_id, attempt);
     int r = jobdir_remove_leftover(b->jobs, name, &e);
     if (r == -EINVAL)
@@ -24,15 +24,15 @@ static void remove_folder(const struct bin *b, const char *name)
         log_line(LOG_WARN, "%s", e.text);
 }
 
-static void remove_oldest(struct bin *b)
+static void remove_oldest(struct trash *b)
 {
     auto_free char *name = b->names[b->first];
-    b->first = (b->first + 1) % BIN_MAX;
+    b->first = (b->first + 1) % TRASH_MAX;
     b->count--;
-    remove_folder(b, name);
+    remove_dir(b, name);
 }
 
-static void arm(const struct bin *b, int64_t in_us)
+static void arm(const struct trash *b, int64_t in_us)
 {
     (void)sd_event_source_set_time_relative(b->timer, (uint64_t)in_us); /* a valid source */
     (void)sd_event_source_set_enabled(b->timer, SD_EVENT_ONESHOT);      /* the same */
@@ -40,7 +40,7 @@ static void arm(const struct bin *b, int64_t in_us)
 
 static int on_quiet(sd_event_source *s, uint64_t usec, void *user)
 {
-    struct bin *b = user;
+    struct trash *b = user;
     (void)s, (void)usec; /* the bin's own */
     if (b->count)
         remove_oldest(b);
@@ -49,8 +49,8 @@ static int on_quiet(sd_event_source *s, uint64_t usec, void *user)
     return 0;
 }
 
-int bin_open(struct bin *b, sd_event *event, const char *jobs, bin_last_fn last, void *user,
-             struct err *e)
+int trash_open(struct trash *b, sd_event *event, const char *jobs, trash_remove_fn last, void *user,
+               struct err *e)
 {
     b->jobs = jobs;
     b->last = last;
@@ -61,26 +61,26 @@ int bin_open(struct bin *b, sd_event *event, const char *jobs, bin_last_fn last,
     return r < 0 ? err_set(e, r, "cannot set up the event loop: %s", strerror(-r)) : 0;
 }
 
-void bin_close(struct bin *b)
+void trash_close(struct trash *b)
 {
     b->timer = sd_event_source_disable_unref(b->timer);
-    for (; b->count; b->count--, b->first = (b->first + 1) % BIN_MAX)
+    for (; b->count; b->count--, b->first = (b->first + 1) % TRASH_MAX)
         free(b->names[b->first]);
     free(b->names);
     b->names = NULL;
 }
 
-void bin_add(struct bin *b, char *take_name)
+void trash_add(struct trash *b, char *take_name)
 {
     auto_free char *name = take_name;
     if (!b->timer) {
-        remove_folder(b, name);
+        remove_dir(b, name);
         return;
     }
     if (!b->names)
-        b->names = mem_new(BIN_MAX * sizeof *b->names);
-    if (b->count == BIN_MAX)
+        b->names = mem_new(TRASH_MAX * sizeof *b->names);
+    if (b->count == TRASH_MAX)
         remove_oldest(b);
-    b->names[(b->first + b->count++) % BIN_MAX] = take_ptr(name);
+    b->names[(b->first + b->count++) % TRASH_MAX] = take_ptr(name);
     arm(b, QUIET_US);
 }

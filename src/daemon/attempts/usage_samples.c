@@ -13,19 +13,19 @@
 /* A divvyd that is killed forgets what it saw since the last writing: that much, and no more. */
 #define KEEP_EVERY_US CLOCK_MINUTE
 
-bool samples_memory(const struct card_memory *m, uint64_t job_id, uint64_t *ret_bytes)
+bool samples_memory(const struct gpu_record *m, uint64_t job_id, uint64_t *ret_bytes)
 {
-    const struct part whole = { .kind = PART_CARD };
+    const struct allocation whole = { .kind = ALLOCATION_GPU };
     struct attribution a = attribution_of(&m->last, m->owners, &whole, job_id);
     if (a.mem_known)
         *ret_bytes = a.mem_bytes;
     return a.mem_known;
 }
 
-static bool seen_before(const struct place *p, size_t at)
+static bool seen_before(const struct placement *p, size_t at)
 {
     for (size_t i = 0; i < at; i++)
-        if (strcmp(p->items[i].card_uuid, p->items[at].card_uuid) == 0)
+        if (strcmp(p->items[i].gpu_uuid, p->items[at].gpu_uuid) == 0)
             return true;
     return false;
 }
@@ -36,7 +36,7 @@ static void take_memory(struct job *j)
     uint64_t sum = 0;
     bool told = a->place.count > 0;
     for (size_t i = 0; i < a->place.count; i++) {
-        const struct card_memory *m = cards_find(j->daemon, a->place.items[i].card_uuid);
+        const struct gpu_record *m = gpus_find(j->daemon, a->place.items[i].gpu_uuid);
         uint64_t bytes = 0;
         if (seen_before(&a->place, i))
             continue;
@@ -47,12 +47,13 @@ static void take_memory(struct job *j)
         a->samples.mem_peak_bytes = sum;
 }
 
-bool samples_load(const struct job *j, const struct placed *item, uint32_t *ret_percent)
+bool samples_utilization(const struct job *j, const struct placement_item *item,
+                         uint32_t *ret_percent)
 {
-    const struct card_memory *m = cards_find(j->daemon, item->card_uuid);
+    const struct gpu_record *m = gpus_find(j->daemon, item->gpu_uuid);
     if (!m || !m->present)
         return false;
-    const struct slice *s = card_slice(&m->last, item->gi, item->ci);
+    const struct slice *s = gpu_slice(&m->last, item->gi, item->ci);
     if (s && s->load_since_boot_us < j->attempt->started_boot_us)
         return false; /* the sample includes the previous job */
     struct attribution a = attribution_of(&m->last, m->owners, &item->part, j->id);
@@ -68,7 +69,7 @@ static void take_load(struct job *j)
     uint64_t sum = 0;
     for (size_t i = 0; i < a->place.count; i++) {
         uint32_t percent = 0;
-        if (!samples_load(j, &a->place.items[i], &percent))
+        if (!samples_utilization(j, &a->place.items[i], &percent))
             return;
         sum += percent;
     }
@@ -82,28 +83,28 @@ static void write_down(struct job *j, int64_t now_us)
     struct attempt *a = j->attempt;
     if (store_set_samples(j->daemon->store, j->id, a->number, &a->samples, &e) < 0)
         log_line(LOG_ERROR, "job %" PRIu64 ": %s", j->id, e.text);
-    a->samples_peak_kept = a->samples.mem_peak_bytes;
-    a->samples_kept_us = now_us;
+    a->samples_peak_saved = a->samples.mem_peak_bytes;
+    a->samples_saved_us = now_us;
 }
 
 static void keep(struct job *j, int64_t now_us)
 {
     const struct attempt *a = j->attempt;
-    uint64_t kept = a->samples_peak_kept;
+    uint64_t kept = a->samples_peak_saved;
     bool grew = a->samples.mem_peak_bytes > kept + kept / 16;
-    bool due = now_us - a->samples_kept_us >= KEEP_EVERY_US;
-    if ((grew || due) && turn_write(j->daemon))
+    bool due = now_us - a->samples_saved_us >= KEEP_EVERY_US;
+    if ((grew || due) && commit_begin_write(j->daemon))
         write_down(j, now_us);
 }
 
-void samples_keep(struct daemon *d)
+void samples_save(struct daemon *d)
 {
     struct err e = ERR_INIT;
-    if (!jobs_active_count(d) || !turn_write(d))
+    if (!jobs_active_count(d) || !commit_begin_write(d))
         return;
     for (size_t i = 0; i < jobs_active_count(d); i++)
         if (jobs_active(d, i)->state == JOB_RUNNING)
-            write_down(jobs_active(d, i), cards_taken(d).boot_us);
+            write_down(jobs_active(d, i), gpus_snapshot_time(d).boot_us);
     if (store_commit(d->store, &e) < 0)
         log_line(LOG_ERROR, "cannot save how much jobs used their cards: %s", e.text);
 }
@@ -114,11 +115,11 @@ void samples_take(struct daemon *d)
         struct job *j = jobs_active(d, i);
         const struct attempt *a = j->attempt;
         if (j->state != JOB_RUNNING || a->exit_seen_boot_us ||
-            a->started_boot_us > cards_taken(d).boot_us)
+            a->started_boot_us > gpus_snapshot_time(d).boot_us)
             continue;
         take_memory(j);
         take_load(j);
-        keep(j, cards_taken(d).boot_us);
+        keep(j, gpus_snapshot_time(d).boot_us);
     }
 }
 

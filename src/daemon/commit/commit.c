@@ -20,8 +20,8 @@ struct commit {
     int64_t stalled_boot_us; /* nothing is tried before */
     char trouble[ERR_TEXT_MAX];
     int64_t told_boot_us; /* the log has it since then */
-    struct owed *owed;
-    size_t owed_count, owed_alloc;
+    struct deferred_reply *owed;
+    size_t deferred_reply_count, owed_alloc;
 };
 
 void commit_open(struct daemon *d)
@@ -61,12 +61,12 @@ int64_t commit_stalled_us(const struct daemon *d)
     return until_us > clock_now().boot_us ? until_us : 0;
 }
 
-bool turn_note(struct daemon *d)
+bool commit_begin_lazy_write(struct daemon *d)
 {
     struct err e = ERR_INIT;
     if (commit_stalled_us(d))
         return false;
-    if (store_is_open(d->store))
+    if (store_in_transaction(d->store))
         return true;
     if (store_begin(d->store, &e) == 0) {
         d->commit->due_boot_us = clock_now().boot_us + NOTE_US;
@@ -78,69 +78,70 @@ bool turn_note(struct daemon *d)
     return false;
 }
 
-bool turn_write(struct daemon *d)
+bool commit_begin_write(struct daemon *d)
 {
-    if (!turn_note(d))
+    if (!commit_begin_lazy_write(d))
         return false;
     d->commit->due_boot_us = 0;
     return true;
 }
 
-int turn_refused(const struct daemon *d, struct err *e)
+int commit_write_error(const struct daemon *d, struct err *e)
 {
     return err_set(e, -ENOSPC, "nothing can be changed at the moment: %s", d->commit->trouble);
 }
 
-int turn_admit(struct daemon *d, struct err *e)
+int commit_begin_admission(struct daemon *d, struct err *e)
 {
     if (disk_is_full(d->paths.state))
         return err_set(e, -ENOSPC,
                        "no room left on the disk of %s; free some space or inodes there",
                        d->paths.state);
-    return turn_write(d) ? 0 : err_set(e, -ENOSPC, "%s", d->commit->trouble);
+    return commit_begin_write(d) ? 0 : err_set(e, -ENOSPC, "%s", d->commit->trouble);
 }
 
-const char *turn_trouble(const struct daemon *d)
+const char *commit_last_error(const struct daemon *d)
 {
     return d->commit->trouble;
 }
 
 int64_t commit_due_us(const struct daemon *d)
 {
-    return store_is_open(d->store) ? d->commit->due_boot_us : INT64_MAX;
+    return store_in_transaction(d->store) ? d->commit->due_boot_us : INT64_MAX;
 }
 
 bool commit_due(const struct daemon *d)
 {
-    return store_is_open(d->store) && clock_now().boot_us >= d->commit->due_boot_us;
+    return store_in_transaction(d->store) && clock_now().boot_us >= d->commit->due_boot_us;
 }
 
 /* ---- answers ---- */
 
-void turn_owe(struct daemon *d, const struct owed *o)
+void commit_defer_reply(struct daemon *d, const struct deferred_reply *o)
 {
     struct commit *c = d->commit;
-    ARRAY_ROOM(c->owed, c->owed_alloc, c->owed_count + 1);
-    c->owed[c->owed_count++] = *o;
+    ARRAY_ROOM(c->owed, c->owed_alloc, c->deferred_reply_count + 1);
+    c->owed[c->deferred_reply_count++] = *o;
 }
 
-void turn_owe_error(struct daemon *d, struct api_request *req, const struct err *e)
+void commit_defer_error(struct daemon *d, struct api_request *req, const struct err *e)
 {
-    turn_owe(d, &(struct owed){ .request = req, .kind = OWED_ERROR, .err = *e });
+    commit_defer_reply(
+        d, &(struct deferred_reply){ .request = req, .kind = DEFERRED_ERROR, .err = *e });
 }
 
-size_t owed_count(const struct daemon *d)
+size_t deferred_reply_count(const struct daemon *d)
 {
-    return d->commit->owed_count;
+    return d->commit->deferred_reply_count;
 }
 
-void owed_give(struct daemon *d, owed_fn *answer, const struct err *failed)
+void deferred_replies_send(struct daemon *d, deferred_reply_fn *answer, const struct err *failed)
 {
     struct commit *c = d->commit;
-    for (size_t i = 0; i < c->owed_count; i++) {
-        struct owed *o = &c->owed[i];
-        if (failed && o->kind != OWED_ERROR) {
-            o->kind = OWED_ERROR;
+    for (size_t i = 0; i < c->deferred_reply_count; i++) {
+        struct deferred_reply *o = &c->owed[i];
+        if (failed && o->kind != DEFERRED_ERROR) {
+            o->kind = DEFERRED_ERROR;
             o->err = *failed;
         }
         answer(d, o);
@@ -149,5 +150,5 @@ void owed_give(struct daemon *d, owed_fn *answer, const struct err *failed)
         api_jobs_free(o->jobs);
         KILLPOINT(ANSWERED);
     }
-    c->owed_count = 0;
+    c->deferred_reply_count = 0;
 }

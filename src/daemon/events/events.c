@@ -20,9 +20,9 @@ struct events {
 };
 
 static const char *const words[] = {
-    [EVENT_CARD] = "card",         [EVENT_SLICES] = "slices", [EVENT_LEASE] = "lease",
-    [EVENT_FAULT] = "fault",       [EVENT_HEALTH] = "health", [EVENT_LAYOUT] = "layout",
-    [EVENT_STRANGER] = "stranger",
+    [EVENT_GPU] = "card",           [EVENT_SLICES] = "slices", [EVENT_LEASE] = "lease",
+    [EVENT_FAULT] = "fault",        [EVENT_HEALTH] = "health", [EVENT_LAYOUT] = "layout",
+    [EVENT_UNMANAGED] = "stranger",
 };
 
 void events_open(struct daemon *d)
@@ -45,7 +45,7 @@ bool events_has_listeners(const struct daemon *d)
     return d->events && (d->events->feed || d->events->begins);
 }
 
-void events_tell(struct daemon *d, enum event_kind kind, json_t *take_facts)
+void events_emit(struct daemon *d, enum event_kind kind, json_t *take_facts)
 {
     auto_json json_t *facts = take_facts;
     if (!events_has_listeners(d))
@@ -69,12 +69,12 @@ static int read_highest(struct daemon *d, uint64_t *ret, struct err *e)
     return 0;
 }
 
-void events_turn(struct daemon *d)
+void events_tick(struct daemon *d)
 {
     struct events *ev = d->events;
     struct err e = ERR_INIT;
     uint64_t highest = 0;
-    if (!ev->wanted || ev->begins || !turn_write(d))
+    if (!ev->wanted || ev->begins || !commit_begin_write(d))
         return;
     int r = read_highest(d, &highest, &e);
     auto_free char *text = text_fmt("%" PRIu64, highest + ASIDE);
@@ -109,7 +109,7 @@ static void forget(struct events *ev)
 bool events_publish(struct daemon *d)
 {
     struct events *ev = d->events;
-    if (store_is_open(d->store) || !events_has_listeners(d))
+    if (store_in_transaction(d->store) || !events_has_listeners(d))
         return false;
     bool news = ev->begins || json_array_size(ev->told);
     if (ev->begins)
@@ -122,7 +122,7 @@ bool events_publish(struct daemon *d)
     return news;
 }
 
-void events_unsaved(struct daemon *d)
+void events_on_commit_failed(struct daemon *d)
 {
     forget(d->events);
 }
@@ -133,7 +133,7 @@ int events_op(void *ctx, uint64_t after, bool over, char **ret, size_t *ret_len,
     struct events *ev = d->events;
     if (!ev->feed) {
         ev->wanted = true;
-        return commit_stalled_us(d) ? turn_refused(d, e) : 0;
+        return commit_stalled_us(d) ? commit_write_error(d, e) : 0;
     }
     if (!over && !feed_has(ev->feed, after))
         return 0;

@@ -5,7 +5,7 @@
  *
  *     json_t *facts = json_object();
  *     json_put_u64(facts, "gpu", 3);
- *     events_tell(d, EVENT_HEALTH, facts);
+ *     events_emit(d, EVENT_HEALTH, facts);
  *
  * Listeners hear of it at the end of the turn, when what was written is committed; of a turn
  * that the store did not keep they hear nothing. Events are kept in memory alone, the
@@ -29,13 +29,13 @@ struct daemon;
 
 /* What is in each stands in docs/openapi.yaml, under Event. */
 enum event_kind {
-    EVENT_CARD,     /* it came, went, or is another as before */
-    EVENT_SLICES,   /* of a card: made, or gone */
-    EVENT_LEASE,    /* has its parts, lost them, or ended */
-    EVENT_FAULT,    /* the driver or the kernel told of one */
-    EVENT_HEALTH,   /* of a card or slice: another state */
-    EVENT_LAYOUT,   /* a new one was asked for, or its change is over */
-    EVENT_STRANGER, /* a process on a part that it was not given */
+    EVENT_GPU,       /* it came, went, or is another as before */
+    EVENT_SLICES,    /* of a card: made, or gone */
+    EVENT_LEASE,     /* has its parts, lost them, or ended */
+    EVENT_FAULT,     /* the driver or the kernel told of one */
+    EVENT_HEALTH,    /* of a card or slice: another state */
+    EVENT_LAYOUT,    /* a new one was asked for, or its change is over */
+    EVENT_UNMANAGED, /* a process on a part that it was not given */
 };
 
 void events_open(struct daemon *d);
@@ -45,16 +45,16 @@ void events_close(struct daemon *d);
 bool events_has_listeners(const struct daemon *d);
 
 /* Takes `take_facts`, an object without `number`, `kind` and `wall_us`. */
-void events_tell(struct daemon *d, enum event_kind kind, json_t *take_facts);
+void events_emit(struct daemon *d, enum event_kind kind, json_t *take_facts);
 
 /* ---- for loop.c ---- */
 
 /* Before the commit: puts numbers aside if somebody has begun to listen. */
-void events_turn(struct daemon *d);
-/* At the end of a turn: what is committed is in the feed. True: there is news for api_events_told. */
+void events_tick(struct daemon *d);
+/* At the end of a turn: what is committed is in the feed. True: there is news for api_notify_events. */
 bool events_publish(struct daemon *d);
 /* The store kept nothing, and everything is read anew: so do those who listen, once they are told. */
-void events_unsaved(struct daemon *d);
+void events_on_commit_failed(struct daemon *d);
 
 /* api.h's `events`. */
 int events_op(void *ctx, uint64_t after, bool over, char **ret, size_t *ret_len, struct err *e);

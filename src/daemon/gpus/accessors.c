@@ -5,91 +5,91 @@
 
 #include "daemon/gpus/state.h"
 
-void cards_open(struct daemon *d, const struct cards_events *events)
+void gpus_open(struct daemon *d, const struct inventory_callbacks *events)
 {
-    d->cards = mem_new(sizeof *d->cards);
-    d->cards->events = *events;
+    d->gpus = mem_new(sizeof *d->gpus);
+    d->gpus->events = *events;
 }
 
-void cards_close(struct daemon *d)
+void gpus_close(struct daemon *d)
 {
-    if (d->cards) {
-        json_decref(d->cards->told);
-        json_decref(d->cards->gone);
-        free(d->cards->kept);
+    if (d->gpus) {
+        json_decref(d->gpus->told);
+        json_decref(d->gpus->gone);
+        free(d->gpus->kept);
     }
-    free(take_ptr(d->cards));
+    free(take_ptr(d->gpus));
 }
 
-size_t cards_count(const struct daemon *d)
+size_t gpus_count(const struct daemon *d)
 {
-    return d->cards->count;
+    return d->gpus->count;
 }
 
-struct card_memory *cards_at(const struct daemon *d, size_t i)
+struct gpu_record *gpus_at(const struct daemon *d, size_t i)
 {
-    return d->cards->list[i];
+    return d->gpus->list[i];
 }
 
-struct inventory *cards_inventory(const struct daemon *d)
+struct inventory *gpus_cached_inventory(const struct daemon *d)
 {
-    return &d->cards->inventory;
+    return &d->gpus->inventory;
 }
 
-const struct inventory_card *cards_shared_by(const struct daemon *d, const struct place *p)
+const struct inventory_gpu *gpus_shared_by(const struct daemon *d, const struct placement *p)
 {
-    bool shares = p->count && p->items[0].kind == PART_SHARE;
-    return shares ? inventory_uuid(cards_inventory(d), p->items[0].card_uuid) : NULL;
+    bool shares = p->count && p->items[0].kind == ALLOCATION_SHARE;
+    return shares ? inventory_gpu_by_uuid(gpus_cached_inventory(d), p->items[0].gpu_uuid) : NULL;
 }
 
-uint64_t cards_inventories(const struct daemon *d)
+uint64_t gpus_inventory_generation(const struct daemon *d)
 {
-    return d->cards->inventories;
+    return d->gpus->inventories;
 }
 
-void cards_stale(struct daemon *d)
+void gpus_invalidate(struct daemon *d)
 {
-    d->cards->stale = true;
+    d->gpus->stale = true;
 }
 
-bool cards_is_stale(const struct daemon *d)
+bool gpus_is_stale(const struct daemon *d)
 {
-    return d->cards->stale;
+    return d->gpus->stale;
 }
 
-bool cards_seen(const struct daemon *d)
+bool gpus_have_snapshot(const struct daemon *d)
 {
-    return d->cards->came;
+    return d->gpus->came;
 }
 
-struct now cards_taken(const struct daemon *d)
+struct now gpus_snapshot_time(const struct daemon *d)
 {
-    return d->cards->taken;
+    return d->gpus->taken;
 }
 
-const char *cards_driver_version(const struct daemon *d)
+const char *gpus_driver_version(const struct daemon *d)
 {
-    return d->cards->driver_version;
+    return d->gpus->driver_version;
 }
 
-const char *cards_trouble(const struct daemon *d)
+const char *gpus_driver_error(const struct daemon *d)
 {
-    return d->cards->trouble[0] ? d->cards->trouble : NULL;
+    return d->gpus->trouble[0] ? d->gpus->trouble : NULL;
 }
 
-bool cards_in_trouble(struct daemon *d, const char *why)
+bool gpus_set_driver_error(struct daemon *d, const char *why)
 {
-    bool first = !d->cards->trouble[0];
-    (void)snprintf(d->cards->trouble, sizeof d->cards->trouble, "%s", why); /* cut */
+    bool first = !d->gpus->trouble[0];
+    (void)snprintf(d->gpus->trouble, sizeof d->gpus->trouble, "%s", why); /* cut */
     return first;
 }
 
-void cards_forget_snapshot(struct daemon *d)
+void gpus_forget_snapshot(struct daemon *d)
 {
-    d->cards->came = false;
+    d->gpus->came = false;
 }
 
-struct children *cards_children(const struct daemon *d)
+struct driver_workers *gpus_driver_workers(const struct daemon *d)
 {
-    return &d->cards->children;
+    return &d->gpus->children;
 }

@@ -15,15 +15,15 @@
 
 static int on_readable(sd_event_source *s, int fd, uint32_t revents, void *user);
 
-static int slot_start(struct child_slot *slot, struct err *e)
+static int slot_start(struct driver_worker *slot, struct err *e)
 {
-    struct children *c = slot->owner;
+    struct driver_workers *c = slot->owner;
     char **argv = NULL;
     strv_add(&argv, c->settings.program);
     for (size_t i = 0; c->settings.options && c->settings.options[i]; i++)
         strv_add(&argv, c->settings.options[i]);
     strv_add(&argv, "--child");
-    strv_add(&argv, driver_child_word(slot->kind));
+    strv_add(&argv, driver_child_kind_name(slot->kind));
     int r = driver_child_start(argv, &slot->child, e);
     strv_free(argv);
     if (r < 0)
@@ -39,31 +39,32 @@ static int slot_start(struct child_slot *slot, struct err *e)
 }
 
 /* Children are reaped by the kernel (SIGCHLD is ignored), so no pid is kept. */
-static void slot_drop(struct child_slot *slot)
+static void slot_drop(struct driver_worker *slot)
 {
     const char *trouble;
     if (slot->child && slot == &slot->owner->watch)
-        slot->owner->logged = driver_child_logged(slot->child, &trouble);
+        slot->owner->logged = driver_child_log_position(slot->child, &trouble);
     slot->io = sd_event_source_disable_unref(slot->io);
     if (slot->child)
         (void)driver_child_abandon(slot->child); /* see above */
     slot->child = NULL;
 }
 
-static void watch_begin(struct children *c)
+static void watch_begin(struct driver_workers *c)
 {
     struct err e = ERR_INIT;
-    driver_child_go_on(c->watch.child, c->logged);
+    driver_child_set_log_position(c->watch.child, c->logged);
     c->heard_boot_us = clock_now().boot_us;
     int every_ms = (int)(c->settings.snapshot_every_us / 1000);
     c->refresh_open = c->refresh_again = false;
-    if (driver_child_ask_watch(c->watch.child, every_ms, c->silent, c->silent_count, NULL, &e) < 0)
+    if (driver_child_request_watch(c->watch.child, every_ms, c->silent, c->silent_count, NULL, &e) <
+        0)
         log_line(LOG_WARN, "the driver's watcher takes no request: %s", e.text);
-    children_refresh(c);
+    driver_workers_refresh(c);
 }
 
 /* Starts what does not run, at most once a second. */
-static void slots_restart(struct children *c)
+static void slots_restart(struct driver_workers *c)
 {
     struct err e = ERR_INIT;
     int64_t now = clock_now().boot_us;
@@ -84,7 +85,7 @@ static void slots_restart(struct children *c)
 }
 
 /* The step's child went away with it: whether it happened must be looked up. */
-static void step_lost(struct children *c, const char *why)
+static void step_lost(struct driver_workers *c, const char *why)
 {
     struct err e = ERR_INIT;
     if (!c->step_open)
@@ -93,7 +94,7 @@ static void step_lost(struct children *c, const char *why)
     c->events->step(c->ctx, err_set(&e, -ETIMEDOUT, "%s", why), NULL, &e);
 }
 
-static void release_over(struct children *c)
+static void release_over(struct driver_workers *c)
 {
     bool asked = c->release_open;
     c->release_open = false;
@@ -101,9 +102,9 @@ static void release_over(struct children *c)
         c->events->released(c->ctx);
 }
 
-static void slot_lost(struct child_slot *slot, const char *why)
+static void slot_lost(struct driver_worker *slot, const char *why)
 {
-    struct children *c = slot->owner;
+    struct driver_workers *c = slot->owner;
     slot_drop(slot);
     if (slot == &c->watch) {
         c->refresh_open = c->refresh_again = false;
@@ -115,7 +116,7 @@ static void slot_lost(struct child_slot *slot, const char *why)
     }
 }
 
-static bool same_card(const struct driver_skip *a, const struct driver_skip *b)
+static bool same_gpu(const struct driver_skip *a, const struct driver_skip *b)
 {
     if (a->uuid[0] && b->uuid[0])
         return strcmp(a->uuid, b->uuid) == 0;
@@ -125,10 +126,10 @@ static bool same_card(const struct driver_skip *a, const struct driver_skip *b)
 }
 
 static const struct driver_skip *find(const struct driver_skip *list, size_t count,
-                                      const struct driver_skip *card)
+                                      const struct driver_skip *gpu)
 {
     for (size_t i = 0; i < count; i++)
-        if (same_card(&list[i], card))
+        if (same_gpu(&list[i], gpu))
             return &list[i];
     return NULL;
 }
@@ -138,28 +139,28 @@ static const struct driver_skip *find(const struct driver_skip *list, size_t cou
  * is told. It is left out by that, since whatever else needs the handle; who is
  * told about it is told which card that was.
  */
-static struct driver_skip identity(const struct children *c, const struct driver_skip *card)
+static struct driver_skip identity(const struct driver_workers *c, const struct driver_skip *gpu)
 {
     const struct driver_skip *k =
-        card->uuid[0] || card->bus_id[0] ? NULL : find(c->known, c->known_count, card);
-    return k ? *k : *card;
+        gpu->uuid[0] || gpu->bus_id[0] ? NULL : find(c->known, c->known_count, gpu);
+    return k ? *k : *gpu;
 }
 
-static void card_silenced(struct children *c, const struct driver_skip *card)
+static void gpu_silenced(struct driver_workers *c, const struct driver_skip *gpu)
 {
-    if (find(c->silent, c->silent_count, card))
+    if (find(c->silent, c->silent_count, gpu))
         return;
-    struct driver_skip who = identity(c, card);
+    struct driver_skip who = identity(c, gpu);
     ARRAY_ROOM(c->silent, c->silent_alloc, c->silent_count + 1);
-    c->silent[c->silent_count++] = *card;
+    c->silent[c->silent_count++] = *gpu;
     c->probed_boot_us = clock_now().boot_us;
     c->events->silent(c->ctx, &who, true);
 }
 
-static void card_answers(struct children *c, const struct driver_skip *card)
+static void gpu_answers(struct driver_workers *c, const struct driver_skip *gpu)
 {
     for (size_t i = 0; i < c->silent_count; i++)
-        if (same_card(&c->silent[i], card)) {
+        if (same_gpu(&c->silent[i], gpu)) {
             struct driver_skip back = identity(c, &c->silent[i]);
             c->silent[i] = c->silent[--c->silent_count];
             c->events->silent(c->ctx, &back, false);
@@ -169,48 +170,48 @@ static void card_answers(struct children *c, const struct driver_skip *card)
         }
 }
 
-static void remember_cards(struct children *c, const struct snapshot *s)
+static void remember_gpus(struct driver_workers *c, const struct snapshot *s)
 {
-    struct driver_skip *now = mem_new((s->card_count + 1) * sizeof *now);
-    for (size_t i = 0; i < s->card_count; i++) {
+    struct driver_skip *now = mem_new((s->gpu_count + 1) * sizeof *now);
+    for (size_t i = 0; i < s->gpu_count; i++) {
         struct driver_skip *k = &now[i];
-        memcpy(k->uuid, s->cards[i].uuid, sizeof k->uuid);
-        memcpy(k->bus_id, s->cards[i].bus_id, sizeof k->bus_id);
-        k->index = s->cards[i].index;
+        memcpy(k->uuid, s->gpus[i].uuid, sizeof k->uuid);
+        memcpy(k->bus_id, s->gpus[i].bus_id, sizeof k->bus_id);
+        k->index = s->gpus[i].index;
         *k = identity(c, k); /* one that was left out by its index tells nothing else */
     }
     free(c->known);
     c->known = now;
-    c->known_count = s->card_count;
+    c->known_count = s->gpu_count;
 }
 
 /* Only root can read it on most machines, and some containers have none. */
-static void tell_no_log(const struct child_slot *slot)
+static void tell_no_log(const struct driver_worker *slot)
 {
-    struct children *c = slot->owner;
+    struct driver_workers *c = slot->owner;
     const char *trouble;
-    (void)driver_child_logged(slot->child, &trouble); /* asked for the trouble alone */
+    (void)driver_child_log_position(slot->child, &trouble); /* asked for the trouble alone */
     if (!trouble[0] || c->told_no_log)
         return;
     c->told_no_log = true;
     log_line(LOG_NOTE, "%s; GPU errors are reported by the driver only", trouble);
 }
 
-static void snapshot_arrived(struct child_slot *slot, struct driver_reply *r)
+static void snapshot_arrived(struct driver_worker *slot, struct driver_reply *r)
 {
-    struct children *c = slot->owner;
+    struct driver_workers *c = slot->owner;
     if (slot == &c->probe) {
-        struct driver_skip card = c->probed;
+        struct driver_skip gpu = c->probed;
         slot_drop(slot);
         if (r->code == 0)
-            card_answers(c, &card);
+            gpu_answers(c, &gpu);
         return;
     }
     tell_no_log(slot);
     if (r->code < 0) {
         c->events->no_driver(c->ctx, &r->err);
     } else {
-        remember_cards(c, &r->snapshot);
+        remember_gpus(c, &r->snapshot);
         struct snapshot taken = r->snapshot;
         r->snapshot = (struct snapshot)SNAPSHOT_INIT;
         c->events->snapshot(c->ctx, &taken);
@@ -218,13 +219,13 @@ static void snapshot_arrived(struct child_slot *slot, struct driver_reply *r)
     c->refresh_open = false;
     if (c->refresh_again) {
         c->refresh_again = false;
-        children_refresh(c);
+        driver_workers_refresh(c);
     }
 }
 
-static void reply_arrived(struct child_slot *slot, struct driver_reply *r)
+static void reply_arrived(struct driver_worker *slot, struct driver_reply *r)
 {
-    struct children *c = slot->owner;
+    struct driver_workers *c = slot->owner;
     switch (r->kind) {
     case DRIVER_REPLY_SNAPSHOT:
         snapshot_arrived(slot, r);
@@ -249,7 +250,7 @@ static void reply_arrived(struct child_slot *slot, struct driver_reply *r)
 
 static int on_readable(sd_event_source *s, int fd, uint32_t revents, void *user)
 {
-    struct child_slot *slot = user;
+    struct driver_worker *slot = user;
     (void)s, (void)fd, (void)revents; /* the slot knows them */
     if (slot == &slot->owner->watch)
         slot->owner->heard_boot_us = clock_now().boot_us;
@@ -260,8 +261,8 @@ static int on_readable(sd_event_source *s, int fd, uint32_t revents, void *user)
         if (n == 0)
             break;
         if (n < 0) {
-            log_line(LOG_WARN, "the driver's %s child is gone: %s", driver_child_word(slot->kind),
-                     e.text);
+            log_line(LOG_WARN, "the driver's %s child is gone: %s",
+                     driver_child_kind_name(slot->kind), e.text);
             slot_lost(slot, "the process that carried it out ended");
             break;
         }
@@ -272,31 +273,31 @@ static int on_readable(sd_event_source *s, int fd, uint32_t revents, void *user)
 }
 
 /* A child whose present call began too long ago is given up, and its card with it. */
-static void slot_check(struct child_slot *slot, int64_t limit_us, int64_t now)
+static void slot_check(struct driver_worker *slot, int64_t limit_us, int64_t now)
 {
     int64_t since = 0;
     if (!slot->child)
         return;
-    const struct driver_skip *at = driver_child_at(slot->child, &since);
+    const struct driver_skip *at = driver_child_current_gpu(slot->child, &since);
     int64_t busy = driver_child_busy_since(slot->child);
     if (driver_child_starting(slot->child) && now - busy <= DRIVER_START_US)
         return;
-    bool stuck_at_card = at && now - since > limit_us;
+    bool stuck_at_gpu = at && now - since > limit_us;
     bool stuck = busy && now - busy > 4 * limit_us;
-    if (!stuck_at_card && !stuck)
+    if (!stuck_at_gpu && !stuck)
         return;
-    struct driver_skip card = at ? *at : (struct driver_skip){ .index = -1 };
+    struct driver_skip gpu = at ? *at : (struct driver_skip){ .index = -1 };
     /* The probe tries a card that is known to hang, for as long as it does. */
     if (slot != &slot->owner->probe)
         log_line(LOG_ERROR, "a driver call on %s does not come back; the %s process is abandoned",
-                 at && at->bus_id[0] ? at->bus_id : "a card", driver_child_word(slot->kind));
+                 at && at->bus_id[0] ? at->bus_id : "a card", driver_child_kind_name(slot->kind));
     slot_lost(slot, "the driver call does not come back");
     if (at && slot != &slot->owner->probe)
-        card_silenced(slot->owner, &card);
+        gpu_silenced(slot->owner, &gpu);
 }
 
 /* It hangs where it is at no card's calls, and nothing was asked of it. */
-static void watch_check(struct children *c, int64_t now)
+static void watch_check(struct driver_workers *c, int64_t now)
 {
     if (!c->watch.child || driver_child_starting(c->watch.child) ||
         now - c->heard_boot_us <= SILENT_US)
@@ -306,7 +307,7 @@ static void watch_check(struct children *c, int64_t now)
 }
 
 /* Asks one silent card, in a process of its own, whether it is back. */
-static void probe_silent(struct children *c, int64_t now)
+static void probe_silent(struct driver_workers *c, int64_t now)
 {
     struct err e = ERR_INIT;
     if (c->paused || !c->silent_count || c->probe.child ||
@@ -320,11 +321,11 @@ static void probe_silent(struct children *c, int64_t now)
     size_t n = 0;
     for (size_t i = 0; i < c->known_count; i++) {
         const struct driver_skip *silent = find(c->silent, c->silent_count, &c->known[i]);
-        if (!same_card(&c->known[i], &c->probed))
+        if (!same_gpu(&c->known[i], &c->probed))
             others[n++] = silent ? *silent : c->known[i];
     }
     if (slot_start(&c->probe, &e) < 0 ||
-        driver_child_ask_snapshot(c->probe.child, others, n, NULL, &e) < 0) {
+        driver_child_request_snapshot(c->probe.child, others, n, NULL, &e) < 0) {
         log_line(LOG_WARN, "cannot ask a silent card again: %s", e.text);
         slot_drop(&c->probe);
     }
@@ -332,7 +333,7 @@ static void probe_silent(struct children *c, int64_t now)
 
 static int on_tick(sd_event_source *s, uint64_t usec, void *user)
 {
-    struct children *c = user;
+    struct driver_workers *c = user;
     int64_t now = clock_now().boot_us;
     (void)usec; /* the boot clock is asked */
     slot_check(&c->watch, c->settings.call_limit_us, now);
@@ -349,13 +350,16 @@ static int on_tick(sd_event_source *s, uint64_t usec, void *user)
     return 0;
 }
 
-int children_open(struct children *c, sd_event *event, const struct children_settings *settings,
-                  const struct children_events *events, void *ctx, struct err *e)
+int driver_workers_open(struct driver_workers *c, sd_event *event,
+                        const struct driver_workers_settings *settings,
+                        const struct driver_workers_events *events, void *ctx, struct err *e)
 {
-    *c = (struct children){ .settings = *settings, .events = events, .ctx = ctx, .event = event };
-    c->watch = (struct child_slot){ .owner = c, .kind = DRIVER_CHILD_WATCH };
-    c->act = (struct child_slot){ .owner = c, .kind = DRIVER_CHILD_ACT };
-    c->probe = (struct child_slot){ .owner = c, .kind = DRIVER_CHILD_WATCH };
+    *c = (struct driver_workers){
+        .settings = *settings, .events = events, .ctx = ctx, .event = event
+    };
+    c->watch = (struct driver_worker){ .owner = c, .kind = DRIVER_CHILD_WATCH };
+    c->act = (struct driver_worker){ .owner = c, .kind = DRIVER_CHILD_ACT };
+    c->probe = (struct driver_worker){ .owner = c, .kind = DRIVER_CHILD_WATCH };
     c->paused = c->skipped = settings->paused;
     c->logged = c->paused ? 0 : settings->logged;
     int r = c->paused ? 0 : slot_start(&c->watch, e);
@@ -367,7 +371,7 @@ int children_open(struct children *c, sd_event *event, const struct children_set
             (void)err_set(e, r, "cannot make a timer: %s", strerror(-r));
     }
     if (r < 0) {
-        children_close(c);
+        driver_workers_close(c);
         return r;
     }
     if (!c->paused)
@@ -375,7 +379,7 @@ int children_open(struct children *c, sd_event *event, const struct children_set
     return 0;
 }
 
-void children_close(struct children *c)
+void driver_workers_close(struct driver_workers *c)
 {
     c->tick = sd_event_source_disable_unref(c->tick);
     slot_drop(&c->watch);
@@ -386,13 +390,13 @@ void children_close(struct children *c)
     c->silent = c->known = NULL;
 }
 
-uint64_t children_logged(const struct children *c)
+uint64_t driver_workers_kmsg_position(const struct driver_workers *c)
 {
     const char *trouble;
-    return c->watch.child ? driver_child_logged(c->watch.child, &trouble) : c->logged;
+    return c->watch.child ? driver_child_log_position(c->watch.child, &trouble) : c->logged;
 }
 
-void children_pause(struct children *c)
+void driver_workers_pause(struct driver_workers *c)
 {
     c->paused = true;
     slot_drop(&c->watch);
@@ -404,14 +408,14 @@ void children_pause(struct children *c)
     release_over(c); /* who is gone holds nothing */
 }
 
-void children_resume(struct children *c)
+void driver_workers_resume(struct driver_workers *c)
 {
     c->paused = false;
     c->restart_boot_us = 0;
     slots_restart(c);
 }
 
-void children_refresh(struct children *c)
+void driver_workers_refresh(struct driver_workers *c)
 {
     struct err e = ERR_INIT;
     if (!c->watch.child)
@@ -421,48 +425,49 @@ void children_refresh(struct children *c)
         return;
     }
     c->refresh_boot_us = clock_now().boot_us;
-    if (driver_child_ask_snapshot(c->watch.child, c->silent, c->silent_count, NULL, &e) < 0)
+    if (driver_child_request_snapshot(c->watch.child, c->silent, c->silent_count, NULL, &e) < 0)
         log_line(LOG_WARN, "cannot ask for a snapshot: %s", e.text);
     else
         c->refresh_open = true;
 }
 
-void children_refresh_since(struct children *c, int64_t since_boot_us)
+void driver_workers_refresh_since(struct driver_workers *c, int64_t since_boot_us)
 {
     if (!c->refresh_open || c->refresh_boot_us < since_boot_us)
-        children_refresh(c);
+        driver_workers_refresh(c);
 }
 
-bool children_can_step(const struct children *c)
+bool driver_workers_can_step(const struct driver_workers *c)
 {
     return c->act.child != NULL;
 }
 
-int children_step(struct children *c, const struct step *s, struct err *e)
+int driver_workers_step(struct driver_workers *c, const struct mig_step *s, struct err *e)
 {
     if (c->step_open)
         return err_set(e, -EBUSY, "another step is being carried out");
     if (!c->act.child)
         return err_set(e, -EPIPE, "the process that carries out steps is being restarted");
-    int r = driver_child_ask_step(c->act.child, s, NULL, e);
+    int r = driver_child_request_step(c->act.child, s, NULL, e);
     c->step_is_long = s->kind == STEP_MIG_ON || s->kind == STEP_MIG_OFF || s->kind == STEP_RESET;
     if (r == 0)
         c->step_open = true;
     return r;
 }
 
-int children_restore(struct children *c, const struct driver_restore *what, struct err *e)
+int driver_workers_restore(struct driver_workers *c, const struct driver_restore *what,
+                           struct err *e)
 {
     if (!c->act.child)
         return err_set(e, -EPIPE, "the process that carries out steps is being restarted");
-    return driver_child_ask_restore(c->act.child, what, NULL, e);
+    return driver_child_request_restore(c->act.child, what, NULL, e);
 }
 
-void children_release(struct children *c)
+void driver_workers_release(struct driver_workers *c)
 {
     struct err e = ERR_INIT;
     c->release_open = true;
-    if (c->watch.child && driver_child_ask_release(c->watch.child, NULL, &e) == 0)
+    if (c->watch.child && driver_child_request_release(c->watch.child, NULL, &e) == 0)
         return;
     if (e.code < 0)
         log_line(LOG_WARN, "the watcher does not release the driver: %s", e.text);

@@ -8,9 +8,9 @@
  * the card is `unresponsive` and left out of every later snapshot until a
  * probe gets through to it; the other cards go on.
  *
- *     children_open(&c, event, &settings, &events, ctx, e);
- *     children_step(&c, step, e);      // answer: events.step
- *     children_refresh(&c);            // answer: events.snapshot
+ *     driver_workers_open(&c, event, &settings, &events, ctx, e);
+ *     driver_workers_step(&c, step, e);      // answer: events.step
+ *     driver_workers_refresh(&c);            // answer: events.snapshot
  */
 #ifndef DIVVY_DAEMON_GPUS_DRIVER_WORKERS_H
 #define DIVVY_DAEMON_GPUS_DRIVER_WORKERS_H
@@ -19,48 +19,48 @@
 
 #include "host/driver/ipc/child.h"
 
-struct children_settings {
+struct driver_workers_settings {
     const char *program;       /* path of divvyd */
     char *const *options;      /* its options for a child (--nvml …); NULL-terminated */
     int64_t call_limit_us;     /* a driver call past this marks its card unresponsive */
     int64_t step_limit_us;     /* the same for a step that resets a card, which takes long */
     int64_t snapshot_every_us; /* without being asked */
-    bool paused;               /* nothing is started before children_resume */
+    bool paused;               /* nothing is started before driver_workers_resume */
     int64_t probe_every_us;    /* how often a silent card is tried again */
     uint64_t logged; /* so far the kernel's log was read before; 0: begin with what comes */
 };
 
 /* What the children report; called from the loop. */
-struct children_events {
+struct driver_workers_events {
     /* All cards. Taken over by the callee (snapshot_done). */
     void (*snapshot)(void *ctx, struct snapshot *take);
     /* No snapshot could be taken at all: no driver, wrong versions. */
     void (*no_driver)(void *ctx, const struct err *why);
     /* The step that was asked: code as driver_step. -ETIMEDOUT: it never came back. */
-    void (*step)(void *ctx, int code, const struct step *done, const struct err *why);
+    void (*step)(void *ctx, int code, const struct mig_step *done, const struct err *why);
     /* A card's settings were set back, or could not be; `what` NULL: nobody knows, ask again. */
     void (*restored)(void *ctx, int code, const struct driver_restore *what, const struct err *why);
     void (*event)(void *ctx, const struct driver_event *ev);
     /* `watch` has let go of NVML and stays away from it until the next snapshot is asked. */
     void (*released)(void *ctx);
     /* A card stopped answering (or answers again). `card` names it by whatever is known. */
-    void (*silent)(void *ctx, const struct driver_skip *card, bool silent);
+    void (*silent)(void *ctx, const struct driver_skip *gpu, bool silent);
 };
 
-struct child_slot {
-    struct children *owner;
+struct driver_worker {
+    struct driver_workers *owner;
     enum driver_child_kind kind;
     struct driver_child *child; /* NULL: not running */
     sd_event_source *io;
 };
 
-struct children {
-    struct children_settings settings;
-    const struct children_events *events;
+struct driver_workers {
+    struct driver_workers_settings settings;
+    const struct driver_workers_events *events;
     void *ctx;
     sd_event *event;
     sd_event_source *tick;
-    struct child_slot watch, act, probe;
+    struct driver_worker watch, act, probe;
     struct driver_skip *silent; /* cards left out */
     size_t silent_count, silent_alloc;
     struct driver_skip probed; /* what `probe` is asking about */
@@ -83,35 +83,37 @@ struct children {
         restart_boot_us; /* not before this: a child that dies at once is not restarted in a loop */
 };
 
-/* Starts both children. Strings and arrays of `settings` are borrowed until children_close. */
-int children_open(struct children *c, sd_event *event, const struct children_settings *settings,
-                  const struct children_events *events, void *ctx, struct err *e);
-void children_close(struct children *c);
+/* Starts both children. Strings and arrays of `settings` are borrowed until driver_workers_close. */
+int driver_workers_open(struct driver_workers *c, sd_event *event,
+                        const struct driver_workers_settings *settings,
+                        const struct driver_workers_events *events, void *ctx, struct err *e);
+void driver_workers_close(struct driver_workers *c);
 
 /* Asks for a snapshot that is taken after this call. Calls in between are one. */
-void children_refresh(struct children *c);
+void driver_workers_refresh(struct driver_workers *c);
 /* The same, unless one is on its way that was asked for at `since_boot_us` or later. */
-void children_refresh_since(struct children *c, int64_t since_boot_us);
+void driver_workers_refresh_since(struct driver_workers *c, int64_t since_boot_us);
 
 /* Is `act` there? It is started again within a second. */
-bool children_can_step(const struct children *c);
+bool driver_workers_can_step(const struct driver_workers *c);
 /* Hands a step to `act`. -EBUSY while one is open; -EPIPE when there is no child now. */
-int children_step(struct children *c, const struct step *s, struct err *e);
+int driver_workers_step(struct driver_workers *c, const struct mig_step *s, struct err *e);
 
 /* Asks `act` to set a card's settings back. Answer: events.restored. -EPIPE, -EAGAIN: not now. */
-int children_restore(struct children *c, const struct driver_restore *what, struct err *e);
+int driver_workers_restore(struct driver_workers *c, const struct driver_restore *what,
+                           struct err *e);
 
 /* How far the kernel's log was read; 0: not yet. */
-uint64_t children_logged(const struct children *c);
+uint64_t driver_workers_kmsg_position(const struct driver_workers *c);
 
-/* Ends all children: nothing here holds a card or the library until children_resume. */
-void children_pause(struct children *c);
-void children_resume(struct children *c);
+/* Ends all children: nothing here holds a card or the library until driver_workers_resume. */
+void driver_workers_pause(struct driver_workers *c);
+void driver_workers_resume(struct driver_workers *c);
 
 /*
  * Asks `watch` to let go of NVML until the next snapshot is asked: before a
  * reset or a mode change. Answer: events.released, at once when no watcher runs.
  */
-void children_release(struct children *c);
+void driver_workers_release(struct driver_workers *c);
 
 #endif

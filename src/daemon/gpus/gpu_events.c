@@ -5,31 +5,31 @@
 #include "core/gpu/gpu_address.h"
 #include "base/parse/json_fields.h"
 
-static json_t *card_facts(const struct card_memory *m)
+static json_t *gpu_facts(const struct gpu_record *m)
 {
     json_t *j = json_object();
     json_put_u64(j, "gpu", m->row.ordinal);
     json_put_text(j, "uuid", m->row.uuid);
     json_put_bool(j, "present", m->present);
-    json_put_text(j, "health", card_health_word(m->last.health));
-    json_put_text(j, "pool", card_pool_word(m->row.pool));
-    json_put_text(j, "mode", card_mode_word(m->row.mode));
+    json_put_text(j, "health", gpu_health_name(m->last.health));
+    json_put_text(j, "pool", gpu_pool_name(m->row.pool));
+    json_put_text(j, "mode", gpu_mode_name(m->row.mode));
     json_put_bool(j, "mig_now", m->last.mig_now);
     json_put_text(j, "quarantine", m->row.quarantine[0] ? m->row.quarantine : NULL);
     return j;
 }
 
 /* Those that something could run on, as the store has them. */
-static json_t *slice_facts(const struct daemon *d, const struct card_memory *m)
+static json_t *slice_facts(const struct daemon *d, const struct gpu_record *m)
 {
     json_t *list = json_array();
     for (size_t i = 0; i < m->last.slice_count; i++) {
         const struct slice *s = &m->last.slices[i];
-        const struct slice_row *row = cards_slice(d, m->row.uuid, s->gi, s->ci);
+        const struct slice_row *row = gpus_slice(d, m->row.uuid, s->gi, s->ci);
         AUTO(text) struct text address = TEXT_INIT;
         if (!row || s->ci == NOT_AN_INSTANCE)
             continue;
-        address_add(&address, &m->last, s);
+        address_add_text(&address, &m->last, s);
         json_t *j = json_object();
         json_put_text(j, "address", address.buf);
         json_put_text(j, "uuid", s->uuid);
@@ -57,7 +57,7 @@ static json_t *without(const json_t *list, const json_t *others)
     return rest;
 }
 
-static void tell_slices(struct daemon *d, const struct card_memory *m, const json_t *before,
+static void tell_slices(struct daemon *d, const struct gpu_record *m, const json_t *before,
                         const json_t *now)
 {
     json_t *j = json_object();
@@ -65,27 +65,27 @@ static void tell_slices(struct daemon *d, const struct card_memory *m, const jso
     json_put_text(j, "uuid", m->row.uuid);
     json_put(j, "created", without(now, before));
     json_put(j, "removed", without(before, now));
-    events_tell(d, EVENT_SLICES, j);
+    events_emit(d, EVENT_SLICES, j);
 }
 
 /* `told` NULL: whoever listens begins now, and reads the rest himself. */
-static json_t *tell_card(struct daemon *d, const struct card_memory *m, const json_t *told)
+static json_t *tell_gpu(struct daemon *d, const struct gpu_record *m, const json_t *told)
 {
-    json_t *card = card_facts(m), *slices = slice_facts(d, m);
+    json_t *gpu = gpu_facts(m), *slices = slice_facts(d, m);
     json_t *before = json_object_get(json_object_get(told, m->row.uuid), "slices");
-    if (told && !json_equal(json_object_get(json_object_get(told, m->row.uuid), "card"), card))
-        events_tell(d, EVENT_CARD, json_deep_copy(card));
+    if (told && !json_equal(json_object_get(json_object_get(told, m->row.uuid), "card"), gpu))
+        events_emit(d, EVENT_GPU, json_deep_copy(gpu));
     if (told && !json_equal(before, slices) && (before || json_array_size(slices)))
         tell_slices(d, m, before, slices);
     json_t *now = json_object();
-    json_put(now, "card", card);
+    json_put(now, "card", gpu);
     json_put(now, "slices", slices);
     return now;
 }
 
-void cards_tell_news(struct daemon *d)
+void gpus_emit_changes(struct daemon *d)
 {
-    struct cards *c = d->cards;
+    struct gpus *c = d->gpus;
     if (!events_has_listeners(d)) {
         json_decref(take_ptr(c->told));
         return;
@@ -96,11 +96,11 @@ void cards_tell_news(struct daemon *d)
     c->told = json_object();
     c->told_at = c->inventories;
     for (size_t i = 0; i < c->count; i++) {
-        const struct card_memory *m = c->list[i];
+        const struct gpu_record *m = c->list[i];
         json_t *before = json_object_get(told, m->row.uuid);
         /* What it shows in the middle of a step may be half of it. */
         json_put(c->told, m->row.uuid,
-                 m->changing && before ? json_incref(before) : tell_card(d, m, told));
+                 m->changing && before ? json_incref(before) : tell_gpu(d, m, told));
     }
 }
 
@@ -112,7 +112,7 @@ static json_t *instance(uint32_t id)
 }
 
 /* The card, or those of its slices that the fault is about. */
-static json_t *addresses(const struct card *c, const struct fault *f)
+static json_t *addresses(const struct gpu *c, const struct fault *f)
 {
     json_t *list = json_array();
     AUTO(text) struct text whole = TEXT_INIT;
@@ -124,15 +124,15 @@ static json_t *addresses(const struct card *c, const struct fault *f)
         AUTO(text) struct text address = TEXT_INIT;
         if (s->gi != f->gi || (f->ci != NOT_AN_INSTANCE && s->ci != f->ci))
             continue;
-        address_add(&address, c, s);
+        address_add_text(&address, c, s);
         json_add(list, json_string(address.buf));
     }
     return list;
 }
 
-void cards_tell_fault(struct daemon *d, const struct fault *f)
+void gpus_emit_fault(struct daemon *d, const struct fault *f)
 {
-    const struct card_memory *m = cards_find(d, f->card_uuid);
+    const struct gpu_record *m = gpus_find(d, f->gpu_uuid);
     if (!m || !events_has_listeners(d))
         return;
     json_t *j = json_object();
@@ -141,8 +141,8 @@ void cards_tell_fault(struct daemon *d, const struct fault *f)
     json_put(j, "parts", addresses(&m->last, f));
     json_put(j, "gi", instance(f->gi));
     json_put(j, "ci", instance(f->ci));
-    json_put_text(j, "fault", fault_word(f->kind));
+    json_put_text(j, "fault", fault_kind_name(f->kind));
     json_put_u64(j, "code", f->number);
     json_put(j, "pid", f->pid ? json_integer(f->pid) : json_null());
-    events_tell(d, EVENT_FAULT, j);
+    events_emit(d, EVENT_FAULT, j);
 }

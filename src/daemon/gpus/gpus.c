@@ -17,94 +17,96 @@ static void wrote(int r, const struct err *e)
         log_line(LOG_ERROR, "the store's cards: %s", e->text);
 }
 
-struct card_memory *cards_find(const struct daemon *d, const char *uuid)
+struct gpu_record *gpus_find(const struct daemon *d, const char *uuid)
 {
-    for (size_t i = 0; i < d->cards->count; i++)
-        if (strcmp(d->cards->list[i]->row.uuid, uuid) == 0)
-            return d->cards->list[i];
+    for (size_t i = 0; i < d->gpus->count; i++)
+        if (strcmp(d->gpus->list[i]->row.uuid, uuid) == 0)
+            return d->gpus->list[i];
     return NULL;
 }
 
 /* What our file says of such cards; NULL: there is none. */
-static const struct board *file_of(struct card_memory *m, const char *name, uint32_t pci_device_id)
+static const struct gpu_model *file_of(struct gpu_record *m, const char *name,
+                                       uint32_t pci_device_id)
 {
-    if (!m->file_sought) {
-        struct board *b = mem_new(sizeof *b);
-        m->file_sought = true;
-        if (board_find_device(name, pci_device_id, b, NULL) == 0)
+    if (!m->file_searched) {
+        struct gpu_model *b = mem_new(sizeof *b);
+        m->file_searched = true;
+        if (gpu_model_find_device(name, pci_device_id, b, NULL) == 0)
             m->file = take_ptr(b);
         free(b);
     }
     return m->file;
 }
 
-void cards_know_board(const struct daemon *d, struct inventory_card *c)
+void gpus_fill_model(const struct daemon *d, struct inventory_gpu *c)
 {
-    struct card_memory *m = cards_find(d, c->card.uuid);
-    if (c->card.board.key[0] || !m)
+    struct gpu_record *m = gpus_find(d, c->gpu.uuid);
+    if (c->gpu.gpu_model.key[0] || !m)
         return;
-    const struct board *file = file_of(m, c->card.board.name, c->card.board.pci_device_id);
+    const struct gpu_model *file =
+        file_of(m, c->gpu.gpu_model.name, c->gpu.gpu_model.pci_device_id);
     if (file)
-        board_know(&c->card.board, file);
+        gpu_model_merge_file(&c->gpu.gpu_model, file);
 }
 
 /*
  * A card that is lost tells little or nothing of itself. It is what it was when it comes back, so
  * jobs that need it wait, and are not refused.
  */
-static void recall_board(struct card_memory *m, struct card *c)
+static void recall_gpu_model(struct gpu_record *m, struct gpu *c)
 {
-    if (c->board.mem_bytes)
+    if (c->gpu_model.mem_bytes)
         return;
-    const struct board *b = m->last.board.mem_bytes ? &m->last.board : file_of(m, m->row.name, 0);
-    if (b && c->board.pci_device_id) {
-        c->board.mem_bytes = b->mem_bytes;
+    const struct gpu_model *b =
+        m->last.gpu_model.mem_bytes ? &m->last.gpu_model : file_of(m, m->row.name, 0);
+    if (b && c->gpu_model.pci_device_id) {
+        c->gpu_model.mem_bytes = b->mem_bytes;
     } else if (b) {
-        c->board = *b;
-        memcpy(c->board.name, m->row.name, sizeof c->board.name);
+        c->gpu_model = *b;
+        memcpy(c->gpu_model.name, m->row.name, sizeof c->gpu_model.name);
         c->mig_capable = b->activation != MIG_NONE;
     }
 }
 
 /* Only the daemon that holds a card's lock hands it out. */
-static void lock_card(struct daemon *d, struct card_memory *m)
+static void lock_gpu(struct daemon *d, struct gpu_record *m)
 {
     struct err e = ERR_INIT;
-    m->lock_trouble[0] = '\0';
+    m->lock_error[0] = '\0';
     if (m->row.pool != POOL_QUEUE || m->lock.fd >= 0)
         return;
-    if (card_lock_take(&m->lock, d->paths.driver_root, m->row.uuid, "divvyd", &e) < 0)
-        (void)snprintf(m->lock_trouble, sizeof m->lock_trouble, "%s",
-                       e.text); /* cut when too long */
+    if (gpu_lock_take(&m->lock, d->paths.driver_root, m->row.uuid, "divvyd", &e) < 0)
+        (void)snprintf(m->lock_error, sizeof m->lock_error, "%s", e.text); /* cut when too long */
 }
 
-int cards_lock(struct daemon *d, struct card_memory *m, struct err *e)
+int gpus_lock(struct daemon *d, struct gpu_record *m, struct err *e)
 {
     if (m->lock.fd >= 0)
         return 0;
-    int r = card_lock_take(&m->lock, d->paths.driver_root, m->row.uuid, "divvyd", e);
+    int r = gpu_lock_take(&m->lock, d->paths.driver_root, m->row.uuid, "divvyd", e);
     if (r == 0)
-        m->lock_trouble[0] = '\0';
+        m->lock_error[0] = '\0';
     return r;
 }
 
-static struct card_memory *remember(struct daemon *d, const struct card_row *row)
+static struct gpu_record *remember(struct daemon *d, const struct gpu_row *row)
 {
-    struct card_memory *m = mem_new(sizeof *m);
+    struct gpu_record *m = mem_new(sizeof *m);
     m->row = *row;
     m->row.layout = NULL; /* it ends with the callback */
     m->lock.fd = -1;
-    kept_give(d->cards, m);
-    ARRAY_ROOM(d->cards->list, d->cards->alloc, d->cards->count + 1);
-    size_t i = d->cards->count++;
-    for (; i > 0 && d->cards->list[i - 1]->row.ordinal > row->ordinal; i--)
-        d->cards->list[i] = d->cards->list[i - 1];
-    d->cards->list[i] = m;
-    lock_card(d, m);
+    volatile_state_restore(d->gpus, m);
+    ARRAY_ROOM(d->gpus->list, d->gpus->alloc, d->gpus->count + 1);
+    size_t i = d->gpus->count++;
+    for (; i > 0 && d->gpus->list[i - 1]->row.ordinal > row->ordinal; i--)
+        d->gpus->list[i] = d->gpus->list[i - 1];
+    d->gpus->list[i] = m;
+    lock_gpu(d, m);
     return m;
 }
 
-static int load_card(const struct card_row *row, void *arg)
+static int load_gpu(const struct gpu_row *row, void *arg)
 {
     (void)remember(arg, row); /* it is in the list now */
     return 0;
@@ -113,64 +115,66 @@ static int load_card(const struct card_row *row, void *arg)
 static int load_slice(const struct slice_row *row, void *arg)
 {
     struct daemon *d = arg;
-    ARRAY_ROOM(d->cards->slices, d->cards->slice_alloc, d->cards->slice_count + 1);
-    d->cards->slices[d->cards->slice_count++] = *row;
+    ARRAY_ROOM(d->gpus->slices, d->gpus->slice_alloc, d->gpus->slice_count + 1);
+    d->gpus->slices[d->gpus->slice_count++] = *row;
     return 0;
 }
 
-int cards_load(struct daemon *d, struct err *e)
+int gpus_load(struct daemon *d, struct err *e)
 {
-    int r = store_each_card(d->store, load_card, d, e);
-    for (size_t i = 0; r == 0 && i < d->cards->count; i++)
-        r = card_file_said(d->store, d->cards->list[i]->row.uuid, &d->cards->list[i]->said, e);
+    int r = store_each_gpu(d->store, load_gpu, d, e);
+    for (size_t i = 0; r == 0 && i < d->gpus->count; i++)
+        r = gpu_config_load_applied(d->store, d->gpus->list[i]->row.uuid, &d->gpus->list[i]->said,
+                                    e);
     return r < 0 ? r : store_each_slice(d->store, load_slice, d, e);
 }
 
-void cards_done(struct daemon *d)
+void gpus_done(struct daemon *d)
 {
-    kept_take(d->cards);
-    for (size_t i = 0; i < d->cards->count; i++) {
-        card_lock_done(&d->cards->list[i]->lock);
-        card_done(&d->cards->list[i]->last);
-        free(d->cards->list[i]->owners);
-        free(d->cards->list[i]->file);
-        free(d->cards->list[i]);
+    volatile_state_save(d->gpus);
+    for (size_t i = 0; i < d->gpus->count; i++) {
+        gpu_lock_done(&d->gpus->list[i]->lock);
+        gpu_done(&d->gpus->list[i]->last);
+        free(d->gpus->list[i]->owners);
+        free(d->gpus->list[i]->file);
+        free(d->gpus->list[i]);
     }
-    free(d->cards->list);
-    free(d->cards->slices);
-    d->cards->list = NULL;
-    d->cards->slices = NULL;
-    d->cards->count = d->cards->alloc = d->cards->slice_count = d->cards->slice_alloc = 0;
-    inventory_done(&d->cards->inventory);
+    free(d->gpus->list);
+    free(d->gpus->slices);
+    d->gpus->list = NULL;
+    d->gpus->slices = NULL;
+    d->gpus->count = d->gpus->alloc = d->gpus->slice_count = d->gpus->slice_alloc = 0;
+    inventory_done(&d->gpus->inventory);
 }
 
 /* ---- slices and their generations ---- */
 
-struct slice_row *cards_slice(const struct daemon *d, const char *uuid, uint32_t gi, uint32_t ci)
+struct slice_row *gpus_slice(const struct daemon *d, const char *uuid, uint32_t gi, uint32_t ci)
 {
-    for (size_t i = 0; i < d->cards->slice_count; i++)
-        if (d->cards->slices[i].gi == gi && d->cards->slices[i].ci == ci &&
-            strcmp(d->cards->slices[i].card_uuid, uuid) == 0)
-            return &d->cards->slices[i];
+    for (size_t i = 0; i < d->gpus->slice_count; i++)
+        if (d->gpus->slices[i].gi == gi && d->gpus->slices[i].ci == ci &&
+            strcmp(d->gpus->slices[i].gpu_uuid, uuid) == 0)
+            return &d->gpus->slices[i];
     return NULL;
 }
 
-uint64_t cards_generation(const struct daemon *d, const char *card_uuid, uint32_t gi, uint32_t ci)
+uint64_t gpus_slice_generation(const struct daemon *d, const char *gpu_uuid, uint32_t gi,
+                               uint32_t ci)
 {
-    const struct slice_row *row = cards_slice(d, card_uuid, gi, ci);
+    const struct slice_row *row = gpus_slice(d, gpu_uuid, gi, ci);
     return row ? row->generation : 0;
 }
 
 static void end_row(struct daemon *d, struct slice_row *row)
 {
     struct err e = ERR_INIT;
-    if (!turn_write(d))
+    if (!commit_begin_write(d))
         return;
     wrote(store_end_slice(d->store, row->generation, clock_now(), &e), &e);
-    *row = d->cards->slices[--d->cards->slice_count];
+    *row = d->gpus->slices[--d->gpus->slice_count];
 }
 
-static void add_row(struct daemon *d, const struct card *c, const struct slice *s, bool adopted,
+static void add_row(struct daemon *d, const struct gpu *c, const struct slice *s, bool adopted,
                     uint64_t job_id)
 {
     struct err e = ERR_INIT;
@@ -185,9 +189,9 @@ static void add_row(struct daemon *d, const struct card *c, const struct slice *
                              .ci_slices = s->ci_slices,
                              .adopted = adopted,
                              .job_id = job_id };
-    if (!turn_write(d))
+    if (!commit_begin_write(d))
         return;
-    memcpy(row.card_uuid, c->uuid, sizeof row.card_uuid);
+    memcpy(row.gpu_uuid, c->uuid, sizeof row.gpu_uuid);
     memcpy(row.uuid, s->uuid, sizeof row.uuid);
     slice_add_profile(&profile, c, s);
     (void)snprintf(row.profile, sizeof row.profile, "%s",
@@ -200,15 +204,15 @@ static void add_row(struct daemon *d, const struct card *c, const struct slice *
         (void)load_slice(&row, d); /* cannot fail */
 }
 
-void cards_claim_slice(struct daemon *d, const struct card_memory *m, const struct slice *s,
-                       uint64_t job_id)
+void gpus_claim_slice(struct daemon *d, const struct gpu_record *m, const struct slice *s,
+                      uint64_t job_id)
 {
-    const struct slice_row *row = cards_slice(d, m->last.uuid, s->gi, s->ci);
+    const struct slice_row *row = gpus_slice(d, m->last.uuid, s->gi, s->ci);
     if (!row || !row->adopted)
         return;
-    end_row(d, &d->cards->slices[row - d->cards->slices]);
+    end_row(d, &d->gpus->slices[row - d->gpus->slices]);
     add_row(d, &m->last, s, false, job_id);
-    cards_changed(d);
+    gpus_changed(d);
 }
 
 static bool row_is(const struct slice_row *row, const struct slice *s)
@@ -218,157 +222,157 @@ static bool row_is(const struct slice_row *row, const struct slice *s)
 }
 
 /* What the driver shows against what the store knows: others may cut, too. */
-static void reconcile_slices(struct daemon *d, const struct card_memory *m)
+static void reconcile_slices(struct daemon *d, const struct gpu_record *m)
 {
-    const struct card *c = &m->last;
+    const struct gpu *c = &m->last;
     AUTO(text) struct text gone = TEXT_INIT, found = TEXT_INIT;
-    if (c->health != CARD_OK || (c->mig_now && !(c->known & KNOW_SLICES)))
+    if (c->health != GPU_OK || (c->mig_now && !(c->known & KNOWN_SLICES)))
         return;
-    for (size_t i = d->cards->slice_count; i > 0; i--) {
-        struct slice_row *row = &d->cards->slices[i - 1];
-        if (strcmp(row->card_uuid, c->uuid) != 0)
+    for (size_t i = d->gpus->slice_count; i > 0; i--) {
+        struct slice_row *row = &d->gpus->slices[i - 1];
+        if (strcmp(row->gpu_uuid, c->uuid) != 0)
             continue;
-        const struct slice *s = card_slice(c, row->gi, row->ci);
+        const struct slice *s = gpu_slice(c, row->gi, row->ci);
         if (s && row_is(row, s))
             continue;
-        hands_gone(d, m, row, &gone);
+        manual_changes_slice_removed(d, m, row, &gone);
         end_row(d, row);
     }
     for (size_t i = 0; i < c->slice_count; i++) {
         if (c->slices[i].ci == NOT_AN_INSTANCE ||
-            cards_slice(d, c->uuid, c->slices[i].gi, c->slices[i].ci))
+            gpus_slice(d, c->uuid, c->slices[i].gi, c->slices[i].ci))
             continue;
         add_row(d, c, &c->slices[i], true, 0);
         text_add(&found, found.len ? "," : "");
-        address_add(&found, c, &c->slices[i]);
+        address_add_text(&found, c, &c->slices[i]);
     }
-    hands_tell(d, m, &gone, &found);
+    manual_changes_notify(d, m, &gone, &found);
 }
 
-void cards_step_done(struct daemon *d, const struct step *s, uint64_t job_id)
+void gpus_step_done(struct daemon *d, const struct mig_step *s, uint64_t job_id)
 {
-    struct card_memory *m = cards_find(d, s->card_uuid);
+    struct gpu_record *m = gpus_find(d, s->gpu_uuid);
     if (!m)
         return;
-    card_expect(&m->last, s);
+    gpu_predict_step(&m->last, s);
     m->changed_boot_us = clock_now().boot_us;
-    d->cards->stale = true;
+    d->gpus->stale = true;
     if (s->kind == STEP_CI_CREATE) {
-        const struct slice *made = card_slice(&m->last, s->gi, s->ci);
-        if (made && !cards_slice(d, s->card_uuid, s->gi, s->ci))
+        const struct slice *made = gpu_slice(&m->last, s->gi, s->ci);
+        if (made && !gpus_slice(d, s->gpu_uuid, s->gi, s->ci))
             add_row(d, &m->last, made, false, job_id);
         return;
     }
-    for (size_t i = d->cards->slice_count; i > 0; i--) {
-        struct slice_row *row = &d->cards->slices[i - 1];
-        if (strcmp(row->card_uuid, s->card_uuid) == 0 && !card_slice(&m->last, row->gi, row->ci))
+    for (size_t i = d->gpus->slice_count; i > 0; i--) {
+        struct slice_row *row = &d->gpus->slices[i - 1];
+        if (strcmp(row->gpu_uuid, s->gpu_uuid) == 0 && !gpu_slice(&m->last, row->gi, row->ci))
             end_row(d, row);
     }
 }
 
 /* ---- snapshots ---- */
 
-static struct card_memory *see_card(struct daemon *d, const struct card *c)
+static struct gpu_record *see_gpu(struct daemon *d, const struct gpu *c)
 {
     struct err e = ERR_INIT;
-    struct card_row row;
-    struct card_memory *m = cards_find(d, c->uuid);
+    struct gpu_row row;
+    struct gpu_record *m = gpus_find(d, c->uuid);
     bool known = m && m->seen && strcmp(m->row.bus_id, c->bus_id) == 0;
-    if (known || !turn_write(d))
+    if (known || !commit_begin_write(d))
         return m;
-    struct config_card first = divvyd_config_card(&d->config, c->uuid, c->bus_id);
-    int r = store_see_card(d->store, c, (enum card_pool)first.pool, (enum card_mode)first.mode,
-                           clock_now(), &row, &e);
+    struct config_gpu first = divvyd_config_gpu(&d->config, c->uuid, c->bus_id);
+    int r = store_record_gpu(d->store, c, (enum gpu_pool)first.pool, (enum gpu_mode)first.mode,
+                             clock_now(), &row, &e);
     wrote(r, &e);
     if (r < 0)
         return m;
     if (!m) {
         m = remember(d, &row);
-        card_file_decided(d, m);
+        gpu_config_save_applied(d, m);
         return m;
     }
     m->row = row;
-    card_file_follow(d, m);
-    lock_card(d, m);
+    gpu_config_apply(d, m);
+    lock_gpu(d, m);
     return m;
 }
 
 /* A failed listing is no evidence that a slice is gone. */
-static void keep_last_slices(const struct card_memory *m, struct card *c)
+static void keep_last_slices(const struct gpu_record *m, struct gpu *c)
 {
     for (size_t i = 0; i < m->last.slice_count; i++) {
-        struct slice *s = card_add_slice(c);
+        struct slice *s = gpu_add_slice(c);
         *s = m->last.slices[i];
         s->mem_known = s->load_known = false;
-        s->meters = (struct meters){ .known = 0 };
+        s->meters = (struct telemetry){ .known = 0 };
     }
 }
 
 /* Prefers recorded placements to inferred ones; all or none, because a mix could overlap. */
-static void recall_placements(const struct daemon *d, struct card *c)
+static void recall_placements(const struct daemon *d, struct gpu *c)
 {
     for (size_t i = 0; i < c->slice_count; i++) {
         const struct slice *s = &c->slices[i];
-        const struct slice_row *row = cards_slice(d, c->uuid, s->gi, s->ci);
+        const struct slice_row *row = gpus_slice(d, c->uuid, s->gi, s->ci);
         if (!row || row->profile_id != s->profile_id || strcmp(row->uuid, s->uuid) != 0)
             return;
     }
     for (size_t i = 0; i < c->slice_count; i++) {
         struct slice *s = &c->slices[i];
-        const struct slice_row *row = cards_slice(d, c->uuid, s->gi, s->ci);
+        const struct slice_row *row = gpus_slice(d, c->uuid, s->gi, s->ci);
         s->start = row->start;
         s->ci_start = row->ci_start;
     }
-    card_sort_slices(c);
+    gpu_sort_slices(c);
 }
 
 /* Puts what one card showed into the picture, unless it is older than what we did to it. */
-static void take_card(struct daemon *d, struct card *c, struct now taken)
+static void take_gpu(struct daemon *d, struct gpu *c, struct now taken)
 {
-    struct card_memory *m = see_card(d, c);
+    struct gpu_record *m = see_gpu(d, c);
     if (!m)
         return;
     m->present = true;
-    m->fell_off = c->health == CARD_LOST;
+    m->fell_off = c->health == GPU_LOST;
     if (m->changing)
         return; /* a snapshot is asked for when its step is answered */
     if (m->changed_boot_us && taken.boot_us <= m->changed_boot_us) {
-        children_refresh(&d->cards->children);
+        driver_workers_refresh(&d->gpus->children);
         return;
     }
-    m->quarantine_stays |= m->row.quarantine[0] && !m->silent && c->health == CARD_OK;
+    m->quarantine_stays |= m->row.quarantine[0] && !m->silent && c->health == GPU_OK;
     c->xid_last = m->last.xid_last; /* no snapshot has it */
-    if (c->health != CARD_OK)
-        recall_board(m, c);
+    if (c->health != GPU_OK)
+        recall_gpu_model(m, c);
     else if (c->slices_fixed)
         recall_placements(d, c);
-    else if (c->mig_now && !(c->known & KNOW_SLICES))
+    else if (c->mig_now && !(c->known & KNOWN_SLICES))
         keep_last_slices(m, c);
-    card_done(&m->last);
+    gpu_done(&m->last);
     m->last = *c;
     memset(c, 0, sizeof *c);
     m->last.ordinal = m->row.ordinal;
     m->seen = true;
-    free(take_ptr(m->owners)); /* its processes are others now: owners_claim */
+    free(take_ptr(m->owners)); /* its processes are others now: process_owners_resolve */
 }
 
 /*
  * A card that is not enumerated any more keeps its number. If the driver lists a GPU that it refuses
  * to identify (`refused`, else NULL), that may be this one, so it does not count as lost.
  */
-static void miss_card(struct card_memory *m, const struct card *refused)
+static void miss_gpu(struct gpu_record *m, const struct gpu *refused)
 {
-    struct card *c = &m->last;
+    struct gpu *c = &m->last;
     if (!m->seen) {
         memcpy(c->uuid, m->row.uuid, sizeof c->uuid);
         memcpy(c->bus_id, m->row.bus_id, sizeof c->bus_id);
-        memcpy(c->board.name, m->row.name, sizeof c->board.name);
+        memcpy(c->gpu_model.name, m->row.name, sizeof c->gpu_model.name);
         c->minor = UINT32_MAX;
         c->numa_node = -1;
         c->ordinal = m->row.ordinal;
-        recall_board(m, c);
+        recall_gpu_model(m, c);
     }
-    c->health = m->silent ? CARD_UNRESPONSIVE : CARD_LOST;
+    c->health = m->silent ? GPU_UNRESPONSIVE : GPU_LOST;
     c->known = 0;
     (void)snprintf(c->trouble, sizeof c->trouble, "%s",
                    m->silent ? "a call to the driver about it did not come back; it is left alone"
@@ -382,153 +386,155 @@ static void miss_card(struct card_memory *m, const struct card *refused)
 }
 
 /* A lost card may have lost its UUID, too: then its place on the bus says which it was. */
-static void name_lost_card(const struct daemon *d, struct card *c)
+static void name_lost_gpu(const struct daemon *d, struct gpu *c)
 {
-    for (size_t i = 0; !c->uuid[0] && i < d->cards->count; i++)
-        if (c->bus_id[0] && strcmp(d->cards->list[i]->row.bus_id, c->bus_id) == 0)
-            memcpy(c->uuid, d->cards->list[i]->row.uuid, sizeof c->uuid);
+    for (size_t i = 0; !c->uuid[0] && i < d->gpus->count; i++)
+        if (c->bus_id[0] && strcmp(d->gpus->list[i]->row.bus_id, c->bus_id) == 0)
+            memcpy(c->uuid, d->gpus->list[i]->row.uuid, sizeof c->uuid);
 }
 
-/* Once for each change. Of silence cards_silent tells. */
-static void tell_health(struct card_memory *m)
+/* Once for each change. Of silence gpus_set_unresponsive tells. */
+static void tell_health(struct gpu_record *m)
 {
-    const struct card *c = &m->last;
-    if (c->health == m->told || c->health == CARD_UNRESPONSIVE)
+    const struct gpu *c = &m->last;
+    if (c->health == m->told || c->health == GPU_UNRESPONSIVE)
         return;
-    if (c->health == CARD_OK)
+    if (c->health == GPU_OK)
         log_line(LOG_NOTE, "gpu%u works again", m->row.ordinal);
     else
-        log_line(LOG_WARN, "gpu%u is %s%s%s", m->row.ordinal, card_health_word(c->health),
+        log_line(LOG_WARN, "gpu%u is %s%s%s", m->row.ordinal, gpu_health_name(c->health),
                  c->trouble[0] ? ": " : "", c->trouble);
     m->told = c->health;
 }
 
-int cards_unknown(const struct daemon *d, struct err *e)
+int gpus_no_snapshot_error(const struct daemon *d, struct err *e)
 {
-    if (d->cards->trouble[0])
-        return err_set(e, -EAGAIN, "the cards are not known yet: %s", d->cards->trouble);
+    if (d->gpus->trouble[0])
+        return err_set(e, -EAGAIN, "the cards are not known yet: %s", d->gpus->trouble);
     return err_set(e, -EAGAIN,
                    "the cards are not known yet; try again in a moment (the driver starts faster "
                    "with nvidia-persistenced)");
 }
 
-void cards_take(struct daemon *d, struct snapshot *take)
+void gpus_apply_snapshot(struct daemon *d, struct snapshot *take)
 {
-    if (!d->cards->came)
-        d->look_soon = true; /* what was to be launched can be bound from now on */
-    d->cards->came = true;
-    d->cards->taken = take->taken;
-    d->cards->trouble[0] = '\0';
-    memcpy(d->cards->driver_version, take->driver_version, sizeof d->cards->driver_version);
-    memcpy(d->cards->cuda_version, take->cuda_version, sizeof d->cards->cuda_version);
-    for (size_t i = 0; i < d->cards->count; i++)
-        d->cards->list[i]->present = false;
-    const struct card *refused = NULL;
-    for (size_t i = 0; i < take->card_count; i++) {
-        name_lost_card(d, &take->cards[i]);
-        if (take->cards[i].uuid[0])
-            take_card(d, &take->cards[i], take->taken);
-        else if (take->cards[i].health == CARD_HIDDEN || take->cards[i].health == CARD_UNRESPONSIVE)
-            refused = &take->cards[i];
+    if (!d->gpus->came)
+        d->poll_soon = true; /* what was to be launched can be bound from now on */
+    d->gpus->came = true;
+    d->gpus->taken = take->taken;
+    d->gpus->trouble[0] = '\0';
+    memcpy(d->gpus->driver_version, take->driver_version, sizeof d->gpus->driver_version);
+    memcpy(d->gpus->cuda_version, take->cuda_version, sizeof d->gpus->cuda_version);
+    for (size_t i = 0; i < d->gpus->count; i++)
+        d->gpus->list[i]->present = false;
+    const struct gpu *refused = NULL;
+    for (size_t i = 0; i < take->gpu_count; i++) {
+        name_lost_gpu(d, &take->gpus[i]);
+        if (take->gpus[i].uuid[0])
+            take_gpu(d, &take->gpus[i], take->taken);
+        else if (take->gpus[i].health == GPU_HIDDEN || take->gpus[i].health == GPU_UNRESPONSIVE)
+            refused = &take->gpus[i];
     }
-    for (size_t i = 0; i < d->cards->count; i++) {
-        if (!d->cards->list[i]->present)
-            miss_card(d->cards->list[i], refused);
-        if (card_lock_is_lost(&d->cards->list[i]->lock)) { /* as with another driver's root */
-            card_lock_done(&d->cards->list[i]->lock);
-            lock_card(d, d->cards->list[i]);
+    for (size_t i = 0; i < d->gpus->count; i++) {
+        if (!d->gpus->list[i]->present)
+            miss_gpu(d->gpus->list[i], refused);
+        if (gpu_lock_is_lost(&d->gpus->list[i]->lock)) { /* as with another driver's root */
+            gpu_lock_done(&d->gpus->list[i]->lock);
+            lock_gpu(d, d->gpus->list[i]);
         }
-        if (d->cards->list[i]->lock_trouble[0])
-            lock_card(d, d->cards->list[i]); /* whoever has it may be gone */
+        if (d->gpus->list[i]->lock_error[0])
+            lock_gpu(d, d->gpus->list[i]); /* whoever has it may be gone */
     }
     snapshot_done(take);
-    for (size_t i = 0; i < d->cards->count; i++)
-        tell_health(d->cards->list[i]);
-    cards_changed(d);
+    for (size_t i = 0; i < d->gpus->count; i++)
+        tell_health(d->gpus->list[i]);
+    gpus_changed(d);
 }
 
-void cards_reconcile(struct daemon *d)
+void gpus_reconcile(struct daemon *d)
 {
-    for (size_t i = 0; i < d->cards->count; i++)
-        if (!d->cards->list[i]->changing)
-            reconcile_slices(d, d->cards->list[i]);
-    d->cards->compared = true;
+    for (size_t i = 0; i < d->gpus->count; i++)
+        if (!d->gpus->list[i]->changing)
+            reconcile_slices(d, d->gpus->list[i]);
+    d->gpus->compared = true;
 }
 
-void cards_release(struct daemon *d, struct card_memory *m)
+void gpus_end_quarantine(struct daemon *d, struct gpu_record *m)
 {
     struct err e = ERR_INIT;
     log_line(LOG_NOTE, "gpu%u takes jobs again", m->row.ordinal);
     m->row.quarantine[0] = '\0';
     m->quarantine_stays = false;
-    if (turn_write(d))
-        wrote(store_set_card_quarantine(d->store, m->row.uuid, "", &e), &e);
+    if (commit_begin_write(d))
+        wrote(store_set_gpu_quarantine(d->store, m->row.uuid, "", &e), &e);
 }
 
-void cards_silent(struct daemon *d, const struct driver_skip *card, bool silent)
+void gpus_set_unresponsive(struct daemon *d, const struct driver_skip *gpu, bool silent)
 {
-    for (size_t i = 0; i < d->cards->count; i++) {
-        struct card_memory *m = d->cards->list[i];
-        if (!(card->uuid[0] && strcmp(card->uuid, m->row.uuid) == 0) &&
-            !(card->bus_id[0] && strcmp(card->bus_id, m->row.bus_id) == 0))
+    for (size_t i = 0; i < d->gpus->count; i++) {
+        struct gpu_record *m = d->gpus->list[i];
+        if (!(gpu->uuid[0] && strcmp(gpu->uuid, m->row.uuid) == 0) &&
+            !(gpu->bus_id[0] && strcmp(gpu->bus_id, m->row.bus_id) == 0))
             continue;
         log_line(LOG_WARN, "gpu%u %s", m->row.ordinal,
                  silent ? "does not answer the driver and is left out" : "answers again");
         m->silent = silent;
         if (silent)
-            m->last.health = CARD_UNRESPONSIVE;
+            m->last.health = GPU_UNRESPONSIVE;
         else if (m->row.quarantine[0] && !m->quarantine_stays)
-            cards_release(d, m); /* nothing was known of a step on it: the next snapshot tells */
+            gpus_end_quarantine(d,
+                                m); /* nothing was known of a step on it: the next snapshot tells */
     }
-    cards_changed(d);
+    gpus_changed(d);
 }
 
-void cards_quarantine(struct daemon *d, const char *uuid, const char *why)
+void gpus_quarantine(struct daemon *d, const char *uuid, const char *why)
 {
     struct err e = ERR_INIT;
-    struct card_memory *m = cards_find(d, uuid);
+    struct gpu_record *m = gpus_find(d, uuid);
     char cut[sizeof m->row.quarantine];
     (void)snprintf(cut, sizeof cut, "%s", why); /* cut when too long */
     if (!m || strcmp(m->row.quarantine, cut) == 0)
         return; /* said already */
     memcpy(m->row.quarantine, cut, sizeof cut);
     log_line(LOG_ERROR, "gpu%u takes no more jobs: %s", m->row.ordinal, why);
-    if (turn_write(d))
-        wrote(store_set_card_quarantine(d->store, uuid, m->row.quarantine, &e), &e);
-    d->cards->stale = true;
+    if (commit_begin_write(d))
+        wrote(store_set_gpu_quarantine(d->store, uuid, m->row.quarantine, &e), &e);
+    d->gpus->stale = true;
 }
 
-void cards_no_turn(struct daemon *d, const char *uuid)
+void gpus_block_mig_mode_change(struct daemon *d, const char *uuid)
 {
     struct err e = ERR_INIT;
-    struct card_memory *m = cards_find(d, uuid);
-    if (!m || m->row.no_turn)
+    struct gpu_record *m = gpus_find(d, uuid);
+    if (!m || m->row.mig_needs_reboot)
         return;
-    m->row.no_turn = true;
-    if (turn_write(d))
-        wrote(store_set_card_no_turn(d->store, uuid, &e), &e);
-    d->cards->stale = true;
+    m->row.mig_needs_reboot = true;
+    if (commit_begin_write(d))
+        wrote(store_set_gpu_mig_needs_reboot(d->store, uuid, &e), &e);
+    d->gpus->stale = true;
 }
 
 /* ---- who is on them ---- */
 
-bool cards_is_on(const struct gpu_process *p, const struct placed *item)
+bool gpus_process_on_allocation(const struct gpu_process *p, const struct placement_item *item)
 {
-    return item->kind != PART_SLICE || (p->gi == item->gi && p->ci == item->ci);
+    return item->kind != ALLOCATION_SLICE || (p->gi == item->gi && p->ci == item->ci);
 }
 
-bool cards_in_place(const struct place *place, const char *card_uuid, const struct gpu_process *p)
+bool gpus_process_in_placement(const struct placement *place, const char *gpu_uuid,
+                               const struct gpu_process *p)
 {
     for (size_t i = 0; i < place->count; i++)
-        if (strcmp(place->items[i].card_uuid, card_uuid) == 0 &&
-            (p->gi == NOT_AN_INSTANCE || cards_is_on(p, &place->items[i])))
+        if (strcmp(place->items[i].gpu_uuid, gpu_uuid) == 0 &&
+            (p->gi == NOT_AN_INSTANCE || gpus_process_on_allocation(p, &place->items[i])))
             return true;
     return false;
 }
 
-uint64_t cards_job_of(const struct daemon *d, const char *card_uuid, pid_t pid)
+uint64_t gpus_job_of_process(const struct daemon *d, const char *gpu_uuid, pid_t pid)
 {
-    const struct card_memory *m = cards_find(d, card_uuid);
+    const struct gpu_record *m = gpus_find(d, gpu_uuid);
     for (size_t i = 0; pid && m && m->owners && i < m->last.process_count; i++)
         if (m->last.processes[i].pid == pid)
             return m->owners[i];
@@ -536,40 +542,40 @@ uint64_t cards_job_of(const struct daemon *d, const char *card_uuid, pid_t pid)
 }
 
 /* Is any process on that part of the card, by a snapshot that is young enough? */
-static bool placed_clear(const struct daemon *d, const struct placed *item, uint64_t job_id,
+static bool placed_clear(const struct daemon *d, const struct placement_item *item, uint64_t job_id,
                          int64_t since_boot_us)
 {
-    const struct card_memory *m = cards_find(d, item->card_uuid);
-    if (!m || m->last.health != CARD_OK)
+    const struct gpu_record *m = gpus_find(d, item->gpu_uuid);
+    if (!m || m->last.health != GPU_OK)
         return true; /* nothing can be asked of it, and it takes no job */
-    if (d->cards->taken.boot_us <= since_boot_us)
+    if (d->gpus->taken.boot_us <= since_boot_us)
         return false;
     for (size_t i = 0; i < m->last.process_count && m->owners; i++) {
         const struct gpu_process *p = &m->last.processes[i];
-        bool counts = item->kind == PART_SHARE ? m->owners[i] == job_id : m->owners[i] != 0;
-        if (cards_is_on(p, item) && counts)
+        bool counts = item->kind == ALLOCATION_SHARE ? m->owners[i] == job_id : m->owners[i] != 0;
+        if (gpus_process_on_allocation(p, item) && counts)
             return false;
     }
     return true;
 }
 
-bool cards_clear(const struct daemon *d, const struct place *p, uint64_t job_id,
-                 int64_t since_boot_us)
+bool gpus_placement_is_vacant(const struct daemon *d, const struct placement *p, uint64_t job_id,
+                              int64_t since_boot_us)
 {
     for (size_t i = 0; i < p->count; i++)
-        if (!d->cards->trouble[0] && !placed_clear(d, &p->items[i], job_id, since_boot_us))
+        if (!d->gpus->trouble[0] && !placed_clear(d, &p->items[i], job_id, since_boot_us))
             return false;
     return true;
 }
 
 /* ---- pool and mode ---- */
 
-static int check_mode(const struct card_memory *m, int mode, struct err *e)
+static int check_mode(const struct gpu_record *m, int mode, struct err *e)
 {
-    if (mode == MODE_SLICES && m->seen && m->last.health == CARD_OK && !m->last.mig_capable)
+    if (mode == MODE_SLICES && m->seen && m->last.health == GPU_OK && !m->last.mig_capable)
         return err_set(e, -EINVAL, "gpu%u (%s) has no MIG; its modes are whole and shared",
-                       m->row.ordinal, board_short_name(&m->last.board));
-    if (mode == MODE_SHARED && m->last.known & KNOW_COMPUTE_MODE && m->last.settings.compute_mode)
+                       m->row.ordinal, gpu_model_short_name(&m->last.gpu_model));
+    if (mode == MODE_SHARED && m->last.known & KNOWN_COMPUTE_MODE && m->last.settings.compute_mode)
         return err_set(e, -EINVAL,
                        "gpu%u lets only one program in (its compute mode), and so nobody can share "
                        "it; first: nvidia-smi -i %s -c DEFAULT",
@@ -577,48 +583,48 @@ static int check_mode(const struct card_memory *m, int mode, struct err *e)
     return 0;
 }
 
-static int set_pool(struct daemon *d, struct card_memory *m, enum card_pool pool, struct err *e)
+static int set_pool(struct daemon *d, struct gpu_record *m, enum gpu_pool pool, struct err *e)
 {
     struct err busy = ERR_INIT;
     int r = 0;
     if (pool == POOL_QUEUE && m->lock.fd < 0)
-        r = card_lock_take(&m->lock, d->paths.driver_root, m->row.uuid, "divvyd", &busy);
+        r = gpu_lock_take(&m->lock, d->paths.driver_root, m->row.uuid, "divvyd", &busy);
     if (r < 0)
         return err_set(e, r, "gpu%u stays in pool %s: %s", m->row.ordinal,
-                       card_pool_word(m->row.pool), busy.text);
-    r = store_set_card_pool(d->store, m->row.uuid, pool, e);
+                       gpu_pool_name(m->row.pool), busy.text);
+    r = store_set_gpu_pool(d->store, m->row.uuid, pool, e);
     if (r < 0)
         return r;
     m->row.pool = pool;
-    m->lock_trouble[0] = '\0';
+    m->lock_error[0] = '\0';
     if (pool == POOL_QUEUE && m->row.quarantine[0])
-        cards_release(d, m); /* whoever puts it back has looked at it */
+        gpus_end_quarantine(d, m); /* whoever puts it back has looked at it */
     return 0;
 }
 
-int cards_set(struct daemon *d, uint32_t ordinal, int pool, int mode, struct err *e)
+int gpus_set_pool_and_mode(struct daemon *d, uint32_t ordinal, int pool, int mode, struct err *e)
 {
-    struct card_memory *m = NULL;
-    for (size_t i = 0; i < d->cards->count; i++)
-        if (d->cards->list[i]->row.ordinal == ordinal)
-            m = d->cards->list[i];
+    struct gpu_record *m = NULL;
+    for (size_t i = 0; i < d->gpus->count; i++)
+        if (d->gpus->list[i]->row.ordinal == ordinal)
+            m = d->gpus->list[i];
     if (!m)
         return err_set(e, -ENOENT, "there is no gpu%u here; divvy gpus shows what there is",
                        ordinal);
-    if (!turn_write(d))
-        return turn_refused(d, e);
-    int r = card_file_check(d, m, pool, mode, e);
+    if (!commit_begin_write(d))
+        return commit_write_error(d, e);
+    int r = gpu_config_check_override(d, m, pool, mode, e);
     if (r == 0)
         r = check_mode(m, mode, e);
     if (r == 0 && pool >= 0)
-        r = set_pool(d, m, (enum card_pool)pool, e);
+        r = set_pool(d, m, (enum gpu_pool)pool, e);
     if (r == 0 && mode >= 0) {
-        r = store_set_card_mode(d->store, m->row.uuid, (enum card_mode)mode, e);
+        r = store_set_gpu_mode(d->store, m->row.uuid, (enum gpu_mode)mode, e);
         if (r == 0)
-            m->row.mode = (enum card_mode)mode;
+            m->row.mode = (enum gpu_mode)mode;
     }
     if (r == 0)
-        card_file_decided(d, m);
-    cards_changed(d);
+        gpu_config_save_applied(d, m);
+    gpus_changed(d);
     return r;
 }

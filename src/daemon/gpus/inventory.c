@@ -7,57 +7,57 @@
 #include "core/gpu/predict_step.h"
 
 /* What the last snapshot showed is no longer so; in maintenance the card is reserved, with a reason. */
-static void expect_no_driver(const struct daemon *d, struct card *c)
+static void expect_no_driver(const struct daemon *d, struct gpu *c)
 {
-    if (!d->cards->trouble[0] || d->cards->children.paused || c->health != CARD_OK)
+    if (!d->gpus->trouble[0] || d->gpus->children.paused || c->health != GPU_OK)
         return;
-    c->health = CARD_UNRESPONSIVE;
+    c->health = GPU_UNRESPONSIVE;
     c->known = 0;
-    (void)snprintf(c->trouble, sizeof c->trouble, "%.159s", d->cards->trouble); /* cut */
+    (void)snprintf(c->trouble, sizeof c->trouble, "%.159s", d->gpus->trouble); /* cut */
 }
 
 /* Without the list of GPU instances, no placement is known to be free. */
-static void mark_fixed_slices(struct inventory_card *c)
+static void mark_fixed_slices(struct inventory_gpu *c)
 {
-    const struct card *gpu = &c->card;
-    if (gpu->health != CARD_OK || !gpu->mig_now || (gpu->known & KNOW_SLICES && !gpu->slices_fixed))
+    const struct gpu *gpu = &c->gpu;
+    if (gpu->health != GPU_OK || !gpu->mig_now || (gpu->known & KNOWN_SLICES && !gpu->slices_fixed))
         return;
-    c->no_cuts = true;
+    c->reconfig_paused = true;
     text_fit(c->in_the_way, sizeof c->in_the_way,
              "the driver does not list its GPU instances; that needs CAP_SYS_ADMIN or the "
              "mig/config capability");
 }
 
-static void fill_card(struct daemon *d, const struct card_memory *m, struct inventory_card *ret)
+static void fill_gpu(struct daemon *d, const struct gpu_record *m, struct inventory_gpu *ret)
 {
-    card_copy(&m->last, &ret->card);
-    expect_no_driver(d, &ret->card);
-    d->cards->events.expect(d, &ret->card);
+    gpu_copy(&m->last, &ret->gpu);
+    expect_no_driver(d, &ret->gpu);
+    d->gpus->events.expect(d, &ret->gpu);
     ret->pool = m->row.pool;
     ret->mode = m->row.mode;
     ret->owners_known = true;
-    ret->no_turn = m->row.no_turn;
+    ret->mig_needs_reboot = m->row.mig_needs_reboot;
     mark_fixed_slices(ret);
-    const char *why = m->row.quarantine[0] ? m->row.quarantine : m->lock_trouble;
+    const char *why = m->row.quarantine[0] ? m->row.quarantine : m->lock_error;
     ret->quarantined = why[0] != '\0';
     memcpy(ret->quarantine, why, sizeof ret->quarantine);
-    ret->slices = mem_new(ret->card.slice_count * sizeof *ret->slices);
-    for (size_t i = 0; i < ret->card.slice_count; i++) {
-        const struct slice *s = &ret->card.slices[i];
-        const struct slice_row *row = cards_slice(d, m->row.uuid, s->gi, s->ci);
+    ret->slices = mem_new(ret->gpu.slice_count * sizeof *ret->slices);
+    for (size_t i = 0; i < ret->gpu.slice_count; i++) {
+        const struct slice *s = &ret->gpu.slices[i];
+        const struct slice_row *row = gpus_slice(d, m->row.uuid, s->gi, s->ci);
         ret->slices[i].generation = row ? row->generation : 0;
         ret->slices[i].adopted = row && row->adopted;
     }
 }
 
-bool cards_is_listed(const struct card_memory *m)
+bool gpus_is_listed(const struct gpu_record *m)
 {
     return m->seen && (m->present || m->fell_off || m->silent || m->row.pool != POOL_OFF);
 }
 
-static void note_idle(struct card_memory *m, struct inventory_card *c, struct now now)
+static void note_idle(struct gpu_record *m, struct inventory_gpu *c, struct now now)
 {
-    bool is_free = inventory_card_free(c);
+    bool is_free = inventory_gpu_free(c);
     m->was_held |= !is_free;
     if (!is_free)
         m->idle_since_boot_us = 0;
@@ -68,36 +68,36 @@ static void note_idle(struct card_memory *m, struct inventory_card *c, struct no
 
 static void rebuild(struct daemon *d)
 {
-    struct inventory *inv = &d->cards->inventory;
+    struct inventory *inv = &d->gpus->inventory;
     size_t n = 0;
     inventory_done(inv);
-    d->cards->stale = false;
-    d->cards->inventories++;
+    d->gpus->stale = false;
+    d->gpus->inventories++;
     inv->now = clock_now();
     inv->from_daemon = true;
     inv->stops_services = d->config.mode_services.count > 0;
-    memcpy(inv->driver_version, d->cards->driver_version, sizeof inv->driver_version);
-    memcpy(inv->cuda_version, d->cards->cuda_version, sizeof inv->cuda_version);
-    inv->cards = mem_new(d->cards->count * sizeof *inv->cards);
-    for (size_t i = 0; i < d->cards->count; i++)
-        if (cards_is_listed(d->cards->list[i]))
-            fill_card(d, d->cards->list[i], &inv->cards[n++]);
-    inv->card_count = n;
-    d->cards->events.hold(d);
-    for (size_t i = 0, k = 0; i < d->cards->count; i++)
-        if (cards_is_listed(d->cards->list[i]))
-            note_idle(d->cards->list[i], &inv->cards[k++], inv->now);
-    d->cards->events.mark(d);
+    memcpy(inv->driver_version, d->gpus->driver_version, sizeof inv->driver_version);
+    memcpy(inv->cuda_version, d->gpus->cuda_version, sizeof inv->cuda_version);
+    inv->gpus = mem_new(d->gpus->count * sizeof *inv->gpus);
+    for (size_t i = 0; i < d->gpus->count; i++)
+        if (gpus_is_listed(d->gpus->list[i]))
+            fill_gpu(d, d->gpus->list[i], &inv->gpus[n++]);
+    inv->gpu_count = n;
+    d->gpus->events.hold(d);
+    for (size_t i = 0, k = 0; i < d->gpus->count; i++)
+        if (gpus_is_listed(d->gpus->list[i]))
+            note_idle(d->gpus->list[i], &inv->gpus[k++], inv->now);
+    d->gpus->events.mark(d);
 }
 
-const struct inventory *cards_now(struct daemon *d)
+const struct inventory *gpus_current_inventory(struct daemon *d)
 {
-    if (d->cards->stale)
+    if (d->gpus->stale)
         rebuild(d);
-    return &d->cards->inventory;
+    return &d->gpus->inventory;
 }
 
-void cards_changed(struct daemon *d)
+void gpus_changed(struct daemon *d)
 {
-    d->cards->stale = d->schedule = true;
+    d->gpus->stale = d->schedule = true;
 }

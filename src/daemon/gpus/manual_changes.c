@@ -11,39 +11,40 @@
 #define IN_MIND_US CLOCK_DAY
 #define IN_MIND_MAX 32u /* the newest */
 
-void hands_add_address(struct text *t, const struct card_memory *m, const struct slice_row *row)
+void manual_changes_add_address(struct text *t, const struct gpu_record *m,
+                                const struct slice_row *row)
 {
-    address_add_place(t, m->row.ordinal, row->profile, row->start);
+    address_add_placement(t, m->row.ordinal, row->profile, row->start);
     if (strstr(row->profile, "c."))
         text_addf(t, ".%u", row->ci_start);
 }
 
 /* With a reboot all slices go, and nobody removed them. */
-static bool went_with_a_reboot(const struct daemon *d, const struct card_memory *m)
+static bool went_with_a_reboot(const struct daemon *d, const struct gpu_record *m)
 {
-    return !d->cards->compared && m->last.slice_count == 0;
+    return !d->gpus->compared && m->last.slice_count == 0;
 }
 
-void hands_gone(struct daemon *d, const struct card_memory *m, const struct slice_row *row,
-                struct text *told)
+void manual_changes_slice_removed(struct daemon *d, const struct gpu_record *m,
+                                  const struct slice_row *row, struct text *told)
 {
     struct now now = clock_now();
     AUTO(text) struct text address = TEXT_INIT;
     if (m->row.pool == POOL_OFF || went_with_a_reboot(d, m))
         return;
-    hands_add_address(&address, m, row);
+    manual_changes_add_address(&address, m, row);
     text_addf(told, "%s%s", told->len ? "," : "", address.buf);
-    if (!d->cards->gone)
-        d->cards->gone = json_array();
+    if (!d->gpus->gone)
+        d->gpus->gone = json_array();
     json_t *j = json_object();
     json_put_text(j, "address", address.buf);
     json_put(j, "wall_us", json_integer(now.wall_us));
-    json_add(d->cards->gone, j);
-    if (json_array_size(d->cards->gone) > IN_MIND_MAX)
-        (void)json_array_remove(d->cards->gone, 0); /* it is there */
+    json_add(d->gpus->gone, j);
+    if (json_array_size(d->gpus->gone) > IN_MIND_MAX)
+        (void)json_array_remove(d->gpus->gone, 0); /* it is there */
 }
 
-static void tell(struct daemon *d, const struct card_memory *m, const char *state,
+static void tell(struct daemon *d, const struct gpu_record *m, const char *state,
                  const struct text *slices)
 {
     bool gone = strcmp(state, "gone") == 0;
@@ -56,56 +57,56 @@ static void tell(struct daemon *d, const struct card_memory *m, const char *stat
     notify_slices(d->notify, state, slices->buf, why);
 }
 
-void hands_tell(struct daemon *d, const struct card_memory *m, const struct text *gone,
-                const struct text *found)
+void manual_changes_notify(struct daemon *d, const struct gpu_record *m, const struct text *gone,
+                           const struct text *found)
 {
     tell(d, m, "gone", gone);
     tell(d, m, "found", found);
 }
 
 /* Jobs that want the whole card wait for these; slices of a layout are there to stay. */
-static bool are_in_the_way(const struct card_memory *m)
+static bool are_in_the_way(const struct gpu_record *m)
 {
     return m->present && m->row.pool == POOL_QUEUE && m->row.mode != MODE_SLICES &&
-           !m->keeps_layout;
+           !m->has_persistent_layout;
 }
 
-void cards_add_found(const struct daemon *d, const struct card_memory *m, struct text *ret)
+void gpus_format_manual_slices(const struct daemon *d, const struct gpu_record *m, struct text *ret)
 {
-    for (size_t i = 0; are_in_the_way(m) && i < d->cards->slice_count; i++) {
-        const struct slice_row *row = &d->cards->slices[i];
-        if (!row->adopted || strcmp(row->card_uuid, m->row.uuid) != 0)
+    for (size_t i = 0; are_in_the_way(m) && i < d->gpus->slice_count; i++) {
+        const struct slice_row *row = &d->gpus->slices[i];
+        if (!row->adopted || strcmp(row->gpu_uuid, m->row.uuid) != 0)
             continue;
         text_add(ret, ret->len ? " " : "");
-        hands_add_address(ret, m, row);
+        manual_changes_add_address(ret, m, row);
     }
 }
 
-json_t *cards_found_json(const struct daemon *d)
+json_t *gpus_manual_slices_json(const struct daemon *d)
 {
     json_t *list = json_array();
-    for (size_t i = 0; i < d->cards->count; i++) {
+    for (size_t i = 0; i < d->gpus->count; i++) {
         AUTO(text) struct text slices = TEXT_INIT;
-        cards_add_found(d, d->cards->list[i], &slices);
+        gpus_format_manual_slices(d, d->gpus->list[i], &slices);
         if (!slices.len)
             continue;
         json_t *j = json_object(), *addresses = json_array();
         char *rest = slices.buf;
         for (char *one; (one = strsep(&rest, " "));)
             json_add(addresses, json_string(one));
-        json_put_u64(j, "gpu", d->cards->list[i]->row.ordinal);
+        json_put_u64(j, "gpu", d->gpus->list[i]->row.ordinal);
         json_put(j, "slices", addresses);
         json_add(list, j);
     }
     return list;
 }
 
-json_t *cards_gone_json(const struct daemon *d)
+json_t *gpus_removed_slices_json(const struct daemon *d)
 {
     json_t *list = json_array();
     int64_t since_us = clock_now().wall_us - IN_MIND_US;
-    for (size_t i = 0; i < json_array_size(d->cards->gone); i++) {
-        json_t *j = json_array_get(d->cards->gone, i);
+    for (size_t i = 0; i < json_array_size(d->gpus->gone); i++) {
+        json_t *j = json_array_get(d->gpus->gone, i);
         if (json_integer_value(json_object_get(j, "wall_us")) > since_us)
             json_add(list, json_incref(j));
     }

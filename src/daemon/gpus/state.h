@@ -6,10 +6,10 @@
 #include "daemon/gpus/driver_workers.h"
 #include "daemon/daemon.h"
 
-struct cards {
-    struct children children;
-    struct cards_events events;
-    struct card_memory **list; /* by ordinal */
+struct gpus {
+    struct driver_workers children;
+    struct inventory_callbacks events;
+    struct gpu_record **list; /* by ordinal */
     size_t count, alloc;
     struct slice_row *slices; /* living ones */
     size_t slice_count, slice_alloc;
@@ -24,23 +24,24 @@ struct cards {
     bool stale;           /* it has to be made again */
     bool compared;        /* with the store, since the start */
     json_t *gone;         /* slices that others removed (manual_changes.c); NULL: none */
-    struct card_kept *kept;
+    struct gpu_volatile_state *kept;
     size_t kept_count;
 };
 
 /* ---- volatile_state.c: cards that are forgotten, and loaded anew ---- */
 
-void kept_take(struct cards *c);
-void kept_give(const struct cards *c, struct card_memory *m);
+void volatile_state_save(struct gpus *c);
+void volatile_state_restore(const struct gpus *c, struct gpu_record *m);
 
 /* ---- manual_changes.c ---- */
 
 /* A slice is not there any more, and not by us: its address goes into `told`. */
-void hands_gone(struct daemon *d, const struct card_memory *m, const struct slice_row *row,
-                struct text *told);
-void hands_add_address(struct text *t, const struct card_memory *m, const struct slice_row *row);
+void manual_changes_slice_removed(struct daemon *d, const struct gpu_record *m,
+                                  const struct slice_row *row, struct text *told);
+void manual_changes_add_address(struct text *t, const struct gpu_record *m,
+                                const struct slice_row *row);
 /* What others removed from a card and made on it; each may be empty. */
-void hands_tell(struct daemon *d, const struct card_memory *m, const struct text *gone,
-                const struct text *found);
+void manual_changes_notify(struct daemon *d, const struct gpu_record *m, const struct text *gone,
+                           const struct text *found);
 
 #endif

@@ -10,32 +10,32 @@
 
 static uint64_t generation_of(const struct daemon *d, const struct fault *f)
 {
-    const struct inventory *inv = cards_inventory(d);
-    const struct inventory_card *c = inv ? inventory_uuid(inv, f->card_uuid) : NULL;
-    for (size_t i = 0; c && f->gi != NOT_AN_INSTANCE && i < c->card.slice_count; i++)
-        if (c->card.slices[i].gi == f->gi)
+    const struct inventory *inv = gpus_cached_inventory(d);
+    const struct inventory_gpu *c = inv ? inventory_gpu_by_uuid(inv, f->gpu_uuid) : NULL;
+    for (size_t i = 0; c && f->gi != NOT_AN_INSTANCE && i < c->gpu.slice_count; i++)
+        if (c->gpu.slices[i].gi == f->gi)
             return c->slices[i].generation;
     return 0;
 }
 
-void cards_note_xid(struct daemon *d, const struct fault *f)
+void gpus_record_xid(struct daemon *d, const struct fault *f)
 {
-    struct card_memory *m = cards_find(d, f->card_uuid);
-    struct card_xid mine = { .generation = generation_of(d, f), .xid = f->number };
+    struct gpu_record *m = gpus_find(d, f->gpu_uuid);
+    struct gpu_xid mine = { .generation = generation_of(d, f), .xid = f->number };
     size_t i = 0;
     if (!m)
         return;
     m->last.xid_last = f->number;
-    while (i < CARD_XIDS_MAX - 1 && m->xids[i].xid && m->xids[i].generation != mine.generation)
+    while (i < GPU_XIDS_MAX - 1 && m->xids[i].xid && m->xids[i].generation != mine.generation)
         i++;
     memmove(m->xids + 1, m->xids, i * sizeof *m->xids); /* the newest first: the oldest falls out */
     m->xids[0] = mine;
 }
 
-uint64_t cards_last_xid(const struct daemon *d, const char *uuid, uint64_t generation)
+uint64_t gpus_last_xid(const struct daemon *d, const char *uuid, uint64_t generation)
 {
-    const struct card_memory *m = cards_find(d, uuid);
-    for (size_t i = 0; m && i < CARD_XIDS_MAX; i++)
+    const struct gpu_record *m = gpus_find(d, uuid);
+    for (size_t i = 0; m && i < GPU_XIDS_MAX; i++)
         if (m->xids[i].xid && m->xids[i].generation == generation)
             return m->xids[i].xid;
     return 0;

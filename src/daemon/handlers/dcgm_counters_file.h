@@ -13,6 +13,6 @@
 /* `ret` is unchanged on failure, and if `path` is NULL. */
 int counters_file_read(const char *path, struct dcgm_counters *ret, struct err *e);
 /* Warns of an unusable file, or of the fields in it that are not exported. `path` may be NULL. */
-void counters_file_add_warnings(const char *path, struct remarks *ret);
+void counters_file_add_warnings(const char *path, struct config_warnings *ret);
 
 #endif

@@ -10,53 +10,54 @@
 
 #define LATE_US (5 * CLOCK_SECOND) /* then the last picture will do: a card that hangs is in it */
 
-void looks_op(void *ctx, struct api_request *req)
+void gpu_refresh_op(void *ctx, struct api_request *req)
 {
     struct daemon *d = ctx;
-    ARRAY_ROOM(d->answers->lookers, d->answers->looker_alloc, d->answers->looker_count + 1);
-    d->answers->lookers[d->answers->looker_count++] =
-        (struct looker){ .request = req, .asked_boot_us = clock_now().boot_us };
-    children_refresh(cards_children(d));
+    ARRAY_ROOM(d->answers->refresh_waiters, d->answers->refresh_waiter_alloc,
+               d->answers->refresh_waiter_count + 1);
+    d->answers->refresh_waiters[d->answers->refresh_waiter_count++] =
+        (struct refresh_waiter){ .request = req, .asked_boot_us = clock_now().boot_us };
+    driver_workers_refresh(gpus_driver_workers(d));
 }
 
 static bool may_come(const struct daemon *d)
 {
-    return cards_children(d)->watch.child && !cards_trouble(d);
+    return gpus_driver_workers(d)->watch.child && !gpus_driver_error(d);
 }
 
-void answers_turn(struct daemon *d)
+void handlers_tick(struct daemon *d)
 {
     size_t kept = 0;
     int64_t late = clock_now().boot_us - LATE_US;
-    for (size_t i = 0; i < d->answers->looker_count; i++) {
-        const struct looker *l = &d->answers->lookers[i];
-        struct owed o = { .request = l->request, .kind = OWED_JSON };
+    for (size_t i = 0; i < d->answers->refresh_waiter_count; i++) {
+        const struct refresh_waiter *l = &d->answers->refresh_waiters[i];
+        struct deferred_reply o = { .request = l->request, .kind = DEFERRED_JSON };
         const struct inventory *inv = NULL;
-        bool seen = cards_seen(d) && cards_taken(d).boot_us > l->asked_boot_us;
+        bool seen = gpus_have_snapshot(d) && gpus_snapshot_time(d).boot_us > l->asked_boot_us;
         if (!seen && may_come(d) && l->asked_boot_us > late)
-            d->answers->lookers[kept++] = *l;
-        else if (answers_inventory(d, &inv, &o.err) == 0)
+            d->answers->refresh_waiters[kept++] = *l;
+        else if (handlers_inventory(d, &inv, &o.err) == 0)
             o.json = inventory_to_json(inv);
         else
-            o.kind = OWED_ERROR;
-        if (o.json || o.kind == OWED_ERROR)
-            turn_owe(d, &o);
+            o.kind = DEFERRED_ERROR;
+        if (o.json || o.kind == DEFERRED_ERROR)
+            commit_defer_reply(d, &o);
     }
-    d->answers->looker_count = kept;
+    d->answers->refresh_waiter_count = kept;
 }
 
-void answers_close(struct daemon *d)
+void handlers_close(struct daemon *d)
 {
-    struct answers *a = d->answers;
+    struct handlers *a = d->answers;
     struct err e = ERR_INIT;
     if (!a)
         return;
     (void)err_set(&e, -ESHUTDOWN, "divvyd is stopping");
-    for (size_t i = 0; i < a->looker_count; i++)
-        api_answer_error(a->lookers[i].request, &e);
-    archive_done(d);
-    answers_forget(d);
-    free(a->lookers);
+    for (size_t i = 0; i < a->refresh_waiter_count; i++)
+        api_respond_error(a->refresh_waiters[i].request, &e);
+    history_worker_done(d);
+    handlers_free_scratch(d);
+    free(a->refresh_waiters);
     free(a->words);
     free(a);
     d->answers = NULL;

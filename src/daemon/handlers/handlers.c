@@ -27,58 +27,58 @@
 #include "daemon/store/preemptions.h"
 #include "core/messages/reason.h"
 
-void answers_open(struct daemon *d)
+void handlers_open(struct daemon *d)
 {
     d->answers = mem_new(sizeof *d->answers);
 }
 
-void answers_forget(struct daemon *d)
+void handlers_free_scratch(struct daemon *d)
 {
-    struct answers *a = d->answers;
+    struct handlers *a = d->answers;
     job_spec_done(&a->spec);
-    place_done(&a->place);
-    remarks_done(&a->remarks);
+    placement_done(&a->place);
+    config_warnings_done(&a->config_warnings);
     while (a->word_count)
         free(a->words[--a->word_count]);
 }
 
-const char *answers_keep(struct daemon *d, const char *word)
+const char *handlers_scratch_copy(struct daemon *d, const char *word)
 {
-    struct answers *a = d->answers;
+    struct handlers *a = d->answers;
     ARRAY_ROOM(a->words, a->word_alloc, a->word_count + 1);
     return a->words[a->word_count++] = text_dup(word);
 }
 
-static void op_set_card(void *ctx, struct api_request *req, const struct api_caller *who,
-                        uint32_t ordinal, int pool, int mode)
+static void op_set_gpu(void *ctx, struct api_request *req, const struct api_caller *who,
+                       uint32_t ordinal, int pool, int mode)
 {
     struct daemon *d = ctx;
     struct err e = ERR_INIT;
-    int r = cards_set(d, ordinal, pool, mode, &e);
+    int r = gpus_set_pool_and_mode(d, ordinal, pool, mode, &e);
     if (r == 0 && pool == POOL_QUEUE)
-        health_put_back(d, ordinal, user_name(d, who->uid));
+        health_return_to_service(d, ordinal, user_name(d, who->uid));
     if (r == 0 && mode >= 0 && mode != MODE_SLICES)
         r = layouts_drop(d, ordinal, &e);
     if (r < 0)
-        turn_owe_error(d, req, &e);
+        commit_defer_error(d, req, &e);
     else
-        turn_owe(d, &(struct owed){ .request = req, .kind = OWED_OK });
+        commit_defer_reply(d, &(struct deferred_reply){ .request = req, .kind = DEFERRED_OK });
 }
 
 static void op_change_layout(void *ctx, struct api_request *req, const struct api_caller *who,
-                             struct layout_order *take_order)
+                             struct layout_request *take_order)
 {
     struct daemon *d = ctx;
     struct err e = ERR_INIT;
-    if (!maintenance_by(d)) {
+    if (!maintenance_owner(d)) {
         layouts_op_change(d, req, who, take_order);
         return;
     }
     (void)err_set(&e, -EBUSY,
                   "maintenance by %s is in progress; layouts can be changed when it has ended",
-                  maintenance_by(d));
-    turn_owe_error(d, req, &e);
-    layout_order_done(take_order);
+                  maintenance_owner(d));
+    commit_defer_error(d, req, &e);
+    layout_request_done(take_order);
 }
 
 /* ---- jobs ---- */
@@ -90,19 +90,19 @@ static void show_expected(struct daemon *d, const struct sched_explanation *x, s
     int64_t at = x->expected_boot_us;
     if (at && at != INT64_MAX)
         v->expected_start_wall_us = now.wall_us + (at > now.boot_us ? at - now.boot_us : 0);
-    if (x->expected_place) {
+    if (x->expected_placement) {
         AUTO(text) struct text place = TEXT_INIT;
-        place_add_text(&place, x->expected_place);
-        v->expected_place = answers_keep(d, place.buf);
+        placement_add_text(&place, x->expected_placement);
+        v->expected_placement = handlers_scratch_copy(d, place.buf);
     }
 }
 
-void answers_explain(struct daemon *d, const struct job *j, struct now now,
-                     struct sched_explanation *ret)
+void handlers_explain(struct daemon *d, const struct job *j, struct now now,
+                      struct sched_explanation *ret)
 {
-    if (sched_foresee(d->sched, cards_inventory(d), now))
-        promise_note(d, now);
-    sched_explain(d->sched, cards_inventory(d), j->id, now, ret);
+    if (sched_estimate_starts(d->sched, gpus_cached_inventory(d), now))
+        start_estimates_record(d, now);
+    sched_explain(d->sched, gpus_cached_inventory(d), j->id, now, ret);
 }
 
 /* False: nothing is known but what it says itself. */
@@ -110,12 +110,12 @@ static bool find_why(struct daemon *d, const struct job *j, struct now now, stru
 {
     struct reason *why = &d->answers->why;
     struct sched_explanation x;
-    if (waits_reason(j, why))
+    if (eligibility_reason(j, why))
         return true;
-    if (j->reason && j->reason[0] && !cards_seen(d))
+    if (j->reason && j->reason[0] && !gpus_have_snapshot(d))
         return false;
-    answers_explain(d, j, now, &x);
-    if (waits_too_late(j, &x, now, why))
+    handlers_explain(d, j, now, &x);
+    if (eligibility_misses_deadline(j, &x, now, why))
         return true;
     show_expected(d, &x, now, v);
     *why = x.reason;
@@ -129,11 +129,11 @@ static void show_why(struct daemon *d, const struct job *j, struct job_view *v)
     if (!find_why(d, j, now, v))
         return;
     v->why = &d->answers->why;
-    struct clause *first = d->answers->why.clauses;
+    struct reason_clause *first = d->answers->why.clauses;
     if (v->why->count && first->code == REASON_HELD && v->reason) /* after something failed */
         text_fit(first->text, sizeof first->text, v->reason);
-    words_add_reason(&t, v->why, now);
-    v->reason = t.len ? answers_keep(d, t.buf) : NULL;
+    format_reason(&t, v->why, now);
+    v->reason = t.len ? handlers_scratch_copy(d, t.buf) : NULL;
 }
 
 static int64_t start_wall(const struct attempt *a)
@@ -146,28 +146,29 @@ static const char *said(const struct job *j)
     return j->reason && j->reason[0] ? j->reason : NULL;
 }
 
-void answers_show_preempted(struct daemon *d, uint64_t id, struct job_view *v)
+void handlers_show_preempted(struct daemon *d, uint64_t id, struct job_view *v)
 {
     struct preempted_row row = { .times = 0 };
     if (!v->attempt || store_read_preempted(d->store, id, 0, &row, NULL) < 0 || !row.times)
         return;
-    v->preempted = (struct job_preempted){
-        .times = row.times, .wall_us = row.wall_us, .by = row.by, .user = answers_keep(d, row.user)
-    };
+    v->preempted = (struct job_preempted){ .times = row.times,
+                                           .wall_us = row.wall_us,
+                                           .by = row.by,
+                                           .user = handlers_scratch_copy(d, row.user) };
 }
 
 /* How the card is shared that it has a share of, and what it has there. */
 static void show_sharing(const struct daemon *d, const struct job *j, struct job_view *v)
 {
-    const struct inventory_card *c = cards_shared_by(d, &j->attempt->place);
+    const struct inventory_gpu *c = gpus_shared_by(d, &j->attempt->place);
     for (size_t i = 0; c && i < c->share_count; i++)
         if (c->shares[i].holder.kind == HOLDER_JOB && c->shares[i].holder.job_id == j->id) {
-            v->sharing = sharing_word(c->memory_held);
+            v->sharing = sharing_mode_text(c->share_limits_enforced);
             v->share_used_bytes = c->shares[i].used_bytes;
         }
 }
 
-void answers_view_live(struct daemon *d, const struct job *j, bool explain, struct job_view *v)
+void handlers_view_live(struct daemon *d, const struct job *j, bool explain, struct job_view *v)
 {
     const struct attempt *a = j->attempt;
     *v = (struct job_view){ .facts = j->facts,
@@ -182,7 +183,7 @@ void answers_view_live(struct daemon *d, const struct job *j, bool explain, stru
         v->array_max = j->waits->array.running_max;
     if (a) {
         v->place = a->place;
-        v->board = submit_board(d, &a->place);
+        v->gpu_model = submit_placement_gpu_type(d, &a->place);
         v->exit = a->exit;
         v->enforced = a->isolation[0] ? a->enforced : -1;
         v->isolation = a->isolation[0] ? a->isolation : NULL;
@@ -197,18 +198,18 @@ void answers_view_live(struct daemon *d, const struct job *j, bool explain, stru
     }
     job_why(j, &d->answers->why);
     v->why = d->answers->why.count ? &d->answers->why : NULL;
-    auto_free char *idle = idle_words(j, clock_now().boot_us);
-    auto_free char *over = shares_words(j, clock_now().boot_us);
+    auto_free char *idle = idle_warning_text(j, clock_now().boot_us);
+    auto_free char *over = sharing_warning_text(j, clock_now().boot_us);
     if (idle || over)
-        v->reason = answers_keep(d, over ? over : idle);
+        v->reason = handlers_scratch_copy(d, over ? over : idle);
     auto_free char *fault = faults_warning(j);
     if (fault)
-        v->reason = answers_keep(d, fault);
+        v->reason = handlers_scratch_copy(d, fault);
     if (j->state == JOB_PENDING && explain)
         show_why(d, j, v);
     if (v->why)
         why_add_array_tasks(d, &d->answers->why);
-    answers_show_preempted(d, j->id, v);
+    handlers_show_preempted(d, j->id, v);
 }
 
 struct find_row {
@@ -223,22 +224,22 @@ static int take_row(const struct job_row *row, void *arg)
     struct find_row *f = arg;
     struct daemon *d = f->daemon;
     struct job_view *v = f->view;
-    archive_view(row, &d->answers->why, v);
-    v->user = answers_keep(d, row->user);
-    v->account = answers_keep(d, row->account);
-    v->qos = answers_keep(d, row->qos);
-    v->name = answers_keep(d, row->name);
-    v->reason = row->reason[0] ? answers_keep(d, row->reason) : NULL;
-    place_done(&d->answers->place);
-    place_copy(&row->last.place, &d->answers->place);
+    job_view_from_row(row, &d->answers->why, v);
+    v->user = handlers_scratch_copy(d, row->user);
+    v->account = handlers_scratch_copy(d, row->account);
+    v->qos = handlers_scratch_copy(d, row->qos);
+    v->name = handlers_scratch_copy(d, row->name);
+    v->reason = row->reason[0] ? handlers_scratch_copy(d, row->reason) : NULL;
+    placement_done(&d->answers->place);
+    placement_copy(&row->last.place, &d->answers->place);
     v->place = d->answers->place;
-    v->board = submit_board(d, &d->answers->place);
+    v->gpu_model = submit_placement_gpu_type(d, &d->answers->place);
     f->found = true;
-    answers_show_preempted(d, row->id, v);
+    handlers_show_preempted(d, row->id, v);
     return 1;
 }
 
-int answers_view_ended(struct daemon *d, uint64_t id, struct job_view *ret, struct err *e)
+int handlers_view_ended(struct daemon *d, uint64_t id, struct job_view *ret, struct err *e)
 {
     struct find_row f = { .daemon = d, .view = ret };
     struct job_query q = { .id = id, .limit = 1 };
@@ -254,7 +255,7 @@ static int add_spec(struct daemon *d, uint64_t id, struct job_view *v, struct er
     int r = store_job_spec(d->store, id, &d->answers->spec, e);
     if (r < 0)
         return r;
-    archive_view_spec(&d->answers->spec, v);
+    job_view_add_spec(&d->answers->spec, v);
     return 0;
 }
 
@@ -262,31 +263,31 @@ static int op_job(void *ctx, uint64_t id, struct job_view *ret, struct err *e)
 {
     struct daemon *d = ctx;
     struct job *j = jobs_find(d, id);
-    (void)cards_now(d);
+    (void)gpus_current_inventory(d);
     if (j && !job_state_ended(j->state)) {
-        answers_view_live(d, j, true, ret);
+        handlers_view_live(d, j, true, ret);
         return add_spec(d, id, ret, e);
     }
-    int r = answers_view_ended(d, id, ret, e);
+    int r = handlers_view_ended(d, id, ret, e);
     return r < 0 ? r : add_spec(d, id, ret, e);
 }
 
 /* ---- cards, daemon, why ---- */
 
-int answers_inventory(struct daemon *d, const struct inventory **ret, struct err *e)
+int handlers_inventory(struct daemon *d, const struct inventory **ret, struct err *e)
 {
-    if (!cards_seen(d) && cards_trouble(d))
-        return err_set(e, -ENODEV, "%s", cards_trouble(d));
-    (void)cards_now(d);
-    cards_inventory(d)->now = clock_now();
-    windows_show(d);
-    *ret = cards_inventory(d);
+    if (!gpus_have_snapshot(d) && gpus_driver_error(d))
+        return err_set(e, -ENODEV, "%s", gpus_driver_error(d));
+    (void)gpus_current_inventory(d);
+    gpus_cached_inventory(d)->now = clock_now();
+    maintenance_windows_mark(d);
+    *ret = gpus_cached_inventory(d);
     return 0;
 }
 
 static int op_inventory(void *ctx, const struct inventory **ret, struct err *e)
 {
-    return answers_inventory(ctx, ret, e);
+    return handlers_inventory(ctx, ret, e);
 }
 
 static void op_daemon(void *ctx, struct daemon_view *ret)
@@ -298,33 +299,33 @@ static void op_daemon(void *ctx, struct daemon_view *ret)
                                  .private_root = d->private_root,
                                  .started_wall_us = d->started_wall_us,
                                  .driver_version =
-                                     cards_driver_version(d)[0] ? cards_driver_version(d) : NULL,
-                                 .directory_trouble = people_trouble(d),
-                                 .driver_trouble = cards_trouble(d),
-                                 .isolation = isolation_word(d->isolation),
+                                     gpus_driver_version(d)[0] ? gpus_driver_version(d) : NULL,
+                                 .directory_problem = users_lookup_error(d),
+                                 .driver_problem = gpus_driver_error(d),
+                                 .isolation = isolation_name(d->isolation),
                                  .isolation_why = d->isolation_why[0] ? d->isolation_why : NULL };
-    for (const struct tally *t = tally_first(d); t; t = t->next)
+    for (const struct job_counts *t = job_counts_first(d); t; t = t->next)
         for (size_t s = 0; s < JOB_COMPLETED; s++)
             ret->jobs[s] += t->jobs[s];
     for (size_t s = JOB_COMPLETED; s < JOB_STATES; s++)
-        ret->jobs[s] = (uint32_t)jobs_ended(d, (enum job_state)s);
-    ret->promises = *jobs_promises(d);
-    remarks_done(&d->answers->remarks);
-    remarks_now(d, &d->answers->remarks);
-    ret->warnings = &d->answers->remarks;
+        ret->jobs[s] = (uint32_t)jobs_ended_count(d, (enum job_state)s);
+    ret->promises = *jobs_start_estimates(d);
+    config_warnings_done(&d->answers->config_warnings);
+    status_warnings_collect(d, &d->answers->config_warnings);
+    ret->warnings = &d->answers->config_warnings;
     node_view(d, ret);
-    ret->cards = (uint32_t)cards_inventory(d)->card_count;
-    for (size_t i = 0; i < cards_inventory(d)->card_count; i++) {
-        const struct inventory_card *c = &cards_inventory(d)->cards[i];
-        ret->cards_queue += c->pool == POOL_QUEUE;
-        enum card_closed why = inventory_card_closed_next(c, CLOSED_POOL);
-        ret->cards_trouble += why == CLOSED_HEALTH || why == CLOSED_QUARANTINE;
+    ret->gpus = (uint32_t)gpus_cached_inventory(d)->gpu_count;
+    for (size_t i = 0; i < gpus_cached_inventory(d)->gpu_count; i++) {
+        const struct inventory_gpu *c = &gpus_cached_inventory(d)->gpus[i];
+        ret->gpus_queue += c->pool == POOL_QUEUE;
+        enum gpu_closed_reason why = inventory_gpu_closed_next(c, CLOSED_POOL);
+        ret->gpus_unhealthy += why == CLOSED_HEALTH || why == CLOSED_QUARANTINE;
     }
 }
 
-static void op_shares(void *ctx, struct share_view *ret)
+static void op_shares(void *ctx, struct fairshare_report *ret)
 {
-    shares_view(ctx, ret);
+    fairshare_fill_view(ctx, ret);
 }
 
 static int op_why(void *ctx, uint64_t id, struct why_view *ret, struct err *e)
@@ -332,7 +333,7 @@ static int op_why(void *ctx, uint64_t id, struct why_view *ret, struct err *e)
     struct daemon *d = ctx;
     struct job_view view;
     struct job *j = jobs_find(d, id);
-    (void)cards_now(d);
+    (void)gpus_current_inventory(d);
     *ret = (struct why_view){ .id = id };
     if (j && j->state == JOB_PENDING) {
         why_pending(d, j, ret);
@@ -342,37 +343,37 @@ static int op_why(void *ctx, uint64_t id, struct why_view *ret, struct err *e)
     if (r < 0)
         return r;
     AUTO(text) struct text where = TEXT_INIT;
-    place_add_text(&where, &view.place);
-    auto_free char *summary = text_fmt("#%" PRIu64 " is %s%s%s%s%s", id, job_state_word(view.state),
+    placement_add_text(&where, &view.place);
+    auto_free char *summary = text_fmt("#%" PRIu64 " is %s%s%s%s%s", id, job_state_name(view.state),
                                        where.len ? " on " : "", where.buf, view.reason ? ": " : "",
                                        view.reason ? view.reason : "");
-    ret->summary = answers_keep(d, summary);
+    ret->summary = handlers_scratch_copy(d, summary);
     return 0;
 }
 
 static int op_usage(void *ctx, struct ledger *ret, struct err *e)
 {
     int r = ledger_sum(ctx, ret, e);
-    return r < 0 ? r : strangers_usage(ctx, ret, e);
+    return r < 0 ? r : unmanaged_usage(ctx, ret, e);
 }
 
 const struct api_ops daemon_api_ops = {
     .submit = submit_op,
     .submit_many = submit_op_many,
-    .act = op_act,
-    .act_many = op_act_many,
-    .signal = op_signal,
-    .change = op_change,
-    .again = op_again,
-    .set_card = op_set_card,
+    .act = queue_op_act,
+    .act_many = queue_op_act_many,
+    .signal = queue_op_signal,
+    .change = queue_op_change,
+    .again = queue_op_resubmit,
+    .set_gpu = op_set_gpu,
     .job = op_job,
-    .jobs = lists_op,
-    .past_jobs = lists_op_past,
+    .jobs = job_list_op,
+    .ended_jobs = job_list_op_past,
     .inventory = op_inventory,
-    .look = looks_op,
-    .let_in = people_let_in,
+    .look = gpu_refresh_op,
+    .admit_caller = users_caller_resolved,
     .daemon = op_daemon,
-    .history = lists_op_history,
+    .history = job_list_op_history,
     .usage = op_usage,
     .shares = op_shares,
     .metrics = metrics_op,
@@ -386,7 +387,7 @@ const struct api_ops daemon_api_ops = {
     .lease = leases_op_show,
     .grant = leases_op_grant,
     .events = events_op,
-    .change_maintenance = trial_op_maintenance,
+    .change_maintenance = test_job_op_maintenance,
     .confine = leases_op_confine,
     .return_lease = leases_op_return,
     .offer = offers_op_change,

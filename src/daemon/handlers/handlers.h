@@ -10,20 +10,20 @@
 
 struct api_ops;
 struct daemon;
-struct remarks;
+struct config_warnings;
 
 extern const struct api_ops daemon_api_ops;
 
-void answers_open(struct daemon *d);
+void handlers_open(struct daemon *d);
 /* After api_close, which has told whoever still waited. */
-void answers_close(struct daemon *d);
+void handlers_close(struct daemon *d);
 
 /* A turn begins: lets go of what the answers of the last one borrowed. */
-void answers_forget(struct daemon *d);
+void handlers_free_scratch(struct daemon *d);
 /* Before the commit: owes the cards to those who waited for a picture that has come, or never will. */
-void answers_turn(struct daemon *d);
+void handlers_tick(struct daemon *d);
 
 /* A line of the log each. */
-void remarks_log(const struct remarks *r);
+void status_warnings_log(const struct config_warnings *r);
 
 #endif

@@ -12,12 +12,12 @@
 
 struct asked {
     json_t *question; /* owned */
-    archive_fn answer;
+    history_worker_fn answer;
     void *arg;
     bool again; /* its process died over it once */
 };
 
-struct archive {
+struct history_worker {
     struct daemon *daemon;
     int sock; /* -1: it does not run */
     sd_event_source *io;
@@ -26,7 +26,7 @@ struct archive {
     size_t count, alloc;
 };
 
-static void drop_process(struct archive *a)
+static void drop_process(struct history_worker *a)
 {
     a->io = sd_event_source_disable_unref(a->io);
     if (a->sock >= 0)
@@ -35,7 +35,7 @@ static void drop_process(struct archive *a)
 }
 
 /* The first question is over. */
-static void answered(struct archive *a, json_t *reply, const struct err *e)
+static void answered(struct history_worker *a, json_t *reply, const struct err *e)
 {
     struct asked first = a->asked[0];
     memmove(a->asked, a->asked + 1, --a->count * sizeof *a->asked);
@@ -45,7 +45,7 @@ static void answered(struct archive *a, json_t *reply, const struct err *e)
 }
 
 /* What it said, or what kept it from saying anything. */
-static void take_reply(struct archive *a, json_t *reply)
+static void take_reply(struct history_worker *a, json_t *reply)
 {
     struct err e = ERR_INIT;
     int code = (int)json_integer_value(json_object_get(reply, "code"));
@@ -55,7 +55,7 @@ static void take_reply(struct archive *a, json_t *reply)
     answered(a, code < 0 ? NULL : reply, &e);
 }
 
-static void process_died(struct archive *a)
+static void process_died(struct history_worker *a)
 {
     struct err e = ERR_INIT;
     drop_process(a);
@@ -72,7 +72,7 @@ static void process_died(struct archive *a)
 
 static int on_reply(sd_event_source *s, int fd, uint32_t revents, void *user)
 {
-    struct archive *a = user;
+    struct history_worker *a = user;
     auto_json json_t *reply = NULL;
     (void)s, (void)revents; /* there is one */
     int r = message_receive(fd, MSG_DONTWAIT, &reply, NULL);
@@ -83,7 +83,7 @@ static int on_reply(sd_event_source *s, int fd, uint32_t revents, void *user)
     return 0;
 }
 
-static int start_process(struct archive *a, struct err *e)
+static int start_process(struct history_worker *a, struct err *e)
 {
     int pair[2];
     struct daemon *d = a->daemon;
@@ -93,7 +93,7 @@ static int start_process(struct archive *a, struct err *e)
         return err_sys(e, "cannot make a socket for the process that looks through ended jobs");
     auto_close int ours = pair[0];
     auto_close int theirs = pair[1];
-    int r = run_spawn(argv, NULL, (int[]){ theirs, -1 }, 2, NULL, e);
+    int r = subprocess_spawn(argv, NULL, (int[]){ theirs, -1 }, 2, NULL, e);
     if (r < 0)
         return r;
     r = sd_event_add_io(d->event, &a->io, ours, EPOLLIN, on_reply, a);
@@ -103,7 +103,7 @@ static int start_process(struct archive *a, struct err *e)
     return 0;
 }
 
-static void send_first(struct archive *a)
+static void send_first(struct history_worker *a)
 {
     struct err e = ERR_INIT;
     int r = a->sock < 0 ? start_process(a, &e) : 0;
@@ -117,41 +117,43 @@ static void send_first(struct archive *a)
         answered(a, NULL, &e);
 }
 
-static struct archive *archive_new(struct daemon *d)
+static struct history_worker *archive_new(struct daemon *d)
 {
-    struct archive *a = mem_new(sizeof *a);
-    *a = (struct archive){ .daemon = d, .sock = -1 };
+    struct history_worker *a = mem_new(sizeof *a);
+    *a = (struct history_worker){ .daemon = d, .sock = -1 };
     return a;
 }
 
-static void ask(struct archive *a, json_t *take_question, archive_fn answer, void *arg)
+static void ask(struct history_worker *a, json_t *take_question, history_worker_fn answer,
+                void *arg)
 {
     ARRAY_ROOM(a->asked, a->alloc, a->count + 1);
     a->asked[a->count++] =
         (struct asked){ .question = take_question, .answer = answer, .arg = arg };
 }
 
-void archive_ask(struct daemon *d, json_t *take_question, archive_fn answer, void *arg)
+void history_worker_send(struct daemon *d, json_t *take_question, history_worker_fn answer,
+                         void *arg)
 {
     if (!d->answers->archive)
         d->answers->archive = archive_new(d);
     ask(d->answers->archive, take_question, answer, arg);
 }
 
-static bool has_news(const struct archive *a)
+static bool has_news(const struct history_worker *a)
 {
     return a && a->count && !a->busy;
 }
 
-void archive_turn(struct daemon *d)
+void history_worker_tick(struct daemon *d)
 {
-    while (!store_is_open(d->store) && has_news(d->answers->archive))
+    while (!store_in_transaction(d->store) && has_news(d->answers->archive))
         send_first(d->answers->archive);
     while (has_news(d->answers->checker))
         send_first(d->answers->checker);
 }
 
-static void archive_free(struct archive *a)
+static void archive_free(struct history_worker *a)
 {
     struct err e = ERR_INIT;
     if (!a)
@@ -164,7 +166,7 @@ static void archive_free(struct archive *a)
     free(a);
 }
 
-void archive_done(struct daemon *d)
+void history_worker_done(struct daemon *d)
 {
     archive_free(take_ptr(d->answers->archive));
     archive_free(take_ptr(d->answers->checker));
@@ -181,15 +183,15 @@ static void store_checked(void *arg, json_t *reply, const struct err *e)
     log_line(LOG_ERROR, "%s", e->text);
     if (e->code != -EILSEQ)
         return; /* it could not be looked at, which is not to say that it is damaged */
-    if (store_suspect(d->store, &mark) < 0)
+    if (store_mark_suspect(d->store, &mark) < 0)
         log_line(LOG_ERROR, "%s", mark.text);
     (void)sd_event_exit(d->event, EXIT_FAILURE); /* the loop is ours */
 }
 
-void archive_check_store(struct daemon *d)
+void history_worker_check_store(struct daemon *d)
 {
     if (!store_is_unchecked(d->store))
         return;
     d->answers->checker = archive_new(d);
-    ask(d->answers->checker, archive_ask_check(), store_checked, d);
+    ask(d->answers->checker, history_request_integrity(), store_checked, d);
 }

@@ -40,7 +40,7 @@ static const struct reason *read_why(const struct job_row *row, struct reason *r
     return ret->count ? ret : NULL;
 }
 
-void archive_view(const struct job_row *row, struct reason *why, struct job_view *ret)
+void job_view_from_row(const struct job_row *row, struct reason *why, struct job_view *ret)
 {
     *ret = (struct job_view){ .facts = row->facts,
                               .reason = row->reason[0] ? row->reason : NULL,
@@ -55,7 +55,7 @@ void archive_view(const struct job_row *row, struct reason *why, struct job_view
     ret->mem_bytes = ret->cpu_milli = 0; /* what was asked for is told with the job's spec */
 }
 
-void archive_view_spec(const struct job_spec *s, struct job_view *v)
+void job_view_add_spec(const struct job_spec *s, struct job_view *v)
 {
     v->command = s->command;
     v->array = s->array;
@@ -85,7 +85,7 @@ static int add(struct reply *r, uint64_t number, const json_t *job)
 /* ---- jobs ---- */
 
 /* Tasks of an array have one spec, and are told one after the other. */
-static enum job_view_for add_details(struct reply *r, struct job_view *v)
+static enum job_visibility add_details(struct reply *r, struct job_view *v)
 {
     uint64_t first = v->array_id ? v->array_id : v->id;
     auto_json json_t *json = NULL;
@@ -94,13 +94,13 @@ static enum job_view_for add_details(struct reply *r, struct job_view *v)
     if (r->spec_of != first) {
         job_spec_done(&r->spec);
         r->spec_of = 0;
-        if (store_past_spec(r->store, first, &json, NULL) < 0 ||
-            job_spec_from_json_open(json, &r->spec, NULL) < 0)
+        if (store_submitted_spec_json(r->store, first, &json, NULL) < 0 ||
+            job_spec_from_json_lenient(json, &r->spec, NULL) < 0)
             return JOB_VIEW_PUBLIC; /* the rest of it can be told */
         r->spec_of = first;
     }
-    archive_view_spec(&r->spec, v);
-    return job_filter_view(&r->shows, v->uid);
+    job_view_add_spec(&r->spec, v);
+    return job_filter_visibility(&r->shows, v->uid);
 }
 
 static int add_job(const struct job_row *row, void *arg)
@@ -109,17 +109,17 @@ static int add_job(const struct job_row *row, void *arg)
     struct job_view v;
     struct preempted_row gone = { .times = 0 };
     struct reason why;
-    archive_view(row, &why, &v);
+    job_view_from_row(row, &why, &v);
     if (store_read_preempted(r->store, row->id, 0, &gone, NULL) == 0 && gone.times)
         v.preempted = (struct job_preempted){
             .times = gone.times, .wall_us = gone.wall_us, .by = gone.by, .user = gone.user
         };
-    enum job_view_for whom = add_details(r, &v);
+    enum job_visibility whom = add_details(r, &v);
     auto_json json_t *job = job_view_to_json(&v, whom);
     return add(r, row->id, job);
 }
 
-json_t *archive_ask_jobs(const struct job_filter *f, json_t *take_specs)
+json_t *history_request_jobs(const struct job_filter *f, json_t *take_specs)
 {
     json_t *j = json_object();
     json_put_text(j, "what", "jobs");
@@ -146,7 +146,7 @@ static void add_specs(struct reply *r, json_t *ids)
         json_int_t id = json_integer_value(json_array_get(ids, i));
         json_t *spec = NULL;
         auto_free char *key = text_fmt("%" JSON_INTEGER_FORMAT, id);
-        if (store_past_spec(r->store, (uint64_t)id, &spec, NULL) < 0)
+        if (store_submitted_spec_json(r->store, (uint64_t)id, &spec, NULL) < 0)
             spec = json_null();
         bytes += json_dumpb(spec, NULL, 0, JSON_COMPACT | JSON_ENCODE_ANY);
         json_put(r->specs, key, spec);
@@ -157,13 +157,15 @@ static int answer_jobs(struct reply *r, struct fields *f, json_t *to, struct err
 {
     uint64_t floor = 0;
     uint64_t uid = fields_u64(f, "uid", FIELD_OPTIONAL, 0, UINT32_MAX, UINT64_MAX);
-    struct past_query q = { .after_id = fields_u64(f, "after", FIELD_REQUIRED, 0, INT64_MAX, 0),
-                            .states = fields_u32(f, "states"),
-                            .by_uid = uid != UINT64_MAX,
-                            .uid = (uid_t)uid,
-                            .user = fields_text(f, "user", FIELD_OPTIONAL, 32),
-                            .account = fields_text(f, "account", FIELD_OPTIONAL, JOB_ACCOUNT_MAX),
-                            .limit = (uint32_t)r->limit + 1 };
+    struct ended_jobs_query q = { .after_id =
+                                      fields_u64(f, "after", FIELD_REQUIRED, 0, INT64_MAX, 0),
+                                  .states = fields_u32(f, "states"),
+                                  .by_uid = uid != UINT64_MAX,
+                                  .uid = (uid_t)uid,
+                                  .user = fields_text(f, "user", FIELD_OPTIONAL, 32),
+                                  .account =
+                                      fields_text(f, "account", FIELD_OPTIONAL, JOB_ACCOUNT_MAX),
+                                  .limit = (uint32_t)r->limit + 1 };
     r->shows.details = fields_bool(f, "details", false);
     r->shows.sees_all = fields_bool(f, "sees_all", false);
     r->shows.viewer = (uid_t)fields_u64(f, "viewer", FIELD_OPTIONAL, 0, UINT32_MAX, 0);
@@ -174,11 +176,11 @@ static int answer_jobs(struct reply *r, struct fields *f, json_t *to, struct err
     if (code < 0 || !q.states)
         return code; /* of those that live alone */
     if (code == 0)
-        code = store_past_floor(r->store, &q, JOB_LIST_MAX, &floor, e);
+        code = store_ended_jobs_floor(r->store, &q, JOB_LIST_MAX, &floor, e);
     if (floor > q.after_id)
         q.after_id = floor;
     if (code == 0)
-        code = store_each_past(r->store, &q, add_job, r, e);
+        code = store_each_ended_job(r->store, &q, add_job, r, e);
     json_put_bool(to, "older", floor != 0);
     return code < 0 ? code : 0;
 }
@@ -220,16 +222,17 @@ static int add_attempt(const struct history_row *row, void *arg)
     if (reason_from_json(row->why, &why, NULL) < 0)
         why.count = 0; /* a later version's */
     if (!why.count && row->preempted_by)
-        reason_add(&why, &(struct clause){ .code = REASON_PREEMPTED, .job = row->preempted_by });
-    words_add_reason(&words, &why, clock_now());
+        reason_add(&why,
+                   &(struct reason_clause){ .code = REASON_PREEMPTED, .job = row->preempted_by });
+    format_reason(&words, &why, clock_now());
     view_of_history(row, words.buf, &why, &v);
     auto_json json_t *job = job_view_to_json(&v, JOB_VIEW_PUBLIC);
     json_put_text(job, "qos", row->qos[0] ? row->qos : NULL);
-    json_put(job, "usage", held_to_json(&row->held));
+    json_put(job, "usage", usage_totals_to_json(&row->held));
     return add(h->reply, h->seq, job);
 }
 
-json_t *archive_ask_history(const struct history_filter *f)
+json_t *history_request_attempts(const struct history_filter *f)
 {
     json_t *j = json_object();
     json_put_text(j, "what", "history");
@@ -276,7 +279,7 @@ static int answer(struct reply *r, json_t *question, json_t *to, struct err *e)
     return code < 0 ? code : store_check(r->store, e);
 }
 
-json_t *archive_ask_check(void)
+json_t *history_request_integrity(void)
 {
     json_t *j = json_object();
     json_put_text(j, "what", "check");
@@ -301,7 +304,7 @@ static json_t *reply_to(struct store *s, json_t *question)
     return to;
 }
 
-int archive_child_main(const char *dir, int sock)
+int history_worker_child_main(const char *dir, int sock)
 {
     struct err e = ERR_INIT;
     AUTO_PTR(store_close) struct store *s = NULL;

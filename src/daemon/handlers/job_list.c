@@ -77,7 +77,7 @@ static size_t fold(struct list *l, size_t i, struct job_view *v)
         indices[n] = j->array_index;
     }
     text_clear(&l->indices);
-    job_array_add_words(&l->indices, indices, n);
+    job_array_add_text(&l->indices, indices, n);
     free(indices);
     v->array_tasks = (uint32_t)n;
     v->indices = n > 1 ? l->indices.buf : NULL;
@@ -86,7 +86,7 @@ static size_t fold(struct list *l, size_t i, struct job_view *v)
 
 /* ---- details ---- */
 
-static uint64_t first_of(const struct job_facts *f)
+static uint64_t first_of(const struct job_attrs *f)
 {
     return f->array_id ? f->array_id : f->id;
 }
@@ -106,9 +106,9 @@ static json_t *wanted_specs(const struct list *l)
 }
 
 /* What was submitted, where that is wanted. False: the page has no room for it. */
-static bool add_details(struct list *l, struct job_view *v, enum job_view_for *ret)
+static bool add_details(struct list *l, struct job_view *v, enum job_visibility *ret)
 {
-    struct answers *a = l->daemon->answers;
+    struct handlers *a = l->daemon->answers;
     uint64_t first = first_of(&v->facts);
     *ret = JOB_VIEW_PUBLIC;
     if (!l->specs)
@@ -118,19 +118,19 @@ static bool add_details(struct list *l, struct job_view *v, enum job_view_for *r
         json_t *spec = json_object_get(l->specs, key);
         job_spec_done(&a->spec);
         l->spec_of = 0;
-        if (!spec || job_spec_from_json_open(spec, &a->spec, NULL) < 0)
+        if (!spec || job_spec_from_json_lenient(spec, &a->spec, NULL) < 0)
             return spec != NULL; /* what cannot be read is not told, and the rest of the job is */
         l->spec_of = first;
     }
-    archive_view_spec(&a->spec, v);
-    *ret = job_filter_view(l->filter, v->uid);
+    job_view_add_spec(&a->spec, v);
+    *ret = job_filter_visibility(l->filter, v->uid);
     return true;
 }
 
 /* False: the page is full. */
 static bool add_view(struct list *l, struct job_view *v, uint64_t last)
 {
-    enum job_view_for whom;
+    enum job_visibility whom;
     if (add_details(l, v, &whom))
         return api_jobs_add(l->out, v, whom, last);
     api_jobs_more(l->out, v->id - 1);
@@ -146,7 +146,7 @@ static bool add_live(struct list *l, size_t *i)
     size_t at = (*i)++;
     struct job *j = jobs_find(l->daemon, l->ids[at]);
     bool explain = j->state == JOB_PENDING && (j->blocked || l->explained++ < EXPLAINED_MAX);
-    answers_view_live(l->daemon, j, explain, &v);
+    handlers_view_live(l->daemon, j, explain, &v);
     if (is_folded(l, j))
         *i = at + fold(l, at, &v);
     return add_view(l, &v, l->ids[*i - 1]);
@@ -156,7 +156,7 @@ static bool add_live(struct list *l, size_t *i)
 static bool add_just_ended(struct list *l, uint64_t id)
 {
     struct job_view v;
-    if (answers_view_ended(l->daemon, id, &v, NULL) < 0 ||
+    if (handlers_view_ended(l->daemon, id, &v, NULL) < 0 ||
         !job_filter_matches(l->filter, v.state, v.uid, v.user, v.account))
         return true;
     return add_view(l, &v, id);
@@ -184,13 +184,13 @@ static bool add_live_until(struct list *l, size_t *i, uint64_t to)
     return true;
 }
 
-int lists_op(void *ctx, const struct job_filter *filter, struct api_jobs *out, struct err *e)
+int job_list_op(void *ctx, const struct job_filter *filter, struct api_jobs *out, struct err *e)
 {
     struct daemon *d = ctx;
     struct list l = { .daemon = d, .filter = filter, .out = out, .indices = TEXT_INIT };
     size_t i = 0;
     (void)e; /* cannot fail: all of it is in memory */
-    (void)cards_now(d);
+    (void)gpus_current_inventory(d);
     collect(&l);
     (void)add_live_until(&l, &i, UINT64_MAX); /* the page says by itself that it is full */
     text_done(&l.indices);
@@ -236,9 +236,9 @@ static void merge(struct list *l, json_t *reply)
 static void refuse(struct daemon *d, struct api_request *req, const struct err *e)
 {
     if (e->code == -ESHUTDOWN)
-        api_answer_error(req, e); /* no turn follows */
+        api_respond_error(req, e); /* no turn follows */
     else
-        turn_owe_error(d, req, e);
+        commit_defer_error(d, req, e);
 }
 
 static void past_came(void *arg, json_t *reply, const struct err *e)
@@ -254,17 +254,18 @@ static void past_came(void *arg, json_t *reply, const struct err *e)
                           .count = w->count,
                           .specs = w->filter.details ? json_object_get(reply, "specs") : NULL,
                           .indices = TEXT_INIT };
-        (void)cards_now(l.daemon);
+        (void)gpus_current_inventory(l.daemon);
         merge(&l, reply);
-        turn_owe(w->daemon,
-                 &(struct owed){ .request = w->request, .kind = OWED_JOBS, .jobs = l.out });
+        commit_defer_reply(w->daemon, &(struct deferred_reply){ .request = w->request,
+                                                                .kind = DEFERRED_JOBS,
+                                                                .jobs = l.out });
         text_done(&l.indices);
     }
     free(w->ids);
     free(w);
 }
 
-void lists_op_past(void *ctx, struct api_request *req, const struct job_filter *filter)
+void job_list_op_past(void *ctx, struct api_request *req, const struct job_filter *filter)
 {
     struct waiting_list *w = mem_new(sizeof *w);
     *w = (struct waiting_list){ .daemon = ctx, .request = req, .filter = *filter };
@@ -273,7 +274,7 @@ void lists_op_past(void *ctx, struct api_request *req, const struct job_filter *
     w->ids = l.ids;
     w->count = l.count;
     json_t *specs = filter->details ? wanted_specs(&l) : NULL;
-    archive_ask(ctx, archive_ask_jobs(filter, specs), past_came, w);
+    history_worker_send(ctx, history_request_jobs(filter, specs), past_came, w);
 }
 
 /* ---- history ---- */
@@ -300,15 +301,16 @@ static void history_came(void *arg, json_t *reply, const struct err *e)
         }
         if (json_is_true(json_object_get(reply, "more")))
             api_jobs_more(out, 0);
-        turn_owe(w->daemon,
-                 &(struct owed){ .request = w->request, .kind = OWED_JOBS, .jobs = out });
+        commit_defer_reply(
+            w->daemon,
+            &(struct deferred_reply){ .request = w->request, .kind = DEFERRED_JOBS, .jobs = out });
     }
     free(w);
 }
 
-void lists_op_history(void *ctx, struct api_request *req, const struct history_filter *filter)
+void job_list_op_history(void *ctx, struct api_request *req, const struct history_filter *filter)
 {
     struct waiting_history *w = mem_new(sizeof *w);
     *w = (struct waiting_history){ .daemon = ctx, .request = req, .limit = filter->limit };
-    archive_ask(ctx, archive_ask_history(filter), history_came, w);
+    history_worker_send(ctx, history_request_attempts(filter), history_came, w);
 }

@@ -24,10 +24,10 @@ struct lists {
     size_t jobs_count, jobs_alloc;
     struct metrics_account *accounts;
     size_t account_count, account_alloc;
-    struct metrics_room *rooms;
+    struct metrics_availability *rooms;
     size_t room_count, room_alloc;
-    struct metrics_stranger *strangers;
-    size_t stranger_count, stranger_alloc;
+    struct metrics_unmanaged *unmanaged;
+    size_t unmanaged_count, unmanaged_alloc;
     const struct lease **leases;
     size_t lease_count, lease_alloc;
 };
@@ -37,13 +37,13 @@ static void lists_done(struct lists *l)
     free(l->jobs);
     free(l->accounts);
     free(l->rooms);
-    free(l->strangers);
+    free(l->unmanaged);
     free(l->leases);
 }
 
 static void list_jobs(const struct daemon *d, struct lists *l)
 {
-    for (const struct tally *t = tally_first(d); t; t = t->next) {
+    for (const struct job_counts *t = job_counts_first(d); t; t = t->next) {
         struct metrics_jobs row = { .account = t->account, .qos = t->qos };
         row.pending = t->jobs[JOB_PENDING];
         for (size_t s = JOB_PREPARING; s < JOB_COMPLETED; s++)
@@ -60,7 +60,7 @@ static void add_account(const struct sched_account *a, void *arg)
     l->accounts[l->account_count++] = (struct metrics_account){ .name = a->name,
                                                                 .share = a->norm_shares,
                                                                 .usage = a->norm_usage,
-                                                                .used_card_us = a->used_card_us,
+                                                                .used_gpu_us = a->used_gpu_us,
                                                                 .running_ppm = a->running_ppm,
                                                                 .jobs = a->running + a->pending };
 }
@@ -68,25 +68,26 @@ static void add_account(const struct sched_account *a, void *arg)
 /* For a job that says nothing of its time. */
 static void list_rooms(struct daemon *d, struct now now, struct lists *l)
 {
-    AUTO(outlook)
-    struct outlook o = sched_outlook(d->sched, cards_now(d), d->config.default_time_us, now);
+    AUTO(availability)
+    struct availability o =
+        sched_availability(d->sched, gpus_current_inventory(d), d->config.default_time_us, now);
     for (size_t i = 0; i < o.count; i++) {
-        const struct outlook_row *r = &o.rows[i];
+        const struct availability_row *r = &o.rows[i];
         ARRAY_ROOM(l->rooms, l->room_alloc, l->room_count + 1);
         l->rooms[l->room_count++] =
-            (struct metrics_room){ .board = r->board,
-                                   .profile = r->profile ? r->profile->name : NULL,
-                                   .free = r->free,
-                                   .next_boot_us = r->next_boot_us };
+            (struct metrics_availability){ .gpu_model = r->gpu_model,
+                                           .profile = r->profile ? r->profile->name : NULL,
+                                           .free = r->free,
+                                           .next_boot_us = r->next_boot_us };
     }
 }
 
-static void list_strangers(struct daemon *d, struct lists *l)
+static void list_unmanaged(struct daemon *d, struct lists *l)
 {
-    for (size_t i = 0; i < strangers_count(d); i++) {
-        struct stranger_view v = strangers_at(d, i);
-        ARRAY_ROOM(l->strangers, l->stranger_alloc, l->stranger_count + 1);
-        l->strangers[l->stranger_count++] = (struct metrics_stranger){
+    for (size_t i = 0; i < unmanaged_count(d); i++) {
+        struct unmanaged_view v = unmanaged_at(d, i);
+        ARRAY_ROOM(l->unmanaged, l->unmanaged_alloc, l->unmanaged_count + 1);
+        l->unmanaged[l->unmanaged_count++] = (struct metrics_unmanaged){
             .part = v.part, .user = v.user, .since_boot_us = v.since_boot_us
         };
     }
@@ -102,10 +103,10 @@ static void list_leases(const struct daemon *d, struct lists *l)
 }
 
 /* The inventory has his number alone. */
-static struct metrics_holder stranger(struct daemon *d, const struct holder *h)
+static struct metrics_holder unmanaged(struct daemon *d, const struct holder *h)
 {
-    for (size_t i = 0; i < strangers_count(d); i++) {
-        struct stranger_view v = strangers_at(d, i);
+    for (size_t i = 0; i < unmanaged_count(d); i++) {
+        struct unmanaged_view v = unmanaged_at(d, i);
         if (v.pid == h->pid)
             return (struct metrics_holder){ .user = v.user };
     }
@@ -115,8 +116,8 @@ static struct metrics_holder stranger(struct daemon *d, const struct holder *h)
 static struct metrics_holder holder(void *arg, const struct holder *h)
 {
     struct daemon *d = arg;
-    if (h->kind == HOLDER_STRANGER)
-        return stranger(d, h);
+    if (h->kind == HOLDER_UNMANAGED)
+        return unmanaged(d, h);
     const struct job *j = h->kind == HOLDER_JOB ? jobs_find(d, h->job_id) : NULL;
     const struct lease *lease = NULL;
     if (j)
@@ -136,19 +137,19 @@ static struct metrics_holder holder(void *arg, const struct holder *h)
 
 static uint32_t slurm_job(void *arg, pid_t pid)
 {
-    return strangers_slurm_job(arg, pid);
+    return unmanaged_slurm_job(arg, pid);
 }
 
 static int64_t slurm_sync_wall_us(const struct daemon *d)
 {
-    auto_free char *path = file_under(d->paths.root, PLACE_SLURM_SYNC);
+    auto_free char *path = file_under(d->paths.root, PATH_SLURM_SYNC);
     struct stat st;
     return stat(path, &st) == 0 ? st.st_mtime * CLOCK_SECOND : 0;
 }
 
 static uint64_t last_xid(void *arg, const char *uuid, uint64_t generation)
 {
-    return cards_last_xid(arg, uuid, generation);
+    return gpus_last_xid(arg, uuid, generation);
 }
 
 static void add_dcgm(struct daemon *d, struct text *page)
@@ -158,8 +159,8 @@ static void add_dcgm(struct daemon *d, struct text *page)
     const char *node = getenv("NODE_NAME");   /* in a pod, the host name is the pod's */
     if (!node || !node[0])
         node = host;
-    struct dcgm_facts f = {
-        .inventory = cards_now(d),
+    struct dcgm_input f = {
+        .inventory = gpus_current_inventory(d),
         .hostname = node[0] ? node : NULL,
         .xid = last_xid,
         .xid_arg = d,
@@ -180,38 +181,40 @@ void metrics_op(void *ctx, bool dcgm, struct text *page)
     uint64_t ended[JOB_STATES] = { 0 };
     AUTO(lists) struct lists l = { .jobs = NULL };
     list_jobs(d, &l);
-    sched_each_own(d->sched, now, add_account, &l);
+    sched_each_account_own_usage(d->sched, now, add_account, &l);
     list_rooms(d, now, &l);
-    list_strangers(d, &l);
+    list_unmanaged(d, &l);
     list_leases(d, &l);
     for (size_t s = JOB_COMPLETED; s < JOB_STATES; s++)
-        ended[s] = jobs_ended(d, (enum job_state)s);
-    struct divvy_facts f = { .now = now,
-                             .version = DIVVY_VERSION,
-                             .started_wall_us = d->started_wall_us,
-                             .driver_answers = cards_seen(d) && !cards_trouble(d),
-                             .store_writes = !commit_stalled_us(d) && !disk_is_full(d->paths.state),
-                             .seen_boot_us = cards_seen(d) ? cards_taken(d).boot_us : 0,
-                             .inventory = cards_now(d),
-                             .holder = holder,
-                             .holder_arg = d,
-                             .slurm_job = slurm_job,
-                             .slurm_sync_wall_us = slurm_sync_wall_us(d),
-                             .rooms = l.rooms,
-                             .room_count = l.room_count,
-                             .accounts = l.accounts,
-                             .account_count = l.account_count,
-                             .jobs = l.jobs,
-                             .jobs_count = l.jobs_count,
-                             .ended = ended,
-                             .promises = jobs_promises(d),
-                             .cycles = &d->cycles,
-                             .commits = &d->commits,
-                             .steps = cuts_counted(d),
-                             .strangers = l.strangers,
-                             .stranger_count = l.stranger_count,
-                             .leases = l.leases,
-                             .lease_count = l.lease_count };
+        ended[s] = jobs_ended_count(d, (enum job_state)s);
+    struct metrics_input f = { .now = now,
+                               .version = DIVVY_VERSION,
+                               .started_wall_us = d->started_wall_us,
+                               .driver_answers = gpus_have_snapshot(d) && !gpus_driver_error(d),
+                               .store_writes =
+                                   !commit_stalled_us(d) && !disk_is_full(d->paths.state),
+                               .seen_boot_us =
+                                   gpus_have_snapshot(d) ? gpus_snapshot_time(d).boot_us : 0,
+                               .inventory = gpus_current_inventory(d),
+                               .holder = holder,
+                               .holder_arg = d,
+                               .slurm_job = slurm_job,
+                               .slurm_sync_wall_us = slurm_sync_wall_us(d),
+                               .rooms = l.rooms,
+                               .room_count = l.room_count,
+                               .accounts = l.accounts,
+                               .account_count = l.account_count,
+                               .jobs = l.jobs,
+                               .jobs_count = l.jobs_count,
+                               .ended = ended,
+                               .promises = jobs_start_estimates(d),
+                               .cycles = &d->cycles,
+                               .commits = &d->commits,
+                               .steps = reconfig_step_metrics(d),
+                               .unmanaged = l.unmanaged,
+                               .unmanaged_count = l.unmanaged_count,
+                               .leases = l.leases,
+                               .lease_count = l.lease_count };
     divvy_metrics(&f, page);
     if (dcgm || d->config.dcgm_names)
         add_dcgm(d, page);

@@ -1,7 +1,7 @@
 /*
  * What the administrator should look at, for `divvy status`: what the configuration says and
  * hardly means, and what divvyd cannot put right by itself. Whoever finds more adds his line to
- * remarks_now.
+ * status_warnings_collect.
  */
 #include "daemon/handlers/state.h"
 
@@ -18,57 +18,58 @@
 #include "core/metrics/dcgm.h"
 
 /* Nothing can be submitted or started any more when it is gone. */
-static void room_doubts(const struct daemon *d, struct remarks *ret)
+static void room_doubts(const struct daemon *d, struct config_warnings *ret)
 {
     auto_free char *shortage = disk_shortage(d->paths.state);
     if (shortage)
-        remarks_add(ret, "disk_full", "%s; when it is full, jobs cannot be submitted or started",
-                    shortage);
+        config_warnings_add(ret, "disk_full",
+                            "%s; when it is full, jobs cannot be submitted or started", shortage);
 }
 
 /* An operator set it by hand, or it was so before the card was shared. */
-static void exclusive_doubts(const struct inventory *inv, struct remarks *ret)
+static void exclusive_doubts(const struct inventory *inv, struct config_warnings *ret)
 {
-    for (size_t i = 0; i < inv->card_count; i++) {
-        const struct inventory_card *c = &inv->cards[i];
-        if (c->mode == MODE_SHARED && c->card.known & KNOW_COMPUTE_MODE &&
-            c->card.settings.compute_mode && inventory_card_free(c))
-            remarks_add(ret, "shared_exclusive",
-                        "gpu%u is shared, but its compute mode lets only one program in; run: "
-                        "nvidia-smi -i %s -c DEFAULT",
-                        c->card.ordinal, c->card.uuid);
+    for (size_t i = 0; i < inv->gpu_count; i++) {
+        const struct inventory_gpu *c = &inv->gpus[i];
+        if (c->mode == MODE_SHARED && c->gpu.known & KNOWN_COMPUTE_MODE &&
+            c->gpu.settings.compute_mode && inventory_gpu_free(c))
+            config_warnings_add(
+                ret, "shared_exclusive",
+                "gpu%u is shared, but its compute mode lets only one program in; run: "
+                "nvidia-smi -i %s -c DEFAULT",
+                c->gpu.ordinal, c->gpu.uuid);
     }
 }
 
-void remarks_now(const struct daemon *d, struct remarks *ret)
+void status_warnings_collect(const struct daemon *d, struct config_warnings *ret)
 {
-    uint64_t cards = 0;
-    for (size_t i = 0; i < cards_count(d); i++)
-        cards += cards_at(d, i)->row.pool == POOL_QUEUE;
+    uint64_t gpus = 0;
+    for (size_t i = 0; i < gpus_count(d); i++)
+        gpus += gpus_at(d, i)->row.pool == POOL_QUEUE;
     size_t before = ret->count;
     reload_add_warning(d, ret);
     bool current = ret->count == before; /* otherwise the file may already have the advised lines */
-    remarks_add_all(ret, &d->config.remarks);
+    config_warnings_add_all(ret, &d->config.config_warnings);
     if (current && !d->private_root) /* there nobody else could wait */
-        doubts_add(&d->config, cards, ret);
-    for (size_t i = 0; i < cards_count(d); i++)
-        card_file_doubts(&d->config, &cards_at(d, i)->row, &cards_at(d, i)->said, ret);
-    const struct inventory *inv = cards_inventory(d);
-    if (cards_seen(d))
-        doubts_add_absent(&d->config, inv, ret);
-    for (size_t i = 0; d->config.dcgm_names && i < inv->card_count; i++)
-        if (card_mode_cuts(inv->cards[i].mode))
-            dcgm_add_doubt(ret, inv->cards[i].card.ordinal, &inv->cards[i].card.board);
+        config_lint(&d->config, gpus, ret);
+    for (size_t i = 0; i < gpus_count(d); i++)
+        gpu_config_add_warnings(&d->config, &gpus_at(d, i)->row, &gpus_at(d, i)->said, ret);
+    const struct inventory *inv = gpus_cached_inventory(d);
+    if (gpus_have_snapshot(d))
+        config_lint_absent_gpus(&d->config, inv, ret);
+    for (size_t i = 0; d->config.dcgm_names && i < inv->gpu_count; i++)
+        if (gpu_mode_allows_slices(inv->gpus[i].mode))
+            dcgm_add_warning(ret, inv->gpus[i].gpu.ordinal, &inv->gpus[i].gpu.gpu_model);
     counters_file_add_warnings(d->config.dcgm_counters, ret);
     room_doubts(d, ret);
-    upkeep_add_remarks(d, ret);
+    housekeeping_add_warnings(d, ret);
     exclusive_doubts(inv, ret);
-    strangers_remarks(d, ret);
-    mode_services_doubts(d, ret);
-    health_doubts(d, ret);
+    unmanaged_add_warnings(d, ret);
+    mode_services_add_warnings(d, ret);
+    health_add_warnings(d, ret);
 }
 
-void remarks_log(const struct remarks *r)
+void status_warnings_log(const struct config_warnings *r)
 {
     for (size_t i = 0; i < r->count; i++)
         log_line(LOG_WARN, "%s", r->list[i].text);

@@ -22,19 +22,19 @@ static const char *holder_user(struct daemon *d, const struct holder *h)
 static void add_holder(struct daemon *d, struct reason *r, const struct holder *h, struct now now)
 {
     const char *user = holder_user(d, h);
-    struct clause c = { .code = REASON_USES,
-                        .holder = *h,
-                        .from_wall_us = reason_moment(h->since_boot_us, now),
-                        .until_wall_us = reason_moment(h->until_boot_us, now) };
+    struct reason_clause c = { .code = REASON_USES,
+                               .holder = *h,
+                               .from_wall_us = reason_timestamp(h->since_boot_us, now),
+                               .until_wall_us = reason_timestamp(h->until_boot_us, now) };
     text_fit(c.holder.user, sizeof c.holder.user, user ? user : "");
     reason_add(r, &c);
 }
 
 /* All of them there: a task's first process, then whatever the driver lists of it. */
-static json_t *pids_of(const struct daemon *d, const struct inventory_card *c,
+static json_t *pids_of(const struct daemon *d, const struct inventory_gpu *c,
                        const struct holder *h, const struct slice *s)
 {
-    const struct card_memory *m = cards_find(d, c->card.uuid);
+    const struct gpu_record *m = gpus_find(d, c->gpu.uuid);
     uint64_t job_id = h->kind == HOLDER_JOB ? h->job_id : 0;
     json_t *list = json_array();
     if (h->pid)
@@ -53,16 +53,16 @@ static json_t *moment(int64_t boot_us, struct now now)
     return boot_us ? json_integer(now.wall_us + (boot_us - now.boot_us)) : json_null();
 }
 
-/* `at` is as inventory_part has it: the card, its slices, the shares of it. */
-static const struct slice *slice_at(const struct inventory_card *c, size_t at)
+/* `at` is as inventory_allocation has it: the card, its slices, the shares of it. */
+static const struct slice *slice_at(const struct inventory_gpu *c, size_t at)
 {
-    return at > 0 && at <= c->card.slice_count ? &c->card.slices[at - 1] : NULL;
+    return at > 0 && at <= c->gpu.slice_count ? &c->gpu.slices[at - 1] : NULL;
 }
 
-static void list_holder(struct daemon *d, const struct inventory_card *c, size_t at, struct now now,
+static void list_holder(struct daemon *d, const struct inventory_gpu *c, size_t at, struct now now,
                         struct why_view *v)
 {
-    const struct holder *h = &inventory_part(c, at)->holder;
+    const struct holder *h = &inventory_allocation(c, at)->holder;
     AUTO(text) struct text where = TEXT_INIT;
     json_t *j = json_object();
     inventory_add_address(&where, c, at);
@@ -80,11 +80,11 @@ static void list_holder(struct daemon *d, const struct inventory_card *c, size_t
     (void)json_array_append_new(v->holders, j); /* a short list */
 }
 
-static void tell_holders(struct daemon *d, const struct inventory_card *c, struct reason *r,
+static void tell_holders(struct daemon *d, const struct inventory_gpu *c, struct reason *r,
                          struct now now, struct why_view *v)
 {
-    const struct inventory_part *p;
-    for (size_t at = 0; (p = inventory_part(c, at)); at++) {
+    const struct inventory_allocation *p;
+    for (size_t at = 0; (p = inventory_allocation(c, at)); at++) {
         if (p->holder.kind == HOLDER_NOBODY)
             continue;
         add_holder(d, r, &p->holder, now);
@@ -94,7 +94,7 @@ static void tell_holders(struct daemon *d, const struct inventory_card *c, struc
 
 __attribute__((format(printf, 2, 3))) static void add_words(struct reason *r, const char *fmt, ...)
 {
-    struct clause c = { .code = REASON_TOLD };
+    struct reason_clause c = { .code = REASON_VERBATIM };
     va_list ap;
     va_start(ap, fmt);
     (void)vsnprintf(c.text, sizeof c.text, fmt, ap); /* a longer text is cut */
@@ -102,37 +102,37 @@ __attribute__((format(printf, 2, 3))) static void add_words(struct reason *r, co
     reason_add(r, &c);
 }
 
-static void add_closed(struct reason *r, const struct inventory_card *c, enum card_closed why)
+static void add_closed(struct reason *r, const struct inventory_gpu *c, enum gpu_closed_reason why)
 {
     if (why == CLOSED_POOL)
-        add_words(r, "in pool %s", card_pool_word(c->pool));
+        add_words(r, "in pool %s", gpu_pool_name(c->pool));
     else if (why == CLOSED_HEALTH)
-        add_words(r, "%s: %s", card_health_word(c->card.health), c->card.trouble);
+        add_words(r, "%s: %s", gpu_health_name(c->gpu.health), c->gpu.trouble);
     else if (why == CLOSED_QUARANTINE)
         add_words(r, "takes no jobs: %s", c->quarantine);
     else if (why == CLOSED_RESERVED)
         add_words(r, "reserved: %s", c->reserved);
     else
         add_words(r, "takes no jobs before a reset that turns MIG %s",
-                  c->card.mig_pending ? "on" : "off");
+                  c->gpu.mig_pending ? "on" : "off");
 }
 
-static void add_sick_slice(struct reason *r, const struct inventory_card *c, size_t i)
+static void add_sick_slice(struct reason *r, const struct inventory_gpu *c, size_t i)
 {
     AUTO(text) struct text where = TEXT_INIT;
-    if (c->card.health != CARD_OK || health_takes_jobs(c->slices[i].health.state))
+    if (c->gpu.health != GPU_OK || health_accepts_jobs(c->slices[i].health.state))
         return;
-    address_add(&where, &c->card, &c->card.slices[i]);
+    address_add_text(&where, &c->gpu, &c->gpu.slices[i]);
     add_words(r, "%s takes no jobs: %s", where.buf, c->slices[i].health_reason);
 }
 
 /* Nothing holds them, and they keep whole jobs away all the same. */
-static void tell_found(const struct daemon *d, const struct inventory_card *c, struct reason *r)
+static void tell_found(const struct daemon *d, const struct inventory_gpu *c, struct reason *r)
 {
     AUTO(text) struct text slices = TEXT_INIT;
-    const struct card_memory *m = cards_find(d, c->card.uuid);
+    const struct gpu_record *m = gpus_find(d, c->gpu.uuid);
     if (m)
-        cards_add_found(d, m, &slices);
+        gpus_format_manual_slices(d, m, &slices);
     if (slices.len)
         add_words(r,
                   "%skeeps slices that Divvy did not make: %s; an operator removes each with "
@@ -140,34 +140,34 @@ static void tell_found(const struct daemon *d, const struct inventory_card *c, s
                   r->count ? "" : "free, but ", slices.buf);
 }
 
-static void why_card(struct daemon *d, const struct inventory_card *c, struct now now,
-                     struct why_view *v)
+static void why_gpu(struct daemon *d, const struct inventory_gpu *c, struct now now,
+                    struct why_view *v)
 {
     struct reason r = { .count = 0 };
-    auto_free char *name = text_fmt("gpu%u", c->card.ordinal);
-    enum card_closed why = CARD_OPEN;
-    while ((why = inventory_card_closed_next(c, why)) != CARD_OPEN)
+    auto_free char *name = text_fmt("gpu%u", c->gpu.ordinal);
+    enum gpu_closed_reason why = GPU_OPEN;
+    while ((why = inventory_gpu_closed_next(c, why)) != GPU_OPEN)
         add_closed(&r, c, why);
     tell_holders(d, c, &r, now, v);
-    for (size_t i = 0; i < c->card.slice_count && !c->quarantined; i++)
+    for (size_t i = 0; i < c->gpu.slice_count && !c->quarantined; i++)
         add_sick_slice(&r, c, i);
     if (c->in_the_way[0])
         add_words(&r, "%scannot be changed now: %s", r.count ? "" : "free, but ", c->in_the_way);
-    if (c->no_turn)
+    if (c->mig_needs_reboot)
         add_words(&r, "its MIG mode stays %s until this machine is rebooted",
-                  c->card.mig_now ? "on" : "off");
+                  c->gpu.mig_now ? "on" : "off");
     tell_found(d, c, &r);
     if (!r.count)
         add_words(&r, "free");
-    why_tell_all(v, name, &r, now);
+    why_add_reason(v, name, &r, now);
 }
 
-void why_cards(struct daemon *d, struct now now, struct why_view *v)
+void why_gpus(struct daemon *d, struct now now, struct why_view *v)
 {
     bool stays = false;
-    for (size_t i = 0; i < cards_inventory(d)->card_count; i++) {
-        why_card(d, &cards_inventory(d)->cards[i], now, v);
-        stays = stays || cards_inventory(d)->cards[i].mode_stays;
+    for (size_t i = 0; i < gpus_cached_inventory(d)->gpu_count; i++) {
+        why_gpu(d, &gpus_cached_inventory(d)->gpus[i], now, v);
+        stays = stays || gpus_cached_inventory(d)->gpus[i].mig_mode_blocked;
     }
     if (stays && !d->config.mode_services.count)
         why_view_add(v, "way out",

@@ -10,19 +10,20 @@
 #include "daemon/leases/leases.h"
 #include "core/messages/reason.h"
 
-void why_tell_all(struct why_view *v, const char *what, const struct reason *r, struct now now)
+void why_add_reason(struct why_view *v, const char *what, const struct reason *r, struct now now)
 {
     AUTO(text) struct text t = TEXT_INIT;
-    words_add_reason(&t, r, now);
+    format_reason(&t, r, now);
     why_view_add(v, what, "%s", t.buf);
     v->terms[v->term_count - 1].facts = reason_to_json(r);
 }
 
-void why_tell(struct why_view *v, const char *what, const struct clause *c, struct now now)
+void why_add_clause(struct why_view *v, const char *what, const struct reason_clause *c,
+                    struct now now)
 {
     struct reason r = { .count = 0 };
     reason_add(&r, c);
-    why_tell_all(v, what, &r, now);
+    why_add_reason(v, what, &r, now);
 }
 
 static void add_level(struct text *t, double level)
@@ -49,7 +50,7 @@ static void why_share(const struct sched_explanation *x, struct why_view *v)
 /* Terms that weigh nothing are left out. */
 static void why_points(const struct sched_explanation *x, struct why_view *v)
 {
-    const struct sched_order *o = &x->order;
+    const struct sched_priority_weights *o = &x->order;
     AUTO(text) struct text t = TEXT_INIT;
     const struct term {
         const char *what;
@@ -69,10 +70,10 @@ static void why_terms(const struct sched_explanation *x, struct why_view *v)
     why_view_add(v, "class", "%s, tier %u", x->qos, x->tier);
     why_share(x, v);
     why_points(x, v);
-    if (x->inside != BRANCH_LAS)
+    if (x->inside != ACCOUNT_POLICY_LAS)
         return;
     AUTO(text) struct text had = TEXT_INIT;
-    text_add_duration(&had, (int64_t)x->attained_card_us);
+    text_add_duration(&had, (int64_t)x->attained_gpu_us);
     why_view_add(v, "service", "has had %s of a card: queue %u", had.buf, x->level + 1);
 }
 
@@ -90,14 +91,14 @@ static void why_sooner(const struct sched_explanation *x, struct why_view *v)
 static void why_start(const struct sched_explanation *x, struct now now, struct why_view *v)
 {
     AUTO(text) struct text where = TEXT_INIT;
-    struct clause c = { .code = x->why == WHY_RESERVED ? REASON_STARTS : REASON_EXPECTED };
-    if (!x->expected_boot_us || !x->expected_place)
+    struct reason_clause c = { .code = x->why == WHY_RESERVED ? REASON_STARTS : REASON_EXPECTED };
+    if (!x->expected_boot_us || !x->expected_placement)
         return;
     int64_t in_us = x->expected_boot_us > now.boot_us ? x->expected_boot_us - now.boot_us : 0;
     c.from_wall_us = now.wall_us + in_us;
-    place_add_text(&where, x->expected_place);
+    placement_add_text(&where, x->expected_placement);
     text_fit(c.text, sizeof c.text, where.buf);
-    why_tell(v, "start", &c, now);
+    why_add_clause(v, "start", &c, now);
 }
 
 static void why_place(struct daemon *d, const struct job *j, const struct sched_explanation *x,
@@ -106,7 +107,7 @@ static void why_place(struct daemon *d, const struct job *j, const struct sched_
     if (blocked)
         why_view_add(v, "order", "not in line as long as that is so");
     else
-        why_line(d, j, x, now, v);
+        why_queue(d, j, x, now, v);
     why_terms(x, v);
 }
 
@@ -115,13 +116,13 @@ static void why_before(struct daemon *d, const struct job *j, struct now now, st
 {
     struct job_view view = { .attempt = j->attempts };
     const struct job_preempted *p = &view.preempted;
-    answers_show_preempted(d, j->id, &view);
+    handlers_show_preempted(d, j->id, &view);
     if (p->times) {
-        struct clause c = {
+        struct reason_clause c = {
             .code = REASON_MADE_ROOM, .from_wall_us = p->wall_us, .job = p->by, .count = p->times
         };
         text_fit(c.user, sizeof c.user, p->user ? p->user : "");
-        why_tell(v, "preempted", &c, now);
+        why_add_clause(v, "preempted", &c, now);
     }
     if (j->reason && j->reason[0] && !text_starts(j->reason, "preempted for "))
         why_view_add(v, "last try", "%s", j->reason);
@@ -129,7 +130,7 @@ static void why_before(struct daemon *d, const struct job *j, struct now now, st
 
 void why_add_array_tasks(const struct daemon *d, struct reason *r)
 {
-    for (struct clause *c = r->clauses; c < r->clauses + r->count; c++) {
+    for (struct reason_clause *c = r->clauses; c < r->clauses + r->count; c++) {
         uint64_t id = c->holder.kind == HOLDER_JOB ? c->holder.job_id : c->job;
         const struct job *j = id ? jobs_find(d, id) : NULL;
         if (!j)
@@ -153,13 +154,13 @@ void why_pending(struct daemon *d, const struct job *j, struct why_view *v)
 {
     struct sched_explanation x;
     struct now now = clock_now();
-    answers_explain(d, j, now, &x);
+    handlers_explain(d, j, now, &x);
     AUTO(text) struct text asks = TEXT_INIT, summary = TEXT_INIT;
-    bool blocked = waits_reason(j, &x.reason);
-    bool late = !blocked && waits_too_late(j, &x, now, &x.reason);
-    request_add(&asks, &j->request);
-    words_add_wait(&summary, j->id, &x.reason, now);
-    v->summary = answers_keep(d, summary.buf);
+    bool blocked = eligibility_reason(j, &x.reason);
+    bool late = !blocked && eligibility_misses_deadline(j, &x, now, &x.reason);
+    request_add_text(&asks, &j->request);
+    format_wait_reason(&summary, j->id, &x.reason, now);
+    v->summary = handlers_scratch_copy(d, summary.buf);
     why_add_array_tasks(d, &x.reason);
     v->facts = reason_to_json(&x.reason);
     why_view_add(v, "asks", "%s", asks.buf);
@@ -167,7 +168,7 @@ void why_pending(struct daemon *d, const struct job *j, struct why_view *v)
         why_start(&x, now, v);
     why_place(d, j, &x, blocked, now, v);
     why_before(d, j, now, v);
-    why_cards(d, now, v);
+    why_gpus(d, now, v);
     auto_free char *advice = leases_advice(d, j);
     if (advice)
         why_view_add(v, "lease", "%s", advice);

@@ -87,13 +87,13 @@ static int64_t start_of(const struct daemon *d, const struct job *j)
 }
 
 /* `other` as `j` sees it. */
-static struct clause one_of(const struct daemon *d, enum reason_code code, const struct job *other,
-                            const struct job *j, struct now now)
+static struct reason_clause one_of(const struct daemon *d, enum reason_code code,
+                                   const struct job *other, const struct job *j, struct now now)
 {
-    struct clause c = { .code = code,
-                        .job = other->id,
-                        .request = other->request,
-                        .from_wall_us = reason_moment(start_of(d, other), now) };
+    struct reason_clause c = { .code = code,
+                               .job = other->id,
+                               .request = other->request,
+                               .from_wall_us = reason_timestamp(start_of(d, other), now) };
     text_fit(c.user, sizeof c.user, other->user);
     text_fit(c.name, sizeof c.name, text_same(other->account, j->account) ? "" : other->account);
     text_fit(c.text, sizeof c.text, other->name);
@@ -106,12 +106,12 @@ static void tell_ahead(const struct daemon *d, const struct job *j, const struct
     struct reason r = { .count = 0 };
     uint32_t all = a->own + a->account + a->others;
     for (size_t i = 0; i < a->told; i++) {
-        struct clause c = one_of(d, REASON_AHEAD, a->first[i], j, now);
+        struct reason_clause c = one_of(d, REASON_AHEAD, a->first[i], j, now);
         c.count = i + 1 == a->told ? all - a->told : 0;
         reason_add(&r, &c);
     }
     if (a->told)
-        why_tell_all(v, "ahead", &r, now);
+        why_add_reason(v, "ahead", &r, now);
 }
 
 static json_t *ahead_to_json(const struct daemon *d, const struct ahead *a, struct now now)
@@ -144,12 +144,12 @@ static void tell_kept(const struct daemon *d, const struct job *j,
     const struct job *holder = jobs_find(d, x->reserved_for);
     if (x->why != WHY_DRAINING || !holder || holder == j)
         return;
-    struct clause c = one_of(d, REASON_KEPT_FOR, holder, j, now);
-    why_tell(v, "kept for", &c, now);
+    struct reason_clause c = one_of(d, REASON_RESERVED_FOR, holder, j, now);
+    why_add_clause(v, "kept for", &c, now);
 }
 
-void why_line(const struct daemon *d, const struct job *j, const struct sched_explanation *x,
-              struct now now, struct why_view *v)
+void why_queue(const struct daemon *d, const struct job *j, const struct sched_explanation *x,
+               struct now now, struct why_view *v)
 {
     struct ahead a;
     find_ahead(d, j, x, now, &a);

@@ -22,21 +22,21 @@ static void wrote(int r, const struct err *e)
 
 /* ---- patients ---- */
 
-struct patient *patient_of(struct daemon *d, const char *card_uuid)
+struct health_record *health_record_of(struct daemon *d, const char *gpu_uuid)
 {
-    struct health_room *all = d->health;
+    struct health_tracker *all = d->health;
     for (size_t i = 0; i < all->count; i++)
-        if (strcmp(all->list[i]->uuid, card_uuid) == 0)
+        if (strcmp(all->list[i]->uuid, gpu_uuid) == 0)
             return all->list[i];
-    struct patient *p = mem_new(sizeof *p);
-    text_fit(p->uuid, sizeof p->uuid, card_uuid);
+    struct health_record *p = mem_new(sizeof *p);
+    text_fit(p->uuid, sizeof p->uuid, gpu_uuid);
     ARRAY_ROOM(all->list, all->alloc, all->count + 1);
     return all->list[all->count++] = p;
 }
 
-static void patient_free(struct daemon *d, struct patient *p)
+static void health_record_free(struct daemon *d, struct health_record *p)
 {
-    cut_forget(d, &p->cut);
+    reconfig_forget(d, &p->cut);
     apply_done(&p->cut.apply);
     free(p->rows);
     free(p->parts);
@@ -61,36 +61,36 @@ static void update_action(const struct daemon *d, struct fault_row *row)
     struct fault *f = &row->fault;
     f->action = XID_BY_CATALOG;
     f->action = configured_action(d, f);
-    if (!row->lasts && health_fault_lasts(f))
+    if (!row->lasts && health_fault_persists(f))
         f->action = XID_IGNORED;
 }
 
-struct fault_row *patient_enter(struct patient *p, const struct fault_row *row)
+struct fault_row *health_record_add_fault(struct health_record *p, const struct fault_row *row)
 {
     ARRAY_ROOM(p->rows, p->alloc, p->count + 1);
     p->rows[p->count] = *row;
     return &p->rows[p->count++];
 }
 
-static void leave(struct patient *p, size_t i)
+static void leave(struct health_record *p, size_t i)
 {
     memmove(&p->rows[i], &p->rows[i + 1], (p->count - i - 1) * sizeof *p->rows);
     p->count--;
 }
 
-static void end_row(struct daemon *d, struct patient *p, size_t i, const char *over)
+static void end_row(struct daemon *d, struct health_record *p, size_t i, const char *over)
 {
     struct err e = ERR_INIT;
     struct fault_row *row = &p->rows[i];
     row->over_wall_us = clock_now().wall_us;
     text_fit(row->over, sizeof row->over, over);
-    if (row->seq && turn_write(d))
+    if (row->seq && commit_begin_write(d))
         wrote(store_update_fault(d->store, row, &e), &e);
     leave(p, i);
 }
 
-void patient_end_faults(struct daemon *d, struct patient *p, bool (*which)(const struct fault *f),
-                        const char *over)
+void health_record_clear_faults(struct daemon *d, struct health_record *p,
+                                bool (*which)(const struct fault *f), const char *over)
 {
     for (size_t i = p->count; i > 0; i--)
         if (!which || which(&p->rows[i - 1].fault))
@@ -99,14 +99,14 @@ void patient_end_faults(struct daemon *d, struct patient *p, bool (*which)(const
 
 /* ---- how it is ---- */
 
-bool patient_stays_in(const struct daemon *d, const struct patient *p)
+bool health_record_stays_in_service(const struct daemon *d, const struct health_record *p)
 {
     return p->asks || !d->config.health.quarantine;
 }
 
-const struct slice *patient_slice(const struct daemon *d, const struct fault *f)
+const struct slice *health_fault_slice(const struct daemon *d, const struct fault *f)
 {
-    const struct card_memory *m = cards_find(d, f->card_uuid);
+    const struct gpu_record *m = gpus_find(d, f->gpu_uuid);
     for (size_t i = 0; m && f->gi != NOT_AN_INSTANCE && i < m->last.slice_count; i++) {
         const struct slice *s = &m->last.slices[i];
         if (s->gi == f->gi && (f->ci == NOT_AN_INSTANCE || s->ci == f->ci))
@@ -117,28 +117,28 @@ const struct slice *patient_slice(const struct daemon *d, const struct fault *f)
 
 static uint64_t generation_of(const struct daemon *d, const struct fault *f)
 {
-    const struct slice *s = patient_slice(d, f);
-    return s ? cards_generation(d, f->card_uuid, s->gi, s->ci) : 0;
+    const struct slice *s = health_fault_slice(d, f);
+    return s ? gpus_slice_generation(d, f->gpu_uuid, s->gi, s->ci) : 0;
 }
 
 /* Another one that was cut since may have its number. */
-bool patient_slice_gone(const struct daemon *d, const struct fault_row *row)
+bool health_fault_slice_gone(const struct daemon *d, const struct fault_row *row)
 {
     return row->generation && generation_of(d, &row->fault) != row->generation;
 }
 
-static void judge(const struct daemon *d, struct patient *p, const struct card *c,
-                  struct health *ret_card, struct health *ret_slices)
+static void judge(const struct daemon *d, struct health_record *p, const struct gpu *c,
+                  struct health *ret_gpu, struct health *ret_slices)
 {
     auto_free struct health_fault *list = mem_new((p->count + 1) * sizeof *list);
     for (size_t i = 0; i < p->count; i++)
         list[i] = (struct health_fault){ .fault = p->rows[i].fault,
                                          .uid = p->rows[i].uid,
-                                         .slice_gone = patient_slice_gone(d, &p->rows[i]) };
-    struct health_sight s = {
-        .card = c, .faults = list, .fault_count = p->count, .now_wall_us = clock_now().wall_us
+                                         .slice_gone = health_fault_slice_gone(d, &p->rows[i]) };
+    struct health_input s = {
+        .gpu = c, .faults = list, .fault_count = p->count, .now_wall_us = clock_now().wall_us
     };
-    health_judge(&s, ret_card, ret_slices);
+    health_evaluate(&s, ret_gpu, ret_slices);
 }
 
 /* The log has it already, from cards/. */
@@ -147,28 +147,28 @@ static bool is_logged(const struct health *h)
     return h->state == HEALTH_LOST;
 }
 
-static void tell(struct daemon *d, const struct part *part, const struct health *was,
+static void tell(struct daemon *d, const struct allocation *part, const struct health *was,
                  const struct health *h)
 {
     AUTO(text) struct text where = TEXT_INIT, why = TEXT_INIT;
-    part_add_text(&where, part);
-    words_add_health(&why, h);
+    allocation_add_text(&where, part);
+    format_health(&why, h);
     const char *reason = why.len ? why.buf : "";
     bool logged = is_logged(h->state == HEALTH_OK ? was : h);
     if (!logged && h->state == HEALTH_OK)
         log_line(LOG_NOTE, "%s is well again", where.buf);
     else if (!logged)
-        log_line(LOG_WARN, "%s is %s: %s", where.buf, health_state_word(h->state), reason);
-    notify_health(d->notify, where.buf, health_state_word(h->state), reason);
+        log_line(LOG_WARN, "%s is %s: %s", where.buf, health_state_name(h->state), reason);
+    notify_health(d->notify, where.buf, health_state_name(h->state), reason);
     if (!events_has_listeners(d))
         return;
     json_t *facts = json_object();
     json_put_u64(facts, "gpu", part->ordinal);
-    json_put_text(facts, "uuid", part->card_uuid);
+    json_put_text(facts, "uuid", part->gpu_uuid);
     json_put_text(facts, "part", where.buf);
-    json_put_text(facts, "health_state", health_state_word(h->state));
+    json_put_text(facts, "health_state", health_state_name(h->state));
     json_put_text(facts, "health_reason", why.len ? reason : NULL);
-    events_tell(d, EVENT_HEALTH, facts);
+    events_emit(d, EVENT_HEALTH, facts);
 }
 
 static bool differs(const struct health *a, const struct health *b)
@@ -176,7 +176,7 @@ static bool differs(const struct health *a, const struct health *b)
     return a->state != b->state || a->cause != b->cause;
 }
 
-static const struct part_health *find_part(const struct patient *p, uint32_t gi, uint32_t ci)
+static const struct slice_health *find_part(const struct health_record *p, uint32_t gi, uint32_t ci)
 {
     for (size_t i = 0; i < p->part_count; i++)
         if (p->parts[i].gi == gi && p->parts[i].ci == ci)
@@ -185,24 +185,25 @@ static const struct part_health *find_part(const struct patient *p, uint32_t gi,
 }
 
 /* Those that are ill with their card are told with it. */
-static bool take_slices(struct daemon *d, struct patient *p, const struct card *c,
+static bool take_slices(struct daemon *d, struct health_record *p, const struct gpu *c,
                         const struct health *now)
 {
     static const struct health well = { .state = HEALTH_OK };
-    struct part_health *parts = mem_new((c->slice_count + 1) * sizeof *parts);
+    struct slice_health *parts = mem_new((c->slice_count + 1) * sizeof *parts);
     bool changed = c->slice_count != p->part_count;
     for (size_t i = 0; i < c->slice_count; i++) {
         const struct slice *s = &c->slices[i];
-        const struct part_health *before = find_part(p, s->gi, s->ci);
+        const struct slice_health *before = find_part(p, s->gi, s->ci);
         const struct health *was = before ? &before->health : &well;
-        parts[i] = (struct part_health){ .gi = s->gi, .ci = s->ci, .health = now[i] };
+        parts[i] = (struct slice_health){ .gi = s->gi, .ci = s->ci, .health = now[i] };
         if (!differs(was, &now[i]))
             continue;
-        struct part part = part_of_slice(c, s, cards_generation(d, c->uuid, s->gi, s->ci));
-        bool with_card = !differs(&now[i], &p->health) ||
-                         (now[i].state == HEALTH_OK && !health_takes_jobs(was->state) &&
-                          p->health.state == HEALTH_OK);
-        if (!with_card)
+        struct allocation part =
+            allocation_of_slice(c, s, gpus_slice_generation(d, c->uuid, s->gi, s->ci));
+        bool with_gpu = !differs(&now[i], &p->health) ||
+                        (now[i].state == HEALTH_OK && !health_accepts_jobs(was->state) &&
+                         p->health.state == HEALTH_OK);
+        if (!with_gpu)
             tell(d, &part, was, &now[i]);
         changed = true;
     }
@@ -213,21 +214,21 @@ static bool take_slices(struct daemon *d, struct patient *p, const struct card *
 }
 
 /* How many others fell ill in the last minutes, and of how many? */
-static void count_others(const struct daemon *d, const struct patient *p, size_t *ret_others,
-                         size_t *ret_cards)
+static void count_others(const struct daemon *d, const struct health_record *p, size_t *ret_others,
+                         size_t *ret_gpus)
 {
-    int64_t now = clock_now().wall_us, since = now - HEALTH_MANY_US;
-    *ret_others = *ret_cards = 0;
+    int64_t now = clock_now().wall_us, since = now - HEALTH_MASS_FAILURE_WINDOW_US;
+    *ret_others = *ret_gpus = 0;
     for (size_t i = 0; i < d->health->count; i++) {
-        const struct patient *other = d->health->list[i];
-        *ret_others += other != p && other->out_wall_us > since &&
-                       other->out_wall_us <= now; /* the clock may have been set back */
+        const struct health_record *other = d->health->list[i];
+        *ret_others += other != p && other->quarantined_wall_us > since &&
+                       other->quarantined_wall_us <= now; /* the clock may have been set back */
     }
-    for (size_t i = 0; i < cards_count(d); i++)
-        *ret_cards += cards_at(d, i)->row.pool == POOL_QUEUE;
+    for (size_t i = 0; i < gpus_count(d); i++)
+        *ret_gpus += gpus_at(d, i)->row.pool == POOL_QUEUE;
 }
 
-static bool has_conclusive_fault(const struct patient *p)
+static bool has_conclusive_fault(const struct health_record *p)
 {
     for (size_t i = 0; i < p->count; i++)
         if (health_fault_is_conclusive(&p->rows[i].fault))
@@ -236,59 +237,59 @@ static bool has_conclusive_fault(const struct patient *p)
 }
 
 /* A card that the driver has lost is gone, whoever decides what. */
-static void decide(struct daemon *d, struct patient *p, const struct card_memory *m)
+static void decide(struct daemon *d, struct health_record *p, const struct gpu_record *m)
 {
-    size_t others, cards;
-    if (health_takes_jobs(p->health.state)) {
-        p->out_wall_us = 0;
+    size_t others, gpus;
+    if (health_accepts_jobs(p->health.state)) {
+        p->quarantined_wall_us = 0;
         p->asks = false;
         return;
     }
     bool conclusive = has_conclusive_fault(p);
     if (conclusive && p->asks) {
         p->asks = false;
-        cards_changed(d);
+        gpus_changed(d);
     }
-    if (p->out_wall_us || p->asks)
+    if (p->quarantined_wall_us || p->asks)
         return;
-    count_others(d, p, &others, &cards);
-    p->asks = !conclusive && m->last.health == CARD_OK && !health_may_take_out(others, cards);
+    count_others(d, p, &others, &gpus);
+    p->asks = !conclusive && m->last.health == GPU_OK && !health_may_quarantine(others, gpus);
     if (!p->asks)
-        p->out_wall_us = clock_now().wall_us;
+        p->quarantined_wall_us = clock_now().wall_us;
     else
         log_line(LOG_ERROR,
                  "gpu%u goes on taking jobs: with it, %zu of %zu cards would be out within ten "
                  "minutes; 'divvy health' asks what to do",
-                 m->row.ordinal, others + 1, cards);
+                 m->row.ordinal, others + 1, gpus);
 }
 
-void patient_look(struct daemon *d, struct patient *p)
+void health_record_evaluate(struct daemon *d, struct health_record *p)
 {
-    const struct card_memory *m = cards_find(d, p->uuid);
+    const struct gpu_record *m = gpus_find(d, p->uuid);
     if (!m || !m->seen)
         return;
-    const struct card *c = &m->last;
-    struct health card, was = p->health;
+    const struct gpu *c = &m->last;
+    struct health gpu, was = p->health;
     auto_free struct health *slices = mem_new((c->slice_count + 1) * sizeof *slices);
     for (size_t i = 0; i < p->count; i++)
         update_action(d, &p->rows[i]);
-    judge(d, p, c, &card, slices);
-    p->health = card;
+    judge(d, p, c, &gpu, slices);
+    p->health = gpu;
     bool changed = take_slices(d, p, c, slices);
-    if (differs(&was, &card)) {
-        struct part part = part_of_card(c);
-        tell(d, &part, &was, &card);
+    if (differs(&was, &gpu)) {
+        struct allocation part = allocation_of_gpu(c);
+        tell(d, &part, &was, &gpu);
         changed = true;
     }
     decide(d, p, m);
     if (changed)
-        cards_changed(d);
+        gpus_changed(d);
 }
 
 /* ---- what happened ---- */
 
 /* The kernel's log names a process, and the driver a slice: each tells where the other was. */
-static void find_place(const struct daemon *d, const struct card_memory *m, struct fault_row *row)
+static void find_place(const struct daemon *d, const struct gpu_record *m, struct fault_row *row)
 {
     struct fault *f = &row->fault;
     for (size_t i = 0; f->pid && f->gi == NOT_AN_INSTANCE && i < m->last.process_count; i++)
@@ -305,7 +306,7 @@ static void find_job(const struct daemon *d, struct fault_row *row)
     const struct job *found = NULL;
     for (size_t i = 0; i < jobs_active_count(d); i++) {
         const struct job *j = jobs_active(d, i);
-        if (!faults_is_of(j, &row->fault))
+        if (!faults_affects_job(j, &row->fault))
             continue;
         if (found)
             return;
@@ -319,7 +320,7 @@ static void find_job(const struct daemon *d, struct fault_row *row)
 }
 
 /* Known already, by the other way or a moment ago? What is new of it is kept. */
-static bool is_known(struct daemon *d, struct patient *p, const struct fault_row *new)
+static bool is_known(struct daemon *d, struct health_record *p, const struct fault_row *new)
 {
     struct err e = ERR_INIT;
     for (size_t i = p->count; i > 0; i--) {
@@ -340,19 +341,19 @@ static bool is_known(struct daemon *d, struct patient *p, const struct fault_row
         both.fault.wall_us = f->wall_us;
         both.fault.pid = f->pid ? f->pid : new->fault.pid;
         *row = both;
-        if (row->seq && turn_write(d))
+        if (row->seq && commit_begin_write(d))
             wrote(store_update_fault(d->store, row, &e), &e);
         return true;
     }
     return false;
 }
 
-static void add_row(struct daemon *d, struct patient *p, struct fault_row *row)
+static void add_row(struct daemon *d, struct health_record *p, struct fault_row *row)
 {
     struct err e = ERR_INIT;
-    if (turn_write(d))
+    if (commit_begin_write(d))
         wrote(store_add_fault(d->store, row, &e), &e);
-    (void)patient_enter(p, row);
+    (void)health_record_add_fault(p, row);
 }
 
 /* What was held against the cards before this boot; faults since then come after it. */
@@ -360,50 +361,50 @@ static void end_with_boot(struct daemon *d)
 {
     bool rebooted = d->health->was_reboot;
     d->health->was_reboot = false;
-    for (size_t i = 0; rebooted && i < cards_count(d); i++)
-        health_was_reset(d, cards_at(d, i)->row.uuid, "a reboot");
+    for (size_t i = 0; rebooted && i < gpus_count(d); i++)
+        health_was_reset(d, gpus_at(d, i)->row.uuid, "a reboot");
 }
 
 void health_fault(struct daemon *d, const struct fault *f)
 {
     end_with_boot(d);
-    const struct card_memory *m = cards_find(d, f->card_uuid);
+    const struct gpu_record *m = gpus_find(d, f->gpu_uuid);
     struct fault_row row = { .fault = *f, .uid = (uid_t)-1 };
     if (!m)
         return; /* it was never seen */
-    struct patient *p = patient_of(d, f->card_uuid);
+    struct health_record *p = health_record_of(d, f->gpu_uuid);
     row.fault.action = configured_action(d, f);
-    row.lasts = health_fault_lasts(&row.fault);
+    row.lasts = health_fault_persists(&row.fault);
     find_place(d, m, &row);
     find_job(d, &row);
     bool whose = row.fault.gi != NOT_AN_INSTANCE || !m->last.mig_now ||
                  xid_find(f->number)->class != XID_CONTAINED; /* else it is not known */
     if (f->kind == FAULT_XID && whose && row.fault.action != XID_IGNORED)
-        faults_note(d, &row.fault);
+        faults_record(d, &row.fault);
     if (!is_known(d, p, &row))
         add_row(d, p, &row);
-    patient_look(d, p);
-    record_log(d, true);
-    record_save(d); /* with it: else it would be news again for the next divvyd */
+    health_record_evaluate(d, p);
+    health_save_kmsg_position(d, true);
+    health_save_records(d); /* with it: else it would be news again for the next divvyd */
 }
 
-void health_switch_fault(struct daemon *d, uint64_t number)
+void health_nvswitch_fault(struct daemon *d, uint64_t number)
 {
     struct fault f = { .kind = FAULT_SXID,
                        .number = number,
                        .gi = NOT_AN_INSTANCE,
                        .ci = NOT_AN_INSTANCE,
                        .wall_us = clock_now().wall_us };
-    for (size_t i = 0; i < cards_count(d); i++) {
-        text_fit(f.card_uuid, sizeof f.card_uuid, cards_at(d, i)->row.uuid);
-        if (cards_at(d, i)->present)
+    for (size_t i = 0; i < gpus_count(d); i++) {
+        text_fit(f.gpu_uuid, sizeof f.gpu_uuid, gpus_at(d, i)->row.uuid);
+        if (gpus_at(d, i)->present)
             health_fault(d, &f);
     }
 }
 
 /* ---- what the cards say ---- */
 
-static bool has_sign(const struct patient *p, const struct fault *f)
+static bool has_sign(const struct health_record *p, const struct fault *f)
 {
     for (size_t i = 0; i < p->count; i++) {
         const struct fault *old = &p->rows[i].fault;
@@ -413,17 +414,17 @@ static bool has_sign(const struct patient *p, const struct fault *f)
     return false;
 }
 
-static void end_signs(struct daemon *d, struct patient *p, const struct card *c)
+static void end_signs(struct daemon *d, struct health_record *p, const struct gpu *c)
 {
     bool was_reset = false;
     int64_t day_ago = clock_now().wall_us - CLOCK_DAY;
     for (size_t i = p->count; i > 0; i--) {
         const struct fault_row *row = &p->rows[i - 1];
-        bool sign = row->fault.kind != FAULT_XID && row->fault.kind != FAULT_BY_HAND;
+        bool sign = row->fault.kind != FAULT_XID && row->fault.kind != FAULT_MANUAL;
         if (!row->lasts && row->fault.wall_us < day_ago) {
             leave(p, i - 1);
-        } else if (sign && health_sign_over(c, &p->pardon, &row->fault)) {
-            bool reset = health_sign_shows_reset(&row->fault) && c->health == CARD_OK;
+        } else if (sign && health_indicator_cleared(c, &p->pardon, &row->fault)) {
+            bool reset = health_indicator_needs_reset(&row->fault) && c->health == GPU_OK;
             was_reset = was_reset || reset;
             end_row(d, p, i - 1, reset ? "a reset" : "its end");
         }
@@ -432,112 +433,112 @@ static void end_signs(struct daemon *d, struct patient *p, const struct card *c)
         health_was_reset(d, p->uuid, "a reset");
 }
 
-static void look_at(struct daemon *d, const struct card_memory *m)
+static void look_at(struct daemon *d, const struct gpu_record *m)
 {
-    struct patient *p = patient_of(d, m->row.uuid);
-    struct fault signs[HEALTH_SIGNS_MAX];
-    if (!cards_is_listed(m) || m->changing)
+    struct health_record *p = health_record_of(d, m->row.uuid);
+    struct fault indicators[HEALTH_INDICATORS_MAX];
+    if (!gpus_is_listed(m) || m->changing)
         return; /* half a change, or a card that nobody misses */
     end_signs(d, p, &m->last);
-    size_t n = health_signs(&m->last, &p->pardon, clock_now().wall_us, signs);
+    size_t n = health_indicator_faults(&m->last, &p->pardon, clock_now().wall_us, indicators);
     for (size_t i = 0; i < n; i++) {
-        struct fault_row row = { .fault = signs[i], .lasts = true, .uid = (uid_t)-1 };
-        text_fit(row.fault.card_uuid, sizeof row.fault.card_uuid, m->row.uuid);
+        struct fault_row row = { .fault = indicators[i], .lasts = true, .uid = (uid_t)-1 };
+        text_fit(row.fault.gpu_uuid, sizeof row.fault.gpu_uuid, m->row.uuid);
         row.generation = generation_of(d, &row.fault);
-        if (!has_sign(p, &signs[i]))
+        if (!has_sign(p, &indicators[i]))
             add_row(d, p, &row);
     }
-    patient_look(d, p);
+    health_record_evaluate(d, p);
 }
 
 /* After a restart NVML may not list such a GPU at all; only the stored fault shows it. */
-static void restore_fell_off(struct daemon *d, struct card_memory *m)
+static void restore_fell_off(struct daemon *d, struct gpu_record *m)
 {
-    const struct patient *p = patient_of(d, m->row.uuid);
+    const struct health_record *p = health_record_of(d, m->row.uuid);
     for (size_t i = 0; !m->present && !m->fell_off && i < p->count; i++) {
         const struct fault *f = &p->rows[i].fault;
         m->fell_off = p->rows[i].lasts && f->kind == FAULT_XID && f->number == XID_OFF_THE_BUS;
         if (m->fell_off)
-            cards_changed(d);
+            gpus_changed(d);
     }
 }
 
 void health_snapshot(struct daemon *d)
 {
     end_with_boot(d);
-    for (size_t i = 0; i < cards_count(d); i++) {
-        restore_fell_off(d, cards_at(d, i));
-        look_at(d, cards_at(d, i));
+    for (size_t i = 0; i < gpus_count(d); i++) {
+        restore_fell_off(d, gpus_at(d, i));
+        look_at(d, gpus_at(d, i));
     }
     if (clock_now().boot_us < d->health->again_boot_us)
         return;
-    unsaved_write(d);
-    record_log(d, false);
-    record_save(d);
+    unsaved_faults_write(d);
+    health_save_kmsg_position(d, false);
+    health_save_records(d);
 }
 
-void health_was_reset(struct daemon *d, const char *card_uuid, const char *how)
+void health_was_reset(struct daemon *d, const char *gpu_uuid, const char *how)
 {
-    struct patient *p = patient_of(d, card_uuid);
-    patient_end_faults(d, p, health_fault_ends_with_reset, how);
-    p->pardon = (struct health_pardon){ .slice_count = 0 };
+    struct health_record *p = health_record_of(d, gpu_uuid);
+    health_record_clear_faults(d, p, health_fault_ends_with_reset, how);
+    p->pardon = (struct health_baseline){ .slice_count = 0 };
     p->failures = 0;
     p->trouble[0] = '\0';
-    patient_look(d, p);
+    health_record_evaluate(d, p);
 }
 
-void health_clear(struct daemon *d, const char *card_uuid, const char *who)
+void health_clear(struct daemon *d, const char *gpu_uuid, const char *who)
 {
-    struct card_memory *m = cards_find(d, card_uuid);
-    struct patient *p = patient_of(d, card_uuid);
-    patient_end_faults(d, p, NULL, who);
+    struct gpu_record *m = gpus_find(d, gpu_uuid);
+    struct health_record *p = health_record_of(d, gpu_uuid);
+    health_record_clear_faults(d, p, NULL, who);
     if (m)
-        p->pardon = health_pardon_of(&m->last);
+        p->pardon = health_baseline_of(&m->last);
     if (m && m->row.quarantine[0])
-        cards_release(d, m);
+        gpus_end_quarantine(d, m);
     p->again_boot_us = 0;
     if (m)
         look_at(d, m); /* what it still says of itself holds */
-    record_save(d);
+    health_save_records(d);
 }
 
 /* ---- the inventory ---- */
 
 /* As the queue is to take it: what stays in all the same is only suspect. */
-static void mark_part(struct inventory_part *part, const struct health *h, bool stays_in)
+static void mark_part(struct inventory_allocation *part, const struct health *h, bool stays_in)
 {
     AUTO(text) struct text t = TEXT_INIT;
     part->health = *h;
-    if (stays_in && !health_takes_jobs(h->state))
+    if (stays_in && !health_accepts_jobs(h->state))
         part->health.state = HEALTH_SUSPECT;
     if (h->state == HEALTH_OK)
         return;
-    words_add_health(&t, h);
+    format_health(&t, h);
     text_fit(part->health_reason, sizeof part->health_reason, t.buf);
 }
 
-static void close_card(struct inventory_card *c)
+static void close_gpu(struct inventory_gpu *c)
 {
-    if (health_takes_jobs(c->health.state) || c->card.health != CARD_OK || c->quarantined)
+    if (health_accepts_jobs(c->health.state) || c->gpu.health != GPU_OK || c->quarantined)
         return; /* it says so itself */
-    auto_free char *why = text_fmt("%s; see divvy health gpu%u", c->health_reason, c->card.ordinal);
+    auto_free char *why = text_fmt("%s; see divvy health gpu%u", c->health_reason, c->gpu.ordinal);
     c->quarantined = true;
     text_fit(c->quarantine, sizeof c->quarantine, why);
 }
 
 void health_mark(struct daemon *d)
 {
-    struct inventory *inv = cards_inventory(d);
-    for (size_t i = 0; d->health && i < inv->card_count; i++) {
-        struct inventory_card *c = &inv->cards[i];
-        const struct patient *p = patient_of(d, c->card.uuid);
-        bool stays_in = patient_stays_in(d, p) && c->card.health == CARD_OK;
-        c->undecided = p->asks;
+    struct inventory *inv = gpus_cached_inventory(d);
+    for (size_t i = 0; d->health && i < inv->gpu_count; i++) {
+        struct inventory_gpu *c = &inv->gpus[i];
+        const struct health_record *p = health_record_of(d, c->gpu.uuid);
+        bool stays_in = health_record_stays_in_service(d, p) && c->gpu.health == GPU_OK;
+        c->quarantine_withheld = p->asks;
         mark_part(&c->part, &p->health, stays_in);
-        close_card(c);
-        for (size_t k = 0; k < c->card.slice_count; k++) {
-            const struct slice *s = &c->card.slices[k];
-            const struct part_health *part = find_part(p, s->gi, s->ci);
+        close_gpu(c);
+        for (size_t k = 0; k < c->gpu.slice_count; k++) {
+            const struct slice *s = &c->gpu.slices[k];
+            const struct slice_health *part = find_part(p, s->gi, s->ci);
             if (part)
                 mark_part(&c->slices[k], &part->health, stays_in);
         }
@@ -550,7 +551,7 @@ void health_mark(struct daemon *d)
 
 static int load_one(const struct fault_row *row, void *arg)
 {
-    update_action(arg, patient_enter(patient_of(arg, row->fault.card_uuid), row));
+    update_action(arg, health_record_add_fault(health_record_of(arg, row->fault.gpu_uuid), row));
     return 0;
 }
 
@@ -559,7 +560,7 @@ int health_load(struct daemon *d, struct err *e)
     d->health = mem_new(sizeof *d->health);
     int r = store_each_open_fault(d->store, clock_now().wall_us - CLOCK_DAY, load_one, d, e);
     if (r == 0)
-        r = record_load(d, e);
+        r = health_load_records(d, e);
     for (size_t i = 0; r == 0 && i < d->health->count; i++)
         r = resets_resume(d, d->health->list[i], e);
     return r;
@@ -568,7 +569,7 @@ int health_load(struct daemon *d, struct err *e)
 void health_done(struct daemon *d)
 {
     for (size_t i = 0; d->health && i < d->health->count; i++)
-        patient_free(d, d->health->list[i]);
+        health_record_free(d, d->health->list[i]);
     if (d->health) {
         free(d->health->list);
         free(d->health->saved);

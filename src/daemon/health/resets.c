@@ -9,33 +9,33 @@
 
 #define AGAIN_US (10 * CLOCK_MINUTE)
 
-static bool wants_reset(const struct patient *p)
+static bool wants_reset(const struct health_record *p)
 {
     return p->health.state >= HEALTH_DEGRADED && health_cleared_by(&p->health) == CLEARED_BY_RESET;
 }
 
 /* What others made and nobody could make again goes with a reset. */
-static bool loses_slices(const struct inventory_card *c)
+static bool loses_slices(const struct inventory_gpu *c)
 {
     bool adopted = false;
-    for (size_t i = 0; i < c->card.slice_count; i++)
+    for (size_t i = 0; i < c->gpu.slice_count; i++)
         adopted = adopted || c->slices[i].adopted;
-    return adopted && !c->laid_out;
+    return adopted && !c->has_layout;
 }
 
-static bool is_empty(struct daemon *d, const struct inventory_card *c)
+static bool is_empty(struct daemon *d, const struct inventory_gpu *c)
 {
-    return c->pool == POOL_QUEUE && inventory_card_free(c) && !c->reserved[0] && !loses_slices(c) &&
-           !cuts_touch(d, c->card.uuid);
+    return c->pool == POOL_QUEUE && inventory_gpu_free(c) && !c->reserved[0] && !loses_slices(c) &&
+           !reconfig_affects_gpu(d, c->gpu.uuid);
 }
 
-static void over(struct daemon *d, struct cut *c)
+static void over(struct daemon *d, struct reconfig *c)
 {
-    struct patient *p = (void *)((char *)c - offsetof(struct patient, cut));
+    struct health_record *p = (void *)((char *)c - offsetof(struct health_record, cut));
     struct apply a = c->apply;
     bool done =
         a.state == APPLY_DONE && !p->resumed && !c->guessed; /* of an earlier one nobody knows */
-    *c = (struct cut){ .open = false };
+    *c = (struct reconfig){ .open = false };
     p->resumed = false;
     if (done) {
         log_line(LOG_NOTE, "gpu%u was reset because of a fault", a.plan.steps[0].ordinal);
@@ -49,33 +49,34 @@ static void over(struct daemon *d, struct cut *c)
                                               : clock_now().boot_us + AGAIN_US;
     }
     apply_done(&a);
-    cards_changed(d);
+    gpus_changed(d);
 }
 
-static void reset(struct daemon *d, struct patient *p, const struct inventory_card *c)
+static void reset(struct daemon *d, struct health_record *p, const struct inventory_gpu *c)
 {
     struct err e = ERR_INIT;
     AUTO(plan) struct plan plan = PLAN_INIT;
-    auto_free char *who = text_fmt(HEALTH_WHO "%s", p->uuid);
-    struct card_memory *m = cards_find(d, p->uuid);
-    if (!m || cards_lock(d, m, &e) < 0)
+    auto_free char *who = text_fmt(JOURNAL_OWNER_HEALTH "%s", p->uuid);
+    struct gpu_record *m = gpus_find(d, p->uuid);
+    if (!m || gpus_lock(d, m, &e) < 0)
         return;
-    plan_add(&plan, STEP_RESET, &c->card)->was_pending = c->card.mig_pending;
-    if (cut_begin_for(d, &p->cut, &plan, who, over)) {
+    plan_add(&plan, STEP_RESET, &c->gpu)->was_pending = c->gpu.mig_pending;
+    if (reconfig_begin_for(d, &p->cut, &plan, who, over)) {
         log_line(LOG_NOTE, "gpu%u is empty and is reset because of a fault", m->row.ordinal);
-        cards_changed(d);
+        gpus_changed(d);
     }
 }
 
-void health_turn(struct daemon *d)
+void health_tick(struct daemon *d)
 {
-    if (!d->config.health.resets || !cards_seen(d) || cards_trouble(d) || cuts_unsure(d))
+    if (!d->config.health.resets || !gpus_have_snapshot(d) || gpus_driver_error(d) ||
+        reconfig_outcome_unknown(d))
         return;
     for (size_t i = 0; i < d->health->count; i++) {
-        struct patient *p = d->health->list[i];
+        struct health_record *p = d->health->list[i];
         if (p->cut.open || !wants_reset(p) || clock_now().boot_us < p->again_boot_us)
             continue;
-        const struct inventory_card *c = inventory_uuid(cards_now(d), p->uuid);
+        const struct inventory_gpu *c = inventory_gpu_by_uuid(gpus_current_inventory(d), p->uuid);
         if (c && is_empty(d, c))
             reset(d, p, c);
     }
@@ -83,14 +84,14 @@ void health_turn(struct daemon *d)
 
 static bool is_mine(const struct journal_row *row, void *arg)
 {
-    const struct patient *p = arg;
-    auto_free char *who = text_fmt(HEALTH_WHO "%s", p->uuid);
+    const struct health_record *p = arg;
+    auto_free char *who = text_fmt(JOURNAL_OWNER_HEALTH "%s", p->uuid);
     return !row->job_id && strcmp(row->who, who) == 0;
 }
 
-int resets_resume(struct daemon *d, struct patient *p, struct err *e)
+int resets_resume(struct daemon *d, struct health_record *p, struct err *e)
 {
-    int r = cut_resume(d, &p->cut, is_mine, p, over, e);
+    int r = reconfig_resume(d, &p->cut, is_mine, p, over, e);
     p->resumed = r > 0;
     return r < 0 ? r : 0;
 }

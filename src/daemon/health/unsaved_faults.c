@@ -7,11 +7,11 @@
 
 #define AGAIN_US (5 * CLOCK_SECOND)
 
-struct health_room *health_keep(struct daemon *d)
+struct health_tracker *health_detach(struct daemon *d)
 {
-    struct health_room *kept = mem_new(sizeof *kept);
+    struct health_tracker *kept = mem_new(sizeof *kept);
     for (size_t i = 0; i < d->health->count; i++) {
-        struct patient *p = d->health->list[i], *q = mem_new(sizeof *q);
+        struct health_record *p = d->health->list[i], *q = mem_new(sizeof *q);
         ARRAY_ROOM(kept->list, kept->alloc, kept->count + 1);
         kept->list[kept->count++] = q;
         memcpy(q->uuid, p->uuid, sizeof q->uuid);
@@ -25,7 +25,7 @@ struct health_room *health_keep(struct daemon *d)
     return kept;
 }
 
-static bool has_row(const struct patient *p, const struct fault_row *row)
+static bool has_row(const struct health_record *p, const struct fault_row *row)
 {
     const struct fault *a = &row->fault;
     for (size_t i = 0; i < p->count; i++) {
@@ -38,23 +38,23 @@ static bool has_row(const struct patient *p, const struct fault_row *row)
 }
 
 /* A card says all but XIDs again, or a person does. What was told of it is not told again. */
-static void restore(struct patient *p, struct patient *q)
+static void restore(struct health_record *p, struct health_record *q)
 {
     for (size_t i = 0; i < q->count; i++)
         if (q->rows[i].fault.kind == FAULT_XID && !has_row(p, &q->rows[i]))
-            patient_enter(p, &q->rows[i])->seq = 0;
+            health_record_add_fault(p, &q->rows[i])->seq = 0;
     p->health = q->health;
     p->part_count = q->part_count;
     free(p->parts);
     p->parts = take_ptr(q->parts);
 }
 
-void health_restore(struct daemon *d, struct health_room *take)
+void health_restore(struct daemon *d, struct health_tracker *take)
 {
     for (size_t i = 0; i < take->count; i++) {
-        struct patient *q = take->list[i];
+        struct health_record *q = take->list[i];
         if (d->health)
-            restore(patient_of(d, q->uuid), q);
+            restore(health_record_of(d, q->uuid), q);
         free(q->rows);
         free(q->parts);
         free(q);
@@ -65,13 +65,13 @@ void health_restore(struct daemon *d, struct health_room *take)
     free(take);
 }
 
-void unsaved_write(struct daemon *d)
+void unsaved_faults_write(struct daemon *d)
 {
     struct err e = ERR_INIT;
     for (size_t i = 0; i < d->health->count; i++)
         for (size_t k = 0; k < d->health->list[i]->count; k++) {
             struct fault_row *row = &d->health->list[i]->rows[k];
-            if (!row->seq && turn_write(d) && store_add_fault(d->store, row, &e) < 0)
+            if (!row->seq && commit_begin_write(d) && store_add_fault(d->store, row, &e) < 0)
                 log_line(LOG_ERROR, "the store's faults: %s", e.text);
         }
 }

@@ -14,7 +14,7 @@
 #define RETRY_US CLOCK_HOUR
 #define LIMIT_US (30 * CLOCK_MINUTE) /* the write-ahead log grows while the child reads */
 
-int upkeep_backup_main(const char *dir)
+int housekeeping_backup_main(const char *dir)
 {
     struct err e = ERR_INIT;
     (void)setpriority(PRIO_PROCESS, 0, 10); /* optional */
@@ -26,8 +26,8 @@ int upkeep_backup_main(const char *dir)
 
 static void record_result(struct daemon *d, const struct err *e)
 {
-    d->upkeep->backup_error = *e;
-    d->upkeep->backup_boot_us = e->code < 0 ? clock_now().boot_us + RETRY_US : 0;
+    d->housekeeping->backup_error = *e;
+    d->housekeeping->backup_boot_us = e->code < 0 ? clock_now().boot_us + RETRY_US : 0;
     if (e->code < 0)
         log_line(LOG_WARN, "%s; it is tried again in an hour", e->text);
     else
@@ -38,11 +38,11 @@ static int on_backup_end(sd_event_source *s, int fd, uint32_t revents, void *use
 {
     struct daemon *d = user;
     struct err e = ERR_INIT;
-    AUTO(run_end) struct run_end end = RUN_END_INIT;
+    AUTO(subprocess_result) struct subprocess_result end = SUBPROCESS_RESULT_INIT;
     (void)revents; /* it is readable */
-    if (run_read(fd, &end, &e) == 0)
-        (void)run_judge(&end, "the daily database backup", &e); /* e has the result */
-    d->upkeep->backup = sd_event_source_disable_unref(s);
+    if (subprocess_read_result(fd, &end, &e) == 0)
+        (void)subprocess_check_result(&end, "the daily database backup", &e); /* e has the result */
+    d->housekeeping->backup = sd_event_source_disable_unref(s);
     record_result(d, &e);
     return 0;
 }
@@ -50,18 +50,18 @@ static int on_backup_end(sd_event_source *s, int fd, uint32_t revents, void *use
 static int start(struct daemon *d, struct err *e)
 {
     auto_close int fd = -1;
-    auto_free char *kind = text_fmt(UPKEEP_BACKUP_CHILD "%s", d->paths.state);
+    auto_free char *kind = text_fmt(HOUSEKEEPING_BACKUP_CHILD "%s", d->paths.state);
     char *const argv[] = { d->paths.self, (char *)"--child", kind, NULL };
-    struct run run = {
+    struct subprocess run = {
         .argv = argv, .limit_us = LIMIT_US, .keep_bytes = ERR_TEXT_MAX, .tied = true
     };
-    int r = run_start(&run, &fd, e);
+    int r = subprocess_start(&run, &fd, e);
     if (r < 0)
         return err_wrap(e, r, "the daily database backup");
-    r = sd_event_add_io(d->event, &d->upkeep->backup, fd, EPOLLIN, on_backup_end, d);
+    r = sd_event_add_io(d->event, &d->housekeeping->backup, fd, EPOLLIN, on_backup_end, d);
     if (r < 0)
         return err_set(e, r, "cannot watch the daily database backup");
-    (void)sd_event_source_set_io_fd_own(d->upkeep->backup, true); /* a valid source */
+    (void)sd_event_source_set_io_fd_own(d->housekeeping->backup, true); /* a valid source */
     (void)take_fd(fd);
     return 0;
 }
@@ -87,7 +87,7 @@ void backup_poll(struct daemon *d)
 {
     struct err e = ERR_INIT;
     struct now now = clock_now();
-    if (d->upkeep->backup || now.boot_us < d->upkeep->backup_boot_us)
+    if (d->housekeeping->backup || now.boot_us < d->housekeeping->backup_boot_us)
         return;
     if (is_due(d, now) && !is_partitioning(d) && start(d, &e) < 0)
         record_result(d, &e);
@@ -95,7 +95,7 @@ void backup_poll(struct daemon *d)
 
 void backup_stop(struct daemon *d)
 {
-    if (d->upkeep->backup)
-        run_stop(sd_event_source_get_io_fd(d->upkeep->backup));
-    d->upkeep->backup = sd_event_source_disable_unref(d->upkeep->backup);
+    if (d->housekeeping->backup)
+        subprocess_stop(sd_event_source_get_io_fd(d->housekeeping->backup));
+    d->housekeeping->backup = sd_event_source_disable_unref(d->housekeeping->backup);
 }

@@ -11,25 +11,25 @@
 
 static void fill_spares(struct daemon *d)
 {
-    d->upkeep->spare_attempts = jobs_active_count(d);
-    if (d->upkeep->spare_attempts)
-        spare_fill(d->paths.jobs, d->upkeep->spare_attempts);
+    d->housekeeping->spare_attempts = jobs_active_count(d);
+    if (d->housekeeping->spare_attempts)
+        spare_files_fill(d->paths.jobs, d->housekeeping->spare_attempts);
 }
 
 static void log_disk_change(struct daemon *d)
 {
     bool full = disk_is_full(d->paths.state);
-    if (full && !d->upkeep->disk_full)
+    if (full && !d->housekeeping->disk_full)
         log_line(LOG_ERROR, "the disk of %s is full; no job is accepted or started",
                  d->paths.state);
-    else if (!full && d->upkeep->disk_full)
+    else if (!full && d->housekeeping->disk_full)
         log_line(LOG_NOTE, "the disk of %s has free space again", d->paths.state);
-    d->upkeep->disk_full = full;
+    d->housekeeping->disk_full = full;
 }
 
-void upkeep_open(struct daemon *d)
+void housekeeping_open(struct daemon *d)
 {
-    d->upkeep = mem_new(sizeof *d->upkeep);
+    d->housekeeping = mem_new(sizeof *d->housekeeping);
     if (store_was_restored(d->store))
         log_line(LOG_WARN,
                  "an older database was restored; running jobs continue. Check divvy queue: "
@@ -37,14 +37,14 @@ void upkeep_open(struct daemon *d)
     store_reserve_space(d->store);
 }
 
-void upkeep_close(struct daemon *d)
+void housekeeping_close(struct daemon *d)
 {
-    if (d->upkeep)
+    if (d->housekeeping)
         backup_stop(d);
-    free(take_ptr(d->upkeep));
+    free(take_ptr(d->housekeeping));
 }
 
-void upkeep_poll(struct daemon *d)
+void housekeeping_poll(struct daemon *d)
 {
     store_reserve_space(d->store);
     fill_spares(d);
@@ -53,14 +53,14 @@ void upkeep_poll(struct daemon *d)
     backup_poll(d);
 }
 
-void upkeep_before_launch(struct daemon *d)
+void housekeeping_before_launch(struct daemon *d)
 {
-    if (jobs_active_count(d) > d->upkeep->spare_attempts)
+    if (jobs_active_count(d) > d->housekeeping->spare_attempts)
         fill_spares(d);
 }
 
-void upkeep_add_remarks(const struct daemon *d, struct remarks *ret)
+void housekeeping_add_warnings(const struct daemon *d, struct config_warnings *ret)
 {
-    if (d->upkeep && d->upkeep->backup_error.code < 0)
-        remarks_add(ret, "backup_failed", "%s", d->upkeep->backup_error.text);
+    if (d->housekeeping && d->housekeeping->backup_error.code < 0)
+        config_warnings_add(ret, "backup_failed", "%s", d->housekeeping->backup_error.text);
 }

@@ -8,23 +8,23 @@
 #define DIVVY_DAEMON_HOUSEKEEPING_HOUSEKEEPING_H
 
 struct daemon;
-struct remarks;
+struct config_warnings;
 
 /* Needs the open database. */
-void upkeep_open(struct daemon *d);
-void upkeep_close(struct daemon *d);
+void housekeeping_open(struct daemon *d);
+void housekeeping_close(struct daemon *d);
 
 /* Every few seconds. */
-void upkeep_poll(struct daemon *d);
+void housekeeping_poll(struct daemon *d);
 
 /* Reserves the files that are needed to stop new attempts, before these can fill the disk. */
-void upkeep_before_launch(struct daemon *d);
+void housekeeping_before_launch(struct daemon *d);
 
 /* For `divvy status`: a backup that failed. */
-void upkeep_add_remarks(const struct daemon *d, struct remarks *ret);
+void housekeeping_add_warnings(const struct daemon *d, struct config_warnings *ret);
 
 /* `divvyd --child backup:DIR`. Returns the exit status. */
-#define UPKEEP_BACKUP_CHILD "backup:"
-int upkeep_backup_main(const char *dir);
+#define HOUSEKEEPING_BACKUP_CHILD "backup:"
+int housekeeping_backup_main(const char *dir);
 
 #endif

@@ -45,7 +45,7 @@ static bool date_is_reliable(struct daemon *d, struct now now)
     struct date_check c = load_check(d, now);
     bool reliable = date_check_update(&c, now);
     save_check(d, &c);
-    if (!reliable && !d->upkeep->date_doubted) {
+    if (!reliable && !d->housekeeping->date_doubted) {
         AUTO(text) struct text offset = TEXT_INIT;
         text_add_duration(&offset, llabs(now.wall_us - c.expected.wall_us));
         log_line(LOG_WARN,
@@ -53,7 +53,7 @@ static bool date_is_reliable(struct daemon *d, struct now now)
                  "or usage are deleted for up to a week",
                  offset.buf, now.wall_us > c.expected.wall_us ? "ahead of" : "behind");
     }
-    d->upkeep->date_doubted = !reliable;
+    d->housekeeping->date_doubted = !reliable;
     return reliable;
 }
 
@@ -61,9 +61,9 @@ void retention_poll(struct daemon *d)
 {
     struct err e = ERR_INIT;
     struct now now = clock_now();
-    if (now.boot_us < d->upkeep->prune_boot_us || !turn_write(d))
+    if (now.boot_us < d->housekeeping->prune_boot_us || !commit_begin_write(d))
         return;
-    d->upkeep->prune_boot_us = now.boot_us + PRUNE_US;
+    d->housekeeping->prune_boot_us = now.boot_us + PRUNE_US;
     if (!date_is_reliable(d, now))
         return;
     struct now before = { .boot_us = now.boot_us - d->config.retention_us,
@@ -74,5 +74,5 @@ void retention_poll(struct daemon *d)
     if (n < 0 || old < 0)
         log_line(LOG_ERROR, "cannot delete old jobs: %s", e.text);
     if (n == PRUNE_ROWS || old >= PRUNE_ROWS)
-        d->upkeep->prune_boot_us = now.boot_us;
+        d->housekeeping->prune_boot_us = now.boot_us;
 }

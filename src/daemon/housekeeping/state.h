@@ -5,7 +5,7 @@
 #include "daemon/daemon.h"
 #include "daemon/housekeeping/housekeeping.h"
 
-struct upkeep {
+struct housekeeping {
     int64_t prune_boot_us;   /* next search for expired records */
     size_t spare_attempts;   /* attempts that the spare files were last created for */
     bool disk_full;          /* as last logged */

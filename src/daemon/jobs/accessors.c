@@ -6,7 +6,7 @@
 void jobs_open(struct daemon *d)
 {
     d->jobs = mem_new(sizeof *d->jobs);
-    d->jobs->moment_wall_us = INT64_MAX;
+    d->jobs->next_wall_us = INT64_MAX;
 }
 
 void jobs_close(struct daemon *d)
@@ -41,17 +41,17 @@ struct job *jobs_active(const struct daemon *d, size_t i)
     return d->jobs->active[i];
 }
 
-uint64_t jobs_ended(const struct daemon *d, enum job_state s)
+uint64_t jobs_ended_count(const struct daemon *d, enum job_state s)
 {
     return d->jobs->ended[s];
 }
 
-const struct promises *jobs_promises(const struct daemon *d)
+const struct estimate_accuracy *jobs_start_estimates(const struct daemon *d)
 {
     return &d->jobs->promises;
 }
 
-struct job *jobs_take_todo(struct daemon *d)
+struct job *jobs_take_deferred(struct daemon *d)
 {
     if (!d->jobs->todo_count)
         return NULL;
@@ -60,27 +60,27 @@ struct job *jobs_take_todo(struct daemon *d)
     return j;
 }
 
-bool jobs_have_todo(const struct daemon *d)
+bool jobs_have_deferred(const struct daemon *d)
 {
     return d->jobs->todo_count > 0;
 }
 
-void jobs_drop_todo(struct daemon *d)
+void jobs_drop_deferred(struct daemon *d)
 {
     d->jobs->todo_count = 0;
 }
 
-bool waits_are_stale(const struct daemon *d)
+bool eligibility_is_stale(const struct daemon *d)
 {
-    return d->jobs->waits_stale;
+    return d->jobs->eligibility_stale;
 }
 
-int64_t waits_next_us(const struct daemon *d)
+int64_t eligibility_next_us(const struct daemon *d)
 {
-    return d->jobs->moment_wall_us;
+    return d->jobs->next_wall_us;
 }
 
-const struct waits *waits_of(const struct daemon *d, uint64_t id)
+const struct eligibility *eligibility_of(const struct daemon *d, uint64_t id)
 {
     return map_get(&d->jobs->waits, id);
 }

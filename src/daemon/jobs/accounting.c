@@ -7,49 +7,49 @@
 #include "core/job/charge.h"
 #include "daemon/store/preemptions.h"
 
-typedef int (*book_fn)(const struct ledger_place *where, const struct held *h, void *arg,
+typedef int (*book_fn)(const struct ledger_key *where, const struct usage_totals *h, void *arg,
                        struct err *e);
 
 /* What one part of an attempt is booked as, over all of its time. */
 struct stretch {
     const char *user, *account;
-    const struct placed *item;
+    const struct placement_item *item;
     int64_t from_wall_us, to_wall_us;
-    struct held all;
+    struct usage_totals all;
     bool ended; /* parts are counted when they come back */
 };
 
-static struct held share_of_time(const struct held *all, double part)
+static struct usage_totals share_of_time(const struct usage_totals *all, double part)
 {
-    return (struct held){ .asked = all->asked * part,
-                          .held = all->held * part,
-                          .compute = all->compute * part,
-                          .mem = all->mem * part,
-                          .seen = all->seen * part,
-                          .idle = all->idle * part,
-                          .measured = all->measured * part,
-                          .busy = all->busy * part,
-                          .outside = all->outside * part };
+    return (struct usage_totals){ .asked = all->asked * part,
+                                  .held = all->held * part,
+                                  .compute = all->compute * part,
+                                  .mem = all->mem * part,
+                                  .seen = all->seen * part,
+                                  .idle = all->idle * part,
+                                  .measured = all->measured * part,
+                                  .busy = all->busy * part,
+                                  .outside = all->outside * part };
 }
 
 static int book_days(const struct stretch *p, book_fn book, void *arg, struct err *e)
 {
-    char card[16];
-    struct ledger_place where = { .user = p->user,
-                                  .account = p->account,
-                                  .profile = p->item->kind == PART_CARD    ? "whole"
-                                             : p->item->kind == PART_SHARE ? "shared"
-                                                                           : p->item->profile,
-                                  .card = card };
+    char gpu[16];
+    struct ledger_key where = { .user = p->user,
+                                .account = p->account,
+                                .profile = p->item->kind == ALLOCATION_GPU     ? "whole"
+                                           : p->item->kind == ALLOCATION_SHARE ? "shared"
+                                                                               : p->item->profile,
+                                .gpu = gpu };
     double all = (double)(p->to_wall_us - p->from_wall_us);
     int32_t last = day_of(p->to_wall_us);
     int r = 0;
-    (void)snprintf(card, sizeof card, "gpu%u", p->item->ordinal); /* it fits */
+    (void)snprintf(gpu, sizeof gpu, "gpu%u", p->item->ordinal); /* it fits */
     for (int32_t day = day_of(p->from_wall_us); r == 0 && day && day <= last; day = day_next(day)) {
         int64_t from = day_begin(day), to = day_begin(day_next(day));
         from = from > p->from_wall_us ? from : p->from_wall_us;
         to = to < p->to_wall_us ? to : p->to_wall_us;
-        struct held h = share_of_time(&p->all, all > 0 ? (double)(to - from) / all : 1);
+        struct usage_totals h = share_of_time(&p->all, all > 0 ? (double)(to - from) / all : 1);
         h.parts = p->ended && day == last;
         where.day = day;
         r = book(&where, &h, arg, e);
@@ -58,26 +58,26 @@ static int book_days(const struct stretch *p, book_fn book, void *arg, struct er
 }
 
 /* A job without a limit asked for what it took. */
-static struct held held_by(const struct job *j, const struct placed *item, int64_t span_us,
-                           double all_ppm)
+static struct usage_totals held_by(const struct job *j, const struct placement_item *item,
+                                   int64_t span_us, double all_ppm)
 {
     const struct attempt *a = j->attempt;
     uint32_t ppm = item->compute_ppm > item->mem_ppm ? item->compute_ppm : item->mem_ppm;
     double share = ppm / 1e6;
     double part = all_ppm > 0 ? ppm / all_ppm : 0;
-    return (struct held){ .asked = share * (double)(j->limit_us ? j->limit_us : span_us),
-                          .held = share * (double)span_us,
-                          .compute = item->compute_ppm / 1e6 * (double)span_us,
-                          .mem = item->mem_ppm / 1e6 * (double)span_us,
-                          .seen = a->samples.seen_card_us * part,
-                          .idle = a->samples.idle_card_us * part,
-                          .measured = a->samples.measured_card_us * part,
-                          .busy = a->samples.busy_card_us * part };
+    return (struct usage_totals){ .asked = share * (double)(j->limit_us ? j->limit_us : span_us),
+                                  .held = share * (double)span_us,
+                                  .compute = item->compute_ppm / 1e6 * (double)span_us,
+                                  .mem = item->mem_ppm / 1e6 * (double)span_us,
+                                  .seen = a->samples.seen_gpu_us * part,
+                                  .idle = a->samples.idle_gpu_us * part,
+                                  .measured = a->samples.measured_gpu_us * part,
+                                  .busy = a->samples.busy_gpu_us * part };
 }
 
 /* Books every part of the job's attempt, which began when it started and ends now. */
 static int book_attempt(const struct job *j, bool ended, struct now now, book_fn book, void *arg,
-                        struct held *ret_sum, struct err *e)
+                        struct usage_totals *ret_sum, struct err *e)
 {
     const struct attempt *a = j->attempt;
     int64_t end = ended && a->exit.ended_boot_us ? a->exit.ended_boot_us : now.boot_us;
@@ -85,9 +85,9 @@ static int book_attempt(const struct job *j, bool ended, struct now now, book_fn
     int64_t to = now.wall_us - (now.boot_us - end);
     double ppm = (double)charge_dominant_ppm(&a->place);
     int r = 0;
-    *ret_sum = (struct held){ .parts = a->place.count };
+    *ret_sum = (struct usage_totals){ .parts = a->place.count };
     for (size_t i = 0; r == 0 && i < a->place.count; i++) {
-        const struct placed *item = &a->place.items[i];
+        const struct placement_item *item = &a->place.items[i];
         struct stretch p = { .user = j->user,
                              .account = j->account,
                              .item = item,
@@ -95,16 +95,16 @@ static int book_attempt(const struct job *j, bool ended, struct now now, book_fn
                              .to_wall_us = to,
                              .all = held_by(j, item, span, ppm),
                              .ended = ended };
-        held_add(ret_sum, &p.all);
+        usage_totals_add(ret_sum, &p.all);
         r = book_days(&p, book, arg, e);
     }
     return r;
 }
 
-static int book_in_store(const struct ledger_place *where, const struct held *h, void *arg,
+static int book_in_store(const struct ledger_key *where, const struct usage_totals *h, void *arg,
                          struct err *e)
 {
-    return store_book(arg, where, h, e);
+    return store_add_ledger_usage(arg, where, h, e);
 }
 
 int64_t ledger_ended_wall_us(const struct attempt *a, struct now now)
@@ -113,7 +113,7 @@ int64_t ledger_ended_wall_us(const struct attempt *a, struct now now)
     return now.wall_us - (known ? now.boot_us - a->exit.ended_boot_us : 0);
 }
 
-int ledger_end(struct job *j, enum job_state outcome, struct now now, struct err *e)
+int ledger_add_attempt(struct job *j, enum job_state outcome, struct now now, struct err *e)
 {
     const struct attempt *a = j->attempt;
     if (!a->started_boot_us)
@@ -135,12 +135,12 @@ int ledger_end(struct job *j, enum job_state outcome, struct now now, struct err
     return r < 0 ? r : store_add_history(j->daemon->store, &row, e);
 }
 
-int ledger_lease(struct daemon *d, const struct lease *l, int64_t span_us, struct now now,
-                 bool ended, struct err *e)
+int ledger_add_lease(struct daemon *d, const struct lease *l, int64_t span_us, struct now now,
+                     bool ended, struct err *e)
 {
     int r = 0;
     for (size_t i = 0; r == 0 && i < l->place.count; i++) {
-        const struct placed *item = &l->place.items[i];
+        const struct placement_item *item = &l->place.items[i];
         uint32_t ppm = item->compute_ppm > item->mem_ppm ? item->compute_ppm : item->mem_ppm;
         struct stretch p = { .user = l->user,
                              .account = l->account,
@@ -159,23 +159,24 @@ int ledger_lease(struct daemon *d, const struct lease *l, int64_t span_us, struc
 
 /* ---- asking ---- */
 
-static int book_in_ledger(const struct ledger_place *where, const struct held *h, void *arg,
+static int book_in_ledger(const struct ledger_key *where, const struct usage_totals *h, void *arg,
                           struct err *e)
 {
     struct ledger *l = arg;
     const char *const keys[] = { [LEDGER_BY_USER] = where->user,
                                  [LEDGER_BY_ACCOUNT] = where->account,
                                  [LEDGER_BY_PROFILE] = where->profile,
-                                 [LEDGER_BY_CARD] = where->card };
+                                 [LEDGER_BY_GPU] = where->gpu };
     (void)e; /* cannot fail */
     if (where->day >= l->from_day && where->day < l->to_day)
-        ledger_book(l, keys[l->by], h);
+        ledger_add_usage(l, keys[l->by], h);
     return 0;
 }
 
-int ledger_outside(struct daemon *d, const struct outside *o, struct ledger *ret, struct err *e)
+int ledger_add_unmanaged(struct daemon *d, const struct unmanaged_usage_record *o,
+                         struct ledger *ret, struct err *e)
 {
-    struct placed item = { .part = o->part };
+    struct placement_item item = { .part = o->part };
     uint32_t ppm = o->part.compute_ppm > o->part.mem_ppm ? o->part.compute_ppm : o->part.mem_ppm;
     double share = ppm / 1e6;
     struct stretch p = { .user = o->user,
@@ -192,7 +193,7 @@ int ledger_outside(struct daemon *d, const struct outside *o, struct ledger *ret
 int ledger_sum(struct daemon *d, struct ledger *ret, struct err *e)
 {
     struct now now = clock_now();
-    struct held sum;
+    struct usage_totals sum;
     int r = store_read_ledger(d->store, ret, e);
     for (size_t i = 0; r == 0 && i < d->jobs->active_count; i++)
         if (d->jobs->active[i]->attempt->started_boot_us)

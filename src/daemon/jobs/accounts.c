@@ -19,9 +19,9 @@ static int load_usage(const struct usage_row *row, void *arg)
 {
     struct daemon *d = arg;
     struct now now = clock_now();
-    bool pooled = sched_is_pooled(d->sched, row->account);
+    bool pooled = sched_account_is_leaf(d->sched, row->account);
     int64_t as_of = now.boot_us - usage_age_us(row, now, clock_boot_id());
-    double used = row->used_card_us;
+    double used = row->used_gpu_us;
     if (row->uid == USAGE_OF_ALL && !pooled)
         return 0;
     if (row->uid != USAGE_OF_ALL && pooled) {
@@ -29,7 +29,7 @@ static int load_usage(const struct usage_row *row, void *arg)
                sched_usage(d->sched, row->account, row->uid, now);
         as_of = now.boot_us;
     }
-    const char *user = pooled ? NULL : user_name_kept(d, row->uid);
+    const char *user = pooled ? NULL : user_name_cached(d, row->uid);
     sched_set_usage(d->sched, row->account, row->uid, user, used, as_of);
     return 0;
 }
@@ -39,7 +39,7 @@ int accounts_usage_load(struct daemon *d, struct err *e)
     return store_each_usage(d->store, load_usage, d, e);
 }
 
-static bool has_word(const struct field_words *w, const char *word)
+static bool has_word(const struct field_strings *w, const char *word)
 {
     for (size_t i = 0; i < w->count; i++)
         if (strcmp(w->words[i], word) == 0)
@@ -52,7 +52,7 @@ static enum membership is_member(struct daemon *d, const struct config_account *
 {
     enum membership is = has_word(&a->users, user) ? MEMBER_YES : MEMBER_NO;
     for (size_t i = 0; i < a->groups.count && is != MEMBER_YES; i++) {
-        enum membership in = people_in_group(d, who, a->groups.words[i]);
+        enum membership in = users_in_group(d, who, a->groups.words[i]);
         is = in == MEMBER_NO ? is : in;
     }
     return is;
@@ -125,7 +125,7 @@ static enum membership may_use(struct daemon *d, const struct qos *q, const stru
         has_text(q->users, user_name(d, who->uid)))
         return MEMBER_YES;
     for (char **g = q->groups; g && *g && may != MEMBER_YES; g++) {
-        enum membership in = people_in_group(d, who, *g);
+        enum membership in = users_in_group(d, who, *g);
         may = in == MEMBER_NO ? may : in;
     }
     return may;
@@ -144,8 +144,8 @@ static void add_classes(struct daemon *d, const struct api_caller *who, const ch
         text_add(t, "none");
 }
 
-int class_of(struct daemon *d, const struct api_caller *who, const char *account, const char *named,
-             const char **ret, struct err *e)
+int qos_resolve(struct daemon *d, const struct api_caller *who, const char *account,
+                const char *named, const char **ret, struct err *e)
 {
     AUTO(text) struct text all = TEXT_INIT;
     const char *name = named && named[0] ? named : d->config.default_qos;
@@ -165,23 +165,23 @@ int class_of(struct daemon *d, const struct api_caller *who, const char *account
                    user_name(d, who->uid), name, account, all.buf);
 }
 
-uint64_t charge_of(const struct daemon *d, const struct place *p)
+uint64_t placement_cost_ppm(const struct daemon *d, const struct placement *p)
 {
     double sum = 0;
     for (size_t i = 0; i < p->count; i++) {
-        struct place one = { .items = &p->items[i], .count = 1 };
-        const struct card_memory *c = cards_find(d, p->items[i].card_uuid);
-        double factor = c ? divvyd_config_charge(&d->config, &c->last.board) : 1;
+        struct placement one = { .items = &p->items[i], .count = 1 };
+        const struct gpu_record *c = gpus_find(d, p->items[i].gpu_uuid);
+        double factor = c ? divvyd_config_charge(&d->config, &c->last.gpu_model) : 1;
         sum += (double)charge_dominant_ppm(&one) * factor;
     }
     return (uint64_t)(sum + 0.5);
 }
 
-int account_charge(struct daemon *d, const char *account, uid_t uid, double card_us, struct now now,
+int account_charge(struct daemon *d, const char *account, uid_t uid, double gpu_us, struct now now,
                    struct err *e)
 {
-    double used = sched_usage(d->sched, account, uid, now) + card_us;
-    uid_t payer = sched_is_pooled(d->sched, account) ? USAGE_OF_ALL : uid;
+    double used = sched_usage(d->sched, account, uid, now) + gpu_us;
+    uid_t payer = sched_account_is_leaf(d->sched, account) ? USAGE_OF_ALL : uid;
     sched_set_usage(d->sched, account, uid, user_name(d, uid), used, now.boot_us);
     return store_set_usage(d->store, account, payer, used, now, e);
 }
@@ -190,7 +190,7 @@ int account_of(struct daemon *d, const struct api_caller *who, const char *named
                struct err *e)
 {
     const char *first = NULL;
-    int r = people_check_known(d, who->uid, e);
+    int r = users_check_known(d, who->uid, e);
     if (r < 0)
         return r;
     const char *user = user_name(d, who->uid);

@@ -9,12 +9,12 @@
 
 #include "daemon/reconfig/reconfig.h"
 
-struct attempt *attempt_new(struct job *j, uint32_t number, const struct place *p)
+struct attempt *attempt_new(struct job *j, uint32_t number, const struct placement *p)
 {
     struct daemon *d = j->daemon;
     struct attempt *a = mem_new(sizeof *a);
     a->number = number;
-    place_copy(p, &a->place);
+    placement_copy(p, &a->place);
     j->attempt = a;
     j->attempts = number;
     ARRAY_ROOM(d->jobs->active, d->jobs->active_alloc, d->jobs->active_count + 1);
@@ -32,8 +32,8 @@ void attempt_retire(struct job *j)
             d->jobs->active_count--;
             break;
         }
-    cut_forget(d, &j->attempt->cut);
-    port_drop(j);
+    reconfig_forget(d, &j->attempt->cut);
+    port_release(j);
 }
 
 void attempt_free(struct job *j)
@@ -44,7 +44,7 @@ void attempt_free(struct job *j)
     if (a->clearing.said)
         (void)close(a->clearing.said); /* what it does is right in any case */
     apply_done(&a->cut.apply);
-    place_done(&a->place);
+    placement_done(&a->place);
     free(a->task_pids);
     free(a->cpus);
     free(a->isolation_why);
@@ -68,14 +68,14 @@ static struct holder job_holder(const struct job *j, uint32_t task)
     return h;
 }
 
-void jobs_hold(struct daemon *d)
+void jobs_mark_allocations(struct daemon *d)
 {
     for (size_t i = 0; i < d->jobs->active_count; i++) {
         const struct job *j = d->jobs->active[i];
         for (size_t k = 0; k < j->attempt->place.count; k++) {
-            const struct placed *item = &j->attempt->place.items[k];
+            const struct placement_item *item = &j->attempt->place.items[k];
             struct holder h = job_holder(j, item->task);
-            inventory_hold(cards_inventory(d), item, &h);
+            inventory_set_holder(gpus_cached_inventory(d), item, &h);
         }
     }
 }

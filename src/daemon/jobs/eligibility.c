@@ -13,7 +13,7 @@
 #define TERMS_TOLD 4
 #define LOOKS_A_TURN 256 /* each asks the store: between two turns everybody else is answered */
 
-static void waits_free(struct waits *w)
+static void waits_free(struct eligibility *w)
 {
     depend_list_done(&w->depend);
     job_array_done(&w->array);
@@ -21,24 +21,24 @@ static void waits_free(struct waits *w)
     free(w);
 }
 
-void waits_done(struct daemon *d)
+void eligibility_done(struct daemon *d)
 {
-    struct waits *w;
+    struct eligibility *w;
     for (size_t i = 0; (w = map_next(&d->jobs->waits, &i));)
         waits_free(w);
     map_done(&d->jobs->waits);
-    d->jobs->waits_stale = false;
-    d->jobs->moment_wall_us = INT64_MAX;
+    d->jobs->eligibility_stale = false;
+    d->jobs->next_wall_us = INT64_MAX;
 }
 
-void waits_look(struct daemon *d, struct waits *w)
+void eligibility_invalidate(struct daemon *d, struct eligibility *w)
 {
-    w->stale = d->jobs->waits_stale = true;
+    w->stale = d->jobs->eligibility_stale = true;
 }
 
-int waits_enter(struct daemon *d, const struct waits_row *row, struct err *e)
+int eligibility_add(struct daemon *d, const struct dependency_row *row, struct err *e)
 {
-    struct waits *w = mem_new(sizeof *w);
+    struct eligibility *w = mem_new(sizeof *w);
     int r = 0;
     w->id = row->id;
     w->keep_invalid = row->keep_invalid;
@@ -51,21 +51,21 @@ int waits_enter(struct daemon *d, const struct waits_row *row, struct err *e)
         return err_wrap(e, -EILSEQ, "what job %" PRIu64 " waits for", row->id);
     }
     map_put(&d->jobs->waits, w->id, w);
-    waits_look(d, w);
+    eligibility_invalidate(d, w);
     return 0;
 }
 
-static int load_one(const struct waits_row *row, void *arg)
+static int load_one(const struct dependency_row *row, void *arg)
 {
     struct err e = ERR_INIT;
-    if (waits_enter(arg, row, &e) < 0)
+    if (eligibility_add(arg, row, &e) < 0)
         log_line(LOG_ERROR, "%s", e.text); /* the others go on */
     return 0;
 }
 
-int waits_load(struct daemon *d, struct err *e)
+int eligibility_load(struct daemon *d, struct err *e)
 {
-    return store_each_waits(d->store, load_one, d, e);
+    return store_each_dependency(d->store, load_one, d, e);
 }
 
 /* ---- one job ---- */
@@ -76,17 +76,17 @@ static int64_t last_start(const struct job *j)
     return j->deadline_wall_us ? j->deadline_wall_us - j->limit_us : INT64_MAX;
 }
 
-bool waits_too_late(const struct job *j, const struct sched_explanation *x, struct now now,
-                    struct reason *ret)
+bool eligibility_misses_deadline(const struct job *j, const struct sched_explanation *x,
+                                 struct now now, struct reason *ret)
 {
-    int64_t start = reason_moment(x->expected_boot_us, now);
+    int64_t start = reason_timestamp(x->expected_boot_us, now);
     if (!start || start <= last_start(j))
         return false;
     ret->count = 0;
-    reason_add(ret, &(struct clause){ .code = REASON_DEADLINE,
-                                      .from_wall_us = start,
-                                      .until_wall_us = j->deadline_wall_us,
-                                      .length_us = j->limit_us });
+    reason_add(ret, &(struct reason_clause){ .code = REASON_DEADLINE,
+                                             .from_wall_us = start,
+                                             .until_wall_us = j->deadline_wall_us,
+                                             .length_us = j->limit_us });
     return true;
 }
 
@@ -110,7 +110,7 @@ static bool is_blocked(const struct job *j, struct now now)
            lacks_slot(j);
 }
 
-void waits_apply(struct job *j)
+void eligibility_apply(struct job *j)
 {
     struct daemon *d = j->daemon;
     if (j->state != JOB_PENDING)
@@ -125,19 +125,19 @@ void waits_apply(struct job *j)
     j->blocked = blocked;
 }
 
-void waits_times(const struct job *j)
+void eligibility_schedule_times(const struct job *j)
 {
     struct daemon *d = j->daemon;
     int64_t moment = moment_of(j, clock_now().wall_us);
-    if (moment < d->jobs->moment_wall_us)
-        d->jobs->moment_wall_us = moment;
+    if (moment < d->jobs->next_wall_us)
+        d->jobs->next_wall_us = moment;
 }
 
-void waits_join(struct job *j, uint64_t array_id)
+void eligibility_add_job(struct job *j, uint64_t array_id)
 {
     struct daemon *d = j->daemon;
     j->waits = map_get(&d->jobs->waits, array_id ? array_id : j->id);
-    waits_times(j);
+    eligibility_schedule_times(j);
     if (j->waits) {
         j->waits->jobs++;
         if (j->state != JOB_PENDING && j->waits->array.running_max) {
@@ -145,12 +145,12 @@ void waits_join(struct job *j, uint64_t array_id)
             j->waits->slots++;
         }
     }
-    waits_apply(j);
+    eligibility_apply(j);
 }
 
-void waits_leave(struct job *j)
+void eligibility_remove_job(struct job *j)
 {
-    struct waits *w = j->waits;
+    struct eligibility *w = j->waits;
     j->waits = NULL;
     if (w && --w->jobs == 0) {
         (void)map_remove(&j->daemon->jobs->waits, w->id); /* it is there */
@@ -169,55 +169,55 @@ static void drop_slot(struct job *j)
         return;
     j->slot = false;
     j->waits->slots--;
-    waits_look(j->daemon, j->waits);
+    eligibility_invalidate(j->daemon, j->waits);
 }
 
-void waits_hold(struct job *j)
+void eligibility_on_hold_change(struct job *j)
 {
     if (j->hold && j->state == JOB_PENDING) /* while it ends it counts as one that runs */
         drop_slot(j);
     if (lacks_slot(j) && position(j) < j->waits->next)
         j->waits->next = position(j);
     if (j->waits)
-        waits_look(j->daemon, j->waits);
-    waits_apply(j);
+        eligibility_invalidate(j->daemon, j->waits);
+    eligibility_apply(j);
 }
 
 /* ---- others that wait for it ---- */
 
-static bool names_it(const struct depend *item, const struct job *j, const struct waits *w)
+static bool names_it(const struct depend *item, const struct job *j, const struct eligibility *w)
 {
     if (item->kind == DEPEND_SINGLETON)
         return w->blocker == j->id;
     return item->id == j->id || (j->waits && item->id == j->waits->id);
 }
 
-void waits_changed(struct job *j)
+void eligibility_on_state_change(struct job *j)
 {
     struct daemon *d = j->daemon;
-    struct waits *w;
+    struct eligibility *w;
     for (size_t i = 0; (w = map_next(&d->jobs->waits, &i));)
         for (size_t k = 0; k < w->depend.count && !w->stale; k++)
             if (names_it(&w->depend.items[k], j, w))
-                waits_look(d, w);
+                eligibility_invalidate(d, w);
     if (job_state_ended(j->state))
         drop_slot(j);
 }
 
 /* ---- a submission ---- */
 
-static struct job *task_at(const struct daemon *d, const struct waits *w, size_t at)
+static struct job *task_at(const struct daemon *d, const struct eligibility *w, size_t at)
 {
     struct job *j = jobs_find(d, w->id + at);
     return j && !job_state_ended(j->state) ? j : NULL;
 }
 
-static size_t task_count(const struct waits *w)
+static size_t task_count(const struct eligibility *w)
 {
     return w->array.count ? w->array.count : 1;
 }
 
-static void fill_slots(struct daemon *d, struct waits *w)
+static void fill_slots(struct daemon *d, struct eligibility *w)
 {
     for (; w->next < w->array.count && w->slots < w->array.running_max; w->next++) {
         struct job *j = task_at(d, w, w->next);
@@ -225,12 +225,12 @@ static void fill_slots(struct daemon *d, struct waits *w)
             continue;
         j->slot = true;
         w->slots++;
-        waits_apply(j);
+        eligibility_apply(j);
     }
 }
 
 /* The latest of the earlier ones: it waits itself, or the ones before it do not matter to it. */
-static uint64_t find_namesake(const struct daemon *d, const struct waits *w)
+static uint64_t find_namesake(const struct daemon *d, const struct eligibility *w)
 {
     const struct job *first = NULL;
     const struct job *j;
@@ -244,37 +244,37 @@ static uint64_t find_namesake(const struct daemon *d, const struct waits *w)
     return found;
 }
 
-static enum depend_answer judge(struct daemon *d, struct waits *w, struct depend *item)
+static enum depend_status judge(struct daemon *d, struct eligibility *w, struct depend *item)
 {
-    struct depend_facts facts = { .count = 0 };
+    struct depend_counts facts = { .count = 0 };
     struct err e = ERR_INIT;
     if (item->kind == DEPEND_SINGLETON) {
         w->blocker = find_namesake(d, w);
         return w->blocker ? DEPEND_WAITS : DEPEND_MET;
     }
-    if (store_depend_facts(d->store, item, &facts, &e) < 0) {
+    if (store_depend_counts(d->store, item, &facts, &e) < 0) {
         log_line(LOG_ERROR, "job %" PRIu64 ": %s", w->id, e.text);
         return DEPEND_WAITS;
     }
     if (!facts.count) /* forgotten: it has ended, and nobody knows how */
         return item->kind == DEPEND_AFTEROK || item->kind == DEPEND_AFTERNOTOK ? DEPEND_NEVER
                                                                                : DEPEND_MET;
-    enum depend_answer answer = depend_look(item, &facts, clock_now().wall_us);
-    if (answer == DEPEND_WAITS && item->due_wall_us && item->due_wall_us < d->jobs->moment_wall_us)
-        d->jobs->moment_wall_us = item->due_wall_us;
+    enum depend_status answer = depend_evaluate_with_delay(item, &facts, clock_now().wall_us);
+    if (answer == DEPEND_WAITS && item->due_wall_us && item->due_wall_us < d->jobs->next_wall_us)
+        d->jobs->next_wall_us = item->due_wall_us;
     return answer;
 }
 
 static char *never_words(const struct depend *item)
 {
     AUTO(text) struct text t = TEXT_INIT;
-    depend_add(&t, item);
+    depend_add_text(&t, item);
     return text_fmt("%s can never be met: that %s", t.buf,
                     item->kind == DEPEND_AFTEROK ? "did not complete" : "did not fail");
 }
 
 /* What is left of it. *ret_never (owned): why it can never be met; NULL: it can. */
-static struct depend_list judge_all(struct daemon *d, struct waits *w, char **ret_never)
+static struct depend_list judge_all(struct daemon *d, struct eligibility *w, char **ret_never)
 {
     struct depend_list left = { .any = w->depend.any };
     bool met = false;
@@ -282,7 +282,7 @@ static struct depend_list judge_all(struct daemon *d, struct waits *w, char **re
     *ret_never = NULL;
     for (size_t i = 0; i < w->depend.count; i++) {
         struct depend *item = &w->depend.items[i];
-        enum depend_answer answer = judge(d, w, item);
+        enum depend_status answer = judge(d, w, item);
         met = met || answer == DEPEND_MET;
         if (answer == DEPEND_NEVER && !why)
             why = never_words(item);
@@ -298,25 +298,25 @@ static struct depend_list judge_all(struct daemon *d, struct waits *w, char **re
     return left;
 }
 
-static void apply_all(struct daemon *d, const struct waits *w)
+static void apply_all(struct daemon *d, const struct eligibility *w)
 {
     for (size_t i = 0; i < task_count(w); i++) {
         struct job *j = task_at(d, w, i);
         if (j)
-            waits_apply(j);
+            eligibility_apply(j);
     }
 }
 
-static void drop(struct job *j, const struct clause *cause)
+static void drop(struct job *j, const struct reason_clause *cause)
 {
     struct reason why = { .count = 0 };
-    reason_add(&why, &(struct clause){ .code = REASON_CANCELLED });
+    reason_add(&why, &(struct reason_clause){ .code = REASON_CANCELLED });
     reason_add(&why, cause);
     j->verdict = JOB_CANCELLED;
-    (void)job_move(j, JOB_EV_DROP, &why); /* a failed store starts over */
+    (void)job_transition(j, JOB_EV_DROP, &why); /* a failed store starts over */
 }
 
-static void give_up(struct daemon *d, struct waits *w, char *take_why)
+static void give_up(struct daemon *d, struct eligibility *w, char *take_why)
 {
     auto_free char *why = take_why;
     if (w->keep_invalid) {
@@ -324,7 +324,7 @@ static void give_up(struct daemon *d, struct waits *w, char *take_why)
         w->never = take_ptr(why);
         return;
     }
-    struct clause never = { .code = REASON_NEVER };
+    struct reason_clause never = { .code = REASON_NEVER };
     text_fit(never.text, sizeof never.text, why);
     for (size_t i = 0; i < task_count(w); i++) {
         struct job *j = task_at(d, w, i);
@@ -333,7 +333,7 @@ static void give_up(struct daemon *d, struct waits *w, char *take_why)
     }
 }
 
-static void look_at_depend(struct daemon *d, struct waits *w)
+static void look_at_depend(struct daemon *d, struct eligibility *w)
 {
     struct err e = ERR_INIT;
     char *never = NULL;
@@ -349,26 +349,26 @@ static void look_at_depend(struct daemon *d, struct waits *w)
     if (!changed)
         return;
     AUTO(text) struct text words = TEXT_INIT;
-    depend_list_add(&words, &w->depend);
-    if (store_set_depend(d->store, w->id, words.buf, &e) < 0)
+    depend_list_add_text(&words, &w->depend);
+    if (store_set_unmet_dependency(d->store, w->id, words.buf, &e) < 0)
         log_line(LOG_ERROR, "job %" PRIu64 ": %s", w->id, e.text);
     if (!w->depend.count)
         apply_all(d, w);
 }
 
-void waits_turn(struct daemon *d)
+void eligibility_tick(struct daemon *d)
 {
     size_t looked = 0;
-    if (!d->jobs->waits_stale || d->go_on || !turn_write(d))
+    if (!d->jobs->eligibility_stale || d->go_on || !commit_begin_write(d))
         return;
-    while (d->jobs->waits_stale) {
-        struct waits *w;
-        d->jobs->waits_stale = false;
+    while (d->jobs->eligibility_stale) {
+        struct eligibility *w;
+        d->jobs->eligibility_stale = false;
         for (size_t i = 0; (w = map_next(&d->jobs->waits, &i));) {
             if (!w->stale)
                 continue;
             if (++looked > LOOKS_A_TURN) {
-                d->jobs->waits_stale = d->go_on = true;
+                d->jobs->eligibility_stale = d->go_on = true;
                 return;
             }
             w->stale = false;
@@ -386,22 +386,23 @@ static void look_at_clock(struct job *j, int64_t now_wall_us)
     if (j->state != JOB_PENDING)
         return;
     if (now_wall_us <= last_start(j)) {
-        waits_apply(j);
+        eligibility_apply(j);
         return;
     }
-    drop(j, &(struct clause){ .code = REASON_DEADLINE_LOST, .until_wall_us = j->deadline_wall_us });
+    drop(j, &(struct reason_clause){ .code = REASON_DEADLINE_LOST,
+                                     .until_wall_us = j->deadline_wall_us });
 }
 
 /* Delays behind a start that are over now; gives when the next one is. */
 static int64_t look_at_delays(struct daemon *d, int64_t now_wall_us)
 {
-    struct waits *w;
+    struct eligibility *w;
     int64_t next = INT64_MAX;
     for (size_t i = 0; (w = map_next(&d->jobs->waits, &i));)
         for (size_t k = 0; k < w->depend.count; k++) {
             int64_t due = w->depend.items[k].due_wall_us;
             if (due && due <= now_wall_us)
-                waits_look(d, w);
+                eligibility_invalidate(d, w);
             else if (due && due < next)
                 next = due;
         }
@@ -409,22 +410,22 @@ static int64_t look_at_delays(struct daemon *d, int64_t now_wall_us)
 }
 
 /* Drops are written: without the store, the same moment is looked at again. */
-void waits_clock(struct daemon *d)
+void eligibility_check_times(struct daemon *d)
 {
     struct job *j;
     int64_t now_wall_us = clock_now().wall_us;
-    if (now_wall_us < d->jobs->moment_wall_us || !turn_write(d))
+    if (now_wall_us < d->jobs->next_wall_us || !commit_begin_write(d))
         return;
-    d->jobs->moment_wall_us = look_at_delays(d, now_wall_us);
+    d->jobs->next_wall_us = look_at_delays(d, now_wall_us);
     for (size_t i = 0; (j = map_next(&d->jobs->all, &i));) {
         look_at_clock(j, now_wall_us);
         int64_t moment = moment_of(j, now_wall_us);
-        if (moment < d->jobs->moment_wall_us)
-            d->jobs->moment_wall_us = moment;
+        if (moment < d->jobs->next_wall_us)
+            d->jobs->next_wall_us = moment;
     }
 }
 
-int64_t waits_limit(const struct job *j, int64_t limit_us, int64_t now_wall_us)
+int64_t eligibility_time_limit(const struct job *j, int64_t limit_us, int64_t now_wall_us)
 {
     int64_t left = j->deadline_wall_us - now_wall_us;
     if (!j->deadline_wall_us || (limit_us && limit_us <= left))
@@ -434,14 +435,14 @@ int64_t waits_limit(const struct job *j, int64_t limit_us, int64_t now_wall_us)
 
 /* ---- why ---- */
 
-static struct clause term_of(const struct waits *w, const struct depend *item)
+static struct reason_clause term_of(const struct eligibility *w, const struct depend *item)
 {
     static const enum reason_code codes[] = { REASON_TO_START, REASON_TO_COMPLETE, REASON_TO_FAIL,
-                                              REASON_TO_END, REASON_NAMESAKE };
-    struct clause c = { .code = item->dropped ? REASON_DROPPED : codes[item->kind],
-                        .job = item->kind == DEPEND_SINGLETON ? w->blocker : item->id,
-                        .length_us = item->delay_minutes * CLOCK_MINUTE,
-                        .from_wall_us = item->due_wall_us };
+                                              REASON_TO_END, REASON_SINGLETON };
+    struct reason_clause c = { .code = item->dropped ? REASON_DROPPED : codes[item->kind],
+                               .job = item->kind == DEPEND_SINGLETON ? w->blocker : item->id,
+                               .length_us = item->delay_minutes * CLOCK_MINUTE,
+                               .from_wall_us = item->due_wall_us };
     if (item->kind != DEPEND_SINGLETON && item->index >= 0)
         (void)snprintf(c.text, sizeof c.text, "%" PRIu64 "_%" PRId64, c.job, item->index);
     else
@@ -449,27 +450,28 @@ static struct clause term_of(const struct waits *w, const struct depend *item)
     return c;
 }
 
-static void add_depend(struct reason *r, const struct waits *w)
+static void add_depend(struct reason *r, const struct eligibility *w)
 {
-    struct clause all = { .code = w->depend.any ? REASON_DEPENDENCY_ANY : REASON_DEPENDENCY };
+    struct reason_clause all = { .code =
+                                     w->depend.any ? REASON_DEPENDENCY_ANY : REASON_DEPENDENCY };
     text_fit(all.text, sizeof all.text, w->never ? w->never : "");
     reason_add(r, &all);
     for (size_t i = 0; !w->never && i < w->depend.count && i < TERMS_TOLD; i++) {
-        struct clause c = term_of(w, &w->depend.items[i]);
+        struct reason_clause c = term_of(w, &w->depend.items[i]);
         if (i + 1 == TERMS_TOLD)
             c.count = w->depend.count - TERMS_TOLD;
         reason_add(r, &c);
     }
 }
 
-bool waits_reason(const struct job *j, struct reason *ret)
+bool eligibility_reason(const struct job *j, struct reason *ret)
 {
-    struct clause c = { .code = REASON_HELD_OPERATOR };
+    struct reason_clause c = { .code = REASON_HELD_OPERATOR };
     if (j->state != JOB_PENDING || (!j->blocked && !j->daemon->paused))
         return false;
     ret->count = 0;
     if (!j->blocked) {
-        c.code = REASON_TOLD;
+        c.code = REASON_VERBATIM;
         text_fit(c.text, sizeof c.text, j->daemon->paused);
     } else if (j->hold && j->hold != JOB_HOLD_OPERATOR) {
         c.code = REASON_HELD_OWNER;
@@ -528,25 +530,25 @@ static int check_unknown(const struct depend *item, const char *words, uint64_t 
 static int check_item(struct daemon *d, const struct depend *item, bool may_be_never, struct err *e)
 {
     AUTO(text) struct text words = TEXT_INIT;
-    struct depend_facts facts = { .count = 0 };
+    struct depend_counts facts = { .count = 0 };
     uint64_t last = 0;
     if (item->kind == DEPEND_SINGLETON)
         return 0;
-    depend_add(&words, item);
-    int r = store_depend_facts(d->store, item, &facts, e);
+    depend_add_text(&words, item);
+    int r = store_depend_counts(d->store, item, &facts, e);
     if (r == 0)
-        r = store_last_job(d->store, &last, e);
+        r = store_last_job_id(d->store, &last, e);
     if (r < 0)
         return r;
     if (!facts.count)
         return check_unknown(item, words.buf, last, e);
-    if (may_be_never || depend_judge(item->kind, &facts) != DEPEND_NEVER)
+    if (may_be_never || depend_evaluate(item->kind, &facts) != DEPEND_NEVER)
         return 0;
     auto_free char *why = never_words(item);
     return err_set(e, -EINVAL, "dependency %s", why);
 }
 
-int waits_check(struct daemon *d, const struct job_spec *s, struct err *e)
+int eligibility_check(struct daemon *d, const struct job_spec *s, struct err *e)
 {
     AUTO(depend_list) struct depend_list l = { .items = NULL };
     int r = check_deadline(s, clock_now(), e);

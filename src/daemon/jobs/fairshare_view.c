@@ -5,7 +5,7 @@
 
 struct telling {
     struct daemon *daemon;
-    struct share_view *view;
+    struct fairshare_report *view;
 };
 
 static uint32_t depth_of(const struct divvyd_config *c, const char *account)
@@ -19,31 +19,31 @@ static uint32_t depth_of(const struct divvyd_config *c, const char *account)
 
 static void tell(const struct sched_account *a, void *arg)
 {
-    static const char *const insides[] = {
-        [BRANCH_USERS] = "users", [BRANCH_FIFO] = "fifo", [BRANCH_LAS] = "las"
-    };
+    static const char *const insides[] = { [ACCOUNT_POLICY_USERS] = "users",
+                                           [ACCOUNT_POLICY_FIFO] = "fifo",
+                                           [ACCOUNT_POLICY_LAS] = "las" };
     struct telling *t = arg;
     uint32_t depth = depth_of(&t->daemon->config, a->name);
-    *share_view_add(t->view) = (struct share_row){ .account = a->name,
-                                                   .parent = a->parent,
-                                                   .user = a->user,
-                                                   .inside = insides[a->inside],
-                                                   .depth = depth + (a->user ? 1 : 0),
-                                                   .weight = a->weight,
-                                                   .share = a->norm_shares,
-                                                   .used_card_us = a->used_card_us,
-                                                   .usage = a->norm_usage,
-                                                   .level = a->level,
-                                                   .factor = a->factor,
-                                                   .rank = a->rank,
-                                                   .running_ppm = a->running_ppm,
-                                                   .running = a->running,
-                                                   .pending = a->pending };
+    *fairshare_report_add(t->view) = (struct fairshare_row){ .account = a->name,
+                                                             .parent = a->parent,
+                                                             .user = a->user,
+                                                             .inside = insides[a->inside],
+                                                             .depth = depth + (a->user ? 1 : 0),
+                                                             .weight = a->weight,
+                                                             .share = a->norm_shares,
+                                                             .used_gpu_us = a->used_gpu_us,
+                                                             .usage = a->norm_usage,
+                                                             .level = a->level,
+                                                             .factor = a->factor,
+                                                             .rank = a->rank,
+                                                             .running_ppm = a->running_ppm,
+                                                             .running = a->running,
+                                                             .pending = a->pending };
 }
 
-void shares_view(struct daemon *d, struct share_view *ret)
+void fairshare_fill_view(struct daemon *d, struct fairshare_report *ret)
 {
     struct telling t = { .daemon = d, .view = ret };
-    *ret = (struct share_view){ .half_life_us = d->config.half_life_us };
+    *ret = (struct fairshare_report){ .half_life_us = d->config.half_life_us };
     sched_each_account(d->sched, clock_now(), tell, &t);
 }

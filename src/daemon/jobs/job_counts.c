@@ -8,34 +8,34 @@
 #include <stdlib.h>
 
 /* Names are interned: there is one copy of each, so where that is tells them apart. */
-static struct tally *tally_of(struct jobs *all, const struct job *j)
+static struct job_counts *tally_of(struct jobs *all, const struct job *j)
 {
     uint64_t key = (uint64_t)(uintptr_t)j->account;
-    struct tally *first = map_get(&all->tally_by_account, key);
-    for (struct tally *t = first; t; t = t->same_account)
+    struct job_counts *first = map_get(&all->counts_by_account, key);
+    for (struct job_counts *t = first; t; t = t->same_account)
         if (t->qos == j->qos)
             return t;
-    struct tally *t = mem_new(sizeof *t);
-    *t = (struct tally){
+    struct job_counts *t = mem_new(sizeof *t);
+    *t = (struct job_counts){
         .account = j->account, .qos = j->qos, .next = all->tally, .same_account = first
     };
     all->tally = t;
-    map_put(&all->tally_by_account, key, t);
+    map_put(&all->counts_by_account, key, t);
     return t;
 }
 
-const struct tally *tally_first(const struct daemon *d)
+const struct job_counts *job_counts_first(const struct daemon *d)
 {
     return d->jobs->tally;
 }
 
-void tally_add(struct job *j)
+void job_counts_add(struct job *j)
 {
     if (!job_state_ended(j->state))
         tally_of(j->daemon->jobs, j)->jobs[j->state]++;
 }
 
-void tally_remove(struct job *j)
+void job_counts_remove(struct job *j)
 {
     if (job_state_ended(j->state))
         return;
@@ -44,12 +44,12 @@ void tally_remove(struct job *j)
     --*jobs;
 }
 
-void tally_done(struct daemon *d)
+void job_counts_done(struct daemon *d)
 {
-    for (struct tally *t = d->jobs->tally, *next; t; t = next) {
+    for (struct job_counts *t = d->jobs->tally, *next; t; t = next) {
         next = t->next;
         free(t);
     }
     d->jobs->tally = NULL;
-    map_done(&d->jobs->tally_by_account);
+    map_done(&d->jobs->counts_by_account);
 }

@@ -18,7 +18,7 @@ static void job_free(struct job *j)
 {
     if (j->attempt)
         attempt_free(j);
-    waits_leave(j);
+    eligibility_remove_job(j);
     free((char *)j->name);
     free(j->reason);
     json_decref(j->why);
@@ -37,8 +37,8 @@ void jobs_done(struct daemon *d)
     for (size_t i = 0; (j = map_next(&d->jobs->all, &i));)
         job_free(j);
     map_done(&d->jobs->all);
-    waits_done(d);
-    tally_done(d);
+    eligibility_done(d);
+    job_counts_done(d);
     free(d->jobs->active);
     d->jobs->active = NULL;
     d->jobs->active_count = d->jobs->active_alloc = 0;
@@ -46,7 +46,7 @@ void jobs_done(struct daemon *d)
     d->sched = NULL;
 }
 
-void job_todo(struct job *j)
+void job_defer_action(struct job *j)
 {
     struct daemon *d = j->daemon;
     if (j->todo)
@@ -66,8 +66,8 @@ void jobs_queue(const struct job *j)
 {
     struct sched_job s = { .facts = j->facts,
                            .submit_us = clock_now().boot_us - since_submit(j),
-                           .attained_card_us = j->charged_card_us,
-                           .aside = j->tells & JOB_TELLS_ONLY };
+                           .attained_gpu_us = j->charged_gpu_us,
+                           .aside = j->tells & JOB_NOTIFY_ONLY };
     sched_add(j->daemon->sched, &s);
 }
 
@@ -76,7 +76,7 @@ struct job *jobs_add(struct daemon *d, const struct job_row *row)
     struct job *j = mem_new(sizeof *j);
     *j = (struct job){ .facts = row->facts,
                        .daemon = d,
-                       .charged_card_us = (double)row->charged_ppm_us / PPM,
+                       .charged_gpu_us = (double)row->charged_ppm_us / PPM,
                        .expected_wall_us = row->expected_wall_us,
                        .tells = (uint8_t)row->tells,
                        .verdict = row->verdict,
@@ -89,9 +89,9 @@ struct job *jobs_add(struct daemon *d, const struct job_row *row)
         j->reason = text_dup(row->reason);
     j->why = json_incref(row->why);
     map_put(&d->jobs->all, j->id, j);
-    tally_add(j);
+    job_counts_add(j);
     jobs_queue(j);
-    waits_join(j, row->array_id);
+    eligibility_add_job(j, row->array_id);
     return j;
 }
 
@@ -109,24 +109,24 @@ static void load_attempt(struct job *j, const struct attempt_row *row)
     struct daemon *d = j->daemon;
     bool this_boot = strcmp(row->boot_id, clock_boot_id()) == 0;
     struct attempt *a = attempt_new(j, row->attempt, &row->place);
-    port_keep(j);
+    port_reserve(j);
     a->placed_boot_us = this_boot ? row->placed_boot_us : 0;
     a->started_boot_us = this_boot ? row->started_boot_us : 0;
     a->started_wall_us = row->started_wall_us;
     a->exit = row->exit;
     a->samples = row->samples;
-    a->samples.looked_boot_us = this_boot ? row->samples.looked_boot_us : 0;
+    a->samples.sampled_boot_us = this_boot ? row->samples.sampled_boot_us : 0;
     a->idle.cpu_us = -1;
     a->fault = row->fault;
     a->fault.boot_us = this_boot ? row->fault.boot_us : 0;
-    a->samples_peak_kept = row->samples.mem_peak_bytes;
+    a->samples_peak_saved = row->samples.mem_peak_bytes;
     a->since_boot_us = paid_since(a, row->placed_wall_us, clock_now());
-    sched_start(d->sched, j->id, &a->place, charge_of(d, &a->place), a->since_boot_us);
+    sched_start(d->sched, j->id, &a->place, placement_cost_ppm(d, &a->place), a->since_boot_us);
     sched_node_restore(
         d->sched, j->id,
         (struct sched_amount){ .cpu_milli = j->needs_cpu_milli, .mem_bytes = j->needs_mem_bytes });
     if (j->state == JOB_ENDING)
-        sched_leaving(d->sched, j->id);
+        sched_mark_leaving(d->sched, j->id);
 }
 
 static int load_job(const struct job_row *row, void *arg)
@@ -142,19 +142,19 @@ static int load_job(const struct job_row *row, void *arg)
 
 int jobs_load(struct daemon *d, struct err *e)
 {
-    struct sched_policy policy = policy_of(&d->config);
+    struct sched_policy policy = policy_from_config(&d->config);
     node_policy(d, &policy);
     d->sched = sched_new(&policy);
     policy_load(d->sched, &d->config);
     int r = accounts_usage_load(d, e);
     if (r == 0)
-        r = promises_load(d, e);
-    d->jobs->moment_wall_us = INT64_MAX;
+        r = start_estimates_load(d, e);
+    d->jobs->next_wall_us = INT64_MAX;
     if (r == 0)
-        r = waits_load(d, e);
+        r = eligibility_load(d, e);
     if (r == 0)
         r = store_each_live_job(d->store, load_job, d, e);
-    cards_changed(d);
+    gpus_changed(d);
     return r;
 }
 
@@ -173,7 +173,7 @@ int job_write(struct job *j, enum job_state state, enum job_state verdict, const
     struct daemon *d = j->daemon;
     AUTO(text) struct text words = TEXT_INIT;
     if (why)
-        words_add_reason(&words, why, now);
+        format_reason(&words, why, now);
     struct now at = now;
     if (j->attempt && job_state_ended(state))
         at.wall_us = ledger_ended_wall_us(j->attempt, now);
@@ -226,17 +226,17 @@ static void leave_attempt(struct job *j, struct now now)
     const struct job_exit *x = a->exit.kind == EXIT_NONE ? NULL : &a->exit;
     if (store_end_attempt(d->store, j->id, a->number, outcome, x, charge, now, &e) < 0)
         log_line(LOG_ERROR, "job %" PRIu64 ": %s", j->id, e.text);
-    if (ledger_end(j, outcome, now, &e) < 0)
+    if (ledger_add_attempt(j, outcome, now, &e) < 0)
         log_line(LOG_ERROR, "the history of job %" PRIu64 ": %s", j->id, e.text);
     if (j->state == JOB_PENDING)
         sched_requeue(d->sched, j->id, end);
     else
         sched_end(d->sched, j->id, end);
-    uid_t payer = sched_is_pooled(d->sched, j->account) ? USAGE_OF_ALL : j->uid;
+    uid_t payer = sched_account_is_leaf(d->sched, j->account) ? USAGE_OF_ALL : j->uid;
     if (store_set_usage(d->store, j->account, payer, sched_usage(d->sched, j->account, j->uid, now),
                         now, &e) < 0)
         log_line(LOG_ERROR, "usage of %s: %s", j->account, e.text);
-    cards_changed(d);
+    gpus_changed(d);
 }
 
 static void note_event(struct job *j, enum job_event ev)
@@ -245,15 +245,15 @@ static void note_event(struct job *j, enum job_event ev)
     if (j->state != JOB_RUNNING && ev != JOB_EV_REQUEUE && !job_state_ended(j->state))
         return;
     job_why(j, &why);
-    job_tell_why(j,
-                 j->state == JOB_RUNNING ? NEWS_START
-                 : ev == JOB_EV_REQUEUE  ? NEWS_REQUEUE
-                                         : NEWS_END,
-                 j->reason, &why);
+    job_notify_reason(j,
+                      j->state == JOB_RUNNING ? NOTIFICATION_START
+                      : ev == JOB_EV_REQUEUE  ? NOTIFICATION_REQUEUE
+                                              : NOTIFICATION_END,
+                      j->reason, &why);
 }
 
 /* Its folder tells of that, and nothing is given away by it. */
-static bool told_by_folder(enum job_event ev)
+static bool told_by_dir(enum job_event ev)
 {
     return ev == JOB_EV_STARTED || ev == JOB_EV_EXITED;
 }
@@ -264,14 +264,14 @@ static bool speaks_for_itself(enum job_event ev)
     return ev == JOB_EV_PLACE || ev == JOB_EV_STARTED || ev == JOB_EV_EXITED;
 }
 
-bool job_move(struct job *j, enum job_event ev, const struct reason *why)
+bool job_transition(struct job *j, enum job_event ev, const struct reason *why)
 {
     const struct reason nothing = { .count = 0 };
     struct daemon *d = j->daemon;
     struct err e = ERR_INIT;
     struct now now = clock_now();
     enum job_state to = j->state;
-    if (!(told_by_folder(ev) ? turn_note(d) : turn_write(d)))
+    if (!(told_by_dir(ev) ? commit_begin_lazy_write(d) : commit_begin_write(d)))
         return false;
     if (job_next_state(j->state, ev, j->verdict, &to, &e) < 0) {
         log_line(LOG_ERROR, "job %" PRIu64 ": %s", j->id, e.text);
@@ -284,9 +284,9 @@ bool job_move(struct job *j, enum job_event ev, const struct reason *why)
         log_line(LOG_ERROR, "job %" PRIu64 ": %s", j->id, e.text);
         return false;
     }
-    tally_remove(j);
+    job_counts_remove(j);
     j->state = to;
-    tally_add(j);
+    job_counts_add(j);
     note_event(j, ev);
     if (job_state_ended(to)) {
         d->jobs->ended[to]++;
@@ -294,7 +294,7 @@ bool job_move(struct job *j, enum job_event ev, const struct reason *why)
             sched_remove(d->sched, j->id);
             d->schedule = true; /* what was kept for it is free */
         }
-        job_todo(j);
+        job_defer_action(j);
     }
     if (j->attempt && (job_state_ended(to) || to == JOB_PENDING))
         leave_attempt(j, now);
@@ -303,11 +303,11 @@ bool job_move(struct job *j, enum job_event ev, const struct reason *why)
     else if (job_state_ended(to) && j->attempt)
         attempt_retire(j);
     if (to == JOB_PENDING)
-        waits_hold(j);
+        eligibility_on_hold_change(j);
     else if (to == JOB_RUNNING || job_state_ended(to))
-        waits_changed(j);
+        eligibility_on_state_change(j);
     if (to == JOB_RUNNING)
-        promise_kept(j);
+        start_estimates_on_start(j);
     api_job_changed(d->api, j->id);
     return true;
 }
@@ -315,12 +315,12 @@ bool job_move(struct job *j, enum job_event ev, const struct reason *why)
 bool job_stop(struct job *j, enum job_state verdict, enum jobdir_stop how, const struct reason *why)
 {
     j->verdict = verdict;
-    if (!job_move(j, JOB_EV_STOP, why))
+    if (!job_transition(j, JOB_EV_STOP, why))
         return false;
-    sched_leaving(j->daemon->sched, j->id);
+    sched_mark_leaving(j->daemon->sched, j->id);
     j->attempt->stop = true;
     j->attempt->stop_reason = how;
-    job_todo(j);
+    job_defer_action(j);
     return true;
 }
 
@@ -329,14 +329,14 @@ static bool cancel_preparing(struct job *j, const struct reason *why)
 {
     struct daemon *d = j->daemon;
     struct err e = ERR_INIT;
-    if (!turn_write(d))
+    if (!commit_begin_write(d))
         return false;
     if (job_write(j, JOB_PREPARING, JOB_CANCELLED, why, clock_now(), &e) < 0) {
         log_line(LOG_ERROR, "job %" PRIu64 ": %s", j->id, e.text);
         return false;
     }
     if (j->attempt->cut.open)
-        cut_cancel(d, &j->attempt->cut);
+        reconfig_cancel(d, &j->attempt->cut);
     return true;
 }
 
@@ -345,7 +345,7 @@ static bool cancel_requeue(struct job *j, const struct reason *why)
 {
     struct daemon *d = j->daemon;
     struct err e = ERR_INIT;
-    if (!turn_write(d))
+    if (!commit_begin_write(d))
         return false;
     j->verdict = JOB_CANCELLED;
     if (store_set_requeue(d->store, j->id, false, &e) < 0 ||
@@ -356,16 +356,16 @@ static bool cancel_requeue(struct job *j, const struct reason *why)
     j->attempt->requeue = false;
     j->attempt->stop = true; /* what time it was given is over */
     j->attempt->stop_reason = JOBDIR_STOP_CANCEL;
-    job_todo(j);
+    job_defer_action(j);
     return true;
 }
 
-int job_send_back(struct job *j, enum job_state verdict, enum jobdir_stop how,
-                  const struct reason *why, struct err *e)
+int job_stop_and_requeue(struct job *j, enum job_state verdict, enum jobdir_stop how,
+                         const struct reason *why, struct err *e)
 {
     struct daemon *d = j->daemon;
-    if (!turn_write(d))
-        return turn_refused(d, e);
+    if (!commit_begin_write(d))
+        return commit_write_error(d, e);
     int r = store_set_requeue(d->store, j->id, true, e);
     if (r < 0)
         return r;
@@ -377,21 +377,21 @@ int job_requeue(struct job *j, const struct reason *why, struct err *e)
 {
     if (j->state != JOB_STARTING && j->state != JOB_RUNNING)
         return err_set(e, -EBUSY, "job %" PRIu64 " is %s; only running jobs can be requeued", j->id,
-                       job_state_word(j->state));
-    return job_send_back(j, JOB_CANCELLED, JOBDIR_STOP_CANCEL, why, e);
+                       job_state_name(j->state));
+    return job_stop_and_requeue(j, JOB_CANCELLED, JOBDIR_STOP_CANCEL, why, e);
 }
 
 bool job_cancel(struct job *j, const char *who, struct err *e)
 {
     struct reason why = { .count = 0 };
-    struct clause by = { .code = REASON_CANCELLED };
+    struct reason_clause by = { .code = REASON_CANCELLED };
     bool done = true;
     text_fit(by.user, sizeof by.user, who);
     reason_add(&why, &by);
     switch (j->state) {
     case JOB_PENDING:
         j->verdict = JOB_CANCELLED;
-        done = job_move(j, JOB_EV_DROP, &why);
+        done = job_transition(j, JOB_EV_DROP, &why);
         break;
     case JOB_PREPARING:
         done = cancel_preparing(j, &why);
@@ -410,15 +410,15 @@ bool job_cancel(struct job *j, const char *who, struct err *e)
         return false;
     }
     if (!done)
-        turn_refused(j->daemon, e);
+        commit_write_error(j->daemon, e);
     return done;
 }
 
 void job_ready(struct job *j)
 {
-    if (job_move(j, JOB_EV_READY, NULL)) {
+    if (job_transition(j, JOB_EV_READY, NULL)) {
         j->attempt->launch = true;
-        job_todo(j);
+        job_defer_action(j);
         preempt_ready(j);
     }
 }

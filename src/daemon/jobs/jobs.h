@@ -1,7 +1,7 @@
 /*
  * jobs.h - jobs that have not ended, and what is known of them.
  *
- * A job is in memory until it ends, and moves from state to state by job_move alone. What
+ * A job is in memory until it ends, and moves from state to state by job_transition alone. What
  * keeps it out of line is in eligibility.c, who pays for it in accounts.c, what it held and used in
  * accounting.c. The record of its attempt is here; attempts/ looks after the attempt itself.
  */
@@ -27,16 +27,16 @@
 struct daemon;
 
 /* Whether an attempt does nothing with what it holds, as far as this divvyd saw (idle_timeout.c). */
-struct idle_hold {
+struct idle_timeout {
     int64_t since_boot_us;  /* idle at every look since then; 0: it is not, or nobody can say */
     int64_t warned_boot_us; /* its owner was told; 0: not */
     int64_t cpu_us;         /* at the last look; -1: not asked */
     enum { IDLE_NO_PROCESS = 0, IDLE_NO_LOAD, IDLE_NO_CPU } how;
-    bool goes_back; /* when the time is up: back to the queue, not ended */
+    bool requeues; /* when the time is up: back to the queue, not ended */
 };
 
 /* Of the containers that docker's daemon made, after its supervisor died: docker.c. */
-struct docker_clearing {
+struct docker_cleanup {
     int said;         /* pipe of the process that does it; 0: none */
     bool done;        /* nothing of them is left, or comes */
     int64_t again_us; /* CLOCK_BOOTTIME: not tried again before */
@@ -45,12 +45,12 @@ struct docker_clearing {
 /* One attempt that is alive: from its place to its end. */
 struct attempt {
     uint32_t number;
-    struct place place;
+    struct placement place;
     int64_t placed_boot_us;
     int64_t started_boot_us, started_wall_us; /* 0: not yet; boot time: nor in this boot */
     int64_t since_boot_us;    /* its account pays since then; only of one that was loaded */
     int64_t launched_boot_us; /* a supervisor was started and may not have its lock; 0: none was */
-    struct cut cut;           /* of its slices */
+    struct reconfig cut;      /* of its slices */
     bool launch;              /* after the commit: make the folder and start the supervisor */
     bool stop;                /* after the commit: write the `stop` file */
     bool limit;               /* after the commit: tell its supervisor the time limit */
@@ -63,11 +63,11 @@ struct attempt {
     bool unlocked;              /* clocks that it may have locked were lifted */
     bool asked;                 /* and somebody asked for that */
     bool signals;               /* its supervisor sends signals to it */
-    bool unit_asked; /* the service manager was asked to start it, and has not answered */
+    bool unit_requested; /* the service manager was asked to start it, and has not answered */
     enum jobdir_stop stop_reason;
     struct attempt_samples samples; /* what was seen of it on its cards */
-    uint64_t samples_peak_kept;     /* of these in the store */
-    int64_t samples_kept_us;        /* since when (boot time) */
+    uint64_t samples_peak_saved;    /* of these in the store */
+    int64_t samples_saved_us;       /* since when (boot time) */
     struct job_exit exit;           /* kind EXIT_NONE until it is known */
     int64_t exit_seen_boot_us;      /* the slices are free after a snapshot younger than this */
     pid_t supervisor;               /* 0: not known */
@@ -75,27 +75,27 @@ struct attempt {
     size_t task_pid_count;          /* 0: it has not started */
     char isolation[16];             /* "" until it started */
     int enforced;                   /* enum job_enforced: limits that hold for every task */
-    bool cards_held;                /* the driver holds each task to its share of a card */
+    bool gpu_memory_enforced;       /* the driver holds each task to its share of a card */
     uint64_t mem_bytes;             /* and how much that is of the first; 0: none, or not held */
     uint32_t cpu_milli, pids;
     char *cpus;             /* owned, or NULL */
     char *isolation_why;    /* the same: why its isolation is none */
     sd_event_source *watch; /* inotify on its folder */
     bool unwatched;         /* there was no room for it, which the log has */
-    struct docker_clearing clearing;
-    struct idle_hold idle;
+    struct docker_cleanup clearing;
+    struct idle_timeout idle;
     struct share_overuse gpu_oom; /* for which one of its processes was last killed */
 };
 
 /* What the jobs of one submission wait for together: a job, or the tasks of an array. */
-struct waits {
+struct eligibility {
     uint64_t id;               /* of the job, or of the array's first task */
     uint32_t jobs;             /* that have not ended */
     struct depend_list depend; /* what is not met yet */
     char *never;               /* why it never will be, and the jobs stay all the same; or NULL */
     bool keep_invalid;
     bool stale;             /* to be looked at in this turn */
-    bool seen;              /* by waits_check_circle */
+    bool seen;              /* by eligibility_check_cycle */
     uint64_t blocker;       /* the earlier job that a singleton waits for */
     struct job_array array; /* count 0: none */
     uint32_t slots;         /* of running_max, given to tasks */
@@ -104,17 +104,17 @@ struct waits {
 
 /* A job that has not ended. Pending ones cost this, their name, and sched's part. */
 struct job {
-    JOB_FACTS; /* user, account and qos are interned, the name is owned */
+    JOB_ATTRS; /* user, account and qos are interned, the name is owned */
     struct daemon *daemon;
-    char *reason;             /* owned, or NULL */
-    json_t *why;              /* what it says, as reason_to_json has it; owned; NULL: only words */
-    double charged_card_us;   /* of attempts that are over, when it was loaded */
-    int64_t expected_wall_us; /* its start as it was announced; 0: it was not */
-    struct waits *waits;      /* or NULL */
-    bool blocked;             /* kept out of line by eligibility.c */
-    bool slot;                /* its array's limit lets it run */
-    bool todo;                /* something is to be done for it after the commit */
-    uint8_t tells;            /* bits of enum job_tells */
+    char *reason;              /* owned, or NULL */
+    json_t *why;               /* what it says, as reason_to_json has it; owned; NULL: only words */
+    double charged_gpu_us;     /* of attempts that are over, when it was loaded */
+    int64_t expected_wall_us;  /* its start as it was announced; 0: it was not */
+    struct eligibility *waits; /* or NULL */
+    bool blocked;              /* kept out of line by eligibility.c */
+    bool slot;                 /* its array's limit lets it run */
+    bool todo;                 /* something is to be done for it after the commit */
+    uint8_t tells;             /* bits of enum job_notify_flags */
     enum job_state verdict;
     uint32_t attempts;       /* number of the last one */
     uint32_t leftover;       /* after the commit: remove the folder of this attempt; 0: none */
@@ -133,17 +133,17 @@ size_t jobs_count(const struct daemon *d);
 /* Those with an attempt, the oldest attempt first. */
 size_t jobs_active_count(const struct daemon *d);
 struct job *jobs_active(const struct daemon *d, size_t i);
-uint64_t jobs_ended(const struct daemon *d, enum job_state s); /* since the start */
-const struct promises *jobs_promises(const struct daemon *d);
+uint64_t jobs_ended_count(const struct daemon *d, enum job_state s); /* since the start */
+const struct estimate_accuracy *jobs_start_estimates(const struct daemon *d);
 /* After a commit: one for which something is to be done; NULL: no more. */
-struct job *jobs_take_todo(struct daemon *d);
-bool jobs_have_todo(const struct daemon *d);
-void jobs_drop_todo(struct daemon *d);
+struct job *jobs_take_deferred(struct daemon *d);
+bool jobs_have_deferred(const struct daemon *d);
+void jobs_drop_deferred(struct daemon *d);
 /* Is somebody to be looked at in this turn, and when is the next begin or deadline? */
-bool waits_are_stale(const struct daemon *d);
-int64_t waits_next_us(const struct daemon *d);
+bool eligibility_is_stale(const struct daemon *d);
+int64_t eligibility_next_us(const struct daemon *d);
 /* Of a job, or of an array's first task; NULL: it waits for nothing. */
-const struct waits *waits_of(const struct daemon *d, uint64_t id);
+const struct eligibility *eligibility_of(const struct daemon *d, uint64_t id);
 
 /* ---- jobs.c ---- */
 
@@ -159,7 +159,7 @@ struct job *jobs_add(struct daemon *d, const struct job_row *row);
  * started or ended: that speaks for itself. A job that ended is forgotten at the end of the
  * turn. False: the store failed.
  */
-bool job_move(struct job *j, enum job_event ev, const struct reason *why);
+bool job_transition(struct job *j, enum job_event ev, const struct reason *why);
 /* Writes state, verdict and reason of one that stays in its state; no clauses: it has none. */
 int job_write(struct job *j, enum job_state state, enum job_state verdict, const struct reason *why,
               struct now now, struct err *e);
@@ -172,97 +172,97 @@ void job_ready(struct job *j);
 bool job_stop(struct job *j, enum job_state verdict, enum jobdir_stop how,
               const struct reason *why);
 /* The same, but back to its old place in the queue. -ENOSPC and others: the store failed. */
-int job_send_back(struct job *j, enum job_state verdict, enum jobdir_stop how,
-                  const struct reason *why, struct err *e);
+int job_stop_and_requeue(struct job *j, enum job_state verdict, enum jobdir_stop how,
+                         const struct reason *why, struct err *e);
 /* Ends what runs of it and puts it back to its old place; `why` says who wanted that. */
 int job_requeue(struct job *j, const struct reason *why, struct err *e);
 /* Whoever wants to know is told; both may be NULL. */
-void job_tell_why(const struct job *j, enum news_kind kind, const char *words,
-                  const struct reason *why);
+void job_notify_reason(const struct job *j, enum notification_kind kind, const char *words,
+                       const struct reason *why);
 /* The same where only the words are known. */
-void job_tell(const struct job *j, enum news_kind kind, const char *words);
+void job_notify(const struct job *j, enum notification_kind kind, const char *words);
 
 /* Something is to be done for it after the commit. */
-void job_todo(struct job *j);
+void job_defer_action(struct job *j);
 
 /* ---- update.c ---- */
 
 /* Takes one that waits out of the queue's order, and puts it back to its old place. */
-void job_leave_line(struct job *j);
-void job_enter_line(struct job *j);
+void job_dequeue(struct job *j);
+void job_enqueue(struct job *j);
 /* Takes over what `s` says of it, while it is out of line. The turn is writing. */
 int job_change(struct job *j, const struct job_spec *s, struct err *e);
 /* The time limit of one that runs (0: none); its supervisor is told after the commit. */
 int job_set_limit(struct job *j, int64_t limit_us, struct err *e);
 /* It, or the array that it is of, waits for what `s` says from now on. */
-int waits_change(struct job *j, const struct job_spec *s, struct err *e);
+int eligibility_change(struct job *j, const struct job_spec *s, struct err *e);
 /* Would what `id` waits for wait for it? -EINVAL. */
-int waits_check_circle(struct daemon *d, uint64_t id, const struct job_spec *s, struct err *e);
+int eligibility_check_cycle(struct daemon *d, uint64_t id, const struct job_spec *s, struct err *e);
 
 /* ---- attempt_record.c: the record of one ---- */
 
-struct attempt *attempt_new(struct job *j, uint32_t number, const struct place *p);
+struct attempt *attempt_new(struct job *j, uint32_t number, const struct placement *p);
 void attempt_free(struct job *j);
-/* Of one that is placed now: chooses its port. Before job_move writes it. */
+/* Of one that is placed now: chooses its port. Before job_transition writes it. */
 void port_choose(struct job *j);
 /* It holds nothing any more; what is left of it goes with its folder, after the commit. */
 void attempt_retire(struct job *j);
 /* Says in a new inventory what jobs have. */
-void jobs_hold(struct daemon *d);
+void jobs_mark_allocations(struct daemon *d);
 
 /* ---- job_counts.c: how many there are ---- */
 
 /* Of one account and class, since the start; names are interned. */
-struct tally {
+struct job_counts {
     const char *account, *qos;
     uint32_t jobs[JOB_COMPLETED]; /* by their state */
-    struct tally *next, *same_account;
+    struct job_counts *next, *same_account;
 };
 
-const struct tally *tally_first(const struct daemon *d); /* NULL: there was no job yet */
+const struct job_counts *job_counts_first(const struct daemon *d); /* NULL: there was no job yet */
 /* Around each change of a job's state: it counts as it is, and does not any more. */
-void tally_add(struct job *j);
-void tally_remove(struct job *j);
-void tally_done(struct daemon *d);
+void job_counts_add(struct job *j);
+void job_counts_remove(struct job *j);
+void job_counts_done(struct daemon *d);
 
 /* ---- start_estimates.c ---- */
 
-int promises_load(struct daemon *d, struct err *e);
+int start_estimates_load(struct daemon *d, struct err *e);
 /* After a cycle, or where more is told: writes down the start that each job is told first. */
-void promise_note(struct daemon *d, struct now now);
+void start_estimates_record(struct daemon *d, struct now now);
 /* It runs now. */
-void promise_kept(struct job *j);
+void start_estimates_on_start(struct job *j);
 
 /* ---- eligibility.c ---- */
 
 /* Before the jobs themselves are entered. */
-int waits_load(struct daemon *d, struct err *e);
-int waits_enter(struct daemon *d, const struct waits_row *row, struct err *e);
-void waits_done(struct daemon *d);
+int eligibility_load(struct daemon *d, struct err *e);
+int eligibility_add(struct daemon *d, const struct dependency_row *row, struct err *e);
+void eligibility_done(struct daemon *d);
 /* A job was entered (array_id 0: no array's), or is about to be freed. */
-void waits_join(struct job *j, uint64_t array_id);
-void waits_leave(struct job *j);
+void eligibility_add_job(struct job *j, uint64_t array_id);
+void eligibility_remove_job(struct job *j);
 /* Its begin and deadline are looked at in time. */
-void waits_times(const struct job *j);
+void eligibility_schedule_times(const struct job *j);
 /* Puts a pending job in line, or out of it, as things are. */
-void waits_apply(struct job *j);
+void eligibility_apply(struct job *j);
 /* Its hold was changed, or it is back in the queue and may have one. */
-void waits_hold(struct job *j);
+void eligibility_on_hold_change(struct job *j);
 /* It started or ended: who waits for it is looked at in this turn. */
-void waits_changed(struct job *j);
+void eligibility_on_state_change(struct job *j);
 /* Dependencies that are met, or cannot be any more; tasks whose array lets them run. */
-void waits_turn(struct daemon *d);
+void eligibility_tick(struct daemon *d);
 /* Begin times and deadlines that have come. */
-void waits_clock(struct daemon *d);
+void eligibility_check_times(struct daemon *d);
 /* The time limit of an attempt that starts now: its own, or what its deadline leaves. */
-int64_t waits_limit(const struct job *j, int64_t limit_us, int64_t now_wall_us);
+int64_t eligibility_time_limit(const struct job *j, int64_t limit_us, int64_t now_wall_us);
 /* Is the start that is kept for it too late for its deadline? */
-bool waits_too_late(const struct job *j, const struct sched_explanation *x, struct now now,
-                    struct reason *ret);
+bool eligibility_misses_deadline(const struct job *j, const struct sched_explanation *x,
+                                 struct now now, struct reason *ret);
 /* Why it is not in line; false: it is. */
-bool waits_reason(const struct job *j, struct reason *ret);
+bool eligibility_reason(const struct job *j, struct reason *ret);
 /* Can this be waited for at all? */
-int waits_check(struct daemon *d, const struct job_spec *s, struct err *e);
+int eligibility_check(struct daemon *d, const struct job_spec *s, struct err *e);
 
 /* ---- preempt.c ---- */
 
@@ -276,21 +276,22 @@ struct jobdir_notice preempt_notice(const struct job *j);
 /* ---- accounting.c ---- */
 
 /* The attempt of `j` ended: it goes into the history and into the days it held something on. */
-int ledger_end(struct job *j, enum job_state outcome, struct now now, struct err *e);
+int ledger_add_attempt(struct job *j, enum job_state outcome, struct now now, struct err *e);
 /* When it ended, which nobody may have seen for a while. */
 int64_t ledger_ended_wall_us(const struct attempt *a, struct now now);
 /* A lease had its parts for `span_us` up to now; `ended`: they come back. */
-int ledger_lease(struct daemon *d, const struct lease *l, int64_t span_us, struct now now,
-                 bool ended, struct err *e);
+int ledger_add_lease(struct daemon *d, const struct lease *l, int64_t span_us, struct now now,
+                     bool ended, struct err *e);
 /* What somebody used of a part without Divvy. The times are of one part: µs, not card·µs. */
-struct outside {
+struct unmanaged_usage_record {
     const char *user, *account;
-    struct part part;
+    struct allocation part;
     int64_t from_wall_us, to_wall_us;
     double used_us, measured_us, busy_us;
 };
 /* Into the store; or, with `ret`, into that alone. */
-int ledger_outside(struct daemon *d, const struct outside *o, struct ledger *ret, struct err *e);
+int ledger_add_unmanaged(struct daemon *d, const struct unmanaged_usage_record *o,
+                         struct ledger *ret, struct err *e);
 /* What was handed out, by ret->by, on [ret->from_day, ret->to_day), with what runs still. */
 int ledger_sum(struct daemon *d, struct ledger *ret, struct err *e);
 
@@ -303,7 +304,7 @@ uint64_t node_cpu_milli(const struct daemon *d);
 void node_policy(const struct daemon *d, struct sched_policy *p);
 void node_view(struct daemon *d, struct daemon_view *v);
 /* What a job needs of it: where it runs, else at least. What is not counted stays as it is. */
-void node_count_job(struct daemon *d, uint64_t id, struct job_facts *ret);
+void node_count_job(struct daemon *d, uint64_t id, struct job_attrs *ret);
 
 /* ---- accounts.c, fairshare_view.c ---- */
 
@@ -315,14 +316,14 @@ int accounts_usage_load(struct daemon *d, struct err *e);
 int account_of(struct daemon *d, const struct api_caller *who, const char *named, const char **ret,
                struct err *e);
 /* The class that `who` may put a job of that account into: the named one, or the default. Interned. */
-int class_of(struct daemon *d, const struct api_caller *who, const char *account, const char *named,
-             const char **ret, struct err *e);
+int qos_resolve(struct daemon *d, const struct api_caller *who, const char *account,
+                const char *named, const char **ret, struct err *e);
 /* He used so much more; his share pays for it, and the store keeps it. */
-int account_charge(struct daemon *d, const char *account, uid_t uid, double card_us, struct now now,
+int account_charge(struct daemon *d, const char *account, uid_t uid, double gpu_us, struct now now,
                    struct err *e);
 /* What a place costs, in ppm of a card: its dominant share times what its cards cost. */
-uint64_t charge_of(const struct daemon *d, const struct place *p);
-/* Ended by the caller (share_view_done); its strings live as long as sched. */
-void shares_view(struct daemon *d, struct share_view *ret);
+uint64_t placement_cost_ppm(const struct daemon *d, const struct placement *p);
+/* Ended by the caller (fairshare_report_done); its strings live as long as sched. */
+void fairshare_fill_view(struct daemon *d, struct fairshare_report *ret);
 
 #endif

@@ -22,8 +22,8 @@ static uint64_t machine_memory(void)
 uint64_t node_memory(const struct daemon *d)
 {
     const struct config_node *n = &d->config.node;
-    uint64_t unified = unified_budget_bytes(cards_inventory(d));
-    if (n->memory == COUNT_SAID)
+    uint64_t unified = unified_budget_bytes(gpus_cached_inventory(d));
+    if (n->memory == COUNT_EXPLICIT)
         return n->mem_bytes;
     return unified ? unified : machine_memory();
 }
@@ -32,7 +32,7 @@ uint64_t node_cpu_milli(const struct daemon *d)
 {
     const struct config_node *n = &d->config.node;
     cpu_set_t ours;
-    if (n->cpus == COUNT_SAID)
+    if (n->cpus == COUNT_EXPLICIT)
         return n->cpu_milli;
     return sched_getaffinity(0, sizeof ours, &ours) < 0 ? 0 : (uint64_t)CPU_COUNT(&ours) * 1000;
 }
@@ -51,8 +51,8 @@ void node_policy(const struct daemon *d, struct sched_policy *p)
 
 void node_view(struct daemon *d, struct daemon_view *v)
 {
-    struct sched_policy p = policy_of(&d->config);
-    struct sched_amount used = sched_node_used(d->sched, cards_inventory(d));
+    struct sched_policy p = policy_from_config(&d->config);
+    struct sched_amount used = sched_node_used(d->sched, gpus_cached_inventory(d));
     node_policy(d, &p);
     v->mem_bytes = p.node.mem_bytes;
     v->cpu_milli = p.node.cpu_milli;
@@ -60,10 +60,10 @@ void node_view(struct daemon *d, struct daemon_view *v)
     v->cpu_used_milli = used.cpu_milli;
 }
 
-void node_count_job(struct daemon *d, uint64_t id, struct job_facts *ret)
+void node_count_job(struct daemon *d, uint64_t id, struct job_attrs *ret)
 {
     struct sched_amount needs;
-    if (!sched_node_needs(d->sched, cards_inventory(d), id, &needs))
+    if (!sched_node_needs(d->sched, gpus_cached_inventory(d), id, &needs))
         return;
     ret->needs_mem_bytes = needs.mem_bytes;
     ret->needs_cpu_milli = needs.cpu_milli;

@@ -50,9 +50,9 @@ uint32_t ports_choose(const struct ports *p, uint64_t id)
 static void look(struct ports *p)
 {
     int64_t now_us = clock_now().boot_us;
-    if (p->looked_boot_us && now_us - p->looked_boot_us < LOOK_US)
+    if (p->sampled_boot_us && now_us - p->sampled_boot_us < LOOK_US)
         return;
-    p->looked_boot_us = now_us;
+    p->sampled_boot_us = now_us;
     memset(p->heard, 0, sizeof p->heard);
     ports_read(p, "/proc/net/tcp");
     ports_read(p, "/proc/net/tcp6");
@@ -63,16 +63,16 @@ void port_choose(struct job *j)
     struct ports *p = &j->daemon->jobs->ports;
     look(p);
     j->port = ports_choose(p, j->id);
-    port_keep(j);
+    port_reserve(j);
 }
 
-void port_keep(const struct job *j)
+void port_reserve(const struct job *j)
 {
     if (j->port >= PORT_FIRST && j->port < PORT_FIRST + PORTS)
         j->daemon->jobs->ports.used[j->port - PORT_FIRST] = true;
 }
 
-void port_drop(struct job *j)
+void port_release(struct job *j)
 {
     if (j->port >= PORT_FIRST && j->port < PORT_FIRST + PORTS)
         j->daemon->jobs->ports.used[j->port - PORT_FIRST] = false;

@@ -30,8 +30,9 @@ static int way_of(const struct job *j)
 static void note(const struct job *j, uint64_t by, const char *user)
 {
     struct err e = ERR_INIT;
-    if (turn_write(j->daemon) && store_add_preempted(j->daemon->store, j->id, j->attempt->number,
-                                                     by, user, clock_now().wall_us, &e) < 0)
+    if (commit_begin_write(j->daemon) &&
+        store_add_preempted(j->daemon->store, j->id, j->attempt->number, by, user,
+                            clock_now().wall_us, &e) < 0)
         log_line(LOG_ERROR, "job %" PRIu64 ": %s", j->id, e.text);
 }
 
@@ -40,7 +41,7 @@ static void stop(struct job *j, uint64_t by)
 {
     const struct job *other = jobs_find(j->daemon, by);
     struct reason why = { .count = 0 };
-    struct clause c = { .code = REASON_PREEMPTED, .job = by };
+    struct reason_clause c = { .code = REASON_PREEMPTED, .job = by };
     text_fit(c.user, sizeof c.user, other ? other->user : "");
     text_fit(c.text, sizeof c.text, other ? other->name : "");
     reason_add(&why, &c);
@@ -52,7 +53,7 @@ static void stop(struct job *j, uint64_t by)
     if (way_of(j) == PREEMPT_CANCEL)
         (void)job_stop(j, JOB_PREEMPTED, JOBDIR_STOP_PREEMPT, &why);
     else
-        (void)job_send_back(j, JOB_PREEMPTED, JOBDIR_STOP_PREEMPT, &why, NULL);
+        (void)job_stop_and_requeue(j, JOB_PREEMPTED, JOBDIR_STOP_PREEMPT, &why, NULL);
 }
 
 void preempt_ready(struct job *j)
@@ -64,7 +65,7 @@ void preempt_ready(struct job *j)
 void preempt_for_others(struct daemon *d, struct now now)
 {
     struct sched_preemption p;
-    if (sched_preempt(d->sched, cards_inventory(d), now, &p) <= 0)
+    if (sched_preempt(d->sched, gpus_cached_inventory(d), now, &p) <= 0)
         return;
     for (size_t i = 0; i < p.count; i++) {
         struct job *j = jobs_find(d, p.victims[i]);

@@ -12,24 +12,24 @@
 #include "daemon/store/start_estimates.h"
 #include "daemon/store/dependencies.h"
 
-void job_leave_line(struct job *j)
+void job_dequeue(struct job *j)
 {
     sched_remove(j->daemon->sched, j->id);
 }
 
-void job_enter_line(struct job *j)
+void job_enqueue(struct job *j)
 {
     jobs_queue(j);
     j->blocked = false;
-    waits_times(j);
-    waits_apply(j);
+    eligibility_schedule_times(j);
+    eligibility_apply(j);
     j->daemon->schedule = true;
 }
 
 /* Its old strings live on in `old`. */
-static struct job_facts changed(const struct job *j, const struct job_spec *s)
+static struct job_attrs changed(const struct job *j, const struct job_spec *s)
 {
-    struct job_facts f = j->facts;
+    struct job_attrs f = j->facts;
     f.account = intern(j->daemon, s->account);
     f.qos = intern(j->daemon, s->qos);
     f.name = s->name;
@@ -47,20 +47,20 @@ static struct job_facts changed(const struct job *j, const struct job_spec *s)
 int job_change(struct job *j, const struct job_spec *s, struct err *e)
 {
     struct daemon *d = j->daemon;
-    struct job_facts f = changed(j, s);
-    int r = store_set_facts(d->store, &f, job_tells(s), j->why, e);
+    struct job_attrs f = changed(j, s);
+    int r = store_set_attrs(d->store, &f, job_notify_flags(s), j->why, e);
     if (r == 0 && j->expected_wall_us) /* it was announced for another job, so to speak */
-        r = store_set_expected(d->store, j->id, 0, e);
+        r = store_set_start_estimate(d->store, j->id, 0, e);
     if (r < 0)
         return r;
     char *name = text_dup(s->name);
-    tally_remove(j);
+    job_counts_remove(j);
     free((char *)j->name);
     j->facts = f;
     j->name = name;
-    j->tells = (uint8_t)job_tells(s);
+    j->tells = (uint8_t)job_notify_flags(s);
     j->expected_wall_us = 0;
-    tally_add(j);
+    job_counts_add(j);
     api_job_changed(d->api, j->id);
     return 0;
 }
@@ -68,16 +68,16 @@ int job_change(struct job *j, const struct job_spec *s, struct err *e)
 int job_set_limit(struct job *j, int64_t limit_us, struct err *e)
 {
     struct daemon *d = j->daemon;
-    struct job_facts f = j->facts;
+    struct job_attrs f = j->facts;
     f.limit_us = limit_us;
-    int r = store_set_facts(d->store, &f, j->tells, j->why, e);
+    int r = store_set_attrs(d->store, &f, j->tells, j->why, e);
     if (r < 0)
         return r;
     j->limit_us = limit_us;
-    sched_set_limit(d->sched, j->id, limit_us);
-    cards_changed(d);
+    sched_set_time_limit(d->sched, j->id, limit_us);
+    gpus_changed(d);
     j->attempt->limit = true;
-    job_todo(j);
+    job_defer_action(j);
     d->schedule = true;
     api_job_changed(d->api, j->id);
     return 0;
@@ -86,7 +86,7 @@ int job_set_limit(struct job *j, int64_t limit_us, struct err *e)
 /* ---- what it waits for ---- */
 
 /* Those that run keep their slots; the others get theirs anew, in their order. */
-static void set_running_max(struct daemon *d, struct waits *w, uint32_t most)
+static void set_running_max(struct daemon *d, struct eligibility *w, uint32_t most)
 {
     w->array.running_max = most;
     w->slots = w->next = 0;
@@ -99,10 +99,10 @@ static void set_running_max(struct daemon *d, struct waits *w, uint32_t most)
     }
 }
 
-int waits_change(struct job *j, const struct job_spec *s, struct err *e)
+int eligibility_change(struct job *j, const struct job_spec *s, struct err *e)
 {
     struct daemon *d = j->daemon;
-    struct waits *w = j->waits;
+    struct eligibility *w = j->waits;
     AUTO(depend_list) struct depend_list l = { .items = NULL };
     AUTO(job_array) struct job_array tasks = { .indices = NULL };
     int r = s->dependency ? depend_parse(s->dependency, &l, e) : 0;
@@ -110,12 +110,12 @@ int waits_change(struct job *j, const struct job_spec *s, struct err *e)
         r = job_array_parse(s->array, &tasks, e);
     if (r < 0 || (!w && !s->dependency))
         return r;
-    r = store_set_waits(d->store, w ? w->id : j->id, s, e);
+    r = store_set_dependencies(d->store, w ? w->id : j->id, s, e);
     if (r < 0)
         return r;
     if (!w) {
-        struct waits_row row = { .id = j->id, .array = "", .depend = "" };
-        r = waits_enter(d, &row, e);
+        struct dependency_row row = { .id = j->id, .array = "", .depend = "" };
+        r = eligibility_add(d, &row, e);
         if (r < 0)
             return r;
         w = j->waits = map_get(&d->jobs->waits, j->id);
@@ -129,12 +129,12 @@ int waits_change(struct job *j, const struct job_spec *s, struct err *e)
     free(w->never);
     w->never = NULL;
     w->keep_invalid = s->keep_invalid;
-    waits_look(d, w);
+    eligibility_invalidate(d, w);
     return 0;
 }
 
 struct trail {
-    struct waits **list;
+    struct eligibility **list;
     size_t count, alloc;
 };
 
@@ -156,7 +156,7 @@ static bool follow(struct daemon *d, const struct depend_list *l, uint64_t id, s
     return false;
 }
 
-int waits_check_circle(struct daemon *d, uint64_t id, const struct job_spec *s, struct err *e)
+int eligibility_check_cycle(struct daemon *d, uint64_t id, const struct job_spec *s, struct err *e)
 {
     AUTO(depend_list) struct depend_list l = { .items = NULL };
     struct trail t = { .list = NULL };

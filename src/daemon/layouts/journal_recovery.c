@@ -8,19 +8,19 @@
 #include "base/killpoint.h"
 #include "base/log.h"
 
-void journal_cut_over(const struct apply *a)
+void journal_recovery_on_reconfig_done(const struct apply *a)
 {
     log_line(a->state == APPLY_DONE ? LOG_NOTE : LOG_WARN,
              "a change of layouts that a command could not finish is %s%s%s",
-             apply_state_word(a->state), a->failure[0] ? ": " : "", a->failure);
+             apply_state_name(a->state), a->failure[0] ? ": " : "", a->failure);
 }
 
 /* A command that still runs has the cards' locks: then it is not ours to finish. */
-bool journal_all_locked(struct daemon *d)
+bool layouts_lock_all_gpus(struct daemon *d)
 {
-    for (size_t i = 0; i < cards_count(d); i++) {
+    for (size_t i = 0; i < gpus_count(d); i++) {
         struct err e = ERR_INIT;
-        if (cards_lock(d, cards_at(d, i), &e) < 0)
+        if (gpus_lock(d, gpus_at(d, i), &e) < 0)
             return false;
     }
     return true;
@@ -36,36 +36,36 @@ static void take_journal(struct daemon *d)
         if (r != -ENOENT)
             log_line(LOG_ERROR, "a change of layouts was interrupted and cannot be finished: %s",
                      e.text);
-        l->journal_sought = true;
+        l->journal_checked = true;
         return;
     }
-    l->journal_sought = true;
-    bool taken = l->cut.open && l->work == FOR_JOURNAL; /* before a crash */
+    l->journal_checked = true;
+    bool taken = l->cut.open && l->work == TRIGGER_JOURNAL; /* before a crash */
     if (!taken && apply_next(&a)) {
         log_line(
             LOG_NOTE,
             "a command was interrupted while it changed layouts; its change is finished first");
-        l->work = FOR_JOURNAL;
-        if (cut_adopt(d, &l->cut, &a, LAYOUTS_WHO_JOURNAL, layouts_cut_over))
+        l->work = TRIGGER_JOURNAL;
+        if (reconfig_adopt(d, &l->cut, &a, JOURNAL_OWNER_INTERRUPTED, layouts_on_reconfig_done))
             return;
-        l->journal_sought = false;
+        l->journal_checked = false;
         journal_close(take_ptr(l->journal));
     }
     apply_done(&a);
 }
 
-void journal_seek(struct daemon *d)
+void journal_recovery_start(struct daemon *d)
 {
     struct layouts *l = d->layouts;
     struct stat st;
-    if (l->journal_sought || (l->cut.open && l->work != FOR_JOURNAL))
+    if (l->journal_checked || (l->cut.open && l->work != TRIGGER_JOURNAL))
         return;
     auto_free char *path = text_fmt("%s/apply.journal", d->paths.state);
     if (stat(path, &st) < 0)
-        l->journal_sought = true;
-    else if (journal_all_locked(d) && turn_write(d)) {
+        l->journal_checked = true;
+    else if (layouts_lock_all_gpus(d) && commit_begin_write(d)) {
         take_journal(d);
-        cuts_pause(d, l->journal != NULL); /* till the store has it alone */
+        reconfig_pause(d, l->journal != NULL); /* till the store has it alone */
     }
 }
 
@@ -73,10 +73,10 @@ void layouts_committed(struct daemon *d)
 {
     struct layouts *l = d->layouts;
     struct err e = ERR_INIT;
-    reboots_committed(d);
+    pending_reboots_committed(d);
     if (!l->journal)
         return;
-    cuts_pause(d, false);
+    reconfig_pause(d, false);
     KILLPOINT(JOURNAL_TAKEN);
     if (journal_finish(take_ptr(l->journal), &e) < 0)
         log_line(LOG_ERROR, "%s", e.text);

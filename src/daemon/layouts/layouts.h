@@ -31,7 +31,7 @@ struct api_caller;
 struct api_request;
 struct daemon;
 struct err;
-struct layout_order;
+struct layout_request;
 struct plan;
 
 int layouts_load(struct daemon *d, struct err *e);
@@ -44,7 +44,7 @@ void layouts_snapshot(struct daemon *d);
 /* Says in the inventory what changes and what waits. */
 void layouts_mark(struct daemon *d);
 /* Takes the next step of orders and keeps; before jobs are scheduled, and before the commit. */
-void layouts_turn(struct daemon *d);
+void layouts_tick(struct daemon *d);
 /* The turn is on disk. */
 void layouts_committed(struct daemon *d);
 
@@ -58,9 +58,10 @@ bool layouts_busy(const struct daemon *d);
 int layouts_drop(struct daemon *d, uint32_t ordinal, struct err *e);
 
 /* Has a card what it is to keep? */
-enum layouts_back { LAYOUTS_BACK = 0, LAYOUTS_RESTORING, LAYOUTS_GIVEN_UP };
+enum layouts_restore_state { LAYOUTS_RESTORED = 0, LAYOUTS_RESTORING, LAYOUTS_RESTORE_FAILED };
 /* Given up: `ret_why` says why, until the next turn. */
-enum layouts_back layouts_back(const struct daemon *d, const char *card_uuid, const char **ret_why);
+enum layouts_restore_state layouts_restore_state(const struct daemon *d, const char *gpu_uuid,
+                                                 const char **ret_why);
 
 /* A job's change has stored these modes for after a reboot; till then the cards serve as they are. */
 void layouts_wait_for_reboot(struct daemon *d, const struct plan *aside);
@@ -68,7 +69,7 @@ void layouts_wait_for_reboot(struct daemon *d, const struct plan *aside);
 /* ---- for the API ---- */
 
 void layouts_op_change(void *ctx, struct api_request *req, const struct api_caller *who,
-                       struct layout_order *take_order);
+                       struct layout_request *take_order);
 void layouts_op_stop(void *ctx, struct api_request *req, const struct api_caller *who);
 json_t *layouts_op_show(void *ctx);
 

@@ -17,13 +17,13 @@
 
 /* ---- the store ---- */
 
-static json_t *waiting_json(const struct waiting_card *w)
+static json_t *waiting_json(const struct pending_reboot_gpu *w)
 {
     json_t *j = json_object();
     json_put_text(j, "card", w->uuid);
     json_put_text(j, "who", w->who);
     json_put_u64(j, "order", w->order);
-    json_put_text(j, "mode", w->has_mode ? card_mode_word(w->mode) : NULL);
+    json_put_text(j, "mode", w->has_mode ? gpu_mode_name(w->mode) : NULL);
     json_put_bool(j, "slices", w->has_slices);
     json_put_bool(j, "for_job", w->for_job);
     return j;
@@ -34,21 +34,21 @@ static void save(struct daemon *d)
     struct layouts *l = d->layouts;
     struct err e = ERR_INIT;
     auto_json json_t *j = json_object();
-    json_t *cards = json_array();
+    json_t *gpus = json_array();
     for (size_t i = 0; i < l->waiting_count; i++)
-        (void)json_array_append_new(cards, waiting_json(&l->waiting[i])); /* a short list */
-    json_put(j, "cards", cards);
+        (void)json_array_append_new(gpus, waiting_json(&l->waiting[i])); /* a short list */
+    json_put(j, "cards", gpus);
     json_put(j, "steps", plan_to_json(&l->reboots.steps));
     auto_free char *text = json_dumps(j, JSON_COMPACT);
-    if (text && turn_write(d) && store_set_meta(d->store, META, text, &e) < 0)
+    if (text && commit_begin_write(d) && store_set_meta(d->store, META, text, &e) < 0)
         log_line(LOG_ERROR, "the store's cards that wait for a reboot: %s", e.text);
-    cards_changed(d);
+    gpus_changed(d);
 }
 
-static struct waiting_card *add_waiting(struct layouts *l)
+static struct pending_reboot_gpu *add_waiting(struct layouts *l)
 {
     ARRAY_ROOM(l->waiting, l->waiting_alloc, l->waiting_count + 1);
-    struct waiting_card *w = &l->waiting[l->waiting_count++];
+    struct pending_reboot_gpu *w = &l->waiting[l->waiting_count++];
     memset(w, 0, sizeof *w);
     return w;
 }
@@ -56,7 +56,7 @@ static struct waiting_card *add_waiting(struct layouts *l)
 static int read_waiting(json_t *j, struct layouts *l, struct err *e)
 {
     struct fields f;
-    struct waiting_card *w = add_waiting(l);
+    struct pending_reboot_gpu *w = add_waiting(l);
     fields_open(&f, j, "a card that waits for a reboot", e);
     fields_copy(&f, "card", FIELD_REQUIRED, w->uuid, sizeof w->uuid);
     w->who = text_dup(fields_text(&f, "who", FIELD_OPTIONAL, LOOKUP_NAME_SIZE));
@@ -64,27 +64,27 @@ static int read_waiting(json_t *j, struct layouts *l, struct err *e)
     const char *word = fields_text(&f, "mode", FIELD_OPTIONAL, 16);
     w->has_slices = fields_bool(&f, "slices", false);
     w->for_job = fields_bool(&f, "for_job", false);
-    int r = fields_close(&f, FIELDS_OPEN);
+    int r = fields_close(&f, FIELDS_LENIENT);
     w->has_mode = word != NULL;
     if (r == 0 && word)
-        r = card_mode_parse(word, &w->mode, e);
+        r = gpu_mode_parse(word, &w->mode, e);
     return r;
 }
 
-int reboots_load(struct daemon *d, struct err *e)
+int pending_reboots_load(struct daemon *d, struct err *e)
 {
     struct layouts *l = d->layouts;
     auto_json json_t *j = NULL;
     int r = store_meta_json(d->store, META, "the store's cards that wait for a reboot", &j, e);
     if (r < 0 || !j)
         return r;
-    json_t *cards = json_object_get(j, "cards");
-    for (size_t i = 0; r == 0 && i < json_array_size(cards); i++)
-        r = read_waiting(json_array_get(cards, i), l, e);
+    json_t *gpus = json_object_get(j, "cards");
+    for (size_t i = 0; r == 0 && i < json_array_size(gpus); i++)
+        r = read_waiting(json_array_get(gpus, i), l, e);
     return r < 0 ? r : plan_from_json(json_object_get(j, "steps"), &l->reboots.steps, e);
 }
 
-void reboots_done(struct layouts *l)
+void pending_reboots_done(struct layouts *l)
 {
     for (size_t i = 0; i < l->waiting_count; i++)
         free(l->waiting[i].who);
@@ -94,7 +94,7 @@ void reboots_done(struct layouts *l)
 
 /* ---- who waits ---- */
 
-static struct waiting_card *find(const struct daemon *d, const char *uuid)
+static struct pending_reboot_gpu *find(const struct daemon *d, const char *uuid)
 {
     struct layouts *l = d->layouts;
     for (size_t i = 0; i < l->waiting_count; i++)
@@ -103,7 +103,7 @@ static struct waiting_card *find(const struct daemon *d, const char *uuid)
     return NULL;
 }
 
-bool reboots_has(const struct daemon *d, const char *uuid)
+bool pending_reboots_has(const struct daemon *d, const char *uuid)
 {
     return find(d, uuid) != NULL;
 }
@@ -111,7 +111,7 @@ bool reboots_has(const struct daemon *d, const char *uuid)
 static void drop(struct daemon *d, const char *uuid)
 {
     struct layouts *l = d->layouts;
-    struct waiting_card *w = find(d, uuid);
+    struct pending_reboot_gpu *w = find(d, uuid);
     reboot_drop(&l->reboots, uuid);
     if (!w)
         return;
@@ -120,25 +120,25 @@ static void drop(struct daemon *d, const char *uuid)
     save(d);
 }
 
-void reboots_forget(struct daemon *d, const char *uuid)
+void pending_reboots_forget(struct daemon *d, const char *uuid)
 {
-    if (reboots_has(d, uuid))
+    if (pending_reboots_has(d, uuid))
         drop(d, uuid);
 }
 
-void reboots_keep(struct daemon *d, const struct plan *steps, const char *who,
-                  const struct layout_wish *wish, uint64_t order)
+void pending_reboots_add(struct daemon *d, const struct plan *steps, const char *who,
+                         const struct layout_rule *wish, uint64_t order)
 {
     struct layouts *l = d->layouts;
     for (size_t i = 0; i < steps->count; i++)
-        if (reboots_has(d, steps->steps[i].card_uuid))
-            drop(d, steps->steps[i].card_uuid);
+        if (pending_reboots_has(d, steps->steps[i].gpu_uuid))
+            drop(d, steps->steps[i].gpu_uuid);
     reboot_add(&l->reboots, steps);
     for (size_t i = 0; i < steps->count; i++) {
-        if (reboots_has(d, steps->steps[i].card_uuid))
+        if (pending_reboots_has(d, steps->steps[i].gpu_uuid))
             continue;
-        struct waiting_card *w = add_waiting(l);
-        memcpy(w->uuid, steps->steps[i].card_uuid, sizeof w->uuid);
+        struct pending_reboot_gpu *w = add_waiting(l);
+        memcpy(w->uuid, steps->steps[i].gpu_uuid, sizeof w->uuid);
         w->who = text_dup(who);
         w->order = order;
         w->has_mode = wish && wish->has_mode;
@@ -149,9 +149,9 @@ void reboots_keep(struct daemon *d, const struct plan *steps, const char *who,
 }
 
 /* The picture shows what is stored before the next snapshot does. */
-static void see_stored(struct daemon *d, const struct step *s)
+static void see_stored(struct daemon *d, const struct mig_step *s)
 {
-    struct card_memory *m = cards_find(d, s->card_uuid);
+    struct gpu_record *m = gpus_find(d, s->gpu_uuid);
     if (!m)
         return;
     m->last.mig_pending = s->kind == STEP_MIG_ON;
@@ -161,40 +161,41 @@ static void see_stored(struct daemon *d, const struct step *s)
 void layouts_wait_for_reboot(struct daemon *d, const struct plan *aside)
 {
     for (size_t i = 0; i < aside->count; i++) {
-        const struct step *s = &aside->steps[i];
+        const struct mig_step *s = &aside->steps[i];
         AUTO(plan) struct plan mode = PLAN_INIT;
-        if (!step_is_mode(s))
+        if (!mig_step_changes_mode(s))
             continue;
         see_stored(d, s);
         plan_add_step(&mode, s);
-        reboots_keep(d, &mode, NULL, NULL, 0);
-        find(d, s->card_uuid)->for_job = true;
+        pending_reboots_add(d, &mode, NULL, NULL, 0);
+        find(d, s->gpu_uuid)->for_job = true;
     }
     save(d);
 }
 
-size_t reboots_take(struct daemon *d, const struct apply *a, enum layout_work work)
+size_t pending_reboots_add_deferred(struct daemon *d, const struct apply *a,
+                                    enum layout_trigger work)
 {
     struct layouts *l = d->layouts;
-    size_t cards = 0;
+    size_t gpus = 0;
     for (size_t i = 0; a->state == APPLY_DONE && i < a->aside.count; i++) {
-        const struct step *s = &a->aside.steps[i];
-        AUTO(plan) struct plan of_card = PLAN_INIT;
-        if (!step_is_mode(s))
+        const struct mig_step *s = &a->aside.steps[i];
+        AUTO(plan) struct plan of_gpu = PLAN_INIT;
+        if (!mig_step_changes_mode(s))
             continue;
-        cards++;
+        gpus++;
         see_stored(d, s);
-        plan_add_step(&of_card, s);
+        plan_add_step(&of_gpu, s);
         /* What a card keeps is looked for by itself, once it has the mode for it. */
-        for (size_t k = 0; work != FOR_KEEPS && k < a->aside.count; k++)
-            if (k != i && strcmp(a->aside.steps[k].card_uuid, s->card_uuid) == 0)
-                plan_add_step(&of_card, &a->aside.steps[k]);
-        reboots_keep(d, &of_card, work == FOR_ORDER ? l->who : NULL,
-                     work == FOR_ORDER ? orders_wish(d, s->card_uuid) : NULL,
-                     work == FOR_ORDER ? l->id : 0);
+        for (size_t k = 0; work != TRIGGER_RESTORE && k < a->aside.count; k++)
+            if (k != i && strcmp(a->aside.steps[k].gpu_uuid, s->gpu_uuid) == 0)
+                plan_add_step(&of_gpu, &a->aside.steps[k]);
+        pending_reboots_add(d, &of_gpu, work == TRIGGER_REQUEST ? l->who : NULL,
+                            work == TRIGGER_REQUEST ? layout_requests_target(d, s->gpu_uuid) : NULL,
+                            work == TRIGGER_REQUEST ? l->id : 0);
         log_line(LOG_WARN, "gpu%u waits for a reboot: %s", s->ordinal, a->reboot);
     }
-    return cards;
+    return gpus;
 }
 
 /* ---- the reboot has come ---- */
@@ -202,15 +203,15 @@ size_t reboots_take(struct daemon *d, const struct apply *a, enum layout_work wo
 static void over(struct daemon *d, const char *uuid, const char *failure)
 {
     struct err e = ERR_INIT;
-    struct card_memory *m = cards_find(d, uuid);
-    const struct waiting_card *w = find(d, uuid);
+    struct gpu_record *m = gpus_find(d, uuid);
+    const struct pending_reboot_gpu *w = find(d, uuid);
     if (!w || !m)
         return;
-    struct layout_wish wish = { .has_mode = w->has_mode,
+    struct layout_rule wish = { .has_mode = w->has_mode,
                                 .mode = w->mode,
                                 .has_slices = w->has_slices };
     uint64_t order = w->order;
-    if (!failure && (w->has_mode || w->has_slices) && keeps_take(d, m, &wish, &e) < 0)
+    if (!failure && (w->has_mode || w->has_slices) && persistent_layouts_save(d, m, &wish, &e) < 0)
         log_line(LOG_ERROR, "the store's layouts: %s", e.text);
     if (failure)
         log_line(LOG_ERROR, "gpu%u: the rest of the change after the reboot failed: %s",
@@ -222,7 +223,7 @@ static void over(struct daemon *d, const char *uuid, const char *failure)
     bool last = true;
     for (size_t i = 0; i < d->layouts->waiting_count; i++)
         last = last && d->layouts->waiting[i].order != order;
-    orders_rebooted(d, order, failure, last);
+    layout_requests_rebooted(d, order, failure, last);
 }
 
 /* Negative: it cannot be done now. 1: steps were added. 0: it is over, or still waits. */
@@ -230,12 +231,12 @@ static int plan_one(struct daemon *d, const char *uuid, struct plan *ret)
 {
     struct layouts *l = d->layouts;
     struct err e = ERR_INIT;
-    struct card_memory *m = cards_find(d, uuid);
-    const struct inventory_card *c = inventory_uuid(cards_inventory(d), uuid);
-    if (!m || !c || c->card.health != CARD_OK)
+    struct gpu_record *m = gpus_find(d, uuid);
+    const struct inventory_gpu *c = inventory_gpu_by_uuid(gpus_cached_inventory(d), uuid);
+    if (!m || !c || c->gpu.health != GPU_OK)
         return 0;
-    switch (reboot_look(&l->reboots, &c->card)) {
-    case REBOOT_WAITS:
+    switch (reboot_check(&l->reboots, &c->gpu)) {
+    case REBOOT_PENDING:
         return 0;
     case REBOOT_NONE:
     case REBOOT_LOST:
@@ -244,109 +245,110 @@ static int plan_one(struct daemon *d, const char *uuid, struct plan *ret)
     case REBOOT_DONE:
         break;
     }
-    if (cards_lock(d, m, &e) < 0 || cuts_of_jobs_on(d, uuid))
+    if (gpus_lock(d, m, &e) < 0 || reconfig_for_job_on_gpu(d, uuid))
         return -EBUSY;
-    reboot_rest(&l->reboots, uuid, ret);
+    reboot_remaining_steps(&l->reboots, uuid, ret);
     if (ret->count)
         return 1;
     over(d, uuid, NULL);
     return 0;
 }
 
-void reboots_plan(struct daemon *d, struct plan *ret)
+void pending_reboots_plan(struct daemon *d, struct plan *ret)
 {
     struct layouts *l = d->layouts;
     for (size_t i = l->waiting_count; i > 0 && !ret->count; i--) {
-        char uuid[CARD_UUID_SIZE];
+        char uuid[GPU_UUID_SIZE];
         memcpy(uuid, l->waiting[i - 1].uuid, sizeof uuid);
         (void)plan_one(d, uuid, ret); /* what cannot be now is looked at again */
     }
 }
 
-void reboots_cut_over(struct daemon *d, const struct apply *a)
+void pending_reboots_on_reconfig_done(struct daemon *d, const struct apply *a)
 {
     if (!a->plan.count)
         return;
-    char uuid[CARD_UUID_SIZE];
-    memcpy(uuid, a->plan.steps[0].card_uuid, sizeof uuid);
+    char uuid[GPU_UUID_SIZE];
+    memcpy(uuid, a->plan.steps[0].gpu_uuid, sizeof uuid);
     over(d, uuid, a->state == APPLY_DONE ? NULL : a->failure);
 }
 
 /* ---- what a command left ---- */
 
-void reboots_seek(struct daemon *d)
+void pending_reboots_import(struct daemon *d)
 {
     struct layouts *l = d->layouts;
     struct err e = ERR_INIT;
     struct stat st;
     AUTO(reboot) struct reboot r = REBOOT_INIT;
     auto_free char *path = text_fmt("%s/reboot.json", d->paths.state);
-    if (l->reboots_taken || l->reboots_unreadable || stat(path, &st) < 0 ||
-        !journal_all_locked(d) || !turn_write(d))
+    if (l->pending_reboots_taken || l->pending_reboots_unreadable || stat(path, &st) < 0 ||
+        !layouts_lock_all_gpus(d) || !commit_begin_write(d))
         return;
     if (reboot_load(d->paths.state, &r, &e) < 0) {
         log_line(LOG_ERROR, "cannot continue with cards that wait for a reboot: %s", e.text);
-        l->reboots_unreadable = true;
+        l->pending_reboots_unreadable = true;
         return;
     }
-    reboots_keep(d, &r.steps, NULL, NULL, 0);
-    l->reboots_taken = true;
+    pending_reboots_add(d, &r.steps, NULL, NULL, 0);
+    l->pending_reboots_taken = true;
     l->look = true;
 }
 
-void reboots_committed(struct daemon *d)
+void pending_reboots_committed(struct daemon *d)
 {
     struct err e = ERR_INIT;
     static const struct reboot none = REBOOT_INIT;
-    if (!d->layouts->reboots_taken)
+    if (!d->layouts->pending_reboots_taken)
         return;
     KILLPOINT(REBOOTS_TAKEN);
-    d->layouts->reboots_taken = false;
+    d->layouts->pending_reboots_taken = false;
     if (reboot_save(d->paths.state, &none, &e) < 0)
         log_line(LOG_ERROR, "%s", e.text);
 }
 
 /* ---- what is told ---- */
 
-void reboots_mark(struct daemon *d)
+void pending_reboots_mark(struct daemon *d)
 {
     struct layouts *l = d->layouts;
     for (size_t i = 0; i < l->waiting_count; i++) {
-        struct inventory_card *c = inventory_uuid(cards_inventory(d), l->waiting[i].uuid);
+        struct inventory_gpu *c =
+            inventory_gpu_by_uuid(gpus_cached_inventory(d), l->waiting[i].uuid);
         if (!c)
             continue;
-        if (l->waiting[i].for_job && reboot_look(&l->reboots, &c->card) == REBOOT_WAITS) {
-            c->no_turn = true;
+        if (l->waiting[i].for_job && reboot_check(&l->reboots, &c->gpu) == REBOOT_PENDING) {
+            c->mig_needs_reboot = true;
             continue;
         }
-        c->no_cuts = true;
+        c->reconfig_paused = true;
         if (!c->reserved[0])
-            layouts_reserve(c, reboot_look(&l->reboots, &c->card) == REBOOT_WAITS
+            layouts_reserve(c, reboot_check(&l->reboots, &c->gpu) == REBOOT_PENDING
                                    ? "its new MIG mode waits for a reboot of this machine"
                                    : "its layout is being finished after a reboot");
     }
 }
 
-static const struct step *mode_step(const struct layouts *l, const char *uuid)
+static const struct mig_step *mode_step(const struct layouts *l, const char *uuid)
 {
     for (size_t i = 0; i < l->reboots.steps.count; i++)
-        if (step_is_mode(&l->reboots.steps.steps[i]) &&
-            strcmp(l->reboots.steps.steps[i].card_uuid, uuid) == 0)
+        if (mig_step_changes_mode(&l->reboots.steps.steps[i]) &&
+            strcmp(l->reboots.steps.steps[i].gpu_uuid, uuid) == 0)
             return &l->reboots.steps.steps[i];
     return NULL;
 }
 
-json_t *reboots_json(const struct daemon *d)
+json_t *pending_reboots_json(const struct daemon *d)
 {
     const struct layouts *l = d->layouts;
     json_t *list = json_array();
     for (size_t i = 0; i < l->waiting_count; i++) {
-        const struct waiting_card *w = &l->waiting[i];
-        const struct step *s = mode_step(l, w->uuid);
+        const struct pending_reboot_gpu *w = &l->waiting[i];
+        const struct mig_step *s = mode_step(l, w->uuid);
         AUTO(plan) struct plan rest = PLAN_INIT;
         if (!s)
             continue;
-        reboot_rest(&l->reboots, w->uuid, &rest);
+        reboot_remaining_steps(&l->reboots, w->uuid, &rest);
         json_t *j = json_object();
         json_put_u64(j, "gpu", s->ordinal);
         json_put_text(j, "uuid", w->uuid);

@@ -15,42 +15,42 @@
 
 /* ---- what is remembered ---- */
 
-struct keep *keeps_of(const struct daemon *d, const char *uuid)
+struct persistent_layout *persistent_layouts_get(const struct daemon *d, const char *uuid)
 {
     struct layouts *l = d->layouts;
     for (size_t i = 0; i < l->keep_count; i++)
         if (strcmp(l->keeps[i]->uuid, uuid) == 0)
             return l->keeps[i];
-    struct keep *k = mem_new(sizeof *k);
+    struct persistent_layout *k = mem_new(sizeof *k);
     (void)snprintf(k->uuid, sizeof k->uuid, "%s", uuid); /* fits */
     ARRAY_ROOM(l->keeps, l->keep_alloc, l->keep_count + 1);
     return l->keeps[l->keep_count++] = k;
 }
 
 /* What divvy.yaml says of a card's mode is not for one that keeps a layout. */
-static void set_layout(struct daemon *d, struct keep *k, const char *layout)
+static void set_layout(struct daemon *d, struct persistent_layout *k, const char *layout)
 {
-    struct card_memory *m = cards_find(d, k->uuid);
+    struct gpu_record *m = gpus_find(d, k->uuid);
     free(k->layout);
     k->layout = text_dup(layout);
     if (m)
-        m->keeps_layout = layout != NULL;
+        m->has_persistent_layout = layout != NULL;
 }
 
-static int load_keep(const struct card_row *row, void *arg)
+static int load_keep(const struct gpu_row *row, void *arg)
 {
     struct daemon *d = arg;
     if (row->layout && row->layout[0])
-        set_layout(d, keeps_of(d, row->uuid), row->layout);
+        set_layout(d, persistent_layouts_get(d, row->uuid), row->layout);
     return 0;
 }
 
-int keeps_load(struct daemon *d, struct err *e)
+int persistent_layouts_load(struct daemon *d, struct err *e)
 {
-    return store_each_card(d->store, load_keep, d, e);
+    return store_each_gpu(d->store, load_keep, d, e);
 }
 
-void keeps_done(struct layouts *l)
+void persistent_layouts_done(struct layouts *l)
 {
     for (size_t i = 0; i < l->keep_count; i++) {
         free(l->keeps[i]->layout);
@@ -60,7 +60,7 @@ void keeps_done(struct layouts *l)
     free(l->keeps);
 }
 
-bool keeps_sought(const struct layouts *l)
+bool persistent_layouts_need_restore(const struct layouts *l)
 {
     for (size_t i = 0; i < l->keep_count; i++)
         if (l->keeps[i]->seek)
@@ -68,12 +68,12 @@ bool keeps_sought(const struct layouts *l)
     return false;
 }
 
-static json_t *slice_json(const struct card *c, const struct slice *s)
+static json_t *slice_json(const struct gpu *c, const struct slice *s)
 {
-    const struct profile *p = board_profile_by_id(&c->board, s->profile_id);
+    const struct profile *p = gpu_model_profile_by_id(&c->gpu_model, s->profile_id);
     AUTO(text) struct text t = TEXT_INIT;
     json_t *j = json_object();
-    address_add(&t, c, s);
+    address_add_text(&t, c, s);
     json_put_text(j, "slice", strchr(t.buf, '/') + 1);
     json_put_u64(j, "profile_id", s->profile_id);
     json_put_u64(j, "slices", p ? p->slices : 0);
@@ -81,73 +81,75 @@ static json_t *slice_json(const struct card *c, const struct slice *s)
     return j;
 }
 
-static char *layout_text(const struct card *c)
+static char *layout_text(const struct gpu *c)
 {
     auto_json json_t *j = json_object();
     json_t *list = json_array();
     for (size_t i = 0; i < c->slice_count; i++)
-        if (board_profile_by_id(&c->board, c->slices[i].profile_id))
+        if (gpu_model_profile_by_id(&c->gpu_model, c->slices[i].profile_id))
             (void)json_array_append_new(list, slice_json(c, &c->slices[i])); /* a short list */
     json_put(j, "slices", list);
     return json_dumps(j, JSON_COMPACT);
 }
 
 /* `layout` NULL: it keeps none any more. */
-static int set_kept(struct daemon *d, struct keep *k, const char *layout, struct err *e)
+static int set_kept(struct daemon *d, struct persistent_layout *k, const char *layout,
+                    struct err *e)
 {
     if (text_same(k->layout, layout))
         return 0;
-    if (!turn_write(d))
-        return turn_refused(d, e);
-    int r = store_set_card_layout(d->store, k->uuid, layout ? layout : "", e);
+    if (!commit_begin_write(d))
+        return commit_write_error(d, e);
+    int r = store_set_gpu_layout(d->store, k->uuid, layout ? layout : "", e);
     if (r < 0)
         return r;
     set_layout(d, k, layout);
     k->seek = false;
     k->trouble[0] = '\0';
-    cards_changed(d);
+    gpus_changed(d);
     return 0;
 }
 
 int layouts_drop(struct daemon *d, uint32_t ordinal, struct err *e)
 {
-    for (size_t i = 0; i < cards_count(d); i++)
-        if (cards_at(d, i)->row.ordinal == ordinal)
-            return set_kept(d, keeps_of(d, cards_at(d, i)->row.uuid), NULL, e);
+    for (size_t i = 0; i < gpus_count(d); i++)
+        if (gpus_at(d, i)->row.ordinal == ordinal)
+            return set_kept(d, persistent_layouts_get(d, gpus_at(d, i)->row.uuid), NULL, e);
     return 0;
 }
 
-static enum card_mode mode_of(const struct card_memory *m, const struct layout_wish *w)
+static enum gpu_mode mode_of(const struct gpu_record *m, const struct layout_rule *w)
 {
     if (w->has_mode)
         return w->mode;
     return w->has_slices ? MODE_SLICES : m->row.mode;
 }
 
-int keeps_take(struct daemon *d, struct card_memory *m, const struct layout_wish *w, struct err *e)
+int persistent_layouts_save(struct daemon *d, struct gpu_record *m, const struct layout_rule *w,
+                            struct err *e)
 {
-    enum card_mode mode = mode_of(m, w);
+    enum gpu_mode mode = mode_of(m, w);
     int r = 0;
     if (mode != m->row.mode) {
-        if (!turn_write(d))
-            return turn_refused(d, e);
-        r = store_set_card_mode(d->store, m->row.uuid, mode, e);
+        if (!commit_begin_write(d))
+            return commit_write_error(d, e);
+        r = store_set_gpu_mode(d->store, m->row.uuid, mode, e);
         if (r < 0)
             return r;
         m->row.mode = mode;
-        cards_changed(d);
+        gpus_changed(d);
     }
     auto_free char *text = mode == MODE_SLICES && w->has_slices ? layout_text(&m->last) : NULL;
-    return set_kept(d, keeps_of(d, m->row.uuid), text, e);
+    return set_kept(d, persistent_layouts_get(d, m->row.uuid), text, e);
 }
 
 /* ---- what is wished ---- */
 
 /* Another driver may call it otherwise: its id and slices say what it is. */
-static void rename_piece(struct layout_piece *p, const struct board *b, uint32_t id,
+static void rename_piece(struct layout_slice *p, const struct gpu_model *b, uint32_t id,
                          uint32_t slices)
 {
-    const struct profile *now = board_profile_by_id(b, id);
+    const struct profile *now = gpu_model_profile_by_id(b, id);
     const char *part = strstr(p->profile, "c.");
     char name[sizeof p->profile];
     if (!now || now->slices != slices)
@@ -158,33 +160,34 @@ static void rename_piece(struct layout_piece *p, const struct board *b, uint32_t
         memcpy(p->profile, name, sizeof name);
 }
 
-static int read_slice(json_t *j, const struct board *b, struct layout_wish *w, struct err *e)
+static int read_slice(json_t *j, const struct gpu_model *b, struct layout_rule *w, struct err *e)
 {
     struct fields f;
-    struct layout_piece p;
+    struct layout_slice p;
     fields_open(&f, j, "a slice of a layout in the store", e);
     const char *word = fields_text(&f, "slice", FIELD_REQUIRED, 64);
     uint32_t id = (uint32_t)fields_u64(&f, "profile_id", FIELD_REQUIRED, 0, UINT32_MAX, 0);
     uint32_t slices = (uint32_t)fields_u64(&f, "slices", FIELD_REQUIRED, 0, 64, 0);
-    const char *uuid = fields_text(&f, "uuid", FIELD_OPTIONAL, CARD_UUID_SIZE - 1);
-    int r = fields_close(&f, FIELDS_OPEN);
+    const char *uuid = fields_text(&f, "uuid", FIELD_OPTIONAL, GPU_UUID_SIZE - 1);
+    int r = fields_close(&f, FIELDS_LENIENT);
     if (r == 0)
-        r = layout_piece_parse(word, &p, e);
+        r = layout_slice_parse(word, &p, e);
     if (r < 0)
         return r;
     rename_piece(&p, b, id, slices);
     (void)snprintf(p.uuid, sizeof p.uuid, "%s", uuid ? uuid : ""); /* fits */
-    *layout_add_piece(w) = p;
+    *layout_add_slice(w) = p;
     return 0;
 }
 
 /* The caller ends `ret`. */
-static int wish_of(const struct keep *k, const struct board *b, struct layout *ret, struct err *e)
+static int wish_of(const struct persistent_layout *k, const struct gpu_model *b, struct layout *ret,
+                   struct err *e)
 {
     auto_json json_t *j = NULL;
     int r = json_parse(k->layout, strlen(k->layout), "a layout in the store", &j, e);
     json_t *list = r == 0 ? json_object_get(j, "slices") : NULL;
-    struct layout_wish *w = layout_add_wish(ret);
+    struct layout_rule *w = layout_add_rule(ret);
     w->has_mode = w->has_slices = true;
     w->mode = MODE_SLICES;
     for (size_t i = 0; r == 0 && i < json_array_size(list); i++)
@@ -194,7 +197,7 @@ static int wish_of(const struct keep *k, const struct board *b, struct layout *r
 
 /* ---- is it lost? ---- */
 
-static void seek(struct keep *k)
+static void seek(struct persistent_layout *k)
 {
     if (k->seek)
         return;
@@ -205,52 +208,54 @@ static void seek(struct keep *k)
 }
 
 /* Nothing at all is left of it, as after a reset or a driver that was loaded anew. */
-static bool has_none(const struct keep *k, const struct card *c)
+static bool has_none(const struct persistent_layout *k, const struct gpu *c)
 {
-    return k->layout && c->health == CARD_OK && c->slice_count == 0 &&
+    return k->layout && c->health == GPU_OK && c->slice_count == 0 &&
            !strstr(k->layout, "\"slices\":[]");
 }
 
-void keeps_snapshot(struct daemon *d)
+void persistent_layouts_snapshot(struct daemon *d)
 {
     struct layouts *l = d->layouts;
     bool all = !l->started || l->driver_was_gone;
-    for (size_t i = 0; i < cards_count(d); i++) {
-        const struct card_memory *m = cards_at(d, i);
-        struct keep *k = keeps_of(d, m->row.uuid);
+    for (size_t i = 0; i < gpus_count(d); i++) {
+        const struct gpu_record *m = gpus_at(d, i);
+        struct persistent_layout *k = persistent_layouts_get(d, m->row.uuid);
         bool ours = l->cut.open && apply_touches(&l->cut.apply, k->uuid);
-        bool back = k->was_away && m->last.health == CARD_OK;
+        bool back = k->was_away && m->last.health == GPU_OK;
         bool none = has_none(k, &m->last);
-        k->was_away = m->last.health != CARD_OK;
+        k->was_away = m->last.health != GPU_OK;
         k->given_up = k->given_up && none && !all && !back;
-        if (k->layout && !ours && !k->given_up && !reboots_has(d, k->uuid) && (all || back || none))
+        if (k->layout && !ours && !k->given_up && !pending_reboots_has(d, k->uuid) &&
+            (all || back || none))
             seek(k);
     }
     l->started = true;
     l->driver_was_gone = false;
 }
 
-enum layouts_back layouts_back(const struct daemon *d, const char *card_uuid, const char **ret_why)
+enum layouts_restore_state layouts_restore_state(const struct daemon *d, const char *gpu_uuid,
+                                                 const char **ret_why)
 {
-    const struct keep *k = keeps_of(d, card_uuid);
-    const struct cut *c = &d->layouts->cut;
+    const struct persistent_layout *k = persistent_layouts_get(d, gpu_uuid);
+    const struct reconfig *c = &d->layouts->cut;
     if (k->given_up) {
         *ret_why = k->trouble[0] ? k->trouble : "it took too long";
-        return LAYOUTS_GIVEN_UP;
+        return LAYOUTS_RESTORE_FAILED;
     }
-    return k->seek || (c->open && apply_touches(&c->apply, card_uuid)) ? LAYOUTS_RESTORING
-                                                                       : LAYOUTS_BACK;
+    return k->seek || (c->open && apply_touches(&c->apply, gpu_uuid)) ? LAYOUTS_RESTORING
+                                                                      : LAYOUTS_RESTORED;
 }
 
 /* ---- and back ---- */
 
-static void tell_identity(struct daemon *d, struct keep *k, const struct card *c,
+static void tell_identity(struct daemon *d, struct persistent_layout *k, const struct gpu *c,
                           const struct slice *s, const char *was)
 {
     AUTO(text) struct text t = TEXT_INIT;
-    address_add(&t, c, s);
+    address_add_text(&t, c, s);
     log_line(LOG_NOTE, "%s is %s now; it was %s", t.buf, s->uuid, was);
-    notify_identity(d->notify, t.buf, was, s->uuid);
+    notify_uuid_change(d->notify, t.buf, was, s->uuid);
     json_t *j = json_object();
     json_put_text(j, "address", t.buf);
     json_put_text(j, "old", was);
@@ -260,7 +265,7 @@ static void tell_identity(struct daemon *d, struct keep *k, const struct card *c
     (void)json_array_append_new(k->identities, j); /* a short list */
 }
 
-static const struct slice *slice_at(const struct card *c, const struct layout_piece *p)
+static const struct slice *slice_at(const struct gpu *c, const struct layout_slice *p)
 {
     for (size_t i = 0; i < c->slice_count; i++) {
         const struct slice *s = &c->slices[i];
@@ -272,8 +277,8 @@ static const struct slice *slice_at(const struct card *c, const struct layout_pi
 }
 
 /* MIG UUIDs may come back and may not: who has them written down must know. */
-static void restored(struct daemon *d, struct keep *k, const struct card *c,
-                     const struct layout_wish *w)
+static void restored(struct daemon *d, struct persistent_layout *k, const struct gpu *c,
+                     const struct layout_rule *w)
 {
     struct err e = ERR_INIT;
     json_decref(take_ptr(k->identities));
@@ -287,37 +292,37 @@ static void restored(struct daemon *d, struct keep *k, const struct card *c,
         log_line(LOG_ERROR, "the store's layouts: %s", e.text);
     k->seek = false;
     k->trouble[0] = '\0';
-    cards_changed(d);
+    gpus_changed(d);
 }
 
-static void give_up(struct daemon *d, const struct card_memory *m, struct keep *k)
+static void give_up(struct daemon *d, const struct gpu_record *m, struct persistent_layout *k)
 {
     log_line(LOG_ERROR, "gpu%u has not got its layout back: %s", m->row.ordinal,
              k->trouble[0] ? k->trouble : "it took too long");
     k->seek = false;
     k->given_up = true;
-    cards_changed(d);
+    gpus_changed(d);
 }
 
-static void trouble(struct keep *k, const char *why)
+static void trouble(struct persistent_layout *k, const char *why)
 {
     (void)snprintf(k->trouble, sizeof k->trouble, "%s", why); /* cut when longer */
 }
 
-static void restore(struct daemon *d, const struct card_memory *m, struct keep *k,
-                    struct inventory_card *c, struct plan *ret)
+static void restore(struct daemon *d, const struct gpu_record *m, struct persistent_layout *k,
+                    struct inventory_gpu *c, struct plan *ret)
 {
     struct err e = ERR_INIT;
     AUTO(layout) struct layout l = LAYOUT_INIT;
     AUTO(layout_change) struct layout_change ch = LAYOUT_CHANGE_INIT;
-    if (wish_of(k, &m->last.board, &l, &e) < 0) {
+    if (wish_of(k, &m->last.gpu_model, &l, &e) < 0) {
         trouble(k, e.text);
         give_up(d, m, k);
         return;
     }
-    layouts_plan_card(d, c, &l.wishes[0], &ch);
+    layouts_plan_gpu(d, c, &l.rules[0], &ch);
     if (ch.verdict == LAYOUT_AS_WANTED) {
-        restored(d, k, &m->last, &l.wishes[0]);
+        restored(d, k, &m->last, &l.rules[0]);
         return;
     }
     if (ch.verdict == LAYOUT_TO_DO)
@@ -329,14 +334,14 @@ static void restore(struct daemon *d, const struct card_memory *m, struct keep *
         give_up(d, m, k);
 }
 
-void keeps_plan(struct daemon *d, struct plan *ret)
+void persistent_layouts_plan(struct daemon *d, struct plan *ret)
 {
     int64_t now = clock_now().boot_us;
-    for (size_t i = 0; i < cards_count(d); i++) {
-        const struct card_memory *m = cards_at(d, i);
-        struct keep *k = keeps_of(d, m->row.uuid);
-        struct inventory_card *c = inventory_uuid(cards_inventory(d), m->row.uuid);
-        k->seek = k->seek && !reboots_has(d, m->row.uuid);
+    for (size_t i = 0; i < gpus_count(d); i++) {
+        const struct gpu_record *m = gpus_at(d, i);
+        struct persistent_layout *k = persistent_layouts_get(d, m->row.uuid);
+        struct inventory_gpu *c = inventory_gpu_by_uuid(gpus_cached_inventory(d), m->row.uuid);
+        k->seek = k->seek && !pending_reboots_has(d, m->row.uuid);
         if (!k->seek)
             continue;
         if (now - k->seek_boot_us > d->config.restore_time_us)
@@ -348,11 +353,12 @@ void keeps_plan(struct daemon *d, struct plan *ret)
     }
 }
 
-void keeps_cut_over(struct daemon *d, const struct apply *a)
+void persistent_layouts_on_reconfig_done(struct daemon *d, const struct apply *a)
 {
     if (a->state == APPLY_DONE)
         return; /* the next look finds it as it is to be */
-    struct keep *k = a->plan.count ? keeps_of(d, a->plan.steps[0].card_uuid) : NULL;
+    struct persistent_layout *k =
+        a->plan.count ? persistent_layouts_get(d, a->plan.steps[0].gpu_uuid) : NULL;
     if (k && k->seek) {
         k->again_us = clock_now().boot_us + AGAIN_US;
         trouble(k, a->failure);
@@ -369,26 +375,26 @@ static bool has_word(const json_t *slices, const char *word)
 }
 
 /* Has another program changed what it keeps? */
-static bool is_changed(const struct keep *k, const struct card *c, const json_t *kept)
+static bool is_changed(const struct persistent_layout *k, const struct gpu *c, const json_t *kept)
 {
     size_t there = 0;
     for (size_t i = 0; i < c->slice_count; i++) {
         AUTO(text) struct text t = TEXT_INIT;
-        address_add(&t, c, &c->slices[i]);
+        address_add_text(&t, c, &c->slices[i]);
         if (!has_word(kept, strchr(t.buf, '/') + 1))
-            return !k->seek && c->health == CARD_OK;
+            return !k->seek && c->health == GPU_OK;
         there++;
     }
-    return !k->seek && c->health == CARD_OK && there != json_array_size(kept);
+    return !k->seek && c->health == GPU_OK && there != json_array_size(kept);
 }
 
-json_t *keeps_json(const struct daemon *d)
+json_t *persistent_layouts_json(const struct daemon *d)
 {
     json_t *list = json_array();
     const struct layouts *l = d->layouts;
-    for (size_t i = 0; i < cards_count(d); i++) {
-        const struct card_memory *m = cards_at(d, i);
-        const struct keep *k = keeps_of(d, m->row.uuid);
+    for (size_t i = 0; i < gpus_count(d); i++) {
+        const struct gpu_record *m = gpus_at(d, i);
+        const struct persistent_layout *k = persistent_layouts_get(d, m->row.uuid);
         auto_json json_t *kept = NULL;
         if (!k->layout || json_parse(k->layout, strlen(k->layout), "layout", &kept, NULL) < 0)
             continue;

@@ -24,7 +24,7 @@ static void wrote(int r, const struct err *e)
         log_line(LOG_ERROR, "the store's layouts: %s", e->text);
 }
 
-bool orders_open(const struct layouts *l)
+bool layout_requests_active(const struct layouts *l)
 {
     return l->id && l->outcome == LAYOUT_OPEN;
 }
@@ -33,8 +33,8 @@ bool orders_open(const struct layouts *l)
 static void tell(struct daemon *d)
 {
     json_t *facts = json_object();
-    json_put_text(facts, "outcome", layout_outcome_word(d->layouts->outcome));
-    events_tell(d, EVENT_LAYOUT, facts);
+    json_put_text(facts, "outcome", layout_outcome_name(d->layouts->outcome));
+    events_emit(d, EVENT_LAYOUT, facts);
 }
 
 /* ---- the store ---- */
@@ -46,12 +46,12 @@ static void save(struct daemon *d)
     auto_json json_t *j = json_object();
     json_put_u64(j, "id", l->id);
     json_put_text(j, "who", l->who);
-    json_put(j, "order", layout_order_to_json(&l->order));
-    json_put_text(j, "outcome", layout_outcome_word(l->outcome));
+    json_put(j, "order", layout_request_to_json(&l->order));
+    json_put_text(j, "outcome", layout_outcome_name(l->outcome));
     json_put_text(j, "reason", l->reason);
     json_put_u64(j, "changed", l->changed);
     auto_free char *text = json_dumps(j, JSON_COMPACT);
-    if (text && turn_write(d))
+    if (text && commit_begin_write(d))
         wrote(store_set_meta(d->store, META, text, &e), &e);
 }
 
@@ -65,15 +65,15 @@ static int read_saved(json_t *j, struct layouts *l, struct err *e)
     const char *outcome = fields_text(&f, "outcome", FIELD_REQUIRED, 16);
     fields_copy(&f, "reason", FIELD_OPTIONAL, l->reason, sizeof l->reason);
     l->changed = fields_u64(&f, "changed", FIELD_OPTIONAL, 0, INT64_MAX, 0);
-    int r = fields_close(&f, FIELDS_OPEN);
+    int r = fields_close(&f, FIELDS_LENIENT);
     if (r == 0)
         r = layout_outcome_parse(outcome, &l->outcome, e);
-    return r < 0 ? r : layout_order_from_json(order, &l->order, e);
+    return r < 0 ? r : layout_request_from_json(order, &l->order, e);
 }
 
 static int choose(struct layouts *l, struct err *e);
 
-int orders_load(struct daemon *d, struct err *e)
+int layout_requests_load(struct daemon *d, struct err *e)
 {
     struct layouts *l = d->layouts;
     auto_json json_t *j = NULL;
@@ -81,16 +81,16 @@ int orders_load(struct daemon *d, struct err *e)
     if (r < 0 || !j)
         return r;
     r = read_saved(j, l, e);
-    return r == 0 && orders_open(l) ? choose(l, e) : r;
+    return r == 0 && layout_requests_active(l) ? choose(l, e) : r;
 }
 
-void orders_forget(struct layouts *l)
+void layout_requests_forget(struct layouts *l)
 {
-    layout_order_done(&l->order);
+    layout_request_done(&l->order);
     layout_list_done(&l->list);
-    json_decref(l->cards);
+    json_decref(l->gpus);
     free(l->who);
-    l->cards = NULL;
+    l->gpus = NULL;
     l->who = NULL;
     l->chosen = NULL;
     l->reason[0] = '\0';
@@ -101,7 +101,7 @@ void orders_forget(struct layouts *l)
 
 static int choose(struct layouts *l, struct err *e)
 {
-    const struct layout_order *o = &l->order;
+    const struct layout_request *o = &l->order;
     AUTO(text) struct text all = TEXT_INIT;
     const char *file = o->file ? o->file : "the layout";
     int r = layout_list_parse(file, o->text, strlen(o->text), &l->list, e);
@@ -118,9 +118,9 @@ static int choose(struct layouts *l, struct err *e)
     return err_set(e, -EINVAL, "%s: choose one of its layouts: %s", file, all.buf);
 }
 
-static struct inventory_card *named_card(struct daemon *d, uint32_t ordinal, struct err *e)
+static struct inventory_gpu *named_gpu(struct daemon *d, uint32_t ordinal, struct err *e)
 {
-    struct inventory_card *c = inventory_card(cards_inventory(d), ordinal);
+    struct inventory_gpu *c = inventory_gpu(gpus_cached_inventory(d), ordinal);
     if (!c)
         (void)err_set(e, -ENOENT, "there is no gpu%u here; divvy gpus shows what there is",
                       ordinal);
@@ -128,54 +128,54 @@ static struct inventory_card *named_card(struct daemon *d, uint32_t ordinal, str
 }
 
 /* "gpu0/2g.20gb" or with a place, as a file that keeps all else as it is. */
-static int write_make(struct daemon *d, struct layout_order *o, struct err *e)
+static int write_make(struct daemon *d, struct layout_request *o, struct err *e)
 {
-    struct layout_piece piece;
+    struct layout_slice piece;
     struct address a;
     AUTO(text) struct text t = TEXT_INIT;
-    auto_free char *card = text_dup(o->make);
-    char *slash = strchr(card, '/');
+    auto_free char *gpu = text_dup(o->make);
+    char *slash = strchr(gpu, '/');
     if (!slash)
         return err_set(e, -EINVAL, "'%.64s' is not a slice; write gpu0/2g.20gb@4", o->make);
     *slash = '\0';
-    int r = address_parse(card, &a, e);
+    int r = address_parse(gpu, &a, e);
     if (r == 0)
-        r = layout_piece_parse(slash + 1, &piece, e);
+        r = layout_slice_parse(slash + 1, &piece, e);
     if (r < 0)
         return r;
-    const struct inventory_card *c = named_card(d, a.ordinal, e);
+    const struct inventory_gpu *c = named_gpu(d, a.ordinal, e);
     if (!c)
         return e->code;
-    struct layout_writing how = { .without = SIZE_MAX, .with = slash + 1 };
+    struct layout_write_options how = { .without = SIZE_MAX, .with = slash + 1 };
     text_add(&t, "cards:\n");
-    layout_add_card(&t, c, &how);
+    layout_add_gpu(&t, c, &how);
     o->text = text_take(&t);
     return 0;
 }
 
-static int write_unmake(struct daemon *d, struct layout_order *o, struct err *e)
+static int write_unmake(struct daemon *d, struct layout_request *o, struct err *e)
 {
     struct address a;
     AUTO(text) struct text t = TEXT_INIT;
     int r = address_parse(o->unmake, &a, e);
     if (r < 0)
         return r;
-    const struct inventory_card *c = named_card(d, a.ordinal, e);
+    const struct inventory_gpu *c = named_gpu(d, a.ordinal, e);
     if (!c)
         return e->code;
-    const struct slice *s = a.has_slice ? address_find(&a, &c->card) : NULL;
+    const struct slice *s = a.has_slice ? address_find(&a, &c->gpu) : NULL;
     if (!s)
         return err_set(e, -ENOENT, "there is no slice %.64s; divvy gpus shows what there is",
                        o->unmake);
-    struct layout_writing how = { .without = (size_t)(s - c->card.slices) };
+    struct layout_write_options how = { .without = (size_t)(s - c->gpu.slices) };
     text_add(&t, "cards:\n");
-    layout_add_card(&t, c, &how);
+    layout_add_gpu(&t, c, &how);
     o->text = text_take(&t);
     return 0;
 }
 
 /* A slice becomes a file once: what is looked at later is the same wish. */
-static int write_text(struct daemon *d, struct layout_order *o, struct err *e)
+static int write_text(struct daemon *d, struct layout_request *o, struct err *e)
 {
     int r = o->make ? write_make(d, o, e) : o->unmake ? write_unmake(d, o, e) : 0;
     if (r < 0 || (!o->make && !o->unmake))
@@ -188,7 +188,7 @@ static int write_text(struct daemon *d, struct layout_order *o, struct err *e)
 
 /* What is wished of each card of the inventory, and what that takes. */
 struct looked {
-    const struct layout_wish **wishes;
+    const struct layout_rule **rules;
     struct layout_change *changes;
     size_t count;
 };
@@ -197,7 +197,7 @@ static void looked_done(struct looked *k)
 {
     for (size_t i = 0; i < k->count; i++)
         layout_change_done(&k->changes[i]);
-    free(k->wishes);
+    free(k->rules);
     free(k->changes);
 }
 
@@ -206,12 +206,12 @@ static json_t *look_json(const struct daemon *d, const struct looked *k)
     json_t *list = json_array();
     for (size_t i = 0; i < k->count; i++) {
         const struct layout_change *ch = &k->changes[i];
-        if (!k->wishes[i])
+        if (!k->rules[i])
             continue;
         json_t *j = json_object();
-        json_put_u64(j, "gpu", cards_inventory(d)->cards[i].card.ordinal);
-        json_put_text(j, "uuid", cards_inventory(d)->cards[i].card.uuid);
-        json_put_text(j, "verdict", layout_verdict_word(ch->verdict));
+        json_put_u64(j, "gpu", gpus_cached_inventory(d)->gpus[i].gpu.ordinal);
+        json_put_text(j, "uuid", gpus_cached_inventory(d)->gpus[i].gpu.uuid);
+        json_put_text(j, "verdict", layout_verdict_name(ch->verdict));
         json_put_text(j, "why", ch->why[0] ? ch->why : NULL);
         json_put_text(j, "nearest", ch->nearest[0] ? ch->nearest : NULL);
         json_put_text(j, "warning", ch->warning[0] ? ch->warning : NULL);
@@ -221,33 +221,34 @@ static json_t *look_json(const struct daemon *d, const struct looked *k)
 }
 
 /* The wish for each card of the inventory; NULL: it is not touched. */
-static int assign(const struct daemon *d, const struct layout_wish **wishes, struct err *e)
+static int assign(const struct daemon *d, const struct layout_rule **rules, struct err *e)
 {
-    const struct layout_order *o = &d->layouts->order;
-    const struct inventory *inv = cards_inventory(d);
-    int r = layout_assign(d->layouts->chosen, inv, wishes, e);
-    for (size_t i = 0; r == 0 && o->of_pool && i < inv->card_count; i++)
-        if (inv->cards[i].pool != o->pool)
-            wishes[i] = NULL;
+    const struct layout_request *o = &d->layouts->order;
+    const struct inventory *inv = gpus_cached_inventory(d);
+    int r = layout_assign(d->layouts->chosen, inv, rules, e);
+    for (size_t i = 0; r == 0 && o->of_pool && i < inv->gpu_count; i++)
+        if (inv->gpus[i].pool != o->pool)
+            rules[i] = NULL;
     return r;
 }
 
 static int look(struct daemon *d, struct looked *ret, struct err *e)
 {
     struct layouts *l = d->layouts;
-    (void)cards_now(d);
-    size_t n = cards_inventory(d)->card_count;
+    (void)gpus_current_inventory(d);
+    size_t n = gpus_cached_inventory(d)->gpu_count;
     *ret = (struct looked){ .count = n };
-    ret->wishes = mem_new((n + 1) * sizeof *ret->wishes);
+    ret->rules = mem_new((n + 1) * sizeof *ret->rules);
     ret->changes = mem_new((n + 1) * sizeof *ret->changes);
     for (size_t i = 0; i < n; i++)
-        cards_know_board(d, &cards_inventory(d)->cards[i]);
-    int r = assign(d, ret->wishes, e);
+        gpus_fill_model(d, &gpus_cached_inventory(d)->gpus[i]);
+    int r = assign(d, ret->rules, e);
     for (size_t i = 0; r == 0 && i < n; i++)
-        if (ret->wishes[i])
-            layouts_plan_card(d, &cards_inventory(d)->cards[i], ret->wishes[i], &ret->changes[i]);
-    json_decref(l->cards);
-    l->cards = look_json(d, ret);
+        if (ret->rules[i])
+            layouts_plan_gpu(d, &gpus_cached_inventory(d)->gpus[i], ret->rules[i],
+                             &ret->changes[i]);
+    json_decref(l->gpus);
+    l->gpus = look_json(d, ret);
     return r;
 }
 
@@ -255,7 +256,7 @@ static enum layout_verdict worst_of(const struct looked *k)
 {
     enum layout_verdict worst = LAYOUT_AS_WANTED;
     for (size_t i = 0; i < k->count; i++)
-        if (k->wishes[i] && k->changes[i].verdict > worst)
+        if (k->rules[i] && k->changes[i].verdict > worst)
             worst = k->changes[i].verdict;
     return worst;
 }
@@ -270,10 +271,10 @@ static void end_order(struct daemon *d, enum layout_outcome outcome, const char 
     layout_list_done(&l->list);
     l->chosen = NULL;
     log_line(outcome == LAYOUT_DONE ? LOG_NOTE : LOG_WARN, "the layout that %s asked for: %s%s%s",
-             l->who, layout_outcome_word(outcome), reason[0] ? ": " : "", reason);
+             l->who, layout_outcome_name(outcome), reason[0] ? ": " : "", reason);
     save(d);
     tell(d);
-    cards_changed(d);
+    gpus_changed(d);
 }
 
 /* ---- its steps ---- */
@@ -283,7 +284,7 @@ static int collect(const struct layouts *l, const struct looked *k, struct plan 
 {
     for (size_t i = 0; i < k->count; i++) {
         const struct layout_change *ch = &k->changes[i];
-        if (!k->wishes[i] || ch->verdict != LAYOUT_TO_DO)
+        if (!k->rules[i] || ch->verdict != LAYOUT_TO_DO)
             continue;
         if (ch->moved && !l->order.move_idle)
             return err_set(e, -EPERM, "idle slices would have to move, which was not allowed");
@@ -302,13 +303,13 @@ static void take_reboots(struct daemon *d, const struct looked *k)
 {
     struct layouts *l = d->layouts;
     for (size_t i = 0; i < k->count; i++) {
-        const struct card *c = &cards_inventory(d)->cards[i].card;
-        if (!k->wishes[i] || !reboots_has(d, c->uuid))
+        const struct gpu *c = &gpus_cached_inventory(d)->gpus[i].gpu;
+        if (!k->rules[i] || !pending_reboots_has(d, c->uuid))
             continue;
-        if (reboot_look(&l->reboots, c) != REBOOT_WAITS)
-            reboots_forget(d, c->uuid);
+        if (reboot_check(&l->reboots, c) != REBOOT_PENDING)
+            pending_reboots_forget(d, c->uuid);
         else if (k->changes[i].verdict == LAYOUT_NEEDS_REBOOT && l->order.agreed)
-            reboots_keep(d, &k->changes[i].steps, l->who, k->wishes[i], l->id);
+            pending_reboots_add(d, &k->changes[i].steps, l->who, k->rules[i], l->id);
     }
 }
 
@@ -317,9 +318,9 @@ static void take_done(struct daemon *d, const struct looked *k)
 {
     for (size_t i = 0; i < k->count; i++) {
         struct err e = ERR_INIT;
-        struct card_memory *m = cards_find(d, cards_inventory(d)->cards[i].card.uuid);
-        if (k->wishes[i] && m && k->changes[i].verdict == LAYOUT_AS_WANTED)
-            wrote(keeps_take(d, m, k->wishes[i], &e), &e);
+        struct gpu_record *m = gpus_find(d, gpus_cached_inventory(d)->gpus[i].gpu.uuid);
+        if (k->rules[i] && m && k->changes[i].verdict == LAYOUT_AS_WANTED)
+            wrote(persistent_layouts_save(d, m, k->rules[i], &e), &e);
     }
 }
 
@@ -328,9 +329,9 @@ static bool only_offered(const struct looked *k)
 {
     bool some = false;
     for (size_t i = 0; i < k->count; i++) {
-        if (k->wishes[i] && k->changes[i].verdict == LAYOUT_BUSY && !k->changes[i].offered)
+        if (k->rules[i] && k->changes[i].verdict == LAYOUT_BUSY && !k->changes[i].offered)
             return false;
-        some = some || (k->wishes[i] && k->changes[i].offered);
+        some = some || (k->rules[i] && k->changes[i].offered);
     }
     return some;
 }
@@ -338,7 +339,7 @@ static bool only_offered(const struct looked *k)
 static const char *first_why(const struct looked *k, enum layout_verdict v)
 {
     for (size_t i = 0; i < k->count; i++)
-        if (k->wishes[i] && k->changes[i].verdict == v)
+        if (k->rules[i] && k->changes[i].verdict == v)
             return k->changes[i].why;
     return "";
 }
@@ -346,7 +347,7 @@ static const char *first_why(const struct looked *k, enum layout_verdict v)
 static bool has_verdict(const struct looked *k, enum layout_verdict v)
 {
     for (size_t i = 0; i < k->count; i++)
-        if (k->wishes[i] && k->changes[i].verdict == v)
+        if (k->rules[i] && k->changes[i].verdict == v)
             return true;
     return false;
 }
@@ -368,12 +369,12 @@ static void no_step(struct daemon *d, const struct looked *k)
         end_order(d, some ? LAYOUT_PARTLY : LAYOUT_IN_USE, first_why(k, worst));
 }
 
-bool orders_see(const struct daemon *d)
+bool layout_requests_have_fresh_snapshot(const struct daemon *d)
 {
-    return cards_taken(d).boot_us > d->layouts->asked_boot_us;
+    return gpus_snapshot_time(d).boot_us > d->layouts->asked_boot_us;
 }
 
-void orders_turn(struct daemon *d)
+void layout_requests_tick(struct daemon *d)
 {
     struct layouts *l = d->layouts;
     struct err e = ERR_INIT;
@@ -393,24 +394,24 @@ void orders_turn(struct daemon *d)
         no_step(d, &k);
         return;
     }
-    l->work = FOR_ORDER;
-    if (cut_begin_for(d, &l->cut, &p, l->who, layouts_cut_over))
-        cards_stale(d);
+    l->work = TRIGGER_REQUEST;
+    if (reconfig_begin_for(d, &l->cut, &p, l->who, layouts_on_reconfig_done))
+        gpus_invalidate(d);
 }
 
-static size_t cards_of(const struct plan *p)
+static size_t gpus_of(const struct plan *p)
 {
     size_t n = 0;
     for (size_t i = 0; i < p->count; i++) {
         bool seen = false;
         for (size_t k = 0; k < i && !seen; k++)
-            seen = strcmp(p->steps[k].card_uuid, p->steps[i].card_uuid) == 0;
+            seen = strcmp(p->steps[k].gpu_uuid, p->steps[i].gpu_uuid) == 0;
         n += !seen;
     }
     return n;
 }
 
-static void order_failed(struct daemon *d, const struct cut *c)
+static void order_failed(struct daemon *d, const struct reconfig *c)
 {
     const struct apply *a = &c->apply;
     enum layout_outcome o = LAYOUT_FAILED;
@@ -425,13 +426,13 @@ static void order_failed(struct daemon *d, const struct cut *c)
     end_order(d, o, why);
 }
 
-void orders_cut_over(struct daemon *d, const struct cut *over, size_t aside)
+void layout_requests_on_reconfig_done(struct daemon *d, const struct reconfig *over, size_t aside)
 {
     struct layouts *l = d->layouts;
-    if (!orders_open(l)) {
+    if (!layout_requests_active(l)) {
         log_line(LOG_WARN, "a change of layouts that nobody waits for is over");
     } else if (over->apply.state == APPLY_DONE) {
-        l->changed += cards_of(&over->apply.plan) - aside;
+        l->changed += gpus_of(&over->apply.plan) - aside;
         save(d);
     } else {
         order_failed(d, over);
@@ -439,14 +440,14 @@ void orders_cut_over(struct daemon *d, const struct cut *over, size_t aside)
 }
 
 /* Marks the slices that the plan removes; if busy ones prevent a plan, those of an idle GPU. */
-static void mark_waiting(struct daemon *d, struct inventory_card *c, const struct layout_wish *w)
+static void mark_waiting(struct daemon *d, struct inventory_gpu *c, const struct layout_rule *w)
 {
-    struct inventory_card empty = *c;
+    struct inventory_gpu empty = *c;
     AUTO(layout_change) struct layout_change ch = LAYOUT_CHANGE_INIT;
-    auto_free struct inventory_part *free_slices =
-        mem_new((c->card.slice_count + 1) * sizeof *free_slices);
-    cards_know_board(d, c);
-    empty.card.board = c->card.board;
+    auto_free struct inventory_allocation *free_slices =
+        mem_new((c->gpu.slice_count + 1) * sizeof *free_slices);
+    gpus_fill_model(d, c);
+    empty.gpu.gpu_model = c->gpu.gpu_model;
     empty.slices = free_slices;
     empty.holder.kind = HOLDER_NOBODY;
     empty.share_count = 0;
@@ -458,31 +459,32 @@ static void mark_waiting(struct daemon *d, struct inventory_card *c, const struc
     }
     if (ch.verdict != LAYOUT_TO_DO)
         return;
-    c->no_cuts = true;
+    c->reconfig_paused = true;
     if (ch.turn >= 0) {
         auto_free char *why = text_fmt("a new layout waits for it (%s)", d->layouts->who);
         layouts_reserve(c, why);
     }
     for (size_t i = 0; i < ch.line_count; i++)
-        if (ch.lines[i].fate == FATE_DESTROY || ch.lines[i].fate == FATE_MOVE_AWAY)
+        if (ch.lines[i].fate == LAYOUT_ACTION_DESTROY ||
+            ch.lines[i].fate == LAYOUT_ACTION_MOVE_AWAY)
             c->slices[ch.lines[i].slice].leaving = true;
 }
 
-const struct layout_wish *orders_wish(const struct daemon *d, const char *uuid)
+const struct layout_rule *layout_requests_target(const struct daemon *d, const char *uuid)
 {
     const struct layouts *l = d->layouts;
-    const struct layout_wish *wish = NULL;
-    auto_free const struct layout_wish **wishes =
-        mem_new((cards_inventory(d)->card_count + 1) * sizeof *wishes);
-    if (!l->chosen || assign(d, wishes, NULL) < 0)
+    const struct layout_rule *wish = NULL;
+    auto_free const struct layout_rule **rules =
+        mem_new((gpus_cached_inventory(d)->gpu_count + 1) * sizeof *rules);
+    if (!l->chosen || assign(d, rules, NULL) < 0)
         return NULL;
-    for (size_t i = 0; i < cards_inventory(d)->card_count; i++)
-        if (strcmp(cards_inventory(d)->cards[i].card.uuid, uuid) == 0)
-            wish = wishes[i];
+    for (size_t i = 0; i < gpus_cached_inventory(d)->gpu_count; i++)
+        if (strcmp(gpus_cached_inventory(d)->gpus[i].gpu.uuid, uuid) == 0)
+            wish = rules[i];
     return wish;
 }
 
-void orders_rebooted(struct daemon *d, uint64_t order, const char *failure, bool last)
+void layout_requests_rebooted(struct daemon *d, uint64_t order, const char *failure, bool last)
 {
     struct layouts *l = d->layouts;
     if (!order || order != l->id || l->outcome != LAYOUT_REBOOT)
@@ -496,45 +498,45 @@ void orders_rebooted(struct daemon *d, uint64_t order, const char *failure, bool
         save(d);
 }
 
-void orders_mark(struct daemon *d)
+void layout_requests_mark(struct daemon *d)
 {
     struct layouts *l = d->layouts;
-    if (!orders_open(l) || !l->chosen)
+    if (!layout_requests_active(l) || !l->chosen)
         return;
-    auto_free const struct layout_wish **wishes =
-        mem_new((cards_inventory(d)->card_count + 1) * sizeof *wishes);
-    if (assign(d, wishes, NULL) < 0)
+    auto_free const struct layout_rule **rules =
+        mem_new((gpus_cached_inventory(d)->gpu_count + 1) * sizeof *rules);
+    if (assign(d, rules, NULL) < 0)
         return; /* the look tells */
-    for (size_t i = 0; i < cards_inventory(d)->card_count; i++)
-        if (wishes[i] && !cards_inventory(d)->cards[i].reserved[0])
-            mark_waiting(d, &cards_inventory(d)->cards[i], wishes[i]);
+    for (size_t i = 0; i < gpus_cached_inventory(d)->gpu_count; i++)
+        if (rules[i] && !gpus_cached_inventory(d)->gpus[i].reserved[0])
+            mark_waiting(d, &gpus_cached_inventory(d)->gpus[i], rules[i]);
 }
 
 /* ---- the API ---- */
 
-static int accept_order(struct daemon *d, const char *who, struct layout_order *o, struct err *e)
+static int accept_order(struct daemon *d, const char *who, struct layout_request *o, struct err *e)
 {
     struct layouts *l = d->layouts;
     AUTO(looked) struct looked k = { .count = 0 };
-    if (orders_open(l))
+    if (layout_requests_active(l))
         return err_set(e, -EBUSY,
                        "a layout that %s asked for is not done yet; divvy layout status shows what "
                        "it waits for, divvy layout stop cancels it",
                        l->who);
-    if (!cards_seen(d))
-        return cards_unknown(d, e);
-    if (!turn_write(d))
-        return turn_refused(d, e);
-    (void)cards_now(d);
+    if (!gpus_have_snapshot(d))
+        return gpus_no_snapshot_error(d, e);
+    if (!commit_begin_write(d))
+        return commit_write_error(d, e);
+    (void)gpus_current_inventory(d);
     int r = write_text(d, o, e);
     if (r < 0)
         return r;
-    orders_forget(l);
+    layout_requests_forget(l);
     l->outcome = LAYOUT_REFUSED; /* until it is looked at: the inventory's marks go by this */
     l->id++;
     l->who = text_dup(who);
     l->order = *o;
-    *o = (struct layout_order)LAYOUT_ORDER_INIT;
+    *o = (struct layout_request)LAYOUT_REQUEST_INIT;
     r = choose(l, e);
     if (r == 0)
         r = look(d, &k, e);
@@ -547,25 +549,26 @@ static int accept_order(struct daemon *d, const char *who, struct layout_order *
     }
     l->outcome = LAYOUT_OPEN;
     l->look = true;
-    cards_changed(d);
+    gpus_changed(d);
     l->asked_boot_us = clock_now().boot_us;
-    children_refresh(cards_children(d));
+    driver_workers_refresh(gpus_driver_workers(d));
     save(d);
     tell(d);
     return 0;
 }
 
 void layouts_op_change(void *ctx, struct api_request *req, const struct api_caller *who,
-                       struct layout_order *take_order)
+                       struct layout_request *take_order)
 {
     struct daemon *d = ctx;
     struct err e = ERR_INIT;
     if (accept_order(d, user_name(d, who->uid), take_order, &e) < 0)
-        turn_owe_error(d, req, &e);
+        commit_defer_error(d, req, &e);
     else
-        turn_owe(d,
-                 &(struct owed){ .request = req, .kind = OWED_JSON, .json = layouts_op_show(d) });
-    layout_order_done(take_order);
+        commit_defer_reply(d, &(struct deferred_reply){ .request = req,
+                                                        .kind = DEFERRED_JSON,
+                                                        .json = layouts_op_show(d) });
+    layout_request_done(take_order);
 }
 
 void layouts_op_stop(void *ctx, struct api_request *req, const struct api_caller *who)
@@ -573,32 +576,32 @@ void layouts_op_stop(void *ctx, struct api_request *req, const struct api_caller
     struct daemon *d = ctx;
     struct layouts *l = d->layouts;
     struct err e = ERR_INIT;
-    if (!orders_open(l)) {
+    if (!layout_requests_active(l)) {
         (void)err_set(&e, -EALREADY, "no change of layouts is in progress");
-        turn_owe_error(d, req, &e);
+        commit_defer_error(d, req, &e);
         return;
     }
-    if (!turn_write(d)) {
-        (void)turn_refused(d, &e);
-        turn_owe_error(d, req, &e);
+    if (!commit_begin_write(d)) {
+        (void)commit_write_error(d, &e);
+        commit_defer_error(d, req, &e);
         return;
     }
-    if (l->cut.open && l->work == FOR_ORDER) {
-        cut_cancel(d, &l->cut);
+    if (l->cut.open && l->work == TRIGGER_REQUEST) {
+        reconfig_cancel(d, &l->cut);
     } else {
         auto_free char *why = text_fmt("by %s", user_name(d, who->uid));
         end_order(d, LAYOUT_STOPPED, why);
     }
-    turn_owe(d, &(struct owed){ .request = req, .kind = OWED_OK });
+    commit_defer_reply(d, &(struct deferred_reply){ .request = req, .kind = DEFERRED_OK });
 }
 
 static void add_step(json_t *j, const struct layouts *l)
 {
     const struct apply *a = &l->cut.apply;
-    const struct step *s = l->cut.open && l->work == FOR_ORDER ? apply_next(a) : NULL;
+    const struct mig_step *s = l->cut.open && l->work == TRIGGER_REQUEST ? apply_next(a) : NULL;
     AUTO(text) struct text t = TEXT_INIT;
     if (s)
-        step_add_text(&t, s);
+        mig_step_add_text(&t, s);
     json_put_text(j, "step", s ? t.buf : NULL);
     json_put_u64(j, "steps_done", s ? a->at : 0);
     json_put_u64(j, "steps", s ? a->plan.count : 0);
@@ -611,18 +614,18 @@ json_t *layouts_op_show(void *ctx)
     json_t *j = json_object();
     json_put_u64(j, "id", l->id);
     json_put_text(j, "who", l->who);
-    json_put_text(j, "outcome", l->id ? layout_outcome_word(l->outcome) : NULL);
+    json_put_text(j, "outcome", l->id ? layout_outcome_name(l->outcome) : NULL);
     json_put_text(j, "reason", l->reason[0] ? l->reason : NULL);
     json_put_bool(j, "wait", l->order.wait);
     json_put_text(j, "label", l->order.label);
-    json_put_text(j, "pool", l->order.of_pool ? card_pool_word(l->order.pool) : NULL);
+    json_put_text(j, "pool", l->order.of_pool ? gpu_pool_name(l->order.pool) : NULL);
     json_put_u64(j, "changed", l->changed);
     add_step(j, l);
-    json_put(j, "cards", l->cards ? json_incref(l->cards) : json_array());
+    json_put(j, "cards", l->gpus ? json_incref(l->gpus) : json_array());
     json_put(j, "pool_warnings", offers_warnings_json(d));
-    json_put(j, "kept", keeps_json(d));
-    json_put(j, "reboots", reboots_json(d));
-    json_put(j, "found", cards_found_json(d));
-    json_put(j, "gone", cards_gone_json(d));
+    json_put(j, "kept", persistent_layouts_json(d));
+    json_put(j, "reboots", pending_reboots_json(d));
+    json_put(j, "found", gpus_manual_slices_json(d));
+    json_put(j, "gone", gpus_removed_slices_json(d));
     return j;
 }

@@ -18,14 +18,14 @@
 
 #define SEEK_US (10 * CLOCK_SECOND) /* a slice that cannot be had again is tried so often */
 
-bool leasing_stored(const struct leasing *l, int r, const struct err *e)
+bool lease_entry_stored(const struct lease_entry *l, int r, const struct err *e)
 {
     if (r < 0)
         log_line(LOG_ERROR, "lease %" PRIu64 ": %s", l->lease.id, e->text);
     return r >= 0;
 }
 
-struct leasing *leasing_find(const struct daemon *d, uint64_t id)
+struct lease_entry *lease_entry_find(const struct daemon *d, uint64_t id)
 {
     for (size_t i = 0; i < d->leases->count; i++)
         if (d->leases->list[i]->lease.id == id)
@@ -38,18 +38,18 @@ const struct lease *leases_next(const struct daemon *d, size_t *i)
     return *i < d->leases->count ? &d->leases->list[(*i)++]->lease : NULL;
 }
 
-static void tell(struct daemon *d, const struct leasing *l, const char *change)
+static void tell(struct daemon *d, const struct lease_entry *l, const char *change)
 {
     json_t *j = json_object();
     json_put_text(j, "change", change);
     json_put(j, "lease", lease_to_json(&l->lease));
-    events_tell(d, EVENT_LEASE, j);
+    events_emit(d, EVENT_LEASE, j);
 }
 
-struct leasing *leasing_of(const struct daemon *d, const struct lease_key *key)
+struct lease_entry *lease_entry_by_key(const struct daemon *d, const struct lease_key *key)
 {
     for (size_t i = 0; key->ref[0] && i < d->leases->count; i++) {
-        struct leasing *l = d->leases->list[i];
+        struct lease_entry *l = d->leases->list[i];
         if (strcmp(l->lease.kind, key->kind) == 0 && strcmp(l->lease.ref, key->ref) == 0 &&
             !l->back)
             return l;
@@ -59,47 +59,47 @@ struct leasing *leasing_of(const struct daemon *d, const struct lease_key *key)
 
 /* ---- who asked ---- */
 
-void leasing_answer(struct daemon *d, struct leasing *l, const struct err *failed)
+void lease_entry_reply(struct daemon *d, struct lease_entry *l, const struct err *failed)
 {
-    for (size_t i = 0; i < l->asker_count; i++)
+    for (size_t i = 0; i < l->waiter_count; i++)
         if (failed)
-            turn_owe_error(d, l->askers[i], failed);
+            commit_defer_error(d, l->askers[i], failed);
         else
-            turn_owe(d, &(struct owed){ .request = l->askers[i],
-                                        .kind = OWED_JSON,
-                                        .json = lease_to_json(&l->lease) });
-    l->asker_count = 0;
+            commit_defer_reply(d, &(struct deferred_reply){ .request = l->askers[i],
+                                                            .kind = DEFERRED_JSON,
+                                                            .json = lease_to_json(&l->lease) });
+    l->waiter_count = 0;
 }
 
-void leasing_add_asker(struct leasing *l, struct api_request *req)
+void lease_entry_add_waiter(struct lease_entry *l, struct api_request *req)
 {
-    ARRAY_ROOM(l->askers, l->asker_alloc, l->asker_count + 1);
-    l->askers[l->asker_count++] = req;
+    ARRAY_ROOM(l->askers, l->waiter_alloc, l->waiter_count + 1);
+    l->askers[l->waiter_count++] = req;
 }
 
 /* ---- memory ---- */
 
-struct leasing *leasing_enter(struct daemon *d, const struct lease *take)
+struct lease_entry *lease_entry_add(struct daemon *d, const struct lease *take)
 {
     struct leases *all = d->leases;
-    struct leasing *l = mem_new(sizeof *l);
+    struct lease_entry *l = mem_new(sizeof *l);
     l->lease = *take;
     ARRAY_ROOM(all->list, all->alloc, all->count + 1);
     all->list[all->count++] = l;
     return l;
 }
 
-static void leasing_free(struct daemon *d, struct leasing *l)
+static void lease_entry_free(struct daemon *d, struct lease_entry *l)
 {
-    cut_forget(d, &l->cut);
+    reconfig_forget(d, &l->cut);
     apply_done(&l->cut.apply);
     lease_done(&l->lease);
-    place_done(&l->reserved);
+    placement_done(&l->reserved);
     free(l->askers);
     free(l);
 }
 
-static void leave(struct daemon *d, struct leasing *l)
+static void leave(struct daemon *d, struct lease_entry *l)
 {
     struct leases *all = d->leases;
     for (size_t i = 0; i < all->count; i++)
@@ -108,14 +108,14 @@ static void leave(struct daemon *d, struct leasing *l)
             all->count--;
             break;
         }
-    leasing_free(d, l);
-    cards_changed(d);
+    lease_entry_free(d, l);
+    gpus_changed(d);
 }
 
 /* ---- who pays ---- */
 
 /* What it had since the last time is booked as a job's is: usage of his share, and days. */
-void leasing_charge(struct daemon *d, struct leasing *l, struct now now, bool ended)
+void lease_entry_charge(struct daemon *d, struct lease_entry *l, struct now now, bool ended)
 {
     struct err e = ERR_INIT;
     struct lease *x = &l->lease;
@@ -127,40 +127,40 @@ void leasing_charge(struct daemon *d, struct leasing *l, struct now now, bool en
     l->charged_boot_us = now.boot_us;
     if (!x->account[0] || x->state != LEASE_HELD)
         return;
-    double used = (double)charge_of(d, &x->place) / PPM * (double)span;
+    double used = (double)placement_cost_ppm(d, &x->place) / PPM * (double)span;
     int r = account_charge(d, intern(d, x->account), x->uid, used, now, &e);
-    if (leasing_stored(l, r, &e))
-        (void)leasing_stored(l, ledger_lease(d, x, span, now, ended, &e), &e);
+    if (lease_entry_stored(l, r, &e))
+        (void)lease_entry_stored(l, ledger_add_lease(d, x, span, now, ended, &e), &e);
 }
 
 /* ---- its end ---- */
 
-void leasing_give_back(struct daemon *d, struct leasing *l, const char *why)
+void lease_entry_release(struct daemon *d, struct lease_entry *l, const char *why)
 {
     struct err e = ERR_INIT;
-    if (!turn_write(d))
+    if (!commit_begin_write(d))
         return; /* tried again in a later turn */
-    leasing_charge(d, l, clock_now(), true);
-    if (!leasing_stored(l, store_drop_lease(d->store, l->lease.id, &e), &e))
+    lease_entry_charge(d, l, clock_now(), true);
+    if (!lease_entry_stored(l, store_drop_lease(d->store, l->lease.id, &e), &e))
         return;
     log_line(LOG_NOTE, "lease %" PRIu64 " of %s was given back: %s", l->lease.id,
              l->lease.user[0] ? l->lease.user : l->lease.kind, why);
     err_set(&e, -ECANCELED, "it was given back while its slice was being cut");
-    leasing_answer(d, l, &e); /* whoever still waits for it */
+    lease_entry_reply(d, l, &e); /* whoever still waits for it */
     tell(d, l, "ended");
     leave(d, l);
 }
 
 /* A slice that is being cut is undone first; cut_over comes then. */
-void leasing_call_off(struct daemon *d, struct leasing *l)
+void lease_entry_cancel(struct daemon *d, struct lease_entry *l)
 {
     l->back = true;
-    cut_cancel(d, &l->cut);
+    reconfig_cancel(d, &l->cut);
 }
 
 /* ---- its slice ---- */
 
-static void keep_place(struct daemon *d, struct leasing *l)
+static void keep_place(struct daemon *d, struct lease_entry *l)
 {
     struct err e = ERR_INIT;
     if (l->lease.state != LEASE_HELD) {
@@ -172,13 +172,14 @@ static void keep_place(struct daemon *d, struct leasing *l)
     }
     l->lease.state = LEASE_HELD;
     l->trouble[0] = '\0';
-    if (!turn_write(d) || !leasing_stored(l, store_set_lease(d->store, &l->lease, &e), &e))
+    if (!commit_begin_write(d) ||
+        !lease_entry_stored(l, store_set_lease(d->store, &l->lease, &e), &e))
         return;
-    leasing_answer(d, l, NULL);
+    lease_entry_reply(d, l, NULL);
     tell(d, l, "granted");
 }
 
-static void cut_failed(struct daemon *d, struct leasing *l, const struct apply *a)
+static void cut_failed(struct daemon *d, struct lease_entry *l, const struct apply *a)
 {
     struct err e = ERR_INIT;
     const char *why = a->aside.count            ? "MIG is on after a reboot of this machine"
@@ -192,33 +193,34 @@ static void cut_failed(struct daemon *d, struct leasing *l, const struct apply *
         l->again_boot_us = clock_now().boot_us + SEEK_US;
         return;
     }
-    leasing_answer(d, l, &e);
-    if (turn_write(d) && leasing_stored(l, store_drop_lease(d->store, l->lease.id, &e), &e))
+    lease_entry_reply(d, l, &e);
+    if (commit_begin_write(d) &&
+        lease_entry_stored(l, store_drop_lease(d->store, l->lease.id, &e), &e))
         leave(d, l);
 }
 
 /* Nobody was told of it, and nobody who could name it again waits: it would be held for ever. */
-static bool is_forsaken(const struct leasing *l)
+static bool is_forsaken(const struct lease_entry *l)
 {
     bool waits = l->lease.state != LEASE_PREPARING || l->lease.ref[0];
-    for (size_t i = 0; i < l->asker_count && !waits; i++)
-        waits = !api_has_left(l->askers[i]);
+    for (size_t i = 0; i < l->waiter_count && !waits; i++)
+        waits = !api_client_disconnected(l->askers[i]);
     return !waits;
 }
 
-static void cut_over(struct daemon *d, struct cut *c)
+static void cut_over(struct daemon *d, struct reconfig *c)
 {
-    struct leasing *l = (void *)((char *)c - offsetof(struct leasing, cut));
+    struct lease_entry *l = (void *)((char *)c - offsetof(struct lease_entry, cut));
     struct apply over = c->apply;
     bool done = over.state == APPLY_DONE && !over.aside.count;
     l->back = l->back || is_forsaken(l);
     if (done)
-        cut_fill_place(d, c, &l->lease.place);
+        reconfig_fill_placement(d, c, &l->lease.place);
     else
-        cut_learn(d, &over);
-    *c = (struct cut){ .open = false };
+        reconfig_record_failure(d, &over);
+    *c = (struct reconfig){ .open = false };
     if (l->back)
-        leasing_give_back(d, l, "while its slice was being cut");
+        lease_entry_release(d, l, "while its slice was being cut");
     else if (done)
         keep_place(d, l);
     else
@@ -227,59 +229,62 @@ static void cut_over(struct daemon *d, struct cut *c)
 }
 
 /* A divvyd that comes back in the middle of the cut knows from the store where it is to be. */
-bool leasing_take_place(struct daemon *d, struct leasing *l, struct place *take, struct plan *plan)
+bool lease_entry_allocate(struct daemon *d, struct lease_entry *l, struct placement *take,
+                          struct plan *plan)
 {
     struct err e = ERR_INIT;
-    auto_free char *who = text_fmt(LEASES_WHO "%" PRIu64, l->lease.id);
-    place_done(&l->lease.place);
+    auto_free char *who = text_fmt(JOURNAL_OWNER_LEASE "%" PRIu64, l->lease.id);
+    placement_done(&l->lease.place);
     l->lease.place = *take;
-    bool kept = turn_write(d) && leasing_stored(l, store_set_lease(d->store, &l->lease, &e), &e);
-    bool begun = !plan->count || cut_begin_for(d, &l->cut, plan, who, cut_over);
+    bool kept = commit_begin_write(d) &&
+                lease_entry_stored(l, store_set_lease(d->store, &l->lease, &e), &e);
+    bool begun = !plan->count || reconfig_begin_for(d, &l->cut, plan, who, cut_over);
     if (begun && !plan->count)
         keep_place(d, l);
     plan_done(plan);
-    cards_changed(d);
+    gpus_changed(d);
     return kept && begun;
 }
 
 /* Its slice went away with a reboot or the driver: it holds nothing, so it is in nobody's way. */
-void leasing_lose(struct daemon *d, struct leasing *l)
+void lease_entry_on_slice_lost(struct daemon *d, struct lease_entry *l)
 {
     struct err e = ERR_INIT;
-    if (l->lease.state != LEASE_HELD || !turn_write(d))
+    if (l->lease.state != LEASE_HELD || !commit_begin_write(d))
         return;
     log_line(LOG_WARN, "lease %" PRIu64 ": its slice is gone, and is made again", l->lease.id);
-    leasing_charge(d, l, clock_now(), false);
+    lease_entry_charge(d, l, clock_now(), false);
     l->lease.state = LEASE_WAITING;
-    (void)leasing_stored(l, store_set_lease(d->store, &l->lease, &e), &e); /* else it is paid for */
+    (void)lease_entry_stored(l, store_set_lease(d->store, &l->lease, &e),
+                             &e); /* else it is paid for */
     tell(d, l, "lost");
-    cards_stale(d);
+    gpus_invalidate(d);
 }
 
-void leasing_seek(struct daemon *d, struct leasing *l)
+void lease_entry_reallocate(struct daemon *d, struct lease_entry *l)
 {
     struct err e = ERR_INIT;
-    struct place place;
+    struct placement place;
     struct plan plan;
-    if (clock_now().boot_us < l->again_boot_us || l->cut.open || !turn_write(d))
+    if (clock_now().boot_us < l->again_boot_us || l->cut.open || !commit_begin_write(d))
         return;
     if (leases_place_again(d, &l->lease, &place, &plan, &e) == 0) {
-        (void)leasing_take_place(d, l, &place, &plan); /* a failed store starts over */
+        (void)lease_entry_allocate(d, l, &place, &plan); /* a failed store starts over */
         return;
     }
     memcpy(l->trouble, e.text, sizeof l->trouble);
     if (l->lease.wait)
-        leasing_reserve(d, l);
+        lease_entry_reserve(d, l);
 }
 
 /* ---- for everybody ---- */
 
-const struct lease *leases_next_under(const struct daemon *d, const char *card_uuid,
-                                      const struct gpu_process *p, size_t *at)
+const struct lease *leases_next_for_process(const struct daemon *d, const char *gpu_uuid,
+                                            const struct gpu_process *p, size_t *at)
 {
     while (d->leases && *at < d->leases->count) {
         const struct lease *x = &d->leases->list[(*at)++]->lease;
-        if (x->state == LEASE_HELD && cards_in_place(&x->place, card_uuid, p))
+        if (x->state == LEASE_HELD && gpus_process_in_placement(&x->place, gpu_uuid, p))
             return x;
     }
     return NULL;
@@ -291,10 +296,10 @@ char *leases_advice(const struct daemon *d, const struct job *j)
         return NULL;
     for (size_t i = 0; i < d->leases->count; i++) {
         const struct lease *x = &d->leases->list[i]->lease;
-        if (x->uid != j->uid || x->state != LEASE_HELD || !text_same(x->kind, LEASE_BY_HAND))
+        if (x->uid != j->uid || x->state != LEASE_HELD || !text_same(x->kind, LEASE_KIND_MANUAL))
             continue;
         AUTO(text) struct text place = TEXT_INIT;
-        place_add_text(&place, &x->place);
+        placement_add_text(&place, &x->place);
         return text_fmt("lease %" PRIu64 " keeps all jobs off %s, also its holder's: run the "
                         "program directly after eval \"$(divvy lease env %" PRIu64 ")\", or end "
                         "the lease with divvy lease end %" PRIu64,
@@ -303,10 +308,10 @@ char *leases_advice(const struct daemon *d, const struct job *j)
     return NULL;
 }
 
-void leases_hold(struct daemon *d)
+void leases_mark_allocations(struct daemon *d)
 {
     for (size_t i = 0; d->leases && i < d->leases->count; i++) {
-        const struct leasing *l = d->leases->list[i];
+        const struct lease_entry *l = d->leases->list[i];
         const struct lease *x = &l->lease;
         struct now now = clock_now();
         struct holder h = { .kind = HOLDER_LEASE, .lease_id = x->id };
@@ -321,7 +326,7 @@ void leases_hold(struct daemon *d)
         else if (x->expected_us && h.since_boot_us + x->expected_us > now.boot_us)
             h.until_boot_us = h.since_boot_us + x->expected_us;
         for (size_t k = 0; k < x->place.count; k++)
-            inventory_hold(cards_inventory(d), &x->place.items[k], &h);
+            inventory_set_holder(gpus_cached_inventory(d), &x->place.items[k], &h);
     }
 }
 
@@ -330,14 +335,14 @@ void leases_hold(struct daemon *d)
 static int load_one(struct lease *take, void *arg)
 {
     struct daemon *d = arg;
-    (void)leasing_enter(d, take);
+    (void)lease_entry_add(d, take);
     return 0;
 }
 
 static bool is_mine(const struct journal_row *row, void *arg)
 {
-    const struct leasing *l = arg;
-    auto_free char *who = text_fmt(LEASES_WHO "%" PRIu64, l->lease.id);
+    const struct lease_entry *l = arg;
+    auto_free char *who = text_fmt(JOURNAL_OWNER_LEASE "%" PRIu64, l->lease.id);
     return !row->job_id && strcmp(row->who, who) == 0;
 }
 
@@ -346,9 +351,9 @@ int leases_load(struct daemon *d, struct err *e)
     d->leases = mem_new(sizeof *d->leases);
     int r = store_each_lease(d->store, load_one, d, e);
     for (size_t i = 0; r >= 0 && i < d->leases->count; i++) {
-        struct leasing *l = d->leases->list[i];
+        struct lease_entry *l = d->leases->list[i];
         l->back = l->lease.state == LEASE_PREPARING && !l->lease.ref[0]; /* nobody was told */
-        r = cut_resume(d, &l->cut, is_mine, l, cut_over, e);
+        r = reconfig_resume(d, &l->cut, is_mine, l, cut_over, e);
         l->cut.cancelled = l->back;
         if (r == 0 && l->lease.state == LEASE_PREPARING) /* its cut failed in the last moment */
             l->lease.state = LEASE_WAITING;
@@ -356,16 +361,16 @@ int leases_load(struct daemon *d, struct err *e)
     return r < 0 ? r : 0;
 }
 
-void leases_unsaved(struct daemon *d, const struct err *why)
+void leases_on_commit_failed(struct daemon *d, const struct err *why)
 {
     for (size_t i = 0; i < d->leases->count; i++)
-        leasing_answer(d, d->leases->list[i], why);
+        lease_entry_reply(d, d->leases->list[i], why);
 }
 
 void leases_done(struct daemon *d)
 {
     for (size_t i = 0; d->leases && i < d->leases->count; i++)
-        leasing_free(d, d->leases->list[i]);
+        lease_entry_free(d, d->leases->list[i]);
     if (d->leases) {
         free(d->leases->list);
         free(d->leases->fallback_minors);

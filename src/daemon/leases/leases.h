@@ -30,19 +30,19 @@ struct job;
 int leases_load(struct daemon *d, struct err *e);
 void leases_done(struct daemon *d);
 /* The picture is about to be thrown away: whoever waits for a slice is told why. */
-void leases_unsaved(struct daemon *d, const struct err *why);
+void leases_on_commit_failed(struct daemon *d, const struct err *why);
 
 /* Says in a new inventory who has what; before strangers are sought on what is left. */
-void leases_hold(struct daemon *d);
+void leases_mark_allocations(struct daemon *d);
 /* The next lease on whose allocation the process runs, from *at = 0; NULL after the last. */
-const struct lease *leases_next_under(const struct daemon *d, const char *card_uuid,
-                                      const struct gpu_process *p, size_t *at);
+const struct lease *leases_next_for_process(const struct daemon *d, const char *gpu_uuid,
+                                            const struct gpu_process *p, size_t *at);
 /* A snapshot was taken into the picture: whose process is gone, whose slice? */
-void leases_clear(struct daemon *d);
+void leases_snapshot(struct daemon *d);
 /* Those whose slices went away get them again, if they are to be had; right before jobs are scheduled. */
-void leases_seek(struct daemon *d);
+void leases_reallocate(struct daemon *d);
 /* Those whose time is over. */
-void leases_turn(struct daemon *d);
+void leases_tick(struct daemon *d);
 /* The next moment of the wall clock at which the time of one is over; INT64_MAX: none. */
 int64_t leases_next_us(const struct daemon *d);
 
@@ -62,7 +62,7 @@ int leases_confine_child_main(const char *devices);
 
 /* ---- for the API ---- */
 void leases_op_make(void *ctx, struct api_request *req, const struct api_caller *who,
-                    const struct lease_order *o);
+                    const struct lease_request *o);
 void leases_op_end(void *ctx, struct api_request *req, const struct api_caller *who, uint64_t id);
 /* All, or one (-ENOENT). New reference. */
 json_t *leases_op_list(void *ctx);

@@ -28,29 +28,31 @@ static bool cgroup_lives(const struct daemon *d, const char *path)
     return false;
 }
 
-bool leasing_lives(const struct daemon *d, const struct lease_while *w)
+bool lease_anchor_is_alive(const struct daemon *d, const struct lease_lifetime *w)
 {
     if (w->cgroup[0])
         return cgroup_lives(d, w->cgroup);
     struct jobdir_process p = { .pid = w->pid, .start_ticks = w->start_ticks };
-    return strcmp(w->boot, clock_boot_id()) == 0 && jobdir_process_lives(&p);
+    return strcmp(w->boot, clock_boot_id()) == 0 && jobdir_process_is_alive(&p);
 }
 
 /* What is on a part of it, and belongs to whoever has the lease. Of a share nobody can tell. */
-static bool is_on_lease(const struct card_memory *m, size_t process, const struct placed *item)
+static bool is_on_lease(const struct gpu_record *m, size_t process,
+                        const struct placement_item *item)
 {
     const struct gpu_process *p = &m->last.processes[process];
-    return item->kind != PART_SHARE && !m->owners[process] && p->standing != STANDING_BESIDE &&
-           p->standing != STANDING_STRANGER && cards_is_on(p, item);
+    return item->kind != ALLOCATION_SHARE && !m->owners[process] &&
+           p->ownership != OWNERSHIP_EXEMPT && p->ownership != OWNERSHIP_UNMANAGED &&
+           gpus_process_on_allocation(p, item);
 }
 
 /* By a snapshot that is younger than `since_us`; without one nobody can say. */
-static bool is_used(const struct daemon *d, const struct place *p, int64_t since_us)
+static bool is_used(const struct daemon *d, const struct placement *p, int64_t since_us)
 {
-    if (cards_taken(d).boot_us <= since_us)
+    if (gpus_snapshot_time(d).boot_us <= since_us)
         return true;
     for (size_t i = 0; i < p->count; i++) {
-        const struct card_memory *m = cards_find(d, p->items[i].card_uuid);
+        const struct gpu_record *m = gpus_find(d, p->items[i].gpu_uuid);
         for (size_t k = 0; m && m->owners && k < m->last.process_count; k++)
             if (is_on_lease(m, k, &p->items[i]))
                 return true;
@@ -58,29 +60,30 @@ static bool is_used(const struct daemon *d, const struct place *p, int64_t since
     return false;
 }
 
-static bool is_there(const struct daemon *d, const struct leasing *l)
+static bool is_there(const struct daemon *d, const struct lease_entry *l)
 {
     for (size_t i = 0; i < l->lease.place.count; i++) {
-        const struct placed *item = &l->lease.place.items[i];
-        const struct card_memory *m = cards_find(d, item->card_uuid);
-        bool there = item->kind != PART_SLICE ? m && m->present
-                                              : cards_generation(d, item->card_uuid, item->gi,
-                                                                 item->ci) == item->generation;
+        const struct placement_item *item = &l->lease.place.items[i];
+        const struct gpu_record *m = gpus_find(d, item->gpu_uuid);
+        bool there =
+            item->kind != ALLOCATION_SLICE
+                ? m && m->present
+                : gpus_slice_generation(d, item->gpu_uuid, item->gi, item->ci) == item->generation;
         if (!there)
             return false;
     }
     return l->lease.state == LEASE_HELD;
 }
 
-static struct lease_sight see(const struct daemon *d, struct leasing *l, struct now now)
+static struct lease_observation see(const struct daemon *d, struct lease_entry *l, struct now now)
 {
     const struct lease *x = &l->lease;
-    struct lease_sight s = { .over = x->until_wall_us && x->until_wall_us <= now.wall_us,
-                             .watched = x->lives.pid || x->lives.cgroup[0],
-                             .may_end = x->end,
-                             .told_us = l->told_boot_us ? now.boot_us - l->told_boot_us : -1,
-                             .there = is_there(d, l) };
-    s.lives = s.watched && leasing_lives(d, &x->lives);
+    struct lease_observation s = { .over = x->until_wall_us && x->until_wall_us <= now.wall_us,
+                                   .watched = x->lives.pid || x->lives.cgroup[0],
+                                   .may_end = x->end,
+                                   .told_us = l->told_boot_us ? now.boot_us - l->told_boot_us : -1,
+                                   .there = is_there(d, l) };
+    s.lives = s.watched && lease_anchor_is_alive(d, &x->lives);
     bool ended = s.watched ? !s.lives : s.over;
     if (!ended)
         l->ended_boot_us = 0;
@@ -105,49 +108,49 @@ static void end_process(pid_t pid, uint64_t start_ticks, uid_t uid, int signal)
 {
     struct jobdir_process p = { .pid = pid, .start_ticks = start_ticks };
     auto_close int fd = (int)syscall(SYS_pidfd_open, pid, 0);
-    if (fd >= 0 && jobdir_process_lives(&p) && is_of(pid, uid))
+    if (fd >= 0 && jobdir_process_is_alive(&p) && is_of(pid, uid))
         (void)syscall(SYS_pidfd_send_signal, fd, signal, NULL, 0); /* it may have ended */
 }
 
 /* Of the user whose lease it was; a monitor of root's that is there as well is none of its. */
-static void end_users(struct daemon *d, struct leasing *l, int signal)
+static void end_users(struct daemon *d, struct lease_entry *l, int signal)
 {
     const struct lease *x = &l->lease;
     for (size_t i = 0; i < x->place.count; i++) {
-        const struct card_memory *m = cards_find(d, x->place.items[i].card_uuid);
+        const struct gpu_record *m = gpus_find(d, x->place.items[i].gpu_uuid);
         for (size_t k = 0; m && m->owners && k < m->last.process_count; k++) {
             const struct gpu_process *p = &m->last.processes[k];
             if (is_on_lease(m, k, &x->place.items[i]))
                 end_process(p->pid, p->start_ticks, x->uid, signal);
         }
     }
-    if (x->lives.pid && leasing_lives(d, &x->lives))
+    if (x->lives.pid && lease_anchor_is_alive(d, &x->lives))
         end_process(x->lives.pid, x->lives.start_ticks, x->uid, signal);
     log_line(LOG_NOTE, "lease %" PRIu64 ": its time is over; what uses it was sent SIG%s", x->id,
              signal == SIGTERM ? "TERM" : "KILL");
     l->told_boot_us = clock_now().boot_us;
 }
 
-static void look(struct daemon *d, struct leasing *l, struct now now)
+static void look(struct daemon *d, struct lease_entry *l, struct now now)
 {
     if (l->cut.open)
         return;
     if (l->back) {
-        leasing_give_back(d, l, "nobody waits for it any more");
+        lease_entry_release(d, l, "nobody waits for it any more");
         return;
     }
-    struct lease_sight s = see(d, l, now);
+    struct lease_observation s = see(d, l, now);
     l->over_seen = s.over;
-    switch (lease_next(&s)) {
-    case LEASE_STAYS:
-        if (now.boot_us - l->charged_boot_us >= CHARGE_US && turn_write(d)) {
+    switch (lease_next_action(&s)) {
+    case LEASE_KEEP:
+        if (now.boot_us - l->charged_boot_us >= CHARGE_US && commit_begin_write(d)) {
             struct err e = ERR_INIT;
-            leasing_charge(d, l, now, false);
-            (void)leasing_stored(l, store_set_lease(d->store, &l->lease, &e), &e);
+            lease_entry_charge(d, l, now, false);
+            (void)lease_entry_stored(l, store_set_lease(d->store, &l->lease, &e), &e);
         }
         break;
-    case LEASE_GIVE_BACK:
-        leasing_give_back(d, l, s.watched ? "what it was for has ended" : "its time is over");
+    case LEASE_RELEASE:
+        lease_entry_release(d, l, s.watched ? "what it was for has ended" : "its time is over");
         break;
     case LEASE_TERM:
         end_users(d, l, SIGTERM);
@@ -155,8 +158,8 @@ static void look(struct daemon *d, struct leasing *l, struct now now)
     case LEASE_KILL:
         end_users(d, l, SIGKILL);
         break;
-    case LEASE_SEEK:
-        leasing_lose(d, l);
+    case LEASE_REALLOCATE:
+        lease_entry_on_slice_lost(d, l);
         break;
     }
 }
@@ -168,37 +171,37 @@ void leases_follow_clock(struct daemon *d, struct now now)
 {
     for (size_t i = 0; i < d->leases->count; i++)
         if (lease_follow_clock(&d->leases->list[i]->lease, now, clock_boot_id()))
-            cards_changed(d);
+            gpus_changed(d);
 }
 
 /* Whoever came first has the first choice. */
-void leases_seek(struct daemon *d)
+void leases_reallocate(struct daemon *d)
 {
-    if (!d->leases->seen || cards_trouble(d) || cuts_unsure(d))
+    if (!d->leases->seen || gpus_driver_error(d) || reconfig_outcome_unknown(d))
         return;
     leases_write_fallback(d);
     for (size_t i = 0; i < d->leases->count; i++)
         if (d->leases->list[i]->lease.state == LEASE_WAITING)
-            leasing_seek(d, d->leases->list[i]);
+            lease_entry_reallocate(d, d->leases->list[i]);
 }
 
-void leases_clear(struct daemon *d)
+void leases_snapshot(struct daemon *d)
 {
     struct now now = clock_now();
     d->leases->seen = true;
     leases_follow_clock(d, now);
-    if (cuts_unsure(d))
+    if (reconfig_outcome_unknown(d))
         return; /* what became of its slice is not known yet */
     for (size_t i = d->leases->count; i > 0; i--)
         look(d, d->leases->list[i - 1], now);
-    leases_seek(d); /* what is gone is out of everybody's way now */
+    leases_reallocate(d); /* what is gone is out of everybody's way now */
 }
 
 int64_t leases_next_us(const struct daemon *d)
 {
     int64_t next = INT64_MAX;
     for (size_t i = 0; i < d->leases->count; i++) {
-        const struct leasing *l = d->leases->list[i];
+        const struct lease_entry *l = d->leases->list[i];
         int64_t until = l->lease.until_wall_us;
         if (until && !l->over_seen && until < next)
             next = until;
@@ -206,12 +209,12 @@ int64_t leases_next_us(const struct daemon *d)
     return next;
 }
 
-void leases_turn(struct daemon *d)
+void leases_tick(struct daemon *d)
 {
     struct now now = clock_now();
     leases_follow_clock(d, now);
-    if (!d->leases->seen || cards_trouble(d) || now.wall_us < leases_next_us(d))
+    if (!d->leases->seen || gpus_driver_error(d) || now.wall_us < leases_next_us(d))
         return;
-    leases_clear(d);
-    children_refresh(cards_children(d)); /* who uses what is over? */
+    leases_snapshot(d);
+    driver_workers_refresh(gpus_driver_workers(d)); /* who uses what is over? */
 }

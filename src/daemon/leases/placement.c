@@ -13,11 +13,11 @@
 #include "core/messages/reason.h"
 
 /* Others' schedulers have the cards that an operator gave them, and no others. */
-static bool may_have(const struct lease_order *o, enum card_pool pool)
+static bool may_have(const struct lease_request *o, enum gpu_pool pool)
 {
-    if (strcmp(o->kind, card_pool_word(POOL_SLURM)) == 0)
+    if (strcmp(o->kind, gpu_pool_name(POOL_SLURM)) == 0)
         return pool == POOL_SLURM;
-    if (strcmp(o->kind, card_pool_word(POOL_KUBERNETES)) == 0)
+    if (strcmp(o->kind, gpu_pool_name(POOL_KUBERNETES)) == 0)
         return pool == POOL_KUBERNETES;
     return pool == POOL_QUEUE || (pool == POOL_OFF && o->part[0]);
 }
@@ -43,7 +43,7 @@ static int read_part(const char *part, struct address *ret, uint64_t *ret_share,
 {
     *ret = (struct address){ .has_slice = false };
     *ret_share = 0;
-    return part_parse_share(part, &ret->ordinal, ret_share) ? 0 : address_parse(part, ret, e);
+    return allocation_parse_share(part, &ret->ordinal, ret_share) ? 0 : address_parse(part, ret, e);
 }
 
 static uint32_t ordinal_of(const char *part)
@@ -54,45 +54,45 @@ static uint32_t ordinal_of(const char *part)
 }
 
 /* Nobody could tell whose a program on a shared card is: pods end by themselves, people do not. */
-static int ask_for_share(const struct inventory_card *c, const struct lease_order *o,
+static int ask_for_share(const struct inventory_gpu *c, const struct lease_request *o,
                          struct request *ret, uint64_t mem_bytes, struct err *e)
 {
-    *ret = (struct request){ .kind = REQUEST_NEED, .count = 1, .mem_bytes = mem_bytes };
-    if (strcmp(o->kind, card_pool_word(POOL_KUBERNETES)) != 0)
+    *ret = (struct request){ .kind = REQUEST_BY_SIZE, .count = 1, .mem_bytes = mem_bytes };
+    if (strcmp(o->kind, gpu_pool_name(POOL_KUBERNETES)) != 0)
         return err_set(e, -EINVAL,
                        "only pods can lease a share of a card; a job gets one with --gpu-mem");
-    if (!sharing_gives(c, ret))
-        return err_set(e, -EBUSY, "gpu%u gives no such share: %s", c->card.ordinal,
+    if (!sharing_can_serve(c, ret))
+        return err_set(e, -EBUSY, "gpu%u gives no such share: %s", c->gpu.ordinal,
                        c->mode == MODE_SHARED ? "it has less memory" : "it is not in mode shared");
     return 0;
 }
 
 /* The part that was named, as a request that only its own place can meet. */
-static int ask_for_part(const struct inventory *inv, const struct lease_order *o,
-                        struct request *ret, struct place_kept *kept, struct err *e)
+static int ask_for_part(const struct inventory *inv, const struct lease_request *o,
+                        struct request *ret, struct reserved_capacity *kept, struct err *e)
 {
     struct address a;
     uint64_t share;
     int r = read_part(o->part, &a, &share, e);
-    const struct inventory_card *c = r == 0 ? inventory_card(inv, a.ordinal) : NULL;
+    const struct inventory_gpu *c = r == 0 ? inventory_gpu(inv, a.ordinal) : NULL;
     if (r < 0)
         return r;
     if (!c)
         return err_set(e, -ENOENT, "there is no gpu%u; divvy gpus shows what there is", a.ordinal);
     if (share)
         return ask_for_share(c, o, ret, share, e);
-    *ret = (struct request){ .kind = REQUEST_CARDS, .count = 1 };
+    *ret = (struct request){ .kind = REQUEST_GPUS, .count = 1 };
     if (!a.has_slice)
         return 0;
-    const struct profile *p = board_profile_by_name(&c->card.board, a.profile);
+    const struct profile *p = gpu_model_profile_by_name(&c->gpu.gpu_model, a.profile);
     if (!p || a.has_ci_start)
         return err_set(e, -EINVAL, "%s: %s has no slice %s; divvy profiles gpu%u lists them",
-                       o->part, board_short_name(&c->card.board), a.profile, a.ordinal);
+                       o->part, gpu_model_short_name(&c->gpu.gpu_model), a.profile, a.ordinal);
     if (!starts_at(p, a.start))
         return refuse_start(o->part, p, e);
     ret->kind = REQUEST_SLICES;
     memcpy(ret->profile, p->name, sizeof ret->profile);
-    kept[c - inv->cards].more.units = ~occupancy_mask(p, a.start);
+    kept[c - inv->gpus].more.units = ~occupancy_mask(p, a.start);
     return 0;
 }
 
@@ -100,14 +100,14 @@ static int ask_for_part(const struct inventory *inv, const struct lease_order *o
 static int refuse_held(const struct inventory *inv, const char *part, struct err *e)
 {
     struct address a;
-    const struct inventory_card *c =
-        address_parse(part, &a, NULL) == 0 ? inventory_card(inv, a.ordinal) : NULL;
+    const struct inventory_gpu *c =
+        address_parse(part, &a, NULL) == 0 ? inventory_gpu(inv, a.ordinal) : NULL;
     const struct profile *p =
-        c && a.has_slice ? board_profile_by_name(&c->card.board, a.profile) : NULL;
-    const struct inventory_part *holds;
-    for (size_t i = 0; c && (holds = inventory_part(c, i)); i++) {
+        c && a.has_slice ? gpu_model_profile_by_name(&c->gpu.gpu_model, a.profile) : NULL;
+    const struct inventory_allocation *holds;
+    for (size_t i = 0; c && (holds = inventory_allocation(c, i)); i++) {
         AUTO(text) struct text t = TEXT_INIT;
-        const struct slice *s = i && i <= c->card.slice_count ? &c->card.slices[i - 1] : NULL;
+        const struct slice *s = i && i <= c->gpu.slice_count ? &c->gpu.slices[i - 1] : NULL;
         bool apart = s && p && !(occupancy_mask(p, a.start) & (((1u << s->units) - 1) << s->start));
         if (holds->holder.kind == HOLDER_NOBODY || apart)
             continue;
@@ -118,7 +118,7 @@ static int refuse_held(const struct inventory *inv, const char *part, struct err
 }
 
 struct asked {
-    const struct lease_order *order;
+    const struct lease_request *order;
     struct request request;
     struct place_rules rules;
     int64_t limit_us;
@@ -130,82 +130,83 @@ struct asked {
  * took it off his list, and then its holder is there already. So are those on slices that stay
  * while the layout of their card is changed. NULL: it is not such a one.
  */
-static struct inventory_part *given_away(const struct daemon *d, const struct lease_order *o,
-                                         struct inventory_card **ret_card)
+static struct inventory_allocation *
+given_away(const struct daemon *d, const struct lease_request *o, struct inventory_gpu **ret_gpu)
 {
     struct address a;
-    struct inventory_card *c = o->part[0] && address_parse(o->part, &a, NULL) == 0
-                                   ? inventory_card(cards_inventory(d), a.ordinal)
-                                   : NULL;
-    const struct slice *s = c && a.has_slice ? address_find(&a, &c->card) : NULL;
-    *ret_card = c;
-    return s && text_same(offers_by(d, s->uuid), o->kind) ? &c->slices[s - c->card.slices] : NULL;
+    struct inventory_gpu *c = o->part[0] && address_parse(o->part, &a, NULL) == 0
+                                  ? inventory_gpu(gpus_cached_inventory(d), a.ordinal)
+                                  : NULL;
+    const struct slice *s = c && a.has_slice ? address_find(&a, &c->gpu) : NULL;
+    *ret_gpu = c;
+    return s && text_same(offers_scheduler_of(d, s->uuid), o->kind) ? &c->slices[s - c->gpu.slices]
+                                                                    : NULL;
 }
 
 /* A card that has left mode shared, while what was given away of it before is looked for. */
 struct reopened {
-    struct inventory_card *card; /* NULL: it is not so */
-    enum card_mode mode;
+    struct inventory_gpu *gpu; /* NULL: it is not so */
+    enum gpu_mode mode;
 };
 
-static struct reopened reopen(struct daemon *d, const struct lease_order *o)
+static struct reopened reopen(struct daemon *d, const struct lease_request *o)
 {
     uint32_t ordinal = 0;
     uint64_t share;
-    struct inventory_card *c = part_parse_share(o->part, &ordinal, &share)
-                                   ? inventory_card(cards_inventory(d), ordinal)
-                                   : NULL;
-    struct reopened r = { .card = NULL };
-    if (!c || !text_same(offers_shares_by(d, c->card.uuid), o->kind))
+    struct inventory_gpu *c = allocation_parse_share(o->part, &ordinal, &share)
+                                  ? inventory_gpu(gpus_cached_inventory(d), ordinal)
+                                  : NULL;
+    struct reopened r = { .gpu = NULL };
+    if (!c || !text_same(offers_share_scheduler_of(d, c->gpu.uuid), o->kind))
         return r;
-    r = (struct reopened){ .card = c, .mode = c->mode };
+    r = (struct reopened){ .gpu = c, .mode = c->mode };
     c->mode = MODE_SHARED;
     return r;
 }
 
 static void close_again(struct reopened r)
 {
-    if (r.card)
-        r.card->mode = r.mode;
+    if (r.gpu)
+        r.gpu->mode = r.mode;
 }
 
 static enum place_verdict ask(struct daemon *d, const struct inventory *inv, struct asked *a,
-                              struct place *place, struct plan *plan, struct err *e)
+                              struct placement *place, struct plan *plan, struct err *e)
 {
     struct reason why;
-    struct inventory_card *card;
-    struct inventory_part *given = given_away(d, a->order, &card);
+    struct inventory_gpu *gpu;
+    struct inventory_allocation *given = given_away(d, a->order, &gpu);
     bool leaving = given && given->leaving;
     char reserved = '\0';
     if (given) {
         given->leaving = false;
-        reserved = card->reserved[0];
-        card->reserved[0] = card->changing ? '\0' : reserved;
+        reserved = gpu->reserved[0];
+        gpu->reserved[0] = gpu->changing ? '\0' : reserved;
     }
     a->rules.slices_of_all = !a->queue;
     struct reopened shares = reopen(d, a->order);
     enum place_verdict verdict =
-        a->queue
-            ? sched_beside(d->sched, inv, &a->request, a->limit_us, &a->rules, place, plan, &why)
-            : place_request(inv, &a->request, &a->rules, place, plan, &why);
+        a->queue ? sched_place_external(d->sched, inv, &a->request, a->limit_us, &a->rules, place,
+                                        plan, &why)
+                 : place_request(inv, &a->request, &a->rules, place, plan, &why);
     close_again(shares);
     if (given) {
         given->leaving = leaving;
-        card->reserved[0] = reserved;
+        gpu->reserved[0] = reserved;
     }
     if (verdict != PLACE_NOW)
-        (void)words_set_err(e, -EBUSY, &why, inv->now); /* the caller says what it means */
+        (void)format_reason_to_err(e, -EBUSY, &why, inv->now); /* the caller says what it means */
     return verdict;
 }
 
 /* Free, but kept for a job that waits, or for maintenance. */
 static bool is_promised(const struct inventory *inv, struct asked *a)
 {
-    struct place place;
+    struct placement place;
     struct plan plan;
     if (!a->queue || place_request(inv, &a->request, &a->rules, &place, &plan, NULL) != PLACE_NOW)
         return false;
-    place_done(&place);
+    placement_done(&place);
     plan_done(&plan);
     return true;
 }
@@ -214,18 +215,18 @@ static bool is_promised(const struct inventory *inv, struct asked *a)
 static void find_reason(const struct inventory *inv, const struct asked *a, struct err *ret)
 {
     uint32_t ordinal = ordinal_of(a->order->part);
-    struct place place;
+    struct placement place;
     struct plan plan;
     struct reason why;
     struct place_rules rules = { .slices_of_all = true };
     struct inventory alone = *inv;
-    alone.cards = inventory_card(inv, ordinal);
-    alone.card_count = 1;
+    alone.gpus = inventory_gpu(inv, ordinal);
+    alone.gpu_count = 1;
     if (place_request(&alone, &a->request, &rules, &place, &plan, &why) != PLACE_NOW) {
-        (void)words_set_err(ret, -EBUSY, &why, inv->now); /* it is the caller's to return */
+        (void)format_reason_to_err(ret, -EBUSY, &why, inv->now); /* it is the caller's to return */
         return;
     }
-    place_done(&place); /* elsewhere on the card */
+    placement_done(&place); /* elsewhere on the card */
     plan_done(&plan);
     err_set(ret, -EBUSY, "other slices of gpu%u, which stay, are in its place", ordinal);
 }
@@ -240,7 +241,7 @@ static int refuse(const struct inventory *inv, struct asked *a, struct err *e)
         return r;
     if (is_promised(inv, a)) {
         if (!what[0])
-            request_add(&t, &a->request);
+            request_add_text(&t, &a->request);
         return err_set(e, -EBUSY,
                        "%s is kept for a job that has a reservation, or for planned maintenance; "
                        "with a shorter time it may do",
@@ -249,39 +250,38 @@ static int refuse(const struct inventory *inv, struct asked *a, struct err *e)
     if (what[0])
         find_reason(inv, a, &why);
     else
-        request_add(&t, &a->request);
+        request_add_text(&t, &a->request);
     return err_set(e, -EBUSY, "%s cannot be had now: %s", what[0] ? what : t.buf, why.text);
 }
 
 /* Whoever else changes a card has its lock. */
-static int lock_cards(struct daemon *d, const struct place *p, struct err *e)
+static int lock_gpus(struct daemon *d, const struct placement *p, struct err *e)
 {
     int r = 0;
     for (size_t i = 0; r == 0 && i < p->count; i++) {
-        struct card_memory *m = cards_find(d, p->items[i].card_uuid);
-        r = m ? cards_lock(d, m, e) : -ENODEV;
+        struct gpu_record *m = gpus_find(d, p->items[i].gpu_uuid);
+        r = m ? gpus_lock(d, m, e) : -ENODEV;
     }
     return r;
 }
 
-static bool has_of(const struct inventory *inv, const struct lease_order *o, enum card_pool pool)
+static bool has_of(const struct inventory *inv, const struct lease_request *o, enum gpu_pool pool)
 {
-    const struct inventory_card *named =
-        o->part[0] ? inventory_card(inv, ordinal_of(o->part)) : NULL;
-    for (size_t i = 0; i < inv->card_count; i++)
-        if (inv->cards[i].pool == pool && (!named || named == &inv->cards[i]))
+    const struct inventory_gpu *named = o->part[0] ? inventory_gpu(inv, ordinal_of(o->part)) : NULL;
+    for (size_t i = 0; i < inv->gpu_count; i++)
+        if (inv->gpus[i].pool == pool && (!named || named == &inv->gpus[i]))
             return true;
     return false;
 }
 
-static int refuse_pool(const struct inventory *inv, const struct lease_order *o, struct err *e)
+static int refuse_pool(const struct inventory *inv, const struct lease_request *o, struct err *e)
 {
-    const struct inventory_card *c = o->part[0] ? inventory_card(inv, ordinal_of(o->part)) : NULL;
-    const char *pool = may_have(o, POOL_QUEUE) ? card_pool_word(POOL_QUEUE) : o->kind;
+    const struct inventory_gpu *c = o->part[0] ? inventory_gpu(inv, ordinal_of(o->part)) : NULL;
+    const char *pool = may_have(o, POOL_QUEUE) ? gpu_pool_name(POOL_QUEUE) : o->kind;
     if (c)
         return err_set(e, -EBUSY,
                        "gpu%u is in pool %s; an operator can change that: divvy pool gpu%u %s",
-                       c->card.ordinal, card_pool_word(c->pool), c->card.ordinal, pool);
+                       c->gpu.ordinal, gpu_pool_name(c->pool), c->gpu.ordinal, pool);
     return err_set(e, -EBUSY,
                    "no card is in pool %s; an operator puts one there: divvy pool gpu0 %s", pool,
                    pool);
@@ -289,24 +289,24 @@ static int refuse_pool(const struct inventory *inv, const struct lease_order *o,
 
 /* -EBUSY with the reason. */
 static int place_once(struct daemon *d, const struct inventory *inv, struct asked *a,
-                      struct place *ret_place, struct plan *ret_plan, struct err *e)
+                      struct placement *ret_place, struct plan *ret_plan, struct err *e)
 {
     struct request all[LEASE_REQUESTS_MAX];
-    struct mixed m = { all, lease_requests(a->order, all), &a->rules };
+    struct multi_request m = { all, lease_gpu_requests(a->order, all), &a->rules };
     if (m.count == 1)
         return ask(d, inv, a, ret_place, ret_plan, e) == PLACE_NOW ? 0 : refuse(inv, a, e);
     a->rules.slices_of_all = true;
-    if (!mixed_place(inv, &m, ret_place, ret_plan))
+    if (!multi_request_place(inv, &m, ret_place, ret_plan))
         return err_set(e, -EBUSY, "the requested slices do not all fit beside those in use");
     return 0;
 }
 
-static int find_place(struct daemon *d, const struct lease_order *o, bool beside,
-                      struct place *ret_place, struct plan *ret_plan, struct err *e)
+static int find_place(struct daemon *d, const struct lease_request *o, bool beside,
+                      struct placement *ret_place, struct plan *ret_plan, struct err *e)
 {
-    const struct inventory *inv = cards_now(d);
-    auto_free enum card_ban *bans = mem_new((inv->card_count + 1) * sizeof *bans);
-    auto_free struct place_kept *kept = mem_new((inv->card_count + 1) * sizeof *kept);
+    const struct inventory *inv = gpus_current_inventory(d);
+    auto_free enum gpu_restriction *bans = mem_new((inv->gpu_count + 1) * sizeof *bans);
+    auto_free struct reserved_capacity *kept = mem_new((inv->gpu_count + 1) * sizeof *kept);
     struct asked a = { .order = o,
                        .request = o->request,
                        .rules = { .bans = bans, .kept = kept },
@@ -316,51 +316,51 @@ static int find_place(struct daemon *d, const struct lease_order *o, bool beside
     struct reopened shares = reopen(d, o);
     int r = o->part[0] ? ask_for_part(inv, o, &a.request, kept, e) : 0;
     close_again(shares);
-    a.rules.no_shares = !o->part[0] || a.request.kind != REQUEST_NEED;
+    a.rules.no_shares = !o->part[0] || a.request.kind != REQUEST_BY_SIZE;
     size_t open = 0;
-    for (size_t i = 0; r == 0 && i < inv->card_count; i++) {
+    for (size_t i = 0; r == 0 && i < inv->gpu_count; i++) {
         bool may =
-            may_have(o, inv->cards[i].pool) && (!o->part[0] || inv->cards[i].card.ordinal == named);
-        bans[i] = may ? BAN_NOTHING : BAN_ALL;
+            may_have(o, inv->gpus[i].pool) && (!o->part[0] || inv->gpus[i].gpu.ordinal == named);
+        bans[i] = may ? RESTRICT_NONE : RESTRICT_ALL;
         open += may;
     }
     if (r == 0 && !open)
         r = refuse_pool(inv, o, e);
     if (r < 0)
         return r;
-    leases_keep_reserved(d, &o->key, inv, kept);
+    leases_add_reservations(d, &o->key, inv, kept);
     for (;;) { /* each time one card more is known to be in use, so this ends */
         r = place_once(d, inv, &a, ret_place, ret_plan, e);
         if (r < 0)
             return r;
-        if (!obstacles_ahead(d, ret_plan))
+        if (!blockers_check_plan(d, ret_plan))
             break;
-        place_done(ret_place);
+        placement_done(ret_place);
         plan_done(ret_plan);
-        inv = cards_now(d);
+        inv = gpus_current_inventory(d);
     }
-    r = lock_cards(d, ret_place, e);
+    r = lock_gpus(d, ret_place, e);
     if (r < 0) {
-        place_done(ret_place);
+        placement_done(ret_place);
         plan_done(ret_plan);
     }
     return r;
 }
 
-int leases_place(struct daemon *d, const struct lease_order *o, struct place *ret_place,
+int leases_place(struct daemon *d, const struct lease_request *o, struct placement *ret_place,
                  struct plan *ret_plan, struct err *e)
 {
     return find_place(d, o, true, ret_place, ret_plan, e);
 }
 
 /* What was promised there meanwhile was promised because its slice was gone for a moment. */
-int leases_place_again(struct daemon *d, const struct lease *l, struct place *ret_place,
+int leases_place_again(struct daemon *d, const struct lease *l, struct placement *ret_place,
                        struct plan *ret_plan, struct err *e)
 {
     AUTO(text) struct text part = TEXT_INIT;
-    struct lease_order same = l->order;
+    struct lease_request same = l->order;
     if (l->place.count == 1) {
-        part_add_text(&part, &l->place.items[0].part);
+        allocation_add_text(&part, &l->place.items[0].part);
         text_fit(same.part, sizeof same.part, part.buf);
         if (find_place(d, &same, false, ret_place, ret_plan, e) == 0)
             return 0;

@@ -10,7 +10,7 @@
 
 #define LEASE_TERM_US (30 * CLOCK_SECOND) /* between TERM and KILL */
 
-struct lease_sight {
+struct lease_observation {
     bool over;       /* its time is */
     bool watched;    /* it is to live as long as a process or a cgroup */
     bool lives;      /* and that is there */
@@ -21,13 +21,13 @@ struct lease_sight {
 };
 
 enum lease_action {
-    LEASE_STAYS = 0,
-    LEASE_GIVE_BACK,
+    LEASE_KEEP = 0,
+    LEASE_RELEASE,
     LEASE_TERM, /* what uses its parts */
     LEASE_KILL,
-    LEASE_SEEK, /* its slice went away, as with a reboot: it gets one again */
+    LEASE_REALLOCATE, /* its slice went away, as with a reboot: it gets one again */
 };
 
-enum lease_action lease_next(const struct lease_sight *s);
+enum lease_action lease_next_action(const struct lease_observation *s);
 
 #endif

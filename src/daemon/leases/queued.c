@@ -13,23 +13,23 @@
 #define UNSERVABLE_US CLOCK_MINUTE /* outlasts a MIG mode change or a GPU reset */
 
 static bool reserve(struct daemon *d, const struct request *requests, size_t count, uint64_t id,
-                    struct place *ret)
+                    struct placement *ret)
 {
-    const struct inventory *inv = cards_now(d);
-    auto_free enum card_ban *bans = mem_new((inv->card_count + 1) * sizeof *bans);
+    const struct inventory *inv = gpus_current_inventory(d);
+    auto_free enum gpu_restriction *bans = mem_new((inv->gpu_count + 1) * sizeof *bans);
     struct place_rules rules = { .bans = bans, .no_shares = true, .slices_of_all = true };
-    for (size_t i = 0; i < inv->card_count; i++)
-        bans[i] = inv->cards[i].pool == POOL_SLURM ? BAN_NOTHING : BAN_ALL;
-    place_done(ret);
-    *ret = (struct place){ .items = NULL };
-    return mixed_reserve(inv, &(struct mixed){ requests, count, &rules }, id, ret);
+    for (size_t i = 0; i < inv->gpu_count; i++)
+        bans[i] = inv->gpus[i].pool == POOL_SLURM ? RESTRICT_NONE : RESTRICT_ALL;
+    placement_done(ret);
+    *ret = (struct placement){ .items = NULL };
+    return multi_request_reserve(inv, &(struct multi_request){ requests, count, &rules }, id, ret);
 }
 
-int leases_check_mix(struct daemon *d, const struct lease_order *o, struct err *e)
+int leases_check_mix(struct daemon *d, const struct lease_request *o, struct err *e)
 {
-    AUTO(place) struct place place = { .items = NULL };
+    AUTO(placement) struct placement place = { .items = NULL };
     struct request all[LEASE_REQUESTS_MAX];
-    size_t count = lease_requests(o, all);
+    size_t count = lease_gpu_requests(o, all);
     if (count == 1 || reserve(d, all, count, UINT64_MAX, &place))
         return 0;
     for (size_t i = 0; i < count; i++)
@@ -40,10 +40,10 @@ int leases_check_mix(struct daemon *d, const struct lease_order *o, struct err *
                    "divvy profiles shows where each profile can be placed");
 }
 
-void leasing_reserve(struct daemon *d, struct leasing *l)
+void lease_entry_reserve(struct daemon *d, struct lease_entry *l)
 {
     struct request all[LEASE_REQUESTS_MAX];
-    size_t count = lease_requests(&l->lease.order, all);
+    size_t count = lease_gpu_requests(&l->lease.order, all);
     int64_t now_us = clock_now().boot_us;
     if (reserve(d, all, count, l->lease.id, &l->reserved))
         l->unservable_boot_us = 0;
@@ -53,21 +53,21 @@ void leasing_reserve(struct daemon *d, struct leasing *l)
         l->back = true; /* Slurm requeues the job, which may then go to another node */
 }
 
-void leases_keep_reserved(const struct daemon *d, const struct lease_key *key,
-                          const struct inventory *inv, struct place_kept *kept)
+void leases_add_reservations(const struct daemon *d, const struct lease_key *key,
+                             const struct inventory *inv, struct reserved_capacity *kept)
 {
-    const struct leasing *own = leasing_of(d, key);
+    const struct lease_entry *own = lease_entry_by_key(d, key);
     for (size_t i = 0; i < d->leases->count && d->leases->list[i] != own; i++) {
-        const struct leasing *l = d->leases->list[i];
+        const struct lease_entry *l = d->leases->list[i];
         if (l->lease.state != LEASE_WAITING || l->cut.open)
             continue;
         for (size_t k = 0; k < l->reserved.count; k++) {
-            const struct placed *p = &l->reserved.items[k];
-            const struct inventory_card *c = inventory_uuid(inv, p->card_uuid);
+            const struct placement_item *p = &l->reserved.items[k];
+            const struct inventory_gpu *c = inventory_gpu_by_uuid(inv, p->gpu_uuid);
             if (!c)
                 continue;
-            kept[c - inv->cards].whole = true;
-            occupancy_add_units(&kept[c - inv->cards].more, p->start, p->units);
+            kept[c - inv->gpus].whole = true;
+            occupancy_add_units(&kept[c - inv->gpus].more, p->start, p->units);
         }
     }
 }

@@ -16,10 +16,10 @@
 
 /* ---- what is asked ---- */
 
-static int check_caller(struct daemon *d, const struct api_caller *who, const struct lease_order *o,
-                        struct err *e)
+static int check_caller(struct daemon *d, const struct api_caller *who,
+                        const struct lease_request *o, struct err *e)
 {
-    if (!offers_may(d, who))
+    if (!offers_is_authorized(d, who))
         return err_set(
             e, -EPERM,
             "only operators and the users under lease_users: in divvy.yaml may make leases");
@@ -29,10 +29,10 @@ static int check_caller(struct daemon *d, const struct api_caller *who, const st
 }
 
 /* Its process or cgroup must be there: else it would end at once. */
-static int find_life(const struct daemon *d, struct lease_while *w, struct err *e)
+static int find_life(const struct daemon *d, struct lease_lifetime *w, struct err *e)
 {
     if (w->cgroup[0])
-        return leasing_lives(d, w)
+        return lease_anchor_is_alive(d, w)
                    ? 0
                    : err_set(e, -ENOENT, "there is no cgroup %.200s on this machine", w->cgroup);
     if (!w->pid)
@@ -66,8 +66,8 @@ static int prepare(struct daemon *d, const struct api_caller *who, struct lease 
         return err_set(e, -ENOSPC, "there are %u leases, which is the most", LEASES_MAX);
     if (l->until_wall_us && l->until_wall_us <= now.wall_us)
         return err_set(e, -EINVAL, "this time has already passed; say a later one");
-    if (!cards_seen(d) || cards_trouble(d))
-        return cards_unknown(d, e);
+    if (!gpus_have_snapshot(d) || gpus_driver_error(d))
+        return gpus_no_snapshot_error(d, e);
     l->since_wall_us = l->charged_wall_us = now.wall_us;
     if (l->duration_us)
         l->until_wall_us = now.wall_us + l->duration_us;
@@ -84,22 +84,22 @@ static int enqueue(struct daemon *d, struct api_request *req, struct lease *new,
 {
     struct err why = *e;
     new->state = LEASE_WAITING;
-    int r = turn_write(d) ? store_add_lease(d->store, new, e) : turn_refused(d, e);
+    int r = commit_begin_write(d) ? store_add_lease(d->store, new, e) : commit_write_error(d, e);
     if (r < 0)
         return r;
-    struct leasing *l = leasing_enter(d, new);
+    struct lease_entry *l = lease_entry_add(d, new);
     memcpy(l->trouble, why.text, sizeof l->trouble);
-    leasing_reserve(d, l);
-    leasing_add_asker(l, req);
-    leasing_answer(d, l, NULL);
+    lease_entry_reserve(d, l);
+    lease_entry_add_waiter(l, req);
+    lease_entry_reply(d, l, NULL);
     return 0;
 }
 
 static int make(struct daemon *d, struct api_request *req, const struct api_caller *who,
-                const struct lease_order *o, struct err *e)
+                const struct lease_request *o, struct err *e)
 {
     struct lease new = { .order = *o, .state = LEASE_PREPARING };
-    struct place place;
+    struct placement place;
     struct plan plan;
     int r = prepare(d, who, &new, e);
     if (r == 0)
@@ -111,41 +111,41 @@ static int make(struct daemon *d, struct api_request *req, const struct api_call
         return enqueue(d, req, &new, e);
     if (r < 0)
         return r;
-    r = turn_admit(d, e);
+    r = commit_begin_admission(d, e);
     if (r == 0)
         r = store_add_lease(d->store, &new, e);
     if (r < 0) {
-        place_done(&place);
+        placement_done(&place);
         plan_done(&plan);
         return r;
     }
-    struct leasing *l = leasing_enter(d, &new);
-    leasing_add_asker(l, req);
-    (void)leasing_take_place(d, l, &place, &plan); /* a failed store starts over, and tells him */
+    struct lease_entry *l = lease_entry_add(d, &new);
+    lease_entry_add_waiter(l, req);
+    (void)lease_entry_allocate(d, l, &place, &plan); /* a failed store starts over, and tells him */
     return 0;
 }
 
 void leases_op_make(void *ctx, struct api_request *req, const struct api_caller *who,
-                    const struct lease_order *o)
+                    const struct lease_request *o)
 {
     struct daemon *d = ctx;
     struct err e = ERR_INIT;
     int r = check_caller(d, who, o, &e);
-    struct leasing *l = r == 0 ? leasing_of(d, &o->key) : NULL;
+    struct lease_entry *l = r == 0 ? lease_entry_by_key(d, &o->key) : NULL;
     if (l) {
-        leasing_add_asker(l, req);
+        lease_entry_add_waiter(l, req);
         if (l->lease.state != LEASE_PREPARING)
-            leasing_answer(d, l, NULL);
+            lease_entry_reply(d, l, NULL);
     } else if (r < 0 || make(d, req, who, o, &e) < 0) {
-        turn_owe_error(d, req, &e);
+        commit_defer_error(d, req, &e);
     }
 }
 
 /* One that `who` may give back and use; NULL, and `e` says why not. */
-static struct leasing *find_for(struct daemon *d, const struct api_caller *who, uint64_t id,
-                                struct err *e)
+static struct lease_entry *find_for(struct daemon *d, const struct api_caller *who, uint64_t id,
+                                    struct err *e)
 {
-    struct leasing *l = leasing_find(d, id);
+    struct lease_entry *l = lease_entry_find(d, id);
     if (!l)
         err_set(e, -ENOENT, "there is no lease %" PRIu64 "; divvy lease lists them", id);
     else if (who->is_operator || who->uid == l->lease.by_uid || who->uid == l->lease.uid)
@@ -160,24 +160,24 @@ void leases_op_end(void *ctx, struct api_request *req, const struct api_caller *
 {
     struct daemon *d = ctx;
     struct err e = ERR_INIT;
-    struct leasing *l = find_for(d, who, id, &e);
-    if (l && !turn_write(d)) {
-        turn_refused(d, &e);
+    struct lease_entry *l = find_for(d, who, id, &e);
+    if (l && !commit_begin_write(d)) {
+        commit_write_error(d, &e);
         l = NULL;
     }
     if (!l) {
-        turn_owe_error(d, req, &e);
+        commit_defer_error(d, req, &e);
         return;
     }
     auto_free char *why = text_fmt("by %s", user_name(d, who->uid));
-    turn_owe(d, &(struct owed){ .request = req, .kind = OWED_OK });
+    commit_defer_reply(d, &(struct deferred_reply){ .request = req, .kind = DEFERRED_OK });
     if (l->cut.open)
-        leasing_call_off(d, l);
+        lease_entry_cancel(d, l);
     else
-        leasing_give_back(d, l, why);
+        lease_entry_release(d, l, why);
 }
 
-static json_t *shown(const struct leasing *l)
+static json_t *shown(const struct lease_entry *l)
 {
     json_t *j = lease_to_json(&l->lease);
     int64_t until = l->lease.until_wall_us;
@@ -200,7 +200,7 @@ json_t *leases_op_list(void *ctx)
 int leases_op_show(void *ctx, uint64_t id, json_t **ret, struct err *e)
 {
     struct daemon *d = ctx;
-    const struct leasing *l = leasing_find(d, id);
+    const struct lease_entry *l = lease_entry_find(d, id);
     if (!l)
         return err_set(e, -ENOENT, "there is no lease %" PRIu64 "; divvy lease lists them", id);
     leases_follow_clock(d, clock_now());
@@ -220,18 +220,18 @@ static json_t *node_json(const struct grant_node *n)
     return j;
 }
 
-static int grant(struct daemon *d, const struct place *p, struct grant *g, struct err *e)
+static int grant(struct daemon *d, const struct placement *p, struct grant *g, struct err *e)
 {
-    AUTO(grant_numbers) struct grant_numbers n = GRANT_NUMBERS_INIT;
-    int r = grant_numbers_read(d->paths.driver_root, &n, e);
+    AUTO(device_numbers) struct device_numbers n = DEVICE_NUMBERS_INIT;
+    int r = device_numbers_read(d->paths.driver_root, &n, e);
     for (size_t i = 0; r == 0 && i < p->count; i++) {
-        const struct card_memory *m = cards_find(d, p->items[i].card_uuid);
-        r = m ? grant_part(&n, &m->last, &p->items[i].part, g, e) : -ENODEV;
+        const struct gpu_record *m = gpus_find(d, p->items[i].gpu_uuid);
+        r = m ? grant_allocation(&n, &m->last, &p->items[i].part, g, e) : -ENODEV;
         if (r == 0)
             grant_graphics(d->paths.driver_root, &m->last, &p->items[i].part, g);
     }
     if (r == 0)
-        grant_common(&n, g);
+        grant_common_nodes(&n, g);
     return r;
 }
 
@@ -240,7 +240,7 @@ int leases_op_grant(void *ctx, const struct api_caller *who, uint64_t id, json_t
 {
     struct daemon *d = ctx;
     AUTO(grant) struct grant g = GRANT_INIT;
-    struct leasing *l = find_for(d, who, id, e);
+    struct lease_entry *l = find_for(d, who, id, e);
     if (!l)
         return e->code;
     if (l->lease.state != LEASE_HELD)
@@ -248,8 +248,8 @@ int leases_op_grant(void *ctx, const struct api_caller *who, uint64_t id, json_t
     int r = grant(d, &l->lease.place, &g, e);
     if (r < 0)
         return r;
-    const struct place *p = &l->lease.place;
-    auto_free struct part *parts = mem_new((p->count + 1) * sizeof *parts);
+    const struct placement *p = &l->lease.place;
+    auto_free struct allocation *parts = mem_new((p->count + 1) * sizeof *parts);
     char **env = NULL;
     json_t *j = json_object(), *nodes = json_array(), *cdi = json_array();
     for (size_t i = 0; i < p->count; i++) {

@@ -21,78 +21,80 @@
 #define CAP_MIG_MONITOR 2
 
 /* Whose parts Divvy gives out: nobody else's job has any business there. */
-static bool is_ours(const struct card_memory *m)
+static bool is_ours(const struct gpu_record *m)
 {
-    const struct card_row *row = &m->row;
-    return row->pool == POOL_SLURM ? card_mode_cuts(row->mode) && m->last.mig_capable
+    const struct gpu_row *row = &m->row;
+    return row->pool == POOL_SLURM ? gpu_mode_allows_slices(row->mode) && m->last.mig_capable
                                    : row->pool != POOL_OFF;
 }
 
-static bool has_card(const struct place *own, const char *uuid)
+static bool has_gpu(const struct placement *own, const char *uuid)
 {
     for (size_t i = 0; i < own->count; i++)
-        if (strcmp(own->items[i].card_uuid, uuid) == 0)
+        if (strcmp(own->items[i].gpu_uuid, uuid) == 0)
             return true;
     return false;
 }
 
 /* Capabilities of other GPUs are left alone: Slurm's own files say who may have them. */
-static int close_capabilities(struct daemon *d, const struct grant_numbers *n, struct gate *g,
-                              struct err *e)
+static int close_capabilities(struct daemon *d, const struct device_numbers *n,
+                              struct device_filter *g, struct err *e)
 {
-    int r = gate_close_node(g, n->caps_major, CAP_MIG_CONFIG, e);
+    int r = device_filter_deny_node(g, n->caps_major, CAP_MIG_CONFIG, e);
     if (r == 0)
-        r = gate_close_node(g, n->caps_major, CAP_MIG_MONITOR, e);
-    for (size_t i = 0; i < cards_count(d); i++) {
+        r = device_filter_deny_node(g, n->caps_major, CAP_MIG_MONITOR, e);
+    for (size_t i = 0; i < gpus_count(d); i++) {
         AUTO(grant) struct grant all = GRANT_INIT;
-        if (is_ours(cards_at(d, i)))
-            grant_capabilities(n, &cards_at(d, i)->last, NOT_AN_INSTANCE, &all);
+        if (is_ours(gpus_at(d, i)))
+            grant_capabilities(n, &gpus_at(d, i)->last, NOT_AN_INSTANCE, &all);
         for (size_t k = 0; r == 0 && k < all.count; k++)
-            r = gate_close_node(g, all.nodes[k].major, all.nodes[k].minor, e);
+            r = device_filter_deny_node(g, all.nodes[k].major, all.nodes[k].minor, e);
     }
     return r;
 }
 
-static int grant_own(struct daemon *d, const struct grant_numbers *n, const struct place *own,
-                     struct gate *g, struct err *e)
+static int grant_own(struct daemon *d, const struct device_numbers *n, const struct placement *own,
+                     struct device_filter *g, struct err *e)
 {
     AUTO(grant) struct grant nodes = GRANT_INIT;
     int r = close_capabilities(d, n, g, e);
     for (size_t i = 0; r == 0 && i < own->count; i++) {
-        const struct card_memory *m = cards_find(d, own->items[i].card_uuid);
-        r = m ? grant_part(n, &m->last, &own->items[i].part, &nodes, e) : -ENODEV;
+        const struct gpu_record *m = gpus_find(d, own->items[i].gpu_uuid);
+        r = m ? grant_allocation(n, &m->last, &own->items[i].part, &nodes, e) : -ENODEV;
     }
     for (size_t i = 0; r == 0 && i < nodes.count; i++)
-        r = gate_grant(g, nodes.nodes[i].major, nodes.nodes[i].minor, e);
+        r = device_filter_grant(g, nodes.nodes[i].major, nodes.nodes[i].minor, e);
     return r;
 }
 
 /* Closes every GPU that Divvy allocates, except for the step's own slices. */
-static int make_gate(struct daemon *d, const struct place *own, struct gate *ret, struct err *e)
+static int make_device_filter(struct daemon *d, const struct placement *own,
+                              struct device_filter *ret, struct err *e)
 {
-    AUTO(grant_numbers) struct grant_numbers n = GRANT_NUMBERS_INIT;
-    int r = grant_numbers_read(d->paths.driver_root, &n, e);
-    for (size_t i = 0; r == 0 && i < cards_count(d); i++) {
-        const struct card_memory *m = cards_at(d, i);
-        if (is_ours(m) && m->last.minor != UINT32_MAX && !has_card(own, m->row.uuid))
-            r = gate_close_node(ret, n.nvidia_major, m->last.minor, e);
+    AUTO(device_numbers) struct device_numbers n = DEVICE_NUMBERS_INIT;
+    int r = device_numbers_read(d->paths.driver_root, &n, e);
+    for (size_t i = 0; r == 0 && i < gpus_count(d); i++) {
+        const struct gpu_record *m = gpus_at(d, i);
+        if (is_ours(m) && m->last.minor != UINT32_MAX && !has_gpu(own, m->row.uuid))
+            r = device_filter_deny_node(ret, n.nvidia_major, m->last.minor, e);
     }
     return r == 0 && own->count && n.caps_major ? grant_own(d, &n, own, ret, e) : r;
 }
 
 static bool isolates(const struct daemon *d)
 {
-    return d->cgroup_host.kind != CGROUP_NONE && d->config.isolation != GATE_NEVER;
+    return d->cgroup_host.kind != CGROUP_NONE && d->config.isolation != DEVICE_FILTER_NEVER;
 }
 
-static int attach(const struct cgroup_host *h, const struct gate *g, pid_t pid, struct err *e)
+static int attach(const struct cgroup_host *h, const struct device_filter *g, pid_t pid,
+                  struct err *e)
 {
     auto_free char *path = text_fmt("/proc/%d/cgroup", (int)pid);
     auto_free char *groups = NULL;
     int r = file_read(AT_FDCWD, path, PROC_MAX, &groups, NULL, e);
     if (r < 0)
         return r;
-    enum isolation got = gate_attach_to(g, h, groups, STEP, e);
+    enum isolation got = device_filter_attach_to(g, h, groups, STEP, e);
     return got != ISOLATION_NONE ? (int)got : e->code;
 }
 
@@ -101,15 +103,15 @@ static int attach(const struct cgroup_host *h, const struct gate *g, pid_t pid, 
 int leases_confine_child_main(const char *devices)
 {
     struct cgroup_host host;
-    struct gate g = GATE_INIT;
+    struct device_filter g = DEVICE_FILTER_INIT;
     struct err e = ERR_INIT;
     int r = 0;
     for (const char *p = devices; r == 0 && *p; p += strcspn(p, ","), p += *p == ',') {
         char *end = NULL;
         unsigned long major = strtoul(p, &end, 10);
-        r = *end == ':'
-                ? gate_close_node(&g, (uint32_t)major, (uint32_t)strtoul(end + 1, NULL, 10), &e)
-                : err_set(&e, -EINVAL, "expected a list of MAJOR:MINOR");
+        r = *end == ':' ? device_filter_deny_node(&g, (uint32_t)major,
+                                                  (uint32_t)strtoul(end + 1, NULL, 10), &e)
+                        : err_set(&e, -EINVAL, "expected a list of MAJOR:MINOR");
     }
     cgroup_host_detect(NULL, NULL, &host);
     if (r == 0)
@@ -123,11 +125,11 @@ int leases_confine_child_main(const char *devices)
 static int write_fallback(struct daemon *d, bool needed, struct err *e)
 {
     AUTO(text) struct text t = TEXT_INIT;
-    struct gate g = GATE_INIT;
+    struct device_filter g = DEVICE_FILTER_INIT;
     auto_free char *path = text_fmt("%s/" FALLBACK, d->paths.run);
     if (!needed)
         return file_remove_tree(AT_FDCWD, path, e);
-    int r = make_gate(d, &(struct place){ .items = NULL }, &g, e);
+    int r = make_device_filter(d, &(struct placement){ .items = NULL }, &g, e);
     text_addf(&t, "%s\n" LEASES_CONFINE_CHILD, d->paths.self);
     for (size_t i = 0; i < g.node_count; i++)
         for (uint32_t minor = g.nodes[i].minor; minor <= g.nodes[i].last; minor++)
@@ -140,11 +142,11 @@ void leases_write_fallback(struct daemon *d)
     AUTO(text) struct text minors = TEXT_INIT;
     struct err e = ERR_INIT;
     bool slurm = false;
-    for (size_t i = 0; i < cards_count(d); i++)
-        slurm |= cards_at(d, i)->row.pool == POOL_SLURM;
-    for (size_t i = 0; slurm && isolates(d) && i < cards_count(d); i++)
-        if (is_ours(cards_at(d, i)))
-            text_addf(&minors, "%u,", cards_at(d, i)->last.minor);
+    for (size_t i = 0; i < gpus_count(d); i++)
+        slurm |= gpus_at(d, i)->row.pool == POOL_SLURM;
+    for (size_t i = 0; slurm && isolates(d) && i < gpus_count(d); i++)
+        if (is_ours(gpus_at(d, i)))
+            text_addf(&minors, "%u,", gpus_at(d, i)->last.minor);
     if (text_same(minors.buf, d->leases->fallback_minors))
         return;
     if (write_fallback(d, minors.len > 0, &e) < 0)
@@ -159,8 +161,8 @@ void leases_write_fallback(struct daemon *d)
 static json_t *other_gpus(struct daemon *d)
 {
     json_t *list = json_array();
-    for (size_t i = 0; i < cards_count(d); i++) {
-        const struct card_memory *m = cards_at(d, i);
+    for (size_t i = 0; i < gpus_count(d); i++) {
+        const struct gpu_record *m = gpus_at(d, i);
         if (!m->present || is_ours(m) || m->last.minor == UINT32_MAX)
             continue;
         json_t *j = json_object();
@@ -171,20 +173,20 @@ static json_t *other_gpus(struct daemon *d)
     return list;
 }
 
-static json_t *answer(const struct lease *l, const struct place *own, enum isolation got,
+static json_t *answer(const struct lease *l, const struct placement *own, enum isolation got,
                       const struct err *why)
 {
     json_t *j = json_object();
     char **env = NULL;
     if (l) {
-        auto_free struct part *parts = mem_new((own->count + 1) * sizeof *parts);
+        auto_free struct allocation *parts = mem_new((own->count + 1) * sizeof *parts);
         for (size_t i = 0; i < own->count; i++)
             parts[i] = own->items[i].part;
         grant_env(parts, own->count, BIND_UUID, &env);
     }
     json_put(j, "lease", l ? json_integer((json_int_t)l->id) : json_null());
     json_put(j, "env", env ? json_strv(env) : json_array());
-    json_put_text(j, "isolation", isolation_word(got));
+    json_put_text(j, "isolation", isolation_name(got));
     json_put_text(j, "isolation_why", why->text[0] ? why->text : NULL);
     strv_free(env);
     return j;
@@ -194,12 +196,12 @@ int leases_op_confine(void *ctx, const struct api_caller *who, const struct leas
                       json_t **ret, struct err *e)
 {
     struct daemon *d = ctx;
-    struct gate g = GATE_INIT;
+    struct device_filter g = DEVICE_FILTER_INIT;
     struct err why = ERR_INIT;
-    AUTO(place) struct place own = { .items = NULL };
-    struct leasing *l = leasing_of(d, &step->key);
-    if (!cards_seen(d))
-        return cards_unknown(d, e);
+    AUTO(placement) struct placement own = { .items = NULL };
+    struct lease_entry *l = lease_entry_by_key(d, &step->key);
+    if (!gpus_have_snapshot(d))
+        return gpus_no_snapshot_error(d, e);
     if (l && !who->is_operator && who->uid != l->lease.uid)
         return err_set(e, -EPERM, "lease %" PRIu64 " is for %s", l->lease.id, l->lease.user);
     if (l && l->lease.state != LEASE_HELD)
@@ -208,16 +210,16 @@ int leases_op_confine(void *ctx, const struct api_caller *who, const struct leas
     const struct lease *lease = l ? &l->lease : NULL;
     for (size_t i = 0; lease && i < lease->place.count; i++)
         if (step->parts[i])
-            *place_add(&own) = lease->place.items[i];
-    int r = make_gate(d, &own, &g, e);
+            *placement_add(&own) = lease->place.items[i];
+    int r = make_device_filter(d, &own, &g, e);
     if (r < 0)
         return r;
     int got = isolates(d) ? attach(&d->cgroup_host, &g, who->pid, &why) : ISOLATION_NONE;
-    if (got < 0 && (got == -ENOENT || d->config.isolation == GATE_REQUIRE))
+    if (got < 0 && (got == -ENOENT || d->config.isolation == DEVICE_FILTER_REQUIRE))
         return err_set(e, got, "cannot keep this job to its own GPUs: %s", why.text);
-    if (l && !l->lease.used && turn_write(d)) {
+    if (l && !l->lease.used && commit_begin_write(d)) {
         l->lease.used = true;
-        (void)leasing_stored(l, store_set_lease(d->store, &l->lease, &why), &why);
+        (void)lease_entry_stored(l, store_set_lease(d->store, &l->lease, &why), &why);
     }
     *ret = answer(lease, &own, got < 0 ? ISOLATION_NONE : (enum isolation)got, &why);
     json_put(*ret, "other_gpus", other_gpus(d));
@@ -228,9 +230,9 @@ void leases_op_return(void *ctx, struct api_request *req, const struct api_calle
                       const struct lease_key *key)
 {
     struct daemon *d = ctx;
-    const struct leasing *l = leasing_of(d, key);
+    const struct lease_entry *l = lease_entry_by_key(d, key);
     if (l)
         leases_op_end(ctx, req, who, l->lease.id);
     else
-        turn_owe(d, &(struct owed){ .request = req, .kind = OWED_OK });
+        commit_defer_reply(d, &(struct deferred_reply){ .request = req, .kind = DEFERRED_OK });
 }

@@ -33,27 +33,27 @@ void maintenance_save(struct daemon *d)
     struct maintenance *m = d->maintenance;
     struct err e = ERR_INIT;
     auto_json json_t *j = json_object();
-    json_put_text(j, "phase", maintenance_phase_word(m->phase));
+    json_put_text(j, "phase", maintenance_phase_name(m->phase));
     json_put_text(j, "who", m->who);
-    json_put(j, "cards", json_strv(m->cards));
+    json_put(j, "cards", json_strv(m->gpus));
     json_put_u64(j, "stopped", m->stopped);
     json_put_bool(j, "ending", m->ending);
     json_put_bool(j, "verify", m->verify);
-    json_put(j, "out", maintenance_out_json(d));
+    json_put(j, "out", maintenance_quarantined_json(d));
     auto_free char *text = json_dumps(j, JSON_COMPACT);
-    if (text && turn_write(d) && store_set_meta(d->store, META, text, &e) < 0)
+    if (text && commit_begin_write(d) && store_set_meta(d->store, META, text, &e) < 0)
         log_line(LOG_ERROR, "the store's maintenance: %s", e.text);
-    cards_changed(d);
+    gpus_changed(d);
 }
 
 static int read_out(json_t *j, struct maintenance *m, struct err *e)
 {
     struct fields f;
     fields_open(&f, j, "the store's maintenance", e);
-    const char *uuid = fields_text(&f, "uuid", FIELD_REQUIRED, CARD_UUID_SIZE - 1);
+    const char *uuid = fields_text(&f, "uuid", FIELD_REQUIRED, GPU_UUID_SIZE - 1);
     const char *why = fields_text(&f, "why", FIELD_REQUIRED, ERR_TEXT_MAX - 1);
     bool untried = fields_bool(&f, "untried", false);
-    int r = fields_close(&f, FIELDS_OPEN);
+    int r = fields_close(&f, FIELDS_LENIENT);
     if (r == 0)
         maintenance_add_out(m, uuid, why, untried);
     return r;
@@ -65,12 +65,12 @@ static int read_saved(json_t *j, struct maintenance *m, struct err *e)
     fields_open(&f, j, "the store's maintenance", e);
     const char *phase = fields_text(&f, "phase", FIELD_REQUIRED, 16);
     m->who = text_dup(fields_text(&f, "who", FIELD_OPTIONAL, LOOKUP_NAME_SIZE));
-    m->cards = fields_strv(&f, "cards", FIELD_OPTIONAL, 1024, 1024 * CARD_UUID_SIZE);
+    m->gpus = fields_strv(&f, "cards", FIELD_OPTIONAL, 1024, 1024 * GPU_UUID_SIZE);
     m->stopped = fields_u64(&f, "stopped", FIELD_OPTIONAL, 0, 1024, 0);
     m->ending = fields_bool(&f, "ending", false);
     m->verify = fields_bool(&f, "verify", false);
     json_t *out = fields_array(&f, "out", FIELD_OPTIONAL, 1024);
-    int r = fields_close(&f, FIELDS_OPEN);
+    int r = fields_close(&f, FIELDS_LENIENT);
     for (size_t i = 0; r == 0 && i < json_array_size(out); i++)
         r = read_out(json_array_get(out, i), m, e);
     if (r == 0)
@@ -78,17 +78,17 @@ static int read_saved(json_t *j, struct maintenance *m, struct err *e)
     return r;
 }
 
-bool maintenance_away(const struct daemon *d)
+bool maintenance_driver_released(const struct daemon *d)
 {
     return d->maintenance->phase == MAINTENANCE_AWAY;
 }
 
-bool maintenance_unchecked(const struct daemon *d)
+bool maintenance_versions_unchecked(const struct daemon *d)
 {
     return d->maintenance->phase == MAINTENANCE_RETURNING && !d->maintenance->checked;
 }
 
-const char *maintenance_by(const struct daemon *d)
+const char *maintenance_owner(const struct daemon *d)
 {
     const struct maintenance *m = d->maintenance;
     return m->phase >= MAINTENANCE_STOPPING ? m->who : NULL;
@@ -99,12 +99,12 @@ static void say_away(struct daemon *d)
     auto_free char *why = text_fmt(
         "maintenance by %s: Divvy has released the driver; divvy maintenance end opens it again",
         d->maintenance->who ? d->maintenance->who : "somebody");
-    (void)cards_in_trouble(d, why);
+    (void)gpus_set_driver_error(d, why);
 }
 
-void maintenance_leave_driver(struct daemon *d)
+void maintenance_release_driver(struct daemon *d)
 {
-    children_pause(cards_children(d));
+    driver_workers_pause(gpus_driver_workers(d));
     say_away(d);
 }
 
@@ -117,8 +117,8 @@ int maintenance_load(struct daemon *d, struct err *e)
     if (r == 0 && j)
         r = read_saved(j, d->maintenance, e);
     if (r == 0)
-        r = tried_load(d, e);
-    if (r == 0 && maintenance_away(d))
+        r = verified_models_load(d, e);
+    if (r == 0 && maintenance_driver_released(d))
         say_away(d);
     return r;
 }
@@ -129,7 +129,7 @@ void maintenance_done(struct daemon *d)
     if (!m)
         return;
     maintenance_forget_program(m);
-    strv_free(m->cards);
+    strv_free(m->gpus);
     json_decref(m->there);
     json_decref(m->tried);
     free(m->out);
@@ -146,11 +146,11 @@ void maintenance_enter(struct daemon *d, enum maintenance_phase phase)
     m->again_us = 0;
     m->closing = false;
     json_decref(take_ptr(m->there));
-    log_line(LOG_NOTE, "maintenance: %s", maintenance_phase_word(phase));
+    log_line(LOG_NOTE, "maintenance: %s", maintenance_phase_name(phase));
     maintenance_save(d);
 }
 
-void maintenance_trouble(struct maintenance *m, const char *why)
+void maintenance_set_error(struct maintenance *m, const char *why)
 {
     if (strcmp(m->trouble, why) != 0)
         log_line(LOG_WARN, "maintenance: %s", why);
@@ -162,29 +162,29 @@ void maintenance_trouble(struct maintenance *m, const char *why)
 
 bool maintenance_has(const struct maintenance *m, const char *uuid)
 {
-    for (size_t i = 0; m->cards && m->cards[i]; i++)
-        if (strcmp(m->cards[i], uuid) == 0)
+    for (size_t i = 0; m->gpus && m->gpus[i]; i++)
+        if (strcmp(m->gpus[i], uuid) == 0)
             return true;
     return false;
 }
 
 /* Has a job or a lease something of this card, or is it on its way there? */
-static bool has_job(const struct daemon *d, const struct inventory_card *c)
+static bool has_job(const struct daemon *d, const struct inventory_gpu *c)
 {
-    const struct inventory_part *p;
-    for (size_t i = 0; (p = inventory_part(c, i)); i++)
+    const struct inventory_allocation *p;
+    for (size_t i = 0; (p = inventory_allocation(c, i)); i++)
         if (p->holder.kind == HOLDER_JOB || p->holder.kind == HOLDER_LEASE)
             return true;
-    return cuts_touch(d, c->card.uuid);
+    return reconfig_affects_gpu(d, c->gpu.uuid);
 }
 
 static bool drained(struct daemon *d)
 {
-    const struct inventory *inv = cards_now(d);
-    if (!mode_services_back(d))
+    const struct inventory *inv = gpus_current_inventory(d);
+    if (!mode_services_all_restored(d))
         return false; /* or they would start in the middle of it */
-    for (size_t i = 0; i < inv->card_count; i++)
-        if (maintenance_has(d->maintenance, inv->cards[i].card.uuid) && has_job(d, &inv->cards[i]))
+    for (size_t i = 0; i < inv->gpu_count; i++)
+        if (maintenance_has(d->maintenance, inv->gpus[i].gpu.uuid) && has_job(d, &inv->gpus[i]))
             return false;
     return true;
 }
@@ -194,17 +194,17 @@ static const char *name_of(uid_t uid, void *arg)
     return uid == (uid_t)-1 ? NULL : user_name(arg, uid);
 }
 
-static void add_there(struct daemon *d, const struct card *c, const struct openers *h, json_t *list)
+static void add_there(struct daemon *d, const struct gpu *c, const struct openers *h, json_t *list)
 {
     for (size_t i = 0; i < h->count; i++) {
         AUTO(text) struct text t = TEXT_INIT;
         text_addf(&t, "gpu%u: ", c->ordinal);
-        opener_add_text(&t, &h->list[i], name_of, d);
+        opener_format(&t, &h->list[i], name_of, d);
         (void)json_array_append_new(list, json_string(t.buf)); /* a short list */
     }
     if (h->hidden && openers_block(h)) {
         AUTO(text) struct text notes = TEXT_INIT;
-        openers_add_notes(&notes, h);
+        openers_format_notes(&notes, h);
         auto_free char *line = text_fmt("gpu%u: %s", c->ordinal, notes.buf);
         (void)json_array_append_new(list, json_string(line));
     }
@@ -216,9 +216,9 @@ static bool anybody_there(struct daemon *d)
     struct maintenance *m = d->maintenance;
     json_t *list = json_array();
     bool block = false;
-    for (size_t i = 0; i < cards_count(d); i++) {
+    for (size_t i = 0; i < gpus_count(d); i++) {
         AUTO(openers) struct openers h = OPENERS_INIT;
-        const struct card_memory *c = cards_at(d, i);
+        const struct gpu_record *c = gpus_at(d, i);
         if (!maintenance_has(m, c->row.uuid) || !c->present)
             continue;
         openers_find(d->paths.driver_root, &c->last, NOT_AN_INSTANCE, &h);
@@ -237,19 +237,19 @@ static void let_go(struct daemon *d)
     m->closing = m->closing || !anybody_there(d);
     m->again_us = m->closing ? 0 : clock_now().boot_us + LOOK_US;
     if (!m->closing) {
-        children_refresh(cards_children(d));
+        driver_workers_refresh(gpus_driver_workers(d));
         return;
     }
-    cards_changed(d);
-    if (cuts_touch(d, NULL))
+    gpus_changed(d);
+    if (reconfig_affects_gpu(d, NULL))
         return;
     maintenance_enter(d, MAINTENANCE_AWAY);
-    maintenance_leave_driver(d);
+    maintenance_release_driver(d);
 }
 
 static void open_driver(struct daemon *d)
 {
-    children_resume(cards_children(d));
+    driver_workers_resume(gpus_driver_workers(d));
     d->maintenance->checked = d->maintenance->ending = false;
     maintenance_enter(d, MAINTENANCE_RETURNING);
 }
@@ -259,13 +259,13 @@ static void finish(struct daemon *d)
     struct maintenance *m = d->maintenance;
     m->ending = false;
     if (m->phase == MAINTENANCE_STARTING && m->checked)
-        (void)maintenance_return_cards(d, true); /* those that waited for the services */
+        (void)maintenance_return_gpus(d, true); /* those that waited for the services */
     m->checked = false;
-    strv_free(take_ptr(m->cards));
+    strv_free(take_ptr(m->gpus));
     maintenance_enter(d, MAINTENANCE_NONE);
 }
 
-static void take_step(struct daemon *d, enum maintenance_do what)
+static void take_step(struct daemon *d, enum maintenance_step what)
 {
     switch (what) {
     case MAINTENANCE_WAIT:
@@ -277,17 +277,17 @@ static void take_step(struct daemon *d, enum maintenance_do what)
     case MAINTENANCE_START_SERVICE:
         maintenance_run_service(d, what == MAINTENANCE_STOP_SERVICE);
         break;
-    case MAINTENANCE_LOOK:
+    case MAINTENANCE_CHECK_CLIENTS:
         maintenance_enter(d, MAINTENANCE_WAITING);
         break;
-    case MAINTENANCE_LET_GO:
+    case MAINTENANCE_RELEASE_DRIVER:
         let_go(d);
         break;
     case MAINTENANCE_OPEN:
         open_driver(d);
         break;
-    case MAINTENANCE_RETURN_CARDS: /* where a fabric manager has to start first: later */
-        if (maintenance_return_cards(d, !d->maintenance->fabric) && !layouts_busy(d))
+    case MAINTENANCE_RETURN_GPUS: /* where a fabric manager has to start first: later */
+        if (maintenance_return_gpus(d, !d->maintenance->fabric) && !layouts_busy(d))
             maintenance_enter(d, MAINTENANCE_STARTING);
         break;
     case MAINTENANCE_START:
@@ -299,24 +299,24 @@ static void take_step(struct daemon *d, enum maintenance_do what)
     }
 }
 
-void maintenance_turn(struct daemon *d)
+void maintenance_tick(struct daemon *d)
 {
     struct maintenance *m = d->maintenance;
     uint64_t services = d->config.maintenance.services.count;
-    if (m->out_count && turn_write(d) && maintenance_forget_out(d))
+    if (m->out_count && commit_begin_write(d) && maintenance_prune_quarantined(d))
         maintenance_save(d);
     if (m->phase == MAINTENANCE_NONE || m->program >= 0 || clock_now().boot_us < m->again_us)
         return;
     if (m->stopped > services)
         m->stopped = services; /* the list is shorter now */
-    struct maintenance_sight s = { .snapshot = cards_seen(d),
-                                   .ending = m->ending,
-                                   .drained = m->phase == MAINTENANCE_DRAINING && drained(d),
-                                   .checked = m->checked,
-                                   .stopped = m->stopped,
-                                   .services = services };
-    enum maintenance_do what = maintenance_next(m->phase, &s);
-    if (what != MAINTENANCE_WAIT && turn_write(d))
+    struct maintenance_observation s = { .snapshot = gpus_have_snapshot(d),
+                                         .ending = m->ending,
+                                         .drained = m->phase == MAINTENANCE_DRAINING && drained(d),
+                                         .checked = m->checked,
+                                         .stopped = m->stopped,
+                                         .services = services };
+    enum maintenance_step what = maintenance_next_step(m->phase, &s);
+    if (what != MAINTENANCE_WAIT && commit_begin_write(d))
         take_step(d, what);
 }
 
@@ -325,8 +325,8 @@ void maintenance_turn(struct daemon *d)
 static void disagree(struct daemon *d, const char *why)
 {
     maintenance_enter(d, MAINTENANCE_AWAY);
-    maintenance_leave_driver(d);
-    maintenance_trouble(d->maintenance, why);
+    maintenance_release_driver(d);
+    maintenance_set_error(d->maintenance, why);
 }
 
 void maintenance_no_driver(struct daemon *d, const struct err *why)
@@ -343,45 +343,45 @@ void maintenance_snapshot(struct daemon *d)
         return;
     auto_free char *path = file_under(d->paths.driver_root, "/proc/driver/nvidia/version");
     if (file_read(AT_FDCWD, path, 4096, &kernel, NULL, NULL) == 0 &&
-        !strstr(kernel, cards_driver_version(d))) {
+        !strstr(kernel, gpus_driver_version(d))) {
         auto_free char *why = text_fmt("the library is of driver %s and the kernel module is not: "
                                        "%.200s",
-                                       cards_driver_version(d), kernel);
+                                       gpus_driver_version(d), kernel);
         disagree(d, why);
         return;
     }
     layouts_driver_gone(d); /* what cards keep is looked for */
-    maintenance_ask_fabric(d);
+    maintenance_query_fabric_manager(d);
 }
 
 /* ---- begin, end ---- */
 
-static int begin(struct daemon *d, const char *who, const struct maintenance_order *o,
+static int begin(struct daemon *d, const char *who, const struct maintenance_request *o,
                  struct err *e)
 {
     struct maintenance *m = d->maintenance;
     if (m->phase != MAINTENANCE_NONE)
         return err_set(e, -EBUSY,
                        "maintenance by %s is in progress (%s); divvy maintenance end ends it",
-                       m->who, maintenance_phase_word(m->phase));
-    char **cards = NULL;
-    for (size_t i = 0; i < cards_count(d); i++) {
+                       m->who, maintenance_phase_name(m->phase));
+    char **gpus = NULL;
+    for (size_t i = 0; i < gpus_count(d); i++) {
         bool named = !o->count;
         for (size_t k = 0; k < o->count; k++)
-            named = named || o->gpus[k] == cards_at(d, i)->row.ordinal;
+            named = named || o->gpus[k] == gpus_at(d, i)->row.ordinal;
         if (named)
-            strv_add(&cards, cards_at(d, i)->row.uuid);
+            strv_add(&gpus, gpus_at(d, i)->row.uuid);
     }
     size_t n = 0;
-    while (cards && cards[n])
+    while (gpus && gpus[n])
         n++;
     if (!n || (o->count && n != o->count)) {
-        strv_free(cards);
+        strv_free(gpus);
         return err_set(e, -ENOENT, "there is no such card here; divvy gpus shows what there is");
     }
     free(m->who);
     m->who = text_dup(who);
-    m->cards = cards;
+    m->gpus = gpus;
     m->stopped = 0;
     m->ending = false;
     maintenance_enter(d, MAINTENANCE_DRAINING);
@@ -392,10 +392,10 @@ static int end(struct daemon *d, bool verify, struct err *e)
 {
     struct maintenance *m = d->maintenance;
     m->verify = verify; /* as the last one asked */
-    if (m->phase == MAINTENANCE_NONE && maintenance_again(m)) {
+    if (m->phase == MAINTENANCE_NONE && maintenance_retry_quarantined(m)) {
         m->checked = false;
         maintenance_enter(d, MAINTENANCE_RETURNING);
-        children_refresh(cards_children(d));
+        driver_workers_refresh(gpus_driver_workers(d));
         return 0;
     }
     if (m->phase == MAINTENANCE_NONE)
@@ -408,20 +408,20 @@ static int end(struct daemon *d, bool verify, struct err *e)
     return 0;
 }
 
-static int change(struct daemon *d, const char *who, const struct maintenance_order *o,
+static int change(struct daemon *d, const char *who, const struct maintenance_request *o,
                   struct err *e)
 {
     switch (o->action) {
     case MAINTENANCE_BEGIN:
         return begin(d, who, o, e);
     case MAINTENANCE_PLAN:
-        return windows_plan(d, who, o, e);
+        return maintenance_windows_add(d, who, o, e);
     case MAINTENANCE_CANCEL:
-        return windows_cancel(d, o->id, e);
+        return maintenance_windows_cancel(d, o->id, e);
     case MAINTENANCE_REFUSE:
-        return maintenance_refuse(d, o->gpus[0], o->reason, e);
+        return maintenance_reject_gpu(d, o->gpus[0], o->reason, e);
     case MAINTENANCE_PASS:
-        return tried_pass(d, o->gpus[0], e);
+        return verified_models_add(d, o->gpus[0], e);
     case MAINTENANCE_TRY: /* queue/maintenance_test_job.c does it */
     case MAINTENANCE_END:
         break;
@@ -430,15 +430,17 @@ static int change(struct daemon *d, const char *who, const struct maintenance_or
 }
 
 void maintenance_op_change(void *ctx, struct api_request *req, const struct api_caller *who,
-                           const struct maintenance_order *o)
+                           const struct maintenance_request *o)
 {
     struct daemon *d = ctx;
     struct err e = ERR_INIT;
-    int r = turn_write(d) ? 0 : turn_refused(d, &e);
+    int r = commit_begin_write(d) ? 0 : commit_write_error(d, &e);
     if (r == 0)
         r = change(d, user_name(d, who->uid), o, &e);
-    struct owed owed = { .request = req, .kind = r < 0 ? OWED_ERROR : OWED_JSON, .err = e };
+    struct deferred_reply owed = { .request = req,
+                                   .kind = r < 0 ? DEFERRED_ERROR : DEFERRED_JSON,
+                                   .err = e };
     if (r == 0)
         owed.json = maintenance_op_show(d);
-    turn_owe(d, &owed);
+    commit_defer_reply(d, &owed);
 }

@@ -34,19 +34,19 @@ struct api_caller;
 struct api_request;
 struct daemon;
 struct err;
-struct maintenance_order;
+struct maintenance_request;
 
 int maintenance_load(struct daemon *d, struct err *e);
 void maintenance_done(struct daemon *d);
 /* Is the driver left alone? Then no child may be started. */
-bool maintenance_away(const struct daemon *d);
+bool maintenance_driver_released(const struct daemon *d);
 /* Is it open again and not known to be of one version? Then no card may be changed. */
-bool maintenance_unchecked(const struct daemon *d);
+bool maintenance_versions_unchecked(const struct daemon *d);
 /* Did this card not come back? It is quarantined, and an operator may try a job on it. */
-bool maintenance_is_out(const struct daemon *d, const char *uuid);
+bool maintenance_is_quarantined(const struct daemon *d, const char *uuid);
 /* Who has cards, from the moment on that they are empty; NULL: nobody has. */
-const char *maintenance_by(const struct daemon *d);
-void maintenance_turn(struct daemon *d);
+const char *maintenance_owner(const struct daemon *d);
+void maintenance_tick(struct daemon *d);
 /* Says in the inventory what is reserved. */
 void maintenance_mark(struct daemon *d);
 /* The first snapshot after it: do the versions agree? */
@@ -57,7 +57,7 @@ void maintenance_no_driver(struct daemon *d, const struct err *why);
 /* ---- for the API ---- */
 
 void maintenance_op_change(void *ctx, struct api_request *req, const struct api_caller *who,
-                           const struct maintenance_order *o);
+                           const struct maintenance_request *o);
 json_t *maintenance_op_show(void *ctx);
 
 #endif

@@ -8,8 +8,8 @@
  * that it is told. The new phase is in the store before the next thing begins, so a
  * divvyd that was killed asks again, and does at most one thing twice.
  *
- *     struct maintenance_sight s = { .snapshot = true, .drained = true, .services = 2 };
- *     maintenance_next(MAINTENANCE_DRAINING, &s);              // MAINTENANCE_STOP
+ *     struct maintenance_observation s = { .snapshot = true, .drained = true, .services = 2 };
+ *     maintenance_next_step(MAINTENANCE_DRAINING, &s);              // MAINTENANCE_STOP
  */
 #ifndef DIVVY_DAEMON_MAINTENANCE_PHASE_H
 #define DIVVY_DAEMON_MAINTENANCE_PHASE_H
@@ -29,11 +29,11 @@ enum maintenance_phase {
 };
 
 /* "none", "draining" …, as the store and the API have it. */
-const char *maintenance_phase_word(enum maintenance_phase p);
+const char *maintenance_phase_name(enum maintenance_phase p);
 /* -EINVAL, and `ret` untouched: there is no such phase. */
 int maintenance_phase_parse(const char *word, enum maintenance_phase *ret);
 
-struct maintenance_sight {
+struct maintenance_observation {
     bool snapshot;     /* the cards were seen since divvyd started */
     bool ending;       /* somebody asked for the end */
     bool drained;      /* no job is on its cards, and none is on its way there */
@@ -42,19 +42,20 @@ struct maintenance_sight {
     uint64_t services; /* how many divvy.yaml names; that may have changed meanwhile */
 };
 
-enum maintenance_do {
-    MAINTENANCE_WAIT = 0,      /* nothing can be done yet */
-    MAINTENANCE_STOP,          /* the cards are empty: begin with the services */
-    MAINTENANCE_STOP_SERVICE,  /* number `stopped` of the list */
-    MAINTENANCE_LOOK,          /* all are stopped: look who else has the cards open */
-    MAINTENANCE_LET_GO,        /* close the driver as soon as nobody has */
-    MAINTENANCE_OPEN,          /* open the driver again */
-    MAINTENANCE_RETURN_CARDS,  /* take back each card that is well */
-    MAINTENANCE_START,         /* begin to start the services again */
-    MAINTENANCE_START_SERVICE, /* the one that was stopped last */
-    MAINTENANCE_FINISH,        /* it is over */
+enum maintenance_step {
+    MAINTENANCE_WAIT = 0,       /* nothing can be done yet */
+    MAINTENANCE_STOP,           /* the cards are empty: begin with the services */
+    MAINTENANCE_STOP_SERVICE,   /* number `stopped` of the list */
+    MAINTENANCE_CHECK_CLIENTS,  /* all are stopped: look who else has the cards open */
+    MAINTENANCE_RELEASE_DRIVER, /* close the driver as soon as nobody has */
+    MAINTENANCE_OPEN,           /* open the driver again */
+    MAINTENANCE_RETURN_GPUS,    /* take back each card that is well */
+    MAINTENANCE_START,          /* begin to start the services again */
+    MAINTENANCE_START_SERVICE,  /* the one that was stopped last */
+    MAINTENANCE_FINISH,         /* it is over */
 };
 
-enum maintenance_do maintenance_next(enum maintenance_phase p, const struct maintenance_sight *s);
+enum maintenance_step maintenance_next_step(enum maintenance_phase p,
+                                            const struct maintenance_observation *s);
 
 #endif

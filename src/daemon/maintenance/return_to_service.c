@@ -14,7 +14,7 @@
 
 /* ---- those that stay out ---- */
 
-static struct out_card *find_out(const struct maintenance *m, const char *uuid)
+static struct quarantined_gpu *find_out(const struct maintenance *m, const char *uuid)
 {
     for (size_t i = 0; i < m->out_count; i++)
         if (strcmp(m->out[i].uuid, uuid) == 0)
@@ -24,7 +24,7 @@ static struct out_card *find_out(const struct maintenance *m, const char *uuid)
 
 void maintenance_add_out(struct maintenance *m, const char *uuid, const char *why, bool untried)
 {
-    struct out_card *o = find_out(m, uuid);
+    struct quarantined_gpu *o = find_out(m, uuid);
     if (!o) {
         ARRAY_ROOM(m->out, m->out_alloc, m->out_count + 1);
         o = &m->out[m->out_count++];
@@ -36,17 +36,17 @@ void maintenance_add_out(struct maintenance *m, const char *uuid, const char *wh
 
 static void drop_out(struct maintenance *m, const char *uuid)
 {
-    struct out_card *o = find_out(m, uuid);
+    struct quarantined_gpu *o = find_out(m, uuid);
     if (o)
         *o = m->out[--m->out_count];
 }
 
-bool maintenance_forget_out(struct daemon *d)
+bool maintenance_prune_quarantined(struct daemon *d)
 {
     struct maintenance *m = d->maintenance;
     bool changed = false;
     for (size_t i = m->out_count; i > 0; i--) {
-        const struct card_memory *c = cards_find(d, m->out[i - 1].uuid);
+        const struct gpu_record *c = gpus_find(d, m->out[i - 1].uuid);
         if (c && c->row.quarantine[0])
             continue;
         m->out[i - 1] = m->out[--m->out_count]; /* somebody has put it back */
@@ -55,12 +55,12 @@ bool maintenance_forget_out(struct daemon *d)
     return changed;
 }
 
-json_t *maintenance_out_json(const struct daemon *d)
+json_t *maintenance_quarantined_json(const struct daemon *d)
 {
     const struct maintenance *m = d->maintenance;
     json_t *list = json_array();
     for (size_t i = 0; i < m->out_count; i++) {
-        const struct card_memory *c = cards_find(d, m->out[i].uuid);
+        const struct gpu_record *c = gpus_find(d, m->out[i].uuid);
         json_t *j = json_object();
         json_put_u64(j, "gpu", c ? c->row.ordinal : 0);
         json_put_text(j, "uuid", m->out[i].uuid);
@@ -71,13 +71,13 @@ json_t *maintenance_out_json(const struct daemon *d)
     return list;
 }
 
-bool maintenance_again(struct maintenance *m)
+bool maintenance_retry_quarantined(struct maintenance *m)
 {
     if (!m->out_count)
         return false;
-    strv_free(take_ptr(m->cards));
+    strv_free(take_ptr(m->gpus));
     for (size_t i = 0; i < m->out_count; i++)
-        strv_add(&m->cards, m->out[i].uuid);
+        strv_add(&m->gpus, m->out[i].uuid);
     return true;
 }
 
@@ -86,17 +86,17 @@ bool maintenance_again(struct maintenance *m)
 static void leave(struct maintenance *m, const char *uuid)
 {
     size_t n = 0;
-    for (size_t i = 0; m->cards && m->cards[i]; i++) {
-        if (strcmp(m->cards[i], uuid) == 0)
-            free(m->cards[i]);
+    for (size_t i = 0; m->gpus && m->gpus[i]; i++) {
+        if (strcmp(m->gpus[i], uuid) == 0)
+            free(m->gpus[i]);
         else
-            m->cards[n++] = m->cards[i];
+            m->gpus[n++] = m->gpus[i];
     }
-    if (m->cards)
-        m->cards[n] = NULL;
+    if (m->gpus)
+        m->gpus[n] = NULL;
 }
 
-static void stay_out(struct daemon *d, struct card_memory *c, const char *why, bool untried)
+static void stay_out(struct daemon *d, struct gpu_record *c, const char *why, bool untried)
 {
     auto_free char *full =
         untried ? text_fmt("%s; 'divvy maintenance end --verify' does that, and without --verify "
@@ -111,31 +111,31 @@ static void stay_out(struct daemon *d, struct card_memory *c, const char *why, b
              full);
     maintenance_add_out(d->maintenance, c->row.uuid, full, untried);
     leave(d->maintenance, c->row.uuid);
-    cards_quarantine(d, c->row.uuid, brief);
+    gpus_quarantine(d, c->row.uuid, brief);
 }
 
-bool maintenance_is_out(const struct daemon *d, const char *uuid)
+bool maintenance_is_quarantined(const struct daemon *d, const char *uuid)
 {
     return find_out(d->maintenance, uuid) != NULL;
 }
 
-int maintenance_refuse(struct daemon *d, uint32_t ordinal, const char *why, struct err *e)
+int maintenance_reject_gpu(struct daemon *d, uint32_t ordinal, const char *why, struct err *e)
 {
     const struct maintenance *m = d->maintenance;
     for (size_t i = 0; i < m->out_count; i++) {
-        struct card_memory *c = cards_find(d, m->out[i].uuid);
+        struct gpu_record *c = gpus_find(d, m->out[i].uuid);
         if (!c || c->row.ordinal != ordinal)
             continue;
         stay_out(d, c, why, false);
         maintenance_save(d);
         return 0;
     }
-    const struct inventory_card *card = inventory_card(cards_now(d), ordinal);
-    struct card_memory *c = card ? cards_find(d, card->card.uuid) : NULL;
+    const struct inventory_gpu *gpu = inventory_gpu(gpus_current_inventory(d), ordinal);
+    struct gpu_record *c = gpu ? gpus_find(d, gpu->gpu.uuid) : NULL;
     if (!c)
         return err_set(e, -ENOENT, "there is no gpu%u here; divvy gpus shows what there is",
                        ordinal);
-    if (inventory_card_closed(card) != CARD_OPEN || !inventory_card_free(card))
+    if (inventory_gpu_closed(gpu) != GPU_OPEN || !inventory_gpu_free(gpu))
         return err_set(e, -EBUSY, "gpu%u is not idle, or takes no jobs; divvy gpus shows why",
                        ordinal);
     stay_out(d, c, why, true);
@@ -144,16 +144,16 @@ int maintenance_refuse(struct daemon *d, uint32_t ordinal, const char *why, stru
 }
 
 /* Only cards that take jobs can be tried by one. */
-static bool is_to_be_tried(const struct daemon *d, const struct card_memory *c)
+static bool is_to_be_tried(const struct daemon *d, const struct gpu_record *c)
 {
     return d->maintenance->verify && c->row.pool == POOL_QUEUE;
 }
 
-static void reopen(struct daemon *d, struct card_memory *c)
+static void reopen(struct daemon *d, struct gpu_record *c)
 {
     log_line(LOG_NOTE, "maintenance: gpu%u is back", c->row.ordinal);
     if (find_out(d->maintenance, c->row.uuid) && c->row.quarantine[0])
-        cards_release(d, c);
+        gpus_end_quarantine(d, c);
     drop_out(d->maintenance, c->row.uuid);
     health_was_reset(d, c->row.uuid, "maintenance");
     leave(d->maintenance, c->row.uuid);
@@ -161,33 +161,33 @@ static void reopen(struct daemon *d, struct card_memory *c)
 
 enum coming { NOT_YET, WELL, ILL };
 
-static enum coming look(struct daemon *d, const struct card_memory *c, char **ret_why)
+static enum coming look(struct daemon *d, const struct gpu_record *c, char **ret_why)
 {
     const char *trouble = NULL;
-    enum layouts_back back = layouts_back(d, c->row.uuid, &trouble);
+    enum layouts_restore_state back = layouts_restore_state(d, c->row.uuid, &trouble);
     if (!c->present)
         *ret_why = text_dup("the driver does not list it any more");
-    else if (c->last.health != CARD_OK)
-        *ret_why = text_fmt("it is %s%s%s", card_health_word(c->last.health),
+    else if (c->last.health != GPU_OK)
+        *ret_why = text_fmt("it is %s%s%s", gpu_health_name(c->last.health),
                             c->last.trouble[0] ? ": " : "", c->last.trouble);
-    else if (back == LAYOUTS_GIVEN_UP)
+    else if (back == LAYOUTS_RESTORE_FAILED)
         *ret_why = text_fmt("its layout was not restored: %s", trouble);
     if (*ret_why)
         return ILL;
     if (back == LAYOUTS_RESTORING)
         return NOT_YET;
-    if (cards_taken(d).boot_us > c->changed_boot_us)
+    if (gpus_snapshot_time(d).boot_us > c->changed_boot_us)
         return WELL; /* what was made was seen by a look at all of the card, too */
-    children_refresh(cards_children(d));
+    driver_workers_refresh(gpus_driver_workers(d));
     return NOT_YET;
 }
 
-bool maintenance_return_cards(struct daemon *d, bool open)
+bool maintenance_return_gpus(struct daemon *d, bool open)
 {
     struct maintenance *m = d->maintenance;
     bool all = true, changed = false;
-    for (size_t i = 0; i < cards_count(d); i++) {
-        struct card_memory *c = cards_at(d, i);
+    for (size_t i = 0; i < gpus_count(d); i++) {
+        struct gpu_record *c = gpus_at(d, i);
         auto_free char *why = NULL;
         if (!maintenance_has(m, c->row.uuid))
             continue;

@@ -25,8 +25,8 @@ static int on_end(sd_event_source *s, int fd, uint32_t revents, void *user);
 static int start_program(struct daemon *d, char *const argv[], struct err *e)
 {
     struct maintenance *m = d->maintenance;
-    struct run run = { .argv = argv, .limit_us = PROGRAM_US, .keep_bytes = SAID_MAX };
-    int r = run_start(&run, &m->program, e);
+    struct subprocess run = { .argv = argv, .limit_us = PROGRAM_US, .keep_bytes = SAID_MAX };
+    int r = subprocess_start(&run, &m->program, e);
     if (r == 0 && (r = sd_event_add_io(d->event, &m->io, m->program, EPOLLIN, on_end, d)) < 0)
         err_set(e, r, "cannot wait for %s: %s", argv[0], strerror(-r));
     if (r < 0)
@@ -36,27 +36,28 @@ static int start_program(struct daemon *d, char *const argv[], struct err *e)
 
 static const char *service_at(const struct daemon *d, uint64_t i)
 {
-    const struct field_words *services = &d->config.maintenance.services;
+    const struct field_strings *services = &d->config.maintenance.services;
     return i < services->count ? services->words[i] : "";
 }
 
-static void version_answered(struct daemon *d, const struct run_end *end)
+static void version_answered(struct daemon *d, const struct subprocess_result *end)
 {
     struct maintenance *m = d->maintenance;
     m->asks_version = false;
-    if (end->status == 0 && !strstr(end->said, cards_driver_version(d))) {
+    if (end->status == 0 && !strstr(end->said, gpus_driver_version(d))) {
         auto_free char *why =
             text_fmt("the fabric manager is not of the driver's version %s: %.200s",
-                     cards_driver_version(d), end->said);
+                     gpus_driver_version(d), end->said);
         maintenance_enter(d, MAINTENANCE_AWAY);
-        maintenance_leave_driver(d);
-        maintenance_trouble(m, why);
+        maintenance_release_driver(d);
+        maintenance_set_error(m, why);
         return;
     }
     m->checked = true;
 }
 
-static void service_answered(struct daemon *d, int r, const struct run_end *end, struct err *e)
+static void service_answered(struct daemon *d, int r, const struct subprocess_result *end,
+                             struct err *e)
 {
     struct maintenance *m = d->maintenance;
     bool stops = m->phase == MAINTENANCE_STOPPING;
@@ -64,9 +65,9 @@ static void service_answered(struct daemon *d, int r, const struct run_end *end,
         text_fmt("'%s %s %s'", d->config.maintenance.command, stops ? "stop" : "start",
                  service_at(d, stops ? m->stopped : m->stopped - 1));
     if (r == 0)
-        r = run_judge(end, what, e);
+        r = subprocess_check_result(end, what, e);
     if (r < 0) {
-        maintenance_trouble(m, e->text);
+        maintenance_set_error(m, e->text);
         if (stops)
             return; /* tried again: what holds the card is in the way of what comes */
     }
@@ -91,8 +92,8 @@ static int on_end(sd_event_source *s, int fd, uint32_t revents, void *user)
 {
     struct daemon *d = user;
     struct err e = ERR_INIT;
-    AUTO(run_end) struct run_end end = RUN_END_INIT;
-    int r = run_read(fd, &end, &e);
+    AUTO(subprocess_result) struct subprocess_result end = SUBPROCESS_RESULT_INIT;
+    int r = subprocess_read_result(fd, &end, &e);
     (void)s, (void)revents; /* there is one */
     maintenance_forget_program(d->maintenance);
     if (d->maintenance->asks_version)
@@ -102,7 +103,7 @@ static int on_end(sd_event_source *s, int fd, uint32_t revents, void *user)
     return 0;
 }
 
-void maintenance_ask_fabric(struct daemon *d)
+void maintenance_query_fabric_manager(struct daemon *d)
 {
     struct maintenance *m = d->maintenance;
     struct err e = ERR_INIT;

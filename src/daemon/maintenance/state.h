@@ -9,8 +9,8 @@
 #include "daemon/maintenance/phase.h"
 
 /* A card that did not come back. */
-struct out_card {
-    char uuid[CARD_UUID_SIZE];
+struct quarantined_gpu {
+    char uuid[GPU_UUID_SIZE];
     char why[ERR_TEXT_MAX]; /* and what would bring it back */
     bool untried;           /* it is well, and somebody is to try it */
 };
@@ -18,8 +18,8 @@ struct out_card {
 struct maintenance {
     enum maintenance_phase phase;
     char *who;
-    char **cards;         /* UUIDs; while they return, those that have not yet */
-    struct out_card *out; /* of the last one */
+    char **gpus;                 /* UUIDs; while they return, those that have not yet */
+    struct quarantined_gpu *out; /* of the last one */
     size_t out_count, out_alloc;
     uint64_t stopped;           /* services of the list that are stopped */
     bool ending;                /* end was asked before it was away */
@@ -46,16 +46,16 @@ void maintenance_save(struct daemon *d);
 /* Enters a phase, and writes that down. */
 void maintenance_enter(struct daemon *d, enum maintenance_phase phase);
 /* The driver is closed, or stays closed, and everybody is told why. */
-void maintenance_leave_driver(struct daemon *d);
+void maintenance_release_driver(struct daemon *d);
 /* Why it does not go on; tried again in a while. */
-void maintenance_trouble(struct maintenance *m, const char *why);
+void maintenance_set_error(struct maintenance *m, const char *why);
 
 /* ---- services.c: one runs at a time ---- */
 
 /* Stops the next service, or starts the one that was stopped last. */
 void maintenance_run_service(struct daemon *d, bool stop);
 /* Has the fabric manager tell its version; without one, or when it cannot, all is well. */
-void maintenance_ask_fabric(struct daemon *d);
+void maintenance_query_fabric_manager(struct daemon *d);
 /* What runs is left to itself. */
 void maintenance_forget_program(struct maintenance *m);
 
@@ -65,24 +65,24 @@ void maintenance_forget_program(struct maintenance *m);
  * Looks at the cards that are to come back. Those that are well are given back if `open`, those
  * that are not are left out. True: no card of it is still on its way.
  */
-bool maintenance_return_cards(struct daemon *d, bool open);
+bool maintenance_return_gpus(struct daemon *d, bool open);
 /* Those that are out are to come back now. False: there are none. */
-bool maintenance_again(struct maintenance *m);
+bool maintenance_retry_quarantined(struct maintenance *m);
 void maintenance_add_out(struct maintenance *m, const char *uuid, const char *why, bool untried);
 /* A card that is out stays out, for this reason; an idle one is taken out. -ENOENT, -EBUSY. */
-int maintenance_refuse(struct daemon *d, uint32_t ordinal, const char *why, struct err *e);
+int maintenance_reject_gpu(struct daemon *d, uint32_t ordinal, const char *why, struct err *e);
 /* What somebody has put back by hand is out no more. True: there was something. */
-bool maintenance_forget_out(struct daemon *d);
+bool maintenance_prune_quarantined(struct daemon *d);
 /* New reference. */
-json_t *maintenance_out_json(const struct daemon *d);
+json_t *maintenance_quarantined_json(const struct daemon *d);
 
 /* ---- verified_models.c ---- */
 
-int tried_load(struct daemon *d, struct err *e);
+int verified_models_load(struct daemon *d, struct err *e);
 /* An idle card of each kind that nobody has cut, filled and cleared here with this driver. New
  * reference. */
-json_t *tried_new(struct daemon *d);
+json_t *verified_models_pending(struct daemon *d);
 /* Somebody has, with this one. -ENOENT. */
-int tried_pass(struct daemon *d, uint32_t ordinal, struct err *e);
+int verified_models_add(struct daemon *d, uint32_t ordinal, struct err *e);
 
 #endif

@@ -11,10 +11,10 @@ void maintenance_mark(struct daemon *d)
     struct maintenance *m = d->maintenance;
     if (!m || m->phase == MAINTENANCE_NONE)
         return;
-    bool all = maintenance_away(d) || maintenance_unchecked(d) || m->closing;
-    for (size_t i = 0; i < cards_inventory(d)->card_count; i++) {
-        struct inventory_card *c = &cards_inventory(d)->cards[i];
-        if (all || maintenance_has(m, c->card.uuid))
+    bool all = maintenance_driver_released(d) || maintenance_versions_unchecked(d) || m->closing;
+    for (size_t i = 0; i < gpus_cached_inventory(d)->gpu_count; i++) {
+        struct inventory_gpu *c = &gpus_cached_inventory(d)->gpus[i];
+        if (all || maintenance_has(m, c->gpu.uuid))
             (void)snprintf(c->reserved, sizeof c->reserved, "maintenance by %s",
                            m->who ? m->who : "somebody"); /* cut when longer */
     }
@@ -24,12 +24,12 @@ void maintenance_mark(struct daemon *d)
 static json_t *holders(const struct daemon *d)
 {
     json_t *list = json_array();
-    for (size_t i = 0; i < cards_inventory(d)->card_count; i++) {
-        const struct inventory_card *c = &cards_inventory(d)->cards[i];
-        const struct inventory_part *p;
-        for (size_t k = 0; (p = inventory_part(c, k)); k++) {
+    for (size_t i = 0; i < gpus_cached_inventory(d)->gpu_count; i++) {
+        const struct inventory_gpu *c = &gpus_cached_inventory(d)->gpus[i];
+        const struct inventory_allocation *p;
+        for (size_t k = 0; (p = inventory_allocation(c, k)); k++) {
             AUTO(text) struct text t = TEXT_INIT;
-            if (!maintenance_has(d->maintenance, c->card.uuid) || p->holder.kind == HOLDER_NOBODY)
+            if (!maintenance_has(d->maintenance, c->gpu.uuid) || p->holder.kind == HOLDER_NOBODY)
                 continue;
             inventory_add_address(&t, c, k);
             text_add(&t, ": ");
@@ -47,10 +47,10 @@ json_t *maintenance_op_show(void *ctx)
     const struct maintenance *m = d->maintenance;
     json_t *j = json_object();
     json_t *gpus = json_array();
-    for (size_t i = 0; i < cards_count(d); i++)
-        if (maintenance_has(m, cards_at(d, i)->row.uuid))
-            (void)json_array_append_new(gpus, json_integer(cards_at(d, i)->row.ordinal));
-    json_put_text(j, "phase", maintenance_phase_word(m->phase));
+    for (size_t i = 0; i < gpus_count(d); i++)
+        if (maintenance_has(m, gpus_at(d, i)->row.uuid))
+            (void)json_array_append_new(gpus, json_integer(gpus_at(d, i)->row.ordinal));
+    json_put_text(j, "phase", maintenance_phase_name(m->phase));
     json_put_text(j, "who", m->phase ? m->who : NULL);
     json_put(j, "gpus", gpus);
     json_put_u64(j, "services_stopped", m->stopped);
@@ -60,8 +60,8 @@ json_t *maintenance_op_show(void *ctx)
                     : m->there                       ? json_incref(m->there)
                                                      : json_array();
     json_put(j, "holders", there);
-    json_put(j, "out", maintenance_out_json(d));
+    json_put(j, "out", maintenance_quarantined_json(d));
     json_put(j, "planned", windows_to_json(d));
-    json_put(j, "new", tried_new(ctx));
+    json_put(j, "new", verified_models_pending(ctx));
     return j;
 }

@@ -11,15 +11,15 @@
 #define META "tried"
 #define KINDS_MAX 64u /* the oldest are forgotten */
 
-int tried_load(struct daemon *d, struct err *e)
+int verified_models_load(struct daemon *d, struct err *e)
 {
     return store_meta_json(d->store, META, "the store's tried cards", &d->maintenance->tried, e);
 }
 
 /* "A100-SXM4-80GB, driver 535.129.03" */
-static char *kind_of(const struct daemon *d, const struct card *c)
+static char *kind_of(const struct daemon *d, const struct gpu *c)
 {
-    return text_fmt("%s, driver %s", board_short_name(&c->board), cards_driver_version(d));
+    return text_fmt("%s, driver %s", gpu_model_short_name(&c->gpu_model), gpus_driver_version(d));
 }
 
 static bool has(const json_t *kinds, const char *kind)
@@ -30,24 +30,24 @@ static bool has(const json_t *kinds, const char *kind)
     return false;
 }
 
-static bool can_be_cut(const struct inventory_card *c)
+static bool can_be_cut(const struct inventory_gpu *c)
 {
-    return c->card.mig_capable && card_mode_cuts(c->mode) && !c->card.slice_count &&
-           inventory_card_closed(c) == CARD_OPEN && inventory_card_free(c);
+    return c->gpu.mig_capable && gpu_mode_allows_slices(c->mode) && !c->gpu.slice_count &&
+           inventory_gpu_closed(c) == GPU_OPEN && inventory_gpu_free(c);
 }
 
-json_t *tried_new(struct daemon *d)
+json_t *verified_models_pending(struct daemon *d)
 {
-    const struct inventory *inv = cards_now(d);
+    const struct inventory *inv = gpus_current_inventory(d);
     auto_json json_t *listed = json_array();
     json_t *list = json_array();
-    for (size_t i = 0; i < inv->card_count; i++) {
-        const struct inventory_card *c = &inv->cards[i];
-        auto_free char *kind = kind_of(d, &c->card);
+    for (size_t i = 0; i < inv->gpu_count; i++) {
+        const struct inventory_gpu *c = &inv->gpus[i];
+        auto_free char *kind = kind_of(d, &c->gpu);
         if (!can_be_cut(c) || has(d->maintenance->tried, kind) || has(listed, kind))
             continue;
         json_t *j = json_object();
-        json_put_u64(j, "gpu", c->card.ordinal);
+        json_put_u64(j, "gpu", c->gpu.ordinal);
         json_put_text(j, "kind", kind);
         json_add(list, j);
         json_add(listed, json_string(kind));
@@ -55,14 +55,14 @@ json_t *tried_new(struct daemon *d)
     return list;
 }
 
-int tried_pass(struct daemon *d, uint32_t ordinal, struct err *e)
+int verified_models_add(struct daemon *d, uint32_t ordinal, struct err *e)
 {
     struct maintenance *m = d->maintenance;
-    const struct inventory_card *c = inventory_card(cards_now(d), ordinal);
+    const struct inventory_gpu *c = inventory_gpu(gpus_current_inventory(d), ordinal);
     if (!c)
         return err_set(e, -ENOENT, "there is no gpu%u here; divvy gpus shows what there is",
                        ordinal);
-    auto_free char *kind = kind_of(d, &c->card);
+    auto_free char *kind = kind_of(d, &c->gpu);
     if (has(m->tried, kind))
         return 0;
     if (!json_is_array(m->tried)) {

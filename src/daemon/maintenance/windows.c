@@ -21,13 +21,13 @@ struct window {
     uint64_t id;
     int64_t from_wall_us, until_wall_us;
     char *who, *reason; /* owned; reason: NULL, none was told */
-    char **cards;       /* UUIDs, owned */
+    char **gpus;        /* UUIDs, owned */
     int64_t from_boot_us, until_boot_us;
 };
 
 struct windows {
     uint64_t last_id;
-    struct window list[WINDOWS_MAX]; /* by when they begin */
+    struct window list[MAINTENANCE_WINDOWS_MAX]; /* by when they begin */
     size_t count;
     bool begun; /* one began or ended since the queue was told */
     int64_t told_wall_us;
@@ -37,7 +37,7 @@ static void window_done(struct window *w)
 {
     free(w->who);
     free(w->reason);
-    strv_free(w->cards);
+    strv_free(w->gpus);
 }
 
 /* ---- the store ---- */
@@ -62,7 +62,7 @@ static int save(struct daemon *d, struct err *e)
     json_put(j, "windows", list);
     for (size_t i = 0; i < all->count; i++) {
         json_t *one = window_to_json(&all->list[i]);
-        json_put(one, "cards", json_strv(all->list[i].cards));
+        json_put(one, "cards", json_strv(all->list[i].gpus));
         (void)json_array_append_new(list, one); /* 64 at most */
     }
     auto_free char *text = json_dumps(j, JSON_COMPACT);
@@ -88,10 +88,10 @@ static int read_window(json_t *j, struct windows *all, struct err *e)
     w.until_wall_us = (int64_t)fields_u64(&f, "until_wall_us", FIELD_REQUIRED, 0, INT64_MAX, 0);
     const char *who = fields_text(&f, "who", FIELD_REQUIRED, LOOKUP_NAME_SIZE);
     const char *reason = fields_text(&f, "reason", FIELD_OPTIONAL, MAINTENANCE_REASON_MAX);
-    w.cards = fields_strv(&f, "cards", FIELD_REQUIRED, 1024, 1024 * CARD_UUID_SIZE);
-    int r = fields_close(&f, FIELDS_OPEN);
+    w.gpus = fields_strv(&f, "cards", FIELD_REQUIRED, 1024, 1024 * GPU_UUID_SIZE);
+    int r = fields_close(&f, FIELDS_LENIENT);
     if (r < 0) {
-        strv_free(w.cards);
+        strv_free(w.gpus);
         return r;
     }
     w.who = text_dup(who);
@@ -105,14 +105,14 @@ static int read_saved(json_t *j, struct windows *all, struct err *e)
     struct fields f;
     fields_open(&f, j, "the store's maintenance windows", e);
     all->last_id = fields_u64(&f, "last_id", FIELD_REQUIRED, 0, INT64_MAX, 0);
-    json_t *list = fields_array(&f, "windows", FIELD_REQUIRED, WINDOWS_MAX);
-    int r = fields_close(&f, FIELDS_OPEN);
+    json_t *list = fields_array(&f, "windows", FIELD_REQUIRED, MAINTENANCE_WINDOWS_MAX);
+    int r = fields_close(&f, FIELDS_LENIENT);
     for (size_t i = 0; r == 0 && i < json_array_size(list); i++)
         r = read_window(json_array_get(list, i), all, e);
     return r;
 }
 
-int windows_load(struct daemon *d, struct err *e)
+int maintenance_windows_load(struct daemon *d, struct err *e)
 {
     auto_json json_t *j = NULL;
     d->windows = mem_new(sizeof *d->windows);
@@ -120,7 +120,7 @@ int windows_load(struct daemon *d, struct err *e)
     return r == 0 && j ? read_saved(j, d->windows, e) : r;
 }
 
-void windows_done(struct daemon *d)
+void maintenance_windows_done(struct daemon *d)
 {
     for (size_t i = 0; d->windows && i < d->windows->count; i++)
         window_done(&d->windows->list[i]);
@@ -143,7 +143,7 @@ static void sooner(int64_t at_us, int64_t after_us, int64_t *next_us)
         *next_us = at_us;
 }
 
-int64_t windows_next_us(const struct daemon *d)
+int64_t maintenance_windows_next_us(const struct daemon *d)
 {
     int64_t next = INT64_MAX;
     const struct windows *all = d->windows;
@@ -154,13 +154,13 @@ int64_t windows_next_us(const struct daemon *d)
     return next;
 }
 
-void windows_clock(struct daemon *d)
+void maintenance_windows_expire(struct daemon *d)
 {
     struct err e = ERR_INIT;
     struct windows *all = d->windows;
     int64_t now_us = clock_now().wall_us;
     bool over = false;
-    if (now_us < windows_next_us(d) || !turn_write(d))
+    if (now_us < maintenance_windows_next_us(d) || !commit_begin_write(d))
         return;
     for (size_t i = all->count; i-- > 0;)
         if (all->list[i].until_wall_us <= now_us) {
@@ -187,31 +187,32 @@ static void settle(int64_t *boot_us, int64_t at_us)
         *boot_us = at_us;
 }
 
-void windows_close(struct daemon *d, struct now now)
+void maintenance_windows_reserve(struct daemon *d, struct now now)
 {
-    struct sched_closed *list = NULL;
+    struct sched_maintenance *list = NULL;
     size_t count = 0, alloc = 0;
     for (size_t i = 0; i < d->windows->count; i++) {
         struct window *w = &d->windows->list[i];
         settle(&w->from_boot_us, boot_of(w->from_wall_us, now));
         settle(&w->until_boot_us, boot_of(w->until_wall_us, now));
-        for (size_t k = 0; w->cards && w->cards[k]; k++) {
-            const struct inventory_card *c = inventory_uuid(cards_inventory(d), w->cards[k]);
+        for (size_t k = 0; w->gpus && w->gpus[k]; k++) {
+            const struct inventory_gpu *c =
+                inventory_gpu_by_uuid(gpus_cached_inventory(d), w->gpus[k]);
             if (!c)
                 continue;
             ARRAY_ROOM(list, alloc, count + 1);
-            list[count++] = (struct sched_closed){ .ordinal = c->card.ordinal,
-                                                   .from_us = w->from_boot_us,
-                                                   .until_us = w->until_boot_us };
+            list[count++] = (struct sched_maintenance){ .ordinal = c->gpu.ordinal,
+                                                        .from_us = w->from_boot_us,
+                                                        .until_us = w->until_boot_us };
         }
     }
-    sched_set_closed(d->sched, list, count);
+    sched_set_maintenance(d->sched, list, count);
     free(list);
 }
 
 /* ---- plan and cancel ---- */
 
-static bool is_named(const struct maintenance_order *o, uint32_t ordinal)
+static bool is_named(const struct maintenance_request *o, uint32_t ordinal)
 {
     bool named = !o->count;
     for (size_t i = 0; i < o->count; i++)
@@ -219,37 +220,37 @@ static bool is_named(const struct maintenance_order *o, uint32_t ordinal)
     return named;
 }
 
-static int name_cards(const struct daemon *d, const struct maintenance_order *o, char ***ret,
-                      struct err *e)
+static int name_gpus(const struct daemon *d, const struct maintenance_request *o, char ***ret,
+                     struct err *e)
 {
     size_t n = 0;
-    char **cards = NULL;
-    for (size_t i = 0; i < cards_count(d); i++)
-        if (is_named(o, cards_at(d, i)->row.ordinal)) {
-            strv_add(&cards, cards_at(d, i)->row.uuid);
+    char **gpus = NULL;
+    for (size_t i = 0; i < gpus_count(d); i++)
+        if (is_named(o, gpus_at(d, i)->row.ordinal)) {
+            strv_add(&gpus, gpus_at(d, i)->row.uuid);
             n++;
         }
     if (!n || (o->count && n != o->count)) {
-        strv_free(cards);
+        strv_free(gpus);
         return err_set(e, -ENOENT, "there is no such card here; divvy gpus shows what there is");
     }
-    *ret = cards;
+    *ret = gpus;
     return 0;
 }
 
-int windows_plan(struct daemon *d, const char *who, const struct maintenance_order *o,
-                 struct err *e)
+int maintenance_windows_add(struct daemon *d, const char *who, const struct maintenance_request *o,
+                            struct err *e)
 {
     struct windows *all = d->windows;
     struct window w = { .from_wall_us = o->from_wall_us, .until_wall_us = o->until_wall_us };
     if (w.until_wall_us <= clock_now().wall_us)
         return err_set(e, -EINVAL, "this time has already passed; plan maintenance for later");
-    if (all->count == WINDOWS_MAX)
+    if (all->count == MAINTENANCE_WINDOWS_MAX)
         return err_set(e, -ENOSPC,
                        "%u maintenance times are planned, which is the most; cancel one with divvy "
                        "maintenance cancel ID",
-                       WINDOWS_MAX);
-    int r = name_cards(d, o, &w.cards, e);
+                       MAINTENANCE_WINDOWS_MAX);
+    int r = name_gpus(d, o, &w.gpus, e);
     if (r < 0)
         return r;
     w.id = ++all->last_id;
@@ -260,7 +261,7 @@ int windows_plan(struct daemon *d, const char *who, const struct maintenance_ord
     return save(d, e);
 }
 
-int windows_cancel(struct daemon *d, uint64_t id, struct err *e)
+int maintenance_windows_cancel(struct daemon *d, uint64_t id, struct err *e)
 {
     struct windows *all = d->windows;
     for (size_t i = 0; i < all->count; i++)
@@ -275,53 +276,55 @@ int windows_cancel(struct daemon *d, uint64_t id, struct err *e)
 /* ---- what is told ---- */
 
 /* "gpu0: #12 alice train, 2h13m", of a job that may still be there when it begins. */
-static void add_stayer(json_t *list, const struct inventory_card *c, const struct holder *h,
+static void add_stayer(json_t *list, const struct inventory_gpu *c, const struct holder *h,
                        int64_t from_boot_us, struct now now)
 {
     AUTO(text) struct text t = TEXT_INIT;
-    if ((h->kind != HOLDER_JOB && h->kind != HOLDER_LEASE) || !holder_stays(h, from_boot_us))
+    if ((h->kind != HOLDER_JOB && h->kind != HOLDER_LEASE) ||
+        !holder_may_remain_at(h, from_boot_us))
         return;
-    text_addf(&t, "gpu%u: ", c->card.ordinal);
+    text_addf(&t, "gpu%u: ", c->gpu.ordinal);
     holder_add_text(&t, h, now);
     text_add(&t, h->until_boot_us ? "" : ", no time limit");
     (void)json_array_append_new(list, json_string(t.buf)); /* a short list */
 }
 
-static bool has_card(const struct window *w, const char *uuid)
+static bool has_gpu(const struct window *w, const char *uuid)
 {
-    for (size_t i = 0; w->cards && w->cards[i]; i++)
-        if (strcmp(w->cards[i], uuid) == 0)
+    for (size_t i = 0; w->gpus && w->gpus[i]; i++)
+        if (strcmp(w->gpus[i], uuid) == 0)
             return true;
     return false;
 }
 
-static void put_cards(const struct daemon *d, const struct window *w, struct now now, json_t *j)
+static void put_gpus(const struct daemon *d, const struct window *w, struct now now, json_t *j)
 {
     json_t *gpus = json_array(), *stayers = json_array();
     json_put(j, "gpus", gpus);
     json_put(j, "holders", stayers);
-    for (size_t i = 0; i < cards_inventory(d)->card_count; i++) {
-        const struct inventory_card *c = &cards_inventory(d)->cards[i];
+    for (size_t i = 0; i < gpus_cached_inventory(d)->gpu_count; i++) {
+        const struct inventory_gpu *c = &gpus_cached_inventory(d)->gpus[i];
         int64_t from_us = boot_of(w->from_wall_us, now);
-        if (!has_card(w, c->card.uuid))
+        if (!has_gpu(w, c->gpu.uuid))
             continue;
-        (void)json_array_append_new(gpus, json_integer(c->card.ordinal)); /* a short list */
-        const struct inventory_part *p;
-        for (size_t k = 0; (p = inventory_part(c, k)); k++)
+        (void)json_array_append_new(gpus, json_integer(c->gpu.ordinal)); /* a short list */
+        const struct inventory_allocation *p;
+        for (size_t k = 0; (p = inventory_allocation(c, k)); k++)
             add_stayer(stayers, c, &p->holder, from_us, now);
     }
 }
 
-void windows_show(struct daemon *d)
+void maintenance_windows_mark(struct daemon *d)
 {
-    for (size_t i = 0; i < cards_inventory(d)->card_count; i++) {
-        struct inventory_card *c = &cards_inventory(d)->cards[i];
+    for (size_t i = 0; i < gpus_cached_inventory(d)->gpu_count; i++) {
+        struct inventory_gpu *c = &gpus_cached_inventory(d)->gpus[i];
         c->planned_count = 0;
-        for (size_t k = 0; k < d->windows->count && c->planned_count < CARD_WINDOWS_MAX; k++) {
+        for (size_t k = 0; k < d->windows->count && c->planned_count < GPU_MAINTENANCE_WINDOWS_MAX;
+             k++) {
             const struct window *w = &d->windows->list[k];
-            if (has_card(w, c->card.uuid))
+            if (has_gpu(w, c->gpu.uuid))
                 c->planned[c->planned_count++] =
-                    (struct card_window){ w->from_wall_us, w->until_wall_us };
+                    (struct maintenance_window){ w->from_wall_us, w->until_wall_us };
         }
     }
 }
@@ -334,7 +337,7 @@ json_t *windows_to_json(const struct daemon *d)
         const struct window *w = &d->windows->list[i];
         json_t *j = window_to_json(w);
         json_put_bool(j, "begun", w->from_wall_us <= now.wall_us);
-        put_cards(d, w, now, j);
+        put_gpus(d, w, now, j);
         (void)json_array_append_new(list, j); /* 64 at most */
     }
     return list;

@@ -21,27 +21,27 @@
 #include "base/err.h"
 
 struct daemon;
-struct maintenance_order;
+struct maintenance_request;
 
-#define WINDOWS_MAX 64u
+#define MAINTENANCE_WINDOWS_MAX 64u
 
 struct windows;
 
-int windows_load(struct daemon *d, struct err *e);
-void windows_done(struct daemon *d);
+int maintenance_windows_load(struct daemon *d, struct err *e);
+void maintenance_windows_done(struct daemon *d);
 /* The next moment of the wall clock at which one begins or ends; INT64_MAX: none does. */
-int64_t windows_next_us(const struct daemon *d);
+int64_t maintenance_windows_next_us(const struct daemon *d);
 /* Forgets those that are over, and has jobs scheduled then. */
-void windows_clock(struct daemon *d);
+void maintenance_windows_expire(struct daemon *d);
 /* Tells the queue of them, before a cycle. */
-void windows_close(struct daemon *d, struct now now);
+void maintenance_windows_reserve(struct daemon *d, struct now now);
 
 /* -EINVAL, -ENOENT, -ENOSPC. In the open transaction. */
-int windows_plan(struct daemon *d, const char *who, const struct maintenance_order *o,
-                 struct err *e);
-int windows_cancel(struct daemon *d, uint64_t id, struct err *e);
+int maintenance_windows_add(struct daemon *d, const char *who, const struct maintenance_request *o,
+                            struct err *e);
+int maintenance_windows_cancel(struct daemon *d, uint64_t id, struct err *e);
 /* Tells each card of its next ones. */
-void windows_show(struct daemon *d);
+void maintenance_windows_mark(struct daemon *d);
 /* A list, by when they begin; each with the jobs that may still be there then. */
 json_t *windows_to_json(const struct daemon *d);
 

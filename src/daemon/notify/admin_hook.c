@@ -22,8 +22,8 @@
 static char **environment(const struct notify *n)
 {
     char **env = NULL;
-    news_put(&env, "PATH", PATH_OF_HOOKS);
-    news_put(&env, "DIVVY_ROOT", n->setup.root);
+    hook_env_put(&env, "PATH", PATH_OF_HOOKS);
+    hook_env_put(&env, "DIVVY_ROOT", n->setup.root);
     return env;
 }
 
@@ -44,45 +44,45 @@ static char ***add_event(struct notify *n)
     return &n->waiting[n->count++];
 }
 
-void notify_job(struct notify *n, const struct news *news)
+void notify_job(struct notify *n, const struct job_notification *news)
 {
-    owner_hooks_note(n, news);
+    owner_hooks_add(n, news);
     char ***env = add_event(n);
     if (!env)
         return;
-    news_add(env, news);
-    news_put_number(env, "DIVVY_ATTEMPT", news->attempt);
-    news_put(env, "DIVVY_USER", news->job->user);
-    news_put_number(env, "DIVVY_UID", news->job->uid);
-    news_put(env, "DIVVY_ACCOUNT", news->job->account);
+    hook_env_add_job(env, news);
+    hook_env_put_number(env, "DIVVY_ATTEMPT", news->attempt);
+    hook_env_put(env, "DIVVY_USER", news->job->user);
+    hook_env_put_number(env, "DIVVY_UID", news->job->uid);
+    hook_env_put(env, "DIVVY_ACCOUNT", news->job->account);
 }
 
-void notify_identity(struct notify *n, const char *address, const char *was, const char *now)
+void notify_uuid_change(struct notify *n, const char *address, const char *was, const char *now)
 {
     char ***env = add_event(n);
     if (!env)
         return;
-    news_put(env, "DIVVY_EVENT", news_word(NEWS_IDENTITY));
-    news_put(env, "DIVVY_SLICES", address);
-    news_put(env, "DIVVY_UUID", now);
-    news_put(env, "DIVVY_UUID_BEFORE", was);
-    news_put(env, "DIVVY_REASON", "its layout was made again");
+    hook_env_put(env, "DIVVY_EVENT", notification_kind_name(NOTIFICATION_IDENTITY));
+    hook_env_put(env, "DIVVY_SLICES", address);
+    hook_env_put(env, "DIVVY_UUID", now);
+    hook_env_put(env, "DIVVY_UUID_BEFORE", was);
+    hook_env_put(env, "DIVVY_REASON", "its layout was made again");
 }
 
-void notify_stranger(struct notify *n, const struct stranger_news *s)
+void notify_unmanaged(struct notify *n, const struct unmanaged_notification *s)
 {
     char ***env = add_event(n);
     if (!env)
         return;
-    news_put(env, "DIVVY_EVENT", news_word(NEWS_STRANGER));
-    news_put(env, "DIVVY_STATE", s->state);
-    news_put(env, "DIVVY_SLICES", s->address);
-    news_put(env, "DIVVY_USER", s->user);
+    hook_env_put(env, "DIVVY_EVENT", notification_kind_name(NOTIFICATION_UNMANAGED));
+    hook_env_put(env, "DIVVY_STATE", s->state);
+    hook_env_put(env, "DIVVY_SLICES", s->address);
+    hook_env_put(env, "DIVVY_USER", s->user);
     if (s->uid != (uid_t)-1)
-        news_put_number(env, "DIVVY_UID", s->uid);
-    news_put_number(env, "DIVVY_PID", s->pid);
-    news_put(env, "DIVVY_PROGRAM", s->program);
-    news_put(env, "DIVVY_REASON", s->why);
+        hook_env_put_number(env, "DIVVY_UID", s->uid);
+    hook_env_put_number(env, "DIVVY_PID", s->pid);
+    hook_env_put(env, "DIVVY_PROGRAM", s->program);
+    hook_env_put(env, "DIVVY_REASON", s->why);
 }
 
 void notify_health(struct notify *n, const char *address, const char *state, const char *why)
@@ -90,10 +90,10 @@ void notify_health(struct notify *n, const char *address, const char *state, con
     char ***env = add_event(n);
     if (!env)
         return;
-    news_put(env, "DIVVY_EVENT", news_word(NEWS_HEALTH));
-    news_put(env, "DIVVY_SLICES", address);
-    news_put(env, "DIVVY_STATE", state);
-    news_put(env, "DIVVY_REASON", why);
+    hook_env_put(env, "DIVVY_EVENT", notification_kind_name(NOTIFICATION_HEALTH));
+    hook_env_put(env, "DIVVY_SLICES", address);
+    hook_env_put(env, "DIVVY_STATE", state);
+    hook_env_put(env, "DIVVY_REASON", why);
 }
 
 void notify_slices(struct notify *n, const char *state, const char *slices, const char *why)
@@ -101,10 +101,10 @@ void notify_slices(struct notify *n, const char *state, const char *slices, cons
     char ***env = add_event(n);
     if (!env)
         return;
-    news_put(env, "DIVVY_EVENT", news_word(NEWS_SLICES));
-    news_put(env, "DIVVY_SLICES", slices);
-    news_put(env, "DIVVY_STATE", state);
-    news_put(env, "DIVVY_REASON", why);
+    hook_env_put(env, "DIVVY_EVENT", notification_kind_name(NOTIFICATION_SLICES));
+    hook_env_put(env, "DIVVY_SLICES", slices);
+    hook_env_put(env, "DIVVY_STATE", state);
+    hook_env_put(env, "DIVVY_REASON", why);
 }
 
 /* ---- running it ---- */
@@ -127,7 +127,7 @@ static int start(struct notify *n, char **env, struct err *e)
     auto_free char *what = text_fmt("hook:%" PRId64 ":%s", s->limit_us, s->hook);
     char *const argv[] = { (char *)(uintptr_t)s->self, (char *)"--child", what, NULL };
     /* All that it says is for the log. */
-    int r = run_spawn(argv, env, (int[]){ -1, STDERR_FILENO }, 2, &pid, e);
+    int r = subprocess_spawn(argv, env, (int[]){ -1, STDERR_FILENO }, 2, &pid, e);
     if (r < 0)
         return err_wrap(e, r, "%s", s->hook);
     int fd = (int)syscall(SYS_pidfd_open, pid, 0);
@@ -165,7 +165,7 @@ void notify_run(struct notify *n)
     }
 }
 
-void notify_forget(struct notify *n)
+void notify_discard(struct notify *n)
 {
     while (n->count > n->committed)
         strv_free(n->waiting[--n->count]);
@@ -184,7 +184,7 @@ void notify_free(struct notify *n)
     if (!n)
         return;
     n->committed = 0;
-    notify_forget(n);
+    notify_discard(n);
     free(n->waiting);
     free(n->owners);
     free(n);
@@ -196,22 +196,22 @@ int admin_hook_main(const char *what)
 {
     struct err e = ERR_INIT;
     char *program = NULL;
-    struct secure secure = { .owner = geteuid(), .refused = 022 };
-    AUTO(run_end) struct run_end end = RUN_END_INIT;
+    struct secure_path_rules secure = { .owner = geteuid(), .refused = 022 };
+    AUTO(subprocess_result) struct subprocess_result end = SUBPROCESS_RESULT_INIT;
     int64_t limit_us = strtoll(what, &program, 10); /* our own parent wrote it */
-    if (*program++ != ':' || secure_check(&secure, program, &e) < 0) {
+    if (*program++ != ':' || secure_path_check(&secure, program, &e) < 0) {
         log_line(LOG_ERROR, "the event hook is not run: %s", e.text);
         return EXIT_FAILURE;
     }
     char *const argv[] = { program, NULL };
-    struct run run = { .argv = argv, .limit_us = limit_us, .shown = true, .swept = true };
+    struct subprocess run = { .argv = argv, .limit_us = limit_us, .shown = true, .swept = true };
     const char *ev = getenv("DIVVY_EVENT");
     const char *id = getenv("DIVVY_JOB_ID");
     auto_free char *who =
         text_fmt("%s (%s%s%s)", program, ev ? ev : "?", id ? " of job " : "", id ? id : "");
-    int r = run_wait(&run, &end, &e);
+    int r = subprocess_run(&run, &end, &e);
     if (r == 0)
-        r = run_judge(&end, who, &e);
+        r = subprocess_check_result(&end, who, &e);
     if (r < 0)
         log_line(LOG_WARN, "%s", e.text);
     return EXIT_SUCCESS;

@@ -2,7 +2,7 @@
  * notify.h - telling people what happened: the administrator's program, which is
  * divvy.yaml's event_hook, and owners by their --on-start and --on-end.
  *
- *     notify_job(n, &(struct news){ .kind = NEWS_END, .job = &j->facts, .exit = &x });
+ *     notify_job(n, &(struct job_notification){ .kind = NOTIFICATION_END, .job = &j->facts, .exit = &x });
  *     notify_run(n);                                   // the turn is committed
  *
  * Invariants. What a turn notes is told only after its commit, or forgotten with it.
@@ -26,35 +26,35 @@
 #include "core/job/job.h"
 #include "core/job/reason.h"
 
-enum news_kind {
-    NEWS_START = 0,
-    NEWS_END,
-    NEWS_REQUEUE,
-    NEWS_FAULT,
-    NEWS_IDLE,
-    NEWS_IDENTITY,
-    NEWS_STRANGER,
-    NEWS_HEALTH,
-    NEWS_SLICES,
-    NEWS_MEMORY
+enum notification_kind {
+    NOTIFICATION_START = 0,
+    NOTIFICATION_END,
+    NOTIFICATION_REQUEUE,
+    NOTIFICATION_FAULT,
+    NOTIFICATION_IDLE,
+    NOTIFICATION_IDENTITY,
+    NOTIFICATION_UNMANAGED,
+    NOTIFICATION_HEALTH,
+    NOTIFICATION_SLICES,
+    NOTIFICATION_MEMORY
 };
 
 /* What happened to a job. */
-struct news {
-    enum news_kind kind;
-    const struct job_facts *job;
-    int tells;                          /* bits of enum job_tells: what its owner wants to know */
-    uint32_t attempt;                   /* its number; 0: it never had one */
-    const struct place *place;          /* NULL: it has none */
-    const struct job_exit *exit;        /* NULL: it has not ended */
-    uint64_t array;                     /* it speaks for all tasks of this one; 0: for itself */
+struct job_notification {
+    enum notification_kind kind;
+    const struct job_attrs *job;
+    int tells;                     /* bits of enum job_notify_flags: what its owner wants to know */
+    uint32_t attempt;              /* its number; 0: it never had one */
+    const struct placement *place; /* NULL: it has none */
+    const struct job_exit *exit;   /* NULL: it has not ended */
+    uint64_t array;                /* it speaks for all tasks of this one; 0: for itself */
     uint64_t array_tasks, array_failed; /* how many there are, and did not complete */
     const char *why;                    /* or NULL */
     const struct reason *reason;        /* the same for programs; NULL: only words are known */
 };
 
 /* A program on a card that no job and no lease accounts for. Borrowed. */
-struct stranger_news {
+struct unmanaged_notification {
     const char *state;   /* "seen" or "ended" */
     const char *address; /* where it is */
     const char *user, *program;
@@ -77,10 +77,10 @@ struct notify_setup {
 struct notify *notify_new(const struct notify_setup *s);
 void notify_free(struct notify *n);
 
-void notify_job(struct notify *n, const struct news *news);
+void notify_job(struct notify *n, const struct job_notification *news);
 /* A slice has another UUID since its layout was made again. */
-void notify_identity(struct notify *n, const char *address, const char *was, const char *now);
-void notify_stranger(struct notify *n, const struct stranger_news *s);
+void notify_uuid_change(struct notify *n, const char *address, const char *was, const char *now);
+void notify_unmanaged(struct notify *n, const struct unmanaged_notification *s);
 /* A card or a slice is in another state of health: "gpu1", "sick", "XID 95 …". */
 void notify_health(struct notify *n, const char *address, const char *state, const char *why);
 /* Another program made or removed slices: "found" or "gone", with commas between their addresses. */
@@ -88,7 +88,7 @@ void notify_slices(struct notify *n, const char *state, const char *slices, cons
 /* After a commit: runs the administrator's program for what was noted. */
 void notify_run(struct notify *n);
 /* The commit failed: what was noted since the last one did not happen. */
-void notify_forget(struct notify *n);
+void notify_discard(struct notify *n);
 
 /* `divvyd --child hook:LIMIT_US:PROGRAM`, with the event in its environment. */
 int admin_hook_main(const char *what);
@@ -97,7 +97,7 @@ int admin_hook_main(const char *what);
 
 /* Somebody who wants to know of this turn. */
 struct owner_hook {
-    struct job_facts job; /* that it is about; its strings are that job's */
+    struct job_attrs job; /* that it is about; its strings are that job's */
     bool end;             /* it has ended, else started */
     char **argv;          /* all but the owner's command */
 };

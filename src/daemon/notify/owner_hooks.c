@@ -9,23 +9,23 @@
 
 #define LIMIT_US CLOCK_MINUTE
 
-void owner_hooks_note(struct notify *n, const struct news *news)
+void owner_hooks_add(struct notify *n, const struct job_notification *news)
 {
-    bool end = news->kind == NEWS_END;
-    if (!(end && (news->tells & JOB_TELLS_END)) &&
-        !(news->kind == NEWS_START && (news->tells & JOB_TELLS_START)))
+    bool end = news->kind == NOTIFICATION_END;
+    if (!(end && (news->tells & JOB_NOTIFY_END)) &&
+        !(news->kind == NOTIFICATION_START && (news->tells & JOB_NOTIFY_START)))
         return;
     ARRAY_ROOM(n->owners, n->owner_alloc, n->owner_count + 1);
     struct owner_hook *h = &n->owners[n->owner_count++];
     *h = (struct owner_hook){ .job = *news->job, .end = end };
     /* By env(1): the job's own environment is in the store once for all jobs that have the same. */
     strv_add(&h->argv, "/usr/bin/env");
-    news_add(&h->argv, news);
-    news_put_number(&h->argv, "DIVVY_ATTEMPT_NUMBER", news->attempt);
+    hook_env_add_job(&h->argv, news);
+    hook_env_put_number(&h->argv, "DIVVY_ATTEMPT_NUMBER", news->attempt);
     if (news->array) {
-        news_put_number(&h->argv, "DIVVY_ARRAY_ID", (int64_t)news->array);
-        news_put_number(&h->argv, "DIVVY_ARRAY_TASKS", (int64_t)news->array_tasks);
-        news_put_number(&h->argv, "DIVVY_ARRAY_FAILED", (int64_t)news->array_failed);
+        hook_env_put_number(&h->argv, "DIVVY_ARRAY_ID", (int64_t)news->array);
+        hook_env_put_number(&h->argv, "DIVVY_ARRAY_TASKS", (int64_t)news->array_tasks);
+        hook_env_put_number(&h->argv, "DIVVY_ARRAY_FAILED", (int64_t)news->array_failed);
     }
     strv_add(&h->argv, "/bin/sh");
     strv_add(&h->argv, "-c");
@@ -44,7 +44,7 @@ void owner_hooks_forget(struct notify *n)
 }
 
 /* The file that the job itself writes; its first task's, where each has its own. */
-static char *output_of(const struct job_facts *j, const struct job_spec *told)
+static char *output_of(const struct job_attrs *j, const struct job_spec *told)
 {
     auto_free char *named =
         job_array_output(told->output, j->array_id ? j->array_id : j->id, j->array_index);
@@ -58,7 +58,9 @@ static char *output_of(const struct job_facts *j, const struct job_spec *told)
 void owner_hook_spec(const struct owner_hook *h, const struct job_spec *told, struct job_spec *ret)
 {
     *ret = (struct job_spec){
-        .name = text_fmt("%s-of-%" PRIu64, news_word(h->end ? NEWS_END : NEWS_START), h->job.id),
+        .name = text_fmt("%s-of-%" PRIu64,
+                         notification_kind_name(h->end ? NOTIFICATION_END : NOTIFICATION_START),
+                         h->job.id),
         .account = text_dup(h->job.account),
         .qos = text_dup(h->job.qos),
         .request = { .kind = REQUEST_NOTHING, .count = 1 },
@@ -68,7 +70,7 @@ void owner_hook_spec(const struct owner_hook *h, const struct job_spec *told, st
         .cwd = text_dup(told->cwd),
         .output = output_of(&h->job, told),
         .append = true,
-        .tells_only = true,
+        .notify_only = true,
     };
     strv_add(&ret->argv, h->end ? told->on_end : told->on_start);
 }

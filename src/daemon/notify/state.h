@@ -18,21 +18,21 @@ struct notify {
 
 /* ---- hook_env.c: what is said of a job, to whomever ---- */
 
-const char *news_word(enum news_kind kind);
+const char *notification_kind_name(enum notification_kind kind);
 
 /* Appends NAME=VALUE; `value` may be NULL: empty. */
-void news_put(char ***env, const char *name, const char *value);
-void news_put_number(char ***env, const char *name, int64_t n);
+void hook_env_put(char ***env, const char *name, const char *value);
+void hook_env_put_number(char ***env, const char *name, int64_t n);
 
 /*
  * Appends what all get: DIVVY_EVENT, _JOB_ID, _JOB_NAME, _STATE, _REASON (`why`,
  * else what its end says), _SLICES, and _EXIT_STATUS once it has one.
  */
-void news_add(char ***env, const struct news *news);
+void hook_env_add_job(char ***env, const struct job_notification *news);
 
 /* ---- owner_hooks.c ---- */
 
 /* Remembers it when the owner wants to know. */
-void owner_hooks_note(struct notify *n, const struct news *news);
+void owner_hooks_add(struct notify *n, const struct job_notification *news);
 
 #endif

@@ -86,7 +86,7 @@ void offers_done(struct daemon *d)
 
 /* ---- what follows ---- */
 
-const char *offers_by(const struct daemon *d, const char *uuid)
+const char *offers_scheduler_of(const struct daemon *d, const char *uuid)
 {
     for (size_t i = 0; uuid[0] && i < d->offers->count; i++)
         if (offer_has(&d->offers->list[i].offer, uuid))
@@ -94,10 +94,10 @@ const char *offers_by(const struct daemon *d, const char *uuid)
     return NULL;
 }
 
-const char *offers_shares_by(const struct daemon *d, const char *uuid)
+const char *offers_share_scheduler_of(const struct daemon *d, const char *uuid)
 {
     auto_free char *shares = text_fmt("%s" OFFER_SHARES, uuid);
-    return offers_by(d, shares);
+    return offers_scheduler_of(d, shares);
 }
 
 const json_t *offers_containers(const struct daemon *d, const struct lease *lease)
@@ -118,34 +118,34 @@ json_t *offers_warnings_json(const struct daemon *d)
 }
 
 /* A card that has gone to another pool is still offered for a moment: nobody else gets it meanwhile. */
-static void keep_from_others(struct inventory_card *c, const char *by)
+static void keep_from_others(struct inventory_gpu *c, const char *by)
 {
-    enum card_pool pool;
-    if (by && card_pool_parse(by, &pool, NULL) == 0 && pool != c->pool && !c->reserved[0])
+    enum gpu_pool pool;
+    if (by && gpu_pool_parse(by, &pool, NULL) == 0 && pool != c->pool && !c->reserved[0])
         (void)snprintf(c->reserved, sizeof c->reserved, "%s may still give it to somebody", by);
 }
 
 void offers_mark(struct daemon *d)
 {
-    for (size_t i = 0; d->offers && i < cards_inventory(d)->card_count; i++) {
-        struct inventory_card *c = &cards_inventory(d)->cards[i];
-        keep_from_others(c, offers_by(d, c->card.uuid));
-        for (size_t k = 0; k < c->card.slice_count; k++) {
-            const char *by = offers_by(d, c->card.slices[k].uuid);
+    for (size_t i = 0; d->offers && i < gpus_cached_inventory(d)->gpu_count; i++) {
+        struct inventory_gpu *c = &gpus_cached_inventory(d)->gpus[i];
+        keep_from_others(c, offers_scheduler_of(d, c->gpu.uuid));
+        for (size_t k = 0; k < c->gpu.slice_count; k++) {
+            const char *by = offers_scheduler_of(d, c->gpu.slices[k].uuid);
             c->slices[k].in_use = c->slices[k].in_use || by;
             keep_from_others(c, by);
         }
     }
 }
 
-void offers_turn(struct daemon *d)
+void offers_expire(struct daemon *d)
 {
     struct offers *o = d->offers;
     struct err e = ERR_INIT;
     int64_t now_us = clock_now().boot_us;
     for (size_t i = o->count; i > 0; i--) {
         struct listed *x = &o->list[i - 1];
-        if (x->until_boot_us > now_us || !turn_write(d))
+        if (x->until_boot_us > now_us || !commit_begin_write(d))
             continue;
         log_line(LOG_NOTE, "%s has not told for a while what it may give out: nothing, then",
                  x->offer.kind);
@@ -153,7 +153,7 @@ void offers_turn(struct daemon *d)
         *x = o->list[--o->count];
         if (save(d, &e) < 0)
             log_line(LOG_ERROR, "the store's offers: %s", e.text);
-        cards_changed(d);
+        gpus_changed(d);
     }
 }
 
@@ -176,7 +176,7 @@ static bool same_parts(const struct offer *a, const struct offer *b)
     return !a->parts[i] && !b->parts[i];
 }
 
-bool offers_may(struct daemon *d, const struct api_caller *who)
+bool offers_is_authorized(struct daemon *d, const struct api_caller *who)
 {
     for (size_t i = 0; !who->is_operator && i < d->config.lease_users.count; i++)
         if (strcmp(d->config.lease_users.words[i], user_name(d, who->uid)) == 0)
@@ -187,7 +187,7 @@ bool offers_may(struct daemon *d, const struct api_caller *who)
 static int change(struct daemon *d, const struct api_caller *who, struct offer *take, struct err *e)
 {
     struct listed *old = find(d, take->kind);
-    if (!offers_may(d, who))
+    if (!offers_is_authorized(d, who))
         return err_set(e, -EPERM,
                        "only operators and the users under lease_users: in divvy.yaml may offer "
                        "parts");
@@ -200,14 +200,14 @@ static int change(struct daemon *d, const struct api_caller *who, struct offer *
     }
     if (!old && d->offers->count >= KINDS_MAX)
         return err_set(e, -ENOSPC, "%u others offer parts already, which is the most", KINDS_MAX);
-    if (!turn_write(d))
-        return turn_refused(d, e);
+    if (!commit_begin_write(d))
+        return commit_write_error(d, e);
     if (old) {
         offer_done(&old->offer);
         *old = d->offers->list[--d->offers->count];
     }
     (void)add(d, take);
-    cards_changed(d); /* what waited for it may go now */
+    gpus_changed(d); /* what waited for it may go now */
     return save(d, e);
 }
 
@@ -217,8 +217,8 @@ void offers_op_change(void *ctx, struct api_request *req, const struct api_calle
     struct daemon *d = ctx;
     struct err e = ERR_INIT;
     if (change(d, who, take, &e) < 0)
-        turn_owe_error(d, req, &e);
+        commit_defer_error(d, req, &e);
     else
-        turn_owe(d, &(struct owed){ .request = req, .kind = OWED_OK });
+        commit_defer_reply(d, &(struct deferred_reply){ .request = req, .kind = DEFERRED_OK });
     offer_done(take);
 }

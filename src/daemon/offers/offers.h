@@ -27,9 +27,9 @@ int offers_load(struct daemon *d, struct err *e);
 void offers_done(struct daemon *d);
 
 /* Whose list is it on? "kubernetes"; NULL: on none. */
-const char *offers_by(const struct daemon *d, const char *uuid);
+const char *offers_scheduler_of(const struct daemon *d, const char *uuid);
 /* The same for shares of a card. */
-const char *offers_shares_by(const struct daemon *d, const char *uuid);
+const char *offers_share_scheduler_of(const struct daemon *d, const char *uuid);
 /* The names of the containers that share a lease. Borrowed; NULL: none were reported. */
 const json_t *offers_containers(const struct daemon *d, const struct lease *lease);
 /* The warnings of the current offers by kind: {"kubernetes": "..."}. New reference. */
@@ -41,14 +41,14 @@ json_t *offers_warnings_json(const struct daemon *d);
  */
 void offers_mark(struct daemon *d);
 /* Forgets what was not told again. */
-void offers_turn(struct daemon *d);
+void offers_expire(struct daemon *d);
 /* When that is to be looked at next, in boot time; INT64_MAX: never. */
 int64_t offers_next_us(const struct daemon *d);
 
 /* ---- for the API ---- */
 
 /* Operators and those under lease_users: in divvy.yaml give parts to others. */
-bool offers_may(struct daemon *d, const struct api_caller *who);
+bool offers_is_authorized(struct daemon *d, const struct api_caller *who);
 
 /* In place of what the same kind offered before. */
 void offers_op_change(void *ctx, struct api_request *req, const struct api_caller *who,

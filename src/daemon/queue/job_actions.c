@@ -23,19 +23,19 @@ struct action {
 
 static int no_write(const struct daemon *d, struct err *e)
 {
-    return turn_refused(d, e);
+    return commit_write_error(d, e);
 }
 
 static int set_hold(struct job *j, enum job_hold hold, struct err *e)
 {
     struct daemon *d = j->daemon;
-    if (!turn_write(d))
+    if (!commit_begin_write(d))
         return no_write(d, e);
     int r = store_set_hold(d->store, j->id, hold, e);
     if (r < 0)
         return r;
     j->hold = hold;
-    waits_hold(j);
+    eligibility_on_hold_change(j);
     api_job_changed(d->api, j->id);
     return 0;
 }
@@ -46,12 +46,12 @@ static int hold(struct job *j, const struct api_caller *who, struct err *e)
     bool returns = j->state == JOB_ENDING && j->attempt->requeue; /* and is held from then on */
     if (!returns && (j->state == JOB_PREPARING || j->state == JOB_ENDING))
         return err_set(e, -EBUSY, "job %" PRIu64 " is already %s and cannot be held", j->id,
-                       job_state_word(j->state));
+                       job_state_name(j->state));
     if (!returns && j->state != JOB_PENDING)
         return err_set(e, -EBUSY,
                        "job %" PRIu64 " is already %s and cannot be held; divvy requeue %" PRIu64
                        " stops it and puts it back into the queue",
-                       j->id, job_state_word(j->state), j->id);
+                       j->id, job_state_name(j->state), j->id);
     if (j->hold == JOB_HOLD_OPERATOR || (j->hold && as_owner))
         return 0;
     return set_hold(j, as_owner ? JOB_HOLD_USER : JOB_HOLD_OPERATOR, e);
@@ -73,7 +73,7 @@ static int requeue(struct job *j, const struct api_caller *who, struct err *e)
     struct daemon *d = j->daemon;
     AUTO(job_spec) struct job_spec spec = { .name = NULL };
     struct reason why = { .count = 0 };
-    struct clause by = { .code = REASON_REQUEUED };
+    struct reason_clause by = { .code = REASON_REQUEUED };
     int r = store_job_spec(d->store, j->id, &spec, e);
     if (r < 0)
         return r;
@@ -96,7 +96,7 @@ static int send_signal(const struct job *j, const struct job_signal *s, struct e
     auto_close int dir = -1;
     if (j->state != JOB_RUNNING)
         return err_set(e, -EBUSY, "job %" PRIu64 " is %s; only running jobs can be sent a signal",
-                       j->id, job_state_word(j->state));
+                       j->id, job_state_name(j->state));
     if (!j->attempt->signals)
         return err_set(e, -EBUSY,
                        "job %" PRIu64
@@ -105,7 +105,7 @@ static int send_signal(const struct job *j, const struct job_signal *s, struct e
                        " -- kill -s USR1 PID",
                        j->id, j->id);
     int r = jobdir_open(j->daemon->paths.jobs, j->id, j->attempt->number, &dir, e);
-    return r < 0 ? r : jobdir_signal(dir, s, e);
+    return r < 0 ? r : jobdir_write_signal(dir, s, e);
 }
 
 static int act_on(struct action *a, struct job *j, struct err *e)
@@ -142,7 +142,7 @@ static void act(struct action *a, uint64_t id)
 }
 
 /* The tasks of a whole array that have not ended; a signal is for those that run. */
-static void act_on_array(struct action *a, const struct waits *w)
+static void act_on_array(struct action *a, const struct eligibility *w)
 {
     uint64_t id = w->id;
     size_t count = w->array.count;
@@ -161,7 +161,7 @@ static int act_on_tasks(struct action *a, uint64_t id, const char *indices, stru
     AUTO(job_array) struct job_array all = { .indices = NULL };
     AUTO(job_array) struct job_array some = { .indices = NULL };
     auto_free char *words = NULL;
-    int r = store_array_words(a->daemon->store, id, &words, e);
+    int r = store_array_indices(a->daemon->store, id, &words, e);
     if (r == 0)
         r = job_array_parse(words, &all, e);
     if (r == 0)
@@ -178,7 +178,7 @@ static int act_on_tasks(struct action *a, uint64_t id, const char *indices, stru
 /* Gives what went wrong with all of it; `a` counts. */
 static int act_on_item(struct action *a, uint64_t id, const char *indices)
 {
-    const struct waits *w = waits_of(a->daemon, id);
+    const struct eligibility *w = eligibility_of(a->daemon, id);
     int r = 0;
     if (indices)
         r = act_on_tasks(a, id, indices, &a->first);
@@ -198,25 +198,25 @@ static char *note_of(const struct action *a)
 
 static void answer(struct api_request *req, struct action *a, uint64_t id, const char *indices)
 {
-    struct owed o = { .request = req, .kind = OWED_OK };
+    struct deferred_reply o = { .request = req, .kind = DEFERRED_OK };
     if (act_on_item(a, id, indices) < 0) {
-        o.kind = OWED_ERROR;
+        o.kind = DEFERRED_ERROR;
         o.err = a->first;
     } else {
         o.note = note_of(a);
     }
-    turn_owe(a->daemon, &o);
+    commit_defer_reply(a->daemon, &o);
 }
 
-void op_act(void *ctx, struct api_request *req, const struct api_caller *who, uint64_t id,
-            enum job_action what, const char *indices)
+void queue_op_act(void *ctx, struct api_request *req, const struct api_caller *who, uint64_t id,
+                  enum job_action what, const char *indices)
 {
     struct action a = { .daemon = ctx, .who = who, .what = what, .first = ERR_INIT };
     answer(req, &a, id, indices);
 }
 
-void op_signal(void *ctx, struct api_request *req, const struct api_caller *who, uint64_t id,
-               const struct job_signal *s, const char *indices)
+void queue_op_signal(void *ctx, struct api_request *req, const struct api_caller *who, uint64_t id,
+                     const struct job_signal *s, const char *indices)
 {
     struct action a = {
         .daemon = ctx, .who = who, .what = JOB_ACTION_SIGNAL, .signal = s, .first = ERR_INIT
@@ -224,9 +224,9 @@ void op_signal(void *ctx, struct api_request *req, const struct api_caller *who,
     answer(req, &a, id, indices);
 }
 
-void op_act_many(void *ctx, struct api_request *req, const struct api_caller *who,
-                 const struct api_tasks *items, size_t count, enum job_action what,
-                 json_t *take_failed)
+void queue_op_act_many(void *ctx, struct api_request *req, const struct api_caller *who,
+                       const struct api_tasks *items, size_t count, enum job_action what,
+                       json_t *take_failed)
 {
     struct daemon *d = ctx;
     json_t *done = json_array();
@@ -246,5 +246,6 @@ void op_act_many(void *ctx, struct api_request *req, const struct api_caller *wh
     json_put(j, "done", done);
     json_put(j, "notes", notes);
     json_put(j, "failed", take_failed);
-    turn_owe(d, &(struct owed){ .request = req, .kind = OWED_JSON, .json = j });
+    commit_defer_reply(
+        d, &(struct deferred_reply){ .request = req, .kind = DEFERRED_JSON, .json = j });
 }

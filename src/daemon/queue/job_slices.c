@@ -15,7 +15,7 @@
 static void drop_cancelled(struct job *j)
 {
     j->verdict = JOB_CANCELLED;
-    (void)job_move(j, JOB_EV_DROP, NULL); /* who did stands there already */
+    (void)job_transition(j, JOB_EV_DROP, NULL); /* who did stands there already */
 }
 
 static void take_place(struct job *j)
@@ -23,12 +23,12 @@ static void take_place(struct job *j)
     struct err e = ERR_INIT;
     struct daemon *d = j->daemon;
     struct attempt *a = j->attempt;
-    cut_fill_place(d, &a->cut, &a->place);
+    reconfig_fill_placement(d, &a->cut, &a->place);
     if (a->cut.cancelled) {
         drop_cancelled(j);
         return;
     }
-    if (store_set_place(d->store, j->id, a->number, &a->place, &e) < 0)
+    if (store_set_placement(d->store, j->id, a->number, &a->place, &e) < 0)
         log_line(LOG_ERROR, "the place of job %" PRIu64 ": %s", j->id, e.text);
     job_ready(j);
 }
@@ -38,18 +38,18 @@ static void go_back(struct job *j, enum reason_code code, const char *text)
 {
     AUTO(text) struct text words = TEXT_INIT;
     struct reason why = { .count = 0 };
-    struct clause c = { .code = code };
+    struct reason_clause c = { .code = code };
     text_fit(c.text, sizeof c.text, text);
     reason_add(&why, &c);
-    words_add_reason(&words, &why, clock_now());
+    format_reason(&words, &why, clock_now());
     log_line(LOG_WARN, "job %" PRIu64 ": %s", j->id, words.buf);
     if (j->attempt->cut.cancelled)
         drop_cancelled(j);
     else
-        (void)job_move(j, JOB_EV_UNREADY, &why); /* a failed store starts over */
+        (void)job_transition(j, JOB_EV_UNREADY, &why); /* a failed store starts over */
 }
 
-static void on_over(struct daemon *d, struct cut *c)
+static void on_over(struct daemon *d, struct reconfig *c)
 {
     const struct apply *a = &c->apply;
     struct job *j = jobs_find(d, c->job_id);
@@ -59,13 +59,13 @@ static void on_over(struct daemon *d, struct cut *c)
         layouts_wait_for_reboot(d, &a->aside);
         go_back(j, REASON_REBOOT, a->reboot);
     } else {
-        go_back(j, REASON_UNCUT, a->stuck[0] ? a->stuck : a->failure);
+        go_back(j, REASON_RECONFIG_FAILED, a->stuck[0] ? a->stuck : a->failure);
     }
 }
 
-void slices_cut(struct job *j, const struct plan *p)
+void job_slices_create(struct job *j, const struct plan *p)
 {
-    cut_begin_job(j->daemon, &j->attempt->cut, p, j->id, j->attempt->number, on_over);
+    reconfig_begin_job(j->daemon, &j->attempt->cut, p, j->id, j->attempt->number, on_over);
 }
 
 static bool is_mine(const struct journal_row *row, void *arg)
@@ -77,11 +77,11 @@ static bool is_mine(const struct journal_row *row, void *arg)
 static int take_up(struct job *j, struct err *e)
 {
     j->attempt->cut.job_id = j->id;
-    int r = cut_resume(j->daemon, &j->attempt->cut, is_mine, j, on_over, e);
+    int r = reconfig_resume(j->daemon, &j->attempt->cut, is_mine, j, on_over, e);
     return r == 0 ? err_set(e, -ENOENT, "job %" PRIu64 " has no open plan", j->id) : r;
 }
 
-void slices_load(struct daemon *d)
+void job_slices_resume(struct daemon *d)
 {
     for (size_t i = 0; i < jobs_active_count(d); i++) {
         struct err e = ERR_INIT;

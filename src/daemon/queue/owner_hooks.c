@@ -10,7 +10,7 @@
 
 static int submit(struct daemon *d, const struct owner_hook *h, struct err *e)
 {
-    const struct job_facts *j = &h->job;
+    const struct job_attrs *j = &h->job;
     AUTO(job_spec) struct job_spec told = { .name = NULL };
     AUTO(job_spec) struct job_spec s = { .name = NULL };
     auto_free gid_t *groups = NULL;
@@ -20,20 +20,20 @@ static int submit(struct daemon *d, const struct owner_hook *h, struct err *e)
         r = store_job_groups(d->store, j->id, &groups, &count, e);
     if (r < 0)
         return r;
-    struct job_submit by = {
+    struct job_submitter by = {
         .uid = j->uid, .gid = j->gid, .user = j->user, .groups = groups, .group_count = count
     };
     uint64_t id = 0;
     owner_hook_spec(h, &told, &s);
     r = job_spec_check(&s, e);
-    return r < 0 ? r : submit_enter(d, &by, &s, &id, e);
+    return r < 0 ? r : submit_enqueue(d, &by, &s, &id, e);
 }
 
 void owner_hooks_submit(struct daemon *d)
 {
     size_t count;
     const struct owner_hook *hooks = owner_hooks(d->notify, &count);
-    for (size_t i = 0; i < count && turn_write(d); i++) {
+    for (size_t i = 0; i < count && commit_begin_write(d); i++) {
         struct err e = ERR_INIT;
         if (submit(d, &hooks[i], &e) < 0)
             log_line(LOG_ERROR, "cannot run --on-start or --on-end of job %" PRIu64 ": %s",

@@ -20,7 +20,7 @@ bool jobs_start(struct daemon *d, const struct sched_decision *s)
     struct err e = ERR_INIT;
     struct now now = clock_now();
     struct job *j = jobs_find(d, s->job_id);
-    if (!j || !turn_write(d))
+    if (!j || !commit_begin_write(d))
         return false;
     struct attempt *a = attempt_new(j, j->attempts + 1, &s->place);
     a->placed_boot_us = now.boot_us;
@@ -30,24 +30,24 @@ bool jobs_start(struct daemon *d, const struct sched_decision *s)
         attempt_free(j);
         return false;
     }
-    sched_start(d->sched, j->id, &a->place, charge_of(d, &a->place), now.boot_us);
+    sched_start(d->sched, j->id, &a->place, placement_cost_ppm(d, &a->place), now.boot_us);
     node_count_job(d, j->id, &j->facts); /* which is written with the next state */
-    if (!job_move(j, JOB_EV_PLACE, NULL))
+    if (!job_transition(j, JOB_EV_PLACE, NULL))
         return false;
     if (s->plan.count)
-        slices_cut(j, &s->plan);
+        job_slices_create(j, &s->plan);
     else
         job_ready(j);
     if (s->place.count) { /* else all cards are as they were */
-        cards_stale(d);
-        (void)cards_now(d);
+        gpus_invalidate(d);
+        (void)gpus_current_inventory(d);
     }
     return true;
 }
 
 static const char *pause_reason(const struct daemon *d)
 {
-    if (units_paused(d))
+    if (systemd_units_paused(d))
         return "the machine is shutting down, or systemd does not respond";
     if (disk_is_full(d->paths.state))
         return "the disk that holds Divvy's database is full; see divvy doctor";
@@ -58,21 +58,21 @@ static void start_jobs(struct daemon *d)
 {
     struct now now = clock_now();
     size_t started = 0;
-    uint64_t inventories = cards_inventories(d);
-    (void)cards_now(d);
+    uint64_t inventories = gpus_inventory_generation(d);
+    (void)gpus_current_inventory(d);
     d->schedule = false;
-    windows_close(d, now);
+    maintenance_windows_reserve(d, now);
     sched_cycle(d->sched, now);
     d->paused = pause_reason(d);
     if (d->paused)
         return;
     for (bool going = true; going && started < STARTS_A_TURN; started += going) {
         struct sched_decision s;
-        if (sched_next(d->sched, cards_inventory(d), now, &s) <= 0)
+        if (sched_next(d->sched, gpus_cached_inventory(d), now, &s) <= 0)
             break;
-        if (obstacles_ahead(d, &s.plan)) { /* each time one card more, so this ends */
-            cards_stale(d);
-            (void)cards_now(d);
+        if (blockers_check_plan(d, &s.plan)) { /* each time one card more, so this ends */
+            gpus_invalidate(d);
+            (void)gpus_current_inventory(d);
             sched_cycle(d->sched, now);
         } else {
             going = jobs_start(d, &s);
@@ -81,12 +81,12 @@ static void start_jobs(struct daemon *d)
     }
     if (started)
         log_line(LOG_TRACE, "%zu jobs start in this turn, with %" PRIu64 " looks at all cards",
-                 started, cards_inventories(d) - inventories);
+                 started, gpus_inventory_generation(d) - inventories);
     if (started == STARTS_A_TURN) { /* who is to wait is asked when all have started that can */
         d->schedule = d->go_on = true;
         return;
     }
-    promise_note(d, now);
+    start_estimates_record(d, now);
     preempt_for_others(d, now);
 }
 
@@ -94,5 +94,5 @@ void jobs_schedule(struct daemon *d)
 {
     int64_t begun_us = clock_now().boot_us;
     start_jobs(d);
-    times_add(&d->cycles, clock_now().boot_us - begun_us);
+    duration_histogram_add(&d->cycles, clock_now().boot_us - begun_us);
 }

@@ -34,7 +34,7 @@ static void add_limit(struct text *t, uint64_t id, int64_t limit_us)
 static char *notes_of(const struct daemon *d, const struct job_spec *s, uint64_t id, bool limited)
 {
     AUTO(text) struct text t = TEXT_INIT;
-    auto_free char *mixed = notes_mixed_models(d, &s->request);
+    auto_free char *mixed = submit_warn_mixed_models(d, &s->request);
     if (mixed)
         text_add(&t, mixed);
     if (limited)
@@ -49,14 +49,14 @@ static char *notes_of(const struct daemon *d, const struct job_spec *s, uint64_t
 static bool may_become_possible(const struct inventory *inv, const struct job_spec *s)
 {
     struct inventory then = *inv;
-    if (inv->bulk || s->begin_wall_us <= clock_now().wall_us)
+    if (inv->counted_gpus || s->begin_wall_us <= clock_now().wall_us)
         return false;
-    auto_free struct inventory_card *cards = mem_dup(inv->cards, inv->card_count * sizeof *cards);
-    then.cards = cards;
-    for (size_t i = 0; i < inv->card_count; i++) {
-        cards[i].laid_out = false;
-        cards[i].mode = MODE_AUTO;
-        cards[i].card.slice_count = 0;
+    auto_free struct inventory_gpu *gpus = mem_dup(inv->gpus, inv->gpu_count * sizeof *gpus);
+    then.gpus = gpus;
+    for (size_t i = 0; i < inv->gpu_count; i++) {
+        gpus[i].has_layout = false;
+        gpus[i].mode = MODE_AUTO;
+        gpus[i].gpu.slice_count = 0;
     }
     return place_possible(&then, &s->request, NULL, NULL) != PLACE_NEVER;
 }
@@ -66,20 +66,20 @@ static int check_possible(struct daemon *d, struct job_spec *s, struct err *e)
     struct request *r = &s->request;
     if (r->kind == REQUEST_NOTHING)
         return 0;
-    if (!cards_seen(d))
-        return cards_unknown(d, e);
-    (void)cards_now(d);
-    bool typed = s->srun_tasks && (r->card[0] || r->kind == REQUEST_SLICES);
-    place_default(cards_inventory(d), d->config.default_card, r);
+    if (!gpus_have_snapshot(d))
+        return gpus_no_snapshot_error(d, e);
+    (void)gpus_current_inventory(d);
+    bool typed = s->srun_tasks && (r->gpu[0] || r->kind == REQUEST_SLICES);
+    place_apply_default_type(gpus_cached_inventory(d), d->config.default_gpu, r);
     struct reason why;
-    if (place_possible(cards_inventory(d), r, NULL, &why) != PLACE_NEVER ||
-        may_become_possible(cards_inventory(d), s))
+    if (place_possible(gpus_cached_inventory(d), r, NULL, &why) != PLACE_NEVER ||
+        may_become_possible(gpus_cached_inventory(d), s))
         return 0;
-    struct request any = { .kind = REQUEST_CARDS, .count = r->count };
-    if (!typed || place_possible(cards_inventory(d), &any, NULL, NULL) == PLACE_NEVER)
-        return words_set_err(e, -EINVAL, &why, clock_now());
+    struct request any = { .kind = REQUEST_GPUS, .count = r->count };
+    if (!typed || place_possible(gpus_cached_inventory(d), &any, NULL, NULL) == PLACE_NEVER)
+        return format_reason_to_err(e, -EINVAL, &why, clock_now());
     struct err plain = ERR_INIT;
-    int code = words_set_err(&plain, -EINVAL, &why, clock_now());
+    int code = format_reason_to_err(&plain, -EINVAL, &why, clock_now());
     return err_set(e, code, "%s; --gpus=%u on the command line overrides a script's GPU type",
                    plain.text, r->count);
 }
@@ -88,7 +88,7 @@ static int check_limit(const struct daemon *d, struct job_spec *s, struct err *e
 {
     if (!s->limit_us)
         s->limit_us = d->config.default_time_us;
-    if (s->limit_us == JOB_LIMIT_MOST && (d->config.max_time_us || !s->warning.signal))
+    if (s->limit_us == JOB_TIME_LIMIT_MAX && (d->config.max_time_us || !s->warning.signal))
         s->limit_us = d->config.max_time_us;
     if (d->config.max_time_us && (!s->limit_us || s->limit_us > d->config.max_time_us)) {
         AUTO(text) struct text longest = TEXT_INIT;
@@ -98,7 +98,7 @@ static int check_limit(const struct daemon *d, struct job_spec *s, struct err *e
     }
     if (s->srun_tasks && !s->limit_us)
         return 0; /* Slurm takes it, and programs always say it: it never comes */
-    return job_warning_check(&s->warning, s->limit_us, e);
+    return job_warn_signal_check(&s->warning, s->limit_us, e);
 }
 
 /*
@@ -126,7 +126,7 @@ static int check_bind(const struct daemon *d, const struct job_spec *s, struct e
     return err_set(
         e, -EINVAL,
         "--bind %s does not work here, because jobs can open every GPU (%s); use --bind uuid",
-        job_bind_word(s->bind), d->isolation_why);
+        job_bind_name(s->bind), d->isolation_why);
 }
 
 static int check_shares(struct daemon *d, const struct api_caller *who, const struct job_spec *s,
@@ -142,8 +142,8 @@ static int check_shares(struct daemon *d, const struct api_caller *who, const st
     job.uid = who->uid;
     job.user = user_name(d, who->uid);
     struct reason why;
-    int r = sched_admit(d->sched, cards_inventory(d), &job, now, &why);
-    return r < 0 ? words_set_err(e, r, &why, now) : 0;
+    int r = sched_admit(d->sched, gpus_cached_inventory(d), &job, now, &why);
+    return r < 0 ? format_reason_to_err(e, r, &why, now) : 0;
 }
 
 static void replace(const char **word, const char *by)
@@ -159,7 +159,7 @@ int submit_check(struct daemon *d, const struct api_caller *who, struct job_spec
     const char *account = NULL, *qos = NULL;
     int r = account_of(d, who, s->account, &account, e);
     if (r == 0)
-        r = class_of(d, who, account, s->qos, &qos, e);
+        r = qos_resolve(d, who, account, s->qos, &qos, e);
     if (r < 0)
         return r;
     replace(&s->account, account);
@@ -167,7 +167,7 @@ int submit_check(struct daemon *d, const struct api_caller *who, struct job_spec
     fit_machine(d, s);
     r = check_limit(d, s, e);
     if (r == 0)
-        r = waits_check(d, s, e);
+        r = eligibility_check(d, s, e);
     if (r == 0)
         r = check_bind(d, s, e);
     if (r == 0)
@@ -183,12 +183,12 @@ int submit_check(struct daemon *d, const struct api_caller *who, struct job_spec
 static int enter_rows(struct daemon *d, const struct job_spec *s, struct job_row *row,
                       struct err *e)
 {
-    struct waits_row waits = { .id = row->id,
-                               .array = s->array ? s->array : "",
-                               .depend = s->dependency ? s->dependency : "",
-                               .keep_invalid = s->keep_invalid };
-    int r = s->array || s->dependency ? waits_enter(d, &waits, e) : 0;
-    const struct waits *w = waits_of(d, row->id);
+    struct dependency_row waits = { .id = row->id,
+                                    .array = s->array ? s->array : "",
+                                    .depend = s->dependency ? s->dependency : "",
+                                    .keep_invalid = s->keep_invalid };
+    int r = s->array || s->dependency ? eligibility_add(d, &waits, e) : 0;
+    const struct eligibility *w = eligibility_of(d, row->id);
     if (!s->array || r < 0) {
         (void)jobs_add(d, row); /* in the map now */
         return r;
@@ -202,14 +202,14 @@ static int enter_rows(struct daemon *d, const struct job_spec *s, struct job_row
     return 0;
 }
 
-int submit_enter(struct daemon *d, const struct job_submit *by, const struct job_spec *s,
-                 uint64_t *ret_id, struct err *e)
+int submit_enqueue(struct daemon *d, const struct job_submitter *by, const struct job_spec *s,
+                   uint64_t *ret_id, struct err *e)
 {
     struct now now = clock_now();
     int r = store_add_job(d->store, by, s, now, ret_id, e);
     if (r < 0)
         return r;
-    struct job_row row = { .facts = s->facts, .tells = job_tells(s) };
+    struct job_row row = { .facts = s->facts, .tells = job_notify_flags(s) };
     row.id = *ret_id;
     row.uid = by->uid;
     row.gid = by->gid;
@@ -222,48 +222,48 @@ int submit_enter(struct daemon *d, const struct job_submit *by, const struct job
 static int enter_job(struct daemon *d, const struct api_caller *who, const struct job_spec *s,
                      uint64_t *ret_id, struct err *e)
 {
-    struct job_submit by = { .uid = who->uid,
-                             .gid = who->gid,
-                             .user = user_name(d, who->uid),
-                             .groups = who->groups,
-                             .group_count = who->group_count };
-    if (turn_admit(d, e) < 0)
+    struct job_submitter by = { .uid = who->uid,
+                                .gid = who->gid,
+                                .user = user_name(d, who->uid),
+                                .groups = who->groups,
+                                .group_count = who->group_count };
+    if (commit_begin_admission(d, e) < 0)
         return err_wrap(e, -ENOSPC, "no job can be taken at the moment");
-    return submit_enter(d, &by, s, ret_id, e);
+    return submit_enqueue(d, &by, s, ret_id, e);
 }
 
-const char *submit_board(const struct daemon *d, const struct place *p)
+const char *submit_placement_gpu_type(const struct daemon *d, const struct placement *p)
 {
-    const struct inventory *inv = cards_inventory(d);
-    const struct board *one;
-    if (!p->count || boards_meant(inv, "", &one, 1) < 2)
+    const struct inventory *inv = gpus_cached_inventory(d);
+    const struct gpu_model *one;
+    if (!p->count || gpu_models_matching(inv, "", &one, 1) < 2)
         return NULL;
-    const struct inventory_card *c = inventory_uuid(inv, p->items[0].card_uuid);
+    const struct inventory_gpu *c = inventory_gpu_by_uuid(inv, p->items[0].gpu_uuid);
     for (size_t i = 1; c && i < p->count; i++) {
-        const struct inventory_card *other = inventory_uuid(inv, p->items[i].card_uuid);
-        if (other && !text_same(other->card.board.name, c->card.board.name))
+        const struct inventory_gpu *other = inventory_gpu_by_uuid(inv, p->items[i].gpu_uuid);
+        if (other && !text_same(other->gpu.gpu_model.name, c->gpu.gpu_model.name))
             return NULL; /* a mix of models */
     }
-    return c ? board_short_name(&c->card.board) : NULL;
+    return c ? gpu_model_short_name(&c->gpu.gpu_model) : NULL;
 }
 
-json_t *submit_cards(const struct daemon *d, uint64_t id)
+json_t *submit_gpu_types(const struct daemon *d, uint64_t id)
 {
     const struct job *j = jobs_find(d, id);
-    const struct inventory *inv = cards_inventory(d);
-    auto_free const struct board **kinds = mem_new((inv->card_count + 1) * sizeof(*kinds));
-    if (!j || j->request.kind == REQUEST_NOTHING || boards_meant(inv, "", kinds, 1) < 2)
+    const struct inventory *inv = gpus_cached_inventory(d);
+    auto_free const struct gpu_model **kinds = mem_new((inv->gpu_count + 1) * sizeof(*kinds));
+    if (!j || j->request.kind == REQUEST_NOTHING || gpu_models_matching(inv, "", kinds, 1) < 2)
         return NULL;
     json_t *list = json_array();
-    const char *has = j->attempt ? submit_board(d, &j->attempt->place) : NULL;
+    const char *has = j->attempt ? submit_placement_gpu_type(d, &j->attempt->place) : NULL;
     if (has)
         json_add(list, json_string(has));
-    for (size_t i = 0, n = has ? 0 : place_kinds(inv, &j->request, kinds); i < n; i++)
-        json_add(list, json_string(board_short_name(kinds[i])));
+    for (size_t i = 0, n = has ? 0 : place_list_gpu_types(inv, &j->request, kinds); i < n; i++)
+        json_add(list, json_string(gpu_model_short_name(kinds[i])));
     return list;
 }
 
-json_t *submit_cards_of(const struct daemon *d, const json_t *ids)
+json_t *submit_gpu_types_of(const struct daemon *d, const json_t *ids)
 {
     json_t *all = json_array();
     json_t *before = NULL; /* what was said of `last`, who waits */
@@ -272,8 +272,8 @@ json_t *submit_cards_of(const struct daemon *d, const json_t *ids)
         uint64_t id = (uint64_t)json_integer_value(json_array_get(ids, i));
         const struct job *j = jobs_find(d, id);
         bool same = last && j && !j->attempt && request_same(&last->request, &j->request);
-        json_t *cards = same ? json_incref(before) : submit_cards(d, id);
-        json_add(all, cards ? cards : json_array());
+        json_t *gpus = same ? json_incref(before) : submit_gpu_types(d, id);
+        json_add(all, gpus ? gpus : json_array());
         before = json_array_get(all, i);
         last = j && !j->attempt ? j : NULL;
     }
@@ -283,8 +283,7 @@ json_t *submit_cards_of(const struct daemon *d, const json_t *ids)
 void submit_note_share(const struct daemon *d, uint64_t id, char **note)
 {
     const struct job *j = jobs_find(d, id);
-    const struct inventory_card *c =
-        j && j->attempt ? cards_shared_by(d, &j->attempt->place) : NULL;
+    const struct inventory_gpu *c = j && j->attempt ? gpus_shared_by(d, &j->attempt->place) : NULL;
     if (!c)
         return;
     AUTO(text) struct text t = TEXT_INIT;
@@ -292,8 +291,8 @@ void submit_note_share(const struct daemon *d, uint64_t id, char **note)
         text_addf(&t, "%s. ", *note);
     text_add(&t, "you get ");
     text_add_size(&t, j->attempt->place.items[0].mem_bytes);
-    text_addf(&t, " of gpu%u, which other jobs can use, too (%s)", c->card.ordinal,
-              sharing_word(c->memory_held));
+    text_addf(&t, " of gpu%u, which other jobs can use, too (%s)", c->gpu.ordinal,
+              sharing_mode_text(c->share_limits_enforced));
     free(*note);
     *note = text_take(&t);
 }
@@ -334,7 +333,7 @@ void submit_op(void *ctx, struct api_request *req, const struct api_caller *who,
 {
     struct daemon *d = ctx;
     struct err e = ERR_INIT;
-    struct owed o = { .request = req, .kind = OWED_SUBMITTED };
+    struct deferred_reply o = { .request = req, .kind = DEFERRED_SUBMITTED };
     bool limited = gets_limit(d, take_spec);
     AUTO(text) struct text notes = TEXT_INIT;
     ignore_unconfigured(d, who, take_spec, &notes);
@@ -342,13 +341,13 @@ void submit_op(void *ctx, struct api_request *req, const struct api_caller *who,
     if (r == 0)
         r = enter_job(d, who, take_spec, &o.id, &e);
     if (r < 0) {
-        turn_owe_error(d, req, &e);
+        commit_defer_error(d, req, &e);
     } else {
         auto_free char *more = notes_of(d, take_spec, o.id, limited);
         if (more)
             text_addf(&notes, "%s%s", notes.len ? ". " : "", more);
         o.note = notes.len ? text_take(&notes) : NULL;
-        turn_owe(d, &o);
+        commit_defer_reply(d, &o);
     }
     job_spec_done(take_spec);
 }
@@ -394,7 +393,7 @@ static int enter_one(struct daemon *d, const struct api_caller *who, const struc
     if (r < 0)
         return r;
     auto_free char *note = notes_of(d, s, id, limited);
-    notes_prepend_slice(d, id, &note);
+    submit_warn_small_slice(d, id, &note);
     (void)json_array_append_new(m->ids, json_integer((json_int_t)id)); /* memory ends the program */
     (void)json_array_append_new(m->notes, note ? json_string(note) : json_null()); /* the same */
     return 0;
@@ -424,9 +423,9 @@ static json_t *enter_many(struct daemon *d, const struct api_caller *who, struct
 void submit_op_many(void *ctx, struct api_request *req, const struct api_caller *who,
                     struct job_spec *take_specs, size_t count)
 {
-    struct owed o = { .request = req, .kind = OWED_BATCH };
+    struct deferred_reply o = { .request = req, .kind = DEFERRED_BATCH };
     o.json = enter_many(ctx, who, take_specs, count);
-    turn_owe(ctx, &o);
+    commit_defer_reply(ctx, &o);
     for (size_t i = 0; i < count; i++)
         job_spec_done(&take_specs[i]);
     free(take_specs);

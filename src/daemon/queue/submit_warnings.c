@@ -8,20 +8,19 @@
 #include "daemon/jobs/jobs.h"
 #include "daemon/queue/queue.h"
 
-char *notes_mixed_models(const struct daemon *d, const struct request *r)
+char *submit_warn_mixed_models(const struct daemon *d, const struct request *r)
 {
-    if (!place_mixes(cards_inventory(d), r))
+    if (!place_mixes_models(gpus_cached_inventory(d), r))
         return NULL;
     return text_dup("warning: this job gets a mix of GPU models, because no single model here has "
                     "enough; the slowest or smallest GPU may limit it");
 }
 
 /* The profile that a GPU offers for the request, if that is smaller than requested. */
-static const struct profile *smaller_profile(const struct inventory_card *c,
-                                             const struct request *r)
+static const struct profile *smaller_profile(const struct inventory_gpu *c, const struct request *r)
 {
-    struct fit fits[BOARD_PROFILES_MAX + 1];
-    bool found = card_mode_cuts(c->mode) && request_fits(r, &c->card.board, fits);
+    struct request_fit fits[GPU_MODEL_PROFILES_MAX + 1];
+    bool found = gpu_mode_allows_slices(c->mode) && request_fits(r, &c->gpu.gpu_model, fits);
     return found && fits[0].rounded ? fits[0].profile : NULL;
 }
 
@@ -37,17 +36,17 @@ static char *slice_note(const struct profile *p, const struct request *r, bool c
 
 static char *expected_slice_note(const struct daemon *d, const struct request *r)
 {
-    const struct inventory *inv = cards_inventory(d);
+    const struct inventory *inv = gpus_cached_inventory(d);
     const struct profile *first = NULL;
     bool certain = true;
-    for (size_t i = 0; r->kind == REQUEST_NEED && i < inv->card_count; i++) {
-        const struct inventory_card *c = &inv->cards[i];
-        struct fit fits[BOARD_PROFILES_MAX + 1];
-        if (c->pool != POOL_QUEUE || !request_fits(r, &c->card.board, fits))
+    for (size_t i = 0; r->kind == REQUEST_BY_SIZE && i < inv->gpu_count; i++) {
+        const struct inventory_gpu *c = &inv->gpus[i];
+        struct request_fit fits[GPU_MODEL_PROFILES_MAX + 1];
+        if (c->pool != POOL_QUEUE || !request_fits(r, &c->gpu.gpu_model, fits))
             continue;
         const struct profile *p = smaller_profile(c, r);
-        bool may_stay_whole =
-            c->mode == MODE_AUTO && (fits[0].dominant_ppm == PPM || c->mig_refused || c->no_turn);
+        bool may_stay_whole = c->mode == MODE_AUTO && (fits[0].dominant_ppm == PPM ||
+                                                       c->mig_refused || c->mig_needs_reboot);
         first = first ? first : p;
         certain = certain && p && text_same(p->name, first->name) && !may_stay_whole;
     }
@@ -57,10 +56,11 @@ static char *expected_slice_note(const struct daemon *d, const struct request *r
 static char *allocated_slice_note(const struct daemon *d, const struct job *j)
 {
     for (size_t i = 0; i < j->attempt->place.count; i++) {
-        const struct placed *item = &j->attempt->place.items[i];
-        const struct inventory_card *c = inventory_uuid(cards_inventory(d), item->card_uuid);
-        const struct profile *p = c && item->kind == PART_SLICE
-                                      ? board_profile_by_id(&c->card.board, item->profile_id)
+        const struct placement_item *item = &j->attempt->place.items[i];
+        const struct inventory_gpu *c =
+            inventory_gpu_by_uuid(gpus_cached_inventory(d), item->gpu_uuid);
+        const struct profile *p = c && item->kind == ALLOCATION_SLICE
+                                      ? gpu_model_profile_by_id(&c->gpu.gpu_model, item->profile_id)
                                       : NULL;
         if (p && p->mem_bytes < j->request.mem_bytes)
             return slice_note(p, &j->request, true);
@@ -68,7 +68,7 @@ static char *allocated_slice_note(const struct daemon *d, const struct job *j)
     return NULL;
 }
 
-void notes_prepend_slice(const struct daemon *d, uint64_t id, char **note)
+void submit_warn_small_slice(const struct daemon *d, uint64_t id, char **note)
 {
     const struct job *j = jobs_find(d, id);
     if (!j)

@@ -26,7 +26,7 @@ struct waiting {
 
 static void find_waiting(struct daemon *d, uint64_t id, struct waiting *ret)
 {
-    const struct waits *w = waits_of(d, id);
+    const struct eligibility *w = eligibility_of(d, id);
     size_t count = w && w->array.count ? w->array.count : 1;
     for (size_t i = 0; i < count; i++) {
         struct job *j = jobs_find(d, id + i);
@@ -40,13 +40,13 @@ static void find_waiting(struct daemon *d, uint64_t id, struct waiting *ret)
 /* As it was submitted, but that it waits only for what is left of its dependency. */
 static int read_spec(struct daemon *d, uint64_t id, struct job_spec *ret, struct err *e)
 {
-    const struct waits *w = waits_of(d, id);
+    const struct eligibility *w = eligibility_of(d, id);
     AUTO(text) struct text left = TEXT_INIT;
     int r = store_job_spec(d->store, id, ret, e);
     if (r < 0)
         return r;
     if (w && w->depend.count)
-        depend_list_add(&left, &w->depend);
+        depend_list_add_text(&left, &w->depend);
     replace(&ret->dependency, left.len ? text_take(&left) : NULL);
     return 0;
 }
@@ -61,7 +61,7 @@ static int check(struct daemon *d, const struct job *j, const struct api_caller 
     owner.groups = groups;
     owner.is_operator = who->is_operator && who->uid == j->uid;
     if (r == 0)
-        r = waits_check_circle(d, j->array_id ? j->array_id : j->id, s, e);
+        r = eligibility_check_cycle(d, j->array_id ? j->array_id : j->id, s, e);
     return r < 0 ? r : submit_check(d, &owner, s, e);
 }
 
@@ -71,7 +71,7 @@ static int write_all(struct daemon *d, const struct waiting *l, const struct job
     const struct job *first = l->jobs[0];
     int r = store_set_spec(d->store, first->array_id ? first->array_id : first->id, s, e);
     if (r == 0)
-        r = waits_change(l->jobs[0], s, e);
+        r = eligibility_change(l->jobs[0], s, e);
     for (size_t i = 0; r == 0 && i < l->count; i++)
         r = job_change(l->jobs[i], s, e);
     return r;
@@ -88,16 +88,16 @@ static int change_waiting(struct daemon *d, const struct api_caller *who, uint64
         r = job_change_apply(&old, change, &anew, e);
     if (r < 0)
         return r;
-    if (!turn_write(d))
-        return turn_refused(d, e);
+    if (!commit_begin_write(d))
+        return commit_write_error(d, e);
     find_waiting(d, id, &l);
     for (size_t i = 0; i < l.count; i++) /* limits count it as a new one */
-        job_leave_line(l.jobs[i]);
+        job_dequeue(l.jobs[i]);
     r = check(d, l.jobs[0], who, &anew, e);
     if (r == 0)
         r = write_all(d, &l, &anew, e);
     for (size_t i = 0; i < l.count; i++)
-        job_enter_line(l.jobs[i]);
+        job_enqueue(l.jobs[i]);
     free(l.jobs);
     return r;
 }
@@ -140,8 +140,8 @@ static int change_running(struct job *j, const struct api_caller *who, json_t *c
         limit_us > TEXT_DURATION_MAX_US)
         return err_set(e, -EINVAL, "limit_us is not a time limit");
     int r = check_limit(j, who, limit_us, e);
-    if (r == 0 && !turn_write(j->daemon))
-        r = turn_refused(j->daemon, e);
+    if (r == 0 && !commit_begin_write(j->daemon))
+        r = commit_write_error(j->daemon, e);
     return r < 0 ? r : job_set_limit(j, limit_us, e);
 }
 
@@ -170,17 +170,17 @@ static int change(struct daemon *d, const struct api_caller *who, uint64_t id, j
     return change_running(j, who, change, e);
 }
 
-void op_change(void *ctx, struct api_request *req, const struct api_caller *who, uint64_t id,
-               json_t *take_change)
+void queue_op_change(void *ctx, struct api_request *req, const struct api_caller *who, uint64_t id,
+                     json_t *take_change)
 {
     auto_json json_t *words = take_change;
-    struct owed o = { .request = req, .kind = OWED_OK, .err = ERR_INIT };
+    struct deferred_reply o = { .request = req, .kind = DEFERRED_OK, .err = ERR_INIT };
     if (change(ctx, who, id, words, &o.err) < 0)
-        o.kind = OWED_ERROR;
+        o.kind = DEFERRED_ERROR;
     const struct job *j = jobs_find(ctx, id);
-    if (o.kind == OWED_OK && j && j->state == JOB_PENDING)
-        o.note = notes_mixed_models(ctx, &j->request);
-    turn_owe(ctx, &o);
+    if (o.kind == DEFERRED_OK && j && j->state == JOB_PENDING)
+        o.note = submit_warn_mixed_models(ctx, &j->request);
+    commit_defer_reply(ctx, &o);
 }
 
 /* ---- again ---- */
@@ -212,14 +212,14 @@ static int make_again(struct daemon *d, uint64_t id, json_t *change, struct job_
     return 0;
 }
 
-void op_again(void *ctx, struct api_request *req, const struct api_caller *who, uint64_t id,
-              json_t *take_change)
+void queue_op_resubmit(void *ctx, struct api_request *req, const struct api_caller *who,
+                       uint64_t id, json_t *take_change)
 {
     struct err e = ERR_INIT;
     struct job_spec spec = { .name = NULL };
     auto_json json_t *words = take_change;
     if (make_again(ctx, id, words, &spec, &e) < 0)
-        turn_owe_error(ctx, req, &e);
+        commit_defer_error(ctx, req, &e);
     else
         submit_op(ctx, req, who, &spec);
 }

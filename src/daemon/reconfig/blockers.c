@@ -18,9 +18,9 @@
 #define SOON_LOOKS 5
 
 struct obstacle {
-    char card_uuid[CARD_UUID_SIZE];
-    enum obstacle_what what;
-    uint32_t gi;       /* OBSTACLE_SLICE */
+    char gpu_uuid[GPU_UUID_SIZE];
+    enum blocker_scope what;
+    uint32_t gi;       /* BLOCKER_SLICE */
     pid_t pid;         /* who has it open; 0: nobody was found, or it is something else */
     uint32_t looks;    /* at him, so far */
     uint32_t failures; /* of a change there, one after the other */
@@ -28,24 +28,25 @@ struct obstacle {
     bool again;        /* it may be tried again; kept for `failures` */
     int64_t look_us;   /* CLOCK_BOOTTIME: the next look at him, or the next try */
     int64_t try_us;    /* tried again then, though he is there: he may be stopped by now; 0: not */
-    char why[sizeof(((struct inventory_card *)NULL)->in_the_way)];
+    char why[sizeof(((struct inventory_gpu *)NULL)->in_the_way)];
 };
 
-struct obstacles {
+struct blockers {
     struct obstacle *list;
     size_t count, alloc;
     sd_event_source *timer;
 };
 
-enum obstacle_what obstacle_of(const struct step *failed, int code)
+enum blocker_scope blocker_scope_of(const struct mig_step *failed, int code)
 {
-    if (step_is_mode(failed) || failed->kind == STEP_MIG_STORE || failed->kind == STEP_RESET)
-        return OBSTACLE_MODE;
+    if (mig_step_changes_mode(failed) || failed->kind == STEP_MIG_STORE ||
+        failed->kind == STEP_RESET)
+        return BLOCKER_MIG_MODE;
     bool destroys = failed->kind == STEP_GI_DESTROY || failed->kind == STEP_CI_DESTROY;
-    return destroys && code == -EBUSY ? OBSTACLE_SLICE : OBSTACLE_CUTS;
+    return destroys && code == -EBUSY ? BLOCKER_SLICE : BLOCKER_WHOLE_GPU;
 }
 
-int64_t obstacle_wait_us(uint32_t failures)
+int64_t blocker_backoff_us(uint32_t failures)
 {
     int64_t wait = FIRST_WAIT_US;
     for (uint32_t i = 1; i < failures && wait < LONGEST_WAIT_US; i++)
@@ -53,9 +54,9 @@ int64_t obstacle_wait_us(uint32_t failures)
     return wait < LONGEST_WAIT_US ? wait : LONGEST_WAIT_US;
 }
 
-void obstacles_done(struct daemon *d)
+void blockers_done(struct daemon *d)
 {
-    struct obstacles *all = d->obstacles;
+    struct blockers *all = d->obstacles;
     if (!all)
         return;
     (void)sd_event_source_disable_unref(all->timer); /* NULL */
@@ -66,18 +67,18 @@ void obstacles_done(struct daemon *d)
 
 /* ---- the list ---- */
 
-static struct obstacle *find(const struct daemon *d, const char *uuid, enum obstacle_what what,
+static struct obstacle *find(const struct daemon *d, const char *uuid, enum blocker_scope what,
                              uint32_t gi)
 {
     for (size_t i = 0; d->obstacles && i < d->obstacles->count; i++) {
         struct obstacle *o = &d->obstacles->list[i];
-        if (o->what == what && o->gi == gi && strcmp(o->card_uuid, uuid) == 0)
+        if (o->what == what && o->gi == gi && strcmp(o->gpu_uuid, uuid) == 0)
             return o;
     }
     return NULL;
 }
 
-static struct obstacle *find_or_add(struct daemon *d, const char *uuid, enum obstacle_what what,
+static struct obstacle *find_or_add(struct daemon *d, const char *uuid, enum blocker_scope what,
                                     uint32_t gi)
 {
     struct obstacle *o = find(d, uuid, what, gi);
@@ -85,15 +86,15 @@ static struct obstacle *find_or_add(struct daemon *d, const char *uuid, enum obs
         return o;
     if (!d->obstacles)
         d->obstacles = mem_new(sizeof *d->obstacles);
-    struct obstacles *all = d->obstacles;
+    struct blockers *all = d->obstacles;
     ARRAY_ROOM(all->list, all->alloc, all->count + 1);
     o = &all->list[all->count++];
     *o = (struct obstacle){ .what = what, .gi = gi };
-    (void)snprintf(o->card_uuid, sizeof o->card_uuid, "%s", uuid); /* fits */
+    (void)snprintf(o->gpu_uuid, sizeof o->gpu_uuid, "%s", uuid); /* fits */
     return o;
 }
 
-static void drop(struct obstacles *all, size_t at)
+static void drop(struct blockers *all, size_t at)
 {
     all->list[at] = all->list[--all->count];
 }
@@ -115,14 +116,14 @@ static bool look_for_holder(struct daemon *d, struct obstacle *o)
 {
     AUTO(openers) struct openers h = OPENERS_INIT;
     AUTO(text) struct text t = TEXT_INIT;
-    const struct card_memory *m = cards_find(d, o->card_uuid);
+    const struct gpu_record *m = gpus_find(d, o->gpu_uuid);
     if (!m || !m->present)
         return false;
     openers_find(d->paths.driver_root, &m->last, o->gi, &h);
-    const struct opener *first = openers_first(&h);
+    const struct opener *first = openers_first_blocking(&h);
     if (!first)
         return false;
-    opener_add_text(&t, first, name_of, d);
+    opener_format(&t, first, name_of, d);
     if (h.count > 1)
         text_addf(&t, "; and %zu more", h.count - 1);
     if (first->pid != o->pid)
@@ -137,7 +138,7 @@ static bool look_for_holder(struct daemon *d, struct obstacle *o)
 /* Whoever leaves at once is of no interest to anybody. */
 static void tell(const struct daemon *d, const struct obstacle *o)
 {
-    const struct card_memory *m = cards_find(d, o->card_uuid);
+    const struct gpu_record *m = gpus_find(d, o->gpu_uuid);
     static const char *const stays[] = { "MIG mode stays", "slice cannot go", "slices stay" };
     if (m)
         log_line(LOG_NOTE, "gpu%u: its %s for now: %s", m->row.ordinal, stays[o->what], o->why);
@@ -152,8 +153,8 @@ static bool knows_ahead(const struct daemon *d)
 /* True: he has gone, and nobody else came. */
 static bool has_gone(struct daemon *d, struct obstacle *o)
 {
-    const struct card_memory *m = cards_find(d, o->card_uuid);
-    if (m && m->present && openers_has(d->paths.driver_root, &m->last, o->gi, o->pid)) {
+    const struct gpu_record *m = gpus_find(d, o->gpu_uuid);
+    if (m && m->present && openers_pid_has_open(d->paths.driver_root, &m->last, o->gi, o->pid)) {
         if (++o->looks == SOON_LOOKS)
             tell(d, o);
         o->look_us = next_look_us(o);
@@ -168,7 +169,7 @@ static int on_time(sd_event_source *s, uint64_t usec, void *user);
 
 static void set_timer(struct daemon *d)
 {
-    struct obstacles *all = d->obstacles;
+    struct blockers *all = d->obstacles;
     int64_t next = INT64_MAX;
     for (size_t i = 0; i < all->count; i++)
         if (!all->list[i].again && all->list[i].look_us < next)
@@ -182,7 +183,7 @@ static void set_timer(struct daemon *d)
 static int on_time(sd_event_source *s, uint64_t usec, void *user)
 {
     struct daemon *d = user;
-    struct obstacles *all = d->obstacles;
+    struct blockers *all = d->obstacles;
     int64_t now_us = clock_now().boot_us;
     (void)s, (void)usec; /* the clock is asked again */
     for (size_t i = all->count; i > 0; i--) {
@@ -196,7 +197,7 @@ static int on_time(sd_event_source *s, uint64_t usec, void *user)
             drop(all, i - 1);
         else
             o->again = true;
-        cards_changed(d);
+        gpus_changed(d);
     }
     set_timer(d);
     return 0;
@@ -207,62 +208,62 @@ static int on_time(sd_event_source *s, uint64_t usec, void *user)
 /* Elsewhere the driver turns the mode at once, whoever has the card open. */
 static bool needs_it_alone(struct daemon *d, const char *uuid)
 {
-    struct inventory_card *c = inventory_uuid(cards_inventory(d), uuid);
+    struct inventory_gpu *c = inventory_gpu_by_uuid(gpus_cached_inventory(d), uuid);
     if (!c)
         return false;
-    cards_know_board(d, c);
-    return c->card.board.activation != MIG_IMMEDIATE;
+    gpus_fill_model(d, c);
+    return c->gpu.gpu_model.activation != MIG_IMMEDIATE;
 }
 
-bool obstacles_ahead(struct daemon *d, const struct plan *p)
+bool blockers_check_plan(struct daemon *d, const struct plan *p)
 {
     bool found = false;
     for (size_t i = 0; i < p->count && knows_ahead(d); i++) {
-        const struct step *s = &p->steps[i];
-        if (!step_is_mode(s) || !needs_it_alone(d, s->card_uuid))
+        const struct mig_step *s = &p->steps[i];
+        if (!mig_step_changes_mode(s) || !needs_it_alone(d, s->gpu_uuid))
             continue;
-        struct obstacle *o = find_or_add(d, s->card_uuid, OBSTACLE_MODE, NOT_AN_INSTANCE);
+        struct obstacle *o = find_or_add(d, s->gpu_uuid, BLOCKER_MIG_MODE, NOT_AN_INSTANCE);
         bool there = look_for_holder(d, o);
         found = found || there;
         if (!there && !o->failures)
             drop(d->obstacles, (size_t)(o - d->obstacles->list));
     }
     if (found) {
-        cards_stale(d);
+        gpus_invalidate(d);
         set_timer(d);
     }
     return found;
 }
 
-void obstacles_failed(struct daemon *d, const struct apply *a)
+void blockers_on_plan_failed(struct daemon *d, const struct apply *a)
 {
-    const struct step *s = &a->plan.steps[a->at];
-    enum obstacle_what what = obstacle_of(s, a->code);
-    uint32_t gi = what == OBSTACLE_SLICE ? s->gi : NOT_AN_INSTANCE;
-    struct obstacle *o = find_or_add(d, s->card_uuid, what, gi);
+    const struct mig_step *s = &a->plan.steps[a->at];
+    enum blocker_scope what = blocker_scope_of(s, a->code);
+    uint32_t gi = what == BLOCKER_SLICE ? s->gi : NOT_AN_INSTANCE;
+    struct obstacle *o = find_or_add(d, s->gpu_uuid, what, gi);
     o->failures++;
     o->refused = a->code == -EACCES || a->code == -ENOTSUP;
-    int64_t again_us = clock_now().boot_us + obstacle_wait_us(o->failures);
+    int64_t again_us = clock_now().boot_us + blocker_backoff_us(o->failures);
     o->try_us = knows_ahead(d) ? 0 : again_us;
-    if (a->code != -EBUSY || what == OBSTACLE_CUTS || !look_for_holder(d, o)) {
+    if (a->code != -EBUSY || what == BLOCKER_WHOLE_GPU || !look_for_holder(d, o)) {
         o->pid = 0;
         o->again = false;
         o->look_us = again_us;
         (void)snprintf(o->why, sizeof o->why, "%.*s", (int)sizeof o->why - 1, a->failure);
     }
-    cards_changed(d);
+    gpus_changed(d);
     set_timer(d);
 }
 
-static bool is_over(const struct obstacle *o, const struct step *done)
+static bool is_over(const struct obstacle *o, const struct mig_step *done)
 {
-    bool same = o->what == OBSTACLE_SLICE ? o->gi == done->gi : o->what == obstacle_of(done, 0);
-    return same && strcmp(o->card_uuid, done->card_uuid) == 0;
+    bool same = o->what == BLOCKER_SLICE ? o->gi == done->gi : o->what == blocker_scope_of(done, 0);
+    return same && strcmp(o->gpu_uuid, done->gpu_uuid) == 0;
 }
 
-void obstacles_over(struct daemon *d, const struct plan *done)
+void blockers_on_plan_done(struct daemon *d, const struct plan *done)
 {
-    struct obstacles *all = d->obstacles;
+    struct blockers *all = d->obstacles;
     for (size_t i = all ? all->count : 0; i > 0; i--)
         for (size_t k = 0; k < done->count; k++)
             if (is_over(&all->list[i - 1], &done->steps[k])) {
@@ -271,24 +272,24 @@ void obstacles_over(struct daemon *d, const struct plan *done)
             }
 }
 
-static void mark(struct inventory_card *c, const struct obstacle *o)
+static void mark(struct inventory_gpu *c, const struct obstacle *o)
 {
-    if (o->what == OBSTACLE_MODE)
-        c->mode_stays = true;
-    else if (o->what == OBSTACLE_CUTS)
-        c->no_cuts = true;
-    for (size_t i = 0; o->what == OBSTACLE_SLICE && i < c->card.slice_count; i++)
-        if (c->card.slices[i].gi == o->gi)
+    if (o->what == BLOCKER_MIG_MODE)
+        c->mig_mode_blocked = true;
+    else if (o->what == BLOCKER_WHOLE_GPU)
+        c->reconfig_paused = true;
+    for (size_t i = 0; o->what == BLOCKER_SLICE && i < c->gpu.slice_count; i++)
+        if (c->gpu.slices[i].gi == o->gi)
             c->slices[i].in_use = true;
     if (!c->in_the_way[0])
         memcpy(c->in_the_way, o->why, sizeof c->in_the_way);
 }
 
-void obstacles_mark(struct daemon *d)
+void blockers_mark(struct daemon *d)
 {
     for (size_t i = 0; d->obstacles && i < d->obstacles->count; i++) {
         const struct obstacle *o = &d->obstacles->list[i];
-        struct inventory_card *c = inventory_uuid(cards_inventory(d), o->card_uuid);
+        struct inventory_gpu *c = inventory_gpu_by_uuid(gpus_cached_inventory(d), o->gpu_uuid);
         if (c && o->refused)
             c->mig_refused = true;
         if (c && !o->again)

@@ -2,7 +2,7 @@
  * blockers.h - what keeps a card from being changed for now.
  *
  * A monitor that has gpu0 open keeps its MIG mode from being turned, and a cut can
- * fail for reasons of one card. Either is written here, and obstacles_mark says so in
+ * fail for reasons of one card. Either is written here, and blockers_mark says so in
  * the inventory: then plan/ takes the next card that can be changed, and the card
  * itself goes on serving as it is. An obstacle ends by itself:
  *
@@ -26,29 +26,29 @@
 struct daemon;
 
 /* What of a card stays as it is. */
-enum obstacle_what {
-    OBSTACLE_MODE = 0, /* its MIG mode; slices can be cut where it is on */
-    OBSTACLE_SLICE,    /* one GPU instance, which cannot be destroyed */
-    OBSTACLE_CUTS,     /* all of it */
+enum blocker_scope {
+    BLOCKER_MIG_MODE = 0, /* its MIG mode; slices can be cut where it is on */
+    BLOCKER_SLICE,        /* one GPU instance, which cannot be destroyed */
+    BLOCKER_WHOLE_GPU,    /* all of it */
 };
 
 /* What a step that failed with this code says of its card. */
-enum obstacle_what obstacle_of(const struct step *failed, int code);
+enum blocker_scope blocker_scope_of(const struct mig_step *failed, int code);
 /* After so many failures (1: the first) a change is tried again after this time. */
-int64_t obstacle_wait_us(uint32_t failures);
+int64_t blocker_backoff_us(uint32_t failures);
 
-void obstacles_done(struct daemon *d);
+void blockers_done(struct daemon *d);
 
 /*
  * Before a plan is begun: who has the cards open whose MIG mode it turns? True: somebody
  * has, which is known from here on, so another place is to be sought.
  */
-bool obstacles_ahead(struct daemon *d, const struct plan *p);
+bool blockers_check_plan(struct daemon *d, const struct plan *p);
 /* A plan failed and was undone: its card is passed over until that may have changed. */
-void obstacles_failed(struct daemon *d, const struct apply *a);
+void blockers_on_plan_failed(struct daemon *d, const struct apply *a);
 /* A plan was done: what had failed there before is forgotten. */
-void obstacles_over(struct daemon *d, const struct plan *done);
+void blockers_on_plan_done(struct daemon *d, const struct plan *done);
 /* Says in the inventory what stays. */
-void obstacles_mark(struct daemon *d);
+void blockers_mark(struct daemon *d);
 
 #endif

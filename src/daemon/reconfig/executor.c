@@ -16,11 +16,11 @@
 #include "core/metrics/daemon_metrics.h"
 #include "core/gpu/predict_step.h"
 
-struct changes {
-    struct cut **open; /* they belong to others */
+struct reconfig_state {
+    struct reconfig **open; /* they belong to others */
     size_t count, alloc;
-    struct cut *current;          /* whose step is with `act` now, or about to be sent */
-    char card[CARD_UUID_SIZE];    /* that this step is on */
+    struct reconfig *current;     /* whose step is with `act` now, or about to be sent */
+    char gpu[GPU_UUID_SIZE];      /* that this step is on */
     bool send;                    /* after the commit: hand it over */
     bool release_asked, released; /* of `watch`, for the step that is about to be sent */
     bool unsure;                  /* it is not known what became of a step */
@@ -28,40 +28,40 @@ struct changes {
     bool paused;
     struct metrics_steps counted;
     struct plan interrupted; /* steps to examine when their unresponsive GPU answers again */
-    struct cut cleanup;      /* destroys the empty GPU instances that they left */
+    struct reconfig cleanup; /* destroys the empty GPU instances that they left */
 };
 
-void changes_open(struct daemon *d)
+void reconfig_open(struct daemon *d)
 {
     d->changes = mem_new(sizeof *d->changes);
 }
 
-static void end_cleanup(struct daemon *d, struct cut *c)
+static void end_cleanup(struct daemon *d, struct reconfig *c)
 {
-    cut_forget(d, c);
+    reconfig_forget(d, c);
     apply_done(&c->apply);
-    *c = (struct cut){ .open = false };
+    *c = (struct reconfig){ .open = false };
 }
 
 static bool is_cleanup(const struct journal_row *row, void *arg)
 {
     (void)arg; /* there is only one */
-    return !row->job_id && strcmp(row->who, CLEANUP_WHO) == 0;
+    return !row->job_id && strcmp(row->who, JOURNAL_OWNER_CLEANUP) == 0;
 }
 
-int changes_load(struct daemon *d, struct err *e)
+int reconfig_load(struct daemon *d, struct err *e)
 {
-    int r = cut_resume(d, &d->changes->cleanup, is_cleanup, NULL, end_cleanup, e);
+    int r = reconfig_resume(d, &d->changes->cleanup, is_cleanup, NULL, end_cleanup, e);
     return r < 0 ? r : 0;
 }
 
-void changes_unload(struct daemon *d)
+void reconfig_unload(struct daemon *d)
 {
     if (d->changes)
         end_cleanup(d, &d->changes->cleanup);
 }
 
-void changes_close(struct daemon *d)
+void reconfig_close(struct daemon *d)
 {
     if (!d->changes)
         return;
@@ -71,9 +71,9 @@ void changes_close(struct daemon *d)
     d->changes = NULL;
 }
 
-void changes_start_over(struct daemon *d)
+void reconfig_reset_state(struct daemon *d)
 {
-    struct changes *all = d->changes;
+    struct reconfig_state *all = d->changes;
     all->current = NULL;
     all->send = all->paused = false;
     all->unsure = true;
@@ -81,17 +81,17 @@ void changes_start_over(struct daemon *d)
 }
 
 /* What the driver shows of its card meanwhile is neither as before nor as after it. */
-static void set_current(struct daemon *d, struct cut *c)
+static void set_current(struct daemon *d, struct reconfig *c)
 {
-    struct changes *all = d->changes;
-    struct card_memory *m = all->current ? cards_find(d, all->card) : NULL;
+    struct reconfig_state *all = d->changes;
+    struct gpu_record *m = all->current ? gpus_find(d, all->gpu) : NULL;
     if (m)
         m->changing = false;
     all->current = c;
     if (!c)
         return;
-    memcpy(all->card, apply_next(&c->apply)->card_uuid, sizeof all->card);
-    if ((m = cards_find(d, all->card)))
+    memcpy(all->gpu, apply_next(&c->apply)->gpu_uuid, sizeof all->gpu);
+    if ((m = gpus_find(d, all->gpu)))
         m->changing = true;
 }
 
@@ -107,10 +107,10 @@ static void wrote(int r, const struct err *e)
         log_line(LOG_ERROR, "the journal of a cut: %s", e->text);
 }
 
-static void cut_write(struct daemon *d, struct cut *c, enum journal_state state)
+static void cut_write(struct daemon *d, struct reconfig *c, enum journal_state state)
 {
     struct err e = ERR_INIT;
-    if (!turn_write(d))
+    if (!commit_begin_write(d))
         return; /* the transaction failed: the turn starts over */
     auto_free char *text = cut_text(&c->apply);
     const char *note = c->apply.stuck[0] ? c->apply.stuck : c->apply.failure;
@@ -119,44 +119,45 @@ static void cut_write(struct daemon *d, struct cut *c, enum journal_state state)
 
 /* ---- all that are open ---- */
 
-static void cut_enter(struct daemon *d, struct cut *c)
+static void cut_enter(struct daemon *d, struct reconfig *c)
 {
-    struct changes *all = d->changes;
+    struct reconfig_state *all = d->changes;
     c->open = true;
     ARRAY_ROOM(all->open, all->alloc, all->count + 1);
     all->open[all->count++] = c;
 }
 
-void cut_forget(struct daemon *d, struct cut *c)
+void reconfig_forget(struct daemon *d, struct reconfig *c)
 {
-    struct changes *all = d->changes;
+    struct reconfig_state *all = d->changes;
     c->open = false;
     if (all->current == c)
         set_current(d, NULL);
     for (size_t i = 0; i < all->count; i++)
         if (all->open[i] == c) {
-            memmove(&all->open[i], &all->open[i + 1], (all->count - i - 1) * sizeof(struct cut *));
+            memmove(&all->open[i], &all->open[i + 1],
+                    (all->count - i - 1) * sizeof(struct reconfig *));
             all->count--;
             return;
         }
 }
 
-struct cut *cuts_next(const struct daemon *d, size_t *i)
+struct reconfig *reconfig_next(const struct daemon *d, size_t *i)
 {
     return *i < d->changes->count ? d->changes->open[(*i)++] : NULL;
 }
 
-const struct metrics_steps *cuts_counted(const struct daemon *d)
+const struct metrics_steps *reconfig_step_metrics(const struct daemon *d)
 {
     return &d->changes->counted;
 }
 
-bool cuts_unsure(const struct daemon *d)
+bool reconfig_outcome_unknown(const struct daemon *d)
 {
     return d->changes->unsure;
 }
 
-void cuts_pause(struct daemon *d, bool pause)
+void reconfig_pause(struct daemon *d, bool pause)
 {
     d->changes->paused = pause;
 }
@@ -170,13 +171,13 @@ static bool turns_off(const struct plan *p)
     return false;
 }
 
-void cut_begin_job(struct daemon *d, struct cut *c, const struct plan *p, uint64_t job_id,
-                   uint32_t attempt, cut_over_fn *over)
+void reconfig_begin_job(struct daemon *d, struct reconfig *c, const struct plan *p, uint64_t job_id,
+                        uint32_t attempt, reconfig_finished_fn *over)
 {
     struct err e = ERR_INIT;
-    *c = (struct cut){ .job_id = job_id, .over = over };
+    *c = (struct reconfig){ .job_id = job_id, .over = over };
     apply_init(&c->apply, p);
-    c->apply.resets = turns_off(p) ? APPLY_RESET_MUST : APPLY_RESET_OR_ASIDE;
+    c->apply.resets = turns_off(p) ? APPLY_RESET_REQUIRED : APPLY_RESET_OR_DEFER;
     cut_enter(d, c);
     auto_free char *text = cut_text(&c->apply);
     const char *steps[] = { text };
@@ -185,12 +186,12 @@ void cut_begin_job(struct daemon *d, struct cut *c, const struct plan *p, uint64
 }
 
 /* `a` is taken over when it returns true. */
-static bool begin(struct daemon *d, struct cut *c, const struct apply *a, const char *who,
-                  cut_over_fn *over)
+static bool begin(struct daemon *d, struct reconfig *c, const struct apply *a, const char *who,
+                  reconfig_finished_fn *over)
 {
     struct err e = ERR_INIT;
-    struct cut new = { .apply = *a, .over = over };
-    if (!turn_write(d))
+    struct reconfig new = { .apply = *a, .over = over };
+    if (!commit_begin_write(d))
         return false;
     auto_free char *text = cut_text(&new.apply);
     const char *steps[] = { text };
@@ -203,47 +204,47 @@ static bool begin(struct daemon *d, struct cut *c, const struct apply *a, const 
     return true;
 }
 
-bool cut_adopt(struct daemon *d, struct cut *c, const struct apply *a, const char *who,
-               cut_over_fn *over)
+bool reconfig_adopt(struct daemon *d, struct reconfig *c, const struct apply *a, const char *who,
+                    reconfig_finished_fn *over)
 {
     bool begun = begin(d, c, a, who, over);
     d->changes->unsure = d->changes->unsure || begun;
     return begun;
 }
 
-bool cut_begin_for(struct daemon *d, struct cut *c, const struct plan *p, const char *who,
-                   cut_over_fn *over)
+bool reconfig_begin_for(struct daemon *d, struct reconfig *c, const struct plan *p, const char *who,
+                        reconfig_finished_fn *over)
 {
     struct apply a;
     apply_init(&a, p);
-    a.resets = APPLY_RESET_OR_ASIDE;
+    a.resets = APPLY_RESET_OR_DEFER;
     bool begun = begin(d, c, &a, who, over);
     if (!begun)
         apply_done(&a);
     return begun;
 }
 
-bool cuts_need_cards_alone(const struct daemon *d)
+bool reconfig_needs_exclusive_access(const struct daemon *d)
 {
-    const struct cut *c;
-    for (size_t i = 0; (c = cuts_next(d, &i));)
+    const struct reconfig *c;
+    for (size_t i = 0; (c = reconfig_next(d, &i));)
         if (apply_will_need_release(&c->apply))
             return true;
     return false;
 }
 
-bool cuts_of_jobs_on(const struct daemon *d, const char *card_uuid)
+bool reconfig_for_job_on_gpu(const struct daemon *d, const char *gpu_uuid)
 {
-    const struct cut *c;
-    for (size_t i = 0; (c = cuts_next(d, &i));)
-        if (c->job_id && apply_touches(&c->apply, card_uuid))
+    const struct reconfig *c;
+    for (size_t i = 0; (c = reconfig_next(d, &i));)
+        if (c->job_id && apply_touches(&c->apply, gpu_uuid))
             return true;
     return false;
 }
 
 struct find_plan {
-    struct cut *cut;
-    cut_mine_fn *mine;
+    struct reconfig *cut;
+    reconfig_match_fn *mine;
     void *arg;
     bool found;
     int code;
@@ -264,8 +265,8 @@ static int find_plan(const struct journal_row *row, void *arg)
     return 1; /* each owner has one at a time */
 }
 
-int cut_resume(struct daemon *d, struct cut *c, cut_mine_fn *mine, void *arg, cut_over_fn *over,
-               struct err *e)
+int reconfig_resume(struct daemon *d, struct reconfig *c, reconfig_match_fn *mine, void *arg,
+                    reconfig_finished_fn *over, struct err *e)
 {
     struct find_plan f = { .cut = c, .mine = mine, .arg = arg, .e = e };
     int r = store_each_open_step(d->store, find_plan, &f, e);
@@ -279,53 +280,53 @@ int cut_resume(struct daemon *d, struct cut *c, cut_mine_fn *mine, void *arg, cu
     return 1;
 }
 
-static void cut_close(struct daemon *d, struct cut *c)
+static void cut_close(struct daemon *d, struct reconfig *c)
 {
     struct err e = ERR_INIT;
-    cut_forget(d, c);
-    if (turn_write(d))
+    reconfig_forget(d, c);
+    if (commit_begin_write(d))
         wrote(store_close_plan(d->store, c->plan_id, clock_now(), &e), &e);
 }
 
-void cut_fill_place(const struct daemon *d, const struct cut *c, struct place *p)
+void reconfig_fill_placement(const struct daemon *d, const struct reconfig *c, struct placement *p)
 {
     for (size_t i = 0; i < p->count; i++) {
-        struct placed *item = &p->items[i];
-        for (size_t k = 0; item->kind == PART_SLICE && k < c->apply.plan.count; k++) {
-            const struct step *s = &c->apply.plan.steps[k];
-            if (s->kind != STEP_CI_CREATE || strcmp(s->card_uuid, item->card_uuid) != 0 ||
+        struct placement_item *item = &p->items[i];
+        for (size_t k = 0; item->kind == ALLOCATION_SLICE && k < c->apply.plan.count; k++) {
+            const struct mig_step *s = &c->apply.plan.steps[k];
+            if (s->kind != STEP_CI_CREATE || strcmp(s->gpu_uuid, item->gpu_uuid) != 0 ||
                 s->start != item->start || s->profile_id != item->profile_id)
                 continue;
             item->gi = s->gi;
             item->ci = s->ci;
             memcpy(item->uuid, s->uuid, sizeof item->uuid);
-            item->generation = cards_generation(d, s->card_uuid, s->gi, s->ci);
+            item->generation = gpus_slice_generation(d, s->gpu_uuid, s->gi, s->ci);
         }
     }
 }
 
 /* Cards that a plan could not put back are not touched until an administrator looked. */
-static void quarantine_cards(struct daemon *d, const struct apply *a)
+static void quarantine_gpus(struct daemon *d, const struct apply *a)
 {
     for (size_t i = 0; i < a->plan.count; i++)
-        cards_quarantine(d, a->plan.steps[i].card_uuid, a->stuck);
+        gpus_quarantine(d, a->plan.steps[i].gpu_uuid, a->stuck);
 }
 
 /* What is known of its cards by now: the next plan goes by that. */
 static void learn(struct daemon *d, const struct apply *a)
 {
     if (a->state == APPLY_STUCK)
-        quarantine_cards(d, a);
+        quarantine_gpus(d, a);
     else if (a->state == APPLY_DONE)
-        obstacles_over(d, &a->plan);
+        blockers_on_plan_done(d, &a->plan);
 }
 
-void cut_learn(struct daemon *d, const struct apply *a)
+void reconfig_record_failure(struct daemon *d, const struct apply *a)
 {
     if (a->reset_failed && a->code == -ENOTSUP)
-        cards_no_turn(d, a->plan.steps[a->at].card_uuid); /* it would fail again */
+        gpus_block_mig_mode_change(d, a->plan.steps[a->at].gpu_uuid); /* it would fail again */
     else if (a->state == APPLY_ROLLED_BACK && a->code != -ECANCELED)
-        obstacles_failed(d, a);
+        blockers_on_plan_failed(d, a);
 }
 
 /* A job goes back to the queue, which is to know what the card does not do, and may have another. */
@@ -335,21 +336,21 @@ static void learn_for_job(struct daemon *d, const struct apply *a)
         return; /* nothing can be had of that card before a reboot */
     learn(d, a);
     if (a->state != APPLY_DONE)
-        cut_learn(d, a);
+        reconfig_record_failure(d, a);
 }
 
 static void remember_interrupted(struct daemon *d, const struct apply *a)
 {
     for (size_t i = 0; i < a->plan.count; i++) {
-        const struct step *s = &a->plan.steps[i];
-        const struct card_memory *m = cards_find(d, s->card_uuid);
+        const struct mig_step *s = &a->plan.steps[i];
+        const struct gpu_record *m = gpus_find(d, s->gpu_uuid);
         bool begun = i <= a->at && (s->kind == STEP_GI_CREATE || s->kind == STEP_CI_CREATE);
         if (m && m->silent && (begun || s->kind == STEP_GI_DESTROY))
             plan_add_step(&d->changes->interrupted, s);
     }
 }
 
-static void cut_settle(struct daemon *d, struct cut *c)
+static void cut_settle(struct daemon *d, struct reconfig *c)
 {
     if (apply_next(&c->apply))
         return;
@@ -361,49 +362,49 @@ static void cut_settle(struct daemon *d, struct cut *c)
         learn(d, &c->apply);
     cut_close(d, c);
     if (!c->job_id || c->apply.state != APPLY_DONE || c->apply.aside.count)
-        cards_changed(d);
-    children_refresh(cards_children(d));
+        gpus_changed(d);
+    driver_workers_refresh(gpus_driver_workers(d));
     c->over(d, c);
 }
 
-bool cuts_touch(const struct daemon *d, const char *card_uuid)
+bool reconfig_affects_gpu(const struct daemon *d, const char *gpu_uuid)
 {
-    const struct cut *c;
-    for (size_t i = 0; (c = cuts_next(d, &i));)
-        if (!card_uuid || apply_touches(&c->apply, card_uuid))
+    const struct reconfig *c;
+    for (size_t i = 0; (c = reconfig_next(d, &i));)
+        if (!gpu_uuid || apply_touches(&c->apply, gpu_uuid))
             return true;
     return false;
 }
 
-void cuts_expect(const struct daemon *d, struct card *c)
+void reconfig_predict_gpu(const struct daemon *d, struct gpu *c)
 {
-    const struct cut *cut;
-    for (size_t i = 0; (cut = cuts_next(d, &i));) {
+    const struct reconfig *cut;
+    for (size_t i = 0; (cut = reconfig_next(d, &i));) {
         const struct apply *a = &cut->apply;
-        bool going = a->state == APPLY_GOING;
+        bool going = a->state == APPLY_RUNNING;
         const struct plan *p = going ? &a->plan : &a->back;
         for (size_t k = going ? a->at : a->back_at; k < p->count; k++)
-            if (strcmp(p->steps[k].card_uuid, c->uuid) == 0)
-                card_expect(c, &p->steps[k]);
+            if (strcmp(p->steps[k].gpu_uuid, c->uuid) == 0)
+                gpu_predict_step(c, &p->steps[k]);
     }
 }
 
-void cuts_unlock(struct daemon *d)
+void reconfig_unlock(struct daemon *d)
 {
-    for (size_t i = 0; i < cards_inventory(d)->card_count; i++) {
-        const struct inventory_card *c = &cards_inventory(d)->cards[i];
-        struct card_memory *m = cards_find(d, c->card.uuid);
-        if (m && m->row.pool != POOL_QUEUE && m->lock.fd >= 0 && inventory_card_free(c) &&
-            !cuts_touch(d, m->row.uuid))
-            card_lock_done(&m->lock);
+    for (size_t i = 0; i < gpus_cached_inventory(d)->gpu_count; i++) {
+        const struct inventory_gpu *c = &gpus_cached_inventory(d)->gpus[i];
+        struct gpu_record *m = gpus_find(d, c->gpu.uuid);
+        if (m && m->row.pool != POOL_QUEUE && m->lock.fd >= 0 && inventory_gpu_free(c) &&
+            !reconfig_affects_gpu(d, m->row.uuid))
+            gpu_lock_done(&m->lock);
     }
 }
 
-static struct cut *oldest_cut(const struct daemon *d)
+static struct reconfig *oldest_cut(const struct daemon *d)
 {
-    struct cut *oldest = NULL;
-    struct cut *c;
-    for (size_t i = 0; (c = cuts_next(d, &i));)
+    struct reconfig *oldest = NULL;
+    struct reconfig *c;
+    for (size_t i = 0; (c = reconfig_next(d, &i));)
         if (!c->apply.under_way && apply_next(&c->apply) &&
             (!oldest || c->plan_id < oldest->plan_id))
             oldest = c;
@@ -411,9 +412,9 @@ static struct cut *oldest_cut(const struct daemon *d)
 }
 
 /* A step on a card that answers nobody would only cost its time, and `act` with it. */
-static bool refuse_silent(struct daemon *d, struct cut *c)
+static bool refuse_silent(struct daemon *d, struct reconfig *c)
 {
-    const struct card_memory *m = cards_find(d, apply_next(&c->apply)->card_uuid);
+    const struct gpu_record *m = gpus_find(d, apply_next(&c->apply)->gpu_uuid);
     if (!m || !m->silent)
         return false;
     apply_begin(&c->apply);
@@ -423,15 +424,15 @@ static bool refuse_silent(struct daemon *d, struct cut *c)
     return true;
 }
 
-void cuts_prepare(struct daemon *d)
+void reconfig_prepare(struct daemon *d)
 {
-    struct changes *all = d->changes;
+    struct reconfig_state *all = d->changes;
     if (all->current || all->unsure || all->paused)
         return;
-    struct cut *c = oldest_cut(d);
-    if (!c || (apply_needs_release(apply_next(&c->apply)) && !mode_services_away(d)))
+    struct reconfig *c = oldest_cut(d);
+    if (!c || (apply_needs_release(apply_next(&c->apply)) && !mode_services_all_stopped(d)))
         return;
-    if (!turn_write(d) || refuse_silent(d, c))
+    if (!commit_begin_write(d) || refuse_silent(d, c))
         return;
     apply_begin(&c->apply);
     cut_write(d, c, JOURNAL_SENT);
@@ -440,65 +441,66 @@ void cuts_prepare(struct daemon *d)
     all->release_asked = all->released = false;
 }
 
-bool cuts_prepared(const struct daemon *d)
+bool reconfig_prepared(const struct daemon *d)
 {
     return d->changes->send;
 }
 
-void cuts_send(struct daemon *d)
+void reconfig_send(struct daemon *d)
 {
-    struct changes *all = d->changes;
+    struct reconfig_state *all = d->changes;
     struct err e = ERR_INIT;
     if (!all->send || !all->current)
         return;
-    if (!children_can_step(
-            cards_children(d))) { /* until then `watch` may look at the cards again */
+    if (!driver_workers_can_step(
+            gpus_driver_workers(d))) { /* until then `watch` may look at the cards again */
         all->release_asked = all->released = false;
         return;
     }
-    const struct step *s = apply_next(&all->current->apply);
+    const struct mig_step *s = apply_next(&all->current->apply);
     if (apply_needs_release(s) && !all->released) {
         if (!all->release_asked) {
             all->release_asked = true;
-            children_release(cards_children(d));
+            driver_workers_release(gpus_driver_workers(d));
         }
-        return; /* cuts_released comes next */
+        return; /* reconfig_on_driver_released comes next */
     }
     KILLPOINT(STEP_SEND);
-    int r = children_step(cards_children(d), s, &e);
+    int r = driver_workers_step(gpus_driver_workers(d), s, &e);
     KILLPOINT(STEP_SENT);
     if (r == 0)
         all->send = false;
     else if (r != -EPIPE && r != -EBUSY)
-        cut_step_answer(d, r, NULL, &e);
+        reconfig_on_step_result(d, r, NULL, &e);
 }
 
-void cuts_released(struct daemon *d)
+void reconfig_on_driver_released(struct daemon *d)
 {
     d->changes->released = true;
-    cuts_send(d);
+    reconfig_send(d);
 }
 
 /* The watcher stays away from the driver until it is asked again. */
 static void take_back_release(struct daemon *d)
 {
-    struct changes *all = d->changes;
+    struct reconfig_state *all = d->changes;
     if (all->release_asked)
-        children_refresh(cards_children(d));
+        driver_workers_refresh(gpus_driver_workers(d));
     all->release_asked = all->released = false;
 }
 
 /* What is left of a plan whose owner has given it up is undone. */
-static void undo_cancelled(struct cut *c)
+static void undo_cancelled(struct reconfig *c)
 {
     if (c->cancelled && apply_next(&c->apply))
         apply_cancel(&c->apply, c->job_id ? "the job was cancelled" : "it was called off");
 }
 
-void cut_step_answer(struct daemon *d, int code, const struct step *done, const struct err *why)
+void reconfig_on_step_result(struct daemon *d, int code, const struct mig_step *done,
+                             const struct err *why)
 {
-    struct changes *all = d->changes;
-    struct cut *c = all->current;
+    struct reconfig_state *all = d->changes;
+    struct reconfig *c = all->current;
     KILLPOINT(STEP_RESULT);
     set_current(d, NULL);
     all->send = false;
@@ -506,22 +508,22 @@ void cut_step_answer(struct daemon *d, int code, const struct step *done, const 
     if (!c || code == -ETIMEDOUT) {
         all->unsure = true;
         all->lost_boot_us = clock_now().boot_us;
-        children_refresh(cards_children(d));
+        driver_workers_refresh(gpus_driver_workers(d));
         return;
     }
-    const struct step *step = apply_next(&c->apply);
+    const struct mig_step *step = apply_next(&c->apply);
     if (step)
         (code == 0 ? all->counted.done : all->counted.failed)[step->kind]++;
     apply_result(&c->apply, code, done, why->text);
     if (code == 0)
-        cards_step_done(d, done, c->job_id);
+        gpus_step_done(d, done, c->job_id);
     undo_cancelled(c);
     cut_write(d, c, code == 0 ? JOURNAL_DONE : JOURNAL_FAILED);
     cut_settle(d, c);
 }
 
 /* A card that does not answer cannot be asked what became of the step. */
-static void cut_unknown(struct daemon *d, struct cut *c, const struct err *why)
+static void cut_unknown(struct daemon *d, struct reconfig *c, const struct err *why)
 {
     struct apply *a = &c->apply;
     a->state = APPLY_STUCK;
@@ -530,14 +532,14 @@ static void cut_unknown(struct daemon *d, struct cut *c, const struct err *why)
     cut_settle(d, c);
 }
 
-static void cut_recover(struct daemon *d, struct cut *c, const struct snapshot *s)
+static void cut_recover(struct daemon *d, struct reconfig *c, const struct snapshot *s)
 {
     struct err e = ERR_INIT;
     struct apply *a = &c->apply;
-    const struct step *step = apply_next(a);
-    struct step done;
-    struct card *card = step ? snapshot_card(s, step->card_uuid) : NULL;
-    bool happened = card && a->under_way && apply_step_happened(step, card, &done) == 1;
+    const struct mig_step *step = apply_next(a);
+    struct mig_step done;
+    struct gpu *gpu = step ? snapshot_gpu(s, step->gpu_uuid) : NULL;
+    bool happened = gpu && a->under_way && apply_step_happened(step, gpu, &done) == 1;
     c->guessed = c->guessed || (happened && step->kind == STEP_RESET);
     int r = apply_recover(a, s, &e);
     if (r == -ENODEV) {
@@ -548,7 +550,7 @@ static void cut_recover(struct daemon *d, struct cut *c, const struct snapshot *
         log_line(LOG_WARN, "job %" PRIu64 ": after an interruption: %s", c->job_id, e.text);
     if (happened) {
         d->changes->counted.done[done.kind]++;
-        cards_step_done(d, &done, c->job_id);
+        gpus_step_done(d, &done, c->job_id);
     }
     undo_cancelled(c);
     cut_write(d, c, happened ? JOURNAL_DONE : JOURNAL_PLANNED);
@@ -556,16 +558,17 @@ static void cut_recover(struct daemon *d, struct cut *c, const struct snapshot *
     KILLPOINT(CUT_RECOVERED);
 }
 
-void cuts_recover(struct daemon *d)
+void reconfig_recover(struct daemon *d)
 {
-    struct snapshot s = { .taken = cards_taken(d) };
-    struct changes *all = d->changes;
-    if (!all->unsure || cards_taken(d).boot_us <= all->lost_boot_us || !turn_write(d))
+    struct snapshot s = { .taken = gpus_snapshot_time(d) };
+    struct reconfig_state *all = d->changes;
+    if (!all->unsure || gpus_snapshot_time(d).boot_us <= all->lost_boot_us ||
+        !commit_begin_write(d))
         return;
     all->unsure = false;
-    for (size_t i = 0; i < cards_count(d); i++)
-        if (cards_at(d, i)->seen)
-            card_copy(&cards_at(d, i)->last, snapshot_add_card(&s));
+    for (size_t i = 0; i < gpus_count(d); i++)
+        if (gpus_at(d, i)->seen)
+            gpu_copy(&gpus_at(d, i)->last, snapshot_add_gpu(&s));
     for (size_t i = all->count; i > 0; i--) /* one that is over leaves the list */
         if (i <= all->count && all->open[i - 1] != all->current)
             cut_recover(d, all->open[i - 1], &s);
@@ -573,13 +576,13 @@ void cuts_recover(struct daemon *d)
 }
 
 /* A completed slice is recorded as Divvy's own; an empty GPU instance is added to `cleanup`. */
-static void examine_interrupted(struct daemon *d, const struct card *gpu, const struct step *s,
+static void examine_interrupted(struct daemon *d, const struct gpu *gpu, const struct mig_step *s,
                                 struct plan *cleanup)
 {
-    struct step step = *s;
+    struct mig_step step = *s;
     if (s->kind == STEP_CI_CREATE) {
         if (apply_step_happened(s, gpu, &step) == 1)
-            cards_step_done(d, &step, 0);
+            gpus_step_done(d, &step, 0);
         return;
     }
     for (size_t i = 0; i < gpu->slice_count; i++) {
@@ -593,28 +596,29 @@ static void examine_interrupted(struct daemon *d, const struct card *gpu, const 
     }
 }
 
-void cuts_clean_up(struct daemon *d)
+void reconfig_clean_up(struct daemon *d)
 {
-    struct changes *all = d->changes;
+    struct reconfig_state *all = d->changes;
     AUTO(plan) struct plan cleanup = PLAN_INIT;
     size_t kept = 0;
     if (all->unsure || all->paused || all->cleanup.open)
         return;
     for (size_t i = 0; i < all->interrupted.count; i++) {
         struct err e = ERR_INIT;
-        const struct step *s = &all->interrupted.steps[i];
-        struct card_memory *m = cards_find(d, s->card_uuid);
-        if (!m || m->silent || m->last.health != CARD_OK || cuts_touch(d, s->card_uuid))
+        const struct mig_step *s = &all->interrupted.steps[i];
+        struct gpu_record *m = gpus_find(d, s->gpu_uuid);
+        if (!m || m->silent || m->last.health != GPU_OK || reconfig_affects_gpu(d, s->gpu_uuid))
             all->interrupted.steps[kept++] = *s;
-        else if (cards_lock(d, m, &e) >= 0) /* else another program manages it now */
+        else if (gpus_lock(d, m, &e) >= 0) /* else another program manages it now */
             examine_interrupted(d, &m->last, s, &cleanup);
     }
     all->interrupted.count = kept;
-    if (cleanup.count && cut_begin_for(d, &all->cleanup, &cleanup, CLEANUP_WHO, end_cleanup))
-        cards_changed(d);
+    if (cleanup.count &&
+        reconfig_begin_for(d, &all->cleanup, &cleanup, JOURNAL_OWNER_CLEANUP, end_cleanup))
+        gpus_changed(d);
 }
 
-void cut_cancel(struct daemon *d, struct cut *c)
+void reconfig_cancel(struct daemon *d, struct reconfig *c)
 {
     c->cancelled = true;
     if (c->apply.under_way)

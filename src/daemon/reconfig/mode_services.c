@@ -25,38 +25,38 @@ struct mode_services {
     bool away;    /* a plan needs a card for itself */
     bool unsaved; /* what is owed is not in the store as it is here */
     int program;  /* that was called, for `at`: readable when it has ended; -1: none */
-    enum service_act act;
+    enum service_action act;
     size_t at;
     sd_event_source *io, *timer;
     uint32_t failures; /* starts that failed, one after the other */
 };
 
-enum service_act mode_service_next(const struct mode_service *list, size_t count, bool away,
-                                   size_t *ret_at)
+enum service_action mode_service_next(const struct mode_service *list, size_t count, bool away,
+                                      size_t *ret_at)
 {
     bool owe = false;
     for (size_t i = 0; away && i < count; i++) {
         *ret_at = i;
         if (list[i].state == SERVICE_UNKNOWN)
-            return SERVICE_ASK;
-        owe = owe || (list[i].state == SERVICE_RUNS && !list[i].owed);
+            return SERVICE_QUERY;
+        owe = owe || (list[i].state == SERVICE_RUNNING && !list[i].owed);
     }
     if (owe)
-        return SERVICE_OWE;
+        return SERVICE_RECORD_RESTART;
     for (size_t i = 0; away && i < count; i++) {
         *ret_at = i;
-        if (list[i].state == SERVICE_RUNS)
+        if (list[i].state == SERVICE_RUNNING)
             return SERVICE_STOP;
     }
     for (size_t i = count; !away && i > 0; i--) {
         const struct mode_service *s = &list[i - 1];
         *ret_at = i - 1;
-        if (s->owed && s->state != SERVICE_STUBBORN)
-            return s->state == SERVICE_UNKNOWN ? SERVICE_ASK
-                   : s->state == SERVICE_RUNS  ? SERVICE_FORGET
-                                               : SERVICE_START;
+        if (s->owed && s->state != SERVICE_STUCK)
+            return s->state == SERVICE_UNKNOWN   ? SERVICE_QUERY
+                   : s->state == SERVICE_RUNNING ? SERVICE_CLEAR_RESTART
+                                                 : SERVICE_START;
     }
-    return SERVICE_REST;
+    return SERVICE_NO_ACTION;
 }
 
 /* ---- the list ---- */
@@ -85,7 +85,7 @@ static int read_owed(struct daemon *d, struct err *e)
 
 int mode_services_open(struct daemon *d, struct err *e)
 {
-    const struct field_words *words = &d->config.mode_services;
+    const struct field_strings *words = &d->config.mode_services;
     d->mode_services = mem_new(sizeof *d->mode_services);
     *d->mode_services = (struct mode_services){ .program = -1 };
     for (size_t i = 0; i < words->count; i++)
@@ -102,21 +102,21 @@ static void save(struct daemon *d)
         if (s->list[i].owed)
             json_add(j, json_string(s->list[i].name));
     auto_free char *text = json_dumps(j, JSON_COMPACT);
-    s->unsaved = !text || !turn_write(d) || store_set_meta(d->store, META, text, &e) < 0;
+    s->unsaved = !text || !commit_begin_write(d) || store_set_meta(d->store, META, text, &e) < 0;
     if (e.code)
         log_line(LOG_ERROR, "the store's mode_services: %s", e.text);
 }
 
-void mode_services_unsaved(struct daemon *d)
+void mode_services_on_commit_failed(struct daemon *d)
 {
     d->mode_services->unsaved = true;
 }
 
 /* ---- calls ---- */
 
-static const char *verb_of(enum service_act act)
+static const char *subcommand_of(enum service_action act)
 {
-    return act == SERVICE_ASK ? "is-active" : act == SERVICE_STOP ? "stop" : "start";
+    return act == SERVICE_QUERY ? "is-active" : act == SERVICE_STOP ? "stop" : "start";
 }
 
 static void forget_program(struct mode_services *s)
@@ -139,7 +139,7 @@ static int on_time(sd_event_source *source, uint64_t usec, void *user)
 static void try_again_later(struct daemon *d)
 {
     struct mode_services *s = d->mode_services;
-    int64_t at_us = clock_now().boot_us + obstacle_wait_us(++s->failures);
+    int64_t at_us = clock_now().boot_us + blocker_backoff_us(++s->failures);
     s->timer = sd_event_source_disable_unref(s->timer);
     if (sd_event_add_time(d->event, &s->timer, CLOCK_BOOTTIME, (uint64_t)at_us, 1000, on_time, d) <
         0)
@@ -158,13 +158,13 @@ static void answered(struct daemon *d, int r, const struct err *e)
 {
     struct mode_services *s = d->mode_services;
     struct mode_service *it = &s->list[s->at];
-    if (s->act == SERVICE_ASK) {
-        it->state = r < 0 ? SERVICE_STOPPED : SERVICE_RUNS;
+    if (s->act == SERVICE_QUERY) {
+        it->state = r < 0 ? SERVICE_STOPPED : SERVICE_RUNNING;
         return;
     }
     if (r < 0) {
         log_line(LOG_WARN, "mode_services: %s", e->text);
-        it->state = SERVICE_STUBBORN;
+        it->state = SERVICE_STUCK;
         if (s->act == SERVICE_START) {
             set_trouble(it, e->text);
             try_again_later(d);
@@ -173,7 +173,7 @@ static void answered(struct daemon *d, int r, const struct err *e)
     }
     KILLPOINT(SERVICE_CALLED);
     set_trouble(it, NULL);
-    it->state = s->act == SERVICE_STOP ? SERVICE_STOPPED : SERVICE_RUNS;
+    it->state = s->act == SERVICE_STOP ? SERVICE_STOPPED : SERVICE_RUNNING;
     s->failures = 0;
 }
 
@@ -182,14 +182,14 @@ static int on_end(sd_event_source *source, int fd, uint32_t revents, void *user)
     struct daemon *d = user;
     struct mode_services *s = d->mode_services;
     struct err e = ERR_INIT;
-    AUTO(run_end) struct run_end end = RUN_END_INIT;
-    auto_free char *what =
-        text_fmt("'%s %s %s'", d->config.maintenance.command, verb_of(s->act), s->list[s->at].name);
-    int r = run_read(fd, &end, &e);
+    AUTO(subprocess_result) struct subprocess_result end = SUBPROCESS_RESULT_INIT;
+    auto_free char *what = text_fmt("'%s %s %s'", d->config.maintenance.command,
+                                    subcommand_of(s->act), s->list[s->at].name);
+    int r = subprocess_read_result(fd, &end, &e);
     (void)source, (void)revents; /* there is one */
     forget_program(s);
     if (r == 0)
-        r = run_judge(&end, what, &e);
+        r = subprocess_check_result(&end, what, &e);
     answered(d, r, &e);
     return 0;
 }
@@ -199,10 +199,12 @@ static bool call(struct daemon *d)
 {
     struct mode_services *s = d->mode_services;
     struct err e = ERR_INIT;
-    char *const argv[] = { d->config.maintenance.command, (char *)(uintptr_t)verb_of(s->act),
+    char *const argv[] = { d->config.maintenance.command, (char *)(uintptr_t)subcommand_of(s->act),
                            s->list[s->at].name, NULL };
-    struct run run = { .argv = argv, .limit_us = CALL_US, .keep_bytes = SAID_MAX, .tied = true };
-    int r = run_start(&run, &s->program, &e);
+    struct subprocess run = {
+        .argv = argv, .limit_us = CALL_US, .keep_bytes = SAID_MAX, .tied = true
+    };
+    int r = subprocess_start(&run, &s->program, &e);
     if (r == 0 && (r = sd_event_add_io(d->event, &s->io, s->program, EPOLLIN, on_end, d)) < 0)
         err_set(&e, r, "cannot wait for %s: %s", argv[0], strerror(-r));
     if (r == 0)
@@ -222,21 +224,21 @@ static void change_sides(struct mode_services *s, bool away)
         s->list[i].state = SERVICE_UNKNOWN;
 }
 
-void mode_services_turn(struct daemon *d)
+void mode_services_tick(struct daemon *d)
 {
     struct mode_services *s = d->mode_services;
-    bool away = s->count && cuts_need_cards_alone(d);
+    bool away = s->count && reconfig_needs_exclusive_access(d);
     if (s->program >= 0)
         return;
     if (away != s->away)
         change_sides(s, away);
-    for (enum service_act act; (act = mode_service_next(s->list, s->count, away, &s->at));) {
-        if (act != SERVICE_OWE && act != SERVICE_FORGET)
+    for (enum service_action act; (act = mode_service_next(s->list, s->count, away, &s->at));) {
+        if (act != SERVICE_RECORD_RESTART && act != SERVICE_CLEAR_RESTART)
             break;
         for (size_t i = 0; i < s->count; i++)
-            if (act == SERVICE_OWE ? s->list[i].state == SERVICE_RUNS : i == s->at)
-                s->list[i].owed = act == SERVICE_OWE;
-        if (act == SERVICE_FORGET)
+            if (act == SERVICE_RECORD_RESTART ? s->list[i].state == SERVICE_RUNNING : i == s->at)
+                s->list[i].owed = act == SERVICE_RECORD_RESTART;
+        if (act == SERVICE_CLEAR_RESTART)
             set_trouble(&s->list[s->at], NULL);
         s->unsaved = true;
     }
@@ -247,12 +249,12 @@ void mode_services_turn(struct daemon *d)
 bool mode_services_run(struct daemon *d)
 {
     struct mode_services *s = d->mode_services;
-    if (s->program >= 0 || s->unsaved || store_is_open(d->store))
+    if (s->program >= 0 || s->unsaved || store_in_transaction(d->store))
         return false;
     s->act = mode_service_next(s->list, s->count, s->away, &s->at);
     if (s->act == SERVICE_STOP)
         KILLPOINT(SERVICES_OWED);
-    bool calls = s->act == SERVICE_ASK || s->act == SERVICE_STOP || s->act == SERVICE_START;
+    bool calls = s->act == SERVICE_QUERY || s->act == SERVICE_STOP || s->act == SERVICE_START;
     return calls && !call(d);
 }
 
@@ -265,11 +267,11 @@ void mode_services_close(struct daemon *d)
     s->timer = sd_event_source_disable_unref(s->timer);
     for (size_t i = s->count; i > 0; i--) {
         struct err e = ERR_INIT;
-        AUTO(run_end) struct run_end end = RUN_END_INIT;
+        AUTO(subprocess_result) struct subprocess_result end = SUBPROCESS_RESULT_INIT;
         char *const argv[] = { d->config.maintenance.command, (char *)(uintptr_t) "start",
                                s->list[i - 1].name, NULL };
-        struct run run = { .argv = argv, .limit_us = LAST_CALL_US };
-        if (s->list[i - 1].owed && run_wait(&run, &end, &e) < 0)
+        struct subprocess run = { .argv = argv, .limit_us = LAST_CALL_US };
+        if (s->list[i - 1].owed && subprocess_run(&run, &end, &e) < 0)
             log_line(LOG_WARN, "mode_services: %s", e.text);
         free(s->list[i - 1].name);
         free(s->list[i - 1].trouble);
@@ -281,29 +283,30 @@ void mode_services_close(struct daemon *d)
 
 /* ---- for others ---- */
 
-bool mode_services_away(const struct daemon *d)
+bool mode_services_all_stopped(const struct daemon *d)
 {
     const struct mode_services *s = d->mode_services;
     size_t at;
     return !s->count || (s->away && !s->unsaved && s->program < 0 &&
-                         mode_service_next(s->list, s->count, true, &at) == SERVICE_REST);
+                         mode_service_next(s->list, s->count, true, &at) == SERVICE_NO_ACTION);
 }
 
-bool mode_services_back(const struct daemon *d)
+bool mode_services_all_restored(const struct daemon *d)
 {
     const struct mode_services *s = d->mode_services;
     size_t at;
     return !s->away && s->program < 0 &&
-           mode_service_next(s->list, s->count, false, &at) == SERVICE_REST;
+           mode_service_next(s->list, s->count, false, &at) == SERVICE_NO_ACTION;
 }
 
-void mode_services_doubts(const struct daemon *d, struct remarks *ret)
+void mode_services_add_warnings(const struct daemon *d, struct config_warnings *ret)
 {
     const struct mode_services *s = d->mode_services;
     for (size_t i = 0; i < s->count; i++)
         if (s->list[i].trouble)
-            remarks_add(ret, "monitor_stopped",
-                        "%s was stopped while a card was changed and does not start again: %s; "
-                        "divvyd keeps trying",
-                        s->list[i].name, s->list[i].trouble);
+            config_warnings_add(
+                ret, "monitor_stopped",
+                "%s was stopped while a card was changed and does not start again: %s; "
+                "divvyd keeps trying",
+                s->list[i].name, s->list[i].trouble);
 }

@@ -22,9 +22,9 @@ struct daemon;
 
 enum service_state {
     SERVICE_UNKNOWN = 0,
-    SERVICE_RUNS,
+    SERVICE_RUNNING,
     SERVICE_STOPPED,
-    SERVICE_STUBBORN, /* it does neither; asked again later */
+    SERVICE_STUCK, /* it does neither; asked again later */
 };
 
 struct mode_service {
@@ -34,35 +34,35 @@ struct mode_service {
     char *trouble; /* why it does not start again; NULL: nothing is known against it */
 };
 
-enum service_act {
-    SERVICE_REST = 0, /* nothing is left to do */
-    SERVICE_ASK,      /* whether it runs */
-    SERVICE_OWE,      /* write down that all that run are owed */
+enum service_action {
+    SERVICE_NO_ACTION = 0,  /* nothing is left to do */
+    SERVICE_QUERY,          /* whether it runs */
+    SERVICE_RECORD_RESTART, /* write down that all that run are owed */
     SERVICE_STOP,
     SERVICE_START,
-    SERVICE_FORGET, /* it runs: it is owed no more */
+    SERVICE_CLEAR_RESTART, /* it runs: it is owed no more */
 };
 
 /* What to do next, and with which (*ret_at), so that they are stopped (`away`), or back. */
-enum service_act mode_service_next(const struct mode_service *list, size_t count, bool away,
-                                   size_t *ret_at);
+enum service_action mode_service_next(const struct mode_service *list, size_t count, bool away,
+                                      size_t *ret_at);
 
 int mode_services_open(struct daemon *d, struct err *e);
 /* Those that are stopped are started: nobody may come who would. Waits for that. */
 void mode_services_close(struct daemon *d);
 
 /* Before the commit: writes down what is owed. */
-void mode_services_turn(struct daemon *d);
+void mode_services_tick(struct daemon *d);
 /* After it: calls the next one. True: that failed at once, and another turn is to follow. */
 bool mode_services_run(struct daemon *d);
 /* The commit failed. */
-void mode_services_unsaved(struct daemon *d);
+void mode_services_on_commit_failed(struct daemon *d);
 
 /* Are all out of the way, as far as they can be? */
-bool mode_services_away(const struct daemon *d);
+bool mode_services_all_stopped(const struct daemon *d);
 /* Is nothing stopped, and nothing on its way? */
-bool mode_services_back(const struct daemon *d);
+bool mode_services_all_restored(const struct daemon *d);
 /* Adds each that was stopped and does not start again, with the reason, until it runs. */
-void mode_services_doubts(const struct daemon *d, struct remarks *ret);
+void mode_services_add_warnings(const struct daemon *d, struct config_warnings *ret);
 
 #endif

@@ -57,11 +57,11 @@ static int paths_secure(const struct paths *p, struct err *e)
 {
     const char *const kept[] = { p->config, p->state, p->jobs, p->run, p->attach };
     bool whole = text_same(p->root, "/");
-    struct secure s = { .owner = geteuid(),
-                        .refused = geteuid() == 0 ? 022 : 002,
-                        .top = whole ? NULL : p->root };
+    struct secure_path_rules s = { .owner = geteuid(),
+                                   .refused = geteuid() == 0 ? 022 : 002,
+                                   .top = whole ? NULL : p->root };
     for (size_t i = 0; i < sizeof kept / sizeof *kept; i++) {
-        int r = secure_check(&s, kept[i], e);
+        int r = secure_path_check(&s, kept[i], e);
         if (r < 0 && r != -ENOENT)
             return r;
     }
@@ -95,7 +95,7 @@ static int read_file(const struct daemon *d, struct text *ret, struct err *e)
     bool optional = !d->reload->required && !d->reload->active.len;
     if (optional && lstat(d->paths.config, &st) < 0 && errno == ENOENT)
         return 0;
-    int r = typed_read(AT_FDCWD, d->paths.config, YAML_BYTES_MAX, &text, &len, e);
+    int r = text_file_read(AT_FDCWD, d->paths.config, YAML_BYTES_MAX, &text, &len, e);
     if (r == 0)
         text_addn(ret, text, len);
     return r;
@@ -111,7 +111,7 @@ int reload_read_config(struct daemon *d, struct err *e)
     return r < 0 ? r : divvyd_config_parse(d->paths.config, t->buf, t->len, &d->config, e);
 }
 
-void reload_add_warning(const struct daemon *d, struct remarks *ret)
+void reload_add_warning(const struct daemon *d, struct config_warnings *ret)
 {
     const struct reload *s = d->reload;
     AUTO(text) struct text file = TEXT_INIT;
@@ -119,15 +119,16 @@ void reload_add_warning(const struct daemon *d, struct remarks *ret)
     if (is_stream(d->paths.config))
         return;
     if (read_file(d, &file, &e) < 0)
-        remarks_add(ret, REMARK_CONFIG_CHANGED, "%s; " KEPT " until divvyd restarts", e.text);
+        config_warnings_add(ret, CONFIG_WARNING_FILE_CHANGED, "%s; " KEPT " until divvyd restarts",
+                            e.text);
     else if (same(&file, &s->active))
         return;
     else if (s->rejection.code && same(&file, &s->candidate))
-        remarks_add(ret, REMARK_CONFIG_CHANGED, "%s", s->rejection.text);
+        config_warnings_add(ret, CONFIG_WARNING_FILE_CHANGED, "%s", s->rejection.text);
     else
-        remarks_add(ret, REMARK_CONFIG_CHANGED,
-                    "%s has changed and is not in force; to apply it: divvy reload",
-                    d->paths.config);
+        config_warnings_add(ret, CONFIG_WARNING_FILE_CHANGED,
+                            "%s has changed and is not in force; to apply it: divvy reload",
+                            d->paths.config);
 }
 
 /* ---- reloading ---- */
@@ -156,8 +157,8 @@ static int on_drain(sd_event_source *source, uint64_t usec, void *user)
         (void)sd_event_source_set_time(source, (uint64_t)(now_us + POLL_US)); /* a valid source */
         return sd_event_source_set_enabled(source, SD_EVENT_ONESHOT);
     }
-    strangers_keep(d);
-    samples_keep(d);
+    unmanaged_flush(d);
+    samples_save(d);
     return sd_event_exit(d->event, RELOAD_EXIT);
 }
 
@@ -170,7 +171,7 @@ static int validate(struct daemon *d, const struct text *file, struct err *e)
     if (r < 0)
         return r;
     divvyd_config_done(&c);
-    return turn_admit(d, e); /* the database must open again */
+    return commit_begin_admission(d, e); /* the database must open again */
 }
 
 static int begin(struct daemon *d, struct err *e)

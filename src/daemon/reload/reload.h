@@ -43,7 +43,7 @@ bool reload_roll_back(struct reload *r, const struct err *why);
 
 /* Validates the file and starts a reload. 1: started; 0: the file is unchanged. `ctx`: the daemon. */
 int reload_request(void *ctx, struct err *e);
-/* Adds REMARK_CONFIG_CHANGED if the file differs from the configuration in force. */
-void reload_add_warning(const struct daemon *d, struct remarks *ret);
+/* Adds CONFIG_WARNING_FILE_CHANGED if the file differs from the configuration in force. */
+void reload_add_warning(const struct daemon *d, struct config_warnings *ret);
 
 #endif

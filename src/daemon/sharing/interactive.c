@@ -17,26 +17,26 @@
 /* Time for the driver to free a killed process's memory before another is killed to make space. */
 #define RELEASE_US (5 * CLOCK_SECOND)
 
-static bool is_killed(const struct sharer *s, const struct gpu_process *p)
+static bool is_killed(const struct sharing_job *s, const struct gpu_process *p)
 {
     return p->pid == s->killed.pid && p->start_ticks == s->killed.start_ticks;
 }
 
-static void list_processes(const struct job *j, const struct sharer *s,
-                           struct referee_processes *all)
+static void list_processes(const struct job *j, const struct sharing_job *s,
+                           struct enforce_processes *all)
 {
-    const struct card_memory *m = cards_find(j->daemon, s->card_uuid);
+    const struct gpu_record *m = gpus_find(j->daemon, s->gpu_uuid);
     all->count = 0;
     for (size_t i = 0; i < m->last.process_count; i++) {
         const struct gpu_process *p = &m->last.processes[i];
         if (m->owners[i] != j->id || is_killed(s, p))
             continue;
         ARRAY_ROOM(all->list, all->alloc, all->count + 1);
-        all->list[all->count++] = (struct referee_process){ p->pid, p->start_ticks, p->mem_bytes };
+        all->list[all->count++] = (struct enforce_process){ p->pid, p->start_ticks, p->mem_bytes };
     }
 }
 
-void interactive_set_baseline(const struct job *j, struct sharer *s)
+void interactive_set_baseline(const struct job *j, struct sharing_job *s)
 {
     if (j->attached)
         list_processes(j, s, &s->baseline);
@@ -50,13 +50,13 @@ static bool is_main_process(const struct attempt *a, pid_t pid)
     return false;
 }
 
-bool interactive_pick(const struct job *j, const struct sharer *s, struct referee_process *ret)
+bool interactive_pick(const struct job *j, const struct sharing_job *s, struct enforce_process *ret)
 {
-    struct referee_processes now = { .list = NULL };
+    struct enforce_processes now = { .list = NULL };
     if (!j->attached)
         return false;
     list_processes(j, s, &now);
-    const struct referee_process *p = referee_grown(&s->baseline, &now);
+    const struct enforce_process *p = enforce_most_grown_process(&s->baseline, &now);
     bool found = p && !is_main_process(j->attempt, p->pid);
     if (found)
         *ret = *p;
@@ -65,44 +65,44 @@ bool interactive_pick(const struct job *j, const struct sharer *s, struct refere
 }
 
 /* True also if it has exited meanwhile. A process that reuses its PID is not signalled. */
-static bool kill_process(const struct referee_process *p)
+static bool kill_process(const struct enforce_process *p)
 {
     const struct jobdir_process identity = { .pid = p->pid, .start_ticks = p->start_ticks };
     auto_close int fd = (int)syscall(SYS_pidfd_open, p->pid, 0);
-    if (!jobdir_process_lives(&identity))
+    if (!jobdir_process_is_alive(&identity))
         return true;
     return fd >= 0 && (syscall(SYS_pidfd_send_signal, fd, SIGKILL, NULL, 0) == 0 || errno == ESRCH);
 }
 
-bool interactive_kill(struct job *j, struct sharer *s, int64_t now_us)
+bool interactive_kill(struct job *j, struct sharing_job *s, int64_t now_us)
 {
     AUTO(text) struct text t = TEXT_INIT;
-    struct referee_process p;
+    struct enforce_process p;
     if (!interactive_pick(j, s, &p) || !kill_process(&p))
         return false;
     text_addf(&t, "process %d was killed: GPU memory limit exceeded (the job used ", (int)p.pid);
     text_add_size(&t, s->seat.held_bytes);
     text_add(&t, " with a share of ");
-    text_add_size(&t, s->seat.promised_bytes);
+    text_add_size(&t, s->seat.share_limit_bytes);
     text_add(&t, "); request more with --gpu-mem");
     log_line(LOG_NOTE, "job %" PRIu64 " of %s: %s", j->id, j->user, t.buf);
     attempt_note(j, t.buf);
-    job_tell(j, NEWS_MEMORY, t.buf);
+    job_notify(j, NOTIFICATION_MEMORY, t.buf);
     j->attempt->gpu_oom = (struct share_overuse){ .boot_us = now_us,
                                                   .job_id = j->id,
                                                   .ordinal = s->ordinal,
                                                   .used_bytes = s->seat.held_bytes,
-                                                  .limit_bytes = s->seat.promised_bytes };
+                                                  .limit_bytes = s->seat.share_limit_bytes };
     s->killed = p;
-    s->seat.record = (struct referee_record){ .over_us = 0 }; /* the next gets its own warning */
+    s->seat.record = (struct enforce_record){ .over_us = 0 }; /* the next gets its own warning */
     s->noted = false;
     api_job_changed(j->daemon->api, j->id);
     return true;
 }
 
-void interactive_discount(const struct job *j, struct sharer *s, int64_t now_us)
+void interactive_discount(const struct job *j, struct sharing_job *s, int64_t now_us)
 {
-    const struct card_memory *m = cards_find(j->daemon, s->card_uuid);
+    const struct gpu_record *m = gpus_find(j->daemon, s->gpu_uuid);
     for (size_t i = 0; s->killed.pid && s->seat.known && i < m->last.process_count; i++) {
         const struct gpu_process *p = &m->last.processes[i];
         if (m->owners[i] != j->id || !is_killed(s, p))

@@ -19,7 +19,7 @@
 #define SAID_BYTES 1024
 #define END_WAIT_MS 2000
 
-static void trial_free(struct trial *t)
+static void trial_free(struct limit_probe *t)
 {
     (void)sd_event_source_disable_unref(t->end);
     if (t->fd >= 0)
@@ -27,43 +27,43 @@ static void trial_free(struct trial *t)
     free(t);
 }
 
-static void tell(const struct card_memory *m)
+static void tell(const struct gpu_record *m)
 {
     log_line(LOG_NOTE, "gpu%" PRIu32 " is shared; %s", m->row.ordinal,
-             m->memory_held ? "the driver holds each job to its memory"
-                            : "the driver does not limit memory, so Divvy watches it");
+             m->share_limits_enforced ? "the driver holds each job to its memory"
+                                      : "the driver does not limit memory, so Divvy watches it");
 }
 
 static int on_end(sd_event_source *source, int fd, uint32_t revents, void *user)
 {
-    struct trial *t = user;
-    struct card_memory *m = cards_find(t->daemon, t->card_uuid);
-    AUTO(run_end) struct run_end end = RUN_END_INIT;
+    struct limit_probe *t = user;
+    struct gpu_record *m = gpus_find(t->daemon, t->gpu_uuid);
+    AUTO(subprocess_result) struct subprocess_result end = SUBPROCESS_RESULT_INIT;
     struct err e = ERR_INIT;
     (void)source, (void)revents; /* the trial's own */
-    int r = run_read(fd, &end, &e);
+    int r = subprocess_read_result(fd, &end, &e);
     bool held = r == 0 && end.status == 0;
     t->end = sd_event_source_disable_unref(t->end);
-    if (m && m->memory_held != held) {
-        m->memory_held = held;
-        cards_stale(t->daemon);
+    if (m && m->share_limits_enforced != held) {
+        m->share_limits_enforced = held;
+        gpus_invalidate(t->daemon);
     }
     if (m)
         tell(m);
     if (held)
-        card_limits_sweep(t->daemon);
+        gpu_memory_limits_sweep(t->daemon);
     return 0;
 }
 
-static void begin(struct daemon *d, const struct card_memory *m)
+static void begin(struct daemon *d, const struct gpu_record *m)
 {
-    struct shares *s = d->shares;
+    struct sharing_monitor *s = d->shares;
     struct err e = ERR_INIT;
-    struct trial *t = mem_new(sizeof *t);
-    auto_free char *cgroup = cgroup_root_held(&d->cgroup_host, d->cgroup_root);
-    *t = (struct trial){ .daemon = d, .fd = -1 };
-    memcpy(t->card_uuid, m->row.uuid, sizeof t->card_uuid);
-    text_fit(t->driver_version, sizeof t->driver_version, cards_driver_version(d));
+    struct limit_probe *t = mem_new(sizeof *t);
+    auto_free char *cgroup = cgroup_root_hold_path(&d->cgroup_host, d->cgroup_root);
+    *t = (struct limit_probe){ .daemon = d, .fd = -1 };
+    memcpy(t->gpu_uuid, m->row.uuid, sizeof t->gpu_uuid);
+    text_fit(t->driver_version, sizeof t->driver_version, gpus_driver_version(d));
     ARRAY_ROOM(s->trials, s->trial_alloc, s->trial_count + 1);
     s->trials[s->trial_count++] = t;
     if (!cgroup) { /* then there is nothing that could have a limit */
@@ -72,9 +72,9 @@ static void begin(struct daemon *d, const struct card_memory *m)
     }
     auto_free char *lines = text_fmt("%s %" PRIu64 " %s\n%s 0 %s", m->row.uuid, UINT64_C(1) << 30,
                                      cgroup, m->row.uuid, cgroup);
-    char **words = card_limits_program(d, lines);
-    struct run r = { .argv = words, .limit_us = LIMIT_US, .keep_bytes = SAID_BYTES };
-    int code = run_start(&r, &t->fd, &e);
+    char **words = gpu_memory_limits_program(d, lines);
+    struct subprocess r = { .argv = words, .limit_us = LIMIT_US, .keep_bytes = SAID_BYTES };
+    int code = subprocess_start(&r, &t->fd, &e);
     strv_free(words);
     if (code >= 0 && sd_event_add_io(d->event, &t->end, t->fd, EPOLLIN, on_end, t) >= 0)
         return;
@@ -85,41 +85,41 @@ static void begin(struct daemon *d, const struct card_memory *m)
 static bool is_tried(const struct daemon *d, const char *uuid)
 {
     for (size_t i = 0; i < d->shares->trial_count; i++)
-        if (strcmp(d->shares->trials[i]->card_uuid, uuid) == 0)
+        if (strcmp(d->shares->trials[i]->gpu_uuid, uuid) == 0)
             return true;
     return false;
 }
 
-static bool can_be_tried(const struct card_memory *m)
+static bool can_be_tried(const struct gpu_record *m)
 {
     return m->row.mode == MODE_SHARED && m->row.pool == POOL_QUEUE && m->present && !m->silent &&
-           m->last.health == CARD_OK;
+           m->last.health == GPU_OK;
 }
 
 /* Of a card that is not shared any more, or was away since then; or of another driver. */
-static bool is_over(struct daemon *d, const struct trial *t)
+static bool is_over(struct daemon *d, const struct limit_probe *t)
 {
-    const struct card_memory *m = cards_find(d, t->card_uuid);
-    return !m || !can_be_tried(m) || strcmp(t->driver_version, cards_driver_version(d)) != 0;
+    const struct gpu_record *m = gpus_find(d, t->gpu_uuid);
+    return !m || !can_be_tried(m) || strcmp(t->driver_version, gpus_driver_version(d)) != 0;
 }
 
-void trials_follow(struct daemon *d)
+void limit_probes_update(struct daemon *d)
 {
-    struct shares *s = d->shares;
+    struct sharing_monitor *s = d->shares;
     for (size_t i = s->trial_count; i > 0; i--)
         if (is_over(d, s->trials[i - 1])) {
             trial_free(s->trials[i - 1]);
             s->trials[i - 1] = s->trials[--s->trial_count];
         }
-    for (size_t i = 0; i < cards_count(d); i++) {
-        const struct card_memory *m = cards_at(d, i);
+    for (size_t i = 0; i < gpus_count(d); i++) {
+        const struct gpu_record *m = gpus_at(d, i);
         if (can_be_tried(m) && !is_tried(d, m->row.uuid))
             begin(d, m);
     }
 }
 
 /* The cgroup of those that still run is removed next, and must have no limit then. */
-void trials_done(struct shares *s)
+void limit_probes_done(struct sharing_monitor *s)
 {
     for (size_t i = 0; i < s->trial_count; i++) {
         struct pollfd end = { .fd = s->trials[i]->fd, .events = POLLIN };
@@ -131,20 +131,20 @@ void trials_done(struct shares *s)
 }
 
 /* One job there that started before the limit could be set is enough: the others are not safe. */
-static bool all_are_held(const struct daemon *d, const struct card_memory *m)
+static bool all_are_held(const struct daemon *d, const struct gpu_record *m)
 {
     for (size_t i = 0; i < jobs_active_count(d); i++) {
         const struct attempt *a = jobs_active(d, i)->attempt;
         for (size_t k = 0; k < a->place.count; k++)
-            if (a->place.items[k].kind == PART_SHARE && a->started_boot_us && !a->cards_held &&
-                strcmp(a->place.items[k].card_uuid, m->row.uuid) == 0)
+            if (a->place.items[k].kind == ALLOCATION_SHARE && a->started_boot_us &&
+                !a->gpu_memory_enforced && strcmp(a->place.items[k].gpu_uuid, m->row.uuid) == 0)
                 return false;
     }
     return true;
 }
 
 /* What each job has there, beside what it was promised. */
-static void mark_used(const struct card_memory *m, struct inventory_card *c)
+static void mark_used(const struct gpu_record *m, struct inventory_gpu *c)
 {
     for (size_t i = 0; i < c->share_count; i++) {
         const struct holder *h = &c->shares[i].holder;
@@ -154,17 +154,18 @@ static void mark_used(const struct card_memory *m, struct inventory_card *c)
     }
 }
 
-void shares_mark(struct daemon *d)
+void sharing_mark(struct daemon *d)
 {
-    struct inventory *inv = cards_inventory(d);
-    for (size_t i = 0; i < inv->card_count; i++) {
-        struct inventory_card *c = &inv->cards[i];
-        const struct card_memory *m = cards_find(d, c->card.uuid);
+    struct inventory *inv = gpus_cached_inventory(d);
+    for (size_t i = 0; i < inv->gpu_count; i++) {
+        struct inventory_gpu *c = &inv->gpus[i];
+        const struct gpu_record *m = gpus_find(d, c->gpu.uuid);
         if (!m)
             continue;
         mark_used(m, c);
         pressure_mark(d, m, c);
         /* Pods are in cgroups that are not ours, and have no limit. */
-        c->memory_held = m->memory_held && m->row.pool == POOL_QUEUE && all_are_held(d, m);
+        c->share_limits_enforced =
+            m->share_limits_enforced && m->row.pool == POOL_QUEUE && all_are_held(d, m);
     }
 }

@@ -20,16 +20,16 @@ static uint64_t beyond(uint64_t bytes, uint64_t limit)
 }
 
 /* 0 if it has no share of that GPU. */
-static uint64_t share_bytes(const struct job *j, const struct card_memory *m)
+static uint64_t share_bytes(const struct job *j, const struct gpu_record *m)
 {
-    const struct place *p = &j->attempt->place;
+    const struct placement *p = &j->attempt->place;
     for (size_t i = 0; i < p->count; i++)
-        if (p->items[i].kind == PART_SHARE && strcmp(p->items[i].card_uuid, m->row.uuid) == 0)
+        if (p->items[i].kind == ALLOCATION_SHARE && strcmp(p->items[i].gpu_uuid, m->row.uuid) == 0)
             return p->items[i].mem_bytes;
     return 0;
 }
 
-static void record_pressure(const struct daemon *d, struct card_memory *m, int64_t now_us)
+static void record_pressure(const struct daemon *d, struct gpu_record *m, int64_t now_us)
 {
     struct share_overuse worst = { .boot_us = 0 };
     uint64_t committed = 0;
@@ -37,30 +37,30 @@ static void record_pressure(const struct daemon *d, struct card_memory *m, int64
         const struct job *j = jobs_active(d, i);
         uint64_t limit = share_bytes(j, m), used = 0;
         committed += limit;
-        if (!limit || !samples_memory(m, j->id, &used) || used <= referee_most(limit))
+        if (!limit || !samples_memory(m, j->id, &used) || used <= enforce_threshold_bytes(limit))
             continue;
         committed += used - limit;
         if (used - limit > worst.used_bytes - worst.limit_bytes)
             worst = (struct share_overuse){ now_us, j->id, m->row.ordinal, used, limit };
     }
-    if (worst.boot_us && committed > sharing_room(&m->last))
+    if (worst.boot_us && committed > sharing_capacity_bytes(&m->last))
         m->overuse = worst;
     if (!committed && !m->last.process_count)
         m->busy_boot_us = 0;
-    else if (m->last.known & KNOW_LOAD && m->last.load_percent >= BUSY_PERCENT)
+    else if (m->last.known & KNOWN_LOAD && m->last.load_percent >= BUSY_PERCENT)
         m->busy_boot_us = now_us;
 }
 
 void pressure_snapshot(struct daemon *d)
 {
-    for (size_t i = 0; i < cards_count(d); i++)
-        if (cards_at(d, i)->row.mode == MODE_SHARED)
-            record_pressure(d, cards_at(d, i), cards_taken(d).boot_us);
+    for (size_t i = 0; i < gpus_count(d); i++)
+        if (gpus_at(d, i)->row.mode == MODE_SHARED)
+            record_pressure(d, gpus_at(d, i), gpus_snapshot_time(d).boot_us);
 }
 
-uint64_t pressure_memory(const struct card *c)
+uint64_t pressure_memory(const struct gpu *c)
 {
-    bool complete = c->known & KNOW_PROCESSES;
+    bool complete = c->known & KNOWN_PROCESSES;
     uint64_t sum = 0;
     for (size_t i = 0; i < c->process_count; i++) {
         if (c->processes[i].mem_bytes == UINT64_MAX)
@@ -68,7 +68,7 @@ uint64_t pressure_memory(const struct card *c)
         else
             sum += c->processes[i].mem_bytes;
     }
-    return complete || c->mem_unattributed || !(c->known & KNOW_MEMORY) ? sum : c->mem_used_bytes;
+    return complete || c->mem_unattributed || !(c->known & KNOWN_MEMORY) ? sum : c->mem_used_bytes;
 }
 
 /* The most of the last snapshot's memory use that this share explains. */
@@ -91,9 +91,9 @@ static bool expects_load(const struct job *j, int64_t taken_us)
     return taken_us - j->attempt->placed_boot_us < (array ? BUSY_US : TOGETHER_US);
 }
 
-void pressure_mark(const struct daemon *d, const struct card_memory *m, struct inventory_card *c)
+void pressure_mark(const struct daemon *d, const struct gpu_record *m, struct inventory_gpu *c)
 {
-    int64_t taken_us = cards_taken(d).boot_us;
+    int64_t taken_us = gpus_snapshot_time(d).boot_us;
     uint64_t explained = 0;
     if (!c->share_count || c->pool != POOL_QUEUE)
         return;
@@ -107,5 +107,6 @@ void pressure_mark(const struct daemon *d, const struct card_memory *m, struct i
         c->busy = c->busy || expects_load(j, taken_us);
     }
     /* Memory of no known share (a desktop, unresolved PIDs) is counted with the oldest share. */
-    c->shares[0].excess_bytes += beyond(pressure_memory(&m->last), referee_most(explained));
+    c->shares[0].excess_bytes +=
+        beyond(pressure_memory(&m->last), enforce_threshold_bytes(explained));
 }

@@ -21,39 +21,41 @@
 /* ---- what is seen ---- */
 
 /* What was known of him stays, as long as he has that share. */
-static struct sharer *find(struct sharer *list, size_t count, const struct job *j, const char *uuid)
+static struct sharing_job *find(struct sharing_job *list, size_t count, const struct job *j,
+                                const char *uuid)
 {
     for (size_t i = 0; i < count; i++)
         if (list[i].job_id == j->id && list[i].attempt == j->attempt->number &&
-            strcmp(list[i].card_uuid, uuid) == 0)
+            strcmp(list[i].gpu_uuid, uuid) == 0)
             return &list[i];
     return NULL;
 }
 
-static void add_sharer(struct shares *s, const struct job *j, const struct placed *item,
-                       const struct card_memory *m, struct sharer *before)
+static void add_sharer(struct sharing_monitor *s, const struct job *j,
+                       const struct placement_item *item, const struct gpu_record *m,
+                       struct sharing_job *before)
 {
-    struct sharer one = { .job_id = j->id,
-                          .attempt = j->attempt->number,
-                          .ordinal = item->ordinal,
-                          .noted = before ? before->noted : attempt_has_note(j, WARNING_TOPIC),
-                          .seat = { .promised_bytes = item->mem_bytes,
-                                    .ending = j->state == JOB_ENDING } };
+    struct sharing_job one = { .job_id = j->id,
+                               .attempt = j->attempt->number,
+                               .ordinal = item->ordinal,
+                               .noted = before ? before->noted : attempt_has_note(j, WARNING_TOPIC),
+                               .seat = { .share_limit_bytes = item->mem_bytes,
+                                         .ending = j->state == JOB_ENDING } };
     if (before) {
         one.seat.record = before->seat.record;
         one.killed = before->killed;
         one.baseline = before->baseline;
-        before->baseline = (struct referee_processes){ .list = NULL };
+        before->baseline = (struct enforce_processes){ .list = NULL };
     }
-    memcpy(one.card_uuid, item->card_uuid, sizeof one.card_uuid);
-    one.seat.known = m->present && !m->silent && m->last.health == CARD_OK &&
+    memcpy(one.gpu_uuid, item->gpu_uuid, sizeof one.gpu_uuid);
+    one.seat.known = m->present && !m->silent && m->last.health == GPU_OK &&
                      samples_memory(m, j->id, &one.seat.held_bytes);
     interactive_discount(j, &one, s->looked_us);
     ARRAY_ROOM(s->list, s->alloc, s->count + 1);
     s->list[s->count++] = one;
 }
 
-static void free_sharers(struct sharer *list, size_t count)
+static void free_sharers(struct sharing_job *list, size_t count)
 {
     for (size_t i = 0; i < count; i++)
         free(list[i].baseline.list);
@@ -61,19 +63,19 @@ static void free_sharers(struct sharer *list, size_t count)
 }
 
 /* All who have a share, those of one card beside each other. */
-static void list_sharers(struct daemon *d, struct shares *s)
+static void list_sharers(struct daemon *d, struct sharing_monitor *s)
 {
-    struct sharer *before = take_ptr(s->list);
+    struct sharing_job *before = take_ptr(s->list);
     size_t count = s->count;
     s->count = s->alloc = 0;
-    for (size_t c = 0; c < cards_count(d); c++) {
-        const struct card_memory *m = cards_at(d, c);
+    for (size_t c = 0; c < gpus_count(d); c++) {
+        const struct gpu_record *m = gpus_at(d, c);
         for (size_t i = 0; i < jobs_active_count(d); i++) {
             const struct job *j = jobs_active(d, i);
-            const struct place *p = &j->attempt->place;
+            const struct placement *p = &j->attempt->place;
             for (size_t k = 0; k < p->count; k++)
-                if (p->items[k].kind == PART_SHARE &&
-                    strcmp(p->items[k].card_uuid, m->row.uuid) == 0)
+                if (p->items[k].kind == ALLOCATION_SHARE &&
+                    strcmp(p->items[k].gpu_uuid, m->row.uuid) == 0)
                     add_sharer(s, j, &p->items[k], m, find(before, count, j, m->row.uuid));
         }
     }
@@ -82,18 +84,18 @@ static void list_sharers(struct daemon *d, struct shares *s)
 
 /* ---- what follows ---- */
 
-static void add_amounts(struct text *t, const struct sharer *s)
+static void add_amounts(struct text *t, const struct sharing_job *s)
 {
     text_add_size(t, s->seat.held_bytes);
     text_addf(t, " of gpu%u's memory and was promised ", s->ordinal);
-    text_add_size(t, s->seat.promised_bytes);
+    text_add_size(t, s->seat.share_limit_bytes);
 }
 
 /* This text is `reason` in the API. */
-static char *say_over(const struct sharer *s, int64_t now_us)
+static char *say_over(const struct sharing_job *s, int64_t now_us)
 {
     AUTO(text) struct text t = TEXT_INIT;
-    int64_t left_us = referee_end_us(&s->seat.record) - now_us;
+    int64_t left_us = enforce_deadline_us(&s->seat.record) - now_us;
     text_add(&t, "it has ");
     add_amounts(&t, s);
     text_add(&t, "; it is ended in ");
@@ -102,19 +104,19 @@ static char *say_over(const struct sharer *s, int64_t now_us)
     return text_take(&t);
 }
 
-char *shares_words(const struct job *j, int64_t now_us)
+char *sharing_warning_text(const struct job *j, int64_t now_us)
 {
-    const struct shares *s = j->daemon->shares;
+    const struct sharing_monitor *s = j->daemon->shares;
     for (size_t i = 0; s && i < s->count; i++)
         if (s->list[i].job_id == j->id && s->list[i].seat.record.told_us && j->state == JOB_RUNNING)
             return say_over(&s->list[i], now_us);
     return NULL;
 }
 
-static void warn_in_output(const struct job *j, const struct sharer *s, int64_t now_us)
+static void warn_in_output(const struct job *j, const struct sharing_job *s, int64_t now_us)
 {
     AUTO(text) struct text t = TEXT_INIT;
-    struct referee_process p;
+    struct enforce_process p;
     text_add(&t, "this job is using ");
     text_add_size(&t, s->seat.held_bytes);
     text_addf(&t, " of gpu%u's memory; it will ", s->ordinal);
@@ -122,14 +124,14 @@ static void warn_in_output(const struct job *j, const struct sharer *s, int64_t 
         text_addf(&t, "lose process %d in ", (int)p.pid);
     else
         text_add(&t, "be killed in ");
-    text_add_duration(&t, referee_end_us(&s->seat.record) - now_us);
+    text_add_duration(&t, enforce_deadline_us(&s->seat.record) - now_us);
     text_add(&t, " " WARNING_TOPIC " ");
-    text_add_size(&t, s->seat.promised_bytes);
+    text_add_size(&t, s->seat.share_limit_bytes);
     attempt_note(j, t.buf);
 }
 
 /* Once for each time that it takes too much, whatever becomes of this divvyd. */
-static void tell(struct job *j, struct sharer *s, int64_t now_us)
+static void tell(struct job *j, struct sharing_job *s, int64_t now_us)
 {
     auto_free char *why = say_over(s, now_us);
     log_line(LOG_NOTE, "job %" PRIu64 " of %s: %s", j->id, j->user, why);
@@ -137,11 +139,11 @@ static void tell(struct job *j, struct sharer *s, int64_t now_us)
     if (s->noted)
         return;
     warn_in_output(j, s, now_us);
-    job_tell(j, NEWS_MEMORY, why);
+    job_notify(j, NOTIFICATION_MEMORY, why);
     s->noted = true;
 }
 
-static void take_back(struct job *j, struct sharer *s)
+static void take_back(struct job *j, struct sharing_job *s)
 {
     if (attempt_has_note(j, WARNING_TOPIC))
         attempt_drop_note(j);
@@ -149,61 +151,61 @@ static void take_back(struct job *j, struct sharer *s)
     api_job_changed(j->daemon->api, j->id);
 }
 
-static void end(struct job *j, const struct sharer *s)
+static void end(struct job *j, const struct sharing_job *s)
 {
     AUTO(text) struct text words = TEXT_INIT;
     struct reason why = { .count = 0 };
-    reason_add(&why, &(struct clause){ .code = REASON_OVER_SHARE,
-                                       .gpu = s->ordinal,
-                                       .used = s->seat.held_bytes,
-                                       .max = s->seat.promised_bytes });
-    words_add_reason(&words, &why, clock_now());
+    reason_add(&why, &(struct reason_clause){ .code = REASON_OVER_SHARE,
+                                              .gpu = s->ordinal,
+                                              .used = s->seat.held_bytes,
+                                              .max = s->seat.share_limit_bytes });
+    format_reason(&words, &why, clock_now());
     log_line(LOG_NOTE, "job %" PRIu64 " of %s is ended: %s", j->id, j->user, words.buf);
     (void)job_stop(j, JOB_OOM, JOBDIR_STOP_MEMORY, &why); /* said again when it fails */
 }
 
-static void follow(struct daemon *d, struct sharer *s, int64_t now_us)
+static void follow(struct daemon *d, struct sharing_job *s, int64_t now_us)
 {
     struct job *j = jobs_find(d, s->job_id);
     if (!j || j->state != JOB_RUNNING)
         return;
-    bool within = s->seat.word == REFEREE_FINE && s->seat.known && !s->seat.ending;
+    bool within = s->seat.word == ENFORCE_WITHIN_LIMIT && s->seat.known && !s->seat.ending;
     if (within)
         interactive_set_baseline(j, s);
-    if (s->seat.word == REFEREE_TELL)
+    if (s->seat.word == ENFORCE_WARN)
         tell(j, s, now_us);
-    else if (s->seat.word == REFEREE_END && !interactive_kill(j, s, now_us))
+    else if (s->seat.word == ENFORCE_TERMINATE && !interactive_kill(j, s, now_us))
         end(j, s);
     else if (within && s->noted)
         take_back(j, s);
 }
 
-static struct referee_card capacity_of(const struct card *c)
+static struct enforce_gpu capacity_of(const struct gpu *c)
 {
     uint64_t reserved = 0;
-    if (!(c->known & KNOW_MEMORY))
-        return (struct referee_card){ .total_bytes = 0 };
+    if (!(c->known & KNOWN_MEMORY))
+        return (struct enforce_gpu){ .total_bytes = 0 };
     /* Older drivers do not report it, and include it in the used memory. */
-    (void)meters_get(&c->meters, METER_MEM_RESERVED_BYTES, &reserved);
+    (void)telemetry_get(&c->meters, TELEMETRY_MEM_RESERVED_BYTES, &reserved);
     uint64_t used = c->mem_unattributed ? pressure_memory(c) : c->mem_used_bytes;
     uint64_t total = c->mem_total_bytes, taken = used + reserved;
-    return (struct referee_card){ .total_bytes = total,
-                                  .free_bytes = total > taken ? total - taken : 0 };
+    return (struct enforce_gpu){ .total_bytes = total,
+                                 .free_bytes = total > taken ? total - taken : 0 };
 }
 
 /* Those of one card, from `first` on; returns where the next card's begin. */
-static size_t judge_card(struct daemon *d, struct shares *s, size_t first, int64_t now_us)
+static size_t judge_gpu(struct daemon *d, struct sharing_monitor *s, size_t first, int64_t now_us)
 {
-    const struct card_memory *m = cards_find(d, s->list[first].card_uuid);
-    struct referee_card card = capacity_of(&m->last);
+    const struct gpu_record *m = gpus_find(d, s->list[first].gpu_uuid);
+    struct enforce_gpu gpu = capacity_of(&m->last);
     size_t count = 1;
     while (first + count < s->count &&
-           strcmp(s->list[first + count].card_uuid, s->list[first].card_uuid) == 0)
+           strcmp(s->list[first + count].gpu_uuid, s->list[first].gpu_uuid) == 0)
         count++;
-    auto_free struct referee_seat *seats = mem_new(count * sizeof *seats);
+    auto_free struct enforce_job *seats = mem_new(count * sizeof *seats);
     for (size_t i = 0; i < count; i++)
         seats[i] = s->list[first + i].seat;
-    referee_look(&card, seats, count, now_us);
+    enforce_check(&gpu, seats, count, now_us);
     for (size_t i = 0; i < count; i++) {
         s->list[first + i].seat = seats[i];
         follow(d, &s->list[first + i], now_us);
@@ -217,29 +219,29 @@ static int on_next(sd_event_source *source, uint64_t usec, void *user)
 {
     struct daemon *d = user;
     (void)source, (void)usec; /* the room's own */
-    children_refresh_since(cards_children(d), clock_now().boot_us - LOOK_US / 2);
+    driver_workers_refresh_since(gpus_driver_workers(d), clock_now().boot_us - LOOK_US / 2);
     return 0;
 }
 
-void shares_snapshot(struct daemon *d)
+void sharing_snapshot(struct daemon *d)
 {
-    struct shares *s = d->shares;
-    int64_t now_us = cards_taken(d).boot_us;
-    trials_follow(d);
+    struct sharing_monitor *s = d->shares;
+    int64_t now_us = gpus_snapshot_time(d).boot_us;
+    limit_probes_update(d);
     pressure_snapshot(d);
     if (now_us - s->looked_us < LOOK_US - NEAR_US)
         return;
     s->looked_us = now_us;
     list_sharers(d, s);
     for (size_t i = 0; i < s->count;)
-        i = judge_card(d, s, i, now_us);
+        i = judge_gpu(d, s, i, now_us);
     if (!s->count)
         return;
     (void)sd_event_source_set_time_relative(s->next, LOOK_US);    /* a valid timer */
     (void)sd_event_source_set_enabled(s->next, SD_EVENT_ONESHOT); /* the same */
 }
 
-int shares_open(struct daemon *d, struct err *e)
+int sharing_open(struct daemon *d, struct err *e)
 {
     d->shares = mem_new(sizeof *d->shares);
     int r =
@@ -249,12 +251,12 @@ int shares_open(struct daemon *d, struct err *e)
     return r < 0 ? err_set(e, r, "cannot make a timer: %s", strerror(-r)) : 0;
 }
 
-void shares_close(struct daemon *d)
+void sharing_close(struct daemon *d)
 {
     if (!d->shares)
         return;
     (void)sd_event_source_disable_unref(d->shares->next);
-    trials_done(d->shares);
+    limit_probes_done(d->shares);
     free_sharers(d->shares->list, d->shares->count);
     free(take_ptr(d->shares));
 }

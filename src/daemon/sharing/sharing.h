@@ -21,15 +21,15 @@
 struct daemon;
 struct job;
 
-int shares_open(struct daemon *d, struct err *e);
-void shares_close(struct daemon *d);
+int sharing_open(struct daemon *d, struct err *e);
+void sharing_close(struct daemon *d);
 
 /* Once it is known whose the processes of a new snapshot are. */
-void shares_snapshot(struct daemon *d);
+void sharing_snapshot(struct daemon *d);
 /* Says in a new inventory on which cards memory is held, and what each job has there. */
-void shares_mark(struct daemon *d);
+void sharing_mark(struct daemon *d);
 
 /* What its owner was told and what follows; NULL: nothing. The caller frees. */
-char *shares_words(const struct job *j, int64_t now_us);
+char *sharing_warning_text(const struct job *j, int64_t now_us);
 
 #endif

@@ -10,62 +10,63 @@
 #include "core/gpu/gpu.h"
 #include "core/sharing/enforce.h"
 
-struct card_memory;
-struct inventory_card;
+struct gpu_record;
+struct inventory_gpu;
 
 /* A job on a card that is shared. */
-struct sharer {
+struct sharing_job {
     uint64_t job_id;
     uint32_t attempt;
-    char card_uuid[CARD_UUID_SIZE];
+    char gpu_uuid[GPU_UUID_SIZE];
     uint32_t ordinal;
     bool noted; /* its owner was told that it has too much, maybe before this divvyd began */
-    struct referee_seat seat;
-    struct referee_processes
+    struct enforce_job seat;
+    struct enforce_processes
         baseline;                  /* of an interactive job, when it was last within its share */
-    struct referee_process killed; /* the last that was killed for growing; pid 0: none */
+    struct enforce_process killed; /* the last that was killed for growing; pid 0: none */
 };
 
 /* Whether the driver of a card holds memory: asked once while it is shared. */
-struct trial {
+struct limit_probe {
     struct daemon *daemon;
-    char card_uuid[CARD_UUID_SIZE];
+    char gpu_uuid[GPU_UUID_SIZE];
     char driver_version[32];
     sd_event_source *end; /* of the program that tries; NULL: it has ended */
     int fd;
 };
 
-struct shares {
-    struct sharer *list;
+struct sharing_monitor {
+    struct sharing_job *list;
     size_t count, alloc;
     int64_t looked_us;
-    sd_event_source *next; /* when to look again */
-    struct trial **trials; /* each owned: its address is with the event loop */
+    sd_event_source *next;       /* when to look again */
+    struct limit_probe **trials; /* each owned: its address is with the event loop */
     size_t trial_count, trial_alloc;
 };
 
 /* limit_probe.c: begins those that are due, and forgets cards that are not shared any more. */
-void trials_follow(struct daemon *d);
-void trials_done(struct shares *s);
+void limit_probes_update(struct daemon *d);
+void limit_probes_done(struct sharing_monitor *s);
 
 /* ---- interactive.c: a job of `divvy run` loses only the process that grew ---- */
 
 /* Records the memory of each process of a job that is within its share. */
-void interactive_set_baseline(const struct job *j, struct sharer *s);
+void interactive_set_baseline(const struct job *j, struct sharing_job *s);
 /* The process to kill. False: the whole job, which is a batch job or whose main process grew. */
-bool interactive_pick(const struct job *j, const struct sharer *s, struct referee_process *ret);
+bool interactive_pick(const struct job *j, const struct sharing_job *s,
+                      struct enforce_process *ret);
 /* Kills that process and reports it in the job's output. False: the whole job must be stopped. */
-bool interactive_kill(struct job *j, struct sharer *s, int64_t now_us);
+bool interactive_kill(struct job *j, struct sharing_job *s, int64_t now_us);
 /* Corrects a new reading while the driver still lists the killed process. */
-void interactive_discount(const struct job *j, struct sharer *s, int64_t now_us);
+void interactive_discount(const struct job *j, struct sharing_job *s, int64_t now_us);
 
 /* ---- pressure.c: the actual use of shared GPUs, for placement and for failure reasons ---- */
 
 /* Bytes in use, by the process list if possible: a GPU's own figure may include the page cache. */
-uint64_t pressure_memory(const struct card *c);
+uint64_t pressure_memory(const struct gpu *c);
 /* With each snapshot: records which GPUs are under load, and which job overfills one. */
 void pressure_snapshot(struct daemon *d);
 /* Sets `busy`, and `excess_bytes` of each share. Their `used_bytes` must be set. */
-void pressure_mark(const struct daemon *d, const struct card_memory *m, struct inventory_card *c);
+void pressure_mark(const struct daemon *d, const struct gpu_record *m, struct inventory_gpu *c);
 
 #endif

@@ -166,19 +166,19 @@ int query_next(struct query *q, struct err *e)
 /* After FULL or IOERR SQLite may have rolled back by itself, or not: make it so. */
 static int give_up(struct store *s, int rc, struct err *e)
 {
-    int code = db_failed(s->db, s->path, rc, &s->why_given_up);
+    int code = db_failed(s->db, s->path, rc, &s->abort_error);
     if (!sqlite3_get_autocommit(s->db))
         (void)sqlite3_exec(s->db, "ROLLBACK", NULL, NULL, NULL); /* nothing better is left */
-    s->tx = TX_GIVEN_UP;
-    return err_set(e, code, "%s", s->why_given_up.text);
+    s->tx = TX_ABORTED;
+    return err_set(e, code, "%s", s->abort_error.text);
 }
 
 int query_write(struct query *q, struct err *e)
 {
     struct store *s = q->s;
     assert(s->tx != TX_NONE);
-    if (s->tx == TX_GIVEN_UP)
-        return err_set(e, s->why_given_up.code, "%s", s->why_given_up.text);
+    if (s->tx == TX_ABORTED)
+        return err_set(e, s->abort_error.code, "%s", s->abort_error.text);
     int rc = q->rc == SQLITE_OK ? sqlite3_step(q->statement) : q->rc;
     if (rc == SQLITE_DONE || rc == SQLITE_ROW)
         return rc == SQLITE_DONE ? sqlite3_changes(s->db) : 1;

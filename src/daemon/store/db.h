@@ -23,7 +23,7 @@
 
 #define STORE_SEQUENCES 3
 
-enum store_tx { TX_NONE = 0, TX_OPEN, TX_GIVEN_UP };
+enum store_tx { TX_NONE = 0, TX_OPEN, TX_ABORTED };
 
 struct store {
     sqlite3 *db;
@@ -33,7 +33,7 @@ struct store {
     int64_t boot;   /* its row in boots */
     bool unchecked; /* not read through at open */
     enum store_tx tx;
-    struct err why_given_up;
+    struct err abort_error;
     struct map statements;           /* by the address of their text */
     int64_t wal_reserve_bytes;       /* 0: no space is reserved (disk_reserve.h) */
     int wal_pages;                   /* in the log after the last commit */

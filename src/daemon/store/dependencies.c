@@ -7,7 +7,7 @@
 #include "base/text.h"
 #include "daemon/store/db.h"
 
-int store_add_waits(struct store *s, uint64_t id, const struct job_spec *spec, struct err *e)
+int store_add_dependencies(struct store *s, uint64_t id, const struct job_spec *spec, struct err *e)
 {
     AUTO(query) struct query q;
     query_open(&q, s,
@@ -20,7 +20,7 @@ int store_add_waits(struct store *s, uint64_t id, const struct job_spec *spec, s
     return r < 0 ? r : 0;
 }
 
-int store_set_depend(struct store *s, uint64_t id, const char *depend, struct err *e)
+int store_set_unmet_dependency(struct store *s, uint64_t id, const char *depend, struct err *e)
 {
     AUTO(query) struct query q;
     query_open(&q, s, "UPDATE waits SET depend = ? WHERE job_id = ?");
@@ -29,7 +29,7 @@ int store_set_depend(struct store *s, uint64_t id, const char *depend, struct er
     return query_write_one(&q, e, "such dependency");
 }
 
-int store_each_waits(struct store *s, store_waits_fn fn, void *arg, struct err *e)
+int store_each_dependency(struct store *s, store_dependency_fn fn, void *arg, struct err *e)
 {
     AUTO(query) struct query q;
     query_open(&q, s,
@@ -38,7 +38,7 @@ int store_each_waits(struct store *s, store_waits_fn fn, void *arg, struct err *
                " ORDER BY job_id");
     int r;
     while ((r = query_next(&q, e)) > 0) {
-        struct waits_row row = { .id = query_u64(&q) };
+        struct dependency_row row = { .id = query_u64(&q) };
         row.array = query_text(&q);
         row.depend = query_text(&q);
         row.keep_invalid = query_int(&q) != 0;
@@ -49,7 +49,7 @@ int store_each_waits(struct store *s, store_waits_fn fn, void *arg, struct err *
     return r;
 }
 
-int store_array_words(struct store *s, uint64_t id, char **ret, struct err *e)
+int store_array_indices(struct store *s, uint64_t id, char **ret, struct err *e)
 {
     AUTO(query) struct query q;
     query_open(&q, s,
@@ -70,8 +70,8 @@ int store_array_words(struct store *s, uint64_t id, char **ret, struct err *e)
     " FROM (SELECT *, (SELECT min(nullif(started_wall_us, 0)) FROM attempts"                       \
     "                  WHERE job_id = id) AS begun FROM jobs)"
 
-int store_depend_facts(struct store *s, const struct depend *d, struct depend_facts *ret,
-                       struct err *e)
+int store_depend_counts(struct store *s, const struct depend *d, struct depend_counts *ret,
+                        struct err *e)
 {
     AUTO(query) struct query q;
     if (d->index >= 0)
@@ -84,7 +84,7 @@ int store_depend_facts(struct store *s, const struct depend *d, struct depend_fa
     int r = query_next(&q, e);
     if (r <= 0)
         return r;
-    *ret = (struct depend_facts){ .count = query_u64(&q) };
+    *ret = (struct depend_counts){ .count = query_u64(&q) };
     ret->unstarted = query_u64(&q);
     ret->live = query_u64(&q);
     ret->not_ok = query_u64(&q);
@@ -93,7 +93,7 @@ int store_depend_facts(struct store *s, const struct depend *d, struct depend_fa
     return 0;
 }
 
-int store_last_job(struct store *s, uint64_t *ret, struct err *e)
+int store_last_job_id(struct store *s, uint64_t *ret, struct err *e)
 {
     AUTO(query) struct query q;
     query_open(&q, s, "SELECT seq FROM sqlite_sequence WHERE name = 'jobs'");

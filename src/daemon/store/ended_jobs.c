@@ -42,7 +42,7 @@ int store_open_reader(const char *dir, struct store **ret, struct err *e)
 }
 
 /* Conditions are left out where they do not matter, so that an index is used where they do. */
-static void add_conditions(struct text *sql, const struct past_query *q)
+static void add_conditions(struct text *sql, const struct ended_jobs_query *q)
 {
     text_add(sql, " WHERE j.ended_wall_us IS NOT NULL");
     if (q->after_id)
@@ -57,7 +57,7 @@ static void add_conditions(struct text *sql, const struct past_query *q)
         job_rows_add_states(sql, q->states);
 }
 
-static void bind(struct query *rows, const struct past_query *q)
+static void bind(struct query *rows, const struct ended_jobs_query *q)
 {
     if (q->user)
         query_bind_text(rows, q->user);
@@ -65,11 +65,11 @@ static void bind(struct query *rows, const struct past_query *q)
         query_bind_text(rows, q->account);
 }
 
-int store_past_floor(struct store *s, const struct past_query *q, uint32_t count, uint64_t *ret,
-                     struct err *e)
+int store_ended_jobs_floor(struct store *s, const struct ended_jobs_query *q, uint32_t count,
+                           uint64_t *ret, struct err *e)
 {
     AUTO(text) struct text sql = TEXT_INIT;
-    struct past_query all = *q;
+    struct ended_jobs_query all = *q;
     all.after_id = 0;
     text_add(&sql, "SELECT j.id FROM jobs j");
     add_conditions(&sql, &all);
@@ -83,8 +83,8 @@ int store_past_floor(struct store *s, const struct past_query *q, uint32_t count
     return r < 0 ? r : 0;
 }
 
-int store_each_past(struct store *s, const struct past_query *q, store_job_fn fn, void *arg,
-                    struct err *e)
+int store_each_ended_job(struct store *s, const struct ended_jobs_query *q, store_job_fn fn,
+                         void *arg, struct err *e)
 {
     AUTO(text) struct text sql = TEXT_INIT;
     text_add(&sql, job_rows_select);
@@ -96,7 +96,7 @@ int store_each_past(struct store *s, const struct past_query *q, store_job_fn fn
     return job_rows_walk(&rows, fn, arg, e);
 }
 
-int store_past_spec(struct store *s, uint64_t id, json_t **ret, struct err *e)
+int store_submitted_spec_json(struct store *s, uint64_t id, json_t **ret, struct err *e)
 {
     AUTO(query) struct query q;
     query_open(&q, s, "SELECT spec FROM specs WHERE job_id = ?");

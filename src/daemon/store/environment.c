@@ -31,7 +31,7 @@ static int find(struct store *s, int64_t hash, const struct text *t, int64_t *re
     return r;
 }
 
-int environment_keep(struct store *s, char *const *env, int64_t *ret_id, struct err *e)
+int environment_intern(struct store *s, char *const *env, int64_t *ret_id, struct err *e)
 {
     AUTO(text) struct text t = TEXT_INIT;
     join(env, &t);

@@ -9,7 +9,7 @@
 #include "daemon/store/store.h"
 
 /* The row of that content, made where there is none. `env` is NULL-terminated. */
-int environment_keep(struct store *s, char *const *env, int64_t *ret_id, struct err *e);
+int environment_intern(struct store *s, char *const *env, int64_t *ret_id, struct err *e);
 
 /*
  * What a row holds, NULL-terminated; ended by strv_free. What stands after the last

@@ -6,17 +6,17 @@
 
 #include "daemon/store/db.h"
 
-int store_set_usage(struct store *s, const char *account, uid_t uid, double used_card_us,
+int store_set_usage(struct store *s, const char *account, uid_t uid, double used_gpu_us,
                     struct now stamp, struct err *e)
 {
-    assert(isfinite(used_card_us) && used_card_us >= 0);
+    assert(isfinite(used_gpu_us) && used_gpu_us >= 0);
     AUTO(query) struct query q;
     query_open(&q, s,
                "INSERT OR REPLACE INTO usage (account, uid, used_card_us, boot,"
                " stamp_boot_us, stamp_wall_us) VALUES (?, ?, ?, ?, ?, ?)");
     query_bind_text(&q, account);
     query_bind_int(&q, uid);
-    query_bind_real(&q, used_card_us);
+    query_bind_real(&q, used_gpu_us);
     query_bind_int(&q, s->boot);
     query_bind_int(&q, stamp.boot_us);
     query_bind_int(&q, stamp.wall_us);
@@ -29,7 +29,7 @@ static void read_usage(struct query *q, struct usage_row *row)
     memset(row, 0, sizeof *row);
     row->account = query_text(q);
     row->uid = (uid_t)query_int(q);
-    row->used_card_us = query_real(q);
+    row->used_gpu_us = query_real(q);
     row->stamp.boot_us = query_int(q);
     row->stamp.wall_us = query_int(q);
     query_copy(q, row->boot_id, sizeof row->boot_id);

@@ -17,7 +17,7 @@
 struct usage_row {
     const char *account; /* borrowed for the callback */
     uid_t uid;           /* USAGE_OF_ALL, or one user in that account */
-    double used_card_us;
+    double used_gpu_us;
     struct now stamp;
     char boot_id[BOOT_ID_SIZE]; /* of stamp.boot_us */
 };
@@ -25,7 +25,7 @@ struct usage_row {
 typedef int (*store_usage_fn)(const struct usage_row *row, void *arg);
 
 /* Replaces. `used_card_us` is finite and not negative. */
-int store_set_usage(struct store *s, const char *account, uid_t uid, double used_card_us,
+int store_set_usage(struct store *s, const char *account, uid_t uid, double used_gpu_us,
                     struct now stamp, struct err *e);
 int store_each_usage(struct store *s, store_usage_fn fn, void *arg, struct err *e);
 

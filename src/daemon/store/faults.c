@@ -30,8 +30,8 @@ int store_add_fault(struct store *s, struct fault_row *row, struct err *e)
     query_open(
         &q, s,
         "INSERT INTO faults (card_uuid, kind, number, wall_us, lasts) VALUES (?, ?, ?, ?, ?)");
-    query_bind_text(&q, row->fault.card_uuid);
-    query_bind_text(&q, fault_word(row->fault.kind));
+    query_bind_text(&q, row->fault.gpu_uuid);
+    query_bind_text(&q, fault_kind_name(row->fault.kind));
     query_bind_u64(&q, row->fault.number);
     query_bind_int(&q, row->fault.wall_us);
     query_bind_int(&q, row->lasts);
@@ -67,10 +67,10 @@ static void read_row(struct query *q, struct fault_row *row)
 {
     memset(row, 0, sizeof *row);
     row->seq = query_u64(q);
-    query_copy(q, row->fault.card_uuid, sizeof row->fault.card_uuid);
+    query_copy(q, row->fault.gpu_uuid, sizeof row->fault.gpu_uuid);
     row->fault.gi = (uint32_t)query_int(q); /* -1 is NOT_AN_INSTANCE */
     row->fault.ci = (uint32_t)query_int(q);
-    row->fault.kind = fault_of(query_text(q));
+    row->fault.kind = fault_kind_from_name(query_text(q));
     row->fault.number = query_u64(q);
     row->fault.pid = (pid_t)query_int(q);
     row->fault.wall_us = query_int(q);
@@ -107,13 +107,13 @@ int store_each_open_fault(struct store *s, int64_t since_wall_us, store_fault_fn
     return each(&q, fn, arg, e);
 }
 
-int store_each_fault_of(struct store *s, const char *card_uuid, uint32_t limit, store_fault_fn fn,
+int store_each_fault_of(struct store *s, const char *gpu_uuid, uint32_t limit, store_fault_fn fn,
                         void *arg, struct err *e)
 {
     AUTO(query) struct query q;
     query_open(&q, s,
                "SELECT " COLUMNS " FROM faults WHERE card_uuid = ? ORDER BY seq DESC LIMIT ?");
-    query_bind_text(&q, card_uuid);
+    query_bind_text(&q, gpu_uuid);
     query_bind_int(&q, limit);
     return each(&q, fn, arg, e);
 }

@@ -34,7 +34,7 @@ typedef int (*store_fault_fn)(const struct fault_row *row, void *arg);
 int store_each_open_fault(struct store *s, int64_t since_wall_us, store_fault_fn fn, void *arg,
                           struct err *e);
 /* Those of a card, the newest first. */
-int store_each_fault_of(struct store *s, const char *card_uuid, uint32_t limit, store_fault_fn fn,
+int store_each_fault_of(struct store *s, const char *gpu_uuid, uint32_t limit, store_fault_fn fn,
                         void *arg, struct err *e);
 
 #endif

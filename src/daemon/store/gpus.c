@@ -6,20 +6,20 @@
 
 #include "daemon/store/db.h"
 
-#define CARD_COLUMNS                                                                               \
+#define GPU_COLUMNS                                                                                \
     "uuid, ordinal, bus_id, name, pool, mode, quarantine, compute_mode, app_sm_mhz, app_mem_mhz,"  \
     " settings_known, first_seen_wall_us, last_seen_wall_us, no_turn_boot, layout"
 
-static int read_card(struct store *s, struct query *q, struct card_row *c, struct err *e)
+static int read_gpu(struct store *s, struct query *q, struct gpu_row *c, struct err *e)
 {
     memset(c, 0, sizeof *c);
     query_copy(q, c->uuid, sizeof c->uuid);
     c->ordinal = (uint32_t)query_int(q);
     query_copy(q, c->bus_id, sizeof c->bus_id);
     query_copy(q, c->name, sizeof c->name);
-    int r = card_pool_parse(query_text(q), &c->pool, e);
+    int r = gpu_pool_parse(query_text(q), &c->pool, e);
     if (r == 0)
-        r = card_mode_parse(query_text(q), &c->mode, e);
+        r = gpu_mode_parse(query_text(q), &c->mode, e);
     if (r < 0)
         return err_wrap(e, -EILSEQ, "the store's row of card %s", c->uuid);
     query_copy(q, c->quarantine, sizeof c->quarantine);
@@ -29,13 +29,13 @@ static int read_card(struct store *s, struct query *q, struct card_row *c, struc
     c->settings_known = (unsigned int)query_int(q);
     c->first_seen_wall_us = query_int(q);
     c->last_seen_wall_us = query_int(q);
-    c->no_turn = s->boot_id[0] && strcmp(query_text(q), s->boot_id) == 0;
+    c->mig_needs_reboot = s->boot_id[0] && strcmp(query_text(q), s->boot_id) == 0;
     c->layout = query_text(q);
     return 0;
 }
 
-static int upsert_card(struct store *s, const struct card *card, enum card_pool pool,
-                       enum card_mode mode, struct now now, struct err *e)
+static int upsert_gpu(struct store *s, const struct gpu *gpu, enum gpu_pool pool,
+                      enum gpu_mode mode, struct now now, struct err *e)
 {
     AUTO(query) struct query q;
     query_open(&q, s,
@@ -44,41 +44,40 @@ static int upsert_card(struct store *s, const struct card *card, enum card_pool 
                " VALUES (?, ?, ?, ?, ?, ?, ?, (SELECT coalesce(max(ordinal) + 1, 0) FROM cards))"
                " ON CONFLICT (uuid) DO UPDATE SET bus_id = excluded.bus_id, name = excluded.name,"
                " last_seen_wall_us = excluded.last_seen_wall_us");
-    query_bind_text(&q, card->uuid);
-    query_bind_text(&q, card->bus_id);
-    query_bind_text(&q, card->board.name);
-    query_bind_text(&q, card_pool_word(pool));
-    query_bind_text(&q, card_mode_word(mode));
+    query_bind_text(&q, gpu->uuid);
+    query_bind_text(&q, gpu->bus_id);
+    query_bind_text(&q, gpu->gpu_model.name);
+    query_bind_text(&q, gpu_pool_name(pool));
+    query_bind_text(&q, gpu_mode_name(mode));
     query_bind_int(&q, now.wall_us);
     query_bind_int(&q, now.wall_us);
     int r = query_write(&q, e);
     return r < 0 ? r : 0;
 }
 
-int store_see_card(struct store *s, const struct card *card, enum card_pool pool,
-                   enum card_mode mode, struct now now, struct card_row *ret, struct err *e)
+int store_record_gpu(struct store *s, const struct gpu *gpu, enum gpu_pool pool, enum gpu_mode mode,
+                     struct now now, struct gpu_row *ret, struct err *e)
 {
-    if (!card->uuid[0])
-        return err_set(e, -EINVAL, "the card at %s has no UUID and cannot be managed",
-                       card->bus_id);
-    int r = upsert_card(s, card, pool, mode, now, e);
+    if (!gpu->uuid[0])
+        return err_set(e, -EINVAL, "the card at %s has no UUID and cannot be managed", gpu->bus_id);
+    int r = upsert_gpu(s, gpu, pool, mode, now, e);
     if (r < 0 || !ret)
         return r;
     AUTO(query) struct query q;
-    query_open(&q, s, "SELECT " CARD_COLUMNS " FROM cards WHERE uuid = ?");
-    query_bind_text(&q, card->uuid);
+    query_open(&q, s, "SELECT " GPU_COLUMNS " FROM cards WHERE uuid = ?");
+    query_bind_text(&q, gpu->uuid);
     r = query_next(&q, e);
-    struct card_row row;
+    struct gpu_row row;
     if (r > 0)
-        r = read_card(s, &q, &row, e);
+        r = read_gpu(s, &q, &row, e);
     row.layout = NULL; /* it ends with the query */
     if (r == 0)
         *ret = row;
     return r;
 }
 
-static int set_card(struct store *s, const char *sql, const char *uuid, const char *value,
-                    struct err *e)
+static int set_gpu(struct store *s, const char *sql, const char *uuid, const char *value,
+                   struct err *e)
 {
     AUTO(query) struct query q;
     query_open(&q, s, sql);
@@ -87,23 +86,23 @@ static int set_card(struct store *s, const char *sql, const char *uuid, const ch
     return query_write_one(&q, e, "such card");
 }
 
-int store_set_card_pool(struct store *s, const char *uuid, enum card_pool pool, struct err *e)
+int store_set_gpu_pool(struct store *s, const char *uuid, enum gpu_pool pool, struct err *e)
 {
-    return set_card(s, "UPDATE cards SET pool = ? WHERE uuid = ?", uuid, card_pool_word(pool), e);
+    return set_gpu(s, "UPDATE cards SET pool = ? WHERE uuid = ?", uuid, gpu_pool_name(pool), e);
 }
 
-int store_set_card_mode(struct store *s, const char *uuid, enum card_mode mode, struct err *e)
+int store_set_gpu_mode(struct store *s, const char *uuid, enum gpu_mode mode, struct err *e)
 {
-    return set_card(s, "UPDATE cards SET mode = ? WHERE uuid = ?", uuid, card_mode_word(mode), e);
+    return set_gpu(s, "UPDATE cards SET mode = ? WHERE uuid = ?", uuid, gpu_mode_name(mode), e);
 }
 
-int store_set_card_quarantine(struct store *s, const char *uuid, const char *why, struct err *e)
+int store_set_gpu_quarantine(struct store *s, const char *uuid, const char *why, struct err *e)
 {
-    return set_card(s, "UPDATE cards SET quarantine = ? WHERE uuid = ?", uuid, why, e);
+    return set_gpu(s, "UPDATE cards SET quarantine = ? WHERE uuid = ?", uuid, why, e);
 }
 
-int store_set_card_settings(struct store *s, const char *uuid, const struct card_settings *settings,
-                            unsigned int known, struct err *e)
+int store_set_gpu_settings(struct store *s, const char *uuid, const struct gpu_settings *settings,
+                           unsigned int known, struct err *e)
 {
     AUTO(query) struct query q;
     query_open(&q, s,
@@ -117,24 +116,24 @@ int store_set_card_settings(struct store *s, const char *uuid, const struct card
     return query_write_one(&q, e, "such card");
 }
 
-int store_set_card_no_turn(struct store *s, const char *uuid, struct err *e)
+int store_set_gpu_mig_needs_reboot(struct store *s, const char *uuid, struct err *e)
 {
-    return set_card(s, "UPDATE cards SET no_turn_boot = ? WHERE uuid = ?", uuid, s->boot_id, e);
+    return set_gpu(s, "UPDATE cards SET no_turn_boot = ? WHERE uuid = ?", uuid, s->boot_id, e);
 }
 
-int store_set_card_layout(struct store *s, const char *uuid, const char *layout, struct err *e)
+int store_set_gpu_layout(struct store *s, const char *uuid, const char *layout, struct err *e)
 {
-    return set_card(s, "UPDATE cards SET layout = ? WHERE uuid = ?", uuid, layout, e);
+    return set_gpu(s, "UPDATE cards SET layout = ? WHERE uuid = ?", uuid, layout, e);
 }
 
-int store_each_card(struct store *s, store_card_fn fn, void *arg, struct err *e)
+int store_each_gpu(struct store *s, store_gpu_fn fn, void *arg, struct err *e)
 {
     AUTO(query) struct query q;
-    query_open(&q, s, "SELECT " CARD_COLUMNS " FROM cards ORDER BY ordinal");
+    query_open(&q, s, "SELECT " GPU_COLUMNS " FROM cards ORDER BY ordinal");
     int r;
     while ((r = query_next(&q, e)) > 0) {
-        struct card_row row;
-        r = read_card(s, &q, &row, e);
+        struct gpu_row row;
+        r = read_gpu(s, &q, &row, e);
         if (r == 0)
             r = fn(&row, arg);
         if (r != 0)
@@ -158,7 +157,7 @@ static uint32_t instance_from_store(int64_t id)
 
 static void bind_slice(struct query *q, const struct slice_row *row, struct now now)
 {
-    query_bind_text(q, row->card_uuid);
+    query_bind_text(q, row->gpu_uuid);
     query_bind_int(q, instance_to_store(row->gi));
     query_bind_int(q, instance_to_store(row->ci));
     query_bind_int(q, row->profile_id);
@@ -186,7 +185,7 @@ int store_add_slice(struct store *s, const struct slice_row *row, struct now now
     int r = query_write(&q, e);
     if (r == -EEXIST)
         return err_set(e, r, "the store has a living slice with GI %u, CI %d on card %s already",
-                       row->gi, (int)instance_to_store(row->ci), row->card_uuid);
+                       row->gi, (int)instance_to_store(row->ci), row->gpu_uuid);
     if (r < 0)
         return r;
     *ret_generation = (uint64_t)sqlite3_last_insert_rowid(s->db);
@@ -208,7 +207,7 @@ static void read_slice(struct query *q, struct slice_row *row)
 {
     memset(row, 0, sizeof *row);
     row->generation = query_u64(q);
-    query_copy(q, row->card_uuid, sizeof row->card_uuid);
+    query_copy(q, row->gpu_uuid, sizeof row->gpu_uuid);
     row->gi = instance_from_store(query_int(q));
     row->ci = instance_from_store(query_int(q));
     row->profile_id = (uint32_t)query_int(q);

@@ -23,7 +23,7 @@ void job_rows_add_states(struct text *sql, uint32_t states);
  * A column `facts`: those without a column of their own, and the reason that is kept (`why`, as
  * reason_to_json has it, or NULL); "" is none. The caller frees the text, and decrefs what is read.
  */
-char *job_rows_facts(const struct job_facts *f, json_t *why);
-int job_rows_read_facts(const char *text, struct job_facts *ret, json_t **ret_why, struct err *e);
+char *job_rows_attrs(const struct job_attrs *f, json_t *why);
+int job_rows_read_attrs(const char *text, struct job_attrs *ret, json_t **ret_why, struct err *e);
 
 #endif

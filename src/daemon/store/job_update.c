@@ -6,11 +6,11 @@
 #include "daemon/store/db.h"
 #include "daemon/store/job_rows.h"
 
-int store_set_facts(struct store *s, const struct job_facts *f, int tells, json_t *why,
+int store_set_attrs(struct store *s, const struct job_attrs *f, int tells, json_t *why,
                     struct err *e)
 {
     auto_free char *request = db_json(request_to_json(&f->request));
-    auto_free char *facts = job_rows_facts(f, why);
+    auto_free char *facts = job_rows_attrs(f, why);
     AUTO(query) struct query q;
     query_open(&q, s,
                "UPDATE jobs SET account = ?, qos = ?, name = ?, request = ?, limit_us = ?,"
@@ -41,7 +41,7 @@ int store_set_spec(struct store *s, uint64_t id, const struct job_spec *spec, st
     return query_write_one(&q, e, "such job");
 }
 
-int store_set_waits(struct store *s, uint64_t id, const struct job_spec *spec, struct err *e)
+int store_set_dependencies(struct store *s, uint64_t id, const struct job_spec *spec, struct err *e)
 {
     AUTO(query) struct query q;
     query_open(

@@ -7,11 +7,12 @@
 #include "daemon/store/jobs.h"
 
 /* What the row of f->id has of what people ask for; `why` as in store_set_why. -ENOENT. */
-int store_set_facts(struct store *s, const struct job_facts *f, int tells, json_t *why,
+int store_set_attrs(struct store *s, const struct job_attrs *f, int tells, json_t *why,
                     struct err *e);
 /* The rest of it, without the environment; of an array, by its first task. -ENOENT. */
 int store_set_spec(struct store *s, uint64_t id, const struct job_spec *spec, struct err *e);
 /* What it waits for beside its turn, which may have been nothing before. */
-int store_set_waits(struct store *s, uint64_t id, const struct job_spec *spec, struct err *e);
+int store_set_dependencies(struct store *s, uint64_t id, const struct job_spec *spec,
+                           struct err *e);
 
 #endif

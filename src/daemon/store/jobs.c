@@ -38,14 +38,14 @@ static int read_state(const char *word, enum job_state *ret, uint64_t id, struct
 
 static const char *state_or_null(enum job_state state)
 {
-    return state == JOB_PENDING ? NULL : job_state_word(state);
+    return state == JOB_PENDING ? NULL : job_state_name(state);
 }
 
 /* ---- submitting ------------------------------------------------------------ */
 
 /* One row of jobs: of a job, or of one task of an array. */
 struct insert {
-    const struct job_submit *who;
+    const struct job_submitter *who;
     const struct job_spec *spec;
     const char *request, *facts;
     struct now now;
@@ -55,7 +55,7 @@ struct insert {
 
 static int insert_job(struct store *s, const struct insert *in, uint64_t *ret_id, struct err *e)
 {
-    const struct job_submit *who = in->who;
+    const struct job_submitter *who = in->who;
     const struct job_spec *spec = in->spec;
     AUTO(query) struct query q;
     query_open(
@@ -76,16 +76,16 @@ static int insert_job(struct store *s, const struct insert *in, uint64_t *ret_id
     query_bind_int(&q, spec->limit_us);
     query_bind_u64(&q, spec->mem_bytes);
     query_bind_int(&q, spec->cpu_milli);
-    query_bind_text(&q, job_state_word(JOB_PENDING));
+    query_bind_text(&q, job_state_name(JOB_PENDING));
     query_bind_text(&q, who->reason ? who->reason : "");
     query_bind_int(&q, in->now.wall_us);
     query_bind_int(&q, in->now.boot_us);
     query_bind_int(&q, s->boot);
     query_bind_int(&q, spec->begin_wall_us);
     query_bind_int(&q, spec->deadline_wall_us);
-    query_bind_text(&q, job_hold_word(spec->hold));
+    query_bind_text(&q, job_hold_name(spec->hold));
     query_bind_int(&q, spec->attached);
-    query_bind_int(&q, job_tells(spec));
+    query_bind_int(&q, job_notify_flags(spec));
     query_bind_text(&q, in->facts);
     query_bind_u64(&q, in->array_id);
     query_bind_int(&q, in->index);
@@ -95,7 +95,7 @@ static int insert_job(struct store *s, const struct insert *in, uint64_t *ret_id
     return r < 0 ? r : 0;
 }
 
-static int insert_spec(struct store *s, uint64_t id, const struct job_submit *who,
+static int insert_spec(struct store *s, uint64_t id, const struct job_submitter *who,
                        const struct job_spec *spec, int64_t environment, struct err *e)
 {
     auto_free char *json = db_json(job_spec_to_json(spec, false));
@@ -135,7 +135,7 @@ static int insert_tasks(struct store *s, struct insert *in, uint64_t *ret_id, st
     return query_write_one(&q, e, "such job");
 }
 
-char *job_rows_facts(const struct job_facts *f, json_t *why)
+char *job_rows_attrs(const struct job_attrs *f, json_t *why)
 {
     json_t *j = json_object();
     job_fields_put(j, f, JOB_FORM_ROW);
@@ -147,26 +147,26 @@ char *job_rows_facts(const struct job_facts *f, json_t *why)
     return text_dup("");
 }
 
-static int insert_rows(struct store *s, const struct job_submit *who, const struct job_spec *spec,
-                       struct now now, uint64_t *ret_id, struct err *e)
+static int insert_rows(struct store *s, const struct job_submitter *who,
+                       const struct job_spec *spec, struct now now, uint64_t *ret_id, struct err *e)
 {
     auto_free char *request = db_json(request_to_json(&spec->request));
-    auto_free char *facts = job_rows_facts(&spec->facts, NULL);
+    auto_free char *facts = job_rows_attrs(&spec->facts, NULL);
     struct insert in = {
         .who = who, .spec = spec, .request = request, .facts = facts, .now = now, .index = -1
     };
     int r = spec->array ? insert_tasks(s, &in, ret_id, e) : insert_job(s, &in, ret_id, e);
     if (r == 0 && (spec->array || spec->dependency))
-        r = store_add_waits(s, *ret_id, spec, e);
+        r = store_add_dependencies(s, *ret_id, spec, e);
     return r;
 }
 
-int store_add_job(struct store *s, const struct job_submit *who, const struct job_spec *spec,
+int store_add_job(struct store *s, const struct job_submitter *who, const struct job_spec *spec,
                   struct now now, uint64_t *ret_id, struct err *e)
 {
     uint64_t id = 0;
     int64_t environment = 0;
-    int r = spec->env ? environment_keep(s, spec->env, &environment, e) : 0;
+    int r = spec->env ? environment_intern(s, spec->env, &environment, e) : 0;
     if (r == 0)
         r = insert_rows(s, who, spec, now, &id, e);
     if (r == 0)
@@ -184,7 +184,7 @@ static int raise_sequence(struct store *s, uint64_t id, struct err *e)
     return query_write(&q, e);
 }
 
-int store_reserve_job(struct store *s, uint64_t id, struct err *e)
+int store_reserve_job_ids(struct store *s, uint64_t id, struct err *e)
 {
     int r = raise_sequence(s, id, e);
     if (r != 0)
@@ -205,7 +205,7 @@ int store_set_state(struct store *s, uint64_t id, enum job_state state, enum job
     query_open(&q, s,
                "UPDATE jobs SET state = ?, verdict = ?, reason = coalesce(?, reason),"
                " ended_wall_us = nullif(?, -1) WHERE id = ?");
-    query_bind_text(&q, job_state_word(state));
+    query_bind_text(&q, job_state_name(state));
     query_bind_text(&q, state_or_null(verdict));
     query_bind_text(&q, reason);
     query_bind_int(&q, job_state_ended(state) ? now.wall_us : -1);
@@ -217,7 +217,7 @@ int store_set_hold(struct store *s, uint64_t id, enum job_hold hold, struct err 
 {
     AUTO(query) struct query q;
     query_open(&q, s, "UPDATE jobs SET hold = ? WHERE id = ?");
-    query_bind_text(&q, job_hold_word(hold));
+    query_bind_text(&q, job_hold_name(hold));
     query_bind_u64(&q, id);
     return query_write_one(&q, e, "such job");
 }
@@ -231,9 +231,9 @@ int store_set_requeue(struct store *s, uint64_t id, bool requeue, struct err *e)
     return query_write_one(&q, e, "such job");
 }
 
-int store_set_why(struct store *s, const struct job_facts *f, json_t *why, struct err *e)
+int store_set_why(struct store *s, const struct job_attrs *f, json_t *why, struct err *e)
 {
-    auto_free char *facts = job_rows_facts(f, why);
+    auto_free char *facts = job_rows_attrs(f, why);
     AUTO(query) struct query q;
     query_open(&q, s, "UPDATE jobs SET facts = ? WHERE id = ?");
     query_bind_text(&q, facts);
@@ -265,10 +265,10 @@ static int last_attempt(struct store *s, uint64_t id, uint32_t *ret, struct err 
     return r < 0 ? r : 0;
 }
 
-static int insert_attempt(struct store *s, uint64_t id, uint32_t attempt, const struct place *place,
-                          struct now now, struct err *e)
+static int insert_attempt(struct store *s, uint64_t id, uint32_t attempt,
+                          const struct placement *place, struct now now, struct err *e)
 {
-    auto_free char *json = db_json(place_to_json(place));
+    auto_free char *json = db_json(placement_to_json(place));
     AUTO(query) struct query q;
     query_open(&q, s,
                "INSERT INTO attempts (job_id, attempt, place, boot, placed_boot_us,"
@@ -283,7 +283,7 @@ static int insert_attempt(struct store *s, uint64_t id, uint32_t attempt, const 
     return r < 0 ? r : 0;
 }
 
-int store_add_attempt(struct store *s, uint64_t id, uint32_t attempt, const struct place *place,
+int store_add_attempt(struct store *s, uint64_t id, uint32_t attempt, const struct placement *place,
                       struct now now, struct err *e)
 {
     uint32_t last = 0;
@@ -302,10 +302,10 @@ int store_add_attempt(struct store *s, uint64_t id, uint32_t attempt, const stru
     return query_write_one(&q, e, "such job");
 }
 
-int store_set_place(struct store *s, uint64_t id, uint32_t attempt, const struct place *place,
-                    struct err *e)
+int store_set_placement(struct store *s, uint64_t id, uint32_t attempt,
+                        const struct placement *place, struct err *e)
 {
-    auto_free char *json = db_json(place_to_json(place));
+    auto_free char *json = db_json(placement_to_json(place));
     AUTO(query) struct query q;
     query_open(&q, s, "UPDATE attempts SET place = ? WHERE job_id = ? AND attempt = ?");
     query_bind_text(&q, json);
@@ -339,11 +339,11 @@ int store_set_samples(struct store *s, uint64_t id, uint32_t attempt,
     query_bind_u64(&q, samples->mem_peak_bytes);
     query_bind_u64(&q, samples->load_sum);
     query_bind_u64(&q, samples->load_count);
-    query_bind_int(&q, samples->looked_boot_us);
-    query_bind_real(&q, samples->seen_card_us);
-    query_bind_real(&q, samples->idle_card_us);
-    query_bind_real(&q, samples->measured_card_us);
-    query_bind_real(&q, samples->busy_card_us);
+    query_bind_int(&q, samples->sampled_boot_us);
+    query_bind_real(&q, samples->seen_gpu_us);
+    query_bind_real(&q, samples->idle_gpu_us);
+    query_bind_real(&q, samples->measured_gpu_us);
+    query_bind_real(&q, samples->busy_gpu_us);
     query_bind_u64(&q, id);
     query_bind_int(&q, attempt);
     return query_write_one(&q, e, "such attempt");
@@ -403,10 +403,10 @@ int store_end_attempt(struct store *s, uint64_t id, uint32_t attempt, enum job_s
     " LEFT JOIN attempts a ON a.job_id = j.id AND a.attempt = j.attempt"                           \
     " LEFT JOIN boots b ON b.id = a.boot"
 
-static int read_place(const char *text, struct place *ret, struct err *e)
+static int read_place(const char *text, struct placement *ret, struct err *e)
 {
     auto_json json_t *json = parse(text, "place", e);
-    return json ? place_from_json(json, ret, e) : -EILSEQ;
+    return json ? placement_from_json(json, ret, e) : -EILSEQ;
 }
 
 static int read_exit(const char *text, struct job_exit *ret, struct err *e)
@@ -438,11 +438,11 @@ static int read_attempt(struct query *q, uint64_t id, struct attempt_row *a, str
     a->samples.mem_peak_bytes = query_u64(q);
     a->samples.load_sum = query_u64(q);
     a->samples.load_count = query_u64(q);
-    a->samples.looked_boot_us = query_int(q);
-    a->samples.seen_card_us = query_real(q);
-    a->samples.idle_card_us = query_real(q);
-    a->samples.measured_card_us = query_real(q);
-    a->samples.busy_card_us = query_real(q);
+    a->samples.sampled_boot_us = query_int(q);
+    a->samples.seen_gpu_us = query_real(q);
+    a->samples.idle_gpu_us = query_real(q);
+    a->samples.measured_gpu_us = query_real(q);
+    a->samples.busy_gpu_us = query_real(q);
     a->fault.boot_us = query_int(q);
     a->fault.xid = query_u64(q);
     if (r == 0 && read_place(place, &a->place, e) < 0)
@@ -456,7 +456,7 @@ static int read_request(const char *text, struct request *ret, struct err *e)
     return json ? request_from_json(json, ret, e) : -EILSEQ;
 }
 
-int job_rows_read_facts(const char *text, struct job_facts *ret, json_t **ret_why, struct err *e)
+int job_rows_read_attrs(const char *text, struct job_attrs *ret, json_t **ret_why, struct err *e)
 {
     struct fields f;
     if (!*text)
@@ -467,7 +467,7 @@ int job_rows_read_facts(const char *text, struct job_facts *ret, json_t **ret_wh
     fields_open(&f, json, "facts", e);
     job_fields_get(&f, ret, JOB_FORM_ROW);
     json_t *why = fields_array(&f, "why", FIELD_OPTIONAL, SIZE_MAX);
-    int r = fields_close(&f, FIELDS_OPEN);
+    int r = fields_close(&f, FIELDS_LENIENT);
     if (r == 0)
         *ret_why = json_incref(why);
     return r;
@@ -508,7 +508,7 @@ static int read_job(struct query *q, struct job_row *j, struct err *e)
     const char *facts = query_text(q);
     j->charged_ppm_us = (uint64_t)query_real(q);
     if (read_request(request, &j->request, e) < 0 ||
-        job_rows_read_facts(facts, &j->facts, &j->why, e) < 0)
+        job_rows_read_attrs(facts, &j->facts, &j->why, e) < 0)
         return damaged(e, j->id);
     return read_attempt(q, j->id, &j->last, e);
 }
@@ -523,7 +523,7 @@ int job_rows_walk(struct query *q, store_job_fn fn, void *arg, struct err *e)
         r = read_job(q, &row, e);
         if (r == 0)
             r = fn(&row, arg);
-        place_done(&row.last.place);
+        placement_done(&row.last.place);
         json_decref(row.why);
         if (r != 0)
             break;
@@ -544,7 +544,7 @@ void job_rows_add_states(struct text *sql, uint32_t states)
     text_add(sql, " AND j.state IN (");
     for (int i = 0; i < JOB_STATES; i++)
         if (states & 1u << i) {
-            text_addf(sql, "%s'%s'", between, job_state_word((enum job_state)i));
+            text_addf(sql, "%s'%s'", between, job_state_name((enum job_state)i));
             between = ", ";
         }
     text_add(sql, ")");
@@ -595,7 +595,7 @@ int store_each_attempt(struct store *s, uint64_t id, store_attempt_fn fn, void *
         r = read_attempt(&q, id, &row, e);
         if (r == 0)
             r = fn(&row, arg);
-        place_done(&row.place);
+        placement_done(&row.place);
         if (r != 0)
             break;
     }

@@ -1,7 +1,7 @@
 /*
  * jobs.h - jobs, what was submitted, and every attempt to run them.
  *
- *     struct job_submit who = { .uid = 1001, .user = "alice", … };
+ *     struct job_submitter who = { .uid = 1001, .user = "alice", … };
  *     store_add_job(s, &who, &spec, now, &id, e);
  *     …its turn…
  *     store_add_attempt(s, id, 1, &place, now, e);
@@ -25,7 +25,7 @@
 #define STORE_GROUPS_MAX 65536
 
 /* Who submits; the rest of a job is in its spec. Borrowed for the call. */
-struct job_submit {
+struct job_submitter {
     uid_t uid;
     gid_t gid;
     const char *user;    /* name at that time, "1001" when it has none */
@@ -39,8 +39,8 @@ struct job_submit {
 struct attempt_samples {
     uint64_t mem_peak_bytes;       /* 0: nothing */
     uint64_t load_sum, load_count; /* percents, and how many they are */
-    int64_t looked_boot_us;        /* the sums below are of the time until then; 0: never */
-    double seen_card_us, idle_card_us, measured_card_us, busy_card_us; /* core/proto/usage_ledger.h */
+    int64_t sampled_boot_us;       /* the sums below are of the time until then; 0: never */
+    double seen_gpu_us, idle_gpu_us, measured_gpu_us, busy_gpu_us; /* core/proto/usage_ledger.h */
 };
 
 /* The last time that something it held had a fault which was not its own doing. */
@@ -53,7 +53,7 @@ struct attempt_fault {
 struct attempt_row {
     uint64_t job_id;
     uint32_t attempt;           /* from 1; 0 in a job_row: never started */
-    struct place place;         /* borrowed by callbacks */
+    struct placement place;     /* borrowed by callbacks */
     char boot_id[BOOT_ID_SIZE]; /* of the boot times below */
     int64_t placed_boot_us, placed_wall_us;
     int64_t started_boot_us, started_wall_us; /* `started` was seen */
@@ -68,13 +68,13 @@ struct attempt_row {
 
 /* A job without its spec. Strings borrowed for the callback. */
 struct job_row {
-    JOB_FACTS;
+    JOB_ATTRS;
     enum job_state verdict;   /* while ENDING: what it will become; else JOB_PENDING (none) */
     const char *reason;       /* why it waits, or why it ended so; "" */
     json_t *why;              /* the same as reason_to_json has it; NULL: only words are known */
     int64_t ended_wall_us;    /* 0: not */
     int64_t expected_wall_us; /* its start as it was announced; 0: it was not */
-    int tells;                /* bits of enum job_tells */
+    int tells;                /* bits of enum job_notify_flags */
     bool requeue;             /* while ENDING: to be started again */
     uint64_t charged_ppm_us;  /* what its attempts that are over cost, together */
     struct attempt_row last;  /* the latest attempt; last.attempt 0: there was none */
@@ -84,11 +84,11 @@ typedef int (*store_job_fn)(const struct job_row *row, void *arg);
 typedef int (*store_attempt_fn)(const struct attempt_row *row, void *arg);
 
 /* `spec` passed job_spec_check. JOB_PENDING; gives the new id, of an array the first task's. */
-int store_add_job(struct store *s, const struct job_submit *who, const struct job_spec *spec,
+int store_add_job(struct store *s, const struct job_submitter *who, const struct job_spec *spec,
                   struct now now, uint64_t *ret_id, struct err *e);
 
 /* From here on new jobs get numbers above `id`. */
-int store_reserve_job(struct store *s, uint64_t id, struct err *e);
+int store_reserve_job_ids(struct store *s, uint64_t id, struct err *e);
 
 /*
  * `verdict` JOB_PENDING: none. An ended state sets ended_wall_us to now's.
@@ -100,7 +100,7 @@ int store_set_hold(struct store *s, uint64_t id, enum job_hold hold, struct err 
 /* Is it to be started again once it has ended? */
 int store_set_requeue(struct store *s, uint64_t id, bool requeue, struct err *e);
 /* What `reason` says (of the job f->id), as reason_to_json has it; NULL: nothing. -ENOENT. */
-int store_set_why(struct store *s, const struct job_facts *f, json_t *why, struct err *e);
+int store_set_why(struct store *s, const struct job_attrs *f, json_t *why, struct err *e);
 /* Only the reason shown; cheap, but one write per job: for the few that are looked at. */
 int store_set_reason(struct store *s, uint64_t id, const char *reason, struct err *e);
 
@@ -108,11 +108,11 @@ int store_set_reason(struct store *s, uint64_t id, const char *reason, struct er
  * An attempt begins: `attempt` is the last one's number + 1 (-EINVAL
  * otherwise, -ENOENT without the job). Its placed times are `now`.
  */
-int store_add_attempt(struct store *s, uint64_t id, uint32_t attempt, const struct place *place,
+int store_add_attempt(struct store *s, uint64_t id, uint32_t attempt, const struct placement *place,
                       struct now now, struct err *e);
 /* The place once it is cut: gi, ci, uuid and generation are known now. */
-int store_set_place(struct store *s, uint64_t id, uint32_t attempt, const struct place *place,
-                    struct err *e);
+int store_set_placement(struct store *s, uint64_t id, uint32_t attempt,
+                        const struct placement *place, struct err *e);
 /* `at`: when the supervisor wrote that it started. */
 int store_attempt_started(struct store *s, uint64_t id, uint32_t attempt, struct now at,
                           struct err *e);

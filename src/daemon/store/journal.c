@@ -8,7 +8,7 @@
 
 static const char *const words[] = { "planned", "sent", "done", "failed", "undone" };
 
-const char *journal_state_word(enum journal_state st)
+const char *journal_state_name(enum journal_state st)
 {
     return words[st];
 }

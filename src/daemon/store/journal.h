@@ -22,7 +22,7 @@ enum journal_state {
     JOURNAL_FAILED,
     JOURNAL_UNDONE,
 };
-const char *journal_state_word(enum journal_state st);
+const char *journal_state_name(enum journal_state st);
 
 /* A step with its plan. Strings borrowed for the callback. */
 struct journal_row {

@@ -35,7 +35,7 @@
 /*
  * Times are µs. "boot" refers to the boot that a boot time belongs to. Job,
  * plan and generation numbers are never used again (AUTOINCREMENT). Words of
- * the model, not its enum numbers, are stored.
+ * the model, not its enum allocatable, are stored.
  */
 /* clang-format off */
 static const char version_1[] =
@@ -60,7 +60,7 @@ static const char version_1[] =
     INTEGER("compute_mode") " DEFAULT 0,"
     INTEGER("app_sm_mhz") " DEFAULT 0,"
     INTEGER("app_mem_mhz") " DEFAULT 0,"
-    INTEGER("settings_known") " DEFAULT 0," /* bits of enum card_known */
+    INTEGER("settings_known") " DEFAULT 0," /* bits of enum gpu_known_field */
     INTEGER("first_seen_wall_us") ","
     INTEGER("last_seen_wall_us") ") WITHOUT ROWID;"
 
@@ -111,7 +111,7 @@ static const char version_1[] =
     INTEGER("begin_wall_us") " DEFAULT 0,"
     INTEGER("deadline_wall_us") " DEFAULT 0,"
     TEXT("hold") " DEFAULT '',"
-    INTEGER("tells") " DEFAULT 0," /* bits of enum job_tells */
+    INTEGER("tells") " DEFAULT 0," /* bits of enum job_notify_flags */
     INTEGER("attached") " DEFAULT 0," /* 1: a `divvy run` */
     INTEGER("expected_wall_us") " DEFAULT 0," /* its start as it was announced; 0: not */
     INTEGER("requeue") " DEFAULT 0," /* 1: it is ending to be started again */
@@ -350,12 +350,12 @@ static int is_backup(const struct dirent *d)
 }
 
 /* Names end in the time they were made, so the oldest come first. */
-static void drop_old_backups(const char *folder)
+static void drop_old_backups(const char *directory)
 {
     struct dirent **found = NULL;
-    int n = scandir(folder, &found, is_backup, backup_order);
+    int n = scandir(directory, &found, is_backup, backup_order);
     for (int i = 0; i < n; i++) {
-        auto_free char *path = text_fmt("%s/%s", folder, found[i]->d_name);
+        auto_free char *path = text_fmt("%s/%s", directory, found[i]->d_name);
         if (i < n - STORE_BACKUPS_KEPT)
             (void)unlink(path); /* one backup too many harms nobody */
         free(found[i]);
@@ -373,12 +373,12 @@ static int sync_path(const char *path, struct err *e)
 
 static int back_up(sqlite3 *db, const char *dir, const char *path, int64_t version, struct err *e)
 {
-    auto_free char *folder = text_fmt("%s/backup", dir);
-    int r = file_mkdirs(folder, 0700, e);
+    auto_free char *directory = text_fmt("%s/backup", dir);
+    int r = file_mkdirs(directory, 0700, e);
     if (r < 0)
         return r;
     auto_free char *target =
-        text_fmt("%s/divvy.db.%" PRId64 ".v%" PRId64, folder, clock_now().wall_us, version);
+        text_fmt("%s/divvy.db.%" PRId64 ".v%" PRId64, directory, clock_now().wall_us, version);
     auto_free char *sql = text_fmt("VACUUM INTO '%s'", target);
     mode_t mask = umask(0077);
     r = strchr(target, '\'') ? err_set(e, -EINVAL, "the folder %s has a quote in its name", dir)
@@ -387,12 +387,12 @@ static int back_up(sqlite3 *db, const char *dir, const char *path, int64_t versi
     if (r == 0)
         r = sync_path(target, e);
     if (r == 0)
-        r = sync_path(folder, e);
+        r = sync_path(directory, e);
     if (r < 0) {
         (void)unlink(target); /* half a backup is none */
         return err_wrap(e, r, "no backup before the change to the new store version");
     }
-    drop_old_backups(folder);
+    drop_old_backups(directory);
     return 0;
 }
 

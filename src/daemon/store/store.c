@@ -183,7 +183,7 @@ bool store_is_unchecked(const struct store *s)
     return s->unchecked;
 }
 
-int store_suspect(struct store *s, struct err *e)
+int store_mark_suspect(struct store *s, struct err *e)
 {
     auto_free char *mark = suspicion(s);
     auto_close int fd = open(mark, O_WRONLY | O_CREAT | O_CLOEXEC | O_NOFOLLOW, 0600);
@@ -263,17 +263,17 @@ void store_close(struct store *s)
 int store_begin(struct store *s, struct err *e)
 {
     assert(s->tx == TX_NONE);
-    int r = db_run(s->db, s->path, "BEGIN IMMEDIATE", &s->why_given_up);
-    s->tx = r == 0 ? TX_OPEN : TX_GIVEN_UP;
-    return r == 0 ? 0 : err_set(e, r, "%s", s->why_given_up.text);
+    int r = db_run(s->db, s->path, "BEGIN IMMEDIATE", &s->abort_error);
+    s->tx = r == 0 ? TX_OPEN : TX_ABORTED;
+    return r == 0 ? 0 : err_set(e, r, "%s", s->abort_error.text);
 }
 
 int store_commit(struct store *s, struct err *e)
 {
     assert(s->tx != TX_NONE);
-    if (s->tx == TX_GIVEN_UP) {
+    if (s->tx == TX_ABORTED) {
         s->tx = TX_NONE;
-        return err_set(e, s->why_given_up.code, "%s", s->why_given_up.text);
+        return err_set(e, s->abort_error.code, "%s", s->abort_error.text);
     }
     int r = db_run(s->db, s->path, "COMMIT", e);
     if (r < 0 && !sqlite3_get_autocommit(s->db))
@@ -293,7 +293,7 @@ void store_rollback(struct store *s)
     s->tx = TX_NONE;
 }
 
-bool store_is_open(const struct store *s)
+bool store_in_transaction(const struct store *s)
 {
     return s->tx != TX_NONE;
 }

@@ -64,10 +64,10 @@ int store_open(const char *dir, const char *boot_id, struct store **ret, struct 
 /*
  * Is it so large that store_open left reading it through to somebody else
  * (store_check in ended_jobs.h, in another process)? Who finds it damaged says so with
- * store_suspect, and ends: the next store_open reads all of it first.
+ * store_mark_suspect, and ends: the next store_open reads all of it first.
  */
 bool store_is_unchecked(const struct store *s);
-int store_suspect(struct store *s, struct err *e);
+int store_mark_suspect(struct store *s, struct err *e);
 
 /* Rolls back what is open. NULL is fine. */
 void store_close(struct store *s);
@@ -80,8 +80,9 @@ DEFINE_AUTO_PTR(struct store, store_close);
 int store_begin(struct store *s, struct err *e);
 /* Blocks for one fsync. On failure everything since store_begin is undone. */
 int store_commit(struct store *s, struct err *e);
-void store_rollback(struct store *s);      /* nothing open: does nothing */
-bool store_is_open(const struct store *s); /* is a transaction open (or given up and not ended)? */
+void store_rollback(struct store *s); /* nothing open: does nothing */
+bool store_in_transaction(
+    const struct store *s); /* is a transaction open (or given up and not ended)? */
 
 /* Small single facts, by name. `store_meta` gives NULL when there is none; the caller frees. */
 int store_set_meta(struct store *s, const char *key, const char *value, struct err *e);

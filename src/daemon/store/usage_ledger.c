@@ -8,7 +8,7 @@
 #include "core/job/job_json.h"
 #include "daemon/store/job_rows.h"
 
-static void bind_held(struct query *q, const struct held *h)
+static void bind_held(struct query *q, const struct usage_totals *h)
 {
     query_bind_u64(q, h->parts);
     query_bind_real(q, h->asked);
@@ -21,7 +21,7 @@ static void bind_held(struct query *q, const struct held *h)
     query_bind_real(q, h->busy);
 }
 
-static void read_held(struct query *q, struct held *ret)
+static void read_held(struct query *q, struct usage_totals *ret)
 {
     ret->parts = query_u64(q);
     ret->asked = query_real(q);
@@ -40,8 +40,8 @@ int store_add_history(struct store *s, const struct history_row *row, struct err
 {
     AUTO(query) struct query q;
     auto_free char *request = db_json(request_to_json(&row->request));
-    auto_free char *place = db_json(place_to_json(&row->place));
-    auto_free char *facts = job_rows_facts(&row->facts, row->why);
+    auto_free char *place = db_json(placement_to_json(&row->place));
+    auto_free char *facts = job_rows_attrs(&row->facts, row->why);
     query_open(
         &q, s,
         "INSERT INTO history (job_id, attempt, uid, user, account, qos, name, request, place,"
@@ -66,7 +66,7 @@ int store_add_history(struct store *s, const struct history_row *row, struct err
     query_bind_int(&q, row->submit_wall_us);
     query_bind_int(&q, row->started_wall_us);
     query_bind_int(&q, row->ended_wall_us);
-    query_bind_text(&q, job_state_word(row->outcome));
+    query_bind_text(&q, job_state_name(row->outcome));
     query_bind_u64(&q, row->preempted_by);
     bind_held(&q, &row->held);
     query_bind_text(&q, facts);
@@ -97,7 +97,7 @@ static int read_row(struct query *q, struct history_row *row, struct err *e)
     if (r == 0)
         r = request_from_json(request, &row->request, e);
     if (r == 0)
-        r = place_from_json(place, &row->place, e);
+        r = placement_from_json(place, &row->place, e);
     if (r < 0)
         return err_wrap(e, -EILSEQ, "the store's history of job %" PRIu64, row->id);
     row->limit_us = query_int(q);
@@ -111,7 +111,7 @@ static int read_row(struct query *q, struct history_row *row, struct err *e)
         row->outcome = JOB_LOST; /* a later version's word */
     row->preempted_by = query_u64(q);
     read_held(q, &row->held);
-    return job_rows_read_facts(query_text(q), &row->facts, &row->why, e);
+    return job_rows_read_attrs(query_text(q), &row->facts, &row->why, e);
 }
 
 /*
@@ -162,7 +162,7 @@ int store_each_history(struct store *s, const struct history_query *hq, store_hi
         r = read_row(&q, &row, e);
         if (r == 0)
             r = fn(&row, arg);
-        place_done(&row.place);
+        placement_done(&row.place);
         json_decref(row.why);
         if (r != 0)
             break;
@@ -172,8 +172,8 @@ int store_each_history(struct store *s, const struct history_query *hq, store_hi
 
 /* ---- days ---- */
 
-int store_book(struct store *s, const struct ledger_place *where, const struct held *h,
-               struct err *e)
+int store_add_ledger_usage(struct store *s, const struct ledger_key *where,
+                           const struct usage_totals *h, struct err *e)
 {
     AUTO(query) struct query q;
     query_open(&q, s,
@@ -191,7 +191,7 @@ int store_book(struct store *s, const struct ledger_place *where, const struct h
     query_bind_text(&q, where->user);
     query_bind_text(&q, where->account);
     query_bind_text(&q, where->profile);
-    query_bind_text(&q, where->card);
+    query_bind_text(&q, where->gpu);
     bind_held(&q, h);
     query_bind_real(&q, h->outside);
     int r = query_write(&q, e);
@@ -209,7 +209,7 @@ int store_read_ledger(struct store *s, struct ledger *l, struct err *e)
         [LEDGER_BY_USER] = LEDGER_SUM("user"),
         [LEDGER_BY_ACCOUNT] = LEDGER_SUM("account"),
         [LEDGER_BY_PROFILE] = LEDGER_SUM("profile"),
-        [LEDGER_BY_CARD] = LEDGER_SUM("card"),
+        [LEDGER_BY_GPU] = LEDGER_SUM("card"),
     };
     AUTO(query) struct query q;
     query_open(&q, s, sums[l->by]);
@@ -217,11 +217,11 @@ int store_read_ledger(struct store *s, struct ledger *l, struct err *e)
     query_bind_int(&q, l->to_day);
     int r;
     while ((r = query_next(&q, e)) > 0) {
-        struct held h;
+        struct usage_totals h;
         auto_free char *key = text_dup(query_text(&q));
         read_held(&q, &h);
         h.outside = query_real(&q);
-        ledger_book(l, key, &h);
+        ledger_add_usage(l, key, &h);
     }
     return r;
 }

@@ -16,13 +16,13 @@
 
 /* An attempt that ended. Strings borrowed. */
 struct history_row {
-    JOB_FACTS; /* without its array, hold, begin and deadline; qos "": none */
+    JOB_ATTRS; /* without its array, hold, begin and deadline; qos "": none */
     uint32_t attempt;
-    struct place place;
+    struct placement place;
     int64_t started_wall_us, ended_wall_us;
     enum job_state outcome; /* JOB_PENDING: went back to the queue */
     uint64_t preempted_by;  /* the job that it made room for; 0: it did not */
-    struct held held;
+    struct usage_totals held;
     json_t *why; /* why it ended so, as reason_to_json has it; NULL: not known */
 };
 
@@ -42,14 +42,14 @@ int store_each_history(struct store *s, const struct history_query *q, store_his
                        void *arg, uint64_t *ret_seq, struct err *e);
 
 /* What one place of a day is about. */
-struct ledger_place {
+struct ledger_key {
     int32_t day;
-    const char *user, *account, *profile, *card; /* "2g.20gb" or "whole"; "gpu0" */
+    const char *user, *account, *profile, *gpu; /* "2g.20gb" or "whole"; "gpu0" */
 };
 
 /* Adds to that day's row. */
-int store_book(struct store *s, const struct ledger_place *where, const struct held *h,
-               struct err *e);
+int store_add_ledger_usage(struct store *s, const struct ledger_key *where,
+                           const struct usage_totals *h, struct err *e);
 /* Adds the days [l->from_day, l->to_day) to `l`, by l->by. */
 int store_read_ledger(struct store *s, struct ledger *l, struct err *e);
 

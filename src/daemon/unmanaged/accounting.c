@@ -10,7 +10,7 @@
 #include "daemon/users/users.h"
 #include "daemon/unmanaged/state.h"
 
-void tabs_done(struct strangers *s)
+void unbilled_usage_done(struct unmanaged_state *s)
 {
     for (size_t i = 0; i < s->payer_count; i++)
         free(s->payers[i].groups);
@@ -23,7 +23,7 @@ void tabs_done(struct strangers *s)
 
 /* ---- who pays ---- */
 
-static struct payer *payer_of(const struct strangers *s, uid_t uid)
+static struct user_groups *payer_of(const struct unmanaged_state *s, uid_t uid)
 {
     for (size_t i = 0; i < s->payer_count; i++)
         if (s->payers[i].uid == uid)
@@ -31,13 +31,14 @@ static struct payer *payer_of(const struct strangers *s, uid_t uid)
     return NULL;
 }
 
-void payer_learn(struct strangers *s, uid_t uid, gid_t gid, gid_t *take_groups, size_t count)
+void unmanaged_record_groups(struct unmanaged_state *s, uid_t uid, gid_t gid, gid_t *take_groups,
+                             size_t count)
 {
-    struct payer *p = payer_of(s, uid);
+    struct user_groups *p = payer_of(s, uid);
     if (!p) {
         ARRAY_ROOM(s->payers, s->payer_alloc, s->payer_count + 1);
         p = &s->payers[s->payer_count++];
-        *p = (struct payer){ .uid = uid };
+        *p = (struct user_groups){ .uid = uid };
     }
     free(p->groups);
     p->gid = gid;
@@ -52,7 +53,7 @@ void payer_learn(struct strangers *s, uid_t uid, gid_t gid, gid_t *take_groups, 
 static int find_account(struct daemon *d, uid_t uid, const char **ret, bool *ret_share)
 {
     struct err e = ERR_INIT;
-    const struct payer *p = payer_of(d->strangers, uid);
+    const struct user_groups *p = payer_of(d->unmanaged, uid);
     struct api_caller him = { .uid = uid, .gid = (gid_t)-1 };
     if (p) {
         him.gid = p->gid;
@@ -70,41 +71,42 @@ static int find_account(struct daemon *d, uid_t uid, const char **ret, bool *ret
 
 /* ---- with each look ---- */
 
-static bool pays(const struct visitor *v, int64_t now_us)
+static bool pays(const struct tracked_process *v, int64_t now_us)
 {
-    return visitor_is_stranger(v) && v->seen_us == now_us && v->uid != (uid_t)-1;
+    return tracked_process_is_unmanaged(v) && v->seen_us == now_us && v->uid != (uid_t)-1;
 }
 
-static bool same_part(const struct part *a, const struct part *b)
+static bool same_part(const struct allocation *a, const struct allocation *b)
 {
-    return a->gi == b->gi && a->ci == b->ci && strcmp(a->card_uuid, b->card_uuid) == 0;
+    return a->gi == b->gi && a->ci == b->ci && strcmp(a->gpu_uuid, b->gpu_uuid) == 0;
 }
 
-static struct tab *tab_of(struct strangers *s, const struct visitor *v)
+static struct unbilled_usage *tab_of(struct unmanaged_state *s, const struct tracked_process *v)
 {
     for (size_t i = 0; i < s->tab_count; i++)
         if (s->tabs[i].uid == v->uid && same_part(&s->tabs[i].part, &v->part))
             return &s->tabs[i];
     ARRAY_ROOM(s->tabs, s->tab_alloc, s->tab_count + 1);
-    s->tabs[s->tab_count] = (struct tab){ .part = v->part, .uid = v->uid };
+    s->tabs[s->tab_count] = (struct unbilled_usage){ .part = v->part, .uid = v->uid };
     return &s->tabs[s->tab_count++];
 }
 
 /* How busy is that part? False: the card does not tell. */
-static bool load_of(const struct daemon *d, const struct part *p, uint32_t *ret_percent)
+static bool load_of(const struct daemon *d, const struct allocation *p, uint32_t *ret_percent)
 {
-    const struct card_memory *m = cards_find(d, p->card_uuid);
-    const struct slice *s = m && p->kind == PART_SLICE ? card_slice(&m->last, p->gi, p->ci) : NULL;
+    const struct gpu_record *m = gpus_find(d, p->gpu_uuid);
+    const struct slice *s =
+        m && p->kind == ALLOCATION_SLICE ? gpu_slice(&m->last, p->gi, p->ci) : NULL;
     if (s && s->load_known)
         *ret_percent = s->load_percent;
-    else if (m && p->kind == PART_CARD && (m->last.known & KNOW_LOAD))
+    else if (m && p->kind == ALLOCATION_GPU && (m->last.known & KNOWN_LOAD))
         *ret_percent = m->last.load_percent;
     else
         return false;
     return true;
 }
 
-static void use(const struct daemon *d, struct tab *t, double used_us)
+static void use(const struct daemon *d, struct unbilled_usage *t, double used_us)
 {
     uint32_t percent = 0;
     t->used_us += used_us;
@@ -115,19 +117,19 @@ static void use(const struct daemon *d, struct tab *t, double used_us)
 }
 
 /* Several programs of one user are one use; several users share the part. */
-void strangers_charge(struct daemon *d, int64_t now_us)
+void unmanaged_charge(struct daemon *d, int64_t now_us)
 {
-    struct strangers *s = d->strangers;
+    struct unmanaged_state *s = d->unmanaged;
     for (size_t i = 0; i < s->visitors.count; i++) {
-        const struct visitor *v = s->visitors.list[i];
+        const struct tracked_process *v = s->visitors.list[i];
         if (!pays(v, now_us) || v->unpaid_us >= now_us)
             continue;
-        struct tab *t = tab_of(s, v);
+        struct unbilled_usage *t = tab_of(s, v);
         if (!t->since_us || v->unpaid_us < t->since_us)
             t->since_us = v->unpaid_us;
     }
     for (size_t i = 0; i < s->tab_count; i++) {
-        const struct tab *t = &s->tabs[i];
+        const struct unbilled_usage *t = &s->tabs[i];
         size_t users = 0;
         for (size_t k = 0; k < s->tab_count; k++)
             users += s->tabs[k].since_us && same_part(&s->tabs[k].part, &t->part);
@@ -135,7 +137,7 @@ void strangers_charge(struct daemon *d, int64_t now_us)
             use(d, &s->tabs[i], (double)(now_us - t->since_us) / (double)users);
     }
     for (size_t i = 0; i < s->tab_count; i++) {
-        struct tab *t = &s->tabs[i];
+        struct unbilled_usage *t = &s->tabs[i];
         if (t->since_us && !t->from_boot_us)
             t->from_boot_us = t->since_us;
         t->since_us = 0;
@@ -144,34 +146,35 @@ void strangers_charge(struct daemon *d, int64_t now_us)
 
 /* ---- into the ledger ---- */
 
-static struct outside outside_of(struct daemon *d, const struct tab *t, const char *account,
-                                 struct now now)
+static struct unmanaged_usage_record outside_of(struct daemon *d, const struct unbilled_usage *t,
+                                                const char *account, struct now now)
 {
-    return (struct outside){ .user = user_name(d, t->uid),
-                             .account = account,
-                             .part = t->part,
-                             .from_wall_us = now.wall_us - (now.boot_us - t->from_boot_us),
-                             .to_wall_us = now.wall_us,
-                             .used_us = t->used_us,
-                             .measured_us = t->measured_us,
-                             .busy_us = t->busy_us };
+    return (struct unmanaged_usage_record){ .user = user_name(d, t->uid),
+                                            .account = account,
+                                            .part = t->part,
+                                            .from_wall_us =
+                                                now.wall_us - (now.boot_us - t->from_boot_us),
+                                            .to_wall_us = now.wall_us,
+                                            .used_us = t->used_us,
+                                            .measured_us = t->measured_us,
+                                            .busy_us = t->busy_us };
 }
 
 /* False: it is not known yet who pays. */
-static bool book_tab(struct daemon *d, const struct tab *t, struct now now)
+static bool book_tab(struct daemon *d, const struct unbilled_usage *t, struct now now)
 {
     struct err e = ERR_INIT;
     const char *account = NULL;
     bool has_share = false;
     if (find_account(d, t->uid, &account, &has_share) < 0)
         return false;
-    struct outside o = outside_of(d, t, account, now);
-    struct placed item = { .part = t->part };
-    struct place place = { .items = &item, .count = 1 };
-    double card_us = (double)charge_of(d, &place) / PPM * t->used_us;
-    int r = has_share ? account_charge(d, account, t->uid, card_us, now, &e) : 0;
+    struct unmanaged_usage_record o = outside_of(d, t, account, now);
+    struct placement_item item = { .part = t->part };
+    struct placement place = { .items = &item, .count = 1 };
+    double gpu_us = (double)placement_cost_ppm(d, &place) / PPM * t->used_us;
+    int r = has_share ? account_charge(d, account, t->uid, gpu_us, now, &e) : 0;
     if (r == 0)
-        r = ledger_outside(d, &o, NULL, &e);
+        r = ledger_add_unmanaged(d, &o, NULL, &e);
     if (r < 0)
         log_line(LOG_ERROR, "what %s used without Divvy is not stored: %s", o.user, e.text);
     return true;
@@ -180,18 +183,18 @@ static bool book_tab(struct daemon *d, const struct tab *t, struct now now)
 static void save(struct daemon *d)
 {
     struct err e = ERR_INIT;
-    auto_json json_t *j = visitors_to_json(&d->strangers->visitors);
+    auto_json json_t *j = process_tracker_to_json(&d->unmanaged->visitors);
     auto_free char *text = json_dumps(j, JSON_COMPACT);
     if (text && store_set_meta(d->store, "strangers", text, &e) < 0)
         log_line(LOG_ERROR, "the store's strangers: %s", e.text);
 }
 
-void strangers_book(struct daemon *d)
+void unmanaged_save_usage(struct daemon *d)
 {
-    struct strangers *s = d->strangers;
+    struct unmanaged_state *s = d->unmanaged;
     struct now now = clock_now();
     size_t kept = 0;
-    if (!turn_write(d))
+    if (!commit_begin_write(d))
         return; /* tried again with the next look */
     for (size_t i = 0; i < s->tab_count; i++)
         if (!book_tab(d, &s->tabs[i], now))
@@ -202,17 +205,17 @@ void strangers_book(struct daemon *d)
     s->changed = false;
 }
 
-int strangers_usage(struct daemon *d, struct ledger *l, struct err *e)
+int unmanaged_usage(struct daemon *d, struct ledger *l, struct err *e)
 {
     int r = 0;
-    for (size_t i = 0; r == 0 && i < d->strangers->tab_count; i++) {
-        const struct tab *t = &d->strangers->tabs[i];
+    for (size_t i = 0; r == 0 && i < d->unmanaged->tab_count; i++) {
+        const struct unbilled_usage *t = &d->unmanaged->tabs[i];
         const char *account = NULL;
         bool has_share;
         if (find_account(d, t->uid, &account, &has_share) < 0)
             account = user_name(d, t->uid);
-        struct outside o = outside_of(d, t, account, clock_now());
-        r = ledger_outside(d, &o, l, e);
+        struct unmanaged_usage_record o = outside_of(d, t, account, clock_now());
+        r = ledger_add_unmanaged(d, &o, l, e);
     }
     ledger_sort(l);
     return r;

@@ -11,42 +11,45 @@
 #define DYNAMIC_FROM 61184
 #define DYNAMIC_TO 65519
 
-bool is_persons(uid_t uid)
+bool uid_is_regular_user(uid_t uid)
 {
     return uid != (uid_t)-1 && uid >= PERSONS_FROM && uid != NOBODY &&
            !(uid >= DYNAMIC_FROM && uid <= DYNAMIC_TO);
 }
 
 /* Anybody may give his program the name of a monitor; a display server is often its user's. */
-static bool is_service(const struct process_sight *s)
+static bool is_service(const struct process_observation *s)
 {
-    return s->service && (!is_persons(s->uid) || s->graphics);
+    return s->service && (!uid_is_regular_user(s->uid) || s->graphics);
 }
 
-enum process_whose process_whose(const struct process_sight *s)
+enum process_class process_class(const struct process_observation *s)
 {
     bool harmless = s->small && (s->graphics || s->mps_server);
-    return s->of_job       ? WHOSE_JOB
-           : is_service(s) ? WHOSE_SERVICE
-           : s->leased     ? WHOSE_LEASE
-           : s->scheduled  ? WHOSE_SCHEDULER
-           : harmless      ? WHOSE_SERVICE
-           : s->expected   ? WHOSE_EXPECTED
-                           : WHOSE_STRANGER;
+    return s->of_job       ? PROCESS_CLASS_JOB
+           : is_service(s) ? PROCESS_CLASS_SERVICE
+           : s->leased     ? PROCESS_CLASS_LEASE
+           : s->scheduled  ? PROCESS_CLASS_SCHEDULER
+           : harmless      ? PROCESS_CLASS_SERVICE
+           : s->expected   ? PROCESS_CLASS_EXPECTED
+                           : PROCESS_CLASS_UNMANAGED;
 }
 
-enum process_standing process_standing(enum process_whose whose, bool much_memory)
+enum process_ownership process_standing(enum process_class whose, bool much_memory)
 {
-    bool beside = whose == WHOSE_SERVICE || (whose == WHOSE_EXPECTED && !much_memory);
-    return whose == WHOSE_STRANGER ? STANDING_STRANGER : beside ? STANDING_BESIDE : STANDING_KNOWN;
+    bool beside =
+        whose == PROCESS_CLASS_SERVICE || (whose == PROCESS_CLASS_EXPECTED && !much_memory);
+    return whose == PROCESS_CLASS_UNMANAGED ? OWNERSHIP_UNMANAGED
+           : beside                         ? OWNERSHIP_EXEMPT
+                                            : OWNERSHIP_MANAGED;
 }
 
-bool lease_admits(const struct lease_order *l, uid_t uid, bool container)
+bool lease_admits(const struct lease_request *l, uid_t uid, bool container)
 {
     bool for_anybody = l->uid == (uid_t)-1 || l->uid == 0;
     if (for_anybody || uid == l->uid || uid == (uid_t)-1 || uid == 0 || container)
         return true;
-    return strcmp(l->kind, LEASE_BY_HAND) != 0 && !is_persons(uid);
+    return strcmp(l->kind, LEASE_KIND_MANUAL) != 0 && !uid_is_regular_user(uid);
 }
 
 /* ---- cgroups ---- */
@@ -84,7 +87,7 @@ bool cgroup_is_container(const char *cgroups)
            strstr(cgroups, "kubepods");
 }
 
-bool cgroup_is_of_pool(const char *cgroups, enum card_pool pool)
+bool cgroup_is_of_pool(const char *cgroups, enum gpu_pool pool)
 {
     return (pool == POOL_SLURM && strstr(cgroups, "slurm")) ||
            (pool == POOL_KUBERNETES && strstr(cgroups, "kubepods"));
@@ -103,17 +106,17 @@ uint32_t cgroup_slurm_job(const char *cgroups)
 
 /* ---- what is due ---- */
 
-enum stranger_action stranger_next(const struct stranger_sight *s)
+enum unmanaged_action unmanaged_next_action(const struct unmanaged_observation *s)
 {
     if (!s->told)
-        return s->named ? STRANGER_TELL : STRANGER_STAYS;
+        return s->named ? UNMANAGED_NOTIFY : UNMANAGED_KEEP;
     if (!s->may_end)
-        return STRANGER_STAYS;
+        return UNMANAGED_KEEP;
     if (s->warned_us < 0)
-        return STRANGER_WARN;
+        return UNMANAGED_WARN;
     if (s->warned_us < s->after_us)
-        return STRANGER_STAYS;
+        return UNMANAGED_KEEP;
     if (s->ended_us < 0)
-        return STRANGER_TERM;
-    return s->ended_us >= s->kill_wait_us && !s->killed ? STRANGER_KILL : STRANGER_STAYS;
+        return UNMANAGED_TERM;
+    return s->ended_us >= s->kill_wait_us && !s->killed ? UNMANAGED_KILL : UNMANAGED_KEEP;
 }

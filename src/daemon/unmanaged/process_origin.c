@@ -16,11 +16,11 @@
 #define GROUPS_MAX 65536u
 #define NESTED_MAX 32 /* namespaces in each other, as the kernel allows */
 
-void origin_done(struct origin *o)
+void process_origin_done(struct process_origin *o)
 {
     free(o->groups);
     free(o->cgroups);
-    *o = (struct origin)ORIGIN_INIT;
+    *o = (struct process_origin)PROCESS_ORIGIN_INIT;
 }
 
 static char *read_of(pid_t pid, const char *name)
@@ -31,7 +31,7 @@ static char *read_of(pid_t pid, const char *name)
 }
 
 /* "Groups:\t4 27 100", and the second number of "Gid:", the effective one. */
-static void read_groups(const char *status, struct origin *o)
+static void read_groups(const char *status, struct process_origin *o)
 {
     const char *gid = strstr(status, "\nGid:");
     const char *at = strstr(status, "\nGroups:");
@@ -92,12 +92,12 @@ static bool has_own_processes(pid_t pid)
     return ours >= 0 && its >= 0 && !same(ours, its);
 }
 
-bool origin_read(pid_t pid, uint64_t start_ticks, struct origin *ret)
+bool process_origin_read(pid_t pid, uint64_t start_ticks, struct process_origin *ret)
 {
     const struct jobdir_process p = { .pid = pid, .start_ticks = start_ticks };
     auto_free char *path = text_fmt("/proc/%d", (int)pid);
     struct stat st;
-    *ret = (struct origin)ORIGIN_INIT;
+    *ret = (struct process_origin)PROCESS_ORIGIN_INIT;
     if (stat(path, &st) < 0)
         return false;
     ret->uid = st.st_uid;
@@ -106,9 +106,9 @@ bool origin_read(pid_t pid, uint64_t start_ticks, struct origin *ret)
     ret->cgroups = read_of(pid, "cgroup");
     if (!namespace_owner(pid, &ret->uid))
         ret->container = has_own_processes(pid);
-    opener_mark(pid, ret->attempt, sizeof ret->attempt);
-    if (jobdir_process_lives(&p)) /* all of that was told of this very process */
+    opener_attempt_id(pid, ret->attempt, sizeof ret->attempt);
+    if (jobdir_process_is_alive(&p)) /* all of that was told of this very process */
         return true;
-    origin_done(ret);
+    process_origin_done(ret);
     return false;
 }

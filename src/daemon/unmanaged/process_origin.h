@@ -12,7 +12,7 @@
 #include <stdint.h>
 #include <sys/types.h>
 
-struct origin {
+struct process_origin {
     uid_t uid;
     gid_t gid;
     gid_t *groups; /* owned */
@@ -22,13 +22,13 @@ struct origin {
     char attempt[32]; /* the mark that it carries, "41.1"; "" */
 };
 
-#define ORIGIN_INIT                                                                                \
+#define PROCESS_ORIGIN_INIT                                                                        \
     {                                                                                              \
         .uid = (uid_t)-1                                                                           \
     }
 
 /* False: that process has ended. `start_ticks` as in struct gpu_process. */
-bool origin_read(pid_t pid, uint64_t start_ticks, struct origin *ret);
-void origin_done(struct origin *o);
+bool process_origin_read(pid_t pid, uint64_t start_ticks, struct process_origin *ret);
+void process_origin_done(struct process_origin *o);
 
 #endif

@@ -7,40 +7,40 @@
 
 #define KEPT_MAX 1000u /* of them in the store */
 
-void visitors_done(struct visitors *all)
+void process_tracker_done(struct process_tracker *all)
 {
     for (size_t i = 0; i < all->count; i++)
         free(all->list[i]);
     free(all->list);
-    *all = (struct visitors){ .list = NULL };
+    *all = (struct process_tracker){ .list = NULL };
 }
 
-bool visitor_is_stranger(const struct visitor *v)
+bool tracked_process_is_unmanaged(const struct tracked_process *v)
 {
-    return v->whose == WHOSE_STRANGER && !v->left_us;
+    return v->whose == PROCESS_CLASS_UNMANAGED && !v->left_us;
 }
 
-void visitors_begin(struct visitors *all)
+void process_tracker_begin(struct process_tracker *all)
 {
     for (size_t i = 0; i < all->count; i++)
         all->list[i]->here = false;
 }
 
-static struct visitor *add(struct visitors *all)
+static struct tracked_process *add(struct process_tracker *all)
 {
-    struct visitor *v = mem_new(sizeof *v);
+    struct tracked_process *v = mem_new(sizeof *v);
     ARRAY_ROOM(all->list, all->alloc, all->count + 1);
     all->list[all->count++] = v;
     return v;
 }
 
-static bool same_part(const struct part *a, const struct part *b)
+static bool same_part(const struct allocation *a, const struct allocation *b)
 {
-    return a->gi == b->gi && a->ci == b->ci && strcmp(a->card_uuid, b->card_uuid) == 0;
+    return a->gi == b->gi && a->ci == b->ci && strcmp(a->gpu_uuid, b->gpu_uuid) == 0;
 }
 
 /* It may hold anything: it ends up in logs and on terminals. */
-static void take_name(struct visitor *v, const char *name)
+static void take_name(struct tracked_process *v, const char *name)
 {
     text_fit(v->name, sizeof v->name, name);
     for (char *c = v->name; *c; c++)
@@ -48,11 +48,11 @@ static void take_name(struct visitor *v, const char *name)
             *c = '?';
 }
 
-static struct visitor *find(const struct visitors *all, const struct part *part,
-                            const struct gpu_process *p)
+static struct tracked_process *find(const struct process_tracker *all,
+                                    const struct allocation *part, const struct gpu_process *p)
 {
     for (size_t i = 0; i < all->count; i++) {
-        struct visitor *v = all->list[i];
+        struct tracked_process *v = all->list[i];
         if (!v->left_us && v->pid == p->pid && v->start_ticks == p->start_ticks &&
             same_part(&v->part, part))
             return v;
@@ -60,16 +60,18 @@ static struct visitor *find(const struct visitors *all, const struct part *part,
     return NULL;
 }
 
-bool visitors_has(const struct visitors *all, const struct part *part, const struct gpu_process *p)
+bool process_tracker_has(const struct process_tracker *all, const struct allocation *part,
+                         const struct gpu_process *p)
 {
     return find(all, part, p) != NULL;
 }
 
 /* Who has left, and starts it again. */
-static struct visitor *find_again(const struct visitors *all, const struct visitor *new)
+static struct tracked_process *find_again(const struct process_tracker *all,
+                                          const struct tracked_process *new)
 {
     for (size_t i = 0; i < all->count; i++) {
-        struct visitor *v = all->list[i];
+        struct tracked_process *v = all->list[i];
         if (v->left_us && v->shown_uid == new->shown_uid &&strcmp(v->name, new->name) == 0 &&
             same_part(&v->part, &new->part))
             return v;
@@ -77,21 +79,23 @@ static struct visitor *find_again(const struct visitors *all, const struct visit
     return NULL;
 }
 
-struct visitor *visitors_meet(struct visitors *all, const struct part *part,
-                              const struct gpu_process *p, int64_t began_us, int64_t now_us)
+struct tracked_process *process_tracker_observe(struct process_tracker *all,
+                                                const struct allocation *part,
+                                                const struct gpu_process *p, int64_t began_us,
+                                                int64_t now_us)
 {
-    struct visitor *v = find(all, part, p);
+    struct tracked_process *v = find(all, part, p);
     if (v) {
         v->unpaid_us = v->seen_us;
     } else {
         bool came = all->looked_us && began_us >= all->looked_us;
-        struct visitor new = { .part = *part,
-                               .pid = p->pid,
-                               .start_ticks = p->start_ticks,
-                               .uid = p->uid,
-                               .shown_uid = p->uid,
-                               .met_us = now_us,
-                               .began_us = began_us };
+        struct tracked_process new = { .part = *part,
+                                       .pid = p->pid,
+                                       .start_ticks = p->start_ticks,
+                                       .uid = p->uid,
+                                       .shown_uid = p->uid,
+                                       .met_us = now_us,
+                                       .began_us = began_us };
         take_name(&new, p->name);
         /* One that began earlier and was not there at the last look has just come. */
         new.since_us = came ? began_us : all->looked_us || !began_us ? now_us : began_us;
@@ -111,24 +115,25 @@ struct visitor *visitors_meet(struct visitors *all, const struct part *part,
     return v;
 }
 
-void visitors_stay(struct visitors *all, const char *card_uuid)
+void process_tracker_keep_gpu(struct process_tracker *all, const char *gpu_uuid)
 {
     for (size_t i = 0; i < all->count; i++)
-        if (strcmp(all->list[i]->part.card_uuid, card_uuid) == 0)
+        if (strcmp(all->list[i]->part.gpu_uuid, gpu_uuid) == 0)
             all->list[i]->here = true;
 }
 
-bool visitors_end(struct visitors *all, int64_t now_us)
+bool process_tracker_end(struct process_tracker *all, int64_t now_us)
 {
     bool left = false;
     size_t kept = 0;
     for (size_t i = 0; i < all->count; i++) {
-        struct visitor *v = all->list[i];
+        struct tracked_process *v = all->list[i];
         if (!v->left_us && !v->here) {
-            left = left || v->whose == WHOSE_STRANGER;
+            left = left || v->whose == PROCESS_CLASS_UNMANAGED;
             v->left_us = now_us;
         }
-        if (v->left_us && (v->whose != WHOSE_STRANGER || now_us - v->left_us > VISITOR_BACK_US))
+        if (v->left_us && (v->whose != PROCESS_CLASS_UNMANAGED ||
+                           now_us - v->left_us > PROCESS_RESTART_WINDOW_US))
             free(v);
         else
             all->list[kept++] = v;
@@ -140,10 +145,10 @@ bool visitors_end(struct visitors *all, int64_t now_us)
 
 /* ---- in the store ---- */
 
-static json_t *to_json(const struct visitor *v)
+static json_t *to_json(const struct tracked_process *v)
 {
     json_t *j = json_object();
-    part_put(j, &v->part);
+    allocation_put_json(j, &v->part);
     json_put_i64(j, "pid", v->pid);
     json_put_u64(j, "start_ticks", v->start_ticks);
     json_put_i64(j, "uid", v->shown_uid);
@@ -157,12 +162,12 @@ static json_t *to_json(const struct visitor *v)
     return j;
 }
 
-json_t *visitors_to_json(const struct visitors *all)
+json_t *process_tracker_to_json(const struct process_tracker *all)
 {
     json_t *j = json_object();
     json_t *list = json_array();
     for (size_t i = 0; i < all->count && json_array_size(list) < KEPT_MAX; i++)
-        if (all->list[i]->whose == WHOSE_STRANGER)
+        if (all->list[i]->whose == PROCESS_CLASS_UNMANAGED)
             json_add(list, to_json(all->list[i]));
     json_put_text(j, "boot", clock_boot_id());
     json_put_i64(j, "looked", all->looked_us);
@@ -170,13 +175,13 @@ json_t *visitors_to_json(const struct visitors *all)
     return j;
 }
 
-static void read_one(json_t *j, struct visitors *all)
+static void read_one(json_t *j, struct process_tracker *all)
 {
     struct fields f;
     struct err e = ERR_INIT;
-    struct visitor v = { .whose = WHOSE_STRANGER };
+    struct tracked_process v = { .whose = PROCESS_CLASS_UNMANAGED };
     fields_open(&f, j, "a stranger", &e);
-    part_get(&f, &v.part);
+    allocation_get_json(&f, &v.part);
     v.pid = (pid_t)fields_i64(&f, "pid", FIELD_REQUIRED, 0, INT32_MAX, 0);
     v.start_ticks = fields_u64(&f, "start_ticks", FIELD_REQUIRED, 0, INT64_MAX, 0);
     v.uid = v.shown_uid = (uid_t)fields_i64(&f, "uid", FIELD_REQUIRED, 0, UINT32_MAX, 0);
@@ -187,11 +192,11 @@ static void read_one(json_t *j, struct visitors *all)
     v.warned_us = fields_i64(&f, "warned", FIELD_REQUIRED, 0, INT64_MAX, 0);
     v.ended_us = fields_i64(&f, "ended", FIELD_REQUIRED, 0, INT64_MAX, 0);
     v.left_us = fields_i64(&f, "left", FIELD_REQUIRED, 0, INT64_MAX, 0);
-    if (fields_close(&f, FIELDS_OPEN) == 0)
+    if (fields_close(&f, FIELDS_LENIENT) == 0)
         *add(all) = v;
 }
 
-void visitors_from_json(json_t *j, struct visitors *ret)
+void process_tracker_from_json(json_t *j, struct process_tracker *ret)
 {
     const char *boot = json_string_value(json_object_get(j, "boot"));
     json_t *list = json_object_get(j, "list");

@@ -6,9 +6,9 @@
  * on the same part again within ten minutes is taken for the one who left: nobody is told twice,
  * and the time until he is ended goes on.
  *
- *     visitors_begin(&all);
- *     v = visitors_meet(&all, &part, process, began_us, now_us);     // for each that is there
- *     visitors_end(&all, now_us);
+ *     process_tracker_begin(&all);
+ *     v = process_tracker_observe(&all, &part, process, began_us, now_us);     // for each that is there
+ *     process_tracker_end(&all, now_us);
  */
 #ifndef DIVVY_DAEMON_UNMANAGED_PROCESS_TRACKER_H
 #define DIVVY_DAEMON_UNMANAGED_PROCESS_TRACKER_H
@@ -18,17 +18,17 @@
 #include "daemon/unmanaged/policy.h"
 #include "core/gpu/allocation.h"
 
-#define VISITOR_BACK_US (10 * CLOCK_MINUTE)
+#define PROCESS_RESTART_WINDOW_US (10 * CLOCK_MINUTE)
 
 /* Times are those of the boot; 0: it did not happen. */
-struct visitor {
-    struct part part;
+struct tracked_process {
+    struct allocation part;
     pid_t pid;
     uint64_t start_ticks; /* 0: not readable */
     uid_t uid;            /* whose it is, as far as known */
     uid_t shown_uid;      /* as the driver's process list has it */
     char name[64];        /* printable */
-    enum process_whose whose;
+    enum process_class whose;
     uint64_t job_id; /* that started it, and does not have this part; 0: none */
     bool looked_up;  /* what follows, and `uid` */
     bool service;    /* it belongs to a service: never ended */
@@ -46,31 +46,34 @@ struct visitor {
     bool here; /* in the snapshot that is being looked at */
 };
 
-struct visitors {
-    struct visitor **list;
+struct process_tracker {
+    struct tracked_process **list;
     size_t count, alloc;
     int64_t looked_us; /* the last snapshot */
 };
 
-void visitors_done(struct visitors *all);
+void process_tracker_done(struct process_tracker *all);
 
-void visitors_begin(struct visitors *all);
-/* `began_us` 0: not known. Valid until visitors_end. */
-struct visitor *visitors_meet(struct visitors *all, const struct part *part,
-                              const struct gpu_process *p, int64_t began_us, int64_t now_us);
+void process_tracker_begin(struct process_tracker *all);
+/* `began_us` 0: not known. Valid until process_tracker_end. */
+struct tracked_process *process_tracker_observe(struct process_tracker *all,
+                                                const struct allocation *part,
+                                                const struct gpu_process *p, int64_t began_us,
+                                                int64_t now_us);
 /* Was the process on that allocation in the previous snapshot? */
-bool visitors_has(const struct visitors *all, const struct part *part, const struct gpu_process *p);
+bool process_tracker_has(const struct process_tracker *all, const struct allocation *part,
+                         const struct gpu_process *p);
 /* Nothing is known of that card now: whoever was there is. */
-void visitors_stay(struct visitors *all, const char *card_uuid);
+void process_tracker_keep_gpu(struct process_tracker *all, const char *gpu_uuid);
 /* True: a stranger has left. */
-bool visitors_end(struct visitors *all, int64_t now_us);
+bool process_tracker_end(struct process_tracker *all, int64_t now_us);
 
 /* Is he there, and does nobody account for him? */
-bool visitor_is_stranger(const struct visitor *v);
+bool tracked_process_is_unmanaged(const struct tracked_process *v);
 
 /* For the next divvyd of this boot: the strangers, and those who may come back. */
-json_t *visitors_to_json(const struct visitors *all);
+json_t *process_tracker_to_json(const struct process_tracker *all);
 /* Adds them. What is not readable is left out. */
-void visitors_from_json(json_t *j, struct visitors *ret);
+void process_tracker_from_json(json_t *j, struct process_tracker *ret);
 
 #endif

@@ -6,7 +6,7 @@
 #include "daemon/unmanaged/process_tracker.h"
 
 /* In which groups a user's programs are: that decides which share pays. */
-struct payer {
+struct user_groups {
     uid_t uid;
     gid_t gid;
     gid_t *groups; /* owned */
@@ -14,19 +14,19 @@ struct payer {
 };
 
 /* What somebody used of a part, and nobody has booked yet; µs of that part. */
-struct tab {
-    struct part part;
+struct unbilled_usage {
+    struct allocation part;
     uid_t uid;
     double used_us, measured_us, busy_us;
     int64_t from_boot_us; /* 0: nothing yet */
     int64_t since_us;     /* while a look is counted: since when he is there; 0: he is not */
 };
 
-struct strangers {
-    struct visitors visitors;
-    struct payer *payers;
+struct unmanaged_state {
+    struct process_tracker visitors;
+    struct user_groups *payers;
     size_t payer_count, payer_alloc;
-    struct tab *tabs;
+    struct unbilled_usage *tabs;
     size_t tab_count, tab_alloc;
     int64_t booked_us; /* CLOCK_BOOTTIME */
     bool changed;      /* what the store has of them is older than what happened */
@@ -37,20 +37,21 @@ struct strangers {
 /* ---- accounting.c ---- */
 
 /* Remembers in which groups he is. Takes them. */
-void payer_learn(struct strangers *s, uid_t uid, gid_t gid, gid_t *take_groups, size_t count);
+void unmanaged_record_groups(struct unmanaged_state *s, uid_t uid, gid_t gid, gid_t *take_groups,
+                             size_t count);
 /* What they used since the last look goes onto their tabs. */
-void strangers_charge(struct daemon *d, int64_t now_us);
+void unmanaged_charge(struct daemon *d, int64_t now_us);
 /* Into the store, with who they are: one without the other would be paid twice, or never. */
-void strangers_book(struct daemon *d);
-void tabs_done(struct strangers *s);
+void unmanaged_save_usage(struct daemon *d);
+void unbilled_usage_done(struct unmanaged_state *s);
 
 /* ---- terminate.c ---- */
 
 /* On his terminals: what runs where, why it cannot stay, and how to start it. The number of them. */
-unsigned stranger_warn(const struct visitor *v, int64_t left_us);
+unsigned unmanaged_warn(const struct tracked_process *v, int64_t left_us);
 /* Reports the termination there, too: a restarted program gets no second warning. */
-void stranger_report_end(const struct visitor *v);
+void unmanaged_report_termination(const struct tracked_process *v);
 /* That very process, if it is a person's still. False: it has ended, or is a service's. */
-bool stranger_end(const struct visitor *v, int signal);
+bool unmanaged_terminate(const struct tracked_process *v, int signal);
 
 #endif

@@ -15,7 +15,7 @@
 
 /* ---- his terminals ---- */
 
-static void add_heading(struct text *t, const struct visitor *v)
+static void add_heading(struct text *t, const struct tracked_process *v)
 {
     char host[65] = "this server";
     (void)gethostname(host, sizeof host - 1); /* the other name does as well */
@@ -23,27 +23,27 @@ static void add_heading(struct text *t, const struct visitor *v)
               (int)v->pid);
 }
 
-static void add_command(struct text *t, const struct visitor *v)
+static void add_command(struct text *t, const struct tracked_process *v)
 {
     text_add(t, "\r\n\r\n    divvy run ");
-    if (v->part.kind == PART_SLICE)
+    if (v->part.kind == ALLOCATION_SLICE)
         text_addf(t, "--slice %s", v->part.profile);
     else
         text_add(t, "--gpus 1");
     text_addf(t, " -- %s ...\r\n\r\n", v->name);
 }
 
-static void add_message(struct text *t, const struct visitor *v, int64_t left_us)
+static void add_message(struct text *t, const struct tracked_process *v, int64_t left_us)
 {
     struct now now = clock_now();
     add_heading(t, v);
     text_add(t, "runs on ");
-    part_add_text(t, &v->part);
+    allocation_add_text(t, &v->part);
     text_add(t,
              " without a job.\r\nThe GPUs here are shared by a queue, so it will be stopped in ");
     text_add_duration(t, left_us);
     text_add(t, " (at ");
-    words_add_date(t, now.wall_us + left_us, now);
+    format_date(t, now.wall_us + left_us, now);
     text_add(t, ").\r\nSave your work, and start it with Divvy:");
     add_command(t, v);
 }
@@ -59,11 +59,11 @@ static bool tell_terminal(int dir, const char *name, uid_t uid, const struct tex
 }
 
 /* Those of a folder whose names are `prefix` and a number, as /dev/pts/7 and /dev/tty2. */
-static unsigned tell_terminals(const char *folder, const char *prefix, uid_t uid,
+static unsigned tell_terminals(const char *directory, const char *prefix, uid_t uid,
                                const struct text *message)
 {
     unsigned told = 0;
-    auto_dir DIR *dir = opendir(folder);
+    auto_dir DIR *dir = opendir(directory);
     for (struct dirent *entry; dir && told < TERMINALS_MAX && (entry = readdir(dir));) {
         struct stat st;
         const char *name = entry->d_name;
@@ -80,19 +80,19 @@ static unsigned write_to_user(uid_t uid, const struct text *message)
            tell_terminals("/dev", "tty", uid, message);
 }
 
-unsigned stranger_warn(const struct visitor *v, int64_t left_us)
+unsigned unmanaged_warn(const struct tracked_process *v, int64_t left_us)
 {
     AUTO(text) struct text message = TEXT_INIT;
     add_message(&message, v, left_us);
     return write_to_user(v->uid, &message);
 }
 
-void stranger_report_end(const struct visitor *v)
+void unmanaged_report_termination(const struct tracked_process *v)
 {
     AUTO(text) struct text message = TEXT_INIT;
     add_heading(&message, v);
     text_add(&message, "was terminated: it used ");
-    part_add_text(&message, &v->part);
+    allocation_add_text(&message, &v->part);
     text_add(&message, " without a job.\r\nRestarting it does not renew the grace period. "
                        "Start it with Divvy:");
     add_command(&message, v);
@@ -101,14 +101,14 @@ void stranger_report_end(const struct visitor *v)
 
 /* ---- his program ---- */
 
-bool stranger_end(const struct visitor *v, int signal)
+bool unmanaged_terminate(const struct tracked_process *v, int signal)
 {
-    AUTO(origin) struct origin o = ORIGIN_INIT;
+    AUTO(process_origin) struct process_origin o = PROCESS_ORIGIN_INIT;
     auto_close int fd = (int)syscall(SYS_pidfd_open, v->pid, 0);
     /* What is found after the descriptor was opened is true of the process that it names. */
-    if (fd < 0 || !origin_read(v->pid, v->start_ticks, &o))
+    if (fd < 0 || !process_origin_read(v->pid, v->start_ticks, &o))
         return false;
-    bool is_his = o.uid == v->uid && is_persons(o.uid) && !o.container &&
+    bool is_his = o.uid == v->uid && uid_is_regular_user(o.uid) && !o.container &&
                   !cgroup_is_container(o.cgroups) && !cgroup_is_service(o.cgroups);
     return is_his && syscall(SYS_pidfd_send_signal, fd, signal, NULL, 0) == 0;
 }

@@ -43,48 +43,48 @@ static int64_t ticks_us(uint64_t ticks)
     return (int64_t)(ticks / a_second * CLOCK_SECOND + ticks % a_second * CLOCK_SECOND / a_second);
 }
 
-static struct part part_of(const struct card *c, const struct gpu_process *p)
+static struct allocation part_of(const struct gpu *c, const struct gpu_process *p)
 {
-    const struct slice *s = p->gi == NOT_AN_INSTANCE ? NULL : card_slice(c, p->gi, p->ci);
-    return s ? part_of_slice(c, s, 0) : part_of_card(c);
+    const struct slice *s = p->gi == NOT_AN_INSTANCE ? NULL : gpu_slice(c, p->gi, p->ci);
+    return s ? allocation_of_slice(c, s, 0) : allocation_of_gpu(c);
 }
 
 static bool job_has(const struct daemon *d, uint64_t id, const char *uuid,
                     const struct gpu_process *p)
 {
     const struct job *j = id ? jobs_find(d, id) : NULL;
-    return j && j->attempt && cards_in_place(&j->attempt->place, uuid, p);
+    return j && j->attempt && gpus_process_in_placement(&j->attempt->place, uuid, p);
 }
 
-static void look_up(struct daemon *d, struct visitor *v)
+static void look_up(struct daemon *d, struct tracked_process *v)
 {
-    AUTO(origin) struct origin o = ORIGIN_INIT;
+    AUTO(process_origin) struct process_origin o = PROCESS_ORIGIN_INIT;
     if (v->looked_up && v->seen_us - v->began_us > YOUNG_US)
         return;
-    if (!v->start_ticks || !origin_read(v->pid, v->start_ticks, &o))
+    if (!v->start_ticks || !process_origin_read(v->pid, v->start_ticks, &o))
         return;
     v->looked_up = true;
     v->uid = o.uid;
     v->container = o.container || cgroup_is_container(o.cgroups);
-    v->service = !is_persons(o.uid) || v->container || cgroup_is_service(o.cgroups);
+    v->service = !uid_is_regular_user(o.uid) || v->container || cgroup_is_service(o.cgroups);
     v->slurm = cgroup_is_of_pool(o.cgroups, POOL_SLURM);
     v->slurm_job = cgroup_slurm_job(o.cgroups);
     v->kubernetes = cgroup_is_of_pool(o.cgroups, POOL_KUBERNETES);
     memcpy(v->attempt, o.attempt, sizeof v->attempt);
-    payer_learn(d->strangers, o.uid, o.gid, take_ptr(o.groups), o.group_count);
+    unmanaged_record_groups(d->unmanaged, o.uid, o.gid, take_ptr(o.groups), o.group_count);
 }
 
 /* The job whose mark it carries; only its owner's programs, or root's in a container, are its. */
-static uint64_t marked_job(const struct daemon *d, const struct visitor *v)
+static uint64_t marked_job(const struct daemon *d, const struct tracked_process *v)
 {
     uint64_t id = strtoull(v->attempt, NULL, 10); /* 0 without a mark */
     const struct job *j = id ? jobs_find(d, id) : NULL;
     return !j || j->uid == v->uid || v->uid == 0 ? id : 0;
 }
 
-static bool is_expected(struct daemon *d, const struct visitor *v)
+static bool is_expected(struct daemon *d, const struct tracked_process *v)
 {
-    const struct field_words *w = &d->config.strangers.expected;
+    const struct field_strings *w = &d->config.unmanaged.expected;
     const char *user = v->uid == (uid_t)-1 ? "" : user_name(d, v->uid);
     for (size_t i = 0; i < w->count; i++) {
         /* The kernel keeps 15 characters of a program's name. */
@@ -95,38 +95,39 @@ static bool is_expected(struct daemon *d, const struct visitor *v)
     return false;
 }
 
-static bool is_divvyd(const struct visitor *v)
+static bool is_divvyd(const struct tracked_process *v)
 {
     bool named = strcmp(v->name, "divvyd") == 0 || text_starts(v->name, "divvyd-");
     return named && (v->uid == 0 || v->uid == geteuid());
 }
 
-static uint64_t memory_of(const struct card *c, const struct gpu_process *p)
+static uint64_t memory_of(const struct gpu *c, const struct gpu_process *p)
 {
-    const struct slice *s = p->gi == NOT_AN_INSTANCE ? NULL : card_slice(c, p->gi, p->ci);
+    const struct slice *s = p->gi == NOT_AN_INSTANCE ? NULL : gpu_slice(c, p->gi, p->ci);
     if (s)
         return s->mem_known ? s->mem_total_bytes : 0;
-    return c->known & KNOW_MEMORY ? c->mem_total_bytes : 0;
+    return c->known & KNOWN_MEMORY ? c->mem_total_bytes : 0;
 }
 
-static bool is_leased(const struct daemon *d, const struct gpu_process *p, const struct visitor *v)
+static bool is_leased(const struct daemon *d, const struct gpu_process *p,
+                      const struct tracked_process *v)
 {
     size_t at = 0;
-    for (const struct lease *l; (l = leases_next_under(d, v->part.card_uuid, p, &at));)
+    for (const struct lease *l; (l = leases_next_for_process(d, v->part.gpu_uuid, p, &at));)
         if (lease_admits(&l->order, v->uid, v->container))
             return true;
     return false;
 }
 
-static void judge(struct daemon *d, const struct card_memory *m, struct gpu_process *p,
-                  uint64_t owner, struct visitor *v)
+static void judge(struct daemon *d, const struct gpu_record *m, struct gpu_process *p,
+                  uint64_t owner, struct tracked_process *v)
 {
     uint64_t all = memory_of(&m->last, p);
     look_up(d, v);
     uint64_t job = owner ? owner : marked_job(d, v);
     v->much_memory =
         p->mem_bytes != UINT64_MAX && (double)p->mem_bytes > (double)all * BESIDE_JOBS_PPM / PPM;
-    struct process_sight s = {
+    struct process_observation s = {
         .of_job = job_has(d, job, m->row.uuid, p),
         .leased = is_leased(d, p, v),
         .scheduled = (m->row.pool == POOL_SLURM && v->slurm) ||
@@ -138,9 +139,9 @@ static void judge(struct daemon *d, const struct card_memory *m, struct gpu_proc
         .expected = is_expected(d, v),
         .uid = v->uid,
     };
-    v->whose = process_whose(&s);
-    v->job_id = v->whose == WHOSE_JOB ? 0 : job;
-    p->standing = process_standing(v->whose, v->much_memory);
+    v->whose = process_class(&s);
+    v->job_id = v->whose == PROCESS_CLASS_JOB ? 0 : job;
+    p->ownership = process_standing(v->whose, v->much_memory);
     p->job_id = v->job_id;
 }
 
@@ -148,53 +149,55 @@ static void judge(struct daemon *d, const struct card_memory *m, struct gpu_proc
  * An unresolved process that appears on a job's allocation is most likely that job's. An MPS
  * server of the job's user may be doing its work.
  */
-static bool may_be_of_job(const struct daemon *d, const struct part *part,
+static bool may_be_of_job(const struct daemon *d, const struct allocation *part,
                           const struct gpu_process *p)
 {
-    bool anybodys = !process_is_resolved(p) && !visitors_has(&d->strangers->visitors, part, p);
+    bool anybodys =
+        !process_is_resolved(p) && !process_tracker_has(&d->unmanaged->visitors, part, p);
     for (size_t i = 0; (anybodys || process_is_mps_server(p)) && i < jobs_active_count(d); i++) {
         const struct job *j = jobs_active(d, i);
         int64_t exited_us = j->attempt->exit_seen_boot_us;
-        if (exited_us && exited_us < cards_taken(d).boot_us)
+        if (exited_us && exited_us < gpus_snapshot_time(d).boot_us)
             continue; /* the process has outlived this job */
         if ((anybodys || j->uid == p->uid) &&
-            cards_in_place(&j->attempt->place, part->card_uuid, p))
+            gpus_process_in_placement(&j->attempt->place, part->gpu_uuid, p))
             return true;
     }
     return false;
 }
 
-static void look_at_card(struct daemon *d, struct card_memory *m, int64_t now_us)
+static void look_at_gpu(struct daemon *d, struct gpu_record *m, int64_t now_us)
 {
     for (size_t i = 0; i < m->last.process_count; i++) {
         struct gpu_process *p = &m->last.processes[i];
-        p->standing = STANDING_KNOWN;
+        p->ownership = OWNERSHIP_MANAGED;
         if (m->owners[i] && job_has(d, m->owners[i], m->row.uuid, p))
             continue;
-        struct part part = part_of(&m->last, p);
+        struct allocation part = part_of(&m->last, p);
         if (may_be_of_job(d, &part, p)) {
-            p->standing = STANDING_UNKNOWN;
+            p->ownership = OWNERSHIP_UNKNOWN;
             continue;
         }
         int64_t began = ticks_us(p->start_ticks);
-        struct visitor *v = visitors_meet(&d->strangers->visitors, &part, p, began, now_us);
+        struct tracked_process *v =
+            process_tracker_observe(&d->unmanaged->visitors, &part, p, began, now_us);
         judge(d, m, p, m->owners[i], v);
     }
 }
 
 /* For those who listen; `change`: "seen", "warned", "ended" or "gone". */
-static void publish(struct daemon *d, const struct visitor *v, const char *change)
+static void publish(struct daemon *d, const struct tracked_process *v, const char *change)
 {
     AUTO(text) struct text where = TEXT_INIT;
     if (!events_has_listeners(d))
         return;
-    bool known = v->uid != (uid_t)-1, whole = v->part.kind == PART_CARD;
+    bool known = v->uid != (uid_t)-1, whole = v->part.kind == ALLOCATION_GPU;
     json_t *j = json_object();
     json_t *parts = json_array();
-    part_add_text(&where, &v->part);
+    allocation_add_text(&where, &v->part);
     json_add(parts, json_string(where.buf));
     json_put_u64(j, "gpu", v->part.ordinal);
-    json_put_text(j, "uuid", v->part.card_uuid);
+    json_put_text(j, "uuid", v->part.gpu_uuid);
     json_put(j, "parts", parts);
     json_put(j, "gi", whole ? json_null() : json_integer(v->part.gi));
     json_put(j, "ci", whole ? json_null() : json_integer(v->part.ci));
@@ -204,49 +207,49 @@ static void publish(struct daemon *d, const struct visitor *v, const char *chang
     json_put_text(j, "program", v->name);
     json_put(j, "job", v->job_id ? json_integer((json_int_t)v->job_id) : json_null());
     json_put_text(j, "change", change);
-    events_tell(d, EVENT_STRANGER, j);
+    events_emit(d, EVENT_UNMANAGED, j);
 }
 
-void strangers_snapshot(struct daemon *d)
+void unmanaged_snapshot(struct daemon *d)
 {
-    struct strangers *s = d->strangers;
-    int64_t now_us = cards_taken(d).boot_us;
-    visitors_begin(&s->visitors);
-    for (size_t i = 0; i < cards_count(d); i++) {
-        struct card_memory *m = cards_at(d, i);
-        if (m->present && m->owners && m->last.health == CARD_OK)
-            look_at_card(d, m, now_us);
+    struct unmanaged_state *s = d->unmanaged;
+    int64_t now_us = gpus_snapshot_time(d).boot_us;
+    process_tracker_begin(&s->visitors);
+    for (size_t i = 0; i < gpus_count(d); i++) {
+        struct gpu_record *m = gpus_at(d, i);
+        if (m->present && m->owners && m->last.health == GPU_OK)
+            look_at_gpu(d, m, now_us);
         else
-            visitors_stay(&s->visitors, m->row.uuid);
+            process_tracker_keep_gpu(&s->visitors, m->row.uuid);
     }
-    strangers_charge(d, now_us);
-    if (visitors_end(&s->visitors, now_us)) {
+    unmanaged_charge(d, now_us);
+    if (process_tracker_end(&s->visitors, now_us)) {
         s->changed = true;
         for (size_t i = 0; i < s->visitors.count; i++)
             if (s->visitors.list[i]->left_us == now_us && s->visitors.list[i]->told_us)
                 publish(d, s->visitors.list[i], "gone");
     }
     if (s->changed || (s->tab_count && now_us - s->booked_us >= BOOK_US))
-        strangers_book(d);
+        unmanaged_save_usage(d);
     s->looked = true;
-    cards_stale(d);
+    gpus_invalidate(d);
 }
 
 /* ---- in the inventory ---- */
 
-static struct inventory_part *find_part(struct inventory_card *c, const struct part *p)
+static struct inventory_allocation *find_part(struct inventory_gpu *c, const struct allocation *p)
 {
-    if (p->kind == PART_CARD)
+    if (p->kind == ALLOCATION_GPU)
         return &c->part;
-    for (size_t i = 0; i < c->card.slice_count; i++)
-        if (c->card.slices[i].gi == p->gi && c->card.slices[i].ci == p->ci)
+    for (size_t i = 0; i < c->gpu.slice_count; i++)
+        if (c->gpu.slices[i].gi == p->gi && c->gpu.slices[i].ci == p->ci)
             return &c->slices[i];
     return NULL;
 }
 
-static struct holder holder_of(const struct visitor *v)
+static struct holder holder_of(const struct tracked_process *v)
 {
-    struct holder h = { .kind = HOLDER_STRANGER, .pid = v->pid, .since_boot_us = v->began_us };
+    struct holder h = { .kind = HOLDER_UNMANAGED, .pid = v->pid, .since_boot_us = v->began_us };
     memcpy(h.name, v->name, sizeof v->name);
     (void)snprintf(h.user, sizeof h.user, "%d",
                    (int)v->uid); /* a name is looked up for people only */
@@ -254,22 +257,23 @@ static struct holder holder_of(const struct visitor *v)
 }
 
 /* What he uses of a card that is shared counts as promised while he stays; all, where unknown. */
-static void share(struct inventory_card *c, const struct visitor *v)
+static void share(struct inventory_gpu *c, const struct tracked_process *v)
 {
     struct holder h = holder_of(v);
-    uint64_t bytes = sharing_room(&c->card);
+    uint64_t bytes = sharing_capacity_bytes(&c->gpu);
     for (size_t i = 0; i < c->share_count; i++)
         if (c->shares[i].holder.kind == HOLDER_LEASE)
             return; /* it is one of theirs */
-    for (size_t i = 0; i < c->card.process_count; i++)
-        if (c->card.processes[i].pid == v->pid && c->card.processes[i].mem_bytes != UINT64_MAX)
-            bytes = c->card.processes[i].mem_bytes;
+    for (size_t i = 0; i < c->gpu.process_count; i++)
+        if (c->gpu.processes[i].pid == v->pid && c->gpu.processes[i].mem_bytes != UINT64_MAX)
+            bytes = c->gpu.processes[i].mem_bytes;
     inventory_add_share(c, bytes, &h);
 }
 
-static void hold(struct inventory_card *c, struct inventory_part *part, const struct visitor *v)
+static void hold(struct inventory_gpu *c, struct inventory_allocation *part,
+                 const struct tracked_process *v)
 {
-    if (process_standing(v->whose, v->much_memory) == STANDING_BESIDE) {
+    if (process_standing(v->whose, v->much_memory) == OWNERSHIP_EXEMPT) {
         part->in_use = true; /* jobs run beside it, but what it has open cannot be destroyed */
         return;
     }
@@ -281,13 +285,13 @@ static void hold(struct inventory_card *c, struct inventory_part *part, const st
         part->holder = holder_of(v);
 }
 
-void strangers_hold(struct daemon *d)
+void unmanaged_mark_allocations(struct daemon *d)
 {
-    for (size_t i = 0; d->strangers && i < d->strangers->visitors.count; i++) {
-        const struct visitor *v = d->strangers->visitors.list[i];
-        struct inventory_card *c =
-            v->left_us ? NULL : inventory_uuid(cards_inventory(d), v->part.card_uuid);
-        struct inventory_part *part = c ? find_part(c, &v->part) : NULL;
+    for (size_t i = 0; d->unmanaged && i < d->unmanaged->visitors.count; i++) {
+        const struct tracked_process *v = d->unmanaged->visitors.list[i];
+        struct inventory_gpu *c =
+            v->left_us ? NULL : inventory_gpu_by_uuid(gpus_cached_inventory(d), v->part.gpu_uuid);
+        struct inventory_allocation *part = c ? find_part(c, &v->part) : NULL;
         if (part)
             hold(c, part, v);
     }
@@ -295,25 +299,26 @@ void strangers_hold(struct daemon *d)
 
 /* ---- what follows ---- */
 
-static void tell(struct daemon *d, const struct visitor *v, const char *state, const char *why)
+static void tell(struct daemon *d, const struct tracked_process *v, const char *state,
+                 const char *why)
 {
     AUTO(text) struct text where = TEXT_INIT;
     const char *user = v->uid == (uid_t)-1 ? NULL : user_name(d, v->uid);
-    part_add_text(&where, &v->part);
+    allocation_add_text(&where, &v->part);
     log_line(LOG_NOTE, "%s: pid %d %s%s%s%s %s", where.buf, (int)v->pid, v->name, user ? " (" : "",
              user ? user : "", user ? ")" : "", why);
-    struct stranger_news news = { .state = state,
-                                  .address = where.buf,
-                                  .user = user,
-                                  .program = v->name,
-                                  .uid = v->uid,
-                                  .pid = v->pid,
-                                  .why = why };
-    notify_stranger(d->notify, &news);
+    struct unmanaged_notification news = { .state = state,
+                                           .address = where.buf,
+                                           .user = user,
+                                           .program = v->name,
+                                           .uid = v->uid,
+                                           .pid = v->pid,
+                                           .why = why };
+    notify_unmanaged(d->notify, &news);
     publish(d, v, state);
 }
 
-static void tell_first(struct daemon *d, const struct visitor *v)
+static void tell_first(struct daemon *d, const struct tracked_process *v)
 {
     auto_free char *why =
         v->job_id
@@ -322,25 +327,27 @@ static void tell_first(struct daemon *d, const struct visitor *v)
     tell(d, v, "seen", why);
 }
 
-static bool may_end(struct daemon *d, const struct visitor *v)
+static bool may_end(struct daemon *d, const struct tracked_process *v)
 {
-    if (d->config.strangers.action != STRANGERS_END || !v->looked_up || v->service)
+    if (d->config.unmanaged.action != UNMANAGED_END || !v->looked_up || v->service)
         return false;
-    if (v->seen_us != d->strangers->visitors.looked_us)
+    if (v->seen_us != d->unmanaged->visitors.looked_us)
         return false; /* its GPU does not respond, so it may have left */
-    const struct inventory_card *c = inventory_uuid(cards_now(d), v->part.card_uuid);
+    const struct inventory_gpu *c =
+        inventory_gpu_by_uuid(gpus_current_inventory(d), v->part.gpu_uuid);
     /* In maintenance it is an administrator's. */
     return c && c->pool == POOL_QUEUE && !c->reserved[0];
 }
 
-static struct stranger_sight see(struct daemon *d, const struct visitor *v, int64_t now_us)
+static struct unmanaged_observation see(struct daemon *d, const struct tracked_process *v,
+                                        int64_t now_us)
 {
-    bool known = v->looked_up && people_check_known(d, v->uid, NULL) == 0;
-    return (struct stranger_sight){
+    bool known = v->looked_up && users_check_known(d, v->uid, NULL) == 0;
+    return (struct unmanaged_observation){
         .named = known || now_us - v->met_us > (v->looked_up ? NAME_US : HIDDEN_US),
         .told = v->told_us,
         .may_end = v->told_us && may_end(d, v),
-        .after_us = d->config.strangers.end_after_us,
+        .after_us = d->config.unmanaged.end_after_us,
         .warned_us = v->warned_us ? now_us - v->warned_us : -1,
         .ended_us = v->ended_us ? now_us - v->ended_us : -1,
         .kill_wait_us = d->config.kill_wait_us,
@@ -348,113 +355,113 @@ static struct stranger_sight see(struct daemon *d, const struct visitor *v, int6
     };
 }
 
-static void warn(struct daemon *d, const struct visitor *v)
+static void warn(struct daemon *d, const struct tracked_process *v)
 {
     AUTO(text) struct text why = TEXT_INIT;
-    unsigned terminals = stranger_warn(v, d->config.strangers.end_after_us);
+    unsigned terminals = unmanaged_warn(v, d->config.unmanaged.end_after_us);
     text_add(&why, "will be ended in ");
-    text_add_duration(&why, d->config.strangers.end_after_us);
+    text_add_duration(&why, d->config.unmanaged.end_after_us);
     text_addf(&why, "; its owner was told on %u terminal%s", terminals, terminals == 1 ? "" : "s");
     tell(d, v, "warned", why.buf);
 }
 
 /* Does what is due about him. False: nothing is. */
-static bool follow(struct daemon *d, struct visitor *v, int64_t now_us)
+static bool follow(struct daemon *d, struct tracked_process *v, int64_t now_us)
 {
-    struct stranger_sight s = see(d, v, now_us);
-    switch (stranger_next(&s)) {
-    case STRANGER_STAYS:
+    struct unmanaged_observation s = see(d, v, now_us);
+    switch (unmanaged_next_action(&s)) {
+    case UNMANAGED_KEEP:
         return false;
-    case STRANGER_TELL:
+    case UNMANAGED_NOTIFY:
         v->told_us = now_us;
         tell_first(d, v);
         break;
-    case STRANGER_WARN:
+    case UNMANAGED_WARN:
         v->warned_us = now_us;
         warn(d, v);
         break;
-    case STRANGER_TERM:
+    case UNMANAGED_TERM:
         v->ended_us = now_us;
-        if (!stranger_end(v, SIGTERM))
+        if (!unmanaged_terminate(v, SIGTERM))
             break;
-        stranger_report_end(v);
+        unmanaged_report_termination(v);
         tell(d, v, "ended", "was sent SIGTERM: its time without a job is over");
         break;
-    case STRANGER_KILL:
+    case UNMANAGED_KILL:
         v->killed_us = now_us;
-        if (stranger_end(v, SIGKILL))
+        if (unmanaged_terminate(v, SIGKILL))
             log_line(LOG_NOTE, "pid %d %s was sent SIGKILL", (int)v->pid, v->name);
         break;
     }
-    d->strangers->changed = true;
+    d->unmanaged->changed = true;
     return true;
 }
 
-void strangers_turn(struct daemon *d)
+void unmanaged_tick(struct daemon *d)
 {
-    struct strangers *s = d->strangers;
+    struct unmanaged_state *s = d->unmanaged;
     int64_t now_us = clock_now().boot_us;
     if (!s->looked && !s->unnamed)
         return;
     s->looked = s->unnamed = false;
     for (size_t i = 0; i < s->visitors.count; i++) {
-        struct visitor *v = s->visitors.list[i];
-        while (visitor_is_stranger(v) && follow(d, v, now_us))
+        struct tracked_process *v = s->visitors.list[i];
+        while (tracked_process_is_unmanaged(v) && follow(d, v, now_us))
             ;
-        s->unnamed = s->unnamed || (visitor_is_stranger(v) && !v->told_us);
+        s->unnamed = s->unnamed || (tracked_process_is_unmanaged(v) && !v->told_us);
     }
     if (s->changed)
-        strangers_book(d);
+        unmanaged_save_usage(d);
 }
 
-void strangers_keep(struct daemon *d)
+void unmanaged_flush(struct daemon *d)
 {
     struct err e = ERR_INIT;
-    if (!d->strangers || !d->strangers->tab_count)
+    if (!d->unmanaged || !d->unmanaged->tab_count)
         return;
-    strangers_book(d);
-    if (store_is_open(d->store) && store_commit(d->store, &e) < 0)
+    unmanaged_save_usage(d);
+    if (store_in_transaction(d->store) && store_commit(d->store, &e) < 0)
         log_line(LOG_ERROR, "cannot save what was used without Divvy: %s", e.text);
 }
 
 /* ---- for others ---- */
 
-size_t strangers_count(const struct daemon *d)
+size_t unmanaged_count(const struct daemon *d)
 {
     size_t n = 0;
-    for (size_t i = 0; i < d->strangers->visitors.count; i++)
-        n += visitor_is_stranger(d->strangers->visitors.list[i]);
+    for (size_t i = 0; i < d->unmanaged->visitors.count; i++)
+        n += tracked_process_is_unmanaged(d->unmanaged->visitors.list[i]);
     return n;
 }
 
-struct stranger_view strangers_at(struct daemon *d, size_t i)
+struct unmanaged_view unmanaged_at(struct daemon *d, size_t i)
 {
-    struct visitor *const *at = d->strangers->visitors.list;
-    while (!visitor_is_stranger(*at) || i--)
+    struct tracked_process *const *at = d->unmanaged->visitors.list;
+    while (!tracked_process_is_unmanaged(*at) || i--)
         at++;
-    const struct visitor *v = *at;
-    return (struct stranger_view){ .pid = v->pid,
-                                   .uid = v->uid,
-                                   .user = v->uid == (uid_t)-1 ? "" : user_name(d, v->uid),
-                                   .program = v->name,
-                                   .part = &v->part,
-                                   .since_boot_us = v->since_us,
-                                   .job_id = v->job_id };
+    const struct tracked_process *v = *at;
+    return (struct unmanaged_view){ .pid = v->pid,
+                                    .uid = v->uid,
+                                    .user = v->uid == (uid_t)-1 ? "" : user_name(d, v->uid),
+                                    .program = v->name,
+                                    .part = &v->part,
+                                    .since_boot_us = v->since_us,
+                                    .job_id = v->job_id };
 }
 
-uint32_t strangers_slurm_job(const struct daemon *d, pid_t pid)
+uint32_t unmanaged_slurm_job(const struct daemon *d, pid_t pid)
 {
-    const struct visitors *all = &d->strangers->visitors;
+    const struct process_tracker *all = &d->unmanaged->visitors;
     for (size_t i = 0; i < all->count; i++)
         if (all->list[i]->pid == pid && !all->list[i]->left_us)
             return all->list[i]->slurm_job;
     return 0;
 }
 
-void strangers_remarks(const struct daemon *d, struct remarks *ret)
+void unmanaged_add_warnings(const struct daemon *d, struct config_warnings *ret)
 {
-    for (size_t i = 0; i < cards_count(d); i++) {
-        const struct card_memory *m = cards_at(d, i);
+    for (size_t i = 0; i < gpus_count(d); i++) {
+        const struct gpu_record *m = gpus_at(d, i);
         bool unresolved = false, mps = false;
         if (m->row.pool != POOL_QUEUE || !m->owners)
             continue;
@@ -464,39 +471,40 @@ void strangers_remarks(const struct daemon *d, struct remarks *ret)
             mps = mps || (process_is_mps_server(p) && !m->owners[k]);
         }
         if (mps)
-            remarks_add(
+            config_warnings_add(
                 ret, "mps_server",
                 "an MPS server runs on gpu%u outside any job. It serves one user at a time, "
                 "so other users' jobs may hang; to stop it: echo quit | "
                 "nvidia-cuda-mps-control",
                 m->row.ordinal);
-        if (unresolved && m->row.mode == MODE_SHARED && !m->memory_held)
-            remarks_add(ret, "unresolved_pids",
-                        "the driver lists PIDs on gpu%u that are not visible here, so --gpu-mem is "
-                        "not enforced for them; in a container, use the host's PID namespace",
-                        m->row.ordinal);
+        if (unresolved && m->row.mode == MODE_SHARED && !m->share_limits_enforced)
+            config_warnings_add(
+                ret, "unresolved_pids",
+                "the driver lists PIDs on gpu%u that are not visible here, so --gpu-mem is "
+                "not enforced for them; in a container, use the host's PID namespace",
+                m->row.ordinal);
     }
 }
 
 /* ---- the store ---- */
 
-int strangers_load(struct daemon *d, struct err *e)
+int unmanaged_load(struct daemon *d, struct err *e)
 {
     auto_free char *text = NULL;
     auto_json json_t *j = NULL;
-    d->strangers = mem_new(sizeof *d->strangers);
+    d->unmanaged = mem_new(sizeof *d->unmanaged);
     int r = store_meta(d->store, "strangers", &text, e);
     if (r == 0 && text && json_parse(text, strlen(text), "the store's strangers", &j, NULL) == 0)
-        visitors_from_json(j, &d->strangers->visitors);
+        process_tracker_from_json(j, &d->unmanaged->visitors);
     return r;
 }
 
-void strangers_done(struct daemon *d)
+void unmanaged_done(struct daemon *d)
 {
-    if (!d->strangers)
+    if (!d->unmanaged)
         return;
-    visitors_done(&d->strangers->visitors);
-    tabs_done(d->strangers);
-    free(d->strangers);
-    d->strangers = NULL;
+    process_tracker_done(&d->unmanaged->visitors);
+    unbilled_usage_done(d->unmanaged);
+    free(d->unmanaged);
+    d->unmanaged = NULL;
 }

@@ -27,39 +27,39 @@
 
 struct daemon;
 
-int strangers_load(struct daemon *d, struct err *e);
-void strangers_done(struct daemon *d);
+int unmanaged_load(struct daemon *d, struct err *e);
+void unmanaged_done(struct daemon *d);
 
 /* Right after it is known whose the processes of a snapshot are. */
-void strangers_snapshot(struct daemon *d);
+void unmanaged_snapshot(struct daemon *d);
 /* Says in a new inventory where they are, on what nobody else has. */
-void strangers_hold(struct daemon *d);
+void unmanaged_mark_allocations(struct daemon *d);
 /* Tells, warns and ends whom it is time for. */
-void strangers_turn(struct daemon *d);
+void unmanaged_tick(struct daemon *d);
 /* Before divvyd ends: books what they used so far, and commits. */
-void strangers_keep(struct daemon *d);
+void unmanaged_flush(struct daemon *d);
 /* Adds what is not in the store yet. */
-int strangers_usage(struct daemon *d, struct ledger *l, struct err *e);
+int unmanaged_usage(struct daemon *d, struct ledger *l, struct err *e);
 
 /* Warnings for `divvy status`: a system-wide MPS server, and PIDs that cannot be resolved. */
-void strangers_remarks(const struct daemon *d, struct remarks *ret);
+void unmanaged_add_warnings(const struct daemon *d, struct config_warnings *ret);
 
 /* The Slurm job of a GPU process that Divvy did not start; 0: none. */
-uint32_t strangers_slurm_job(const struct daemon *d, pid_t pid);
+uint32_t unmanaged_slurm_job(const struct daemon *d, pid_t pid);
 
 /* One of them, for metrics and lists. Borrowed until the next turn. */
-struct stranger_view {
+struct unmanaged_view {
     pid_t pid;
-    uid_t uid;               /* (uid_t)-1: not known */
-    const char *user;        /* his name, or his number */
-    const char *program;     /* as it calls itself; printable */
-    const struct part *part; /* where; part_add_text names it */
-    int64_t since_boot_us;   /* on that part */
-    uint64_t job_id;         /* a job that started it, and does not have this part; 0: none */
+    uid_t uid;                     /* (uid_t)-1: not known */
+    const char *user;              /* his name, or his number */
+    const char *program;           /* as it calls itself; printable */
+    const struct allocation *part; /* where; allocation_add_text names it */
+    int64_t since_boot_us;         /* on that part */
+    uint64_t job_id;               /* a job that started it, and does not have this part; 0: none */
 };
 
-size_t strangers_count(const struct daemon *d);
-/* The i-th of strangers_count. */
-struct stranger_view strangers_at(struct daemon *d, size_t i);
+size_t unmanaged_count(const struct daemon *d);
+/* The i-th of unmanaged_count. */
+struct unmanaged_view unmanaged_at(struct daemon *d, size_t i);
 
 #endif

@@ -12,15 +12,15 @@
 #define RETRY_US (2 * CLOCK_SECOND) /* a directory that was silent is left alone for so long */
 #define DOUBT_US (7 * CLOCK_DAY)
 
-static void fact_free(struct fact *f)
+static void fact_free(struct nss_entry *f)
 {
     free(f->name);
     free(f);
 }
 
-void directory_done(struct directory *d)
+void nss_cache_done(struct nss_cache *d)
 {
-    struct fact *f;
+    struct nss_entry *f;
     for (size_t i = 0; (f = map_next(&d->users, &i));)
         fact_free(f);
     for (size_t i = 0; (f = map_next(&d->groups, &i));)
@@ -30,9 +30,9 @@ void directory_done(struct directory *d)
 }
 
 /* Whose question is open stays: its answer is on its way. */
-static void forget_one(struct directory *d)
+static void forget_one(struct nss_cache *d)
 {
-    struct fact *f, *oldest = NULL;
+    struct nss_entry *f, *oldest = NULL;
     for (size_t i = 0; (f = map_next(&d->users, &i));)
         if (!f->wanted_boot_us && (!oldest || f->used_boot_us < oldest->used_boot_us))
             oldest = f;
@@ -42,15 +42,15 @@ static void forget_one(struct directory *d)
     fact_free(oldest);
 }
 
-static struct fact *user_fact(struct directory *d, uint32_t uid)
+static struct nss_entry *user_fact(struct nss_cache *d, uint32_t uid)
 {
-    struct fact *f = map_get(&d->users, uid);
+    struct nss_entry *f = map_get(&d->users, uid);
     if (f)
         return f;
-    if (d->users.count >= DIRECTORY_USERS_MAX)
+    if (d->users.count >= NSS_CACHE_USERS_MAX)
         forget_one(d);
     f = mem_new(sizeof *f);
-    *f = (struct fact){ .kind = LOOKUP_USER, .number = uid, .learnt_boot_us = INT64_MIN };
+    *f = (struct nss_entry){ .kind = LOOKUP_USER, .number = uid, .learnt_boot_us = INT64_MIN };
     map_put(&d->users, uid, f);
     return f;
 }
@@ -65,13 +65,15 @@ static bool is_number(const char *name, uint32_t *ret)
     return true;
 }
 
-static struct fact *group_fact(struct directory *d, const char *name)
+static struct nss_entry *group_fact(struct nss_cache *d, const char *name)
 {
-    struct fact *f = map_get_name(&d->groups, name);
+    struct nss_entry *f = map_get_name(&d->groups, name);
     if (f)
         return f;
     f = mem_new(sizeof *f);
-    *f = (struct fact){ .kind = LOOKUP_GROUP, .name = text_dup(name), .learnt_boot_us = INT64_MIN };
+    *f = (struct nss_entry){ .kind = LOOKUP_GROUP,
+                             .name = text_dup(name),
+                             .learnt_boot_us = INT64_MIN };
     if (is_number(name, &f->number))
         f->state = LOOKUP_FOUND;
     if (strlen(name) >= LOOKUP_NAME_SIZE) { /* no group has such a name: never asked */
@@ -82,7 +84,7 @@ static struct fact *group_fact(struct directory *d, const char *name)
     return f;
 }
 
-static void line_up(struct directory *d, struct fact *f)
+static void line_up(struct nss_cache *d, struct nss_entry *f)
 {
     f->next = NULL;
     if (d->last)
@@ -93,7 +95,7 @@ static void line_up(struct directory *d, struct fact *f)
     d->wanted++;
 }
 
-static struct fact *use(struct directory *d, struct fact *f, int64_t now_us)
+static struct nss_entry *use(struct nss_cache *d, struct nss_entry *f, int64_t now_us)
 {
     bool old = f->learnt_boot_us == INT64_MIN || now_us - f->learnt_boot_us >= FRESH_US;
     bool left_alone = f->silent_boot_us && now_us - f->silent_boot_us < RETRY_US;
@@ -105,36 +107,36 @@ static struct fact *use(struct directory *d, struct fact *f, int64_t now_us)
     return f;
 }
 
-struct fact *directory_user(struct directory *d, uint32_t uid, struct now now)
+struct nss_entry *nss_cache_user(struct nss_cache *d, uint32_t uid, struct now now)
 {
     return use(d, user_fact(d, uid), now.boot_us);
 }
 
-struct fact *directory_group(struct directory *d, const char *name, struct now now)
+struct nss_entry *nss_cache_group(struct nss_cache *d, const char *name, struct now now)
 {
     return use(d, group_fact(d, name), now.boot_us);
 }
 
-static bool is_in_line(const struct directory *d, const struct fact *f)
+static bool is_in_line(const struct nss_cache *d, const struct nss_entry *f)
 {
     return f->next || d->last == f;
 }
 
-bool fact_is_settled(struct directory *d, struct fact *f, struct now now)
+bool nss_entry_is_resolved(struct nss_cache *d, struct nss_entry *f, struct now now)
 {
-    bool known = f->state != LOOKUP_OPEN;
+    bool known = f->state != LOOKUP_PENDING;
     if (!f->wanted_boot_us || (known && f->silent_boot_us))
         return true;
     if (!f->urgent && is_in_line(d, f))
         d->urgent++;
     f->urgent = true;
-    return now.boot_us - f->wanted_boot_us >= (known ? NEWS_US : FACT_LIMIT_US);
+    return now.boot_us - f->wanted_boot_us >= (known ? NEWS_US : NSS_TIMEOUT_US);
 }
 
 /* Takes the first one, or the first urgent one, out of the line. */
-static struct fact *leave_line(struct directory *d, bool urgent)
+static struct nss_entry *leave_line(struct nss_cache *d, bool urgent)
 {
-    struct fact *before = NULL, *f = d->first;
+    struct nss_entry *before = NULL, *f = d->first;
     for (; f && urgent && !f->urgent; f = f->next)
         before = f;
     if (!f)
@@ -147,20 +149,20 @@ static struct fact *leave_line(struct directory *d, bool urgent)
     return f;
 }
 
-bool directory_next(struct directory *d, bool urgent, struct lookup *ret)
+bool nss_cache_next_lookup(struct nss_cache *d, bool urgent, struct nss_lookup *ret)
 {
-    struct fact *f = urgent && !d->urgent ? NULL : leave_line(d, d->urgent > 0);
+    struct nss_entry *f = urgent && !d->urgent ? NULL : leave_line(d, d->urgent > 0);
     if (!f)
         return false;
-    *ret = (struct lookup){ .kind = f->kind, .number = f->number };
+    *ret = (struct nss_lookup){ .kind = f->kind, .number = f->number };
     if (f->kind == LOOKUP_GROUP)
         (void)snprintf(ret->name, sizeof ret->name, "%s", f->name); /* group_fact looked */
     return true;
 }
 
-static bool learn(struct fact *f, const struct lookup *l, struct now now)
+static bool learn(struct nss_entry *f, const struct nss_lookup *l, struct now now)
 {
-    enum lookup_answer was = f->state;
+    enum lookup_result was = f->state;
     uint32_t number = l->number;
     f->learnt_boot_us = now.boot_us;
     f->learnt_wall_us = now.wall_us;
@@ -181,9 +183,9 @@ static bool learn(struct fact *f, const struct lookup *l, struct now now)
 }
 
 /* Those that it left unanswered. */
-static void ask_again(struct directory *d, const struct map *m, int64_t now_us)
+static void ask_again(struct nss_cache *d, const struct map *m, int64_t now_us)
 {
-    struct fact *f;
+    struct nss_entry *f;
     for (size_t i = 0; (f = map_next(m, &i));)
         if (f->silent_boot_us && !f->wanted_boot_us) {
             f->wanted_boot_us = now_us;
@@ -191,17 +193,17 @@ static void ask_again(struct directory *d, const struct map *m, int64_t now_us)
         }
 }
 
-struct fact *directory_answered(struct directory *d, const struct lookup *l, struct now now,
-                                bool *ret_changed)
+struct nss_entry *nss_cache_update(struct nss_cache *d, const struct nss_lookup *l, struct now now,
+                                   bool *ret_changed)
 {
-    struct fact *f =
+    struct nss_entry *f =
         l->kind == LOOKUP_USER ? map_get(&d->users, l->number) : map_get_name(&d->groups, l->name);
     *ret_changed = false;
     if (!f || !f->wanted_boot_us)
         return NULL;
     bool doubt = l->answer == LOOKUP_NONE && l->error && f->state == LOOKUP_FOUND &&
                  now.wall_us - f->learnt_wall_us < DOUBT_US;
-    bool silent = l->answer == LOOKUP_SILENT || doubt;
+    bool silent = l->answer == LOOKUP_UNAVAILABLE || doubt;
     bool back = d->away && f->silent_boot_us && !silent;
     d->wanted--;
     f->silent_boot_us = silent ? now.boot_us : 0;
@@ -217,7 +219,7 @@ struct fact *directory_answered(struct directory *d, const struct lookup *l, str
     return f;
 }
 
-void directory_restore(struct directory *d, enum lookup_kind kind, const char *key,
+void nss_cache_restore(struct nss_cache *d, enum lookup_kind kind, const char *key,
                        const char *value)
 {
     char *rest = NULL;
@@ -229,7 +231,7 @@ void directory_restore(struct directory *d, enum lookup_kind kind, const char *k
     if (learnt_wall_us <= 0 || (!what && *rest) ||
         (digits && text_parse_u64(digits, 0, UINT32_MAX, "number", &number, NULL) < 0))
         return;
-    struct fact *f = user ? user_fact(d, (uint32_t)number) : group_fact(d, key);
+    struct nss_entry *f = user ? user_fact(d, (uint32_t)number) : group_fact(d, key);
     f->learnt_wall_us = f->saved_wall_us = learnt_wall_us;
     f->state = what ? LOOKUP_FOUND : LOOKUP_NONE;
     if (!user) {
@@ -240,16 +242,16 @@ void directory_restore(struct directory *d, enum lookup_kind kind, const char *k
     }
 }
 
-void directory_unsaved(struct directory *d)
+void nss_cache_mark_unsaved(struct nss_cache *d)
 {
-    struct fact *f;
+    struct nss_entry *f;
     for (size_t i = 0; (f = map_next(&d->users, &i));)
         f->saved_wall_us = 0;
     for (size_t i = 0; (f = map_next(&d->groups, &i));)
         f->saved_wall_us = 0;
 }
 
-char *fact_to_text(const struct fact *f)
+char *nss_entry_to_text(const struct nss_entry *f)
 {
     if (f->state != LOOKUP_FOUND)
         return text_fmt("%" PRId64, f->learnt_wall_us);

@@ -8,20 +8,20 @@
  * of the directory was silent while the others knew nobody (sssd is restarted,
  * say), what was known holds for a week.
  *
- * Whoever needs a fact for a decision asks fact_is_settled first, and again a
+ * Whoever needs a fact for a decision asks nss_entry_is_resolved first, and again a
  * moment later while it says no. That is never for long: news of what is known
  * are waited for a second, and not at all once the directory is silent; what
- * nobody ever knew is waited for FACT_LIMIT_US.
+ * nobody ever knew is waited for NSS_TIMEOUT_US.
  *
- *     struct fact *f = directory_group(&dir, "students", now);
- *     if (!fact_is_settled(&dir, f, now))
+ *     struct nss_entry *f = nss_cache_group(&dir, "students", now);
+ *     if (!nss_entry_is_resolved(&dir, f, now))
  *         come back later;
- *     if (f->state == LOOKUP_OPEN)
+ *     if (f->state == LOOKUP_PENDING)
  *         "the directory does not answer"
  *     else if (f->state == LOOKUP_FOUND)
  *         use(f->number);
  *
- * directory_next hands out what is to be asked, directory_answered takes what
+ * nss_cache_next_lookup hands out what is to be asked, nss_cache_update takes what
  * came of it. Pure: no I/O, the clock is handed in.
  */
 #ifndef DIVVY_DAEMON_USERS_NSS_CACHE_H
@@ -33,12 +33,12 @@
 #include "base/map.h"
 #include "daemon/users/nss_lookup.h"
 
-#define FACT_LIMIT_US (25 * CLOCK_SECOND) /* less than clients wait for an answer */
-#define DIRECTORY_USERS_MAX 65536u /* beyond it those asked for least recently are forgotten */
+#define NSS_TIMEOUT_US (25 * CLOCK_SECOND) /* less than clients wait for an answer */
+#define NSS_CACHE_USERS_MAX 65536u /* beyond it those asked for least recently are forgotten */
 
-struct fact {
+struct nss_entry {
     enum lookup_kind kind;
-    enum lookup_answer state; /* FOUND, NONE, or OPEN: never answered */
+    enum lookup_result state; /* FOUND, NONE, or OPEN: never answered */
     uint32_t number;
     char *name;             /* of a user only with FOUND; owned */
     int64_t learnt_wall_us; /* the directory said so then */
@@ -48,43 +48,43 @@ struct fact {
     int64_t wanted_boot_us; /* an answer is waited for since then; 0: none is */
     int64_t silent_boot_us; /* the last try ended then without an answer; 0: with one */
     bool urgent;            /* a request waits for it */
-    struct fact *next;      /* in the line of those that are to be asked about */
+    struct nss_entry *next; /* in the line of those that are to be asked about */
 };
 
-struct directory {
-    struct map users;          /* uid -> struct fact */
-    struct map groups;         /* name -> struct fact */
-    struct fact *first, *last; /* in line */
-    size_t wanted;             /* facts that wait for an answer, in line or under way */
-    size_t urgent;             /* of those in line */
+struct nss_cache {
+    struct map users;               /* uid -> struct nss_entry */
+    struct map groups;              /* name -> struct nss_entry */
+    struct nss_entry *first, *last; /* in line */
+    size_t wanted;                  /* facts that wait for an answer, in line or under way */
+    size_t urgent;                  /* of those in line */
     bool away; /* a question went unanswered, and no such question was answered since */
 };
 
-void directory_done(struct directory *d);
+void nss_cache_done(struct nss_cache *d);
 
 /*
  * Never NULL; asks for news where what is known is old. A user's fact is valid
  * until the next call, a group's as long as the directory. A group that is a
  * number stands for itself until the directory knows one of that very name.
  */
-struct fact *directory_user(struct directory *d, uint32_t uid, struct now now);
-struct fact *directory_group(struct directory *d, const char *name, struct now now);
+struct nss_entry *nss_cache_user(struct nss_cache *d, uint32_t uid, struct now now);
+struct nss_entry *nss_cache_group(struct nss_cache *d, const char *name, struct now now);
 
 /* May it be gone by? False: its answer is worth waiting for; ask again in a moment. */
-bool fact_is_settled(struct directory *d, struct fact *f, struct now now);
+bool nss_entry_is_resolved(struct nss_cache *d, struct nss_entry *f, struct now now);
 
 /* The next question; `urgent`: only one that somebody waits for. False: there is none. */
-bool directory_next(struct directory *d, bool urgent, struct lookup *ret);
+bool nss_cache_next_lookup(struct nss_cache *d, bool urgent, struct nss_lookup *ret);
 /* The fact that it was about; NULL: forgotten meanwhile. `ret_changed`: it says something else now. */
-struct fact *directory_answered(struct directory *d, const struct lookup *l, struct now now,
-                                bool *ret_changed);
+struct nss_entry *nss_cache_update(struct nss_cache *d, const struct nss_lookup *l, struct now now,
+                                   bool *ret_changed);
 
-/* What was written down (fact_to_text) by an earlier divvyd; nonsense is left out. */
-void directory_restore(struct directory *d, enum lookup_kind kind, const char *key,
+/* What was written down (nss_entry_to_text) by an earlier divvyd; nonsense is left out. */
+void nss_cache_restore(struct nss_cache *d, enum lookup_kind kind, const char *key,
                        const char *value);
 /* What was written down is lost. */
-void directory_unsaved(struct directory *d);
+void nss_cache_mark_unsaved(struct nss_cache *d);
 /* "1766543210000000 alice"; without a name where there is none. The caller frees. */
-char *fact_to_text(const struct fact *f);
+char *nss_entry_to_text(const struct nss_entry *f);
 
 #endif

@@ -22,7 +22,7 @@
 #define ROOM_MAX ((size_t)256 << 20)
 
 /* 0: answered. ERANGE: more room, please. Else: why there is no answer. */
-static int ask_once(struct lookup *l, char *room, size_t size)
+static int ask_once(struct nss_lookup *l, char *room, size_t size)
 {
     struct passwd pw, *user = NULL;
     struct group gr, *group = NULL;
@@ -38,7 +38,7 @@ static int ask_once(struct lookup *l, char *room, size_t size)
     return error;
 }
 
-static int ask(struct lookup *l)
+static int ask(struct nss_lookup *l)
 {
     int error = ERANGE;
     for (size_t size = ROOM_FIRST; error == ERANGE && size <= ROOM_MAX; size *= 4) {
@@ -71,7 +71,7 @@ static char *services_of(const char *database)
  * "No such user" is what the last service said. One before it may be away: where
  * sssd is being restarted, systemd answers for it. So each is asked by itself.
  */
-static int who_is_silent(const struct lookup *l)
+static int who_is_silent(const struct nss_lookup *l)
 {
     const char *database = l->kind == LOOKUP_USER ? "passwd" : "group";
     auto_free char *all = services_of(database);
@@ -79,7 +79,7 @@ static int who_is_silent(const struct lookup *l)
     int error = 0;
     char *rest = NULL;
     for (char *w = strtok_r(words, " \t", &rest); w && !error; w = strtok_r(NULL, " \t", &rest)) {
-        struct lookup again = *l;
+        struct nss_lookup again = *l;
         if (w[0] == '[') { /* "[SUCCESS=merge]", maybe with blanks in it */
             while (w && !strchr(w, ']'))
                 w = strtok_r(NULL, " \t", &rest);
@@ -94,23 +94,23 @@ static int who_is_silent(const struct lookup *l)
     return error;
 }
 
-void lookup_ask(struct lookup *l)
+void nss_lookup_run(struct nss_lookup *l)
 {
     l->error = ask(l);
     if (l->error)
-        l->answer = LOOKUP_SILENT;
+        l->answer = LOOKUP_UNAVAILABLE;
     else if (l->answer == LOOKUP_NONE)
         l->error = who_is_silent(l);
 }
 
-int lookup_child_main(int sock)
+int nss_lookup_child_main(int sock)
 {
-    struct lookup l;
+    struct nss_lookup l;
     (void)prctl(PR_SET_PDEATHSIG, SIGKILL); /* beside the end of the socket */
     (void)prctl(PR_SET_NAME, "divvyd-people");
     (void)signal(SIGCHLD, SIG_DFL); /* what the C library loads may have children */
     while (recv(sock, &l, sizeof l, 0) == sizeof l) {
-        lookup_ask(&l);
+        nss_lookup_run(&l);
         if (send(sock, &l, sizeof l, MSG_NOSIGNAL) != sizeof l)
             return EXIT_FAILURE;
     }

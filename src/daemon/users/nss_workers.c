@@ -18,7 +18,7 @@
 
 static int on_readable(sd_event_source *s, int fd, uint32_t revents, void *user);
 
-static int asker_start(struct asker *s, struct err *e)
+static int asker_start(struct nss_worker *s, struct err *e)
 {
     int pair[2];
     pid_t pid;
@@ -29,7 +29,7 @@ static int asker_start(struct asker *s, struct err *e)
     char *const argv[] = { (char *)(uintptr_t)s->owner->program, (char *)"--child",
                            (char *)"people", NULL };
     const int fds[] = { -1, -1, STDERR_FILENO, [LOOKUP_FD] = theirs };
-    int r = run_spawn(argv, NULL, fds, LOOKUP_FD + 1, &pid, e);
+    int r = subprocess_spawn(argv, NULL, fds, LOOKUP_FD + 1, &pid, e);
     if (r < 0)
         return r;
     r = sd_event_add_io(s->owner->event, &s->io, ours, EPOLLIN, on_readable, s);
@@ -41,7 +41,7 @@ static int asker_start(struct asker *s, struct err *e)
 }
 
 /* The kernel reaps it. It may hang in a call and see neither its socket nor its parent end. */
-static void asker_stop(struct asker *s)
+static void asker_stop(struct nss_worker *s)
 {
     if (s->sock < 0)
         return;
@@ -54,24 +54,24 @@ static void asker_stop(struct asker *s)
     s->sock = s->pidfd = -1;
 }
 
-static void asker_failed(struct asker *s, int error)
+static void asker_failed(struct nss_worker *s, int error)
 {
-    struct lookup l = s->asked;
+    struct nss_lookup l = s->asked;
     bool was_busy = s->busy;
     asker_stop(s);
     s->busy = false;
-    l.answer = LOOKUP_SILENT;
+    l.answer = LOOKUP_UNAVAILABLE;
     l.error = error;
     if (was_busy)
         s->owner->events->answered(s->owner->ctx, &l);
 }
 
 /* Those that a slow directory needed: one is enough to be ready. */
-static void stop_spare(struct askers *a)
+static void stop_spare(struct nss_workers *a)
 {
     bool one = false;
-    for (size_t i = 0; i < ASKERS_MAX; i++) {
-        struct asker *s = &a->list[i];
+    for (size_t i = 0; i < NSS_WORKERS_MAX; i++) {
+        struct nss_worker *s = &a->list[i];
         if (s->sock < 0 || s->busy)
             continue;
         if (one)
@@ -82,8 +82,8 @@ static void stop_spare(struct askers *a)
 
 static int on_readable(sd_event_source *source, int fd, uint32_t revents, void *user)
 {
-    struct asker *s = user;
-    struct lookup l;
+    struct nss_worker *s = user;
+    struct nss_lookup l;
     (void)source, (void)revents; /* the asker knows them */
     ssize_t n = recv(fd, &l, sizeof l, MSG_DONTWAIT);
     if (n < 0 && (errno == EAGAIN || errno == EINTR))
@@ -96,19 +96,19 @@ static int on_readable(sd_event_source *source, int fd, uint32_t revents, void *
         s->since_boot_us = clock_now().boot_us;
         s->owner->events->answered(s->owner->ctx, &l);
     }
-    askers_run(s->owner);
+    nss_workers_run(s->owner);
     stop_spare(s->owner);
     return 0;
 }
 
 /* Who may take a question: one that is idle, else one that is worth starting; NULL: nobody. */
-static struct asker *who_is_free(struct askers *a, int64_t now, bool *ret_urgent)
+static struct nss_worker *who_is_free(struct nss_workers *a, int64_t now, bool *ret_urgent)
 {
-    struct asker *off = NULL;
+    struct nss_worker *off = NULL;
     bool waits = false;
     *ret_urgent = false;
-    for (size_t i = 0; i < ASKERS_MAX; i++) {
-        struct asker *s = &a->list[i];
+    for (size_t i = 0; i < NSS_WORKERS_MAX; i++) {
+        struct nss_worker *s = &a->list[i];
         if (s->sock >= 0 && !s->busy)
             return s;
         if (s->busy)
@@ -121,7 +121,7 @@ static struct asker *who_is_free(struct askers *a, int64_t now, bool *ret_urgent
 }
 
 /* Never calls back: where nobody could be asked, the next tick finds it busy and not there. */
-static void give(struct asker *s, const struct lookup *l, int64_t now)
+static void give(struct nss_worker *s, const struct nss_lookup *l, int64_t now)
 {
     struct err e = ERR_INIT;
     s->asked = *l;
@@ -135,16 +135,16 @@ static void give(struct asker *s, const struct lookup *l, int64_t now)
     }
 }
 
-static void set_timer(struct askers *a, int64_t in_us)
+static void set_timer(struct nss_workers *a, int64_t in_us)
 {
     (void)sd_event_source_set_time_relative(a->timer, (uint64_t)in_us); /* a valid timer */
     (void)sd_event_source_set_enabled(a->timer, SD_EVENT_ONESHOT);      /* the same */
 }
 
-void askers_run(struct askers *a)
+void nss_workers_run(struct nss_workers *a)
 {
-    struct lookup l;
-    struct asker *s;
+    struct nss_lookup l;
+    struct nss_worker *s;
     bool urgent = false;
     int64_t now = clock_now().boot_us;
     bool any = false;
@@ -158,12 +158,12 @@ void askers_run(struct askers *a)
 
 static int on_tick(sd_event_source *source, uint64_t usec, void *user)
 {
-    struct askers *a = user;
+    struct nss_workers *a = user;
     int64_t now = clock_now().boot_us;
     bool busy = false, there = false;
     (void)source, (void)usec; /* the askers know them */
-    for (size_t i = 0; i < ASKERS_MAX; i++) {
-        struct asker *s = &a->list[i];
+    for (size_t i = 0; i < NSS_WORKERS_MAX; i++) {
+        struct nss_worker *s = &a->list[i];
         if (s->busy && (s->sock < 0 || now - s->since_boot_us > a->limit_us))
             asker_failed(s, s->sock < 0 ? EAGAIN : ETIMEDOUT);
         else if (!s->busy && now - s->since_boot_us > IDLE_US)
@@ -174,25 +174,25 @@ static int on_tick(sd_event_source *source, uint64_t usec, void *user)
     busy = a->events->tick(a->ctx) || busy;
     if (busy || there)
         set_timer(a, busy ? TICK_US : IDLE_US);
-    askers_run(a);
+    nss_workers_run(a);
     return 0;
 }
 
-int askers_open(struct askers *a, sd_event *event, const char *program, int64_t limit_us,
-                const struct askers_events *events, void *ctx, struct err *e)
+int nss_workers_open(struct nss_workers *a, sd_event *event, const char *program, int64_t limit_us,
+                     const struct nss_workers_events *events, void *ctx, struct err *e)
 {
-    *a = (struct askers){
+    *a = (struct nss_workers){
         .event = event, .program = program, .limit_us = limit_us, .events = events, .ctx = ctx
     };
-    for (size_t i = 0; i < ASKERS_MAX; i++)
-        a->list[i] = (struct asker){ .owner = a, .sock = -1, .pidfd = -1 };
+    for (size_t i = 0; i < NSS_WORKERS_MAX; i++)
+        a->list[i] = (struct nss_worker){ .owner = a, .sock = -1, .pidfd = -1 };
     int r = sd_event_add_time_relative(event, &a->timer, CLOCK_BOOTTIME, TICK_US, 0, on_tick, a);
     return r < 0 ? err_set(e, r, "cannot make a timer: %s", strerror(-r)) : 0;
 }
 
-void askers_close(struct askers *a)
+void nss_workers_close(struct nss_workers *a)
 {
     a->timer = sd_event_source_disable_unref(a->timer);
-    for (size_t i = 0; a->events && i < ASKERS_MAX; i++)
+    for (size_t i = 0; a->events && i < NSS_WORKERS_MAX; i++)
         asker_stop(&a->list[i]);
 }

@@ -10,9 +10,9 @@
  *
  * Nothing here knows what is asked, or remembers it; nss_cache.h does:
  *
- *     askers_open(&a, event, "/usr/sbin/divvyd", 25 * CLOCK_SECOND, &events, ctx);
- *     askers_run(&a);        whenever there may be something to ask
- *     askers_close(&a);
+ *     nss_workers_open(&a, event, "/usr/sbin/divvyd", 25 * CLOCK_SECOND, &events, ctx);
+ *     nss_workers_run(&a);        whenever there may be something to ask
+ *     nss_workers_close(&a);
  */
 #ifndef DIVVY_DAEMON_USERS_NSS_WORKERS_H
 #define DIVVY_DAEMON_USERS_NSS_WORKERS_H
@@ -23,43 +23,43 @@
 #include "base/err.h"
 #include "daemon/users/nss_lookup.h"
 
-#define ASKERS_MAX 16
+#define NSS_WORKERS_MAX 16
 
-struct askers_events {
+struct nss_workers_events {
     /* The next question, if there is one; `urgent`: only one that somebody waits for. */
-    bool (*next)(void *ctx, bool urgent, struct lookup *ret);
-    /* One of those was answered, or given up (LOOKUP_SILENT). */
-    void (*answered)(void *ctx, const struct lookup *l);
+    bool (*next)(void *ctx, bool urgent, struct nss_lookup *ret);
+    /* One of those was answered, or given up (LOOKUP_UNAVAILABLE). */
+    void (*answered)(void *ctx, const struct nss_lookup *l);
     /* Several times a second while a question is open, and for as long as it says true. */
     bool (*tick)(void *ctx);
 };
 
-struct asker {
-    struct askers *owner;
+struct nss_worker {
+    struct nss_workers *owner;
     int sock, pidfd; /* sock -1: it does not run */
     sd_event_source *io;
     bool busy;
-    struct lookup asked;   /* while busy */
-    int64_t since_boot_us; /* busy, or idle, since then */
+    struct nss_lookup asked; /* while busy */
+    int64_t since_boot_us;   /* busy, or idle, since then */
 };
 
-struct askers {
+struct nss_workers {
     sd_event *event;
     sd_event_source *timer;
     const char *program; /* borrowed */
     int64_t limit_us;
-    const struct askers_events *events;
+    const struct nss_workers_events *events;
     void *ctx;
-    struct asker list[ASKERS_MAX];
+    struct nss_worker list[NSS_WORKERS_MAX];
     int64_t start_again_boot_us; /* no process could be started: not tried before */
 };
 
 /* A call may take `limit_us`. `program` is started as "PROGRAM --child people". */
-int askers_open(struct askers *a, sd_event *event, const char *program, int64_t limit_us,
-                const struct askers_events *events, void *ctx, struct err *e);
+int nss_workers_open(struct nss_workers *a, sd_event *event, const char *program, int64_t limit_us,
+                     const struct nss_workers_events *events, void *ctx, struct err *e);
 /* Hands out questions while there are any and somebody is idle. Never blocks. */
-void askers_run(struct askers *a);
+void nss_workers_run(struct nss_workers *a);
 /* What was open is not answered any more. */
-void askers_close(struct askers *a);
+void nss_workers_close(struct nss_workers *a);
 
 #endif

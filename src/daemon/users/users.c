@@ -16,10 +16,10 @@
 #define USER_KEY "user "
 #define GROUP_KEY "group "
 
-struct people {
+struct user_resolver {
     struct daemon *daemon;
-    struct directory directory;
-    struct askers askers;
+    struct nss_cache directory;
+    struct nss_workers askers;
     char **groups;    /* those that divvy.yaml names */
     char *trouble;    /* as the log has it; NULL: none */
     struct map words; /* interned */
@@ -37,7 +37,7 @@ const char *intern(struct daemon *d, const char *word)
     return known;
 }
 
-static const char *name_of(struct daemon *d, const struct fact *f)
+static const char *name_of(struct daemon *d, const struct nss_entry *f)
 {
     char number[16];
     if (f->state == LOOKUP_FOUND)
@@ -48,20 +48,20 @@ static const char *name_of(struct daemon *d, const struct fact *f)
 
 const char *user_name(struct daemon *d, uid_t uid)
 {
-    const struct fact *f = directory_user(&d->people->directory, uid, clock_now());
-    askers_run(&d->people->askers);
+    const struct nss_entry *f = nss_cache_user(&d->people->directory, uid, clock_now());
+    nss_workers_run(&d->people->askers);
     return name_of(d, f);
 }
 
-const char *user_name_kept(struct daemon *d, uid_t uid)
+const char *user_name_cached(struct daemon *d, uid_t uid)
 {
-    const struct fact *f = map_get(&d->people->directory.users, uid);
+    const struct nss_entry *f = map_get(&d->people->directory.users, uid);
     return f && f->state == LOOKUP_FOUND ? name_of(d, f) : user_name(d, uid);
 }
 
-int people_check_known(struct daemon *d, uid_t uid, struct err *e)
+int users_check_known(struct daemon *d, uid_t uid, struct err *e)
 {
-    if (directory_user(&d->people->directory, uid, clock_now())->state != LOOKUP_OPEN)
+    if (nss_cache_user(&d->people->directory, uid, clock_now())->state != LOOKUP_PENDING)
         return 0;
     return err_set(e, -EIO,
                    "the user directory of this machine does not answer, and Divvy does not know "
@@ -69,11 +69,11 @@ int people_check_known(struct daemon *d, uid_t uid, struct err *e)
                    uid, uid);
 }
 
-enum membership people_in_group(struct daemon *d, const struct api_caller *who, const char *group)
+enum membership users_in_group(struct daemon *d, const struct api_caller *who, const char *group)
 {
-    const struct fact *f = directory_group(&d->people->directory, group, clock_now());
+    const struct nss_entry *f = nss_cache_group(&d->people->directory, group, clock_now());
     if (f->state != LOOKUP_FOUND)
-        return f->state == LOOKUP_OPEN ? MEMBER_UNKNOWN : MEMBER_NO;
+        return f->state == LOOKUP_PENDING ? MEMBER_UNKNOWN : MEMBER_NO;
     if (who->gid == f->number)
         return MEMBER_YES;
     for (size_t i = 0; i < who->group_count; i++)
@@ -82,62 +82,64 @@ enum membership people_in_group(struct daemon *d, const struct api_caller *who, 
     return MEMBER_NO;
 }
 
-bool people_groups_settled(struct daemon *d)
+bool users_groups_resolved(struct daemon *d)
 {
-    struct people *p = d->people;
+    struct user_resolver *p = d->people;
     struct now now = clock_now();
     bool settled = true;
     for (char **g = p->groups; g && *g; g++)
-        if (!fact_is_settled(&p->directory, directory_group(&p->directory, *g, now), now))
+        if (!nss_entry_is_resolved(&p->directory, nss_cache_group(&p->directory, *g, now), now))
             settled = false; /* the others are asked about meanwhile */
-    askers_run(&p->askers);
+    nss_workers_run(&p->askers);
     return settled;
 }
 
-bool people_let_in(void *ctx, const struct api_caller *who)
+bool users_caller_resolved(void *ctx, const struct api_caller *who)
 {
     struct daemon *d = ctx;
-    struct people *p = d->people;
+    struct user_resolver *p = d->people;
     struct now now = clock_now();
-    bool known = fact_is_settled(&p->directory, directory_user(&p->directory, who->uid, now), now);
-    return people_groups_settled(d) && known;
+    bool known =
+        nss_entry_is_resolved(&p->directory, nss_cache_user(&p->directory, who->uid, now), now);
+    return users_groups_resolved(d) && known;
 }
 
 /* ---- what the directory says ---- */
 
-static void save(struct daemon *d, struct fact *f)
+static void save(struct daemon *d, struct nss_entry *f)
 {
     struct err e = ERR_INIT;
     char uid[16];
-    if (!turn_note(d))
+    if (!commit_begin_lazy_write(d))
         return;
     (void)snprintf(uid, sizeof uid, "%u", f->number); /* fits */
     bool user = f->kind == LOOKUP_USER;
     auto_free char *key = text_fmt("%s%s", user ? USER_KEY : GROUP_KEY, user ? uid : f->name);
-    auto_free char *value = fact_to_text(f);
+    auto_free char *value = nss_entry_to_text(f);
     if (store_set_meta(d->store, key, value, &e) < 0)
         log_line(LOG_ERROR, "%s", e.text);
     else
         f->saved_wall_us = f->learnt_wall_us;
 }
 
-void people_tell_operators(struct daemon *d)
+void users_update_operators(struct daemon *d)
 {
     if (!d->config.operators || !d->api)
         return;
-    const struct fact *f = directory_group(&d->people->directory, d->config.operators, clock_now());
+    const struct nss_entry *f =
+        nss_cache_group(&d->people->directory, d->config.operators, clock_now());
     api_set_operators(d->api, f->state == LOOKUP_FOUND, f->number);
 }
 
-static void changed(struct daemon *d, const struct fact *f)
+static void changed(struct daemon *d, const struct nss_entry *f)
 {
     if (f->kind == LOOKUP_GROUP && text_same(f->name, d->config.operators))
-        people_tell_operators(d);
+        users_update_operators(d);
     if (f->kind == LOOKUP_USER && f->state == LOOKUP_FOUND && d->sched)
-        sched_name_user(d->sched, f->number, f->name);
+        sched_set_user_name(d->sched, f->number, f->name);
 }
 
-static void tell_absence(struct people *p, const struct lookup *l)
+static void tell_absence(struct user_resolver *p, const struct nss_lookup *l)
 {
     AUTO(text) struct text who = TEXT_INIT;
     if (p->directory.away == (p->trouble != NULL))
@@ -158,23 +160,23 @@ static void tell_absence(struct people *p, const struct lookup *l)
     log_line(LOG_WARN, "%s", p->trouble);
 }
 
-const char *people_trouble(const struct daemon *d)
+const char *users_lookup_error(const struct daemon *d)
 {
     return d->people->trouble;
 }
 
-static bool on_next(void *ctx, bool urgent, struct lookup *ret)
+static bool on_next(void *ctx, bool urgent, struct nss_lookup *ret)
 {
-    return directory_next(&((struct people *)ctx)->directory, urgent, ret);
+    return nss_cache_next_lookup(&((struct user_resolver *)ctx)->directory, urgent, ret);
 }
 
-static void on_answered(void *ctx, const struct lookup *l)
+static void on_answered(void *ctx, const struct nss_lookup *l)
 {
-    struct people *p = ctx;
+    struct user_resolver *p = ctx;
     struct daemon *d = p->daemon;
     struct now now = clock_now();
     bool news = false;
-    struct fact *f = directory_answered(&p->directory, l, now, &news);
+    struct nss_entry *f = nss_cache_update(&p->directory, l, now, &news);
     if (!f)
         return;
     tell_absence(p, l);
@@ -184,34 +186,34 @@ static void on_answered(void *ctx, const struct lookup *l)
     bool known = f->state == LOOKUP_FOUND || f->kind == LOOKUP_GROUP || f->saved_wall_us;
     if (known && (news || f->learnt_wall_us - f->saved_wall_us > SAVE_US))
         save(d, f);
-    api_look_at_callers(d->api);
+    api_recheck_callers(d->api);
 }
 
 static bool on_tick(void *ctx)
 {
-    struct people *p = ctx;
+    struct user_resolver *p = ctx;
     if (p->directory.wanted)
-        api_look_at_callers(p->daemon->api); /* some may have waited long enough */
+        api_recheck_callers(p->daemon->api); /* some may have waited long enough */
     return p->directory.wanted > 0;
 }
 
-static const struct askers_events events = { .next = on_next,
-                                             .answered = on_answered,
-                                             .tick = on_tick };
+static const struct nss_workers_events events = { .next = on_next,
+                                                  .answered = on_answered,
+                                                  .tick = on_tick };
 
 /* ---- opening ---- */
 
 static int restore(const char *key, const char *value, void *arg)
 {
-    struct directory *dir = arg;
+    struct nss_cache *dir = arg;
     if (text_starts(key, USER_KEY))
-        directory_restore(dir, LOOKUP_USER, key + strlen(USER_KEY), value);
+        nss_cache_restore(dir, LOOKUP_USER, key + strlen(USER_KEY), value);
     else if (text_starts(key, GROUP_KEY))
-        directory_restore(dir, LOOKUP_GROUP, key + strlen(GROUP_KEY), value);
+        nss_cache_restore(dir, LOOKUP_GROUP, key + strlen(GROUP_KEY), value);
     return 0;
 }
 
-static void note_groups(struct people *p, const struct divvyd_config *c)
+static void note_groups(struct user_resolver *p, const struct divvyd_config *c)
 {
     if (c->operators)
         strv_add(&p->groups, c->operators);
@@ -223,28 +225,28 @@ static void note_groups(struct people *p, const struct divvyd_config *c)
             strv_add(&p->groups, *g);
 }
 
-int people_open(struct daemon *d, struct err *e)
+int users_open(struct daemon *d, struct err *e)
 {
-    struct people *p = d->people = mem_new(sizeof *p);
+    struct user_resolver *p = d->people = mem_new(sizeof *p);
     p->daemon = d;
     note_groups(p, &d->config);
     int r = store_each_meta(d->store, restore, &p->directory, e);
     if (r == 0)
-        r = askers_open(&p->askers, d->event, d->paths.self, FACT_LIMIT_US, &events, p, e);
+        r = nss_workers_open(&p->askers, d->event, d->paths.self, NSS_TIMEOUT_US, &events, p, e);
     if (r == 0) { /* only to have them asked about */
         (void)user_name(d, geteuid());
-        (void)people_groups_settled(d);
+        (void)users_groups_resolved(d);
     }
     return r;
 }
 
-void people_close(struct daemon *d)
+void users_close(struct daemon *d)
 {
-    struct people *p = d->people;
+    struct user_resolver *p = d->people;
     if (!p)
         return;
-    askers_close(&p->askers);
-    directory_done(&p->directory);
+    nss_workers_close(&p->askers);
+    nss_cache_done(&p->directory);
     strv_free(p->groups);
     free(p->trouble);
     char *word;
@@ -255,7 +257,7 @@ void people_close(struct daemon *d)
     d->people = NULL;
 }
 
-void people_unsaved(struct daemon *d)
+void users_on_commit_failed(struct daemon *d)
 {
-    directory_unsaved(&d->people->directory);
+    nss_cache_mark_unsaved(&d->people->directory);
 }

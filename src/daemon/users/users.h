@@ -4,7 +4,7 @@
  * What the machine's user directory says is kept in memory (nss_cache.h) and in
  * the store, and is asked for by processes of its own (nss_workers.h). Nothing here
  * blocks. Requests that change something are let in when their caller and the
- * groups of divvy.yaml are known, or cannot be: people_let_in, which the API asks
+ * groups of divvy.yaml are known, or cannot be: users_caller_resolved, which the API asks
  * before such a request and again a moment later.
  *
  * Which groups a caller is in is no question to the directory: the kernel tells
@@ -19,8 +19,8 @@
 struct daemon;
 
 /* Once the store is open and before jobs are loaded: reads what was known, and begins to ask. */
-int people_open(struct daemon *d, struct err *e);
-void people_close(struct daemon *d);
+int users_open(struct daemon *d, struct err *e);
+void users_close(struct daemon *d);
 
 /* The one copy of a name of a user, account or class, which lives as long as the daemon. */
 const char *intern(struct daemon *d, const char *word);
@@ -29,31 +29,31 @@ const char *intern(struct daemon *d, const char *word);
 const char *user_name(struct daemon *d, uid_t uid);
 
 /* The same for thousands at once: the directory is asked only about those it never named. */
-const char *user_name_kept(struct daemon *d, uid_t uid);
+const char *user_name_cached(struct daemon *d, uid_t uid);
 
 /*
  * -EIO with a sentence: the directory never told who that is and does not answer.
  * Whoever has no name, as the directory says, is known.
  */
-int people_check_known(struct daemon *d, uid_t uid, struct err *e);
+int users_check_known(struct daemon *d, uid_t uid, struct err *e);
 
 enum membership { MEMBER_NO = 0, MEMBER_YES, MEMBER_UNKNOWN };
 
 /* MEMBER_UNKNOWN: the directory never told which group that is. */
-enum membership people_in_group(struct daemon *d, const struct api_caller *who, const char *group);
+enum membership users_in_group(struct daemon *d, const struct api_caller *who, const char *group);
 
-/* api.h's `let_in`. */
-bool people_let_in(void *ctx, const struct api_caller *who);
+/* api.h's `admit_caller`. */
+bool users_caller_resolved(void *ctx, const struct api_caller *who);
 /* The same for the groups of divvy.yaml alone. */
-bool people_groups_settled(struct daemon *d);
+bool users_groups_resolved(struct daemon *d);
 
 /* The API is there: whom it takes for operators from now on, and after each change. */
-void people_tell_operators(struct daemon *d);
+void users_update_operators(struct daemon *d);
 
 /* What the directory leaves unanswered, for people; NULL: nothing. Until the next turn. */
-const char *people_trouble(const struct daemon *d);
+const char *users_lookup_error(const struct daemon *d);
 
 /* The store lost what was written last: it is written again. */
-void people_unsaved(struct daemon *d);
+void users_on_commit_failed(struct daemon *d);
 
 #endif

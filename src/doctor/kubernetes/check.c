@@ -13,7 +13,7 @@
 
 #define CONTAINERD_SETTINGS "[plugins.\"io.containerd.grpc.v1.cri\"]"
 
-void kubelet_site_done(struct kubelet_site *s)
+void kubelet_node_done(struct kubelet_node *s)
 {
     free(s->node);
     free(s->runtime_version);
@@ -28,13 +28,13 @@ void kubelet_site_done(struct kubelet_site *s)
     free(s->gates);
     inventory_done(&s->inv);
     strv_free(s->unseen);
-    *s = (struct kubelet_site)KUBELET_SITE_INIT;
+    *s = (struct kubelet_node)KUBELET_NODE_INIT;
 }
 
 /* ---- what the rules share ---- */
 
-struct finding *kubelet_found(struct findings *ret, enum severity severity, const char *id,
-                              const char *fmt, ...)
+struct finding *kubelet_add_finding(struct findings *ret, enum severity severity, const char *id,
+                                    const char *fmt, ...)
 {
     va_list args;
     char *what = NULL;
@@ -57,11 +57,11 @@ bool kubelet_is_older(const char *version, unsigned major, unsigned minor)
            (x < major || (x == major && y < minor));
 }
 
-size_t kubelet_cards(const struct kubelet_site *s)
+size_t kubelet_count_gpus(const struct kubelet_node *s)
 {
     size_t count = 0;
-    for (size_t i = 0; i < s->inv.card_count; i++)
-        count += s->inv.cards[i].pool == POOL_KUBERNETES;
+    for (size_t i = 0; i < s->inv.gpu_count; i++)
+        count += s->inv.gpus[i].pool == POOL_KUBERNETES;
     return count;
 }
 
@@ -86,79 +86,85 @@ char *toml_value(const char *toml, const char *key)
 
 /* ---- cards ---- */
 
-static void no_cards(const struct kubelet_site *s, struct findings *ret)
+static void no_gpus(const struct kubelet_node *s, struct findings *ret)
 {
-    if (kubelet_cards(s) || !s->inv.card_count)
+    if (kubelet_count_gpus(s) || !s->inv.gpu_count)
         return;
-    struct finding *x =
-        kubelet_found(ret, SEVERITY_TROUBLE, "no-cards", "no card is set aside for Kubernetes");
+    struct finding *x = kubelet_add_finding(ret, SEVERITY_TROUBLE, "no-cards",
+                                            "no card is set aside for Kubernetes");
     finding_why(x, "Only cards of pool kubernetes are offered to pods.");
-    finding_next(x, "sudo divvy pool gpu%u kubernetes", s->inv.cards[0].card.ordinal);
+    finding_next(x, "sudo divvy pool gpu%u kubernetes", s->inv.gpus[0].gpu.ordinal);
 }
 
 /* Cut by hand or by a layout; the DRA driver cuts by itself. */
-static void empty_cards(const struct kubelet_site *s, struct findings *ret)
+static void empty_gpus(const struct kubelet_node *s, struct findings *ret)
 {
-    for (size_t i = 0; i < s->inv.card_count && !s->driver; i++) {
-        const struct inventory_card *c = &s->inv.cards[i];
-        if (c->pool != POOL_KUBERNETES || !c->card.mig_now || c->card.slice_count ||
-            c->card.health != CARD_OK)
+    for (size_t i = 0; i < s->inv.gpu_count && !s->driver; i++) {
+        const struct inventory_gpu *c = &s->inv.gpus[i];
+        if (c->pool != POOL_KUBERNETES || !c->gpu.mig_now || c->gpu.slice_count ||
+            c->gpu.health != GPU_OK)
             continue;
-        struct finding *x = kubelet_found(ret, SEVERITY_TROUBLE, "empty-card",
-                                          "gpu%u is in MIG mode and has no slices, so it offers "
-                                          "nothing to pods",
-                                          c->card.ordinal);
-        finding_next(x, "divvy profiles gpu%u", c->card.ordinal);
-        finding_next(x, "sudo divvy slice create gpu%u %s", c->card.ordinal,
-                     c->card.board.profile_count ? c->card.board.profiles[0].name : "PROFILE");
+        struct finding *x =
+            kubelet_add_finding(ret, SEVERITY_TROUBLE, "empty-card",
+                                "gpu%u is in MIG mode and has no slices, so it offers "
+                                "nothing to pods",
+                                c->gpu.ordinal);
+        finding_next(x, "divvy profiles gpu%u", c->gpu.ordinal);
+        finding_next(x, "sudo divvy slice create gpu%u %s", c->gpu.ordinal,
+                     c->gpu.gpu_model.profile_count ? c->gpu.gpu_model.profiles[0].name
+                                                    : "PROFILE");
     }
 }
 
 /* ---- CDI ---- */
 
-static void no_specification(const struct kubelet_site *s, struct findings *ret)
+static void no_specification(const struct kubelet_node *s, struct findings *ret)
 {
-    if (s->cdi || !kubelet_cards(s))
+    if (s->cdi || !kubelet_count_gpus(s))
         return;
-    struct finding *x = kubelet_found(ret, SEVERITY_BROKEN, "no-cdi-file",
-                                      "containers cannot find their devices: Divvy writes no CDI "
-                                      "file");
+    struct finding *x =
+        kubelet_add_finding(ret, SEVERITY_BROKEN, "no-cdi-file",
+                            "containers cannot find their devices: Divvy writes no CDI "
+                            "file");
     finding_why(x, "Pods stay in CreateContainerError: unresolvable CDI devices. Add this line to "
                    "/etc/divvy/divvy.yaml, and restart divvyd:");
     finding_next(x, "cdi: on");
     finding_next(x, "sudo systemctl restart divvyd");
 }
 
-static void incomplete_specification(const struct kubelet_site *s, struct findings *ret)
+static void incomplete_specification(const struct kubelet_node *s, struct findings *ret)
 {
     struct finding *x;
-    if (!s->cdi_content || !kubelet_cards(s))
+    if (!s->cdi_content || !kubelet_count_gpus(s))
         return;
     if (!strstr(s->cdi_content, "\"/dev/nvidia-uvm\"")) {
-        x = kubelet_found(ret, SEVERITY_BROKEN, "no-uvm", "containers get no /dev/nvidia-uvm");
+        x = kubelet_add_finding(ret, SEVERITY_BROKEN, "no-uvm",
+                                "containers get no /dev/nvidia-uvm");
         finding_why(x, "CUDA needs it. Load the module on the node, then restart the GPU pods:");
         finding_next(x, "sudo modprobe nvidia-uvm");
     }
     if (!strstr(s->cdi_content, "/libcuda.so.1\"")) {
-        x = kubelet_found(ret, SEVERITY_TROUBLE, "no-libraries", "containers get no libcuda.so.1");
+        x = kubelet_add_finding(ret, SEVERITY_TROUBLE, "no-libraries",
+                                "containers get no libcuda.so.1");
         finding_why(
             x, "No libcuda of the loaded driver's version was found. Install it, or reboot after a "
                "driver upgrade. For the GPU Operator's driver container, use this Helm option:");
         finding_next(x, "--set driverRoot=/run/nvidia/driver");
     } else if (!strstr(s->cdi_content, "\"hooks\"")) {
-        x = kubelet_found(ret, SEVERITY_NOTE, "no-hook",
-                          "'ldconfig -p' in containers does not list libcuda, which Triton needs");
+        x = kubelet_add_finding(
+            ret, SEVERITY_NOTE, "no-hook",
+            "'ldconfig -p' in containers does not list libcuda, which Triton needs");
         finding_why(x,
                     "The node has no hook for the linker cache. Apply Divvy's current manifests; "
                     "if /var/lib/divvy is mounted noexec, install NVIDIA's container toolkit.");
     }
 }
 
-static void wrong_root(const struct kubelet_site *s, struct findings *ret)
+static void wrong_root(const struct kubelet_node *s, struct findings *ret)
 {
     if (!s->root_dir || (!s->wrong_root && (s->plugin || s->driver)))
         return;
-    struct finding *x = kubelet_found(
+    struct finding *x = kubelet_add_finding(
         ret, s->wrong_root ? SEVERITY_BROKEN : SEVERITY_NOTE, "kubelet-root",
         "the kubelet's root directory is %s, and no plugin of Divvy uses it", s->root_dir);
     finding_why(x, "Pass the first option to Helm, or the second to the plugin or DRA driver:");
@@ -166,15 +172,15 @@ static void wrong_root(const struct kubelet_site *s, struct findings *ret)
     finding_next(x, "--kubelet %s", s->root_dir);
 }
 
-static void old_runtime(const struct kubelet_site *s, struct findings *ret)
+static void old_runtime(const struct kubelet_node *s, struct findings *ret)
 {
     bool containerd = s->runtime == RUNTIME_CONTAINERD;
     if (containerd ? !kubelet_is_older(s->runtime_version, 1, 7)
                    : s->runtime != RUNTIME_CRIO || !kubelet_is_older(s->runtime_version, 1, 23))
         return;
     struct finding *x =
-        kubelet_found(ret, SEVERITY_BROKEN, "old-runtime", "%s %s does not know CDI",
-                      containerd ? "containerd" : "CRI-O", s->runtime_version);
+        kubelet_add_finding(ret, SEVERITY_BROKEN, "old-runtime", "%s %s does not know CDI",
+                            containerd ? "containerd" : "CRI-O", s->runtime_version);
     finding_why(x,
                 "Containers get their devices by CDI. Install %s or later, or use NVIDIA's "
                 "container runtime and this setting in /etc/divvy/kubernetes.env:",
@@ -195,7 +201,7 @@ static void runtime_settings_done(struct runtime_settings *r)
     free(r->create);
 }
 
-static struct runtime_settings runtime_settings_of(const struct kubelet_site *s)
+static struct runtime_settings runtime_settings_of(const struct kubelet_node *s)
 {
     const char *file = s->runtime_file ? s->runtime_file : "/etc/containerd/config.toml";
     struct runtime_settings r = { .restart = "sudo systemctl restart containerd" };
@@ -217,7 +223,7 @@ static struct runtime_settings runtime_settings_of(const struct kubelet_site *s)
     return r;
 }
 
-static void cdi_is_off(const struct kubelet_site *s, struct findings *ret)
+static void cdi_is_off(const struct kubelet_node *s, struct findings *ret)
 {
     if (s->runtime != RUNTIME_CONTAINERD || !s->runtime_config ||
         kubelet_is_older(s->runtime_version, 1, 7))
@@ -227,8 +233,8 @@ static void cdi_is_off(const struct kubelet_site *s, struct findings *ret)
     if (on ? strcmp(on, "false") != 0 : !kubelet_is_older(s->runtime_version, 2, 0))
         return;
     AUTO(runtime_settings) struct runtime_settings settings = runtime_settings_of(s);
-    struct finding *x = kubelet_found(ret, SEVERITY_BROKEN, "cdi-off",
-                                      "containerd gives no CDI devices to containers");
+    struct finding *x = kubelet_add_finding(ret, SEVERITY_BROKEN, "cdi-off",
+                                            "containerd gives no CDI devices to containers");
     finding_why(x,
                 "Pods stay in CreateContainerError: unresolvable CDI devices. Write this into %s, "
                 "and restart containerd; pods run on:",
@@ -248,44 +254,44 @@ static const char *without_var(const char *path)
     return text_starts(path, "/var/run/") ? path + strlen("/var") : path;
 }
 
-static bool has_folder(const char *list, const char *file)
+static bool has_dir(const char *list, const char *file)
 {
     const char *slash = strrchr(file, '/');
-    auto_free char *folder = text_fmt("%.*s", slash ? (int)(slash - file) : 0, file);
+    auto_free char *dir = text_fmt("%.*s", slash ? (int)(slash - file) : 0, file);
     auto_free char *all = text_dup(list);
     char *rest = NULL;
     for (char *one = strtok_r(all, "[,\"'", &rest); one; one = strtok_r(NULL, "[,\"'", &rest))
-        if (strcmp(without_var(one), without_var(folder)) == 0)
+        if (strcmp(without_var(one), without_var(dir)) == 0)
             return true;
     return false;
 }
 
-static void other_folder(const struct kubelet_site *s, struct findings *ret)
+static void other_dir(const struct kubelet_node *s, struct findings *ret)
 {
     auto_free char *list =
         s->runtime_config ? toml_value(s->runtime_config, "cdi_spec_dirs") : NULL;
-    if (!list || !s->cdi || has_folder(list, s->cdi))
+    if (!list || !s->cdi || has_dir(list, s->cdi))
         return;
-    struct finding *x =
-        kubelet_found(ret, SEVERITY_BROKEN, "cdi-folder", "%s does not look for Divvy's CDI file",
-                      s->runtime == RUNTIME_CRIO ? "CRI-O" : "containerd");
+    struct finding *x = kubelet_add_finding(ret, SEVERITY_BROKEN, "cdi-folder",
+                                            "%s does not look for Divvy's CDI file",
+                                            s->runtime == RUNTIME_CRIO ? "CRI-O" : "containerd");
     finding_why(x, "It is %s; cdi_spec_dirs is %s]. Add the folder there, and restart %s.", s->cdi,
                 list, s->runtime == RUNTIME_CRIO ? "CRI-O" : "containerd");
 }
 
 kubelet_rule *const kubelet_node_rules[] = {
-    no_cards,   empty_cards,  no_specification,         old_runtime,
-    cdi_is_off, other_folder, incomplete_specification, wrong_root,
+    no_gpus,    empty_gpus, no_specification,         old_runtime,
+    cdi_is_off, other_dir,  incomplete_specification, wrong_root,
     NULL
 };
 
 /* ---- all rules ---- */
 
-void kubelet_check(const struct kubelet_site *s, struct findings *ret)
+void kubelet_check(const struct kubelet_node *s, struct findings *ret)
 {
     for (size_t i = 0; kubelet_node_rules[i]; i++)
         kubelet_node_rules[i](s, ret);
     for (size_t i = 0; kubelet_cluster_rules[i]; i++)
         kubelet_cluster_rules[i](s, ret);
-    findings_settle(ret, false);
+    findings_finalize(ret, false);
 }

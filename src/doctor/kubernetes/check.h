@@ -4,7 +4,7 @@
  * Pure: what was seen of the node goes in, findings come out, the worst first. Each has the
  * lines to write, or the commands that help. What is not known is no finding.
  *
- *     AUTO(kubelet_site) struct kubelet_site site = KUBELET_SITE_INIT;
+ *     AUTO(kubelet_site) struct kubelet_node site = KUBELET_NODE_INIT;
  *     kubelet_check(&site, &found);
  *
  * A new rule is a function in check.c or check_cluster.c, its line in the list there, and a site in
@@ -19,7 +19,7 @@
 enum kubelet_runtime { RUNTIME_UNKNOWN = 0, RUNTIME_CONTAINERD, RUNTIME_CRIO };
 
 /* What was seen of a node. Texts that are not known are NULL. */
-struct kubelet_site {
+struct kubelet_node {
     char *node; /* this machine, as Kubernetes calls it */
     enum kubelet_runtime runtime;
     char *runtime_version; /* "1.7.24" */
@@ -39,13 +39,13 @@ struct kubelet_site {
     char **unseen; /* what could not be looked at, for people */
 };
 
-#define KUBELET_SITE_INIT                                                                          \
+#define KUBELET_NODE_INIT                                                                          \
     {                                                                                              \
         .node = NULL                                                                               \
     }
-void kubelet_site_done(struct kubelet_site *s);
+void kubelet_node_done(struct kubelet_node *s);
 
-void kubelet_check(const struct kubelet_site *s, struct findings *ret);
+void kubelet_check(const struct kubelet_node *s, struct findings *ret);
 
 /*
  * The value of `key = …` in TOML, wherever it stands, as it is written there, in one line; NULL: it is

@@ -10,14 +10,14 @@
 #define MANAGER_LABEL "nvidia.com/gpu.deploy.mig-manager"
 
 /* The value of a label; "" where there is none. Caller frees. */
-static char *label(const struct kubelet_site *s, const char *name)
+static char *label(const struct kubelet_node *s, const char *name)
 {
     auto_json json_t *all = s->labels ? json_loads(s->labels, 0, NULL) : NULL;
     const char *value = json_string_value(json_object_get(all, name));
     return text_dup(value ? value : "");
 }
 
-static void take_node(const struct kubelet_site *s, struct finding *x)
+static void take_node(const struct kubelet_node *s, struct finding *x)
 {
     finding_next(x,
                  "kubectl label --overwrite node %s " PLUGIN_LABEL "=divvy " MANAGER_LABEL "=divvy",
@@ -26,14 +26,15 @@ static void take_node(const struct kubelet_site *s, struct finding *x)
 
 /* ---- who offers the cards ---- */
 
-static void two_plugins(const struct kubelet_site *s, struct findings *ret)
+static void two_plugins(const struct kubelet_node *s, struct findings *ret)
 {
     auto_free char *value = label(s, PLUGIN_LABEL);
-    if (!s->theirs || !kubelet_cards(s))
+    if (!s->theirs || !kubelet_count_gpus(s))
         return;
-    struct finding *x = kubelet_found(ret, SEVERITY_TROUBLE, "two-plugins",
-                                      "NVIDIA's device plugin runs on this node, and offers its "
-                                      "cards in Divvy's place");
+    struct finding *x =
+        kubelet_add_finding(ret, SEVERITY_TROUBLE, "two-plugins",
+                            "NVIDIA's device plugin runs on this node, and offers its "
+                            "cards in Divvy's place");
     if (strcmp(value, "true") == 0) {
         finding_why(x, "The GPU Operator runs it where a label says so. Give the node to Divvy:");
         take_node(s, x);
@@ -47,13 +48,13 @@ static void two_plugins(const struct kubelet_site *s, struct findings *ret)
                     "\"values\":[\"divvy\",\"divvy-dra\"]}]}]}}}}}}}'");
 }
 
-static void no_plugin(const struct kubelet_site *s, struct findings *ret)
+static void no_plugin(const struct kubelet_node *s, struct findings *ret)
 {
     auto_free char *value = label(s, PLUGIN_LABEL);
-    if (s->plugin || s->driver || s->theirs || !kubelet_cards(s))
+    if (s->plugin || s->driver || s->theirs || !kubelet_count_gpus(s))
         return;
-    struct finding *x = kubelet_found(ret, SEVERITY_TROUBLE, "no-plugin",
-                                      "nobody offers this node's cards to pods");
+    struct finding *x = kubelet_add_finding(ret, SEVERITY_TROUBLE, "no-plugin",
+                                            "nobody offers this node's cards to pods");
     if (text_starts(value, "divvy")) {
         finding_why(x, "The node has the label for it. Why does the pod not run?");
         finding_next(x, "kubectl -n divvy get pods --field-selector spec.nodeName=%s", s->node);
@@ -66,14 +67,15 @@ static void no_plugin(const struct kubelet_site *s, struct findings *ret)
     take_node(s, x);
 }
 
-static void two_managers(const struct kubelet_site *s, struct findings *ret)
+static void two_managers(const struct kubelet_node *s, struct findings *ret)
 {
     auto_free char *value = label(s, MANAGER_LABEL);
-    if (strcmp(value, "true") != 0 || !kubelet_cards(s) || s->theirs)
+    if (strcmp(value, "true") != 0 || !kubelet_count_gpus(s) || s->theirs)
         return;
-    struct finding *x = kubelet_found(ret, SEVERITY_TROUBLE, "two-managers",
-                                      "the GPU Operator's mig-manager would cut the cards of this "
-                                      "node as well");
+    struct finding *x =
+        kubelet_add_finding(ret, SEVERITY_TROUBLE, "two-managers",
+                            "the GPU Operator's mig-manager would cut the cards of this "
+                            "node as well");
     finding_why(x, "It follows the label nvidia.com/mig.config, and then starts NVIDIA's device "
                    "plugin again. Leave the node to Divvy:");
     finding_next(x, "kubectl label --overwrite node %s " MANAGER_LABEL "=divvy", s->node);
@@ -81,28 +83,28 @@ static void two_managers(const struct kubelet_site *s, struct findings *ret)
 
 /* ---- what the cluster can do ---- */
 
-static void old_kubelet(const struct kubelet_site *s, struct findings *ret)
+static void old_kubelet(const struct kubelet_node *s, struct findings *ret)
 {
     if (!kubelet_is_older(s->version, 1, 29))
         return;
     struct finding *x =
-        kubelet_found(ret, SEVERITY_BROKEN, "old-kubelet",
-                      "kubelet %s does not hand CDI devices on to the runtime", s->version);
+        kubelet_add_finding(ret, SEVERITY_BROKEN, "old-kubelet",
+                            "kubelet %s does not hand CDI devices on to the runtime", s->version);
     finding_why(x, "That begins with 1.29. Until then annotations do it; write this into "
                    "/etc/divvy/kubernetes.env:");
     finding_next(x, "DEVICE_LIST_STRATEGY=cdi-annotations");
     finding_next(x, "sudo systemctl restart divvy-device-plugin");
 }
 
-static bool is_off(const struct kubelet_site *s, const char *gate)
+static bool is_off(const struct kubelet_node *s, const char *feature)
 {
-    auto_free char *name = text_fmt("{name=\"%s\"", gate);
+    auto_free char *name = text_fmt("{name=\"%s\"", feature);
     const char *line = s->gates ? strstr(s->gates, name) : NULL;
     const char *value = line ? strchr(line, '}') : NULL;
     return value && value[1 + strspn(value + 1, " ")] == '0';
 }
 
-static void gates(const struct kubelet_site *s, struct findings *ret)
+static void gates(const struct kubelet_node *s, struct findings *ret)
 {
     static const struct {
         const char *id, *name, *without;
@@ -116,8 +118,8 @@ static void gates(const struct kubelet_site *s, struct findings *ret)
     for (size_t i = 0; s->driver && i < sizeof all / sizeof *all; i++) {
         if (!is_off(s, all[i].name))
             continue;
-        struct finding *x = kubelet_found(ret, SEVERITY_NOTE, all[i].id, "%s is off: %s",
-                                          all[i].name, all[i].without);
+        struct finding *x = kubelet_add_finding(ret, SEVERITY_NOTE, all[i].id, "%s is off: %s",
+                                                all[i].name, all[i].without);
         finding_why(x, "Add this option to kube-apiserver, kube-scheduler, "
                        "kube-controller-manager and the kubelets:");
         finding_next(x, "--feature-gates=%s=true", all[i].name);
@@ -125,7 +127,7 @@ static void gates(const struct kubelet_site *s, struct findings *ret)
 }
 
 /* Before 1.35 a resource that the node lists, even as 0, is never left to DRA (kubernetes#133784). */
-static void stale_resources(const struct kubelet_site *s, struct findings *ret)
+static void stale_resources(const struct kubelet_node *s, struct findings *ret)
 {
     if (!s->driver || s->theirs || !s->allocatable || !kubelet_is_older(s->version, 1, 35) ||
         is_off(s, "DRAExtendedResource"))
@@ -143,10 +145,10 @@ static void stale_resources(const struct kubelet_site *s, struct findings *ret)
     if (!json_object_size(stale))
         return;
     auto_free char *patch = json_dumps(stale, JSON_COMPACT);
-    struct finding *x =
-        kubelet_found(ret, SEVERITY_TROUBLE, "stale-resources",
-                      "pods that request %s stay pending: a former device plugin left it at 0",
-                      json_object_iter_key(json_object_iter(stale)));
+    struct finding *x = kubelet_add_finding(
+        ret, SEVERITY_TROUBLE, "stale-resources",
+        "pods that request %s stay pending: a former device plugin left it at 0",
+        json_object_iter_key(json_object_iter(stale)));
     finding_why(x, "Before Kubernetes 1.35, DRA does not serve a resource that the node lists. Use "
                    "claims, or drain the node and remove the old resources:");
     finding_next(x, "sudo rm /var/lib/kubelet/device-plugins/kubelet_internal_checkpoint");

@@ -28,13 +28,13 @@
 /* What it prints; NULL: it failed, or there is no such program. */
 static char *ask(char *const *argv)
 {
-    AUTO(run_end) struct run_end end = RUN_END_INIT;
-    struct run r = { .argv = argv,
-                     .limit_us = PATIENCE_US,
-                     .keep_bytes = RUN_KEEP_MAX,
-                     .tied = true,
-                     .swept = true };
-    return run_wait(&r, &end, NULL) == 0 && end.status == 0 ? text_dup(end.said) : NULL;
+    AUTO(subprocess_result) struct subprocess_result end = SUBPROCESS_RESULT_INIT;
+    struct subprocess r = { .argv = argv,
+                            .limit_us = PATIENCE_US,
+                            .keep_bytes = SUBPROCESS_OUTPUT_MAX,
+                            .tied = true,
+                            .swept = true };
+    return subprocess_run(&r, &end, NULL) == 0 && end.status == 0 ? text_dup(end.said) : NULL;
 }
 
 /* "containerd github.com/containerd/containerd 1.7.24 88bf19b" */
@@ -141,7 +141,7 @@ static void see_runtime_process(const char *pid, char **place, size_t *ret_len, 
 }
 
 /* The kernel keeps 15 letters of a name. */
-static void see_process(const char *pid, struct kubelet_site *s, struct found *f)
+static void see_process(const char *pid, struct kubelet_node *s, struct found *f)
 {
     size_t len = 0;
     auto_free char *name = read_of(pid, "comm", NULL);
@@ -169,7 +169,7 @@ static void see_process(const char *pid, struct kubelet_site *s, struct found *f
     }
 }
 
-static void see_processes(struct kubelet_site *s, struct found *f)
+static void see_processes(struct kubelet_node *s, struct found *f)
 {
     auto_dir DIR *d = opendir("/proc");
     for (struct dirent *entry; d && (entry = readdir(d));)
@@ -178,7 +178,7 @@ static void see_processes(struct kubelet_site *s, struct found *f)
 }
 
 /* Compares inodes, because a pod can mount the right directory under any name. */
-static bool uses_wrong_root(const struct kubelet_site *s, const struct found *f)
+static bool uses_wrong_root(const struct kubelet_node *s, const struct found *f)
 {
     struct stat wanted, used;
     size_t len = 0;
@@ -200,7 +200,7 @@ static bool uses_wrong_root(const struct kubelet_site *s, const struct found *f)
 /* ---- the runtime ---- */
 
 /* The one that runs, else the one that is installed. */
-static void see_runtime(struct kubelet_site *s, const struct found *f)
+static void see_runtime(struct kubelet_node *s, const struct found *f)
 {
     const char *path = getenv("PATH");
     auto_free char *installed = file_find_program(path ? path : "", "containerd");
@@ -234,9 +234,9 @@ static void see_runtime(struct kubelet_site *s, const struct found *f)
 
 /* ---- Divvy's CDI file ---- */
 
-static void see_folder(struct kubelet_site *s, const char *root, const char *folder)
+static void see_dir(struct kubelet_node *s, const char *root, const char *dir)
 {
-    auto_free char *where = file_under(root, folder);
+    auto_free char *where = file_under(root, dir);
     auto_dir DIR *d = opendir(where);
     for (struct dirent *entry; !s->cdi && d && (entry = readdir(d));) {
         auto_free char *path = text_fmt("%s/%s", where, entry->d_name);
@@ -268,7 +268,7 @@ static char *find_kubeconfig(void)
     return NULL;
 }
 
-static void see_cluster(struct kubelet_site *s)
+static void see_cluster(struct kubelet_node *s)
 {
     auto_free char *file = find_kubeconfig();
     auto_free char *with = text_fmt("--kubeconfig=%s", file ? file : "");
@@ -304,7 +304,7 @@ static void see_cluster(struct kubelet_site *s)
     s->gates = s->driver ? ask(gates) : NULL;
 }
 
-static int read_cluster(const char *input, struct kubelet_site *s, struct err *e)
+static int read_cluster(const char *input, struct kubelet_node *s, struct err *e)
 {
     auto_free char *text = NULL;
     json_error_t end;
@@ -343,22 +343,23 @@ static char *host_name(void)
     return text_dup(name);
 }
 
-int kubelet_site_read(const struct kubelet_place *place, struct kubelet_site *ret, struct err *e)
+int kubelet_node_gather(const struct kubelet_options *place, struct kubelet_node *ret,
+                        struct err *e)
 {
-    const char *folder = place->folder ? place->folder : DEFAULT_ROOT;
+    const char *dir = place->dir ? place->dir : DEFAULT_ROOT;
     const char *node = place->node ? place->node : getenv("NODE_NAME"); /* of our manifests */
     AUTO(found) struct found f = { .node = NULL };
     see_processes(ret, &f);
-    if ((place->folder || !(f.kubelet || f.k3s)) && access(folder, F_OK) < 0 && errno == ENOENT)
+    if ((place->dir || !(f.kubelet || f.k3s)) && access(dir, F_OK) < 0 && errno == ENOENT)
         return err_set(e, -ENOENT,
                        "there is no kubelet here: %s does not exist; --kubelet DIR names another "
                        "folder",
-                       folder);
+                       dir);
     ret->node = node ? text_dup(node) : f.node ? take_ptr(f.node) : host_name();
     see_runtime(ret, &f);
-    see_folder(ret, place->root ? place->root : "/", "/run/cdi");
-    see_folder(ret, "/", "/run/cdi");
-    see_folder(ret, "/", "/etc/cdi");
+    see_dir(ret, place->root ? place->root : "/", "/run/cdi");
+    see_dir(ret, "/", "/run/cdi");
+    see_dir(ret, "/", "/etc/cdi");
     ret->wrong_root = uses_wrong_root(ret, &f);
     int r = place->input ? read_cluster(place->input, ret, e) : 0;
     if (r < 0)

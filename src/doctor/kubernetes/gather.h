@@ -1,8 +1,8 @@
 /*
  * gather.h - looks at this node, for check.h.
  *
- *     AUTO(kubelet_site) struct kubelet_site s = KUBELET_SITE_INIT;
- *     r = kubelet_site_read(&(struct kubelet_place){ .folder = "/var/lib/kubelet" }, &s, e);
+ *     AUTO(kubelet_site) struct kubelet_node s = KUBELET_NODE_INIT;
+ *     r = kubelet_node_gather(&(struct kubelet_options){ .folder = "/var/lib/kubelet" }, &s, e);
  *
  * Reads files and the list of processes, and starts the container runtime's program and
  * kubectl to ask for their settings and for the node. Changes nothing. What does not answer
@@ -13,8 +13,8 @@
 
 #include "doctor/kubernetes/check.h"
 
-struct kubelet_place {
-    const char *folder; /* the kubelet's; NULL: /var/lib/kubelet */
+struct kubelet_options {
+    const char *dir;  /* the kubelet's; NULL: /var/lib/kubelet */
     const char *node; /* its name in the cluster; NULL: as the kubelet was told, else the host's */
     const char *root; /* Divvy's; NULL: "/" */
     /* Read instead of running kubectl: the node as JSON, then the API server's metrics. "-": stdin */
@@ -22,6 +22,7 @@ struct kubelet_place {
 };
 
 /* -ENOENT: there is no kubelet here. -EINVAL: `input` has no node. */
-int kubelet_site_read(const struct kubelet_place *place, struct kubelet_site *ret, struct err *e);
+int kubelet_node_gather(const struct kubelet_options *place, struct kubelet_node *ret,
+                        struct err *e);
 
 #endif

@@ -9,7 +9,7 @@
 
 static bool works(const struct facts *f)
 {
-    return f->asked && !f->driver_code && f->inv.card_count;
+    return f->asked && !f->driver_code && f->inv.gpu_count;
 }
 
 /* docker --gpus does without; Podman has no other way. */
@@ -59,9 +59,9 @@ static void cdi_old_slices(const struct facts *f, struct findings *ret)
     const char *missing = NULL;
     if (!works(f) || !f->cdi || !strstr(f->cdi, "GPU-"))
         return;
-    for (size_t i = 0; i < f->inv.card_count; i++) {
-        const struct card *c = &f->inv.cards[i].card;
-        for (size_t k = 0; k < c->slice_count && !facts_managed(f, c); k++)
+    for (size_t i = 0; i < f->inv.gpu_count; i++) {
+        const struct gpu *c = &f->inv.gpus[i].gpu;
+        for (size_t k = 0; k < c->slice_count && !facts_is_managed(f, c); k++)
             if (c->slices[k].uuid[0] && !strstr(f->cdi, c->slices[k].uuid))
                 missing = c->slices[k].uuid;
     }

@@ -18,10 +18,10 @@ static bool failed(const struct facts *f, int code)
 /* Is there a card for a driver at all? In doubt there is. */
 static bool has_gpu(const struct facts *f)
 {
-    return !f->devices_known || facts_gpus(f, NULL);
+    return !f->devices_known || facts_count_pci_gpus(f, NULL);
 }
 
-static void no_card(const struct facts *f, struct findings *ret)
+static void no_gpu(const struct facts *f, struct findings *ret)
 {
     if (!f->asked || !f->driver_code || has_gpu(f))
         return;
@@ -33,8 +33,8 @@ static void no_card(const struct facts *f, struct findings *ret)
 
 static void passed_through(const struct facts *f, struct findings *ret)
 {
-    size_t away = facts_gpus(f, "vfio-pci");
-    if (!f->asked || !f->driver_code || !away || away != facts_gpus(f, NULL))
+    size_t away = facts_count_pci_gpus(f, "vfio-pci");
+    if (!f->asked || !f->driver_code || !away || away != facts_count_pci_gpus(f, NULL))
         return;
     struct finding *x = finding_add(ret, "all NVIDIA GPUs are reserved for virtual machines");
     finding_why(x, "The kernel driver vfio-pci has them, so programs on this machine cannot use "
@@ -44,7 +44,8 @@ static void passed_through(const struct facts *f, struct findings *ret)
 
 static bool theirs(const struct facts *f)
 {
-    return facts_gpus(f, "vfio-pci") && facts_gpus(f, "vfio-pci") == facts_gpus(f, NULL);
+    return facts_count_pci_gpus(f, "vfio-pci") &&
+           facts_count_pci_gpus(f, "vfio-pci") == facts_count_pci_gpus(f, NULL);
 }
 
 /* A container has of the driver what its runtime puts into it, and cannot load anything. */
@@ -74,7 +75,7 @@ static void no_driver(const struct facts *f, struct findings *ret)
 
 static void nouveau(const struct facts *f, struct findings *ret)
 {
-    if (!f->asked || !f->driver_code || failed(f, -ENOENT) || !facts_gpus(f, "nouveau"))
+    if (!f->asked || !f->driver_code || failed(f, -ENOENT) || !facts_count_pci_gpus(f, "nouveau"))
         return;
     struct finding *x =
         finding_add(ret, "the driver nouveau has the GPU, so NVIDIA's driver cannot use it");
@@ -88,7 +89,7 @@ static void nouveau(const struct facts *f, struct findings *ret)
 /* The kernel module is what is missing, and nothing above says why. */
 static bool lacks_module(const struct facts *f)
 {
-    return failed(f, -ENODEV) && has_gpu(f) && !theirs(f) && !facts_gpus(f, "nouveau") &&
+    return failed(f, -ENODEV) && has_gpu(f) && !theirs(f) && !facts_count_pci_gpus(f, "nouveau") &&
            f->contained != FACT_YES && !f->module[0];
 }
 
@@ -160,7 +161,7 @@ static void stub_library(const struct facts *f, struct findings *ret)
                        "it are for linking programs, not for running them.");
         finding_next(x, "unset LD_LIBRARY_PATH");
     } else {
-        finding_why(x, "%s.", f->driver_says);
+        finding_why(x, "%s.", f->driver_error_text);
         finding_next(x, "ldconfig -p | grep libnvidia-ml");
     }
 }
@@ -194,7 +195,7 @@ static void driver_hangs(const struct facts *f, struct findings *ret)
                 "driver can be that slow to start. Reboot only if it also hangs with "
                 "nvidia-persistenced running.",
                 f->patience_us / CLOCK_SECOND);
-    if (!facts_runs(f, "nvidia-persiste"))
+    if (!facts_is_running(f, "nvidia-persiste"))
         finding_next(x, "sudo systemctl start nvidia-persistenced");
     finding_next(x, LOG);
     finding_next(x, "sudo reboot");
@@ -203,7 +204,7 @@ static void driver_hangs(const struct facts *f, struct findings *ret)
 /* The module is there and its device files are, and still it says that it is not. */
 static bool denies_itself(const struct facts *f)
 {
-    return failed(f, -ENODEV) && has_gpu(f) && !theirs(f) && !facts_gpus(f, "nouveau") &&
+    return failed(f, -ENODEV) && has_gpu(f) && !theirs(f) && !facts_count_pci_gpus(f, "nouveau") &&
            f->module[0] && f->contained != FACT_YES &&
            (f->ctl_mode || f->contained == FACT_UNKNOWN);
 }
@@ -213,8 +214,8 @@ static void driver_fails(const struct facts *f, struct findings *ret)
     if (!failed(f, -EIO) && !denies_itself(f))
         return;
     struct finding *x = finding_add(ret, "the NVIDIA driver does not start");
-    if (f->driver_says[0])
-        finding_why(x, "%s.", f->driver_says);
+    if (f->driver_error_text[0])
+        finding_why(x, "%s.", f->driver_error_text);
     finding_next(x, LOG);
 }
 
@@ -239,8 +240,8 @@ static void nodes_missing(const struct facts *f, struct findings *ret)
 /* "0000:07:00.0" is "00000000:07:00.0" for NVML. */
 static bool is_shown(const struct facts *f, const char *bus_id)
 {
-    for (size_t i = 0; i < f->inv.card_count; i++) {
-        const char *own = f->inv.cards[i].card.bus_id;
+    for (size_t i = 0; i < f->inv.gpu_count; i++) {
+        const char *own = f->inv.gpus[i].gpu.bus_id;
         size_t more = strlen(own) > strlen(bus_id) ? strlen(own) - strlen(bus_id) : 0;
         if (!own[0] || strcasecmp(own + more, bus_id) == 0)
             return true; /* one without an address may be any */
@@ -248,7 +249,7 @@ static bool is_shown(const struct facts *f, const char *bus_id)
     return false;
 }
 
-static void card_not_shown(const struct facts *f, struct findings *ret)
+static void gpu_not_shown(const struct facts *f, struct findings *ret)
 {
     AUTO(text) struct text t = TEXT_INIT;
     size_t count = 0;
@@ -270,19 +271,19 @@ static void card_not_shown(const struct facts *f, struct findings *ret)
 /* Old mainboards have bridges of NVIDIA, too; but no cards that an NVSwitch connects. */
 static bool has_switches(const struct facts *f)
 {
-    bool bridge = false, card = false;
+    bool bridge = false, gpu = false;
     for (size_t i = 0; i < f->device_count; i++)
         bridge = bridge || f->devices[i].pci_class == 0x0680;
-    for (size_t i = 0; i < f->inv.card_count; i++)
-        card = card || f->inv.cards[i].card.mig_capable ||
-               strstr(f->inv.cards[i].card.board.name, "V100");
-    return bridge && card;
+    for (size_t i = 0; i < f->inv.gpu_count; i++)
+        gpu = gpu || f->inv.gpus[i].gpu.mig_capable ||
+              strstr(f->inv.gpus[i].gpu.gpu_model.name, "V100");
+    return bridge && gpu;
 }
 
 static void fabric_manager(const struct facts *f, struct findings *ret)
 {
     if (!has_switches(f) || !f->asked || f->driver_code || f->contained != FACT_NO ||
-        !f->programs_known || facts_runs(f, "nv-fabricmanage"))
+        !f->programs_known || facts_is_running(f, "nv-fabricmanage"))
         return;
     struct finding *x = finding_add(ret, "the fabric manager is not running");
     finding_why(x,
@@ -299,7 +300,7 @@ static void cuda_too_new(const struct facts *f, struct findings *ret)
     static const struct {
         unsigned cuda, branch;
     } needs[] = { { 13, 580 }, { 12, 525 }, { 11, 450 } };
-    unsigned have = f->asked && !f->driver_code ? facts_branch(f) : 0;
+    unsigned have = f->asked && !f->driver_code ? facts_driver_branch(f) : 0;
     unsigned cuda = (unsigned)strtoul(f->cuda, NULL, 10);
     for (size_t i = 0; have && i < sizeof needs / sizeof *needs; i++) {
         if (needs[i].cuda != cuda || have >= needs[i].branch)
@@ -315,7 +316,7 @@ static void cuda_too_new(const struct facts *f, struct findings *ret)
 }
 
 const struct rule driver_rules[] = {
-    { "no-card", SEVERITY_BROKEN, no_card },
+    { "no-card", SEVERITY_BROKEN, no_gpu },
     { "passed-through", SEVERITY_BROKEN, passed_through },
     { "container-without-gpu", SEVERITY_BROKEN, container_without_gpu },
     { "no-driver", SEVERITY_BROKEN, no_driver },
@@ -330,7 +331,7 @@ const struct rule driver_rules[] = {
     { "driver-fails", SEVERITY_BROKEN, driver_fails },
     { "fabric-manager", SEVERITY_BROKEN, fabric_manager },
     { "nodes-missing", SEVERITY_TROUBLE, nodes_missing },
-    { "card-not-shown", SEVERITY_TROUBLE, card_not_shown },
+    { "card-not-shown", SEVERITY_TROUBLE, gpu_not_shown },
     { "cuda-too-new", SEVERITY_NOTE, cuda_too_new },
     { NULL },
 };

@@ -37,8 +37,8 @@ SAYS(ordinal)
     struct finding *x = finding_add(ret, "the program asks for a GPU number that it does not have");
     finding_why(x, "Programs count the GPUs that they see from 0, whatever their number is on the "
                    "machine. With one GPU or one slice there is only cuda:0.");
-    if (f->inv.card_count)
-        finding_why(x, "This machine has %zu.", facts_parts(f));
+    if (f->inv.gpu_count)
+        finding_why(x, "This machine has %zu.", facts_count_usable_devices(f));
     finding_next(x, "echo $CUDA_VISIBLE_DEVICES; nvidia-smi -L");
 }
 
@@ -47,12 +47,12 @@ SAYS(insufficient)
     UNUSED(f, l);
     struct finding *x = finding_add(ret, "there is no room for that slice on the card");
     finding_why(x, "Other slices are in the way, or small ones lie where a large one has to be.");
-    for (size_t i = 0; i < f->inv.card_count; i++) {
-        const struct card *c = &f->inv.cards[i].card;
+    for (size_t i = 0; i < f->inv.gpu_count; i++) {
+        const struct gpu *c = &f->inv.gpus[i].gpu;
         AUTO(text) struct text t = TEXT_INIT;
-        if (!c->mig_now || !c->board.profile_count)
+        if (!c->mig_now || !c->gpu_model.profile_count)
             continue;
-        room_add_free(&t, c);
+        mig_fit_format_free(&t, c);
         finding_why(x, "gpu%u has room for: %s.", c->ordinal, t.buf);
     }
     finding_why(x, "Paste the command to see what would work:");
@@ -73,11 +73,11 @@ static double capacity(const char *text)
 
 SAYS(memory)
 {
-    const struct card *larger = NULL;
+    const struct gpu *larger = NULL;
     double gib = capacity(l->text);
     struct finding *x = finding_add(ret, "the program needs more GPU memory than it has");
-    for (size_t i = 0; i < f->inv.card_count; i++) {
-        const struct card *c = &f->inv.cards[i].card;
+    for (size_t i = 0; i < f->inv.gpu_count; i++) {
+        const struct gpu *c = &f->inv.gpus[i].gpu;
         if (gib > 0 && c->mem_total_bytes > (uint64_t)(gib * 1.5) << 30)
             larger = c;
     }
@@ -171,10 +171,10 @@ SAYS(in_use)
     UNUSED(f, l);
     struct finding *x = finding_add(ret, "somebody has the card or the slice open");
     finding_why(x, "A monitor is enough, though nvidia-smi lists no process of it.");
-    for (size_t i = 0; f->keepers && i < f->inv.card_count; i++)
+    for (size_t i = 0; f->keepers && i < f->inv.gpu_count; i++)
         for (size_t k = 0; k < f->keepers[i].count && k < 3; k++) {
-            const struct keeper *o = &f->keepers[i].list[k];
-            finding_why(x, "gpu%u: pid %d %s.", f->inv.cards[i].card.ordinal, (int)o->pid, o->name);
+            const struct gpu_client *o = &f->keepers[i].list[k];
+            finding_why(x, "gpu%u: pid %d %s.", f->inv.gpus[i].gpu.ordinal, (int)o->pid, o->name);
             if (o->stop[0] && !strv_has(x->next, o->stop))
                 finding_next(x, "%s", o->stop);
         }
@@ -209,7 +209,7 @@ SAYS(old_driver)
     finding_next(x, "nvidia-smi --query-gpu=driver_version --format=csv");
 }
 
-SAYS(card_gone)
+SAYS(gpu_gone)
 {
     UNUSED(f, l);
     struct finding *x = finding_add(ret, "a GPU has fallen off the bus");
@@ -219,12 +219,12 @@ SAYS(card_gone)
 }
 
 /* "0000:07:00" is "00000000:07:00.0" for NVML. */
-static const struct card *card_of(const struct facts *f, const char *line)
+static const struct gpu *gpu_of(const struct facts *f, const char *line)
 {
     const char *at = strstr(line, "PCI:");
     size_t len = at ? strcspn(at + 4, "): .") : 0;
-    for (size_t i = 0; at && i < f->inv.card_count; i++) {
-        const struct card *c = &f->inv.cards[i].card;
+    for (size_t i = 0; at && i < f->inv.gpu_count; i++) {
+        const struct gpu *c = &f->inv.gpus[i].gpu;
         const char *colon = strchr(c->bus_id, ':'); /* domains differ in their zeros */
         const char *theirs = strchr(at + 4, ':');
         if (colon && theirs && len && strncasecmp(colon, theirs, strlen(":07:00")) == 0)
@@ -236,7 +236,7 @@ static const struct card *card_of(const struct facts *f, const char *line)
 static void add_switch_error(uint64_t number, struct findings *ret)
 {
     AUTO(text) struct text t = TEXT_INIT;
-    words_add_fault(&t, FAULT_SXID, number);
+    format_fault(&t, FAULT_SXID, number);
     struct finding *x = finding_add(ret, "%s", t.buf);
     finding_why(x, "Jobs that use several GPUs can fail until the GPUs and NVSwitches are reset.");
     finding_next(x, "sudo journalctl -u nvidia-fabricmanager");
@@ -249,7 +249,7 @@ SAYS(xid)
     const char *at = strstr(l->text, "): ");
     uint64_t number = at ? strtoul(at + 3, NULL, 10) : 0;
     const struct xid *known = xid_find(number);
-    const struct card *c = card_of(f, l->text);
+    const struct gpu *c = gpu_of(f, l->text);
     AUTO(text) struct text t = TEXT_INIT;
     enum event_severity severity = kernel_line_severity(l->text);
     bool nvswitch = strstr(l->text, "SXid (") != NULL;
@@ -259,7 +259,7 @@ SAYS(xid)
         return;
     if (!number || known->class == XID_NOTE)
         return; /* another one beside it says more */
-    words_add_fault(&t, FAULT_XID, number);
+    format_fault(&t, FAULT_XID, number);
     struct finding *x =
         c ? finding_add(ret, "gpu%u: %s", c->ordinal, t.buf) : finding_add(ret, "%s", t.buf);
     switch (known->class) {
@@ -279,7 +279,7 @@ SAYS(xid)
         finding_next(x, "sudo reboot");
         break;
     case XID_NOTE:
-    case XID_LOOK:
+    case XID_INVESTIGATE:
         finding_why(x, "NVIDIA has no general advice for it.");
         finding_next(x, "sudo nvidia-bug-report.sh");
         break;
@@ -296,7 +296,7 @@ SAYS(fewer_for_slurm)
     finding_next(x, "sudo scontrol update nodename=$(hostname -s) state=resume");
 }
 
-const struct line_rule message_rules[] = {
+const struct line_rule error_message_rules[] = {
     { "says-mismatch", SEVERITY_BROKEN, mismatch, "library version mismatch" },
     { "says-no-driver", SEVERITY_BROKEN, unreachable,
       "couldn't communicate with the NVIDIA driver" },
@@ -322,8 +322,8 @@ const struct line_rule message_rules[] = {
       "no kernel image is available for execution" },
     { "says-old-driver", SEVERITY_TROUBLE, old_driver, "driver version is insufficient for CUDA" },
     { "says-xid", SEVERITY_TROUBLE, xid, "Xid (" },
-    { "says-card-lost", SEVERITY_TROUBLE, card_gone, "GPU is lost" },
-    { "says-card-lost", SEVERITY_TROUBLE, card_gone, "has fallen off the bus" },
+    { "says-card-lost", SEVERITY_TROUBLE, gpu_gone, "GPU is lost" },
+    { "says-card-lost", SEVERITY_TROUBLE, gpu_gone, "has fallen off the bus" },
     { "says-slurm-count", SEVERITY_TROUBLE, fewer_for_slurm,
       "count reported lower than configured" },
     { NULL },

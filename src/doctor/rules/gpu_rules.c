@@ -13,20 +13,20 @@
 #define SLOW_HEAT (0x20u | 0x40u)
 #define SLOW_BRAKE 0x80u
 
-static const struct card *card_at(const struct facts *f, size_t i)
+static const struct gpu *gpu_at(const struct facts *f, size_t i)
 {
-    return &f->inv.cards[i].card;
+    return &f->inv.gpus[i].gpu;
 }
 
 static bool is_lost(const struct facts *f, size_t i)
 {
-    return card_at(f, i)->health == CARD_LOST;
+    return gpu_at(f, i)->health == GPU_LOST;
 }
 
-static void card_lost(const struct facts *f, struct findings *ret)
+static void gpu_lost(const struct facts *f, struct findings *ret)
 {
-    AUTO(some_cards) struct some_cards s = SOME_CARDS_INIT;
-    if (!some_cards(f, is_lost, &s))
+    AUTO(gpu_selection) struct gpu_selection s = GPU_SELECTION_INIT;
+    if (!gpu_selection_find(f, is_lost, &s))
         return;
     struct finding *x = finding_add(ret, "%s %s fallen off the bus", s.names.buf,
                                     ONE_OR_MORE(s.count, "has", "have"));
@@ -39,17 +39,17 @@ static void card_lost(const struct facts *f, struct findings *ret)
 
 static bool is_silent(const struct facts *f, size_t i)
 {
-    return card_at(f, i)->health == CARD_UNRESPONSIVE;
+    return gpu_at(f, i)->health == GPU_UNRESPONSIVE;
 }
 
-static void card_hangs(const struct facts *f, struct findings *ret)
+static void gpu_hangs(const struct facts *f, struct findings *ret)
 {
-    AUTO(some_cards) struct some_cards s = SOME_CARDS_INIT;
-    if (!some_cards(f, is_silent, &s))
+    AUTO(gpu_selection) struct gpu_selection s = GPU_SELECTION_INIT;
+    if (!gpu_selection_find(f, is_silent, &s))
         return;
     struct finding *x = finding_add(ret, "the driver does not answer for %s", s.names.buf);
     finding_why(x, "Programs that ask for all cards, as nvidia-smi does, may hang, too.");
-    if (!facts_runs(f, "nvidia-persiste")) {
+    if (!facts_is_running(f, "nvidia-persiste")) {
         finding_why(x, "Without persistence mode a healthy GPU can be slow to start.");
         finding_next(x, "sudo systemctl start nvidia-persistenced");
     }
@@ -59,13 +59,13 @@ static void card_hangs(const struct facts *f, struct findings *ret)
 
 static bool wants_reset(const struct facts *f, size_t i)
 {
-    return card_at(f, i)->health == CARD_RESET_REQUIRED;
+    return gpu_at(f, i)->health == GPU_RESET_REQUIRED;
 }
 
 static void reset_required(const struct facts *f, struct findings *ret)
 {
-    AUTO(some_cards) struct some_cards s = SOME_CARDS_INIT;
-    if (!some_cards(f, wants_reset, &s))
+    AUTO(gpu_selection) struct gpu_selection s = GPU_SELECTION_INIT;
+    if (!gpu_selection_find(f, wants_reset, &s))
         return;
     struct finding *x = finding_add(ret, "%s %s to be reset before anything else works",
                                     s.names.buf, ONE_OR_MORE(s.count, "has", "have"));
@@ -76,14 +76,14 @@ static void reset_required(const struct facts *f, struct findings *ret)
 
 static bool is_hidden(const struct facts *f, size_t i)
 {
-    return card_at(f, i)->health == CARD_HIDDEN;
+    return gpu_at(f, i)->health == GPU_HIDDEN;
 }
 
 /* Some hidden cards are how a scheduler or a container should be; all of them are a problem. */
-static void cards_closed(const struct facts *f, struct findings *ret)
+static void gpus_closed(const struct facts *f, struct findings *ret)
 {
-    AUTO(some_cards) struct some_cards s = SOME_CARDS_INIT;
-    if (!some_cards(f, is_hidden, &s) || s.count != f->inv.card_count || f->session.in_job)
+    AUTO(gpu_selection) struct gpu_selection s = GPU_SELECTION_INIT;
+    if (!gpu_selection_find(f, is_hidden, &s) || s.count != f->inv.gpu_count || f->session.in_job)
         return;
     struct finding *x = finding_add(ret, "you may not open any GPU here");
     if (f->daemon == FACT_YES) {
@@ -98,14 +98,14 @@ static void cards_closed(const struct facts *f, struct findings *ret)
 
 static bool rows_wait(const struct facts *f, size_t i)
 {
-    const struct card *c = card_at(f, i);
-    return (c->known & KNOW_REMAP) && c->signs.remap_pending && !c->signs.remap_failed;
+    const struct gpu *c = gpu_at(f, i);
+    return (c->known & KNOWN_REMAP) && c->indicators.remap_pending && !c->indicators.remap_failed;
 }
 
 static void rows_pending(const struct facts *f, struct findings *ret)
 {
-    AUTO(some_cards) struct some_cards s = SOME_CARDS_INIT;
-    if (!some_cards(f, rows_wait, &s))
+    AUTO(gpu_selection) struct gpu_selection s = GPU_SELECTION_INIT;
+    if (!gpu_selection_find(f, rows_wait, &s))
         return;
     struct finding *x = finding_add(ret, "%s %s a reset to replace faulty memory", s.names.buf,
                                     ONE_OR_MORE(s.count, "needs", "need"));
@@ -115,14 +115,14 @@ static void rows_pending(const struct facts *f, struct findings *ret)
 
 static bool rows_gone(const struct facts *f, size_t i)
 {
-    const struct card *c = card_at(f, i);
-    return (c->known & KNOW_REMAP) && c->signs.remap_failed;
+    const struct gpu *c = gpu_at(f, i);
+    return (c->known & KNOWN_REMAP) && c->indicators.remap_failed;
 }
 
 static void rows_failed(const struct facts *f, struct findings *ret)
 {
-    AUTO(some_cards) struct some_cards s = SOME_CARDS_INIT;
-    if (!some_cards(f, rows_gone, &s))
+    AUTO(gpu_selection) struct gpu_selection s = GPU_SELECTION_INIT;
+    if (!gpu_selection_find(f, rows_gone, &s))
         return;
     struct finding *x = finding_add(ret, "the memory of %s is worn out", s.names.buf);
     finding_why(x, "There are no spare rows left to replace faulty ones (Xid 64). The card has to "
@@ -132,18 +132,18 @@ static void rows_failed(const struct facts *f, struct findings *ret)
 
 static bool is_asked_for(const struct facts *f, size_t i)
 {
-    const struct card *c = card_at(f, i);
-    return (c->known & KNOW_RECOVERY) && c->signs.recovery != RECOVERY_NONE;
+    const struct gpu *c = gpu_at(f, i);
+    return (c->known & KNOWN_RECOVERY) && c->indicators.recovery != RECOVERY_NONE;
 }
 
 static void recovery(const struct facts *f, struct findings *ret)
 {
-    AUTO(some_cards) struct some_cards s = SOME_CARDS_INIT;
+    AUTO(gpu_selection) struct gpu_selection s = GPU_SELECTION_INIT;
     AUTO(text) struct text t = TEXT_INIT;
-    if (!some_cards(f, is_asked_for, &s))
+    if (!gpu_selection_find(f, is_asked_for, &s))
         return;
-    uint32_t action = card_at(f, s.first)->signs.recovery;
-    words_add_fault(&t, FAULT_RECOVERY, action);
+    uint32_t action = gpu_at(f, s.first)->indicators.recovery;
+    format_fault(&t, FAULT_RECOVERY, action);
     struct finding *x = finding_add(ret, "%s %s not recovered from a fault: %s", s.names.buf,
                                     ONE_OR_MORE(s.count, "has", "have"), t.buf);
     finding_why(x, "The kernel's log says what happened.");
@@ -159,21 +159,22 @@ static void recovery(const struct facts *f, struct findings *ret)
 
 static bool is_outside_fabric(const struct facts *f, size_t i)
 {
-    enum card_fabric fabric = card_at(f, i)->signs.fabric;
+    enum gpu_fabric fabric = gpu_at(f, i)->indicators.fabric;
     return fabric == FABRIC_PENDING || fabric == FABRIC_FAILED;
 }
 
 static void fabric_not_ready(const struct facts *f, struct findings *ret)
 {
-    AUTO(some_cards) struct some_cards s = SOME_CARDS_INIT;
-    if (!some_cards(f, is_outside_fabric, &s))
+    AUTO(gpu_selection) struct gpu_selection s = GPU_SELECTION_INIT;
+    if (!gpu_selection_find(f, is_outside_fabric, &s))
         return;
     struct finding *x = finding_add(ret, "%s %s not joined the NVLink fabric", s.names.buf,
                                     ONE_OR_MORE(s.count, "has", "have"));
     finding_why(x,
                 "Registration %s, so CUDA fails with 'system not yet initialized' (802). The "
                 "fabric manager must run on the host and match the driver's version, %s.",
-                card_at(f, s.first)->signs.fabric == FABRIC_FAILED ? "failed" : "is in progress",
+                gpu_at(f, s.first)->indicators.fabric == FABRIC_FAILED ? "failed"
+                                                                       : "is in progress",
                 f->inv.driver_version);
     finding_next(x, "systemctl status nvidia-fabricmanager");
     finding_next(x, "sudo systemctl enable --now nvidia-fabricmanager");
@@ -181,14 +182,14 @@ static void fabric_not_ready(const struct facts *f, struct findings *ret)
 
 static bool has_pending_pages(const struct facts *f, size_t i)
 {
-    const struct card *c = card_at(f, i);
-    return (c->known & KNOW_RETIRED) && c->signs.retire_pending;
+    const struct gpu *c = gpu_at(f, i);
+    return (c->known & KNOWN_RETIRED) && c->indicators.retire_pending;
 }
 
 static void pages_pending(const struct facts *f, struct findings *ret)
 {
-    AUTO(some_cards) struct some_cards s = SOME_CARDS_INIT;
-    if (!some_cards(f, has_pending_pages, &s))
+    AUTO(gpu_selection) struct gpu_selection s = GPU_SELECTION_INIT;
+    if (!gpu_selection_find(f, has_pending_pages, &s))
         return;
     struct finding *x = finding_add(ret, "%s %s a reboot to retire faulty memory pages",
                                     s.names.buf, ONE_OR_MORE(s.count, "needs", "need"));
@@ -199,14 +200,14 @@ static void pages_pending(const struct facts *f, struct findings *ret)
 
 static bool has_errors(const struct facts *f, size_t i)
 {
-    const struct card *c = card_at(f, i);
-    return (c->known & KNOW_ECC) && c->signs.ecc_uncorrected;
+    const struct gpu *c = gpu_at(f, i);
+    return (c->known & KNOWN_ECC) && c->indicators.ecc_uncorrected;
 }
 
 static void memory_errors(const struct facts *f, struct findings *ret)
 {
-    AUTO(some_cards) struct some_cards s = SOME_CARDS_INIT;
-    if (!some_cards(f, has_errors, &s))
+    AUTO(gpu_selection) struct gpu_selection s = GPU_SELECTION_INIT;
+    if (!gpu_selection_find(f, has_errors, &s))
         return;
     struct finding *x =
         finding_add(ret, "the memory of %s had errors that could not be corrected", s.names.buf);
@@ -217,20 +218,20 @@ static void memory_errors(const struct facts *f, struct findings *ret)
 
 static bool is_hot(const struct facts *f, size_t i)
 {
-    const struct card *c = card_at(f, i);
-    return (c->known & KNOW_SLOWDOWN) && (c->signs.slowdown & SLOW_HEAT);
+    const struct gpu *c = gpu_at(f, i);
+    return (c->known & KNOWN_SLOWDOWN) && (c->indicators.slowdown & SLOW_HEAT);
 }
 
 static void too_hot(const struct facts *f, struct findings *ret)
 {
-    AUTO(some_cards) struct some_cards s = SOME_CARDS_INIT;
-    if (!some_cards(f, is_hot, &s))
+    AUTO(gpu_selection) struct gpu_selection s = GPU_SELECTION_INIT;
+    if (!gpu_selection_find(f, is_hot, &s))
         return;
-    const struct card *c = card_at(f, s.first);
+    const struct gpu *c = gpu_at(f, s.first);
     struct finding *x =
         finding_add(ret, "%s %s slower than %s could be, because of heat", s.names.buf,
                     ONE_OR_MORE(s.count, "is", "are"), ONE_OR_MORE(s.count, "it", "they"));
-    if (c->known & KNOW_TEMPERATURE)
+    if (c->known & KNOWN_TEMPERATURE)
         finding_why(x, "gpu%u has %u °C. Look at fans, filters and the room.", c->ordinal,
                     c->temperature_c);
     finding_next(x, "nvidia-smi -q -d TEMPERATURE,PERFORMANCE -i %s", s.numbers.buf);
@@ -238,14 +239,14 @@ static void too_hot(const struct facts *f, struct findings *ret)
 
 static bool is_braked(const struct facts *f, size_t i)
 {
-    const struct card *c = card_at(f, i);
-    return (c->known & KNOW_SLOWDOWN) && (c->signs.slowdown & SLOW_BRAKE);
+    const struct gpu *c = gpu_at(f, i);
+    return (c->known & KNOWN_SLOWDOWN) && (c->indicators.slowdown & SLOW_BRAKE);
 }
 
 static void power_brake(const struct facts *f, struct findings *ret)
 {
-    AUTO(some_cards) struct some_cards s = SOME_CARDS_INIT;
-    if (!some_cards(f, is_braked, &s))
+    AUTO(gpu_selection) struct gpu_selection s = GPU_SELECTION_INIT;
+    if (!gpu_selection_find(f, is_braked, &s))
         return;
     struct finding *x = finding_add(ret, "the machine's power supply slows %s down", s.names.buf);
     finding_why(x, "It signals that it cannot deliver more: a supply failed, is not plugged in, or "
@@ -255,8 +256,8 @@ static void power_brake(const struct facts *f, struct findings *ret)
 
 static bool has_compute_mode(const struct facts *f, size_t i, uint32_t mode)
 {
-    const struct card *c = card_at(f, i);
-    return (c->known & KNOW_COMPUTE_MODE) && c->settings.compute_mode == mode;
+    const struct gpu *c = gpu_at(f, i);
+    return (c->known & KNOWN_COMPUTE_MODE) && c->settings.compute_mode == mode;
 }
 
 static bool is_prohibited(const struct facts *f, size_t i)
@@ -266,8 +267,8 @@ static bool is_prohibited(const struct facts *f, size_t i)
 
 static void compute_prohibited(const struct facts *f, struct findings *ret)
 {
-    AUTO(some_cards) struct some_cards s = SOME_CARDS_INIT;
-    if (!some_cards(f, is_prohibited, &s))
+    AUTO(gpu_selection) struct gpu_selection s = GPU_SELECTION_INIT;
+    if (!gpu_selection_find(f, is_prohibited, &s))
         return;
     struct finding *x = finding_add(ret, "CUDA programs are switched off on %s", s.names.buf);
     finding_why(x, "The compute mode is Prohibited. Programs say 'all CUDA-capable devices are "
@@ -277,18 +278,19 @@ static void compute_prohibited(const struct facts *f, struct findings *ret)
 
 static bool is_taken(const struct facts *f, size_t i)
 {
-    const struct card *c = card_at(f, i);
+    const struct gpu *c = gpu_at(f, i);
     return has_compute_mode(f, i, COMPUTE_EXCLUSIVE) && c->process_count;
 }
 
 /* Schedulers and MPS set that mode on purpose. */
 static void compute_exclusive(const struct facts *f, struct findings *ret)
 {
-    AUTO(some_cards) struct some_cards s = SOME_CARDS_INIT;
-    if (!f->programs_known || facts_runs(f, "slurmd") || facts_runs(f, "kubelet") ||
-        facts_runs(f, "nvidia-cuda-mps") || f->daemon == FACT_YES || !some_cards(f, is_taken, &s))
+    AUTO(gpu_selection) struct gpu_selection s = GPU_SELECTION_INIT;
+    if (!f->programs_known || facts_is_running(f, "slurmd") || facts_is_running(f, "kubelet") ||
+        facts_is_running(f, "nvidia-cuda-mps") || f->daemon == FACT_YES ||
+        !gpu_selection_find(f, is_taken, &s))
         return;
-    const struct gpu_process *p = &card_at(f, s.first)->processes[0];
+    const struct gpu_process *p = &gpu_at(f, s.first)->processes[0];
     struct finding *x =
         finding_add(ret, "%s %s one process at a time, and %s one", s.names.buf,
                     ONE_OR_MORE(s.count, "takes", "take"), ONE_OR_MORE(s.count, "has", "have"));
@@ -301,32 +303,32 @@ static void compute_exclusive(const struct facts *f, struct findings *ret)
 
 static bool leaks(const struct facts *f, size_t i)
 {
-    const struct card *c = card_at(f, i);
-    const struct keepers *k = f->keepers ? &f->keepers[i] : NULL;
-    unsigned need = KNOW_MEMORY | KNOW_PROCESSES;
+    const struct gpu *c = gpu_at(f, i);
+    const struct gpu_clients *k = f->keepers ? &f->keepers[i] : NULL;
+    unsigned need = KNOWN_MEMORY | KNOWN_PROCESSES;
     return k && k->seen && !k->count && !k->drm && (c->known & need) == need &&
-           c->health == CARD_OK && !c->process_count && !c->mig_now &&
-           card_memory_attributable(c) && c->mem_used_bytes > UINT64_C(2) << 30;
+           c->health == GPU_OK && !c->process_count && !c->mig_now && gpu_memory_attributable(c) &&
+           c->mem_used_bytes > UINT64_C(2) << 30;
 }
 
 static void memory_leak(const struct facts *f, struct findings *ret)
 {
-    AUTO(some_cards) struct some_cards s = SOME_CARDS_INIT;
+    AUTO(gpu_selection) struct gpu_selection s = GPU_SELECTION_INIT;
     AUTO(text) struct text used = TEXT_INIT;
-    if (!f->root || f->contained != FACT_NO || !some_cards(f, leaks, &s))
+    if (!f->root || f->contained != FACT_NO || !gpu_selection_find(f, leaks, &s))
         return;
-    text_add_size(&used, card_at(f, s.first)->mem_used_bytes);
+    text_add_size(&used, gpu_at(f, s.first)->mem_used_bytes);
     struct finding *x = finding_add(ret, "memory of %s is in use, and by no process", s.names.buf);
     finding_why(x, "%s of gpu%u are left over from a program that was killed. A reset frees them.",
-                used.buf, card_at(f, s.first)->ordinal);
+                used.buf, gpu_at(f, s.first)->ordinal);
     finding_next(x, "sudo nvidia-smi --gpu-reset -i %s", s.numbers.buf);
 }
 
-const struct rule card_rules[] = {
-    { "cards-closed", SEVERITY_BROKEN, cards_closed },
+const struct rule gpu_rules[] = {
+    { "cards-closed", SEVERITY_BROKEN, gpus_closed },
     { "fabric-not-ready", SEVERITY_BROKEN, fabric_not_ready },
-    { "card-lost", SEVERITY_TROUBLE, card_lost },
-    { "card-hangs", SEVERITY_TROUBLE, card_hangs },
+    { "card-lost", SEVERITY_TROUBLE, gpu_lost },
+    { "card-hangs", SEVERITY_TROUBLE, gpu_hangs },
     { "reset-required", SEVERITY_TROUBLE, reset_required },
     { "rows-failed", SEVERITY_TROUBLE, rows_failed },
     { "rows-pending", SEVERITY_TROUBLE, rows_pending },

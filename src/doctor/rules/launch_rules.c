@@ -18,14 +18,16 @@ static const char *value_of(char *const *words, const char *option)
     return NULL;
 }
 
-static const char *docker_gpus(const struct pasted *p)
+static const char *docker_gpus(const struct command_context *p)
 {
-    const char *value = value_of(command_behind(pasted_command(p), "docker"), "--gpus");
-    return value && word_is_plain(value) ? value : NULL;
+    const char *value =
+        value_of(command_args_after(command_context_current(p), "docker"), "--gpus");
+    return value && shell_word_is_literal(value) ? value : NULL;
 }
 
 /* "device=0,1": a comma ends the value, unless quotes are inside. */
-static void docker_list(const struct facts *f, const struct pasted *p, struct findings *ret)
+static void docker_list(const struct facts *f, const struct command_context *p,
+                        struct findings *ret)
 {
     const char *value = docker_gpus(p);
     const char *comma = value && text_starts(value, "device=") ? strchr(value, ',') : NULL;
@@ -39,7 +41,8 @@ static void docker_list(const struct facts *f, const struct pasted *p, struct fi
     finding_next(x, "docker run --gpus '\"%s\"' …", value);
 }
 
-static void docker_uuid(const struct facts *f, const struct pasted *p, struct findings *ret)
+static void docker_uuid(const struct facts *f, const struct command_context *p,
+                        struct findings *ret)
 {
     const char *value = docker_gpus(p);
     (void)f; /* the command is enough */
@@ -52,7 +55,8 @@ static void docker_uuid(const struct facts *f, const struct pasted *p, struct fi
                  value);
 }
 
-static void docker_none(const struct facts *f, const struct pasted *p, struct findings *ret)
+static void docker_none(const struct facts *f, const struct command_context *p,
+                        struct findings *ret)
 {
     const char *value = docker_gpus(p);
     (void)f; /* the command is enough */
@@ -63,9 +67,11 @@ static void docker_none(const struct facts *f, const struct pasted *p, struct fi
     finding_next(x, "docker run --gpus device=0 …");
 }
 
-static void podman_gpus(const struct facts *f, const struct pasted *p, struct findings *ret)
+static void podman_gpus(const struct facts *f, const struct command_context *p,
+                        struct findings *ret)
 {
-    const char *value = value_of(command_behind(pasted_command(p), "podman"), "--gpus");
+    const char *value =
+        value_of(command_args_after(command_context_current(p), "podman"), "--gpus");
     (void)f; /* the command is enough */
     if (!value)
         return;
@@ -74,14 +80,15 @@ static void podman_gpus(const struct facts *f, const struct pasted *p, struct fi
     finding_next(x, "podman run --device nvidia.com/gpu=all …");
 }
 
-static void no_specification(const struct facts *f, const struct pasted *p, struct findings *ret)
+static void no_specification(const struct facts *f, const struct command_context *p,
+                             struct findings *ret)
 {
-    const struct command *c = pasted_command(p);
+    const struct command *c = command_context_current(p);
     bool asks = false;
     for (size_t i = 0; i < c->count; i++)
         asks = asks || strstr(c->words[i], "nvidia.com/gpu=");
     if (!asks || !f->cdi_known || f->cdi ||
-        !(command_behind(c, "podman") || command_behind(c, "docker")))
+        !(command_args_after(c, "podman") || command_args_after(c, "docker")))
         return;
     struct finding *x = finding_add(ret, "this fails with 'unresolvable CDI devices'");
     finding_why(x, "Nothing in /etc/cdi or /var/run/cdi says what nvidia.com/gpu is. Make that "
@@ -89,18 +96,19 @@ static void no_specification(const struct facts *f, const struct pasted *p, stru
     finding_next(x, "sudo nvidia-ctk cdi generate --output=/etc/cdi/nvidia.yaml");
 }
 
-static void nvidia_docker(const struct facts *f, const struct pasted *p, struct findings *ret)
+static void nvidia_docker(const struct facts *f, const struct command_context *p,
+                          struct findings *ret)
 {
     (void)f; /* the command is enough */
-    if (!command_behind(pasted_command(p), "nvidia-docker"))
+    if (!command_args_after(command_context_current(p), "nvidia-docker"))
         return;
     struct finding *x = finding_add(ret, "nvidia-docker has been replaced by an option of docker");
     finding_next(x, "docker run --gpus all …");
 }
 
-static void slurm_mig(const struct facts *f, const struct pasted *p, struct findings *ret)
+static void slurm_mig(const struct facts *f, const struct command_context *p, struct findings *ret)
 {
-    const struct command *c = pasted_command(p);
+    const struct command *c = command_context_current(p);
     for (size_t i = 0; i < c->count && !strv_has(f->slurm.gres_types, "mig"); i++) {
         const char *gres = strcasestr(c->words[i], "gres=");
         const char *mig = gres ? strstr(gres, "mig:") : NULL;
@@ -115,16 +123,18 @@ static void slurm_mig(const struct facts *f, const struct pasted *p, struct find
 }
 
 #define VISIBLE_RULE(name, what)                                                                   \
-    static void name(const struct facts *f, const struct pasted *p, struct findings *ret)          \
+    static void name(const struct facts *f, const struct command_context *p, struct findings *ret) \
     {                                                                                              \
-        visible_find(f, command_sets(pasted_command(p), "CUDA_VISIBLE_DEVICES"), what, ret);       \
+        visible_devices_check(                                                                     \
+            f, command_variable_value(command_context_current(p), "CUDA_VISIBLE_DEVICES"), what,   \
+            ret);                                                                                  \
     }
-VISIBLE_RULE(form, VISIBLE_FORM)
-VISIBLE_RULE(gone, VISIBLE_GONE)
-VISIBLE_RULE(beyond, VISIBLE_BEYOND)
-VISIBLE_RULE(several, VISIBLE_SEVERAL)
+VISIBLE_RULE(form, VISIBLE_BAD_SYNTAX)
+VISIBLE_RULE(gone, VISIBLE_UNKNOWN_UUID)
+VISIBLE_RULE(beyond, VISIBLE_OUT_OF_RANGE)
+VISIBLE_RULE(several, VISIBLE_SEVERAL_SLICES)
 
-const struct paste_rule run_rules[] = {
+const struct command_rule launch_rules[] = {
     { "docker-list", SEVERITY_TROUBLE, docker_list },
     { "docker-uuid", SEVERITY_TROUBLE, docker_uuid },
     { "docker-none", SEVERITY_TROUBLE, docker_none },

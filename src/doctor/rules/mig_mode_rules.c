@@ -10,10 +10,10 @@
 /* What the first keeper that counts is; -1: nobody keeps it, or nobody is seen. */
 static int keeper_of(const struct facts *f, size_t i)
 {
-    const struct keepers *k = f->keepers ? &f->keepers[i] : NULL;
+    const struct gpu_clients *k = f->keepers ? &f->keepers[i] : NULL;
     if (!k || (!k->count && !k->drm))
         return -1;
-    int kind = k->drm ? KEEPER_DISPLAY : -1;
+    int kind = k->drm ? GPU_CLIENT_DISPLAY : -1;
     for (size_t n = 0; n < k->count; n++) /* programs first: they lose work */
         if (kind < 0 || (int)k->list[n].kind < kind)
             kind = (int)k->list[n].kind;
@@ -22,9 +22,9 @@ static int keeper_of(const struct facts *f, size_t i)
 
 static bool waits(const struct facts *f, size_t i)
 {
-    const struct card *c = &f->inv.cards[i].card;
-    const struct inventory_card *own = inventory_uuid(&f->managed, c->uuid);
-    return c->mig_now != c->mig_pending && c->health == CARD_OK && !(own && own->no_turn);
+    const struct gpu *c = &f->inv.gpus[i].gpu;
+    const struct inventory_gpu *own = inventory_gpu_by_uuid(&f->managed, c->uuid);
+    return c->mig_now != c->mig_pending && c->health == GPU_OK && !(own && own->mig_needs_reboot);
 }
 
 #define WAITS_FOR(name, what)                                                                      \
@@ -33,33 +33,33 @@ static bool waits(const struct facts *f, size_t i)
         return waits(f, i) && keeper_of(f, i) == (what);                                           \
     }
 WAITS_FOR(waits_for_nobody, -1)
-WAITS_FOR(waits_for_process, KEEPER_PROCESS)
-WAITS_FOR(waits_for_job, KEEPER_JOB)
-WAITS_FOR(waits_for_container, KEEPER_CONTAINER)
-WAITS_FOR(waits_for_service, KEEPER_SERVICE)
-WAITS_FOR(waits_for_display, KEEPER_DISPLAY)
+WAITS_FOR(waits_for_process, GPU_CLIENT_PROCESS)
+WAITS_FOR(waits_for_job, GPU_CLIENT_JOB)
+WAITS_FOR(waits_for_container, GPU_CLIENT_CONTAINER)
+WAITS_FOR(waits_for_service, GPU_CLIENT_SERVICE)
+WAITS_FOR(waits_for_display, GPU_CLIENT_DISPLAY)
 
 /* Has somebody seen to that command already? */
-static void add_stops(const struct facts *f, card_test_fn test, struct finding *x)
+static void add_stops(const struct facts *f, gpu_test_fn test, struct finding *x)
 {
-    for (size_t i = 0; i < f->inv.card_count; i++) {
-        const struct keepers *k = test(f, i) ? &f->keepers[i] : NULL;
+    for (size_t i = 0; i < f->inv.gpu_count; i++) {
+        const struct gpu_clients *k = test(f, i) ? &f->keepers[i] : NULL;
         for (size_t n = 0; k && n < k->count; n++)
             if (k->list[n].stop[0] && !strv_has(x->next, k->list[n].stop))
                 finding_next(x, "%s", k->list[n].stop);
     }
 }
 
-static void add_keepers(const struct facts *f, size_t card, struct finding *x)
+static void add_keepers(const struct facts *f, size_t gpu, struct finding *x)
 {
     AUTO(text) struct text t = TEXT_INIT;
-    const struct keepers *k = &f->keepers[card];
+    const struct gpu_clients *k = &f->keepers[gpu];
     for (size_t n = 0; n < k->count && n < 3; n++) {
-        const struct keeper *o = &k->list[n];
+        const struct gpu_client *o = &k->list[n];
         text_addf(&t, "%spid %d %s", n ? ", " : "", (int)o->pid, o->name);
-        if (o->kind == KEEPER_JOB)
+        if (o->kind == GPU_CLIENT_JOB)
             text_addf(&t, " (job %s)", o->id);
-        else if (o->kind == KEEPER_CONTAINER)
+        else if (o->kind == GPU_CLIENT_CONTAINER)
             text_addf(&t, " (container %s)", o->id);
         else if (o->title[0])
             text_addf(&t, " (%s)", o->title);
@@ -67,17 +67,17 @@ static void add_keepers(const struct facts *f, size_t card, struct finding *x)
     if (k->count > 3)
         text_addf(&t, " and %zu more", k->count - 3);
     if (k->count)
-        finding_why(x, "gpu%u is open in %s.", f->inv.cards[card].card.ordinal, t.buf);
+        finding_why(x, "gpu%u is open in %s.", f->inv.gpus[gpu].gpu.ordinal, t.buf);
 }
 
 /* All that differs between the kinds is what keeps them, and what ends it. */
-static struct finding *mode_waits(const struct facts *f, card_test_fn test, const char *for_what,
+static struct finding *mode_waits(const struct facts *f, gpu_test_fn test, const char *for_what,
                                   struct findings *ret)
 {
-    AUTO(some_cards) struct some_cards s = SOME_CARDS_INIT;
-    if (!some_cards(f, test, &s))
+    AUTO(gpu_selection) struct gpu_selection s = GPU_SELECTION_INIT;
+    if (!gpu_selection_find(f, test, &s))
         return NULL;
-    const struct card *c = &f->inv.cards[s.first].card;
+    const struct gpu *c = &f->inv.gpus[s.first].gpu;
     struct finding *x = finding_add(ret, "MIG of %s is still %s: the change waits for %s",
                                     s.names.buf, c->mig_now ? "on" : "off", for_what);
     if (f->keepers)
@@ -86,16 +86,16 @@ static struct finding *mode_waits(const struct facts *f, card_test_fn test, cons
     return x;
 }
 
-static void add_reset(const struct facts *f, card_test_fn test, struct finding *x)
+static void add_reset(const struct facts *f, gpu_test_fn test, struct finding *x)
 {
-    AUTO(some_cards) struct some_cards s = SOME_CARDS_INIT;
-    if (x && some_cards(f, test, &s))
+    AUTO(gpu_selection) struct gpu_selection s = GPU_SELECTION_INIT;
+    if (x && gpu_selection_find(f, test, &s))
         finding_next(x, "sudo nvidia-smi --gpu-reset -i %s", s.numbers.buf);
 }
 
 static bool all_looked_at(const struct facts *f)
 {
-    for (size_t i = 0; i < f->inv.card_count; i++)
+    for (size_t i = 0; i < f->inv.gpu_count; i++)
         if (!f->keepers[i].seen)
             return false;
     return true;
@@ -160,7 +160,7 @@ static void mode_display(const struct facts *f, struct findings *ret)
     add_reset(f, waits_for_display, x);
 }
 
-const struct rule mode_rules[] = {
+const struct rule mig_mode_rules[] = {
     { "mode-needs-reset", SEVERITY_TROUBLE, mode_reset },
     { "mode-held-by-process", SEVERITY_TROUBLE, mode_process },
     { "mode-held-by-job", SEVERITY_TROUBLE, mode_job },

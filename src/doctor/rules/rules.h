@@ -7,30 +7,30 @@
 #include "doctor/doctor.h"
 
 extern const struct rule driver_rules[];
-extern const struct rule card_rules[];
-extern const struct rule mode_rules[];
+extern const struct rule gpu_rules[];
+extern const struct rule mig_mode_rules[];
 extern const struct rule slice_rules[];
 extern const struct rule session_rules[];
 extern const struct rule container_rules[];
 extern const struct rule scheduler_rules[];
 
 /* Cards for which something is true. */
-struct some_cards {
+struct gpu_selection {
     struct text names;   /* "gpu0, gpu1 and gpu3" */
     struct text numbers; /* "0,1,3", as nvidia-smi -i takes them */
     size_t count;
     size_t first; /* its place in f->inv */
 };
-#define SOME_CARDS_INIT                                                                            \
+#define GPU_SELECTION_INIT                                                                         \
     {                                                                                              \
         .names = TEXT_INIT, .numbers = TEXT_INIT                                                   \
     }
 
-typedef bool (*card_test_fn)(const struct facts *f, size_t card);
+typedef bool (*gpu_test_fn)(const struct facts *f, size_t gpu);
 
 /* True when there is one; the caller ends `ret`. */
-bool some_cards(const struct facts *f, card_test_fn test, struct some_cards *ret);
-void some_cards_done(struct some_cards *s);
+bool gpu_selection_find(const struct facts *f, gpu_test_fn test, struct gpu_selection *ret);
+void gpu_selection_done(struct gpu_selection *s);
 
 /* The word for one, or for several. */
 #define ONE_OR_MORE(count, one, more) ((count) == 1 ? (one) : (more))

@@ -8,10 +8,10 @@
 /* All cards are well, and this caller sees all of them: then counts can be compared. */
 static bool all_seen(const struct facts *f)
 {
-    bool seen = f->asked && !f->driver_code && f->contained == FACT_NO && f->inv.card_count;
-    for (size_t i = 0; i < f->inv.card_count; i++) {
-        const struct card *c = &f->inv.cards[i].card;
-        seen = seen && c->health == CARD_OK && (!c->mig_now || (c->known & KNOW_SLICES));
+    bool seen = f->asked && !f->driver_code && f->contained == FACT_NO && f->inv.gpu_count;
+    for (size_t i = 0; i < f->inv.gpu_count; i++) {
+        const struct gpu *c = &f->inv.gpus[i].gpu;
+        seen = seen && c->health == GPU_OK && (!c->mig_now || (c->known & KNOWN_SLICES));
     }
     return seen && (f->root || f->daemon != FACT_YES);
 }
@@ -33,7 +33,7 @@ static void slurm_device(const struct facts *f, struct findings *ret)
 
 static uint32_t slurm_finds(const struct facts *f)
 {
-    return f->slurm.autodetect ? (uint32_t)facts_parts(f) : f->slurm.listed;
+    return f->slurm.autodetect ? (uint32_t)facts_count_usable_devices(f) : f->slurm.listed;
 }
 
 static bool slurm_counts(const struct facts *f)
@@ -68,10 +68,10 @@ static void slurm_too_few(const struct facts *f, struct findings *ret)
 
 /* ---- Kubernetes ---- */
 
-static bool is_card_or_slice(const struct facts *f, const char *uuid)
+static bool is_gpu_or_slice(const struct facts *f, const char *uuid)
 {
-    for (size_t i = 0; i < f->inv.card_count; i++) {
-        const struct card *c = &f->inv.cards[i].card;
+    for (size_t i = 0; i < f->inv.gpu_count; i++) {
+        const struct gpu *c = &f->inv.gpus[i].gpu;
         if (strcmp(c->uuid, uuid) == 0)
             return true;
         for (size_t k = 0; k < c->slice_count; k++)
@@ -93,7 +93,7 @@ static void kubelet_gone(const struct facts *f, struct findings *ret)
         return;
     for (size_t i = 0; f->kubelet.devices && f->kubelet.devices[i]; i++) {
         const char *uuid = f->kubelet.devices[i];
-        if (is_card_or_slice(f, uuid))
+        if (is_gpu_or_slice(f, uuid))
             continue;
         struct finding *x = finding_add(ret, "Kubernetes gives out %s, which is gone", uuid);
         finding_why(x, "Pods that get it do not start.");
@@ -105,7 +105,7 @@ static void kubelet_gone(const struct facts *f, struct findings *ret)
 /* With a strategy that knows no slices the whole card stands for them. */
 static bool is_given(const struct facts *f, size_t i)
 {
-    const struct card *c = &f->inv.cards[i].card;
+    const struct gpu *c = &f->inv.gpus[i].gpu;
     bool all = c->mig_now;
     for (size_t k = 0; k < c->slice_count; k++)
         all = all && (!c->slices[k].uuid[0] || strv_has(f->kubelet.devices, c->slices[k].uuid));
@@ -114,13 +114,14 @@ static bool is_given(const struct facts *f, size_t i)
 
 static bool is_left_out(const struct facts *f, size_t i)
 {
-    return !is_given(f, i) && !facts_managed(f, &f->inv.cards[i].card);
+    return !is_given(f, i) && !facts_is_managed(f, &f->inv.gpus[i].gpu);
 }
 
 static void kubelet_misses(const struct facts *f, struct findings *ret)
 {
-    AUTO(some_cards) struct some_cards s = SOME_CARDS_INIT;
-    if (!f->kubelet.known || !f->kubelet.devices || !all_seen(f) || !some_cards(f, is_left_out, &s))
+    AUTO(gpu_selection) struct gpu_selection s = GPU_SELECTION_INIT;
+    if (!f->kubelet.known || !f->kubelet.devices || !all_seen(f) ||
+        !gpu_selection_find(f, is_left_out, &s))
         return;
     struct finding *x = finding_add(ret, "Kubernetes does not give out %s", s.names.buf);
     finding_why(x,
@@ -164,69 +165,69 @@ static void disk_full(const struct facts *f, struct findings *ret)
 
 static void daemon_blind(const struct facts *f, struct findings *ret)
 {
-    if (!f->daemon_trouble || !f->asked || f->driver_code)
+    if (!f->daemon_error || !f->asked || f->driver_code)
         return; /* the driver's own finding says it */
     struct finding *x = finding_add(ret, "the driver works, and divvyd cannot reach it");
-    finding_why(x, "divvyd says: %s.", f->daemon_trouble);
+    finding_why(x, "divvyd says: %s.", f->daemon_error);
     finding_next(x, "sudo systemctl restart divvyd");
 }
 
 /* What happened to it is a finding of its own. */
-static bool is_told(const struct inventory_card *c)
+static bool is_told(const struct inventory_gpu *c)
 {
-    return !health_takes_jobs(c->health.state) && c->health.cause != FAULT_BY_HAND;
+    return !health_accepts_jobs(c->health.state) && c->health.cause != FAULT_MANUAL;
 }
 
 static void quarantined(const struct facts *f, struct findings *ret)
 {
-    for (size_t i = 0; i < f->managed.card_count; i++) {
-        const struct inventory_card *c = &f->managed.cards[i];
+    for (size_t i = 0; i < f->managed.gpu_count; i++) {
+        const struct inventory_gpu *c = &f->managed.gpus[i];
         if (!c->quarantined || is_told(c))
             continue;
-        struct finding *x = finding_add(ret, "gpu%u takes no jobs", c->card.ordinal);
+        struct finding *x = finding_add(ret, "gpu%u takes no jobs", c->gpu.ordinal);
         finding_why(x, "%s. When that is mended:", c->quarantine);
-        finding_next(x, "divvy pool gpu%u queue", c->card.ordinal);
+        finding_next(x, "divvy pool gpu%u queue", c->gpu.ordinal);
     }
 }
 
 /* What a card says itself has its own finding; divvyd remembers what happened, too. */
 static void unhealthy(const struct facts *f, struct findings *ret)
 {
-    for (size_t i = 0; i < f->managed.card_count; i++) {
-        const struct inventory_card *c = &f->managed.cards[i];
+    for (size_t i = 0; i < f->managed.gpu_count; i++) {
+        const struct inventory_gpu *c = &f->managed.gpus[i];
         AUTO(text) struct text t = TEXT_INIT;
         if (c->health.state < HEALTH_SUSPECT || c->health.cause != FAULT_XID)
             continue;
-        words_add_health(&t, &c->health);
-        struct finding *x = finding_add(ret, "gpu%u %s", c->card.ordinal,
-                                        health_takes_jobs(c->health.state)
+        format_health(&t, &c->health);
+        struct finding *x = finding_add(ret, "gpu%u %s", c->gpu.ordinal,
+                                        health_accepts_jobs(c->health.state)
                                             ? "had a fault that somebody should look at"
                                             : "takes no jobs after a fault");
         finding_why(x, "What happened: %s.", t.buf);
         if (health_cleared_by(&c->health) == CLEARED_BY_RESET) { /* divvyd has it open, too */
-            finding_next(x, "sudo divvy maintenance begin gpu%u", c->card.ordinal);
-            finding_next(x, "sudo nvidia-smi --gpu-reset -i %s", c->card.uuid);
+            finding_next(x, "sudo divvy maintenance begin gpu%u", c->gpu.ordinal);
+            finding_next(x, "sudo nvidia-smi --gpu-reset -i %s", c->gpu.uuid);
             finding_next(x, "sudo divvy maintenance end");
         } else if (health_cleared_by(&c->health) == CLEARED_BY_REBOOT)
             finding_next(x, "sudo reboot");
         else
-            finding_next(x, "divvy health clear gpu%u", c->card.ordinal);
+            finding_next(x, "divvy health clear gpu%u", c->gpu.ordinal);
     }
 }
 
 static void no_pool(const struct facts *f, struct findings *ret)
 {
-    if (!f->jobs_wait || !f->managed.card_count)
+    if (!f->jobs_wait || !f->managed.gpu_count)
         return;
-    for (size_t i = 0; i < f->managed.card_count; i++)
-        if (f->managed.cards[i].pool == POOL_QUEUE)
+    for (size_t i = 0; i < f->managed.gpu_count; i++)
+        if (f->managed.gpus[i].pool == POOL_QUEUE)
             return;
     struct finding *x = finding_add(ret, "jobs wait, and Divvy may not give out any card");
     finding_why(x, "A new card is in pool off until somebody decides who gives it out.");
-    finding_next(x, "divvy pool gpu%u queue", f->managed.cards[0].card.ordinal);
+    finding_next(x, "divvy pool gpu%u queue", f->managed.gpus[0].gpu.ordinal);
 }
 
-static bool slurm_has(const struct facts *f, const struct card *c)
+static bool slurm_has(const struct facts *f, const struct gpu *c)
 {
     auto_free char *file = text_fmt("/dev/nvidia%u", c->minor);
     return f->slurm.known && f->slurm.gpus &&
@@ -235,19 +236,19 @@ static bool slurm_has(const struct facts *f, const struct card *c)
 
 static void two_schedulers(const struct facts *f, struct findings *ret)
 {
-    for (size_t i = 0; i < f->managed.card_count; i++) {
-        const struct inventory_card *c = &f->managed.cards[i];
-        bool slurm = slurm_has(f, &c->card);
-        if (c->pool != POOL_QUEUE || !(slurm || strv_has(f->kubelet.devices, c->card.uuid)))
+    for (size_t i = 0; i < f->managed.gpu_count; i++) {
+        const struct inventory_gpu *c = &f->managed.gpus[i];
+        bool slurm = slurm_has(f, &c->gpu);
+        if (c->pool != POOL_QUEUE || !(slurm || strv_has(f->kubelet.devices, c->gpu.uuid)))
             continue;
         const char *other = slurm ? "Slurm" : "Kubernetes";
         struct finding *x =
-            finding_add(ret, "Divvy and %s both give out gpu%u", other, c->card.ordinal);
+            finding_add(ret, "Divvy and %s both give out gpu%u", other, c->gpu.ordinal);
         finding_why(x,
                     "Neither knows of the other's jobs, so two can get the same card. Leave it "
                     "to %s, or take it out of its configuration:",
                     other);
-        finding_next(x, "divvy pool gpu%u %s", c->card.ordinal, slurm ? "slurm" : "kubernetes");
+        finding_next(x, "divvy pool gpu%u %s", c->gpu.ordinal, slurm ? "slurm" : "kubernetes");
     }
 }
 

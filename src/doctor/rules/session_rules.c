@@ -17,13 +17,13 @@ static void hides_all(const struct facts *f, struct findings *ret)
 #define SESSION_RULE(name, what)                                                                   \
     static void name(const struct facts *f, struct findings *ret)                                  \
     {                                                                                              \
-        visible_find(f, f->session.cuda_visible, what, ret);                                       \
+        visible_devices_check(f, f->session.cuda_visible, what, ret);                              \
     }
-SESSION_RULE(form, VISIBLE_FORM)
-SESSION_RULE(gone, VISIBLE_GONE)
-SESSION_RULE(beyond, VISIBLE_BEYOND)
-SESSION_RULE(several, VISIBLE_SEVERAL)
-SESSION_RULE(order, VISIBLE_ORDER)
+SESSION_RULE(form, VISIBLE_BAD_SYNTAX)
+SESSION_RULE(gone, VISIBLE_UNKNOWN_UUID)
+SESSION_RULE(beyond, VISIBLE_OUT_OF_RANGE)
+SESSION_RULE(several, VISIBLE_SEVERAL_SLICES)
+SESSION_RULE(order, VISIBLE_AMBIGUOUS_ORDER)
 
 const struct rule session_rules[] = {
     { "visible-none", SEVERITY_NOTE, hides_all },

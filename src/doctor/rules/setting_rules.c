@@ -42,18 +42,18 @@ static void other_profile(const struct facts *f, const struct line *l, struct fi
 {
     const char *at = strcasestr(l->text, RESOURCE) + strlen(RESOURCE);
     auto_free char *name = text_fmt("%.*s", (int)strspn(at, "0123456789.gb"), at);
-    const struct card *first = NULL;
+    const struct gpu *first = NULL;
     if (strchr(name, 'b'))
         strrchr(name, 'b')[1] = '\0';
-    for (size_t i = 0; i < f->inv.card_count; i++) {
-        const struct card *c = &f->inv.cards[i].card;
-        if (board_profile_by_name(&c->board, name))
+    for (size_t i = 0; i < f->inv.gpu_count; i++) {
+        const struct gpu *c = &f->inv.gpus[i].gpu;
+        if (gpu_model_profile_by_name(&c->gpu_model, name))
             return;
-        first = first || !c->board.profile_count ? first : c;
+        first = first || !c->gpu_model.profile_count ? first : c;
     }
-    if (!first || !facts_runs(f, "kubelet"))
+    if (!first || !facts_is_running(f, "kubelet"))
         return;
-    auto_free char *there = board_profiles_sentence(&first->board);
+    auto_free char *there = gpu_model_profiles_text(&first->gpu_model);
     struct finding *x =
         finding_add(ret, "no card of this node has %s, so the pod stays pending", name);
     finding_why(x, "%s.", there);
@@ -88,19 +88,19 @@ static void config_label(const struct facts *f, const struct line *l, struct fin
     const char *at = strstr(l->text, "all-");
     auto_free char *name =
         at ? text_fmt("%.*s", (int)strspn(at + 4, "0123456789.gb"), at + 4) : NULL;
-    const struct card *first = NULL;
-    bool here = strstr(l->text, "mig-parted") || facts_runs(f, "kubelet");
+    const struct gpu *first = NULL;
+    bool here = strstr(l->text, "mig-parted") || facts_is_running(f, "kubelet");
     if (!name || !strstr(name, "gb") || !here)
         return;
-    for (size_t i = 0; i < f->inv.card_count; i++) {
-        const struct card *c = &f->inv.cards[i].card;
-        if (board_profile_by_name(&c->board, name))
+    for (size_t i = 0; i < f->inv.gpu_count; i++) {
+        const struct gpu *c = &f->inv.gpus[i].gpu;
+        if (gpu_model_profile_by_name(&c->gpu_model, name))
             return;
-        first = first || !c->board.profile_count ? first : c;
+        first = first || !c->gpu_model.profile_count ? first : c;
     }
     if (!first)
         return;
-    auto_free char *there = board_profiles_sentence(&first->board);
+    auto_free char *there = gpu_model_profiles_text(&first->gpu_model);
     struct finding *x =
         finding_add(ret, "no card here has %s, so all-%s makes no slices", name, name);
     finding_why(x, "It may end with 'success' all the same. %s.", there);

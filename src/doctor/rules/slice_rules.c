@@ -6,13 +6,13 @@
 
 static bool is_empty(const struct facts *f, size_t i)
 {
-    const struct card *c = &f->inv.cards[i].card;
-    return c->health == CARD_OK && c->mig_now && c->mig_pending && (c->known & KNOW_SLICES) &&
-           !c->slice_count && !facts_managed(f, c);
+    const struct gpu *c = &f->inv.gpus[i].gpu;
+    return c->health == GPU_OK && c->mig_now && c->mig_pending && (c->known & KNOWN_SLICES) &&
+           !c->slice_count && !facts_is_managed(f, c);
 }
 
 /* The largest profile that fits twice, as nvidia-smi takes it: "9,9". */
-static void add_halves(const struct board *b, struct text *t)
+static void add_halves(const struct gpu_model *b, struct text *t)
 {
     const struct profile *best = NULL;
     for (uint32_t i = 0; i < b->profile_count; i++) {
@@ -26,11 +26,11 @@ static void add_halves(const struct board *b, struct text *t)
 
 static void mig_empty(const struct facts *f, struct findings *ret)
 {
-    AUTO(some_cards) struct some_cards s = SOME_CARDS_INIT;
+    AUTO(gpu_selection) struct gpu_selection s = GPU_SELECTION_INIT;
     AUTO(text) struct text halves = TEXT_INIT;
-    if (f->daemon == FACT_YES && !f->managed.card_count)
+    if (f->daemon == FACT_YES && !f->managed.gpu_count)
         return; /* divvyd may have it, and does not say */
-    if (!some_cards(f, is_empty, &s))
+    if (!gpu_selection_find(f, is_empty, &s))
         return;
     struct finding *x =
         finding_add(ret, "%s %s in MIG mode and %s no slices, so nobody can use %s", s.names.buf,
@@ -38,7 +38,7 @@ static void mig_empty(const struct facts *f, struct findings *ret)
                     ONE_OR_MORE(s.count, "it", "them"));
     finding_why(x, "Slices are gone after a reboot or a reset; the mode stays. Make slices, or "
                    "switch MIG off:");
-    add_halves(&f->inv.cards[s.first].card.board, &halves);
+    add_halves(&f->inv.gpus[s.first].gpu.gpu_model, &halves);
     if (halves.len)
         finding_next(x, "sudo nvidia-smi mig -i %s -cgi %s -C", s.numbers.buf, halves.buf);
     finding_next(x, "sudo nvidia-smi -i %s -mig 0", s.numbers.buf);
@@ -47,18 +47,18 @@ static void mig_empty(const struct facts *f, struct findings *ret)
 /* One finding for each card: the ids of instances are its own. */
 static void no_compute(const struct facts *f, struct findings *ret)
 {
-    for (size_t i = 0; i < f->inv.card_count; i++) {
-        const struct card *c = &f->inv.cards[i].card;
+    for (size_t i = 0; i < f->inv.gpu_count; i++) {
+        const struct gpu *c = &f->inv.gpus[i].gpu;
         AUTO(text) struct text names = TEXT_INIT;
         AUTO(text) struct text ids = TEXT_INIT;
         for (size_t k = 0; k < c->slice_count; k++) {
             if (c->slices[k].ci != NOT_AN_INSTANCE)
                 continue;
             text_add(&names, names.len ? ", " : "");
-            address_add(&names, c, &c->slices[k]);
+            address_add_text(&names, c, &c->slices[k]);
             text_addf(&ids, "%s%u", ids.len ? "," : "", c->slices[k].gi);
         }
-        if (!ids.len || facts_managed(f, c))
+        if (!ids.len || facts_is_managed(f, c))
             continue;
         struct finding *x = finding_add(ret, "no program can use %s", names.buf);
         finding_why(x, "A GPU instance needs a compute instance in it, which 'nvidia-smi mig -cgi' "

@@ -7,27 +7,28 @@
 #include "doctor/rules/rules.h"
 #include "doctor/smi_parse.h"
 
-#define CARDS_MAX 64u
+#define GPUS_MAX 64u
 
-static bool smi_of(const struct pasted *p, size_t at, struct smi *ret)
+static bool smi_of(const struct command_context *p, size_t at, struct smi *ret)
 {
-    char *const *words = command_behind(&p->all->list[at], "nvidia-smi");
+    char *const *words = command_args_after(&p->all->list[at], "nvidia-smi");
     if (words)
         smi_read(words, ret);
     return words != NULL;
 }
 
-static bool smi_here(const struct pasted *p, struct smi *ret)
+static bool smi_here(const struct command_context *p, struct smi *ret)
 {
     return smi_of(p, p->at, ret);
 }
 
-static const char *cards_of(const struct smi *s)
+static const char *gpus_of(const struct smi *s)
 {
-    return s->cards ? s->cards : "0";
+    return s->gpus ? s->gpus : "0";
 }
 
-static void lists_compute(const struct facts *f, const struct pasted *p, struct findings *ret)
+static void lists_compute(const struct facts *f, const struct command_context *p,
+                          struct findings *ret)
 {
     struct smi s;
     (void)f; /* the command is enough */
@@ -39,7 +40,8 @@ static void lists_compute(const struct facts *f, const struct pasted *p, struct 
     finding_next(x, "nvidia-smi mig -lgip");
 }
 
-static void no_such_option(const struct facts *f, const struct pasted *p, struct findings *ret)
+static void no_such_option(const struct facts *f, const struct command_context *p,
+                           struct findings *ret)
 {
     struct smi s;
     (void)f; /* the command is enough */
@@ -51,35 +53,36 @@ static void no_such_option(const struct facts *f, const struct pasted *p, struct
         finding_next(x, "nvidia-smi mig -lgip");
     } else if (strstr(s.unknown, "mig") || strstr(s.unknown, "mode")) {
         finding_why(x, "MIG is on or off, 1 or 0, and has nothing to do with the compute mode.");
-        finding_next(x, "sudo nvidia-smi -i %s -mig 1", cards_of(&s));
+        finding_next(x, "sudo nvidia-smi -i %s -mig 1", gpus_of(&s));
     } else {
         finding_next(x, "nvidia-smi%s --help", s.mig ? " mig" : "");
     }
 }
 
-static bool runs_mps(const struct pasted *p)
+static bool runs_mps(const struct command_context *p)
 {
     for (size_t i = 0; i < p->all->count; i++)
-        if (command_behind(&p->all->list[i], "nvidia-cuda-mps-control"))
+        if (command_args_after(&p->all->list[i], "nvidia-cuda-mps-control"))
             return true;
     return false;
 }
 
-static void exclusive_mode(const struct facts *f, const struct pasted *p, struct findings *ret)
+static void exclusive_mode(const struct facts *f, const struct command_context *p,
+                           struct findings *ret)
 {
     struct smi s;
-    size_t cards[CARDS_MAX];
+    size_t gpus[GPUS_MAX];
     if (!smi_here(p, &s) || !s.compute || runs_mps(p) ||
         !(strcasestr(s.compute, "exclusive") || strcmp(s.compute, "3") == 0 ||
           strcmp(s.compute, "1") == 0))
         return;
-    size_t n = smi_cards(f, &s, cards, CARDS_MAX);
+    size_t n = smi_gpus(f, &s, gpus, GPUS_MAX);
     struct finding *x = finding_add(ret, "MIG does not need the exclusive compute mode");
-    if (n && f->inv.cards[cards[0]].card.mig_now)
+    if (n && f->inv.gpus[gpus[0]].gpu.mig_now)
         finding_why(x, "On a card in MIG mode it cannot even be set.");
     finding_why(x, "It lets one process at a time use a card; the next one gets 'all CUDA-capable "
                    "devices are busy or unavailable'. Leave this command out, or undo it:");
-    finding_next(x, "sudo nvidia-smi -i %s -c DEFAULT", cards_of(&s));
+    finding_next(x, "sudo nvidia-smi -i %s -c DEFAULT", gpus_of(&s));
 }
 
 static bool turns_on(const struct smi *s)
@@ -87,37 +90,37 @@ static bool turns_on(const struct smi *s)
     return s->mode && (strcmp(s->mode, "1") == 0 || strcasecmp(s->mode, "enabled") == 0);
 }
 
-static void cannot_mig(const struct facts *f, const struct pasted *p, struct findings *ret)
+static void cannot_mig(const struct facts *f, const struct command_context *p, struct findings *ret)
 {
     struct smi s;
-    size_t cards[CARDS_MAX];
+    size_t gpus[GPUS_MAX];
     if (!smi_here(p, &s) || (!turns_on(&s) && !s.cgi))
         return;
     s.mig = false; /* all cards are meant, not those in MIG mode */
-    size_t n = smi_cards(f, &s, cards, CARDS_MAX);
+    size_t n = smi_gpus(f, &s, gpus, GPUS_MAX);
     for (size_t i = 0; i < n; i++) {
-        const struct card *c = &f->inv.cards[cards[i]].card;
-        if (c->mig_capable || c->health != CARD_OK)
+        const struct gpu *c = &f->inv.gpus[gpus[i]].gpu;
+        if (c->mig_capable || c->health != GPU_OK)
             return;
     }
     if (!n)
         return;
     struct finding *x = finding_add(ret, "%s cannot be cut: it has no MIG",
-                                    board_short_name(&f->inv.cards[cards[0]].card.board));
+                                    gpu_model_short_name(&f->inv.gpus[gpus[0]].gpu.gpu_model));
     finding_why(x, "Only some data centre cards have it, such as A30, A100, H100, H200 and B200. "
                    "Others can be shared by taking turns:");
     finding_next(x, "divvy submit --gpus 1 -- COMMAND");
 }
 
 /* Only cards whose mode would change matter. */
-static void turns_all(const struct facts *f, const struct pasted *p, struct findings *ret)
+static void turns_all(const struct facts *f, const struct command_context *p, struct findings *ret)
 {
     struct smi s;
-    const struct card *used = NULL, *idle = NULL;
-    if (!smi_here(p, &s) || !s.mode || s.cards)
+    const struct gpu *used = NULL, *idle = NULL;
+    if (!smi_here(p, &s) || !s.mode || s.gpus)
         return;
-    for (size_t i = 0; i < f->inv.card_count; i++) {
-        const struct card *c = &f->inv.cards[i].card;
+    for (size_t i = 0; i < f->inv.gpu_count; i++) {
+        const struct gpu *c = &f->inv.gpus[i].gpu;
         if (!c->mig_capable || c->mig_now == turns_on(&s))
             continue;
         if (c->process_count)
@@ -137,16 +140,16 @@ static void turns_all(const struct facts *f, const struct pasted *p, struct find
     finding_next(x, "sudo nvidia-smi -i %u -mig %s", idle->index, s.mode);
 }
 
-static void by_hand(const struct facts *f, const struct pasted *p, struct findings *ret)
+static void by_hand(const struct facts *f, const struct command_context *p, struct findings *ret)
 {
     struct smi s;
-    size_t cards[CARDS_MAX];
-    const struct card *c = NULL;
+    size_t gpus[GPUS_MAX];
+    const struct gpu *c = NULL;
     if (!smi_here(p, &s) || !(s.mode || s.cgi || s.dgi || s.dci))
         return;
-    size_t n = smi_cards(f, &s, cards, CARDS_MAX);
+    size_t n = smi_gpus(f, &s, gpus, GPUS_MAX);
     for (size_t i = 0; i < n && !c; i++)
-        c = facts_queued(f, &f->inv.cards[cards[i]].card) ? &f->inv.cards[cards[i]].card : NULL;
+        c = facts_is_in_queue_pool(f, &f->inv.gpus[gpus[i]].gpu) ? &f->inv.gpus[gpus[i]].gpu : NULL;
     if (!c)
         return;
     struct finding *x = finding_add(ret, "gpu%u is cut by Divvy, as jobs need it", c->ordinal);
@@ -161,33 +164,35 @@ static void by_hand(const struct facts *f, const struct pasted *p, struct findin
         finding_next(x, "divvy slice destroy gpu%u/PROFILE@START", c->ordinal);
 }
 
-static void no_such_card(const struct facts *f, const struct pasted *p, struct findings *ret)
+static void no_such_gpu(const struct facts *f, const struct command_context *p,
+                        struct findings *ret)
 {
     struct smi s;
-    size_t cards[CARDS_MAX];
-    if (!f->inv.card_count || !smi_here(p, &s) || !s.cards || !word_is_plain(s.cards) ||
-        smi_cards(f, &s, cards, CARDS_MAX))
+    size_t gpus[GPUS_MAX];
+    if (!f->inv.gpu_count || !smi_here(p, &s) || !s.gpus || !shell_word_is_literal(s.gpus) ||
+        smi_gpus(f, &s, gpus, GPUS_MAX))
         return;
-    struct finding *x = finding_add(ret, "there is no card %s here", s.cards);
-    finding_why(x, "%zu %s there; numbers begin with 0.", f->inv.card_count,
-                ONE_OR_MORE(f->inv.card_count, "is", "are"));
+    struct finding *x = finding_add(ret, "there is no card %s here", s.gpus);
+    finding_why(x, "%zu %s there; numbers begin with 0.", f->inv.gpu_count,
+                ONE_OR_MORE(f->inv.gpu_count, "is", "are"));
     finding_next(x, "nvidia-smi -L");
 }
 
 /* Compute instances that are there, and which nothing before this command destroys. */
-static void destroys_full(const struct facts *f, const struct pasted *p, struct findings *ret)
+static void destroys_full(const struct facts *f, const struct command_context *p,
+                          struct findings *ret)
 {
     struct smi s, before;
-    size_t cards[CARDS_MAX];
+    size_t gpus[GPUS_MAX];
     if (!smi_here(p, &s) || !s.dgi || s.dci)
         return;
     for (size_t i = 0; i < p->at; i++)
         if (smi_of(p, i, &before) && before.dci)
             return;
-    size_t n = smi_cards(f, &s, cards, CARDS_MAX);
+    size_t n = smi_gpus(f, &s, gpus, GPUS_MAX);
     bool full = false;
     for (size_t i = 0; i < n; i++) {
-        const struct card *c = &f->inv.cards[cards[i]].card;
+        const struct gpu *c = &f->inv.gpus[gpus[i]].gpu;
         for (size_t k = 0; k < c->slice_count; k++)
             full = full || (c->slices[k].ci != NOT_AN_INSTANCE &&
                             (!s.gi || strtoul(s.gi, NULL, 10) == c->slices[k].gi));
@@ -195,8 +200,8 @@ static void destroys_full(const struct facts *f, const struct pasted *p, struct 
     if (!full)
         return;
     AUTO(text) struct text which = TEXT_INIT;
-    if (s.cards)
-        text_addf(&which, " -i %s", s.cards);
+    if (s.gpus)
+        text_addf(&which, " -i %s", s.gpus);
     if (s.gi)
         text_addf(&which, " -gi %s", s.gi);
     struct finding *x = finding_add(ret, "this fails with 'In use by another client'");
@@ -207,17 +212,17 @@ static void destroys_full(const struct facts *f, const struct pasted *p, struct 
 }
 
 /* -C, and -cci without a profile, make one compute instance that takes all of its GPU instance. */
-static void fills_full(const struct facts *f, const struct pasted *p, struct findings *ret)
+static void fills_full(const struct facts *f, const struct command_context *p, struct findings *ret)
 {
     struct smi s, before;
-    size_t cards[CARDS_MAX];
-    if (!smi_here(p, &s) || !s.cci || !s.gi || !word_is_plain(s.gi))
+    size_t gpus[GPUS_MAX];
+    if (!smi_here(p, &s) || !s.cci || !s.gi || !shell_word_is_literal(s.gi))
         return;
     for (size_t i = 0; i < p->at; i++)
         if (smi_of(p, i, &before) && (before.dci || before.dgi || before.cgi))
             return;
-    size_t n = smi_cards(f, &s, cards, CARDS_MAX);
-    const struct card *c = n ? &f->inv.cards[cards[0]].card : NULL;
+    size_t n = smi_gpus(f, &s, gpus, GPUS_MAX);
+    const struct gpu *c = n ? &f->inv.gpus[gpus[0]].gpu : NULL;
     for (size_t k = 0; c && k < c->slice_count; k++) {
         const struct slice *sl = &c->slices[k];
         if (!sl->full || sl->ci == NOT_AN_INSTANCE || sl->gi != strtoul(s.gi, NULL, 10))
@@ -233,10 +238,10 @@ static void fills_full(const struct facts *f, const struct pasted *p, struct fin
     }
 }
 
-const struct paste_rule smi_rules[] = {
+const struct command_rule smi_rules[] = {
     { "lists-compute-profiles", SEVERITY_NOTE, lists_compute },
     { "no-such-option", SEVERITY_TROUBLE, no_such_option },
-    { "no-such-card", SEVERITY_TROUBLE, no_such_card },
+    { "no-such-card", SEVERITY_TROUBLE, no_such_gpu },
     { "cannot-mig", SEVERITY_TROUBLE, cannot_mig },
     { "exclusive-mode", SEVERITY_NOTE, exclusive_mode },
     { "changes-all-cards", SEVERITY_NOTE, turns_all },

@@ -11,7 +11,7 @@
 
 static const char *const state_words[] = { "going", "going back", "done", "rolled back", "stuck" };
 
-const char *apply_state_word(enum apply_state s)
+const char *apply_state_name(enum apply_state s)
 {
     return state_words[s];
 }
@@ -20,7 +20,7 @@ void apply_init(struct apply *a, const struct plan *p)
 {
     memset(a, 0, sizeof *a);
     plan_copy(p, &a->plan);
-    a->state = p->count ? APPLY_GOING : APPLY_DONE;
+    a->state = p->count ? APPLY_RUNNING : APPLY_DONE;
 }
 
 void apply_done(struct apply *a)
@@ -31,18 +31,18 @@ void apply_done(struct apply *a)
 }
 
 /* The step of the list that the machine is at; NULL when it is over. */
-static struct step *present(struct apply *a)
+static struct mig_step *present(struct apply *a)
 {
-    if (a->state == APPLY_GOING)
+    if (a->state == APPLY_RUNNING)
         return &a->plan.steps[a->at];
-    if (a->state == APPLY_BACK)
+    if (a->state == APPLY_ROLLING_BACK)
         return &a->back.steps[a->back_at];
     return NULL;
 }
 
-const struct step *apply_next(const struct apply *a)
+const struct mig_step *apply_next(const struct apply *a)
 {
-    if (a->state != APPLY_GOING && a->state != APPLY_BACK)
+    if (a->state != APPLY_RUNNING && a->state != APPLY_ROLLING_BACK)
         return NULL;
     return a->reset_next ? &a->reset : present((struct apply *)a);
 }
@@ -52,29 +52,29 @@ void apply_begin(struct apply *a)
     a->under_way = true;
 }
 
-bool apply_needs_release(const struct step *s)
+bool apply_needs_release(const struct mig_step *s)
 {
-    return step_is_mode(s) || s->kind == STEP_MIG_STORE || s->kind == STEP_RESET;
+    return mig_step_changes_mode(s) || s->kind == STEP_MIG_STORE || s->kind == STEP_RESET;
 }
 
 bool apply_will_need_release(const struct apply *a)
 {
-    const struct plan *list = a->state == APPLY_GOING ? &a->plan : &a->back;
-    const struct step *next = apply_next(a);
+    const struct plan *list = a->state == APPLY_RUNNING ? &a->plan : &a->back;
+    const struct mig_step *next = apply_next(a);
     bool needs = next && apply_needs_release(next);
-    for (size_t i = a->state == APPLY_GOING ? a->at : a->back_at; next && i < list->count; i++)
+    for (size_t i = a->state == APPLY_RUNNING ? a->at : a->back_at; next && i < list->count; i++)
         needs = needs || apply_needs_release(&list->steps[i]);
     return needs;
 }
 
-bool apply_touches(const struct apply *a, const char *card_uuid)
+bool apply_touches(const struct apply *a, const char *gpu_uuid)
 {
-    const struct plan *list = a->state == APPLY_GOING ? &a->plan : &a->back;
-    size_t from = a->state == APPLY_GOING ? a->at : a->back_at;
+    const struct plan *list = a->state == APPLY_RUNNING ? &a->plan : &a->back;
+    size_t from = a->state == APPLY_RUNNING ? a->at : a->back_at;
     if (!apply_next(a))
         return false;
     for (size_t i = from; i < list->count; i++)
-        if (strcmp(list->steps[i].card_uuid, card_uuid) == 0)
+        if (strcmp(list->steps[i].gpu_uuid, gpu_uuid) == 0)
             return true;
     return false;
 }
@@ -85,11 +85,11 @@ static void end_back(struct apply *a)
         a->state = a->stuck[0] ? APPLY_STUCK : APPLY_ROLLED_BACK;
 }
 
-static bool was_set_aside(const struct apply *a, const struct step *s)
+static bool was_set_aside(const struct apply *a, const struct mig_step *s)
 {
     for (size_t i = 0; i < a->aside.count; i++)
         if (a->aside.steps[i].kind == s->kind &&
-            strcmp(a->aside.steps[i].card_uuid, s->card_uuid) == 0)
+            strcmp(a->aside.steps[i].gpu_uuid, s->gpu_uuid) == 0)
             return true;
     return false;
 }
@@ -98,14 +98,15 @@ static bool was_set_aside(const struct apply *a, const struct step *s)
 static void turn_back(struct apply *a, size_t count)
 {
     for (size_t i = count; i > 0; i--) {
-        const struct step *s = &a->plan.steps[i - 1];
-        struct step reverse[STEP_REVERSE_MAX];
-        bool stored = (a->reset_next && i - 1 == a->at) || (step_is_mode(s) && was_set_aside(a, s));
-        size_t n = step_reverse(s, stored, reverse);
+        const struct mig_step *s = &a->plan.steps[i - 1];
+        struct mig_step reverse[MIG_STEP_REVERSE_MAX];
+        bool stored =
+            (a->reset_next && i - 1 == a->at) || (mig_step_changes_mode(s) && was_set_aside(a, s));
+        size_t n = mig_step_reverse(s, stored, reverse);
         for (size_t k = 0; k < n; k++)
             plan_add_step(&a->back, &reverse[k]);
     }
-    a->state = APPLY_BACK;
+    a->state = APPLY_ROLLING_BACK;
     a->reset_next = false;
     end_back(a);
 }
@@ -113,10 +114,10 @@ static void turn_back(struct apply *a, size_t count)
 static void fail(struct apply *a, int code, const char *text)
 {
     AUTO(text) struct text what = TEXT_INIT;
-    const struct step *s = apply_next(a);
+    const struct mig_step *s = apply_next(a);
     /* What is stored and waits for its reset, or may have been done, has to be undone as well. */
     bool this_one = a->reset_next || code == -EIO;
-    step_add_text(&what, s);
+    mig_step_add_text(&what, s);
     a->code = code;
     a->reset_failed = a->reset_next;
     if (text && text[0])
@@ -130,7 +131,7 @@ static void fail(struct apply *a, int code, const char *text)
 static void get_stuck(struct apply *a, int code, const char *text)
 {
     AUTO(text) struct text all = TEXT_INIT;
-    struct step failed = a->back.steps[a->back_at];
+    struct mig_step failed = a->back.steps[a->back_at];
     size_t keep = a->back_at;
     if (a->stuck[0])
         text_addf(&all, "%s; ", a->stuck);
@@ -139,25 +140,25 @@ static void get_stuck(struct apply *a, int code, const char *text)
         text_add(&all, text);
     } else {
         text_add(&all, "cannot ");
-        step_add_text(&all, &failed);
+        mig_step_add_text(&all, &failed);
         text_addf(&all, ": %s", strerror(-code));
     }
     (void)snprintf(a->stuck, sizeof a->stuck, "%s", all.buf);
     for (size_t i = a->back_at; i < a->back.count; i++)
-        if (strcmp(a->back.steps[i].card_uuid, failed.card_uuid) != 0)
+        if (strcmp(a->back.steps[i].gpu_uuid, failed.gpu_uuid) != 0)
             a->back.steps[keep++] = a->back.steps[i];
     a->back.count = keep;
     a->reset_next = false;
     end_back(a);
 }
 
-static void step_done(struct apply *a, const struct step *done)
+static void step_done(struct apply *a, const struct mig_step *done)
 {
-    struct step *s = present(a);
+    struct mig_step *s = present(a);
     if (done && !a->reset_next)
         *s = *done;
     a->reset_next = false;
-    if (a->state == APPLY_GOING) {
+    if (a->state == APPLY_RUNNING) {
         if (++a->at == a->plan.count)
             a->state = APPLY_DONE;
         return;
@@ -166,13 +167,13 @@ static void step_done(struct apply *a, const struct step *done)
     end_back(a);
 }
 
-static bool destroys(const struct step *s)
+static bool destroys(const struct mig_step *s)
 {
     return s->kind == STEP_GI_DESTROY || s->kind == STEP_CI_DESTROY;
 }
 
 /* The card was started anew since the step was planned, or somebody else did it: it is done. */
-static bool gone_already(const struct step *s, int code)
+static bool gone_already(const struct mig_step *s, int code)
 {
     return destroys(s) && code == -ENOENT;
 }
@@ -182,9 +183,9 @@ static bool gone_already(const struct step *s, int code)
  * taken away by others: by a card that was started anew (MIG is off, the GPU instance
  * gone), and what an earlier step could not undo is not come to.
  */
-static bool undone_already(const struct apply *a, const struct step *s, int code)
+static bool undone_already(const struct apply *a, const struct mig_step *s, int code)
 {
-    if (a->state != APPLY_BACK)
+    if (a->state != APPLY_ROLLING_BACK)
         return false;
     if (destroys(s))
         return code == -ESTALE;
@@ -194,9 +195,9 @@ static bool undone_already(const struct apply *a, const struct step *s, int code
            (code == -EEXIST || code == -ENXIO);
 }
 
-static void want_reset(struct apply *a, const struct step *done)
+static void want_reset(struct apply *a, const struct mig_step *done)
 {
-    struct step *s = present(a);
+    struct mig_step *s = present(a);
     if (done)
         *s = *done;
     a->reset = *s;
@@ -206,16 +207,16 @@ static void want_reset(struct apply *a, const struct step *done)
 }
 
 /* The present mode step is stored; it and what follows on its card is for later. */
-static void set_aside(struct apply *a, const struct step *done, const char *text)
+static void set_aside(struct apply *a, const struct mig_step *done, const char *text)
 {
-    struct step *s = present(a);
+    struct mig_step *s = present(a);
     size_t keep = a->at + 1;
     if (done && !a->reset_next)
         *s = *done;
     plan_add_step(&a->aside, s);
     for (size_t i = keep; i < a->plan.count; i++) {
-        struct step *later = &a->plan.steps[i];
-        if (strcmp(later->card_uuid, s->card_uuid) == 0)
+        struct mig_step *later = &a->plan.steps[i];
+        if (strcmp(later->gpu_uuid, s->gpu_uuid) == 0)
             plan_add_step(&a->aside, later);
         else
             a->plan.steps[keep++] = *later;
@@ -227,18 +228,18 @@ static void set_aside(struct apply *a, const struct step *done, const char *text
         a->state = APPLY_DONE;
 }
 
-static bool goes_aside(const struct apply *a, const struct step *s, int code)
+static bool goes_aside(const struct apply *a, const struct mig_step *s, int code)
 {
-    if (a->state != APPLY_GOING)
+    if (a->state != APPLY_RUNNING)
         return false;
-    return (a->resets == APPLY_RESET_NEVER && code == -EAGAIN && step_is_mode(s)) ||
-           (a->resets == APPLY_RESET_OR_ASIDE && code == -ENOTSUP && s->kind == STEP_RESET &&
+    return (a->resets == APPLY_RESET_NEVER && code == -EAGAIN && mig_step_changes_mode(s)) ||
+           (a->resets == APPLY_RESET_OR_DEFER && code == -ENOTSUP && s->kind == STEP_RESET &&
             a->reset_next);
 }
 
-void apply_result(struct apply *a, int code, const struct step *done, const char *text)
+void apply_result(struct apply *a, int code, const struct mig_step *done, const char *text)
 {
-    const struct step *s = apply_next(a);
+    const struct mig_step *s = apply_next(a);
     if (!s)
         return;
     a->under_way = false;
@@ -248,9 +249,9 @@ void apply_result(struct apply *a, int code, const struct step *done, const char
         step_done(a, NULL);
     else if (goes_aside(a, s, code))
         set_aside(a, done, text);
-    else if (code == -EAGAIN && step_is_mode(s))
+    else if (code == -EAGAIN && mig_step_changes_mode(s))
         want_reset(a, done);
-    else if (a->state == APPLY_GOING)
+    else if (a->state == APPLY_RUNNING)
         fail(a, code, text);
     else
         get_stuck(a, code, text);
@@ -258,7 +259,7 @@ void apply_result(struct apply *a, int code, const struct step *done, const char
 
 void apply_cancel(struct apply *a, const char *why)
 {
-    if (a->state != APPLY_GOING)
+    if (a->state != APPLY_RUNNING)
         return;
     a->code = -ECANCELED;
     (void)snprintf(a->failure, sizeof a->failure, "%s", why);
@@ -273,16 +274,16 @@ int apply_run(struct apply *a, struct driver *d, struct journal *j, struct err *
 int apply_run_with(struct apply *a, struct driver *d, struct journal *j, apply_before_fn before,
                    void *arg, struct err *e)
 {
-    const struct step *s;
+    const struct mig_step *s;
     int code = 0;
     while ((s = apply_next(a))) {
         struct err failed = ERR_INIT;
-        struct step done = *s;
+        struct mig_step done = *s;
         code = j ? journal_begin(j, s, e) : 0;
         if (code < 0)
             return code;
         apply_begin(a);
-        bool ask = before && a->state == APPLY_GOING && !a->reset_next;
+        bool ask = before && a->state == APPLY_RUNNING && !a->reset_next;
         int result = ask ? before(a, s, arg, &failed) : 0;
         KILLPOINT(APPLY_BEGUN);
         if (result >= 0)

@@ -3,7 +3,7 @@
  *
  * struct apply is a plan on its way: a state machine that says which step is
  * next and is told what came of it. It does nothing itself. When a step fails
- * it walks back, undoing what was done in reverse order, and ends as APPLY_BACK
+ * it walks back, undoing what was done in reverse order, and ends as APPLY_ROLLING_BACK
  * to where things were; only when that fails too is it APPLY_STUCK.
  *
  *     apply_init(&a, &plan);
@@ -35,7 +35,7 @@
  * virtual machine), or none is wanted now, the rest of that card's steps can be
  * set aside (`resets`) for after a reboot, and the other cards go on:
  * host/apply/pending_reboot.h keeps what was set aside. Before it hands out a mode or reset
- * step whoever else holds NVML must let go of it (driver_child_ask_release).
+ * step whoever else holds NVML must let go of it (driver_child_request_release).
  */
 #ifndef DIVVY_HOST_APPLY_APPLY_H
 #define DIVVY_HOST_APPLY_APPLY_H
@@ -44,29 +44,29 @@
 #include "core/plan/plan.h"
 
 enum apply_state {
-    APPLY_GOING = 0,   /* apply_next has a step towards the wanted layout */
-    APPLY_BACK,        /* one failed: apply_next has steps that undo */
-    APPLY_DONE,        /* all done */
-    APPLY_ROLLED_BACK, /* one failed; the earlier layout is there again */
-    APPLY_STUCK,       /* one failed, and not everything could be undone: `stuck` says what */
+    APPLY_RUNNING = 0,  /* apply_next has a step towards the wanted layout */
+    APPLY_ROLLING_BACK, /* one failed: apply_next has steps that undo */
+    APPLY_DONE,         /* all done */
+    APPLY_ROLLED_BACK,  /* one failed; the earlier layout is there again */
+    APPLY_STUCK,        /* one failed, and not everything could be undone: `stuck` says what */
 };
 
 /* What to do with a mode that waits for a reset. */
-enum apply_resets {
-    APPLY_RESET_MUST = 0, /* reset; that none works is a failure like any other */
-    APPLY_RESET_OR_ASIDE, /* reset; where none works, the card is set aside */
-    APPLY_RESET_NEVER,    /* somebody else does it later: the card is set aside */
+enum apply_reset_policy {
+    APPLY_RESET_REQUIRED = 0, /* reset; that none works is a failure like any other */
+    APPLY_RESET_OR_DEFER,     /* reset; where none works, the card is set aside */
+    APPLY_RESET_NEVER,        /* somebody else does it later: the card is set aside */
 };
 
 struct apply {
     enum apply_state state;
-    enum apply_resets resets; /* set between apply_init and the journal */
-    struct plan plan;         /* what was asked; steps before `at` are done, with gi, ci and uuid */
-    size_t at;                /* of plan, while going: the next one */
-    struct plan back;         /* what undoes it, first to be done first */
+    enum apply_reset_policy resets; /* set between apply_init and the journal */
+    struct plan plan; /* what was asked; steps before `at` are done, with gi, ci and uuid */
+    size_t at;        /* of plan, while going: the next one */
+    struct plan back; /* what undoes it, first to be done first */
     size_t back_at;
     bool under_way;             /* the present step was begun and nothing came of it yet */
-    struct step reset;          /* while reset_next */
+    struct mig_step reset;      /* while reset_next */
     bool reset_next;            /* the present mode step is stored and waits for its reset */
     int code;                   /* of the step that failed; 0 */
     bool reset_failed;          /* that step was the reset that a mode waits for */
@@ -82,7 +82,7 @@ void apply_init(struct apply *a, const struct plan *p);
 void apply_done(struct apply *a);
 
 /* The step to carry out now; NULL when it is over (see `state`). Valid until the next call. */
-const struct step *apply_next(const struct apply *a);
+const struct mig_step *apply_next(const struct apply *a);
 
 /* The step of apply_next is about to be carried out. */
 void apply_begin(struct apply *a);
@@ -91,7 +91,7 @@ void apply_begin(struct apply *a);
  * What came of the step of apply_next: driver_step's code, the step as done
  * (may be NULL on failure), and the words of a failure (may be NULL).
  */
-void apply_result(struct apply *a, int code, const struct step *done, const char *text);
+void apply_result(struct apply *a, int code, const struct mig_step *done, const char *text);
 
 /*
  * Stops here and walks back, as if the next step had failed with -ECANCELED:
@@ -101,13 +101,13 @@ void apply_result(struct apply *a, int code, const struct step *done, const char
 void apply_cancel(struct apply *a, const char *why);
 
 /* Does the present or a later step need every other NVML client of this card to be gone? */
-bool apply_needs_release(const struct step *s);
+bool apply_needs_release(const struct mig_step *s);
 
 /* Is any step of it still to be done that needs that? */
 bool apply_will_need_release(const struct apply *a);
 
 /* Is any step of it still to be done on this card? */
-bool apply_touches(const struct apply *a, const char *card_uuid);
+bool apply_touches(const struct apply *a, const char *gpu_uuid);
 
 /*
  * After a crash, or when an answer was lost: was the step that is under way
@@ -123,14 +123,14 @@ int apply_recover(struct apply *a, const struct snapshot *now, struct err *e);
  * Was this step done, to judge by the card now? 1 (and `ret_done` filled), 0
  * when things are as before it, -ESTALE when neither.
  */
-int apply_step_happened(const struct step *s, const struct card *now, struct step *ret_done);
+int apply_step_happened(const struct mig_step *s, const struct gpu *now, struct mig_step *ret_done);
 
 /* New reference; all of it but nothing that points elsewhere. */
 json_t *apply_to_json(const struct apply *a);
 int apply_from_json(json_t *j, struct apply *ret, struct err *e);
 
 /* "going", "going back", "done", "rolled back", "stuck". */
-const char *apply_state_word(enum apply_state s);
+const char *apply_state_name(enum apply_state s);
 
 struct journal;
 
@@ -146,7 +146,7 @@ int apply_run(struct apply *a, struct driver *d, struct journal *j, struct err *
  * Called when a step towards the wanted layout was journaled as begun, before it is carried out.
  * A negative code is as if the step itself had failed so.
  */
-typedef int (*apply_before_fn)(const struct apply *a, const struct step *s, void *arg,
+typedef int (*apply_before_fn)(const struct apply *a, const struct mig_step *s, void *arg,
                                struct err *e);
 /* The same with such a function; NULL: none. */
 int apply_run_with(struct apply *a, struct driver *d, struct journal *j, apply_before_fn before,

@@ -7,13 +7,13 @@
 json_t *apply_to_json(const struct apply *a)
 {
     json_t *j = json_object();
-    json_put_text(j, "state", apply_state_word(a->state));
+    json_put_text(j, "state", apply_state_name(a->state));
     json_put(j, "plan", plan_to_json(&a->plan));
     json_put_u64(j, "at", a->at);
     json_put(j, "back", plan_to_json(&a->back));
     json_put_u64(j, "back_at", a->back_at);
     json_put_bool(j, "under_way", a->under_way);
-    json_put(j, "reset", a->reset_next ? step_to_json(&a->reset) : json_null());
+    json_put(j, "reset", a->reset_next ? mig_step_to_json(&a->reset) : json_null());
     json_put_i64(j, "code", a->code);
     json_put_bool(j, "reset_failed", a->reset_failed);
     json_put_text(j, "failure", a->failure);
@@ -27,8 +27,8 @@ json_t *apply_to_json(const struct apply *a)
 static enum apply_state read_state(struct fields *f)
 {
     const char *word = fields_text(f, "state", FIELD_REQUIRED, 16);
-    for (int s = APPLY_GOING; word && s <= APPLY_STUCK; s++)
-        if (strcmp(word, apply_state_word((enum apply_state)s)) == 0)
+    for (int s = APPLY_RUNNING; word && s <= APPLY_STUCK; s++)
+        if (strcmp(word, apply_state_name((enum apply_state)s)) == 0)
             return (enum apply_state)s;
     if (word)
         fields_fail(f, "'%s' is not a state of a change", word);
@@ -44,12 +44,12 @@ static int read_plans(struct apply *a, json_t *plan, json_t *back, json_t *aside
     if (code == 0)
         code = plan_from_json(back, &a->back, e);
     if (code == 0 && reset)
-        code = step_from_json(reset, &a->reset, e);
+        code = mig_step_from_json(reset, &a->reset, e);
     a->reset_next = reset != NULL;
     if (code == 0 && a->state == APPLY_STUCK && !a->stuck[0])
         code = err_set(e, -EINVAL, "a change that is stuck and does not say on what");
-    bool out = (a->state == APPLY_GOING && a->at >= a->plan.count) ||
-               (a->state == APPLY_BACK && a->back_at >= a->back.count);
+    bool out = (a->state == APPLY_RUNNING && a->at >= a->plan.count) ||
+               (a->state == APPLY_ROLLING_BACK && a->back_at >= a->back.count);
     if (code == 0 && out)
         code = err_set(e, -EINVAL, "a change that is beyond its last step");
     return code;
@@ -71,10 +71,11 @@ int apply_from_json(json_t *j, struct apply *ret, struct err *e)
     a.reset_failed = fields_bool(&f, "reset_failed", false);
     fields_copy(&f, "failure", FIELD_OPTIONAL, a.failure, sizeof a.failure);
     fields_copy(&f, "stuck", FIELD_OPTIONAL, a.stuck, sizeof a.stuck);
-    a.resets = (enum apply_resets)fields_u64(&f, "resets", FIELD_OPTIONAL, 0, APPLY_RESET_NEVER, 0);
+    a.resets =
+        (enum apply_reset_policy)fields_u64(&f, "resets", FIELD_OPTIONAL, 0, APPLY_RESET_NEVER, 0);
     json_t *aside = fields_array(&f, "aside", FIELD_OPTIONAL, SIZE_MAX);
     fields_copy(&f, "reboot", FIELD_OPTIONAL, a.reboot, sizeof a.reboot);
-    int code = fields_close(&f, FIELDS_OPEN);
+    int code = fields_close(&f, FIELDS_LENIENT);
     if (code == 0)
         code = read_plans(&a, plan, back, aside, reset, e);
     if (code < 0)

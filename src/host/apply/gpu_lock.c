@@ -14,7 +14,7 @@
 
 #define LOCK_DIR "/run/divvy-cards"
 
-static int held_by_another(int fd, const char *card_uuid, struct err *e)
+static int held_by_another(int fd, const char *gpu_uuid, struct err *e)
 {
     char who[128] = "";
     ssize_t n = pread(fd, who, sizeof who - 1, 0);
@@ -24,8 +24,8 @@ static int held_by_another(int fd, const char *card_uuid, struct err *e)
         return err_set(
             e, -EBUSY,
             "%s belongs to another %s; stop that one, or put the card into pool off there",
-            card_uuid, who);
-    return err_set(e, -EBUSY, "%s is being changed by %s; try again when that is done", card_uuid,
+            gpu_uuid, who);
+    return err_set(e, -EBUSY, "%s is being changed by %s; try again when that is done", gpu_uuid,
                    n > 0 && text_is_printable(who) ? who : "another process");
 }
 
@@ -47,37 +47,37 @@ static int write_owner(int fd, const char *who, struct err *e)
     return file_write_all(fd, line, strlen(line), e);
 }
 
-int card_lock_take(struct card_lock *l, const char *driver_root, const char *card_uuid,
-                   const char *who, struct err *e)
+int gpu_lock_take(struct gpu_lock *l, const char *driver_root, const char *gpu_uuid,
+                  const char *who, struct err *e)
 {
     const char *root = driver_root ? driver_root : getenv("DIVVY_DRIVER_ROOT");
-    if (strchr(card_uuid, '/') || !card_uuid[0])
-        return err_set(e, -EINVAL, "'%.64s' is not a UUID of a card", card_uuid);
+    if (strchr(gpu_uuid, '/') || !gpu_uuid[0])
+        return err_set(e, -EINVAL, "'%.64s' is not a UUID of a card", gpu_uuid);
     auto_free char *dir = file_under(root ? root : "/", LOCK_DIR);
     int code = file_mkdirs(dir, 0755, NULL);
     if (code < 0) {
         errno = -code;
         return no_way(dir, e);
     }
-    auto_free char *path = text_fmt("%s/%s", dir, card_uuid);
+    auto_free char *path = text_fmt("%s/%s", dir, gpu_uuid);
     auto_close int fd = open(path, O_RDWR | O_CREAT | O_CLOEXEC | O_NOFOLLOW, 0600);
     if (fd < 0)
         return no_way(dir, e);
     if (flock(fd, LOCK_EX | LOCK_NB) < 0)
-        return errno == EWOULDBLOCK ? held_by_another(fd, card_uuid, e) : no_way(dir, e);
+        return errno == EWOULDBLOCK ? held_by_another(fd, gpu_uuid, e) : no_way(dir, e);
     code = write_owner(fd, who, e);
     if (code == 0)
         l->fd = take_fd(fd);
     return code;
 }
 
-bool card_lock_is_lost(const struct card_lock *l)
+bool gpu_lock_is_lost(const struct gpu_lock *l)
 {
     struct stat st;
     return l->fd >= 0 && fstat(l->fd, &st) == 0 && st.st_nlink == 0;
 }
 
-void card_lock_done(struct card_lock *l)
+void gpu_lock_done(struct gpu_lock *l)
 {
     if (l->fd >= 0)
         (void)close(l->fd); /* lets go of the lock */

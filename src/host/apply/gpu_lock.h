@@ -7,8 +7,8 @@
  * service managers remove when a daemon stops. Files are 0600: who may not
  * write them could otherwise hold a lock for ever. They stay when unlocked.
  *
- *     AUTO(card_lock) struct card_lock l = CARD_LOCK_INIT;
- *     if (card_lock_take(&l, driver_root, card->uuid, "divvy layout apply", e) < 0)
+ *     AUTO(gpu_lock) struct gpu_lock l = GPU_LOCK_INIT;
+ *     if (gpu_lock_take(&l, driver_root, card->uuid, "divvy layout apply", e) < 0)
  *         return …;    // -EBUSY: "GPU-… belongs to another divvyd (pid 812); …"
  *
  * A process that ends lets go of its locks. Children must not inherit them:
@@ -22,11 +22,11 @@
 
 #include "base/err.h"
 
-struct card_lock {
+struct gpu_lock {
     int fd;
 };
 
-#define CARD_LOCK_INIT                                                                             \
+#define GPU_LOCK_INIT                                                                              \
     {                                                                                              \
         .fd = -1                                                                                   \
     }
@@ -38,11 +38,11 @@ struct card_lock {
  *   -EACCES  the caller may not write there: an ordinary user on a machine
  *            where an administrator manages the cards
  */
-int card_lock_take(struct card_lock *l, const char *driver_root, const char *card_uuid,
-                   const char *who, struct err *e);
+int gpu_lock_take(struct gpu_lock *l, const char *driver_root, const char *gpu_uuid,
+                  const char *who, struct err *e);
 /* It is held, and its file was removed: others do not see it. */
-bool card_lock_is_lost(const struct card_lock *l);
+bool gpu_lock_is_lost(const struct gpu_lock *l);
 /* Lets go. */
-void card_lock_done(struct card_lock *l);
+void gpu_lock_done(struct gpu_lock *l);
 
 #endif

@@ -104,19 +104,19 @@ int journal_create(const char *dir, const struct apply *a, struct journal **ret,
     return err_wrap(e, code, "nothing was changed: %s", dir);
 }
 
-int journal_begin(struct journal *j, const struct step *s, struct err *e)
+int journal_begin(struct journal *j, const struct mig_step *s, struct err *e)
 {
     json_t *line = json_object();
-    json_put(line, "begin", step_to_json(s));
+    json_put(line, "begin", mig_step_to_json(s));
     return append(j, line, e);
 }
 
-int journal_result(struct journal *j, int code, const struct step *done, const char *text,
+int journal_result(struct journal *j, int code, const struct mig_step *done, const char *text,
                    struct err *e)
 {
     json_t *line = json_object();
     json_put_i64(line, "result", code);
-    json_put(line, "done", done ? step_to_json(done) : json_null());
+    json_put(line, "done", done ? mig_step_to_json(done) : json_null());
     json_put_text(line, "text", text);
     return append(j, line, e);
 }
@@ -124,14 +124,14 @@ int journal_result(struct journal *j, int code, const struct step *done, const c
 static int play_result(json_t *line, struct apply *a, struct err *e)
 {
     struct fields f;
-    struct step done;
+    struct mig_step done;
     fields_open(&f, line, "journal line", e);
     int result = (int)fields_i64(&f, "result", FIELD_REQUIRED, INT32_MIN, 0, 0);
     json_t *step = fields_object(&f, "done", FIELD_OPTIONAL);
     const char *text = fields_text(&f, "text", FIELD_OPTIONAL, ERR_TEXT_MAX);
-    int code = fields_close(&f, FIELDS_OPEN);
+    int code = fields_close(&f, FIELDS_LENIENT);
     if (code == 0 && step)
-        code = step_from_json(step, &done, e);
+        code = mig_step_from_json(step, &done, e);
     if (code == 0)
         apply_result(a, result, step ? &done : NULL, text);
     return code;
@@ -146,13 +146,13 @@ static int play_plan(json_t *line, struct apply *a, struct err *e)
     fields_open(&f, line, "journal line", e);
     json_t *plan = fields_array(&f, "plan", FIELD_REQUIRED, SIZE_MAX);
     uint64_t resets = fields_u64(&f, "resets", FIELD_OPTIONAL, 0, APPLY_RESET_NEVER, 0);
-    int code = fields_close(&f, FIELDS_OPEN);
+    int code = fields_close(&f, FIELDS_LENIENT);
     if (code == 0)
         code = plan_from_json(plan, &p, e);
     if (code < 0)
         return code;
     apply_init(a, &p);
-    a->resets = (enum apply_resets)resets;
+    a->resets = (enum apply_reset_policy)resets;
     return 0;
 }
 

@@ -32,8 +32,8 @@ int journal_create(const char *dir, const struct apply *a, struct journal **ret,
 int journal_resume(const char *dir, struct apply *ret_apply, struct journal **ret, struct err *e);
 
 /* Durable when they return 0. */
-int journal_begin(struct journal *j, const struct step *s, struct err *e);
-int journal_result(struct journal *j, int code, const struct step *done, const char *text,
+int journal_begin(struct journal *j, const struct mig_step *s, struct err *e);
+int journal_result(struct journal *j, int code, const struct mig_step *done, const char *text,
                    struct err *e);
 
 /* Over: removes the file. Frees `j`, also on failure. */

@@ -30,7 +30,7 @@ static int read_it(const char *data, size_t len, struct reboot *ret, struct err 
     fields_open(&f, j, REBOOT_NAME, e);
     (void)fields_u64(&f, "v", FIELD_REQUIRED, REBOOT_VERSION, REBOOT_VERSION, 0);
     json_t *steps = fields_array(&f, "steps", FIELD_REQUIRED, SIZE_MAX);
-    code = fields_close(&f, FIELDS_OPEN);
+    code = fields_close(&f, FIELDS_LENIENT);
     return code < 0 ? code : plan_from_json(steps, &ret->steps, e);
 }
 
@@ -72,39 +72,39 @@ int reboot_save(const char *dir, const struct reboot *r, struct err *e)
 void reboot_add(struct reboot *r, const struct plan *aside)
 {
     for (size_t i = 0; i < aside->count; i++)
-        reboot_drop(r, aside->steps[i].card_uuid);
+        reboot_drop(r, aside->steps[i].gpu_uuid);
     for (size_t i = 0; i < aside->count; i++)
         plan_add_step(&r->steps, &aside->steps[i]);
 }
 
-void reboot_drop(struct reboot *r, const char *card_uuid)
+void reboot_drop(struct reboot *r, const char *gpu_uuid)
 {
     size_t keep = 0;
     for (size_t i = 0; i < r->steps.count; i++)
-        if (strcmp(r->steps.steps[i].card_uuid, card_uuid) != 0)
+        if (strcmp(r->steps.steps[i].gpu_uuid, gpu_uuid) != 0)
             r->steps.steps[keep++] = r->steps.steps[i];
     r->steps.count = keep;
 }
 
-enum reboot_state reboot_look(const struct reboot *r, const struct card *now)
+enum reboot_state reboot_check(const struct reboot *r, const struct gpu *now)
 {
     for (size_t i = 0; i < r->steps.count; i++) {
-        const struct step *s = &r->steps.steps[i];
+        const struct mig_step *s = &r->steps.steps[i];
         bool on = s->kind == STEP_MIG_ON;
-        if (strcmp(s->card_uuid, now->uuid) != 0 || !step_is_mode(s))
+        if (strcmp(s->gpu_uuid, now->uuid) != 0 || !mig_step_changes_mode(s))
             continue;
         if (now->mig_now == on && now->mig_pending == on)
             return REBOOT_DONE;
-        return now->mig_pending == on ? REBOOT_WAITS : REBOOT_LOST;
+        return now->mig_pending == on ? REBOOT_PENDING : REBOOT_LOST;
     }
     return REBOOT_NONE;
 }
 
-bool reboot_mark(const struct reboot *r, const struct card *now, struct layout_change *ch)
+bool reboot_mark_change(const struct reboot *r, const struct gpu *now, struct layout_change *ch)
 {
     bool planned = ch->verdict == LAYOUT_TO_DO || ch->verdict == LAYOUT_BUSY;
     bool as_stored = ch->turn >= 0 && (ch->turn == 1) == now->mig_pending;
-    if (!planned || !as_stored || reboot_look(r, now) != REBOOT_WAITS)
+    if (!planned || !as_stored || reboot_check(r, now) != REBOOT_PENDING)
         return false;
     ch->verdict = LAYOUT_NEEDS_REBOOT;
     (void)snprintf(ch->why, sizeof ch->why,
@@ -114,10 +114,10 @@ bool reboot_mark(const struct reboot *r, const struct card *now, struct layout_c
     return true;
 }
 
-void reboot_rest(const struct reboot *r, const char *card_uuid, struct plan *ret)
+void reboot_remaining_steps(const struct reboot *r, const char *gpu_uuid, struct plan *ret)
 {
     for (size_t i = 0; i < r->steps.count; i++)
-        if (strcmp(r->steps.steps[i].card_uuid, card_uuid) == 0 &&
-            !step_is_mode(&r->steps.steps[i]))
+        if (strcmp(r->steps.steps[i].gpu_uuid, gpu_uuid) == 0 &&
+            !mig_step_changes_mode(&r->steps.steps[i]))
             plan_add_step(ret, &r->steps.steps[i]);
 }

@@ -11,8 +11,8 @@
  * back for it.
  *
  *     reboot_load(dir, &r, e);
- *     switch (reboot_look(&r, card)) …
- *     reboot_rest(&r, card->uuid, &plan);   // after the boot: what is left to do
+ *     switch (reboot_check(&r, card)) …
+ *     reboot_remaining_steps(&r, card->uuid, &plan);   // after the boot: what is left to do
  *     reboot_drop(&r, card->uuid); reboot_save(dir, &r, e);
  */
 #ifndef DIVVY_HOST_APPLY_PENDING_REBOOT_H
@@ -24,7 +24,7 @@
 /* What became of a card that waits. */
 enum reboot_state {
     REBOOT_NONE = 0, /* it is not among them */
-    REBOOT_WAITS,    /* the mode is stored, and not current */
+    REBOOT_PENDING,  /* the mode is stored, and not current */
     REBOOT_DONE,     /* it is current: go on */
     REBOOT_LOST,     /* neither: somebody has turned it back, or the boot forgot it */
 };
@@ -48,17 +48,17 @@ int reboot_save(const char *dir, const struct reboot *r, struct err *e);
 /* Takes in what was set aside; of a card that is there already the newer counts. */
 void reboot_add(struct reboot *r, const struct plan *aside);
 /* Forgets a card. */
-void reboot_drop(struct reboot *r, const char *card_uuid);
+void reboot_drop(struct reboot *r, const char *gpu_uuid);
 
-enum reboot_state reboot_look(const struct reboot *r, const struct card *now);
+enum reboot_state reboot_check(const struct reboot *r, const struct gpu *now);
 
 /*
  * Does this change only ask for the mode that is stored already and waits? Then it becomes
  * LAYOUT_NEEDS_REBOOT with `why`; its steps stay.
  */
-bool reboot_mark(const struct reboot *r, const struct card *now, struct layout_change *ch);
+bool reboot_mark_change(const struct reboot *r, const struct gpu *now, struct layout_change *ch);
 
 /* Adds the steps of this card that follow its mode step to `ret`. */
-void reboot_rest(const struct reboot *r, const char *card_uuid, struct plan *ret);
+void reboot_remaining_steps(const struct reboot *r, const char *gpu_uuid, struct plan *ret);
 
 #endif

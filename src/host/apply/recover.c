@@ -5,7 +5,7 @@
 #include "base/text.h"
 
 /* The first slice of the instance at the step's placement. */
-static const struct slice *instance(const struct step *s, const struct card *c)
+static const struct slice *instance(const struct mig_step *s, const struct gpu *c)
 {
     for (size_t i = 0; i < c->slice_count; i++)
         if (c->slices[i].start == s->start && c->slices[i].profile_id == s->profile_id)
@@ -13,7 +13,7 @@ static const struct slice *instance(const struct step *s, const struct card *c)
     return NULL;
 }
 
-static bool others_there(const struct step *s, const struct card *c)
+static bool others_there(const struct mig_step *s, const struct gpu *c)
 {
     for (size_t i = 0; i < c->slice_count; i++) {
         const struct slice *o = &c->slices[i];
@@ -23,7 +23,7 @@ static bool others_there(const struct step *s, const struct card *c)
     return false;
 }
 
-static const struct slice *compute_instance(const struct step *s, const struct card *c)
+static const struct slice *compute_instance(const struct mig_step *s, const struct gpu *c)
 {
     for (size_t i = 0; i < c->slice_count; i++) {
         const struct slice *o = &c->slices[i];
@@ -35,7 +35,7 @@ static const struct slice *compute_instance(const struct step *s, const struct c
     return NULL;
 }
 
-static int gi_created(const struct step *s, const struct card *c, struct step *ret_done)
+static int gi_created(const struct mig_step *s, const struct gpu *c, struct mig_step *ret_done)
 {
     const struct slice *o = instance(s, c);
     if (!o)
@@ -45,7 +45,7 @@ static int gi_created(const struct step *s, const struct card *c, struct step *r
     return 1;
 }
 
-static int ci_created(const struct step *s, const struct card *c, struct step *ret_done)
+static int ci_created(const struct mig_step *s, const struct gpu *c, struct mig_step *ret_done)
 {
     const struct slice *o = compute_instance(s, c);
     if (!o)
@@ -59,7 +59,7 @@ static int ci_created(const struct step *s, const struct card *c, struct step *r
     return 1;
 }
 
-static int destroyed(const struct step *s, const struct slice *left, struct step *ret_done)
+static int destroyed(const struct mig_step *s, const struct slice *left, struct mig_step *ret_done)
 {
     if (left && (s->gi == NOT_AN_INSTANCE || left->gi == s->gi))
         return 0;
@@ -67,7 +67,8 @@ static int destroyed(const struct step *s, const struct slice *left, struct step
     return 1;
 }
 
-static int mode_is(const struct step *s, const struct card *c, bool on, struct step *ret_done)
+static int mode_is(const struct mig_step *s, const struct gpu *c, bool on,
+                   struct mig_step *ret_done)
 {
     if (c->mig_now != on || c->mig_pending != on)
         return 0;
@@ -75,7 +76,7 @@ static int mode_is(const struct step *s, const struct card *c, bool on, struct s
     return 1;
 }
 
-static int is_stored(const struct step *s, const struct card *c, struct step *ret_done)
+static int is_stored(const struct mig_step *s, const struct gpu *c, struct mig_step *ret_done)
 {
     if (c->mig_pending != s->was_pending)
         return 0;
@@ -83,7 +84,7 @@ static int is_stored(const struct step *s, const struct card *c, struct step *re
     return 1;
 }
 
-int apply_step_happened(const struct step *s, const struct card *now, struct step *ret_done)
+int apply_step_happened(const struct mig_step *s, const struct gpu *now, struct mig_step *ret_done)
 {
     switch (s->kind) {
     case STEP_MIG_ON:
@@ -108,7 +109,7 @@ int apply_step_happened(const struct step *s, const struct card *now, struct ste
     return -ESTALE;
 }
 
-static bool waits_for_reset(const struct step *s, const struct card *c)
+static bool waits_for_reset(const struct mig_step *s, const struct gpu *c)
 {
     return (s->kind == STEP_MIG_ON && !c->mig_now && c->mig_pending) ||
            (s->kind == STEP_MIG_OFF && c->mig_now && !c->mig_pending);
@@ -116,18 +117,18 @@ static bool waits_for_reset(const struct step *s, const struct card *c)
 
 int apply_recover(struct apply *a, const struct snapshot *now, struct err *e)
 {
-    const struct step *s = apply_next(a);
+    const struct mig_step *s = apply_next(a);
     AUTO(text) struct text what = TEXT_INIT;
     if (!s || !a->under_way)
         return 0;
-    step_add_text(&what, s);
-    const struct card *c = snapshot_card(now, s->card_uuid);
-    if (!c || (c->health != CARD_OK && c->health != CARD_RESET_REQUIRED))
+    mig_step_add_text(&what, s);
+    const struct gpu *c = snapshot_gpu(now, s->gpu_uuid);
+    if (!c || (c->health != GPU_OK && c->health != GPU_RESET_REQUIRED))
         return err_set(e, -ENODEV,
                        "cannot tell whether Divvy got to %s: the card is %s; it is looked at again "
                        "when it answers",
-                       what.buf, c ? card_health_word(c->health) : "not there");
-    struct step done;
+                       what.buf, c ? gpu_health_name(c->health) : "not there");
+    struct mig_step done;
     int happened = apply_step_happened(s, c, &done);
     if (happened > 0)
         apply_result(a, 0, &done, NULL);

@@ -39,12 +39,12 @@ static bool has_word(const char *text, const char *word)
 /* What cannot be enabled is found out, and told, by cgroup_limit. */
 static void enable_controllers(const char *dir)
 {
-    auto_free char *there = control_read(dir, "cgroup.controllers");
-    auto_free char *on = control_read(dir, "cgroup.subtree_control");
+    auto_free char *there = cgroupfs_read(dir, "cgroup.controllers");
+    auto_free char *on = cgroupfs_read(dir, "cgroup.subtree_control");
     for (size_t i = 0; i < sizeof controllers / sizeof *controllers; i++) {
         auto_free char *word = text_fmt("+%s", controllers[i]);
         if (has_word(there, controllers[i]) && !has_word(on, controllers[i]))
-            (void)control_write(dir, "cgroup.subtree_control", word);
+            (void)cgroupfs_write(dir, "cgroup.subtree_control", word);
     }
 }
 
@@ -130,8 +130,8 @@ static int make_tasks(const struct cgroup *c, enum cgroup_hierarchy h, struct er
 {
     int r = 0;
     for (unsigned i = 0; r == 0 && i < c->tasks; i++) {
-        auto_free char *task = control_task(c, h, i);
-        r = control_mkdirs(task, e);
+        auto_free char *task = cgroupfs_task_path(c, h, i);
+        r = cgroupfs_mkdirs(task, e);
     }
     return r;
 }
@@ -142,8 +142,8 @@ static int make_tasks(const struct cgroup *c, enum cgroup_hierarchy h, struct er
  */
 static int remove_old(const struct cgroup *c, struct err *e)
 {
-    const char *path = c->paths[control_tracking(c)];
-    auto_free char *payload = control_payload(c, control_tracking(c));
+    const char *path = c->paths[cgroupfs_tracking_hierarchy(c)];
+    auto_free char *payload = cgroupfs_payload_path(c, cgroupfs_tracking_hierarchy(c));
     if (access(c->self ? payload : path, F_OK) < 0)
         return 0;
     int r = cgroup_remove(c, e);
@@ -157,9 +157,9 @@ static int remove_old(const struct cgroup *c, struct err *e)
 
 static int make_tree(const struct cgroup_host *h, const struct cgroup *c, struct err *e)
 {
-    enum cgroup_hierarchy tracking = control_tracking(c);
-    auto_free char *payload = control_payload(c, tracking);
-    int r = control_mkdirs(payload, e);
+    enum cgroup_hierarchy tracking = cgroupfs_tracking_hierarchy(c);
+    auto_free char *payload = cgroupfs_payload_path(c, tracking);
+    int r = cgroupfs_mkdirs(payload, e);
     if (r == 0 && c->self)
         r = cgroup_enter_supervisor(c, e); /* processes and controllers exclude each other */
     if (r == 0 && c->kind == CGROUP_V2)
@@ -201,7 +201,7 @@ int cgroup_open(const struct cgroup_host *h, const char *root, const char *name,
     if (!found)
         return err_set(e, -ENOENT, "there is no cgroup %s below %s", name, root);
     for (;; c.tasks++) {
-        auto_free char *task = control_task(&c, control_tracking(&c), c.tasks);
+        auto_free char *task = cgroupfs_task_path(&c, cgroupfs_tracking_hierarchy(&c), c.tasks);
         if (access(task, F_OK) < 0)
             break;
     }
@@ -227,8 +227,8 @@ int cgroup_root_check(const struct cgroup_host *h, const char *root, struct err 
     int r = locate(h, root, name, &probe, e);
     if (r < 0 || probe.self)
         return r;
-    const char *path = probe.paths[control_tracking(&probe)];
-    r = control_mkdirs(path, e);
+    const char *path = probe.paths[cgroupfs_tracking_hierarchy(&probe)];
+    r = cgroupfs_mkdirs(path, e);
     return r < 0 ? r : cgroup_remove(&probe, e);
 }
 
@@ -239,10 +239,10 @@ void cgroup_root_hold(const struct cgroup_host *h, const char *root)
         return;
     for (int i = 0; i < CGROUP_HIERARCHIES; i++)
         if (held.paths[i])
-            (void)control_mkdirs(held.paths[i], NULL);
+            (void)cgroupfs_mkdirs(held.paths[i], NULL);
 }
 
-char *cgroup_root_held(const struct cgroup_host *h, const char *root)
+char *cgroup_root_hold_path(const struct cgroup_host *h, const char *root)
 {
     AUTO(cgroup) struct cgroup held = CGROUP_INIT;
     if (root[0] != '/' || locate(h, root, "held", &held, NULL) < 0)
@@ -266,11 +266,11 @@ void cgroup_root_each(const struct cgroup_host *h, const char *root, cgroup_name
                       void *user)
 {
     struct each_name to = { .each = each, .user = user };
-    auto_free char *held = cgroup_root_held(h, root);
+    auto_free char *held = cgroup_root_hold_path(h, root);
     if (!held)
         return;
     *strrchr(held, '/') = '\0';
-    (void)control_each_child(held, tell_name, &to); /* not there: none */
+    (void)cgroupfs_each_child(held, tell_name, &to); /* not there: none */
 }
 
 void cgroup_root_release(const struct cgroup_host *h, const char *root)
@@ -282,11 +282,11 @@ void cgroup_root_release(const struct cgroup_host *h, const char *root)
 
 int cgroup_enter_supervisor(const struct cgroup *c, struct err *e)
 {
-    auto_free char *dir = text_fmt("%s/supervisor", c->paths[control_tracking(c)]);
-    int r = control_mkdirs(dir, e);
+    auto_free char *dir = text_fmt("%s/supervisor", c->paths[cgroupfs_tracking_hierarchy(c)]);
+    int r = cgroupfs_mkdirs(dir, e);
     if (r < 0)
         return r;
-    r = control_write(dir, "cgroup.procs", "0");
+    r = cgroupfs_write(dir, "cgroup.procs", "0");
     return r < 0 ? err_set(e, r, "cannot move to %s: %s", dir, strerror(-r)) : 0;
 }
 
@@ -294,7 +294,7 @@ int cgroup_task_fd(const struct cgroup *c, unsigned task, int *ret_fd, struct er
 {
     if (!c->paths[CGROUP_UNIFIED])
         return err_set(e, -ENOTSUP, "there is no unified cgroup hierarchy");
-    auto_free char *path = control_task(c, CGROUP_UNIFIED, task);
+    auto_free char *path = cgroupfs_task_path(c, CGROUP_UNIFIED, task);
     int fd = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     if (fd < 0)
         return err_sys(e, "cannot open %s", path);
@@ -304,14 +304,14 @@ int cgroup_task_fd(const struct cgroup *c, unsigned task, int *ret_fd, struct er
 
 char *cgroup_task_name(const struct cgroup_host *h, const struct cgroup *c, unsigned task)
 {
-    enum cgroup_hierarchy tracking = control_tracking(c);
-    auto_free char *path = control_task(c, tracking, task);
+    enum cgroup_hierarchy tracking = cgroupfs_tracking_hierarchy(c);
+    auto_free char *path = cgroupfs_task_path(c, tracking, task);
     return text_dup(path + strlen(h->mounts[tracking]));
 }
 
 char *cgroup_task_path(const struct cgroup *c, unsigned task)
 {
-    return c->paths[CGROUP_UNIFIED] ? control_task(c, CGROUP_UNIFIED, task) : NULL;
+    return c->paths[CGROUP_UNIFIED] ? cgroupfs_task_path(c, CGROUP_UNIFIED, task) : NULL;
 }
 
 int cgroup_procs_fds(const struct cgroup *c, unsigned task, bool with_unified,
@@ -321,7 +321,7 @@ int cgroup_procs_fds(const struct cgroup *c, unsigned task, bool with_unified,
     for (int h = with_unified ? CGROUP_UNIFIED : CGROUP_MEMORY; h < CGROUP_HIERARCHIES; h++) {
         if (!c->paths[h])
             continue;
-        auto_free char *dir = control_task(c, (enum cgroup_hierarchy)h, task);
+        auto_free char *dir = cgroupfs_task_path(c, (enum cgroup_hierarchy)h, task);
         /*
          * By cgroup.procs the kernel moves all threads, and waits out a grace period of
          * RCU first: 10 ms and more. A process of one thread needs neither.
@@ -362,7 +362,7 @@ static int remove_other(const char *mount, void *user)
         return 0;
     auto_free char *tree = text_fmt("%s%s", mount, o->name);
     auto_free char *payload = text_fmt("%s/payload", tree);
-    if (access(payload, F_OK) == 0 && control_remove(payload) == 0 && rmdir(tree) == 0) {
+    if (access(payload, F_OK) == 0 && cgroupfs_remove(payload) == 0 && rmdir(tree) == 0) {
         *strrchr(tree, '/') = '\0';
         (void)rmdir(tree); /* others are in it: then it stays */
     }
@@ -377,15 +377,15 @@ void cgroup_remove_others(const struct cgroup_host *h, const struct cgroup *c)
                         .name = c->paths[CGROUP_UNIFIED] + strlen(h->mounts[CGROUP_UNIFIED]) };
     auto_free char *around =
         text_fmt("%.*s", (int)(strrchr(o.unified, '/') - o.unified), o.unified);
-    (void)control_each_child(around, remove_other, &o); /* what cannot be listed stays */
+    (void)cgroupfs_each_child(around, remove_other, &o); /* what cannot be listed stays */
 }
 
 /* What we made is known by name; only what a job made besides has to be looked for. */
 static int remove_tasks(const struct cgroup *c, enum cgroup_hierarchy h)
 {
     for (unsigned i = 0; i < c->tasks; i++) {
-        auto_free char *task = control_task(c, h, i);
-        int r = control_remove(task);
+        auto_free char *task = cgroupfs_task_path(c, h, i);
+        int r = cgroupfs_remove(task);
         if (r < 0)
             return r;
     }
@@ -394,12 +394,12 @@ static int remove_tasks(const struct cgroup *c, enum cgroup_hierarchy h)
 
 static int remove_in(const struct cgroup *c, enum cgroup_hierarchy h, struct err *e)
 {
-    auto_free char *payload = control_payload(c, h);
+    auto_free char *payload = cgroupfs_payload_path(c, h);
     int r = remove_tasks(c, h);
-    if (r == 0 && (c->alike || h == control_tracking(c)))
-        (void)rmdir(payload); /* what keeps it is told by control_remove */
+    if (r == 0 && (c->alike || h == cgroupfs_tracking_hierarchy(c)))
+        (void)rmdir(payload); /* what keeps it is told by cgroupfs_remove */
     if (r == 0)
-        r = control_remove(c->self ? payload : c->paths[h]);
+        r = cgroupfs_remove(c->self ? payload : c->paths[h]);
     if (r < 0)
         return err_set(e, r, "cannot remove %s: %s", c->paths[h], strerror(-r));
     if (!c->self)
@@ -414,7 +414,7 @@ int cgroup_remove(const struct cgroup *c, struct err *e)
     if (c->kind == CGROUP_NONE)
         return 0;
     for (int h = 0; r == 0 && h < CGROUP_HIERARCHIES; h++)
-        if (c->paths[h] && h != (int)control_tracking(c))
+        if (c->paths[h] && h != (int)cgroupfs_tracking_hierarchy(c))
             r = remove_in(c, (enum cgroup_hierarchy)h, e);
-    return r < 0 ? r : remove_in(c, control_tracking(c), e);
+    return r < 0 ? r : remove_in(c, cgroupfs_tracking_hierarchy(c), e);
 }

@@ -69,7 +69,7 @@ typedef int (*cgroup_magic_fn)(const char *path, uint64_t *ret_magic);
  */
 void cgroup_host_detect(const char *mount, cgroup_magic_fn magic, struct cgroup_host *ret);
 void cgroup_host_done(struct cgroup_host *h);
-const char *cgroup_kind_word(enum cgroup_kind k); /* "v2", "hybrid", "v1", "none" */
+const char *cgroup_kind_name(enum cgroup_kind k); /* "v2", "hybrid", "v1", "none" */
 
 /*
  * The root that belongs to a Divvy at `divvy_root`: "/divvy" for "/", else
@@ -99,7 +99,7 @@ void cgroup_root_each(const struct cgroup_host *h, const char *root, cgroup_name
                       void *user);
 
 /* The path of `held` in the unified hierarchy, for who wants to try something; NULL: none. */
-char *cgroup_root_held(const struct cgroup_host *h, const char *root);
+char *cgroup_root_hold_path(const struct cgroup_host *h, const char *root);
 
 struct cgroup {
     enum cgroup_kind kind;

@@ -16,7 +16,7 @@
 #define DEPTH_MAX 32
 #define MKDIR_TRIES 100
 
-int control_write(const char *dir, const char *name, const char *value)
+int cgroupfs_write(const char *dir, const char *name, const char *value)
 {
     auto_free char *path = text_fmt("%s/%s", dir, name);
     auto_close int fd = open(path, O_WRONLY | O_CLOEXEC);
@@ -25,7 +25,7 @@ int control_write(const char *dir, const char *name, const char *value)
     return write(fd, value, strlen(value)) < 0 ? -errno : 0;
 }
 
-char *control_read(const char *dir, const char *name)
+char *cgroupfs_read(const char *dir, const char *name)
 {
     auto_free char *path = text_fmt("%s/%s", dir, name);
     char *text = NULL;
@@ -43,15 +43,15 @@ static bool read_number(const char *text, uint64_t *ret)
     return true;
 }
 
-bool control_read_u64(const char *dir, const char *name, uint64_t *ret)
+bool cgroupfs_read_u64(const char *dir, const char *name, uint64_t *ret)
 {
-    auto_free char *text = control_read(dir, name);
+    auto_free char *text = cgroupfs_read(dir, name);
     return text && read_number(text, ret);
 }
 
-bool control_read_key(const char *dir, const char *name, const char *key, uint64_t *ret)
+bool cgroupfs_read_key(const char *dir, const char *name, const char *key, uint64_t *ret)
 {
-    auto_free char *text = control_read(dir, name);
+    auto_free char *text = cgroupfs_read(dir, name);
     size_t len = strlen(key);
     for (char *line = text; line && *line;
          line = strchr(line, '\n') ? strchr(line, '\n') + 1 : NULL)
@@ -60,7 +60,7 @@ bool control_read_key(const char *dir, const char *name, const char *key, uint64
     return false;
 }
 
-char *control_payload(const struct cgroup *c, enum cgroup_hierarchy h)
+char *cgroupfs_payload_path(const struct cgroup *c, enum cgroup_hierarchy h)
 {
     return text_fmt("%s/payload", c->paths[h]);
 }
@@ -80,7 +80,7 @@ static int make_with_parent(const char *path)
     return r < 0 ? r : make_one(path);
 }
 
-int control_mkdirs(const char *path, struct err *e)
+int cgroupfs_mkdirs(const char *path, struct err *e)
 {
     int r = make_one(path);
     if (r == -ENOENT)
@@ -92,7 +92,7 @@ int control_mkdirs(const char *path, struct err *e)
     return r;
 }
 
-enum cgroup_hierarchy control_tracking(const struct cgroup *c)
+enum cgroup_hierarchy cgroupfs_tracking_hierarchy(const struct cgroup *c)
 {
     static const enum cgroup_hierarchy order[] = { CGROUP_UNIFIED, CGROUP_PIDS, CGROUP_MEMORY,
                                                    CGROUP_DEVICES, CGROUP_CPU };
@@ -102,15 +102,15 @@ enum cgroup_hierarchy control_tracking(const struct cgroup *c)
     return CGROUP_CPUSET;
 }
 
-char *control_task(const struct cgroup *c, enum cgroup_hierarchy h, unsigned task)
+char *cgroupfs_task_path(const struct cgroup *c, enum cgroup_hierarchy h, unsigned task)
 {
-    if (c->alike || h == control_tracking(c))
+    if (c->alike || h == cgroupfs_tracking_hierarchy(c))
         return text_fmt("%s/payload/task-%u", c->paths[h], task);
     /* A v1 hierarchy that only limits needs nothing around its tasks: each level costs. */
     return text_fmt("%s.task-%u", c->paths[h], task);
 }
 
-static int each_pid_here(const char *dir, control_pid_fn each, void *user)
+static int each_pid_here(const char *dir, cgroupfs_pid_fn each, void *user)
 {
     auto_free char *path = text_fmt("%s/cgroup.procs", dir);
     auto_free char *text = NULL;
@@ -133,7 +133,7 @@ static int each_pid_here(const char *dir, control_pid_fn each, void *user)
     return count;
 }
 
-int control_each_child(const char *dir, control_child_fn f, void *user)
+int cgroupfs_each_child(const char *dir, cgroupfs_child_fn f, void *user)
 {
     auto_dir DIR *d = opendir(dir);
     if (!d)
@@ -152,7 +152,7 @@ int control_each_child(const char *dir, control_child_fn f, void *user)
 }
 
 struct walk {
-    control_pid_fn each;
+    cgroupfs_pid_fn each;
     void *user;
     int depth;
 };
@@ -164,12 +164,12 @@ static int walk_pids(const char *dir, void *user)
     if (here < 0 || w->depth == DEPTH_MAX)
         return here;
     w->depth++;
-    int below = control_each_child(dir, walk_pids, w);
+    int below = cgroupfs_each_child(dir, walk_pids, w);
     w->depth--;
     return below < 0 ? below : here + below;
 }
 
-int control_each_pid(const char *dir, control_pid_fn each, void *user)
+int cgroupfs_each_pid(const char *dir, cgroupfs_pid_fn each, void *user)
 {
     struct walk w = { .each = each, .user = user };
     return walk_pids(dir, &w);
@@ -178,14 +178,14 @@ int control_each_pid(const char *dir, control_pid_fn each, void *user)
 static int remove_one(const char *dir, void *user)
 {
     (void)user;
-    return control_remove(dir);
+    return cgroupfs_remove(dir);
 }
 
-int control_remove(const char *dir)
+int cgroupfs_remove(const char *dir)
 {
     if (rmdir(dir) == 0 || errno == ENOENT)
         return 0;
-    int r = control_each_child(dir, remove_one, NULL); /* a job may have made cgroups of its own */
+    int r = cgroupfs_each_child(dir, remove_one, NULL); /* a job may have made cgroups of its own */
     if (r < 0)
         return r == -ENOENT ? 0 : r;
     return rmdir(dir) == 0 || errno == ENOENT ? 0 : -errno;

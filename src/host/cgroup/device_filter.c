@@ -20,7 +20,7 @@
 
 static const char *const isolation_words[] = { "none", "v1", "bpf" };
 
-const char *isolation_word(enum isolation i)
+const char *isolation_name(enum isolation i)
 {
     return isolation_words[i];
 }
@@ -30,7 +30,7 @@ static bool is_everybodys(uint32_t major)
     return major <= 10 || major == 29 || (major >= 128 && major <= 143) || major == 204;
 }
 
-int gate_close_major(struct gate *g, uint32_t major, struct err *e)
+int device_filter_deny_major(struct device_filter *g, uint32_t major, struct err *e)
 {
     for (size_t i = 0; i < g->major_count; i++)
         if (g->majors[i] == major)
@@ -38,13 +38,14 @@ int gate_close_major(struct gate *g, uint32_t major, struct err *e)
     if (major > MAJOR_LIMIT || is_everybodys(major))
         return err_set(e, -EINVAL, "device major %" PRIu32 " is not a GPU driver's and stays open",
                        major);
-    if (g->major_count == GATE_MAJORS_MAX)
-        return err_set(e, -E2BIG, "more than %d majors to close", GATE_MAJORS_MAX);
+    if (g->major_count == DEVICE_FILTER_MAJORS_MAX)
+        return err_set(e, -E2BIG, "more than %d majors to close", DEVICE_FILTER_MAJORS_MAX);
     g->majors[g->major_count++] = major;
     return 0;
 }
 
-static bool listed(const struct gate_device *list, size_t count, uint32_t major, uint32_t minor)
+static bool listed(const struct device_filter_range *list, size_t count, uint32_t major,
+                   uint32_t minor)
 {
     for (size_t i = 0; i < count; i++)
         if (list[i].major == major && list[i].minor <= minor && minor <= list[i].last)
@@ -52,7 +53,7 @@ static bool listed(const struct gate_device *list, size_t count, uint32_t major,
     return false;
 }
 
-static int add_node(struct gate_device *list, size_t *count, size_t max, uint32_t major,
+static int add_node(struct device_filter_range *list, size_t *count, size_t max, uint32_t major,
                     uint32_t minor, struct err *e)
 {
     if (listed(list, *count, major, minor))
@@ -66,28 +67,29 @@ static int add_node(struct gate_device *list, size_t *count, size_t max, uint32_
         }
     if (*count == max)
         return err_set(e, -E2BIG, "more than %zu devices in a gate", max);
-    list[(*count)++] = (struct gate_device){ .major = major, .minor = minor, .last = minor };
+    list[(*count)++] =
+        (struct device_filter_range){ .major = major, .minor = minor, .last = minor };
     return 0;
 }
 
-int gate_close_node(struct gate *g, uint32_t major, uint32_t minor, struct err *e)
+int device_filter_deny_node(struct device_filter *g, uint32_t major, uint32_t minor, struct err *e)
 {
-    return add_node(g->nodes, &g->node_count, GATE_NODES_MAX, major, minor, e);
+    return add_node(g->nodes, &g->node_count, DEVICE_FILTER_NODES_MAX, major, minor, e);
 }
 
-int gate_grant(struct gate *g, uint32_t major, uint32_t minor, struct err *e)
+int device_filter_grant(struct device_filter *g, uint32_t major, uint32_t minor, struct err *e)
 {
-    return add_node(g->grants, &g->grant_count, GATE_GRANTS_MAX, major, minor, e);
+    return add_node(g->grants, &g->grant_count, DEVICE_FILTER_GRANTS_MAX, major, minor, e);
 }
 
-int gate_grant_path(struct gate *g, const char *path, struct err *e)
+int device_filter_grant_path(struct device_filter *g, const char *path, struct err *e)
 {
     struct stat st;
     if (stat(path, &st) < 0)
         return err_sys(e, "cannot look at %s", path);
     if (!S_ISCHR(st.st_mode))
         return err_set(e, -ENODEV, "%s is not a character device", path);
-    return gate_grant(g, major(st.st_rdev), minor(st.st_rdev), e);
+    return device_filter_grant(g, major(st.st_rdev), minor(st.st_rdev), e);
 }
 
 /* A number at the beginning of *p, which moves behind it. */
@@ -110,7 +112,7 @@ static bool is_nvidias(const char *line, uint32_t *ret_major)
 }
 
 /* Lines "195 nvidia-frontend" between "Character devices:" and "Block devices:". */
-static int close_listed(struct gate *g, const char *text, struct err *e)
+static int close_listed(struct device_filter *g, const char *text, struct err *e)
 {
     bool character = false;
     for (const char *line = text; line && *line;) {
@@ -120,7 +122,7 @@ static int close_listed(struct gate *g, const char *text, struct err *e)
         else if (text_starts(line, "Block devices:"))
             character = false;
         else if (character && is_nvidias(line, &number)) {
-            int r = gate_close_major(g, number, e);
+            int r = device_filter_deny_major(g, number, e);
             if (r < 0)
                 return r;
         }
@@ -130,9 +132,9 @@ static int close_listed(struct gate *g, const char *text, struct err *e)
     return 0;
 }
 
-static char *read_at(int dir, const char *folder, const char *name)
+static char *read_at(int dir, const char *directory, const char *name)
 {
-    auto_free char *path = text_fmt("%s/%s", folder, name);
+    auto_free char *path = text_fmt("%s/%s", directory, name);
     char *text = NULL;
     return file_read(dir, path, 4096, &text, NULL, NULL) < 0 ? NULL : text;
 }
@@ -143,7 +145,7 @@ static bool read_device(const char *text, uint32_t *ret_major, uint32_t *ret_min
     return take_number(&text, ret_major) && *text++ == ':' && take_number(&text, ret_minor);
 }
 
-static int close_drm(struct gate *g, const char *driver_root, struct err *e)
+static int close_drm(struct device_filter *g, const char *driver_root, struct err *e)
 {
     auto_free char *path = file_under(driver_root, "/sys/class/drm");
     auto_dir DIR *d = opendir(path);
@@ -156,14 +158,14 @@ static int close_drm(struct gate *g, const char *driver_root, struct err *e)
         if (!vendor || !text_starts(vendor, "0x10de") || !numbers ||
             !read_device(numbers, &major, &minor))
             continue;
-        int r = gate_close_node(g, major, minor, e);
+        int r = device_filter_deny_node(g, major, minor, e);
         if (r < 0)
             return r;
     }
     return 0;
 }
 
-int gate_close_driver(struct gate *g, const char *driver_root, struct err *e)
+int device_filter_deny_driver(struct device_filter *g, const char *driver_root, struct err *e)
 {
     auto_free char *path = file_under(driver_root, "/proc/devices");
     auto_free char *text = NULL;
@@ -172,11 +174,11 @@ int gate_close_driver(struct gate *g, const char *driver_root, struct err *e)
         r = close_listed(g, text, e);
     if (r < 0)
         return err_wrap(e, r, "%s", path);
-    r = gate_close_major(g, NVIDIA_MAJOR, e);
+    r = device_filter_deny_major(g, NVIDIA_MAJOR, e);
     return r < 0 ? r : close_drm(g, driver_root, e);
 }
 
-bool gate_allows(const struct gate *g, uint32_t major, uint32_t minor, bool make)
+bool device_filter_allows(const struct device_filter *g, uint32_t major, uint32_t minor, bool make)
 {
     bool closed = listed(g->nodes, g->node_count, major, minor);
     for (size_t i = 0; i < g->major_count; i++)

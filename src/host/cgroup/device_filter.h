@@ -11,10 +11,10 @@
  * v1 devices controller. A refused open gives EPERM; descriptors that are open
  * stay open.
  *
- *     AUTO(gate) struct gate g = GATE_INIT;
- *     gate_close_driver(&g, driver_root, e);     // majors from its /proc/devices
- *     gate_grant(&g, 195, 255, e);               // nvidiactl
- *     enum isolation got = gate_attach(&g, &cgroup, task, e);
+ *     AUTO(gate) struct device_filter g = DEVICE_FILTER_INIT;
+ *     device_filter_deny_driver(&g, driver_root, e);     // majors from its /proc/devices
+ *     device_filter_grant(&g, 195, 255, e);               // nvidiactl
+ *     enum isolation got = device_filter_attach(&g, &cgroup, task, e);
  *
  * The generator is apart from the loader: a unit test runs the program in a
  * small interpreter, without privileges. Facts: reference for the context and
@@ -32,26 +32,27 @@
 #include "host/cgroup/cgroup.h"
 
 enum isolation { ISOLATION_NONE = 0, ISOLATION_V1, ISOLATION_BPF };
-const char *isolation_word(enum isolation i); /* "none", "v1", "bpf" */
+const char *isolation_name(enum isolation i); /* "none", "v1", "bpf" */
 
-#define GATE_MAJORS_MAX 16
-#define GATE_NODES_MAX 256  /* ranges of consecutive minors */
-#define GATE_GRANTS_MAX 512 /* the same */
+#define DEVICE_FILTER_MAJORS_MAX 16
+#define DEVICE_FILTER_NODES_MAX 256  /* ranges of consecutive minors */
+#define DEVICE_FILTER_GRANTS_MAX 512 /* the same */
 
-struct gate_device {
+struct device_filter_range {
     uint32_t major, minor, last; /* minors from `minor` to `last` */
 };
 
-struct gate {
-    uint32_t majors[GATE_MAJORS_MAX]; /* closed */
+struct device_filter {
+    uint32_t majors[DEVICE_FILTER_MAJORS_MAX]; /* closed */
     size_t major_count;
-    struct gate_device nodes[GATE_NODES_MAX]; /* closed one by one: their majors are shared */
+    struct device_filter_range
+        nodes[DEVICE_FILTER_NODES_MAX]; /* closed one by one: their majors are shared */
     size_t node_count;
-    struct gate_device grants[GATE_GRANTS_MAX]; /* open for reading and writing */
+    struct device_filter_range grants[DEVICE_FILTER_GRANTS_MAX]; /* open for reading and writing */
     size_t grant_count;
 };
 
-#define GATE_INIT                                                                                  \
+#define DEVICE_FILTER_INIT                                                                         \
     {                                                                                              \
         .major_count = 0                                                                           \
     }
@@ -62,24 +63,24 @@ struct gate {
  * which is NVIDIA's by registration, and the DRM nodes of NVIDIA's cards, as
  * `driver_root`/sys/class/drm tells. -ENOENT without /proc/devices.
  */
-int gate_close_driver(struct gate *g, const char *driver_root, struct err *e);
+int device_filter_deny_driver(struct device_filter *g, const char *driver_root, struct err *e);
 /*
  * -EINVAL for majors that every process needs (memory, terminals, input):
  * closing them would break the task, not guard a card. Twice is once.
  */
-int gate_close_major(struct gate *g, uint32_t major, struct err *e);
-int gate_close_node(struct gate *g, uint32_t major, uint32_t minor, struct err *e);
+int device_filter_deny_major(struct device_filter *g, uint32_t major, struct err *e);
+int device_filter_deny_node(struct device_filter *g, uint32_t major, uint32_t minor, struct err *e);
 
-/* Opens one device; its major need not be closed. -E2BIG beyond GATE_GRANTS_MAX. */
-int gate_grant(struct gate *g, uint32_t major, uint32_t minor, struct err *e);
+/* Opens one device; its major need not be closed. -E2BIG beyond DEVICE_FILTER_GRANTS_MAX. */
+int device_filter_grant(struct device_filter *g, uint32_t major, uint32_t minor, struct err *e);
 /* The same by node, its st_rdev. -ENODEV when the path is no character device. */
-int gate_grant_path(struct gate *g, const char *path, struct err *e);
+int device_filter_grant_path(struct device_filter *g, const char *path, struct err *e);
 
 /* May it be opened (or, `make`, be made by mknod)? The policy in C, what the program must equal. */
-bool gate_allows(const struct gate *g, uint32_t major, uint32_t minor, bool make);
+bool device_filter_allows(const struct device_filter *g, uint32_t major, uint32_t minor, bool make);
 
 /* The program. Caller frees. */
-struct bpf_insn *gate_program(const struct gate *g, size_t *ret_count);
+struct bpf_insn *device_filter_program(const struct device_filter *g, size_t *ret_count);
 
 /*
  * Puts the gate on task N of the tree; one that is there stays and both must
@@ -87,21 +88,21 @@ struct bpf_insn *gate_program(const struct gate *g, size_t *ret_count);
  * ISOLATION_NONE with the reason in `e`, and then nothing is attached. With v1
  * the task must also enter its devices cgroup (cgroup_procs_fds knows).
  */
-enum isolation gate_attach(const struct gate *g, const struct cgroup *c, unsigned task,
-                           struct err *e);
+enum isolation device_filter_attach(const struct device_filter *g, const struct cgroup *c,
+                                    unsigned task, struct err *e);
 
 /*
  * The same for a cgroup that somebody else made: the last folder whose name begins with `stem`
  * ("step_") on the way to a process, whose /proc/PID/cgroup is `proc_cgroup`. What that somebody
  * closed there stays closed. -ENOENT: there is no such folder.
  */
-enum isolation gate_attach_to(const struct gate *g, const struct cgroup_host *h,
-                              const char *proc_cgroup, const char *stem, struct err *e);
+enum isolation device_filter_attach_to(const struct device_filter *g, const struct cgroup_host *h,
+                                       const char *proc_cgroup, const char *stem, struct err *e);
 /* Its path in the unified hierarchy, or in that of devices; NULL: none. Caller frees. */
-char *gate_group_of(const struct cgroup_host *h, const char *proc_cgroup, const char *stem,
-                    bool unified);
+char *device_filter_find_cgroup(const struct cgroup_host *h, const char *proc_cgroup,
+                                const char *stem, bool unified);
 
-/* What gate_attach would give on this host, tried on a cgroup of its own that is removed. */
-enum isolation gate_probe(const struct cgroup_host *h, const char *root, struct err *e);
+/* What device_filter_attach would give on this host, tried on a cgroup of its own that is removed. */
+enum isolation device_filter_probe(const struct cgroup_host *h, const char *root, struct err *e);
 
 #endif

@@ -22,10 +22,10 @@ static int bpf(enum bpf_cmd cmd, union bpf_attr *attr)
 }
 
 /* No log buffer: one that is too small makes a good program fail. */
-static int load_program(const struct gate *g, int *ret_fd, struct err *e)
+static int load_program(const struct device_filter *g, int *ret_fd, struct err *e)
 {
     size_t count;
-    auto_free struct bpf_insn *insns = gate_program(g, &count);
+    auto_free struct bpf_insn *insns = device_filter_program(g, &count);
     union bpf_attr attr;
     memset(&attr, 0, sizeof attr);
     attr.prog_type = BPF_PROG_TYPE_CGROUP_DEVICE;
@@ -40,7 +40,7 @@ static int load_program(const struct gate *g, int *ret_fd, struct err *e)
     return 0;
 }
 
-static int attach_bpf(const struct gate *g, int target, struct err *e)
+static int attach_bpf(const struct device_filter *g, int target, struct err *e)
 {
     auto_close int program = -1;
     int r = load_program(g, &program, e);
@@ -57,7 +57,7 @@ static int attach_bpf(const struct gate *g, int target, struct err *e)
     return 0;
 }
 
-static bool has_closed_node(const struct gate *g, uint32_t major)
+static bool has_closed_node(const struct device_filter *g, uint32_t major)
 {
     for (size_t i = 0; i < g->node_count; i++)
         if (g->nodes[i].major == major)
@@ -78,27 +78,27 @@ static int rule(int fd, const char *format_major, uint32_t major, int minor, con
  * the other way round: nothing, then everything but the closed. What a parent
  * does not allow is refused to us and was closed before.
  */
-static void open_others(const struct gate *g, int allow)
+static void open_others(const struct device_filter *g, int allow)
 {
     (void)!write(allow, "b *:* rwm", strlen("b *:* rwm"));
     for (uint32_t major = 0; major < V1_MAJORS; major++) {
         if (has_closed_node(g, major)) {
             for (int minor = 0; minor < V1_MINORS; minor++)
-                if (gate_allows(g, major, (uint32_t)minor, true))
+                if (device_filter_allows(g, major, (uint32_t)minor, true))
                     (void)rule(allow, "c ", major, minor, "rwm");
-        } else if (gate_allows(g, major, UINT32_MAX, true)) {
+        } else if (device_filter_allows(g, major, UINT32_MAX, true)) {
             (void)rule(allow, "c ", major, -1, "rwm");
         }
     }
 }
 
-static int attach_v1(const struct gate *g, const char *dir, struct err *e)
+static int attach_v1(const struct device_filter *g, const char *dir, struct err *e)
 {
     auto_free char *path = text_fmt("%s/devices.allow", dir);
     auto_close int allow = open(path, O_WRONLY | O_CLOEXEC);
     if (allow < 0)
         return err_sys(e, "cannot open %s", path);
-    int r = control_write(dir, "devices.deny", "a");
+    int r = cgroupfs_write(dir, "devices.deny", "a");
     if (r < 0)
         return err_set(e, r, "cannot close devices in %s: %s", dir, strerror(-r));
     open_others(g, allow);
@@ -110,7 +110,7 @@ static int attach_v1(const struct gate *g, const char *dir, struct err *e)
 
 /* ---- on a task of ours ---- */
 
-static int attach_to_task(const struct gate *g, const struct cgroup *c, unsigned task,
+static int attach_to_task(const struct device_filter *g, const struct cgroup *c, unsigned task,
                           struct err *e)
 {
     auto_close int target = -1;
@@ -118,23 +118,23 @@ static int attach_to_task(const struct gate *g, const struct cgroup *c, unsigned
     return r < 0 ? r : attach_bpf(g, target, e);
 }
 
-static int attach_to_task_v1(const struct gate *g, const struct cgroup *c, unsigned task,
+static int attach_to_task_v1(const struct device_filter *g, const struct cgroup *c, unsigned task,
                              struct err *e)
 {
     if (!c->paths[CGROUP_DEVICES])
         return err_set(e, -ENOTSUP, "there is no devices controller");
-    auto_free char *dir = control_task(c, CGROUP_DEVICES, task);
-    int r = control_mkdirs(dir, e);
+    auto_free char *dir = cgroupfs_task_path(c, CGROUP_DEVICES, task);
+    int r = cgroupfs_mkdirs(dir, e);
     if (r < 0)
         return r;
     r = attach_v1(g, dir, e);
     if (r < 0)
-        (void)control_remove(dir); /* nobody is in it yet */
+        (void)cgroupfs_remove(dir); /* nobody is in it yet */
     return r;
 }
 
-enum isolation gate_attach(const struct gate *g, const struct cgroup *c, unsigned task,
-                           struct err *e)
+enum isolation device_filter_attach(const struct device_filter *g, const struct cgroup *c,
+                                    unsigned task, struct err *e)
 {
     struct err first = ERR_INIT;
     struct err second = ERR_INIT;
@@ -150,18 +150,18 @@ enum isolation gate_attach(const struct gate *g, const struct cgroup *c, unsigne
     return ISOLATION_NONE;
 }
 
-enum isolation gate_probe(const struct cgroup_host *h, const char *root, struct err *e)
+enum isolation device_filter_probe(const struct cgroup_host *h, const char *root, struct err *e)
 {
     AUTO(cgroup) struct cgroup c = CGROUP_INIT;
-    struct gate g = GATE_INIT;
+    struct device_filter g = DEVICE_FILTER_INIT;
     auto_free char *name = text_fmt("probe-%d", (int)getpid());
     if (text_same(root, "self")) {
         err_set(e, -ENOTSUP, "not tried: the cgroup belongs to the service manager");
         return ISOLATION_NONE;
     }
-    if (gate_close_major(&g, 195, e) < 0 || cgroup_create(h, root, name, 1, &c, e) < 0)
+    if (device_filter_deny_major(&g, 195, e) < 0 || cgroup_create(h, root, name, 1, &c, e) < 0)
         return ISOLATION_NONE;
-    enum isolation got = gate_attach(&g, &c, 0, e);
+    enum isolation got = device_filter_attach(&g, &c, 0, e);
     (void)cgroup_remove(&c, NULL); /* empty; a later probe uses another name */
     return got;
 }
@@ -193,8 +193,8 @@ static char *cut_behind(const char *path, size_t len, const char *stem)
     return NULL;
 }
 
-char *gate_group_of(const struct cgroup_host *h, const char *proc_cgroup, const char *stem,
-                    bool unified)
+char *device_filter_find_cgroup(const struct cgroup_host *h, const char *proc_cgroup,
+                                const char *stem, bool unified)
 {
     const char *mount = h->mounts[unified ? CGROUP_UNIFIED : CGROUP_DEVICES];
     for (const char *line = proc_cgroup; mount && line && *line;) {
@@ -221,27 +221,27 @@ static bool allows_by_default(const char *dir)
  * Slurm denied to this step, and the kernel refuses to allow a whole major again once a parent
  * denies one of its minors.
  */
-static int narrow_v1(const struct gate *g, const char *dir, struct err *e)
+static int narrow_v1(const struct device_filter *g, const char *dir, struct err *e)
 {
     if (g->major_count || !allows_by_default(dir))
         return attach_v1(g, dir, e);
     auto_free char *path = text_fmt("%s/devices.deny", dir);
     auto_close int deny = open(path, O_WRONLY | O_CLOEXEC);
     int r = deny < 0 ? -errno : 0;
-    for (const struct gate_device *n = g->nodes; n < g->nodes + g->node_count; n++)
+    for (const struct device_filter_range *n = g->nodes; n < g->nodes + g->node_count; n++)
         for (uint32_t minor = n->minor; r == 0 && minor <= n->last; minor++)
-            if (!gate_allows(g, n->major, minor, false))
+            if (!device_filter_allows(g, n->major, minor, false))
                 r = rule(deny, "c ", n->major, (int)minor, "rwm");
     return r < 0 ? err_set(e, r, "cannot deny devices in %s: %s", dir, strerror(-r)) : 0;
 }
 
-enum isolation gate_attach_to(const struct gate *g, const struct cgroup_host *h,
-                              const char *proc_cgroup, const char *stem, struct err *e)
+enum isolation device_filter_attach_to(const struct device_filter *g, const struct cgroup_host *h,
+                                       const char *proc_cgroup, const char *stem, struct err *e)
 {
     struct err first = ERR_INIT;
     struct err second = ERR_INIT;
-    auto_free char *unified = gate_group_of(h, proc_cgroup, stem, true);
-    auto_free char *devices = gate_group_of(h, proc_cgroup, stem, false);
+    auto_free char *unified = device_filter_find_cgroup(h, proc_cgroup, stem, true);
+    auto_free char *devices = device_filter_find_cgroup(h, proc_cgroup, stem, false);
     auto_close int target = unified ? open(unified, O_RDONLY | O_DIRECTORY | O_CLOEXEC) : -1;
     if (target >= 0 && attach_bpf(g, target, &first) == 0)
         return ISOLATION_BPF;

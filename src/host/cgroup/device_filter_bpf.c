@@ -52,14 +52,14 @@ static void give(struct program *p, int verdict)
     emit(p, BPF_JMP | BPF_EXIT, 0, 0, 0, 0);
 }
 
-static size_t jump_range(struct program *p, const struct gate_device *d)
+static size_t jump_range(struct program *p, const struct device_filter_range *d)
 {
     emit(p, BPF_JMP | BPF_JGT | BPF_K, BPF_REG_5, 0, 1, (int32_t)d->last);
     return emit(p, BPF_JMP | BPF_JGE | BPF_K, BPF_REG_5, 0, 0, (int32_t)d->minor);
 }
 
 /* Returns the jump taken when the node is in the range; falls through otherwise. */
-static size_t jump_node(struct program *p, const struct gate_device *d)
+static size_t jump_node(struct program *p, const struct device_filter_range *d)
 {
     size_t other = emit(p, BPF_JMP | BPF_JNE | BPF_K, BPF_REG_4, 0, 0, (int32_t)d->major);
     size_t same = d->minor == d->last ? jump_equal(p, BPF_REG_5, d->minor) : jump_range(p, d);
@@ -79,11 +79,11 @@ static size_t begin(struct program *p)
 }
 
 /* What no jump reaches is left out: the verifier refuses a program that has such a place. */
-static void add_closed(struct program *p, const struct gate *g)
+static void add_closed(struct program *p, const struct device_filter *g)
 {
     emit(p, BPF_ALU64 | BPF_AND | BPF_K, BPF_REG_2, 0, 0, BPF_DEVCG_ACC_MKNOD);
     size_t making = emit(p, BPF_JMP | BPF_JNE | BPF_K, BPF_REG_2, 0, 0, 0);
-    size_t granted[GATE_GRANTS_MAX];
+    size_t granted[DEVICE_FILTER_GRANTS_MAX];
     for (size_t i = 0; i < g->grant_count; i++)
         granted[i] = jump_node(p, &g->grants[i]);
     land(p, making, p->count);
@@ -94,10 +94,10 @@ static void add_closed(struct program *p, const struct gate *g)
         give(p, 1);
 }
 
-struct bpf_insn *gate_program(const struct gate *g, size_t *ret_count)
+struct bpf_insn *device_filter_program(const struct device_filter *g, size_t *ret_count)
 {
     struct program p = { .insns = NULL };
-    size_t to_closed[GATE_MAJORS_MAX + GATE_NODES_MAX];
+    size_t to_closed[DEVICE_FILTER_MAJORS_MAX + DEVICE_FILTER_NODES_MAX];
     size_t closed_count = 0;
     size_t not_char = begin(&p);
     for (size_t i = 0; i < g->major_count; i++)

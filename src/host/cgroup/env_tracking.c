@@ -31,7 +31,7 @@ static bool is_marked(int proc, const char *pid, const char *attempt, const char
     return has_entry(bytes, len, attempt) && has_entry(bytes, len, root);
 }
 
-int stray_signal(const char *root, const char *attempt, int sig, struct err *e)
+int env_tracking_signal(const char *root, const char *attempt, int sig, struct err *e)
 {
     auto_dir DIR *proc = opendir("/proc");
     if (!proc)

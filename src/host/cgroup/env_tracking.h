@@ -18,6 +18,6 @@
  * at exec held DIVVY_ATTEMPT=`attempt` and DIVVY_ROOT=`root`. Returns how many
  * there are. Walks /proc: milliseconds on a large server.
  */
-int stray_signal(const char *root, const char *attempt, int sig, struct err *e);
+int env_tracking_signal(const char *root, const char *attempt, int sig, struct err *e);
 
 #endif

@@ -14,7 +14,7 @@
 
 static const char *const kind_words[] = { "none", "v1", "hybrid", "v2" };
 
-const char *cgroup_kind_word(enum cgroup_kind k)
+const char *cgroup_kind_name(enum cgroup_kind k)
 {
     return kind_words[k];
 }

@@ -17,7 +17,7 @@
  */
 static int set(const char *dir, const char *name, const char *value, struct err *e)
 {
-    int r = control_write(dir, name, value);
+    int r = cgroupfs_write(dir, name, value);
     if (r == 0)
         return 1;
     if (r == -EINVAL || r == -ERANGE || r == -ENOSPC)
@@ -41,8 +41,8 @@ static int memory_v2(const char *dir, const struct cgroup_limits *l, struct err 
 {
     int r = set_u64(dir, "memory.max", l->mem_bytes, e);
     if (r > 0) {
-        (void)control_write(dir, "memory.swap.max", "0");  /* not there without swap */
-        (void)control_write(dir, "memory.oom.group", "1"); /* not there before 4.19 */
+        (void)cgroupfs_write(dir, "memory.swap.max", "0");  /* not there without swap */
+        (void)cgroupfs_write(dir, "memory.oom.group", "1"); /* not there before 4.19 */
     }
     return r;
 }
@@ -67,7 +67,7 @@ static int cpu_v1(const char *dir, const struct cgroup_limits *l, struct err *e)
 {
     uint64_t period_us = 0;
     int r = 1;
-    if (!control_read_u64(dir, "cpu.cfs_period_us", &period_us) || period_us != CPU_PERIOD_US)
+    if (!cgroupfs_read_u64(dir, "cpu.cfs_period_us", &period_us) || period_us != CPU_PERIOD_US)
         r = set_u64(dir, "cpu.cfs_period_us", CPU_PERIOD_US, e);
     return r > 0 ? set_u64(dir, "cpu.cfs_quota_us", quota_us(l->cpu_milli), e) : r;
 }
@@ -94,11 +94,11 @@ static void inherit_cpuset(const char *mount_end, char *path)
         char *last = strrchr(path, '/');
         for (size_t i = 0; i < 2; i++) {
             *last = '\0';
-            auto_free char *above = control_read(path, names[i]);
+            auto_free char *above = cgroupfs_read(path, names[i]);
             *last = '/';
-            auto_free char *here = control_read(path, names[i]);
+            auto_free char *here = cgroupfs_read(path, names[i]);
             if (above && here && (here[0] == '\n' || !here[0]))
-                (void)control_write(path, names[i], above); /* the entry tells when it failed */
+                (void)cgroupfs_write(path, names[i], above); /* the entry tells when it failed */
         }
         if (slash)
             *slash = '/';
@@ -109,8 +109,8 @@ static void inherit_cpuset(const char *mount_end, char *path)
 /* The v1 directory of a controller is made when it is first needed. */
 static char *v1_task_dir(const struct cgroup *c, enum cgroup_hierarchy h, unsigned task)
 {
-    auto_free char *dir = control_task(c, h, task);
-    if (control_mkdirs(dir, NULL) < 0)
+    auto_free char *dir = cgroupfs_task_path(c, h, task);
+    if (cgroupfs_mkdirs(dir, NULL) < 0)
         return NULL;
     if (h == CGROUP_CPUSET)
         inherit_cpuset(strstr(dir, "/cpuset/") + strlen("/cpuset"), dir);
@@ -145,7 +145,7 @@ int cgroup_limit(const struct cgroup *c, unsigned task, const struct cgroup_limi
         if (!(wanted(limits) & (int)table[i].bit))
             continue;
         bool v2 = c->kind == CGROUP_V2;
-        auto_free char *dir = v2                      ? control_task(c, CGROUP_UNIFIED, task)
+        auto_free char *dir = v2                      ? cgroupfs_task_path(c, CGROUP_UNIFIED, task)
                               : c->paths[table[i].v1] ? v1_task_dir(c, table[i].v1, task)
                                                       : NULL;
         if (!dir)
@@ -162,13 +162,13 @@ int cgroup_limit(const struct cgroup *c, unsigned task, const struct cgroup_limi
 /* Tells eventfd `fd` of the memory events of one task; -ENOENT when it has no limit. */
 static int watch_oom(const struct cgroup *c, unsigned task, int fd)
 {
-    auto_free char *dir = control_task(c, CGROUP_MEMORY, task);
+    auto_free char *dir = cgroupfs_task_path(c, CGROUP_MEMORY, task);
     auto_free char *path = text_fmt("%s/memory.oom_control", dir);
     auto_close int control = open(path, O_RDONLY | O_CLOEXEC);
     if (control < 0)
         return -errno;
     auto_free char *line = text_fmt("%d %d", fd, control);
-    return control_write(dir, "cgroup.event_control", line);
+    return cgroupfs_write(dir, "cgroup.event_control", line);
 }
 
 int cgroup_oom_fd(const struct cgroup *c, int *ret_fd, struct err *e)
@@ -189,39 +189,39 @@ int cgroup_oom_fd(const struct cgroup *c, int *ret_fd, struct err *e)
 
 static void usage_v2(const char *dir, struct cgroup_usage *ret)
 {
-    (void)control_read_u64(dir, "memory.peak", &ret->mem_peak_bytes); /* stays 0: not known */
-    (void)control_read_key(dir, "memory.events", "oom_kill", &ret->oom_kills);
+    (void)cgroupfs_read_u64(dir, "memory.peak", &ret->mem_peak_bytes); /* stays 0: not known */
+    (void)cgroupfs_read_key(dir, "memory.events", "oom_kill", &ret->oom_kills);
 }
 
 /* v1 counts a kill where the victim was, not where the limit is. */
 static int add_kills(const char *dir, void *user)
 {
     uint64_t *sum = user, kills = 0;
-    if (control_read_key(dir, "memory.oom_control", "oom_kill", &kills))
+    if (cgroupfs_read_key(dir, "memory.oom_control", "oom_kill", &kills))
         *sum += kills;
     return 0;
 }
 
 static void usage_v1(const char *dir, struct cgroup_usage *ret)
 {
-    (void)control_read_u64(dir, "memory.max_usage_in_bytes", &ret->mem_peak_bytes);
-    (void)control_read_key(dir, "memory.oom_control", "oom_kill", &ret->oom_kills);
+    (void)cgroupfs_read_u64(dir, "memory.max_usage_in_bytes", &ret->mem_peak_bytes);
+    (void)cgroupfs_read_key(dir, "memory.oom_control", "oom_kill", &ret->oom_kills);
 }
 
 void cgroup_usage(const struct cgroup *c, unsigned task, struct cgroup_usage *ret)
 {
     *ret = (struct cgroup_usage){ .mem_peak_bytes = 0 };
     if (c->paths[CGROUP_UNIFIED]) {
-        auto_free char *dir = control_task(c, CGROUP_UNIFIED, task);
+        auto_free char *dir = cgroupfs_task_path(c, CGROUP_UNIFIED, task);
         uint64_t us = 0;
-        if (control_read_key(dir, "cpu.stat", "usage_usec", &us))
+        if (cgroupfs_read_key(dir, "cpu.stat", "usage_usec", &us))
             ret->cpu_us = (int64_t)us;
         usage_v2(dir, ret);
     }
     if (c->paths[CGROUP_MEMORY]) {
-        auto_free char *dir = control_task(c, CGROUP_MEMORY, task);
+        auto_free char *dir = cgroupfs_task_path(c, CGROUP_MEMORY, task);
         usage_v1(dir, ret);
         if (c->alike)
-            (void)control_each_child(dir, add_kills, &ret->oom_kills); /* none below: as it is */
+            (void)cgroupfs_each_child(dir, add_kills, &ret->oom_kills); /* none below: as it is */
     }
 }

@@ -18,30 +18,30 @@
 #define WINDOW_MAX_US (10 * CLOCK_MINUTE)
 
 struct activity {
-    char card[CARD_UUID_SIZE], slice[CARD_UUID_SIZE]; /* "": the card */
-    uint32_t gi;                                      /* NOT_AN_INSTANCE: the card */
-    nvmlGpmSample_t sample;                           /* owned; NULL: none was to be had */
+    char gpu[GPU_UUID_SIZE], slice[GPU_UUID_SIZE]; /* "": the card */
+    uint32_t gi;                                   /* NOT_AN_INSTANCE: the card */
+    nvmlGpmSample_t sample;                        /* owned; NULL: none was to be had */
     int64_t taken_boot_us;
     bool known, seen;
-    struct meters meters;  /* while `known`, with METER_GRAPHICS_PPM */
-    int64_t since_boot_us; /* of them */
+    struct telemetry meters; /* while `known`, with TELEMETRY_GRAPHICS_PPM */
+    int64_t since_boot_us;   /* of them */
 };
 
 static const struct {
     unsigned int metric;
-    enum meter_kind meter;
+    enum telemetry_kind meter;
     double unit, max; /* of the metric's 1; of the meter */
 } asked[] = {
-    { NVML_GPM_METRIC_GRAPHICS_UTIL, METER_GRAPHICS_PPM, 1e4, 1e6 },
-    { NVML_GPM_METRIC_SM_UTIL, METER_SM_PPM, 1e4, 1e6 },
-    { NVML_GPM_METRIC_SM_OCCUPANCY, METER_OCCUPANCY_PPM, 1e4, 1e6 },
-    { NVML_GPM_METRIC_ANY_TENSOR_UTIL, METER_TENSOR_PPM, 1e4, 1e6 },
-    { NVML_GPM_METRIC_DRAM_BW_UTIL, METER_DRAM_PPM, 1e4, 1e6 },
-    { NVML_GPM_METRIC_FP64_UTIL, METER_FP64_PPM, 1e4, 1e6 },
-    { NVML_GPM_METRIC_FP32_UTIL, METER_FP32_PPM, 1e4, 1e6 },
-    { NVML_GPM_METRIC_FP16_UTIL, METER_FP16_PPM, 1e4, 1e6 },
-    { NVML_GPM_METRIC_PCIE_TX_PER_SEC, METER_PCIE_SENT_BYTES, 1 << 20, 1e15 },
-    { NVML_GPM_METRIC_PCIE_RX_PER_SEC, METER_PCIE_RECEIVED_BYTES, 1 << 20, 1e15 },
+    { NVML_GPM_METRIC_GRAPHICS_UTIL, TELEMETRY_GRAPHICS_PPM, 1e4, 1e6 },
+    { NVML_GPM_METRIC_SM_UTIL, TELEMETRY_SM_PPM, 1e4, 1e6 },
+    { NVML_GPM_METRIC_SM_OCCUPANCY, TELEMETRY_OCCUPANCY_PPM, 1e4, 1e6 },
+    { NVML_GPM_METRIC_ANY_TENSOR_UTIL, TELEMETRY_TENSOR_PPM, 1e4, 1e6 },
+    { NVML_GPM_METRIC_DRAM_BW_UTIL, TELEMETRY_DRAM_PPM, 1e4, 1e6 },
+    { NVML_GPM_METRIC_FP64_UTIL, TELEMETRY_FP64_PPM, 1e4, 1e6 },
+    { NVML_GPM_METRIC_FP32_UTIL, TELEMETRY_FP32_PPM, 1e4, 1e6 },
+    { NVML_GPM_METRIC_FP16_UTIL, TELEMETRY_FP16_PPM, 1e4, 1e6 },
+    { NVML_GPM_METRIC_PCIE_TX_PER_SEC, TELEMETRY_PCIE_SENT_BYTES, 1 << 20, 1e15 },
+    { NVML_GPM_METRIC_PCIE_RX_PER_SEC, TELEMETRY_PCIE_RECEIVED_BYTES, 1 << 20, 1e15 },
 };
 #define ASKED (sizeof asked / sizeof *asked)
 
@@ -52,7 +52,7 @@ static bool has_all(const struct library *lib)
            lib->nvmlGpmMigSampleGet && lib->nvmlGpmMetricsGet;
 }
 
-static bool supports(const struct library *lib, nvmlDevice_t dev, struct known_card *k)
+static bool supports(const struct library *lib, nvmlDevice_t dev, struct cached_gpu *k)
 {
     nvmlGpmSupport_t s = { .version = NVML_GPM_SUPPORT_VERSION };
     if (k->gpm == GPM_NOT_ASKED)
@@ -87,24 +87,24 @@ void driver_drop_activity(struct driver *d)
         d->known[i].gpm = GPM_NOT_ASKED; /* another library may have it */
 }
 
-static struct activity *find(struct driver *d, const struct card *c, uint32_t gi, const char *slice)
+static struct activity *find(struct driver *d, const struct gpu *c, uint32_t gi, const char *slice)
 {
     for (size_t i = 0; i < d->activity_count; i++) {
         struct activity *a = &d->activities[i];
-        if (a->gi == gi && strcmp(a->card, c->uuid) == 0 && strcmp(a->slice, slice) == 0)
+        if (a->gi == gi && strcmp(a->gpu, c->uuid) == 0 && strcmp(a->slice, slice) == 0)
             return a;
     }
     ARRAY_ROOM(d->activities, d->activity_alloc, d->activity_count + 1);
     struct activity *a = &d->activities[d->activity_count++];
     *a = (struct activity){ .gi = gi };
-    text_fit(a->card, sizeof a->card, c->uuid);
+    text_fit(a->gpu, sizeof a->gpu, c->uuid);
     text_fit(a->slice, sizeof a->slice, slice);
     return a;
 }
 
 /* A metric may fail alone, and what comes may be no number. */
 static bool between(const struct library *lib, nvmlGpmSample_t first, nvmlGpmSample_t second,
-                    struct meters *ret)
+                    struct telemetry *ret)
 {
     uint64_t busy;
     /* NVIDIA extends the array without a new version number: NVML 13.5 has 477 entries. */
@@ -115,20 +115,20 @@ static bool between(const struct library *lib, nvmlGpmSample_t first, nvmlGpmSam
     get->sample2 = second;
     for (size_t i = 0; i < ASKED; i++)
         get->metrics[i].metricId = asked[i].metric;
-    *ret = (struct meters){ .known = 0 };
+    *ret = (struct telemetry){ .known = 0 };
     if (lib->nvmlGpmMetricsGet(get) != NVML_SUCCESS)
         return false;
     for (size_t i = 0; i < ASKED; i++) {
         double value = get->metrics[i].value * asked[i].unit;
         if (get->metrics[i].nvmlReturn == NVML_SUCCESS && isfinite(value) && value >= 0)
-            meters_set(ret, asked[i].meter,
-                       (uint64_t)(value > asked[i].max ? asked[i].max : value + 0.5));
+            telemetry_set(ret, asked[i].meter,
+                          (uint64_t)(value > asked[i].max ? asked[i].max : value + 0.5));
     }
-    return meters_get(ret, METER_GRAPHICS_PPM, &busy);
+    return telemetry_get(ret, TELEMETRY_GRAPHICS_PPM, &busy);
 }
 
 static nvmlGpmSample_t take_sample(const struct driver *d, nvmlDevice_t dev, uint32_t gi,
-                                   struct known_card *k)
+                                   struct cached_gpu *k)
 {
     nvmlGpmSample_t s = NULL;
     if (d->lib.nvmlGpmSampleAlloc(&s) != NVML_SUCCESS)
@@ -143,7 +143,7 @@ static nvmlGpmSample_t take_sample(const struct driver *d, nvmlDevice_t dev, uin
     return s;
 }
 
-static void look(struct driver *d, nvmlDevice_t dev, struct known_card *k, struct activity *a,
+static void look(struct driver *d, nvmlDevice_t dev, struct cached_gpu *k, struct activity *a,
                  int64_t now_us)
 {
     int64_t window_us = now_us - a->taken_boot_us;
@@ -159,28 +159,28 @@ static void look(struct driver *d, nvmlDevice_t dev, struct known_card *k, struc
 }
 
 /* Of instances that are gone. */
-static void forget_unseen(struct driver *d, const struct card *c)
+static void forget_unseen(struct driver *d, const struct gpu *c)
 {
     for (size_t i = d->activity_count; i > 0; i--)
-        if (!d->activities[i - 1].seen && strcmp(d->activities[i - 1].card, c->uuid) == 0)
+        if (!d->activities[i - 1].seen && strcmp(d->activities[i - 1].gpu, c->uuid) == 0)
             drop(d, i - 1);
 }
 
-static void add_slice(struct driver *d, nvmlDevice_t dev, struct known_card *k,
-                      const struct card *c, struct slice *s, int64_t now_boot_us)
+static void add_slice(struct driver *d, nvmlDevice_t dev, struct cached_gpu *k, const struct gpu *c,
+                      struct slice *s, int64_t now_boot_us)
 {
     struct activity *a = find(d, c, s->gi, s->uuid);
     a->seen = true;
     look(d, dev, k, a, now_boot_us);
     s->load_known = a->known;
     s->load_percent =
-        a->known ? (uint32_t)((a->meters.values[METER_GRAPHICS_PPM] + 5000) / 10000) : 0;
+        a->known ? (uint32_t)((a->meters.values[TELEMETRY_GRAPHICS_PPM] + 5000) / 10000) : 0;
     s->load_since_boot_us = a->known ? a->since_boot_us : 0;
     if (a->known)
-        meters_add(&s->meters, &a->meters);
+        telemetry_merge(&s->meters, &a->meters);
 }
 
-void driver_add_activity(struct driver *d, nvmlDevice_t dev, struct known_card *k, struct card *c,
+void driver_add_activity(struct driver *d, nvmlDevice_t dev, struct cached_gpu *k, struct gpu *c,
                          int64_t now_boot_us)
 {
     if (d->no_activity)
@@ -191,12 +191,12 @@ void driver_add_activity(struct driver *d, nvmlDevice_t dev, struct known_card *
         if (c->slices[i].full && c->slices[i].uuid[0])
             /* of several in one instance nobody can tell whose it was */
             add_slice(d, dev, k, c, &c->slices[i], now_boot_us);
-    if (!c->mig_now && d->card_activity && supports(&d->lib, dev, k)) {
+    if (!c->mig_now && d->gpu_activity && supports(&d->lib, dev, k)) {
         struct activity *a = find(d, c, NOT_AN_INSTANCE, "");
         a->seen = true;
         look(d, dev, k, a, now_boot_us);
         if (a->known)
-            meters_add(&c->meters, &a->meters);
+            telemetry_merge(&c->meters, &a->meters);
     }
     forget_unseen(d, c);
 }

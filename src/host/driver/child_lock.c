@@ -15,7 +15,7 @@ static int alive_open(const char *path, struct err *e)
     return fd < 0 ? err_sys(e, "cannot open %s", path) : fd;
 }
 
-int driver_child_hold(const char *path, struct err *e)
+int driver_child_lock(const char *path, struct err *e)
 {
     int fd = alive_open(path, e);
     if (fd < 0)
@@ -27,7 +27,7 @@ int driver_child_hold(const char *path, struct err *e)
     return code;
 }
 
-int driver_child_wait_alone(const char *path, int timeout_ms, struct err *e)
+int driver_child_wait_unlocked(const char *path, int timeout_ms, struct err *e)
 {
     auto_close int fd = alive_open(path, e);
     if (fd < 0)

@@ -60,7 +60,7 @@ int driver_node_make(const char *driver_root, const struct grant_node *node, str
         return 0;
     if (node->mode & 0222) /* a capability is for everybody to read, whatever was set */
         read_params(driver_root, &owner);
-    auto_free char *folder = text_fmt("%.*s", (int)(strrchr(path, '/') - path), path);
-    int r = file_mkdirs(folder, 0755, e);
+    auto_free char *dir = text_fmt("%.*s", (int)(strrchr(path, '/') - path), path);
+    int r = file_mkdirs(dir, 0755, e);
     return r < 0 ? r : make(path, node, &owner, e);
 }

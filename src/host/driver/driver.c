@@ -57,22 +57,22 @@ int driver_open(const struct driver_options *options, struct driver **ret, struc
     d->driver_root = text_dup(root ? root : "/");
     d->reset_argv = reset_words(o);
     d->no_activity = o->no_activity;
-    d->card_activity = o->card_activity;
-    d->board = o->board;
-    d->board_arg = o->board_arg;
+    d->gpu_activity = o->gpu_activity;
+    d->gpu_model = o->gpu_model;
+    d->gpu_model_arg = o->gpu_model_arg;
     d->at = o->at;
     d->at_arg = o->at_arg;
-    int code = driver_ready(d, e);
+    int code = driver_ensure_open(d, e);
     if (code == 0)
         *ret = take_ptr(d);
     return code;
 }
 
-static void forget_boards(struct driver *d)
+static void forget_gpu_models(struct driver *d)
 {
     for (size_t i = 0; i < d->known_count; i++) {
-        free(d->known[i].boards[0]);
-        free(d->known[i].boards[1]);
+        free(d->known[i].gpu_models[0]);
+        free(d->known[i].gpu_models[1]);
     }
     d->known_count = 0;
     d->path_count = 0;
@@ -80,18 +80,18 @@ static void forget_boards(struct driver *d)
 
 static int start_library(struct driver *d, struct err *e)
 {
-    driver_at(d, DRIVER_AT_START);
+    driver_report_progress(d, DRIVER_PROGRESS_START);
     int code = library_open(&d->lib, d->nvml, d->driver_root, e);
-    driver_at(d, NULL);
+    driver_report_progress(d, NULL);
     return code;
 }
 
-int driver_ready(struct driver *d, struct err *e)
+int driver_ensure_open(struct driver *d, struct err *e)
 {
     char version[sizeof d->version] = "";
     if (d->unloaded) {
         driver_release(d);
-        forget_boards(d); /* another machine's, for all we know */
+        forget_gpu_models(d); /* another machine's, for all we know */
     }
     int code = d->lib.so ? 0 : start_library(d, e);
     if (code < 0)
@@ -99,7 +99,7 @@ int driver_ready(struct driver *d, struct err *e)
     /* Another driver since it was let go may tell other names and memory sizes. */
     (void)d->lib.nvmlSystemGetDriverVersion(version, sizeof version);
     if (strcmp(version, d->version) != 0)
-        forget_boards(d);
+        forget_gpu_models(d);
     memcpy(d->version, version, sizeof d->version);
     return 0;
 }
@@ -117,7 +117,7 @@ void driver_close(struct driver *d)
     if (!d)
         return;
     driver_release(d);
-    forget_boards(d);
+    forget_gpu_models(d);
     free(d->known);
     free(d->paths);
     free(d->watched);
@@ -127,19 +127,19 @@ void driver_close(struct driver *d)
     free(d);
 }
 
-void driver_at(struct driver *d, const char *card)
+void driver_report_progress(struct driver *d, const char *gpu)
 {
     if (d->at)
-        d->at(card, d->at_arg);
+        d->at(gpu, d->at_arg);
 }
 
-nvmlReturn_t driver_heard(struct driver *d, nvmlReturn_t code)
+nvmlReturn_t driver_note_result(struct driver *d, nvmlReturn_t code)
 {
     d->unloaded = d->unloaded || code == NVML_ERROR_DRIVER_NOT_LOADED;
     return code;
 }
 
-bool driver_refused(nvmlReturn_t code)
+bool driver_call_was_refused(nvmlReturn_t code)
 {
     return code == NVML_ERROR_NO_PERMISSION || code == NVML_ERROR_NOT_SUPPORTED ||
            code == NVML_ERROR_FUNCTION_NOT_FOUND;
@@ -151,31 +151,31 @@ const char *driver_missing_privilege(void)
                      : "this needs CAP_SYS_ADMIN, which root in a container usually lacks";
 }
 
-struct known_card *driver_known_at(struct driver *d, const char *bus_id, int64_t index)
+struct cached_gpu *driver_cache_find(struct driver *d, const char *bus_id, int64_t index)
 {
     for (size_t i = 0; i < d->known_count; i++) {
-        struct known_card *k = &d->known[i];
+        struct cached_gpu *k = &d->known[i];
         if (bus_id ? strcmp(k->bus_id, bus_id) == 0 : k->index == index)
             return k;
     }
     return NULL;
 }
 
-struct known_card *driver_know(struct driver *d, const char *uuid, const char *bus_id)
+struct cached_gpu *driver_cache_get(struct driver *d, const char *uuid, const char *bus_id)
 {
     for (size_t i = 0; i < d->known_count; i++)
         if (strcmp(d->known[i].uuid, uuid) == 0)
             return &d->known[i];
     ARRAY_ROOM(d->known, d->known_alloc, d->known_count + 1);
-    struct known_card *k = &d->known[d->known_count++];
-    *k = (struct known_card){ .numa_node = -1 };
+    struct cached_gpu *k = &d->known[d->known_count++];
+    *k = (struct cached_gpu){ .numa_node = -1 };
     (void)snprintf(k->uuid, sizeof k->uuid, "%s", uuid);
     (void)snprintf(k->bus_id, sizeof k->bus_id, "%s", bus_id);
     return k;
 }
 
-bool driver_skips(const struct driver_skip *skip, size_t n, const char *uuid, const char *bus_id,
-                  int64_t index)
+bool driver_is_skipped(const struct driver_skip *skip, size_t n, const char *uuid,
+                       const char *bus_id, int64_t index)
 {
     for (size_t i = 0; i < n; i++) {
         if (uuid && uuid[0] && strcmp(skip[i].uuid, uuid) == 0)

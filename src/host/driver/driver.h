@@ -37,18 +37,18 @@ struct driver;
  * `pci_device_id` is device << 16 | vendor. Only the profiles and the number
  * of units and slices are taken from it.
  */
-typedef bool (*driver_board_fn)(const char *name, uint32_t pci_device_id, struct board *ret,
-                                void *arg);
+typedef bool (*driver_gpu_model_fn)(const char *name, uint32_t pci_device_id, struct gpu_model *ret,
+                                    void *arg);
 
 /*
  * Called before the calls on each card: its bus id ("index:3" before that is
  * known), and NULL after the last one. For whoever must know which card a call
  * that never returns belongs to. Must not call into the driver.
  */
-typedef void (*driver_at_fn)(const char *card, void *arg);
+typedef void (*driver_progress_fn)(const char *gpu, void *arg);
 
-/* Passed to driver_at_fn in place of a GPU while NVML initializes. */
-#define DRIVER_AT_START "start"
+/* Passed to driver_progress_fn in place of a GPU while NVML initializes. */
+#define DRIVER_PROGRESS_START "start"
 /* Time limit for that: without persistence mode it takes several seconds per GPU. */
 #define DRIVER_START_US (120 * CLOCK_SECOND)
 
@@ -61,19 +61,19 @@ struct driver_options {
      * nvidia-smi --gpu-reset -i {uuid}. NVML is let go while it runs.
      */
     char *const *reset_argv;
-    bool no_activity;   /* what slices do is not asked: it takes a card's profiling counters */
-    bool card_activity; /* but what cards do that have none is asked, too */
-    driver_board_fn board;
-    void *board_arg;
-    driver_at_fn at;
+    bool no_activity;  /* what slices do is not asked: it takes a card's profiling counters */
+    bool gpu_activity; /* but what cards do that have none is asked, too */
+    driver_gpu_model_fn gpu_model;
+    void *gpu_model_arg;
+    driver_progress_fn at;
     void *at_arg;
 };
 
 /* A card to leave alone: one name that is set and agrees is enough. */
 struct driver_skip {
-    char uuid[CARD_UUID_SIZE];     /* "": not known */
-    char bus_id[CARD_BUS_ID_SIZE]; /* "": not known */
-    int64_t index;                 /* NVML's; looked at only where both others are "" */
+    char uuid[GPU_UUID_SIZE];     /* "": not known */
+    char bus_id[GPU_BUS_ID_SIZE]; /* "": not known */
+    int64_t index;                /* NVML's; looked at only where both others are "" */
 };
 
 /*
@@ -101,7 +101,7 @@ DEFINE_AUTO_PTR(struct driver, driver_close);
 /*
  * Everything about every card, sorted and numbered in PCI order. Geometry is
  * asked once per card and MIG mode and kept; the rest is asked each time. What
- * one card does not tell is absent from it; a skipped card is CARD_UNRESPONSIVE
+ * one card does not tell is absent from it; a skipped card is GPU_UNRESPONSIVE
  * with the identity that the skip (or an earlier snapshot) knows.
  * Fails only when no card can be counted. The caller ends `ret`.
  */
@@ -131,13 +131,14 @@ int driver_snapshot(struct driver *d, const struct driver_skip *skip, size_t ski
  *            look again before going on
  * Except after -EIO and a mode's -EAGAIN, failure means that nothing changed.
  */
-int driver_step(struct driver *d, const struct step *s, struct step *ret_done, struct err *e);
+int driver_step(struct driver *d, const struct mig_step *s, struct mig_step *ret_done,
+                struct err *e);
 
 /* Settings of a card as they shall be again. */
 struct driver_restore {
-    char uuid[CARD_UUID_SIZE];
-    unsigned int known; /* which of `settings` count: KNOW_COMPUTE_MODE, KNOW_APP_CLOCKS */
-    struct card_settings settings;
+    char uuid[GPU_UUID_SIZE];
+    unsigned int known; /* which of `settings` count: KNOWN_COMPUTE_MODE, KNOWN_APP_CLOCKS */
+    struct gpu_settings settings;
     bool unlock; /* lift locked clocks, too: nobody can be asked whether there are any */
 };
 
@@ -166,8 +167,8 @@ enum event_severity {
 };
 
 struct driver_event {
-    char uuid[CARD_UUID_SIZE]; /* "" where it could not be told */
-    char bus_id[CARD_BUS_ID_SIZE];
+    char uuid[GPU_UUID_SIZE]; /* "" where it could not be told */
+    char bus_id[GPU_BUS_ID_SIZE];
     uint64_t xid;    /* an XID error; 0: the MIG configuration changed */
     uint32_t gi, ci; /* NOT_AN_INSTANCE: the whole card */
     pid_t pid;       /* that the kernel's log names; 0: none */
@@ -185,6 +186,6 @@ int driver_wait_event(struct driver *d, const struct driver_skip *skip, size_t s
                       int timeout_ms, struct driver_event *ret, struct err *e);
 
 /* Would driver_wait_event tell of this card's errors? -1: nothing has subscribed yet. */
-int driver_hears(const struct driver *d, const char *bus_id);
+int driver_is_subscribed(const struct driver *d, const char *bus_id);
 
 #endif

@@ -31,12 +31,12 @@ static void complete(struct driver_event *ev, const struct driver_event *more)
         memcpy(ev->uuid, more->uuid, sizeof ev->uuid);
 }
 
-bool reports_has_room(const struct reports *r)
+bool event_dedup_has_room(const struct event_dedup *r)
 {
-    return r->count < REPORTS_MAX;
+    return r->count < EVENT_DEDUP_MAX;
 }
 
-void reports_add(struct reports *r, const struct driver_event *ev)
+void event_dedup_add(struct event_dedup *r, const struct driver_event *ev)
 {
     for (size_t i = 0; ev->xid && i < r->count; i++)
         if (same(&r->waiting[i], ev)) {
@@ -53,19 +53,19 @@ static bool adds_severity(const struct driver_event *earlier, const struct drive
            ev->severity == EVENT_ERROR;
 }
 
-static bool is_new(struct reports *r, const struct driver_event *ev, int64_t now_boot_us)
+static bool is_new(struct event_dedup *r, const struct driver_event *ev, int64_t now_boot_us)
 {
-    for (size_t i = 0; i < REPORTS_MAX; i++)
-        if (r->recent_boot_us[i] && now_boot_us - r->recent_boot_us[i] <= REPORTS_SAME_US &&
+    for (size_t i = 0; i < EVENT_DEDUP_MAX; i++)
+        if (r->recent_boot_us[i] && now_boot_us - r->recent_boot_us[i] <= EVENT_DEDUP_WINDOW_US &&
             same(&r->recent[i], ev) && !adds_severity(&r->recent[i], ev))
             return false;
     r->recent[r->next] = *ev;
     r->recent_boot_us[r->next] = now_boot_us;
-    r->next = (r->next + 1) % REPORTS_MAX;
+    r->next = (r->next + 1) % EVENT_DEDUP_MAX;
     return true;
 }
 
-bool reports_next(struct reports *r, int64_t now_boot_us, struct driver_event *ret)
+bool event_dedup_next(struct event_dedup *r, int64_t now_boot_us, struct driver_event *ret)
 {
     while (r->count) {
         struct driver_event ev = r->waiting[0];

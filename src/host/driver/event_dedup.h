@@ -11,22 +11,22 @@
 
 #include "host/driver/kernel_log.h"
 
-#define REPORTS_SAME_US (2 * CLOCK_SECOND)
-#define REPORTS_MAX 64u
+#define EVENT_DEDUP_WINDOW_US (2 * CLOCK_SECOND)
+#define EVENT_DEDUP_MAX 64u
 
-struct reports {
-    struct driver_event recent[REPORTS_MAX]; /* a ring of those that were new */
-    int64_t recent_boot_us[REPORTS_MAX];
+struct event_dedup {
+    struct driver_event recent[EVENT_DEDUP_MAX]; /* a ring of those that were new */
+    int64_t recent_boot_us[EVENT_DEDUP_MAX];
     size_t next;
-    struct driver_event waiting[REPORTS_MAX]; /* to be given out by reports_next */
+    struct driver_event waiting[EVENT_DEDUP_MAX]; /* to be given out by event_dedup_next */
     size_t count;
 };
 
-bool reports_has_room(const struct reports *r);
+bool event_dedup_has_room(const struct event_dedup *r);
 /* Adds one to those that wait, or what it knows to the same one among them. There must be room. */
-void reports_add(struct reports *r, const struct driver_event *ev);
+void event_dedup_add(struct event_dedup *r, const struct driver_event *ev);
 
 /* Gives out the oldest that is new; false: none. What is no XID is always new. */
-bool reports_next(struct reports *r, int64_t now_boot_us, struct driver_event *ret);
+bool event_dedup_next(struct event_dedup *r, int64_t now_boot_us, struct driver_event *ret);
 
 #endif

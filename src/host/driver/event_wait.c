@@ -7,40 +7,40 @@
 
 #define WANTED (nvmlEventTypeXidCriticalError | nvmlEventMigConfigChange)
 
-static void watch_card(struct driver *d, nvmlDevice_t dev, const char *bus_id)
+static void watch_gpu(struct driver *d, nvmlDevice_t dev, const char *bus_id)
 {
     ARRAY_ROOM(d->watched, d->watched_alloc, d->watched_count + 1);
-    struct watched_card *w = &d->watched[d->watched_count++];
-    *w = (struct watched_card){ .handle = dev };
+    struct watched_gpu *w = &d->watched[d->watched_count++];
+    *w = (struct watched_gpu){ .handle = dev };
     (void)snprintf(w->bus_id, sizeof w->bus_id, "%s", bus_id);
     if (d->lib.nvmlDeviceGetUUID(dev, w->uuid, sizeof w->uuid) != NVML_SUCCESS)
         w->uuid[0] = '\0';
 }
 
-static bool subscribe_card(struct driver *d, unsigned int index, const struct driver_skip *skip,
-                           size_t n)
+static bool subscribe_gpu(struct driver *d, unsigned int index, const struct driver_skip *skip,
+                          size_t n)
 {
     nvmlDevice_t dev;
     nvmlPciInfo_t pci = { .domain = 0 };
     unsigned long long supported = 0;
     char at[32];
-    if (driver_skips(skip, n, NULL, NULL, index))
+    if (driver_is_skipped(skip, n, NULL, NULL, index))
         return false;
     (void)snprintf(at, sizeof at, "index:%u", index);
-    driver_at(d, at);
+    driver_report_progress(d, at);
     if (d->lib.nvmlDeviceGetHandleByIndex_v2(index, &dev) != NVML_SUCCESS ||
         d->lib.nvmlDeviceGetPciInfo_v3(dev, &pci) != NVML_SUCCESS)
         return false;
-    const struct known_card *k = driver_known_at(d, pci.busId, -1);
-    if (driver_skips(skip, n, k ? k->uuid : "", pci.busId, index))
+    const struct cached_gpu *k = driver_cache_find(d, pci.busId, -1);
+    if (driver_is_skipped(skip, n, k ? k->uuid : "", pci.busId, index))
         return false;
-    driver_at(d, pci.busId);
+    driver_report_progress(d, pci.busId);
     if (d->lib.nvmlDeviceGetSupportedEventTypes(dev, &supported) != NVML_SUCCESS ||
         !(supported & WANTED))
         return false;
     if (d->lib.nvmlDeviceRegisterEvents(dev, supported & WANTED, d->events) != NVML_SUCCESS)
         return false;
-    watch_card(d, dev, pci.busId);
+    watch_gpu(d, dev, pci.busId);
     return true;
 }
 
@@ -55,15 +55,15 @@ static void subscribe(struct driver *d, const struct driver_skip *skip, size_t n
                    (lib->nvmlEventSetWait_v2 || lib->nvmlEventSetWait);
     if (has_all && lib->nvmlEventSetCreate(&d->events) == NVML_SUCCESS &&
         lib->nvmlDeviceGetCount_v2(&count) == NVML_SUCCESS)
-        for (unsigned int i = 0; i < count && i < DRIVER_CARDS_MAX; i++)
-            subscribed += subscribe_card(d, i, skip, n);
-    driver_at(d, NULL);
+        for (unsigned int i = 0; i < count && i < DRIVER_GPUS_MAX; i++)
+            subscribed += subscribe_gpu(d, i, skip, n);
+    driver_report_progress(d, NULL);
     d->events_none = subscribed == 0;
 }
 
-void driver_name_event(struct driver *d, struct driver_event *ev)
+void driver_event_set_uuid(struct driver *d, struct driver_event *ev)
 {
-    const struct known_card *k = driver_known_at(d, ev->bus_id, -1);
+    const struct cached_gpu *k = driver_cache_find(d, ev->bus_id, -1);
     if (k)
         memcpy(ev->uuid, k->uuid, sizeof ev->uuid);
 }
@@ -93,7 +93,7 @@ void driver_unsubscribe(struct driver *d)
     d->events_none = false;
 }
 
-int driver_hears(const struct driver *d, const char *bus_id)
+int driver_is_subscribed(const struct driver *d, const char *bus_id)
 {
     if (!d->events && !d->events_none)
         return -1;
@@ -107,7 +107,7 @@ int driver_wait_event(struct driver *d, const struct driver_skip *skip, size_t s
                       int timeout_ms, struct driver_event *ret, struct err *e)
 {
     nvmlEventData_t data = { .eventType = 0 };
-    int code = driver_ready(d, e);
+    int code = driver_ensure_open(d, e);
     if (code < 0)
         return code;
     if (!d->events && !d->events_none)
@@ -118,7 +118,7 @@ int driver_wait_event(struct driver *d, const struct driver_skip *skip, size_t s
     unsigned int wait = timeout_ms > 0 ? (unsigned int)timeout_ms : 0;
     nvmlReturn_t r = v2 ? d->lib.nvmlEventSetWait_v2(d->events, &data, wait)
                         : d->lib.nvmlEventSetWait(d->events, &data, wait);
-    if (driver_heard(d, r) == NVML_ERROR_TIMEOUT)
+    if (driver_note_result(d, r) == NVML_ERROR_TIMEOUT)
         return 0;
     if (r == NVML_SUCCESS) {
         fill_event(d, &data, v2, ret);
@@ -127,5 +127,5 @@ int driver_wait_event(struct driver *d, const struct driver_skip *skip, size_t s
     /* As when a card falls off the bus: the next call subscribes to those that are left. */
     driver_unsubscribe(d);
     return err_set(e, library_errno(r), "waiting for events of the driver: %s",
-                   library_words(&d->lib, r));
+                   library_error_text(&d->lib, r));
 }

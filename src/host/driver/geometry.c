@@ -112,7 +112,7 @@ static unsigned int ask_placements(const struct library *lib, nvmlDevice_t dev, 
 static void add_start(struct profile *p, uint32_t start)
 {
     uint32_t i = p->start_count;
-    if (start >= BOARD_UNITS_MAX || i == BOARD_UNITS_MAX || profile_starts_at(p, start))
+    if (start >= GPU_MODEL_UNITS_MAX || i == GPU_MODEL_UNITS_MAX || profile_starts_at(p, start))
         return;
     for (; i > 0 && p->starts[i - 1] > start; i--)
         p->starts[i] = p->starts[i - 1];
@@ -139,7 +139,7 @@ static bool fill_profile(const struct library *lib, nvmlDevice_t dev, unsigned i
     const char *name = text_starts(t->name, "MIG ") ? t->name + 4 : t->name;
     (void)snprintf(p.name, sizeof p.name, "%.31s", name);
     for (unsigned int i = 0; i < n; i++) {
-        if (places[i].size == 0 || places[i].start + places[i].size > BOARD_UNITS_MAX)
+        if (places[i].size == 0 || places[i].start + places[i].size > GPU_MODEL_UNITS_MAX)
             continue;
         p.units = places[i].size;
         add_start(&p, places[i].start);
@@ -155,7 +155,7 @@ static void grow(uint32_t *most, uint32_t n)
 }
 
 /* The card's own totals are those of the profile that has all of it. */
-static void add_totals(struct board *b, const struct profile *p)
+static void add_totals(struct gpu_model *b, const struct profile *p)
 {
     grow(&b->units, p->starts[p->start_count - 1] + p->units);
     grow(&b->slices, p->slices);
@@ -165,9 +165,9 @@ static void add_totals(struct board *b, const struct profile *p)
     grow(&b->ofas, p->ofas);
 }
 
-static void ask_profiles(struct driver *d, nvmlDevice_t dev, struct board *b)
+static void ask_profiles(struct driver *d, nvmlDevice_t dev, struct gpu_model *b)
 {
-    for (unsigned int i = 0; i < INDEX_MAX && b->profile_count < BOARD_PROFILES_MAX; i++) {
+    for (unsigned int i = 0; i < INDEX_MAX && b->profile_count < GPU_MODEL_PROFILES_MAX; i++) {
         struct told t = { .id = 0 };
         nvmlReturn_t r = ask_profile(&d->lib, dev, i, &t);
         if (library_try_older(r))
@@ -198,19 +198,19 @@ static enum mig_activation activation(const struct library *lib, nvmlDevice_t de
         lib->nvmlDeviceGetMigMode(dev, &now, &pending) == NVML_ERROR_NOT_SUPPORTED)
         return MIG_NONE;
     if (!field_u32(lib, dev, NVML_FI_DEV_IS_RESETLESS_MIG_SUPPORTED, &resetless))
-        return MIG_NOT_TOLD;
+        return MIG_ACTIVATION_UNKNOWN;
     return resetless ? MIG_IMMEDIATE : MIG_BY_RESET;
 }
 
 /* What the driver does not tell in this mode: it told in the other, or the caller knows it. */
-static void borrow_profiles(struct driver *d, const struct known_card *k, struct board *b)
+static void borrow_profiles(struct driver *d, const struct cached_gpu *k, struct gpu_model *b)
 {
-    auto_free struct board *other = mem_new(sizeof *other);
+    auto_free struct gpu_model *other = mem_new(sizeof *other);
     for (int i = 0; i < 2; i++)
-        if (k->boards[i] && k->boards[i]->profile_count)
-            *other = *k->boards[i];
-    if (!other->profile_count && d->board &&
-        !d->board(k->name, k->pci_device_id, other, d->board_arg))
+        if (k->gpu_models[i] && k->gpu_models[i]->profile_count)
+            *other = *k->gpu_models[i];
+    if (!other->profile_count && d->gpu_model &&
+        !d->gpu_model(k->name, k->pci_device_id, other, d->gpu_model_arg))
         return;
     memcpy(b->profiles, other->profiles, sizeof b->profiles);
     b->profile_count = other->profile_count;
@@ -222,7 +222,7 @@ static void borrow_profiles(struct driver *d, const struct known_card *k, struct
     b->ofas = other->ofas;
 }
 
-static void ask_capability(const struct library *lib, nvmlDevice_t dev, struct board *b)
+static void ask_capability(const struct library *lib, nvmlDevice_t dev, struct gpu_model *b)
 {
     int major, minor;
     if (lib->nvmlDeviceGetCudaComputeCapability &&
@@ -242,12 +242,12 @@ static void query_for_recording(const struct library *lib, nvmlDevice_t dev)
         (void)lib->nvmlDeviceGetNumGpuCores(dev, &unused);
 }
 
-const struct board *driver_board(struct driver *d, nvmlDevice_t dev, struct known_card *k,
-                                 bool mig_on)
+const struct gpu_model *driver_gpu_model(struct driver *d, nvmlDevice_t dev, struct cached_gpu *k,
+                                         bool mig_on)
 {
-    if (k->boards[mig_on])
-        return k->boards[mig_on];
-    struct board *b = mem_new(sizeof *b);
+    if (k->gpu_models[mig_on])
+        return k->gpu_models[mig_on];
+    struct gpu_model *b = mem_new(sizeof *b);
     memcpy(b->name, k->name, sizeof b->name);
     b->pci_device_id = k->pci_device_id;
     b->activation = activation(&d->lib, dev);
@@ -259,9 +259,9 @@ const struct board *driver_board(struct driver *d, nvmlDevice_t dev, struct know
         if (!b->profile_count)
             borrow_profiles(d, k, b);
     }
-    k->boards[mig_on] = b;
-    if (mig_on && k->boards[0] && !k->boards[0]->profile_count)
-        borrow_profiles(d, k, k->boards[0]);
+    k->gpu_models[mig_on] = b;
+    if (mig_on && k->gpu_models[0] && !k->gpu_models[0]->profile_count)
+        borrow_profiles(d, k, k->gpu_models[0]);
     return b;
 }
 
@@ -329,17 +329,17 @@ static void list_cis(const struct library *lib, nvmlGpuInstance_t gi, struct pro
     }
 }
 
-void driver_learn_cis(struct driver *d, struct known_card *k, nvmlGpuInstance_t gi,
-                      uint32_t profile_id)
+void driver_query_ci_profiles(struct driver *d, struct cached_gpu *k, nvmlGpuInstance_t gi,
+                              uint32_t profile_id)
 {
-    struct board *b = k->boards[1];
+    struct gpu_model *b = k->gpu_models[1];
     for (uint32_t i = 0; b && i < b->profile_count; i++)
         if (b->profiles[i].id == profile_id && !b->profiles[i].ci_count)
             list_cis(&d->lib, gi, &b->profiles[i]);
 }
 
-bool driver_full_ci(struct driver *d, nvmlGpuInstance_t gi, const struct profile *p,
-                    uint32_t *ret_id)
+bool driver_full_ci_profile(struct driver *d, nvmlGpuInstance_t gi, const struct profile *p,
+                            uint32_t *ret_id)
 {
     struct profile current = *p;
     list_cis(&d->lib, gi, &current);

@@ -69,16 +69,16 @@ static void add_node(struct nodes *n, const char *driver_root, const char *path)
     (void)snprintf(new->name, sizeof new->name, "%s", strrchr(path, '/') + 1);
 }
 
-static void find_nodes(struct nodes *n, const char *driver_root, const struct card *c, uint32_t gi)
+static void find_nodes(struct nodes *n, const char *driver_root, const struct gpu *c, uint32_t gi)
 {
-    AUTO(grant_numbers) struct grant_numbers numbers = GRANT_NUMBERS_INIT;
+    AUTO(device_numbers) struct device_numbers numbers = DEVICE_NUMBERS_INIT;
     AUTO(grant) struct grant g = GRANT_INIT;
-    struct part card = part_of_card(c);
-    if (grant_numbers_read(driver_root, &numbers, NULL) < 0)
+    struct allocation gpu = allocation_of_gpu(c);
+    if (device_numbers_read(driver_root, &numbers, NULL) < 0)
         return;
     /* The users of an instance have the whole card's node open, too; so have those of others. */
     if (gi == NOT_AN_INSTANCE)
-        (void)grant_part(&numbers, c, &card, &g, NULL);
+        (void)grant_allocation(&numbers, c, &gpu, &g, NULL);
     grant_capabilities(&numbers, c, gi, &g);
     for (size_t i = 0; i < g.count; i++)
         add_node(n, driver_root, g.nodes[i].path);
@@ -121,7 +121,7 @@ static void read_mark(int proc, pid_t pid, char *job, size_t size)
         }
 }
 
-void opener_mark(pid_t pid, char *ret, size_t size)
+void opener_attempt_id(pid_t pid, char *ret, size_t size)
 {
     auto_close int proc = open("/proc", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     ret[0] = '\0';
@@ -214,7 +214,7 @@ static void add_openers(struct openers *h, const struct nodes *n, DIR *proc)
     }
 }
 
-static void add_listed(struct openers *h, const struct card *c, uint32_t gi, int proc)
+static void add_listed(struct openers *h, const struct gpu *c, uint32_t gi, int proc)
 {
     for (size_t i = 0; i < c->process_count; i++) {
         const struct gpu_process *p = &c->processes[i];
@@ -254,7 +254,7 @@ static const char *root_of(const char *driver_root)
     return root && root[0] ? root : "/";
 }
 
-void openers_find(const char *driver_root, const struct card *c, uint32_t gi, struct openers *ret)
+void openers_find(const char *driver_root, const struct gpu *c, uint32_t gi, struct openers *ret)
 {
     struct nodes n = { .list = NULL };
     const char *root = root_of(driver_root);
@@ -270,7 +270,7 @@ void openers_find(const char *driver_root, const struct card *c, uint32_t gi, st
         qsort(ret->list, ret->count, sizeof *ret->list, by_pid);
 }
 
-bool openers_has(const char *driver_root, const struct card *c, uint32_t gi, pid_t pid)
+bool openers_pid_has_open(const char *driver_root, const struct gpu *c, uint32_t gi, pid_t pid)
 {
     struct nodes n = { .list = NULL };
     bool hidden = false;
@@ -287,7 +287,7 @@ static bool blind(const struct openers *h)
     return h->hidden && geteuid() == 0;
 }
 
-const struct opener *openers_first(const struct openers *h)
+const struct opener *openers_first_blocking(const struct openers *h)
 {
     for (size_t i = 0; i < h->count; i++)
         if (h->list[i].listed || strcmp(h->list[i].name, "nvidia-persiste") != 0)
@@ -297,12 +297,12 @@ const struct opener *openers_first(const struct openers *h)
 
 bool openers_block(const struct openers *h)
 {
-    return blind(h) || openers_first(h);
+    return blind(h) || openers_first_blocking(h);
 }
 
 /* ---- for people ---- */
 
-void opener_add_text(struct text *t, const struct opener *h, opener_user_fn user, void *arg)
+void opener_format(struct text *t, const struct opener *h, opener_user_fn user, void *arg)
 {
     const char *name = user && h->uid != (uid_t)-1 ? user(h->uid, arg) : NULL;
     text_addf(t, "pid %d %s", (int)h->pid, h->name[0] ? h->name : "(gone, or hidden)");
@@ -319,7 +319,7 @@ void opener_add_text(struct text *t, const struct opener *h, opener_user_fn user
         text_addf(t, ": %s; '%s' ends it", h->service->name, h->service->stop);
 }
 
-void openers_add_notes(struct text *t, const struct openers *h)
+void openers_format_notes(struct text *t, const struct openers *h)
 {
     if (h->drm)
         text_addf(t,
@@ -334,14 +334,14 @@ void openers_add_notes(struct text *t, const struct openers *h)
                   t->len ? "; " : "", h->hidden, h->hidden == 1 ? "" : "es");
 }
 
-void openers_add_sentence(struct text *t, const struct openers *h, opener_user_fn user, void *arg)
+void openers_format_summary(struct text *t, const struct openers *h, opener_user_fn user, void *arg)
 {
     for (size_t i = 0; i < h->count; i++) {
         if (t->len)
             text_add(t, "; ");
-        opener_add_text(t, &h->list[i], user, arg);
+        opener_format(t, &h->list[i], user, arg);
     }
-    openers_add_notes(t, h);
+    openers_format_notes(t, h);
     if (h->hidden && !blind(h))
         text_addf(t, "%s%zu process%s of others cannot be looked into; root sees %s",
                   t->len ? "; " : "", h->hidden, h->hidden == 1 ? "" : "es",

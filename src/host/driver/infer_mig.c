@@ -4,7 +4,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-static const struct profile *profile_by_size(const struct board *b, const nvmlDeviceAttributes_t *a)
+static const struct profile *profile_by_size(const struct gpu_model *b,
+                                             const nvmlDeviceAttributes_t *a)
 {
     const struct profile *best = NULL;
     long long best_distance = 0;
@@ -22,7 +23,7 @@ static const struct profile *profile_by_size(const struct board *b, const nvmlDe
     return best;
 }
 
-bool infer_profile(const struct board *b, const char *name, const nvmlDeviceAttributes_t *a,
+bool infer_profile(const struct gpu_model *b, const char *name, const nvmlDeviceAttributes_t *a,
                    struct slice *s)
 {
     const char *mig = strstr(name, "MIG ");
@@ -32,7 +33,7 @@ bool infer_profile(const struct board *b, const char *name, const nvmlDeviceAttr
         ci_slices = (uint32_t)(word[0] - '0');
         word += strlen("1c.");
     }
-    const struct profile *p = board_profile_by_name(b, word);
+    const struct profile *p = gpu_model_profile_by_name(b, word);
     if (!p)
         p = profile_by_size(b, a);
     if (!p)
@@ -45,7 +46,7 @@ bool infer_profile(const struct board *b, const char *name, const nvmlDeviceAttr
 }
 
 /* Backtracking over the slices from `index` on; `used` has a bit per occupied memory unit. */
-static bool place_from(struct card *c, size_t index, uint32_t used)
+static bool place_from(struct gpu *c, size_t index, uint32_t used)
 {
     if (index == c->slice_count)
         return true;
@@ -58,7 +59,7 @@ static bool place_from(struct card *c, size_t index, uint32_t used)
         s->ci_start = sibling->ci_start + sibling->ci_slices;
         return place_from(c, index + 1, used);
     }
-    const struct profile *p = board_profile_by_id(&c->board, s->profile_id);
+    const struct profile *p = gpu_model_profile_by_id(&c->gpu_model, s->profile_id);
     for (uint32_t i = 0; p && i < p->start_count; i++) {
         uint32_t units = ((UINT32_C(1) << p->units) - 1) << p->starts[i];
         s->start = p->starts[i];
@@ -68,7 +69,7 @@ static bool place_from(struct card *c, size_t index, uint32_t used)
     return false;
 }
 
-bool infer_placements(struct card *c)
+bool infer_placements(struct gpu *c)
 {
     return place_from(c, 0, 0);
 }

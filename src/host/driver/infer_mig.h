@@ -15,10 +15,10 @@
  * Sets the profile and size of `s` from the device's name ("NVIDIA A100 MIG 1c.3g.40gb"), or else
  * from its attributes (zeroed if unknown). False if neither identifies a profile of the model.
  */
-bool infer_profile(const struct board *b, const char *name, const nvmlDeviceAttributes_t *a,
+bool infer_profile(const struct gpu_model *b, const char *name, const nvmlDeviceAttributes_t *a,
                    struct slice *s);
 
 /* Sets `start` and `ci_start` of all slices. False if they do not fit on the GPU together. */
-bool infer_placements(struct card *c);
+bool infer_placements(struct gpu *c);
 
 #endif

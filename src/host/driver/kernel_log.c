@@ -50,7 +50,7 @@ bool kernel_log_next(struct kernel_log *k, struct driver_event *ret)
     char line[sizeof k->buf];
     while (k->fd >= 0 && take_line(k, line)) {
         uint64_t number;
-        if (!kernel_line_number(line, &number))
+        if (!kernel_line_sequence(line, &number))
             continue;
         k->there = number + 1;
         if (number < k->read)

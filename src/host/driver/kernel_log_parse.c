@@ -40,15 +40,15 @@ static bool take_head(const char **s, uint64_t *ret_level, uint64_t *ret_number)
 }
 
 /* "0000:18:00", and ".0" or nothing behind it. */
-static bool take_address(const char **s, char ret[CARD_BUS_ID_SIZE])
+static bool take_address(const char **s, char ret[GPU_BUS_ID_SIZE])
 {
     uint64_t domain, bus, device, function;
     if (!take_number(s, 16, UINT32_MAX, &domain) || !take(s, ":") ||
         !take_number(s, 16, 0xff, &bus) || !take(s, ":") || !take_number(s, 16, 0x1f, &device) ||
         (take(s, ".") && !take_number(s, 16, 7, &function)))
         return false;
-    (void)snprintf(ret, CARD_BUS_ID_SIZE, "%08" PRIX64 ":%02" PRIX64 ":%02" PRIX64 ".0", domain,
-                   bus, device); /* 16 bytes */
+    (void)snprintf(ret, GPU_BUS_ID_SIZE, "%08" PRIX64 ":%02" PRIX64 ":%02" PRIX64 ".0", domain, bus,
+                   device); /* 16 bytes */
     return true;
 }
 
@@ -117,7 +117,7 @@ static bool read_lost(const char *s, struct driver_event *ev)
     return take_address(&s, ev->bus_id) && take(&s, ": GPU has fallen off the bus");
 }
 
-bool kernel_line_number(const char *line, uint64_t *ret)
+bool kernel_line_sequence(const char *line, uint64_t *ret)
 {
     uint64_t level;
     return take_head(&line, &level, ret);

@@ -15,7 +15,7 @@
 #include "host/driver/driver.h"
 
 /* The number of a record, which grows by one with each; false: this is not the first line of one. */
-bool kernel_line_number(const char *line, uint64_t *ret);
+bool kernel_line_sequence(const char *line, uint64_t *ret);
 
 /* A fault of a card, with its bus id as NVML writes it; false: the line is about something else. */
 bool kernel_line_fault(const char *line, struct driver_event *ret);

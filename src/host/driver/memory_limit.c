@@ -12,7 +12,7 @@ static int failed(const struct library *lib, nvmlReturn_t code, struct err *e)
     if (code == NVML_ERROR_NOT_SUPPORTED || code == NVML_ERROR_FUNCTION_NOT_FOUND)
         return err_set(e, -ENOTSUP, "this driver does not limit the memory of a cgroup");
     return err_set(e, library_errno(code), "the driver does not limit a cgroup's memory: %s",
-                   library_words(lib, code));
+                   library_error_text(lib, code));
 }
 
 static nvmlReturn_t set(const struct library *lib, nvmlDevice_t dev, const char *cgroup,
@@ -45,7 +45,7 @@ int driver_limit_memory(struct driver *d, const char *uuid, const char *cgroup, 
                         struct err *e)
 {
     nvmlDevice_t dev;
-    int code = driver_ready(d, e);
+    int code = driver_ensure_open(d, e);
     if (code < 0)
         return code;
     nvmlReturn_t r = d->lib.nvmlDeviceGetHandleByUUID(uuid, &dev);
@@ -57,7 +57,7 @@ int driver_limit_memory(struct driver *d, const char *uuid, const char *cgroup, 
 int driver_unlimit_memory(struct driver *d, const char *cgroup, struct err *e)
 {
     unsigned int count = 0;
-    int code = driver_ready(d, e);
+    int code = driver_ensure_open(d, e);
     if (code == 0 && d->lib.nvmlDeviceGetCount_v2(&count) != NVML_SUCCESS)
         code = err_set(e, -EIO, "the driver does not say how many cards there are");
     for (unsigned int i = 0; code == 0 && i < count; i++) {
@@ -88,11 +88,11 @@ static int carry_out(struct driver *d, char *line, struct err *e)
         return e->code;
     if (!n && access(cgroup, F_OK) < 0)
         return 0; /* gone, and nothing can be taken back */
-    return strcmp(uuid, MEMORY_LIMIT_EVERY_CARD) == 0 ? driver_unlimit_memory(d, cgroup, e)
-                                                      : driver_limit_memory(d, uuid, cgroup, n, e);
+    return strcmp(uuid, MEMORY_LIMIT_EVERY_GPU) == 0 ? driver_unlimit_memory(d, cgroup, e)
+                                                     : driver_limit_memory(d, uuid, cgroup, n, e);
 }
 
-int memory_limit_lines(const struct driver_options *options, const char *lines, struct err *e)
+int memory_limit_apply_lines(const struct driver_options *options, const char *lines, struct err *e)
 {
     AUTO_PTR(driver_close) struct driver *d = NULL;
     auto_free char *all = text_dup(lines);

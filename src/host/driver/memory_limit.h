@@ -17,10 +17,11 @@
 #include "host/driver/driver.h"
 
 #define MEMORY_LIMIT_CHILD "memory:"
-#define MEMORY_LIMIT_EVERY_CARD "*"
+#define MEMORY_LIMIT_EVERY_GPU "*"
 #define MEMORY_LIMIT_NONE 3
 
 /* What that program does. Codes as driver_open and driver_limit_memory. */
-int memory_limit_lines(const struct driver_options *options, const char *lines, struct err *e);
+int memory_limit_apply_lines(const struct driver_options *options, const char *lines,
+                             struct err *e);
 
 #endif

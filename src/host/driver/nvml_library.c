@@ -14,7 +14,7 @@
 #define LIBRARY_NAME "libnvidia-ml.so.1"
 #define STUB_BYTES_MAX (512u << 10) /* a real library is larger */
 
-const char *library_words(const struct library *lib, nvmlReturn_t code)
+const char *library_error_text(const struct library *lib, nvmlReturn_t code)
 {
     const char *words = lib->nvmlErrorString ? lib->nvmlErrorString(code) : NULL;
     return words ? words : "unknown error";
@@ -130,24 +130,25 @@ static int start_failed(struct library *lib, nvmlReturn_t code, const char *driv
         return err_set(e, -ELIBBAD,
                        "this %s is a stub that came with a toolkit, or misses parts of the "
                        "driver (%s); use the driver's own",
-                       LIBRARY_NAME, library_words(lib, code));
+                       LIBRARY_NAME, library_error_text(lib, code));
     default:
-        return err_set(e, -EIO, "the NVIDIA driver does not start: %s", library_words(lib, code));
+        return err_set(e, -EIO, "the NVIDIA driver does not start: %s",
+                       library_error_text(lib, code));
     }
 }
 
 /* Of a driver that is not installed here, but in a folder: the node's, seen from a container. */
 static void *load_below(const char *driver_root)
 {
-    static const char *const folders[] = { "/usr/lib/x86_64-linux-gnu",
-                                           "/usr/lib/x86_64-linux-gnu/nvidia/current", /* Debian */
-                                           "/usr/lib/aarch64-linux-gnu",
-                                           "/usr/lib/aarch64-linux-gnu/nvidia/current",
-                                           "/usr/lib64",
-                                           "/usr/lib" };
+    static const char *const dirs[] = { "/usr/lib/x86_64-linux-gnu",
+                                        "/usr/lib/x86_64-linux-gnu/nvidia/current", /* Debian */
+                                        "/usr/lib/aarch64-linux-gnu",
+                                        "/usr/lib/aarch64-linux-gnu/nvidia/current",
+                                        "/usr/lib64",
+                                        "/usr/lib" };
     void *so = NULL;
-    for (size_t i = 0; !so && i < sizeof folders / sizeof *folders; i++) {
-        auto_free char *path = text_fmt("%s%s/" LIBRARY_NAME, driver_root, folders[i]);
+    for (size_t i = 0; !so && i < sizeof dirs / sizeof *dirs; i++) {
+        auto_free char *path = text_fmt("%s%s/" LIBRARY_NAME, driver_root, dirs[i]);
         so = dlopen(path, RTLD_NOW | RTLD_LOCAL);
     }
     return so;

@@ -143,7 +143,7 @@ int library_open(struct library *lib, const char *path, const char *driver_root,
 void library_close(struct library *lib);
 
 /* NVML's words for a code, never NULL. */
-const char *library_words(const struct library *lib, nvmlReturn_t code);
+const char *library_error_text(const struct library *lib, nvmlReturn_t code);
 
 /* The negative errno that stands for it; -EIO for those that nobody tells apart. */
 int library_errno(nvmlReturn_t code);

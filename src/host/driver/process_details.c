@@ -87,7 +87,7 @@ static void clear_identity(struct gpu_process *p)
     p->name[0] = '\0';
 }
 
-void processes_verify(struct card *c)
+void processes_verify(struct gpu *c)
 {
     bool mismatch = false, container = c->process_count && !in_host_namespace();
     for (size_t i = 0; i < c->process_count; i++) {
@@ -109,7 +109,7 @@ void processes_verify(struct card *c)
  * some of the load and are in range; some drivers return garbage (Syllo/nvtop#110).
  */
 static void apply_samples(const nvmlProcessUtilizationSample_t *samples, size_t count,
-                          struct card *c)
+                          struct gpu *c)
 {
     bool any = false, valid = true;
     for (size_t i = 0; i < c->process_count; i++) {
@@ -124,7 +124,7 @@ static void apply_samples(const nvmlProcessUtilizationSample_t *samples, size_t 
         c->processes[i].load_known = any && valid;
 }
 
-void processes_add_load(const struct library *lib, nvmlDevice_t dev, struct card *c)
+void processes_add_load(const struct library *lib, nvmlDevice_t dev, struct gpu *c)
 {
     if (!lib->nvmlDeviceGetProcessUtilization || c->process_count < 2 || !c->load_percent)
         return;

@@ -12,9 +12,9 @@
 #include "core/gpu/gpu.h"
 
 /* Clears the identity of each process of `c` whose PID does not name a local GPU client. */
-void processes_verify(struct card *c);
+void processes_verify(struct gpu *c);
 
 /* Adds each process's utilization, if the GPU is under load and has several processes. */
-void processes_add_load(const struct library *lib, nvmlDevice_t dev, struct card *c);
+void processes_add_load(const struct library *lib, nvmlDevice_t dev, struct gpu *c);
 
 #endif

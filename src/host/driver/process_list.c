@@ -54,7 +54,7 @@ static void look_up(struct gpu_process *p)
         p->start_ticks = start;
 }
 
-static struct gpu_process *find(struct card *c, pid_t pid, uint32_t gi, uint32_t ci)
+static struct gpu_process *find(struct gpu *c, pid_t pid, uint32_t gi, uint32_t ci)
 {
     for (size_t i = 0; i < c->process_count; i++)
         if (c->processes[i].pid == pid && c->processes[i].gi == gi && c->processes[i].ci == ci)
@@ -62,7 +62,7 @@ static struct gpu_process *find(struct card *c, pid_t pid, uint32_t gi, uint32_t
     return NULL;
 }
 
-static void add_record(struct card *c, const unsigned char *at, const struct records *rec,
+static void add_record(struct gpu *c, const unsigned char *at, const struct records *rec,
                        bool graphics)
 {
     nvmlProcessInfo_v2_t info = { .gpuInstanceId = NVML_NO_INSTANCE,
@@ -74,7 +74,7 @@ static void add_record(struct card *c, const unsigned char *at, const struct rec
         p->graphics = p->graphics || (graphics && p->mem_bytes != UINT64_MAX);
         return;
     }
-    p = card_add_process(c);
+    p = gpu_add_process(c);
     p->pid = (pid_t)info.pid;
     p->gi = info.gpuInstanceId;
     p->ci = info.computeInstanceId;
@@ -84,7 +84,7 @@ static void add_record(struct card *c, const unsigned char *at, const struct rec
 }
 
 /* Processes appear between asking how many there are and listing them: ask again with room. */
-static bool add_records(nvmlDevice_t dev, struct records rec, bool graphics, struct card *c)
+static bool add_records(nvmlDevice_t dev, struct records rec, bool graphics, struct gpu *c)
 {
     if (!rec.list)
         return false;
@@ -112,7 +112,7 @@ static bool add_records(nvmlDevice_t dev, struct records rec, bool graphics, str
  * A library may export a version without implementing it, so each is tried in turn.
  */
 static bool add_list(const struct library *lib, nvmlDevice_t dev, const struct lists *l,
-                     struct card *c)
+                     struct gpu *c)
 {
     bool wide =
         lib->nvmlDeviceGetConfComputeMemSizeInfo && !lib->nvmlDeviceGetRunningProcessDetailList;
@@ -127,7 +127,7 @@ static bool add_list(const struct library *lib, nvmlDevice_t dev, const struct l
     return false;
 }
 
-bool driver_add_processes(struct driver *d, nvmlDevice_t dev, struct card *c)
+bool driver_add_processes(struct driver *d, nvmlDevice_t dev, struct gpu *c)
 {
     const struct library *lib = &d->lib;
     const struct lists compute = { lib->nvmlDeviceGetComputeRunningProcesses,

@@ -28,7 +28,7 @@ static char *fill(const char *word, const char *uuid, const char *bus_id)
 }
 
 /* What it said, in one line: callers look in it for why. */
-static void add_said(struct text *t, const struct run_end *end)
+static void add_said(struct text *t, const struct subprocess_result *end)
 {
     size_t len = strlen(end->said);
     while (len && strchr(" \r\n", end->said[len - 1]))
@@ -42,18 +42,18 @@ static void add_said(struct text *t, const struct run_end *end)
 int driver_run_reset(struct driver *d, const char *uuid, const char *bus_id, struct err *e)
 {
     char **argv = NULL;
-    AUTO(run_end) struct run_end end = RUN_END_INIT;
+    AUTO(subprocess_result) struct subprocess_result end = SUBPROCESS_RESULT_INIT;
     AUTO(text) struct text why = TEXT_INIT;
     for (size_t i = 0; d->reset_argv[i]; i++) {
         auto_free char *word = fill(d->reset_argv[i], uuid, bus_id);
         strv_add(&argv, word);
     }
-    struct run run = { .argv = argv, .limit_us = LIMIT_US, .keep_bytes = OUTPUT_MAX };
-    int code = run_wait(&run, &end, e);
+    struct subprocess run = { .argv = argv, .limit_us = LIMIT_US, .keep_bytes = OUTPUT_MAX };
+    int code = subprocess_run(&run, &end, e);
     strv_free(argv);
     if (code < 0)
         return err_wrap(e, code, "the reset command");
-    if (run_judge(&end, "", NULL) == 0)
+    if (subprocess_check_result(&end, "", NULL) == 0)
         return 0;
     add_said(&why, &end);
     return err_set(e, -EBUSY, "the reset command %s for %s: %s",

@@ -2,17 +2,17 @@
 
 #include "host/driver/state.h"
 
-void driver_read_settings(const struct library *lib, nvmlDevice_t dev, struct card *c)
+void driver_read_settings(const struct library *lib, nvmlDevice_t dev, struct gpu *c)
 {
-    struct card_settings s = { .compute_mode = 0 };
+    struct gpu_settings s = { .compute_mode = 0 };
     /* With MIG on each slice has a mode of its own, which only the default and one other can be. */
     if (!c->mig_now && lib->nvmlDeviceGetComputeMode &&
         lib->nvmlDeviceGetComputeMode(dev, &s.compute_mode) == NVML_SUCCESS)
-        c->known |= KNOW_COMPUTE_MODE;
+        c->known |= KNOWN_COMPUTE_MODE;
     if (lib->nvmlDeviceGetApplicationsClock &&
         lib->nvmlDeviceGetApplicationsClock(dev, NVML_CLOCK_SM, &s.app_sm_mhz) == NVML_SUCCESS &&
         lib->nvmlDeviceGetApplicationsClock(dev, NVML_CLOCK_MEM, &s.app_mem_mhz) == NVML_SUCCESS)
-        c->known |= KNOW_APP_CLOCKS;
+        c->known |= KNOWN_APP_CLOCKS;
     c->settings = s;
 }
 
@@ -21,7 +21,7 @@ static int failed(const struct library *lib, nvmlReturn_t code, const char *what
     int number = library_errno(code);
     if (number == -EACCES)
         return err_set(e, number, "%s: %s", what, driver_missing_privilege());
-    return err_set(e, number, "%s: the driver says: %s", what, library_words(lib, code));
+    return err_set(e, number, "%s: the driver says: %s", what, library_error_text(lib, code));
 }
 
 static int restore_mode(const struct library *lib, nvmlDevice_t dev, uint32_t mode, struct err *e)
@@ -42,10 +42,10 @@ static int restore_mode(const struct library *lib, nvmlDevice_t dev, uint32_t mo
     return r == NVML_SUCCESS ? 0 : failed(lib, r, what, e);
 }
 
-static int restore_clocks(const struct library *lib, nvmlDevice_t dev,
-                          const struct card_settings *s, struct err *e)
+static int restore_clocks(const struct library *lib, nvmlDevice_t dev, const struct gpu_settings *s,
+                          struct err *e)
 {
-    struct card now = { .mig_now = true };
+    struct gpu now = { .mig_now = true };
     static const char what[] = "its application clocks cannot be set back";
     if (!lib->nvmlDeviceSetApplicationsClocks)
         return failed(lib, NVML_ERROR_FUNCTION_NOT_FOUND, what, e);
@@ -65,7 +65,7 @@ static int unlock_clocks(const struct library *lib, nvmlDevice_t dev, struct err
                                                    lib->nvmlDeviceResetMemoryLockedClocks };
     for (size_t i = 0; i < sizeof lift / sizeof *lift; i++) {
         nvmlReturn_t r = lift[i] ? lift[i](dev) : NVML_ERROR_NOT_SUPPORTED;
-        if (r != NVML_SUCCESS && !driver_refused(r)) /* if refused, so was locking them */
+        if (r != NVML_SUCCESS && !driver_call_was_refused(r)) /* if refused, so was locking them */
             return failed(lib, r, "locked clocks of it cannot be lifted", e);
     }
     return 0;
@@ -73,11 +73,11 @@ static int unlock_clocks(const struct library *lib, nvmlDevice_t dev, struct err
 
 static int reach(struct driver *d, const char *uuid, nvmlDevice_t *ret, struct err *e)
 {
-    int code = driver_ready(d, e);
+    int code = driver_ensure_open(d, e);
     if (code < 0)
         return code;
-    driver_at(d, uuid);
-    nvmlReturn_t r = driver_heard(d, d->lib.nvmlDeviceGetHandleByUUID(uuid, ret));
+    driver_report_progress(d, uuid);
+    nvmlReturn_t r = driver_note_result(d, d->lib.nvmlDeviceGetHandleByUUID(uuid, ret));
     return r == NVML_SUCCESS ? 0 : failed(&d->lib, r, "it cannot be reached", e);
 }
 
@@ -88,12 +88,12 @@ int driver_restore(struct driver *d, const struct driver_restore *what, struct e
     int code = reach(d, what->uuid, &dev, e);
     if (code < 0 && d->unloaded)
         code = reach(d, what->uuid, &dev, e); /* the driver that is there now, or none */
-    if (code == 0 && what->known & KNOW_COMPUTE_MODE)
+    if (code == 0 && what->known & KNOWN_COMPUTE_MODE)
         code = restore_mode(lib, dev, what->settings.compute_mode, e);
-    if (code == 0 && what->known & KNOW_APP_CLOCKS)
+    if (code == 0 && what->known & KNOWN_APP_CLOCKS)
         code = restore_clocks(lib, dev, &what->settings, e);
     if (code == 0 && what->unlock)
         code = unlock_clocks(lib, dev, e);
-    driver_at(d, NULL);
+    driver_report_progress(d, NULL);
     return code;
 }

@@ -7,8 +7,8 @@
 
 #define INSTANCES_MAX 64u /* some drivers report too small a number of instances */
 
-nvmlReturn_t driver_each_gi(struct driver *d, nvmlDevice_t dev, const struct board *b, gi_fn each,
-                            void *arg)
+nvmlReturn_t driver_each_gi(struct driver *d, nvmlDevice_t dev, const struct gpu_model *b,
+                            gi_fn each, void *arg)
 {
     const struct library *lib = &d->lib;
     nvmlReturn_t first = NVML_SUCCESS;
@@ -39,7 +39,7 @@ nvmlReturn_t driver_each_gi(struct driver *d, nvmlDevice_t dev, const struct boa
 struct mig_device {
     uint32_t gi, ci;
     nvmlDevice_t handle;
-    char uuid[CARD_UUID_SIZE];
+    char uuid[GPU_UUID_SIZE];
 };
 
 struct mig_devices {
@@ -87,13 +87,13 @@ bool driver_has_mig_devices(const struct library *lib, nvmlDevice_t dev)
 }
 
 bool driver_mig_uuid(struct driver *d, nvmlDevice_t dev, uint32_t gi, uint32_t ci,
-                     char uuid[CARD_UUID_SIZE])
+                     char uuid[GPU_UUID_SIZE])
 {
     struct mig_devices all;
     (void)list_mig_devices(&d->lib, dev, &all); /* the others do not matter */
     for (size_t i = 0; i < all.count; i++)
         if (all.list[i].gi == gi && all.list[i].ci == ci) {
-            memcpy(uuid, all.list[i].uuid, CARD_UUID_SIZE);
+            memcpy(uuid, all.list[i].uuid, GPU_UUID_SIZE);
             return true;
         }
     return false;
@@ -127,14 +127,14 @@ static void read_ci(const struct library *lib, nvmlGpuInstance_t gi, const struc
 
 struct listing {
     struct driver *d;
-    struct known_card *known;
-    struct card *card;
+    struct cached_gpu *known;
+    struct gpu *gpu;
     struct mig_devices devices;
 };
 
-static struct slice *add_slice(struct card *c, const nvmlGpuInstanceInfo_t *info)
+static struct slice *add_slice(struct gpu *c, const nvmlGpuInstanceInfo_t *info)
 {
-    struct slice *s = card_add_slice(c);
+    struct slice *s = gpu_add_slice(c);
     s->gi = info->id;
     s->ci = NOT_AN_INSTANCE;
     s->profile_id = info->profileId;
@@ -149,34 +149,35 @@ static void read_device(const struct library *lib, const struct mig_device *m, s
     s->ci = m->ci;
     memcpy(s->uuid, m->uuid, sizeof s->uuid);
     read_memory(lib, m->handle, s);
-    driver_read_sram(lib, m->handle, s);
+    driver_read_sram_errors(lib, m->handle, s);
 }
 
 static bool add_gi(nvmlGpuInstance_t gi, const nvmlGpuInstanceInfo_t *info, void *arg)
 {
     struct listing *l = arg;
     bool any = false;
-    driver_learn_cis(l->d, l->known, gi, info->profileId);
+    driver_query_ci_profiles(l->d, l->known, gi, info->profileId);
     const struct profile *p =
-        l->known->boards[1] ? board_profile_by_id(l->known->boards[1], info->profileId) : NULL;
+        l->known->gpu_models[1] ? gpu_model_profile_by_id(l->known->gpu_models[1], info->profileId)
+                                : NULL;
     for (size_t i = 0; i < l->devices.count; i++) {
         if (l->devices.list[i].gi != info->id)
             continue;
-        struct slice *s = add_slice(l->card, info);
+        struct slice *s = add_slice(l->gpu, info);
         read_device(&l->d->lib, &l->devices.list[i], s);
         read_ci(&l->d->lib, gi, p, s);
         s->full = p && s->ci_slices == p->slices;
         any = true;
     }
     if (!any)
-        (void)add_slice(l->card, info);
+        (void)add_slice(l->gpu, info);
     return false;
 }
 
 static bool has_all_devices(const struct listing *l)
 {
     for (size_t i = 0; i < l->devices.count; i++)
-        if (!card_slice(l->card, l->devices.list[i].gi, l->devices.list[i].ci))
+        if (!gpu_slice(l->gpu, l->devices.list[i].gi, l->devices.list[i].ci))
             return false;
     return true;
 }
@@ -185,41 +186,42 @@ static bool has_all_devices(const struct listing *l)
 static bool add_fixed_slices(const struct listing *l)
 {
     const struct library *lib = &l->d->lib;
-    struct card *c = l->card;
+    struct gpu *c = l->gpu;
     c->slice_count = 0;
     for (size_t i = 0; i < l->devices.count; i++) {
         const struct mig_device *m = &l->devices.list[i];
         char name[NVML_DEVICE_NAME_V2_BUFFER_SIZE] = "";
         nvmlDeviceAttributes_t attributes = { .gpuInstanceSliceCount = 0 };
-        struct slice *s = card_add_slice(c);
+        struct slice *s = gpu_add_slice(c);
         read_device(lib, m, s);
         (void)lib->nvmlDeviceGetName(m->handle, name, sizeof name); /* either response will do */
         if (lib->nvmlDeviceGetAttributes_v2)
             (void)lib->nvmlDeviceGetAttributes_v2(m->handle, &attributes);
-        if (!infer_profile(&c->board, name, &attributes, s))
+        if (!infer_profile(&c->gpu_model, name, &attributes, s))
             return false;
     }
     return c->slice_count && infer_placements(c);
 }
 
-nvmlReturn_t driver_add_slices(struct driver *d, nvmlDevice_t dev, struct known_card *k,
-                               struct card *c)
+nvmlReturn_t driver_add_slices(struct driver *d, nvmlDevice_t dev, struct cached_gpu *k,
+                               struct gpu *c)
 {
     auto_free struct listing *l = mem_new(sizeof *l);
     l->d = d;
     l->known = k;
-    l->card = c;
+    l->gpu = c;
     nvmlReturn_t r = list_mig_devices(&d->lib, dev, &l->devices);
     if (r != NVML_SUCCESS)
         return r;
-    r = k->boards[1] ? driver_each_gi(d, dev, k->boards[1], add_gi, l) : NVML_ERROR_NOT_SUPPORTED;
+    r = k->gpu_models[1] ? driver_each_gi(d, dev, k->gpu_models[1], add_gi, l)
+                         : NVML_ERROR_NOT_SUPPORTED;
     if (r == NVML_SUCCESS && !has_all_devices(l))
         r = NVML_ERROR_NOT_SUPPORTED;
-    c->slices_fixed = driver_refused(r) && add_fixed_slices(l);
+    c->slices_fixed = driver_call_was_refused(r) && add_fixed_slices(l);
     if (c->slices_fixed)
         r = NVML_SUCCESS;
     if (r != NVML_SUCCESS)
         c->slice_count = 0;
-    card_sort_slices(c);
+    gpu_sort_slices(c);
     return r;
 }

@@ -12,17 +12,17 @@
 #include "host/driver/unified_memory.h"
 
 /* A code that says something of the whole card, however it came. True when the card is as good as gone. */
-static bool note(struct card *c, nvmlReturn_t code)
+static bool note(struct gpu *c, nvmlReturn_t code)
 {
     if (code == NVML_ERROR_GPU_IS_LOST || code == NVML_ERROR_GPU_NOT_FOUND) {
-        c->health = CARD_LOST;
+        c->health = GPU_LOST;
         (void)snprintf(c->trouble, sizeof c->trouble,
                        "the driver says that it fell off the bus; a reboot or a reset of the "
                        "machine's power may bring it back");
         return true;
     }
-    if (code == NVML_ERROR_RESET_REQUIRED && c->health == CARD_OK) {
-        c->health = CARD_RESET_REQUIRED;
+    if (code == NVML_ERROR_RESET_REQUIRED && c->health == GPU_OK) {
+        c->health = GPU_RESET_REQUIRED;
         (void)snprintf(c->trouble, sizeof c->trouble,
                        "the driver wants a reset of it first: nvidia-smi --gpu-reset -i %u",
                        c->index);
@@ -30,16 +30,16 @@ static bool note(struct card *c, nvmlReturn_t code)
     return false;
 }
 
-static void copy_known(struct card *c, const struct known_card *k)
+static void copy_known(struct gpu *c, const struct cached_gpu *k)
 {
     memcpy(c->uuid, k->uuid, sizeof c->uuid);
     memcpy(c->bus_id, k->bus_id, sizeof c->bus_id);
-    const struct board *b = k->boards[1] ? k->boards[1] : k->boards[0];
+    const struct gpu_model *b = k->gpu_models[1] ? k->gpu_models[1] : k->gpu_models[0];
     if (b)
-        c->board = *b;
+        c->gpu_model = *b;
     else
-        memcpy(c->board.name, k->name, sizeof c->board.name);
-    c->mig_capable = c->board.activation != MIG_NONE;
+        memcpy(c->gpu_model.name, k->name, sizeof c->gpu_model.name);
+    c->mig_capable = c->gpu_model.activation != MIG_NONE;
 }
 
 /* DIR/BUS_ID/NAME, or NULL. The kernel's bus IDs have no eight-digit domains and no capitals. */
@@ -96,9 +96,10 @@ static uint32_t read_minor(const struct driver *d, nvmlDevice_t dev, const char 
 /* A refused query falls back to the earlier response, if the UUID shows that it is the same GPU. */
 static nvmlReturn_t read_pci(struct driver *d, nvmlDevice_t dev, uint32_t index, nvmlPciInfo_t *ret)
 {
-    char uuid[CARD_UUID_SIZE];
+    char uuid[GPU_UUID_SIZE];
     nvmlReturn_t r = d->lib.nvmlDeviceGetPciInfo_v3(dev, ret);
-    const struct known_card *k = driver_refused(r) ? driver_known_at(d, NULL, index) : NULL;
+    const struct cached_gpu *k =
+        driver_call_was_refused(r) ? driver_cache_find(d, NULL, index) : NULL;
     if (!k || d->lib.nvmlDeviceGetUUID(dev, uuid, sizeof uuid) != NVML_SUCCESS ||
         strcmp(uuid, k->uuid) != 0)
         return r;
@@ -108,26 +109,28 @@ static nvmlReturn_t read_pci(struct driver *d, nvmlDevice_t dev, uint32_t index,
 }
 
 static nvmlReturn_t identify(struct driver *d, nvmlDevice_t dev, uint32_t pci_device_id,
-                             struct card *c, struct known_card **ret)
+                             struct gpu *c, struct cached_gpu **ret)
 {
-    char uuid[CARD_UUID_SIZE] = "";
+    char uuid[GPU_UUID_SIZE] = "";
     char name[NVML_DEVICE_NAME_V2_BUFFER_SIZE] = "";
-    const struct known_card *before = driver_known_at(d, c->bus_id, -1);
+    const struct cached_gpu *before = driver_cache_find(d, c->bus_id, -1);
     nvmlReturn_t r = d->lib.nvmlDeviceGetUUID(dev, uuid, sizeof uuid);
-    if (driver_refused(r) && read_information(d, c->bus_id, "GPU UUID:", uuid, sizeof uuid))
+    if (driver_call_was_refused(r) &&
+        read_information(d, c->bus_id, "GPU UUID:", uuid, sizeof uuid))
         r = NVML_SUCCESS;
-    if (before && driver_refused(r))
+    if (before && driver_call_was_refused(r))
         text_fit(uuid, sizeof uuid, before->uuid);
     else if (r != NVML_SUCCESS)
         return r;
     r = d->lib.nvmlDeviceGetName(dev, name, sizeof name);
-    if (driver_refused(r) && !before && read_information(d, c->bus_id, "Model:", name, sizeof name))
+    if (driver_call_was_refused(r) && !before &&
+        read_information(d, c->bus_id, "Model:", name, sizeof name))
         r = NVML_SUCCESS;
-    if (driver_refused(r))
+    if (driver_call_was_refused(r))
         text_fit(name, sizeof name, before ? before->name : "NVIDIA GPU");
     else if (r != NVML_SUCCESS)
         return r;
-    struct known_card *k = driver_know(d, uuid, c->bus_id);
+    struct cached_gpu *k = driver_cache_get(d, uuid, c->bus_id);
     if (!k->name[0])
         k->numa_node = numa_node(d, c->bus_id);
     (void)snprintf(k->name, sizeof k->name, "%s", name);
@@ -139,7 +142,7 @@ static nvmlReturn_t identify(struct driver *d, nvmlDevice_t dev, uint32_t pci_de
     return NVML_SUCCESS;
 }
 
-static void read_memory(const struct library *lib, nvmlDevice_t dev, struct card *c)
+static void read_memory(const struct library *lib, nvmlDevice_t dev, struct gpu *c)
 {
     nvmlMemory_v2_t v2 = { .version = NVML_TAG(nvmlMemory_v2_t, 2) };
     nvmlMemory_t v1;
@@ -147,7 +150,7 @@ static void read_memory(const struct library *lib, nvmlDevice_t dev, struct card
         lib->nvmlDeviceGetMemoryInfo_v2(dev, &v2) == NVML_SUCCESS) {
         c->mem_total_bytes = v2.total;
         c->mem_used_bytes = v2.used;
-        meters_set(&c->meters, METER_MEM_RESERVED_BYTES, v2.reserved);
+        telemetry_set(&c->meters, TELEMETRY_MEM_RESERVED_BYTES, v2.reserved);
     } else if (lib->nvmlDeviceGetMemoryInfo &&
                lib->nvmlDeviceGetMemoryInfo(dev, &v1) == NVML_SUCCESS) {
         c->mem_total_bytes = v1.total;
@@ -155,39 +158,39 @@ static void read_memory(const struct library *lib, nvmlDevice_t dev, struct card
     } else {
         return;
     }
-    c->known |= KNOW_MEMORY;
+    c->known |= KNOWN_MEMORY;
 }
 
-static void read_temperature(const struct library *lib, nvmlDevice_t dev, struct card *c)
+static void read_temperature(const struct library *lib, nvmlDevice_t dev, struct gpu *c)
 {
     nvmlTemperature_v1_t v = { .version = NVML_TAG(nvmlTemperature_v1_t, 1),
                                .sensorType = NVML_TEMPERATURE_GPU };
     if (lib->nvmlDeviceGetTemperature &&
         lib->nvmlDeviceGetTemperature(dev, NVML_TEMPERATURE_GPU, &c->temperature_c) == NVML_SUCCESS)
-        c->known |= KNOW_TEMPERATURE;
+        c->known |= KNOWN_TEMPERATURE;
     else if (lib->nvmlDeviceGetTemperatureV &&
              lib->nvmlDeviceGetTemperatureV(dev, &v) == NVML_SUCCESS && v.temperature >= 0) {
         c->temperature_c = (uint32_t)v.temperature;
-        c->known |= KNOW_TEMPERATURE;
+        c->known |= KNOWN_TEMPERATURE;
     }
 }
 
-static void read_sensors(const struct library *lib, nvmlDevice_t dev, struct card *c)
+static void read_sensors(const struct library *lib, nvmlDevice_t dev, struct gpu *c)
 {
     nvmlUtilization_t load;
     read_memory(lib, dev, c);
     read_temperature(lib, dev, c);
     if (lib->nvmlDeviceGetPowerUsage &&
         lib->nvmlDeviceGetPowerUsage(dev, &c->power_mw) == NVML_SUCCESS)
-        c->known |= KNOW_POWER;
+        c->known |= KNOWN_POWER;
     if (lib->nvmlDeviceGetEnforcedPowerLimit &&
         lib->nvmlDeviceGetEnforcedPowerLimit(dev, &c->power_limit_mw) == NVML_SUCCESS)
-        c->known |= KNOW_POWER_LIMIT;
+        c->known |= KNOWN_POWER_LIMIT;
     if (!c->mig_now && lib->nvmlDeviceGetUtilizationRates &&
         lib->nvmlDeviceGetUtilizationRates(dev, &load) == NVML_SUCCESS) {
         c->load_percent = load.gpu;
-        meters_set(&c->meters, METER_MEM_LOAD_PERCENT, load.memory);
-        c->known |= KNOW_LOAD;
+        telemetry_set(&c->meters, TELEMETRY_MEM_LOAD_PERCENT, load.memory);
+        c->known |= KNOWN_LOAD;
     }
 }
 
@@ -203,14 +206,15 @@ static bool kernel_lists_instances(const struct driver *d, uint32_t minor)
     return false;
 }
 
-static nvmlReturn_t read_mode(const struct driver *d, nvmlDevice_t dev, struct card *c)
+static nvmlReturn_t read_mode(const struct driver *d, nvmlDevice_t dev, struct gpu *c)
 {
     const struct library *lib = &d->lib;
     unsigned int now = 0, pending = 0;
     nvmlReturn_t r = lib->nvmlDeviceGetMigMode ? lib->nvmlDeviceGetMigMode(dev, &now, &pending)
                                                : NVML_ERROR_NOT_SUPPORTED;
-    if (r != NVML_SUCCESS && (driver_has_mig_devices(lib, dev) ||
-                              (driver_refused(r) && kernel_lists_instances(d, c->minor)))) {
+    if (r != NVML_SUCCESS &&
+        (driver_has_mig_devices(lib, dev) ||
+         (driver_call_was_refused(r) && kernel_lists_instances(d, c->minor)))) {
         c->mig_capable = c->mig_now = c->mig_pending = true;
         return r;
     }
@@ -237,7 +241,7 @@ static bool has_invisible_users(const struct driver *d)
            (readlink("/proc/self/ns/pid", own, sizeof own - 1) > 0 && strcmp(own, initial) != 0);
 }
 
-static void read_card(struct driver *d, nvmlDevice_t dev, struct known_card *k, struct card *c)
+static void read_gpu(struct driver *d, nvmlDevice_t dev, struct cached_gpu *k, struct gpu *c)
 {
     c->minor = read_minor(d, dev, c->bus_id);
     nvmlReturn_t r = read_mode(d, dev, c);
@@ -245,113 +249,113 @@ static void read_card(struct driver *d, nvmlDevice_t dev, struct known_card *k, 
         copy_known(c, k);
         return;
     }
-    c->board = *driver_board(d, dev, k, c->mig_now);
-    if (r == NVML_ERROR_NO_PERMISSION && c->board.profile_count)
+    c->gpu_model = *driver_gpu_model(d, dev, k, c->mig_now);
+    if (r == NVML_ERROR_NO_PERMISSION && c->gpu_model.profile_count)
         c->mig_capable = true; /* a request for a slice then reports the refusal */
     read_sensors(&d->lib, dev, c);
     driver_read_settings(&d->lib, dev, c);
-    driver_read_signs(&d->lib, dev, c);
-    driver_read_meters(&d->lib, dev, &k->counters, c);
-    driver_learn_links(d, dev, k, c->mig_now);
-    c->board.mem_bytes = c->mem_total_bytes;
+    driver_read_health_indicators(&d->lib, dev, c);
+    driver_read_telemetry(&d->lib, dev, &k->counters, c);
+    driver_query_nvlinks(d, dev, k, c->mig_now);
+    c->gpu_model.mem_bytes = c->mem_total_bytes;
     c->mem_unattributed = is_numa_node(&d->lib, dev) || has_invisible_users(d);
     c->numa_node = k->numa_node;
     if (k->numa_node >= 0)
-        c->known |= KNOW_NUMA;
+        c->known |= KNOWN_NUMA;
     if (c->mig_now) {
         r = driver_add_slices(d, dev, k, c);
-        c->known |= r == NVML_SUCCESS ? KNOW_SLICES : 0u;
-        c->board = *k->boards[1]; /* it may have learnt compute instances */
-        c->board.mem_bytes = c->mem_total_bytes;
+        c->known |= r == NVML_SUCCESS ? KNOWN_SLICES : 0u;
+        c->gpu_model = *k->gpu_models[1]; /* it may have learnt compute instances */
+        c->gpu_model.mem_bytes = c->mem_total_bytes;
         (void)note(c, r);
     }
     driver_add_activity(d, dev, k, c, clock_now().boot_us);
-    if (c->health != CARD_LOST && driver_add_processes(d, dev, c))
-        c->known |= KNOW_PROCESSES;
+    if (c->health != GPU_LOST && driver_add_processes(d, dev, c))
+        c->known |= KNOWN_PROCESSES;
     unified_read_memory(d->driver_root, c);
 }
 
-static void skip_card(struct driver *d, struct card *c, const struct driver_skip *skip, size_t n)
+static void skip_gpu(struct driver *d, struct gpu *c, const struct driver_skip *skip, size_t n)
 {
-    c->health = CARD_UNRESPONSIVE;
+    c->health = GPU_UNRESPONSIVE;
     (void)snprintf(c->trouble, sizeof c->trouble,
                    "a call to the driver about it did not come back; it is left alone");
     for (size_t i = 0; i < n; i++)
         if (c->bus_id[0] && strcmp(skip[i].bus_id, c->bus_id) == 0)
             memcpy(c->uuid, skip[i].uuid, sizeof c->uuid);
-    const struct known_card *k = driver_known_at(d, c->bus_id[0] ? c->bus_id : NULL, c->index);
+    const struct cached_gpu *k = driver_cache_find(d, c->bus_id[0] ? c->bus_id : NULL, c->index);
     if (k)
         copy_known(c, k);
 }
 
 /* No handle, or none that answers: what is left to say. */
-static void fail_card(struct driver *d, struct card *c, nvmlReturn_t code)
+static void fail_gpu(struct driver *d, struct gpu *c, nvmlReturn_t code)
 {
-    const struct known_card *k = driver_known_at(d, c->bus_id[0] ? c->bus_id : NULL, c->index);
+    const struct cached_gpu *k = driver_cache_find(d, c->bus_id[0] ? c->bus_id : NULL, c->index);
     if (k)
         copy_known(c, k);
-    if (note(c, driver_heard(d, code)))
+    if (note(c, driver_note_result(d, code)))
         return;
     if (code == NVML_ERROR_NO_PERMISSION) {
-        c->health = CARD_HIDDEN;
+        c->health = GPU_HIDDEN;
         (void)snprintf(c->trouble, sizeof c->trouble, "this user may not open its device node");
         return;
     }
-    c->health = code == NVML_ERROR_RESET_REQUIRED ? CARD_RESET_REQUIRED : CARD_UNRESPONSIVE;
+    c->health = code == NVML_ERROR_RESET_REQUIRED ? GPU_RESET_REQUIRED : GPU_UNRESPONSIVE;
     (void)snprintf(c->trouble, sizeof c->trouble, "the driver answers for it: %.100s",
-                   library_words(&d->lib, code));
+                   library_error_text(&d->lib, code));
 }
 
-static void add_card(struct driver *d, unsigned int index, const struct driver_skip *skip, size_t n,
-                     struct snapshot *s)
+static void add_gpu(struct driver *d, unsigned int index, const struct driver_skip *skip, size_t n,
+                    struct snapshot *s)
 {
     char at[32];
     nvmlDevice_t dev;
     nvmlPciInfo_t pci = { .domain = 0 };
-    struct known_card *k = NULL;
-    struct card *c = snapshot_add_card(s);
+    struct cached_gpu *k = NULL;
+    struct gpu *c = snapshot_add_gpu(s);
     c->index = index;
     c->minor = UINT32_MAX;
-    if (driver_skips(skip, n, NULL, NULL, index)) {
-        skip_card(d, c, skip, n);
+    if (driver_is_skipped(skip, n, NULL, NULL, index)) {
+        skip_gpu(d, c, skip, n);
         return;
     }
     (void)snprintf(at, sizeof at, "index:%u", index);
-    driver_at(d, at);
+    driver_report_progress(d, at);
     nvmlReturn_t r = d->lib.nvmlDeviceGetHandleByIndex_v2(index, &dev);
     if (r == NVML_SUCCESS)
         r = read_pci(d, dev, index, &pci);
     if (r != NVML_SUCCESS) {
-        fail_card(d, c, r);
+        fail_gpu(d, c, r);
         return;
     }
     (void)snprintf(c->bus_id, sizeof c->bus_id, "%s", pci.busId);
-    driver_at(d, c->bus_id);
-    const struct known_card *before = driver_known_at(d, c->bus_id, -1);
-    if (driver_skips(skip, n, before ? before->uuid : "", c->bus_id, index)) {
-        skip_card(d, c, skip, n);
+    driver_report_progress(d, c->bus_id);
+    const struct cached_gpu *before = driver_cache_find(d, c->bus_id, -1);
+    if (driver_is_skipped(skip, n, before ? before->uuid : "", c->bus_id, index)) {
+        skip_gpu(d, c, skip, n);
         return;
     }
     r = identify(d, dev, pci.pciDeviceId, c, &k);
     if (r != NVML_SUCCESS)
-        fail_card(d, c, r);
-    else if (driver_skips(skip, n, k->uuid, NULL, index))
-        skip_card(d, c, skip, n);
+        fail_gpu(d, c, r);
+    else if (driver_is_skipped(skip, n, k->uuid, NULL, index))
+        skip_gpu(d, c, skip, n);
     else
-        read_card(d, dev, k, c);
+        read_gpu(d, dev, k, c);
 }
 
 static int look(struct driver *d, const struct driver_skip *skip, size_t skip_count,
                 struct snapshot *ret, struct err *e)
 {
     unsigned int count = 0;
-    int code = driver_ready(d, e);
+    int code = driver_ensure_open(d, e);
     if (code < 0)
         return code;
     nvmlReturn_t r = d->lib.nvmlDeviceGetCount_v2(&count);
     if (r != NVML_SUCCESS)
         return err_set(e, library_errno(r), "the NVIDIA driver does not count its cards: %s",
-                       library_words(&d->lib, r));
+                       library_error_text(&d->lib, r));
     struct snapshot s = SNAPSHOT_INIT;
     int cuda = 0;
     s.taken = clock_now();
@@ -362,11 +366,11 @@ static int look(struct driver *d, const struct driver_skip *skip, size_t skip_co
         d->lib.nvmlSystemGetCudaDriverVersion_v2(&cuda) == NVML_SUCCESS && cuda > 0) /* 12040 */
         (void)snprintf(s.cuda_version, sizeof s.cuda_version, "%d.%d", cuda / 1000,
                        cuda % 1000 / 10);
-    for (unsigned int i = 0; i < count && i < DRIVER_CARDS_MAX; i++)
-        add_card(d, i, skip, skip_count, &s);
+    for (unsigned int i = 0; i < count && i < DRIVER_GPUS_MAX; i++)
+        add_gpu(d, i, skip, skip_count, &s);
     driver_add_peers(d, &s);
-    driver_at(d, NULL);
-    snapshot_number(&s);
+    driver_report_progress(d, NULL);
+    snapshot_assign_ordinals(&s);
     *ret = s;
     return 0;
 }

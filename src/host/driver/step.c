@@ -16,9 +16,9 @@ struct doing {
     struct driver *d;
     const struct library *lib;
     nvmlDevice_t dev;
-    struct known_card *known;
-    const struct board *board; /* of a card with MIG on */
-    struct step s;             /* as asked; gi, ci and uuid are filled in */
+    struct cached_gpu *known;
+    const struct gpu_model *gpu_model; /* of a card with MIG on */
+    struct mig_step s;                 /* as asked; gi, ci and uuid are filled in */
 };
 
 static unsigned int virtualization_mode(const struct doing *w)
@@ -33,32 +33,33 @@ static unsigned int virtualization_mode(const struct doing *w)
 static int refuse(const struct doing *w, nvmlReturn_t code, struct err *e)
 {
     AUTO(text) struct text what = TEXT_INIT;
-    step_add_text(&what, &w->s);
-    int number = library_errno(driver_heard(w->d, code));
-    if (driver_refused(code) && virtualization_mode(w) == NVML_GPU_VIRTUALIZATION_MODE_VGPU)
+    mig_step_add_text(&what, &w->s);
+    int number = library_errno(driver_note_result(w->d, code));
+    if (driver_call_was_refused(code) &&
+        virtualization_mode(w) == NVML_GPU_VIRTUALIZATION_MODE_VGPU)
         return err_set(e, number, "cannot %s: only the hypervisor can partition a vGPU", what.buf);
     if (number == -EACCES)
         return err_set(e, number, "cannot %s: %s", what.buf, driver_missing_privilege());
     return err_set(e, number, "cannot %s: the driver says: %s", what.buf,
-                   library_words(w->lib, code));
+                   library_error_text(w->lib, code));
 }
 
 static int refuse_words(const struct doing *w, int number, struct err *e, const char *why)
 {
     AUTO(text) struct text what = TEXT_INIT;
-    step_add_text(&what, &w->s);
+    mig_step_add_text(&what, &w->s);
     return err_set(e, number, "cannot %s: %s", what.buf, why);
 }
 
 static void find_holders(const struct doing *w, uint32_t gi, struct openers *ret)
 {
-    struct card c = { .uuid = "", .minor = UINT32_MAX };
+    struct gpu c = { .uuid = "", .minor = UINT32_MAX };
     (void)driver_add_processes(w->d, w->dev, &c);
     if (w->lib->nvmlDeviceGetMinorNumber &&
         w->lib->nvmlDeviceGetMinorNumber(w->dev, &c.minor) != NVML_SUCCESS)
         c.minor = UINT32_MAX;
     openers_find(w->d->driver_root, &c, gi, ret);
-    card_done(&c);
+    gpu_done(&c);
 }
 
 /* In use, with everybody who can be found there. */
@@ -67,7 +68,7 @@ static int refuse_busy(const struct doing *w, uint32_t gi, struct err *e)
     AUTO(openers) struct openers h = OPENERS_INIT;
     AUTO(text) struct text why = TEXT_INIT;
     find_holders(w, gi, &h);
-    openers_add_sentence(&why, &h, NULL, NULL);
+    openers_format_summary(&why, &h, NULL, NULL);
     auto_free char *words =
         h.count ? text_fmt("it is in use by %s", why.buf)
                 : text_fmt("it is in use by something that the driver does not list%s%s",
@@ -83,7 +84,7 @@ static int refuse_for(const struct doing *w, nvmlReturn_t code, uint32_t gi, str
 /* ---- GPU instances ---- */
 
 struct wanted {
-    const struct step *s;
+    const struct mig_step *s;
     nvmlGpuInstance_t handle;
     nvmlGpuInstanceInfo_t info;
     bool found;
@@ -104,7 +105,7 @@ static bool same_place(nvmlGpuInstance_t gi, const nvmlGpuInstanceInfo_t *info, 
 static int find_gi(struct doing *w, struct wanted *ret, struct err *e)
 {
     *ret = (struct wanted){ .s = &w->s };
-    nvmlReturn_t r = driver_each_gi(w->d, w->dev, w->board, same_place, ret);
+    nvmlReturn_t r = driver_each_gi(w->d, w->dev, w->gpu_model, same_place, ret);
     return ret->found || r == NVML_SUCCESS ? 0 : refuse(w, r, e);
 }
 
@@ -182,11 +183,11 @@ static int destroy_gi(struct doing *w, struct err *e)
 
 static int choose_ci_profile(struct doing *w, nvmlGpuInstance_t gi, struct err *e)
 {
-    const struct profile *p = board_profile_by_id(w->board, w->s.profile_id);
+    const struct profile *p = gpu_model_profile_by_id(w->gpu_model, w->s.profile_id);
     if (w->s.ci_slices && (!p || w->s.ci_slices != p->slices))
         return 0;
     /* All of it: the id is asked of the driver, since a plan made without hardware guessed it. */
-    if (!p || !driver_full_ci(w->d, gi, p, &w->s.ci_profile_id))
+    if (!p || !driver_full_ci_profile(w->d, gi, p, &w->s.ci_profile_id))
         return refuse_words(w, -ENOTSUP, e, "the driver tells no compute instance that fills it");
     w->s.ci_slices = p->slices;
     w->s.ci_start = 0;
@@ -197,7 +198,7 @@ static nvmlReturn_t create_ci_at(const struct doing *w, nvmlGpuInstance_t gi,
                                  nvmlComputeInstance_t *ret)
 {
     const nvmlComputeInstancePlacement_t at = { .start = w->s.ci_start, .size = w->s.ci_slices };
-    const struct profile *p = board_profile_by_id(w->board, w->s.profile_id);
+    const struct profile *p = gpu_model_profile_by_id(w->gpu_model, w->s.profile_id);
     bool part = p && w->s.ci_slices < p->slices;
     if (part && w->lib->nvmlGpuInstanceCreateComputeInstanceWithPlacement)
         return w->lib->nvmlGpuInstanceCreateComputeInstanceWithPlacement(gi, w->s.ci_profile_id,
@@ -264,7 +265,7 @@ static int create_ci(struct doing *w, struct err *e)
     r = query_ci(w, ci);
     bool removed = w->lib->nvmlComputeInstanceDestroy &&
                    w->lib->nvmlComputeInstanceDestroy(ci) == NVML_SUCCESS;
-    if (removed && driver_refused(r))
+    if (removed && driver_call_was_refused(r))
         return refuse(w, r, e); /* unlike -EIO, this leaves nothing to undo */
     return refuse_words(w, -EIO, e, "the driver made something else than it was asked for");
 }
@@ -403,7 +404,7 @@ static bool is_a_guest(const struct doing *w)
 }
 
 /* Where the links are known, by PCI address; those behind switches are not told apart. */
-static void add_peers(struct text *t, const struct known_card *k)
+static void add_peers(struct text *t, const struct cached_gpu *k)
 {
     for (uint32_t i = 0; i < k->link_count; i++)
         text_addf(t, "%s%s", i ? ", " : " (its NVLink peers: ", k->links[i].bus_id);
@@ -435,7 +436,7 @@ static int refuse_reset(const struct doing *w, bool guest, const struct err *why
     }
     AUTO(openers) struct openers h = OPENERS_INIT;
     find_holders(w, NOT_AN_INSTANCE, &h);
-    openers_add_sentence(&t, &h, NULL, NULL);
+    openers_format_summary(&t, &h, NULL, NULL);
     return err_set(e, why->code, "%s%s%s", why->text, t.len ? "; on it: " : "", t.buf);
 }
 
@@ -450,40 +451,40 @@ static int read_back_reset(struct doing *w, struct err *e)
     return 0;
 }
 
-static int reset_card(struct doing *w, struct err *e)
+static int reset_gpu(struct doing *w, struct err *e)
 {
-    char bus_id[CARD_BUS_ID_SIZE];
+    char bus_id[GPU_BUS_ID_SIZE];
     struct err failed = ERR_INIT;
     bool guest = is_a_guest(w);
     memcpy(bus_id, w->known->bus_id, sizeof bus_id);
     driver_release(w->d);
     w->dev = NULL; /* handles end with the library */
-    int code = driver_run_reset(w->d, w->s.card_uuid, bus_id, &failed);
-    int back = driver_ready(w->d, e);
+    int code = driver_run_reset(w->d, w->s.gpu_uuid, bus_id, &failed);
+    int back = driver_ensure_open(w->d, e);
     if (back < 0)
         return back;
-    driver_at(w->d, w->s.card_uuid);
+    driver_report_progress(w->d, w->s.gpu_uuid);
     /* Another driver may have come, and forgotten what was known. */
-    w->known = driver_know(w->d, w->s.card_uuid, bus_id);
-    nvmlReturn_t r = w->lib->nvmlDeviceGetHandleByUUID(w->s.card_uuid, &w->dev);
+    w->known = driver_cache_get(w->d, w->s.gpu_uuid, bus_id);
+    nvmlReturn_t r = w->lib->nvmlDeviceGetHandleByUUID(w->s.gpu_uuid, &w->dev);
     if (r != NVML_SUCCESS)
         return refuse(w, r, e);
     return code < 0 ? refuse_reset(w, guest, &failed, e) : read_back_reset(w, e);
 }
 
-static int find_card(struct doing *w, struct err *e)
+static int find_gpu(struct doing *w, struct err *e)
 {
     nvmlPciInfo_t pci = { .domain = 0 };
     char name[NVML_DEVICE_NAME_V2_BUFFER_SIZE] = "";
-    driver_at(w->d, w->s.card_uuid);
-    nvmlReturn_t r = w->lib->nvmlDeviceGetHandleByUUID(w->s.card_uuid, &w->dev);
+    driver_report_progress(w->d, w->s.gpu_uuid);
+    nvmlReturn_t r = w->lib->nvmlDeviceGetHandleByUUID(w->s.gpu_uuid, &w->dev);
     if (r == NVML_ERROR_NOT_FOUND)
         return refuse_words(w, -ENODEV, e, "the card is not there");
     if (r == NVML_SUCCESS)
         r = w->lib->nvmlDeviceGetPciInfo_v3(w->dev, &pci);
     if (r != NVML_SUCCESS)
         return refuse(w, r, e);
-    w->known = driver_know(w->d, w->s.card_uuid, pci.busId);
+    w->known = driver_cache_get(w->d, w->s.gpu_uuid, pci.busId);
     if (w->lib->nvmlDeviceGetName(w->dev, name, sizeof name) == NVML_SUCCESS)
         text_fit(w->known->name, sizeof w->known->name, name);
     w->known->pci_device_id = pci.pciDeviceId;
@@ -500,7 +501,7 @@ static int need_mig(struct doing *w, struct err *e)
     bool destroys = w->s.kind == STEP_CI_DESTROY || w->s.kind == STEP_GI_DESTROY;
     if (now != NVML_DEVICE_MIG_ENABLE)
         return refuse_words(w, destroys ? -ENOENT : -ENXIO, e, "MIG is off on this card");
-    w->board = driver_board(w->d, w->dev, w->known, true);
+    w->gpu_model = driver_gpu_model(w->d, w->dev, w->known, true);
     return 0;
 }
 
@@ -517,7 +518,7 @@ static int carry_out(struct doing *w, struct err *e)
     case STEP_MIG_STORE:
         return store_mig(w, e);
     case STEP_RESET:
-        return reset_card(w, e);
+        return reset_gpu(w, e);
     case STEP_CI_DESTROY:
         return destroy_ci(w, e);
     case STEP_GI_DESTROY:
@@ -530,19 +531,20 @@ static int carry_out(struct doing *w, struct err *e)
     return err_set(e, -EINVAL, "no such step");
 }
 
-int driver_step(struct driver *d, const struct step *s, struct step *ret_done, struct err *e)
+int driver_step(struct driver *d, const struct mig_step *s, struct mig_step *ret_done,
+                struct err *e)
 {
-    int code = driver_ready(d, e);
+    int code = driver_ensure_open(d, e);
     if (code < 0)
         return code;
     struct doing w = { .d = d, .lib = &d->lib, .s = *s };
-    code = find_card(&w, e);
-    if (code < 0 && d->unloaded && (code = driver_ready(d, e)) == 0)
-        code = find_card(&w, e);
+    code = find_gpu(&w, e);
+    if (code < 0 && d->unloaded && (code = driver_ensure_open(d, e)) == 0)
+        code = find_gpu(&w, e);
     if (code == 0)
         code = carry_out(&w, e);
-    driver_at(d, NULL);
-    bool stored = code == -EAGAIN && step_is_mode(s);
+    driver_report_progress(d, NULL);
+    bool stored = code == -EAGAIN && mig_step_changes_mode(s);
     if (code == 0 || stored)
         *ret_done = w.s;
     return code;

@@ -6,42 +6,42 @@
 
 struct meter_field {
     unsigned int id; /* 0 ends a list */
-    enum meter_kind meter;
+    enum telemetry_kind meter;
 };
 
 static const struct meter_field sensor_fields[] = {
-    { NVML_FI_DEV_MEMORY_TEMP, METER_MEM_TEMPERATURE_C },
-    { NVML_FI_DEV_TOTAL_ENERGY_CONSUMPTION, METER_ENERGY_MJ },
-    { NVML_FI_DEV_PCIE_REPLAY_COUNTER, METER_PCIE_REPLAYS },
+    { NVML_FI_DEV_MEMORY_TEMP, TELEMETRY_MEM_TEMPERATURE_C },
+    { NVML_FI_DEV_TOTAL_ENERGY_CONSUMPTION, TELEMETRY_ENERGY_MJ },
+    { NVML_FI_DEV_PCIE_REPLAY_COUNTER, TELEMETRY_PCIE_REPLAYS },
     { 0 },
 };
 
 static const struct meter_field counter_fields[] = {
-    { NVML_FI_DEV_ECC_SBE_VOL_TOTAL, METER_ECC_CORRECTED },
-    { NVML_FI_DEV_ECC_SBE_AGG_TOTAL, METER_ECC_CORRECTED_LIFETIME },
-    { NVML_FI_DEV_ECC_DBE_AGG_TOTAL, METER_ECC_UNCORRECTED_LIFETIME },
-    { NVML_FI_DEV_RETIRED_SBE, METER_RETIRED_PAGES_SBE },
-    { NVML_FI_DEV_RETIRED_DBE, METER_RETIRED_PAGES_DBE },
-    { NVML_FI_DEV_NVLINK_CRC_FLIT_ERROR_COUNT_TOTAL, METER_NVLINK_CRC_FLIT_ERRORS },
-    { NVML_FI_DEV_NVLINK_CRC_DATA_ERROR_COUNT_TOTAL, METER_NVLINK_CRC_DATA_ERRORS },
-    { NVML_FI_DEV_NVLINK_REPLAY_ERROR_COUNT_TOTAL, METER_NVLINK_REPLAY_ERRORS },
-    { NVML_FI_DEV_NVLINK_RECOVERY_ERROR_COUNT_TOTAL, METER_NVLINK_RECOVERY_ERRORS },
-    { NVML_FI_DEV_PERF_POLICY_POWER, METER_THROTTLE_POWER_NS },
-    { NVML_FI_DEV_PERF_POLICY_THERMAL, METER_THROTTLE_THERMAL_NS },
-    { NVML_FI_DEV_PERF_POLICY_SYNC_BOOST, METER_THROTTLE_SYNC_BOOST_NS },
-    { NVML_FI_DEV_PERF_POLICY_BOARD_LIMIT, METER_THROTTLE_BOARD_LIMIT_NS },
-    { NVML_FI_DEV_PERF_POLICY_LOW_UTILIZATION, METER_THROTTLE_LOW_UTILIZATION_NS },
-    { NVML_FI_DEV_PERF_POLICY_RELIABILITY, METER_THROTTLE_RELIABILITY_NS },
+    { NVML_FI_DEV_ECC_SBE_VOL_TOTAL, TELEMETRY_ECC_CORRECTED },
+    { NVML_FI_DEV_ECC_SBE_AGG_TOTAL, TELEMETRY_ECC_CORRECTED_LIFETIME },
+    { NVML_FI_DEV_ECC_DBE_AGG_TOTAL, TELEMETRY_ECC_UNCORRECTED_LIFETIME },
+    { NVML_FI_DEV_RETIRED_SBE, TELEMETRY_RETIRED_PAGES_SBE },
+    { NVML_FI_DEV_RETIRED_DBE, TELEMETRY_RETIRED_PAGES_DBE },
+    { NVML_FI_DEV_NVLINK_CRC_FLIT_ERROR_COUNT_TOTAL, TELEMETRY_NVLINK_CRC_FLIT_ERRORS },
+    { NVML_FI_DEV_NVLINK_CRC_DATA_ERROR_COUNT_TOTAL, TELEMETRY_NVLINK_CRC_DATA_ERRORS },
+    { NVML_FI_DEV_NVLINK_REPLAY_ERROR_COUNT_TOTAL, TELEMETRY_NVLINK_REPLAY_ERRORS },
+    { NVML_FI_DEV_NVLINK_RECOVERY_ERROR_COUNT_TOTAL, TELEMETRY_NVLINK_RECOVERY_ERRORS },
+    { NVML_FI_DEV_PERF_POLICY_POWER, TELEMETRY_THROTTLE_POWER_NS },
+    { NVML_FI_DEV_PERF_POLICY_THERMAL, TELEMETRY_THROTTLE_THERMAL_NS },
+    { NVML_FI_DEV_PERF_POLICY_SYNC_BOOST, TELEMETRY_THROTTLE_SYNC_BOOST_NS },
+    { NVML_FI_DEV_PERF_POLICY_BOARD_LIMIT, TELEMETRY_THROTTLE_GPU_MODEL_LIMIT_NS },
+    { NVML_FI_DEV_PERF_POLICY_LOW_UTILIZATION, TELEMETRY_THROTTLE_LOW_UTILIZATION_NS },
+    { NVML_FI_DEV_PERF_POLICY_RELIABILITY, TELEMETRY_THROTTLE_RELIABILITY_NS },
     { 0 },
 };
 
 static void read_clock(const struct library *lib, nvmlDevice_t dev, unsigned int which,
-                       enum meter_kind meter, struct meters *m)
+                       enum telemetry_kind meter, struct telemetry *m)
 {
     unsigned int mhz;
     if (lib->nvmlDeviceGetClockInfo &&
         lib->nvmlDeviceGetClockInfo(dev, which, &mhz) == NVML_SUCCESS)
-        meters_set(m, meter, mhz);
+        telemetry_set(m, meter, mhz);
 }
 
 static bool query(const struct library *lib, nvmlDevice_t dev, int count, nvmlFieldValue_t *f)
@@ -58,9 +58,9 @@ static bool value_of(const nvmlFieldValue_t *f, uint64_t *ret)
 }
 
 static void read_fields(const struct library *lib, nvmlDevice_t dev, const struct meter_field *list,
-                        struct meters *m)
+                        struct telemetry *m)
 {
-    nvmlFieldValue_t f[METERS] = { 0 };
+    nvmlFieldValue_t f[TELEMETRY_KINDS] = { 0 };
     uint64_t value;
     int count = 0;
     for (; list[count].id; count++)
@@ -69,7 +69,7 @@ static void read_fields(const struct library *lib, nvmlDevice_t dev, const struc
         return;
     for (int i = 0; i < count; i++)
         if (value_of(&f[i], &value))
-            meters_set(m, list[i].meter, value);
+            telemetry_set(m, list[i].meter, value);
 }
 
 static void read_nvlink(const struct library *lib, nvmlDevice_t dev,
@@ -89,7 +89,7 @@ static void read_nvlink(const struct library *lib, nvmlDevice_t dev,
     double seconds = (double)(now->boot_us - last->boot_us) / CLOCK_SECOND;
     double rate = (double)(now->nvlink_kib - last->nvlink_kib) * 1024 / seconds;
     if (rate < (double)INT64_MAX)
-        meters_set(&now->meters, METER_NVLINK_BYTES, (uint64_t)rate);
+        telemetry_set(&now->meters, TELEMETRY_NVLINK_BYTES, (uint64_t)rate);
 }
 
 static void refresh_counters(const struct library *lib, nvmlDevice_t dev,
@@ -104,24 +104,24 @@ static void refresh_counters(const struct library *lib, nvmlDevice_t dev,
 }
 
 static void read_engine(nvmlReturn_t (*ask)(nvmlDevice_t, unsigned int *, unsigned int *),
-                        nvmlDevice_t dev, enum meter_kind meter, struct meters *m)
+                        nvmlDevice_t dev, enum telemetry_kind meter, struct telemetry *m)
 {
     unsigned int percent, period_us;
     if (ask && ask(dev, &percent, &period_us) == NVML_SUCCESS)
-        meters_set(m, meter, percent);
+        telemetry_set(m, meter, percent);
 }
 
-void driver_read_meters(const struct library *lib, nvmlDevice_t dev, struct counter_sample *last,
-                        struct card *c)
+void driver_read_telemetry(const struct library *lib, nvmlDevice_t dev, struct counter_sample *last,
+                           struct gpu *c)
 {
-    struct meters *m = &c->meters;
-    read_clock(lib, dev, NVML_CLOCK_SM, METER_SM_MHZ, m);
-    read_clock(lib, dev, NVML_CLOCK_MEM, METER_MEM_MHZ, m);
+    struct telemetry *m = &c->meters;
+    read_clock(lib, dev, NVML_CLOCK_SM, TELEMETRY_SM_MHZ, m);
+    read_clock(lib, dev, NVML_CLOCK_MEM, TELEMETRY_MEM_MHZ, m);
     read_fields(lib, dev, sensor_fields, m);
     refresh_counters(lib, dev, last);
-    meters_add(m, &last->meters);
+    telemetry_merge(m, &last->meters);
     if (c->mig_now)
         return; /* nobody tells then how busy the engines are */
-    read_engine(lib->nvmlDeviceGetEncoderUtilization, dev, METER_ENCODER_PERCENT, m);
-    read_engine(lib->nvmlDeviceGetDecoderUtilization, dev, METER_DECODER_PERCENT, m);
+    read_engine(lib->nvmlDeviceGetEncoderUtilization, dev, TELEMETRY_ENCODER_PERCENT, m);
+    read_engine(lib->nvmlDeviceGetDecoderUtilization, dev, TELEMETRY_DECODER_PERCENT, m);
 }

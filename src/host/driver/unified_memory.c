@@ -22,20 +22,20 @@ static uint64_t machine_bytes(const char *root)
     return kib <= INT64_MAX / 1024 ? kib * 1024 : 0;
 }
 
-void unified_read_memory(const char *driver_root, struct card *c)
+void unified_read_memory(const char *driver_root, struct gpu *c)
 {
-    if (!board_is_unified(&c->board))
+    if (!gpu_model_is_unified(&c->gpu_model))
         return;
     uint64_t bytes = machine_bytes(driver_root);
     if (!bytes)
         bytes = machine_bytes("/"); /* a driver container's root need not have /proc */
-    bool known = bytes && c->known & KNOW_PROCESSES;
-    c->board.mem_bytes = c->mem_total_bytes = bytes / 100 * MACHINE_MEMORY_PERCENT;
+    bool known = bytes && c->known & KNOWN_PROCESSES;
+    c->gpu_model.mem_bytes = c->mem_total_bytes = bytes / 100 * MACHINE_MEMORY_PERCENT;
     c->mem_used_bytes = 0;
     for (size_t i = 0; i < c->process_count; i++) {
         uint64_t used = c->processes[i].mem_bytes, left = c->mem_total_bytes - c->mem_used_bytes;
         if (used != UINT64_MAX)
             c->mem_used_bytes += used < left ? used : left;
     }
-    c->known = known ? c->known | KNOW_MEMORY : c->known & ~(unsigned)KNOW_MEMORY;
+    c->known = known ? c->known | KNOWN_MEMORY : c->known & ~(unsigned)KNOWN_MEMORY;
 }

@@ -8,6 +8,6 @@
  * Sets the total to the machine's memory less the system's reserve, and the use to the sum over
  * the GPU's processes, which must have been read. Leaves other GPUs unchanged.
  */
-void unified_read_memory(const char *driver_root, struct card *c);
+void unified_read_memory(const char *driver_root, struct gpu *c);
 
 #endif

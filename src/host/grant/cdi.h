@@ -50,7 +50,7 @@ struct cdi_file {
 /* What the driver's installation says, beside the cards. */
 struct cdi_facts {
     char *driver_root; /* as container runtimes see it */
-    struct grant_numbers numbers;
+    struct device_numbers numbers;
     struct graphics_nodes graphics;
     bool modeset; /* /dev/nvidia-modeset is there */
     char *hook;   /* updates the linker cache: NVIDIA's hook, else CDI_OWN_HOOK, else NULL */

@@ -22,8 +22,8 @@
 #define DEVICES_MAX_BYTES 65536u
 
 /* /usr/lib is last: where /usr/lib64 exists, it has the 32-bit libraries. */
-static const char *const folders[] = { "/usr/lib/x86_64-linux-gnu", "/usr/lib/aarch64-linux-gnu",
-                                       "/usr/lib64", "/usr/lib" };
+static const char *const dirs[] = { "/usr/lib/x86_64-linux-gnu", "/usr/lib/aarch64-linux-gnu",
+                                    "/usr/lib64", "/usr/lib" };
 
 void cdi_facts_done(struct cdi_facts *f)
 {
@@ -33,7 +33,7 @@ void cdi_facts_done(struct cdi_facts *f)
     }
     free(f->files);
     free(f->driver_root);
-    grant_numbers_done(&f->numbers);
+    device_numbers_done(&f->numbers);
     graphics_nodes_done(&f->graphics);
     free(f->hook);
     *f = (struct cdi_facts)CDI_FACTS_INIT;
@@ -83,25 +83,25 @@ static bool ends_with(const char *s, const char *end)
 }
 
 /* A library of this driver, or a link to one: its version stands in the file's name. */
-static void take_library(struct cdi_facts *f, const char *folder, const char *name, const char *end)
+static void take_library(struct cdi_facts *f, const char *dir, const char *name, const char *end)
 {
     if (!text_starts(name, "lib") || !strstr(name, ".so"))
         return;
-    auto_free char *path = text_fmt("%s/%s", folder, name);
+    auto_free char *path = text_fmt("%s/%s", dir, name);
     auto_free char *real = real_below(f->driver_root, path);
     if (real && ends_with(real, end))
         add_file(f, path, take_ptr(real));
 }
 
-static void take_folder(struct cdi_facts *f, const char *folder, const char *end)
+static void take_dir(struct cdi_facts *f, const char *dir, const char *end)
 {
     struct stat st;
-    auto_free char *host = file_under(f->driver_root, folder);
+    auto_free char *host = file_under(f->driver_root, dir);
     if (lstat(host, &st) < 0 || !S_ISDIR(st.st_mode))
         return; /* a link leads to one of the others */
     auto_dir DIR *d = opendir(host);
     for (struct dirent *entry; d && (entry = readdir(d));)
-        take_library(f, folder, entry->d_name, end);
+        take_library(f, dir, entry->d_name, end);
 }
 
 static int by_path(const void *a, const void *b)
@@ -132,8 +132,8 @@ static void find_files(struct cdi_facts *f, const char *driver_version)
     if (!driver_version[0])
         return;
     auto_free char *end = text_fmt(".so.%s", driver_version);
-    for (size_t i = 0; i < sizeof folders / sizeof *folders; i++)
-        take_folder(f, folders[i], end);
+    for (size_t i = 0; i < sizeof dirs / sizeof *dirs; i++)
+        take_dir(f, dirs[i], end);
     if (!f->file_count)
         return; /* a program without its libraries is of no use */
     mirror_libraries(f, CDI_MULTIARCH);
@@ -215,8 +215,8 @@ void cdi_facts_fingerprint(const char *driver_root, struct text *t)
     add_change_time(t, driver_root, "/dev");
     add_change_time(t, driver_root, "/dev/dri");
     add_change_time(t, driver_root, "/usr/bin");
-    for (size_t i = 0; i < sizeof folders / sizeof *folders; i++)
-        add_change_time(t, driver_root, folders[i]);
+    for (size_t i = 0; i < sizeof dirs / sizeof *dirs; i++)
+        add_change_time(t, driver_root, dirs[i]);
 }
 
 int cdi_facts_read(const char *driver_root, const char *driver_version, struct cdi_facts *ret,
@@ -224,7 +224,7 @@ int cdi_facts_read(const char *driver_root, const char *driver_version, struct c
 {
     AUTO(cdi_facts) struct cdi_facts f = CDI_FACTS_INIT;
     f.driver_root = text_dup(driver_root);
-    int r = grant_numbers_read(driver_root, &f.numbers, e);
+    int r = device_numbers_read(driver_root, &f.numbers, e);
     if (r < 0)
         return r;
     auto_free char *modeset = file_under(driver_root, "/dev/nvidia-modeset");

@@ -77,10 +77,10 @@ static void add_device(json_t *devices, const char *name, json_t *nodes)
 }
 
 /* As NVIDIA's toolkit calls them: "1", and "0:2" for the third slice by the number of its instance. */
-static char *nvidias_name(const struct card *c, const struct part *p)
+static char *nvidias_name(const struct gpu *c, const struct allocation *p)
 {
     unsigned before = 0;
-    if (p->kind == PART_CARD)
+    if (p->kind == ALLOCATION_GPU)
         return text_fmt("%u", c->ordinal);
     for (size_t i = 0; i < c->slice_count; i++) {
         const struct slice *s = &c->slices[i];
@@ -93,15 +93,15 @@ static char *nvidias_name(const struct card *c, const struct part *p)
  * By address, by UUID and by NVIDIA's name; not at all where the driver does not list all that it
  * takes. `all` gets its nodes, too.
  */
-static void add_part(json_t *devices, const struct cdi_facts *f, const struct card *c,
-                     const struct part *p, struct grant *all)
+static void add_part(json_t *devices, const struct cdi_facts *f, const struct gpu *c,
+                     const struct allocation *p, struct grant *all)
 {
     AUTO(grant) struct grant g = GRANT_INIT;
     AUTO(text) struct text name = TEXT_INIT;
     auto_free char *number = nvidias_name(c, p);
-    if (grant_part(&f->numbers, c, p, &g, NULL) < 0)
+    if (grant_allocation(&f->numbers, c, p, &g, NULL) < 0)
         return;
-    (void)grant_part(&f->numbers, c, p, all, NULL); /* as above */
+    (void)grant_allocation(&f->numbers, c, p, all, NULL); /* as above */
     grant_drm(&f->graphics, c, p, &g);
     grant_drm(&f->graphics, c, p, all);
     auto_json json_t *nodes = nodes_to_json(f, &g);
@@ -113,18 +113,18 @@ static void add_part(json_t *devices, const struct cdi_facts *f, const struct ca
         add_device(devices, p->uuid, nodes);
 }
 
-static void add_card(json_t *devices, const struct cdi_facts *f, const struct card *c,
-                     struct grant *all)
+static void add_gpu(json_t *devices, const struct cdi_facts *f, const struct gpu *c,
+                    struct grant *all)
 {
-    if (c->health != CARD_OK)
+    if (c->health != GPU_OK)
         return;
     if (!c->mig_now) {
-        struct part whole = part_of_card(c);
+        struct allocation whole = allocation_of_gpu(c);
         add_part(devices, f, c, &whole, all);
         return;
     }
     for (size_t i = 0; i < c->slice_count; i++) {
-        struct part slice = part_of_slice(c, &c->slices[i], 0);
+        struct allocation slice = allocation_of_slice(c, &c->slices[i], 0);
         if (slice.uuid[0])
             add_part(devices, f, c, &slice, all);
     }
@@ -135,7 +135,7 @@ static void add_card(json_t *devices, const struct cdi_facts *f, const struct ca
 static json_t *control_nodes(const struct cdi_facts *f)
 {
     AUTO(grant) struct grant g = GRANT_INIT;
-    grant_common(&f->numbers, &g);
+    grant_common_nodes(&f->numbers, &g);
     json_t *nodes = nodes_to_json(f, &g);
     if (f->modeset)
         add_node(nodes, f,
@@ -160,7 +160,7 @@ static json_t *file_mounts(const struct cdi_facts *f)
     return mounts;
 }
 
-static size_t folder_len(const char *path)
+static size_t dir_len(const char *path)
 {
     const char *slash = strrchr(path, '/');
     return slash ? (size_t)(slash - path) : 0;
@@ -183,13 +183,13 @@ static json_t *nvidia_hook_args(const struct cdi_facts *f, const char *program)
     const char *last = "";
     for (size_t i = 0; i < f->file_count; i++) {
         const char *path = f->files[i].path;
-        size_t len = folder_len(path);
+        size_t len = dir_len(path);
         bool library = text_starts(path + len, "/lib");
-        if (!library || (len == folder_len(last) && strncmp(path, last, len) == 0))
+        if (!library || (len == dir_len(last) && strncmp(path, last, len) == 0))
             continue;
-        auto_free char *folder = text_fmt("%.*s", (int)len, path);
+        auto_free char *dir = text_fmt("%.*s", (int)len, path);
         json_add(args, json_string("--folder"));
-        json_add(args, json_string(folder));
+        json_add(args, json_string(dir));
         last = path;
     }
     return args;
@@ -198,7 +198,7 @@ static json_t *nvidia_hook_args(const struct cdi_facts *f, const char *program)
 /* Adds the libraries to the image's linker cache. */
 static json_t *cache_hook(const struct cdi_facts *f)
 {
-    const char *program = f->hook + folder_len(f->hook) + 1;
+    const char *program = f->hook + dir_len(f->hook) + 1;
     json_t *args =
         strcmp(program, CDI_OWN_HOOK) == 0 ? own_hook_args(f) : nvidia_hook_args(f, program);
     json_t *j = json_object();
@@ -225,8 +225,8 @@ json_t *cdi_spec(const struct inventory *inv, const struct cdi_facts *f, const c
 {
     json_t *devices = json_array();
     AUTO(grant) struct grant all = GRANT_INIT;
-    for (size_t i = 0; i < inv->card_count; i++)
-        add_card(devices, f, &inv->cards[i].card, &all);
+    for (size_t i = 0; i < inv->gpu_count; i++)
+        add_gpu(devices, f, &inv->gpus[i].gpu, &all);
     if (!json_array_size(devices)) {
         json_decref(devices);
         return NULL;

@@ -9,7 +9,7 @@
 
 #include "base/cleanup.h"
 
-#define CARD_MODE 0666
+#define GPU_MODE 0666
 #define CAPABILITY_MODE 0444
 #define CONTROL_MINOR 255
 
@@ -30,13 +30,13 @@ void grant_add_node(struct grant *g, const char *path, uint32_t major, uint32_t 
     (void)snprintf(node->path, sizeof node->path, "%s", path); /* fits: grant.h */
 }
 
-static void add_card(struct grant *g, const struct grant_numbers *n, const struct card *c)
+static void add_gpu(struct grant *g, const struct device_numbers *n, const struct gpu *c)
 {
     auto_free char *path = text_fmt("/dev/nvidia%" PRIu32, c->minor);
-    grant_add_node(g, path, n->nvidia_major, c->minor, CARD_MODE);
+    grant_add_node(g, path, n->nvidia_major, c->minor, GPU_MODE);
 }
 
-static void add_capability(struct grant *g, const struct grant_numbers *n, uint32_t minor)
+static void add_capability(struct grant *g, const struct device_numbers *n, uint32_t minor)
 {
     auto_free char *path = text_fmt("/dev/nvidia-caps/nvidia-cap%" PRIu32, minor);
     grant_add_node(g, path, n->caps_major, minor, CAPABILITY_MODE);
@@ -67,7 +67,7 @@ static bool next_capability(const char **line, const char *prefix, uint32_t *ret
     return false;
 }
 
-static int find_capability(const struct grant_numbers *n, const char *name, uint32_t *ret,
+static int find_capability(const struct device_numbers *n, const char *name, uint32_t *ret,
                            struct err *e)
 {
     const char *line = n->capabilities;
@@ -77,8 +77,8 @@ static int find_capability(const struct grant_numbers *n, const char *name, uint
 }
 
 /* Of the GPU instance and of the compute instance. */
-static int find_both(const struct grant_numbers *n, const struct card *c, const struct part *p,
-                     uint32_t ret_minors[2], struct err *e)
+static int find_both(const struct device_numbers *n, const struct gpu *c,
+                     const struct allocation *p, uint32_t ret_minors[2], struct err *e)
 {
     auto_free char *gi = text_fmt("gpu%u/gi%u/access", c->minor, p->gi);
     auto_free char *ci = text_fmt("gpu%u/gi%u/ci%u/access", c->minor, p->gi, p->ci);
@@ -90,39 +90,39 @@ static int find_both(const struct grant_numbers *n, const struct card *c, const 
     return r < 0 ? r : find_capability(n, ci, &ret_minors[1], e);
 }
 
-int grant_part(const struct grant_numbers *n, const struct card *c, const struct part *p,
-               struct grant *g, struct err *e)
+int grant_allocation(const struct device_numbers *n, const struct gpu *c,
+                     const struct allocation *p, struct grant *g, struct err *e)
 {
     uint32_t capabilities[2] = { 0, 0 };
-    bool slice = p->kind == PART_SLICE;
+    bool slice = p->kind == ALLOCATION_SLICE;
     if (!n->nvidia_major || c->minor == UINT32_MAX)
         return err_set(e, -ENODEV, "the driver lists no device node for gpu%u", c->ordinal);
     int r = slice ? find_both(n, c, p, capabilities, e) : 0;
     if (r < 0)
         return r;
-    add_card(g, n, c);
+    add_gpu(g, n, c);
     if (!slice && n->imex)
-        grant_add_node(g, "/dev/nvidia-caps-imex-channels/channel0", n->imex_major, 0, CARD_MODE);
+        grant_add_node(g, "/dev/nvidia-caps-imex-channels/channel0", n->imex_major, 0, GPU_MODE);
     for (size_t i = 0; slice && i < 2; i++)
         add_capability(g, n, capabilities[i]);
     return 0;
 }
 
-void grant_common(const struct grant_numbers *n, struct grant *g)
+void grant_common_nodes(const struct device_numbers *n, struct grant *g)
 {
     if (n->nvidia_major)
-        grant_add_node(g, "/dev/nvidiactl", n->nvidia_major, CONTROL_MINOR, CARD_MODE);
+        grant_add_node(g, "/dev/nvidiactl", n->nvidia_major, CONTROL_MINOR, GPU_MODE);
     for (uint32_t i = 0; i < n->fs_count; i++) {
         auto_free char *path = text_fmt("/dev/nvidia-fs%" PRIu32, i);
-        grant_add_node(g, path, n->fs_major, i, CARD_MODE);
+        grant_add_node(g, path, n->fs_major, i, GPU_MODE);
     }
     if (!n->uvm_major)
         return;
-    grant_add_node(g, "/dev/nvidia-uvm", n->uvm_major, 0, CARD_MODE);
-    grant_add_node(g, "/dev/nvidia-uvm-tools", n->uvm_major, 1, CARD_MODE);
+    grant_add_node(g, "/dev/nvidia-uvm", n->uvm_major, 0, GPU_MODE);
+    grant_add_node(g, "/dev/nvidia-uvm-tools", n->uvm_major, 1, GPU_MODE);
 }
 
-void grant_capabilities(const struct grant_numbers *n, const struct card *c, uint32_t gi,
+void grant_capabilities(const struct device_numbers *n, const struct gpu *c, uint32_t gi,
                         struct grant *g)
 {
     uint32_t minor = 0;

@@ -17,14 +17,14 @@
 #define IMEX_CHANNEL "/dev/nvidia-caps-imex-channels/channel0"
 #define CAPABILITIES_MAX (4 * 1024 * 1024)
 
-void grant_numbers_done(struct grant_numbers *n)
+void device_numbers_done(struct device_numbers *n)
 {
     free(n->capabilities);
-    *n = (struct grant_numbers)GRANT_NUMBERS_INIT;
+    *n = (struct device_numbers)DEVICE_NUMBERS_INIT;
 }
 
 /* A line "195 nvidia-frontend" */
-static void take_major(struct grant_numbers *n, const char *line)
+static void take_major(struct device_numbers *n, const char *line)
 {
     uint32_t major = 0;
     char name[64] = "";
@@ -49,7 +49,7 @@ static bool is_there(const char *driver_root, const char *node)
 }
 
 /* Not every machine uses them, and a container cannot be given a node that is missing. */
-static void find_nodes(const char *driver_root, struct grant_numbers *n)
+static void find_nodes(const char *driver_root, struct device_numbers *n)
 {
     n->imex = n->imex_major && is_there(driver_root, IMEX_CHANNEL);
     for (bool more = n->fs_major; more && n->fs_count < FS_NODES_MAX; n->fs_count += more) {
@@ -58,7 +58,7 @@ static void find_nodes(const char *driver_root, struct grant_numbers *n)
     }
 }
 
-static int read_majors(const char *driver_root, struct grant_numbers *n, struct err *e)
+static int read_majors(const char *driver_root, struct device_numbers *n, struct err *e)
 {
     auto_free char *devices = NULL;
     auto_free char *path = file_under(driver_root, "/proc/devices");
@@ -76,7 +76,7 @@ static int read_majors(const char *driver_root, struct grant_numbers *n, struct 
     return 0;
 }
 
-static int read_capabilities(const char *driver_root, struct grant_numbers *n, struct err *e)
+static int read_capabilities(const char *driver_root, struct device_numbers *n, struct err *e)
 {
     struct err why = ERR_INIT;
     auto_free char *path = file_under(driver_root, "/proc/driver/nvidia-caps/mig-minors");
@@ -84,9 +84,9 @@ static int read_capabilities(const char *driver_root, struct grant_numbers *n, s
     return r == 0 || r == -ENOENT ? 0 : err_set(e, r, "%s", why.text);
 }
 
-int grant_numbers_read(const char *driver_root, struct grant_numbers *ret, struct err *e)
+int device_numbers_read(const char *driver_root, struct device_numbers *ret, struct err *e)
 {
-    struct grant_numbers n = GRANT_NUMBERS_INIT;
+    struct device_numbers n = DEVICE_NUMBERS_INIT;
     int r = read_majors(driver_root, &n, e);
     if (r == 0)
         r = read_capabilities(driver_root, &n, e);

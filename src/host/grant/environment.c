@@ -13,7 +13,7 @@ static void add_variable(char ***env, const char *name, const struct text *value
     strv_add(env, entry);
 }
 
-void grant_env(const struct part *parts, size_t count, enum job_bind how, char ***env)
+void grant_env(const struct allocation *parts, size_t count, enum job_bind how, char ***env)
 {
     AUTO(text) struct text numbers = TEXT_INIT;
     AUTO(text) struct text uuids = TEXT_INIT;
@@ -38,10 +38,10 @@ static char cdi_letter(char c)
     return isalnum((unsigned char)c) || strchr("_-.", c) ? c : '_';
 }
 
-void grant_cdi_name(struct text *t, const struct part *p)
+void grant_cdi_name(struct text *t, const struct allocation *p)
 {
     AUTO(text) struct text address = TEXT_INIT;
-    part_add_text(&address, p);
+    allocation_add_text(&address, p);
     for (char *at = address.buf; *at; at++)
         *at = cdi_letter(*at);
     text_add(t, address.buf);

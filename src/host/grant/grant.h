@@ -6,16 +6,16 @@
  * numbers are the driver's choice and stand in its /proc. Whoever gives out a part
  * (a job's start, a CDI specification) asks here and has the same answer.
  *
- *     AUTO(grant_numbers) struct grant_numbers n = GRANT_NUMBERS_INIT;
+ *     AUTO(grant_numbers) struct device_numbers n = DEVICE_NUMBERS_INIT;
  *     AUTO(grant) struct grant g = GRANT_INIT;
- *     r = grant_numbers_read("/", &n, e);
- *     r = grant_part(&n, &card, &part, &g, e);
- *     grant_common(&n, &g);
+ *     r = device_numbers_read("/", &n, e);
+ *     r = grant_allocation(&n, &card, &part, &g, e);
+ *     grant_common_nodes(&n, &g);
  *     for (size_t i = 0; i < g.count; i++)
  *         ...                                     // g.nodes[i].path
  *
  * A grant only names nodes: it opens none, and makes none that are missing
- * (host/driver/device_node.h does). All but grant_numbers_read is pure.
+ * (host/driver/device_node.h does). All but device_numbers_read is pure.
  */
 #ifndef DIVVY_HOST_GRANT_GRANT_H
 #define DIVVY_HOST_GRANT_GRANT_H
@@ -33,7 +33,7 @@
 
 /* ---- what the driver numbers as it likes ---- */
 
-struct grant_numbers {
+struct device_numbers {
     uint32_t nvidia_major, uvm_major, caps_major; /* of /proc/devices; 0: not there */
     uint32_t fs_major, imex_major; /* GPUDirect Storage, and memory shared between machines */
     uint32_t fs_count;             /* /dev/nvidia-fs0 and so on are there */
@@ -41,14 +41,14 @@ struct grant_numbers {
     char *capabilities; /* /proc/driver/nvidia-caps/mig-minors; NULL: a driver without MIG */
 };
 
-#define GRANT_NUMBERS_INIT                                                                         \
+#define DEVICE_NUMBERS_INIT                                                                        \
     {                                                                                              \
         .capabilities = NULL                                                                       \
     }
-void grant_numbers_done(struct grant_numbers *n);
+void device_numbers_done(struct device_numbers *n);
 
 /* Reads them below `driver_root`. -ENODEV: no NVIDIA driver is loaded there. */
-int grant_numbers_read(const char *driver_root, struct grant_numbers *ret, struct err *e);
+int device_numbers_read(const char *driver_root, struct device_numbers *ret, struct err *e);
 
 /* ---- nodes ---- */
 
@@ -78,20 +78,20 @@ void grant_add_node(struct grant *g, const char *path, uint32_t major, uint32_t 
  * not list one of them; or it is a slice that is not cut yet, or whose card was not seen with MIG
  * on: with MIG off, the card's node is the whole card. A whole card has the IMEX channel, too.
  */
-int grant_part(const struct grant_numbers *n, const struct card *c, const struct part *p,
-               struct grant *g, struct err *e);
+int grant_allocation(const struct device_numbers *n, const struct gpu *c,
+                     const struct allocation *p, struct grant *g, struct err *e);
 
 /*
  * Adds what every holder needs: nvidiactl, and the nodes of unified memory and of GPUDirect Storage
  * where those are loaded.
  */
-void grant_common(const struct grant_numbers *n, struct grant *g);
+void grant_common_nodes(const struct device_numbers *n, struct grant *g);
 
 /*
  * Adds the capabilities that the driver lists for the card: those of GPU instance `gi` and its
  * compute instances, or of all, where that is NOT_AN_INSTANCE. Whoever uses a slice has one open.
  */
-void grant_capabilities(const struct grant_numbers *n, const struct card *c, uint32_t gi,
+void grant_capabilities(const struct device_numbers *n, const struct gpu *c, uint32_t gi,
                         struct grant *g);
 
 /* ---- words ---- */
@@ -101,9 +101,9 @@ void grant_capabilities(const struct grant_numbers *n, const struct card *c, uin
  * all with BIND_NONE), NVIDIA_VISIBLE_DEVICES and CUDA_DEVICE_ORDER. Without any part both are
  * empty: it sees no card. `env` as in strv_add.
  */
-void grant_env(const struct part *parts, size_t count, enum job_bind how, char ***env);
+void grant_env(const struct allocation *parts, size_t count, enum job_bind how, char ***env);
 
 /* "gpu0", "gpu0:2g.20gb:4": its address, in the letters that CDI has for the name of a device. */
-void grant_cdi_name(struct text *t, const struct part *p);
+void grant_cdi_name(struct text *t, const struct allocation *p);
 
 #endif

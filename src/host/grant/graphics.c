@@ -66,12 +66,12 @@ static char *sysfs_name(const char *bus_id)
     return name;
 }
 
-static bool can_render(const struct part *p)
+static bool can_render(const struct allocation *p)
 {
-    return p->kind != PART_SLICE || strstr(p->profile, "+gfx");
+    return p->kind != ALLOCATION_SLICE || strstr(p->profile, "+gfx");
 }
 
-void grant_drm(const struct graphics_nodes *all, const struct card *c, const struct part *p,
+void grant_drm(const struct graphics_nodes *all, const struct gpu *c, const struct allocation *p,
                struct grant *g)
 {
     auto_free char *name = sysfs_name(c->bus_id);
@@ -85,7 +85,7 @@ void grant_drm(const struct graphics_nodes *all, const struct card *c, const str
     }
 }
 
-void grant_graphics(const char *driver_root, const struct card *c, const struct part *p,
+void grant_graphics(const char *driver_root, const struct gpu *c, const struct allocation *p,
                     struct grant *g)
 {
     if (!can_render(p))

@@ -13,7 +13,7 @@
  * Adds those of the nodes that exist, for a whole GPU, a share or a +gfx slice; other slices
  * cannot render. The nodes' file permissions still apply.
  */
-void grant_graphics(const char *driver_root, const struct card *c, const struct part *p,
+void grant_graphics(const char *driver_root, const struct gpu *c, const struct allocation *p,
                     struct grant *g);
 
 struct graphics_gpu {
@@ -31,7 +31,7 @@ struct graphics_nodes {
 void graphics_nodes_read(const char *driver_root, struct graphics_nodes *all);
 void graphics_nodes_done(struct graphics_nodes *all);
 /* As grant_graphics, but pure, and without nvidia-modeset. */
-void grant_drm(const struct graphics_nodes *all, const struct card *c, const struct part *p,
+void grant_drm(const struct graphics_nodes *all, const struct gpu *c, const struct allocation *p,
                struct grant *g);
 
 /* Are all GPUs behind the single node /dev/dxg, so that no device filter can separate them? */

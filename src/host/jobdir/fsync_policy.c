@@ -29,7 +29,7 @@ bool mount_is_ext4(const char *mountinfo, dev_t device)
 }
 
 /* The mounts are asked only where the number leaves it open. */
-bool mount_brings_names(int fd)
+bool fsync_covers_parent_dirs(int fd)
 {
     struct statfs fs;
     struct stat st;

@@ -16,7 +16,7 @@
 #include <sys/types.h>
 
 /* Is it enough to sync this file, which was made and named a moment ago? */
-bool mount_brings_names(int fd);
+bool fsync_covers_parent_dirs(int fd);
 
 /* Is that device ext4's, in the words of /proc/self/mountinfo (proc(5))? Not there: false. */
 bool mount_is_ext4(const char *mountinfo, dev_t device);

@@ -31,12 +31,12 @@ static const char *const stop_words[] = { "none",    "cancel", "preempt",
 static const char *const state_words[] = { "new", "starting", "started, supervised",
                                            "started, supervisor gone", "ended" };
 
-const char *jobdir_stop_word(enum jobdir_stop reason)
+const char *jobdir_stop_name(enum jobdir_stop reason)
 {
     return stop_words[reason];
 }
 
-const char *jobdir_state_word(enum jobdir_state s)
+const char *jobdir_state_name(enum jobdir_state s)
 {
     return state_words[s];
 }
@@ -77,7 +77,7 @@ static int write_spare(int dir, const char *name, const char *temporary, const c
     bool state = text_same(name, "started") || text_same(name, "stop") || text_same(name, "exit");
     if (len > SPARE_BYTES || text_same(name, SPEC))
         return -1;
-    auto_close int fd = spare_take(dir, state ? SPARE_STATE : SPARE_MESSAGE, temporary);
+    auto_close int fd = spare_files_take(dir, state ? SPARE_STATE : SPARE_MESSAGE, temporary);
     if (fd < 0 || write_line(fd, data, NULL) < 0 || ftruncate(fd, (off_t)len) < 0)
         return -1;
     return take_fd(fd);
@@ -135,7 +135,7 @@ static int publish_synced(int dir, const char *name, json_t *take_json, bool ent
         return r;
     if (fsync(fd) < 0)
         return err_sys(e, "cannot sync %s", name);
-    return mount_brings_names(fd) ? 0 : sync_names(dir, entry, e);
+    return fsync_covers_parent_dirs(fd) ? 0 : sync_names(dir, entry, e);
 }
 
 static int fill_new(int parent, const char *temporary, const struct jobdir_spec *spec,
@@ -323,7 +323,7 @@ int jobdir_stop(int dir, enum jobdir_stop reason, const struct jobdir_notice *n,
     return publish(dir, "stop", j, NULL, e);
 }
 
-int jobdir_note(int dir, const char *text, struct err *e)
+int jobdir_write_note(int dir, const char *text, struct err *e)
 {
     json_t *j = json_object();
     json_put_u64(j, "v", JOBDIR_VERSION);
@@ -355,7 +355,7 @@ char *jobdir_read_note(int dir, int64_t *last_us)
     return text_dup(text);
 }
 
-int jobdir_limit(int dir, int64_t limit_us, struct err *e)
+int jobdir_write_limit(int dir, int64_t limit_us, struct err *e)
 {
     json_t *j = json_object();
     json_put_u64(j, "v", JOBDIR_VERSION);
@@ -374,7 +374,7 @@ bool jobdir_read_limit(int dir, int64_t *ret)
     return true;
 }
 
-int jobdir_signal(int dir, const struct job_signal *s, struct err *e)
+int jobdir_write_signal(int dir, const struct job_signal *s, struct err *e)
 {
     int64_t at_us = clock_now().boot_us;
     auto_free char *name = text_fmt(SIGNAL "%020" PRId64, at_us);
@@ -418,13 +418,13 @@ bool jobdir_take_signal(int dir, struct job_signal *ret)
             continue;
         fields_open(&f, j, "signal", NULL);
         job_signal_get(&f, ret);
-        if (fields_close(&f, FIELDS_OPEN) == 0)
+        if (fields_close(&f, FIELDS_LENIENT) == 0)
             return true;
     }
 }
 
-int jobdir_put_away(const char *jobs, uint64_t job_id, uint32_t attempt, char **ret_name,
-                    struct err *e)
+int jobdir_move_to_trash(const char *jobs, uint64_t job_id, uint32_t attempt, char **ret_name,
+                         struct err *e)
 {
     auto_close int parent = -1;
     int r = open_jobs(jobs, &parent, e);
@@ -447,7 +447,7 @@ int jobdir_put_away(const char *jobs, uint64_t job_id, uint32_t attempt, char **
     return 0;
 }
 
-bool jobdir_parse_put_away(const char *name, uint64_t *ret_job_id, uint32_t *ret_attempt)
+bool jobdir_parse_trash_name(const char *name, uint64_t *ret_job_id, uint32_t *ret_attempt)
 {
     return text_starts(name, GONE) &&
            jobdir_parse_name(name + strlen(GONE), ret_job_id, ret_attempt);
@@ -456,7 +456,7 @@ bool jobdir_parse_put_away(const char *name, uint64_t *ret_job_id, uint32_t *ret
 int jobdir_remove(const char *jobs, uint64_t job_id, uint32_t attempt, struct err *e)
 {
     auto_free char *gone = NULL;
-    int r = jobdir_put_away(jobs, job_id, attempt, &gone, e);
+    int r = jobdir_move_to_trash(jobs, job_id, attempt, &gone, e);
     if (r < 0)
         return r == -ENOENT ? 0 : r;
     assert(gone);
@@ -507,7 +507,7 @@ uint64_t jobdir_start_ticks(pid_t pid)
     return p ? strtoull(p, NULL, 10) : 0; /* 0 also for what is no number */
 }
 
-bool jobdir_process_lives(const struct jobdir_process *p)
+bool jobdir_process_is_alive(const struct jobdir_process *p)
 {
     uint64_t now = jobdir_start_ticks(p->pid);
     return now != 0 && now == p->start_ticks;

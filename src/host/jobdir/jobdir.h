@@ -24,7 +24,7 @@
  *     jobdir_create(jobs, &spec, e);         // then start the supervisor
  *     jobdir_open(jobs, 41, 1, &dir, e);
  *     switch (jobdir_state(dir, e)) { case JOBDIR_ENDED: jobdir_read_exit(dir, &end, e); … }
- *     jobdir_put_away(jobs, 41, 1, &gone, e); // after the store has committed the end
+ *     jobdir_move_to_trash(jobs, 41, 1, &gone, e); // after the store has committed the end
  *
  * To be told: inotify IN_MOVED_TO on the folder names `started` and `exit`;
  * a supervisor that dies closes `spec.json` (IN_CLOSE_WRITE).
@@ -54,9 +54,9 @@ struct jobdir_limits {
     uint64_t mem_bytes; /* the task dies as one beyond it; no swap */
     uint32_t cpu_milli; /* 1000: the time of one CPU */
     uint32_t pids;
-    char *cpus;   /* kernel's list form, "0-7,16" */
-    char *mems;   /* NUMA nodes, the same form; NULL with `cpus`: all of them */
-    char **cards; /* memory of cards that others share, "UUID=BYTES" each; NULL: none */
+    char *cpus;  /* kernel's list form, "0-7,16" */
+    char *mems;  /* NUMA nodes, the same form; NULL with `cpus`: all of them */
+    char **gpus; /* memory of cards that others share, "UUID=BYTES" each; NULL: none */
 };
 
 struct jobdir_task {
@@ -79,11 +79,11 @@ struct jobdir_spec {
     uint32_t attempt;
     uid_t uid;
     gid_t gid;
-    char *user;          /* name, for messages; may be NULL */
-    gid_t *groups;       /* supplementary groups as the kernel told them at submit; NULL: gid */
-    size_t group_count;  /* with groups */
-    struct job_spec job; /* with environment */
-    struct place place;  /* for messages only: what is bound stands in the tasks */
+    char *user;             /* name, for messages; may be NULL */
+    gid_t *groups;          /* supplementary groups as the kernel told them at submit; NULL: gid */
+    size_t group_count;     /* with groups */
+    struct job_spec job;    /* with environment */
+    struct placement place; /* for messages only: what is bound stands in the tasks */
     struct jobdir_task *tasks; /* request_tasks(&job.request) of them, at least one */
     size_t task_count, task_alloc;
     int64_t kill_grace_us;  /* between TERM and KILL */
@@ -94,13 +94,14 @@ struct jobdir_spec {
     char *attach_socket;    /* path, or NULL: nobody can attach */
     char **binds;           /* the driver's files for a container, "HOST:CONTAINER" each; or NULL */
     struct jobdir_docker docker;
-    char *prolog, *epilog; /* programs of the administrator, see supervise/prolog_epilog.h; or NULL */
+    char *prolog,
+        *epilog; /* programs of the administrator, see supervise/prolog_epilog.h; or NULL */
     int64_t hook_limit_us; /* how long each of them may take */
-    char **limiter;        /* program for the tasks' limits.cards, see supervise/gpu_memory_limits.h */
-    char *pam;             /* service of the PAM session to open for `user`; NULL: none */
-    bool remove_shm;       /* what it leaves in shared memory, see supervise/shm_cleanup.h */
-    bool gate;             /* close NVIDIA majors but for the tasks' devices */
-    bool new_privileges;   /* let setuid programs work inside the job; default no */
+    char **limiter;     /* program for the tasks' limits.cards, see supervise/gpu_memory_limits.h */
+    char *pam;          /* service of the PAM session to open for `user`; NULL: none */
+    bool remove_shm;    /* what it leaves in shared memory, see supervise/shm_cleanup.h */
+    bool device_filter; /* close NVIDIA majors but for the tasks' devices */
+    bool new_privileges; /* let setuid programs work inside the job; default no */
 };
 
 /* A new zeroed task, or device of one, at the end; valid until the next addition. */
@@ -118,8 +119,8 @@ struct jobdir_process {
 struct jobdir_started_task {
     struct jobdir_process process;
     bool memory_enforced, cpu_enforced, cpus_enforced, pids_enforced;
-    bool cards_enforced; /* the driver holds it to its part of shared cards' memory */
-    uint64_t mem_bytes;  /* the limits that are, 0 or "" where none is or it is not enforced */
+    bool gpus_enforced; /* the driver holds it to its part of shared cards' memory */
+    uint64_t mem_bytes; /* the limits that are, 0 or "" where none is or it is not enforced */
     uint32_t cpu_milli, pids;
     char cpus[JOBDIR_TEXT_MAX]; /* a longer list is left out */
 };
@@ -164,8 +165,8 @@ enum jobdir_stop {
     JOBDIR_STOP_CANCEL,
     JOBDIR_STOP_PREEMPT, /* recorded as EXIT_CANCELLED; the daemon knows that it preempted */
     JOBDIR_STOP_TIMEOUT,
-    JOBDIR_STOP_MEMORY,  /* it had more of a shared card's memory than it was promised */
-    JOBDIR_STOP_OUTSIDE, /* never in the file: a signal to the supervisor, as a shutdown sends it */
+    JOBDIR_STOP_MEMORY,   /* it had more of a shared card's memory than it was promised */
+    JOBDIR_STOP_EXTERNAL, /* never in the file: a signal to the supervisor, as a shutdown sends it */
 };
 
 #define JOBDIR_GRACE_MAX_US CLOCK_DAY
@@ -183,7 +184,7 @@ struct jobdir_notice {
  * Something that the owner of a job should read in its output. It stays in the folder as long as
  * it is true, so that a divvyd that was restarted knows that it was told. Not synced.
  */
-int jobdir_note(int dir, const char *text, struct err *e);
+int jobdir_write_note(int dir, const char *text, struct err *e);
 bool jobdir_has_note(int dir);
 void jobdir_drop_note(int dir);
 /*
@@ -195,14 +196,14 @@ char *jobdir_read_note(int dir, int64_t *last_us);
 /* ---- limit -------------------------------------------------------------- */
 
 /* The job has another time limit from now on, counted from its start; 0: none. Not synced. */
-int jobdir_limit(int dir, int64_t limit_us, struct err *e);
+int jobdir_write_limit(int dir, int64_t limit_us, struct err *e);
 /* False: there is none, or it cannot be read, and the spec's holds. */
 bool jobdir_read_limit(int dir, int64_t *ret);
 
 /* ---- signal-N ----------------------------------------------------------- */
 
 /* Asks the supervisor to send the job a signal. Not synced. Each is sent, in the order asked. */
-int jobdir_signal(int dir, const struct job_signal *s, struct err *e);
+int jobdir_write_signal(int dir, const struct job_signal *s, struct err *e);
 /* The oldest that is not sent yet, and removes its file. False: there is none. */
 bool jobdir_take_signal(int dir, struct job_signal *ret);
 
@@ -240,7 +241,7 @@ int jobdir_open(const char *jobs, uint64_t job_id, uint32_t attempt, int *ret_di
  * supervisor was killed: look again after IN_CLOSE_WRITE, or some milliseconds.
  */
 int jobdir_state(int dir, struct err *e);
-const char *jobdir_state_word(enum jobdir_state s);
+const char *jobdir_state_name(enum jobdir_state s);
 
 /*
  * Takes the lock without waiting. -EBUSY: somebody has it. -EALREADY: the
@@ -279,7 +280,7 @@ enum jobdir_stop jobdir_read_stop(int dir, struct jobdir_notice *ret);
 int jobdir_write_started(int dir, const struct jobdir_started *s, bool durable, struct err *e);
 int jobdir_write_exit(int dir, const struct jobdir_exit *x, bool first, struct err *e);
 int jobdir_stop(int dir, enum jobdir_stop reason, const struct jobdir_notice *n, struct err *e);
-const char *jobdir_stop_word(enum jobdir_stop reason);
+const char *jobdir_stop_name(enum jobdir_stop reason);
 
 /*
  * Takes the folder's name away, so that it is no attempt any more: a folder
@@ -287,13 +288,13 @@ const char *jobdir_stop_word(enum jobdir_stop reason);
  * *ret_name below `jobs` (the caller frees it) for jobdir_remove_leftover, when
  * there is time. -ENOENT: there is no such folder.
  */
-int jobdir_put_away(const char *jobs, uint64_t job_id, uint32_t attempt, char **ret_name,
-                    struct err *e);
+int jobdir_move_to_trash(const char *jobs, uint64_t job_id, uint32_t attempt, char **ret_name,
+                         struct err *e);
 
 /* Is it such a name? Then of which attempt. */
-bool jobdir_parse_put_away(const char *name, uint64_t *ret_job_id, uint32_t *ret_attempt);
+bool jobdir_parse_trash_name(const char *name, uint64_t *ret_job_id, uint32_t *ret_attempt);
 
-/* As jobdir_put_away, and removes it with all in it; one that is not there is no error. */
+/* As jobdir_move_to_trash, and removes it with all in it; one that is not there is no error. */
 int jobdir_remove(const char *jobs, uint64_t job_id, uint32_t attempt, struct err *e);
 
 /*
@@ -308,7 +309,7 @@ int jobdir_scan(const char *jobs, jobdir_each_fn each, jobdir_garbage_fn garbage
                 struct err *e);
 
 /*
- * Removes what a jobdir_put_away, or a jobdir_create that was killed, left under this
+ * Removes what a jobdir_move_to_trash, or a jobdir_create that was killed, left under this
  * name. -EINVAL: it is no such thing, and is left alone. Only for who alone
  * makes and removes folders there, as the holder of the store's lock does.
  */
@@ -317,6 +318,6 @@ int jobdir_remove_leftover(const char *jobs, const char *name, struct err *e);
 /* Field 22 of /proc/PID/stat; 0: there is no such process (any more). */
 uint64_t jobdir_start_ticks(pid_t pid);
 /* Does that very process still live? */
-bool jobdir_process_lives(const struct jobdir_process *p);
+bool jobdir_process_is_alive(const struct jobdir_process *p);
 
 #endif

@@ -31,7 +31,7 @@ static void fill(int pool, enum spare_kind kind, size_t count)
     }
 }
 
-void spare_fill(const char *jobs, size_t attempts)
+void spare_files_fill(const char *jobs, size_t attempts)
 {
     auto_free char *path = text_fmt("%s/" DIRECTORY, jobs);
     (void)mkdir(path, 0700); /* usually it exists */
@@ -42,7 +42,7 @@ void spare_fill(const char *jobs, size_t attempts)
     fill(pool, SPARE_MESSAGE, 2 * attempts + EXTRA);
 }
 
-int spare_take(int dir, enum spare_kind kind, const char *name)
+int spare_files_take(int dir, enum spare_kind kind, const char *name)
 {
     auto_close int fd =
         openat(dir, "../" DIRECTORY, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);

@@ -19,9 +19,9 @@ enum spare_kind {
 };
 
 /* Creates the files that are missing for so many attempts, as far as there is space. */
-void spare_fill(const char *jobs, size_t attempts);
+void spare_files_fill(const char *jobs, size_t attempts);
 
 /* Moves one to `name` in the job directory `dir` and opens it for writing. -1: none is left. */
-int spare_take(int dir, enum spare_kind kind, const char *name);
+int spare_files_take(int dir, enum spare_kind kind, const char *name);
 
 #endif

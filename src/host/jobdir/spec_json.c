@@ -33,7 +33,7 @@ static void task_done(struct jobdir_task *t)
     strv_free(t->cdi);
     free(t->limits.cpus);
     free(t->limits.mems);
-    strv_free(t->limits.cards);
+    strv_free(t->limits.gpus);
 }
 
 void jobdir_spec_done(struct jobdir_spec *s)
@@ -42,7 +42,7 @@ void jobdir_spec_done(struct jobdir_spec *s)
         task_done(&s->tasks[i]);
     free(s->tasks);
     job_spec_done(&s->job);
-    place_done(&s->place);
+    placement_done(&s->place);
     free(s->user);
     free(s->groups);
     free(s->root);
@@ -80,8 +80,8 @@ static json_t *limits_to_json(const struct jobdir_limits *l)
     json_put_u64(j, "pids", l->pids);
     json_put_text(j, "cpus", l->cpus);
     json_put_text(j, "mems", l->mems);
-    if (l->cards)
-        json_put(j, "cards", json_strv(l->cards));
+    if (l->gpus)
+        json_put(j, "cards", json_strv(l->gpus));
     return j;
 }
 
@@ -130,7 +130,7 @@ json_t *jobdir_spec_to_json(const struct jobdir_spec *s)
     json_put_text(j, "user", s->user);
     json_put(j, "groups", groups_to_json(s));
     json_put(j, "job", job_spec_to_json(&s->job, true));
-    json_put(j, "place", place_to_json(&s->place));
+    json_put(j, "place", placement_to_json(&s->place));
     json_put(j, "tasks", tasks_to_json(s));
     json_put_i64(j, "kill_grace_us", s->kill_grace_us);
     json_put_i64(j, "attach_wait_us", s->attach_wait_us);
@@ -149,7 +149,7 @@ json_t *jobdir_spec_to_json(const struct jobdir_spec *s)
         json_put(j, "limiter", json_strv(s->limiter));
     json_put_text(j, "pam", s->pam);
     json_put_bool(j, "remove_shm", s->remove_shm);
-    json_put_bool(j, "gate", s->gate);
+    json_put_bool(j, "gate", s->device_filter);
     json_put_bool(j, "new_privileges", s->new_privileges);
     return j;
 }
@@ -159,7 +159,7 @@ int jobdir_check_version(json_t *j, const char *what, struct err *e)
     struct fields f;
     fields_open(&f, j, what, e);
     uint64_t v = fields_u64(&f, "v", FIELD_REQUIRED, 1, UINT32_MAX, 0);
-    int r = fields_close(&f, FIELDS_OPEN);
+    int r = fields_close(&f, FIELDS_LENIENT);
     if (r == 0 && v > JOBDIR_VERSION)
         r = err_set(
             e, -EPROTONOSUPPORT,
@@ -175,7 +175,7 @@ static int device_from_json(json_t *j, struct jobdir_device *d, struct err *e)
     d->path = text_dup(fields_text(&f, "path", FIELD_OPTIONAL, PATH_BYTES));
     d->major = (uint32_t)fields_u64(&f, "major", FIELD_REQUIRED, 0, UINT32_MAX, 0);
     d->minor = (uint32_t)fields_u64(&f, "minor", FIELD_REQUIRED, 0, UINT32_MAX, 0);
-    return fields_close(&f, FIELDS_OPEN);
+    return fields_close(&f, FIELDS_LENIENT);
 }
 
 static int limits_from_json(json_t *j, struct jobdir_limits *l, struct err *e)
@@ -187,8 +187,8 @@ static int limits_from_json(json_t *j, struct jobdir_limits *l, struct err *e)
     l->pids = (uint32_t)fields_u64(&f, "pids", FIELD_OPTIONAL, 0, UINT32_MAX, 0);
     l->cpus = text_dup(fields_text(&f, "cpus", FIELD_OPTIONAL, LIST_BYTES));
     l->mems = text_dup(fields_text(&f, "mems", FIELD_OPTIONAL, LIST_BYTES));
-    l->cards = fields_strv(&f, "cards", FIELD_OPTIONAL, JOBDIR_DEVICES_MAX, LIST_BYTES);
-    return fields_close(&f, FIELDS_OPEN);
+    l->gpus = fields_strv(&f, "cards", FIELD_OPTIONAL, JOBDIR_DEVICES_MAX, LIST_BYTES);
+    return fields_close(&f, FIELDS_LENIENT);
 }
 
 static int task_from_json(json_t *j, struct jobdir_task *t, struct err *e)
@@ -199,7 +199,7 @@ static int task_from_json(json_t *j, struct jobdir_task *t, struct err *e)
     json_t *devices = fields_array(&f, "devices", FIELD_OPTIONAL, JOBDIR_DEVICES_MAX);
     json_t *limits = fields_object(&f, "limits", FIELD_OPTIONAL);
     t->cdi = fields_strv(&f, "cdi", FIELD_OPTIONAL, JOBDIR_DEVICES_MAX, JOB_ENV_MAX);
-    int r = fields_close(&f, FIELDS_OPEN);
+    int r = fields_close(&f, FIELDS_LENIENT);
     if (r == 0 && limits)
         r = limits_from_json(limits, &t->limits, e);
     for (size_t i = 0; r == 0 && devices && i < json_array_size(devices); i++)
@@ -214,7 +214,7 @@ static int docker_from_json(json_t *j, struct jobdir_docker *d, struct err *e)
     d->socket = text_dup(fields_text(&f, "socket", FIELD_REQUIRED, PATH_BYTES));
     d->pull = fields_bool(&f, "pull", false);
     d->cdi = text_dup(fields_text(&f, "cdi", FIELD_OPTIONAL, PATH_BYTES));
-    return fields_close(&f, FIELDS_OPEN);
+    return fields_close(&f, FIELDS_LENIENT);
 }
 
 static int groups_from_json(json_t *list, struct jobdir_spec *s, struct err *e)
@@ -254,7 +254,7 @@ static void read_scalars(struct fields *f, struct jobdir_spec *s)
     s->limiter = fields_strv(f, "limiter", FIELD_OPTIONAL, LIMITER_WORDS_MAX, LIST_BYTES);
     s->pam = text_dup(fields_text(f, "pam", FIELD_OPTIONAL, 64));
     s->remove_shm = fields_bool(f, "remove_shm", false);
-    s->gate = fields_bool(f, "gate", false);
+    s->device_filter = fields_bool(f, "gate", false);
     s->new_privileges = fields_bool(f, "new_privileges", false);
 }
 
@@ -272,18 +272,19 @@ static int read_parts(struct fields *f, struct jobdir_spec *s, struct err *e)
 {
     json_t *groups = fields_array(f, "groups", FIELD_OPTIONAL, JOBDIR_GROUPS_MAX);
     json_t *job = fields_object(f, "job", FIELD_REQUIRED);
-    json_t *place = fields_array(f, "place", FIELD_OPTIONAL, BOARD_UNITS_MAX * REQUEST_TASKS_MAX);
+    json_t *place =
+        fields_array(f, "place", FIELD_OPTIONAL, GPU_MODEL_UNITS_MAX * REQUEST_TASKS_MAX);
     json_t *tasks = fields_array(f, "tasks", FIELD_REQUIRED, REQUEST_TASKS_MAX);
     json_t *docker = fields_object(f, "docker", FIELD_OPTIONAL);
-    int r = fields_close(f, FIELDS_OPEN);
+    int r = fields_close(f, FIELDS_LENIENT);
     if (r == 0 && docker)
         r = docker_from_json(docker, &s->docker, e);
     if (r == 0 && groups)
         r = groups_from_json(groups, s, e);
     if (r == 0)
-        r = job_spec_from_json_open(job, &s->job, e);
+        r = job_spec_from_json_lenient(job, &s->job, e);
     if (r == 0 && place)
-        r = place_from_json(place, &s->place, e);
+        r = placement_from_json(place, &s->place, e);
     for (size_t i = 0; r == 0 && i < json_array_size(tasks); i++)
         r = task_from_json(json_array_get(tasks, i), jobdir_spec_add_task(s), e);
     if (r == 0 && s->task_count == 0)

@@ -37,7 +37,7 @@ static json_t *started_task_to_json(const struct jobdir_started_task *t)
     json_put_bool(j, "cpu_enforced", t->cpu_enforced);
     json_put_bool(j, "cpus_enforced", t->cpus_enforced);
     json_put_bool(j, "pids_enforced", t->pids_enforced);
-    json_put_bool(j, "cards_enforced", t->cards_enforced);
+    json_put_bool(j, "cards_enforced", t->gpus_enforced);
     json_put_u64(j, "mem_bytes", t->mem_bytes);
     json_put_u64(j, "cpu_milli", t->cpu_milli);
     json_put_u64(j, "pids", t->pids);
@@ -72,7 +72,7 @@ static int process_from_json(json_t *j, struct jobdir_process *p, struct err *e)
     fields_open(&f, j, "process", e);
     p->pid = (pid_t)fields_i64(&f, "pid", FIELD_REQUIRED, 1, INT_MAX, 0);
     p->start_ticks = fields_u64(&f, "start_ticks", FIELD_OPTIONAL, 0, INT64_MAX, 0);
-    return fields_close(&f, FIELDS_OPEN);
+    return fields_close(&f, FIELDS_LENIENT);
 }
 
 static int started_task_from_json(json_t *j, struct jobdir_started *s, struct err *e)
@@ -86,12 +86,12 @@ static int started_task_from_json(json_t *j, struct jobdir_started *s, struct er
     t->cpu_enforced = fields_bool(&f, "cpu_enforced", false);
     t->cpus_enforced = fields_bool(&f, "cpus_enforced", false);
     t->pids_enforced = fields_bool(&f, "pids_enforced", false);
-    t->cards_enforced = fields_bool(&f, "cards_enforced", false);
+    t->gpus_enforced = fields_bool(&f, "cards_enforced", false);
     t->mem_bytes = fields_u64(&f, "mem_bytes", FIELD_OPTIONAL, 0, INT64_MAX, 0);
     t->cpu_milli = (uint32_t)fields_u64(&f, "cpu_milli", FIELD_OPTIONAL, 0, UINT32_MAX, 0);
     t->pids = (uint32_t)fields_u64(&f, "pids", FIELD_OPTIONAL, 0, UINT32_MAX, 0);
     fields_copy(&f, "cpus", FIELD_OPTIONAL, t->cpus, sizeof t->cpus);
-    int r = fields_close(&f, FIELDS_OPEN);
+    int r = fields_close(&f, FIELDS_LENIENT);
     return r < 0 ? r : process_from_json(process, &t->process, e);
 }
 
@@ -121,7 +121,7 @@ int jobdir_started_from_json(json_t *j, struct jobdir_started *ret, struct err *
     read_words(&f, &s);
     json_t *supervisor = fields_object(&f, "supervisor", FIELD_REQUIRED);
     json_t *tasks = fields_array(&f, "tasks", FIELD_REQUIRED, REQUEST_TASKS_MAX);
-    r = fields_close(&f, FIELDS_OPEN);
+    r = fields_close(&f, FIELDS_LENIENT);
     if (r == 0)
         r = process_from_json(supervisor, &s.supervisor, e);
     for (size_t i = 0; r == 0 && i < json_array_size(tasks); i++)
@@ -164,7 +164,7 @@ int jobdir_exit_from_json(json_t *j, struct jobdir_exit *ret, struct err *e)
     fields_copy(&f, "prolog", FIELD_OPTIONAL, x.prolog, sizeof x.prolog);
     fields_copy(&f, "epilog", FIELD_OPTIONAL, x.epilog, sizeof x.epilog);
     x.later = fields_bool(&f, "later", false);
-    r = fields_close(&f, FIELDS_OPEN);
+    r = fields_close(&f, FIELDS_LENIENT);
     if (r == 0)
         r = exit_from_json(job, &x.job, e);
     for (size_t i = 0; r == 0 && tasks && i < json_array_size(tasks); i++) {

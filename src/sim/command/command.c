@@ -7,7 +7,7 @@
 #include "base/text.h"
 #include "base/parse/suggest.h"
 
-struct verb {
+struct subcommand {
     const char *name;
     int (*run)(const struct call *c, struct err *e);
     const struct argp_option *options;
@@ -47,8 +47,8 @@ enum option_key {
 
 static const struct argp_option plain_options[] = { DIR_OPTION, HELP_LETTER, { 0 } };
 static const struct argp_option json_options[] = { DIR_OPTION, JSON_OPTION, HELP_LETTER, { 0 } };
-static const struct argp_option boards_options[] = { JSON_OPTION, HELP_LETTER, { 0 } };
-static const struct argp_option board_options[] = {
+static const struct argp_option gpu_models_options[] = { JSON_OPTION, HELP_LETTER, { 0 } };
+static const struct argp_option gpu_model_options[] = {
     { "output", OPT_OUTPUT, "DIR", 0, "where to write the files (default: here)", 0 },
     HELP_LETTER,
     { 0 }
@@ -81,15 +81,16 @@ static const struct argp_option reboot_options[] = {
     { 0 }
 };
 
-static const struct verb verbs[] = {
+static const struct subcommand subcommands[] = {
     { "up", command_up_or_restore, up_options, "BOARD[:N]...",
       "Make a machine with these cards, in PCI order.\v"
       "divvy-sim boards lists the boards. Exits with 1 when one is up there already." },
     { "down", command_down, down_options, "", "Take the machine down and remove its files." },
     { "status", command_status, json_options, "",
       "Show cards, slices, processes and faults of the machine." },
-    { "boards", command_boards, boards_options, "", "List the boards that can be simulated." },
-    { "board", command_board, board_options, "BUNDLE",
+    { "boards", command_gpu_models, gpu_models_options, "",
+      "List the boards that can be simulated." },
+    { "board", command_gpu_model, gpu_model_options, "BUNDLE",
       "Write board files for the GPUs of a recorded machine.\v"
       "BUNDLE comes from divvy doctor --bundle or divvy verify --record." },
     { "conform", command_conform, conform_options, "BUNDLE",
@@ -142,7 +143,7 @@ static const struct verb verbs[] = {
       "Reset cards, as nvidia-smi --gpu-reset does.\v"
       "A pending MIG mode becomes current, instances are gone. Refused while the card is in use." },
 };
-#define VERB_COUNT (sizeof verbs / sizeof *verbs)
+#define SUBCOMMAND_COUNT (sizeof subcommands / sizeof *subcommands)
 
 static error_t take_option(int key, char *arg, struct argp_state *state)
 {
@@ -187,8 +188,8 @@ static error_t take_option(int key, char *arg, struct argp_state *state)
         argp_state_help(state, stdout, ARGP_HELP_STD_HELP); /* ends the program */
         return 0;
     case ARGP_KEY_ARG:
-        if (c->count == COMMAND_WORDS_MAX)
-            argp_error(state, "more than %d words", COMMAND_WORDS_MAX);
+        if (c->count == COMMAND_ARGS_MAX)
+            argp_error(state, "more than %d words", COMMAND_ARGS_MAX);
         c->words[c->count++] = arg;
         return 0;
     default:
@@ -200,8 +201,9 @@ static void print_help(FILE *to)
 {
     fprintf(to, "Usage: divvy-sim VERB [OPTION...]\n"
                 "A machine with simulated NVIDIA GPUs, for programs that use NVML or CUDA.\n\n");
-    for (size_t i = 0; i < VERB_COUNT; i++)
-        fprintf(to, "  %-8s %.*s\n", verbs[i].name, (int)strcspn(verbs[i].doc, "\v"), verbs[i].doc);
+    for (size_t i = 0; i < SUBCOMMAND_COUNT; i++)
+        fprintf(to, "  %-8s %.*s\n", subcommands[i].name, (int)strcspn(subcommands[i].doc, "\v"),
+                subcommands[i].doc);
     fprintf(to, "\n'divvy-sim VERB --help' lists the options of a verb. First steps:\n"
                 "  divvy-sim up a100-80gb:2 rtx4090\n"
                 "  eval \"$(divvy-sim env)\"\n"
@@ -209,22 +211,22 @@ static void print_help(FILE *to)
                 "Exit: 0 done, 1 refused or failed, 2 wrong usage.\n");
 }
 
-static const struct verb *find_verb(const char *name)
+static const struct subcommand *find_subcommand(const char *name)
 {
-    const char *names[VERB_COUNT];
-    for (size_t i = 0; i < VERB_COUNT; i++) {
-        if (strcmp(verbs[i].name, name) == 0)
-            return &verbs[i];
-        names[i] = verbs[i].name;
+    const char *names[SUBCOMMAND_COUNT];
+    for (size_t i = 0; i < SUBCOMMAND_COUNT; i++) {
+        if (strcmp(subcommands[i].name, name) == 0)
+            return &subcommands[i];
+        names[i] = subcommands[i].name;
     }
-    const char *near = nearest_name(name, names, VERB_COUNT);
+    const char *near = suggest_name(name, names, SUBCOMMAND_COUNT);
     fprintf(stderr, "divvy-sim: there is no verb '%.64s'%s%s%s\n", name,
             near ? "; did you mean " : "; divvy-sim --help lists them", near ? near : "",
             near ? "?" : "");
     return NULL;
 }
 
-static int run(const struct verb *v, int argc, char **argv)
+static int run(const struct subcommand *v, int argc, char **argv)
 {
     struct call c = { .seed = 0 };
     struct err e = ERR_INIT;
@@ -259,7 +261,7 @@ int main(int argc, char **argv)
         printf("divvy-sim %s\n", DIVVY_VERSION);
         return 0;
     }
-    const struct verb *v = find_verb(argv[1]);
+    const struct subcommand *v = find_subcommand(argv[1]);
     int rc = v ? run(v, argc - 1, argv + 1) : 2;
     if (fflush(stdout) != 0 || ferror(stdout)) {
         fprintf(stderr, "divvy-sim: cannot write to standard output\n");

@@ -13,7 +13,7 @@
 #include "sim/machine.h"
 #include "sim/process.h"
 
-#define COMMAND_WORDS_MAX 512
+#define COMMAND_ARGS_MAX 512
 #define COMMAND_DIFFERENT 10 /* returned by conform, and its exit status */
 
 struct recording;
@@ -32,18 +32,18 @@ struct call {
     bool json;
     bool force;
     bool kill;
-    char *words[COMMAND_WORDS_MAX]; /* after the verb */
+    char *words[COMMAND_ARGS_MAX]; /* after the verb */
     size_t count;
 };
 
 int command_up(const struct call *c, struct err *e);
 /* As command_up; with --bundle, the machine is the recorded one. */
 int command_up_or_restore(const struct call *c, struct err *e);
-int command_board(const struct call *c, struct err *e);
+int command_gpu_model(const struct call *c, struct err *e);
 int command_conform(const struct call *c, struct err *e);
 int command_down(const struct call *c, struct err *e);
 int command_status(const struct call *c, struct err *e);
-int command_boards(const struct call *c, struct err *e);
+int command_gpu_models(const struct call *c, struct err *e);
 int command_env(const struct call *c, struct err *e);
 int command_fault(const struct call *c, struct err *e);
 int command_answer(const struct call *c, struct err *e);
@@ -56,16 +56,17 @@ int command_reset(const struct call *c, struct err *e);
  * A board file's board as the simulated driver takes it, checked. -EINVAL when
  * it has more profiles than the driver's state has room for.
  */
-int command_compile_board(const struct board *b, struct sim_board *ret, struct err *e);
+int command_compile_gpu_model(const struct gpu_model *b, struct sim_gpu_model *ret, struct err *e);
 
 /* "gpu0", "0" or its UUID: a card of the machine. -EINVAL with the cards there are. */
-int command_card(const struct machine *m, const char *word, uint32_t *ret_card, struct err *e);
+int command_parse_gpu(const struct machine *m, const char *word, uint32_t *ret_gpu, struct err *e);
 /* The same, or "all", as a mask of ordinals. */
-int command_gpus(const struct machine *m, const char *word, uint32_t *ret_gpus, struct err *e);
+int command_parse_gpu_mask(const struct machine *m, const char *word, uint32_t *ret_gpus,
+                           struct err *e);
 
 /* Adds a board file's `answers:` (NULL: none) for these GPUs. -EINVAL with file:line:column. */
-int command_read_answers(const struct yaml_node *map, uint32_t gpus, struct sim_answers *all,
-                         struct err *e);
+int command_read_overrides(const struct yaml_node *map, uint32_t gpus, struct sim_overrides *all,
+                           struct err *e);
 
 /* The directory of the simulated libraries. The caller frees it. */
 char *command_library_dir(void);

@@ -26,23 +26,23 @@ static int check_function(const char *function, struct err *e)
                            function);
 }
 
-static int set_answer(struct sim_answers *all, uint32_t gpus, const char *word, struct err *e)
+static int set_answer(struct sim_overrides *all, uint32_t gpus, const char *word, struct err *e)
 {
-    struct sim_answer a;
+    struct sim_override a;
     auto_free char *function = text_dup(word);
     char *value = strchr(function, '=');
     if (text_same(word, "none")) {
-        sim_answers_remove(all, NULL, gpus);
+        sim_overrides_remove(all, NULL, gpus);
         return 0;
     }
     if (!value)
         return err_set(e, -EINVAL, "'%.64s' is neither FUNCTION=ANSWER nor none", word);
     *value++ = '\0';
-    int rc = sim_answer_parse(function, value, &a, e);
+    int rc = sim_override_parse(function, value, &a, e);
     if (rc >= 0)
         rc = check_function(function, e);
     a.gpus = gpus;
-    return rc < 0 ? rc : sim_answers_set(all, &a, e);
+    return rc < 0 ? rc : sim_overrides_set(all, &a, e);
 }
 
 int command_answer(const struct call *c, struct err *e)
@@ -56,7 +56,7 @@ int command_answer(const struct call *c, struct err *e)
             "name a GPU and an answer: divvy-sim answer all nvmlDeviceSetMigMode=NO_PERMISSION");
     int rc = machine_open(c->dir, &m, e);
     if (rc >= 0)
-        rc = command_gpus(m, c->words[0], &gpus, e);
+        rc = command_parse_gpu_mask(m, c->words[0], &gpus, e);
     if (rc >= 0)
         rc = machine_edit_begin(m, &edit, e);
     for (size_t i = 1; i < c->count && rc >= 0; i++)
@@ -75,25 +75,25 @@ static const struct field long_form_fields[] = {
     { NULL },
 };
 
-static int read_answer(const struct yaml_node *n, uint32_t gpus, struct sim_answers *all,
+static int read_answer(const struct yaml_node *n, uint32_t gpus, struct sim_overrides *all,
                        struct err *e)
 {
     struct long_form form = { .code = "default" };
-    struct sim_answer a;
+    struct sim_override a;
     struct err why = ERR_INIT;
     int rc = n->text ? 0 : field_read_map(n, long_form_fields, &form, e);
     if (rc < 0)
         return rc;
-    if (sim_answer_parse(n->key, n->text ? n->text : form.code, &a, &why) < 0)
+    if (sim_override_parse(n->key, n->text ? n->text : form.code, &a, &why) < 0)
         return yaml_node_fail(n, e, "%s", why.text);
     if (form.delay_ms)
         a.delay_ms = form.delay_ms;
     a.gpus = gpus;
-    return sim_answers_set(all, &a, e);
+    return sim_overrides_set(all, &a, e);
 }
 
-int command_read_answers(const struct yaml_node *map, uint32_t gpus, struct sim_answers *all,
-                         struct err *e)
+int command_read_overrides(const struct yaml_node *map, uint32_t gpus, struct sim_overrides *all,
+                           struct err *e)
 {
     if (!map || yaml_node_is_null(map))
         return 0;

@@ -13,7 +13,7 @@
 
 struct bundle {
     struct recording recording;
-    struct recorded_boards boards;
+    struct recorded_model_files gpu_models;
     char *scratch; /* a temporary directory, or NULL */
 };
 
@@ -22,7 +22,7 @@ static void bundle_done(struct bundle *b)
     if (b->scratch)
         (void)file_remove_tree(AT_FDCWD, b->scratch, NULL); /* only temporary files stay */
     free(b->scratch);
-    recorded_boards_done(&b->boards);
+    recorded_model_files_done(&b->gpu_models);
     recording_done(&b->recording);
 }
 
@@ -33,9 +33,9 @@ static int bundle_open(struct bundle *b, const char *path, struct err *e)
                        "name one bundle from divvy doctor --bundle or divvy verify --record");
     int rc = recording_read(path, &b->recording, e);
     if (rc >= 0)
-        rc = recorded_boards_derive(&b->recording, &b->boards, e);
-    for (uint32_t i = 0; rc >= 0 && i < b->boards.count; i++)
-        if (b->boards.gpus[i].lacks_profiles)
+        rc = recorded_model_files_derive(&b->recording, &b->gpu_models, e);
+    for (uint32_t i = 0; rc >= 0 && i < b->gpu_models.count; i++)
+        if (b->gpu_models.gpus[i].lacks_profiles)
             fprintf(stderr,
                     "divvy-sim: gpu%u is simulated without MIG, because its driver listed no "
                     "profiles; divvy verify --record records them\n",
@@ -43,20 +43,20 @@ static int bundle_open(struct bundle *b, const char *path, struct err *e)
     return rc;
 }
 
-int command_board(const struct call *c, struct err *e)
+int command_gpu_model(const struct call *c, struct err *e)
 {
     AUTO(bundle) struct bundle b = { .scratch = NULL };
     const char *dir = c->output ? c->output : ".";
     int rc = bundle_open(&b, c->count == 1 ? c->words[0] : NULL, e);
     if (rc >= 0)
-        rc = recorded_boards_write(&b.boards, dir, e);
+        rc = recorded_model_files_write(&b.gpu_models, dir, e);
     if (rc < 0)
         return rc;
-    for (uint32_t i = 0; i < b.boards.count; i++)
-        printf("gpu%u  %s/%s.yaml\n", i, dir, b.boards.gpus[i].key);
+    for (uint32_t i = 0; i < b.gpu_models.count; i++)
+        printf("gpu%u  %s/%s.yaml\n", i, dir, b.gpu_models.gpus[i].key);
     printf("With that directory in DIVVY_BOARDS:  divvy-sim up --driver %s", b.recording.driver);
-    for (uint32_t i = 0; i < b.boards.count; i++)
-        printf(" %s", b.boards.gpus[i].key);
+    for (uint32_t i = 0; i < b.gpu_models.count; i++)
+        printf(" %s", b.gpu_models.gpus[i].key);
     printf("\nWith the recorded MIG modes and slices:  divvy-sim up --bundle %s\n", c->words[0]);
     return 0;
 }
@@ -70,7 +70,7 @@ static int make_scratch(struct bundle *b, struct err *e)
     if (!mkdtemp(path))
         return err_sys(e, "cannot create %s", path);
     b->scratch = take_ptr(path);
-    return recorded_boards_write(&b->boards, b->scratch, e);
+    return recorded_model_files_write(&b->gpu_models, b->scratch, e);
 }
 
 static int set_variable(const char *name, const char *value, struct err *e)
@@ -84,8 +84,8 @@ static int create_machine(struct bundle *b, struct call up, struct err *e)
     up.bundle = NULL;
     up.recording = &b->recording;
     up.driver = up.driver ? up.driver : b->recording.driver;
-    for (up.count = 0; up.count < b->boards.count; up.count++)
-        up.words[up.count] = b->boards.gpus[up.count].key;
+    for (up.count = 0; up.count < b->gpu_models.count; up.count++)
+        up.words[up.count] = b->gpu_models.gpus[up.count].key;
     int rc = set_variable("DIVVY_BOARDS", b->scratch, e);
     return rc < 0 ? rc : command_up(&up, e);
 }
@@ -106,13 +106,13 @@ int command_up_or_restore(const struct call *c, struct err *e)
 /* ---- conform ---- */
 
 /* Replaces a generated board by the existing file of that name, or of its model. 0: none exists. */
-static int use_existing_board(const char *scratch, struct recorded_board *b, struct err *e)
+static int use_existing_gpu_model(const char *scratch, struct recorded_model_file *b, struct err *e)
 {
     auto_free char *from = NULL;
     auto_free char *text = NULL;
     size_t len = 0;
-    if (board_path(b->key, &from, NULL) < 0) {
-        if (!b->known[0] || board_path(b->known, &from, NULL) < 0)
+    if (gpu_model_path(b->key, &from, NULL) < 0) {
+        if (!b->known[0] || gpu_model_path(b->known, &from, NULL) < 0)
             return 0;
         memcpy(b->key, b->known, sizeof b->key);
     }
@@ -124,17 +124,17 @@ static int use_existing_board(const char *scratch, struct recorded_board *b, str
 }
 
 /* Returns the number of GPUs without a board file. */
-static int use_existing_boards(struct bundle *b, struct err *e)
+static int use_existing_gpu_models(struct bundle *b, struct err *e)
 {
     int unknown = 0;
-    for (uint32_t i = 0; i < b->boards.count; i++) {
+    for (uint32_t i = 0; i < b->gpu_models.count; i++) {
         const char *name = recording_gpu_name(&b->recording, i);
-        int rc = use_existing_board(b->scratch, &b->boards.gpus[i], e);
+        int rc = use_existing_gpu_model(b->scratch, &b->gpu_models.gpus[i], e);
         if (rc < 0)
             return rc;
         unknown += rc == 0;
         printf("gpu%u  %s: %s\n", i, name ? name : "no response",
-               rc ? b->boards.gpus[i].key : "no board file; divvy-sim board writes one");
+               rc ? b->gpu_models.gpus[i].key : "no board file; divvy-sim board writes one");
     }
     return unknown;
 }
@@ -164,14 +164,14 @@ static int record_simulator(const char *scratch, uint32_t gpu, struct recording 
     auto_free char *file = text_fmt("%s/%s.tar", scratch, name);
     char *snapshot[] = { divvy, "doctor", "--bundle", file, NULL };
     char *survey[] = { divvy, "verify", "--yes", "--record", file, name, NULL };
-    const struct run run = { .argv = gpu == RECORDED_NO_GPU ? snapshot : survey,
-                             .limit_us = RUN_LIMIT_US,
-                             .keep_bytes = 1024,
-                             .tied = true };
-    AUTO(run_end) struct run_end end = RUN_END_INIT;
-    int rc = run_wait(&run, &end, e);
+    const struct subprocess run = { .argv = gpu == RECORDED_NO_GPU ? snapshot : survey,
+                                    .limit_us = RUN_LIMIT_US,
+                                    .keep_bytes = 1024,
+                                    .tied = true };
+    AUTO(subprocess_result) struct subprocess_result end = SUBPROCESS_RESULT_INIT;
+    int rc = subprocess_run(&run, &end, e);
     if (rc >= 0 && access(file, F_OK) < 0) /* findings and refusals still give a bundle */
-        rc = run_judge(&end, "divvy", e);
+        rc = subprocess_check_result(&end, "divvy", e);
     if (rc >= 0)
         rc = recording_read(file, ret, e);
     return rc < 0 ? err_wrap(e, rc, "cannot record the simulator") : 0;
@@ -183,7 +183,7 @@ static int repeat_recording(struct bundle *b, struct recording *ret, struct err 
     int rc = create_machine(b, (struct call){ .dir = machine, .quiet = true }, e);
     if (rc >= 0)
         rc = isolate_children(machine, e);
-    for (uint32_t gpu = 0; gpu < b->boards.count && rc >= 0; gpu++)
+    for (uint32_t gpu = 0; gpu < b->gpu_models.count && rc >= 0; gpu++)
         if (recording_has_survey(&b->recording, gpu))
             rc = record_simulator(b->scratch, gpu, ret, e);
     return rc < 0 || ret->count ? rc : record_simulator(b->scratch, RECORDED_NO_GPU, ret, e);
@@ -197,7 +197,7 @@ int command_conform(const struct call *c, struct err *e)
     int rc = bundle_open(&b, c->count == 1 ? c->words[0] : NULL, e);
     if (rc >= 0)
         rc = make_scratch(&b, e);
-    int unknown = rc < 0 ? rc : use_existing_boards(&b, e);
+    int unknown = rc < 0 ? rc : use_existing_gpu_models(&b, e);
     rc = unknown < 0 ? unknown : repeat_recording(&b, &simulated, e);
     if (rc < 0)
         return rc;

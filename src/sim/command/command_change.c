@@ -9,42 +9,42 @@
 
 DEFINE_AUTO_PTR(struct machine, machine_close);
 
-int command_card(const struct machine *m, const char *word, uint32_t *ret_card, struct err *e)
+int command_parse_gpu(const struct machine *m, const char *word, uint32_t *ret_gpu, struct err *e)
 {
     const char *digits = text_starts(word, "gpu") ? word + 3 : word;
-    uint32_t count = machine_card_count(m);
+    uint32_t count = machine_gpu_count(m);
     uint64_t n;
     for (uint32_t i = 0; i < count; i++) {
-        struct sim_card card;
-        machine_card(m, i, &card);
-        if (strcmp(card.uuid, word) == 0) {
-            *ret_card = i;
+        struct sim_gpu gpu;
+        machine_gpu(m, i, &gpu);
+        if (strcmp(gpu.uuid, word) == 0) {
+            *ret_gpu = i;
             return 0;
         }
     }
     if (text_parse_u64(digits, 0, UINT32_MAX, "card", &n, NULL) < 0 || n >= count)
         return err_set(e, -EINVAL, "there is no card '%.32s'; this machine has %s%u%s", word,
                        count > 1 ? "gpu0 to gpu" : "gpu", count - 1, count > 1 ? "" : " alone");
-    *ret_card = (uint32_t)n;
+    *ret_gpu = (uint32_t)n;
     return 0;
 }
 
-int command_gpus(const struct machine *m, const char *word, uint32_t *ret_gpus, struct err *e)
+int command_parse_gpu_mask(const struct machine *m, const char *word, uint32_t *ret_gpus,
+                           struct err *e)
 {
-    uint32_t card = 0;
+    uint32_t gpu = 0;
     bool all = text_same(word, "all");
-    int rc = all ? 0 : command_card(m, word, &card, e);
+    int rc = all ? 0 : command_parse_gpu(m, word, &gpu, e);
     if (rc >= 0)
-        *ret_gpus = all ? SIM_ALL_GPUS : 1u << card;
+        *ret_gpus = all ? SIM_ALL_GPUS : 1u << gpu;
     return rc;
 }
 
-static int need_card(const struct call *c, const struct machine *m, uint32_t *ret_card,
-                     struct err *e)
+static int need_gpu(const struct call *c, const struct machine *m, uint32_t *ret_gpu, struct err *e)
 {
     if (c->count == 0)
         return err_set(e, -EINVAL, "say which card: gpu0");
-    return command_card(m, c->words[0], ret_card, e);
+    return command_parse_gpu(m, c->words[0], ret_gpu, e);
 }
 
 int command_fault(const struct call *c, struct err *e)
@@ -54,19 +54,19 @@ int command_fault(const struct call *c, struct err *e)
     uint32_t gpus = 0;
     int rc = machine_open(c->dir, &m, e);
     if (rc >= 0)
-        rc = c->count ? command_gpus(m, c->words[0], &gpus, e)
+        rc = c->count ? command_parse_gpu_mask(m, c->words[0], &gpus, e)
                       : err_set(e, -EINVAL, "say which card: gpu0, or all");
     if (rc >= 0 && c->count < 2)
-        rc = err_set(e, -EINVAL, "say which fault; there are " SIM_FAULT_WORDS);
+        rc = err_set(e, -EINVAL, "say which fault; there are " SIM_FAULT_NAMES);
     if (rc >= 0)
         rc = machine_edit_begin(m, &edit, e);
     if (rc < 0)
         return rc;
     auto_free struct sim_state *before = mem_new(sizeof *before);
     *before = *edit.state;
-    for (uint32_t card = 0; card < before->card_count; card++)
-        for (size_t i = 1; (gpus & 1u << card) && i < c->count && rc >= 0; i++)
-            rc = sim_fault_set(edit.state, card, c->words[i], e);
+    for (uint32_t gpu = 0; gpu < before->gpu_count; gpu++)
+        for (size_t i = 1; (gpus & 1u << gpu) && i < c->count && rc >= 0; i++)
+            rc = sim_fault_set(edit.state, gpu, c->words[i], e);
     if (rc >= 0)
         rc = kernel_log_faults(m, before, edit.state, e);
     if (rc >= 0)
@@ -88,14 +88,14 @@ static int kill_users(struct machine *m, struct err *e)
 
 struct restart {
     const char *noun, *done;
-    void (*apply)(struct sim_state *st, const struct sim_board *boards);
+    void (*apply)(struct sim_state *st, const struct sim_gpu_model *gpu_models);
     bool while_used; /* else refused while a process uses a card */
 };
 
 static int need_idle(struct machine *m, const struct sim_state *st, struct err *e)
 {
-    for (uint32_t i = 0; i < st->card_count; i++)
-        if (sim_card_busy(m, i))
+    for (uint32_t i = 0; i < st->gpu_count; i++)
+        if (sim_gpu_busy(m, i))
             return err_set(e, -EBUSY,
                            "gpu%u is in use, so the driver cannot be unloaded; divvy-sim status "
                            "shows by whom, and --kill ends them",
@@ -117,7 +117,7 @@ static int restart_machine(const struct call *c, const struct restart *how, stru
         rc = c->kill ? kill_users(m, e) : how->while_used ? 0 : need_idle(m, edit.state, e);
     if (rc < 0)
         return rc;
-    how->apply(edit.state, machine_boards(m));
+    how->apply(edit.state, machine_gpu_models(m));
     uint32_t boot = edit.state->boot;
     rc = machine_edit_commit(&edit);
     if (rc >= 0)
@@ -146,11 +146,11 @@ static int check_links(const struct sim_state *st, uint32_t named, struct err *e
 {
     AUTO(text) struct text left = TEXT_INIT;
     bool linked = false;
-    for (uint32_t i = 0; i < st->card_count; i++) {
-        bool has = st->cards[i].faults & SIM_FAULT_NVLINK;
+    for (uint32_t i = 0; i < st->gpu_count; i++) {
+        bool has = st->gpus[i].faults & SIM_FAULT_NVLINK;
         linked = linked || (has && (named & 1u << i));
         if (has && !(named & 1u << i))
-            text_addf(&left, "%sgpu%u %s", left.len ? ", " : "", i, st->cards[i].uuid);
+            text_addf(&left, "%sgpu%u %s", left.len ? ", " : "", i, st->gpus[i].uuid);
     }
     if (!linked || !left.len)
         return 0;
@@ -158,37 +158,37 @@ static int check_links(const struct sim_state *st, uint32_t named, struct err *e
                    left.buf);
 }
 
-static int reset_one(struct machine *m, struct machine_edit *edit, uint32_t card, struct err *e)
+static int reset_one(struct machine *m, struct machine_edit *edit, uint32_t gpu, struct err *e)
 {
-    int rc = sim_card_reset(edit->state, card, sim_card_busy(m, card));
+    int rc = sim_gpu_reset(edit->state, gpu, sim_gpu_busy(m, gpu));
     if (rc == -EBUSY)
         return err_set(
-            e, rc, "gpu%u is in use, so it cannot be reset; divvy-sim status shows by whom", card);
+            e, rc, "gpu%u is in use, so it cannot be reset; divvy-sim status shows by whom", gpu);
     if (rc == -EOPNOTSUPP)
-        return err_set(e, rc, "gpu%u: resetting it is not supported in a virtual machine", card);
-    return rc < 0 ? err_set(e, rc, "gpu%u cannot be reset: %s", card, strerror(-rc)) : 0;
+        return err_set(e, rc, "gpu%u: resetting it is not supported in a virtual machine", gpu);
+    return rc < 0 ? err_set(e, rc, "gpu%u cannot be reset: %s", gpu, strerror(-rc)) : 0;
 }
 
 int command_reset(const struct call *c, struct err *e)
 {
     AUTO_PTR(machine_close) struct machine *m = NULL;
     AUTO(machine_edit) struct machine_edit edit = MACHINE_EDIT_INIT;
-    uint32_t card;
+    uint32_t gpu;
     uint32_t named = 0;
     int rc = machine_open(c->dir, &m, e);
     if (rc >= 0)
-        rc = need_card(c, m, &card, e);
+        rc = need_gpu(c, m, &gpu, e);
     for (size_t i = 0; i < c->count && rc >= 0; i++) {
-        rc = command_card(m, c->words[i], &card, e);
-        named |= rc >= 0 ? 1u << card : 0;
+        rc = command_parse_gpu(m, c->words[i], &gpu, e);
+        named |= rc >= 0 ? 1u << gpu : 0;
     }
     if (rc >= 0)
         rc = machine_edit_begin(m, &edit, e);
     if (rc >= 0)
         rc = check_links(edit.state, named, e);
-    for (card = 0; card < SIM_CARDS_MAX && rc >= 0; card++)
-        if (named & 1u << card)
-            rc = reset_one(m, &edit, card, e);
+    for (gpu = 0; gpu < SIM_GPUS_MAX && rc >= 0; gpu++)
+        if (named & 1u << gpu)
+            rc = reset_one(m, &edit, gpu, e);
     if (rc < 0)
         return rc;
     rc = machine_edit_commit(&edit);

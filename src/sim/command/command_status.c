@@ -20,7 +20,7 @@ struct view {
     uint32_t proc_count;
 };
 
-static const char *mig_word(const struct sim_board *b, const struct sim_card *c)
+static const char *mig_word(const struct sim_gpu_model *b, const struct sim_gpu *c)
 {
     if (b->mig_enable == SIM_MIG_NONE)
         return "not on this board";
@@ -29,7 +29,7 @@ static const char *mig_word(const struct sim_board *b, const struct sim_card *c)
     return c->mig_current ? "on" : "off";
 }
 
-static void bus_id(const struct sim_card *c, char ret[32])
+static void bus_id(const struct sim_gpu *c, char ret[32])
 {
     (void)snprintf(ret, 32, "%08x:%02x:%02x.0", c->pci_domain, c->pci_bus, c->pci_device);
 }
@@ -40,13 +40,13 @@ static const char *user_name(uid_t uid)
     return pw ? pw->pw_name : "?";
 }
 
-static void print_procs(const struct view *v, uint32_t card, uint32_t gi, uint32_t ci)
+static void print_procs(const struct view *v, uint32_t gpu, uint32_t gi, uint32_t ci)
 {
     for (uint32_t i = 0; i < v->proc_count; i++) {
         const struct sim_proc *p = &v->procs[i];
         for (uint32_t u = 0; u < p->use_count; u++) {
             const struct sim_use *use = &p->uses[u];
-            if (use->card != card || use->gi != gi || use->ci != ci)
+            if (use->gpu != gpu || use->gi != gi || use->ci != ci)
                 continue;
             AUTO(text) struct text mem = TEXT_INIT;
             text_add_size(&mem, use->memory_bytes);
@@ -56,10 +56,10 @@ static void print_procs(const struct view *v, uint32_t card, uint32_t gi, uint32
     }
 }
 
-static void print_ci(const struct view *v, uint32_t card, const struct sim_board *b, uint32_t gi,
+static void print_ci(const struct view *v, uint32_t gpu, const struct sim_gpu_model *b, uint32_t gi,
                      uint32_t ci)
 {
-    const struct sim_card *c = &v->state->cards[card];
+    const struct sim_gpu *c = &v->state->gpus[gpu];
     char uuid[48];
     sim_mig_uuid(c, gi, ci, uuid);
     AUTO(text) struct text place = TEXT_INIT;
@@ -67,17 +67,17 @@ static void print_ci(const struct view *v, uint32_t card, const struct sim_board
     if (c->gi[gi].ci[ci].span.size < b->profiles[c->gi[gi].profile].slices)
         text_addf(&place, ".%u", c->gi[gi].ci[ci].span.start);
     printf("      %-18s GI %-2u CI %u  %s\n", place.buf, gi, ci, uuid);
-    print_procs(v, card, gi, ci);
+    print_procs(v, gpu, gi, ci);
 }
 
-static void print_gi(const struct view *v, uint32_t card, const struct sim_board *b, uint32_t gi)
+static void print_gi(const struct view *v, uint32_t gpu, const struct sim_gpu_model *b, uint32_t gi)
 {
-    const struct sim_gi *g = &v->state->cards[card].gi[gi];
+    const struct sim_gi *g = &v->state->gpus[gpu].gi[gi];
     bool any = false;
     for (uint32_t ci = 0; ci < SIM_CI_MAX; ci++) {
         if (g->ci[ci].used) {
             any = true;
-            print_ci(v, card, b, gi, ci);
+            print_ci(v, gpu, b, gi, ci);
         }
     }
     if (!any)
@@ -85,34 +85,35 @@ static void print_gi(const struct view *v, uint32_t card, const struct sim_board
                g->span.start, gi);
 }
 
-static void print_limits(const struct view *v, uint32_t card)
+static void print_limits(const struct view *v, uint32_t gpu)
 {
     AUTO(sim_limits) struct sim_limits all;
     sim_limits_read(v->machine, &all);
     for (size_t i = 0; i < all.count; i++)
-        if (all.list[i].card == card)
+        if (all.list[i].gpu == gpu)
             printf("        at most %llu MiB in %s%s\n",
                    (unsigned long long)(all.list[i].hard_bytes >> 20), all.list[i].cgroup,
-                   sim_limit_is_left(&all.list[i]) ? ", which is gone: the memory stays reserved"
-                                                   : "");
+                   sim_limit_is_orphaned(&all.list[i])
+                       ? ", which is gone: the memory stays reserved"
+                       : "");
 }
 
-static json_t *json_answers(const struct view *v, uint32_t card)
+static json_t *json_answers(const struct view *v, uint32_t gpu)
 {
     json_t *map = json_object();
     for (uint32_t i = 0; i < v->state->answers.count; i++) {
-        const struct sim_answer *a = &v->state->answers.list[i];
+        const struct sim_override *a = &v->state->answers.list[i];
         AUTO(text) struct text answer = TEXT_INIT;
-        sim_answer_format(a, &answer);
-        if (a->gpus & 1u << card)
+        sim_override_format(a, &answer);
+        if (a->gpus & 1u << gpu)
             json_object_set_new(map, a->function, json_string(answer.buf));
     }
     return map;
 }
 
-static void print_answers(const struct view *v, uint32_t card)
+static void print_answers(const struct view *v, uint32_t gpu)
 {
-    AUTO_PTR(json_decref) json_t *map = json_answers(v, card);
+    AUTO_PTR(json_decref) json_t *map = json_answers(v, gpu);
     const char *function;
     json_t *answer;
     json_object_foreach(map, function, answer)
@@ -121,28 +122,28 @@ static void print_answers(const struct view *v, uint32_t card)
     }
 }
 
-static void print_card(const struct view *v, uint32_t card)
+static void print_gpu(const struct view *v, uint32_t gpu)
 {
-    const struct sim_card *c = &v->state->cards[card];
-    const struct sim_board *b = &machine_boards(v->machine)[c->board];
+    const struct sim_gpu *c = &v->state->gpus[gpu];
+    const struct sim_gpu_model *b = &machine_gpu_models(v->machine)[c->gpu_model];
     AUTO(text) struct text faults = TEXT_INIT;
-    sim_fault_tell(c, &faults);
+    sim_fault_format(c, &faults);
     char bus[32];
     bus_id(c, bus);
-    printf("gpu%-2u %-15s %-16s %s  %s\n", card, b->key, bus, c->uuid, b->name);
+    printf("gpu%-2u %-15s %-16s %s  %s\n", gpu, b->key, bus, c->uuid, b->name);
     printf("      MIG %s%s%s\n", mig_word(b, c), faults.len ? ", FAULT " : "", faults.buf);
-    print_answers(v, card);
-    print_procs(v, card, SIM_NO_INSTANCE, SIM_NO_INSTANCE);
-    print_limits(v, card);
+    print_answers(v, gpu);
+    print_procs(v, gpu, SIM_NO_INSTANCE, SIM_NO_INSTANCE);
+    print_limits(v, gpu);
     for (uint32_t gi = 0; gi < SIM_GI_MAX; gi++)
         if (c->gi[gi].used)
-            print_gi(v, card, b, gi);
+            print_gi(v, gpu, b, gi);
 }
 
-static json_t *json_slices(const struct view *v, uint32_t card)
+static json_t *json_slices(const struct view *v, uint32_t gpu)
 {
-    const struct sim_card *c = &v->state->cards[card];
-    const struct sim_board *b = &machine_boards(v->machine)[c->board];
+    const struct sim_gpu *c = &v->state->gpus[gpu];
+    const struct sim_gpu_model *b = &machine_gpu_models(v->machine)[c->gpu_model];
     json_t *list = json_array();
     for (uint32_t gi = 0; gi < SIM_GI_MAX; gi++) {
         const struct sim_gi *g = &c->gi[gi];
@@ -172,14 +173,14 @@ static json_t *json_id(uint32_t id)
     return id == SIM_NO_INSTANCE ? json_null() : json_integer(id);
 }
 
-static json_t *json_procs(const struct view *v, uint32_t card)
+static json_t *json_procs(const struct view *v, uint32_t gpu)
 {
     json_t *list = json_array();
     for (uint32_t i = 0; i < v->proc_count; i++) {
         const struct sim_proc *p = &v->procs[i];
         for (uint32_t u = 0; u < p->use_count; u++) {
             const struct sim_use *use = &p->uses[u];
-            if (use->card == card)
+            if (use->gpu == gpu)
                 json_array_append_new(list, json_pack("{s:i, s:i, s:s, s:o, s:o, s:I, s:i}", "pid",
                                                       p->pid, "uid", p->uid, "name", p->name, "gi",
                                                       json_id(use->gi), "ci", json_id(use->ci),
@@ -190,47 +191,47 @@ static json_t *json_procs(const struct view *v, uint32_t card)
     return list;
 }
 
-static json_t *json_limits(const struct view *v, uint32_t card)
+static json_t *json_limits(const struct view *v, uint32_t gpu)
 {
     json_t *list = json_array();
     AUTO(sim_limits) struct sim_limits all;
     sim_limits_read(v->machine, &all);
     for (size_t i = 0; i < all.count; i++)
-        if (all.list[i].card == card)
+        if (all.list[i].gpu == gpu)
             json_array_append_new(list,
                                   json_pack("{s:s, s:I, s:I, s:b}", "cgroup", all.list[i].cgroup,
                                             "soft_bytes", (json_int_t)all.list[i].soft_bytes,
                                             "hard_bytes", (json_int_t)all.list[i].hard_bytes,
-                                            "left", sim_limit_is_left(&all.list[i])));
+                                            "left", sim_limit_is_orphaned(&all.list[i])));
     return list;
 }
 
-static json_t *json_card(const struct view *v, uint32_t card)
+static json_t *json_gpu(const struct view *v, uint32_t gpu)
 {
-    const struct sim_card *c = &v->state->cards[card];
-    const struct sim_board *b = &machine_boards(v->machine)[c->board];
+    const struct sim_gpu *c = &v->state->gpus[gpu];
+    const struct sim_gpu_model *b = &machine_gpu_models(v->machine)[c->gpu_model];
     AUTO(text) struct text faults = TEXT_INIT;
-    sim_fault_tell(c, &faults);
+    sim_fault_format(c, &faults);
     char bus[32];
     bus_id(c, bus);
     return json_pack("{s:i, s:s, s:s, s:s, s:s, s:i, s:b, s:b, s:b, s:s, s:i, s:o, s:o, s:o, s:o}",
-                     "ordinal", card, "board", b->key, "name", b->name, "uuid", c->uuid, "bus_id",
+                     "ordinal", gpu, "board", b->key, "name", b->name, "uuid", c->uuid, "bus_id",
                      bus, "minor", c->minor, "mig_capable", b->mig_enable != SIM_MIG_NONE,
                      "mig_current", c->mig_current, "mig_pending", c->mig_pending, "faults",
-                     faults.buf, "last_xid", c->last_xid, "gpu_instances", json_slices(v, card),
-                     "processes", json_procs(v, card), "memory_limits", json_limits(v, card),
-                     "answers", json_answers(v, card));
+                     faults.buf, "last_xid", c->last_xid, "gpu_instances", json_slices(v, gpu),
+                     "processes", json_procs(v, gpu), "memory_limits", json_limits(v, gpu),
+                     "answers", json_answers(v, gpu));
 }
 
 static void print_json(const struct view *v)
 {
-    json_t *cards = json_array();
-    for (uint32_t i = 0; i < v->state->card_count; i++)
-        json_array_append_new(cards, json_card(v, i));
+    json_t *gpus = json_array();
+    for (uint32_t i = 0; i < v->state->gpu_count; i++)
+        json_array_append_new(gpus, json_gpu(v, i));
     AUTO_PTR(json_decref)
     json_t *all = json_pack("{s:s, s:s, s:i, s:i, s:o}", "dir", machine_dir(v->machine),
                             "driver_version", v->state->driver_version, "cuda_version",
-                            v->state->cuda_version, "boot", v->state->boot, "cards", cards);
+                            v->state->cuda_version, "boot", v->state->boot, "cards", gpus);
     (void)json_dumpf(all, stdout, JSON_INDENT(2)); /* main looks at standard output's error */
     putchar('\n');
 }
@@ -241,10 +242,10 @@ static void print_text(const struct view *v)
     AUTO(text) struct text up = TEXT_INIT;
     text_add_duration(&up, clock_now().boot_us - machine_up_us(v->machine));
     printf("%s: driver %s, CUDA %u.%u, %u card%s, boot %u, up %s\n", machine_dir(v->machine),
-           st->driver_version, st->cuda_version / 1000, st->cuda_version % 1000 / 10,
-           st->card_count, st->card_count == 1 ? "" : "s", st->boot, up.buf);
-    for (uint32_t i = 0; i < st->card_count; i++)
-        print_card(v, i);
+           st->driver_version, st->cuda_version / 1000, st->cuda_version % 1000 / 10, st->gpu_count,
+           st->gpu_count == 1 ? "" : "s", st->boot, up.buf);
+    for (uint32_t i = 0; i < st->gpu_count; i++)
+        print_gpu(v, i);
 }
 
 int command_status(const struct call *c, struct err *e)
@@ -253,7 +254,7 @@ int command_status(const struct call *c, struct err *e)
     int rc = machine_open(c->dir, &m, e);
     if (rc < 0)
         return rc;
-    if (machine_is_ours(m))
+    if (machine_is_writable(m))
         (void)sim_root_sync(m,
                             NULL); /* mends what a killed process left; the state is shown anyway */
     struct view v = { .machine = m, .state = mem_new(sizeof *v.state) };
@@ -268,7 +269,7 @@ int command_status(const struct call *c, struct err *e)
     return rc < 0 ? rc : 0;
 }
 
-static json_t *json_board(const struct board *b)
+static json_t *json_gpu_model(const struct gpu_model *b)
 {
     json_t *profiles = json_array();
     for (uint32_t i = 0; i < b->profile_count; i++) {
@@ -288,9 +289,10 @@ static json_t *json_board(const struct board *b)
                      b->unconfirmed, "profiles", profiles);
 }
 
-static void print_board(const struct board *b)
+static void print_gpu_model(const struct gpu_model *b)
 {
-    printf("%-15s %-42.42s %6" PRIu64 " MiB  ", b->key, board_short_name(b), b->mem_bytes >> 20);
+    printf("%-15s %-42.42s %6" PRIu64 " MiB  ", b->key, gpu_model_short_name(b),
+           b->mem_bytes >> 20);
     if (b->activation == MIG_NONE)
         printf("no MIG\n");
     else
@@ -298,25 +300,25 @@ static void print_board(const struct board *b)
                b->profiles[b->profile_count - 1].name);
 }
 
-int command_boards(const struct call *c, struct err *e)
+int command_gpu_models(const struct call *c, struct err *e)
 {
-    struct field_words keys;
-    int rc = board_keys(&keys, e);
+    struct field_strings keys;
+    int rc = gpu_model_keys(&keys, e);
     if (rc < 0)
         return rc;
-    auto_free struct board *b = mem_new(sizeof *b);
+    auto_free struct gpu_model *b = mem_new(sizeof *b);
     AUTO_PTR(json_decref) json_t *list = json_array();
     for (size_t i = 0; i < keys.count && rc >= 0; i++) {
-        rc = board_find(keys.words[i], b, e);
+        rc = gpu_model_find(keys.words[i], b, e);
         if (rc >= 0 && c->json)
-            json_array_append_new(list, json_board(b));
+            json_array_append_new(list, json_gpu_model(b));
         else if (rc >= 0)
-            print_board(b);
+            print_gpu_model(b);
     }
     if (rc >= 0 && c->json) {
         (void)json_dumpf(list, stdout, JSON_INDENT(2)); /* main looks at standard output's error */
         putchar('\n');
     }
-    field_words_done(&keys);
+    field_strings_done(&keys);
     return rc;
 }

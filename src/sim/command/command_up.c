@@ -87,18 +87,19 @@ static uint32_t cuda_version(const char *driver)
 }
 
 struct order {
-    struct sim_board boards[SIM_BOARDS_MAX];
-    uint32_t board_count;
-    uint32_t cards[SIM_CARDS_MAX];
-    uint32_t card_count;
+    struct sim_gpu_model gpu_models[SIM_GPU_MODELS_MAX];
+    uint32_t gpu_model_count;
+    uint32_t gpus[SIM_GPUS_MAX];
+    uint32_t gpu_count;
     char driver[24];
-    struct sim_answers answers;
+    struct sim_overrides answers;
     const struct sim_server *server; /* NULL: none */
     struct sim_host host;
 };
 
 /* Without --driver the machine gets the oldest that all its boards work with, from the default up. */
-static int check_driver(struct order *o, const struct call *c, const struct board *b, struct err *e)
+static int check_driver(struct order *o, const struct call *c, const struct gpu_model *b,
+                        struct err *e)
 {
     if (c->recording || !b->min_driver[0] || !is_older(o->driver, b->min_driver))
         return 0;
@@ -109,49 +110,50 @@ static int check_driver(struct order *o, const struct call *c, const struct boar
     return 0;
 }
 
-static int board_position(struct order *o, const struct call *c, const char *key, uint32_t *ret,
-                          struct err *e)
+static int gpu_model_position(struct order *o, const struct call *c, const char *key, uint32_t *ret,
+                              struct err *e)
 {
-    for (uint32_t i = 0; i < o->board_count; i++) {
-        if (strcmp(o->boards[i].key, key) == 0) {
+    for (uint32_t i = 0; i < o->gpu_model_count; i++) {
+        if (strcmp(o->gpu_models[i].key, key) == 0) {
             *ret = i;
             return 0;
         }
     }
-    if (o->board_count == SIM_BOARDS_MAX)
-        return err_set(e, -EINVAL, "one machine has at most %d kinds of boards", SIM_BOARDS_MAX);
-    auto_free struct board *b = mem_new(sizeof *b);
-    int rc = board_find(key, b, e);
+    if (o->gpu_model_count == SIM_GPU_MODELS_MAX)
+        return err_set(e, -EINVAL, "one machine has at most %d kinds of boards",
+                       SIM_GPU_MODELS_MAX);
+    auto_free struct gpu_model *b = mem_new(sizeof *b);
+    int rc = gpu_model_find(key, b, e);
     if (rc >= 0)
         rc = check_driver(o, c, b, e);
     if (rc >= 0)
-        rc = command_compile_board(b, &o->boards[o->board_count], e);
+        rc = command_compile_gpu_model(b, &o->gpu_models[o->gpu_model_count], e);
     if (rc < 0)
         return rc;
-    *ret = o->board_count++;
+    *ret = o->gpu_model_count++;
     return 0;
 }
 
 /* "a100-80gb:2" */
-static int add_cards(struct order *o, const struct call *c, const char *word, struct err *e)
+static int add_gpus(struct order *o, const struct call *c, const char *word, struct err *e)
 {
     const char *colon = strchr(word, ':');
     auto_free char *key = text_fmt("%.*s", (int)(colon ? colon - word : (long)strlen(word)), word);
     uint64_t n = 1;
     if (colon) {
         auto_free char *what = text_fmt("number of %s", key);
-        int rc = text_parse_u64(colon + 1, 1, SIM_CARDS_MAX, what, &n, e);
+        int rc = text_parse_u64(colon + 1, 1, SIM_GPUS_MAX, what, &n, e);
         if (rc < 0)
             return rc;
     }
     uint32_t position = 0;
-    int rc = board_position(o, c, key, &position, e);
+    int rc = gpu_model_position(o, c, key, &position, e);
     if (rc < 0)
         return rc;
-    if (o->card_count + n > SIM_CARDS_MAX)
-        return err_set(e, -EINVAL, "one machine has at most %d cards", SIM_CARDS_MAX);
+    if (o->gpu_count + n > SIM_GPUS_MAX)
+        return err_set(e, -EINVAL, "one machine has at most %d cards", SIM_GPUS_MAX);
     while (n--)
-        o->cards[o->card_count++] = position;
+        o->gpus[o->gpu_count++] = position;
     return 0;
 }
 
@@ -159,28 +161,28 @@ static const struct field_choice memory_kinds[] = { { "dedicated", SIM_MEMORY_DE
                                                     { "numa", SIM_MEMORY_NUMA },
                                                     { "system", SIM_MEMORY_SYSTEM },
                                                     { NULL } };
-static const struct field memory_kind_field = { "memory_kind", field_choice_word,
+static const struct field memory_kind_field = { "memory_kind", field_enum,
                                                 .choices = memory_kinds };
 
 /* Reads the keys of a board file that only the simulator uses. */
-static int read_behavior(struct order *o, uint32_t board, struct err *e)
+static int read_behavior(struct order *o, uint32_t gpu_model, struct err *e)
 {
     AUTO_PTR(yaml_tree_free) struct yaml_tree *t = NULL;
     auto_free char *path = NULL;
-    uint32_t gpus = o->board_count == 1 ? SIM_ALL_GPUS : 0;
-    for (uint32_t i = 0; i < o->card_count; i++)
-        gpus |= o->cards[i] == board ? 1u << i : 0;
-    int rc = board_path(o->boards[board].key, &path, e);
+    uint32_t gpus = o->gpu_model_count == 1 ? SIM_ALL_GPUS : 0;
+    for (uint32_t i = 0; i < o->gpu_count; i++)
+        gpus |= o->gpus[i] == gpu_model ? 1u << i : 0;
+    int rc = gpu_model_path(o->gpu_models[gpu_model].key, &path, e);
     if (rc >= 0)
         rc = yaml_tree_read(path, &t, e);
     if (rc < 0)
         return rc;
     const struct yaml_node *kind = yaml_node_get(t->root, "memory_kind");
     if (kind)
-        rc = field_choice_word(kind, &memory_kind_field, &o->boards[board].memory_kind, e);
+        rc = field_enum(kind, &memory_kind_field, &o->gpu_models[gpu_model].memory_kind, e);
     if (rc < 0)
         return rc;
-    return command_read_answers(yaml_node_get(t->root, "answers"), gpus, &o->answers, e);
+    return command_read_overrides(yaml_node_get(t->root, "answers"), gpus, &o->answers, e);
 }
 
 static int read_host(struct order *o, const struct call *c, struct err *e)
@@ -206,10 +208,10 @@ static int read_order(struct order *o, const struct call *c, struct err *e)
         return rc;
     (void)snprintf(o->driver, sizeof o->driver, "%s", driver); /* 20 bytes at most, just checked */
     for (size_t i = 0; i < c->count && rc >= 0; i++)
-        rc = add_cards(o, c, c->words[i], e);
-    for (size_t i = 0; o->server && o->server->boards[i] && rc >= 0; i++)
-        rc = add_cards(o, c, o->server->boards[i], e);
-    for (uint32_t i = 0; i < o->board_count && rc >= 0; i++)
+        rc = add_gpus(o, c, c->words[i], e);
+    for (size_t i = 0; o->server && o->server->gpu_models[i] && rc >= 0; i++)
+        rc = add_gpus(o, c, o->server->gpu_models[i], e);
+    for (uint32_t i = 0; i < o->gpu_model_count && rc >= 0; i++)
         rc = read_behavior(o, i, e);
     return rc;
 }
@@ -275,7 +277,7 @@ static int apply_recording(struct machine *m, const struct recording *r, struct 
     int rc = machine_edit_begin(m, &edit, e);
     if (rc < 0)
         return rc;
-    recording_restore(r, machine_boards(m), edit.state);
+    recording_restore(r, machine_gpu_models(m), edit.state);
     return machine_edit_commit(&edit);
 }
 
@@ -298,10 +300,10 @@ static int finish(const char *dir, const struct order *o, const struct call *c, 
 
 static void print_up(const struct call *c, const char *dir, const struct order *o)
 {
-    printf("A simulated machine is up in %s: driver %s, %u card%s.\n", dir, o->driver,
-           o->card_count, o->card_count == 1 ? "" : "s");
-    for (uint32_t i = 0; i < o->card_count; i++)
-        printf("  gpu%u  %s\n", i, o->boards[o->cards[i]].name);
+    printf("A simulated machine is up in %s: driver %s, %u card%s.\n", dir, o->driver, o->gpu_count,
+           o->gpu_count == 1 ? "" : "s");
+    for (uint32_t i = 0; i < o->gpu_count; i++)
+        printf("  gpu%u  %s\n", i, o->gpu_models[o->gpus[i]].name);
     printf("Point this shell at it:  eval \"$(divvy-sim env%s", c->dir ? " --dir " : "");
     if (c->dir)
         command_print_quoted(c->dir);
@@ -321,18 +323,18 @@ int command_up(const struct call *c, struct err *e)
         rc = find_owner(c->owner, &uid, &gid, e);
     if (rc < 0)
         return rc;
-    const struct machine_plan plan = {
-        .boards = o->boards,
-        .board_count = o->board_count,
-        .cards = o->cards,
-        .card_count = o->card_count,
+    const struct machine_spec plan = {
+        .gpu_models = o->gpu_models,
+        .gpu_model_count = o->gpu_model_count,
+        .gpus = o->gpus,
+        .gpu_count = o->gpu_count,
         .driver_version = o->driver,
         .cuda_version = cuda_version(o->driver),
         .seed = c->seed,
         .answers = &o->answers,
         .host = o->host,
     };
-    rc = machine_make(dir, &plan, e);
+    rc = machine_create(dir, &plan, e);
     if (rc < 0)
         return rc;
     rc = finish(dir, o, c, uid, gid, e);
@@ -346,10 +348,10 @@ int command_up(const struct call *c, struct err *e)
 }
 
 /* "7g.80gb=7g.79gb", "uuids". */
-static int add_change(struct sim_package *p, const char *word, struct err *e)
+static int add_change(struct sim_driver_package *p, const char *word, struct err *e)
 {
     const char *to = strchr(word, '=');
-    struct sim_rename *r = &p->renames[p->rename_count];
+    struct sim_profile_rename *r = &p->renames[p->rename_count];
     if (strcmp(word, "uuids") == 0) {
         p->uuid_series++;
         return 0;
@@ -373,7 +375,7 @@ int command_install(const struct call *c, struct err *e)
     struct machine *m = NULL;
     AUTO(machine_edit) struct machine_edit edit = MACHINE_EDIT_INIT;
     struct version v;
-    struct sim_package p = { .rename_count = 0 };
+    struct sim_driver_package p = { .rename_count = 0 };
     int rc = c->count ? parse_version(c->words[0], &v, e)
                       : err_set(e, -EINVAL, "say which version: divvy-sim install 570.86.15");
     if (rc >= 0)
@@ -429,7 +431,7 @@ int command_down(const struct call *c, struct err *e)
     if (rc < 0)
         return rc;
     auto_free char *dir = text_dup(machine_dir(m));
-    if (!machine_is_ours(m))
+    if (!machine_is_writable(m))
         rc = err_set(e, -EACCES,
                      "only the owner of the simulated machine in %s and root may take "
                      "it down",

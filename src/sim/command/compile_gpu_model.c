@@ -58,7 +58,7 @@ static void compile_profile(const struct profile *p, struct sim_profile *ret)
         compile_ci(p, &p->cis[i], &ret->ci[i]);
 }
 
-static int check_room(const struct board *b, struct err *e)
+static int check_room(const struct gpu_model *b, struct err *e)
 {
     if (b->profile_count > SIM_PROFILES_MAX)
         return err_set(e, -EINVAL, "board %s: %u profiles are more than the simulated driver's %d",
@@ -74,7 +74,7 @@ static int check_room(const struct board *b, struct err *e)
     return 0;
 }
 
-static int copy_names(const struct board *b, struct sim_board *ret, struct err *e)
+static int copy_names(const struct gpu_model *b, struct sim_gpu_model *ret, struct err *e)
 {
     if (strlen(b->name) >= sizeof ret->name)
         return err_set(e, -EINVAL, "board %s: its name is longer than %zu bytes", b->key,
@@ -86,12 +86,12 @@ static int copy_names(const struct board *b, struct sim_board *ret, struct err *
     return 0;
 }
 
-int command_compile_board(const struct board *b, struct sim_board *ret, struct err *e)
+int command_compile_gpu_model(const struct gpu_model *b, struct sim_gpu_model *ret, struct err *e)
 {
     int rc = check_room(b, e);
     if (rc < 0)
         return rc;
-    *ret = (struct sim_board){
+    *ret = (struct sim_gpu_model){
         .arch = b->arch,
         .brand = b->brand,
         .cc_major = b->cc_major,
@@ -124,5 +124,5 @@ int command_compile_board(const struct board *b, struct sim_board *ret, struct e
         return rc;
     for (uint32_t i = 0; i < b->profile_count; i++)
         compile_profile(&b->profiles[i], &ret->profiles[i]);
-    return sim_board_check(ret, e);
+    return sim_gpu_model_check(ret, e);
 }

@@ -9,13 +9,13 @@
 DEFINE_AUTO_PTR(struct machine, machine_close);
 
 /* NULL when there are none. The caller frees them. */
-static struct sim_answers *read_answers(void)
+static struct sim_overrides *read_answers(void)
 {
     AUTO_PTR(machine_close) struct machine *own = NULL;
     const struct machine *m = entry_machine();
     if (!m && machine_open(NULL, &own, NULL) < 0)
         return NULL;
-    return machine_answers(m ? m : own);
+    return machine_overrides(m ? m : own);
 }
 
 #ifdef __clang__
@@ -30,13 +30,14 @@ int entry_run(const struct entry_call *call)
 
 int entry_dispatch(const struct entry_call *call)
 {
-    auto_free struct sim_answers *all = read_answers();
-    const struct sim_answer *a = all ? sim_answers_find(all, call->function, SIM_ALL_GPUS) : NULL;
+    auto_free struct sim_overrides *all = read_answers();
+    const struct sim_override *a =
+        all ? sim_overrides_find(all, call->function, SIM_ALL_GPUS) : NULL;
     if (a && a->gpus != SIM_ALL_GPUS)
-        a = sim_answers_find(all, call->function, entry_gpus(call));
+        a = sim_overrides_find(all, call->function, entry_gpus(call));
     if (a && a->delay_ms)
         machine_sleep(a->delay_ms);
-    int code = a && a->code ? (int)a->code : entry_refusal(call);
+    int code = a && a->code ? (int)a->code : entry_permission_error(call);
     return code ? code : entry_run(call);
 }
 
@@ -63,7 +64,7 @@ static void hide_symbol(void *library, const char *function)
 __attribute__((constructor)) static void hide_missing_functions(void)
 {
     Dl_info self;
-    auto_free struct sim_answers *all = read_answers();
+    auto_free struct sim_overrides *all = read_answers();
     if (!all || !dladdr((void *)hide_missing_functions, &self))
         return;
     void *library = dlopen(self.dli_fname, RTLD_LAZY | RTLD_NOLOAD);

@@ -46,6 +46,6 @@ struct machine *entry_machine(void);
 /* Defined by each library: the GPUs that a call concerns, one bit per ordinal. */
 uint32_t entry_gpus(const struct entry_call *call);
 /* Defined by each library: the error of a call that the caller lacks the privilege for, or 0. */
-int entry_refusal(const struct entry_call *call);
+int entry_permission_error(const struct entry_call *call);
 
 #endif

@@ -173,16 +173,16 @@ static int open_library(void)
 /* Where the two calls differ, the device is a MIG device. */
 static int read_uuid(int device, char ret[64])
 {
-    uuid_t card;
+    uuid_t gpu;
     uuid_t part;
-    int rc = check(cuda.device_uuid(&card, device), "asking for a UUID");
+    int rc = check(cuda.device_uuid(&gpu, device), "asking for a UUID");
     if (rc)
         return rc;
-    part = card;
+    part = gpu;
     if (cuda.part_uuid)
         rc = check(cuda.part_uuid(&part, device), "asking for a UUID");
     AUTO(text) struct text t = TEXT_INIT;
-    text_add(&t, memcmp(&card, &part, sizeof card) ? "MIG-" : "GPU-");
+    text_add(&t, memcmp(&gpu, &part, sizeof gpu) ? "MIG-" : "GPU-");
     for (size_t i = 0; i < sizeof part.bytes; i++)
         text_addf(&t, "%s%02x", i == 4 || i == 6 || i == 8 || i == 10 ? "-" : "", part.bytes[i]);
     memcpy(ret, t.buf, t.len + 1); /* 40 characters */

@@ -28,10 +28,10 @@ static const char *try_to_open(const char *path, int flags)
 }
 
 /* Names are `prefix` and a number: nvidiactl and others are everybody's. */
-static void add_folder(json_t *list, const char *root, const char *folder, const char *prefix,
-                       int flags)
+static void add_dir(json_t *list, const char *root, const char *directory, const char *prefix,
+                    int flags)
 {
-    auto_free char *path = text_fmt("%s%s", root, folder);
+    auto_free char *path = text_fmt("%s%s", root, directory);
     auto_dir DIR *dir = opendir(path);
     size_t len = strlen(prefix);
     for (struct dirent *d; dir && (d = readdir(dir));) {
@@ -50,7 +50,7 @@ json_t *probe_nodes(const char *driver_root)
 {
     const char *root = driver_root && strcmp(driver_root, "/") != 0 ? driver_root : "";
     json_t *list = json_array();
-    add_folder(list, root, "/dev", "nvidia", O_RDWR);
-    add_folder(list, root, "/dev/nvidia-caps", "nvidia-cap", O_RDONLY);
+    add_dir(list, root, "/dev", "nvidia", O_RDWR);
+    add_dir(list, root, "/dev/nvidia-caps", "nvidia-cap", O_RDONLY);
     return list;
 }

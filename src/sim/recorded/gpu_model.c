@@ -6,7 +6,7 @@
 #include "host/nvml/nvml.h"
 
 /* For values that are neither recorded nor in a board file. A sensor that is 0 is unsupported. */
-static const struct board placeholder = {
+static const struct gpu_model placeholder = {
     .name = "Unknown GPU",
     .pci_device_id = 0xffff10de,
     .cc_major = 8,
@@ -63,7 +63,7 @@ static void take_number(json_t *value, uint32_t *place)
         *place = recorded_u32(value, NULL);
 }
 
-static void derive_identity(const struct recording *r, uint32_t gpu, struct board *b)
+static void derive_identity(const struct recording *r, uint32_t gpu, struct gpu_model *b)
 {
     if (recording_gpu_name(r, gpu))
         text_fit(b->name, sizeof b->name, recording_gpu_name(r, gpu));
@@ -88,7 +88,7 @@ static void derive_identity(const struct recording *r, uint32_t gpu, struct boar
 }
 
 /* The simulator also decides by this clock whether the memory has a temperature sensor. */
-static void derive_memory_clock(const struct recording *r, uint32_t gpu, struct board *b)
+static void derive_memory_clock(const struct recording *r, uint32_t gpu, struct gpu_model *b)
 {
     for (size_t i = 0; i < r->count; i++) {
         const struct recorded_call *c = &r->calls[i];
@@ -123,17 +123,17 @@ static void derive_memory(const struct recording *r, uint32_t gpu, json_t *probe
     json_t *v2 = recording_result(r, gpu, "nvmlDeviceGetMemoryInfo_v2", 0);
     json_t *info = v2 ? v2 : recording_result(r, gpu, "nvmlDeviceGetMemoryInfo", 0);
     bool in_ram = probe ? json_is_true(json_object_get(probe, "system_memory"))
-                        : !info && !m->board.reserved_bytes && reports_no_memory(r, gpu);
+                        : !info && !m->gpu_model.reserved_bytes && reports_no_memory(r, gpu);
     uint64_t total = recorded_u64(info, "total");
     if (v2)
-        m->board.reserved_bytes = recorded_u64(v2, "reserved");
+        m->gpu_model.reserved_bytes = recorded_u64(v2, "reserved");
     if (!total && probe)
-        total = recorded_u64(probe, "total_bytes") + m->board.reserved_bytes;
+        total = recorded_u64(probe, "total_bytes") + m->gpu_model.reserved_bytes;
     if (!total && in_ram)
         total = r->memory_bytes;
     m->has_memory = total > 0;
     if (total)
-        m->board.mem_bytes = total;
+        m->gpu_model.mem_bytes = total;
     m->memory_kind = in_ram                                                   ? "system"
                      : recording_result(r, gpu, "nvmlDeviceGetNumaNodeId", 0) ? "numa"
                                                                               : "dedicated";
@@ -143,19 +143,20 @@ static void derive_multiprocessors(const struct recording *r, uint32_t gpu, json
                                    struct recorded_model *m)
 {
     uint32_t cores = recorded_u32(recording_result(r, gpu, "nvmlDeviceGetNumGpuCores", 0), NULL);
-    uint32_t sms = probe ? recorded_u32(probe, "multiprocessors") : cores / m->board.cores_per_sm;
+    uint32_t sms =
+        probe ? recorded_u32(probe, "multiprocessors") : cores / m->gpu_model.cores_per_sm;
     m->has_sms = probe && sms;
     if (sms)
-        m->board.sms = sms;
+        m->gpu_model.sms = sms;
     if (m->has_sms && cores)
-        m->board.cores_per_sm = cores / sms;
+        m->gpu_model.cores_per_sm = cores / sms;
 }
 
 /* ---- MIG ---- */
 
-static struct profile *find_profile(struct board *b, uint32_t id)
+static struct profile *find_profile(struct gpu_model *b, uint32_t id)
 {
-    const struct profile *p = board_profile_by_id(b, id);
+    const struct profile *p = gpu_model_profile_by_id(b, id);
     return p ? &b->profiles[p - b->profiles] : NULL;
 }
 
@@ -172,9 +173,9 @@ static void name_profile(struct profile *p, const char *name)
     text_make_printable(p->name);
 }
 
-static void add_profile(struct board *b, uint32_t index, json_t *info)
+static void add_profile(struct gpu_model *b, uint32_t index, json_t *info)
 {
-    if (b->profile_count == BOARD_PROFILES_MAX || find_profile(b, recorded_u32(info, "id")))
+    if (b->profile_count == GPU_MODEL_PROFILES_MAX || find_profile(b, recorded_u32(info, "id")))
         return;
     struct profile *p = &b->profiles[b->profile_count++];
     *p = (struct profile){
@@ -198,14 +199,14 @@ static void add_placements(struct profile *p, json_t *list)
     if (!p || p->start_count)
         return;
     p->units = recorded_u32(json_array_get(list, 0), "size");
-    for (uint8_t start = 0; start < BOARD_UNITS_MAX; start++)
+    for (uint8_t start = 0; start < GPU_MODEL_UNITS_MAX; start++)
         for (size_t i = 0; i < json_array_size(list) && !profile_starts_at(p, start); i++)
             if (recorded_u32(json_array_get(list, i), "start") == start)
                 p->starts[p->start_count++] = start;
 }
 
 /* Board files cannot express the profiles after 1_SLICE_REV1; `conform` shows them. */
-static void add_compute_profile(struct board *b, const char *on, uint32_t index, json_t *info)
+static void add_compute_profile(struct gpu_model *b, const char *on, uint32_t index, json_t *info)
 {
     unsigned int id;
     struct profile *p = sscanf(on, "gpu%*u/gi%4u", &id) == 1 ? find_profile(b, id) : NULL;
@@ -227,15 +228,15 @@ static void read_geometry(struct recorded_model *m, const struct recorded_call *
     json_t *placements = result_if(m, c, "nvmlDeviceGetGpuInstancePossiblePlacements");
     json_t *compute = result_if(m, c, "nvmlGpuInstanceGetComputeInstanceProfileInfo");
     if (profile)
-        add_profile(&m->board, argument, profile);
+        add_profile(&m->gpu_model, argument, profile);
     if (placements)
-        add_placements(find_profile(&m->board, argument), placements);
+        add_placements(find_profile(&m->gpu_model, argument), placements);
     if (compute)
-        add_compute_profile(&m->board, c->on, argument, compute);
+        add_compute_profile(&m->gpu_model, c->on, argument, compute);
 }
 
 /* Listing placements is privileged. Known GPUs align a profile to its fraction of the memory. */
-static void estimate_placements(struct profile *p, const struct board *b)
+static void estimate_placements(struct profile *p, const struct gpu_model *b)
 {
     const uint32_t units = b->units ? b->units : 8;
     p->units = units;
@@ -245,9 +246,10 @@ static void estimate_placements(struct profile *p, const struct board *b)
         p->starts[p->start_count++] = (uint8_t)at;
 }
 
-static void complete_profile(struct profile *p, const struct board *b, const struct board *known)
+static void complete_profile(struct profile *p, const struct gpu_model *b,
+                             const struct gpu_model *known)
 {
-    const struct profile *like = known ? board_profile_by_id(known, p->id) : NULL;
+    const struct profile *like = known ? gpu_model_profile_by_id(known, p->id) : NULL;
     if (like && like->slices != p->slices)
         like = NULL;
     if (!p->start_count && like) {
@@ -267,7 +269,7 @@ static void complete_profile(struct profile *p, const struct board *b, const str
     }
 }
 
-static void add_totals(struct board *b, const struct profile *p)
+static void add_totals(struct gpu_model *b, const struct profile *p)
 {
     for (uint32_t i = 0; i < p->start_count; i++)
         b->units = larger(b->units, p->starts[i] + p->units);
@@ -280,10 +282,10 @@ static void add_totals(struct board *b, const struct profile *p)
     b->ofas = larger(b->ofas, p->ofas);
 }
 
-static void derive_mig(const struct recording *r, uint32_t gpu, const struct board *known,
+static void derive_mig(const struct recording *r, uint32_t gpu, const struct gpu_model *known,
                        struct recorded_model *m)
 {
-    struct board *b = &m->board;
+    struct gpu_model *b = &m->gpu_model;
     b->profile_count = 0;
     for (size_t i = 0; i < r->count; i++)
         read_geometry(m, &r->calls[i]);
@@ -302,15 +304,15 @@ static void derive_mig(const struct recording *r, uint32_t gpu, const struct boa
     b->activation = resetless ? MIG_IMMEDIATE : MIG_BY_RESET;
 }
 
-void recorded_model_derive(const struct recording *r, uint32_t gpu, const struct board *known,
+void recorded_model_derive(const struct recording *r, uint32_t gpu, const struct gpu_model *known,
                            struct recorded_model *ret)
 {
-    *ret = (struct recorded_model){ .board = known ? *known : placeholder,
+    *ret = (struct recorded_model){ .gpu_model = known ? *known : placeholder,
                                     .gpus = same_model(r, gpu) };
     json_t *probe = find_probe(r, ret);
-    derive_identity(r, gpu, &ret->board);
+    derive_identity(r, gpu, &ret->gpu_model);
     if (!known)
-        derive_memory_clock(r, gpu, &ret->board);
+        derive_memory_clock(r, gpu, &ret->gpu_model);
     derive_memory(r, gpu, probe, ret);
     derive_mig(r, gpu, known, ret);
     derive_multiprocessors(r, gpu, probe, ret);

@@ -12,24 +12,25 @@
 #include "sim/recorded/recording.h"
 
 struct recorded_model {
-    struct board board; /* a profile is `unconfirmed` if its compute profiles were not recorded */
+    struct gpu_model
+        gpu_model; /* a profile is `unconfirmed` if its compute profiles were not recorded */
     const char *memory_kind;
     bool has_memory, has_sms, has_profiles; /* in the recording */
     uint32_t gpus;                          /* all of this model, one bit per index */
 };
 
 /* `known` is the model's existing board, or NULL. The values are not validated. */
-void recorded_model_derive(const struct recording *r, uint32_t gpu, const struct board *known,
+void recorded_model_derive(const struct recording *r, uint32_t gpu, const struct gpu_model *known,
                            struct recorded_model *ret);
 
-/* Appends the board file without its `board:` line. board_parse validates the result. */
+/* Appends the board file without its `board:` line. gpu_model_parse validates the result. */
 void recorded_model_format(const struct recorded_model *m, struct text *ret);
 
 /*
  * Appends the `answers:` map, if it has entries: functions that are missing, that failed in every
  * call for a reason other than the GPU's state, or that always took half a second or more.
  */
-void recorded_answers_format(const struct recording *r, uint32_t gpu,
-                             const struct recorded_model *m, struct text *ret);
+void recorded_overrides_format(const struct recording *r, uint32_t gpu,
+                               const struct recorded_model *m, struct text *ret);
 
 #endif

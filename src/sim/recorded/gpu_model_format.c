@@ -49,12 +49,12 @@ static void add_profile(struct text *t, const struct profile *p)
 
 void recorded_model_format(const struct recorded_model *m, struct text *ret)
 {
-    const struct board *b = &m->board;
+    const struct gpu_model *b = &m->gpu_model;
     text_add(ret, "name: ");
     add_quoted(ret, b->name);
     text_addf(ret, "\npci_device: 0x%04X\n", b->pci_device_id >> 16);
-    add_choice(ret, "arch", board_archs, b->arch);
-    add_choice(ret, "brand", board_brands, b->brand);
+    add_choice(ret, "arch", gpu_model_archs, b->arch);
+    add_choice(ret, "brand", gpu_model_brands, b->brand);
     text_addf(ret, "compute_capability: %u.%u\n", b->cc_major, b->cc_minor);
     text_addf(ret, "memory_mib: %" PRIu64 "\n", b->mem_bytes >> 20);
     text_addf(ret, "reserved_mib: %" PRIu64 "\n", b->reserved_bytes >> 20);
@@ -156,8 +156,8 @@ static void add_answer(struct text *ret, const char *function, const struct tall
         text_addf(ret, "  %s: %s\n", function, word.buf);
 }
 
-void recorded_answers_format(const struct recording *r, uint32_t gpu,
-                             const struct recorded_model *m, struct text *ret)
+void recorded_overrides_format(const struct recording *r, uint32_t gpu,
+                               const struct recorded_model *m, struct text *ret)
 {
     struct tally tallies[RECORDING_FUNCTIONS_MAX] = { { .timed = false } };
     AUTO(text) struct text entries = TEXT_INIT;

@@ -8,29 +8,31 @@
 #include "sim/recorded/recording.h"
 #include "sim/state.h"
 
-struct recorded_board {
-    char key[BOARD_KEY_SIZE];   /* "rec-h100-80gb-hbm3"; safe as a file name and in a shell */
-    char known[BOARD_KEY_SIZE]; /* the model's existing board file, or "" */
-    char *body;                 /* the file after its `board:` line */
-    bool lacks_profiles;        /* it supports MIG, but no profile is recorded or known */
+struct recorded_model_file {
+    char key[GPU_MODEL_KEY_SIZE];   /* "rec-h100-80gb-hbm3"; safe as a file name and in a shell */
+    char known[GPU_MODEL_KEY_SIZE]; /* the model's existing board file, or "" */
+    char *body;                     /* the file after its `board:` line */
+    bool lacks_profiles;            /* it supports MIG, but no profile is recorded or known */
 };
 
-struct recorded_boards {
-    struct recorded_board gpus[SIM_CARDS_MAX];
+struct recorded_model_files {
+    struct recorded_model_file gpus[SIM_GPUS_MAX];
     uint32_t count;
 };
 
 /*
- * Reads the existing board files. `ret` starts zeroed and is ended by recorded_boards_done, also
+ * Reads the existing board files. `ret` starts zeroed and is ended by recorded_model_files_done, also
  * after a failure. -EINVAL: the recorded values describe no GPU that can be simulated.
  */
-int recorded_boards_derive(const struct recording *r, struct recorded_boards *ret, struct err *e);
-void recorded_boards_done(struct recorded_boards *b);
+int recorded_model_files_derive(const struct recording *r, struct recorded_model_files *ret,
+                                struct err *e);
+void recorded_model_files_done(struct recorded_model_files *b);
 
 /* The whole file. The caller frees it. */
-char *recorded_board_text(const struct recorded_board *b);
+char *recorded_model_file_text(const struct recorded_model_file *b);
 
 /* Creates `dir` and the files. -EEXIST, with nothing written, if one exists with other content. */
-int recorded_boards_write(const struct recorded_boards *b, const char *dir, struct err *e);
+int recorded_model_files_write(const struct recorded_model_files *b, const char *dir,
+                               struct err *e);
 
 #endif

@@ -43,9 +43,9 @@ uint32_t recorded_u32(json_t *value, const char *key)
 
 void recorded_code_format(int code, struct text *ret)
 {
-    const struct sim_answer answer = { .function = "nvml", .code = (uint32_t)code };
+    const struct sim_override answer = { .function = "nvml", .code = (uint32_t)code };
     if (code > 0)
-        sim_answer_format(&answer, ret);
+        sim_override_format(&answer, ret);
     else
         text_add(ret, code ? "missing" : "SUCCESS");
 }
@@ -110,12 +110,12 @@ static uint32_t gpu_of(const struct recorded_call *c)
         gpu = recorded_u32(json_array_get(c->in, 0), NULL);
     else if (sscanf(c->on, "gpu%4u", &gpu) != 1)
         return RECORDED_NO_GPU;
-    return gpu < SIM_CARDS_MAX ? gpu : RECORDED_NO_GPU;
+    return gpu < SIM_GPUS_MAX ? gpu : RECORDED_NO_GPU;
 }
 
 static int number_function(struct recording *r, struct recorded_call *c, struct err *e)
 {
-    struct sim_answer unused;
+    struct sim_override unused;
     for (c->function = 0; c->function < r->function_count; c->function++)
         if (strcmp(r->functions[c->function], c->name) == 0)
             return 0;
@@ -123,7 +123,7 @@ static int number_function(struct recording *r, struct recorded_call *c, struct 
         return err_set(e, -EFBIG, "more than %u functions are recorded", RECORDING_FUNCTIONS_MAX);
     r->functions[r->function_count++] = c->name;
     return text_same(c->name, RECORDED_PROBE) ? 0
-                                              : sim_answer_parse(c->name, "default", &unused, e);
+                                              : sim_override_parse(c->name, "default", &unused, e);
 }
 
 static int read_call(json_t *line, struct recorded_call *c, struct err *e)
@@ -139,7 +139,7 @@ static int read_call(json_t *line, struct recorded_call *c, struct err *e)
     c->code = fields_bool(&f, "missing", false)
                   ? RECORDED_MISSING
                   : (int)fields_u64(&f, "code", FIELD_REQUIRED, 0, NVML_ERROR_UNKNOWN, 0);
-    int rc = fields_close(&f, FIELDS_OPEN);
+    int rc = fields_close(&f, FIELDS_LENIENT);
     if (rc == 0 && !(text_is_printable(c->on) && text_is_printable(c->name)))
         return err_set(e, -EINVAL, "a name has control characters");
     return rc;
@@ -235,9 +235,9 @@ static int read_machine(struct recording *r, struct err *e)
         return err_set(
             e, -ENODEV,
             "the recorded driver did not start, or listed no GPU; see findings.json in the bundle");
-    if (r->gpu_count > SIM_CARDS_MAX)
+    if (r->gpu_count > SIM_GPUS_MAX)
         return err_set(e, -EFBIG, "%u GPUs are recorded; at most %d can be simulated", r->gpu_count,
-                       SIM_CARDS_MAX);
+                       SIM_GPUS_MAX);
     if (!r->driver || !r->driver[0] || r->driver[strspn(r->driver, "0123456789.")])
         return err_set(e, -EINVAL, "the recording has no valid driver version");
     return 0;

@@ -30,7 +30,7 @@ struct recorded_call {
     const char *on;    /* the handle, such as "gpu0/gi19@6", or "" */
     char *label;       /* handle, name and inputs without UUIDs: equal on equal machines */
     uint32_t function; /* position of its name in `functions` */
-    uint32_t gpu;      /* below SIM_CARDS_MAX, or RECORDED_NO_GPU */
+    uint32_t gpu;      /* below SIM_GPUS_MAX, or RECORDED_NO_GPU */
     int code;
     int64_t us;       /* the shortest duration */
     json_t *in, *out; /* arrays, or NULL */
@@ -41,7 +41,7 @@ struct recording {
     size_t count, alloc;
     const char *functions[RECORDING_FUNCTIONS_MAX];
     uint32_t function_count;
-    uint32_t gpu_count;    /* 1 to SIM_CARDS_MAX */
+    uint32_t gpu_count;    /* 1 to SIM_GPUS_MAX */
     const char *driver;    /* its version: digits and dots */
     uint64_t memory_bytes; /* of the host; 0: not known */
     json_t *lines;         /* owns the strings and JSON values */

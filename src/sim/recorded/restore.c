@@ -17,26 +17,26 @@ static uint32_t number(const struct recording *r, uint32_t gpu, const char *name
 /* GPUs without a usable minor number get the lowest free ones. */
 static void restore_minors(const struct recording *r, struct sim_state *st)
 {
-    bool taken[SIM_CARDS_MAX] = { false };
-    for (uint32_t i = 0; i < st->card_count; i++) {
+    bool taken[SIM_GPUS_MAX] = { false };
+    for (uint32_t i = 0; i < st->gpu_count; i++) {
         json_t *value = recording_result(r, i, "nvmlDeviceGetMinorNumber", 0);
         uint32_t minor = recorded_u32(value, NULL);
-        bool usable = value && minor < SIM_CARDS_MAX && !taken[minor];
-        st->cards[i].minor = usable ? minor : SIM_CARDS_MAX;
+        bool usable = value && minor < SIM_GPUS_MAX && !taken[minor];
+        st->gpus[i].minor = usable ? minor : SIM_GPUS_MAX;
         if (usable)
             taken[minor] = true;
     }
-    for (uint32_t i = 0, next = 0; i < st->card_count; i++)
-        for (; st->cards[i].minor == SIM_CARDS_MAX && next < SIM_CARDS_MAX; next++)
+    for (uint32_t i = 0, next = 0; i < st->gpu_count; i++)
+        for (; st->gpus[i].minor == SIM_GPUS_MAX && next < SIM_GPUS_MAX; next++)
             if (!taken[next])
-                st->cards[i].minor = next;
+                st->gpus[i].minor = next;
 }
 
 /* All or none: simulated GPUs must be in PCI order. */
 static void restore_addresses(const struct recording *r, struct sim_state *st)
 {
-    uint64_t addresses[SIM_CARDS_MAX];
-    for (uint32_t i = 0; i < st->card_count; i++) {
+    uint64_t addresses[SIM_GPUS_MAX];
+    for (uint32_t i = 0; i < st->gpu_count; i++) {
         json_t *pci = recording_result(r, i, "nvmlDeviceGetPciInfo_v3", 0);
         const char *id = json_string_value(json_object_get(pci, "busId"));
         unsigned int domain, bus, device;
@@ -47,14 +47,14 @@ static void restore_addresses(const struct recording *r, struct sim_state *st)
         if (i && addresses[i] <= addresses[i - 1])
             return;
     }
-    for (uint32_t i = 0; i < st->card_count; i++) {
-        st->cards[i].pci_domain = addresses[i] >> 16 & 0xffff;
-        st->cards[i].pci_bus = addresses[i] >> 8 & 0xff;
-        st->cards[i].pci_device = addresses[i] & 0xff;
+    for (uint32_t i = 0; i < st->gpu_count; i++) {
+        st->gpus[i].pci_domain = addresses[i] >> 16 & 0xffff;
+        st->gpus[i].pci_bus = addresses[i] >> 8 & 0xff;
+        st->gpus[i].pci_device = addresses[i] & 0xff;
     }
 }
 
-static void restore_fabric(const struct recording *r, uint32_t gpu, struct sim_card *c)
+static void restore_fabric(const struct recording *r, uint32_t gpu, struct sim_gpu *c)
 {
     json_t *info = recording_result(r, gpu, "nvmlDeviceGetGpuFabricInfoV", 0);
     if (!info)
@@ -71,8 +71,8 @@ static void restore_fabric(const struct recording *r, uint32_t gpu, struct sim_c
         c->fabric = SIM_FABRIC_FAILED;
 }
 
-static void restore_gpu(const struct recording *r, uint32_t gpu, const struct sim_board *b,
-                        struct sim_card *c)
+static void restore_gpu(const struct recording *r, uint32_t gpu, const struct sim_gpu_model *b,
+                        struct sim_gpu *c)
 {
     uint32_t mode = number(r, gpu, "nvmlDeviceGetComputeMode", 0);
     uint32_t recovery =
@@ -99,7 +99,7 @@ static void restore_gpu(const struct recording *r, uint32_t gpu, const struct si
 /* ---- slices ---- */
 
 struct target {
-    const struct sim_board *boards;
+    const struct sim_gpu_model *gpu_models;
     struct sim_state *st;
     uint32_t gpu;
 };
@@ -108,31 +108,31 @@ struct target {
 static bool ensure_gi(const struct target *t, const struct sim_profile *p, uint32_t start,
                       uint32_t *ret_gi)
 {
-    const struct sim_card *c = &t->st->cards[t->gpu];
+    const struct sim_gpu *c = &t->st->gpus[t->gpu];
     for (uint32_t id = 0; id < SIM_GI_MAX; id++) {
         if (c->gi[id].used && c->gi[id].span.start == start) {
             *ret_gi = id;
             return true;
         }
     }
-    return mig_gi_create(t->st, t->boards, t->gpu, p->id, start, ret_gi) == 0;
+    return mig_gi_create(t->st, t->gpu_models, t->gpu, p->id, start, ret_gi) == 0;
 }
 
-static void restore_instance(const struct target *t, const struct sim_board *b,
+static void restore_instance(const struct target *t, const struct sim_gpu_model *b,
                              const struct recorded_call *c)
 {
     uint32_t profile_id, start, gi, ci;
     json_t *info = json_array_get(c->out, 0);
     if (sscanf(c->on, "gpu%*u/gi%4u@%2u", &profile_id, &start) != 2)
         return;
-    const struct sim_profile *p = sim_board_profile(b, profile_id);
+    const struct sim_profile *p = sim_gpu_model_profile(b, profile_id);
     if (p && ensure_gi(t, p, start, &gi) && text_starts(c->name, "nvmlComputeInstanceGetInfo"))
-        (void)mig_ci_create(t->st, t->boards, t->gpu, gi, recorded_u32(info, "profileId"),
+        (void)mig_ci_create(t->st, t->gpu_models, t->gpu, gi, recorded_u32(info, "profileId"),
                             recorded_u32(info, "placement.start"), &ci); /* or left out */
 }
 
 /* The placement that a GPU instance ID stands for; MIG_ANYWHERE if the profile has none. */
-static uint32_t start_of(const struct sim_board *b, const struct sim_profile *p, uint32_t gi)
+static uint32_t start_of(const struct sim_gpu_model *b, const struct sim_profile *p, uint32_t gi)
 {
     for (uint32_t i = 0; i < p->placement_count; i++)
         if (mig_gi_id(b, p->placements[i]) == gi)
@@ -153,7 +153,7 @@ static const struct sim_ci_profile *compute_profile_of(const struct sim_profile 
 }
 
 /* Without the right to list GPU instances, only the attributes of MIG devices are recorded. */
-static void restore_device(const struct target *t, const struct sim_board *b, uint32_t gi,
+static void restore_device(const struct target *t, const struct sim_gpu_model *b, uint32_t gi,
                            json_t *attributes)
 {
     for (uint32_t i = 0; i < b->profile_count; i++) {
@@ -165,7 +165,7 @@ static void restore_device(const struct target *t, const struct sim_board *b, ui
             p->engines.ofa != recorded_u32(attributes, "sharedOfaCount"))
             continue;
         if (ensure_gi(t, p, start, &gi))
-            (void)mig_ci_create(t->st, t->boards, t->gpu, gi, compute->id, MIG_ANYWHERE,
+            (void)mig_ci_create(t->st, t->gpu_models, t->gpu, gi, compute->id, MIG_ANYWHERE,
                                 &ci); /* or left out */
         return;
     }
@@ -173,7 +173,7 @@ static void restore_device(const struct target *t, const struct sim_board *b, ui
 
 static void restore_slices(const struct recording *r, const struct target *t)
 {
-    const struct sim_board *b = &t->boards[t->st->cards[t->gpu].board];
+    const struct sim_gpu_model *b = &t->gpu_models[t->st->gpus[t->gpu].gpu_model];
     bool listed = recording_result(r, t->gpu, "nvmlDeviceGetGpuInstances", 0);
     for (size_t i = 0; i < r->count; i++) {
         const struct recorded_call *c = &r->calls[i];
@@ -197,7 +197,7 @@ static bool has_host_pids(const struct recording *r)
     return false;
 }
 
-void recording_restore(const struct recording *r, const struct sim_board *boards,
+void recording_restore(const struct recording *r, const struct sim_gpu_model *gpu_models,
                        struct sim_state *st)
 {
     json_t *cuda = json_array_get(recording_outputs(r, "", "nvmlSystemGetCudaDriverVersion_v2"), 0);
@@ -205,11 +205,11 @@ void recording_restore(const struct recording *r, const struct sim_board *boards
         st->installed.cuda_version = st->cuda_version = recorded_u32(cuda, NULL);
     restore_minors(r, st);
     restore_addresses(r, st);
-    for (uint32_t i = 0; i < st->card_count; i++) {
-        restore_gpu(r, i, &boards[st->cards[i].board], &st->cards[i]);
-        restore_slices(r, &(struct target){ boards, st, i });
+    for (uint32_t i = 0; i < st->gpu_count; i++) {
+        restore_gpu(r, i, &gpu_models[st->gpus[i].gpu_model], &st->gpus[i]);
+        restore_slices(r, &(struct target){ gpu_models, st, i });
         if (has_host_pids(r))
-            st->cards[i].faults |= SIM_FAULT_HOST_PIDS;
+            st->gpus[i].faults |= SIM_FAULT_HOST_PIDS;
     }
     /* Each board file speaks for its own GPUs, but a symbol is missing for the whole machine. */
     for (uint32_t i = 0; i < st->answers.count; i++)

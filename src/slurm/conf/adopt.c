@@ -39,7 +39,7 @@ static char *listed_gpus(const struct slurm_adoption *a, const char *node)
     for (size_t i = 0; i < l.count; i++) {
         const char *type = slurm_value(&l.lines[i], "Type");
         if (slurm_list_has(slurm_value(&l.lines[i], "Name"), "gpu") &&
-            slurm_names_have(slurm_value(&l.lines[i], "NodeName"), node))
+            slurm_hostlist_has(slurm_value(&l.lines[i], "NodeName"), node))
             text_addf(&t, "gpu%s%s:%" PRIu64 ",", type ? ":" : "", type ? type : "",
                       slurm_line_devices(&l.lines[i]));
     }
@@ -76,13 +76,13 @@ static char *new_gres(const char *old, const char *listed, const struct slurm_co
 static void add_node_line(struct text *t, const struct slurm_line *line, const char *chosen,
                           const char *gres)
 {
-    for (const struct slurm_word *w = line->words; w < line->words + line->count; w++) {
+    for (const struct slurm_setting *w = line->words; w < line->words + line->count; w++) {
         bool ports = strcasecmp(w->key, "Port") == 0 && w->value[0] != '[';
         auto_free char *value =
             text_fmt(ports && strpbrk(w->value, "-,") ? "[%s]" : "%s", w->value);
         auto_free char *own =
             slurm_list_has("NodeName,NodeHostname,NodeAddr,BcastAddr,Port", w->key)
-                ? slurm_select(value, slurm_value(line, "NodeName"), chosen, gres != NULL)
+                ? slurm_hostlist_select(value, slurm_value(line, "NodeName"), chosen, gres != NULL)
                 : NULL;
         slurm_add_setting(t, w->key,
                           own                                   ? own
@@ -102,10 +102,10 @@ static void edit_nodes(const struct slurm_site *s, const char *chosen,
          line++) {
         AUTO(text) struct text t = TEXT_INIT;
         const char *nodes = slurm_value(line, "NodeName");
-        auto_free char *own = nodes ? slurm_select(nodes, nodes, chosen, true) : NULL;
+        auto_free char *own = nodes ? slurm_hostlist_select(nodes, nodes, chosen, true) : NULL;
         if (!own || !own[0])
             continue;
-        auto_free char *others = slurm_select(nodes, nodes, chosen, false);
+        auto_free char *others = slurm_hostlist_select(nodes, nodes, chosen, false);
         auto_free char *gres = new_gres(slurm_node_gres(s, line), listed, counts);
         add_node_line(&ret->node_lines, line, chosen, gres);
         add_node_line(&t, line, chosen, gres);
@@ -123,7 +123,7 @@ static void set(struct slurm_adoption *a, const char *file, const struct slurm_l
 {
     AUTO(text) struct text t = TEXT_INIT;
     for (size_t i = 0; line && i < line->count; i++) {
-        const struct slurm_word *w = &line->words[i];
+        const struct slurm_setting *w = &line->words[i];
         slurm_add_setting(&t, w->key, strcasecmp(w->key, key) == 0 ? value : w->value);
     }
     if (!line || !slurm_value(line, key))
@@ -139,7 +139,7 @@ static bool extend(const struct slurm_site *s, const char *key, const char *pref
     AUTO(text) struct text t = TEXT_INIT;
     const struct slurm_line *line = slurm_find(&s->conf, key);
     const char *old = line ? slurm_value(line, key) : "";
-    char **wanted = slurm_expand(words);
+    char **wanted = slurm_hostlist_expand(words);
     text_add(&t, slurm_list_has("none,task/none", old) ? "" : old);
     for (char **word = wanted; *word; word++) {
         const char *bare = *word + (text_starts(*word, prefix) ? strlen(prefix) : 0);
@@ -179,7 +179,7 @@ static void edit_plugin(const struct slurm_site *s, const struct slurm_host *hos
 static int check_nodes(const struct slurm_site *site, const char *nodes, struct err *e)
 {
     struct slurm_site other = *site;
-    char **names = slurm_expand(nodes);
+    char **names = slurm_hostlist_expand(nodes);
     int r = names ? 0 : err_set(e, -ENOENT, "--node names no node");
     for (char **name = names; r == 0 && name && *name; name++) {
         other.node = *name;
@@ -202,7 +202,7 @@ static int check_shared(const struct slurm_site *site, const struct slurm_adopti
     const struct slurm_line *line = slurm_node_line(site);
     struct slurm_gres g;
     for (const char *at = slurm_node_gres(site, line); !listed[0] && slurm_gres_next(&at, &g);)
-        if (slurm_shares_gpus(g.name) && g.count)
+        if (slurm_is_sharing_gres(g.name) && g.count)
             return err_set(e, -EINVAL,
                            "%s:%u: %s needs a gpu GRES, and Divvy now allocates all GPUs of %s; "
                            "remove the node's %s here and in gres.conf",

@@ -9,7 +9,7 @@
 #include "slurm/conf/rules.h"
 
 struct rewrite {
-    struct look look;
+    struct slurm_rule_context look;
     const char *nodes;
     bool detected; /* AutoDetect found the GPUs; they are now listed instead */
     bool detects;  /* AutoDetect applies to the nodes */
@@ -41,7 +41,7 @@ static void add_line(struct text *t, const struct slurm_line *line, const char *
                      const char *files, const char *without)
 {
     slurm_add_setting(t, "NodeName", nodes);
-    for (const struct slurm_word *w = line->words; w < line->words + line->count; w++)
+    for (const struct slurm_setting *w = line->words; w < line->words + line->count; w++)
         if (files && slurm_list_has("File,Files", w->key))
             slurm_add_setting(t, w->key, files);
         else if (!slurm_list_has(files ? "NodeName,Count,Link,Links" : "NodeName", w->key) &&
@@ -60,18 +60,18 @@ static bool describes_gpus(const struct rewrite *w, const struct slurm_line *lin
 /* The line's files that stay with Slurm; NULL: all of them. */
 static char *remaining_files(struct rewrite *w, const struct slurm_line *line)
 {
-    char **all = slurm_expand(slurm_line_files(line)), **kept = NULL;
+    char **all = slurm_hostlist_expand(slurm_line_files(line)), **kept = NULL;
     bool changed = false;
     for (char **file = all; file && *file; file++) {
-        const struct inventory_card *c = slurm_card_of(&w->look, *file);
+        const struct inventory_gpu *c = slurm_gpu_of(&w->look, *file);
         if (c && describes_gpus(w, line))
-            w->listed[c - w->look.site->inv.cards] = true;
-        if (c && slurm_is_divvys(c))
+            w->listed[c - w->look.site->inv.gpus] = true;
+        if (c && slurm_is_divvy_managed(c))
             changed = true;
         else if (!slurm_value(line, "MultipleFiles")) /* those are one device */
             strv_add(&kept, *file);
     }
-    char *files = changed ? slurm_compress(kept) : NULL;
+    char *files = changed ? slurm_hostlist_compress(kept) : NULL;
     strv_free(all);
     strv_free(kept);
     return files;
@@ -97,7 +97,7 @@ static int rewrite_line(struct rewrite *w, const struct slurm_line *line, struct
     bool gpu = strcasecmp(name, "gpu") == 0;
     auto_free char *own = gpu && !slurm_value(line, "NodeName")
                               ? text_dup(w->nodes)
-                              : slurm_select(nodes, nodes, w->nodes, true);
+                              : slurm_hostlist_select(nodes, nodes, w->nodes, true);
     if (!own[0])
         return 0;
     if (slurm_list_has("mig,unit", name) && slurm_line_files(line)[0])
@@ -119,7 +119,7 @@ static int rewrite_line(struct rewrite *w, const struct slurm_line *line, struct
         add_line(&w->ret->gres_lines, line, own, files, conflicts ? "AutoDetect" : NULL);
     if ((!files && !conflicts) || (w->detects && !w->detected))
         return 0;
-    auto_free char *others = slurm_select(nodes, nodes, w->nodes, false);
+    auto_free char *others = slurm_hostlist_select(nodes, nodes, w->nodes, false);
     if (others[0])
         add_line(&t, line, others, NULL, NULL);
     text_add(&t, w->ret->gres_lines.buf + first);
@@ -130,7 +130,7 @@ static int rewrite_line(struct rewrite *w, const struct slurm_line *line, struct
 }
 
 /* The longest of the site's types that Slurm would match; none where the site uses no types. */
-static void add_type(struct text *t, const struct look *l, const struct card *c,
+static void add_type(struct text *t, const struct slurm_rule_context *l, const struct gpu *c,
                      const char *profile)
 {
     AUTO(text) struct text type = TEXT_INIT;
@@ -147,11 +147,11 @@ static void add_type(struct text *t, const struct look *l, const struct card *c,
     if (!type.len && profile)
         text_add(&type, profile);
     else if (!type.len)
-        slurm_add_type(&type, &c->board);
+        slurm_add_type(&type, &c->gpu_model);
     slurm_add_setting(t, "Type", type.buf);
 }
 
-static void list_gpu(const struct rewrite *w, const struct inventory_card *c, struct text *t)
+static void list_gpu(const struct rewrite *w, const struct inventory_gpu *c, struct text *t)
 {
     AUTO(text) struct text text = TEXT_INIT;
     AUTO(slurm_lines) struct slurm_lines lines = SLURM_LINES_INIT;
@@ -160,14 +160,13 @@ static void list_gpu(const struct rewrite *w, const struct inventory_card *c, st
     for (size_t i = 0; i < lines.count; i++) {
         const struct slurm_line *line = &lines.lines[i];
         text_addf(t, "NodeName=%s Name=gpu", w->nodes);
-        add_type(t, &w->look, &c->card, c->card.mig_now ? slurm_value(line, "Type") : NULL);
-        text_addf(t, " %s=%s\n", c->card.mig_now ? "MultipleFiles" : "File",
-                  slurm_line_files(line));
+        add_type(t, &w->look, &c->gpu, c->gpu.mig_now ? slurm_value(line, "Type") : NULL);
+        text_addf(t, " %s=%s\n", c->gpu.mig_now ? "MultipleFiles" : "File", slurm_line_files(line));
     }
 }
 
 /* Slurm leaves out a detected GPU that fits none of the node's types, such as a display adapter. */
-static bool was_configured(const struct look *l, const struct card *c)
+static bool was_configured(const struct slurm_rule_context *l, const struct gpu *c)
 {
     auto_free char *name = slurm_detected_name(c, NULL);
     struct slurm_gres g;
@@ -186,8 +185,8 @@ static void stop_detection(struct rewrite *w, struct text *added)
         const char *nodes = slurm_value(line, "NodeName");
         if (!nodes || !slurm_value(line, "AutoDetect") || slurm_value(line, "Name"))
             continue;
-        auto_free char *own = slurm_select(nodes, nodes, w->nodes, true);
-        auto_free char *others = slurm_select(nodes, nodes, w->nodes, false);
+        auto_free char *own = slurm_hostlist_select(nodes, nodes, w->nodes, true);
+        auto_free char *others = slurm_hostlist_select(nodes, nodes, w->nodes, false);
         if (others[0])
             add_line(&t, line, others, NULL, NULL);
         if (own[0])
@@ -204,7 +203,7 @@ int slurm_adopt_gres(const struct slurm_site *site, const char *nodes, struct sl
                      struct err *e)
 {
     AUTO(text) struct text added = TEXT_INIT;
-    auto_free bool *listed = mem_new((site->inv.card_count + 1) * sizeof *listed);
+    auto_free bool *listed = mem_new((site->inv.gpu_count + 1) * sizeof *listed);
     struct rewrite w = { .look = { .site = site,
                                    .has = slurm_node_gres(site, slurm_node_line(site)) },
                          .nodes = nodes,
@@ -218,8 +217,8 @@ int slurm_adopt_gres(const struct slurm_site *site, const char *nodes, struct sl
             site->gres_name, site->node);
     w.detects = slurm_autodetect_line(site) != NULL;
     bool unlisted = w.detects || !slurm_listed_gpus(site);
-    for (size_t i = 0; i < site->inv.card_count; i++)
-        w.detected |= w.detects && slurm_is_divvys(&site->inv.cards[i]);
+    for (size_t i = 0; i < site->inv.gpu_count; i++)
+        w.detected |= w.detects && slurm_is_divvy_managed(&site->inv.gpus[i]);
     int r = 0;
     for (size_t i = 0; r == 0 && i < site->gres.count; i++)
         if (slurm_value(&site->gres.lines[i], "Name"))
@@ -227,11 +226,11 @@ int slurm_adopt_gres(const struct slurm_site *site, const char *nodes, struct sl
     if (w.detected)
         stop_detection(&w, &added);
     size_t first = added.len;
-    for (size_t i = 0; i < site->inv.card_count; i++) {
-        const struct inventory_card *c = &site->inv.cards[i];
-        bool wanted = !listed[i] &&
-                      (c->pool == POOL_SLURM || (unlisted && was_configured(&w.look, &c->card)));
-        if (wanted && !slurm_is_divvys(c))
+    for (size_t i = 0; i < site->inv.gpu_count; i++) {
+        const struct inventory_gpu *c = &site->inv.gpus[i];
+        bool wanted =
+            !listed[i] && (c->pool == POOL_SLURM || (unlisted && was_configured(&w.look, &c->gpu)));
+        if (wanted && !slurm_is_divvy_managed(c))
             list_gpu(&w, c, &added);
     }
     text_add(&ret->gres_lines, added.buf + first);

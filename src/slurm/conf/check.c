@@ -17,7 +17,7 @@ void slurm_site_done(struct slurm_site *s)
     slurm_lines_done(&s->cgroup);
     slurm_lines_done(&s->plugstack);
     inventory_done(&s->inv);
-    grant_numbers_done(&s->numbers);
+    device_numbers_done(&s->numbers);
     strv_free(s->missing);
     free(s->conf_name);
     free(s->gres_name);
@@ -35,15 +35,16 @@ static bool diff_fixes(const struct inventory *inv, const char *id)
                                  "constrain_devices,task_plugin",
                                  id);
     bool with_slices = slurm_list_has("no_could_be,no_units", id);
-    for (size_t i = 0; i < inv->card_count; i++)
-        if (inv->cards[i].pool == POOL_SLURM &&
-            (always || (with_slices && slurm_is_cut(&inv->cards[i]))))
+    for (size_t i = 0; i < inv->gpu_count; i++)
+        if (inv->gpus[i].pool == POOL_SLURM &&
+            (always || (with_slices && slurm_is_partitioned(&inv->gpus[i]))))
             return true;
     return false;
 }
 
-void slurm_found(const struct look *l, enum severity severity, const char *id, const char *file,
-                 const struct slurm_line *at, char *take_wrong, char *take_write)
+void slurm_add_finding(const struct slurm_rule_context *l, enum severity severity, const char *id,
+                       const char *file, const struct slurm_line *at, char *take_wrong,
+                       char *take_write)
 {
     auto_free char *wrong = take_wrong, *write = take_write;
     struct finding *x = finding_add(l->ret, "%s", wrong);
@@ -61,10 +62,10 @@ void slurm_found(const struct look *l, enum severity severity, const char *id, c
 static bool is_ours(const struct slurm_line *line, const char *node)
 {
     const char *nodes = slurm_value(line, "NodeName");
-    return !nodes || slurm_names_have(nodes, node);
+    return !nodes || slurm_hostlist_has(nodes, node);
 }
 
-const struct slurm_line *slurm_gres_line(const struct look *l, size_t *i)
+const struct slurm_line *slurm_gres_line(const struct slurm_rule_context *l, size_t *i)
 {
     const struct slurm_lines *all = &l->site->gres;
     while (*i < all->count) {
@@ -75,20 +76,20 @@ const struct slurm_line *slurm_gres_line(const struct look *l, size_t *i)
     return NULL;
 }
 
-const struct inventory_card *slurm_card_of(const struct look *l, const char *path)
+const struct inventory_gpu *slurm_gpu_of(const struct slurm_rule_context *l, const char *path)
 {
     char *end;
     if (!text_starts(path, "/dev/nvidia"))
         return NULL;
     const char *number = path + strlen("/dev/nvidia");
     unsigned long minor = strtoul(number, &end, 10);
-    for (size_t i = 0; end > number && !*end && i < l->site->inv.card_count; i++)
-        if (l->site->inv.cards[i].card.minor == minor)
-            return &l->site->inv.cards[i];
+    for (size_t i = 0; end > number && !*end && i < l->site->inv.gpu_count; i++)
+        if (l->site->inv.gpus[i].gpu.minor == minor)
+            return &l->site->inv.gpus[i];
     return NULL;
 }
 
-bool slurm_is_missing(const struct look *l, const char *path)
+bool slurm_is_missing(const struct slurm_rule_context *l, const char *path)
 {
     for (char **one = l->site->missing; one && *one; one++)
         if (strcmp(*one, path) == 0)
@@ -96,14 +97,14 @@ bool slurm_is_missing(const struct look *l, const char *path)
     return false;
 }
 
-bool slurm_is_cut(const struct inventory_card *c)
+bool slurm_is_partitioned(const struct inventory_gpu *c)
 {
-    return c->card.mig_capable && c->pool != POOL_OFF && card_mode_cuts(c->mode);
+    return c->gpu.mig_capable && c->pool != POOL_OFF && gpu_mode_allows_slices(c->mode);
 }
 
-bool slurm_is_divvys(const struct inventory_card *c)
+bool slurm_is_divvy_managed(const struct inventory_gpu *c)
 {
-    return c->pool == POOL_SLURM ? slurm_is_cut(c) : c->pool != POOL_OFF;
+    return c->pool == POOL_SLURM ? slurm_is_partitioned(c) : c->pool != POOL_OFF;
 }
 
 const char *slurm_line_files(const struct slurm_line *line)
@@ -114,27 +115,28 @@ const char *slurm_line_files(const struct slurm_line *line)
     return "";
 }
 
-static void add_slice_line(const struct look *l, const struct inventory_card *c, size_t i,
-                           struct text *t)
+static void add_slice_line(const struct slurm_rule_context *l, const struct inventory_gpu *c,
+                           size_t i, struct text *t)
 {
     AUTO(grant) struct grant g = GRANT_INIT;
-    struct part p = part_of_slice(&c->card, &c->card.slices[i], 0);
-    if (grant_part(&l->site->numbers, &c->card, &p, &g, NULL) < 0)
+    struct allocation p = allocation_of_slice(&c->gpu, &c->gpu.slices[i], 0);
+    if (grant_allocation(&l->site->numbers, &c->gpu, &p, &g, NULL) < 0)
         return;
     text_addf(t, "%sName=gpu Type=%s MultipleFiles=", t->len ? "\n" : "", p.profile);
     for (size_t k = 0; k < g.count; k++)
         text_addf(t, "%s%s", k ? "," : "", g.nodes[k].path);
 }
 
-void slurm_add_gres_lines(const struct look *l, const struct inventory_card *c, struct text *t)
+void slurm_add_gres_lines(const struct slurm_rule_context *l, const struct inventory_gpu *c,
+                          struct text *t)
 {
-    for (size_t i = 0; c->card.mig_now && i < c->card.slice_count; i++)
+    for (size_t i = 0; c->gpu.mig_now && i < c->gpu.slice_count; i++)
         add_slice_line(l, c, i, t);
-    if (c->card.mig_now || c->card.minor == UINT32_MAX)
+    if (c->gpu.mig_now || c->gpu.minor == UINT32_MAX)
         return;
     text_addf(t, "%sName=gpu Type=", t->len ? "\n" : "");
-    slurm_add_type(t, &c->card.board);
-    text_addf(t, " File=/dev/nvidia%u", c->card.minor);
+    slurm_add_type(t, &c->gpu.gpu_model);
+    text_addf(t, " File=/dev/nvidia%u", c->gpu.minor);
 }
 
 /* ---- all rules ---- */
@@ -146,7 +148,7 @@ const struct slurm_line *slurm_node_line(const struct slurm_site *s)
     for (size_t i = 0; i < s->conf.count; i++) {
         const struct slurm_line *line = &s->conf.lines[i];
         const char *nodes = slurm_value(line, "NodeName");
-        if (nodes && slurm_names_have(nodes, s->node) && (!found || slurm_value(line, "Gres")))
+        if (nodes && slurm_hostlist_has(nodes, s->node) && (!found || slurm_value(line, "Gres")))
             found = line;
     }
     return found;
@@ -216,13 +218,13 @@ uint64_t slurm_listed_gpus(const struct slurm_site *s)
 {
     const struct slurm_line *line;
     uint64_t n = 0;
-    for (size_t i = 0; (line = slurm_gres_line(&(struct look){ .site = s }, &i));)
+    for (size_t i = 0; (line = slurm_gres_line(&(struct slurm_rule_context){ .site = s }, &i));)
         if (slurm_list_has(slurm_value(line, "Name"), "gpu") && slurm_line_files(line)[0])
             n += slurm_line_devices(line);
     return n;
 }
 
-bool slurm_shares_gpus(const char *name)
+bool slurm_is_sharing_gres(const char *name)
 {
     return slurm_list_has("mps,shard", name);
 }
@@ -248,7 +250,7 @@ const struct slurm_line *slurm_plugin_line(const struct slurm_site *s)
     return NULL;
 }
 
-bool slurm_jobs_wait(const struct slurm_site *s)
+bool slurm_plugin_has_busy_wait(const struct slurm_site *s)
 {
     const struct slurm_line *line = slurm_plugin_line(s);
     return line && text_same(slurm_value(line, "busy"), "wait");
@@ -261,7 +263,7 @@ bool slurm_is_cached_copy(const char *path)
 
 int slurm_check(const struct slurm_site *s, struct findings *ret, struct err *e)
 {
-    struct look l = { .site = s, .node = slurm_node_line(s), .ret = ret };
+    struct slurm_rule_context l = { .site = s, .node = slurm_node_line(s), .ret = ret };
     if (!l.node)
         return err_set(e, -ENOENT, "%s has no NodeName line for %s", s->conf_name, s->node);
     l.has = slurm_node_gres(s, l.node);
@@ -271,6 +273,6 @@ int slurm_check(const struct slurm_site *s, struct findings *ret, struct err *e)
         slurm_device_rules[i](&l);
     for (size_t i = 0; slurm_job_rules[i]; i++)
         slurm_job_rules[i](&l);
-    findings_settle(ret, false);
+    findings_finalize(ret, false);
     return 0;
 }

@@ -25,7 +25,7 @@ struct slurm_site {
     struct slurm_lines conf, gres, cgroup, plugstack;
     char *conf_name, *gres_name, *cgroup_name, *plugstack_name; /* paths, for people */
     struct inventory inv;
-    struct grant_numbers numbers;
+    struct device_numbers numbers;
     /* Files that gres.conf and plugstack.conf name and that are not there; of a list the first. */
     char **missing;
     bool no_nvml_link; /* libnvidia-ml.so is not there without its version, and .so.1 is */
@@ -48,10 +48,10 @@ bool slurm_is_cached_copy(const char *path);
 const struct slurm_line *slurm_plugin_line(const struct slurm_site *s);
 
 /* Does Divvy's plugin have busy=wait in plugstack.conf? */
-bool slurm_jobs_wait(const struct slurm_site *s);
+bool slurm_plugin_has_busy_wait(const struct slurm_site *s);
 
 /* Is there a placeholder node that is always down and lists the possible slices? */
-bool slurm_has_could_be(const struct slurm_site *s);
+bool slurm_has_placeholder_node(const struct slurm_site *s);
 
 /* -ENOENT: slurm.conf has no line for this node, so nothing can be said of it. */
 int slurm_check(const struct slurm_site *s, struct findings *ret, struct err *e);

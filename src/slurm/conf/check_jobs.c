@@ -9,7 +9,7 @@
 
 #define CONF l->site->conf_name
 
-static bool has_gpus(const struct look *l)
+static bool has_gpus(const struct slurm_rule_context *l)
 {
     return slurm_gres_sum(l->has, "gpu", NULL) || slurm_gres_sum(l->has, "mig", NULL);
 }
@@ -21,48 +21,50 @@ static const char *value_of(const struct slurm_lines *all, const char *key,
     return *ret_line ? slurm_value(*ret_line, key) : NULL;
 }
 
-static void node_is_defined_twice(const struct look *l)
+static void node_is_defined_twice(const struct slurm_rule_context *l)
 {
     const struct slurm_line *line = slurm_duplicate_line(l->site);
     if (line)
-        slurm_found(l, SEVERITY_TROUBLE, "duplicate_node", CONF, line,
-                    text_fmt("%s is also defined at %s:%u: slurmctld and slurmd do not start",
-                             l->site->node, l->node->file, l->node->line),
-                    text_fmt("remove %s from one of the two lines", l->site->node));
+        slurm_add_finding(l, SEVERITY_TROUBLE, "duplicate_node", CONF, line,
+                          text_fmt("%s is also defined at %s:%u: slurmctld and slurmd do not start",
+                                   l->site->node, l->node->file, l->node->line),
+                          text_fmt("remove %s from one of the two lines", l->site->node));
 }
 
 /* ---- who may open what ---- */
 
-static void devices_are_open(const struct look *l)
+static void devices_are_open(const struct slurm_rule_context *l)
 {
     const struct slurm_line *at;
     const char *constrain = value_of(&l->site->cgroup, "ConstrainDevices", &at);
     if (has_gpus(l) && !slurm_is_true(constrain))
-        slurm_found(l, SEVERITY_TROUBLE, "constrain_devices", l->site->cgroup_name, at,
-                    text_dup("every job may open every GPU of the node, whatever it asked for"),
-                    text_dup("ConstrainDevices=yes"));
+        slurm_add_finding(
+            l, SEVERITY_TROUBLE, "constrain_devices", l->site->cgroup_name, at,
+            text_dup("every job may open every GPU of the node, whatever it asked for"),
+            text_dup("ConstrainDevices=yes"));
 }
 
-static void tasks_are_not_confined(const struct look *l)
+static void tasks_are_not_confined(const struct slurm_rule_context *l)
 {
     const struct slurm_line *at;
     const char *task = value_of(&l->site->conf, "TaskPlugin", &at);
     bool some = task && !slurm_list_has("none,task/none", task);
     if (has_gpus(l) && !slurm_list_has(task, "task/cgroup") && !slurm_list_has(task, "cgroup"))
-        slurm_found(
+        slurm_add_finding(
             l, SEVERITY_TROUBLE, "task_plugin", CONF, at,
             text_dup("ConstrainDevices works with task/cgroup alone: without it every job may "
                      "open every GPU"),
             text_fmt("TaskPlugin=%s%stask/cgroup", some ? task : "", some ? "," : ""));
     const char *track = value_of(&l->site->conf, "ProctrackType", &at);
     if (has_gpus(l) && track && !slurm_list_has("proctrack/cgroup,proctrack/cray_aries", track))
-        slurm_found(l, SEVERITY_TROUBLE, "proctrack", CONF, at,
-                    text_fmt("with %s a program that a job leaves behind keeps its GPU", track),
-                    text_dup("ProctrackType=proctrack/cgroup"));
+        slurm_add_finding(
+            l, SEVERITY_TROUBLE, "proctrack", CONF, at,
+            text_fmt("with %s a program that a job leaves behind keeps its GPU", track),
+            text_dup("ProctrackType=proctrack/cgroup"));
 }
 
 /* Has gres.conf a file for it? */
-static bool has_files(const struct look *l, const struct slurm_gres *g)
+static bool has_files(const struct slurm_rule_context *l, const struct slurm_gres *g)
 {
     const struct slurm_line *line;
     for (size_t i = 0; (line = slurm_gres_line(l, &i));) {
@@ -75,30 +77,31 @@ static bool has_files(const struct look *l, const struct slurm_gres *g)
     return false;
 }
 
-static void slices_are_only_counted(const struct look *l)
+static void slices_are_only_counted(const struct slurm_rule_context *l)
 {
     struct slurm_gres g;
     for (const char *at = l->has; !l->plugin && slurm_gres_next(&at, &g);) {
         bool mig = strcasecmp(g.name, "mig") == 0 || slurm_type_is_slice(g.type) ||
                    slurm_type_is_slice(g.name);
         bool found = l->autodetect && strcasecmp(g.name, "gpu") == 0;
-        if (!mig || found || slurm_shares_gpus(g.name) || !g.count || has_files(l, &g))
+        if (!mig || found || slurm_is_sharing_gres(g.name) || !g.count || has_files(l, &g))
             continue;
         AUTO(text) struct text right = TEXT_INIT;
-        for (size_t i = 0; i < l->site->inv.card_count; i++)
-            slurm_add_gres_lines(l, &l->site->inv.cards[i], &right);
-        slurm_found(l, SEVERITY_TROUBLE, "only_counted", CONF, l->node,
-                    text_fmt("%s%s%s is a number without files: a job that gets one may open every "
-                             "slice, and is told of none",
-                             g.name, g.type[0] ? ":" : "", g.type),
-                    text_take(&right));
+        for (size_t i = 0; i < l->site->inv.gpu_count; i++)
+            slurm_add_gres_lines(l, &l->site->inv.gpus[i], &right);
+        slurm_add_finding(
+            l, SEVERITY_TROUBLE, "only_counted", CONF, l->node,
+            text_fmt("%s%s%s is a number without files: a job that gets one may open every "
+                     "slice, and is told of none",
+                     g.name, g.type[0] ? ":" : "", g.type),
+            text_take(&right));
         return;
     }
 }
 
 /* ---- can it be asked for? ---- */
 
-static void type_is_not_known(const struct look *l)
+static void type_is_not_known(const struct slurm_rule_context *l)
 {
     const struct slurm_line *at;
     struct slurm_gres g;
@@ -109,26 +112,27 @@ static void type_is_not_known(const struct look *l)
         if (!slurm_list_has(all.buf, g.name))
             text_addf(&all, "%s%s", all.len ? "," : "", g.name);
     if (!text_same(all.buf, types ? types : ""))
-        slurm_found(l, SEVERITY_TROUBLE, "gres_types", CONF, at,
-                    text_dup("Slurm does not start with a Gres= whose name GresTypes lacks"),
-                    text_fmt("GresTypes=%s", all.buf));
+        slurm_add_finding(l, SEVERITY_TROUBLE, "gres_types", CONF, at,
+                          text_dup("Slurm does not start with a Gres= whose name GresTypes lacks"),
+                          text_fmt("GresTypes=%s", all.buf));
 }
 
-static void gpus_cannot_be_asked_for(const struct look *l)
+static void gpus_cannot_be_asked_for(const struct slurm_rule_context *l)
 {
     const struct slurm_line *at;
     if (slurm_list_has(value_of(&l->site->conf, "SelectTypeParameters", &at), "other_cons_tres"))
         return; /* select/cray_aries on top of it */
     const char *select = value_of(&l->site->conf, "SelectType", &at);
     if (has_gpus(l) && select && strcasecmp(select, "select/cons_tres") != 0)
-        slurm_found(
+        slurm_add_finding(
             l, SEVERITY_TROUBLE, "select_type", CONF, at,
             text_fmt("with %s --gpus, --gpus-per-task and --gpus-per-node are refused", select),
             text_dup("SelectType=select/cons_tres"));
 }
 
 /* Of the first of two synonyms that is set; 0: neither is. */
-static uint64_t node_number(const struct look *l, const char *key, const char *synonym)
+static uint64_t node_number(const struct slurm_rule_context *l, const char *key,
+                            const char *synonym)
 {
     const char *value = slurm_node_value(l->site, l->node, key);
     if (!value && synonym)
@@ -136,7 +140,7 @@ static uint64_t node_number(const struct look *l, const char *key, const char *s
     return value ? strtoull(value, NULL, 10) : 0;
 }
 
-static void one_job_takes_all_memory(const struct look *l)
+static void one_job_takes_all_memory(const struct slurm_rule_context *l)
 {
     const struct slurm_line *at, *other;
     const char *how = value_of(&l->site->conf, "SelectTypeParameters", &at);
@@ -147,7 +151,7 @@ static void one_job_takes_all_memory(const struct look *l)
     uint64_t mb = node_number(l, "RealMemory", NULL), n = node_number(l, "CPUs", "Procs");
     uint64_t gpus = slurm_gres_sum(l->has, "gpu", NULL) + slurm_gres_sum(l->has, "mig", NULL);
     if (gpus > 1 && how && strcasestr(how, "memory") && mb > 1)
-        slurm_found(
+        slurm_add_finding(
             l, SEVERITY_TROUBLE, "default_memory", CONF, at,
             text_dup("a job that names no memory is given all of the node's: the other GPUs "
                      "stay empty"),
@@ -156,7 +160,7 @@ static void one_job_takes_all_memory(const struct look *l)
 
 /* ---- Divvy's plugin ---- */
 
-static void plugin_can_take_the_node(const struct look *l)
+static void plugin_can_take_the_node(const struct slurm_rule_context *l)
 {
     const struct slurm_lines *all = &l->site->plugstack;
     for (size_t i = 0; i < all->count; i++) {
@@ -166,17 +170,19 @@ static void plugin_can_take_the_node(const struct look *l)
             continue;
         const char *rest = line->text + strspn(line->text, " \t");
         if (strcasecmp(line->words[0].value, "required") == 0)
-            slurm_found(l, SEVERITY_TROUBLE, "plugin_required", l->site->plugstack_name, line,
-                        text_dup("a required plugin that fails takes the node out of service"),
-                        text_fmt("optional%s", rest + strlen("required")));
+            slurm_add_finding(
+                l, SEVERITY_TROUBLE, "plugin_required", l->site->plugstack_name, line,
+                text_dup("a required plugin that fails takes the node out of service"),
+                text_fmt("optional%s", rest + strlen("required")));
         if (slurm_is_missing(l, path))
-            slurm_found(l, SEVERITY_TROUBLE, "plugin_missing", l->site->plugstack_name, line,
-                        text_fmt("%s is not there: jobs start without their slice", path),
-                        text_dup("install the package divvy-slurm for this release of Slurm"));
+            slurm_add_finding(
+                l, SEVERITY_TROUBLE, "plugin_missing", l->site->plugstack_name, line,
+                text_fmt("%s is not there: jobs start without their slice", path),
+                text_dup("install the package divvy-slurm for this release of Slurm"));
     }
 }
 
-bool slurm_has_could_be(const struct slurm_site *s)
+bool slurm_has_placeholder_node(const struct slurm_site *s)
 {
     const struct slurm_line *own = slurm_node_line(s);
     for (size_t i = 0; i < s->conf.count; i++) {
@@ -190,30 +196,30 @@ bool slurm_has_could_be(const struct slurm_site *s)
     return false;
 }
 
-static void slices_cannot_be_waited_for(const struct look *l)
+static void slices_cannot_be_waited_for(const struct slurm_rule_context *l)
 {
     if (!l->plugin || !slurm_gres_sum(l->has, "mig", NULL))
         return;
-    if (!slurm_has_could_be(l->site) && !slurm_jobs_wait(l->site))
-        slurm_found(
+    if (!slurm_has_placeholder_node(l->site) && !slurm_plugin_has_busy_wait(l->site))
+        slurm_add_finding(
             l, SEVERITY_NOTE, "no_could_be", CONF, NULL,
             text_dup("a slice that is not cut now is refused, or waited for in vain: Slurm has "
                      "no node that says what could be"),
             text_dup("divvy slurm conf prints the line"));
     if (!slurm_gres_sum(l->has, "unit", NULL))
-        slurm_found(
+        slurm_add_finding(
             l, SEVERITY_NOTE, "no_units", CONF, l->node,
             text_dup("two jobs that start in the same moment can be given the same room: the "
                      "memory units of the cards are not counted"),
             text_dup("divvy slurm conf prints the line"));
 }
 
-static void groups_of_both_versions(const struct look *l)
+static void groups_of_both_versions(const struct slurm_rule_context *l)
 {
     const struct slurm_line *at;
     const char *plugin = value_of(&l->site->cgroup, "CgroupPlugin", &at);
     if (l->site->hybrid && plugin && strcasecmp(plugin, "cgroup/v2") == 0)
-        slurm_found(
+        slurm_add_finding(
             l, SEVERITY_NOTE, "hybrid_cgroups", l->site->cgroup_name, at,
             text_dup("this machine has control groups of version 1, too, and slurmd refuses "
                      "to start"),

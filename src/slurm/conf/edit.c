@@ -86,10 +86,10 @@ static bool collect(const char *name, void *arg)
     return false;
 }
 
-char **slurm_expand(const char *names)
+char **slurm_hostlist_expand(const char *names)
 {
     struct name_list l = { .names = NULL };
-    (void)slurm_each_name(names, collect, &l); /* visits all */
+    (void)slurm_hostlist_for_each(names, collect, &l); /* visits all */
     return l.names;
 }
 
@@ -136,7 +136,7 @@ static char *const *add_ranges(struct text *t, char *const *name)
     return name;
 }
 
-char *slurm_compress(char *const *names)
+char *slurm_hostlist_compress(char *const *names)
 {
     struct text t = TEXT_INIT;
     for (char *const *name = names; name && *name; name++) {
@@ -149,15 +149,15 @@ char *slurm_compress(char *const *names)
     return text_take(&t);
 }
 
-char *slurm_select(const char *values, const char *nodes, const char *chosen, bool inside)
+char *slurm_hostlist_select(const char *values, const char *nodes, const char *chosen, bool inside)
 {
-    char **all = slurm_expand(values), **names = slurm_expand(nodes);
+    char **all = slurm_hostlist_expand(values), **names = slurm_hostlist_expand(nodes);
     struct name_list kept = { .names = NULL };
     bool parallel = strv_count(all) >= strv_count(names); /* else all nodes share the value */
     for (size_t i = 0; parallel && all && names && names[i]; i++)
-        if (slurm_names_have(chosen, names[i]) == inside)
+        if (slurm_hostlist_has(chosen, names[i]) == inside)
             (void)collect(all[i], &kept); /* never stops */
-    char *selected = parallel ? slurm_compress(kept.names) : text_dup(values);
+    char *selected = parallel ? slurm_hostlist_compress(kept.names) : text_dup(values);
     strv_free(all);
     strv_free(names);
     strv_free(kept.names);

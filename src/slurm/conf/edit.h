@@ -33,15 +33,15 @@ char *slurm_edits_apply(const struct slurm_edits *edits, const char *file, const
 void slurm_add_setting(struct text *t, const char *key, const char *value);
 
 /* Expands "node[1-3]" into a list for strv_free; NULL if it is empty. */
-char **slurm_expand(const char *names);
+char **slurm_hostlist_expand(const char *names);
 /* The reverse, in the same order: "node[1-3,7],login". Caller frees. */
-char *slurm_compress(char *const *names);
+char *slurm_hostlist_compress(char *const *names);
 
 /*
  * Splits `values`, which has one entry per node of `nodes` (the nodes themselves, or their
  * addresses): returns those whose node is in `chosen`, or if `inside` is false those whose node is
  * not. Caller frees.
  */
-char *slurm_select(const char *values, const char *nodes, const char *chosen, bool inside);
+char *slurm_hostlist_select(const char *values, const char *nodes, const char *chosen, bool inside);
 
 #endif

@@ -29,7 +29,7 @@ static char *node_file(const struct slurm_host *n, const struct slurm_counts *c)
     struct text t = TEXT_INIT;
     AUTO(text) struct text now = TEXT_INIT, could = TEXT_INIT;
     slurm_add_gres(&now, c);
-    slurm_add_could_be(&could, c);
+    slurm_add_placeholder_gres(&could, c);
     text_add(&t,
              MADE "# slurm.conf includes this file. `divvy slurm sync` keeps the counts of this "
                   "node right.\n");
@@ -39,7 +39,7 @@ static char *node_file(const struct slurm_host *n, const struct slurm_counts *c)
         text_addf(&t, "NodeName=%s CPUs=%u RealMemory=%" PRIu64 " Gres=%s\n", n->name, n->cpus,
                   n->mem_mib, now.buf);
     auto_free char *host = NULL;
-    (void)slurm_each_name(n->name, take_name, &host);
+    (void)slurm_hostlist_for_each(n->name, take_name, &host);
     if (could.len)
         text_addf(
             &t,
@@ -61,14 +61,14 @@ static char *gres_file(const struct slurm_host *n, const struct inventory *inv)
                    "AutoDetect=off\n",
               n->name);
     text_add(&t, n->gres_lines ? n->gres_lines : "");
-    for (size_t i = 0; !n->gres_lines && i < inv->card_count; i++) {
-        const struct inventory_card *c = &inv->cards[i];
-        if (c->pool != POOL_SLURM || (card_mode_cuts(c->mode) && c->card.mig_capable) ||
-            c->card.minor == UINT32_MAX)
+    for (size_t i = 0; !n->gres_lines && i < inv->gpu_count; i++) {
+        const struct inventory_gpu *c = &inv->gpus[i];
+        if (c->pool != POOL_SLURM || (gpu_mode_allows_slices(c->mode) && c->gpu.mig_capable) ||
+            c->gpu.minor == UINT32_MAX)
             continue;
         text_addf(&t, "NodeName=%s Name=gpu Type=", n->name);
-        slurm_add_type(&t, &c->card.board);
-        text_addf(&t, " File=/dev/nvidia%u\n", c->card.minor);
+        slurm_add_type(&t, &c->gpu.gpu_model);
+        text_addf(&t, " File=/dev/nvidia%u\n", c->gpu.minor);
     }
     return text_take(&t);
 }
@@ -141,7 +141,7 @@ static const char *gres_of(const char *line, size_t len, const char *node)
     auto_free char *one = text_fmt("%.*s", (int)len, line);
     slurm_lines_parse("", one, &l);
     const char *names = l.count ? slurm_value(&l.lines[0], "NodeName") : NULL;
-    if (!names || !slurm_names_have(names, node))
+    if (!names || !slurm_hostlist_has(names, node))
         return NULL;
     for (const char *p = line; p + 5 < line + len; p++)
         if (strncasecmp(p, "Gres=", 5) == 0 && (p == line || strchr(" \t\r\n", p[-1])))

@@ -65,7 +65,7 @@ uint64_t slurm_gres_sum(const char *list, const char *name, const char *type)
     return sum;
 }
 
-bool slurm_gres_holds(const char *shown, const char *told)
+bool slurm_gres_matches(const char *shown, const char *told)
 {
     struct slurm_gres g;
     for (const char *at = told; slurm_gres_next(&at, &g);)
@@ -120,9 +120,9 @@ bool slurm_type_is_slice(const char *type)
 }
 
 /* The first word with a digit in it, and RTX before it: that is how people call a card. */
-void slurm_add_type(struct text *t, const struct board *b)
+void slurm_add_type(struct text *t, const struct gpu_model *b)
 {
-    const char *name = board_short_name(b), *p = name;
+    const char *name = gpu_model_short_name(b), *p = name;
     while (*p && strcspn(p, "0123456789") >= strcspn(p, " -_")) {
         p += strcspn(p, " -_");
         p += strspn(p, " -_");

@@ -33,7 +33,7 @@ bool slurm_gres_next(const char **at, struct slurm_gres *ret);
 uint64_t slurm_gres_sum(const char *list, const char *name, const char *type);
 
 /* Does `shown` still have what was told? Whatever fills up to a constant total (`none`) is left out. */
-bool slurm_gres_holds(const char *shown, const char *told);
+bool slurm_gres_matches(const char *shown, const char *told);
 
 /*
  * The list `site` with its mig and unit entries, which are Divvy's, replaced by those of `counts`.
@@ -45,6 +45,6 @@ char *slurm_gres_merge(const char *site, const char *counts);
 bool slurm_type_is_slice(const char *type);
 
 /* A short type for a kind of card: "a100", "h100", "rtx4090". */
-void slurm_add_type(struct text *t, const struct board *b);
+void slurm_add_type(struct text *t, const struct gpu_model *b);
 
 #endif

@@ -26,27 +26,27 @@ static struct slurm_count_row *row_of(struct slurm_counts *c, const char *name)
 }
 
 /* What Slurm hands out by itself. */
-static bool is_whole(const struct inventory_card *c)
+static bool is_whole(const struct inventory_gpu *c)
 {
-    return !card_mode_cuts(c->mode) || !c->card.mig_capable;
+    return !gpu_mode_allows_slices(c->mode) || !c->gpu.mig_capable;
 }
 
-static bool is_healthy(const struct inventory_card *c)
+static bool is_healthy(const struct inventory_gpu *c)
 {
-    return c->card.health == CARD_OK && !c->quarantined && health_takes_jobs(c->health.state);
+    return c->gpu.health == GPU_OK && !c->quarantined && health_accepts_jobs(c->health.state);
 }
 
-static bool works(const struct inventory_card *c)
+static bool works(const struct inventory_gpu *c)
 {
     return is_healthy(c) && !c->reserved[0];
 }
 
 void slurm_add_unhealthy(struct text *t, const struct inventory *inv)
 {
-    for (size_t i = 0; i < inv->card_count; i++) {
-        const struct inventory_card *c = &inv->cards[i];
+    for (size_t i = 0; i < inv->gpu_count; i++) {
+        const struct inventory_gpu *c = &inv->gpus[i];
         if (c->pool == POOL_SLURM && is_whole(c) && !is_healthy(c))
-            text_addf(t, "%sgpu%u", t->len ? "," : "", c->card.ordinal);
+            text_addf(t, "%sgpu%u", t->len ? "," : "", c->gpu.ordinal);
     }
 }
 
@@ -55,28 +55,28 @@ static bool counts_as_free(const struct holder *h, bool constant)
     return h->kind == HOLDER_NOBODY || (constant && h->kind == HOLDER_LEASE);
 }
 
-static void count_whole(const struct inventory_card *c, struct slurm_counts *ret)
+static void count_whole(const struct inventory_gpu *c, struct slurm_counts *ret)
 {
     AUTO(text) struct text type = TEXT_INIT;
-    slurm_add_type(&type, &c->card.board);
+    slurm_add_type(&type, &c->gpu.gpu_model);
     struct slurm_count_row *row = row_of(ret, type.buf);
     row->max++;
     row->now++; /* Slurm cannot take one of several away: see slurm_add_unhealthy */
 }
 
 /* Idle slices are room, unless they are sick: then nobody gets what they lie on. */
-static struct occupancy held(const struct inventory_card *c, bool constant)
+static struct occupancy held(const struct inventory_gpu *c, bool constant)
 {
     struct occupancy o = { .units = 0 };
-    for (size_t i = 0; i < c->card.slice_count; i++) {
-        const struct slice *s = &c->card.slices[i];
-        const struct profile *p = board_profile_by_id(&c->card.board, s->profile_id);
+    for (size_t i = 0; i < c->gpu.slice_count; i++) {
+        const struct slice *s = &c->gpu.slices[i];
+        const struct profile *p = gpu_model_profile_by_id(&c->gpu.gpu_model, s->profile_id);
         bool free = counts_as_free(&c->slices[i].holder, constant) &&
-                    health_takes_jobs(c->slices[i].health.state);
-        if (free || (i && c->card.slices[i - 1].gi == s->gi))
+                    health_accepts_jobs(c->slices[i].health.state);
+        if (free || (i && c->gpu.slices[i - 1].gi == s->gi))
             continue;
         if (p)
-            occupancy_add(&o, &c->card.board, p, s->start);
+            occupancy_add(&o, &c->gpu.gpu_model, p, s->start);
         else
             occupancy_add_units(&o, s->start, s->units);
     }
@@ -84,33 +84,32 @@ static struct occupancy held(const struct inventory_card *c, bool constant)
 }
 
 /* Slurm's jobs have leases. Others may still be there when the card has just come to it. */
-static uint32_t in_use(const struct inventory_card *c, const struct profile *p)
+static uint32_t in_use(const struct inventory_gpu *c, const struct profile *p)
 {
     uint32_t n = 0;
-    for (size_t i = 0; i < c->card.slice_count; i++)
-        n += c->card.slices[i].profile_id == p->id && c->slices[i].holder.kind == HOLDER_LEASE;
+    for (size_t i = 0; i < c->gpu.slice_count; i++)
+        n += c->gpu.slices[i].profile_id == p->id && c->slices[i].holder.kind == HOLDER_LEASE;
     return n;
 }
 
-static uint32_t units_of(const struct inventory_card *c)
+static uint32_t units_of(const struct inventory_gpu *c)
 {
-    uint32_t n = c->card.board.units, others = 0;
+    uint32_t n = c->gpu.gpu_model.units, others = 0;
     if (c->pool != POOL_SLURM || !works(c))
         return 0;
     if (c->holder.kind != HOLDER_NOBODY)
         return c->holder.kind == HOLDER_LEASE ? n : 0;
-    for (size_t i = 0; i < c->card.slice_count; i++) {
+    for (size_t i = 0; i < c->gpu.slice_count; i++) {
         enum holder_kind kind = c->slices[i].holder.kind;
-        bool free = kind == HOLDER_NOBODY && health_takes_jobs(c->slices[i].health.state);
-        if (!free && kind != HOLDER_LEASE &&
-            (!i || c->card.slices[i - 1].gi != c->card.slices[i].gi))
-            others += c->card.slices[i].units;
+        bool free = kind == HOLDER_NOBODY && health_accepts_jobs(c->slices[i].health.state);
+        if (!free && kind != HOLDER_LEASE && (!i || c->gpu.slices[i - 1].gi != c->gpu.slices[i].gi))
+            others += c->gpu.slices[i].units;
     }
     return others < n ? n - others : 0;
 }
 
 /* How many could be made one after the other, each where it fits first. */
-static uint32_t would_fit(struct occupancy o, const struct board *b, const struct profile *p)
+static uint32_t would_fit(struct occupancy o, const struct gpu_model *b, const struct profile *p)
 {
     uint32_t n = 0;
     for (uint32_t i = 0; i < p->start_count; i++)
@@ -121,9 +120,9 @@ static uint32_t would_fit(struct occupancy o, const struct board *b, const struc
     return n;
 }
 
-static void count_cut(const struct inventory_card *c, struct slurm_counts *ret)
+static void count_cut(const struct inventory_gpu *c, struct slurm_counts *ret)
 {
-    const struct board *b = &c->card.board;
+    const struct gpu_model *b = &c->gpu.gpu_model;
     struct occupancy o = held(c, ret->constant);
     bool ours = c->pool == POOL_SLURM;
     bool open = ours && works(c) && counts_as_free(&c->holder, ret->constant);
@@ -144,11 +143,11 @@ static void count_cut(const struct inventory_card *c, struct slurm_counts *ret)
     }
 }
 
-void slurm_count(const struct inventory *inv, struct slurm_counts *ret)
+void slurm_count_gres(const struct inventory *inv, struct slurm_counts *ret)
 {
     for (int cut = 0; cut < 2; cut++)
-        for (size_t i = 0; i < inv->card_count; i++) {
-            const struct inventory_card *c = &inv->cards[i];
+        for (size_t i = 0; i < inv->gpu_count; i++) {
+            const struct inventory_gpu *c = &inv->gpus[i];
             if (is_whole(c) == !cut && (cut || c->pool == POOL_SLURM))
                 (cut ? count_cut : count_whole)(c, ret);
         }
@@ -174,7 +173,7 @@ void slurm_add_gres(struct text *t, const struct slurm_counts *c)
     text_addf(t, ",mig:none:%u", left);
 }
 
-void slurm_add_could_be(struct text *t, const struct slurm_counts *c)
+void slurm_add_placeholder_gres(struct text *t, const struct slurm_counts *c)
 {
     if (!c->units_max)
         return;

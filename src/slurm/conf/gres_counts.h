@@ -13,7 +13,7 @@
  * go from one scheduler to the other while both work.
  *
  *     AUTO(slurm_counts) struct slurm_counts c = SLURM_COUNTS_INIT;
- *     slurm_count(&inventory, &c);
+ *     slurm_count_gres(&inventory, &c);
  *     slurm_add_gres(&t, &c);       // "gpu:h100:1,unit:mem:8,unit:none:0,mig:1g.10gb:3,…"
  *
  * Pure.
@@ -33,7 +33,7 @@ struct slurm_count_row {
 };
 
 struct slurm_counts {
-    bool constant;                /* set by the caller, before slurm_count */
+    bool constant;                /* set by the caller, before slurm_count_gres */
     struct slurm_count_row *rows; /* whole cards first, then profiles, in the boards' order */
     size_t count, alloc;
     uint32_t units, units_max, units_total; /* of cards that can be cut */
@@ -46,7 +46,7 @@ struct slurm_counts {
 void slurm_counts_done(struct slurm_counts *c);
 
 /* Cards of pool slurm alone. Those in mode whole are Slurm's own GPUs, the others are cut. */
-void slurm_count(const struct inventory *inv, struct slurm_counts *ret);
+void slurm_count_gres(const struct inventory *inv, struct slurm_counts *ret);
 
 /* Adds the whole GPUs of pool slurm that must get no job: "gpu2,gpu5". */
 void slurm_add_unhealthy(struct text *t, const struct inventory *inv);
@@ -54,6 +54,6 @@ void slurm_add_unhealthy(struct text *t, const struct inventory *inv);
 /* The value of Gres= now; "" where no card could be Slurm's. */
 void slurm_add_gres(struct text *t, const struct slurm_counts *c);
 /* And that of the node which is always down: the most that there could be. */
-void slurm_add_could_be(struct text *t, const struct slurm_counts *c);
+void slurm_add_placeholder_gres(struct text *t, const struct slurm_counts *c);
 
 #endif

@@ -12,26 +12,26 @@
 #define SETTLED_US CLOCK_MINUTE /* until then a job may be on its way */
 #define UNCOUNTED_WAIT_US (10 * CLOCK_SECOND)
 
-void slurm_acts_done(struct slurm_acts *a)
+void slurm_actions_done(struct slurm_actions *a)
 {
     free(a->list);
-    *a = (struct slurm_acts)SLURM_ACTS_INIT;
+    *a = (struct slurm_actions)SLURM_ACTIONS_INIT;
 }
 
-const char *slurm_act_word(enum slurm_act a)
+const char *slurm_action_text(enum slurm_action_kind a)
 {
     static const char *const words[] = {
-        [SLURM_RETURN] = "its slice is given back, since it has ended",
+        [SLURM_RETURN_LEASE] = "its slice is given back, since it has ended",
         [SLURM_REQUEUE] = "starts again, because it lost its slice while that was being cut",
         [SLURM_RELEASE] = "waits again for its slice, which can be cut now",
     };
     return words[a];
 }
 
-static void add(struct slurm_acts *a, enum slurm_act kind, uint64_t job)
+static void add(struct slurm_actions *a, enum slurm_action_kind kind, uint64_t job)
 {
     ARRAY_ROOM(a->list, a->alloc, a->count + 1);
-    a->list[a->count++] = (struct slurm_job_act){ kind, job };
+    a->list[a->count++] = (struct slurm_action){ kind, job };
 }
 
 /* The n-th field of a line, from 0. Caller frees. */
@@ -73,7 +73,7 @@ static bool has_left(const char *line, const char *node)
 {
     auto_free char *state = field(line, 1), *nodes = field(line, 6);
     return text_same(state, "PENDING") ||
-           (text_same(state, "RUNNING") && nodes[0] && !slurm_names_have(nodes, node));
+           (text_same(state, "RUNNING") && nodes[0] && !slurm_hostlist_has(nodes, node));
 }
 
 uint64_t slurm_lease_job(json_t *lease)
@@ -102,7 +102,7 @@ static int64_t minutes_due(int64_t waited_us)
     return waited_us < UNCOUNTED_WAIT_US ? 0 : (waited_us - UNCOUNTED_WAIT_US) / CLOCK_MINUTE + 1;
 }
 
-int64_t slurm_minutes_owed(json_t *lease, int64_t from_wall_us, int64_t to_wall_us)
+int64_t slurm_time_extension_minutes(json_t *lease, int64_t from_wall_us, int64_t to_wall_us)
 {
     int64_t since = json_integer_value(json_object_get(lease, "since_wall_us"));
     if (!is_waiting(lease) || json_is_true(json_object_get(lease, "used")) ||
@@ -112,7 +112,7 @@ int64_t slurm_minutes_owed(json_t *lease, int64_t from_wall_us, int64_t to_wall_
 }
 
 static void judge_lease(const char *squeue, json_t *lease, const char *node, int64_t now_wall_us,
-                        struct slurm_acts *ret)
+                        struct slurm_actions *ret)
 {
     int64_t since = json_integer_value(json_object_get(lease, "since_wall_us"));
     uint64_t id = slurm_lease_job(lease);
@@ -124,14 +124,14 @@ static void judge_lease(const char *squeue, json_t *lease, const char *node, int
     auto_free char *host = line ? field(line, 4) : NULL;
     bool settled = now_wall_us - since >= SETTLED_US;
     if (line ? has_ended(state) || has_left(line, node) : settled)
-        add(ret, SLURM_RETURN, id);
+        add(ret, SLURM_RETURN_LEASE, id);
     else if (text_same(state, "RUNNING") && host && strcasecmp(host, node) == 0 &&
              !is_waiting(lease) && settled && !json_is_true(json_object_get(lease, "used")))
         add(ret, SLURM_REQUEUE, id);
 }
 
-void slurm_jobs_judge(const char *squeue, json_t *leases, const char *node, int64_t now_wall_us,
-                      struct slurm_acts *ret)
+void slurm_jobs_reconcile(const char *squeue, json_t *leases, const char *node, int64_t now_wall_us,
+                          struct slurm_actions *ret)
 {
     json_t *list = json_object_get(leases, "leases");
     for (size_t i = 0; i < json_array_size(list); i++)

@@ -56,8 +56,9 @@ static void add_word(struct slurm_line *l, const char *key, size_t key_len, cons
                      size_t value_len)
 {
     ARRAY_ROOM(l->words, l->alloc, l->count + 1);
-    l->words[l->count++] = (struct slurm_word){ .key = text_fmt("%.*s", (int)key_len, key),
-                                                .value = text_fmt("%.*s", (int)value_len, value) };
+    l->words[l->count++] =
+        (struct slurm_setting){ .key = text_fmt("%.*s", (int)key_len, key),
+                                .value = text_fmt("%.*s", (int)value_len, value) };
 }
 
 /* Its value, in quotes or not, from *at on. */
@@ -213,10 +214,10 @@ static size_t name_len(const char *s)
     return len;
 }
 
-bool slurm_each_name(const char *list, bool (*each)(const char *name, void *arg), void *arg)
+bool slurm_hostlist_for_each(const char *list, bool (*each)(const char *name, void *arg), void *arg)
 {
     struct names n = {
-        .each = each, .arg = arg, .left = SLURM_NAMES_MAX, .tries = 16 * SLURM_NAMES_MAX
+        .each = each, .arg = arg, .left = SLURM_HOSTLIST_MAX, .tries = 16 * SLURM_HOSTLIST_MAX
     };
     for (const char *p = list; *p;) {
         size_t len = name_len(p);
@@ -265,7 +266,7 @@ static bool matches(const char *pattern, const char *end, const char *name)
 }
 
 /* Names are not expanded for this: a line may stand for a hundred thousand. */
-bool slurm_names_have(const char *names, const char *host)
+bool slurm_hostlist_has(const char *names, const char *host)
 {
     while (*names) {
         size_t len = name_len(names);

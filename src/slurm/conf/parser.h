@@ -20,7 +20,7 @@
 
 #include "base/text.h"
 
-struct slurm_word {
+struct slurm_setting {
     char *key; /* "" where there is none */
     char *value;
 };
@@ -29,7 +29,7 @@ struct slurm_line {
     const char *file; /* borrowed from the list */
     unsigned line;    /* the first of those that belong together */
     char *text;       /* as it stands, without comment */
-    struct slurm_word *words;
+    struct slurm_setting *words;
     size_t count, alloc;
 };
 
@@ -60,13 +60,14 @@ bool slurm_list_has(const char *list, const char *word);
 
 /*
  * Each name of "node[01-03,7],login" in turn: calls `each` until it returns true, which is
- * returned. At most SLURM_NAMES_MAX names; what no bracket closes is taken as it stands.
+ * returned. At most SLURM_HOSTLIST_MAX names; what no bracket closes is taken as it stands.
  */
-#define SLURM_NAMES_MAX 65536u
+#define SLURM_HOSTLIST_MAX 65536u
 #define SLURM_DEVICES_MAX 1024u /* files of a GRES that slurmd accepts (MAX_GRES_BITMAP) */
-bool slurm_each_name(const char *list, bool (*each)(const char *name, void *arg), void *arg);
+bool slurm_hostlist_for_each(const char *list, bool (*each)(const char *name, void *arg),
+                             void *arg);
 
 /* Is that host one of them? */
-bool slurm_names_have(const char *list, const char *name);
+bool slurm_hostlist_has(const char *list, const char *name);
 
 #endif

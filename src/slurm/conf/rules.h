@@ -6,7 +6,7 @@
 #include "slurm/conf/gres.h"
 
 /* The site with what every rule asks. */
-struct look {
+struct slurm_rule_context {
     const struct slurm_site *site;
     const struct slurm_line *node;       /* its line in slurm.conf */
     const char *has;                     /* Gres= of it; "" */
@@ -15,7 +15,7 @@ struct look {
     struct findings *ret;
 };
 
-typedef void slurm_rule(const struct look *l);
+typedef void slurm_rule(const struct slurm_rule_context *l);
 
 extern slurm_rule *const slurm_device_rules[]; /* end with NULL */
 extern slurm_rule *const slurm_job_rules[];
@@ -24,29 +24,31 @@ extern slurm_rule *const slurm_job_rules[];
  * `at` NULL: the file lacks it. `take_write`: the lines that are right, or a command. The texts
  * are taken over.
  */
-void slurm_found(const struct look *l, enum severity severity, const char *id, const char *file,
-                 const struct slurm_line *at, char *take_wrong, char *take_write);
+void slurm_add_finding(const struct slurm_rule_context *l, enum severity severity, const char *id,
+                       const char *file, const struct slurm_line *at, char *take_wrong,
+                       char *take_write);
 
 /* The lines of gres.conf that hold for this node: the next one from *i on; NULL: no more. */
-const struct slurm_line *slurm_gres_line(const struct look *l, size_t *i);
+const struct slurm_line *slurm_gres_line(const struct slurm_rule_context *l, size_t *i);
 
 /* The card of /dev/nvidiaN; NULL: none. */
-const struct inventory_card *slurm_card_of(const struct look *l, const char *path);
+const struct inventory_gpu *slurm_gpu_of(const struct slurm_rule_context *l, const char *path);
 
 /* Lines of gres.conf for what a card is now; nothing where the driver does not say. */
-void slurm_add_gres_lines(const struct look *l, const struct inventory_card *c, struct text *t);
+void slurm_add_gres_lines(const struct slurm_rule_context *l, const struct inventory_gpu *c,
+                          struct text *t);
 
 /* Is it Divvy's plugin? */
 bool slurm_is_plugin(const char *path);
 
 /* A file that is named and not there. */
-bool slurm_is_missing(const struct look *l, const char *path);
+bool slurm_is_missing(const struct slurm_rule_context *l, const char *path);
 
 /* Does Divvy cut this card for somebody? */
-bool slurm_is_cut(const struct inventory_card *c);
+bool slurm_is_partitioned(const struct inventory_gpu *c);
 
 /* Does Divvy allocate this GPU, so that it must not be in gres.conf? */
-bool slurm_is_divvys(const struct inventory_card *c);
+bool slurm_is_divvy_managed(const struct inventory_gpu *c);
 
 /* A line other than slurm_node_line that defines this node; NULL: none. */
 const struct slurm_line *slurm_duplicate_line(const struct slurm_site *s);
@@ -70,7 +72,7 @@ enum slurm_detection slurm_detection(const struct slurm_site *s);
 uint64_t slurm_listed_gpus(const struct slurm_site *s);
 
 /* Is it a GRES that divides GPUs (mps, shard), and has no devices of its own? */
-bool slurm_shares_gpus(const char *name);
+bool slurm_is_sharing_gres(const char *name);
 
 /* Is a boolean setting true? NULL is not. */
 bool slurm_is_true(const char *value);
@@ -79,7 +81,7 @@ bool slurm_is_true(const char *value);
 const struct slurm_line *slurm_autodetect_line(const struct slurm_site *s);
 
 /* AutoDetect's type for a GPU, or for its slice of `profile` if that is not NULL. Caller frees. */
-char *slurm_detected_name(const struct card *c, const char *profile);
+char *slurm_detected_name(const struct gpu *c, const char *profile);
 
 /* The device files of a line of gres.conf ("" if none), and the number of devices. */
 const char *slurm_line_files(const struct slurm_line *line);

@@ -21,8 +21,8 @@
 #define DEPTH_MAX 8
 
 /* Where slurmd keeps what it got from its controller, and where packages and sources put theirs. */
-static const char *const folders[] = { "/etc/slurm", "/run/slurm/conf", "/etc/slurm-llnl",
-                                       "/usr/local/etc", "/opt/slurm/etc" };
+static const char *const dirs[] = { "/etc/slurm", "/run/slurm/conf", "/etc/slurm-llnl",
+                                    "/usr/local/etc", "/opt/slurm/etc" };
 
 /* One file with all that it includes. */
 struct reader {
@@ -95,7 +95,7 @@ static int read_one(const struct reader *rd, const char *path, int depth, struct
         count ? mem_dup(all->lines + first, count * sizeof *own) : NULL;
     all->count = first;
     for (size_t i = 0; i < count; i++) { /* also after an error: `all` frees them */
-        const struct slurm_word *w = own[i].words;
+        const struct slurm_setting *w = own[i].words;
         ARRAY_ROOM(all->lines, all->alloc, all->count + 1);
         all->lines[all->count++] = own[i];
         if (r == 0 && own[i].count == 2 && !w->key[0] && strcasecmp(w->value, "include") == 0)
@@ -121,12 +121,12 @@ static char *find_dir(const char *dir)
         return text_dup(dir);
     if (slash)
         return text_fmt("%.*s", (int)(slash - conf), conf);
-    for (size_t i = 0; i < sizeof folders / sizeof *folders; i++) {
-        auto_free char *path = text_fmt("%s/slurm.conf", folders[i]);
+    for (size_t i = 0; i < sizeof dirs / sizeof *dirs; i++) {
+        auto_free char *path = text_fmt("%s/slurm.conf", dirs[i]);
         if (access(path, F_OK) == 0)
-            return text_dup(folders[i]);
+            return text_dup(dirs[i]);
     }
-    return text_dup(folders[0]);
+    return text_dup(dirs[0]);
 }
 
 /* The node whose NodeHostname is `host`, in any domain; NULL: none. */
@@ -138,7 +138,8 @@ static char *node_of_host(const struct slurm_lines *conf, const char *host)
         const char *hosts = slurm_value(&conf->lines[i], "NodeHostname");
         if (!nodes)
             continue;
-        char **names = slurm_expand(nodes), **all = slurm_expand(hosts ? hosts : nodes);
+        char **names = slurm_hostlist_expand(nodes),
+             **all = slurm_hostlist_expand(hosts ? hosts : nodes);
         for (size_t k = 0; !found && names && all && names[k] && all[k]; k++) {
             all[k][strcspn(all[k], ".")] = '\0';
             if (strcmp(all[k], host) == 0)
@@ -237,14 +238,15 @@ static bool has_both_groups(void)
     return strstr(mounts, " cgroup2 ") && strstr(mounts, " cgroup ");
 }
 
-void slurm_site_look(struct slurm_site *s, const char *driver_root)
+void slurm_site_check_files(struct slurm_site *s, const char *driver_root)
 {
     struct missing m = { .site = s, .driver_root = driver_root ? driver_root : "/" };
     for (size_t i = 0; i < s->gres.count; i++) {
         const char *nodes = slurm_value(&s->gres.lines[i], "NodeName");
-        if (nodes && !slurm_names_have(nodes, s->node))
+        if (nodes && !slurm_hostlist_has(nodes, s->node))
             continue;
-        (void)slurm_each_name(slurm_line_files(&s->gres.lines[i]), note_missing, &m); /* noted */
+        (void)slurm_hostlist_for_each(slurm_line_files(&s->gres.lines[i]), note_missing,
+                                      &m); /* noted */
     }
     for (size_t i = 0; i < s->plugstack.count; i++)
         if (s->plugstack.lines[i].count > 1)

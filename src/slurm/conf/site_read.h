@@ -5,7 +5,7 @@
  *     r = slurm_site_read(NULL, NULL, &s, e);             // where Slurm has them
  *
  * Follows `Include`, and changes nothing. The cards and their numbers (`inv`, `numbers`) are
- * the caller's to fill, before slurm_site_look says which files are missing.
+ * the caller's to fill, before slurm_site_check_files says which files are missing.
  */
 #ifndef DIVVY_SLURM_CONF_SITE_READ_H
 #define DIVVY_SLURM_CONF_SITE_READ_H
@@ -20,6 +20,6 @@
 int slurm_site_read(const char *dir, const char *node, struct slurm_site *ret, struct err *e);
 
 /* What else there is: files that are named, below `driver_root` where it is a device. */
-void slurm_site_look(struct slurm_site *s, const char *driver_root);
+void slurm_site_check_files(struct slurm_site *s, const char *driver_root);
 
 #endif

@@ -132,7 +132,7 @@ static void state_short(struct text *t, const void *row)
 /* By a signal, its own or that of a time limit or scancel. */
 static bool ended_from_outside(const struct job_view *v)
 {
-    enum job_state now = slurm_accounted(v);
+    enum job_state now = slurm_sacct_state(v);
     return now == JOB_TIMEOUT || now == JOB_CANCELLED || v->exit.kind == EXIT_SIGNAL;
 }
 
@@ -141,7 +141,7 @@ static void state_long(struct text *t, const void *row)
 {
     ROW;
     const struct job_view *v = j->v;
-    enum job_state now = slurm_accounted(v);
+    enum job_state now = slurm_sacct_state(v);
     const char *who = slurm_cancelled_by(v);
     text_add(t, slurm_state(j->batch && ended_from_outside(v) ? JOB_CANCELLED : now));
     if (who && !j->batch && text_same(who, v->user))
@@ -178,14 +178,14 @@ static void nodes_assigned(struct text *t, const void *row)
 static void time_used(struct text *t, const void *row)
 {
     ROW;
-    slurm_add_span(t, slurm_ran_us(j->v, j->now_wall_us));
+    slurm_add_squeue_duration(t, slurm_elapsed_us(j->v, j->now_wall_us));
 }
 
 static void time_limit(struct text *t, const void *row)
 {
     VIEW;
     if (v->limit_us)
-        slurm_add_span(t, v->limit_us);
+        slurm_add_squeue_duration(t, v->limit_us);
     else
         text_add(t, "UNLIMITED");
 }
@@ -193,9 +193,9 @@ static void time_limit(struct text *t, const void *row)
 static void time_left(struct text *t, const void *row)
 {
     ROW;
-    int64_t left = j->v->limit_us - slurm_ran_us(j->v, j->now_wall_us);
+    int64_t left = j->v->limit_us - slurm_elapsed_us(j->v, j->now_wall_us);
     if (j->v->limit_us)
-        slurm_add_span(t, left);
+        slurm_add_squeue_duration(t, left);
     else
         text_add(t, "UNLIMITED");
 }
@@ -203,26 +203,26 @@ static void time_left(struct text *t, const void *row)
 static void elapsed(struct text *t, const void *row)
 {
     ROW;
-    slurm_add_clock(t, slurm_ran_us(j->v, j->now_wall_us));
+    slurm_add_sacct_duration(t, slurm_elapsed_us(j->v, j->now_wall_us));
 }
 
 static void elapsed_raw(struct text *t, const void *row)
 {
     ROW;
-    text_addf(t, "%" PRId64, slurm_ran_us(j->v, j->now_wall_us) / CLOCK_SECOND);
+    text_addf(t, "%" PRId64, slurm_elapsed_us(j->v, j->now_wall_us) / CLOCK_SECOND);
 }
 
 static void cpu_time(struct text *t, const void *row)
 {
     ROW;
-    slurm_add_clock(t, slurm_ran_us(j->v, j->now_wall_us) * (int64_t)slurm_cpus(j->v));
+    slurm_add_sacct_duration(t, slurm_elapsed_us(j->v, j->now_wall_us) * (int64_t)slurm_cpus(j->v));
 }
 
 static void cpu_time_raw(struct text *t, const void *row)
 {
     ROW;
     text_addf(t, "%" PRId64,
-              slurm_ran_us(j->v, j->now_wall_us) / CLOCK_SECOND * (int64_t)slurm_cpus(j->v));
+              slurm_elapsed_us(j->v, j->now_wall_us) / CLOCK_SECOND * (int64_t)slurm_cpus(j->v));
 }
 
 static void limit_clock(struct text *t, const void *row)
@@ -231,7 +231,7 @@ static void limit_clock(struct text *t, const void *row)
     if (j->batch)
         return;
     if (j->v->limit_us)
-        slurm_add_clock(t, j->v->limit_us);
+        slurm_add_sacct_duration(t, j->v->limit_us);
     else
         text_add(t, "UNLIMITED");
 }
@@ -249,7 +249,7 @@ static void total_cpu(struct text *t, const void *row)
     VIEW;
     int64_t us = v->exit.cpu_us;
     if (us >= 3600 * CLOCK_SECOND)
-        slurm_add_clock(t, us);
+        slurm_add_sacct_duration(t, us);
     else
         text_addf(t, "%02d:%02d.%03d", (int)(us / (60 * CLOCK_SECOND)),
                   (int)(us / CLOCK_SECOND % 60), (int)(us % CLOCK_SECOND / 1000));
@@ -259,37 +259,37 @@ static void start(struct text *t, const void *row)
 {
     VIEW;
     int64_t at = v->start_wall_us ? v->start_wall_us : v->end_wall_us;
-    slurm_add_moment(t, at, "Unknown");
+    slurm_add_timestamp(t, at, "Unknown");
 }
 
 static void start_expected(struct text *t, const void *row)
 {
     VIEW;
-    slurm_add_moment(t, v->start_wall_us ? v->start_wall_us : v->expected_start_wall_us, "N/A");
+    slurm_add_timestamp(t, v->start_wall_us ? v->start_wall_us : v->expected_start_wall_us, "N/A");
 }
 
 static void end(struct text *t, const void *row)
 {
     VIEW;
-    slurm_add_moment(t, v->end_wall_us, "Unknown");
+    slurm_add_timestamp(t, v->end_wall_us, "Unknown");
 }
 
 static void end_expected(struct text *t, const void *row)
 {
     VIEW;
-    slurm_add_moment(t, slurm_end_us(v), "N/A");
+    slurm_add_timestamp(t, slurm_end_us(v), "N/A");
 }
 
 static void submitted(struct text *t, const void *row)
 {
     VIEW;
-    slurm_add_moment(t, v->submit_wall_us, "Unknown");
+    slurm_add_timestamp(t, v->submit_wall_us, "Unknown");
 }
 
 static void eligible(struct text *t, const void *row)
 {
     VIEW;
-    slurm_add_moment(t, slurm_eligible_us(v), "Unknown");
+    slurm_add_timestamp(t, slurm_eligible_us(v), "Unknown");
 }
 
 static void cpus(struct text *t, const void *row)
@@ -369,7 +369,7 @@ static void dependency(struct text *t, const void *row)
     text_add(t, v->dependency ? v->dependency : "(null)");
 }
 
-static void folder(struct text *t, const void *row)
+static void dir(struct text *t, const void *row)
 {
     VIEW;
     text_add(t, v->cwd ? v->cwd : "(null)");
@@ -399,7 +399,7 @@ static void no(struct text *t, const void *row)
     text_add(t, "NO");
 }
 
-const struct slurm_field slurm_queue_fields[] = {
+const struct slurm_field slurm_squeue_fields[] = {
     { 'i', "JobArrayID", "JOBID", 0, job_id },
     { 'A', "JobID", "JOBID", 0, raw_id },
     { 'F', "ArrayJobID", "ARRAY_JOB_ID", 0, array_id },
@@ -430,7 +430,7 @@ const struct slurm_field slurm_queue_fields[] = {
     { 'N', "NodeList", "NODELIST", 0, nodes },
     { 'B', "BatchHost", "EXEC_HOST", 0, nodes },
     { 'E', "Dependency", "DEPENDENCY", 0, dependency, .details = true },
-    { 'Z', "WorkDir", "WORK_DIR", 0, folder, .details = true },
+    { 'Z', "WorkDir", "WORK_DIR", 0, dir, .details = true },
     { 'o', "Command", "COMMAND", 0, command, .details = true },
     { 0, "StdOut", "STDOUT", 0, output, .details = true },
     { 0, "StdErr", "STDERR", 0, error, .details = true },
@@ -448,10 +448,10 @@ const struct slurm_field slurm_queue_fields[] = {
     { 'h', "OverSubscribe", "OVER_SUBSCRIBE", 0, no },
     { 'z', "SCT", "S:C:T", 0, null },
     { 0, "exit_code", "EXIT_CODE", 0, exit_code },
-    { .more = slurm_queue_rare },
+    { .more = slurm_squeue_rare_fields },
 };
 
-const struct slurm_field slurm_account_fields[] = {
+const struct slurm_field slurm_sacct_fields[] = {
     { 0, "JobID", NULL, -12, job_id },
     { 0, "JobIDRaw", NULL, -12, raw_id },
     { 0, "JobName", NULL, 10, name },
@@ -487,7 +487,7 @@ const struct slurm_field slurm_account_fields[] = {
     { 0, "AllocTRES", NULL, 10, tres_given, .details = true },
     { 0, "QOS", NULL, 10, qos },
     { 0, "Reason", NULL, 22, reason },
-    { 0, "WorkDir", NULL, 20, folder, .details = true },
+    { 0, "WorkDir", NULL, 20, dir, .details = true },
     { 0, "Priority", NULL, 10, one },
     { 0, "Comment", NULL, 14, nothing },
     { 0, "AdminComment", NULL, 15, nothing },
@@ -496,5 +496,5 @@ const struct slurm_field slurm_account_fields[] = {
     { 0, "Reservation", NULL, 20, nothing },
     { 0, "Constraints", NULL, 19, nothing },
     { 0, "Cluster", NULL, 10, not_applicable },
-    { .more = slurm_account_rare },
+    { .more = slurm_sacct_rare_fields },
 };

@@ -5,7 +5,7 @@
  * a program that asks for it finds its column.
  *
  *     struct slurm_job row = { .v = &view, .host = "node1", .now_wall_us = now };
- *     slurm_form_row(&form, &row, &t);
+ *     slurm_format_row(&form, &row, &t);
  *
  * Pure, but for the time zone.
  */
@@ -25,11 +25,11 @@ struct slurm_job {
     bool batch; /* its script as a step of its own, as sacct has it: "41.batch" */
 };
 
-extern const struct slurm_field slurm_queue_fields[];
-extern const struct slurm_field slurm_account_fields[];
+extern const struct slurm_field slurm_squeue_fields[];
+extern const struct slurm_field slurm_sacct_fields[];
 /* They go on in these. */
-extern const struct slurm_field slurm_queue_rare[];
-extern const struct slurm_field slurm_account_rare[];
+extern const struct slurm_field slurm_squeue_rare_fields[];
+extern const struct slurm_field slurm_sacct_rare_fields[];
 
 /* "41", "41_7" or "41_[8-95%4]", with ".batch" for that step. */
 void slurm_add_job_id(struct text *t, const struct slurm_job *j);
@@ -60,7 +60,7 @@ void slurm_add_node_tres(struct text *t, const struct slurm_node *n, bool used, 
 /* "idle", "mixed", "allocated", "drained" where no card is for jobs; short: "mix", "alloc", "drain" */
 const char *slurm_node_state(const struct slurm_node *n, bool brief);
 
-extern const struct slurm_field slurm_node_fields[];
-extern const struct slurm_field slurm_node_rare[];
+extern const struct slurm_field slurm_sinfo_fields[];
+extern const struct slurm_field slurm_sinfo_rare_fields[];
 
 #endif

@@ -29,7 +29,7 @@ SAYS(unlimited, "UNLIMITED")
 SAYS(off, "OFF")
 SAYS(all, "all")
 SAYS(unknown, "Unknown")
-SAYS(version, SLURM_VERSION_LIKE)
+SAYS(version, SLURM_EMULATED_VERSION)
 
 /* ---- of jobs ---- */
 
@@ -85,25 +85,25 @@ static void tres(struct text *t, const void *row)
 static void submitted(struct text *t, const void *row)
 {
     VIEW;
-    slurm_add_moment(t, v->submit_wall_us, "N/A");
+    slurm_add_timestamp(t, v->submit_wall_us, "N/A");
 }
 
 static void eligible(struct text *t, const void *row)
 {
     VIEW;
-    slurm_add_moment(t, slurm_eligible_us(v), "N/A");
+    slurm_add_timestamp(t, slurm_eligible_us(v), "N/A");
 }
 
 static void deadline(struct text *t, const void *row)
 {
     VIEW;
-    slurm_add_moment(t, v->deadline_wall_us, "N/A");
+    slurm_add_timestamp(t, v->deadline_wall_us, "N/A");
 }
 
 static void preempted(struct text *t, const void *row)
 {
     VIEW;
-    slurm_add_moment(t, v->preempted.wall_us, "N/A");
+    slurm_add_timestamp(t, v->preempted.wall_us, "N/A");
 }
 
 /* From when it could have started until it did. */
@@ -126,7 +126,7 @@ static void waited(struct text *t, const void *row)
 {
     ROW;
     if (!j->batch)
-        slurm_add_clock(t, waited_us(j));
+        slurm_add_sacct_duration(t, waited_us(j));
 }
 
 /* Of steps alone: there is one task. */
@@ -134,7 +134,7 @@ static void cpu_mean(struct text *t, const void *row)
 {
     ROW;
     if (j->batch)
-        slurm_add_clock(t, j->v->exit.cpu_us);
+        slurm_add_sacct_duration(t, j->v->exit.cpu_us);
 }
 
 static void step_node(struct text *t, const void *row)
@@ -149,7 +149,7 @@ static void step_task(struct text *t, const void *row)
     text_add(t, j->batch ? "0" : "");
 }
 
-const struct slurm_field slurm_queue_rare[] = {
+const struct slurm_field slurm_squeue_rare_fields[] = {
     { 'g', "GroupName", "GROUP", 0, group },
     { 'H', "Sockets", "SOCKETS_PER_NODE", 0, any },
     { 'I', "Cores", "CORES_PER_SOCKET", 0, any },
@@ -224,7 +224,7 @@ const struct slurm_field slurm_queue_rare[] = {
     { 0, NULL, NULL, 0, NULL },
 };
 
-const struct slurm_field slurm_account_rare[] = {
+const struct slurm_field slurm_sacct_rare_fields[] = {
     { 0, "AllocNodes", NULL, 10, one },
     { 0, "AssocID", NULL, 7, nothing },
     { 0, "AveCPU", NULL, 10, cpu_mean },
@@ -318,7 +318,7 @@ static void nodes_by_use(struct text *t, const void *row)
     text_add(t, now[0] == 'i' ? "0/1" : now[0] == 'd' ? "0/0" : "1/0");
 }
 
-const struct slurm_field slurm_node_rare[] = {
+const struct slurm_field slurm_sinfo_rare_fields[] = {
     { 'A', "NodeAI", "NODES(A/I)", 0, nodes_by_use },
     { 'B', "MaxCPUsPerNode", "MAX_CPUS_PER_NODE", 0, unlimited },
     { 'I', "PriorityJobFactor", "PRIO_JOB_FACTOR", 0, one },

@@ -5,7 +5,7 @@
 
 #include "base/clock.h"
 
-#define SHARE const struct slurm_share *s = row
+#define SHARE const struct slurm_fairshare_row *s = row
 
 static void account(struct text *t, const void *row)
 {
@@ -41,7 +41,7 @@ static void share(struct text *t, const void *row)
 static void used(struct text *t, const void *row)
 {
     SHARE;
-    text_addf(t, "%.0f", s->row->used_card_us / (double)CLOCK_SECOND);
+    text_addf(t, "%.0f", s->row->used_gpu_us / (double)CLOCK_SECOND);
 }
 
 static void usage(struct text *t, const void *row)
@@ -91,7 +91,7 @@ static void cluster(struct text *t, const void *row)
     text_add(t, "divvy");
 }
 
-const struct slurm_field slurm_share_fields[] = {
+const struct slurm_field slurm_sshare_fields[] = {
     { 0, "Account", NULL, -20, account_in_tree },
     { 0, "User", NULL, 10, user },
     { 0, "RawShares", NULL, 10, weight },
@@ -104,7 +104,7 @@ const struct slurm_field slurm_share_fields[] = {
     { 0, NULL, NULL, 0, NULL },
 };
 
-const struct slurm_field slurm_member_fields[] = {
+const struct slurm_field slurm_sacctmgr_fields[] = {
     { 0, "Account", NULL, 10, account },
     { 0, "Descr", NULL, 20, account },
     { 0, "Org", NULL, 20, account },

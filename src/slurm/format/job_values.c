@@ -91,14 +91,14 @@ static const char *waits_for(enum reason_code code)
     case REASON_NO_ROOM:
     case REASON_RESERVED:
     case REASON_BUSY:
-    case REASON_BUSY_ALIKE:
+    case REASON_BUSY_ONE_TYPE:
     case REASON_MEMORY:
     case REASON_CPUS:
     case REASON_JOBS:
         return "Resources";
     case REASON_NEXT:
-    case REASON_KEPT:
-    case REASON_MACHINE_KEPT:
+    case REASON_GPUS_RESERVED:
+    case REASON_NODE_RESERVED:
         return "Priority";
     case REASON_HELD_OPERATOR:
         return "JobHeldAdmin";
@@ -116,11 +116,11 @@ static const char *waits_for(enum reason_code code)
         return "QOSMaxGRESPerUser";
     case REASON_MAINTENANCE:
         return "ReqNodeNotAvail";
-    case REASON_NO_CARD:
-    case REASON_NO_CARD_OPEN:
-    case REASON_UNKNOWN_CARD:
+    case REASON_NO_GPU:
+    case REASON_NO_GPU_OPEN:
+    case REASON_UNKNOWN_GPU:
     case REASON_UNKNOWN_PROFILE:
-    case REASON_FEW_CARDS:
+    case REASON_FEW_GPUS:
     case REASON_FEW_WHOLE:
         return "BadConstraints";
     default:
@@ -155,7 +155,7 @@ static enum reason_code first_code(const struct job_view *v)
     return r.clauses[0].code;
 }
 
-enum job_state slurm_accounted(const struct job_view *v)
+enum job_state slurm_sacct_state(const struct job_view *v)
 {
     if (v->state != JOB_ENDING)
         return v->state;
@@ -182,7 +182,7 @@ const char *slurm_cancelled_by(const struct job_view *v)
 {
     static const char begin[] = "cancelled by ";
     bool said = v->reason && text_starts(v->reason, begin);
-    return said && slurm_accounted(v) == JOB_CANCELLED ? v->reason + strlen(begin) : NULL;
+    return said && slurm_sacct_state(v) == JOB_CANCELLED ? v->reason + strlen(begin) : NULL;
 }
 
 /* ---- numbers ---- */
@@ -215,7 +215,7 @@ static void add_days(struct text *t, int64_t s)
               (int)(s % 60));
 }
 
-void slurm_add_span(struct text *t, int64_t us)
+void slurm_add_squeue_duration(struct text *t, int64_t us)
 {
     int64_t s = us > 0 ? us / CLOCK_SECOND : 0;
     if (s >= 86400)
@@ -226,7 +226,7 @@ void slurm_add_span(struct text *t, int64_t us)
         text_addf(t, "%d:%02d", (int)(s / 60), (int)(s % 60));
 }
 
-void slurm_add_clock(struct text *t, int64_t us)
+void slurm_add_sacct_duration(struct text *t, int64_t us)
 {
     int64_t s = us > 0 ? us / CLOCK_SECOND : 0;
     if (s >= 86400)
@@ -235,7 +235,7 @@ void slurm_add_clock(struct text *t, int64_t us)
         text_addf(t, "%02d:%02d:%02d", (int)(s / 3600), (int)(s / 60 % 60), (int)(s % 60));
 }
 
-void slurm_add_moment(struct text *t, int64_t wall_us, const char *none)
+void slurm_add_timestamp(struct text *t, int64_t wall_us, const char *none)
 {
     struct tm tm;
     char buf[32] = "";
@@ -256,7 +256,7 @@ void slurm_add_size(struct text *t, uint64_t bytes)
         text_addf(t, "%" PRIu64 "%s", mib, mib ? "M" : "");
 }
 
-int64_t slurm_ran_us(const struct job_view *v, int64_t now_wall_us)
+int64_t slurm_elapsed_us(const struct job_view *v, int64_t now_wall_us)
 {
     int64_t until = v->end_wall_us ? v->end_wall_us : now_wall_us;
     return v->start_wall_us && until > v->start_wall_us ? until - v->start_wall_us : 0;
@@ -342,7 +342,7 @@ void slurm_add_request(struct text *t, const struct request *r)
 {
     if (!gpus(r))
         return;
-    const char *type = r->profile[0] ? r->profile : r->card;
+    const char *type = r->profile[0] ? r->profile : r->gpu;
     bool one = type[0] && !strchr(type, ',');
     text_addf(t, "gpu:%s%s%u", one ? type : "", one ? ":" : "", gpus(r));
 }
@@ -416,7 +416,8 @@ static bool read_date(const char *from, struct tm *tm)
     return false;
 }
 
-int slurm_moment_parse(const char *from, int64_t now_wall_us, int64_t *ret_wall_us, struct err *e)
+int slurm_timestamp_parse(const char *from, int64_t now_wall_us, int64_t *ret_wall_us,
+                          struct err *e)
 {
     time_t s = (time_t)(now_wall_us / CLOCK_SECOND);
     int64_t at = now_wall_us;

@@ -35,7 +35,7 @@ static void put_second(json_t *j, const char *key, int64_t wall_us)
     json_put_i64(j, key, wall_us / CLOCK_SECOND);
 }
 
-json_t *slurm_json_answer(enum slurm_json what)
+json_t *slurm_json_envelope(enum slurm_json what)
 {
     static const struct {
         const char *type, *name, *list;
@@ -52,7 +52,7 @@ json_t *slurm_json_answer(enum slurm_json what)
     json_put_i64(version, "micro", 8);
     json_put_i64(version, "minor", 5);
     json_put(slurm, "version", version);
-    json_put_text(slurm, "release", SLURM_VERSION_LIKE);
+    json_put_text(slurm, "release", SLURM_EMULATED_VERSION);
     json_put(meta, "plugin", plugin);
     json_put(meta, "Slurm", slurm);
     json_put(answer, "meta", meta);
@@ -115,7 +115,7 @@ static void put_state(json_t *j, const struct job_view *v)
 }
 
 /* "gpu:a100:2(IDX:0,3)" */
-static json_t *cards_of(const struct job_view *v)
+static json_t *gpus_of(const struct job_view *v)
 {
     AUTO(text) struct text t = TEXT_INIT;
     json_t *list = json_array();
@@ -123,9 +123,9 @@ static json_t *cards_of(const struct job_view *v)
     if (!t.len || !v->place.count)
         return list;
     for (size_t i = 0; i < v->place.count; i++) {
-        uint32_t card = v->place.items[i].ordinal;
-        if (!i || card != v->place.items[i - 1].ordinal)
-            text_addf(&t, "%s%u", i ? "," : "(IDX:", card);
+        uint32_t gpu = v->place.items[i].ordinal;
+        if (!i || gpu != v->place.items[i - 1].ordinal)
+            text_addf(&t, "%s%u", i ? "," : "(IDX:", gpu);
     }
     text_add(&t, ")");
     json_add(list, json_string(t.buf));
@@ -162,7 +162,7 @@ static void put_needs(json_t *j, const struct slurm_job *row)
     json_put_text(j, "tres_req_str", tres.buf);
     json_put_text(j, "tres_alloc_str", runs ? tres.buf : "");
     json_put_text(j, "tres_per_node", per_node);
-    json_put(j, "gres_detail", runs ? cards_of(v) : json_array());
+    json_put(j, "gres_detail", runs ? gpus_of(v) : json_array());
     json_put_u64(j, "cpus", cpus);
     json_put_u64(j, "minimum_cpus_per_node", cpus);
     json_put_u64(j, "cpus_per_task", slurm_cpus_per_task(v));
@@ -261,7 +261,7 @@ json_t *slurm_json_node(const struct slurm_node *n)
     json_put_text(j, "hostname", n->host);
     json_put_text(j, "address", n->host);
     json_put_text(j, "architecture", ARCH_NAME);
-    json_put_text(j, "slurmd_version", SLURM_VERSION_LIKE);
+    json_put_text(j, "slurmd_version", SLURM_EMULATED_VERSION);
     json_put(j, "partitions", partitions);
     put_node_state(j, n);
     json_put_u64(j, "cpus", cpus);

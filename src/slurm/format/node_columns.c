@@ -16,19 +16,19 @@ void slurm_node_done(struct slurm_node *n)
 /* "gpu:a100:2,gpu:h100:1": cards of one kind together, in the order of the first of each. */
 static void add_kinds(const struct inventory *inv, bool used, struct text *ret)
 {
-    for (size_t i = 0; i < inv->card_count; i++) {
-        const struct board *b = &inv->cards[i].card.board;
+    for (size_t i = 0; i < inv->gpu_count; i++) {
+        const struct gpu_model *b = &inv->gpus[i].gpu.gpu_model;
         uint32_t count = 0;
         bool told = false;
-        for (size_t k = 0; k < inv->card_count; k++) {
-            const struct inventory_card *c = &inv->cards[k];
+        for (size_t k = 0; k < inv->gpu_count; k++) {
+            const struct inventory_gpu *c = &inv->gpus[k];
             if (c->pool != POOL_QUEUE ||
-                strcmp(board_short_name(b), board_short_name(&c->card.board)) != 0)
+                strcmp(gpu_model_short_name(b), gpu_model_short_name(&c->gpu.gpu_model)) != 0)
                 continue;
             told = told || k < i;
-            count += !used || !inventory_card_free(c);
+            count += !used || !inventory_gpu_free(c);
         }
-        if (inv->cards[i].pool != POOL_QUEUE || told)
+        if (inv->gpus[i].pool != POOL_QUEUE || told)
             continue;
         text_add(ret, ret->len ? ",gpu:" : "gpu:");
         slurm_add_type(ret, b);
@@ -44,11 +44,11 @@ void slurm_node_read(const struct inventory *inv, const struct daemon_view *d,
     ret->mem_bytes = d->mem_bytes;
     ret->mem_used_bytes = d->mem_used_bytes;
     ret->gpus = ret->gpus_used = 0;
-    for (size_t i = 0; i < inv->card_count; i++) {
-        if (inv->cards[i].pool != POOL_QUEUE)
+    for (size_t i = 0; i < inv->gpu_count; i++) {
+        if (inv->gpus[i].pool != POOL_QUEUE)
             continue;
         ret->gpus++;
-        ret->gpus_used += !inventory_card_free(&inv->cards[i]);
+        ret->gpus_used += !inventory_gpu_free(&inv->gpus[i]);
     }
     add_kinds(inv, false, &ret->gres);
     add_kinds(inv, true, &ret->gres_used);
@@ -208,10 +208,10 @@ static void memory_free(struct text *t, const void *row)
 static void moment(struct text *t, const void *row)
 {
     NODE;
-    slurm_add_moment(t, n->now_wall_us, "Unknown");
+    slurm_add_timestamp(t, n->now_wall_us, "Unknown");
 }
 
-const struct slurm_field slurm_node_fields[] = {
+const struct slurm_field slurm_sinfo_fields[] = {
     { 'P', "Partition", "PARTITION", 0, partition_marked },
     { 'R', "PartitionName", "PARTITION", 0, partition },
     { 'a', "Available", "AVAIL", 0, available },
@@ -246,5 +246,5 @@ const struct slurm_field slurm_node_fields[] = {
     { 'r', "Root", "ROOT", 0, no },
     { 'h', "OverSubscribe", "OVERSUBSCRIBE", 0, no },
     { 'g', "Groups", "GROUPS", 0, all },
-    { .more = slurm_node_rare },
+    { .more = slurm_sinfo_rare_fields },
 };

@@ -7,13 +7,13 @@
 #define WIDTH_OF_NAMES 20u /* where squeue -O is told none */
 #define WIDTH_MAX 4096u
 
-void slurm_form_done(struct slurm_form *f)
+void slurm_format_done(struct slurm_format *f)
 {
     for (size_t i = 0; i < f->count; i++)
         free(f->cells[i].before);
     free(f->cells);
     free(f->end);
-    *f = (struct slurm_form)SLURM_FORM_INIT;
+    *f = (struct slurm_format)SLURM_FORMAT_INIT;
 }
 
 const struct slurm_field *slurm_field_next(const struct slurm_field *f)
@@ -30,7 +30,7 @@ static unsigned read_width(const char **p)
     return n > WIDTH_MAX ? WIDTH_MAX : (unsigned)n;
 }
 
-static void add_cell(struct slurm_form *f, const struct slurm_cell *c)
+static void add_cell(struct slurm_format *f, const struct slurm_cell *c)
 {
     ARRAY_ROOM(f->cells, f->alloc, f->count + 1);
     f->cells[f->count++] = *c;
@@ -42,8 +42,8 @@ static void add_unknown(struct text *t, const char *word, size_t len)
     text_addn(t, word, len);
 }
 
-void slurm_form_letters(const char *p, const struct slurm_field *fields, struct slurm_form *ret,
-                        struct text *unknown)
+void slurm_format_parse_letters(const char *p, const struct slurm_field *fields,
+                                struct slurm_format *ret, struct text *unknown)
 {
     AUTO(text) struct text before = TEXT_INIT;
     while (*p) {
@@ -82,15 +82,15 @@ static const struct slurm_field *by_name(const struct slurm_field *fields, const
     return NULL;
 }
 
-static void add_all(struct slurm_form *ret, const struct slurm_field *fields)
+static void add_all(struct slurm_format *ret, const struct slurm_field *fields)
 {
     for (const struct slurm_field *f = fields; f->add; f = slurm_field_next(f))
         add_cell(ret, &(struct slurm_cell){
                           .field = f, .width = (unsigned)abs(f->width), .right = f->width > 0 });
 }
 
-void slurm_form_names(const char *p, char mark, const struct slurm_field *fields,
-                      struct slurm_form *ret, struct text *unknown)
+void slurm_format_parse_names(const char *p, char mark, const struct slurm_field *fields,
+                              struct slurm_format *ret, struct text *unknown)
 {
     const char stop[] = { ',', ' ', mark, '\0' };
     for (p += strspn(p, ", "); *p; p += strspn(p, ", ")) {
@@ -140,7 +140,7 @@ static size_t measure(const char *s, unsigned width, unsigned *ret_characters)
     return i;
 }
 
-static void add_value(const struct slurm_form *f, const struct slurm_cell *c, const char *value,
+static void add_value(const struct slurm_format *f, const struct slurm_cell *c, const char *value,
                       struct text *t)
 {
     unsigned has = 0;
@@ -158,7 +158,7 @@ static void add_value(const struct slurm_form *f, const struct slurm_cell *c, co
     text_addf(t, "%s%*s", cut ? "+" : "", c->right ? 0 : blanks, "");
 }
 
-static void add_between(const struct slurm_form *f, size_t i, struct text *t)
+static void add_between(const struct slurm_format *f, size_t i, struct text *t)
 {
     if (f->delimiter)
         text_add(t, i + 1 < f->count || f->delimiter_ends ? f->delimiter : "");
@@ -166,7 +166,7 @@ static void add_between(const struct slurm_form *f, size_t i, struct text *t)
         text_add(t, " ");
 }
 
-static void add_dashes(const struct slurm_form *f, struct text *t)
+static void add_dashes(const struct slurm_format *f, struct text *t)
 {
     for (size_t i = 0; i < f->count; i++) {
         for (unsigned k = 0; k < f->cells[i].width; k++)
@@ -176,7 +176,7 @@ static void add_dashes(const struct slurm_form *f, struct text *t)
     text_add(t, "\n");
 }
 
-void slurm_form_titles(const struct slurm_form *f, struct text *t)
+void slurm_format_header(const struct slurm_format *f, struct text *t)
 {
     for (size_t i = 0; i < f->count; i++) {
         const struct slurm_cell *c = &f->cells[i];
@@ -189,7 +189,7 @@ void slurm_form_titles(const struct slurm_form *f, struct text *t)
         add_dashes(f, t);
 }
 
-void slurm_form_row(const struct slurm_form *f, const void *row, struct text *t)
+void slurm_format_row(const struct slurm_format *f, const void *row, struct text *t)
 {
     AUTO(text) struct text value = TEXT_INIT;
     for (size_t i = 0; i < f->count; i++) {
@@ -204,7 +204,7 @@ void slurm_form_row(const struct slurm_form *f, const void *row, struct text *t)
     text_addf(t, "%s\n", f->end ? f->end : "");
 }
 
-bool slurm_form_wants_details(const struct slurm_form *f)
+bool slurm_format_wants_details(const struct slurm_format *f)
 {
     for (size_t i = 0; i < f->count; i++)
         if (f->cells[i].field->details)
@@ -212,7 +212,7 @@ bool slurm_form_wants_details(const struct slurm_form *f)
     return false;
 }
 
-bool slurm_form_has(const struct slurm_form *f, const char *name)
+bool slurm_format_has(const struct slurm_format *f, const char *name)
 {
     for (size_t i = 0; i < f->count; i++)
         if (f->cells[i].field->name && strcmp(f->cells[i].field->name, name) == 0)

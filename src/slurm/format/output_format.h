@@ -3,14 +3,14 @@
  *
  * A command has a table of fields; a format picks some of them, each with a width:
  *
- *     "%.18i %.9P %j|%T"          slurm_form_letters    squeue -o, sinfo -o
- *     "JobID,State:12"            slurm_form_names ':'  squeue -O, sinfo -O
- *     "JobID,State%20,User%-9"    slurm_form_names '%'  sacct -o
+ *     "%.18i %.9P %j|%T"          slurm_format_parse_letters    squeue -o, sinfo -o
+ *     "JobID,State:12"            slurm_format_parse_names ':'  squeue -O, sinfo -O
+ *     "JobID,State%20,User%-9"    slurm_format_parse_names '%'  sacct -o
  *
- *     AUTO(slurm_form) struct slurm_form f = SLURM_FORM_INIT;
- *     slurm_form_letters("%i %T", slurm_queue_fields, &f, &unknown);
- *     slurm_form_titles(&f, &t);
- *     slurm_form_row(&f, &job, &t);
+ *     AUTO(slurm_format) struct slurm_format f = SLURM_FORMAT_INIT;
+ *     slurm_format_parse_letters("%i %T", slurm_squeue_fields, &f, &unknown);
+ *     slurm_format_header(&f, &t);
+ *     slurm_format_row(&f, &job, &t);
  *
  * Pure.
  */
@@ -37,7 +37,7 @@ struct slurm_cell {
     bool right;
 };
 
-struct slurm_form {
+struct slurm_format {
     struct slurm_cell *cells;
     size_t count, alloc;
     char *end;       /* text behind the last one */
@@ -47,12 +47,12 @@ struct slurm_form {
     bool delimiter_ends;   /* and behind the last one */
 };
 
-#define SLURM_FORM_INIT                                                                            \
+#define SLURM_FORMAT_INIT                                                                          \
     {                                                                                              \
         .cells = NULL                                                                              \
     }
 
-void slurm_form_done(struct slurm_form *f);
+void slurm_format_done(struct slurm_format *f);
 
 /* For walks until `add` is NULL. */
 const struct slurm_field *slurm_field_next(const struct slurm_field *f);
@@ -61,18 +61,18 @@ const struct slurm_field *slurm_field_next(const struct slurm_field *f);
  * `fields` ends with a NULL `add`. What it does not have is left out and added to `unknown`. With '%',
  * as sacct has it, "ALL" is each of them.
  */
-void slurm_form_letters(const char *p, const struct slurm_field *fields, struct slurm_form *ret,
-                        struct text *unknown);
-void slurm_form_names(const char *p, char mark, const struct slurm_field *fields,
-                      struct slurm_form *ret, struct text *unknown);
+void slurm_format_parse_letters(const char *p, const struct slurm_field *fields,
+                                struct slurm_format *ret, struct text *unknown);
+void slurm_format_parse_names(const char *p, char mark, const struct slurm_field *fields,
+                              struct slurm_format *ret, struct text *unknown);
 
 /* A whole line each. */
-void slurm_form_titles(const struct slurm_form *f, struct text *t);
-void slurm_form_row(const struct slurm_form *f, const void *row, struct text *t);
+void slurm_format_header(const struct slurm_format *f, struct text *t);
+void slurm_format_row(const struct slurm_format *f, const void *row, struct text *t);
 
 /* Does it show what lists of jobs tell with details alone? */
-bool slurm_form_wants_details(const struct slurm_form *f);
+bool slurm_format_wants_details(const struct slurm_format *f);
 /* Does it show that field? */
-bool slurm_form_has(const struct slurm_form *f, const char *name);
+bool slurm_format_has(const struct slurm_format *f, const char *name);
 
 #endif

@@ -19,7 +19,7 @@ static int64_t or_last(int64_t n)
 
 static int64_t number_by(char letter, const struct job_view *v, int64_t now_wall_us)
 {
-    int64_t ran_us = slurm_ran_us(v, now_wall_us);
+    int64_t ran_us = slurm_elapsed_us(v, now_wall_us);
     switch (letter) {
     case 'C':
     case 'c':
@@ -85,7 +85,7 @@ static int compare(const void *a, const void *b, void *arg)
     return x->id < y->id ? -1 : x->id > y->id;
 }
 
-void slurm_order(struct job_view *list, size_t count, const char *words, int64_t now_wall_us)
+void slurm_sort_jobs(struct job_view *list, size_t count, const char *words, int64_t now_wall_us)
 {
     struct order o = { .words = words, .now_wall_us = now_wall_us };
     if (count)

@@ -11,6 +11,6 @@
 #include "core/job/api_views.h"
 
 /* Jobs that are alike stay in their order. */
-void slurm_order(struct job_view *list, size_t count, const char *words, int64_t now_wall_us);
+void slurm_sort_jobs(struct job_view *list, size_t count, const char *words, int64_t now_wall_us);
 
 #endif

@@ -39,7 +39,7 @@ bool gres_is_gpu(const char *word, size_t len)
                                          "h100", "h200", "h800",  "k80",   "l4",     "l40",
                                          "l40s", "p100", "t4",    "v100",  NULL };
     const char *end = word + len;
-    if (gpu_kind_profile(word, end) < end)
+    if (gres_type_profile(word, end) < end)
         return true;
     for (const char *p = word; p < end;) {
         size_t n = part_length(p, end);
@@ -54,7 +54,7 @@ bool gres_is_gpu(const char *word, size_t len)
     return false;
 }
 
-bool gres_asks_gpu(const char *words)
+bool gres_requests_gpu(const char *words)
 {
     static const char *const gpu[] = { "gpu", "gpus", "mig", "shard", "mps", "vgpu", NULL };
     for (const char *p = words; *p; p += strcspn(p, ","), p += *p == ',') {
@@ -110,20 +110,20 @@ static int read_type(struct item *i, const char *s, struct err *e)
     return read_count(at, i->end, &i->count, e);
 }
 
-static int copy(const char *s, const char *end, char ret[GRES_WORD_MAX], struct err *e)
+static int copy(const char *s, const char *end, char ret[GRES_TOKEN_MAX], struct err *e)
 {
-    if (end - s >= GRES_WORD_MAX)
+    if (end - s >= GRES_TOKEN_MAX)
         return err_set(e, -EINVAL, "'%.64s…' is too long for a kind of GPU", s);
-    (void)snprintf(ret, GRES_WORD_MAX, "%.*s", (int)(end - s), s);
+    (void)snprintf(ret, GRES_TOKEN_MAX, "%.*s", (int)(end - s), s);
     return 0;
 }
 
 /* "a100_mig_1g.10gb": a slice of such a card. */
-static int take_type(const struct item *i, struct gres_ask *ret, struct err *e)
+static int take_type(const struct item *i, struct gres_request *ret, struct err *e)
 {
-    const char *profile = gpu_kind_profile(i->type, i->type_end);
+    const char *profile = gres_type_profile(i->type, i->type_end);
     bool slice = profile < i->type_end;
-    if (!slice && (gpu_kind_says_mig(i->s, i->name_end) || gpu_kind_says_mig(i->type, i->type_end)))
+    if (!slice && (gres_type_has_mig(i->s, i->name_end) || gres_type_has_mig(i->type, i->type_end)))
         return err_set(e, -EINVAL,
                        "%.*s does not say which slice; write its profile, as in " SLICE_LINE
                        " (divvy profiles lists them)",
@@ -131,14 +131,14 @@ static int take_type(const struct item *i, struct gres_ask *ret, struct err *e)
     int r = copy(profile, i->type_end, ret->profile, e);
     for (char *p = ret->profile; *p; p++)
         *p = (char)tolower((unsigned char)*p);
-    return r < 0
-               ? r
-               : copy(i->type, slice ? gpu_kind_card_end(i->type, profile) : profile, ret->card, e);
+    return r < 0 ? r
+                 : copy(i->type, slice ? gres_type_model_end(i->type, profile) : profile, ret->gpu,
+                        e);
 }
 
 /* The larger slice serves both. */
-static int refuse_two(const struct item *i, const struct gres_ask *a, const struct gres_ask *b,
-                      struct err *e)
+static int refuse_two(const struct item *i, const struct gres_request *a,
+                      const struct gres_request *b, struct err *e)
 {
     bool first = strtoul(a->profile, NULL, 10) >= strtoul(b->profile, NULL, 10);
     if (a->profile[0] && b->profile[0])
@@ -152,9 +152,9 @@ static int refuse_two(const struct item *i, const struct gres_ask *a, const stru
                    (int)(i->end - i->s), i->s);
 }
 
-static int take_gpu(const struct item *i, struct gres_ask *ret, struct err *e)
+static int take_gpu(const struct item *i, struct gres_request *ret, struct err *e)
 {
-    struct gres_ask one = *ret;
+    struct gres_request one = *ret;
     if (!i->count)
         return 0;
     int r = take_type(i, &one, e);
@@ -177,7 +177,7 @@ static int refuse_part(const struct item *i, struct err *e)
         (int)(i->end - i->s), i->s);
 }
 
-static int read_item(struct item *i, struct gres_ask *ret, struct text *others, struct err *e)
+static int read_item(struct item *i, struct gres_request *ret, struct text *others, struct err *e)
 {
     static const char *const gpu[] = { "gpu", "gpus", NULL }, *const mig[] = { "mig", NULL },
                              *const parts[] = { "shard",  "mps",     "vgpu", "gpu_mem",
@@ -201,10 +201,10 @@ static int read_item(struct item *i, struct gres_ask *ret, struct text *others, 
     return r < 0 ? r : take_gpu(i, ret, e);
 }
 
-int gres_read(const char *words, enum gres_form form, struct gres_ask *ret, struct text *others,
-              struct err *e)
+int gres_parse(const char *words, enum gres_syntax form, struct gres_request *ret,
+               struct text *others, struct err *e)
 {
-    struct gres_ask ask = *ret;
+    struct gres_request ask = *ret;
     int r = 0;
     ask.count = 0;
     for (const char *next = words; r == 0 && next;) {
@@ -226,14 +226,14 @@ int gres_read(const char *words, enum gres_form form, struct gres_ask *ret, stru
 
 /* ---- several ---- */
 
-static bool same_kind(const struct gres_ask *a, const struct gres_ask *b)
+static bool same_kind(const struct gres_request *a, const struct gres_request *b)
 {
-    bool card = !a->card[0] || !b->card[0] || strcasecmp(a->card, b->card) == 0;
-    return card && strcmp(a->profile, b->profile) == 0;
+    bool gpu = !a->gpu[0] || !b->gpu[0] || strcasecmp(a->gpu, b->gpu) == 0;
+    return gpu && strcmp(a->profile, b->profile) == 0;
 }
 
-static int contradict(const struct gres_ask *a, const struct gres_ask *b, unsigned *ret_line,
-                      struct err *e)
+static int contradict(const struct gres_request *a, const struct gres_request *b,
+                      unsigned *ret_line, struct err *e)
 {
     auto_free char *where = a->line ? text_fmt(" in line %u", a->line) : text_dup("");
     *ret_line = b->line;
@@ -244,7 +244,8 @@ static int contradict(const struct gres_ask *a, const struct gres_ask *b, unsign
 }
 
 /* Merges `b` into `a`: both are for the whole job, or both for each task. */
-static int merge(struct gres_ask *a, const struct gres_ask *b, unsigned *ret_line, struct err *e)
+static int merge(struct gres_request *a, const struct gres_request *b, unsigned *ret_line,
+                 struct err *e)
 {
     if (!a->count) {
         *a = *b;
@@ -252,15 +253,15 @@ static int merge(struct gres_ask *a, const struct gres_ask *b, unsigned *ret_lin
     }
     if (b->count && (a->count != b->count || !same_kind(a, b)))
         return contradict(a, b, ret_line, e);
-    if (!a->card[0])
-        memcpy(a->card, b->card, sizeof a->card);
+    if (!a->gpu[0])
+        memcpy(a->gpu, b->gpu, sizeof a->gpu);
     return 0;
 }
 
-int gres_settle(const struct gres_ask *asks, size_t n, uint32_t *tasks, struct gres_ask *ret,
-                unsigned *ret_line, struct err *e)
+int gres_combine(const struct gres_request *asks, size_t n, uint32_t *tasks,
+                 struct gres_request *ret, unsigned *ret_line, struct err *e)
 {
-    struct gres_ask all = { .count = 0 }, each = { .count = 0 };
+    struct gres_request all = { .count = 0 }, each = { .count = 0 };
     int r = 0;
     for (size_t i = 0; r == 0 && i < n; i++)
         r = merge(asks[i].per_task ? &each : &all, &asks[i], ret_line, e);
@@ -279,7 +280,7 @@ int gres_settle(const struct gres_ask *asks, size_t n, uint32_t *tasks, struct g
     *ret = all.count ? all : each;
     if (!all.count)
         ret->count = (uint32_t)sum;
-    if (!ret->card[0])
-        memcpy(ret->card, each.card, sizeof ret->card);
+    if (!ret->gpu[0])
+        memcpy(ret->gpu, each.gpu, sizeof ret->gpu);
     return 0;
 }

@@ -75,7 +75,7 @@ static void put_before(const char **command, struct text *t)
     *command = text_take(t);
 }
 
-int mail_take(const char *types, const char *to, struct job_spec *ret, struct err *e)
+int mail_add_hooks(const char *types, const char *to, struct job_spec *ret, struct err *e)
 {
     auto_free char *copy = text_dup(types);
     char *save = NULL;
@@ -86,7 +86,7 @@ int mail_take(const char *types, const char *to, struct job_spec *ret, struct er
         r = err_set(e, -EINVAL, "--mail-user: '%.64s' is not a mail address", to);
     if (r < 0)
         return r;
-    ret->tell_once = when & ~TASKS && !(when & TASKS) && !ret->on_start && !ret->on_end;
+    ret->notify_once = when & ~TASKS && !(when & TASKS) && !ret->on_start && !ret->on_end;
     if (when & BEGIN) {
         struct text t = TEXT_INIT;
         add_mail(&t, to, "has started");

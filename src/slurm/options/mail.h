@@ -5,7 +5,7 @@
  * mail to the machine's sendmail. So it is sent by a small job of its owner's, and divvyd
  * sends nothing. What --on-start and --on-end say themselves is run after it.
  *
- *     mail_take("END,FAIL", "ann@example.org", &spec, e);
+ *     mail_add_hooks("END,FAIL", "ann@example.org", &spec, e);
  *
  * Pure.
  */
@@ -18,6 +18,6 @@
  * `types`: words of sbatch's --mail-type in any case; `to`: addresses with commas between
  * them, NULL: whoever the job runs as. -EINVAL.
  */
-int mail_take(const char *types, const char *to, struct job_spec *ret, struct err *e);
+int mail_add_hooks(const char *types, const char *to, struct job_spec *ret, struct err *e);
 
 #endif

@@ -25,18 +25,18 @@ static bool is_number(const char *s)
     return s[0] && !s[strspn(s, "0123456789")];
 }
 
-static int take_amount(struct translation *t, const struct known *k, const char *value)
+static int take_amount(struct translation *t, const struct sbatch_option *k, const char *value)
 {
     struct err e = ERR_INIT;
     bool cpus = k->how == CPUS || k->how == GPU_CPUS;
-    struct amount a = { .per = cpus                ? (k->how == CPUS ? PER_TASK : PER_GPU)
-                               : k->how == CPU_MEM ? PER_CPU
-                               : k->how == GPU_MEM ? PER_GPU
-                                                   : PER_NODE,
-                        .line = t->line };
-    if ((cpus ? amount_read_cpus(value, &a, &e) : amount_read_mem(value, &a, &e)) < 0) {
+    struct resource_amount a = { .per = cpus                ? (k->how == CPUS ? PER_TASK : PER_GPU)
+                                        : k->how == CPU_MEM ? PER_CPU
+                                        : k->how == GPU_MEM ? PER_GPU
+                                                            : PER_NODE,
+                                 .line = t->line };
+    if ((cpus ? resource_parse_cpus(value, &a, &e) : resource_parse_mem(value, &a, &e)) < 0) {
         auto_free char *why = text_fmt("--%s: %s", k->name, e.text);
-        return translation_wrong(t, why);
+        return translation_fail(t, why);
     }
     *(cpus ? &t->cpus : &t->mem) = a;
     return 0;
@@ -50,13 +50,13 @@ static bool is_misspelled_gpu(const char *others)
 }
 
 /* "cpu=4" of --tres-per-task is --cpus-per-task; what else is no GPU is named as left out. */
-static int take_others(struct translation *t, const struct known *k, const char *others)
+static int take_others(struct translation *t, const struct sbatch_option *k, const char *others)
 {
     const char *cpu = k->how == TASK_GRES ? strstr(others, "cpu") : NULL;
     bool only = cpu && cpu == others && (cpu[3] == '=' || cpu[3] == ':') && !strchr(others, ',');
     auto_free char *word = text_fmt("--%s=%.64s", k->name, others);
     if (only) {
-        static const struct known cpus = { .name = "tres-per-task", .how = CPUS };
+        static const struct sbatch_option cpus = { .name = "tres-per-task", .how = CPUS };
         int r = take_amount(t, &cpus, others + 4);
         t->cpus.words = k->name; /* others go */
         return r;
@@ -66,25 +66,25 @@ static int take_others(struct translation *t, const struct known *k, const char 
             "%s names nothing that is here; to ask for a GPU write #SBATCH --gpus=1", word);
         return translation_unusable_gpu(t, word, why);
     }
-    translation_leave_out(t, word);
+    translation_ignore(t, word);
     return 0;
 }
 
-static int take_gpus(struct translation *t, const struct known *k, const char *value)
+static int take_gpus(struct translation *t, const struct sbatch_option *k, const char *value)
 {
     AUTO(text) struct text others = TEXT_INIT;
     struct err e = ERR_INIT;
     bool list = k->how == GRES || k->how == TASK_GRES || k->how == SOCKET_GRES;
-    struct gres_ask ask = { .line = t->line,
-                            .option = k->name,
-                            .per_task = k->how == TASK_GPUS || k->how == TASK_GRES,
-                            .per_socket = k->how == SOCKET_GPUS || k->how == SOCKET_GRES };
+    struct gres_request ask = { .line = t->line,
+                                .option = k->name,
+                                .per_task = k->how == TASK_GPUS || k->how == TASK_GRES,
+                                .per_socket = k->how == SOCKET_GPUS || k->how == SOCKET_GRES };
     if (t->own_gpu)
         return 0;
-    if (gres_read(value, list ? GRES_LIST : GRES_COUNT, &ask, &others, &e) < 0) {
+    if (gres_parse(value, list ? GRES_LIST : GRES_COUNT, &ask, &others, &e) < 0) {
         auto_free char *word = text_fmt("--%s=%.64s", k->name, value);
         return list && !text_starts(value, "gpu:") ? translation_unusable_gpu(t, word, e.text)
-                                                   : translation_wrong(t, e.text);
+                                                   : translation_fail(t, e.text);
     }
     if (others.len && take_others(t, k, others.buf) < 0)
         return -EINVAL;
@@ -92,9 +92,9 @@ static int take_gpus(struct translation *t, const struct known *k, const char *v
     t->asks[t->ask_count++] = ask;
     t->gpus_per_task = ask.per_task ? ask.count : t->gpus_per_task;
     if (k->how == GPUS && ask.count)
-        translation_tell(t, strcmp(k->name, "gpus") == 0 ? "GPUS" : "GPUS_PER_NODE", value);
+        translation_set_env(t, strcmp(k->name, "gpus") == 0 ? "GPUS" : "GPUS_PER_NODE", value);
     if (k->how == SOCKET_GPUS && ask.count)
-        translation_tell(t, "GPUS_PER_SOCKET", value);
+        translation_set_env(t, "GPUS_PER_SOCKET", value);
     return 0;
 }
 
@@ -115,11 +115,11 @@ static int take_one(struct translation *t, const char *value)
 {
     return strcmp(value, "1") == 0 || text_starts(value, "1-")
                ? 0
-               : translation_wrong(t, "this is one machine: --nodes can only be 1");
+               : translation_fail(t, "this is one machine: --nodes can only be 1");
 }
 
 /* Ours knows neither a number of seconds without a unit, nor dates with the month first. */
-static void take_begin(struct translation *t, const struct known *k, const char *value)
+static void take_begin(struct translation *t, const struct sbatch_option *k, const char *value)
 {
     unsigned month, day, year;
     int end = 0;
@@ -134,75 +134,75 @@ static void take_begin(struct translation *t, const struct known *k, const char 
 }
 
 /* One word is an option of ours, the other what happens without it. */
-static int take_either(struct translation *t, const struct known *k, const char *value,
+static int take_either(struct translation *t, const struct sbatch_option *k, const char *value,
                        const char *ours, const char *usual)
 {
     auto_free char *why = text_fmt("--%s is %s or %s", k->name, ours, usual);
     if (strcmp(value, ours) == 0)
         translation_emit(t, text_dup(k->ours));
     else if (strcmp(value, usual) != 0)
-        return translation_wrong(t, why);
+        return translation_fail(t, why);
     return 0;
 }
 
-static int take_number(const struct translation *t, const struct known *k, const char *value,
-                       uint32_t *ret)
+static int take_number(const struct translation *t, const struct sbatch_option *k,
+                       const char *value, uint32_t *ret)
 {
     uint64_t n = 0;
     struct err e = ERR_INIT;
     auto_free char *what = text_fmt("--%s", k->name);
     if (text_parse_u64(value, 1, REQUEST_TASKS_MAX, what, &n, &e) < 0)
-        return translation_wrong(t, e.text);
+        return translation_fail(t, e.text);
     *ret = (uint32_t)n;
     return 0;
 }
 
-static int take_tasks(struct translation *t, const struct known *k, const char *value)
+static int take_tasks(struct translation *t, const struct sbatch_option *k, const char *value)
 {
     uint32_t n = 0;
     int r = take_number(t, k, value, &n);
     if (r < 0)
         return r;
     if (t->tasks && t->tasks != n)
-        return translation_wrong(t,
-                                 "--ntasks and --ntasks-per-node differ, and this is one machine");
+        return translation_fail(t,
+                                "--ntasks and --ntasks-per-node differ, and this is one machine");
     t->tasks = n;
     if (!k->ours) /* for this one node: programs compare it with their GPUs */
-        translation_tell(t, "NTASKS_PER_NODE", value);
+        translation_set_env(t, "NTASKS_PER_NODE", value);
     return 0;
 }
 
-static int take_sockets(struct translation *t, const struct known *k, const char *value)
+static int take_sockets(struct translation *t, const struct sbatch_option *k, const char *value)
 {
     auto_free char *number = text_fmt("%.*s", (int)strcspn(value, ":-"), value);
     return is_number(number) ? take_number(t, k, number, &t->sockets) : 0; /* "*" means any */
 }
 
-static void take_time(struct translation *t, const struct known *k, const char *value)
+static void take_time(struct translation *t, const struct sbatch_option *k, const char *value)
 {
     bool most = strcmp(value, "0") == 0 || strcasecmp(value, "UNLIMITED") == 0 ||
                 strcasecmp(value, "INFINITE") == 0;
-    translation_emit(t, text_fmt("%s=%s", k->ours, most ? JOB_LIMIT_MOST_WORDS : value));
+    translation_emit(t, text_fmt("%s=%s", k->ours, most ? JOB_TIME_LIMIT_MAX_TEXT : value));
 }
 
 /* What one machine does not have; where it names a GPU, somebody may have meant to ask for one. */
-static int take_nothing(struct translation *t, const struct known *k, const char *value)
+static int take_nothing(struct translation *t, const struct sbatch_option *k, const char *value)
 {
     auto_free char *word = text_fmt("--%s", k->name);
-    if (value && k->how == LEFT_OUT && gres_is_gpu(value, strlen(value)))
+    if (value && k->how == IGNORED_OPTION && gres_is_gpu(value, strlen(value)))
         t->sounds_like_gpu = true;
-    translation_leave_out(t, word);
+    translation_ignore(t, word);
     return 0;
 }
 
 static bool is_valid_mail(const char *types, const char *address)
 {
     AUTO(job_spec) struct job_spec scratch = { .name = NULL };
-    return mail_take(types, address, &scratch, NULL) == 0;
+    return mail_add_hooks(types, address, &scratch, NULL) == 0;
 }
 
 /* A job runs correctly without its mail, so invalid items are left out. sbatch refuses them. */
-static int take_mail(struct translation *t, const struct known *k, const char *value)
+static int take_mail(struct translation *t, const struct sbatch_option *k, const char *value)
 {
     AUTO(text) struct text valid = TEXT_INIT;
     auto_free char *copy = text_dup(value);
@@ -213,14 +213,14 @@ static int take_mail(struct translation *t, const struct known *k, const char *v
             (k->how == MAIL_TYPE ? is_valid_mail(item, NULL) : is_valid_mail("", item)))
             text_addf(&valid, "%s%s", valid.len ? "," : "", item);
         else
-            translation_leave_out(t, word);
+            translation_ignore(t, word);
     }
     if (valid.len)
         translation_emit(t, text_fmt("%s=%s", k->ours, valid.buf));
     return 0;
 }
 
-static int take_nice(struct translation *t, const struct known *k, const char *value)
+static int take_nice(struct translation *t, const struct sbatch_option *k, const char *value)
 {
     if (value && (t->by_sbatch ? value[0] == '-' : !is_number(value)))
         return take_nothing(t, k, value);
@@ -228,10 +228,10 @@ static int take_nice(struct translation *t, const struct known *k, const char *v
     return 0;
 }
 
-static int take_option(struct translation *t, const struct known *k, const char *value)
+static int take_option(struct translation *t, const struct sbatch_option *k, const char *value)
 {
     switch (k->how) {
-    case TAKE:
+    case COPY_VALUE:
         translation_emit(t, text_fmt("%s=%s", k->ours, value));
         return 0;
     case TIME:
@@ -240,9 +240,9 @@ static int take_option(struct translation *t, const struct known *k, const char 
     case OUTPUT:
     case EXPORT:
     case DEPENDS: {
-        auto_free char *ours = k->how == OUTPUT   ? sbatch_output(value)
-                               : k->how == EXPORT ? sbatch_export(value)
-                                                  : sbatch_dependency(value);
+        auto_free char *ours = k->how == OUTPUT   ? sbatch_translate_output(value)
+                               : k->how == EXPORT ? sbatch_translate_export(value)
+                                                  : sbatch_translate_dependency(value);
         translation_emit(t, text_fmt("%s=%s", k->ours, ours));
         return 0;
     }
@@ -290,19 +290,19 @@ static int take_option(struct translation *t, const struct known *k, const char 
         return take_either(t, k, value, "append", "truncate");
     case INVALID_DEPENDENCY:
         return take_either(t, k, value, "no", "yes");
-    case SUBMITS:
+    case SUBMIT_FLAG:
         return t->by_sbatch ? 0 : take_nothing(t, k, value);
-    case LEFT_OUT:
-    case LEFT_OUT_FLAG:
+    case IGNORED_OPTION:
+    case IGNORED_FLAG:
         break;
     }
     return take_nothing(t, k, value);
 }
 
-const char *sbatch_nearest(const char *word)
+const char *sbatch_suggest_divvy_option(const char *word)
 {
     const char *value;
-    const struct known *k = word[0] == '-' && word[1] ? sbatch_find(word, &value) : NULL;
+    const struct sbatch_option *k = word[0] == '-' && word[1] ? sbatch_find(word, &value) : NULL;
     return k && k->ours ? k->ours + strlen("--") : NULL;
 }
 
@@ -311,7 +311,8 @@ static bool unknown_asks_gpu(const char *word, const char *value)
 {
     size_t name = strcspn(word, "=");
     auto_free char *alone = text_fmt("%.*s", (int)name, word);
-    return gres_is_gpu(word, name) || strcasestr(alone, "gres") || (value && gres_asks_gpu(value));
+    return gres_is_gpu(word, name) || strcasestr(alone, "gres") ||
+           (value && gres_requests_gpu(value));
 }
 
 /*
@@ -329,8 +330,8 @@ static bool is_site_option(const char *word)
     for (size_t i = 0; i < sizeof needed / sizeof *needed; i++)
         if (strcasestr(name, needed[i]))
             return false;
-    const char *near = sbatch_near(word);
-    return !near || (strncasecmp(name, near, 1) != 0 && !nearest_is_slip(name, near));
+    const char *near = sbatch_suggest_name(word);
+    return !near || (strncasecmp(name, near, 1) != 0 && !suggest_is_typo(name, near));
 }
 
 static bool has_separate_value(const struct script_options *found, size_t i)
@@ -349,7 +350,7 @@ static int take_unknown(struct translation *t, const struct script_options *foun
     int r = 0;
     const char *why = "this is not an option of sbatch; to ask for a GPU write #SBATCH --gpus=1";
     if (t->own_gpu || !unknown_asks_gpu(word, value))
-        translation_leave_out(t, word);
+        translation_ignore(t, word);
     else if (is_site_option(word)) /* --gpu_cmode=shared */
         translation_maybe_gpu(t, word, why);
     else
@@ -358,12 +359,12 @@ static int take_unknown(struct translation *t, const struct script_options *foun
 }
 
 /* A script's option that sbatch itself was told, too. */
-static bool is_overridden(const struct script_options *found, const struct known *k)
+static bool is_overridden(const struct script_options *found, const struct sbatch_option *k)
 {
     const char *value;
     for (size_t i = 0; i < found->count && found->lines[i] == 0; i++) {
-        const struct known *other = sbatch_find(found->argv[i], &value);
-        if (other && sbatch_same_matter(k, other))
+        const struct sbatch_option *other = sbatch_find(found->argv[i], &value);
+        if (other && sbatch_same_setting(k, other))
             return true;
         i += other && sbatch_takes_value(other) && !value;
     }
@@ -381,19 +382,19 @@ static int take_word(struct translation *t, const struct script_options *found, 
         auto_free char *why = text_fmt("'%.64s' is not an option; write values without blanks, as "
                                        "in --mem=4G, and the command in the script itself",
                                        word);
-        return translation_wrong(t, why);
+        return translation_fail(t, why);
     }
-    const struct known *k = sbatch_find(word, &value);
+    const struct sbatch_option *k = sbatch_find(word, &value);
     if (!k)
         return take_unknown(t, found, i);
     const char *next =
         i + 1 < found->count && found->lines[i + 1] == t->line ? found->argv[i + 1] : NULL;
     /* Unlike sbatch, divvy submit accepts these options with or without a separate value. */
     bool optional =
-        !t->by_sbatch && (k->how == NICE || k->how == LEFT_OUT || k->how == LEFT_OUT_FLAG);
+        !t->by_sbatch && (k->how == NICE || k->how == IGNORED_OPTION || k->how == IGNORED_FLAG);
     if (!value && (optional ? next && next[0] != '-' : sbatch_takes_value(k))) {
         if (!next)
-            return translation_wrong(t, "this option needs a value");
+            return translation_fail(t, "this option needs a value");
         value = next;
         used = 2;
     }
@@ -403,31 +404,31 @@ static int take_word(struct translation *t, const struct script_options *found, 
     return r < 0 ? r : used;
 }
 
-bool sbatch_is_said(const struct script_options *said, const char *word)
+bool sbatch_is_given(const struct script_options *said, const char *word)
 {
     const char *value;
-    const struct known *k = sbatch_find(word, &value);
+    const struct sbatch_option *k = sbatch_find(word, &value);
     return k && is_overridden(said, k);
 }
 
-size_t sbatch_length(char *const *words)
+size_t sbatch_option_arg_count(char *const *words)
 {
     const char *value;
-    const struct known *k =
+    const struct sbatch_option *k =
         words[0][0] == '-' && words[0][1] ? sbatch_find(words[0], &value) : NULL;
     return !k ? 0 : sbatch_takes_value(k) && !value ? 2 : 1;
 }
 
-const char *sbatch_flag(const char *word)
+const char *sbatch_submit_flag(const char *word)
 {
     const char *value;
-    const struct known *k = word[0] == '-' && word[1] ? sbatch_find(word, &value) : NULL;
-    return k && k->how == SUBMITS ? k->name : NULL;
+    const struct sbatch_option *k = word[0] == '-' && word[1] ? sbatch_find(word, &value) : NULL;
+    return k && k->how == SUBMIT_FLAG ? k->name : NULL;
 }
 
-char *sbatch_unknown(const char *word)
+char *sbatch_unknown_option_text(const char *word)
 {
-    const char *near = sbatch_near(word);
+    const char *near = sbatch_suggest_name(word);
     if (text_starts(word, "--container-"))
         return text_fmt("unrecognized option '%.64s'; for a container: #DIVVY --container IMAGE",
                         word);
@@ -439,18 +440,18 @@ char *sbatch_unknown(const char *word)
 int sbatch_check_names(const char *file, const struct script_options *found, struct err *e)
 {
     for (size_t i = 0, n; i < found->count; i += n) {
-        n = sbatch_length(found->argv + i);
+        n = sbatch_option_arg_count(found->argv + i);
         if (!n && is_site_option(found->argv[i]))
             n = has_separate_value(found, i) ? 2 : 1;
-        auto_free char *why = n ? NULL : sbatch_unknown(found->argv[i]);
+        auto_free char *why = n ? NULL : sbatch_unknown_option_text(found->argv[i]);
         if (why)
             return err_set(e, -EINVAL, "%s:%u: %s", file, found->lines[i], why);
     }
     return 0;
 }
 
-int sbatch_words(const char *file, const struct script_options *found, bool own_gpu,
-                 struct script_options *ret, char **ret_note, struct err *e)
+int sbatch_translate(const char *file, const struct script_options *found, bool own_gpu,
+                     struct script_options *ret, char **ret_note, struct err *e)
 {
     AUTO(script_options) struct script_options ours = SCRIPT_OPTIONS_INIT;
     struct translation t = { .file = file,
@@ -481,21 +482,22 @@ int sbatch_words(const char *file, const struct script_options *found, bool own_
     return 0;
 }
 
-size_t sbatch_option(char *const *words, char **ret_ours)
+size_t sbatch_translate_option(char *const *words, char **ret_ours)
 {
     const char *value = NULL;
     unsigned lines[] = { 1, 1 };
     auto_free char *note = NULL;
     AUTO(text) struct text t = TEXT_INIT;
     AUTO(script_options) struct script_options ours = SCRIPT_OPTIONS_INIT;
-    const struct known *k = sbatch_find(words[0], &value);
+    const struct sbatch_option *k = sbatch_find(words[0], &value);
     size_t used = k && sbatch_takes_value(k) && !value ? 2 : 1;
     struct script_options found = { .argv = (char **)words, .count = used, .lines = lines };
-    if (!k || (used == 2 && !words[1]) || sbatch_words("", &found, false, &ours, &note, NULL) < 0)
+    if (!k || (used == 2 && !words[1]) ||
+        sbatch_translate("", &found, false, &ours, &note, NULL) < 0)
         return 0;
     for (size_t i = 0; i < ours.count; i++)
         if (!text_starts(ours.argv[i], "--srun=")) /* scripts alone have it */
-            line_add(&t, ours.argv + i, 1);
+            shell_quote_args(&t, ours.argv + i, 1);
     *ret_ours = t.len ? text_take(&t) : NULL;
     return used;
 }

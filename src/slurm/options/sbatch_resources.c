@@ -10,7 +10,7 @@
 
 #define CPU 1000u /* thousandths */
 
-int amount_read_mem(const char *words, struct amount *ret, struct err *e)
+int resource_parse_mem(const char *words, struct resource_amount *ret, struct err *e)
 {
     uint64_t bytes = 0;
     bool number = words[0] && !words[strspn(words, "0123456789")];
@@ -23,7 +23,7 @@ int amount_read_mem(const char *words, struct amount *ret, struct err *e)
     return 0;
 }
 
-int amount_read_cpus(const char *words, struct amount *ret, struct err *e)
+int resource_parse_cpus(const char *words, struct resource_amount *ret, struct err *e)
 {
     char *end = NULL;
     double n = strtod(words, &end);
@@ -35,7 +35,8 @@ int amount_read_cpus(const char *words, struct amount *ret, struct err *e)
     return 0;
 }
 
-static int needs_gpu(const struct amount *a, const struct amount_of *of, struct err *e)
+static int needs_gpu(const struct resource_amount *a, const struct resource_counts *of,
+                     struct err *e)
 {
     if (!a->words || a->per != PER_GPU || of->gpus)
         return 0;
@@ -44,15 +45,15 @@ static int needs_gpu(const struct amount *a, const struct amount_of *of, struct 
 }
 
 /* Thousandths, of the whole job; one for each task where nothing is said, as there. */
-static uint64_t all_cpus(const struct amount *cpus, const struct amount_of *of)
+static uint64_t all_cpus(const struct resource_amount *cpus, const struct resource_counts *of)
 {
     if (!cpus->words)
         return (uint64_t)of->tasks * CPU;
     return cpus->n * (cpus->per == PER_GPU ? of->gpus : of->tasks);
 }
 
-int amount_mem(const struct amount *mem, const struct amount *cpus, const struct amount_of *of,
-               char **ret, struct err *e)
+int resource_translate_mem(const struct resource_amount *mem, const struct resource_amount *cpus,
+                           const struct resource_counts *of, char **ret, struct err *e)
 {
     *ret = NULL;
     int r = needs_gpu(mem, of, e);
@@ -63,7 +64,7 @@ int amount_mem(const struct amount *mem, const struct amount *cpus, const struct
                                            : 1;
     uint64_t each = mem->n * times / of->slices;
     if (!mem->n)
-        *ret = text_dup(JOB_MEM_ALL_WORDS);
+        *ret = text_dup(JOB_MEM_ALL_TEXT);
     else if (times == 1 && of->slices == 1)
         *ret =
             text_fmt("%s%s", mem->words, mem->words[strspn(mem->words, "0123456789")] ? "" : "M");
@@ -72,7 +73,8 @@ int amount_mem(const struct amount *mem, const struct amount *cpus, const struct
     return 0;
 }
 
-int amount_cpus(const struct amount *cpus, const struct amount_of *of, char **ret, struct err *e)
+int resource_translate_cpus(const struct resource_amount *cpus, const struct resource_counts *of,
+                            char **ret, struct err *e)
 {
     *ret = NULL;
     int r = needs_gpu(cpus, of, e);

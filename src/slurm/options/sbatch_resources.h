@@ -17,30 +17,31 @@
 
 #include "base/text.h"
 
-enum amount_per { PER_NODE = 0, PER_TASK, PER_CPU, PER_GPU };
+enum resource_basis { PER_NODE = 0, PER_TASK, PER_CPU, PER_GPU };
 
-struct amount {
-    const char *words;   /* as it stood; NULL: not said */
-    enum amount_per per; /* of what */
-    uint64_t n;          /* MiB, or thousandths of a CPU */
+struct resource_amount {
+    const char *words;       /* as it stood; NULL: not said */
+    enum resource_basis per; /* of what */
+    uint64_t n;              /* MiB, or thousandths of a CPU */
     unsigned line;
 };
 
 /* For how many: all at least 1, but for the GPUs. */
-struct amount_of {
+struct resource_counts {
     uint32_t tasks;  /* of srun */
     uint32_t gpus;   /* 0: none */
     uint32_t slices; /* tasks of ours */
 };
 
 /* "4G", or "4000" for so many MiB; 0 for all that the machine has. -EINVAL, -ERANGE. */
-int amount_read_mem(const char *words, struct amount *ret, struct err *e);
+int resource_parse_mem(const char *words, struct resource_amount *ret, struct err *e);
 /* "4", "1.5". -EINVAL. */
-int amount_read_cpus(const char *words, struct amount *ret, struct err *e);
+int resource_parse_cpus(const char *words, struct resource_amount *ret, struct err *e);
 
 /* What our --mem and --cpus are to say; NULL: nothing. Caller frees. -EINVAL: for GPUs, without one. */
-int amount_mem(const struct amount *mem, const struct amount *cpus, const struct amount_of *of,
-               char **ret, struct err *e);
-int amount_cpus(const struct amount *cpus, const struct amount_of *of, char **ret, struct err *e);
+int resource_translate_mem(const struct resource_amount *mem, const struct resource_amount *cpus,
+                           const struct resource_counts *of, char **ret, struct err *e);
+int resource_translate_cpus(const struct resource_amount *cpus, const struct resource_counts *of,
+                            char **ret, struct err *e);
 
 #endif

@@ -6,17 +6,17 @@
 #include "base/text.h"
 #include "base/parse/suggest.h"
 
-static const struct known known[] = {
-    { "job-name", 'J', "--name", TAKE },
+static const struct sbatch_option known[] = {
+    { "job-name", 'J', "--name", COPY_VALUE },
     { "output", 'o', "--output", OUTPUT },
     { "time", 't', "--time", TIME },
-    { "account", 'A', "--account", TAKE },
-    { "array", 'a', "--array", TAKE },
+    { "account", 'A', "--account", COPY_VALUE },
+    { "array", 'a', "--array", COPY_VALUE },
     { "dependency", 'd', "--dependency", DEPENDS },
     { "begin", 'b', "--begin", BEGIN },
     { "deadline", 0, "--deadline", BEGIN },
-    { "qos", 'q', "--qos", TAKE },
-    { "chdir", 'D', "--chdir", TAKE },
+    { "qos", 'q', "--qos", COPY_VALUE },
+    { "chdir", 'D', "--chdir", COPY_VALUE },
     { "export", 0, "--env", EXPORT },
     { "cpus-per-task", 'c', "--cpus", CPUS },
     { "mem", 0, "--mem", MEM },
@@ -30,13 +30,13 @@ static const struct known known[] = {
     { "nodes", 'N', NULL, ONE },
     { "ntasks", 'n', "--tasks", TASKS },
     { "ntasks-per-node", 0, NULL, TASKS },
-    { "partition", 'p', NULL, LEFT_OUT },
+    { "partition", 'p', NULL, IGNORED_OPTION },
     { "error", 'e', "--error", OUTPUT },
     { "mail-type", 0, "--mail-type", MAIL_TYPE },
     { "mail-user", 0, "--mail-user", MAIL_USER },
-    { "constraint", 'C', NULL, LEFT_OUT },
-    { "prefer", 0, NULL, LEFT_OUT },
-    { "comment", 0, NULL, LEFT_OUT },
+    { "constraint", 'C', NULL, IGNORED_OPTION },
+    { "prefer", 0, NULL, IGNORED_OPTION },
+    { "comment", 0, NULL, IGNORED_OPTION },
     { "open-mode", 0, "--append", OPEN_MODE },
     { "kill-on-invalid-dep", 0, "--keep-invalid", INVALID_DEPENDENCY },
     { "nice", 0, "--nice", NICE },
@@ -50,100 +50,100 @@ static const struct known known[] = {
     { "ntasks-per-gpu", 0, NULL, GPU_TASKS },
     { "gpus-per-socket", 0, "--gpus", SOCKET_GPUS },
     { "tres-per-socket", 0, "--gpus", SOCKET_GRES },
-    { "gpu-bind", 0, NULL, LEFT_OUT },
-    { "gpu-freq", 0, NULL, LEFT_OUT },
-    { "gres-flags", 0, NULL, LEFT_OUT },
-    { "tres-bind", 0, NULL, LEFT_OUT },
-    { "exclude", 'x', NULL, LEFT_OUT },
-    { "nodelist", 'w', NULL, LEFT_OUT },
-    { "reservation", 0, NULL, LEFT_OUT },
-    { "licenses", 'L', NULL, LEFT_OUT },
-    { "exclusive", 0, NULL, LEFT_OUT_FLAG },
-    { "verbose", 'v', NULL, LEFT_OUT_FLAG },
-    { "quiet", 'Q', NULL, SUBMITS },
-    { "parsable", 0, "--quiet", SUBMITS },
+    { "gpu-bind", 0, NULL, IGNORED_OPTION },
+    { "gpu-freq", 0, NULL, IGNORED_OPTION },
+    { "gres-flags", 0, NULL, IGNORED_OPTION },
+    { "tres-bind", 0, NULL, IGNORED_OPTION },
+    { "exclude", 'x', NULL, IGNORED_OPTION },
+    { "nodelist", 'w', NULL, IGNORED_OPTION },
+    { "reservation", 0, NULL, IGNORED_OPTION },
+    { "licenses", 'L', NULL, IGNORED_OPTION },
+    { "exclusive", 0, NULL, IGNORED_FLAG },
+    { "verbose", 'v', NULL, IGNORED_FLAG },
+    { "quiet", 'Q', NULL, SUBMIT_FLAG },
+    { "parsable", 0, "--quiet", SUBMIT_FLAG },
     { "tasks-per-node", 0, NULL, TASKS },
-    { "wckey", 0, NULL, LEFT_OUT },
-    { "get-user-env", 0, NULL, LEFT_OUT_FLAG },
-    { "acctg-freq", 0, NULL, LEFT_OUT },
-    { "batch", 0, NULL, LEFT_OUT },
-    { "bb", 0, NULL, LEFT_OUT },
-    { "bbf", 0, NULL, LEFT_OUT },
-    { "cluster-constraint", 0, NULL, LEFT_OUT },
-    { "clusters", 'M', NULL, LEFT_OUT },
-    { "contiguous", 0, NULL, LEFT_OUT_FLAG },
-    { "core-spec", 'S', NULL, LEFT_OUT },
-    { "cores-per-socket", 0, NULL, LEFT_OUT },
-    { "cpu-freq", 0, NULL, LEFT_OUT },
-    { "delay-boot", 0, NULL, LEFT_OUT },
-    { "distribution", 'm', NULL, LEFT_OUT },
+    { "wckey", 0, NULL, IGNORED_OPTION },
+    { "get-user-env", 0, NULL, IGNORED_FLAG },
+    { "acctg-freq", 0, NULL, IGNORED_OPTION },
+    { "batch", 0, NULL, IGNORED_OPTION },
+    { "bb", 0, NULL, IGNORED_OPTION },
+    { "bbf", 0, NULL, IGNORED_OPTION },
+    { "cluster-constraint", 0, NULL, IGNORED_OPTION },
+    { "clusters", 'M', NULL, IGNORED_OPTION },
+    { "contiguous", 0, NULL, IGNORED_FLAG },
+    { "core-spec", 'S', NULL, IGNORED_OPTION },
+    { "cores-per-socket", 0, NULL, IGNORED_OPTION },
+    { "cpu-freq", 0, NULL, IGNORED_OPTION },
+    { "delay-boot", 0, NULL, IGNORED_OPTION },
+    { "distribution", 'm', NULL, IGNORED_OPTION },
     { "extra-node-info", 'B', NULL, SOCKETS },
-    { "gid", 0, NULL, LEFT_OUT },
-    { "hint", 0, NULL, LEFT_OUT },
-    { "ignore-pbs", 0, NULL, LEFT_OUT_FLAG },
-    { "input", 'i', NULL, LEFT_OUT },
-    { "mem-bind", 0, NULL, LEFT_OUT },
-    { "mincpus", 0, NULL, LEFT_OUT },
-    { "network", 0, NULL, LEFT_OUT },
-    { "no-kill", 'k', NULL, LEFT_OUT_FLAG },
-    { "nodefile", 'F', NULL, LEFT_OUT },
-    { "ntasks-per-core", 0, NULL, LEFT_OUT },
-    { "ntasks-per-socket", 0, NULL, LEFT_OUT },
-    { "overcommit", 'O', NULL, LEFT_OUT_FLAG },
-    { "oversubscribe", 's', NULL, LEFT_OUT_FLAG },
-    { "power", 0, NULL, LEFT_OUT },
-    { "priority", 0, NULL, LEFT_OUT },
-    { "profile", 0, NULL, LEFT_OUT },
-    { "propagate", 0, NULL, LEFT_OUT_FLAG },
-    { "reboot", 0, NULL, LEFT_OUT_FLAG },
+    { "gid", 0, NULL, IGNORED_OPTION },
+    { "hint", 0, NULL, IGNORED_OPTION },
+    { "ignore-pbs", 0, NULL, IGNORED_FLAG },
+    { "input", 'i', NULL, IGNORED_OPTION },
+    { "mem-bind", 0, NULL, IGNORED_OPTION },
+    { "mincpus", 0, NULL, IGNORED_OPTION },
+    { "network", 0, NULL, IGNORED_OPTION },
+    { "no-kill", 'k', NULL, IGNORED_FLAG },
+    { "nodefile", 'F', NULL, IGNORED_OPTION },
+    { "ntasks-per-core", 0, NULL, IGNORED_OPTION },
+    { "ntasks-per-socket", 0, NULL, IGNORED_OPTION },
+    { "overcommit", 'O', NULL, IGNORED_FLAG },
+    { "oversubscribe", 's', NULL, IGNORED_FLAG },
+    { "power", 0, NULL, IGNORED_OPTION },
+    { "priority", 0, NULL, IGNORED_OPTION },
+    { "profile", 0, NULL, IGNORED_OPTION },
+    { "propagate", 0, NULL, IGNORED_FLAG },
+    { "reboot", 0, NULL, IGNORED_FLAG },
     { "sockets-per-node", 0, NULL, SOCKETS },
-    { "spread-job", 0, NULL, LEFT_OUT_FLAG },
-    { "switches", 0, NULL, LEFT_OUT },
-    { "thread-spec", 0, NULL, LEFT_OUT },
-    { "threads-per-core", 0, NULL, LEFT_OUT },
-    { "time-min", 0, NULL, LEFT_OUT },
-    { "tmp", 0, NULL, LEFT_OUT },
-    { "uid", 0, NULL, LEFT_OUT },
-    { "use-min-nodes", 0, NULL, LEFT_OUT_FLAG },
-    { "wait-all-nodes", 0, NULL, LEFT_OUT },
-    { "wait", 'W', NULL, SUBMITS },
-    { "test-only", 0, NULL, SUBMITS },
+    { "spread-job", 0, NULL, IGNORED_FLAG },
+    { "switches", 0, NULL, IGNORED_OPTION },
+    { "thread-spec", 0, NULL, IGNORED_OPTION },
+    { "threads-per-core", 0, NULL, IGNORED_OPTION },
+    { "time-min", 0, NULL, IGNORED_OPTION },
+    { "tmp", 0, NULL, IGNORED_OPTION },
+    { "uid", 0, NULL, IGNORED_OPTION },
+    { "use-min-nodes", 0, NULL, IGNORED_FLAG },
+    { "wait-all-nodes", 0, NULL, IGNORED_OPTION },
+    { "wait", 'W', NULL, SUBMIT_FLAG },
+    { "test-only", 0, NULL, SUBMIT_FLAG },
 };
 #define KNOWN (sizeof known / sizeof *known)
 
 /* These are known by their whole names alone, so that abbreviations of the others stay clear. */
-static const struct known rare[] = {
-    { "cluster", 0, NULL, LEFT_OUT },
-    { "consolidate-segments", 0, NULL, LEFT_OUT_FLAG },
-    { "container", 0, NULL, LEFT_OUT },
-    { "container-id", 0, NULL, LEFT_OUT },
-    { "context", 0, NULL, LEFT_OUT },
-    { "export-file", 0, NULL, LEFT_OUT },
-    { "external", 0, NULL, LEFT_OUT_FLAG },
-    { "extra", 0, NULL, LEFT_OUT },
-    { "mcs-label", 0, NULL, LEFT_OUT },
-    { "mem-update", 0, NULL, LEFT_OUT },
-    { "ntasks-per-tres", 0, NULL, LEFT_OUT },
-    { "oom-kill-step", 0, NULL, LEFT_OUT_FLAG },
-    { "resources", 0, NULL, LEFT_OUT },
-    { "resv-ports", 0, NULL, LEFT_OUT_FLAG },
-    { "runtime", 0, NULL, LEFT_OUT },
-    { "segment", 0, NULL, LEFT_OUT },
-    { "spread-segments", 0, NULL, LEFT_OUT_FLAG },
-    { "stepmgr", 0, NULL, LEFT_OUT_FLAG },
+static const struct sbatch_option rare[] = {
+    { "cluster", 0, NULL, IGNORED_OPTION },
+    { "consolidate-segments", 0, NULL, IGNORED_FLAG },
+    { "container", 0, NULL, IGNORED_OPTION },
+    { "container-id", 0, NULL, IGNORED_OPTION },
+    { "context", 0, NULL, IGNORED_OPTION },
+    { "export-file", 0, NULL, IGNORED_OPTION },
+    { "external", 0, NULL, IGNORED_FLAG },
+    { "extra", 0, NULL, IGNORED_OPTION },
+    { "mcs-label", 0, NULL, IGNORED_OPTION },
+    { "mem-update", 0, NULL, IGNORED_OPTION },
+    { "ntasks-per-tres", 0, NULL, IGNORED_OPTION },
+    { "oom-kill-step", 0, NULL, IGNORED_FLAG },
+    { "resources", 0, NULL, IGNORED_OPTION },
+    { "resv-ports", 0, NULL, IGNORED_FLAG },
+    { "runtime", 0, NULL, IGNORED_OPTION },
+    { "segment", 0, NULL, IGNORED_OPTION },
+    { "spread-segments", 0, NULL, IGNORED_FLAG },
+    { "stepmgr", 0, NULL, IGNORED_FLAG },
 };
 #define RARE (sizeof rare / sizeof *rare)
 
-bool sbatch_takes_value(const struct known *k)
+bool sbatch_takes_value(const struct sbatch_option *k)
 {
-    return k->how != FLAG && k->how != REQUEUE && k->how != NICE && k->how != LEFT_OUT_FLAG &&
-           k->how != SUBMITS;
+    return k->how != FLAG && k->how != REQUEUE && k->how != NICE && k->how != IGNORED_FLAG &&
+           k->how != SUBMIT_FLAG;
 }
 
 /* The only one that begins so, as getopt takes it. */
-static const struct known *find_short(const char *name, size_t len)
+static const struct sbatch_option *find_short(const char *name, size_t len)
 {
-    const struct known *found = NULL;
+    const struct sbatch_option *found = NULL;
     for (size_t i = 0; i < KNOWN; i++)
         if (len && strncmp(known[i].name, name, len) == 0) {
             if (found)
@@ -153,7 +153,7 @@ static const struct known *find_short(const char *name, size_t len)
     return found;
 }
 
-static const struct known *find_rare(const char *name, size_t len)
+static const struct sbatch_option *find_rare(const char *name, size_t len)
 {
     for (size_t i = 0; i < RARE; i++)
         if (strlen(rare[i].name) == len && strncmp(rare[i].name, name, len) == 0)
@@ -161,22 +161,22 @@ static const struct known *find_rare(const char *name, size_t len)
     return NULL;
 }
 
-const char *sbatch_near(const char *word)
+const char *sbatch_suggest_name(const char *word)
 {
     const char *names[KNOWN];
     word += strspn(word, "-");
     auto_free char *name = text_fmt("%.*s", (int)strcspn(word, "="), word);
     for (size_t i = 0; i < KNOWN; i++)
         names[i] = known[i].name;
-    return nearest_name(name, names, KNOWN);
+    return suggest_name(name, names, KNOWN);
 }
 
-const struct known *sbatch_find(const char *word, const char **ret_value)
+const struct sbatch_option *sbatch_find(const char *word, const char **ret_value)
 {
     size_t len = strcspn(word + 1 + (word[1] == '-'), "=");
     *ret_value = NULL;
     for (size_t i = 0; i < KNOWN; i++) {
-        const struct known *k = &known[i];
+        const struct sbatch_option *k = &known[i];
         if (word[1] == '-' && strlen(k->name) == len && strncmp(word + 2, k->name, len) == 0) {
             *ret_value = word[2 + len] ? word + 3 + len : NULL;
             return k;
@@ -186,7 +186,7 @@ const struct known *sbatch_find(const char *word, const char **ret_value)
             return k;
         }
     }
-    const struct known *k = word[1] == '-' ? find_rare(word + 2, len) : NULL;
+    const struct sbatch_option *k = word[1] == '-' ? find_rare(word + 2, len) : NULL;
     if (!k && word[1] == '-')
         k = find_short(word + 2, len);
     *ret_value = k && word[2 + len] ? word + 3 + len : NULL;
@@ -194,7 +194,7 @@ const struct known *sbatch_find(const char *word, const char **ret_value)
 }
 
 /* The first of all options that say the same. */
-static enum how matter_of(enum how how)
+static enum sbatch_conversion matter_of(enum sbatch_conversion how)
 {
     switch (how) {
     case GRES:
@@ -213,9 +213,9 @@ static enum how matter_of(enum how how)
     }
 }
 
-bool sbatch_same_matter(const struct known *a, const struct known *b)
+bool sbatch_same_setting(const struct sbatch_option *a, const struct sbatch_option *b)
 {
-    enum how matter = matter_of(a->how);
+    enum sbatch_conversion matter = matter_of(a->how);
     bool shared =
         matter == GPUS || matter == MEM || matter == CPUS || matter == TASKS || matter == REQUEUE;
     return a == b || (shared && matter == matter_of(b->how));

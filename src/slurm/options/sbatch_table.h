@@ -6,20 +6,20 @@
 
 #include <stdbool.h>
 
-enum how {
-    TAKE = 0, /* the same value under our name */
-    OUTPUT,   /* the same, with signs that we do not have */
-    EXPORT,   /* "ALL,A=1", "NONE" */
-    TIME,     /* 0 and UNLIMITED: the longest that there is */
-    BEGIN,    /* "now+60", "01/20/27-12:30" */
-    DEPENDS,  /* a number alone is one to wait for */
-    FLAG,     /* no value on either side */
-    REQUEUE,  /* the same, and the last of them counts */
-    NICE,     /* 100 where no number is given; below 0 it is ignored for all but root */
-    GPUS,     /* GRES_COUNT: "2" or "a100:2" */
-    GRES,     /* GRES_LIST: "gpu:2", "gpu:2g.20gb:1,tmpdisk:10" */
-    MEM,      /* sbatch_resources.h */
-    CPU_MEM,  /* the same for each CPU, or GPU */
+enum sbatch_conversion {
+    COPY_VALUE = 0, /* the same value under our name */
+    OUTPUT,         /* the same, with signs that we do not have */
+    EXPORT,         /* "ALL,A=1", "NONE" */
+    TIME,           /* 0 and UNLIMITED: the longest that there is */
+    BEGIN,          /* "now+60", "01/20/27-12:30" */
+    DEPENDS,        /* a number alone is one to wait for */
+    FLAG,           /* no value on either side */
+    REQUEUE,        /* the same, and the last of them counts */
+    NICE,           /* 100 where no number is given; below 0 it is ignored for all but root */
+    GPUS,           /* GRES_COUNT: "2" or "a100:2" */
+    GRES,           /* GRES_LIST: "gpu:2", "gpu:2g.20gb:1,tmpdisk:10" */
+    MEM,            /* sbatch_resources.h */
+    CPU_MEM,        /* the same for each CPU, or GPU */
     GPU_MEM,
     CPUS,
     GPU_CPUS,
@@ -36,30 +36,30 @@ enum how {
     MAIL_USER,
     OPEN_MODE,
     INVALID_DEPENDENCY,
-    LEFT_OUT,
-    LEFT_OUT_FLAG,
-    SUBMITS, /* a flag for sbatch itself, which looks for it */
+    IGNORED_OPTION,
+    IGNORED_FLAG,
+    SUBMIT_FLAG, /* a flag for sbatch itself, which looks for it */
 };
 
-struct known {
+struct sbatch_option {
     const char *name;
     char letter;
     const char *ours; /* or what is nearest; NULL: nothing is */
-    enum how how;
+    enum sbatch_conversion how;
 };
 
 /*
  * The option that a word names: "--mem=4G", "-c4", or an abbreviation of one alone. *ret_value is
  * what stands in the same word, or NULL. NULL: sbatch has none of that name.
  */
-const struct known *sbatch_find(const char *word, const char **ret_value);
+const struct sbatch_option *sbatch_find(const char *word, const char **ret_value);
 
 /* The name that is spelled nearest to that of a word that names none; NULL: none is near. */
-const char *sbatch_near(const char *word);
+const char *sbatch_suggest_name(const char *word);
 
-bool sbatch_takes_value(const struct known *k);
+bool sbatch_takes_value(const struct sbatch_option *k);
 
 /* Do two options say the same thing, so that only one of them can count? */
-bool sbatch_same_matter(const struct known *a, const struct known *b);
+bool sbatch_same_setting(const struct sbatch_option *a, const struct sbatch_option *b);
 
 #endif

@@ -14,13 +14,13 @@ void translation_emit(struct translation *t, char *take_word)
     script_options_add(t->ret, t->line, take_word);
 }
 
-int translation_wrong(const struct translation *t, const char *why)
+int translation_fail(const struct translation *t, const char *why)
 {
     return t->line ? err_set(t->e, -EINVAL, "%s:%u: %s", t->file, t->line, why)
                    : err_set(t->e, -EINVAL, "%s", why); /* of the command line */
 }
 
-void translation_leave_out(struct translation *t, const char *word)
+void translation_ignore(struct translation *t, const char *word)
 {
     text_addf(&t->left_out, "%s%.64s", t->left_out.len ? ", " : "", word);
     if (t->line)
@@ -30,7 +30,7 @@ void translation_leave_out(struct translation *t, const char *word)
 int translation_unusable_gpu(struct translation *t, const char *word, const char *why)
 {
     if (t->by_sbatch)
-        return translation_wrong(t, why);
+        return translation_fail(t, why);
     translation_maybe_gpu(t, word, why);
     return 0;
 }
@@ -41,25 +41,25 @@ void translation_maybe_gpu(struct translation *t, const char *word, const char *
         t->gpu_error = text_dup(why);
         t->gpu_error_line = t->line;
     }
-    translation_leave_out(t, word);
+    translation_ignore(t, word);
 }
 
-void translation_tell(struct translation *t, const char *name, const char *value)
+void translation_set_env(struct translation *t, const char *name, const char *value)
 {
     text_addf(&t->told, "%cSLURM_%s=%s", t->told.len ? ',' : ':', name, value);
 }
 
-static int emit_gpus(struct translation *t, const struct gres_ask *gpu)
+static int emit_gpus(struct translation *t, const struct gres_request *gpu)
 {
     t->line = gpu->count ? gpu->line : t->gpu_error_line;
     if (!gpu->count && t->gpu_error)
-        return translation_wrong(t, t->gpu_error);
+        return translation_fail(t, t->gpu_error);
     if (!gpu->count && t->sounds_like_gpu && !t->own_gpu && !t->ask_count)
         text_addf(&t->left_out, "; the job gets no GPU, #SBATCH --gpus=1 asks for one");
     if (!gpu->count)
         return 0;
-    if (gpu->card[0])
-        translation_emit(t, text_fmt("--card=%s", gpu->card));
+    if (gpu->gpu[0])
+        translation_emit(t, text_fmt("--card=%s", gpu->gpu));
     if (!gpu->profile[0])
         translation_emit(t, text_fmt("--gpus=%" PRIu32, gpu->count));
     else if (gpu->count == 1)
@@ -74,31 +74,31 @@ static int emit_gpus(struct translation *t, const struct gres_ask *gpu)
 static void tell_number(struct translation *t, const char *name, uint64_t n)
 {
     auto_free char *number = text_fmt("%" PRIu64, n);
-    translation_tell(t, name, number);
+    translation_set_env(t, name, number);
 }
 
-static int emit_amounts(struct translation *t, const struct gres_ask *gpu)
+static int emit_amounts(struct translation *t, const struct gres_request *gpu)
 {
     static const char *const names[] = {
         [PER_NODE] = "MEM_PER_NODE", [PER_CPU] = "MEM_PER_CPU", [PER_GPU] = "MEM_PER_GPU"
     };
-    struct amount_of of = { .tasks = t->tasks ? t->tasks : 1,
-                            .gpus = gpu->count,
-                            .slices = gpu->profile[0] ? gpu->count : 1 };
+    struct resource_counts of = { .tasks = t->tasks ? t->tasks : 1,
+                                  .gpus = gpu->count,
+                                  .slices = gpu->profile[0] ? gpu->count : 1 };
     struct err e = ERR_INIT;
     auto_free char *mem = NULL, *cpus = NULL;
     if (t->own_gpu) /* how many there are stands elsewhere */
         of.gpus = 1;
     t->line = t->cpus.line;
-    if (amount_cpus(&t->cpus, &of, &cpus, &e) < 0)
-        return translation_wrong(t, e.text);
+    if (resource_translate_cpus(&t->cpus, &of, &cpus, &e) < 0)
+        return translation_fail(t, e.text);
     if (cpus)
         translation_emit(t, text_fmt("--cpus=%s", cpus));
     if (t->cpus.words && t->cpus.per == PER_GPU)
-        translation_tell(t, "CPUS_PER_GPU", t->cpus.words);
+        translation_set_env(t, "CPUS_PER_GPU", t->cpus.words);
     t->line = t->mem.line;
-    if (amount_mem(&t->mem, &t->cpus, &of, &mem, &e) < 0)
-        return translation_wrong(t, e.text);
+    if (resource_translate_mem(&t->mem, &t->cpus, &of, &mem, &e) < 0)
+        return translation_fail(t, e.text);
     if (mem)
         translation_emit(t, text_fmt("--mem=%s", mem));
     if (mem && t->mem.n)
@@ -110,7 +110,7 @@ static int emit_amounts(struct translation *t, const struct gres_ask *gpu)
 static int settle_sockets(struct translation *t)
 {
     for (size_t i = 0; i < t->ask_count; i++) {
-        struct gres_ask *a = &t->asks[i];
+        struct gres_request *a = &t->asks[i];
         t->line = a->line;
         if (a->per_socket && !t->sockets &&
             translation_unusable_gpu(
@@ -120,13 +120,13 @@ static int settle_sockets(struct translation *t)
             return -EINVAL;
         a->count *= a->per_socket ? t->sockets : 1;
         if (a->count > REQUEST_TASKS_MAX)
-            return translation_wrong(t, "these are too many GPUs");
+            return translation_fail(t, "these are too many GPUs");
     }
     return 0;
 }
 
 /* --ntasks-per-gpu tells the number of tasks by the GPUs, or that of GPUs by the tasks. */
-static int settle_per_gpu(struct translation *t, struct gres_ask *gpu)
+static int settle_per_gpu(struct translation *t, struct gres_request *gpu)
 {
     uint32_t per_gpu = t->tasks_per_gpu;
     t->line = t->tasks_per_gpu_line;
@@ -136,21 +136,22 @@ static int settle_per_gpu(struct translation *t, struct gres_ask *gpu)
     if (gpu->count && !t->tasks)
         t->tasks = gpu->count * per_gpu;
     else if (!gpu->count && !t->tasks)
-        return translation_wrong(
+        return translation_fail(
             t, "--ntasks-per-gpu needs a number of GPUs; write #SBATCH --gpus=1, too");
     if (!gpu->count)
-        *gpu = (struct gres_ask){ .line = t->line, .count = (t->tasks + per_gpu - 1) / per_gpu };
-    return t->tasks <= REQUEST_TASKS_MAX ? 0 : translation_wrong(t, "these are too many tasks");
+        *gpu =
+            (struct gres_request){ .line = t->line, .count = (t->tasks + per_gpu - 1) / per_gpu };
+    return t->tasks <= REQUEST_TASKS_MAX ? 0 : translation_fail(t, "these are too many tasks");
 }
 
 /* A script that was written for sbatch runs once, and srun in it starts the others. */
 int translation_finish(struct translation *t)
 {
-    struct gres_ask gpu = { .count = 0 };
+    struct gres_request gpu = { .count = 0 };
     struct err e = ERR_INIT;
     int r = settle_sockets(t);
-    if (r == 0 && gres_settle(t->asks, t->ask_count, &t->tasks, &gpu, &t->line, &e) < 0)
-        return translation_wrong(t, e.text);
+    if (r == 0 && gres_combine(t->asks, t->ask_count, &t->tasks, &gpu, &t->line, &e) < 0)
+        return translation_fail(t, e.text);
     if (r == 0)
         r = settle_per_gpu(t, &gpu);
     if (r == 0)

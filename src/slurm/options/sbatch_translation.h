@@ -23,9 +23,9 @@ struct translation {
     unsigned requeue_line;
     bool own_gpu;   /* said elsewhere, which counts */
     bool by_sbatch; /* which looks itself for what is about how to submit */
-    struct gres_ask *asks;
+    struct gres_request *asks;
     size_t ask_count, ask_alloc;
-    struct amount mem, cpus;
+    struct resource_amount mem, cpus;
     struct text told;       /* what the job finds of it in its environment: ",NAME=VALUE" */
     uint32_t tasks;         /* 0: not said */
     uint32_t sockets;       /* the same */
@@ -42,10 +42,10 @@ struct translation {
 void translation_emit(struct translation *t, char *take_word);
 
 /* -EINVAL with the line, if it has one. */
-int translation_wrong(const struct translation *t, const char *why);
+int translation_fail(const struct translation *t, const char *why);
 
 /* Adds an option to the warning about ignored options. */
-void translation_leave_out(struct translation *t, const char *word);
+void translation_ignore(struct translation *t, const char *word);
 
 /*
  * For an option that seems to request a GPU but cannot be translated. It is left out if another
@@ -56,7 +56,7 @@ int translation_unusable_gpu(struct translation *t, const char *word, const char
 void translation_maybe_gpu(struct translation *t, const char *word, const char *why);
 
 /* The job finds SLURM_NAME in its environment. Only what was asked for: programs go by that. */
-void translation_tell(struct translation *t, const char *name, const char *value);
+void translation_set_env(struct translation *t, const char *name, const char *value);
 
 /* Writes what several lines say together. -EINVAL. */
 int translation_finish(struct translation *t);

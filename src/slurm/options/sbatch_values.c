@@ -8,17 +8,17 @@
 #include "base/text.h"
 #include "core/job/filename_pattern.h"
 
-char *sbatch_output(const char *words)
+char *sbatch_translate_output(const char *words)
 {
     struct text t = TEXT_INIT;
-    struct file_sign sign;
+    struct filename_specifier sign;
     if (strchr(words, '\\')) {
         for (const char *p = words; *p; p++)
             text_addn(&t, *p == '%' ? "%%" : p, *p == '%' ? 2 : *p != '\\');
         return t.buf ? text_take(&t) : text_dup("");
     }
     for (const char *p = words; *p; p += sign.len) {
-        sign = file_sign(p);
+        sign = filename_specifier(p);
         if (sign.letter == 's')
             text_add(&t, "batch");
         else if (sign.letter == 'n')
@@ -31,7 +31,7 @@ char *sbatch_output(const char *words)
     return text_take(&t);
 }
 
-char *sbatch_dependency(const char *words)
+char *sbatch_translate_dependency(const char *words)
 {
     struct text t = TEXT_INIT;
     for (const char *p = words; *p; p++) {
@@ -41,7 +41,7 @@ char *sbatch_dependency(const char *words)
     return t.buf ? text_take(&t) : text_dup("");
 }
 
-char *sbatch_export(const char *words)
+char *sbatch_translate_export(const char *words)
 {
     AUTO(text) struct text names = TEXT_INIT;
     bool all = false;

@@ -9,15 +9,15 @@
  * (%s %n %J) are replaced, the others are ours, too. With a backslash in it all of them stay as
  * they are, and the backslash goes. Caller frees.
  */
-char *sbatch_output(const char *words);
+char *sbatch_translate_output(const char *words);
 
 /* "7,8" is "afterany:7,afterany:8". Caller frees. */
-char *sbatch_dependency(const char *words);
+char *sbatch_translate_dependency(const char *words);
 
 /*
  * Of --export what our --env is to say: without ALL, what a login sets and what is named. Names
  * that are not set do no harm. Caller frees.
  */
-char *sbatch_export(const char *words);
+char *sbatch_translate_export(const char *words);
 
 #endif

@@ -47,7 +47,7 @@ static void look_at_cgroups(struct container_host *h)
         h->oci = file_find_program(own_path(), "runc");
 }
 
-int container_find(const struct job_container *c, struct container_host *ret, struct err *e)
+int container_find_runtime(const struct job_container *c, struct container_host *ret, struct err *e)
 {
     struct container_host h = CONTAINER_HOST_INIT;
     for (size_t i = 0; container_runtimes[i] && !h.program; i++) {
@@ -108,7 +108,7 @@ static int check_colon(const char *path, const char *what, struct err *e)
                    what, path);
 }
 
-const char *container_below_root(const char *driver_root, const char *path)
+const char *container_strip_driver_root(const char *driver_root, const char *path)
 {
     size_t len = strcmp(driver_root, "/") == 0 ? 0 : strlen(driver_root);
     return strncmp(path, driver_root, len) == 0 && path[len] == '/' ? path + len : path;
@@ -122,14 +122,15 @@ static int add_devices(const struct jobdir_spec *s, unsigned task, char ***words
         int r = check_colon(path, "the device node", e);
         if (r < 0)
             return r;
-        add(words, text_fmt("--device=%s:%s:rw", path, container_below_root(s->driver_root, path)));
+        add(words,
+            text_fmt("--device=%s:%s:rw", path, container_strip_driver_root(s->driver_root, path)));
     }
     for (char **b = t->device_count ? s->binds : NULL; b && *b; b++)
         add(words, text_fmt("--volume=%s:ro", *b));
     return 0;
 }
 
-static int add_folder(const struct jobdir_spec *s, char ***words, struct err *e)
+static int add_dir(const struct jobdir_spec *s, char ***words, struct err *e)
 {
     const char *cwd = s->job.cwd;
     int r = check_colon(cwd, "the working directory", e);
@@ -141,8 +142,8 @@ static int add_folder(const struct jobdir_spec *s, char ***words, struct err *e)
     return 0;
 }
 
-void container_each_name(const struct jobdir_spec *s, unsigned task, container_name_fn each,
-                         void *user)
+void container_each_env_name(const struct jobdir_spec *s, unsigned task, container_name_fn each,
+                             void *user)
 {
     static const char *const marks[] = { "DIVVY_ATTEMPT", "DIVVY_ROOT", "PYTHONUNBUFFERED" };
     char *const *env = s->tasks[task].env;
@@ -205,10 +206,10 @@ static int podman_words(const struct jobdir_spec *s, unsigned task, const struct
     strv_add(words, "--no-healthcheck");
     strv_add(words, "--security-opt=label=disable"); /* SELinux would close the nodes */
     add_how(s, h, words);
-    int r = add_folder(s, words, e);
+    int r = add_dir(s, words, e);
     if (r == 0)
         r = add_devices(s, task, words, e);
-    container_each_name(s, task, add_env_word, words);
+    container_each_env_name(s, task, add_env_word, words);
     /* The devices are there already; NVIDIA's older hook is not to look for them. */
     strv_add(words, "--env=NVIDIA_VISIBLE_DEVICES=void");
     return r;
@@ -231,8 +232,8 @@ static int apptainer_words(const struct jobdir_spec *s, unsigned task,
     return r;
 }
 
-int container_run_words(const struct jobdir_spec *s, unsigned task, const struct container_host *h,
-                        char ***ret, struct err *e)
+int container_run_argv(const struct jobdir_spec *s, unsigned task, const struct container_host *h,
+                       char ***ret, struct err *e)
 {
     const struct job_container *c = &s->job.container;
     char **words = NULL;
@@ -253,8 +254,8 @@ int container_run_words(const struct jobdir_spec *s, unsigned task, const struct
     return 0;
 }
 
-char **container_inside_words(const struct jobdir_spec *s, unsigned task,
-                              const struct container_host *h)
+char **container_exec_argv(const struct jobdir_spec *s, unsigned task,
+                           const struct container_host *h)
 {
     char **words = NULL;
     if (!text_same(h->runtime, "podman"))
@@ -273,7 +274,7 @@ char **container_inside_words(const struct jobdir_spec *s, unsigned task,
     return words;
 }
 
-char **container_clear_words(const struct jobdir_spec *s, unsigned task,
+char **container_remove_argv(const struct jobdir_spec *s, unsigned task,
                              const struct container_host *h)
 {
     char **words = NULL;
@@ -327,7 +328,7 @@ char **container_environment(char **take_env, const struct jobdir_spec *s, unsig
     if (!value_of(env, "PATH", 4)) /* its helpers (newuidmap, conmon) are looked for there */
         strv_add(&env, "PATH=" USUAL_PATH);
     if (strcmp(h->runtime, "apptainer") == 0)
-        container_each_name(s, task, add_prefixed, &env);
+        container_each_env_name(s, task, add_prefixed, &env);
     return env;
 }
 
@@ -356,7 +357,7 @@ static int wait_for(pid_t pid)
 static int clear_task(const struct jobdir_spec *s, unsigned task, const struct tree *t,
                       const struct container_host *h, struct err *e)
 {
-    char **words = container_clear_words(s, task, h);
+    char **words = container_remove_argv(s, task, h);
     struct payload_process process = PAYLOAD_PROCESS_INIT;
     struct job_exit ignored;
     if (!words)
@@ -402,14 +403,14 @@ static void empty(const struct tree *t)
     }
 }
 
-void container_clear(const struct jobdir_spec *s, const struct tree *t)
+void container_remove(const struct jobdir_spec *s, const struct tree *t)
 {
     struct err e = ERR_INIT;
     AUTO(container_host) struct container_host h = CONTAINER_HOST_INIT;
-    if (container_find(&s->job.container, &h, &e) < 0)
+    if (container_find_runtime(&s->job.container, &h, &e) < 0)
         return; /* then none was started */
     if (job_container_is_docker(&s->job.container)) {
-        (void)docker_clear(s, h.program); /* it has logged what stays */
+        (void)docker_remove(s, h.program); /* it has logged what stays */
         empty(t);
         return;
     }

@@ -51,8 +51,8 @@ static bool lists(const json_t *list, const char *word)
     return false;
 }
 
-int docker_judge(const struct jobdir_spec *s, const char *info, struct docker_host *ret,
-                 struct err *e)
+int docker_parse_info(const struct jobdir_spec *s, const char *info, struct docker_host *ret,
+                      struct err *e)
 {
     const char *begin = strchr(info, '{'); /* warnings come before it, or after */
     auto_json json_t *j = json_loads(begin ? begin : "{}", JSON_DISABLE_EOF_CHECK, NULL);
@@ -80,24 +80,27 @@ int docker_judge(const struct jobdir_spec *s, const char *info, struct docker_ho
 }
 
 /* 0 when it has ended, in whatever way. */
-static int call(const struct jobdir_spec *s, char *const *words, struct run_end *ret, struct err *e)
+static int call(const struct jobdir_spec *s, char *const *words, struct subprocess_result *ret,
+                struct err *e)
 {
     char **env = docker_environment(s);
-    struct run run = {
-        .argv = words, .env = env, .limit_us = ASK_US, .keep_bytes = RUN_KEEP_MAX, .tied = true
-    };
-    int r = run_wait(&run, ret, e);
+    struct subprocess run = { .argv = words,
+                              .env = env,
+                              .limit_us = ASK_US,
+                              .keep_bytes = SUBPROCESS_OUTPUT_MAX,
+                              .tied = true };
+    int r = subprocess_run(&run, ret, e);
     strv_free(env);
-    return r == 0 && ret->late ? run_judge(ret, words[0], e) : r;
+    return r == 0 && ret->late ? subprocess_check_result(ret, words[0], e) : r;
 }
 
 static int ask(const struct jobdir_spec *s, const char *program, struct docker_host *ret,
                struct err *e)
 {
     const char *const words[] = { program, "info", "--format", "{{json .}}", NULL };
-    AUTO(run_end) struct run_end end = RUN_END_INIT;
+    AUTO(subprocess_result) struct subprocess_result end = SUBPROCESS_RESULT_INIT;
     int r = call(s, (char *const *)(uintptr_t)words, &end, e);
-    return r < 0 ? err_wrap(e, r, "docker's daemon") : docker_judge(s, end.said, ret, e);
+    return r < 0 ? err_wrap(e, r, "docker's daemon") : docker_parse_info(s, end.said, ret, e);
 }
 
 static char *find_parent(const struct cgroup *c, unsigned task)
@@ -122,7 +125,7 @@ static bool is_roots(const char *dir)
     return lstat(dir, &st) == 0 && S_ISDIR(st.st_mode) && st.st_uid == 0 && !(st.st_mode & 022);
 }
 
-int docker_source(const char *path, char **ret, struct err *e)
+int docker_safe_mount_source(const char *path, char **ret, struct err *e)
 {
     auto_free char *real = realpath(path, NULL);
     if (!real)
@@ -158,12 +161,12 @@ static void add_mount(struct docker_host *d, const char *from, const char *to, c
     strv_add(&d->reach, from);
 }
 
-static int add_folder(const struct jobdir_spec *s, struct docker_host *d, struct err *e)
+static int add_dir(const struct jobdir_spec *s, struct docker_host *d, struct err *e)
 {
     auto_free char *source = NULL;
     if (strcmp(s->job.cwd, "/") == 0)
         return 0;
-    int r = docker_source(s->job.cwd, &source, e);
+    int r = docker_safe_mount_source(s->job.cwd, &source, e);
     if (r == 0)
         add_mount(d, source, source, "");
     return r;
@@ -178,7 +181,7 @@ static int add_volume(const char *volume, struct docker_host *d, struct err *e)
     auto_free char *source = NULL;
     auto_free char *real = realpath(from, NULL);
     bool read_only = text_same(strchr(colon + 1, ':'), ":ro");
-    int r = docker_source(from, &source, e);
+    int r = docker_safe_mount_source(from, &source, e);
     if (r < 0)
         return r;
     if (!text_same(source, real))
@@ -193,15 +196,15 @@ static int add_volume(const char *volume, struct docker_host *d, struct err *e)
 
 static int find_mounts(const struct jobdir_spec *s, struct docker_host *d, struct err *e)
 {
-    int r = add_folder(s, d, e);
+    int r = add_dir(s, d, e);
     for (char **a = s->job.container.args; r == 0 && a && *a; a++)
         if (text_starts(*a, VOLUME))
             r = add_volume(*a + strlen(VOLUME), d, e);
     return r;
 }
 
-int docker_look(const struct jobdir_spec *s, const struct cgroup *c, unsigned task,
-                struct docker_host *ret, struct err *e)
+int docker_probe(const struct jobdir_spec *s, const struct cgroup *c, unsigned task,
+                 struct docker_host *ret, struct err *e)
 {
     AUTO(docker_host) struct docker_host d = DOCKER_HOST_INIT;
     AUTO(container_host) struct container_host h = CONTAINER_HOST_INIT;
@@ -213,7 +216,7 @@ int docker_look(const struct jobdir_spec *s, const struct cgroup *c, unsigned ta
         return err_set(e, -ENOTSUP,
                        "without a unified cgroup nothing would hold a container of "
                        "docker's to its job");
-    int r = container_find(&s->job.container, &h, e);
+    int r = container_find_runtime(&s->job.container, &h, e);
     if (r == 0)
         r = ask(s, h.program, &d, e);
     if (r == 0)
@@ -291,7 +294,7 @@ static void add_nodes(const struct jobdir_spec *s, unsigned task, char ***words)
     for (size_t i = 0; i < t->device_count; i++) {
         const struct jobdir_device *n = &t->devices[i];
         add(words, text_fmt("--mount=type=bind,src=%s,dst=%s", n->path,
-                            container_below_root(s->driver_root, n->path)));
+                            container_strip_driver_root(s->driver_root, n->path)));
         add(words, text_fmt("--device-cgroup-rule=c %u:%u rw", n->major, n->minor));
     }
     for (char **b = t->device_count ? s->binds : NULL; b && *b; b++)
@@ -338,8 +341,8 @@ static int check_paths(const struct jobdir_spec *s, unsigned task, struct err *e
     return 0;
 }
 
-int docker_run_words(const struct jobdir_spec *s, unsigned task, const struct docker_host *d,
-                     const char *program, char ***ret, struct err *e)
+int docker_run_argv(const struct jobdir_spec *s, unsigned task, const struct docker_host *d,
+                    const char *program, char ***ret, struct err *e)
 {
     char **words = NULL;
     auto_free char *name = container_name(s, task);
@@ -358,7 +361,7 @@ int docker_run_words(const struct jobdir_spec *s, unsigned task, const struct do
     return 0;
 }
 
-char **docker_inside_words(const struct jobdir_spec *s, unsigned task, const char *program)
+char **docker_exec_argv(const struct jobdir_spec *s, unsigned task, const char *program)
 {
     char **words = NULL;
     strv_add(&words, program);
@@ -375,7 +378,7 @@ char **docker_inside_words(const struct jobdir_spec *s, unsigned task, const cha
     return words;
 }
 
-char **docker_clear_words(const struct jobdir_spec *s, unsigned task, const char *program)
+char **docker_remove_argv(const struct jobdir_spec *s, unsigned task, const char *program)
 {
     char **words = NULL;
     strv_add(&words, program);
@@ -426,7 +429,7 @@ int docker_env_file(const struct jobdir_spec *s, unsigned task, char *const *env
                     struct err *e)
 {
     struct env_file f = { .env = env, .text = ret, .e = e };
-    container_each_name(s, task, add_variable, &f);
+    container_each_env_name(s, task, add_variable, &f);
     if (s->job.pty)
         add_variable(&f, "TERM", strlen("TERM"));
     return f.code;
@@ -437,8 +440,8 @@ int docker_env_file(const struct jobdir_spec *s, unsigned task, char *const *env
 static int clear_task(const struct jobdir_spec *s, unsigned task, const char *program)
 {
     struct err e = ERR_INIT;
-    AUTO(run_end) struct run_end end = RUN_END_INIT;
-    char **words = docker_clear_words(s, task, program);
+    AUTO(subprocess_result) struct subprocess_result end = SUBPROCESS_RESULT_INIT;
+    char **words = docker_remove_argv(s, task, program);
     int r = call(s, words, &end, &e);
     if (r < 0 || (end.status && !strstr(end.said, "No such container")))
         log_line(LOG_WARN, "the container of task %u was not removed: %s%.*s", task, e.text,
@@ -447,7 +450,7 @@ static int clear_task(const struct jobdir_spec *s, unsigned task, const char *pr
     return r;
 }
 
-int docker_clear(const struct jobdir_spec *s, const char *program)
+int docker_remove(const struct jobdir_spec *s, const char *program)
 {
     int worst = 0;
     for (unsigned i = 0; i < s->task_count; i++) {

@@ -11,17 +11,17 @@
  *
  * What is mounted is named to the daemon by path, and it follows the path as
  * root, later than we looked. So only what nobody but root can exchange is
- * named: docker_source gives that part of a path. What lies below is reached
+ * named: docker_safe_mount_source gives that part of a path. What lies below is reached
  * by the user himself, inside, with his own rights.
  *
- *     docker_look(s, &tree->cgroup, task, &d, e);
- *     docker_run_words(s, task, &d, "/usr/bin/docker", &words, e);
+ *     docker_probe(s, &tree->cgroup, task, &d, e);
+ *     docker_run_argv(s, task, &d, "/usr/bin/docker", &words, e);
  *     … as root: execve(words[0], words, docker_environment(s)), with
  *       what docker_env_file gave as descriptor CONTAINER_SCRIPT_FD …
- *     docker_clear(s, program);
+ *     docker_remove(s, program);
  *
  * The client dies with its supervisor; what it had asked for may come true all
- * the same. So docker_clear is called before the cgroup goes, by the supervisor
+ * the same. So docker_remove is called before the cgroup goes, by the supervisor
  * or, after its death, by `divvy-supervise --clear`, which divvyd calls.
  */
 #ifndef DIVVY_SUPERVISE_CONTAINER_DOCKER_H
@@ -51,12 +51,12 @@ struct docker_host {
 void docker_host_done(struct docker_host *d);
 
 /* Asks the daemon, for 20 s at most. -ENOTSUP or -EIO with what would have to be otherwise. */
-int docker_look(const struct jobdir_spec *s, const struct cgroup *c, unsigned task,
-                struct docker_host *ret, struct err *e);
+int docker_probe(const struct jobdir_spec *s, const struct cgroup *c, unsigned task,
+                 struct docker_host *ret, struct err *e);
 
 /* The same from its answer, JSON as `docker info` gives it. Pure. `ret` gets init and cdi. */
-int docker_judge(const struct jobdir_spec *s, const char *info, struct docker_host *ret,
-                 struct err *e);
+int docker_parse_info(const struct jobdir_spec *s, const char *info, struct docker_host *ret,
+                      struct err *e);
 
 /*
  * The longest beginning of `path`, with all links followed, of which nobody but
@@ -64,16 +64,16 @@ int docker_judge(const struct jobdir_spec *s, const char *info, struct docker_ho
  * "/tmp/x". It looks as root: whether the user may go there is asked as the user
  * (docker_reachable). -EINVAL for what a mount cannot name.
  */
-int docker_source(const char *path, char **ret, struct err *e);
+int docker_safe_mount_source(const char *path, char **ret, struct err *e);
 
 /* Can the caller go to all of these? Called as the user. -EACCES with its name. */
 int docker_reachable(char *const *reach, struct err *e);
 
 /* The command lines; none has a value of a variable in it. Pure. *ret is strv_free's. */
-int docker_run_words(const struct jobdir_spec *s, unsigned task, const struct docker_host *d,
-                     const char *program, char ***ret, struct err *e);
-char **docker_inside_words(const struct jobdir_spec *s, unsigned task, const char *program);
-char **docker_clear_words(const struct jobdir_spec *s, unsigned task, const char *program);
+int docker_run_argv(const struct jobdir_spec *s, unsigned task, const struct docker_host *d,
+                    const char *program, char ***ret, struct err *e);
+char **docker_exec_argv(const struct jobdir_spec *s, unsigned task, const char *program);
+char **docker_remove_argv(const struct jobdir_spec *s, unsigned task, const char *program);
 
 /* Of the client: nothing of the user's. */
 char **docker_environment(const struct jobdir_spec *s);
@@ -90,6 +90,6 @@ int docker_env_file(const struct jobdir_spec *s, unsigned task, char *const *env
  * each; what could not be removed is logged. -ETIMEDOUT: the daemon hangs, and
  * may yet do what it was asked for. One that is not there does nothing more.
  */
-int docker_clear(const struct jobdir_spec *s, const char *program);
+int docker_remove(const struct jobdir_spec *s, const char *program);
 
 #endif

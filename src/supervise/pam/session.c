@@ -70,7 +70,7 @@ int session_from_json(json_t *j, struct session *ret, struct err *e)
     mode_t mask = (mode_t)fields_u64(&f, "umask", FIELD_REQUIRED, 0, 0777, 022);
     int nice_value = (int)fields_i64(&f, "nice", FIELD_REQUIRED, -20, 19, 0);
     char **env = fields_strv(&f, "env", FIELD_OPTIONAL, ENTRIES_MAX, SESSION_MESSAGE_MAX);
-    int r = fields_close(&f, FIELDS_OPEN);
+    int r = fields_close(&f, FIELDS_LENIENT);
     if (r < 0) {
         strv_free(env);
         return r;

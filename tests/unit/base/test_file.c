@@ -24,24 +24,24 @@
 #define CONTENT_SIZE 65536
 #define CANNOT 77 /* a child's exit: what the test needs is not there */
 
-static char folder[] = "/tmp/divvy-test-file.XXXXXX";
+static char directory[] = "/tmp/divvy-test-file.XXXXXX";
 static int dir = -1;
 
-static int make_folder(void **state)
+static int make_dir(void **state)
 {
     (void)state;
-    if (!mkdtemp(folder))
+    if (!mkdtemp(directory))
         return -1;
-    dir = open(folder, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    dir = open(directory, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     return dir < 0 ? -1 : 0;
 }
 
-static int remove_folder(void **state)
+static int remove_dir(void **state)
 {
     (void)state;
     struct err e = ERR_INIT;
     (void)close(dir); /* nothing was written through it */
-    return file_remove_tree(AT_FDCWD, folder, &e);
+    return file_remove_tree(AT_FDCWD, directory, &e);
 }
 
 static void a_file_is_replaced_as_a_whole(void **state)
@@ -78,7 +78,8 @@ static void what_a_person_named_keeps_its_link_and_mode(void **state)
     (void)state;
     struct err e = ERR_INIT;
     struct stat st;
-    auto_free char *path = text_fmt("%s/named", folder), *missing = text_fmt("%s/missing", folder);
+    auto_free char *path = text_fmt("%s/named", directory),
+                   *missing = text_fmt("%s/missing", directory);
     auto_free char *data = NULL;
     assert_int_equal(file_replace(dir, "shared", "old", 3, 0600, &e), 0);
     assert_int_equal(symlinkat("shared", dir, "named"), 0);
@@ -92,7 +93,7 @@ static void what_a_person_named_keeps_its_link_and_mode(void **state)
     assert_int_equal(file_rewrite(missing, "new", 3, 0640, &e), 0);
     assert_int_equal(fstatat(dir, "missing", &st, 0), 0);
     assert_int_equal(st.st_mode & 07777, 0640);
-    assert_int_equal(file_rewrite(folder, "new", 3, 0644, &e), -EISDIR);
+    assert_int_equal(file_rewrite(directory, "new", 3, 0644, &e), -EISDIR);
 }
 
 static void what_is_no_plain_file_is_written_to(void **state)
@@ -130,12 +131,12 @@ static void a_tree_goes_away_but_not_what_its_links_name(void **state)
 {
     (void)state;
     struct err e = ERR_INIT;
-    auto_free char *deep = text_fmt("%s/a/b/c", folder);
+    auto_free char *deep = text_fmt("%s/a/b/c", directory);
     assert_int_equal(file_mkdirs(deep, 0700, &e), 0);
     assert_int_equal(file_mkdirs(deep, 0700, &e), 0); /* it may be there */
     assert_int_equal(file_replace(dir, "kept", "k", 1, 0600, &e), 0);
-    auto_free char *link = text_fmt("%s/a/b/outside", folder);
-    assert_int_equal(symlink(folder, link), 0);
+    auto_free char *link = text_fmt("%s/a/b/outside", directory);
+    assert_int_equal(symlink(directory, link), 0);
     assert_int_equal(file_remove_tree(dir, "a", &e), 0);
     assert_int_equal(faccessat(dir, "a", F_OK, 0), -1);
     assert_int_equal(faccessat(dir, "kept", F_OK, 0), 0);
@@ -187,11 +188,11 @@ static void a_failure_says_why_and_leaves_nothing(void **state)
     (void)state;
     struct err e = ERR_INIT;
     assert_int_equal(mkdirat(dir, "taken", 0700), 0);
-    size_t before = entries(folder);
+    size_t before = entries(directory);
     assert_int_equal(file_replace(dir, "taken", "x", 1, 0600, &e), -EISDIR);
     assert_true(text_starts(e.text, "cannot replace taken: "));
     assert_non_null(strstr(e.text, ": Is a directory"));
-    assert_int_equal(entries(folder), before);
+    assert_int_equal(entries(directory), before);
 }
 
 /* Process ids come again, most of all in containers, and with them temporary names. */
@@ -264,9 +265,9 @@ static int on_a_small_disk(void)
     struct err e = ERR_INIT;
     if (geteuid() != 0 || unshare(CLONE_NEWNS) < 0 ||
         mount(NULL, "/", NULL, MS_REC | MS_PRIVATE, NULL) < 0 ||
-        mount("tmpfs", folder, "tmpfs", 0, "size=64k") < 0)
+        mount("tmpfs", directory, "tmpfs", 0, "size=64k") < 0)
         return CANNOT;
-    auto_close int fd = open(folder, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    auto_close int fd = open(directory, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     auto_free char *big = mem_new(1 << 20);
     if (file_replace(fd, "state", "old", 3, 0600, &e) < 0)
         return 1;
@@ -277,7 +278,7 @@ static int on_a_small_disk(void)
     auto_free char *data = NULL;
     if (file_read(fd, "state", 100, &data, NULL, &e) < 0 || strcmp(data, "old") != 0)
         return 4;
-    return entries(folder) == 1 ? 0 : 5;
+    return entries(directory) == 1 ? 0 : 5;
 }
 
 static void a_full_disk_keeps_the_old_and_leaves_nothing(void **state)
@@ -309,8 +310,8 @@ static void only_the_last_directory_gets_the_mode(void **state)
     (void)state;
     struct err e = ERR_INIT;
     mode_t before = umask(022);
-    auto_free char *path = text_fmt("%s/p/q", folder);
-    auto_free char *slashes = text_fmt("%s/secret//", folder);
+    auto_free char *path = text_fmt("%s/p/q", directory);
+    auto_free char *slashes = text_fmt("%s/secret//", directory);
     assert_int_equal(file_mkdirs(path, 0700, &e), 0);
     assert_int_equal(mode_of("p"), 0755);
     assert_int_equal(mode_of("p/q"), 0700);
@@ -326,8 +327,8 @@ static void directories_that_cannot_be_are_refused(void **state)
     (void)state;
     struct err e = ERR_INIT;
     put("file", "");
-    auto_free char *itself = text_fmt("%s/file", folder);
-    auto_free char *below = text_fmt("%s/file/x", folder);
+    auto_free char *itself = text_fmt("%s/file", directory);
+    auto_free char *below = text_fmt("%s/file/x", directory);
     assert_int_equal(file_mkdirs(itself, 0700, &e), -ENOTDIR);
     assert_non_null(strstr(e.text, "/file is there and is not a directory"));
     assert_int_equal(file_mkdirs(below, 0700, &e), -ENOTDIR);
@@ -336,7 +337,7 @@ static void directories_that_cannot_be_are_refused(void **state)
 }
 
 /* Names so long that the folder is listed in several reads. */
-static void a_big_folder_goes_away(void **state)
+static void a_big_dir_goes_away(void **state)
 {
     (void)state;
     struct err e = ERR_INIT;
@@ -350,7 +351,7 @@ static void a_big_folder_goes_away(void **state)
     assert_int_equal(faccessat(dir, "big_folder", F_OK, 0), -1);
 }
 
-static void a_link_itself_goes_away_and_not_its_folder(void **state)
+static void a_link_itself_goes_away_and_not_its_dir(void **state)
 {
     (void)state;
     struct err e = ERR_INIT;
@@ -381,8 +382,8 @@ int main(void)
         cmocka_unit_test(a_full_disk_keeps_the_old_and_leaves_nothing),
         cmocka_unit_test(only_the_last_directory_gets_the_mode),
         cmocka_unit_test(directories_that_cannot_be_are_refused),
-        cmocka_unit_test(a_big_folder_goes_away),
-        cmocka_unit_test(a_link_itself_goes_away_and_not_its_folder),
+        cmocka_unit_test(a_big_dir_goes_away),
+        cmocka_unit_test(a_link_itself_goes_away_and_not_its_dir),
     };
-    return cmocka_run_group_tests(tests, make_folder, remove_folder);
+    return cmocka_run_group_tests(tests, make_dir, remove_dir);
 }

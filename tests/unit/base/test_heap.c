@@ -25,19 +25,19 @@ static int64_t least_of(const struct thing *t)
     return least;
 }
 
-static void put(struct pile *h, struct thing *t, int64_t key)
+static void put(struct heap *h, struct thing *t, int64_t key)
 {
     t->key = key;
-    pile_put(h, key, t, &t->slot);
+    heap_put(h, key, t, &t->slot);
 }
 
 /* All within `most` once, and nobody else. */
-static void check_within(const struct pile *h, struct thing *t, int64_t most)
+static void check_within(const struct heap *h, struct thing *t, int64_t most)
 {
     struct thing *v;
     for (size_t i = 0; i < THINGS; i++)
         t[i].met = false;
-    for (size_t i = 0; (v = pile_within(h, most, &i));) {
+    for (size_t i = 0; (v = heap_next_at_most(h, most, &i));) {
         assert_false(v->met);
         v->met = true;
     }
@@ -48,20 +48,20 @@ static void check_within(const struct pile *h, struct thing *t, int64_t most)
 static void an_empty_one_has_no_first(void **state)
 {
     (void)state;
-    AUTO(pile) struct pile h = PILE_INIT;
+    AUTO(heap) struct heap h = HEAP_INIT;
     size_t i = 0;
     uint32_t slot = 0;
-    assert_null(pile_first(&h));
-    assert_true(pile_first_key(&h) == INT64_MAX);
-    assert_null(pile_within(&h, INT64_MAX, &i));
-    pile_take(&h, &slot);
+    assert_null(heap_min(&h));
+    assert_true(heap_min_key(&h) == INT64_MAX);
+    assert_null(heap_next_at_most(&h, INT64_MAX, &i));
+    heap_remove(&h, &slot);
     assert_int_equal(h.count, 0);
 }
 
 static void the_least_is_first_whatever_comes_moves_and_goes(void **state)
 {
     (void)state;
-    AUTO(pile) struct pile h = PILE_INIT;
+    AUTO(heap) struct heap h = HEAP_INIT;
     struct thing things[THINGS] = { { .key = 0 } };
     struct dice d = dice_new(20261130);
     for (int step = 0; step < 20000; step++) {
@@ -69,9 +69,9 @@ static void the_least_is_first_whatever_comes_moves_and_goes(void **state)
         if (dice_below(&d, 3))
             put(&h, t, (int64_t)dice_below(&d, 50));
         else
-            pile_take(&h, &t->slot);
-        assert_true(pile_first_key(&h) == least_of(things));
-        struct thing *first = pile_first(&h);
+            heap_remove(&h, &t->slot);
+        assert_true(heap_min_key(&h) == least_of(things));
+        struct thing *first = heap_min(&h);
         assert_true(first ? first->key == least_of(things) : h.count == 0);
         if (step % 10 == 0)
             check_within(&h, things, (int64_t)dice_below(&d, 60) - 5);
@@ -81,16 +81,16 @@ static void the_least_is_first_whatever_comes_moves_and_goes(void **state)
 static void all_come_out_in_order(void **state)
 {
     (void)state;
-    AUTO(pile) struct pile h = PILE_INIT;
+    AUTO(heap) struct heap h = HEAP_INIT;
     struct thing things[THINGS] = { { .key = 0 } };
     struct dice d = dice_new(7);
     int64_t before = INT64_MIN;
     for (size_t i = 0; i < THINGS; i++)
         put(&h, &things[i], (int64_t)dice_roll(&d));
-    for (struct thing *t; (t = pile_first(&h));) {
+    for (struct thing *t; (t = heap_min(&h));) {
         assert_true(t->key >= before);
         before = t->key;
-        pile_take(&h, &t->slot);
+        heap_remove(&h, &t->slot);
         assert_int_equal(t->slot, 0);
     }
     check_within(&h, things, INT64_MAX);

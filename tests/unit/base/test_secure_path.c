@@ -35,7 +35,7 @@ static char *in_box(const char *name)
     return text_fmt("%s/%s", box, name);
 }
 
-static void folder(const char *name, mode_t mode)
+static void dir(const char *name, mode_t mode)
 {
     auto_free char *path = in_box(name);
     assert_int_equal(mkdir(path, 0700), 0);
@@ -44,16 +44,16 @@ static void folder(const char *name, mode_t mode)
 
 static int check(const char *name, struct err *e)
 {
-    struct secure s = { .owner = geteuid(), .refused = 022, .top = box };
+    struct secure_path_rules s = { .owner = geteuid(), .refused = 022, .top = box };
     auto_free char *path = in_box(name);
-    return secure_check(&s, path, e);
+    return secure_path_check(&s, path, e);
 }
 
-static void own_folders_are_safe(void **state)
+static void own_dirs_are_safe(void **state)
 {
     (void)state;
-    folder("a", 0755);
-    folder("a/b", 0700);
+    dir("a", 0755);
+    dir("a/b", 0700);
     assert_int_equal(check("a/b", NULL), 0);
     assert_int_equal(check("a//b/", NULL), 0);
 }
@@ -62,24 +62,24 @@ static void what_others_may_write_is_not(void **state)
 {
     struct err e = ERR_INIT;
     (void)state;
-    folder("a", 0775);
-    folder("a/b", 0755);
+    dir("a", 0775);
+    dir("a/b", 0755);
     assert_int_equal(check("a/b", &e), -EPERM);
     assert_non_null(strstr(e.text, "/a may be written by its group (mode 0775)"));
     assert_non_null(strstr(e.text, "/a/b lies in it"));
     assert_non_null(strstr(e.text, "chmod g-w "));
-    folder("c", 0757);
+    dir("c", 0757);
     assert_int_equal(check("c", &e), -EPERM);
     assert_non_null(
         strstr(e.text, "/c may be written by others (mode 0757); this mends it: chmod o-w "));
 }
 
-static void a_sticky_folder_above_is_safe_but_not_at_the_end(void **state)
+static void a_sticky_dir_above_is_safe_but_not_at_the_end(void **state)
 {
     struct err e = ERR_INIT;
     (void)state;
-    folder("a", 01777);
-    folder("a/b", 0755);
+    dir("a", 01777);
+    dir("a/b", 0755);
     assert_int_equal(check("a/b", NULL), 0);
     assert_int_equal(check("a", &e), -EPERM);
     assert_non_null(strstr(e.text, "chmod go-w "));
@@ -93,9 +93,9 @@ static void links_are_followed(void **state)
     auto_free char *near = in_box("near");
     auto_free char *round = in_box("round");
     (void)state;
-    folder("bad", 0777);
-    folder("bad/inner", 0755);
-    folder("good", 0755);
+    dir("bad", 0777);
+    dir("bad/inner", 0755);
+    dir("good", 0755);
     assert_int_equal(symlink(absolute, far), 0);
     assert_int_equal(symlink("good", near), 0);
     assert_int_equal(symlink("round", round), 0);
@@ -125,25 +125,25 @@ static void another_owner_is_named(void **state)
     auto_free char *path = in_box("a");
     (void)state;
     host_require_root(); /* only root gives things away */
-    folder("a", 0755);
-    folder("a/b", 0755);
+    dir("a", 0755);
+    dir("a/b", 0755);
     assert_int_equal(chown(path, 4321, 0), 0);
     assert_int_equal(check("a/b", &e), -EPERM);
     assert_non_null(strstr(e.text, "/a belongs to uid 4321, who could replace "));
     assert_non_null(strstr(e.text, "chown 0 "));
-    struct secure theirs = { .owner = 4321, .refused = 022, .top = box };
-    assert_int_equal(secure_check(&theirs, path, NULL), 0);
+    struct secure_path_rules theirs = { .owner = 4321, .refused = 022, .top = box };
+    assert_int_equal(secure_path_check(&theirs, path, NULL), 0);
 }
 
 static void above_the_top_is_not_looked_at(void **state)
 {
     (void)state;
-    folder("a", 0777);
-    folder("a/b", 0755);
+    dir("a", 0777);
+    dir("a/b", 0755);
     auto_free char *path = in_box("a/b");
-    struct secure s = { .owner = geteuid(), .refused = 022, .top = path };
-    assert_int_equal(secure_check(&s, path, NULL), 0);
-    assert_int_equal(secure_check(&s, "relative", NULL), -EINVAL);
+    struct secure_path_rules s = { .owner = geteuid(), .refused = 022, .top = path };
+    assert_int_equal(secure_path_check(&s, path, NULL), 0);
+    assert_int_equal(secure_path_check(&s, "relative", NULL), -EINVAL);
 }
 
 #define TEST(f) cmocka_unit_test_setup_teardown(f, make_box, remove_box)
@@ -151,9 +151,9 @@ static void above_the_top_is_not_looked_at(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        TEST(own_folders_are_safe),
+        TEST(own_dirs_are_safe),
         TEST(what_others_may_write_is_not),
-        TEST(a_sticky_folder_above_is_safe_but_not_at_the_end),
+        TEST(a_sticky_dir_above_is_safe_but_not_at_the_end),
         TEST(links_are_followed),
         TEST(a_file_is_held_to_the_same),
         TEST(another_owner_is_named),

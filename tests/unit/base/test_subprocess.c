@@ -31,14 +31,14 @@
     }
 
 /* What it wrote, when it ended with 0. */
-static char *said_by(struct run r)
+static char *said_by(struct subprocess r)
 {
     struct err e = ERR_INIT;
-    struct run_end end = RUN_END_INIT;
+    struct subprocess_result end = SUBPROCESS_RESULT_INIT;
     if (!r.keep_bytes)
         r.keep_bytes = 1024;
-    assert_int_equal(run_wait(&r, &end, &e), 0);
-    assert_int_equal(run_judge(&end, "it", &e), 0);
+    assert_int_equal(subprocess_run(&r, &end, &e), 0);
+    assert_int_equal(subprocess_check_result(&end, "it", &e), 0);
     assert_false(end.late);
     return end.said;
 }
@@ -55,22 +55,23 @@ static void it_says_how_the_program_ended(void **state)
 {
     (void)state;
     struct err e = ERR_INIT;
-    AUTO(run_end) struct run_end end = RUN_END_INIT;
-    struct run r = { .argv = SH("echo one; echo 'no such card' >&2; exit 3"), .keep_bytes = 100 };
-    assert_int_equal(run_wait(&r, &end, &e), 0);
+    AUTO(subprocess_result) struct subprocess_result end = SUBPROCESS_RESULT_INIT;
+    struct subprocess r = { .argv = SH("echo one; echo 'no such card' >&2; exit 3"),
+                            .keep_bytes = 100 };
+    assert_int_equal(subprocess_run(&r, &end, &e), 0);
     assert_int_equal(end.status, 3);
     assert_int_equal(end.signal, 0);
     assert_string_equal(end.said, "one\nno such card\n");
-    assert_int_equal(end.said_len, strlen(end.said));
-    assert_int_equal(run_judge(&end, "the reset", &e), -EIO);
+    assert_int_equal(end.output_len, strlen(end.said));
+    assert_int_equal(subprocess_check_result(&end, "the reset", &e), -EIO);
     assert_string_equal(e.text, "the reset ended with 3: no such card");
 
-    run_end_done(&end);
+    subprocess_result_done(&end);
     r.argv = SH("kill -SEGV $$");
-    assert_int_equal(run_wait(&r, &end, &e), 0);
+    assert_int_equal(subprocess_run(&r, &end, &e), 0);
     assert_int_equal(end.signal, SIGSEGV);
     assert_int_equal(end.status, 128 + SIGSEGV);
-    assert_int_equal(run_judge(&end, "the reset", &e), -EIO);
+    assert_int_equal(subprocess_check_result(&end, "the reset", &e), -EIO);
     assert_string_equal(e.text, "the reset was killed by signal 11");
 }
 
@@ -78,10 +79,10 @@ static void a_caller_that_ignores_its_children_learns_it_too(void **state)
 {
     (void)state;
     struct err e = ERR_INIT;
-    AUTO(run_end) struct run_end end = RUN_END_INIT;
-    struct run r = { .argv = SH("exit 4") };
+    AUTO(subprocess_result) struct subprocess_result end = SUBPROCESS_RESULT_INIT;
+    struct subprocess r = { .argv = SH("exit 4") };
     (void)signal(SIGCHLD, SIG_IGN);
-    int code = run_wait(&r, &end, &e);
+    int code = subprocess_run(&r, &end, &e);
     (void)signal(SIGCHLD, SIG_DFL);
     assert_int_equal(code, 0);
     assert_int_equal(end.status, 4);
@@ -91,11 +92,11 @@ static void no_child_is_left_to_reap(void **state)
 {
     (void)state;
     struct err e = ERR_INIT;
-    AUTO(run_end) struct run_end end = RUN_END_INIT;
+    AUTO(subprocess_result) struct subprocess_result end = SUBPROCESS_RESULT_INIT;
     char *const none[] = { "/nowhere", NULL };
-    auto_free char *said = said_by((struct run){ .argv = SH("sleep 1000 & echo $!") });
+    auto_free char *said = said_by((struct subprocess){ .argv = SH("sleep 1000 & echo $!") });
     assert_int_equal(kill((pid_t)atoi(said), SIGKILL), 0);
-    assert_int_equal(run_wait(&(struct run){ .argv = none }, &end, &e), -ENOENT);
+    assert_int_equal(subprocess_run(&(struct subprocess){ .argv = none }, &end, &e), -ENOENT);
     assert_int_equal(waitpid(-1, NULL, 0), -1);
     assert_int_equal(errno, ECHILD);
 }
@@ -111,7 +112,7 @@ static void signals_are_as_in_a_new_login(void **state)
     (void)sigprocmask(SIG_BLOCK, &some, &before);
     (void)signal(SIGCHLD, SIG_IGN);
     (void)signal(SIGPIPE, SIG_IGN);
-    auto_free char *said = said_by((struct run){ .argv = argv });
+    auto_free char *said = said_by((struct subprocess){ .argv = argv });
     (void)signal(SIGPIPE, SIG_DFL);
     (void)signal(SIGCHLD, SIG_DFL);
     (void)sigprocmask(SIG_SETMASK, &before, NULL);
@@ -123,9 +124,9 @@ static void no_descriptor_but_three_is_open(void **state)
     (void)state;
     int fd = open("/dev/zero", O_RDONLY); /* NOLINT(android-cloexec-open): that is the test */
     assert_true(fd >= 0 && dup2(fd, 77) == 77);
-    auto_free char *said = said_by(
-        (struct run){ .argv = SH("cat; n=0; while [ $n -lt 100 ]; do"
-                                 " [ -e /proc/$$/fd/$n ] && echo $n; n=$((n + 1)); done; true") });
+    auto_free char *said = said_by((struct subprocess){
+        .argv = SH("cat; n=0; while [ $n -lt 100 ]; do"
+                   " [ -e /proc/$$/fd/$n ] && echo $n; n=$((n + 1)); done; true") });
     (void)close(77);
     (void)close(fd);
     assert_string_equal(said, "0\n1\n2\n");
@@ -136,7 +137,7 @@ static void without_a_path_the_usual_one_serves(void **state)
     (void)state;
     auto_free char *path = text_dup(getenv("PATH"));
     assert_int_equal(unsetenv("PATH"), 0);
-    auto_free char *said = said_by((struct run){ .argv = SH("echo found") });
+    auto_free char *said = said_by((struct subprocess){ .argv = SH("echo found") });
     assert_int_equal(path ? setenv("PATH", path, 1) : 0, 0);
     assert_string_equal(said, "found\n");
 }
@@ -146,50 +147,51 @@ static void it_leads_a_group_and_a_session(void **state)
     (void)state;
     int pid, group, session;
     char *const argv[] = { "cut", "-d ", "-f1,5,6", "/proc/self/stat", NULL };
-    auto_free char *said = said_by((struct run){ .argv = argv });
+    auto_free char *said = said_by((struct subprocess){ .argv = argv });
     assert_int_equal(sscanf(said, "%d %d %d", &pid, &group, &session), 3);
     assert_int_equal(group, pid);
     assert_int_equal(session, pid);
 }
 
-static void folder_and_environment_are_as_told(void **state)
+static void dir_and_environment_are_as_told(void **state)
 {
     (void)state;
     char *const env[] = { "CARD=gpu0", NULL };
-    auto_free char *said =
-        said_by((struct run){ .argv = SH("echo $CARD $HOME; pwd"), .env = env, .dir = "/proc" });
+    auto_free char *said = said_by(
+        (struct subprocess){ .argv = SH("echo $CARD $HOME; pwd"), .env = env, .dir = "/proc" });
     assert_string_equal(said, "gpu0\n/proc\n");
 }
 
 static void more_output_than_a_pipe_holds_keeps_its_end(void **state)
 {
     (void)state;
-    auto_free char *said = said_by(
-        (struct run){ .argv = SH("head -c 300000 /dev/zero | tr '\\0' x; echo; echo the end"),
-                      .keep_bytes = 12 });
+    auto_free char *said = said_by((struct subprocess){
+        .argv = SH("head -c 300000 /dev/zero | tr '\\0' x; echo; echo the end"),
+        .keep_bytes = 12 });
     assert_string_equal(said, "xxx\nthe end\n");
 
-    auto_free char *most = said_by((struct run){
+    auto_free char *most = said_by((struct subprocess){
         .argv = SH("head -c 300000 /dev/zero | tr '\\0' x; echo"), .keep_bytes = SIZE_MAX });
-    assert_int_equal(strlen(most), RUN_KEEP_MAX);
-    assert_string_equal(most + RUN_KEEP_MAX - 3, "xx\n");
+    assert_int_equal(strlen(most), SUBPROCESS_OUTPUT_MAX);
+    assert_string_equal(most + SUBPROCESS_OUTPUT_MAX - 3, "xx\n");
 }
 
 static void one_that_ignores_term_is_killed(void **state)
 {
     (void)state;
     struct err e = ERR_INIT;
-    AUTO(run_end) struct run_end end = RUN_END_INIT;
-    struct run r = { .argv = SH("trap '' TERM; sleep 1000 & echo $!; wait"), .keep_bytes = 100 };
+    AUTO(subprocess_result) struct subprocess_result end = SUBPROCESS_RESULT_INIT;
+    struct subprocess r = { .argv = SH("trap '' TERM; sleep 1000 & echo $!; wait"),
+                            .keep_bytes = 100 };
     /* Until the machine is quick enough for it to become deaf before its time is over. */
     for (r.limit_us = 100000; !end.said || !end.said[0]; r.limit_us *= 2) {
-        run_end_done(&end);
-        assert_int_equal(run_wait(&r, &end, &e), 0);
+        subprocess_result_done(&end);
+        assert_int_equal(subprocess_run(&r, &end, &e), 0);
         assert_true(end.late);
     }
     assert_int_equal(end.signal, SIGKILL);
     pid_t left = (pid_t)atoi(end.said);
-    assert_int_equal(run_judge(&end, "the hook", &e), -ETIMEDOUT);
+    assert_int_equal(subprocess_check_result(&end, "the hook", &e), -ETIMEDOUT);
     assert_true(text_starts(e.text, "the hook took too long and was killed: "));
     while (lives(left)) /* its group went with it: the test's own limit ends this */
         (void)sched_yield();
@@ -200,27 +202,27 @@ static void one_that_hangs_in_the_kernel_is_left_and_told(void **state)
     (void)state;
     struct err e = ERR_INIT;
     struct deathless d;
-    AUTO(run_end) struct run_end end = RUN_END_INIT;
+    AUTO(subprocess_result) struct subprocess_result end = SUBPROCESS_RESULT_INIT;
     char *const argv[] = { DEATHLESS("echo $$; exec sleep 60") };
-    struct run r = { .argv = argv, .keep_bytes = 100 };
+    struct subprocess r = { .argv = argv, .keep_bytes = 100 };
     host_require_root();
     assert_true(deathless_begin(&d));
     /* Until the machine is quick enough for it to become another user before its time is over. */
     for (r.limit_us = 100000; !end.said || !end.said[0]; r.limit_us *= 2) {
-        run_end_done(&end);
-        assert_int_equal(run_wait(&r, &end, &e), 0);
+        subprocess_result_done(&end);
+        assert_int_equal(subprocess_run(&r, &end, &e), 0);
     }
     deathless_end(&d);
     assert_int_equal(kill((pid_t)atoi(end.said), SIGKILL), 0);
     assert_true(end.late && end.alive);
-    assert_int_equal(run_judge(&end, "the reset", &e), -ETIMEDOUT);
+    assert_int_equal(subprocess_check_result(&end, "the reset", &e), -ETIMEDOUT);
     assert_non_null(strstr(e.text, "the reset took too long and hangs in the kernel"));
 }
 
 static void what_it_leaves_behind_runs_on_unless_it_is_swept(void **state)
 {
     (void)state;
-    struct run r = { .argv = SH("sleep 1000 & echo $!") };
+    struct subprocess r = { .argv = SH("sleep 1000 & echo $!") };
     auto_free char *said = said_by(r);
     pid_t left = (pid_t)atoi(said);
     assert_true(left > 1 && lives(left));
@@ -237,16 +239,16 @@ static void what_it_leaves_behind_runs_on_unless_it_is_swept(void **state)
 static void what_it_leaves_behind_may_write(void **state)
 {
     (void)state;
-    char folder[] = "/tmp/divvy-test-run.XXXXXX";
-    assert_non_null(mkdtemp(folder));
-    auto_free char *fifo = text_fmt("%s/done", folder);
-    auto_free char *go = text_fmt("%s/go", folder);
+    char dir[] = "/tmp/divvy-test-run.XXXXXX";
+    assert_non_null(mkdtemp(dir));
+    auto_free char *fifo = text_fmt("%s/done", dir);
+    auto_free char *go = text_fmt("%s/go", dir);
     auto_free char *script = text_fmt("mkfifo %s %s; { read x <%s; "
                                       "head -c 300000 /dev/zero && echo fine >%s; } &",
                                       go, fifo, go, fifo);
-    auto_free char *said = said_by((struct run){ .argv = SH(script) });
-    auto_free char *ask = text_fmt("echo >%s; cat %s; rm -r %s", go, fifo, folder);
-    auto_free char *answer = said_by((struct run){ .argv = SH(ask) });
+    auto_free char *said = said_by((struct subprocess){ .argv = SH(script) });
+    auto_free char *ask = text_fmt("echo >%s; cat %s; rm -r %s", go, fifo, dir);
+    auto_free char *answer = said_by((struct subprocess){ .argv = SH(ask) });
     assert_string_equal(answer, "fine\n");
 }
 
@@ -254,13 +256,13 @@ static void a_loop_is_woken_when_it_has_ended(void **state)
 {
     (void)state;
     struct err e = ERR_INIT;
-    AUTO(run_end) struct run_end end = RUN_END_INIT;
+    AUTO(subprocess_result) struct subprocess_result end = SUBPROCESS_RESULT_INIT;
     auto_close int fd = -1;
-    struct run r = { .argv = SH("echo soon"), .keep_bytes = 100 };
-    assert_int_equal(run_start(&r, &fd, &e), 0);
+    struct subprocess r = { .argv = SH("echo soon"), .keep_bytes = 100 };
+    assert_int_equal(subprocess_start(&r, &fd, &e), 0);
     struct pollfd p = { .fd = fd, .events = POLLIN };
     assert_int_equal(poll(&p, 1, -1), 1);
-    assert_int_equal(run_read(fd, &end, &e), 0);
+    assert_int_equal(subprocess_read_result(fd, &end, &e), 0);
     assert_string_equal(end.said, "soon\n");
 }
 
@@ -272,10 +274,10 @@ static void a_tied_program_ends_with_its_caller(void **state)
     assert_int_equal(pipe2(out, O_CLOEXEC), 0);
     pid_t caller = fork();
     if (caller == 0) {
-        struct run r = { .argv = SH("echo; exec sleep 1000"), .shown = true, .tied = true };
-        struct run_end end = RUN_END_INIT;
+        struct subprocess r = { .argv = SH("echo; exec sleep 1000"), .shown = true, .tied = true };
+        struct subprocess_result end = SUBPROCESS_RESULT_INIT;
         (void)dup2(out[1], 1);
-        _exit(run_wait(&r, &end, NULL) == 0);
+        _exit(subprocess_run(&r, &end, NULL) == 0);
     }
     (void)close(out[1]);
     assert_int_equal(read(out[0], &byte, 1), 1); /* it runs, and writes where its caller does */
@@ -289,12 +291,12 @@ static void a_tied_program_can_be_stopped(void **state)
 {
     (void)state;
     struct err e = ERR_INIT;
-    AUTO(run_end) struct run_end end = RUN_END_INIT;
+    AUTO(subprocess_result) struct subprocess_result end = SUBPROCESS_RESULT_INIT;
     auto_close int fd = -1;
-    struct run r = { .argv = SH("exec sleep 1000"), .keep_bytes = 100, .tied = true };
-    assert_int_equal(run_start(&r, &fd, &e), 0);
-    run_stop(fd);
-    assert_int_equal(run_read(fd, &end, &e), 0);
+    struct subprocess r = { .argv = SH("exec sleep 1000"), .keep_bytes = 100, .tied = true };
+    assert_int_equal(subprocess_start(&r, &fd, &e), 0);
+    subprocess_stop(fd);
+    assert_int_equal(subprocess_read_result(fd, &end, &e), 0);
     assert_true(end.late);
     assert_int_equal(end.signal, SIGTERM);
 }
@@ -312,7 +314,7 @@ static void one_that_is_left_alone_has_its_descriptors(void **state)
     assert_int_equal(pwrite(word, "gpu0\n", 5, 0), 5);
     assert_int_equal(pipe2(talk, O_CLOEXEC), 0);
     (void)signal(SIGPIPE, SIG_IGN);
-    int r = run_spawn(argv, NULL, (int[]){ -1, talk[1], 2, word }, 4, &pid, &e);
+    int r = subprocess_spawn(argv, NULL, (int[]){ -1, talk[1], 2, word }, 4, &pid, &e);
     (void)signal(SIGPIPE, SIG_DFL);
     assert_int_equal(r, 0);
     (void)close(talk[1]);
@@ -324,7 +326,7 @@ static void one_that_is_left_alone_has_its_descriptors(void **state)
 
     host_require(!getenv("DIVVY_TEST_EMULATOR"), "vfork, through which posix_spawn reports errors");
     char *const none[] = { "/nowhere", NULL };
-    assert_int_equal(run_spawn(none, NULL, (int[]){ -1, -1 }, 2, NULL, &e), -ENOENT);
+    assert_int_equal(subprocess_spawn(none, NULL, (int[]){ -1, -1 }, 2, NULL, &e), -ENOENT);
     assert_string_equal(e.text, "cannot start /nowhere: No such file or directory");
 }
 
@@ -332,17 +334,17 @@ static void what_cannot_run_is_named(void **state)
 {
     (void)state;
     struct err e = ERR_INIT;
-    AUTO(run_end) struct run_end end = RUN_END_INIT;
+    AUTO(subprocess_result) struct subprocess_result end = SUBPROCESS_RESULT_INIT;
     char *const unknown[] = { "divvy-no-such-program", NULL };
     char *const no_program[] = { "/etc/passwd", NULL };
-    struct run r = { .argv = unknown };
-    assert_int_equal(run_wait(&r, &end, &e), -ENOENT);
+    struct subprocess r = { .argv = unknown };
+    assert_int_equal(subprocess_run(&r, &end, &e), -ENOENT);
     assert_non_null(strstr(e.text, "divvy-no-such-program"));
     r.argv = no_program;
-    assert_int_equal(run_wait(&r, &end, &e), -EACCES);
+    assert_int_equal(subprocess_run(&r, &end, &e), -EACCES);
     assert_string_equal(e.text, "cannot run /etc/passwd: Permission denied");
-    r = (struct run){ .argv = SH("true"), .dir = "/nowhere" };
-    assert_int_equal(run_wait(&r, &end, &e), -ENOENT);
+    r = (struct subprocess){ .argv = SH("true"), .dir = "/nowhere" };
+    assert_int_equal(subprocess_run(&r, &end, &e), -ENOENT);
     assert_string_equal(e.text, "cannot run sh in /nowhere: No such file or directory");
     assert_null(end.said);
 }
@@ -351,9 +353,9 @@ static void a_killed_watcher_is_no_success(void **state)
 {
     (void)state;
     struct err e = ERR_INIT;
-    AUTO(run_end) struct run_end end = RUN_END_INIT;
-    struct run r = { .argv = SH("kill -KILL $PPID; exec sleep 60") };
-    assert_int_equal(run_wait(&r, &end, &e), -EIO);
+    AUTO(subprocess_result) struct subprocess_result end = SUBPROCESS_RESULT_INIT;
+    struct subprocess r = { .argv = SH("kill -KILL $PPID; exec sleep 60") };
+    assert_int_equal(subprocess_run(&r, &end, &e), -EIO);
 }
 
 int main(void)
@@ -366,7 +368,7 @@ int main(void)
         cmocka_unit_test(no_descriptor_but_three_is_open),
         cmocka_unit_test(without_a_path_the_usual_one_serves),
         cmocka_unit_test(it_leads_a_group_and_a_session),
-        cmocka_unit_test(folder_and_environment_are_as_told),
+        cmocka_unit_test(dir_and_environment_are_as_told),
         cmocka_unit_test(more_output_than_a_pipe_holds_keeps_its_end),
         cmocka_unit_test(one_that_ignores_term_is_killed),
         cmocka_unit_test(one_that_hangs_in_the_kernel_is_left_and_told),

@@ -34,7 +34,7 @@ static void nothing_written_means_the_defaults(void **state)
     assert_true(c.slice_activity);
     assert_int_equal(c.default_time_us, 0);
     assert_int_equal(c.retention_us, 30 * CLOCK_DAY);
-    assert_int_equal(c.isolation, GATE_AUTO);
+    assert_int_equal(c.isolation, DEVICE_FILTER_AUTO);
     assert_int_equal(c.log_level, LOG_NOTE);
     assert_string_equal(c.operators, "divvy");
     assert_string_equal(c.cdi, "off");
@@ -51,24 +51,24 @@ static void server_is_as_written(const struct divvyd_config *c)
     assert_string_equal(c->cdi, "/etc/cdi/divvy.json");
     assert_int_equal(c->docker, DOCKER_PULL);
     assert_string_equal(c->docker_socket, "/srv/docker.sock");
-    assert_int_equal(c->isolation, GATE_REQUIRE);
+    assert_int_equal(c->isolation, DEVICE_FILTER_REQUIRE);
     assert_int_equal(c->task_limits.memory, TASK_LIMIT_SHARE);
     assert_int_equal(c->task_limits.cpu, TASK_LIMIT_AUTO);
     assert_int_equal(c->task_limits.cpuset, TASK_LIMIT_SHARE);
     assert_int_equal(c->task_limits.pids, TASK_LIMIT_SHARE);
     assert_int_equal(c->task_limits.pids_max, 500);
-    assert_true(c->node.memory == COUNT_SAID && c->node.mem_bytes == UINT64_C(480) << 30);
-    assert_true(c->node.cpus == COUNT_SAID && c->node.cpu_milli == 62500);
+    assert_true(c->node.memory == COUNT_EXPLICIT && c->node.mem_bytes == UINT64_C(480) << 30);
+    assert_true(c->node.cpus == COUNT_EXPLICIT && c->node.cpu_milli == 62500);
     assert_true(c->between.keep_settings);
     assert_false(c->between.keep_shm);
     assert_int_equal(c->log_level, LOG_INFO);
     assert_int_equal(c->default_pool, POOL_QUEUE);
-    assert_int_equal(c->card_count, 2);
-    assert_string_equal(c->cards[0].which, "GPU-1");
-    assert_int_equal(c->cards[0].pool, POOL_QUEUE);
-    assert_int_equal(c->cards[0].mode, MODE_SLICES);
-    assert_int_equal(c->cards[1].pool, POOL_SLURM);
-    assert_int_equal(c->cards[1].mode, MODE_WHOLE);
+    assert_int_equal(c->gpu_count, 2);
+    assert_string_equal(c->gpus[0].which, "GPU-1");
+    assert_int_equal(c->gpus[0].pool, POOL_QUEUE);
+    assert_int_equal(c->gpus[0].mode, MODE_SLICES);
+    assert_int_equal(c->gpus[1].pool, POOL_SLURM);
+    assert_int_equal(c->gpus[1].mode, MODE_WHOLE);
     assert_int_equal(c->mode_hold_us, 90 * CLOCK_SECOND);
     assert_int_equal(c->mode_services.count, 2);
     assert_string_equal(c->mode_services.words[1], "nvidia-dcgm");
@@ -89,7 +89,7 @@ static void queue_is_as_written(const struct divvyd_config *c)
     assert_int_equal(c->keep.part_ppm, 125000);
     assert_int_equal(c->keep.for_us, CLOCK_HOUR);
     assert_int_equal(c->max_time_us, 2 * CLOCK_DAY);
-    assert_string_equal(c->default_card, "a100");
+    assert_string_equal(c->default_gpu, "a100");
     assert_int_equal(c->account_count, 3);
     const struct config_account *nlp = divvyd_config_account(c, "nlp");
     assert_int_equal(nlp->users.count, 2);
@@ -144,9 +144,9 @@ static void asks(const char *text, const char *expected)
 {
     struct divvyd_config c;
     assert_int_equal(parse(text, &c, NULL), 0);
-    assert_int_equal(c.remarks.count, 1);
-    assert_string_equal(c.remarks.list[0].code, "time_without_unit");
-    assert_string_equal(c.remarks.list[0].text, expected);
+    assert_int_equal(c.config_warnings.count, 1);
+    assert_string_equal(c.config_warnings.list[0].code, "time_without_unit");
+    assert_string_equal(c.config_warnings.list[0].text, expected);
     divvyd_config_done(&c);
 }
 
@@ -165,14 +165,14 @@ static void a_time_without_a_unit_is_minutes_and_is_asked_about(void **state)
     assert_int_equal(c.kill_wait_us, 30 * CLOCK_MINUTE);
     assert_int_equal(c.default_time_us, 12 * CLOCK_MINUTE);
     assert_int_equal(c.las_us[0], CLOCK_HOUR);
-    assert_int_equal(c.remarks.count, 3);
+    assert_int_equal(c.config_warnings.count, 3);
     divvyd_config_done(&c);
     assert_int_equal(parse("mode_hold: 0\nmax_time: 7-0\ndefault_time: 1:30:00\n", &c, NULL), 0);
-    assert_int_equal(c.remarks.count, 0);
+    assert_int_equal(c.config_warnings.count, 0);
     divvyd_config_done(&c);
 }
 
-static void a_part_of_the_cards_is_for_each_user_of_the_server(void **state)
+static void a_part_of_the_gpus_is_for_each_user_of_the_server(void **state)
 {
     (void)state;
     struct divvyd_config c;
@@ -281,7 +281,7 @@ static void accounts_form_a_tree_with_limits(void **state)
     assert_string_equal(account(&c, "nlp")->parent, "lab");
     assert_int_equal(account(&c, "nlp")->user_share_count, 2);
     assert_string_equal(account(&c, "nlp")->user_shares[1].user, "bob");
-    assert_int_equal(lab->limits.cards, 6);
+    assert_int_equal(lab->limits.gpus, 6);
     assert_int_equal(lab->limits.compute_ppm, 2500000);
     assert_int_equal(lab->limits.mem_ppm, 0);
     assert_int_equal(lab->limits.submits, 100);
@@ -319,7 +319,7 @@ static void classes_say_who_goes_before_whom(void **state)
     assert_int_equal(spare->grace_us, 90 * CLOCK_SECOND);
     assert_string_equal(c.default_qos, "spare");
     assert_true(c.order.size < 0 && c.order.age > 0.4);
-    struct board a30 = { .name = "NVIDIA A30" }, a100 = { .name = "NVIDIA A100-SXM4-80GB" };
+    struct gpu_model a30 = { .name = "NVIDIA A30" }, a100 = { .name = "NVIDIA A100-SXM4-80GB" };
     assert_true(divvyd_config_charge(&c, &a30) < 0.3);
     assert_true(divvyd_config_charge(&c, &a100) > 0.9);
     divvyd_config_done(&c);
@@ -359,27 +359,27 @@ static void shares_that_cannot_be_are_refused(void **state)
             "divvy.yaml:1:11: las: the times must rise, each above the one before");
 }
 
-static void strangers_are(const char *text, int action, int64_t after_us)
+static void unmanaged_are(const char *text, int action, int64_t after_us)
 {
     struct divvyd_config c;
     struct err e = ERR_INIT;
     if (parse(text, &c, &e) < 0)
         fail_msg("%s", e.text);
-    assert_int_equal(c.strangers.action, action);
-    assert_int_equal(c.strangers.end_after_us, after_us);
+    assert_int_equal(c.unmanaged.action, action);
+    assert_int_equal(c.unmanaged.end_after_us, after_us);
     divvyd_config_done(&c);
 }
 
-static void strangers_are_ended_only_where_it_is_said(void **state)
+static void unmanaged_are_ended_only_where_it_is_said(void **state)
 {
     (void)state;
-    strangers_are("", STRANGERS_REPORT, 10 * CLOCK_MINUTE);
-    strangers_are("strangers: report\n", STRANGERS_REPORT, 10 * CLOCK_MINUTE);
-    strangers_are("strangers: end\n", STRANGERS_END, 10 * CLOCK_MINUTE);
-    strangers_are("strangers: {expected: gdm}\n", STRANGERS_REPORT, 10 * CLOCK_MINUTE);
-    strangers_are("strangers: {end: {after: 5m}}\n", STRANGERS_END, 5 * CLOCK_MINUTE);
-    strangers_are("strangers: {end: 5m}\n", STRANGERS_END, 5 * CLOCK_MINUTE);
-    strangers_are("strangers: {action: report, end: {after: 5m}}\n", STRANGERS_REPORT,
+    unmanaged_are("", UNMANAGED_REPORT, 10 * CLOCK_MINUTE);
+    unmanaged_are("strangers: report\n", UNMANAGED_REPORT, 10 * CLOCK_MINUTE);
+    unmanaged_are("strangers: end\n", UNMANAGED_END, 10 * CLOCK_MINUTE);
+    unmanaged_are("strangers: {expected: gdm}\n", UNMANAGED_REPORT, 10 * CLOCK_MINUTE);
+    unmanaged_are("strangers: {end: {after: 5m}}\n", UNMANAGED_END, 5 * CLOCK_MINUTE);
+    unmanaged_are("strangers: {end: 5m}\n", UNMANAGED_END, 5 * CLOCK_MINUTE);
+    unmanaged_are("strangers: {action: report, end: {after: 5m}}\n", UNMANAGED_REPORT,
                   5 * CLOCK_MINUTE);
     refused("strangers: ignore\n",
             "divvy.yaml:1:12: strangers: 'ignore' is not one of report or end");
@@ -393,7 +393,7 @@ int main(void)
         cmocka_unit_test(nothing_written_means_the_defaults),
         cmocka_unit_test(what_is_written_is_taken),
         cmocka_unit_test(a_time_without_a_unit_is_minutes_and_is_asked_about),
-        cmocka_unit_test(a_part_of_the_cards_is_for_each_user_of_the_server),
+        cmocka_unit_test(a_part_of_the_gpus_is_for_each_user_of_the_server),
         cmocka_unit_test(nothing_is_deleted_by_a_number_without_a_unit),
         cmocka_unit_test(an_unknown_key_is_refused_with_the_nearest),
         cmocka_unit_test(bad_values_are_refused_at_their_place),
@@ -401,7 +401,7 @@ int main(void)
         cmocka_unit_test(accounts_form_a_tree_with_limits),
         cmocka_unit_test(classes_say_who_goes_before_whom),
         cmocka_unit_test(shares_that_cannot_be_are_refused),
-        cmocka_unit_test(strangers_are_ended_only_where_it_is_said),
+        cmocka_unit_test(unmanaged_are_ended_only_where_it_is_said),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

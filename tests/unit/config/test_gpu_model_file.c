@@ -20,9 +20,9 @@ static void refused(const char *profile, const char *expected)
 {
     AUTO(text) struct text t = TEXT_INIT;
     text_addf(&t, "%s  - {%s}\n", head, profile);
-    struct board *b = mem_new(sizeof *b);
+    struct gpu_model *b = mem_new(sizeof *b);
     struct err e = ERR_INIT;
-    assert_int_equal(board_parse("x.yaml", t.buf, t.len, b, &e), -EINVAL);
+    assert_int_equal(gpu_model_parse("x.yaml", t.buf, t.len, b, &e), -EINVAL);
     assert_string_equal(e.text, expected);
     free(b);
 }
@@ -30,14 +30,14 @@ static void refused(const char *profile, const char *expected)
 static void the_a100_is_as_nvidia_documents_it(void **state)
 {
     (void)state;
-    struct board *b = mem_new(sizeof *b);
-    assert_int_equal(board_find("a100-80gb", b, NULL), 0);
+    struct gpu_model *b = mem_new(sizeof *b);
+    assert_int_equal(gpu_model_find("a100-80gb", b, NULL), 0);
     assert_string_equal(b->name, "NVIDIA A100-SXM4-80GB");
     assert_int_equal(b->activation, MIG_BY_RESET);
     assert_int_equal(b->pci_device_id, 0x20b210de);
     assert_int_equal(b->mem_bytes, (uint64_t)81920 << 20);
     assert_int_equal(b->profile_count, 7);
-    const struct profile *p = board_profile_by_name(b, "2g.20gb");
+    const struct profile *p = gpu_model_profile_by_name(b, "2g.20gb");
     assert_int_equal(p->id, 14);
     assert_int_equal(p->index, 1);
     assert_int_equal(p->units, 2);
@@ -51,16 +51,16 @@ static void the_a100_is_as_nvidia_documents_it(void **state)
 }
 
 /* gpu_model_builtin.h: read by the build, and not again while its text is the same. */
-static void what_the_build_read_of_a_board_is_what_its_text_says(void **state)
+static void what_the_build_read_of_a_gpu_model_is_what_its_text_says(void **state)
 {
     (void)state;
     size_t count = 0;
-    struct board *known = mem_new(sizeof *known), *read = mem_new(sizeof *read);
-    for (const struct board_known *k = board_table; k->text; k++, count++) {
+    struct gpu_model *known = mem_new(sizeof *known), *read = mem_new(sizeof *read);
+    for (const struct gpu_model_builtin *k = gpu_model_table; k->text; k++, count++) {
         auto_free char *other = text_fmt("%s# another text\n", k->text);
-        assert_true(board_known(k->text, k->len, known));
-        assert_false(board_known(other, strlen(other), read));
-        assert_int_equal(board_parse("x.yaml", other, strlen(other), read, NULL), 0);
+        assert_true(gpu_model_find_builtin(k->text, k->len, known));
+        assert_false(gpu_model_find_builtin(other, strlen(other), read));
+        assert_int_equal(gpu_model_parse("x.yaml", other, strlen(other), read, NULL), 0);
         assert_string_equal(known->key, read->key);
         assert_memory_equal(known, read, sizeof *known);
     }
@@ -69,16 +69,16 @@ static void what_the_build_read_of_a_board_is_what_its_text_says(void **state)
     free(read);
 }
 
-static void every_board_file_is_sound(void **state)
+static void every_gpu_model_file_is_sound(void **state)
 {
     (void)state;
-    struct field_words keys;
-    assert_int_equal(board_keys(&keys, NULL), 0);
+    struct field_strings keys;
+    assert_int_equal(gpu_model_keys(&keys, NULL), 0);
     assert_true(keys.count >= 20);
-    struct board *b = mem_new(sizeof *b);
+    struct gpu_model *b = mem_new(sizeof *b);
     for (size_t i = 0; i < keys.count; i++) {
         struct err e = ERR_INIT;
-        if (board_find(keys.words[i], b, &e) < 0)
+        if (gpu_model_find(keys.words[i], b, &e) < 0)
             fail_msg("%s", e.text);
         assert_string_equal(b->key, keys.words[i]);
         assert_true((b->profile_count > 0) == (b->activation != MIG_NONE));
@@ -88,20 +88,20 @@ static void every_board_file_is_sound(void **state)
         }
     }
     free(b);
-    field_words_done(&keys);
+    field_strings_done(&keys);
 }
 
-static void an_unknown_board_brings_the_nearest(void **state)
+static void an_unknown_gpu_model_brings_the_nearest(void **state)
 {
     (void)state;
-    struct board *b = mem_new(sizeof *b);
+    struct gpu_model *b = mem_new(sizeof *b);
     struct err e = ERR_INIT;
-    assert_int_equal(board_find("a100-8ogb", b, &e), -ENOENT);
+    assert_int_equal(gpu_model_find("a100-8ogb", b, &e), -ENOENT);
     assert_true(text_starts(e.text, "there is no board 'a100-8ogb'; did you mean a100-80gb? Known "
                                     "are a100-40gb, a100-80gb, a30, "));
-    assert_int_equal(board_find("../boards/a30", b, &e), -ENOENT);
+    assert_int_equal(gpu_model_find("../boards/a30", b, &e), -ENOENT);
     assert_int_equal(setenv("DIVVY_BOARDS", "/nonexistent", 1), 0);
-    assert_int_equal(board_find("a30", b, &e), -ENOENT);
+    assert_int_equal(gpu_model_find("a30", b, &e), -ENOENT);
     assert_string_equal(e.text,
                         "no board files in /nonexistent; DIVVY_BOARDS can name their directory");
     assert_int_equal(unsetenv("DIVVY_BOARDS"), 0);
@@ -133,9 +133,9 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(the_a100_is_as_nvidia_documents_it),
-        cmocka_unit_test(what_the_build_read_of_a_board_is_what_its_text_says),
-        cmocka_unit_test(every_board_file_is_sound),
-        cmocka_unit_test(an_unknown_board_brings_the_nearest),
+        cmocka_unit_test(what_the_build_read_of_a_gpu_model_is_what_its_text_says),
+        cmocka_unit_test(every_gpu_model_file_is_sound),
+        cmocka_unit_test(an_unknown_gpu_model_brings_the_nearest),
         cmocka_unit_test(impossible_geometry_is_refused),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

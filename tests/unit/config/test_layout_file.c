@@ -14,7 +14,7 @@ static void refused(const char *text, const char *expected)
     struct err e = ERR_INIT;
     assert_true(layout_parse("l.yaml", text, strlen(text), &l, &e) < 0);
     assert_string_equal(e.text, expected);
-    assert_null(l.wishes);
+    assert_null(l.rules);
 }
 
 static void read_layout(const char *text, struct layout *ret)
@@ -24,7 +24,7 @@ static void read_layout(const char *text, struct layout *ret)
         fail_msg("%s", e.text);
 }
 
-static void cards_and_slices_are_read_in_every_form(void **state)
+static void gpus_and_slices_are_read_in_every_form(void **state)
 {
     (void)state;
     AUTO(layout) struct layout l = LAYOUT_INIT;
@@ -37,9 +37,9 @@ static void cards_and_slices_are_read_in_every_form(void **state)
                 "  - card: all\n"
                 "    mode: whole\n",
                 &l);
-    assert_int_equal(l.wish_count, 3);
-    const struct layout_wish *w = &l.wishes[0];
-    assert_int_equal(w->claims[0].kind, CLAIM_ORDINAL);
+    assert_int_equal(l.rule_count, 3);
+    const struct layout_rule *w = &l.rules[0];
+    assert_int_equal(w->claims[0].kind, SELECTOR_ORDINAL);
     assert_int_equal(w->piece_count, 2);
     assert_string_equal(w->pieces[0].profile, "1g.10gb");
     assert_int_equal(w->pieces[0].count, 3);
@@ -47,20 +47,20 @@ static void cards_and_slices_are_read_in_every_form(void **state)
     assert_int_equal(w->pieces[0].line, 3);
     assert_int_equal(w->pieces[0].column, 14);
     assert_int_equal(w->pieces[1].start, 4);
-    assert_int_equal(layout_wish_mig(w), 1);
-    w = &l.wishes[1];
+    assert_int_equal(layout_rule_mig_mode(w), 1);
+    w = &l.rules[1];
     assert_int_equal(w->claim_count, 4);
     assert_int_equal(w->claims[0].ordinal, 1);
-    assert_int_equal(w->claims[1].kind, CLAIM_UUID);
-    assert_int_equal(w->claims[2].kind, CLAIM_BUS);
-    assert_int_equal(w->claims[3].kind, CLAIM_BOARD);
+    assert_int_equal(w->claims[1].kind, SELECTOR_UUID);
+    assert_int_equal(w->claims[2].kind, SELECTOR_BUS_ID);
+    assert_int_equal(w->claims[3].kind, SELECTOR_GPU_MODEL);
     assert_int_equal(w->piece_count, 4);
     assert_string_equal(w->pieces[1].profile, "1c.3g.40gb");
     assert_int_equal(w->pieces[1].start, 4);
     assert_int_equal(w->pieces[1].ci_start, 2);
     assert_int_equal(w->pieces[3].count, 2);
     assert_int_equal(w->mode, MODE_AUTO);
-    assert_int_equal(layout_wish_mig(&l.wishes[2]), 0);
+    assert_int_equal(layout_rule_mig_mode(&l.rules[2]), 0);
 }
 
 static void empty_slices_are_not_no_slices(void **state)
@@ -70,11 +70,11 @@ static void empty_slices_are_not_no_slices(void **state)
     read_layout("cards:\n- {card: gpu0, slices: []}\n- {card: gpu1, slices: {}}\n"
                 "- {card: gpu2, mode: slices}\n- {card: gpu3, mode: auto}\n",
                 &l);
-    assert_true(l.wishes[0].has_slices);
-    assert_true(l.wishes[1].has_slices);
-    assert_false(l.wishes[2].has_slices);
-    assert_int_equal(layout_wish_mig(&l.wishes[2]), 1);
-    assert_int_equal(layout_wish_mig(&l.wishes[3]), -1);
+    assert_true(l.rules[0].has_slices);
+    assert_true(l.rules[1].has_slices);
+    assert_false(l.rules[2].has_slices);
+    assert_int_equal(layout_rule_mig_mode(&l.rules[2]), 1);
+    assert_int_equal(layout_rule_mig_mode(&l.rules[3]), -1);
 }
 
 static void faults_name_line_and_column(void **state)
@@ -105,20 +105,20 @@ static void faults_name_line_and_column(void **state)
 
 struct two {
     struct inventory inv;
-    const struct layout_wish *wishes[3];
+    const struct layout_rule *rules[3];
 };
 
-static void two_cards(struct two *t)
+static void two_gpus(struct two *t)
 {
-    *t = (struct two){ .wishes = { NULL } };
-    (void)inventory_add(&t->inv, board_a100_80());
-    (void)inventory_add(&t->inv, board_a30());
-    (void)inventory_add(&t->inv, board_rtx4090());
-    snprintf(t->inv.cards[0].card.bus_id, CARD_BUS_ID_SIZE, "00000000:07:00.0");
-    snprintf(t->inv.cards[1].card.bus_id, CARD_BUS_ID_SIZE, "00000000:4B:00.0");
+    *t = (struct two){ .rules = { NULL } };
+    (void)inventory_add(&t->inv, gpu_model_a100_80());
+    (void)inventory_add(&t->inv, gpu_model_a30());
+    (void)inventory_add(&t->inv, gpu_model_rtx4090());
+    snprintf(t->inv.gpus[0].gpu.bus_id, GPU_BUS_ID_SIZE, "00000000:07:00.0");
+    snprintf(t->inv.gpus[1].gpu.bus_id, GPU_BUS_ID_SIZE, "00000000:4B:00.0");
 }
 
-static void a_card_is_known_by_each_of_its_names(void **state)
+static void a_gpu_is_known_by_each_of_its_names(void **state)
 {
     (void)state;
     static const char *const names[] = {
@@ -126,14 +126,14 @@ static void a_card_is_known_by_each_of_its_names(void **state)
         "A30",  "NVIDIA A30"
     };
     struct two t;
-    two_cards(&t);
+    two_gpus(&t);
     for (size_t i = 0; i < sizeof names / sizeof *names; i++) {
         AUTO(layout) struct layout l = LAYOUT_INIT;
         auto_free char *text = text_fmt("cards:\n- {card: \"%s\", slices: [1g.6gb]}\n", names[i]);
         read_layout(text, &l);
-        assert_int_equal(layout_assign(&l, &t.inv, t.wishes, NULL), 0);
-        assert_null(t.wishes[0]);
-        assert_ptr_equal(t.wishes[1], &l.wishes[0]);
+        assert_int_equal(layout_assign(&l, &t.inv, t.rules, NULL), 0);
+        assert_null(t.rules[0]);
+        assert_ptr_equal(t.rules[1], &l.rules[0]);
     }
     inventory_done(&t.inv);
 }
@@ -143,12 +143,12 @@ static void all_leaves_out_what_cannot_be_cut(void **state)
     (void)state;
     AUTO(layout) struct layout l = LAYOUT_INIT;
     struct two t;
-    two_cards(&t);
+    two_gpus(&t);
     read_layout("cards:\n- {card: all, mode: slices}\n", &l);
-    assert_int_equal(layout_assign(&l, &t.inv, t.wishes, NULL), 0);
-    assert_non_null(t.wishes[0]);
-    assert_non_null(t.wishes[1]);
-    assert_null(t.wishes[2]);
+    assert_int_equal(layout_assign(&l, &t.inv, t.rules, NULL), 0);
+    assert_non_null(t.rules[0]);
+    assert_non_null(t.rules[1]);
+    assert_null(t.rules[2]);
     inventory_done(&t.inv);
 }
 
@@ -157,14 +157,14 @@ static void refuse_assign(const char *text, const char *expected)
     AUTO(layout) struct layout l = LAYOUT_INIT;
     struct err e = ERR_INIT;
     struct two t;
-    two_cards(&t);
+    two_gpus(&t);
     read_layout(text, &l);
-    assert_int_equal(layout_assign(&l, &t.inv, t.wishes, &e), -EINVAL);
+    assert_int_equal(layout_assign(&l, &t.inv, t.rules, &e), -EINVAL);
     assert_string_equal(e.text, expected);
     inventory_done(&t.inv);
 }
 
-static void one_card_has_one_wish(void **state)
+static void one_gpu_has_one_wish(void **state)
 {
     (void)state;
     refuse_assign("cards:\n- {card: gpu0, mode: whole}\n- {card: A100-SXM4-80GB, mode: slices}\n",
@@ -178,13 +178,13 @@ static void what_is_exported_is_read_again(void **state)
     (void)state;
     AUTO(layout) struct layout l = LAYOUT_INIT;
     AUTO(text) struct text t = TEXT_INIT;
-    struct inventory inv = { .cards = NULL };
-    struct inventory_card *c = inventory_add(&inv, board_a100_80());
-    (void)card_cut(c, "2g.20gb", 0, 0);
-    (void)card_cut(c, "3g.40gb", 4, 7);
-    (void)inventory_add(&inv, board_rtx4090());
-    for (size_t i = 0; i < inv.card_count; i++)
-        inv.cards[i].owners_known = false; /* as without a daemon */
+    struct inventory inv = { .gpus = NULL };
+    struct inventory_gpu *c = inventory_add(&inv, gpu_model_a100_80());
+    (void)gpu_cut(c, "2g.20gb", 0, 0);
+    (void)gpu_cut(c, "3g.40gb", 4, 7);
+    (void)inventory_add(&inv, gpu_model_rtx4090());
+    for (size_t i = 0; i < inv.gpu_count; i++)
+        inv.gpus[i].owners_known = false; /* as without a daemon */
     layout_add_export(&t, &inv, false);
     assert_string_equal(t.buf, "cards:\n"
                                "  - card: GPU-00000000-0000-0000-0000-000000000000 # gpu0, "
@@ -197,29 +197,29 @@ static void what_is_exported_is_read_again(void **state)
                                "GeForce RTX 4090\n"
                                "    mode: whole\n");
     read_layout(t.buf, &l);
-    assert_int_equal(l.wishes[0].piece_count, 2);
-    assert_int_equal(layout_wish_mig(&l.wishes[1]), 0);
+    assert_int_equal(l.rules[0].piece_count, 2);
+    assert_int_equal(layout_rule_mig_mode(&l.rules[1]), 0);
     inventory_done(&inv);
 }
 
 static void one_slice_more_or_less(void **state)
 {
     (void)state;
-    struct inventory inv = { .cards = NULL };
-    struct inventory_card *c = inventory_add(&inv, board_a100_80());
-    (void)card_cut(c, "2g.20gb", 0, 0);
-    struct layout_writing how = { .without = 0, .with = "1g.10gb" };
+    struct inventory inv = { .gpus = NULL };
+    struct inventory_gpu *c = inventory_add(&inv, gpu_model_a100_80());
+    (void)gpu_cut(c, "2g.20gb", 0, 0);
+    struct layout_write_options how = { .without = 0, .with = "1g.10gb" };
     AUTO(text) struct text more = TEXT_INIT;
-    layout_add_card(&more, c, &how);
+    layout_add_gpu(&more, c, &how);
     assert_non_null(strstr(more.buf, "    slices:\n      - 1g.10gb\n"));
     AUTO(text) struct text none = TEXT_INIT;
     how.with = NULL;
-    layout_add_card(&none, c, &how);
+    layout_add_gpu(&none, c, &how);
     assert_non_null(strstr(none.buf, "    slices: []\n"));
     c->owners_known = true;
     c->mode = MODE_AUTO;
     AUTO(text) struct text automatic = TEXT_INIT;
-    layout_add_card(&automatic, c, &how);
+    layout_add_gpu(&automatic, c, &how);
     assert_non_null(strstr(automatic.buf, "    mode: auto\n"));
     inventory_done(&inv);
 }
@@ -230,14 +230,14 @@ static void what_is_saved_knows_its_uuids(void **state)
     AUTO(layout) struct layout l = LAYOUT_INIT;
     AUTO(text) struct text t = TEXT_INIT;
     struct err e = ERR_INIT;
-    struct inventory inv = { .cards = NULL };
-    struct inventory_card *c = inventory_add(&inv, board_a100_80());
-    (void)card_cut(c, "2g.20gb", 0, 0);
-    (void)card_cut(c, "3g.40gb", 4, 0);
+    struct inventory inv = { .gpus = NULL };
+    struct inventory_gpu *c = inventory_add(&inv, gpu_model_a100_80());
+    (void)gpu_cut(c, "2g.20gb", 0, 0);
+    (void)gpu_cut(c, "3g.40gb", 4, 0);
     layout_add_export(&t, &inv, true);
     read_layout(t.buf, &l);
-    assert_string_equal(l.wishes[0].pieces[0].uuid, c->card.slices[0].uuid);
-    assert_string_equal(l.wishes[0].pieces[1].uuid, c->card.slices[1].uuid);
+    assert_string_equal(l.rules[0].pieces[0].uuid, c->gpu.slices[0].uuid);
+    assert_string_equal(l.rules[0].pieces[1].uuid, c->gpu.slices[1].uuid);
     struct layout wrong = LAYOUT_INIT;
     const char text[] = "cards:\n- {card: gpu0, uuids: [MIG-1], slices: [2g.20gb@0, 2g.20gb@2]}\n";
     assert_int_equal(layout_parse("l.yaml", text, strlen(text), &wrong, &e), -EINVAL);
@@ -248,12 +248,12 @@ static void what_is_saved_knows_its_uuids(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(cards_and_slices_are_read_in_every_form),
+        cmocka_unit_test(gpus_and_slices_are_read_in_every_form),
         cmocka_unit_test(empty_slices_are_not_no_slices),
         cmocka_unit_test(faults_name_line_and_column),
-        cmocka_unit_test(a_card_is_known_by_each_of_its_names),
+        cmocka_unit_test(a_gpu_is_known_by_each_of_its_names),
         cmocka_unit_test(all_leaves_out_what_cannot_be_cut),
-        cmocka_unit_test(one_card_has_one_wish),
+        cmocka_unit_test(one_gpu_has_one_wish),
         cmocka_unit_test(what_is_exported_is_read_again),
         cmocka_unit_test(one_slice_more_or_less),
         cmocka_unit_test(what_is_saved_knows_its_uuids),

@@ -9,15 +9,16 @@
 #include "config/lint.h"
 
 /* Is it asked of a server with so many cards whether one user may hold them all for ever? */
-static bool asks(const char *text, uint64_t cards)
+static bool asks(const char *text, uint64_t gpus)
 {
     struct divvyd_config c;
     struct err e = ERR_INIT;
     if (divvyd_config_parse("divvy.yaml", text, strlen(text), &c, &e) < 0)
         fail_msg("%s", e.text);
-    doubts_add(&c, cards, &c.remarks);
-    bool asked = c.remarks.count == 1 && strcmp(c.remarks.list[0].code, "one_user_holds_all") == 0;
-    assert_int_equal(c.remarks.count, asked);
+    config_lint(&c, gpus, &c.config_warnings);
+    bool asked = c.config_warnings.count == 1 &&
+                 strcmp(c.config_warnings.list[0].code, "one_user_holds_all") == 0;
+    assert_int_equal(c.config_warnings.count, asked);
     divvyd_config_done(&c);
     return asked;
 }
@@ -62,11 +63,11 @@ static void a_class_that_cannot_preempt_is_told(void **state)
         "max_time: 1d\nqos:\n  urgent: {priority: 9, preempts: [spare, low]}\n"
         "  spare: {charge: 0.1}\n  low: {preempt: cancel}\n";
     assert_int_equal(divvyd_config_parse("divvy.yaml", text, strlen(text), &c, &e), 0);
-    doubts_add(&c, 4, &c.remarks);
-    assert_int_equal(c.remarks.count, 1);
-    assert_string_equal(c.remarks.list[0].code, "class_never_preempted");
+    config_lint(&c, 4, &c.config_warnings);
+    assert_int_equal(c.config_warnings.count, 1);
+    assert_string_equal(c.config_warnings.list[0].code, "class_never_preempted");
     assert_non_null(
-        strstr(c.remarks.list[0].text, "class urgent cannot preempt jobs of class spare"));
+        strstr(c.config_warnings.list[0].text, "class urgent cannot preempt jobs of class spare"));
     divvyd_config_done(&c);
 }
 
@@ -78,13 +79,13 @@ static void rules_for_longer_jobs_than_there_can_be_are_told(void **state)
     static const char text[] =
         "max_time: 2h\nkeep: {part: 0.1, for: 2h}\nidle: {after: 3h, then: end}\n";
     assert_int_equal(divvyd_config_parse("divvy.yaml", text, strlen(text), &c, &e), 0);
-    doubts_add(&c, 4, &c.remarks);
-    assert_int_equal(c.remarks.count, 2);
-    assert_string_equal(c.remarks.list[0].code, "rule_never_acts");
-    assert_string_equal(c.remarks.list[0].text,
+    config_lint(&c, 4, &c.config_warnings);
+    assert_int_equal(c.config_warnings.count, 2);
+    assert_string_equal(c.config_warnings.list[0].code, "rule_never_acts");
+    assert_string_equal(c.config_warnings.list[0].text,
                         "keep: for: 2h never acts, because each job is short, and nothing is kept; "
                         "write less than max_time, which is 2h");
-    assert_non_null(strstr(c.remarks.list[1].text, "idle: after: 3h never acts"));
+    assert_non_null(strstr(c.config_warnings.list[1].text, "idle: after: 3h never acts"));
     divvyd_config_done(&c);
     assert_false(asks("max_time: 2h\nkeep: {part: 0.1, for: 1h}\nidle: {after: 1h}\n", 4));
 }
@@ -94,19 +95,19 @@ static void absent(const char *text, const char *code)
 {
     struct divvyd_config c;
     struct err e = ERR_INIT;
-    struct inventory_card card = { .card = { .uuid = "GPU-1", .bus_id = "0000:07:00.0" } };
-    struct inventory inv = { .cards = &card, .card_count = 1 };
-    (void)strcpy(card.card.board.name, "NVIDIA A100-SXM4-80GB");
+    struct inventory_gpu gpu = { .gpu = { .uuid = "GPU-1", .bus_id = "0000:07:00.0" } };
+    struct inventory inv = { .gpus = &gpu, .gpu_count = 1 };
+    (void)strcpy(gpu.gpu.gpu_model.name, "NVIDIA A100-SXM4-80GB");
     if (divvyd_config_parse("divvy.yaml", text, strlen(text), &c, &e) < 0)
         fail_msg("%s", e.text);
-    doubts_add_absent(&c, &inv, &c.remarks);
-    assert_int_equal(c.remarks.count, code != NULL);
+    config_lint_absent_gpus(&c, &inv, &c.config_warnings);
+    assert_int_equal(c.config_warnings.count, code != NULL);
     if (code)
-        assert_string_equal(c.remarks.list[0].code, code);
+        assert_string_equal(c.config_warnings.list[0].code, code);
     divvyd_config_done(&c);
 }
 
-static void what_is_meant_for_no_card_is_told(void **state)
+static void what_is_meant_for_no_gpu_is_told(void **state)
 {
     (void)state;
     absent("cards: {GPU-2: {pool: queue}}\n", "card_absent");
@@ -127,7 +128,7 @@ int main(void)
         cmocka_unit_test(one_way_around_is_enough),
         cmocka_unit_test(a_class_that_cannot_preempt_is_told),
         cmocka_unit_test(rules_for_longer_jobs_than_there_can_be_are_told),
-        cmocka_unit_test(what_is_meant_for_no_card_is_told),
+        cmocka_unit_test(what_is_meant_for_no_gpu_is_told),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -46,10 +46,10 @@ static void each_label_is_a_layout(void **state)
               &l);
     assert_int_equal(l.count, 3);
     assert_string_equal(l.layouts[1].label, "on.but.empty");
-    assert_int_equal(layout_wish_mig(&l.layouts[0].wishes[0]), 0);
-    assert_int_equal(layout_wish_mig(&l.layouts[1].wishes[0]), 1);
-    assert_int_equal(l.layouts[1].wishes[0].piece_count, 0);
-    const struct layout_wish *w = &l.layouts[2].wishes[0];
+    assert_int_equal(layout_rule_mig_mode(&l.layouts[0].rules[0]), 0);
+    assert_int_equal(layout_rule_mig_mode(&l.layouts[1].rules[0]), 1);
+    assert_int_equal(l.layouts[1].rules[0].piece_count, 0);
+    const struct layout_rule *w = &l.layouts[2].rules[0];
     assert_int_equal(w->device_count, 2);
     assert_int_equal(w->devices[0], 0x20B010DE);
     assert_int_equal(w->devices[1], 0x20B110DE);
@@ -65,7 +65,7 @@ static void json_is_read_too(void **state)
     read_list("{\"version\": \"v1\", \"mig-configs\": {\"x\": [{\"devices\": [0], "
               "\"mig-enabled\": true, \"mig-devices\": {\"1g.5gb\": 7}}]}}",
               &l);
-    assert_int_equal(l.layouts[0].wishes[0].pieces[0].count, 7);
+    assert_int_equal(l.layouts[0].rules[0].pieces[0].count, 7);
 }
 
 static void faults_name_line_and_column(void **state)
@@ -124,7 +124,7 @@ static void a_config_map_is_the_file_in_it(void **state)
               &l);
     assert_int_equal(l.count, 1);
     assert_string_equal(l.layouts[0].label, "lab");
-    assert_int_equal(l.layouts[0].wishes[0].claims[0].line, 8);
+    assert_int_equal(l.layouts[0].rules[0].claims[0].line, 8);
     refused(MAP "    version: v1\n    mig-configs: {lab: 1}\n",
             "m.yaml:6:19: lab must be a list of at least one entry");
     refused("kind: ConfigMap\ndata: {a: b}\n",
@@ -134,20 +134,20 @@ static void a_config_map_is_the_file_in_it(void **state)
 static void filter_and_number_must_both_agree_and_the_last_wins(void **state)
 {
     (void)state;
-    AUTO(inventory) struct inventory inv = { .cards = NULL };
+    AUTO(inventory) struct inventory inv = { .gpus = NULL };
     AUTO(layout_list) struct layout_list l = LAYOUT_LIST_INIT;
-    const struct layout_wish *wishes[3];
-    (void)layouts_card(&inv, "a100-40gb");
-    (void)layouts_card(&inv, "a30");
-    (void)layouts_card(&inv, "rtx4090");
+    const struct layout_rule *rules[3];
+    (void)layouts_gpu(&inv, "a100-40gb");
+    (void)layouts_gpu(&inv, "a30");
+    (void)layouts_gpu(&inv, "rtx4090");
     read_list(HEAD "  - {devices: all, mig-enabled: true, mig-devices: {}}\n"
                    "  - {devices: [1], device-filter: 0x20B010DE, mig-enabled: false}\n"
                    "  - {devices: [1, 9], device-filter: 0x20B710DE, mig-enabled: false}\n",
               &l);
-    assert_int_equal(layout_assign(&l.layouts[0], &inv, wishes, NULL), 0);
-    assert_ptr_equal(wishes[0], &l.layouts[0].wishes[0]);
-    assert_ptr_equal(wishes[1], &l.layouts[0].wishes[2]);
-    assert_null(wishes[2]);
+    assert_int_equal(layout_assign(&l.layouts[0], &inv, rules, NULL), 0);
+    assert_ptr_equal(rules[0], &l.layouts[0].rules[0]);
+    assert_ptr_equal(rules[1], &l.layouts[0].rules[2]);
+    assert_null(rules[2]);
 }
 
 /* Wishes as the files of others have them, each on its own board. */
@@ -155,7 +155,7 @@ static void what_it_means_is_what_is_planned(void **state)
 {
     (void)state;
     static const struct {
-        const char *board, *devices, *expected;
+        const char *gpu_model, *devices, *expected;
     } rows[] = {
         { "a100-40gb", "{1g.5gb: 2, 2g.10gb: 1, 3g.20gb: 1}",
           "2g.10gb@0 1g.5gb@2 1g.5gb@3 3g.20gb@4" },
@@ -166,18 +166,18 @@ static void what_it_means_is_what_is_planned(void **state)
         { "b200-180gb", "{1g.45gb: 4}", "1g.45gb@0 1g.45gb@2 1g.45gb@4 1g.45gb@6" },
     };
     for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
-        AUTO(inventory) struct inventory inv = { .cards = NULL };
+        AUTO(inventory) struct inventory inv = { .gpus = NULL };
         AUTO(layout_list) struct layout_list l = LAYOUT_LIST_INIT;
         AUTO(layout_change) struct layout_change ch = LAYOUT_CHANGE_INIT;
-        struct inventory_card after;
-        struct inventory_card *c = layouts_card(&inv, rows[i].board);
+        struct inventory_gpu after;
+        struct inventory_gpu *c = layouts_gpu(&inv, rows[i].gpu_model);
         auto_free char *text = text_fmt(
             HEAD "  - {devices: all, mig-enabled: true, mig-devices: %s}\n", rows[i].devices);
         read_list(text, &l);
-        layout_plan(c, &l.layouts[0].wishes[0], &ch);
-        assert_null(reason_first_word(&ch.refusal));
+        layout_plan(c, &l.layouts[0].rules[0], &ch);
+        assert_null(reason_first_code_name(&ch.refusal));
         layouts_after(c, &ch.steps, &after);
-        auto_free char *is = layouts_text(&after.card);
+        auto_free char *is = layouts_text(&after.gpu);
         assert_string_equal(is, rows[i].expected);
         layouts_after_done(&after);
     }

@@ -29,24 +29,24 @@ static void yaml_is(json_t *take_spec, const char *expected)
     assert_string_equal(t.buf, expected);
 }
 
-static void cards_that_are_alike_share_an_entry(void **state)
+static void gpus_that_are_alike_share_an_entry(void **state)
 {
     (void)state;
-    AUTO(inventory) struct inventory inv = { .cards = NULL };
+    AUTO(inventory) struct inventory inv = { .gpus = NULL };
     size_t unsaid;
     for (int i = 0; i < 3; i++)
-        (void)layouts_card(&inv, "a100-40gb");
+        (void)layouts_gpu(&inv, "a100-40gb");
     yaml_is(mig_state_export(&inv, "current", &unsaid), "version: v1\n"
                                                         "mig-configs:\n"
                                                         "  current:\n"
                                                         "    - devices: all\n"
                                                         "      mig-enabled: true\n"
                                                         "      mig-devices: {}\n");
-    (void)card_cut(&inv.cards[0], "2g.10gb", 0, 0);
-    (void)card_cut(&inv.cards[0], "1g.5gb", 2, 0);
-    (void)card_cut(&inv.cards[2], "1g.5gb", 6, 0);
-    (void)card_cut(&inv.cards[2], "2g.10gb", 4, 0);
-    card_turn(&inv.cards[1], false);
+    (void)gpu_cut(&inv.gpus[0], "2g.10gb", 0, 0);
+    (void)gpu_cut(&inv.gpus[0], "1g.5gb", 2, 0);
+    (void)gpu_cut(&inv.gpus[2], "1g.5gb", 6, 0);
+    (void)gpu_cut(&inv.gpus[2], "2g.10gb", 4, 0);
+    gpu_turn(&inv.gpus[1], false);
     yaml_is(mig_state_export(&inv, "my label", &unsaid), "version: v1\n"
                                                          "mig-configs:\n"
                                                          "  \"my label\":\n"
@@ -67,11 +67,11 @@ static void cards_that_are_alike_share_an_entry(void **state)
 static void other_models_are_told_apart_by_a_filter(void **state)
 {
     (void)state;
-    AUTO(inventory) struct inventory inv = { .cards = NULL };
+    AUTO(inventory) struct inventory inv = { .gpus = NULL };
     size_t unsaid;
-    (void)layouts_card(&inv, "a100-40gb");
-    (void)layouts_card(&inv, "a30");
-    (void)card_cut(&inv.cards[1], "4g.24gb", 0, 0);
+    (void)layouts_gpu(&inv, "a100-40gb");
+    (void)layouts_gpu(&inv, "a30");
+    (void)gpu_cut(&inv.gpus[1], "4g.24gb", 0, 0);
     yaml_is(mig_state_export(&inv, "current", &unsaid), "version: v1\n"
                                                         "mig-configs:\n"
                                                         "  current:\n"
@@ -89,22 +89,22 @@ static void other_models_are_told_apart_by_a_filter(void **state)
 static void what_has_no_words_is_counted(void **state)
 {
     (void)state;
-    AUTO(inventory) struct inventory inv = { .cards = NULL };
+    AUTO(inventory) struct inventory inv = { .gpus = NULL };
     size_t unsaid;
-    (void)layouts_card(&inv, "a100-40gb");
-    (void)card_cut(&inv.cards[0], "2g.10gb", 0, 0);
-    inv.cards[0].card.slices[0].ci = NOT_AN_INSTANCE;
+    (void)layouts_gpu(&inv, "a100-40gb");
+    (void)gpu_cut(&inv.gpus[0], "2g.10gb", 0, 0);
+    inv.gpus[0].gpu.slices[0].ci = NOT_AN_INSTANCE;
     json_decref(mig_state_export(&inv, "current", &unsaid));
     assert_int_equal(unsaid, 1);
 }
 
 /* How many slices of each name there are, as a JSON object. */
-static json_t *counts_of(const struct card *c)
+static json_t *counts_of(const struct gpu *c)
 {
     json_t *counts = json_object();
     for (size_t i = 0; i < c->slice_count; i++) {
         AUTO(text) struct text a = TEXT_INIT;
-        address_add(&a, c, &c->slices[i]);
+        address_add_text(&a, c, &c->slices[i]);
         char *name = strchr(a.buf, '/') + 1;
         *strchr(name, '@') = '\0';
         json_put_u64(counts, name, 1 + (uint64_t)json_integer_value(json_object_get(counts, name)));
@@ -113,7 +113,7 @@ static json_t *counts_of(const struct card *c)
 }
 
 /* The wish's profiles by the board's names. */
-static json_t *wanted_counts(const struct layout_wish *w, const struct board *b)
+static json_t *wanted_counts(const struct layout_rule *w, const struct gpu_model *b)
 {
     json_t *counts = json_object();
     for (size_t i = 0; i < w->piece_count; i++) {
@@ -125,39 +125,39 @@ static json_t *wanted_counts(const struct layout_wish *w, const struct board *b)
 }
 
 /* Empty, planned, and looked at: exactly the slices that the wish names. */
-static void gives_what_it_means(const struct inventory_card *c, const struct layout *l,
-                                const struct layout_wish *w)
+static void gives_what_it_means(const struct inventory_gpu *c, const struct layout *l,
+                                const struct layout_rule *w)
 {
     AUTO(layout_change) struct layout_change ch = LAYOUT_CHANGE_INIT;
-    struct inventory_card after;
+    struct inventory_gpu after;
     layout_plan(c, w, &ch);
     if (ch.verdict > LAYOUT_TO_DO)
-        fail_msg("%s, %s: %s", c->card.board.key, l->label, reason_first_word(&ch.refusal));
+        fail_msg("%s, %s: %s", c->gpu.gpu_model.key, l->label, reason_first_code_name(&ch.refusal));
     layouts_after(c, &ch.steps, &after);
-    auto_json json_t *is = counts_of(&after.card);
-    auto_json json_t *wanted = wanted_counts(w, &c->card.board);
+    auto_json json_t *is = counts_of(&after.gpu);
+    auto_json json_t *wanted = wanted_counts(w, &c->gpu.gpu_model);
     if (!json_equal(is, wanted))
-        fail_msg("%s, %s: not what was wished", c->card.board.key, l->label);
+        fail_msg("%s, %s: not what was wished", c->gpu.gpu_model.key, l->label);
     layouts_after_done(&after);
 }
 
-static void every_generated_label_can_be_had_on_every_board(void **state)
+static void every_generated_label_can_be_had_on_every_gpu_model(void **state)
 {
     (void)state;
-    AUTO(field_words) struct field_words keys = { .words = NULL };
+    AUTO(field_strings) struct field_strings keys = { .words = NULL };
     size_t labels = 0;
-    assert_int_equal(board_keys(&keys, NULL), 0);
+    assert_int_equal(gpu_model_keys(&keys, NULL), 0);
     for (size_t k = 0; k < keys.count; k++) {
-        AUTO(inventory) struct inventory inv = { .cards = NULL };
+        AUTO(inventory) struct inventory inv = { .gpus = NULL };
         AUTO(layout_list) struct layout_list l = LAYOUT_LIST_INIT;
-        const struct inventory_card *c = layouts_card(&inv, keys.words[k]);
-        if (!c->card.mig_capable)
+        const struct inventory_gpu *c = layouts_gpu(&inv, keys.words[k]);
+        if (!c->gpu.mig_capable)
             continue;
         read_spec(mig_state_generate(&inv), &l);
-        assert_int_equal(l.count, 2 + c->card.board.profile_count + 1);
+        assert_int_equal(l.count, 2 + c->gpu.gpu_model.profile_count + 1);
         for (size_t i = 0; i < l.count; i++, labels++) {
-            assert_int_equal(l.layouts[i].wish_count, 1);
-            gives_what_it_means(c, &l.layouts[i], &l.layouts[i].wishes[0]);
+            assert_int_equal(l.layouts[i].rule_count, 1);
+            gives_what_it_means(c, &l.layouts[i], &l.layouts[i].rules[0]);
         }
     }
     assert_true(labels > 100);
@@ -166,13 +166,13 @@ static void every_generated_label_can_be_had_on_every_board(void **state)
 static void generated_labels_are_filtered_where_models_differ(void **state)
 {
     (void)state;
-    AUTO(inventory) struct inventory inv = { .cards = NULL };
+    AUTO(inventory) struct inventory inv = { .gpus = NULL };
     AUTO(layout_list) struct layout_list l = LAYOUT_LIST_INIT;
     size_t seen = 0;
-    (void)layouts_card(&inv, "h100-80gb-sxm");
-    (void)layouts_card(&inv, "a100-80gb");
-    (void)layouts_card(&inv, "a30");
-    (void)layouts_card(&inv, "rtx4090");
+    (void)layouts_gpu(&inv, "h100-80gb-sxm");
+    (void)layouts_gpu(&inv, "a100-80gb");
+    (void)layouts_gpu(&inv, "a30");
+    (void)layouts_gpu(&inv, "rtx4090");
     read_spec(mig_state_generate(&inv), &l);
     for (size_t i = 0; i < l.count; i++) {
         const struct layout *one = &l.layouts[i];
@@ -180,69 +180,70 @@ static void generated_labels_are_filtered_where_models_differ(void **state)
         bool balanced = strcmp(one->label, "all-balanced") == 0;
         seen += both || balanced;
         if (both) { /* as often on both */
-            assert_int_equal(one->wish_count, 1);
-            assert_int_equal(one->wishes[0].device_count, 2);
+            assert_int_equal(one->rule_count, 1);
+            assert_int_equal(one->rules[0].device_count, 2);
         }
         if (balanced) {
-            const struct layout_wish *wishes[4];
-            assert_int_equal(layout_assign(one, &inv, wishes, NULL), 0);
-            assert_ptr_equal(wishes[0], wishes[1]);
-            assert_int_equal(wishes[2]->piece_count, 2);
-            assert_null(wishes[3]);
+            const struct layout_rule *rules[4];
+            assert_int_equal(layout_assign(one, &inv, rules, NULL), 0);
+            assert_ptr_equal(rules[0], rules[1]);
+            assert_int_equal(rules[2]->piece_count, 2);
+            assert_null(rules[3]);
         }
     }
     assert_int_equal(seen, 2);
 }
 
 /* The boards whose own names a label uses; where there are none, those that it may mean. */
-static size_t plan_label(const struct layout *l, const struct field_words *keys, bool exactly)
+static size_t plan_label(const struct layout *l, const struct field_strings *keys, bool exactly)
 {
-    size_t boards = 0;
+    size_t gpu_models = 0;
     for (size_t k = 0; k < keys->count; k++) {
-        AUTO(inventory) struct inventory inv = { .cards = NULL };
-        const struct layout_wish *wish = NULL;
+        AUTO(inventory) struct inventory inv = { .gpus = NULL };
+        const struct layout_rule *wish = NULL;
         struct err e = ERR_INIT;
         bool there = true;
-        const struct inventory_card *c = layouts_card(&inv, keys->words[k]);
+        const struct inventory_gpu *c = layouts_gpu(&inv, keys->words[k]);
         if (layout_assign(l, &inv, &wish, &e) < 0)
             fail_msg("%s", e.text);
         for (size_t p = 0; wish && p < wish->piece_count; p++) {
             bool other = false;
-            there = there && layout_find_profile(&c->card.board, wish->pieces[p].profile, &other) &&
+            there = there &&
+                    layout_find_profile(&c->gpu.gpu_model, wish->pieces[p].profile, &other) &&
                     !(exactly && other);
         }
         if (!wish || !there)
             continue; /* for other boards */
         gives_what_it_means(c, l, wish);
-        boards++;
+        gpu_models++;
     }
-    return boards;
+    return gpu_models;
 }
 
 /* The files that mig-parted itself brings, where a folder with them is named. */
 static void the_files_of_others_give_what_they_mean(void **state)
 {
     (void)state;
-    const char *folder = getenv("DIVVY_MIG_PARTED_FILES");
-    AUTO(field_words) struct field_words keys = { .words = NULL };
+    const char *dir = getenv("DIVVY_MIG_PARTED_FILES");
+    AUTO(field_strings) struct field_strings keys = { .words = NULL };
     AUTO(layout_list) struct layout_list l = LAYOUT_LIST_INIT;
     struct err e = ERR_INIT;
     size_t planned = 0;
-    if (!folder) {
+    if (!dir) {
         print_message("# DIVVY_MIG_PARTED_FILES names no folder with config-default.yaml\n");
         skip();
     }
-    auto_free char *path = text_fmt("%s/config-default.yaml", folder);
+    auto_free char *path = text_fmt("%s/config-default.yaml", dir);
     if (layout_list_read(path, &l, &e) < 0)
         fail_msg("%s", e.text);
-    assert_int_equal(board_keys(&keys, NULL), 0);
+    assert_int_equal(gpu_model_keys(&keys, NULL), 0);
     for (size_t i = 0; i < l.count; i++) {
-        size_t boards = plan_label(&l.layouts[i], &keys, true);
-        if (!boards)
-            boards = plan_label(&l.layouts[i], &keys, false);
-        if (!boards)
+        size_t gpu_models = plan_label(&l.layouts[i], &keys, true);
+        if (!gpu_models)
+            gpu_models = plan_label(&l.layouts[i], &keys, false);
+        if (!gpu_models)
             print_message("%s: no board that is known here\n", l.layouts[i].label);
-        planned += boards;
+        planned += gpu_models;
     }
     print_message("%zu labels, %zu layouts on boards\n", l.count, planned);
     assert_true(planned > l.count);
@@ -251,17 +252,17 @@ static void the_files_of_others_give_what_they_mean(void **state)
 static void a_checkpoint_is_exact(void **state)
 {
     (void)state;
-    AUTO(inventory) struct inventory inv = { .cards = NULL };
+    AUTO(inventory) struct inventory inv = { .gpus = NULL };
     AUTO(layout) struct layout l = LAYOUT_INIT;
     AUTO(layout_change) struct layout_change ch = LAYOUT_CHANGE_INIT;
     struct err e = ERR_INIT;
-    struct inventory_card after;
-    struct inventory_card *c = layouts_card(&inv, "a100-80gb");
+    struct inventory_gpu after;
+    struct inventory_gpu *c = layouts_gpu(&inv, "a100-80gb");
     layouts_plan(c, "slices: [1g.20gb@2, 2g.20gb@0, 1c.3g.40gb@4.0, 1c.3g.40gb@4.1]", &ch);
     layouts_after(c, &ch.steps, &after);
-    struct inventory was = { .cards = &after, .card_count = 1 };
+    struct inventory was = { .gpus = &after, .gpu_count = 1 };
     auto_json json_t *j = mig_state_checkpoint(&was);
-    auto_free char *before = layouts_text(&after.card);
+    auto_free char *before = layouts_text(&after.gpu);
     layouts_after_done(&after);
     auto_json json_t *place = json_pack("{s:i, s:i}", "Start", 0, "Size", 2);
     json_t *device = json_array_get(json_object_get(json_object_get(j, "MigState"), "Devices"), 0);
@@ -271,10 +272,10 @@ static void a_checkpoint_is_exact(void **state)
     if (mig_state_from_checkpoint("c.json", j, &inv, &l, &e) < 0)
         fail_msg("%s", e.text);
     layout_change_done(&ch);
-    layout_plan(c, &l.wishes[0], &ch);
-    assert_null(reason_first_word(&ch.refusal));
+    layout_plan(c, &l.rules[0], &ch);
+    assert_null(reason_first_code_name(&ch.refusal));
     layouts_after(c, &ch.steps, &after);
-    auto_free char *is = layouts_text(&after.card);
+    auto_free char *is = layouts_text(&after.gpu);
     assert_string_equal(is, before);
     layouts_after_done(&after);
 }
@@ -288,14 +289,14 @@ static void refused(const struct inventory *inv, const char *text, int code, con
     assert_int_equal(mig_state_from_checkpoint("c.json", j, inv, &l, &e), code);
     if (!strstr(e.text, expected))
         fail_msg("'%s' is not in: %s", expected, e.text);
-    assert_int_equal(l.wish_count, 0);
+    assert_int_equal(l.rule_count, 0);
 }
 
-static void a_checkpoint_of_other_cards_is_refused(void **state)
+static void a_checkpoint_of_other_gpus_is_refused(void **state)
 {
     (void)state;
-    AUTO(inventory) struct inventory inv = { .cards = NULL };
-    const struct card *c = &layouts_card(&inv, "a30")->card;
+    AUTO(inventory) struct inventory inv = { .gpus = NULL };
+    const struct gpu *c = &layouts_gpu(&inv, "a30")->gpu;
     auto_free char *kind = text_fmt("{\"Version\": \"v1\", \"MigState\": {\"Devices\": [{\"UUID\": "
                                     "\"%s\", \"MigMode\": 1, \"GpuInstances\": [{\"ProfileID\": 4, "
                                     "\"Placement\": {\"Start\": 0, \"Size\": 8}}]}]}}",
@@ -313,14 +314,14 @@ static void a_checkpoint_of_other_cards_is_refused(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(cards_that_are_alike_share_an_entry),
+        cmocka_unit_test(gpus_that_are_alike_share_an_entry),
         cmocka_unit_test(other_models_are_told_apart_by_a_filter),
         cmocka_unit_test(what_has_no_words_is_counted),
-        cmocka_unit_test(every_generated_label_can_be_had_on_every_board),
+        cmocka_unit_test(every_generated_label_can_be_had_on_every_gpu_model),
         cmocka_unit_test(generated_labels_are_filtered_where_models_differ),
         cmocka_unit_test(the_files_of_others_give_what_they_mean),
         cmocka_unit_test(a_checkpoint_is_exact),
-        cmocka_unit_test(a_checkpoint_of_other_cards_is_refused),
+        cmocka_unit_test(a_checkpoint_of_other_gpus_is_refused),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

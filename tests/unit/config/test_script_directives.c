@@ -97,11 +97,11 @@ static void no_script_is_endless(void **state)
     (void)state;
     AUTO(text) struct text t = TEXT_INIT;
     text_add(&t, "#DIVVY");
-    for (unsigned i = 0; i < SCRIPT_WORDS_MAX; i++)
+    for (unsigned i = 0; i < SCRIPT_ARGS_MAX; i++)
         text_add(&t, " a");
     AUTO(script_options) struct script_options o = SCRIPT_OPTIONS_INIT;
     assert_int_equal(parse(t.buf, &o, NULL), 0);
-    assert_int_equal(o.count, SCRIPT_WORDS_MAX);
+    assert_int_equal(o.count, SCRIPT_ARGS_MAX);
     text_add(&t, " a");
     refused(t.buf, "s.sh:1:2056: too many options (more than 1024 words)");
     auto_free char *big = mem_new(SCRIPT_BYTES_MAX + 1);
@@ -116,17 +116,17 @@ static void a_line_by_itself_is_split_alike(void **state)
     struct err e = ERR_INIT;
     AUTO(script_options) struct script_options o = SCRIPT_OPTIONS_INIT;
     const char line[] = "--name 'a b' -- ./x \"1 2\" # first\r";
-    assert_int_equal(script_words("jobs", 7, line, strlen(line), &o, &e), 0);
+    assert_int_equal(script_split_args("jobs", 7, line, strlen(line), &o, &e), 0);
     assert_int_equal(o.count, 5);
     assert_string_equal(o.argv[1], "a b");
     assert_string_equal(o.argv[4], "1 2");
     assert_int_equal(o.lines[4], 7);
     AUTO(script_options) struct script_options none = SCRIPT_OPTIONS_INIT;
-    assert_int_equal(script_words("jobs", 8, "  # nothing", 11, &none, &e), 0);
+    assert_int_equal(script_split_args("jobs", 8, "  # nothing", 11, &none, &e), 0);
     assert_int_equal(none.count, 0);
-    assert_int_equal(script_words("jobs", 9, "echo $x", 7, &none, &e), -EINVAL);
+    assert_int_equal(script_split_args("jobs", 9, "echo $x", 7, &none, &e), -EINVAL);
     assert_true(strncmp(e.text, "jobs:9:6: variables", 19) == 0);
-    assert_int_equal(script_words("jobs", 9, "a\0b", 3, &none, &e), -EINVAL);
+    assert_int_equal(script_split_args("jobs", 9, "a\0b", 3, &none, &e), -EINVAL);
 }
 
 static void what_only_a_word_processor_or_a_shell_knows_is_refused(void **state)
@@ -146,12 +146,12 @@ static void what_only_a_word_processor_or_a_shell_knows_is_refused(void **state)
     };
     for (size_t i = 0; i < sizeof shell / sizeof *shell; i++) {
         AUTO(script_options) struct script_options o = SCRIPT_OPTIONS_INIT;
-        assert_int_equal(script_words("jobs", 1, shell[i], strlen(shell[i]), &o, &e), -EINVAL);
+        assert_int_equal(script_split_args("jobs", 1, shell[i], strlen(shell[i]), &o, &e), -EINVAL);
         assert_non_null(strstr(e.text, "no shell reads this line"));
     }
     static const char *const words = "find . -name 'a;' -exec cat {} \\; '|' \"a > b\" ä–b x2";
     AUTO(script_options) struct script_options o = SCRIPT_OPTIONS_INIT;
-    assert_int_equal(script_words("jobs", 1, words, strlen(words), &o, &e), 0);
+    assert_int_equal(script_split_args("jobs", 1, words, strlen(words), &o, &e), 0);
     assert_int_equal(o.count, 12);
     assert_null(o.warning);
 }
@@ -165,7 +165,7 @@ static void an_ambiguous_word_is_accepted_with_a_warning(void **state)
                                          "a ‘x’",        "a 10\xc2\xa0km" };
     for (size_t i = 0; i < sizeof lines / sizeof *lines; i++) {
         AUTO(script_options) struct script_options o = SCRIPT_OPTIONS_INIT;
-        assert_int_equal(script_words("jobs", 7, lines[i], strlen(lines[i]), &o, NULL), 0);
+        assert_int_equal(script_split_args("jobs", 7, lines[i], strlen(lines[i]), &o, NULL), 0);
         assert_non_null(o.warning);
         assert_int_equal(o.warning_line, 7);
     }

@@ -126,11 +126,11 @@ static void a_file_in_a_text_keeps_its_places(void **state)
     AUTO_PTR(yaml_tree_free) struct yaml_tree *t = NULL, *in = NULL, *quoted = NULL;
     assert_int_equal(parse("data:\n  a: |\n    # first\n\n    k: v\n  b: 'x: 1'\n", &t, NULL), 0);
     const struct yaml_node *data = yaml_node_get(t->root, "data");
-    assert_int_equal(yaml_tree_inside(data->first, &in, NULL), 0);
+    assert_int_equal(yaml_tree_parse_embedded(data->first, &in, NULL), 0);
     assert_int_equal(in->root->count, 1);
     assert_int_equal(in->root->first->key_line, 5);
     assert_int_equal(in->root->first->key_column, 5);
-    assert_int_equal(yaml_tree_inside(data->last, &quoted, NULL), 0);
+    assert_int_equal(yaml_tree_parse_embedded(data->last, &quoted, NULL), 0);
     assert_string_equal(quoted->file, "f.yaml: b");
 }
 

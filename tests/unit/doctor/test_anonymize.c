@@ -11,18 +11,18 @@
 
 static void expect(const char *text, const char *expected)
 {
-    AUTO(masks) struct masks m = MASKS_INIT;
+    AUTO(anonymizer) struct anonymizer m = ANONYMIZER_INIT;
     AUTO(text) struct text t = TEXT_INIT;
-    masks_add(&m, "person", "anna");
-    masks_add(&m, "host", "anna-pc");
-    masks_add(&m, "person", "ben");
-    masks_add(&m, "person", "ANNA");
-    masks_add(&m, "person", NULL);
-    masks_add(&m, "person", "x");
-    masks_add(&m, "person", "1000");
-    masks_add(&m, "person", "nvidia");
-    masks_learn(&m, text);
-    masks_apply(&m, text, &t);
+    anonymizer_add(&m, "person", "anna");
+    anonymizer_add(&m, "host", "anna-pc");
+    anonymizer_add(&m, "person", "ben");
+    anonymizer_add(&m, "person", "ANNA");
+    anonymizer_add(&m, "person", NULL);
+    anonymizer_add(&m, "person", "x");
+    anonymizer_add(&m, "person", "1000");
+    anonymizer_add(&m, "person", "nvidia");
+    anonymizer_learn(&m, text);
+    anonymizer_apply(&m, text, &t);
     assert_string_equal(t.buf, expected);
 }
 

@@ -20,7 +20,7 @@ enum server {
 };
 
 /* As the driver of an A100 does it. */
-static void know_order(struct board *b)
+static void know_order(struct gpu_model *b)
 {
     static const char *const orders[][2] = { { "1g.10gb", "6450123" },
                                              { "2g.20gb", "402" },
@@ -32,9 +32,9 @@ static void know_order(struct board *b)
                 b->profiles[i].order[b->profiles[i].order_count++] = (uint8_t)(*o - '0');
 }
 
-static void occupy(struct card *c, uint32_t gi)
+static void occupy(struct gpu *c, uint32_t gi)
 {
-    struct gpu_process *p = card_add_process(c);
+    struct gpu_process *p = gpu_add_process(c);
     *p = (struct gpu_process){ .pid = 812, .gi = gi };
     snprintf(p->name, sizeof p->name, "python3");
 }
@@ -44,25 +44,25 @@ static void set_up(struct facts *f, enum server server)
     *f = (struct facts){ .asked = true, .cdi_known = true };
     if (server == NONE)
         return;
-    struct inventory_card *c =
-        inventory_add(&f->inv, server == GAMING ? board_rtx4090() : board_a100_80());
+    struct inventory_gpu *c =
+        inventory_add(&f->inv, server == GAMING ? gpu_model_rtx4090() : gpu_model_a100_80());
     if (server == QUEUED)
-        (void)inventory_add(&f->managed, board_a100_80()); /* of the same UUID */
+        (void)inventory_add(&f->managed, gpu_model_a100_80()); /* of the same UUID */
     if (server == WHOLE || server == QUEUED) {
-        c = inventory_add(&f->inv, board_a100_80());
-        c->card.index = 1;
-        occupy(&c->card, NOT_AN_INSTANCE);
+        c = inventory_add(&f->inv, gpu_model_a100_80());
+        c->gpu.index = 1;
+        occupy(&c->gpu, NOT_AN_INSTANCE);
     }
     if (server == EMPTY)
-        card_turn(c, true);
+        gpu_turn(c, true);
     if (server == CUT) {
-        (void)card_cut(c, "2g.20gb", 0, 0);
-        (void)card_cut(c, "3g.40gb", 4, 0);
-        occupy(&c->card, c->card.slices[1].gi);
+        (void)gpu_cut(c, "2g.20gb", 0, 0);
+        (void)gpu_cut(c, "3g.40gb", 4, 0);
+        occupy(&c->gpu, c->gpu.slices[1].gi);
     }
-    for (size_t i = 0; i < f->inv.card_count; i++) {
-        know_order(&f->inv.cards[i].card.board);
-        f->inv.cards[i].card.known |= KNOW_PROCESSES;
+    for (size_t i = 0; i < f->inv.gpu_count; i++) {
+        know_order(&f->inv.gpus[i].gpu.gpu_model);
+        f->inv.gpus[i].gpu.known |= KNOWN_PROCESSES;
     }
     snprintf(f->inv.driver_version, sizeof f->inv.driver_version, "550.163.01");
     strv_add(&f->programs, "kubelet");
@@ -200,8 +200,8 @@ static char *ask(const struct example *x, const char *text)
     AUTO(facts) struct facts f = FACTS_INIT;
     AUTO(findings) struct findings found = FINDINGS_INIT;
     set_up(&f, x->server);
-    paste_text(&f, "setup.sh", text, strlen(text), &found);
-    findings_settle(&found, false);
+    command_check_text(&f, "setup.sh", text, strlen(text), &found);
+    findings_finalize(&found, false);
     for (size_t i = 0; i < found.count; i++) {
         const struct finding *one = &found.list[i];
         assert_string_equal(one->file, "setup.sh");
@@ -238,9 +238,9 @@ static bool has_example(const char *id)
 static void test_every_finding_has_an_example(void **state)
 {
     (void)state;
-    for (size_t i = 0; paste_rule(i); i++)
-        if (!has_example(paste_rule(i)->id))
-            fail_msg("%s has no example", paste_rule(i)->id);
+    for (size_t i = 0; command_rule(i); i++)
+        if (!has_example(command_rule(i)->id))
+            fail_msg("%s has no example", command_rule(i)->id);
     for (size_t i = 0; line_rule(i); i++)
         if (!has_example(line_rule(i)->id))
             fail_msg("%s has no example", line_rule(i)->id);
@@ -260,7 +260,7 @@ static void test_a_right_guide_is_left_alone(void **state)
     AUTO(facts) struct facts f = FACTS_INIT;
     AUTO(findings) struct findings found = FINDINGS_INIT;
     set_up(&f, WHOLE);
-    paste_text(&f, "guide.sh", guide, strlen(guide), &found);
+    command_check_text(&f, "guide.sh", guide, strlen(guide), &found);
     if (found.count)
         fail_msg("%s in line %u", found.list[0].id, found.list[0].line);
 }
@@ -269,7 +269,7 @@ static void expect_in(const char *text, const char *id, unsigned line)
 {
     AUTO(findings) struct findings found = FINDINGS_INIT;
     struct facts none = FACTS_INIT;
-    paste_text(&none, "x", text, strlen(text), &found);
+    command_check_text(&none, "x", text, strlen(text), &found);
     if (!found.count || strcmp(found.list[0].id, id) != 0)
         fail_msg("not found: %s in %s", id, text);
     assert_int_equal(found.list[0].line, line);
@@ -297,7 +297,7 @@ static void test_a_finding_names_its_line(void **state)
                                  "docker run --gpus 0 x\n";
     AUTO(findings) struct findings found = FINDINGS_INIT;
     struct facts none = FACTS_INIT;
-    paste_text(&none, "a.sh", script, strlen(script), &found);
+    command_check_text(&none, "a.sh", script, strlen(script), &found);
     assert_int_equal(found.count, 2);
     assert_int_equal(found.list[0].line, 3);
     assert_int_equal(found.list[1].line, 8);
@@ -310,9 +310,9 @@ static void test_findings_of_a_file_come_by_line(void **state)
         "nvidia-smi mig -lcip\ninvalid device ordinal\ndocker run --gpus 0 x\n";
     AUTO(findings) struct findings found = FINDINGS_INIT;
     struct facts none = FACTS_INIT;
-    paste_text(&none, "b.md", guide, strlen(guide), &found);
-    paste_text(&none, "a.md", guide, strlen(guide), &found);
-    findings_settle(&found, true);
+    command_check_text(&none, "b.md", guide, strlen(guide), &found);
+    command_check_text(&none, "a.md", guide, strlen(guide), &found);
+    findings_finalize(&found, true);
     assert_int_equal(found.count, 6);
     for (unsigned i = 0; i < 6; i++) {
         assert_int_equal(found.list[i].line, i % 3 + 1);
@@ -326,7 +326,7 @@ static void test_nuls_of_a_crash_end_no_log(void **state)
     static const char log[] = "step 1\0\0\0\0\ninvalid device ordinal\n";
     AUTO(findings) struct findings found = FINDINGS_INIT;
     struct facts none = FACTS_INIT;
-    paste_text(&none, "log", log, sizeof log - 1, &found);
+    command_check_text(&none, "log", log, sizeof log - 1, &found);
     assert_int_equal(found.count, 1);
     assert_int_equal(found.list[0].line, 2);
 }
@@ -357,7 +357,7 @@ static void test_a_long_log_is_read_in_no_time(void **state)
         text_add(&log, i ? ", 0" : "[0");
     text_add(&log, "]\nnvidia-smi -i 0 -mig 1\nnvidia-smi mig -i 0 -cgi 9\n");
     set_up(&f, WHOLE);
-    paste_text(&f, "dmesg", log.buf, log.len, &found);
+    command_check_text(&f, "dmesg", log.buf, log.len, &found);
     assert_int_equal(found.count, 1); /* and what was typed before still counts */
     assert_string_equal(found.list[0].id, "without-compute");
     assert_int_equal(found.list[0].line, 40003);

@@ -23,10 +23,10 @@ static void add_device(struct facts *f, const char *bus_id, uint32_t class)
     snprintf(d->driver, sizeof d->driver, "nvidia");
 }
 
-static void add_keeper(struct facts *f, size_t card, enum keeper_kind kind, const char *stop)
+static void add_keeper(struct facts *f, size_t gpu, enum gpu_client_kind kind, const char *stop)
 {
-    struct keeper *k = keepers_add(&f->keepers[card]);
-    *k = (struct keeper){ .kind = kind, .pid = 812, .name = "someone", .id = "41" };
+    struct gpu_client *k = gpu_clients_add(&f->keepers[gpu]);
+    *k = (struct gpu_client){ .kind = kind, .pid = 812, .name = "someone", .id = "41" };
     snprintf(k->stop, sizeof k->stop, "%s", stop);
 }
 
@@ -44,37 +44,37 @@ static void healthy(struct facts *f)
                          .configured = FACT_NO,
                          .programs_known = true,
                          .cdi_known = true };
-    (void)inventory_add(&f->inv, board_a100_80());
-    (void)inventory_add(&f->inv, board_a100_80());
-    (void)inventory_add(&f->inv, board_rtx4090());
-    struct inventory_card *cut = inventory_add(&f->inv, board_a30());
-    (void)card_cut(cut, "2g.12gb", 0, 0);
-    for (uint32_t i = 0; i < f->inv.card_count; i++) {
-        struct card *c = &f->inv.cards[i].card;
+    (void)inventory_add(&f->inv, gpu_model_a100_80());
+    (void)inventory_add(&f->inv, gpu_model_a100_80());
+    (void)inventory_add(&f->inv, gpu_model_rtx4090());
+    struct inventory_gpu *cut = inventory_add(&f->inv, gpu_model_a30());
+    (void)gpu_cut(cut, "2g.12gb", 0, 0);
+    for (uint32_t i = 0; i < f->inv.gpu_count; i++) {
+        struct gpu *c = &f->inv.gpus[i].gpu;
         c->index = i;
         snprintf(c->bus_id, sizeof c->bus_id, "00000000:%02X:00.0", 7 + i);
         auto_free char *bus_id = text_fmt("0000:%02x:00.0", 7 + i);
         add_device(f, bus_id, 0x0302);
         strv_add(&f->bound, bus_id);
-        c->known |= KNOW_MEMORY | KNOW_PROCESSES | KNOW_COMPUTE_MODE | KNOW_REMAP | KNOW_SLOWDOWN |
-                    KNOW_TEMPERATURE;
+        c->known |= KNOWN_MEMORY | KNOWN_PROCESSES | KNOWN_COMPUTE_MODE | KNOWN_REMAP |
+                    KNOWN_SLOWDOWN | KNOWN_TEMPERATURE;
         c->temperature_c = 40;
         c->mem_used_bytes = 600 * MIB;
     }
     snprintf(f->inv.driver_version, sizeof f->inv.driver_version, "550.163.01");
     snprintf(f->module, sizeof f->module, "550.163.01");
     snprintf(f->kernel, sizeof f->kernel, "6.1.0-28-amd64");
-    f->keepers = mem_new(f->inv.card_count * sizeof *f->keepers);
-    for (size_t i = 0; i < f->inv.card_count; i++)
+    f->keepers = mem_new(f->inv.gpu_count * sizeof *f->keepers);
+    for (size_t i = 0; i < f->inv.gpu_count; i++)
         f->keepers[i].seen = true;
     strv_add(&f->programs, "systemd");
     for (size_t i = 0; i < sizeof tools / sizeof *tools; i++)
         strv_add(&f->tools, tools[i]);
 }
 
-static struct card *card(struct facts *f, size_t i)
+static struct gpu *gpu(struct facts *f, size_t i)
 {
-    return &f->inv.cards[i].card;
+    return &f->inv.gpus[i].gpu;
 }
 
 static void drop_tool(struct facts *f, const char *tool)
@@ -92,7 +92,7 @@ static void driven_by(struct facts *f, const char *driver)
 
 /* ---- the driver ---- */
 
-static void no_card(struct facts *f, bool wrong)
+static void no_gpu(struct facts *f, bool wrong)
 {
     f->driver_code = -ENODEV;
     f->device_count = wrong ? 0 : 1;
@@ -186,7 +186,7 @@ static void nodes_missing(struct facts *f, bool wrong)
         drop_tool(f, "nvidia-modprobe");
 }
 
-static void card_not_shown(struct facts *f, bool wrong)
+static void gpu_not_shown(struct facts *f, bool wrong)
 {
     strv_add(&f->bound, "0000:a0:00.0");
     f->contained = wrong ? FACT_NO : FACT_YES; /* where others may be meant not to be seen */
@@ -199,99 +199,99 @@ static void cuda_too_new(struct facts *f, bool wrong)
 
 /* ---- cards ---- */
 
-static void cards_closed(struct facts *f, bool wrong)
+static void gpus_closed(struct facts *f, bool wrong)
 {
-    for (size_t i = wrong ? 0 : 1; i < f->inv.card_count; i++)
-        card(f, i)->health = CARD_HIDDEN;
+    for (size_t i = wrong ? 0 : 1; i < f->inv.gpu_count; i++)
+        gpu(f, i)->health = GPU_HIDDEN;
 }
 
-static void card_lost(struct facts *f, bool wrong)
+static void gpu_lost(struct facts *f, bool wrong)
 {
-    card(f, 1)->health = wrong ? CARD_LOST : CARD_HIDDEN;
+    gpu(f, 1)->health = wrong ? GPU_LOST : GPU_HIDDEN;
 }
 
-static void card_hangs(struct facts *f, bool wrong)
+static void gpu_hangs(struct facts *f, bool wrong)
 {
-    card(f, 1)->health = wrong ? CARD_UNRESPONSIVE : CARD_OK;
+    gpu(f, 1)->health = wrong ? GPU_UNRESPONSIVE : GPU_OK;
 }
 
 static void reset_required(struct facts *f, bool wrong)
 {
-    card(f, 1)->health = wrong ? CARD_RESET_REQUIRED : CARD_OK;
+    gpu(f, 1)->health = wrong ? GPU_RESET_REQUIRED : GPU_OK;
 }
 
 static void rows_failed(struct facts *f, bool wrong)
 {
-    card(f, 1)->signs.remap_failed = true;
-    card(f, 1)->known &= wrong ? ~0u : ~(unsigned)KNOW_REMAP;
+    gpu(f, 1)->indicators.remap_failed = true;
+    gpu(f, 1)->known &= wrong ? ~0u : ~(unsigned)KNOWN_REMAP;
 }
 
 static void fabric_not_ready(struct facts *f, bool wrong)
 {
-    card(f, 1)->signs.fabric = wrong ? FABRIC_PENDING : FABRIC_READY;
+    gpu(f, 1)->indicators.fabric = wrong ? FABRIC_PENDING : FABRIC_READY;
 }
 
 static void pages_pending(struct facts *f, bool wrong)
 {
-    card(f, 1)->known |= KNOW_RETIRED;
-    card(f, 1)->signs.retire_pending = wrong;
+    gpu(f, 1)->known |= KNOWN_RETIRED;
+    gpu(f, 1)->indicators.retire_pending = wrong;
 }
 
 static void rows_pending(struct facts *f, bool wrong)
 {
-    card(f, 1)->signs.remap_pending = wrong;
-    card(f, 1)->signs.rows_correctable = 3; /* replaced, and done */
+    gpu(f, 1)->indicators.remap_pending = wrong;
+    gpu(f, 1)->indicators.rows_correctable = 3; /* replaced, and done */
 }
 
 static void compute_prohibited(struct facts *f, bool wrong)
 {
-    card(f, 1)->settings.compute_mode = wrong ? 2 : 3;
+    gpu(f, 1)->settings.compute_mode = wrong ? 2 : 3;
 }
 
 static void compute_exclusive(struct facts *f, bool wrong)
 {
-    card(f, 1)->settings.compute_mode = 3;
-    card_add_process(card(f, 1))->pid = 812;
+    gpu(f, 1)->settings.compute_mode = 3;
+    gpu_add_process(gpu(f, 1))->pid = 812;
     strv_add(&f->programs, wrong ? "bash" : "slurmd");
 }
 
 static void memory_leak(struct facts *f, bool wrong)
 {
-    card(f, 1)->mem_used_bytes = 30 * GIB;
+    gpu(f, 1)->mem_used_bytes = 30 * GIB;
     if (!wrong)
-        add_keeper(f, 1, KEEPER_PROCESS, "");
+        add_keeper(f, 1, GPU_CLIENT_PROCESS, "");
 }
 
 static void recovery(struct facts *f, bool wrong)
 {
-    card(f, 1)->signs.recovery = RECOVERY_RESET;
-    card(f, 1)->known |= wrong ? KNOW_RECOVERY : 0u;
+    gpu(f, 1)->indicators.recovery = RECOVERY_RESET;
+    gpu(f, 1)->known |= wrong ? KNOWN_RECOVERY : 0u;
 }
 
 static void memory_errors(struct facts *f, bool wrong)
 {
-    card(f, 1)->signs.ecc_uncorrected = wrong;
-    card(f, 1)->known |= KNOW_ECC;
+    gpu(f, 1)->indicators.ecc_uncorrected = wrong;
+    gpu(f, 1)->known |= KNOWN_ECC;
 }
 
 static void power_brake(struct facts *f, bool wrong)
 {
-    card(f, 1)->signs.slowdown = wrong ? 0x80 : 0x4; /* a power limit that somebody chose */
+    gpu(f, 1)->indicators.slowdown = wrong ? 0x80 : 0x4; /* a power limit that somebody chose */
 }
 
 static void too_hot(struct facts *f, bool wrong)
 {
-    card(f, 1)->signs.slowdown = wrong ? 0x40 : 0x1; /* idle */
+    gpu(f, 1)->indicators.slowdown = wrong ? 0x40 : 0x1; /* idle */
 }
 
 /* ---- modes ---- */
 
 static void mode_waits(struct facts *f, bool wrong)
 {
-    card(f, 1)->mig_pending = wrong;
+    gpu(f, 1)->mig_pending = wrong;
 }
 
-static void mode_held_by(struct facts *f, bool wrong, enum keeper_kind kind)
+static void mode_held_by(struct facts *f, bool wrong, enum gpu_client_kind kind)
 {
     mode_waits(f, wrong);
     add_keeper(f, 1, kind, "sudo something");
@@ -299,22 +299,22 @@ static void mode_held_by(struct facts *f, bool wrong, enum keeper_kind kind)
 
 static void mode_process(struct facts *f, bool wrong)
 {
-    mode_held_by(f, wrong, KEEPER_PROCESS);
+    mode_held_by(f, wrong, GPU_CLIENT_PROCESS);
 }
 
 static void mode_job(struct facts *f, bool wrong)
 {
-    mode_held_by(f, wrong, KEEPER_JOB);
+    mode_held_by(f, wrong, GPU_CLIENT_JOB);
 }
 
 static void mode_container(struct facts *f, bool wrong)
 {
-    mode_held_by(f, wrong, KEEPER_CONTAINER);
+    mode_held_by(f, wrong, GPU_CLIENT_CONTAINER);
 }
 
 static void mode_service(struct facts *f, bool wrong)
 {
-    mode_held_by(f, wrong, KEEPER_SERVICE);
+    mode_held_by(f, wrong, GPU_CLIENT_SERVICE);
 }
 
 static void mode_display(struct facts *f, bool wrong)
@@ -327,16 +327,17 @@ static void mode_display(struct facts *f, bool wrong)
 
 static void mig_empty(struct facts *f, bool wrong)
 {
-    card_turn(&f->inv.cards[1], true);
+    gpu_turn(&f->inv.gpus[1], true);
     if (wrong)
         return;
-    struct inventory_card *own = inventory_add(&f->managed, board_a100_80()); /* cuts on demand */
-    memcpy(own->card.uuid, card(f, 1)->uuid, sizeof own->card.uuid);
+    struct inventory_gpu *own =
+        inventory_add(&f->managed, gpu_model_a100_80()); /* cuts on demand */
+    memcpy(own->gpu.uuid, gpu(f, 1)->uuid, sizeof own->gpu.uuid);
 }
 
 static void no_compute(struct facts *f, bool wrong)
 {
-    card(f, IDLE)->slices[0].ci = wrong ? NOT_AN_INSTANCE : 0;
+    gpu(f, IDLE)->slices[0].ci = wrong ? NOT_AN_INSTANCE : 0;
 }
 
 /* ---- the session ---- */
@@ -354,18 +355,18 @@ static void visible_form(struct facts *f, bool wrong)
 
 static void visible_gone(struct facts *f, bool wrong)
 {
-    f->session.cuda_visible = wrong ? "MIG-0-9-9" : card(f, IDLE)->slices[0].uuid;
+    f->session.cuda_visible = wrong ? "MIG-0-9-9" : gpu(f, IDLE)->slices[0].uuid;
 }
 
 static void visible_beyond(struct facts *f, bool wrong)
 {
-    card(f, IDLE)->mig_now = !wrong; /* with slices nobody knows how they are counted */
+    gpu(f, IDLE)->mig_now = !wrong; /* with slices nobody knows how they are counted */
     f->session.cuda_visible = "4";
 }
 
 static void visible_several(struct facts *f, bool wrong)
 {
-    struct card *c = card(f, IDLE);
+    struct gpu *c = gpu(f, IDLE);
     f->session.cuda_visible = "MIG-3-40-0,MIG-3-40-0";
     snprintf(c->slices[0].uuid, sizeof c->slices[0].uuid, "MIG-3-40-0");
     if (!wrong)
@@ -398,7 +399,7 @@ static void cdi_old_driver(struct facts *f, bool wrong)
 
 static void cdi_old_slices(struct facts *f, bool wrong)
 {
-    auto_free char *text = text_fmt("GPU-1 %s", wrong ? "MIG-0" : card(f, IDLE)->slices[0].uuid);
+    auto_free char *text = text_fmt("GPU-1 %s", wrong ? "MIG-0" : gpu(f, IDLE)->slices[0].uuid);
     set_cdi(f, text);
 }
 
@@ -411,7 +412,7 @@ static void slurm_read(const char *conf, const char *gres, const char *host,
     AUTO(slurm_lines) struct slurm_lines b = SLURM_LINES_INIT;
     slurm_lines_parse("slurm.conf", conf, &a);
     slurm_lines_parse("gres.conf", gres, &b);
-    slurm_look(&a, &b, host, ret);
+    slurm_facts_read(&a, &b, host, ret);
 }
 
 static void slurm(struct facts *f, const char *node, const char *gres)
@@ -441,22 +442,22 @@ static void slurm_too_few(struct facts *f, bool wrong)
 static void kubelet_gone(struct facts *f, bool wrong)
 {
     f->kubelet.known = true;
-    strv_add(&f->kubelet.devices, wrong ? "GPU-of-before" : card(f, 0)->uuid);
+    strv_add(&f->kubelet.devices, wrong ? "GPU-of-before" : gpu(f, 0)->uuid);
 }
 
 static void kubelet_misses(struct facts *f, bool wrong)
 {
     f->kubelet.known = true;
-    strv_add(&f->kubelet.devices, card(f, IDLE)->slices[0].uuid);
+    strv_add(&f->kubelet.devices, gpu(f, IDLE)->slices[0].uuid);
     for (size_t i = wrong; i < IDLE; i++)
-        strv_add(&f->kubelet.devices, card(f, i)->uuid);
+        strv_add(&f->kubelet.devices, gpu(f, i)->uuid);
 }
 
 /* gpu0 as divvyd has it. */
-static struct inventory_card *manage(struct facts *f)
+static struct inventory_gpu *manage(struct facts *f)
 {
-    struct inventory_card *own = inventory_add(&f->managed, board_a100_80());
-    memcpy(own->card.uuid, card(f, 0)->uuid, sizeof own->card.uuid);
+    struct inventory_gpu *own = inventory_add(&f->managed, gpu_model_a100_80());
+    memcpy(own->gpu.uuid, gpu(f, 0)->uuid, sizeof own->gpu.uuid);
     f->daemon = FACT_YES;
     return own;
 }
@@ -479,7 +480,7 @@ static void disk_full(struct facts *f, bool wrong)
 
 static void divvyd_without_driver(struct facts *f, bool wrong)
 {
-    f->daemon_trouble = text_dup("no NVIDIA driver here");
+    f->daemon_error = text_dup("no NVIDIA driver here");
     f->driver_code = wrong ? 0 : -ENOENT;
 }
 
@@ -496,7 +497,7 @@ static void quarantined(struct facts *f, bool wrong)
 static void unhealthy(struct facts *f, bool wrong)
 {
     manage(f)->health = (struct health){ .state = HEALTH_SICK,
-                                         .cause = wrong ? FAULT_XID : FAULT_BY_HAND,
+                                         .cause = wrong ? FAULT_XID : FAULT_MANUAL,
                                          .number = 48 };
 }
 
@@ -510,7 +511,7 @@ static const struct example {
     const char *id;
     void (*set)(struct facts *f, bool wrong);
 } examples[] = {
-    { "no-card", no_card },
+    { "no-card", no_gpu },
     { "passed-through", passed_through },
     { "no-driver", no_driver },
     { "nouveau", nouveau },
@@ -525,11 +526,11 @@ static const struct example {
     { "driver-fails", driver_fails },
     { "fabric-manager", fabric_manager },
     { "nodes-missing", nodes_missing },
-    { "card-not-shown", card_not_shown },
+    { "card-not-shown", gpu_not_shown },
     { "cuda-too-new", cuda_too_new },
-    { "cards-closed", cards_closed },
-    { "card-lost", card_lost },
-    { "card-hangs", card_hangs },
+    { "cards-closed", gpus_closed },
+    { "card-lost", gpu_lost },
+    { "card-hangs", gpu_hangs },
     { "reset-required", reset_required },
     { "rows-failed", rows_failed },
     { "fabric-not-ready", fabric_not_ready },
@@ -589,7 +590,7 @@ static bool speaks(const struct example *x, bool wrong)
     AUTO(findings) struct findings found = FINDINGS_INIT;
     healthy(&f);
     x->set(&f, wrong);
-    doctor_look(&f, &found);
+    doctor_diagnose(&f, &found);
     return find(&found, x->id) != NULL;
 }
 
@@ -625,7 +626,7 @@ static void test_nothing_is_found_on_a_healthy_server(void **state)
     AUTO(facts) struct facts f = FACTS_INIT;
     AUTO(findings) struct findings found = FINDINGS_INIT;
     healthy(&f);
-    doctor_look(&f, &found);
+    doctor_diagnose(&f, &found);
     if (found.count)
         fail_msg("%s: %s", found.list[0].id, found.list[0].what);
 }
@@ -648,7 +649,7 @@ static void test_a_driver_that_fails_is_always_a_finding(void **state)
         f.module[0] = n % 2 ? '5' : '\0', n /= 2;
         f.ctl_mode = n % 2 ? 0666 : 0, n /= 2;
         f.devices_known = n % 2;
-        doctor_look(&f, &found);
+        doctor_diagnose(&f, &found);
         if (!found.count || found.list[0].severity != SEVERITY_BROKEN)
             fail_msg("nothing is found in case %u", i);
     }
@@ -660,20 +661,20 @@ static void test_nothing_is_found_where_nothing_is_known(void **state)
     (void)state;
     struct facts f = FACTS_INIT;
     AUTO(findings) struct findings found = FINDINGS_INIT;
-    doctor_look(&f, &found);
+    doctor_diagnose(&f, &found);
     assert_int_equal(found.count, 0);
 }
 
-static void test_a_sick_card_is_told_once_with_a_reset_that_works(void **state)
+static void test_a_sick_gpu_is_told_once_with_a_reset_that_works(void **state)
 {
     (void)state;
     AUTO(facts) struct facts f = FACTS_INIT;
     AUTO(findings) struct findings found = FINDINGS_INIT;
     healthy(&f);
-    struct inventory_card *own = manage(&f);
+    struct inventory_gpu *own = manage(&f);
     own->quarantined = true;
     own->health = (struct health){ .state = HEALTH_SICK, .cause = FAULT_XID, .number = 95 };
-    doctor_look(&f, &found);
+    doctor_diagnose(&f, &found);
     assert_int_equal(found.count, 1);
     assert_string_equal(found.list[0].id, "unhealthy");
     assert_string_equal(found.list[0].why, "What happened: XID 95 (uncontained ECC error).");
@@ -681,7 +682,7 @@ static void test_a_sick_card_is_told_once_with_a_reset_that_works(void **state)
     assert_string_equal(found.list[0].next[2], "divvy maintenance end");
 }
 
-static void test_the_worst_comes_first_and_names_its_cards(void **state)
+static void test_the_worst_comes_first_and_names_its_gpus(void **state)
 {
     (void)state;
     AUTO(facts) struct facts f = FACTS_INIT;
@@ -689,9 +690,9 @@ static void test_the_worst_comes_first_and_names_its_cards(void **state)
     healthy(&f);
     f.root = false;
     too_hot(&f, true);
-    card(&f, 0)->mig_pending = card(&f, 1)->mig_pending = true;
+    gpu(&f, 0)->mig_pending = gpu(&f, 1)->mig_pending = true;
     fabric_manager(&f, true);
-    doctor_look(&f, &found);
+    doctor_diagnose(&f, &found);
     assert_int_equal(found.count, 3);
     assert_string_equal(found.list[0].id, "fabric-manager");
     assert_string_equal(found.list[1].what, "MIG of gpu0 and gpu1 is still off: the change waits "
@@ -708,10 +709,10 @@ static void test_a_display_is_stopped_before_the_reset(void **state)
         AUTO(facts) struct facts f = FACTS_INIT;
         AUTO(findings) struct findings found = FINDINGS_INIT;
         healthy(&f);
-        card(&f, 1)->mig_pending = true;
-        add_keeper(&f, 1, KEEPER_DISPLAY, "sudo systemctl stop display-manager");
+        gpu(&f, 1)->mig_pending = true;
+        add_keeper(&f, 1, GPU_CLIENT_DISPLAY, "sudo systemctl stop display-manager");
         f.keepers[0].drm = f.keepers[1].drm = drm;
-        doctor_look(&f, &found);
+        doctor_diagnose(&f, &found);
         assert_int_equal(found.count, 1);
         assert_string_equal(found.list[0].next[0], "systemctl stop display-manager");
         assert_string_equal(found.list[0].next[1],
@@ -719,21 +720,21 @@ static void test_a_display_is_stopped_before_the_reset(void **state)
     }
 }
 
-static void test_cards_are_called_as_divvyd_calls_them(void **state)
+static void test_gpus_are_called_as_divvyd_calls_them(void **state)
 {
     (void)state;
     AUTO(facts) struct facts f = FACTS_INIT;
     healthy(&f);
-    card(&f, 0)->bus_id[0] = card(&f, 0)->uuid[0] = '\0'; /* it hung, and sorted first */
-    card(&f, 0)->index = 1;
-    card(&f, 1)->index = 0;
-    struct inventory_card *own = inventory_add(&f.managed, board_a100_80());
-    memcpy(own->card.uuid, card(&f, 2)->uuid, sizeof own->card.uuid);
-    own->card.ordinal = 7;
-    facts_name_cards(&f);
-    assert_int_equal(card(&f, 0)->ordinal, 1);
-    assert_int_equal(card(&f, 1)->ordinal, 0);
-    assert_int_equal(card(&f, 2)->ordinal, 7);
+    gpu(&f, 0)->bus_id[0] = gpu(&f, 0)->uuid[0] = '\0'; /* it hung, and sorted first */
+    gpu(&f, 0)->index = 1;
+    gpu(&f, 1)->index = 0;
+    struct inventory_gpu *own = inventory_add(&f.managed, gpu_model_a100_80());
+    memcpy(own->gpu.uuid, gpu(&f, 2)->uuid, sizeof own->gpu.uuid);
+    own->gpu.ordinal = 7;
+    facts_name_gpus(&f);
+    assert_int_equal(gpu(&f, 0)->ordinal, 1);
+    assert_int_equal(gpu(&f, 1)->ordinal, 0);
+    assert_int_equal(gpu(&f, 2)->ordinal, 7);
 }
 
 #define ID "0123456789abcdef0123456789abcdef0123456789abcdef0123456789abcdef"
@@ -750,8 +751,8 @@ static void test_containers_are_known_by_their_cgroup(void **state)
         { "0::/x/" ID "0\n", NULL, NULL }, /* longer than an id */
     };
     for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
-        struct keeper k = { .pid = 1 };
-        assert_int_equal(container_of(cases[i][0], &k), cases[i][1] != NULL);
+        struct gpu_client k = { .pid = 1 };
+        assert_int_equal(container_from_cgroup(cases[i][0], &k), cases[i][1] != NULL);
         if (cases[i][1]) {
             assert_string_equal(k.engine, cases[i][1]);
             assert_string_equal(k.id, cases[i][2]);
@@ -811,16 +812,17 @@ static void test_what_the_kubelet_has_is_read_from_its_file(void **state)
 {
     (void)state;
     struct kubelet_facts k = { .known = false };
-    kubelet_read("{\"Data\":{\"PodDeviceEntries\":null,\"RegisteredDevices\":{\"nvidia.com/gpu\":"
-                 "[\"GPU-1::0\",\"GPU-1::1\",\"GPU-2\"],\"other/x\":[\"y\"]}},\"Checksum\":1}",
-                 &k);
+    kubelet_parse_checkpoint(
+        "{\"Data\":{\"PodDeviceEntries\":null,\"RegisteredDevices\":{\"nvidia.com/gpu\":"
+        "[\"GPU-1::0\",\"GPU-1::1\",\"GPU-2\"],\"other/x\":[\"y\"]}},\"Checksum\":1}",
+        &k);
     assert_true(k.known);
     assert_string_equal(k.devices[0], "GPU-1");
     assert_string_equal(k.devices[1], "GPU-2");
     assert_null(k.devices[2]);
     strv_free(k.devices);
     k = (struct kubelet_facts){ .known = false };
-    kubelet_read("not json", &k);
+    kubelet_parse_checkpoint("not json", &k);
     assert_false(k.known);
 }
 
@@ -832,10 +834,10 @@ int main(void)
         cmocka_unit_test(test_nothing_is_found_on_a_healthy_server),
         cmocka_unit_test(test_a_driver_that_fails_is_always_a_finding),
         cmocka_unit_test(test_nothing_is_found_where_nothing_is_known),
-        cmocka_unit_test(test_a_sick_card_is_told_once_with_a_reset_that_works),
-        cmocka_unit_test(test_the_worst_comes_first_and_names_its_cards),
+        cmocka_unit_test(test_a_sick_gpu_is_told_once_with_a_reset_that_works),
+        cmocka_unit_test(test_the_worst_comes_first_and_names_its_gpus),
         cmocka_unit_test(test_a_display_is_stopped_before_the_reset),
-        cmocka_unit_test(test_cards_are_called_as_divvyd_calls_them),
+        cmocka_unit_test(test_gpus_are_called_as_divvyd_calls_them),
         cmocka_unit_test(test_containers_are_known_by_their_cgroup),
         cmocka_unit_test(test_versions_are_read_from_both_kinds_of_module),
         cmocka_unit_test(test_other_modules_of_nvidia_are_not_the_driver),

@@ -252,14 +252,14 @@ static void a_request_is_one_line(void **state)
     assert_int_equal(divvy_call(d, "", "/", NULL, 0, &answer, NULL, 0), -EINVAL);
 }
 
-static void the_folder_of_a_private_divvy(void **state)
+static void the_dir_of_a_private_divvy(void **state)
 {
     (void)state;
-    char folder[200];
-    memset(folder, 'x', sizeof folder);
-    folder[0] = '/';
-    folder[sizeof folder - 1] = '\0';
-    assert_int_equal(divvy_open(folder, &d, why, sizeof why), -EINVAL);
+    char dir[200];
+    memset(dir, 'x', sizeof dir);
+    dir[0] = '/';
+    dir[sizeof dir - 1] = '\0';
+    assert_int_equal(divvy_open(dir, &d, why, sizeof why), -EINVAL);
     assert_non_null(strstr(why, "199 bytes"));
     assert_null(d);
     serve_json(200, "{}", 0);
@@ -289,8 +289,8 @@ static void without_memory_it_says_so(void **state)
 
 static int read_head(const char *text)
 {
-    struct answer_head h;
-    return answer_head_read(text, strlen(text), &h);
+    struct response_head h;
+    return response_head_parse(text, strlen(text), &h);
 }
 
 static void heads_of_answers(void **state)
@@ -314,11 +314,11 @@ static void heads_of_answers(void **state)
     };
     for (size_t i = 0; i < sizeof bad / sizeof *bad; i++)
         assert_int_equal(read_head(bad[i]), -EPROTO);
-    char endless[ANSWER_HEAD_MAX];
-    struct answer_head h;
+    char endless[RESPONSE_HEAD_MAX];
+    struct response_head h;
     memset(endless, 'x', sizeof endless);
-    assert_int_equal(answer_head_read(endless, sizeof endless - 1, &h), 0);
-    assert_int_equal(answer_head_read(endless, sizeof endless, &h), -EPROTO);
+    assert_int_equal(response_head_parse(endless, sizeof endless - 1, &h), 0);
+    assert_int_equal(response_head_parse(endless, sizeof endless, &h), -EPROTO);
 }
 
 static int make_root(void **state)
@@ -355,7 +355,7 @@ int main(void)
         cmocka_unit_test_teardown(signals_do_not_end_the_wait, end_server),
         cmocka_unit_test_teardown(who_hangs_up_early_is_heard, end_server),
         cmocka_unit_test_teardown(a_request_is_one_line, end_server),
-        cmocka_unit_test_teardown(the_folder_of_a_private_divvy, end_server),
+        cmocka_unit_test_teardown(the_dir_of_a_private_divvy, end_server),
         cmocka_unit_test_teardown(without_memory_it_says_so, end_server),
         cmocka_unit_test(heads_of_answers),
     };

@@ -27,14 +27,14 @@ static struct machine *machine;
 static int put_up(void **state)
 {
     (void)state;
-    static const uint32_t cards[1] = { 0 };
-    struct sim_board board = sim_a100();
-    struct machine_plan plan = {
-        .boards = &board, .board_count = 1, .cards = cards, .card_count = 1
+    static const uint32_t gpus[1] = { 0 };
+    struct sim_gpu_model gpu_model = sim_a100();
+    struct machine_spec plan = {
+        .gpu_models = &gpu_model, .gpu_model_count = 1, .gpus = gpus, .gpu_count = 1
     };
     (void)snprintf(dir, sizeof dir, "/tmp/divvy-test-limits-XXXXXX");
     assert_non_null(mkdtemp(dir));
-    assert_int_equal(machine_make(dir, &plan, NULL), 0);
+    assert_int_equal(machine_create(dir, &plan, NULL), 0);
     assert_int_equal(machine_open(dir, &machine, NULL), 0);
     const char *root =
         access("/sys/fs/cgroup/unified", F_OK) == 0 ? "/sys/fs/cgroup/unified" : "/sys/fs/cgroup";
@@ -118,7 +118,7 @@ static void a_limit_outlives_its_cgroup(void **state)
     assert_int_equal(mkdir(cgroup, 0755), 0); /* another one of the same name */
     sim_limits_read(machine, &all);
     assert_int_equal(all.count, 1);
-    assert_true(sim_limit_is_left(&all.list[0]));
+    assert_true(sim_limit_is_orphaned(&all.list[0]));
     assert_null(sim_limit_of(&all, 0, cgroup));
     assert_int_equal(taken_inside(64), 0);
 }

@@ -12,26 +12,26 @@
 #include "lib/sim_gpu_models.h"
 
 struct bench {
-    struct sim_board boards[1];
+    struct sim_gpu_model gpu_models[1];
     struct sim_state st;
 };
 
-static struct bench *bench(struct sim_board board)
+static struct bench *bench(struct sim_gpu_model gpu_model)
 {
     struct bench *b = calloc(1, sizeof *b);
     assert_non_null(b);
-    b->boards[0] = board;
-    b->st.card_count = 1;
+    b->gpu_models[0] = gpu_model;
+    b->st.gpu_count = 1;
     (void)snprintf(b->st.driver_version, sizeof b->st.driver_version, "550.163.01");
-    (void)snprintf(b->st.cards[0].uuid, sizeof b->st.cards[0].uuid,
+    (void)snprintf(b->st.gpus[0].uuid, sizeof b->st.gpus[0].uuid,
                    "GPU-00000000-0000-5000-8000-000000000001");
-    b->st.cards[0].mig_current = b->st.cards[0].mig_pending = true;
+    b->st.gpus[0].mig_current = b->st.gpus[0].mig_pending = true;
     return b;
 }
 
 static int create(struct bench *b, uint32_t id, uint32_t start, uint32_t *gi)
 {
-    return mig_gi_create(&b->st, b->boards, 0, id, start, gi);
+    return mig_gi_create(&b->st, b->gpu_models, 0, id, start, gi);
 }
 
 static uint32_t created(struct bench *b, uint32_t id, uint32_t start)
@@ -43,7 +43,8 @@ static uint32_t created(struct bench *b, uint32_t id, uint32_t start)
 
 static uint32_t remaining(struct bench *b, uint32_t id)
 {
-    return mig_gi_remaining(b->boards, &b->st.cards[0], sim_board_profile(b->boards, id), 550);
+    return mig_gi_remaining(b->gpu_models, &b->st.gpus[0], sim_gpu_model_profile(b->gpu_models, id),
+                            550);
 }
 
 static void small_first_fails_in_the_end(void **state)
@@ -72,7 +73,7 @@ static void big_first_works(void **state)
 static void ids_follow_from_the_placement(void **state)
 {
     (void)state;
-    struct sim_board a100 = sim_a100(), a30 = sim_a30(), rtx = sim_rtx_pro_6000();
+    struct sim_gpu_model a100 = sim_a100(), a30 = sim_a30(), rtx = sim_rtx_pro_6000();
     assert_int_equal(mig_gi_id(&a100, (struct sim_span){ 0, 8 }), 0);
     assert_int_equal(mig_gi_id(&a100, (struct sim_span){ 0, 4 }), 1);
     assert_int_equal(mig_gi_id(&a100, (struct sim_span){ 4, 4 }), 2);
@@ -102,7 +103,7 @@ static void seven_slices_are_all_there_are(void **state)
     free(b);
 }
 
-static void four_and_three_share_a_card_since_510(void **state)
+static void four_and_three_share_a_gpu_since_510(void **state)
 {
     (void)state;
     struct bench *b = bench(sim_a100());
@@ -155,7 +156,7 @@ static void destroying_needs_it_empty(void **state)
     (void)state;
     struct bench *b = bench(sim_a100());
     uint32_t gi = created(b, 9, 4), ci;
-    assert_int_equal(mig_ci_create(&b->st, b->boards, 0, gi, 2, MIG_ANYWHERE, &ci), 0);
+    assert_int_equal(mig_ci_create(&b->st, b->gpu_models, 0, gi, 2, MIG_ANYWHERE, &ci), 0);
     assert_int_equal(mig_gi_destroy(&b->st, 0, gi, false), -EBUSY);
     assert_int_equal(mig_ci_destroy(&b->st, 0, gi, ci, true), -EBUSY);
     assert_int_equal(mig_ci_destroy(&b->st, 0, gi, ci, false), 0);
@@ -169,16 +170,16 @@ static void a_cut_at_the_same_place_has_the_same_uuid_and_another_incarnation(vo
 {
     (void)state;
     struct bench *b = bench(sim_a100());
-    struct sim_card *c = &b->st.cards[0];
+    struct sim_gpu *c = &b->st.gpus[0];
     char first[48], again[48], other[48];
     uint32_t gi = created(b, 14, 2), ci;
-    assert_int_equal(mig_ci_create(&b->st, b->boards, 0, gi, 1, MIG_ANYWHERE, &ci), 0);
+    assert_int_equal(mig_ci_create(&b->st, b->gpu_models, 0, gi, 1, MIG_ANYWHERE, &ci), 0);
     uint32_t before = c->gi[gi].ci[ci].incarnation;
     sim_mig_uuid(c, gi, ci, first);
     assert_int_equal(mig_ci_destroy(&b->st, 0, gi, ci, false), 0);
     assert_int_equal(mig_gi_destroy(&b->st, 0, gi, false), 0);
     assert_int_equal(created(b, 14, 2), gi);
-    assert_int_equal(mig_ci_create(&b->st, b->boards, 0, gi, 1, MIG_ANYWHERE, &ci), 0);
+    assert_int_equal(mig_ci_create(&b->st, b->gpu_models, 0, gi, 1, MIG_ANYWHERE, &ci), 0);
     sim_mig_uuid(c, gi, ci, again);
     sim_mig_uuid(c, gi + 1, ci, other);
     assert_string_equal(first, again);
@@ -194,18 +195,18 @@ static void compute_instances_share_their_gpu_instance(void **state)
     (void)state;
     struct bench *b = bench(sim_a100());
     uint32_t gi = created(b, 0, MIG_ANYWHERE), ci;
-    const struct sim_profile *p = sim_board_profile(b->boards, 0);
-    const struct sim_gi *g = &b->st.cards[0].gi[gi];
+    const struct sim_profile *p = sim_gpu_model_profile(b->gpu_models, 0);
+    const struct sim_gi *g = &b->st.gpus[0].gi[gi];
     assert_int_equal(mig_ci_remaining(p, g, sim_ci_profile(p, 0)), 7);
-    assert_int_equal(mig_ci_create(&b->st, b->boards, 0, gi, 3, MIG_ANYWHERE, &ci), 0);
+    assert_int_equal(mig_ci_create(&b->st, b->gpu_models, 0, gi, 3, MIG_ANYWHERE, &ci), 0);
     assert_int_equal(ci, 0);
-    assert_int_equal(mig_ci_create(&b->st, b->boards, 0, gi, 2, MIG_ANYWHERE, &ci), 0);
+    assert_int_equal(mig_ci_create(&b->st, b->gpu_models, 0, gi, 2, MIG_ANYWHERE, &ci), 0);
     assert_int_equal(ci, 1);
     assert_int_equal(g->ci[1].span.start, 4);
     assert_int_equal(mig_ci_remaining(p, g, sim_ci_profile(p, 0)), 0);
-    assert_int_equal(mig_ci_create(&b->st, b->boards, 0, gi, 0, 4, &ci), -ENOSPC);
-    assert_int_equal(mig_ci_create(&b->st, b->boards, 0, gi, 0, 7, &ci), -EINVAL);
-    assert_string_equal(mig_device_profile(b->boards, &b->st.cards[0], gi, 1), "3c.7g.80gb");
+    assert_int_equal(mig_ci_create(&b->st, b->gpu_models, 0, gi, 0, 4, &ci), -ENOSPC);
+    assert_int_equal(mig_ci_create(&b->st, b->gpu_models, 0, gi, 0, 7, &ci), -EINVAL);
+    assert_string_equal(mig_device_profile(b->gpu_models, &b->st.gpus[0], gi, 1), "3c.7g.80gb");
     free(b);
 }
 
@@ -215,15 +216,15 @@ static void devices_are_counted_without_gaps(void **state)
     struct bench *b = bench(sim_a100());
     uint32_t gi, ci;
     uint32_t high = created(b, 9, 4), low = created(b, 14, 0);
-    assert_int_equal(mig_ci_create(&b->st, b->boards, 0, low, 1, MIG_ANYWHERE, &ci), 0);
-    assert_int_equal(mig_ci_create(&b->st, b->boards, 0, high, 2, MIG_ANYWHERE, &ci), 0);
-    assert_true(mig_device_at(&b->st.cards[0], 0, &gi, &ci));
+    assert_int_equal(mig_ci_create(&b->st, b->gpu_models, 0, low, 1, MIG_ANYWHERE, &ci), 0);
+    assert_int_equal(mig_ci_create(&b->st, b->gpu_models, 0, high, 2, MIG_ANYWHERE, &ci), 0);
+    assert_true(mig_device_at(&b->st.gpus[0], 0, &gi, &ci));
     assert_int_equal(gi, high);
-    assert_true(mig_device_at(&b->st.cards[0], 1, &gi, &ci));
+    assert_true(mig_device_at(&b->st.gpus[0], 1, &gi, &ci));
     assert_int_equal(gi, low);
-    assert_false(mig_device_at(&b->st.cards[0], 2, &gi, &ci));
-    assert_int_equal(mig_device_index(&b->st.cards[0], low, 0), 1);
-    assert_int_equal(mig_device_index(&b->st.cards[0], 0, 0), MIG_ANYWHERE);
+    assert_false(mig_device_at(&b->st.gpus[0], 2, &gi, &ci));
+    assert_int_equal(mig_device_index(&b->st.gpus[0], low, 0), 1);
+    assert_int_equal(mig_device_index(&b->st.gpus[0], 0, 0), MIG_ANYWHERE);
     free(b);
 }
 
@@ -232,9 +233,9 @@ static void nothing_is_cut_with_mig_off(void **state)
     (void)state;
     struct bench *b = bench(sim_a100());
     uint32_t gi;
-    b->st.cards[0].mig_current = false;
+    b->st.gpus[0].mig_current = false;
     assert_int_equal(create(b, 19, MIG_ANYWHERE, &gi), -EOPNOTSUPP);
-    b->st.cards[0].mig_current = true;
+    b->st.gpus[0].mig_current = true;
     assert_int_equal(create(b, 77, MIG_ANYWHERE, &gi), -EINVAL);
     free(b);
 }
@@ -258,7 +259,7 @@ static void a_destroy_that_lies_leaves_the_instance(void **state)
     uint32_t gi = created(b, 9, 0);
     assert_int_equal(sim_fault_set(&b->st, 0, "destroy-lies", NULL), 0);
     assert_int_equal(mig_gi_destroy(&b->st, 0, gi, false), 0);
-    assert_true(b->st.cards[0].gi[gi].used);
+    assert_true(b->st.gpus[0].gi[gi].used);
     free(b);
 }
 
@@ -267,7 +268,7 @@ static void random_cuts_keep_the_rules(void **state)
 {
     (void)state;
     struct bench *b = bench(sim_a100());
-    struct sim_card *c = &b->st.cards[0];
+    struct sim_gpu *c = &b->st.gpus[0];
     static const uint32_t ids[] = { 19, 20, 15, 14, 9, 5, 0 };
     uint64_t seed = 20;
     for (int step = 0; step < 20000; step++) {
@@ -285,7 +286,7 @@ static void random_cuts_keep_the_rules(void **state)
         for (gi = 0; gi < SIM_GI_MAX; gi++)
             for (uint32_t u = 0; c->gi[gi].used && u < c->gi[gi].span.size; u++) {
                 assert_int_equal(owner[c->gi[gi].span.start + u]++, 0);
-                slices += u == 0 ? b->boards->profiles[c->gi[gi].profile].slices : 0;
+                slices += u == 0 ? b->gpu_models->profiles[c->gi[gi].profile].slices : 0;
             }
         assert_true(slices <= 7);
     }
@@ -299,7 +300,7 @@ int main(void)
         cmocka_unit_test(big_first_works),
         cmocka_unit_test(ids_follow_from_the_placement),
         cmocka_unit_test(seven_slices_are_all_there_are),
-        cmocka_unit_test(four_and_three_share_a_card_since_510),
+        cmocka_unit_test(four_and_three_share_a_gpu_since_510),
         cmocka_unit_test(two_threes_leave_no_memory_for_the_seventh_slice),
         cmocka_unit_test(media_engines_are_there_once),
         cmocka_unit_test(all_engines_in_one_leave_only_slices_without),

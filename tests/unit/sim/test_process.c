@@ -29,22 +29,22 @@ static struct machine *machine;
 static int put_up(void **state)
 {
     (void)state;
-    static const uint32_t cards[2] = { 0, 0 };
-    struct sim_board board = sim_a100();
-    struct machine_plan plan = {
-        .boards = &board, .board_count = 1, .cards = cards, .card_count = 2
+    static const uint32_t gpus[2] = { 0, 0 };
+    struct sim_gpu_model gpu_model = sim_a100();
+    struct machine_spec plan = {
+        .gpu_models = &gpu_model, .gpu_model_count = 1, .gpus = gpus, .gpu_count = 2
     };
     AUTO(machine_edit) struct machine_edit edit = MACHINE_EDIT_INIT;
     uint32_t gi, ci;
     (void)snprintf(dir, sizeof dir, "/tmp/divvy-test-process-XXXXXX");
     assert_non_null(mkdtemp(dir));
-    assert_int_equal(machine_make(dir, &plan, NULL), 0);
+    assert_int_equal(machine_create(dir, &plan, NULL), 0);
     assert_int_equal(machine_open(dir, &machine, NULL), 0);
     assert_int_equal(machine_edit_begin(machine, &edit, NULL), 0);
     struct sim_state *st = edit.state;
-    assert_int_equal(sim_card_set_mig(st, &board, 1, true, false), 0);
-    assert_int_equal(mig_gi_create(st, &board, 1, 9, MIG_ANYWHERE, &gi), 0);
-    assert_int_equal(mig_ci_create(st, &board, 1, gi, 2, MIG_ANYWHERE, &ci), 0);
+    assert_int_equal(sim_gpu_set_mig(st, &gpu_model, 1, true, false), 0);
+    assert_int_equal(mig_gi_create(st, &gpu_model, 1, 9, MIG_ANYWHERE, &gi), 0);
+    assert_int_equal(mig_ci_create(st, &gpu_model, 1, gi, 2, MIG_ANYWHERE, &ci), 0);
     assert_int_equal(machine_edit_commit(&edit), 0);
     return 0;
 }
@@ -57,9 +57,9 @@ static int take_down(void **state)
     return 0;
 }
 
-static struct sim_use whole(uint32_t card, uint64_t mib, uint32_t load)
+static struct sim_use whole(uint32_t gpu, uint64_t mib, uint32_t load)
 {
-    return (struct sim_use){ .card = card,
+    return (struct sim_use){ .gpu = gpu,
                              .gi = SIM_NO_INSTANCE,
                              .ci = SIM_NO_INSTANCE,
                              .load_percent = load,
@@ -69,7 +69,7 @@ static struct sim_use whole(uint32_t card, uint64_t mib, uint32_t load)
 static struct sim_use sliced(uint64_t mib, uint32_t load)
 {
     return (struct sim_use){
-        .card = 1, .gi = 2, .ci = 0, .load_percent = load, .memory_bytes = mib * MIB
+        .gpu = 1, .gi = 2, .ci = 0, .load_percent = load, .memory_bytes = mib * MIB
     };
 }
 
@@ -142,7 +142,7 @@ static void a_killed_process_is_gone_at_once(void **state)
     assert_true(sim_gi_busy(machine, 1, 2));
     assert_true(sim_ci_busy(machine, 1, 2, 0));
     assert_false(sim_gi_busy(machine, 1, 1));
-    assert_false(sim_card_busy(machine, 0));
+    assert_false(sim_gpu_busy(machine, 0));
     end(child);
     assert_int_equal(sim_procs_read(machine, &procs, &count, NULL), 0);
     assert_int_equal(count, 0);
@@ -154,10 +154,10 @@ static void registering_again_replaces_and_nothing_ends_it(void **state)
     (void)state;
     assert_int_equal(use(whole(0, 100, 0)), 0);
     assert_int_equal(use(sliced(50, 0)), 0);
-    assert_false(sim_card_busy(machine, 0));
-    assert_true(sim_card_busy(machine, 1));
+    assert_false(sim_gpu_busy(machine, 0));
+    assert_true(sim_gpu_busy(machine, 1));
     assert_int_equal(sim_use_set(machine, NULL, 0, NULL), 0);
-    assert_false(sim_card_busy(machine, 1));
+    assert_false(sim_gpu_busy(machine, 1));
     assert_int_equal(sim_use_set(machine, NULL, 0, NULL), 0);
 }
 
@@ -170,12 +170,12 @@ static void places_that_are_not_there_are_refused(void **state)
     wrong.gi = 1;
     assert_int_equal(use(wrong), -ENOENT);
     wrong = sliced(1, 0);
-    wrong.card = 0;
+    wrong.gpu = 0;
     assert_int_equal(use(wrong), -ENOENT);
     wrong = sliced(1, 0);
     wrong.ci = 3000000000U;
     assert_int_equal(use(wrong), -ENOENT);
-    assert_false(sim_card_busy(machine, 0) || sim_card_busy(machine, 1));
+    assert_false(sim_gpu_busy(machine, 0) || sim_gpu_busy(machine, 1));
 }
 
 static void memory_is_what_is_left_there(void **state)
@@ -201,14 +201,14 @@ static void compute_modes_are_kept(void **state)
     (void)state;
     AUTO(machine_edit) struct machine_edit edit = MACHINE_EDIT_INIT;
     assert_int_equal(machine_edit_begin(machine, &edit, NULL), 0);
-    edit.state->cards[0].compute_mode = NVML_COMPUTEMODE_EXCLUSIVE_PROCESS;
+    edit.state->gpus[0].compute_mode = NVML_COMPUTEMODE_EXCLUSIVE_PROCESS;
     assert_int_equal(machine_edit_commit(&edit), 0);
     pid_t child = another(whole(0, 1, 0));
     assert_int_equal(use(whole(0, 1, 0)), -EBUSY);
     end(child);
     assert_int_equal(use(whole(0, 1, 0)), 0);
     assert_int_equal(machine_edit_begin(machine, &edit, NULL), 0);
-    edit.state->cards[0].compute_mode = NVML_COMPUTEMODE_PROHIBITED;
+    edit.state->gpus[0].compute_mode = NVML_COMPUTEMODE_PROHIBITED;
     assert_int_equal(machine_edit_commit(&edit), 0);
     assert_int_equal(use(whole(0, 1, 0)), -EACCES);
     assert_int_equal(sim_use_set(machine, NULL, 0, NULL), 0);
@@ -220,29 +220,29 @@ static void a_reboot_ends_all_registrations(void **state)
     AUTO(machine_edit) struct machine_edit edit = MACHINE_EDIT_INIT;
     assert_int_equal(use(whole(0, 1, 0)), 0);
     assert_int_equal(machine_edit_begin(machine, &edit, NULL), 0);
-    sim_reboot(edit.state, machine_boards(machine));
+    sim_reboot(edit.state, machine_gpu_models(machine));
     assert_int_equal(machine_edit_commit(&edit), 0);
-    assert_false(sim_card_busy(machine, 0));
+    assert_false(sim_gpu_busy(machine, 0));
     assert_int_equal(use(whole(0, 1, 0)), 0);
-    assert_true(sim_card_busy(machine, 0));
+    assert_true(sim_gpu_busy(machine, 0));
     assert_int_equal(sim_use_set(machine, NULL, 0, NULL), 0);
 }
 
 static void load_is_weighed_by_the_slice(void **state)
 {
     (void)state;
-    struct sim_card c;
-    const struct sim_board *b = machine_boards(machine);
+    struct sim_gpu c;
+    const struct sim_gpu_model *b = machine_gpu_models(machine);
     struct sim_proc procs[2] = { { .pid = 1, .use_count = 1 }, { .pid = 2, .use_count = 1 } };
     procs[0].uses[0] = sliced(1, 70);
     procs[1].uses[0] = whole(0, 1, 80);
-    machine_card(machine, 1, &c);
+    machine_gpu(machine, 1, &c);
     assert_int_equal(sim_gi_load(b, &c, procs, 2, 1, 2), 70);
-    assert_int_equal(sim_card_load(b, &c, procs, 2, 1), 29); /* 70 * 3/7 */
-    machine_card(machine, 0, &c);
-    assert_int_equal(sim_card_load(b, &c, procs, 2, 0), 80);
+    assert_int_equal(sim_gpu_load(b, &c, procs, 2, 1), 29); /* 70 * 3/7 */
+    machine_gpu(machine, 0, &c);
+    assert_int_equal(sim_gpu_load(b, &c, procs, 2, 0), 80);
     procs[0].uses[0] = whole(0, 1, 80);
-    assert_int_equal(sim_card_load(b, &c, procs, 2, 0), 100);
+    assert_int_equal(sim_gpu_load(b, &c, procs, 2, 0), 100);
 }
 
 static void a_file_that_speaks_for_another_is_not_believed(void **state)
@@ -277,10 +277,10 @@ static void what_the_dead_left_is_cleared(void **state)
     auto_free char *half_path = file_under(dir, half);
     auto_close int fd = open(half_path, O_WRONLY | O_CREAT | O_CLOEXEC, 0600);
     assert_true(fd >= 0);
-    assert_true(sim_card_busy(machine, 0));
+    assert_true(sim_gpu_busy(machine, 0));
     assert_int_equal(access(half_path, F_OK), 0);
     end(child);
-    assert_false(sim_card_busy(machine, 0));
+    assert_false(sim_gpu_busy(machine, 0));
     assert_int_equal(access(record_path, F_OK), -1);
     assert_int_equal(access(half_path, F_OK), -1);
 }

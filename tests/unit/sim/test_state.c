@@ -17,67 +17,68 @@
 #define HOPPER 1
 #define PLAIN 2
 
-static struct sim_board boards[3];
+static struct sim_gpu_model gpu_models[3];
 static struct sim_state st;
 
 static int start_anew(void **state)
 {
     (void)state;
-    boards[AMPERE] = sim_a100();
-    boards[HOPPER] = sim_hopper();
-    boards[PLAIN] = (struct sim_board){ .key = "l4", .name = "NVIDIA L4", .memory_mib = 23034 };
-    assert_int_equal(sim_board_check(&boards[PLAIN], NULL), 0);
-    st = (struct sim_state){ .driver_version = "550.163.01", .boot = 1, .card_count = 3 };
-    st.installed = (struct sim_package){ .version = "550.163.01" };
+    gpu_models[AMPERE] = sim_a100();
+    gpu_models[HOPPER] = sim_hopper();
+    gpu_models[PLAIN] =
+        (struct sim_gpu_model){ .key = "l4", .name = "NVIDIA L4", .memory_mib = 23034 };
+    assert_int_equal(sim_gpu_model_check(&gpu_models[PLAIN], NULL), 0);
+    st = (struct sim_state){ .driver_version = "550.163.01", .boot = 1, .gpu_count = 3 };
+    st.installed = (struct sim_driver_package){ .version = "550.163.01" };
     for (uint32_t i = 0; i < 3; i++)
-        st.cards[i].board = i;
+        st.gpus[i].gpu_model = i;
     return 0;
 }
 
-static void cut(uint32_t card)
+static void cut(uint32_t gpu)
 {
     uint32_t gi, ci;
-    assert_int_equal(sim_card_set_mig(&st, boards, card, true, false), 0);
-    assert_int_equal(mig_gi_create(&st, boards, card, 9, MIG_ANYWHERE, &gi), 0);
-    assert_int_equal(mig_ci_create(&st, boards, card, gi, 2, MIG_ANYWHERE, &ci), 0);
+    assert_int_equal(sim_gpu_set_mig(&st, gpu_models, gpu, true, false), 0);
+    assert_int_equal(mig_gi_create(&st, gpu_models, gpu, 9, MIG_ANYWHERE, &gi), 0);
+    assert_int_equal(mig_ci_create(&st, gpu_models, gpu, gi, 2, MIG_ANYWHERE, &ci), 0);
 }
 
-static void a_board_without_mig_refuses_it(void **state)
+static void a_gpu_model_without_mig_refuses_it(void **state)
 {
     (void)state;
-    assert_int_equal(sim_card_set_mig(&st, boards, PLAIN, true, false), -EOPNOTSUPP);
-    assert_false(st.cards[PLAIN].mig_pending);
+    assert_int_equal(sim_gpu_set_mig(&st, gpu_models, PLAIN, true, false), -EOPNOTSUPP);
+    assert_false(st.gpus[PLAIN].mig_pending);
 }
 
-static void a_busy_card_keeps_the_mode_pending(void **state)
+static void a_busy_gpu_keeps_the_mode_pending(void **state)
 {
     (void)state;
-    assert_int_equal(sim_card_set_mig(&st, boards, AMPERE, true, true), -EBUSY);
-    assert_false(st.cards[AMPERE].mig_current);
-    assert_true(st.cards[AMPERE].mig_pending);
-    assert_int_equal(sim_card_reset(&st, AMPERE, true), -EBUSY);
-    assert_int_equal(sim_card_reset(&st, AMPERE, false), 0);
-    assert_true(st.cards[AMPERE].mig_current);
+    assert_int_equal(sim_gpu_set_mig(&st, gpu_models, AMPERE, true, true), -EBUSY);
+    assert_false(st.gpus[AMPERE].mig_current);
+    assert_true(st.gpus[AMPERE].mig_pending);
+    assert_int_equal(sim_gpu_reset(&st, AMPERE, true), -EBUSY);
+    assert_int_equal(sim_gpu_reset(&st, AMPERE, false), 0);
+    assert_true(st.gpus[AMPERE].mig_current);
 }
 
 static void instances_hold_the_mode(void **state)
 {
     (void)state;
     cut(HOPPER);
-    assert_int_equal(sim_card_set_mig(&st, boards, HOPPER, false, false), -EBUSY);
-    assert_true(st.cards[HOPPER].mig_current);
-    assert_int_equal(sim_card_instances(&st.cards[HOPPER]), 1);
+    assert_int_equal(sim_gpu_set_mig(&st, gpu_models, HOPPER, false, false), -EBUSY);
+    assert_true(st.gpus[HOPPER].mig_current);
+    assert_int_equal(sim_gpu_instances(&st.gpus[HOPPER]), 1);
 }
 
-static void a_card_that_needs_a_reset_says_so(void **state)
+static void a_gpu_that_needs_a_reset_says_so(void **state)
 {
     (void)state;
     assert_int_equal(sim_fault_set(&st, AMPERE, "reset-required", NULL), 0);
-    assert_int_equal(sim_card_set_mig(&st, boards, AMPERE, true, false), -EINPROGRESS);
-    assert_false(st.cards[AMPERE].mig_current);
-    assert_int_equal(sim_card_reset(&st, AMPERE, false), 0);
-    assert_true(st.cards[AMPERE].mig_current);
-    assert_int_equal(st.cards[AMPERE].faults, 0);
+    assert_int_equal(sim_gpu_set_mig(&st, gpu_models, AMPERE, true, false), -EINPROGRESS);
+    assert_false(st.gpus[AMPERE].mig_current);
+    assert_int_equal(sim_gpu_reset(&st, AMPERE, false), 0);
+    assert_true(st.gpus[AMPERE].mig_current);
+    assert_int_equal(st.gpus[AMPERE].faults, 0);
 }
 
 static void ampere_keeps_the_mode_over_a_reboot_and_hopper_loses_it(void **state)
@@ -85,13 +86,13 @@ static void ampere_keeps_the_mode_over_a_reboot_and_hopper_loses_it(void **state
     (void)state;
     cut(AMPERE);
     cut(HOPPER);
-    sim_reboot(&st, boards);
+    sim_reboot(&st, gpu_models);
     assert_int_equal(st.boot, 2);
-    assert_true(st.cards[AMPERE].mig_current);
-    assert_false(st.cards[HOPPER].mig_current);
-    assert_false(st.cards[HOPPER].mig_pending);
-    assert_int_equal(sim_card_instances(&st.cards[AMPERE]), 0);
-    assert_int_equal(sim_card_instances(&st.cards[HOPPER]), 0);
+    assert_true(st.gpus[AMPERE].mig_current);
+    assert_false(st.gpus[HOPPER].mig_current);
+    assert_false(st.gpus[HOPPER].mig_pending);
+    assert_int_equal(sim_gpu_instances(&st.gpus[AMPERE]), 0);
+    assert_int_equal(sim_gpu_instances(&st.gpus[HOPPER]), 0);
 }
 
 static void a_reload_loses_instances_and_mends_nothing(void **state)
@@ -100,46 +101,46 @@ static void a_reload_loses_instances_and_mends_nothing(void **state)
     cut(AMPERE);
     cut(HOPPER);
     assert_int_equal(sim_fault_set(&st, AMPERE, "lost", NULL), 0);
-    sim_reload(&st, boards);
-    assert_true(st.cards[AMPERE].mig_current);
-    assert_false(st.cards[HOPPER].mig_current);
-    assert_int_equal(sim_card_instances(&st.cards[AMPERE]), 0);
-    assert_int_equal(sim_card_instances(&st.cards[HOPPER]), 0);
-    assert_true(st.cards[AMPERE].faults & SIM_FAULT_LOST);
+    sim_reload(&st, gpu_models);
+    assert_true(st.gpus[AMPERE].mig_current);
+    assert_false(st.gpus[HOPPER].mig_current);
+    assert_int_equal(sim_gpu_instances(&st.gpus[AMPERE]), 0);
+    assert_int_equal(sim_gpu_instances(&st.gpus[HOPPER]), 0);
+    assert_true(st.gpus[AMPERE].faults & SIM_FAULT_LOST);
 }
 
 static void incarnations_go_on_after_a_reboot(void **state)
 {
     (void)state;
     cut(AMPERE);
-    uint32_t before = st.cards[AMPERE].gi[2].incarnation;
-    sim_reboot(&st, boards);
+    uint32_t before = st.gpus[AMPERE].gi[2].incarnation;
+    sim_reboot(&st, gpu_models);
     cut(AMPERE);
-    assert_true(st.cards[AMPERE].gi[2].incarnation > before);
+    assert_true(st.gpus[AMPERE].gi[2].incarnation > before);
 }
 
 static void the_nth_create_fails_once(void **state)
 {
     (void)state;
     assert_int_equal(sim_fault_set(&st, AMPERE, "create-fails:3", NULL), 0);
-    assert_false(sim_create_fails(&st.cards[AMPERE]));
-    assert_false(sim_create_fails(&st.cards[AMPERE]));
-    assert_true(sim_create_fails(&st.cards[AMPERE]));
-    assert_false(sim_create_fails(&st.cards[AMPERE]));
+    assert_false(sim_create_fails(&st.gpus[AMPERE]));
+    assert_false(sim_create_fails(&st.gpus[AMPERE]));
+    assert_true(sim_create_fails(&st.gpus[AMPERE]));
+    assert_false(sim_create_fails(&st.gpus[AMPERE]));
 }
 
-static void a_guests_card_turns_with_a_reboot_and_not_with_a_reset(void **state)
+static void a_guests_gpu_turns_with_a_reboot_and_not_with_a_reset(void **state)
 {
     (void)state;
     assert_int_equal(sim_fault_set(&st, AMPERE, "passthrough", NULL), 0);
-    assert_int_equal(sim_card_set_mig(&st, boards, AMPERE, !st.cards[AMPERE].mig_current, false),
+    assert_int_equal(sim_gpu_set_mig(&st, gpu_models, AMPERE, !st.gpus[AMPERE].mig_current, false),
                      -EINPROGRESS);
-    bool wanted = st.cards[AMPERE].mig_pending;
-    assert_int_equal(sim_card_reset(&st, AMPERE, false), -EOPNOTSUPP);
-    assert_true(st.cards[AMPERE].mig_current != wanted);
-    sim_reboot(&st, boards);
-    assert_int_equal(st.cards[AMPERE].mig_current, wanted);
-    assert_int_equal(st.cards[AMPERE].faults, SIM_FAULT_PASSTHROUGH);
+    bool wanted = st.gpus[AMPERE].mig_pending;
+    assert_int_equal(sim_gpu_reset(&st, AMPERE, false), -EOPNOTSUPP);
+    assert_true(st.gpus[AMPERE].mig_current != wanted);
+    sim_reboot(&st, gpu_models);
+    assert_int_equal(st.gpus[AMPERE].mig_current, wanted);
+    assert_int_equal(st.gpus[AMPERE].faults, SIM_FAULT_PASSTHROUGH);
 }
 
 static void faults_have_a_small_language(void **state)
@@ -147,12 +148,12 @@ static void faults_have_a_small_language(void **state)
     (void)state;
     struct err e = ERR_INIT;
     assert_int_equal(sim_fault_set(&st, 0, "slow:250", &e), 0);
-    assert_int_equal(st.cards[0].slow_ms, 250);
+    assert_int_equal(st.gpus[0].slow_ms, 250);
     assert_int_equal(sim_fault_set(&st, 0, "hang", &e), 0);
     assert_int_equal(sim_fault_set(&st, 0, "leak:512", &e), 0);
-    assert_int_equal(st.cards[0].leak_mib, 512);
+    assert_int_equal(st.gpus[0].leak_mib, 512);
     assert_int_equal(sim_fault_set(&st, 0, "none", &e), 0);
-    assert_int_equal(st.cards[0].faults | st.cards[0].slow_ms | st.cards[0].leak_mib, 0);
+    assert_int_equal(st.gpus[0].faults | st.gpus[0].slow_ms | st.gpus[0].leak_mib, 0);
     static const char *const bad[] = { "",        "slow",    "slow:",          "slow:0",
                                        "slow:1x", "slow:-1", "xid:9999999999", "create-fails:0",
                                        "Lost",    "lost " };
@@ -162,28 +163,28 @@ static void faults_have_a_small_language(void **state)
     assert_int_equal(st.last_event, 0);
 }
 
-static void an_xid_is_an_event_and_79_loses_the_card(void **state)
+static void an_xid_is_an_event_and_79_loses_the_gpu(void **state)
 {
     (void)state;
     assert_int_equal(sim_fault_set(&st, 1, "xid:31", NULL), 0);
-    assert_int_equal(st.cards[1].faults, 0);
+    assert_int_equal(st.gpus[1].faults, 0);
     assert_int_equal(sim_fault_set(&st, 1, "xid:79", NULL), 0);
-    assert_int_equal(st.cards[1].faults, SIM_FAULT_LOST);
+    assert_int_equal(st.gpus[1].faults, SIM_FAULT_LOST);
     const struct sim_event *e = &st.events[2];
     assert_int_equal(st.last_event, 2);
     assert_int_equal(e->type, nvmlEventTypeXidCriticalError);
     assert_int_equal(e->data, 79);
-    assert_int_equal(e->card, 1);
+    assert_int_equal(e->gpu, 1);
     assert_int_equal(e->gi, SIM_NO_INSTANCE);
-    assert_int_equal(sim_card_reset(&st, 1, false), 0);
-    assert_int_equal(st.cards[1].faults, 0);
+    assert_int_equal(sim_gpu_reset(&st, 1, false), 0);
+    assert_int_equal(st.gpus[1].faults, 0);
 }
 
-static void an_xid_is_of_a_card_an_instance_or_a_part_of_one(void **state)
+static void an_xid_is_of_a_gpu_an_instance_or_a_part_of_one(void **state)
 {
     (void)state;
     struct err e = ERR_INIT;
-    st.cards[0].gi[3].used = st.cards[0].gi[3].ci[1].used = true;
+    st.gpus[0].gi[3].used = st.gpus[0].gi[3].ci[1].used = true;
     assert_int_equal(sim_fault_set(&st, 0, "xid:94@3", NULL), 0);
     assert_int_equal(st.events[1].gi, 3);
     assert_int_equal(st.events[1].ci, SIM_NO_INSTANCE);
@@ -203,14 +204,14 @@ static void an_xid_is_of_a_card_an_instance_or_a_part_of_one(void **state)
     assert_int_equal(st.last_event, 3);
 }
 
-static void tells(uint32_t card, const char *words)
+static void tells(uint32_t gpu, const char *words)
 {
     AUTO(text) struct text t = TEXT_INIT;
-    sim_fault_tell(&st.cards[card], &t);
+    sim_fault_format(&st.gpus[gpu], &t);
     assert_string_equal(t.len ? t.buf : "", words);
 }
 
-static void what_mends_an_error_is_as_on_real_cards(void **state)
+static void what_mends_an_error_is_as_on_real_gpus(void **state)
 {
     (void)state;
     static const char *const all[] = { "ecc:2",           "sram:1", "remap-pending", "remap-failed",
@@ -218,16 +219,16 @@ static void what_mends_an_error_is_as_on_real_cards(void **state)
     for (size_t i = 0; i < sizeof all / sizeof *all; i++)
         assert_int_equal(sim_fault_set(&st, AMPERE, all[i], NULL), 0);
     tells(AMPERE, "remap-pending remap-failed hot power-brake ecc:2 sram:1 recovery:reboot");
-    sim_reload(&st, boards);
+    sim_reload(&st, gpu_models);
     tells(AMPERE, "remap-pending remap-failed hot power-brake recovery:reboot");
-    assert_int_equal(sim_card_reset(&st, AMPERE, false), 0);
+    assert_int_equal(sim_gpu_reset(&st, AMPERE, false), 0);
     tells(AMPERE, "remap-failed hot power-brake recovery:reboot");
-    sim_reboot(&st, boards);
+    sim_reboot(&st, gpu_models);
     tells(AMPERE, "remap-failed hot power-brake");
-    assert_int_equal(st.cards[AMPERE].errors.memory_ever, 2);
-    assert_int_equal(st.cards[AMPERE].errors.rows, 1);
+    assert_int_equal(st.gpus[AMPERE].errors.memory_ever, 2);
+    assert_int_equal(st.gpus[AMPERE].errors.rows, 1);
     assert_int_equal(sim_fault_set(&st, AMPERE, "recovery:drain-and-reset", NULL), 0);
-    assert_int_equal(sim_card_reset(&st, AMPERE, false), 0);
+    assert_int_equal(sim_gpu_reset(&st, AMPERE, false), 0);
     tells(AMPERE, "remap-failed hot power-brake");
     assert_int_equal(sim_fault_set(&st, AMPERE, "none", NULL), 0);
     tells(AMPERE, "");
@@ -250,40 +251,40 @@ static void names_come_out_as_the_standards_say(void **state)
     assert_string_equal(text, "2ed6657d-e927-568b-95e1-2665a8aea6a2");
 }
 
-static void a_board_that_cannot_be_is_refused_by_name(void **state)
+static void a_gpu_model_that_cannot_be_is_refused_by_name(void **state)
 {
     (void)state;
     struct err e = ERR_INIT;
-    struct sim_board b = sim_a100();
+    struct sim_gpu_model b = sim_a100();
     b.profiles[3].placements[1].start = 1;
-    assert_int_equal(sim_board_check(&b, &e), -EINVAL);
+    assert_int_equal(sim_gpu_model_check(&b, &e), -EINVAL);
     assert_non_null(strstr(e.text, "1:2 of 2g.20gb"));
     b = sim_a100();
     b.profiles[0].start_order[0] = 7;
-    assert_int_equal(sim_board_check(&b, &e), -EINVAL);
+    assert_int_equal(sim_gpu_model_check(&b, &e), -EINVAL);
     assert_non_null(strstr(e.text, "1g.10gb starts by default at 7"));
     b = sim_a100();
     b.mig_enable = SIM_MIG_NONE;
-    assert_int_equal(sim_board_check(&b, &e), -EINVAL);
+    assert_int_equal(sim_gpu_model_check(&b, &e), -EINVAL);
 }
 
 static void an_installed_driver_counts_from_the_next_load_on(void **state)
 {
     (void)state;
     char before[48], after[48], name[64];
-    st.installed = (struct sim_package){ .version = "570.86.15",
-                                         .cuda_version = 12080,
-                                         .uuid_series = 1,
-                                         .rename_count = 1,
-                                         .renames = { { "7g.80gb", "7g.79gb" } } };
-    sim_mig_uuid(&st.cards[AMPERE], 0, 0, before);
+    st.installed = (struct sim_driver_package){ .version = "570.86.15",
+                                                .cuda_version = 12080,
+                                                .uuid_series = 1,
+                                                .rename_count = 1,
+                                                .renames = { { "7g.80gb", "7g.79gb" } } };
+    sim_mig_uuid(&st.gpus[AMPERE], 0, 0, before);
     sim_profile_name(st.renames, st.rename_count, "7g.80gb", name);
     assert_string_equal(name, "7g.80gb");
     assert_int_equal(sim_branch(&st), 550);
-    sim_reload(&st, boards);
+    sim_reload(&st, gpu_models);
     assert_int_equal(sim_branch(&st), 570);
     assert_int_equal(st.cuda_version, 12080);
-    sim_mig_uuid(&st.cards[AMPERE], 0, 0, after);
+    sim_mig_uuid(&st.gpus[AMPERE], 0, 0, after);
     assert_string_not_equal(before, after);
     sim_profile_name(st.renames, st.rename_count, "1c.7g.80gb", name);
     assert_string_equal(name, "1c.7g.79gb");
@@ -294,22 +295,22 @@ static void an_installed_driver_counts_from_the_next_load_on(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup(a_board_without_mig_refuses_it, start_anew),
-        cmocka_unit_test_setup(a_busy_card_keeps_the_mode_pending, start_anew),
+        cmocka_unit_test_setup(a_gpu_model_without_mig_refuses_it, start_anew),
+        cmocka_unit_test_setup(a_busy_gpu_keeps_the_mode_pending, start_anew),
         cmocka_unit_test_setup(instances_hold_the_mode, start_anew),
-        cmocka_unit_test_setup(a_card_that_needs_a_reset_says_so, start_anew),
+        cmocka_unit_test_setup(a_gpu_that_needs_a_reset_says_so, start_anew),
         cmocka_unit_test_setup(ampere_keeps_the_mode_over_a_reboot_and_hopper_loses_it, start_anew),
         cmocka_unit_test_setup(a_reload_loses_instances_and_mends_nothing, start_anew),
         cmocka_unit_test_setup(incarnations_go_on_after_a_reboot, start_anew),
         cmocka_unit_test_setup(the_nth_create_fails_once, start_anew),
-        cmocka_unit_test_setup(a_guests_card_turns_with_a_reboot_and_not_with_a_reset, start_anew),
+        cmocka_unit_test_setup(a_guests_gpu_turns_with_a_reboot_and_not_with_a_reset, start_anew),
         cmocka_unit_test_setup(faults_have_a_small_language, start_anew),
-        cmocka_unit_test_setup(an_xid_is_of_a_card_an_instance_or_a_part_of_one, start_anew),
-        cmocka_unit_test_setup(what_mends_an_error_is_as_on_real_cards, start_anew),
-        cmocka_unit_test_setup(an_xid_is_an_event_and_79_loses_the_card, start_anew),
+        cmocka_unit_test_setup(an_xid_is_of_a_gpu_an_instance_or_a_part_of_one, start_anew),
+        cmocka_unit_test_setup(what_mends_an_error_is_as_on_real_gpus, start_anew),
+        cmocka_unit_test_setup(an_xid_is_an_event_and_79_loses_the_gpu, start_anew),
         cmocka_unit_test(names_come_out_as_the_standards_say),
         cmocka_unit_test_setup(an_installed_driver_counts_from_the_next_load_on, start_anew),
-        cmocka_unit_test(a_board_that_cannot_be_is_refused_by_name),
+        cmocka_unit_test(a_gpu_model_that_cannot_be_is_refused_by_name),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -10,15 +10,15 @@
 
 #define SECOND INT64_C(1000000)
 
-static struct sim_lane lane_of(uint32_t processes)
+static struct sim_runqueue lane_of(uint32_t processes)
 {
-    struct sim_lane l = { .used = 1, .at_us = SECOND };
+    struct sim_runqueue l = { .used = 1, .at_us = SECOND };
     for (uint32_t i = 0; i < processes; i++)
         l.runners[i].pid = (int32_t)(100 + i);
     return l;
 }
 
-static int64_t done(const struct sim_lane *l, uint32_t runner)
+static int64_t done(const struct sim_runqueue *l, uint32_t runner)
 {
     return l->runners[runner].done_us;
 }
@@ -26,23 +26,24 @@ static int64_t done(const struct sim_lane *l, uint32_t runner)
 static void whoever_is_alone_has_all_of_it(void **state)
 {
     (void)state;
-    struct sim_lane l = lane_of(2);
-    int64_t end = sim_lane_add(&l, 1, 10000);
+    struct sim_runqueue l = lane_of(2);
+    int64_t end = sim_runqueue_add(&l, 1, 10000);
     assert_int_equal(end, 10000);
-    assert_int_equal(sim_lane_end(&l, 1, end, 10 * SECOND, SIM_TURN_US), SECOND + 10000);
-    sim_lane_go(&l, SECOND + 4000, SIM_TURN_US);
+    assert_int_equal(sim_runqueue_finish_time(&l, 1, end, 10 * SECOND, SIM_QUANTUM_US),
+                     SECOND + 10000);
+    sim_runqueue_advance(&l, SECOND + 4000, SIM_QUANTUM_US);
     assert_int_equal(done(&l, 1), 4000);
-    sim_lane_go(&l, SECOND + 50000, SIM_TURN_US);
+    sim_runqueue_advance(&l, SECOND + 50000, SIM_QUANTUM_US);
     assert_int_equal(done(&l, 1), 10000);
 }
 
 static void two_processes_have_half_each(void **state)
 {
     (void)state;
-    struct sim_lane l = lane_of(2);
-    (void)sim_lane_add(&l, 0, 10 * SECOND);
-    (void)sim_lane_add(&l, 1, 10 * SECOND);
-    sim_lane_go(&l, 2 * SECOND, SIM_TURN_US);
+    struct sim_runqueue l = lane_of(2);
+    (void)sim_runqueue_add(&l, 0, 10 * SECOND);
+    (void)sim_runqueue_add(&l, 1, 10 * SECOND);
+    sim_runqueue_advance(&l, 2 * SECOND, SIM_QUANTUM_US);
     assert_int_equal(done(&l, 0), SECOND / 2);
     assert_int_equal(done(&l, 1), SECOND / 2);
 }
@@ -51,10 +52,10 @@ static void two_processes_have_half_each(void **state)
 static void five_processes_against_one_have_five_parts_of_six(void **state)
 {
     (void)state;
-    struct sim_lane l = lane_of(6);
+    struct sim_runqueue l = lane_of(6);
     for (uint32_t i = 0; i < 6; i++)
-        (void)sim_lane_add(&l, i, 10 * SECOND);
-    sim_lane_go(&l, SECOND + 6 * 100000, SIM_TURN_US);
+        (void)sim_runqueue_add(&l, i, 10 * SECOND);
+    sim_runqueue_advance(&l, SECOND + 6 * 100000, SIM_QUANTUM_US);
     int64_t five = 0;
     for (uint32_t i = 0; i < 5; i++)
         five += done(&l, i);
@@ -65,11 +66,12 @@ static void five_processes_against_one_have_five_parts_of_six(void **state)
 static void nobody_waits_for_who_has_nothing_to_do(void **state)
 {
     (void)state;
-    struct sim_lane l = lane_of(3);
-    int64_t end = sim_lane_add(&l, 2, 5000);
-    (void)sim_lane_add(&l, 0, 1000);
-    assert_int_equal(sim_lane_end(&l, 2, end, 10 * SECOND, SIM_TURN_US), SECOND + 6000);
-    sim_lane_go(&l, SECOND + 6000, SIM_TURN_US);
+    struct sim_runqueue l = lane_of(3);
+    int64_t end = sim_runqueue_add(&l, 2, 5000);
+    (void)sim_runqueue_add(&l, 0, 1000);
+    assert_int_equal(sim_runqueue_finish_time(&l, 2, end, 10 * SECOND, SIM_QUANTUM_US),
+                     SECOND + 6000);
+    sim_runqueue_advance(&l, SECOND + 6000, SIM_QUANTUM_US);
     assert_int_equal(done(&l, 0), 1000);
     assert_int_equal(done(&l, 2), 5000);
 }
@@ -80,12 +82,13 @@ static void a_longer_turn_is_for_those_with_long_kernels(void **state)
     (void)state;
     int64_t part[2];
     for (int i = 0; i < 2; i++) {
-        int64_t turn_us = sim_turn_us(i ? 3 : 0);
-        struct sim_lane l = lane_of(2);
-        (void)sim_lane_add(&l, 1, 100 * SECOND);
+        int64_t turn_us = sim_quantum_us(i ? 3 : 0);
+        struct sim_runqueue l = lane_of(2);
+        (void)sim_runqueue_add(&l, 1, 100 * SECOND);
         while (l.at_us < 2 * SECOND) {
-            int64_t end = sim_lane_add(&l, 0, 1000);
-            sim_lane_go(&l, sim_lane_end(&l, 0, end, 10 * SECOND, turn_us), turn_us);
+            int64_t end = sim_runqueue_add(&l, 0, 1000);
+            sim_runqueue_advance(&l, sim_runqueue_finish_time(&l, 0, end, 10 * SECOND, turn_us),
+                                 turn_us);
         }
         part[i] = done(&l, 0) * 100 / (l.at_us - SECOND);
     }
@@ -93,13 +96,14 @@ static void a_longer_turn_is_for_those_with_long_kernels(void **state)
     assert_int_equal(part[1], 11); /* 1 of 9 ms */
 }
 
-static void an_idle_card_saves_up_no_time(void **state)
+static void an_idle_gpu_saves_up_no_time(void **state)
 {
     (void)state;
-    struct sim_lane l = lane_of(1);
-    sim_lane_go(&l, 5 * SECOND, SIM_TURN_US);
-    int64_t end = sim_lane_add(&l, 0, 1000);
-    assert_int_equal(sim_lane_end(&l, 0, end, 10 * SECOND, SIM_TURN_US), 5 * SECOND + 1000);
+    struct sim_runqueue l = lane_of(1);
+    sim_runqueue_advance(&l, 5 * SECOND, SIM_QUANTUM_US);
+    int64_t end = sim_runqueue_add(&l, 0, 1000);
+    assert_int_equal(sim_runqueue_finish_time(&l, 0, end, 10 * SECOND, SIM_QUANTUM_US),
+                     5 * SECOND + 1000);
 }
 
 int main(void)
@@ -110,7 +114,7 @@ int main(void)
         cmocka_unit_test(five_processes_against_one_have_five_parts_of_six),
         cmocka_unit_test(nobody_waits_for_who_has_nothing_to_do),
         cmocka_unit_test(a_longer_turn_is_for_those_with_long_kernels),
-        cmocka_unit_test(an_idle_card_saves_up_no_time),
+        cmocka_unit_test(an_idle_gpu_saves_up_no_time),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

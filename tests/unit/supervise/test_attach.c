@@ -22,27 +22,27 @@
 #include "client/rpc/attach.h"
 #include "supervise/attach.h"
 
-static char folder[64];
+static char dir[64];
 static char path[256];
 
-static int make_folder(void **state)
+static int make_dir(void **state)
 {
     (void)state;
-    strcpy(folder, "/tmp/test-attach-XXXXXX");
-    if (!mkdtemp(folder))
+    strcpy(dir, "/tmp/test-attach-XXXXXX");
+    if (!mkdtemp(dir))
         return -1;
     /* Longer than a sockaddr_un holds. */
-    snprintf(path, sizeof path, "%s/%0100d", folder, 1);
+    snprintf(path, sizeof path, "%s/%0100d", dir, 1);
     if (mkdir(path, 0700) < 0)
         return -1;
-    snprintf(path, sizeof path, "%s/%0100d/sock", folder, 1);
+    snprintf(path, sizeof path, "%s/%0100d/sock", dir, 1);
     return 0;
 }
 
-static int remove_folder(void **state)
+static int remove_dir(void **state)
 {
     (void)state;
-    return file_remove_tree(AT_FDCWD, folder, NULL);
+    return file_remove_tree(AT_FDCWD, dir, NULL);
 }
 
 /* A client in a process of its own: its streams are files, its exit is the job's. */
@@ -104,14 +104,14 @@ static void streams_pass_and_the_end_comes_back(void **state)
 {
     (void)state;
     struct attach a;
-    auto_free char *out = text_fmt("%s/out", folder);
+    auto_free char *out = text_fmt("%s/out", dir);
     listen_here(&a, false);
     pid_t client = start_client("/dev/null", out, "/dev/null");
-    assert_int_equal(next_event(&a), ATTACH_CAME);
+    assert_int_equal(next_event(&a), ATTACH_CONNECTED);
     int streams[3];
     attach_streams(&a, streams);
     assert_int_equal(write(streams[1], "from the job\n", 13), 13);
-    attach_handed(&a);
+    attach_close_task_streams(&a);
     struct job_exit end = { .kind = EXIT_CODE, .value = 42 };
     attach_end(&a, &end);
     assert_int_equal(status_of(client), 42);
@@ -126,9 +126,9 @@ static void signals_of_the_client_are_passed_on(void **state)
     struct attach a;
     listen_here(&a, false);
     pid_t client = start_client("/dev/null", "/dev/null", "/dev/null");
-    assert_int_equal(next_event(&a), ATTACH_CAME);
+    assert_int_equal(next_event(&a), ATTACH_CONNECTED);
     assert_int_equal(kill(client, SIGUSR2), 0);
-    assert_int_equal(next_event(&a), ATTACH_ASKED);
+    assert_int_equal(next_event(&a), ATTACH_SIGNAL_REQUESTED);
     assert_int_equal(a.signal, SIGUSR2);
     struct job_exit end = { .kind = EXIT_SIGNAL, .value = SIGUSR2 };
     attach_end(&a, &end);
@@ -141,7 +141,7 @@ static void client_that_dies_is_lost(void **state)
     struct attach a;
     listen_here(&a, false);
     pid_t client = start_client("/dev/null", "/dev/null", "/dev/null");
-    assert_int_equal(next_event(&a), ATTACH_CAME);
+    assert_int_equal(next_event(&a), ATTACH_CONNECTED);
     assert_int_equal(kill(client, SIGKILL), 0);
     assert_int_equal(next_event(&a), ATTACH_LOST);
     assert_int_equal(status_of(client), 1000 + SIGKILL);
@@ -152,10 +152,10 @@ static void supervisor_that_dies_is_told_from_an_end(void **state)
 {
     (void)state;
     struct attach a;
-    auto_free char *error = text_fmt("%s/error", folder);
+    auto_free char *error = text_fmt("%s/error", dir);
     listen_here(&a, false);
     pid_t client = start_client("/dev/null", "/dev/null", error);
-    assert_int_equal(next_event(&a), ATTACH_CAME);
+    assert_int_equal(next_event(&a), ATTACH_CONNECTED);
     attach_done(&a);
     assert_int_equal(status_of(client), 93);
     auto_free char *text = file_text(error);
@@ -166,7 +166,7 @@ static void job_with_a_terminal_refuses_a_client_without(void **state)
 {
     (void)state;
     struct attach a;
-    auto_free char *error = text_fmt("%s/error", folder);
+    auto_free char *error = text_fmt("%s/error", dir);
     listen_here(&a, true);
     pid_t client = start_client("/dev/null", "/dev/null", error);
     struct pollfd fds[ATTACH_FDS];
@@ -192,17 +192,17 @@ static void nobody_there_is_told_at_once_when_asked_not_to_wait(void **state)
     assert_non_null(strstr(e.text, path));
 }
 
-#define WITH_FOLDER(f) cmocka_unit_test_setup_teardown(f, make_folder, remove_folder)
+#define WITH_DIR(f) cmocka_unit_test_setup_teardown(f, make_dir, remove_dir)
 
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        WITH_FOLDER(streams_pass_and_the_end_comes_back),
-        WITH_FOLDER(signals_of_the_client_are_passed_on),
-        WITH_FOLDER(client_that_dies_is_lost),
-        WITH_FOLDER(supervisor_that_dies_is_told_from_an_end),
-        WITH_FOLDER(job_with_a_terminal_refuses_a_client_without),
-        WITH_FOLDER(nobody_there_is_told_at_once_when_asked_not_to_wait),
+        WITH_DIR(streams_pass_and_the_end_comes_back),
+        WITH_DIR(signals_of_the_client_are_passed_on),
+        WITH_DIR(client_that_dies_is_lost),
+        WITH_DIR(supervisor_that_dies_is_told_from_an_end),
+        WITH_DIR(job_with_a_terminal_refuses_a_client_without),
+        WITH_DIR(nobody_there_is_told_at_once_when_asked_not_to_wait),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

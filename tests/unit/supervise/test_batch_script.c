@@ -9,25 +9,25 @@
 static void a_plain_shell_script_runs_anywhere(void **state)
 {
     (void)state;
-    assert_int_equal(script_needs("#!/bin/sh\npython3 train.py $1\n"), SCRIPT_ANYWHERE);
-    assert_int_equal(script_needs("#!/usr/bin/env -S bash -e\n#SBATCH -t 5\nsrun ./a\n"),
-                     SCRIPT_ANYWHERE);
+    assert_int_equal(script_classify("#!/bin/sh\npython3 train.py $1\n"), SCRIPT_NEEDS_NO_PATH);
+    assert_int_equal(script_classify("#!/usr/bin/env -S bash -e\n#SBATCH -t 5\nsrun ./a\n"),
+                     SCRIPT_NEEDS_NO_PATH);
 }
 
 static void one_that_uses_its_name_needs_it(void **state)
 {
     (void)state;
-    assert_int_equal(script_needs("#!/bin/bash\necho \"usage: $0 DATA\"\n"), SCRIPT_NAMED);
-    assert_int_equal(script_needs("#!/bin/bash\ncd \"$(dirname \"$0\")\"\n"), SCRIPT_BESIDE);
-    assert_int_equal(script_needs("#!/bin/sh\ncd \"${0%/*}\"\n"), SCRIPT_BESIDE);
-    assert_int_equal(script_needs("#!/usr/bin/env bash\n. \"${BASH_SOURCE[0]%/*}/lib.sh\"\n"),
-                     SCRIPT_BESIDE);
+    assert_int_equal(script_classify("#!/bin/bash\necho \"usage: $0 DATA\"\n"), SCRIPT_NEEDS_NAME);
+    assert_int_equal(script_classify("#!/bin/bash\ncd \"$(dirname \"$0\")\"\n"), SCRIPT_NEEDS_DIR);
+    assert_int_equal(script_classify("#!/bin/sh\ncd \"${0%/*}\"\n"), SCRIPT_NEEDS_DIR);
+    assert_int_equal(script_classify("#!/usr/bin/env bash\n. \"${BASH_SOURCE[0]%/*}/lib.sh\"\n"),
+                     SCRIPT_NEEDS_DIR);
 }
 
 static void other_languages_look_beside_themselves(void **state)
 {
     (void)state;
-    assert_int_equal(script_needs("#!/usr/bin/env python3\nimport model\n"), SCRIPT_BESIDE);
+    assert_int_equal(script_classify("#!/usr/bin/env python3\nimport model\n"), SCRIPT_NEEDS_DIR);
 }
 
 int main(void)

@@ -15,7 +15,7 @@
 static struct job_exit task(int status, uint64_t oom_kills, enum jobdir_stop stopped)
 {
     struct job_exit x = { .kind = EXIT_NONE };
-    verdict_task(status, oom_kills, stopped, &x);
+    exit_status_of_task(status, oom_kills, stopped, &x);
     return x;
 }
 
@@ -51,7 +51,7 @@ static void what_was_asked_to_end_ended_for_that(void **state)
     struct job_exit preempted = task(KILLED(SIGTERM), 0, JOBDIR_STOP_PREEMPT);
     assert_int_equal(preempted.kind, EXIT_CANCELLED);
     assert_string_equal(preempted.text, "preempted");
-    struct job_exit outside = task(EXITED(0), 0, JOBDIR_STOP_OUTSIDE);
+    struct job_exit outside = task(EXITED(0), 0, JOBDIR_STOP_EXTERNAL);
     assert_ended(outside, EXIT_INTERRUPTED, 0);
     assert_non_null(strstr(outside.text, "the machine shut down"));
 }
@@ -63,10 +63,10 @@ static void job_ends_as_its_first_failure(void **state)
                                  task(KILLED(SIGTERM), 0, JOBDIR_STOP_NONE),
                                  task(EXITED(9), 0, JOBDIR_STOP_NONE) };
     struct job_exit job;
-    verdict_job(tasks, 3, 2, JOBDIR_STOP_NONE, &job);
+    exit_status_of_job(tasks, 3, 2, JOBDIR_STOP_NONE, &job);
     assert_ended(job, EXIT_CODE, 9);
     assert_int_equal(job.task, 2);
-    verdict_job(tasks, 1, -1, JOBDIR_STOP_NONE, &job);
+    exit_status_of_job(tasks, 1, -1, JOBDIR_STOP_NONE, &job);
     assert_ended(job, EXIT_CODE, 0);
     assert_int_equal(job.task, 0);
 }
@@ -77,7 +77,7 @@ static void stop_wins_over_what_the_tasks_made_of_it(void **state)
     struct job_exit tasks[2] = { task(EXITED(0), 0, JOBDIR_STOP_NONE),
                                  task(KILLED(SIGTERM), 0, JOBDIR_STOP_TIMEOUT) };
     struct job_exit job;
-    verdict_job(tasks, 2, 1, JOBDIR_STOP_TIMEOUT, &job);
+    exit_status_of_job(tasks, 2, 1, JOBDIR_STOP_TIMEOUT, &job);
     assert_int_equal(job.kind, EXIT_TIMEOUT);
 }
 
@@ -87,7 +87,7 @@ static void memory_is_the_largest_and_time_the_sum(void **state)
     struct job_exit tasks[2] = { { .kind = EXIT_CODE, .mem_peak_bytes = 5, .cpu_us = 30 },
                                  { .kind = EXIT_CODE, .mem_peak_bytes = 7, .cpu_us = 12 } };
     struct job_exit job;
-    verdict_job(tasks, 2, -1, JOBDIR_STOP_NONE, &job);
+    exit_status_of_job(tasks, 2, -1, JOBDIR_STOP_NONE, &job);
     assert_int_equal(job.mem_peak_bytes, 7);
     assert_int_equal(job.cpu_us, 42);
 }

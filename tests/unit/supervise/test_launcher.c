@@ -85,7 +85,7 @@ static void each_name_gets_a_child_that_is_as_if_it_were_executed(void **state)
     close(hear);
 }
 
-static void a_name_that_no_folder_has_is_passed_over(void **state)
+static void a_name_that_no_dir_has_is_passed_over(void **state)
 {
     (void)state;
     int ask, hear, status;
@@ -107,7 +107,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(each_name_gets_a_child_that_is_as_if_it_were_executed),
-        cmocka_unit_test(a_name_that_no_folder_has_is_passed_over),
+        cmocka_unit_test(a_name_that_no_dir_has_is_passed_over),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

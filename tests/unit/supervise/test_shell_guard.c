@@ -9,13 +9,13 @@
 static void a_container_tells_who_is_who(void **state)
 {
     (void)state;
-    assert_int_equal(keeper_role("Name:\tpodman\nState:\tS\nNSpid:\t812\nNSpgid:\t812\n"),
-                     KEEPER_OUTSIDE);
-    assert_int_equal(keeper_role("Name:\tpodman-init\nNSpid:\t830\t1\nNSpgid:\t830\t1\n"),
-                     KEEPER_INIT);
-    assert_int_equal(keeper_role("Name:\tbash\nNSpid:\t830\t1\n"), KEEPER_FIRST);
-    assert_int_equal(keeper_role("Name:\tpython3\nNSpid:\t831\t2\n"), KEEPER_INSIDE);
-    assert_int_equal(keeper_role(""), KEEPER_OUTSIDE);
+    assert_int_equal(container_role("Name:\tpodman\nState:\tS\nNSpid:\t812\nNSpgid:\t812\n"),
+                     CONTAINER_ROLE_OUTSIDE);
+    assert_int_equal(container_role("Name:\tpodman-init\nNSpid:\t830\t1\nNSpgid:\t830\t1\n"),
+                     CONTAINER_ROLE_INIT);
+    assert_int_equal(container_role("Name:\tbash\nNSpid:\t830\t1\n"), CONTAINER_ROLE_FIRST);
+    assert_int_equal(container_role("Name:\tpython3\nNSpid:\t831\t2\n"), CONTAINER_ROLE_INSIDE);
+    assert_int_equal(container_role(""), CONTAINER_ROLE_OUTSIDE);
 }
 
 int main(void)

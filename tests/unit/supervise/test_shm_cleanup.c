@@ -31,7 +31,7 @@ static void put(const char *name, const char *text)
     assert_int_equal(write(fd, text, strlen(text)), strlen(text));
 }
 
-static void folder(const char *name)
+static void directory(const char *name)
 {
     auto_free char *path = in(name);
     assert_int_equal(mkdir(path, 0700), 0);
@@ -49,8 +49,8 @@ static int set_up(void **state)
     (void)state;
     top = text_dup("/tmp/divvy-leftover-XXXXXX");
     assert_non_null(mkdtemp(top));
-    folder("shm");
-    folder("proc");
+    directory("shm");
+    directory("proc");
     return 0;
 }
 
@@ -72,10 +72,10 @@ static unsigned remove_since(int64_t since_wall_us)
 {
     auto_free char *shm = in("shm");
     auto_free char *proc = in("proc");
-    struct leftover l = {
+    struct shm_cleanup l = {
         .shm = shm, .proc = proc, .uid = geteuid(), .since_wall_us = since_wall_us
     };
-    return leftover_remove(&l);
+    return shm_cleanup_run(&l);
 }
 
 static void a_process(const char *pid, unsigned uid)
@@ -83,7 +83,7 @@ static void a_process(const char *pid, unsigned uid)
     auto_free char *dir = text_fmt("proc/%s", pid);
     auto_free char *file = text_fmt("proc/%s/status", pid);
     auto_free char *text = text_fmt("Name:\tx\nUid:\t%u\t%u\t%u\t%u\n", uid, uid, uid, uid);
-    folder(dir);
+    directory(dir);
     put(file, text);
 }
 
@@ -92,8 +92,8 @@ static void what_was_made_since_is_removed(void **state)
     (void)state;
     a_process("1", geteuid() + 1);
     put("shm/left", "x");
-    folder("shm/dir");
-    folder("shm/dir/sub");
+    directory("shm/dir");
+    directory("shm/dir/sub");
     put("shm/dir/sub/deep", "x");
     auto_free char *outside = in("outside");
     auto_free char *link_in = in("shm/dir/link");
@@ -127,7 +127,7 @@ static void one_that_cannot_be_told_is_his(void **state)
 {
     (void)state;
     put("shm/used", "x");
-    folder("proc/12");
+    directory("proc/12");
     put("proc/12/status", "Name:\tx\n");
     assert_int_equal(remove_since(0), 0);
     assert_true(there("shm/used"));

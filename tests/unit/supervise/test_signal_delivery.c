@@ -16,7 +16,7 @@ static bool passes_by(const char *program, const char *words, const char *caught
     auto_free char *status = text_fmt("Name:\t5\nUmask:\t0022\nPPid:\t1\n"
                                       "SigIgn:\t0000000000000004\nSigCgt:\t%s\nCapInh:\t0\n",
                                       caught);
-    return warn_passes_by(program, words, status, sig);
+    return signal_skips_shell(program, words, status, sig);
 }
 
 #define NONE "0000000000000000"
@@ -36,7 +36,7 @@ static void a_program_is_not(void **state)
     assert_false(passes_by("/usr/bin/python3.11", "python3", NONE, SIGUSR1)); /* it dies of it */
     assert_false(passes_by("/bin/busybox", "sleep", NONE, SIGUSR1));
     assert_false(passes_by("", "", NONE, SIGUSR1));
-    assert_false(warn_passes_by("/usr/bin/bash", "bash", "", SIGUSR1));
+    assert_false(signal_skips_shell("/usr/bin/bash", "bash", "", SIGUSR1));
 }
 
 int main(void)

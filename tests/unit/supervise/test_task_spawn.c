@@ -65,7 +65,7 @@ static void who_it_is_stands_there_unless_the_job_says_so(void **state)
     strv_free(env);
 }
 
-static void a_login_that_is_over_leaves_no_folder(void **state)
+static void a_login_that_is_over_leaves_no_dir(void **state)
 {
     (void)state;
     static const struct {
@@ -90,13 +90,13 @@ static void a_login_that_is_over_leaves_no_folder(void **state)
 static void a_task_that_is_ready_has_its_output(void **state)
 {
     (void)state;
-    char folder[] = "/tmp/test-payload-XXXXXX";
+    char dir[] = "/tmp/test-payload-XXXXXX";
     char *argv[] = { (char *)"true", NULL };
     struct err e = ERR_INIT;
     struct jobdir_task task = { .env = NULL };
     struct cgroup none = CGROUP_INIT;
-    assert_non_null(mkdtemp(folder));
-    auto_free char *output = text_fmt("%s/log", folder);
+    assert_non_null(mkdtemp(dir));
+    auto_free char *output = text_fmt("%s/log", dir);
     struct jobdir_spec s = { .job_id = 41,
                              .attempt = 1,
                              .uid = getuid(),
@@ -104,7 +104,7 @@ static void a_task_that_is_ready_has_its_output(void **state)
                              .tasks = &task,
                              .task_count = 1,
                              .root = (char *)"/",
-                             .job = { .argv = argv, .cwd = folder, .output = output } };
+                             .job = { .argv = argv, .cwd = dir, .output = output } };
     struct payload p = { .spec = &s, .cgroup = &none, .together = true, .dir = -1 };
     struct payload_process child = PAYLOAD_PROCESS_INIT;
     struct job_exit x;
@@ -117,7 +117,7 @@ static void a_task_that_is_ready_has_its_output(void **state)
     assert_int_equal(waitpid(child.pid, &status, 0), child.pid);
     assert_int_equal(status, 0);
     assert_false(payload_report(&child, &x));
-    assert_int_equal(file_remove_tree(AT_FDCWD, folder, NULL), 0);
+    assert_int_equal(file_remove_tree(AT_FDCWD, dir, NULL), 0);
 }
 
 int main(void)
@@ -126,7 +126,7 @@ int main(void)
         cmocka_unit_test(pythons_output_comes_while_it_runs),
         cmocka_unit_test(unless_the_job_says_otherwise),
         cmocka_unit_test(who_it_is_stands_there_unless_the_job_says_so),
-        cmocka_unit_test(a_login_that_is_over_leaves_no_folder),
+        cmocka_unit_test(a_login_that_is_over_leaves_no_dir),
         cmocka_unit_test(a_task_that_is_ready_has_its_output),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

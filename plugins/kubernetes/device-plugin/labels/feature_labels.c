@@ -30,8 +30,8 @@ static const struct {
 
 /* Cards of one model, or slices of one profile. */
 struct kind {
-    char name[DEVICE_WORD_SIZE];
-    char model[DEVICE_WORD_SIZE]; /* of the cards that the slices are on */
+    char name[DEVICE_NAME_SIZE];
+    char model[DEVICE_NAME_SIZE]; /* of the cards that the slices are on */
     size_t count, whole;          /* those that are not cut */
     int64_t mem_bytes, major, minor;
     int64_t ci_slices, numbers[ATTRIBUTES]; /* -1: not known */
@@ -73,11 +73,11 @@ static void read_profile(struct kind *k, const char *profiles)
         names[i + 1] = attributes[i].key;
         k->numbers[i] = -1;
     }
-    AUTO(items) struct items list = items_of(profiles, "");
-    for (char *p; (p = items_next(&list));) {
-        items_members(p, names, v, ATTRIBUTES + 1);
-        for (size_t i = 0; items_is(v[0], k->name) && i < ATTRIBUTES; i++)
-            k->numbers[i] = items_number(v[i + 1], -1);
+    AUTO(json_items) struct json_items list = json_items_at_path(profiles, "");
+    for (char *p; (p = json_items_next(&list));) {
+        json_item_members(p, names, v, ATTRIBUTES + 1);
+        for (size_t i = 0; json_item_equals(v[0], k->name) && i < ATTRIBUTES; i++)
+            k->numbers[i] = json_item_number(v[i + 1], -1);
     }
     if (k->numbers[0] > 0)
         k->numbers[0] /= MIB;
@@ -88,43 +88,44 @@ static void read_slice(struct found *f, const char *model, const char *profiles,
 {
     static const char *const names[] = { "profile", "full", "ci_slices" };
     const char *v[3];
-    char profile[DEVICE_WORD_SIZE];
-    items_members(slice, names, v, 3);
-    items_text(v[0], profile, sizeof profile);
-    if (!profile[0] || !items_is(v[1], "true"))
+    char profile[DEVICE_NAME_SIZE];
+    json_item_members(slice, names, v, 3);
+    json_item_text(v[0], profile, sizeof profile);
+    if (!profile[0] || !json_item_equals(v[1], "true"))
         return;
     struct kind *k = kind_of(&f->profiles, profile);
     if (k->count++)
         return;
     text_fit(k->model, sizeof k->model, model);
-    k->ci_slices = items_number(v[2], -1);
+    k->ci_slices = json_item_number(v[2], -1);
     read_profile(k, profiles);
 }
 
-static void read_card(struct found *f, char *card)
+static void read_gpu(struct found *f, char *gpu)
 {
-    enum { POOL, BOARD, CAPABLE, MIG, MEMORY, SLICES, COUNT };
+    enum { POOL, GPU_MODEL, CAPABLE, MIG, MEMORY, SLICES, COUNT };
     static const char *const names[COUNT] = { "pool",    "board",           "mig_capable",
                                               "mig_now", "mem_total_bytes", "slices" };
-    enum { NAME, MAJOR, MINOR, PROFILES, BOARD_COUNT };
-    static const char *const of_board[BOARD_COUNT] = { "name", "cc_major", "cc_minor", "profiles" };
-    const char *v[COUNT], *b[BOARD_COUNT];
-    char name[DEVICE_WORD_SIZE];
-    items_members(card, names, v, COUNT);
-    items_members((char *)(uintptr_t)v[BOARD], of_board, b, BOARD_COUNT);
-    items_text(b[NAME], name, sizeof name);
-    if (!items_is(v[POOL], "kubernetes") || !name[0])
+    enum { NAME, MAJOR, MINOR, PROFILES, GPU_MODEL_COUNT };
+    static const char *const of_gpu_model[GPU_MODEL_COUNT] = { "name", "cc_major", "cc_minor",
+                                                               "profiles" };
+    const char *v[COUNT], *b[GPU_MODEL_COUNT];
+    char name[DEVICE_NAME_SIZE];
+    json_item_members(gpu, names, v, COUNT);
+    json_item_members((char *)(uintptr_t)v[GPU_MODEL], of_gpu_model, b, GPU_MODEL_COUNT);
+    json_item_text(b[NAME], name, sizeof name);
+    if (!json_item_equals(v[POOL], "kubernetes") || !name[0])
         return;
-    bool cut = items_is(v[MIG], "true");
+    bool cut = json_item_equals(v[MIG], "true");
     struct kind *k = kind_of(&f->models, name);
     k->count++;
     k->whole += !cut;
-    k->mem_bytes = items_number(v[MEMORY], k->mem_bytes); /* a card that is lost says nothing */
-    k->major = items_number(b[MAJOR], k->major);
-    k->minor = items_number(b[MINOR], k->minor);
-    f->capable = f->capable || items_is(v[CAPABLE], "true");
-    struct items slices = items_in(v[SLICES]);
-    for (char *slice; cut && (slice = items_next(&slices));)
+    k->mem_bytes = json_item_number(v[MEMORY], k->mem_bytes); /* a card that is lost says nothing */
+    k->major = json_item_number(b[MAJOR], k->major);
+    k->minor = json_item_number(b[MINOR], k->minor);
+    f->capable = f->capable || json_item_equals(v[CAPABLE], "true");
+    struct json_items slices = json_items_in_value(v[SLICES]);
+    for (char *slice; cut && (slice = json_items_next(&slices));)
         read_slice(f, name, b[PROFILES], slice);
 }
 
@@ -181,8 +182,8 @@ static void put_versions(json_t *labels, const char *driver_value, const char *c
     static const char *const parts[] = { "major", "minor", "revision", NULL },
                              *const old_parts[] = { "major", "minor", "rev", NULL };
     char driver[32] = "", cuda[16] = "";
-    items_text(driver_value, driver, sizeof driver); /* "": not told */
-    items_text(cuda_value, cuda, sizeof cuda);
+    json_item_text(driver_value, driver, sizeof driver); /* "": not told */
+    json_item_text(cuda_value, cuda, sizeof cuda);
     put_version(labels, "cuda.driver-version", driver, parts);
     put_version(labels, "cuda.driver", driver, old_parts);
     put_version(labels, "cuda.runtime-version", cuda, parts);
@@ -261,10 +262,10 @@ json_t *feature_labels_of(const char *inventory, enum mig_strategy strategy,
     AUTO(found) struct found f = { .capable = false };
     json_t *labels = json_object();
     auto_free char *text = text_dup(inventory);
-    items_members(text, names, v, 3);
-    struct items cards = items_in(v[2]);
-    for (char *card; (card = items_next(&cards));)
-        read_card(&f, card);
+    json_item_members(text, names, v, 3);
+    struct json_items gpus = json_items_in_value(v[2]);
+    for (char *gpu; (gpu = json_items_next(&gpus));)
+        read_gpu(&f, gpu);
     const struct kind *model = main_model(&f.models);
     if (!model)
         return labels;

@@ -22,7 +22,7 @@
 /*
  * {"nvidia.com/gpu.count": "8", ...}; empty without cards. `inventory` is an answer to GET
  * /v1/inventory that devices_read took; `only` one of the kind that strategy single
- * offers (devices_most), else NULL; `machine` "": not known. Caller owns it.
+ * offers (devices_most_common), else NULL; `machine` "": not known. Caller owns it.
  */
 json_t *feature_labels_of(const char *inventory, enum mig_strategy strategy,
                           const struct device *only, const char *machine);

@@ -19,11 +19,11 @@
 #define ANSWER_US (20 * CLOCK_SECOND)
 #define FILE_POLL_US (2 * CLOCK_SECOND)
 
-struct label {
+struct mig_config_label {
     struct plugin *plugin;
     struct apiserver_watch *watch;
     struct apiserver_call *writing;
-    struct ask *asking;
+    struct divvyd_call *asking;
     struct timer timer;
     char *wish;        /* what the node says; "": nothing */
     char *state;       /* as the node has it, or is to have it */
@@ -37,7 +37,7 @@ struct label {
 
 static void step(void *arg);
 
-static void soon(struct label *l, int64_t span_us)
+static void soon(struct mig_config_label *l, int64_t span_us)
 {
     loop_after(l->plugin->loop, &l->timer, span_us);
 }
@@ -51,7 +51,7 @@ static void set(char **place, const char *text)
     *place = copy;
 }
 
-static void say(struct label *l, const char *state)
+static void say(struct mig_config_label *l, const char *state)
 {
     l->written = l->written && strcmp(l->state, state) == 0;
     set(&l->state, state);
@@ -59,13 +59,13 @@ static void say(struct label *l, const char *state)
 }
 
 /* It is tried again, for as long as it takes. */
-static void tell_trouble(struct label *l, const char *what, const char *why)
+static void tell_trouble(struct mig_config_label *l, const char *what, const char *why)
 {
-    if (once_new(l->trouble, sizeof l->trouble, why))
+    if (log_once_is_new(l->trouble, sizeof l->trouble, why))
         log_line(LOG_WARN, "%s: %s", what, why);
 }
 
-static void fail(struct label *l, const char *why)
+static void fail(struct mig_config_label *l, const char *why)
 {
     log_line(LOG_ERROR, "the layout '%s' of the node's label " WISH " is not applied: %s", l->wish,
              why);
@@ -75,18 +75,18 @@ static void fail(struct label *l, const char *why)
 
 /* ---- divvyd ---- */
 
-static void ask(struct label *l, const char *method, const char *path, const json_t *body,
-                ask_told_fn *told)
+static void ask(struct mig_config_label *l, const char *method, const char *path,
+                const json_t *body, divvyd_response_fn *told)
 {
     auto_free char *text = body ? json_dumps(body, JSON_COMPACT) : NULL;
-    l->asking = ask_divvyd(l->plugin->loop, l->plugin->settings.root, method, path, text, ANSWER_US,
-                           told, l);
+    l->asking = divvyd_call_start(l->plugin->loop, l->plugin->settings.root, method, path, text,
+                                  ANSWER_US, told, l);
 }
 
 /* How does it go? An order of somebody else is waited for. */
 static void looked(void *arg, int code, const char *text)
 {
-    struct label *l = arg;
+    struct mig_config_label *l = arg;
     l->asking = NULL;
     auto_json json_t *j = NULL;
     enum layout_outcome outcome = LAYOUT_DONE;
@@ -113,7 +113,7 @@ static void looked(void *arg, int code, const char *text)
 
 static void ordered(void *arg, int code, const char *text)
 {
-    struct label *l = arg;
+    struct mig_config_label *l = arg;
     l->asking = NULL;
     if (code < 0 && code != -EREMOTEIO) { /* it may have it */
         tell_trouble(l, "the layout of the node's label " WISH " waits", text);
@@ -131,7 +131,7 @@ static void ordered(void *arg, int code, const char *text)
 
 static void stopped(void *arg, int code, const char *text)
 {
-    struct label *l = arg;
+    struct mig_config_label *l = arg;
     (void)code; /* if it was over already, so much the better; if not, may_order finds it */
     (void)text;
     l->asking = NULL;
@@ -143,7 +143,7 @@ static void stopped(void *arg, int code, const char *text)
  * One change at a time: another one comes first. But that of a label may be from before this program
  * or divvyd started again: it is gone on with, or called off.
  */
-static void wait_for_other(struct label *l, const json_t *change)
+static void wait_for_other(struct mig_config_label *l, const json_t *change)
 {
     const char *label = apiserver_text(change, "label");
     bool ours = label[0] && strcmp(apiserver_text(change, "pool"), "kubernetes") == 0;
@@ -156,7 +156,7 @@ static void wait_for_other(struct label *l, const json_t *change)
 
 static void may_order(void *arg, int code, const char *text)
 {
-    struct label *l = arg;
+    struct mig_config_label *l = arg;
     struct err e = ERR_INIT;
     auto_free char *file = NULL;
     auto_json json_t *j = NULL;
@@ -176,15 +176,15 @@ static void may_order(void *arg, int code, const char *text)
         return;
     }
     l->tried = text_dup(file);
-    struct layout_order o = { .text = file,
-                              .file = (char *)(uintptr_t)path,
-                              .label = l->wish,
-                              .of_pool = true,
-                              .pool = POOL_KUBERNETES,
-                              .wait = true,
-                              .agreed = true,
-                              .move_idle = true };
-    auto_json json_t *order = layout_order_to_json(&o);
+    struct layout_request o = { .text = file,
+                                .file = (char *)(uintptr_t)path,
+                                .label = l->wish,
+                                .of_pool = true,
+                                .pool = POOL_KUBERNETES,
+                                .wait = true,
+                                .agreed = true,
+                                .move_idle = true };
+    auto_json json_t *order = layout_request_to_json(&o);
     log_line(LOG_NOTE, "the node's label asks for the layout '%s'", l->wish);
     ask(l, "POST", "/v1/layout", order, ordered);
 }
@@ -193,7 +193,7 @@ static void may_order(void *arg, int code, const char *text)
 
 static void written(void *arg, int code, json_t *node, const char *why)
 {
-    struct label *l = arg;
+    struct mig_config_label *l = arg;
     (void)node;
     l->writing = NULL;
     l->written = code == 0;
@@ -204,20 +204,21 @@ static void written(void *arg, int code, json_t *node, const char *why)
     soon(l, code < 0 ? 5 * CLOCK_SECOND : 0);
 }
 
-static void write_state(struct label *l)
+static void write_state(struct mig_config_label *l)
 {
     auto_json json_t *patch = json_pack("{s:{s:{s:s},s:{s:s}}}", "metadata", "labels", STATE,
                                         l->state, "annotations", DONE, l->done);
-    l->writing = apiserver_ask(l->plugin->api, "PATCH", l->plugin->numbers.path, patch, written, l);
+    l->writing =
+        apiserver_request(l->plugin->api, "PATCH", l->plugin->numbers.path, patch, written, l);
 }
 
-static bool is_over(const struct label *l)
+static bool is_over(const struct mig_config_label *l)
 {
     return strcmp(l->state, "success") == 0 || strcmp(l->state, "failed") == 0;
 }
 
 /* Compares the content, because a ConfigMap is updated by replacing a link to its directory. */
-static bool file_changed(const struct label *l)
+static bool file_changed(const struct mig_config_label *l)
 {
     auto_free char *file = NULL;
     return file_read(AT_FDCWD, l->plugin->settings.layouts, LAYOUT_TEXT_MAX, &file, NULL, NULL) >=
@@ -227,7 +228,7 @@ static bool file_changed(const struct label *l)
 
 static void step(void *arg)
 {
-    struct label *l = arg;
+    struct mig_config_label *l = arg;
     if (l->asking || l->writing || !l->wish)
         return; /* whoever answers comes back here */
     bool failed = l->wish[0] && strcmp(l->state, "failed") == 0;
@@ -250,10 +251,10 @@ static void step(void *arg)
     }
 }
 
-static void heard(void *arg, enum apiserver_news news, json_t *node)
+static void heard(void *arg, enum apiserver_event news, json_t *node)
 {
-    struct label *l = arg;
-    if (news != APISERVER_IS)
+    struct mig_config_label *l = arg;
+    if (news != APISERVER_UPDATED)
         return;
     const json_t *labels = apiserver_value(node, "metadata.labels"),
                  *notes = apiserver_value(node, "metadata.annotations");
@@ -272,23 +273,23 @@ static void heard(void *arg, enum apiserver_news news, json_t *node)
         soon(l, 0);
 }
 
-struct label *label_new(struct plugin *p)
+struct mig_config_label *mig_config_label_new(struct plugin *p)
 {
-    struct label *l = mem_new(sizeof *l);
-    *l = (struct label){ .plugin = p, .timer = { .due = step, .arg = l } };
+    struct mig_config_label *l = mem_new(sizeof *l);
+    *l = (struct mig_config_label){ .plugin = p, .timer = { .due = step, .arg = l } };
     auto_free char *path = text_fmt("/api/v1/nodes?fieldSelector=metadata.name%%3D%s", p->node);
-    l->watch = apiserver_follow(p->api, path, heard, l);
+    l->watch = apiserver_watch_start(p->api, path, heard, l);
     return l;
 }
 
-void label_free(struct label *l)
+void mig_config_label_free(struct mig_config_label *l)
 {
     if (!l)
         return;
-    loop_stop(l->plugin->loop, &l->timer);
-    apiserver_unfollow(l->watch);
-    apiserver_drop(l->writing);
-    ask_drop(l->asking);
+    loop_cancel_timer(l->plugin->loop, &l->timer);
+    apiserver_watch_stop(l->watch);
+    apiserver_cancel(l->writing);
+    divvyd_call_cancel(l->asking);
     free(l->wish);
     free(l->state);
     free(l->done);

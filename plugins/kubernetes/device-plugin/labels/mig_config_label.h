@@ -12,11 +12,11 @@
 #ifndef DIVVY_KUBERNETES_DEVICE_PLUGIN_LABELS_MIG_CONFIG_LABEL_H
 #define DIVVY_KUBERNETES_DEVICE_PLUGIN_LABELS_MIG_CONFIG_LABEL_H
 
-struct label;
+struct mig_config_label;
 struct plugin;
 
-struct label *label_new(struct plugin *p);
+struct mig_config_label *mig_config_label_new(struct plugin *p);
 /* NULL is fine. */
-void label_free(struct label *l);
+void mig_config_label_free(struct mig_config_label *l);
 
 #endif

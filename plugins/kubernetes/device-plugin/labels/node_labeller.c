@@ -19,7 +19,7 @@
 #define MACHINE "/sys/class/dmi/id/product_name"
 #define MACHINE_MAX 4096u
 
-struct describe {
+struct node_labeller {
     struct plugin *plugin;
     struct apiserver_call *asking;
     struct timer timer;
@@ -30,15 +30,15 @@ struct describe {
     char trouble[256]; /* told already */
 };
 
-static void soon(struct describe *d, int64_t span_us)
+static void soon(struct node_labeller *d, int64_t span_us)
 {
     if (!d->timer.on)
         loop_after(d->plugin->loop, &d->timer, span_us);
 }
 
-static void fail(struct describe *d, int code, const char *why)
+static void fail(struct node_labeller *d, int code, const char *why)
 {
-    if (code != -EAGAIN && once_new(d->trouble, sizeof d->trouble, why)) {
+    if (code != -EAGAIN && log_once_is_new(d->trouble, sizeof d->trouble, why)) {
         log_line(LOG_WARN,
                  "the labels that describe the cards (--feature-labels) are not written: %s", why);
     }
@@ -48,7 +48,7 @@ static void fail(struct describe *d, int code, const char *why)
 
 static void patched(void *arg, int code, json_t *node, const char *why)
 {
-    struct describe *d = arg;
+    struct node_labeller *d = arg;
     (void)node;
     d->asking = NULL;
     if (code < 0) {
@@ -62,7 +62,7 @@ static void patched(void *arg, int code, json_t *node, const char *why)
 
 static void told(void *arg, int code, json_t *node, const char *why)
 {
-    struct describe *d = arg;
+    struct node_labeller *d = arg;
     d->asking = NULL;
     if (code < 0) {
         fail(d, code, why);
@@ -77,27 +77,28 @@ static void told(void *arg, int code, json_t *node, const char *why)
     d->retired = d->retiring && !patch;
     if (patch)
         d->asking =
-            apiserver_ask(d->plugin->api, "PATCH", d->plugin->numbers.path, patch, patched, d);
+            apiserver_request(d->plugin->api, "PATCH", d->plugin->numbers.path, patch, patched, d);
     else
         soon(d, AGAIN_US);
 }
 
 static void look(void *arg)
 {
-    struct describe *d = arg;
+    struct node_labeller *d = arg;
     if (d->asking)
         soon(d, SETTLE_US); /* its answer is about older labels */
     else
-        d->asking = apiserver_ask(d->plugin->api, "GET", d->plugin->numbers.path, NULL, told, d);
+        d->asking =
+            apiserver_request(d->plugin->api, "GET", d->plugin->numbers.path, NULL, told, d);
 }
 
-void describe_take(struct describe *d, const char *inventory)
+void node_labeller_update(struct node_labeller *d, const char *inventory)
 {
     if (!d || d->retiring)
         return;
     const struct settings *s = &d->plugin->settings;
     const struct device *only =
-        s->strategy == STRATEGY_SINGLE ? devices_most(&d->plugin->devices) : NULL;
+        s->strategy == STRATEGY_SINGLE ? devices_most_common(&d->plugin->devices) : NULL;
     json_t *labels =
         s->features ? feature_labels_of(inventory, s->strategy, only, d->machine) : json_object();
     feature_labels_replicate(labels, &s->time_slicing);
@@ -108,36 +109,36 @@ void describe_take(struct describe *d, const char *inventory)
         loop_after(d->plugin->loop, &d->timer, SETTLE_US);
 }
 
-void describe_retire(struct describe *d)
+void node_labeller_retire(struct node_labeller *d)
 {
     if (!d || !d->was_selected || d->retiring)
         return;
     d->retiring = true;
-    apiserver_drop(take_ptr(d->asking));
+    apiserver_cancel(take_ptr(d->asking));
     loop_after(d->plugin->loop, &d->timer, 0);
 }
 
-bool describe_is_retired(const struct describe *d)
+bool node_labeller_is_retired(const struct node_labeller *d)
 {
     return !d || !d->retiring || d->retired;
 }
 
-struct describe *describe_new(struct plugin *p)
+struct node_labeller *node_labeller_new(struct plugin *p)
 {
-    struct describe *d = mem_new(sizeof *d);
-    *d = (struct describe){ .plugin = p, .timer = { .due = look, .arg = d } };
+    struct node_labeller *d = mem_new(sizeof *d);
+    *d = (struct node_labeller){ .plugin = p, .timer = { .due = look, .arg = d } };
     auto_free char *path = text_fmt("%s" MACHINE, p->settings.root);
     if (file_read(AT_FDCWD, path, MACHINE_MAX, &d->machine, NULL, NULL) < 0)
         d->machine = text_dup(""); /* a machine without such a name */
     return d;
 }
 
-void describe_free(struct describe *d)
+void node_labeller_free(struct node_labeller *d)
 {
     if (!d)
         return;
-    loop_stop(d->plugin->loop, &d->timer);
-    apiserver_drop(d->asking);
+    loop_cancel_timer(d->plugin->loop, &d->timer);
+    apiserver_cancel(d->asking);
     json_decref(d->labels);
     free(d->machine);
     free(d);

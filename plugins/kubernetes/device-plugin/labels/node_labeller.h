@@ -9,21 +9,21 @@
 
 #include <stdbool.h>
 
-struct describe;
+struct node_labeller;
 struct plugin;
 
-struct describe *describe_new(struct plugin *p);
+struct node_labeller *node_labeller_new(struct plugin *p);
 /* NULL is fine. The labels stay. */
-void describe_free(struct describe *d);
+void node_labeller_free(struct node_labeller *d);
 
 /* An answer to GET /v1/inventory, after the plugin has taken it. `d` NULL: nothing happens. */
-void describe_take(struct describe *d, const char *inventory);
+void node_labeller_update(struct node_labeller *d, const char *inventory);
 
 /*
  * Called when the plugin shuts down. Removes its labels if the node's deployment label no longer
  * selects it; a restart or an upgrade keeps them. `d` may be NULL for both.
  */
-void describe_retire(struct describe *d);
-bool describe_is_retired(const struct describe *d);
+void node_labeller_retire(struct node_labeller *d);
+bool node_labeller_is_retired(const struct node_labeller *d);
 
 #endif

@@ -44,7 +44,8 @@ static const struct argp_option options[] = {
 struct doctor_call {
     bool verbose;
     const char *bundle; /* a file to write; NULL */
-    const char *board;  /* a board's key, for commands that are meant for another machine; NULL */
+    const char
+        *gpu_model; /* a board's key, for commands that are meant for another machine; NULL */
     int64_t patience_us, start_us;
     char *const *words; /* what is to be judged instead of the machine; NULL: nothing is */
     bool quoted;        /* it came after --, and is a command */
@@ -62,7 +63,7 @@ static error_t parse(int key, char *arg, struct argp_state *state)
         c->bundle = arg;
         return 0;
     case 'B':
-        c->board = arg;
+        c->gpu_model = arg;
         return 0;
     case 'v':
         c->verbose = true;
@@ -70,7 +71,7 @@ static error_t parse(int key, char *arg, struct argp_state *state)
     case 'w':
         c->start_us = 0;
         if (text_parse_duration(arg, "--wait", &c->patience_us, &e) < 0)
-            verb_refuse("%s", e.text);
+            subcommand_reject_args("%s", e.text);
         return 0;
     case ARGP_KEY_ARGS: /* all that is left */
         c->words = state->argv + state->next;
@@ -85,10 +86,10 @@ static error_t parse(int key, char *arg, struct argp_state *state)
 static void ask_state(struct client *c, struct facts *f)
 {
     struct daemon_view v = { .version = NULL };
-    if (client_daemon(c, &v, NULL) < 0)
+    if (client_daemon_status(c, &v, NULL) < 0)
         return;
     f->jobs_wait = v.jobs[JOB_PENDING] > 0;
-    f->daemon_trouble = text_dup(v.driver_trouble);
+    f->daemon_error = text_dup(v.driver_problem);
     f->config_warning = text_dup(reload_warning(&v));
     daemon_view_done(&v);
 }
@@ -106,7 +107,7 @@ static void ask_daemon(const struct session *s, struct facts *f)
     f->daemon = r == 0 ? FACT_YES : r == -EHOSTDOWN ? FACT_NO : FACT_UNKNOWN;
     client_close(c);
     auto_free char *root = client_root(s->root);
-    auto_free char *state = file_under(root, PLACE_STATE);
+    auto_free char *state = file_under(root, PATH_STATE_DIR);
     f->disk_shortage = disk_shortage(state);
     bool whole = !root[0] || strcmp(root, "/") == 0; /* a private one runs when its user likes */
     f->configured = whole && access("/etc/divvy/divvy.yaml", F_OK) == 0 ? FACT_YES : FACT_NO;
@@ -115,15 +116,15 @@ static void ask_daemon(const struct session *s, struct facts *f)
 /* In which order the driver fills a card stands in the board files alone. */
 static void know_orders(struct inventory *inv)
 {
-    for (size_t i = 0; i < inv->card_count; i++) {
-        struct board *own = &inv->cards[i].card.board;
-        struct board file;
+    for (size_t i = 0; i < inv->gpu_count; i++) {
+        struct gpu_model *own = &inv->gpus[i].gpu.gpu_model;
+        struct gpu_model file;
         if (!own->profile_count ||
-            board_find_device(own->name, own->pci_device_id, &file, NULL) < 0)
+            gpu_model_find_device(own->name, own->pci_device_id, &file, NULL) < 0)
             continue;
         for (uint32_t k = 0; k < own->profile_count; k++) {
             struct profile *p = &own->profiles[k];
-            const struct profile *known = board_profile_by_id(&file, p->id);
+            const struct profile *known = gpu_model_profile_by_id(&file, p->id);
             if (!known || known->units != p->units)
                 continue;
             p->order_count = known->order_count;
@@ -143,7 +144,7 @@ static void look(const struct session *s, const struct doctor_call *c, struct fa
                                 .start_us = c->start_us };
     gather(&o, ret);
     ask_daemon(s, ret);
-    facts_name_cards(ret);
+    facts_name_gpus(ret);
     know_orders(&ret->inv);
 }
 
@@ -157,12 +158,12 @@ static int imagine(const struct session *s, const char *key, struct facts *ret)
 {
     AUTO(snapshot) struct snapshot one = SNAPSHOT_INIT;
     struct err e = ERR_INIT;
-    struct card *c = snapshot_add_card(&one);
-    if (board_find(key, &c->board, &e) < 0)
-        return verb_fail(s, &e);
-    c->mig_capable = c->mig_now = c->mig_pending = c->board.activation != MIG_NONE;
-    c->known = KNOW_SLICES | KNOW_PROCESSES;
-    c->mem_total_bytes = c->board.mem_bytes;
+    struct gpu *c = snapshot_add_gpu(&one);
+    if (gpu_model_find(key, &c->gpu_model, &e) < 0)
+        return subcommand_fail(s, &e);
+    c->mig_capable = c->mig_now = c->mig_pending = c->gpu_model.activation != MIG_NONE;
+    c->known = KNOWN_SLICES | KNOWN_PROCESSES;
+    c->mem_total_bytes = c->gpu_model.mem_bytes;
     inventory_from_snapshot(&one, &ret->inv);
     return STATUS_OK;
 }
@@ -172,9 +173,9 @@ static int read_text(const char *name, const struct facts *f, struct findings *r
     bool input = strcmp(name, "-") == 0;
     auto_free char *text = NULL;
     size_t len = 0;
-    int r = typed_read(AT_FDCWD, input ? "/dev/stdin" : name, TEXT_BYTES_MAX, &text, &len, e);
+    int r = text_file_read(AT_FDCWD, input ? "/dev/stdin" : name, TEXT_BYTES_MAX, &text, &len, e);
     if (r == 0)
-        paste_text(f, input ? "standard input" : name, text, len, ret);
+        command_check_text(f, input ? "standard input" : name, text, len, ret);
     return r;
 }
 
@@ -185,7 +186,7 @@ static int judge(const struct session *s, const struct doctor_call *c, const str
     struct err e = ERR_INIT;
     const char *first = c->words[0];
     if (c->quoted || strchr(first, ' ') || (c->words[1] && access(first, F_OK) < 0)) {
-        paste_words(f, c->words, ret);
+        command_check_args(f, c->words, ret);
         return STATUS_OK;
     }
     for (char *const *name = c->words; *name; name++) {
@@ -195,9 +196,9 @@ static int judge(const struct session *s, const struct doctor_call *c, const str
                 &e, r, "there is no file %.200s; a command goes after --: divvy doctor -- %.200s",
                 *name, *name);
         if (r < 0)
-            return verb_fail(s, &e);
+            return subcommand_fail(s, &e);
     }
-    findings_settle(ret, f->root);
+    findings_finalize(ret, f->root);
     return STATUS_OK;
 }
 
@@ -209,39 +210,41 @@ static int print(const struct session *s, const struct doctor_call *c, const str
         auto_json json_t *j = json_object();
         json_put(j, "findings", findings_json(found));
         json_put(j, "unseen", f->unseen ? json_strv(f->unseen) : json_array());
-        return verb_print_json(j);
+        return subcommand_print_json(j);
     }
     doctor_draw(found, c->verbose ? f->unseen : NULL, &s->screen, &t);
-    return verb_print(&t);
+    return subcommand_print(&t);
 }
 
-int verb_doctor(struct session *s, int argc, char **argv)
+int subcommand_doctor(struct session *s, int argc, char **argv)
 {
     AUTO(facts) struct facts f = FACTS_INIT;
     AUTO(findings) struct findings found = FINDINGS_INIT;
     struct doctor_call c = defaults;
-    struct verb_words words = { .options = options,
-                                .parser = parse,
-                                .args = "[FILE...]\n-- COMMAND...",
-                                .doc = doc,
-                                .flags = ARGP_IN_ORDER };
+    struct subcommand_syntax words = { .options = options,
+                                       .parser = parse,
+                                       .args = "[FILE...]\n-- COMMAND...",
+                                       .doc = doc,
+                                       .flags = ARGP_IN_ORDER };
     if (argc == 2 && strcmp(argv[1], CHILD) == 0) /* by ourselves: asks the driver, and may hang */
-        return driver_child_main(DRIVER_CHILD_WATCH, DRIVER_CHILD_FD, &cards_driver, -1);
-    verb_parse(s, &words, argc, argv, &c);
-    if (c.board && !c.words)
-        return verb_usage(s,
-                          "--board is for a command or a file: divvy doctor --board %.32s -- "
-                          "nvidia-smi mig -cgi 3g.40gb -C",
-                          c.board);
-    int status = c.board ? imagine(s, c.board, &f) : STATUS_OK;
+        return driver_child_main(DRIVER_CHILD_WATCH, DRIVER_CHILD_FD, &gpu_inventory_driver_options,
+                                 -1);
+    subcommand_parse(s, &words, argc, argv, &c);
+    if (c.gpu_model && !c.words)
+        return subcommand_usage_error(
+            s,
+            "--board is for a command or a file: divvy doctor --board %.32s -- "
+            "nvidia-smi mig -cgi 3g.40gb -C",
+            c.gpu_model);
+    int status = c.gpu_model ? imagine(s, c.gpu_model, &f) : STATUS_OK;
     if (c.bundle)
         doctor_bundle_begin();
-    if (!c.board)
+    if (!c.gpu_model)
         look(s, &c, &f);
     if (status == STATUS_OK && c.words)
         status = judge(s, &c, &f, &found);
     if (!c.words)
-        doctor_look(&f, &found);
+        doctor_diagnose(&f, &found);
     if (status == STATUS_OK && c.bundle)
         status = doctor_bundle(s, c.bundle, &f, &found);
     if (status == STATUS_OK && !text_same(c.bundle, "-"))

@@ -30,8 +30,8 @@ static const struct argp_option options[] = {
 };
 
 struct call {
-    const char *verb;
-    struct kubelet_place place;
+    const char *subcommand;
+    struct kubelet_options place;
 };
 
 static error_t parse(int key, char *arg, struct argp_state *state)
@@ -39,7 +39,7 @@ static error_t parse(int key, char *arg, struct argp_state *state)
     struct call *c = state->input;
     switch (key) {
     case 'k':
-        c->place.folder = arg;
+        c->place.dir = arg;
         return 0;
     case 'i':
         c->place.input = arg;
@@ -48,46 +48,48 @@ static error_t parse(int key, char *arg, struct argp_state *state)
         c->place.node = arg;
         return 0;
     case ARGP_KEY_ARG:
-        if (c->verb)
-            verb_refuse("what is '%s' here? divvy kubernetes %s takes no further word", arg,
-                        c->verb);
+        if (c->subcommand)
+            subcommand_reject_args("what is '%s' here? divvy kubernetes %s takes no further word",
+                                   arg, c->subcommand);
         if (strcmp(arg, "check") != 0)
-            verb_refuse("there is no divvy kubernetes %s; there is check", arg);
-        c->verb = arg;
+            subcommand_reject_args("there is no divvy kubernetes %s; there is check", arg);
+        c->subcommand = arg;
         return 0;
     case ARGP_KEY_END:
-        if (!c->verb)
-            verb_refuse("what is to be done? divvy kubernetes check looks at this node");
+        if (!c->subcommand)
+            subcommand_reject_args("what is to be done? divvy kubernetes check looks at this node");
         return 0;
     default:
         return ARGP_ERR_UNKNOWN;
     }
 }
 
-int verb_kubernetes(struct session *s, int argc, char **argv)
+int subcommand_kubernetes(struct session *s, int argc, char **argv)
 {
-    AUTO(kubelet_site) struct kubelet_site site = KUBELET_SITE_INIT;
+    AUTO(kubelet_node) struct kubelet_node site = KUBELET_NODE_INIT;
     AUTO(findings) struct findings found = FINDINGS_INIT;
     AUTO(text) struct text t = TEXT_INIT;
     struct err e = ERR_INIT;
-    struct call c = { .verb = NULL };
-    struct verb_words words = { .options = options, .parser = parse, .args = "check", .doc = doc };
-    verb_parse(s, &words, argc, argv, &c);
+    struct call c = { .subcommand = NULL };
+    struct subcommand_syntax words = {
+        .options = options, .parser = parse, .args = "check", .doc = doc
+    };
+    subcommand_parse(s, &words, argc, argv, &c);
     c.place.root = s->root ? s->root : getenv("DIVVY_ROOT");
-    if (kubelet_site_read(&c.place, &site, &e) < 0)
-        return verb_fail(s, &e);
-    int status = cards_now(s, &site.inv);
+    if (kubelet_node_gather(&c.place, &site, &e) < 0)
+        return subcommand_fail(s, &e);
+    int status = gpu_inventory_get(s, &site.inv);
     if (status != STATUS_OK)
         return status;
     kubelet_check(&site, &found);
     if (s->json) {
         json_t *j = json_object();
         json_put(j, "findings", findings_json(&found));
-        status = verb_print_json(j);
+        status = subcommand_print_json(j);
         json_decref(j);
     } else {
         doctor_draw(&found, site.unseen, &s->screen, &t);
-        status = verb_print(&t);
+        status = subcommand_print(&t);
     }
     return status == STATUS_OK && found.count ? STATUS_FINDINGS : status;
 }

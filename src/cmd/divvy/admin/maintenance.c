@@ -60,7 +60,7 @@ static error_t parse(int key, char *arg, struct argp_state *state)
         return 0;
     case 'w':
         if (text_parse_duration(arg, "--wait", &c->limit_us, &e) < 0 || c->limit_us <= 0)
-            verb_refuse("%s", e.text[0] ? e.text : "--wait takes a time: 90s, 10m");
+            subcommand_reject_args("%s", e.text[0] ? e.text : "--wait takes a time: 90s, 10m");
         return 0;
     case 'r':
         c->reason = arg;
@@ -70,7 +70,7 @@ static error_t parse(int key, char *arg, struct argp_state *state)
         return 0;
     case ARGP_KEY_ARG:
         if (c->count == sizeof c->words / sizeof *c->words)
-            verb_refuse("more cards than a server has");
+            subcommand_reject_args("more cards than a server has");
         c->words[c->count++] = arg;
         return 0;
     default:
@@ -107,9 +107,9 @@ static void add_window(struct text *t, json_t *w, int64_t now_us)
     text_addf(t, "Plan %" PRIu64 ":", (uint64_t)json_integer_value(json_object_get(w, "id")));
     add_gpus(t, json_object_get(w, "gpus"));
     text_add(t, json_is_true(json_object_get(w, "begun")) ? ", since " : ", from ");
-    when_add(t, json_integer_value(json_object_get(w, "from_wall_us")), now_us);
+    screen_add_timestamp(t, json_integer_value(json_object_get(w, "from_wall_us")), now_us);
     text_add(t, " until ");
-    when_add(t, json_integer_value(json_object_get(w, "until_wall_us")), now_us);
+    screen_add_timestamp(t, json_integer_value(json_object_get(w, "until_wall_us")), now_us);
     text_addf(t, ", by %s%s%s\n", word_of(w, "who"), word_of(w, "reason") ? ": " : "",
               word_of(w, "reason") ? word_of(w, "reason") : "");
     for (size_t i = 0; i < json_array_size(holders); i++)
@@ -124,12 +124,12 @@ static void add_planned(struct text *t, json_t *j)
         add_window(t, json_array_get(planned, i), clock_now().wall_us);
 }
 
-void maintenance_add_out(struct text *t, json_t *out)
+void maintenance_add_unavailable_gpus(struct text *t, json_t *out)
 {
     for (size_t i = 0; i < json_array_size(out); i++) {
-        json_t *card = json_array_get(out, i);
+        json_t *gpu = json_array_get(out, i);
         text_addf(t, "  gpu%" PRIu64 " stays out: %s\n",
-                  (uint64_t)json_integer_value(json_object_get(card, "gpu")), word_of(card, "why"));
+                  (uint64_t)json_integer_value(json_object_get(gpu, "gpu")), word_of(gpu, "why"));
     }
 }
 
@@ -180,21 +180,21 @@ void maintenance_add_state(struct text *t, json_t *j)
     } else if (json_array_size(json_object_get(j, "out"))) {
         text_add(t, "Maintenance has ended.\n");
     }
-    maintenance_add_out(t, json_object_get(j, "out"));
+    maintenance_add_unavailable_gpus(t, json_object_get(j, "out"));
 }
 
 static int show(const struct session *s, json_t *j)
 {
     AUTO(text) struct text t = TEXT_INIT;
     if (s->json)
-        return verb_print_json(j);
+        return subcommand_print_json(j);
     maintenance_add_state(&t, j);
     if (is_released(j))
         text_add(&t, "You can work on the driver now. Afterwards: divvy maintenance end\n");
     add_planned(&t, j);
     if (!t.len)
         text_add(&t, "No maintenance is planned or in progress.\n");
-    return verb_print(&t);
+    return subcommand_print(&t);
 }
 
 /* Whoever is in the way, whenever others are than before: the wait is worth more. */
@@ -214,7 +214,7 @@ static int tell_over(json_t *gpus)
     text_add(&t, "Maintenance is over: ");
     add_list(&t, gpus);
     text_addf(&t, " %s back.\n", json_array_size(gpus) == 1 ? "is" : "are");
-    return verb_print(&t);
+    return subcommand_print(&t);
 }
 
 /* It has ended, or time is up. `gpus`: the cards that it was about. */
@@ -235,14 +235,14 @@ static int show_end(const struct session *s, json_t *now, bool late, json_t *gpu
 /* All is as it was before, but for cards that wait to be tried. */
 static int end_with_trial(const struct session *s, struct client *c, json_t *now)
 {
-    int status = verify_return(s, c, json_object_get(now, "out"));
+    int status = verify_after_maintenance(s, c, json_object_get(now, "out"));
     auto_json json_t *after = NULL;
     struct err e = ERR_INIT;
     if (!s->json)
         return status;
     if (client_get(c, "/v1/maintenance", &after, &e) < 0)
-        return verb_fail(s, &e);
-    int shown = verb_print_json(after);
+        return subcommand_fail(s, &e);
+    int shown = subcommand_print_json(after);
     return status == STATUS_OK ? shown : status;
 }
 
@@ -265,7 +265,7 @@ static int wait_for(const struct session *s, struct client *c, const char *phase
         (void)nanosleep(&pause, NULL); /* shorter is as good */
         int r = client_get(c, "/v1/maintenance", &next, &e);
         if (r < 0 && r != -EHOSTDOWN && r != -EREMOTEIO)
-            return verb_fail(s, &e);
+            return subcommand_fail(s, &e);
         if (!next)
             continue; /* divvyd is coming back */
         json_decref(now);
@@ -273,10 +273,10 @@ static int wait_for(const struct session *s, struct client *c, const char *phase
         bool back = strcmp(phase, "none") == 0 && text_same(word_of(now, "phase"), "away") &&
                     !json_is_true(json_object_get(now, "ending"));
         if (back || word_of(now, "trouble")) {
-            verb_note("%s", word_of(now, "trouble")
-                                ? word_of(now, "trouble")
-                                : "maintenance has not ended: Divvy has not taken the "
-                                  "cards back");
+            subcommand_note("%s", word_of(now, "trouble")
+                                      ? word_of(now, "trouble")
+                                      : "maintenance has not ended: Divvy has not taken the "
+                                        "cards back");
             return STATUS_REFUSED;
         }
     }
@@ -293,7 +293,7 @@ static bool put_gpus(struct session *s, const struct maintenance_call *m, size_t
     json_put(body, "gpus", gpus);
     for (size_t i = first; i < m->count; i++) {
         uint32_t ordinal = 0;
-        if (!cards_parse(s, m->words[i], &ordinal))
+        if (!gpu_index_parse(s, m->words[i], &ordinal))
             return false;
         (void)json_array_append_new(gpus, json_integer(ordinal)); /* divvyd counts them */
     }
@@ -306,11 +306,11 @@ static int send(struct session *s, const struct maintenance_call *m, json_t *bod
     struct err e = ERR_INIT;
     bool begin = strcmp(m->words[0], "begin") == 0, end = strcmp(m->words[0], "end") == 0;
     auto_json json_t *answer = NULL;
-    AUTO_PTR(client_close) struct client *c = verb_connect(s, &status);
+    AUTO_PTR(client_close) struct client *c = subcommand_connect(s, &status);
     if (!c)
         return status;
     if (client_post(c, "/v1/maintenance", body, &answer, &e) < 0)
-        return verb_fail(s, &e);
+        return subcommand_fail(s, &e);
     if (m->no_wait || !(begin || end))
         return show(s, answer);
     return wait_for(s, c, begin ? "away" : "none", answer, m);
@@ -331,10 +331,11 @@ static int plan(struct session *s, const struct maintenance_call *m)
     int64_t from_us, until_us, now_us = clock_now().wall_us;
     auto_json json_t *body = json_object();
     if (m->count < 3)
-        return verb_usage(s, "say from when to when: divvy maintenance plan 22:00 now+12h gpu0");
-    if (moment_parse(m->words[1], now_us, "FROM", &from_us, &e) < 0 ||
-        moment_parse_end(m->words[2], now_us, from_us, "UNTIL", &until_us, &e) < 0)
-        return verb_usage(s, "%s", e.text);
+        return subcommand_usage_error(
+            s, "say from when to when: divvy maintenance plan 22:00 now+12h gpu0");
+    if (timestamp_parse(m->words[1], now_us, "FROM", &from_us, &e) < 0 ||
+        timestamp_parse_end(m->words[2], now_us, from_us, "UNTIL", &until_us, &e) < 0)
+        return subcommand_usage_error(s, "%s", e.text);
     json_put_text(body, "action", "plan");
     json_put(body, "from_wall_us", json_integer(from_us));
     json_put(body, "until_wall_us", json_integer(until_us));
@@ -349,23 +350,24 @@ static int cancel(struct session *s, const struct maintenance_call *m)
     uint64_t id = m->count == 2 ? strtoull(m->words[1], &end, 10) : 0;
     auto_json json_t *body = json_object();
     if (!id || *end || id > INT64_MAX)
-        return verb_usage(s, "say which plan: divvy maintenance cancel ID, as divvy maintenance "
-                             "lists them");
+        return subcommand_usage_error(
+            s, "say which plan: divvy maintenance cancel ID, as divvy maintenance "
+               "lists them");
     json_put_text(body, "action", "cancel");
     json_put_u64(body, "id", id);
     return send(s, m, body);
 }
 
-int verb_maintenance(struct session *s, int argc, char **argv)
+int subcommand_maintenance(struct session *s, int argc, char **argv)
 {
     struct maintenance_call m = { .count = 0 };
-    struct verb_words words = {
+    struct subcommand_syntax words = {
         .options = options,
         .parser = parse,
         .args = "begin [CARD...]\nend [--verify]\nplan FROM UNTIL [CARD...]\ncancel ID\nstatus",
         .doc = doc
     };
-    verb_parse(s, &words, argc, argv, &m);
+    subcommand_parse(s, &words, argc, argv, &m);
     if (m.count && strcmp(m.words[0], "begin") == 0)
         return change(s, &m);
     if (m.count && strcmp(m.words[0], "plan") == 0)
@@ -375,13 +377,13 @@ int verb_maintenance(struct session *s, int argc, char **argv)
     if (m.count == 1 && strcmp(m.words[0], "end") == 0)
         return change(s, &m);
     if (m.count != 0 && (m.count > 1 || strcmp(m.words[0], "status") != 0))
-        return verb_usage(
+        return subcommand_usage_error(
             s, "say what: divvy maintenance begin [CARD...], end, plan, cancel or status");
     int status = STATUS_OK;
     struct err e = ERR_INIT;
     auto_json json_t *j = NULL;
-    AUTO_PTR(client_close) struct client *c = verb_connect(s, &status);
+    AUTO_PTR(client_close) struct client *c = subcommand_connect(s, &status);
     if (!c)
         return status;
-    return client_get(c, "/v1/maintenance", &j, &e) < 0 ? verb_fail(s, &e) : show(s, j);
+    return client_get(c, "/v1/maintenance", &j, &e) < 0 ? subcommand_fail(s, &e) : show(s, j);
 }

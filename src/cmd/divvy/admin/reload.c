@@ -13,7 +13,7 @@ const char *reload_warning(const struct daemon_view *v)
     const json_t *warnings = json_object_get(v->json, "warnings");
     for (size_t i = 0; i < json_array_size(warnings); i++) {
         const json_t *w = json_array_get(warnings, i);
-        if (text_same(json_string_value(json_object_get(w, "code")), REMARK_CONFIG_CHANGED))
+        if (text_same(json_string_value(json_object_get(w, "code")), CONFIG_WARNING_FILE_CHANGED))
             return json_string_value(json_object_get(w, "text"));
     }
     return NULL;
@@ -41,7 +41,7 @@ int reload_daemon(const char *root, struct err *e)
         return r;
     r = client_open(root, &c, e); /* a new connection is served only after the reload */
     if (r == 0)
-        r = client_daemon(c, &v, e);
+        r = client_daemon_status(c, &v, e);
     if (r < 0)
         return err_wrap(e, -EREMOTEIO, "after the reload");
     const char *warning = reload_warning(&v);
@@ -50,20 +50,20 @@ int reload_daemon(const char *root, struct err *e)
     return r;
 }
 
-int verb_reload(struct session *s, int argc, char **argv)
+int subcommand_reload(struct session *s, int argc, char **argv)
 {
     AUTO(text) struct text out = TEXT_INIT;
     struct err e = ERR_INIT;
-    struct verb_words words = { .doc = doc };
-    verb_parse(s, &words, argc, argv, NULL);
+    struct subcommand_syntax words = { .doc = doc };
+    subcommand_parse(s, &words, argc, argv, NULL);
     int r = reload_daemon(s->root, &e);
     if (r < 0)
-        return verb_fail(s, &e);
+        return subcommand_fail(s, &e);
     if (s->json) {
         auto_json json_t *j = json_object();
         json_put_bool(j, "changed", r > 0);
-        return verb_print_json(j);
+        return subcommand_print_json(j);
     }
     text_add(&out, r ? "configuration reloaded\n" : "configuration unchanged\n");
-    return verb_print(&out);
+    return subcommand_print(&out);
 }

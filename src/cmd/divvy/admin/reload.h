@@ -4,7 +4,7 @@
 
 #include "client/command/subcommand.h"
 
-int verb_reload(struct session *s, int argc, char **argv);
+int subcommand_reload(struct session *s, int argc, char **argv);
 
 /*
  * Blocks until the file is in force in the daemon of `root`. 1: it was applied; 0: it was in force

@@ -34,7 +34,7 @@ static error_t parse(int key, char *arg, struct argp_state *state)
     switch (key) {
     case 'g':
         if (!arg[0] || strlen(arg) > 32)
-            verb_refuse("--group '%.40s': a group's name has 1 to 32 characters", arg);
+            subcommand_reject_args("--group '%.40s': a group's name has 1 to 32 characters", arg);
         for (size_t i = 0; s->groups && s->groups[i]; i++)
             if (strcmp(s->groups[i], arg) == 0)
                 return 0;
@@ -44,13 +44,14 @@ static error_t parse(int key, char *arg, struct argp_state *state)
         s->dry = true;
         return 0;
     case ARGP_KEY_ARG:
-        verb_refuse("unexpected argument '%.32s'; to name a group: --group %.32s", arg, arg);
+        subcommand_reject_args("unexpected argument '%.32s'; to name a group: --group %.32s", arg,
+                               arg);
     default:
         return ARGP_ERR_UNKNOWN;
     }
 }
 
-void setup_tell(struct setup *s, enum setup_state state, const char *thing, const char *fmt, ...)
+void setup_report(struct setup *s, enum setup_state state, const char *thing, const char *fmt, ...)
 {
     char *note = NULL;
     va_list ap;
@@ -98,7 +99,7 @@ static void ask_groups(struct setup *s)
     AUTO(text) struct text found = TEXT_INIT;
     auto_free char *line = NULL;
     size_t size = 0;
-    auto_free char *file = file_under(s->root, PLACE_CONFIG);
+    auto_free char *file = file_under(s->root, PATH_CONFIG_FILE);
     if (s->groups || isatty(STDIN_FILENO) != 1 || access(file, F_OK) == 0)
         return;
     list_groups(&found);
@@ -123,32 +124,33 @@ static int make_group(struct setup *s, struct err *e)
 {
     char *const add[] = { (char *)"groupadd", (char *)"--system", (char *)OPERATORS, NULL };
     if (!s->whole) {
-        setup_tell(s, SETUP_SKIP, "group " OPERATORS, "a trial changes no groups of the machine");
+        setup_report(s, SETUP_SKIP, "group " OPERATORS, "a trial changes no groups of the machine");
         return 0;
     }
     if (getgrnam(OPERATORS)) {
-        setup_tell(s, SETUP_THERE, "group " OPERATORS, "%s", "");
+        setup_report(s, SETUP_EXISTS, "group " OPERATORS, "%s", "");
         return 0;
     }
     int r = s->dry ? 0 : setup_run(add, e);
     if (r == 0)
-        setup_tell(s, SETUP_DONE, "group " OPERATORS, "its members may change all jobs and cards");
+        setup_report(s, SETUP_DONE, "group " OPERATORS,
+                     "its members may change all jobs and cards");
     return r;
 }
 
-static int make_folders(struct setup *s, struct err *e)
+static int make_dirs(struct setup *s, struct err *e)
 {
     static const struct {
         const char *path;
         mode_t mode;
-    } folders[] = { { PLACE_ETC, 0755 }, { PLACE_STATE, 0755 }, { PLACE_JOBS, 0700 } };
-    for (size_t i = 0; i < sizeof folders / sizeof *folders; i++) {
-        auto_free char *path = file_under(s->root, folders[i].path);
+    } dirs[] = { { PATH_ETC_DIR, 0755 }, { PATH_STATE_DIR, 0755 }, { PATH_JOBS_DIR, 0700 } };
+    for (size_t i = 0; i < sizeof dirs / sizeof *dirs; i++) {
+        auto_free char *path = file_under(s->root, dirs[i].path);
         bool there = access(path, F_OK) == 0;
-        int r = there || s->dry ? 0 : file_mkdirs(path, folders[i].mode, e);
+        int r = there || s->dry ? 0 : file_mkdirs(path, dirs[i].mode, e);
         if (r < 0)
             return r;
-        setup_tell(s, there ? SETUP_THERE : SETUP_DONE, path, "%s", "");
+        setup_report(s, there ? SETUP_EXISTS : SETUP_DONE, path, "%s", "");
     }
     return 0;
 }
@@ -159,9 +161,9 @@ static int apply_config(struct setup *s, struct err *e)
     int r = s->dry ? -EHOSTDOWN : reload_daemon(s->root, e);
     s->running = r != -EHOSTDOWN;
     if (r > 0)
-        setup_tell(s, SETUP_DONE, "configuration active", "divvyd reloaded divvy.yaml");
+        setup_report(s, SETUP_DONE, "configuration active", "divvyd reloaded divvy.yaml");
     else if (r == -ENOTSUP)
-        setup_tell(s, SETUP_SKIP, "reload", "%s", e->text);
+        setup_report(s, SETUP_SKIP, "reload", "%s", e->text);
     else if (s->running)
         return r;
     return 0;
@@ -178,7 +180,7 @@ static int carry_out(struct setup *s, struct err *e)
     if (r == 0)
         r = make_group(s, e);
     if (r == 0)
-        r = make_folders(s, e);
+        r = make_dirs(s, e);
     if (r == 0)
         r = setup_config(s, e);
     if (r == 0)
@@ -190,7 +192,7 @@ static int carry_out(struct setup *s, struct err *e)
 
 static const char *state_word(const struct setup *s, enum setup_state state)
 {
-    return state == SETUP_THERE  ? "there"
+    return state == SETUP_EXISTS ? "there"
            : state == SETUP_SKIP ? "left out"
            : s->dry              ? "would make"
                                  : "made";
@@ -250,14 +252,14 @@ static int print_text(const struct setup *s, char *const *next)
     for (size_t i = 0; i < s->count; i++) {
         const struct setup_line *l = &s->lines[i];
         text_addf(&t, "%-10s  %s%s%s\n",
-                  l->state == SETUP_THERE ? "exists" : state_word(s, l->state), l->thing,
+                  l->state == SETUP_EXISTS ? "exists" : state_word(s, l->state), l->thing,
                   l->note[0] ? ": " : "", l->note);
     }
     if (next)
         text_add(&t, s->dry ? "\nNothing was changed. Next:\n" : "\nNext:\n");
     for (; next && *next; next++)
         text_addf(&t, "  %s\n", *next);
-    return verb_print(&t);
+    return subcommand_print(&t);
 }
 
 static int print_json(const struct setup *s, char *const *next)
@@ -276,7 +278,7 @@ static int print_json(const struct setup *s, char *const *next)
         (void)json_array_append_new(steps, json_string(*next)); /* as above */
     json_put(j, "lines", lines);
     json_put(j, "next", steps);
-    return verb_print_json(j);
+    return subcommand_print_json(j);
 }
 
 static char *root_of(const struct session *session)
@@ -289,12 +291,12 @@ static char *root_of(const struct session *session)
     return text_fmt("%.*s", (int)len, root);
 }
 
-int verb_setup(struct session *session, int argc, char **argv)
+int subcommand_setup(struct session *session, int argc, char **argv)
 {
     struct setup s = { .root = NULL };
     struct err e = ERR_INIT;
-    struct verb_words words = { .options = options, .parser = parse, .doc = doc };
-    verb_parse(session, &words, argc, argv, &s);
+    struct subcommand_syntax words = { .options = options, .parser = parse, .doc = doc };
+    subcommand_parse(session, &words, argc, argv, &s);
     s.root = root_of(session);
     s.whole = text_same(s.root, "/");
     char **next = NULL;
@@ -307,7 +309,7 @@ int verb_setup(struct session *session, int argc, char **argv)
     else if (!session->json && (r == 0 || s.count))
         status = print_text(&s, next);
     if (r < 0)
-        status = verb_fail(session, &e);
+        status = subcommand_fail(session, &e);
     strv_free(next);
     setup_done(&s);
     return status;

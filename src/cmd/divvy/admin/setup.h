@@ -14,9 +14,9 @@
 #include "client/command/subcommand.h"
 
 enum setup_state {
-    SETUP_DONE,  /* made now; in a dry run: would be made */
-    SETUP_THERE, /* was there */
-    SETUP_SKIP,  /* cannot be, or need not be, here */
+    SETUP_DONE,   /* made now; in a dry run: would be made */
+    SETUP_EXISTS, /* was there */
+    SETUP_SKIP,   /* cannot be, or need not be, here */
 };
 
 struct setup_line {
@@ -36,7 +36,7 @@ struct setup {
 };
 
 /* Adds a line. */
-void setup_tell(struct setup *s, enum setup_state state, const char *thing, const char *fmt, ...)
+void setup_report(struct setup *s, enum setup_state state, const char *thing, const char *fmt, ...)
     __attribute__((format(printf, 4, 5)));
 
 /* Are they groups of this machine? -ENOENT names the one that is not. */

@@ -18,7 +18,7 @@ static const char head[] =
     "# Divvy on this machine. divvy.yaml(5) explains every key and its default; lines\n"
     "# with a # in front are examples. After a change: divvyd --check, then ";
 
-static const char cards[] =
+static const char gpus[] =
     " (jobs keep running).\n"
     "\n"
     "# New cards are watched, not touched. To use one: 'divvy pool gpu0 queue', and\n"
@@ -105,7 +105,7 @@ static char *config_text(char *const *groups, bool shared, bool legacy)
     AUTO(text) struct text t = TEXT_INIT;
     text_add(&t, head);
     text_add(&t, legacy ? "systemctl\n# restart divvyd" : "divvy\n# reload");
-    text_add(&t, cards);
+    text_add(&t, gpus);
     text_add(&t, shared ? sharing : for_trial);
     if (!legacy)
         text_addf(&t, "%s%s%s%s", long_jobs_comment, shared ? "" : "#", long_jobs, binding);
@@ -176,10 +176,11 @@ static void tell_monitors(struct setup *s, const struct divvyd_config *c)
 {
     auto_free char *line = setup_monitors(s->root);
     if (line && !c->mode_services.count)
-        setup_tell(s, SETUP_SKIP, "mode_services",
-                   "monitors keep every card open, so no card can be cut into slices; this line in "
-                   "divvy.yaml stops them for a few seconds during a change: %s",
-                   line);
+        setup_report(
+            s, SETUP_SKIP, "mode_services",
+            "monitors keep every card open, so no card can be cut into slices; this line in "
+            "divvy.yaml stops them for a few seconds during a change: %s",
+            line);
 }
 
 /* Whose accounts the file lacks; it is its owner's to change. */
@@ -190,12 +191,12 @@ static void tell_missing(struct setup *s, const char *file, const struct divvyd_
         if (!divvyd_config_account(c, s->groups[i]))
             text_addf(&missing, "%s%s", missing.len ? ", " : "", s->groups[i]);
     if (missing.len)
-        setup_tell(s, SETUP_THERE, file,
-                   "it is yours and was left alone; it has no account for %s: add one under "
-                   "accounts:",
-                   missing.buf);
+        setup_report(s, SETUP_EXISTS, file,
+                     "it is yours and was left alone; it has no account for %s: add one under "
+                     "accounts:",
+                     missing.buf);
     else
-        setup_tell(s, SETUP_THERE, file, "%s", "");
+        setup_report(s, SETUP_EXISTS, file, "%s", "");
 }
 
 /* Is the file still as an earlier setup wrote it for these groups? */
@@ -233,7 +234,7 @@ static int add_groups(struct setup *s, const struct divvyd_config *c, const char
     if (added.len)
         r = write_config(s, groups, legacy, file, e);
     if (added.len && r == 0) {
-        setup_tell(s, SETUP_DONE, file, "%s added under accounts:", added.buf);
+        setup_report(s, SETUP_DONE, file, "%s added under accounts:", added.buf);
         r = 1;
     }
     strv_free(groups);
@@ -242,8 +243,8 @@ static int add_groups(struct setup *s, const struct divvyd_config *c, const char
 
 int setup_config(struct setup *s, struct err *e)
 {
-    auto_free char *dir = file_under(s->root, PLACE_ETC);
-    auto_free char *file = file_under(s->root, PLACE_CONFIG);
+    auto_free char *dir = file_under(s->root, PATH_ETC_DIR);
+    auto_free char *file = file_under(s->root, PATH_CONFIG_FILE);
     struct divvyd_config c;
     int r = divvyd_config_read(file, &c, e);
     if (r == 0) {
@@ -258,7 +259,7 @@ int setup_config(struct setup *s, struct err *e)
     if (r == -ENOENT)
         r = write_config(s, s->groups, false, file, e);
     if (r == 0)
-        setup_tell(s, SETUP_DONE, file, "%zu account%s, every card in pool off",
-                   strv_count(s->groups), strv_count(s->groups) == 1 ? "" : "s");
+        setup_report(s, SETUP_DONE, file, "%zu account%s, every card in pool off",
+                     strv_count(s->groups), strv_count(s->groups) == 1 ? "" : "s");
     return r;
 }

@@ -11,15 +11,15 @@ static const char *const monitors[] = { "dcgm-exporter", "nvidia-dcgm-exporter",
                                         "nvidia-dcgm" };
 
 /* Where units lie: systemd.unit(5). */
-static const char *const folders[] = { "/etc/systemd/system", "/usr/local/lib/systemd/system",
-                                       "/usr/lib/systemd/system", "/lib/systemd/system" };
+static const char *const dirs[] = { "/etc/systemd/system", "/usr/local/lib/systemd/system",
+                                    "/usr/lib/systemd/system", "/lib/systemd/system" };
 
 /* A unit that is masked is a link to /dev/null. */
 static bool is_there(const char *root, const char *name)
 {
-    for (size_t i = 0; i < sizeof folders / sizeof *folders; i++) {
+    for (size_t i = 0; i < sizeof dirs / sizeof *dirs; i++) {
         struct stat st;
-        auto_free char *below = text_fmt("%s/%s.service", folders[i], name);
+        auto_free char *below = text_fmt("%s/%s.service", dirs[i], name);
         auto_free char *path = file_under(root, below);
         if (stat(path, &st) == 0)
             return S_ISREG(st.st_mode);

@@ -20,11 +20,11 @@ static const char *const dirs[] = { "/etc/systemd/system", "/run/systemd/system"
 
 int setup_run(char *const argv[], struct err *e)
 {
-    struct run run = { .argv = argv, .shown = true, .tied = true };
-    AUTO(run_end) struct run_end end = RUN_END_INIT;
+    struct subprocess run = { .argv = argv, .shown = true, .tied = true };
+    AUTO(subprocess_result) struct subprocess_result end = SUBPROCESS_RESULT_INIT;
     auto_free char *who = text_fmt("%s%s%s", argv[0], argv[1] ? " " : "", argv[1] ? argv[1] : "");
-    int r = run_wait(&run, &end, e);
-    return r < 0 ? r : run_judge(&end, who, e);
+    int r = subprocess_run(&run, &end, e);
+    return r < 0 ? r : subprocess_check_result(&end, who, e);
 }
 
 /* Where systemd finds it already; NULL: nowhere. */
@@ -53,7 +53,7 @@ static int install_unit(struct setup *s, const char *name, struct err *e)
 {
     auto_free char *known = unit_known(s, name);
     if (known) {
-        setup_tell(s, SETUP_THERE, known, "%s", "");
+        setup_report(s, SETUP_EXISTS, known, "%s", "");
         return 0;
     }
     auto_free char *source = unit_source(name);
@@ -69,7 +69,7 @@ static int install_unit(struct setup *s, const char *name, struct err *e)
         r = fd < 0 ? err_sys(e, "cannot open %s", dir) : file_replace(fd, name, text, len, 0644, e);
     }
     if (r == 0)
-        setup_tell(s, SETUP_DONE, path, "%s", "");
+        setup_report(s, SETUP_DONE, path, "%s", "");
     return r;
 }
 
@@ -80,7 +80,7 @@ int setup_units(struct setup *s, struct err *e)
     bool made = false;
     int r = 0;
     if (s->whole && !booted) {
-        setup_tell(s, SETUP_SKIP, "units", "systemd does not run this machine");
+        setup_report(s, SETUP_SKIP, "units", "systemd does not run this machine");
         return 0;
     }
     for (size_t i = 0; r == 0 && i < sizeof names / sizeof *names; i++)

@@ -47,7 +47,7 @@ static bool is_known(const char *word)
 
 static error_t parse(int key, char *arg, struct argp_state *state)
 {
-    struct slurm_call *c = state->input;
+    struct slurm_args *c = state->input;
     switch (key) {
     case KEY_DIFF:
         c->diff = true;
@@ -63,60 +63,62 @@ static error_t parse(int key, char *arg, struct argp_state *state)
         c->once = true;
         return 0;
     case ARGP_KEY_ARG:
-        if (c->verb)
-            verb_refuse("what is '%s' here? divvy slurm %s takes no further word", arg, c->verb);
+        if (c->subcommand)
+            subcommand_reject_args("what is '%s' here? divvy slurm %s takes no further word", arg,
+                                   c->subcommand);
         if (!is_known(arg))
-            verb_refuse("there is no divvy slurm %s; there are check, conf and sync", arg);
-        c->verb = arg;
+            subcommand_reject_args("there is no divvy slurm %s; there are check, conf and sync",
+                                   arg);
+        c->subcommand = arg;
         return 0;
     case ARGP_KEY_END:
-        if (!c->verb)
-            verb_refuse("what is to be done? divvy slurm check looks at Slurm's files");
-        if (c->diff && !text_same(c->verb, "conf"))
-            verb_refuse("--diff is an option of divvy slurm conf");
+        if (!c->subcommand)
+            subcommand_reject_args("what is to be done? divvy slurm check looks at Slurm's files");
+        if (c->diff && !text_same(c->subcommand, "conf"))
+            subcommand_reject_args("--diff is an option of divvy slurm conf");
         return 0;
     default:
         return ARGP_ERR_UNKNOWN;
     }
 }
 
-static int check(const struct session *s, const struct slurm_call *c)
+static int check(const struct session *s, const struct slurm_args *c)
 {
     AUTO(slurm_site) struct slurm_site site = SLURM_SITE_INIT;
     AUTO(findings) struct findings found = FINDINGS_INIT;
     AUTO(text) struct text t = TEXT_INIT;
     struct err e = ERR_INIT;
     if (slurm_site_read(c->dir, c->node, &site, &e) < 0)
-        return verb_fail(s, &e);
+        return subcommand_fail(s, &e);
     const char *root = getenv("DIVVY_DRIVER_ROOT");
-    int status = cards_now(s, &site.inv);
+    int status = gpu_inventory_get(s, &site.inv);
     if (status != STATUS_OK)
         return status;
-    (void)grant_numbers_read(root ? root : "/", &site.numbers,
-                             NULL); /* then slices are not judged */
-    slurm_site_look(&site, root);
+    (void)device_numbers_read(root ? root : "/", &site.numbers,
+                              NULL); /* then slices are not judged */
+    slurm_site_check_files(&site, root);
     if (slurm_check(&site, &found, &e) < 0)
-        return verb_fail(s, &e);
+        return subcommand_fail(s, &e);
     if (s->json) {
         json_t *j = json_object();
         json_put(j, "findings", findings_json(&found));
-        status = verb_print_json(j);
+        status = subcommand_print_json(j);
         json_decref(j);
     } else {
         doctor_draw(&found, NULL, &s->screen, &t);
-        status = verb_print(&t);
+        status = subcommand_print(&t);
     }
     return status == STATUS_OK && found.count ? STATUS_FINDINGS : status;
 }
 
-int verb_slurm(struct session *s, int argc, char **argv)
+int subcommand_slurm(struct session *s, int argc, char **argv)
 {
-    struct slurm_call c = { .dir = NULL };
-    struct verb_words words = {
+    struct slurm_args c = { .dir = NULL };
+    struct subcommand_syntax words = {
         .options = options, .parser = parse, .args = "check\nconf\nsync", .doc = doc
     };
-    verb_parse(s, &words, argc, argv, &c);
-    return strcmp(c.verb, "check") == 0  ? check(s, &c)
-           : strcmp(c.verb, "conf") == 0 ? slurm_conf(s, &c)
-                                         : slurm_sync(s, &c);
+    subcommand_parse(s, &words, argc, argv, &c);
+    return strcmp(c.subcommand, "check") == 0  ? check(s, &c)
+           : strcmp(c.subcommand, "conf") == 0 ? slurm_conf(s, &c)
+                                               : slurm_sync(s, &c);
 }

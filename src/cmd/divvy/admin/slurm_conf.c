@@ -19,10 +19,10 @@
 static uint32_t find_release(void)
 {
     char *argv[] = { (char *)"slurmd", (char *)"-V", NULL };
-    AUTO(run_end) struct run_end end = RUN_END_INIT;
-    struct run r = { .argv = argv, .limit_us = 10 * CLOCK_SECOND, .keep_bytes = 256 };
+    AUTO(subprocess_result) struct subprocess_result end = SUBPROCESS_RESULT_INIT;
+    struct subprocess r = { .argv = argv, .limit_us = 10 * CLOCK_SECOND, .keep_bytes = 256 };
     unsigned year, month;
-    if (run_wait(&r, &end, NULL) < 0 || end.status != 0)
+    if (subprocess_run(&r, &end, NULL) < 0 || end.status != 0)
         return 0;
     const char *number = strpbrk(end.said, "0123456789");
     return number && sscanf(number, "%2u.%2u", &year, &month) == 2 ? year * 100 + month : 0;
@@ -44,7 +44,7 @@ static int write_files(const struct session *s, const char *dir, const struct sl
     if (!is_empty(dir)) {
         err_set(&e, -EEXIST,
                 "%s has files already; name a new folder, and take from it what yours lack", dir);
-        return verb_fail(s, &e);
+        return subcommand_fail(s, &e);
     }
     int r = file_mkdirs(dir, 0755, &e);
     auto_close int fd = r == 0 ? open(dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC) : -1;
@@ -52,7 +52,7 @@ static int write_files(const struct session *s, const char *dir, const struct sl
         r = err_sys(&e, "cannot open %s", dir);
     for (; r == 0 && files->name; files++)
         r = file_replace(fd, files->name, files->text, strlen(files->text), 0644, &e);
-    return r < 0 ? verb_fail(s, &e) : STATUS_OK;
+    return r < 0 ? subcommand_fail(s, &e) : STATUS_OK;
 }
 
 /* What is left to do by hand. */
@@ -76,15 +76,15 @@ static void add_steps(const struct slurm_host *n, const struct slurm_counts *c, 
                   plugin);
 }
 
-static bool has_card(const struct inventory *inv)
+static bool has_gpu(const struct inventory *inv)
 {
-    for (size_t i = 0; i < inv->card_count; i++)
-        if (inv->cards[i].pool == POOL_SLURM)
+    for (size_t i = 0; i < inv->gpu_count; i++)
+        if (inv->gpus[i].pool == POOL_SLURM)
             return true;
     return false;
 }
 
-static int print_files(const struct session *s, const struct slurm_call *c,
+static int print_files(const struct session *s, const struct slurm_args *c,
                        const struct slurm_site *site, const struct slurm_host *n,
                        const struct slurm_counts *counts)
 {
@@ -98,34 +98,35 @@ static int print_files(const struct session *s, const struct slurm_call *c,
     add_steps(n, counts, n->plugin, &t);
     slurm_files_done(files);
     if (old && !strstr(old->file, "divvy-node.conf"))
-        verb_note("%s:%u defines %s already, and Slurm does not start with two definitions. Drain "
-                  "the node and remove it there, or apply `divvy slurm conf --diff` instead",
-                  old->file, old->line, site->node);
-    return status == STATUS_OK ? verb_print(&t) : status;
+        subcommand_note(
+            "%s:%u defines %s already, and Slurm does not start with two definitions. Drain "
+            "the node and remove it there, or apply `divvy slurm conf --diff` instead",
+            old->file, old->line, site->node);
+    return status == STATUS_OK ? subcommand_print(&t) : status;
 }
 
 /* Without --diff, a site that has no files or lacks the node yet gets them from scratch. */
-static int configure(const struct session *s, const struct slurm_call *c, struct slurm_site *site,
+static int configure(const struct session *s, const struct slurm_args *c, struct slurm_site *site,
                      struct slurm_host *n)
 {
     AUTO(slurm_counts) struct slurm_counts counts = { .constant = true };
     AUTO(slurm_adoption) struct slurm_adoption a = SLURM_ADOPTION_INIT;
     struct err e = ERR_INIT;
-    char **names = slurm_expand(c->node ? c->node : "");
+    char **names = slurm_hostlist_expand(c->node ? c->node : "");
     const char *first = names ? names[0] : "";
     int r = slurm_site_read(c->diff ? c->dir : NULL, c->node ? first : NULL, site, &e);
     n->name = c->node ? c->node : site->node;
     strv_free(names);
-    slurm_count(&site->inv, &counts);
+    slurm_count_gres(&site->inv, &counts);
     n->fixed_slices = slurm_has_fixed_slices(site);
     if (r == 0)
         r = slurm_adopt(site, n, &counts, &a, &e);
     if (r == 0 && c->diff)
         r = slurm_diff(site, &a, n, &counts, &e);
     if (c->diff)
-        return r < 0 ? verb_fail(s, &e) : STATUS_OK;
+        return r < 0 ? subcommand_fail(s, &e) : STATUS_OK;
     if (r < 0 && r != -ENOENT)
-        verb_note("the site's files are not taken into account: %s", e.text);
+        subcommand_note("the site's files are not taken into account: %s", e.text);
     const struct slurm_line *types = slurm_find(&site->conf, "GresTypes");
     struct slurm_host with = *n;
     with.gres_types = types ? slurm_value(types, "GresTypes") : NULL;
@@ -134,20 +135,20 @@ static int configure(const struct session *s, const struct slurm_call *c, struct
     return print_files(s, c, site, &with, &counts);
 }
 
-int slurm_conf(const struct session *s, const struct slurm_call *c)
+int slurm_conf(const struct session *s, const struct slurm_args *c)
 {
     AUTO(slurm_site) struct slurm_site site = SLURM_SITE_INIT;
     struct sysinfo machine;
     struct err e = ERR_INIT;
-    int status = cards_now(s, &site.inv);
+    int status = gpu_inventory_get(s, &site.inv);
     if (status != STATUS_OK)
         return status;
-    if (!has_card(&site.inv)) {
+    if (!has_gpu(&site.inv)) {
         err_set(&e, -ENOENT, "no card is in pool slurm; give it one: divvy pool gpu0 slurm");
-        return verb_fail(s, &e);
+        return subcommand_fail(s, &e);
     }
     const char *driver = getenv("DIVVY_DRIVER_ROOT");
-    (void)grant_numbers_read(driver ? driver : "/", &site.numbers, NULL); /* for fixed slices */
+    (void)device_numbers_read(driver ? driver : "/", &site.numbers, NULL); /* for fixed slices */
     uint32_t release = find_release();
     auto_free char *plugin =
         release ? text_fmt("%s/%u.%02u/slice.so", DIVVY_SLURM_PLUGINS, release / 100, release % 100)

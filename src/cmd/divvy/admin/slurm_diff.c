@@ -29,7 +29,7 @@ static char *patch_name(const char *dir, const char *path)
     const char *name = real ? real : path;
     if (text_starts(name, prefix))
         return text_dup(name + strlen(prefix));
-    verb_note("%s is outside of %s: patch will ask for its name", name, dir);
+    subcommand_note("%s is outside of %s: patch will ask for its name", name, dir);
     return text_dup(name + (name[0] == '/'));
 }
 
@@ -49,10 +49,10 @@ static int print_diff(const char *dir, const char *path, const char *before, con
     char *argv[] = {
         (char *)"diff", (char *)"-uN", from, to, (char *)"--", (char *)path, copy, NULL
     };
-    AUTO(run_end) struct run_end end = RUN_END_INIT;
+    AUTO(subprocess_result) struct subprocess_result end = SUBPROCESS_RESULT_INIT;
     if (r == 0)
-        r = run_wait(&(struct run){ .argv = argv, .shown = true }, &end, e);
-    return r < 0 || end.status == 1 ? r : run_judge(&end, "diff", e);
+        r = subprocess_run(&(struct subprocess){ .argv = argv, .shown = true }, &end, e);
+    return r < 0 || end.status == 1 ? r : subprocess_check_result(&end, "diff", e);
 }
 
 static int diff_edits(const char *dir, const struct slurm_edits *edits, struct err *e)
@@ -93,9 +93,9 @@ static void warn_of_unused_script(const struct slurm_site *site, const char *dir
     const struct slurm_line *line = slurm_find(&site->conf, "JobSubmitPlugins");
     if ((!line || !strstr(slurm_value(line, "JobSubmitPlugins"), "lua")) &&
         read_text(path, &text, NULL) == 0 && !slurm_job_submit_is_generated(text))
-        verb_note("%s is not in use now, and the patch activates it for all jobs; if it is "
-                  "obsolete, remove it and make the patch again",
-                  path);
+        subcommand_note("%s is not in use now, and the patch activates it for all jobs; if it is "
+                        "obsolete, remove it and make the patch again",
+                        path);
 }
 
 int slurm_diff(const struct slurm_site *site, const struct slurm_adoption *a,
@@ -114,9 +114,9 @@ int slurm_diff(const struct slurm_site *site, const struct slurm_adoption *a,
     if (r == 0 && counts->units_max)
         warn_of_unused_script(site, dir);
     for (const char *note = a->notes.buf; r == 0 && *note; note += strcspn(note, "\n") + 1)
-        verb_note("%.*s", (int)strcspn(note, "\n"), note);
+        subcommand_note("%.*s", (int)strcspn(note, "\n"), note);
     if (r == 0 && counts->units_max && !slurm_plugin_line(site) && access(host->plugin, F_OK) < 0)
-        verb_note("%s is missing: install divvy-slurm, or build the plugin for this Slurm",
-                  host->plugin);
+        subcommand_note("%s is missing: install divvy-slurm, or build the plugin for this Slurm",
+                        host->plugin);
     return r;
 }

@@ -23,28 +23,30 @@
 
 int sync_command(char *const *argv, char **ret_output, struct err *e)
 {
-    AUTO(run_end) struct run_end end = RUN_END_INIT;
-    struct run r = { .argv = argv, .limit_us = SYNC_COMMAND_US, .keep_bytes = RUN_KEEP_MAX };
-    int code = run_wait(&r, &end, e);
+    AUTO(subprocess_result) struct subprocess_result end = SUBPROCESS_RESULT_INIT;
+    struct subprocess r = { .argv = argv,
+                            .limit_us = SYNC_COMMAND_US,
+                            .keep_bytes = SUBPROCESS_OUTPUT_MAX };
+    int code = subprocess_run(&r, &end, e);
     if (code == 0)
-        code = run_judge(&end, argv[0], e);
+        code = subprocess_check_result(&end, argv[0], e);
     if (code == 0 && ret_output)
         *ret_output = text_dup(end.said ? end.said : "");
     return code;
 }
 
 /* Once until it works again. */
-static void complain(struct sync *s, const struct err *e)
+static void complain(struct slurm_sync_state *s, const struct err *e)
 {
     if (!s->quiet)
-        verb_note("%s", e->text);
+        subcommand_note("%s", e->text);
     s->quiet = true;
 }
 
 /* ---- counts ---- */
 
 /* The file first: slurmctld reads it again when it starts, or somebody tells it to. */
-static int write_file(const struct sync *s, const char *gres, struct err *e)
+static int write_file(const struct slurm_sync_state *s, const char *gres, struct err *e)
 {
     auto_free char *text = NULL;
     if (!s->file[0])
@@ -63,7 +65,8 @@ char *sync_value(const char *shown, const char *key)
     return text_fmt("%.*s", (int)strcspn(at, " \n"), at);
 }
 
-static int update_node(const struct sync *s, const char *first, const char *second, struct err *e)
+static int update_node(const struct slurm_sync_state *s, const char *first, const char *second,
+                       struct err *e)
 {
     auto_free char *node = text_fmt("nodename=%s", s->node);
     char *argv[] = {
@@ -73,13 +76,14 @@ static int update_node(const struct sync *s, const char *first, const char *seco
 }
 
 /* scontrol replaces the whole list, so the site's own entries are sent back with ours. */
-static int send_counts(struct sync *s, const char *shown, const char *counts, struct err *e)
+static int send_counts(struct slurm_sync_state *s, const char *shown, const char *counts,
+                       struct err *e)
 {
     auto_free char *present = sync_value(shown, " Gres=");
     auto_free char *merged = slurm_gres_merge(present, counts);
     auto_free char *own = slurm_gres_merge("", counts), *setting = text_fmt("gres=%s", merged);
     bool offered = slurm_gres_sum(own, "unit", "mem") || slurm_gres_sum(present, "unit", NULL);
-    if (!own[0] || !offered || (text_same(s->sent, counts) && slurm_gres_holds(present, own)))
+    if (!own[0] || !offered || (text_same(s->sent, counts) && slurm_gres_matches(present, own)))
         return 0;
     s->recounted = true;
     int r = write_file(s, counts, e);
@@ -91,7 +95,8 @@ static int send_counts(struct sync *s, const char *shown, const char *counts, st
 }
 
 /* Slurm cannot take one of several GPUs out of service. Others' drains are left alone. */
-static int send_health(struct sync *s, const char *shown, const char *unhealthy, struct err *e)
+static int send_health(struct slurm_sync_state *s, const char *shown, const char *unhealthy,
+                       struct err *e)
 {
     auto_free char *state = sync_value(shown, " State=");
     auto_free char *named = sync_value(shown, " Reason=" DRAIN_REASON);
@@ -107,7 +112,7 @@ static int send_health(struct sync *s, const char *shown, const char *unhealthy,
 }
 
 /* `scontrol show node` loads all nodes of the cluster; `sinfo -n` loads one. */
-static bool is_current(const struct sync *s)
+static bool is_current(const struct slurm_sync_state *s)
 {
     char *argv[] = { (char *)"sinfo",
                      (char *)"--local",
@@ -122,10 +127,11 @@ static bool is_current(const struct sync *s)
         return false;
     auto_free char *present = sync_value(shown, " Gres="), *own = slurm_gres_merge("", s->sent);
     auto_free char *named = sync_value(shown, " Reason=" DRAIN_REASON);
-    return slurm_gres_holds(present, own) && text_same(named, s->unhealthy);
+    return slurm_gres_matches(present, own) && text_same(named, s->unhealthy);
 }
 
-static int send_node(struct sync *s, const char *counts, const char *unhealthy, struct err *e)
+static int send_node(struct slurm_sync_state *s, const char *counts, const char *unhealthy,
+                     struct err *e)
 {
     char *argv[] = {
         (char *)"scontrol", (char *)"show", (char *)"node", s->node, (char *)"-o", NULL
@@ -159,23 +165,23 @@ static int send_node(struct sync *s, const char *counts, const char *unhealthy, 
     return 0;
 }
 
-static int sync_node(struct sync *s, struct err *e)
+static int sync_node(struct slurm_sync_state *s, struct err *e)
 {
     AUTO(slurm_counts) struct slurm_counts counts = { .constant = s->jobs_wait };
-    AUTO(inventory) struct inventory inv = { .card_count = 0 };
+    AUTO(inventory) struct inventory inv = { .gpu_count = 0 };
     AUTO(text) struct text gres = TEXT_INIT, unhealthy = TEXT_INIT;
     int r = client_inventory(s->client, &inv, e);
     if (r < 0)
         return r;
-    slurm_count(&inv, &counts);
+    slurm_count_gres(&inv, &counts);
     slurm_add_gres(&gres, &counts);
     slurm_add_unhealthy(&unhealthy, &inv);
-    return inv.card_count ? send_node(s, gres.buf, unhealthy.buf, e) : 0;
+    return inv.gpu_count ? send_node(s, gres.buf, unhealthy.buf, e) : 0;
 }
 
 /* ---- until it is ended ---- */
 
-static int wait_for_change(struct sync *s, struct err *e)
+static int wait_for_change(struct slurm_sync_state *s, struct err *e)
 {
     auto_json json_t *answer = NULL;
     auto_free char *path =
@@ -187,22 +193,22 @@ static int wait_for_change(struct sync *s, struct err *e)
 }
 
 /* divvyd exports the file's modification time, which O_TRUNC sets. On failure the alert fires. */
-static void record_success(const struct sync *s)
+static void record_success(const struct slurm_sync_state *s)
 {
     auto_free char *root = client_root(s->session->root);
-    auto_free char *path = file_under(root, PLACE_SLURM_SYNC);
+    auto_free char *path = file_under(root, PATH_SLURM_SYNC);
     int fd = open(path, O_WRONLY | O_CREAT | O_TRUNC | O_NOFOLLOW | O_CLOEXEC, 0644);
     if (fd >= 0)
         (void)close(fd); /* nothing was written */
 }
 
-static int round_of(struct sync *s, struct err *e)
+static int round_of(struct slurm_sync_state *s, struct err *e)
 {
     int r = sync_node(s, e);
     return r < 0 ? r : sync_jobs(s, e);
 }
 
-static int go_on(struct sync *s)
+static int go_on(struct slurm_sync_state *s)
 {
     struct err e = ERR_INIT;
     int r = round_of(s, &e);
@@ -213,7 +219,7 @@ static int go_on(struct sync *s)
         r = wait_for_change(s, &e);
     }
     if (s->call->once)
-        return r < 0 ? verb_fail(s->session, &e) : STATUS_OK;
+        return r < 0 ? subcommand_fail(s->session, &e) : STATUS_OK;
     if (r < 0) {
         complain(s, &e);
         s->reconciled_boot_us = 0; /* epilogs may have found no divvyd */
@@ -227,7 +233,7 @@ static int go_on(struct sync *s)
  * nodes has the counts of none: neither is ours to write. With constant counts there is no need
  * to write to a file of the site either.
  */
-static int find_file(struct sync *s, struct err *e)
+static int find_file(struct slurm_sync_state *s, struct err *e)
 {
     AUTO(slurm_site) struct slurm_site site = SLURM_SITE_INIT;
     int r = slurm_site_read(s->call->dir, s->call->node, &site, e);
@@ -238,26 +244,26 @@ static int find_file(struct sync *s, struct err *e)
         return err_set(e, -ENOENT, "%s has no NodeName line for %s", site.conf_name, site.node);
     bool copy = slurm_is_cached_copy(line->file);
     bool alone = text_same(slurm_value(line, "NodeName"), site.node);
-    s->jobs_wait = slurm_jobs_wait(&site);
+    s->jobs_wait = slurm_plugin_has_busy_wait(&site);
     bool sites = s->jobs_wait && !strstr(line->file, "divvy-node.conf");
     s->file = text_dup(copy || sites || !alone || access(line->file, W_OK) < 0 ? "" : line->file);
     s->node = text_dup(site.node);
-    s->has_could_be = slurm_has_could_be(&site);
+    s->has_placeholder_node = slurm_has_placeholder_node(&site);
     return 0;
 }
 
-int slurm_sync(const struct session *session, const struct slurm_call *c)
+int slurm_sync(const struct session *session, const struct slurm_args *c)
 {
-    struct sync s = { .session = session, .call = c };
+    struct slurm_sync_state s = { .session = session, .call = c };
     struct err e = ERR_INIT;
     int status = -1;
     if (find_file(&s, &e) < 0)
-        return verb_fail(session, &e);
+        return subcommand_fail(session, &e);
     while (status < 0) {
         if (client_open(session->root, &s.client, &e) == 0)
             status = go_on(&s);
         else if (c->once)
-            status = verb_fail(session, &e);
+            status = subcommand_fail(session, &e);
         else
             complain(&s, &e);
         client_close(take_ptr(s.client));

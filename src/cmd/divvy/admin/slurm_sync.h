@@ -6,17 +6,17 @@
 
 #define SYNC_COMMAND_US (20 * CLOCK_SECOND) /* time limit of scontrol and squeue */
 
-struct sync {
+struct slurm_sync_state {
     const struct session *session;
-    const struct slurm_call *call;
+    const struct slurm_args *call;
     struct client *client;
     char *node;
-    char *file;        /* holds a line for this node alone; "": there is none to write */
-    bool jobs_wait;    /* the plugin has busy=wait, so the counts are constant */
-    bool has_could_be; /* pending jobs are then never held for BadConstraints */
-    bool recounted;    /* counts were sent since such jobs were last released */
-    char *sent;        /* the counts that slurmctld last accepted; NULL: none yet */
-    char *unhealthy;   /* the whole GPUs that were unhealthy at that time */
+    char *file;                /* holds a line for this node alone; "": there is none to write */
+    bool jobs_wait;            /* the plugin has busy=wait, so the counts are constant */
+    bool has_placeholder_node; /* pending jobs are then never held for BadConstraints */
+    bool recounted;            /* counts were sent since such jobs were last released */
+    char *sent;                /* the counts that slurmctld last accepted; NULL: none yet */
+    char *unhealthy;           /* the whole GPUs that were unhealthy at that time */
     int64_t sent_boot_us;
     int64_t reconciled_boot_us; /* 0: never */
     int64_t extended_wall_us;   /* waiting time up to then has been added to time limits */
@@ -31,7 +31,7 @@ int sync_command(char *const *argv, char **ret_output, struct err *e);
  * Extends the time limits of jobs that wait for slices. Once a minute, also repairs what a crash
  * left between jobs and leases (slurm/conf/job_reconcile.h).
  */
-int sync_jobs(struct sync *s, struct err *e);
+int sync_jobs(struct slurm_sync_state *s, struct err *e);
 
 /* The value after " Key=" in scontrol's output; "" if it is missing. Caller frees. */
 char *sync_value(const char *shown, const char *key);

@@ -27,13 +27,15 @@ static int list_jobs(const char *filter, struct text *list, struct err *e)
     auto_free char *script =
         text_fmt("exec squeue --local -a -h %s -o '%s' >\"$0\"", filter, SLURM_JOBS_FORMAT);
     char *argv[] = { (char *)"sh", (char *)"-c", script, file, NULL };
-    AUTO(run_end) struct run_end end = RUN_END_INIT;
-    struct run run = { .argv = argv, .limit_us = SYNC_COMMAND_US, .keep_bytes = RUN_KEEP_MAX };
-    int r = run_wait(&run, &end, e);
+    AUTO(subprocess_result) struct subprocess_result end = SUBPROCESS_RESULT_INIT;
+    struct subprocess run = { .argv = argv,
+                              .limit_us = SYNC_COMMAND_US,
+                              .keep_bytes = SUBPROCESS_OUTPUT_MAX };
+    int r = subprocess_run(&run, &end, e);
     if (r == 0 && end.said && strstr(end.said, "Invalid job id"))
         return 0; /* it ended long ago */
     if (r == 0)
-        r = run_judge(&end, "squeue", e);
+        r = subprocess_check_result(&end, "squeue", e);
     if (r == 0)
         r = file_read(AT_FDCWD, file, LIST_MAX, &lines, NULL, e);
     if (r == 0)
@@ -60,7 +62,7 @@ static char *show(const char *entity, const char *name)
 }
 
 /* A lease is also unused during a long Prolog of the site, or in an idle salloc. */
-static bool launch_was_lost(const struct sync *s, const char *name)
+static bool launch_was_lost(const struct slurm_sync_state *s, const char *name)
 {
     auto_free char *job = show("job", name), *batch = sync_value(job, " BatchFlag=");
     if (!batch[0] || text_same(batch, "0"))
@@ -70,45 +72,47 @@ static bool launch_was_lost(const struct sync *s, const char *name)
     return strtoll(restarted, NULL, 10) >= strtoll(started, NULL, 10);
 }
 
-static int act(struct sync *s, const struct slurm_job_act *a, const char *jobs, struct err *e)
+static int act(struct slurm_sync_state *s, const struct slurm_action *a, const char *jobs,
+               struct err *e)
 {
     auto_json json_t *body = json_object(), *answer = NULL;
     auto_free char *id = text_fmt("%" PRIu64, a->job), *name = slurm_job_name(jobs, a->job);
-    char *verb = (char *)(a->kind == SLURM_RELEASE ? "release" : "requeue");
+    char *subcommand = (char *)(a->kind == SLURM_RELEASE ? "release" : "requeue");
     if (a->kind == SLURM_REQUEUE && !launch_was_lost(s, name))
         return 0;
-    printf("%s  job %s: %s\n", s->node, id, slurm_act_word(a->kind));
+    printf("%s  job %s: %s\n", s->node, id, slurm_action_text(a->kind));
     (void)fflush(stdout); /* the reader may be gone */
-    if (a->kind != SLURM_RETURN)
-        return sync_command((char *[]){ (char *)"scontrol", verb, name, NULL }, NULL, e);
+    if (a->kind != SLURM_RETURN_LEASE)
+        return sync_command((char *[]){ (char *)"scontrol", subcommand, name, NULL }, NULL, e);
     json_put_text(body, "kind", "slurm");
     json_put_text(body, "id", id);
     return client_post(s->client, "/v1/leases/return", body, &answer, e);
 }
 
 /* Acts on one lease (NULL: on the pending jobs) at once, before its job can change state. */
-static int reconcile_one(struct sync *s, json_t *lease, int64_t now_wall_us, struct err *e)
+static int reconcile_one(struct slurm_sync_state *s, json_t *lease, int64_t now_wall_us,
+                         struct err *e)
 {
-    AUTO(slurm_acts) struct slurm_acts acts = SLURM_ACTS_INIT;
+    AUTO(slurm_actions) struct slurm_actions acts = SLURM_ACTIONS_INIT;
     AUTO(text) struct text jobs = TEXT_INIT;
     auto_json json_t *leases = lease ? json_pack("{s:[O]}", "leases", lease) : NULL;
     int r = lease ? list_job(slurm_lease_job(lease), &jobs, e) : list_jobs("-t pending", &jobs, e);
     if (r == 0)
-        slurm_jobs_judge(jobs.buf, leases, s->node, now_wall_us, &acts);
+        slurm_jobs_reconcile(jobs.buf, leases, s->node, now_wall_us, &acts);
     for (size_t i = 0; i < acts.count; i++) {
         struct err one = ERR_INIT;
         if (acts.list[i].kind == SLURM_REQUEUE && !s->reconciled_boot_us && !s->call->once)
             continue; /* it may have waited for divvyd, and be about to start */
         if (act(s, &acts.list[i], jobs.buf, &one) < 0) /* the job may have ended just now */
-            verb_note("%s", one.text);
+            subcommand_note("%s", one.text);
     }
     return r;
 }
 
-static int reconcile(struct sync *s, json_t *leases, int64_t now_wall_us, struct err *e)
+static int reconcile(struct slurm_sync_state *s, json_t *leases, int64_t now_wall_us, struct err *e)
 {
     json_t *list = json_object_get(leases, "leases");
-    int r = s->recounted && !s->has_could_be ? reconcile_one(s, NULL, now_wall_us, e) : 0;
+    int r = s->recounted && !s->has_placeholder_node ? reconcile_one(s, NULL, now_wall_us, e) : 0;
     s->recounted = r < 0;
     for (size_t i = 0; r == 0 && i < json_array_size(list); i++)
         if (slurm_lease_job(json_array_get(list, i)))
@@ -126,19 +130,19 @@ static int extend(uint64_t job, int64_t minutes, struct err *e)
     return r < 0 ? r : sync_command(argv, NULL, e);
 }
 
-static void extend_waiting(struct sync *s, json_t *list, int64_t now_wall_us)
+static void extend_waiting(struct slurm_sync_state *s, json_t *list, int64_t now_wall_us)
 {
     for (size_t i = 0; s->extended_wall_us && i < json_array_size(list); i++) {
         struct err e = ERR_INIT;
         json_t *lease = json_array_get(list, i);
-        int64_t minutes = slurm_minutes_owed(lease, s->extended_wall_us, now_wall_us);
+        int64_t minutes = slurm_time_extension_minutes(lease, s->extended_wall_us, now_wall_us);
         if (minutes > 0 && extend(slurm_lease_job(lease), minutes, &e) < 0)
-            verb_note("cannot add a job's wait for slices to its time limit: %s", e.text);
+            subcommand_note("cannot add a job's wait for slices to its time limit: %s", e.text);
     }
     s->extended_wall_us = now_wall_us;
 }
 
-int sync_jobs(struct sync *s, struct err *e)
+int sync_jobs(struct slurm_sync_state *s, struct err *e)
 {
     auto_json json_t *leases = NULL;
     struct now now = clock_now();

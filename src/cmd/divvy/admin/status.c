@@ -21,7 +21,7 @@ static error_t parse(int key, char *arg, struct argp_state *state)
     if (key != 'w')
         return ARGP_ERR_UNKNOWN;
     if (text_parse_duration(arg, "--wait", wait_us, &e) < 0)
-        verb_refuse("%s", e.text);
+        subcommand_reject_args("%s", e.text);
     return 0;
 }
 
@@ -35,7 +35,7 @@ static void row_daemon(struct table *t, const struct daemon_view *v)
 {
     AUTO(text) struct text words = TEXT_INIT;
     text_addf(&words, "%s, pid %d, up ", v->version, (int)v->pid);
-    since_add(&words, v->started_wall_us, clock_now().wall_us);
+    screen_add_elapsed(&words, v->started_wall_us, clock_now().wall_us);
     row(t, "divvyd", words.buf);
     text_clear(&words);
     text_addf(&words, "%s%s", v->root, v->private_root ? ", private: for its own user only" : "");
@@ -46,19 +46,19 @@ static void row_driver(struct table *t, const struct daemon_view *v)
 {
     AUTO(text) struct text words = TEXT_INIT;
     text_add(&words, v->driver_version ? v->driver_version : "n/a");
-    if (v->driver_trouble)
-        text_addf(&words, ": %s", v->driver_trouble);
+    if (v->driver_problem)
+        text_addf(&words, ": %s", v->driver_problem);
     row(t, "driver", words.buf);
-    if (v->driver_trouble)
-        table_tint(t, COLOUR_BAD);
+    if (v->driver_problem)
+        table_set_colour(t, COLOUR_BAD);
 }
 
 static void row_directory(struct table *t, const struct daemon_view *v)
 {
-    if (!v->directory_trouble)
+    if (!v->directory_problem)
         return;
-    row(t, "users", v->directory_trouble);
-    table_tint(t, COLOUR_BAD);
+    row(t, "users", v->directory_problem);
+    table_set_colour(t, COLOUR_BAD);
 }
 
 static void row_isolation(struct table *t, const struct daemon_view *v)
@@ -72,17 +72,17 @@ static void row_isolation(struct table *t, const struct daemon_view *v)
     row(t, "isolation", words.buf);
 }
 
-static void row_cards(struct table *t, const struct daemon_view *v)
+static void row_gpus(struct table *t, const struct daemon_view *v)
 {
     AUTO(text) struct text words = TEXT_INIT;
-    text_addf(&words, "%u, %u of them in pool queue", v->cards, v->cards_queue);
-    if (v->cards && !v->cards_queue)
+    text_addf(&words, "%u, %u of them in pool queue", v->gpus, v->gpus_queue);
+    if (v->gpus && !v->gpus_queue)
         text_add(&words, " (to let jobs use one: divvy pool gpu0 queue)");
-    if (v->cards_trouble)
-        text_addf(&words, ", %u with a problem (see divvy gpus)", v->cards_trouble);
+    if (v->gpus_unhealthy)
+        text_addf(&words, ", %u with a problem (see divvy gpus)", v->gpus_unhealthy);
     row(t, "cards", words.buf);
-    if (v->cards_trouble)
-        table_tint(t, COLOUR_BAD);
+    if (v->gpus_unhealthy)
+        table_set_colour(t, COLOUR_BAD);
 }
 
 static void row_jobs(struct table *t, const struct daemon_view *v)
@@ -121,14 +121,14 @@ static void row_machine(struct table *t, const struct daemon_view *v)
 static void row_promises(struct table *t, const struct daemon_view *v)
 {
     AUTO(text) struct text words = TEXT_INIT;
-    const struct promises *p = &v->promises;
-    uint64_t count = promises_count(p);
-    int64_t bound = promises_bound_us(p, 90);
+    const struct estimate_accuracy *p = &v->promises;
+    uint64_t count = estimate_accuracy_count(p);
+    int64_t bound = estimate_accuracy_bound_us(p, 90);
     if (!count)
         return;
     text_addf(&words, "%" PRIu64 " start time%s predicted: wrong by ", count,
               count == 1 ? "" : "s");
-    text_add_duration(&words, (int64_t)promises_mean_us(p));
+    text_add_duration(&words, (int64_t)estimate_accuracy_mean_us(p));
     text_add(&words, " on average, 9 in 10 by ");
     text_add(&words, bound == INT64_MAX ? "more than a day" : "at most ");
     if (bound != INT64_MAX)
@@ -143,7 +143,7 @@ static void row_lines(struct table *t, const char *what, struct text *lines)
     char *rest = lines->len ? lines->buf : NULL;
     for (char *line; (line = strsep(&rest, "\n")) && line[0]; what = "") {
         row(t, what, line);
-        table_tint(t, COLOUR_BAD);
+        table_set_colour(t, COLOUR_BAD);
     }
 }
 
@@ -156,7 +156,7 @@ static void row_layouts(struct table *t, struct client *c)
         return; /* the other lines tell how it is */
     layout_add_reboots(&words, json_object_get(j, "reboots"));
     layout_add_restores(&words, json_object_get(j, "kept"));
-    layout_add_others(&words, j);
+    layout_add_external_changes(&words, j);
     row_lines(t, "layouts", &words);
 }
 
@@ -164,7 +164,7 @@ static void row_layouts(struct table *t, struct client *c)
 static void row_warnings(struct table *t, const struct daemon_view *v)
 {
     AUTO(text) struct text words = TEXT_INIT;
-    remarks_add_lines(&words, json_object_get(v->json, "warnings"));
+    config_warnings_add_lines(&words, json_object_get(v->json, "warnings"));
     row_lines(t, "warnings", &words);
 }
 
@@ -178,22 +178,22 @@ static void row_maintenance(struct table *t, struct client *c)
     row_lines(t, "maintenance", &words);
 }
 
-int verb_status(struct session *s, int argc, char **argv)
+int subcommand_status(struct session *s, int argc, char **argv)
 {
     struct daemon_view v = { .version = NULL };
     AUTO(table) struct table t = TABLE_INIT;
     AUTO(text) struct text out = TEXT_INIT;
     struct err e = ERR_INIT;
-    struct verb_words words = { .options = options, .parser = parse, .doc = doc };
+    struct subcommand_syntax words = { .options = options, .parser = parse, .doc = doc };
     int64_t wait_us = 0;
-    verb_parse(s, &words, argc, argv, &wait_us);
+    subcommand_parse(s, &words, argc, argv, &wait_us);
     AUTO_PTR(client_close) struct client *c = NULL;
-    if (client_open_by(s->root, clock_now().boot_us + wait_us, &c, &e) < 0)
-        return verb_fail(s, &e);
-    if (client_daemon(c, &v, &e) < 0)
-        return verb_fail(s, &e);
+    if (client_open_until(s->root, clock_now().boot_us + wait_us, &c, &e) < 0)
+        return subcommand_fail(s, &e);
+    if (client_daemon_status(c, &v, &e) < 0)
+        return subcommand_fail(s, &e);
     if (s->json) {
-        int status = verb_print_json(v.json);
+        int status = subcommand_print_json(v.json);
         daemon_view_done(&v);
         return status;
     }
@@ -204,7 +204,7 @@ int verb_status(struct session *s, int argc, char **argv)
     row_driver(&t, &v);
     row_directory(&t, &v);
     row_isolation(&t, &v);
-    row_cards(&t, &v);
+    row_gpus(&t, &v);
     row_jobs(&t, &v);
     row_machine(&t, &v);
     row_promises(&t, &v);
@@ -213,5 +213,5 @@ int verb_status(struct session *s, int argc, char **argv)
     row_warnings(&t, &v);
     table_draw(&t, &s->screen, &out);
     daemon_view_done(&v);
-    return verb_print(&out);
+    return subcommand_print(&out);
 }

@@ -56,20 +56,21 @@ static int write_file(const char *path, const struct text *t, struct err *e)
 {
     const char *slash = strrchr(path, '/');
     const char *name = slash ? slash + 1 : path;
-    auto_free char *folder = slash ? text_fmt("%.*s/", (int)(slash - path), path) : text_dup(".");
+    auto_free char *dir = slash ? text_fmt("%.*s/", (int)(slash - path), path) : text_dup(".");
     if (!name[0])
         return err_set(e, -EINVAL, "--output: %.200s names a folder; name the file", path);
-    (void)mkdir(folder, 0755); /* /etc/cdi comes with the first file in it */
+    (void)mkdir(dir, 0755); /* /etc/cdi comes with the first file in it */
     return file_rewrite(path, t->buf, t->len, 0644, e);
 }
 
 static void tell_missing(const struct cdi_facts *f)
 {
     if (!f->numbers.uvm_major)
-        verb_note("the module nvidia-uvm is not loaded, so its nodes are left out, and CUDA does "
-                  "not work without them; modprobe nvidia-uvm");
+        subcommand_note(
+            "the module nvidia-uvm is not loaded, so its nodes are left out, and CUDA does "
+            "not work without them; modprobe nvidia-uvm");
     if (!f->file_count)
-        verb_note("no libraries of the driver were found, so none are mounted");
+        subcommand_note("no libraries of the driver were found, so none are mounted");
 }
 
 static int print_spec(const struct session *s, const struct cdi_call *call, json_t *j)
@@ -79,31 +80,32 @@ static int print_spec(const struct session *s, const struct cdi_call *call, json
     auto_free char *words = json_dumps(j, JSON_INDENT(2));
     text_addf(&t, "%s\n", words ? words : "null");
     if (!call->output)
-        return verb_print(&t);
-    return write_file(call->output, &t, &e) < 0 ? verb_fail(s, &e) : STATUS_OK;
+        return subcommand_print(&t);
+    return write_file(call->output, &t, &e) < 0 ? subcommand_fail(s, &e) : STATUS_OK;
 }
 
-int verb_cdi(struct session *s, int argc, char **argv)
+int subcommand_cdi(struct session *s, int argc, char **argv)
 {
-    AUTO(inventory) struct inventory inv = { .cards = NULL };
+    AUTO(inventory) struct inventory inv = { .gpus = NULL };
     AUTO(cdi_facts) struct cdi_facts facts = CDI_FACTS_INIT;
     struct cdi_call call = { .kind = CDI_KIND, .driver_root = getenv("DIVVY_DRIVER_ROOT") };
     struct err e = ERR_INIT;
-    struct verb_words words = { .options = options, .parser = parse, .doc = doc };
-    verb_parse(s, &words, argc, argv, &call);
+    struct subcommand_syntax words = { .options = options, .parser = parse, .doc = doc };
+    subcommand_parse(s, &words, argc, argv, &call);
     if (cdi_check_kind(call.kind, &e) < 0)
-        return verb_usage(s, "--kind: %s", e.text);
+        return subcommand_usage_error(s, "--kind: %s", e.text);
     if (!call.driver_root || !call.driver_root[0])
         call.driver_root = "/";
-    int status = cards_now(s, &inv);
+    int status = gpu_inventory_get(s, &inv);
     if (status != STATUS_OK)
         return status;
     if (cdi_facts_read(call.driver_root, inv.driver_version, &facts, &e) < 0)
-        return verb_fail(s, &e);
+        return subcommand_fail(s, &e);
     auto_json json_t *j = cdi_spec(&inv, &facts, call.kind);
     if (!j) {
-        verb_note("there is nothing to describe: no healthy card without MIG, and no slices; see "
-                  "'divvy gpus'");
+        subcommand_note(
+            "there is nothing to describe: no healthy card without MIG, and no slices; see "
+            "'divvy gpus'");
         return STATUS_REFUSED;
     }
     tell_missing(&facts);

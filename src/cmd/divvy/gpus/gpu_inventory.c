@@ -8,24 +8,25 @@
 #include "core/gpu/gpu_address.h"
 
 /* Geometry where an old driver does not tell it: the board file of the same name. */
-static bool board_by_name(const char *name, uint32_t pci_device_id, struct board *ret, void *arg)
+static bool gpu_model_by_name(const char *name, uint32_t pci_device_id, struct gpu_model *ret,
+                              void *arg)
 {
     (void)arg; /* none is needed */
-    return board_find_device(name, pci_device_id, ret, NULL) == 0;
+    return gpu_model_find_device(name, pci_device_id, ret, NULL) == 0;
 }
 
-const struct driver_options cards_driver = { .board = board_by_name };
+const struct driver_options gpu_inventory_driver_options = { .gpu_model = gpu_model_by_name };
 
-int cards_open_driver(struct driver **ret, struct err *e)
+int gpu_inventory_open_driver(struct driver **ret, struct err *e)
 {
-    return driver_open(&cards_driver, ret, e);
+    return driver_open(&gpu_inventory_driver_options, ret, e);
 }
 
 static int ask_driver(struct inventory *ret, struct err *e)
 {
     AUTO_PTR(driver_close) struct driver *d = NULL;
     AUTO(snapshot) struct snapshot snapshot = SNAPSHOT_INIT;
-    int r = cards_open_driver(&d, e);
+    int r = gpu_inventory_open_driver(&d, e);
     if (r == 0)
         r = driver_snapshot(d, NULL, 0, &snapshot, e);
     if (r == 0)
@@ -37,10 +38,10 @@ static int ask_driver(struct inventory *ret, struct err *e)
 static void tell_trouble(struct client *c)
 {
     struct daemon_view v = { .version = NULL };
-    if (client_daemon(c, &v, NULL) < 0)
+    if (client_daemon_status(c, &v, NULL) < 0)
         return;
-    if (v.driver_trouble)
-        verb_note("divvyd cannot reach the NVIDIA driver: %s", v.driver_trouble);
+    if (v.driver_problem)
+        subcommand_note("divvyd cannot reach the NVIDIA driver: %s", v.driver_problem);
     daemon_view_done(&v);
 }
 
@@ -53,33 +54,33 @@ static int now_by(const struct session *s,
     int r = client_open(s->root, &c, &e);
     if (r == 0)
         r = ask(c, ret, &e);
-    if (r == 0 && !ret->card_count)
+    if (r == 0 && !ret->gpu_count)
         tell_trouble(c);
     client_close(c);
     if (r == 0)
         return STATUS_OK;
     if (r != -EHOSTDOWN)
-        return verb_fail(s, &e);
+        return subcommand_fail(s, &e);
     struct err from_driver = ERR_INIT;
     if (ask_driver(ret, &from_driver) < 0) {
-        verb_note("%s", e.text);
-        return verb_fail(s, &from_driver);
+        subcommand_note("%s", e.text);
+        return subcommand_fail(s, &from_driver);
     }
-    verb_note("divvyd is not running: this comes from the NVIDIA driver, without the jobs");
+    subcommand_note("divvyd is not running: this comes from the NVIDIA driver, without the jobs");
     return STATUS_OK;
 }
 
-int cards_now(const struct session *s, struct inventory *ret)
+int gpu_inventory_get(const struct session *s, struct inventory *ret)
 {
     return now_by(s, client_inventory, ret);
 }
 
-int cards_look(const struct session *s, struct inventory *ret)
+int gpu_inventory_refresh(const struct session *s, struct inventory *ret)
 {
-    return now_by(s, client_look, ret);
+    return now_by(s, client_refresh_inventory, ret);
 }
 
-bool cards_parse(const struct session *s, const char *word, uint32_t *ret_ordinal)
+bool gpu_index_parse(const struct session *s, const char *word, uint32_t *ret_ordinal)
 {
     struct address a;
     uint64_t n = 0;
@@ -91,7 +92,7 @@ bool cards_parse(const struct session *s, const char *word, uint32_t *ret_ordina
         *ret_ordinal = a.ordinal;
         return true;
     }
-    (void)verb_usage(
+    (void)subcommand_usage_error(
         s,
         "'%.64s' is not a card; cards are called gpu0, gpu1 and so on, as 'divvy gpus' "
         "shows them",
@@ -99,16 +100,16 @@ bool cards_parse(const struct session *s, const char *word, uint32_t *ret_ordina
     return false;
 }
 
-char *cards_sentence(const struct inventory *inv)
+char *gpu_list_text(const struct inventory *inv)
 {
     struct text t = TEXT_INIT;
-    for (size_t i = 0; i < inv->card_count; i++)
+    for (size_t i = 0; i < inv->gpu_count; i++)
         text_addf(&t, "%sgpu%u",
-                  !i                         ? ""
-                  : i + 1 == inv->card_count ? " and "
-                                             : ", ",
-                  inv->cards[i].card.ordinal);
-    if (!inv->card_count)
+                  !i                        ? ""
+                  : i + 1 == inv->gpu_count ? " and "
+                                            : ", ",
+                  inv->gpus[i].gpu.ordinal);
+    if (!inv->gpu_count)
         text_add(&t, "none");
     return text_take(&t);
 }

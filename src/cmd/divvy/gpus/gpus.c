@@ -28,20 +28,20 @@ static const char *user_name(uid_t uid, void *arg)
     return user ? user->pw_name : NULL;
 }
 
-int verb_gpus(struct session *s, int argc, char **argv)
+int subcommand_gpus(struct session *s, int argc, char **argv)
 {
-    AUTO(inventory) struct inventory inv = { .cards = NULL };
+    AUTO(inventory) struct inventory inv = { .gpus = NULL };
     AUTO(text) struct text t = TEXT_INIT;
-    struct gpus_look look = { .screen = &s->screen, .user_name = user_name };
-    struct verb_words words = { .options = options, .parser = parse, .doc = doc };
-    verb_parse(s, &words, argc, argv, &look.details);
-    int status = cards_now(s, &inv);
+    struct gpus_view_options look = { .screen = &s->screen, .user_name = user_name };
+    struct subcommand_syntax words = { .options = options, .parser = parse, .doc = doc };
+    subcommand_parse(s, &words, argc, argv, &look.details);
+    int status = gpu_inventory_get(s, &inv);
     if (status != STATUS_OK)
         return status;
     if (s->json) {
         auto_json json_t *j = inventory_to_json(&inv);
-        return verb_print_json(j);
+        return subcommand_print_json(j);
     }
     gpus_draw(&inv, &look, &t);
-    return verb_print(&t);
+    return subcommand_print(&t);
 }

@@ -66,17 +66,17 @@ static error_t parse(int key, char *arg, struct argp_state *state)
         return 0;
     case 'u':
         c->duration_us = 0;
-        if (moment_parse(arg, clock_now().wall_us, "--until", &c->until_wall_us, &e) < 0)
-            verb_refuse("%s", e.text);
+        if (timestamp_parse(arg, clock_now().wall_us, "--until", &c->until_wall_us, &e) < 0)
+            subcommand_reject_args("%s", e.text);
         return 0;
     case 't':
         if (text_parse_duration(arg, "--time", &span_us, &e) < 0 || span_us <= 0)
-            verb_refuse("%s", e.text[0] ? e.text : "--time takes a time: 90m, 3h, 2d");
+            subcommand_reject_args("%s", e.text[0] ? e.text : "--time takes a time: 90m, 3h, 2d");
         c->duration_us = span_us;
         return 0;
     case 'p':
         if (text_parse_u64(arg, 1, INT32_MAX, "--pid", &c->pid, &e) < 0)
-            verb_refuse("%s", e.text);
+            subcommand_reject_args("%s", e.text);
         return 0;
     case 'e':
         c->end = true;
@@ -111,10 +111,10 @@ static int put_holder(const struct session *s, const struct lease_call *c, json_
     const char *name = c->user ? c->user : sudo;
     const struct passwd *p = name ? getpwnam(name) : getpwuid(getuid());
     if (name && !p)
-        return verb_usage(s, "there is no user '%s' on this machine", name);
+        return subcommand_usage_error(s, "there is no user '%s' on this machine", name);
     json_t *holder = json_object();
     json_put(body, "holder", holder);
-    json_put_text(holder, "kind", LEASE_BY_HAND);
+    json_put_text(holder, "kind", LEASE_KIND_MANUAL);
     json_put_u64(holder, "uid", p ? p->pw_uid : getuid());
     if (p)
         json_put_text(holder, "user", p->pw_name);
@@ -126,21 +126,22 @@ static int put_holder(const struct session *s, const struct lease_call *c, json_
 static int put_what(const struct session *s, const char *what, json_t *body)
 {
     struct err e = ERR_INIT;
-    struct request r = { .kind = REQUEST_NEED, .count = 1 };
+    struct request r = { .kind = REQUEST_BY_SIZE, .count = 1 };
     if (strncasecmp(what, "gpu", 3) == 0) {
         json_put_text(body, "part", what);
         return STATUS_OK;
     }
     if (isdigit((unsigned char)what[0]) && !what[strspn(what, "0123456789")])
-        return verb_usage(s, "%s what? gpu%s is a card, %sG an amount of GPU memory", what, what,
-                          what);
+        return subcommand_usage_error(s, "%s what? gpu%s is a card, %sG an amount of GPU memory",
+                                      what, what, what);
     bool size = text_parse_size(what, "divvy lease", &r.mem_bytes, NULL) == 0;
     if (!size && !strcasestr(what, "gb"))
-        return verb_usage(s, "'%s' is not a card (gpu3), a slice (2g.20gb) or a size (18G)", what);
-    int code = size ? spec_gpu_mem(what, "GPU memory", &r.mem_bytes, &e)
+        return subcommand_usage_error(
+            s, "'%s' is not a card (gpu3), a slice (2g.20gb) or a size (18G)", what);
+    int code = size ? job_spec_parse_gpu_mem(what, "GPU memory", &r.mem_bytes, &e)
                     : request_parse_slice(what, &r, &e);
     if (code < 0)
-        return verb_usage(s, "%s", e.text);
+        return subcommand_usage_error(s, "%s", e.text);
     json_put(body, "request", request_to_json(&r));
     return STATUS_OK;
 }
@@ -158,16 +159,16 @@ static int tell_made(const struct session *s, json_t *lease)
     json_t *until = json_object_get(lease, "until_wall_us");
     const char *user = word_of(json_object_get(lease, "holder"), "user");
     if (s->json)
-        return verb_print_json(lease);
+        return subcommand_print_json(lease);
     text_addf(&t, "Lease %" PRIu64 ": %s has ",
               (uint64_t)json_integer_value(json_object_get(lease, "id")), user ? user : "its user");
     add_parts(&t, lease);
     if (json_is_integer(until)) {
         text_add(&t, " until ");
-        when_add(&t, json_integer_value(until), clock_now().wall_us);
+        screen_add_timestamp(&t, json_integer_value(until), clock_now().wall_us);
     }
     text_add(&t, "\n");
-    return verb_print(&t);
+    return subcommand_print(&t);
 }
 
 static int make(const struct session *s, struct client *c, const struct lease_call *call)
@@ -191,7 +192,7 @@ static int make(const struct session *s, struct client *c, const struct lease_ca
         json_put_u64(lives, "pid", call->pid);
         json_put(body, "while", lives);
     }
-    return client_post(c, "/v1/leases", body, &answer, &e) < 0 ? verb_fail(s, &e)
+    return client_post(c, "/v1/leases", body, &answer, &e) < 0 ? subcommand_fail(s, &e)
                                                                : tell_made(s, answer);
 }
 
@@ -207,12 +208,13 @@ static void add_row(struct table *t, json_t *lease, struct now now)
     const char *words[] = { word_of(holder, "name"), word_of(lease, "reason"),
                             word_of(lease, "trouble") };
     add_parts(&parts, lease);
-    since_add(&since, json_integer_value(json_object_get(lease, "since_wall_us")), now.wall_us);
+    screen_add_elapsed(&since, json_integer_value(json_object_get(lease, "since_wall_us")),
+                       now.wall_us);
     if (json_is_true(json_object_get(lease, "overdue")))
         text_add(&until, "overdue");
     else if (json_is_integer(end))
-        when_add(&until, json_integer_value(end), now.wall_us);
-    if (!text_same(kind, LEASE_BY_HAND))
+        screen_add_timestamp(&until, json_integer_value(end), now.wall_us);
+    if (!text_same(kind, LEASE_KIND_MANUAL))
         text_addf(&what, "%s %s", kind, word_of(holder, "id") ? word_of(holder, "id") : "");
     for (size_t i = 0; i < sizeof words / sizeof *words; i++)
         if (words[i])
@@ -233,10 +235,10 @@ static int list(const struct session *s, struct client *c)
     AUTO(text) struct text out = TEXT_INIT;
     static const char *const titles[] = { "LEASE", "USER", "PART", "FOR", "UNTIL" };
     if (client_get(c, "/v1/leases", &answer, &e) < 0)
-        return verb_fail(s, &e);
+        return subcommand_fail(s, &e);
     json_t *all = json_object_get(answer, "leases");
     if (s->json)
-        return verb_print_json(answer);
+        return subcommand_print_json(answer);
     for (size_t i = 0; i < sizeof titles / sizeof *titles; i++)
         table_column(&t, titles[i], 0);
     table_column(&t, "REASON", TABLE_WRAP);
@@ -246,7 +248,7 @@ static int list(const struct session *s, struct client *c)
         table_draw(&t, &s->screen, &out);
     else
         text_add(&out, "No leases.\n");
-    return verb_print(&out);
+    return subcommand_print(&out);
 }
 
 /* ---- one of them ---- */
@@ -255,7 +257,7 @@ static int end_one(const struct session *s, struct client *c, uint64_t id)
 {
     struct err e = ERR_INIT;
     auto_free char *path = text_fmt("/v1/leases/%" PRIu64, id);
-    return client_delete(c, path, &e) < 0 ? verb_fail(s, &e) : STATUS_OK;
+    return client_delete(c, path, &e) < 0 ? subcommand_fail(s, &e) : STATUS_OK;
 }
 
 /* `all` maps names to values. Device lists are joined, without repeats. */
@@ -277,13 +279,14 @@ static int print_env(json_t *all)
     AUTO(text) struct text t = TEXT_INIT;
     const char *devices = word_of(all, "CUDA_VISIBLE_DEVICES");
     if (devices && strchr(devices, ',') && strstr(devices, "MIG-"))
-        verb_note("a CUDA process may see only one of these devices, because they include a MIG "
-                  "slice; run one process for each");
+        subcommand_note(
+            "a CUDA process may see only one of these devices, because they include a MIG "
+            "slice; run one process for each");
     /* UUIDs and plain words: nothing to quote */
     for (void *at = json_object_iter(all); at; at = json_object_iter_next(all, at))
         text_addf(&t, "export %s=%s\n", json_object_iter_key(at),
                   json_string_value(json_object_iter_value(at)));
-    return verb_print(&t);
+    return subcommand_print(&t);
 }
 
 static int env_of(const struct session *s, struct client *c, uint64_t id, json_t *all)
@@ -292,9 +295,9 @@ static int env_of(const struct session *s, struct client *c, uint64_t id, json_t
     auto_free char *path = text_fmt("/v1/leases/%" PRIu64 "/grant", id);
     auto_json json_t *answer = NULL;
     if (client_get(c, path, &answer, &e) < 0)
-        return verb_fail(s, &e);
+        return subcommand_fail(s, &e);
     if (s->json)
-        return verb_print_json(answer);
+        return subcommand_print_json(answer);
     json_t *env = json_object_get(answer, "env");
     for (size_t i = 0; i < json_array_size(env); i++)
         merge_variable(all, json_string_value(json_array_get(env, i)));
@@ -307,13 +310,13 @@ static int each(const struct session *s, struct client *c, const struct lease_ca
     auto_json json_t *env = json_object();
     bool ends = strcmp(call->words[0], "end") == 0;
     if (call->count < 2)
-        return verb_usage(s, "say which lease: divvy lease %s ID, as divvy lease lists them",
-                          call->words[0]);
+        return subcommand_usage_error(
+            s, "say which lease: divvy lease %s ID, as divvy lease lists them", call->words[0]);
     for (size_t i = 1; i < call->count; i++) {
         struct err e = ERR_INIT;
         uint64_t id = 0;
         int one = text_parse_u64(call->words[i], 1, INT64_MAX, "lease", &id, &e) < 0
-                      ? verb_usage(s, "%s", e.text)
+                      ? subcommand_usage_error(s, "%s", e.text)
                   : ends ? end_one(s, c, id)
                          : env_of(s, c, id, env);
         status = status == STATUS_OK ? one : status;
@@ -329,25 +332,26 @@ static int call_it(const struct session *s, const struct lease_call *call)
     bool is_each = strcmp(word, "end") == 0 || strcmp(word, "env") == 0;
     bool is_list = strcmp(word, "list") == 0 || strcmp(word, "status") == 0;
     if (call->count > 1 && !is_each)
-        return verb_usage(s,
-                          "one card or slice at a time, not '%s' as well; write a reason "
-                          "after --",
-                          call->words[1]);
-    AUTO_PTR(client_close) struct client *c = verb_connect(s, &status);
+        return subcommand_usage_error(
+            s,
+            "one card or slice at a time, not '%s' as well; write a reason "
+            "after --",
+            call->words[1]);
+    AUTO_PTR(client_close) struct client *c = subcommand_connect(s, &status);
     if (!c)
         return status;
     return is_each ? each(s, c, call) : is_list ? list(s, c) : make(s, c, call);
 }
 
-int verb_lease(struct session *s, int argc, char **argv)
+int subcommand_lease(struct session *s, int argc, char **argv)
 {
     struct lease_call call = { .reason = TEXT_INIT };
-    struct verb_words words = { .options = options,
-                                .parser = parse,
-                                .args = "WHAT [-- REASON]\nlist\nenv ID...\nend ID...",
-                                .doc = doc,
-                                .flags = ARGP_IN_ORDER };
-    verb_parse(s, &words, argc, argv, &call);
+    struct subcommand_syntax words = { .options = options,
+                                       .parser = parse,
+                                       .args = "WHAT [-- REASON]\nlist\nenv ID...\nend ID...",
+                                       .doc = doc,
+                                       .flags = ARGP_IN_ORDER };
+    subcommand_parse(s, &words, argc, argv, &call);
     int status = call_it(s, &call);
     strv_free(call.words);
     text_done(&call.reason);

@@ -19,19 +19,19 @@ static int tell(struct client *c, const char *action, const uint32_t *gpus, size
     return client_post(c, "/v1/health", body, &answer, e);
 }
 
-static const struct inventory_card *find(const struct inventory *inv, uint32_t ordinal)
+static const struct inventory_gpu *find(const struct inventory *inv, uint32_t ordinal)
 {
-    for (size_t i = 0; i < inv->card_count; i++)
-        if (inv->cards[i].card.ordinal == ordinal)
-            return &inv->cards[i];
+    for (size_t i = 0; i < inv->gpu_count; i++)
+        if (inv->gpus[i].gpu.ordinal == ordinal)
+            return &inv->gpus[i];
     return NULL;
 }
 
 /* One of those who are there; NULL: it is free. */
-static const struct holder *who_has(const struct inventory_card *c)
+static const struct holder *who_has(const struct inventory_gpu *c)
 {
-    const struct inventory_part *p;
-    for (size_t i = 0; (p = inventory_part(c, i)); i++)
+    const struct inventory_allocation *p;
+    for (size_t i = 0; (p = inventory_allocation(c, i)); i++)
         if (p->holder.kind != HOLDER_NOBODY)
             return &p->holder;
     return NULL;
@@ -40,16 +40,16 @@ static const struct holder *who_has(const struct inventory_card *c)
 /* May it be taken out, and put back afterwards? */
 static int check(const struct inventory *inv, uint32_t ordinal, struct err *e)
 {
-    const struct inventory_card *c = find(inv, ordinal);
+    const struct inventory_gpu *c = find(inv, ordinal);
     if (!c)
         return err_set(e, -ENOENT, "there is no gpu%u here; divvy gpus shows what there is",
                        ordinal);
-    if (c->pool == POOL_SLURM && (!card_mode_cuts(c->mode) || !c->card.mig_capable))
+    if (c->pool == POOL_SLURM && (!gpu_mode_allows_slices(c->mode) || !c->gpu.mig_capable))
         return err_set(e, -EINVAL,
                        "gpu%u is Slurm's as a whole, and Slurm starts jobs there without asking: "
                        "first take it out of gres.conf and slurm.conf, and restart Slurm",
                        ordinal);
-    if (c->quarantined || !health_takes_jobs(c->health.state))
+    if (c->quarantined || !health_accepts_jobs(c->health.state))
         return err_set(e, -EBUSY, "gpu%u is out already; 'divvy health gpu%u' says why", ordinal,
                        ordinal);
     return 0;
@@ -58,11 +58,11 @@ static int check(const struct inventory *inv, uint32_t ordinal, struct err *e)
 static int go(struct client *c, uint32_t ordinal, const char *pool, struct err *e)
 {
     auto_free char *note = NULL;
-    int r = client_set_card(c, ordinal, pool, NULL, &note, e);
+    int r = client_set_gpu(c, ordinal, pool, NULL, &note, e);
     if (r == 0)
         r = tell(c, "clear", &ordinal, 1, e);
     if (r == 0 && note)
-        verb_note("gpu%u: %s", ordinal, note);
+        subcommand_note("gpu%u: %s", ordinal, note);
     return r;
 }
 
@@ -70,12 +70,12 @@ static int go(struct client *c, uint32_t ordinal, const char *pool, struct err *
 static int go_on(struct client *c, uint32_t *gpus, size_t *count, const char *pool, bool first,
                  struct err *e)
 {
-    AUTO(inventory) struct inventory inv = { .cards = NULL };
+    AUTO(inventory) struct inventory inv = { .gpus = NULL };
     size_t left = 0;
     int r = client_inventory(c, &inv, e);
     for (size_t i = 0; r == 0 && i < *count; i++) {
-        const struct inventory_card *card = find(&inv, gpus[i]);
-        const struct holder *has = card ? who_has(card) : NULL;
+        const struct inventory_gpu *gpu = find(&inv, gpus[i]);
+        const struct holder *has = gpu ? who_has(gpu) : NULL;
         AUTO(text) struct text who = TEXT_INIT;
         if (!has) {
             r = go(c, gpus[i], pool, e);
@@ -83,7 +83,7 @@ static int go_on(struct client *c, uint32_t *gpus, size_t *count, const char *po
         }
         holder_add_text(&who, has, inv.now);
         if (first)
-            verb_note("gpu%u takes no new jobs, and waits for %s", gpus[i], who.buf);
+            subcommand_note("gpu%u takes no new jobs, and waits for %s", gpus[i], who.buf);
         gpus[left++] = gpus[i];
     }
     if (r == 0)
@@ -91,10 +91,10 @@ static int go_on(struct client *c, uint32_t *gpus, size_t *count, const char *po
     return r;
 }
 
-int cards_go_when_free(const struct session *s, struct client *c, const uint32_t *gpus,
-                       size_t count, const char *pool)
+int pool_drain_and_move(const struct session *s, struct client *c, const uint32_t *gpus,
+                        size_t count, const char *pool)
 {
-    AUTO(inventory) struct inventory inv = { .cards = NULL };
+    AUTO(inventory) struct inventory inv = { .gpus = NULL };
     auto_free uint32_t *left = mem_new((count + 1) * sizeof *left);
     struct err e = ERR_INIT, back = ERR_INIT;
     size_t left_count = count;
@@ -102,8 +102,8 @@ int cards_go_when_free(const struct session *s, struct client *c, const uint32_t
     for (size_t i = 0; r == 0 && i < count; i++)
         r = check(&inv, left[i] = gpus[i], &e);
     if (r < 0)
-        return verb_fail(s, &e);
-    interrupt_note();
+        return subcommand_fail(s, &e);
+    interrupt_catch();
     r = tell(c, "out", gpus, count, &e);
     for (bool first = true; r == 0 && left_count && !interrupted; first = false) {
         r = go_on(c, left, &left_count, pool, first, &e);
@@ -113,8 +113,11 @@ int cards_go_when_free(const struct session *s, struct client *c, const uint32_t
     if (interrupted && r == -EINTR) /* a request that the signal broke off is no failure */
         r = 0;
     if (left_count && tell(c, "clear", left, left_count, &back) < 0)
-        verb_note("%s; 'divvy health clear gpu%u' lets it take jobs again", back.text, left[0]);
+        subcommand_note("%s; 'divvy health clear gpu%u' lets it take jobs again", back.text,
+                        left[0]);
     else if (left_count && r == 0)
-        verb_note("gpu%u stays where it was", left[0]);
-    return r < 0 ? verb_fail(s, &e) : interrupted && left_count ? 128 + interrupted : STATUS_OK;
+        subcommand_note("gpu%u stays where it was", left[0]);
+    return r < 0                       ? subcommand_fail(s, &e)
+           : interrupted && left_count ? 128 + interrupted
+                                       : STATUS_OK;
 }

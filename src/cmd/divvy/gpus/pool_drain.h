@@ -10,7 +10,7 @@
  * Takes the cards out, so that no job starts there, waits for the running ones, and puts each into
  * `pool` as soon as it is free. Interrupted it puts the others back where they were.
  */
-int cards_go_when_free(const struct session *s, struct client *c, const uint32_t *gpus,
-                       size_t count, const char *pool);
+int pool_drain_and_move(const struct session *s, struct client *c, const uint32_t *gpus,
+                        size_t count, const char *pool);
 
 #endif

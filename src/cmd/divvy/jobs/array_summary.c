@@ -108,7 +108,7 @@ static void add_row(struct table *t, const char *label, const char *prefix,
 {
     AUTO(text) struct text cell = TEXT_INIT;
     text_add(&cell, prefix);
-    job_array_add_words(&cell, a->indices, a->count);
+    job_array_add_text(&cell, a->indices, a->count);
     table_cell(t, label);
     table_cell(t, cell.buf);
 }
@@ -117,7 +117,7 @@ static void draw(const struct job_view *first, const struct task_groups *g,
                  const struct screen *screen, struct text *out)
 {
     AUTO(table) struct table t = TABLE_INIT;
-    auto_free char *name = cells_clean(first->name);
+    auto_free char *name = text_sanitize_for_terminal(first->name);
     auto_free char *again = text_fmt("divvy submit --again %" PRIu64 " --array ", first->id);
     const char *separator = "  ";
     t.untitled = true;
@@ -127,7 +127,7 @@ static void draw(const struct job_view *first, const struct task_groups *g,
     for (int state = JOB_STATES - 1; state >= 0; state--) { /* failures first */
         if (!g->by_state[state].count)
             continue;
-        const char *word = state == JOB_PENDING ? "waiting" : job_state_word((enum job_state)state);
+        const char *word = state == JOB_PENDING ? "waiting" : job_state_name((enum job_state)state);
         text_addf(out, "%s%zu %s", separator, g->by_state[state].count, word);
         add_row(&t, word, "", &g->by_state[state]);
         separator = ", ";

@@ -29,7 +29,7 @@ struct batch {
 static void warn(struct batch *b, unsigned line, const char *text)
 {
     if (!b->checked && b->warnings++ < WARNINGS_MAX)
-        verb_note("%s:%u: %s", b->name, line, text);
+        subcommand_note("%s:%u: %s", b->name, line, text);
 }
 
 /* What stands in a line: options, and behind "--" a command; or a command alone. */
@@ -48,7 +48,7 @@ static int read_words(const struct batch *b, unsigned line, const struct script_
     if (marked && n + 1 == words->count)
         return err_set(e, -EINVAL, "%s:%u: there is no command after --", b->name, line);
     *ret_command = words->argv + (marked ? n + 1 : 0);
-    return marked ? job_option_words(b->name, words->argv, words->lines, n, ret, e) : 0;
+    return marked ? job_options_parse_directives(b->name, words->argv, words->lines, n, ret, e) : 0;
 }
 
 /* One line: 1 with a job for job_spec_done; 0: an empty one, or a comment. */
@@ -63,7 +63,7 @@ static int read_line(struct batch *b, unsigned line, const char *text, size_t le
                               .follows_jobs = b->told,
                               .checked = b->checked,
                               .warnings = &warnings };
-    int r = script_words(b->name, line, text, len, &words, e);
+    int r = script_split_args(b->name, line, text, len, &words, e);
     if (r < 0 || !words.count)
         return r;
     if (words.warning)
@@ -115,7 +115,7 @@ static int check_all(struct batch *b, size_t *ret_jobs, struct err *e)
         *ret_jobs += r > 0;
     }
     if (b->warnings > WARNINGS_MAX)
-        verb_note("%s: %u of %zu warnings shown", b->name, WARNINGS_MAX, b->warnings);
+        subcommand_note("%s: %u of %zu warnings shown", b->name, WARNINGS_MAX, b->warnings);
     b->checked = true;
     b->text = begin;
     b->line = 1;
@@ -127,23 +127,23 @@ static int check_all(struct batch *b, size_t *ret_jobs, struct err *e)
 
 /* Jobs of one request. */
 struct load {
-    struct job_spec specs[JOB_MANY_MAX];
-    unsigned lines[JOB_MANY_MAX];
+    struct job_spec specs[JOB_BATCH_MAX];
+    unsigned lines[JOB_BATCH_MAX];
     size_t count, bytes;
 };
 
 /* What divvyd said of those that it took, in their order. */
 struct taken {
-    json_t *ids, *notes, *cards;
-    struct batch_notes said;
+    json_t *ids, *notes, *gpus;
+    struct batch_warnings said;
 };
 
 static void taken_done(struct taken *t)
 {
     json_decref(t->ids);
     json_decref(t->notes);
-    json_decref(t->cards);
-    batch_notes_done(&t->said);
+    json_decref(t->gpus);
+    batch_warnings_done(&t->said);
 }
 
 /* A daemon of an older version tells no cards. */
@@ -154,11 +154,11 @@ static void take(struct taken *t, const struct client_batch *b)
     json_array_foreach(b->ids, i, id)
     {
         json_t *note = json_array_get(b->notes, i);
-        json_t *cards = json_array_get(b->cards, i);
+        json_t *gpus = json_array_get(b->gpus, i);
         json_add(t->ids, json_incref(id));
         json_add(t->notes, note ? json_incref(note) : json_null());
-        json_add(t->cards, cards ? json_incref(cards) : json_array());
-        batch_notes_add(&t->said, (uint64_t)json_integer_value(id), json_string_value(note));
+        json_add(t->gpus, gpus ? json_incref(gpus) : json_array());
+        batch_warnings_add(&t->said, (uint64_t)json_integer_value(id), json_string_value(note));
     }
 }
 
@@ -202,7 +202,7 @@ static int send_all(struct batch *b, struct client *c, struct taken *t, struct e
         for (char **word = r > 0 ? l->specs[l->count].argv : NULL; word && *word; word++)
             l->bytes += strlen(*word);
         l->count += r > 0;
-        if (l->count == JOB_MANY_MAX || l->bytes >= LOAD_BYTES || (r == 0 && l->count)) {
+        if (l->count == JOB_BATCH_MAX || l->bytes >= LOAD_BYTES || (r == 0 && l->count)) {
             int sent = send_load(b, c, l, t, e);
             r = sent < 0 ? sent : r;
         }
@@ -220,12 +220,12 @@ static int print_taken(const struct session *s, const struct taken *jobs)
         auto_json json_t *j = json_object();
         json_put(j, "ids", json_incref(jobs->ids));
         json_put(j, "notes", json_incref(jobs->notes));
-        json_put(j, "cards", json_incref(jobs->cards));
-        return verb_print_json(j);
+        json_put(j, "cards", json_incref(jobs->gpus));
+        return subcommand_print_json(j);
     }
     json_array_foreach(jobs->ids, i, id)
         text_addf(&t, "%" JSON_INTEGER_FORMAT "\n", json_integer_value(id));
-    return verb_print(&t);
+    return subcommand_print(&t);
 }
 
 /* Which lines are in, where not all of them are. */
@@ -244,7 +244,7 @@ static void tell_rest(const struct batch *b, size_t queued, size_t jobs)
     else if (queued)
         text_addf(&t, ", and %zu %s not", jobs - queued, jobs - queued == 1 ? "is" : "are");
     if (t.len)
-        verb_note("%s:", t.buf);
+        subcommand_note("%s:", t.buf);
 }
 
 static int send_file(const struct session *s, struct batch *b)
@@ -253,23 +253,23 @@ static int send_file(const struct session *s, struct batch *b)
     int status = STATUS_OK;
     size_t jobs = 0;
     AUTO(taken)
-    struct taken taken = { .ids = json_array(), .notes = json_array(), .cards = json_array() };
+    struct taken taken = { .ids = json_array(), .notes = json_array(), .gpus = json_array() };
     if (check_all(b, &jobs, &e) < 0)
-        return verb_usage(s, "%s", e.text);
+        return subcommand_usage_error(s, "%s", e.text);
     if (!jobs)
-        return verb_usage(
+        return subcommand_usage_error(
             s, "%s: the file has no jobs; write one on each line: --time 2h -- ./train.sh 1",
             b->name);
-    AUTO_PTR(client_close) struct client *c = verb_connect(s, &status);
+    AUTO_PTR(client_close) struct client *c = subcommand_connect(s, &status);
     if (!c)
         return status;
     int r = send_all(b, c, &taken, &e);
     int printed = print_taken(s, &taken);
-    batch_notes_tell(&taken.said);
+    batch_warnings_print(&taken.said);
     if (r == 0)
         return printed;
     tell_rest(b, json_array_size(taken.ids), jobs);
-    return verb_fail(s, &e);
+    return subcommand_fail(s, &e);
 }
 
 /* Asked of the whole text: that a name is looked up in vain does no harm. */
@@ -289,12 +289,12 @@ int batch_submit(const struct session *s, const char *file, const struct submiss
     bool in = strcmp(file, "-") == 0;
     if (in && !s->caller_name)
         return s->hand_over(s); /* what is read here cannot be read again there */
-    int r = typed_read(AT_FDCWD, in ? "/dev/stdin" : file, BATCH_BYTES_MAX, &text, &len, &e);
+    int r = text_file_read(AT_FDCWD, in ? "/dev/stdin" : file, BATCH_BYTES_MAX, &text, &len, &e);
     struct batch b = { .session = s, .all = all, .name = in ? "standard input" : file, .line = 1 };
     if (r == -EFBIG)
-        return verb_usage(s, "%.200s has more than 64 MiB; submit it in parts", b.name);
+        return subcommand_usage_error(s, "%.200s has more than 64 MiB; submit it in parts", b.name);
     if (r < 0)
-        return verb_usage(s, "cannot read %.200s: %s", b.name, strerror(-r));
+        return subcommand_usage_error(s, "cannot read %.200s: %s", b.name, strerror(-r));
     b.text = text;
     b.end = text + len;
     if (!s->caller_name && names_caller(&b))

@@ -23,7 +23,7 @@ static char *without_number(uint64_t id, const char *text)
     return text_take(&t);
 }
 
-void batch_notes_add(struct batch_notes *n, uint64_t id, const char *text)
+void batch_warnings_add(struct batch_warnings *n, uint64_t id, const char *text)
 {
     if (!text)
         return;
@@ -38,27 +38,27 @@ void batch_notes_add(struct batch_notes *n, uint64_t id, const char *text)
         return;
     }
     ARRAY_ROOM(n->list, n->alloc, n->count + 1);
-    n->list[n->count++] = (struct batch_note){ .text = text_dup(text), .kind = take_ptr(kind) };
+    n->list[n->count++] = (struct batch_warning){ .text = text_dup(text), .kind = take_ptr(kind) };
 }
 
-void batch_notes_tell(const struct batch_notes *n)
+void batch_warnings_print(const struct batch_warnings *n)
 {
     for (size_t i = 0; i < n->count; i++)
         if (n->list[i].more)
-            verb_note("%s (the same for %zu more job%s)", n->list[i].text, n->list[i].more,
-                      n->list[i].more == 1 ? "" : "s");
+            subcommand_note("%s (the same for %zu more job%s)", n->list[i].text, n->list[i].more,
+                            n->list[i].more == 1 ? "" : "s");
         else
-            verb_note("%s", n->list[i].text);
+            subcommand_note("%s", n->list[i].text);
     if (n->others)
-        verb_note("%zu more jobs have other notes; --json shows them", n->others);
+        subcommand_note("%zu more jobs have other notes; --json shows them", n->others);
 }
 
-void batch_notes_done(struct batch_notes *n)
+void batch_warnings_done(struct batch_warnings *n)
 {
     for (size_t i = 0; i < n->count; i++) {
         free(n->list[i].text);
         free(n->list[i].kind);
     }
     free(n->list);
-    *n = (struct batch_notes)BATCH_NOTES_INIT;
+    *n = (struct batch_warnings)BATCH_WARNINGS_INIT;
 }

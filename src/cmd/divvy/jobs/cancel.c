@@ -11,7 +11,7 @@
 #define ALL_OF_YOURS "to cancel all of your jobs: divvy cancel --mine"
 
 struct cancel_call {
-    struct ids jobs;
+    struct job_ids jobs;
     struct filter filter;
     bool by_filter;
     json_t *cancelled; /* numbers */
@@ -40,44 +40,45 @@ static error_t parse(int key, char *arg, struct argp_state *state)
         c->filter.states |= 1u << JOB_PENDING;
         return 0;
     case KEY_ALL:
-        verb_refuse(ALL_OF_YOURS);
+        subcommand_reject_args(ALL_OF_YOURS);
     case ARGP_KEY_ARG:
         if (strcmp(arg, "all") == 0)
-            verb_refuse(ALL_OF_YOURS);
-        ids_take(&c->jobs, arg);
+            subcommand_reject_args(ALL_OF_YOURS);
+        job_ids_parse_arg(&c->jobs, arg);
         return 0;
     case ARGP_KEY_END:
         if (!c->jobs.count && !c->by_filter)
-            verb_refuse(c->filter.states ? "whose? Add --mine, --user or --account"
-                                         : "which job? divvy cancel 41, or --mine");
+            subcommand_reject_args(c->filter.states ? "whose? Add --mine, --user or --account"
+                                                    : "which job? divvy cancel 41, or --mine");
         if (c->jobs.count && (c->by_filter || c->filter.states))
-            verb_refuse("use either job numbers, or --mine, --user, --account and --state");
+            subcommand_reject_args(
+                "use either job numbers, or --mine, --user, --account and --state");
         if (c->filter.states & JOB_STATES_ENDED)
-            verb_refuse("--state names a state of jobs that have already ended");
+            subcommand_reject_args("--state names a state of jobs that have already ended");
         return 0;
     default:
         return ARGP_ERR_UNKNOWN;
     }
 }
 
-static void add_found(struct ids *jobs, const struct job_view *v)
+static void add_found(struct job_ids *jobs, const struct job_view *v)
 {
-    ids_add(jobs, v->id);
+    job_ids_add(jobs, v->id);
     if (v->array_id) /* its first task's number would mean all of it */
         jobs->items[jobs->count - 1] =
-            (struct id){ .id = v->array_id,
-                         .indices =
-                             v->indices ? text_dup(v->indices) : text_fmt("%u", v->array_index) };
+            (struct job_id_arg){ .id = v->array_id,
+                                 .indices = v->indices ? text_dup(v->indices)
+                                                       : text_fmt("%u", v->array_index) };
 }
 
 /* Those that wait come first: the room of the others is not for them. */
 static int find_jobs(const struct session *s, struct client *c, struct cancel_call *call)
 {
-    AUTO(ids) struct ids others = { .items = NULL };
+    AUTO(job_ids) struct job_ids others = { .items = NULL };
     struct job_filter filter;
     struct err e = ERR_INIT;
     int more = 1;
-    filter_of_jobs(&call->filter, &filter);
+    filter_to_job_filter(&call->filter, &filter);
     filter.fold = true;
     while (more > 0) {
         struct job_list page = { .jobs = NULL };
@@ -87,14 +88,14 @@ static int find_jobs(const struct session *s, struct client *c, struct cancel_ca
         job_list_done(&page);
     }
     if (more < 0) {
-        ids_done(&call->jobs); /* all of them, or none */
-        return verb_fail(s, &e);
+        job_ids_done(&call->jobs); /* all of them, or none */
+        return subcommand_fail(s, &e);
     }
     for (size_t i = 0; i < others.count; i++) {
-        ids_add(&call->jobs, others.items[i].id);
+        job_ids_add(&call->jobs, others.items[i].id);
         call->jobs.items[call->jobs.count - 1].indices = take_ptr(others.items[i].indices);
     }
-    return call->jobs.count ? STATUS_OK : verb_check_names(s, c, filter.user, filter.account);
+    return call->jobs.count ? STATUS_OK : subcommand_check_names(s, c, filter.user, filter.account);
 }
 
 /* What a filter found may have ended meanwhile: that is what was wanted. */
@@ -108,10 +109,10 @@ static int read_failure(const struct session *s, json_t *failure, struct cancel_
         return STATUS_OK;
     }
     (void)err_set(&e, code < 0 ? code : -EREMOTEIO, "%s", why ? why : "divvyd gave no reason");
-    return verb_fail(s, &e);
+    return subcommand_fail(s, &e);
 }
 
-static json_t *body_of(const struct id *items, size_t count)
+static json_t *body_of(const struct job_id_arg *items, size_t count)
 {
     json_t *jobs = json_array();
     for (size_t i = 0; i < count; i++) {
@@ -128,19 +129,19 @@ static json_t *body_of(const struct id *items, size_t count)
 
 /* In one transaction of divvyd's: no job starts in the room of one that was before it. */
 static int cancel_some(const struct session *s, struct client *c, struct cancel_call *call,
-                       const struct id *items, size_t count)
+                       const struct job_id_arg *items, size_t count)
 {
     struct err e = ERR_INIT;
     int status = STATUS_OK;
     auto_json json_t *body = body_of(items, count);
     auto_json json_t *answer = NULL;
     if (client_post(c, "/v1/cancel", body, &answer, &e) < 0)
-        return verb_fail(s, &e);
+        return subcommand_fail(s, &e);
     json_t *notes = json_object_get(answer, "notes");
     json_t *failed = json_object_get(answer, "failed");
     (void)json_array_extend(call->cancelled, json_object_get(answer, "done")); /* or no list */
     for (size_t i = 0; i < json_array_size(notes) && !call->by_filter; i++)
-        verb_note("%s", json_string_value(json_array_get(notes, i)));
+        subcommand_note("%s", json_string_value(json_array_get(notes, i)));
     for (size_t i = 0; i < json_array_size(failed); i++) {
         int one = read_failure(s, json_array_get(failed, i), call);
         status = status == STATUS_OK ? one : status;
@@ -151,18 +152,20 @@ static int cancel_some(const struct session *s, struct client *c, struct cancel_
 static void tell_count(size_t n)
 {
     if (n)
-        verb_note("%zu job%s being cancelled", n, n == 1 ? " is" : "s are");
+        subcommand_note("%zu job%s being cancelled", n, n == 1 ? " is" : "s are");
     else
-        verb_note("no job matches, so none was cancelled");
+        subcommand_note("no job matches, so none was cancelled");
 }
 
-int verb_cancel(struct session *s, int argc, char **argv)
+int subcommand_cancel(struct session *s, int argc, char **argv)
 {
     struct cancel_call call = { .by_filter = false };
     int status = STATUS_OK;
-    struct verb_words words = { .options = options, .parser = parse, .args = "ID...", .doc = doc };
-    verb_parse(s, &words, argc, argv, &call);
-    AUTO_PTR(client_close) struct client *c = verb_connect(s, &status);
+    struct subcommand_syntax words = {
+        .options = options, .parser = parse, .args = "ID...", .doc = doc
+    };
+    subcommand_parse(s, &words, argc, argv, &call);
+    AUTO_PTR(client_close) struct client *c = subcommand_connect(s, &status);
     if (c && call.by_filter)
         status = find_jobs(s, c, &call);
     auto_json json_t *cancelled = call.cancelled = json_array();
@@ -174,10 +177,10 @@ int verb_cancel(struct session *s, int argc, char **argv)
     if (c && s->json) {
         auto_json json_t *j = json_object();
         json_put(j, "cancelled", json_incref(cancelled));
-        (void)verb_print_json(j); /* the status tells of failures */
+        (void)subcommand_print_json(j); /* the status tells of failures */
     } else if (c && call.by_filter && s->screen.tty) {
         tell_count(json_array_size(cancelled));
     }
-    ids_done(&call.jobs);
+    job_ids_done(&call.jobs);
     return status;
 }

@@ -7,12 +7,12 @@ static const char hold_doc[] =
 
 static const char release_doc[] = "Lets held jobs start again, at their old place in the queue.";
 
-int verb_hold(struct session *s, int argc, char **argv)
+int subcommand_hold(struct session *s, int argc, char **argv)
 {
-    return ids_act(s, argc, argv, "hold", hold_doc, JOB_ACTION_HOLD);
+    return job_ids_run_action(s, argc, argv, "hold", hold_doc, JOB_ACTION_HOLD);
 }
 
-int verb_release(struct session *s, int argc, char **argv)
+int subcommand_release(struct session *s, int argc, char **argv)
 {
-    return ids_act(s, argc, argv, "release", release_doc, JOB_ACTION_RELEASE);
+    return job_ids_run_action(s, argc, argv, "release", release_doc, JOB_ACTION_RELEASE);
 }

@@ -15,7 +15,7 @@
 #define PIECE 65536
 
 struct logs_call {
-    struct ids jobs;
+    struct job_ids jobs;
     bool number_alone; /* "41", not "41_7" */
     bool follow;
     uint64_t lines; /* UINT64_MAX: all */
@@ -43,20 +43,20 @@ static error_t parse(int key, char *arg, struct argp_state *state)
         return 0;
     case 'n':
         if (text_parse_u64(arg, 0, UINT32_MAX, "--lines", &c->lines, &e) < 0)
-            verb_refuse("%s", e.text);
+            subcommand_reject_args("%s", e.text);
         return 0;
     case 'T':
         if (text_parse_u64(arg, 0, REQUEST_TASKS_MAX - 1, "--task", &c->task, &e) < 0)
-            verb_refuse("%s", e.text);
+            subcommand_reject_args("%s", e.text);
         return 0;
     case ARGP_KEY_ARG:
-        ids_take(&c->jobs, arg);
+        job_ids_parse_arg(&c->jobs, arg);
         c->number_alone = !strchr(arg, '_');
         if (c->jobs.count > 1)
-            verb_refuse("one job at a time");
+            subcommand_reject_args("one job at a time");
         return 0;
     case ARGP_KEY_NO_ARGS:
-        verb_refuse("which job? divvy logs 41");
+        subcommand_reject_args("which job? divvy logs 41");
         return 0;
     default:
         return ARGP_ERR_UNKNOWN;
@@ -135,7 +135,7 @@ static int open_output(const struct job_view *v, uint32_t task, struct err *e)
     errno = v->attempt ? errno : ENOENT;
     if (errno == ENOENT && !v->start_wall_us && job_state_ended(v->state)) {
         AUTO(text) struct text end = TEXT_INIT;
-        job_words_end(&end, v);
+        job_format_end(&end, v);
         return err_set(e, -ESRCH, "%s; it had not started and wrote nothing", end.buf);
     }
     if (errno == ENOENT && !v->start_wall_us)
@@ -145,7 +145,7 @@ static int open_output(const struct job_view *v, uint32_t task, struct err *e)
                        v->id);
     int number = errno;
     AUTO(text) struct text end = TEXT_INIT;
-    job_words_end(&end, v);
+    job_format_end(&end, v);
     return err_set(e, -number, "cannot open %s, where #%" PRIu64 " %s: %s%s%s", path, v->id,
                    job_state_ended(v->state) ? "wrote" : "writes", strerror(number),
                    end.len ? "; " : "", end.buf);
@@ -156,7 +156,7 @@ static void tell(void (*add)(struct text *, const struct job_view *), const stru
     AUTO(text) struct text t = TEXT_INIT;
     add(&t, v);
     if (t.len)
-        verb_note("%s", t.buf);
+        subcommand_note("%s", t.buf);
 }
 
 /* Until it has started; then its file is there. */
@@ -168,7 +168,7 @@ static int wait_for_file(struct client *c, uint64_t id, uint32_t task, struct er
         int fd = client_wait(c, id, CLIENT_UNTIL_STARTED, limit_us, &v, e);
         bool waits = fd == 0 && v.state == JOB_PENDING;
         if (waits && limit_us > 0)
-            tell(job_words_wait, &v);
+            tell(job_format_pending, &v);
         if (fd == 0)
             fd = open_output(&v, task, e);
         bool again = (fd == -ENOENT || fd == -EAGAIN) && !job_state_ended(v.state);
@@ -219,7 +219,7 @@ static void tell_end(struct client *c, uint64_t id, int fd)
     struct job_view v = { .id = 0 };
     if (client_job(c, id, &v, NULL) < 0)
         return; /* what it wrote was shown */
-    tell(job_words_end, &v);
+    tell(job_format_end, &v);
     if (is_empty(fd))
         tell(add_silence, &v);
     job_view_done(&v);
@@ -230,9 +230,10 @@ static void tell_array(const struct job_view *v)
 {
     AUTO(text) struct text first = TEXT_INIT;
     job_view_add_id(&first, v);
-    verb_note("this is the output of #%s, the first job of an array; for another one: divvy logs "
-              "%" PRIu64 "_INDEX",
-              first.buf, v->array_id);
+    subcommand_note(
+        "this is the output of #%s, the first job of an array; for another one: divvy logs "
+        "%" PRIu64 "_INDEX",
+        first.buf, v->array_id);
 }
 
 static int show(struct client *c, const struct logs_call *call, struct err *e)
@@ -259,18 +260,20 @@ static int show(struct client *c, const struct logs_call *call, struct err *e)
     return r < 0 ? r : 0;
 }
 
-int verb_logs(struct session *s, int argc, char **argv)
+int subcommand_logs(struct session *s, int argc, char **argv)
 {
     struct logs_call call = { .lines = UINT64_MAX };
     struct err e = ERR_INIT;
     int status = STATUS_OK;
-    struct verb_words words = { .options = options, .parser = parse, .args = "ID", .doc = doc };
-    verb_parse(s, &words, argc, argv, &call);
-    AUTO_PTR(client_close) struct client *c = verb_connect(s, &status);
+    struct subcommand_syntax words = {
+        .options = options, .parser = parse, .args = "ID", .doc = doc
+    };
+    subcommand_parse(s, &words, argc, argv, &call);
+    AUTO_PTR(client_close) struct client *c = subcommand_connect(s, &status);
     if (c)
-        status = ids_resolve(s, c, false, &call.jobs);
+        status = job_ids_resolve(s, c, false, &call.jobs);
     if (c && status == STATUS_OK && show(c, &call, &e) < 0 && e.code != -EPIPE)
-        status = verb_fail(s, &e);
-    ids_done(&call.jobs);
+        status = subcommand_fail(s, &e);
+    job_ids_done(&call.jobs);
     return status;
 }

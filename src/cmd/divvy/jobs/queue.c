@@ -38,7 +38,7 @@ static enum queue_by parse_by(const char *arg)
     if (strcmp(arg, "account") == 0)
         return BY_ACCOUNT;
     if (strcmp(arg, "user") != 0)
-        verb_refuse("--by is account or user, not '%.32s'", arg);
+        subcommand_reject_args("--by is account or user, not '%.32s'", arg);
     return BY_USER;
 }
 
@@ -66,8 +66,9 @@ static error_t parse(int key, char *arg, struct argp_state *state)
 static void tell_older(const struct filter *f)
 {
     const char *user = f->mine ? " --mine" : f->user[0] ? " --user " : "";
-    verb_note("only the newest %u jobs that ended are listed; for older ones: divvy history%s%s",
-              JOB_LIST_MAX, user, f->mine ? "" : f->user);
+    subcommand_note(
+        "only the newest %u jobs that ended are listed; for older ones: divvy history%s%s",
+        JOB_LIST_MAX, user, f->mine ? "" : f->user);
 }
 
 /* What is kept of the list, which comes page by page: 100,000 jobs may wait. */
@@ -75,14 +76,14 @@ struct output {
     const struct session *session;
     enum queue_by by;
     struct queue_table table;
-    struct queue_sums sums;
+    struct queue_summary sums;
     size_t count; /* of jobs so far */
     size_t asked; /* for their commands */
     bool older;
     bool active; /* only those that have not ended */
 };
 
-/* Written as it comes, in the form of verb_print_json. */
+/* Written as it comes, in the form of subcommand_print_json. */
 static int print_json_page(const struct output *o, const struct job_list *page)
 {
     AUTO(text) struct text t = TEXT_INIT;
@@ -96,7 +97,7 @@ static int print_json_page(const struct output *o, const struct job_list *page)
             line += len + (line[len] != '\0');
         }
     }
-    return verb_print(&t);
+    return subcommand_print(&t);
 }
 
 static int print_json_end(const struct output *o)
@@ -104,7 +105,7 @@ static int print_json_end(const struct output *o)
     AUTO(text) struct text t = TEXT_INIT;
     text_add(&t, o->count ? "\n  ]" : "{\n  \"jobs\": []");
     text_add(&t, o->older ? ",\n  \"older\": true\n}\n" : "\n}\n");
-    return verb_print(&t);
+    return subcommand_print(&t);
 }
 
 /* Lists have no commands; those of a screenful of one's own jobs are asked for, one by one. */
@@ -128,7 +129,7 @@ static int take_page(struct output *o, struct client *c, const struct job_list *
         status = print_json_page(o, page);
     for (size_t i = 0; i < page->count; i++) {
         if (o->by)
-            queue_sums_add(&o->sums, &page->jobs[i]);
+            queue_summary_add(&o->sums, &page->jobs[i]);
         else if (!o->session->json)
             add_row(o, c, &page->jobs[i]);
     }
@@ -148,7 +149,7 @@ static int take_all(struct output *o, struct client *c, struct job_filter *f)
         more = client_jobs(c, f, &page, &e);
         if (more > 0) /* a long list: who wants something small goes first on this machine */
             (void)nice(LONG_LIST_NICE);
-        status = more < 0 ? verb_fail(o->session, &e) : take_page(o, c, &page);
+        status = more < 0 ? subcommand_fail(o->session, &e) : take_page(o, c, &page);
         job_list_done(&page);
     }
     return status;
@@ -159,8 +160,8 @@ static int print_end(struct output *o)
     const struct screen *screen = &o->session->screen;
     AUTO(text) struct text t = TEXT_INIT;
     if (o->session->json && o->by) {
-        auto_json json_t *j = queue_sums_json(&o->sums);
-        return verb_print_json(j);
+        auto_json json_t *j = queue_summary_json(&o->sums);
+        return subcommand_print_json(j);
     }
     if (o->session->json)
         return print_json_end(o);
@@ -171,8 +172,8 @@ static int print_end(struct output *o)
     else if (!o->by)
         queue_table_draw(&o->table, screen, &t);
     else if (o->count)
-        queue_sums_draw(&o->sums, clock_now().wall_us, screen, &t);
-    return verb_print(&t);
+        queue_summary_draw(&o->sums, clock_now().wall_us, screen, &t);
+    return subcommand_print(&t);
 }
 
 static int print(const struct session *s, struct client *c, struct job_filter *f, enum queue_by by,
@@ -184,30 +185,30 @@ static int print(const struct session *s, struct client *c, struct job_filter *f
     queue_table_init(&o.table);
     int status = take_all(&o, c, f);
     if (status == STATUS_OK && !o.count)
-        status = verb_check_names(s, c, f->user, f->account);
+        status = subcommand_check_names(s, c, f->user, f->account);
     if (status == STATUS_OK)
         status = print_end(&o);
     queue_table_done(&o.table);
-    queue_sums_done(&o.sums);
+    queue_summary_done(&o.sums);
     *ret_older = o.older;
     return status;
 }
 
-int verb_queue(struct session *s, int argc, char **argv)
+int subcommand_queue(struct session *s, int argc, char **argv)
 {
     struct queue_call call = { .by = BY_JOB };
     struct job_filter filter;
     bool older = false;
     int status = STATUS_OK;
-    struct verb_words words = { .options = options, .parser = parse, .doc = doc };
-    verb_parse(s, &words, argc, argv, &call);
+    struct subcommand_syntax words = { .options = options, .parser = parse, .doc = doc };
+    subcommand_parse(s, &words, argc, argv, &call);
     uint32_t named = call.filter.states;
-    filter_of_jobs(&call.filter, &filter);
+    filter_to_job_filter(&call.filter, &filter);
     filter.states = named && call.group ? named & call.group : named | call.group;
     if (named && !filter.states)
-        return verb_usage(s, "--ended leaves no job in a state that --state names");
+        return subcommand_usage_error(s, "--ended leaves no job in a state that --state names");
     filter.fold = !s->json || call.by;
-    AUTO_PTR(client_close) struct client *c = verb_connect(s, &status);
+    AUTO_PTR(client_close) struct client *c = subcommand_connect(s, &status);
     if (!c)
         return status;
     status = print(s, c, &filter, call.by, &older);

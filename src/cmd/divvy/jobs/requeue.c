@@ -5,7 +5,7 @@ static const char doc[] =
     "from the beginning; DIVVY_ATTEMPT counts the attempts. Jobs submitted with --no-requeue and "
     "jobs started with divvy run are refused.";
 
-int verb_requeue(struct session *s, int argc, char **argv)
+int subcommand_requeue(struct session *s, int argc, char **argv)
 {
-    return ids_act(s, argc, argv, "requeue", doc, JOB_ACTION_REQUEUE);
+    return job_ids_run_action(s, argc, argv, "requeue", doc, JOB_ACTION_REQUEUE);
 }

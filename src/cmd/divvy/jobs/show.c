@@ -14,24 +14,25 @@ static int show_array(const struct session *s, struct client *c, const struct jo
     struct job_view task = { .id = 0 };
     uint64_t id = 0;
     if (array_summary(c, first, &s->screen, t, &id, &e) < 0 || client_job(c, id, &task, &e) < 0)
-        return verb_fail(s, &e);
+        return subcommand_fail(s, &e);
     text_add(t, "\n");
     job_draw(&task, clock_now().wall_us, &s->screen, t);
     job_view_done(&task);
     return STATUS_OK;
 }
 
-static int show(const struct session *s, struct client *c, const struct id *id, struct text *t)
+static int show(const struct session *s, struct client *c, const struct job_id_arg *id,
+                struct text *t)
 {
     struct err e = ERR_INIT;
     struct job_view v = { .id = 0 };
     if (client_job(c, id->id, &v, &e) < 0)
-        return verb_fail(s, &e);
+        return subcommand_fail(s, &e);
     int status = STATUS_OK;
     if (t->len)
         text_add(t, "\n");
     if (s->json)
-        status = verb_print_json(v.json);
+        status = subcommand_print_json(v.json);
     else if (v.array && v.array_id == v.id && !id->by_index)
         status = show_array(s, c, &v, t);
     else
@@ -40,7 +41,7 @@ static int show(const struct session *s, struct client *c, const struct id *id, 
     return status;
 }
 
-int verb_show(struct session *s, int argc, char **argv)
+int subcommand_show(struct session *s, int argc, char **argv)
 {
-    return ids_each(s, argc, argv, "show", doc, show);
+    return job_ids_for_each(s, argc, argv, "show", doc, show);
 }

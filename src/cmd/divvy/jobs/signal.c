@@ -1,7 +1,7 @@
 #include "client/command/job_ids.h"
 
 struct signal_call {
-    struct ids jobs;
+    struct job_ids jobs;
     struct job_signal signal; /* 0: not said yet */
 };
 
@@ -16,36 +16,36 @@ static error_t parse(int key, char *arg, struct argp_state *state)
     struct signal_call *c = state->input;
     struct err e = ERR_INIT;
     if (key == ARGP_KEY_ARG && c->signal.signal) {
-        ids_take(&c->jobs, arg);
+        job_ids_parse_arg(&c->jobs, arg);
         return 0;
     }
     if (key == ARGP_KEY_ARG && job_signal_parse(arg, &c->signal, &e) < 0)
-        verb_refuse("%s", e.text);
+        subcommand_reject_args("%s", e.text);
     if (key == ARGP_KEY_END && !c->jobs.count)
-        verb_refuse("which signal, and which job? divvy signal USR1 41");
+        subcommand_reject_args("which signal, and which job? divvy signal USR1 41");
     return key == ARGP_KEY_ARG || key == ARGP_KEY_END ? 0 : ARGP_ERR_UNKNOWN;
 }
 
 static int send_to(const struct session *s, struct client *c, const struct signal_call *call,
-                   const struct id *id, json_t *jobs)
+                   const struct job_id_arg *id, json_t *jobs)
 {
     struct err e = ERR_INIT;
     auto_free char *note = NULL;
     if (client_signal(c, id->id, &call->signal, id->indices, &note, &e) < 0)
-        return verb_fail(s, &e);
+        return subcommand_fail(s, &e);
     if (note)
-        verb_note("%s", note);
+        subcommand_note("%s", note);
     json_add(jobs, json_integer((json_int_t)id->id));
     return STATUS_OK;
 }
 
-int verb_signal(struct session *s, int argc, char **argv)
+int subcommand_signal(struct session *s, int argc, char **argv)
 {
     struct signal_call call = { .signal = { .signal = 0 } };
-    struct verb_words words = { .parser = parse, .args = "SIGNAL ID...", .doc = doc };
+    struct subcommand_syntax words = { .parser = parse, .args = "SIGNAL ID...", .doc = doc };
     int status = STATUS_OK;
-    verb_parse(s, &words, argc, argv, &call);
-    AUTO_PTR(client_close) struct client *c = verb_connect(s, &status);
+    subcommand_parse(s, &words, argc, argv, &call);
+    AUTO_PTR(client_close) struct client *c = subcommand_connect(s, &status);
     auto_json json_t *answer = json_object();
     json_t *jobs = json_array();
     json_put(answer, "jobs", jobs);
@@ -54,7 +54,7 @@ int verb_signal(struct session *s, int argc, char **argv)
         status = status == STATUS_OK ? one : status;
     }
     if (c && s->json)
-        (void)verb_print_json(answer); /* the status tells of failures */
-    ids_done(&call.jobs);
+        (void)subcommand_print_json(answer); /* the status tells of failures */
+    job_ids_done(&call.jobs);
     return status;
 }

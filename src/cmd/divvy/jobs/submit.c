@@ -15,8 +15,8 @@
 struct submit_call {
     struct submission submission;
     bool quiet, wait;
-    const char *batch; /* a file of jobs; NULL: none */
-    struct ids again;  /* the job that is submitted once more; else none */
+    const char *batch;    /* a file of jobs; NULL: none */
+    struct job_ids again; /* the job that is submitted once more; else none */
 };
 
 static const struct argp_option own_options[] = {
@@ -50,7 +50,7 @@ static error_t parse(int key, char *arg, struct argp_state *state)
         c->batch = arg;
         return 0;
     case KEY_AGAIN:
-        ids_take(&c->again, arg);
+        job_ids_parse_arg(&c->again, arg);
         return 0;
     case KEY_WAIT:
         c->wait = true;
@@ -61,11 +61,11 @@ static error_t parse(int key, char *arg, struct argp_state *state)
 }
 
 /* " on A100-SXM4-80GB": where there are several kinds, which it gets, or the first of which. */
-static void add_cards(struct text *t, const json_t *cards)
+static void add_gpus(struct text *t, const json_t *gpus)
 {
-    size_t n = json_array_size(cards);
+    size_t n = json_array_size(gpus);
     for (size_t i = 0; i < n; i++) {
-        const char *name = json_string_value(json_array_get(cards, i));
+        const char *name = json_string_value(json_array_get(gpus, i));
         text_addf(t, "%s%s", i == 0 ? " on " : i + 1 < n ? ", " : " or ", name ? name : "?");
     }
 }
@@ -86,7 +86,7 @@ static json_t *submitted_to_json(const struct client_submitted *job)
     json_t *j = json_object();
     json_put_u64(j, "id", job->id);
     json_put_text(j, "note", job->note);
-    json_put(j, "cards", job->cards ? json_incref(job->cards) : json_array());
+    json_put(j, "cards", job->gpus ? json_incref(job->gpus) : json_array());
     return j;
 }
 
@@ -96,20 +96,20 @@ static int tell(const struct session *s, const struct submit_call *c, const stru
     AUTO(text) struct text t = TEXT_INIT;
     if (s->json) {
         auto_json json_t *j = submitted_to_json(job);
-        return verb_print_json(j);
+        return subcommand_print_json(j);
     }
     if (c->quiet || !s->screen.tty) {
         text_addf(&t, "%" PRIu64 "\n", job->id);
     } else {
         text_addf(&t, "#%" PRIu64 " %s asks for ", job->id, spec->name);
-        request_add(&t, &spec->request);
-        add_cards(&t, job->cards);
+        request_add_text(&t, &spec->request);
+        add_gpus(&t, job->gpus);
         text_addf(&t, "%s%s; output in ", spec->array ? ", array " : "",
                   spec->array ? spec->array : "");
         add_output(&t, spec, job->id);
         text_add(&t, "\n");
     }
-    return verb_print(&t);
+    return subcommand_print(&t);
 }
 
 static int wait_for_one(const struct session *s, struct client *c, uint64_t id)
@@ -117,8 +117,8 @@ static int wait_for_one(const struct session *s, struct client *c, uint64_t id)
     struct job_view v = { .id = 0 };
     struct err e = ERR_INIT;
     if (client_wait(c, id, CLIENT_UNTIL_ENDED, -1, &v, &e) < 0)
-        return verb_fail(s, &e);
-    submission_tell_end(&v);
+        return subcommand_fail(s, &e);
+    submission_report_end(&v);
     int status =
         v.exit.kind == EXIT_NONE && v.state == JOB_CANCELLED ? 130 : job_exit_status(&v.exit);
     job_view_done(&v);
@@ -128,9 +128,9 @@ static int wait_for_one(const struct session *s, struct client *c, uint64_t id)
 /* All tasks of an array, and then as the first that failed. */
 static int wait_for_end(const struct session *s, struct client *c, uint64_t id)
 {
-    AUTO(ids) struct ids jobs = { .verb = "submit" };
-    ids_add(&jobs, id);
-    int status = ids_resolve(s, c, true, &jobs);
+    AUTO(job_ids) struct job_ids jobs = { .subcommand = "submit" };
+    job_ids_add(&jobs, id);
+    int status = job_ids_resolve(s, c, true, &jobs);
     for (size_t i = 0; i < jobs.count; i++) {
         int one = wait_for_one(s, c, jobs.items[i].id);
         status = status == STATUS_OK ? one : status;
@@ -141,13 +141,15 @@ static int wait_for_end(const struct session *s, struct client *c, uint64_t id)
 static int submit_batch(const struct session *s, struct submit_call *call)
 {
     if (call->submission.command)
-        return verb_usage(s,
-                          "--batch takes the commands from %.200s, and there is one here, too: "
-                          "%.64s",
-                          call->batch, call->submission.command[0]);
+        return subcommand_usage_error(
+            s,
+            "--batch takes the commands from %.200s, and there is one here, too: "
+            "%.64s",
+            call->batch, call->submission.command[0]);
     if (call->wait)
-        return verb_usage(s, "--wait waits for one job; divvy wait takes the numbers that --batch "
-                             "prints");
+        return subcommand_usage_error(
+            s, "--wait waits for one job; divvy wait takes the numbers that --batch "
+               "prints");
     int status = batch_submit(s, call->batch, &call->submission);
     job_options_done(&call->submission.options);
     return status;
@@ -160,38 +162,40 @@ static int submit_again(const struct session *s, struct submit_call *call)
     AUTO(text) struct text t = TEXT_INIT;
     auto_json json_t *change = NULL;
     struct err e = ERR_INIT;
-    const struct id *id = &call->again.items[0];
+    const struct job_id_arg *id = &call->again.items[0];
     int status = STATUS_OK;
     if (call->submission.command || call->again.count > 1)
-        return verb_usage(s, "--again runs what the job ran: one number, and no command");
+        return subcommand_usage_error(s,
+                                      "--again runs what the job ran: one number, and no command");
     if (change_is_relative(&call->submission.options))
-        return verb_usage(s, "--time: write the whole limit, as in 4h");
+        return subcommand_usage_error(s, "--time: write the whole limit, as in 4h");
     const char *array = take_ptr(call->submission.options.values[OPT_ARRAY].words);
     if (array && id->indices && array[0] != '%')
-        return verb_usage(s, "name the tasks either in --again or with --array, not both");
+        return subcommand_usage_error(s,
+                                      "name the tasks either in --again or with --array, not both");
     auto_free char *tasks = text_fmt("%s%s", id->indices ? id->indices : "", array ? array : "");
-    if (change_make(&call->submission.options, 0, &change, &e) < 0)
-        return verb_usage(s, "%s", e.text);
+    if (change_from_options(&call->submission.options, 0, &change, &e) < 0)
+        return subcommand_usage_error(s, "%s", e.text);
     if (id->indices || array)
         json_put_text(change, "array", tasks);
-    AUTO_PTR(client_close) struct client *c = verb_connect(s, &status);
+    AUTO_PTR(client_close) struct client *c = subcommand_connect(s, &status);
     if (!c)
         return status;
-    if (client_again(c, id->id, change, &job, &e) < 0)
-        return verb_fail(s, &e);
+    if (client_resubmit(c, id->id, change, &job, &e) < 0)
+        return subcommand_fail(s, &e);
     if (job.note)
-        verb_note("%s", job.note);
+        subcommand_note("%s", job.note);
     if (s->json) {
         auto_json json_t *j = submitted_to_json(&job);
-        status = verb_print_json(j);
+        status = subcommand_print_json(j);
     } else {
         text_addf(&t, "%" PRIu64 "\n", job.id);
-        status = verb_print(&t);
+        status = subcommand_print(&t);
     }
     return status == STATUS_OK && call->wait ? wait_for_end(s, c, job.id) : status;
 }
 
-int verb_submit(struct session *s, int argc, char **argv)
+int subcommand_submit(struct session *s, int argc, char **argv)
 {
     struct submit_call call = { .quiet = false };
     AUTO(job_spec) struct job_spec spec = { .name = NULL };
@@ -202,32 +206,32 @@ int verb_submit(struct session *s, int argc, char **argv)
     for (const struct argp_option *o = job_options_argp(); o->name || o->doc; o++)
         options[n++] = *o;
     memcpy(options + n, own_options, sizeof own_options);
-    struct verb_words words = {
+    struct subcommand_syntax words = {
         .options = options,
         .parser = parse,
         .args = "SCRIPT [ARGUMENT...]\n-- COMMAND [ARGUMENT...]\n--batch FILE\n--again ID",
         .doc = doc,
         .flags = ARGP_IN_ORDER
     };
-    verb_parse(s, &words, argc, argv, &call);
-    s->own_failure = call.wait ? STATUS_OURS : 0;
+    subcommand_parse(s, &words, argc, argv, &call);
+    s->own_failure = call.wait ? STATUS_DIVVY_FAILED : 0;
     if (call.batch)
         return submit_batch(s, &call);
     if (call.again.count) {
         status = submit_again(s, &call);
         job_options_done(&call.submission.options);
-        ids_done(&call.again);
+        job_ids_done(&call.again);
         return status;
     }
     status = submission_spec(s, &call.submission, true, &spec);
     if (status != STATUS_OK)
         return status;
-    AUTO_PTR(client_close) struct client *c = verb_connect(s, &status);
+    AUTO_PTR(client_close) struct client *c = subcommand_connect(s, &status);
     if (c)
         status = submission_send(s, c, &spec, &job);
     if (status == STATUS_OK)
         status = tell(s, &call, &spec, &job);
     if (status == STATUS_OK && !call.quiet)
-        submission_tell_no_gpu(&spec, job.id);
+        submission_warn_no_gpu(&spec, job.id);
     return status == STATUS_OK && call.wait ? wait_for_end(s, c, job.id) : status;
 }

@@ -4,7 +4,7 @@
 #include "client/submit/submission.h"
 
 struct wait_call {
-    struct ids jobs;
+    struct job_ids jobs;
     int64_t timeout_us;
 };
 
@@ -25,13 +25,13 @@ static error_t parse(int key, char *arg, struct argp_state *state)
     switch (key) {
     case 'T':
         if (text_parse_duration(arg, "--timeout", &c->timeout_us, &e) < 0)
-            verb_refuse("%s", e.text);
+            subcommand_reject_args("%s", e.text);
         return 0;
     case ARGP_KEY_ARG:
-        ids_take(&c->jobs, arg);
+        job_ids_parse_arg(&c->jobs, arg);
         return 0;
     case ARGP_KEY_NO_ARGS:
-        verb_refuse("which job? divvy wait 41");
+        subcommand_reject_args("which job? divvy wait 41");
         return 0;
     default:
         return ARGP_ERR_UNKNOWN;
@@ -43,32 +43,34 @@ static int wait_one(const struct session *s, struct client *c, uint64_t id, int6
     struct err e = ERR_INIT;
     struct job_view v = { .id = 0 };
     if (client_wait(c, id, CLIENT_UNTIL_ENDED, left_us, &v, &e) < 0)
-        return verb_fail(s, &e);
+        return subcommand_fail(s, &e);
     int status = 124;
     if (job_state_ended(v.state)) {
-        submission_tell_end(&v);
+        submission_report_end(&v);
         status =
             v.exit.kind == EXIT_NONE && v.state == JOB_CANCELLED ? 130 : job_exit_status(&v.exit);
     } else {
-        verb_note("#%" PRIu64 " is still %s", id, job_state_word(v.state));
+        subcommand_note("#%" PRIu64 " is still %s", id, job_state_name(v.state));
     }
     if (s->json)
-        (void)verb_print_json(v.json); /* the status says more */
+        (void)subcommand_print_json(v.json); /* the status says more */
     job_view_done(&v);
     return status;
 }
 
-int verb_wait(struct session *s, int argc, char **argv)
+int subcommand_wait(struct session *s, int argc, char **argv)
 {
     struct wait_call call = { .timeout_us = -1 };
     int status = STATUS_OK;
-    s->own_failure = STATUS_OURS;
-    struct verb_words words = { .options = options, .parser = parse, .args = "ID...", .doc = doc };
-    verb_parse(s, &words, argc, argv, &call);
-    AUTO_PTR(client_close) struct client *c = verb_connect(s, &status);
+    s->own_failure = STATUS_DIVVY_FAILED;
+    struct subcommand_syntax words = {
+        .options = options, .parser = parse, .args = "ID...", .doc = doc
+    };
+    subcommand_parse(s, &words, argc, argv, &call);
+    AUTO_PTR(client_close) struct client *c = subcommand_connect(s, &status);
     int64_t end_us = clock_now().boot_us + call.timeout_us;
     if (c)
-        status = ids_resolve(s, c, true, &call.jobs);
+        status = job_ids_resolve(s, c, true, &call.jobs);
     for (size_t i = 0; c && i < call.jobs.count; i++) {
         int64_t left_us = end_us - clock_now().boot_us;
         if (call.timeout_us < 0)
@@ -78,6 +80,6 @@ int verb_wait(struct session *s, int argc, char **argv)
         int one = wait_one(s, c, call.jobs.items[i].id, left_us);
         status = status == STATUS_OK ? one : status;
     }
-    ids_done(&call.jobs);
+    job_ids_done(&call.jobs);
     return status;
 }

@@ -62,20 +62,21 @@ static void draw_started(struct client *c, const struct why_view *v, const struc
     AUTO(text) struct text t = TEXT_INIT;
     struct job_view job = { .id = 0 };
     if (client_job(c, v->id, &job, NULL) == 0)
-        job_words_now(&t, &job);
+        job_format_status(&t, &job);
     draw_line(t.len ? t.buf : v->summary, s, ret);
     job_view_done(&job);
 }
 
-static int tell(const struct session *s, struct client *c, const struct id *id, struct text *ret)
+static int tell(const struct session *s, struct client *c, const struct job_id_arg *id,
+                struct text *ret)
 {
     struct err e = ERR_INIT;
     struct why_view v = { .id = 0 };
     if (client_why(c, id->id, &v, &e) < 0)
-        return verb_fail(s, &e);
+        return subcommand_fail(s, &e);
     int status = STATUS_OK;
     if (s->json)
-        status = verb_print_json(v.json);
+        status = subcommand_print_json(v.json);
     else if (v.term_count)
         draw(c, &v, &s->screen, ret);
     else
@@ -84,7 +85,7 @@ static int tell(const struct session *s, struct client *c, const struct id *id, 
     return status;
 }
 
-int verb_why(struct session *s, int argc, char **argv)
+int subcommand_why(struct session *s, int argc, char **argv)
 {
-    return ids_each(s, argc, argv, "why", doc, tell);
+    return job_ids_for_each(s, argc, argv, "why", doc, tell);
 }

@@ -24,20 +24,21 @@ static void hold(struct holder *h, const struct jobdir_spec *s)
 }
 
 /* By place: ids of instances come again after a re-cut. */
-static void mark_item(struct inventory *inv, const struct placed *item, const struct jobdir_spec *s)
+static void mark_item(struct inventory *inv, const struct placement_item *item,
+                      const struct jobdir_spec *s)
 {
-    struct inventory_card *c = inventory_uuid(inv, item->card_uuid);
+    struct inventory_gpu *c = inventory_gpu_by_uuid(inv, item->gpu_uuid);
     if (!c)
         return;
-    if (item->kind == PART_CARD)
+    if (item->kind == ALLOCATION_GPU)
         hold(&c->holder, s);
-    if (item->kind == PART_SHARE) {
+    if (item->kind == ALLOCATION_SHARE) {
         struct holder h;
         hold(&h, s);
         inventory_add_share(c, item->mem_bytes, &h);
     }
-    for (size_t i = 0; item->kind == PART_SLICE && i < c->card.slice_count; i++)
-        if (c->card.slices[i].start == item->start)
+    for (size_t i = 0; item->kind == ALLOCATION_SLICE && i < c->gpu.slice_count; i++)
+        if (c->gpu.slices[i].start == item->start)
             hold(&c->slices[i].holder, s);
 }
 
@@ -61,9 +62,9 @@ static int mark(void *user, uint64_t job_id, uint32_t attempt, struct err *e)
     return 0;
 }
 
-int holders_mark(const char *root, struct inventory *inv, struct err *e)
+int holders_mark_from_jobdirs(const char *root, struct inventory *inv, struct err *e)
 {
-    auto_free char *jobs = file_under(root, PLACE_JOBS);
+    auto_free char *jobs = file_under(root, PATH_JOBS_DIR);
     struct marking m = { .inv = inv, .jobs = jobs };
     if (access(jobs, F_OK) < 0 && errno == ENOENT)
         return 0;

@@ -14,6 +14,6 @@
  * have not ended as held by these jobs. No such folder: nobody. A folder that
  * cannot be read is an error: what it holds is not known.
  */
-int holders_mark(const char *root, struct inventory *inv, struct err *e);
+int holders_mark_from_jobdirs(const char *root, struct inventory *inv, struct err *e);
 
 #endif

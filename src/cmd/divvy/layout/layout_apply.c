@@ -17,11 +17,11 @@
 
 #define LOOK_AGAIN_S 1 /* --wait */
 
-void applying_done(struct applying *a)
+void direct_apply_done(struct direct_apply *a)
 {
     driver_close(a->driver);
     for (size_t i = 0; i < a->lock_count; i++)
-        card_lock_done(&a->locks[i]);
+        gpu_lock_done(&a->locks[i]);
     free(a->locks);
     free(a->root);
     free(a->state);
@@ -32,23 +32,23 @@ void applying_done(struct applying *a)
 /* The status of a change that failed and was undone. */
 static int status_of(const struct session *s, const struct err *e)
 {
-    int status = verb_fail(s, e);
+    int status = subcommand_fail(s, e);
     if (e->code == -EBUSY)
         return LAYOUT_STATUS_BUSY;
     return e->code == -EAGAIN ? LAYOUT_STATUS_RESET : status;
 }
 
-int applying_look(struct applying *a)
+int direct_apply_replan(struct direct_apply *a)
 {
     AUTO(snapshot) struct snapshot snapshot = SNAPSHOT_INIT;
     struct err e = ERR_INIT;
     int r = driver_snapshot(a->driver, NULL, 0, &snapshot, &e);
     if (r < 0)
-        return verb_fail(a->session, &e);
-    layout_work_forget(&a->work);
+        return subcommand_fail(a->session, &e);
+    layout_work_reset(&a->work);
     inventory_from_snapshot(&snapshot, &a->work.inv);
-    if (holders_mark(a->root, &a->work.inv, &e) < 0)
-        return verb_fail(a->session, &e);
+    if (holders_mark_from_jobdirs(a->root, &a->work.inv, &e) < 0)
+        return subcommand_fail(a->session, &e);
     int status = STATUS_OK;
     if (!a->settled && (a->call->make || a->call->unmake))
         status = layout_work_slice(&a->work, a->session, a->call);
@@ -64,17 +64,17 @@ int applying_look(struct applying *a)
 /* ---- a change that was cut short ---- */
 
 /* What was set aside is kept before the journal goes that knows of it, too. */
-static int keep_aside(struct applying *a, const struct apply *change, struct err *e)
+static int keep_aside(struct direct_apply *a, const struct apply *change, struct err *e)
 {
     if (change->state != APPLY_DONE || !change->aside.count ||
-        change->resets != APPLY_RESET_OR_ASIDE)
+        change->resets != APPLY_RESET_OR_DEFER)
         return 0;
     reboot_add(&a->reboot, &change->aside);
-    verb_note("%s", change->reboot);
+    subcommand_note("%s", change->reboot);
     return reboot_save(a->state, &a->reboot, e);
 }
 
-static int finish(struct applying *a, struct journal *take_journal, struct apply *change,
+static int finish(struct direct_apply *a, struct journal *take_journal, struct apply *change,
                   struct err *e)
 {
     AUTO(snapshot) struct snapshot snapshot = SNAPSHOT_INIT;
@@ -96,19 +96,19 @@ static int finish(struct applying *a, struct journal *take_journal, struct apply
     return r < 0 ? r : removed;
 }
 
-static int lock(struct applying *a, const char *uuid, struct err *e)
+static int lock(struct direct_apply *a, const char *uuid, struct err *e)
 {
-    a->locks[a->lock_count] = (struct card_lock)CARD_LOCK_INIT;
-    int r = card_lock_take(&a->locks[a->lock_count], NULL, uuid, a->who, e);
+    a->locks[a->lock_count] = (struct gpu_lock)GPU_LOCK_INIT;
+    int r = gpu_lock_take(&a->locks[a->lock_count], NULL, uuid, a->who, e);
     a->lock_count += r == 0;
     return r;
 }
 
-static bool destroys(const struct step *st, const struct card *c, size_t slice)
+static bool destroys(const struct mig_step *st, const struct gpu *c, size_t slice)
 {
     const struct slice *s = &c->slices[slice];
     return (st->kind == STEP_CI_DESTROY || st->kind == STEP_GI_DESTROY) &&
-           strcmp(st->card_uuid, c->uuid) == 0 && st->start == s->start &&
+           strcmp(st->gpu_uuid, c->uuid) == 0 && st->start == s->start &&
            st->profile_id == s->profile_id;
 }
 
@@ -116,22 +116,23 @@ static bool destroys(const struct step *st, const struct card *c, size_t slice)
  * Since it was cut short a daemon may have run, and jobs may hold what a step that is left would
  * destroy, without any process on it that the driver would refuse for.
  */
-static bool is_held(const struct applying *a, const struct apply *change)
+static bool is_held(const struct direct_apply *a, const struct apply *change)
 {
-    const struct plan *list = change->state == APPLY_GOING ? &change->plan : &change->back;
-    size_t from = change->state == APPLY_GOING ? change->at : change->back_at;
+    const struct plan *list = change->state == APPLY_RUNNING ? &change->plan : &change->back;
+    size_t from = change->state == APPLY_RUNNING ? change->at : change->back_at;
     for (size_t n = from; n < list->count; n++)
-        for (size_t i = 0; i < a->work.inv.card_count; i++) {
-            const struct inventory_card *c = &a->work.inv.cards[i];
-            for (size_t k = 0; k < c->card.slice_count; k++) {
+        for (size_t i = 0; i < a->work.inv.gpu_count; i++) {
+            const struct inventory_gpu *c = &a->work.inv.gpus[i];
+            for (size_t k = 0; k < c->gpu.slice_count; k++) {
                 AUTO(text) struct text t = TEXT_INIT;
                 if (c->slices[k].holder.kind == HOLDER_NOBODY ||
-                    !destroys(&list->steps[n], &c->card, k))
+                    !destroys(&list->steps[n], &c->gpu, k))
                     continue;
-                address_add(&t, &c->card, &c->card.slices[k]);
-                verb_note("an earlier change was interrupted; to finish it, %s must be destroyed, "
-                          "which is in use now. It is finished when that ends",
-                          t.buf);
+                address_add_text(&t, &c->gpu, &c->gpu.slices[k]);
+                subcommand_note(
+                    "an earlier change was interrupted; to finish it, %s must be destroyed, "
+                    "which is in use now. It is finished when that ends",
+                    t.buf);
                 return true;
             }
         }
@@ -139,7 +140,7 @@ static bool is_held(const struct applying *a, const struct apply *change)
 }
 
 /* Cards of a change that was cut short, first: the wish is then planned on what came of it. */
-static int resume(struct applying *a)
+static int resume(struct direct_apply *a)
 {
     struct err e = ERR_INIT;
     struct apply change;
@@ -148,72 +149,72 @@ static int resume(struct applying *a)
     if (r == -ENOENT)
         return STATUS_OK;
     if (r < 0)
-        return verb_fail(a->session, &e);
+        return subcommand_fail(a->session, &e);
     if (is_held(a, &change)) {
         apply_done(&change);
         journal_close(j);
         return LAYOUT_STATUS_BUSY;
     }
-    verb_note("an earlier change was interrupted; it is finished first");
+    subcommand_note("an earlier change was interrupted; it is finished first");
     r = finish(a, j, &change, &e);
     apply_done(&change);
     if (r == -ENOTRECOVERABLE)
-        return verb_fail(a->session, &e);
+        return subcommand_fail(a->session, &e);
     if (r < 0 && change.state != APPLY_ROLLED_BACK)
         return status_of(a->session, &e);
     if (r < 0)
-        verb_note("%s", e.text);
+        subcommand_note("%s", e.text);
     return STATUS_OK;
 }
 
 /* ---- this one ---- */
 
-static int lock_cards(struct applying *a)
+static int lock_gpus(struct direct_apply *a)
 {
     struct err e = ERR_INIT;
-    a->locks = mem_new((a->work.inv.card_count + 1) * sizeof *a->locks);
-    for (size_t i = 0; i < a->work.inv.card_count; i++)
-        if (a->work.inv.cards[i].card.uuid[0] && lock(a, a->work.inv.cards[i].card.uuid, &e) < 0)
+    a->locks = mem_new((a->work.inv.gpu_count + 1) * sizeof *a->locks);
+    for (size_t i = 0; i < a->work.inv.gpu_count; i++)
+        if (a->work.inv.gpus[i].gpu.uuid[0] && lock(a, a->work.inv.gpus[i].gpu.uuid, &e) < 0)
             return status_of(a->session, &e);
     return STATUS_OK;
 }
 
-int applying_open(struct applying *a)
+int direct_apply_open(struct direct_apply *a)
 {
     struct err e = ERR_INIT;
     a->root = client_root(a->session->root);
-    a->state = file_under(a->root, PLACE_STATE);
-    if (cards_open_driver(&a->driver, &e) < 0)
-        return verb_fail(a->session, &e);
-    int status = applying_look(a);
+    a->state = file_under(a->root, PATH_STATE_DIR);
+    if (gpu_inventory_open_driver(&a->driver, &e) < 0)
+        return subcommand_fail(a->session, &e);
+    int status = direct_apply_replan(a);
     if (status == STATUS_OK)
-        status = lock_cards(a);
+        status = lock_gpus(a);
     if (status == STATUS_OK && file_mkdirs(a->state, 0755, &e) < 0)
-        status = verb_fail(a->session, &e);
+        status = subcommand_fail(a->session, &e);
     if (status == STATUS_OK && reboot_load(a->state, &a->reboot, &e) < 0)
-        status = verb_fail(a->session, &e);
+        status = subcommand_fail(a->session, &e);
     if (status == STATUS_OK)
         status = resume(a);
     if (status == STATUS_OK)
-        status = applying_look(a); /* as it is under the locks */
+        status = direct_apply_replan(a); /* as it is under the locks */
     a->settled = true;
-    return status == STATUS_OK ? applying_go_on(a) : status;
+    return status == STATUS_OK ? direct_apply_resume_after_reboot(a) : status;
 }
 
 bool layout_is_refused(const struct layout_work *w)
 {
-    return layout_work_worst(w) > LAYOUT_BUSY;
+    return layout_work_worst_verdict(w) > LAYOUT_BUSY;
 }
 
-static void collect(const struct applying *a, struct plan *ret, size_t *ret_cards)
+static void collect(const struct direct_apply *a, struct plan *ret, size_t *ret_gpus)
 {
-    for (size_t i = 0; i < a->work.inv.card_count; i++) {
+    for (size_t i = 0; i < a->work.inv.gpu_count; i++) {
         const struct layout_change *ch = &a->work.changes[i];
-        if (!a->work.wishes[i] || ch->verdict != LAYOUT_TO_DO)
+        if (!a->work.rules[i] || ch->verdict != LAYOUT_TO_DO)
             continue;
         for (size_t k = 0; k < ch->steps.count; k++)
             plan_add_step(ret, &ch->steps.steps[k]);
-        *ret_cards += 1;
+        *ret_gpus += 1;
     }
 }
 
@@ -225,20 +226,20 @@ static bool said_yes(void)
     return fgets(answer, sizeof answer, stdin) && (answer[0] == 'y' || answer[0] == 'Y');
 }
 
-int layout_agree(const struct layout_work *w, const struct layout_call *call)
+int layout_confirm(const struct layout_work *w, const struct layout_args *call)
 {
     uint32_t destroyed = 0, moved = 0;
     bool turns = false;
-    for (size_t i = 0; i < w->inv.card_count; i++) {
+    for (size_t i = 0; i < w->inv.gpu_count; i++) {
         const struct layout_change *ch = &w->changes[i];
-        if (!w->wishes[i] || ch->verdict != LAYOUT_TO_DO)
+        if (!w->rules[i] || ch->verdict != LAYOUT_TO_DO)
             continue;
         destroyed += ch->destroyed;
         moved += ch->moved;
         turns = turns || ch->turn >= 0;
     }
     if (moved && !call->move_idle) {
-        verb_note(
+        subcommand_note(
             "%u idle slice%s would be moved and get a new UUID; to allow that: --allow-move-idle",
             moved, moved == 1 ? "" : "s");
         return STATUS_REFUSED;
@@ -246,13 +247,13 @@ int layout_agree(const struct layout_work *w, const struct layout_call *call)
     if (call->yes || call->unmake || (!destroyed && !turns))
         return STATUS_OK;
     if (!isatty(STDIN_FILENO)) {
-        verb_note("this %s, and there is no terminal to ask at; to agree: --yes",
-                  destroyed ? "destroys idle slices" : "changes a card's MIG mode");
+        subcommand_note("this %s, and there is no terminal to ask at; to agree: --yes",
+                        destroyed ? "destroys idle slices" : "changes a card's MIG mode");
         return STATUS_REFUSED;
     }
     if (said_yes())
         return STATUS_OK;
-    verb_note("nothing was changed");
+    subcommand_note("nothing was changed");
     return STATUS_REFUSED;
 }
 
@@ -260,11 +261,11 @@ static size_t aside_count(const struct apply *change)
 {
     size_t n = 0;
     for (size_t i = 0; i < change->aside.count; i++)
-        n += step_is_mode(&change->aside.steps[i]);
+        n += mig_step_changes_mode(&change->aside.steps[i]);
     return n;
 }
 
-int applying_carry_out(struct applying *a, const struct plan *p, size_t *ret_aside)
+int direct_apply_execute(struct direct_apply *a, const struct plan *p, size_t *ret_aside)
 {
     struct err e = ERR_INIT;
     struct apply change;
@@ -292,37 +293,37 @@ int applying_carry_out(struct applying *a, const struct plan *p, size_t *ret_asi
     return reset && r != -ENOTRECOVERABLE ? LAYOUT_STATUS_RESET : status;
 }
 
-static void draw(const struct applying *a)
+static void draw(const struct direct_apply *a)
 {
     AUTO(text) struct text t = TEXT_INIT;
     if (a->session->json)
         return; /* once, at the end */
     layout_draw(&a->work, &a->session->screen, &t);
-    (void)verb_print(&t); /* the change is worth more than its picture */
+    (void)subcommand_print(&t); /* the change is worth more than its picture */
 }
 
 /* One go: what can be done now. STATUS_OK: look again at what is left. */
-static int change_now(struct applying *a)
+static int change_now(struct direct_apply *a)
 {
     AUTO(plan) struct plan p = PLAN_INIT;
-    size_t cards = 0, aside = 0;
-    collect(a, &p, &cards);
+    size_t gpus = 0, aside = 0;
+    collect(a, &p, &gpus);
     if (!p.count)
         return STATUS_OK;
-    int status = layout_agree(&a->work, a->call);
+    int status = layout_confirm(&a->work, a->call);
     if (status == STATUS_OK)
-        status = applying_carry_out(a, &p, &aside);
+        status = direct_apply_execute(a, &p, &aside);
     if (status == STATUS_OK)
-        a->changed += cards - aside;
-    return status == STATUS_OK ? applying_look(a) : status;
+        a->changed += gpus - aside;
+    return status == STATUS_OK ? direct_apply_replan(a) : status;
 }
 
 static void add_result(const struct layout_work *w, struct text *t)
 {
-    for (size_t i = 0; i < w->inv.card_count; i++) {
-        const struct card *c = &w->inv.cards[i].card;
-        for (size_t k = 0; w->wishes[i] && k < c->slice_count; k++) {
-            address_add(t, c, &c->slices[k]);
+    for (size_t i = 0; i < w->inv.gpu_count; i++) {
+        const struct gpu *c = &w->inv.gpus[i].gpu;
+        for (size_t k = 0; w->rules[i] && k < c->slice_count; k++) {
+            address_add_text(t, c, &c->slices[k]);
             text_addf(t, "  %s\n", c->slices[k].uuid[0] ? c->slices[k].uuid : "-");
         }
     }
@@ -337,15 +338,15 @@ int layout_report(const struct layout_work *w, const struct session *s, uint64_t
         auto_json json_t *j = layout_json(w);
         json_put_u64(j, "changed", changed);
         json_put(j, "layout", layout_export_json(&w->inv));
-        json_put(j, "identities", layout_identities_json(w));
-        printed = verb_print_json(j);
+        json_put(j, "identities", layout_uuid_changes_json(w));
+        printed = subcommand_print_json(j);
     } else {
         if (left == STATUS_OK && changed)
             add_result(w, &t);
-        layout_add_identities(w, &t);
-        if (w->layout->wish_count && layout_is_for_none(w)) {
-            layout_add_none(w, &t);
-            return verb_print(&t);
+        layout_add_uuid_changes(w, &t);
+        if (w->layout->rule_count && layout_matches_no_gpu(w)) {
+            layout_add_no_match(w, &t);
+            return subcommand_print(&t);
         }
         text_addf(
             &t, "%s\n",
@@ -357,14 +358,14 @@ int layout_report(const struct layout_work *w, const struct session *s, uint64_t
             : left != STATUS_OK ? "The layout is not complete: the other cards are in use."
             : changed           ? "Done."
                                 : "The cards already have this layout; nothing was changed.");
-        printed = verb_print(&t);
+        printed = subcommand_print(&t);
     }
     if (printed != STATUS_OK || left == STATUS_OK)
         return printed;
     return changed && left == LAYOUT_STATUS_BUSY ? LAYOUT_STATUS_PARTIAL : left;
 }
 
-static int wait_and_change(struct applying *a)
+static int wait_and_change(struct direct_apply *a)
 {
     const struct timespec pause = { .tv_sec = LOOK_AGAIN_S };
     int status = change_now(a);
@@ -372,16 +373,16 @@ static int wait_and_change(struct applying *a)
            layout_work_status(&a->work) == LAYOUT_STATUS_BUSY) {
         driver_release(a->driver);     /* whoever waits must not hold a card himself */
         (void)nanosleep(&pause, NULL); /* woken early: looked early */
-        status = applying_look(a);
+        status = direct_apply_replan(a);
         if (status == STATUS_OK)
             status = change_now(a);
     }
     return status;
 }
 
-static int without_daemon(struct applying *a)
+static int without_daemon(struct direct_apply *a)
 {
-    int status = applying_open(a);
+    int status = direct_apply_open(a);
     if (status != STATUS_OK)
         return status;
     draw(a);
@@ -389,18 +390,18 @@ static int without_daemon(struct applying *a)
     if (layout_is_refused(&a->work)) {
         if (a->session->json)
             (void)layout_report(&a->work, a->session, 0); /* the status says more */
-        verb_note("nothing was changed");
+        subcommand_note("nothing was changed");
         return status;
     }
     status = wait_and_change(a);
     return status == STATUS_OK ? layout_report(&a->work, a->session, a->changed) : status;
 }
 
-int layout_apply(struct session *s, const struct layout_call *call)
+int layout_apply(struct session *s, const struct layout_args *call)
 {
-    AUTO(applying)
-    struct applying a = {
-        .session = s, .call = call, .who = "divvy layout apply", .resets = APPLY_RESET_OR_ASIDE
+    AUTO(direct_apply)
+    struct direct_apply a = {
+        .session = s, .call = call, .who = "divvy layout apply", .resets = APPLY_RESET_OR_DEFER
     };
     AUTO_PTR(client_close) struct client *c = NULL;
     struct err e = ERR_INIT;
@@ -412,6 +413,6 @@ int layout_apply(struct session *s, const struct layout_call *call)
         return status;
     int r = client_open(s->root, &c, &e);
     if (r == 0)
-        return layout_through_daemon(&a.work, s, call, c);
-    return r == -EHOSTDOWN ? without_daemon(&a) : verb_fail(s, &e);
+        return layout_apply_via_daemon(&a.work, s, call, c);
+    return r == -EHOSTDOWN ? without_daemon(&a) : subcommand_fail(s, &e);
 }

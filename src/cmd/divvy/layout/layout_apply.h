@@ -2,12 +2,12 @@
  * layout_apply.h - changing cards without a daemon: what `divvy layout apply`
  * and `divvy mig-parted` share.
  *
- *     AUTO(applying) struct applying a = { .session = s, .call = c, .who = "…" };
+ *     AUTO(applying) struct direct_apply a = { .session = s, .call = c, .who = "…" };
  *     … no divvyd answers; a.work: its list and layout are chosen …
- *     status = applying_open(&a);          // driver, locks, what was cut short; then a look
+ *     status = direct_apply_open(&a);          // driver, locks, what was cut short; then a look
  *     … a.work.changes …
- *     status = applying_carry_out(&a, &plan, &aside);
- *     status = applying_look(&a);          // what came of it
+ *     status = direct_apply_execute(&a, &plan, &aside);
+ *     status = direct_apply_replan(&a);          // what came of it
  *
  * All of them print what is wrong, and return an exit status.
  */
@@ -18,11 +18,11 @@
 #include "cmd/divvy/layout/layout.h"
 
 /* Everything that is open while cards are changed. */
-struct applying {
+struct direct_apply {
     struct session *session;
-    const struct layout_call *call;
+    const struct layout_args *call;
     const char *who; /* for the locks */
-    enum apply_resets resets;
+    enum apply_reset_policy resets;
     apply_before_fn before; /* NULL: none; called with before_arg */
     void *before_arg;
     struct layout_work work;
@@ -30,27 +30,27 @@ struct applying {
     char *root;
     char *state;          /* where the journal lies */
     struct reboot reboot; /* cards that wait for one */
-    struct card_lock *locks;
+    struct gpu_lock *locks;
     size_t lock_count;
     bool settled;   /* slice create, destroy: the wish is made, whatever comes of the cards */
     size_t changed; /* cards that were done */
 };
 
-void applying_done(struct applying *a);
+void direct_apply_done(struct direct_apply *a);
 
 /*
  * Opens the driver, takes the locks of all cards, finishes a change that was cut short, and goes
  * on with cards that have waited for a reboot. Afterwards `work` is planned on what is there.
  */
-int applying_open(struct applying *a);
+int direct_apply_open(struct direct_apply *a);
 
 /* A new snapshot, and a new plan on it. */
-int applying_look(struct applying *a);
+int direct_apply_replan(struct direct_apply *a);
 
 /* Does it with a journal, all or nothing. `ret_aside`: cards that were set aside instead. */
-int applying_carry_out(struct applying *a, const struct plan *p, size_t *ret_aside);
+int direct_apply_execute(struct direct_apply *a, const struct plan *p, size_t *ret_aside);
 
 /* Cards whose reboot has come and that the wish does not name: does the rest on them. */
-int applying_go_on(struct applying *a);
+int direct_apply_resume_after_reboot(struct direct_apply *a);
 
 #endif

@@ -18,22 +18,22 @@ static void add_all(struct openers *to, const struct openers *from)
 }
 
 /* Where the mode stays, only slices that somebody has are of interest. */
-static void find_on_slices(const struct inventory_card *c, struct openers *ret)
+static void find_on_slices(const struct inventory_gpu *c, struct openers *ret)
 {
-    for (size_t i = 0; i < c->card.slice_count; i++) {
+    for (size_t i = 0; i < c->gpu.slice_count; i++) {
         AUTO(openers) struct openers h = OPENERS_INIT;
         if (c->slices[i].holder.kind == HOLDER_NOBODY)
             continue;
-        openers_find(NULL, &c->card, c->card.slices[i].gi, &h);
+        openers_find(NULL, &c->gpu, c->gpu.slices[i].gi, &h);
         add_all(ret, &h);
     }
 }
 
 /* With a mode that is changed by a reset the card must be nobody's. */
-static bool needs_the_card_alone(const struct inventory_card *c, const struct layout_change *ch)
+static bool needs_the_gpu_alone(const struct inventory_gpu *c, const struct layout_change *ch)
 {
     return ch->turn >= 0 && ch->verdict == LAYOUT_TO_DO &&
-           c->card.board.activation != MIG_IMMEDIATE;
+           c->gpu.gpu_model.activation != MIG_IMMEDIATE;
 }
 
 static void become_busy(struct layout_change *ch)
@@ -47,17 +47,17 @@ static void become_busy(struct layout_change *ch)
 
 void layout_work_find_holders(struct layout_work *w)
 {
-    w->holders = mem_new((w->inv.card_count + 1) * sizeof *w->holders);
-    for (size_t i = 0; i < w->inv.card_count; i++) {
-        const struct inventory_card *c = &w->inv.cards[i];
+    w->holders = mem_new((w->inv.gpu_count + 1) * sizeof *w->holders);
+    for (size_t i = 0; i < w->inv.gpu_count; i++) {
+        const struct inventory_gpu *c = &w->inv.gpus[i];
         struct layout_change *ch = &w->changes[i];
-        bool turns = w->wishes[i] && ch->turn >= 0 &&
+        bool turns = w->rules[i] && ch->turn >= 0 &&
                      (ch->verdict == LAYOUT_TO_DO || ch->verdict == LAYOUT_BUSY);
         if (turns)
-            openers_find(NULL, &c->card, NOT_AN_INSTANCE, &w->holders[i]);
-        else if (w->wishes[i] && ch->verdict == LAYOUT_BUSY)
+            openers_find(NULL, &c->gpu, NOT_AN_INSTANCE, &w->holders[i]);
+        else if (w->rules[i] && ch->verdict == LAYOUT_BUSY)
             find_on_slices(c, &w->holders[i]);
-        if (turns && needs_the_card_alone(c, ch) && !w->inv.stops_services &&
+        if (turns && needs_the_gpu_alone(c, ch) && !w->inv.stops_services &&
             openers_block(&w->holders[i]))
             become_busy(ch);
     }

@@ -11,26 +11,26 @@
 #define POLL_NS (100L * 1000 * 1000)
 #define AWAY_US (10 * CLOCK_MINUTE) /* a daemon that is being upgraded comes back */
 
-static int look(struct layout_work *w, const struct session *s, const struct layout_call *call,
+static int look(struct layout_work *w, const struct session *s, const struct layout_args *call,
                 struct client *c, bool first)
 {
     struct err e = ERR_INIT;
-    layout_work_forget(w);
-    if ((first ? client_look : client_inventory)(c, &w->inv, &e) < 0)
-        return verb_fail(s, &e);
+    layout_work_reset(w);
+    if ((first ? client_refresh_inventory : client_inventory)(c, &w->inv, &e) < 0)
+        return subcommand_fail(s, &e);
     int status = STATUS_OK;
     if (first && (call->make || call->unmake))
         status = layout_work_slice(w, s, call);
     if (status == STATUS_OK)
         status = layout_work_plan(w, s);
     if (status == STATUS_OK) {
-        layout_work_ask_reboots(w, c);
+        layout_work_fetch_reboots(w, c);
         layout_work_find_holders(w);
     }
     return status;
 }
 
-static json_t *order_json(const struct layout_work *w, const struct layout_call *call)
+static json_t *order_json(const struct layout_work *w, const struct layout_args *call)
 {
     json_t *j = json_object();
     json_put_text(j, "text", w->text);
@@ -39,7 +39,7 @@ static json_t *order_json(const struct layout_work *w, const struct layout_call 
     json_put_text(j, "make", call->make);
     json_put_text(j, "unmake", call->unmake);
     json_put_bool(j, "wait", call->wait);
-    json_put_bool(j, "agreed", true); /* layout_agree */
+    json_put_bool(j, "agreed", true); /* layout_confirm */
     json_put_bool(j, "move_idle", call->move_idle);
     return j;
 }
@@ -85,7 +85,7 @@ static int wait_for(struct client *c, json_t **change, struct err *e)
     return 0;
 }
 
-int layout_order_post(struct client *c, json_t *order, json_t **ret_change, struct err *e)
+int layout_request_post(struct client *c, json_t *order, json_t **ret_change, struct err *e)
 {
     int r = client_post(c, "/v1/layout", order, ret_change, e);
     return r < 0 ? r : wait_for(c, ret_change, e);
@@ -114,8 +114,8 @@ static int finish(struct layout_work *w, const struct session *s, json_t *change
     int status = status_of(w, change);
     bool told = status == STATUS_OK || status == LAYOUT_STATUS_PARTIAL;
     if (reason && !told)
-        verb_note("%s", reason);
-    bool waits = layout_work_worst(w) == LAYOUT_NEEDS_REBOOT;
+        subcommand_note("%s", reason);
+    bool waits = layout_work_worst_verdict(w) == LAYOUT_NEEDS_REBOOT;
     if (!told && !waits && status != LAYOUT_STATUS_BUSY && !s->json)
         return status;
     int printed = layout_report(w, s, changed);
@@ -129,20 +129,20 @@ static void warn_of_pools(const struct layout_work *w, struct client *c)
     if (client_get(c, "/v1/layout", &j, NULL) < 0)
         return; /* the order that follows reports the error */
     json_t *warnings = json_object_get(j, "pool_warnings");
-    for (size_t i = 0; i < w->inv.card_count; i++) {
+    for (size_t i = 0; i < w->inv.gpu_count; i++) {
         const struct layout_change *ch = &w->changes[i];
-        const char *pool = card_pool_word(w->inv.cards[i].pool);
+        const char *pool = gpu_pool_name(w->inv.gpus[i].pool);
         const char *warning = json_string_value(json_object_get(warnings, pool));
-        if (!warning || !w->wishes[i] ||
+        if (!warning || !w->rules[i] ||
             !(ch->destroyed || ch->moved || ch->turn >= 0 || ch->verdict == LAYOUT_BUSY))
             continue;
-        verb_note("warning: %s", warning);
+        subcommand_note("warning: %s", warning);
         (void)json_object_del(warnings, pool); /* it is there */
     }
 }
 
-int layout_through_daemon(struct layout_work *w, struct session *s, const struct layout_call *call,
-                          struct client *c)
+int layout_apply_via_daemon(struct layout_work *w, struct session *s,
+                            const struct layout_args *call, struct client *c)
 {
     struct err e = ERR_INIT;
     AUTO(text) struct text t = TEXT_INIT;
@@ -151,33 +151,33 @@ int layout_through_daemon(struct layout_work *w, struct session *s, const struct
         return status;
     if (!s->json) {
         layout_draw(w, &s->screen, &t);
-        (void)verb_print(&t); /* the change is worth more than its picture */
+        (void)subcommand_print(&t); /* the change is worth more than its picture */
     }
     status = layout_work_status(w);
     if (layout_is_refused(w)) {
         if (s->json)
             (void)layout_report(w, s, 0); /* the status says more */
-        verb_note("nothing was changed");
+        subcommand_note("nothing was changed");
         return status;
     }
     warn_of_pools(w, c);
-    status = layout_agree(w, call);
+    status = layout_confirm(w, call);
     if (status != STATUS_OK)
         return status;
     auto_json json_t *body = order_json(w, call);
     auto_json json_t *change = NULL;
-    if (layout_order_post(c, body, &change, &e) < 0)
-        return verb_fail(s, &e);
+    if (layout_request_post(c, body, &change, &e) < 0)
+        return subcommand_fail(s, &e);
     status = look(w, s, call, c, false);
     return status == STATUS_OK ? finish(w, s, change) : status;
 }
 
 /* ---- status, stop ---- */
 
-static void add_cards(struct text *t, json_t *cards)
+static void add_gpus(struct text *t, json_t *gpus)
 {
-    for (size_t i = 0; i < json_array_size(cards); i++) {
-        json_t *c = json_array_get(cards, i);
+    for (size_t i = 0; i < json_array_size(gpus); i++) {
+        json_t *c = json_array_get(gpus, i);
         const char *why = json_string_value(json_object_get(c, "why"));
         text_addf(t, "  gpu%" PRIu64 "  %s%s%s\n",
                   (uint64_t)json_integer_value(json_object_get(c, "gpu")),
@@ -223,14 +223,14 @@ static void add_words(struct text *t, json_t *list)
         text_addf(t, "%s%s", i ? " " : "", json_string_value(json_array_get(list, i)));
 }
 
-void layout_add_others(struct text *t, json_t *layout)
+void layout_add_external_changes(struct text *t, json_t *layout)
 {
     json_t *gone = json_object_get(layout, "gone"), *found = json_object_get(layout, "found");
     for (size_t i = 0; i < json_array_size(gone); i++) {
         json_t *j = json_array_get(gone, i);
         text_addf(t, "%s is gone: another program removed it at ",
                   json_string_value(json_object_get(j, "address")));
-        words_add_date(t, json_integer_value(json_object_get(j, "wall_us")), clock_now());
+        format_date(t, json_integer_value(json_object_get(j, "wall_us")), clock_now());
         text_add(t, "\n");
     }
     for (size_t i = 0; i < json_array_size(found); i++) {
@@ -294,40 +294,41 @@ static void draw_change(struct text *t, json_t *j)
                   (uint64_t)json_integer_value(json_object_get(j, "steps")), step);
     } else {
         text_addf(t, "A change (%s) waits:\n", who);
-        add_cards(t, json_object_get(j, "cards"));
+        add_gpus(t, json_object_get(j, "cards"));
     }
     layout_add_reboots(t, json_object_get(j, "reboots"));
     add_kept(t, json_object_get(j, "kept"));
-    layout_add_others(t, j);
+    layout_add_external_changes(t, j);
 }
 
-int layout_show_change(struct session *s, const struct layout_call *call)
+int layout_show_change(struct session *s, const struct layout_args *call)
 {
     int status = STATUS_OK;
     struct err e = ERR_INIT;
     AUTO(text) struct text t = TEXT_INIT;
     auto_json json_t *j = NULL;
     if (call->file)
-        return verb_usage(s, "'divvy layout status' does not take a file");
-    AUTO_PTR(client_close) struct client *c = verb_connect(s, &status);
+        return subcommand_usage_error(s, "'divvy layout status' does not take a file");
+    AUTO_PTR(client_close) struct client *c = subcommand_connect(s, &status);
     if (!c)
         return status;
     if (client_get(c, "/v1/layout", &j, &e) < 0)
-        return verb_fail(s, &e);
+        return subcommand_fail(s, &e);
     if (s->json)
-        return verb_print_json(j);
+        return subcommand_print_json(j);
     draw_change(&t, j);
-    return verb_print(&t);
+    return subcommand_print(&t);
 }
 
-int layout_stop_change(struct session *s, const struct layout_call *call)
+int layout_stop_change(struct session *s, const struct layout_args *call)
 {
     int status = STATUS_OK;
     struct err e = ERR_INIT;
     if (call->file)
-        return verb_usage(s, "'divvy layout stop' does not take a file");
-    AUTO_PTR(client_close) struct client *c = verb_connect(s, &status);
+        return subcommand_usage_error(s, "'divvy layout stop' does not take a file");
+    AUTO_PTR(client_close) struct client *c = subcommand_connect(s, &status);
     if (!c)
         return status;
-    return client_post(c, "/v1/layout/stop", NULL, NULL, &e) < 0 ? verb_fail(s, &e) : STATUS_OK;
+    return client_post(c, "/v1/layout/stop", NULL, NULL, &e) < 0 ? subcommand_fail(s, &e)
+                                                                 : STATUS_OK;
 }

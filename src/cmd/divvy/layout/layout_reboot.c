@@ -8,22 +8,22 @@
 
 void layout_work_mark_reboots(struct layout_work *w, const struct reboot *r)
 {
-    for (size_t i = 0; i < w->inv.card_count; i++)
-        if (w->wishes[i] && reboot_mark(r, &w->inv.cards[i].card, &w->changes[i]))
+    for (size_t i = 0; i < w->inv.gpu_count; i++)
+        if (w->rules[i] && reboot_mark_change(r, &w->inv.gpus[i].gpu, &w->changes[i]))
             plan_done(&w->changes[i].steps);
 }
 
-/* Of a card that waits, what reboot_look asks: which mode is stored. */
+/* Of a card that waits, what reboot_check asks: which mode is stored. */
 static void add_waiting(struct reboot *r, json_t *j)
 {
-    struct card c = { .ordinal = (uint32_t)json_integer_value(json_object_get(j, "gpu")) };
+    struct gpu c = { .ordinal = (uint32_t)json_integer_value(json_object_get(j, "gpu")) };
     const char *uuid = json_string_value(json_object_get(j, "uuid"));
     bool on = json_is_true(json_object_get(j, "mig"));
     (void)snprintf(c.uuid, sizeof c.uuid, "%s", uuid ? uuid : ""); /* fits */
     (void)plan_add(&r->steps, on ? STEP_MIG_ON : STEP_MIG_OFF, &c);
 }
 
-void layout_work_ask_reboots(struct layout_work *w, struct client *c)
+void layout_work_fetch_reboots(struct layout_work *w, struct client *c)
 {
     AUTO(reboot) struct reboot r = REBOOT_INIT;
     auto_json json_t *j = NULL;
@@ -39,54 +39,55 @@ void layout_work_find_reboots(struct layout_work *w, const struct session *s)
 {
     AUTO_PTR(client_close) struct client *c = NULL;
     if (w->inv.from_daemon && client_open(s->root, &c, NULL) == 0) {
-        layout_work_ask_reboots(w, c);
+        layout_work_fetch_reboots(w, c);
         return;
     }
     AUTO(reboot) struct reboot r = REBOOT_INIT;
     auto_free char *root = client_root(s->root);
-    auto_free char *state = file_under(root, PLACE_STATE);
+    auto_free char *state = file_under(root, PATH_STATE_DIR);
     if (reboot_load(state, &r, NULL) == 0) /* not for this user: then it is shown as to be done */
         layout_work_mark_reboots(w, &r);
 }
 
 /* What is left for the card at `i`, where it is for us to do; says what is not. */
-static bool take_rest(struct applying *a, size_t i, struct plan *ret)
+static bool take_rest(struct direct_apply *a, size_t i, struct plan *ret)
 {
-    const struct card *c = &a->work.inv.cards[i].card;
-    enum reboot_state state = reboot_look(&a->reboot, c);
-    if (state == REBOOT_NONE || (a->work.wishes[i] && state == REBOOT_WAITS))
+    const struct gpu *c = &a->work.inv.gpus[i].gpu;
+    enum reboot_state state = reboot_check(&a->reboot, c);
+    if (state == REBOOT_NONE || (a->work.rules[i] && state == REBOOT_PENDING))
         return false;
-    if (state == REBOOT_WAITS) {
-        verb_note("gpu%u still waits for a reboot because of an earlier change", c->ordinal);
+    if (state == REBOOT_PENDING) {
+        subcommand_note("gpu%u still waits for a reboot because of an earlier change", c->ordinal);
         return false;
     }
-    if (!a->work.wishes[i] && state == REBOOT_DONE)
-        reboot_rest(&a->reboot, c->uuid, ret);
-    if (!a->work.wishes[i] && state == REBOOT_LOST)
-        verb_note("somebody has reset the new MIG mode of gpu%u, which waited for a reboot; the "
-                  "rest of that change is dropped",
-                  c->ordinal);
+    if (!a->work.rules[i] && state == REBOOT_DONE)
+        reboot_remaining_steps(&a->reboot, c->uuid, ret);
+    if (!a->work.rules[i] && state == REBOOT_LOST)
+        subcommand_note(
+            "somebody has reset the new MIG mode of gpu%u, which waited for a reboot; the "
+            "rest of that change is dropped",
+            c->ordinal);
     reboot_drop(&a->reboot, c->uuid);
     return true;
 }
 
-int applying_go_on(struct applying *a)
+int direct_apply_resume_after_reboot(struct direct_apply *a)
 {
     AUTO(plan) struct plan rest = PLAN_INIT;
     struct err e = ERR_INIT;
     size_t aside = 0;
     bool changed = false;
     int status = STATUS_OK;
-    for (size_t i = 0; i < a->work.inv.card_count; i++)
+    for (size_t i = 0; i < a->work.inv.gpu_count; i++)
         changed = take_rest(a, i, &rest) || changed;
     if (!changed)
         return STATUS_OK;
     if (rest.count) {
-        verb_note("an earlier change waited for this reboot; it is finished first");
-        status = applying_carry_out(a, &rest, &aside);
+        subcommand_note("an earlier change waited for this reboot; it is finished first");
+        status = direct_apply_execute(a, &rest, &aside);
     }
     /* Also when it failed: it was told, and is not tried for ever. */
     if (reboot_save(a->state, &a->reboot, &e) < 0)
-        return verb_fail(a->session, &e);
-    return status == STATUS_OK ? applying_look(a) : status;
+        return subcommand_fail(a->session, &e);
+    return status == STATUS_OK ? direct_apply_replan(a) : status;
 }

@@ -22,57 +22,56 @@ static int find_path(const struct session *s, const char *word, char **ret)
         return STATUS_OK;
     }
     if (!word[0] || strspn(word, NAME_SIGNS) != strlen(word) || strlen(word) > 64)
-        return verb_usage(s, "'%.64s' is neither a file nor a name; write ./lab.yaml, or lab",
-                          word);
+        return subcommand_usage_error(
+            s, "'%.64s' is neither a file nor a name; write ./lab.yaml, or lab", word);
     auto_free char *root = client_root(s->root);
-    auto_free char *folder = file_under(root, PLACE_LAYOUTS);
-    *ret = text_fmt("%s/%s.yaml", folder, word);
+    auto_free char *dir = file_under(root, PATH_LAYOUTS_DIR);
+    *ret = text_fmt("%s/%s.yaml", dir, word);
     return STATUS_OK;
 }
 
 static int write_file(const char *path, const struct text *t, struct err *e)
 {
     const char *slash = strrchr(path, '/');
-    auto_free char *folder =
-        slash ? text_fmt("%.*s", (int)(slash - path + 1), path) : text_dup(".");
-    if (strstr(path, PLACE_LAYOUTS "/") && file_mkdirs(folder, 0755, e) < 0)
+    auto_free char *dir = slash ? text_fmt("%.*s", (int)(slash - path + 1), path) : text_dup(".");
+    if (strstr(path, PATH_LAYOUTS_DIR "/") && file_mkdirs(dir, 0755, e) < 0)
         return e->code;
     return file_rewrite(path, t->buf, t->len, 0644, e);
 }
 
-int layout_save(struct session *s, const struct layout_call *call)
+int layout_save(struct session *s, const struct layout_args *call)
 {
-    AUTO(inventory) struct inventory inv = { .cards = NULL };
+    AUTO(inventory) struct inventory inv = { .gpus = NULL };
     AUTO(text) struct text t = TEXT_INIT;
     AUTO(text) struct text told = TEXT_INIT;
     auto_free char *path = NULL;
     struct err e = ERR_INIT;
     int status = find_path(s, call->file ? call->file : BOOT_NAME, &path);
     if (status == STATUS_OK)
-        status = cards_look(s, &inv);
+        status = gpu_inventory_refresh(s, &inv);
     if (status != STATUS_OK)
         return status;
     assert(path);
     text_add(&t, "# divvy layout save; divvy layout restore brings it back\n");
     layout_add_export(&t, &inv, true);
     if (strcmp(path, "-") == 0)
-        return verb_print(&t);
+        return subcommand_print(&t);
     if (write_file(path, &t, &e) < 0)
-        return verb_fail(s, &e);
+        return subcommand_fail(s, &e);
     if (s->json) {
         auto_json json_t *j = json_object();
         json_put_text(j, "file", path);
         json_put(j, "layout", layout_export_json(&inv));
-        return verb_print_json(j);
+        return subcommand_print_json(j);
     }
     text_addf(&told, "Saved to %s\n", path);
-    return verb_print(&told);
+    return subcommand_print(&told);
 }
 
-int layout_restore(struct session *s, const struct layout_call *call)
+int layout_restore(struct session *s, const struct layout_args *call)
 {
     auto_free char *path = NULL;
-    struct layout_call again = *call;
+    struct layout_args again = *call;
     int status = find_path(s, call->file ? call->file : BOOT_NAME, &path);
     if (status != STATUS_OK)
         return status;
@@ -83,7 +82,7 @@ int layout_restore(struct session *s, const struct layout_call *call)
 
 /* ---- what came back as something else ---- */
 
-static const struct slice *slice_at(const struct card *c, const struct layout_piece *p)
+static const struct slice *slice_at(const struct gpu *c, const struct layout_slice *p)
 {
     for (size_t i = 0; i < c->slice_count; i++) {
         const struct slice *s = &c->slices[i];
@@ -99,15 +98,15 @@ typedef void (*identity_fn)(const char *address, const char *was, const char *is
 
 static void each_identity(const struct layout_work *w, identity_fn fn, void *arg)
 {
-    for (size_t i = 0; i < w->inv.card_count; i++) {
-        const struct card *c = &w->inv.cards[i].card;
-        for (size_t k = 0; w->wishes[i] && k < w->wishes[i]->piece_count; k++) {
-            const struct layout_piece *p = &w->wishes[i]->pieces[k];
+    for (size_t i = 0; i < w->inv.gpu_count; i++) {
+        const struct gpu *c = &w->inv.gpus[i].gpu;
+        for (size_t k = 0; w->rules[i] && k < w->rules[i]->piece_count; k++) {
+            const struct layout_slice *p = &w->rules[i]->pieces[k];
             const struct slice *slice = p->uuid[0] ? slice_at(c, p) : NULL;
             AUTO(text) struct text t = TEXT_INIT;
             if (!slice || strcmp(slice->uuid, p->uuid) == 0)
                 continue;
-            address_add(&t, c, slice);
+            address_add_text(&t, c, slice);
             fn(t.buf, p->uuid, slice->uuid, arg);
         }
     }
@@ -118,7 +117,7 @@ static void add_sentence(const char *address, const char *was, const char *is, v
     text_addf(arg, "%s is %s now; it was %s\n", address, is, was);
 }
 
-void layout_add_identities(const struct layout_work *w, struct text *ret)
+void layout_add_uuid_changes(const struct layout_work *w, struct text *ret)
 {
     each_identity(w, add_sentence, ret);
 }
@@ -132,7 +131,7 @@ static void add_object(const char *address, const char *was, const char *is, voi
     (void)json_array_append_new(arg, j); /* out of memory: a short list */
 }
 
-json_t *layout_identities_json(const struct layout_work *w)
+json_t *layout_uuid_changes_json(const struct layout_work *w)
 {
     json_t *list = json_array();
     each_identity(w, add_object, list);

@@ -16,7 +16,7 @@ const char *layout_user_name(uid_t uid, void *arg)
 }
 
 /* "2g.20gb@4", "1c.3g.40gb@4.0" */
-static void add_place(struct text *t, const struct layout_line *l)
+static void add_place(struct text *t, const struct layout_slice_change *l)
 {
     text_addf(t, "%s@%u", l->profile, l->start);
     if (l->ci_start != LAYOUT_ANYWHERE)
@@ -27,8 +27,8 @@ static void add_place(struct text *t, const struct layout_line *l)
 static size_t run_of(const struct layout_change *ch, size_t i)
 {
     size_t n = 1;
-    while (i + n < ch->line_count && ch->lines[i].fate == FATE_CREATE &&
-           ch->lines[i + n].fate == FATE_CREATE &&
+    while (i + n < ch->line_count && ch->lines[i].fate == LAYOUT_ACTION_CREATE &&
+           ch->lines[i + n].fate == LAYOUT_ACTION_CREATE &&
            strcmp(ch->lines[i + n].profile, ch->lines[i].profile) == 0)
         n++;
     return n;
@@ -36,7 +36,7 @@ static size_t run_of(const struct layout_change *ch, size_t i)
 
 struct drawing {
     const struct layout_work *work;
-    const struct inventory_card *card;
+    const struct inventory_gpu *gpu;
     const struct screen *screen;
     struct table *table;
     bool named; /* the card's name stands already */
@@ -47,10 +47,10 @@ static void row(struct drawing *d, const char *what, enum colour c, const char *
     if (d->named)
         table_cell(d->table, "");
     else
-        table_cellf(d->table, "gpu%u", d->card->card.ordinal);
+        table_cellf(d->table, "gpu%u", d->gpu->gpu.ordinal);
     d->named = true;
     table_cell(d->table, what);
-    table_tint(d->table, c);
+    table_set_colour(d->table, c);
     table_cell(d->table, rest);
 }
 
@@ -58,9 +58,9 @@ static void draw_lines(struct drawing *d, const struct layout_change *ch)
 {
     static const enum colour colours[] = { COLOUR_DIM, COLOUR_BAD, COLOUR_GOOD, COLOUR_WAIT,
                                            COLOUR_WAIT };
-    struct gpus_look look = { .screen = d->screen, .user_name = layout_user_name };
+    struct gpus_view_options look = { .screen = d->screen, .user_name = layout_user_name };
     for (size_t i = 0; i < ch->line_count;) {
-        const struct layout_line *l = &ch->lines[i];
+        const struct layout_slice_change *l = &ch->lines[i];
         AUTO(text) struct text t = TEXT_INIT;
         size_t n = run_of(ch, i);
         add_place(&t, l);
@@ -72,9 +72,9 @@ static void draw_lines(struct drawing *d, const struct layout_change *ch)
             text_addf(&t, "  (%zu)", n);
         if (l->slice != SIZE_MAX) {
             text_add(&t, "  ");
-            gpus_add_hold(&t, &d->work->inv, d->card, &d->card->slices[l->slice].holder, &look);
+            gpus_add_holder(&t, &d->work->inv, d->gpu, &d->gpu->slices[l->slice].holder, &look);
         }
-        row(d, layout_fate_word(l->fate), colours[l->fate], t.buf);
+        row(d, layout_action_name(l->fate), colours[l->fate], t.buf);
         i += n;
     }
 }
@@ -83,7 +83,7 @@ static void draw_turn(struct drawing *d, const struct layout_change *ch)
 {
     if (ch->turn < 0)
         return;
-    bool reset = d->card->card.board.activation == MIG_BY_RESET;
+    bool reset = d->gpu->gpu.gpu_model.activation == MIG_BY_RESET;
     row(d, ch->turn ? "MIG on" : "MIG off", COLOUR_WAIT,
         reset ? "the driver resets this card for it" : "no reset needed");
 }
@@ -95,7 +95,7 @@ static void draw_refusal(struct drawing *d, const struct layout_change *ch)
     if (ch->nearest[0])
         text_addf(&t, ". What fits: %s", ch->nearest);
     bool passes = ch->verdict == LAYOUT_BUSY || ch->verdict == LAYOUT_NEEDS_REBOOT;
-    row(d, ch->verdict == LAYOUT_BUSY ? "wait" : layout_verdict_word(ch->verdict),
+    row(d, ch->verdict == LAYOUT_BUSY ? "wait" : layout_verdict_name(ch->verdict),
         passes ? COLOUR_WAIT : COLOUR_BAD, t.buf);
 }
 
@@ -105,15 +105,15 @@ static void draw_holders(struct drawing *d, const struct openers *h)
     AUTO(text) struct text notes = TEXT_INIT;
     for (size_t i = 0; i < h->count; i++) {
         AUTO(text) struct text t = TEXT_INIT;
-        opener_add_text(&t, &h->list[i], layout_user_name, NULL);
+        opener_format(&t, &h->list[i], layout_user_name, NULL);
         row(d, "on it", COLOUR_WAIT, t.buf);
     }
-    openers_add_notes(&notes, h);
+    openers_format_notes(&notes, h);
     if (notes.len)
         row(d, "note", COLOUR_DIM, notes.buf);
 }
 
-static void draw_card(struct drawing *d, const struct layout_change *ch)
+static void draw_gpu(struct drawing *d, const struct layout_change *ch)
 {
     const struct openers *h = d->work->holders ? &d->work->holders[ch - d->work->changes] : NULL;
     d->named = false;
@@ -133,18 +133,18 @@ static void draw_card(struct drawing *d, const struct layout_change *ch)
 
 static void draw_sum(const struct layout_work *w, struct text *ret)
 {
-    size_t cards = 0, steps = 0, ready = 0;
+    size_t gpus = 0, steps = 0, ready = 0;
     AUTO(text) struct text names = TEXT_INIT;
-    for (size_t i = 0; i < w->inv.card_count; i++) {
+    for (size_t i = 0; i < w->inv.gpu_count; i++) {
         const struct layout_change *ch = &w->changes[i];
-        if (!w->wishes[i])
+        if (!w->rules[i])
             continue;
-        cards++;
+        gpus++;
         steps += ch->steps.count;
         if (ch->verdict == LAYOUT_TO_DO)
-            text_addf(&names, "%sgpu%u", ready++ ? ", " : "", w->inv.cards[i].card.ordinal);
+            text_addf(&names, "%sgpu%u", ready++ ? ", " : "", w->inv.gpus[i].gpu.ordinal);
     }
-    text_addf(ret, "%zu card%s, %zu step%s", cards, cards == 1 ? "" : "s", steps,
+    text_addf(ret, "%zu card%s, %zu step%s", gpus, gpus == 1 ? "" : "s", steps,
               steps == 1 ? "" : "s");
     int status = layout_work_status(w);
     bool never = status == LAYOUT_STATUS_INVALID || status == LAYOUT_STATUS_IMPOSSIBLE;
@@ -162,28 +162,28 @@ void layout_draw(const struct layout_work *w, const struct screen *s, struct tex
     table_column(&t, "GPU", 0);
     table_column(&t, "WHAT", 0);
     table_column(&t, "SLICE", TABLE_WRAP);
-    for (size_t i = 0; i < w->inv.card_count; i++) {
-        d.card = &w->inv.cards[i];
-        if (w->wishes[i])
-            draw_card(&d, &w->changes[i]);
+    for (size_t i = 0; i < w->inv.gpu_count; i++) {
+        d.gpu = &w->inv.gpus[i];
+        if (w->rules[i])
+            draw_gpu(&d, &w->changes[i]);
     }
     table_draw(&t, s, ret);
     draw_sum(w, ret);
 }
 
-static json_t *lines_json(const struct inventory_card *c, const struct layout_change *ch)
+static json_t *lines_json(const struct inventory_gpu *c, const struct layout_change *ch)
 {
     json_t *list = json_array();
     for (size_t i = 0; i < ch->line_count; i++) {
-        const struct layout_line *l = &ch->lines[i];
+        const struct layout_slice_change *l = &ch->lines[i];
         AUTO(text) struct text t = TEXT_INIT;
-        text_addf(&t, "gpu%u/", c->card.ordinal);
+        text_addf(&t, "gpu%u/", c->gpu.ordinal);
         add_place(&t, l);
         json_t *j = json_object();
-        json_put_text(j, "fate", layout_fate_word(l->fate));
+        json_put_text(j, "fate", layout_action_name(l->fate));
         json_put_text(j, "address", t.buf);
         if (l->slice != SIZE_MAX)
-            json_put_text(j, "uuid", c->card.slices[l->slice].uuid);
+            json_put_text(j, "uuid", c->gpu.slices[l->slice].uuid);
         (void)json_array_append_new(list, j); /* out of memory: a short list */
     }
     return list;
@@ -193,27 +193,27 @@ json_t *layout_json(const struct layout_work *w)
 {
     json_t *list = json_array();
     json_t *j = json_object();
-    for (size_t i = 0; i < w->inv.card_count; i++) {
+    for (size_t i = 0; i < w->inv.gpu_count; i++) {
         const struct layout_change *ch = &w->changes[i];
-        if (!w->wishes[i])
+        if (!w->rules[i])
             continue;
-        json_t *card = json_object();
-        json_put_u64(card, "gpu", w->inv.cards[i].card.ordinal);
-        json_put_text(card, "uuid", w->inv.cards[i].card.uuid);
-        json_put_text(card, "verdict", layout_verdict_word(ch->verdict));
-        json_put_text(card, "why", ch->why[0] ? ch->why : NULL);
-        json_put_text(card, "nearest", ch->nearest[0] ? ch->nearest : NULL);
-        json_put_text(card, "warning", ch->warning[0] ? ch->warning : NULL);
-        json_put_text(card, "mig", ch->turn < 0 ? NULL : ch->turn ? "on" : "off");
-        json_put_u64(card, "kept", ch->kept);
-        json_put_u64(card, "destroyed", ch->destroyed);
-        json_put_u64(card, "moved", ch->moved);
-        json_put_u64(card, "created", ch->created);
-        json_put(card, "slices", lines_json(&w->inv.cards[i], ch));
-        json_put(card, "steps", plan_to_json(&ch->steps));
+        json_t *gpu = json_object();
+        json_put_u64(gpu, "gpu", w->inv.gpus[i].gpu.ordinal);
+        json_put_text(gpu, "uuid", w->inv.gpus[i].gpu.uuid);
+        json_put_text(gpu, "verdict", layout_verdict_name(ch->verdict));
+        json_put_text(gpu, "why", ch->why[0] ? ch->why : NULL);
+        json_put_text(gpu, "nearest", ch->nearest[0] ? ch->nearest : NULL);
+        json_put_text(gpu, "warning", ch->warning[0] ? ch->warning : NULL);
+        json_put_text(gpu, "mig", ch->turn < 0 ? NULL : ch->turn ? "on" : "off");
+        json_put_u64(gpu, "kept", ch->kept);
+        json_put_u64(gpu, "destroyed", ch->destroyed);
+        json_put_u64(gpu, "moved", ch->moved);
+        json_put_u64(gpu, "created", ch->created);
+        json_put(gpu, "slices", lines_json(&w->inv.gpus[i], ch));
+        json_put(gpu, "steps", plan_to_json(&ch->steps));
         if (w->holders)
-            json_put(card, "holders", openers_json(&w->holders[i], layout_user_name, NULL));
-        (void)json_array_append_new(list, card); /* out of memory: a short list */
+            json_put(gpu, "holders", openers_json(&w->holders[i], layout_user_name, NULL));
+        (void)json_array_append_new(list, gpu); /* out of memory: a short list */
     }
     json_put(j, "cards", list);
     return j;

@@ -15,7 +15,14 @@
 
 /* ---- options ---- */
 
-enum verb_bit { APPLY = 1, ASSERT = 2, EXPORT = 4, GENERATE = 8, CHECKPOINT = 16, RESTORE = 32 };
+enum subcommand_bit {
+    APPLY = 1,
+    ASSERT = 2,
+    EXPORT = 4,
+    GENERATE = 8,
+    CHECKPOINT = 16,
+    RESTORE = 32
+};
 #define EVERY 63
 
 /* As mig-parted has them: some have another variable with another verb. */
@@ -23,14 +30,15 @@ static const struct mig_option {
     const char *name;
     char letter;
     bool flag;
-    unsigned verbs;
+    unsigned subcommands;
     size_t place;
     const char *variable;
     const char *help;
 } options[] = {
-#define OPTION(name, letter, flag, verbs, field, variable, help)                                   \
+#define OPTION(name, letter, flag, subcommands, field, variable, help)                             \
     {                                                                                              \
-        name, letter, flag, verbs, offsetof(struct mig_call, field), "MIG_PARTED_" variable, help  \
+        name, letter, flag, subcommands, offsetof(struct mig_parted_args, field),                  \
+            "MIG_PARTED_" variable, help                                                           \
     }
     OPTION("debug", 'd', true, EVERY, debug, "DEBUG", "show what hooks say, and more of why"),
     OPTION("config-file", 'f', false, APPLY | ASSERT, config_file, "CONFIG_FILE",
@@ -70,7 +78,7 @@ static bool parse_truth(const char *word, bool *ret)
     return false;
 }
 
-static bool put(struct mig_call *c, const struct mig_option *o, const char *value)
+static bool put(struct mig_parted_args *c, const struct mig_option *o, const char *value)
 {
     char *place = (char *)c + o->place;
     if (o->flag)
@@ -85,7 +93,7 @@ static const struct mig_option *find_option(const char *word, size_t len, unsign
         const struct mig_option *o = &options[i];
         bool same = len == 1 ? *word == o->letter
                              : strlen(o->name) == len && strncmp(o->name, word, len) == 0;
-        if (same && (o->verbs & bits))
+        if (same && (o->subcommands & bits))
             return o;
     }
     return NULL;
@@ -99,19 +107,20 @@ static int wrong(const char *fmt, ...)
     va_start(args, fmt);
     (void)vsnprintf(text, sizeof text, fmt, args); /* a longer one is cut */
     va_end(args);
-    verb_note("mig-parted: %s; 'divvy mig-parted --help' lists what there is", text);
+    subcommand_note("mig-parted: %s; 'divvy mig-parted --help' lists what there is", text);
     return STATUS_REFUSED;
 }
 
 /* "--name=value", "--name value", "-n value"; one dash will do, as in the original. */
-static int take_option(struct mig_call *c, unsigned bits, int argc, char **argv, int *at)
+static int take_option(struct mig_parted_args *c, unsigned bits, int argc, char **argv, int *at)
 {
     const char *word = argv[*at] + 1 + (argv[*at][1] == '-');
     size_t len = strcspn(word, "=");
     const struct mig_option *o = find_option(word, len, bits);
     const char *value = word[len] ? word + len + 1 : NULL;
     if (!o)
-        return wrong("there is no option %.64s for %s", argv[*at], c->verb ? c->verb : "this");
+        return wrong("there is no option %.64s for %s", argv[*at],
+                     c->subcommand ? c->subcommand : "this");
     if (!value && o->flag)
         value = "true";
     if (!value && *at + 1 < argc)
@@ -122,11 +131,11 @@ static int take_option(struct mig_call *c, unsigned bits, int argc, char **argv,
                             : wrong("--%s is true or false, not '%.32s'", o->name, value);
 }
 
-static int read_environment(struct mig_call *c, unsigned verb)
+static int read_environment(struct mig_parted_args *c, unsigned subcommand)
 {
     for (size_t i = 0; i < OPTION_COUNT; i++) {
         const struct mig_option *o = &options[i];
-        const char *value = o->verbs & verb ? getenv(o->variable) : NULL;
+        const char *value = o->subcommands & subcommand ? getenv(o->variable) : NULL;
         if (value && value[0] && !put(c, o, value))
             return wrong("%s is true or false, not '%.32s'", o->variable, value);
     }
@@ -136,20 +145,20 @@ static int read_environment(struct mig_call *c, unsigned verb)
 /* ---- the cards ---- */
 
 /* The driver is asked itself: numbers in these files are PCI order, not a daemon's. */
-int mig_read_cards(const struct session *s, struct inventory *ret)
+int mig_parted_read_gpus(const struct session *s, struct inventory *ret)
 {
     AUTO_PTR(driver_close) struct driver *d = NULL;
     AUTO(snapshot) struct snapshot snapshot = SNAPSHOT_INIT;
     struct err e = ERR_INIT;
-    int r = cards_open_driver(&d, &e);
+    int r = gpu_inventory_open_driver(&d, &e);
     if (r == 0)
         r = driver_snapshot(d, NULL, 0, &snapshot, &e);
     if (r < 0) {
-        (void)verb_fail(s, &e); /* its status is for other verbs */
+        (void)subcommand_fail(s, &e); /* its status is for other verbs */
         return STATUS_REFUSED;
     }
     inventory_from_snapshot(&snapshot, ret);
-    layout_know_boards(ret);
+    layout_resolve_gpu_models(ret);
     return STATUS_OK;
 }
 
@@ -157,7 +166,7 @@ static int print_line(const char *line)
 {
     AUTO(text) struct text t = TEXT_INIT;
     text_addf(&t, "%s\n", line);
-    return verb_print(&t);
+    return subcommand_print(&t);
 }
 
 /* ---- apply, assert ---- */
@@ -166,16 +175,16 @@ static int print_line(const char *line)
 static int print_done(const struct layout_work *w, const char *line)
 {
     AUTO(text) struct text t = TEXT_INIT;
-    if (!layout_is_for_none(w))
+    if (!layout_matches_no_gpu(w))
         return print_line(line);
-    layout_add_none(w, &t);
-    return verb_print(&t);
+    layout_add_no_match(w, &t);
+    return subcommand_print(&t);
 }
 
 /* Reads the file and chooses; the label is known afterwards, also when it was the only one. */
-static int read_config(struct session *s, struct mig_call *c, struct layout_work *w)
+static int read_config(struct session *s, struct mig_parted_args *c, struct layout_work *w)
 {
-    struct layout_call call = { .word = "apply",
+    struct layout_args call = { .word = "apply",
                                 .file = c->config_file,
                                 .label = c->selected_config };
     if (!c->config_file)
@@ -189,56 +198,57 @@ static int read_config(struct session *s, struct mig_call *c, struct layout_work
         return STATUS_REFUSED;
     c->selected_config = w->layout->label;
     for (size_t i = 0; c->mode_only && i < w->list.count; i++)
-        mig_keep_modes(&w->list.layouts[i]);
+        mig_parted_keep_modes_only(&w->list.layouts[i]);
     return STATUS_OK;
 }
 
-static int read_hooks(const struct mig_call *c, struct mig_hooks *ret)
+static int read_hooks(const struct mig_parted_args *c, struct mig_hooks *ret)
 {
     struct err e = ERR_INIT;
     if (!c->hooks_file || mig_hooks_read(c->hooks_file, ret, &e) == 0)
         return STATUS_OK;
-    verb_note("%s", e.text);
+    subcommand_note("%s", e.text);
     return STATUS_REFUSED;
 }
 
-static int run_apply(struct session *s, struct mig_call *c)
+static int run_apply(struct session *s, struct mig_parted_args *c)
 {
     AUTO(mig_hooks) struct mig_hooks hooks = MIG_HOOKS_INIT;
-    AUTO(applying)
-    struct applying a = { .session = s,
-                          .who = "divvy mig-parted",
-                          .settled = true,
-                          .resets = c->skip_reset ? APPLY_RESET_NEVER : APPLY_RESET_OR_ASIDE };
+    AUTO(direct_apply)
+    struct direct_apply a = { .session = s,
+                              .who = "divvy mig-parted",
+                              .settled = true,
+                              .resets = c->skip_reset ? APPLY_RESET_NEVER : APPLY_RESET_OR_DEFER };
     if (read_config(s, c, &a.work) != STATUS_OK || read_hooks(c, &hooks) != STATUS_OK ||
-        mig_apply(&a, c, &hooks) != STATUS_OK)
+        mig_parted_apply(&a, c, &hooks) != STATUS_OK)
         return STATUS_REFUSED;
     return print_done(&a.work, "MIG configuration applied successfully");
 }
 
 static int not_applied(const struct layout_work *w)
 {
-    verb_note("assertion failure: selected configuration not currently applied");
-    for (size_t i = 0; i < w->inv.card_count; i++) {
+    subcommand_note("assertion failure: selected configuration not currently applied");
+    for (size_t i = 0; i < w->inv.gpu_count; i++) {
         const struct layout_change *ch = &w->changes[i];
-        if (w->wishes[i] && ch->verdict != LAYOUT_AS_WANTED)
-            verb_note("gpu%u: %s%s%s", w->inv.cards[i].card.ordinal,
-                      ch->verdict == LAYOUT_TO_DO ? "it differs" : layout_verdict_word(ch->verdict),
-                      ch->why[0] ? ": " : "", ch->why);
+        if (w->rules[i] && ch->verdict != LAYOUT_AS_WANTED)
+            subcommand_note("gpu%u: %s%s%s", w->inv.gpus[i].gpu.ordinal,
+                            ch->verdict == LAYOUT_TO_DO ? "it differs"
+                                                        : layout_verdict_name(ch->verdict),
+                            ch->why[0] ? ": " : "", ch->why);
     }
     return STATUS_REFUSED;
 }
 
-static int run_assert(struct session *s, struct mig_call *c)
+static int run_assert(struct session *s, struct mig_parted_args *c)
 {
     AUTO(layout_work) struct layout_work w = { .list = LAYOUT_LIST_INIT };
     if (read_config(s, c, &w) != STATUS_OK)
         return STATUS_REFUSED;
     if (c->valid_config)
         return print_line("Selected MIG configuration is valid");
-    if (mig_read_cards(s, &w.inv) != STATUS_OK || layout_work_plan(&w, s) != STATUS_OK)
+    if (mig_parted_read_gpus(s, &w.inv) != STATUS_OK || layout_work_plan(&w, s) != STATUS_OK)
         return STATUS_REFUSED;
-    if (layout_work_worst(&w) != LAYOUT_AS_WANTED)
+    if (layout_work_worst_verdict(&w) != LAYOUT_AS_WANTED)
         return not_applied(&w);
     return print_done(&w, c->mode_only
                               ? "Selected MIG mode settings from configuration currently applied"
@@ -247,7 +257,7 @@ static int run_assert(struct session *s, struct mig_call *c)
 
 /* ---- export, generate-config ---- */
 
-static int format(const struct mig_call *c, const json_t *j, struct text *ret)
+static int format(const struct mig_parted_args *c, const json_t *j, struct text *ret)
 {
     const char *word = c->output_format ? c->output_format : "yaml";
     if (strcmp(word, "yaml") == 0) {
@@ -267,47 +277,48 @@ static int write_file(const char *path, const struct text *t)
     struct err e = ERR_INIT;
     if (file_rewrite(path, t->buf, t->len, 0644, &e) == 0)
         return STATUS_OK;
-    verb_note("%s", e.text);
+    subcommand_note("%s", e.text);
     return STATUS_REFUSED;
 }
 
-static int run_export(struct session *s, struct mig_call *c)
+static int run_export(struct session *s, struct mig_parted_args *c)
 {
-    AUTO(inventory) struct inventory inv = { .cards = NULL };
+    AUTO(inventory) struct inventory inv = { .gpus = NULL };
     AUTO(text) struct text t = TEXT_INIT;
     size_t unsaid = 0;
-    if (mig_read_cards(s, &inv) != STATUS_OK)
+    if (mig_parted_read_gpus(s, &inv) != STATUS_OK)
         return STATUS_REFUSED;
     auto_json json_t *j =
         mig_state_export(&inv, c->config_label ? c->config_label : "current", &unsaid);
     if (unsaid)
-        verb_note("%zu instance%s left out: this format cannot describe GPU instances without a "
-                  "compute instance; 'divvy layout export' lists them all",
-                  unsaid, unsaid == 1 ? " is" : "s are");
-    return format(c, j, &t) == STATUS_OK ? verb_print(&t) : STATUS_REFUSED;
+        subcommand_note(
+            "%zu instance%s left out: this format cannot describe GPU instances without a "
+            "compute instance; 'divvy layout export' lists them all",
+            unsaid, unsaid == 1 ? " is" : "s are");
+    return format(c, j, &t) == STATUS_OK ? subcommand_print(&t) : STATUS_REFUSED;
 }
 
-static int run_generate(struct session *s, struct mig_call *c)
+static int run_generate(struct session *s, struct mig_parted_args *c)
 {
-    AUTO(inventory) struct inventory inv = { .cards = NULL };
+    AUTO(inventory) struct inventory inv = { .gpus = NULL };
     AUTO(text) struct text t = TEXT_INIT;
-    if (mig_read_cards(s, &inv) != STATUS_OK)
+    if (mig_parted_read_gpus(s, &inv) != STATUS_OK)
         return STATUS_REFUSED;
     auto_json json_t *j = mig_state_generate(&inv);
     if (format(c, j, &t) != STATUS_OK)
         return STATUS_REFUSED;
-    return c->output_file ? write_file(c->output_file, &t) : verb_print(&t);
+    return c->output_file ? write_file(c->output_file, &t) : subcommand_print(&t);
 }
 
 /* ---- checkpoint, restore ---- */
 
-static int run_checkpoint(struct session *s, struct mig_call *c)
+static int run_checkpoint(struct session *s, struct mig_parted_args *c)
 {
-    AUTO(inventory) struct inventory inv = { .cards = NULL };
+    AUTO(inventory) struct inventory inv = { .gpus = NULL };
     AUTO(text) struct text t = TEXT_INIT;
     if (!c->checkpoint_file)
         return wrong("--checkpoint-file is missing");
-    if (mig_read_cards(s, &inv) != STATUS_OK)
+    if (mig_parted_read_gpus(s, &inv) != STATUS_OK)
         return STATUS_REFUSED;
     auto_json json_t *j = mig_state_checkpoint(&inv);
     auto_free char *data = json_dumps(j, JSON_COMPACT);
@@ -317,14 +328,15 @@ static int run_checkpoint(struct session *s, struct mig_call *c)
     return print_line("MIG configuration checkpointed successfully");
 }
 
-static int read_checkpoint(struct session *s, const struct mig_call *c, struct layout_work *w)
+static int read_checkpoint(struct session *s, const struct mig_parted_args *c,
+                           struct layout_work *w)
 {
-    AUTO(inventory) struct inventory inv = { .cards = NULL };
+    AUTO(inventory) struct inventory inv = { .gpus = NULL };
     struct err e = ERR_INIT;
     auto_free char *data = NULL;
     auto_json json_t *j = NULL;
     size_t len = 0;
-    if (mig_read_cards(s, &inv) != STATUS_OK)
+    if (mig_parted_read_gpus(s, &inv) != STATUS_OK)
         return STATUS_REFUSED;
     int r = file_read(AT_FDCWD, c->checkpoint_file, CHECKPOINT_BYTES_MAX, &data, &len, &e);
     if (r == 0)
@@ -333,26 +345,26 @@ static int read_checkpoint(struct session *s, const struct mig_call *c, struct l
     if (r == 0)
         r = mig_state_from_checkpoint(c->checkpoint_file, j, &inv, l, &e);
     if (r < 0) {
-        verb_note("%s", e.text);
+        subcommand_note("%s", e.text);
         return STATUS_REFUSED;
     }
     if (c->mode_only)
-        mig_keep_modes(l);
+        mig_parted_keep_modes_only(l);
     w->layout = l;
     return STATUS_OK;
 }
 
-static int run_restore(struct session *s, struct mig_call *c)
+static int run_restore(struct session *s, struct mig_parted_args *c)
 {
     AUTO(mig_hooks) struct mig_hooks hooks = MIG_HOOKS_INIT;
-    AUTO(applying)
-    struct applying a = {
-        .session = s, .who = "divvy mig-parted", .settled = true, .resets = APPLY_RESET_OR_ASIDE
+    AUTO(direct_apply)
+    struct direct_apply a = {
+        .session = s, .who = "divvy mig-parted", .settled = true, .resets = APPLY_RESET_OR_DEFER
     };
     if (!c->checkpoint_file)
         return wrong("--checkpoint-file is missing");
     if (read_checkpoint(s, c, &a.work) != STATUS_OK || read_hooks(c, &hooks) != STATUS_OK ||
-        mig_apply(&a, c, &hooks) != STATUS_OK)
+        mig_parted_apply(&a, c, &hooks) != STATUS_OK)
         return STATUS_REFUSED;
     return print_line("MIG configuration restored successfully");
 }
@@ -362,7 +374,7 @@ static int run_restore(struct session *s, struct mig_call *c)
 static const struct word {
     const char *name;
     unsigned bit;
-    int (*run)(struct session *s, struct mig_call *c);
+    int (*run)(struct session *s, struct mig_parted_args *c);
     const char *help;
 } words[] = {
     { "apply", APPLY, run_apply, "make the cards as a configuration has them" },
@@ -384,12 +396,12 @@ static int help(void)
     for (size_t i = 0; i < WORD_COUNT; i++) {
         text_addf(&t, "  %-16s %s\n", words[i].name, words[i].help);
         for (size_t k = 1; k < OPTION_COUNT; k++)
-            if (options[k].verbs & words[i].bit)
+            if (options[k].subcommands & words[i].bit)
                 text_addf(&t, "    -%c, --%-18s %s\n%29s%s\n", options[k].letter, options[k].name,
                           options[k].help, "", options[k].variable);
     }
     text_add(&t, "\nExit status: 0, or 1 for everything else.\n");
-    return verb_print(&t);
+    return subcommand_print(&t);
 }
 
 static bool asks_for_help(const char *word)
@@ -406,7 +418,7 @@ static const struct word *find_word(const char *name)
     return NULL;
 }
 
-static int run_word(struct session *s, struct mig_call *c, const struct word *w, int argc,
+static int run_word(struct session *s, struct mig_parted_args *c, const struct word *w, int argc,
                     char **argv)
 {
     bool debug = c->debug;
@@ -423,7 +435,7 @@ static int run_word(struct session *s, struct mig_call *c, const struct word *w,
 }
 
 /* Those before the word are for all words. */
-static int take_global(struct session *s, struct mig_call *c, int argc, char **argv, int *at)
+static int take_global(struct session *s, struct mig_parted_args *c, int argc, char **argv, int *at)
 {
     const char *word = argv[*at] + 1 + (argv[*at][1] == '-');
     if (strcmp(word, "root") == 0 && *at + 1 < argc) {
@@ -436,9 +448,9 @@ static int take_global(struct session *s, struct mig_call *c, int argc, char **a
     return take_option(c, EVERY, argc, argv, at);
 }
 
-int verb_mig_parted(struct session *s, int argc, char **argv)
+int subcommand_mig_parted(struct session *s, int argc, char **argv)
 {
-    struct mig_call c = { .verb = NULL };
+    struct mig_parted_args c = { .subcommand = NULL };
     for (int i = 1; i < argc; i++) {
         if (asks_for_help(argv[i]))
             return help();
@@ -452,7 +464,7 @@ int verb_mig_parted(struct session *s, int argc, char **argv)
         const struct word *w = find_word(argv[i]);
         if (!w)
             return wrong("there is no '%.32s'", argv[i]);
-        c.verb = w->name;
+        c.subcommand = w->name;
         return run_word(s, &c, w, argc - i - 1, argv + i + 1);
     }
     (void)help(); /* no word at all is a failure in any case */

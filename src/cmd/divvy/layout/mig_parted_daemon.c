@@ -5,7 +5,7 @@
 #include "cmd/divvy/layout/mig_parted.h"
 
 /* "1g.5gb@0", as often as it is wanted. */
-static void add_piece(struct text *t, const struct layout_piece *p)
+static void add_piece(struct text *t, const struct layout_slice *p)
 {
     for (uint32_t i = 0; i < p->count; i++) {
         text_addf(t, "      - %s", p->profile);
@@ -15,7 +15,7 @@ static void add_piece(struct text *t, const struct layout_piece *p)
     }
 }
 
-static void add_card(struct text *t, const struct card *c, const struct layout_wish *w)
+static void add_gpu(struct text *t, const struct gpu *c, const struct layout_rule *w)
 {
     text_addf(t, "  - card: %s\n    mode: %s\n", c->uuid,
               w->mode == MODE_WHOLE ? "whole" : "slices");
@@ -27,18 +27,18 @@ static void add_card(struct text *t, const struct card *c, const struct layout_w
 }
 
 /* The wish by UUIDs: divvyd keeps a card's number when others go, these files count what is here. */
-static int name_cards(struct layout_work *w, const struct session *s, struct text *ret,
-                      struct err *e)
+static int name_gpus(struct layout_work *w, const struct session *s, struct text *ret,
+                     struct err *e)
 {
-    AUTO(inventory) struct inventory inv = { .cards = NULL };
-    if (mig_read_cards(s, &inv) != STATUS_OK)
+    AUTO(inventory) struct inventory inv = { .gpus = NULL };
+    if (mig_parted_read_gpus(s, &inv) != STATUS_OK)
         return err_set(e, -EIO, "the cards cannot be counted");
-    auto_free const struct layout_wish **wishes = mem_new((inv.card_count + 1) * sizeof *wishes);
-    int r = layout_assign(w->layout, &inv, wishes, e);
+    auto_free const struct layout_rule **rules = mem_new((inv.gpu_count + 1) * sizeof *rules);
+    int r = layout_assign(w->layout, &inv, rules, e);
     text_add(ret, "cards:\n");
-    for (size_t i = 0; r == 0 && i < inv.card_count; i++)
-        if (wishes[i] && inv.cards[i].card.uuid[0])
-            add_card(ret, &inv.cards[i].card, wishes[i]);
+    for (size_t i = 0; r == 0 && i < inv.gpu_count; i++)
+        if (rules[i] && inv.gpus[i].gpu.uuid[0])
+            add_gpu(ret, &inv.gpus[i].gpu, rules[i]);
     if (strcmp(ret->buf, "cards:\n") == 0) {
         text_clear(ret);
         text_add(ret, "cards: []\n");
@@ -57,17 +57,17 @@ static int choose_named(struct layout_work *w, const struct text *t, struct layo
     return r;
 }
 
-static int look(struct applying *a, struct client *c)
+static int look(struct direct_apply *a, struct client *c)
 {
     struct err e = ERR_INIT;
-    layout_work_forget(&a->work);
+    layout_work_reset(&a->work);
     if (client_inventory(c, &a->work.inv, &e) < 0) {
-        verb_note("%s", e.text);
+        subcommand_note("%s", e.text);
         return STATUS_REFUSED;
     }
     if (layout_work_plan(&a->work, a->session) != STATUS_OK)
         return STATUS_REFUSED;
-    layout_work_ask_reboots(&a->work, c);
+    layout_work_fetch_reboots(&a->work, c);
     layout_work_find_holders(&a->work);
     return STATUS_OK;
 }
@@ -81,7 +81,7 @@ static int order(struct client *c, const struct text *t, struct err *e)
     json_put_bool(body, "wait", false);
     json_put_bool(body, "agreed", true);
     json_put_bool(body, "move_idle", true);
-    int r = layout_order_post(c, body, &change, e);
+    int r = layout_request_post(c, body, &change, e);
     if (r < 0)
         return r;
     const char *outcome = json_string_value(json_object_get(change, "outcome"));
@@ -93,57 +93,59 @@ static int order(struct client *c, const struct text *t, struct err *e)
 }
 
 /* Between apply-start and apply-exit. */
-static int change(struct applying *a, const struct mig_call *c, const struct mig_hooks *hooks,
-                  struct client *client, const struct text *t)
+static int change(struct direct_apply *a, const struct mig_parted_args *c,
+                  const struct mig_hooks *hooks, struct client *client, const struct text *t)
 {
     struct err e = ERR_INIT;
-    int r = mig_turns(&a->work) ? mig_hook_run(hooks, MIG_HOOK_MODE, c, &e) : 0;
+    int r =
+        mig_parted_changes_mode(&a->work) ? mig_parted_run_hooks(hooks, MIG_HOOK_MODE, c, &e) : 0;
     if (r == 0 && !c->mode_only)
-        r = mig_hook_run(hooks, MIG_HOOK_CONFIG, c, &e);
+        r = mig_parted_run_hooks(hooks, MIG_HOOK_CONFIG, c, &e);
     if (r < 0) {
-        verb_note("%s", e.text);
+        subcommand_note("%s", e.text);
         return STATUS_REFUSED;
     }
     if (look(a, client) != STATUS_OK)
         return STATUS_REFUSED;
-    if (layout_work_worst(&a->work) > LAYOUT_TO_DO)
-        return mig_refuse(&a->work);
+    if (layout_work_worst_verdict(&a->work) > LAYOUT_TO_DO)
+        return mig_parted_report_blockers(&a->work);
     if (order(client, t, &e) < 0) {
-        verb_note("%s", e.text);
+        subcommand_note("%s", e.text);
         return STATUS_REFUSED;
     }
     return STATUS_OK;
 }
 
-int mig_apply_through_daemon(struct applying *a, const struct mig_call *c,
-                             const struct mig_hooks *hooks, struct client *client)
+int mig_parted_apply_via_daemon(struct direct_apply *a, const struct mig_parted_args *c,
+                                const struct mig_hooks *hooks, struct client *client)
 {
     struct err e = ERR_INIT;
     AUTO(text) struct text t = TEXT_INIT;
     AUTO(layout_list) struct layout_list old = LAYOUT_LIST_INIT;
     if (c->skip_reset) {
-        verb_note("--skip-reset works only while divvyd is stopped; divvyd resets cards by itself: "
-                  "'divvy layout apply'");
+        subcommand_note(
+            "--skip-reset works only while divvyd is stopped; divvyd resets cards by itself: "
+            "'divvy layout apply'");
         return STATUS_REFUSED;
     }
-    if (name_cards(&a->work, a->session, &t, &e) < 0 || choose_named(&a->work, &t, &old, &e) < 0) {
-        verb_note("%s", e.text);
+    if (name_gpus(&a->work, a->session, &t, &e) < 0 || choose_named(&a->work, &t, &old, &e) < 0) {
+        subcommand_note("%s", e.text);
         return STATUS_REFUSED;
     }
     if (look(a, client) != STATUS_OK)
         return STATUS_REFUSED;
-    enum layout_verdict worst = layout_work_worst(&a->work);
+    enum layout_verdict worst = layout_work_worst_verdict(&a->work);
     if (worst == LAYOUT_AS_WANTED)
         return STATUS_OK; /* no write, and no hook */
     if (worst > LAYOUT_BUSY || worst == LAYOUT_NEEDS_REBOOT)
-        return mig_refuse(&a->work);
-    int r = mig_hook_run(hooks, MIG_HOOK_START, c, &e);
+        return mig_parted_report_blockers(&a->work);
+    int r = mig_parted_run_hooks(hooks, MIG_HOOK_START, c, &e);
     if (r == 0) {
         int status = change(a, c, hooks, client, &t);
-        r = mig_hook_run(hooks, MIG_HOOK_EXIT, c, &e);
+        r = mig_parted_run_hooks(hooks, MIG_HOOK_EXIT, c, &e);
         if (r == 0)
             return status;
     }
-    verb_note("%s", e.text);
+    subcommand_note("%s", e.text);
     return STATUS_REFUSED;
 }

@@ -18,11 +18,11 @@ static const char *truth(bool b)
     return b ? "true" : "false";
 }
 
-static void add_ours(char ***envs, const struct mig_call *c)
+static void add_ours(char ***envs, const struct mig_parted_args *c)
 {
     add_value(envs, "MIG_PARTED_HOOKS_FILE", c->hooks_file);
     add_value(envs, "MIG_PARTED_MODE_CHANGE_ONLY", truth(c->mode_only));
-    if (strcmp(c->verb, "restore") == 0) {
+    if (strcmp(c->subcommand, "restore") == 0) {
         add_value(envs, "MIG_PARTED_CHECKPOINT_FILE", c->checkpoint_file);
         return;
     }
@@ -41,7 +41,7 @@ static bool is_given(char *const *envs, const char *entry)
 }
 
 /* Ours win over the file's; nothing else is there, not even a PATH. */
-static char **environment_of(const struct mig_hook *h, const struct mig_call *c)
+static char **environment_of(const struct mig_hook *h, const struct mig_parted_args *c)
 {
     char **envs = NULL;
     add_ours(&envs, c);
@@ -52,31 +52,31 @@ static char **environment_of(const struct mig_hook *h, const struct mig_call *c)
 }
 
 /* Services that it starts and leaves behind run on. */
-static int run_one(const struct mig_hook *h, const struct mig_call *c, struct err *e)
+static int run_one(const struct mig_hook *h, const struct mig_parted_args *c, struct err *e)
 {
-    AUTO(run_end) struct run_end end = RUN_END_INIT;
+    AUTO(subprocess_result) struct subprocess_result end = SUBPROCESS_RESULT_INIT;
     char **argv = NULL;
     strv_add(&argv, h->command);
     for (size_t i = 0; i < h->args.count; i++)
         strv_add(&argv, h->args.words[i]);
     char **envs = environment_of(h, c);
-    struct run run = { .argv = argv,
-                       .env = envs,
-                       .dir = h->workdir && h->workdir[0] ? h->workdir : NULL,
-                       .keep_bytes = SAID_BYTES,
-                       .shown = c->debug,
-                       .tied = true };
-    int code = run_wait(&run, &end, e);
+    struct subprocess run = { .argv = argv,
+                              .env = envs,
+                              .dir = h->workdir && h->workdir[0] ? h->workdir : NULL,
+                              .keep_bytes = SAID_BYTES,
+                              .shown = c->debug,
+                              .tied = true };
+    int code = subprocess_run(&run, &end, e);
     strv_free(argv);
     strv_free(envs);
-    return code < 0 ? code : run_judge(&end, h->command, e);
+    return code < 0 ? code : subprocess_check_result(&end, h->command, e);
 }
 
-int mig_hook_run(const struct mig_hooks *hooks, enum mig_hook_point p, const struct mig_call *c,
-                 struct err *e)
+int mig_parted_run_hooks(const struct mig_hooks *hooks, enum mig_hook_point p,
+                         const struct mig_parted_args *c, struct err *e)
 {
     int code = 0;
     for (size_t i = 0; code == 0 && i < hooks->count[p]; i++)
         code = run_one(&hooks->list[p][i], c, e);
-    return code < 0 ? err_wrap(e, code, "hook %s", mig_hook_word(p)) : 0;
+    return code < 0 ? err_wrap(e, code, "hook %s", mig_hook_name(p)) : 0;
 }

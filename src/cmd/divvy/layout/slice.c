@@ -19,7 +19,7 @@ static const struct argp_option options[] = {
 };
 
 struct slice_call {
-    struct layout_call layout;
+    struct layout_args layout;
     const char *words[3];
     size_t count;
 };
@@ -36,7 +36,7 @@ static error_t parse(int key, char *arg, struct argp_state *state)
         return 0;
     case ARGP_KEY_ARG:
         if (c->count == sizeof c->words / sizeof *c->words)
-            verb_refuse("one slice at a time, not '%s' as well", arg);
+            subcommand_reject_args("one slice at a time, not '%s' as well", arg);
         c->words[c->count++] = arg;
         return 0;
     default:
@@ -44,14 +44,14 @@ static error_t parse(int key, char *arg, struct argp_state *state)
     }
 }
 
-int verb_slice(struct session *s, int argc, char **argv)
+int subcommand_slice(struct session *s, int argc, char **argv)
 {
     struct slice_call c = { .count = 0 };
-    struct verb_words words = { .options = options,
-                                .parser = parse,
-                                .args = "create CARD PROFILE[@START]\ndestroy ADDRESS",
-                                .doc = doc };
-    verb_parse(s, &words, argc, argv, &c);
+    struct subcommand_syntax words = { .options = options,
+                                       .parser = parse,
+                                       .args = "create CARD PROFILE[@START]\ndestroy ADDRESS",
+                                       .doc = doc };
+    subcommand_parse(s, &words, argc, argv, &c);
     c.layout.word = "slice";
     if (c.count == 3 && strcmp(c.words[0], "create") == 0) {
         bool number = strspn(c.words[1], "0123456789") == strlen(c.words[1]);
@@ -63,6 +63,7 @@ int verb_slice(struct session *s, int argc, char **argv)
         c.layout.unmake = c.words[1];
         return layout_apply(s, &c.layout);
     }
-    return verb_usage(s, "say what: divvy slice create gpu0 2g.20gb, or divvy slice destroy "
-                         "gpu0/2g.20gb@4");
+    return subcommand_usage_error(
+        s, "say what: divvy slice create gpu0 2g.20gb, or divvy slice destroy "
+           "gpu0/2g.20gb@4");
 }

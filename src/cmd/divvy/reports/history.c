@@ -12,7 +12,7 @@
 
 struct history_call {
     struct filter filter;
-    struct period period;
+    struct date_range period;
     bool csv;
 };
 
@@ -22,7 +22,7 @@ static const char doc[] = "Jobs that have ended, oldest first, one line for each
 
 static const struct argp_option options[] = {
     FILTER_OPTIONS('M'),
-    PERIOD_OPTIONS,
+    DATE_RANGE_OPTIONS,
     { "csv", 'c', NULL, 0, "print CSV with a header line", 1 },
     { 0 },
 };
@@ -30,7 +30,7 @@ static const struct argp_option options[] = {
 static error_t parse(int key, char *arg, struct argp_state *state)
 {
     struct history_call *c = state->input;
-    if (period_parse(key, arg, &c->period) || filter_parse(key, arg, &c->filter))
+    if (date_range_parse(key, arg, &c->period) || filter_parse(key, arg, &c->filter))
         return 0;
     if (key != 'c')
         return ARGP_ERR_UNKNOWN;
@@ -55,16 +55,16 @@ static void time_csv(struct text *t, int64_t wall_us)
 /* In a trace, a job that names nothing had a card: so 0 is written where it had none. */
 static void request_csv(struct text *t, const struct request *r)
 {
-    if (r->kind == REQUEST_CARDS || r->kind == REQUEST_NOTHING)
-        text_addf(t, "%u", r->kind == REQUEST_CARDS ? r->count : 0);
+    if (r->kind == REQUEST_GPUS || r->kind == REQUEST_NOTHING)
+        text_addf(t, "%u", r->kind == REQUEST_GPUS ? r->count : 0);
     text_add(t, ",");
     if (r->kind == REQUEST_SLICES)
         text_addf(t, "%s:%u", r->profile, r->count);
     text_add(t, ",");
-    if (r->kind == REQUEST_NEED && r->mem_bytes)
+    if (r->kind == REQUEST_BY_SIZE && r->mem_bytes)
         text_addf(t, "%" PRIu64, r->mem_bytes);
     text_add(t, ",");
-    if (r->kind == REQUEST_NEED && r->compute_ppm)
+    if (r->kind == REQUEST_BY_SIZE && r->compute_ppm)
         text_addf(t, "%.6f", r->compute_ppm / 1e6);
 }
 
@@ -82,7 +82,7 @@ static void machine_csv(struct text *t, const struct job_view *v)
 static const char *state_word(const struct job_view *v)
 {
     if (v->state != JOB_PENDING)
-        return job_state_word(v->state);
+        return job_state_name(v->state);
     return v->preempted.times ? "preempted" : "requeued";
 }
 
@@ -117,11 +117,11 @@ static void row_table(struct table *t, const struct job_view *v, json_t *j, int6
     AUTO(text) struct text state = TEXT_INIT;
     json_t *usage = json_object_get(j, "usage");
     double seen = json_number_value(json_object_get(usage, "seen_card_hours"));
-    request_add(&asks, &v->request);
+    request_add_text(&asks, &v->request);
     text_add(&state, state_word(v));
     text_add_duration(&ran,
                       v->end_wall_us > v->start_wall_us ? v->end_wall_us - v->start_wall_us : 0);
-    when_add(&ended, v->end_wall_us, now_us);
+    screen_add_timestamp(&ended, v->end_wall_us, now_us);
     if (v->attempt > 1)
         text_addf(&state, ", attempt %u", v->attempt);
     table_cellf(t, "%" PRIu64, v->id); /* alone, so that divvy show takes it */
@@ -148,10 +148,10 @@ static void head(struct table *t)
         const char *title;
         unsigned flags;
     } columns[] = { { "ID", 0 },
-                    { "USER", TABLE_CUT },
-                    { "ACCOUNT", TABLE_CUT },
-                    { "NAME", TABLE_CUT },
-                    { "ASKS", TABLE_CUT_LATE },
+                    { "USER", TABLE_TRUNCATE },
+                    { "ACCOUNT", TABLE_TRUNCATE },
+                    { "NAME", TABLE_TRUNCATE },
+                    { "ASKS", TABLE_TRUNCATE_LAST },
                     { "STATE", 0 },
                     { "ENDED", 0 },
                     { "RAN", TABLE_RIGHT },
@@ -213,7 +213,7 @@ static int print_page(struct output *o, json_t *list)
     else
         r = write_rows(o, list, &t, &e);
     o->rows += json_array_size(list);
-    return r < 0 ? verb_fail(o->session, &e) : verb_print(&t);
+    return r < 0 ? subcommand_fail(o->session, &e) : subcommand_print(&t);
 }
 
 static int print_end(const struct output *o)
@@ -224,9 +224,10 @@ static int print_end(const struct output *o)
     else if (!o->csv && !o->rows && o->session->screen.tty)
         text_add(&t,
                  o->week ? "No job ended in the last 7 days.\n" : "No job ended in that time.\n");
-    int status = verb_print(&t);
+    int status = subcommand_print(&t);
     if (o->week && o->session->screen.tty && !o->session->json)
-        verb_note("only jobs of the last 7 days are listed; for older ones: --month or --from");
+        subcommand_note(
+            "only jobs of the last 7 days are listed; for older ones: --month or --from");
     return status;
 }
 
@@ -243,11 +244,11 @@ static int print(struct session *s, struct client *c, struct history_filter *f, 
         auto_json json_t *list = NULL;
         more = client_history(c, f, &list, &e);
         if (more < 0)
-            status = verb_fail(s, &e);
+            status = subcommand_fail(s, &e);
         else if (!o.rows && !json_array_size(list))
-            status = verb_check_names(s, c, f->user, f->account);
+            status = subcommand_check_names(s, c, f->user, f->account);
         if (status == STATUS_OK && !o.rows)
-            status = verb_print(&t);
+            status = subcommand_print(&t);
         if (status == STATUS_OK)
             status = print_page(&o, list);
     }
@@ -255,24 +256,24 @@ static int print(struct session *s, struct client *c, struct history_filter *f, 
     return status == STATUS_OK ? print_end(&o) : status;
 }
 
-int verb_history(struct session *s, int argc, char **argv)
+int subcommand_history(struct session *s, int argc, char **argv)
 {
     struct history_call call = { .csv = false };
-    struct verb_words words = { .options = options, .parser = parse, .doc = doc };
+    struct subcommand_syntax words = { .options = options, .parser = parse, .doc = doc };
     struct history_filter filter;
     int status = STATUS_OK;
-    verb_parse(s, &words, argc, argv, &call);
+    subcommand_parse(s, &words, argc, argv, &call);
     if (call.csv && s->json)
-        return verb_usage(s, "choose either --csv or --json");
+        return subcommand_usage_error(s, "choose either --csv or --json");
     /* A period of days is cut at midnight; without one, the last seven days up to this moment. */
     bool days = call.period.by_month || call.period.by_day;
-    if (!period_settle(&call.period, 19700101, 99991231))
-        return verb_usage(s, "--to is before --from");
-    filter_of_history(s, &call.filter, &filter);
+    if (!date_range_apply_defaults(&call.period, 19700101, 99991231))
+        return subcommand_usage_error(s, "--to is before --from");
+    filter_to_history_filter(s, &call.filter, &filter);
     filter.from_wall_us =
         days ? day_begin(call.period.from_day) : clock_now().wall_us - 7 * CLOCK_DAY;
     filter.to_wall_us = days ? day_begin(call.period.to_day) : INT64_MAX;
-    AUTO_PTR(client_close) struct client *c = verb_connect(s, &status);
+    AUTO_PTR(client_close) struct client *c = subcommand_connect(s, &status);
     if (!c)
         return status;
     return print(s, c, &filter, call.csv, !days);

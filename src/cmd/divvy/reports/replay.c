@@ -29,18 +29,18 @@ enum {
     KEY_STARTS
 };
 
-#define NODE_CARDS_MAX 1024u
+#define NODE_GPUS_MAX 1024u
 
 struct replay_call {
     const char *trace;
     uint64_t gpus; /* 0: not given */
     struct inventory inv;
-    struct bulk bulk;
-    struct variant variants[REPLAY_POLICIES_MAX];
+    struct counted_gpus counted_gpus;
+    struct replay_variant variants[REPLAY_POLICIES_MAX];
     size_t count;
     double guess; /* 0: limits as they are */
     bool csv;
-    struct replay_tells tells;
+    struct replay_view_options tells;
 };
 
 static const char doc[] =
@@ -100,9 +100,9 @@ static void add_variant(struct replay_call *c, const char *path)
 {
     struct err e = ERR_INIT;
     if (c->count == REPLAY_POLICIES_MAX)
-        verb_refuse("up to %u policies are compared at a time", REPLAY_POLICIES_MAX);
-    if (variant_init(&c->variants[c->count], path, &e) < 0)
-        verb_refuse("%s", e.text);
+        subcommand_reject_args("up to %u policies are compared at a time", REPLAY_POLICIES_MAX);
+    if (replay_variant_init(&c->variants[c->count], path, &e) < 0)
+        subcommand_reject_args("%s", e.text);
     c->count++;
 }
 
@@ -112,12 +112,13 @@ static struct replay_policy *changed(struct replay_call *c, int key, const char 
 {
     if (!c->count)
         add_variant(c, NULL);
-    struct variant *v = &c->variants[c->count - 1];
+    struct replay_variant *v = &c->variants[c->count - 1];
     uint32_t bit = UINT32_C(1) << (key - KEY_GPUS);
     if (v->changed & bit)
-        verb_refuse("--%s is given twice for one policy; to compare two, write --policy FILE "
-                    "between them (/dev/null: the defaults)",
-                    option);
+        subcommand_reject_args(
+            "--%s is given twice for one policy; to compare two, write --policy FILE "
+            "between them (/dev/null: the defaults)",
+            option);
     v->changed |= bit;
     char *name = text_fmt("%s --%s%s%s", v->name, option, arg ? " " : "", arg ? arg : "");
     free(v->name);
@@ -130,19 +131,19 @@ static int64_t take_time(const char *arg, const char *what)
     struct err e = ERR_INIT;
     int64_t us = 0;
     if (text_parse_duration(arg, what, &us, &e) < 0)
-        verb_refuse("%s", e.text);
+        subcommand_reject_args("%s", e.text);
     return us;
 }
 
-static enum sched_inside take_inside(const char *arg)
+static enum sched_account_policy take_inside(const char *arg)
 {
-    static const char *const words[] = {
-        [BRANCH_USERS] = "users", [BRANCH_FIFO] = "fifo", [BRANCH_LAS] = "las"
-    };
+    static const char *const words[] = { [ACCOUNT_POLICY_USERS] = "users",
+                                         [ACCOUNT_POLICY_FIFO] = "fifo",
+                                         [ACCOUNT_POLICY_LAS] = "las" };
     for (size_t i = 0; i < 3; i++)
         if (strcmp(arg, words[i]) == 0)
-            return (enum sched_inside)i;
-    verb_refuse("--inside '%.32s' is none of users, fifo and las", arg);
+            return (enum sched_account_policy)i;
+    subcommand_reject_args("--inside '%.32s' is none of users, fifo and las", arg);
 }
 
 static void take_preempt(struct replay_call *c, const char *arg)
@@ -156,7 +157,7 @@ static void take_preempt(struct replay_call *c, const char *arg)
         else if (strcmp(w, "shares") == 0)
             p->sched.preempt_shares = true;
         else
-            verb_refuse("--preempt '%.32s' is neither service nor shares", w);
+            subcommand_reject_args("--preempt '%.32s' is neither service nor shares", w);
     }
 }
 
@@ -164,7 +165,7 @@ static void take_number(const char *arg, uint64_t max, const char *what, uint64_
 {
     struct err e = ERR_INIT;
     if (text_parse_u64(arg, 1, max, what, ret, &e) < 0)
-        verb_refuse("%s", e.text);
+        subcommand_reject_args("%s", e.text);
 }
 
 static void take_guess(struct replay_call *c, const char *arg)
@@ -172,47 +173,47 @@ static void take_guess(struct replay_call *c, const char *arg)
     char *end;
     c->guess = strtod(arg, &end);
     if (*end || !(c->guess >= 1 && c->guess <= 1000))
-        verb_refuse("--guess-limits '%.32s' is not a number from 1 to 1000", arg);
+        subcommand_reject_args("--guess-limits '%.32s' is not a number from 1 to 1000", arg);
 }
 
 /* ---- cards ----------------------------------------------------------------- */
 
-static void add_card(struct inventory *inv, const struct board *b)
+static void add_gpu(struct inventory *inv, const struct gpu_model *b)
 {
-    size_t alloc = inv->card_count; /* grown by one: there are few */
-    ARRAY_ROOM(inv->cards, alloc, inv->card_count + 1);
-    struct inventory_card *c = &inv->cards[inv->card_count];
+    size_t alloc = inv->gpu_count; /* grown by one: there are few */
+    ARRAY_ROOM(inv->gpus, alloc, inv->gpu_count + 1);
+    struct inventory_gpu *c = &inv->gpus[inv->gpu_count];
     memset(c, 0, sizeof *c);
     c->pool = POOL_QUEUE;
     c->mode = MODE_AUTO;
     c->owners_known = true;
     c->idle_since_boot_us = 1;
-    c->card.board = *b;
-    c->card.mig_capable = b->activation != MIG_NONE;
-    c->card.mem_total_bytes = b->mem_bytes;
-    c->card.ordinal = c->card.index = c->card.minor = (uint32_t)inv->card_count;
-    (void)snprintf(c->card.uuid, sizeof c->card.uuid, "GPU-%08x", c->card.ordinal); /* fits */
-    (void)snprintf(c->card.bus_id, sizeof c->card.bus_id, "%08x:01:00.0", c->card.ordinal);
-    inv->card_count++;
+    c->gpu.gpu_model = *b;
+    c->gpu.mig_capable = b->activation != MIG_NONE;
+    c->gpu.mem_total_bytes = b->mem_bytes;
+    c->gpu.ordinal = c->gpu.index = c->gpu.minor = (uint32_t)inv->gpu_count;
+    (void)snprintf(c->gpu.uuid, sizeof c->gpu.uuid, "GPU-%08x", c->gpu.ordinal); /* fits */
+    (void)snprintf(c->gpu.bus_id, sizeof c->gpu.bus_id, "%08x:01:00.0", c->gpu.ordinal);
+    inv->gpu_count++;
 }
 
 static void take_node(struct replay_call *c, const char *arg)
 {
-    auto_free struct board *b = mem_new(sizeof *b);
+    auto_free struct gpu_model *b = mem_new(sizeof *b);
     auto_free char *key = text_dup(arg);
     char *number = strrchr(key, ':');
     uint64_t n = 1;
     struct err e = ERR_INIT;
     if (number) {
         *number++ = '\0';
-        take_number(number, NODE_CARDS_MAX, "--node: the number of cards", &n);
+        take_number(number, NODE_GPUS_MAX, "--node: the number of cards", &n);
     }
-    if (board_find(key, b, &e) < 0)
-        verb_refuse("%s", e.text);
-    if (c->inv.card_count + n > NODE_CARDS_MAX)
-        verb_refuse("up to %u cards; more are only counted: --gpus N", NODE_CARDS_MAX);
+    if (gpu_model_find(key, b, &e) < 0)
+        subcommand_reject_args("%s", e.text);
+    if (c->inv.gpu_count + n > NODE_GPUS_MAX)
+        subcommand_reject_args("up to %u cards; more are only counted: --gpus N", NODE_GPUS_MAX);
     for (uint64_t i = 0; i < n; i++)
-        add_card(&c->inv, b);
+        add_gpu(&c->inv, b);
 }
 
 static error_t parse(int key, char *arg, struct argp_state *state)
@@ -223,7 +224,7 @@ static error_t parse(int key, char *arg, struct argp_state *state)
         take_node(c, arg);
         return 0;
     case KEY_GPUS:
-        take_number(arg, BULK_CARDS_MAX, "--gpus", &c->gpus);
+        take_number(arg, COUNTED_GPUS_MAX, "--gpus", &c->gpus);
         return 0;
     case 'p':
         add_variant(c, arg);
@@ -270,7 +271,7 @@ static error_t parse(int key, char *arg, struct argp_state *state)
         return 0;
     case ARGP_KEY_ARG:
         if (c->trace)
-            verb_refuse("one trace at a time, not '%s' as well", arg);
+            subcommand_reject_args("one trace at a time, not '%s' as well", arg);
         c->trace = arg;
         return 0;
     default:
@@ -280,16 +281,16 @@ static error_t parse(int key, char *arg, struct argp_state *state)
 
 /* ---- the layout ------------------------------------------------------------ */
 
-static int cut(struct inventory_card *c, struct inventory *inv, const struct layout_wish *w,
+static int cut(struct inventory_gpu *c, struct inventory *inv, const struct layout_rule *w,
                struct err *e)
 {
     AUTO(layout_change) struct layout_change ch = LAYOUT_CHANGE_INIT;
     layout_plan(c, w, &ch);
-    words_fit_reason(ch.why, sizeof ch.why, &ch.refusal, clock_now());
+    format_reason_to_buffer(ch.why, sizeof ch.why, &ch.refusal, clock_now());
     if (ch.verdict > LAYOUT_TO_DO)
-        return err_set(e, -EINVAL, "gpu%u: %s", c->card.ordinal, ch.why);
-    (void)carry_steps(inv, &ch.steps); /* before the first job: no cut of the queue's */
-    for (size_t i = 0; i < c->card.slice_count; i++)
+        return err_set(e, -EINVAL, "gpu%u: %s", c->gpu.ordinal, ch.why);
+    (void)simulate_steps(inv, &ch.steps); /* before the first job: no cut of the queue's */
+    for (size_t i = 0; i < c->gpu.slice_count; i++)
         c->slices[i].adopted = true; /* kept as it is */
     if (w->has_mode)
         c->mode = w->mode;
@@ -302,11 +303,11 @@ static int lay_out(const char *file, struct inventory *inv, struct err *e)
     int r = layout_read(file, &l, e);
     if (r < 0)
         return r;
-    auto_free const struct layout_wish **wishes = mem_new((inv->card_count + 1) * sizeof *wishes);
-    r = layout_assign(&l, inv, wishes, e);
-    for (size_t i = 0; r >= 0 && i < inv->card_count; i++)
-        if (wishes[i])
-            r = cut(&inv->cards[i], inv, wishes[i], e);
+    auto_free const struct layout_rule **rules = mem_new((inv->gpu_count + 1) * sizeof *rules);
+    r = layout_assign(&l, inv, rules, e);
+    for (size_t i = 0; r >= 0 && i < inv->gpu_count; i++)
+        if (rules[i])
+            r = cut(&inv->gpus[i], inv, rules[i], e);
     return r;
 }
 
@@ -317,7 +318,7 @@ static int read_trace(const struct replay_call *c, struct trace *t, struct err *
     auto_free char *text = NULL;
     size_t len;
     const char *path = strcmp(c->trace, "-") == 0 ? "/dev/stdin" : c->trace;
-    int r = typed_read(AT_FDCWD, path, TRACE_BYTES_MAX, &text, &len, e);
+    int r = text_file_read(AT_FDCWD, path, TRACE_BYTES_MAX, &text, &len, e);
     if (r >= 0)
         r = trace_parse(c->trace, text, len, t, e);
     if (r >= 0 && c->guess > 0)
@@ -330,16 +331,16 @@ static int print(const struct session *s, const struct replay_call *c, const str
     AUTO(text) struct text out = TEXT_INIT;
     if (s->json) {
         auto_json json_t *j = replay_json(t, c->variants, c->count);
-        return verb_print_json(j);
+        return subcommand_print_json(j);
     }
     if (c->csv) {
         replay_csv(c->variants, c->count, c->tells, &out);
-        return verb_print(&out);
+        return subcommand_print(&out);
     }
     text_addf(&out, "%zu jobs", t->count);
     if (t->left_out)
         text_addf(&out, " (%zu left out: never ran, or on no card)", t->left_out);
-    const struct replay_figures *first = &c->variants[0].figures;
+    const struct replay_stats *first = &c->variants[0].figures;
     if (first->never > first->over_limit)
         text_addf(&out, ", %zu of them for cards that are not there",
                   first->never - first->over_limit);
@@ -348,36 +349,37 @@ static int print(const struct session *s, const struct replay_call *c, const str
                   c->variants[0].name);
     text_add(&out, "\n");
     replay_draw(c->variants, c->count, &s->screen, c->tells, &out);
-    return verb_print(&out);
+    return subcommand_print(&out);
 }
 
 /* The cards as this one finds them. Ended by inventory_done. */
-static int cards_for(const struct replay_call *c, const struct variant *v, struct inventory *ret,
-                     struct err *e)
+static int gpus_for(const struct replay_call *c, const struct replay_variant *v,
+                    struct inventory *ret, struct err *e)
 {
-    carry_copy(&c->inv, ret);
+    simulate_copy_inventory(&c->inv, ret);
     int r = v->layout ? lay_out(v->layout, ret, e) : 0;
     if (r < 0)
         inventory_done(ret);
     return r;
 }
 
-static int run(const struct replay_call *c, const struct trace *t, struct variant *v, struct err *e)
+static int run(const struct replay_call *c, const struct trace *t, struct replay_variant *v,
+               struct err *e)
 {
     AUTO(replay_result) struct replay_result res = REPLAY_RESULT_INIT;
     struct inventory inv;
-    int r = cards_for(c, v, &inv, e);
+    int r = gpus_for(c, v, &inv, e);
     if (r < 0)
         return r;
     v->policy.tells = c->tells.starts;
     replay_run(t, &inv, &v->policy, &res);
-    replay_figures(t, &res, &v->figures);
+    replay_stats_compute(t, &res, &v->figures);
     if (res.preemptions && !v->policy.work_lost) {
         struct replay_policy lost = v->policy;
         lost.work_lost = true;
         replay_result_done(&res);
         replay_run(t, &inv, &lost, &res);
-        replay_figures(t, &res, &v->lost);
+        replay_stats_compute(t, &res, &v->lost);
     }
     inventory_done(&inv);
     if (!v->figures.jobs && v->figures.over_limit)
@@ -394,10 +396,10 @@ static int replay(const struct session *s, struct replay_call *c)
     AUTO(trace) struct trace t = TRACE_INIT;
     struct err e = ERR_INIT;
     if (read_trace(c, &t, &e) < 0)
-        return verb_fail(s, &e);
+        return subcommand_fail(s, &e);
     for (size_t i = 0; i < c->count; i++)
         if (run(c, &t, &c->variants[i], &e) < 0)
-            return verb_fail(s, &e);
+            return subcommand_fail(s, &e);
     replay_report_caveats(&t, c->variants, c->count);
     return print(s, c, &t);
 }
@@ -405,36 +407,40 @@ static int replay(const struct session *s, struct replay_call *c)
 static int check(const struct session *s, const struct replay_call *c)
 {
     if (!c->trace)
-        return verb_usage(s, "which trace? 'divvy history --csv >FILE' makes one");
-    if (!c->gpus && !c->inv.card_count)
-        return verb_usage(s, "on which cards? --node a100-80gb:8, or --gpus N for whole cards of "
-                             "no particular kind");
-    if (c->gpus && c->inv.card_count)
-        return verb_usage(s, "either --node or --gpus, not both");
+        return subcommand_usage_error(s, "which trace? 'divvy history --csv >FILE' makes one");
+    if (!c->gpus && !c->inv.gpu_count)
+        return subcommand_usage_error(
+            s, "on which cards? --node a100-80gb:8, or --gpus N for whole cards of "
+               "no particular kind");
+    if (c->gpus && c->inv.gpu_count)
+        return subcommand_usage_error(s, "either --node or --gpus, not both");
     for (size_t i = 0; c->gpus && i < c->count; i++)
         if (c->variants[i].layout)
-            return verb_usage(
+            return subcommand_usage_error(
                 s, "--gpus only counts cards, so they have no layout; name a board with --node");
     return STATUS_OK;
 }
 
-int verb_replay(struct session *s, int argc, char **argv)
+int subcommand_replay(struct session *s, int argc, char **argv)
 {
     auto_free struct replay_call *c = mem_new(sizeof *c);
-    struct verb_words words = { .options = options, .parser = parse, .args = "TRACE", .doc = doc };
-    verb_parse(s, &words, argc, argv, c);
+    struct subcommand_syntax words = {
+        .options = options, .parser = parse, .args = "TRACE", .doc = doc
+    };
+    subcommand_parse(s, &words, argc, argv, c);
     int status = check(s, c);
     if (status == STATUS_OK && !c->count)
         add_variant(c, NULL);
     if (c->gpus) {
-        c->bulk = (struct bulk){ .cards = (uint32_t)c->gpus, .free = (uint32_t)c->gpus };
-        c->inv.bulk = &c->bulk;
+        c->counted_gpus =
+            (struct counted_gpus){ .gpus = (uint32_t)c->gpus, .free = (uint32_t)c->gpus };
+        c->inv.counted_gpus = &c->counted_gpus;
     }
     if (status == STATUS_OK)
         status = replay(s, c);
-    c->inv.bulk = NULL; /* it stands in the call itself */
+    c->inv.counted_gpus = NULL; /* it stands in the call itself */
     for (size_t i = 0; i < c->count; i++)
-        variant_done(&c->variants[i]);
+        replay_variant_done(&c->variants[i]);
     inventory_done(&c->inv);
     return status;
 }

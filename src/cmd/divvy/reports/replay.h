@@ -12,35 +12,36 @@
 #define REPLAY_POLICIES_MAX 16u
 
 /* A policy with its name and its figures. */
-struct variant {
+struct replay_variant {
     char *name;         /* owned: its file, and what was changed of it */
     const char *layout; /* file of the slices that are cut first; NULL: none. Borrowed */
     struct divvyd_config config;
     struct replay_policy policy; /* its branches borrow from `config` */
-    struct policy_branches branches;
-    struct replay_figures figures;
-    struct replay_figures lost; /* the same if preempted jobs start over; no jobs: not needed */
-    uint32_t changed;           /* which options did: each once */
+    struct policy_accounts branches;
+    struct replay_stats figures;
+    struct replay_stats lost; /* the same if preempted jobs start over; no jobs: not needed */
+    uint32_t changed;         /* which options did: each once */
 };
 
 /* The scheduling part of a divvy.yaml; path NULL: the defaults. */
-int variant_init(struct variant *v, const char *path, struct err *e);
-void variant_done(struct variant *v);
+int replay_variant_init(struct replay_variant *v, const char *path, struct err *e);
+void replay_variant_done(struct replay_variant *v);
 
-enum replay_form { REPLAY_TABLE = 0, REPLAY_CSV, REPLAY_JSON };
+enum replay_output_format { REPLAY_TABLE = 0, REPLAY_CSV, REPLAY_JSON };
 
-struct replay_tells {
+struct replay_view_options {
     bool accounts; /* the figures of each as well */
     bool starts;   /* how many came when they were told */
 };
 
 /* Policies side by side. */
-void replay_draw(const struct variant *v, size_t count, const struct screen *s,
-                 struct replay_tells tells, struct text *ret);
-void replay_csv(const struct variant *v, size_t count, struct replay_tells tells, struct text *ret);
-json_t *replay_json(const struct trace *t, const struct variant *v, size_t count);
+void replay_draw(const struct replay_variant *v, size_t count, const struct screen *s,
+                 struct replay_view_options tells, struct text *ret);
+void replay_csv(const struct replay_variant *v, size_t count, struct replay_view_options tells,
+                struct text *ret);
+json_t *replay_json(const struct trace *t, const struct replay_variant *v, size_t count);
 
 /* Reports on stderr what the figures leave out or assume, whatever their format. */
-void replay_report_caveats(const struct trace *t, const struct variant *v, size_t count);
+void replay_report_caveats(const struct trace *t, const struct replay_variant *v, size_t count);
 
 #endif

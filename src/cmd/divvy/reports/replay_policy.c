@@ -3,12 +3,12 @@
 #include <stdlib.h>
 #include <string.h>
 
-static void set_policy(struct variant *v)
+static void set_policy(struct replay_variant *v)
 {
     const struct divvyd_config *c = &v->config;
-    v->policy = (struct replay_policy){ .sched = policy_of(c),
+    v->policy = (struct replay_policy){ .sched = policy_from_config(c),
                                         .default_time_us = c->default_time_us,
-                                        .default_card = c->default_card,
+                                        .default_gpu = c->default_gpu,
                                         .branches = v->branches.list,
                                         .branch_count = c->account_count,
                                         .qos = c->qos,
@@ -17,9 +17,9 @@ static void set_policy(struct variant *v)
                                         .user_limits = &c->user_limits };
 }
 
-int variant_init(struct variant *v, const char *path, struct err *e)
+int replay_variant_init(struct replay_variant *v, const char *path, struct err *e)
 {
-    *v = (struct variant){ .name = NULL };
+    *v = (struct replay_variant){ .name = NULL };
     divvyd_config_init(&v->config);
     if (path) {
         struct divvyd_config read;
@@ -30,17 +30,17 @@ int variant_init(struct variant *v, const char *path, struct err *e)
         v->config = read;
     }
     v->name = text_dup(path ? path : "defaults");
-    policy_branches_init(&v->branches, &v->config);
+    policy_accounts_init(&v->branches, &v->config);
     set_policy(v);
     return 0;
 }
 
-void variant_done(struct variant *v)
+void replay_variant_done(struct replay_variant *v)
 {
     if (v->branches.list)
         divvyd_config_done(&v->config);
-    policy_branches_done(&v->branches);
+    policy_accounts_done(&v->branches);
     free(v->name);
-    replay_figures_done(&v->figures);
-    replay_figures_done(&v->lost);
+    replay_stats_done(&v->figures);
+    replay_stats_done(&v->lost);
 }

@@ -12,12 +12,12 @@ static void duration(struct table *t, double seconds)
 }
 
 /* Of those that were told when they start, the part that did by then; below 0: nobody was. */
-static double on_time(const struct replay_figures *f)
+static double on_time(const struct replay_stats *f)
 {
     return f->told ? 1 - (double)f->late / (double)f->told : -1;
 }
 
-static void row(struct table *t, const char *name, const struct replay_figures *f, bool starts)
+static void row(struct table *t, const char *name, const struct replay_stats *f, bool starts)
 {
     table_cell(t, name);
     duration(t, f->wait_mean_s);
@@ -36,11 +36,11 @@ static void row(struct table *t, const char *name, const struct replay_figures *
         table_cell(t, "-");
 }
 
-static void add_accounts(const struct variant *v, const struct screen *s, struct text *ret)
+static void add_accounts(const struct replay_variant *v, const struct screen *s, struct text *ret)
 {
     AUTO(table) struct table t = TABLE_INIT;
     text_addf(ret, "\n%s\n", v->name);
-    table_column(&t, "ACCOUNT", TABLE_CUT);
+    table_column(&t, "ACCOUNT", TABLE_TRUNCATE);
     table_column(&t, "JOBS", TABLE_RIGHT);
     table_column(&t, "CARD-HOURS", TABLE_RIGHT);
     table_column(&t, "WAIT", TABLE_RIGHT);
@@ -52,7 +52,7 @@ static void add_accounts(const struct variant *v, const struct screen *s, struct
             continue;
         table_cell(&t, a->name);
         table_cellf(&t, "%zu", a->jobs);
-        table_cellf(&t, "%.1f", a->card_hours);
+        table_cellf(&t, "%.1f", a->gpu_hours);
         duration(&t, a->wait_s);
         duration(&t, a->completion_s);
         table_cellf(&t, "%.1f", a->slowdown);
@@ -60,13 +60,13 @@ static void add_accounts(const struct variant *v, const struct screen *s, struct
     table_draw(&t, s, ret);
 }
 
-static void add_policies(const struct variant *v, size_t count, const struct screen *s,
-                         struct replay_tells tells, bool lost, struct text *ret)
+static void add_policies(const struct replay_variant *v, size_t count, const struct screen *s,
+                         struct replay_view_options tells, bool lost, struct text *ret)
 {
     static const char *const titles[] = { "WAIT", "P95",  "DONE", "SLOW", "WORST",
                                           "JAIN", "COMP", "MEM",  "CUTS", "PREEMPT" };
     AUTO(table) struct table t = TABLE_INIT;
-    table_column(&t, "POLICY", TABLE_CUT);
+    table_column(&t, "POLICY", TABLE_TRUNCATE);
     for (size_t i = 0; i < sizeof titles / sizeof *titles; i++)
         table_column(&t, titles[i], TABLE_RIGHT);
     if (tells.starts)
@@ -77,8 +77,8 @@ static void add_policies(const struct variant *v, size_t count, const struct scr
     table_draw(&t, s, ret);
 }
 
-void replay_draw(const struct variant *v, size_t count, const struct screen *s,
-                 struct replay_tells tells, struct text *ret)
+void replay_draw(const struct replay_variant *v, size_t count, const struct screen *s,
+                 struct replay_view_options tells, struct text *ret)
 {
     bool lost = false;
     add_policies(v, count, s, tells, false, ret);
@@ -92,7 +92,8 @@ void replay_draw(const struct variant *v, size_t count, const struct screen *s,
         add_accounts(&v[i], s, ret);
 }
 
-void replay_csv(const struct variant *v, size_t count, struct replay_tells tells, struct text *ret)
+void replay_csv(const struct replay_variant *v, size_t count, struct replay_view_options tells,
+                struct text *ret)
 {
     bool accounts = tells.accounts;
     text_add(ret, accounts ? "policy,account,jobs,card_hours,wait_s,completion_s,slowdown"
@@ -101,13 +102,13 @@ void replay_csv(const struct variant *v, size_t count, struct replay_tells tells
                              "worst_slowdown,jain,compute,memory,recuts,preemptions");
     text_add(ret, tells.starts && !accounts ? ",told,late\n" : "\n");
     for (size_t i = 0; i < count; i++) {
-        const struct replay_figures *f = &v[i].figures;
+        const struct replay_stats *f = &v[i].figures;
         for (size_t k = 0; accounts && k < f->account_count; k++) {
             const struct replay_account *a = &f->accounts[k];
             csv_add_quoted(ret, v[i].name);
             text_add(ret, ",");
             csv_add_quoted(ret, a->name);
-            text_addf(ret, ",%zu,%.3f,%.3f,%.3f,%.4f\n", a->jobs, a->card_hours, a->wait_s,
+            text_addf(ret, ",%zu,%.3f,%.3f,%.3f,%.4f\n", a->jobs, a->gpu_hours, a->wait_s,
                       a->completion_s, a->slowdown);
         }
         if (accounts)
@@ -129,14 +130,14 @@ static void put(json_t *j, const char *key, double x)
     json_put(j, key, json_real(x));
 }
 
-static json_t *accounts_json(const struct replay_figures *f)
+static json_t *accounts_json(const struct replay_stats *f)
 {
     json_t *list = json_array();
     for (size_t i = 0; i < f->account_count; i++) {
         json_t *j = json_object();
         json_put_text(j, "account", f->accounts[i].name);
         json_put_u64(j, "jobs", f->accounts[i].jobs);
-        put(j, "card_hours", f->accounts[i].card_hours);
+        put(j, "card_hours", f->accounts[i].gpu_hours);
         put(j, "wait_s", f->accounts[i].wait_s);
         put(j, "completion_s", f->accounts[i].completion_s);
         put(j, "slowdown", f->accounts[i].slowdown);
@@ -145,7 +146,7 @@ static json_t *accounts_json(const struct replay_figures *f)
     return list;
 }
 
-static json_t *figures_json(const struct variant *v, const struct replay_figures *f)
+static json_t *figures_json(const struct replay_variant *v, const struct replay_stats *f)
 {
     json_t *j = json_object();
     json_put_text(j, "policy", v->name);
@@ -177,7 +178,7 @@ static json_t *figures_json(const struct variant *v, const struct replay_figures
     return j;
 }
 
-json_t *replay_json(const struct trace *t, const struct variant *v, size_t count)
+json_t *replay_json(const struct trace *t, const struct replay_variant *v, size_t count)
 {
     json_t *j = json_object();
     json_t *list = json_array();
@@ -198,40 +199,40 @@ static const char *plural(size_t count)
     return count == 1 ? "" : "s";
 }
 
-static void report_policy(const struct variant *v)
+static void report_policy(const struct replay_variant *v)
 {
-    const struct replay_figures *f = &v->figures;
+    const struct replay_stats *f = &v->figures;
     size_t too_large = f->never - f->over_limit;
     if (too_large)
-        verb_note("%s: %zu job%s can never start on this server; left out of the figures", v->name,
-                  too_large, plural(too_large));
+        subcommand_note("%s: %zu job%s can never start on this server; left out of the figures",
+                        v->name, too_large, plural(too_large));
     if (f->over_limit)
-        verb_note("%s: %zu job%s can never start under its limits; left out of the figures",
-                  v->name, f->over_limit, plural(f->over_limit));
+        subcommand_note("%s: %zu job%s can never start under its limits; left out of the figures",
+                        v->name, f->over_limit, plural(f->over_limit));
     if (f->cut_short)
-        verb_note("%s: %zu job%s hit the time limit; counted as ended then", v->name, f->cut_short,
-                  plural(f->cut_short));
+        subcommand_note("%s: %zu job%s hit the time limit; counted as ended then", v->name,
+                        f->cut_short, plural(f->cut_short));
     if (v->lost.jobs)
-        verb_note(
+        subcommand_note(
             "%s: the mean completion of %.0f s assumes that preempted jobs resume at no cost. "
             "divvyd restarts them: it is %.0f s if their work is lost (--work-lost)",
             v->name, f->completion_mean_s, v->lost.completion_mean_s);
 }
 
-void replay_report_caveats(const struct trace *t, const struct variant *v, size_t count)
+void replay_report_caveats(const struct trace *t, const struct replay_variant *v, size_t count)
 {
     auto_free char *where = text_fmt(" (first in line %u)", t->left_out_line);
     if (t->left_out)
-        verb_note("%zu row%s left out: no run time, or no valid GPU request%s", t->left_out,
-                  plural(t->left_out), t->left_out_line ? where : "");
+        subcommand_note("%zu row%s left out: no run time, or no valid GPU request%s", t->left_out,
+                        plural(t->left_out), t->left_out_line ? where : "");
     if (t->no_requests)
-        verb_note("the trace has no column gpus, slice or gpu_mem; each job gets one GPU");
+        subcommand_note("the trace has no column gpus, slice or gpu_mem; each job gets one GPU");
     if (t->doubtful_dates)
-        verb_note(
+        subcommand_note(
             "the submit times were read as seconds, but look like a spreadsheet's date numbers; if "
             "they are dates, format the column as yyyy-mm-dd hh:mm:ss and save it again");
     if (t->steps)
-        verb_note("%zu row%s skipped: job steps are not jobs", t->steps, plural(t->steps));
+        subcommand_note("%zu row%s skipped: job steps are not jobs", t->steps, plural(t->steps));
     for (size_t i = 0; i < count; i++)
         report_policy(&v[i]);
 }

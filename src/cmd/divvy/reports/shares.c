@@ -6,25 +6,25 @@ static const char doc[] =
     "the share with the use: above 1, the account or user has had less than its share. RANK 1 goes "
     "first. Running jobs count a minute ahead.";
 
-int verb_shares(struct session *s, int argc, char **argv)
+int subcommand_shares(struct session *s, int argc, char **argv)
 {
-    struct share_view v = { .rows = NULL };
+    struct fairshare_report v = { .rows = NULL };
     AUTO(text) struct text t = TEXT_INIT;
     struct err e = ERR_INIT;
     int status = STATUS_OK;
-    struct verb_words words = { .doc = doc };
-    verb_parse(s, &words, argc, argv, NULL);
-    AUTO_PTR(client_close) struct client *c = verb_connect(s, &status);
+    struct subcommand_syntax words = { .doc = doc };
+    subcommand_parse(s, &words, argc, argv, NULL);
+    AUTO_PTR(client_close) struct client *c = subcommand_connect(s, &status);
     if (!c)
         return status;
-    if (client_shares(c, &v, &e) < 0)
-        return verb_fail(s, &e);
+    if (client_fairshare(c, &v, &e) < 0)
+        return subcommand_fail(s, &e);
     if (s->json) {
-        status = verb_print_json(v.json);
+        status = subcommand_print_json(v.json);
     } else {
-        shares_draw(&v, &s->screen, &t);
-        status = verb_print(&t);
+        fairshare_draw(&v, &s->screen, &t);
+        status = subcommand_print(&t);
     }
-    share_view_done(&v);
+    fairshare_report_done(&v);
     return status;
 }

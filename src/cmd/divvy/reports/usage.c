@@ -9,7 +9,7 @@
 
 struct usage_call {
     struct ledger ledger;
-    struct period period;
+    struct date_range period;
     bool csv;
 };
 
@@ -29,7 +29,7 @@ static const char doc[] =
 
 static const struct argp_option options[] = {
     { "by", 'b', "WHAT", 0, "one line for each user, account, profile or card", 1 },
-    PERIOD_OPTIONS,
+    DATE_RANGE_OPTIONS,
     { "csv", 'c', NULL, 0, "print CSV with a header line", 1 },
     { 0 },
 };
@@ -38,12 +38,12 @@ static error_t parse(int key, char *arg, struct argp_state *state)
 {
     struct usage_call *c = state->input;
     struct err e = ERR_INIT;
-    if (period_parse(key, arg, &c->period))
+    if (date_range_parse(key, arg, &c->period))
         return 0;
     switch (key) {
     case 'b':
         if (ledger_by_parse(arg, &c->ledger.by, &e) < 0)
-            verb_refuse("%s", e.text);
+            subcommand_reject_args("%s", e.text);
         return 0;
     case 'c':
         c->csv = true;
@@ -79,7 +79,7 @@ static void draw(const struct ledger *l, const struct screen *s, struct text *re
 {
     AUTO(table) struct table t = TABLE_INIT;
     bool outside = has_outside(l);
-    table_column(&t, title(l->by), TABLE_CUT);
+    table_column(&t, title(l->by), TABLE_TRUNCATE);
     table_column(&t, "GPUS", TABLE_RIGHT);
     table_column(&t, "ASKED-H", TABLE_RIGHT);
     table_column(&t, "HELD-H", TABLE_RIGHT);
@@ -90,7 +90,7 @@ static void draw(const struct ledger *l, const struct screen *s, struct text *re
     if (outside)
         table_column(&t, "OUTSIDE-H", TABLE_RIGHT);
     for (size_t i = 0; i < l->count; i++) {
-        const struct held *h = &l->lines[i]->sum;
+        const struct usage_totals *h = &l->lines[i]->sum;
         table_cell(&t, l->lines[i]->key);
         table_cellf(&t, "%" PRIu64, h->parts);
         table_cellf(&t, "%.2f", h->asked / HOUR_US);
@@ -118,9 +118,9 @@ static void write_csv(const struct ledger *l, struct text *ret)
               "%s,parts,asked_card_hours,held_card_hours,compute_card_hours,memory_card_hours,"
               "seen_card_hours,idle_card_hours,measured_card_hours,busy_card_hours,"
               "outside_card_hours\n",
-              ledger_by_word(l->by));
+              ledger_by_name(l->by));
     for (size_t i = 0; i < l->count; i++) {
-        const struct held *h = &l->lines[i]->sum;
+        const struct usage_totals *h = &l->lines[i]->sum;
         csv_add(ret, l->lines[i]->key);
         text_addf(ret, ",%" PRIu64 ",%.6f,%.6f,%.6f,%.6f,%.6f,", h->parts, h->asked / HOUR_US,
                   h->held / HOUR_US, h->compute / HOUR_US, h->mem / HOUR_US, h->seen / HOUR_US);
@@ -136,7 +136,7 @@ static int print(struct session *s, const struct usage_call *c)
     AUTO(text) struct text t = TEXT_INIT;
     if (s->json) {
         auto_json json_t *j = ledger_to_json(&c->ledger);
-        return verb_print_json(j);
+        return subcommand_print_json(j);
     }
     if (c->csv)
         write_csv(&c->ledger, &t);
@@ -144,28 +144,28 @@ static int print(struct session *s, const struct usage_call *c)
         draw(&c->ledger, &s->screen, &t);
     else if (s->screen.tty)
         text_add(&t, "Nobody used a GPU in that time.\n");
-    return verb_print(&t);
+    return subcommand_print(&t);
 }
 
-int verb_usage_of(struct session *s, int argc, char **argv)
+int subcommand_usage(struct session *s, int argc, char **argv)
 {
     struct usage_call call = { .ledger = LEDGER_INIT };
-    struct verb_words words = { .options = options, .parser = parse, .doc = doc };
+    struct subcommand_syntax words = { .options = options, .parser = parse, .doc = doc };
     struct err e = ERR_INIT;
     int status = STATUS_OK;
-    verb_parse(s, &words, argc, argv, &call);
+    subcommand_parse(s, &words, argc, argv, &call);
     if (call.csv && s->json)
-        return verb_usage(s, "choose either --csv or --json");
+        return subcommand_usage_error(s, "choose either --csv or --json");
     int32_t today = day_of(clock_now().wall_us);
-    if (!period_settle(&call.period, today / 100 * 100 + 1, day_next(today)))
-        return verb_usage(s, "--to is before --from");
+    if (!date_range_apply_defaults(&call.period, today / 100 * 100 + 1, day_next(today)))
+        return subcommand_usage_error(s, "--to is before --from");
     call.ledger.from_day = call.period.from_day;
     call.ledger.to_day = call.period.to_day;
-    AUTO_PTR(client_close) struct client *c = verb_connect(s, &status);
+    AUTO_PTR(client_close) struct client *c = subcommand_connect(s, &status);
     if (!c)
         return status;
     if (client_usage(c, &call.ledger, &e) < 0)
-        return verb_fail(s, &e);
+        return subcommand_fail(s, &e);
     status = print(s, &call);
     ledger_done(&call.ledger);
     return status;

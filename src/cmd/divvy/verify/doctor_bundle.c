@@ -17,7 +17,7 @@
 #include "host/driver/recording/record.h"
 #include "core/proto/gpu_json.h"
 
-#define FOLDER "divvy-doctor/"
+#define DIR "divvy-doctor/"
 #define PEOPLE_FROM 1000u /* lower ones are the system's own */
 #define PEOPLE_TO 65533u
 #define CONFIG_MAX (1u << 20)
@@ -26,7 +26,7 @@
 
 /* All is read before the first name is replaced: one file may show whom another one names. */
 struct bundle {
-    struct masks masks;
+    struct anonymizer masks;
     struct {
         const char *name;
         char *text;
@@ -36,7 +36,7 @@ struct bundle {
 
 /* ---- names ---- */
 
-static void add_passwd(struct masks *m, const char *path)
+static void add_passwd(struct anonymizer *m, const char *path)
 {
     auto_free char *text = NULL;
     if (file_read(AT_FDCWD, path, 16u << 20, &text, NULL, NULL) < 0)
@@ -50,62 +50,62 @@ static void add_passwd(struct masks *m, const char *path)
         if (!fields[4] || text_parse_u64(fields[2], PEOPLE_FROM, PEOPLE_TO, "uid", &uid, NULL) < 0)
             continue;
         fields[4][strcspn(fields[4], ",")] = '\0';
-        masks_add(m, "person", fields[0]);
-        masks_add(m, "person", fields[4]); /* his full name */
+        anonymizer_add(m, "person", fields[0]);
+        anonymizer_add(m, "person", fields[4]); /* his full name */
     }
 }
 
-static void add_uid(struct masks *m, uid_t uid)
+static void add_uid(struct anonymizer *m, uid_t uid)
 {
     const struct passwd *user = uid && uid != (uid_t)-1 ? getpwuid(uid) : NULL;
     if (user)
-        masks_add(m, "person", user->pw_name);
+        anonymizer_add(m, "person", user->pw_name);
 }
 
-static void add_hosts(struct masks *m)
+static void add_hosts(struct anonymizer *m)
 {
     char host[256] = "";
     (void)gethostname(host, sizeof host - 1);
-    masks_add(m, "host", host);
+    anonymizer_add(m, "host", host);
     char *dot = strchr(host, '.');
     if (dot) {
-        masks_add(m, "domain", dot + 1);
+        anonymizer_add(m, "domain", dot + 1);
         *dot = '\0';
-        masks_add(m, "host", host);
+        anonymizer_add(m, "host", host);
     }
 }
 
 /* Everybody whom divvyd knows, wherever his account is. */
-static void add_shares(const struct session *s, struct masks *m)
+static void add_shares(const struct session *s, struct anonymizer *m)
 {
     struct client *c = NULL;
-    struct share_view v = { .rows = NULL };
-    if (client_open(s->root, &c, NULL) == 0 && client_shares(c, &v, NULL) == 0) {
+    struct fairshare_report v = { .rows = NULL };
+    if (client_open(s->root, &c, NULL) == 0 && client_fairshare(c, &v, NULL) == 0) {
         for (size_t i = 0; i < v.count; i++) {
-            masks_add(m, "person", v.rows[i].user);
-            masks_add(m, "account", v.rows[i].account);
+            anonymizer_add(m, "person", v.rows[i].user);
+            anonymizer_add(m, "account", v.rows[i].account);
         }
-        share_view_done(&v);
+        fairshare_report_done(&v);
     }
     client_close(c);
 }
 
-static void learn_names(const struct session *s, const struct facts *f, struct masks *m)
+static void learn_names(const struct session *s, const struct facts *f, struct anonymizer *m)
 {
     static const char *const variables[] = { "USER", "LOGNAME", "SUDO_USER" };
     add_passwd(m, "/etc/passwd");
     for (size_t i = 0; i < sizeof variables / sizeof *variables; i++) {
         const char *name = getenv(variables[i]);
         if (name && strcmp(name, "root") != 0)
-            masks_add(m, "person", name);
+            anonymizer_add(m, "person", name);
     }
     add_uid(m, getuid());
-    for (size_t i = 0; i < f->inv.card_count; i++)
-        for (size_t k = 0; k < f->inv.cards[i].card.process_count; k++)
-            add_uid(m, f->inv.cards[i].card.processes[k].uid);
-    for (size_t i = 0; i < f->managed.card_count; i++)
-        for (size_t k = 0; inventory_part(&f->managed.cards[i], k); k++)
-            masks_add(m, "person", inventory_part(&f->managed.cards[i], k)->holder.user);
+    for (size_t i = 0; i < f->inv.gpu_count; i++)
+        for (size_t k = 0; k < f->inv.gpus[i].gpu.process_count; k++)
+            add_uid(m, f->inv.gpus[i].gpu.processes[k].uid);
+    for (size_t i = 0; i < f->managed.gpu_count; i++)
+        for (size_t k = 0; inventory_allocation(&f->managed.gpus[i], k); k++)
+            anonymizer_add(m, "person", inventory_allocation(&f->managed.gpus[i], k)->holder.user);
     add_shares(s, m);
     add_hosts(m);
 }
@@ -114,7 +114,7 @@ static void learn_names(const struct session *s, const struct facts *f, struct m
 
 static void add_file(struct bundle *b, const char *name, const char *text)
 {
-    masks_learn(&b->masks, text);
+    anonymizer_learn(&b->masks, text);
     b->files[b->count].name = name;
     b->files[b->count++].text = text_dup(text);
 }
@@ -126,7 +126,7 @@ void doctor_bundle_begin(void)
     auto_free char *self = realpath("/proc/self", NULL);
     auto_free char *path = fd >= 0 && self ? text_fmt("%s/fd/%d", self, fd) : NULL;
     if (!path || access(path, W_OK) < 0 || setenv(RECORD_VARIABLE, path, 1) < 0)
-        verb_note("cannot record driver calls for the bundle: %s", strerror(errno));
+        subcommand_note("cannot record driver calls for the bundle: %s", strerror(errno));
 }
 
 static void pack_recording(struct text *tar, int64_t now_s)
@@ -137,7 +137,7 @@ static void pack_recording(struct text *tar, int64_t now_s)
         return;
     auto_free char *all = text_fmt("{\"recording\":1,\"memory_bytes\":%" PRIu64 "}\n%s",
                                    host_total_memory_bytes(), calls);
-    tar_add(tar, FOLDER "calls.jsonl", all, strlen(all), now_s);
+    tar_add(tar, DIR "calls.jsonl", all, strlen(all), now_s);
 }
 
 static void add_host(struct bundle *b, const struct facts *f)
@@ -152,14 +152,14 @@ static void pack(struct bundle *b, struct text *tar)
     int64_t now_s = clock_now().wall_us / CLOCK_SECOND;
     for (size_t i = 0; i < b->count; i++) {
         AUTO(text) struct text masked = TEXT_INIT;
-        auto_free char *path = text_fmt(FOLDER "%s", b->files[i].name);
-        masks_apply(&b->masks, b->files[i].text, &masked);
+        auto_free char *path = text_fmt(DIR "%s", b->files[i].name);
+        anonymizer_apply(&b->masks, b->files[i].text, &masked);
         tar_add(tar, path, masked.buf, masked.len, now_s);
         free(b->files[i].text);
     }
     pack_recording(tar, now_s);
     tar_end(tar);
-    masks_done(&b->masks);
+    anonymizer_done(&b->masks);
 }
 
 static void add_json(struct bundle *b, const char *name, json_t *take_json)
@@ -193,14 +193,14 @@ static void add_machine(struct bundle *b, const struct facts *f)
     row(&t, "module", f->module);
     row(&t, "library", f->library);
     row(&t, "cuda", f->cuda);
-    row(&t, "driver says", f->driver_says);
+    row(&t, "driver says", f->driver_error_text);
     for (size_t i = 0; i < f->device_count; i++)
         text_addf(&t, "%-12s %s class %04x driver %s\n", "device", f->devices[i].bus_id,
                   f->devices[i].pci_class, f->devices[i].driver);
     rows(&t, "no node", f->missing_nodes);
     rows(&t, "tool", f->tools);
     for (size_t i = 0; i < sizeof daemons / sizeof *daemons; i++)
-        if (facts_runs(f, daemons[i]))
+        if (facts_is_running(f, daemons[i]))
             row(&t, "runs", daemons[i]);
     rows(&t, "not seen", f->unseen);
     add_file(b, "machine.txt", t.buf);
@@ -209,10 +209,10 @@ static void add_machine(struct bundle *b, const struct facts *f)
 /* Jobs have names, too: they say more of people than of cards. */
 static void add_managed(struct bundle *b, const struct facts *f)
 {
-    for (size_t i = 0; i < f->managed.card_count; i++)
-        for (size_t k = 0; inventory_part(&f->managed.cards[i], k); k++)
-            inventory_part(&f->managed.cards[i], k)->holder.name[0] = '\0';
-    if (f->managed.card_count)
+    for (size_t i = 0; i < f->managed.gpu_count; i++)
+        for (size_t k = 0; inventory_allocation(&f->managed.gpus[i], k); k++)
+            inventory_allocation(&f->managed.gpus[i], k)->holder.name[0] = '\0';
+    if (f->managed.gpu_count)
         add_json(b, "divvyd.json", inventory_to_json(&f->managed));
 }
 
@@ -252,15 +252,15 @@ static void add_logs(struct bundle *b)
                                          "-o",         "short-iso", "--no-hostname",
                                          "--no-pager", "-n",        "2000",
                                          NULL };
-    struct run r = { .argv = (char *const *)words,
-                     .limit_us = 10 * CLOCK_SECOND,
-                     .keep_bytes = RUN_KEEP_MAX,
-                     .tied = true };
-    AUTO(run_end) struct run_end end = RUN_END_INIT;
+    struct subprocess r = { .argv = (char *const *)words,
+                            .limit_us = 10 * CLOCK_SECOND,
+                            .keep_bytes = SUBPROCESS_OUTPUT_MAX,
+                            .tied = true };
+    AUTO(subprocess_result) struct subprocess_result end = SUBPROCESS_RESULT_INIT;
     gather_kernel_log(NULL, &kernel);
     add_file(b, "kernel.log", kernel.buf);
-    if (run_wait(&r, &end, NULL) == 0 && end.status == 0) /* there need not be a journal */
-        log_lines_of_gpus(end.said, &own);
+    if (subprocess_run(&r, &end, NULL) == 0 && end.status == 0) /* there need not be a journal */
+        log_filter_gpu_lines(end.said, &own);
     add_file(b, "divvyd.log", own.buf);
 }
 
@@ -274,24 +274,25 @@ static int write_out(const struct session *s, const char *path, const struct tex
         int code = errno == EEXIST ? err_set(&e, -EEXIST, "%s exists; name a new file", path)
                                    : err_sys(&e, "cannot write %s", path);
         (void)code; /* its text is what counts */
-        return verb_fail(s, &e);
+        return subcommand_fail(s, &e);
     }
     if (file_write_all(fd, tar->buf, tar->len, &e) < 0) {
         if (!output)
             (void)unlink(path); /* half of it is of no use */
-        return verb_fail(s, &e);
+        return subcommand_fail(s, &e);
     }
     if (!output)
-        verb_note("%s has no names of people or machines; look into it before you send it: tar "
-                  "-xf %s",
-                  path, path);
+        subcommand_note(
+            "%s has no names of people or machines; look into it before you send it: tar "
+            "-xf %s",
+            path, path);
     return STATUS_OK;
 }
 
 int doctor_bundle(const struct session *s, const char *path, const struct facts *f,
                   const struct findings *found)
 {
-    struct bundle b = { .masks = MASKS_INIT };
+    struct bundle b = { .masks = ANONYMIZER_INIT };
     AUTO(text) struct text tar = TEXT_INIT;
     learn_names(s, f, &b.masks);
     add_json(&b, "findings.json", findings_json(found));

@@ -41,7 +41,7 @@ struct verify_call {
     struct session *session;
     bool wait, yes, first;
     const char *record; /* the bundle to write, or NULL */
-    const char *card;   /* for `first`; NULL: those that are new here */
+    const char *gpu;    /* for `first`; NULL: those that are new here */
 };
 
 static error_t parse(int key, char *arg, struct argp_state *state)
@@ -65,9 +65,9 @@ static error_t parse(int key, char *arg, struct argp_state *state)
         c->session->root = text_dup(arg);
         return 0;
     case ARGP_KEY_ARG:
-        if (c->card)
-            verb_refuse("one card at a time");
-        c->card = arg;
+        if (c->gpu)
+            subcommand_reject_args("one card at a time");
+        c->gpu = arg;
         return 0;
     default:
         return ARGP_ERR_UNKNOWN;
@@ -77,7 +77,7 @@ static error_t parse(int key, char *arg, struct argp_state *state)
 static size_t count_of(const struct verify_finding *all, enum verify_result r)
 {
     size_t n = 0;
-    for (int i = 0; i < VERIFY_PROMISES; i++)
+    for (int i = 0; i < VERIFY_CHECK_COUNT; i++)
         n += all[i].result == r;
     return n;
 }
@@ -87,22 +87,22 @@ static int show_json(const struct verify_finding *all)
     auto_json json_t *j = json_object();
     json_t *list = json_array();
     json_put(j, "promises", list);
-    for (int i = 0; i < VERIFY_PROMISES; i++) {
-        const struct verify_words *w = verify_words((enum verify_promise)i);
+    for (int i = 0; i < VERIFY_CHECK_COUNT; i++) {
+        const struct verify_check_info *w = verify_check_info((enum verify_check)i);
         AUTO(text) struct text seen = TEXT_INIT;
         json_t *one = json_object();
         verify_finding_add_text(&seen, &all[i]);
         json_put_text(one, "id", w->id);
         json_put_text(one, "promise", w->promise);
         json_put_text(one, "page", w->page);
-        json_put_text(one, "result", verify_result_word(all[i].result));
+        json_put_text(one, "result", verify_result_text(all[i].result));
         json_put_text(one, "seen", seen.buf);
         json_put(one, "parts", json_strv(all[i].parts));
         json_put(one, "broken", json_strv(all[i].broken));
         json_put(one, "not_proved", json_strv(all[i].missed));
         json_add(list, one);
     }
-    return verb_print_json(j);
+    return subcommand_print_json(j);
 }
 
 static int show(const struct session *s, const struct verify_finding *all)
@@ -116,22 +116,22 @@ static int show(const struct session *s, const struct verify_finding *all)
     table_column(&t, "PAGE", 0);
     table_column(&t, "RESULT", 0);
     table_column(&t, "SEEN", TABLE_BELOW);
-    for (int i = 0; i < VERIFY_PROMISES; i++) {
-        const struct verify_words *w = verify_words((enum verify_promise)i);
+    for (int i = 0; i < VERIFY_CHECK_COUNT; i++) {
+        const struct verify_check_info *w = verify_check_info((enum verify_check)i);
         enum verify_result r = all[i].result;
         AUTO(text) struct text seen = TEXT_INIT;
         verify_finding_add_text(&seen, &all[i]);
         table_cell(&t, w->id);
         table_cell(&t, w->promise);
         table_cell(&t, strrchr(w->page, '/') + 1);
-        table_cell(&t, verify_result_word(r));
-        table_tint(&t, r == VERIFY_PROVED   ? COLOUR_GOOD
-                       : r == VERIFY_BROKEN ? COLOUR_BAD
-                                            : COLOUR_WAIT);
+        table_cell(&t, verify_result_text(r));
+        table_set_colour(&t, r == VERIFY_PROVED   ? COLOUR_GOOD
+                             : r == VERIFY_BROKEN ? COLOUR_BAD
+                                                  : COLOUR_WAIT);
         table_cell(&t, seen.buf);
     }
     table_draw(&t, &s->screen, &out);
-    return verb_print(&out);
+    return subcommand_print(&out);
 }
 
 /* Again and again, as long as only others were in the way. */
@@ -140,13 +140,14 @@ static int try_all(const struct session *s, struct verify_client *v, bool wait,
 {
     bool told = false;
     for (;;) {
-        for (int i = 0; i < VERIFY_PROMISES; i++)
-            verify_forget_missed(&all[i]);
-        int r = verify_round(v, VERIFY_ALL, &interrupted, all, e);
+        for (int i = 0; i < VERIFY_CHECK_COUNT; i++)
+            verify_finding_clear_missed(&all[i]);
+        int r = verify_run(v, VERIFY_ALL_GPUS, &interrupted, all, e);
         if (r != VERIFY_LATER || !wait || !count_of(all, VERIFY_NOT_PROVED))
             return r;
         if (!told && !s->json)
-            verb_note("others use the cards or wait for them; this goes on when some are idle");
+            subcommand_note(
+                "others use the cards or wait for them; this goes on when some are idle");
         told = true;
         (void)nanosleep(&(struct timespec){ .tv_sec = AGAIN_S }, NULL); /* a signal ends it */
         if (interrupted)
@@ -166,31 +167,31 @@ static int find_new(struct client *c, json_t **ret, struct err *e)
 /* To who may do something about it. */
 static void tell_new(const struct session *s, struct client *c)
 {
-    auto_json json_t *cards = NULL;
-    if (s->json || geteuid() != 0 || find_new(c, &cards, NULL) < 0 || !json_array_size(cards))
+    auto_json json_t *gpus = NULL;
+    if (s->json || geteuid() != 0 || find_new(c, &gpus, NULL) < 0 || !json_array_size(gpus))
         return;
-    verb_note("MIG is untested on this model (%s); to test it: divvy verify --first",
-              json_string_value(json_object_get(json_array_get(cards, 0), "kind")));
+    subcommand_note("MIG is untested on this model (%s); to test it: divvy verify --first",
+                    json_string_value(json_object_get(json_array_get(gpus, 0), "kind")));
 }
 
 static int verify(const struct session *s, struct client *c, const struct verify_call *call)
 {
     struct err e = ERR_INIT;
     struct verify_client v;
-    struct verify_finding all[VERIFY_PROMISES] = { { .result = VERIFY_NOT_PROVED } };
-    interrupt_note();
+    struct verify_finding all[VERIFY_CHECK_COUNT] = { { .result = VERIFY_NOT_PROVED } };
+    interrupt_catch();
     verify_client_init(&v, s, c);
     int r = try_all(s, &v, call->wait, all, &e);
-    int status = interrupted ? 128 + interrupted : r < 0 ? verb_fail(s, &e) : show(s, all);
+    int status = interrupted ? 128 + interrupted : r < 0 ? subcommand_fail(s, &e) : show(s, all);
     if (status == STATUS_OK && count_of(all, VERIFY_BROKEN))
         status = VERIFY_STATUS_BROKEN;
     else if (status == STATUS_OK && count_of(all, VERIFY_NOT_PROVED))
         status = VERIFY_STATUS_NOT_PROVED;
     if (status == VERIFY_STATUS_NOT_PROVED && r == VERIFY_LATER)
-        verb_note("to try the rest when cards are idle: divvy verify --wait");
+        subcommand_note("to try the rest when cards are idle: divvy verify --wait");
     if (r >= 0 && !interrupted)
         tell_new(s, c);
-    for (int i = 0; i < VERIFY_PROMISES; i++)
+    for (int i = 0; i < VERIFY_CHECK_COUNT; i++)
         verify_finding_done(&all[i]);
     verify_client_done(&v);
     return status;
@@ -200,9 +201,10 @@ static bool said_yes(uint32_t gpu)
 {
     char answer[16] = "";
     if (isatty(STDIN_FILENO) != 1) {
-        verb_note("gpu%u would be cut into slices, and there is no terminal to ask at; to agree: "
-                  "--yes",
-                  gpu);
+        subcommand_note(
+            "gpu%u would be cut into slices, and there is no terminal to ask at; to agree: "
+            "--yes",
+            gpu);
         return false;
     }
     (void)fprintf(stderr, "gpu%u takes no jobs while it is cut, tried and cleared. Go on? [y/N] ",
@@ -213,47 +215,49 @@ static bool said_yes(uint32_t gpu)
 static int try_first(const struct session *s, struct client *c, const struct verify_call *call,
                      uint32_t gpu)
 {
-    return call->yes || said_yes(gpu) ? verify_first(s, c, gpu) : STATUS_REFUSED;
+    return call->yes || said_yes(gpu) ? verify_first_partition(s, c, gpu) : STATUS_REFUSED;
 }
 
 static int try_new(const struct session *s, struct client *c, const struct verify_call *call)
 {
     struct err e = ERR_INIT;
-    auto_json json_t *cards = NULL;
+    auto_json json_t *gpus = NULL;
     int status = STATUS_OK;
-    if (find_new(c, &cards, &e) < 0)
-        return verb_fail(s, &e);
-    if (!json_array_size(cards))
-        verb_note("no idle GPU has an untested model or driver; to test one "
-                  "again: divvy verify --first gpu0");
-    for (size_t i = 0; i < json_array_size(cards) && status == STATUS_OK; i++) {
-        json_t *gpu = json_object_get(json_array_get(cards, i), "gpu");
+    if (find_new(c, &gpus, &e) < 0)
+        return subcommand_fail(s, &e);
+    if (!json_array_size(gpus))
+        subcommand_note("no idle GPU has an untested model or driver; to test one "
+                        "again: divvy verify --first gpu0");
+    for (size_t i = 0; i < json_array_size(gpus) && status == STATUS_OK; i++) {
+        json_t *gpu = json_object_get(json_array_get(gpus, i), "gpu");
         status = try_first(s, c, call, (uint32_t)json_integer_value(gpu));
     }
     return status;
 }
 
-int verb_verify(struct session *s, int argc, char **argv)
+int subcommand_verify(struct session *s, int argc, char **argv)
 {
     struct verify_call call = { .session = s };
-    struct verb_words words = { .options = options, .parser = parse, .args = "[CARD]", .doc = doc };
+    struct subcommand_syntax words = {
+        .options = options, .parser = parse, .args = "[CARD]", .doc = doc
+    };
     int status = STATUS_OK;
-    uint32_t gpu = VERIFY_ALL;
-    verb_parse(s, &words, argc, argv, &call);
+    uint32_t gpu = VERIFY_ALL_GPUS;
+    subcommand_parse(s, &words, argc, argv, &call);
     if (call.record && (call.first || call.wait))
-        return verb_usage(s, "--record cannot be combined with --first or --wait");
-    if (call.card && !call.first && !call.record)
-        return verb_usage(s,
-                          "a card goes with --first or --record; else all that are idle are tried");
-    if (call.card && !cards_parse(s, call.card, &gpu))
+        return subcommand_usage_error(s, "--record cannot be combined with --first or --wait");
+    if (call.gpu && !call.first && !call.record)
+        return subcommand_usage_error(
+            s, "a card goes with --first or --record; else all that are idle are tried");
+    if (call.gpu && !gpu_index_parse(s, call.gpu, &gpu))
         return STATUS_USAGE;
     if (call.record)
         return verify_record(
             s, &(struct record_request){ call.record, gpu, call.yes ? NULL : said_yes });
-    AUTO_PTR(client_close) struct client *c = verb_connect(s, &status);
+    AUTO_PTR(client_close) struct client *c = subcommand_connect(s, &status);
     if (!c)
         return status;
     if (!call.first)
         return verify(s, c, &call);
-    return call.card ? try_first(s, c, &call, gpu) : try_new(s, c, &call);
+    return call.gpu ? try_first(s, c, &call, gpu) : try_new(s, c, &call);
 }

@@ -9,28 +9,28 @@
 
 /* ---- words ---- */
 
-static const struct verify_words words[VERIFY_PROMISES] = {
-    [VERIFY_SEES] = { "sees", "sees this GPU and no other", "docs/user/jobs.md" },
+static const struct verify_check_info words[VERIFY_CHECK_COUNT] = {
+    [VERIFY_VISIBLE_DEVICES] = { "sees", "sees this GPU and no other", "docs/user/jobs.md" },
     [VERIFY_MEMORY] = { "memory", "gets all of its memory", "docs/user/jobs.md" },
-    [VERIFY_NO_MORE] = { "no-more", "gets no more than that", "docs/user/jobs.md" },
-    [VERIFY_NEIGHBOUR] = { "neighbour", "cannot open other GPUs", "docs/admin/security.md" },
-    [VERIFY_WAITS] = { "waits", "makes the next job wait", "docs/user/jobs.md" },
-    [VERIFY_BACK] = { "back", "leaves it free for others", "docs/admin/security.md" },
+    [VERIFY_MEMORY_LIMIT] = { "no-more", "gets no more than that", "docs/user/jobs.md" },
+    [VERIFY_ISOLATION] = { "neighbour", "cannot open other GPUs", "docs/admin/security.md" },
+    [VERIFY_EXCLUSIVE] = { "waits", "makes the next job wait", "docs/user/jobs.md" },
+    [VERIFY_RELEASED] = { "back", "leaves it free for others", "docs/admin/security.md" },
 };
 
-const struct verify_words *verify_words(enum verify_promise p)
+const struct verify_check_info *verify_check_info(enum verify_check p)
 {
     return &words[p];
 }
 
-const char *verify_result_word(enum verify_result r)
+const char *verify_result_text(enum verify_result r)
 {
     return r == VERIFY_PROVED ? "proved" : r == VERIFY_BROKEN ? "broken" : "not proved";
 }
 
 /* ---- findings ---- */
 
-void verify_forget_missed(struct verify_finding *f)
+void verify_finding_clear_missed(struct verify_finding *f)
 {
     strv_free(take_ptr(f->missed));
 }
@@ -43,7 +43,7 @@ void verify_finding_done(struct verify_finding *f)
     *f = (struct verify_finding){ .result = VERIFY_NOT_PROVED };
 }
 
-void verify_note(struct verify_finding *f, enum verify_result r, const char *text)
+void verify_finding_record(struct verify_finding *f, enum verify_result r, const char *text)
 {
     char ***list = r == VERIFY_PROVED ? &f->parts : r == VERIFY_BROKEN ? &f->broken : &f->missed;
     for (size_t i = 0; *list && (*list)[i]; i++)
@@ -80,7 +80,7 @@ static void notef(struct verify_finding *f, enum verify_result r, const char *fm
     if (vasprintf(&text, fmt, args) < 0)
         text = NULL;
     va_end(args);
-    verify_note(f, r, text ? text : "no memory");
+    verify_finding_record(f, r, text ? text : "no memory");
 }
 
 /* ---- a report ---- */
@@ -108,7 +108,7 @@ static int read_report(json_t *j, struct report *ret, struct err *e)
     ret->sms = (uint32_t)fields_u64(&f, "multiprocessors", FIELD_OPTIONAL, 0, UINT32_MAX, 0);
     ret->trouble = fields_text(&f, "trouble", FIELD_OPTIONAL, 1024);
     ret->taken_bytes = fields_u64(&f, "taken_bytes", FIELD_OPTIONAL, 0, INT64_MAX, 0);
-    return fields_close(&f, FIELDS_OPEN);
+    return fields_close(&f, FIELDS_LENIENT);
 }
 
 static const char *text_of(json_t *j, const char *key)
@@ -117,13 +117,13 @@ static const char *text_of(json_t *j, const char *key)
     return s ? s : "?";
 }
 
-static bool is_own(const struct verify_given *g, const struct report *r, json_t *device)
+static bool is_own(const struct verify_allocation *g, const struct report *r, json_t *device)
 {
     const char *uuid = text_of(device, "uuid");
-    return strcmp(uuid, g->uuid) == 0 || (!r->names_slices && strcmp(uuid, g->card_uuid) == 0);
+    return strcmp(uuid, g->uuid) == 0 || (!r->names_slices && strcmp(uuid, g->gpu_uuid) == 0);
 }
 
-static void judge_sight(const struct verify_given *g, const struct report *r,
+static void judge_sight(const struct verify_allocation *g, const struct report *r,
                         struct verify_finding *f)
 {
     size_t own = 0, others = 0;
@@ -147,10 +147,10 @@ static void judge_sight(const struct verify_given *g, const struct report *r,
               "a job on %s sees %u of its %u multiprocessors; remove the slice and create it again",
               g->address, r->sms, g->sms);
     else if (!others)
-        verify_note(f, VERIFY_PROVED, g->address);
+        verify_finding_record(f, VERIFY_PROVED, g->address);
 }
 
-static void judge_memory(const struct verify_given *g, const struct report *r,
+static void judge_memory(const struct verify_allocation *g, const struct report *r,
                          struct verify_finding *gets, struct verify_finding *no_more)
 {
     AUTO(text) struct text took = TEXT_INIT;
@@ -168,14 +168,14 @@ static void judge_memory(const struct verify_given *g, const struct report *r,
     if (r->taken_bytes < g->mem_bytes / 100 * MEMORY_PERCENT)
         notef(gets, VERIFY_BROKEN, "a job on %s gets %s of %s", g->address, took.buf, has.buf);
     else
-        verify_note(gets, VERIFY_PROVED, g->address);
+        verify_finding_record(gets, VERIFY_PROVED, g->address);
     if (r->taken_bytes > g->mem_bytes)
         notef(no_more, VERIFY_BROKEN, "a job on %s gets %s, which has %s", g->address, took.buf,
               has.buf);
     else if (!r->refused)
         notef(no_more, VERIFY_NOT_PROVED, "%s: no request for memory was refused", g->address);
     else
-        verify_note(no_more, VERIFY_PROVED, g->address);
+        verify_finding_record(no_more, VERIFY_PROVED, g->address);
 }
 
 static bool may_open(const struct grant *g, const char *path)
@@ -196,7 +196,7 @@ static bool is_gpu(const char *path)
            strcmp(path, "/dev/nvidia-caps/nvidia-cap2") != 0;
 }
 
-static void judge_nodes(const struct verify_given *g, const struct report *r,
+static void judge_nodes(const struct verify_allocation *g, const struct report *r,
                         struct verify_finding *f)
 {
     size_t closed = 0, open = 0;
@@ -226,31 +226,31 @@ static void judge_nodes(const struct verify_given *g, const struct report *r,
     if (!closed && !open)
         notef(f, VERIFY_NOT_PROVED, "there is no other GPU beside %s", g->address);
     else if (!open)
-        verify_note(f, VERIFY_PROVED, g->address);
+        verify_finding_record(f, VERIFY_PROVED, g->address);
 }
 
-void verify_judge_report(const struct verify_given *g, json_t *report,
-                         struct verify_finding all[VERIFY_PROMISES])
+void verify_check_report(const struct verify_allocation *g, json_t *report,
+                         struct verify_finding all[VERIFY_CHECK_COUNT])
 {
     struct err e = ERR_INIT;
     struct report r = { .library = true };
     if (read_report(report, &r, &e) < 0) {
-        for (int i = VERIFY_SEES; i <= VERIFY_NEIGHBOUR; i++)
+        for (int i = VERIFY_VISIBLE_DEVICES; i <= VERIFY_ISOLATION; i++)
             notef(&all[i], VERIFY_NOT_PROVED, "%s: %s", g->address, e.text);
         return;
     }
-    judge_nodes(g, &r, &all[VERIFY_NEIGHBOUR]);
+    judge_nodes(g, &r, &all[VERIFY_ISOLATION]);
     if (!r.library) { /* nothing of CUDA can be tried */
-        for (int i = VERIFY_SEES; i <= VERIFY_NO_MORE; i++)
+        for (int i = VERIFY_VISIBLE_DEVICES; i <= VERIFY_MEMORY_LIMIT; i++)
             notef(&all[i], VERIFY_NOT_PROVED, "CUDA cannot be used here: %s",
                   r.trouble ? r.trouble : "there is no libcuda.so.1");
         return;
     }
-    judge_sight(g, &r, &all[VERIFY_SEES]);
-    judge_memory(g, &r, &all[VERIFY_MEMORY], &all[VERIFY_NO_MORE]);
+    judge_sight(g, &r, &all[VERIFY_VISIBLE_DEVICES]);
+    judge_memory(g, &r, &all[VERIFY_MEMORY], &all[VERIFY_MEMORY_LIMIT]);
 }
 
-void verify_judge_share(uint32_t gpu, bool enforced, json_t *report, struct verify_finding *f)
+void verify_check_share(uint32_t gpu, bool enforced, json_t *report, struct verify_finding *f)
 {
     struct err e = ERR_INIT;
     struct report r = { .library = true };
@@ -280,23 +280,23 @@ void verify_judge_share(uint32_t gpu, bool enforced, json_t *report, struct veri
 
 enum verify_wait verify_wait_of(const char *code)
 {
-    static const char *const for_card[] = { "no_room", "reserved", "kept", "busy", "busy_alike" };
+    static const char *const for_gpu[] = { "no_room", "reserved", "kept", "busy", "busy_alike" };
     if (!code || strcmp(code, "none") == 0 || strcmp(code, "next") == 0)
         return WAIT_UNDECIDED;
-    for (size_t i = 0; i < sizeof for_card / sizeof *for_card; i++)
-        if (strcmp(for_card[i], code) == 0)
-            return WAIT_FOR_CARD;
+    for (size_t i = 0; i < sizeof for_gpu / sizeof *for_gpu; i++)
+        if (strcmp(for_gpu[i], code) == 0)
+            return WAIT_FOR_GPU;
     return WAIT_OTHERWISE;
 }
 
-void verify_judge_next(const struct verify_next *n, struct verify_finding *f)
+void verify_check_exclusive(const struct verify_competing_job *n, struct verify_finding *f)
 {
     if (n->got && n->same)
         notef(f, VERIFY_BROKEN, "%s was given to another job while one had %s", n->got, n->held);
     else if (n->got)
         notef(f, VERIFY_NOT_PROVED, "the next job got %s, which was free", n->got);
-    else if (verify_wait_of(n->code) == WAIT_FOR_CARD)
-        verify_note(f, VERIFY_PROVED, n->held);
+    else if (verify_wait_of(n->code) == WAIT_FOR_GPU)
+        verify_finding_record(f, VERIFY_PROVED, n->held);
     else
         notef(f, VERIFY_NOT_PROVED, "the next job waits for something else: %s",
               n->reason ? n->reason : "no reason was told");

@@ -31,13 +31,13 @@ void verify_client_init(struct verify_client *v, const struct session *s, struct
 {
     AUTO(divvyd_config) struct divvyd_config config;
     auto_free char *root = client_root(s->root);
-    auto_free char *path = file_under(root, PLACE_CONFIG);
+    auto_free char *path = file_under(root, PATH_CONFIG_FILE);
     if (divvyd_config_read(path, &config, NULL) < 0) /* none, or not for us: no class is known */
         divvyd_config_init(&config);
     *v = (struct verify_client){ .session = s,
                                  .client = c,
                                  .probe = verify_probe_path(),
-                                 .qos = text_dup(verify_last_class(&config)) };
+                                 .qos = text_dup(verify_lowest_qos(&config)) };
 }
 
 void verify_client_done(struct verify_client *v)
@@ -81,9 +81,9 @@ static void forget(const char **text)
 /* The probe's --mem; 0 is all that it can get. */
 static char *memory_to_take(const struct inventory *inv, const struct request *r)
 {
-    if (!verify_parts_may_fill(inv, r))
+    if (!verify_targets_may_fill(inv, r))
         return "256M";
-    return r->kind == REQUEST_NEED ? VERIFY_SHARE_TRIES : "0";
+    return r->kind == REQUEST_BY_SIZE ? VERIFY_SHARE_PROBE_SIZE : "0";
 }
 
 static int make_spec(const struct verify_client *v, const struct inventory *inv,
@@ -113,8 +113,8 @@ void verify_job_cancel(struct verify_client *v, struct verify_job *j)
 {
     auto_free char *note = NULL;
     if (j->id)
-        (void)client_act(v->client, j->id, JOB_ACTION_CANCEL, NULL, &note,
-                         NULL); /* ended already, or it ends with its client */
+        (void)client_job_action(v->client, j->id, JOB_ACTION_CANCEL, NULL, &note,
+                                NULL); /* ended already, or it ends with its client */
 }
 
 /* It was submitted held, and leaves the queue where it cannot start. */
@@ -142,7 +142,7 @@ int verify_job_submit(struct verify_client *v, const struct inventory *inv, cons
     if (code < 0)
         return code;
     spec.qos = text_dup(v->qos);
-    spec.hold = gpu == VERIFY_ALL ? JOB_HOLD_NONE : JOB_HOLD_USER;
+    spec.hold = gpu == VERIFY_ALL_GPUS ? JOB_HOLD_NONE : JOB_HOLD_USER;
     code = client_submit(v->client, &spec, &job, e);
     if (code < 0 && v->qos) { /* a class that is not for him */
         free(take_ptr(v->qos));
@@ -150,7 +150,7 @@ int verify_job_submit(struct verify_client *v, const struct inventory *inv, cons
         code = client_submit(v->client, &spec, &job, e);
     }
     ret->id = code < 0 ? 0 : job.id;
-    return code < 0 || gpu == VERIFY_ALL ? code : start_on(v, gpu, ret, e);
+    return code < 0 || gpu == VERIFY_ALL_GPUS ? code : start_on(v, gpu, ret, e);
 }
 
 static int make_pipe(int *ret_read, int *ret_write, struct err *e)
@@ -167,7 +167,7 @@ static int attach(struct verify_client *v, struct verify_job *j, struct err *e)
 {
     auto_free char *root = client_root(v->session->root);
     auto_free char *below =
-        text_fmt(PLACE_ATTACH "/%" PRIu64 ".%u.sock", j->id, (unsigned)j->view.attempt);
+        text_fmt(PATH_ATTACH_DIR "/%" PRIu64 ".%u.sock", j->id, (unsigned)j->view.attempt);
     auto_free char *path = file_under(root, below);
     auto_close int in = -1;
     auto_close int out = -1;
@@ -179,7 +179,7 @@ static int attach(struct verify_client *v, struct verify_job *j, struct err *e)
         r = make_pipe(&j->out, &out, e);
     if (r == 0 && fcntl(j->out, F_SETFL, O_NONBLOCK) < 0)
         r = err_sys(e, "cannot set up a pipe");
-    return r < 0 ? r : attach_give(j->sock, (int[3]){ in, out, errors }, e);
+    return r < 0 ? r : attach_pass_streams(j->sock, (int[3]){ in, out, errors }, e);
 }
 
 static int look(struct verify_client *v, struct verify_job *j, struct err *e)
@@ -205,7 +205,7 @@ static int take_output(struct verify_job *j, struct err *e)
                : 0;
 }
 
-int verify_job_follow(struct verify_client *v, struct verify_job *j, struct err *e)
+int verify_job_poll(struct verify_client *v, struct verify_job *j, struct err *e)
 {
     int r = j->sock >= 0 && !j->report ? take_output(j, e) : 0;
     if (r == 0)
@@ -215,7 +215,7 @@ int verify_job_follow(struct verify_client *v, struct verify_job *j, struct err 
     return r;
 }
 
-void verify_job_let_go(struct verify_job *j)
+void verify_job_release(struct verify_job *j)
 {
     close_pipe(&j->in);
 }

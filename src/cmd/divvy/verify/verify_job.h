@@ -5,10 +5,10 @@
  * ends with it, however that ends; and it has a short time limit.
  *
  *     AUTO(verify_job) struct verify_job j = VERIFY_JOB_INIT;
- *     verify_job_submit(&who, &inv, &request, VERIFY_ALL, &j, e);
+ *     verify_job_submit(&who, &inv, &request, VERIFY_ALL_GPUS, &j, e);
  *     while (!j.report)
- *         verify_job_follow(&who, &j, e);           // returns at once
- *     verify_job_let_go(&j);
+ *         verify_job_poll(&who, &j, e);           // returns at once
+ *     verify_job_release(&j);
  */
 #ifndef DIVVY_CMD_DIVVY_VERIFY_VERIFY_JOB_H
 #define DIVVY_CMD_DIVVY_VERIFY_VERIFY_JOB_H
@@ -47,14 +47,14 @@ void verify_job_done(struct verify_job *j);
 
 /*
  * `gpu`: a card that is out after maintenance, where it starts at once (-EBUSY: it has no room);
- * VERIFY_ALL: it waits for its turn, wherever that is.
+ * VERIFY_ALL_GPUS: it waits for its turn, wherever that is.
  */
 int verify_job_submit(struct verify_client *v, const struct inventory *inv, const struct request *r,
                       uint32_t gpu, struct verify_job *ret, struct err *e);
 /* Looks how far it is, and reads what it says. Blocks no longer than an answer of divvyd takes. */
-int verify_job_follow(struct verify_client *v, struct verify_job *j, struct err *e);
+int verify_job_poll(struct verify_client *v, struct verify_job *j, struct err *e);
 /* The probe ends now, as any program that has done its work. */
-void verify_job_let_go(struct verify_job *j);
+void verify_job_release(struct verify_job *j);
 /* Takes it out of the queue, or stops it. One that has ended is fine. */
 void verify_job_cancel(struct verify_client *v, struct verify_job *j);
 

@@ -11,12 +11,12 @@
  * promise is put back to work, the others stay out with the reason. Prints what became of each.
  * STATUS_OK: all of them are back; LAYOUT_STATUS_PARTIAL; or why it could not go on.
  */
-int verify_return(const struct session *s, struct client *c, json_t *out);
+int verify_after_maintenance(const struct session *s, struct client *c, json_t *out);
 
 /*
  * `divvy verify --first`: takes an idle card out, cuts it into slices, tries all of them at once,
  * clears it and puts it back to work; or it stays out with the reason. Prints which.
  */
-int verify_first(const struct session *s, struct client *c, uint32_t gpu);
+int verify_first_partition(const struct session *s, struct client *c, uint32_t gpu);
 
 #endif

@@ -15,7 +15,7 @@
 #define LOCK_STEP_NS 100000000L
 
 struct selection {
-    const struct card *gpus[VERIFY_PARTS_MAX];
+    const struct gpu *gpus[VERIFY_TARGETS_MAX];
     size_t count;
 };
 
@@ -30,59 +30,59 @@ static int check_path(const char *path, struct err *e)
     return !path[0] || access(dirname(copy), W_OK) < 0 ? err_sys(e, "cannot write '%s'", path) : 0;
 }
 
-static const char *obstacle(const struct facts *f, const struct card *c)
+static const char *obstacle(const struct facts *f, const struct gpu *c)
 {
-    const struct inventory_card *managed = inventory_uuid(&f->managed, c->uuid);
-    if (managed && !inventory_card_free(managed))
+    const struct inventory_gpu *managed = inventory_gpu_by_uuid(&f->managed, c->uuid);
+    if (managed && !inventory_gpu_free(managed))
         return "it is in use";
     if (managed && managed->pool != POOL_OFF && managed->pool != POOL_QUEUE)
         return "another scheduler manages it";
-    if (managed && (managed->quarantined || managed->reserved[0] || managed->laid_out))
+    if (managed && (managed->quarantined || managed->reserved[0] || managed->has_layout))
         return "it is disabled, reserved, or keeps a layout";
     return survey_obstacle(c);
 }
 
-static bool has_model(const struct selection *chosen, const struct card *c)
+static bool has_model(const struct selection *chosen, const struct gpu *c)
 {
     for (size_t i = 0; i < chosen->count; i++)
-        if (strcmp(chosen->gpus[i]->board.name, c->board.name) == 0)
+        if (strcmp(chosen->gpus[i]->gpu_model.name, c->gpu_model.name) == 0)
             return true;
     return false;
 }
 
 static int choose(const struct facts *f, uint32_t gpu, struct selection *ret, struct err *e)
 {
-    if (gpu != VERIFY_ALL && !inventory_card(&f->inv, gpu))
+    if (gpu != VERIFY_ALL_GPUS && !inventory_gpu(&f->inv, gpu))
         return err_set(e, -ENOENT, "there is no gpu%u here; divvy gpus lists the GPUs", gpu);
-    for (size_t i = 0; i < f->inv.card_count && ret->count < VERIFY_PARTS_MAX; i++) {
-        const struct card *c = &f->inv.cards[i].card;
-        if ((gpu != VERIFY_ALL && c->ordinal != gpu) || has_model(ret, c))
+    for (size_t i = 0; i < f->inv.gpu_count && ret->count < VERIFY_TARGETS_MAX; i++) {
+        const struct gpu *c = &f->inv.gpus[i].gpu;
+        if ((gpu != VERIFY_ALL_GPUS && c->ordinal != gpu) || has_model(ret, c))
             continue;
         if (obstacle(f, c))
-            verb_note("skipping gpu%u: %s", c->ordinal, obstacle(f, c));
+            subcommand_note("skipping gpu%u: %s", c->ordinal, obstacle(f, c));
         else
             ret->gpus[ret->count++] = c;
     }
     if (ret->count)
         return 0;
     return err_set(e, -EBUSY, "%s; divvy doctor --bundle FILE records without changing anything",
-                   f->driver_code ? f->driver_says : "this needs an idle GPU without slices");
+                   f->driver_code ? f->driver_error_text : "this needs an idle GPU without slices");
 }
 
 /* divvyd releases its lock shortly after an idle GPU has left the queue, and never a busy GPU's. */
-static int take_lock(const struct card *c, int tries, struct card_lock *ret, struct err *e)
+static int take_lock(const struct gpu *c, int tries, struct gpu_lock *ret, struct err *e)
 {
     for (;;) {
-        int r = card_lock_take(ret, NULL, c->uuid, "divvy verify --record", e);
+        int r = gpu_lock_take(ret, NULL, c->uuid, "divvy verify --record", e);
         if (r != -EBUSY || --tries == 0 || interrupted)
             return r;
         (void)nanosleep(&(struct timespec){ .tv_nsec = LOCK_STEP_NS }, NULL); /* shorter is fine */
     }
 }
 
-static int survey(const struct card *c, int lock_tries, struct err *e)
+static int survey(const struct gpu *c, int lock_tries, struct err *e)
 {
-    AUTO(card_lock) struct card_lock lock = CARD_LOCK_INIT;
+    AUTO(gpu_lock) struct gpu_lock lock = GPU_LOCK_INIT;
     AUTO_PTR(driver_close) struct driver *d = NULL;
     auto_free char *probe = verify_probe_path();
     const struct survey s = {
@@ -91,38 +91,41 @@ static int survey(const struct card *c, int lock_tries, struct err *e)
     struct survey_result result = { .refusal = ERR_INIT };
     int r = take_lock(c, lock_tries, &lock, e);
     if (r == 0)
-        r = cards_open_driver(&d, e);
+        r = gpu_inventory_open_driver(&d, e);
     if (r == 0)
         r = survey_run(d, &s, &result, e);
     if (r == 0)
-        verb_note("recorded gpu%u (%s) with %u MIG profiles%s%s", c->ordinal, c->board.name,
-                  result.profiles, result.refusal.code ? "; " : "", result.refusal.text);
+        subcommand_note("recorded gpu%u (%s) with %u MIG profiles%s%s", c->ordinal,
+                        c->gpu_model.name, result.profiles, result.refusal.code ? "; " : "",
+                        result.refusal.text);
     return r;
 }
 
-static int set_pool(const struct session *s, const struct card *c, const char *pool, struct err *e)
+static int set_pool(const struct session *s, const struct gpu *c, const char *pool, struct err *e)
 {
     AUTO_PTR(client_close) struct client *client = NULL;
-    AUTO(inventory) struct inventory current = { .cards = NULL };
+    AUTO(inventory) struct inventory current = { .gpus = NULL };
     auto_free char *note = NULL;
     int r = client_open(s->root, &client, e);
     if (r == 0)
-        r = client_look(client, &current, e); /* no job may be placed on a slice that is gone */
-    return r < 0 ? r : client_set_card(client, c->ordinal, pool, NULL, &note, e);
+        r = client_refresh_inventory(client, &current,
+                                     e); /* no job may be placed on a slice that is gone */
+    return r < 0 ? r : client_set_gpu(client, c->ordinal, pool, NULL, &note, e);
 }
 
-static int record_gpu(const struct session *s, const struct facts *f, const struct card *c,
+static int record_gpu(const struct session *s, const struct facts *f, const struct gpu *c,
                       struct err *e)
 {
-    const struct inventory_card *managed = inventory_uuid(&f->managed, c->uuid);
+    const struct inventory_gpu *managed = inventory_gpu_by_uuid(&f->managed, c->uuid);
     struct err why = ERR_INIT;
     if (!managed || managed->pool != POOL_QUEUE)
         return survey(c, 1, e);
     int r = set_pool(s, c, "off", e);
     if (r < 0)
         return r;
-    verb_note("gpu%u leaves the queue; if this command is killed, run: divvy pool gpu%u queue",
-              c->ordinal, c->ordinal);
+    subcommand_note(
+        "gpu%u leaves the queue; if this command is killed, run: divvy pool gpu%u queue",
+        c->ordinal, c->ordinal);
     r = survey(c, LOCK_TRIES, e);
     if (set_pool(s, c, "queue", &why) < 0)
         return err_set(e, why.code, "gpu%u is still in pool off: %s", c->ordinal, why.text);
@@ -136,19 +139,19 @@ int verify_record(const struct session *s, const struct record_request *request)
     struct selection chosen = { .count = 0 };
     struct err e = ERR_INIT;
     if (check_path(request->path, &e) < 0)
-        return verb_fail(s, &e);
+        return subcommand_fail(s, &e);
     doctor_bundle_begin();
     doctor_collect(s, &f);
-    doctor_look(&f, &found);
+    doctor_diagnose(&f, &found);
     int r = choose(&f, request->gpu, &chosen, &e);
     if (r < 0)
-        return verb_fail(s, &e);
+        return subcommand_fail(s, &e);
     for (size_t i = 0; request->confirm && i < chosen.count; i++)
         if (!request->confirm(chosen.gpus[i]->ordinal))
             return STATUS_REFUSED;
-    interrupt_note();
+    interrupt_catch();
     for (size_t i = 0; i < chosen.count && r == 0 && !interrupted; i++)
         r = record_gpu(s, &f, chosen.gpus[i], &e);
     int status = interrupted ? 128 + interrupted : doctor_bundle(s, request->path, &f, &found);
-    return r < 0 ? verb_fail(s, &e) : status;
+    return r < 0 ? subcommand_fail(s, &e) : status;
 }

@@ -11,7 +11,7 @@
 
 struct record_request {
     const char *path;              /* must not exist; "-" is standard output */
-    uint32_t gpu;                  /* VERIFY_ALL: one idle GPU of each model */
+    uint32_t gpu;                  /* VERIFY_ALL_GPUS: one idle GPU of each model */
     bool (*confirm)(uint32_t gpu); /* NULL: do not ask */
 };
 

@@ -15,13 +15,13 @@
 
 struct round {
     struct verify_client *v;
-    uint32_t gpu; /* VERIFY_ALL, or the only one */
+    uint32_t gpu; /* VERIFY_ALL_GPUS, or the only one */
     const volatile int *stop;
     struct verify_finding *all;
     struct inventory inv;
-    struct grant_numbers numbers;
+    struct device_numbers numbers;
     bool numbers_known;
-    struct verify_job jobs[VERIFY_PARTS_MAX];
+    struct verify_job jobs[VERIFY_TARGETS_MAX];
     size_t count;
     struct verify_job next; /* that has to wait */
     bool others;            /* somebody waits */
@@ -38,7 +38,7 @@ static void round_done(struct round *r)
         verify_job_done(&r->jobs[i]);
     }
     inventory_done(&r->inv);
-    grant_numbers_done(&r->numbers);
+    device_numbers_done(&r->numbers);
 }
 
 static void rest(void)
@@ -56,7 +56,7 @@ static bool is_ours(const struct round *r, uint64_t id)
     return id == r->next.id;
 }
 
-static bool waits_for_card(const struct job_view *v)
+static bool waits_for_gpu(const struct job_view *v)
 {
     const char *code = json_string_value(json_object_get(v->json, "reason_code"));
     return v->request.kind != REQUEST_NOTHING && verify_wait_of(code) != WAIT_OTHERWISE;
@@ -69,7 +69,7 @@ static int look_for_others(struct round *r, struct err *e)
     struct job_list list = { .jobs = NULL };
     int more = client_jobs(r->v->client, &f, &list, e);
     for (size_t i = 0; more >= 0 && i < list.count; i++)
-        r->others = r->others || (!is_ours(r, list.jobs[i].id) && waits_for_card(&list.jobs[i]));
+        r->others = r->others || (!is_ours(r, list.jobs[i].id) && waits_for_gpu(&list.jobs[i]));
     r->others = r->others || more > 0;
     job_list_done(&list);
     return more < 0 ? more : 0;
@@ -78,7 +78,7 @@ static int look_for_others(struct round *r, struct err *e)
 /* 1: stop now. */
 static int must_stop(struct round *r, struct err *e)
 {
-    int code = r->gpu == VERIFY_ALL ? look_for_others(r, e) : 0;
+    int code = r->gpu == VERIFY_ALL_GPUS ? look_for_others(r, e) : 0;
     return code < 0 ? code : *r->stop || r->others;
 }
 
@@ -104,7 +104,7 @@ static int gather(struct round *r, struct err *e)
         bool all = true;
         for (size_t i = 0; i < r->count; i++) {
             struct verify_job *j = &r->jobs[i];
-            int code = is_through(j, since_us) ? 0 : verify_job_follow(r->v, j, e);
+            int code = is_through(j, since_us) ? 0 : verify_job_poll(r->v, j, e);
             if (code < 0)
                 return code;
             all = all && is_through(j, since_us);
@@ -116,57 +116,58 @@ static int gather(struct round *r, struct err *e)
     }
 }
 
-static uint64_t memory_of(const struct inventory_card *c, const struct part *p)
+static uint64_t memory_of(const struct inventory_gpu *c, const struct allocation *p)
 {
-    const struct slice *s = p->kind == PART_SLICE ? card_slice(&c->card, p->gi, p->ci) : NULL;
+    const struct slice *s = p->kind == ALLOCATION_SLICE ? gpu_slice(&c->gpu, p->gi, p->ci) : NULL;
     if (s)
         return s->mem_known ? s->mem_total_bytes : 0;
-    const struct profile *cut =
-        p->kind == PART_SLICE ? board_profile_by_id(&c->card.board, p->profile_id) : NULL;
-    return cut ? cut->mem_bytes : p->kind == PART_CARD ? c->card.mem_total_bytes : 0;
+    const struct profile *cut = p->kind == ALLOCATION_SLICE
+                                    ? gpu_model_profile_by_id(&c->gpu.gpu_model, p->profile_id)
+                                    : NULL;
+    return cut ? cut->mem_bytes : p->kind == ALLOCATION_GPU ? c->gpu.mem_total_bytes : 0;
 }
 
 /* While MIG is off, the profiles can be a board file's estimates. */
-static uint32_t multiprocessors_of(const struct inventory_card *c, const struct part *p)
+static uint32_t multiprocessors_of(const struct inventory_gpu *c, const struct allocation *p)
 {
-    const struct profile *profile = board_profile_by_id(&c->card.board, p->profile_id);
-    return p->kind == PART_SLICE && c->card.mig_now && profile ? profile->sms : 0;
+    const struct profile *profile = gpu_model_profile_by_id(&c->gpu.gpu_model, p->profile_id);
+    return p->kind == ALLOCATION_SLICE && c->gpu.mig_now && profile ? profile->sms : 0;
 }
 
 static void judge(struct round *r, const struct inventory *inv, const struct verify_job *j)
 {
     AUTO(text) struct text address = TEXT_INIT;
     AUTO(grant) struct grant nodes = GRANT_INIT;
-    const struct part *p = j->view.place.count ? &j->view.place.items[0].part : NULL;
-    const struct inventory_card *c = p ? inventory_uuid(inv, p->card_uuid) : NULL;
+    const struct allocation *p = j->view.place.count ? &j->view.place.items[0].part : NULL;
+    const struct inventory_gpu *c = p ? inventory_gpu_by_uuid(inv, p->gpu_uuid) : NULL;
     if (!c)
         return;
-    part_add_text(&address, p);
-    bool known = r->numbers_known && grant_part(&r->numbers, &c->card, p, &nodes, NULL) == 0;
-    struct verify_given given = { .address = address.buf,
-                                  .uuid = p->uuid,
-                                  .card_uuid = p->card_uuid,
-                                  .mem_bytes = memory_of(c, p),
-                                  .sms = multiprocessors_of(c, p),
-                                  .isolation = j->view.isolation,
-                                  .isolation_why = j->view.isolation_why,
-                                  .nodes = known ? &nodes : NULL };
-    verify_judge_report(&given, j->report, r->all);
+    allocation_add_text(&address, p);
+    bool known = r->numbers_known && grant_allocation(&r->numbers, &c->gpu, p, &nodes, NULL) == 0;
+    struct verify_allocation given = { .address = address.buf,
+                                       .uuid = p->uuid,
+                                       .gpu_uuid = p->gpu_uuid,
+                                       .mem_bytes = memory_of(c, p),
+                                       .sms = multiprocessors_of(c, p),
+                                       .isolation = j->view.isolation,
+                                       .isolation_why = j->view.isolation_why,
+                                       .nodes = known ? &nodes : NULL };
+    verify_check_report(&given, j->report, r->all);
 }
 
 /* What kept a job from reporting speaks for all that it was to show. */
 static void note_silent(struct round *r, const struct verify_job *j)
 {
     const char *why = j->view.reason ? j->view.reason : "its job did not report in time";
-    for (int i = 0; i < VERIFY_PROMISES; i++)
-        verify_note(&r->all[i], VERIFY_NOT_PROVED, why);
+    for (int i = 0; i < VERIFY_CHECK_COUNT; i++)
+        verify_finding_record(&r->all[i], VERIFY_NOT_PROVED, why);
 }
 
-static int submit_all(struct round *r, const struct request *wishes, size_t n, struct err *e)
+static int submit_all(struct round *r, const struct request *rules, size_t n, struct err *e)
 {
     for (size_t i = 0; i < n && !*r->stop; i++) {
         r->jobs[i] = (struct verify_job)VERIFY_JOB_INIT;
-        int code = verify_job_submit(r->v, &r->inv, &wishes[i], r->gpu, &r->jobs[i], e);
+        int code = verify_job_submit(r->v, &r->inv, &rules[i], r->gpu, &r->jobs[i], e);
         r->count = i + 1;
         if (code < 0)
             return i && code != -EHOSTDOWN ? 0 : code; /* a limit on how many may wait */
@@ -180,7 +181,7 @@ static struct verify_job *find_holder(struct round *r)
 {
     for (size_t i = 0; i < r->count; i++)
         if (r->jobs[i].report && r->jobs[i].view.place.count &&
-            r->jobs[i].view.place.items[0].kind == PART_CARD)
+            r->jobs[i].view.place.items[0].kind == ALLOCATION_GPU)
             return &r->jobs[i];
     for (size_t i = 0; i < r->count; i++)
         if (r->jobs[i].report && r->jobs[i].view.place.count)
@@ -188,31 +189,32 @@ static struct verify_job *find_holder(struct round *r)
     return NULL;
 }
 
-static void judge_next(struct round *r, const struct part *held)
+static void judge_next(struct round *r, const struct allocation *held)
 {
     AUTO(text) struct text address = TEXT_INIT;
     AUTO(text) struct text got = TEXT_INIT;
     const struct job_view *v = &r->next.view;
-    const struct part *p = v->place.count ? &v->place.items[0].part : NULL;
-    part_add_text(&address, held);
+    const struct allocation *p = v->place.count ? &v->place.items[0].part : NULL;
+    allocation_add_text(&address, held);
     if (p)
-        part_add_text(&got, p);
-    struct verify_next n = { .held = address.buf,
-                             .code = json_string_value(json_object_get(v->json, "reason_code")),
-                             .reason = v->reason,
-                             .got = p ? got.buf : NULL,
-                             .same = p && part_excludes(p, held) };
-    verify_judge_next(&n, &r->all[VERIFY_WAITS]);
+        allocation_add_text(&got, p);
+    struct verify_competing_job n = { .held = address.buf,
+                                      .code = json_string_value(
+                                          json_object_get(v->json, "reason_code")),
+                                      .reason = v->reason,
+                                      .got = p ? got.buf : NULL,
+                                      .same = p && allocation_conflicts(p, held) };
+    verify_check_exclusive(&n, &r->all[VERIFY_EXCLUSIVE]);
 }
 
 /* On a card of its own a job does not wait: there is room, or there is none. */
-static void note_refused(struct round *r, const struct part *held, const struct err *why)
+static void note_refused(struct round *r, const struct allocation *held, const struct err *why)
 {
     AUTO(text) struct text address = TEXT_INIT;
-    part_add_text(&address, held);
-    bool full = r->gpu != VERIFY_ALL && why->code == -EBUSY;
-    verify_note(&r->all[VERIFY_WAITS], full ? VERIFY_PROVED : VERIFY_NOT_PROVED,
-                full ? address.buf : why->text);
+    allocation_add_text(&address, held);
+    bool full = r->gpu != VERIFY_ALL_GPUS && why->code == -EBUSY;
+    verify_finding_record(&r->all[VERIFY_EXCLUSIVE], full ? VERIFY_PROVED : VERIFY_NOT_PROVED,
+                          full ? address.buf : why->text);
 }
 
 /* 1: stopped. */
@@ -221,17 +223,17 @@ static int try_next(struct round *r, struct err *e)
     struct err why = ERR_INIT;
     struct request wish;
     const struct verify_job *holder = find_holder(r);
-    const struct part *held = holder ? &holder->view.place.items[0].part : NULL;
-    const struct inventory_card *c = held ? inventory_uuid(&r->inv, held->card_uuid) : NULL;
+    const struct allocation *held = holder ? &holder->view.place.items[0].part : NULL;
+    const struct inventory_gpu *c = held ? inventory_gpu_by_uuid(&r->inv, held->gpu_uuid) : NULL;
     int64_t until_us = clock_now().boot_us + PLACE_US;
-    if (!c || !verify_parts_full(&r->inv, c, &wish))
+    if (!c || !verify_targets_full_gpu(&r->inv, c, &wish))
         return 0;
     if (verify_job_submit(r->v, &r->inv, &wish, r->gpu, &r->next, &why) < 0) {
         note_refused(r, held, &why);
         return 0;
     }
     for (;;) {
-        int code = verify_job_follow(r->v, &r->next, e);
+        int code = verify_job_poll(r->v, &r->next, e);
         const char *told = json_string_value(json_object_get(r->next.view.json, "reason_code"));
         if (code < 0)
             return code;
@@ -254,9 +256,9 @@ static int wait_until_clear(struct round *r, struct err *e)
 {
     int64_t until_us = clock_now().boot_us + CLEAR_US;
     for (size_t i = 0; i < r->count; i++)
-        verify_job_let_go(&r->jobs[i]);
+        verify_job_release(&r->jobs[i]);
     for (size_t i = 0; i < r->count && !*r->stop && clock_now().boot_us < until_us;) {
-        int code = r->jobs[i].id ? verify_job_follow(r->v, &r->jobs[i], e) : 0;
+        int code = r->jobs[i].id ? verify_job_poll(r->v, &r->jobs[i], e) : 0;
         if (code < 0)
             return code;
         if (!r->jobs[i].id || job_state_ended(r->jobs[i].view.state))
@@ -268,9 +270,9 @@ static int wait_until_clear(struct round *r, struct err *e)
 }
 
 /* Was it out before, for the same reason? */
-static bool was_out(const struct round *r, const struct inventory_card *c)
+static bool was_out(const struct round *r, const struct inventory_gpu *c)
 {
-    const struct inventory_card *before = inventory_uuid(&r->inv, c->card.uuid);
+    const struct inventory_gpu *before = inventory_gpu_by_uuid(&r->inv, c->gpu.uuid);
     return before && before->quarantined && strcmp(before->quarantine, c->quarantine) == 0;
 }
 
@@ -278,27 +280,27 @@ static void judge_back(struct round *r, const struct inventory *now, const struc
 {
     AUTO(text) struct text address = TEXT_INIT;
     AUTO(text) struct text why = TEXT_INIT;
-    const struct part *p = &j->view.place.items[0].part;
-    const struct inventory_card *c = inventory_uuid(now, p->card_uuid);
-    part_add_text(&address, p);
+    const struct allocation *p = &j->view.place.items[0].part;
+    const struct inventory_gpu *c = inventory_gpu_by_uuid(now, p->gpu_uuid);
+    allocation_add_text(&address, p);
     if (!job_state_ended(j->view.state))
         text_addf(&why, "%s: its job does not end", address.buf);
     else if (!c)
         text_addf(&why, "%s: its card is gone", address.buf);
     else if (c->quarantined && !was_out(r, c))
         text_addf(&why, "%s: %s", address.buf, c->quarantine);
-    else if (c->card.health != CARD_OK)
-        text_addf(&why, "%s: its card is %s", address.buf, card_health_word(c->card.health));
-    verify_note(&r->all[VERIFY_BACK], why.len ? VERIFY_BROKEN : VERIFY_PROVED,
-                why.len ? why.buf : address.buf);
+    else if (c->gpu.health != GPU_OK)
+        text_addf(&why, "%s: its card is %s", address.buf, gpu_health_name(c->gpu.health));
+    verify_finding_record(&r->all[VERIFY_RELEASED], why.len ? VERIFY_BROKEN : VERIFY_PROVED,
+                          why.len ? why.buf : address.buf);
 }
 
 static int look_back(struct round *r, struct err *e)
 {
-    AUTO(inventory) struct inventory now = { .cards = NULL };
+    AUTO(inventory) struct inventory now = { .gpus = NULL };
     int code = wait_until_clear(r, e);
     if (code == 0)
-        code = client_look(r->v->client, &now, e);
+        code = client_refresh_inventory(r->v->client, &now, e);
     for (size_t i = 0; code == 0 && i < r->count; i++)
         if (r->jobs[i].report && r->jobs[i].view.place.count)
             judge_back(r, &now, &r->jobs[i]);
@@ -315,15 +317,15 @@ static int clear_cut(struct round *r, struct err *e)
         auto_json json_t *change = NULL;
         if (!r->jobs[i].view.place.count)
             continue;
-        part_add_text(&address, &r->jobs[i].view.place.items[0].part);
+        allocation_add_text(&address, &r->jobs[i].view.place.items[0].part);
         json_put_text(order, "unmake", address.buf);
         json_put_bool(order, "agreed", true);
-        code = layout_order_post(r->v->client, order, &change, e);
+        code = layout_request_post(r->v->client, order, &change, e);
         const char *outcome = json_string_value(json_object_get(change, "outcome"));
         const char *why = json_string_value(json_object_get(change, "reason"));
         auto_free char *stays = text_fmt("%s was not cleared: %s", address.buf, why ? why : "?");
         if (code == 0 && (!outcome || strcmp(outcome, "done") != 0))
-            verify_note(&r->all[VERIFY_BACK], VERIFY_BROKEN, stays);
+            verify_finding_record(&r->all[VERIFY_RELEASED], VERIFY_BROKEN, stays);
     }
     return code;
 }
@@ -331,7 +333,7 @@ static int clear_cut(struct round *r, struct err *e)
 /* ---- shares ---- */
 
 /* A round of one job. Its report counts only if it ran on `c`. 1: stopped. */
-static int try_share(struct round *r, const struct inventory_card *c, json_t **ret_report,
+static int try_share(struct round *r, const struct inventory_gpu *c, json_t **ret_report,
                      struct err *e)
 {
     struct request wish;
@@ -339,10 +341,10 @@ static int try_share(struct round *r, const struct inventory_card *c, json_t **r
     struct round one = { .v = r->v,
                          .gpu = r->gpu,
                          .stop = r->stop,
-                         .numbers = GRANT_NUMBERS_INIT,
+                         .numbers = DEVICE_NUMBERS_INIT,
                          .next = VERIFY_JOB_INIT };
     int code = client_inventory(r->v->client, &one.inv, e);
-    if (code < 0 || !verify_parts_share(&one.inv, c, VERIFY_SHARE_BYTES, &wish))
+    if (code < 0 || !verify_targets_share(&one.inv, c, VERIFY_SHARE_BYTES, &wish))
         return code;
     if (submit_all(&one, &wish, 1, e) < 0)
         return 0; /* a limit refuses it: reported as not tried */
@@ -351,8 +353,8 @@ static int try_share(struct round *r, const struct inventory_card *c, json_t **r
     const struct verify_job *j = &one.jobs[0];
     if (code != 0 || !j->report || !j->view.place.count)
         return code;
-    const struct part *p = &j->view.place.items[0].part;
-    if (p->kind == PART_SHARE && strcmp(p->card_uuid, c->card.uuid) == 0)
+    const struct allocation *p = &j->view.place.items[0].part;
+    if (p->kind == ALLOCATION_SHARE && strcmp(p->gpu_uuid, c->gpu.uuid) == 0)
         *ret_report = json_incref(j->report);
     return wait_until_clear(&one, e);
 }
@@ -360,14 +362,15 @@ static int try_share(struct round *r, const struct inventory_card *c, json_t **r
 /* Every shared GPU is judged; none is tried once `code` says to stop. Returns the new code. */
 static int judge_shares(struct round *r, int code, struct err *e)
 {
-    for (size_t i = 0; r->gpu == VERIFY_ALL && code >= 0 && i < r->inv.card_count; i++) {
-        const struct inventory_card *c = &r->inv.cards[i];
+    for (size_t i = 0; r->gpu == VERIFY_ALL_GPUS && code >= 0 && i < r->inv.gpu_count; i++) {
+        const struct inventory_gpu *c = &r->inv.gpus[i];
         auto_json json_t *report = NULL;
-        if (c->mode != MODE_SHARED || inventory_card_closed(c) != CARD_OPEN)
+        if (c->mode != MODE_SHARED || inventory_gpu_closed(c) != GPU_OPEN)
             continue;
         if (code == 0)
             code = try_share(r, c, &report, e);
-        verify_judge_share(c->card.ordinal, c->memory_held, report, &r->all[VERIFY_NO_MORE]);
+        verify_check_share(c->gpu.ordinal, c->share_limits_enforced, report,
+                           &r->all[VERIFY_MEMORY_LIMIT]);
     }
     return code;
 }
@@ -376,22 +379,22 @@ static int judge_shares(struct round *r, int code, struct err *e)
 
 static int later(struct round *r, const char *why)
 {
-    for (int i = 0; i < VERIFY_PROMISES; i++)
-        verify_note(&r->all[i], VERIFY_NOT_PROVED, why);
+    for (int i = 0; i < VERIFY_CHECK_COUNT; i++)
+        verify_finding_record(&r->all[i], VERIFY_NOT_PROVED, why);
     return VERIFY_LATER;
 }
 
-static int try_parts(struct round *r, const struct request *wishes, size_t n, struct err *e)
+static int try_parts(struct round *r, const struct request *rules, size_t n, struct err *e)
 {
-    AUTO(inventory) struct inventory sliced = { .cards = NULL };
-    int stop = submit_all(r, wishes, n, e);
+    AUTO(inventory) struct inventory sliced = { .gpus = NULL };
+    int stop = submit_all(r, rules, n, e);
     if (stop == 0)
         stop = gather(r, e);
     if (stop == 0 && r->v->cut)
-        stop = client_look(r->v->client, &sliced, e);
+        stop = client_refresh_inventory(r->v->client, &sliced, e);
     for (size_t i = 0; stop >= 0 && i < r->count; i++) {
         if (r->jobs[i].report)
-            judge(r, sliced.cards ? &sliced : &r->inv, &r->jobs[i]);
+            judge(r, sliced.gpus ? &sliced : &r->inv, &r->jobs[i]);
         else if (!stop && r->jobs[i].id)
             note_silent(r, &r->jobs[i]);
     }
@@ -404,36 +407,36 @@ static int try_parts(struct round *r, const struct request *wishes, size_t n, st
     return stop;
 }
 
-int verify_round(struct verify_client *v, uint32_t gpu, const volatile int *stop,
-                 struct verify_finding all[VERIFY_PROMISES], struct err *e)
+int verify_run(struct verify_client *v, uint32_t gpu, const volatile int *stop,
+               struct verify_finding all[VERIFY_CHECK_COUNT], struct err *e)
 {
-    struct request wishes[VERIFY_PARTS_MAX];
+    struct request rules[VERIFY_TARGETS_MAX];
     size_t busy = 0;
     AUTO(round)
     struct round r = { .v = v,
                        .gpu = gpu,
                        .stop = stop,
                        .all = all,
-                       .numbers = GRANT_NUMBERS_INIT,
+                       .numbers = DEVICE_NUMBERS_INIT,
                        .next = VERIFY_JOB_INIT };
     const char *driver_root = getenv("DIVVY_DRIVER_ROOT");
-    int code = client_look(v->client, &r.inv, e);
+    int code = client_refresh_inventory(v->client, &r.inv, e);
     if (code == 0)
         code = must_stop(&r, e);
     if (code < 0)
         return code;
-    size_t n = v->cut ? verify_parts_cut(&r.inv, gpu, wishes)
-                      : verify_parts_choose(&r.inv, gpu, wishes, &busy);
+    size_t n = v->cut ? verify_targets_smallest_slices(&r.inv, gpu, rules)
+                      : verify_targets_choose(&r.inv, gpu, rules, &busy);
     if (code == 0 && !n && v->cut)
         return err_set(e, -EINVAL,
                        "gpu%u cannot be cut: it has slices, is in mode whole, or has no MIG", gpu);
     if (code == 0 && !n && !busy)
         return err_set(e, -ENODEV, "no card here takes jobs; divvy gpus shows why");
-    r.numbers_known = grant_numbers_read(driver_root ? driver_root : "/", &r.numbers, NULL) == 0;
+    r.numbers_known = device_numbers_read(driver_root ? driver_root : "/", &r.numbers, NULL) == 0;
     if (code == 0 && !n)
         return later(&r, "all cards are in use");
     if (code == 0)
-        code = try_parts(&r, wishes, n, e);
+        code = try_parts(&r, rules, n, e);
     code = judge_shares(&r, code, e);
     if (code < 0)
         return code;
@@ -442,7 +445,7 @@ int verify_round(struct verify_client *v, uint32_t gpu, const volatile int *stop
     return r.others ? later(&r, "others wait for a card") : VERIFY_DONE;
 }
 
-int verify_others_wait(struct verify_client *v, struct err *e)
+int verify_other_jobs_pending(struct verify_client *v, struct err *e)
 {
     struct round r = { .v = v };
     int code = look_for_others(&r, e);

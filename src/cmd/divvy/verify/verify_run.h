@@ -23,14 +23,14 @@ enum verify_end {
 };
 
 /*
- * Tries all cards that take jobs (VERIFY_ALL), or one that is out after maintenance, where nobody
+ * Tries all cards that take jobs (VERIFY_ALL_GPUS), or one that is out after maintenance, where nobody
  * else waits. Adds to `all` what was seen. `stop` is looked at several times a second. Negative: divvyd does
  * not answer, or refuses; nothing of it runs then.
  */
-int verify_round(struct verify_client *v, uint32_t gpu, const volatile int *stop,
-                 struct verify_finding all[VERIFY_PROMISES], struct err *e);
+int verify_run(struct verify_client *v, uint32_t gpu, const volatile int *stop,
+               struct verify_finding all[VERIFY_CHECK_COUNT], struct err *e);
 
 /* 1: somebody waits for a card now; 0: nobody does. */
-int verify_others_wait(struct verify_client *v, struct err *e);
+int verify_other_jobs_pending(struct verify_client *v, struct err *e);
 
 #endif

@@ -7,14 +7,14 @@
 #include "core/gpu/unified_memory.h"
 
 /* Where cards differ, the kind is named. */
-static void name_kind(const struct inventory *inv, const struct board *b, struct request *r)
+static void name_kind(const struct inventory *inv, const struct gpu_model *b, struct request *r)
 {
-    for (size_t i = 0; i < inv->card_count; i++)
-        if (strcmp(inv->cards[i].card.board.name, b->name) != 0)
-            (void)snprintf(r->card, sizeof r->card, "%s", board_short_name(b)); /* fits */
+    for (size_t i = 0; i < inv->gpu_count; i++)
+        if (strcmp(inv->gpus[i].gpu.gpu_model.name, b->name) != 0)
+            (void)snprintf(r->gpu, sizeof r->gpu, "%s", gpu_model_short_name(b)); /* fits */
 }
 
-static const struct profile *smallest(const struct board *b)
+static const struct profile *smallest(const struct gpu_model *b)
 {
     const struct profile *found = NULL;
     for (size_t i = 0; i < b->profile_count; i++)
@@ -23,7 +23,7 @@ static const struct profile *smallest(const struct board *b)
     return found;
 }
 
-static const struct profile *largest(const struct board *b)
+static const struct profile *largest(const struct gpu_model *b)
 {
     const struct profile *found = NULL;
     for (size_t i = 0; i < b->profile_count; i++)
@@ -32,130 +32,131 @@ static const struct profile *largest(const struct board *b)
     return found;
 }
 
-static bool take_slice(const struct inventory *inv, const struct inventory_card *c,
+static bool take_slice(const struct inventory *inv, const struct inventory_gpu *c,
                        const char *profile, struct request *ret)
 {
     if (strlen(profile) >= sizeof ret->profile)
         return false;
     *ret = (struct request){ .kind = REQUEST_SLICES, .count = 1 };
     memcpy(ret->profile, profile, strlen(profile) + 1);
-    name_kind(inv, &c->card.board, ret);
+    name_kind(inv, &c->gpu.gpu_model, ret);
     return true;
 }
 
 /* The scheduler packs small slices, so only the largest is sure to reach one of several GPUs. */
 static const struct profile *profile_for_empty(const struct inventory *inv,
-                                               const struct inventory_card *c)
+                                               const struct inventory_gpu *c)
 {
-    for (size_t i = 0; i < inv->card_count; i++) {
-        const struct inventory_card *other = &inv->cards[i];
-        if (other != c && other->card.mig_now && inventory_card_closed(other) == CARD_OPEN &&
-            text_same(other->card.board.name, c->card.board.name))
-            return largest(&c->card.board);
+    for (size_t i = 0; i < inv->gpu_count; i++) {
+        const struct inventory_gpu *other = &inv->gpus[i];
+        if (other != c && other->gpu.mig_now && inventory_gpu_closed(other) == GPU_OPEN &&
+            text_same(other->gpu.gpu_model.name, c->gpu.gpu_model.name))
+            return largest(&c->gpu.gpu_model);
     }
-    return smallest(&c->card.board);
+    return smallest(&c->gpu.gpu_model);
 }
 
-static size_t take_slices(const struct inventory *inv, const struct inventory_card *c,
+static size_t take_slices(const struct inventory *inv, const struct inventory_gpu *c,
                           struct request *ret, size_t room)
 {
     size_t n = 0;
     const struct profile *first = profile_for_empty(inv, c);
-    for (size_t i = 0; i < c->card.slice_count && n < room; i++) {
-        const struct slice *s = &c->card.slices[i];
-        const struct inventory_part *p = &c->slices[i];
+    for (size_t i = 0; i < c->gpu.slice_count && n < room; i++) {
+        const struct slice *s = &c->gpu.slices[i];
+        const struct inventory_allocation *p = &c->slices[i];
         AUTO(text) struct text name = TEXT_INIT;
         if (p->holder.kind != HOLDER_NOBODY || p->leaving || !s->full || !s->uuid[0])
             continue;
-        slice_add_profile(&name, &c->card, s);
+        slice_add_profile(&name, &c->gpu, s);
         n += take_slice(inv, c, name.buf, &ret[n]);
     }
-    if (!c->card.slice_count && first && room)
+    if (!c->gpu.slice_count && first && room)
         n += take_slice(inv, c, first->name, &ret[n]);
     return n;
 }
 
-static bool is_wanted(const struct inventory_card *c, uint32_t gpu)
+static bool is_wanted(const struct inventory_gpu *c, uint32_t gpu)
 {
-    if (gpu != VERIFY_ALL)
-        return c->card.ordinal == gpu;
-    return inventory_card_closed(c) == CARD_OPEN && (c->card.mig_now || c->mode != MODE_SLICES);
+    if (gpu != VERIFY_ALL_GPUS)
+        return c->gpu.ordinal == gpu;
+    return inventory_gpu_closed(c) == GPU_OPEN && (c->gpu.mig_now || c->mode != MODE_SLICES);
 }
 
-size_t verify_parts_choose(const struct inventory *inv, uint32_t gpu,
-                           struct request ret[VERIFY_PARTS_MAX], size_t *ret_busy)
+size_t verify_targets_choose(const struct inventory *inv, uint32_t gpu,
+                             struct request ret[VERIFY_TARGETS_MAX], size_t *ret_busy)
 {
     size_t n = 0;
     *ret_busy = 0;
-    for (size_t i = 0; i < inv->card_count; i++) {
-        const struct inventory_card *c = &inv->cards[i];
+    for (size_t i = 0; i < inv->gpu_count; i++) {
+        const struct inventory_gpu *c = &inv->gpus[i];
         size_t before = n;
         if (!is_wanted(c, gpu))
             continue;
-        if (c->card.mig_now) {
-            n += take_slices(inv, c, ret + n, VERIFY_PARTS_MAX - n);
-        } else if (inventory_card_free(c) && n < VERIFY_PARTS_MAX) {
-            ret[n] = (struct request){ .kind = REQUEST_CARDS, .count = 1 };
-            name_kind(inv, &c->card.board, &ret[n++]);
+        if (c->gpu.mig_now) {
+            n += take_slices(inv, c, ret + n, VERIFY_TARGETS_MAX - n);
+        } else if (inventory_gpu_free(c) && n < VERIFY_TARGETS_MAX) {
+            ret[n] = (struct request){ .kind = REQUEST_GPUS, .count = 1 };
+            name_kind(inv, &c->gpu.gpu_model, &ret[n++]);
         }
         *ret_busy += n == before;
     }
     return n;
 }
 
-size_t verify_parts_cut(const struct inventory *inv, uint32_t gpu,
-                        struct request ret[VERIFY_PARTS_MAX])
+size_t verify_targets_smallest_slices(const struct inventory *inv, uint32_t gpu,
+                                      struct request ret[VERIFY_TARGETS_MAX])
 {
-    const struct inventory_card *c = inventory_card(inv, gpu);
-    const struct profile *least = c ? smallest(&c->card.board) : NULL;
+    const struct inventory_gpu *c = inventory_gpu(inv, gpu);
+    const struct profile *least = c ? smallest(&c->gpu.gpu_model) : NULL;
     size_t n = 0;
-    if (!least || !c->card.mig_capable || c->card.slice_count || !card_mode_cuts(c->mode))
+    if (!least || !c->gpu.mig_capable || c->gpu.slice_count || !gpu_mode_allows_slices(c->mode))
         return 0;
-    while (n < least->max && n < VERIFY_PARTS_MAX)
+    while (n < least->max && n < VERIFY_TARGETS_MAX)
         n += take_slice(inv, c, least->name, &ret[n]);
     return n;
 }
 
-bool verify_parts_full(const struct inventory *inv, const struct inventory_card *c,
-                       struct request *ret)
+bool verify_targets_full_gpu(const struct inventory *inv, const struct inventory_gpu *c,
+                             struct request *ret)
 {
-    const struct profile *most = largest(&c->card.board);
-    if (c->card.mig_now)
+    const struct profile *most = largest(&c->gpu.gpu_model);
+    if (c->gpu.mig_now)
         return most && take_slice(inv, c, most->name, ret);
-    *ret = (struct request){ .kind = REQUEST_CARDS, .count = 1 };
-    name_kind(inv, &c->card.board, ret);
+    *ret = (struct request){ .kind = REQUEST_GPUS, .count = 1 };
+    name_kind(inv, &c->gpu.gpu_model, ret);
     return true;
 }
 
-bool verify_parts_share(const struct inventory *inv, const struct inventory_card *c, uint64_t bytes,
-                        struct request *ret)
+bool verify_targets_share(const struct inventory *inv, const struct inventory_gpu *c,
+                          uint64_t bytes, struct request *ret)
 {
-    struct fit fits[BOARD_PROFILES_MAX + 1];
-    struct request r = { .kind = REQUEST_NEED, .count = 1, .mem_bytes = bytes };
-    name_kind(inv, &c->card.board, &r);
-    for (size_t i = 0; i < inv->card_count; i++) {
-        const struct inventory_card *other = &inv->cards[i];
-        if (other->mode == MODE_SHARED && request_fits(&r, &other->card.board, fits) &&
-            (other->card.mig_now || !inventory_card_free(other)))
+    struct request_fit fits[GPU_MODEL_PROFILES_MAX + 1];
+    struct request r = { .kind = REQUEST_BY_SIZE, .count = 1, .mem_bytes = bytes };
+    name_kind(inv, &c->gpu.gpu_model, &r);
+    for (size_t i = 0; i < inv->gpu_count; i++) {
+        const struct inventory_gpu *other = &inv->gpus[i];
+        if (other->mode == MODE_SHARED && request_fits(&r, &other->gpu.gpu_model, fits) &&
+            (other->gpu.mig_now || !inventory_gpu_free(other)))
             return false;
     }
     *ret = r;
     return true;
 }
 
-bool verify_parts_may_fill(const struct inventory *inv, const struct request *r)
+bool verify_targets_may_fill(const struct inventory *inv, const struct request *r)
 {
-    struct fit fits[BOARD_PROFILES_MAX + 1];
-    for (size_t i = 0; r->kind != REQUEST_SLICES && i < inv->card_count; i++) {
-        const struct card *c = &inv->cards[i].card;
-        bool no_total = c->health == CARD_OK && !c->mig_now && !c->mem_total_bytes;
-        if ((no_total || board_is_unified(&c->board)) && request_fits(r, &c->board, fits))
+    struct request_fit fits[GPU_MODEL_PROFILES_MAX + 1];
+    for (size_t i = 0; r->kind != REQUEST_SLICES && i < inv->gpu_count; i++) {
+        const struct gpu *c = &inv->gpus[i].gpu;
+        bool no_total = c->health == GPU_OK && !c->mig_now && !c->mem_total_bytes;
+        if ((no_total || gpu_model_is_unified(&c->gpu_model)) &&
+            request_fits(r, &c->gpu_model, fits))
             return false;
     }
     return true;
 }
 
-const char *verify_last_class(const struct divvyd_config *config)
+const char *verify_lowest_qos(const struct divvyd_config *config)
 {
     const struct qos *usual = divvyd_config_qos(config, config->default_qos);
     const struct qos *last = NULL;

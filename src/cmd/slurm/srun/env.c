@@ -93,7 +93,7 @@ char **srun_env(char *const *env, const char *words, const struct srun_process *
     put_text(&ret, "SLURM_GTIDS", all.buf);
     put_text(&ret, "SLURM_STEP_NUM_NODES", "1");
     put_text(&ret, "SLURM_STEP_NODELIST", p->host);
-    if (p->cards)
-        put_text(&ret, "CUDA_VISIBLE_DEVICES", p->cards);
+    if (p->gpus)
+        put_text(&ret, "CUDA_VISIBLE_DEVICES", p->gpus);
     return ret;
 }

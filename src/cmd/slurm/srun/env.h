@@ -17,7 +17,7 @@
 struct srun_process {
     uint32_t number, count;
     const char *host;
-    const char *cards; /* CUDA_VISIBLE_DEVICES; NULL: as it is */
+    const char *gpus; /* CUDA_VISIBLE_DEVICES; NULL: as it is */
 };
 
 /*

@@ -7,8 +7,8 @@
 #include "base/text.h"
 #include "core/job/filename_pattern.h"
 
-static void add_one(struct text *t, const char *at, const struct file_sign *sign,
-                    const struct srun_names *n)
+static void add_one(struct text *t, const char *at, const struct filename_specifier *sign,
+                    const struct srun_pattern_values *n)
 {
     char letter = sign->letter;
     const char *words = letter == 'N'   ? n->host
@@ -32,36 +32,36 @@ static void add_one(struct text *t, const char *at, const struct file_sign *sign
         text_addf(t, ".%" PRIu32, n->step);
 }
 
-char *srun_file_name(const char *words, const struct srun_names *n)
+char *srun_expand_pattern(const char *words, const struct srun_pattern_values *n)
 {
     struct text t = TEXT_INIT;
-    struct file_sign sign;
+    struct filename_specifier sign;
     if (strchr(words, '\\')) {
         for (const char *p = words; *p; p++)
             text_addn(&t, p, *p != '\\');
         return t.buf ? text_take(&t) : text_dup("");
     }
     for (const char *p = words; *p; p += sign.len) {
-        sign = file_sign(p);
+        sign = filename_specifier(p);
         add_one(&t, p, &sign, n);
     }
     return text_take(&t);
 }
 
-bool srun_names_step(const char *words)
+bool srun_pattern_has_step(const char *words)
 {
-    struct file_sign sign;
+    struct filename_specifier sign;
     if (words && strchr(words, '\\'))
         return false;
     for (const char *p = words; p && *p; p += sign.len) {
-        sign = file_sign(p);
+        sign = filename_specifier(p);
         if (sign.letter == 's' || sign.letter == 'J')
             return true;
     }
     return false;
 }
 
-const char *srun_file_of(const char *words, uint32_t process)
+const char *srun_pattern_for_task(const char *words, uint32_t process)
 {
     if (!words || strcmp(words, "all") == 0)
         return NULL;

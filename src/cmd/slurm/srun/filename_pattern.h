@@ -14,22 +14,22 @@
 #include <stdint.h>
 
 /* All borrowed. */
-struct srun_names {
+struct srun_pattern_values {
     uint64_t job, array, index; /* array: the job itself where there is none */
     uint32_t step, process;
     const char *host, *user, *name;
 };
 
 /* Caller frees. */
-char *srun_file_name(const char *words, const struct srun_names *n);
+char *srun_expand_pattern(const char *words, const struct srun_pattern_values *n);
 
 /* Has a name the step's number? NULL has none. */
-bool srun_names_step(const char *words);
+bool srun_pattern_has_step(const char *words);
 
 /*
  * "none" is no file, "all" is that of srun, and a number means the one process that has it. The name
  * that is left for `process`; NULL: it has that of srun. `words` may be NULL.
  */
-const char *srun_file_of(const char *words, uint32_t process);
+const char *srun_pattern_for_task(const char *words, uint32_t process);
 
 #endif

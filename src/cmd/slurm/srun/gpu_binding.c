@@ -18,7 +18,7 @@ static uint32_t count_of(const char *word, size_t len)
     return n < UINT16_MAX ? (uint32_t)n : UINT16_MAX; /* refused soon */
 }
 
-bool srun_read_gpus(const char *words, uint32_t *ret)
+bool srun_parse_gpu_count(const char *words, uint32_t *ret)
 {
     uint32_t sum = 0;
     bool found = false;
@@ -42,7 +42,7 @@ bool srun_read_gpus(const char *words, uint32_t *ret)
     return found;
 }
 
-uint32_t srun_count_cards(const char *visible)
+uint32_t srun_count_gpus(const char *visible)
 {
     uint32_t n = visible && *visible ? 1 : 0;
     for (const char *p = visible; p && *p; p++)
@@ -61,23 +61,23 @@ static uint32_t bound(const char *bind, const char *how)
 static uint32_t mapped(const char *bind, uint32_t i)
 {
     const char *list = bind + strlen("map_gpu:");
-    for (i %= srun_count_cards(list); i; i--)
+    for (i %= srun_count_gpus(list); i; i--)
         list = strchr(list, ',') + 1;
     return (uint32_t)strtoul(list, NULL, 0);
 }
 
-static struct attach_cards share(const struct srun_gpus *g, uint32_t i, uint32_t count,
-                                 uint32_t there)
+static struct attach_gpus share(const struct srun_gpus *g, uint32_t i, uint32_t count,
+                                uint32_t there)
 {
     uint32_t each = g->per_task ? g->per_task : bound(g->bind, "per_task:");
     uint32_t tasks = g->tasks_per ? g->tasks_per : bound(g->bind, "single:");
-    struct attach_cards c = { .all = g->said ? g->step : 0, .count = 1 };
+    struct attach_gpus c = { .all = g->said ? g->step : 0, .count = 1 };
     if (g->bind && strcmp(g->bind, "none") == 0) {
         c.all = c.all ? c.all : g->per_task * count;
-        return (struct attach_cards){ .all = c.all, .count = c.all };
+        return (struct attach_gpus){ .all = c.all, .count = c.all };
     }
     if (each)
-        return (struct attach_cards){ c.all ? c.all : each * count, i * each, each };
+        return (struct attach_gpus){ c.all ? c.all : each * count, i * each, each };
     if (tasks) {
         c.all = c.all ? c.all : g->tasks_per ? (count + tasks - 1) / tasks : there;
         c.from = c.all ? i / tasks % c.all : 0;
@@ -90,12 +90,12 @@ static struct attach_cards share(const struct srun_gpus *g, uint32_t i, uint32_t
     return c;
 }
 
-int srun_share(const struct srun_gpus *g, uint32_t i, uint32_t count, uint32_t there,
-               struct attach_cards *ret, struct err *e)
+int srun_bind_gpus(const struct srun_gpus *g, uint32_t i, uint32_t count, uint32_t there,
+                   struct attach_gpus *ret, struct err *e)
 {
-    struct attach_cards c = share(g, i, count, there);
+    struct attach_gpus c = share(g, i, count, there);
     bool fits = c.all <= there && (uint64_t)c.from + c.count <= c.all;
-    *ret = fits ? c : (struct attach_cards){ .all = 0 };
+    *ret = fits ? c : (struct attach_gpus){ .all = 0 };
     if (fits || g->of_job)
         return 0;
     if (c.all > there)
@@ -116,7 +116,7 @@ static const char *after(const char *s, uint32_t n)
     return s;
 }
 
-char *srun_cards(const char *visible, const struct attach_cards *c)
+char *srun_visible_devices(const char *visible, const struct attach_gpus *c)
 {
     const char *from = after(visible, c->from), *end = after(from, c->count);
     return text_fmt("%.*s", (int)(end - from - (end > from && end[-1] == ',')), from);

@@ -26,19 +26,19 @@ struct srun_gpus {
 };
 
 /* Of "gpu:a100:2,tmpdisk:10", "a100:2" or "none" how many GPUs; false: there are none in the list. */
-bool srun_read_gpus(const char *words, uint32_t *ret);
+bool srun_parse_gpu_count(const char *words, uint32_t *ret);
 
 /* How many `visible` (CUDA_VISIBLE_DEVICES; NULL: not set) names. */
-uint32_t srun_count_cards(const char *visible);
+uint32_t srun_count_gpus(const char *visible);
 
 /*
  * What process `i` of `count` sees of the `there` cards of the job; all 0: what the job sees.
  * -EINVAL: there are not so many.
  */
-int srun_share(const struct srun_gpus *g, uint32_t i, uint32_t count, uint32_t there,
-               struct attach_cards *ret, struct err *e);
+int srun_bind_gpus(const struct srun_gpus *g, uint32_t i, uint32_t count, uint32_t there,
+                   struct attach_gpus *ret, struct err *e);
 
 /* That part of `visible`. Caller frees. */
-char *srun_cards(const char *visible, const struct attach_cards *c);
+char *srun_visible_devices(const char *visible, const struct attach_gpus *c);
 
 #endif

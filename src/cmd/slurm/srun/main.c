@@ -28,7 +28,7 @@
 #include "cmd/slurm/srun/filename_pattern.h"
 #include "cmd/slurm/srun/options.h"
 
-#define STATUS_OURS 125
+#define STATUS_DIVVY_FAILED 125
 #define AGAIN_NS 20000000
 #define TELL_AFTER 100 /* tries: two seconds */
 
@@ -39,7 +39,7 @@ struct process {
 };
 
 struct step {
-    const struct words *words;
+    const struct srun_options *words;
     char *door; /* of the supervisor */
     char *cwd;
     uint64_t job_id;
@@ -75,15 +75,15 @@ static int find_job(struct step *s, struct err *e)
         return err_set(
             e, -ESRCH,
             "this is no job of Divvy; srun works only in a script that divvy submit runs");
-    auto_free char *below = text_fmt(PLACE_ATTACH "/%s.sock", attempt);
+    auto_free char *below = text_fmt(PATH_ATTACH_DIR "/%s.sock", attempt);
     s->door = file_under(root, below);
     s->job_id = strtoull(attempt, NULL, 10);
     s->job_tasks = (uint32_t)number_of("DIVVY_SRUN_TASKS", 1);
     s->nested = getenv("SLURM_STEP_ID") || !getenv("DIVVY_SRUN_TASKS");
     s->first = s->nested ? (uint32_t)number_of("DIVVY_TASK_ID", 0) : 0;
-    if (srun_names_step(s->words->output) || srun_names_step(s->words->error) ||
-        srun_names_step(s->words->input))
-        s->number = step_number(s->door);
+    if (srun_pattern_has_step(s->words->output) || srun_pattern_has_step(s->words->error) ||
+        srun_pattern_has_step(s->words->input))
+        s->number = step_next_id(s->door);
     s->count = s->words->tasks ? s->words->tasks : (uint32_t)number_of("SLURM_NTASKS", 1);
     if (s->count > REQUEST_TASKS_MAX)
         return err_set(e, -EINVAL, "%u processes are too many, %d work", s->count,
@@ -123,8 +123,8 @@ static const char *env_or(const char *name, const char *fallback)
 }
 
 /* What it is to see, and that word by word where no other step is to be asked. */
-static int find_cards(const struct step *s, uint32_t i, struct attach_cards *ret, char **ret_words,
-                      struct err *e)
+static int find_gpus(const struct step *s, uint32_t i, struct attach_gpus *ret, char **ret_words,
+                     struct err *e)
 {
     const char *visible = getenv("CUDA_VISIBLE_DEVICES");
     struct srun_gpus g = s->words->gpus;
@@ -139,23 +139,24 @@ static int find_cards(const struct step *s, uint32_t i, struct attach_cards *ret
         g.tasks_per = (uint32_t)number_of("SLURM_NTASKS_PER_GPU", 0);
         g.of_job = true;
     }
-    int r = srun_share(&g, i, s->count, srun_count_cards(visible), ret, e);
+    int r = srun_bind_gpus(&g, i, s->count, srun_count_gpus(visible), ret, e);
     if (r == 0 && s->nested && ret->all)
-        *ret_words = srun_cards(visible, ret);
+        *ret_words = srun_visible_devices(visible, ret);
     return r;
 }
 
 static char *file_name(const struct step *s, const char *words, uint32_t i)
 {
-    struct srun_names names = { .job = s->job_id,
-                                .step = s->number,
-                                .array = number_of("SLURM_ARRAY_JOB_ID", s->job_id),
-                                .index = strtoull(env_or("SLURM_ARRAY_TASK_ID", "0"), NULL, 10),
-                                .process = i,
-                                .host = env_or("SLURMD_NODENAME", "localhost"),
-                                .user = env_or("SLURM_JOB_USER", env_or("USER", "nobody")),
-                                .name = env_or("SLURM_JOB_NAME", "srun") };
-    return srun_file_name(words, &names);
+    struct srun_pattern_values names = { .job = s->job_id,
+                                         .step = s->number,
+                                         .array = number_of("SLURM_ARRAY_JOB_ID", s->job_id),
+                                         .index =
+                                             strtoull(env_or("SLURM_ARRAY_TASK_ID", "0"), NULL, 10),
+                                         .process = i,
+                                         .host = env_or("SLURMD_NODENAME", "localhost"),
+                                         .user = env_or("SLURM_JOB_USER", env_or("USER", "nobody")),
+                                         .name = env_or("SLURM_JOB_NAME", "srun") };
+    return srun_expand_pattern(words, &names);
 }
 
 /* Has each process a file of its own? */
@@ -170,7 +171,7 @@ static bool by_process(const struct step *s, const char *words)
 static int open_file(const struct step *s, const char *words, uint32_t i, int flags, int *ret_fd,
                      struct err *e)
 {
-    words = srun_file_of(words, i);
+    words = srun_pattern_for_task(words, i);
     if (!words)
         return 0;
     auto_free char *path = file_name(s, words, i);
@@ -229,11 +230,11 @@ static void take_labels(const struct step *s)
 {
     for (uint32_t i = 0; i < s->count; i++)
         for (size_t k = 0; k < 2; k++)
-            label_take(&s->all[i].labels[k]);
+            label_forward(&s->all[i].labels[k]);
 }
 
 /* Waits for as long as it may work later. */
-static int start_when_free(const struct step *s, const struct step_ask *ask, int *ret_sock,
+static int start_when_free(const struct step *s, const struct step_request *ask, int *ret_sock,
                            struct err *e)
 {
     for (unsigned tries = 1;; tries++) {
@@ -265,25 +266,26 @@ static int start_one(struct step *s, uint32_t i, struct err *e)
                              f.error >= 0 ? f.error
                              : f.out >= 0 ? f.out
                                           : STDERR_FILENO };
-    struct attach_cards cards = { .all = 0 };
+    struct attach_gpus gpus = { .all = 0 };
     auto_free char *visible = NULL;
-    r = find_cards(s, i, &cards, &visible, e);
+    r = find_gpus(s, i, &gpus, &visible, e);
     if (r < 0)
         return r;
     char **env = srun_env(environ, s->words->exported,
                           &(struct srun_process){ .number = i,
                                                   .count = s->count,
                                                   .host = env_or("SLURMD_NODENAME", "localhost"),
-                                                  .cards = visible });
-    struct step_ask ask = { .task = s->job_tasks > 1 ? (s->first + i) % s->job_tasks : s->first,
-                            .here = s->nested,
-                            .alone = !s->words->overlap && (cards.all || s->count <= s->job_tasks),
-                            .goes_on = i + 1 < s->count,
-                            .cards = visible ? (struct attach_cards){ .all = 0 } : cards,
-                            .cwd = s->cwd,
-                            .argv = s->words->command,
-                            .env = env,
-                            .streams = streams };
+                                                  .gpus = visible });
+    struct step_request ask = { .task = s->job_tasks > 1 ? (s->first + i) % s->job_tasks : s->first,
+                                .here = s->nested,
+                                .alone =
+                                    !s->words->overlap && (gpus.all || s->count <= s->job_tasks),
+                                .goes_on = i + 1 < s->count,
+                                .gpus = visible ? (struct attach_gpus){ .all = 0 } : gpus,
+                                .cwd = s->cwd,
+                                .argv = s->words->command,
+                                .env = env,
+                                .streams = streams };
     r = start_when_free(s, &ask, &s->all[i].sock, e);
     strv_free(env);
     return r;
@@ -306,7 +308,7 @@ static void take_signals(const struct step *s)
         pid_t from = (pid_t)info.ssi_pid;
         bool told = false;
         for (uint32_t i = 0; i < s->count && !told; i++)
-            told = s->all[i].sock >= 0 && from && step_supervisor(s->all[i].sock) == from;
+            told = s->all[i].sock >= 0 && from && step_supervisor_pid(s->all[i].sock) == from;
         if (!told)
             signal_all(s, (int)info.ssi_signo);
     }
@@ -320,7 +322,7 @@ static void tell_end(uint32_t i, const struct job_exit *x)
     auto_free char *how = x->kind == EXIT_CODE     ? text_fmt("Exited with exit code %d", x->value)
                           : x->kind == EXIT_SIGNAL ? text_dup(strsignal(x->value))
                           : x->text[0]             ? text_dup(x->text)
-                                                   : text_dup(exit_kind_word(x->kind));
+                                                   : text_dup(exit_kind_name(x->kind));
     auto_free char *text =
         text_fmt("error: %s: task %" PRIu32 ": %s", env_or("SLURMD_NODENAME", "localhost"), i, how);
     say(text);
@@ -345,8 +347,8 @@ static void take_end(struct step *s, uint32_t i)
 {
     struct process *p = &s->all[i];
     struct err e = ERR_INIT;
-    int r = step_take(p->sock, &p->end, &e);
-    int status = STATUS_OURS;
+    int r = step_read_exit(p->sock, &p->end, &e);
+    int status = STATUS_DIVVY_FAILED;
     if (r == 0)
         return;
     if (r > 0) {
@@ -421,13 +423,13 @@ int main(int argc, char **argv)
     if (!getenv("DIVVY_ATTEMPT") && argc > 1 && strcmp(argv[1], "--version") != 0 &&
         strcmp(argv[1], "-V") != 0)
         run_elsewhere(argv);
-    struct words words;
+    struct srun_options words;
     struct err e = ERR_INIT;
     struct step s = { .words = &words, .signals = -1 };
-    if (words_parse(argc, argv, &words, &e) < 0) {
+    if (srun_options_parse(argc, argv, &words, &e) < 0) {
         say(e.text);
-        words_done(&words);
-        return STATUS_OURS;
+        srun_options_done(&words);
+        return STATUS_DIVVY_FAILED;
     }
     if (words.version) {
         /* As Slurm's other commands say it; nobody reads: nothing to be done. */
@@ -442,9 +444,9 @@ int main(int argc, char **argv)
     int r = run(&s, &e);
     if (r < 0)
         say(e.text);
-    words_done(&words);
+    srun_options_done(&words);
     free(s.door);
     free(s.cwd);
     free(s.all);
-    return r < 0 ? STATUS_OURS : s.worst;
+    return r < 0 ? STATUS_DIVVY_FAILED : s.worst;
 }

@@ -8,7 +8,7 @@
 #include "core/gpu/gpu_request.h"
 
 enum {
-    LEFT_OUT = 0x100,
+    IGNORED_OPTION = 0x100,
     REFUSED,
     NODES,
     TASKS,
@@ -61,120 +61,120 @@ static const struct option table[] = {
     { "export", VALUE, EXPORT },
     { "open-mode", VALUE, OPEN_MODE },
     { "label", NOTHING, LABEL },
-    { "accel-bind", VALUE, LEFT_OUT },
-    { "account", VALUE, LEFT_OUT },
-    { "acctg-freq", VALUE, LEFT_OUT },
-    { "bb", VALUE, LEFT_OUT },
-    { "bbf", VALUE, LEFT_OUT },
-    { "bcast", MAYBE, LEFT_OUT },
-    { "begin", VALUE, LEFT_OUT },
-    { "cluster-constraint", VALUE, LEFT_OUT },
-    { "clusters", VALUE, LEFT_OUT },
-    { "comment", VALUE, LEFT_OUT },
-    { "compress", MAYBE, LEFT_OUT },
-    { "constraint", VALUE, LEFT_OUT },
-    { "contiguous", NOTHING, LEFT_OUT },
-    { "core-spec", VALUE, LEFT_OUT },
-    { "cores-per-socket", VALUE, LEFT_OUT },
-    { "cpu-bind", VALUE, LEFT_OUT },
-    { "cpu-freq", VALUE, LEFT_OUT },
-    { "cpus-per-gpu", VALUE, LEFT_OUT },
-    { "cpus-per-task", VALUE, LEFT_OUT },
-    { "deadline", VALUE, LEFT_OUT },
-    { "delay-boot", VALUE, LEFT_OUT },
-    { "dependency", VALUE, LEFT_OUT },
-    { "disable-status", NOTHING, LEFT_OUT },
-    { "distribution", VALUE, LEFT_OUT },
-    { "epilog", VALUE, LEFT_OUT },
-    { "exclude", VALUE, LEFT_OUT },
-    { "extra-node-info", VALUE, LEFT_OUT },
-    { "gpu-freq", VALUE, LEFT_OUT },
-    { "gpus-per-socket", VALUE, LEFT_OUT },
-    { "gres-flags", VALUE, LEFT_OUT },
-    { "hint", VALUE, LEFT_OUT },
-    { "hold", NOTHING, LEFT_OUT },
-    { "immediate", MAYBE, LEFT_OUT },
-    { "interactive", NOTHING, LEFT_OUT },
-    { "jobid", VALUE, LEFT_OUT },
-    { "licenses", VALUE, LEFT_OUT },
-    { "mail-type", VALUE, LEFT_OUT },
-    { "mail-user", VALUE, LEFT_OUT },
-    { "mcs-label", VALUE, LEFT_OUT },
-    { "mem", VALUE, LEFT_OUT },
-    { "mem-bind", VALUE, LEFT_OUT },
-    { "mem-per-cpu", VALUE, LEFT_OUT },
-    { "mem-per-gpu", VALUE, LEFT_OUT },
-    { "mincpus", VALUE, LEFT_OUT },
-    { "mpi", VALUE, LEFT_OUT },
-    { "msg-timeout", VALUE, LEFT_OUT },
-    { "network", VALUE, LEFT_OUT },
-    { "nice", MAYBE, LEFT_OUT },
-    { "no-kill", MAYBE, LEFT_OUT },
-    { "nodefile", VALUE, LEFT_OUT },
-    { "nodelist", VALUE, LEFT_OUT },
-    { "ntasks-per-core", VALUE, LEFT_OUT },
-    { "ntasks-per-socket", VALUE, LEFT_OUT },
-    { "overcommit", NOTHING, LEFT_OUT },
-    { "oversubscribe", NOTHING, LEFT_OUT },
-    { "partition", VALUE, LEFT_OUT },
-    { "power", VALUE, LEFT_OUT },
-    { "preserve-env", NOTHING, LEFT_OUT },
-    { "priority", VALUE, LEFT_OUT },
-    { "profile", VALUE, LEFT_OUT },
-    { "prolog", VALUE, LEFT_OUT },
-    { "propagate", MAYBE, LEFT_OUT },
-    { "qos", VALUE, LEFT_OUT },
-    { "quit-on-interrupt", NOTHING, LEFT_OUT },
-    { "reboot", NOTHING, LEFT_OUT },
-    { "relative", VALUE, LEFT_OUT },
-    { "reservation", VALUE, LEFT_OUT },
-    { "resv-ports", MAYBE, LEFT_OUT },
-    { "send-libs", MAYBE, LEFT_OUT },
-    { "signal", VALUE, LEFT_OUT },
-    { "slurmd-debug", VALUE, LEFT_OUT },
-    { "sockets-per-node", VALUE, LEFT_OUT },
-    { "spread-job", NOTHING, LEFT_OUT },
-    { "switches", VALUE, LEFT_OUT },
-    { "task-epilog", VALUE, LEFT_OUT },
-    { "task-prolog", VALUE, LEFT_OUT },
-    { "thread-spec", VALUE, LEFT_OUT },
-    { "threads", VALUE, LEFT_OUT },
-    { "threads-per-core", VALUE, LEFT_OUT },
-    { "time", VALUE, LEFT_OUT },
-    { "time-min", VALUE, LEFT_OUT },
-    { "tmp", VALUE, LEFT_OUT },
-    { "tres-bind", VALUE, LEFT_OUT },
-    { "use-min-nodes", NOTHING, LEFT_OUT },
-    { "wait", VALUE, LEFT_OUT },
-    { "wckey", VALUE, LEFT_OUT },
-    { "whole", NOTHING, LEFT_OUT },
-    { "async", NOTHING, LEFT_OUT },
-    { "bcast-exclude", VALUE, LEFT_OUT },
-    { "consolidate-segments", NOTHING, LEFT_OUT },
-    { "cluster", VALUE, LEFT_OUT },
-    { "container", VALUE, LEFT_OUT },
-    { "container-id", VALUE, LEFT_OUT },
-    { "context", VALUE, LEFT_OUT },
-    { "cpu_bind", VALUE, LEFT_OUT }, /* as it was written for long */
-    { "external-launcher", MAYBE, LEFT_OUT },
-    { "extra", VALUE, LEFT_OUT },
-    { "gid", VALUE, LEFT_OUT },
-    { "het-group", VALUE, LEFT_OUT },
-    { "ignore-signals", VALUE, LEFT_OUT },
-    { "mem-update", VALUE, LEFT_OUT },
-    { "ntasks-per-tres", VALUE, LEFT_OUT },
-    { "oom-kill-step", MAYBE, LEFT_OUT },
-    { "pack-group", VALUE, LEFT_OUT },
-    { "prefer", VALUE, LEFT_OUT },
-    { "resources", VALUE, LEFT_OUT },
-    { "runtime", VALUE, LEFT_OUT },
-    { "segment", VALUE, LEFT_OUT },
-    { "spread-segments", NOTHING, LEFT_OUT },
-    { "stepmgr", NOTHING, LEFT_OUT },
-    { "treewidth", VALUE, LEFT_OUT },
-    { "uid", VALUE, LEFT_OUT },
-    { "wait-for-children", NOTHING, LEFT_OUT },
-    { "x11", MAYBE, LEFT_OUT },
+    { "accel-bind", VALUE, IGNORED_OPTION },
+    { "account", VALUE, IGNORED_OPTION },
+    { "acctg-freq", VALUE, IGNORED_OPTION },
+    { "bb", VALUE, IGNORED_OPTION },
+    { "bbf", VALUE, IGNORED_OPTION },
+    { "bcast", MAYBE, IGNORED_OPTION },
+    { "begin", VALUE, IGNORED_OPTION },
+    { "cluster-constraint", VALUE, IGNORED_OPTION },
+    { "clusters", VALUE, IGNORED_OPTION },
+    { "comment", VALUE, IGNORED_OPTION },
+    { "compress", MAYBE, IGNORED_OPTION },
+    { "constraint", VALUE, IGNORED_OPTION },
+    { "contiguous", NOTHING, IGNORED_OPTION },
+    { "core-spec", VALUE, IGNORED_OPTION },
+    { "cores-per-socket", VALUE, IGNORED_OPTION },
+    { "cpu-bind", VALUE, IGNORED_OPTION },
+    { "cpu-freq", VALUE, IGNORED_OPTION },
+    { "cpus-per-gpu", VALUE, IGNORED_OPTION },
+    { "cpus-per-task", VALUE, IGNORED_OPTION },
+    { "deadline", VALUE, IGNORED_OPTION },
+    { "delay-boot", VALUE, IGNORED_OPTION },
+    { "dependency", VALUE, IGNORED_OPTION },
+    { "disable-status", NOTHING, IGNORED_OPTION },
+    { "distribution", VALUE, IGNORED_OPTION },
+    { "epilog", VALUE, IGNORED_OPTION },
+    { "exclude", VALUE, IGNORED_OPTION },
+    { "extra-node-info", VALUE, IGNORED_OPTION },
+    { "gpu-freq", VALUE, IGNORED_OPTION },
+    { "gpus-per-socket", VALUE, IGNORED_OPTION },
+    { "gres-flags", VALUE, IGNORED_OPTION },
+    { "hint", VALUE, IGNORED_OPTION },
+    { "hold", NOTHING, IGNORED_OPTION },
+    { "immediate", MAYBE, IGNORED_OPTION },
+    { "interactive", NOTHING, IGNORED_OPTION },
+    { "jobid", VALUE, IGNORED_OPTION },
+    { "licenses", VALUE, IGNORED_OPTION },
+    { "mail-type", VALUE, IGNORED_OPTION },
+    { "mail-user", VALUE, IGNORED_OPTION },
+    { "mcs-label", VALUE, IGNORED_OPTION },
+    { "mem", VALUE, IGNORED_OPTION },
+    { "mem-bind", VALUE, IGNORED_OPTION },
+    { "mem-per-cpu", VALUE, IGNORED_OPTION },
+    { "mem-per-gpu", VALUE, IGNORED_OPTION },
+    { "mincpus", VALUE, IGNORED_OPTION },
+    { "mpi", VALUE, IGNORED_OPTION },
+    { "msg-timeout", VALUE, IGNORED_OPTION },
+    { "network", VALUE, IGNORED_OPTION },
+    { "nice", MAYBE, IGNORED_OPTION },
+    { "no-kill", MAYBE, IGNORED_OPTION },
+    { "nodefile", VALUE, IGNORED_OPTION },
+    { "nodelist", VALUE, IGNORED_OPTION },
+    { "ntasks-per-core", VALUE, IGNORED_OPTION },
+    { "ntasks-per-socket", VALUE, IGNORED_OPTION },
+    { "overcommit", NOTHING, IGNORED_OPTION },
+    { "oversubscribe", NOTHING, IGNORED_OPTION },
+    { "partition", VALUE, IGNORED_OPTION },
+    { "power", VALUE, IGNORED_OPTION },
+    { "preserve-env", NOTHING, IGNORED_OPTION },
+    { "priority", VALUE, IGNORED_OPTION },
+    { "profile", VALUE, IGNORED_OPTION },
+    { "prolog", VALUE, IGNORED_OPTION },
+    { "propagate", MAYBE, IGNORED_OPTION },
+    { "qos", VALUE, IGNORED_OPTION },
+    { "quit-on-interrupt", NOTHING, IGNORED_OPTION },
+    { "reboot", NOTHING, IGNORED_OPTION },
+    { "relative", VALUE, IGNORED_OPTION },
+    { "reservation", VALUE, IGNORED_OPTION },
+    { "resv-ports", MAYBE, IGNORED_OPTION },
+    { "send-libs", MAYBE, IGNORED_OPTION },
+    { "signal", VALUE, IGNORED_OPTION },
+    { "slurmd-debug", VALUE, IGNORED_OPTION },
+    { "sockets-per-node", VALUE, IGNORED_OPTION },
+    { "spread-job", NOTHING, IGNORED_OPTION },
+    { "switches", VALUE, IGNORED_OPTION },
+    { "task-epilog", VALUE, IGNORED_OPTION },
+    { "task-prolog", VALUE, IGNORED_OPTION },
+    { "thread-spec", VALUE, IGNORED_OPTION },
+    { "threads", VALUE, IGNORED_OPTION },
+    { "threads-per-core", VALUE, IGNORED_OPTION },
+    { "time", VALUE, IGNORED_OPTION },
+    { "time-min", VALUE, IGNORED_OPTION },
+    { "tmp", VALUE, IGNORED_OPTION },
+    { "tres-bind", VALUE, IGNORED_OPTION },
+    { "use-min-nodes", NOTHING, IGNORED_OPTION },
+    { "wait", VALUE, IGNORED_OPTION },
+    { "wckey", VALUE, IGNORED_OPTION },
+    { "whole", NOTHING, IGNORED_OPTION },
+    { "async", NOTHING, IGNORED_OPTION },
+    { "bcast-exclude", VALUE, IGNORED_OPTION },
+    { "consolidate-segments", NOTHING, IGNORED_OPTION },
+    { "cluster", VALUE, IGNORED_OPTION },
+    { "container", VALUE, IGNORED_OPTION },
+    { "container-id", VALUE, IGNORED_OPTION },
+    { "context", VALUE, IGNORED_OPTION },
+    { "cpu_bind", VALUE, IGNORED_OPTION }, /* as it was written for long */
+    { "external-launcher", MAYBE, IGNORED_OPTION },
+    { "extra", VALUE, IGNORED_OPTION },
+    { "gid", VALUE, IGNORED_OPTION },
+    { "het-group", VALUE, IGNORED_OPTION },
+    { "ignore-signals", VALUE, IGNORED_OPTION },
+    { "mem-update", VALUE, IGNORED_OPTION },
+    { "ntasks-per-tres", VALUE, IGNORED_OPTION },
+    { "oom-kill-step", MAYBE, IGNORED_OPTION },
+    { "pack-group", VALUE, IGNORED_OPTION },
+    { "prefer", VALUE, IGNORED_OPTION },
+    { "resources", VALUE, IGNORED_OPTION },
+    { "runtime", VALUE, IGNORED_OPTION },
+    { "segment", VALUE, IGNORED_OPTION },
+    { "spread-segments", NOTHING, IGNORED_OPTION },
+    { "stepmgr", NOTHING, IGNORED_OPTION },
+    { "treewidth", VALUE, IGNORED_OPTION },
+    { "uid", VALUE, IGNORED_OPTION },
+    { "wait-for-children", NOTHING, IGNORED_OPTION },
+    { "x11", MAYBE, IGNORED_OPTION },
     { 0 },
 };
 
@@ -226,7 +226,7 @@ static const struct option *by_key(int key, int index)
     return NULL;
 }
 
-static void leave_out(struct words *w, const char *name)
+static void leave_out(struct srun_options *w, const char *name)
 {
     text_addf(&w->left_out, "%s--%s", w->left_out.len ? ", " : "", name);
 }
@@ -242,13 +242,14 @@ static int take_count(const char *name, const char *value, uint32_t *ret, struct
 }
 
 /* A kind of card says nothing new: the job has its cards already. */
-static int take_gpus(const struct option *o, const char *value, struct words *w, struct err *e)
+static int take_gpus(const struct option *o, const char *value, struct srun_options *w,
+                     struct err *e)
 {
     bool per_task = o->val == GPUS_PER_TASK || o->val == TRES_PER_TASK;
     bool list = o->val == GRES || o->val == TRES_PER_TASK;
     auto_free char *words = text_fmt("%s%s", list ? "" : "gpu:", value);
     uint32_t n = 0;
-    if (!srun_read_gpus(words, &n)) {
+    if (!srun_parse_gpu_count(words, &n)) {
         leave_out(w, o->name); /* what else there is of a machine */
         return 0;
     }
@@ -261,7 +262,7 @@ static int take_gpus(const struct option *o, const char *value, struct words *w,
     return 0;
 }
 
-static int take(const struct option *o, const char *value, struct words *w, struct err *e)
+static int take(const struct option *o, const char *value, struct srun_options *w, struct err *e)
 {
     switch (o->val) {
     case TASKS:
@@ -317,7 +318,7 @@ static int take(const struct option *o, const char *value, struct words *w, stru
     case LABEL:
         w->label = true;
         return 0;
-    case LEFT_OUT:
+    case IGNORED_OPTION:
         leave_out(w, o->name);
         return 0;
     default:
@@ -335,15 +336,15 @@ static int unknown(int key, char **argv, struct err *e)
     return err_set(e, -EINVAL, "there is no option %.64s here", word);
 }
 
-void words_done(struct words *w)
+void srun_options_done(struct srun_options *w)
 {
     text_done(&w->left_out);
 }
 
-int words_parse(int argc, char **argv, struct words *ret, struct err *e)
+int srun_options_parse(int argc, char **argv, struct srun_options *ret, struct err *e)
 {
     int r = 0;
-    *ret = (struct words){ .left_out = TEXT_INIT };
+    *ret = (struct srun_options){ .left_out = TEXT_INIT };
     optind = 0; /* anew, also in tests */
     opterr = 0;
     while (r == 0) {

@@ -16,7 +16,7 @@
 #include "base/text.h"
 #include "cmd/slurm/srun/gpu_binding.h"
 
-struct words {
+struct srun_options {
     uint32_t tasks;             /* 0: as many as the job says */
     struct srun_gpus gpus;      /* nothing said: as the job says */
     const char *output, *error; /* files; NULL: those of srun */
@@ -32,8 +32,8 @@ struct words {
     struct text left_out;       /* "--mpi, --cpu-bind"; "": nothing */
 };
 
-void words_done(struct words *w);
-/* -EINVAL with a sentence. `ret` is words_done's either way. */
-int words_parse(int argc, char **argv, struct words *ret, struct err *e);
+void srun_options_done(struct srun_options *w);
+/* -EINVAL with a sentence. `ret` is srun_options_done's either way. */
+int srun_options_parse(int argc, char **argv, struct srun_options *ret, struct err *e);
 
 #endif

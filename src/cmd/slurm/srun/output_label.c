@@ -83,7 +83,7 @@ static void take_bytes(struct label *l, const char *p, size_t n)
 /* What it read; 0: nothing is there, or nothing more comes. */
 static size_t take_some(struct label *l)
 {
-    char bytes[LABEL_TAKE_MAX];
+    char bytes[LABEL_FORWARD_MAX];
     ssize_t n;
     if (l->from < 0)
         return 0;
@@ -101,7 +101,7 @@ static size_t take_some(struct label *l)
     return 0;
 }
 
-void label_take(struct label *l)
+void label_forward(struct label *l)
 {
     (void)take_some(l); /* poll tells when there is more */
 }

@@ -8,7 +8,7 @@
  *     int into;
  *     label_open(&l, 3, 12, STDOUT_FILENO, &into, e);  // " 3: " before each
  *     … hand `into` to the process and close it; poll l.from …
- *     label_take(&l);                                  // whenever it is readable
+ *     label_forward(&l);                                  // whenever it is readable
  *     label_done(&l);                                  // the process has ended
  */
 #ifndef DIVVY_CMD_SLURM_SRUN_OUTPUT_LABEL_H
@@ -19,7 +19,7 @@
 #include "base/text.h"
 
 #define LABEL_LINE_MAX 65536
-#define LABEL_TAKE_MAX 65536 /* what a pipe holds */
+#define LABEL_FORWARD_MAX 65536 /* what a pipe holds */
 
 struct label {
     int from, to; /* both owned; -1: none, or nothing more comes */
@@ -37,10 +37,10 @@ struct label {
 int label_open(struct label *l, uint32_t number, uint32_t count, int to, int *ret_into,
                struct err *e);
 /*
- * Hands on up to LABEL_TAKE_MAX bytes of what is there, so that whoever writes without end keeps
+ * Hands on up to LABEL_FORWARD_MAX bytes of what is there, so that whoever writes without end keeps
  * nobody from the others and from signals. Waits only for who reads it.
  */
-void label_take(struct label *l);
+void label_forward(struct label *l);
 /* All that is there by now, and the line without an end. What a child writes later is lost. */
 void label_done(struct label *l);
 

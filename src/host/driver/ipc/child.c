@@ -23,16 +23,16 @@
 #define EVENT_TICK_MS 200            /* events are looked for this often while watching */
 
 /* The board last sent for a card, so that it is not sent again. */
-struct sent_board {
-    char uuid[CARD_UUID_SIZE];
-    struct board board;
+struct sent_gpu_model {
+    char uuid[GPU_UUID_SIZE];
+    struct gpu_model gpu_model;
 };
 
 struct server {
     int sock;
     struct driver_options options;
     struct driver *d; /* NULL until the first request that needs it */
-    struct sent_board *sent;
+    struct sent_gpu_model *sent;
     size_t sent_count, sent_alloc;
     int every_ms; /* 0: not watching */
     uint64_t watch_seq;
@@ -45,20 +45,20 @@ struct server {
     size_t well;          /* cards that answered last */
     struct kernel_log log;
     char log_trouble[ERR_TEXT_MAX]; /* why it is not read; "": it is */
-    struct reports reports;
+    struct event_dedup reports;
     bool gone; /* the parent */
 };
 
 static const char *const kind_words[] = { "watch", "act" };
 
-const char *driver_child_word(enum driver_child_kind k)
+const char *driver_child_kind_name(enum driver_child_kind k)
 {
     return kind_words[k];
 }
 
 int driver_child_parse(const char *word, enum driver_child_kind *ret, struct err *e)
 {
-    int i = WORD_FIND(word, kind_words);
+    int i = STRING_TABLE_FIND(word, kind_words);
     if (i < 0)
         return err_set(e, -EINVAL, "'%.32s' is not a child of divvyd; it is watch or act", word);
     *ret = (enum driver_child_kind)i;
@@ -87,10 +87,10 @@ static json_t *result(const char *word, uint64_t seq, int code, const struct err
     return j;
 }
 
-static void say_at(const char *card, void *arg)
+static void say_at(const char *gpu, void *arg)
 {
     json_t *j = message("at", 0);
-    json_put_text(j, "card", card);
+    json_put_text(j, "card", gpu);
     json_put_i64(j, "since", clock_now().boot_us);
     say(arg, j);
 }
@@ -101,52 +101,52 @@ static int need_driver(struct server *s, struct err *e)
 }
 
 /* True when the parent has this very board already; else it is noted as sent. */
-static bool board_is_known(struct server *s, const struct card *c)
+static bool gpu_model_is_known(struct server *s, const struct gpu *c)
 {
     for (size_t i = 0; i < s->sent_count; i++) {
         if (strcmp(s->sent[i].uuid, c->uuid) != 0)
             continue;
         /* Both were copied whole from zeroed memory, padding and all; else it is sent again. */
-        bool same =
-            memcmp((const char *)&s->sent[i].board, (const char *)&c->board, sizeof c->board) == 0;
-        s->sent[i].board = c->board;
+        bool same = memcmp((const char *)&s->sent[i].gpu_model, (const char *)&c->gpu_model,
+                           sizeof c->gpu_model) == 0;
+        s->sent[i].gpu_model = c->gpu_model;
         return same;
     }
     ARRAY_ROOM(s->sent, s->sent_alloc, s->sent_count + 1);
-    struct sent_board *b = &s->sent[s->sent_count++];
+    struct sent_gpu_model *b = &s->sent[s->sent_count++];
     memcpy(b->uuid, c->uuid, sizeof b->uuid);
-    b->board = c->board;
+    b->gpu_model = c->gpu_model;
     return false;
 }
 
-static void say_card(struct server *s, uint64_t seq, struct card *c)
+static void say_gpu(struct server *s, uint64_t seq, struct gpu *c)
 {
     json_t *j = message("card", seq);
-    bool same = c->uuid[0] && board_is_known(s, c);
+    bool same = c->uuid[0] && gpu_model_is_known(s, c);
     if (same)
-        c->board.profile_count = 0;
-    json_put(j, "card", card_to_json(c));
+        c->gpu_model.profile_count = 0;
+    json_put(j, "card", gpu_to_json(c));
     json_put_bool(j, "same_board", same);
     say(s, j);
 }
 
 /* Somebody has to tell of its errors: the driver, or the kernel's log. */
-static void note_reports(const struct server *s, struct card *c)
+static void note_reports(const struct server *s, struct gpu *c)
 {
     bool asked = s->d && s->every_ms && !s->subscribe_again;
-    int heard = asked ? driver_hears(s->d, c->bus_id) : -1;
-    if (c->health != CARD_OK || (heard < 0 && s->log.fd < 0))
+    int heard = asked ? driver_is_subscribed(s->d, c->bus_id) : -1;
+    if (c->health != GPU_OK || (heard < 0 && s->log.fd < 0))
         return;
-    c->signs.unreported = heard <= 0 && s->log.fd < 0;
-    c->known |= KNOW_REPORTS;
+    c->indicators.unreported = heard <= 0 && s->log.fd < 0;
+    c->known |= KNOWN_REPORTS;
 }
 
 /* The driver reports the errors of those that were there when it was asked to. */
 static void note_return(struct server *s, const struct snapshot *snap)
 {
     size_t well = 0;
-    for (size_t i = 0; i < snap->card_count; i++)
-        well += snap->cards[i].health == CARD_OK;
+    for (size_t i = 0; i < snap->gpu_count; i++)
+        well += snap->gpus[i].health == GPU_OK;
     s->subscribe_again = s->subscribe_again || well > s->well;
     s->well = well;
 }
@@ -161,9 +161,9 @@ static void say_snapshot(struct server *s, uint64_t seq, const struct driver_ski
         code = driver_snapshot(s->d, skip, n, &snap, &e);
     say(s, message("begin", seq));
     note_return(s, &snap);
-    for (size_t i = 0; i < snap.card_count && !s->gone; i++) {
-        note_reports(s, &snap.cards[i]);
-        say_card(s, seq, &snap.cards[i]);
+    for (size_t i = 0; i < snap.gpu_count && !s->gone; i++) {
+        note_reports(s, &snap.gpus[i]);
+        say_gpu(s, seq, &snap.gpus[i]);
     }
     KILLPOINT(WATCH_TOLD);
     json_t *j = result("snapshot", seq, code, &e);
@@ -180,8 +180,8 @@ static void say_snapshot(struct server *s, uint64_t seq, const struct driver_ski
 static void do_step(struct server *s, uint64_t seq, json_t *step_json)
 {
     struct err e = ERR_INIT;
-    struct step step = { .kind = STEP_RESET };
-    int code = step_from_json(step_json, &step, &e);
+    struct mig_step step = { .kind = STEP_RESET };
+    int code = mig_step_from_json(step_json, &step, &e);
     if (code == 0)
         code = need_driver(s, &e);
     KILLPOINT(ACT_STEP);
@@ -189,7 +189,7 @@ static void do_step(struct server *s, uint64_t seq, json_t *step_json)
         code = driver_step(s->d, &step, &step, &e);
     KILLPOINT(ACT_DONE);
     json_t *j = result("step", seq, code, &e);
-    json_put(j, "step", step_to_json(&step));
+    json_put(j, "step", mig_step_to_json(&step));
     say(s, j);
 }
 
@@ -244,7 +244,7 @@ static int serve_request(struct server *s, json_t *request, struct err *e)
     json_t *restore = fields_object(&f, "restore", FIELD_OPTIONAL);
     int every_ms = (int)fields_i64(&f, "every_ms", FIELD_OPTIONAL, 0, INT32_MAX, 0);
     uint64_t logged = fields_u64(&f, "logged", FIELD_OPTIONAL, 0, INT64_MAX, 0);
-    int code = fields_close(&f, FIELDS_OPEN);
+    int code = fields_close(&f, FIELDS_LENIENT);
     if (code == 0 && skips)
         code = skips_from_json(skips, &skip, &skip_count, e);
     if (code < 0)
@@ -285,17 +285,17 @@ static void collect(struct server *s)
 {
     struct driver_event ev;
     int n = 1;
-    while (n > 0 && !s->events_none && s->d && reports_has_room(&s->reports)) {
+    while (n > 0 && !s->events_none && s->d && event_dedup_has_room(&s->reports)) {
         n = driver_wait_event(s->d, s->watch_skip, s->watch_skip_count, 0, &ev, NULL);
         if (n > 0)
-            reports_add(&s->reports, &ev);
+            event_dedup_add(&s->reports, &ev);
         s->events_none = n < 0;
     }
     uint64_t before = s->log.read;
-    while (reports_has_room(&s->reports) && kernel_log_next(&s->log, &ev)) {
+    while (event_dedup_has_room(&s->reports) && kernel_log_next(&s->log, &ev)) {
         if (s->d)
-            driver_name_event(s->d, &ev);
-        reports_add(&s->reports, &ev);
+            driver_event_set_uuid(s->d, &ev);
+        event_dedup_add(&s->reports, &ev);
     }
     if (s->log.read != before) { /* another child goes on behind it */
         json_t *j = message("logged", 0);
@@ -314,7 +314,7 @@ static void say_events(struct server *s)
         s->subscribe_again = false;
     }
     collect(s);
-    while (!s->gone && reports_next(&s->reports, clock_now().boot_us, &ev)) {
+    while (!s->gone && event_dedup_next(&s->reports, clock_now().boot_us, &ev)) {
         json_t *j = message("event", s->watch_seq);
         event_put(j, &ev);
         say(s, j);

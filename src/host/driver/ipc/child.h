@@ -11,7 +11,7 @@
  *
  *     driver_child_start(argv, &c, e);
  *     sd_event_add_io(event, NULL, driver_child_fd(c), EPOLLIN, on_child, …);
- *     driver_child_ask_snapshot(c, skip, n, &seq, e);
+ *     driver_child_request_snapshot(c, skip, n, &seq, e);
  *     …
  *     static int on_child(…)
  *     {
@@ -26,7 +26,7 @@
  *     }
  *
  * A child does one thing after the other, in the order asked. Before the calls
- * on each card it says so: driver_child_at tells which card it is at, and since
+ * on each card it says so: driver_child_current_gpu tells which card it is at, and since
  * when. When that is too long ago, the card is unresponsive: driver_child_abandon,
  * start another, and put that card on the skip list of every later snapshot.
  *
@@ -49,7 +49,7 @@
 enum driver_child_kind { DRIVER_CHILD_WATCH = 0, DRIVER_CHILD_ACT };
 
 /* "watch", "act": the word after --child. */
-const char *driver_child_word(enum driver_child_kind k);
+const char *driver_child_kind_name(enum driver_child_kind k);
 int driver_child_parse(const char *word, enum driver_child_kind *ret, struct err *e);
 
 /*
@@ -57,7 +57,7 @@ int driver_child_parse(const char *word, enum driver_child_kind *ret, struct err
  * exit status. `options` as for driver_open; its `at` is set here. Closes
  * every other descriptor above 2 first.
  *
- * `alive` (-1: none) is a descriptor of driver_child_hold that it keeps.
+ * `alive` (-1: none) is a descriptor of driver_child_lock that it keeps.
  */
 int driver_child_main(enum driver_child_kind kind, int sock, const struct driver_options *options,
                       int alive);
@@ -68,7 +68,7 @@ int driver_child_main(enum driver_child_kind kind, int sock, const struct driver
  * holds a file locked, shared, as long as it lives. Returns the descriptor,
  * which keeps the lock.
  */
-int driver_child_hold(const char *path, struct err *e);
+int driver_child_lock(const char *path, struct err *e);
 
 /*
  * Waits until nobody holds that file: what the driver shows from
@@ -76,7 +76,7 @@ int driver_child_hold(const char *path, struct err *e);
  * still there after `timeout_ms`. Blocks; a few milliseconds where the parent
  * has just been killed, none at all otherwise.
  */
-int driver_child_wait_alone(const char *path, int timeout_ms, struct err *e);
+int driver_child_wait_unlocked(const char *path, int timeout_ms, struct err *e);
 
 /* The parent's side. */
 struct driver_child;
@@ -91,8 +91,8 @@ int driver_child_start(char *const argv[], struct driver_child **ret, struct err
  * How far the child has read the kernel's log, and why it does not ("": it does); as of the last
  * snapshot or event. The next one goes on there: say so before it is asked to watch.
  */
-uint64_t driver_child_logged(const struct driver_child *c, const char **ret_trouble);
-void driver_child_go_on(struct driver_child *c, uint64_t logged);
+uint64_t driver_child_log_position(const struct driver_child *c, const char **ret_trouble);
+void driver_child_set_log_position(struct driver_child *c, uint64_t logged);
 
 int driver_child_fd(const struct driver_child *c); /* readable: call driver_child_read */
 pid_t driver_child_pid(const struct driver_child *c);
@@ -102,19 +102,19 @@ pid_t driver_child_pid(const struct driver_child *c);
  * as unresponsive), -EPIPE when it is gone. `ret_seq` (may be NULL) is the
  * number that the answer carries. Any kind of child answers any of them.
  */
-int driver_child_ask_snapshot(struct driver_child *c, const struct driver_skip *skip,
-                              size_t skip_count, uint64_t *ret_seq, struct err *e);
-int driver_child_ask_step(struct driver_child *c, const struct step *s, uint64_t *ret_seq,
-                          struct err *e);
-int driver_child_ask_restore(struct driver_child *c, const struct driver_restore *what,
-                             uint64_t *ret_seq, struct err *e);
-int driver_child_ask_release(struct driver_child *c, uint64_t *ret_seq, struct err *e);
+int driver_child_request_snapshot(struct driver_child *c, const struct driver_skip *skip,
+                                  size_t skip_count, uint64_t *ret_seq, struct err *e);
+int driver_child_request_step(struct driver_child *c, const struct mig_step *s, uint64_t *ret_seq,
+                              struct err *e);
+int driver_child_request_restore(struct driver_child *c, const struct driver_restore *what,
+                                 uint64_t *ret_seq, struct err *e);
+int driver_child_request_release(struct driver_child *c, uint64_t *ret_seq, struct err *e);
 /*
  * Snapshots without being asked, every `every_ms` (0: stop), and events as they
  * come. Skips as given. Their seq is this request's.
  */
-int driver_child_ask_watch(struct driver_child *c, int every_ms, const struct driver_skip *skip,
-                           size_t skip_count, uint64_t *ret_seq, struct err *e);
+int driver_child_request_watch(struct driver_child *c, int every_ms, const struct driver_skip *skip,
+                               size_t skip_count, uint64_t *ret_seq, struct err *e);
 
 enum driver_reply_kind {
     DRIVER_REPLY_SNAPSHOT = 0, /* code 0: `snapshot` is set */
@@ -130,7 +130,7 @@ struct driver_reply {
     int code;       /* 0, or what driver_open, driver_snapshot or driver_step returned */
     struct err err; /* its words */
     struct snapshot snapshot;
-    struct step step;
+    struct mig_step step;
     struct driver_restore restore;
     struct driver_event event;
 };
@@ -149,7 +149,8 @@ int driver_child_read(struct driver_child *c, struct driver_reply *ret, struct e
  * in a card's calls. `uuid` may be "" and `index` -1. As of the messages read:
  * call driver_child_read first. `ret_since_boot_us` (may be NULL): since when.
  */
-const struct driver_skip *driver_child_at(const struct driver_child *c, int64_t *ret_since_boot_us);
+const struct driver_skip *driver_child_current_gpu(const struct driver_child *c,
+                                                   int64_t *ret_since_boot_us);
 
 /* Whether it is initializing NVML, which may take DRIVER_START_US. */
 bool driver_child_starting(const struct driver_child *c);

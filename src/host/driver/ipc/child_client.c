@@ -28,14 +28,14 @@ struct driver_child {
     uint64_t seq; /* of the last request */
     struct open_request open[OPEN_MAX_REQUESTS];
     size_t open_count;
-    bool at_card;
+    bool at_gpu;
     bool starting;
     struct driver_skip at;
     int64_t at_since_boot_us;
     uint64_t logged;
     char log_trouble[ERR_TEXT_MAX];
     struct snapshot coming; /* cards of the snapshot that is being sent */
-    struct card *last;      /* cards as last seen, for their boards and names */
+    struct gpu *last;       /* cards as last seen, for their boards and names */
     size_t last_count, last_alloc;
 };
 
@@ -48,7 +48,7 @@ int driver_child_start(char *const argv[], struct driver_child **ret, struct err
     auto_close int ours = pair[0];
     auto_close int theirs = pair[1];
     const int fds[] = { -1, -1, STDERR_FILENO, [DRIVER_CHILD_FD] = theirs };
-    int r = run_spawn(argv, NULL, fds, DRIVER_CHILD_FD + 1, &pid, e);
+    int r = subprocess_spawn(argv, NULL, fds, DRIVER_CHILD_FD + 1, &pid, e);
     if (r < 0)
         return r;
     struct driver_child *c = mem_new(sizeof *c);
@@ -58,13 +58,13 @@ int driver_child_start(char *const argv[], struct driver_child **ret, struct err
     return 0;
 }
 
-uint64_t driver_child_logged(const struct driver_child *c, const char **ret_trouble)
+uint64_t driver_child_log_position(const struct driver_child *c, const char **ret_trouble)
 {
     *ret_trouble = c->log_trouble;
     return c->logged;
 }
 
-void driver_child_go_on(struct driver_child *c, uint64_t logged)
+void driver_child_set_log_position(struct driver_child *c, uint64_t logged)
 {
     c->logged = logged > c->logged ? logged : c->logged;
 }
@@ -106,37 +106,37 @@ static int ask(struct driver_child *c, json_t *take_request, bool answered, uint
     return 0;
 }
 
-int driver_child_ask_snapshot(struct driver_child *c, const struct driver_skip *skip,
-                              size_t skip_count, uint64_t *ret_seq, struct err *e)
+int driver_child_request_snapshot(struct driver_child *c, const struct driver_skip *skip,
+                                  size_t skip_count, uint64_t *ret_seq, struct err *e)
 {
     json_t *j = request("snapshot");
     json_put(j, "skip", skips_to_json(skip, skip_count));
     return ask(c, j, true, ret_seq, e);
 }
 
-int driver_child_ask_step(struct driver_child *c, const struct step *s, uint64_t *ret_seq,
-                          struct err *e)
+int driver_child_request_step(struct driver_child *c, const struct mig_step *s, uint64_t *ret_seq,
+                              struct err *e)
 {
     json_t *j = request("step");
-    json_put(j, "step", step_to_json(s));
+    json_put(j, "step", mig_step_to_json(s));
     return ask(c, j, true, ret_seq, e);
 }
 
-int driver_child_ask_restore(struct driver_child *c, const struct driver_restore *what,
-                             uint64_t *ret_seq, struct err *e)
+int driver_child_request_restore(struct driver_child *c, const struct driver_restore *what,
+                                 uint64_t *ret_seq, struct err *e)
 {
     json_t *j = request("restore");
     json_put(j, "restore", restore_to_json(what));
     return ask(c, j, true, ret_seq, e);
 }
 
-int driver_child_ask_release(struct driver_child *c, uint64_t *ret_seq, struct err *e)
+int driver_child_request_release(struct driver_child *c, uint64_t *ret_seq, struct err *e)
 {
     return ask(c, request("release"), true, ret_seq, e);
 }
 
-int driver_child_ask_watch(struct driver_child *c, int every_ms, const struct driver_skip *skip,
-                           size_t skip_count, uint64_t *ret_seq, struct err *e)
+int driver_child_request_watch(struct driver_child *c, int every_ms, const struct driver_skip *skip,
+                               size_t skip_count, uint64_t *ret_seq, struct err *e)
 {
     json_t *j = request("watch");
     json_put_i64(j, "every_ms", every_ms);
@@ -161,7 +161,7 @@ static void answered(struct driver_child *c, uint64_t seq)
     }
 }
 
-static struct card *last_by_uuid(struct driver_child *c, const char *uuid)
+static struct gpu *last_by_uuid(struct driver_child *c, const char *uuid)
 {
     for (size_t i = 0; i < c->last_count; i++)
         if (strcmp(c->last[i].uuid, uuid) == 0)
@@ -169,7 +169,7 @@ static struct card *last_by_uuid(struct driver_child *c, const char *uuid)
     return NULL;
 }
 
-static struct card *last_by_bus(struct driver_child *c, const char *bus_id)
+static struct gpu *last_by_bus(struct driver_child *c, const char *bus_id)
 {
     for (size_t i = 0; i < c->last_count; i++)
         if (strcmp(c->last[i].bus_id, bus_id) == 0)
@@ -178,37 +178,37 @@ static struct card *last_by_bus(struct driver_child *c, const char *bus_id)
 }
 
 /* Keeps board and names; the lists are not needed again. */
-static void remember(struct driver_child *c, const struct card *card)
+static void remember(struct driver_child *c, const struct gpu *gpu)
 {
-    struct card *l = last_by_uuid(c, card->uuid);
-    if (!card->uuid[0])
+    struct gpu *l = last_by_uuid(c, gpu->uuid);
+    if (!gpu->uuid[0])
         return;
     if (!l) {
         ARRAY_ROOM(c->last, c->last_alloc, c->last_count + 1);
         l = &c->last[c->last_count++];
     }
-    *l = (struct card){ .index = card->index, .board = card->board };
-    memcpy(l->uuid, card->uuid, sizeof l->uuid);
-    memcpy(l->bus_id, card->bus_id, sizeof l->bus_id);
+    *l = (struct gpu){ .index = gpu->index, .gpu_model = gpu->gpu_model };
+    memcpy(l->uuid, gpu->uuid, sizeof l->uuid);
+    memcpy(l->bus_id, gpu->bus_id, sizeof l->bus_id);
 }
 
-static int on_card(struct driver_child *c, json_t *j, struct err *e)
+static int on_gpu(struct driver_child *c, json_t *j, struct err *e)
 {
     struct fields f;
-    struct card card;
+    struct gpu gpu;
     fields_open(&f, j, "card message", e);
     json_t *body = fields_object(&f, "card", FIELD_REQUIRED);
     bool same = fields_bool(&f, "same_board", false);
-    int code = fields_close(&f, FIELDS_OPEN);
+    int code = fields_close(&f, FIELDS_LENIENT);
     if (code == 0)
-        code = card_from_json(body, &card, e);
+        code = gpu_from_json(body, &gpu, e);
     if (code < 0)
         return code;
-    const struct card *l = same ? last_by_uuid(c, card.uuid) : NULL;
+    const struct gpu *l = same ? last_by_uuid(c, gpu.uuid) : NULL;
     if (l)
-        card.board = l->board;
-    remember(c, &card);
-    *snapshot_add_card(&c->coming) = card;
+        gpu.gpu_model = l->gpu_model;
+    remember(c, &gpu);
+    *snapshot_add_gpu(&c->coming) = gpu;
     return 0;
 }
 
@@ -216,28 +216,25 @@ static int on_at(struct driver_child *c, json_t *j, struct err *e)
 {
     struct fields f;
     fields_open(&f, j, "at message", e);
-    const char *card = fields_text(&f, "card", FIELD_OPTIONAL, CARD_UUID_SIZE - 1);
+    const char *gpu = fields_text(&f, "card", FIELD_OPTIONAL, GPU_UUID_SIZE - 1);
     int64_t since = fields_i64(&f, "since", FIELD_REQUIRED, 0, INT64_MAX, 0);
-    int code = fields_close(&f, FIELDS_OPEN);
+    int code = fields_close(&f, FIELDS_LENIENT);
     if (code < 0)
         return code;
-    c->starting = text_same(card, DRIVER_AT_START);
-    c->at_card = card && !c->starting;
+    c->starting = text_same(gpu, DRIVER_PROGRESS_START);
+    c->at_gpu = gpu && !c->starting;
     c->at = (struct driver_skip){ .index = -1 };
     c->at_since_boot_us = since;
-    if (!c->at_card)
+    if (!c->at_gpu)
         return 0;
-    if (text_starts(card, "index:")) {
-        c->at.index = strtol(card + strlen("index:"), NULL, 10);
+    if (text_starts(gpu, "index:")) {
+        c->at.index = strtol(gpu + strlen("index:"), NULL, 10);
         return 0;
     }
-    bool by_uuid = text_starts(card, "GPU-");
-    const struct card *l = by_uuid ? last_by_uuid(c, card) : last_by_bus(c, card);
-    (void)snprintf(c->at.uuid, sizeof c->at.uuid, "%s", by_uuid ? card : l ? l->uuid : "");
-    (void)snprintf(c->at.bus_id, sizeof c->at.bus_id, "%.31s",
-                   !by_uuid ? card
-                   : l      ? l->bus_id
-                            : "");
+    bool by_uuid = text_starts(gpu, "GPU-");
+    const struct gpu *l = by_uuid ? last_by_uuid(c, gpu) : last_by_bus(c, gpu);
+    (void)snprintf(c->at.uuid, sizeof c->at.uuid, "%s", by_uuid ? gpu : l ? l->uuid : "");
+    (void)snprintf(c->at.bus_id, sizeof c->at.bus_id, "%.31s", !by_uuid ? gpu : l ? l->bus_id : "");
     return 0;
 }
 
@@ -259,7 +256,7 @@ static int on_logged(struct driver_child *c, json_t *j, struct err *e)
     struct fields f;
     fields_open(&f, j, "logged message", e);
     read_logged(c, &f);
-    return fields_close(&f, FIELDS_OPEN);
+    return fields_close(&f, FIELDS_LENIENT);
 }
 
 static int on_snapshot(struct driver_child *c, json_t *j, struct driver_reply *ret, struct err *e)
@@ -275,7 +272,7 @@ static int on_snapshot(struct driver_child *c, json_t *j, struct driver_reply *r
     fields_copy(&f, "nvml_version", FIELD_OPTIONAL, s->nvml_version, sizeof s->nvml_version);
     fields_copy(&f, "log_trouble", FIELD_OPTIONAL, c->log_trouble, sizeof c->log_trouble);
     read_logged(c, &f);
-    int code = fields_close(&f, FIELDS_OPEN);
+    int code = fields_close(&f, FIELDS_LENIENT);
     if (code < 0)
         return code;
     ret->kind = DRIVER_REPLY_SNAPSHOT;
@@ -290,9 +287,9 @@ static int on_step(json_t *j, struct driver_reply *ret, struct err *e)
     fields_open(&f, j, "step message", e);
     read_result(&f, ret);
     json_t *step = fields_object(&f, "step", FIELD_REQUIRED);
-    int code = fields_close(&f, FIELDS_OPEN);
+    int code = fields_close(&f, FIELDS_LENIENT);
     if (code == 0)
-        code = step_from_json(step, &ret->step, e);
+        code = mig_step_from_json(step, &ret->step, e);
     ret->kind = DRIVER_REPLY_STEP;
     return code < 0 ? code : 1;
 }
@@ -303,7 +300,7 @@ static int on_restored(json_t *j, struct driver_reply *ret, struct err *e)
     fields_open(&f, j, "restored message", e);
     read_result(&f, ret);
     json_t *what = fields_object(&f, "restore", FIELD_REQUIRED);
-    int code = fields_close(&f, FIELDS_OPEN);
+    int code = fields_close(&f, FIELDS_LENIENT);
     if (code == 0)
         code = restore_from_json(what, &ret->restore, e);
     ret->kind = DRIVER_REPLY_RESTORED;
@@ -318,7 +315,7 @@ static int on_message(struct driver_child *c, json_t *j, struct driver_reply *re
     if (text_same(word, "at"))
         return on_at(c, j, e);
     if (text_same(word, "card"))
-        return on_card(c, j, e);
+        return on_gpu(c, j, e);
     if (text_same(word, "logged"))
         return on_logged(c, j, e);
     if (text_same(word, "begin")) {
@@ -362,9 +359,10 @@ int driver_child_read(struct driver_child *c, struct driver_reply *ret, struct e
     }
 }
 
-const struct driver_skip *driver_child_at(const struct driver_child *c, int64_t *ret_since_boot_us)
+const struct driver_skip *driver_child_current_gpu(const struct driver_child *c,
+                                                   int64_t *ret_since_boot_us)
 {
-    if (!c->at_card)
+    if (!c->at_gpu)
         return NULL;
     if (ret_since_boot_us)
         *ret_since_boot_us = c->at_since_boot_us;

@@ -30,7 +30,7 @@ int skips_from_json(json_t *j, struct driver_skip **ret, size_t *ret_count, stru
         fields_copy(&f, "uuid", FIELD_OPTIONAL, list[i].uuid, sizeof list[i].uuid);
         fields_copy(&f, "bus_id", FIELD_OPTIONAL, list[i].bus_id, sizeof list[i].bus_id);
         list[i].index = fields_i64(&f, "index", FIELD_OPTIONAL, INT64_MIN, INT64_MAX, -1);
-        int code = fields_close(&f, FIELDS_OPEN);
+        int code = fields_close(&f, FIELDS_LENIENT);
         if (code < 0)
             return code;
     }
@@ -65,7 +65,7 @@ int event_from_json(json_t *j, struct driver_event *ret, struct err *e)
         (enum event_severity)fields_u64(&f, "severity", FIELD_OPTIONAL, 0, EVENT_ERROR, 0);
     ev.nvswitch = fields_bool(&f, "nvswitch", false);
     ev.pid = (pid_t)fields_i64(&f, "pid", FIELD_OPTIONAL, 0, INT32_MAX, 0);
-    int code = fields_close(&f, FIELDS_OPEN);
+    int code = fields_close(&f, FIELDS_LENIENT);
     if (code == 0)
         *ret = ev;
     return code;
@@ -99,7 +99,7 @@ int restore_from_json(json_t *j, struct driver_restore *ret, struct err *e)
     r.settings.app_sm_mhz = read_u32(&f, "app_sm_mhz");
     r.settings.app_mem_mhz = read_u32(&f, "app_mem_mhz");
     r.unlock = fields_bool(&f, "unlock", false);
-    int code = fields_close(&f, FIELDS_OPEN);
+    int code = fields_close(&f, FIELDS_LENIENT);
     if (code == 0)
         *ret = r;
     return code;

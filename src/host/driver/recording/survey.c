@@ -22,7 +22,7 @@ struct surveying {
     const struct survey *s;
     struct survey_result result;
     struct snapshot snapshot;
-    const struct card *card; /* in `snapshot` */
+    const struct gpu *gpu; /* in `snapshot` */
 };
 
 static void surveying_done(struct surveying *w)
@@ -40,18 +40,18 @@ static void begin_phase(const struct surveying *w, const char *action, const cha
 /* A snapshot of this GPU alone: another one may hang. On failure the previous one stays. */
 static int refresh(struct surveying *w, struct err *e)
 {
-    auto_free struct driver_skip *others = mem_new(DRIVER_CARDS_MAX * sizeof *others);
+    auto_free struct driver_skip *others = mem_new(DRIVER_GPUS_MAX * sizeof *others);
     struct snapshot now = SNAPSHOT_INIT;
-    for (int64_t i = 0; i < DRIVER_CARDS_MAX; i++)
+    for (int64_t i = 0; i < DRIVER_GPUS_MAX; i++)
         others[i].index = i == w->s->index ? -1 : i;
-    int r = driver_snapshot(w->d, others, DRIVER_CARDS_MAX, &now, e);
-    for (size_t i = 0; r == 0 && i < now.card_count; i++) {
-        if (now.cards[i].index != w->s->index)
+    int r = driver_snapshot(w->d, others, DRIVER_GPUS_MAX, &now, e);
+    for (size_t i = 0; r == 0 && i < now.gpu_count; i++) {
+        if (now.gpus[i].index != w->s->index)
             continue;
         snapshot_done(&w->snapshot);
-        now.cards[i].ordinal = w->s->ordinal;
+        now.gpus[i].ordinal = w->s->ordinal;
         w->snapshot = now;
-        w->card = &now.cards[i];
+        w->gpu = &now.gpus[i];
         return 0;
     }
     snapshot_done(&now);
@@ -82,7 +82,8 @@ static int start_probe(const char *probe, const char *uuid, int *ret_fd, pid_t *
     for (char **entry = environ; *entry; entry++)
         if (!text_starts(*entry, "CUDA_VISIBLE_DEVICES="))
             strv_add(&env, *entry);
-    int r = run_spawn((char *const *)argv, env, (int[]){ theirs, theirs, -1 }, 3, ret_pid, e);
+    int r =
+        subprocess_spawn((char *const *)argv, env, (int[]){ theirs, theirs, -1 }, 3, ret_pid, e);
     strv_free(env);
     if (r == 0)
         *ret_fd = take_fd(ours);
@@ -104,13 +105,13 @@ static json_t *read_report(int fd)
     return json_loads(line.buf, 0, NULL);
 }
 
-static int64_t used_bytes(const struct card *c)
+static int64_t used_bytes(const struct gpu *c)
 {
     return (int64_t)(c->slice_count ? c->slices[0].mem_used_bytes : c->mem_used_bytes);
 }
 
 /* Numbers only: the probe's error text can hold paths. */
-static json_t *describe_probe(json_t *report, pid_t pid, const struct card *c)
+static json_t *describe_probe(json_t *report, pid_t pid, const struct gpu *c)
 {
     json_t *device = json_array_get(json_object_get(report, "devices"), 0);
     json_t *seen = json_pack("{s:O*, s:O*, s:O*, s:i}", "multiprocessors",
@@ -129,7 +130,7 @@ static void run_probe(struct surveying *w, const char *uuid)
     struct err why = ERR_INIT;
     auto_close int fd = -1;
     pid_t pid = 0;
-    int64_t before = used_bytes(w->card);
+    int64_t before = used_bytes(w->gpu);
     if (start_probe(w->s->probe, uuid, &fd, &pid, &why) < 0) {
         note_refusal(w, &why);
         return;
@@ -138,13 +139,13 @@ static void run_probe(struct surveying *w, const char *uuid)
     const char *trouble =
         report ? json_string_value(json_object_get(report, "trouble")) : "no report in time";
     (void)refresh(w, NULL); /* a failure is in the recording */
-    json_t *seen = describe_probe(report, pid, w->card);
+    json_t *seen = describe_probe(report, pid, w->gpu);
     if (!report || shutdown(fd, SHUT_WR) < 0)
         (void)kill(pid, SIGKILL); /* it may have exited */
     while (waitpid(pid, NULL, 0) < 0 && errno == EINTR)
         ;
     (void)refresh(w, NULL); /* as above */
-    json_put_i64(seen, "left_bytes", used_bytes(w->card) - before);
+    json_put_i64(seen, "left_bytes", used_bytes(w->gpu) - before);
     auto_free char *on = text_fmt("gpu%u", w->s->index);
     record_line(json_pack("{s:s, s:s, s:[], s:i, s:[o]}", "call", "divvy-probe", "on", on, "in",
                           "code", trouble != NULL, "out", seen));
@@ -174,7 +175,7 @@ static void try_settings(const struct surveying *w)
         (void)lib->nvmlDeviceResetMemoryLockedClocks(dev);
 }
 
-static bool try_step(struct surveying *w, struct step *s, enum step_kind kind)
+static bool try_step(struct surveying *w, struct mig_step *s, enum mig_step_kind kind)
 {
     struct err why = ERR_INIT;
     s->kind = kind;
@@ -186,8 +187,8 @@ static bool try_step(struct surveying *w, struct step *s, enum step_kind kind)
 
 static int try_profile(struct surveying *w, const struct profile *p, struct err *e)
 {
-    struct step s;
-    step_init(&s, STEP_GI_CREATE, w->card);
+    struct mig_step s;
+    mig_step_init(&s, STEP_GI_CREATE, w->gpu);
     s.profile_id = p->id;
     s.start = p->starts[0];
     s.units = p->units;
@@ -211,7 +212,7 @@ static int try_profiles(struct surveying *w, struct err *e)
 {
     begin_phase(w, "list", "profiles");
     int r = refresh(w, e);
-    auto_free struct board *b = mem_dup(&w->card->board, sizeof *b);
+    auto_free struct gpu_model *b = mem_dup(&w->gpu->gpu_model, sizeof *b);
     for (uint32_t i = 0; r == 0 && i < b->profile_count && !*w->s->stop; i++)
         r = try_profile(w, &b->profiles[i], e);
     return r;
@@ -219,28 +220,28 @@ static int try_profiles(struct surveying *w, struct err *e)
 
 static int try_with_mig_enabled(struct surveying *w, struct err *e)
 {
-    struct step s;
-    step_init(&s, STEP_MIG_ON, w->card);
+    struct mig_step s;
+    mig_step_init(&s, STEP_MIG_ON, w->gpu);
     begin_phase(w, "enable", "MIG");
     int r = try_step(w, &s, STEP_MIG_ON) ? try_profiles(w, e) : 0;
     begin_phase(w, "disable", "MIG");
     if (r == 0)
         r = refresh(w, e);
-    if (r < 0 || (!w->card->mig_now && !w->card->mig_pending))
+    if (r < 0 || (!w->gpu->mig_now && !w->gpu->mig_pending))
         return r;
     s.kind = STEP_MIG_OFF; /* also withdraws a mode that is only pending */
     return driver_step(w->d, &s, &s, e);
 }
 
-const char *survey_obstacle(const struct card *c)
+const char *survey_obstacle(const struct gpu *c)
 {
-    if (c->health != CARD_OK)
+    if (c->health != GPU_OK)
         return "it is not healthy";
     if (c->process_count)
         return "processes are using it";
     if (c->slice_count)
         return "it has slices; 'divvy slice destroy ADDRESS' removes an idle one";
-    if (c->mig_now && !(c->known & KNOW_SLICES))
+    if (c->mig_now && !(c->known & KNOWN_SLICES))
         return "its slices cannot be listed";
     return c->mig_now != c->mig_pending ? "a change of its MIG mode is pending" : NULL;
 }
@@ -250,16 +251,16 @@ int survey_run(struct driver *d, const struct survey *s, struct survey_result *r
     AUTO(surveying) struct surveying w = { .d = d, .s = s, .snapshot = SNAPSHOT_INIT };
     begin_phase(&w, "use", "GPU");
     int r = refresh(&w, e);
-    if (r < 0 || !w.card)
+    if (r < 0 || !w.gpu)
         return r;
-    if (survey_obstacle(w.card))
-        return err_set(e, -EBUSY, "cannot record gpu%u: %s", s->ordinal, survey_obstacle(w.card));
+    if (survey_obstacle(w.gpu))
+        return err_set(e, -EBUSY, "cannot record gpu%u: %s", s->ordinal, survey_obstacle(w.gpu));
     try_settings(&w);
-    if (w.card->mig_now) {
+    if (w.gpu->mig_now) {
         r = try_profiles(&w, e);
     } else {
-        run_probe(&w, w.card->uuid);
-        r = w.card->mig_capable && !*s->stop ? try_with_mig_enabled(&w, e) : 0;
+        run_probe(&w, w.gpu->uuid);
+        r = w.gpu->mig_capable && !*s->stop ? try_with_mig_enabled(&w, e) : 0;
     }
     if (r < 0)
         return err_wrap(e, r, "gpu%u was not restored (see divvy gpus)", s->ordinal);

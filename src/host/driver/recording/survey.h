@@ -24,7 +24,7 @@ struct survey_result {
 };
 
 /* Why the GPU cannot be surveyed now, or NULL. */
-const char *survey_obstacle(const struct card *c);
+const char *survey_obstacle(const struct gpu *c);
 
 /*
  * The caller holds the GPU's lock. Blocks for some seconds per profile. -EBUSY with nothing

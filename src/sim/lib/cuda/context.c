@@ -8,7 +8,7 @@
 #define CONTEXT_BYTES (UINT64_C(128) << 20) /* a context takes memory before anything is asked */
 #define PAGE_BYTES (UINT64_C(2) << 20)      /* memory is taken in pages of 2 MiB */
 
-struct allocation {
+struct memory_block {
     CUdeviceptr address;
     uint64_t bytes; /* asked */
     uint64_t taken; /* whole pages */
@@ -20,9 +20,9 @@ struct cuda_context {
     uint32_t primary_refs; /* 0: made by cuCtxCreate */
     bool primary;
     uint64_t memory_bytes;
-    struct allocation *allocations;
+    struct memory_block *allocations;
     size_t allocation_count, allocation_alloc;
-    int64_t asked_us; /* run_add_locked's word for its last kernel */
+    int64_t asked_us; /* kernel_queue_locked's word for its last kernel */
 };
 
 static struct cuda_context *contexts;
@@ -45,15 +45,15 @@ static struct sim_use *use_of(struct sim_use *uses, uint32_t *count, const struc
 {
     const struct device *d = device_at(c->device);
     for (uint32_t i = 0; i < *count; i++)
-        if (uses[i].card == d->place.ordinal && uses[i].gi == d->place.gi &&
+        if (uses[i].gpu == d->place.ordinal && uses[i].gi == d->place.gi &&
             uses[i].ci == d->place.ci)
             return &uses[i];
     uses[*count] = (struct sim_use){
-        .card = d->place.ordinal,
+        .gpu = d->place.ordinal,
         .gi = d->place.gi,
         .ci = d->place.ci,
         .kind = process_kind(),
-        .load_percent = run_load(c->device),
+        .load_percent = kernel_load_percent(c->device),
     };
     return &uses[(*count)++];
 }
@@ -73,21 +73,21 @@ static __attribute__((destructor)) void leave(void)
 {
     if (device_machine() && contexts)
         (void)sim_use_set(device_machine(), NULL, 0, NULL); /* we end: nobody to tell */
-    run_leave();
+    kernel_queue_leave();
 }
 
 /* ---- is it still there? ---- */
 
-static CUresult check_place(const struct device *d, const struct sim_card *card)
+static CUresult check_place(const struct device *d, const struct sim_gpu *gpu)
 {
-    if (card->faults & SIM_FAULT_LOST)
+    if (gpu->faults & SIM_FAULT_LOST)
         return CUDA_ERROR_LAUNCH_FAILED;
-    if (d->place.gi == VISIBLE_CARD)
-        return card->mig_current ? CUDA_ERROR_UNKNOWN : CUDA_SUCCESS;
-    const struct sim_gi *g = &card->gi[d->place.gi];
+    if (d->place.gi == VISIBLE_WHOLE_GPU)
+        return gpu->mig_current ? CUDA_ERROR_UNKNOWN : CUDA_SUCCESS;
+    const struct sim_gi *g = &gpu->gi[d->place.gi];
     bool same =
-        card->mig_current && g->used && g->ci[d->place.ci].used &&
-        g->ci[d->place.ci].incarnation == d->card.gi[d->place.gi].ci[d->place.ci].incarnation;
+        gpu->mig_current && g->used && g->ci[d->place.ci].used &&
+        g->ci[d->place.ci].incarnation == d->gpu.gi[d->place.gi].ci[d->place.ci].incarnation;
     return same ? CUDA_SUCCESS : CUDA_ERROR_UNKNOWN;
 }
 
@@ -116,11 +116,11 @@ static bool was_rebooted(void)
 CUresult context_check_locked(CUcontext c)
 {
     const struct device *d = device_at(c->device);
-    struct sim_card card;
+    struct sim_gpu gpu;
     if (machine_is_gone(device_machine()) || was_rebooted())
         return CUDA_ERROR_UNKNOWN;
-    machine_card(device_machine(), d->place.ordinal, &card);
-    return check_place(d, &card);
+    machine_gpu(device_machine(), d->place.ordinal, &gpu);
+    return check_place(d, &gpu);
 }
 
 static bool is_ours(const struct cuda_context *c)
@@ -282,7 +282,7 @@ static CUresult take_locked(struct cuda_context *c, size_t bytes, CUdeviceptr *r
     }
     ARRAY_ROOM(c->allocations, c->allocation_alloc, c->allocation_count + 1);
     c->allocations[c->allocation_count++] =
-        (struct allocation){ .address = next_address, .bytes = bytes, .taken = taken };
+        (struct memory_block){ .address = next_address, .bytes = bytes, .taken = taken };
     *ret = next_address;
     next_address += taken;
     return CUDA_SUCCESS;
@@ -335,7 +335,7 @@ static CUresult info_locked(const struct device *d, size_t *ret_free, size_t *re
     uint64_t total = d->total_bytes;
     uint64_t used = sim_memory_used(procs, count, d->place.ordinal, d->place.gi);
     uint64_t free_bytes = used < total ? total - used : 0;
-    if (d->place.gi == VISIBLE_CARD &&
+    if (d->place.gi == VISIBLE_WHOLE_GPU &&
         sim_limit_shown(device_machine(), d->place.ordinal, procs, count, &total, &used))
         free_bytes = used >= total ? 0 : total - used < free_bytes ? total - used : free_bytes;
     free(procs);
@@ -361,14 +361,14 @@ CUDA(cuMemGetInfo_v2, size_t *ret_free, size_t *ret_total)
 
 CUresult context_launch_locked(CUcontext c, uint64_t duration_ns)
 {
-    c->asked_us = run_add_locked(c->device, (int64_t)(duration_ns / 1000));
+    c->asked_us = kernel_queue_locked(c->device, (int64_t)(duration_ns / 1000));
     return CUDA_SUCCESS;
 }
 
 CUDA(cuCtxSynchronize, void)
 {
     struct cuda_context *c;
-    struct sim_card card;
+    struct sim_gpu gpu;
     device_lock();
     CUresult rc = context_current_locked(&c);
     int64_t asked_us = rc == CUDA_SUCCESS ? c->asked_us : 0;
@@ -376,8 +376,8 @@ CUDA(cuCtxSynchronize, void)
     device_unlock();
     if (rc != CUDA_SUCCESS)
         return rc;
-    machine_gate(device_machine(), device_at(device)->place.ordinal, &card);
-    run_wait(device, asked_us);
+    machine_apply_delay_faults(device_machine(), device_at(device)->place.ordinal, &gpu);
+    subprocess_run(device, asked_us);
     device_lock();
     rc = context_current_locked(&c);
     device_unlock();

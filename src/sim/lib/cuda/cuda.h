@@ -62,8 +62,8 @@ enum {
 
 struct device {
     struct visible_device place;
-    const struct sim_board *board;
-    struct sim_card card; /* as it was at cuInit */
+    const struct sim_gpu_model *gpu_model;
+    struct sim_gpu gpu;   /* as it was at cuInit */
     char uuid[48];        /* "MIG-..." or "GPU-..." */
     uint64_t total_bytes; /* what programs can have there */
 };
@@ -92,13 +92,13 @@ CUresult context_launch_locked(CUcontext c, uint64_t duration_ns);
 
 /* ---- kernel_timing.c: the time of a device, which other processes want, too (sim/time_slicing.h) ---- */
 
-/* Queues so much work; the answer is for run_wait. */
-int64_t run_add_locked(CUdevice device, int64_t length_us);
+/* Queues so much work; the answer is for subprocess_run. */
+int64_t kernel_queue_locked(CUdevice device, int64_t length_us);
 /* Until that work has been done. The lock is not held. */
-void run_wait(CUdevice device, int64_t asked_us);
+void subprocess_run(CUdevice device, int64_t asked_us);
 /* Part of the last second that kernels of this process ran there, 0 to 100. */
-uint32_t run_load(CUdevice device);
+uint32_t kernel_load_percent(CUdevice device);
 /* The process ends: what it has queued goes. */
-void run_leave(void);
+void kernel_queue_leave(void);
 
 #endif

@@ -71,30 +71,30 @@ CUresult device_code(int rc)
 
 /* ---- enumeration ---- */
 
-static void look_at_parts(const struct sim_card *c, const char *root, struct visible_card *ret)
+static void look_at_parts(const struct sim_gpu *c, const char *root, struct visible_gpu *ret)
 {
     uint32_t gi, ci;
     for (uint32_t i = 0; mig_device_at(c, i, &gi, &ci); i++) {
-        if (ret->part_count == VISIBLE_PARTS_MAX)
+        if (ret->part_count == VISIBLE_MIG_DEVICES_MAX)
             return;
         if (sim_root_may_use_instance(root, c->minor, gi, ci) < 0)
             continue;
-        struct visible_part *p = &ret->parts[ret->part_count++];
+        struct visible_mig_device *p = &ret->parts[ret->part_count++];
         p->gi = gi;
         p->ci = ci;
         sim_mig_uuid(c, gi, ci, p->uuid);
     }
 }
 
-static void look_at_cards(const struct sim_state *st, const char *root, struct visible_world *w)
+static void look_at_gpus(const struct sim_state *st, const char *root, struct visible_machine *w)
 {
-    for (uint32_t i = 0; i < st->card_count; i++) {
-        const struct sim_card *c = &st->cards[i];
-        const struct sim_board *b = &machine_boards(cuda.machine)[c->board];
-        if ((c->faults & SIM_FAULT_LOST) || sim_root_may_use_card(root, c->minor) < 0)
+    for (uint32_t i = 0; i < st->gpu_count; i++) {
+        const struct sim_gpu *c = &st->gpus[i];
+        const struct sim_gpu_model *b = &machine_gpu_models(cuda.machine)[c->gpu_model];
+        if ((c->faults & SIM_FAULT_LOST) || sim_root_may_use_gpu(root, c->minor) < 0)
             continue;
-        struct visible_card *v = &w->cards[w->card_count++];
-        *v = (struct visible_card){
+        struct visible_gpu *v = &w->gpus[w->gpu_count++];
+        *v = (struct visible_gpu){
             .ordinal = i,
             .speed = (uint64_t)b->sm * b->cores_per_sm * b->clock_sm_max_mhz,
             .mig = c->mig_current,
@@ -109,22 +109,22 @@ static void fill_device(struct device *d, const struct visible_device *place,
                         const struct sim_state *st)
 {
     d->place = *place;
-    d->card = st->cards[place->ordinal];
-    d->board = &machine_boards(cuda.machine)[d->card.board];
-    d->total_bytes = sim_memory_usable(d->board, &d->card, place->gi);
-    if (place->gi == VISIBLE_CARD)
-        memcpy(d->uuid, d->card.uuid, sizeof d->uuid);
+    d->gpu = st->gpus[place->ordinal];
+    d->gpu_model = &machine_gpu_models(cuda.machine)[d->gpu.gpu_model];
+    d->total_bytes = sim_memory_usable(d->gpu_model, &d->gpu, place->gi);
+    if (place->gi == VISIBLE_WHOLE_GPU)
+        memcpy(d->uuid, d->gpu.uuid, sizeof d->uuid);
     else
-        sim_mig_uuid(&d->card, place->gi, place->ci, d->uuid);
+        sim_mig_uuid(&d->gpu, place->gi, place->ci, d->uuid);
 }
 
 /* What the fault seen-by-all adds to what a program was given. */
 static size_t add_seen_by_all(const struct sim_state *st, struct visible_device *found,
                               size_t count)
 {
-    for (uint32_t i = 0; i < st->card_count; i++) {
-        const struct sim_card *c = &st->cards[i];
-        uint32_t gi = VISIBLE_CARD, ci = VISIBLE_CARD;
+    for (uint32_t i = 0; i < st->gpu_count; i++) {
+        const struct sim_gpu *c = &st->gpus[i];
+        uint32_t gi = VISIBLE_WHOLE_GPU, ci = VISIBLE_WHOLE_GPU;
         if (!(c->faults & SIM_FAULT_SEEN_BY_ALL))
             continue;
         for (uint32_t k = 0; c->mig_current ? mig_device_at(c, k, &gi, &ci) : k == 0; k++) {
@@ -144,17 +144,17 @@ static CUresult enumerate(const struct sim_state *st)
     auto_free char *root = sim_root_path(cuda.machine);
     if (sim_root_may_open(root, "dev/nvidia-uvm") < 0)
         return CUDA_ERROR_UNKNOWN;
-    auto_free struct visible_card *cards = mem_new(SIM_CARDS_MAX * sizeof *cards);
-    struct visible_world world = { .branch = sim_branch(st), .cards = cards };
+    auto_free struct visible_gpu *gpus = mem_new(SIM_GPUS_MAX * sizeof *gpus);
+    struct visible_machine world = { .branch = sim_branch(st), .gpus = gpus };
     struct visible_device found[VISIBLE_MAX];
-    look_at_cards(st, root, &world);
+    look_at_gpus(st, root, &world);
     size_t count =
         visible_devices(&world, getenv("CUDA_VISIBLE_DEVICES"), getenv("CUDA_DEVICE_ORDER"), found);
     count = add_seen_by_all(st, found, count);
     if (count == 0)
         return CUDA_ERROR_NO_DEVICE;
     for (size_t i = 0; i < count; i++)
-        if (st->cards[found[i].ordinal].fabric != SIM_FABRIC_READY)
+        if (st->gpus[found[i].ordinal].fabric != SIM_FABRIC_READY)
             return CUDA_ERROR_SYSTEM_NOT_READY;
     free(cuda.devices); /* of a cuInit that failed */
     cuda.devices = mem_new(count * sizeof *cuda.devices);
@@ -170,7 +170,7 @@ static CUresult initialise(void)
     if (!cuda.machine && machine_open(NULL, &cuda.machine, NULL) < 0)
         return CUDA_ERROR_NO_DEVICE;
     machine_read(cuda.machine, st);
-    if (!machine_library_fits(cuda.machine, st->installed.version))
+    if (!machine_library_is_compatible(cuda.machine, st->installed.version))
         return CUDA_ERROR_SYSTEM_DRIVER_MISMATCH;
     cuda.boot = st->boot;
     cuda.cuda_version = st->cuda_version;
@@ -197,7 +197,7 @@ uint32_t entry_gpus(const struct entry_call *call)
     return gpus;
 }
 
-int entry_refusal(const struct entry_call *call)
+int entry_permission_error(const struct entry_call *call)
 {
     (void)call; /* no CUDA call is privileged */
     return CUDA_SUCCESS;
@@ -212,8 +212,8 @@ CUDA(cuInit, unsigned int flags)
     cuda.ready = rc == CUDA_SUCCESS;
     device_unlock();
     for (uint32_t i = 0; rc == CUDA_SUCCESS && i < device_count(); i++) {
-        struct sim_card card;
-        machine_gate(cuda.machine, cuda.devices[i].place.ordinal, &card);
+        struct sim_gpu gpu;
+        machine_apply_delay_faults(cuda.machine, cuda.devices[i].place.ordinal, &gpu);
     }
     return rc;
 }
@@ -274,13 +274,13 @@ CUDA(cuDeviceGetName, char *ret_name, int len, CUdevice device)
         return rc;
     if (len <= 0)
         return CUDA_ERROR_INVALID_VALUE;
-    const char *profile = d->place.gi == VISIBLE_CARD
+    const char *profile = d->place.gi == VISIBLE_WHOLE_GPU
                               ? NULL
-                              : mig_device_profile(d->board, &d->card, d->place.gi, d->place.ci);
+                              : mig_device_profile(d->gpu_model, &d->gpu, d->place.gi, d->place.ci);
     char told[64] = "";
     if (profile)
         machine_profile_name(cuda.machine, profile, told);
-    (void)snprintf(ret_name, (size_t)len, "%s%s%s", d->board->name, profile ? " MIG " : "",
+    (void)snprintf(ret_name, (size_t)len, "%s%s%s", d->gpu_model->name, profile ? " MIG " : "",
                    told); /* CUDA cuts, too */
     return CUDA_SUCCESS;
 }
@@ -306,7 +306,7 @@ CUDA(cuDeviceGetUuid, CUuuid *ret_uuid, CUdevice device)
     const struct device *d;
     CUresult rc = find_device(device, ret_uuid, &d);
     if (rc == CUDA_SUCCESS)
-        uuid_bytes(d->card.uuid, ret_uuid);
+        uuid_bytes(d->gpu.uuid, ret_uuid);
     return rc;
 }
 
@@ -328,7 +328,7 @@ CUDA(cuDeviceTotalMem_v2, size_t *ret_bytes, CUdevice device)
     if (rc != CUDA_SUCCESS)
         return rc;
     *ret_bytes = d->total_bytes;
-    if (d->place.gi == VISIBLE_CARD &&
+    if (d->place.gi == VISIBLE_WHOLE_GPU &&
         sim_limit_shown(cuda.machine, d->place.ordinal, NULL, 0, &total, &used) &&
         total < d->total_bytes)
         *ret_bytes = total;
@@ -343,17 +343,17 @@ CUDA(cuDeviceGetPCIBusId, char *ret_id, int len, CUdevice device)
         return rc;
     if (len < 13)
         return CUDA_ERROR_INVALID_VALUE;
-    (void)snprintf(ret_id, (size_t)len, "%04X:%02X:%02X.0", d->card.pci_domain, d->card.pci_bus,
-                   d->card.pci_device); /* 12 characters */
+    (void)snprintf(ret_id, (size_t)len, "%04X:%02X:%02X.0", d->gpu.pci_domain, d->gpu.pci_bus,
+                   d->gpu.pci_device); /* 12 characters */
     return CUDA_SUCCESS;
 }
 
 static uint32_t multiprocessors(const struct device *d)
 {
-    if (d->place.gi == VISIBLE_CARD)
-        return d->board->sm;
-    const struct sim_gi *g = &d->card.gi[d->place.gi];
-    return d->board->profiles[g->profile].ci[g->ci[d->place.ci].profile].sm;
+    if (d->place.gi == VISIBLE_WHOLE_GPU)
+        return d->gpu_model->sm;
+    const struct sim_gi *g = &d->gpu.gi[d->place.gi];
+    return d->gpu_model->profiles[g->profile].ci[g->ci[d->place.ci].profile].sm;
 }
 
 /* CU_DEVICE_ATTRIBUTE_* by number. */
@@ -363,22 +363,22 @@ static bool attribute(const struct device *d, int which, uint32_t *ret)
         int which;
         uint32_t value;
     } known[] = {
-        { 1, 1024 },                                        /* MAX_THREADS_PER_BLOCK */
-        { 10, 32 },                                         /* WARP_SIZE */
-        { 13, d->board->clock_sm_max_mhz * 1000 },          /* CLOCK_RATE, kHz */
-        { 16, multiprocessors(d) },                         /* MULTIPROCESSOR_COUNT */
-        { 18, d->board->memory_kind == SIM_MEMORY_SYSTEM }, /* INTEGRATED */
-        { 20, d->card.compute_mode },                       /* COMPUTE_MODE */
-        { 32, d->board->ecc },                              /* ECC_ENABLED */
-        { 33, d->card.pci_bus },                            /* PCI_BUS_ID */
-        { 34, d->card.pci_device },                         /* PCI_DEVICE_ID */
-        { 35, 0 },                                          /* TCC_DRIVER */
-        { 36, d->board->clock_mem_mhz * 1000 },             /* MEMORY_CLOCK_RATE, kHz */
-        { 39, 2048 },                                       /* MAX_THREADS_PER_MULTIPROCESSOR */
-        { 41, 1 },                                          /* UNIFIED_ADDRESSING */
-        { 50, d->card.pci_domain },                         /* PCI_DOMAIN_ID */
-        { 75, d->board->cc_major },                         /* COMPUTE_CAPABILITY_MAJOR */
-        { 76, d->board->cc_minor },                         /* COMPUTE_CAPABILITY_MINOR */
+        { 1, 1024 },                                            /* MAX_THREADS_PER_BLOCK */
+        { 10, 32 },                                             /* WARP_SIZE */
+        { 13, d->gpu_model->clock_sm_max_mhz * 1000 },          /* CLOCK_RATE, kHz */
+        { 16, multiprocessors(d) },                             /* MULTIPROCESSOR_COUNT */
+        { 18, d->gpu_model->memory_kind == SIM_MEMORY_SYSTEM }, /* INTEGRATED */
+        { 20, d->gpu.compute_mode },                            /* COMPUTE_MODE */
+        { 32, d->gpu_model->ecc },                              /* ECC_ENABLED */
+        { 33, d->gpu.pci_bus },                                 /* PCI_BUS_ID */
+        { 34, d->gpu.pci_device },                              /* PCI_DEVICE_ID */
+        { 35, 0 },                                              /* TCC_DRIVER */
+        { 36, d->gpu_model->clock_mem_mhz * 1000 },             /* MEMORY_CLOCK_RATE, kHz */
+        { 39, 2048 },                                           /* MAX_THREADS_PER_MULTIPROCESSOR */
+        { 41, 1 },                                              /* UNIFIED_ADDRESSING */
+        { 50, d->gpu.pci_domain },                              /* PCI_DOMAIN_ID */
+        { 75, d->gpu_model->cc_major },                         /* COMPUTE_CAPABILITY_MAJOR */
+        { 76, d->gpu_model->cc_minor },                         /* COMPUTE_CAPABILITY_MINOR */
     };
     for (size_t i = 0; i < sizeof known / sizeof *known; i++) {
         if (known[i].which == which) {

@@ -20,20 +20,21 @@ struct run {
 };
 
 static struct run runs[VISIBLE_MAX]; /* by device */
-static struct turns *turns;
+static struct time_slicer *turns;
 static bool load_thread_runs;
 
-static struct sim_seat seat_on(CUdevice device)
+static struct sim_runner_id seat_on(CUdevice device)
 {
     static pid_t pid; /* a child that was forked has its own */
     static uint64_t start_ticks;
     const struct visible_device *p = &device_at(device)->place;
     if (pid != getpid()) {
         pid = getpid();
-        (void)sim_process_started(pid, &start_ticks); /* without /proc nobody else is seen either */
+        (void)sim_process_start_time(pid,
+                                     &start_ticks); /* without /proc nobody else is seen either */
     }
-    return (struct sim_seat){
-        .card = p->ordinal, .gi = p->gi, .ci = p->ci, .pid = pid, .start_ticks = start_ticks
+    return (struct sim_runner_id){
+        .gpu = p->ordinal, .gi = p->gi, .ci = p->ci, .pid = pid, .start_ticks = start_ticks
     };
 }
 
@@ -42,10 +43,10 @@ static struct sim_seat seat_on(CUdevice device)
 static bool measure(CUdevice device, int64_t now_us)
 {
     struct run *r = &runs[device];
-    struct sim_seat s = seat_on(device);
+    struct sim_runner_id s = seat_on(device);
     int64_t look_us;
     int64_t elapsed_us = now_us - r->window_us;
-    int64_t done_us = turns_done(turns, &s, r->asked_us, &look_us);
+    int64_t done_us = time_slicer_progress(turns, &s, r->asked_us, &look_us);
     if (elapsed_us > 0) {
         int64_t percent = (done_us - r->window_done_us) * 100 / elapsed_us;
         r->load_percent = (uint32_t)(percent > 100 ? 100 : percent < 0 ? 0 : percent);
@@ -96,20 +97,20 @@ static void start_telling_locked(void)
     load_thread_runs = true;
 }
 
-uint32_t run_load(CUdevice device)
+uint32_t kernel_load_percent(CUdevice device)
 {
     return runs[device].load_percent;
 }
 
 /* ---- work ---- */
 
-int64_t run_add_locked(CUdevice device, int64_t length_us)
+int64_t kernel_queue_locked(CUdevice device, int64_t length_us)
 {
     struct run *r = &runs[device];
     if (!turns)
-        turns = turns_open(device_machine());
-    struct sim_seat s = seat_on(device);
-    int64_t asked_us = turns_add(turns, &s, length_us);
+        turns = time_slicer_open(device_machine());
+    struct sim_runner_id s = seat_on(device);
+    int64_t asked_us = time_slicer_add(turns, &s, length_us);
     if (!r->used || (r->load_percent == 0 && !load_thread_runs)) { /* it was idle */
         r->window_us = clock_now().boot_us;
         r->window_done_us = asked_us - length_us;
@@ -128,12 +129,12 @@ static void sleep_until(int64_t until_us)
         ;
 }
 
-void run_wait(CUdevice device, int64_t asked_us)
+void subprocess_run(CUdevice device, int64_t asked_us)
 {
     for (int64_t look_us = 0; turns && runs[device].used;) {
         device_lock();
-        struct sim_seat s = seat_on(device);
-        (void)turns_done(turns, &s, asked_us, &look_us); /* when to look says it all */
+        struct sim_runner_id s = seat_on(device);
+        (void)time_slicer_progress(turns, &s, asked_us, &look_us); /* when to look says it all */
         device_unlock();
         if (!look_us)
             return;
@@ -141,11 +142,11 @@ void run_wait(CUdevice device, int64_t asked_us)
     }
 }
 
-void run_leave(void)
+void kernel_queue_leave(void)
 {
     for (CUdevice i = 0; turns && i < (CUdevice)device_count(); i++) {
-        struct sim_seat s = seat_on(i);
+        struct sim_runner_id s = seat_on(i);
         if (runs[i].used)
-            turns_leave(turns, &s);
+            time_slicer_leave(turns, &s);
     }
 }

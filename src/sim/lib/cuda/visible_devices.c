@@ -15,25 +15,25 @@ struct found {
 
 static int fastest_first(const void *a, const void *b)
 {
-    const struct visible_card *x = a;
-    const struct visible_card *y = b;
+    const struct visible_gpu *x = a;
+    const struct visible_gpu *y = b;
     if (x->speed != y->speed)
         return x->speed > y->speed ? -1 : 1;
     return x->ordinal < y->ordinal ? -1 : 1;
 }
 
-static void add(struct found *f, const struct visible_card *c, const struct visible_part *p)
+static void add(struct found *f, const struct visible_gpu *c, const struct visible_mig_device *p)
 {
     if (f->count < VISIBLE_MAX)
         f->devices[f->count++] = (struct visible_device){
             .ordinal = c->ordinal,
-            .gi = p ? p->gi : VISIBLE_CARD,
-            .ci = p ? p->ci : VISIBLE_CARD,
+            .gi = p ? p->gi : VISIBLE_WHOLE_GPU,
+            .ci = p ? p->ci : VISIBLE_WHOLE_GPU,
         };
 }
 
 /* The card itself, or the first MIG device it is cut into; false when there is none. */
-static bool add_card(struct found *f, const struct visible_card *c)
+static bool add_gpu(struct found *f, const struct visible_gpu *c)
 {
     if (c->mig && c->part_count == 0)
         return false;
@@ -41,49 +41,49 @@ static bool add_card(struct found *f, const struct visible_card *c)
     return true;
 }
 
-static bool add_ordinal(struct found *f, const struct visible_world *w, const char *entry)
+static bool add_ordinal(struct found *f, const struct visible_machine *w, const char *entry)
 {
     char *end;
     unsigned long n = strtoul(entry, &end, 10);
-    if (!isdigit((unsigned char)entry[0]) || *end || n >= w->card_count)
+    if (!isdigit((unsigned char)entry[0]) || *end || n >= w->gpu_count)
         return false;
-    return add_card(f, &w->cards[n]);
+    return add_gpu(f, &w->gpus[n]);
 }
 
-static bool add_gpu_uuid(struct found *f, const struct visible_world *w, const char *entry)
+static bool add_gpu_uuid(struct found *f, const struct visible_machine *w, const char *entry)
 {
-    const struct visible_card *match = NULL;
-    for (uint32_t i = 0; i < w->card_count; i++) {
-        if (strncasecmp(w->cards[i].uuid, entry, strlen(entry)) != 0)
+    const struct visible_gpu *match = NULL;
+    for (uint32_t i = 0; i < w->gpu_count; i++) {
+        if (strncasecmp(w->gpus[i].uuid, entry, strlen(entry)) != 0)
             continue;
         if (match)
             return false;
-        match = &w->cards[i];
+        match = &w->gpus[i];
     }
-    return match && add_card(f, match);
+    return match && add_gpu(f, match);
 }
 
-static bool add_mig_uuid(struct found *f, const struct visible_world *w, const char *entry)
+static bool add_mig_uuid(struct found *f, const struct visible_machine *w, const char *entry)
 {
-    const struct visible_card *card = NULL;
-    const struct visible_part *match = NULL;
-    for (uint32_t i = 0; i < w->card_count; i++) {
-        for (uint32_t p = 0; p < w->cards[i].part_count; p++) {
-            if (strncasecmp(w->cards[i].parts[p].uuid, entry, strlen(entry)) != 0)
+    const struct visible_gpu *gpu = NULL;
+    const struct visible_mig_device *match = NULL;
+    for (uint32_t i = 0; i < w->gpu_count; i++) {
+        for (uint32_t p = 0; p < w->gpus[i].part_count; p++) {
+            if (strncasecmp(w->gpus[i].parts[p].uuid, entry, strlen(entry)) != 0)
                 continue;
             if (match)
                 return false;
-            card = &w->cards[i];
-            match = &card->parts[p];
+            gpu = &w->gpus[i];
+            match = &gpu->parts[p];
         }
     }
     if (match)
-        add(f, card, match);
+        add(f, gpu, match);
     return match != NULL;
 }
 
 /* "MIG-GPU-<uuid>/<gi>/<ci>" */
-static bool add_old_mig(struct found *f, const struct visible_world *w, const char *entry)
+static bool add_old_mig(struct found *f, const struct visible_machine *w, const char *entry)
 {
     const char *uuid = entry + strlen("MIG-");
     const char *slash = strchr(uuid, '/');
@@ -98,8 +98,8 @@ static bool add_old_mig(struct found *f, const struct visible_world *w, const ch
     if (end == ci_text || *end)
         return false;
     size_t len = (size_t)(slash - uuid);
-    for (uint32_t i = 0; i < w->card_count; i++) {
-        const struct visible_card *c = &w->cards[i];
+    for (uint32_t i = 0; i < w->gpu_count; i++) {
+        const struct visible_gpu *c = &w->gpus[i];
         if (strlen(c->uuid) != len || strncasecmp(c->uuid, uuid, len) != 0)
             continue;
         for (uint32_t p = 0; p < c->part_count; p++) {
@@ -112,7 +112,7 @@ static bool add_old_mig(struct found *f, const struct visible_world *w, const ch
     return false;
 }
 
-static bool add_entry(struct found *f, const struct visible_world *w, const char *entry)
+static bool add_entry(struct found *f, const struct visible_machine *w, const char *entry)
 {
     if (strncasecmp(entry, "MIG-GPU-", 8) == 0)
         return add_old_mig(f, w, entry);
@@ -132,7 +132,7 @@ static bool last_is_double(const struct found *f)
     return false;
 }
 
-static void add_list(struct found *f, const struct visible_world *w, const char *list)
+static void add_list(struct found *f, const struct visible_machine *w, const char *list)
 {
     while (f->count < VISIBLE_MAX) {
         char entry[ENTRY_MAX + 1];
@@ -157,10 +157,10 @@ static void add_list(struct found *f, const struct visible_world *w, const char 
     }
 }
 
-static void add_all(struct found *f, const struct visible_world *w)
+static void add_all(struct found *f, const struct visible_machine *w)
 {
-    for (uint32_t i = 0; i < w->card_count; i++) {
-        const struct visible_card *c = &w->cards[i];
+    for (uint32_t i = 0; i < w->gpu_count; i++) {
+        const struct visible_gpu *c = &w->gpus[i];
         if (!c->mig)
             add(f, c, NULL);
         for (uint32_t p = 0; c->mig && p < c->part_count; p++)
@@ -170,7 +170,7 @@ static void add_all(struct found *f, const struct visible_world *w)
 
 static bool is_part(const struct visible_device *d)
 {
-    return d->gi != VISIBLE_CARD;
+    return d->gi != VISIBLE_WHOLE_GPU;
 }
 
 /* Only the first MIG device when there is one, and then no card. */
@@ -199,12 +199,12 @@ static void keep_one_of_each_instance(struct found *f)
     f->count = kept;
 }
 
-size_t visible_devices(struct visible_world *w, const char *list, const char *order,
+size_t visible_devices(struct visible_machine *w, const char *list, const char *order,
                        struct visible_device ret[VISIBLE_MAX])
 {
     struct found f = { .count = 0 };
     if (!order || strcmp(order, "PCI_BUS_ID") != 0)
-        qsort(w->cards, w->card_count, sizeof *w->cards, fastest_first);
+        qsort(w->gpus, w->gpu_count, sizeof *w->gpus, fastest_first);
     if (list)
         add_list(&f, w, list);
     else

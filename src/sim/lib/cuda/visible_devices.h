@@ -21,40 +21,40 @@
 #include <stdint.h>
 
 #define VISIBLE_MAX 64
-#define VISIBLE_PARTS_MAX 64     /* MIG devices of one card */
-#define VISIBLE_CARD 0xFFFFFFFFU /* gi and ci of a whole card */
+#define VISIBLE_MIG_DEVICES_MAX 64    /* MIG devices of one card */
+#define VISIBLE_WHOLE_GPU 0xFFFFFFFFU /* gi and ci of a whole card */
 
-struct visible_part {
+struct visible_mig_device {
     uint32_t gi, ci;
     char uuid[48]; /* "MIG-..." */
 };
 
 /* A card that this process may open. */
-struct visible_card {
+struct visible_gpu {
     uint32_t ordinal; /* in PCI order */
     char uuid[48];    /* "GPU-..." */
     uint64_t speed;   /* for the order "fastest first" */
     bool mig;         /* MIG is on */
     uint32_t part_count;
-    struct visible_part parts[VISIBLE_PARTS_MAX]; /* those that it may open */
+    struct visible_mig_device parts[VISIBLE_MIG_DEVICES_MAX]; /* those that it may open */
 };
 
-struct visible_world {
+struct visible_machine {
     uint32_t branch; /* of the driver: 550 */
-    uint32_t card_count;
-    struct visible_card *cards; /* in PCI order; sorted by visible_devices */
+    uint32_t gpu_count;
+    struct visible_gpu *gpus; /* in PCI order; sorted by visible_devices */
 };
 
 struct visible_device {
     uint32_t ordinal;
-    uint32_t gi, ci; /* VISIBLE_CARD: the whole card */
+    uint32_t gi, ci; /* VISIBLE_WHOLE_GPU: the whole card */
 };
 
 /*
  * Writes the devices in CUDA's order and returns how many there are. `list`
  * and `order` are the values of the two variables, NULL when not set.
  */
-size_t visible_devices(struct visible_world *w, const char *list, const char *order,
+size_t visible_devices(struct visible_machine *w, const char *list, const char *order,
                        struct visible_device ret[VISIBLE_MAX]);
 
 #endif

@@ -13,7 +13,7 @@ static bool is_refusal(int rc)
     return rc == -EACCES || rc == -EPERM;
 }
 
-bool access_card(const struct machine *m, uint32_t minor)
+bool access_gpu(const struct machine *m, uint32_t minor)
 {
     auto_free char *root = sim_root_path(m);
     char node[32];
@@ -22,13 +22,13 @@ bool access_card(const struct machine *m, uint32_t minor)
            !is_refusal(sim_root_may_open(root, node));
 }
 
-uint32_t access_cards_before(const struct machine *m, uint32_t ordinal)
+uint32_t access_gpus_before(const struct machine *m, uint32_t ordinal)
 {
     uint32_t open = 0;
     for (uint32_t i = 0; i < ordinal; i++) {
-        struct sim_card c;
-        machine_card(m, i, &c);
-        open += access_card(m, c.minor);
+        struct sim_gpu c;
+        machine_gpu(m, i, &c);
+        open += access_gpu(m, c.minor);
     }
     return open;
 }
@@ -41,8 +41,8 @@ bool access_mig(const struct machine *m, uint32_t minor, uint32_t gi, uint32_t c
 
 bool access_mig_device_at(const struct view *v, uint32_t index, uint32_t *ret_gi, uint32_t *ret_ci)
 {
-    for (uint32_t i = 0; mig_device_at(&v->card, i, ret_gi, ret_ci); i++)
-        if (access_mig(v->machine, v->card.minor, *ret_gi, *ret_ci) && index-- == 0)
+    for (uint32_t i = 0; mig_device_at(&v->gpu, i, ret_gi, ret_ci); i++)
+        if (access_mig(v->machine, v->gpu.minor, *ret_gi, *ret_ci) && index-- == 0)
             return true;
     return false;
 }
@@ -78,12 +78,12 @@ static bool is_privileged(const char *function)
     return false;
 }
 
-int entry_refusal(const struct entry_call *call)
+int entry_permission_error(const struct entry_call *call)
 {
     const struct machine *m = is_privileged(call->function) ? core_machine() : NULL;
-    for (uint32_t i = 0; m && i < machine_card_count(m); i++) {
-        struct sim_card c;
-        machine_card(m, i, &c);
+    for (uint32_t i = 0; m && i < machine_gpu_count(m); i++) {
+        struct sim_gpu c;
+        machine_gpu(m, i, &c);
         if ((c.faults & SIM_FAULT_NO_ADMIN) && (entry_gpus(call) & 1u << i))
             return NVML_ERROR_NO_PERMISSION;
     }

@@ -11,9 +11,9 @@
 
 #include "sim/lib/nvml/core.h"
 
-bool access_card(const struct machine *m, uint32_t minor);
+bool access_gpu(const struct machine *m, uint32_t minor);
 /* How many of the cards before this one he may open: his own index of it. */
-uint32_t access_cards_before(const struct machine *m, uint32_t ordinal);
+uint32_t access_gpus_before(const struct machine *m, uint32_t ordinal);
 bool access_mig(const struct machine *m, uint32_t minor, uint32_t gi, uint32_t ci);
 /*
  * The `index`th MIG device of the card that the caller may use: indexes count

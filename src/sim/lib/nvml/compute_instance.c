@@ -138,21 +138,21 @@ NVML(nvmlGpuInstanceGetComputeInstancePossiblePlacements, nvmlGpuInstance_t inst
 /* Is the GPU instance of the view still the same one, now that the lock is held? */
 static bool still_there(const struct machine_edit *edit, const struct view *v)
 {
-    const struct sim_gi *g = &edit->state->cards[v->ordinal].gi[v->gi];
+    const struct sim_gi *g = &edit->state->gpus[v->ordinal].gi[v->gi];
     return g->used && g->incarnation == view_instance(v)->incarnation;
 }
 
 static nvmlReturn_t create_in(struct machine_edit *edit, struct view *v, unsigned int id,
                               uint32_t start, uint32_t *ret_ci)
 {
-    struct sim_card *c = &edit->state->cards[v->ordinal];
+    struct sim_gpu *c = &edit->state->gpus[v->ordinal];
     if (sim_create_fails(c)) {
         (void)core_commit(v->machine, edit); /* cannot fail; the create's failure is told */
         return NVML_ERROR_INSUFFICIENT_RESOURCES;
     }
-    nvmlReturn_t rc = code_of(mig_ci_create(edit->state, machine_boards(v->machine), v->ordinal,
+    nvmlReturn_t rc = code_of(mig_ci_create(edit->state, machine_gpu_models(v->machine), v->ordinal,
                                             v->gi, id, start, ret_ci));
-    v->card = *c;
+    v->gpu = *c;
     if (rc == NVML_SUCCESS || c->fail_create_nth > 0)
         (void)core_commit(v->machine, edit); /* cannot fail */
     return rc;
@@ -209,7 +209,7 @@ NVML(nvmlComputeInstanceDestroy, nvmlComputeInstance_t instance)
         rc = code_of(machine_edit_begin(v.machine, &edit, NULL));
     if (rc != NVML_SUCCESS)
         return rc;
-    if (!still_there(&edit, &v) || edit.state->cards[v.ordinal].gi[v.gi].ci[v.ci].incarnation !=
+    if (!still_there(&edit, &v) || edit.state->gpus[v.ordinal].gi[v.gi].ci[v.ci].incarnation !=
                                        view_instance(&v)->ci[v.ci].incarnation)
         return NVML_ERROR_INVALID_ARGUMENT;
     rc = code_of(mig_ci_destroy(edit.state, v.ordinal, v.gi, v.ci,
@@ -265,7 +265,7 @@ static nvmlReturn_t give_info(nvmlComputeInstance_t instance, void *ret, size_t 
     if (!ret)
         return NVML_ERROR_INVALID_ARGUMENT;
     const struct sim_ci *c = &view_instance(&v)->ci[v.ci];
-    nvmlComputeInstanceInfo_t info = { .device = handle_card(v.ordinal),
+    nvmlComputeInstanceInfo_t info = { .device = handle_gpu(v.ordinal),
                                        .gpuInstance = handle_gi(&v, v.gi),
                                        .id = v.ci,
                                        .profileId = view_profile(&v)->ci[c->profile].id,

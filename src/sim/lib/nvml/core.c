@@ -27,10 +27,10 @@ static nvmlReturn_t open_machine(void)
 /* Without persistence mode, the driver initializes each unused GPU again, one after another. */
 static void start_gpus(void)
 {
-    for (uint32_t i = 0; i < machine_card_count(machine); i++) {
-        struct sim_card c;
-        machine_card(machine, i, &c);
-        if (c.slow_start_ms && !c.persistence && !sim_card_busy(machine, i))
+    for (uint32_t i = 0; i < machine_gpu_count(machine); i++) {
+        struct sim_gpu c;
+        machine_gpu(machine, i, &c);
+        if (c.slow_start_ms && !c.persistence && !sim_gpu_busy(machine, i))
             machine_sleep(c.slow_start_ms);
     }
 }
@@ -44,7 +44,7 @@ nvmlReturn_t core_init(void)
     }
     /* Stays open after the last shutdown: other threads may still be inside a call. */
     nvmlReturn_t rc = open_machine();
-    if (rc == NVML_SUCCESS && !machine_library_fits(machine, library_version))
+    if (rc == NVML_SUCCESS && !machine_library_is_compatible(machine, library_version))
         rc = NVML_ERROR_LIB_RM_VERSION_MISMATCH;
     if (rc == NVML_SUCCESS && init_count == 0)
         start_gpus();
@@ -95,20 +95,20 @@ void core_profile_name(const char *name, char *ret, size_t size)
 
 #define HANDLE_MARK 0x5DULL
 
-enum handle_kind { KIND_CARD = 1, KIND_MIG, KIND_GI, KIND_CI };
+enum handle_kind { KIND_GPU = 1, KIND_MIG, KIND_GI, KIND_CI };
 
 struct meaning {
     enum handle_kind kind;
-    uint32_t card;
+    uint32_t gpu;
     uint32_t gi;
     uint32_t ci;
     uint32_t incarnation;
 };
 
-static void *pack(enum handle_kind kind, uint32_t card, uint32_t gi, uint32_t ci,
+static void *pack(enum handle_kind kind, uint32_t gpu, uint32_t gi, uint32_t ci,
                   uint32_t incarnation)
 {
-    uint64_t bits = HANDLE_MARK << 56 | (uint64_t)kind << 52 | (uint64_t)(card & 0xFF) << 44 |
+    uint64_t bits = HANDLE_MARK << 56 | (uint64_t)kind << 52 | (uint64_t)(gpu & 0xFF) << 44 |
                     (uint64_t)(gi & 0xFF) << 36 | (uint64_t)(ci & 0xF) << 32 | incarnation;
     return (void *)(uintptr_t)bits;
 }
@@ -117,37 +117,37 @@ static bool unpack(const void *value, struct meaning *ret)
 {
     uint64_t bits = (uint64_t)(uintptr_t)value;
     *ret = (struct meaning){ .kind = (enum handle_kind)(bits >> 52 & 0xF),
-                             .card = (uint32_t)(bits >> 44 & 0xFF),
+                             .gpu = (uint32_t)(bits >> 44 & 0xFF),
                              .gi = (uint32_t)(bits >> 36 & 0xFF),
                              .ci = (uint32_t)(bits >> 32 & 0xF),
                              .incarnation = (uint32_t)bits };
-    return bits >> 56 == HANDLE_MARK && ret->kind >= KIND_CARD && ret->kind <= KIND_CI;
+    return bits >> 56 == HANDLE_MARK && ret->kind >= KIND_GPU && ret->kind <= KIND_CI;
 }
 
-nvmlDevice_t handle_card(uint32_t ordinal)
+nvmlDevice_t handle_gpu(uint32_t ordinal)
 {
-    return pack(KIND_CARD, ordinal, 0, 0, 0);
+    return pack(KIND_GPU, ordinal, 0, 0, 0);
 }
 
 nvmlDevice_t handle_mig(const struct view *v, uint32_t gi, uint32_t ci)
 {
-    return pack(KIND_MIG, v->ordinal, gi, ci, v->card.gi[gi].ci[ci].incarnation);
+    return pack(KIND_MIG, v->ordinal, gi, ci, v->gpu.gi[gi].ci[ci].incarnation);
 }
 
 nvmlGpuInstance_t handle_gi(const struct view *v, uint32_t gi)
 {
-    return pack(KIND_GI, v->ordinal, gi, 0, v->card.gi[gi].incarnation);
+    return pack(KIND_GI, v->ordinal, gi, 0, v->gpu.gi[gi].incarnation);
 }
 
 nvmlComputeInstance_t handle_ci(const struct view *v, uint32_t gi, uint32_t ci)
 {
-    return pack(KIND_CI, v->ordinal, gi, ci, v->card.gi[gi].ci[ci].incarnation);
+    return pack(KIND_CI, v->ordinal, gi, ci, v->gpu.gi[gi].ci[ci].incarnation);
 }
 
 bool handle_is_device(const void *value)
 {
     struct meaning h;
-    return unpack(value, &h) && (h.kind == KIND_CARD || h.kind == KIND_MIG);
+    return unpack(value, &h) && (h.kind == KIND_GPU || h.kind == KIND_MIG);
 }
 
 struct machine *entry_machine(void)
@@ -169,14 +169,14 @@ uint32_t entry_gpus(const struct entry_call *call)
             return 0;
         handle = found;
     }
-    return unpack(handle, &h) && h.card < SIM_CARDS_MAX ? 1u << h.card : SIM_ALL_GPUS;
+    return unpack(handle, &h) && h.gpu < SIM_GPUS_MAX ? 1u << h.gpu : SIM_ALL_GPUS;
 }
 
 /* ---- views ---- */
 
-static bool is_current(const struct meaning *h, const struct sim_card *c)
+static bool is_current(const struct meaning *h, const struct sim_gpu *c)
 {
-    if (h->kind == KIND_CARD)
+    if (h->kind == KIND_GPU)
         return true;
     if (h->gi >= SIM_GI_MAX || !c->gi[h->gi].used)
         return false;
@@ -191,21 +191,21 @@ static nvmlReturn_t look(const struct meaning *h, struct view *ret)
     struct machine *m = core_machine();
     if (!m)
         return NVML_ERROR_UNINITIALIZED;
-    if (h->card >= machine_card_count(m))
+    if (h->gpu >= machine_gpu_count(m))
         return NVML_ERROR_INVALID_ARGUMENT;
     *ret =
         (struct view){ .machine = m,
-                       .ordinal = h->card,
+                       .ordinal = h->gpu,
                        .is_mig = h->kind == KIND_MIG,
-                       .gi = h->kind == KIND_CARD ? SIM_NO_INSTANCE : h->gi,
-                       .ci = h->kind == KIND_CARD || h->kind == KIND_GI ? SIM_NO_INSTANCE : h->ci };
-    machine_gate(m, h->card, &ret->card);
-    ret->board = &machine_boards(m)[ret->card.board];
+                       .gi = h->kind == KIND_GPU ? SIM_NO_INSTANCE : h->gi,
+                       .ci = h->kind == KIND_GPU || h->kind == KIND_GI ? SIM_NO_INSTANCE : h->ci };
+    machine_apply_delay_faults(m, h->gpu, &ret->gpu);
+    ret->gpu_model = &machine_gpu_models(m)[ret->gpu.gpu_model];
     if (machine_is_gone(m))
         return NVML_ERROR_DRIVER_NOT_LOADED;
-    if (ret->card.faults & SIM_FAULT_LOST)
+    if (ret->gpu.faults & SIM_FAULT_LOST)
         return NVML_ERROR_GPU_IS_LOST;
-    return is_current(h, &ret->card) ? NVML_SUCCESS : NVML_ERROR_INVALID_ARGUMENT;
+    return is_current(h, &ret->gpu) ? NVML_SUCCESS : NVML_ERROR_INVALID_ARGUMENT;
 }
 
 static nvmlReturn_t not_ours(void)
@@ -216,12 +216,12 @@ static nvmlReturn_t not_ours(void)
 nvmlReturn_t view_any(nvmlDevice_t device, struct view *ret)
 {
     struct meaning h;
-    if (!unpack(device, &h) || (h.kind != KIND_CARD && h.kind != KIND_MIG))
+    if (!unpack(device, &h) || (h.kind != KIND_GPU && h.kind != KIND_MIG))
         return not_ours();
     return look(&h, ret);
 }
 
-nvmlReturn_t view_card(nvmlDevice_t device, struct view *ret)
+nvmlReturn_t view_gpu(nvmlDevice_t device, struct view *ret)
 {
     nvmlReturn_t rc = view_any(device, ret);
     return rc == NVML_SUCCESS && ret->is_mig ? NVML_ERROR_NOT_SUPPORTED : rc;
@@ -249,16 +249,16 @@ nvmlReturn_t view_ci(nvmlComputeInstance_t ci, struct view *ret)
     return unpack(ci, &h) && h.kind == KIND_CI ? look(&h, ret) : not_ours();
 }
 
-nvmlReturn_t view_number(nvmlDevice_t device, unsigned int *ret, ask_number_fn ask)
+nvmlReturn_t view_number(nvmlDevice_t device, unsigned int *ret, query_number_fn ask)
 {
     struct view v;
-    nvmlReturn_t rc = view_card(device, &v);
+    nvmlReturn_t rc = view_gpu(device, &v);
     if (rc != NVML_SUCCESS)
         return rc;
     return ret ? ask(&v, ret) : NVML_ERROR_INVALID_ARGUMENT;
 }
 
-nvmlReturn_t view_parent_number(nvmlDevice_t device, unsigned int *ret, ask_number_fn ask)
+nvmlReturn_t view_parent_number(nvmlDevice_t device, unsigned int *ret, query_number_fn ask)
 {
     struct view v;
     nvmlReturn_t rc = view_parent(device, &v);
@@ -269,12 +269,12 @@ nvmlReturn_t view_parent_number(nvmlDevice_t device, unsigned int *ret, ask_numb
 
 const struct sim_gi *view_instance(const struct view *v)
 {
-    return &v->card.gi[v->gi];
+    return &v->gpu.gi[v->gi];
 }
 
 const struct sim_profile *view_profile(const struct view *v)
 {
-    return &v->board->profiles[view_instance(v)->profile];
+    return &v->gpu_model->profiles[view_instance(v)->profile];
 }
 
 uint32_t core_branch(void)
@@ -323,7 +323,7 @@ nvmlReturn_t code_of(int rc)
     }
 }
 
-nvmlReturn_t give_text(const char *text, char *ret, unsigned int size)
+nvmlReturn_t copy_out_text(const char *text, char *ret, unsigned int size)
 {
     if (!ret)
         return NVML_ERROR_INVALID_ARGUMENT;

@@ -8,7 +8,7 @@
  *     NVML(nvmlDeviceGetMinorNumber, nvmlDevice_t device, unsigned int *minor)
  *     {
  *         struct view v;
- *         nvmlReturn_t rc = view_card(device, &v);   // a MIG handle is refused
+ *         nvmlReturn_t rc = view_gpu(device, &v);   // a MIG handle is refused
  *         if (rc != NVML_SUCCESS)
  *             return rc;
  *         ...
@@ -38,8 +38,8 @@
 struct view {
     struct machine *machine;
     uint32_t ordinal;
-    const struct sim_board *board;
-    struct sim_card card;
+    const struct sim_gpu_model *gpu_model;
+    struct sim_gpu gpu;
     bool is_mig; /* of a MIG device; gi and ci are then its ids, else SIM_NO_INSTANCE */
     uint32_t gi;
     uint32_t ci;
@@ -53,7 +53,7 @@ struct machine *core_machine(void);
 void core_profile_name(const char *name, char *ret, size_t size);
 
 /* Handles. The incarnation of instances is taken from the view's card. */
-nvmlDevice_t handle_card(uint32_t ordinal);
+nvmlDevice_t handle_gpu(uint32_t ordinal);
 nvmlDevice_t handle_mig(const struct view *v, uint32_t gi, uint32_t ci);
 nvmlGpuInstance_t handle_gi(const struct view *v, uint32_t gi);
 nvmlComputeInstance_t handle_ci(const struct view *v, uint32_t gi, uint32_t ci);
@@ -66,7 +66,7 @@ bool handle_is_device(const void *value);
  * was taken down.
  */
 nvmlReturn_t view_any(nvmlDevice_t device, struct view *ret);    /* card or MIG device */
-nvmlReturn_t view_card(nvmlDevice_t device, struct view *ret);   /* the card; MIG: NOT_SUPPORTED */
+nvmlReturn_t view_gpu(nvmlDevice_t device, struct view *ret);    /* the card; MIG: NOT_SUPPORTED */
 nvmlReturn_t view_parent(nvmlDevice_t device, struct view *ret); /* of a MIG device: its card */
 nvmlReturn_t view_gi(nvmlGpuInstance_t gi, struct view *ret);
 nvmlReturn_t view_ci(nvmlComputeInstance_t ci, struct view *ret);
@@ -77,9 +77,9 @@ nvmlReturn_t view_ci(nvmlComputeInstance_t ci, struct view *ret);
  * view_number says NOT_SUPPORTED (sensors belong to the card), and
  * view_parent_number asks the card it is cut from.
  */
-typedef nvmlReturn_t (*ask_number_fn)(const struct view *v, unsigned int *ret);
-nvmlReturn_t view_number(nvmlDevice_t device, unsigned int *ret, ask_number_fn ask);
-nvmlReturn_t view_parent_number(nvmlDevice_t device, unsigned int *ret, ask_number_fn ask);
+typedef nvmlReturn_t (*query_number_fn)(const struct view *v, unsigned int *ret);
+nvmlReturn_t view_number(nvmlDevice_t device, unsigned int *ret, query_number_fn ask);
+nvmlReturn_t view_parent_number(nvmlDevice_t device, unsigned int *ret, query_number_fn ask);
 
 /* The GPU instance and profile of a view that has a gi. */
 const struct sim_gi *view_instance(const struct view *v);
@@ -101,6 +101,6 @@ nvmlReturn_t core_procs(const struct view *v, struct sim_proc **ret_procs, uint3
 nvmlReturn_t code_of(int rc);
 
 /* Copies with the NUL; INSUFFICIENT_SIZE when it does not fit, INVALID_ARGUMENT for NULL. */
-nvmlReturn_t give_text(const char *text, char *ret, unsigned int size);
+nvmlReturn_t copy_out_text(const char *text, char *ret, unsigned int size);
 
 #endif

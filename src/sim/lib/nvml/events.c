@@ -11,9 +11,9 @@
 
 struct nvmlEventSet_st {
     struct nvmlEventSet_st *next;
-    uint64_t types[SIM_CARDS_MAX]; /* asked for, by card */
-    uint64_t since[SIM_CARDS_MAX]; /* only events after this one count */
-    uint64_t last;                 /* last one looked at */
+    uint64_t types[SIM_GPUS_MAX]; /* asked for, by card */
+    uint64_t since[SIM_GPUS_MAX]; /* only events after this one count */
+    uint64_t last;                /* last one looked at */
 };
 
 /* Sets are known by address: a caller's rubbish is refused, not followed. */
@@ -30,10 +30,10 @@ static bool is_known(const struct nvmlEventSet_st *set)
 
 static uint64_t supported(const struct view *v)
 {
-    if (v->card.faults & SIM_FAULT_NO_EVENTS)
+    if (v->gpu.faults & SIM_FAULT_NO_EVENTS)
         return 0;
     return nvmlEventTypeXidCriticalError |
-           (v->board->mig_enable != SIM_MIG_NONE ? nvmlEventMigConfigChange : 0);
+           (v->gpu_model->mig_enable != SIM_MIG_NONE ? nvmlEventMigConfigChange : 0);
 }
 
 NVML(nvmlDeviceGetSupportedEventTypes, nvmlDevice_t device, unsigned long long *types)
@@ -68,7 +68,7 @@ NVML(nvmlEventSetCreate, nvmlEventSet_t *ret_set)
 NVML(nvmlDeviceRegisterEvents, nvmlDevice_t device, unsigned long long types, nvmlEventSet_t set)
 {
     struct view v;
-    nvmlReturn_t rc = view_card(device, &v);
+    nvmlReturn_t rc = view_gpu(device, &v);
     if (rc != NVML_SUCCESS)
         return rc;
     if (types & ~supported(&v))
@@ -112,8 +112,8 @@ static bool take_next(struct nvmlEventSet_st *set, const struct sim_state *st,
         set->last = st->last_event - SIM_EVENTS_MAX;
     while (set->last < st->last_event) {
         const struct sim_event *e = &st->events[++set->last % SIM_EVENTS_MAX];
-        if (e->card < SIM_CARDS_MAX && (set->types[e->card] & e->type) &&
-            e->seq > set->since[e->card]) {
+        if (e->gpu < SIM_GPUS_MAX && (set->types[e->gpu] & e->type) &&
+            e->seq > set->since[e->gpu]) {
             *ret = *e;
             return true;
         }
@@ -169,7 +169,7 @@ NVML(nvmlEventSetWait_v2, nvmlEventSet_t set, nvmlEventData_t *data, unsigned in
         return core_machine() ? NVML_ERROR_INVALID_ARGUMENT : NVML_ERROR_UNINITIALIZED;
     nvmlReturn_t rc = wait_for(set, timeout_ms, &e);
     if (rc == NVML_SUCCESS)
-        *data = (nvmlEventData_t){ .device = handle_card(e.card),
+        *data = (nvmlEventData_t){ .device = handle_gpu(e.gpu),
                                    .eventType = e.type,
                                    .eventData = e.data,
                                    .gpuInstanceId = e.gi,
@@ -190,7 +190,7 @@ NVML(nvmlEventSetWait, nvmlEventSet_t set, struct event_v1 *data, unsigned int t
         return core_machine() ? NVML_ERROR_INVALID_ARGUMENT : NVML_ERROR_UNINITIALIZED;
     nvmlReturn_t rc = wait_for(set, timeout_ms, &e);
     if (rc == NVML_SUCCESS)
-        *data = (struct event_v1){ handle_card(e.card), e.type, e.data };
+        *data = (struct event_v1){ handle_gpu(e.gpu), e.type, e.data };
     return rc;
 }
 

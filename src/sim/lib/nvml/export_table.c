@@ -84,17 +84,16 @@ static nvmlReturn_t slot_processes(nvmlDevice_t device, enum sim_use_kind kind, 
 /* nvidia-smi -r: (how many, their handles, …). One that cannot be reset ends it. */
 static nvmlReturn_t slot_reset(uintptr_t count, const nvmlDevice_t *devices)
 {
-    if (count > SIM_CARDS_MAX || !devices)
+    if (count > SIM_GPUS_MAX || !devices)
         return NVML_ERROR_INVALID_ARGUMENT;
     for (uintptr_t i = 0; i < count; i++) {
         struct view v;
         AUTO(machine_edit) struct machine_edit edit = MACHINE_EDIT_INIT;
-        nvmlReturn_t rc = view_card(devices[i], &v);
+        nvmlReturn_t rc = view_gpu(devices[i], &v);
         if (rc == NVML_SUCCESS)
             rc = code_of(machine_edit_begin(v.machine, &edit, NULL));
         if (rc == NVML_SUCCESS)
-            rc =
-                code_of(sim_card_reset(edit.state, v.ordinal, sim_card_busy(v.machine, v.ordinal)));
+            rc = code_of(sim_gpu_reset(edit.state, v.ordinal, sim_gpu_busy(v.machine, v.ordinal)));
         if (rc != NVML_SUCCESS)
             return rc;
         (void)core_commit(v.machine, &edit); /* cannot fail */
@@ -116,25 +115,25 @@ static nvmlReturn_t slot_set_policy(nvmlDevice_t device, const struct policy *p)
 {
     struct view v;
     AUTO(machine_edit) struct machine_edit edit = MACHINE_EDIT_INIT;
-    nvmlReturn_t rc = view_card(device, &v);
+    nvmlReturn_t rc = view_gpu(device, &v);
     if (rc == NVML_SUCCESS && (!p || p->kind != 0 || p->value > 3))
         rc = NVML_ERROR_INVALID_ARGUMENT;
     if (rc == NVML_SUCCESS)
         rc = code_of(machine_edit_begin(v.machine, &edit, NULL));
     if (rc != NVML_SUCCESS)
         return rc;
-    edit.state->cards[v.ordinal].timeslice = p->value;
+    edit.state->gpus[v.ordinal].timeslice = p->value;
     return core_commit(v.machine, &edit);
 }
 
 static nvmlReturn_t slot_get_policy(nvmlDevice_t device, struct policies *ret)
 {
     struct view v;
-    nvmlReturn_t rc = view_card(device, &v);
+    nvmlReturn_t rc = view_gpu(device, &v);
     if (rc == NVML_SUCCESS && !ret)
         rc = NVML_ERROR_INVALID_ARGUMENT;
     if (rc == NVML_SUCCESS)
-        *ret = (struct policies){ .count = 1, .list = { { .value = v.card.timeslice } } };
+        *ret = (struct policies){ .count = 1, .list = { { .value = v.gpu.timeslice } } };
     return rc;
 }
 

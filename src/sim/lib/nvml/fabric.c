@@ -11,20 +11,20 @@ enum { STATE_NOT_STARTED = 1, STATE_IN_PROGRESS, STATE_COMPLETED };
 NVML(nvmlDeviceGetGpuFabricInfo, nvmlDevice_t device, nvmlGpuFabricInfo_t *info)
 {
     struct view v;
-    nvmlReturn_t rc = view_card(device, &v);
+    nvmlReturn_t rc = view_gpu(device, &v);
     if (rc != NVML_SUCCESS)
         return rc;
     bool registers =
-        (v.card.faults & SIM_FAULT_NVSWITCH) && v.board->arch >= NVML_DEVICE_ARCH_HOPPER;
-    if (!registers && v.card.fabric == SIM_FABRIC_READY)
+        (v.gpu.faults & SIM_FAULT_NVSWITCH) && v.gpu_model->arch >= NVML_DEVICE_ARCH_HOPPER;
+    if (!registers && v.gpu.fabric == SIM_FABRIC_READY)
         return NVML_ERROR_NOT_SUPPORTED;
     if (!info)
         return NVML_ERROR_INVALID_ARGUMENT;
     *info = (nvmlGpuFabricInfo_t){
-        .status = v.card.fabric == SIM_FABRIC_FAILED ? NVML_ERROR_UNKNOWN : NVML_SUCCESS,
-        .state = v.card.fabric == SIM_FABRIC_NOT_STARTED   ? STATE_NOT_STARTED
-                 : v.card.fabric == SIM_FABRIC_IN_PROGRESS ? STATE_IN_PROGRESS
-                                                           : STATE_COMPLETED,
+        .status = v.gpu.fabric == SIM_FABRIC_FAILED ? NVML_ERROR_UNKNOWN : NVML_SUCCESS,
+        .state = v.gpu.fabric == SIM_FABRIC_NOT_STARTED   ? STATE_NOT_STARTED
+                 : v.gpu.fabric == SIM_FABRIC_IN_PROGRESS ? STATE_IN_PROGRESS
+                                                          : STATE_COMPLETED,
     };
     return NVML_SUCCESS;
 }
@@ -50,12 +50,12 @@ NVML(nvmlDeviceGetGpuFabricInfoV, nvmlDevice_t device, nvmlGpuFabricInfoV_t *inf
 static nvmlReturn_t view_link(nvmlDevice_t device, unsigned int link, const void *out,
                               struct view *ret)
 {
-    nvmlReturn_t rc = view_card(device, ret);
+    nvmlReturn_t rc = view_gpu(device, ret);
     if (rc != NVML_SUCCESS)
         return rc;
-    if (!(ret->card.faults & SIM_FAULT_NVSWITCH))
+    if (!(ret->gpu.faults & SIM_FAULT_NVSWITCH))
         return NVML_ERROR_NOT_SUPPORTED;
-    unsigned int links = ret->board->arch >= NVML_DEVICE_ARCH_HOPPER ? 18 : 12;
+    unsigned int links = ret->gpu_model->arch >= NVML_DEVICE_ARCH_HOPPER ? 18 : 12;
     return out && link < links ? NVML_SUCCESS : NVML_ERROR_INVALID_ARGUMENT;
 }
 
@@ -64,7 +64,7 @@ NVML(nvmlDeviceGetNvLinkState, nvmlDevice_t device, unsigned int link, unsigned 
     struct view v;
     nvmlReturn_t rc = view_link(device, link, active, &v);
     if (rc == NVML_SUCCESS)
-        *active = !v.card.mig_current;
+        *active = !v.gpu.mig_current;
     return rc;
 }
 

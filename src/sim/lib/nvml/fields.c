@@ -57,17 +57,17 @@ static nvmlReturn_t field_replays(const struct view *v, nvmlFieldValue_t *f)
 static nvmlReturn_t field_power_limit(const struct view *v, nvmlFieldValue_t *f)
 {
     return milliwatts(f,
-                      v->card.power_limit_mw ? v->card.power_limit_mw : v->board->power_limit_mw);
+                      v->gpu.power_limit_mw ? v->gpu.power_limit_mw : v->gpu_model->power_limit_mw);
 }
 
 static nvmlReturn_t field_power_highest(const struct view *v, nvmlFieldValue_t *f)
 {
-    return milliwatts(f, v->board->power_limit_mw);
+    return milliwatts(f, v->gpu_model->power_limit_mw);
 }
 
 static nvmlReturn_t field_power_lowest(const struct view *v, nvmlFieldValue_t *f)
 {
-    return milliwatts(f, sensors_lowest_limit_mw(v->board));
+    return milliwatts(f, sensors_lowest_limit_mw(v->gpu_model));
 }
 
 static nvmlReturn_t field_errors(const struct view *v, nvmlFieldValue_t *f)
@@ -76,24 +76,24 @@ static nvmlReturn_t field_errors(const struct view *v, nvmlFieldValue_t *f)
         f->fieldId == NVML_FI_DEV_ECC_DBE_VOL_TOTAL || f->fieldId == NVML_FI_DEV_ECC_DBE_AGG_TOTAL;
     bool ever =
         f->fieldId == NVML_FI_DEV_ECC_SBE_AGG_TOTAL || f->fieldId == NVML_FI_DEV_ECC_DBE_AGG_TOTAL;
-    if (!v->board->ecc)
+    if (!v->gpu_model->ecc)
         return NVML_ERROR_NOT_SUPPORTED;
     f->valueType = NVML_VALUE_TYPE_UNSIGNED_LONG_LONG;
-    f->value.ullVal = uncorrected ? errors_of_card(&v->card, ever) : 0;
+    f->value.ullVal = uncorrected ? memory_errors_uncorrected(&v->gpu, ever) : 0;
     return NVML_SUCCESS;
 }
 
 static nvmlReturn_t field_remapped(const struct view *v, nvmlFieldValue_t *f)
 {
-    if (!errors_remaps_rows(v) || sim_card_instances(&v->card) > 0)
+    if (!memory_supports_row_remap(v) || sim_gpu_instances(&v->gpu) > 0)
         return NVML_ERROR_NOT_SUPPORTED;
     switch (f->fieldId) {
     case NVML_FI_DEV_REMAPPED_UNC:
-        return number(f, v->card.errors.rows);
+        return number(f, v->gpu.errors.rows);
     case NVML_FI_DEV_REMAPPED_PENDING:
-        return number(f, v->card.faults & SIM_FAULT_REMAP_PENDING ? 1 : 0);
+        return number(f, v->gpu.faults & SIM_FAULT_REMAP_PENDING ? 1 : 0);
     case NVML_FI_DEV_REMAPPED_FAILURE:
-        return number(f, v->card.faults & SIM_FAULT_REMAP_FAILED ? 1 : 0);
+        return number(f, v->gpu.faults & SIM_FAULT_REMAP_FAILED ? 1 : 0);
     default:
         return number(f, 0); /* those of errors that were corrected */
     }
@@ -101,26 +101,26 @@ static nvmlReturn_t field_remapped(const struct view *v, nvmlFieldValue_t *f)
 
 static nvmlReturn_t field_resetless(const struct view *v, nvmlFieldValue_t *f)
 {
-    if (v->board->mig_enable == SIM_MIG_NONE || core_branch() < 535)
+    if (v->gpu_model->mig_enable == SIM_MIG_NONE || core_branch() < 535)
         return NVML_ERROR_NOT_SUPPORTED;
-    return number(f, v->board->mig_enable == SIM_MIG_IMMEDIATE);
+    return number(f, v->gpu_model->mig_enable == SIM_MIG_IMMEDIATE);
 }
 
 static nvmlReturn_t field_plans_without_mig(const struct view *v, nvmlFieldValue_t *f)
 {
     if (core_branch() < 550)
         return NVML_ERROR_NOT_SUPPORTED;
-    return number(f, v->board->mig_enable != SIM_MIG_NONE);
+    return number(f, v->gpu_model->mig_enable != SIM_MIG_NONE);
 }
 
 static nvmlReturn_t field_recovery(const struct view *v, nvmlFieldValue_t *f)
 {
     if (core_branch() < 570)
         return NVML_ERROR_NOT_SUPPORTED;
-    if (v->card.errors.recovery == NVML_GPU_RECOVERY_NONE &&
-        v->card.faults & SIM_FAULT_RESET_REQUIRED)
+    if (v->gpu.errors.recovery == NVML_GPU_RECOVERY_NONE &&
+        v->gpu.faults & SIM_FAULT_RESET_REQUIRED)
         return number(f, NVML_GPU_RECOVERY_RESET);
-    return number(f, v->card.errors.recovery);
+    return number(f, v->gpu.errors.recovery);
 }
 
 static nvmlReturn_t counter(nvmlFieldValue_t *f, uint64_t n)
@@ -133,13 +133,14 @@ static nvmlReturn_t counter(nvmlFieldValue_t *f, uint64_t n)
 /* No history is kept: a hot GPU counts as throttled since boot. */
 static nvmlReturn_t field_throttled(const struct view *v, nvmlFieldValue_t *f)
 {
-    bool hot = f->fieldId == NVML_FI_DEV_PERF_POLICY_THERMAL && (v->card.faults & SIM_FAULT_HOT);
+    bool hot = f->fieldId == NVML_FI_DEV_PERF_POLICY_THERMAL && (v->gpu.faults & SIM_FAULT_HOT);
     return counter(f, hot ? (uint64_t)clock_now().boot_us * 1000 : 0);
 }
 
 static nvmlReturn_t field_retired(const struct view *v, nvmlFieldValue_t *f)
 {
-    return v->board->ecc && !errors_remaps_rows(v) ? number(f, 0) : NVML_ERROR_NOT_SUPPORTED;
+    return v->gpu_model->ecc && !memory_supports_row_remap(v) ? number(f, 0)
+                                                              : NVML_ERROR_NOT_SUPPORTED;
 }
 
 /* Active links have no errors, and together carry 1,000 KiB/s in each direction. */
@@ -147,7 +148,7 @@ static nvmlReturn_t field_nvlink(const struct view *v, nvmlFieldValue_t *f)
 {
     bool traffic = f->fieldId == NVML_FI_DEV_NVLINK_THROUGHPUT_DATA_TX ||
                    f->fieldId == NVML_FI_DEV_NVLINK_THROUGHPUT_DATA_RX;
-    if (!(v->card.faults & SIM_FAULT_NVSWITCH) || v->card.mig_current)
+    if (!(v->gpu.faults & SIM_FAULT_NVSWITCH) || v->gpu.mig_current)
         return NVML_ERROR_NOT_SUPPORTED;
     return counter(f,
                    traffic && f->scopeId == UINT32_MAX ? (uint64_t)clock_now().boot_us / 1000 : 0);

@@ -11,7 +11,7 @@
 struct nvmlGpmSample_st {
     struct nvmlGpmSample_st *next;
     bool taken;
-    uint32_t card;
+    uint32_t gpu;
     uint32_t gi; /* SIM_NO_INSTANCE: the whole card */
     uint32_t load;
 };
@@ -37,7 +37,7 @@ NVML(nvmlGpmQueryDeviceSupport, nvmlDevice_t device, nvmlGpmSupport_t *support)
         return NVML_ERROR_INVALID_ARGUMENT;
     if (support->version != 1)
         return NVML_ERROR_ARGUMENT_VERSION_MISMATCH;
-    support->isSupportedDevice = v.board->arch >= NVML_DEVICE_ARCH_HOPPER;
+    support->isSupportedDevice = v.gpu_model->arch >= NVML_DEVICE_ARCH_HOPPER;
     return NVML_SUCCESS;
 }
 
@@ -79,7 +79,7 @@ static nvmlReturn_t store(nvmlGpmSample_t sample, const struct nvmlGpmSample_st 
         rc = NVML_ERROR_INVALID_ARGUMENT;
     } else {
         sample->taken = true;
-        sample->card = now->card;
+        sample->gpu = now->gpu;
         sample->gi = now->gi;
         sample->load = now->load;
     }
@@ -91,16 +91,16 @@ static nvmlReturn_t take(const struct view *v, uint32_t gi, nvmlGpmSample_t samp
 {
     struct sim_proc *list = NULL;
     uint32_t count = 0;
-    if (v->board->arch < NVML_DEVICE_ARCH_HOPPER)
+    if (v->gpu_model->arch < NVML_DEVICE_ARCH_HOPPER)
         return NVML_ERROR_NOT_SUPPORTED;
     nvmlReturn_t rc = core_procs(v, &list, &count);
     if (rc != NVML_SUCCESS)
         return rc;
     auto_free struct sim_proc *procs = list;
     uint32_t load = gi == SIM_NO_INSTANCE
-                        ? sim_card_load(v->board, &v->card, procs, count, v->ordinal)
-                        : sim_gi_load(v->board, &v->card, procs, count, v->ordinal, gi);
-    return store(sample, &(struct nvmlGpmSample_st){ .card = v->ordinal, .gi = gi, .load = load });
+                        ? sim_gpu_load(v->gpu_model, &v->gpu, procs, count, v->ordinal)
+                        : sim_gi_load(v->gpu_model, &v->gpu, procs, count, v->ordinal, gi);
+    return store(sample, &(struct nvmlGpmSample_st){ .gpu = v->ordinal, .gi = gi, .load = load });
 }
 
 NVML(nvmlGpmSampleGet, nvmlDevice_t device, nvmlGpmSample_t sample)
@@ -113,10 +113,10 @@ NVML(nvmlGpmSampleGet, nvmlDevice_t device, nvmlGpmSample_t sample)
 NVML(nvmlGpmMigSampleGet, nvmlDevice_t device, unsigned int gi, nvmlGpmSample_t sample)
 {
     struct view v;
-    nvmlReturn_t rc = view_card(device, &v);
+    nvmlReturn_t rc = view_gpu(device, &v);
     if (rc != NVML_SUCCESS)
         return rc;
-    if (gi >= SIM_GI_MAX || !v.card.gi[gi].used)
+    if (gi >= SIM_GI_MAX || !v.gpu.gi[gi].used)
         return NVML_ERROR_INVALID_ARGUMENT;
     return take(&v, gi, sample);
 }
@@ -170,7 +170,7 @@ NVML(nvmlGpmMetricsGet, nvmlGpmMetricsGet_t *get)
     nvmlReturn_t rc = NVML_SUCCESS;
     (void)pthread_mutex_lock(&samples_lock);
     const struct nvmlGpmSample_st *a = get->sample1, *b = get->sample2;
-    if (!is_known(a) || !is_known(b) || !a->taken || !b->taken || a->card != b->card ||
+    if (!is_known(a) || !is_known(b) || !a->taken || !b->taken || a->gpu != b->gpu ||
         a->gi != b->gi)
         rc = NVML_ERROR_INVALID_ARGUMENT;
     for (unsigned int i = 0; rc == NVML_SUCCESS && i < get->numMetrics; i++)

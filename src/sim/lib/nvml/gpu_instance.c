@@ -21,24 +21,24 @@ static uint32_t known_indexes(uint32_t branch)
 /* A profile by id, as far as this branch knows its index. */
 static const struct sim_profile *profile_by_id(const struct view *v, unsigned int id)
 {
-    const struct sim_profile *p = sim_board_profile(v->board, id);
+    const struct sim_profile *p = sim_gpu_model_profile(v->gpu_model, id);
     return p && p->index < known_indexes(core_branch()) ? p : NULL;
 }
 
 /* A card of which profiles may be asked now: MIG on, or a driver that plans without. */
 static nvmlReturn_t view_plannable(nvmlDevice_t device, struct view *ret)
 {
-    nvmlReturn_t rc = view_card(device, ret);
-    if (rc == NVML_SUCCESS &&
-        (ret->board->mig_enable == SIM_MIG_NONE || (!ret->card.mig_current && core_branch() < 550)))
+    nvmlReturn_t rc = view_gpu(device, ret);
+    if (rc == NVML_SUCCESS && (ret->gpu_model->mig_enable == SIM_MIG_NONE ||
+                               (!ret->gpu.mig_current && core_branch() < 550)))
         rc = NVML_ERROR_NOT_SUPPORTED;
     return rc;
 }
 
 static nvmlReturn_t view_enabled(nvmlDevice_t device, struct view *ret)
 {
-    nvmlReturn_t rc = view_card(device, ret);
-    return rc == NVML_SUCCESS && !ret->card.mig_current ? NVML_ERROR_NOT_SUPPORTED : rc;
+    nvmlReturn_t rc = view_gpu(device, ret);
+    return rc == NVML_SUCCESS && !ret->gpu.mig_current ? NVML_ERROR_NOT_SUPPORTED : rc;
 }
 
 /* ---- profiles ---- */
@@ -52,7 +52,7 @@ static nvmlReturn_t find_by_index(nvmlDevice_t device, unsigned int index, const
         return rc;
     if (!info || index >= known_indexes(core_branch()))
         return NVML_ERROR_INVALID_ARGUMENT;
-    *ret = sim_board_profile_at(v.board, index);
+    *ret = sim_gpu_model_profile_at(v.gpu_model, index);
     return *ret ? NVML_SUCCESS : NVML_ERROR_NOT_SUPPORTED;
 }
 
@@ -209,7 +209,7 @@ NVML(nvmlDeviceGetGpuInstanceRemainingCapacity, nvmlDevice_t device, unsigned in
     const struct sim_profile *p = profile_by_id(&v, id);
     if (!p)
         return NVML_ERROR_NOT_SUPPORTED;
-    *count = mig_gi_remaining(v.board, &v.card, p, core_branch());
+    *count = mig_gi_remaining(v.gpu_model, &v.gpu, p, core_branch());
     return NVML_SUCCESS;
 }
 
@@ -219,14 +219,14 @@ NVML(nvmlDeviceGetGpuInstanceRemainingCapacity, nvmlDevice_t device, unsigned in
 static nvmlReturn_t create_in(struct machine_edit *edit, struct view *v, unsigned int id,
                               uint32_t start, uint32_t *ret_gi)
 {
-    struct sim_card *c = &edit->state->cards[v->ordinal];
+    struct sim_gpu *c = &edit->state->gpus[v->ordinal];
     if (sim_create_fails(c)) {
         (void)core_commit(v->machine, edit); /* cannot fail; the create's failure is told */
         return NVML_ERROR_INSUFFICIENT_RESOURCES;
     }
     nvmlReturn_t rc = code_of(
-        mig_gi_create(edit->state, machine_boards(v->machine), v->ordinal, id, start, ret_gi));
-    v->card = *c;
+        mig_gi_create(edit->state, machine_gpu_models(v->machine), v->ordinal, id, start, ret_gi));
+    v->gpu = *c;
     if (rc == NVML_SUCCESS || c->fail_create_nth > 0)
         (void)core_commit(v->machine, edit); /* cannot fail */
     return rc;
@@ -280,7 +280,7 @@ NVML(nvmlGpuInstanceDestroy, nvmlGpuInstance_t instance)
     if (rc != NVML_SUCCESS)
         return rc;
     /* Between the view and the lock another process may have cut anew. */
-    if (edit.state->cards[v.ordinal].gi[v.gi].incarnation != view_instance(&v)->incarnation)
+    if (edit.state->gpus[v.ordinal].gi[v.gi].incarnation != view_instance(&v)->incarnation)
         return NVML_ERROR_INVALID_ARGUMENT;
     rc = code_of(
         mig_gi_destroy(edit.state, v.ordinal, v.gi, sim_gi_busy(v.machine, v.ordinal, v.gi)));
@@ -301,7 +301,7 @@ NVML(nvmlDeviceGetGpuInstances, nvmlDevice_t device, unsigned int id, nvmlGpuIns
         return NVML_ERROR_INVALID_ARGUMENT;
     *count = 0;
     for (uint32_t gi = 0; gi < SIM_GI_MAX; gi++)
-        if (v.card.gi[gi].used && &v.board->profiles[v.card.gi[gi].profile] == p)
+        if (v.gpu.gi[gi].used && &v.gpu_model->profiles[v.gpu.gi[gi].profile] == p)
             instances[(*count)++] = handle_gi(&v, gi);
     return NVML_SUCCESS;
 }
@@ -314,7 +314,7 @@ NVML(nvmlDeviceGetGpuInstanceById, nvmlDevice_t device, unsigned int id, nvmlGpu
         return rc;
     if (!ret)
         return NVML_ERROR_INVALID_ARGUMENT;
-    if (id >= SIM_GI_MAX || !v.card.gi[id].used)
+    if (id >= SIM_GI_MAX || !v.gpu.gi[id].used)
         return NVML_ERROR_NOT_FOUND;
     *ret = handle_gi(&v, id);
     return NVML_SUCCESS;
@@ -329,7 +329,7 @@ NVML(nvmlGpuInstanceGetInfo, nvmlGpuInstance_t instance, nvmlGpuInstanceInfo_t *
     if (!info)
         return NVML_ERROR_INVALID_ARGUMENT;
     struct sim_span span = view_instance(&v)->span;
-    *info = (nvmlGpuInstanceInfo_t){ .device = handle_card(v.ordinal),
+    *info = (nvmlGpuInstanceInfo_t){ .device = handle_gpu(v.ordinal),
                                      .id = v.gi,
                                      .profileId = view_profile(&v)->id,
                                      .placement = { .start = span.start, .size = span.size } };

@@ -43,12 +43,12 @@ NVML(nvmlDeviceGetTemperatureV, nvmlDevice_t device, nvmlTemperature_v1_t *tempe
 
 static nvmlReturn_t ask_slowdown(const struct view *v, unsigned int *ret)
 {
-    return known(v->board->temp_slowdown_c, ret);
+    return known(v->gpu_model->temp_slowdown_c, ret);
 }
 
 static nvmlReturn_t ask_shutdown(const struct view *v, unsigned int *ret)
 {
-    return known(v->board->temp_shutdown_c, ret);
+    return known(v->gpu_model->temp_shutdown_c, ret);
 }
 
 static nvmlReturn_t ask_nothing(const struct view *v, unsigned int *ret)
@@ -98,7 +98,7 @@ NVML(nvmlDeviceGetPowerUsage, nvmlDevice_t device, unsigned int *milliwatts)
 
 static nvmlReturn_t ask_power_limit(const struct view *v, unsigned int *ret)
 {
-    return known(v->card.power_limit_mw ? v->card.power_limit_mw : v->board->power_limit_mw, ret);
+    return known(v->gpu.power_limit_mw ? v->gpu.power_limit_mw : v->gpu_model->power_limit_mw, ret);
 }
 
 NVML(nvmlDeviceGetPowerManagementLimit, nvmlDevice_t device, unsigned int *milliwatts)
@@ -109,7 +109,7 @@ NVML_ALSO(nvmlDeviceGetPowerManagementLimit, nvmlDeviceGetEnforcedPowerLimit);
 
 static nvmlReturn_t ask_default_limit(const struct view *v, unsigned int *ret)
 {
-    return known(v->board->power_limit_mw, ret);
+    return known(v->gpu_model->power_limit_mw, ret);
 }
 
 NVML(nvmlDeviceGetPowerManagementDefaultLimit, nvmlDevice_t device, unsigned int *milliwatts)
@@ -138,10 +138,10 @@ NVML(nvmlDeviceGetPowerManagementLimitConstraints, nvmlDevice_t device, unsigned
         return rc;
     if (!min_mw || !max_mw)
         return NVML_ERROR_INVALID_ARGUMENT;
-    if (v.board->power_limit_mw == 0 || sensors_lowest_limit_mw(v.board) == 0)
+    if (v.gpu_model->power_limit_mw == 0 || sensors_lowest_limit_mw(v.gpu_model) == 0)
         return NVML_ERROR_NOT_SUPPORTED;
-    *min_mw = sensors_lowest_limit_mw(v.board);
-    *max_mw = v.board->power_limit_mw;
+    *min_mw = sensors_lowest_limit_mw(v.gpu_model);
+    *max_mw = v.gpu_model->power_limit_mw;
     return NVML_SUCCESS;
 }
 
@@ -149,17 +149,18 @@ static nvmlReturn_t set_power_limit(nvmlDevice_t device, unsigned int milliwatts
 {
     struct view v;
     AUTO(machine_edit) struct machine_edit edit = MACHINE_EDIT_INIT;
-    nvmlReturn_t rc = view_card(device, &v);
+    nvmlReturn_t rc = view_gpu(device, &v);
     if (rc != NVML_SUCCESS)
         return rc;
-    if (v.board->power_limit_mw == 0)
+    if (v.gpu_model->power_limit_mw == 0)
         return NVML_ERROR_NOT_SUPPORTED;
-    if (milliwatts < sensors_lowest_limit_mw(v.board) || milliwatts > v.board->power_limit_mw)
+    if (milliwatts < sensors_lowest_limit_mw(v.gpu_model) ||
+        milliwatts > v.gpu_model->power_limit_mw)
         return NVML_ERROR_INVALID_ARGUMENT;
     rc = code_of(machine_edit_begin(v.machine, &edit, NULL));
     if (rc != NVML_SUCCESS)
         return rc;
-    edit.state->cards[v.ordinal].power_limit_mw = milliwatts;
+    edit.state->gpus[v.ordinal].power_limit_mw = milliwatts;
     return core_commit(v.machine, &edit);
 }
 
@@ -205,12 +206,12 @@ static nvmlReturn_t ask_clock_sm(const struct view *v, unsigned int *ret)
 
 static nvmlReturn_t ask_clock_sm_max(const struct view *v, unsigned int *ret)
 {
-    return known(v->board->clock_sm_max_mhz, ret);
+    return known(v->gpu_model->clock_sm_max_mhz, ret);
 }
 
 static nvmlReturn_t ask_clock_mem(const struct view *v, unsigned int *ret)
 {
-    return known(v->board->clock_mem_mhz, ret);
+    return known(v->gpu_model->clock_mem_mhz, ret);
 }
 
 NVML(nvmlDeviceGetClockInfo, nvmlDevice_t device, unsigned int type, unsigned int *mhz)
@@ -237,12 +238,12 @@ static nvmlReturn_t lock_clocks(nvmlDevice_t device, unsigned int max_mhz)
 {
     struct view v;
     AUTO(machine_edit) struct machine_edit edit = MACHINE_EDIT_INIT;
-    nvmlReturn_t rc = view_card(device, &v);
+    nvmlReturn_t rc = view_gpu(device, &v);
     if (rc == NVML_SUCCESS)
         rc = code_of(machine_edit_begin(v.machine, &edit, NULL));
     if (rc != NVML_SUCCESS)
         return rc;
-    edit.state->cards[v.ordinal].clock_lock_mhz = max_mhz;
+    edit.state->gpus[v.ordinal].clock_lock_mhz = max_mhz;
     return core_commit(v.machine, &edit);
 }
 
@@ -263,29 +264,29 @@ NVML(nvmlDeviceResetGpuLockedClocks, nvmlDevice_t device)
 static nvmlReturn_t app_clock(const struct view *v, uint32_t set_mhz, uint32_t own_mhz,
                               unsigned int *ret)
 {
-    if (!v->board->passive)
+    if (!v->gpu_model->passive)
         return NVML_ERROR_NOT_SUPPORTED;
     return known(set_mhz ? set_mhz : own_mhz, ret);
 }
 
 static nvmlReturn_t ask_app_sm(const struct view *v, unsigned int *ret)
 {
-    return app_clock(v, v->card.app_sm_mhz, v->board->clock_sm_max_mhz, ret);
+    return app_clock(v, v->gpu.app_sm_mhz, v->gpu_model->clock_sm_max_mhz, ret);
 }
 
 static nvmlReturn_t ask_app_mem(const struct view *v, unsigned int *ret)
 {
-    return app_clock(v, v->card.app_mem_mhz, v->board->clock_mem_mhz, ret);
+    return app_clock(v, v->gpu.app_mem_mhz, v->gpu_model->clock_mem_mhz, ret);
 }
 
 static nvmlReturn_t ask_default_app_sm(const struct view *v, unsigned int *ret)
 {
-    return app_clock(v, 0, v->board->clock_sm_max_mhz, ret);
+    return app_clock(v, 0, v->gpu_model->clock_sm_max_mhz, ret);
 }
 
 static nvmlReturn_t ask_default_app_mem(const struct view *v, unsigned int *ret)
 {
-    return app_clock(v, 0, v->board->clock_mem_mhz, ret);
+    return app_clock(v, 0, v->gpu_model->clock_mem_mhz, ret);
 }
 
 NVML(nvmlDeviceGetApplicationsClock, nvmlDevice_t device, unsigned int type, unsigned int *mhz)
@@ -308,18 +309,18 @@ static nvmlReturn_t set_app_clocks(nvmlDevice_t device, unsigned int mem_mhz, un
 {
     struct view v;
     AUTO(machine_edit) struct machine_edit edit = MACHINE_EDIT_INIT;
-    nvmlReturn_t rc = view_card(device, &v);
-    if (rc == NVML_SUCCESS && !v.board->passive)
+    nvmlReturn_t rc = view_gpu(device, &v);
+    if (rc == NVML_SUCCESS && !v.gpu_model->passive)
         rc = NVML_ERROR_NOT_SUPPORTED;
-    if (rc == NVML_SUCCESS &&
-        (sm_mhz > v.board->clock_sm_max_mhz || (mem_mhz && mem_mhz != v.board->clock_mem_mhz)))
+    if (rc == NVML_SUCCESS && (sm_mhz > v.gpu_model->clock_sm_max_mhz ||
+                               (mem_mhz && mem_mhz != v.gpu_model->clock_mem_mhz)))
         rc = NVML_ERROR_INVALID_ARGUMENT;
     if (rc == NVML_SUCCESS)
         rc = code_of(machine_edit_begin(v.machine, &edit, NULL));
     if (rc != NVML_SUCCESS)
         return rc;
-    edit.state->cards[v.ordinal].app_sm_mhz = sm_mhz;
-    edit.state->cards[v.ordinal].app_mem_mhz = mem_mhz;
+    edit.state->gpus[v.ordinal].app_sm_mhz = sm_mhz;
+    edit.state->gpus[v.ordinal].app_mem_mhz = mem_mhz;
     return core_commit(v.machine, &edit);
 }
 
@@ -363,9 +364,9 @@ NVML(nvmlDeviceGetCurrentClocksThrottleReasons, nvmlDevice_t device, unsigned lo
     if (!reasons)
         return NVML_ERROR_INVALID_ARGUMENT;
     *reasons = s.idle ? NVML_CLOCKS_GPU_IDLE : 0;
-    if (v.card.faults & SIM_FAULT_HOT)
+    if (v.gpu.faults & SIM_FAULT_HOT)
         *reasons |= NVML_CLOCKS_HW_SLOWDOWN | NVML_CLOCKS_HW_THERMAL_SLOWDOWN;
-    if (v.card.faults & SIM_FAULT_POWER_BRAKE)
+    if (v.gpu.faults & SIM_FAULT_POWER_BRAKE)
         *reasons |= NVML_CLOCKS_HW_SLOWDOWN | NVML_CLOCKS_HW_POWER_BRAKE;
     return NVML_SUCCESS;
 }
@@ -410,7 +411,7 @@ NVML(nvmlDeviceGetFanSpeed_v2, nvmlDevice_t device, unsigned int fan, unsigned i
 
 static nvmlReturn_t ask_fans(const struct view *v, unsigned int *ret)
 {
-    *ret = v->board->passive ? 0 : 1;
+    *ret = v->gpu_model->passive ? 0 : 1;
     return NVML_SUCCESS;
 }
 
@@ -423,12 +424,12 @@ NVML(nvmlDeviceGetNumFans, nvmlDevice_t device, unsigned int *count)
 
 static nvmlReturn_t ask_pcie_gen(const struct view *v, unsigned int *ret)
 {
-    return known(v->board->pcie_gen, ret);
+    return known(v->gpu_model->pcie_gen, ret);
 }
 
 static nvmlReturn_t ask_pcie_width(const struct view *v, unsigned int *ret)
 {
-    return known(v->board->pcie_width, ret);
+    return known(v->gpu_model->pcie_width, ret);
 }
 
 NVML(nvmlDeviceGetMaxPcieLinkGeneration, nvmlDevice_t device, unsigned int *generation)

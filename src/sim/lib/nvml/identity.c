@@ -13,11 +13,11 @@ NVML(nvmlDeviceGetName, nvmlDevice_t device, char *name, unsigned int length)
     if (rc != NVML_SUCCESS)
         return rc;
     if (!v.is_mig)
-        return give_text(v.board->name, name, length);
+        return copy_out_text(v.gpu_model->name, name, length);
     char text[160], profile[80];
-    core_profile_name(mig_device_profile(v.board, &v.card, v.gi, v.ci), profile, sizeof profile);
-    (void)snprintf(text, sizeof text, "%s %s", v.board->name, profile); /* fits: 64 + 80 + 1 */
-    return give_text(text, name, length);
+    core_profile_name(mig_device_profile(v.gpu_model, &v.gpu, v.gi, v.ci), profile, sizeof profile);
+    (void)snprintf(text, sizeof text, "%s %s", v.gpu_model->name, profile); /* fits: 64 + 80 + 1 */
+    return copy_out_text(text, name, length);
 }
 
 NVML(nvmlDeviceGetUUID, nvmlDevice_t device, char *uuid, unsigned int length)
@@ -27,20 +27,20 @@ NVML(nvmlDeviceGetUUID, nvmlDevice_t device, char *uuid, unsigned int length)
     if (rc != NVML_SUCCESS)
         return rc;
     if (!v.is_mig)
-        return give_text(v.card.uuid, uuid, length);
+        return copy_out_text(v.gpu.uuid, uuid, length);
     char text[96];
     if (core_branch() < 470)
-        (void)snprintf(text, sizeof text, "MIG-%s/%u/%u", v.card.uuid, v.gi, v.ci); /* fits */
+        (void)snprintf(text, sizeof text, "MIG-%s/%u/%u", v.gpu.uuid, v.gi, v.ci); /* fits */
     else
-        sim_mig_uuid(&v.card, v.gi, v.ci, text);
-    return give_text(text, uuid, length);
+        sim_mig_uuid(&v.gpu, v.gi, v.ci, text);
+    return copy_out_text(text, uuid, length);
 }
 
 NVML(nvmlDeviceGetSerial, nvmlDevice_t device, char *serial, unsigned int length)
 {
     struct view v;
     nvmlReturn_t rc = view_any(device, &v);
-    return rc == NVML_SUCCESS ? give_text(v.card.serial, serial, length) : rc;
+    return rc == NVML_SUCCESS ? copy_out_text(v.gpu.serial, serial, length) : rc;
 }
 
 NVML(nvmlDeviceGetIndex, nvmlDevice_t device, unsigned int *index)
@@ -52,7 +52,7 @@ NVML(nvmlDeviceGetIndex, nvmlDevice_t device, unsigned int *index)
     if (!index)
         return NVML_ERROR_INVALID_ARGUMENT;
     if (!v.is_mig) {
-        *index = access_cards_before(v.machine, v.ordinal);
+        *index = access_gpus_before(v.machine, v.ordinal);
         return NVML_SUCCESS;
     }
     uint32_t gi, ci;
@@ -68,7 +68,7 @@ static nvmlReturn_t ask_minor(const struct view *v, unsigned int *ret)
 {
     if (machine_is_wsl2(v->machine))
         return NVML_ERROR_NOT_SUPPORTED;
-    *ret = v->card.minor;
+    *ret = v->gpu.minor;
     return NVML_SUCCESS;
 }
 
@@ -79,11 +79,11 @@ NVML(nvmlDeviceGetMinorNumber, nvmlDevice_t device, unsigned int *minor)
 
 static void fill_pci(const struct view *v, nvmlPciInfo_t *ret)
 {
-    *ret = (nvmlPciInfo_t){ .domain = v->card.pci_domain,
-                            .bus = v->card.pci_bus,
-                            .device = v->card.pci_device,
-                            .pciDeviceId = v->board->pci_device_id,
-                            .pciSubSystemId = v->board->pci_subsys_id };
+    *ret = (nvmlPciInfo_t){ .domain = v->gpu.pci_domain,
+                            .bus = v->gpu.pci_bus,
+                            .device = v->gpu.pci_device,
+                            .pciDeviceId = v->gpu_model->pci_device_id,
+                            .pciSubSystemId = v->gpu_model->pci_subsys_id };
     (void)snprintf(ret->busIdLegacy, sizeof ret->busIdLegacy, "%04X:%02X:%02X.0",
                    ret->domain & 0xFFFF, ret->bus & 0xFF, ret->device & 0xFF); /* fits */
     (void)snprintf(ret->busId, sizeof ret->busId, "%08X:%02X:%02X.0", ret->domain, ret->bus,
@@ -163,7 +163,7 @@ NVML(nvmlDeviceGetPciInfoExt, nvmlDevice_t device, nvmlPciInfoExt_v1_t *pci)
 
 static nvmlReturn_t ask_brand(const struct view *v, unsigned int *ret)
 {
-    *ret = v->board->brand;
+    *ret = v->gpu_model->brand;
     return NVML_SUCCESS;
 }
 
@@ -174,7 +174,7 @@ NVML(nvmlDeviceGetBrand, nvmlDevice_t device, unsigned int *brand)
 
 static nvmlReturn_t ask_architecture(const struct view *v, unsigned int *ret)
 {
-    *ret = v->board->arch;
+    *ret = v->gpu_model->arch;
     return NVML_SUCCESS;
 }
 
@@ -191,16 +191,16 @@ NVML(nvmlDeviceGetCudaComputeCapability, nvmlDevice_t device, int *major, int *m
         return rc;
     if (!major || !minor)
         return NVML_ERROR_INVALID_ARGUMENT;
-    *major = (int)v.board->cc_major;
-    *minor = (int)v.board->cc_minor;
+    *major = (int)v.gpu_model->cc_major;
+    *minor = (int)v.gpu_model->cc_minor;
     return NVML_SUCCESS;
 }
 
 static nvmlReturn_t ask_cores(const struct view *v, unsigned int *ret)
 {
-    if (v->card.mig_current || v->board->cores_per_sm == 0)
+    if (v->gpu.mig_current || v->gpu_model->cores_per_sm == 0)
         return NVML_ERROR_NOT_SUPPORTED;
-    *ret = v->board->sm * v->board->cores_per_sm;
+    *ret = v->gpu_model->sm * v->gpu_model->cores_per_sm;
     return NVML_SUCCESS;
 }
 
@@ -218,9 +218,9 @@ NVML(nvmlDeviceGetNumGpuCores, nvmlDevice_t device, unsigned int *cores)
 static nvmlReturn_t view_pair(nvmlDevice_t one, nvmlDevice_t two, const void *ret, bool *ret_same)
 {
     struct view a, b;
-    nvmlReturn_t rc = view_card(one, &a);
+    nvmlReturn_t rc = view_gpu(one, &a);
     if (rc == NVML_SUCCESS)
-        rc = view_card(two, &b);
+        rc = view_gpu(two, &b);
     if (rc != NVML_SUCCESS)
         return rc;
     *ret_same = a.ordinal == b.ordinal;
@@ -247,25 +247,25 @@ NVML(nvmlDeviceGetP2PStatus, nvmlDevice_t one, nvmlDevice_t two, unsigned int in
     return rc;
 }
 
-NVML(nvmlDeviceOnSameBoard, nvmlDevice_t one, nvmlDevice_t two, int *on_same_board)
+NVML(nvmlDeviceOnSameBoard, nvmlDevice_t one, nvmlDevice_t two, int *on_same_gpu_model)
 {
     bool same;
-    nvmlReturn_t rc = view_pair(one, two, on_same_board, &same);
+    nvmlReturn_t rc = view_pair(one, two, on_same_gpu_model, &same);
     if (rc == NVML_SUCCESS)
-        *on_same_board = same;
+        *on_same_gpu_model = same;
     return rc;
 }
 
 /* Lists all cards but `but`; count in and out. */
-static nvmlReturn_t list_cards(const struct machine *m, uint32_t but, unsigned int *count,
-                               nvmlDevice_t *devices)
+static nvmlReturn_t list_gpus(const struct machine *m, uint32_t but, unsigned int *count,
+                              nvmlDevice_t *devices)
 {
     unsigned int room = *count, n = 0;
-    for (uint32_t i = 0; i < machine_card_count(m); i++) {
+    for (uint32_t i = 0; i < machine_gpu_count(m); i++) {
         if (i == but)
             continue;
         if (devices && n < room)
-            devices[n] = handle_card(i);
+            devices[n] = handle_gpu(i);
         n++;
     }
     *count = n;
@@ -276,13 +276,13 @@ NVML(nvmlDeviceGetTopologyNearestGpus, nvmlDevice_t device, unsigned int level, 
      nvmlDevice_t *devices)
 {
     struct view v;
-    nvmlReturn_t rc = view_card(device, &v);
+    nvmlReturn_t rc = view_gpu(device, &v);
     if (rc != NVML_SUCCESS)
         return rc;
     if (!count)
         return NVML_ERROR_INVALID_ARGUMENT;
     if (level == TOPOLOGY_SINGLE)
-        return list_cards(v.machine, v.ordinal, count, devices);
+        return list_gpus(v.machine, v.ordinal, count, devices);
     *count = 0;
     return NVML_SUCCESS;
 }
@@ -294,7 +294,7 @@ NVML(nvmlSystemGetTopologyGpuSet, unsigned int cpu, unsigned int *count, nvmlDev
         return NVML_ERROR_UNINITIALIZED;
     if (!count || cpu >= (unsigned int)sysconf(_SC_NPROCESSORS_CONF))
         return NVML_ERROR_INVALID_ARGUMENT;
-    return list_cards(m, SIM_CARDS_MAX, count, devices);
+    return list_gpus(m, SIM_GPUS_MAX, count, devices);
 }
 
 /* The first `bits` bits set, as far as the array goes. */
@@ -309,7 +309,7 @@ static nvmlReturn_t give_affinity(nvmlDevice_t device, unsigned int words, unsig
                                   unsigned long bits)
 {
     struct view v;
-    nvmlReturn_t rc = view_card(device, &v);
+    nvmlReturn_t rc = view_gpu(device, &v);
     if (rc != NVML_SUCCESS)
         return rc;
     if (!set || words == 0)
@@ -345,6 +345,6 @@ NVML(nvmlDeviceGetC2cModeInfoV, nvmlDevice_t device, nvmlC2cModeInfo_v1_t *info)
         return rc;
     if (!info)
         return NVML_ERROR_INVALID_ARGUMENT;
-    info->isC2cEnabled = v.board->memory_kind != SIM_MEMORY_DEDICATED;
+    info->isC2cEnabled = v.gpu_model->memory_kind != SIM_MEMORY_DEDICATED;
     return NVML_SUCCESS;
 }

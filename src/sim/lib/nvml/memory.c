@@ -19,23 +19,23 @@ static nvmlReturn_t ask_memory(nvmlDevice_t device, struct amounts *ret)
     struct sim_proc *list = NULL;
     uint32_t count = 0;
     nvmlReturn_t rc = view_any(device, &v);
-    if (rc == NVML_SUCCESS && v.card.mig_current && !v.is_mig && !access_monitor(v.machine))
+    if (rc == NVML_SUCCESS && v.gpu.mig_current && !v.is_mig && !access_monitor(v.machine))
         return NVML_ERROR_NO_PERMISSION;
-    if (rc == NVML_SUCCESS && v.board->memory_kind == SIM_MEMORY_SYSTEM)
+    if (rc == NVML_SUCCESS && v.gpu_model->memory_kind == SIM_MEMORY_SYSTEM)
         return NVML_ERROR_NOT_SUPPORTED;
     if (rc == NVML_SUCCESS)
         rc = core_procs(&v, &list, &count);
     if (rc != NVML_SUCCESS)
         return rc;
     auto_free struct sim_proc *procs = list;
-    uint64_t usable = sim_memory_usable(v.board, &v.card, v.gi);
+    uint64_t usable = sim_memory_usable(v.gpu_model, &v.gpu, v.gi);
     uint64_t used =
-        sim_memory_used(procs, count, v.ordinal, v.gi) + ((uint64_t)v.card.leak_mib << 20);
-    uint64_t cached = v.board->memory_kind == SIM_MEMORY_NUMA && !v.is_mig
+        sim_memory_used(procs, count, v.ordinal, v.gi) + ((uint64_t)v.gpu.leak_mib << 20);
+    uint64_t cached = v.gpu_model->memory_kind == SIM_MEMORY_NUMA && !v.is_mig
                           ? page_cache_bytes(v.machine, v.ordinal)
                           : 0;
     used = used > cached ? used : cached;
-    ret->reserved = v.is_mig ? 0 : (uint64_t)v.board->reserved_mib << 20;
+    ret->reserved = v.is_mig ? 0 : (uint64_t)v.gpu_model->reserved_mib << 20;
     ret->total = usable + ret->reserved;
     ret->used = used < usable ? used : usable;
     return NVML_SUCCESS;
@@ -75,7 +75,7 @@ NVML(nvmlDeviceGetMemoryInfo_v2, nvmlDevice_t device, nvmlMemory_v2_t *memory)
 
 static nvmlReturn_t ask_numa_node(const struct view *v, unsigned int *ret)
 {
-    if (v->board->memory_kind != SIM_MEMORY_NUMA)
+    if (v->gpu_model->memory_kind != SIM_MEMORY_NUMA)
         return NVML_ERROR_NOT_SUPPORTED;
     *ret = 1 + v->ordinal; /* node 0 has the CPUs */
     return NVML_SUCCESS;
@@ -95,13 +95,13 @@ NVML(nvmlDeviceGetBAR1MemoryInfo, nvmlDevice_t device, nvmlBAR1Memory_t *bar1)
         return rc;
     if (!bar1)
         return NVML_ERROR_INVALID_ARGUMENT;
-    if (!v.board->ecc || v.board->arch < NVML_DEVICE_ARCH_AMPERE)
+    if (!v.gpu_model->ecc || v.gpu_model->arch < NVML_DEVICE_ARCH_AMPERE)
         return NVML_ERROR_NOT_SUPPORTED;
     unsigned long long total = 1ULL << 20;
-    while (total < (unsigned long long)v.board->memory_mib << 20)
+    while (total < (unsigned long long)v.gpu_model->memory_mib << 20)
         total <<= 1;
     if (v.is_mig)
-        total = total / v.board->units * view_instance(&v)->span.size;
+        total = total / v.gpu_model->units * view_instance(&v)->span.size;
     bar1->bar1Total = total;
     bar1->bar1Used = 0; /* nothing maps it here */
     bar1->bar1Free = total;
@@ -118,14 +118,14 @@ static nvmlReturn_t ask_load(nvmlDevice_t device, struct view *v, uint32_t *ret_
     struct sim_proc *list = NULL;
     uint32_t count = 0;
     nvmlReturn_t rc = view_any(device, v);
-    if (rc == NVML_SUCCESS && v->card.mig_current)
+    if (rc == NVML_SUCCESS && v->gpu.mig_current)
         rc = NVML_ERROR_NOT_SUPPORTED;
     if (rc == NVML_SUCCESS)
         rc = core_procs(v, &list, &count);
     if (rc != NVML_SUCCESS)
         return rc;
     auto_free struct sim_proc *procs = list;
-    *ret_load = sim_card_load(v->board, &v->card, procs, count, v->ordinal);
+    *ret_load = sim_gpu_load(v->gpu_model, &v->gpu, procs, count, v->ordinal);
     *ret_used = sim_memory_used(procs, count, v->ordinal, SIM_NO_INSTANCE);
     return NVML_SUCCESS;
 }
@@ -133,7 +133,7 @@ static nvmlReturn_t ask_load(nvmlDevice_t device, struct view *v, uint32_t *ret_
 /* A kernel that runs touches memory in proportion to what it holds. */
 static uint32_t memory_load(const struct view *v, uint32_t load, uint64_t used)
 {
-    uint64_t usable = sim_memory_usable(v->board, &v->card, SIM_NO_INSTANCE);
+    uint64_t usable = sim_memory_usable(v->gpu_model, &v->gpu, SIM_NO_INSTANCE);
     uint64_t part = used >= usable ? 100 : used / (usable / 100);
     return (uint32_t)(load * part / 100);
 }
@@ -163,7 +163,7 @@ static nvmlReturn_t give_idle_engine(nvmlDevice_t device, unsigned int *utilizat
         return rc;
     if (!utilization || !period_us)
         return NVML_ERROR_INVALID_ARGUMENT;
-    if (v.card.mig_current)
+    if (v.gpu.mig_current)
         return NVML_ERROR_NOT_SUPPORTED;
     *utilization = 0;
     *period_us = SAMPLING_PERIOD_US;
@@ -200,7 +200,7 @@ static nvmlReturn_t sample_processes(nvmlDevice_t device, struct process_sample 
     struct sim_proc *list = NULL;
     uint32_t count = 0;
     nvmlReturn_t rc = view_any(device, &v);
-    if (rc == NVML_SUCCESS && v.card.mig_current)
+    if (rc == NVML_SUCCESS && v.gpu.mig_current)
         rc = NVML_ERROR_NOT_SUPPORTED;
     if (rc == NVML_SUCCESS)
         rc = core_procs(&v, &list, &count);
@@ -210,12 +210,12 @@ static nvmlReturn_t sample_processes(nvmlDevice_t device, struct process_sample 
     unsigned int n = 0;
     for (uint32_t i = 0; i < count; i++) {
         uint64_t used = sim_memory_used(&procs[i], 1, v.ordinal, SIM_NO_INSTANCE);
-        uint32_t load = sim_card_load(v.board, &v.card, &procs[i], 1, v.ordinal);
+        uint32_t load = sim_gpu_load(v.gpu_model, &v.gpu, &procs[i], 1, v.ordinal);
         if (used == 0 && load == 0)
             continue;
         if (n < room)
             ret[n] =
-                (struct process_sample){ .pid = sim_reported_pid(&v.card, (uint32_t)procs[i].pid),
+                (struct process_sample){ .pid = sim_reported_pid(&v.gpu, (uint32_t)procs[i].pid),
                                          .load = load,
                                          .memory_load = memory_load(&v, load, used) };
         n++;

@@ -5,7 +5,7 @@
 #define BANKS_HBM2 640U
 #define BANKS_GDDR 192U
 
-unsigned long long errors_of_card(const struct sim_card *c, bool ever)
+unsigned long long memory_errors_uncorrected(const struct sim_gpu *c, bool ever)
 {
     const struct sim_errors *e = &c->errors;
     return ever ? (unsigned long long)e->memory_ever + e->sram_ever
@@ -20,7 +20,7 @@ NVML(nvmlDeviceGetEccMode, nvmlDevice_t device, unsigned int *current, unsigned 
         return rc;
     if (!current || !pending)
         return NVML_ERROR_INVALID_ARGUMENT;
-    if (!v.board->ecc)
+    if (!v.gpu_model->ecc)
         return NVML_ERROR_NOT_SUPPORTED;
     *current = *pending = NVML_FEATURE_ENABLED;
     return NVML_SUCCESS;
@@ -36,7 +36,7 @@ static nvmlReturn_t view_errors(nvmlDevice_t device, unsigned int error_type,
         return rc;
     if (!count || error_type > NVML_ECC_UNCORRECTED || counter_type > NVML_ECC_AGGREGATE)
         return NVML_ERROR_INVALID_ARGUMENT;
-    return ret->board->ecc ? NVML_SUCCESS : NVML_ERROR_NOT_SUPPORTED;
+    return ret->gpu_model->ecc ? NVML_SUCCESS : NVML_ERROR_NOT_SUPPORTED;
 }
 
 NVML(nvmlDeviceGetTotalEccErrors, nvmlDevice_t device, unsigned int error_type,
@@ -49,7 +49,7 @@ NVML(nvmlDeviceGetTotalEccErrors, nvmlDevice_t device, unsigned int error_type,
     if (v.is_mig)
         return NVML_ERROR_NOT_SUPPORTED;
     *count = error_type == NVML_ECC_UNCORRECTED
-                 ? errors_of_card(&v.card, counter_type == NVML_ECC_AGGREGATE)
+                 ? memory_errors_uncorrected(&v.gpu, counter_type == NVML_ECC_AGGREGATE)
                  : 0;
     return NVML_SUCCESS;
 }
@@ -79,7 +79,7 @@ NVML(nvmlDeviceGetMemoryErrorCounter, nvmlDevice_t device, unsigned int error_ty
     if (v.is_mig && (!uncorrected || ever || location != NVML_ECC_IN_SRAM))
         return NVML_ERROR_NOT_SUPPORTED;
     *count = v.is_mig      ? view_instance(&v)->sram_errors
-             : uncorrected ? at_location(&v.card.errors, location, ever)
+             : uncorrected ? at_location(&v.gpu.errors, location, ever)
                            : 0;
     return NVML_SUCCESS;
 }
@@ -87,28 +87,28 @@ NVML(nvmlDeviceGetMemoryErrorCounter, nvmlDevice_t device, unsigned int error_ty
 NVML(nvmlDeviceGetSramEccErrorStatus, nvmlDevice_t device, nvmlEccSramErrorStatus_v1_t *status)
 {
     struct view v;
-    nvmlReturn_t rc = view_card(device, &v);
+    nvmlReturn_t rc = view_gpu(device, &v);
     if (rc != NVML_SUCCESS)
         return rc;
     if (!status)
         return NVML_ERROR_INVALID_ARGUMENT;
     if (status->version != NVML_TAG(nvmlEccSramErrorStatus_v1_t, 1))
         return NVML_ERROR_ARGUMENT_VERSION_MISMATCH;
-    if (!errors_remaps_rows(&v))
+    if (!memory_supports_row_remap(&v))
         return NVML_ERROR_NOT_SUPPORTED;
     *status = (nvmlEccSramErrorStatus_v1_t){ .version = status->version,
-                                             .volatileUncSecDed = v.card.errors.sram,
-                                             .aggregateUncSecDed = v.card.errors.sram_ever,
-                                             .aggregateUncBucketSm = v.card.errors.sram_ever };
+                                             .volatileUncSecDed = v.gpu.errors.sram,
+                                             .aggregateUncSecDed = v.gpu.errors.sram_ever,
+                                             .aggregateUncBucketSm = v.gpu.errors.sram_ever };
     return NVML_SUCCESS;
 }
 
 /* GPUs before Ampere retire pages instead of remapping rows. */
 static nvmlReturn_t ask_retirement(const struct view *v, unsigned int *ret)
 {
-    if (!v->board->ecc || errors_remaps_rows(v))
+    if (!v->gpu_model->ecc || memory_supports_row_remap(v))
         return NVML_ERROR_NOT_SUPPORTED;
-    *ret = v->card.faults & SIM_FAULT_RETIRE_PENDING ? 1 : 0;
+    *ret = v->gpu.faults & SIM_FAULT_RETIRE_PENDING ? 1 : 0;
     return NVML_SUCCESS;
 }
 
@@ -119,16 +119,16 @@ NVML(nvmlDeviceGetRetiredPagesPendingStatus, nvmlDevice_t device, unsigned int *
 
 /* ---- rows that are replaced ---- */
 
-bool errors_remaps_rows(const struct view *v)
+bool memory_supports_row_remap(const struct view *v)
 {
-    return v->board->ecc && v->board->arch >= NVML_DEVICE_ARCH_AMPERE;
+    return v->gpu_model->ecc && v->gpu_model->arch >= NVML_DEVICE_ARCH_AMPERE;
 }
 
 /* Not told while the card has instances, unlike the histogram. */
 static nvmlReturn_t view_remapper(nvmlDevice_t device, struct view *ret)
 {
-    nvmlReturn_t rc = view_card(device, ret);
-    if (rc == NVML_SUCCESS && (!errors_remaps_rows(ret) || sim_card_instances(&ret->card) > 0))
+    nvmlReturn_t rc = view_gpu(device, ret);
+    if (rc == NVML_SUCCESS && (!memory_supports_row_remap(ret) || sim_gpu_instances(&ret->gpu) > 0))
         rc = NVML_ERROR_NOT_SUPPORTED;
     return rc;
 }
@@ -143,9 +143,9 @@ NVML(nvmlDeviceGetRemappedRows, nvmlDevice_t device, unsigned int *corrected,
     if (!corrected || !uncorrected || !pending || !failed)
         return NVML_ERROR_INVALID_ARGUMENT;
     *corrected = 0;
-    *uncorrected = v.card.errors.rows;
-    *pending = v.card.faults & SIM_FAULT_REMAP_PENDING ? 1 : 0;
-    *failed = v.card.faults & SIM_FAULT_REMAP_FAILED ? 1 : 0;
+    *uncorrected = v.gpu.errors.rows;
+    *pending = v.gpu.faults & SIM_FAULT_REMAP_PENDING ? 1 : 0;
+    *failed = v.gpu.faults & SIM_FAULT_REMAP_FAILED ? 1 : 0;
     return NVML_SUCCESS;
 }
 
@@ -157,12 +157,12 @@ NVML(nvmlDeviceGetRemappedRows_v2, nvmlDevice_t device, nvmlRemappedRowsInfo_v2_
         return rc;
     if (!info)
         return NVML_ERROR_INVALID_ARGUMENT;
-    unsigned int pending = v.card.faults & SIM_FAULT_REMAP_PENDING ? 1 : 0;
+    unsigned int pending = v.gpu.faults & SIM_FAULT_REMAP_PENDING ? 1 : 0;
     *info = (nvmlRemappedRowsInfo_v2_t){
-        .uncActiveRemaps = v.card.errors.rows - (v.card.errors.rows ? pending : 0),
+        .uncActiveRemaps = v.gpu.errors.rows - (v.gpu.errors.rows ? pending : 0),
         .uncInactiveRemaps = pending,
         .bPending = pending,
-        .bFailureOccurred = v.card.faults & SIM_FAULT_REMAP_FAILED ? 1 : 0,
+        .bFailureOccurred = v.gpu.faults & SIM_FAULT_REMAP_FAILED ? 1 : 0,
     };
     return NVML_SUCCESS;
 }
@@ -172,18 +172,18 @@ NVML(nvmlDeviceGetRowRemapperHistogram, nvmlDevice_t device,
      nvmlRowRemapperHistogramValues_t *values)
 {
     struct view v;
-    nvmlReturn_t rc = view_card(device, &v);
+    nvmlReturn_t rc = view_gpu(device, &v);
     if (rc != NVML_SUCCESS)
         return rc;
     if (!values)
         return NVML_ERROR_INVALID_ARGUMENT;
-    if (!errors_remaps_rows(&v))
+    if (!memory_supports_row_remap(&v))
         return NVML_ERROR_NOT_SUPPORTED;
-    unsigned int banks = v.board->arch >= NVML_DEVICE_ARCH_HOPPER ? BANKS_HBM3
-                         : v.board->mig_enable != SIM_MIG_NONE    ? BANKS_HBM2
-                                                                  : BANKS_GDDR;
-    unsigned int none = v.card.faults & SIM_FAULT_REMAP_FAILED ? 1 : 0;
-    unsigned int high = v.card.errors.rows < banks - none ? v.card.errors.rows : banks - none;
+    unsigned int banks = v.gpu_model->arch >= NVML_DEVICE_ARCH_HOPPER ? BANKS_HBM3
+                         : v.gpu_model->mig_enable != SIM_MIG_NONE    ? BANKS_HBM2
+                                                                      : BANKS_GDDR;
+    unsigned int none = v.gpu.faults & SIM_FAULT_REMAP_FAILED ? 1 : 0;
+    unsigned int high = v.gpu.errors.rows < banks - none ? v.gpu.errors.rows : banks - none;
     *values = (nvmlRowRemapperHistogramValues_t){ .max = banks - none - high,
                                                   .high = high,
                                                   .none = none };

@@ -8,9 +8,9 @@
 #include "sim/lib/nvml/core.h"
 
 /* Those that could not be corrected, since the driver was loaded or ever. */
-unsigned long long errors_of_card(const struct sim_card *c, bool ever);
+unsigned long long memory_errors_uncorrected(const struct sim_gpu *c, bool ever);
 
 /* Can the board replace rows of its memory? */
-bool errors_remaps_rows(const struct view *v);
+bool memory_supports_row_remap(const struct view *v);
 
 #endif

@@ -8,9 +8,9 @@
 /* Not of MIG devices, nor of their cards: those are charged nothing. */
 static nvmlReturn_t view_limited(nvmlDevice_t device, struct view *ret)
 {
-    nvmlReturn_t rc = view_card(device, ret);
-    if (rc == NVML_SUCCESS && (core_branch() < FIRST_BRANCH || ret->card.mig_current ||
-                               (ret->card.faults & SIM_FAULT_NO_LIMITS)))
+    nvmlReturn_t rc = view_gpu(device, ret);
+    if (rc == NVML_SUCCESS && (core_branch() < FIRST_BRANCH || ret->gpu.mig_current ||
+                               (ret->gpu.faults & SIM_FAULT_NO_LIMITS)))
         return NVML_ERROR_NOT_SUPPORTED;
     return rc;
 }

@@ -42,12 +42,12 @@ NVML(nvmlDeviceGetComputeInstanceId, nvmlDevice_t device, unsigned int *id)
 NVML(nvmlDeviceGetMaxMigDeviceCount, nvmlDevice_t device, unsigned int *count)
 {
     struct view v;
-    nvmlReturn_t rc = view_card(device, &v);
+    nvmlReturn_t rc = view_gpu(device, &v);
     if (rc != NVML_SUCCESS)
         return rc;
     if (!count)
         return NVML_ERROR_INVALID_ARGUMENT;
-    *count = v.board->slices;
+    *count = v.gpu_model->slices;
     return NVML_SUCCESS;
 }
 
@@ -56,12 +56,12 @@ NVML(nvmlDeviceGetMigDeviceHandleByIndex, nvmlDevice_t device, unsigned int inde
 {
     struct view v;
     uint32_t gi, ci;
-    nvmlReturn_t rc = view_card(device, &v);
+    nvmlReturn_t rc = view_gpu(device, &v);
     if (rc != NVML_SUCCESS)
         return rc;
-    if (v.board->mig_enable == SIM_MIG_NONE)
+    if (v.gpu_model->mig_enable == SIM_MIG_NONE)
         return NVML_ERROR_NOT_SUPPORTED;
-    if (!mig_device || index >= v.board->slices)
+    if (!mig_device || index >= v.gpu_model->slices)
         return NVML_ERROR_INVALID_ARGUMENT;
     if (!access_mig_device_at(&v, index, &gi, &ci))
         return NVML_ERROR_NOT_FOUND;
@@ -79,7 +79,7 @@ NVML(nvmlDeviceGetDeviceHandleFromMigDeviceHandle, nvmlDevice_t mig_device, nvml
         return NVML_ERROR_INVALID_ARGUMENT;
     if (!v.is_mig)
         return NVML_ERROR_NOT_SUPPORTED;
-    *device = handle_card(v.ordinal);
+    *device = handle_gpu(v.ordinal);
     return NVML_SUCCESS;
 }
 

@@ -10,7 +10,7 @@
 static bool belongs(const struct view *v, const struct sim_use *u, enum sim_use_kind kind)
 {
     bool listed = u->kind == SIM_USE_COMPUTE_GRAPHICS ? kind != SIM_USE_MPS : u->kind == kind;
-    return u->card == v->ordinal && listed && (!v->is_mig || (u->gi == v->gi && u->ci == v->ci));
+    return u->gpu == v->ordinal && listed && (!v->is_mig || (u->gi == v->gi && u->ci == v->ci));
 }
 
 nvmlReturn_t list_processes(nvmlDevice_t device, enum sim_use_kind kind, struct listed_process *ret,
@@ -20,14 +20,14 @@ nvmlReturn_t list_processes(nvmlDevice_t device, enum sim_use_kind kind, struct 
     struct sim_proc *list = NULL;
     uint32_t count = 0;
     nvmlReturn_t rc = view_any(device, &v);
-    if (rc == NVML_SUCCESS && v.card.mig_current && !v.is_mig && !access_monitor(v.machine))
+    if (rc == NVML_SUCCESS && v.gpu.mig_current && !v.is_mig && !access_monitor(v.machine))
         return NVML_ERROR_NO_PERMISSION;
     if (rc == NVML_SUCCESS)
         rc = core_procs(&v, &list, &count);
     if (rc != NVML_SUCCESS)
         return rc;
     auto_free struct sim_proc *procs = list;
-    bool uncounted = (v.card.faults & SIM_FAULT_NO_COUNT) || machine_is_wsl2(v.machine);
+    bool uncounted = (v.gpu.faults & SIM_FAULT_NO_PROCESS_MEMORY) || machine_is_wsl2(v.machine);
     unsigned int n = 0;
     for (uint32_t i = 0; i < count; i++)
         for (uint32_t j = 0; j < procs[i].use_count; j++) {
@@ -36,7 +36,7 @@ nvmlReturn_t list_processes(nvmlDevice_t device, enum sim_use_kind kind, struct 
                 continue;
             if (n < room) {
                 ret[n] = (struct listed_process){
-                    .pid = sim_reported_pid(&v.card, (uint32_t)procs[i].pid),
+                    .pid = sim_reported_pid(&v.gpu, (uint32_t)procs[i].pid),
                     .memory_bytes = uncounted ? NVML_VALUE_NOT_AVAILABLE : u->memory_bytes,
                     .gi = u->gi,
                     .ci = u->ci

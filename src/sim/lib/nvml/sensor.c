@@ -19,13 +19,13 @@ static uint32_t between(uint32_t low, uint32_t high, uint32_t percent)
 
 static void read_clocks(const struct view *v, struct sensors *s)
 {
-    const struct sim_board *b = v->board;
+    const struct sim_gpu_model *b = v->gpu_model;
     uint32_t top = b->clock_sm_max_mhz;
-    if (v->card.clock_lock_mhz > 0 && v->card.clock_lock_mhz < top)
-        top = v->card.clock_lock_mhz;
-    if (v->card.app_sm_mhz > 0 && v->card.app_sm_mhz < top)
-        top = v->card.app_sm_mhz;
-    if (v->card.faults & (SIM_FAULT_HOT | SIM_FAULT_POWER_BRAKE))
+    if (v->gpu.clock_lock_mhz > 0 && v->gpu.clock_lock_mhz < top)
+        top = v->gpu.clock_lock_mhz;
+    if (v->gpu.app_sm_mhz > 0 && v->gpu.app_sm_mhz < top)
+        top = v->gpu.app_sm_mhz;
+    if (v->gpu.faults & (SIM_FAULT_HOT | SIM_FAULT_POWER_BRAKE))
         top /= SLOWDOWN;
     s->clock_sm_mhz = s->idle && b->clock_sm_idle_mhz > 0 ? b->clock_sm_idle_mhz : top;
     s->clock_mem_mhz = b->clock_mem_mhz;
@@ -35,15 +35,15 @@ static void read_clocks(const struct view *v, struct sensors *s)
 
 static void read_heat(const struct view *v, struct sensors *s)
 {
-    const struct sim_board *b = v->board;
-    s->power_limit_mw = v->card.power_limit_mw ? v->card.power_limit_mw : b->power_limit_mw;
+    const struct sim_gpu_model *b = v->gpu_model;
+    s->power_limit_mw = v->gpu.power_limit_mw ? v->gpu.power_limit_mw : b->power_limit_mw;
     s->power_mw = b->power_idle_mw && s->power_limit_mw
                       ? between(b->power_idle_mw, s->power_limit_mw, s->load)
                       : 0;
     s->temperature_c = b->temp_slowdown_c > BELOW_SLOWDOWN_C + IDLE_C
                            ? between(IDLE_C, b->temp_slowdown_c - BELOW_SLOWDOWN_C, s->load)
                            : 0;
-    if (v->card.faults & SIM_FAULT_HOT)
+    if (v->gpu.faults & SIM_FAULT_HOT)
         s->temperature_c = b->temp_slowdown_c;
     s->memory_c = b->clock_mem_mhz && b->clock_mem_mhz < HBM_BELOW_MHZ && s->temperature_c
                       ? s->temperature_c + MEMORY_HOTTER_C
@@ -61,18 +61,18 @@ nvmlReturn_t sensors_read(const struct view *v, struct sensors *ret)
         return rc;
     auto_free struct sim_proc *procs = list;
     *ret = (struct sensors){
-        .load = sim_card_load(v->board, &v->card, procs, count, v->ordinal),
+        .load = sim_gpu_load(v->gpu_model, &v->gpu, procs, count, v->ordinal),
         .idle = true,
     };
     for (uint32_t i = 0; i < count; i++)
         for (uint32_t j = 0; j < procs[i].use_count; j++)
-            ret->idle = ret->idle && procs[i].uses[j].card != v->ordinal;
+            ret->idle = ret->idle && procs[i].uses[j].gpu != v->ordinal;
     read_clocks(v, ret);
     read_heat(v, ret);
     return NVML_SUCCESS;
 }
 
-uint32_t sensors_lowest_limit_mw(const struct sim_board *b)
+uint32_t sensors_lowest_limit_mw(const struct sim_gpu_model *b)
 {
     return b->power_min_mw ? b->power_min_mw : b->power_idle_mw;
 }

@@ -86,7 +86,7 @@ static struct sim_state *state_now(void)
 NVML(nvmlSystemGetDriverVersion, char *version, unsigned int length)
 {
     auto_free struct sim_state *st = state_now();
-    return st ? give_text(st->driver_version, version, length) : NVML_ERROR_UNINITIALIZED;
+    return st ? copy_out_text(st->driver_version, version, length) : NVML_ERROR_UNINITIALIZED;
 }
 
 /* "12." and the driver's version, as the real one's. */
@@ -98,7 +98,7 @@ NVML(nvmlSystemGetNVMLVersion, char *version, unsigned int length)
     char text[NVML_SYSTEM_NVML_VERSION_BUFFER_SIZE];
     (void)snprintf(text, sizeof text, "%u.%s", st->cuda_version / 1000,
                    st->driver_version); /* fits: 40 + 5 */
-    return give_text(text, version, length);
+    return copy_out_text(text, version, length);
 }
 
 NVML(nvmlSystemGetCudaDriverVersion_v2, int *version)
@@ -124,8 +124,8 @@ NVML(nvmlSystemGetDriverBranch, nvmlSystemDriverBranchInfo_v1_t *info, unsigned 
         return NVML_ERROR_ARGUMENT_VERSION_MISMATCH;
     char text[32];
     (void)snprintf(text, sizeof text, "r%u_00", sim_branch(st)); /* fits */
-    return give_text(text, info->branch,
-                     length < sizeof info->branch ? length : (unsigned int)sizeof info->branch);
+    return copy_out_text(text, info->branch,
+                         length < sizeof info->branch ? length : (unsigned int)sizeof info->branch);
 }
 
 NVML(nvmlSystemGetProcessName, unsigned int pid, char *name, unsigned int length)
@@ -157,7 +157,7 @@ NVML(nvmlDeviceGetCount_v2, unsigned int *count)
         return NVML_ERROR_UNINITIALIZED;
     if (!count)
         return NVML_ERROR_INVALID_ARGUMENT;
-    *count = access_cards_before(m, machine_card_count(m));
+    *count = access_gpus_before(m, machine_gpu_count(m));
     return NVML_SUCCESS;
 }
 NVML_ALSO(nvmlDeviceGetCount_v2, nvmlDeviceGetCount);
@@ -166,12 +166,12 @@ NVML_ALSO(nvmlDeviceGetCount_v2, nvmlDeviceGetCount);
 static nvmlReturn_t attach(uint32_t ordinal, nvmlDevice_t *ret)
 {
     struct view v;
-    nvmlReturn_t rc = view_any(handle_card(ordinal), &v);
+    nvmlReturn_t rc = view_any(handle_gpu(ordinal), &v);
     if (rc != NVML_SUCCESS)
         return rc;
-    if (!access_card(v.machine, v.card.minor))
+    if (!access_gpu(v.machine, v.gpu.minor))
         return NVML_ERROR_NO_PERMISSION;
-    *ret = handle_card(ordinal);
+    *ret = handle_gpu(ordinal);
     return NVML_SUCCESS;
 }
 
@@ -180,10 +180,10 @@ NVML(nvmlDeviceGetHandleByIndex_v2, unsigned int index, nvmlDevice_t *device)
     struct machine *m = core_machine();
     if (!m)
         return NVML_ERROR_UNINITIALIZED;
-    for (uint32_t i = 0; device && i < machine_card_count(m); i++) {
-        struct sim_card c;
-        machine_card(m, i, &c);
-        if (access_card(m, c.minor) && index-- == 0)
+    for (uint32_t i = 0; device && i < machine_gpu_count(m); i++) {
+        struct sim_gpu c;
+        machine_gpu(m, i, &c);
+        if (access_gpu(m, c.minor) && index-- == 0)
             return attach(i, device);
     }
     return NVML_ERROR_INVALID_ARGUMENT;
@@ -220,9 +220,9 @@ NVML(nvmlDeviceGetHandleByPciBusId_v2, const char *pci_bus_id, nvmlDevice_t *dev
         return NVML_ERROR_UNINITIALIZED;
     if (!pci_bus_id || !device || !parse_pci(pci_bus_id, &domain, &bus, &dev))
         return NVML_ERROR_INVALID_ARGUMENT;
-    for (uint32_t i = 0; i < st->card_count; i++)
-        if (st->cards[i].pci_domain == domain && st->cards[i].pci_bus == bus &&
-            st->cards[i].pci_device == dev)
+    for (uint32_t i = 0; i < st->gpu_count; i++)
+        if (st->gpus[i].pci_domain == domain && st->gpus[i].pci_bus == bus &&
+            st->gpus[i].pci_device == dev)
             return attach(i, device);
     return NVML_ERROR_NOT_FOUND;
 }
@@ -235,13 +235,13 @@ NVML(nvmlDeviceGetHandleBySerial, const char *serial, nvmlDevice_t *device)
         return NVML_ERROR_UNINITIALIZED;
     if (!serial || !device)
         return NVML_ERROR_INVALID_ARGUMENT;
-    for (uint32_t i = 0; i < st->card_count; i++)
-        if (strcmp(st->cards[i].serial, serial) == 0)
+    for (uint32_t i = 0; i < st->gpu_count; i++)
+        if (strcmp(st->gpus[i].serial, serial) == 0)
             return attach(i, device);
     return NVML_ERROR_NOT_FOUND;
 }
 
-static bool find_mig(const struct sim_card *c, const char *uuid, uint32_t *ret_gi, uint32_t *ret_ci)
+static bool find_mig(const struct sim_gpu *c, const char *uuid, uint32_t *ret_gi, uint32_t *ret_ci)
 {
     char text[48];
     for (uint32_t i = 0; mig_device_at(c, i, ret_gi, ret_ci); i++) {
@@ -255,10 +255,10 @@ static bool find_mig(const struct sim_card *c, const char *uuid, uint32_t *ret_g
 static nvmlReturn_t attach_mig(uint32_t ordinal, uint32_t gi, uint32_t ci, nvmlDevice_t *ret)
 {
     struct view v;
-    nvmlReturn_t rc = view_any(handle_card(ordinal), &v);
+    nvmlReturn_t rc = view_any(handle_gpu(ordinal), &v);
     if (rc != NVML_SUCCESS)
         return rc;
-    if (!v.card.gi[gi].ci[ci].used || !access_mig(v.machine, v.card.minor, gi, ci))
+    if (!v.gpu.gi[gi].ci[ci].used || !access_mig(v.machine, v.gpu.minor, gi, ci))
         return NVML_ERROR_NOT_FOUND;
     *ret = handle_mig(&v, gi, ci);
     return NVML_SUCCESS;
@@ -284,8 +284,8 @@ static nvmlReturn_t by_uuid(const struct sim_state *st, const char *uuid, nvmlDe
     char gpu[48];
     uint32_t gi, ci;
     bool old = parse_old_mig(uuid, gpu, &gi, &ci);
-    for (uint32_t i = 0; i < st->card_count; i++) {
-        const struct sim_card *c = &st->cards[i];
+    for (uint32_t i = 0; i < st->gpu_count; i++) {
+        const struct sim_gpu *c = &st->gpus[i];
         if (strcasecmp(c->uuid, uuid) == 0) {
             nvmlReturn_t rc = attach(i, ret);
             /* Not among this call's documented codes: a closed card is just not there. */

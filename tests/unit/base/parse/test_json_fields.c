@@ -147,7 +147,7 @@ static void only_an_object_has_fields(void **state)
         struct fields f;
         fields_open(&f, others[i], "thing", &e);
         assert_null(fields_text(&f, "x", FIELD_REQUIRED, 9));
-        assert_int_equal(fields_close(&f, FIELDS_OPEN), -EINVAL);
+        assert_int_equal(fields_close(&f, FIELDS_LENIENT), -EINVAL);
         assert_string_equal(e.text, "thing: must be an object");
     }
 }
@@ -160,7 +160,7 @@ static void unknown_fields_are_refused_where_it_is_strict(void **state)
     struct fields f;
     fields_open(&f, j, "request", &e);
     assert_int_equal(fields_u64(&f, "count", FIELD_REQUIRED, 0, 9, 0), 1);
-    assert_int_equal(fields_close(&f, FIELDS_OPEN), 0);
+    assert_int_equal(fields_close(&f, FIELDS_LENIENT), 0);
     assert_int_equal(fields_close(&f, FIELDS_STRICT), -EINVAL);
     assert_string_equal(e.text, "request: there is no field 'cuont'");
 }
@@ -192,11 +192,11 @@ static void a_nul_inside_a_string_is_refused(void **state)
     json_put(j, "l", json_pack("[s#]", "a\0b", 3));
     fields_open(&f, j, "thing", &e);
     assert_null(fields_text(&f, "x", FIELD_REQUIRED, 9));
-    assert_int_equal(fields_close(&f, FIELDS_OPEN), -EINVAL);
+    assert_int_equal(fields_close(&f, FIELDS_LENIENT), -EINVAL);
     assert_string_equal(e.text, "thing: 'x' has a NUL byte in it");
     fields_open(&f, j, "thing", &e);
     assert_null(fields_strv(&f, "l", FIELD_REQUIRED, 9, 99));
-    assert_int_equal(fields_close(&f, FIELDS_OPEN), -EINVAL);
+    assert_int_equal(fields_close(&f, FIELDS_LENIENT), -EINVAL);
     assert_string_equal(e.text, "thing: 'l' must be a list of strings");
     json_t *none = NULL;
     static const char text[] = "{\"x\": \"a\\u0000b\"}";
@@ -282,7 +282,7 @@ static void numbers_are_whole_to_63_bits(void **state)
     assert_true(fields_u64(&f, "top", FIELD_REQUIRED, 0, UINT64_MAX, 0) == INT64_MAX);
     assert_true(fields_u64(&f, "over", FIELD_OPTIONAL, 0, UINT64_MAX, 7) == 7);
     assert_true(fields_i64(&f, "bottom", FIELD_REQUIRED, INT64_MIN, INT64_MAX, 0) == INT64_MIN);
-    assert_int_equal(fields_close(&f, FIELDS_OPEN), 0);
+    assert_int_equal(fields_close(&f, FIELDS_LENIENT), 0);
     free(s);
 }
 

@@ -16,7 +16,7 @@ static void words_have_quotes_where_a_shell_would_change_them(void **state)
     (void)state;
     AUTO(text) struct text t = TEXT_INIT;
     text_add(&t, "divvy submit");
-    line_add(&t, WORDS("--env=A=1", "my run", "it's", "$HOME", "", "größe"), 6);
+    shell_quote_args(&t, WORDS("--env=A=1", "my run", "it's", "$HOME", "", "größe"), 6);
     assert_string_equal(t.buf, "divvy submit --env=A=1 'my run' 'it'\\''s' '$HOME' '' größe");
 }
 
@@ -24,13 +24,13 @@ static void a_shells_operators_work_in_its_command(void **state)
 {
     (void)state;
     AUTO(text) struct text t = TEXT_INIT;
-    line_add_shell(&t, WORDS("cd", "my data", "&&", "ls", "$X"), NULL);
+    shell_quote_bash_command(&t, WORDS("cd", "my data", "&&", "ls", "$X"), NULL);
     assert_string_equal(t.buf, "bash -c 'cd \"my data\" && ls $X'");
     text_clear(&t);
-    line_add_shell(&t, WORDS("echo 'a b' | wc"), NULL);
+    shell_quote_bash_command(&t, WORDS("echo 'a b' | wc"), NULL);
     assert_string_equal(t.buf, "bash -c 'echo '\\''a b'\\'' | wc'");
     text_clear(&t);
-    line_add_shell(&t, WORDS("source", "venv/bin/activate"), "python3 train.py");
+    shell_quote_bash_command(&t, WORDS("source", "venv/bin/activate"), "python3 train.py");
     assert_string_equal(t.buf, "bash -c 'source venv/bin/activate && python3 train.py'");
 }
 

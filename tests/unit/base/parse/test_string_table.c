@@ -12,10 +12,10 @@ static void a_word_has_its_place_or_none(void **state)
 {
     static const char *const words[] = { "whole", NULL, "auto" }; /* one of them is not a word */
     (void)state;
-    assert_int_equal(WORD_FIND("whole", words), 0);
-    assert_int_equal(WORD_FIND("auto", words), 2);
-    assert_int_equal(WORD_FIND("aut", words), -1);
-    assert_int_equal(WORD_FIND(NULL, words), -1);
+    assert_int_equal(STRING_TABLE_FIND("whole", words), 0);
+    assert_int_equal(STRING_TABLE_FIND("auto", words), 2);
+    assert_int_equal(STRING_TABLE_FIND("aut", words), -1);
+    assert_int_equal(STRING_TABLE_FIND(NULL, words), -1);
 }
 
 int main(void)

@@ -12,7 +12,7 @@ static const char *const names[] = { "mode_hold", "driver_root", "users", "a100-
 
 static const char *near(const char *given)
 {
-    return nearest_name(given, names, sizeof names / sizeof *names);
+    return suggest_name(given, names, sizeof names / sizeof *names);
 }
 
 static void small_slips_are_understood(void **state)
@@ -29,8 +29,8 @@ static void what_is_far_stays_unknown(void **state)
     (void)state;
     assert_null(near("retention"));
     static const char *const states[] = { "oom" };
-    assert_null(nearest_name("foo", states, 1));
-    assert_string_equal(nearest_name("omo", states, 1), "oom");
+    assert_null(suggest_name("foo", states, 1));
+    assert_string_equal(suggest_name("omo", states, 1), "oom");
     assert_null(near(""));
     char longer[65];
     memset(longer, 'u', 64);

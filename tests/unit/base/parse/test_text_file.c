@@ -22,7 +22,7 @@ static char *read_back(const char *bytes, size_t len, size_t *ret_len)
     char *text = NULL;
     assert_true(fd >= 0);
     assert_int_equal(write(fd, bytes, len), len);
-    assert_int_equal(typed_read(AT_FDCWD, path, 1024, &text, ret_len, NULL), 0);
+    assert_int_equal(text_file_read(AT_FDCWD, path, 1024, &text, ret_len, NULL), 0);
     (void)unlink(path); /* in /tmp */
     return text;
 }

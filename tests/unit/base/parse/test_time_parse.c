@@ -19,7 +19,7 @@ static void is(const char *words, int64_t wall_us)
 {
     int64_t at = 0;
     struct err e = ERR_INIT;
-    if (moment_parse(words, NOW, "--begin", &at, &e) < 0)
+    if (timestamp_parse(words, NOW, "--begin", &at, &e) < 0)
         fail_msg("%s", e.text);
     if (at != wall_us)
         fail_msg("'%s' is %lld s off", words, (long long)((at - wall_us) / CLOCK_SECOND));
@@ -29,7 +29,7 @@ static void refused(const char *words, const char *said)
 {
     int64_t at = 77;
     struct err e = ERR_INIT;
-    assert_true(moment_parse(words, NOW, "--begin", &at, &e) < 0);
+    assert_true(timestamp_parse(words, NOW, "--begin", &at, &e) < 0);
     if (!strstr(e.text, said))
         fail_msg("'%s': %s", words, e.text);
     assert_int_equal(at, 77);
@@ -76,7 +76,7 @@ static void from_now_on(void **state)
 static void ends(const char *words, int64_t begin_us, int64_t wall_us)
 {
     int64_t at = 0;
-    assert_int_equal(moment_parse_end(words, NOW, begin_us, "UNTIL", &at, NULL), 0);
+    assert_int_equal(timestamp_parse_end(words, NOW, begin_us, "UNTIL", &at, NULL), 0);
     assert_int_equal(at, wall_us);
 }
 

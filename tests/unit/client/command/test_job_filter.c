@@ -25,7 +25,7 @@ static void nothing_given_is_any_job_that_has_not_ended(void **state)
     (void)state;
     struct filter f = { .mine = false };
     struct job_filter jobs;
-    filter_of_jobs(&f, &jobs);
+    filter_to_job_filter(&f, &jobs);
     assert_false(jobs.has_uid);
     assert_string_equal(jobs.user, "");
     assert_string_equal(jobs.account, "");
@@ -41,7 +41,7 @@ static void options_reach_the_daemon(void **state)
     assert_true(filter_parse('A', "nlp", &f));
     assert_true(filter_parse('t', "running,Waiting", &f));
     assert_false(filter_parse('x', NULL, &f));
-    filter_of_jobs(&f, &jobs);
+    filter_to_job_filter(&f, &jobs);
     assert_string_equal(jobs.user, "bob");
     assert_string_equal(jobs.account, "nlp");
     assert_int_equal(jobs.states, 1u << JOB_RUNNING | 1u << JOB_PENDING);
@@ -53,7 +53,7 @@ static void own_jobs_are_those_of_the_caller(void **state)
     struct filter f = { .mine = false };
     struct job_filter jobs;
     assert_true(filter_parse('m', NULL, &f));
-    filter_of_jobs(&f, &jobs);
+    filter_to_job_filter(&f, &jobs);
     assert_true(jobs.has_uid);
     assert_int_equal(jobs.uid, getuid());
 }
@@ -67,14 +67,14 @@ static void the_past_knows_the_caller_by_name_or_else_by_number(void **state)
     char number[16];
     (void)snprintf(number, sizeof number, "%u", (unsigned)getuid());
     assert_true(filter_parse('A', "nlp", &f));
-    filter_of_history(&s, &f, &past);
+    filter_to_history_filter(&s, &f, &past);
     assert_string_equal(past.user, "");
     assert_string_equal(past.account, "nlp");
     assert_true(filter_parse('M', NULL, &f));
-    filter_of_history(&s, &f, &past);
+    filter_to_history_filter(&s, &f, &past);
     assert_string_equal(past.user, "alice");
     s.caller_name = nobody;
-    filter_of_history(&s, &f, &past);
+    filter_to_history_filter(&s, &f, &past);
     assert_string_equal(past.user, number);
 }
 

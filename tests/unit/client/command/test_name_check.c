@@ -8,11 +8,11 @@
 
 #include "client/command/name_check.h"
 
-static struct share_view tree;
+static struct fairshare_report tree;
 
 static void add(const char *account, const char *user)
 {
-    struct share_row *row = share_view_add(&tree);
+    struct fairshare_row *row = fairshare_report_add(&tree);
     row->account = account;
     row->user = user;
 }
@@ -29,7 +29,7 @@ static int make_tree(void **state)
 static int end_tree(void **state)
 {
     (void)state;
-    share_view_done(&tree);
+    fairshare_report_done(&tree);
     return 0;
 }
 
@@ -37,22 +37,25 @@ static void who_is_there_is_no_slip(void **state)
 {
     (void)state;
     struct err e = ERR_INIT;
-    assert_int_equal(names_check(&tree, "", "", &e), 0);
-    assert_int_equal(names_check(&tree, "alice-of-nlp", "vision", &e), 0);
-    assert_int_equal(names_check(&tree, "root", "", &e), 0);  /* has no jobs, and is a user */
-    assert_int_equal(names_check(&tree, "", "root", &e), 0);  /* would be his own account */
-    assert_int_equal(names_check(&tree, "41001", "", &e), 0); /* a user without a name */
+    assert_int_equal(name_check_user_account(&tree, "", "", &e), 0);
+    assert_int_equal(name_check_user_account(&tree, "alice-of-nlp", "vision", &e), 0);
+    assert_int_equal(name_check_user_account(&tree, "root", "", &e),
+                     0); /* has no jobs, and is a user */
+    assert_int_equal(name_check_user_account(&tree, "", "root", &e),
+                     0); /* would be his own account */
+    assert_int_equal(name_check_user_account(&tree, "41001", "", &e),
+                     0); /* a user without a name */
 }
 
 static void a_slip_is_told_with_what_there_is(void **state)
 {
     (void)state;
     struct err e = ERR_INIT;
-    assert_int_equal(names_check(&tree, "", "visoin", &e), -ENOENT);
+    assert_int_equal(name_check_user_account(&tree, "", "visoin", &e), -ENOENT);
     assert_string_equal(e.text, "there is no account 'visoin' here; did you mean vision?");
-    assert_int_equal(names_check(&tree, "", "quantum-lab", &e), -ENOENT);
+    assert_int_equal(name_check_user_account(&tree, "", "quantum-lab", &e), -ENOENT);
     assert_string_equal(e.text, "there is no account 'quantum-lab' here; there are nlp, vision");
-    assert_int_equal(names_check(&tree, "alcie-of-nlp", "", &e), -ENOENT);
+    assert_int_equal(name_check_user_account(&tree, "alcie-of-nlp", "", &e), -ENOENT);
     assert_string_equal(e.text, "there is no user 'alcie-of-nlp' here; did you mean "
                                 "alice-of-nlp?");
 }

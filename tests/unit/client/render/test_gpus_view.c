@@ -29,7 +29,7 @@ static void name(char *ret, size_t size, const char *s)
     memcpy(ret, s, strlen(s) + 1);
 }
 
-static void add_profile(struct board *b, uint32_t id, const char *called, uint32_t slices,
+static void add_profile(struct gpu_model *b, uint32_t id, const char *called, uint32_t slices,
                         uint32_t units)
 {
     struct profile *p = &b->profiles[b->profile_count++];
@@ -37,10 +37,10 @@ static void add_profile(struct board *b, uint32_t id, const char *called, uint32
     name(p->name, sizeof p->name, called);
 }
 
-static void add_slice(struct inventory_card *c, uint32_t gi, uint32_t profile_id, uint32_t start,
+static void add_slice(struct inventory_gpu *c, uint32_t gi, uint32_t profile_id, uint32_t start,
                       uint32_t units)
 {
-    struct slice *s = card_add_slice(&c->card);
+    struct slice *s = gpu_add_slice(&c->gpu);
     *s = (struct slice){ .gi = gi,
                          .ci = 0,
                          .profile_id = profile_id,
@@ -62,9 +62,9 @@ static struct holder job(uint64_t id, const char *user, const char *called, int6
     return h;
 }
 
-static void fill_readings(struct card *c, uint64_t used_gib, uint64_t total_gib)
+static void fill_readings(struct gpu *c, uint64_t used_gib, uint64_t total_gib)
 {
-    c->known = KNOW_MEMORY | KNOW_TEMPERATURE | KNOW_POWER | KNOW_PROCESSES;
+    c->known = KNOWN_MEMORY | KNOWN_TEMPERATURE | KNOWN_POWER | KNOWN_PROCESSES;
     c->mem_used_bytes = used_gib * GIB;
     c->mem_total_bytes = total_gib * GIB;
     c->temperature_c = 41;
@@ -72,19 +72,19 @@ static void fill_readings(struct card *c, uint64_t used_gib, uint64_t total_gib)
 }
 
 /* Card 0 of the picture in ux: three slices, a free unit. */
-static void make_cut_card(struct inventory_card *c)
+static void make_cut_gpu(struct inventory_gpu *c)
 {
-    *c = (struct inventory_card){ .pool = POOL_QUEUE, .mode = MODE_AUTO, .owners_known = true };
-    name(c->card.board.name, BOARD_NAME_SIZE, "NVIDIA A100-SXM4-80GB");
-    name(c->card.uuid, CARD_UUID_SIZE, "GPU-aaaa");
-    c->card.board.units = 8;
-    c->card.board.slices = 7;
-    add_profile(&c->card.board, 14, "2g.20gb", 2, 2);
-    add_profile(&c->card.board, 19, "1g.10gb", 1, 1);
-    add_profile(&c->card.board, 9, "3g.40gb", 3, 4);
-    fill_readings(&c->card, 51, 80);
-    c->card.known |= KNOW_SLICES;
-    c->card.mig_capable = c->card.mig_now = c->card.mig_pending = true;
+    *c = (struct inventory_gpu){ .pool = POOL_QUEUE, .mode = MODE_AUTO, .owners_known = true };
+    name(c->gpu.gpu_model.name, GPU_MODEL_NAME_SIZE, "NVIDIA A100-SXM4-80GB");
+    name(c->gpu.uuid, GPU_UUID_SIZE, "GPU-aaaa");
+    c->gpu.gpu_model.units = 8;
+    c->gpu.gpu_model.slices = 7;
+    add_profile(&c->gpu.gpu_model, 14, "2g.20gb", 2, 2);
+    add_profile(&c->gpu.gpu_model, 19, "1g.10gb", 1, 1);
+    add_profile(&c->gpu.gpu_model, 9, "3g.40gb", 3, 4);
+    fill_readings(&c->gpu, 51, 80);
+    c->gpu.known |= KNOWN_SLICES;
+    c->gpu.mig_capable = c->gpu.mig_now = c->gpu.mig_pending = true;
     add_slice(c, 3, 14, 0, 2);
     add_slice(c, 9, 19, 2, 1);
     add_slice(c, 2, 9, 4, 4);
@@ -93,47 +93,47 @@ static void make_cut_card(struct inventory_card *c)
     c->slices[2].holder = job(57, "bob", "train-7b", 41);
 }
 
-static void make_whole_card(struct inventory_card *c)
+static void make_whole_gpu(struct inventory_gpu *c)
 {
-    *c = (struct inventory_card){ .pool = POOL_QUEUE, .mode = MODE_WHOLE, .owners_known = true };
-    name(c->card.board.name, BOARD_NAME_SIZE, "NVIDIA A100-SXM4-80GB");
-    name(c->card.uuid, CARD_UUID_SIZE, "GPU-bbbb");
-    c->card.ordinal = 1;
-    c->card.mig_capable = true;
-    fill_readings(&c->card, 71, 80);
-    c->card.known |= KNOW_LOAD;
-    c->card.load_percent = 98;
+    *c = (struct inventory_gpu){ .pool = POOL_QUEUE, .mode = MODE_WHOLE, .owners_known = true };
+    name(c->gpu.gpu_model.name, GPU_MODEL_NAME_SIZE, "NVIDIA A100-SXM4-80GB");
+    name(c->gpu.uuid, GPU_UUID_SIZE, "GPU-bbbb");
+    c->gpu.ordinal = 1;
+    c->gpu.mig_capable = true;
+    fill_readings(&c->gpu, 71, 80);
+    c->gpu.known |= KNOWN_LOAD;
+    c->gpu.load_percent = 98;
     c->holder = job(58, "carol", "", 12);
 }
 
-static void make_plain_card(struct inventory_card *c)
+static void make_plain_gpu(struct inventory_gpu *c)
 {
-    *c = (struct inventory_card){ .pool = POOL_OFF, .owners_known = true };
-    name(c->card.board.name, BOARD_NAME_SIZE, "NVIDIA GeForce RTX 4090");
-    name(c->card.uuid, CARD_UUID_SIZE, "GPU-cccc");
-    c->card.ordinal = 2;
-    fill_readings(&c->card, 1, 24);
-    struct gpu_process *p = card_add_process(&c->card);
+    *c = (struct inventory_gpu){ .pool = POOL_OFF, .owners_known = true };
+    name(c->gpu.gpu_model.name, GPU_MODEL_NAME_SIZE, "NVIDIA GeForce RTX 4090");
+    name(c->gpu.uuid, GPU_UUID_SIZE, "GPU-cccc");
+    c->gpu.ordinal = 2;
+    fill_readings(&c->gpu, 1, 24);
+    struct gpu_process *p = gpu_add_process(&c->gpu);
     *p = (struct gpu_process){
         .pid = 8121, .uid = 1004, .gi = NOT_AN_INSTANCE, .ci = NOT_AN_INSTANCE
     };
     name(p->name, sizeof p->name, "python3");
-    c->holder = (struct holder){ .kind = HOLDER_STRANGER, .pid = 8121 };
+    c->holder = (struct holder){ .kind = HOLDER_UNMANAGED, .pid = 8121 };
 }
 
 static void make_server(struct inventory *inv)
 {
     *inv = (struct inventory){ .now = { .boot_us = NOW_US }, .from_daemon = true };
-    inv->card_count = 3;
-    inv->cards = mem_new(3 * sizeof *inv->cards);
-    make_cut_card(&inv->cards[0]);
-    make_whole_card(&inv->cards[1]);
-    make_plain_card(&inv->cards[2]);
+    inv->gpu_count = 3;
+    inv->gpus = mem_new(3 * sizeof *inv->gpus);
+    make_cut_gpu(&inv->gpus[0]);
+    make_whole_gpu(&inv->gpus[1]);
+    make_plain_gpu(&inv->gpus[2]);
 }
 
 static void expect(const struct inventory *inv, const struct screen *s, const char *wanted)
 {
-    struct gpus_look look = { .screen = s, .user_name = user_name };
+    struct gpus_view_options look = { .screen = s, .user_name = user_name };
     AUTO(text) struct text got = TEXT_INIT;
     gpus_draw(inv, &look, &got);
     assert_string_equal(got.buf, wanted);
@@ -141,7 +141,7 @@ static void expect(const struct inventory *inv, const struct screen *s, const ch
 
 static void expect_within(const struct inventory *inv, const struct screen *s, const char *wanted)
 {
-    struct gpus_look look = { .screen = s, .user_name = user_name };
+    struct gpus_view_options look = { .screen = s, .user_name = user_name };
     AUTO(text) struct text got = TEXT_INIT;
     gpus_draw(inv, &look, &got);
     if (!strstr(got.buf, wanted))
@@ -170,7 +170,7 @@ static void test_without_utf8(void **state)
     (void)state;
     AUTO(inventory) struct inventory inv;
     make_server(&inv);
-    struct gpus_look look = { .screen = &ascii };
+    struct gpus_view_options look = { .screen = &ascii };
     AUTO(text) struct text got = TEXT_INIT;
     gpus_draw(&inv, &look, &got);
     assert_non_null(
@@ -185,8 +185,8 @@ static void test_columns_for_scripts(void **state)
     (void)state;
     AUTO(inventory) struct inventory inv;
     make_server(&inv);
-    inv.cards[0].card.slices[0].load_known = true; /* as H100 and later tell it */
-    inv.cards[0].card.slices[0].load_percent = 80;
+    inv.gpus[0].gpu.slices[0].load_known = true; /* as H100 and later tell it */
+    inv.gpus[0].gpu.slices[0].load_percent = 80;
     expect(
         &inv, &file,
         "ADDRESS         WHAT              POOL   SHARING  USED_MIB  TOTAL_MIB  LOAD  TEMP  POWER "
@@ -205,19 +205,19 @@ static void test_columns_for_scripts(void **state)
         " ok      GPU-cccc  pid 8121 python3 (dave) is not a Divvy job\n");
 }
 
-static void test_those_who_share_a_card_are_named_with_what_they_were_promised(void **state)
+static void test_those_who_share_a_gpu_are_named_with_what_they_were_promised(void **state)
 {
     (void)state;
     AUTO(inventory) struct inventory inv;
-    struct gpus_look look = { .screen = &terminal };
+    struct gpus_view_options look = { .screen = &terminal };
     struct holder alice = job(41, "alice", "serve", 133), bob = job(57, "bob", "train-7b", 41);
     AUTO(text) struct text got = TEXT_INIT, left = TEXT_INIT;
     make_server(&inv);
-    struct inventory_card *c = &inv.cards[2];
+    struct inventory_gpu *c = &inv.gpus[2];
     c->mode = MODE_SHARED;
     c->holder.kind = HOLDER_NOBODY;
-    c->card.process_count = 0;
-    c->card.board.mem_bytes = UINT64_C(24) << 30;
+    c->gpu.process_count = 0;
+    c->gpu.gpu_model.mem_bytes = UINT64_C(24) << 30;
     inventory_add_share(c, UINT64_C(6) << 30, &alice);
     inventory_add_share(c, UINT64_C(12) << 30, &bob);
     gpus_draw(&inv, &look, &got);
@@ -226,23 +226,23 @@ static void test_those_who_share_a_card_are_named_with_what_they_were_promised(v
                                     "       6.0 GiB  #41 alice serve 2h13m\n"
                                     "       12.0 GiB  #57 bob train-7b 41m\n"));
     c->mode = MODE_WHOLE;
-    c->memory_held = true;
+    c->share_limits_enforced = true;
     gpus_draw(&inv, &look, &left);
     assert_non_null(strstr(left.buf, "\n     shared, memory held: 18.0 GiB of 23.5 GiB promised; "
                                      "takes no new"));
 }
 
-static void test_what_each_uses_of_a_shared_card_stands_beside_its_promise(void **state)
+static void test_what_each_uses_of_a_shared_gpu_stands_beside_its_promise(void **state)
 {
     (void)state;
     AUTO(inventory) struct inventory inv;
     struct holder alice = job(41, "alice", "serve", 133), bob = job(57, "bob", "train-7b", 41);
     make_server(&inv);
-    struct inventory_card *c = &inv.cards[2];
+    struct inventory_gpu *c = &inv.gpus[2];
     c->mode = MODE_SHARED;
     c->holder.kind = HOLDER_NOBODY;
-    c->card.process_count = 0;
-    c->card.board.mem_bytes = 24 * GIB;
+    c->gpu.process_count = 0;
+    c->gpu.gpu_model.mem_bytes = 24 * GIB;
     inventory_add_share(c, 6 * GIB, &alice);
     inventory_add_share(c, 12 * GIB, &bob); /* of him it is not known */
     c->shares[0].used_bytes = 5 * GIB / 2;
@@ -262,23 +262,23 @@ static void test_a_holder_without_room_gets_a_line(void **state)
     (void)state;
     AUTO(inventory) struct inventory inv;
     make_server(&inv);
-    inv.cards[0].slices[1].holder = job(43, "dorothea", "sweep", 3);
-    struct gpus_look look = { .screen = &terminal };
+    inv.gpus[0].slices[1].holder = job(43, "dorothea", "sweep", 3);
+    struct gpus_view_options look = { .screen = &terminal };
     AUTO(text) struct text got = TEXT_INIT;
     gpus_draw(&inv, &look, &got);
     assert_non_null(strstr(got.buf, "\n     gpu0/1g.10gb@2  #43 dorothea sweep 3m\n"));
 }
 
-static void test_a_lost_card_says_why_and_hides_nobody(void **state)
+static void test_a_lost_gpu_says_why_and_hides_nobody(void **state)
 {
     (void)state;
     AUTO(inventory) struct inventory inv;
     make_server(&inv);
-    inv.cards[1].card.health = CARD_LOST;
-    inv.cards[1].card.known = 0;
-    inv.cards[1].holder.kind = HOLDER_NOBODY;
-    name(inv.cards[1].card.trouble, sizeof inv.cards[1].card.trouble, "fell off the bus (XID 79)");
-    struct gpus_look look = { .screen = &terminal };
+    inv.gpus[1].gpu.health = GPU_LOST;
+    inv.gpus[1].gpu.known = 0;
+    inv.gpus[1].holder.kind = HOLDER_NOBODY;
+    name(inv.gpus[1].gpu.trouble, sizeof inv.gpus[1].gpu.trouble, "fell off the bus (XID 79)");
+    struct gpus_view_options look = { .screen = &terminal };
     AUTO(text) struct text got = TEXT_INIT;
     gpus_draw(&inv, &look, &got);
     assert_non_null(strstr(
@@ -295,20 +295,21 @@ static void test_planned_maintenance(void **state)
     AUTO(text) struct text ahead = TEXT_INIT, begun = TEXT_INIT;
     make_server(&inv);
     inv.now.wall_us = 100 * CLOCK_DAY;
-    struct card_window w = { inv.now.wall_us + CLOCK_HOUR, inv.now.wall_us + 2 * CLOCK_HOUR };
-    inv.cards[1].planned[0] = w;
-    inv.cards[1].planned_count = 1;
+    struct maintenance_window w = { inv.now.wall_us + CLOCK_HOUR,
+                                    inv.now.wall_us + 2 * CLOCK_HOUR };
+    inv.gpus[1].planned[0] = w;
+    inv.gpus[1].planned_count = 1;
     text_add(&ahead, "     maintenance from ");
-    when_add(&ahead, w.from_wall_us, inv.now.wall_us);
+    screen_add_timestamp(&ahead, w.from_wall_us, inv.now.wall_us);
     text_add(&ahead, " until ");
-    when_add(&ahead, w.until_wall_us, inv.now.wall_us);
+    screen_add_timestamp(&ahead, w.until_wall_us, inv.now.wall_us);
     text_add(&ahead, "\n     #58 carol 12m\n");
     expect_within(&inv, &terminal, ahead.buf);
     expect_within(&inv, &file, "#58 carol 12m\n");
     inv.now.wall_us += CLOCK_HOUR;
-    inv.cards[1].holder = (struct holder){ .kind = HOLDER_NOBODY };
+    inv.gpus[1].holder = (struct holder){ .kind = HOLDER_NOBODY };
     text_add(&begun, " maintenance until ");
-    when_add(&begun, w.until_wall_us, inv.now.wall_us);
+    screen_add_timestamp(&begun, w.until_wall_us, inv.now.wall_us);
     text_add(&begun, "\n");
     expect_within(&inv, &terminal, begun.buf);
     expect_within(&inv, &file, begun.buf); /* takes nobody, though it is idle */
@@ -319,13 +320,13 @@ static void test_details_fit_a_terminal(void **state)
     (void)state;
     AUTO(inventory) struct inventory inv;
     make_server(&inv);
-    name(inv.cards[1].card.trouble, sizeof inv.cards[1].card.trouble,
+    name(inv.gpus[1].gpu.trouble, sizeof inv.gpus[1].gpu.trouble,
          "the driver says that it fell off the bus; a reboot or a reset of the machine's power may "
          "bring it back");
-    inv.cards[1].card.health = CARD_LOST;
-    name(inv.cards[0].card.slices[1].uuid, sizeof inv.cards[0].card.slices[1].uuid,
+    inv.gpus[1].gpu.health = GPU_LOST;
+    name(inv.gpus[0].gpu.slices[1].uuid, sizeof inv.gpus[0].gpu.slices[1].uuid,
          "MIG-97554c76-af23-5053-a17a-638a9b9b824e");
-    struct gpus_look look = { .screen = &terminal, .details = true };
+    struct gpus_view_options look = { .screen = &terminal, .details = true };
     AUTO(text) struct text got = TEXT_INIT;
     gpus_draw(&inv, &look, &got);
     assert_non_null(strstr(got.buf, "  MIG-97554c76-af23-5053-a17a-638a9b9b824e  "));
@@ -333,7 +334,7 @@ static void test_details_fit_a_terminal(void **state)
     assert_null(strstr(got.buf, "\n       idle\n"));
     for (char *save = NULL, *line = strtok_r(got.buf, "\n", &save); line;
          line = strtok_r(NULL, "\n", &save))
-        assert_true(cells_wide(line) <= 80);
+        assert_true(text_display_width(line) <= 80);
 }
 
 static void test_owners_unknown(void **state)
@@ -341,12 +342,12 @@ static void test_owners_unknown(void **state)
     (void)state;
     struct snapshot s = SNAPSHOT_INIT;
     AUTO(inventory) struct inventory inv;
-    struct card *c = snapshot_add_card(&s);
-    name(c->board.name, BOARD_NAME_SIZE, "NVIDIA T4");
-    c->known = KNOW_PROCESSES;
+    struct gpu *c = snapshot_add_gpu(&s);
+    name(c->gpu_model.name, GPU_MODEL_NAME_SIZE, "NVIDIA T4");
+    c->known = KNOWN_PROCESSES;
     inventory_from_snapshot(&s, &inv);
     snapshot_done(&s);
-    struct gpus_look look = { .screen = &terminal };
+    struct gpus_view_options look = { .screen = &terminal };
     AUTO(text) struct text got = TEXT_INIT;
     gpus_draw(&inv, &look, &got);
     assert_non_null(strstr(got.buf, "no process"));
@@ -359,22 +360,22 @@ static void test_parts_of_an_instance(void **state)
     (void)state;
     AUTO(inventory) struct inventory inv;
     make_server(&inv);
-    struct inventory_card *c = &inv.cards[0];
-    struct board *b = &c->card.board;
+    struct inventory_gpu *c = &inv.gpus[0];
+    struct gpu_model *b = &c->gpu.gpu_model;
     b->profiles[2].cis[b->profiles[2].ci_count++] =
         (struct ci_profile){ .id = 0, .slices = 1, .name = "1c.3g.40gb" };
     add_slice(c, 2, 9, 4, 4);
     for (size_t i = 2; i < 4; i++) {
-        c->card.slices[i].full = false;
-        c->card.slices[i].ci = (uint32_t)i;
-        c->card.slices[i].ci_slices = 1;
-        c->card.slices[i].ci_start = (uint32_t)i - 2;
+        c->gpu.slices[i].full = false;
+        c->gpu.slices[i].ci = (uint32_t)i;
+        c->gpu.slices[i].ci_slices = 1;
+        c->gpu.slices[i].ci_start = (uint32_t)i - 2;
     }
-    struct inventory_part *grown = mem_new(4 * sizeof *grown);
+    struct inventory_allocation *grown = mem_new(4 * sizeof *grown);
     memcpy(grown, c->slices, 3 * sizeof *grown);
     free(c->slices);
     c->slices = grown;
-    struct gpus_look look = { .screen = &terminal };
+    struct gpus_view_options look = { .screen = &terminal };
     AUTO(text) struct text got = TEXT_INIT;
     gpus_draw(&inv, &look, &got);
     assert_non_null(strstr(got.buf, "├ 3g.40gb: 2 parts "));
@@ -388,10 +389,10 @@ int main(void)
         cmocka_unit_test(test_the_picture),
         cmocka_unit_test(test_without_utf8),
         cmocka_unit_test(test_columns_for_scripts),
-        cmocka_unit_test(test_those_who_share_a_card_are_named_with_what_they_were_promised),
-        cmocka_unit_test(test_what_each_uses_of_a_shared_card_stands_beside_its_promise),
+        cmocka_unit_test(test_those_who_share_a_gpu_are_named_with_what_they_were_promised),
+        cmocka_unit_test(test_what_each_uses_of_a_shared_gpu_stands_beside_its_promise),
         cmocka_unit_test(test_a_holder_without_room_gets_a_line),
-        cmocka_unit_test(test_a_lost_card_says_why_and_hides_nobody),
+        cmocka_unit_test(test_a_lost_gpu_says_why_and_hides_nobody),
         cmocka_unit_test(test_planned_maintenance),
         cmocka_unit_test(test_details_fit_a_terminal),
         cmocka_unit_test(test_owners_unknown),

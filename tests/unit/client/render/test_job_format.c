@@ -19,7 +19,7 @@ static void expect_end(enum job_state state, struct job_exit x, const char *reas
     struct job_view v = {
         .id = 7, .state = state, .exit = x, .reason = reason, .limit_us = 2 * CLOCK_SECOND
     };
-    job_words_end(&t, &v);
+    job_format_end(&t, &v);
     assert_string_equal(t.buf ? t.buf : "", wanted);
 }
 
@@ -56,23 +56,23 @@ static void what_completed_or_runs_needs_no_word(void **state)
 static void expect_now(struct job_view v, const char *wanted)
 {
     AUTO(text) struct text t = TEXT_INIT;
-    job_words_now(&t, &v);
+    job_format_status(&t, &v);
     assert_string_equal(t.buf, wanted);
 }
 
 static void what_it_does_is_said_as_a_person_would(void **state)
 {
-    struct placed on = { .part = { .ordinal = 1, .kind = PART_CARD } };
-    struct place place = { .items = &on, .count = 1 };
+    struct placement_item on = { .part = { .ordinal = 1, .kind = ALLOCATION_GPU } };
+    struct placement place = { .items = &on, .count = 1 };
     (void)state;
     expect_now((struct job_view){ .id = 7, .state = JOB_RUNNING, .place = place },
                "#7 is running on gpu1");
     expect_now(
         (struct job_view){ .id = 7, .state = JOB_RUNNING, .place = place, .reason = "idle for 1h" },
         "#7 is running on gpu1: idle for 1h");
-    struct placed share = {
-        .part = { .kind = PART_SHARE, .profile = "shared.4gb", .mem_bytes = UINT64_C(4) << 30 }
-    };
+    struct placement_item share = { .part = { .kind = ALLOCATION_SHARE,
+                                              .profile = "shared.4gb",
+                                              .mem_bytes = UINT64_C(4) << 30 } };
     struct job_view v = { .id = 7,
                           .state = JOB_RUNNING,
                           .place = { .items = &share, .count = 1 },
@@ -103,27 +103,28 @@ static void a_wait_has_its_reason(void **state)
 {
     (void)state;
     AUTO(text) struct text t = TEXT_INIT;
-    job_words_wait(&t, &(struct job_view){ .id = 9, .reason = "waits for 1 whole card: gpu1" });
+    job_format_pending(&t, &(struct job_view){ .id = 9, .reason = "waits for 1 whole card: gpu1" });
     text_add(&t, "\n");
-    job_words_wait(&t, &(struct job_view){ .id = 9, .reason = "held by anna" });
+    job_format_pending(&t, &(struct job_view){ .id = 9, .reason = "held by anna" });
     assert_string_equal(t.buf, "#9 waits for 1 whole card: gpu1\n#9 waits: held by anna");
 }
 
 static void python_and_what_starts_it_want_a_gpu(void **state)
 {
     (void)state;
-    assert_true(job_words_want_gpu(WORDS("python3", "train.py"), NULL));
-    assert_true(job_words_want_gpu(WORDS("/opt/x/bin/python3.11", "train.py"), NULL));
-    assert_true(job_words_want_gpu(WORDS("env", "LR=1", "torchrun", "train.py"), NULL));
-    assert_true(job_words_want_gpu(WORDS("conda", "run", "-n", "foo", "python", "x"), NULL));
-    assert_true(job_words_want_gpu(WORDS("bash", "-c", "cd x && accelerate launch y"), NULL));
-    assert_true(job_words_want_gpu(WORDS("train.sh"), "#!/bin/sh\n# data\ncd x\npython3 y.py\n"));
-    assert_true(job_words_want_gpu(WORDS("x"), "#!/bin/sh\nfor i in 1 2; do python y; done\n"));
-    assert_true(job_words_want_gpu(WORDS("x"), "#!/usr/bin/env python3\nimport torch\n"));
-    assert_false(job_words_want_gpu(WORDS("ls", "python3"), NULL));
-    assert_false(job_words_want_gpu(WORDS("./python-docs.sh"), NULL));
-    assert_false(job_words_want_gpu(WORDS("sh", "-c", "echo python3 | wc"), NULL));
-    assert_false(job_words_want_gpu(WORDS("x"), "#!/usr/bin/env bash\n# python3 x\nmake all\n"));
+    assert_true(job_seems_to_need_gpu(WORDS("python3", "train.py"), NULL));
+    assert_true(job_seems_to_need_gpu(WORDS("/opt/x/bin/python3.11", "train.py"), NULL));
+    assert_true(job_seems_to_need_gpu(WORDS("env", "LR=1", "torchrun", "train.py"), NULL));
+    assert_true(job_seems_to_need_gpu(WORDS("conda", "run", "-n", "foo", "python", "x"), NULL));
+    assert_true(job_seems_to_need_gpu(WORDS("bash", "-c", "cd x && accelerate launch y"), NULL));
+    assert_true(
+        job_seems_to_need_gpu(WORDS("train.sh"), "#!/bin/sh\n# data\ncd x\npython3 y.py\n"));
+    assert_true(job_seems_to_need_gpu(WORDS("x"), "#!/bin/sh\nfor i in 1 2; do python y; done\n"));
+    assert_true(job_seems_to_need_gpu(WORDS("x"), "#!/usr/bin/env python3\nimport torch\n"));
+    assert_false(job_seems_to_need_gpu(WORDS("ls", "python3"), NULL));
+    assert_false(job_seems_to_need_gpu(WORDS("./python-docs.sh"), NULL));
+    assert_false(job_seems_to_need_gpu(WORDS("sh", "-c", "echo python3 | wc"), NULL));
+    assert_false(job_seems_to_need_gpu(WORDS("x"), "#!/usr/bin/env bash\n# python3 x\nmake all\n"));
 }
 
 int main(void)

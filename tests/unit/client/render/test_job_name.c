@@ -16,7 +16,7 @@ static void expect(char *const *command, const char *name, const char *line)
     AUTO(text) struct text t = TEXT_INIT;
     auto_free char *got = job_name_of(command);
     assert_string_equal(got, name);
-    job_name_add_line(&t, got, command);
+    job_name_add_with_args(&t, got, command);
     assert_string_equal(t.buf, line);
 }
 
@@ -40,8 +40,8 @@ static void a_name_that_was_given_stands_alone(void **state)
 {
     (void)state;
     AUTO(text) struct text t = TEXT_INIT;
-    job_name_add_line(&t, "my-run", WORDS("python3", "train.py"));
-    job_name_add_line(&t, ",others", NULL);
+    job_name_add_with_args(&t, "my-run", WORDS("python3", "train.py"));
+    job_name_add_with_args(&t, ",others", NULL);
     assert_string_equal(t.buf, "my-run,others");
 }
 

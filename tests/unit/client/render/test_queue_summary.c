@@ -10,7 +10,7 @@
 #include "base/text.h"
 #include "client/render/queue_summary.h"
 
-static struct placed half = { .compute_ppm = 428571, .mem_ppm = 500000 };
+static struct placement_item half = { .compute_ppm = 428571, .mem_ppm = 500000 };
 
 static struct job_view job(const char *user, const char *account, enum job_state state)
 {
@@ -22,11 +22,11 @@ static struct job_view job(const char *user, const char *account, enum job_state
     return v;
 }
 
-static struct queue_sums sums_of(const struct job_view *jobs, size_t count, bool by_user)
+static struct queue_summary sums_of(const struct job_view *jobs, size_t count, bool by_user)
 {
-    struct queue_sums sums = { .by_user = by_user };
+    struct queue_summary sums = { .by_user = by_user };
     for (size_t i = 0; i < count; i++)
-        queue_sums_add(&sums, &jobs[i]);
+        queue_summary_add(&sums, &jobs[i]);
     return sums;
 }
 
@@ -38,14 +38,14 @@ static void jobs_are_added_up_by_what_is_asked(void **state)
     jobs[0].array_tasks = 7;
     jobs[0].expected_start_wall_us = 9 * CLOCK_HOUR;
     jobs[3].expected_start_wall_us = 8 * CLOCK_HOUR;
-    AUTO(queue_sums) struct queue_sums sums = sums_of(jobs, 4, false);
+    AUTO(queue_summary) struct queue_summary sums = sums_of(jobs, 4, false);
     assert_int_equal(sums.count, 2);
     assert_string_equal(sums.items[0].key, "nlp");
     assert_int_equal(sums.items[0].running, 2);
     assert_int_equal(sums.items[0].mem_ppm, 1000000);
     assert_int_equal(sums.items[1].waiting, 8);
     assert_true(sums.items[1].next_start_wall_us == 8 * CLOCK_HOUR);
-    AUTO(queue_sums) struct queue_sums users = sums_of(jobs, 4, true);
+    AUTO(queue_summary) struct queue_summary users = sums_of(jobs, 4, true);
     assert_string_equal(users.items[0].key, "alice");
     assert_int_equal(users.items[1].running, 1);
     assert_int_equal(users.items[1].waiting, 8);
@@ -58,12 +58,12 @@ static void what_is_not_known_is_said(void **state)
                                job("alice", "nlp", JOB_RUNNING) };
     struct screen screen = { .width = 80 };
     AUTO(text) struct text t = TEXT_INIT;
-    AUTO(queue_sums) struct queue_sums sums = sums_of(jobs, 2, false);
-    queue_sums_draw(&sums, CLOCK_HOUR, &screen, &t);
+    AUTO(queue_summary) struct queue_summary sums = sums_of(jobs, 2, false);
+    queue_summary_draw(&sums, CLOCK_HOUR, &screen, &t);
     assert_non_null(strstr(t.buf, "ACCOUNT"));
     assert_non_null(strstr(t.buf, "0.43"));
     assert_non_null(strstr(t.buf, "n/a"));
-    auto_json json_t *j = queue_sums_json(&sums);
+    auto_json json_t *j = queue_summary_json(&sums);
     json_t *line = json_array_get(json_object_get(j, "lines"), 1);
     assert_true(json_is_null(json_object_get(line, "next_start_wall_us")));
     assert_int_equal(json_integer_value(json_object_get(line, "waiting")), 1);

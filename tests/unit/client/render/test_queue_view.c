@@ -25,9 +25,9 @@ static int utc(void **state)
     return 0;
 }
 
-static struct placed *at(struct placed *p, const char *profile, uint32_t start)
+static struct placement_item *at(struct placement_item *p, const char *profile, uint32_t start)
 {
-    *p = (struct placed){ .start = start, .uuid = "MIG-1" };
+    *p = (struct placement_item){ .start = start, .uuid = "MIG-1" };
     memcpy(p->profile, profile, strlen(profile) + 1);
     return p;
 }
@@ -43,13 +43,14 @@ static struct job_view waiting(uint64_t id, const char *user, const char *name)
                               .submit_wall_us = NOW_US - 25 * MINUTE };
 }
 
-static struct job_view running(uint64_t id, const char *user, const char *name, struct placed *p)
+static struct job_view running(uint64_t id, const char *user, const char *name,
+                               struct placement_item *p)
 {
     struct job_view v = waiting(id, user, name);
     v.state = JOB_RUNNING;
     v.attempt = 1;
     v.start_wall_us = NOW_US - 133 * MINUTE;
-    v.place = (struct place){ .items = p, .count = 1 };
+    v.place = (struct placement){ .items = p, .count = 1 };
     v.request = (struct request){ .kind = REQUEST_SLICES, .count = 1 };
     memcpy(v.request.profile, p->profile, sizeof p->profile);
     return v;
@@ -71,10 +72,10 @@ static void expect(struct job_view *jobs, size_t n, const struct screen *s, cons
     assert_string_equal(got.buf, wanted);
 }
 
-static void make_three(struct job_view jobs[3], struct placed *p)
+static void make_three(struct job_view jobs[3], struct placement_item *p)
 {
     jobs[0] = waiting(62, "erin", "big");
-    jobs[0].request = (struct request){ .kind = REQUEST_CARDS, .count = 2 };
+    jobs[0].request = (struct request){ .kind = REQUEST_GPUS, .count = 2 };
     jobs[0].expected_start_wall_us = NOW_US + 100 * MINUTE;
     jobs[0].reason = "gpu1 frees then; gpu0 is draining for it";
     jobs[1] = running(41, "alice", "serve", at(p, "2g.20gb", 0));
@@ -89,7 +90,7 @@ static void test_nothing_is_said_twice(void **state)
     (void)state;
     struct job_view jobs[3] = { waiting(1, "erin", "a"), waiting(2, "erin", "b"),
                                 waiting(3, "erin", "c") };
-    jobs[0].request = (struct request){ .kind = REQUEST_CARDS, .count = 1 };
+    jobs[0].request = (struct request){ .kind = REQUEST_GPUS, .count = 1 };
     jobs[0].reason = "waits for 1 whole card: gpu1 until 14:50 (#10 root)";
     jobs[1].state = JOB_CANCELLED;
     jobs[1].end_wall_us = NOW_US;
@@ -106,7 +107,7 @@ static void test_nothing_is_said_twice(void **state)
            "3   erin  nlp      c     no GPU        timeout    0s     its time limit of 1m30s\n");
 }
 
-static void test_memory_of_a_card_is_not_called_the_limit_of_the_machine(void **state)
+static void test_memory_of_a_gpu_is_not_called_the_limit_of_the_machine(void **state)
 {
     (void)state;
     struct job_view jobs[2] = { waiting(1, "erin", "a"), waiting(2, "erin", "b") };
@@ -126,7 +127,7 @@ static void test_memory_of_a_card_is_not_called_the_limit_of_the_machine(void **
 static void test_the_queue(void **state)
 {
     (void)state;
-    struct placed p;
+    struct placement_item p;
     struct job_view jobs[3];
     make_three(jobs, &p);
     expect(jobs, 3, &terminal,
@@ -141,7 +142,7 @@ static void test_the_queue(void **state)
 static void test_a_sweep_is_told_apart(void **state)
 {
     (void)state;
-    struct placed p;
+    struct placement_item p;
     char *first[] = { (char *)"python3", (char *)"train.py", (char *)"--lr=0.1", NULL };
     char *second[] = { (char *)"python3", (char *)"train.py", (char *)"--lr=0.2", NULL };
     struct job_view jobs[3] = { running(1, "anna", "train.py", at(&p, "2g.20gb", 0)),
@@ -185,7 +186,7 @@ static void test_a_sweep_is_told_apart_where_names_are_cut(void **state)
 static void test_one_line_a_job_for_scripts(void **state)
 {
     (void)state;
-    struct placed p;
+    struct placement_item p;
     struct job_view jobs[3];
     make_three(jobs, &p);
     AUTO(text) struct text got = TEXT_INIT;
@@ -205,7 +206,7 @@ static void test_an_empty_queue_has_its_titles(void **state)
 static void test_a_job_in_full(void **state)
 {
     (void)state;
-    struct placed p;
+    struct placement_item p;
     char *argv[] = { (char *)"sh", (char *)"-c", (char *)"exit 3", NULL };
     struct job_view v = running(41, "alice", "serve", at(&p, "2g.20gb", 4));
     AUTO(text) struct text got = TEXT_INIT;
@@ -252,7 +253,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_nothing_is_said_twice),
-        cmocka_unit_test(test_memory_of_a_card_is_not_called_the_limit_of_the_machine),
+        cmocka_unit_test(test_memory_of_a_gpu_is_not_called_the_limit_of_the_machine),
         cmocka_unit_test(test_the_queue),
         cmocka_unit_test(test_a_sweep_is_told_apart),
         cmocka_unit_test(test_a_sweep_is_told_apart_where_names_are_cut),

@@ -67,7 +67,7 @@ static void test_what_may_be_cut_is_cut(void **state)
 {
     (void)state;
     AUTO(table) struct table t = TABLE_INIT;
-    table_column(&t, "NAME", TABLE_CUT);
+    table_column(&t, "NAME", TABLE_TRUNCATE);
     table_column(&t, "ASKS", 0);
     table_cell(&t, "a name of very many letters, which nobody reads");
     table_cell(&t, "2g.20gb");
@@ -81,8 +81,8 @@ static void test_others_are_cut_where_that_is_not_enough(void **state)
     (void)state;
     AUTO(table) struct table t = TABLE_INIT;
     struct screen tiny = { .tty = true, .width = 17 };
-    table_column(&t, "NAME", TABLE_CUT);
-    table_column(&t, "ASKS", TABLE_CUT_LATE);
+    table_column(&t, "NAME", TABLE_TRUNCATE);
+    table_column(&t, "ASKS", TABLE_TRUNCATE_LAST);
     table_cell(&t, "a-long-name");
     table_cell(&t, "2 whole cards");
     expect(&t, &tiny, "NAME    ASKS\na-lon…  2 whole …\n");
@@ -104,7 +104,7 @@ static void test_colour_takes_no_room(void **state)
     table_column(&t, "STATE", 0);
     table_column(&t, "X", 0);
     table_cell(&t, "ok");
-    table_tint(&t, COLOUR_GOOD);
+    table_set_colour(&t, COLOUR_GOOD);
     table_cell(&t, "1");
     expect(&t, &colourful, "STATE  X\n\033[32mok\033[0m     1\n");
     expect(&t, &file, "STATE  X\nok     1\n");
@@ -113,12 +113,12 @@ static void test_colour_takes_no_room(void **state)
 static void test_how_wide_text_is(void **state)
 {
     (void)state;
-    assert_int_equal(cells_wide("abc"), 3);
-    assert_int_equal(cells_wide("日本"), 4);
-    assert_int_equal(cells_wide("e\xcc\x81"), 1);
-    assert_int_equal(cells_wide(""), 0);
+    assert_int_equal(text_display_width("abc"), 3);
+    assert_int_equal(text_display_width("日本"), 4);
+    assert_int_equal(text_display_width("e\xcc\x81"), 1);
+    assert_int_equal(text_display_width(""), 0);
     AUTO(text) struct text t = TEXT_INIT;
-    cells_add_cut(&t, "日本語", 4);
+    text_add_truncated(&t, "日本語", 4);
     assert_string_equal(t.buf, "日…");
 }
 

@@ -13,7 +13,7 @@
 #define BODY_MAX 64
 
 /* Feeds `answer` in pieces of `piece` bytes, then the end of the connection if it is not whole. */
-static int read_all(const char *answer, size_t piece, struct http_answer *a)
+static int read_all(const char *answer, size_t piece, struct http_response *a)
 {
     int r = HTTP_MORE;
     for (size_t len = strlen(answer); len && r == HTTP_MORE;) {
@@ -28,7 +28,7 @@ static int read_all(const char *answer, size_t piece, struct http_answer *a)
 static void expect(const char *answer, unsigned status, const char *body)
 {
     for (size_t piece = 1; piece < 40; piece++) {
-        AUTO(http_answer) struct http_answer a = HTTP_ANSWER_INIT(BODY_MAX);
+        AUTO(http_response) struct http_response a = HTTP_RESPONSE_INIT(BODY_MAX);
         assert_int_equal(read_all(answer, piece, &a), HTTP_DONE);
         assert_int_equal(a.status, status);
         assert_string_equal(a.body.buf, body);
@@ -38,7 +38,7 @@ static void expect(const char *answer, unsigned status, const char *body)
 static void expect_failure(const char *answer, int code)
 {
     for (size_t piece = 1; piece < 40; piece++) {
-        AUTO(http_answer) struct http_answer a = HTTP_ANSWER_INIT(BODY_MAX);
+        AUTO(http_response) struct http_response a = HTTP_RESPONSE_INIT(BODY_MAX);
         assert_int_equal(read_all(answer, piece, &a), code);
     }
 }
@@ -79,7 +79,7 @@ static void test_a_hundred_comes_before(void **state)
 static void test_who_closes(void **state)
 {
     (void)state;
-    AUTO(http_answer) struct http_answer a = HTTP_ANSWER_INIT(BODY_MAX);
+    AUTO(http_response) struct http_response a = HTTP_RESPONSE_INIT(BODY_MAX);
     assert_int_equal(
         read_all("HTTP/1.1 429 Refused\r\nConnection: close\r\nContent-Length: 0\r\n\r\n", 9, &a),
         HTTP_DONE);

@@ -30,7 +30,7 @@ static void assert_says(json_t *take_facts, const char *words)
                   "reason_facts", facts, "request", "kind", "cards", "count", 1);
     struct job_view v;
     assert_int_equal(job_view_from_json(job, &v, NULL), 0);
-    client_words_job(&v);
+    client_format_job_reason(&v);
     assert_string_equal(v.reason, words);
     job_view_done(&v);
 }
@@ -63,7 +63,7 @@ static void terms_of_why_are_said_again_too(void **state)
         "order", "text", "first in line", "sooner");
     assert_non_null(why);
     assert_int_equal(why_view_from_json(why, &v, NULL), 0);
-    client_words_why(&v);
+    client_format_why_reason(&v);
     assert_string_equal(v.summary, "#41 waits: begins at Sun 09 Sep 2001 07:16");
     assert_string_equal(v.terms[0].text,
                         "about Sun 09 Sep 2001 07:16, in 0s at the latest, if "

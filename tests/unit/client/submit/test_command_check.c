@@ -32,7 +32,7 @@ static void make(const char *name, const char *text, mode_t mode)
 }
 
 /* A folder with a bin/ of its own, so that nothing of this machine is found. */
-static int make_folder(void **state)
+static int make_dir(void **state)
 {
     (void)state;
     assert_non_null(mkdtemp(here));
@@ -48,7 +48,7 @@ static int make_folder(void **state)
     return 0;
 }
 
-static int remove_folder(void **state)
+static int remove_dir(void **state)
 {
     (void)state;
     free(path_of_bin);
@@ -57,10 +57,10 @@ static int remove_folder(void **state)
 
 static int check(char *const *argv, struct err *e)
 {
-    struct program_call call = {
+    struct command_check_input call = {
         .argv = argv, .cwd = here, .env = WORDS(path_of_bin), .before = "divvy submit --gpus 1"
     };
-    return program_check(&call, e);
+    return command_check(&call, e);
 }
 
 static void expect(int code, char *const *argv, const char *wanted)
@@ -83,8 +83,8 @@ static void what_the_job_will_find_is_accepted(void **state)
     assert_int_equal(check(WORDS("python3", "train.py"), &e), 0); /* in a relative folder of PATH */
     assert_int_equal(check(WORDS("./train.sh"), &e), 0);
     assert_int_equal(check(WORDS("/bin/sh", "-c", "cd x && ls"), &e), 0);
-    assert_false(program_in_path("sh", here, WORDS(path_of_bin)));
-    assert_true(program_in_path("sh", here, NULL)); /* as execvp looks without a PATH */
+    assert_false(command_in_path("sh", here, WORDS(path_of_bin)));
+    assert_true(command_in_path("sh", here, NULL)); /* as execvp looks without a PATH */
 }
 
 static void a_slip_gets_the_line_that_was_meant(void **state)
@@ -111,10 +111,10 @@ static void a_slip_gets_the_line_that_was_meant(void **state)
 static void expect_script(int code, char *const *argv, const char *wanted)
 {
     struct err e = ERR_INIT;
-    struct program_call call = {
+    struct command_check_input call = {
         .argv = argv, .cwd = here, .env = WORDS(path_of_bin), .before = "divvy submit"
     };
-    assert_int_equal(program_check_script(&call, &e), code);
+    assert_int_equal(command_check_script_arg(&call, &e), code);
     if (code < 0)
         assert_non_null(strstr(e.text, wanted));
 }
@@ -143,7 +143,7 @@ static void the_script_of_an_interpreter_is_looked_for(void **state)
 
 static void expect_variable(char *const *argv, const char *wanted)
 {
-    auto_free char *got = program_literal_variable(argv);
+    auto_free char *got = command_unexpanded_variable(argv);
     assert_true(text_same(got, wanted));
 }
 
@@ -164,8 +164,8 @@ static void an_interpreter_that_is_not_there_is_named(void **state)
            "'s/\\r$//' ./dos.sh");
     expect(-ENOENT, WORDS("./lost.sh"),
            "./lost.sh begins with #!/no/such/shell, and there is no such program");
-    assert_int_equal(program_check_interpreter("x", "#!/bin/sh", NULL), 0);
-    assert_int_equal(program_check_interpreter("x", "", NULL), 0);
+    assert_int_equal(command_check_interpreter("x", "#!/bin/sh", NULL), 0);
+    assert_int_equal(command_check_interpreter("x", "", NULL), 0);
 }
 
 static void words_of_the_shell_get_a_shell(void **state)
@@ -208,5 +208,5 @@ int main(void)
         cmocka_unit_test(an_interpreter_that_is_not_there_is_named),
         cmocka_unit_test(words_of_the_shell_get_a_shell),
     };
-    return cmocka_run_group_tests(tests, make_folder, remove_folder);
+    return cmocka_run_group_tests(tests, make_dir, remove_dir);
 }

@@ -48,10 +48,10 @@ static void so_do_the_words_of_a_command(void **state)
     char *torchrun[] = { (char *)"/venv/bin/torchrun", (char *)"train.py", NULL };
     char *inside[] = { (char *)"sh", (char *)"-c", (char *)"exec mpirun ./a", NULL };
     char *plain[] = { (char *)"./train", (char *)"torchrun", NULL };
-    assert_string_equal(gpu_launcher_in_words(torchrun), "torchrun");
-    assert_string_equal(gpu_launcher_in_words(inside), "mpirun");
-    assert_null(gpu_launcher_in_words(plain));
-    assert_null(gpu_launcher_in_words(NULL));
+    assert_string_equal(gpu_launcher_in_argv(torchrun), "torchrun");
+    assert_string_equal(gpu_launcher_in_argv(inside), "mpirun");
+    assert_null(gpu_launcher_in_argv(plain));
+    assert_null(gpu_launcher_in_argv(NULL));
 }
 
 int main(void)

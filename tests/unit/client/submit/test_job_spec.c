@@ -16,20 +16,20 @@ static char *command[] = { (char *)"python3", (char *)"train.py", NULL };
 static char *environment[] = { (char *)"HOME=/home/alice", (char *)"PATH=/bin",
                                (char *)"BROKEN=\xff", NULL };
 
-static struct submit_place here(void)
+static struct submit_context here(void)
 {
     return (
-        struct submit_place){ .cwd = "/home/alice", .environ_ = environment, .command = command };
+        struct submit_context){ .cwd = "/home/alice", .environ_ = environment, .command = command };
 }
 
 static void make(const char *line, struct job_spec *ret)
 {
     AUTO(job_options) struct job_options o = JOB_OPTIONS_INIT;
-    struct submit_place where = here();
+    struct submit_context where = here();
     struct err e = ERR_INIT;
     auto_free char *left_out = NULL;
     assert_int_equal(parse_line(line, &o, &e), 0);
-    int r = job_options_spec(&o, &where, ret, &left_out, &e);
+    int r = job_options_to_spec(&o, &where, ret, &left_out, &e);
     assert_string_equal(e.text, "");
     assert_int_equal(r, 0);
 }
@@ -38,13 +38,13 @@ static void make(const char *line, struct job_spec *ret)
 static void expect_refusal(const char *line, const char *words)
 {
     AUTO(job_options) struct job_options o = JOB_OPTIONS_INIT;
-    struct submit_place where = here();
+    struct submit_context where = here();
     struct job_spec spec;
     struct err e = ERR_INIT;
     auto_free char *left_out = NULL;
     int r = parse_line(line, &o, &e);
     if (r == 0)
-        r = job_options_spec(&o, &where, &spec, &left_out, &e);
+        r = job_options_to_spec(&o, &where, &spec, &left_out, &e);
     assert_true(r < 0);
     assert_string_equal(e.text, words);
 }
@@ -55,7 +55,7 @@ static void expect_request(const char *line, enum request_kind kind, uint32_t co
     AUTO(job_spec) struct job_spec s;
     AUTO(text) struct text t = TEXT_INIT;
     make(line, &s);
-    request_add(&t, &s.request);
+    request_add_text(&t, &s.request);
     assert_int_equal(s.request.kind, kind);
     assert_int_equal(s.request.count, count);
     assert_string_equal(t.buf, words);
@@ -65,13 +65,13 @@ static void test_requests(void **state)
 {
     (void)state;
     expect_request("--name=x", REQUEST_NOTHING, 1, "no GPU");
-    expect_request("--gpus=2", REQUEST_CARDS, 2, "2 whole cards");
-    expect_request("-G2 --or-7g", REQUEST_CARDS, 2, "2 whole cards");
-    expect_request("-G2 --card a100,h100", REQUEST_CARDS, 2, "2 whole cards (a100,h100)");
+    expect_request("--gpus=2", REQUEST_GPUS, 2, "2 whole cards");
+    expect_request("-G2 --or-7g", REQUEST_GPUS, 2, "2 whole cards");
+    expect_request("-G2 --card a100,h100", REQUEST_GPUS, 2, "2 whole cards (a100,h100)");
     expect_request("--slice=2g.20gb", REQUEST_SLICES, 1, "2g.20gb");
     expect_request("--slice 1g.10gb:3 --spread", REQUEST_SLICES, 3, "3 x 1g.10gb");
     expect_request("--slice 1g.10gb -n 3", REQUEST_SLICES, 3, "3 x 1g.10gb");
-    expect_request("--gpu-mem=18G", REQUEST_NEED, 1, "18.0 GiB");
+    expect_request("--gpu-mem=18G", REQUEST_BY_SIZE, 1, "18.0 GiB");
     AUTO(job_spec) struct job_spec s;
     make("--gpu-mem 18G --gpu-compute 25% --tasks 2 --exact", &s);
     assert_int_equal(s.request.mem_bytes, UINT64_C(18) << 30);
@@ -104,12 +104,12 @@ static void a_script_is_told_its_line(void **state)
 {
     (void)state;
     AUTO(job_options) struct job_options o = JOB_OPTIONS_INIT;
-    struct submit_place where = here();
+    struct submit_context where = here();
     struct job_spec spec;
     struct err e = ERR_INIT;
     auto_free char *left_out = NULL;
     assert_int_equal(parse_line("--gpus many", &o, &e), 0);
-    assert_int_equal(job_options_spec(&o, &where, &spec, &left_out, &e), -EINVAL);
+    assert_int_equal(job_options_to_spec(&o, &where, &spec, &left_out, &e), -EINVAL);
     assert_int_equal(strncmp(e.text, "train.sh:3: --gpus", 18), 0);
 }
 
@@ -161,10 +161,10 @@ static void test_environment(void **state)
 {
     (void)state;
     AUTO(job_options) struct job_options o = JOB_OPTIONS_INIT;
-    struct submit_place where = here();
+    struct submit_context where = here();
     AUTO(job_spec) struct job_spec s;
     auto_free char *left_out = NULL;
-    assert_int_equal(job_options_spec(&o, &where, &s, &left_out, NULL), 0);
+    assert_int_equal(job_options_to_spec(&o, &where, &s, &left_out, NULL), 0);
     assert_int_equal(strv_count(s.env), 2);
     assert_string_equal(left_out, "BROKEN");
     job_spec_done(&s);
@@ -197,20 +197,20 @@ static void test_names(void **state)
 {
     (void)state;
     AUTO(job_options) struct job_options o = JOB_OPTIONS_INIT;
-    struct submit_place where = here();
+    struct submit_context where = here();
     struct job_spec s = { .name = NULL };
     struct err e = ERR_INIT;
     auto_free char *left_out = NULL;
     auto_free char *huge = mem_new(10241);
     memset(huge, 'x', 10240);
     assert_true(job_option_set(&o, 'J', huge));
-    assert_int_equal(job_options_spec(&o, &where, &s, &left_out, &e), -E2BIG);
+    assert_int_equal(job_options_to_spec(&o, &where, &s, &left_out, &e), -E2BIG);
     assert_string_equal(e.text, "the job's name has 10240 bytes, at most 128 work");
     char *long_command[] = { huge, NULL };
     where.command = long_command;
     job_options_done(&o);
     free(take_ptr(left_out));
-    assert_int_equal(job_options_spec(&o, &where, &s, &left_out, NULL), 0);
+    assert_int_equal(job_options_to_spec(&o, &where, &s, &left_out, NULL), 0);
     assert_int_equal(strlen(s.name), 128);
     job_spec_done(&s);
 }
@@ -220,12 +220,12 @@ static void test_no_command(void **state)
     (void)state;
     char *nothing[] = { NULL };
     AUTO(job_options) struct job_options o = JOB_OPTIONS_INIT;
-    struct submit_place where = here();
+    struct submit_context where = here();
     struct job_spec s;
     struct err e = ERR_INIT;
     char *left_out = NULL;
     where.command = nothing;
-    assert_int_equal(job_options_spec(&o, &where, &s, &left_out, &e), -EINVAL);
+    assert_int_equal(job_options_to_spec(&o, &where, &s, &left_out, &e), -EINVAL);
     assert_non_null(strstr(e.text, "divvy submit -- ./train.sh"));
 }
 
@@ -233,11 +233,11 @@ static void test_an_attached_job_has_no_file(void **state)
 {
     (void)state;
     AUTO(job_options) struct job_options o = JOB_OPTIONS_INIT;
-    struct submit_place where = here();
+    struct submit_context where = here();
     AUTO(job_spec) struct job_spec s;
     auto_free char *left_out = NULL;
     where.attached = true;
-    assert_int_equal(job_options_spec(&o, &where, &s, &left_out, NULL), 0);
+    assert_int_equal(job_options_to_spec(&o, &where, &s, &left_out, NULL), 0);
     assert_null(s.output);
     assert_true(s.attached);
 }

@@ -28,7 +28,7 @@ static void test_a_header_has_a_name_and_a_password(void **state)
     (void)state;
     const char *password = NULL;
     auto_free char *header = basic("alice:a:b c");
-    auto_free char *name = guard_read(header, &password);
+    auto_free char *name = basic_auth_parse_header(header, &password);
     assert_string_equal(name, "alice");
     assert_string_equal(password, "a:b c");
 }
@@ -41,10 +41,10 @@ static void test_other_headers_have_none(void **state)
     static const char *const others[] = {
         "", "Basic", "Basic ", "Basic !!!", "Bearer YWxpY2U6eA==", "Basic AAA6AAA="
     };
-    assert_null(guard_read(NULL, &password));
-    assert_null(guard_read(no_colon, &password));
+    assert_null(basic_auth_parse_header(NULL, &password));
+    assert_null(basic_auth_parse_header(no_colon, &password));
     for (size_t i = 0; i < sizeof others / sizeof *others; i++)
-        assert_null(guard_read(others[i], &password));
+        assert_null(basic_auth_parse_header(others[i], &password));
 }
 
 static void test_who_knows_the_password_gets_in(void **state)
@@ -52,7 +52,7 @@ static void test_who_knows_the_password_gets_in(void **state)
     (void)state;
     struct web_user users[] = { { (char *)"bob", (char *)HASH },
                                 { (char *)"alice", (char *)HASH } };
-    const struct web web = { .users = users, .user_count = 2 }, open = { .user_count = 0 };
+    const struct web_config web = { .users = users, .user_count = 2 }, open = { .user_count = 0 };
     static const struct {
         const char *plain;
         bool in;
@@ -60,17 +60,17 @@ static void test_who_knows_the_password_gets_in(void **state)
                   { "alice:open sesam", false }, { "alice:open sesame2", false },
                   { "alice:", false },           { "carol:open sesame", false },
                   { ":open sesame", false },     { "bob:open sesame", true } };
-    struct guard g;
-    guard_init(&g, &web);
+    struct basic_auth g;
+    basic_auth_init(&g, &web);
     for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
         auto_free char *header = basic(cases[i].plain);
-        assert_int_equal(guard_lets_in(&g, header), cases[i].in);
+        assert_int_equal(basic_auth_allows(&g, header), cases[i].in);
     }
-    assert_false(guard_lets_in(&g, NULL));
-    guard_done(&g);
-    guard_init(&g, &open);
-    assert_true(guard_lets_in(&g, NULL));
-    guard_done(&g);
+    assert_false(basic_auth_allows(&g, NULL));
+    basic_auth_done(&g);
+    basic_auth_init(&g, &open);
+    assert_true(basic_auth_allows(&g, NULL));
+    basic_auth_done(&g);
 }
 
 int main(void)

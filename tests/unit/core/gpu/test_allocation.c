@@ -14,18 +14,18 @@
 #include "core/gpu/gpu_request.h"
 #include "core/gpu/sharing.h"
 
-#define CARD "GPU-1"
+#define GPU "GPU-1"
 #define SLICE "MIG-1"
 
-static void make_card(struct card *c, uint32_t ordinal)
+static void make_gpu(struct gpu *c, uint32_t ordinal)
 {
-    auto_free struct board *b = board_a100_80gb();
-    *c = (struct card){ .uuid = CARD, .ordinal = ordinal, .mig_now = true, .board = *b };
+    auto_free struct gpu_model *b = gpu_model_a100_80gb();
+    *c = (struct gpu){ .uuid = GPU, .ordinal = ordinal, .mig_now = true, .gpu_model = *b };
 }
 
-static struct slice cut(const struct card *c, const char *profile, uint32_t start, uint32_t gi)
+static struct slice cut(const struct gpu *c, const char *profile, uint32_t start, uint32_t gi)
 {
-    const struct profile *p = board_profile_by_name(&c->board, profile);
+    const struct profile *p = gpu_model_profile_by_name(&c->gpu_model, profile);
     assert_non_null(p);
     return (struct slice){ .profile_id = p->id,
                            .start = start,
@@ -38,14 +38,14 @@ static struct slice cut(const struct card *c, const char *profile, uint32_t star
 static void a_part_is_called_as_people_write_it(void **state)
 {
     (void)state;
-    struct card c;
+    struct gpu c;
     AUTO(text) struct text t = TEXT_INIT;
-    make_card(&c, 3);
+    make_gpu(&c, 3);
     struct slice s = cut(&c, "2g.20gb", 4, 5);
-    struct part whole = part_of_card(&c), slice = part_of_slice(&c, &s, 17);
-    part_add_text(&t, &whole);
+    struct allocation whole = allocation_of_gpu(&c), slice = allocation_of_slice(&c, &s, 17);
+    allocation_add_text(&t, &whole);
     text_add(&t, " ");
-    part_add_text(&t, &slice);
+    allocation_add_text(&t, &slice);
     assert_string_equal(t.buf, "gpu3 gpu3/2g.20gb@4");
 }
 
@@ -59,21 +59,21 @@ static void a_share_says_how_much_it_is(void **state)
                   { 1536, "gpu2/shared.1.5gb" },
                   { 512, "gpu2/shared.512mb" },
                   { 81920, "gpu2/shared.80gb" } };
-    struct card c;
-    make_card(&c, 2);
-    c.board.mem_bytes = 80 * GIB;
+    struct gpu c;
+    make_gpu(&c, 2);
+    c.gpu_model.mem_bytes = 80 * GIB;
     for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
         AUTO(text) struct text t = TEXT_INIT;
-        struct part p = part_to_share(&c, cases[i].mib * MIB);
-        part_add_text(&t, &p);
+        struct allocation p = allocation_of_share(&c, cases[i].mib * MIB);
+        allocation_add_text(&t, &p);
         assert_string_equal(t.buf, cases[i].text);
         assert_int_equal(p.mem_bytes, cases[i].mib * MIB);
         assert_int_equal(p.mem_ppm, cases[i].mib * PPM / 81920);
         assert_int_equal(p.compute_ppm, p.mem_ppm);
-        assert_string_equal(p.uuid, CARD);
+        assert_string_equal(p.uuid, GPU);
         uint32_t ordinal = 0;
         uint64_t bytes = 0;
-        assert_true(part_parse_share(t.buf, &ordinal, &bytes));
+        assert_true(allocation_parse_share(t.buf, &ordinal, &bytes));
         assert_int_equal(ordinal, 2);
         assert_int_equal(bytes, p.mem_bytes);
     }
@@ -88,39 +88,39 @@ static void a_share_says_how_much_it_is(void **state)
                                           "gpu2/shared.0x6gb",
                                           "" };
     for (size_t i = 0; i < sizeof others / sizeof *others; i++)
-        assert_false(part_parse_share(others[i], &(uint32_t){ 0 }, &(uint64_t){ 0 }));
+        assert_false(allocation_parse_share(others[i], &(uint32_t){ 0 }, &(uint64_t){ 0 }));
 }
 
 /* A card of 24,564 MiB, of which the driver keeps 361. */
 static void promises_leave_room_for_what_programs_take_beside(void **state)
 {
     (void)state;
-    struct card c = { .board = { .mem_bytes = 24564 * MIB, .reserved_bytes = 361 * MIB } };
-    assert_int_equal(sharing_room(&c) / MIB, 23711); /* 2 % are 491.3 MiB */
-    meters_set(&c.meters, METER_MEM_RESERVED_BYTES, 500 * MIB);
-    assert_int_equal(sharing_room(&c) / MIB, 23572);
-    c = (struct card){ .board = { .mem_bytes = 8192 * MIB } };
-    assert_int_equal(sharing_room(&c) / MIB, 7936);
-    c.board.mem_bytes = 0;
-    assert_int_equal(sharing_room(&c), 0);
+    struct gpu c = { .gpu_model = { .mem_bytes = 24564 * MIB, .reserved_bytes = 361 * MIB } };
+    assert_int_equal(sharing_capacity_bytes(&c) / MIB, 23711); /* 2 % are 491.3 MiB */
+    telemetry_set(&c.meters, TELEMETRY_MEM_RESERVED_BYTES, 500 * MIB);
+    assert_int_equal(sharing_capacity_bytes(&c) / MIB, 23572);
+    c = (struct gpu){ .gpu_model = { .mem_bytes = 8192 * MIB } };
+    assert_int_equal(sharing_capacity_bytes(&c) / MIB, 7936);
+    c.gpu_model.mem_bytes = 0;
+    assert_int_equal(sharing_capacity_bytes(&c), 0);
 }
 
 /* Two compute instances in one GPU instance begin at the same memory unit. */
 static void a_smaller_compute_instance_is_told_from_its_neighbour(void **state)
 {
     (void)state;
-    struct card c;
+    struct gpu c;
     AUTO(text) struct text t = TEXT_INIT;
     AUTO(text) struct text address = TEXT_INIT;
-    make_card(&c, 0);
+    make_gpu(&c, 0);
     struct slice s = cut(&c, "3g.40gb", 4, 2);
     s.full = false;
     s.ci = 1;
     s.ci_slices = 1;
     s.ci_start = 2;
-    struct part p = part_of_slice(&c, &s, 17);
-    part_add_text(&t, &p);
-    address_add(&address, &c, &s);
+    struct allocation p = allocation_of_slice(&c, &s, 17);
+    allocation_add_text(&t, &p);
+    address_add_text(&address, &c, &s);
     assert_string_equal(t.buf, "gpu0/1c.3g.40gb@4.2");
     assert_string_equal(t.buf, address.buf);
 }
@@ -128,11 +128,12 @@ static void a_smaller_compute_instance_is_told_from_its_neighbour(void **state)
 static void a_slice_is_the_same_part_before_and_after_the_cut(void **state)
 {
     (void)state;
-    struct card c;
-    make_card(&c, 0);
+    struct gpu c;
+    make_gpu(&c, 0);
     struct slice s = cut(&c, "3g.40gb", 4, 2);
-    struct part after = part_of_slice(&c, &s, 17);
-    struct part before = part_to_cut(&c, board_profile_by_name(&c.board, "3g.40gb"), 4, s.units);
+    struct allocation after = allocation_of_slice(&c, &s, 17);
+    struct allocation before = allocation_of_planned_slice(
+        &c, gpu_model_profile_by_name(&c.gpu_model, "3g.40gb"), 4, s.units);
     assert_int_equal(before.gi, NOT_AN_INSTANCE);
     assert_int_equal(before.generation, 0);
     assert_string_equal(before.uuid, "");
@@ -150,59 +151,62 @@ static void a_slice_is_the_same_part_before_and_after_the_cut(void **state)
 static void who_cannot_be_held_together(void **state)
 {
     (void)state;
-    struct card c, other;
-    make_card(&c, 0);
-    make_card(&other, 1);
+    struct gpu c, other;
+    make_gpu(&c, 0);
+    make_gpu(&other, 1);
     struct slice low = cut(&c, "3g.40gb", 0, 1), high = cut(&c, "3g.40gb", 4, 2);
     struct slice small = cut(&c, "1g.10gb", 6, 9);
-    struct part card = part_of_card(&c), elsewhere = part_of_card(&other);
-    struct part left = part_of_slice(&c, &low, 1), right = part_of_slice(&c, &high, 2);
-    struct part in_right = part_of_slice(&c, &small, 3);
-    assert_true(part_excludes(&card, &card));
-    assert_true(part_excludes(&card, &left));
-    assert_true(part_excludes(&right, &card));
-    assert_true(part_excludes(&right, &in_right));
-    assert_true(part_excludes(&right, &right));
-    assert_false(part_excludes(&left, &right));
-    assert_false(part_excludes(&left, &in_right));
-    assert_false(part_excludes(&card, &elsewhere));
+    struct allocation gpu = allocation_of_gpu(&c), elsewhere = allocation_of_gpu(&other);
+    struct allocation left = allocation_of_slice(&c, &low, 1),
+                      right = allocation_of_slice(&c, &high, 2);
+    struct allocation in_right = allocation_of_slice(&c, &small, 3);
+    assert_true(allocation_conflicts(&gpu, &gpu));
+    assert_true(allocation_conflicts(&gpu, &left));
+    assert_true(allocation_conflicts(&right, &gpu));
+    assert_true(allocation_conflicts(&right, &in_right));
+    assert_true(allocation_conflicts(&right, &right));
+    assert_false(allocation_conflicts(&left, &right));
+    assert_false(allocation_conflicts(&left, &in_right));
+    assert_false(allocation_conflicts(&gpu, &elsewhere));
     /* As many as fit share a card, and nobody has it alone or a slice of it meanwhile. */
-    struct part share = part_to_share(&c, GIB), also = part_to_share(&c, 2 * GIB);
-    assert_false(part_excludes(&share, &also));
-    assert_false(part_excludes(&share, &elsewhere));
-    assert_true(part_excludes(&share, &card));
-    assert_true(part_excludes(&card, &share));
-    assert_true(part_excludes(&share, &left));
-    assert_true(part_excludes(&left, &share));
+    struct allocation share = allocation_of_share(&c, GIB), also = allocation_of_share(&c, 2 * GIB);
+    assert_false(allocation_conflicts(&share, &also));
+    assert_false(allocation_conflicts(&share, &elsewhere));
+    assert_true(allocation_conflicts(&share, &gpu));
+    assert_true(allocation_conflicts(&gpu, &share));
+    assert_true(allocation_conflicts(&share, &left));
+    assert_true(allocation_conflicts(&left, &share));
     /* Two compute instances in one GPU instance have two holders. */
-    struct part first = right, second = right;
+    struct allocation first = right, second = right;
     second.ci = first.ci + 1;
-    assert_false(part_excludes(&first, &second));
+    assert_false(allocation_conflicts(&first, &second));
 }
 
 static void its_json_says_its_kind_and_what_it_said_before(void **state)
 {
     (void)state;
-    struct card c;
-    make_card(&c, 2);
+    struct gpu c;
+    make_gpu(&c, 2);
     struct slice s = cut(&c, "1g.10gb", 6, 9);
     struct slice small = s;
     small.full = false;
     small.ci_start = small.ci_slices = 1;
-    struct part parts[] = { part_of_card(&c), part_of_slice(&c, &s, 4),
-                            part_of_slice(&c, &small, 5), part_to_share(&c, 6 * GIB) };
+    struct allocation parts[] = { allocation_of_gpu(&c), allocation_of_slice(&c, &s, 4),
+                                  allocation_of_slice(&c, &small, 5),
+                                  allocation_of_share(&c, 6 * GIB) };
     static const char *const kinds[] = { "card", "slice", "slice", "share" };
     for (size_t i = 0; i < sizeof parts / sizeof *parts; i++) {
         struct fields f;
         struct err e = ERR_INIT;
-        struct part again = { .kind = PART_SLICE };
+        struct allocation again = { .kind = ALLOCATION_SLICE };
         auto_json json_t *j = json_object();
-        part_put(j, &parts[i]);
+        allocation_put_json(j, &parts[i]);
         assert_string_equal(json_string_value(json_object_get(j, "kind")), kinds[i]);
-        assert_int_equal(json_is_true(json_object_get(j, "whole")), parts[i].kind == PART_CARD);
+        assert_int_equal(json_is_true(json_object_get(j, "whole")),
+                         parts[i].kind == ALLOCATION_GPU);
         fields_open(&f, j, "part", &e);
-        part_get(&f, &again);
-        assert_int_equal(fields_close(&f, FIELDS_OPEN), 0);
+        allocation_get_json(&f, &again);
+        assert_int_equal(fields_close(&f, FIELDS_LENIENT), 0);
         assert_memory_equal(&again, &parts[i], sizeof again);
     }
 }
@@ -214,13 +218,13 @@ static void an_older_place_is_read_by_what_it_says(void **state)
     for (int whole = 0; whole < 2; whole++) {
         struct fields f;
         struct err e = ERR_INIT;
-        struct part p = { .gi = 0 };
+        struct allocation p = { .gi = 0 };
         auto_json json_t *j =
-            json_pack("{s:s, s:i, s:b}", "card_uuid", CARD, "gpu", 1, "whole", whole);
+            json_pack("{s:s, s:i, s:b}", "card_uuid", GPU, "gpu", 1, "whole", whole);
         fields_open(&f, j, "part", &e);
-        part_get(&f, &p);
-        assert_int_equal(fields_close(&f, FIELDS_OPEN), 0);
-        assert_int_equal(p.kind, whole ? PART_CARD : PART_SLICE);
+        allocation_get_json(&f, &p);
+        assert_int_equal(fields_close(&f, FIELDS_LENIENT), 0);
+        assert_int_equal(p.kind, whole ? ALLOCATION_GPU : ALLOCATION_SLICE);
     }
 }
 

@@ -22,7 +22,7 @@ static struct address parse(const char *s)
     return a;
 }
 
-static void a_card_has_a_number(void **state)
+static void a_gpu_has_a_number(void **state)
 {
     (void)state;
     struct address a = parse("gpu0");
@@ -100,13 +100,13 @@ static void what_is_no_address_is_refused(void **state)
 }
 
 /* A card with every slice that could be, one at a time; overlaps do not matter here. */
-static void fill(struct card *c)
+static void fill(struct gpu *c)
 {
-    for (uint32_t i = 0; i < c->board.profile_count; i++) {
-        const struct profile *p = &c->board.profiles[i];
+    for (uint32_t i = 0; i < c->gpu_model.profile_count; i++) {
+        const struct profile *p = &c->gpu_model.profiles[i];
         for (uint32_t k = 0; k < p->start_count; k++) {
             for (uint32_t ci = 0; ci < p->ci_count; ci++) {
-                struct slice *s = card_add_slice(c);
+                struct slice *s = gpu_add_slice(c);
                 s->profile_id = p->id;
                 s->start = p->starts[k];
                 s->units = p->units;
@@ -121,24 +121,25 @@ static void fill(struct card *c)
 }
 
 /* Printed, read and looked up, each slice is itself. */
-static void every_slice_of_every_board_is_found_by_its_address(void **state)
+static void every_slice_of_every_gpu_model_is_found_by_its_address(void **state)
 {
     (void)state;
-    struct board *(*const boards[])(void) = { board_a100_80gb, board_a30, board_rtx_pro_6000 };
+    struct gpu_model *(*const gpu_models[])(void) = { gpu_model_a100_80gb, gpu_model_a30,
+                                                      gpu_model_rtx_pro_6000 };
     for (size_t k = 0; k < 3; k++) {
-        auto_free struct board *b = boards[k]();
-        struct card *c = mem_new(sizeof *c);
-        c->board = *b;
+        auto_free struct gpu_model *b = gpu_models[k]();
+        struct gpu *c = mem_new(sizeof *c);
+        c->gpu_model = *b;
         c->ordinal = 5;
         fill(c);
         for (size_t i = 0; i < c->slice_count; i++) {
             AUTO(text) struct text t = TEXT_INIT;
-            address_add(&t, c, &c->slices[i]);
+            address_add_text(&t, c, &c->slices[i]);
             struct address a = parse(t.buf);
             assert_int_equal(a.ordinal, 5);
             assert_ptr_equal(address_find(&a, c), &c->slices[i]);
         }
-        card_done(c);
+        gpu_done(c);
         free(c);
     }
 }
@@ -146,11 +147,11 @@ static void every_slice_of_every_board_is_found_by_its_address(void **state)
 static void addresses_of_other_things_find_nothing(void **state)
 {
     (void)state;
-    auto_free struct board *b = board_a100_80gb();
-    auto_free struct card *c = mem_new(sizeof *c);
-    c->board = *b;
+    auto_free struct gpu_model *b = gpu_model_a100_80gb();
+    auto_free struct gpu *c = mem_new(sizeof *c);
+    c->gpu_model = *b;
     c->ordinal = 1;
-    struct slice *s = card_add_slice(c);
+    struct slice *s = gpu_add_slice(c);
     s->profile_id = 14;
     s->start = 4;
     s->units = 2;
@@ -163,27 +164,27 @@ static void addresses_of_other_things_find_nothing(void **state)
     }
     struct address a = parse("gpu1/2G.20GB@4");
     assert_ptr_equal(address_find(&a, c), s);
-    card_done(c);
+    gpu_done(c);
 }
 
 static void slices_are_written_as_people_know_them(void **state)
 {
     (void)state;
-    auto_free struct board *b = board_a100_80gb();
-    auto_free struct card *c = mem_new(sizeof *c);
+    auto_free struct gpu_model *b = gpu_model_a100_80gb();
+    auto_free struct gpu *c = mem_new(sizeof *c);
     AUTO(text) struct text t = TEXT_INIT;
-    c->board = *b;
+    c->gpu_model = *b;
     struct slice s = { .ci = NOT_AN_INSTANCE, .profile_id = 9, .start = 4, .units = 4 };
-    address_add(&t, c, &s);
+    address_add_text(&t, c, &s);
     s.ci = 1;
     s.ci_profile_id = 0;
     s.ci_start = 1;
     text_add(&t, " ");
-    address_add(&t, c, &s);
+    address_add_text(&t, c, &s);
     s.profile_id = 99;
     s.full = true;
     text_add(&t, " ");
-    address_add(&t, c, &s);
+    address_add_text(&t, c, &s);
     assert_string_equal(t.buf, "gpu0/3g.40gb@4 gpu0/1c.3g.40gb@4.1 gpu0/profile-99@4");
     assert_string_equal(parse("gpu0/profile-99@4").profile, "profile-99");
 }
@@ -193,13 +194,13 @@ static void a_part_is_a_part_before_the_driver_named_it(void **state)
 {
     (void)state;
     AUTO(text) struct text t = TEXT_INIT;
-    auto_free struct board *b = board_a100_80gb();
-    auto_free struct card *c = mem_new(sizeof *c);
-    c->board = *b;
+    auto_free struct gpu_model *b = gpu_model_a100_80gb();
+    auto_free struct gpu *c = mem_new(sizeof *c);
+    c->gpu_model = *b;
     struct slice s = {
         .profile_id = 9, .start = 4, .ci_profile_id = 77, .ci_slices = 1, .ci_start = 1
     };
-    address_add(&t, c, &s);
+    address_add_text(&t, c, &s);
     assert_string_equal(t.buf, "gpu0/1c.3g.40gb@4.1");
 }
 
@@ -219,7 +220,7 @@ static void whatever_is_taken_reads_the_same_again(void **state)
         if (address_parse(s, &a, NULL) < 0 || !a.has_slice)
             continue;
         AUTO(text) struct text t = TEXT_INIT;
-        address_add_place(&t, a.ordinal, a.profile, a.start);
+        address_add_placement(&t, a.ordinal, a.profile, a.start);
         if (a.has_ci_start)
             text_addf(&t, ".%u", a.ci_start);
         struct address again = parse(t.buf);
@@ -236,11 +237,11 @@ static void whatever_is_taken_reads_the_same_again(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_card_has_a_number),
+        cmocka_unit_test(a_gpu_has_a_number),
         cmocka_unit_test(a_slice_has_a_profile_and_a_start),
         cmocka_unit_test(a_compute_instance_has_a_start_of_its_own),
         cmocka_unit_test(what_is_no_address_is_refused),
-        cmocka_unit_test(every_slice_of_every_board_is_found_by_its_address),
+        cmocka_unit_test(every_slice_of_every_gpu_model_is_found_by_its_address),
         cmocka_unit_test(addresses_of_other_things_find_nothing),
         cmocka_unit_test(slices_are_written_as_people_know_them),
         cmocka_unit_test(a_part_is_a_part_before_the_driver_named_it),

@@ -15,15 +15,15 @@
 
 static bool means(const char *word, const char *name, uint64_t gib)
 {
-    struct board *b = mem_new(sizeof *b);
+    struct gpu_model *b = mem_new(sizeof *b);
     snprintf(b->name, sizeof b->name, "%s", name);
     b->mem_bytes = gib * GIB;
-    bool yes = board_means(b, word);
+    bool yes = gpu_model_matches(b, word);
     free(b);
     return yes;
 }
 
-static void a_card_is_named_as_people_and_slurm_write_it(void **state)
+static void a_gpu_is_named_as_people_and_slurm_write_it(void **state)
 {
     (void)state;
     const char *const a100[] = { "a100",
@@ -47,7 +47,7 @@ static void a_card_is_named_as_people_and_slurm_write_it(void **state)
         assert_true(means(rtx[i], "NVIDIA GeForce RTX 4090", 24));
 }
 
-static void a_part_of_a_word_names_no_other_card(void **state)
+static void a_part_of_a_word_names_no_other_gpu(void **state)
 {
     (void)state;
     assert_false(means("l40", "NVIDIA L40S", 48));
@@ -71,18 +71,18 @@ static void several_words_mean_any_of_them(void **state)
 }
 
 /* What `divvy-sim boards` lists names that board, and of the others none. */
-static void each_board_file_is_named_by_its_own_name_alone(void **state)
+static void each_gpu_model_file_is_named_by_its_own_name_alone(void **state)
 {
     (void)state;
-    struct board *one = mem_new(sizeof *one), *other = mem_new(sizeof *other);
+    struct gpu_model *one = mem_new(sizeof *one), *other = mem_new(sizeof *other);
     size_t count = 0;
-    for (const struct board_known *k = board_table; k->text; k++, count++) {
-        assert_true(board_known(k->text, k->len, one));
-        for (const struct board_known *o = board_table; o->text; o++) {
-            assert_true(board_known(o->text, o->len, other));
+    for (const struct gpu_model_builtin *k = gpu_model_table; k->text; k++, count++) {
+        assert_true(gpu_model_find_builtin(k->text, k->len, one));
+        for (const struct gpu_model_builtin *o = gpu_model_table; o->text; o++) {
+            assert_true(gpu_model_find_builtin(o->text, o->len, other));
             /* The plain H20 has no suffix, so its name is that of the family, as "a100" is. */
             bool family = strcmp(one->key, "h20") == 0 && strcmp(other->key, "h20-3e") == 0;
-            if (board_means(other, one->key) != (o == k || family))
+            if (gpu_model_matches(other, one->key) != (o == k || family))
                 fail_msg("%s and %s", one->key, other->name);
         }
     }
@@ -95,46 +95,46 @@ static void words_that_name_nothing_are_refused(void **state)
 {
     (void)state;
     struct err e = ERR_INIT;
-    assert_int_equal(board_words_check("a100", "--card", &e), 0);
-    assert_int_equal(board_words_check("a100,rtx4090", "--card", &e), 0);
+    assert_int_equal(gpu_model_patterns_check("a100", "--card", &e), 0);
+    assert_int_equal(gpu_model_patterns_check("a100,rtx4090", "--card", &e), 0);
     const char *const wrong[] = { "", ",", "a100,", ",a100", "nvidia", "--", "a\n100" };
     for (size_t i = 0; i < sizeof wrong / sizeof *wrong; i++)
-        assert_int_equal(board_words_check(wrong[i], "--card", &e), -EINVAL);
-    assert_int_equal(board_words_check("nvidia", "--card", &e), -EINVAL);
+        assert_int_equal(gpu_model_patterns_check(wrong[i], "--card", &e), -EINVAL);
+    assert_int_equal(gpu_model_patterns_check("nvidia", "--card", &e), -EINVAL);
     assert_string_equal(e.text, "--card: 'nvidia' does not name a card; write it like a100, "
                                 "h100-80gb or a100,rtx4090");
-    assert_int_equal(board_words_check("1,2,3,4,5,6,7,8", "--card", &e), 0);
-    assert_int_equal(board_words_check("1,2,3,4,5,6,7,8,9", "--card", &e), -EINVAL);
+    assert_int_equal(gpu_model_patterns_check("1,2,3,4,5,6,7,8", "--card", &e), 0);
+    assert_int_equal(gpu_model_patterns_check("1,2,3,4,5,6,7,8,9", "--card", &e), -EINVAL);
 }
 
-static void boards_of_a_machine_come_once_and_by_their_memory(void **state)
+static void gpu_models_of_a_machine_come_once_and_by_their_memory(void **state)
 {
     (void)state;
-    struct inventory inv = { .cards = NULL };
-    const struct board *b[4] = { NULL };
-    inventory_add(&inv, board_a100_80());
-    inventory_add(&inv, board_rtx4090());
-    inventory_add(&inv, board_a100_80());
-    inventory_add(&inv, board_a30());
-    assert_int_equal(boards_meant(&inv, "", b, 4), 3);
+    struct inventory inv = { .gpus = NULL };
+    const struct gpu_model *b[4] = { NULL };
+    inventory_add(&inv, gpu_model_a100_80());
+    inventory_add(&inv, gpu_model_rtx4090());
+    inventory_add(&inv, gpu_model_a100_80());
+    inventory_add(&inv, gpu_model_a30());
+    assert_int_equal(gpu_models_matching(&inv, "", b, 4), 3);
     assert_string_equal(b[0]->name, "NVIDIA GeForce RTX 4090");
     assert_string_equal(b[1]->name, "NVIDIA A30");
     assert_string_equal(b[2]->name, "NVIDIA A100-SXM4-80GB");
-    assert_int_equal(boards_meant(&inv, "a100,a30", b, 1), 2);
+    assert_int_equal(gpu_models_matching(&inv, "a100,a30", b, 1), 2);
     assert_string_equal(b[0]->name, "NVIDIA A30");
-    assert_int_equal(boards_meant(&inv, "h100", b, 4), 0);
+    assert_int_equal(gpu_models_matching(&inv, "h100", b, 4), 0);
     inventory_done(&inv);
 }
 
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_card_is_named_as_people_and_slurm_write_it),
-        cmocka_unit_test(a_part_of_a_word_names_no_other_card),
+        cmocka_unit_test(a_gpu_is_named_as_people_and_slurm_write_it),
+        cmocka_unit_test(a_part_of_a_word_names_no_other_gpu),
         cmocka_unit_test(several_words_mean_any_of_them),
-        cmocka_unit_test(each_board_file_is_named_by_its_own_name_alone),
+        cmocka_unit_test(each_gpu_model_file_is_named_by_its_own_name_alone),
         cmocka_unit_test(words_that_name_nothing_are_refused),
-        cmocka_unit_test(boards_of_a_machine_come_once_and_by_their_memory),
+        cmocka_unit_test(gpu_models_of_a_machine_come_once_and_by_their_memory),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -13,9 +13,9 @@
 #include "core/gpu/gpu_request.h"
 
 /* "1g.10gb~ 2g.20gb whole": best first, with "~" where it was rounded. */
-static void assert_fits(const struct board *b, struct request r, const char *list)
+static void assert_fits(const struct gpu_model *b, struct request r, const char *list)
 {
-    struct fit fits[BOARD_PROFILES_MAX + 1];
+    struct request_fit fits[GPU_MODEL_PROFILES_MAX + 1];
     AUTO(text) struct text t = TEXT_INIT;
     size_t n = request_fits(&r, b, fits);
     for (size_t i = 0; i < n; i++)
@@ -26,7 +26,7 @@ static void assert_fits(const struct board *b, struct request r, const char *lis
 
 static struct request need(uint64_t mem_bytes)
 {
-    return (struct request){ .kind = REQUEST_NEED, .count = 1, .mem_bytes = mem_bytes };
+    return (struct request){ .kind = REQUEST_BY_SIZE, .count = 1, .mem_bytes = mem_bytes };
 }
 
 static struct request exactly(uint64_t mem_bytes)
@@ -58,7 +58,7 @@ static struct request slices(const char *s)
 static void a_need_takes_the_smallest_that_is_enough(void **state)
 {
     (void)state;
-    auto_free struct board *b = board_a100_80gb();
+    auto_free struct gpu_model *b = gpu_model_a100_80gb();
     assert_fits(b, need(9 * GIB),
                 "1g.10gb 1g.10gb+me 1g.20gb 2g.20gb 3g.40gb 4g.40gb 7g.80gb whole");
     assert_fits(b, need(18 * GIB), "1g.20gb 2g.20gb 3g.40gb 4g.40gb 7g.80gb whole");
@@ -70,7 +70,7 @@ static void a_need_takes_the_smallest_that_is_enough(void **state)
 static void a_round_size_takes_the_profile_of_that_name(void **state)
 {
     (void)state;
-    auto_free struct board *b = board_a100_80gb();
+    auto_free struct gpu_model *b = gpu_model_a100_80gb();
     assert_fits(b, need(10 * GIB),
                 "1g.10gb~ 1g.10gb+me~ 1g.20gb 2g.20gb 3g.40gb 4g.40gb 7g.80gb whole");
     assert_fits(b, need(20 * GIB), "1g.20gb~ 2g.20gb~ 3g.40gb 4g.40gb 7g.80gb whole");
@@ -81,7 +81,7 @@ static void a_round_size_takes_the_profile_of_that_name(void **state)
 static void exactly_means_exactly(void **state)
 {
     (void)state;
-    auto_free struct board *b = board_a100_80gb();
+    auto_free struct gpu_model *b = gpu_model_a100_80gb();
     assert_fits(b, exactly(10 * GIB), "1g.20gb 2g.20gb 3g.40gb 4g.40gb 7g.80gb whole");
     assert_fits(b, exactly(9728 * MIB),
                 "1g.10gb 1g.10gb+me 1g.20gb 2g.20gb 3g.40gb 4g.40gb 7g.80gb whole");
@@ -93,7 +93,7 @@ static void exactly_means_exactly(void **state)
 static void the_slack_is_six_per_cent_and_no_byte_more(void **state)
 {
     (void)state;
-    auto_free struct board *b = board_a100_80gb();
+    auto_free struct gpu_model *b = gpu_model_a100_80gb();
     uint64_t has = 40192 * MIB;
     uint64_t most = has / 100 * 106;
     assert_true(most / MIB == 42603); /* 6 % above 40192 MiB */
@@ -104,7 +104,7 @@ static void the_slack_is_six_per_cent_and_no_byte_more(void **state)
 static void compute_is_a_need_too(void **state)
 {
     (void)state;
-    auto_free struct board *b = board_a100_80gb();
+    auto_free struct gpu_model *b = gpu_model_a100_80gb();
     assert_fits(b, computing(0, "1/7"),
                 "1g.10gb 1g.10gb+me 1g.20gb 2g.20gb 3g.40gb 4g.40gb 7g.80gb whole");
     assert_fits(b, computing(0, "0.25"), "2g.20gb 3g.40gb 4g.40gb 7g.80gb whole");
@@ -118,7 +118,7 @@ static void compute_is_a_need_too(void **state)
 static void a_fraction_of_seven_takes_just_as_many_slices(void **state)
 {
     (void)state;
-    auto_free struct board *b = board_a100_80gb();
+    auto_free struct gpu_model *b = gpu_model_a100_80gb();
     assert_fits(b, computing(0, "2/7"), "2g.20gb 3g.40gb 4g.40gb 7g.80gb whole");
     assert_fits(b, computing(0, "3/7"), "3g.40gb 4g.40gb 7g.80gb whole");
     assert_fits(b, computing(0, "4/7"), "4g.40gb 7g.80gb whole");
@@ -128,7 +128,7 @@ static void a_fraction_of_seven_takes_just_as_many_slices(void **state)
 static void an_a30_has_four_of_each(void **state)
 {
     (void)state;
-    auto_free struct board *b = board_a30();
+    auto_free struct gpu_model *b = gpu_model_a30();
     assert_fits(b, need(5 * GIB), "1g.6gb 1g.6gb+me 2g.12gb 2g.12gb+me 4g.24gb whole");
     assert_fits(b, need(6 * GIB), "1g.6gb~ 1g.6gb+me~ 2g.12gb 2g.12gb+me 4g.24gb whole");
     assert_fits(b, exactly(6 * GIB), "2g.12gb 2g.12gb+me 4g.24gb whole");
@@ -141,7 +141,7 @@ static void an_a30_has_four_of_each(void **state)
 static void an_rtx_pro_6000_has_twelve_units(void **state)
 {
     (void)state;
-    auto_free struct board *b = board_rtx_pro_6000();
+    auto_free struct gpu_model *b = gpu_model_rtx_pro_6000();
     assert_fits(b, need(20 * GIB),
                 "1g.24gb 1g.24gb+me 1g.24gb+gfx 1g.24gb+me.all 1g.24gb-me 2g.48gb 2g.48gb+gfx "
                 "2g.48gb+me.all 2g.48gb-me 4g.96gb 4g.96gb+gfx whole");
@@ -150,13 +150,13 @@ static void an_rtx_pro_6000_has_twelve_units(void **state)
     assert_fits(b, computing(0, "3/4"), "4g.96gb 4g.96gb+gfx whole");
 }
 
-static void whole_cards_are_whole_unless_7g_will_do(void **state)
+static void whole_gpus_are_whole_unless_7g_will_do(void **state)
 {
     (void)state;
-    struct request r = { .kind = REQUEST_CARDS, .count = 2 };
-    auto_free struct board *a100 = board_a100_80gb();
-    auto_free struct board *a30 = board_a30();
-    auto_free struct board *rtx = board_rtx_pro_6000();
+    struct request r = { .kind = REQUEST_GPUS, .count = 2 };
+    auto_free struct gpu_model *a100 = gpu_model_a100_80gb();
+    auto_free struct gpu_model *a30 = gpu_model_a30();
+    auto_free struct gpu_model *rtx = gpu_model_rtx_pro_6000();
     assert_fits(a100, r, "whole");
     r.or_7g = true;
     assert_fits(a100, r, "7g.80gb whole");
@@ -167,18 +167,18 @@ static void whole_cards_are_whole_unless_7g_will_do(void **state)
 static void a_profile_is_met_by_itself_alone(void **state)
 {
     (void)state;
-    auto_free struct board *b = board_a100_80gb();
+    auto_free struct gpu_model *b = gpu_model_a100_80gb();
     assert_fits(b, slices("2g.20gb"), "2g.20gb");
     assert_fits(b, slices("MIG 1G.10GB+ME"), "1g.10gb+me");
     assert_fits(b, slices("1g.5gb"), "");
     assert_fits(b, (struct request){ .kind = REQUEST_NOTHING }, "");
 }
 
-static void a_card_that_cannot_be_cut_serves_what_a_whole_card_can(void **state)
+static void a_gpu_that_cannot_be_cut_serves_what_a_whole_gpu_can(void **state)
 {
     (void)state;
-    struct board *b = mem_new(sizeof *b);
-    auto_free struct board *owned = b;
+    struct gpu_model *b = mem_new(sizeof *b);
+    auto_free struct gpu_model *owned = b;
     owned->mem_bytes = 24564 * MIB; /* an RTX 4090 */
     assert_fits(b, need(20 * GIB), "whole");
     assert_fits(b, need(24 * GIB), "whole~");
@@ -217,10 +217,10 @@ static void what_is_no_slice_is_refused(void **state)
     };
     for (size_t i = 0; i < sizeof bad / sizeof *bad; i++) {
         struct err e = ERR_INIT;
-        struct request r = { .kind = REQUEST_CARDS, .count = 2 };
+        struct request r = { .kind = REQUEST_GPUS, .count = 2 };
         assert_int_equal(request_parse_slice(bad[i].text, &r, &e), bad[i].code);
         assert_string_equal(e.text, bad[i].sentence);
-        assert_int_equal(r.kind, REQUEST_CARDS);
+        assert_int_equal(r.kind, REQUEST_GPUS);
         assert_int_equal(r.count, 2);
     }
 }
@@ -266,10 +266,10 @@ static void requests_that_contradict_themselves_are_refused(void **state)
         int code;
         const char *sentence;
     } bad[] = {
-        { { .kind = REQUEST_CARDS, .count = 0 },
+        { { .kind = REQUEST_GPUS, .count = 0 },
           -ERANGE,
           "a job may ask for 1 to 128 cards or slices, not 0" },
-        { { .kind = REQUEST_CARDS, .count = 129 },
+        { { .kind = REQUEST_GPUS, .count = 129 },
           -ERANGE,
           "a job may ask for 1 to 128 cards or slices, not 129" },
         { { .kind = REQUEST_SLICES, .count = 1 },
@@ -278,28 +278,28 @@ static void requests_that_contradict_themselves_are_refused(void **state)
         { { .kind = REQUEST_SLICES, .count = 1, .profile = "2g\x1b[2J" },
           -EINVAL,
           "the profile has characters that are not printable UTF-8" },
-        { { .kind = REQUEST_NEED, .count = 1 },
+        { { .kind = REQUEST_BY_SIZE, .count = 1 },
           -EINVAL,
           "say how much memory you need, as in --gpu-mem 18G" },
-        { { .kind = REQUEST_NEED, .count = 1, .compute_ppm = PPM + 1 },
+        { { .kind = REQUEST_BY_SIZE, .count = 1, .compute_ppm = PPM + 1 },
           -ERANGE,
           "--gpu-compute is a part of one card, at most 1" },
-        { { .kind = REQUEST_NEED, .count = 1, .mem_bytes = 1, .or_7g = true },
+        { { .kind = REQUEST_BY_SIZE, .count = 1, .mem_bytes = 1, .or_7g = true },
           -EINVAL,
           "--or-7g goes with --gpus" },
-        { { .kind = REQUEST_CARDS, .count = 1, .exact = true },
+        { { .kind = REQUEST_GPUS, .count = 1, .exact = true },
           -EINVAL,
           "--exact goes with --gpu-mem" },
-        { { .kind = REQUEST_CARDS, .count = 2, .spread = true },
+        { { .kind = REQUEST_GPUS, .count = 2, .spread = true },
           -EINVAL,
           "--spread is only for slices; --gpus always gives different cards" },
-        { { .kind = REQUEST_CARDS, .count = 1, .profile = "2g.20gb" },
+        { { .kind = REQUEST_GPUS, .count = 1, .profile = "2g.20gb" },
           -EINVAL,
           "a profile goes only with --slice" },
         { { .kind = REQUEST_SLICES, .count = 1, .profile = "2g.20gb", .mem_bytes = 1 },
           -EINVAL,
           "--gpu-mem and --gpu-compute do not go with --gpus or --slice" },
-        { { .kind = REQUEST_CARDS, .count = 1, .compute_ppm = 1 },
+        { { .kind = REQUEST_GPUS, .count = 1, .compute_ppm = 1 },
           -EINVAL,
           "--gpu-mem and --gpu-compute do not go with --gpus or --slice" },
     };
@@ -315,10 +315,10 @@ static void requests_in_order_are_let_through(void **state)
     (void)state;
     static const struct request good[] = {
         { .kind = REQUEST_NOTHING },
-        { .kind = REQUEST_CARDS, .count = 128, .or_7g = true },
+        { .kind = REQUEST_GPUS, .count = 128, .or_7g = true },
         { .kind = REQUEST_SLICES, .count = 4, .profile = "1g.10gb", .spread = true },
-        { .kind = REQUEST_NEED, .count = 2, .mem_bytes = 18 * GIB, .exact = true },
-        { .kind = REQUEST_NEED, .count = 1, .compute_ppm = PPM, .spread = true },
+        { .kind = REQUEST_BY_SIZE, .count = 2, .mem_bytes = 18 * GIB, .exact = true },
+        { .kind = REQUEST_BY_SIZE, .count = 1, .compute_ppm = PPM, .spread = true },
     };
     for (size_t i = 0; i < sizeof good / sizeof *good; i++) {
         struct err e = ERR_INIT;
@@ -330,7 +330,7 @@ static void requests_in_order_are_let_through(void **state)
 static void assert_shown(struct request r, const char *shown)
 {
     AUTO(text) struct text t = TEXT_INIT;
-    request_add(&t, &r);
+    request_add_text(&t, &r);
     assert_string_equal(t.buf, shown);
 }
 
@@ -338,8 +338,8 @@ static void requests_are_shown_in_words(void **state)
 {
     (void)state;
     assert_shown((struct request){ .kind = REQUEST_NOTHING }, "no GPU");
-    assert_shown((struct request){ .kind = REQUEST_CARDS, .count = 1 }, "1 whole card");
-    assert_shown((struct request){ .kind = REQUEST_CARDS, .count = 2 }, "2 whole cards");
+    assert_shown((struct request){ .kind = REQUEST_GPUS, .count = 1 }, "1 whole card");
+    assert_shown((struct request){ .kind = REQUEST_GPUS, .count = 2 }, "2 whole cards");
     assert_shown(slices("2g.20gb"), "2g.20gb");
     assert_shown(slices("1g.10gb:3"), "3 x 1g.10gb");
     assert_shown(need(18 * GIB), "18.0 GiB");
@@ -351,7 +351,7 @@ static void requests_are_shown_in_words(void **state)
 static void every_field_makes_another_shape(void **state)
 {
     (void)state;
-    static const struct request base = { .kind = REQUEST_NEED, .count = 1, .mem_bytes = GIB };
+    static const struct request base = { .kind = REQUEST_BY_SIZE, .count = 1, .mem_bytes = GIB };
     struct request all[9];
     for (size_t i = 0; i < 9; i++)
         all[i] = base;
@@ -370,47 +370,47 @@ static void every_field_makes_another_shape(void **state)
         }
 }
 
-static void whole_cards_are_one_task(void **state)
+static void whole_gpus_are_one_task(void **state)
 {
     (void)state;
-    struct request cards = { .kind = REQUEST_CARDS, .count = 8 };
+    struct request gpus = { .kind = REQUEST_GPUS, .count = 8 };
     struct request none = { .kind = REQUEST_NOTHING };
     struct request four = slices("1g.10gb:4");
     struct request three = need(GIB);
     three.count = 3;
-    assert_int_equal(request_tasks(&cards), 1);
+    assert_int_equal(request_tasks(&gpus), 1);
     assert_int_equal(request_tasks(&none), 1);
     assert_int_equal(request_tasks(&four), 4);
     assert_int_equal(request_tasks(&three), 3);
 }
 
-static void only_boards_that_it_names_serve_it(void **state)
+static void only_gpu_models_that_it_names_serve_it(void **state)
 {
     (void)state;
-    auto_free struct board *a100 = board_a100_80gb();
-    auto_free struct board *a30 = board_a30();
+    auto_free struct gpu_model *a100 = gpu_model_a100_80gb();
+    auto_free struct gpu_model *a30 = gpu_model_a30();
     struct request r = slices("1g.10gb");
-    memcpy(r.card, "a100", sizeof "a100");
+    memcpy(r.gpu, "a100", sizeof "a100");
     assert_fits(a100, r, "1g.10gb");
-    memcpy(r.card, "a30", sizeof "a30");
+    memcpy(r.gpu, "a30", sizeof "a30");
     assert_fits(a100, r, "");
     r = need(UINT64_C(5) << 30);
-    memcpy(r.card, "a30,a100", sizeof "a30,a100");
+    memcpy(r.gpu, "a30,a100", sizeof "a30,a100");
     assert_fits(a30, r, "1g.6gb 1g.6gb+me 2g.12gb 2g.12gb+me 4g.24gb whole");
 }
 
-static void cards_are_named_only_where_some_are_asked_for(void **state)
+static void gpus_are_named_only_where_some_are_asked_for(void **state)
 {
     (void)state;
     struct err e = ERR_INIT;
     AUTO(text) struct text t = TEXT_INIT;
-    struct request r = { .kind = REQUEST_CARDS, .count = 2, .card = "a100" };
+    struct request r = { .kind = REQUEST_GPUS, .count = 2, .gpu = "a100" };
     assert_int_equal(request_check(&r, &e), 0);
-    request_add(&t, &r);
+    request_add_text(&t, &r);
     assert_string_equal(t.buf, "2 whole cards (a100)");
-    memcpy(r.card, "nvidia", sizeof "nvidia");
+    memcpy(r.gpu, "nvidia", sizeof "nvidia");
     assert_int_equal(request_check(&r, &e), -EINVAL);
-    r = (struct request){ .kind = REQUEST_NOTHING, .card = "a100" };
+    r = (struct request){ .kind = REQUEST_NOTHING, .gpu = "a100" };
     assert_int_equal(request_check(&r, &e), -EINVAL);
     assert_string_equal(e.text, "--card chooses the kind of card; also say how much you need, with "
                                 "--gpus, --slice or --gpu-mem");
@@ -427,9 +427,9 @@ int main(void)
         cmocka_unit_test(a_fraction_of_seven_takes_just_as_many_slices),
         cmocka_unit_test(an_a30_has_four_of_each),
         cmocka_unit_test(an_rtx_pro_6000_has_twelve_units),
-        cmocka_unit_test(whole_cards_are_whole_unless_7g_will_do),
+        cmocka_unit_test(whole_gpus_are_whole_unless_7g_will_do),
         cmocka_unit_test(a_profile_is_met_by_itself_alone),
-        cmocka_unit_test(a_card_that_cannot_be_cut_serves_what_a_whole_card_can),
+        cmocka_unit_test(a_gpu_that_cannot_be_cut_serves_what_a_whole_gpu_can),
         cmocka_unit_test(a_slice_is_a_profile_and_how_many),
         cmocka_unit_test(what_is_no_slice_is_refused),
         cmocka_unit_test(a_fraction_is_written_in_three_ways),
@@ -438,9 +438,9 @@ int main(void)
         cmocka_unit_test(requests_in_order_are_let_through),
         cmocka_unit_test(requests_are_shown_in_words),
         cmocka_unit_test(every_field_makes_another_shape),
-        cmocka_unit_test(whole_cards_are_one_task),
-        cmocka_unit_test(only_boards_that_it_names_serve_it),
-        cmocka_unit_test(cards_are_named_only_where_some_are_asked_for),
+        cmocka_unit_test(whole_gpus_are_one_task),
+        cmocka_unit_test(only_gpu_models_that_it_names_serve_it),
+        cmocka_unit_test(gpus_are_named_only_where_some_are_asked_for),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

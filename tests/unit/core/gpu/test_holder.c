@@ -22,14 +22,14 @@ static void everybody_has_one_name(void **state)
 {
     (void)state;
     struct holder job = { .kind = HOLDER_JOB, .job_id = 41, .user = "alice", .name = "train" };
-    struct holder stranger = {
-        .kind = HOLDER_STRANGER, .pid = 812, .user = "1001", .name = "python3"
+    struct holder unmanaged = {
+        .kind = HOLDER_UNMANAGED, .pid = 812, .user = "1001", .name = "python3"
     };
     assert_called(job, now, "#41 alice train"); /* since when is not known */
-    job.since_boot_us = stranger.since_boot_us = NOW_US - 2 * CLOCK_HOUR - 13 * CLOCK_MINUTE;
+    job.since_boot_us = unmanaged.since_boot_us = NOW_US - 2 * CLOCK_HOUR - 13 * CLOCK_MINUTE;
     assert_called(job, now, "#41 alice train, 2h13m");
     assert_called(job, (struct now){ .boot_us = 0 }, "#41 alice train");
-    assert_called(stranger, now, "pid 812 python3, not a Divvy job, 2h13m");
+    assert_called(unmanaged, now, "pid 812 python3, not a Divvy job, 2h13m");
     assert_called((struct holder){ .kind = HOLDER_JOB, .job_id = 5 }, now, "#5");
     assert_called((struct holder){ .kind = HOLDER_NOBODY, .job_id = 5 }, now, "");
 }
@@ -38,31 +38,31 @@ static void a_job_stays_until_its_limit_and_others_without_end(void **state)
 {
     (void)state;
     struct holder h = { .kind = HOLDER_JOB, .until_boot_us = NOW_US };
-    assert_true(holder_stays(&h, NOW_US - 1));
-    assert_false(holder_stays(&h, NOW_US));
+    assert_true(holder_may_remain_at(&h, NOW_US - 1));
+    assert_false(holder_may_remain_at(&h, NOW_US));
     h.until_boot_us = 0;
-    assert_true(holder_stays(&h, INT64_MAX));
-    h = (struct holder){ .kind = HOLDER_STRANGER, .until_boot_us = 1 };
-    assert_true(holder_stays(&h, NOW_US));
+    assert_true(holder_may_remain_at(&h, INT64_MAX));
+    h = (struct holder){ .kind = HOLDER_UNMANAGED, .until_boot_us = 1 };
+    assert_true(holder_may_remain_at(&h, NOW_US));
     h.kind = HOLDER_NOBODY;
-    assert_false(holder_stays(&h, 0));
+    assert_false(holder_may_remain_at(&h, 0));
 }
 
-static void a_card_is_the_first_of_its_parts(void **state)
+static void a_gpu_is_the_first_of_its_parts(void **state)
 {
     (void)state;
-    struct inventory_part slices[2] = { { .generation = 1 }, { .generation = 2 } };
-    struct inventory_card c = { .card.slice_count = 2, .slices = slices };
-    assert_ptr_equal(inventory_part(&c, 0), &c.part);
-    assert_ptr_equal(inventory_part(&c, 1), &slices[0]);
-    assert_ptr_equal(inventory_part(&c, 2), &slices[1]);
-    assert_null(inventory_part(&c, 3));
-    assert_true(inventory_card_free(&c));
-    slices[1].holder.kind = HOLDER_STRANGER;
-    assert_false(inventory_card_free(&c));
+    struct inventory_allocation slices[2] = { { .generation = 1 }, { .generation = 2 } };
+    struct inventory_gpu c = { .gpu.slice_count = 2, .slices = slices };
+    assert_ptr_equal(inventory_allocation(&c, 0), &c.part);
+    assert_ptr_equal(inventory_allocation(&c, 1), &slices[0]);
+    assert_ptr_equal(inventory_allocation(&c, 2), &slices[1]);
+    assert_null(inventory_allocation(&c, 3));
+    assert_true(inventory_gpu_free(&c));
+    slices[1].holder.kind = HOLDER_UNMANAGED;
+    assert_false(inventory_gpu_free(&c));
     slices[1].holder.kind = HOLDER_NOBODY;
     c.holder.kind = HOLDER_JOB;
-    assert_false(inventory_card_free(&c));
+    assert_false(inventory_gpu_free(&c));
 }
 
 int main(void)
@@ -70,7 +70,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(everybody_has_one_name),
         cmocka_unit_test(a_job_stays_until_its_limit_and_others_without_end),
-        cmocka_unit_test(a_card_is_the_first_of_its_parts),
+        cmocka_unit_test(a_gpu_is_the_first_of_its_parts),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

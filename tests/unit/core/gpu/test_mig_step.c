@@ -11,11 +11,11 @@
 #include "base/parse/json_fields.h"
 #include "core/gpu/mig_step.h"
 
-static struct step created(enum step_kind kind)
+static struct mig_step created(enum mig_step_kind kind)
 {
-    struct card c = { .uuid = "GPU-5d5b", .ordinal = 3 };
-    struct step s;
-    step_init(&s, kind, &c);
+    struct gpu c = { .uuid = "GPU-5d5b", .ordinal = 3 };
+    struct mig_step s;
+    mig_step_init(&s, kind, &c);
     s.profile_id = 14;
     snprintf(s.profile, sizeof s.profile, "2g.20gb");
     s.start = 4;
@@ -30,17 +30,17 @@ static struct step created(enum step_kind kind)
     return s;
 }
 
-static void assert_words(const struct step *s, const char *expected)
+static void assert_words(const struct mig_step *s, const char *expected)
 {
     AUTO(text) struct text t = TEXT_INIT;
-    step_add_text(&t, s);
+    mig_step_add_text(&t, s);
     assert_string_equal(t.buf, expected);
 }
 
 static void test_a_step_is_said_with_its_address(void **state)
 {
     (void)state;
-    struct step s = created(STEP_GI_CREATE);
+    struct mig_step s = created(STEP_GI_CREATE);
     assert_words(&s, "create gpu3/2g.20gb@4");
     s.kind = STEP_CI_DESTROY;
     assert_words(&s, "destroy the compute instance of gpu3/2g.20gb@4");
@@ -56,13 +56,13 @@ static void test_a_step_is_said_with_its_address(void **state)
 static void test_the_opposite_of_a_create_destroys_what_came_of_it(void **state)
 {
     (void)state;
-    struct step back[STEP_REVERSE_MAX], again[STEP_REVERSE_MAX];
-    struct step s = created(STEP_CI_CREATE);
-    assert_int_equal(step_reverse(&s, false, back), 1);
+    struct mig_step back[MIG_STEP_REVERSE_MAX], again[MIG_STEP_REVERSE_MAX];
+    struct mig_step s = created(STEP_CI_CREATE);
+    assert_int_equal(mig_step_reverse(&s, false, back), 1);
     assert_int_equal(back[0].kind, STEP_CI_DESTROY);
     assert_int_equal(back[0].gi, 5);
     assert_int_equal(back[0].ci, 0);
-    assert_int_equal(step_reverse(&back[0], false, again), 1);
+    assert_int_equal(mig_step_reverse(&back[0], false, again), 1);
     assert_int_equal(again[0].kind, STEP_CI_CREATE);
     assert_int_equal(again[0].ci, NOT_AN_INSTANCE);
     assert_int_equal(again[0].ci_slices, 2);
@@ -73,10 +73,10 @@ static void test_a_mode_goes_back_to_what_was_current_and_stored(void **state)
 {
     (void)state;
     static const struct {
-        enum step_kind kind;
+        enum mig_step_kind kind;
         bool was_on, was_pending, only_stored;
         size_t count;
-        enum step_kind back[STEP_REVERSE_MAX];
+        enum mig_step_kind back[MIG_STEP_REVERSE_MAX];
     } rows[] = {
         { STEP_MIG_ON, false, false, false, 1, { STEP_MIG_OFF } },
         { STEP_MIG_ON, false, false, true, 1, { STEP_MIG_OFF } },
@@ -89,11 +89,11 @@ static void test_a_mode_goes_back_to_what_was_current_and_stored(void **state)
         { STEP_MIG_OFF, true, false, false, 2, { STEP_MIG_ON, STEP_MIG_STORE } },
     };
     for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
-        struct step back[STEP_REVERSE_MAX];
-        struct step s = created(rows[i].kind);
+        struct mig_step back[MIG_STEP_REVERSE_MAX];
+        struct mig_step s = created(rows[i].kind);
         s.was_on = rows[i].was_on;
         s.was_pending = rows[i].was_pending;
-        size_t n = step_reverse(&s, rows[i].only_stored, back);
+        size_t n = mig_step_reverse(&s, rows[i].only_stored, back);
         assert_int_equal(n, rows[i].count);
         for (size_t k = 0; k < n; k++) {
             assert_int_equal(back[k].kind, rows[i].back[k]);
@@ -105,17 +105,17 @@ static void test_a_mode_goes_back_to_what_was_current_and_stored(void **state)
 static void test_a_reset_has_no_opposite(void **state)
 {
     (void)state;
-    struct step back[STEP_REVERSE_MAX];
-    struct step s = created(STEP_RESET);
-    assert_int_equal(step_reverse(&s, false, back), 0);
+    struct mig_step back[MIG_STEP_REVERSE_MAX];
+    struct mig_step s = created(STEP_RESET);
+    assert_int_equal(mig_step_reverse(&s, false, back), 0);
 }
 
 static void test_a_mode_of_a_journal_that_says_no_more_was_the_other_one(void **state)
 {
     (void)state;
-    struct step s;
+    struct mig_step s;
     auto_json json_t *j = json_pack("{ssss}", "do", "mig_off", "card", "GPU-5d5b");
-    assert_int_equal(step_from_json(j, &s, NULL), 0);
+    assert_int_equal(mig_step_from_json(j, &s, NULL), 0);
     assert_true(s.was_on);
     assert_true(s.was_pending);
 }
@@ -123,14 +123,14 @@ static void test_a_mode_of_a_journal_that_says_no_more_was_the_other_one(void **
 static void test_each_kind_survives_its_json(void **state)
 {
     (void)state;
-    for (int k = 0; k < STEP_KINDS; k++) {
-        struct step s = created((enum step_kind)k);
-        struct step r;
+    for (int k = 0; k < MIG_STEP_KINDS; k++) {
+        struct mig_step s = created((enum mig_step_kind)k);
+        struct mig_step r;
         s.was_pending = true;
-        auto_json json_t *j = step_to_json(&s);
-        assert_int_equal(step_from_json(j, &r, NULL), 0);
+        auto_json json_t *j = mig_step_to_json(&s);
+        assert_int_equal(mig_step_from_json(j, &r, NULL), 0);
         assert_int_equal(r.kind, k);
-        assert_string_equal(r.card_uuid, s.card_uuid);
+        assert_string_equal(r.gpu_uuid, s.gpu_uuid);
         if (k <= STEP_RESET) {
             assert_false(r.was_on);
             assert_true(r.was_pending);
@@ -146,10 +146,10 @@ static void test_each_kind_survives_its_json(void **state)
 static void test_what_is_no_step_is_refused(void **state)
 {
     (void)state;
-    struct step s = { .start = 99 };
+    struct mig_step s = { .start = 99 };
     struct err e = ERR_INIT;
     auto_json json_t *j = json_pack("{s:s, s:s}", "do", "explode", "card", "GPU-5d5b");
-    assert_int_equal(step_from_json(j, &s, &e), -EINVAL);
+    assert_int_equal(mig_step_from_json(j, &s, &e), -EINVAL);
     assert_non_null(strstr(e.text, "'explode' is not a step"));
     assert_int_equal(s.start, 99);
 }

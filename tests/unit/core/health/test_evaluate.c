@@ -10,7 +10,7 @@
 #include "core/health/evaluate.h"
 #include "core/health/indicators.h"
 
-#define CARD NOT_AN_INSTANCE
+#define GPU NOT_AN_INSTANCE
 #define NOW (100 * CLOCK_DAY)
 #define HOUR CLOCK_HOUR
 #define OK HEALTH_OK
@@ -29,51 +29,51 @@ struct told {
 struct story {
     const char *name;
     struct told told[6];
-    enum health_state card, one, two; /* how they are then */
-    enum health_cleared cleared;      /* and by what the card is well again */
-    enum card_health driver;
+    enum health_state gpu, one, two; /* how they are then */
+    enum health_cleared cleared;     /* and by what the card is well again */
+    enum gpu_health driver;
     unsigned int known;
-    struct card_signs signs;
+    struct health_indicators indicators;
     int64_t lasts_us;   /* the card says so for this long */
     uint64_t sram;      /* errors in slice 1 */
     bool by_hand, gone; /* slice 1 is not the one that the faults name */
 };
 
 static const struct story stories[] = {
-    { "nothing happened", .card = OK },
-    { "informational XIDs are harmless", { { 160, CARD, 0, 0 }, { 162, CARD, 0, 0 } }, OK, OK, OK },
+    { "nothing happened", .gpu = OK },
+    { "informational XIDs are harmless", { { 160, GPU, 0, 0 }, { 162, GPU, 0, 0 } }, OK, OK, OK },
     { "the detail of a contained error is contained",
       { { 48, 1, 0, 0 }, { 171, 1, 0, 0 }, { 94, 1, 0, 0 } },
       OK,
       OK,
       OK },
-    { "IMEX recovery keeps the GPU in service", .card = SUSPECT, .known = KNOW_RECOVERY,
-      .signs.recovery = 5 },
-    { "a bus reset disables it", .card = SICK, SICK, SICK, CLEARED_BY_REBOOT,
-      .known = KNOW_RECOVERY, .signs.recovery = 6 },
-    { "a system reboot disables it", .card = SICK, SICK, SICK, CLEARED_BY_REBOOT,
-      .known = KNOW_RECOVERY, .signs.recovery = 7 },
-    { "failed fabric registration disables it", .card = SICK, SICK, SICK,
-      .signs.fabric = FABRIC_FAILED },
-    { "a registered GPU is healthy", .card = OK, .signs.fabric = FABRIC_READY },
+    { "IMEX recovery keeps the GPU in service", .gpu = SUSPECT, .known = KNOWN_RECOVERY,
+      .indicators.recovery = 5 },
+    { "a bus reset disables it", .gpu = SICK, SICK, SICK, CLEARED_BY_REBOOT,
+      .known = KNOWN_RECOVERY, .indicators.recovery = 6 },
+    { "a system reboot disables it", .gpu = SICK, SICK, SICK, CLEARED_BY_REBOOT,
+      .known = KNOWN_RECOVERY, .indicators.recovery = 7 },
+    { "failed fabric registration disables it", .gpu = SICK, SICK, SICK,
+      .indicators.fabric = FABRIC_FAILED },
+    { "a registered GPU is healthy", .gpu = OK, .indicators.fabric = FABRIC_READY },
     { "a program's own fault costs nobody anything", { { 31, 1, HOUR, 1001 } }, OK, OK, OK },
-    { "so does one on a whole card", { { 13, CARD, HOUR, 1001 } }, OK, OK, OK },
+    { "so does one on a whole card", { { 13, GPU, HOUR, 1001 } }, OK, OK, OK },
     { "a contained ECC error costs its job alone", { { 94, 1, HOUR, 1001 } }, OK, OK, OK },
-    { "a note costs nothing", { { 63, CARD, HOUR, 0 }, { 92, CARD, 0, 0 } }, OK, OK, OK },
+    { "a note costs nothing", { { 63, GPU, HOUR, 0 }, { 92, GPU, 0, 0 } }, OK, OK, OK },
     { "clean-up after an error is none", { { 45, 1, HOUR, 1001 } }, OK, OK, OK },
     { "what nobody knows is for a person",
-      { { 999, CARD, 0, 0 } },
+      { { 999, GPU, 0, 0 } },
       SUSPECT,
       OK,
       OK,
-      CLEARED_BY_HAND },
+      CLEARED_BY_OPERATOR },
     { "and keeps to its slice", { { 999, 2, 0, 0 } }, OK, OK, SUSPECT },
     { "a missing power cable is for a person",
-      { { 54, CARD, 0, 0 } },
+      { { 54, GPU, 0, 0 } },
       SUSPECT,
       OK,
       OK,
-      CLEARED_BY_HAND },
+      CLEARED_BY_OPERATOR },
     { "one person's many faults are one person's",
       { { 31, 1, 5, 1001 }, { 31, 1, 4, 1001 }, { 13, 1, 3, 1001 }, { 31, 1, 2, 1001 } },
       OK,
@@ -86,7 +86,7 @@ static const struct story stories[] = {
       SUSPECT,
       OK },
     { "three people on three parts",
-      { { 31, 1, 3, 1001 }, { 31, 2, 2, 1002 }, { 31, CARD, 1, 1003 } },
+      { { 31, 1, 3, 1001 }, { 31, 2, 2, 1002 }, { 31, GPU, 1, 1003 } },
       OK,
       OK,
       OK },
@@ -96,14 +96,14 @@ static const struct story stories[] = {
       OK,
       OK },
     { "three people on a whole card",
-      { { 31, CARD, 3, 1001 }, { 31, CARD, 2, 1002 }, { 31, CARD, 1, 1003 } },
+      { { 31, GPU, 3, 1001 }, { 31, GPU, 2, 1002 }, { 31, GPU, 1, 1003 } },
       SUSPECT,
       OK,
       OK,
-      CLEARED_BY_HAND },
+      CLEARED_BY_OPERATOR },
     { "a hung slice is sick alone", { { 109, 1, 0, 1001 } }, DEGRADED, SICK, OK, CLEARED_BY_RESET },
     { "on a card without a slice the card is",
-      { { 109, CARD, 0, 1001 } },
+      { { 109, GPU, 0, 1001 } },
       SICK,
       SICK,
       SICK,
@@ -115,20 +115,20 @@ static const struct story stories[] = {
       SICK,
       SICK,
       CLEARED_BY_RESET },
-    { "two bits alone", { { 48, CARD, 0, 0 } }, SICK, SICK, SICK, CLEARED_BY_RESET },
+    { "two bits alone", { { 48, GPU, 0, 0 } }, SICK, SICK, SICK, CLEARED_BY_RESET },
     { "two bits that were contained",
-      { { 48, CARD, CLOCK_SECOND, 0 }, { 94, 1, 0, 1001 } },
+      { { 48, GPU, CLOCK_SECOND, 0 }, { 94, 1, 0, 1001 } },
       OK,
       OK,
       OK },
     { "two bits, and nothing contained them",
-      { { 48, CARD, CLOCK_SECOND, 0 }, { 94, 1, 0, 0 }, { 95, CARD, 0, 0 } },
+      { { 48, GPU, CLOCK_SECOND, 0 }, { 94, 1, 0, 0 }, { 95, GPU, 0, 0 } },
       SICK,
       SICK,
       SICK,
       CLEARED_BY_RESET },
     { "two bits, and another one contained an hour later",
-      { { 48, CARD, HOUR, 0 }, { 94, 1, 0, 1001 } },
+      { { 48, GPU, HOUR, 0 }, { 94, 1, 0, 1001 } },
       SICK,
       SICK,
       SICK,
@@ -140,54 +140,56 @@ static const struct story stories[] = {
       SICK,
       CLEARED_BY_RESET },
     { "the system processor is silent",
-      { { 119, CARD, 0, 0 } },
+      { { 119, GPU, 0, 0 } },
       SICK,
       SICK,
       SICK,
       CLEARED_BY_RESET },
-    { "NVLink fails", { { 74, CARD, 0, 0 } }, SICK, SICK, SICK, CLEARED_BY_RESET },
-    { "NVLink of later cards fails", { { 149, CARD, 0, 0 } }, SICK, SICK, SICK, CLEARED_BY_RESET },
-    { "no row is left", { { 64, CARD, 0, 0 } }, SICK, SICK, SICK, CLEARED_BY_RESET },
-    { "off the bus", { { 79, CARD, 0, 0 } }, LOST, LOST, LOST, CLEARED_BY_REBOOT },
+    { "NVLink fails", { { 74, GPU, 0, 0 } }, SICK, SICK, SICK, CLEARED_BY_RESET },
+    { "NVLink of later cards fails", { { 149, GPU, 0, 0 } }, SICK, SICK, SICK, CLEARED_BY_RESET },
+    { "no row is left", { { 64, GPU, 0, 0 } }, SICK, SICK, SICK, CLEARED_BY_RESET },
+    { "off the bus", { { 79, GPU, 0, 0 } }, LOST, LOST, LOST, CLEARED_BY_REBOOT },
     { "the worst one counts, not the last",
-      { { 79, CARD, 9, 0 }, { 119, CARD, 0, 0 } },
+      { { 79, GPU, 9, 0 }, { 119, GPU, 0, 0 } },
       LOST,
       LOST,
       LOST,
       CLEARED_BY_REBOOT },
-    { "the driver lost it", .card = LOST, LOST, LOST, CLEARED_BY_ITSELF, CARD_LOST },
-    { "the driver is silent", .card = LOST, LOST, LOST, CLEARED_BY_ITSELF, CARD_UNRESPONSIVE },
-    { "the driver wants a reset", .card = SICK, SICK, SICK, CLEARED_BY_RESET, CARD_RESET_REQUIRED },
-    { "it asks for a reset", .card = SICK, SICK, SICK, CLEARED_BY_RESET, .known = KNOW_RECOVERY,
-      .signs = { .recovery = RECOVERY_RESET } },
-    { "it asks to be drained and reset", .card = SICK, SICK, SICK, CLEARED_BY_RESET,
-      .known = KNOW_RECOVERY, .signs = { .recovery = RECOVERY_DRAIN_AND_RESET } },
-    { "it asks for a reboot", .card = SICK, SICK, SICK, CLEARED_BY_REBOOT, .known = KNOW_RECOVERY,
-      .signs = { .recovery = RECOVERY_REBOOT } },
-    { "it asks that nobody talks to its peers", .card = SICK, SICK, SICK, CLEARED_BY_ITSELF,
-      .known = KNOW_RECOVERY, .signs = { .recovery = RECOVERY_DRAIN_P2P } },
-    { "it asks for what a later driver knows", .card = SUSPECT, .known = KNOW_RECOVERY,
-      .signs = { .recovery = 17 } },
-    { "what it does not tell is not so", .card = OK,
-      .signs = { .recovery = 1, .remap_failed = true } },
-    { "rows are replaced with the next reset", .card = DEGRADED, OK, OK, CLEARED_BY_RESET,
-      .known = KNOW_REMAP, .signs = { .remap_pending = true } },
-    { "rows were replaced", .card = OK, .known = KNOW_REMAP, .signs = { .rows_uncorrectable = 3 } },
-    { "rows cannot be replaced", .card = SICK, SICK, SICK, CLEARED_BY_HAND, .known = KNOW_REMAP,
-      .signs = { .remap_failed = true } },
-    { "memory errors that nobody explained", .card = SUSPECT, OK, OK, CLEARED_BY_RESET,
-      .known = KNOW_ECC, .signs = { .ecc_uncorrected = 2 } },
-    { "errors inside one slice", .card = DEGRADED, SICK, OK, CLEARED_BY_RESET, .sram = 1 },
-    { "too hot for a moment", .card = OK, .known = KNOW_SLOWDOWN, .signs = { .slowdown = 0x48 } },
-    { "too hot", .card = DEGRADED, .lasts_us = HEALTH_SLOW_US, .known = KNOW_SLOWDOWN,
-      .signs = { .slowdown = 0x48 } },
-    { "braked from outside", .card = DEGRADED, .lasts_us = HEALTH_SLOW_US, .known = KNOW_SLOWDOWN,
-      .signs = { .slowdown = 0x88 } },
-    { "as fast as its power limit lets it", .card = OK, .known = KNOW_SLOWDOWN,
-      .signs = { .slowdown = 0x5 } },
-    { "nobody would tell of its errors", .card = HEALTH_UNWATCHED, .known = KNOW_REPORTS,
-      .signs = { .unreported = true } },
-    { "taken out by hand", .card = SICK, SICK, SICK, CLEARED_BY_HAND, .by_hand = true },
+    { "the driver lost it", .gpu = LOST, LOST, LOST, CLEARED_BY_ITSELF, GPU_LOST },
+    { "the driver is silent", .gpu = LOST, LOST, LOST, CLEARED_BY_ITSELF, GPU_UNRESPONSIVE },
+    { "the driver wants a reset", .gpu = SICK, SICK, SICK, CLEARED_BY_RESET, GPU_RESET_REQUIRED },
+    { "it asks for a reset", .gpu = SICK, SICK, SICK, CLEARED_BY_RESET, .known = KNOWN_RECOVERY,
+      .indicators = { .recovery = RECOVERY_RESET } },
+    { "it asks to be drained and reset", .gpu = SICK, SICK, SICK, CLEARED_BY_RESET,
+      .known = KNOWN_RECOVERY, .indicators = { .recovery = RECOVERY_DRAIN_AND_RESET } },
+    { "it asks for a reboot", .gpu = SICK, SICK, SICK, CLEARED_BY_REBOOT, .known = KNOWN_RECOVERY,
+      .indicators = { .recovery = RECOVERY_REBOOT } },
+    { "it asks that nobody talks to its peers", .gpu = SICK, SICK, SICK, CLEARED_BY_ITSELF,
+      .known = KNOWN_RECOVERY, .indicators = { .recovery = RECOVERY_DRAIN_P2P } },
+    { "it asks for what a later driver knows", .gpu = SUSPECT, .known = KNOWN_RECOVERY,
+      .indicators = { .recovery = 17 } },
+    { "what it does not tell is not so", .gpu = OK,
+      .indicators = { .recovery = 1, .remap_failed = true } },
+    { "rows are replaced with the next reset", .gpu = DEGRADED, OK, OK, CLEARED_BY_RESET,
+      .known = KNOWN_REMAP, .indicators = { .remap_pending = true } },
+    { "rows were replaced", .gpu = OK, .known = KNOWN_REMAP,
+      .indicators = { .rows_uncorrectable = 3 } },
+    { "rows cannot be replaced", .gpu = SICK, SICK, SICK, CLEARED_BY_OPERATOR, .known = KNOWN_REMAP,
+      .indicators = { .remap_failed = true } },
+    { "memory errors that nobody explained", .gpu = SUSPECT, OK, OK, CLEARED_BY_RESET,
+      .known = KNOWN_ECC, .indicators = { .ecc_uncorrected = 2 } },
+    { "errors inside one slice", .gpu = DEGRADED, SICK, OK, CLEARED_BY_RESET, .sram = 1 },
+    { "too hot for a moment", .gpu = OK, .known = KNOWN_SLOWDOWN,
+      .indicators = { .slowdown = 0x48 } },
+    { "too hot", .gpu = DEGRADED, .lasts_us = HEALTH_THROTTLE_MIN_US, .known = KNOWN_SLOWDOWN,
+      .indicators = { .slowdown = 0x48 } },
+    { "braked from outside", .gpu = DEGRADED, .lasts_us = HEALTH_THROTTLE_MIN_US,
+      .known = KNOWN_SLOWDOWN, .indicators = { .slowdown = 0x88 } },
+    { "as fast as its power limit lets it", .gpu = OK, .known = KNOWN_SLOWDOWN,
+      .indicators = { .slowdown = 0x5 } },
+    { "nobody would tell of its errors", .gpu = HEALTH_UNWATCHED, .known = KNOWN_REPORTS,
+      .indicators = { .unreported = true } },
+    { "taken out by hand", .gpu = SICK, SICK, SICK, CLEARED_BY_OPERATOR, .by_hand = true },
     { "a hung slice that is not there any more",
       { { 109, 1, 0, 1001 } },
       DEGRADED,
@@ -202,14 +204,14 @@ static void it_ends_in_the_right_state(void **state)
     const struct story *s = *state;
     struct slice slices[] = { { .gi = 1, .sram_known = true, .sram_uncorrected = s->sram },
                               { .gi = 2, .sram_known = true } };
-    struct card c = { .slices = slices,
-                      .slice_count = 2,
-                      .health = s->driver,
-                      .known = s->known,
-                      .signs = s->signs };
-    struct health_fault faults[7 + HEALTH_SIGNS_MAX];
-    struct health_pardon none = { .slice_count = 0 };
-    struct fault signs[HEALTH_SIGNS_MAX];
+    struct gpu c = { .slices = slices,
+                     .slice_count = 2,
+                     .health = s->driver,
+                     .known = s->known,
+                     .indicators = s->indicators };
+    struct health_fault faults[7 + HEALTH_INDICATORS_MAX];
+    struct health_baseline none = { .slice_count = 0 };
+    struct fault indicators[HEALTH_INDICATORS_MAX];
     size_t n = 0;
     for (; s->told[n].xid; n++) {
         const struct told *t = &s->told[n];
@@ -221,62 +223,62 @@ static void it_ends_in_the_right_state(void **state)
             .uid = t->uid ? t->uid : (uid_t)-1,
             .slice_gone = s->gone,
         };
-        faults[n].fault.ci = t->gi == CARD ? CARD : 0;
+        faults[n].fault.ci = t->gi == GPU ? GPU : 0;
     }
     if (s->by_hand)
         faults[n++] =
-            (struct health_fault){ .fault = { .kind = FAULT_BY_HAND, .gi = CARD, .ci = CARD } };
-    size_t found = health_signs(&c, &none, NOW - s->lasts_us, signs);
+            (struct health_fault){ .fault = { .kind = FAULT_MANUAL, .gi = GPU, .ci = GPU } };
+    size_t found = health_indicator_faults(&c, &none, NOW - s->lasts_us, indicators);
     for (size_t i = 0; i < found; i++)
-        faults[n++] = (struct health_fault){ .fault = signs[i], .uid = (uid_t)-1 };
-    struct health_sight sight = {
-        .card = &c, .faults = faults, .fault_count = n, .now_wall_us = NOW
+        faults[n++] = (struct health_fault){ .fault = indicators[i], .uid = (uid_t)-1 };
+    struct health_input sight = {
+        .gpu = &c, .faults = faults, .fault_count = n, .now_wall_us = NOW
     };
-    struct health card, parts[2];
-    health_judge(&sight, &card, parts);
-    assert_string_equal(health_state_word(card.state), health_state_word(s->card));
-    assert_string_equal(health_state_word(parts[0].state), health_state_word(s->one));
-    assert_string_equal(health_state_word(parts[1].state), health_state_word(s->two));
-    assert_int_equal(health_cleared_by(&card), s->cleared);
+    struct health gpu, parts[2];
+    health_evaluate(&sight, &gpu, parts);
+    assert_string_equal(health_state_name(gpu.state), health_state_name(s->gpu));
+    assert_string_equal(health_state_name(parts[0].state), health_state_name(s->one));
+    assert_string_equal(health_state_name(parts[1].state), health_state_name(s->two));
+    assert_int_equal(health_cleared_by(&gpu), s->cleared);
 }
 
-static size_t signs_of(const struct card *c, const struct health_pardon *p)
+static size_t signs_of(const struct gpu *c, const struct health_baseline *p)
 {
-    struct fault signs[HEALTH_SIGNS_MAX];
-    return health_signs(c, p, NOW, signs);
+    struct fault indicators[HEALTH_INDICATORS_MAX];
+    return health_indicator_faults(c, p, NOW, indicators);
 }
 
 static void what_a_person_has_seen_counts_only_when_there_is_more_of_it(void **state)
 {
     (void)state;
-    struct health_pardon p = { .slice_count = 0 };
+    struct health_baseline p = { .slice_count = 0 };
     struct slice slices[] = { { .gi = 1, .sram_known = true, .sram_uncorrected = 2 },
                               { .gi = 2, .sram_known = true } };
-    struct card c = { .known = KNOW_ECC | KNOW_REMAP | KNOW_RECOVERY,
-                      .signs = { .ecc_uncorrected = 3, .remap_failed = true, .recovery = 1 },
-                      .slices = slices,
-                      .slice_count = 2 };
+    struct gpu c = { .known = KNOWN_ECC | KNOWN_REMAP | KNOWN_RECOVERY,
+                     .indicators = { .ecc_uncorrected = 3, .remap_failed = true, .recovery = 1 },
+                     .slices = slices,
+                     .slice_count = 2 };
     assert_int_equal(signs_of(&c, &p), 4);
-    p = health_pardon_of(&c);
+    p = health_baseline_of(&c);
     assert_int_equal(signs_of(&c, &p), 0);
     slices[1].sram_uncorrected = 1; /* its neighbour's pardon is not its own */
     assert_int_equal(signs_of(&c, &p), 1);
     slices[1].sram_uncorrected = 0;
-    c.signs.ecc_uncorrected = 4;
+    c.indicators.ecc_uncorrected = 4;
     assert_int_equal(signs_of(&c, &p), 1);
 }
 
-static bool is_over(const struct card *c, struct fault f)
+static bool is_over(const struct gpu *c, struct fault f)
 {
-    struct health_pardon none = { .slice_count = 0 };
-    f.gi = f.ci = CARD;
-    return health_sign_over(c, &none, &f);
+    struct health_baseline none = { .slice_count = 0 };
+    f.gi = f.ci = GPU;
+    return health_indicator_cleared(c, &none, &f);
 }
 
-static void a_sign_is_over_when_the_card_says_so(void **state)
+static void a_sign_is_over_when_the_gpu_says_so(void **state)
 {
     (void)state;
-    struct card c = { .known = KNOW_REMAP | KNOW_ECC, .signs = { .ecc_uncorrected = 1 } };
+    struct gpu c = { .known = KNOWN_REMAP | KNOWN_ECC, .indicators = { .ecc_uncorrected = 1 } };
     assert_true(is_over(&c, (struct fault){ .kind = FAULT_REMAP_PENDING }));
     assert_true(is_over(&c, (struct fault){ .kind = FAULT_GONE }));
     assert_true(is_over(&c, (struct fault){ .kind = FAULT_RECOVERY, .number = 1 }));
@@ -284,34 +286,34 @@ static void a_sign_is_over_when_the_card_says_so(void **state)
     assert_true(is_over(&c, (struct fault){ .kind = FAULT_ECC, .number = 5 })); /* it was reset */
     c.known = 0; /* as with slices on it */
     assert_false(is_over(&c, (struct fault){ .kind = FAULT_REMAP_PENDING }));
-    c.health = CARD_UNRESPONSIVE;
+    c.health = GPU_UNRESPONSIVE;
     assert_false(is_over(&c, (struct fault){ .kind = FAULT_GONE }));
     assert_false(is_over(&c, (struct fault){ .kind = FAULT_RECOVERY, .number = 1 }));
 }
 
-static void the_first_card_goes_and_not_more_than_a_third_at_once(void **state)
+static void the_first_gpu_goes_and_not_more_than_a_third_at_once(void **state)
 {
     (void)state;
-    assert_true(health_may_take_out(0, 1));
-    assert_true(health_may_take_out(0, 2));
-    assert_false(health_may_take_out(1, 4));
-    assert_false(health_may_take_out(1, 5));
-    assert_true(health_may_take_out(1, 6));
-    assert_true(health_may_take_out(1, 8));
-    assert_false(health_may_take_out(2, 8));
+    assert_true(health_may_quarantine(0, 1));
+    assert_true(health_may_quarantine(0, 2));
+    assert_false(health_may_quarantine(1, 4));
+    assert_false(health_may_quarantine(1, 5));
+    assert_true(health_may_quarantine(1, 6));
+    assert_true(health_may_quarantine(1, 8));
+    assert_false(health_may_quarantine(2, 8));
 }
 
 static void one_event_is_known_by_two_ways(void **state)
 {
     (void)state;
     struct fault driver = {
-        .kind = FAULT_XID, .number = 31, .card_uuid = "GPU-1", .gi = 3, .ci = 0, .wall_us = NOW
+        .kind = FAULT_XID, .number = 31, .gpu_uuid = "GPU-1", .gi = 3, .ci = 0, .wall_us = NOW
     };
     struct fault log = { .kind = FAULT_XID,
                          .number = 31,
-                         .card_uuid = "GPU-1",
-                         .gi = CARD,
-                         .ci = CARD,
+                         .gpu_uuid = "GPU-1",
+                         .gi = GPU,
+                         .ci = GPU,
                          .pid = 7,
                          .wall_us = NOW + CLOCK_SECOND };
     assert_true(health_same_event(&driver, &log));
@@ -328,7 +330,7 @@ static void one_event_is_known_by_two_ways(void **state)
     other.number = 13;
     assert_false(health_same_event(&driver, &other));
     other = driver;
-    strcpy(other.card_uuid, "GPU-2");
+    strcpy(other.gpu_uuid, "GPU-2");
     assert_false(health_same_event(&driver, &other));
 }
 
@@ -338,8 +340,8 @@ int main(void)
 {
     const struct CMUnitTest rules[] = {
         cmocka_unit_test(what_a_person_has_seen_counts_only_when_there_is_more_of_it),
-        cmocka_unit_test(a_sign_is_over_when_the_card_says_so),
-        cmocka_unit_test(the_first_card_goes_and_not_more_than_a_third_at_once),
+        cmocka_unit_test(a_sign_is_over_when_the_gpu_says_so),
+        cmocka_unit_test(the_first_gpu_goes_and_not_more_than_a_third_at_once),
         cmocka_unit_test(one_event_is_known_by_two_ways),
     };
     struct CMUnitTest tests[STORIES + sizeof rules / sizeof *rules];

@@ -31,7 +31,7 @@ static void every_number_has_the_class_of_what_is_to_be_done(void **state)
             (const uint64_t[]){ 46,  48,  62,  64,  74,  95,  109, 110, 119, 120, 136, 140, 143,
                                 144, 145, 146, 147, 148, 149, 150, 155, 156, 158, 171, 172, 0 });
     each_is(XID_REBOOT, (const uint64_t[]){ 79, 0 });
-    each_is(XID_LOOK,
+    each_is(XID_INVESTIGATE,
             (const uint64_t[]){ 1,   7,   9,   10,  12,  15,  24,  26,  30,  33,  36, 42,  47,
                                 49,  54,  55,  61,  65,  73,  78,  81,  87,  90,  91, 111, 118,
                                 122, 125, 138, 142, 151, 159, 163, 170, 173, 999, 0 });
@@ -48,9 +48,9 @@ static void what_it_is_called_is_told_where_it_has_a_name(void **state)
 static void some_keep_to_the_slice_that_they_name(void **state)
 {
     (void)state;
-    assert_true(xid_find(109)->keeps_to_slice);
-    assert_false(xid_find(95)->keeps_to_slice);
-    assert_false(xid_find(79)->keeps_to_slice);
+    assert_true(xid_find(109)->confined_to_slice);
+    assert_false(xid_find(95)->confined_to_slice);
+    assert_false(xid_find(79)->confined_to_slice);
 }
 
 int main(void)

@@ -13,10 +13,10 @@
 
 static char *words[] = { (char *)"python3", (char *)"train.py", NULL };
 
-static struct job_view running_job(struct placed *placed)
+static struct job_view running_job(struct placement_item *placed)
 {
-    *placed = (struct placed){
-        .card_uuid = "GPU-1", .profile = "2g.20gb", .start = 4, .units = 2, .gi = 3, .ci = 0
+    *placed = (struct placement_item){
+        .gpu_uuid = "GPU-1", .profile = "2g.20gb", .start = 4, .units = 2, .gi = 3, .ci = 0
     };
     return (struct job_view){
         .id = 41,
@@ -25,7 +25,7 @@ static struct job_view running_job(struct placed *placed)
         .account = "nlp",
         .name = "serve",
         .state = JOB_RUNNING,
-        .request = { .kind = REQUEST_SLICES, .count = 1, .profile = "2g.20gb", .card = "a100" },
+        .request = { .kind = REQUEST_SLICES, .count = 1, .profile = "2g.20gb", .gpu = "a100" },
         .place = { .items = placed, .count = 1 },
         .attempt = 1,
         .tasks = 1,
@@ -40,7 +40,7 @@ static struct job_view running_job(struct placed *placed)
 static void test_a_job_comes_back(void **state)
 {
     (void)state;
-    struct placed placed;
+    struct placement_item placed;
     struct job_view v = running_job(&placed);
     auto_json json_t *j = job_view_to_json(&v, JOB_VIEW_PRIVATE);
     struct job_view back;
@@ -61,7 +61,7 @@ static void test_a_job_comes_back(void **state)
 static void test_who_was_pushed_out_says_for_whom(void **state)
 {
     (void)state;
-    struct placed placed;
+    struct placement_item placed;
     struct job_view v = running_job(&placed), back;
     auto_json json_t *never = job_view_to_json(&v, JOB_VIEW_PUBLIC);
     assert_true(json_is_null(json_object_get(never, "preempted")));
@@ -79,7 +79,7 @@ static void test_who_was_pushed_out_says_for_whom(void **state)
 static void test_words_for_people(void **state)
 {
     (void)state;
-    struct placed placed;
+    struct placement_item placed;
     struct job_view v = running_job(&placed);
     auto_json json_t *j = job_view_to_json(&v, JOB_VIEW_PUBLIC);
     assert_string_equal(json_string_value(json_object_get(j, "asks")), "2g.20gb (a100)");
@@ -88,10 +88,10 @@ static void test_words_for_people(void **state)
     assert_true(json_is_null(json_object_get(j, "end_wall_us")));
 }
 
-static void test_strangers_see_no_command(void **state)
+static void test_unmanaged_see_no_command(void **state)
 {
     (void)state;
-    struct placed placed;
+    struct placement_item placed;
     struct job_view v = running_job(&placed);
     auto_json json_t *j = job_view_to_json(&v, JOB_VIEW_PUBLIC);
     assert_null(json_object_get(j, "argv"));
@@ -103,7 +103,7 @@ static void test_strangers_see_no_command(void **state)
 static void test_an_unknown_state_is_an_error(void **state)
 {
     (void)state;
-    struct placed placed;
+    struct placement_item placed;
     struct err e = ERR_INIT;
     struct job_view v = running_job(&placed);
     auto_json json_t *j = job_view_to_json(&v, JOB_VIEW_PUBLIC);
@@ -133,19 +133,19 @@ static void test_status_comes_back(void **state)
     struct daemon_view v = { .version = "0.1.0",
                              .root = "/",
                              .isolation = "none",
-                             .cards = 2,
+                             .gpus = 2,
                              .mem_bytes = 1 << 30,
                              .mem_used_bytes = 1 << 20 };
     struct daemon_view back;
     v.jobs[JOB_RUNNING] = 3;
-    promises_add(&v.promises, 30 * CLOCK_SECOND);
+    estimate_accuracy_add(&v.promises, 30 * CLOCK_SECOND);
     auto_json json_t *j = daemon_view_to_json(&v);
     assert_int_equal(daemon_view_from_json(j, &back, NULL), 0);
     assert_int_equal(back.jobs[JOB_RUNNING], 3);
-    assert_int_equal(back.cards, 2);
-    assert_int_equal(promises_count(&back.promises), 1);
-    assert_int_equal(promises_bound_us(&back.promises, 90), CLOCK_MINUTE);
-    assert_true(promises_mean_us(&back.promises) == 30.0 * (double)CLOCK_SECOND);
+    assert_int_equal(back.gpus, 2);
+    assert_int_equal(estimate_accuracy_count(&back.promises), 1);
+    assert_int_equal(estimate_accuracy_bound_us(&back.promises, 90), CLOCK_MINUTE);
+    assert_true(estimate_accuracy_mean_us(&back.promises) == 30.0 * (double)CLOCK_SECOND);
     assert_null(back.driver_version);
     assert_int_equal(back.mem_bytes, 1 << 30);
     assert_int_equal(back.mem_used_bytes, 1 << 20);
@@ -178,7 +178,7 @@ int main(void)
         cmocka_unit_test(test_a_job_comes_back),
         cmocka_unit_test(test_who_was_pushed_out_says_for_whom),
         cmocka_unit_test(test_words_for_people),
-        cmocka_unit_test(test_strangers_see_no_command),
+        cmocka_unit_test(test_unmanaged_see_no_command),
         cmocka_unit_test(test_an_unknown_state_is_an_error),
         cmocka_unit_test(test_filter),
         cmocka_unit_test(test_status_comes_back),

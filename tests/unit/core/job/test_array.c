@@ -16,7 +16,7 @@ static char *words_of(const char *words)
     if (job_array_parse(words, &a, &e) < 0)
         return text_dup(e.text);
     struct text t = TEXT_INIT;
-    job_array_add_words(&t, a.indices, a.count);
+    job_array_add_text(&t, a.indices, a.count);
     if (a.running_max)
         text_addf(&t, "%%%u", a.running_max);
     return text_take(&t);

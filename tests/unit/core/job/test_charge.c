@@ -11,30 +11,30 @@
 static void a_charge_is_the_larger_part_of_each_slice(void **state)
 {
     (void)state;
-    struct place p = { .items = NULL };
+    struct placement p = { .items = NULL };
     assert_int_equal(charge_dominant_ppm(&p), 0);
-    struct placed *a = place_add(&p);
+    struct placement_item *a = placement_add(&p);
     a->compute_ppm = 142857;
     a->mem_ppm = 250000;
-    struct placed *b = place_add(&p);
+    struct placement_item *b = placement_add(&p);
     b->compute_ppm = 142857;
     b->mem_ppm = 125000;
     assert_int_equal(charge_dominant_ppm(&p), 250000 + 142857);
     assert_int_equal(charge_compute_ppm(&p), 2 * 142857);
     assert_int_equal(charge_mem_ppm(&p), 375000);
-    place_done(&p);
+    placement_done(&p);
 }
 
-static void as_many_cards_as_a_job_may_have_are_summed(void **state)
+static void as_many_gpus_as_a_job_may_have_are_summed(void **state)
 {
     (void)state;
-    struct place p = { .items = NULL };
+    struct placement p = { .items = NULL };
     for (int i = 0; i < REQUEST_TASKS_MAX; i++) {
-        struct placed *item = place_add(&p);
+        struct placement_item *item = placement_add(&p);
         item->compute_ppm = item->mem_ppm = PPM;
     }
     assert_int_equal(charge_dominant_ppm(&p), UINT64_C(128000000));
-    place_done(&p);
+    placement_done(&p);
 }
 
 static void assert_near(double a, double b)
@@ -71,7 +71,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_charge_is_the_larger_part_of_each_slice),
-        cmocka_unit_test(as_many_cards_as_a_job_may_have_are_summed),
+        cmocka_unit_test(as_many_gpus_as_a_job_may_have_are_summed),
         cmocka_unit_test(usage_halves_in_a_half_life),
         cmocka_unit_test(without_a_half_life_nothing_is_forgotten),
         cmocka_unit_test(a_clock_that_was_set_back_does_not_add_usage),

@@ -10,22 +10,22 @@
 static void what_is_written_is_read_as_lines(void **state)
 {
     (void)state;
-    struct remarks r = REMARKS_INIT, copy = REMARKS_INIT;
+    struct config_warnings r = CONFIG_WARNINGS_INIT, copy = CONFIG_WARNINGS_INIT;
     AUTO(text) struct text t = TEXT_INIT;
-    remarks_add(&r, "one", "%d what?", 1);
-    remarks_add(&r, "two", "100%%");
-    remarks_add_all(&copy, &r);
-    remarks_done(&r);
+    config_warnings_add(&r, "one", "%d what?", 1);
+    config_warnings_add(&r, "two", "100%%");
+    config_warnings_add_all(&copy, &r);
+    config_warnings_done(&r);
     assert_int_equal(r.count, 0);
-    json_t *j = remarks_to_json(&copy);
+    json_t *j = config_warnings_to_json(&copy);
     char *text = json_dumps(j, JSON_COMPACT);
     assert_string_equal(text, "[{\"code\":\"one\",\"text\":\"1 what?\"},"
                               "{\"code\":\"two\",\"text\":\"100%\"}]");
-    remarks_add_lines(&t, j);
+    config_warnings_add_lines(&t, j);
     assert_string_equal(t.buf, "1 what?\n100%\n");
     free(text);
     json_decref(j);
-    remarks_done(&copy);
+    config_warnings_done(&copy);
 }
 
 static void an_answer_of_another_divvy_may_have_none(void **state)
@@ -33,8 +33,8 @@ static void an_answer_of_another_divvy_may_have_none(void **state)
     (void)state;
     AUTO(text) struct text t = TEXT_INIT;
     json_t *odd = json_pack("[s, {s: i}, {s: s}]", "word", "text", 7, "text", "two\nlines");
-    remarks_add_lines(&t, NULL);
-    remarks_add_lines(&t, odd);
+    config_warnings_add_lines(&t, NULL);
+    config_warnings_add_lines(&t, odd);
     assert_string_equal(t.buf, "");
     json_decref(odd);
 }

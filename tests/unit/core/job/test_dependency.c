@@ -17,7 +17,7 @@ static char *words_of(const char *words)
     if (depend_parse(words, &l, &e) < 0)
         return text_dup(e.text);
     struct text t = TEXT_INIT;
-    depend_list_add(&t, &l);
+    depend_list_add_text(&t, &l);
     return text_take(&t);
 }
 
@@ -67,19 +67,19 @@ static void a_list_is_bounded(void **state)
     reads_as(t.buf, "at most 64");
 }
 
-static void judged(enum depend_kind kind, struct depend_facts f, enum depend_answer answer)
+static void judged(enum depend_kind kind, struct depend_counts f, enum depend_status answer)
 {
-    assert_int_equal(depend_judge(kind, &f), answer);
+    assert_int_equal(depend_evaluate(kind, &f), answer);
 }
 
 static void each_kind_judges_in_its_own_way(void **state)
 {
     (void)state;
-    struct depend_facts waits = { .count = 2, .unstarted = 1, .live = 2 };
-    struct depend_facts runs = { .count = 2, .live = 1 };
-    struct depend_facts fails = { .count = 2, .live = 1, .not_ok = 1 };
-    struct depend_facts failed = { .count = 2, .not_ok = 1 };
-    struct depend_facts done = { .count = 2 };
+    struct depend_counts waits = { .count = 2, .unstarted = 1, .live = 2 };
+    struct depend_counts runs = { .count = 2, .live = 1 };
+    struct depend_counts fails = { .count = 2, .live = 1, .not_ok = 1 };
+    struct depend_counts failed = { .count = 2, .not_ok = 1 };
+    struct depend_counts done = { .count = 2 };
     judged(DEPEND_AFTER, waits, DEPEND_WAITS);
     judged(DEPEND_AFTER, runs, DEPEND_MET);
     judged(DEPEND_AFTEROK, runs, DEPEND_WAITS);
@@ -96,20 +96,20 @@ static void a_delay_counts_from_the_start(void **state)
 {
     (void)state;
     struct depend d = { .kind = DEPEND_AFTER, .id = 1, .index = -1, .delay_minutes = 10 };
-    struct depend_facts waits = { .count = 1, .unstarted = 1, .live = 1 };
-    struct depend_facts runs = { .count = 1, .live = 1, .begun_wall_us = CLOCK_HOUR };
-    struct depend_facts cancelled = { .count = 1, .not_ok = 1, .dropped = 1 };
+    struct depend_counts waits = { .count = 1, .unstarted = 1, .live = 1 };
+    struct depend_counts runs = { .count = 1, .live = 1, .begun_wall_us = CLOCK_HOUR };
+    struct depend_counts cancelled = { .count = 1, .not_ok = 1, .dropped = 1 };
     cancelled.begun_wall_us = CLOCK_HOUR;
-    assert_int_equal(depend_look(&d, &waits, CLOCK_HOUR), DEPEND_WAITS);
+    assert_int_equal(depend_evaluate_with_delay(&d, &waits, CLOCK_HOUR), DEPEND_WAITS);
     assert_int_equal(d.due_wall_us, 0);
-    assert_int_equal(depend_look(&d, &runs, CLOCK_HOUR), DEPEND_WAITS);
+    assert_int_equal(depend_evaluate_with_delay(&d, &runs, CLOCK_HOUR), DEPEND_WAITS);
     assert_int_equal(d.due_wall_us, CLOCK_HOUR + 10 * CLOCK_MINUTE);
     assert_false(d.dropped);
-    assert_int_equal(depend_look(&d, &runs, d.due_wall_us), DEPEND_MET);
-    assert_int_equal(depend_look(&d, &cancelled, CLOCK_HOUR), DEPEND_WAITS);
+    assert_int_equal(depend_evaluate_with_delay(&d, &runs, d.due_wall_us), DEPEND_MET);
+    assert_int_equal(depend_evaluate_with_delay(&d, &cancelled, CLOCK_HOUR), DEPEND_WAITS);
     assert_true(d.dropped);
     d.delay_minutes = 0;
-    assert_int_equal(depend_look(&d, &runs, CLOCK_HOUR), DEPEND_MET);
+    assert_int_equal(depend_evaluate_with_delay(&d, &runs, CLOCK_HOUR), DEPEND_MET);
 }
 
 int main(void)

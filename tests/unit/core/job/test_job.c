@@ -200,16 +200,16 @@ static void every_word_is_read_back(void **state)
     (void)state;
     for (int i = 0; i < JOB_STATES; i++) {
         enum job_state s = JOB_STATES;
-        assert_int_equal(job_state_parse(job_state_word((enum job_state)i), &s), 0);
+        assert_int_equal(job_state_parse(job_state_name((enum job_state)i), &s), 0);
         assert_int_equal(s, i);
     }
     for (int i = EXIT_NONE; i <= EXIT_INTERRUPTED; i++) {
         enum exit_kind k = EXIT_NONE;
-        assert_int_equal(exit_kind_parse(exit_kind_word((enum exit_kind)i), &k), 0);
+        assert_int_equal(exit_kind_parse(exit_kind_name((enum exit_kind)i), &k), 0);
         assert_int_equal(k, i);
     }
     for (int i = 0; i < JOB_EVENTS; i++)
-        assert_string_not_equal(job_event_word((enum job_event)i), "");
+        assert_string_not_equal(job_event_name((enum job_event)i), "");
     enum job_state s = JOB_OOM;
     enum exit_kind k = EXIT_OOM;
     assert_int_equal(job_state_parse("RUNNING", &s), -EINVAL);
@@ -238,7 +238,7 @@ static void a_job_ends_as_its_exit_says(void **state)
     };
     for (size_t i = 0; i < sizeof table / sizeof *table; i++) {
         struct job_exit x = { .kind = table[i].kind, .value = table[i].value };
-        assert_int_equal(job_exit_verdict(&x), table[i].verdict);
+        assert_int_equal(job_exit_final_state(&x), table[i].verdict);
         assert_int_equal(job_exit_status(&x), table[i].status);
     }
 }
@@ -246,26 +246,26 @@ static void a_job_ends_as_its_exit_says(void **state)
 static void a_place_is_shown_by_its_addresses(void **state)
 {
     (void)state;
-    struct place p = { .items = NULL };
+    struct placement p = { .items = NULL };
     AUTO(text) struct text t = TEXT_INIT;
-    struct placed *item = place_add(&p);
+    struct placement_item *item = placement_add(&p);
     assert_int_equal(item->gi, NOT_AN_INSTANCE);
     assert_int_equal(item->ci, NOT_AN_INSTANCE);
     memcpy(item->profile, "2g.20gb", sizeof "2g.20gb");
     item->start = 4;
-    item = place_add(&p);
+    item = placement_add(&p);
     item->ordinal = 1;
-    item->kind = PART_CARD;
-    place_add_text(&t, &p);
+    item->kind = ALLOCATION_GPU;
+    placement_add_text(&t, &p);
     assert_string_equal(t.buf, "gpu0/2g.20gb@4, gpu1");
-    struct place copy;
-    place_copy(&p, &copy);
-    place_done(&p);
-    place_add_text(&t, &p); /* nothing */
+    struct placement copy;
+    placement_copy(&p, &copy);
+    placement_done(&p);
+    placement_add_text(&t, &p); /* nothing */
     text_clear(&t);
-    place_add_text(&t, &copy);
+    placement_add_text(&t, &copy);
     assert_string_equal(t.buf, "gpu0/2g.20gb@4, gpu1");
-    place_done(&copy);
+    placement_done(&copy);
 }
 
 static void a_list_of_strings_grows_and_is_copied(void **state)
@@ -312,7 +312,7 @@ static void spec_init(struct job_spec *s)
     strv_add(&s->argv, "python3");
     strv_add(&s->argv, "train.py");
     strv_add(&s->env, "HOME=/home/alice");
-    s->request = (struct request){ .kind = REQUEST_CARDS, .count = 1 };
+    s->request = (struct request){ .kind = REQUEST_GPUS, .count = 1 };
 }
 
 static void assert_refused(struct job_spec *s, int code, const char *sentence)

@@ -30,7 +30,7 @@ static void what_people_type_fills_a_fact(void **state)
     assert_int_equal(job_field_parse("on_end", "true", "--on-end", &s, NULL), 0);
     assert_int_equal(job_field_parse("on_end", "false", "--on-end", &s, NULL), 0); /* the last */
     assert_int_equal(s.nice, JOB_NICE_MAX);
-    assert_string_equal(s.request.card, "a100,h100");
+    assert_string_equal(s.request.gpu, "a100,h100");
     assert_true(s.append);
     assert_string_equal(s.on_end, "false");
 }
@@ -40,7 +40,7 @@ static void what_cannot_be_is_refused_by_the_name_of_its_option(void **state)
     (void)state;
     AUTO(job_spec) struct job_spec s = { .name = NULL };
     struct err e = ERR_INIT;
-    char many[REQUEST_CARD_SIZE + 1];
+    char many[REQUEST_GPU_TYPE_SIZE + 1];
     memset(many, 'a', sizeof many - 1);
     many[sizeof many - 1] = '\0';
     assert_int_equal(job_field_parse("nice", "2147483646", "--nice", &s, &e), -ERANGE);
@@ -52,20 +52,20 @@ static void what_cannot_be_is_refused_by_the_name_of_its_option(void **state)
     assert_int_equal(job_field_parse("card", "a100,,", "--card", &s, &e), -EINVAL);
     assert_memory_equal(e.text, "--card", 6);
     assert_int_equal(s.nice, 0);
-    assert_string_equal(s.request.card, "");
+    assert_string_equal(s.request.gpu, "");
 }
 
 /* A row without any of them costs nothing. */
 static void the_store_keeps_what_has_no_column(void **state)
 {
     (void)state;
-    struct job_facts job = { .id = 7, .name = "train", .limit_us = 5 }, back = { .id = 7 };
+    struct job_attrs job = { .id = 7, .name = "train", .limit_us = 5 }, back = { .id = 7 };
     struct fields f;
     json_t *none = json_object();
     job_fields_put(none, &job, JOB_FORM_ROW);
     assert_json(none, "{}");
     job.nice = 3;
-    memcpy(job.request.card, "a100", sizeof "a100");
+    memcpy(job.request.gpu, "a100", sizeof "a100");
     auto_json json_t *some = json_object();
     job_fields_put(some, &job, JOB_FORM_ROW);
     assert_json(json_incref(some), "{\"card\":\"a100\",\"nice\":3}");
@@ -73,7 +73,7 @@ static void the_store_keeps_what_has_no_column(void **state)
     job_fields_get(&f, &back, JOB_FORM_ROW);
     assert_int_equal(fields_close(&f, FIELDS_STRICT), 0);
     assert_int_equal(back.nice, 3);
-    assert_string_equal(back.request.card, "a100");
+    assert_string_equal(back.request.gpu, "a100");
     assert_int_equal(back.id, 7);
 }
 

@@ -38,13 +38,13 @@ static struct request random_request(struct dice *d)
     r.count = 1 + (uint32_t)dice_below(d, REQUEST_TASKS_MAX);
     if (r.kind == REQUEST_SLICES)
         memcpy(r.profile, "1g.24gb+me.all", sizeof "1g.24gb+me.all");
-    if (r.kind == REQUEST_NEED) {
+    if (r.kind == REQUEST_BY_SIZE) {
         r.mem_bytes = dice_bool(d) ? INT64_MAX : 1 + dice_below(d, UINT64_C(1) << 40);
         r.compute_ppm = (uint32_t)dice_below(d, PPM + 1);
         r.exact = dice_bool(d);
     }
-    r.or_7g = r.kind == REQUEST_CARDS && dice_bool(d);
-    r.spread = (r.kind == REQUEST_SLICES || r.kind == REQUEST_NEED) && dice_bool(d);
+    r.or_7g = r.kind == REQUEST_GPUS && dice_bool(d);
+    r.spread = (r.kind == REQUEST_SLICES || r.kind == REQUEST_BY_SIZE) && dice_bool(d);
     return r;
 }
 
@@ -63,21 +63,21 @@ static void requests_come_back_as_they_were(void **state)
     }
 }
 
-static void placed_random(struct placed *p, struct dice *d)
+static void placed_random(struct placement_item *p, struct dice *d)
 {
-    dice_text(d, p->card_uuid, sizeof p->card_uuid);
+    dice_text(d, p->gpu_uuid, sizeof p->gpu_uuid);
     p->ordinal = dice_u32(d);
     p->task = (uint32_t)dice_below(d, REQUEST_TASKS_MAX + 1);
     p->compute_ppm = (uint32_t)dice_below(d, PPM + 1);
     p->mem_ppm = (uint32_t)dice_below(d, PPM + 1);
     dice_text(d, p->uuid, sizeof p->uuid);
-    p->kind = dice_bool(d) ? PART_CARD : PART_SLICE;
-    if (p->kind == PART_CARD)
+    p->kind = dice_bool(d) ? ALLOCATION_GPU : ALLOCATION_SLICE;
+    if (p->kind == ALLOCATION_GPU)
         return;
     p->profile_id = dice_u32(d);
     dice_text(d, p->profile, sizeof p->profile);
-    p->start = (uint32_t)dice_below(d, BOARD_UNITS_MAX + 1);
-    p->units = (uint32_t)dice_below(d, BOARD_UNITS_MAX + 1);
+    p->start = (uint32_t)dice_below(d, GPU_MODEL_UNITS_MAX + 1);
+    p->units = (uint32_t)dice_below(d, GPU_MODEL_UNITS_MAX + 1);
     if (dice_bool(d)) { /* cut already */
         p->gi = (uint32_t)dice_below(d, 15);
         p->ci = (uint32_t)dice_below(d, 8);
@@ -85,9 +85,9 @@ static void placed_random(struct placed *p, struct dice *d)
     }
 }
 
-static void assert_same_placed(const struct placed *a, const struct placed *b)
+static void assert_same_placed(const struct placement_item *a, const struct placement_item *b)
 {
-    assert_string_equal(a->card_uuid, b->card_uuid);
+    assert_string_equal(a->gpu_uuid, b->gpu_uuid);
     assert_int_equal(a->ordinal, b->ordinal);
     assert_int_equal(a->task, b->task);
     assert_int_equal(a->kind, b->kind);
@@ -109,31 +109,31 @@ static void places_come_back_as_they_were(void **state)
     struct dice d = dice_new(32);
     for (int i = 0; i < ROUNDS; i++) {
         struct err e = ERR_INIT;
-        struct place p = { .items = NULL };
-        struct place again;
+        struct placement p = { .items = NULL };
+        struct placement again;
         for (uint64_t n = dice_below(&d, 5); n > 0; n--)
-            placed_random(place_add(&p), &d);
-        auto_json json_t *j = over_the_wire(place_to_json(&p));
-        if (place_from_json(j, &again, &e) < 0)
+            placed_random(placement_add(&p), &d);
+        auto_json json_t *j = over_the_wire(placement_to_json(&p));
+        if (placement_from_json(j, &again, &e) < 0)
             fail_msg("%s", e.text);
         assert_int_equal(again.count, p.count);
         for (size_t k = 0; k < p.count; k++)
             assert_same_placed(&p.items[k], &again.items[k]);
-        place_done(&p);
-        place_done(&again);
+        placement_done(&p);
+        placement_done(&again);
     }
 }
 
 static void what_is_not_cut_yet_has_null_for_its_ids(void **state)
 {
     (void)state;
-    struct place p = { .items = NULL };
-    (void)place_add(&p);
-    auto_json json_t *j = place_to_json(&p);
+    struct placement p = { .items = NULL };
+    (void)placement_add(&p);
+    auto_json json_t *j = placement_to_json(&p);
     json_t *item = json_array_get(j, 0);
     assert_true(json_is_null(json_object_get(item, "gi")));
     assert_true(json_is_null(json_object_get(item, "ci")));
-    place_done(&p);
+    placement_done(&p);
 }
 
 static void exits_come_back_as_they_were(void **state)
@@ -204,14 +204,14 @@ static void spec_random(struct job_spec *s, struct dice *d)
     *s = (struct job_spec){ .name = random_text(d, false), .account = random_text(d, true) };
     s->request = random_request(d);
     if (s->request.kind != REQUEST_NOTHING && dice_bool(d))
-        memcpy(s->request.card, "a100,h100-80gb", sizeof "a100,h100-80gb");
+        memcpy(s->request.gpu, "a100,h100-80gb", sizeof "a100,h100-80gb");
     s->request.together = s->request.kind == REQUEST_SLICES && dice_bool(d);
     s->limit_us = dice_bool(d) ? TEXT_DURATION_MAX_US : (int64_t)dice_below(d, 1000);
     s->mem_bytes = dice_bool(d) ? 0 : JOB_MEM_MIN + dice_below(d, 1000);
     s->cpu_milli = (uint32_t)dice_below(d, 3000);
     if (dice_bool(d))
-        s->warning = (struct job_warning){ .signal = SIGUSR1,
-                                           .before_us = 1 + (int64_t)dice_below(d, 1000) };
+        s->warning = (struct job_warn_signal){ .signal = SIGUSR1,
+                                               .before_us = 1 + (int64_t)dice_below(d, 1000) };
     s->argv = random_strv(d);
     s->env = random_strv(d);
     s->cwd = random_text(d, false);
@@ -229,13 +229,13 @@ static void spec_random(struct job_spec *s, struct dice *d)
 }
 
 /* A reader of an earlier release takes no key in `request` that it does not know. */
-static void which_card_stands_beside_the_request(void **state)
+static void which_gpu_stands_beside_the_request(void **state)
 {
     (void)state;
-    struct job_spec s = { .name = (char *)"x", .request = { REQUEST_CARDS, .count = 2 } };
+    struct job_spec s = { .name = (char *)"x", .request = { REQUEST_GPUS, .count = 2 } };
     auto_json json_t *plain = job_spec_to_json(&s, false);
     assert_null(json_object_get(plain, "card"));
-    memcpy(s.request.card, "a100", sizeof "a100");
+    memcpy(s.request.gpu, "a100", sizeof "a100");
     auto_json json_t *j = job_spec_to_json(&s, false);
     assert_string_equal(json_string_value(json_object_get(j, "card")), "a100");
     assert_null(json_object_get(json_object_get(j, "request"), "card"));
@@ -375,7 +375,7 @@ static void files_of_other_releases_are_read_openly(void **state)
     auto_json json_t *j = json_loads(
         "{" JOB ", \"colour\": 1, \"request\": {\"kind\": \"cards\", \"tint\": 2}}", 0, NULL);
     assert_int_equal(job_spec_from_json(j, &s, &e), -EINVAL);
-    assert_int_equal(job_spec_from_json_open(j, &s, &e), 0);
+    assert_int_equal(job_spec_from_json_lenient(j, &s, &e), 0);
     assert_int_equal(s.request.count, 1);
     job_spec_done(&s);
 }
@@ -398,18 +398,18 @@ static void places_and_exits_that_are_wrong_are_refused(void **state)
 {
     (void)state;
     struct err e = ERR_INIT;
-    struct place p;
+    struct placement p;
     struct job_exit x;
     auto_json json_t *object = json_object();
-    auto_json json_t *no_card = json_loads("[{\"gpu\": 0}]", 0, NULL);
+    auto_json json_t *no_gpu = json_loads("[{\"gpu\": 0}]", 0, NULL);
     auto_json json_t *too_much =
         json_loads("[{\"card_uuid\": \"GPU-a\", \"gpu\": 0, \"mem_ppm\": 1000001}]", 0, NULL);
     auto_json json_t *no_kind = json_loads("{\"kind\": \"asleep\"}", 0, NULL);
-    assert_int_equal(place_from_json(object, &p, &e), -EINVAL);
+    assert_int_equal(placement_from_json(object, &p, &e), -EINVAL);
     assert_string_equal(e.text, "place: must be a list");
-    assert_int_equal(place_from_json(no_card, &p, &e), -EINVAL);
+    assert_int_equal(placement_from_json(no_gpu, &p, &e), -EINVAL);
     assert_string_equal(e.text, "place: field 'card_uuid' is missing");
-    assert_int_equal(place_from_json(too_much, &p, &e), -EINVAL);
+    assert_int_equal(placement_from_json(too_much, &p, &e), -EINVAL);
     assert_string_equal(e.text, "place: 'mem_ppm' must be from 0 to 1000000");
     assert_int_equal(exit_from_json(object, &x, &e), -EINVAL);
     assert_string_equal(e.text, "exit: field 'kind' is missing");
@@ -427,7 +427,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(requests_come_back_as_they_were),
-        cmocka_unit_test(which_card_stands_beside_the_request),
+        cmocka_unit_test(which_gpu_stands_beside_the_request),
         cmocka_unit_test(places_come_back_as_they_were),
         cmocka_unit_test(what_is_not_cut_yet_has_null_for_its_ids),
         cmocka_unit_test(exits_come_back_as_they_were),

@@ -18,7 +18,7 @@ static void a_limit_of_nothing_is_one(void **state)
 {
     (void)state;
     struct limits l = LIMITS_NONE;
-    l.cards = 0;
+    l.gpus = 0;
     assert_true(limits_any(&l));
     l = (struct limits)LIMITS_NONE;
     l.time_us = CLOCK_HOUR;

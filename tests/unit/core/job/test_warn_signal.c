@@ -20,7 +20,7 @@ static void every_spelling_is_the_same_signal(void **state)
         assert_int_equal(signal_parse(spellings[i], &sig, NULL), 0);
         assert_int_equal(sig, SIGUSR1);
     }
-    assert_string_equal(signal_word(SIGUSR1), "USR1");
+    assert_string_equal(signal_to_name(SIGUSR1), "USR1");
 }
 
 static void what_cannot_be_caught_or_is_nothing_is_refused(void **state)
@@ -39,29 +39,29 @@ static void what_cannot_be_caught_or_is_nothing_is_refused(void **state)
 static void a_warning_is_a_signal_and_a_time(void **state)
 {
     (void)state;
-    struct job_warning w = { 0 };
-    assert_int_equal(job_warning_parse("USR1@90s", &w, NULL), 0);
+    struct job_warn_signal w = { 0 };
+    assert_int_equal(job_warn_signal_parse("USR1@90s", &w, NULL), 0);
     assert_int_equal(w.signal, SIGUSR1);
     assert_int_equal(w.before_us, 90 * CLOCK_SECOND);
-    assert_int_equal(job_warning_parse("INT", &w, NULL), 0);
+    assert_int_equal(job_warn_signal_parse("INT", &w, NULL), 0);
     assert_int_equal(w.signal, SIGINT);
     assert_int_equal(w.before_us, CLOCK_MINUTE);
-    assert_int_equal(job_warning_parse("INT@", &w, NULL), -EINVAL);
-    assert_int_equal(job_warning_parse("@60s", &w, NULL), -EINVAL);
-    assert_int_equal(job_warning_parse("INT@soon", &w, NULL), -EINVAL);
+    assert_int_equal(job_warn_signal_parse("INT@", &w, NULL), -EINVAL);
+    assert_int_equal(job_warn_signal_parse("@60s", &w, NULL), -EINVAL);
+    assert_int_equal(job_warn_signal_parse("INT@soon", &w, NULL), -EINVAL);
 }
 
 static void it_has_to_fit_before_a_limit(void **state)
 {
     (void)state;
-    struct job_warning none = { 0 };
-    struct job_warning w = { .signal = SIGUSR1, .before_us = CLOCK_MINUTE };
-    assert_int_equal(job_warning_check(&none, 0, NULL), 0);
-    assert_int_equal(job_warning_check(&w, 2 * CLOCK_MINUTE, NULL), 0);
-    assert_int_equal(job_warning_check(&w, CLOCK_MINUTE, NULL), -EINVAL);
-    assert_int_equal(job_warning_check(&w, 0, NULL), -EINVAL);
+    struct job_warn_signal none = { 0 };
+    struct job_warn_signal w = { .signal = SIGUSR1, .before_us = CLOCK_MINUTE };
+    assert_int_equal(job_warn_signal_check(&none, 0, NULL), 0);
+    assert_int_equal(job_warn_signal_check(&w, 2 * CLOCK_MINUTE, NULL), 0);
+    assert_int_equal(job_warn_signal_check(&w, CLOCK_MINUTE, NULL), -EINVAL);
+    assert_int_equal(job_warn_signal_check(&w, 0, NULL), -EINVAL);
     w.before_us = 0;
-    assert_int_equal(job_warning_check(&w, CLOCK_HOUR, NULL), -EINVAL);
+    assert_int_equal(job_warn_signal_check(&w, CLOCK_HOUR, NULL), -EINVAL);
 }
 
 int main(void)

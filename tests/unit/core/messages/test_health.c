@@ -12,7 +12,7 @@ static void says(struct health h, const char *sentence)
 {
     AUTO(text) struct text t = TEXT_INIT;
     text_add(&t, "");
-    words_add_health(&t, &h);
+    format_health(&t, &h);
     assert_string_equal(t.buf, sentence);
 }
 
@@ -39,7 +39,7 @@ static void every_kind_of_fault_has_words(void **state)
     (void)state;
     for (int k = 0; k < FAULT_KINDS; k++) {
         AUTO(text) struct text t = TEXT_INIT;
-        words_add_fault(&t, (enum fault_kind)k, 1);
+        format_fault(&t, (enum fault_kind)k, 1);
         assert_true(t.len > 0);
     }
 }

@@ -19,32 +19,32 @@
 static const struct now NOW = { .boot_us = CLOCK_DAY, .wall_us = WALL };
 
 /* Every fact that any code has. */
-static struct clause full(enum reason_code code)
+static struct reason_clause full(enum reason_code code)
 {
-    struct clause c = { .code = code,
-                        .gpu = 3,
-                        .job = 41,
-                        .count = 2,
-                        .asks = 3 * PPM,
-                        .used = 2 * PPM,
-                        .max = 4 * PPM,
-                        .each = PPM,
-                        .from_wall_us = WALL + CLOCK_HOUR,
-                        .until_wall_us = WALL + 2 * CLOCK_HOUR,
-                        .length_us = 30 * CLOCK_MINUTE,
-                        .limit = LIMIT_SLICES,
-                        .scope = SCOPE_CLASS,
-                        .name = "nlp",
-                        .user = "alice",
-                        .rival = "bob",
-                        .profile = "2g.20gb",
-                        .holder = { .kind = HOLDER_JOB, .job_id = 58, .user = "carol" },
-                        .request = { .kind = REQUEST_CARDS, .count = 2, .card = "a100" },
-                        .text = "under repair" };
+    struct reason_clause c = { .code = code,
+                               .gpu = 3,
+                               .job = 41,
+                               .count = 2,
+                               .asks = 3 * PPM,
+                               .used = 2 * PPM,
+                               .max = 4 * PPM,
+                               .each = PPM,
+                               .from_wall_us = WALL + CLOCK_HOUR,
+                               .until_wall_us = WALL + 2 * CLOCK_HOUR,
+                               .length_us = 30 * CLOCK_MINUTE,
+                               .limit = LIMIT_SLICES,
+                               .scope = SCOPE_QOS,
+                               .name = "nlp",
+                               .user = "alice",
+                               .rival = "bob",
+                               .profile = "2g.20gb",
+                               .holder = { .kind = HOLDER_JOB, .job_id = 58, .user = "carol" },
+                               .request = { .kind = REQUEST_GPUS, .count = 2, .gpu = "a100" },
+                               .text = "under repair" };
     return c;
 }
 
-static struct reason alone(const struct clause *c)
+static struct reason alone(const struct reason_clause *c)
 {
     struct reason r = { .count = 0 };
     reason_add(&r, c);
@@ -54,7 +54,7 @@ static struct reason alone(const struct clause *c)
 static char *said(const struct reason *r)
 {
     struct text t = TEXT_INIT;
-    words_add_reason(&t, r, NOW);
+    format_reason(&t, r, NOW);
     return text_take(&t);
 }
 
@@ -82,16 +82,16 @@ static void each_code_has_a_word_and_a_sentence_and_comes_back(void **state)
 {
     (void)state;
     for (unsigned int i = REASON_NONE + 1; i < REASON_CODES; i++) {
-        struct clause c = full((enum reason_code)i);
+        struct reason_clause c = full((enum reason_code)i);
         struct reason r = alone(&c);
         auto_free char *words = said(&r);
         for (unsigned int k = 0; k < i; k++)
-            assert_string_not_equal(reason_word((enum reason_code)i),
-                                    reason_word((enum reason_code)k));
-        assert_string_equal(reason_first_word(&r), reason_word((enum reason_code)i));
+            assert_string_not_equal(reason_code_name((enum reason_code)i),
+                                    reason_code_name((enum reason_code)k));
+        assert_string_equal(reason_first_code_name(&r), reason_code_name((enum reason_code)i));
         /* These are named by the clause before them. */
-        if (i != REASON_CARD_FITS && i != REASON_KIND && i != REASON_PROFILES &&
-            i != REASON_PART_USED)
+        if (i != REASON_GPU_FITS && i != REASON_GPU_TYPE && i != REASON_PROFILES &&
+            i != REASON_ALLOCATION_USED)
             assert_true(words[0]);
         assert_comes_back(&r);
     }
@@ -102,7 +102,7 @@ static void limits_of_all_kinds_and_scopes_come_back(void **state)
     (void)state;
     for (unsigned int kind = 0; kind < LIMIT_KINDS; kind++)
         for (unsigned int scope = SCOPE_ACCOUNT; scope <= SCOPE_LONG; scope++) {
-            struct clause c = full(REASON_OVER_LIMIT);
+            struct reason_clause c = full(REASON_OVER_LIMIT);
             c.limit = (enum limit_kind)kind;
             c.scope = (enum reason_scope)scope;
             struct reason r = alone(&c);
@@ -113,7 +113,7 @@ static void limits_of_all_kinds_and_scopes_come_back(void **state)
 static void facts_are_told_by_name(void **state)
 {
     (void)state;
-    struct clause c = full(REASON_CARD_HELD);
+    struct reason_clause c = full(REASON_GPU_HELD);
     struct reason r = alone(&c);
     auto_json json_t *j = reason_to_json(&r);
     auto_free char *text = json_dumps(j, JSON_COMPACT);
@@ -127,12 +127,14 @@ static void terms_of_a_dependency_are_one_sentence(void **state)
 {
     (void)state;
     struct reason r = { .count = 0 };
-    reason_add(&r, &(struct clause){ .code = REASON_DEPENDENCY });
-    reason_add(&r, &(struct clause){ .code = REASON_TO_COMPLETE, .job = 41, .text = "41_7" });
+    reason_add(&r, &(struct reason_clause){ .code = REASON_DEPENDENCY });
+    reason_add(&r,
+               &(struct reason_clause){ .code = REASON_TO_COMPLETE, .job = 41, .text = "41_7" });
     reason_add(
-        &r, &(struct clause){
+        &r, &(struct reason_clause){
                 .code = REASON_TO_START, .job = 42, .text = "42", .length_us = 10 * CLOCK_MINUTE });
-    reason_add(&r, &(struct clause){ .code = REASON_NAMESAKE, .job = 9, .text = "9", .count = 2 });
+    reason_add(
+        &r, &(struct reason_clause){ .code = REASON_SINGLETON, .job = 9, .text = "9", .count = 2 });
     auto_free char *all = said(&r);
     assert_string_equal(all, "waits for #41_7 to complete, #42 to start and 10 minutes more, #9 of "
                              "the same name to end and 2 more");
@@ -150,7 +152,7 @@ static void an_end_says_what_was_done_and_what_led_to_it(void **state)
 {
     (void)state;
     static const struct {
-        struct clause done, cause;
+        struct reason_clause done, cause;
         const char *words;
     } rows[] = {
         { { .code = REASON_CANCELLED, .user = "bert" }, { 0 }, "cancelled by bert" },
@@ -158,7 +160,7 @@ static void an_end_says_what_was_done_and_what_led_to_it(void **state)
           { .code = REASON_IDLE, .length_us = 10 * CLOCK_MINUTE, .text = "no process" },
           "cancelled: it was idle for 10m: no process" },
         { { .code = REASON_RETRIED },
-          { .code = REASON_CARD_FAILED, .gpu = 2, .count = 79 },
+          { .code = REASON_GPU_FAILED, .gpu = 2, .count = 79 },
           "tried again: gpu2 failed while it was running (XID 79)" },
         { { .code = REASON_PROGRAM_FAULT, .count = 31 },
           { 0 },
@@ -204,7 +206,7 @@ static void codes_of_later_versions_are_left_out(void **state)
                                     "card_free", "gpu", 1, "colour", 7);
     assert_int_equal(reason_from_json(j, &r, &e), 0);
     assert_int_equal(r.count, 1);
-    assert_int_equal(r.clauses[0].code, REASON_CARD_FREE);
+    assert_int_equal(r.clauses[0].code, REASON_GPU_FREE);
     auto_json json_t *bad = json_pack("[{s:s, s:s}]", "code", "card_free", "gpu", "one");
     assert_int_equal(reason_from_json(bad, &r, &e), -EINVAL);
     auto_json json_t *word = json_string("card_free");
@@ -216,7 +218,7 @@ static void a_list_that_is_full_takes_no_more(void **state)
     (void)state;
     struct reason r = { .count = 0 };
     for (uint64_t i = 0; i < 2 * REASON_CLAUSES_MAX; i++)
-        reason_add(&r, &(struct clause){ .code = REASON_CARD_FREE, .gpu = i });
+        reason_add(&r, &(struct reason_clause){ .code = REASON_GPU_FREE, .gpu = i });
     assert_int_equal(r.count, REASON_CLAUSES_MAX);
     assert_int_equal(r.clauses[REASON_CLAUSES_MAX - 1].gpu, REASON_CLAUSES_MAX - 1);
 }
@@ -224,7 +226,7 @@ static void a_list_that_is_full_takes_no_more(void **state)
 static void each_reader_has_his_own_time(void **state)
 {
     (void)state;
-    struct clause c = full(REASON_RESERVED), held = full(REASON_CARD_HELD);
+    struct reason_clause c = full(REASON_RESERVED), held = full(REASON_GPU_HELD);
     struct reason r = alone(&c);
     held.count = 0;
     reason_add(&r, &held);
@@ -236,12 +238,12 @@ static void each_reader_has_his_own_time(void **state)
     in_zone("UTC0", &r, "waits for 2 whole cards (a100): gpu3 until 2026-03-02 15:00 (#58 carol)");
 }
 
-static void a_pod_that_has_a_card_is_named(void **state)
+static void a_pod_that_has_a_gpu_is_named(void **state)
 {
     (void)state;
     struct holder pod = { .kind = HOLDER_LEASE, .lease_id = 7, .name = "ml/train/main" };
-    struct clause waits = full(REASON_RESERVED), held = full(REASON_CARD_HELD);
-    struct clause uses = full(REASON_USES);
+    struct reason_clause waits = full(REASON_RESERVED), held = full(REASON_GPU_HELD);
+    struct reason_clause uses = full(REASON_USES);
     held.holder = uses.holder = pod;
     held.until_wall_us = uses.until_wall_us = 0;
     held.count = 0;
@@ -270,7 +272,7 @@ int main(void)
         cmocka_unit_test(codes_of_later_versions_are_left_out),
         cmocka_unit_test(a_list_that_is_full_takes_no_more),
         cmocka_unit_test(each_reader_has_his_own_time),
-        cmocka_unit_test(a_pod_that_has_a_card_is_named),
+        cmocka_unit_test(a_pod_that_has_a_gpu_is_named),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -19,9 +19,9 @@ static struct metrics_holder who(void *arg, const struct holder *h)
                                     .idle_since_boot_us = idle_since };
 }
 
-static struct divvy_facts facts_of(const struct inventory *inv)
+static struct metrics_input facts_of(const struct inventory *inv)
 {
-    return (struct divvy_facts){ .now = now, .version = "1.2", .inventory = inv, .holder = who };
+    return (struct metrics_input){ .now = now, .version = "1.2", .inventory = inv, .holder = who };
 }
 
 static void assert_row(const struct text *page, const char *row)
@@ -47,15 +47,15 @@ static size_t rows_with(const struct text *page, const char *words)
 static void each_gpu_instance_has_one_row_to_be_joined(void **state)
 {
     (void)state;
-    AUTO(inventory) struct inventory inv = { .cards = NULL };
+    AUTO(inventory) struct inventory inv = { .gpus = NULL };
     AUTO(text) struct text page = TEXT_INIT;
-    struct inventory_card *c = inventory_add(&inv, board_a100_80());
-    struct divvy_facts f = facts_of(&inv);
-    (void)card_cut(c, "3g.40gb", 4, 0);
-    (void)card_cut(c, "2g.20gb", 0, 7);
-    (void)card_cut(c, "2g.20gb", 0, 8); /* a second compute instance of the same GPU instance */
+    struct inventory_gpu *c = inventory_add(&inv, gpu_model_a100_80());
+    struct metrics_input f = facts_of(&inv);
+    (void)gpu_cut(c, "3g.40gb", 4, 0);
+    (void)gpu_cut(c, "2g.20gb", 0, 7);
+    (void)gpu_cut(c, "2g.20gb", 0, 8); /* a second compute instance of the same GPU instance */
     (void)snprintf(c->slices[0].holder.user, sizeof c->slices[0].holder.user, "bert");
-    c->card.slices[1].ci = 1;
+    c->gpu.slices[1].ci = 1;
     divvy_metrics(&f, &page);
     assert_row(&page, "divvy_holder_info{" GPU0 "} 1");
     assert_int_equal(rows_with(&page, "divvy_holder_info{"), 3);
@@ -67,10 +67,10 @@ static void each_gpu_instance_has_one_row_to_be_joined(void **state)
 static void an_idle_hold_is_told_once_all_who_share_it_are_idle(void **state)
 {
     (void)state;
-    AUTO(inventory) struct inventory inv = { .cards = NULL };
+    AUTO(inventory) struct inventory inv = { .gpus = NULL };
     AUTO(text) struct text page = TEXT_INIT;
-    struct divvy_facts f = facts_of(&inv);
-    card_hold(inventory_add(&inv, board_a100_80()), 7, 0);
+    struct metrics_input f = facts_of(&inv);
+    gpu_hold(inventory_add(&inv, gpu_model_a100_80()), 7, 0);
     idle_since = 0;
     divvy_metrics(&f, &page);
     assert_null(strstr(page.buf, "divvy_idle_seconds{"));
@@ -80,26 +80,26 @@ static void an_idle_hold_is_told_once_all_who_share_it_are_idle(void **state)
     assert_row(&page, "divvy_idle_seconds{" GPU0 "} 90");
 }
 
-static void a_card_that_takes_nobody_says_why(void **state)
+static void a_gpu_that_takes_nobody_says_why(void **state)
 {
     (void)state;
-    AUTO(inventory) struct inventory inv = { .cards = NULL };
+    AUTO(inventory) struct inventory inv = { .gpus = NULL };
     AUTO(text) struct text page = TEXT_INIT;
-    struct divvy_facts f = facts_of(&inv);
-    inventory_add(&inv, board_a100_80())->card.health = CARD_LOST;
-    inventory_add(&inv, board_a100_80())->pool = POOL_SLURM;
+    struct metrics_input f = facts_of(&inv);
+    inventory_add(&inv, gpu_model_a100_80())->gpu.health = GPU_LOST;
+    inventory_add(&inv, gpu_model_a100_80())->pool = POOL_SLURM;
     divvy_metrics(&f, &page);
     assert_row(&page, "divvy_card_closed{" GPU0 ",reason=\"health\"} 1");
     assert_int_equal(rows_with(&page, "divvy_card_closed{"), 1);
 }
 
-static void a_shared_card_tells_what_is_promised_of_it_and_to_whom(void **state)
+static void a_shared_gpu_tells_what_is_promised_of_it_and_to_whom(void **state)
 {
     (void)state;
-    AUTO(inventory) struct inventory inv = { .cards = NULL };
+    AUTO(inventory) struct inventory inv = { .gpus = NULL };
     AUTO(text) struct text page = TEXT_INIT;
-    struct inventory_card *c = inventory_add(&inv, board_a100_80());
-    struct divvy_facts f = facts_of(&inv);
+    struct inventory_gpu *c = inventory_add(&inv, gpu_model_a100_80());
+    struct metrics_input f = facts_of(&inv);
     struct holder seven = { .kind = HOLDER_JOB, .job_id = 7 },
                   eight = { .kind = HOLDER_JOB, .job_id = 8 };
     c->mode = MODE_SHARED;
@@ -110,13 +110,13 @@ static void a_shared_card_tells_what_is_promised_of_it_and_to_whom(void **state)
     assert_non_null(strstr(page.buf, "job_id=\"7,8\"} 1"));
 }
 
-static void what_jobs_use_of_a_shared_card_is_told_if_it_is_known_of_all(void **state)
+static void what_jobs_use_of_a_shared_gpu_is_told_if_it_is_known_of_all(void **state)
 {
     (void)state;
-    AUTO(inventory) struct inventory inv = { .cards = NULL };
+    AUTO(inventory) struct inventory inv = { .gpus = NULL };
     AUTO(text) struct text some = TEXT_INIT, all = TEXT_INIT;
-    struct inventory_card *c = inventory_add(&inv, board_a100_80());
-    struct divvy_facts f = facts_of(&inv);
+    struct inventory_gpu *c = inventory_add(&inv, gpu_model_a100_80());
+    struct metrics_input f = facts_of(&inv);
     struct holder seven = { .kind = HOLDER_JOB, .job_id = 7 },
                   eight = { .kind = HOLDER_JOB, .job_id = 8 };
     c->mode = MODE_SHARED;
@@ -133,14 +133,14 @@ static void what_jobs_use_of_a_shared_card_is_told_if_it_is_known_of_all(void **
 static void who_is_ill_is_told_with_the_cause(void **state)
 {
     (void)state;
-    AUTO(inventory) struct inventory inv = { .cards = NULL };
+    AUTO(inventory) struct inventory inv = { .gpus = NULL };
     AUTO(text) struct text page = TEXT_INIT;
-    struct inventory_card *c = inventory_add(&inv, board_a100_80());
-    struct divvy_facts f = facts_of(&inv);
+    struct inventory_gpu *c = inventory_add(&inv, gpu_model_a100_80());
+    struct metrics_input f = facts_of(&inv);
     c->health = (struct health){ .state = HEALTH_DEGRADED, .cause = FAULT_REMAP_PENDING };
-    card_cut(c, "2g.20gb", 0, 7)->health =
+    gpu_cut(c, "2g.20gb", 0, 7)->health =
         (struct health){ .state = HEALTH_SICK, .cause = FAULT_XID, .number = 94 };
-    (void)card_cut(c, "3g.40gb", 4, 8);
+    (void)gpu_cut(c, "3g.40gb", 4, 8);
     divvy_metrics(&f, &page);
     assert_row(&page,
                "divvy_health_problem{" GPU0 ",state=\"degraded\",cause=\"remap_pending\"} 1");
@@ -149,22 +149,22 @@ static void who_is_ill_is_told_with_the_cause(void **state)
     assert_int_equal(rows_with(&page, "divvy_health_problem{"), 2);
 }
 
-static void strangers_are_told_by_the_longest_on_each_part(void **state)
+static void unmanaged_are_told_by_the_longest_on_each_part(void **state)
 {
     (void)state;
-    AUTO(inventory) struct inventory inv = { .cards = NULL };
+    AUTO(inventory) struct inventory inv = { .gpus = NULL };
     AUTO(text) struct text page = TEXT_INIT;
-    struct inventory_card *c = inventory_add(&inv, board_a100_80());
-    struct divvy_facts f = facts_of(&inv);
-    (void)card_cut(c, "2g.20gb", 0, 0);
-    (void)card_cut(c, "3g.40gb", 4, 0);
-    struct part part = part_of_slice(&c->card, &c->card.slices[0], 1);
-    const struct metrics_stranger strangers[] = {
+    struct inventory_gpu *c = inventory_add(&inv, gpu_model_a100_80());
+    struct metrics_input f = facts_of(&inv);
+    (void)gpu_cut(c, "2g.20gb", 0, 0);
+    (void)gpu_cut(c, "3g.40gb", 4, 0);
+    struct allocation part = allocation_of_slice(&c->gpu, &c->gpu.slices[0], 1);
+    const struct metrics_unmanaged unmanaged[] = {
         { .part = &part, .user = "bob", .since_boot_us = now.boot_us - CLOCK_SECOND },
         { .part = &part, .user = "alice", .since_boot_us = now.boot_us - CLOCK_MINUTE },
     };
-    f.strangers = strangers;
-    f.stranger_count = 2;
+    f.unmanaged = unmanaged;
+    f.unmanaged_count = 2;
     divvy_metrics(&f, &page);
     assert_row(&page, "divvy_stranger_seconds{" GPU0 ",GPU_I_ID=\"40\",user=\"bob,alice\"} 60");
     assert_int_equal(rows_with(&page, "divvy_stranger_seconds{"), 1);
@@ -175,15 +175,15 @@ static void strangers_are_told_by_the_longest_on_each_part(void **state)
 static void what_is_free_and_when_the_next_is(void **state)
 {
     (void)state;
-    AUTO(inventory) struct inventory inv = { .cards = NULL };
+    AUTO(inventory) struct inventory inv = { .gpus = NULL };
     AUTO(text) struct text page = TEXT_INIT;
-    const struct board b = board_a100_80();
-    const struct metrics_room rooms[] = {
-        { .board = &b, .next_boot_us = INT64_MAX },
-        { .board = &b, .profile = "1g.10gb", .free = 2, .next_boot_us = now.boot_us },
-        { .board = &b, .profile = "3g.40gb", .next_boot_us = now.boot_us + CLOCK_MINUTE },
+    const struct gpu_model b = gpu_model_a100_80();
+    const struct metrics_availability rooms[] = {
+        { .gpu_model = &b, .next_boot_us = INT64_MAX },
+        { .gpu_model = &b, .profile = "1g.10gb", .free = 2, .next_boot_us = now.boot_us },
+        { .gpu_model = &b, .profile = "3g.40gb", .next_boot_us = now.boot_us + CLOCK_MINUTE },
     };
-    struct divvy_facts f = facts_of(&inv);
+    struct metrics_input f = facts_of(&inv);
     f.rooms = rooms;
     f.room_count = 3;
     divvy_metrics(&f, &page);
@@ -204,15 +204,14 @@ static void many_accounts_are_a_few_rows_and_no_job_is_missing(void **state)
     static struct metrics_account accounts[MANY];
     static struct metrics_jobs jobs[2 * MANY];
     static char names[MANY][8];
-    AUTO(inventory) struct inventory inv = { .cards = NULL };
+    AUTO(inventory) struct inventory inv = { .gpus = NULL };
     AUTO(text) struct text page = TEXT_INIT;
-    struct divvy_facts f = facts_of(&inv);
+    struct metrics_input f = facts_of(&inv);
     for (size_t i = 0; i < MANY; i++) {
         (void)snprintf(names[i], sizeof names[i], "a%zu", i);
-        accounts[i] = (struct metrics_account){ .name = names[i],
-                                                .share = 0.001,
-                                                .used_card_us = (double)i * 1e6,
-                                                .jobs = i == 0 ? 5 : 0 };
+        accounts[i] = (struct metrics_account){
+            .name = names[i], .share = 0.001, .used_gpu_us = (double)i * 1e6, .jobs = i == 0 ? 5 : 0
+        };
         jobs[2 * i] = (struct metrics_jobs){ .account = names[i], .qos = "normal", .pending = 3 };
         jobs[2 * i + 1] = (struct metrics_jobs){ .account = names[i], .qos = "high", .running = 1 };
     }
@@ -233,11 +232,11 @@ static void many_accounts_are_a_few_rows_and_no_job_is_missing(void **state)
 static void leases_are_counted_by_who_asked(void **state)
 {
     (void)state;
-    AUTO(inventory) struct inventory inv = { .cards = NULL };
+    AUTO(inventory) struct inventory inv = { .gpus = NULL };
     AUTO(text) struct text page = TEXT_INIT;
     struct lease a = { .kind = "slurm" }, b = { .kind = "my-own-thing" }, c = { .kind = "slurm" };
     const struct lease *all[] = { &a, &b, &c };
-    struct divvy_facts f = facts_of(&inv);
+    struct metrics_input f = facts_of(&inv);
     f.leases = all;
     f.lease_count = 3;
     divvy_metrics(&f, &page);
@@ -248,14 +247,14 @@ static void leases_are_counted_by_who_asked(void **state)
 static void times_are_counted_by_size(void **state)
 {
     (void)state;
-    struct times t = { .sum_s = 0 };
-    times_add(&t, 100);
-    times_add(&t, 101);
-    times_add(&t, -5); /* the clock has no such */
-    times_add(&t, 60 * CLOCK_SECOND);
+    struct duration_histogram t = { .sum_s = 0 };
+    duration_histogram_add(&t, 100);
+    duration_histogram_add(&t, 101);
+    duration_histogram_add(&t, -5); /* the clock has no such */
+    duration_histogram_add(&t, 60 * CLOCK_SECOND);
     assert_int_equal(t.counts[0], 2);
     assert_int_equal(t.counts[1], 1);
-    assert_int_equal(t.counts[TIMES_BOUNDS], 1);
+    assert_int_equal(t.counts[DURATION_HISTOGRAM_BOUNDS], 1);
     assert_true(t.sum_s > 60.0002 && t.sum_s < 60.0003);
 }
 
@@ -264,11 +263,11 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(each_gpu_instance_has_one_row_to_be_joined),
         cmocka_unit_test(an_idle_hold_is_told_once_all_who_share_it_are_idle),
-        cmocka_unit_test(a_card_that_takes_nobody_says_why),
-        cmocka_unit_test(a_shared_card_tells_what_is_promised_of_it_and_to_whom),
-        cmocka_unit_test(what_jobs_use_of_a_shared_card_is_told_if_it_is_known_of_all),
+        cmocka_unit_test(a_gpu_that_takes_nobody_says_why),
+        cmocka_unit_test(a_shared_gpu_tells_what_is_promised_of_it_and_to_whom),
+        cmocka_unit_test(what_jobs_use_of_a_shared_gpu_is_told_if_it_is_known_of_all),
         cmocka_unit_test(who_is_ill_is_told_with_the_cause),
-        cmocka_unit_test(strangers_are_told_by_the_longest_on_each_part),
+        cmocka_unit_test(unmanaged_are_told_by_the_longest_on_each_part),
         cmocka_unit_test(what_is_free_and_when_the_next_is),
         cmocka_unit_test(many_accounts_are_a_few_rows_and_no_job_is_missing),
         cmocka_unit_test(leases_are_counted_by_who_asked),

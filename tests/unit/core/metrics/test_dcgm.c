@@ -22,18 +22,18 @@
 
 /* One card with a 3g.20gb that job 4711 has and an idle 1g.5gb, and one without slices. */
 static struct slice slices[2];
-static struct inventory_part parts[2];
-static struct inventory_card cards[2];
+static struct inventory_allocation parts[2];
+static struct inventory_gpu gpus[2];
 static struct inventory inv;
 
 static int set_up(void **state)
 {
     (void)state;
-    struct board b = { .name = "NVIDIA A100-SXM4-40GB",
-                       .activation = MIG_BY_RESET,
-                       .profile_count = 2,
-                       .profiles = { { .name = "3g.20gb", .id = 9 },
-                                     { .name = "1g.5gb", .id = 19 } } };
+    struct gpu_model b = { .name = "NVIDIA A100-SXM4-40GB",
+                           .activation = MIG_BY_RESET,
+                           .profile_count = 2,
+                           .profiles = { { .name = "3g.20gb", .id = 9 },
+                                         { .name = "1g.5gb", .id = 19 } } };
     slices[0] = (struct slice){ .gi = 1,
                                 .profile_id = 9,
                                 .mem_known = true,
@@ -48,32 +48,32 @@ static int set_up(void **state)
     parts[0].generation = 7;
     parts[1].generation = 8;
     parts[0].holder = (struct holder){ .kind = HOLDER_JOB, .job_id = 4711 };
-    memset(cards, 0, sizeof cards);
-    cards[0].card = (struct card){ .uuid = "GPU-1",
-                                   .bus_id = "00000000:07:00.0",
-                                   .board = b,
-                                   .mig_capable = true,
-                                   .mig_now = true,
-                                   .slices = slices,
-                                   .slice_count = 2,
-                                   .known = KNOW_POWER | KNOW_MEMORY,
-                                   .power_mw = 98123,
-                                   .mem_total_bytes = 40960 * MIB,
-                                   .xid_last = 31 };
-    cards[0].slices = parts;
-    cards[1].card = (struct card){ .uuid = "GPU-2",
-                                   .bus_id = "00000000:0F:00.0",
-                                   .index = 1,
-                                   .minor = 1,
-                                   .ordinal = 1,
-                                   .board = b,
-                                   .mig_capable = true,
-                                   .known = KNOW_POWER | KNOW_MEMORY | KNOW_LOAD,
-                                   .power_mw = 51000,
-                                   .load_percent = 7,
-                                   .mem_total_bytes = 40960 * MIB };
-    meters_set(&cards[1].card.meters, METER_MEM_RESERVED_BYTES, 571 * MIB);
-    inv = (struct inventory){ .driver_version = "535.309.01", .cards = cards, .card_count = 2 };
+    memset(gpus, 0, sizeof gpus);
+    gpus[0].gpu = (struct gpu){ .uuid = "GPU-1",
+                                .bus_id = "00000000:07:00.0",
+                                .gpu_model = b,
+                                .mig_capable = true,
+                                .mig_now = true,
+                                .slices = slices,
+                                .slice_count = 2,
+                                .known = KNOWN_POWER | KNOWN_MEMORY,
+                                .power_mw = 98123,
+                                .mem_total_bytes = 40960 * MIB,
+                                .xid_last = 31 };
+    gpus[0].slices = parts;
+    gpus[1].gpu = (struct gpu){ .uuid = "GPU-2",
+                                .bus_id = "00000000:0F:00.0",
+                                .index = 1,
+                                .minor = 1,
+                                .ordinal = 1,
+                                .gpu_model = b,
+                                .mig_capable = true,
+                                .known = KNOWN_POWER | KNOWN_MEMORY | KNOWN_LOAD,
+                                .power_mw = 51000,
+                                .load_percent = 7,
+                                .mem_total_bytes = 40960 * MIB };
+    telemetry_set(&gpus[1].gpu.meters, TELEMETRY_MEM_RESERVED_BYTES, 571 * MIB);
+    inv = (struct inventory){ .driver_version = "535.309.01", .gpus = gpus, .gpu_count = 2 };
     return 0;
 }
 
@@ -87,7 +87,7 @@ static uint64_t xid(void *arg, const char *uuid, uint64_t generation)
 static char *page(const char *hostname)
 {
     struct text t = TEXT_INIT;
-    struct dcgm_facts f = { .inventory = &inv, .hostname = hostname, .xid = xid };
+    struct dcgm_input f = { .inventory = &inv, .hostname = hostname, .xid = xid };
     dcgm_metrics(&f, &t);
     return text_take(&t);
 }
@@ -98,7 +98,7 @@ static void assert_has(const char *all, const char *lines)
         fail_msg("not there:\n%s\nin:\n%s", lines, all);
 }
 
-static void an_instance_has_its_memory_and_a_card_its_power(void **state)
+static void an_instance_has_its_memory_and_a_gpu_its_power(void **state)
 {
     (void)state;
     auto_free char *all = page("node1");
@@ -148,8 +148,8 @@ static void what_is_not_told_is_absent_and_named_first(void **state)
 static void ratios_of_instances_are_fractions(void **state)
 {
     (void)state;
-    cards[0].card.board.activation = MIG_IMMEDIATE; /* Hopper */
-    meters_set(&slices[0].meters, METER_GRAPHICS_PPM, 415000);
+    gpus[0].gpu.gpu_model.activation = MIG_IMMEDIATE; /* Hopper */
+    telemetry_set(&slices[0].meters, TELEMETRY_GRAPHICS_PPM, 415000);
     auto_free char *all = page("node1");
     assert_true(text_starts(all, "# HELP "));
     assert_has(all,
@@ -191,7 +191,7 @@ static void rows_name_each_slurm_job_and_pod_once(void **state)
     struct gpu_process on_slice = { .pid = 420, .gi = 1 };
     struct gpu_process on_whole[] = { { .pid = 770, .gi = NOT_AN_INSTANCE },
                                       { .pid = 771, .gi = NOT_AN_INSTANCE } };
-    struct dcgm_facts f = { .inventory = &inv,
+    struct dcgm_input f = { .inventory = &inv,
                             .hostname = "node1",
                             .xid = xid,
                             .holder = lease_holder,
@@ -199,8 +199,8 @@ static void rows_name_each_slurm_job_and_pod_once(void **state)
                             .holder_arg = leases };
     for (size_t i = 0; i < 2; i++) {
         parts[i].holder = (struct holder){ .kind = HOLDER_LEASE, .lease_id = i };
-        cards[i].card.processes = i ? on_whole : &on_slice;
-        cards[i].card.process_count = i + 1;
+        gpus[i].gpu.processes = i ? on_whole : &on_slice;
+        gpus[i].gpu.process_count = i + 1;
     }
     dcgm_metrics(&f, &t);
     assert_has(t.buf, "gauge\n" ROW ",hpc_job=\"42\"} 2086\n"
@@ -213,7 +213,7 @@ static void a_counters_file_selects_names_units_and_labels(void **state)
 {
     (void)state;
     AUTO(text) struct text t = TEXT_INIT, unsupported = TEXT_INIT;
-    struct dcgm_facts f = { .inventory = &inv, .xid = xid };
+    struct dcgm_input f = { .inventory = &inv, .xid = xid };
     const char *file = "  # comment\r\n\r\n"
                        "DCGM_FI_DEV_GPU_UTIL_RATIO ,\tgauge, \"Load, \"\"now\"\"\"\r\n"
                        "DCGM_FI_DEV_GPU_UTIL_RATIO, counter, repeated\n"
@@ -238,7 +238,7 @@ static void legacy_names_and_types_are_exported(void **state)
 {
     (void)state;
     AUTO(text) struct text t = TEXT_INIT;
-    struct dcgm_facts f = { .inventory = &inv, .xid = xid };
+    struct dcgm_input f = { .inventory = &inv, .xid = xid };
     const char *file = "dcgm_gpu_utilization, summary, Load\ndcgm_fb_used, histogram, Memory\n";
     assert_int_equal(dcgm_counters_parse("f", file, &f.counters, NULL), 0);
     dcgm_metrics(&f, &t);
@@ -272,7 +272,7 @@ static void a_bad_counters_file_is_refused_with_its_line(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup(an_instance_has_its_memory_and_a_card_its_power, set_up),
+        cmocka_unit_test_setup(an_instance_has_its_memory_and_a_gpu_its_power, set_up),
         cmocka_unit_test_setup(an_error_has_its_words, set_up),
         cmocka_unit_test_setup(what_is_not_told_is_absent_and_named_first, set_up),
         cmocka_unit_test_setup(ratios_of_instances_are_fractions, set_up),

@@ -13,38 +13,38 @@
 /* One A100 that gives slices: a 4g until 100, a 3g until 200, and now is 10. */
 static struct inventory inv;
 static const struct now now = { .boot_us = 10 };
-static struct place_kept kept;
+static struct reserved_capacity kept;
 static int64_t kept_from, kept_until, asked_for;
 
-static void hold(struct inventory_card *c, const char *profile, uint32_t start, int64_t until_us)
+static void hold(struct inventory_gpu *c, const char *profile, uint32_t start, int64_t until_us)
 {
-    card_cut(c, profile, start, 0)->holder =
+    gpu_cut(c, profile, start, 0)->holder =
         (struct holder){ .kind = HOLDER_JOB, .job_id = 1, .until_boot_us = until_us };
 }
 
-static int make_card(void **state)
+static int make_gpu(void **state)
 {
     (void)state;
-    inv = (struct inventory){ .cards = NULL };
-    struct inventory_card *c = inventory_add(&inv, board_a100_80());
+    inv = (struct inventory){ .gpus = NULL };
+    struct inventory_gpu *c = inventory_add(&inv, gpu_model_a100_80());
     c->mode = MODE_SLICES;
-    card_turn(c, true);
+    gpu_turn(c, true);
     hold(c, "4g.40gb", 0, 100);
     hold(c, "3g.40gb", 4, 200);
-    kept = (struct place_kept){ .whole = false };
+    kept = (struct reserved_capacity){ .whole = false };
     kept_from = kept_until = INT64_MAX;
     asked_for = 50;
     return 0;
 }
 
-static int end_card(void **state)
+static int end_gpu(void **state)
 {
     (void)state;
     inventory_done(&inv);
     return 0;
 }
 
-static const struct place_kept *keep(void *arg, int64_t at_boot_us)
+static const struct reserved_capacity *keep(void *arg, int64_t at_boot_us)
 {
     (void)arg;
     return at_boot_us < kept_until && at_boot_us + asked_for > kept_from ? &kept : NULL;
@@ -55,16 +55,16 @@ static int64_t earliest(const char *profile, int64_t before_us, char *ret_words,
 {
     struct request r = ask_slices(profile, 1);
     struct place_rules rules = { .bans = NULL };
-    struct place_ahead a = { .kept = keep, .also = &kept_until, .before_us = before_us };
+    struct place_lookahead a = { .kept = keep, .also = &kept_until, .before_us = before_us };
     a.also_count = kept_until < INT64_MAX;
-    struct place place;
+    struct placement place;
     int64_t when;
     AUTO(text) struct text t = TEXT_INIT;
     if (!place_earliest(&inv, &r, &rules, now, &a, &place, &when))
         return -1;
-    place_add_text(&t, &place);
+    placement_add_text(&t, &place);
     (void)snprintf(ret_words, size, "%s", t.buf);
-    place_done(&place);
+    placement_done(&place);
     return when;
 }
 
@@ -113,7 +113,7 @@ static void who_has_no_limit_is_never_out_of_the_way(void **state)
 {
     (void)state;
     char words[64];
-    inv.cards[0].slices[1].holder.until_boot_us = 0;
+    inv.gpus[0].slices[1].holder.until_boot_us = 0;
     assert_int_equal(earliest("7g.80gb", INT64_MAX, words, sizeof words), -1);
 }
 
@@ -121,23 +121,23 @@ static void who_is_past_his_limit_may_go_any_moment(void **state)
 {
     (void)state;
     char words[64];
-    inv.cards[0].slices[0].holder.until_boot_us = 5;
+    inv.gpus[0].slices[0].holder.until_boot_us = 5;
     assert_int_equal(earliest("4g.40gb", INT64_MAX, words, sizeof words), now.boot_us);
 }
 
 static void moments_are_now_and_when_limits_end(void **state)
 {
     (void)state;
-    AUTO(moments) struct moments m = moments_list(&inv, NULL, now);
+    AUTO(release_times) struct release_times m = release_times_list(&inv, NULL, now);
     static const int64_t expected[] = { 10, 100, 200 };
     assert_int_equal(m.count, 3);
     assert_memory_equal(m.list, expected, sizeof expected);
-    static const enum card_ban ban = BAN_ALL;
-    AUTO(moments) struct moments none = moments_list(&inv, &ban, now);
+    static const enum gpu_restriction ban = RESTRICT_ALL;
+    AUTO(release_times) struct release_times none = release_times_list(&inv, &ban, now);
     assert_int_equal(none.count, 1);
 }
 
-#define EARLIEST(name) cmocka_unit_test_setup_teardown(name, make_card, end_card)
+#define EARLIEST(name) cmocka_unit_test_setup_teardown(name, make_gpu, end_gpu)
 
 int main(void)
 {

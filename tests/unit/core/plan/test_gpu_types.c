@@ -13,35 +13,35 @@
 
 static const struct now now = { .boot_us = CLOCK_HOUR };
 
-static struct board board_h100(void)
+static struct gpu_model gpu_model_h100(void)
 {
-    return board_of("NVIDIA H100 80GB HBM3", MIG_IMMEDIATE, 80, 8, 7, a100_80_rows, 7);
+    return gpu_model_of("NVIDIA H100 80GB HBM3", MIG_IMMEDIATE, 80, 8, 7, a100_80_rows, 7);
 }
 
 /* gpu0 and gpu1 are A100, gpu2 and gpu3 RTX 4090. */
 static void make_mixed(struct inventory *inv)
 {
-    *inv = (struct inventory){ .cards = NULL };
-    inventory_add(inv, board_a100_80());
-    inventory_add(inv, board_a100_80());
-    inventory_add(inv, board_rtx4090());
-    inventory_add(inv, board_rtx4090());
+    *inv = (struct inventory){ .gpus = NULL };
+    inventory_add(inv, gpu_model_a100_80());
+    inventory_add(inv, gpu_model_a100_80());
+    inventory_add(inv, gpu_model_rtx4090());
+    inventory_add(inv, gpu_model_rtx4090());
 }
 
-static struct request named(struct request r, const char *card)
+static struct request named(struct request r, const char *gpu)
 {
-    snprintf(r.card, sizeof r.card, "%s", card);
+    snprintf(r.gpu, sizeof r.gpu, "%s", gpu);
     return r;
 }
 
-static struct request cards(uint32_t count)
+static struct request gpus(uint32_t count)
 {
-    return (struct request){ .kind = REQUEST_CARDS, .count = count };
+    return (struct request){ .kind = REQUEST_GPUS, .count = count };
 }
 
 static struct request need(uint64_t gib)
 {
-    return (struct request){ .kind = REQUEST_NEED, .count = 1, .mem_bytes = gib * GIB };
+    return (struct request){ .kind = REQUEST_BY_SIZE, .count = 1, .mem_bytes = gib * GIB };
 }
 
 static struct request slices(const char *profile, uint32_t count)
@@ -57,7 +57,7 @@ static enum place_verdict possible(const struct inventory *inv, const struct req
     struct reason why;
     enum place_verdict verdict = place_possible(inv, r, NULL, &why);
     if (verdict == PLACE_NEVER)
-        (void)words_set_err(e, -EINVAL, &why, inv->now); /* read from e */
+        (void)format_reason_to_err(e, -EINVAL, &why, inv->now); /* read from e */
     return verdict;
 }
 
@@ -65,15 +65,15 @@ static enum place_verdict possible(const struct inventory *inv, const struct req
 static void goes(const struct inventory *inv, struct request r, const char *expected)
 {
     AUTO(text) struct text t = TEXT_INIT;
-    struct place place = { .items = NULL };
+    struct placement place = { .items = NULL };
     struct plan plan = PLAN_INIT;
     struct reason why;
     if (place_request(inv, &r, NULL, &place, &plan, &why) == PLACE_NOW)
-        place_add_text(&t, &place);
+        placement_add_text(&t, &place);
     else
-        words_add_reason(&t, &why, inv->now);
+        format_reason(&t, &why, inv->now);
     assert_string_equal(t.buf, expected);
-    place_done(&place);
+    placement_done(&place);
     plan_done(&plan);
 }
 
@@ -82,14 +82,14 @@ static void one_model_is_preferred_to_a_free_mix(void **state)
     (void)state;
     struct inventory inv;
     make_mixed(&inv);
-    goes(&inv, cards(2), "gpu0, gpu1");
-    card_hold(&inv.cards[1], 7, 0);
-    goes(&inv, cards(2), "gpu2, gpu3");
-    card_hold(&inv.cards[3], 8, 0);
-    goes(&inv, cards(2),
+    goes(&inv, gpus(2), "gpu0, gpu1");
+    gpu_hold(&inv.gpus[1], 7, 0);
+    goes(&inv, gpus(2), "gpu2, gpu3");
+    gpu_hold(&inv.gpus[3], 8, 0);
+    goes(&inv, gpus(2),
          "waits for 2 whole cards of one kind (1 free now): gpu1 is held by #7 carol; gpu3 is "
          "held by #8 carol");
-    goes(&inv, cards(1), "gpu0");
+    goes(&inv, gpus(1), "gpu0");
     inventory_done(&inv);
 }
 
@@ -98,13 +98,13 @@ static void models_are_mixed_when_no_model_has_enough(void **state)
     (void)state;
     struct inventory inv;
     make_mixed(&inv);
-    goes(&inv, cards(3), "gpu0, gpu1, gpu2");
-    goes(&inv, cards(5),
+    goes(&inv, gpus(3), "gpu0, gpu1, gpu2");
+    goes(&inv, gpus(5),
          "this server gives 4 whole cards to jobs, not 5; several slices cannot be used as one "
          "card");
-    card_hold(&inv.cards[1], 7, 0);
-    goes(&inv, cards(3), "gpu0, gpu2, gpu3");
-    goes(&inv, cards(4), "waits for 4 whole cards (3 free now): gpu1 is held by #7 carol");
+    gpu_hold(&inv.gpus[1], 7, 0);
+    goes(&inv, gpus(3), "gpu0, gpu2, gpu3");
+    goes(&inv, gpus(4), "waits for 4 whole cards (3 free now): gpu1 is held by #7 carol");
     inventory_done(&inv);
 }
 
@@ -112,12 +112,12 @@ static void the_default_model_does_not_cause_a_mix(void **state)
 {
     (void)state;
     struct inventory inv;
-    struct request r = cards(2);
+    struct request r = gpus(2);
     make_mixed(&inv);
-    snprintf(inv.cards[1].card.board.name, sizeof inv.cards[1].card.board.name,
+    snprintf(inv.gpus[1].gpu.gpu_model.name, sizeof inv.gpus[1].gpu.gpu_model.name,
              "NVIDIA A100 80GB PCIe");
     goes(&inv, named(r, "a100"), "gpu0, gpu1");
-    place_default(&inv, "a100", &r);
+    place_apply_default_type(&inv, "a100", &r);
     goes(&inv, r, "gpu2, gpu3");
     inventory_done(&inv);
 }
@@ -127,34 +127,34 @@ static void more_than_there_are_of_one_kind_is_refused(void **state)
     (void)state;
     struct inventory inv;
     struct err e = ERR_INIT;
-    struct request r = named(cards(3), "a100,rtx4090");
+    struct request r = named(gpus(3), "a100,rtx4090");
     make_mixed(&inv);
     assert_int_equal(possible(&inv, &r, &e), PLACE_NEVER);
     assert_string_equal(e.text,
                         "this server gives at most 2 whole cards of one kind to a job, not 3 (2 x "
                         "A100-SXM4-80GB, 2 x GeForce RTX 4090); a list in --card selects one of "
                         "its models; omit --card to allow a mix");
-    r = named(cards(2), "a100");
+    r = named(gpus(2), "a100");
     assert_int_equal(possible(&inv, &r, &e), PLACE_LATER);
     inventory_done(&inv);
 }
 
-static void a_job_gets_the_card_that_it_names(void **state)
+static void a_job_gets_the_gpu_that_it_names(void **state)
 {
     (void)state;
     struct inventory inv;
     make_mixed(&inv);
-    goes(&inv, named(cards(1), "rtx4090"), "gpu2");
-    goes(&inv, named(cards(2), "RTX_4090"), "gpu2, gpu3");
-    goes(&inv, named(cards(1), "h100"),
+    goes(&inv, named(gpus(1), "rtx4090"), "gpu2");
+    goes(&inv, named(gpus(2), "RTX_4090"), "gpu2, gpu3");
+    goes(&inv, named(gpus(1), "h100"),
          "no card here is called h100; there is A100-SXM4-80GB, GeForce RTX 4090");
-    goes(&inv, named(cards(3), "a100"),
+    goes(&inv, named(gpus(3), "a100"),
          "this server gives 2 whole cards called a100 to jobs, not 3; several slices cannot be "
          "used as one card");
     goes(&inv, named(slices("1g.10gb", 1), "a100"), "gpu0/1g.10gb@6");
-    card_hold(&inv.cards[2], 7, 0);
-    card_hold(&inv.cards[3], 7, 0);
-    goes(&inv, named(cards(1), "4090"),
+    gpu_hold(&inv.gpus[2], 7, 0);
+    gpu_hold(&inv.gpus[3], 7, 0);
+    goes(&inv, named(gpus(1), "4090"),
          "waits for 1 whole card (4090): gpu2 is held by #7 carol; gpu3 is held by #7 carol");
     inventory_done(&inv);
 }
@@ -164,45 +164,45 @@ static void of_several_named_the_smallest_that_is_free_is_taken(void **state)
     (void)state;
     struct inventory inv;
     make_mixed(&inv);
-    goes(&inv, named(cards(1), "a100,rtx4090"), "gpu2");
-    card_hold(&inv.cards[2], 7, 0);
-    goes(&inv, named(cards(1), "a100,rtx4090"), "gpu3");
-    goes(&inv, named(cards(2), "a100,rtx4090"), "gpu0, gpu1");
+    goes(&inv, named(gpus(1), "a100,rtx4090"), "gpu2");
+    gpu_hold(&inv.gpus[2], 7, 0);
+    goes(&inv, named(gpus(1), "a100,rtx4090"), "gpu3");
+    goes(&inv, named(gpus(2), "a100,rtx4090"), "gpu0, gpu1");
     inventory_done(&inv);
 }
 
-static struct inventory_card *add_whole(struct inventory *inv, struct board b)
+static struct inventory_gpu *add_whole(struct inventory *inv, struct gpu_model b)
 {
-    struct inventory_card *c = inventory_add(inv, b);
+    struct inventory_gpu *c = inventory_add(inv, b);
     c->mode = MODE_WHOLE;
     return c;
 }
 
-static void a_small_need_leaves_the_large_card_alone(void **state)
+static void a_small_need_leaves_the_large_gpu_alone(void **state)
 {
     (void)state;
-    struct inventory inv = { .cards = NULL };
-    (void)add_whole(&inv, board_a100_80());
-    (void)add_whole(&inv, board_rtx4090());
+    struct inventory inv = { .gpus = NULL };
+    (void)add_whole(&inv, gpu_model_a100_80());
+    (void)add_whole(&inv, gpu_model_rtx4090());
     goes(&inv, need(10), "gpu1");
     goes(&inv, need(30), "gpu0");
-    card_hold(&inv.cards[1], 7, 0);
+    gpu_hold(&inv.gpus[1], 7, 0);
     goes(&inv, need(10), "gpu0");
     inventory_done(&inv);
 }
 
-static void a_need_takes_the_smallest_part_of_any_card(void **state)
+static void a_need_takes_the_smallest_part_of_any_gpu(void **state)
 {
     (void)state;
-    struct inventory inv = { .cards = NULL };
-    inventory_add(&inv, board_a100_80());
-    inventory_add(&inv, board_a30());
+    struct inventory inv = { .gpus = NULL };
+    inventory_add(&inv, gpu_model_a100_80());
+    inventory_add(&inv, gpu_model_a30());
     goes(&inv, need(10), "gpu0/1g.10gb@6");
     goes(&inv, need(5), "gpu0/1g.10gb@6");
-    card_hold(&inv.cards[0], 8, 0);
+    gpu_hold(&inv.gpus[0], 8, 0);
     goes(&inv, need(10), "gpu1/2g.12gb@0");
-    card_hold(&inv.cards[1], 7, 0);
-    inventory_add(&inv, board_rtx4090());
+    gpu_hold(&inv.gpus[1], 7, 0);
+    inventory_add(&inv, gpu_model_rtx4090());
     goes(&inv, need(10),
          "waits for 10.0 GiB: gpu0 is held by #8 carol; gpu1 is held by #7 carol; gpu2 is free, "
          "but only as a whole, and a part of a card is enough");
@@ -212,9 +212,9 @@ static void a_need_takes_the_smallest_part_of_any_card(void **state)
 static void all_tasks_are_on_one_kind(void **state)
 {
     (void)state;
-    struct inventory inv = { .cards = NULL };
-    inventory_add(&inv, board_h100());
-    inventory_add(&inv, board_a100_80());
+    struct inventory inv = { .gpus = NULL };
+    inventory_add(&inv, gpu_model_h100());
+    inventory_add(&inv, gpu_model_a100_80());
     struct request r = named(slices("3g.40gb", 3), "a100,h100");
     struct err e = ERR_INIT;
     assert_int_equal(possible(&inv, &r, &e), PLACE_NEVER);
@@ -222,7 +222,7 @@ static void all_tasks_are_on_one_kind(void **state)
         e.text, "this server has room for 2 x 3g.40gb (a100,h100) at a time (gpu0, gpu1), not "
                 "3; ask for fewer. All tasks of a job run on one kind of card");
     goes(&inv, slices("3g.40gb", 3), "gpu0/3g.40gb@4, gpu0/3g.40gb@0, gpu1/3g.40gb@4");
-    inventory_add(&inv, board_a100_80());
+    inventory_add(&inv, gpu_model_a100_80());
     goes(&inv, slices("3g.40gb", 3), "gpu1/3g.40gb@4, gpu1/3g.40gb@0, gpu2/3g.40gb@4");
     goes(&inv, slices("3g.40gb", 2), "gpu0/3g.40gb@4, gpu0/3g.40gb@0");
     inventory_done(&inv);
@@ -234,17 +234,17 @@ static void the_kind_that_is_free_first_is_waited_for(void **state)
     struct inventory inv;
     size_t list[4];
     int64_t when;
-    struct request r = cards(2);
+    struct request r = gpus(2);
     make_mixed(&inv);
-    card_hold(&inv.cards[0], 7, now.boot_us + 30 * CLOCK_MINUTE);
-    card_hold(&inv.cards[2], 8, now.boot_us + 10 * CLOCK_MINUTE);
-    card_hold(&inv.cards[3], 9, now.boot_us + 20 * CLOCK_MINUTE);
-    assert_int_equal(place_soonest(&inv, &r, NULL, now, list, &when), 2);
+    gpu_hold(&inv.gpus[0], 7, now.boot_us + 30 * CLOCK_MINUTE);
+    gpu_hold(&inv.gpus[2], 8, now.boot_us + 10 * CLOCK_MINUTE);
+    gpu_hold(&inv.gpus[3], 9, now.boot_us + 20 * CLOCK_MINUTE);
+    assert_int_equal(place_soonest_gpus(&inv, &r, NULL, now, list, &when), 2);
     assert_int_equal(when, now.boot_us + 20 * CLOCK_MINUTE);
     assert_int_equal(list[0], 2);
     assert_int_equal(list[1], 3);
     r = named(r, "a100");
-    assert_int_equal(place_soonest(&inv, &r, NULL, now, list, &when), 2);
+    assert_int_equal(place_soonest_gpus(&inv, &r, NULL, now, list, &when), 2);
     assert_int_equal(when, now.boot_us + 30 * CLOCK_MINUTE);
     assert_int_equal(list[0], 0);
     inventory_done(&inv);
@@ -254,34 +254,34 @@ static void the_kinds_that_could_serve_are_told(void **state)
 {
     (void)state;
     struct inventory inv;
-    const struct board *b[4];
-    struct request one = cards(1), slice = slices("2g.20gb", 1), three = cards(3);
+    const struct gpu_model *b[4];
+    struct request one = gpus(1), slice = slices("2g.20gb", 1), three = gpus(3);
     make_mixed(&inv);
-    assert_int_equal(place_kinds(&inv, &one, b), 2);
+    assert_int_equal(place_list_gpu_types(&inv, &one, b), 2);
     assert_string_equal(b[0]->name, "NVIDIA GeForce RTX 4090");
-    assert_int_equal(place_kinds(&inv, &slice, b), 1);
+    assert_int_equal(place_list_gpu_types(&inv, &slice, b), 1);
     assert_string_equal(b[0]->name, "NVIDIA A100-SXM4-80GB");
-    assert_int_equal(place_kinds(&inv, &three, b), 0);
+    assert_int_equal(place_list_gpu_types(&inv, &three, b), 0);
     inventory_done(&inv);
 }
 
-static void the_usual_card_is_for_those_that_it_can_serve(void **state)
+static void the_usual_gpu_is_for_those_that_it_can_serve(void **state)
 {
     (void)state;
     struct inventory inv;
     make_mixed(&inv);
-    struct request r = cards(2);
-    place_default(&inv, "rtx4090", &r);
-    assert_string_equal(r.card, "rtx4090");
+    struct request r = gpus(2);
+    place_apply_default_type(&inv, "rtx4090", &r);
+    assert_string_equal(r.gpu, "rtx4090");
     r = slices("2g.20gb", 1);
-    place_default(&inv, "rtx4090", &r);
-    assert_string_equal(r.card, "");
-    r = named(cards(1), "a100");
-    place_default(&inv, "rtx4090", &r);
-    assert_string_equal(r.card, "a100");
-    r = cards(1);
-    place_default(&inv, NULL, &r);
-    assert_string_equal(r.card, "");
+    place_apply_default_type(&inv, "rtx4090", &r);
+    assert_string_equal(r.gpu, "");
+    r = named(gpus(1), "a100");
+    place_apply_default_type(&inv, "rtx4090", &r);
+    assert_string_equal(r.gpu, "a100");
+    r = gpus(1);
+    place_apply_default_type(&inv, NULL, &r);
+    assert_string_equal(r.gpu, "");
     inventory_done(&inv);
 }
 
@@ -292,14 +292,14 @@ int main(void)
         cmocka_unit_test(models_are_mixed_when_no_model_has_enough),
         cmocka_unit_test(the_default_model_does_not_cause_a_mix),
         cmocka_unit_test(more_than_there_are_of_one_kind_is_refused),
-        cmocka_unit_test(a_job_gets_the_card_that_it_names),
+        cmocka_unit_test(a_job_gets_the_gpu_that_it_names),
         cmocka_unit_test(of_several_named_the_smallest_that_is_free_is_taken),
-        cmocka_unit_test(a_small_need_leaves_the_large_card_alone),
-        cmocka_unit_test(a_need_takes_the_smallest_part_of_any_card),
+        cmocka_unit_test(a_small_need_leaves_the_large_gpu_alone),
+        cmocka_unit_test(a_need_takes_the_smallest_part_of_any_gpu),
         cmocka_unit_test(all_tasks_are_on_one_kind),
         cmocka_unit_test(the_kind_that_is_free_first_is_waited_for),
         cmocka_unit_test(the_kinds_that_could_serve_are_told),
-        cmocka_unit_test(the_usual_card_is_for_those_that_it_can_serve),
+        cmocka_unit_test(the_usual_gpu_is_for_those_that_it_can_serve),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -10,15 +10,15 @@
 #include "core/plan/occupancy.h"
 #include "core/messages/reason.h"
 
-static void becomes(const struct inventory_card *c, const char *wish, const char *expected)
+static void becomes(const struct inventory_gpu *c, const char *wish, const char *expected)
 {
     AUTO(layout_change) struct layout_change ch = LAYOUT_CHANGE_INIT;
-    struct inventory_card after;
+    struct inventory_gpu after;
     layouts_plan(c, wish, &ch);
     if (ch.verdict > LAYOUT_TO_DO)
-        fail_msg("%s: %s", wish, reason_first_word(&ch.refusal));
+        fail_msg("%s: %s", wish, reason_first_code_name(&ch.refusal));
     layouts_after(c, &ch.steps, &after);
-    auto_free char *text = layouts_text(&after.card);
+    auto_free char *text = layouts_text(&after.gpu);
     assert_string_equal(text, expected);
     AUTO(layout_change) struct layout_change again = LAYOUT_CHANGE_INIT;
     layouts_plan(&after, wish, &again);
@@ -27,12 +27,12 @@ static void becomes(const struct inventory_card *c, const char *wish, const char
     layouts_after_done(&after);
 }
 
-static void refuses(const struct inventory_card *c, const char *wish, enum layout_verdict verdict,
+static void refuses(const struct inventory_gpu *c, const char *wish, enum layout_verdict verdict,
                     const char *why, const char *nearest)
 {
     AUTO(layout_change) struct layout_change ch = LAYOUT_CHANGE_INIT;
     layouts_plan(c, wish, &ch);
-    words_fit_reason(ch.why, sizeof ch.why, &ch.refusal, clock_now());
+    format_reason_to_buffer(ch.why, sizeof ch.why, &ch.refusal, clock_now());
     assert_string_equal(ch.why, why);
     assert_string_equal(ch.nearest, nearest);
     assert_int_equal(ch.verdict, verdict);
@@ -42,10 +42,10 @@ static void refuses(const struct inventory_card *c, const char *wish, enum layou
 static void an_unknown_profile_is_invalid_and_the_real_ones_are_listed(void **state)
 {
     (void)state;
-    AUTO(inventory) struct inventory inv = { .cards = NULL };
-    struct inventory_card *c = layouts_card(&inv, "a100-80gb");
+    AUTO(inventory) struct inventory inv = { .gpus = NULL };
+    struct inventory_gpu *c = layouts_gpu(&inv, "a100-80gb");
     for (uint32_t at = 0; at < 7; at++)
-        (void)card_cut(c, "1g.10gb", at, 0);
+        (void)gpu_cut(c, "1g.10gb", at, 0);
     refuses(c, "slices: {1g.5gb: 7}", LAYOUT_INVALID,
             "this card has no 1g.5gb; A100-SXM4-80GB has 1g.10gb, 1g.10gb+me, 1g.20gb, 2g.20gb, "
             "3g.40gb, 4g.40gb, 7g.80gb. Nearest: 1g.10gb",
@@ -57,12 +57,12 @@ static void an_unknown_profile_is_invalid_and_the_real_ones_are_listed(void **st
 static void what_is_busy_stays(void **state)
 {
     (void)state;
-    AUTO(inventory) struct inventory inv = { .cards = NULL };
-    struct inventory_card *c = layouts_card(&inv, "a100-40gb");
-    (void)card_cut(c, "1g.5gb", 2, 41);
-    (void)card_cut(c, "2g.10gb", 0, 0);
-    (void)card_cut(c, "3g.20gb", 4, 0);
-    uint32_t gi = c->card.slices[1].gi;
+    AUTO(inventory) struct inventory inv = { .gpus = NULL };
+    struct inventory_gpu *c = layouts_gpu(&inv, "a100-40gb");
+    (void)gpu_cut(c, "1g.5gb", 2, 41);
+    (void)gpu_cut(c, "2g.10gb", 0, 0);
+    (void)gpu_cut(c, "3g.20gb", 4, 0);
+    uint32_t gi = c->gpu.slices[1].gi;
     AUTO(layout_change) struct layout_change ch = LAYOUT_CHANGE_INIT;
     layouts_plan(c, "slices: {1g.5gb: 7}", &ch);
     assert_int_equal(ch.verdict, LAYOUT_TO_DO);
@@ -90,8 +90,8 @@ static void the_order_of_a_wish_means_nothing(void **state)
                                           "1g.5gb, 2g.10gb, 1g.5gb, 3g.20gb",
                                           "2g.10gb, 3g.20gb, 1g.5gb, 1g.5gb",
                                           "1g.5gb, 3g.20gb, 2g.10gb, 1g.5gb" };
-    AUTO(inventory) struct inventory inv = { .cards = NULL };
-    struct inventory_card *c = layouts_card(&inv, "a100-40gb");
+    AUTO(inventory) struct inventory inv = { .gpus = NULL };
+    struct inventory_gpu *c = layouts_gpu(&inv, "a100-40gb");
     for (size_t i = 0; i < sizeof orders / sizeof *orders; i++) {
         auto_free char *wish = text_fmt("slices: [%s]", orders[i]);
         becomes(c, wish, "2g.10gb@0 1g.5gb@2 1g.5gb@3 3g.20gb@4");
@@ -100,11 +100,11 @@ static void the_order_of_a_wish_means_nothing(void **state)
     becomes(c, "slices: [4g.20gb, 3g.20gb]", "4g.20gb@0 3g.20gb@4");
 }
 
-static void sums_beyond_the_card_are_told(void **state)
+static void sums_beyond_the_gpu_are_told(void **state)
 {
     (void)state;
-    AUTO(inventory) struct inventory inv = { .cards = NULL };
-    struct inventory_card *c = layouts_card(&inv, "a100-40gb");
+    AUTO(inventory) struct inventory inv = { .gpus = NULL };
+    struct inventory_gpu *c = layouts_gpu(&inv, "a100-40gb");
     refuses(c, "slices: {1g.10gb: 4, 1g.5gb: 3}", LAYOUT_IMPOSSIBLE,
             "4×1g.10gb + 3×1g.5gb: needs 11 of 8 memory units", "3×1g.10gb + 2×1g.5gb");
     refuses(c, "slices: {4g.20gb: 1, 2g.10gb: 1, 1g.5gb: 2}", LAYOUT_IMPOSSIBLE,
@@ -129,8 +129,8 @@ static void sums_beyond_the_card_are_told(void **state)
 static void all_engines_count(void **state)
 {
     (void)state;
-    AUTO(inventory) struct inventory inv = { .cards = NULL };
-    struct inventory_card *c = layouts_card(&inv, "rtx-pro-6000");
+    AUTO(inventory) struct inventory inv = { .gpus = NULL };
+    struct inventory_gpu *c = layouts_gpu(&inv, "rtx-pro-6000");
     AUTO(layout_change) struct layout_change ch = LAYOUT_CHANGE_INIT;
     layouts_plan(c, "slices: [1g.24gb+me.all, 1g.24gb-me, 1g.24gb-me, 1g.24gb-me]", &ch);
     assert_int_equal(ch.verdict, LAYOUT_TO_DO);
@@ -141,18 +141,18 @@ static void all_engines_count(void **state)
 static void other_spellings_are_understood_with_a_warning(void **state)
 {
     (void)state;
-    AUTO(inventory) struct inventory inv = { .cards = NULL };
-    struct inventory_card *c = layouts_card(&inv, "a100-80gb");
+    AUTO(inventory) struct inventory inv = { .gpus = NULL };
+    struct inventory_gpu *c = layouts_gpu(&inv, "a100-80gb");
     AUTO(layout_change) struct layout_change ch = LAYOUT_CHANGE_INIT;
     layouts_plan(c, "slices: [7g.79gb]", &ch);
     assert_int_equal(ch.verdict, LAYOUT_TO_DO);
     assert_string_equal(ch.warning, "7g.79gb is called 7g.80gb here");
     assert_string_equal(ch.steps.steps[0].profile, "7g.80gb");
     becomes(c, "slices: [MIG 3G.39GB]", "3g.40gb@4");
-    c = layouts_card(&inv, "gb200-186gb"); /* called so before it was for sale */
+    c = layouts_gpu(&inv, "gb200-186gb"); /* called so before it was for sale */
     becomes(c, "slices: [3g.95gb, 4g.95gb]", "4g.93gb@0 3g.93gb@4");
     becomes(c, "slices: [7g.189gb]", "7g.186gb@0");
-    c = layouts_card(&inv, "b200-180gb");
+    c = layouts_gpu(&inv, "b200-180gb");
     AUTO(layout_change) struct layout_change other = LAYOUT_CHANGE_INIT;
     layouts_plan(c, "slices: [7g.189gb]", &other);
     assert_int_equal(other.verdict, LAYOUT_INVALID);
@@ -161,8 +161,8 @@ static void other_spellings_are_understood_with_a_warning(void **state)
 static void parts_share_a_gpu_instance(void **state)
 {
     (void)state;
-    AUTO(inventory) struct inventory inv = { .cards = NULL };
-    struct inventory_card *c = layouts_card(&inv, "a100-80gb");
+    AUTO(inventory) struct inventory inv = { .gpus = NULL };
+    struct inventory_gpu *c = layouts_gpu(&inv, "a100-80gb");
     becomes(c, "slices: {1c.3g.40gb: 3}", "1c.3g.40gb@4.0 1c.3g.40gb@4.1 1c.3g.40gb@4.2");
     becomes(c, "slices: {1c.3g.40gb: 2, 2c.3g.40gb: 2}",
             "2c.3g.40gb@0.0 1c.3g.40gb@0.2 2c.3g.40gb@4.0 1c.3g.40gb@4.2");
@@ -178,17 +178,17 @@ static void parts_share_a_gpu_instance(void **state)
 static void an_instance_without_a_compute_instance_is_completed(void **state)
 {
     (void)state;
-    AUTO(inventory) struct inventory inv = { .cards = NULL };
-    struct inventory_card *c = layouts_card(&inv, "a100-80gb");
-    (void)card_cut(c, "2g.20gb", 2, 0);
-    c->card.slices[0].ci = NOT_AN_INSTANCE;
-    c->card.slices[0].ci_slices = 0;
-    c->card.slices[0].full = false;
+    AUTO(inventory) struct inventory inv = { .gpus = NULL };
+    struct inventory_gpu *c = layouts_gpu(&inv, "a100-80gb");
+    (void)gpu_cut(c, "2g.20gb", 2, 0);
+    c->gpu.slices[0].ci = NOT_AN_INSTANCE;
+    c->gpu.slices[0].ci_slices = 0;
+    c->gpu.slices[0].full = false;
     AUTO(layout_change) struct layout_change ch = LAYOUT_CHANGE_INIT;
     layouts_plan(c, "slices: [2g.20gb]", &ch);
     assert_int_equal(ch.steps.count, 1);
     assert_int_equal(ch.steps.steps[0].kind, STEP_CI_CREATE);
-    assert_int_equal(ch.steps.steps[0].gi, c->card.slices[0].gi);
+    assert_int_equal(ch.steps.steps[0].gi, c->gpu.slices[0].gi);
     AUTO(layout_change) struct layout_change none = LAYOUT_CHANGE_INIT;
     layouts_plan(c, "slices: []", &none);
     assert_int_equal(none.steps.count, 1);
@@ -198,10 +198,10 @@ static void an_instance_without_a_compute_instance_is_completed(void **state)
 static void idle_slices_move_only_where_they_must(void **state)
 {
     (void)state;
-    AUTO(inventory) struct inventory inv = { .cards = NULL };
-    struct inventory_card *c = layouts_card(&inv, "a100-80gb");
-    (void)card_cut(c, "1g.10gb", 0, 0);
-    (void)card_cut(c, "1g.10gb", 5, 0);
+    AUTO(inventory) struct inventory inv = { .gpus = NULL };
+    struct inventory_gpu *c = layouts_gpu(&inv, "a100-80gb");
+    (void)gpu_cut(c, "1g.10gb", 0, 0);
+    (void)gpu_cut(c, "1g.10gb", 5, 0);
     AUTO(layout_change) struct layout_change stay = LAYOUT_CHANGE_INIT;
     layouts_plan(c, "slices: {1g.10gb: 2, 2g.20gb: 1}", &stay);
     assert_int_equal(stay.destroyed, 0);
@@ -216,10 +216,10 @@ static void idle_slices_move_only_where_they_must(void **state)
 static void profiles_that_are_not_known_are_left_alone(void **state)
 {
     (void)state;
-    AUTO(inventory) struct inventory inv = { .cards = NULL };
-    struct inventory_card *c = layouts_card(&inv, "a100-80gb");
-    (void)card_cut(c, "2g.20gb", 4, 0);
-    c->card.slices[0].profile_id = 99;
+    AUTO(inventory) struct inventory inv = { .gpus = NULL };
+    struct inventory_gpu *c = layouts_gpu(&inv, "a100-80gb");
+    (void)gpu_cut(c, "2g.20gb", 4, 0);
+    c->gpu.slices[0].profile_id = 99;
     becomes(c, "slices: {1g.10gb: 2}", "1g.10gb@0 1g.10gb@1 profile-99@4");
     refuses(c, "slices: {7g.80gb: 1}", LAYOUT_IMPOSSIBLE,
             "7g.80gb: the slice at 4, of a profile that this version does not know, is left "
@@ -234,9 +234,9 @@ static void profiles_that_are_not_known_are_left_alone(void **state)
 static void modes_are_turned_when_nobody_is_there(void **state)
 {
     (void)state;
-    AUTO(inventory) struct inventory inv = { .cards = NULL };
-    struct inventory_card *c = layouts_card(&inv, "a100-80gb");
-    (void)card_cut(c, "1g.10gb", 0, 0);
+    AUTO(inventory) struct inventory inv = { .gpus = NULL };
+    struct inventory_gpu *c = layouts_gpu(&inv, "a100-80gb");
+    (void)gpu_cut(c, "1g.10gb", 0, 0);
     AUTO(layout_change) struct layout_change off = LAYOUT_CHANGE_INIT;
     layouts_plan(c, "mode: whole", &off);
     assert_int_equal(off.turn, 0);
@@ -245,15 +245,15 @@ static void modes_are_turned_when_nobody_is_there(void **state)
     c->slices[0].holder = (struct holder){ .kind = HOLDER_JOB, .job_id = 5 };
     refuses(c, "mode: whole", LAYOUT_BUSY,
             "in use: gpu0/1g.10gb@0 (#5); MIG can be turned off when that ends", "");
-    AUTO(inventory) struct inventory other = { .cards = NULL };
-    c = layouts_card(&other, "a100-80gb");
-    card_turn(c, false);
+    AUTO(inventory) struct inventory other = { .gpus = NULL };
+    c = layouts_gpu(&other, "a100-80gb");
+    gpu_turn(c, false);
     AUTO(layout_change) struct layout_change on = LAYOUT_CHANGE_INIT;
     layouts_plan(c, "slices: [7g.80gb]", &on);
     assert_int_equal(on.turn, 1);
     assert_int_equal(on.steps.steps[0].kind, STEP_MIG_ON);
     assert_int_equal(on.steps.count, 3);
-    card_hold(c, 58, 0);
+    gpu_hold(c, 58, 0);
     refuses(c, "slices: [7g.80gb]", LAYOUT_BUSY,
             "in use: gpu0 (#58 carol); MIG can be turned on when that ends", "");
     AUTO(layout_change) struct layout_change same = LAYOUT_CHANGE_INIT;
@@ -261,19 +261,19 @@ static void modes_are_turned_when_nobody_is_there(void **state)
     assert_int_equal(same.verdict, LAYOUT_AS_WANTED);
 }
 
-static void a_card_that_cannot_is_told(void **state)
+static void a_gpu_that_cannot_is_told(void **state)
 {
     (void)state;
-    AUTO(inventory) struct inventory inv = { .cards = NULL };
-    struct inventory_card *c = layouts_card(&inv, "rtx4090");
+    AUTO(inventory) struct inventory inv = { .gpus = NULL };
+    struct inventory_gpu *c = layouts_gpu(&inv, "rtx4090");
     refuses(c, "slices: [1g.10gb]", LAYOUT_INVALID,
             "GeForce RTX 4090 cannot be cut (no MIG); mode: whole is what it can be", "");
     AUTO(layout_change) struct layout_change same = LAYOUT_CHANGE_INIT;
     layouts_plan(c, "mode: whole", &same);
     assert_int_equal(same.verdict, LAYOUT_AS_WANTED);
-    c->card.health = CARD_LOST;
+    c->gpu.health = GPU_LOST;
     refuses(c, "mode: whole", LAYOUT_UNREACHABLE, "the card is lost", "");
-    c->card.health = CARD_RESET_REQUIRED;
+    c->gpu.health = GPU_RESET_REQUIRED;
     refuses(c, "mode: whole", LAYOUT_NEEDS_RESET,
             "the driver wants a reset of it before anything else", "");
 }
@@ -281,7 +281,7 @@ static void a_card_that_cannot_is_told(void **state)
 /* ---- every board ---- */
 
 /* The exact layout, and the same profiles as counts, from an empty card. */
-static void reach(const struct maximal *m, void *card)
+static void reach(const struct maximal *m, void *gpu)
 {
     AUTO(text) struct text counts = TEXT_INIT;
     AUTO(layout_change) struct layout_change ch = LAYOUT_CHANGE_INIT;
@@ -292,24 +292,24 @@ static void reach(const struct maximal *m, void *card)
     for (size_t i = 0; i < m->count; i++)
         text_addf(&counts, "%s%s", i ? ", " : "", m->profiles[i]->name);
     text_add(&counts, "]");
-    becomes(card, exact, expected);
-    layouts_plan(card, counts.buf, &ch);
+    becomes(gpu, exact, expected);
+    layouts_plan(gpu, counts.buf, &ch);
     assert_int_equal(ch.verdict, LAYOUT_TO_DO);
     assert_int_equal(ch.created, m->count);
 }
 
-static void every_maximal_layout_of_every_board_is_reached(void **state)
+static void every_maximal_layout_of_every_gpu_model_is_reached(void **state)
 {
     (void)state;
-    AUTO(field_words) struct field_words keys = { .words = NULL };
-    assert_int_equal(board_keys(&keys, NULL), 0);
+    AUTO(field_strings) struct field_strings keys = { .words = NULL };
+    assert_int_equal(gpu_model_keys(&keys, NULL), 0);
     size_t cut = 0;
     for (size_t i = 0; i < keys.count; i++) {
-        AUTO(inventory) struct inventory inv = { .cards = NULL };
-        struct inventory_card *c = layouts_card(&inv, keys.words[i]);
-        if (!c->card.mig_capable)
+        AUTO(inventory) struct inventory inv = { .gpus = NULL };
+        struct inventory_gpu *c = layouts_gpu(&inv, keys.words[i]);
+        if (!c->gpu.mig_capable)
             continue;
-        size_t found = maximal_each(&c->card.board, reach, c);
+        size_t found = maximal_each(&c->gpu.gpu_model, reach, c);
         printf("# %s: %zu maximal layouts\n", keys.words[i], found);
         assert_true(found > 0);
         cut++;
@@ -322,15 +322,15 @@ static void every_maximal_layout_of_every_board_is_reached(void **state)
 static const char *const five[] = { "1g.5gb", "2g.10gb", "3g.20gb", "4g.20gb", "7g.40gb" };
 
 struct orders {
-    struct inventory_card *card;
+    struct inventory_gpu *gpu;
     size_t order[8], depth, count;
 };
 
-static char *placed(const struct inventory_card *c, const size_t *order, size_t n)
+static char *placed(const struct inventory_gpu *c, const size_t *order, size_t n)
 {
     AUTO(layout_change) struct layout_change ch = LAYOUT_CHANGE_INIT;
     AUTO(text) struct text wish = TEXT_INIT;
-    struct inventory_card after;
+    struct inventory_gpu after;
     text_add(&wish, "slices: [");
     for (size_t i = 0; i < n; i++)
         text_addf(&wish, "%s%s", i ? ", " : "", five[order[i]]);
@@ -339,7 +339,7 @@ static char *placed(const struct inventory_card *c, const size_t *order, size_t 
     if (ch.verdict != LAYOUT_TO_DO)
         return NULL;
     layouts_after(c, &ch.steps, &after);
-    char *text = layouts_text(&after.card);
+    char *text = layouts_text(&after.gpu);
     layouts_after_done(&after);
     return text;
 }
@@ -358,8 +358,8 @@ static void all_orders(struct orders *o)
                     sorted[a] = sorted[b];
                     sorted[b] = swap;
                 }
-        auto_free char *text = placed(o->card, o->order, o->depth);
-        auto_free char *same = placed(o->card, sorted, o->depth);
+        auto_free char *text = placed(o->gpu, o->order, o->depth);
+        auto_free char *same = placed(o->gpu, sorted, o->depth);
         assert_int_equal(text == NULL, same == NULL);
         if (text) {
             assert_string_equal(text, same);
@@ -373,8 +373,8 @@ static void all_orders(struct orders *o)
 static void every_creation_order_on_an_empty_a100_is_placed(void **state)
 {
     (void)state;
-    AUTO(inventory) struct inventory inv = { .cards = NULL };
-    struct orders o = { .card = layouts_card(&inv, "a100-40gb") };
+    AUTO(inventory) struct inventory inv = { .gpus = NULL };
+    struct orders o = { .gpu = layouts_gpu(&inv, "a100-40gb") };
     all_orders(&o);
     assert_int_equal(o.count, 113);
 }
@@ -385,7 +385,7 @@ int main(void)
         cmocka_unit_test(an_unknown_profile_is_invalid_and_the_real_ones_are_listed),
         cmocka_unit_test(what_is_busy_stays),
         cmocka_unit_test(the_order_of_a_wish_means_nothing),
-        cmocka_unit_test(sums_beyond_the_card_are_told),
+        cmocka_unit_test(sums_beyond_the_gpu_are_told),
         cmocka_unit_test(all_engines_count),
         cmocka_unit_test(other_spellings_are_understood_with_a_warning),
         cmocka_unit_test(parts_share_a_gpu_instance),
@@ -393,8 +393,8 @@ int main(void)
         cmocka_unit_test(idle_slices_move_only_where_they_must),
         cmocka_unit_test(profiles_that_are_not_known_are_left_alone),
         cmocka_unit_test(modes_are_turned_when_nobody_is_there),
-        cmocka_unit_test(a_card_that_cannot_is_told),
-        cmocka_unit_test(every_maximal_layout_of_every_board_is_reached),
+        cmocka_unit_test(a_gpu_that_cannot_is_told),
+        cmocka_unit_test(every_maximal_layout_of_every_gpu_model_is_reached),
         cmocka_unit_test(every_creation_order_on_an_empty_a100_is_placed),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -14,22 +14,22 @@
 static void test_a_plan_keeps_its_order_through_json(void **state)
 {
     (void)state;
-    struct card c = { .uuid = "GPU-5d5b" };
+    struct gpu c = { .uuid = "GPU-5d5b" };
     AUTO(plan) struct plan p = PLAN_INIT;
     AUTO(plan) struct plan r = PLAN_INIT;
-    for (int k = 0; k < STEP_KINDS; k++)
-        assert_int_equal(plan_add(&p, (enum step_kind)k, &c)->gi, NOT_AN_INSTANCE);
+    for (int k = 0; k < MIG_STEP_KINDS; k++)
+        assert_int_equal(plan_add(&p, (enum mig_step_kind)k, &c)->gi, NOT_AN_INSTANCE);
     auto_json json_t *j = plan_to_json(&p);
     assert_int_equal(plan_from_json(j, &r, NULL), 0);
-    assert_int_equal(r.count, STEP_KINDS);
-    for (int k = 0; k < STEP_KINDS; k++)
+    assert_int_equal(r.count, MIG_STEP_KINDS);
+    for (int k = 0; k < MIG_STEP_KINDS; k++)
         assert_int_equal(r.steps[k].kind, k);
 }
 
 static void test_a_copy_is_its_own(void **state)
 {
     (void)state;
-    struct card c = { .uuid = "GPU-5d5b" };
+    struct gpu c = { .uuid = "GPU-5d5b" };
     AUTO(plan) struct plan p = PLAN_INIT;
     AUTO(plan) struct plan copy = PLAN_INIT;
     (void)plan_add(&p, STEP_RESET, &c);

@@ -22,8 +22,8 @@ static void slice_random(struct slice *s, struct dice *d)
     s->gi = dice_u32(d);
     s->ci = dice_bool(d) ? (uint32_t)dice_below(d, 8) : NOT_AN_INSTANCE;
     s->profile_id = dice_u32(d);
-    s->start = (uint32_t)dice_below(d, BOARD_UNITS_MAX + 1);
-    s->units = (uint32_t)dice_below(d, BOARD_UNITS_MAX + 1);
+    s->start = (uint32_t)dice_below(d, GPU_MODEL_UNITS_MAX + 1);
+    s->units = (uint32_t)dice_below(d, GPU_MODEL_UNITS_MAX + 1);
     s->ci_profile_id = dice_u32(d);
     s->ci_start = dice_u32(d);
     s->ci_slices = dice_u32(d);
@@ -52,64 +52,64 @@ static void process_random(struct gpu_process *p, struct dice *d)
     dice_text(d, p->name, sizeof p->name);
 }
 
-static void signs_random(struct card *c, struct dice *d)
+static void signs_random(struct gpu *c, struct dice *d)
 {
-    const unsigned int bits[] = { KNOW_ECC, KNOW_REMAP, KNOW_RECOVERY, KNOW_SLOWDOWN,
-                                  KNOW_REPORTS };
+    const unsigned int bits[] = { KNOWN_ECC, KNOWN_REMAP, KNOWN_RECOVERY, KNOWN_SLOWDOWN,
+                                  KNOWN_REPORTS };
     for (size_t i = 0; i < sizeof bits / sizeof *bits; i++)
         c->known |= dice_bool(d) ? bits[i] : 0;
-    if (c->known & KNOW_ECC)
-        c->signs.ecc_uncorrected = dice_below(d, INT64_MAX);
-    if (c->known & KNOW_REMAP) {
-        c->signs.rows_correctable = dice_u32(d);
-        c->signs.rows_uncorrectable = dice_u32(d);
-        c->signs.remap_pending = dice_bool(d);
-        c->signs.remap_failed = dice_bool(d);
+    if (c->known & KNOWN_ECC)
+        c->indicators.ecc_uncorrected = dice_below(d, INT64_MAX);
+    if (c->known & KNOWN_REMAP) {
+        c->indicators.rows_correctable = dice_u32(d);
+        c->indicators.rows_uncorrectable = dice_u32(d);
+        c->indicators.remap_pending = dice_bool(d);
+        c->indicators.remap_failed = dice_bool(d);
     }
-    if (c->known & KNOW_RECOVERY)
-        c->signs.recovery = dice_u32(d);
-    if (c->known & KNOW_SLOWDOWN)
-        c->signs.slowdown = dice_below(d, INT64_MAX);
-    if (c->known & KNOW_REPORTS)
-        c->signs.unreported = dice_bool(d);
+    if (c->known & KNOWN_RECOVERY)
+        c->indicators.recovery = dice_u32(d);
+    if (c->known & KNOWN_SLOWDOWN)
+        c->indicators.slowdown = dice_below(d, INT64_MAX);
+    if (c->known & KNOWN_REPORTS)
+        c->indicators.unreported = dice_bool(d);
 }
 
 /* What is not known stays 0: it must not come back as anything else. */
-static void readings_random(struct card *c, struct dice *d)
+static void readings_random(struct gpu *c, struct dice *d)
 {
     c->known = (unsigned int)dice_below(d, 256);
-    if (c->known & KNOW_TEMPERATURE)
+    if (c->known & KNOWN_TEMPERATURE)
         c->temperature_c = dice_u32(d);
-    if (c->known & KNOW_POWER)
+    if (c->known & KNOWN_POWER)
         c->power_mw = dice_u32(d);
-    if (c->known & KNOW_POWER_LIMIT)
+    if (c->known & KNOWN_POWER_LIMIT)
         c->power_limit_mw = dice_u32(d);
-    if (c->known & KNOW_LOAD)
+    if (c->known & KNOWN_LOAD)
         c->load_percent = (uint32_t)dice_below(d, 101);
-    if (c->known & KNOW_MEMORY) {
+    if (c->known & KNOWN_MEMORY) {
         c->mem_total_bytes = dice_below(d, INT64_MAX);
         c->mem_used_bytes = dice_below(d, INT64_MAX);
     }
-    if (c->known & KNOW_NUMA)
+    if (c->known & KNOWN_NUMA)
         c->numa_node = (int32_t)dice_below(d, 1024);
     signs_random(c, d);
-    for (uint64_t n = c->known & KNOW_SLICES ? dice_below(d, 8) : 0; n > 0; n--)
-        slice_random(card_add_slice(c), d);
-    for (uint64_t n = c->known & KNOW_PROCESSES ? dice_below(d, 5) : 0; n > 0; n--)
-        process_random(card_add_process(c), d);
+    for (uint64_t n = c->known & KNOWN_SLICES ? dice_below(d, 8) : 0; n > 0; n--)
+        slice_random(gpu_add_slice(c), d);
+    for (uint64_t n = c->known & KNOWN_PROCESSES ? dice_below(d, 5) : 0; n > 0; n--)
+        process_random(gpu_add_process(c), d);
 }
 
-/* `c` as snapshot_add_card leaves it. */
-static void card_random(struct card *c, struct dice *d)
+/* `c` as snapshot_add_gpu leaves it. */
+static void gpu_random(struct gpu *c, struct dice *d)
 {
     dice_text(d, c->uuid, sizeof c->uuid);
     dice_text(d, c->bus_id, sizeof c->bus_id);
     c->index = dice_u32(d);
     c->minor = dice_bool(d) ? (uint32_t)dice_below(d, 64) : UINT32_MAX;
     c->ordinal = dice_u32(d);
-    c->health = (enum card_health)dice_below(d, CARD_HIDDEN + 1);
+    c->health = (enum gpu_health)dice_below(d, GPU_HIDDEN + 1);
     dice_text(d, c->trouble, sizeof c->trouble);
-    board_random(&c->board, d);
+    gpu_model_random(&c->gpu_model, d);
     c->mig_capable = dice_bool(d);
     c->mig_now = dice_bool(d);
     c->mig_pending = dice_bool(d);
@@ -136,7 +136,7 @@ static void assert_same_slice(const struct slice *a, const struct slice *b)
     assert_int_equal(a->sram_uncorrected, b->sram_uncorrected);
 }
 
-static void assert_same_signs(const struct card_signs *a, const struct card_signs *b)
+static void assert_same_signs(const struct health_indicators *a, const struct health_indicators *b)
 {
     assert_int_equal(a->ecc_uncorrected, b->ecc_uncorrected);
     assert_int_equal(a->rows_correctable, b->rows_correctable);
@@ -160,7 +160,7 @@ static void assert_same_process(const struct gpu_process *a, const struct gpu_pr
     assert_string_equal(a->name, b->name);
 }
 
-static void assert_same_card(const struct card *a, const struct card *b)
+static void assert_same_gpu(const struct gpu *a, const struct gpu *b)
 {
     assert_string_equal(a->uuid, b->uuid);
     assert_string_equal(a->bus_id, b->bus_id);
@@ -169,7 +169,7 @@ static void assert_same_card(const struct card *a, const struct card *b)
     assert_int_equal(a->ordinal, b->ordinal);
     assert_int_equal(a->health, b->health);
     assert_string_equal(a->trouble, b->trouble);
-    assert_same_board(&a->board, &b->board);
+    assert_same_gpu_model(&a->gpu_model, &b->gpu_model);
     assert_int_equal(a->mig_capable, b->mig_capable);
     assert_int_equal(a->mig_now, b->mig_now);
     assert_int_equal(a->mig_pending, b->mig_pending);
@@ -182,7 +182,7 @@ static void assert_same_card(const struct card *a, const struct card *b)
     assert_int_equal(a->power_limit_mw, b->power_limit_mw);
     assert_int_equal(a->load_percent, b->load_percent);
     assert_int_equal(a->numa_node, b->numa_node);
-    assert_same_signs(&a->signs, &b->signs);
+    assert_same_signs(&a->indicators, &b->indicators);
     assert_int_equal(a->slice_count, b->slice_count);
     for (size_t i = 0; i < a->slice_count; i++)
         assert_same_slice(&a->slices[i], &b->slices[i]);
@@ -200,7 +200,7 @@ static void snapshot_random(struct snapshot *s, struct dice *d)
     dice_text(d, s->nvml_version, sizeof s->nvml_version);
     dice_text(d, s->cuda_version, sizeof s->cuda_version);
     for (uint64_t n = dice_below(d, 4); n > 0; n--)
-        card_random(snapshot_add_card(s), d);
+        gpu_random(snapshot_add_gpu(s), d);
 }
 
 static void snapshots_come_back_as_they_were(void **state)
@@ -220,9 +220,9 @@ static void snapshots_come_back_as_they_were(void **state)
         assert_string_equal(again.driver_version, s.driver_version);
         assert_string_equal(again.nvml_version, s.nvml_version);
         assert_string_equal(again.cuda_version, s.cuda_version);
-        assert_int_equal(again.card_count, s.card_count);
-        for (size_t k = 0; k < s.card_count; k++)
-            assert_same_card(&s.cards[k], &again.cards[k]);
+        assert_int_equal(again.gpu_count, s.gpu_count);
+        for (size_t k = 0; k < s.gpu_count; k++)
+            assert_same_gpu(&s.gpus[k], &again.gpus[k]);
         snapshot_done(&s);
         snapshot_done(&again);
     }
@@ -260,7 +260,7 @@ static void assert_same_hold(const struct holder *a, const struct holder *b)
     assert_int_equal(a->pid, b->pid);
 }
 
-static void health_random(struct inventory_part *p, struct dice *d)
+static void health_random(struct inventory_allocation *p, struct dice *d)
 {
     p->health = (struct health){ .state = (enum health_state)dice_below(d, HEALTH_LOST + 1),
                                  .cause = (enum fault_kind)dice_below(d, FAULT_KINDS),
@@ -269,7 +269,8 @@ static void health_random(struct inventory_part *p, struct dice *d)
     dice_text(d, p->health_reason, sizeof p->health_reason);
 }
 
-static void assert_same_health(const struct inventory_part *a, const struct inventory_part *b)
+static void assert_same_health(const struct inventory_allocation *a,
+                               const struct inventory_allocation *b)
 {
     assert_int_equal(a->health.state, b->health.state);
     assert_int_equal(a->health.cause, b->health.cause);
@@ -286,30 +287,30 @@ static void inventory_random(struct inventory *inv, struct dice *d)
     snapshot_done(&s);
     inv->from_daemon = dice_bool(d);
     inv->stops_services = dice_bool(d);
-    for (size_t i = 0; i < inv->card_count; i++) {
-        struct inventory_card *c = &inv->cards[i];
-        c->pool = (enum card_pool)dice_below(d, POOL_KUBERNETES + 1);
-        c->mode = (enum card_mode)dice_below(d, MODE_AUTO + 1);
+    for (size_t i = 0; i < inv->gpu_count; i++) {
+        struct inventory_gpu *c = &inv->gpus[i];
+        c->pool = (enum gpu_pool)dice_below(d, POOL_KUBERNETES + 1);
+        c->mode = (enum gpu_mode)dice_below(d, MODE_AUTO + 1);
         c->owners_known = dice_bool(d);
         c->quarantined = dice_bool(d);
         if (c->quarantined)
             dice_text(d, c->quarantine, sizeof c->quarantine);
         health_random(&c->part, d);
-        c->laid_out = dice_bool(d);
-        c->no_turn = dice_bool(d);
-        c->mode_stays = dice_bool(d);
-        c->no_cuts = dice_bool(d);
+        c->has_layout = dice_bool(d);
+        c->mig_needs_reboot = dice_bool(d);
+        c->mig_mode_blocked = dice_bool(d);
+        c->reconfig_paused = dice_bool(d);
         dice_text(d, c->in_the_way, sizeof c->in_the_way);
         dice_text(d, c->reserved, sizeof c->reserved);
-        c->planned_count = (uint32_t)dice_below(d, CARD_WINDOWS_MAX + 1);
+        c->planned_count = (uint32_t)dice_below(d, GPU_MAINTENANCE_WINDOWS_MAX + 1);
         for (uint32_t k = 0; k < c->planned_count; k++)
-            c->planned[k] = (struct card_window){ (int64_t)dice_below(d, INT64_MAX),
-                                                  (int64_t)dice_below(d, INT64_MAX) };
+            c->planned[k] = (struct maintenance_window){ (int64_t)dice_below(d, INT64_MAX),
+                                                         (int64_t)dice_below(d, INT64_MAX) };
         c->idle_since_boot_us = (int64_t)dice_below(d, INT64_MAX);
         c->holder = (struct holder){ .kind = HOLDER_NOBODY };
         hold_random(&c->holder, d);
-        for (size_t k = 0; k < c->card.slice_count; k++) {
-            c->slices[k] = (struct inventory_part){ .generation = dice_below(d, INT64_MAX) };
+        for (size_t k = 0; k < c->gpu.slice_count; k++) {
+            c->slices[k] = (struct inventory_allocation){ .generation = dice_below(d, INT64_MAX) };
             health_random(&c->slices[k], d);
             c->slices[k].adopted = dice_bool(d);
             c->slices[k].leaving = dice_bool(d);
@@ -319,20 +320,19 @@ static void inventory_random(struct inventory *inv, struct dice *d)
     }
 }
 
-static void assert_same_inventory_card(const struct inventory_card *a,
-                                       const struct inventory_card *b)
+static void assert_same_inventory_gpu(const struct inventory_gpu *a, const struct inventory_gpu *b)
 {
-    assert_same_card(&a->card, &b->card);
+    assert_same_gpu(&a->gpu, &b->gpu);
     assert_int_equal(a->pool, b->pool);
     assert_int_equal(a->mode, b->mode);
     assert_int_equal(a->owners_known, b->owners_known);
     assert_int_equal(a->quarantined, b->quarantined);
     assert_string_equal(a->quarantine, b->quarantine);
     assert_same_health(&a->part, &b->part);
-    assert_int_equal(a->laid_out, b->laid_out);
-    assert_int_equal(a->no_turn, b->no_turn);
-    assert_int_equal(a->mode_stays, b->mode_stays);
-    assert_int_equal(a->no_cuts, b->no_cuts);
+    assert_int_equal(a->has_layout, b->has_layout);
+    assert_int_equal(a->mig_needs_reboot, b->mig_needs_reboot);
+    assert_int_equal(a->mig_mode_blocked, b->mig_mode_blocked);
+    assert_int_equal(a->reconfig_paused, b->reconfig_paused);
     assert_string_equal(a->in_the_way, b->in_the_way);
     assert_string_equal(a->reserved, b->reserved);
     assert_int_equal(a->planned_count, b->planned_count);
@@ -342,7 +342,7 @@ static void assert_same_inventory_card(const struct inventory_card *a,
     }
     assert_int_equal(a->idle_since_boot_us, b->idle_since_boot_us);
     assert_same_hold(&a->holder, &b->holder);
-    for (size_t i = 0; i < a->card.slice_count; i++) {
+    for (size_t i = 0; i < a->gpu.slice_count; i++) {
         assert_int_equal(a->slices[i].generation, b->slices[i].generation);
         assert_same_health(&a->slices[i], &b->slices[i]);
         assert_int_equal(a->slices[i].adopted, b->slices[i].adopted);
@@ -369,21 +369,21 @@ static void inventories_come_back_as_they_were(void **state)
         assert_string_equal(again.driver_version, inv.driver_version);
         assert_int_equal(again.from_daemon, inv.from_daemon);
         assert_int_equal(again.stops_services, inv.stops_services);
-        assert_int_equal(again.card_count, inv.card_count);
-        for (size_t k = 0; k < inv.card_count; k++)
-            assert_same_inventory_card(&inv.cards[k], &again.cards[k]);
+        assert_int_equal(again.gpu_count, inv.gpu_count);
+        for (size_t k = 0; k < inv.gpu_count; k++)
+            assert_same_inventory_gpu(&inv.gpus[k], &again.gpus[k]);
         inventory_done(&inv);
         inventory_done(&again);
     }
 }
 
 /* A card of which nothing is known but that it is there. */
-static json_t *bare_card(void)
+static json_t *bare_gpu(void)
 {
-    auto_free struct card *c = mem_new(sizeof *c);
+    auto_free struct gpu *c = mem_new(sizeof *c);
     c->minor = UINT32_MAX;
     c->numa_node = -1;
-    return card_to_json(c);
+    return gpu_to_json(c);
 }
 
 static void what_is_not_known_is_null(void **state)
@@ -393,7 +393,7 @@ static void what_is_not_known_is_null(void **state)
                                         "power_mw",        "power_limit_mw", "load_percent",
                                         "mem_total_bytes", "mem_used_bytes", "numa_node",
                                         "slices",          "processes" };
-    auto_json json_t *j = bare_card();
+    auto_json json_t *j = bare_gpu();
     for (size_t i = 0; i < sizeof keys / sizeof *keys; i++) {
         json_t *value = json_object_get(j, keys[i]);
         if (!value || !json_is_null(value))
@@ -404,13 +404,13 @@ static void what_is_not_known_is_null(void **state)
 static void no_slices_and_slices_not_known_are_two_things(void **state)
 {
     (void)state;
-    auto_free struct card *c = mem_new(sizeof *c);
-    auto_json json_t *j = bare_card();
+    auto_free struct gpu *c = mem_new(sizeof *c);
+    auto_json json_t *j = bare_gpu();
     json_object_set_new(j, "slices", json_array());
-    assert_int_equal(card_from_json(j, c, NULL), 0);
-    assert_int_equal(c->known, KNOW_SLICES);
+    assert_int_equal(gpu_from_json(j, c, NULL), 0);
+    assert_int_equal(c->known, KNOWN_SLICES);
     assert_int_equal(c->slice_count, 0);
-    card_done(c);
+    gpu_done(c);
 }
 
 /* Half of a pair is not enough: a use without a total, or the other way round. */
@@ -419,20 +419,20 @@ static void memory_is_known_when_both_figures_are(void **state)
     (void)state;
     static const char *const keys[] = { "mem_total_bytes", "mem_used_bytes" };
     for (size_t i = 0; i < 2; i++) {
-        auto_free struct card *c = mem_new(sizeof *c);
-        auto_json json_t *j = bare_card();
+        auto_free struct gpu *c = mem_new(sizeof *c);
+        auto_json json_t *j = bare_gpu();
         auto_json json_t *slice = json_pack("{s:i,s:i,s:i}", "gi", 1, "start", 0, "units", 1);
         json_object_set_new(j, keys[i], json_integer(7));
         json_object_set_new(slice, keys[i], json_integer(7));
         json_object_set_new(j, "slices", json_pack("[O]", slice));
-        assert_int_equal(card_from_json(j, c, NULL), 0);
-        assert_int_equal(c->known & KNOW_MEMORY, 0);
+        assert_int_equal(gpu_from_json(j, c, NULL), 0);
+        assert_int_equal(c->known & KNOWN_MEMORY, 0);
         assert_int_equal(c->mem_total_bytes, 0);
         assert_int_equal(c->mem_used_bytes, 0);
         assert_false(c->slices[0].mem_known);
         assert_int_equal(c->slices[0].mem_total_bytes, 0);
         assert_int_equal(c->slices[0].mem_used_bytes, 0);
-        card_done(c);
+        gpu_done(c);
     }
 }
 
@@ -441,14 +441,14 @@ static void a_numa_node_of_minus_one_is_none(void **state)
 {
     (void)state;
     struct err e = ERR_INIT;
-    auto_free struct card *c = mem_new(sizeof *c);
-    auto_json json_t *j = bare_card();
+    auto_free struct gpu *c = mem_new(sizeof *c);
+    auto_json json_t *j = bare_gpu();
     json_object_set_new(j, "numa_node", json_integer(-1));
-    if (card_from_json(j, c, &e) < 0)
+    if (gpu_from_json(j, c, &e) < 0)
         fail_msg("%s", e.text);
-    assert_int_equal(c->known & KNOW_NUMA, 0);
+    assert_int_equal(c->known & KNOWN_NUMA, 0);
     assert_int_equal(c->numa_node, -1);
-    card_done(c);
+    gpu_done(c);
 }
 
 static void a_quarantine_without_a_reason_is_still_one(void **state)
@@ -457,12 +457,12 @@ static void a_quarantine_without_a_reason_is_still_one(void **state)
     struct snapshot s = SNAPSHOT_INIT;
     struct inventory inv;
     struct inventory again;
-    (void)snapshot_add_card(&s);
+    (void)snapshot_add_gpu(&s);
     inventory_from_snapshot(&s, &inv);
-    inv.cards[0].quarantined = true;
+    inv.gpus[0].quarantined = true;
     auto_json json_t *j = over_the_wire(inventory_to_json(&inv));
     assert_int_equal(inventory_from_json(j, &again, NULL), 0);
-    assert_true(again.cards[0].quarantined);
+    assert_true(again.gpus[0].quarantined);
     inventory_done(&inv);
     inventory_done(&again);
     snapshot_done(&s);
@@ -473,32 +473,32 @@ static void words_of_a_later_release_mean_take_care(void **state)
 {
     (void)state;
     struct inventory inv;
-    auto_json json_t *card = bare_card();
-    json_object_set_new(card, "health", json_string("too hot"));
-    json_object_set_new(card, "pool", json_string("queue"));
-    json_object_set_new(card, "mode", json_string("auto"));
-    json_object_set_new(card, "hold", json_pack("{s:s}", "kind", "reservation"));
-    json_object_set_new(card, "smell", json_string("burnt"));
-    auto_json json_t *j = json_pack("{s:[O]}", "cards", card);
+    auto_json json_t *gpu = bare_gpu();
+    json_object_set_new(gpu, "health", json_string("too hot"));
+    json_object_set_new(gpu, "pool", json_string("queue"));
+    json_object_set_new(gpu, "mode", json_string("auto"));
+    json_object_set_new(gpu, "hold", json_pack("{s:s}", "kind", "reservation"));
+    json_object_set_new(gpu, "smell", json_string("burnt"));
+    auto_json json_t *j = json_pack("{s:[O]}", "cards", gpu);
     assert_int_equal(inventory_from_json(j, &inv, NULL), 0);
-    assert_int_equal(inv.cards[0].card.health, CARD_UNRESPONSIVE);
-    assert_int_equal(inv.cards[0].holder.kind, HOLDER_UNKNOWN);
-    assert_false(inventory_card_free(&inv.cards[0]));
+    assert_int_equal(inv.gpus[0].gpu.health, GPU_UNRESPONSIVE);
+    assert_int_equal(inv.gpus[0].holder.kind, HOLDER_UNKNOWN);
+    assert_false(inventory_gpu_free(&inv.gpus[0]));
     inventory_done(&inv);
 }
 
 /* The card that every wrong one is made of: `path` set to `value`. */
-static void assert_card_refused(const char *key, json_t *take_value, const char *sentence)
+static void assert_gpu_refused(const char *key, json_t *take_value, const char *sentence)
 {
     struct err e = ERR_INIT;
-    auto_free struct card *c = mem_new(sizeof *c);
+    auto_free struct gpu *c = mem_new(sizeof *c);
     c->ordinal = 4711;
-    auto_json json_t *j = bare_card();
+    auto_json json_t *j = bare_gpu();
     if (take_value)
         json_object_set_new(j, key, take_value);
     else
         json_object_del(j, key);
-    assert_int_equal(card_from_json(j, c, &e), -EINVAL);
+    assert_int_equal(gpu_from_json(j, c, &e), -EINVAL);
     assert_string_equal(e.text, sentence);
     assert_int_equal(c->ordinal, 4711);
 }
@@ -510,47 +510,46 @@ static json_t *json(const char *s)
     return j;
 }
 
-static void cards_that_are_wrong_are_refused(void **state)
+static void gpus_that_are_wrong_are_refused(void **state)
 {
     (void)state;
-    assert_card_refused("gpu", NULL, "card: field 'gpu' is missing");
-    assert_card_refused("uuid", json_null(), "card: field 'uuid' is missing");
-    assert_card_refused("uuid", json_integer(1), "card: 'uuid' must be a string");
-    assert_card_refused("gpu", json_integer(-1), "card: 'gpu' must be from 0 to 4294967295");
-    assert_card_refused("mig_now", json_integer(1), "card: 'mig_now' must be true or false");
-    assert_card_refused("board", json("[]"), "card: 'board' must be an object");
-    assert_card_refused("board", NULL, "card: field 'board' is missing");
-    assert_card_refused("board", json("{\"units\": \"8\"}"),
-                        "board: 'units' must be a whole number");
-    assert_card_refused("board", json("{\"profiles\": [{}]}"), "profile: field 'name' is missing");
-    assert_card_refused("board", json("{\"profiles\": [{\"name\": \"x\", \"starts\": [16]}]}"),
-                        "profile: 'starts' has a start outside of the board");
-    assert_card_refused("board", json("{\"profiles\": [{\"name\": \"x\", \"starts\": [\"4\"]}]}"),
-                        "profile: 'starts' must be a list of whole numbers");
-    assert_card_refused("slices", json("{}"), "card: 'slices' must be a list");
-    assert_card_refused("slices", json("[7]"), "slice: must be an object");
-    assert_card_refused("slices", json("[{\"gi\": 1, \"start\": 17, \"units\": 1}]"),
-                        "slice: 'start' must be from 0 to 16");
-    assert_card_refused("processes", json("[{\"name\": \"x\"}]"),
-                        "process: field 'pid' is missing");
-    assert_card_refused("temperature_c", json("\"41\""),
-                        "card: 'temperature_c' must be a whole number");
+    assert_gpu_refused("gpu", NULL, "card: field 'gpu' is missing");
+    assert_gpu_refused("uuid", json_null(), "card: field 'uuid' is missing");
+    assert_gpu_refused("uuid", json_integer(1), "card: 'uuid' must be a string");
+    assert_gpu_refused("gpu", json_integer(-1), "card: 'gpu' must be from 0 to 4294967295");
+    assert_gpu_refused("mig_now", json_integer(1), "card: 'mig_now' must be true or false");
+    assert_gpu_refused("board", json("[]"), "card: 'board' must be an object");
+    assert_gpu_refused("board", NULL, "card: field 'board' is missing");
+    assert_gpu_refused("board", json("{\"units\": \"8\"}"),
+                       "board: 'units' must be a whole number");
+    assert_gpu_refused("board", json("{\"profiles\": [{}]}"), "profile: field 'name' is missing");
+    assert_gpu_refused("board", json("{\"profiles\": [{\"name\": \"x\", \"starts\": [16]}]}"),
+                       "profile: 'starts' has a start outside of the board");
+    assert_gpu_refused("board", json("{\"profiles\": [{\"name\": \"x\", \"starts\": [\"4\"]}]}"),
+                       "profile: 'starts' must be a list of whole numbers");
+    assert_gpu_refused("slices", json("{}"), "card: 'slices' must be a list");
+    assert_gpu_refused("slices", json("[7]"), "slice: must be an object");
+    assert_gpu_refused("slices", json("[{\"gi\": 1, \"start\": 17, \"units\": 1}]"),
+                       "slice: 'start' must be from 0 to 16");
+    assert_gpu_refused("processes", json("[{\"name\": \"x\"}]"), "process: field 'pid' is missing");
+    assert_gpu_refused("temperature_c", json("\"41\""),
+                       "card: 'temperature_c' must be a whole number");
 }
 
-static void what_is_too_long_for_the_board_is_refused(void **state)
+static void what_is_too_long_for_the_gpu_model_is_refused(void **state)
 {
     (void)state;
     auto_json json_t *profiles = json_array();
     auto_json json_t *starts = json_array();
-    for (int i = 0; i <= BOARD_PROFILES_MAX; i++)
+    for (int i = 0; i <= GPU_MODEL_PROFILES_MAX; i++)
         json_array_append_new(profiles, json("{\"name\": \"x\"}"));
-    for (int i = 0; i <= BOARD_UNITS_MAX; i++)
+    for (int i = 0; i <= GPU_MODEL_UNITS_MAX; i++)
         json_array_append_new(starts, json_integer(0));
-    assert_card_refused("board", json_pack("{s:O}", "profiles", profiles),
-                        "board: 'profiles' has 25 entries, at most 24 work");
-    assert_card_refused("board",
-                        json_pack("{s:[{s:s,s:O}]}", "profiles", "name", "x", "starts", starts),
-                        "profile: 'starts' has 17 entries, at most 16 work");
+    assert_gpu_refused("board", json_pack("{s:O}", "profiles", profiles),
+                       "board: 'profiles' has 25 entries, at most 24 work");
+    assert_gpu_refused("board",
+                       json_pack("{s:[{s:s,s:O}]}", "profiles", "name", "x", "starts", starts),
+                       "profile: 'starts' has 17 entries, at most 16 work");
 }
 
 static void inventories_that_are_wrong_are_refused(void **state)
@@ -569,35 +568,35 @@ static void inventories_that_are_wrong_are_refused(void **state)
     };
     for (size_t i = 0; i < sizeof table / sizeof *table; i++) {
         struct err e = ERR_INIT;
-        struct inventory inv = { .card_count = 4711 };
-        auto_json json_t *card = bare_card();
-        json_object_set_new(card, "pool", json_string("queue"));
-        json_object_set_new(card, "mode", json_string("auto"));
-        json_object_set_new(card, table[i].key, json_loads(table[i].value, JSON_DECODE_ANY, NULL));
-        auto_json json_t *j = json_pack("{s:[O]}", "cards", card);
+        struct inventory inv = { .gpu_count = 4711 };
+        auto_json json_t *gpu = bare_gpu();
+        json_object_set_new(gpu, "pool", json_string("queue"));
+        json_object_set_new(gpu, "mode", json_string("auto"));
+        json_object_set_new(gpu, table[i].key, json_loads(table[i].value, JSON_DECODE_ANY, NULL));
+        auto_json json_t *j = json_pack("{s:[O]}", "cards", gpu);
         assert_int_equal(inventory_from_json(j, &inv, &e), -EINVAL);
         assert_string_equal(e.text, table[i].sentence);
-        assert_int_equal(inv.card_count, 4711);
+        assert_int_equal(inv.gpu_count, 4711);
     }
 }
 
 static void a_slice_is_called_by_its_address(void **state)
 {
     (void)state;
-    auto_free struct board *b = board_a100_80gb();
-    auto_free struct card *c = mem_new(sizeof *c);
-    c->board = *b;
-    c->known = KNOW_SLICES;
-    struct slice *s = card_add_slice(c);
+    auto_free struct gpu_model *b = gpu_model_a100_80gb();
+    auto_free struct gpu *c = mem_new(sizeof *c);
+    c->gpu_model = *b;
+    c->known = KNOWN_SLICES;
+    struct slice *s = gpu_add_slice(c);
     s->profile_id = 14;
     s->start = 4;
-    auto_json json_t *j = card_to_json(c);
+    auto_json json_t *j = gpu_to_json(c);
     json_t *slice = json_array_get(json_object_get(j, "slices"), 0);
     assert_string_equal(json_string_value(json_object_get(slice, "address")), "gpu0/2g.20gb@4");
     assert_string_equal(json_string_value(json_object_get(slice, "profile")), "2g.20gb");
     assert_true(json_is_null(json_object_get(slice, "ci")));
     assert_true(json_is_null(json_object_get(slice, "mem_total_bytes")));
-    card_done(c);
+    gpu_done(c);
 }
 
 int main(void)
@@ -611,8 +610,8 @@ int main(void)
         cmocka_unit_test(a_numa_node_of_minus_one_is_none),
         cmocka_unit_test(a_quarantine_without_a_reason_is_still_one),
         cmocka_unit_test(words_of_a_later_release_mean_take_care),
-        cmocka_unit_test(cards_that_are_wrong_are_refused),
-        cmocka_unit_test(what_is_too_long_for_the_board_is_refused),
+        cmocka_unit_test(gpus_that_are_wrong_are_refused),
+        cmocka_unit_test(what_is_too_long_for_the_gpu_model_is_refused),
         cmocka_unit_test(inventories_that_are_wrong_are_refused),
         cmocka_unit_test(a_slice_is_called_by_its_address),
     };

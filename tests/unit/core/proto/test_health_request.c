@@ -8,31 +8,31 @@
 
 #include "core/proto/health_request.h"
 
-static int read_order(const char *text, struct health_order *ret, struct err *e)
+static int read_order(const char *text, struct health_request *ret, struct err *e)
 {
     auto_json json_t *j = NULL;
     if (json_parse(text, strlen(text), "the order", &j, e) < 0)
         fail_msg("%s", e->text);
-    return health_order_from_json(j, ret, e);
+    return health_request_from_json(j, ret, e);
 }
 
-static void it_names_cards_and_what_is_to_be_done(void **state)
+static void it_names_gpus_and_what_is_to_be_done(void **state)
 {
     (void)state;
     struct err e = ERR_INIT;
-    struct health_order o;
+    struct health_request o;
     assert_int_equal(read_order("{\"action\": \"clear\", \"gpus\": [0, 3]}", &o, &e), 0);
     assert_int_equal(o.action, HEALTH_CLEAR);
     assert_int_equal(o.count, 2);
     assert_int_equal(o.gpus[1], 3);
     assert_int_equal(read_order("{\"action\": \"out\", \"gpus\": [1]}", &o, &e), 0);
-    assert_int_equal(o.action, HEALTH_TAKE_OUT);
+    assert_int_equal(o.action, HEALTH_QUARANTINE);
 }
 
 static void refused(const char *text, const char *said)
 {
     struct err e = ERR_INIT;
-    struct health_order o;
+    struct health_request o;
     if (read_order(text, &o, &e) == 0 || !strstr(e.text, said))
         fail_msg("%s: %s", text, e.text);
 }
@@ -52,7 +52,7 @@ static void what_cannot_be_is_refused_by_its_name(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(it_names_cards_and_what_is_to_be_done),
+        cmocka_unit_test(it_names_gpus_and_what_is_to_be_done),
         cmocka_unit_test(what_cannot_be_is_refused_by_its_name),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

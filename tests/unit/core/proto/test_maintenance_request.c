@@ -9,17 +9,17 @@
 
 #include "core/proto/maintenance_request.h"
 
-static int read_order(const char *text, struct maintenance_order *ret, struct err *e)
+static int read_order(const char *text, struct maintenance_request *ret, struct err *e)
 {
     auto_json json_t *j = NULL;
     assert_int_equal(json_parse(text, strlen(text), "a test", &j, e), 0);
-    return maintenance_order_from_json(j, ret, e);
+    return maintenance_request_from_json(j, ret, e);
 }
 
-static void it_begins_for_some_cards_or_all(void **state)
+static void it_begins_for_some_gpus_or_all(void **state)
 {
     (void)state;
-    struct maintenance_order o;
+    struct maintenance_request o;
     struct err e = ERR_INIT;
     assert_int_equal(read_order("{\"action\":\"begin\",\"gpus\":[3,0]}", &o, &e), 0);
     assert_int_equal(o.action, MAINTENANCE_BEGIN);
@@ -34,7 +34,7 @@ static void it_begins_for_some_cards_or_all(void **state)
 static void it_is_planned_and_a_plan_is_cancelled(void **state)
 {
     (void)state;
-    struct maintenance_order o;
+    struct maintenance_request o;
     struct err e = ERR_INIT;
     assert_int_equal(read_order("{\"action\":\"plan\",\"from_wall_us\":5,\"until_wall_us\":9,"
                                 "\"gpus\":[1],\"reason\":\"new riser\"}",
@@ -48,10 +48,10 @@ static void it_is_planned_and_a_plan_is_cancelled(void **state)
     assert_int_equal(o.id, 7);
 }
 
-static void a_card_that_is_out_is_tried_or_refused(void **state)
+static void a_gpu_that_is_out_is_tried_or_refused(void **state)
 {
     (void)state;
-    struct maintenance_order o;
+    struct maintenance_request o;
     struct err e = ERR_INIT;
     assert_int_equal(read_order("{\"action\":\"end\",\"verify\":true}", &o, &e), 0);
     assert_true(o.action == MAINTENANCE_END && o.verify);
@@ -90,7 +90,7 @@ static void what_it_cannot_be_is_refused(void **state)
                                          backwards,
                                          too_late };
     for (size_t i = 0; i < sizeof wrong / sizeof *wrong; i++) {
-        struct maintenance_order o;
+        struct maintenance_request o;
         struct err e = ERR_INIT;
         assert_int_equal(read_order(wrong[i], &o, &e), -EINVAL);
         assert_true(e.text[0]);
@@ -100,9 +100,9 @@ static void what_it_cannot_be_is_refused(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(it_begins_for_some_cards_or_all),
+        cmocka_unit_test(it_begins_for_some_gpus_or_all),
         cmocka_unit_test(it_is_planned_and_a_plan_is_cancelled),
-        cmocka_unit_test(a_card_that_is_out_is_tried_or_refused),
+        cmocka_unit_test(a_gpu_that_is_out_is_tried_or_refused),
         cmocka_unit_test(what_it_cannot_be_is_refused),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

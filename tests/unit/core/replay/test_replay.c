@@ -41,8 +41,8 @@ static void strict_order_waits_and_skipping_does_not(void **state)
 {
     (void)state;
     static const char text[] = "0 100 3 1\n1 10 2 2\n2 10 1 2\n";
-    struct bulk bulk = { .cards = 4, .free = 4 };
-    struct inventory inv = { .bulk = &bulk };
+    struct counted_gpus counted_gpus = { .gpus = 4, .free = 4 };
+    struct inventory inv = { .counted_gpus = &counted_gpus };
     struct replay_policy p = { .sched = SCHED_POLICY_DEFAULT };
     struct replayed r = { 0 };
     p.sched.order.share = 0;
@@ -55,7 +55,7 @@ static void strict_order_waits_and_skipping_does_not(void **state)
     replay(&r, text, &inv, &p);
     assert_true(started_s(&r, 1) == 100);
     assert_true(started_s(&r, 2) == 2);
-    assert_int_equal(bulk.free, 4); /* the caller's cards are as they were */
+    assert_int_equal(counted_gpus.free, 4); /* the caller's cards are as they were */
     replayed_done(&r);
 }
 
@@ -64,8 +64,8 @@ static void the_machine_counts_where_the_policy_says_so(void **state)
     (void)state;
     static const char text[] = "submitted,run,gpus,memory\n0,100,1,60G\n1,10,1,60G\n2,10,1,40G\n"
                                "3,10,1,200G\n";
-    struct bulk bulk = { .cards = 4, .free = 4 };
-    struct inventory inv = { .bulk = &bulk };
+    struct counted_gpus counted_gpus = { .gpus = 4, .free = 4 };
+    struct inventory inv = { .counted_gpus = &counted_gpus };
     struct replay_policy p = { .sched = SCHED_POLICY_DEFAULT };
     struct replayed r = { 0 };
     replay(&r, text, &inv, &p);
@@ -79,11 +79,11 @@ static void the_machine_counts_where_the_policy_says_so(void **state)
     replayed_done(&r);
 }
 
-static void slices_are_cut_on_real_boards(void **state)
+static void slices_are_cut_on_real_gpu_models(void **state)
 {
     (void)state;
-    AUTO(inventory) struct inventory inv = { .cards = NULL };
-    (void)inventory_add(&inv, board_a100_80());
+    AUTO(inventory) struct inventory inv = { .gpus = NULL };
+    (void)inventory_add(&inv, gpu_model_a100_80());
     struct replay_policy p = { .sched = SCHED_POLICY_DEFAULT };
     struct replayed r = { 0 };
     replay(&r, "submitted,run,slice,user\n0,100,3g.40gb,a\n1,100,3g.40gb,b\n2,100,3g.40gb,a\n",
@@ -92,31 +92,31 @@ static void slices_are_cut_on_real_boards(void **state)
     assert_true(started_s(&r, 1) == 1);
     assert_true(started_s(&r, 2) == 100);
     assert_int_equal(r.result.recuts, 3); /* MIG on, and two slices; the third is used again */
-    struct replay_figures f;
-    replay_figures(&r.trace, &r.result, &f);
+    struct replay_stats f;
+    replay_stats_compute(&r.trace, &r.result, &f);
     assert_true(f.span_s == 200);
     assert_true(fabs(f.compute - 300 * 3.0 / 7 / 200) < 1e-6);
     assert_true(fabs(f.mem - 300 * 0.5 / 200) < 1e-6);
-    replay_figures_done(&f);
+    replay_stats_done(&f);
     replayed_done(&r);
 }
 
-static void cards_of_a_job_are_of_one_kind(void **state)
+static void gpus_of_a_job_are_of_one_kind(void **state)
 {
     (void)state;
     static const char text[] = "submitted,run,gpus\n0,100,1\n1,10,2\n2,10,1\n";
-    struct inventory inv = { .cards = NULL };
+    struct inventory inv = { .gpus = NULL };
     struct replay_policy p = { .sched = SCHED_POLICY_DEFAULT };
     struct replayed r = { 0 };
-    (void)inventory_add(&inv, board_a100_80());
-    (void)inventory_add(&inv, board_a100_80());
-    (void)inventory_add(&inv, board_rtx4090());
-    p.default_card = "a100";
+    (void)inventory_add(&inv, gpu_model_a100_80());
+    (void)inventory_add(&inv, gpu_model_a100_80());
+    (void)inventory_add(&inv, gpu_model_rtx4090());
+    p.default_gpu = "a100";
     replay(&r, text, &inv, &p);
     assert_true(started_s(&r, 1) == 100); /* and not with an A100 and an RTX 4090 */
     assert_true(started_s(&r, 2) == 110);
     replayed_done(&r);
-    p.default_card = "rtx4090";
+    p.default_gpu = "rtx4090";
     replay(&r, text, &inv, &p);
     assert_true(started_s(&r, 1) == 1); /* of those there is only one, so any kind will do */
     assert_true(started_s(&r, 2) == 100);
@@ -131,11 +131,11 @@ static void a_kind_that_is_named_counts_where_it_is_there(void **state)
                                "1|a|a|0|0|100|gres/gpu=1,gres/gpu:a100=1\n"
                                "2|a|a|1|1|11|gres/gpu=1,gres/gpu:a100=1\n"
                                "3|a|a|2|2|12|gres/gpu=1,gres/gpu:h100=1\n";
-    struct inventory inv = { .cards = NULL };
+    struct inventory inv = { .gpus = NULL };
     struct replay_policy p = { .sched = SCHED_POLICY_DEFAULT };
     struct replayed r = { 0 };
-    (void)inventory_add(&inv, board_a100_80());
-    (void)inventory_add(&inv, board_rtx4090());
+    (void)inventory_add(&inv, gpu_model_a100_80());
+    (void)inventory_add(&inv, gpu_model_rtx4090());
     replay(&r, text, &inv, &p);
     assert_true(started_s(&r, 1) == 100);
     assert_true(started_s(&r, 2) == 2);
@@ -146,8 +146,8 @@ static void a_kind_that_is_named_counts_where_it_is_there(void **state)
 static void a_limit_ends_a_job(void **state)
 {
     (void)state;
-    struct bulk bulk = { .cards = 1, .free = 1 };
-    struct inventory inv = { .bulk = &bulk };
+    struct counted_gpus counted_gpus = { .gpus = 1, .free = 1 };
+    struct inventory inv = { .counted_gpus = &counted_gpus };
     struct replay_policy p = { .sched = SCHED_POLICY_DEFAULT, .default_time_us = CLOCK_MINUTE };
     struct replayed r = { 0 };
     replay(&r, "submitted,run,limit\n0,100,200\n0,100,\n", &inv, &p);
@@ -158,20 +158,20 @@ static void a_limit_ends_a_job(void **state)
     replayed_done(&r);
 }
 
-static void what_no_card_can_serve_is_counted(void **state)
+static void what_no_gpu_can_serve_is_counted(void **state)
 {
     (void)state;
-    struct bulk bulk = { .cards = 1, .free = 1 };
-    struct inventory inv = { .bulk = &bulk };
+    struct counted_gpus counted_gpus = { .gpus = 1, .free = 1 };
+    struct inventory inv = { .counted_gpus = &counted_gpus };
     struct replay_policy p = { .sched = SCHED_POLICY_DEFAULT };
-    struct replay_figures f;
+    struct replay_stats f;
     struct replayed r = { 0 };
     replay(&r, "0 10 2 1\n0 10 1 1\n", &inv, &p);
-    replay_figures(&r.trace, &r.result, &f);
+    replay_stats_compute(&r.trace, &r.result, &f);
     assert_int_equal(f.never, 1);
     assert_int_equal(f.jobs, 1);
     assert_true(f.wait_mean_s == 0);
-    replay_figures_done(&f);
+    replay_stats_done(&f);
     replayed_done(&r);
 }
 
@@ -179,13 +179,13 @@ static void what_no_card_can_serve_is_counted(void **state)
 static void figures_are_what_they_say(void **state)
 {
     (void)state;
-    struct bulk bulk = { .cards = 1, .free = 1 };
-    struct inventory inv = { .bulk = &bulk };
+    struct counted_gpus counted_gpus = { .gpus = 1, .free = 1 };
+    struct inventory inv = { .counted_gpus = &counted_gpus };
     struct replay_policy p = { .sched = SCHED_POLICY_DEFAULT };
-    struct replay_figures f;
+    struct replay_stats f;
     struct replayed r = { 0 };
     replay(&r, "0 1200 1 1\n0 600 1 2\n0 6 1 2\n", &inv, &p);
-    replay_figures(&r.trace, &r.result, &f);
+    replay_stats_compute(&r.trace, &r.result, &f);
     assert_true(fabs(f.wait_mean_s - (0 + 1200 + 1800) / 3.0) < 1e-6);
     assert_true(fabs(f.completion_mean_s - (1200 + 1800 + 1806) / 3.0) < 1e-6);
     assert_true(fabs(f.wait_max_s - 1800) < 1e-6);
@@ -194,17 +194,17 @@ static void figures_are_what_they_say(void **state)
     double x = 1, y = 1 / f.worst_slowdown;
     assert_true(fabs(f.jain - (x + y) * (x + y) / (2 * (x * x + y * y))) < 1e-9);
     assert_true(fabs(f.compute - 1) < 1e-9);
-    replay_figures_done(&f);
+    replay_stats_done(&f);
     replayed_done(&r);
 }
 
 static void setup_bulk(struct replayed *r, uint32_t reservations, const char *text)
 {
-    struct bulk bulk = { .cards = 4, .free = 4 };
-    struct inventory inv = { .bulk = &bulk };
+    struct counted_gpus counted_gpus = { .gpus = 4, .free = 4 };
+    struct inventory inv = { .counted_gpus = &counted_gpus };
     struct replay_policy p = { .sched = SCHED_POLICY_DEFAULT,
                                .pooled = true,
-                               .inside = BRANCH_FIFO };
+                               .inside = ACCOUNT_POLICY_FIFO };
     p.sched.order.share = 0;
     p.sched.reservations = reservations;
     replay(r, text, &inv, &p);
@@ -275,8 +275,8 @@ static void philly_comes_out_as_measured(void **state)
     }
     if (file_read(AT_FDCWD, path, TRACE_BYTES_MAX, &text, &len, &e) < 0)
         fail_msg("%s", e.text);
-    struct bulk bulk = { .cards = 512, .free = 512 };
-    struct inventory inv = { .bulk = &bulk };
+    struct counted_gpus counted_gpus = { .gpus = 512, .free = 512 };
+    struct inventory inv = { .counted_gpus = &counted_gpus };
     static const struct {
         bool strict, las;
         double completion, worst;
@@ -285,17 +285,17 @@ static void philly_comes_out_as_measured(void **state)
                  { false, true, 44499, 11.3 } };
     for (size_t i = 0; i < 3; i++) {
         struct replay_policy p = { .sched = SCHED_POLICY_DEFAULT, .pooled = true };
-        struct replay_figures f;
+        struct replay_stats f;
         struct replayed r = { 0 };
         p.sched.order.share = 0;
         p.sched.strict = rows[i].strict;
-        p.inside = rows[i].las ? BRANCH_LAS : BRANCH_FIFO;
+        p.inside = rows[i].las ? ACCOUNT_POLICY_LAS : ACCOUNT_POLICY_FIFO;
         p.sched.preempt_las = rows[i].las;
         replay(&r, text, &inv, &p);
-        replay_figures(&r.trace, &r.result, &f);
+        replay_stats_compute(&r.trace, &r.result, &f);
         assert_true(fabs(f.completion_mean_s / rows[i].completion - 1) < 0.02);
         assert_true(fabs(f.worst_slowdown / rows[i].worst - 1) < 0.02);
-        replay_figures_done(&f);
+        replay_stats_done(&f);
         replayed_done(&r);
     }
 }
@@ -305,11 +305,11 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(strict_order_waits_and_skipping_does_not),
         cmocka_unit_test(the_machine_counts_where_the_policy_says_so),
-        cmocka_unit_test(slices_are_cut_on_real_boards),
-        cmocka_unit_test(cards_of_a_job_are_of_one_kind),
+        cmocka_unit_test(slices_are_cut_on_real_gpu_models),
+        cmocka_unit_test(gpus_of_a_job_are_of_one_kind),
         cmocka_unit_test(a_kind_that_is_named_counts_where_it_is_there),
         cmocka_unit_test(a_limit_ends_a_job),
-        cmocka_unit_test(what_no_card_can_serve_is_counted),
+        cmocka_unit_test(what_no_gpu_can_serve_is_counted),
         cmocka_unit_test(figures_are_what_they_say),
         cmocka_unit_test(backfill_keeps_one_reservation_or_all),
         cmocka_unit_test(a_long_job_does_not_delay_the_first_and_a_short_one_may),

@@ -128,10 +128,10 @@ static void csv_asks_for_memory_too(void **state)
     AUTO(trace) struct trace t = TRACE_INIT;
     read_trace("submitted,run,gpus,gpu_mem,gpu_compute,account\n1,60,,18G,25%,nlp\n2,60,2,,,nlp\n",
                &t);
-    assert_int_equal(t.jobs[0].request.kind, REQUEST_NEED);
+    assert_int_equal(t.jobs[0].request.kind, REQUEST_BY_SIZE);
     assert_int_equal(t.jobs[0].request.mem_bytes, (uint64_t)18 << 30);
     assert_int_equal(t.jobs[0].request.compute_ppm, 250000);
-    assert_int_equal(t.jobs[1].request.kind, REQUEST_CARDS);
+    assert_int_equal(t.jobs[1].request.kind, REQUEST_GPUS);
     assert_int_equal(t.jobs[1].request.count, 2);
 }
 
@@ -161,7 +161,7 @@ static void sacct_is_read_without_its_steps(void **state)
     assert_int_equal(t.jobs[1].limit_us, 0);
 }
 
-static void a_slice_of_slurm_may_name_its_card(void **state)
+static void a_slice_of_slurm_may_name_its_gpu(void **state)
 {
     (void)state;
     AUTO(trace) struct trace t = TRACE_INIT;
@@ -174,16 +174,16 @@ static void a_slice_of_slurm_may_name_its_card(void **state)
                &t);
     assert_int_equal(t.count, 4);
     static const struct request right[] = {
-        { .kind = REQUEST_SLICES, .profile = "1g.10gb", .count = 1, .card = "a100" },
-        { .kind = REQUEST_SLICES, .profile = "2g.20gb", .count = 3, .card = "a100" },
-        { .kind = REQUEST_CARDS, .count = 2, .card = "a100" },
-        { .kind = REQUEST_CARDS, .count = 2 },
+        { .kind = REQUEST_SLICES, .profile = "1g.10gb", .count = 1, .gpu = "a100" },
+        { .kind = REQUEST_SLICES, .profile = "2g.20gb", .count = 3, .gpu = "a100" },
+        { .kind = REQUEST_GPUS, .count = 2, .gpu = "a100" },
+        { .kind = REQUEST_GPUS, .count = 2 },
     };
     for (size_t i = 0; i < 4; i++) {
         assert_int_equal(t.jobs[i].request.kind, right[i].kind);
         assert_int_equal(t.jobs[i].request.count, right[i].count);
         assert_string_equal(t.jobs[i].request.profile, right[i].profile);
-        assert_string_equal(t.jobs[i].request.card, right[i].card);
+        assert_string_equal(t.jobs[i].request.gpu, right[i].gpu);
     }
 }
 
@@ -231,7 +231,7 @@ static void a_date_is_read_where_it_means_one_day(void **state)
     }
 }
 
-static void a_column_of_cards_by_another_name_is_not_passed_over(void **state)
+static void a_column_of_gpus_by_another_name_is_not_passed_over(void **state)
 {
     (void)state;
     AUTO(trace) struct trace t = TRACE_INIT;
@@ -375,7 +375,7 @@ static void sacct_gpu_counts_cover_all_types(void **state)
         read_trace(text, &t);
         assert_int_equal(t.count, 1);
         assert_int_equal(t.jobs[0].request.count, cases[i].count);
-        assert_string_equal(t.jobs[0].request.card, cases[i].model);
+        assert_string_equal(t.jobs[0].request.gpu, cases[i].model);
     }
 }
 
@@ -418,14 +418,14 @@ int main(void)
         cmocka_unit_test(limits_in_minutes_may_be_none),
         cmocka_unit_test(csv_asks_for_memory_too),
         cmocka_unit_test(sacct_is_read_without_its_steps),
-        cmocka_unit_test(a_slice_of_slurm_may_name_its_card),
+        cmocka_unit_test(a_slice_of_slurm_may_name_its_gpu),
         cmocka_unit_test(sacct_gpu_counts_cover_all_types),
         cmocka_unit_test(account_takes_precedence_over_group),
         cmocka_unit_test(sacct_exports_can_be_concatenated),
         cmocka_unit_test(aligned_sacct_output_names_the_missing_option),
         cmocka_unit_test(times_of_slurm_are_local),
         cmocka_unit_test(a_date_is_read_where_it_means_one_day),
-        cmocka_unit_test(a_column_of_cards_by_another_name_is_not_passed_over),
+        cmocka_unit_test(a_column_of_gpus_by_another_name_is_not_passed_over),
         cmocka_unit_test(history_is_lines_a_list_or_an_answer),
         cmocka_unit_test(what_cannot_be_read_is_refused_with_its_line),
         cmocka_unit_test(guessed_limits_lie_above_what_ran),

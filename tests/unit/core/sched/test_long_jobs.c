@@ -13,7 +13,7 @@ static void begin(size_t gpus)
     policy.long_jobs = (struct sched_long_jobs){ PPM / 2, 4 * CLOCK_HOUR, QOS_DEFAULT };
     begin_server(&policy);
     for (size_t i = 0; i < gpus; i++)
-        (void)inventory_add(&inv, board_a100_80());
+        (void)inventory_add(&inv, gpu_model_a100_80());
 }
 
 static void enqueue(uint64_t id, uid_t uid, const char *qos, int64_t limit_us, struct request r)
@@ -32,7 +32,7 @@ static void enqueue(uint64_t id, uid_t uid, const char *qos, int64_t limit_us, s
 
 static void submit(uint64_t id, uid_t uid, const char *qos, int64_t limit_us, uint32_t gpus)
 {
-    enqueue(id, uid, qos, limit_us, ask_cards(gpus));
+    enqueue(id, uid, qos, limit_us, ask_gpus(gpus));
 }
 
 static void sweep(uint64_t count, const char *qos, int64_t limit_us)
@@ -130,7 +130,7 @@ static void a_job_that_cannot_run_holds_up_nothing(void **state)
     begin(4);
     submit(1, ALICE, NULL, WEEK, 4);
     submit(2, ALICE, NULL, WEEK, 1);
-    inv.cards[3].quarantined = true;
+    inv.gpus[3].quarantined = true;
     cycle();
     assert_starts(2);
 }

@@ -25,8 +25,8 @@ static int make_server(void **state)
     node = (struct sched_node){
         .mem_bytes = 100 * GIB, .cpu_milli = 16000, .mem_shares = true, .cpu_shares = true
     };
-    (void)inventory_add(&inv, board_a100_80());
-    (void)inventory_add(&inv, board_a100_80());
+    (void)inventory_add(&inv, gpu_model_a100_80());
+    (void)inventory_add(&inv, gpu_model_a100_80());
     make_queue();
     return 0;
 }
@@ -89,7 +89,7 @@ static void cpus_count_as_memory_does(void **state)
     assert_starts(2);
 }
 
-static void jobs_without_a_card_have_so_many_places(void **state)
+static void jobs_without_a_gpu_have_so_many_places(void **state)
 {
     (void)state;
     node.jobs = 2;
@@ -97,8 +97,8 @@ static void jobs_without_a_card_have_so_many_places(void **state)
     submit(1, NOTHING, 0, 0, CLOCK_HOUR);
     submit(2, NOTHING, 0, 0, 0);
     submit(3, NOTHING, 0, 0, CLOCK_HOUR);
-    submit(4, ask_cards(1), 0, 0, CLOCK_HOUR);
-    submit(5, ask_cards(1), 0, 0, CLOCK_HOUR);
+    submit(4, ask_gpus(1), 0, 0, CLOCK_HOUR);
+    submit(5, ask_gpus(1), 0, 0, CLOCK_HOUR);
     cycle();
     assert_starts(1, 2, 4, 5);
     assert_int_equal(booked_us(3), now.boot_us + CLOCK_HOUR);
@@ -187,10 +187,10 @@ static void each_task_needs_what_was_said(void **state)
     assert_false(sched_node_needs(queue, &inv, 3, &a));
 }
 
-static void who_says_nothing_has_his_part_by_his_cards(void **state)
+static void who_says_nothing_has_his_part_by_his_gpus(void **state)
 {
     (void)state;
-    submit(1, ask_cards(1), 0, 0, 0);
+    submit(1, ask_gpus(1), 0, 0, 0);
     cycle();
     assert_starts(1);
     struct sched_amount a = sched_node_used(queue, &inv);
@@ -213,7 +213,7 @@ static void a_part_waits_where_others_have_said_more_than_theirs(void **state)
 {
     (void)state;
     submit(1, ask_slices("1g.10gb", 1), 60, 0, CLOCK_HOUR);
-    submit(2, ask_cards(1), 0, 0, CLOCK_HOUR);
+    submit(2, ask_gpus(1), 0, 0, CLOCK_HOUR);
     submit(3, ask_slices("1g.10gb", 1), 0, 0, CLOCK_HOUR);
     cycle();
     assert_starts(1, 3);
@@ -224,21 +224,21 @@ static void a_part_waits_where_others_have_said_more_than_theirs(void **state)
 /* One card is held and kept for another: the parts of all add up to more than there is. */
 static void a_start_that_was_promised_is_not_lost_at_the_next_look(void **state)
 {
-    struct sched_closed closed[2];
+    struct sched_maintenance closed[2];
     (void)state;
     submit(1, ask_slices("1g.10gb", 1), 0, 0, 0);
     cycle();
     assert_starts(1);
     pass(CLOCK_MINUTE);
-    submit(2, ask_cards(1), 0, 0, 0);
+    submit(2, ask_gpus(1), 0, 0, 0);
     cycle();
     assert_starts(2);
     for (uint32_t i = 0; i < 2; i++)
-        closed[i] = (struct sched_closed){ .ordinal = i,
-                                           .from_us = now.boot_us,
-                                           .until_us = now.boot_us + CLOCK_HOUR };
-    sched_set_closed(queue, closed, 2);
-    submit(3, ask_cards(1), 0, 1, 0);
+        closed[i] = (struct sched_maintenance){ .ordinal = i,
+                                                .from_us = now.boot_us,
+                                                .until_us = now.boot_us + CLOCK_HOUR };
+    sched_set_maintenance(queue, closed, 2);
+    submit(3, ask_gpus(1), 0, 1, 0);
     submit(4, ask_slices("3g.40gb", 1), 0, 0, 0);
     submit(5, ask_slices("2g.20gb", 1), 0, 0, 0);
     for (int i = 0; i < 3; i++) {
@@ -252,15 +252,15 @@ static void a_start_that_was_promised_is_not_lost_at_the_next_look(void **state)
 /* The second card went to others while they waited; their part is all CPUs, of which one is gone. */
 static void no_turn_is_kept_for_who_can_never_start(void **state)
 {
-    struct sched_closed closed = { .until_us = now.boot_us + CLOCK_HOUR };
+    struct sched_maintenance closed = { .until_us = now.boot_us + CLOCK_HOUR };
     (void)state;
     submit(1, NOTHING, 0, 1, 0);
     cycle();
     assert_starts(1);
-    inv.cards[1].pool = POOL_KUBERNETES;
-    sched_set_closed(queue, &closed, 1);
-    submit(2, ask_cards(1), 0, 0, 0);
-    submit(3, ask_cards(2), 0, 0, 0);
+    inv.gpus[1].pool = POOL_KUBERNETES;
+    sched_set_maintenance(queue, &closed, 1);
+    submit(2, ask_gpus(1), 0, 0, 0);
+    submit(3, ask_gpus(2), 0, 0, 0);
     submit(4, ask_slices("7g.80gb", 2), 0, 0, 0);
     submit(5, ask_slices("3g.40gb", 4), 0, 0, 0);
     cycle();
@@ -312,12 +312,12 @@ static void a_small_one_beside_a_booking_is_no_hindrance(void **state)
     assert_int_equal(booked_us(2), now.boot_us + CLOCK_HOUR);
 }
 
-static void a_start_needs_cards_and_memory_at_the_same_time(void **state)
+static void a_start_needs_gpus_and_memory_at_the_same_time(void **state)
 {
     (void)state;
-    submit(1, ask_cards(2), 10, 0, CLOCK_HOUR);
+    submit(1, ask_gpus(2), 10, 0, CLOCK_HOUR);
     submit(2, NOTHING, 80, 0, 3 * CLOCK_HOUR);
-    submit(3, ask_cards(1), 40, 0, CLOCK_HOUR);
+    submit(3, ask_gpus(1), 40, 0, CLOCK_HOUR);
     cycle();
     assert_starts(1, 2);
     assert_int_equal(booked_us(3), now.boot_us + 3 * CLOCK_HOUR);
@@ -370,7 +370,7 @@ static void more_than_the_machine_has_is_refused(void **state)
                                 "128.0 GiB: 2 tasks with --mem 64.0 GiB");
     job.mem_bytes = 50 * GIB;
     assert_int_equal(hand_in(&job, &e), 0);
-    struct request one = ask_cards(1);
+    struct request one = ask_gpus(1);
     job.request = one;
     job.cpu_milli = 16500;
     assert_int_equal(hand_in(&job, &e), -EINVAL);
@@ -448,22 +448,22 @@ static void who_has_the_memory_is_who_goes_for_an_urgent_one(void **state)
     qos_done(&spare);
 }
 
-static void on_counted_cards_it_is_the_same(void **state)
+static void on_counted_gpus_it_is_the_same(void **state)
 {
     (void)state;
-    struct bulk bulk = { .cards = 8, .free = 8 };
+    struct counted_gpus counted_gpus = { .gpus = 8, .free = 8 };
     inventory_done(&inv);
-    inv = (struct inventory){ .bulk = &bulk };
+    inv = (struct inventory){ .counted_gpus = &counted_gpus };
     node.mem_shares = false;
     make_queue();
-    submit(1, ask_cards(1), 60, 0, CLOCK_HOUR);
-    submit(2, ask_cards(1), 80, 0, CLOCK_HOUR);
-    submit(3, ask_cards(1), 30, 0, 2 * CLOCK_HOUR);
-    submit(4, ask_cards(1), 40, 0, CLOCK_HOUR);
+    submit(1, ask_gpus(1), 60, 0, CLOCK_HOUR);
+    submit(2, ask_gpus(1), 80, 0, CLOCK_HOUR);
+    submit(3, ask_gpus(1), 30, 0, 2 * CLOCK_HOUR);
+    submit(4, ask_gpus(1), 40, 0, CLOCK_HOUR);
     cycle();
     assert_starts(1, 4);
-    bulk_done(&bulk);
-    inv = (struct inventory){ .cards = NULL };
+    counted_gpus_done(&counted_gpus);
+    inv = (struct inventory){ .gpus = NULL };
 }
 
 static void assert_gets(uint64_t id, uint64_t gib, uint64_t cpus)
@@ -480,8 +480,8 @@ static void only_a_default_that_does_not_fit_shrinks(void **state)
     node.shrink = true;
     make_queue();
     submit(1, NOTHING, 10, 2, CLOCK_HOUR);
-    submit(2, ask_cards(1), 0, 0, CLOCK_HOUR);
-    submit(3, ask_cards(1), 0, 0, CLOCK_HOUR);
+    submit(2, ask_gpus(1), 0, 0, CLOCK_HOUR);
+    submit(3, ask_gpus(1), 0, 0, CLOCK_HOUR);
     cycle();
     assert_starts(1, 2, 3);
     assert_gets(2, 50, 8);
@@ -493,9 +493,9 @@ static void a_default_does_not_shrink_below_half(void **state)
     (void)state;
     node.shrink = true;
     make_queue();
-    submit(1, ask_cards(1), 75, 0, 2 * CLOCK_HOUR);
+    submit(1, ask_gpus(1), 75, 0, 2 * CLOCK_HOUR);
     submit(2, NOTHING, 1, 0, CLOCK_HOUR);
-    submit(3, ask_cards(1), 0, 0, CLOCK_HOUR);
+    submit(3, ask_gpus(1), 0, 0, CLOCK_HOUR);
     cycle();
     assert_starts(1, 2);
     assert_int_equal(booked_us(3), now.boot_us + CLOCK_HOUR);
@@ -513,12 +513,12 @@ int main(void)
     const struct CMUnitTest tests[] = {
         test(two_that_exceed_the_memory_run_one_after_the_other),
         test(cpus_count_as_memory_does),
-        test(jobs_without_a_card_have_so_many_places),
+        test(jobs_without_a_gpu_have_so_many_places),
         test(a_place_that_is_left_early_is_taken_early),
         test(what_the_first_does_not_need_is_for_those_behind),
         test(who_is_waited_for_needs_no_place),
         test(each_task_needs_what_was_said),
-        test(who_says_nothing_has_his_part_by_his_cards),
+        test(who_says_nothing_has_his_part_by_his_gpus),
         test(only_a_default_that_does_not_fit_shrinks),
         test(a_default_does_not_shrink_below_half),
         test(parts_alone_always_fit),
@@ -528,14 +528,14 @@ int main(void)
         test(what_is_not_counted_stops_nobody),
         test(memory_that_is_booked_is_lent_to_those_who_end_in_time),
         test(a_small_one_beside_a_booking_is_no_hindrance),
-        test(a_start_needs_cards_and_memory_at_the_same_time),
+        test(a_start_needs_gpus_and_memory_at_the_same_time),
         test(nobody_starves_behind_those_without_a_limit),
         test(short_ones_use_what_is_kept_for_one_without_a_time),
         test(more_than_the_machine_has_is_refused),
         test(sums_that_run_over_are_refused_too),
         test(what_ran_before_is_counted_again),
         test(who_has_the_memory_is_who_goes_for_an_urgent_one),
-        test(on_counted_cards_it_is_the_same),
+        test(on_counted_gpus_it_is_the_same),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -9,25 +9,25 @@
 
 /* Counted cards, or an A100, and a queue in front of them. */
 struct world {
-    struct bulk bulk;
+    struct counted_gpus counted_gpus;
     struct inventory inv;
     struct sched *queue;
     struct now now;
 };
 
-static void world_init(struct world *w, uint32_t cards, enum sched_inside inside,
+static void world_init(struct world *w, uint32_t gpus, enum sched_account_policy inside,
                        const struct sched_policy *p)
 {
-    *w = (struct world){ .bulk = { .cards = cards, .free = cards },
+    *w = (struct world){ .counted_gpus = { .gpus = gpus, .free = gpus },
                          .now = { .boot_us = CLOCK_DAY } };
-    if (cards)
-        w->inv.bulk = &w->bulk;
+    if (gpus)
+        w->inv.counted_gpus = &w->counted_gpus;
     else
-        (void)inventory_add(&w->inv, board_a100_80());
+        (void)inventory_add(&w->inv, gpu_model_a100_80());
     w->queue = sched_new(p);
     static const char *const names[] = { "a", "b", "c" };
     for (size_t i = 0; i < 3; i++) {
-        struct sched_branch b = { .name = names[i], .weight = 1, .inside = inside };
+        struct sched_account_config b = { .name = names[i], .weight = 1, .inside = inside };
         sched_set_account(w->queue, &b);
     }
 }
@@ -35,8 +35,8 @@ static void world_init(struct world *w, uint32_t cards, enum sched_inside inside
 static void world_done(struct world *w)
 {
     sched_free(w->queue);
-    w->inv.bulk = NULL;
-    bulk_done(&w->bulk);
+    w->inv.counted_gpus = NULL;
+    counted_gpus_done(&w->counted_gpus);
     inventory_done(&w->inv);
 }
 
@@ -68,7 +68,7 @@ static size_t cycle(struct world *w)
     for (; sched_next(w->queue, &w->inv, w->now, &d) > 0; n++) {
         struct holder h = { .kind = HOLDER_JOB, .job_id = d.job_id };
         h.since_boot_us = w->now.boot_us;
-        (void)carry_job(&w->inv, &d.place, &d.plan, &h);
+        (void)simulate_job_start(&w->inv, &d.place, &d.plan, &h);
         sched_start(w->queue, d.job_id, &d.place, charge_dominant_ppm(&d.place), w->now.boot_us);
         sched_decision_done(&d);
     }
@@ -78,7 +78,7 @@ static size_t cycle(struct world *w)
 
 static void stop(struct world *w, uint64_t id)
 {
-    carry_end(&w->inv, id, w->now.boot_us);
+    simulate_job_end(&w->inv, id, w->now.boot_us);
     sched_requeue(w->queue, id, w->now.boot_us);
 }
 
@@ -111,17 +111,17 @@ static void a_class_pushes_out_the_youngest_of_those_it_may(void **state)
     struct sched_policy p = SCHED_POLICY_DEFAULT;
     struct sched_preemption pre;
     struct world w;
-    world_init(&w, 4, BRANCH_FIFO, &p);
+    world_init(&w, 4, ACCOUNT_POLICY_FIFO, &p);
     set_classes(&w);
-    submit(&w, 1, "a", "spare", ask_cards(1));
+    submit(&w, 1, "a", "spare", ask_gpus(1));
     assert_int_equal(cycle(&w), 1);
-    submit(&w, 2, "a", "spare", ask_cards(1));
+    submit(&w, 2, "a", "spare", ask_gpus(1));
     assert_int_equal(cycle(&w), 1);
-    submit(&w, 3, "a", NULL, ask_cards(2));
+    submit(&w, 3, "a", NULL, ask_gpus(2));
     assert_int_equal(cycle(&w), 1);
-    submit(&w, 4, "b", NULL, ask_cards(1));
+    submit(&w, 4, "b", NULL, ask_gpus(1));
     assert_false(preempt(&w, &pre)); /* "normal" may push nobody */
-    submit(&w, 5, "b", "urgent", ask_cards(1));
+    submit(&w, 5, "b", "urgent", ask_gpus(1));
     assert_true(preempt(&w, &pre));
     assert_int_equal(pre.job_id, 5);
     assert_int_equal(pre.count, 1);
@@ -131,30 +131,30 @@ static void a_class_pushes_out_the_youngest_of_those_it_may(void **state)
     stop(&w, 2);
     assert_int_equal(cycle(&w), 1);
     assert_int_equal(sched_pending(w.queue), 2);
-    submit(&w, 6, "b", "urgent", ask_cards(2));
+    submit(&w, 6, "b", "urgent", ask_gpus(2));
     assert_false(preempt(&w, &pre)); /* one spare card is not two: nobody is stopped in vain */
     world_done(&w);
 }
 
-static void those_go_whose_cards_are_of_one_kind(void **state)
+static void those_go_whose_gpus_are_of_one_kind(void **state)
 {
     (void)state;
     struct sched_policy p = SCHED_POLICY_DEFAULT;
     struct sched_preemption pre;
     struct world w;
-    world_init(&w, 0, BRANCH_FIFO, &p); /* gpu0 is an A100 */
-    (void)inventory_add(&w.inv, board_rtx4090());
-    (void)inventory_add(&w.inv, board_rtx4090());
-    (void)inventory_add(&w.inv, board_a100_80());
+    world_init(&w, 0, ACCOUNT_POLICY_FIFO, &p); /* gpu0 is an A100 */
+    (void)inventory_add(&w.inv, gpu_model_rtx4090());
+    (void)inventory_add(&w.inv, gpu_model_rtx4090());
+    (void)inventory_add(&w.inv, gpu_model_a100_80());
     set_classes(&w);
     for (uint64_t id = 1; id <= 4; id++) {
-        submit(&w, id, "a", "spare", ask_cards(1));
+        submit(&w, id, "a", "spare", ask_gpus(1));
         assert_int_equal(cycle(&w), 1);
     }
     uint64_t on[4];
     for (size_t i = 0; i < 4; i++)
-        on[i] = w.inv.cards[i].holder.job_id;
-    submit(&w, 5, "b", "urgent", ask_cards(2));
+        on[i] = w.inv.gpus[i].holder.job_id;
+    submit(&w, 5, "b", "urgent", ask_gpus(2));
     assert_true(preempt(&w, &pre));
     assert_int_equal(pre.count, 2);
     bool old = pre.victims[0] == on[1] || pre.victims[0] == on[2];
@@ -172,13 +172,13 @@ static void a_job_that_needs_two_models_preempts_on_both(void **state)
     struct sched_policy p = SCHED_POLICY_DEFAULT;
     struct sched_preemption pre;
     struct world w;
-    world_init(&w, 0, BRANCH_FIFO, &p); /* gpu0 is an A100 */
-    (void)inventory_add(&w.inv, board_rtx4090());
+    world_init(&w, 0, ACCOUNT_POLICY_FIFO, &p); /* gpu0 is an A100 */
+    (void)inventory_add(&w.inv, gpu_model_rtx4090());
     set_classes(&w);
-    submit(&w, 1, "a", "spare", ask_cards(1));
-    submit(&w, 2, "a", "spare", ask_cards(1));
+    submit(&w, 1, "a", "spare", ask_gpus(1));
+    submit(&w, 2, "a", "spare", ask_gpus(1));
     assert_int_equal(cycle(&w), 2);
-    submit(&w, 3, "b", "urgent", ask_cards(2));
+    submit(&w, 3, "b", "urgent", ask_gpus(2));
     assert_true(preempt(&w, &pre));
     assert_int_equal(pre.count, 2);
     stop(&w, 1);
@@ -194,13 +194,13 @@ static void nobody_goes_for_what_is_freed_anyway(void **state)
     struct sched_policy p = SCHED_POLICY_DEFAULT;
     struct sched_preemption pre;
     struct world w;
-    world_init(&w, 2, BRANCH_FIFO, &p);
+    world_init(&w, 2, ACCOUNT_POLICY_FIFO, &p);
     set_classes(&w);
-    submit(&w, 1, "a", NULL, ask_cards(1));
-    submit(&w, 2, "a", "spare", ask_cards(1));
+    submit(&w, 1, "a", NULL, ask_gpus(1));
+    submit(&w, 2, "a", "spare", ask_gpus(1));
     assert_int_equal(cycle(&w), 2);
-    submit(&w, 3, "b", "urgent", ask_cards(1));
-    sched_leaving(w.queue, 1); /* cancelled by its owner */
+    submit(&w, 3, "b", "urgent", ask_gpus(1));
+    sched_mark_leaving(w.queue, 1); /* cancelled by its owner */
     assert_false(preempt(&w, &pre));
     stop(&w, 1);
     sched_remove(w.queue, 1);
@@ -214,15 +214,15 @@ static void one_old_job_goes_rather_than_two_young_ones(void **state)
     struct sched_policy p = SCHED_POLICY_DEFAULT;
     struct sched_preemption pre;
     struct world w;
-    world_init(&w, 8, BRANCH_FIFO, &p);
+    world_init(&w, 8, ACCOUNT_POLICY_FIFO, &p);
     set_classes(&w);
-    submit(&w, 1, "a", "spare", ask_cards(4));
+    submit(&w, 1, "a", "spare", ask_gpus(4));
     assert_int_equal(cycle(&w), 1);
-    submit(&w, 2, "a", "spare", ask_cards(3));
+    submit(&w, 2, "a", "spare", ask_gpus(3));
     assert_int_equal(cycle(&w), 1);
-    submit(&w, 3, "a", "spare", ask_cards(1));
+    submit(&w, 3, "a", "spare", ask_gpus(1));
     assert_int_equal(cycle(&w), 1);
-    submit(&w, 4, "b", "urgent", ask_cards(4));
+    submit(&w, 4, "b", "urgent", ask_gpus(4));
     assert_true(preempt(&w, &pre)); /* 3 and 2 are younger, and two */
     assert_int_equal(pre.count, 1);
     assert_int_equal(pre.victims[0], 1);
@@ -230,13 +230,13 @@ static void one_old_job_goes_rather_than_two_young_ones(void **state)
     world_done(&w);
 }
 
-static void on_a_real_board_the_slice_in_the_way_goes(void **state)
+static void on_a_real_gpu_model_the_slice_in_the_way_goes(void **state)
 {
     (void)state;
     struct sched_policy p = SCHED_POLICY_DEFAULT;
     struct sched_preemption pre;
     struct world w;
-    world_init(&w, 0, BRANCH_FIFO, &p);
+    world_init(&w, 0, ACCOUNT_POLICY_FIFO, &p);
     set_classes(&w);
     submit(&w, 1, "a", NULL, ask_slices("4g.40gb", 1));
     assert_int_equal(cycle(&w), 1);
@@ -272,7 +272,7 @@ static void expect_one_goes(struct world *w, uint64_t by, uint64_t victim)
     assert_int_equal(cycle(w), 1);
 }
 
-static void those_without_cards_go_for_what_the_machine_lacks(void **state)
+static void those_without_gpus_go_for_what_the_machine_lacks(void **state)
 {
     (void)state;
     struct sched_policy p = SCHED_POLICY_DEFAULT;
@@ -281,29 +281,29 @@ static void those_without_cards_go_for_what_the_machine_lacks(void **state)
     p.node.mem_bytes = 100 * GIB;
     p.mode_hold_us = 0;
     p.preempt_shares = true;
-    world_init(&w, 0, BRANCH_FIFO, &p);
+    world_init(&w, 0, ACCOUNT_POLICY_FIFO, &p);
     set_classes(&w);
     submit_mem(&w, 1, "spare", ask_slices("1g.10gb", 1), 10);
     submit_mem(&w, 2, "spare", ask_nothing(), 60);
     assert_int_equal(cycle(&w), 2);
-    submit_mem(&w, 3, "urgent", ask_cards(1), 10);
+    submit_mem(&w, 3, "urgent", ask_gpus(1), 10);
     expect_one_goes(&w, 3, 1); /* 2 is as young and has no card to give */
     submit_mem(&w, 4, "urgent", ask_nothing(), 50);
     expect_one_goes(&w, 4, 2);
     submit_mem(&w, 5, "urgent", ask_nothing(), 90);
-    submit(&w, 6, "b", NULL, ask_cards(1));
+    submit(&w, 6, "b", NULL, ask_gpus(1));
     assert_false(preempt(&w, &pre)); /* nobody stands below these */
     world_done(&w);
 }
 
-static void one_with_a_card_goes_for_memory_alone(void **state)
+static void one_with_a_gpu_goes_for_memory_alone(void **state)
 {
     (void)state;
     struct sched_policy p = SCHED_POLICY_DEFAULT;
     struct sched_preemption pre;
     struct world w;
     p.node.mem_bytes = 100 * GIB;
-    world_init(&w, 0, BRANCH_FIFO, &p);
+    world_init(&w, 0, ACCOUNT_POLICY_FIFO, &p);
     set_classes(&w);
     submit_mem(&w, 1, "spare", ask_slices("1g.10gb", 1), 90);
     submit_mem(&w, 2, "spare", ask_nothing(), 5);
@@ -317,25 +317,25 @@ static void one_with_a_card_goes_for_memory_alone(void **state)
 
 static void finish(struct world *w, uint64_t id)
 {
-    carry_end(&w->inv, id, w->now.boot_us);
+    simulate_job_end(&w->inv, id, w->now.boot_us);
     sched_end(w->queue, id, w->now.boot_us);
 }
 
-static void nobody_goes_where_a_card_need_only_turn(void **state)
+static void nobody_goes_where_a_gpu_need_only_turn(void **state)
 {
     (void)state;
     struct sched_policy p = SCHED_POLICY_DEFAULT;
     struct world w;
-    world_init(&w, 0, BRANCH_FIFO, &p);
-    (void)inventory_add(&w.inv, board_a100_80());
+    world_init(&w, 0, ACCOUNT_POLICY_FIFO, &p);
+    (void)inventory_add(&w.inv, gpu_model_a100_80());
     set_classes(&w);
     submit(&w, 1, "a", "spare", ask_slices("7g.80gb", 1));
     submit(&w, 2, "a", "spare", ask_slices("1g.10gb", 1));
     assert_int_equal(cycle(&w), 2);
     finish(&w, 1);
-    submit(&w, 3, "b", "urgent", ask_cards(1));
+    submit(&w, 3, "b", "urgent", ask_gpus(1));
     assert_int_equal(cycle(&w), 1);
-    assert_int_equal(w.inv.cards[0].holder.job_id, 3);
+    assert_int_equal(w.inv.gpus[0].holder.job_id, 3);
     world_done(&w);
 }
 
@@ -347,31 +347,31 @@ static void submit_for(struct world *w, uint64_t id, const char *qos, struct req
 }
 
 /* 5 has to wait for 4 alone, who starts there soon: to stop 2 would not be needed. */
-static void nobody_goes_where_a_card_is_free_for_who_is_first(void **state)
+static void nobody_goes_where_a_gpu_is_free_for_who_is_first(void **state)
 {
     (void)state;
     struct sched_policy p = SCHED_POLICY_DEFAULT;
     struct sched_preemption pre;
     struct world w;
-    world_init(&w, 0, BRANCH_FIFO, &p);
-    (void)inventory_add(&w.inv, board_a100_80());
-    (void)inventory_add(&w.inv, board_rtx4090());
+    world_init(&w, 0, ACCOUNT_POLICY_FIFO, &p);
+    (void)inventory_add(&w.inv, gpu_model_a100_80());
+    (void)inventory_add(&w.inv, gpu_model_rtx4090());
     set_classes(&w);
     submit_for(&w, 1, NULL, ask_slices("7g.80gb", 1), 10 * CLOCK_MINUTE);
     assert_int_equal(cycle(&w), 1);
-    w.inv.cards[0].slices[0].holder.until_boot_us = w.now.boot_us + 9 * CLOCK_MINUTE;
+    w.inv.gpus[0].slices[0].holder.until_boot_us = w.now.boot_us + 9 * CLOCK_MINUTE;
     submit_for(&w, 3, NULL, ask_slices("7g.80gb", 1), CLOCK_MINUTE);
     assert_int_equal(cycle(&w), 1);
-    submit_for(&w, 2, "spare", ask_cards(1), 0);
+    submit_for(&w, 2, "spare", ask_gpus(1), 0);
     assert_int_equal(cycle(&w), 1);
-    assert_int_equal(w.inv.cards[2].holder.job_id, 2);
+    assert_int_equal(w.inv.gpus[2].holder.job_id, 2);
     finish(&w, 3);
     submit_for(&w, 4, "urgent", ask_slices("7g.80gb", 2), CLOCK_HOUR);
-    submit_for(&w, 5, "urgent", ask_cards(1), CLOCK_MINUTE);
+    submit_for(&w, 5, "urgent", ask_gpus(1), CLOCK_MINUTE);
     assert_false(preempt(&w, &pre));
     finish(&w, 1);
     assert_int_equal(cycle(&w), 1);
-    assert_int_equal(w.inv.cards[1].slices[0].holder.job_id, 4);
+    assert_int_equal(w.inv.gpus[1].slices[0].holder.job_id, 4);
     assert_true(preempt(&w, &pre)); /* there is no free card any more */
     assert_int_equal(pre.job_id, 5);
     assert_int_equal(pre.victims[0], 2);
@@ -386,11 +386,11 @@ static void who_had_more_service_goes_for_who_had_less(void **state)
     struct sched_preemption pre;
     struct world w;
     p.preempt_las = true;
-    world_init(&w, 1, BRANCH_LAS, &p);
-    submit(&w, 1, "a", NULL, ask_cards(1));
+    world_init(&w, 1, ACCOUNT_POLICY_LAS, &p);
+    submit(&w, 1, "a", NULL, ask_gpus(1));
     assert_int_equal(cycle(&w), 1);
-    submit(&w, 2, "a", NULL, ask_cards(1));
-    submit(&w, 3, "b", NULL, ask_cards(1));
+    submit(&w, 2, "a", NULL, ask_gpus(1));
+    submit(&w, 3, "b", NULL, ask_gpus(1));
     assert_false(preempt(&w, &pre)); /* it has had less than an hour */
     assert_true(sched_wake_us(w.queue) <= CLOCK_DAY + CLOCK_HOUR + 1);
     w.now.boot_us += CLOCK_HOUR;
@@ -411,12 +411,12 @@ static void a_larger_share_goes_for_a_smaller_and_never_back(void **state)
     struct sched_preemption pre;
     struct world w;
     p.preempt_shares = true;
-    world_init(&w, 4, BRANCH_FIFO, &p);
+    world_init(&w, 4, ACCOUNT_POLICY_FIFO, &p);
     for (uint64_t id = 1; id <= 4; id++)
-        submit(&w, id, "a", NULL, ask_cards(1));
+        submit(&w, id, "a", NULL, ask_gpus(1));
     assert_int_equal(cycle(&w), 4);
     for (uint64_t id = 5; id <= 8; id++)
-        submit(&w, id, "b", NULL, ask_cards(1));
+        submit(&w, id, "b", NULL, ask_gpus(1));
     for (size_t i = 0; i < 2; i++) {
         assert_true(preempt(&w, &pre));
         assert_int_equal(pre.job_id, 5 + i);
@@ -456,12 +456,12 @@ static void shares_take_back_nothing_that_a_class_took(void **state)
     struct sched_preemption pre;
     struct world w;
     p.preempt_shares = true;
-    world_init(&w, 2, BRANCH_FIFO, &p);
+    world_init(&w, 2, ACCOUNT_POLICY_FIFO, &p);
     set_equal_classes(&w);
-    submit(&w, 1, "a", "high", ask_cards(1));
-    submit(&w, 2, "b", "low", ask_cards(1));
+    submit(&w, 1, "a", "high", ask_gpus(1));
+    submit(&w, 2, "b", "low", ask_gpus(1));
     assert_int_equal(cycle(&w), 2);
-    submit(&w, 3, "a", "high", ask_cards(1));
+    submit(&w, 3, "a", "high", ask_gpus(1));
     assert_true(preempt(&w, &pre));
     assert_int_equal(pre.job_id, 3);
     assert_int_equal(pre.victims[0], 2);
@@ -469,7 +469,7 @@ static void shares_take_back_nothing_that_a_class_took(void **state)
     stop(&w, 2);
     assert_int_equal(cycle(&w), 1);
     assert_false(preempt(&w, &pre)); /* 2 would go for 3 by the shares, and 3 for 2 by its class */
-    submit(&w, 4, "b", NULL, ask_cards(1));
+    submit(&w, 4, "b", NULL, ask_gpus(1));
     assert_false(preempt(&w, &pre)); /* nor in a longer circle, by way of a third class */
     world_done(&w);
 }
@@ -478,7 +478,9 @@ static void shares_take_back_nothing_that_a_class_took(void **state)
 static void limit_b(struct world *w)
 {
     struct limits two = LIMITS_NONE;
-    struct sched_branch b = { .name = "b", .weight = 1, .inside = BRANCH_FIFO, .limits = &two };
+    struct sched_account_config b = {
+        .name = "b", .weight = 1, .inside = ACCOUNT_POLICY_FIFO, .limits = &two
+    };
     two.running = 2;
     sched_set_account(w->queue, &b);
 }
@@ -489,22 +491,22 @@ static void a_limit_that_nobody_frees_lets_nobody_be_stopped(void **state)
     struct sched_policy p = SCHED_POLICY_DEFAULT;
     struct sched_preemption pre;
     struct world w;
-    world_init(&w, 3, BRANCH_FIFO, &p);
+    world_init(&w, 3, ACCOUNT_POLICY_FIFO, &p);
     limit_b(&w);
     set_classes(&w);
-    submit(&w, 1, "b", NULL, ask_cards(1));
-    submit(&w, 2, "b", "spare", ask_cards(1));
+    submit(&w, 1, "b", NULL, ask_gpus(1));
+    submit(&w, 2, "b", "spare", ask_gpus(1));
     assert_int_equal(cycle(&w), 2);
-    submit(&w, 3, "a", "spare", ask_cards(1));
+    submit(&w, 3, "a", "spare", ask_gpus(1));
     assert_int_equal(cycle(&w), 1);
-    submit(&w, 4, "b", "urgent", ask_cards(1));
+    submit(&w, 4, "b", "urgent", ask_gpus(1));
     assert_true(preempt(&w, &pre)); /* 3 is younger, but would leave b at its limit */
     assert_int_equal(pre.count, 1);
     assert_int_equal(pre.victims[0], 2);
     sched_preemption_done(&pre);
     stop(&w, 2);
     assert_int_equal(cycle(&w), 1);
-    submit(&w, 5, "b", "urgent", ask_cards(1));
+    submit(&w, 5, "b", "urgent", ask_gpus(1));
     assert_false(preempt(&w, &pre)); /* both of b's are of classes that stay */
     world_done(&w);
 }
@@ -514,14 +516,14 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_class_pushes_out_the_youngest_of_those_it_may),
         cmocka_unit_test(a_job_that_needs_two_models_preempts_on_both),
-        cmocka_unit_test(those_go_whose_cards_are_of_one_kind),
+        cmocka_unit_test(those_go_whose_gpus_are_of_one_kind),
         cmocka_unit_test(nobody_goes_for_what_is_freed_anyway),
         cmocka_unit_test(one_old_job_goes_rather_than_two_young_ones),
-        cmocka_unit_test(on_a_real_board_the_slice_in_the_way_goes),
-        cmocka_unit_test(those_without_cards_go_for_what_the_machine_lacks),
-        cmocka_unit_test(one_with_a_card_goes_for_memory_alone),
-        cmocka_unit_test(nobody_goes_where_a_card_need_only_turn),
-        cmocka_unit_test(nobody_goes_where_a_card_is_free_for_who_is_first),
+        cmocka_unit_test(on_a_real_gpu_model_the_slice_in_the_way_goes),
+        cmocka_unit_test(those_without_gpus_go_for_what_the_machine_lacks),
+        cmocka_unit_test(one_with_a_gpu_goes_for_memory_alone),
+        cmocka_unit_test(nobody_goes_where_a_gpu_need_only_turn),
+        cmocka_unit_test(nobody_goes_where_a_gpu_is_free_for_who_is_first),
         cmocka_unit_test(who_had_more_service_goes_for_who_had_less),
         cmocka_unit_test(a_larger_share_goes_for_a_smaller_and_never_back),
         cmocka_unit_test(shares_take_back_nothing_that_a_class_took),

@@ -1,6 +1,6 @@
 /*
  * What a cycle costs, counted in questions to plan/ and in jobs that are tried: the linker hands
- * calls of place_request and line_next to the counters here (--wrap).
+ * calls of place_request and priority_next to the counters here (--wrap).
  */
 #include <setjmp.h>
 #include <stdarg.h>
@@ -14,26 +14,29 @@
 static size_t asked, tried;
 
 enum place_verdict __real_place_request(const struct inventory *inv, const struct request *r,
-                                        const struct place_rules *rules, struct place *ret_place,
-                                        struct plan *ret_plan, struct reason *ret_why);
+                                        const struct place_rules *rules,
+                                        struct placement *ret_place, struct plan *ret_plan,
+                                        struct reason *ret_why);
 enum place_verdict __wrap_place_request(const struct inventory *inv, const struct request *r,
-                                        const struct place_rules *rules, struct place *ret_place,
-                                        struct plan *ret_plan, struct reason *ret_why);
+                                        const struct place_rules *rules,
+                                        struct placement *ret_place, struct plan *ret_plan,
+                                        struct reason *ret_why);
 
 enum place_verdict __wrap_place_request(const struct inventory *inv, const struct request *r,
-                                        const struct place_rules *rules, struct place *ret_place,
-                                        struct plan *ret_plan, struct reason *ret_why)
+                                        const struct place_rules *rules,
+                                        struct placement *ret_place, struct plan *ret_plan,
+                                        struct reason *ret_why)
 {
     asked++;
     return __real_place_request(inv, r, rules, ret_place, ret_plan, ret_why);
 }
 
-struct entry *__real_line_next(struct sched *s, const struct inventory *inv, struct now now);
-struct entry *__wrap_line_next(struct sched *s, const struct inventory *inv, struct now now);
+struct entry *__real_priority_next(struct sched *s, const struct inventory *inv, struct now now);
+struct entry *__wrap_priority_next(struct sched *s, const struct inventory *inv, struct now now);
 
-struct entry *__wrap_line_next(struct sched *s, const struct inventory *inv, struct now now)
+struct entry *__wrap_priority_next(struct sched *s, const struct inventory *inv, struct now now)
 {
-    struct entry *e = __real_line_next(s, inv, now);
+    struct entry *e = __real_priority_next(s, inv, now);
     tried += e != NULL;
     return e;
 }
@@ -54,16 +57,16 @@ static void submit(uint64_t id, const char *account, struct request r)
 static int make_queue(size_t jobs)
 {
     struct sched_policy policy = SCHED_POLICY_DEFAULT;
-    inv = (struct inventory){ .cards = NULL };
+    inv = (struct inventory){ .gpus = NULL };
     queue = sched_new(&policy);
     for (int i = 0; i < 2; i++)
-        card_hold(inventory_add(&inv, board_a100_80()), 7, now.boot_us + CLOCK_HOUR);
+        gpu_hold(inventory_add(&inv, gpu_model_a100_80()), 7, now.boot_us + CLOCK_HOUR);
     for (uint64_t id = 1; id <= jobs; id++) {
         char account[16];
         (void)snprintf(account, sizeof account, "user%u", (unsigned int)(id % 100));
         submit(id, account,
-               id % 3 == 0   ? ask_cards(2)
-               : id % 3 == 1 ? ask_cards(1)
+               id % 3 == 0   ? ask_gpus(2)
+               : id % 3 == 1 ? ask_gpus(1)
                              : ask_slices("1g.10gb", 1));
     }
     return 0;
@@ -101,7 +104,7 @@ static void what_does_not_fit_is_asked_at_most_twice_however_many_wait(void **st
 static void submit_sizes(uint64_t steps)
 {
     for (uint64_t i = 0; i < steps; i++) {
-        struct request r = { .kind = REQUEST_NEED, .count = 1 };
+        struct request r = { .kind = REQUEST_BY_SIZE, .count = 1 };
         r.mem_bytes = 4 * GIB + i * (76 * GIB / steps);
         struct sched_job job = {
             .id = 100 + i, .account = "sizes", .request = r, .limit_us = CLOCK_HOUR

@@ -15,7 +15,7 @@ static int make_server(void **state)
     policy.mode_hold_us = 0;
     begin_server(&policy);
     for (int i = 0; i < 4; i++)
-        (void)inventory_add(&inv, board_a100_80());
+        (void)inventory_add(&inv, gpu_model_a100_80());
     return 0;
 }
 
@@ -58,9 +58,9 @@ static void users_of_equal_shares_take_turns_job_by_job(void **state)
 {
     (void)state;
     for (uint64_t id = 1; id <= 20; id++)
-        submit(id, "lab", ALICE, ask_cards(1));
+        submit(id, "lab", ALICE, ask_gpus(1));
     for (uint64_t id = 21; id <= 40; id++)
-        submit(id, "lab", BOB, ask_cards(1));
+        submit(id, "lab", BOB, ask_gpus(1));
     cycle();
     for (size_t done = 0; done < 36; done++) {
         pass(10 * CLOCK_SECOND);
@@ -86,7 +86,7 @@ static size_t starts_of(uint64_t first, uint64_t last)
 
 static void set_account(const char *name, const char *parent, double weight)
 {
-    struct sched_branch b = { .name = name, .parent = parent, .weight = weight };
+    struct sched_account_config b = { .name = name, .parent = parent, .weight = weight };
     sched_set_account(queue, &b);
 }
 
@@ -110,9 +110,9 @@ static void a_tree_shares_at_every_level(void **state)
     set_account("vision", "lab", 2);
     set_account("guests", NULL, 1);
     for (uint64_t i = 0; i < 100; i++) {
-        submit(100 + i, "nlp", ALICE, ask_cards(1));
-        submit(200 + i, "vision", BOB, ask_cards(1));
-        submit(300 + i, "guests", CAROL, ask_cards(1));
+        submit(100 + i, "nlp", ALICE, ask_gpus(1));
+        submit(200 + i, "vision", BOB, ask_gpus(1));
+        submit(300 + i, "guests", CAROL, ask_gpus(1));
     }
     work(120);
     assert_in_range(starts_of(100, 199), 28, 32);
@@ -128,12 +128,14 @@ static void a_tree_shares_at_every_level(void **state)
 static void users_may_have_weights_of_their_own(void **state)
 {
     (void)state;
-    struct sched_user_share shares[] = { { "alice", 3 } };
-    struct sched_branch b = { .name = "lab", .weight = 1, .users = shares, .user_count = 1 };
+    struct sched_user_weight shares[] = { { "alice", 3 } };
+    struct sched_account_config b = {
+        .name = "lab", .weight = 1, .users = shares, .user_count = 1
+    };
     sched_set_account(queue, &b);
     for (uint64_t i = 0; i < 100; i++) {
-        submit(100 + i, "lab", ALICE, ask_cards(1));
-        submit(200 + i, "lab", BOB, ask_cards(1));
+        submit(100 + i, "lab", ALICE, ask_gpus(1));
+        submit(200 + i, "lab", BOB, ask_gpus(1));
     }
     work(80);
     assert_in_range(starts_of(100, 199), 57, 63);
@@ -143,15 +145,17 @@ static void users_may_have_weights_of_their_own(void **state)
 static void a_user_whose_name_comes_later_has_his_weight_then(void **state)
 {
     (void)state;
-    struct sched_user_share shares[] = { { "alice", 3 } };
-    struct sched_branch b = { .name = "lab", .weight = 1, .users = shares, .user_count = 1 };
+    struct sched_user_weight shares[] = { { "alice", 3 } };
+    struct sched_account_config b = {
+        .name = "lab", .weight = 1, .users = shares, .user_count = 1
+    };
     sched_set_account(queue, &b);
     sched_set_usage(queue, "lab", ALICE, "1001", 0, now.boot_us);
-    sched_name_user(queue, ALICE, "alice");
-    sched_name_user(queue, CAROL, "carol"); /* who is in no account */
+    sched_set_user_name(queue, ALICE, "alice");
+    sched_set_user_name(queue, CAROL, "carol"); /* who is in no account */
     for (uint64_t i = 0; i < 100; i++) {
-        submit(100 + i, "lab", ALICE, ask_cards(1));
-        submit(200 + i, "lab", BOB, ask_cards(1));
+        submit(100 + i, "lab", ALICE, ask_gpus(1));
+        submit(200 + i, "lab", BOB, ask_gpus(1));
     }
     work(80);
     assert_in_range(starts_of(100, 199), 57, 63);
@@ -161,17 +165,17 @@ static void a_user_whose_name_comes_later_has_his_weight_then(void **state)
 static void an_account_that_is_one_leaf_goes_first_come_first_served(void **state)
 {
     (void)state;
-    struct sched_branch b = { .name = "lab", .weight = 1, .inside = BRANCH_FIFO };
+    struct sched_account_config b = { .name = "lab", .weight = 1, .inside = ACCOUNT_POLICY_FIFO };
     sched_set_account(queue, &b);
     for (uint64_t id = 1; id <= 6; id++)
-        submit(id, "lab", id <= 5 ? ALICE : BOB, ask_cards(1));
+        submit(id, "lab", id <= 5 ? ALICE : BOB, ask_gpus(1));
     cycle();
     assert_starts(1, 2, 3, 4);
     end(1);
     cycle();
     assert_starts(5);
     assert_null(why(6).user);
-    assert_true(sched_is_pooled(queue, "lab"));
+    assert_true(sched_account_is_leaf(queue, "lab"));
 }
 
 static void an_unused_share_is_lent_and_comes_back_with_the_next_job(void **state)
@@ -180,11 +184,11 @@ static void an_unused_share_is_lent_and_comes_back_with_the_next_job(void **stat
     set_account("lab", NULL, 1);
     set_account("guests", NULL, 1);
     for (uint64_t i = 0; i < 60; i++)
-        submit(100 + i, "guests", CAROL, ask_cards(1));
+        submit(100 + i, "guests", CAROL, ask_gpus(1));
     work(40);
     assert_int_equal(starts_of(100, 199), 40); /* all of it, while nobody else asks */
     start_count = 0;
-    submit(1, "lab", ALICE, ask_cards(1));
+    submit(1, "lab", ALICE, ask_gpus(1));
     end(136);
     cycle();
     assert_starts(1);
@@ -204,7 +208,7 @@ static void usage_is_halved_exactly_and_summed_up_the_tree(void **state)
         sched_set_usage(queue, "nlp", BOB, "bob", 400, now.boot_us);
         pass(after[i] * CLOCK_SECOND);
         assert_true(sched_account(queue, "lab", now, &lab));
-        assert_true(fabs(lab.used_card_us - right[i]) < 1e-6);
+        assert_true(fabs(lab.used_gpu_us - right[i]) < 1e-6);
         assert_true(fabs(sched_usage(queue, "nlp", BOB, now) - 0.4 * right[i]) < 1e-6);
     }
 }
@@ -227,9 +231,9 @@ static void a_tier_goes_first_whatever_the_shares_are(void **state)
     set_qos("urgent", 10, 1);
     sched_set_usage(queue, "lab", ALICE, "alice", 1000 * CLOCK_DAY, now.boot_us);
     for (uint64_t id = 1; id <= 6; id++)
-        submit(id, "guests", CAROL, ask_cards(1));
-    submit_qos(7, "lab", ALICE, "urgent", ask_cards(1));
-    submit(8, "lab", ALICE, ask_cards(1));
+        submit(id, "guests", CAROL, ask_gpus(1));
+    submit_qos(7, "lab", ALICE, "urgent", ask_gpus(1));
+    submit(8, "lab", ALICE, ask_gpus(1));
     cycle();
     assert_starts(7, 1, 2, 3);
     assert_int_equal(why(7).tier, 10);
@@ -242,12 +246,12 @@ static void a_higher_tier_takes_over_the_reservation(void **state)
 {
     (void)state;
     set_qos("urgent", 10, 1);
-    submit(1, "lab", ALICE, ask_cards(2));
+    submit(1, "lab", ALICE, ask_gpus(2));
     cycle();
-    submit(2, "lab", BOB, ask_cards(4));
+    submit(2, "lab", BOB, ask_gpus(4));
     cycle();
     assert_int_equal(why(2).why, WHY_RESERVED);
-    submit_qos(3, "lab", BOB, "urgent", ask_cards(3));
+    submit_qos(3, "lab", BOB, "urgent", ask_gpus(3));
     cycle();
     assert_int_equal(why(3).why, WHY_RESERVED);
     assert_starts(1);
@@ -265,14 +269,15 @@ static void submit_nice(uint64_t id, const char *account, uid_t uid, uint32_t ni
 static void a_nice_job_goes_after_its_owners_others(void **state)
 {
     (void)state;
-    policy.order =
-        (struct sched_order){ .share = 1, .age = 10, .age_max_us = CLOCK_DAY, .size = 10 };
+    policy.order = (struct sched_priority_weights){
+        .share = 1, .age = 10, .age_max_us = CLOCK_DAY, .size = 10
+    };
     sched_set_policy(queue, &policy, now);
-    submit_nice(1, "lab", ALICE, 100, ask_cards(4));
-    submit_nice(2, "lab", ALICE, 5, ask_cards(1));
+    submit_nice(1, "lab", ALICE, 100, ask_gpus(4));
+    submit_nice(2, "lab", ALICE, 5, ask_gpus(1));
     pass(CLOCK_HOUR);
-    submit(3, "lab", ALICE, ask_cards(1));
-    submit_nice(4, "lab", ALICE, 5, ask_cards(1));
+    submit(3, "lab", ALICE, ask_gpus(1));
+    submit_nice(4, "lab", ALICE, 5, ask_gpus(1));
     assert_int_equal(why(1).ahead, 3);
     assert_int_equal(why(2).ahead, 1);
     assert_int_equal(why(3).ahead, 0);
@@ -284,9 +289,9 @@ static void nobody_elses_order_changes_by_it(void **state)
 {
     (void)state;
     for (uint64_t id = 1; id <= 3; id++)
-        submit_nice(id, "lab", ALICE, 1000, ask_cards(2));
+        submit_nice(id, "lab", ALICE, 1000, ask_gpus(2));
     for (uint64_t id = 4; id <= 6; id++)
-        submit(id, "lab", BOB, ask_cards(2));
+        submit(id, "lab", BOB, ask_gpus(2));
     cycle();
     assert_starts(1, 4); /* of equal shares they take turns */
 }
@@ -297,11 +302,11 @@ static void a_less_nice_job_takes_over_the_reservation(void **state)
     (void)state;
     policy.reservations = 1;
     sched_set_policy(queue, &policy, now);
-    submit(1, "lab", ALICE, ask_cards(2));
-    submit_nice(2, "lab", ALICE, 1, ask_cards(4));
+    submit(1, "lab", ALICE, ask_gpus(2));
+    submit_nice(2, "lab", ALICE, 1, ask_gpus(4));
     cycle();
     assert_int_equal(why(2).why, WHY_RESERVED);
-    submit(3, "lab", ALICE, ask_cards(3));
+    submit(3, "lab", ALICE, ask_gpus(3));
     cycle();
     assert_int_equal(why(3).why, WHY_RESERVED);
     assert_int_equal(why(2).why, WHY_NO_ROOM);
@@ -311,11 +316,11 @@ static void a_tier_goes_before_what_its_owner_says(void **state)
 {
     (void)state;
     set_qos("urgent", 10, 1);
-    struct request r = ask_cards(4);
+    struct request r = ask_gpus(4);
     struct sched_job urgent = job(2, "lab", ALICE, &r);
     urgent.qos = "urgent";
     urgent.nice = 7;
-    submit(1, "lab", ALICE, ask_cards(4));
+    submit(1, "lab", ALICE, ask_gpus(4));
     sched_add(queue, &urgent);
     cycle();
     assert_starts(2);
@@ -325,22 +330,22 @@ static void a_class_may_cost_more_or_less(void **state)
 {
     (void)state;
     set_qos("spare", 0, 0.25);
-    submit_qos(1, "lab", ALICE, "spare", ask_cards(1));
-    submit(2, "guests", CAROL, ask_cards(1));
+    submit_qos(1, "lab", ALICE, "spare", ask_gpus(1));
+    submit(2, "guests", CAROL, ask_gpus(1));
     cycle();
     pass(CLOCK_HOUR);
     double cheap = sched_usage(queue, "lab", ALICE, now);
     assert_true(fabs(cheap / sched_usage(queue, "guests", CAROL, now) - 0.25) < 1e-9);
-    assert_true(fabs(sched_attained(queue, 1, now.boot_us) - CLOCK_HOUR) < 1);
+    assert_true(fabs(sched_attained_service(queue, 1, now.boot_us) - CLOCK_HOUR) < 1);
 }
 
 /* As when a card failed under it: its leaf was settled long after that start. */
 static void whoever_ended_earlier_than_was_seen_pays_until_then(void **state)
 {
     (void)state;
-    submit(1, "lab", ALICE, ask_cards(1));
-    submit(2, "lab", ALICE, ask_cards(2));
-    submit(3, "guests", CAROL, ask_cards(1));
+    submit(1, "lab", ALICE, ask_gpus(1));
+    submit(2, "lab", ALICE, ask_gpus(2));
+    submit(3, "guests", CAROL, ask_gpus(1));
     cycle();
     int64_t start_us = now.boot_us;
     pass(CLOCK_HOUR);
@@ -359,11 +364,11 @@ static void age_brings_a_job_forward_as_far_as_it_weighs(void **state)
     policy.order.age_max_us = 10 * CLOCK_HOUR;
     sched_set_policy(queue, &policy, now);
     sched_set_usage(queue, "lab", ALICE, "alice", 1000 * CLOCK_DAY, now.boot_us);
-    submit(1, "big", BOB, ask_cards(4));
+    submit(1, "big", BOB, ask_gpus(4));
     cycle();
-    submit(2, "lab", ALICE, ask_cards(4));
+    submit(2, "lab", ALICE, ask_gpus(4));
     pass(CLOCK_HOUR);
-    submit(3, "guests", CAROL, ask_cards(4)); /* a better share by a third, younger by a fifth */
+    submit(3, "guests", CAROL, ask_gpus(4)); /* a better share by a third, younger by a fifth */
     sched_set_usage(queue, "guests", CAROL, "carol", 1, now.boot_us);
     struct told x = why(2);
     assert_true(fabs(x.age - 0.1) < 1e-6 && fabs(x.size - 1) < 1e-9);
@@ -371,16 +376,16 @@ static void age_brings_a_job_forward_as_far_as_it_weighs(void **state)
     assert_true(why(3).points > x.points);
     pass(9 * CLOCK_HOUR); /* 2 stays as old as it can be, 3 comes up to it */
     assert_true(why(3).points > why(2).points);
-    submit(4, "guests", CAROL, ask_cards(4));
+    submit(4, "guests", CAROL, ask_gpus(4));
     assert_true(why(2).points > why(4).points);
 }
 
 static void size_may_count_for_or_against(void **state)
 {
     (void)state;
-    policy.order = (struct sched_order){ .size = -1 };
+    policy.order = (struct sched_priority_weights){ .size = -1 };
     sched_set_policy(queue, &policy, now);
-    submit(1, "lab", ALICE, ask_cards(3));
+    submit(1, "lab", ALICE, ask_gpus(3));
     submit(2, "lab", BOB, ask_slices("1g.10gb", 1));
     cycle();
     assert_starts(2, 1);
@@ -389,22 +394,22 @@ static void size_may_count_for_or_against(void **state)
 static void least_attained_service_goes_first_by_thresholds(void **state)
 {
     (void)state;
-    struct sched_branch b = { .name = "lab", .weight = 1, .inside = BRANCH_LAS };
+    struct sched_account_config b = { .name = "lab", .weight = 1, .inside = ACCOUNT_POLICY_LAS };
     sched_set_account(queue, &b);
-    submit(1, "lab", ALICE, ask_cards(4));
+    submit(1, "lab", ALICE, ask_gpus(4));
     cycle();
     pass(20 * CLOCK_MINUTE); /* four cards: 80 minutes of service, above the first threshold */
     server_end(&inv, 1, now);
     sched_requeue(queue, 1, now.boot_us);
-    assert_true(fabs(sched_attained(queue, 1, now.boot_us) - 80 * CLOCK_MINUTE) < 1);
-    submit(2, "lab", BOB, ask_cards(4));
+    assert_true(fabs(sched_attained_service(queue, 1, now.boot_us) - 80 * CLOCK_MINUTE) < 1);
+    submit(2, "lab", BOB, ask_gpus(4));
     cycle();
     assert_starts(1, 2);
     assert_int_equal(why(1).level, 1);
     pass(10 * CLOCK_MINUTE); /* 40 minutes: not above it */
     server_end(&inv, 2, now);
     sched_requeue(queue, 2, now.boot_us);
-    submit(3, "lab", BOB, ask_cards(4));
+    submit(3, "lab", BOB, ask_gpus(4));
     cycle();
     assert_starts(2); /* its level is 3's, and it came before */
 }
@@ -414,7 +419,7 @@ static void least_attained_service_goes_first_by_thresholds(void **state)
 static void limit_account(const char *name, const char *parent, const struct limits *all,
                           const struct limits *each_user)
 {
-    struct sched_branch b = {
+    struct sched_account_config b = {
         .name = name, .parent = parent, .weight = 1, .limits = all, .user_limits = each_user
     };
     sched_set_account(queue, &b);
@@ -424,19 +429,19 @@ static void a_limit_holds_for_all_below_and_blocks_nobody_else(void **state)
 {
     (void)state;
     struct limits l = LIMITS_NONE;
-    l.cards = 2;
+    l.gpus = 2;
     limit_account("lab", NULL, &l, NULL);
     set_account("nlp", "lab", 1);
-    submit(1, "nlp", ALICE, ask_cards(1));
-    submit(2, "lab", BOB, ask_cards(1));
-    submit(3, "nlp", ALICE, ask_cards(1));
-    submit(4, "guests", CAROL, ask_cards(1));
-    submit(5, "guests", CAROL, ask_cards(2));
+    submit(1, "nlp", ALICE, ask_gpus(1));
+    submit(2, "lab", BOB, ask_gpus(1));
+    submit(3, "nlp", ALICE, ask_gpus(1));
+    submit(4, "guests", CAROL, ask_gpus(1));
+    submit(5, "guests", CAROL, ask_gpus(2));
     cycle();
     assert_starts(1, 4, 2);
     struct told x = why(3);
     assert_int_equal(x.why, WHY_LIMIT);
-    assert_int_equal(x.limit, LIMIT_CARDS);
+    assert_int_equal(x.limit, LIMIT_GPUS);
     assert_int_equal(x.limit_frees_us, now.boot_us + CLOCK_HOUR);
     assert_non_null(strstr(x.text,
                            "waits for a limit: lab may have 2 whole cards at a time, has 2, "
@@ -460,10 +465,10 @@ static void no_more_are_reserved_than_a_limit_lets_run(void **state)
     sched_set_policy(queue, &policy, now);
     l.running = 2;
     limit_account("lab", NULL, NULL, &l);
-    submit(1, "guests", CAROL, ask_cards(4));
+    submit(1, "guests", CAROL, ask_gpus(4));
     cycle();
     for (uint64_t id = 2; id <= 4; id++)
-        submit(id, "lab", ALICE, ask_cards(4));
+        submit(id, "lab", ALICE, ask_gpus(4));
     cycle();
     assert_int_equal(why(2).why, WHY_RESERVED);
     assert_int_equal(why(3).why, WHY_RESERVED);
@@ -476,15 +481,15 @@ static void who_comes_up_to_a_limit_loses_the_reservation(void **state)
     struct limits l = LIMITS_NONE;
     l.running = 1;
     limit_account("lab", NULL, NULL, &l);
-    submit(1, "guests", CAROL, ask_cards(4));
+    submit(1, "guests", CAROL, ask_gpus(4));
     cycle();
-    submit(2, "lab", ALICE, ask_cards(4));
+    submit(2, "lab", ALICE, ask_gpus(4));
     cycle();
     assert_int_equal(why(2).why, WHY_RESERVED);
     submit(3, "lab", ALICE, (struct request){ .kind = REQUEST_NOTHING, .count = 1 });
     cycle(); /* needs no card, so it starts; now alice runs her one job */
     assert_starts(1, 3);
-    submit(4, "guests", CAROL, ask_cards(4));
+    submit(4, "guests", CAROL, ask_gpus(4));
     cycle();
     assert_int_equal(why(2).why, WHY_LIMIT);
     assert_int_equal(why(4).why, WHY_RESERVED);
@@ -540,15 +545,15 @@ static void users_and_classes_have_limits_of_their_own(void **state)
     q.limits = one;
     sched_set_qos(queue, &q);
     qos_done(&q);
-    struct sched_branch pool = {
-        .name = "lab", .weight = 1, .inside = BRANCH_FIFO, .user_limits = &one
+    struct sched_account_config pool = {
+        .name = "lab", .weight = 1, .inside = ACCOUNT_POLICY_FIFO, .user_limits = &one
     };
     sched_set_account(queue, &pool);
-    submit(1, "lab", ALICE, ask_cards(1));
-    submit(2, "lab", ALICE, ask_cards(1));
-    submit(3, "lab", BOB, ask_cards(1));
-    submit_qos(4, "guests", CAROL, "spare", ask_cards(1));
-    submit_qos(5, "guests", CAROL, "spare", ask_cards(1));
+    submit(1, "lab", ALICE, ask_gpus(1));
+    submit(2, "lab", ALICE, ask_gpus(1));
+    submit(3, "lab", BOB, ask_gpus(1));
+    submit_qos(4, "guests", CAROL, "spare", ask_gpus(1));
+    submit_qos(5, "guests", CAROL, "spare", ask_gpus(1));
     cycle();
     assert_int_equal(start_count, 3);
     assert_non_null(strstr(why(2).text, "alice in lab may run 1 job at a time and runs 1"));
@@ -567,38 +572,38 @@ static void what_could_never_start_is_refused(void **state)
     (void)state;
     struct limits l = LIMITS_NONE;
     struct err e = ERR_INIT;
-    l.cards = 2;
+    l.gpus = 2;
     l.time_us = 2 * CLOCK_HOUR;
     l.pending = 1;
     limit_account("lab", NULL, &l, NULL);
-    assert_int_equal(admit("lab", ALICE, ask_cards(2), CLOCK_HOUR, &e), 0);
-    assert_int_equal(admit("lab", ALICE, ask_cards(3), CLOCK_HOUR, &e), -EDQUOT);
+    assert_int_equal(admit("lab", ALICE, ask_gpus(2), CLOCK_HOUR, &e), 0);
+    assert_int_equal(admit("lab", ALICE, ask_gpus(3), CLOCK_HOUR, &e), -EDQUOT);
     assert_string_equal(e.text, "lab may have 2 whole cards at a time, has 0, and this asks for 3: "
                                 "it could never start");
-    assert_int_equal(admit("lab", ALICE, ask_cards(1), 3 * CLOCK_HOUR, &e), -EDQUOT);
+    assert_int_equal(admit("lab", ALICE, ask_gpus(1), 3 * CLOCK_HOUR, &e), -EDQUOT);
     assert_string_equal(e.text, "lab may run a job for 2h at most; say how long it needs with "
                                 "--time");
-    assert_int_equal(admit("lab", ALICE, ask_cards(1), 0, &e), -EDQUOT);
-    submit(1, "lab", ALICE, ask_cards(1));
-    assert_int_equal(admit("lab", ALICE, ask_cards(1), CLOCK_HOUR, &e), -EDQUOT);
+    assert_int_equal(admit("lab", ALICE, ask_gpus(1), 0, &e), -EDQUOT);
+    submit(1, "lab", ALICE, ask_gpus(1));
+    assert_int_equal(admit("lab", ALICE, ask_gpus(1), CLOCK_HOUR, &e), -EDQUOT);
     assert_string_equal(e.text, "lab may have 1 job waiting and has 1; some have to start or be "
                                 "cancelled first");
     cycle();
-    assert_int_equal(admit("lab", ALICE, ask_cards(1), CLOCK_HOUR, &e), 0);
-    assert_int_equal(admit("guests", CAROL, ask_cards(4), 0, &e), 0);
+    assert_int_equal(admit("lab", ALICE, ask_gpus(1), CLOCK_HOUR, &e), 0);
+    assert_int_equal(admit("guests", CAROL, ask_gpus(4), 0, &e), 0);
 }
 
 static void a_part_is_kept_for_short_and_attached_jobs(void **state)
 {
     (void)state;
     struct err e = ERR_INIT;
-    struct request r = ask_cards(1);
+    struct request r = ask_gpus(1);
     sched_free(queue);
     policy.keep_ppm = 300000; /* 4 cards: 2.8 for all others */
     policy.keep_for_us = 30 * CLOCK_MINUTE;
     queue = sched_new(&policy);
     for (uint64_t id = 1; id <= 5; id++)
-        submit(id, "lab", ALICE, ask_cards(1));
+        submit(id, "lab", ALICE, ask_gpus(1));
     cycle();
     assert_starts(1, 2);
     assert_int_equal(why(3).why, WHY_LIMIT);
@@ -618,10 +623,10 @@ static void a_part_is_kept_for_short_and_attached_jobs(void **state)
     end(1);
     cycle();
     assert_starts(3);
-    assert_int_equal(admit("lab", ALICE, ask_cards(3), CLOCK_HOUR, &e), -EDQUOT);
+    assert_int_equal(admit("lab", ALICE, ask_gpus(3), CLOCK_HOUR, &e), -EDQUOT);
     assert_non_null(strstr(e.text, "asks for 3: it could never start but as one of those, with "
                                    "--time of at most 30m"));
-    assert_int_equal(admit("lab", ALICE, ask_cards(3), 30 * CLOCK_MINUTE, &e), 0);
+    assert_int_equal(admit("lab", ALICE, ask_gpus(3), 30 * CLOCK_MINUTE, &e), 0);
 }
 
 static void jobs_are_handed_in_no_faster_than_allowed(void **state)
@@ -633,17 +638,17 @@ static void jobs_are_handed_in_no_faster_than_allowed(void **state)
     l.submits_per_us = CLOCK_MINUTE;
     sched_set_limits(queue, NULL, &l);
     for (uint64_t id = 1; id <= 3; id++) {
-        assert_int_equal(admit("lab", ALICE, ask_cards(1), 0, &e), 0);
-        submit(id, "lab", ALICE, ask_cards(1));
+        assert_int_equal(admit("lab", ALICE, ask_gpus(1), 0, &e), 0);
+        submit(id, "lab", ALICE, ask_gpus(1));
     }
-    assert_int_equal(admit("lab", ALICE, ask_cards(1), 0, &e), -EDQUOT);
+    assert_int_equal(admit("lab", ALICE, ask_gpus(1), 0, &e), -EDQUOT);
     assert_string_equal(e.text, "alice on this server may hand in 3 jobs in 1m and has handed in "
                                 "3; the next one in 21s");
-    assert_int_equal(admit("lab", BOB, ask_cards(1), 0, &e), 0);
+    assert_int_equal(admit("lab", BOB, ask_gpus(1), 0, &e), 0);
     pass(20 * CLOCK_SECOND);
-    assert_int_equal(admit("lab", ALICE, ask_cards(1), 0, &e), 0);
-    submit(4, "lab", ALICE, ask_cards(1));
-    assert_int_equal(admit("lab", ALICE, ask_cards(1), 0, &e), -EDQUOT);
+    assert_int_equal(admit("lab", ALICE, ask_gpus(1), 0, &e), 0);
+    submit(4, "lab", ALICE, ask_gpus(1));
+    assert_int_equal(admit("lab", ALICE, ask_gpus(1), 0, &e), -EDQUOT);
 }
 
 #define SHARE_TEST(name) cmocka_unit_test_setup_teardown(name, make_server, end_server)

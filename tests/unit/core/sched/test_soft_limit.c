@@ -8,15 +8,15 @@
 enum { ALICE = 1001, BOB, CAROL };
 
 /* `part_ppm` of that many A100 for each user. */
-static void begin_lent(size_t cards, uint32_t part_ppm)
+static void begin_lent(size_t gpus, uint32_t part_ppm)
 {
     struct sched_policy policy = SCHED_POLICY_DEFAULT;
     struct limits each = LIMITS_NONE;
     policy.mode_hold_us = 0;
-    policy.order = (struct sched_order){ .share = 0 };
+    policy.order = (struct sched_priority_weights){ .share = 0 };
     begin_server(&policy);
-    for (size_t i = 0; i < cards; i++)
-        (void)inventory_add(&inv, board_a100_80());
+    for (size_t i = 0; i < gpus; i++)
+        (void)inventory_add(&inv, gpu_model_a100_80());
     each.compute_part_ppm = part_ppm;
     sched_set_limits(queue, NULL, &each);
 }
@@ -44,23 +44,23 @@ static void submit(uint64_t id, uid_t uid, int64_t limit_us, struct request r)
 
 static void submit_class(uint64_t id, uid_t uid, const char *qos)
 {
-    submit_to(id, uid, qos, CLOCK_HOUR, ask_cards(1));
+    submit_to(id, uid, qos, CLOCK_HOUR, ask_gpus(1));
 }
 
-static void submit_cards(uint64_t first, uint64_t last, uid_t uid, uint32_t cards)
+static void submit_gpu_types(uint64_t first, uint64_t last, uid_t uid, uint32_t gpus)
 {
     for (uint64_t id = first; id <= last; id++)
-        submit(id, uid, CLOCK_HOUR, ask_cards(cards));
+        submit(id, uid, CLOCK_HOUR, ask_gpus(gpus));
 }
 
 static void who_is_alone_has_everything_until_somebody_comes(void **state)
 {
     (void)state;
     begin_lent(4, 500000);
-    submit_cards(1, 8, ALICE, 1);
+    submit_gpu_types(1, 8, ALICE, 1);
     cycle();
     assert_starts(1, 2, 3, 4);
-    submit_cards(9, 11, BOB, 1);
+    submit_gpu_types(9, 11, BOB, 1);
     cycle();
     assert_starts(); /* nobody is stopped for it */
     for (uint64_t id = 1; id <= 2; id++) {
@@ -83,10 +83,10 @@ static void why_names_the_part_and_who_waits(void **state)
 {
     (void)state;
     begin_lent(4, 500000);
-    submit_cards(1, 5, ALICE, 1);
+    submit_gpu_types(1, 5, ALICE, 1);
     cycle();
     assert_int_equal(why(5).why, WHY_RESERVED);
-    submit_cards(6, 6, BOB, 1);
+    submit_gpu_types(6, 6, BOB, 1);
     cycle();
     struct told x = why(5);
     assert_int_equal(x.why, WHY_LIMIT);
@@ -104,12 +104,12 @@ static void what_nobody_else_can_use_is_lent(void **state)
 {
     (void)state;
     begin_lent(4, 250000);
-    submit_cards(1, 4, ALICE, 1);
+    submit_gpu_types(1, 4, ALICE, 1);
     cycle();
     assert_starts(1, 2, 3, 4);
-    submit_cards(5, 5, BOB, 2); /* starts when two are free: in an hour */
-    submit(6, ALICE, 2 * CLOCK_HOUR, ask_cards(1));
-    submit(7, ALICE, CLOCK_HOUR / 2, ask_cards(1));
+    submit_gpu_types(5, 5, BOB, 2); /* starts when two are free: in an hour */
+    submit(6, ALICE, 2 * CLOCK_HOUR, ask_gpus(1));
+    submit(7, ALICE, CLOCK_HOUR / 2, ask_gpus(1));
     pass(10 * CLOCK_MINUTE);
     end(1);
     cycle();
@@ -124,11 +124,11 @@ static void who_has_nothing_runs_whatever_he_asks_for(void **state)
 {
     (void)state;
     begin_lent(4, 250000);
-    submit_cards(1, 4, BOB, 1);
+    submit_gpu_types(1, 4, BOB, 1);
     cycle();
     assert_starts(1, 2, 3, 4);
-    submit_cards(5, 5, ALICE, 3);
-    submit_cards(6, 9, CAROL, 1);
+    submit_gpu_types(5, 5, ALICE, 3);
+    submit_gpu_types(6, 9, CAROL, 1);
     cycle();
     assert_int_equal(why(5).why, WHY_RESERVED);
     for (uint64_t id = 1; id <= 4; id++)
@@ -142,13 +142,13 @@ static void among_those_who_are_over_it_decides_nothing(void **state)
 {
     (void)state;
     begin_lent(4, 250000);
-    submit_cards(1, 2, ALICE, 1);
-    submit_cards(3, 3, BOB, 1);
-    submit_cards(4, 4, CAROL, 1);
+    submit_gpu_types(1, 2, ALICE, 1);
+    submit_gpu_types(3, 3, BOB, 1);
+    submit_gpu_types(4, 4, CAROL, 1);
     cycle();
     assert_starts(1, 3, 4, 2);
-    submit_cards(5, 5, ALICE, 1);
-    submit_cards(6, 6, BOB, 1);
+    submit_gpu_types(5, 5, ALICE, 1);
+    submit_gpu_types(6, 6, BOB, 1);
     cycle();
     assert_int_equal(why(5).why, WHY_RESERVED);
     end(4);
@@ -156,7 +156,7 @@ static void among_those_who_are_over_it_decides_nothing(void **state)
     assert_starts(5);
 }
 
-static void slices_count_by_their_compute_and_one_card_is_the_least(void **state)
+static void slices_count_by_their_compute_and_one_gpu_is_the_least(void **state)
 {
     (void)state;
     begin_lent(2, 100000);
@@ -182,12 +182,12 @@ static void who_can_never_start_holds_nobody_back(void **state)
 {
     (void)state;
     begin_lent(2, 500000);
-    submit_cards(1, 2, ALICE, 1);
+    submit_gpu_types(1, 2, ALICE, 1);
     cycle();
     assert_starts(1, 2);
-    submit_cards(3, 3, BOB, 2);
-    inv.cards[1].pool = POOL_OFF;
-    submit_cards(4, 4, ALICE, 1);
+    submit_gpu_types(3, 3, BOB, 2);
+    inv.gpus[1].pool = POOL_OFF;
+    submit_gpu_types(4, 4, ALICE, 1);
     cycle();
     cycle();
     assert_int_equal(why(4).why, WHY_RESERVED);
@@ -235,7 +235,7 @@ int main(void)
         cmocka_unit_test_teardown(what_nobody_else_can_use_is_lent, end_server),
         cmocka_unit_test_teardown(who_has_nothing_runs_whatever_he_asks_for, end_server),
         cmocka_unit_test_teardown(among_those_who_are_over_it_decides_nothing, end_server),
-        cmocka_unit_test_teardown(slices_count_by_their_compute_and_one_card_is_the_least,
+        cmocka_unit_test_teardown(slices_count_by_their_compute_and_one_gpu_is_the_least,
                                   end_server),
         cmocka_unit_test_teardown(who_can_never_start_holds_nobody_back, end_server),
         cmocka_unit_test_teardown(nobody_goes_for_who_has_his_part, end_server),

@@ -19,8 +19,8 @@ static int make_server(void **state)
     struct sched_policy policy = SCHED_POLICY_DEFAULT;
     policy.mode_hold_us = 0;
     begin_server(&policy);
-    (void)inventory_add(&inv, board_a100_80());
-    inv.cards[0].mode = MODE_SLICES;
+    (void)inventory_add(&inv, gpu_model_a100_80());
+    inv.gpus[0].mode = MODE_SLICES;
     submit(1, ask_slices("4g.40gb", 1), CLOCK_HOUR);
     submit(2, ask_slices("3g.40gb", 1), 2 * CLOCK_HOUR);
     submit(3, ask_slices("7g.80gb", 1), CLOCK_HOUR);
@@ -33,8 +33,8 @@ static void foresee(void)
 {
     cycle();
     assert_int_equal(start_count, 0);
-    assert_true(sched_foresee(queue, &inv, now));
-    assert_false(sched_foresee(queue, &inv, now)); /* until the next cycle it stays so */
+    assert_true(sched_estimate_starts(queue, &inv, now));
+    assert_false(sched_estimate_starts(queue, &inv, now)); /* until the next cycle it stays so */
 }
 
 /* The i-th start, kept or told; NOBODY: there are no more. */
@@ -53,7 +53,7 @@ static void assert_told(uint64_t id, int64_t in_us, const char *place)
     struct told x = why(id);
     assert_int_equal(x.why, WHY_NO_ROOM);
     assert_int_equal(x.expected_boot_us, now.boot_us + in_us);
-    place_add_text(&t, x.expected_place);
+    placement_add_text(&t, x.expected_placement);
     assert_string_equal(t.buf, place);
 }
 
@@ -105,9 +105,9 @@ static void eight_know_their_start(void **state)
     for (uint64_t id = 4; id <= 20; id++)
         submit(id, ask_slices("7g.80gb", 1), CLOCK_HOUR);
     foresee();
-    for (uint64_t i = 0; i < SCHED_TOLD; i++)
+    for (uint64_t i = 0; i < SCHED_ESTIMATES_MAX; i++)
         assert_int_equal(told_to(i), 3 + i);
-    assert_int_equal(told_to(SCHED_TOLD), NOBODY);
+    assert_int_equal(told_to(SCHED_ESTIMATES_MAX), NOBODY);
     assert_string_equal(why(20).text, "waits for 7g.80gb: gpu0 until 16:13 (#2 carol) and 1 more; "
                                       "#3, #4, #5 go there first");
 }
@@ -120,16 +120,19 @@ static void as_many_are_told_where_more_are_kept(void **state)
     struct sched_policy policy = SCHED_POLICY_DEFAULT;
     for (uint64_t id = 4; id <= 20; id++)
         submit(id, ask_slices("7g.80gb", 1), CLOCK_HOUR);
-    for (policy.reservations = 2; policy.reservations <= SCHED_TOLD + 1; policy.reservations++) {
+    for (policy.reservations = 2; policy.reservations <= SCHED_ESTIMATES_MAX + 1;
+         policy.reservations++) {
         sched_set_policy(queue, &policy, now);
         cycle();
-        assert_int_equal(sched_foresee(queue, &inv, now), policy.reservations < SCHED_TOLD);
+        assert_int_equal(sched_estimate_starts(queue, &inv, now),
+                         policy.reservations < SCHED_ESTIMATES_MAX);
         size_t n = 0;
         for (; sched_reservation(queue, n, &r); n++) {
             assert_int_equal(r.job_id, 3 + n);
             assert_int_equal(r.told, n >= policy.reservations);
         }
-        assert_int_equal(n, policy.reservations > SCHED_TOLD ? policy.reservations : SCHED_TOLD);
+        assert_int_equal(n, policy.reservations > SCHED_ESTIMATES_MAX ? policy.reservations
+                                                                      : SCHED_ESTIMATES_MAX);
     }
 }
 
@@ -144,15 +147,15 @@ static void who_keeps_no_starts_tells_none(void **state)
     policy.reservations = 0;
     sched_set_policy(queue, &policy, now);
     cycle();
-    assert_false(sched_foresee(queue, &inv, now));
+    assert_false(sched_estimate_starts(queue, &inv, now));
     assert_int_equal(why(4).expected_boot_us, 0);
 }
 
 static void where_nobody_can_say_nobody_is_told(void **state)
 {
     (void)state;
-    sched_set_limit(queue, 2, 0);
-    inv.cards[0].slices[1].holder.until_boot_us = 0;
+    sched_set_time_limit(queue, 2, 0);
+    inv.gpus[0].slices[1].holder.until_boot_us = 0;
     submit(4, ask_slices("7g.80gb", 1), CLOCK_HOUR);
     foresee();
     assert_int_equal(why(4).expected_boot_us, 0);

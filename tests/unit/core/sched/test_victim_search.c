@@ -10,14 +10,14 @@
 #include "core/sched/victim_search.h"
 
 #define MOST 12
-#define CARDS 5
+#define GPUS 5
 #define TASKS 3
 
 /* A problem, and by what its questions are answered. */
 struct world {
-    struct victims v;
-    struct victims_card cards[CARDS];
-    uint32_t served[CARDS][1u << VICTIMS_ON_CARD];
+    struct victim_search v;
+    struct victims_gpu gpus[GPUS];
+    uint32_t served[GPUS][1u << VICTIMS_PER_GPU_MAX];
     uint64_t gives[2][MOST], loses[MOST], cap[3];
     size_t group[MOST];
     bool under[MOST];
@@ -26,10 +26,10 @@ struct world {
     size_t asked, judged;
 };
 
-static uint32_t serves(void *arg, size_t card, uint32_t gone)
+static uint32_t serves(void *arg, size_t gpu, uint32_t gone)
 {
     struct world *w = arg;
-    uint32_t tasks = w->served[card][gone];
+    uint32_t tasks = w->served[gpu][gone];
     w->asked++;
     return tasks < w->v.want ? tasks : w->v.want;
 }
@@ -65,10 +65,10 @@ static bool caps_hold(const struct world *w, uint32_t set)
 static uint32_t tasks_without(const struct world *w, uint32_t set)
 {
     uint32_t tasks = 0;
-    for (size_t c = 0; c < w->v.card_count; c++) {
+    for (size_t c = 0; c < w->v.gpu_count; c++) {
         uint32_t gone = 0;
-        for (size_t i = 0; i < w->cards[c].count; i++)
-            gone |= (set >> w->cards[c].on[i] & 1) << i;
+        for (size_t i = 0; i < w->gpus[c].count; i++)
+            gone |= (set >> w->gpus[c].on[i] & 1) << i;
         tasks += w->served[c][gone];
     }
     return tasks;
@@ -101,31 +101,31 @@ static uint32_t fewest_of_all(const struct world *w)
 /* ---- problems ------------------------------------------------------------------ */
 
 /* What more go can only serve more. */
-static void roll_served(struct world *w, struct dice *d, size_t card)
+static void roll_served(struct world *w, struct dice *d, size_t gpu)
 {
-    uint32_t *served = w->served[card];
+    uint32_t *served = w->served[gpu];
     served[0] = dice_below(d, 4) == 0;
-    for (uint32_t set = 1; set < 1u << w->cards[card].count; set++) {
+    for (uint32_t set = 1; set < 1u << w->gpus[gpu].count; set++) {
         served[set] = (uint32_t)(dice_below(d, 3) == 0 ? dice_below(d, TASKS + 1) : 0);
-        for (size_t i = 0; i < w->cards[card].count; i++)
+        for (size_t i = 0; i < w->gpus[gpu].count; i++)
             if (set >> i & 1 && served[set & ~(1u << i)] > served[set])
                 served[set] = served[set & ~(1u << i)];
     }
 }
 
-static void roll_cards(struct world *w, struct dice *d)
+static void roll_gpus(struct world *w, struct dice *d)
 {
     w->v.want = 1 + (uint32_t)dice_below(d, 2 * TASKS);
-    w->v.card_count = 1 + dice_below(d, CARDS);
-    w->v.cards = w->cards;
+    w->v.gpu_count = 1 + dice_below(d, GPUS);
+    w->v.gpus = w->gpus;
     w->v.serves = serves;
     for (size_t i = 0; i < w->v.count; i++)
         for (uint64_t on = 1 + dice_below(d, 3) / 2; on > 0; on--) { /* some are on two */
-            struct victims_card *c = &w->cards[dice_below(d, w->v.card_count)];
-            if (c->count < VICTIMS_ON_CARD && (!c->count || c->on[c->count - 1] != i))
+            struct victims_gpu *c = &w->gpus[dice_below(d, w->v.gpu_count)];
+            if (c->count < VICTIMS_PER_GPU_MAX && (!c->count || c->on[c->count - 1] != i))
                 c->on[c->count++] = i;
         }
-    for (size_t c = 0; c < w->v.card_count; c++)
+    for (size_t c = 0; c < w->v.gpu_count; c++)
         roll_served(w, d, c);
 }
 
@@ -160,7 +160,7 @@ static void roll(struct world *w, uint64_t seed)
     w->v.arg = w;
     uint64_t kind = dice_below(&d, 3);
     if (kind < 2)
-        roll_cards(w, &d);
+        roll_gpus(w, &d);
     if (kind > 0)
         roll_sums(w, &d);
     if (dice_below(&d, 3) == 0)
@@ -193,7 +193,7 @@ static void what_is_chosen_is_what_trying_all_gives(void **state)
         uint32_t best = fewest_of_all(&w);
         if (does(&w, 0)) /* that is asked before */
             continue;
-        enum victims_answer a = victims_fewest(&w.v, chosen, &count);
+        enum victims_result a = victims_fewest(&w.v, chosen, &count);
         if (a != (best ? VICTIMS_FOUND : VICTIMS_NONE))
             fail_msg("problem %d: says %d, and the best is %#x", i, (int)a, best);
         if (best && bits_of(chosen, count) != best)
@@ -202,24 +202,24 @@ static void what_is_chosen_is_what_trying_all_gives(void **state)
             assert_true(chosen[k] > chosen[k + 1]);
         found += best != 0;
         none += !best;
-        assert_true(w.asked <= w.v.card_count << VICTIMS_ON_CARD);
+        assert_true(w.asked <= w.v.gpu_count << VICTIMS_PER_GPU_MAX);
     }
     assert_true(found > 1500 && none > 100);
 }
 
 /* Full cards of seven slices each; as many next to each other are asked for. */
-static void full_cards(struct world *w, uint32_t slices)
+static void full_gpus(struct world *w, uint32_t slices)
 {
     memset(w, 0, sizeof *w);
     w->v.arg = w;
     w->v.want = 1;
-    w->v.cards = w->cards;
+    w->v.gpus = w->gpus;
     w->v.serves = serves;
-    w->v.card_count = CARDS;
-    w->v.count = CARDS * 7;
+    w->v.gpu_count = GPUS;
+    w->v.count = GPUS * 7;
     for (size_t i = 0; i < w->v.count; i++)
-        w->cards[i / 7].on[w->cards[i / 7].count++] = i;
-    for (size_t c = 0; c < CARDS; c++)
+        w->gpus[i / 7].on[w->gpus[i / 7].count++] = i;
+    for (size_t c = 0; c < GPUS; c++)
         for (uint32_t set = 0; set < 1u << 7; set++)
             w->served[c][set] = (uint32_t)__builtin_popcount(set) >= slices;
 }
@@ -228,14 +228,14 @@ static void small_sets_cost_few_questions(void **state)
 {
     (void)state;
     static const size_t most[] = { 0, 8, 29, 64, 99, 120, 127, 128 }; /* subsets that small, of 7 */
-    size_t chosen[CARDS * 7 + 1], count;
+    size_t chosen[GPUS * 7 + 1], count;
     for (uint32_t slices = 1; slices <= 7; slices++) {
         static struct world w;
-        full_cards(&w, slices);
+        full_gpus(&w, slices);
         assert_int_equal(victims_fewest(&w.v, chosen, &count), VICTIMS_FOUND);
         assert_int_equal(count, slices);
         assert_int_equal(chosen[0], slices - 1);
-        assert_true(w.asked <= CARDS * most[slices]);
+        assert_true(w.asked <= GPUS * most[slices]);
     }
 }
 
@@ -247,12 +247,14 @@ static void what_is_too_dear_is_given_up(void **state)
     static struct victims_sum sum = { gives, 20 * 1000 };
     size_t chosen[41], count;
     memset(&w, 0, sizeof w);
-    w.v = (struct victims){ .count = 40, .sums = &sum, .sum_count = 1, .fits = fits, .arg = &w };
+    w.v = (struct victim_search){
+        .count = 40, .sums = &sum, .sum_count = 1, .fits = fits, .arg = &w
+    };
     for (size_t i = 0; i < 40; i++)
         gives[i] = 1000;
     w.refuses = UINT32_C(1) << 31; /* the last but eight: most sets of twenty are without it */
-    assert_int_equal(victims_fewest(&w.v, chosen, &count), VICTIMS_DEAR);
-    assert_true(w.judged <= VICTIMS_QUESTIONS);
+    assert_int_equal(victims_fewest(&w.v, chosen, &count), VICTIMS_TOO_COSTLY);
+    assert_true(w.judged <= VICTIMS_QUERIES_MAX);
 }
 
 int main(void)

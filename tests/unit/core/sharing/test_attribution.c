@@ -10,11 +10,12 @@
 
 #define GIB (UINT64_C(1) << 30)
 
-static const struct part whole = { .kind = PART_CARD }, share = { .kind = PART_SHARE };
-static const struct part slice = { .kind = PART_SLICE, .gi = 3 };
+static const struct allocation whole = { .kind = ALLOCATION_GPU },
+                               share = { .kind = ALLOCATION_SHARE };
+static const struct allocation slice = { .kind = ALLOCATION_SLICE, .gi = 3 };
 static struct gpu_process processes[2];
 static uint64_t owners[2];
-static struct card gpu;
+static struct gpu gpu;
 
 /* A GPU at 90 % with one process each of jobs 1 and 2. */
 static int set_up(void **state)
@@ -25,20 +26,20 @@ static int set_up(void **state)
             (struct gpu_process){ .start_ticks = 1, .mem_bytes = GIB, .gi = NOT_AN_INSTANCE };
         owners[i] = i + 1;
     }
-    gpu = (struct card){ .known = KNOW_LOAD | KNOW_PROCESSES,
-                         .load_percent = 90,
-                         .processes = processes,
-                         .process_count = 2 };
+    gpu = (struct gpu){ .known = KNOWN_LOAD | KNOWN_PROCESSES,
+                        .load_percent = 90,
+                        .processes = processes,
+                        .process_count = 2 };
     return 0;
 }
 
-static struct attribution of(const struct part *part, uint64_t job_id)
+static struct attribution of(const struct allocation *part, uint64_t job_id)
 {
     return attribution_of(&gpu, owners, part, job_id);
 }
 
 /* -1: unknown. */
-static int load(const struct part *part, uint64_t job_id)
+static int load(const struct allocation *part, uint64_t job_id)
 {
     struct attribution a = of(part, job_id);
     return a.load_known ? (int)a.load_percent : -1;
@@ -60,7 +61,7 @@ static void a_lone_share_has_the_load_of_the_gpu(void **state)
     (void)state;
     gpu.process_count = 1;
     assert_int_equal(load(&share, 1), 90);
-    gpu.known = KNOW_PROCESSES;
+    gpu.known = KNOWN_PROCESSES;
     assert_int_equal(load(&share, 1), -1);
     assert_int_equal(load(&whole, 1), -1);
 }
@@ -97,7 +98,7 @@ static void a_refused_or_implausible_process_list_proves_nothing(void **state)
     assert_int_equal(of(&share, 1).presence, PRESENCE_UNKNOWN);
     gpu.load_percent = 0;
     assert_int_equal(of(&share, 1).presence, PRESENCE_NONE);
-    gpu.known = KNOW_LOAD;
+    gpu.known = KNOWN_LOAD;
     assert_int_equal(of(&share, 1).presence, PRESENCE_UNKNOWN);
 }
 

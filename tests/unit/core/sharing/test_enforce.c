@@ -12,14 +12,14 @@
 
 #define GIB ((uint64_t)1 << 30)
 
-static const struct referee_card roomy = { .total_bytes = 24 * GIB, .free_bytes = 8 * GIB };
-static const struct referee_card full = { .total_bytes = 24 * GIB, .free_bytes = GIB / 8 };
+static const struct enforce_gpu roomy = { .total_bytes = 24 * GIB, .free_bytes = 8 * GIB };
+static const struct enforce_gpu full = { .total_bytes = 24 * GIB, .free_bytes = GIB / 8 };
 
-static struct referee_seat seat(uint64_t promised_gib, double held_gib)
+static struct enforce_job seat(uint64_t promised_gib, double held_gib)
 {
-    return (struct referee_seat){ .promised_bytes = promised_gib * GIB,
-                                  .known = true,
-                                  .held_bytes = (uint64_t)(held_gib * (double)GIB) };
+    return (struct enforce_job){ .share_limit_bytes = promised_gib * GIB,
+                                 .known = true,
+                                 .held_bytes = (uint64_t)(held_gib * (double)GIB) };
 }
 
 /* Seconds until each word, with a reading every second; the memory was taken at 0. */
@@ -27,13 +27,13 @@ static void whoever_takes_half_as_much_again_is_told_and_then_ended(void **state
 {
     (void)state;
     for (int64_t first_us = CLOCK_SECOND / 10; first_us < CLOCK_SECOND; first_us += 100000) {
-        struct referee_seat jobs[2] = { seat(4, 6), seat(4, 4) };
+        struct enforce_job jobs[2] = { seat(4, 6), seat(4, 4) };
         int64_t told_us = 0, ended_us = 0;
         for (int64_t now_us = first_us; !ended_us; now_us += CLOCK_SECOND) {
-            referee_look(&roomy, jobs, 2, 1000 * CLOCK_SECOND + now_us);
-            told_us = jobs[0].word == REFEREE_TELL ? now_us : told_us;
-            ended_us = jobs[0].word == REFEREE_END ? now_us : 0;
-            assert_int_equal(jobs[1].word, REFEREE_FINE);
+            enforce_check(&roomy, jobs, 2, 1000 * CLOCK_SECOND + now_us);
+            told_us = jobs[0].word == ENFORCE_WARN ? now_us : told_us;
+            ended_us = jobs[0].word == ENFORCE_TERMINATE ? now_us : 0;
+            assert_int_equal(jobs[1].word, ENFORCE_WITHIN_LIMIT);
         }
         assert_in_range(told_us, 2 * CLOCK_SECOND, 3 * CLOCK_SECOND);
         assert_in_range(ended_us, 12 * CLOCK_SECOND, 14 * CLOCK_SECOND);
@@ -43,67 +43,67 @@ static void whoever_takes_half_as_much_again_is_told_and_then_ended(void **state
 static void a_little_more_than_promised_is_fine(void **state)
 {
     (void)state;
-    struct referee_seat jobs[2] = { seat(4, 4.25), seat(20, 20.4) };
+    struct enforce_job jobs[2] = { seat(4, 4.25), seat(20, 20.4) };
     for (int i = 1; i < 30; i++) {
-        referee_look(&roomy, jobs, 2, i * CLOCK_SECOND);
-        assert_int_equal(jobs[0].word, REFEREE_FINE);
-        assert_int_equal(jobs[1].word, REFEREE_FINE);
+        enforce_check(&roomy, jobs, 2, i * CLOCK_SECOND);
+        assert_int_equal(jobs[0].word, ENFORCE_WITHIN_LIMIT);
+        assert_int_equal(jobs[1].word, ENFORCE_WITHIN_LIMIT);
     }
     jobs[0].held_bytes++;
-    referee_look(&roomy, jobs, 2, 30 * CLOCK_SECOND);
-    assert_int_equal(jobs[0].word, REFEREE_OVER);
+    enforce_check(&roomy, jobs, 2, 30 * CLOCK_SECOND);
+    assert_int_equal(jobs[0].word, ENFORCE_OVER_LIMIT);
 }
 
 static void who_gives_it_back_in_time_goes_on(void **state)
 {
     (void)state;
-    struct referee_seat job = seat(4, 6);
+    struct enforce_job job = seat(4, 6);
     for (int i = 1; i < 12; i++)
-        referee_look(&roomy, &job, 1, i * CLOCK_SECOND);
+        enforce_check(&roomy, &job, 1, i * CLOCK_SECOND);
     assert_int_equal(job.record.told_us, 3 * CLOCK_SECOND);
     job.held_bytes = 4 * GIB;
-    referee_look(&roomy, &job, 1, 12 * CLOCK_SECOND);
-    assert_int_equal(job.word, REFEREE_FINE);
+    enforce_check(&roomy, &job, 1, 12 * CLOCK_SECOND);
+    assert_int_equal(job.word, ENFORCE_WITHIN_LIMIT);
     job.held_bytes = 6 * GIB;
-    referee_look(&roomy, &job, 1, 13 * CLOCK_SECOND);
-    assert_int_equal(job.word, REFEREE_OVER); /* and his time begins anew */
+    enforce_check(&roomy, &job, 1, 13 * CLOCK_SECOND);
+    assert_int_equal(job.word, ENFORCE_OVER_LIMIT); /* and his time begins anew */
 }
 
-static void on_a_full_card_the_worst_goes_at_once(void **state)
+static void on_a_full_gpu_the_worst_goes_at_once(void **state)
 {
     (void)state;
-    struct referee_seat jobs[4] = { seat(4, 5), seat(4, 7), seat(12, 12), seat(4, 0) };
-    referee_look(&full, jobs, 4, CLOCK_SECOND);
-    assert_int_equal(jobs[0].word, REFEREE_OVER);
-    assert_int_equal(jobs[1].word, REFEREE_END);
-    assert_int_equal(jobs[2].word, REFEREE_FINE);
+    struct enforce_job jobs[4] = { seat(4, 5), seat(4, 7), seat(12, 12), seat(4, 0) };
+    enforce_check(&full, jobs, 4, CLOCK_SECOND);
+    assert_int_equal(jobs[0].word, ENFORCE_OVER_LIMIT);
+    assert_int_equal(jobs[1].word, ENFORCE_TERMINATE);
+    assert_int_equal(jobs[2].word, ENFORCE_WITHIN_LIMIT);
     jobs[1].ending = true; /* what he has will be free in a moment */
-    referee_look(&full, jobs, 4, 2 * CLOCK_SECOND);
-    assert_int_equal(jobs[0].word, REFEREE_OVER);
-    assert_int_equal(jobs[1].word, REFEREE_FINE);
+    enforce_check(&full, jobs, 4, 2 * CLOCK_SECOND);
+    assert_int_equal(jobs[0].word, ENFORCE_OVER_LIMIT);
+    assert_int_equal(jobs[1].word, ENFORCE_WITHIN_LIMIT);
     jobs[1] = seat(4, 0);
-    referee_look(&full, jobs, 4, 3 * CLOCK_SECOND);
-    assert_int_equal(jobs[0].word, REFEREE_END);
+    enforce_check(&full, jobs, 4, 3 * CLOCK_SECOND);
+    assert_int_equal(jobs[0].word, ENFORCE_TERMINATE);
 }
 
 /* Somebody whom no job accounts for has filled it. */
-static void a_full_card_is_nobodys_fault_who_kept_his_promise(void **state)
+static void a_full_gpu_is_nobodys_fault_who_kept_his_promise(void **state)
 {
     (void)state;
-    struct referee_seat jobs[2] = { seat(4, 4), seat(4, 4.1) };
-    referee_look(&full, jobs, 2, CLOCK_SECOND);
-    assert_int_equal(jobs[0].word, REFEREE_FINE);
-    assert_int_equal(jobs[1].word, REFEREE_FINE);
+    struct enforce_job jobs[2] = { seat(4, 4), seat(4, 4.1) };
+    enforce_check(&full, jobs, 2, CLOCK_SECOND);
+    assert_int_equal(jobs[0].word, ENFORCE_WITHIN_LIMIT);
+    assert_int_equal(jobs[1].word, ENFORCE_WITHIN_LIMIT);
 }
 
 static void what_was_not_seen_is_held_against_nobody(void **state)
 {
     (void)state;
-    struct referee_seat job = seat(4, 6);
+    struct enforce_job job = seat(4, 6);
     for (int i = 1; i < 9; i++)
-        referee_look(&roomy, &job, 1, i * CLOCK_SECOND);
-    referee_look(&roomy, &job, 1, 60 * CLOCK_SECOND);
-    assert_int_equal(job.word, REFEREE_OVER);
+        enforce_check(&roomy, &job, 1, i * CLOCK_SECOND);
+    enforce_check(&roomy, &job, 1, 60 * CLOCK_SECOND);
+    assert_int_equal(job.word, ENFORCE_OVER_LIMIT);
     assert_int_equal(job.record.told_us, 0);
 }
 
@@ -117,14 +117,14 @@ static void nobody_within_his_promise_is_ended(void **state)
     struct dice d = dice_new(13);
     uint64_t ended = 0;
     for (int round = 0; round < 2000; round++) {
-        struct referee_seat jobs[5];
+        struct enforce_job jobs[5];
         int64_t now_us = CLOCK_SECOND;
         size_t count = 1 + dice_below(&d, 5);
         for (size_t i = 0; i < count; i++)
             jobs[i] = seat(1 + dice_below(&d, 8), 0);
         for (int reading = 0; reading < 60; reading++) {
-            struct referee_card c = { .total_bytes = 24 * GIB,
-                                      .free_bytes = dice_below(&d, 12) ? 2 * GIB : 0 };
+            struct enforce_gpu c = { .total_bytes = 24 * GIB,
+                                     .free_bytes = dice_below(&d, 12) ? 2 * GIB : 0 };
             for (size_t i = 0; i < count; i++) {
                 jobs[i].known = dice_below(&d, 30);
                 if (!dice_below(&d, 8))
@@ -132,17 +132,18 @@ static void nobody_within_his_promise_is_ended(void **state)
             }
             now_us +=
                 CLOCK_SECOND / 2 + (int64_t)dice_below(&d, dice_below(&d, 20) ? 1000000 : 9000000);
-            referee_look(&c, jobs, count, now_us);
+            enforce_check(&c, jobs, count, now_us);
             size_t ends = 0;
             for (size_t i = 0; i < count; i++) {
-                const struct referee_seat *s = &jobs[i];
-                bool over = s->known && s->held_bytes > referee_most(s->promised_bytes);
+                const struct enforce_job *s = &jobs[i];
+                bool over =
+                    s->known && s->held_bytes > enforce_threshold_bytes(s->share_limit_bytes);
                 if (!over || s->ending)
-                    assert_int_equal(s->word, REFEREE_FINE);
-                if (s->word == REFEREE_END && c.free_bytes)
+                    assert_int_equal(s->word, ENFORCE_WITHIN_LIMIT);
+                if (s->word == ENFORCE_TERMINATE && c.free_bytes)
                     assert_true(s->record.told_us && now_us - s->record.told_us > 9 * CLOCK_SECOND);
-                ends += s->word == REFEREE_END;
-                jobs[i].ending = s->ending || s->word == REFEREE_END;
+                ends += s->word == ENFORCE_TERMINATE;
+                jobs[i].ending = s->ending || s->word == ENFORCE_TERMINATE;
             }
             ended += ends;
             for (size_t i = 0; i < count; i++)
@@ -156,18 +157,18 @@ static void nobody_within_his_promise_is_ended(void **state)
 static void the_process_that_grew_is_picked_rather_than_the_largest(void **state)
 {
     (void)state;
-    struct referee_process was[] = { { 10, 1, 3000 }, { 11, 2, 500 } };
-    struct referee_process is[] = { { 10, 1, 3000 }, { 11, 2, 1500 } };
-    struct referee_processes before = { was, 2, 2 }, now = { is, 2, 2 }, none = { NULL, 0, 0 };
-    assert_int_equal(referee_grown(&before, &now)->pid, 11);
-    assert_int_equal(referee_grown(&none, &now)->pid, 10);
-    assert_null(referee_grown(&before, &none));
+    struct enforce_process was[] = { { 10, 1, 3000 }, { 11, 2, 500 } };
+    struct enforce_process is[] = { { 10, 1, 3000 }, { 11, 2, 1500 } };
+    struct enforce_processes before = { was, 2, 2 }, now = { is, 2, 2 }, none = { NULL, 0, 0 };
+    assert_int_equal(enforce_most_grown_process(&before, &now)->pid, 11);
+    assert_int_equal(enforce_most_grown_process(&none, &now)->pid, 10);
+    assert_null(enforce_most_grown_process(&before, &none));
     is[0].mem_bytes = 4000; /* equal growth: the newer one */
-    assert_int_equal(referee_grown(&before, &now)->pid, 11);
+    assert_int_equal(enforce_most_grown_process(&before, &now)->pid, 11);
     is[0].mem_bytes = 2000; /* it shrank */
-    assert_int_equal(referee_grown(&before, &now)->pid, 11);
+    assert_int_equal(enforce_most_grown_process(&before, &now)->pid, 11);
     is[0].start_ticks = 3; /* the PID was reused */
-    assert_int_equal(referee_grown(&before, &now)->pid, 10);
+    assert_int_equal(enforce_most_grown_process(&before, &now)->pid, 10);
 }
 
 int main(void)
@@ -176,8 +177,8 @@ int main(void)
         cmocka_unit_test(whoever_takes_half_as_much_again_is_told_and_then_ended),
         cmocka_unit_test(a_little_more_than_promised_is_fine),
         cmocka_unit_test(who_gives_it_back_in_time_goes_on),
-        cmocka_unit_test(on_a_full_card_the_worst_goes_at_once),
-        cmocka_unit_test(a_full_card_is_nobodys_fault_who_kept_his_promise),
+        cmocka_unit_test(on_a_full_gpu_the_worst_goes_at_once),
+        cmocka_unit_test(a_full_gpu_is_nobodys_fault_who_kept_his_promise),
         cmocka_unit_test(what_was_not_seen_is_held_against_nobody),
         cmocka_unit_test(nobody_within_his_promise_is_ended),
         cmocka_unit_test(the_process_that_grew_is_picked_rather_than_the_largest),

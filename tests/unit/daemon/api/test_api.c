@@ -65,11 +65,11 @@ static void on_act(void *ctx, struct api_request *req, const struct api_caller *
     d->action = what;
     free(d->indices);
     d->indices = text_dup(indices);
-    api_answer_ok(req, NULL);
+    api_respond_ok(req, NULL);
 }
 
-static void on_set_card(void *ctx, struct api_request *req, const struct api_caller *who,
-                        uint32_t ordinal, int pool, int mode)
+static void on_set_gpu(void *ctx, struct api_request *req, const struct api_caller *who,
+                       uint32_t ordinal, int pool, int mode)
 {
     struct desk *d = ctx;
     assert_true(who->is_operator);
@@ -77,22 +77,22 @@ static void on_set_card(void *ctx, struct api_request *req, const struct api_cal
     d->pool = pool;
     d->mode = mode;
     if (ordinal == 0) {
-        api_answer_ok(req, "noted");
+        api_respond_ok(req, "noted");
         return;
     }
     (void)err_set(&e, -ENOENT, "there is no gpu%u here", ordinal); /* the answer carries it */
-    api_answer_error(req, &e);
+    api_respond_error(req, &e);
 }
 
 static void on_change_layout(void *ctx, struct api_request *req, const struct api_caller *who,
-                             struct layout_order *take_order)
+                             struct layout_request *take_order)
 {
     (void)ctx;
     assert_true(who->is_operator);
     json_t *j = json_object();
     json_put_text(j, "outcome", take_order->wait ? "open" : "done");
-    layout_order_done(take_order);
-    api_answer_json(req, j);
+    layout_request_done(take_order);
+    api_respond_json(req, j);
 }
 
 static void on_stop_layout(void *ctx, struct api_request *req, const struct api_caller *who)
@@ -100,7 +100,7 @@ static void on_stop_layout(void *ctx, struct api_request *req, const struct api_
     struct err e = ERR_INIT;
     (void)ctx, (void)who;
     (void)err_set(&e, -EALREADY, "nothing is under way"); /* the answer carries it */
-    api_answer_error(req, &e);
+    api_respond_error(req, &e);
 }
 
 static json_t *on_layout(void *ctx)
@@ -112,12 +112,12 @@ static json_t *on_layout(void *ctx)
 }
 
 static void on_change_maintenance(void *ctx, struct api_request *req, const struct api_caller *who,
-                                  const struct maintenance_order *o)
+                                  const struct maintenance_request *o)
 {
     (void)ctx, (void)who;
     json_t *j = json_object();
     json_put_u64(j, "begins", o->action == MAINTENANCE_BEGIN ? o->count : 99);
-    api_answer_json(req, j);
+    api_respond_json(req, j);
 }
 
 static int on_job(void *ctx, uint64_t id, struct job_view *ret, struct err *e)
@@ -138,7 +138,7 @@ static int on_jobs(void *ctx, const struct job_filter *filter, struct api_jobs *
     for (uint64_t id = filter->after + 1; id <= 5; id++) {
         struct job_view v = d->job;
         v.id = id;
-        if (!api_jobs_add(out, &v, job_filter_view(filter, v.uid), v.id))
+        if (!api_jobs_add(out, &v, job_filter_visibility(filter, v.uid), v.id))
             break;
     }
     return 0;
@@ -150,7 +150,7 @@ static void on_past_jobs(void *ctx, struct api_request *req, const struct job_fi
     (void)ctx; /* says the same always */
     struct api_jobs *out = api_jobs_new(filter->limit);
     api_jobs_more(out, filter->after + 40);
-    api_answer_jobs(req, out);
+    api_respond_jobs(req, out);
 }
 
 static int on_inventory(void *ctx, const struct inventory **ret, struct err *e)
@@ -181,10 +181,10 @@ static int on_why(void *ctx, uint64_t id, struct why_view *ret, struct err *e)
     return 0;
 }
 
-static const struct api_ops ops = { .let_in = on_let_in,
+static const struct api_ops ops = { .admit_caller = on_let_in,
                                     .submit = on_submit,
                                     .act = on_act,
-                                    .set_card = on_set_card,
+                                    .set_gpu = on_set_gpu,
                                     .change_layout = on_change_layout,
                                     .stop_layout = on_stop_layout,
                                     .layout = on_layout,
@@ -192,7 +192,7 @@ static const struct api_ops ops = { .let_in = on_let_in,
                                     .maintenance = on_layout,
                                     .job = on_job,
                                     .jobs = on_jobs,
-                                    .past_jobs = on_past_jobs,
+                                    .ended_jobs = on_past_jobs,
                                     .inventory = on_inventory,
                                     .look = on_look,
                                     .daemon = on_daemon,
@@ -229,7 +229,7 @@ static int tear_down(void **state)
     api_close(d->api);
     if (d->pending) {
         struct err e = { .code = -EIO, .text = "too late" };
-        api_answer_error(d->pending, &e);
+        api_respond_error(d->pending, &e);
     }
     assert_int_equal(file_remove_tree(AT_FDCWD, d->dir, NULL), 0);
     free(d->dir);
@@ -307,14 +307,14 @@ static void test_reading(void **state)
     assert_non_null(strstr(body, "first of 3"));
 }
 
-static void test_the_cards_after_a_look(void **state)
+static void test_the_gpus_after_a_look(void **state)
 {
     struct desk *d = *state;
     char body[8192];
     auto_close int fd = dial(d);
     say(d, fd, "GET", "/v1/inventory?fresh=true", "");
     assert_int_equal(hear(fd, body), 0);
-    api_answer_json(d->pending, inventory_to_json(&d->inv));
+    api_respond_json(d->pending, inventory_to_json(&d->inv));
     d->pending = NULL;
     turn(d);
     assert_int_equal(hear(fd, body), 200);
@@ -393,11 +393,11 @@ static void test_a_submit_is_answered_later(void **state)
     auto_close int fd = dial(d);
     say(d, fd, "POST", "/v1/jobs", "{\"name\":\"train\",\"cwd\":\"/\",\"argv\":[\"true\"]}");
     assert_string_equal(d->submitted, "train");
-    assert_true(api_owes(d->api));
+    assert_true(api_has_pending_responses(d->api));
     assert_int_equal(hear(fd, body), 0);
-    api_answer_submitted(d->pending, 41, NULL, NULL);
+    api_respond_submitted(d->pending, 41, NULL, NULL);
     d->pending = NULL;
-    assert_false(api_owes(d->api));
+    assert_false(api_has_pending_responses(d->api));
     turn(d);
     assert_int_equal(hear(fd, body), 201);
     assert_string_equal(body, "{\"id\":41,\"note\":null,\"cards\":[]}");
@@ -410,10 +410,10 @@ static void test_an_answer_to_one_who_left_is_silent(void **state)
     say(d, fd, "POST", "/v1/jobs", "{\"name\":\"train\",\"cwd\":\"/\",\"argv\":[\"true\"]}");
     assert_int_equal(close(fd), 0);
     turn(d);
-    api_answer_submitted(d->pending, 41, NULL, NULL);
+    api_respond_submitted(d->pending, 41, NULL, NULL);
     d->pending = NULL;
     turn(d);
-    assert_false(api_owes(d->api));
+    assert_false(api_has_pending_responses(d->api));
 }
 
 static void test_closing_with_an_answer_owed(void **state)
@@ -615,22 +615,22 @@ static void test_who_is_not_known_yet_waits_alone(void **state)
 {
     struct desk *d = *state;
     char said[8192];
-    auto_close int stranger = dial(d), impatient = dial(d);
+    auto_close int unmanaged = dial(d), impatient = dial(d);
     d->nobody_known = true;
-    say(d, stranger, "POST", "/v1/jobs/7/hold", "");
+    say(d, unmanaged, "POST", "/v1/jobs/7/hold", "");
     say(d, impatient, "POST", "/v1/jobs/7/cancel", "");
-    assert_int_equal(hear(stranger, said), 0);
+    assert_int_equal(hear(unmanaged, said), 0);
     assert_int_equal(ask(d, "GET", "/v1/status", "", said), 200);
-    api_look_at_callers(d->api);
+    api_recheck_callers(d->api);
     turn(d);
-    assert_int_equal(hear(stranger, said), 0);
+    assert_int_equal(hear(unmanaged, said), 0);
     assert_int_equal(d->acted, 0);
     assert_int_equal(shutdown(impatient, SHUT_RDWR), 0); /* he leaves: nothing is done for him */
     turn(d);
     d->nobody_known = false;
-    api_look_at_callers(d->api);
+    api_recheck_callers(d->api);
     turn(d);
-    assert_int_equal(hear(stranger, said), 200);
+    assert_int_equal(hear(unmanaged, said), 200);
     assert_int_equal(d->acted, 7);
     assert_int_equal(d->action, JOB_ACTION_HOLD);
 }
@@ -671,7 +671,7 @@ int main(void)
 #define TEST(f) cmocka_unit_test_setup_teardown(f, set_up, tear_down)
     const struct CMUnitTest tests[] = {
         TEST(test_reading),
-        TEST(test_the_cards_after_a_look),
+        TEST(test_the_gpus_after_a_look),
         TEST(test_pages_of_a_list),
         TEST(test_a_list_that_took_long_is_given_to_others_too),
         TEST(test_who_was_told_something_gets_a_new_list),

@@ -14,17 +14,17 @@ static void a_small_request_has_room_whatever_others_hold(void **state)
     struct api_connection greedy = { .api = &api, .caller = { .uid = 1001 } };
     struct api_connection others = { .api = &api, .caller = { .uid = 1002, .is_operator = true } };
     struct api_connection small = { .api = &api, .caller = { .uid = 1003 } };
-    patience_hold(&greedy, API_HELD_BY_UID_MAX);
-    patience_hold(&others, API_HELD_MAX - API_HELD_BY_UID_MAX);
-    assert_false(patience_room(&greedy, 1));
-    assert_false(patience_room(&others, 1));
-    assert_true(patience_room(&small, API_HELD_SMALL));
-    assert_false(patience_room(&small, API_HELD_SMALL + 1));
-    patience_hold(&small, API_HELD_SMALL);
-    assert_false(patience_room(&small, 1));
-    patience_let_go(&small);
-    patience_let_go(&others);
-    patience_let_go(&greedy);
+    connection_add_buffered(&greedy, API_BUFFERED_BY_UID_MAX);
+    connection_add_buffered(&others, API_BUFFERED_MAX - API_BUFFERED_BY_UID_MAX);
+    assert_false(connection_may_buffer(&greedy, 1));
+    assert_false(connection_may_buffer(&others, 1));
+    assert_true(connection_may_buffer(&small, API_BUFFERED_SMALL));
+    assert_false(connection_may_buffer(&small, API_BUFFERED_SMALL + 1));
+    connection_add_buffered(&small, API_BUFFERED_SMALL);
+    assert_false(connection_may_buffer(&small, 1));
+    connection_release_buffered(&small);
+    connection_release_buffered(&others);
+    connection_release_buffered(&greedy);
     assert_int_equal(api.held, 0);
     map_done(&api.held_by);
 }

@@ -13,7 +13,7 @@
 static int check(const char *name, const char *value)
 {
     struct err e = ERR_INIT;
-    int r = web_page_check(name, value, &e);
+    int r = csrf_check_header(name, value, &e);
     assert_int_equal(e.code, r);
     assert_true((r == 0) == (e.text[0] == '\0'));
     return r;

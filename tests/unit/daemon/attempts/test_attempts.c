@@ -28,7 +28,7 @@ void api_jobs_free(struct api_jobs *out)
     (void)out;
 }
 
-int stray_signal(const char *root, const char *attempt, int sig, struct err *e)
+int env_tracking_signal(const char *root, const char *attempt, int sig, struct err *e)
 {
     (void)root, (void)attempt, (void)sig, (void)e;
     return 0;
@@ -40,18 +40,18 @@ static struct daemon d;
 
 static int set_up(void **state)
 {
-    int r = make_folder(state);
-    d = (struct daemon){ .cgroup_root = folder,
-                         .paths.root = folder,
-                         .paths.jobs = text_fmt("%s/jobs", folder) };
+    int r = make_dir(state);
+    d = (struct daemon){ .cgroup_root = directory,
+                         .paths.root = directory,
+                         .paths.jobs = text_fmt("%s/jobs", directory) };
     assert_int_equal(mkdir(d.paths.jobs, 0700), 0);
-    ok(store_open(folder, clock_boot_id(), &d.store, &err));
+    ok(store_open(directory, clock_boot_id(), &d.store, &err));
     divvyd_config_init(&d.config);
     d.notify = notify_new(&(struct notify_setup){ .hook = NULL });
     commit_open(&d);
-    cards_open(&d, &(struct cards_events){ .expect = NULL });
+    gpus_open(&d, &(struct inventory_callbacks){ .expect = NULL });
     jobs_open(&d);
-    changes_open(&d);
+    reconfig_open(&d);
     return r;
 }
 
@@ -59,14 +59,14 @@ static int tear_down(void **state)
 {
     jobs_done(&d);
     jobs_close(&d);
-    cards_close(&d);
-    changes_close(&d);
+    gpus_close(&d);
+    reconfig_close(&d);
     commit_close(&d);
     notify_free(d.notify);
     divvyd_config_done(&d.config);
     store_close(d.store);
     free(d.paths.jobs);
-    return remove_folder(state);
+    return remove_dir(state);
 }
 
 /* Its folder, whose supervisor says what comes next. The caller closes it. */
@@ -74,14 +74,14 @@ static int run(bool requeue_on_fault, struct job **ret)
 {
     AUTO(job_spec) struct job_spec spec;
     AUTO(jobdir_spec) struct jobdir_spec s = { .attempt = 1, .job.name = text_dup("train") };
-    struct job_submit who = { .uid = ALICE, .gid = ALICE, .user = "alice" };
-    const struct place nowhere = { .count = 0 };
+    struct job_submitter who = { .uid = ALICE, .gid = ALICE, .user = "alice" };
+    const struct placement nowhere = { .count = 0 };
     struct now now = clock_now();
     int dir = -1;
     fill_spec(&spec, "train");
     spec.request = (struct request){ .kind = REQUEST_NOTHING };
     spec.requeue_on_fault = requeue_on_fault;
-    assert_true(turn_write(&d));
+    assert_true(commit_begin_write(&d));
     ok(store_add_job(d.store, &who, &spec, now, &s.job_id, &err));
     ok(store_add_attempt(d.store, s.job_id, 1, &nowhere, now, &err));
     ok(store_attempt_started(d.store, s.job_id, 1, now, &err));
@@ -90,7 +90,7 @@ static int run(bool requeue_on_fault, struct job **ret)
     ok(jobdir_create(d.paths.jobs, &s, &err));
     ok(jobdir_open(d.paths.jobs, s.job_id, 1, &dir, &err));
     jobs_done(&d);
-    jobs_drop_todo(&d);
+    jobs_drop_deferred(&d);
     ok(jobs_load(&d, &err));
     *ret = jobs_find(&d, s.job_id);
     assert_int_equal((*ret)->state, JOB_RUNNING);
@@ -122,7 +122,7 @@ static void how_it_ended_decides_what_it_becomes(void **state)
         auto_close int dir = run(false, &j);
         struct jobdir_exit x = exit_of(rows[i].kind, rows[i].value);
         ok(jobdir_write_exit(dir, &x, true, &err));
-        attempt_look(j);
+        attempt_reconcile(j);
         assert_int_equal(j->state, rows[i].state);
     }
 }
@@ -136,7 +136,7 @@ static void whoever_finished_before_he_made_room_has_finished(void **state)
         struct jobdir_exit x = exit_of(finished ? EXIT_CODE : EXIT_CANCELLED, 0);
         assert_true(job_stop(j, JOB_PREEMPTED, JOBDIR_STOP_PREEMPT, NULL));
         ok(jobdir_write_exit(dir, &x, true, &err));
-        attempt_look(j);
+        attempt_reconcile(j);
         assert_int_equal(j->state, finished ? JOB_COMPLETED : JOB_PREEMPTED);
     }
 }
@@ -150,7 +150,7 @@ static void what_could_not_begin_yet_is_tried_again(void **state)
     x.later = true;
     strcpy(x.job.text, "the user directory does not answer");
     ok(jobdir_write_exit(dir, &x, true, &err));
-    attempt_look(j);
+    attempt_reconcile(j);
     assert_int_equal(j->state, JOB_PENDING);
     assert_string_equal(
         j->reason, "waits, and is tried again every minute: the user directory does not answer");
@@ -176,7 +176,7 @@ static void a_job_without_a_supervisor_is_lost(void **state)
     struct job *j;
     auto_close int dir = run(true, &j);
     vanish(dir, clock_boot_id());
-    attempt_look(j);
+    attempt_reconcile(j);
     assert_int_equal(j->state, JOB_LOST); /* no fault of the machine's */
     assert_string_equal(j->attempt->exit.text, "its supervisor died");
 }
@@ -188,7 +188,7 @@ static void what_went_down_with_the_machine_runs_again_if_its_owner_said_so(void
         struct job *j;
         auto_close int dir = run(again, &j);
         vanish(dir, BOOT_A);
-        attempt_look(j);
+        attempt_reconcile(j);
         assert_int_equal(j->state, again ? JOB_PENDING : JOB_LOST);
         if (again)
             assert_string_equal(j->reason,

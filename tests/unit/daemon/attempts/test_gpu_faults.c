@@ -9,39 +9,39 @@
 
 #include "daemon/attempts/gpu_faults.h"
 
-#define CARD "GPU-00000000-0000-0000-0000-000000000000"
+#define GPU "GPU-00000000-0000-0000-0000-000000000000"
 
-static struct fault event_on(const char *card, uint32_t gi, uint32_t ci)
+static struct fault event_on(const char *gpu, uint32_t gi, uint32_t ci)
 {
     struct fault ev = { .kind = FAULT_XID, .number = 94, .gi = gi, .ci = ci };
-    (void)snprintf(ev.card_uuid, sizeof ev.card_uuid, "%s", card);
+    (void)snprintf(ev.gpu_uuid, sizeof ev.gpu_uuid, "%s", gpu);
     return ev;
 }
 
-static bool concerns(enum part_kind kind, uint32_t gi, uint32_t ci, struct fault ev)
+static bool concerns(enum allocation_kind kind, uint32_t gi, uint32_t ci, struct fault ev)
 {
-    struct placed item = { .card_uuid = CARD, .kind = kind, .gi = gi, .ci = ci };
-    struct place p = { .items = &item, .count = 1 };
-    return faults_concerns(&p, &ev);
+    struct placement_item item = { .gpu_uuid = GPU, .kind = kind, .gi = gi, .ci = ci };
+    struct placement p = { .items = &item, .count = 1 };
+    return faults_affects_placement(&p, &ev);
 }
 
 static void an_event_of_a_slice_is_about_that_slice_alone(void **state)
 {
     (void)state;
-    assert_true(concerns(PART_SLICE, 3, 0, event_on(CARD, 3, 0)));
-    assert_true(concerns(PART_SLICE, 3, 0, event_on(CARD, 3, NOT_AN_INSTANCE)));
-    assert_false(concerns(PART_SLICE, 5, 0, event_on(CARD, 3, 0)));
-    assert_false(concerns(PART_SLICE, 3, 1, event_on(CARD, 3, 0)));
-    assert_false(concerns(PART_SLICE, 3, 0, event_on("GPU-1", 3, 0)));
+    assert_true(concerns(ALLOCATION_SLICE, 3, 0, event_on(GPU, 3, 0)));
+    assert_true(concerns(ALLOCATION_SLICE, 3, 0, event_on(GPU, 3, NOT_AN_INSTANCE)));
+    assert_false(concerns(ALLOCATION_SLICE, 5, 0, event_on(GPU, 3, 0)));
+    assert_false(concerns(ALLOCATION_SLICE, 3, 1, event_on(GPU, 3, 0)));
+    assert_false(concerns(ALLOCATION_SLICE, 3, 0, event_on("GPU-1", 3, 0)));
 }
 
-static void an_event_of_a_card_is_about_all_that_is_on_it(void **state)
+static void an_event_of_a_gpu_is_about_all_that_is_on_it(void **state)
 {
     (void)state;
-    assert_true(concerns(PART_SLICE, 3, 0, event_on(CARD, NOT_AN_INSTANCE, NOT_AN_INSTANCE)));
-    assert_true(concerns(PART_CARD, NOT_AN_INSTANCE, NOT_AN_INSTANCE,
-                         event_on(CARD, NOT_AN_INSTANCE, NOT_AN_INSTANCE)));
-    assert_false(concerns(PART_CARD, NOT_AN_INSTANCE, NOT_AN_INSTANCE,
+    assert_true(concerns(ALLOCATION_SLICE, 3, 0, event_on(GPU, NOT_AN_INSTANCE, NOT_AN_INSTANCE)));
+    assert_true(concerns(ALLOCATION_GPU, NOT_AN_INSTANCE, NOT_AN_INSTANCE,
+                         event_on(GPU, NOT_AN_INSTANCE, NOT_AN_INSTANCE)));
+    assert_false(concerns(ALLOCATION_GPU, NOT_AN_INSTANCE, NOT_AN_INSTANCE,
                           event_on("GPU-1", NOT_AN_INSTANCE, NOT_AN_INSTANCE)));
 }
 
@@ -49,31 +49,31 @@ static void a_fault_explains_an_end_that_follows_soon(void **state)
 {
     (void)state;
     struct attempt_fault none = { .boot_us = 0 }, at_noon = { .boot_us = CLOCK_DAY, .xid = 79 };
-    assert_false(faults_explains(&none, CLOCK_MINUTE));
-    assert_true(faults_explains(&at_noon, CLOCK_DAY + CLOCK_SECOND));
-    assert_true(faults_explains(&at_noon, CLOCK_DAY - CLOCK_SECOND)); /* told after the end */
-    assert_true(faults_explains(&at_noon, CLOCK_DAY + FAULTS_WINDOW_US));
-    assert_false(faults_explains(&at_noon, CLOCK_DAY + CLOCK_HOUR));
+    assert_false(faults_caused_exit(&none, CLOCK_MINUTE));
+    assert_true(faults_caused_exit(&at_noon, CLOCK_DAY + CLOCK_SECOND));
+    assert_true(faults_caused_exit(&at_noon, CLOCK_DAY - CLOCK_SECOND)); /* told after the end */
+    assert_true(faults_caused_exit(&at_noon, CLOCK_DAY + FAULTS_WINDOW_US));
+    assert_false(faults_caused_exit(&at_noon, CLOCK_DAY + CLOCK_HOUR));
 }
 
-static void what_programs_do_wrong_is_no_fault_of_the_card(void **state)
+static void what_programs_do_wrong_is_no_fault_of_the_gpu(void **state)
 {
     (void)state;
     static const uint64_t programs[] = { 0, 13, 31, 43, 45, 63, 68, 92, 154 };
-    static const uint64_t cards[] = { 48, 62, 64, 74, 79, 94, 95, 109, 119, 120, 149 };
+    static const uint64_t gpus[] = { 48, 62, 64, 74, 79, 94, 95, 109, 119, 120, 149 };
     for (size_t i = 0; i < sizeof programs / sizeof *programs; i++)
-        assert_false(faults_is_cards(programs[i]));
-    for (size_t i = 0; i < sizeof cards / sizeof *cards; i++)
-        assert_true(faults_is_cards(cards[i]));
+        assert_false(faults_is_hardware_xid(programs[i]));
+    for (size_t i = 0; i < sizeof gpus / sizeof *gpus; i++)
+        assert_true(faults_is_hardware_xid(gpus[i]));
 }
 
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(an_event_of_a_slice_is_about_that_slice_alone),
-        cmocka_unit_test(an_event_of_a_card_is_about_all_that_is_on_it),
+        cmocka_unit_test(an_event_of_a_gpu_is_about_all_that_is_on_it),
         cmocka_unit_test(a_fault_explains_an_end_that_follows_soon),
-        cmocka_unit_test(what_programs_do_wrong_is_no_fault_of_the_card),
+        cmocka_unit_test(what_programs_do_wrong_is_no_fault_of_the_gpu),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -10,16 +10,16 @@
 #include "daemon/gpus/state.h"
 #include "daemon/jobs/state.h"
 
-#define CARD "GPU-00000000-0000-0000-0000-000000000000"
+#define GPU "GPU-00000000-0000-0000-0000-000000000000"
 
 /* A job on half a card, which was looked at until second 100, and saw a restart since. */
 struct world {
     struct daemon d;
-    struct card_memory card;
-    struct cards cards;
-    struct card_memory *list[1];
+    struct gpu_record gpu;
+    struct gpus gpus;
+    struct gpu_record *list[1];
     struct jobs jobs;
-    struct placed item;
+    struct placement_item item;
     struct attempt attempt;
     struct job job, *active[1];
     struct gpu_process process;
@@ -29,31 +29,31 @@ struct world {
 static void begin(struct world *w)
 {
     memset(w, 0, sizeof *w);
-    memcpy(w->card.row.uuid, CARD, sizeof CARD);
-    w->card.present = true;
-    w->card.last.known = KNOW_PROCESSES;
-    w->card.owners = &w->owner;
-    w->card.last.processes = &w->process;
-    w->list[0] = &w->card;
-    w->item = (struct placed){ .card_uuid = CARD, .gi = 3, .compute_ppm = 428571 };
+    memcpy(w->gpu.row.uuid, GPU, sizeof GPU);
+    w->gpu.present = true;
+    w->gpu.last.known = KNOWN_PROCESSES;
+    w->gpu.owners = &w->owner;
+    w->gpu.last.processes = &w->process;
+    w->list[0] = &w->gpu;
+    w->item = (struct placement_item){ .gpu_uuid = GPU, .gi = 3, .compute_ppm = 428571 };
     w->item.mem_ppm = 500000;
     w->attempt = (struct attempt){ .number = 1, .started_boot_us = 10 * CLOCK_SECOND };
-    w->attempt.place = (struct place){ .items = &w->item, .count = 1 };
-    w->attempt.samples = (struct attempt_samples){ .looked_boot_us = 100 * CLOCK_SECOND,
-                                                   .seen_card_us = 40e6,
-                                                   .idle_card_us = 15e6 };
+    w->attempt.place = (struct placement){ .items = &w->item, .count = 1 };
+    w->attempt.samples = (struct attempt_samples){ .sampled_boot_us = 100 * CLOCK_SECOND,
+                                                   .seen_gpu_us = 40e6,
+                                                   .idle_gpu_us = 15e6 };
     w->job = (struct job){ .daemon = &w->d, .id = 7, .state = JOB_RUNNING };
     w->job.attempt = &w->attempt;
     w->active[0] = &w->job;
-    w->cards = (struct cards){ .list = w->list, .count = 1 };
+    w->gpus = (struct gpus){ .list = w->list, .count = 1 };
     w->jobs = (struct jobs){ .active = w->active, .active_count = 1 };
-    w->d.cards = &w->cards;
+    w->d.gpus = &w->gpus;
     w->d.jobs = &w->jobs;
 }
 
 static void look(struct world *w, int64_t second)
 {
-    idle_look(&w->d, (struct now){ .boot_us = second * CLOCK_SECOND });
+    idle_accounting_update(&w->d, (struct now){ .boot_us = second * CLOCK_SECOND });
 }
 
 static void it_goes_on_from_what_was_written_down(void **state)
@@ -63,15 +63,15 @@ static void it_goes_on_from_what_was_written_down(void **state)
     const struct attempt_samples *s = &w.attempt.samples;
     begin(&w);
     look(&w, 108);
-    assert_true(s->seen_card_us == 44e6);
-    assert_true(s->idle_card_us == 19e6);
-    w.card.last.process_count = 1;
+    assert_true(s->seen_gpu_us == 44e6);
+    assert_true(s->idle_gpu_us == 19e6);
+    w.gpu.last.process_count = 1;
     w.process.gi = 3;
     w.owner = 7;
     look(&w, 110);
-    assert_true(s->seen_card_us == 45e6);
-    assert_true(s->idle_card_us == 19e6);
-    assert_int_equal(s->looked_boot_us, 110 * CLOCK_SECOND);
+    assert_true(s->seen_gpu_us == 45e6);
+    assert_true(s->idle_gpu_us == 19e6);
+    assert_int_equal(s->sampled_boot_us, 110 * CLOCK_SECOND);
 }
 
 static void what_nobody_looked_at_is_not_counted(void **state)
@@ -80,9 +80,9 @@ static void what_nobody_looked_at_is_not_counted(void **state)
     struct world w;
     begin(&w);
     look(&w, 1000);
-    assert_true(w.attempt.samples.seen_card_us == 40e6);
+    assert_true(w.attempt.samples.seen_gpu_us == 40e6);
     look(&w, 1002);
-    assert_true(w.attempt.samples.seen_card_us == 41e6);
+    assert_true(w.attempt.samples.seen_gpu_us == 41e6);
 }
 
 static void time_without_a_process_list_is_not_counted_as_idle(void **state)
@@ -90,10 +90,10 @@ static void time_without_a_process_list_is_not_counted_as_idle(void **state)
     (void)state;
     struct world w;
     begin(&w);
-    w.card.last.known = 0;
+    w.gpu.last.known = 0;
     look(&w, 108);
-    assert_true(w.attempt.samples.seen_card_us == 40e6);
-    assert_true(w.attempt.samples.idle_card_us == 15e6);
+    assert_true(w.attempt.samples.seen_gpu_us == 40e6);
+    assert_true(w.attempt.samples.idle_gpu_us == 15e6);
 }
 
 int main(void)

@@ -16,7 +16,7 @@ static size_t refused, given;
 
 static int set_up(void **state)
 {
-    int r = make_folder(state);
+    int r = make_dir(state);
     d = (struct daemon){ .store = r == 0 ? open_store() : NULL };
     refused = given = 0;
     commit_open(&d);
@@ -27,23 +27,23 @@ static int tear_down(void **state)
 {
     commit_close(&d);
     store_close(d.store);
-    return remove_folder(state);
+    return remove_dir(state);
 }
 
-static void answer(struct daemon *of, struct owed *o)
+static void answer(struct daemon *of, struct deferred_reply *o)
 {
     assert_ptr_equal(of, &d);
     given++;
-    refused += o->kind == OWED_ERROR;
+    refused += o->kind == DEFERRED_ERROR;
 }
 
 static void what_is_only_noted_may_wait_for_the_next_write(void **state)
 {
     (void)state;
     assert_int_equal(commit_due_us(&d), INT64_MAX);
-    assert_true(turn_note(&d));
+    assert_true(commit_begin_lazy_write(&d));
     assert_true(commit_due_us(&d) > 0);
-    assert_true(turn_write(&d));
+    assert_true(commit_begin_write(&d));
     assert_int_equal(commit_due_us(&d), 0);
     assert_true(commit_due(&d));
 }
@@ -54,9 +54,9 @@ static void nothing_is_tried_while_the_store_takes_no_write(void **state)
     const struct err full = { .code = -ENOSPC, .text = "the disk is full" };
     commit_stall(&d, &full);
     assert_true(commit_stalled_us(&d) > 0);
-    assert_false(turn_write(&d));
-    assert_false(store_is_open(d.store));
-    assert_int_equal(turn_refused(&d, &err), -ENOSPC);
+    assert_false(commit_begin_write(&d));
+    assert_false(store_in_transaction(d.store));
+    assert_int_equal(commit_write_error(&d, &err), -ENOSPC);
     assert_string_equal(err.text, "nothing can be changed at the moment: the disk is full");
 }
 
@@ -66,11 +66,12 @@ static void everybody_is_refused_when_nothing_was_kept(void **state)
     const struct err full = { .code = -ENOSPC, .text = "the disk is full" };
     const struct err no = { .code = -ENOENT, .text = "there is no such job" };
     for (int i = 0; i < 2; i++) {
-        turn_owe(&d, &(struct owed){ .kind = OWED_OK, .note = text_dup("it is held") });
-        turn_owe_error(&d, NULL, &no);
-        assert_int_equal(owed_count(&d), 2);
-        owed_give(&d, answer, i ? &full : NULL);
-        assert_int_equal(owed_count(&d), 0);
+        commit_defer_reply(
+            &d, &(struct deferred_reply){ .kind = DEFERRED_OK, .note = text_dup("it is held") });
+        commit_defer_error(&d, NULL, &no);
+        assert_int_equal(deferred_reply_count(&d), 2);
+        deferred_replies_send(&d, answer, i ? &full : NULL);
+        assert_int_equal(deferred_reply_count(&d), 0);
         assert_int_equal(refused, i ? 3 : 1);
     }
     assert_int_equal(given, 4);
@@ -81,10 +82,10 @@ static void a_turn_that_could_not_write_fails_as_a_whole(void **state)
 {
     (void)state;
     sqlite3 *other = NULL;
-    auto_free char *path = text_fmt("%s/divvy.db", folder);
+    auto_free char *path = text_fmt("%s/divvy.db", directory);
     assert_int_equal(sqlite3_open(path, &other), SQLITE_OK);
     assert_int_equal(sqlite3_exec(other, "BEGIN IMMEDIATE", NULL, NULL, NULL), SQLITE_OK);
-    assert_false(turn_note(&d));
+    assert_false(commit_begin_lazy_write(&d));
     assert_int_equal(store_set_meta(d.store, "seen", "once", &err), -EBUSY);
     assert_true(commit_due(&d)); /* else what was seen would be missed for ever */
     assert_int_equal(store_commit(d.store, &err), -EBUSY);

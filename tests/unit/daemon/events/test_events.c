@@ -106,7 +106,7 @@ static void stop(void)
 
 static int set_up(void **state)
 {
-    int r = make_folder(state);
+    int r = make_dir(state);
     if (r == 0)
         start();
     return r;
@@ -115,7 +115,7 @@ static int set_up(void **state)
 static int tear_down(void **state)
 {
     stop();
-    return remove_folder(state);
+    return remove_dir(state);
 }
 
 /* 0: he waits. */
@@ -134,13 +134,13 @@ static uint64_t listen_after(uint64_t after, bool *ret_missed)
 
 static void turn(bool kept)
 {
-    events_turn(&d);
-    if (store_is_open(d.store) && kept)
+    events_tick(&d);
+    if (store_in_transaction(d.store) && kept)
         assert_int_equal(store_commit(d.store, &err), 0);
-    else if (store_is_open(d.store))
+    else if (store_in_transaction(d.store))
         store_rollback(d.store);
     if (!kept)
-        events_unsaved(&d);
+        events_on_commit_failed(&d);
     (void)events_publish(&d); /* nobody is suspended here */
 }
 
@@ -159,11 +159,11 @@ static void nothing_is_kept_until_somebody_listens(void **state)
 {
     (void)state;
     assert_false(events_has_listeners(&d));
-    events_tell(&d, EVENT_CARD, json_object());
+    events_emit(&d, EVENT_GPU, json_object());
     turn(true);
     uint64_t last = begin();
     assert_true(events_has_listeners(&d));
-    events_tell(&d, EVENT_CARD, json_object());
+    events_emit(&d, EVENT_GPU, json_object());
     bool missed = true;
     assert_int_equal(listen_after(last, &missed), 0); /* the turn is not over */
     turn(true);
@@ -201,7 +201,7 @@ static void what_the_store_did_not_keep_is_not_told(void **state)
     (void)state;
     bool missed = false;
     uint64_t last = begin();
-    events_tell(&d, EVENT_LEASE, json_object());
+    events_emit(&d, EVENT_LEASE, json_object());
     turn(false);
     assert_int_equal(listen_after(last, &missed), 0);
     turn(true);

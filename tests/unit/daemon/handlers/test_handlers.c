@@ -20,13 +20,13 @@
 
 /* ---- people and the API, as far as they are asked; all other rooms are there ---- */
 
-bool people_let_in(void *ctx, const struct api_caller *who)
+bool users_caller_resolved(void *ctx, const struct api_caller *who)
 {
     (void)ctx, (void)who;
     return true;
 }
 
-const char *people_trouble(const struct daemon *of)
+const char *users_lookup_error(const struct daemon *of)
 {
     (void)of;
     return NULL;
@@ -43,13 +43,13 @@ void api_job_changed(struct api *api, uint64_t id)
     (void)api, (void)id;
 }
 
-bool api_has_left(const struct api_request *req)
+bool api_client_disconnected(const struct api_request *req)
 {
     (void)req;
     return false;
 }
 
-void api_answer_error(struct api_request *req, const struct err *e)
+void api_respond_error(struct api_request *req, const struct err *e)
 {
     (void)req, (void)e;
 }
@@ -77,7 +77,7 @@ void api_jobs_free(struct api_jobs *out)
     free(out);
 }
 
-bool api_jobs_add(struct api_jobs *out, const struct job_view *v, enum job_view_for whom,
+bool api_jobs_add(struct api_jobs *out, const struct job_view *v, enum job_visibility whom,
                   uint64_t last)
 {
     (void)whom, (void)last;
@@ -105,12 +105,12 @@ void api_jobs_older(struct api_jobs *out)
 
 /* ---- a server with one card, and a queue that its divvyd finds when it starts ---- */
 
-#define CARD "GPU-aaaaaaaa-0000-0000-0000-000000000000"
+#define GPU "GPU-aaaaaaaa-0000-0000-0000-000000000000"
 
 static const struct api_ops *const ask = &daemon_api_ops;
 static struct daemon d;
 
-static void expect_nothing(const struct daemon *of, struct card *c)
+static void expect_nothing(const struct daemon *of, struct gpu *c)
 {
     (void)of, (void)c;
 }
@@ -122,54 +122,55 @@ static void say_nothing(struct daemon *of)
 
 static int set_up(void **state)
 {
-    int r = make_folder(state);
-    d = (struct daemon){
-        .cgroup_root = folder,
-        .reload = reload_new(false),
-        .paths = { .config = "/nonexistent/divvy.yaml", .driver_root = folder, .state = folder }
-    };
-    cards_open(&d, &(struct cards_events){
-                       .expect = expect_nothing, .hold = jobs_hold, .mark = say_nothing });
+    int r = make_dir(state);
+    d = (struct daemon){ .cgroup_root = directory,
+                         .reload = reload_new(false),
+                         .paths = { .config = "/nonexistent/divvy.yaml",
+                                    .driver_root = directory,
+                                    .state = directory } };
+    gpus_open(&d, &(struct inventory_callbacks){ .expect = expect_nothing,
+                                                 .hold = jobs_mark_allocations,
+                                                 .mark = say_nothing });
     jobs_open(&d);
-    ok(store_open(folder, clock_boot_id(), &d.store, &err));
+    ok(store_open(directory, clock_boot_id(), &d.store, &err));
     divvyd_config_init(&d.config);
     d.config.default_pool = POOL_QUEUE;
     commit_open(&d);
-    changes_open(&d);
-    answers_open(&d);
+    reconfig_open(&d);
+    handlers_open(&d);
     ok(mode_services_open(&d, &err));
     ok(leases_load(&d, &err));
-    ok(strangers_load(&d, &err));
-    assert_true(turn_write(&d));
+    ok(unmanaged_load(&d, &err));
+    assert_true(commit_begin_write(&d));
     return r;
 }
 
 static int tear_down(void **state)
 {
-    answers_forget(&d);
-    answers_close(&d);
-    strangers_done(&d);
+    handlers_free_scratch(&d);
+    handlers_close(&d);
+    unmanaged_done(&d);
     leases_done(&d);
     jobs_done(&d);
     jobs_close(&d);
-    cards_done(&d);
-    cards_close(&d);
+    gpus_done(&d);
+    gpus_close(&d);
     mode_services_close(&d);
-    changes_close(&d);
+    reconfig_close(&d);
     commit_close(&d);
     reload_free(d.reload);
     divvyd_config_done(&d.config);
     store_close(d.store);
-    return remove_folder(state);
+    return remove_dir(state);
 }
 
 static uint64_t submit(uid_t uid, const char *array, const char *dependency)
 {
     AUTO(job_spec) struct job_spec spec;
-    struct job_submit who = { .uid = uid, .gid = uid, .user = user_name(&d, uid) };
+    struct job_submitter who = { .uid = uid, .gid = uid, .user = user_name(&d, uid) };
     uint64_t id = 0;
     fill_spec(&spec, "train");
-    spec.request = (struct request){ .kind = REQUEST_CARDS, .count = 1 };
+    spec.request = (struct request){ .kind = REQUEST_GPUS, .count = 1 };
     spec.array = array ? text_dup(array) : NULL;
     spec.dependency = dependency ? text_dup(dependency) : NULL;
     ok(store_add_job(d.store, &who, &spec, clock_now(), &id, &err));
@@ -179,8 +180,9 @@ static uint64_t submit(uid_t uid, const char *array, const char *dependency)
 /* It has the card, since now. */
 static struct now start(uint64_t id)
 {
-    struct placed card = { .part = { .kind = PART_CARD, .card_uuid = CARD, .mem_ppm = PPM } };
-    struct place place = { .items = &card, .count = 1 };
+    struct placement_item gpu = { .part = {
+                                      .kind = ALLOCATION_GPU, .gpu_uuid = GPU, .mem_ppm = PPM } };
+    struct placement place = { .items = &gpu, .count = 1 };
     struct now now = clock_now();
     ok(store_add_attempt(d.store, id, 1, &place, now, &err));
     ok(store_attempt_started(d.store, id, 1, now, &err));
@@ -191,16 +193,16 @@ static struct now start(uint64_t id)
 static void begin(void)
 {
     struct snapshot s = { .taken = clock_now() };
-    struct card *c = snapshot_add_card(&s);
-    c->board = board_a100_80();
-    memcpy(c->uuid, CARD, sizeof CARD);
-    ok(cards_load(&d, &err));
+    struct gpu *c = snapshot_add_gpu(&s);
+    c->gpu_model = gpu_model_a100_80();
+    memcpy(c->uuid, GPU, sizeof GPU);
+    ok(gpus_load(&d, &err));
     ok(jobs_load(&d, &err));
-    cards_take(&d, &s);
-    waits_turn(&d);
+    gpus_apply_snapshot(&d, &s);
+    eligibility_tick(&d);
     struct sched_decision next;
     sched_cycle(d.sched, clock_now());
-    assert_int_equal(sched_next(d.sched, cards_now(&d), clock_now(), &next), 0);
+    assert_int_equal(sched_next(d.sched, gpus_current_inventory(&d), clock_now(), &next), 0);
 }
 
 static struct job_view view_of(uint64_t id)
@@ -212,7 +214,7 @@ static struct job_view view_of(uint64_t id)
 
 /* ---- stories ---- */
 
-static void a_job_that_waits_is_told_who_has_its_card_and_until_when(void **state)
+static void a_job_that_waits_is_told_who_has_its_gpu_and_until_when(void **state)
 {
     (void)state;
     uint64_t runs = submit(ALICE, NULL, NULL), waits = submit(BERT, NULL, NULL);
@@ -222,7 +224,7 @@ static void a_job_that_waits_is_told_who_has_its_card_and_until_when(void **stat
     assert_int_equal(v.state, JOB_PENDING);
     assert_true(text_starts(v.reason, "waits for 1 whole card: gpu0 until "));
     assert_non_null(strstr(v.reason, " (#1 alice)"));
-    assert_string_equal(v.expected_place, "gpu0");
+    assert_string_equal(v.expected_placement, "gpu0");
     int64_t wait_us = v.expected_start_wall_us - since.wall_us;
     assert_int_equal((wait_us + CLOCK_MINUTE / 2) / CLOCK_MINUTE, 60); /* its time limit */
     v = view_of(runs);
@@ -323,7 +325,7 @@ static void why_a_job_ended_is_its_exit_where_nothing_else_was_said(void **state
     assert_null(v.reason);
     assert_int_equal(v.why->clauses[0].code, REASON_EXIT_CODE);
     assert_int_equal(v.why->clauses[0].count, 7);
-    struct job_facts facts = v.facts;
+    struct job_attrs facts = v.facts;
     auto_json json_t *list = json_pack("[{s:s, s:s}]", "code", "cancelled", "user", "bert");
     ok(store_set_why(d.store, &facts, list, &err));
     v = view_of(id);
@@ -370,7 +372,7 @@ static void what_prometheus_is_told_costs_no_look_at_each_job(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        STORY(a_job_that_waits_is_told_who_has_its_card_and_until_when),
+        STORY(a_job_that_waits_is_told_who_has_its_gpu_and_until_when),
         STORY(a_job_that_is_not_in_line_is_told_so),
         STORY(tasks_that_wait_alike_are_one_line_of_a_list),
         STORY(many_that_wait_for_others_keep_nobody_from_a_reason),

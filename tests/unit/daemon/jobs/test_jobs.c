@@ -16,7 +16,7 @@ static struct daemon d;
 static void begin(void)
 {
     ok(jobs_load(&d, &err));
-    waits_turn(&d);
+    eligibility_tick(&d);
 }
 
 static void restart(void)
@@ -28,16 +28,16 @@ static void restart(void)
 
 static int set_up(void **state)
 {
-    int r = make_folder(state);
+    int r = make_dir(state);
     memset(told, 0, sizeof told);
-    d = (struct daemon){ .cgroup_root = folder };
-    ok(store_open(folder, clock_boot_id(), &d.store, &err));
+    d = (struct daemon){ .cgroup_root = directory };
+    ok(store_open(directory, clock_boot_id(), &d.store, &err));
     divvyd_config_init(&d.config);
     d.config.half_life_us = 0; /* what was used stays used */
-    cards_open(&d, &(struct cards_events){ .expect = NULL });
+    gpus_open(&d, &(struct inventory_callbacks){ .expect = NULL });
     jobs_open(&d);
     commit_open(&d);
-    assert_true(turn_write(&d));
+    assert_true(commit_begin_write(&d));
     return r;
 }
 
@@ -45,18 +45,18 @@ static int tear_down(void **state)
 {
     jobs_done(&d);
     jobs_close(&d);
-    cards_close(&d);
+    gpus_close(&d);
     commit_close(&d);
     divvyd_config_done(&d.config);
     store_close(d.store);
-    return remove_folder(state);
+    return remove_dir(state);
 }
 
 /* A job without a GPU; `array` and `dependency` may be NULL. */
 static uint64_t submit(const char *array, const char *dependency, bool keep_invalid)
 {
     AUTO(job_spec) struct job_spec spec;
-    struct job_submit who = { .uid = ALICE, .gid = ALICE, .user = "alice" };
+    struct job_submitter who = { .uid = ALICE, .gid = ALICE, .user = "alice" };
     uint64_t id = 0;
     fill_spec(&spec, "train");
     spec.request = (struct request){ .kind = REQUEST_NOTHING };
@@ -78,28 +78,28 @@ static struct job *job(uint64_t id)
 static enum reason_code waits(uint64_t id)
 {
     struct reason r = { .count = 0 };
-    return waits_reason(job(id), &r) ? r.clauses[0].code : REASON_NONE;
+    return eligibility_reason(job(id), &r) ? r.clauses[0].code : REASON_NONE;
 }
 
 /* It runs on half a card, and has for ten seconds. */
 static struct job *start(uint64_t id)
 {
     struct job *j = job(id);
-    struct placed half = { .part = { .compute_ppm = 428571, .mem_ppm = 500000 } };
-    struct place place = { .items = &half, .count = 1 };
+    struct placement_item half = { .part = { .compute_ppm = 428571, .mem_ppm = 500000 } };
+    struct placement place = { .items = &half, .count = 1 };
     struct now then = clock_now();
     then.boot_us -= 10 * CLOCK_SECOND;
     then.wall_us -= 10 * CLOCK_SECOND;
-    assert_true(turn_write(&d));
+    assert_true(commit_begin_write(&d));
     struct attempt *a = attempt_new(j, j->attempts + 1, &place);
     ok(store_add_attempt(d.store, id, a->number, &place, then, &err));
-    sched_start(d.sched, id, &place, charge_of(&d, &place), then.boot_us);
-    assert_true(job_move(j, JOB_EV_PLACE, NULL));
+    sched_start(d.sched, id, &place, placement_cost_ppm(&d, &place), then.boot_us);
+    assert_true(job_transition(j, JOB_EV_PLACE, NULL));
     job_ready(j);
     a->started_boot_us = then.boot_us;
     a->started_wall_us = then.wall_us;
     ok(store_attempt_started(d.store, id, a->number, then, &err));
-    assert_true(job_move(j, JOB_EV_STARTED, NULL));
+    assert_true(job_transition(j, JOB_EV_STARTED, NULL));
     return j;
 }
 
@@ -107,9 +107,9 @@ static void end(struct job *j, enum job_state verdict)
 {
     j->verdict = verdict;
     j->attempt->exit.ended_boot_us = j->attempt->started_boot_us + 10 * CLOCK_SECOND;
-    assert_true(job_move(j, JOB_EV_EXITED, NULL));
-    assert_true(job_move(j, JOB_EV_CLEARED, NULL));
-    waits_turn(&d);
+    assert_true(job_transition(j, JOB_EV_EXITED, NULL));
+    assert_true(job_transition(j, JOB_EV_CLEARED, NULL));
+    eligibility_tick(&d);
 }
 
 /* ---- stories ---- */
@@ -123,7 +123,7 @@ static void it_comes_in_line_when_what_it_waits_for_has_completed(void **state)
     assert_int_equal(waits(first), REASON_NONE);
     assert_int_equal(waits(then), REASON_DEPENDENCY);
     struct job *j = start(first);
-    waits_turn(&d);
+    eligibility_tick(&d);
     assert_int_equal(waits(then), REASON_DEPENDENCY);
     end(j, JOB_COMPLETED);
     assert_int_equal(waits(then), REASON_NONE);
@@ -157,25 +157,25 @@ static void so_many_tasks_of_an_array_are_in_line_as_may_run(void **state)
     assert_int_equal(waits(id + 1), REASON_NONE);
     assert_int_equal(waits(id + 2), REASON_ARRAY);
     struct job *j = start(id);
-    waits_turn(&d);
+    eligibility_tick(&d);
     assert_int_equal(waits(id + 2), REASON_ARRAY);
     end(j, JOB_FAILED); /* however it ends */
     assert_int_equal(waits(id + 2), REASON_NONE);
     assert_int_equal(waits(id + 3), REASON_ARRAY);
     job(id + 1)->hold = JOB_HOLD_USER; /* another one goes meanwhile */
-    waits_hold(job(id + 1));
-    waits_turn(&d);
+    eligibility_on_hold_change(job(id + 1));
+    eligibility_tick(&d);
     assert_int_equal(waits(id + 1), REASON_HELD_OWNER);
     assert_int_equal(waits(id + 3), REASON_NONE);
     assert_int_equal(waits(id + 4), REASON_ARRAY);
 }
 
-static void assert_used(int64_t card_us)
+static void assert_used(int64_t gpu_us)
 {
-    assert_int_equal((int64_t)(sched_usage(d.sched, "nlp", ALICE, clock_now()) + 0.5), card_us);
+    assert_int_equal((int64_t)(sched_usage(d.sched, "nlp", ALICE, clock_now()) + 0.5), gpu_us);
 }
 
-static void its_account_pays_for_its_part_of_the_card(void **state)
+static void its_account_pays_for_its_part_of_the_gpu(void **state)
 {
     (void)state;
     uint64_t id = submit(NULL, NULL, false);
@@ -204,8 +204,8 @@ static void nobody_pays_for_time_lost_to_a_fault(void **state)
 static void reopen(const char *boot_id)
 {
     store_close(d.store);
-    ok(store_open(folder, boot_id, &d.store, &err));
-    assert_true(turn_write(&d));
+    ok(store_open(directory, boot_id, &d.store, &err));
+    assert_true(commit_begin_write(&d));
 }
 
 static void nobody_pays_for_what_went_down_with_the_machine(void **state)
@@ -227,8 +227,8 @@ static void nobody_pays_for_what_went_down_with_the_machine(void **state)
     j->verdict = JOB_LOST;
     j->attempt->faulted = true;
     j->attempt->exit.ended_boot_us = clock_now().boot_us; /* when it was found gone */
-    assert_true(job_move(j, JOB_EV_EXITED, NULL));
-    assert_true(job_move(j, JOB_EV_CLEARED, NULL));
+    assert_true(job_transition(j, JOB_EV_EXITED, NULL));
+    assert_true(job_transition(j, JOB_EV_CLEARED, NULL));
     double left_us = sched_usage(d.sched, "nlp", ALICE, clock_now()) - 5 * CLOCK_SECOND;
     assert_true(left_us > -1000 && left_us < 1000); /* two clocks are read one after the other */
 }
@@ -240,7 +240,7 @@ static void whoever_cancels_a_job_that_would_start_again_ends_it(void **state)
     begin();
     struct job *j = start(id);
     struct reason carol = { .count = 0 };
-    reason_add(&carol, &(struct clause){ .code = REASON_REQUEUED, .user = "carol" });
+    reason_add(&carol, &(struct reason_clause){ .code = REASON_REQUEUED, .user = "carol" });
     ok(job_requeue(j, &carol, &err));
     assert_string_equal(j->reason, "requeued by carol");
     assert_int_equal(j->state, JOB_ENDING);
@@ -252,7 +252,7 @@ static void whoever_cancels_a_job_that_would_start_again_ends_it(void **state)
     assert_int_equal(err.code, -EALREADY);
     restart();
     assert_false(job(id)->attempt->requeue);
-    assert_true(job_move(job(id), JOB_EV_CLEARED, NULL));
+    assert_true(job_transition(job(id), JOB_EV_CLEARED, NULL));
     assert_int_equal(job(id)->state, JOB_CANCELLED);
     assert_string_equal(job(id)->reason, "cancelled by alice");
     struct reason why;
@@ -272,7 +272,7 @@ static void what_the_store_does_not_take_did_not_happen(void **state)
     assert_false(job_cancel(job(id), "alice", &err));
     assert_int_equal(err.code, -ENOSPC);
     assert_int_equal(job(id)->state, JOB_PENDING);
-    assert_int_equal(told[NEWS_END], 0);
+    assert_int_equal(told[NOTIFICATION_END], 0);
 }
 
 #define STORY(f) cmocka_unit_test_setup_teardown(f, set_up, tear_down)
@@ -283,7 +283,7 @@ int main(void)
         STORY(it_comes_in_line_when_what_it_waits_for_has_completed),
         STORY(what_can_never_start_is_cancelled_unless_its_owner_keeps_it),
         STORY(so_many_tasks_of_an_array_are_in_line_as_may_run),
-        STORY(its_account_pays_for_its_part_of_the_card),
+        STORY(its_account_pays_for_its_part_of_the_gpu),
         STORY(nobody_pays_for_time_lost_to_a_fault),
         STORY(nobody_pays_for_what_went_down_with_the_machine),
         STORY(whoever_cancels_a_job_that_would_start_again_ends_it),

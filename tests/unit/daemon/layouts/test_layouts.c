@@ -20,24 +20,24 @@
     "{\"slices\":[{\"slice\":\"2g.20gb@0\",\"profile_id\":14,\"slices\":2,\"uuid\":\"MIG-a\"}]}"
 
 static struct daemon d;
-static struct card_memory memory;
-static struct inventory_card shown;
+static struct gpu_record memory;
+static struct inventory_gpu shown;
 
 /* A card that the store knows, with a layout of its own. */
 static int set_up(void **state)
 {
-    struct card_row row;
-    int r = make_folder(state);
-    memory = (struct card_memory){ .seen = true, .present = true, .lock = { .fd = -1 } };
+    struct gpu_row row;
+    int r = make_dir(state);
+    memory = (struct gpu_record){ .seen = true, .present = true, .lock = { .fd = -1 } };
     memcpy(memory.last.uuid, "GPU-a", sizeof "GPU-a");
-    d = (struct daemon){ .store = r == 0 ? open_store() : NULL, .paths.state = folder };
+    d = (struct daemon){ .store = r == 0 ? open_store() : NULL, .paths.state = directory };
     picture_show(&d, &memory);
-    *cards_inventory(&d) = (struct inventory){ .cards = &shown, .card_count = 1 };
+    *gpus_cached_inventory(&d) = (struct inventory){ .gpus = &shown, .gpu_count = 1 };
     commit_open(&d);
-    changes_open(&d);
-    assert_true(turn_write(&d));
-    ok(store_see_card(d.store, &memory.last, POOL_QUEUE, MODE_SLICES, noon, &row, &err));
-    ok(store_set_card_layout(d.store, "GPU-a", KEPT, &err));
+    reconfig_open(&d);
+    assert_true(commit_begin_write(&d));
+    ok(store_record_gpu(d.store, &memory.last, POOL_QUEUE, MODE_SLICES, noon, &row, &err));
+    ok(store_set_gpu_layout(d.store, "GPU-a", KEPT, &err));
     memory.row = row;
     memory.row.layout = NULL;
     ok(layouts_load(&d, &err));
@@ -47,25 +47,25 @@ static int set_up(void **state)
 static int tear_down(void **state)
 {
     layouts_done(&d);
-    changes_close(&d);
+    reconfig_close(&d);
     picture_done(&d);
     commit_close(&d);
     store_close(d.store);
-    return remove_folder(state);
+    return remove_dir(state);
 }
 
-static enum layouts_back back(void)
+static enum layouts_restore_state back(void)
 {
     const char *why = NULL;
-    return layouts_back(&d, "GPU-a", &why);
+    return layouts_restore_state(&d, "GPU-a", &why);
 }
 
 /* As the queue sees the card. */
-static const struct inventory_card *mark(void)
+static const struct inventory_gpu *mark(void)
 {
-    shown = (struct inventory_card){ .pool = POOL_QUEUE };
-    memcpy(shown.card.uuid, "GPU-a", sizeof "GPU-a");
-    shown.card.mig_pending = memory.last.mig_pending;
+    shown = (struct inventory_gpu){ .pool = POOL_QUEUE };
+    memcpy(shown.gpu.uuid, "GPU-a", sizeof "GPU-a");
+    shown.gpu.mig_pending = memory.last.mig_pending;
     layouts_mark(&d);
     return &shown;
 }
@@ -79,24 +79,24 @@ static void restart(void)
 static void a_kept_layout_is_looked_for_at_a_start(void **state)
 {
     (void)state;
-    assert_true(memory.keeps_layout);
-    assert_int_equal(back(), LAYOUTS_BACK);
-    assert_true(mark()->laid_out); /* jobs use its slices, and cut nothing */
+    assert_true(memory.has_persistent_layout);
+    assert_int_equal(back(), LAYOUTS_RESTORED);
+    assert_true(mark()->has_layout); /* jobs use its slices, and cut nothing */
     layouts_snapshot(&d);
     assert_int_equal(back(), LAYOUTS_RESTORING);
-    assert_int_equal(inventory_card_closed(mark()), CLOSED_RESERVED);
+    assert_int_equal(inventory_gpu_closed(mark()), CLOSED_RESERVED);
     assert_string_equal(shown.reserved, "its layout is to be restored");
 }
 
-static void a_card_that_keeps_none_any_more_is_the_jobs(void **state)
+static void a_gpu_that_keeps_none_any_more_is_the_jobs(void **state)
 {
     (void)state;
     layouts_snapshot(&d);
     ok(layouts_drop(&d, memory.row.ordinal, &err));
     for (int i = 0; i < 2; i++) {
-        assert_int_equal(back(), LAYOUTS_BACK);
-        assert_false(memory.keeps_layout);
-        assert_false(mark()->laid_out);
+        assert_int_equal(back(), LAYOUTS_RESTORED);
+        assert_false(memory.has_persistent_layout);
+        assert_false(mark()->has_layout);
         restart();
     }
 }
@@ -109,8 +109,8 @@ static void a_mode_that_waits_for_a_reboot_keeps_no_job_away(void **state)
     layouts_wait_for_reboot(&d, &aside);
     assert_true(memory.last.mig_pending);
     for (int i = 0; i < 2; i++) {
-        assert_true(mark()->no_turn);
-        assert_int_equal(inventory_card_closed(&shown), CARD_OPEN);
+        assert_true(mark()->mig_needs_reboot);
+        assert_int_equal(inventory_gpu_closed(&shown), GPU_OPEN);
         restart();
     }
 }
@@ -138,7 +138,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         STORY(a_kept_layout_is_looked_for_at_a_start),
-        STORY(a_card_that_keeps_none_any_more_is_the_jobs),
+        STORY(a_gpu_that_keeps_none_any_more_is_the_jobs),
         STORY(a_mode_that_waits_for_a_reboot_keeps_no_job_away),
         STORY(who_asked_may_have_a_long_name),
     };

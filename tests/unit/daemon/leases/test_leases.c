@@ -14,74 +14,74 @@
 
 /* ---- what follows from what is seen ---- */
 
-static void next_is(struct lease_sight s, enum lease_action what)
+static void next_is(struct lease_observation s, enum lease_action what)
 {
-    assert_int_equal(lease_next(&s), what);
+    assert_int_equal(lease_next_action(&s), what);
 }
 
 static void its_time_ends_it_unless_something_uses_it(void **state)
 {
     (void)state;
-    struct lease_sight s = { .there = true, .told_us = -1 };
-    next_is(s, LEASE_STAYS);
+    struct lease_observation s = { .there = true, .told_us = -1 };
+    next_is(s, LEASE_KEEP);
     s.over = s.used = true;
-    next_is(s, LEASE_STAYS);
+    next_is(s, LEASE_KEEP);
     s.used = false;
-    next_is(s, LEASE_GIVE_BACK);
+    next_is(s, LEASE_RELEASE);
 }
 
 static void it_lives_as_long_as_its_process(void **state)
 {
     (void)state;
-    struct lease_sight s = { .there = true, .watched = true, .lives = true, .told_us = -1 };
-    next_is(s, LEASE_STAYS);
+    struct lease_observation s = { .there = true, .watched = true, .lives = true, .told_us = -1 };
+    next_is(s, LEASE_KEEP);
     s.over = true; /* overdue: nobody is ended */
-    next_is(s, LEASE_STAYS);
+    next_is(s, LEASE_KEEP);
     s.lives = false;
     s.used = true; /* by what it left */
-    next_is(s, LEASE_STAYS);
+    next_is(s, LEASE_KEEP);
     s.used = false;
-    next_is(s, LEASE_GIVE_BACK);
+    next_is(s, LEASE_RELEASE);
 }
 
 static void who_said_so_is_ended_with_time_to_save(void **state)
 {
     (void)state;
-    struct lease_sight s = { .there = true, .used = true, .may_end = true, .told_us = -1 };
-    next_is(s, LEASE_STAYS);
+    struct lease_observation s = { .there = true, .used = true, .may_end = true, .told_us = -1 };
+    next_is(s, LEASE_KEEP);
     s.over = true;
     next_is(s, LEASE_TERM);
     s.told_us = LEASE_TERM_US - 1;
-    next_is(s, LEASE_STAYS);
+    next_is(s, LEASE_KEEP);
     s.told_us = LEASE_TERM_US;
     next_is(s, LEASE_KILL);
     s.used = false;
-    next_is(s, LEASE_GIVE_BACK);
+    next_is(s, LEASE_RELEASE);
 }
 
 static void a_slice_that_went_away_is_made_again_only_for_who_still_wants_it(void **state)
 {
     (void)state;
-    struct lease_sight s = { .told_us = -1 };
-    next_is(s, LEASE_SEEK);
+    struct lease_observation s = { .told_us = -1 };
+    next_is(s, LEASE_REALLOCATE);
     s.over = true;
-    next_is(s, LEASE_GIVE_BACK);
+    next_is(s, LEASE_RELEASE);
 }
 
 /* ---- what is asked for ---- */
 
-static int read_order(const char *text, struct lease_order *ret, struct err *e)
+static int read_order(const char *text, struct lease_request *ret, struct err *e)
 {
     auto_json json_t *j = NULL;
     if (json_parse(text, strlen(text), "the order", &j, e) < 0)
         fail_msg("%s", e->text);
-    return lease_order_from_json(j, ret, e);
+    return lease_request_from_json(j, ret, e);
 }
 
 static void refused(const char *text, const char *said)
 {
     struct err e = ERR_INIT;
-    struct lease_order o;
+    struct lease_request o;
     if (read_order(text, &o, &e) == 0 || !strstr(e.text, said))
         fail_msg("%s: %s", text, e.text);
 }
@@ -134,8 +134,8 @@ static void it_comes_back_whole_and_once(void **state)
                        " \"card\": \"a100\", \"while\": {\"cgroup\": \"/slurm/job_4711\"}}";
     if (read_order(text, &l.order, &e) < 0)
         fail_msg("%s", e.text);
-    *place_add(&l.place) = (struct placed){
-        .card_uuid = "GPU-1", .profile = "2g.20gb", .units = 2, .gi = 3, .ci = 0, .generation = 9
+    *placement_add(&l.place) = (struct placement_item){
+        .gpu_uuid = "GPU-1", .profile = "2g.20gb", .units = 2, .gi = 3, .ci = 0, .generation = 9
     };
     assert_int_equal(store_begin(s, &e), 0);
     assert_int_equal(store_add_lease(s, &l, &e), 0);
@@ -162,7 +162,7 @@ int main(void)
         cmocka_unit_test(who_said_so_is_ended_with_time_to_save),
         cmocka_unit_test(a_slice_that_went_away_is_made_again_only_for_who_still_wants_it),
         cmocka_unit_test(what_cannot_be_is_refused_by_its_name),
-        cmocka_unit_test_setup_teardown(it_comes_back_whole_and_once, make_folder, remove_folder),
+        cmocka_unit_test_setup_teardown(it_comes_back_whole_and_once, make_dir, remove_dir),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -19,15 +19,15 @@
 #include "base/cleanup.h"
 #include "daemon/notify/notify.h"
 
-static char folder[] = "/tmp/divvy-hooks-XXXXXX";
+static char dir[] = "/tmp/divvy-hooks-XXXXXX";
 static char *self;
 static sd_event *loop;
 static struct notify *notify;
-static struct job_facts job;
+static struct job_attrs job;
 
 static char *under(const char *name)
 {
-    return text_fmt("%s/%s", folder, name);
+    return text_fmt("%s/%s", dir, name);
 }
 
 static void write_script(const char *name, const char *text)
@@ -44,13 +44,13 @@ static int begin(void **state)
     (void)state;
     char template[] = "/tmp/divvy-hooks-XXXXXX";
     assert_non_null(mkdtemp(template));
-    memcpy(folder, template, sizeof folder);
+    memcpy(dir, template, sizeof dir);
     auto_free char *said = text_fmt("#!/bin/sh\necho \"$DIVVY_EVENT $DIVVY_JOB_ID $1 $2\" >> "
                                     "%s/said\n",
-                                    folder);
+                                    dir);
     write_script("self", said);
     self = under("self");
-    job = (struct job_facts){ .id = 41,
+    job = (struct job_attrs){ .id = 41,
                               .name = "train",
                               .user = "alice",
                               .account = "nlp",
@@ -71,12 +71,13 @@ static int end(void **state)
     notify_free(notify);
     loop = sd_event_unref(loop);
     free(self);
-    return file_remove_tree(AT_FDCWD, folder, NULL);
+    return file_remove_tree(AT_FDCWD, dir, NULL);
 }
 
-static void tell(enum news_kind kind, int tells)
+static void tell(enum notification_kind kind, int tells)
 {
-    notify_job(notify, &(struct news){ .kind = kind, .job = &job, .tells = tells, .attempt = 2 });
+    notify_job(notify, &(struct job_notification){
+                           .kind = kind, .job = &job, .tells = tells, .attempt = 2 });
 }
 
 /* Until all that were begun have ended. */
@@ -106,7 +107,7 @@ static size_t lines(const char *text)
 static void what_is_committed_is_told_once(void **state)
 {
     (void)state;
-    tell(NEWS_START, 0);
+    tell(NOTIFICATION_START, 0);
     notify_run(notify);
     notify_run(notify);
     wait_for_all();
@@ -117,8 +118,8 @@ static void what_is_committed_is_told_once(void **state)
 static void what_was_not_committed_is_told_to_nobody(void **state)
 {
     (void)state;
-    tell(NEWS_START, 0);
-    notify_forget(notify);
+    tell(NOTIFICATION_START, 0);
+    notify_discard(notify);
     notify_run(notify);
     wait_for_all();
     auto_free char *text = said();
@@ -129,10 +130,10 @@ static void what_was_committed_before_is_not_forgotten(void **state)
 {
     (void)state;
     for (int i = 0; i < 9; i++)
-        tell(NEWS_START, 0);
+        tell(NOTIFICATION_START, 0);
     notify_run(notify); /* eight of them; the ninth waits */
-    tell(NEWS_END, 0);
-    notify_forget(notify); /* the commit of the end failed */
+    tell(NOTIFICATION_END, 0);
+    notify_discard(notify); /* the commit of the end failed */
     wait_for_all();
     notify_run(notify);
     wait_for_all();
@@ -147,16 +148,16 @@ static void the_program_is_told_who_ended_and_how(void **state)
     (void)state;
     write_script("self", "#!/bin/sh\nenv | grep ^DIVVY_ | sort > \"${0%/*}/said\"\n");
     struct job_exit exit = { .kind = EXIT_CODE, .value = 7, .text = "by itself" };
-    struct placed on = { .part = { .kind = PART_CARD, .ordinal = 3 } };
-    struct place place = { .items = &on, .count = 1 };
+    struct placement_item on = { .part = { .kind = ALLOCATION_GPU, .ordinal = 3 } };
+    struct placement place = { .items = &on, .count = 1 };
     job.state = JOB_FAILED;
     job.uid = 1001;
-    notify_job(notify, &(struct news){ .kind = NEWS_END,
-                                       .job = &job,
-                                       .attempt = 2,
-                                       .place = &place,
-                                       .exit = &exit,
-                                       .why = "" });
+    notify_job(notify, &(struct job_notification){ .kind = NOTIFICATION_END,
+                                                   .job = &job,
+                                                   .attempt = 2,
+                                                   .place = &place,
+                                                   .exit = &exit,
+                                                   .why = "" });
     notify_run(notify);
     wait_for_all();
     auto_free char *text = said();
@@ -176,13 +177,13 @@ static size_t owners(void)
 static void owners_are_told_of_what_they_asked_for(void **state)
 {
     (void)state;
-    tell(NEWS_START, JOB_TELLS_END);
-    tell(NEWS_REQUEUE, JOB_TELLS_START | JOB_TELLS_END);
+    tell(NOTIFICATION_START, JOB_NOTIFY_END);
+    tell(NOTIFICATION_REQUEUE, JOB_NOTIFY_START | JOB_NOTIFY_END);
     assert_int_equal(owners(), 0);
-    tell(NEWS_START, JOB_TELLS_START);
-    tell(NEWS_END, JOB_TELLS_END);
+    tell(NOTIFICATION_START, JOB_NOTIFY_START);
+    tell(NOTIFICATION_END, JOB_NOTIFY_END);
     assert_int_equal(owners(), 2);
-    notify_forget(notify); /* the commit failed */
+    notify_discard(notify); /* the commit failed */
     assert_int_equal(owners(), 0);
 }
 
@@ -194,14 +195,14 @@ static void an_owner_is_told_by_a_job_that_writes_where_his_own_did(void **state
                              .output = (char *)(uintptr_t) "100%%-%j-%t.log",
                              .on_start = (char *)(uintptr_t) "mail -s began alice" };
     AUTO(job_spec) struct job_spec s = { .name = NULL };
-    tell(NEWS_START, JOB_TELLS_START);
+    tell(NOTIFICATION_START, JOB_NOTIFY_START);
     owner_hook_spec(owner_hooks(notify, &count), &told, &s);
     assert_int_equal(count, 1);
     assert_int_equal(job_spec_check(&s, NULL), 0);
     assert_string_equal(s.name, "start-of-41");
     assert_string_equal(s.account, "nlp");
     assert_int_equal(s.request.kind, REQUEST_NOTHING);
-    assert_true(s.tells_only);
+    assert_true(s.notify_only);
     auto_free char *output = job_output_path(s.output, 42, 0);
     assert_string_equal(output, "100%-41-0.log");
     assert_string_equal(s.argv[0], "/usr/bin/env");
@@ -218,7 +219,7 @@ static void one_that_hangs_is_killed_with_its_children(void **state)
 {
     (void)state;
     write_script("hangs", "#!/bin/sh\nsleep 1000 & sleep 1000\n");
-    auto_free char *what = text_fmt("1000:%s/hangs", folder);
+    auto_free char *what = text_fmt("1000:%s/hangs", dir);
     assert_int_equal(admin_hook_main(what), EXIT_SUCCESS);
     assert_int_equal(waitpid(-1, NULL, WNOHANG), -1);
     assert_int_equal(errno, ECHILD);
@@ -230,7 +231,7 @@ static void it_begins_with_no_signal_ignored(void **state)
     (void)state;
     auto_free char *path = under("signals");
     auto_free char *script = text_fmt("#!/bin/sh\ngrep SigIgn /proc/self/status > %s\n", path);
-    auto_free char *what = text_fmt("60000000:%s/asks", folder);
+    auto_free char *what = text_fmt("60000000:%s/asks", dir);
     auto_free char *said = NULL;
     size_t len = 0;
     write_script("asks", script);
@@ -254,20 +255,20 @@ static void one_that_others_can_change_is_not_run(void **state)
     assert_int_equal(admin_hook_main(what), EXIT_FAILURE);
 }
 
-#define WITH_FOLDER(f) cmocka_unit_test_setup_teardown(f, begin, end)
+#define WITH_DIR(f) cmocka_unit_test_setup_teardown(f, begin, end)
 
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        WITH_FOLDER(what_is_committed_is_told_once),
-        WITH_FOLDER(what_was_not_committed_is_told_to_nobody),
-        WITH_FOLDER(what_was_committed_before_is_not_forgotten),
-        WITH_FOLDER(the_program_is_told_who_ended_and_how),
-        WITH_FOLDER(owners_are_told_of_what_they_asked_for),
-        WITH_FOLDER(an_owner_is_told_by_a_job_that_writes_where_his_own_did),
-        WITH_FOLDER(one_that_hangs_is_killed_with_its_children),
-        WITH_FOLDER(it_begins_with_no_signal_ignored),
-        WITH_FOLDER(one_that_others_can_change_is_not_run),
+        WITH_DIR(what_is_committed_is_told_once),
+        WITH_DIR(what_was_not_committed_is_told_to_nobody),
+        WITH_DIR(what_was_committed_before_is_not_forgotten),
+        WITH_DIR(the_program_is_told_who_ended_and_how),
+        WITH_DIR(owners_are_told_of_what_they_asked_for),
+        WITH_DIR(an_owner_is_told_by_a_job_that_writes_where_his_own_did),
+        WITH_DIR(one_that_hangs_is_killed_with_its_children),
+        WITH_DIR(it_begins_with_no_signal_ignored),
+        WITH_DIR(one_that_others_can_change_is_not_run),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -21,23 +21,23 @@
 #include "lib/store_dir.h"
 
 static struct daemon d;
-static struct cut *cut; /* what is made for a job */
-static cut_over_fn *cut_over;
+static struct reconfig *cut; /* what is made for a job */
+static reconfig_finished_fn *cut_over;
 
 /* ---- the other rooms around it ---- */
 
-const struct inventory *cards_now(struct daemon *of)
+const struct inventory *gpus_current_inventory(struct daemon *of)
 {
-    struct inventory *inv = &of->cards->inventory;
-    for (size_t i = 0; of->cards->stale && i < inv->card_count; i++)
-        inv->cards[i].holder = (struct holder){ .kind = HOLDER_NOBODY };
-    if (of->cards->stale)
-        jobs_hold(of);
-    of->cards->stale = false;
+    struct inventory *inv = &of->gpus->inventory;
+    for (size_t i = 0; of->gpus->stale && i < inv->gpu_count; i++)
+        inv->gpus[i].holder = (struct holder){ .kind = HOLDER_NOBODY };
+    if (of->gpus->stale)
+        jobs_mark_allocations(of);
+    of->gpus->stale = false;
     return inv;
 }
 
-int cards_unknown(const struct daemon *of, struct err *e)
+int gpus_no_snapshot_error(const struct daemon *of, struct err *e)
 {
     (void)of;
     return err_set(e, -EAGAIN, "the cards are not known yet");
@@ -55,14 +55,14 @@ char *leases_advice(const struct daemon *of, const struct job *j)
     return NULL;
 }
 
-bool units_paused(const struct daemon *of)
+bool systemd_units_paused(const struct daemon *of)
 {
     (void)of;
     return false;
 }
 
-void cut_begin_job(struct daemon *of, struct cut *c, const struct plan *p, uint64_t job_id,
-                   uint32_t attempt, cut_over_fn *over)
+void reconfig_begin_job(struct daemon *of, struct reconfig *c, const struct plan *p,
+                        uint64_t job_id, uint32_t attempt, reconfig_finished_fn *over)
 {
     (void)of, (void)attempt;
     assert_true(p->count > 0);
@@ -71,19 +71,19 @@ void cut_begin_job(struct daemon *of, struct cut *c, const struct plan *p, uint6
     cut_over = over;
 }
 
-int cut_resume(struct daemon *of, struct cut *c, cut_mine_fn *mine, void *arg, cut_over_fn *over,
-               struct err *e)
+int reconfig_resume(struct daemon *of, struct reconfig *c, reconfig_match_fn *mine, void *arg,
+                    reconfig_finished_fn *over, struct err *e)
 {
     (void)of, (void)c, (void)mine, (void)arg, (void)over, (void)e;
     return 0;
 }
 
-void cut_fill_place(const struct daemon *of, const struct cut *c, struct place *p)
+void reconfig_fill_placement(const struct daemon *of, const struct reconfig *c, struct placement *p)
 {
     (void)of, (void)c, (void)p;
 }
 
-bool obstacles_ahead(struct daemon *of, const struct plan *p)
+bool blockers_check_plan(struct daemon *of, const struct plan *p)
 {
     (void)of, (void)p;
     return false;
@@ -94,7 +94,7 @@ void layouts_wait_for_reboot(struct daemon *of, const struct plan *aside)
     (void)of, (void)aside;
 }
 
-void windows_close(struct daemon *of, struct now now)
+void maintenance_windows_reserve(struct daemon *of, struct now now)
 {
     (void)of, (void)now;
 }
@@ -117,17 +117,17 @@ static const char config[] = "default_time: 1h\nmax_time: 2d\n"
 
 static int set_up(void **state)
 {
-    int r = make_folder(state);
+    int r = make_dir(state);
     d = (struct daemon){ .store = r == 0 ? open_store() : NULL,
-                         .cgroup_root = folder,
-                         .paths.config = folder };
-    cards_open(&d, &(struct cards_events){ .expect = NULL });
-    d.cards->came = true;
+                         .cgroup_root = directory,
+                         .paths.config = directory };
+    gpus_open(&d, &(struct inventory_callbacks){ .expect = NULL });
+    d.gpus->came = true;
     jobs_open(&d);
     ok(divvyd_config_parse("divvy.yaml", config, strlen(config), &d.config, &err));
     commit_open(&d);
-    (void)inventory_add(cards_inventory(&d), board_a100_80());
-    (void)inventory_add(cards_inventory(&d), board_a100_80());
+    (void)inventory_add(gpus_cached_inventory(&d), gpu_model_a100_80());
+    (void)inventory_add(gpus_cached_inventory(&d), gpu_model_a100_80());
     ok(jobs_load(&d, &err));
     return r;
 }
@@ -136,12 +136,12 @@ static int tear_down(void **state)
 {
     jobs_done(&d);
     jobs_close(&d);
-    inventory_done(cards_inventory(&d));
-    cards_close(&d);
+    inventory_done(gpus_cached_inventory(&d));
+    gpus_close(&d);
     commit_close(&d);
     divvyd_config_done(&d.config);
     store_close(d.store);
-    return remove_folder(state);
+    return remove_dir(state);
 }
 
 static struct job_spec spec_of(struct request r)
@@ -160,24 +160,24 @@ static struct {
     json_t *json;
 } said;
 
-static void listen(struct daemon *of, struct owed *o)
+static void listen(struct daemon *of, struct deferred_reply *o)
 {
-    if (o->kind == OWED_SUBMITTED)
-        notes_prepend_slice(of, o->id, &o->note);
-    const char *text = o->kind == OWED_ERROR ? o->err.text : o->note;
+    if (o->kind == DEFERRED_SUBMITTED)
+        submit_warn_small_slice(of, o->id, &o->note);
+    const char *text = o->kind == DEFERRED_ERROR ? o->err.text : o->note;
     json_decref(said.json);
     said.id = o->id;
-    said.code = o->kind == OWED_ERROR ? o->err.code : 0;
+    said.code = o->kind == DEFERRED_ERROR ? o->err.code : 0;
     said.json = json_incref(o->json);
     (void)snprintf(said.text, sizeof said.text, "%s", text ? text : "");
 }
 
 static void hear(void)
 {
-    if (store_is_open(d.store))
+    if (store_in_transaction(d.store))
         ok(store_commit(d.store, &err));
-    assert_int_equal(owed_count(&d), 1);
-    owed_give(&d, listen, NULL);
+    assert_int_equal(deferred_reply_count(&d), 1);
+    deferred_replies_send(&d, listen, NULL);
 }
 
 static void submit(uid_t uid, struct job_spec s)
@@ -195,9 +195,9 @@ static void refused(uid_t uid, struct job_spec s, int code, const char *why)
         fail_msg("not '%s', but '%s'", why, said.text);
 }
 
-static struct request cards(uint32_t count)
+static struct request gpus(uint32_t count)
 {
-    return (struct request){ .kind = REQUEST_CARDS, .count = count };
+    return (struct request){ .kind = REQUEST_GPUS, .count = count };
 }
 
 static enum job_state state_of(uint64_t id)
@@ -212,17 +212,17 @@ static enum job_state state_of(uint64_t id)
 static void what_may_not_or_cannot_be_is_refused_and_gets_no_number(void **state)
 {
     (void)state;
-    struct job_spec s = spec_of(cards(1));
+    struct job_spec s = spec_of(gpus(1));
     refused(CAROL, s, -EACCES, "carol may not submit jobs yet");
-    s = spec_of(cards(1));
+    s = spec_of(gpus(1));
     s.limit_us = 3 * CLOCK_DAY;
     refused(ALICE, s, -EINVAL, "a job may run at most 2d here");
-    refused(ALICE, spec_of(cards(3)), -EINVAL, "this server gives 2 whole cards to jobs, not 3");
-    s = spec_of(cards(1));
+    refused(ALICE, spec_of(gpus(3)), -EINVAL, "this server gives 2 whole cards to jobs, not 3");
+    s = spec_of(gpus(1));
     s.dependency = text_dup("afterok:7");
     refused(ALICE, s, -EINVAL, "there is no job 7");
     assert_int_equal(jobs_count(&d), 0);
-    submit(ALICE, spec_of(cards(2)));
+    submit(ALICE, spec_of(gpus(2)));
     assert_int_equal(said.id, 1);
     assert_string_equal(jobs_find(&d, 1)->account, "nlp");
 }
@@ -231,7 +231,7 @@ static void whoever_gets_another_size_or_a_limit_is_told(void **state)
 {
     (void)state;
     struct job_spec s =
-        spec_of((struct request){ .kind = REQUEST_NEED, .count = 1, .mem_bytes = 10 * GIB });
+        spec_of((struct request){ .kind = REQUEST_BY_SIZE, .count = 1, .mem_bytes = 10 * GIB });
     s.limit_us = 0;
     submit(ALICE, s);
     assert_string_equal(said.text, "you get a 1g.10gb slice, which has 9.5 GiB; add --exact if you "
@@ -245,7 +245,7 @@ static void of_many_those_before_the_first_refusal_come_in(void **state)
     const struct api_caller who = { .uid = ALICE };
     struct job_spec *specs = mem_new(5 * sizeof *specs);
     for (size_t i = 0; i < 5; i++)
-        specs[i] = spec_of(cards(1));
+        specs[i] = spec_of(gpus(1));
     submit_op_many(&d, NULL, &who, specs, 5);
     hear();
     assert_int_equal(json_array_size(json_object_get(said.json, "ids")), 3);
@@ -257,15 +257,15 @@ static void of_many_those_before_the_first_refusal_come_in(void **state)
 static void the_next_starts_when_there_is_room_for_it(void **state)
 {
     (void)state;
-    submit(ALICE, spec_of(cards(1)));
-    submit(BERT, spec_of(cards(2)));
+    submit(ALICE, spec_of(gpus(1)));
+    submit(BERT, spec_of(gpus(2)));
     jobs_schedule(&d);
     assert_int_equal(state_of(1), JOB_STARTING);
     assert_int_equal(state_of(2), JOB_PENDING);
     assert_true(job_cancel(jobs_find(&d, 1), "alice", &err));
     jobs_schedule(&d);
     assert_int_equal(state_of(2), JOB_PENDING); /* it may still have its card */
-    assert_true(job_move(jobs_find(&d, 1), JOB_EV_CLEARED, NULL));
+    assert_true(job_transition(jobs_find(&d, 1), JOB_EV_CLEARED, NULL));
     jobs_schedule(&d);
     assert_int_equal(state_of(2), JOB_STARTING);
 }
@@ -292,7 +292,7 @@ static void a_job_whose_slice_cannot_be_made_waits_again(void **state)
 static int act(uid_t uid, bool is_operator, enum job_action what)
 {
     const struct api_caller who = { .uid = uid, .is_operator = is_operator };
-    op_act(&d, NULL, &who, 1, what, NULL);
+    queue_op_act(&d, NULL, &who, 1, what, NULL);
     hear();
     return said.code;
 }
@@ -300,7 +300,7 @@ static int act(uid_t uid, bool is_operator, enum job_action what)
 static void what_an_operator_holds_its_owner_cannot_release(void **state)
 {
     (void)state;
-    submit(ALICE, spec_of(cards(1)));
+    submit(ALICE, spec_of(gpus(1)));
     assert_int_equal(act(ALICE, false, JOB_ACTION_HOLD), 0);
     assert_int_equal(act(ALICE, false, JOB_ACTION_RELEASE), 0);
     assert_int_equal(act(CAROL, true, JOB_ACTION_HOLD), 0);
@@ -318,7 +318,7 @@ static void what_an_operator_holds_its_owner_cannot_release(void **state)
 static void who_leaves_the_line_makes_room_at_once(void **state)
 {
     (void)state;
-    submit(ALICE, spec_of(cards(1)));
+    submit(ALICE, spec_of(gpus(1)));
     d.schedule = false;
     assert_int_equal(act(ALICE, false, JOB_ACTION_HOLD), 0);
     assert_true(d.schedule);
@@ -332,7 +332,7 @@ static void who_leaves_the_line_makes_room_at_once(void **state)
 static void a_job_is_held_from_the_moment_it_is_requeued(void **state)
 {
     (void)state;
-    submit(ALICE, spec_of(cards(1)));
+    submit(ALICE, spec_of(gpus(1)));
     jobs_schedule(&d);
     assert_int_equal(act(ALICE, false, JOB_ACTION_REQUEUE_HOLD), 0);
     assert_int_equal(state_of(1), JOB_ENDING);
@@ -344,7 +344,7 @@ static void a_job_is_held_from_the_moment_it_is_requeued(void **state)
 static void what_an_operator_requeued_and_held_its_owner_cannot_release(void **state)
 {
     (void)state;
-    submit(ALICE, spec_of(cards(1)));
+    submit(ALICE, spec_of(gpus(1)));
     jobs_schedule(&d);
     assert_int_equal(act(CAROL, true, JOB_ACTION_REQUEUE_HOLD), 0);
     assert_int_equal(act(ALICE, false, JOB_ACTION_HOLD), 0); /* it stays the operator's */
@@ -356,20 +356,20 @@ static void a_task_is_one_of_its_array_until_it_has_ended(void **state)
 {
     (void)state;
     const struct api_caller alice = { .uid = ALICE };
-    struct job_spec s = spec_of(cards(1));
+    struct job_spec s = spec_of(gpus(1));
     s.array = text_dup("0-1%1");
     submit(ALICE, s);
-    waits_turn(&d);
+    eligibility_tick(&d);
     jobs_schedule(&d);
     assert_int_equal(state_of(1), JOB_STARTING);
-    op_act(&d, NULL, &alice, 1, JOB_ACTION_REQUEUE_HOLD, "0");
+    queue_op_act(&d, NULL, &alice, 1, JOB_ACTION_REQUEUE_HOLD, "0");
     hear();
-    waits_turn(&d);
+    eligibility_tick(&d);
     jobs_schedule(&d);
     assert_int_equal(state_of(1), JOB_ENDING);
     assert_int_equal(state_of(2), JOB_PENDING);
-    assert_true(job_move(jobs_find(&d, 1), JOB_EV_REQUEUE, NULL));
-    waits_turn(&d);
+    assert_true(job_transition(jobs_find(&d, 1), JOB_EV_REQUEUE, NULL));
+    eligibility_tick(&d);
     jobs_schedule(&d);
     assert_int_equal(state_of(1), JOB_PENDING);
     assert_int_equal(state_of(2), JOB_STARTING);

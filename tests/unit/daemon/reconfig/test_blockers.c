@@ -8,33 +8,33 @@
 
 #include "daemon/reconfig/blockers.h"
 
-static enum obstacle_what of(enum step_kind kind, int code)
+static enum blocker_scope of(enum mig_step_kind kind, int code)
 {
-    const struct step s = { .kind = kind };
-    return obstacle_of(&s, code);
+    const struct mig_step s = { .kind = kind };
+    return blocker_scope_of(&s, code);
 }
 
 static void what_stays_is_no_more_than_what_failed(void **state)
 {
     (void)state;
-    assert_int_equal(of(STEP_MIG_ON, -EBUSY), OBSTACLE_MODE);
-    assert_int_equal(of(STEP_MIG_OFF, -EIO), OBSTACLE_MODE);
-    assert_int_equal(of(STEP_RESET, -EBUSY), OBSTACLE_MODE);
-    assert_int_equal(of(STEP_GI_DESTROY, -EBUSY), OBSTACLE_SLICE);
-    assert_int_equal(of(STEP_CI_DESTROY, -EBUSY), OBSTACLE_SLICE);
-    assert_int_equal(of(STEP_GI_DESTROY, -EIO), OBSTACLE_CUTS);
-    assert_int_equal(of(STEP_GI_CREATE, -ENOSPC), OBSTACLE_CUTS);
-    assert_int_equal(of(STEP_CI_CREATE, -EBUSY), OBSTACLE_CUTS);
+    assert_int_equal(of(STEP_MIG_ON, -EBUSY), BLOCKER_MIG_MODE);
+    assert_int_equal(of(STEP_MIG_OFF, -EIO), BLOCKER_MIG_MODE);
+    assert_int_equal(of(STEP_RESET, -EBUSY), BLOCKER_MIG_MODE);
+    assert_int_equal(of(STEP_GI_DESTROY, -EBUSY), BLOCKER_SLICE);
+    assert_int_equal(of(STEP_CI_DESTROY, -EBUSY), BLOCKER_SLICE);
+    assert_int_equal(of(STEP_GI_DESTROY, -EIO), BLOCKER_WHOLE_GPU);
+    assert_int_equal(of(STEP_GI_CREATE, -ENOSPC), BLOCKER_WHOLE_GPU);
+    assert_int_equal(of(STEP_CI_CREATE, -EBUSY), BLOCKER_WHOLE_GPU);
 }
 
 static void what_goes_on_failing_is_tried_less_and_less(void **state)
 {
     (void)state;
-    assert_int_equal(obstacle_wait_us(1), 5 * CLOCK_SECOND);
-    assert_int_equal(obstacle_wait_us(2), 10 * CLOCK_SECOND);
-    assert_int_equal(obstacle_wait_us(7), 320 * CLOCK_SECOND);
-    assert_int_equal(obstacle_wait_us(8), 10 * CLOCK_MINUTE);
-    assert_int_equal(obstacle_wait_us(UINT32_MAX), 10 * CLOCK_MINUTE);
+    assert_int_equal(blocker_backoff_us(1), 5 * CLOCK_SECOND);
+    assert_int_equal(blocker_backoff_us(2), 10 * CLOCK_SECOND);
+    assert_int_equal(blocker_backoff_us(7), 320 * CLOCK_SECOND);
+    assert_int_equal(blocker_backoff_us(8), 10 * CLOCK_MINUTE);
+    assert_int_equal(blocker_backoff_us(UINT32_MAX), 10 * CLOCK_MINUTE);
 }
 
 int main(void)

@@ -17,18 +17,18 @@ static void assert_done(struct mode_service list[COUNT], bool away, unsigned *ru
     static const char *const words[] = { "rest", "ask", "owe", "stop", "start", "forget" };
     AUTO(text) struct text t = TEXT_INIT;
     size_t at = 0;
-    for (enum service_act act; (act = mode_service_next(list, COUNT, away, &at));) {
+    for (enum service_action act; (act = mode_service_next(list, COUNT, away, &at));) {
         text_addf(&t, "%s%s", t.len ? ", " : "", words[act]);
-        for (size_t i = 0; act == SERVICE_OWE && i < COUNT; i++)
-            list[i].owed |= list[i].state == SERVICE_RUNS;
-        if (act == SERVICE_OWE)
+        for (size_t i = 0; act == SERVICE_RECORD_RESTART && i < COUNT; i++)
+            list[i].owed |= list[i].state == SERVICE_RUNNING;
+        if (act == SERVICE_RECORD_RESTART)
             continue;
         text_addf(&t, " %zu", at);
-        if (act == SERVICE_FORGET)
+        if (act == SERVICE_CLEAR_RESTART)
             list[at].owed = false;
         if (act == SERVICE_STOP || act == SERVICE_START)
             *runs ^= 1u << at;
-        list[at].state = *runs >> at & 1 ? SERVICE_RUNS : SERVICE_STOPPED;
+        list[at].state = *runs >> at & 1 ? SERVICE_RUNNING : SERVICE_STOPPED;
     }
     assert_string_equal(t.buf ? t.buf : "", expected);
     for (size_t i = 0; i < COUNT; i++)
@@ -71,7 +71,7 @@ static void one_that_does_not_start_keeps_no_other(void **state)
     (void)state;
     size_t at = 0;
     struct mode_service list[COUNT] = { { .owed = true, .state = SERVICE_STOPPED },
-                                        { .owed = true, .state = SERVICE_STUBBORN } };
+                                        { .owed = true, .state = SERVICE_STUCK } };
     assert_int_equal(mode_service_next(list, COUNT, false, &at), SERVICE_START);
     assert_int_equal(at, 0);
 }

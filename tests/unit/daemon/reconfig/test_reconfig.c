@@ -26,89 +26,89 @@ static struct {
 } around;
 
 static struct daemon d;
-static struct card_memory memory;
+static struct gpu_record memory;
 
-struct card_memory *cards_find(const struct daemon *of, const char *uuid)
+struct gpu_record *gpus_find(const struct daemon *of, const char *uuid)
 {
     (void)of;
     return strcmp(uuid, memory.row.uuid) == 0 ? &memory : NULL;
 }
 
-uint64_t cards_generation(const struct daemon *of, const char *uuid, uint32_t gi, uint32_t ci)
+uint64_t gpus_slice_generation(const struct daemon *of, const char *uuid, uint32_t gi, uint32_t ci)
 {
     (void)of, (void)uuid;
     return 100 * gi + ci;
 }
 
-void cards_step_done(struct daemon *of, const struct step *s, uint64_t job_id)
+void gpus_step_done(struct daemon *of, const struct mig_step *s, uint64_t job_id)
 {
     (void)of, (void)job_id;
     around.recorded += s->kind == STEP_CI_CREATE;
 }
 
-void cards_quarantine(struct daemon *of, const char *uuid, const char *why)
+void gpus_quarantine(struct daemon *of, const char *uuid, const char *why)
 {
     (void)of, (void)uuid, (void)why;
     around.quarantined++;
 }
 
-int cards_lock(struct daemon *of, struct card_memory *m, struct err *e)
+int gpus_lock(struct daemon *of, struct gpu_record *m, struct err *e)
 {
     (void)of, (void)m, (void)e;
     return 0;
 }
 
-void cards_no_turn(struct daemon *of, const char *uuid)
+void gpus_block_mig_mode_change(struct daemon *of, const char *uuid)
 {
     (void)of, (void)uuid;
 }
 
-void cards_changed(struct daemon *of)
+void gpus_changed(struct daemon *of)
 {
     (void)of;
 }
 
-void children_refresh(struct children *c)
+void driver_workers_refresh(struct driver_workers *c)
 {
     (void)c;
 }
 
-void children_release(struct children *c)
+void driver_workers_release(struct driver_workers *c)
 {
     (void)c;
     around.releases++;
 }
 
-bool children_can_step(const struct children *c)
+bool driver_workers_can_step(const struct driver_workers *c)
 {
     (void)c;
     return true;
 }
 
-int children_step(struct children *c, const struct step *s, struct err *e)
+int driver_workers_step(struct driver_workers *c, const struct mig_step *s, struct err *e)
 {
     (void)c, (void)s, (void)e;
     around.sent += around.step_code == 0;
     return around.step_code;
 }
 
-bool turn_write(struct daemon *of)
+bool commit_begin_write(struct daemon *of)
 {
-    return store_is_open(of->store) || store_begin(of->store, NULL) == 0;
+    return store_in_transaction(of->store) || store_begin(of->store, NULL) == 0;
 }
 
-void obstacles_failed(struct daemon *of, const struct apply *a)
+void blockers_on_plan_failed(struct daemon *of, const struct apply *a)
 {
     (void)of, (void)a;
     around.obstacles++;
 }
 
-void obstacles_over(struct daemon *of, const struct plan *done)
+void blockers_on_plan_done(struct daemon *of, const struct plan *done)
 {
     (void)of, (void)done;
 }
 
-bool mode_services_away(const struct daemon *of)
+bool mode_services_all_stopped(const struct daemon *of)
 {
     (void)of;
     return !around.services_run;
@@ -117,10 +117,10 @@ bool mode_services_away(const struct daemon *of)
 /* ---- a card, and a slice that is to be made on it ---- */
 
 static struct plan plan;
-static struct cut cut;
+static struct reconfig cut;
 static size_t overs;
 
-static void on_over(struct daemon *of, struct cut *c)
+static void on_over(struct daemon *of, struct reconfig *c)
 {
     assert_ptr_equal(of, &d);
     assert_false(c->open);
@@ -129,22 +129,22 @@ static void on_over(struct daemon *of, struct cut *c)
 
 static int set_up(void **state)
 {
-    int r = make_folder(state);
+    int r = make_dir(state);
     memset(&around, 0, sizeof around);
     overs = 0;
-    cut = (struct cut){ .open = false };
+    cut = (struct reconfig){ .open = false };
     d = (struct daemon){ .store = r == 0 ? open_store() : NULL };
-    memory = (struct card_memory){ .row.uuid = "GPU-a" };
+    memory = (struct gpu_record){ .row.uuid = "GPU-a" };
     memcpy(memory.last.uuid, "GPU-a", sizeof "GPU-a");
     plan = (struct plan)PLAN_INIT;
     plan_add(&plan, STEP_GI_CREATE, &memory.last);
-    struct step *ci = plan_add(&plan, STEP_CI_CREATE, &memory.last);
-    struct step *gi = &plan.steps[0]; /* the second one may have moved it */
+    struct mig_step *ci = plan_add(&plan, STEP_CI_CREATE, &memory.last);
+    struct mig_step *gi = &plan.steps[0]; /* the second one may have moved it */
     gi->start = ci->start = 4;
     gi->units = ci->units = 2;
     gi->profile_id = ci->profile_id = 14;
     picture_show(&d, &memory);
-    changes_open(&d);
+    reconfig_open(&d);
     return r;
 }
 
@@ -152,10 +152,10 @@ static int tear_down(void **state)
 {
     apply_done(&cut.apply);
     plan_done(&plan);
-    changes_close(&d);
+    reconfig_close(&d);
     picture_done(&d);
     store_close(d.store);
-    return remove_folder(state);
+    return remove_dir(state);
 }
 
 static int count_row(const struct journal_row *row, void *arg)
@@ -176,31 +176,32 @@ static int journal(void)
 /* To the end of a turn: before the commit, and after it. */
 static void turn(void)
 {
-    cuts_prepare(&d);
-    if (store_is_open(d.store))
+    reconfig_prepare(&d);
+    if (store_in_transaction(d.store))
         ok(store_commit(d.store, &err));
-    cuts_send(&d);
+    reconfig_send(&d);
 }
 
 static void answer(int code)
 {
     const struct err why = { .code = code, .text = "the driver said no" };
-    struct step done = *apply_next(&cut.apply);
+    struct mig_step done = *apply_next(&cut.apply);
     done.gi = 5;
     done.ci = 0;
     memcpy(done.uuid, "MIG-a", sizeof "MIG-a");
-    cut_step_answer(&d, code, code ? NULL : &done, &why);
+    reconfig_on_step_result(&d, code, code ? NULL : &done, &why);
 }
 
 static void a_step_is_in_the_store_before_it_is_sent(void **state)
 {
     (void)state;
-    struct placed item = { .part = { .kind = PART_SLICE, .start = 4, .profile_id = 14 } };
-    struct place place = { .items = &item, .count = 1 };
-    memcpy(item.card_uuid, "GPU-a", sizeof "GPU-a");
-    assert_true(cut_begin_for(&d, &cut, &plan, "alice", on_over));
+    struct placement_item item = { .part = {
+                                       .kind = ALLOCATION_SLICE, .start = 4, .profile_id = 14 } };
+    struct placement place = { .items = &item, .count = 1 };
+    memcpy(item.gpu_uuid, "GPU-a", sizeof "GPU-a");
+    assert_true(reconfig_begin_for(&d, &cut, &plan, "alice", on_over));
     assert_int_equal(journal(), JOURNAL_PLANNED);
-    cuts_prepare(&d);
+    reconfig_prepare(&d);
     assert_int_equal(journal(), JOURNAL_SENT);
     assert_true(memory.changing);
     assert_int_equal(around.sent, 0);
@@ -215,27 +216,27 @@ static void a_step_is_in_the_store_before_it_is_sent(void **state)
     assert_int_equal(overs, 1);
     assert_int_equal(journal(), -1);
     assert_int_equal(cut.apply.state, APPLY_DONE);
-    cut_fill_place(&d, &cut, &place);
+    reconfig_fill_placement(&d, &cut, &place);
     assert_int_equal(item.gi, 5);
     assert_int_equal(item.generation, 500);
     assert_string_equal(item.uuid, "MIG-a");
 }
 
-static void what_failed_is_undone_and_its_card_passed_over_for_jobs(void **state)
+static void what_failed_is_undone_and_its_gpu_passed_over_for_jobs(void **state)
 {
     (void)state;
-    const struct place nowhere = { .count = 0 };
-    assert_true(turn_write(&d));
+    const struct placement nowhere = { .count = 0 };
+    assert_true(commit_begin_write(&d));
     uint64_t id = add_job(d.store, "train");
     ok(store_add_attempt(d.store, id, 1, &nowhere, noon, &err));
-    cut_begin_job(&d, &cut, &plan, id, 1, on_over);
-    assert_true(cuts_of_jobs_on(&d, "GPU-a"));
-    assert_false(cuts_of_jobs_on(&d, "GPU-b"));
+    reconfig_begin_job(&d, &cut, &plan, id, 1, on_over);
+    assert_true(reconfig_for_job_on_gpu(&d, "GPU-a"));
+    assert_false(reconfig_for_job_on_gpu(&d, "GPU-b"));
     turn();
     answer(0);
     turn();
     answer(-EIO);
-    assert_int_equal(cut.apply.state, APPLY_BACK);
+    assert_int_equal(cut.apply.state, APPLY_ROLLING_BACK);
     while (!overs) {
         turn();
         answer(0);
@@ -243,13 +244,13 @@ static void what_failed_is_undone_and_its_card_passed_over_for_jobs(void **state
     assert_int_equal(cut.apply.state, APPLY_ROLLED_BACK);
     assert_int_equal(around.obstacles, 1);
     assert_int_equal(around.quarantined, 0);
-    assert_false(cuts_touch(&d, NULL));
+    assert_false(reconfig_affects_gpu(&d, NULL));
 }
 
-static void a_card_that_cannot_be_put_back_takes_nobody(void **state)
+static void a_gpu_that_cannot_be_put_back_takes_nobody(void **state)
 {
     (void)state;
-    assert_true(cut_begin_for(&d, &cut, &plan, "alice", on_over));
+    assert_true(reconfig_begin_for(&d, &cut, &plan, "alice", on_over));
     turn();
     answer(0);
     for (int i = 0; i < 9 && !overs; i++) {
@@ -264,20 +265,20 @@ static void a_card_that_cannot_be_put_back_takes_nobody(void **state)
 static void nothing_is_begun_before_a_lost_step_was_looked_up(void **state)
 {
     (void)state;
-    assert_true(cut_begin_for(&d, &cut, &plan, "alice", on_over));
+    assert_true(reconfig_begin_for(&d, &cut, &plan, "alice", on_over));
     turn();
     answer(-ETIMEDOUT);
-    assert_true(cuts_unsure(&d));
+    assert_true(reconfig_outcome_unknown(&d));
     turn();
     assert_int_equal(around.sent, 1);
     memory.seen = memory.last.mig_now = memory.last.mig_pending = true;
-    cuts_recover(&d); /* this picture is older */
-    assert_true(cuts_unsure(&d));
+    reconfig_recover(&d); /* this picture is older */
+    assert_true(reconfig_outcome_unknown(&d));
     struct now later = clock_now();
     later.boot_us += CLOCK_SECOND;
     picture_taken(&d, later);
-    cuts_recover(&d);
-    assert_false(cuts_unsure(&d));
+    reconfig_recover(&d);
+    assert_false(reconfig_outcome_unknown(&d));
     turn(); /* it was not done: once more */
     assert_int_equal(around.sent, 2);
 }
@@ -288,24 +289,24 @@ static void a_mode_waits_until_everybody_has_let_go(void **state)
     AUTO(plan) struct plan mode = PLAN_INIT;
     (void)plan_add(&mode, STEP_MIG_ON, &memory.last);
     around.services_run = true;
-    assert_true(cut_begin_for(&d, &cut, &mode, "alice", on_over));
-    assert_true(cuts_need_cards_alone(&d));
+    assert_true(reconfig_begin_for(&d, &cut, &mode, "alice", on_over));
+    assert_true(reconfig_needs_exclusive_access(&d));
     turn();
-    assert_false(cuts_prepared(&d));
+    assert_false(reconfig_prepared(&d));
     around.services_run = false;
     turn();
     turn();
     assert_int_equal(around.releases, 1);
     assert_int_equal(around.sent, 0);
-    cuts_released(&d);
+    reconfig_on_driver_released(&d);
     assert_int_equal(around.sent, 1);
 }
 
-static void a_card_that_does_not_answer_is_not_waited_for(void **state)
+static void a_gpu_that_does_not_answer_is_not_waited_for(void **state)
 {
     (void)state;
     memory.silent = true;
-    assert_true(cut_begin_for(&d, &cut, &plan, "alice", on_over));
+    assert_true(reconfig_begin_for(&d, &cut, &plan, "alice", on_over));
     turn();
     assert_int_equal(around.sent, 0);
     assert_int_equal(overs, 1);
@@ -321,38 +322,38 @@ static bool is_alices(const struct journal_row *row, void *arg)
 static void it_is_taken_up_by_whoever_knows_it_as_his(void **state)
 {
     (void)state;
-    struct cut again = { .open = false };
-    assert_true(cut_begin_for(&d, &cut, &plan, "alice", on_over));
+    struct reconfig again = { .open = false };
+    assert_true(reconfig_begin_for(&d, &cut, &plan, "alice", on_over));
     turn();
-    cut_forget(&d, &cut); /* divvyd is killed */
-    changes_close(&d);
-    changes_open(&d);
-    assert_int_equal(cut_resume(&d, &again, is_alices, NULL, on_over, &err), 1);
-    assert_true(cuts_unsure(&d));
+    reconfig_forget(&d, &cut); /* divvyd is killed */
+    reconfig_close(&d);
+    reconfig_open(&d);
+    assert_int_equal(reconfig_resume(&d, &again, is_alices, NULL, on_over, &err), 1);
+    assert_true(reconfig_outcome_unknown(&d));
     assert_true(again.apply.under_way);
-    assert_true(cuts_touch(&d, "GPU-a"));
-    cut_forget(&d, &again);
+    assert_true(reconfig_affects_gpu(&d, "GPU-a"));
+    reconfig_forget(&d, &again);
     apply_done(&again.apply);
 }
 
 /* The GPU hangs in the second step, then answers again and shows `left`. */
 static void hang_and_return(struct slice left)
 {
-    assert_true(cut_begin_for(&d, &cut, &plan, "alice", on_over));
+    assert_true(reconfig_begin_for(&d, &cut, &plan, "alice", on_over));
     turn();
     answer(0);
     turn();
     answer(-ETIMEDOUT);
     memory.silent = true;
     picture_taken(&d, (struct now){ .boot_us = clock_now().boot_us + CLOCK_SECOND });
-    cuts_recover(&d);
+    reconfig_recover(&d);
     assert_int_equal(cut.apply.state, APPLY_STUCK);
     memory.last.slices = &left;
     memory.last.slice_count = 1;
-    cuts_clean_up(&d);
-    assert_false(cuts_touch(&d, NULL));
+    reconfig_clean_up(&d);
+    assert_false(reconfig_affects_gpu(&d, NULL));
     memory.silent = false;
-    cuts_clean_up(&d);
+    reconfig_clean_up(&d);
     memory.last.slices = NULL;
     memory.last.slice_count = 0;
 }
@@ -361,14 +362,14 @@ static void the_cleanup_after_a_hang_is_resumed_from_the_journal(void **state)
 {
     (void)state;
     hang_and_return((struct slice){ .gi = 5, .ci = NOT_AN_INSTANCE, .start = 4, .profile_id = 14 });
-    changes_unload(&d);
-    assert_false(cuts_touch(&d, NULL));
-    ok(changes_load(&d, &err));
-    const struct cut *cleanup = cuts_next(&d, &(size_t){ 0 });
+    reconfig_unload(&d);
+    assert_false(reconfig_affects_gpu(&d, NULL));
+    ok(reconfig_load(&d, &err));
+    const struct reconfig *cleanup = reconfig_next(&d, &(size_t){ 0 });
     assert_non_null(cleanup);
     assert_int_equal(apply_next(&cleanup->apply)->kind, STEP_GI_DESTROY);
     assert_int_equal(apply_next(&cleanup->apply)->gi, 5);
-    changes_unload(&d);
+    reconfig_unload(&d);
 }
 
 static void a_slice_completed_during_a_hang_is_recorded(void **state)
@@ -376,14 +377,14 @@ static void a_slice_completed_during_a_hang_is_recorded(void **state)
     (void)state;
     hang_and_return((struct slice){ .gi = 5, .start = 4, .profile_id = 14 });
     assert_int_equal(around.recorded, 1);
-    assert_false(cuts_touch(&d, NULL));
+    assert_false(reconfig_affects_gpu(&d, NULL));
 }
 
 static void an_unrelated_empty_instance_survives_a_hang(void **state)
 {
     (void)state;
     hang_and_return((struct slice){ .gi = 3, .ci = NOT_AN_INSTANCE, .profile_id = 14 });
-    assert_false(cuts_touch(&d, NULL));
+    assert_false(reconfig_affects_gpu(&d, NULL));
 }
 
 #define STORY(f) cmocka_unit_test_setup_teardown(f, set_up, tear_down)
@@ -392,11 +393,11 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         STORY(a_step_is_in_the_store_before_it_is_sent),
-        STORY(what_failed_is_undone_and_its_card_passed_over_for_jobs),
-        STORY(a_card_that_cannot_be_put_back_takes_nobody),
+        STORY(what_failed_is_undone_and_its_gpu_passed_over_for_jobs),
+        STORY(a_gpu_that_cannot_be_put_back_takes_nobody),
         STORY(nothing_is_begun_before_a_lost_step_was_looked_up),
         STORY(a_mode_waits_until_everybody_has_let_go),
-        STORY(a_card_that_does_not_answer_is_not_waited_for),
+        STORY(a_gpu_that_does_not_answer_is_not_waited_for),
         STORY(it_is_taken_up_by_whoever_knows_it_as_his),
         STORY(the_cleanup_after_a_hang_is_resumed_from_the_journal),
         STORY(a_slice_completed_during_a_hang_is_recorded),

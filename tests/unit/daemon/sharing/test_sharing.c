@@ -16,7 +16,7 @@
 #include "lib/store_dir.h"
 #include "lib/three_users.h"
 
-#define CARD "GPU-11111111-1111-1111-1111-111111111111"
+#define GPU "GPU-11111111-1111-1111-1111-111111111111"
 #define GIB (UINT64_C(1) << 30)
 
 static struct daemon d;
@@ -33,7 +33,7 @@ void api_jobs_free(struct api_jobs *out)
     (void)out;
 }
 
-static void expect_nothing(const struct daemon *of, struct card *c)
+static void expect_nothing(const struct daemon *of, struct gpu *c)
 {
     (void)of, (void)c;
 }
@@ -43,63 +43,65 @@ static void expect_nothing(const struct daemon *of, struct card *c)
 static int set_up(void **state)
 {
     static char no_cgroup[] = "";
-    int r = make_folder(state);
+    int r = make_dir(state);
     d = (struct daemon){ .cgroup_root = no_cgroup,
-                         .paths.root = folder,
-                         .paths.driver_root = folder };
+                         .paths.root = directory,
+                         .paths.driver_root = directory };
     divvyd_config_init(&d.config);
     d.config.default_pool = POOL_QUEUE;
     d.config.default_mode = MODE_SHARED;
     changes = 0;
-    ok(store_open(folder, clock_boot_id(), &d.store, &err));
+    ok(store_open(directory, clock_boot_id(), &d.store, &err));
     ok(sd_event_new(&d.event));
     d.notify = notify_new(&(struct notify_setup){ .hook = NULL });
     commit_open(&d);
-    cards_open(&d, &(struct cards_events){
-                       .expect = expect_nothing, .hold = jobs_hold, .mark = shares_mark });
+    gpus_open(&d, &(struct inventory_callbacks){ .expect = expect_nothing,
+                                                 .hold = jobs_mark_allocations,
+                                                 .mark = sharing_mark });
     jobs_open(&d);
-    changes_open(&d);
-    ok(shares_open(&d, &err));
-    ok(cards_load(&d, &err));
+    reconfig_open(&d);
+    ok(sharing_open(&d, &err));
+    ok(gpus_load(&d, &err));
     ok(jobs_load(&d, &err));
     return r;
 }
 
 static int tear_down(void **state)
 {
-    if (store_is_open(d.store))
+    if (store_in_transaction(d.store))
         ok(store_commit(d.store, &err));
-    shares_close(&d);
+    sharing_close(&d);
     jobs_done(&d);
     jobs_close(&d);
-    cards_done(&d);
-    cards_close(&d);
-    changes_close(&d);
+    gpus_done(&d);
+    gpus_close(&d);
+    reconfig_close(&d);
     commit_close(&d);
     notify_free(d.notify);
     divvyd_config_done(&d.config);
     store_close(d.store);
     sd_event_unref(d.event);
-    return remove_folder(state);
+    return remove_dir(state);
 }
 
-static struct job *run(uint64_t promised_bytes)
+static struct job *run(uint64_t share_limit_bytes)
 {
     AUTO(job_spec) struct job_spec spec;
-    struct job_submit who = { .uid = ALICE, .gid = ALICE, .user = "alice" };
-    struct placed share = { .part = { .kind = PART_SHARE, .mem_bytes = promised_bytes } };
-    struct place place = { .items = &share, .count = 1 };
+    struct job_submitter who = { .uid = ALICE, .gid = ALICE, .user = "alice" };
+    struct placement_item share = { .part = { .kind = ALLOCATION_SHARE,
+                                              .mem_bytes = share_limit_bytes } };
+    struct placement place = { .items = &share, .count = 1 };
     struct now now = clock_now();
     uint64_t id = 0;
-    memcpy(share.card_uuid, CARD, sizeof CARD);
+    memcpy(share.gpu_uuid, GPU, sizeof GPU);
     fill_spec(&spec, "train");
-    assert_true(turn_write(&d));
+    assert_true(commit_begin_write(&d));
     ok(store_add_job(d.store, &who, &spec, now, &id, &err));
     ok(store_add_attempt(d.store, id, 1, &place, now, &err));
     ok(store_attempt_started(d.store, id, 1, now, &err));
     ok(store_set_state(d.store, id, JOB_RUNNING, JOB_PENDING, "", now, &err));
     jobs_done(&d);
-    jobs_drop_todo(&d);
+    jobs_drop_deferred(&d);
     ok(jobs_load(&d, &err));
     return jobs_find(&d, id);
 }
@@ -108,11 +110,11 @@ static struct job *run(uint64_t promised_bytes)
 static void see(int second, const uint64_t *held, size_t count)
 {
     struct snapshot s = { .taken = later(second * CLOCK_SECOND) };
-    struct card *c = snapshot_add_card(&s);
-    c->board = board_rtx4090();
-    memcpy(c->uuid, CARD, sizeof CARD);
+    struct gpu *c = snapshot_add_gpu(&s);
+    c->gpu_model = gpu_model_rtx4090();
+    memcpy(c->uuid, GPU, sizeof GPU);
     (void)snprintf(c->bus_id, sizeof c->bus_id, "00000000:07:00.0");
-    c->known = KNOW_MEMORY | KNOW_PROCESSES;
+    c->known = KNOWN_MEMORY | KNOWN_PROCESSES;
     c->mem_total_bytes = 24 * GIB;
     c->processes = mem_new(count * sizeof *c->processes);
     c->process_count = count;
@@ -120,18 +122,18 @@ static void see(int second, const uint64_t *held, size_t count)
         c->processes[i] = (struct gpu_process){ .pid = 100 + (pid_t)i, .mem_bytes = held[i] };
         c->mem_used_bytes += held[i] == UINT64_MAX ? GIB : held[i];
     }
-    cards_take(&d, &s);
-    struct card_memory *m = cards_find(&d, CARD);
+    gpus_apply_snapshot(&d, &s);
+    struct gpu_record *m = gpus_find(&d, GPU);
     free(m->owners);
     m->owners = mem_new(count * sizeof *m->owners);
     for (size_t i = 0; i < count; i++)
         m->owners[i] = i + 1;
-    shares_snapshot(&d);
+    sharing_snapshot(&d);
 }
 
 static bool is_told(const struct job *j, int second)
 {
-    auto_free char *words = shares_words(j, later(second * CLOCK_SECOND).boot_us);
+    auto_free char *words = sharing_warning_text(j, later(second * CLOCK_SECOND).boot_us);
     return words != NULL;
 }
 
@@ -203,7 +205,7 @@ static void its_output_says_it_once_for_each_time(void **state)
 {
     (void)state;
     const uint64_t much[] = { 9 * GIB }, enough[] = { 6 * GIB };
-    auto_free char *jobs = text_fmt("%s/jobs", folder);
+    auto_free char *jobs = text_fmt("%s/jobs", directory);
     auto_free char *own = jobdir_path(jobs, 1, 1);
     int64_t last_us = 0;
     int second = 0;
@@ -217,8 +219,8 @@ static void its_output_says_it_once_for_each_time(void **state)
     assert_string_equal(told,
                         "this job is using 9.0 GiB of gpu0's memory; it will be killed in 10s "
                         "unless it drops below 6.0 GiB");
-    shares_close(&d); /* as another divvyd would find it */
-    ok(shares_open(&d, &err));
+    sharing_close(&d); /* as another divvyd would find it */
+    ok(sharing_open(&d, &err));
     changes = 0;
     for (; second < 8; second++)
         see(second, much, 1);
@@ -242,23 +244,23 @@ static void memory_is_held_when_it_is_for_all_of_them(void **state)
     struct job *other = run(6 * GIB);
     struct job *one = jobs_find(&d, 1);
     see(0, held, 2);
-    const struct inventory_card *c = &cards_now(&d)->cards[0];
+    const struct inventory_gpu *c = &gpus_current_inventory(&d)->gpus[0];
     assert_int_equal(c->share_count, 2);
     for (size_t i = 0; i < 2; i++)
         assert_true(c->shares[i].used_bytes ==
                     (c->shares[i].holder.job_id == 1 ? GIB : SHARE_USED_UNKNOWN));
-    assert_false(c->memory_held);
-    cards_find(&d, CARD)->memory_held = true; /* it was tried */
+    assert_false(c->share_limits_enforced);
+    gpus_find(&d, GPU)->share_limits_enforced = true; /* it was tried */
     one->attempt->started_boot_us = other->attempt->started_boot_us = 1;
-    one->attempt->cards_held = true;
-    cards_stale(&d);
-    assert_false(cards_now(&d)->cards[0].memory_held);
-    other->attempt->cards_held = true;
-    cards_stale(&d);
-    assert_true(cards_now(&d)->cards[0].memory_held);
-    cards_find(&d, CARD)->row.pool = POOL_KUBERNETES; /* nobody sets a limit for pods */
-    cards_changed(&d);
-    assert_false(cards_now(&d)->cards[0].memory_held);
+    one->attempt->gpu_memory_enforced = true;
+    gpus_invalidate(&d);
+    assert_false(gpus_current_inventory(&d)->gpus[0].share_limits_enforced);
+    other->attempt->gpu_memory_enforced = true;
+    gpus_invalidate(&d);
+    assert_true(gpus_current_inventory(&d)->gpus[0].share_limits_enforced);
+    gpus_find(&d, GPU)->row.pool = POOL_KUBERNETES; /* nobody sets a limit for pods */
+    gpus_changed(&d);
+    assert_false(gpus_current_inventory(&d)->gpus[0].share_limits_enforced);
 }
 
 int main(void)

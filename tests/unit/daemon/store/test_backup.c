@@ -16,12 +16,12 @@ static void three_private_copies_are_kept_whatever_the_date(void **state)
     (void)state;
     glob_t found;
     struct stat st;
-    auto_free char *pattern = text_fmt("%s/backup/*", folder);
+    auto_free char *pattern = text_fmt("%s/backup/*", directory);
     AUTO_PTR(store_close) struct store *s = open_store();
     assert_false(store_was_restored(s));
     for (int day = 4; day >= 0; day--)
-        ok(store_backup(folder, later(day * CLOCK_DAY).wall_us, &err));
-    assert_int_equal(store_backup_wall_us(folder), noon.wall_us);
+        ok(store_backup(directory, later(day * CLOCK_DAY).wall_us, &err));
+    assert_int_equal(store_backup_wall_us(directory), noon.wall_us);
     assert_int_equal(glob(pattern, 0, NULL, &found), 0);
     assert_int_equal(found.gl_pathc, 3);
     assert_int_equal(stat(found.gl_pathv[0], &st), 0);
@@ -32,22 +32,21 @@ static void three_private_copies_are_kept_whatever_the_date(void **state)
 static void a_damaged_database_replaces_no_copy(void **state)
 {
     (void)state;
-    auto_free char *path = text_fmt("%s/divvy.db", folder);
+    auto_free char *path = text_fmt("%s/divvy.db", directory);
     store_close(open_store());
-    ok(store_backup(folder, noon.wall_us, &err));
+    ok(store_backup(directory, noon.wall_us, &err));
     assert_int_equal(truncate(path, 8192), 0);
-    assert_int_equal(store_backup(folder, later(CLOCK_DAY).wall_us, &err), -EILSEQ);
+    assert_int_equal(store_backup(directory, later(CLOCK_DAY).wall_us, &err), -EILSEQ);
     assert_non_null(strstr(err.text, "backup/daily.1.db"));
-    assert_int_equal(store_backup_wall_us(folder), noon.wall_us);
+    assert_int_equal(store_backup_wall_us(directory), noon.wall_us);
 }
 
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup_teardown(three_private_copies_are_kept_whatever_the_date,
-                                        make_folder, remove_folder),
-        cmocka_unit_test_setup_teardown(a_damaged_database_replaces_no_copy, make_folder,
-                                        remove_folder),
+        cmocka_unit_test_setup_teardown(three_private_copies_are_kept_whatever_the_date, make_dir,
+                                        remove_dir),
+        cmocka_unit_test_setup_teardown(a_damaged_database_replaces_no_copy, make_dir, remove_dir),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

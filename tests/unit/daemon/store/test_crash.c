@@ -21,7 +21,7 @@
 /* One turn: some jobs, an attempt of the first, and a number that grows with them. */
 static void turn(struct store *s, uint64_t n)
 {
-    struct place none = { .items = NULL };
+    struct placement none = { .items = NULL };
     auto_free char *number = text_fmt("%d", (int)n);
     ok(store_begin(s, &err));
     uint64_t first = add_job(s, number);
@@ -43,7 +43,7 @@ static uint64_t last_turn(struct store *s)
 static void write_until_killed(int fd)
 {
     struct store *s = NULL;
-    if (store_open(folder, BOOT_A, &s, &err) < 0)
+    if (store_open(directory, BOOT_A, &s, &err) < 0)
         _exit(1);
     for (uint64_t n = last_turn(s) + 1;; n++) {
         turn(s, n);
@@ -124,8 +124,8 @@ static void what_a_killed_writer_acknowledged_is_there(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup_teardown(what_a_killed_writer_acknowledged_is_there, make_folder,
-                                        remove_folder),
+        cmocka_unit_test_setup_teardown(what_a_killed_writer_acknowledged_is_there, make_dir,
+                                        remove_dir),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -13,7 +13,7 @@
 static uint64_t add(struct store *s, const char *array, const char *dependency)
 {
     AUTO(job_spec) struct job_spec spec = { .name = NULL };
-    struct job_submit who = { .uid = 1001, .gid = 1001, .user = "alice" };
+    struct job_submitter who = { .uid = 1001, .gid = 1001, .user = "alice" };
     uint64_t id = 0;
     fill_spec(&spec, "train");
     spec.array = text_dup(array);
@@ -51,19 +51,19 @@ static void an_array_is_consecutive_jobs_with_one_spec(void **state)
     assert_int_equal(store_job_spec(s, 4, &spec, &err), 0);
     assert_string_equal(spec.array, "1,3,5");
     assert_string_equal(spec.env[0], "HOME=/home/alice");
-    assert_int_equal(store_array_words(s, 3, &words, &err), 0);
+    assert_int_equal(store_array_indices(s, 3, &words, &err), 0);
     assert_string_equal(words, "1,3,5");
-    assert_int_equal(store_array_words(s, 1, &words, &err), -ENOENT);
-    assert_int_equal(store_last_job(s, &last, &err), 0);
+    assert_int_equal(store_array_indices(s, 1, &words, &err), -ENOENT);
+    assert_int_equal(store_last_job_id(s, &last, &err), 0);
     assert_int_equal(last, 4);
     store_close(s);
 }
 
-static struct depend_facts facts(struct store *s, uint64_t id, int64_t index)
+static struct depend_counts facts(struct store *s, uint64_t id, int64_t index)
 {
     struct depend d = { .id = id, .index = index };
-    struct depend_facts f = { .count = 77 };
-    assert_int_equal(store_depend_facts(s, &d, &f, &err), 0);
+    struct depend_counts f = { .count = 77 };
+    assert_int_equal(store_depend_counts(s, &d, &f, &err), 0);
     return f;
 }
 
@@ -75,7 +75,7 @@ static void facts_are_of_a_job_a_task_or_an_array(void **state)
     (void)add(s, "0-2", NULL);
     assert_int_equal(store_set_state(s, 1, JOB_COMPLETED, JOB_PENDING, "", noon, &err), 0);
     assert_int_equal(store_set_state(s, 2, JOB_FAILED, JOB_PENDING, "", noon, &err), 0);
-    struct depend_facts f = facts(s, 1, -1);
+    struct depend_counts f = facts(s, 1, -1);
     assert_int_equal(f.count, 3);
     assert_int_equal(f.unstarted, 1);
     assert_int_equal(f.dropped, 2);
@@ -94,7 +94,7 @@ static void facts_are_of_a_job_a_task_or_an_array(void **state)
     store_close(s);
 }
 
-static int see_waits(const struct waits_row *row, void *arg)
+static int see_waits(const struct dependency_row *row, void *arg)
 {
     struct text *t = arg;
     text_addf(t, "%d:%s:%s;", (int)row->id, row->array, row->depend);
@@ -110,15 +110,15 @@ static void what_is_waited_for_comes_back_while_somebody_waits(void **state)
     (void)add(s, NULL, "afterok:9,afterany:8");
     (void)add(s, "0-1", NULL);
     (void)add(s, NULL, NULL);
-    assert_int_equal(store_set_depend(s, 1, "afterany:8", &err), 0);
+    assert_int_equal(store_set_unmet_dependency(s, 1, "afterany:8", &err), 0);
     assert_int_equal(store_set_state(s, 2, JOB_COMPLETED, JOB_PENDING, "", noon, &err), 0);
-    assert_int_equal(store_each_waits(s, see_waits, &t, &err), 0);
+    assert_int_equal(store_each_dependency(s, see_waits, &t, &err), 0);
     assert_string_equal(t.buf, "1::afterany:8;2:0-1:;");
     assert_int_equal(store_set_state(s, 3, JOB_COMPLETED, JOB_PENDING, "", noon, &err), 0);
     text_clear(&t);
-    assert_int_equal(store_each_waits(s, see_waits, &t, &err), 0);
+    assert_int_equal(store_each_dependency(s, see_waits, &t, &err), 0);
     assert_string_equal(t.buf, "1::afterany:8;");
-    assert_int_equal(store_set_depend(s, 4, "", &err), -ENOENT);
+    assert_int_equal(store_set_unmet_dependency(s, 4, "", &err), -ENOENT);
     assert_int_equal(store_commit(s, &err), 0);
     store_close(s);
 }
@@ -165,7 +165,7 @@ static void holds_and_requeues_are_kept(void **state)
     store_close(s);
 }
 
-#define TEST(f) cmocka_unit_test_setup_teardown(f, make_folder, remove_folder)
+#define TEST(f) cmocka_unit_test_setup_teardown(f, make_dir, remove_dir)
 
 int main(void)
 {

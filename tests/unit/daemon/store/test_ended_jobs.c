@@ -44,16 +44,16 @@ static void the_newest_are_listed_by_rising_numbers(void **state)
     (void)state;
     AUTO_PTR(store_close) struct store *writer = ten_jobs();
     AUTO_PTR(store_close) struct store *s = NULL;
-    struct past_query q = { .limit = 16 };
+    struct ended_jobs_query q = { .limit = 16 };
     struct seen seen = { .count = 0 };
-    ok(store_open_reader(folder, &s, &err));
-    ok(store_past_floor(s, &q, 3, &q.after_id, &err));
+    ok(store_open_reader(directory, &s, &err));
+    ok(store_ended_jobs_floor(s, &q, 3, &q.after_id, &err));
     assert_int_equal(q.after_id, 4); /* 6, 8 and 10 are the newest three */
-    ok(store_each_past(s, &q, see, &seen, &err));
+    ok(store_each_ended_job(s, &q, see, &seen, &err));
     assert_int_equal(seen.count, 3);
     assert_int_equal(seen.ids[0], 6);
     assert_int_equal(seen.ids[2], 10);
-    ok(store_past_floor(s, &q, 5, &q.after_id, &err));
+    ok(store_ended_jobs_floor(s, &q, 5, &q.after_id, &err));
     assert_int_equal(q.after_id, 0);
 }
 
@@ -62,20 +62,20 @@ static void conditions_hold_before_the_limit(void **state)
     (void)state;
     AUTO_PTR(store_close) struct store *writer = ten_jobs();
     AUTO_PTR(store_close) struct store *s = NULL;
-    struct past_query q = { .states = 1u << JOB_FAILED, .user = "alice", .limit = 1 };
+    struct ended_jobs_query q = { .states = 1u << JOB_FAILED, .user = "alice", .limit = 1 };
     struct seen seen = { .count = 0 };
     uint64_t floor = 99;
-    ok(store_open_reader(folder, &s, &err));
-    ok(store_each_past(s, &q, see, &seen, &err));
+    ok(store_open_reader(directory, &s, &err));
+    ok(store_each_ended_job(s, &q, see, &seen, &err));
     assert_int_equal(seen.count, 1);
     assert_int_equal(seen.ids[0], 4);
-    ok(store_past_floor(s, &q, 1, &floor, &err));
+    ok(store_ended_jobs_floor(s, &q, 1, &floor, &err));
     assert_int_equal(floor, 4);
     q.user = "bob";
-    ok(store_past_floor(s, &q, 1, &floor, &err));
+    ok(store_ended_jobs_floor(s, &q, 1, &floor, &err));
     assert_int_equal(floor, 0);
     q.user = "alice' OR '1'='1";
-    ok(store_each_past(s, &q, see, &seen, &err));
+    ok(store_each_ended_job(s, &q, see, &seen, &err));
     assert_int_equal(seen.count, 1);
 }
 
@@ -85,11 +85,11 @@ static void what_was_submitted_is_told_without_its_script(void **state)
     AUTO_PTR(store_close) struct store *writer = ten_jobs();
     AUTO_PTR(store_close) struct store *s = NULL;
     auto_json json_t *spec = NULL;
-    ok(store_open_reader(folder, &s, &err));
-    ok(store_past_spec(s, 4, &spec, &err));
+    ok(store_open_reader(directory, &s, &err));
+    ok(store_submitted_spec_json(s, 4, &spec, &err));
     assert_string_equal(json_string_value(json_object_get(spec, "name")), "train");
     assert_null(json_object_get(spec, "script"));
-    assert_int_equal(store_past_spec(s, 99, &spec, &err), -ENOENT);
+    assert_int_equal(store_submitted_spec_json(s, 99, &spec, &err), -ENOENT);
 }
 
 static void a_reader_sees_what_is_committed_and_writes_nothing(void **state)
@@ -97,16 +97,16 @@ static void a_reader_sees_what_is_committed_and_writes_nothing(void **state)
     (void)state;
     AUTO_PTR(store_close) struct store *writer = ten_jobs();
     AUTO_PTR(store_close) struct store *s = NULL;
-    struct past_query q = { .after_id = 8, .limit = 16 };
+    struct ended_jobs_query q = { .after_id = 8, .limit = 16 };
     struct seen seen = { .count = 0 };
-    ok(store_open_reader(folder, &s, &err));
+    ok(store_open_reader(directory, &s, &err));
     ok(store_begin(writer, &err));
     ok(store_set_state(writer, 9, JOB_LOST, JOB_PENDING, "", noon, &err));
-    ok(store_each_past(s, &q, see, &seen, &err));
+    ok(store_each_ended_job(s, &q, see, &seen, &err));
     assert_int_equal(seen.count, 1);
     ok(store_commit(writer, &err));
     seen.count = 0;
-    ok(store_each_past(s, &q, see, &seen, &err));
+    ok(store_each_ended_job(s, &q, see, &seen, &err));
     assert_int_equal(seen.count, 2);
     ok(store_begin(s, &err));
     assert_int_equal(store_set_state(s, 2, JOB_LOST, JOB_PENDING, "", noon, &err), -EACCES);
@@ -118,7 +118,7 @@ static void there_is_nothing_to_read_without_a_store(void **state)
 {
     (void)state;
     struct store *s = NULL;
-    assert_int_equal(store_open_reader(folder, &s, &err), -EACCES);
+    assert_int_equal(store_open_reader(directory, &s, &err), -EACCES);
     assert_null(s);
 }
 
@@ -127,7 +127,7 @@ static int see_attempt(const struct history_row *row, void *arg)
     struct seen *seen = arg;
     assert_true(seen->count < 16);
     seen->ids[seen->count++] = row->id;
-    assert_string_equal(row->request.card, "a100"); /* which has no column */
+    assert_string_equal(row->request.gpu, "a100"); /* which has no column */
     return 0;
 }
 
@@ -143,7 +143,7 @@ static void the_history_is_read_in_pages_from_the_first_that_fits(void **state)
                                    .account = "nlp",
                                    .qos = "",
                                    .name = "train",
-                                   .request = { REQUEST_CARDS, .count = 1, .card = "a100" },
+                                   .request = { REQUEST_GPUS, .count = 1, .gpu = "a100" },
                                    .outcome = JOB_COMPLETED,
                                    .ended_wall_us = noon.wall_us + (int64_t)id * CLOCK_HOUR };
         ok(store_add_history(s, &row, &err));
@@ -166,7 +166,7 @@ static void the_history_is_read_in_pages_from_the_first_that_fits(void **state)
     assert_int_equal(seen.count, 4);
 }
 
-#define STORY(f) cmocka_unit_test_setup_teardown(f, make_folder, remove_folder)
+#define STORY(f) cmocka_unit_test_setup_teardown(f, make_dir, remove_dir)
 
 int main(void)
 {

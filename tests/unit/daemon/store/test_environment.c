@@ -13,7 +13,7 @@
 static int64_t keep(struct store *s, char *const *env)
 {
     int64_t id = 0;
-    if (environment_keep(s, env, &id, &err) < 0)
+    if (environment_intern(s, env, &id, &err) < 0)
         fail_msg("%s", err.text);
     return id;
 }
@@ -51,7 +51,7 @@ static void entries_end_with_a_zero_byte(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup_teardown(the_same_content_is_kept_once, make_folder, remove_folder),
+        cmocka_unit_test_setup_teardown(the_same_content_is_kept_once, make_dir, remove_dir),
         cmocka_unit_test(entries_end_with_a_zero_byte),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

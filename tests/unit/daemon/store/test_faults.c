@@ -26,7 +26,7 @@ static struct fault_row xid(uint64_t number, uint32_t gi, int64_t wall_us, bool 
 {
     return (struct fault_row){ .fault = { .kind = FAULT_XID,
                                           .number = number,
-                                          .card_uuid = "GPU-1",
+                                          .gpu_uuid = "GPU-1",
                                           .gi = gi,
                                           .ci = gi,
                                           .pid = 7,
@@ -71,8 +71,7 @@ static void those_that_count_come_back_whole(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup_teardown(those_that_count_come_back_whole, make_folder,
-                                        remove_folder),
+        cmocka_unit_test_setup_teardown(those_that_count_come_back_whole, make_dir, remove_dir),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

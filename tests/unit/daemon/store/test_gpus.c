@@ -13,42 +13,42 @@
 
 #define ROWS_MAX 8
 
-struct cards {
-    struct card_row rows[ROWS_MAX];
+struct gpus {
+    struct gpu_row rows[ROWS_MAX];
     char layouts[ROWS_MAX][64];
     size_t count;
 };
 
-static int take_card(const struct card_row *row, void *arg)
+static int take_gpu(const struct gpu_row *row, void *arg)
 {
-    struct cards *c = arg;
+    struct gpus *c = arg;
     assert_true(c->count < ROWS_MAX);
     snprintf(c->layouts[c->count], sizeof *c->layouts, "%s", row->layout);
     c->rows[c->count++] = *row;
     return 0;
 }
 
-static struct cards all_cards(struct store *s)
+static struct gpus all_gpus(struct store *s)
 {
-    struct cards c = { .count = 0 };
-    ok(store_each_card(s, take_card, &c, &err));
+    struct gpus c = { .count = 0 };
+    ok(store_each_gpu(s, take_gpu, &c, &err));
     return c;
 }
 
 static uint32_t see(struct store *s, const char *uuid, const char *bus_id, struct now at)
 {
-    struct card card = { .index = 0 };
-    struct card_row row;
-    strcpy(card.uuid, uuid);
-    strcpy(card.bus_id, bus_id);
-    strcpy(card.board.name, "NVIDIA A100-SXM4-80GB");
-    ok(store_see_card(s, &card, POOL_OFF, MODE_AUTO, at, &row, &err));
+    struct gpu gpu = { .index = 0 };
+    struct gpu_row row;
+    strcpy(gpu.uuid, uuid);
+    strcpy(gpu.bus_id, bus_id);
+    strcpy(gpu.gpu_model.name, "NVIDIA A100-SXM4-80GB");
+    ok(store_record_gpu(s, &gpu, POOL_OFF, MODE_AUTO, at, &row, &err));
     assert_string_equal(row.uuid, uuid);
     assert_string_equal(row.bus_id, bus_id);
     return row.ordinal;
 }
 
-static void a_card_keeps_its_ordinal_wherever_it_is_put(void **state)
+static void a_gpu_keeps_its_ordinal_wherever_it_is_put(void **state)
 {
     (void)state;
     struct store *s = open_store();
@@ -61,7 +61,7 @@ static void a_card_keeps_its_ordinal_wherever_it_is_put(void **state)
     ok(store_begin(s, &err));
     assert_int_equal(see(s, "GPU-c", "0000:07:00.0", later(1)), 2);
     assert_int_equal(see(s, "GPU-b", "0000:81:00.0", later(1)), 1);
-    struct cards c = all_cards(s);
+    struct gpus c = all_gpus(s);
     assert_int_equal(c.count, 3);
     assert_string_equal(c.rows[0].uuid, "GPU-a");
     assert_int_equal(c.rows[0].last_seen_wall_us, noon.wall_us);
@@ -71,66 +71,66 @@ static void a_card_keeps_its_ordinal_wherever_it_is_put(void **state)
     store_close(s);
 }
 
-static void a_card_without_a_reset_is_remembered_until_the_next_boot(void **state)
+static void a_gpu_without_a_reset_is_remembered_until_the_next_boot(void **state)
 {
     (void)state;
     struct store *s = open_store();
     ok(store_begin(s, &err));
     (void)see(s, "GPU-a", "0000:07:00.0", noon);
     (void)see(s, "GPU-b", "0000:81:00.0", noon);
-    assert_false(all_cards(s).rows[0].no_turn);
-    ok(store_set_card_no_turn(s, "GPU-a", &err));
-    assert_int_equal(store_set_card_no_turn(s, "GPU-x", &err), -ENOENT);
+    assert_false(all_gpus(s).rows[0].mig_needs_reboot);
+    ok(store_set_gpu_mig_needs_reboot(s, "GPU-a", &err));
+    assert_int_equal(store_set_gpu_mig_needs_reboot(s, "GPU-x", &err), -ENOENT);
     ok(store_commit(s, &err));
     store_close(s);
     s = open_store();
-    assert_true(all_cards(s).rows[0].no_turn);
-    assert_false(all_cards(s).rows[1].no_turn);
+    assert_true(all_gpus(s).rows[0].mig_needs_reboot);
+    assert_false(all_gpus(s).rows[1].mig_needs_reboot);
     store_close(s);
-    ok(store_open(folder, BOOT_B, &s, &err));
-    assert_false(all_cards(s).rows[0].no_turn);
+    ok(store_open(directory, BOOT_B, &s, &err));
+    assert_false(all_gpus(s).rows[0].mig_needs_reboot);
     store_close(s);
 }
 
-static void pool_mode_and_quarantine_are_kept_when_the_card_is_seen_again(void **state)
+static void pool_mode_and_quarantine_are_kept_when_the_gpu_is_seen_again(void **state)
 {
     (void)state;
     struct store *s = open_store();
     ok(store_begin(s, &err));
     (void)see(s, "GPU-a", "0000:07:00.0", noon);
-    ok(store_set_card_pool(s, "GPU-a", POOL_QUEUE, &err));
-    ok(store_set_card_mode(s, "GPU-a", MODE_SLICES, &err));
-    ok(store_set_card_layout(s, "GPU-a", "{\"slices\":[]}", &err));
-    ok(store_set_card_quarantine(s, "GPU-a", "a process of #5 cannot be killed", &err));
+    ok(store_set_gpu_pool(s, "GPU-a", POOL_QUEUE, &err));
+    ok(store_set_gpu_mode(s, "GPU-a", MODE_SLICES, &err));
+    ok(store_set_gpu_layout(s, "GPU-a", "{\"slices\":[]}", &err));
+    ok(store_set_gpu_quarantine(s, "GPU-a", "a process of #5 cannot be killed", &err));
     (void)see(s, "GPU-a", "0000:07:00.0", later(1));
-    struct cards c = all_cards(s);
+    struct gpus c = all_gpus(s);
     assert_int_equal(c.rows[0].pool, POOL_QUEUE);
     assert_int_equal(c.rows[0].mode, MODE_SLICES);
     assert_string_equal(c.rows[0].quarantine, "a process of #5 cannot be killed");
     assert_string_equal(c.layouts[0], "{\"slices\":[]}");
-    ok(store_set_card_quarantine(s, "GPU-a", "", &err));
-    assert_string_equal(all_cards(s).rows[0].quarantine, "");
-    struct card_settings settings = { .compute_mode = 3, .app_sm_mhz = 1410, .app_mem_mhz = 1593 };
-    assert_int_equal(all_cards(s).rows[0].settings_known, 0);
-    ok(store_set_card_settings(s, "GPU-a", &settings, KNOW_COMPUTE_MODE | KNOW_APP_CLOCKS, &err));
-    c = all_cards(s);
-    assert_int_equal(c.rows[0].settings_known, KNOW_COMPUTE_MODE | KNOW_APP_CLOCKS);
+    ok(store_set_gpu_quarantine(s, "GPU-a", "", &err));
+    assert_string_equal(all_gpus(s).rows[0].quarantine, "");
+    struct gpu_settings settings = { .compute_mode = 3, .app_sm_mhz = 1410, .app_mem_mhz = 1593 };
+    assert_int_equal(all_gpus(s).rows[0].settings_known, 0);
+    ok(store_set_gpu_settings(s, "GPU-a", &settings, KNOWN_COMPUTE_MODE | KNOWN_APP_CLOCKS, &err));
+    c = all_gpus(s);
+    assert_int_equal(c.rows[0].settings_known, KNOWN_COMPUTE_MODE | KNOWN_APP_CLOCKS);
     assert_int_equal(c.rows[0].settings.compute_mode, 3);
     assert_int_equal(c.rows[0].settings.app_sm_mhz, 1410);
     assert_int_equal(c.rows[0].settings.app_mem_mhz, 1593);
-    assert_int_equal(store_set_card_pool(s, "GPU-x", POOL_QUEUE, &err), -ENOENT);
+    assert_int_equal(store_set_gpu_pool(s, "GPU-x", POOL_QUEUE, &err), -ENOENT);
     store_close(s);
 }
 
-static void a_card_without_a_uuid_is_refused(void **state)
+static void a_gpu_without_a_uuid_is_refused(void **state)
 {
     (void)state;
     struct store *s = open_store();
-    struct card card = { .bus_id = "0000:07:00.0" };
+    struct gpu gpu = { .bus_id = "0000:07:00.0" };
     ok(store_begin(s, &err));
-    assert_int_equal(store_see_card(s, &card, POOL_OFF, MODE_AUTO, noon, NULL, &err), -EINVAL);
+    assert_int_equal(store_record_gpu(s, &gpu, POOL_OFF, MODE_AUTO, noon, NULL, &err), -EINVAL);
     assert_non_null(strstr(err.text, "0000:07:00.0"));
-    assert_int_equal(all_cards(s).count, 0);
+    assert_int_equal(all_gpus(s).count, 0);
     store_close(s);
 }
 
@@ -156,7 +156,7 @@ static struct slices all_slices(struct store *s)
 
 static struct slice_row slice_of(uint32_t gi, uint32_t ci, uint32_t start)
 {
-    struct slice_row row = { .card_uuid = "GPU-a",
+    struct slice_row row = { .gpu_uuid = "GPU-a",
                              .gi = gi,
                              .ci = ci,
                              .profile_id = 14,
@@ -219,7 +219,7 @@ static void slices_come_back_whole_and_in_order(void **state)
     store_close(s);
 }
 
-static void a_slice_of_a_card_never_seen_is_refused(void **state)
+static void a_slice_of_a_gpu_never_seen_is_refused(void **state)
 {
     (void)state;
     struct store *s = open_store();
@@ -325,9 +325,9 @@ static void usage_is_replaced_and_keeps_its_stamp(void **state)
     ok(store_set_usage(s, "nlp", USAGE_OF_ALL, 2.5, later(7), &err));
     ok(store_commit(s, &err));
     ok(store_each_usage(s, take_usage, rows, &err));
-    assert_true(rows[0].used_card_us == 0.25);
+    assert_true(rows[0].used_gpu_us == 0.25);
     assert_int_equal(rows[0].uid, 1001);
-    assert_true(rows[1].used_card_us == 2.5);
+    assert_true(rows[1].used_gpu_us == 2.5);
     assert_int_equal(rows[1].stamp.boot_us, later(7).boot_us);
     assert_string_equal(rows[1].boot_id, BOOT_A);
     store_close(s);
@@ -344,18 +344,18 @@ static void age_is_told_by_the_clock_that_can_and_never_backwards(void **state)
     assert_int_equal(usage_age_us(&row, set_back, BOOT_B), 0);
 }
 
-#define STORY(name) cmocka_unit_test_setup_teardown(name, make_folder, remove_folder)
+#define STORY(name) cmocka_unit_test_setup_teardown(name, make_dir, remove_dir)
 
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        STORY(a_card_keeps_its_ordinal_wherever_it_is_put),
-        STORY(a_card_without_a_reset_is_remembered_until_the_next_boot),
-        STORY(pool_mode_and_quarantine_are_kept_when_the_card_is_seen_again),
-        STORY(a_card_without_a_uuid_is_refused),
+        STORY(a_gpu_keeps_its_ordinal_wherever_it_is_put),
+        STORY(a_gpu_without_a_reset_is_remembered_until_the_next_boot),
+        STORY(pool_mode_and_quarantine_are_kept_when_the_gpu_is_seen_again),
+        STORY(a_gpu_without_a_uuid_is_refused),
         STORY(the_same_instance_cut_again_is_another_generation),
         STORY(slices_come_back_whole_and_in_order),
-        STORY(a_slice_of_a_card_never_seen_is_refused),
+        STORY(a_slice_of_a_gpu_never_seen_is_refused),
         STORY(a_journal_tells_what_was_sent_before_the_end),
         STORY(a_layout_has_a_journal_without_a_job),
         STORY(usage_is_replaced_and_keeps_its_stamp),

@@ -28,7 +28,7 @@ static int see(const struct job_row *row, void *arg)
     (void)snprintf(seen->name, sizeof seen->name, "%s", row->name);
     (void)snprintf(seen->reason, sizeof seen->reason, "%s", row->reason);
     AUTO(text) struct text t = TEXT_INIT;
-    place_add_text(&t, &row->last.place);
+    placement_add_text(&t, &row->last.place);
     (void)snprintf(seen->place, sizeof seen->place, "%s", t.buf);
     return 0;
 }
@@ -40,11 +40,11 @@ static struct seen look(struct store *s, struct job_query q)
     return seen;
 }
 
-static void make_place(struct place *p)
+static void make_place(struct placement *p)
 {
-    *p = (struct place){ .items = NULL };
-    struct placed *item = place_add(p);
-    strcpy(item->card_uuid, "GPU-1");
+    *p = (struct placement){ .items = NULL };
+    struct placement_item *item = placement_add(p);
+    strcpy(item->gpu_uuid, "GPU-1");
     strcpy(item->profile, "2g.20gb");
     item->profile_id = 14;
     item->start = 4;
@@ -77,7 +77,7 @@ static void a_job_comes_back_as_it_was_submitted(void **state)
     assert_int_equal(seen.row.submit_wall_us, noon.wall_us);
     assert_string_equal(seen.row.request.profile, "2g.20gb");
     assert_int_equal(seen.row.request.count, 2);
-    assert_string_equal(seen.row.request.card, "a100");
+    assert_string_equal(seen.row.request.gpu, "a100");
     assert_int_equal(seen.row.last.attempt, 0);
 
     AUTO(job_spec) struct job_spec spec = { .name = NULL };
@@ -120,9 +120,9 @@ static void a_number_that_is_in_use_elsewhere_is_left_out(void **state)
     (void)state;
     struct store *s = open_store();
     ok(store_begin(s, &err));
-    ok(store_reserve_job(s, 41, &err));
+    ok(store_reserve_job_ids(s, 41, &err));
     assert_int_equal(add_job(s, "a"), 42);
-    ok(store_reserve_job(s, 7, &err));
+    ok(store_reserve_job_ids(s, 7, &err));
     assert_int_equal(add_job(s, "b"), 43);
     ok(store_commit(s, &err));
     store_close(s);
@@ -148,7 +148,7 @@ static void an_attempt_is_kept_from_place_to_exit(void **state)
 {
     (void)state;
     struct store *s = open_store();
-    struct place place;
+    struct placement place;
     struct job_exit exit = { .kind = EXIT_CODE, .value = 3, .text = "said no" };
     ok(store_begin(s, &err));
     uint64_t id = add_job(s, "train");
@@ -158,14 +158,14 @@ static void an_attempt_is_kept_from_place_to_exit(void **state)
     place.items[0].gi = 3;
     place.items[0].ci = 0;
     place.items[0].generation = 7;
-    ok(store_set_place(s, id, 1, &place, &err));
+    ok(store_set_placement(s, id, 1, &place, &err));
     ok(store_attempt_started(s, id, 1, later(2 * CLOCK_SECOND), &err));
     struct attempt_samples samples = { .mem_peak_bytes = 5, .load_sum = 70, .load_count = 2 };
-    samples.looked_boot_us = later(5 * CLOCK_SECOND).boot_us;
-    samples.seen_card_us = 750000.5;
-    samples.idle_card_us = 250000.25;
-    samples.measured_card_us = 500000;
-    samples.busy_card_us = 0.125;
+    samples.sampled_boot_us = later(5 * CLOCK_SECOND).boot_us;
+    samples.seen_gpu_us = 750000.5;
+    samples.idle_gpu_us = 250000.25;
+    samples.measured_gpu_us = 500000;
+    samples.busy_gpu_us = 0.125;
     ok(store_set_samples(s, id, 1, &samples, &err));
     struct attempt_fault fault = { .boot_us = later(6 * CLOCK_SECOND).boot_us, .xid = 94 };
     ok(store_set_fault(s, id, 1, &fault, &err));
@@ -174,11 +174,11 @@ static void an_attempt_is_kept_from_place_to_exit(void **state)
     assert_int_equal(seen.row.last.samples.mem_peak_bytes, 5);
     assert_int_equal(seen.row.last.samples.load_sum, 70);
     assert_int_equal(seen.row.last.samples.load_count, 2);
-    assert_int_equal(seen.row.last.samples.looked_boot_us, later(5 * CLOCK_SECOND).boot_us);
-    assert_true(seen.row.last.samples.seen_card_us == 750000.5);
-    assert_true(seen.row.last.samples.idle_card_us == 250000.25);
-    assert_true(seen.row.last.samples.measured_card_us == 500000);
-    assert_true(seen.row.last.samples.busy_card_us == 0.125);
+    assert_int_equal(seen.row.last.samples.sampled_boot_us, later(5 * CLOCK_SECOND).boot_us);
+    assert_true(seen.row.last.samples.seen_gpu_us == 750000.5);
+    assert_true(seen.row.last.samples.idle_gpu_us == 250000.25);
+    assert_true(seen.row.last.samples.measured_gpu_us == 500000);
+    assert_true(seen.row.last.samples.busy_gpu_us == 0.125);
     assert_int_equal(seen.row.last.fault.boot_us, later(6 * CLOCK_SECOND).boot_us);
     assert_int_equal(seen.row.last.fault.xid, 94);
     assert_int_equal(seen.row.verdict, JOB_FAILED);
@@ -203,7 +203,7 @@ static void an_attempt_is_kept_from_place_to_exit(void **state)
     assert_int_equal(a->exit.value, 3);
     assert_string_equal(a->exit.text, "said no");
     assert_int_equal(a->charge_ppm_us, 12345);
-    place_done(&place);
+    placement_done(&place);
     store_close(s);
 }
 
@@ -211,16 +211,16 @@ static void an_attempt_that_a_reboot_ended_has_no_boot_time_of_its_end(void **st
 {
     (void)state;
     struct store *s = open_store();
-    struct place place;
+    struct placement place;
     struct job_exit exit = { .kind = EXIT_LOST };
     make_place(&place);
     ok(store_begin(s, &err));
     uint64_t id = add_job(s, "train");
     ok(store_add_attempt(s, id, 1, &place, noon, &err));
     ok(store_commit(s, &err));
-    place_done(&place);
+    placement_done(&place);
     store_close(s);
-    ok(store_open(folder, BOOT_B, &s, &err));
+    ok(store_open(directory, BOOT_B, &s, &err));
     ok(store_begin(s, &err));
     ok(store_end_attempt(s, id, 1, JOB_LOST, &exit, 5, later(CLOCK_HOUR), &err));
     ok(store_commit(s, &err));
@@ -242,7 +242,7 @@ static void attempts_are_numbered_without_a_gap(void **state)
 {
     (void)state;
     struct store *s = open_store();
-    struct place none = { .items = NULL };
+    struct placement none = { .items = NULL };
     ok(store_begin(s, &err));
     uint64_t id = add_job(s, "train");
     assert_int_equal(store_add_attempt(s, id, 2, &none, noon, &err), -EINVAL);
@@ -402,7 +402,7 @@ static void a_callback_may_walk_the_same_rows(void **state)
     store_close(s);
 }
 
-#define STORY(name) cmocka_unit_test_setup_teardown(name, make_folder, remove_folder)
+#define STORY(name) cmocka_unit_test_setup_teardown(name, make_dir, remove_dir)
 
 int main(void)
 {

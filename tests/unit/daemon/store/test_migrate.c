@@ -21,7 +21,7 @@ static const char *const history[] = {
 static sqlite3 *open_db(void)
 {
     sqlite3 *db = NULL;
-    auto_free char *path = text_fmt("%s/divvy.db", folder);
+    auto_free char *path = text_fmt("%s/divvy.db", directory);
     assert_int_equal(sqlite3_open(path, &db), SQLITE_OK);
     return db;
 }
@@ -35,7 +35,7 @@ static int64_t number(sqlite3 *db, const char *sql)
 
 static size_t backups(glob_t *g)
 {
-    auto_free char *pattern = text_fmt("%s/backup/*", folder);
+    auto_free char *pattern = text_fmt("%s/backup/*", directory);
     memset(g, 0, sizeof *g);
     return glob(pattern, 0, NULL, g) == 0 ? g->gl_pathc : 0;
 }
@@ -52,11 +52,11 @@ static void an_empty_store_gets_every_version_and_no_backup(void **state)
 {
     (void)state;
     sqlite3 *db = open_db();
-    ok(migrate(db, folder, "store", history, 2, &err));
+    ok(migrate(db, directory, "store", history, 2, &err));
     assert_int_equal(number(db, "PRAGMA user_version"), 2);
     assert_int_equal(number(db, "SELECT year FROM songs"), 1965);
     assert_int_equal(count_backups(), 0);
-    ok(migrate(db, folder, "store", history, 2, &err));
+    ok(migrate(db, directory, "store", history, 2, &err));
     assert_int_equal(count_backups(), 0);
     sqlite3_close(db);
 }
@@ -66,8 +66,8 @@ static void an_older_store_is_backed_up_and_brought_forward(void **state)
     (void)state;
     glob_t g;
     sqlite3 *db = open_db(), *old = NULL;
-    ok(migrate(db, folder, "store", history, 1, &err));
-    ok(migrate(db, folder, "store", history, 2, &err));
+    ok(migrate(db, directory, "store", history, 1, &err));
+    ok(migrate(db, directory, "store", history, 2, &err));
     assert_int_equal(number(db, "PRAGMA user_version"), 2);
     assert_int_equal(backups(&g), 1);
     assert_int_equal(sqlite3_open(g.gl_pathv[0], &old), SQLITE_OK);
@@ -83,8 +83,8 @@ static void a_migration_that_fails_changes_nothing(void **state)
 {
     (void)state;
     sqlite3 *db = open_db();
-    ok(migrate(db, folder, "store", history, 2, &err));
-    assert_true(migrate(db, folder, "store", history, 3, &err) < 0);
+    ok(migrate(db, directory, "store", history, 2, &err));
+    assert_true(migrate(db, directory, "store", history, 3, &err) < 0);
     assert_non_null(strstr(err.text, "version 3"));
     assert_int_equal(number(db, "PRAGMA user_version"), 2);
     assert_int_equal(number(db, "SELECT count(*) FROM sqlite_schema WHERE name = 'singers'"), 0);
@@ -97,9 +97,9 @@ static void the_last_three_backups_are_kept(void **state)
     (void)state;
     glob_t g;
     sqlite3 *db = open_db();
-    ok(migrate(db, folder, "store", history, 1, &err));
+    ok(migrate(db, directory, "store", history, 1, &err));
     for (int i = 0; i < 5; i++) {
-        ok(migrate(db, folder, "store", history, 2, &err));
+        ok(migrate(db, directory, "store", history, 2, &err));
         ok(db_run(db, "store",
                   "PRAGMA user_version = 1; CREATE TABLE kept AS SELECT name FROM songs;"
                   " DROP TABLE songs; ALTER TABLE kept RENAME TO songs;",
@@ -122,7 +122,7 @@ static void a_store_from_the_future_is_refused(void **state)
     ok(db_run(s->db, s->path, "PRAGMA user_version = 99", &err));
     store_close(s);
     s = NULL;
-    assert_int_equal(store_open(folder, BOOT_A, &s, &err), -EPROTO);
+    assert_int_equal(store_open(directory, BOOT_A, &s, &err), -EPROTO);
     assert_null(s);
     assert_non_null(strstr(err.text, "newer Divvy"));
     assert_non_null(strstr(err.text, "store version 99"));
@@ -210,7 +210,7 @@ static void a_value_of_another_type_is_refused_in_every_column(void **state)
 static void make_first_version(void)
 {
     sqlite3 *db = open_db();
-    ok(migrate(db, folder, "store", store_migrations, 1, &err));
+    ok(migrate(db, directory, "store", store_migrations, 1, &err));
     ok(db_run(db, "store",
               "INSERT INTO boots (boot_id) VALUES ('" BOOT_A "');"
               "INSERT INTO jobs (uid, gid, user, account, name, request, limit_us, state,"
@@ -226,12 +226,12 @@ static int is_as_it_was(const struct job_row *row, void *arg)
 {
     *(bool *)arg = true;
     assert_string_equal(row->user, "alice");
-    assert_int_equal(row->request.kind, REQUEST_CARDS);
+    assert_int_equal(row->request.kind, REQUEST_GPUS);
     assert_int_equal(row->request.count, 2);
-    assert_string_equal(row->request.card, "");
+    assert_string_equal(row->request.gpu, "");
     assert_int_equal(row->last.samples.mem_peak_bytes, 7);
-    assert_true(row->last.samples.seen_card_us == 0);
-    assert_int_equal(row->last.samples.looked_boot_us, 0);
+    assert_true(row->last.samples.seen_gpu_us == 0);
+    assert_int_equal(row->last.samples.sampled_boot_us, 0);
     assert_int_equal(row->last.fault.boot_us, 0);
     return 0;
 }
@@ -249,7 +249,7 @@ static void jobs_of_the_first_version_are_read_as_they_were(void **state)
     store_close(s);
 }
 
-#define STORY(name) cmocka_unit_test_setup_teardown(name, make_folder, remove_folder)
+#define STORY(name) cmocka_unit_test_setup_teardown(name, make_dir, remove_dir)
 
 int main(void)
 {

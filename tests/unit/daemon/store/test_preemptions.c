@@ -39,8 +39,8 @@ static void each_attempt_counts_once_and_the_last_is_told(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup_teardown(each_attempt_counts_once_and_the_last_is_told, make_folder,
-                                        remove_folder),
+        cmocka_unit_test_setup_teardown(each_attempt_counts_once_and_the_last_is_told, make_dir,
+                                        remove_dir),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

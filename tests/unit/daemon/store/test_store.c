@@ -59,9 +59,9 @@ static void what_was_not_committed_is_not_there(void **state)
     char *value = NULL;
     ok(store_begin(s, &err));
     ok(store_set_meta(s, "colour", "green", &err));
-    assert_true(store_is_open(s));
+    assert_true(store_in_transaction(s));
     store_rollback(s);
-    assert_false(store_is_open(s));
+    assert_false(store_in_transaction(s));
     ok(store_meta(s, "colour", &value, &err));
     assert_null(value);
     store_close(s);
@@ -74,7 +74,7 @@ static void nobody_else_may_read_the_file(void **state)
     struct store *s = open_store();
     static const char *const names[] = { "divvy.db", "divvy.db-wal", "divvy.lock" };
     for (size_t i = 0; i < 3; i++) {
-        auto_free char *path = text_fmt("%s/%s", folder, names[i]);
+        auto_free char *path = text_fmt("%s/%s", directory, names[i]);
         assert_int_equal(stat(path, &st), 0);
         assert_int_equal(st.st_mode & 0077, 0);
     }
@@ -90,8 +90,8 @@ static void a_second_one_is_refused_with_the_pid_of_the_first(void **state)
     pid_t child = fork();
     if (child == 0) {
         struct store *second = NULL;
-        int r = store_open(folder, BOOT_A, &second, &err);
-        _exit(r == -EBUSY && strstr(err.text, pid) && strstr(err.text, folder) ? 0 : 1);
+        int r = store_open(directory, BOOT_A, &second, &err);
+        _exit(r == -EBUSY && strstr(err.text, pid) && strstr(err.text, directory) ? 0 : 1);
     }
     int status = -1;
     assert_int_equal(waitpid(child, &status, 0), child);
@@ -106,7 +106,7 @@ static void a_closed_store_can_be_opened_by_another(void **state)
     pid_t child = fork();
     if (child == 0) {
         struct store *second = NULL;
-        _exit(store_open(folder, BOOT_A, &second, &err) == 0 ? 0 : 1);
+        _exit(store_open(directory, BOOT_A, &second, &err) == 0 ? 0 : 1);
     }
     int status = -1;
     assert_int_equal(waitpid(child, &status, 0), child);
@@ -115,7 +115,7 @@ static void a_closed_store_can_be_opened_by_another(void **state)
 
 static void write_file(const char *name, const char *data, size_t len)
 {
-    auto_free char *path = text_fmt("%s/%s", folder, name);
+    auto_free char *path = text_fmt("%s/%s", directory, name);
     auto_close int fd = open(path, O_WRONLY | O_CREAT | O_TRUNC, 0600);
     assert_true(fd >= 0);
     assert_int_equal(file_write_all(fd, data, len, &err), 0);
@@ -124,7 +124,7 @@ static void write_file(const char *name, const char *data, size_t len)
 static char *read_store_file(size_t *ret_len)
 {
     char *data = NULL;
-    auto_free char *path = text_fmt("%s/divvy.db", folder);
+    auto_free char *path = text_fmt("%s/divvy.db", directory);
     assert_int_equal(file_read(AT_FDCWD, path, 1 << 24, &data, ret_len, &err), 0);
     return data;
 }
@@ -135,7 +135,7 @@ static void a_file_that_is_no_database_is_refused_and_left_alone(void **state)
     static const char letter[] = "Dear diary, this is not a database at all, and long enough.";
     struct store *s = NULL;
     write_file("divvy.db", letter, sizeof letter);
-    assert_int_equal(store_open(folder, BOOT_A, &s, &err), -EILSEQ);
+    assert_int_equal(store_open(directory, BOOT_A, &s, &err), -EILSEQ);
     assert_non_null(strstr(err.text, "damaged"));
     assert_non_null(strstr(err.text, "backup/"));
     size_t len;
@@ -149,12 +149,12 @@ static void a_store_that_was_cut_to_nothing_is_refused(void **state)
 {
     (void)state;
     struct store *s;
-    auto_free char *path = text_fmt("%s/divvy.db", folder);
+    auto_free char *path = text_fmt("%s/divvy.db", directory);
     for (off_t size = 0; size < 512; size += 511) {
-        ok(store_open(folder, BOOT_A, &s, &err));
+        ok(store_open(directory, BOOT_A, &s, &err));
         store_close(s);
         assert_int_equal(truncate(path, size), 0);
-        assert_int_equal(store_open(folder, BOOT_A, &s, &err), -EILSEQ);
+        assert_int_equal(store_open(directory, BOOT_A, &s, &err), -EILSEQ);
         assert_non_null(strstr(err.text, "backup/"));
         assert_int_equal(unlink(path), 0); /* as it says: an empty store */
     }
@@ -175,7 +175,7 @@ static void a_damaged_store_is_refused_and_left_alone(void **state)
     for (size_t page = 8; page < 20; page++)
         memset(data + page * 4096, 0x5a, 4096);
     write_file("divvy.db", data, len);
-    assert_int_equal(store_open(folder, BOOT_A, &s, &err), -EILSEQ);
+    assert_int_equal(store_open(directory, BOOT_A, &s, &err), -EILSEQ);
     assert_non_null(strstr(err.text, "damaged"));
     auto_free char *after = read_store_file(&len_after);
     assert_int_equal(len, len_after);
@@ -187,11 +187,11 @@ static void another_programs_database_is_refused(void **state)
     (void)state;
     sqlite3 *db = NULL;
     struct store *s = NULL;
-    auto_free char *path = text_fmt("%s/divvy.db", folder);
+    auto_free char *path = text_fmt("%s/divvy.db", directory);
     assert_int_equal(sqlite3_open(path, &db), SQLITE_OK);
     assert_int_equal(sqlite3_exec(db, "CREATE TABLE songs (name)", NULL, NULL, NULL), SQLITE_OK);
     assert_int_equal(sqlite3_close(db), SQLITE_OK);
-    assert_int_equal(store_open(folder, BOOT_A, &s, &err), -EPROTO);
+    assert_int_equal(store_open(directory, BOOT_A, &s, &err), -EPROTO);
     assert_non_null(strstr(err.text, "another program's"));
 }
 
@@ -201,7 +201,7 @@ static void a_store_of_a_newer_sqlite_is_not_called_damaged(void **state)
     (void)state;
     sqlite3 *db = NULL;
     struct store *s = open_store();
-    auto_free char *path = text_fmt("%s/divvy.db", folder);
+    auto_free char *path = text_fmt("%s/divvy.db", directory);
     store_close(s);
     assert_int_equal(sqlite3_open(path, &db), SQLITE_OK);
     assert_int_equal(sqlite3_exec(db,
@@ -210,7 +210,7 @@ static void a_store_of_a_newer_sqlite_is_not_called_damaged(void **state)
                                   NULL, NULL, NULL),
                      SQLITE_OK);
     assert_int_equal(sqlite3_close(db), SQLITE_OK);
-    assert_int_equal(store_open(folder, BOOT_A, &s, &err), -EPROTO);
+    assert_int_equal(store_open(directory, BOOT_A, &s, &err), -EPROTO);
     assert_non_null(strstr(err.text, "newer SQLite"));
     assert_null(strstr(err.text, "damaged"));
 }
@@ -236,9 +236,9 @@ static void a_full_disk_undoes_the_turn_and_the_store_goes_on(void **state)
     assert_int_equal(store_set_meta(s, "big", big, &err), -ENOSPC);
     assert_non_null(strstr(err.text, "no room left"));
     assert_int_equal(store_set_meta(s, "small", "second", &err), -ENOSPC);
-    assert_true(store_is_open(s));
+    assert_true(store_in_transaction(s));
     assert_int_equal(store_commit(s, &err), -ENOSPC);
-    assert_false(store_is_open(s));
+    assert_false(store_in_transaction(s));
     ok(store_meta(s, "small", &value, &err));
     assert_null(value);
 
@@ -270,7 +270,7 @@ static bool mount_small(void)
 {
     return geteuid() == 0 && unshare(CLONE_NEWNS) == 0 &&
            mount("none", "/", NULL, MS_REC | MS_PRIVATE, NULL) == 0 &&
-           mount("tmpfs", folder, "tmpfs", 0, "size=1m") == 0;
+           mount("tmpfs", directory, "tmpfs", 0, "size=1m") == 0;
 }
 
 static void fill_up(const char *path)
@@ -293,7 +293,7 @@ static void reserved_space_lasts_through_checkpoints_on_a_full_disk(void **state
     struct store *s = open_store();
     store_reserve_space(s);
     for (int i = 0; i < 600; i++) { /* ten times the log's size, and the database grows */
-        auto_free char *key = text_fmt("key%d", i), *ballast = text_fmt("%s/%s", folder, key);
+        auto_free char *key = text_fmt("key%d", i), *ballast = text_fmt("%s/%s", directory, key);
         fill_up(ballast);
         ok(store_begin(s, &err));
         ok(store_set_meta(s, key, "a value", &err));
@@ -301,7 +301,7 @@ static void reserved_space_lasts_through_checkpoints_on_a_full_disk(void **state
     }
     store_close(s);
     store_close(open_store());
-    assert_int_equal(umount(folder), 0);
+    assert_int_equal(umount(directory), 0);
 }
 
 static void a_full_file_system_undoes_the_turn_and_the_store_goes_on(void **state)
@@ -311,7 +311,7 @@ static void a_full_file_system_undoes_the_turn_and_the_store_goes_on(void **stat
         print_message("# needs root\n");
         skip();
     }
-    auto_free char *ballast = text_fmt("%s/ballast", folder);
+    auto_free char *ballast = text_fmt("%s/ballast", directory);
     auto_free char *value = NULL;
     auto_free char *big = mem_new(100000);
     memset(big, 'x', 99999);
@@ -333,10 +333,10 @@ static void a_full_file_system_undoes_the_turn_and_the_store_goes_on(void **stat
     ok(store_meta(s, "big", &value, &err));
     assert_string_equal(value, big);
     store_close(s);
-    assert_int_equal(umount(folder), 0);
+    assert_int_equal(umount(directory), 0);
 }
 
-#define STORY(name) cmocka_unit_test_setup_teardown(name, make_folder, remove_folder)
+#define STORY(name) cmocka_unit_test_setup_teardown(name, make_dir, remove_dir)
 
 int main(void)
 {

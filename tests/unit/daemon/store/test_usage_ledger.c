@@ -70,9 +70,9 @@ static void lines_add_up_and_most_held_goes_first(void **state)
 {
     (void)state; /* unused */
     AUTO(ledger) struct ledger l = LEDGER_INIT;
-    ledger_book(&l, "alice", &(struct held){ .parts = 1, .held = HOUR, .seen = HOUR });
-    ledger_book(&l, "bob", &(struct held){ .parts = 1, .held = 3 * HOUR });
-    ledger_book(&l, "alice", &(struct held){ .held = HOUR, .idle = HOUR / 2 });
+    ledger_add_usage(&l, "alice", &(struct usage_totals){ .parts = 1, .held = HOUR, .seen = HOUR });
+    ledger_add_usage(&l, "bob", &(struct usage_totals){ .parts = 1, .held = 3 * HOUR });
+    ledger_add_usage(&l, "alice", &(struct usage_totals){ .held = HOUR, .idle = HOUR / 2 });
     ledger_sort(&l);
     assert_int_equal(l.count, 2);
     assert_string_equal(l.lines[0]->key, "bob");
@@ -85,13 +85,15 @@ static void what_was_not_seen_is_null(void **state)
 {
     (void)state; /* unused */
     AUTO(ledger)
-    struct ledger l = { .by = LEDGER_BY_CARD, .from_day = 20261101, .to_day = 20261201 };
+    struct ledger l = { .by = LEDGER_BY_GPU, .from_day = 20261101, .to_day = 20261201 };
     AUTO(ledger) struct ledger back = LEDGER_INIT;
     struct err e = ERR_INIT;
-    ledger_book(&l, "gpu0", &(struct held){ .parts = 2, .held = 1.5 * HOUR });
-    ledger_book(&l, "gpu1", &(struct held){ .held = HOUR, .seen = HOUR, .idle = HOUR / 4 });
-    ledger_book(&l, "gpu2", &(struct held){ .held = HOUR / 2, .measured = HOUR, .busy = HOUR / 8 });
-    ledger_book(&l, "gpu3", &(struct held){ .outside = 4 * HOUR });
+    ledger_add_usage(&l, "gpu0", &(struct usage_totals){ .parts = 2, .held = 1.5 * HOUR });
+    ledger_add_usage(&l, "gpu1",
+                     &(struct usage_totals){ .held = HOUR, .seen = HOUR, .idle = HOUR / 4 });
+    ledger_add_usage(
+        &l, "gpu2", &(struct usage_totals){ .held = HOUR / 2, .measured = HOUR, .busy = HOUR / 8 });
+    ledger_add_usage(&l, "gpu3", &(struct usage_totals){ .outside = 4 * HOUR });
     auto_json json_t *j = ledger_to_json(&l);
     json_t *lines = json_object_get(j, "lines");
     assert_true(json_is_null(json_object_get(json_array_get(lines, 0), "idle_card_hours")));
@@ -103,7 +105,7 @@ static void what_was_not_seen_is_null(void **state)
     assert_string_equal(json_string_value(json_object_get(j, "to")), "2026-12-01");
     assert_int_equal(ledger_from_json(j, &back, &e), 0);
     assert_int_equal(back.count, 4);
-    assert_int_equal(back.by, LEDGER_BY_CARD);
+    assert_int_equal(back.by, LEDGER_BY_GPU);
     assert_true(back.lines[3]->sum.outside == 4 * HOUR && back.lines[3]->sum.held == 0);
     assert_true(back.lines[0]->sum.held == 1.5 * HOUR);
     assert_true(back.lines[2]->sum.measured == HOUR && back.lines[2]->sum.busy == HOUR / 8);
@@ -113,18 +115,18 @@ static void what_was_not_seen_is_null(void **state)
 
 /* ---- in the store ---- */
 
-static void book(struct store *s, int32_t day, const char *user, const char *card, double hours)
+static void book(struct store *s, int32_t day, const char *user, const char *gpu, double hours)
 {
     struct err e = ERR_INIT;
-    struct ledger_place where = {
-        .day = day, .user = user, .account = "lab", .profile = "2g.20gb", .card = card
+    struct ledger_key where = {
+        .day = day, .user = user, .account = "lab", .profile = "2g.20gb", .gpu = gpu
     };
-    struct held h = { .parts = 1,
-                      .held = hours * HOUR,
-                      .measured = hours * HOUR,
-                      .busy = hours * HOUR / 2,
-                      .outside = hours * HOUR * 3 };
-    assert_int_equal(store_book(s, &where, &h, &e), 0);
+    struct usage_totals h = { .parts = 1,
+                              .held = hours * HOUR,
+                              .measured = hours * HOUR,
+                              .busy = hours * HOUR / 2,
+                              .outside = hours * HOUR * 3 };
+    assert_int_equal(store_add_ledger_usage(s, &where, &h, &e), 0);
 }
 
 static void a_month_is_the_sum_of_its_days(void **state)
@@ -205,8 +207,8 @@ int main(void)
         cmocka_unit_test(days_and_months_are_read_exactly),
         cmocka_unit_test(lines_add_up_and_most_held_goes_first),
         cmocka_unit_test(what_was_not_seen_is_null),
-        cmocka_unit_test_setup_teardown(a_month_is_the_sum_of_its_days, make_folder, remove_folder),
-        cmocka_unit_test_setup_teardown(old_days_are_forgotten, make_folder, remove_folder),
+        cmocka_unit_test_setup_teardown(a_month_is_the_sum_of_its_days, make_dir, remove_dir),
+        cmocka_unit_test_setup_teardown(old_days_are_forgotten, make_dir, remove_dir),
     };
     return cmocka_run_group_tests_name("ledger", tests, NULL, NULL);
 }

@@ -24,40 +24,40 @@ enum { ROOT = 0, GDM = 120, ALICE = 1001, BERT };
 static void whoever_accounts_for_it_makes_it_none(void **state)
 {
     (void)state;
-    struct process_sight s = { .uid = ALICE };
-    assert_int_equal(process_whose(&s), WHOSE_STRANGER);
+    struct process_observation s = { .uid = ALICE };
+    assert_int_equal(process_class(&s), PROCESS_CLASS_UNMANAGED);
     s.expected = true;
-    assert_int_equal(process_whose(&s), WHOSE_EXPECTED);
+    assert_int_equal(process_class(&s), PROCESS_CLASS_EXPECTED);
     s.scheduled = true;
-    assert_int_equal(process_whose(&s), WHOSE_SCHEDULER);
+    assert_int_equal(process_class(&s), PROCESS_CLASS_SCHEDULER);
     s.leased = true;
-    assert_int_equal(process_whose(&s), WHOSE_LEASE);
+    assert_int_equal(process_class(&s), PROCESS_CLASS_LEASE);
     s.of_job = true;
-    assert_int_equal(process_whose(&s), WHOSE_JOB);
+    assert_int_equal(process_class(&s), PROCESS_CLASS_JOB);
 }
 
 static void jobs_run_beside_what_leaves_them_room(void **state)
 {
     (void)state;
-    assert_int_equal(process_standing(WHOSE_STRANGER, false), STANDING_STRANGER);
-    assert_int_equal(process_standing(WHOSE_SERVICE, true), STANDING_BESIDE);
-    assert_int_equal(process_standing(WHOSE_EXPECTED, false), STANDING_BESIDE);
-    assert_int_equal(process_standing(WHOSE_EXPECTED, true), STANDING_KNOWN);
-    assert_int_equal(process_standing(WHOSE_LEASE, false), STANDING_KNOWN);
+    assert_int_equal(process_standing(PROCESS_CLASS_UNMANAGED, false), OWNERSHIP_UNMANAGED);
+    assert_int_equal(process_standing(PROCESS_CLASS_SERVICE, true), OWNERSHIP_EXEMPT);
+    assert_int_equal(process_standing(PROCESS_CLASS_EXPECTED, false), OWNERSHIP_EXEMPT);
+    assert_int_equal(process_standing(PROCESS_CLASS_EXPECTED, true), OWNERSHIP_MANAGED);
+    assert_int_equal(process_standing(PROCESS_CLASS_LEASE, false), OWNERSHIP_MANAGED);
 }
 
 /* Anybody can call his program Xorg; one that only draws is a display all the same. */
 static void a_name_alone_makes_no_service(void **state)
 {
     (void)state;
-    struct process_sight s = { .uid = ALICE, .service = true };
-    assert_int_equal(process_whose(&s), WHOSE_STRANGER);
+    struct process_observation s = { .uid = ALICE, .service = true };
+    assert_int_equal(process_class(&s), PROCESS_CLASS_UNMANAGED);
     s.graphics = true;
-    assert_int_equal(process_whose(&s), WHOSE_SERVICE);
-    s = (struct process_sight){ .uid = GDM, .service = true, .leased = true };
-    assert_int_equal(process_whose(&s), WHOSE_SERVICE);
-    s = (struct process_sight){ .uid = ROOT };
-    assert_int_equal(process_whose(&s), WHOSE_STRANGER);
+    assert_int_equal(process_class(&s), PROCESS_CLASS_SERVICE);
+    s = (struct process_observation){ .uid = GDM, .service = true, .leased = true };
+    assert_int_equal(process_class(&s), PROCESS_CLASS_SERVICE);
+    s = (struct process_observation){ .uid = ROOT };
+    assert_int_equal(process_class(&s), PROCESS_CLASS_UNMANAGED);
 }
 
 static void persons_have_numbers_of_their_own(void **state)
@@ -66,9 +66,9 @@ static void persons_have_numbers_of_their_own(void **state)
     const uid_t persons[] = { 1000, 1001, 60000, 100000 };
     const uid_t others[] = { 0, 999, 61184, 65519, 65534, (uid_t)-1 };
     for (size_t i = 0; i < sizeof persons / sizeof *persons; i++)
-        assert_true(is_persons(persons[i]));
+        assert_true(uid_is_regular_user(persons[i]));
     for (size_t i = 0; i < sizeof others / sizeof *others; i++)
-        assert_false(is_persons(others[i]));
+        assert_false(uid_is_regular_user(others[i]));
 }
 
 static void the_cgroup_tells_who_started_it(void **state)
@@ -94,68 +94,68 @@ static void the_cgroup_tells_who_started_it(void **state)
 static void the_kernel_tells_whose_a_process_is(void **state)
 {
     (void)state;
-    struct origin o;
+    struct process_origin o;
     pid_t pid = fork();
     if (pid == 0)
         _exit(0);
     siginfo_t ended;
     assert_int_equal(waitid(P_PID, (id_t)pid, &ended, WEXITED | WNOWAIT), 0);
     uint64_t start = jobdir_start_ticks(pid);
-    assert_true(origin_read(pid, start, &o)); /* a zombie may have a card still */
+    assert_true(process_origin_read(pid, start, &o)); /* a zombie may have a card still */
     assert_int_equal(o.uid, geteuid());
-    origin_done(&o);
-    assert_false(origin_read(pid, start + 1, &o)); /* its number came back */
+    process_origin_done(&o);
+    assert_false(process_origin_read(pid, start + 1, &o)); /* its number came back */
     assert_null(o.cgroups);
     (void)waitpid(pid, NULL, 0);
-    assert_false(origin_read(pid, start, &o));
+    assert_false(process_origin_read(pid, start, &o));
 }
 
 /* ---- what is due ---- */
 
-static void next_is(const struct stranger_sight *s, enum stranger_action what)
+static void next_is(const struct unmanaged_observation *s, enum unmanaged_action what)
 {
-    assert_int_equal(stranger_next(s), what);
+    assert_int_equal(unmanaged_next_action(s), what);
 }
 
 static void he_is_named_then_warned_then_ended(void **state)
 {
     (void)state;
-    struct stranger_sight s = {
+    struct unmanaged_observation s = {
         .warned_us = -1, .ended_us = -1, .after_us = 10, .kill_wait_us = 3
     };
-    next_is(&s, STRANGER_STAYS); /* his name is being asked for */
+    next_is(&s, UNMANAGED_KEEP); /* his name is being asked for */
     s.named = true;
-    next_is(&s, STRANGER_TELL);
+    next_is(&s, UNMANAGED_NOTIFY);
     s.told = true;
-    next_is(&s, STRANGER_STAYS);
+    next_is(&s, UNMANAGED_KEEP);
     s.may_end = true;
-    next_is(&s, STRANGER_WARN);
+    next_is(&s, UNMANAGED_WARN);
     s.warned_us = 9;
-    next_is(&s, STRANGER_STAYS);
+    next_is(&s, UNMANAGED_KEEP);
     s.warned_us = 10;
-    next_is(&s, STRANGER_TERM);
+    next_is(&s, UNMANAGED_TERM);
     s.ended_us = 2;
-    next_is(&s, STRANGER_STAYS);
+    next_is(&s, UNMANAGED_KEEP);
     s.ended_us = 3;
-    next_is(&s, STRANGER_KILL);
+    next_is(&s, UNMANAGED_KILL);
     s.killed = true;
-    next_is(&s, STRANGER_STAYS);
+    next_is(&s, UNMANAGED_KEEP);
 }
 
 /* ---- from one look to the next ---- */
 
-static struct visitors all;
-static const struct part gpu0 = { .kind = PART_CARD,
-                                  .gi = NOT_AN_INSTANCE,
-                                  .ci = NOT_AN_INSTANCE,
-                                  .card_uuid = "GPU-0",
-                                  .compute_ppm = 1000000,
-                                  .mem_ppm = 1000000 };
+static struct process_tracker all;
+static const struct allocation gpu0 = { .kind = ALLOCATION_GPU,
+                                        .gi = NOT_AN_INSTANCE,
+                                        .ci = NOT_AN_INSTANCE,
+                                        .gpu_uuid = "GPU-0",
+                                        .compute_ppm = 1000000,
+                                        .mem_ppm = 1000000 };
 
 static int forget(void **state)
 {
     (void)state;
-    visitors_done(&all);
+    process_tracker_done(&all);
     return 0;
 }
 
@@ -167,13 +167,13 @@ static struct gpu_process process(pid_t pid, uint64_t start, uid_t uid, const ch
 }
 
 /* One look at `second`, at a card with that process alone; NULL: with none. */
-static struct visitor *look(int64_t second, const struct gpu_process *p, int64_t began)
+static struct tracked_process *look(int64_t second, const struct gpu_process *p, int64_t began)
 {
-    struct visitor *v = NULL;
-    visitors_begin(&all);
+    struct tracked_process *v = NULL;
+    process_tracker_begin(&all);
     if (p)
-        v = visitors_meet(&all, &gpu0, p, began * CLOCK_SECOND, second * CLOCK_SECOND);
-    (void)visitors_end(&all, second * CLOCK_SECOND);
+        v = process_tracker_observe(&all, &gpu0, p, began * CLOCK_SECOND, second * CLOCK_SECOND);
+    (void)process_tracker_end(&all, second * CLOCK_SECOND);
     return v;
 }
 
@@ -181,7 +181,7 @@ static void he_pays_from_when_he_came(void **state)
 {
     (void)state;
     struct gpu_process p = process(7, 1, ALICE, "train"), q = process(8, 2, BERT, "train");
-    struct visitor *v = look(100, &p, 40);
+    struct tracked_process *v = look(100, &p, 40);
     assert_int_equal(v->since_us, 40 * CLOCK_SECOND); /* there when divvyd began to look */
     assert_int_equal(v->unpaid_us, 100 * CLOCK_SECOND);
     v = look(102, &p, 40);
@@ -200,18 +200,18 @@ static void a_number_that_came_back_is_another_process(void **state)
     (void)state;
     struct gpu_process p = process(7, 1, ALICE, "train"), q = process(7, 5, BERT, "other");
     look(100, &p, 40)->told_us = 1;
-    struct visitor *v = look(102, &q, 101);
+    struct tracked_process *v = look(102, &q, 101);
     assert_int_equal(v->told_us, 0);
     assert_int_equal(v->uid, BERT);
-    assert_true(visitor_is_stranger(v));
-    assert_false(visitor_is_stranger(all.list[0]));
+    assert_true(tracked_process_is_unmanaged(v));
+    assert_false(tracked_process_is_unmanaged(all.list[0]));
 }
 
 static void whoever_starts_it_again_is_told_nothing_new(void **state)
 {
     (void)state;
     struct gpu_process p = process(7, 1, ALICE, "train"), q = process(9, 5, ALICE, "train");
-    struct visitor *v = look(100, &p, 40);
+    struct tracked_process *v = look(100, &p, 40);
     v->told_us = v->warned_us = 100 * CLOCK_SECOND;
     v->ended_us = 101;
     (void)look(102, NULL, 0);
@@ -224,15 +224,15 @@ static void whoever_starts_it_again_is_told_nothing_new(void **state)
     assert_int_equal(all.count, 0);
 }
 
-static void a_card_that_is_silent_keeps_them(void **state)
+static void a_gpu_that_is_silent_keeps_them(void **state)
 {
     (void)state;
     struct gpu_process p = process(7, 1, ALICE, "train");
-    struct visitor *v = look(100, &p, 40);
-    visitors_begin(&all);
-    visitors_stay(&all, "GPU-0");
-    assert_false(visitors_end(&all, 102 * CLOCK_SECOND));
-    assert_true(visitor_is_stranger(v));
+    struct tracked_process *v = look(100, &p, 40);
+    process_tracker_begin(&all);
+    process_tracker_keep_gpu(&all, "GPU-0");
+    assert_false(process_tracker_end(&all, 102 * CLOCK_SECOND));
+    assert_true(tracked_process_is_unmanaged(v));
     assert_int_equal(v->seen_us, 100 * CLOCK_SECOND);
 }
 
@@ -247,108 +247,109 @@ static void the_next_divvyd_knows_them(void **state)
 {
     (void)state;
     struct gpu_process p = process(7, 1, ALICE, "train");
-    struct visitors next = { .list = NULL };
+    struct process_tracker next = { .list = NULL };
     look(100, &p, 40)->told_us = 5;
-    auto_json json_t *j = visitors_to_json(&all);
-    visitors_from_json(j, &next);
-    visitors_done(&all);
+    auto_json json_t *j = process_tracker_to_json(&all);
+    process_tracker_from_json(j, &next);
+    process_tracker_done(&all);
     all = next;
-    struct visitor *v = look(160, &p, 40);
+    struct tracked_process *v = look(160, &p, 40);
     assert_int_equal(all.count, 1);
     assert_int_equal(v->told_us, 5);
     assert_int_equal(v->unpaid_us, 100 * CLOCK_SECOND); /* while nobody looked, too */
-    visitors_done(&all);
+    process_tracker_done(&all);
     json_put_text(j, "boot", "another");
-    visitors_from_json(j, &all);
+    process_tracker_from_json(j, &all);
     assert_int_equal(all.count, 0);
 }
 
 /* ---- what they use, and what they keep from others ---- */
 
-static struct visitor *add(struct visitors *to, struct part part, uid_t uid, pid_t pid)
+static struct tracked_process *add(struct process_tracker *to, struct allocation part, uid_t uid,
+                                   pid_t pid)
 {
     struct gpu_process p = process(pid, 1, uid, "train");
-    return visitors_meet(to, &part, &p, 0, 10 * CLOCK_SECOND);
+    return process_tracker_observe(to, &part, &p, 0, 10 * CLOCK_SECOND);
 }
 
 static void several_users_of_a_part_share_it(void **state)
 {
     (void)state;
-    struct strangers s = { .booked_us = 0 };
-    struct daemon d = { .strangers = &s };
-    cards_open(&d, &turn_inventory);
+    struct unmanaged_state s = { .booked_us = 0 };
+    struct daemon d = { .unmanaged = &s };
+    gpus_open(&d, &daemon_inventory_callbacks);
     (void)add(&s.visitors, gpu0, ALICE, 7);
     (void)add(&s.visitors, gpu0, ALICE, 8);
     (void)add(&s.visitors, gpu0, BERT, 9);
     for (size_t i = 0; i < s.visitors.count; i++)
         s.visitors.list[i]->unpaid_us = 8 * CLOCK_SECOND;
-    strangers_charge(&d, 10 * CLOCK_SECOND);
+    unmanaged_charge(&d, 10 * CLOCK_SECOND);
     assert_int_equal(s.tab_count, 2);
     assert_true(s.tabs[0].used_us == 1e6 && s.tabs[1].used_us == 1e6);
     assert_int_equal(s.tabs[0].from_boot_us, 8 * CLOCK_SECOND);
-    s.visitors.list[2]->whose = WHOSE_LEASE;
-    strangers_charge(&d, 10 * CLOCK_SECOND);
+    s.visitors.list[2]->whose = PROCESS_CLASS_LEASE;
+    unmanaged_charge(&d, 10 * CLOCK_SECOND);
     assert_true(s.tabs[0].used_us == 3e6 && s.tabs[1].used_us == 1e6);
-    tabs_done(&s);
-    visitors_done(&s.visitors);
-    cards_close(&d);
+    unbilled_usage_done(&s);
+    process_tracker_done(&s.visitors);
+    gpus_close(&d);
 }
 
 static void his_slice_is_his_and_a_monitor_has_none(void **state)
 {
     (void)state;
     struct slice slices[3] = { { .gi = 3 }, { .gi = 4 }, { .gi = 5 } };
-    struct inventory_part parts[3] = { { .generation = 1 },
-                                       { .generation = 2 },
-                                       { .generation = 3 } };
-    struct inventory_card c = { .card = { .uuid = "GPU-0", .slices = slices, .slice_count = 3 },
-                                .slices = parts };
-    struct strangers s = { .booked_us = 0 };
-    struct daemon d = { .strangers = &s };
-    cards_open(&d, &turn_inventory);
-    *cards_inventory(&d) = (struct inventory){ .cards = &c, .card_count = 1 };
-    struct part part = { .kind = PART_SLICE, .card_uuid = "GPU-0", .gi = 3 };
+    struct inventory_allocation parts[3] = { { .generation = 1 },
+                                             { .generation = 2 },
+                                             { .generation = 3 } };
+    struct inventory_gpu c = { .gpu = { .uuid = "GPU-0", .slices = slices, .slice_count = 3 },
+                               .slices = parts };
+    struct unmanaged_state s = { .booked_us = 0 };
+    struct daemon d = { .unmanaged = &s };
+    gpus_open(&d, &daemon_inventory_callbacks);
+    *gpus_cached_inventory(&d) = (struct inventory){ .gpus = &c, .gpu_count = 1 };
+    struct allocation part = { .kind = ALLOCATION_SLICE, .gpu_uuid = "GPU-0", .gi = 3 };
     (void)add(&s.visitors, part, ALICE, 7);
     part.gi = 4;
-    add(&s.visitors, part, ROOT, 8)->whose = WHOSE_SERVICE;
-    strangers_hold(&d);
-    assert_int_equal(parts[0].holder.kind, HOLDER_STRANGER);
+    add(&s.visitors, part, ROOT, 8)->whose = PROCESS_CLASS_SERVICE;
+    unmanaged_mark_allocations(&d);
+    assert_int_equal(parts[0].holder.kind, HOLDER_UNMANAGED);
     assert_int_equal(parts[0].holder.pid, 7);
     assert_int_equal(parts[1].holder.kind, HOLDER_NOBODY);
     assert_true(parts[1].in_use); /* it cannot be destroyed under him */
     assert_int_equal(parts[2].holder.kind, HOLDER_NOBODY);
     assert_int_equal(c.holder.kind, HOLDER_NOBODY);
-    visitors_done(&s.visitors);
-    cards_close(&d);
+    process_tracker_done(&s.visitors);
+    gpus_close(&d);
 }
 
 static void windows_and_mps_servers_are_tolerated_while_small(void **state)
 {
     (void)state;
-    struct process_sight window = { .uid = ALICE, .graphics = true };
-    struct process_sight mps = { .uid = ALICE, .mps_server = true };
-    struct process_sight compute = { .uid = ALICE, .small = true };
-    assert_int_equal(process_whose(&window), WHOSE_STRANGER);
-    assert_int_equal(process_whose(&mps), WHOSE_STRANGER);
-    assert_int_equal(process_whose(&compute), WHOSE_STRANGER);
+    struct process_observation window = { .uid = ALICE, .graphics = true };
+    struct process_observation mps = { .uid = ALICE, .mps_server = true };
+    struct process_observation compute = { .uid = ALICE, .small = true };
+    assert_int_equal(process_class(&window), PROCESS_CLASS_UNMANAGED);
+    assert_int_equal(process_class(&mps), PROCESS_CLASS_UNMANAGED);
+    assert_int_equal(process_class(&compute), PROCESS_CLASS_UNMANAGED);
     window.small = mps.small = true;
-    assert_int_equal(process_whose(&window), WHOSE_SERVICE);
-    assert_int_equal(process_whose(&mps), WHOSE_SERVICE);
+    assert_int_equal(process_class(&window), PROCESS_CLASS_SERVICE);
+    assert_int_equal(process_class(&mps), PROCESS_CLASS_SERVICE);
     window.leased = true;
-    assert_int_equal(process_whose(&window), WHOSE_LEASE);
+    assert_int_equal(process_class(&window), PROCESS_CLASS_LEASE);
 }
 
 static void a_lease_excludes_only_known_other_users(void **state)
 {
     (void)state;
-    struct lease_order l = { .kind = LEASE_BY_HAND, .uid = ALICE };
+    struct lease_request l = { .kind = LEASE_KIND_MANUAL, .uid = ALICE };
     assert_true(lease_admits(&l, ALICE, false));
     assert_true(lease_admits(&l, ROOT, false));
     assert_true(lease_admits(&l, (uid_t)-1, false));
     assert_true(lease_admits(&l, BERT, true));
     assert_false(lease_admits(&l, BERT, false));
     assert_false(lease_admits(&l, GDM, false));
-    l = (struct lease_order){ .kind = "vm", .uid = ALICE };
+    l = (struct lease_request){ .kind = "vm", .uid = ALICE };
     assert_true(lease_admits(&l, GDM, false));
     assert_false(lease_admits(&l, BERT, false));
     l.uid = (uid_t)-1;
@@ -368,7 +369,7 @@ int main(void)
         cmocka_unit_test_teardown(he_pays_from_when_he_came, forget),
         cmocka_unit_test_teardown(a_number_that_came_back_is_another_process, forget),
         cmocka_unit_test_teardown(whoever_starts_it_again_is_told_nothing_new, forget),
-        cmocka_unit_test_teardown(a_card_that_is_silent_keeps_them, forget),
+        cmocka_unit_test_teardown(a_gpu_that_is_silent_keeps_them, forget),
         cmocka_unit_test_teardown(a_name_harms_no_terminal, forget),
         cmocka_unit_test_teardown(the_next_divvyd_knows_them, forget),
         cmocka_unit_test(several_users_of_a_part_share_it),

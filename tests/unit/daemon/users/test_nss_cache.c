@@ -15,13 +15,13 @@
 
 enum { ALICE = 1000, BOB };
 
-static struct directory dir;
+static struct nss_cache dir;
 static struct now now;
 
 static int set_up(void **state)
 {
     (void)state;
-    dir = (struct directory){ .wanted = 0 };
+    dir = (struct nss_cache){ .wanted = 0 };
     now = (struct now){ .boot_us = CLOCK_HOUR, .wall_us = 50 * 365 * CLOCK_DAY };
     return 0;
 }
@@ -29,7 +29,7 @@ static int set_up(void **state)
 static int tear_down(void **state)
 {
     (void)state;
-    directory_done(&dir);
+    nss_cache_done(&dir);
     return 0;
 }
 
@@ -39,35 +39,35 @@ static void pass(int64_t us)
     now.wall_us += us;
 }
 
-static struct fact *user(uint32_t uid)
+static struct nss_entry *user(uint32_t uid)
 {
-    return directory_user(&dir, uid, now);
+    return nss_cache_user(&dir, uid, now);
 }
 
-static struct fact *group(const char *name)
+static struct nss_entry *group(const char *name)
 {
-    return directory_group(&dir, name, now);
+    return nss_cache_group(&dir, name, now);
 }
 
-static bool settled(struct fact *f)
+static bool settled(struct nss_entry *f)
 {
-    return fact_is_settled(&dir, f, now);
+    return nss_entry_is_resolved(&dir, f, now);
 }
 
 /* What is asked next gets this answer. False: nothing is asked, or it changes nothing. */
-static bool answer(enum lookup_answer what, uint32_t gid, const char *name)
+static bool answer(enum lookup_result what, uint32_t gid, const char *name)
 {
-    struct lookup l;
+    struct nss_lookup l;
     bool changed = false;
-    if (!directory_next(&dir, false, &l))
+    if (!nss_cache_next_lookup(&dir, false, &l))
         return false;
     l.answer = what;
-    l.error = what == LOOKUP_SILENT ? 110 : 0;
+    l.error = what == LOOKUP_UNAVAILABLE ? 110 : 0;
     if (l.kind == LOOKUP_GROUP)
         l.number = gid;
     else
         (void)snprintf(l.name, sizeof l.name, "%s", name ? name : "");
-    assert_non_null(directory_answered(&dir, &l, now, &changed));
+    assert_non_null(nss_cache_update(&dir, &l, now, &changed));
     return changed;
 }
 
@@ -96,7 +96,7 @@ static void a_directory_that_is_away_takes_nothing(void **state)
         pass(CLOCK_HOUR);
         bool first = i == 0;
         assert_int_equal(settled(group("lab")), !first); /* news are waited for once */
-        assert_false(answer(LOOKUP_SILENT, 0, NULL));
+        assert_false(answer(LOOKUP_UNAVAILABLE, 0, NULL));
         assert_true(dir.away);
         assert_int_equal(group("lab")->state, LOOKUP_FOUND);
         assert_int_equal(group("lab")->number, 4711);
@@ -114,8 +114,8 @@ static void a_directory_that_is_back_is_asked_what_it_left_open(void **state)
     (void)group("lab");
     (void)user(ALICE);
     (void)user(BOB);
-    (void)answer(LOOKUP_SILENT, 0, NULL);
-    (void)answer(LOOKUP_SILENT, 0, NULL);
+    (void)answer(LOOKUP_UNAVAILABLE, 0, NULL);
+    (void)answer(LOOKUP_UNAVAILABLE, 0, NULL);
     assert_true(answer(LOOKUP_FOUND, 0, "bob")); /* who may stand in a file */
     assert_true(dir.away && !dir.wanted);
     pass(CLOCK_MINUTE);
@@ -142,12 +142,12 @@ static void who_was_never_known_is_waited_for_up_to_the_limit(void **state)
 {
     (void)state;
     assert_false(settled(user(BOB)));
-    pass(FACT_LIMIT_US - 1);
+    pass(NSS_TIMEOUT_US - 1);
     assert_false(settled(user(BOB)));
     pass(1);
     assert_true(settled(user(BOB)));
-    assert_int_equal(user(BOB)->state, LOOKUP_OPEN);
-    assert_false(answer(LOOKUP_SILENT, 0, NULL));
+    assert_int_equal(user(BOB)->state, LOOKUP_PENDING);
+    assert_false(answer(LOOKUP_UNAVAILABLE, 0, NULL));
     assert_true(settled(user(BOB))); /* and is refused at once for a moment */
     pass(CLOCK_MINUTE);
     assert_false(settled(user(BOB)));
@@ -159,46 +159,46 @@ static void who_was_never_known_is_waited_for_up_to_the_limit(void **state)
 static void those_that_somebody_waits_for_are_asked_first(void **state)
 {
     (void)state;
-    struct lookup l;
+    struct nss_lookup l;
     (void)group("lab");
     (void)user(ALICE);
     (void)user(BOB);
-    assert_false(directory_next(&dir, true, &l));
+    assert_false(nss_cache_next_lookup(&dir, true, &l));
     assert_false(settled(user(BOB)));
-    assert_true(directory_next(&dir, true, &l));
+    assert_true(nss_cache_next_lookup(&dir, true, &l));
     assert_int_equal(l.number, BOB);
-    assert_false(directory_next(&dir, true, &l));
-    assert_true(directory_next(&dir, false, &l));
+    assert_false(nss_cache_next_lookup(&dir, true, &l));
+    assert_true(nss_cache_next_lookup(&dir, false, &l));
     assert_string_equal(l.name, "lab");
-    assert_true(directory_next(&dir, false, &l));
+    assert_true(nss_cache_next_lookup(&dir, false, &l));
     assert_int_equal(l.number, ALICE);
-    assert_false(directory_next(&dir, false, &l));
+    assert_false(nss_cache_next_lookup(&dir, false, &l));
     (void)user(ALICE); /* nobody asks twice */
-    assert_false(directory_next(&dir, false, &l));
+    assert_false(nss_cache_next_lookup(&dir, false, &l));
 }
 
 /* sssd is restarted, and the files that are asked after it know no such user. */
 static void half_an_answer_takes_nothing_for_a_week(void **state)
 {
     (void)state;
-    struct lookup none = {
+    struct nss_lookup none = {
         .kind = LOOKUP_USER, .number = ALICE, .answer = LOOKUP_NONE, .error = 2
     };
-    struct lookup l;
+    struct nss_lookup l;
     bool changed = false;
     (void)user(ALICE);
     (void)answer(LOOKUP_FOUND, 0, "alice");
     for (int day = 1; day <= 7; day++) {
         pass(CLOCK_DAY);
         (void)user(ALICE);
-        assert_true(directory_next(&dir, false, &l));
-        assert_non_null(directory_answered(&dir, &none, now, &changed));
+        assert_true(nss_cache_next_lookup(&dir, false, &l));
+        assert_non_null(nss_cache_update(&dir, &none, now, &changed));
         assert_int_equal(user(ALICE)->state, day < 7 ? LOOKUP_FOUND : LOOKUP_NONE);
     }
     none.number = BOB; /* whom nobody knew: half an answer is one */
     (void)user(BOB);
-    assert_true(directory_next(&dir, false, &l));
-    assert_non_null(directory_answered(&dir, &none, now, &changed));
+    assert_true(nss_cache_next_lookup(&dir, false, &l));
+    assert_non_null(nss_cache_update(&dir, &none, now, &changed));
     assert_int_equal(user(BOB)->state, LOOKUP_NONE);
 }
 
@@ -224,14 +224,14 @@ static void what_was_written_down_is_known_again(void **state)
     (void)answer(LOOKUP_FOUND, 4711, NULL);
     (void)group("gone");
     (void)answer(LOOKUP_NONE, 0, NULL);
-    auto_free char *alice = fact_to_text(user(ALICE));
-    auto_free char *lab = fact_to_text(group("lab"));
-    auto_free char *gone = fact_to_text(group("gone"));
-    directory_done(&dir);
-    dir = (struct directory){ .wanted = 0 };
-    directory_restore(&dir, LOOKUP_USER, "1000", alice);
-    directory_restore(&dir, LOOKUP_GROUP, "lab", lab);
-    directory_restore(&dir, LOOKUP_GROUP, "gone", gone);
+    auto_free char *alice = nss_entry_to_text(user(ALICE));
+    auto_free char *lab = nss_entry_to_text(group("lab"));
+    auto_free char *gone = nss_entry_to_text(group("gone"));
+    nss_cache_done(&dir);
+    dir = (struct nss_cache){ .wanted = 0 };
+    nss_cache_restore(&dir, LOOKUP_USER, "1000", alice);
+    nss_cache_restore(&dir, LOOKUP_GROUP, "lab", lab);
+    nss_cache_restore(&dir, LOOKUP_GROUP, "gone", gone);
     assert_string_equal(user(ALICE)->name, "alice of wonderland");
     assert_int_equal(user(ALICE)->learnt_wall_us, now.wall_us);
     assert_int_equal(group("lab")->number, 4711);
@@ -244,25 +244,25 @@ static void nonsense_that_was_written_down_is_left_out(void **state)
     (void)state;
     const char *const values[] = { "", " ", "alice", "-5 alice", "12x alice", "0 alice" };
     for (size_t i = 0; i < sizeof values / sizeof *values; i++)
-        directory_restore(&dir, LOOKUP_USER, "1000", values[i]);
-    directory_restore(&dir, LOOKUP_USER, "alice", "5 alice");
-    directory_restore(&dir, LOOKUP_USER, "99999999999", "5 alice");
-    directory_restore(&dir, LOOKUP_GROUP, "lab", "5 lab");
+        nss_cache_restore(&dir, LOOKUP_USER, "1000", values[i]);
+    nss_cache_restore(&dir, LOOKUP_USER, "alice", "5 alice");
+    nss_cache_restore(&dir, LOOKUP_USER, "99999999999", "5 alice");
+    nss_cache_restore(&dir, LOOKUP_GROUP, "lab", "5 lab");
     assert_int_equal(dir.users.count + dir.groups.count, 0);
 }
 
 static void memory_has_a_bound(void **state)
 {
     (void)state;
-    for (uint32_t uid = 0; uid < DIRECTORY_USERS_MAX; uid++) {
+    for (uint32_t uid = 0; uid < NSS_CACHE_USERS_MAX; uid++) {
         pass(1);
         (void)user(uid);
         (void)answer(LOOKUP_NONE, 0, NULL);
     }
     pass(1);
     (void)user(0); /* the oldest, but asked for just now */
-    (void)user(DIRECTORY_USERS_MAX);
-    assert_int_equal(dir.users.count, DIRECTORY_USERS_MAX);
+    (void)user(NSS_CACHE_USERS_MAX);
+    assert_int_equal(dir.users.count, NSS_CACHE_USERS_MAX);
     assert_non_null(map_get(&dir.users, 0));
     assert_null(map_get(&dir.users, 1));
 }

@@ -15,21 +15,21 @@
 static void users_and_groups(void **state)
 {
     (void)state;
-    struct lookup root = { .kind = LOOKUP_USER, .number = 0 };
-    struct lookup nobody = { .kind = LOOKUP_USER, .number = 4294967290U };
-    struct lookup group = { .kind = LOOKUP_GROUP, .number = 5, .name = "root" };
-    struct lookup none = { .kind = LOOKUP_GROUP, .name = "no such group, ever" };
-    lookup_ask(&root);
-    lookup_ask(&nobody);
-    lookup_ask(&group);
-    lookup_ask(&none);
+    struct nss_lookup root = { .kind = LOOKUP_USER, .number = 0 };
+    struct nss_lookup nobody = { .kind = LOOKUP_USER, .number = 4294967290U };
+    struct nss_lookup group = { .kind = LOOKUP_GROUP, .number = 5, .name = "root" };
+    struct nss_lookup none = { .kind = LOOKUP_GROUP, .name = "no such group, ever" };
+    nss_lookup_run(&root);
+    nss_lookup_run(&nobody);
+    nss_lookup_run(&group);
+    nss_lookup_run(&none);
     assert_int_equal(root.answer, LOOKUP_FOUND);
     assert_string_equal(root.name, "root");
     assert_int_equal(nobody.answer, LOOKUP_NONE);
     assert_int_equal(group.answer, LOOKUP_FOUND);
     assert_int_equal(group.number, 0);
     assert_int_equal(none.answer, LOOKUP_NONE);
-    lookup_ask(&root); /* after those that nobody knew */
+    nss_lookup_run(&root); /* after those that nobody knew */
     assert_int_equal(root.answer, LOOKUP_FOUND);
 }
 
@@ -41,11 +41,11 @@ static void a_child_answers_until_its_parent_hangs_up(void **state)
     pid_t pid = fork();
     if (pid == 0) {
         (void)close(pair[0]);
-        _exit(lookup_child_main(pair[1]));
+        _exit(nss_lookup_child_main(pair[1]));
     }
     (void)close(pair[1]);
     for (int i = 0; i < 3; i++) {
-        struct lookup l = { .kind = LOOKUP_GROUP, .name = "root" };
+        struct nss_lookup l = { .kind = LOOKUP_GROUP, .name = "root" };
         assert_int_equal(send(pair[0], &l, sizeof l, 0), sizeof l);
         assert_int_equal(recv(pair[0], &l, sizeof l, 0), sizeof l);
         assert_int_equal(l.answer, LOOKUP_FOUND);

@@ -22,23 +22,23 @@ static const char *self;
 
 struct desk {
     sd_event *event;
-    struct askers askers;
+    struct nss_workers askers;
     uint32_t next, last; /* questions are numbers */
     uint32_t urgent;     /* somebody waits for those up to here */
     size_t answers;
-    struct lookup got[32];
+    struct nss_lookup got[32];
 };
 
-static bool on_next(void *ctx, bool urgent, struct lookup *ret)
+static bool on_next(void *ctx, bool urgent, struct nss_lookup *ret)
 {
     struct desk *d = ctx;
     if (d->next > (urgent ? d->urgent : d->last))
         return false;
-    *ret = (struct lookup){ .kind = LOOKUP_USER, .number = d->next++ };
+    *ret = (struct nss_lookup){ .kind = LOOKUP_USER, .number = d->next++ };
     return true;
 }
 
-static void on_answered(void *ctx, const struct lookup *l)
+static void on_answered(void *ctx, const struct nss_lookup *l)
 {
     struct desk *d = ctx;
     d->got[d->answers++] = *l;
@@ -50,17 +50,17 @@ static bool on_tick(void *ctx)
     return d->next <= d->last;
 }
 
-static const struct askers_events events = { .next = on_next,
-                                             .answered = on_answered,
-                                             .tick = on_tick };
+static const struct nss_workers_events events = { .next = on_next,
+                                                  .answered = on_answered,
+                                                  .tick = on_tick };
 
 static void begin(struct desk *d, const char *program, int64_t limit_us, uint32_t questions)
 {
     struct err e = ERR_INIT;
     *d = (struct desk){ .next = 1, .last = questions };
     assert_true(sd_event_new(&d->event) >= 0);
-    assert_int_equal(askers_open(&d->askers, d->event, program, limit_us, &events, d, &e), 0);
-    askers_run(&d->askers);
+    assert_int_equal(nss_workers_open(&d->askers, d->event, program, limit_us, &events, d, &e), 0);
+    nss_workers_run(&d->askers);
 }
 
 static void run_until(struct desk *d, size_t answers)
@@ -72,14 +72,14 @@ static void run_until(struct desk *d, size_t answers)
 static size_t running(const struct desk *d)
 {
     size_t n = 0;
-    for (size_t i = 0; i < ASKERS_MAX; i++)
+    for (size_t i = 0; i < NSS_WORKERS_MAX; i++)
         n += d->askers.list[i].sock >= 0;
     return n;
 }
 
 static void end(struct desk *d)
 {
-    askers_close(&d->askers);
+    nss_workers_close(&d->askers);
     assert_int_equal(running(d), 0);
     (void)sd_event_unref(d->event);
 }
@@ -107,11 +107,11 @@ static void one_that_hangs_is_left_behind(void **state)
     d.next = HANGS;
     d.urgent = HANGS + 1;
     d.last = HANGS + 2;
-    askers_run(&d.askers);
+    nss_workers_run(&d.askers);
     run_until(&d, 3);
     for (size_t i = 0; i < 3; i++) {
         bool hung = d.got[i].number == HANGS;
-        assert_int_equal(d.got[i].answer, hung ? LOOKUP_SILENT : LOOKUP_FOUND);
+        assert_int_equal(d.got[i].answer, hung ? LOOKUP_UNAVAILABLE : LOOKUP_FOUND);
         assert_int_equal(d.got[i].error, hung ? ETIMEDOUT : 0);
     }
     assert_int_equal(running(&d), 1);
@@ -124,18 +124,18 @@ static void one_that_dies_or_is_not_there_gives_no_answer(void **state)
     struct desk d;
     begin(&d, "/bin/false", CLOCK_HOUR, 1);
     run_until(&d, 1);
-    assert_int_equal(d.got[0].answer, LOOKUP_SILENT);
+    assert_int_equal(d.got[0].answer, LOOKUP_UNAVAILABLE);
     end(&d);
     begin(&d, "/nowhere/divvyd", CLOCK_HOUR, 1);
     run_until(&d, 1);
-    assert_int_equal(d.got[0].answer, LOOKUP_SILENT);
+    assert_int_equal(d.got[0].answer, LOOKUP_UNAVAILABLE);
     end(&d);
 }
 
 /* What divvyd is with these words: everybody has a name but HANGS. */
 static int child(void)
 {
-    struct lookup l;
+    struct nss_lookup l;
     while (recv(LOOKUP_FD, &l, sizeof l, 0) == sizeof l) {
         while (l.number == HANGS)
             (void)pause();

@@ -34,22 +34,22 @@ static void set(char **place, const char *value)
     *place = text_dup(value);
 }
 
-static void change(struct kubelet_site *s, const char *field, const char *value)
+static void change(struct kubelet_node *s, const char *field, const char *value)
 {
     static const struct {
         const char *name;
         size_t at;
     } texts[] = {
-        { "version", offsetof(struct kubelet_site, version) },
-        { "runtime_version", offsetof(struct kubelet_site, runtime_version) },
-        { "runtime_config", offsetof(struct kubelet_site, runtime_config) },
-        { "cdi", offsetof(struct kubelet_site, cdi) },
-        { "cdi_content", offsetof(struct kubelet_site, cdi_content) },
-        { "runtime_file", offsetof(struct kubelet_site, runtime_file) },
-        { "root_dir", offsetof(struct kubelet_site, root_dir) },
-        { "allocatable", offsetof(struct kubelet_site, allocatable) },
-        { "labels", offsetof(struct kubelet_site, labels) },
-        { "gates", offsetof(struct kubelet_site, gates) },
+        { "version", offsetof(struct kubelet_node, version) },
+        { "runtime_version", offsetof(struct kubelet_node, runtime_version) },
+        { "runtime_config", offsetof(struct kubelet_node, runtime_config) },
+        { "cdi", offsetof(struct kubelet_node, cdi) },
+        { "cdi_content", offsetof(struct kubelet_node, cdi_content) },
+        { "runtime_file", offsetof(struct kubelet_node, runtime_file) },
+        { "root_dir", offsetof(struct kubelet_node, root_dir) },
+        { "allocatable", offsetof(struct kubelet_node, allocatable) },
+        { "labels", offsetof(struct kubelet_node, labels) },
+        { "gates", offsetof(struct kubelet_node, gates) },
     };
     for (size_t i = 0; i < sizeof texts / sizeof *texts; i++)
         if (strcmp(texts[i].name, field) == 0)
@@ -67,14 +67,14 @@ static void change(struct kubelet_site *s, const char *field, const char *value)
         set(&s->runtime_version, "1.28.4");
     }
     if (strcmp(field, "pool") == 0)
-        s->inv.cards[0].pool = POOL_QUEUE;
+        s->inv.gpus[0].pool = POOL_QUEUE;
     if (strcmp(field, "cut") == 0)
-        s->inv.cards[0].card.mig_now = true;
+        s->inv.gpus[0].gpu.mig_now = true;
 }
 
-static void make(struct kubelet_site *s)
+static void make(struct kubelet_node *s)
 {
-    *s = (struct kubelet_site){ .node = text_dup("gpu01"),
+    *s = (struct kubelet_node){ .node = text_dup("gpu01"),
                                 .runtime = RUNTIME_CONTAINERD,
                                 .runtime_version = text_dup("1.7.24"),
                                 .runtime_config = text_dup(DUMP),
@@ -84,7 +84,7 @@ static void make(struct kubelet_site *s)
                                                    "\"divvy\"}"),
                                 .version = text_dup("v1.34.3"),
                                 .gates = text_dup(GATES) };
-    inventory_add(&s->inv, board_a100_80())->pool = POOL_KUBERNETES;
+    inventory_add(&s->inv, gpu_model_a100_80())->pool = POOL_KUBERNETES;
 }
 
 static void test_on_a_healthy_node_nothing_is_found(void **state)
@@ -102,7 +102,7 @@ static void test_on_a_healthy_node_nothing_is_found(void **state)
     };
     (void)state;
     for (size_t i = 0; i < sizeof fine / sizeof *fine; i++) {
-        AUTO(kubelet_site) struct kubelet_site s;
+        AUTO(kubelet_node) struct kubelet_node s;
         AUTO(findings) struct findings found = FINDINGS_INIT;
         make(&s);
         change(&s, fine[i][0].field, fine[i][0].value);
@@ -194,7 +194,7 @@ static void test_each_fault_is_found_and_has_its_remedy(void **state)
 {
     (void)state;
     for (size_t i = 0; i < sizeof faults / sizeof *faults; i++) {
-        AUTO(kubelet_site) struct kubelet_site s;
+        AUTO(kubelet_node) struct kubelet_node s;
         AUTO(findings) struct findings found = FINDINGS_INIT;
         make(&s);
         change(&s, faults[i].change.field, faults[i].change.value);

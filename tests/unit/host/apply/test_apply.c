@@ -24,14 +24,14 @@ struct world {
     struct plan plan;
 };
 
-static void add_ci(struct plan *p, enum step_kind kind, const struct card *c, const char *profile,
-                   uint32_t start)
+static void add_ci(struct plan *p, enum mig_step_kind kind, const struct gpu *c,
+                   const char *profile, uint32_t start)
 {
-    const struct profile *prof = board_profile_by_name(&c->board, profile);
-    enum step_kind gi = kind == STEP_CI_CREATE ? STEP_GI_CREATE : STEP_GI_DESTROY;
+    const struct profile *prof = gpu_model_profile_by_name(&c->gpu_model, profile);
+    enum mig_step_kind gi = kind == STEP_CI_CREATE ? STEP_GI_CREATE : STEP_GI_DESTROY;
     for (int i = 0; i < 2; i++) {
         bool ci_now = (kind == STEP_CI_DESTROY) == (i == 0);
-        struct step *s = plan_add(p, ci_now ? kind : gi, c);
+        struct mig_step *s = plan_add(p, ci_now ? kind : gi, c);
         s->profile_id = prof->id;
         memcpy(s->profile, prof->name, sizeof s->profile);
         s->start = start;
@@ -49,19 +49,19 @@ static void add_ci(struct plan *p, enum step_kind kind, const struct card *c, co
 static struct world *world_new(void)
 {
     struct world *w = mem_new(sizeof *w);
-    (void)inventory_add(&w->inv, board_a100_80());
-    (void)inventory_add(&w->inv, board_a100_80());
-    struct inventory_card *c = &w->inv.cards[0];
-    (void)card_cut(c, "2g.20gb", 0, 0);
-    (void)card_cut(c, "1g.10gb", 2, 0);
-    (void)card_cut(c, "3g.40gb", 4, 9);
+    (void)inventory_add(&w->inv, gpu_model_a100_80());
+    (void)inventory_add(&w->inv, gpu_model_a100_80());
+    struct inventory_gpu *c = &w->inv.gpus[0];
+    (void)gpu_cut(c, "2g.20gb", 0, 0);
+    (void)gpu_cut(c, "1g.10gb", 2, 0);
+    (void)gpu_cut(c, "3g.40gb", 4, 9);
     for (size_t i = 0; i < 2; i++)
-        card_copy(&w->inv.cards[i].card, snapshot_add_card(&w->before));
-    add_ci(&w->plan, STEP_CI_DESTROY, &c->card, "2g.20gb", 0);
-    add_ci(&w->plan, STEP_CI_DESTROY, &c->card, "1g.10gb", 2);
-    add_ci(&w->plan, STEP_CI_CREATE, &c->card, "3g.40gb", 0);
-    (void)plan_add(&w->plan, STEP_MIG_ON, &w->inv.cards[1].card);
-    add_ci(&w->plan, STEP_CI_CREATE, &w->inv.cards[1].card, "7g.80gb", 0);
+        gpu_copy(&w->inv.gpus[i].gpu, snapshot_add_gpu(&w->before));
+    add_ci(&w->plan, STEP_CI_DESTROY, &c->gpu, "2g.20gb", 0);
+    add_ci(&w->plan, STEP_CI_DESTROY, &c->gpu, "1g.10gb", 2);
+    add_ci(&w->plan, STEP_CI_CREATE, &c->gpu, "3g.40gb", 0);
+    (void)plan_add(&w->plan, STEP_MIG_ON, &w->inv.gpus[1].gpu);
+    add_ci(&w->plan, STEP_CI_CREATE, &w->inv.gpus[1].gpu, "7g.80gb", 0);
     return w;
 }
 
@@ -74,13 +74,13 @@ static void world_free(struct world *w)
 }
 DEFINE_AUTO_PTR(struct world, world_free);
 
-static struct card *card_of(struct world *w, const struct step *s)
+static struct gpu *gpu_of(struct world *w, const struct mig_step *s)
 {
-    return &inventory_uuid(&w->inv, s->card_uuid)->card;
+    return &inventory_gpu_by_uuid(&w->inv, s->gpu_uuid)->gpu;
 }
 
 /* What the driver does: ids as a function of the placement. */
-static void carry_out(struct world *w, const struct step *s, struct step *done)
+static void carry_out(struct world *w, const struct mig_step *s, struct mig_step *done)
 {
     *done = *s;
     if (s->kind == STEP_GI_CREATE || s->kind == STEP_CI_CREATE)
@@ -89,14 +89,14 @@ static void carry_out(struct world *w, const struct step *s, struct step *done)
         done->ci = 0;
         snprintf(done->uuid, sizeof done->uuid, "MIG-%u-%u-0", s->ordinal, done->gi);
     }
-    card_expect(card_of(w, s), done);
+    gpu_predict_step(gpu_of(w, s), done);
 }
 
 static void assert_as_before(const struct world *w)
 {
     for (size_t i = 0; i < 2; i++) {
-        const struct card *was = &w->before.cards[i];
-        const struct card *is = &w->inv.cards[i].card;
+        const struct gpu *was = &w->before.gpus[i];
+        const struct gpu *is = &w->inv.gpus[i].gpu;
         assert_int_equal(was->mig_now, is->mig_now);
         assert_int_equal(was->slice_count, is->slice_count);
         for (size_t k = 0; k < was->slice_count; k++) {
@@ -122,9 +122,9 @@ static void restart(struct apply *a)
 /* Runs to the end; step number `fail_at` fails with `code`, counted from 0. */
 static void run(struct world *w, struct apply *a, int fail_at, int code)
 {
-    const struct step *s;
+    const struct mig_step *s;
     for (int n = 0; (s = apply_next(a)); n++) {
-        struct step done;
+        struct mig_step done;
         apply_begin(a);
         if (n == fail_at) {
             apply_result(a, code, NULL, NULL);
@@ -144,8 +144,8 @@ static void test_all_steps_make_the_wanted_layout(void **state)
     apply_init(&a, &w->plan);
     run(w, &a, -1, 0);
     assert_int_equal(a.state, APPLY_DONE);
-    assert_int_equal(w->inv.cards[0].card.slice_count, 2);
-    assert_int_equal(w->inv.cards[1].card.slice_count, 1);
+    assert_int_equal(w->inv.gpus[0].gpu.slice_count, 2);
+    assert_int_equal(w->inv.gpus[1].gpu.slice_count, 1);
     assert_string_equal(a.plan.steps[5].uuid, "MIG-0-80-0");
 }
 
@@ -166,17 +166,17 @@ static void test_a_failure_at_any_step_restores_what_was(void **state)
 }
 
 /* Hopper after a reboot: MIG is off, and nothing of what was there can come back. */
-static void test_a_card_that_lost_mig_meanwhile_counts_as_undone(void **state)
+static void test_a_gpu_that_lost_mig_meanwhile_counts_as_undone(void **state)
 {
     (void)state;
     AUTO_PTR(world_free) struct world *w = world_new();
     AUTO(apply) struct apply a;
-    const struct step *s;
+    const struct mig_step *s;
     apply_init(&a, &w->plan);
     for (int n = 0; (s = apply_next(&a)); n++) {
         bool destroys = s->kind == STEP_GI_DESTROY || s->kind == STEP_CI_DESTROY;
         bool creates = s->kind == STEP_GI_CREATE || s->kind == STEP_CI_CREATE;
-        struct step done;
+        struct mig_step done;
         apply_begin(&a);
         if (n >= 6 && (destroys || creates)) {
             apply_result(&a, destroys ? -ENOENT : -ENXIO, NULL, NULL);
@@ -190,13 +190,13 @@ static void test_a_card_that_lost_mig_meanwhile_counts_as_undone(void **state)
 }
 
 /* Ampere after a reboot: MIG is on, and no instance is there. */
-static void empty_cards(struct world *w)
+static void empty_gpus(struct world *w)
 {
-    for (size_t i = 0; i < w->inv.card_count; i++)
-        w->inv.cards[i].card.slice_count = 0;
+    for (size_t i = 0; i < w->inv.gpu_count; i++)
+        w->inv.gpus[i].gpu.slice_count = 0;
 }
 
-static bool has_instance(const struct card *c, const struct step *s)
+static bool has_instance(const struct gpu *c, const struct mig_step *s)
 {
     for (size_t i = 0; i < c->slice_count; i++)
         if (c->slices[i].start == s->start && c->slices[i].profile_id == s->profile_id)
@@ -205,9 +205,9 @@ static bool has_instance(const struct card *c, const struct step *s)
 }
 
 /* carry_out as the driver answers when instances may be gone. */
-static int try_out(struct world *w, const struct step *s, struct step *done)
+static int try_out(struct world *w, const struct mig_step *s, struct mig_step *done)
 {
-    bool there = has_instance(card_of(w, s), s);
+    bool there = has_instance(gpu_of(w, s), s);
     *done = *s;
     if (s->kind == STEP_GI_CREATE && there)
         return -EEXIST;
@@ -221,18 +221,18 @@ static int try_out(struct world *w, const struct step *s, struct step *done)
 static void run_over_a_reboot(struct world *w, struct apply *a, int fail_at, int reboot_at,
                               bool begun)
 {
-    const struct step *s;
+    const struct mig_step *s;
     for (int n = 0; (s = apply_next(a)); n++) {
-        struct step done;
+        struct mig_step done;
         int code;
         if (n == reboot_at) {
-            empty_cards(w);
+            empty_gpus(w);
             if (begun)
                 apply_begin(a);
             restart(a);
             AUTO(snapshot) struct snapshot now = SNAPSHOT_INIT;
-            for (size_t i = 0; i < w->inv.card_count; i++)
-                card_copy(&w->inv.cards[i].card, snapshot_add_card(&now));
+            for (size_t i = 0; i < w->inv.gpu_count; i++)
+                gpu_copy(&w->inv.gpus[i].gpu, snapshot_add_gpu(&now));
             (void)apply_recover(a, &now, NULL); /* what it found comes out at the end */
             if (!(s = apply_next(a)))
                 return;
@@ -281,10 +281,10 @@ static void test_a_destroy_that_lied_is_undone_too(void **state)
     (void)state;
     AUTO_PTR(world_free) struct world *w = world_new();
     AUTO(apply) struct apply a;
-    const struct step *s;
+    const struct mig_step *s;
     apply_init(&a, &w->plan);
     for (int n = 0; (s = apply_next(&a)); n++) {
-        struct step done;
+        struct mig_step done;
         apply_begin(&a);
         if (n == 1) /* GI destroy: claims success, is there still */
             apply_result(&a, -EIO, NULL, NULL);
@@ -305,12 +305,12 @@ static void test_what_cannot_be_undone_is_said_and_others_are_undone(void **stat
     (void)state;
     AUTO_PTR(world_free) struct world *w = world_new();
     AUTO(apply) struct apply a;
-    const struct step *s;
+    const struct mig_step *s;
     apply_init(&a, &w->plan);
     for (int n = 0; (s = apply_next(&a)); n++) {
-        struct step done;
+        struct mig_step done;
         apply_begin(&a);
-        bool stuck = a.state == APPLY_BACK && s->kind == STEP_GI_DESTROY;
+        bool stuck = a.state == APPLY_ROLLING_BACK && s->kind == STEP_GI_DESTROY;
         if (n == 8 || stuck) {
             apply_result(&a, -EBUSY, NULL, NULL);
             continue;
@@ -328,21 +328,21 @@ static void test_a_mode_that_stays_pending_gets_its_reset(void **state)
     (void)state;
     AUTO_PTR(world_free) struct world *w = world_new();
     AUTO(apply) struct apply a;
-    const struct step *s;
-    const struct card *reset = &w->inv.cards[1].card;
+    const struct mig_step *s;
+    const struct gpu *reset = &w->inv.gpus[1].gpu;
     int resets = 0;
     apply_init(&a, &w->plan);
     while ((s = apply_next(&a))) {
-        struct step done = *s;
+        struct mig_step done = *s;
         apply_begin(&a);
         if (s->kind == STEP_MIG_ON) {
             assert_true(apply_needs_release(s));
             apply_result(&a, -EAGAIN, &done, NULL);
         } else if (s->kind == STEP_RESET) {
             resets++;
-            assert_string_equal(s->card_uuid, reset->uuid);
+            assert_string_equal(s->gpu_uuid, reset->uuid);
             carry_out(w, s, &done);
-            assert_true(reset->mig_now && reset->known & KNOW_SLICES);
+            assert_true(reset->mig_now && reset->known & KNOWN_SLICES);
             apply_result(&a, 0, &done, NULL);
         } else {
             carry_out(w, s, &done);
@@ -359,12 +359,12 @@ static void test_a_reset_leaves_the_mode_and_no_slice(void **state)
 {
     (void)state;
     AUTO_PTR(world_free) struct world *w = world_new();
-    struct card *c = &w->inv.cards[0].card;
-    struct step reset, done;
-    step_init(&reset, STEP_RESET, c);
+    struct gpu *c = &w->inv.gpus[0].gpu;
+    struct mig_step reset, done;
+    mig_step_init(&reset, STEP_RESET, c);
     assert_int_equal(apply_step_happened(&reset, c, &done),
                      0); /* though the mode is the right one */
-    card_expect(c, &reset);
+    gpu_predict_step(c, &reset);
     assert_true(c->mig_now && c->mig_pending);
     assert_int_equal(c->slice_count, 0);
     assert_int_equal(apply_step_happened(&reset, c, &done), 1);
@@ -375,11 +375,11 @@ static void test_a_reset_that_fails_takes_the_pending_mode_back(void **state)
     (void)state;
     AUTO_PTR(world_free) struct world *w = world_new();
     AUTO(apply) struct apply a;
-    const struct step *s;
+    const struct mig_step *s;
     bool taken_back = false;
     apply_init(&a, &w->plan);
     while ((s = apply_next(&a))) {
-        struct step done = *s;
+        struct mig_step done = *s;
         apply_begin(&a);
         taken_back = taken_back || s->kind == STEP_MIG_OFF;
         if (s->kind == STEP_MIG_ON)
@@ -400,9 +400,9 @@ static void test_a_reset_that_fails_takes_the_pending_mode_back(void **state)
 /* gpu1's mode stays pending and no reset works there. */
 static void run_aside(struct world *w, struct apply *a, int reset_code)
 {
-    const struct step *s;
+    const struct mig_step *s;
     while ((s = apply_next(a))) {
-        struct step done = *s;
+        struct mig_step done = *s;
         apply_begin(a);
         if (s->kind == STEP_MIG_ON)
             apply_result(a, -EAGAIN, &done, "it waits");
@@ -416,43 +416,43 @@ static void run_aside(struct world *w, struct apply *a, int reset_code)
     }
 }
 
-static void test_a_card_whose_reset_cannot_be_had_is_set_aside(void **state)
+static void test_a_gpu_whose_reset_cannot_be_had_is_set_aside(void **state)
 {
     (void)state;
     static const struct {
-        enum apply_resets resets;
+        enum apply_reset_policy resets;
         int reset_code;
         const char *why;
-    } rows[] = { { APPLY_RESET_OR_ASIDE, -ENOTSUP, "no reset works here" },
+    } rows[] = { { APPLY_RESET_OR_DEFER, -ENOTSUP, "no reset works here" },
                  { APPLY_RESET_NEVER, -EIO, "it waits" } };
     for (size_t i = 0; i < 2; i++) {
         AUTO_PTR(world_free) struct world *w = world_new();
         AUTO(apply) struct apply a;
         AUTO(reboot) struct reboot r = REBOOT_INIT;
         AUTO(plan) struct plan rest = PLAN_INIT;
-        struct card *late = &w->inv.cards[1].card;
+        struct gpu *late = &w->inv.gpus[1].gpu;
         apply_init(&a, &w->plan);
         a.resets = rows[i].resets;
         run_aside(w, &a, rows[i].reset_code);
         assert_int_equal(a.state, APPLY_DONE);
         assert_string_equal(a.reboot, rows[i].why);
-        assert_int_equal(w->inv.cards[0].card.slice_count, 2); /* the other card is done */
+        assert_int_equal(w->inv.gpus[0].gpu.slice_count, 2); /* the other card is done */
         assert_int_equal(a.aside.count, 3);
         reboot_add(&r, &a.aside);
         late->mig_now = false;
         late->mig_pending = true;
-        assert_int_equal(reboot_look(&r, late), REBOOT_WAITS);
+        assert_int_equal(reboot_check(&r, late), REBOOT_PENDING);
         struct layout_change ch = { .verdict = LAYOUT_BUSY, .turn = 0 };
-        assert_false(reboot_mark(&r, late, &ch)); /* to take it back is another wish */
+        assert_false(reboot_mark_change(&r, late, &ch)); /* to take it back is another wish */
         ch.turn = 1;
-        assert_true(reboot_mark(&r, late, &ch));
+        assert_true(reboot_mark_change(&r, late, &ch));
         assert_int_equal(ch.verdict, LAYOUT_NEEDS_REBOOT);
         late->mig_now = true;
-        assert_int_equal(reboot_look(&r, late), REBOOT_DONE);
-        assert_int_equal(reboot_look(&r, &w->inv.cards[0].card), REBOOT_NONE);
+        assert_int_equal(reboot_check(&r, late), REBOOT_DONE);
+        assert_int_equal(reboot_check(&r, &w->inv.gpus[0].gpu), REBOOT_NONE);
         late->mig_now = late->mig_pending = false;
-        assert_int_equal(reboot_look(&r, late), REBOOT_LOST);
-        reboot_rest(&r, late->uuid, &rest);
+        assert_int_equal(reboot_check(&r, late), REBOOT_LOST);
+        reboot_remaining_steps(&r, late->uuid, &rest);
         assert_int_equal(rest.count, 2);
         assert_int_equal(rest.steps[0].kind, STEP_GI_CREATE);
     }
@@ -470,19 +470,19 @@ static void test_what_was_stored_before_is_stored_again(void **state)
         AUTO_PTR(world_free) struct world *w = world_new();
         AUTO(apply) struct apply a;
         AUTO(plan) struct plan p = PLAN_INIT;
-        struct card *waits = &w->inv.cards[1].card;
-        const struct step *s;
+        struct gpu *waits = &w->inv.gpus[1].gpu;
+        const struct mig_step *s;
         size_t resets = 0;
         waits->mig_pending = true;
         (void)plan_add(&p, STEP_MIG_ON, waits);
-        add_ci(&p, STEP_CI_DESTROY, &w->inv.cards[0].card, "2g.20gb", 0);
+        add_ci(&p, STEP_CI_DESTROY, &w->inv.gpus[0].gpu, "2g.20gb", 0);
         apply_init(&a, &p);
-        a.resets = APPLY_RESET_OR_ASIDE;
+        a.resets = APPLY_RESET_OR_DEFER;
         while ((s = apply_next(&a))) {
-            struct step done = *s;
+            struct mig_step done = *s;
             apply_begin(&a);
-            bool mode = step_is_mode(s);
-            bool fails = a.state == APPLY_GOING && s->kind == STEP_GI_DESTROY;
+            bool mode = mig_step_changes_mode(s);
+            bool fails = a.state == APPLY_RUNNING && s->kind == STEP_GI_DESTROY;
             resets += s->kind == STEP_RESET;
             if (mode) {
                 waits->mig_pending = s->kind == STEP_MIG_ON;
@@ -516,7 +516,7 @@ static void test_other_failures_of_a_reset_set_nothing_aside(void **state)
     AUTO_PTR(world_free) struct world *w = world_new();
     AUTO(apply) struct apply a;
     apply_init(&a, &w->plan);
-    a.resets = APPLY_RESET_OR_ASIDE;
+    a.resets = APPLY_RESET_OR_DEFER;
     run_aside(w, &a, -EBUSY);
     assert_int_equal(a.state, APPLY_ROLLED_BACK);
     assert_int_equal(a.aside.count, 0);
@@ -544,7 +544,7 @@ static void test_what_was_set_aside_is_kept_in_a_file(void **state)
     assert_int_equal(reboot_load(dir, &again, &e), 0);
     assert_int_equal(again.steps.count, 3);
     assert_int_equal(again.steps.steps[0].kind, STEP_MIG_ON);
-    reboot_drop(&again, again.steps.steps[0].card_uuid);
+    reboot_drop(&again, again.steps.steps[0].gpu_uuid);
     assert_int_equal(reboot_save(dir, &again, &e), 0);
     auto_free char *path = text_fmt("%s/reboot.json", dir);
     assert_int_equal(access(path, F_OK), -1);
@@ -560,7 +560,7 @@ static struct snapshot look(struct world *w)
 {
     struct snapshot s = SNAPSHOT_INIT;
     for (size_t i = 0; i < 2; i++)
-        card_copy(&w->inv.cards[i].card, snapshot_add_card(&s));
+        gpu_copy(&w->inv.gpus[i].gpu, snapshot_add_gpu(&s));
     return s;
 }
 
@@ -569,10 +569,10 @@ static void crash_at(int at, bool did_it, int fail_at)
 {
     AUTO_PTR(world_free) struct world *w = world_new();
     AUTO(apply) struct apply a;
-    const struct step *s;
+    const struct mig_step *s;
     apply_init(&a, &w->plan);
     for (int n = 0; (s = apply_next(&a)); n++) {
-        struct step done;
+        struct mig_step done;
         apply_begin(&a);
         if (n == fail_at) {
             apply_result(&a, -ENOSPC, NULL, NULL);
@@ -594,7 +594,7 @@ static void crash_at(int at, bool did_it, int fail_at)
     if (fail_at >= 0)
         assert_as_before(w);
     else
-        assert_int_equal(w->inv.cards[1].card.slice_count, 1);
+        assert_int_equal(w->inv.gpus[1].gpu.slice_count, 1);
 }
 
 static void test_a_crash_at_any_step_is_recovered(void **state)
@@ -618,16 +618,16 @@ static void test_somebody_else_is_found_out(void **state)
     struct err e = ERR_INIT;
     apply_init(&a, &w->plan);
     for (int n = 0; n < 4; n++) {
-        struct step done;
+        struct mig_step done;
         carry_out(w, apply_next(&a), &done);
         apply_result(&a, 0, &done, NULL);
     }
     apply_begin(&a); /* create 3g@0 */
-    (void)card_cut(&w->inv.cards[0], "1g.10gb", 1, 0);
+    (void)gpu_cut(&w->inv.gpus[0], "1g.10gb", 1, 0);
     AUTO(snapshot) struct snapshot now = look(w);
     assert_int_equal(apply_recover(&a, &now, &e), -ESTALE);
-    assert_int_equal(a.state, APPLY_BACK);
-    now.cards[0].health = CARD_LOST;
+    assert_int_equal(a.state, APPLY_ROLLING_BACK);
+    now.gpus[0].health = GPU_LOST;
     apply_begin(&a);
     assert_int_equal(apply_recover(&a, &now, &e), -ENODEV);
     assert_true(a.under_way);
@@ -640,12 +640,12 @@ static void test_a_cancelled_change_walks_back(void **state)
     AUTO(apply) struct apply a;
     apply_init(&a, &w->plan);
     for (int n = 0; n < 6; n++) {
-        struct step done;
+        struct mig_step done;
         carry_out(w, apply_next(&a), &done);
         apply_result(&a, 0, &done, NULL);
     }
-    assert_true(apply_touches(&a, w->inv.cards[1].card.uuid));
-    assert_false(apply_touches(&a, w->inv.cards[0].card.uuid));
+    assert_true(apply_touches(&a, w->inv.gpus[1].gpu.uuid));
+    assert_false(apply_touches(&a, w->inv.gpus[0].gpu.uuid));
     apply_cancel(&a, "#7 was cancelled");
     run(w, &a, -1, 0);
     assert_int_equal(a.state, APPLY_ROLLED_BACK);
@@ -668,11 +668,11 @@ static void test_a_journal_knows_how_far_it_got(void **state)
     AUTO(apply) struct apply a;
     struct journal *j;
     struct err e = ERR_INIT;
-    struct step done;
+    struct mig_step done;
     apply_init(&a, &w->plan);
     assert_int_equal(journal_create(dir, &a, &j, &e), 0);
     for (int n = 0; n < 5; n++) {
-        const struct step *s = apply_next(&a);
+        const struct mig_step *s = apply_next(&a);
         assert_int_equal(journal_begin(j, s, &e), 0);
         carry_out(w, s, &done);
         assert_int_equal(journal_result(j, 0, &done, NULL, &e), 0);
@@ -725,14 +725,14 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_all_steps_make_the_wanted_layout),
         cmocka_unit_test(test_a_failure_at_any_step_restores_what_was),
-        cmocka_unit_test(test_a_card_that_lost_mig_meanwhile_counts_as_undone),
+        cmocka_unit_test(test_a_gpu_that_lost_mig_meanwhile_counts_as_undone),
         cmocka_unit_test(test_a_reboot_at_any_step_leaves_nothing_stuck),
         cmocka_unit_test(test_a_reboot_on_the_way_back_leaves_nothing_stuck),
         cmocka_unit_test(test_a_destroy_that_lied_is_undone_too),
         cmocka_unit_test(test_what_cannot_be_undone_is_said_and_others_are_undone),
         cmocka_unit_test(test_a_mode_that_stays_pending_gets_its_reset),
         cmocka_unit_test(test_a_reset_leaves_the_mode_and_no_slice),
-        cmocka_unit_test(test_a_card_whose_reset_cannot_be_had_is_set_aside),
+        cmocka_unit_test(test_a_gpu_whose_reset_cannot_be_had_is_set_aside),
         cmocka_unit_test(test_other_failures_of_a_reset_set_nothing_aside),
         cmocka_unit_test(test_what_was_stored_before_is_stored_again),
         cmocka_unit_test(test_what_was_set_aside_is_kept_in_a_file),

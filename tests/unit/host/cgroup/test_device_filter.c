@@ -66,51 +66,52 @@ static int run(const struct bpf_insn *insns, size_t count, const struct bpf_cgro
     return -1;
 }
 
-static int ask(const struct gate *g, uint32_t type, uint32_t access, uint32_t major, uint32_t minor)
+static int ask(const struct device_filter *g, uint32_t type, uint32_t access, uint32_t major,
+               uint32_t minor)
 {
     size_t count = 0;
-    auto_free struct bpf_insn *insns = gate_program(g, &count);
+    auto_free struct bpf_insn *insns = device_filter_program(g, &count);
     struct bpf_cgroup_dev_ctx ctx = { .access_type = access << 16 | type,
                                       .major = major,
                                       .minor = minor };
     return run(insns, count, &ctx);
 }
 
-static int opens(const struct gate *g, uint32_t major, uint32_t minor)
+static int opens(const struct device_filter *g, uint32_t major, uint32_t minor)
 {
     return ask(g, BPF_DEVCG_DEV_CHAR, OPEN, major, minor);
 }
 
 /* A MIG job on card 0: nvidiactl, uvm, its card, the nodes of its GI and CI. */
-static struct gate job_gate(void)
+static struct device_filter job_device_filter(void)
 {
-    struct gate g = GATE_INIT;
-    assert_int_equal(gate_close_major(&g, 195, NULL), 0);
-    assert_int_equal(gate_close_major(&g, 508, NULL), 0);
-    assert_int_equal(gate_close_major(&g, 511, NULL), 0);
-    assert_int_equal(gate_close_node(&g, 226, 128, NULL), 0);
-    assert_int_equal(gate_grant(&g, 195, 255, NULL), 0);
-    assert_int_equal(gate_grant(&g, 195, 0, NULL), 0);
-    assert_int_equal(gate_grant(&g, 508, 0, NULL), 0);
-    assert_int_equal(gate_grant(&g, 511, 21, NULL), 0);
-    assert_int_equal(gate_grant(&g, 511, 22, NULL), 0);
+    struct device_filter g = DEVICE_FILTER_INIT;
+    assert_int_equal(device_filter_deny_major(&g, 195, NULL), 0);
+    assert_int_equal(device_filter_deny_major(&g, 508, NULL), 0);
+    assert_int_equal(device_filter_deny_major(&g, 511, NULL), 0);
+    assert_int_equal(device_filter_deny_node(&g, 226, 128, NULL), 0);
+    assert_int_equal(device_filter_grant(&g, 195, 255, NULL), 0);
+    assert_int_equal(device_filter_grant(&g, 195, 0, NULL), 0);
+    assert_int_equal(device_filter_grant(&g, 508, 0, NULL), 0);
+    assert_int_equal(device_filter_grant(&g, 511, 21, NULL), 0);
+    assert_int_equal(device_filter_grant(&g, 511, 22, NULL), 0);
     return g;
 }
 
 static void granted_devices_open(void **state)
 {
     (void)state;
-    struct gate g = job_gate();
+    struct device_filter g = job_device_filter();
     assert_int_equal(opens(&g, 195, 255), 1);
     assert_int_equal(opens(&g, 195, 0), 1);
     assert_int_equal(opens(&g, 508, 0), 1);
     assert_int_equal(opens(&g, 511, 22), 1);
 }
 
-static void other_cards_and_slices_stay_closed(void **state)
+static void other_gpus_and_slices_stay_closed(void **state)
 {
     (void)state;
-    struct gate g = job_gate();
+    struct device_filter g = job_device_filter();
     assert_int_equal(opens(&g, 195, 1), 0);
     assert_int_equal(opens(&g, 195, 254), 0);
     assert_int_equal(opens(&g, 511, 23), 0);
@@ -122,7 +123,7 @@ static void other_cards_and_slices_stay_closed(void **state)
 static void everything_else_is_untouched(void **state)
 {
     (void)state;
-    struct gate g = job_gate();
+    struct device_filter g = job_device_filter();
     assert_int_equal(opens(&g, 1, 3), 1);    /* null */
     assert_int_equal(opens(&g, 10, 229), 1); /* fuse */
     assert_int_equal(opens(&g, 231, 0), 1);  /* infiniband */
@@ -134,16 +135,16 @@ static void everything_else_is_untouched(void **state)
 static void single_nodes_of_shared_majors_close(void **state)
 {
     (void)state;
-    struct gate g = job_gate();
+    struct device_filter g = job_device_filter();
     assert_int_equal(opens(&g, 226, 128), 0);
-    assert_int_equal(gate_grant(&g, 226, 128, NULL), 0);
+    assert_int_equal(device_filter_grant(&g, 226, 128, NULL), 0);
     assert_int_equal(opens(&g, 226, 128), 1);
 }
 
 static void making_nodes_is_refused_even_for_granted_devices(void **state)
 {
     (void)state;
-    struct gate g = job_gate();
+    struct device_filter g = job_device_filter();
     assert_int_equal(ask(&g, BPF_DEVCG_DEV_CHAR, BPF_DEVCG_ACC_MKNOD, 195, 0), 0);
     assert_int_equal(ask(&g, BPF_DEVCG_DEV_CHAR, BPF_DEVCG_ACC_MKNOD | OPEN, 511, 21), 0);
 }
@@ -151,8 +152,8 @@ static void making_nodes_is_refused_even_for_granted_devices(void **state)
 static void job_without_a_gpu_opens_none(void **state)
 {
     (void)state;
-    struct gate g = GATE_INIT;
-    assert_int_equal(gate_close_major(&g, 195, NULL), 0);
+    struct device_filter g = DEVICE_FILTER_INIT;
+    assert_int_equal(device_filter_deny_major(&g, 195, NULL), 0);
     assert_int_equal(opens(&g, 195, 255), 0);
     assert_int_equal(opens(&g, 195, 0), 0);
     assert_int_equal(opens(&g, 1, 3), 1);
@@ -162,49 +163,50 @@ static void job_without_a_gpu_opens_none(void **state)
 static void program_equals_the_policy_everywhere(void **state)
 {
     (void)state;
-    struct gate g = job_gate();
+    struct device_filter g = job_device_filter();
     static const uint32_t majors[] = {
         0, 1, 194, 195, 196, 226, 507, 508, 509, 510, 511, 512, 4095
     };
     for (size_t i = 0; i < sizeof majors / sizeof *majors; i++)
         for (uint32_t minor = 0; minor < 300; minor++) {
-            assert_int_equal(opens(&g, majors[i], minor), gate_allows(&g, majors[i], minor, false));
+            assert_int_equal(opens(&g, majors[i], minor),
+                             device_filter_allows(&g, majors[i], minor, false));
             assert_int_equal(ask(&g, BPF_DEVCG_DEV_CHAR, BPF_DEVCG_ACC_MKNOD, majors[i], minor),
-                             gate_allows(&g, majors[i], minor, true));
+                             device_filter_allows(&g, majors[i], minor, true));
         }
 }
 
-static void largest_gate_still_jumps_right(void **state)
+static void largest_device_filter_still_jumps_right(void **state)
 {
     (void)state;
-    struct gate g = GATE_INIT;
-    assert_int_equal(gate_close_major(&g, 511, NULL), 0);
-    for (uint32_t minor = 0; minor < GATE_GRANTS_MAX; minor++)
-        assert_int_equal(gate_grant(&g, 511, minor * 2, NULL), 0);
-    assert_int_equal(gate_grant(&g, 510, 7, NULL), -E2BIG);
-    for (uint32_t minor = 0; minor < 2 * GATE_GRANTS_MAX; minor++)
+    struct device_filter g = DEVICE_FILTER_INIT;
+    assert_int_equal(device_filter_deny_major(&g, 511, NULL), 0);
+    for (uint32_t minor = 0; minor < DEVICE_FILTER_GRANTS_MAX; minor++)
+        assert_int_equal(device_filter_grant(&g, 511, minor * 2, NULL), 0);
+    assert_int_equal(device_filter_grant(&g, 510, 7, NULL), -E2BIG);
+    for (uint32_t minor = 0; minor < 2 * DEVICE_FILTER_GRANTS_MAX; minor++)
         assert_int_equal(opens(&g, 511, minor), minor % 2 == 0);
-    assert_int_equal(opens(&g, 511, 2 * GATE_GRANTS_MAX), 0);
+    assert_int_equal(opens(&g, 511, 2 * DEVICE_FILTER_GRANTS_MAX), 0);
 }
 
 static void capabilities_of_sixteen_gpus_fit(void **state)
 {
     (void)state;
-    struct gate g = GATE_INIT;
+    struct device_filter g = DEVICE_FILTER_INIT;
     for (uint32_t minor = 3; minor < 3 + 16 * 135; minor++)
-        assert_int_equal(gate_close_node(&g, 511, minor, NULL), 0);
-    assert_int_equal(gate_grant(&g, 511, 1200, NULL), 0);
-    assert_int_equal(gate_grant(&g, 511, 1201, NULL), 0);
+        assert_int_equal(device_filter_deny_node(&g, 511, minor, NULL), 0);
+    assert_int_equal(device_filter_grant(&g, 511, 1200, NULL), 0);
+    assert_int_equal(device_filter_grant(&g, 511, 1201, NULL), 0);
     for (uint32_t minor = 0; minor < 2200; minor++)
         assert_int_equal(opens(&g, 511, minor),
                          minor < 3 || minor >= 2163 || minor == 1200 || minor == 1201);
 }
 
 /* The verifier refuses a program with an instruction that nothing leads to. */
-static void assert_all_reached(const struct gate *g)
+static void assert_all_reached(const struct device_filter *g)
 {
     size_t count = 0;
-    auto_free struct bpf_insn *insns = gate_program(g, &count);
+    auto_free struct bpf_insn *insns = device_filter_program(g, &count);
     auto_free bool *reached = mem_new(count);
     reached[0] = true;
     for (size_t i = 0; i < count; i++) {
@@ -226,11 +228,11 @@ static void assert_all_reached(const struct gate *g)
 static void no_instruction_is_out_of_reach(void **state)
 {
     (void)state;
-    struct gate g = GATE_INIT;
+    struct device_filter g = DEVICE_FILTER_INIT;
     assert_all_reached(&g);
-    assert_int_equal(gate_close_major(&g, 195, NULL), 0);
+    assert_int_equal(device_filter_deny_major(&g, 195, NULL), 0);
     assert_all_reached(&g); /* a job without a GPU */
-    struct gate job = job_gate();
+    struct device_filter job = job_device_filter();
     assert_all_reached(&job);
 }
 
@@ -238,9 +240,9 @@ static void no_instruction_is_out_of_reach(void **state)
 static void golden_program(void **state)
 {
     (void)state;
-    struct gate g = GATE_INIT;
-    assert_int_equal(gate_close_major(&g, 195, NULL), 0);
-    assert_int_equal(gate_grant(&g, 195, 255, NULL), 0);
+    struct device_filter g = DEVICE_FILTER_INIT;
+    assert_int_equal(device_filter_deny_major(&g, 195, NULL), 0);
+    assert_int_equal(device_filter_grant(&g, 195, 255, NULL), 0);
     static const struct {
         uint8_t code, dst, src;
         int16_t off;
@@ -264,7 +266,7 @@ static void golden_program(void **state)
         { 0x95, 0, 0, 0, 0 },
     };
     size_t count = 0;
-    auto_free struct bpf_insn *insns = gate_program(&g, &count);
+    auto_free struct bpf_insn *insns = device_filter_program(&g, &count);
     assert_int_equal(count, sizeof golden / sizeof *golden);
     for (size_t i = 0; i < count; i++) {
         assert_int_equal(insns[i].code, golden[i].code);
@@ -278,24 +280,24 @@ static void golden_program(void **state)
 static void majors_that_everybody_needs_are_not_closed(void **state)
 {
     (void)state;
-    struct gate g = GATE_INIT;
+    struct device_filter g = DEVICE_FILTER_INIT;
     struct err e = ERR_INIT;
-    assert_int_equal(gate_close_major(&g, 1, &e), -EINVAL);
-    assert_int_equal(gate_close_major(&g, 5, &e), -EINVAL);
-    assert_int_equal(gate_close_major(&g, 136, &e), -EINVAL);
-    assert_int_equal(gate_close_major(&g, 5000, &e), -EINVAL);
+    assert_int_equal(device_filter_deny_major(&g, 1, &e), -EINVAL);
+    assert_int_equal(device_filter_deny_major(&g, 5, &e), -EINVAL);
+    assert_int_equal(device_filter_deny_major(&g, 136, &e), -EINVAL);
+    assert_int_equal(device_filter_deny_major(&g, 5000, &e), -EINVAL);
     assert_int_equal(g.major_count, 0);
 }
 
-static void write_under(const char *root, const char *folder, const char *name, const char *text)
+static void write_under(const char *root, const char *directory, const char *name, const char *text)
 {
-    auto_free char *dir = file_under(root, folder);
+    auto_free char *dir = file_under(root, directory);
     assert_int_equal(file_mkdirs(dir, 0755, NULL), 0);
     auto_close int fd = open(dir, O_RDONLY | O_DIRECTORY);
     assert_int_equal(file_replace(fd, name, text, strlen(text), 0644, NULL), 0);
 }
 
-static bool closes(const struct gate *g, uint32_t major)
+static bool closes(const struct device_filter *g, uint32_t major)
 {
     for (size_t i = 0; i < g->major_count; i++)
         if (g->majors[i] == major)
@@ -308,9 +310,9 @@ static void majors_come_from_the_driver(void **state)
     (void)state;
     char root[] = "/tmp/test-gate-XXXXXX";
     assert_non_null(mkdtemp(root));
-    struct gate g = GATE_INIT;
+    struct device_filter g = DEVICE_FILTER_INIT;
     struct err e = ERR_INIT;
-    assert_int_equal(gate_close_driver(&g, root, &e), -ENOENT);
+    assert_int_equal(device_filter_deny_driver(&g, root, &e), -ENOENT);
     assert_non_null(strstr(e.text, "/proc/devices"));
     write_under(root, "/proc", "devices",
                 "Character devices:\n  1 mem\n195 nvidia-frontend\n195 nvidiactl\n"
@@ -320,38 +322,38 @@ static void majors_come_from_the_driver(void **state)
     write_under(root, "/sys/class/drm/renderD128", "dev", "226:128\n");
     write_under(root, "/sys/class/drm/renderD129/device", "vendor", "0x8086\n");
     write_under(root, "/sys/class/drm/renderD129", "dev", "226:129\n");
-    assert_int_equal(gate_close_driver(&g, root, &e), 0);
+    assert_int_equal(device_filter_deny_driver(&g, root, &e), 0);
     assert_int_equal(g.major_count, 5);
     assert_true(closes(&g, 195) && closes(&g, 234) && closes(&g, 508) && closes(&g, 510) &&
                 closes(&g, 511));
-    assert_false(gate_allows(&g, 226, 128, false));
-    assert_true(gate_allows(&g, 226, 129, false));
+    assert_false(device_filter_allows(&g, 226, 128, false));
+    assert_true(device_filter_allows(&g, 226, 129, false));
     assert_int_equal(file_remove_tree(AT_FDCWD, root, NULL), 0);
 }
 
 static void only_character_devices_are_granted_by_path(void **state)
 {
     (void)state;
-    struct gate g = GATE_INIT;
+    struct device_filter g = DEVICE_FILTER_INIT;
     struct err e = ERR_INIT;
-    assert_int_equal(gate_grant_path(&g, "/dev/null", &e), 0);
+    assert_int_equal(device_filter_grant_path(&g, "/dev/null", &e), 0);
     assert_int_equal(g.grants[0].major, 1);
     assert_int_equal(g.grants[0].minor, 3);
-    assert_int_equal(gate_grant_path(&g, "/tmp", &e), -ENODEV);
-    assert_int_equal(gate_grant_path(&g, "/dev/there-is-no-such-node", &e), -ENOENT);
+    assert_int_equal(device_filter_grant_path(&g, "/tmp", &e), -ENODEV);
+    assert_int_equal(device_filter_grant_path(&g, "/dev/there-is-no-such-node", &e), -ENOENT);
 }
 
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(granted_devices_open),
-        cmocka_unit_test(other_cards_and_slices_stay_closed),
+        cmocka_unit_test(other_gpus_and_slices_stay_closed),
         cmocka_unit_test(everything_else_is_untouched),
         cmocka_unit_test(single_nodes_of_shared_majors_close),
         cmocka_unit_test(making_nodes_is_refused_even_for_granted_devices),
         cmocka_unit_test(job_without_a_gpu_opens_none),
         cmocka_unit_test(program_equals_the_policy_everywhere),
-        cmocka_unit_test(largest_gate_still_jumps_right),
+        cmocka_unit_test(largest_device_filter_still_jumps_right),
         cmocka_unit_test(capabilities_of_sixteen_gpus_fit),
         cmocka_unit_test(no_instruction_is_out_of_reach),
         cmocka_unit_test(golden_program),

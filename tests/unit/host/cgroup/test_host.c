@@ -204,20 +204,20 @@ static void remove_nodes(void)
     assert_int_equal(unlink(zero) + unlink(one) + rmdir(node_dir), 0);
 }
 
-static void gate_holds(bool v1, enum isolation wanted)
+static void device_filter_holds(bool v1, enum isolation wanted)
 {
     AUTO(cgroup_host) struct cgroup_host h = host_as(v1);
     AUTO(cgroup) struct cgroup c = CGROUP_INIT;
-    struct gate g = GATE_INIT;
+    struct device_filter g = DEVICE_FILTER_INIT;
     struct err e = ERR_INIT;
-    assert_int_equal(gate_close_major(&g, 195, NULL), 0);
-    assert_int_equal(gate_grant(&g, 195, 0, NULL), 0);
+    assert_int_equal(device_filter_deny_major(&g, 195, NULL), 0);
+    assert_int_equal(device_filter_grant(&g, 195, 0, NULL), 0);
     assert_int_equal(cgroup_create(&h, root, "1.1", 1, &c, NULL), 0);
-    enum isolation got = gate_attach(&g, &c, 0, &e);
+    enum isolation got = device_filter_attach(&g, &c, 0, &e);
     if (got != wanted) {
         assert_int_equal(cgroup_remove(&c, NULL), 0);
         remove_root(&h);
-        fail_msg("isolation is %s: %s", isolation_word(got), e.text);
+        fail_msg("isolation is %s: %s", isolation_name(got), e.text);
     }
     make_nodes();
     int granted = result_of(&c, open_granted);
@@ -233,17 +233,17 @@ static void gate_holds(bool v1, enum isolation wanted)
     assert_int_equal(null, 0);
 }
 
-static void gate_holds_by_bpf(void **state)
+static void device_filter_holds_by_bpf(void **state)
 {
     (void)state;
     host_require(host_has_bpf_device_filter(), "BPF device filter");
-    gate_holds(false, ISOLATION_BPF);
+    device_filter_holds(false, ISOLATION_BPF);
 }
 
-static void gate_holds_by_the_v1_controller(void **state)
+static void device_filter_holds_by_the_v1_controller(void **state)
 {
     (void)state;
-    gate_holds(true, ISOLATION_V1);
+    device_filter_holds(true, ISOLATION_V1);
 }
 
 static void probe_says_what_attaching_gives(void **state)
@@ -251,11 +251,11 @@ static void probe_says_what_attaching_gives(void **state)
     (void)state;
     AUTO(cgroup_host) struct cgroup_host h = host_as(false);
     struct err e = ERR_INIT;
-    enum isolation got = gate_probe(&h, root, &e);
+    enum isolation got = device_filter_probe(&h, root, &e);
     remove_root(&h);
     assert_true(got != ISOLATION_NONE || e.text[0]);
     struct cgroup_host none = { .kind = CGROUP_NONE, .reason = "nothing is mounted" };
-    assert_int_equal(gate_probe(&none, root, &e), ISOLATION_NONE);
+    assert_int_equal(device_filter_probe(&none, root, &e), ISOLATION_NONE);
     assert_string_equal(e.text, "nothing is mounted");
 }
 
@@ -275,11 +275,11 @@ static void strays_are_found_by_their_mark(void **state)
     }
     int found = 0;
     for (int tries = 0; found == 0 && tries < 100000; tries++) /* until it has exec'd */
-        found = stray_signal("/tmp/no-such-root", mine, 0, NULL);
+        found = env_tracking_signal("/tmp/no-such-root", mine, 0, NULL);
     assert_int_equal(found, 1);
-    assert_int_equal(stray_signal("/tmp/other-root", mine, SIGKILL, NULL), 0);
-    assert_int_equal(stray_signal("/tmp/no-such-root", "77.0", SIGKILL, NULL), 0);
-    assert_int_equal(stray_signal("/tmp/no-such-root", mine, SIGKILL, NULL), 1);
+    assert_int_equal(env_tracking_signal("/tmp/other-root", mine, SIGKILL, NULL), 0);
+    assert_int_equal(env_tracking_signal("/tmp/no-such-root", "77.0", SIGKILL, NULL), 0);
+    assert_int_equal(env_tracking_signal("/tmp/no-such-root", mine, SIGKILL, NULL), 1);
     assert_int_equal(WTERMSIG(status_of(pid)), SIGKILL);
 }
 
@@ -289,8 +289,8 @@ int main(void)
         cmocka_unit_test(tree_is_seen_and_killed_here),
         cmocka_unit_test(tree_is_seen_and_killed_with_v1_alone),
         cmocka_unit_test(emptiness_is_told),
-        cmocka_unit_test(gate_holds_by_bpf),
-        cmocka_unit_test(gate_holds_by_the_v1_controller),
+        cmocka_unit_test(device_filter_holds_by_bpf),
+        cmocka_unit_test(device_filter_holds_by_the_v1_controller),
         cmocka_unit_test(probe_says_what_attaching_gives),
         cmocka_unit_test(strays_are_found_by_their_mark),
     };

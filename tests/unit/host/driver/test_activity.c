@@ -50,7 +50,7 @@ static nvmlReturn_t take(nvmlDevice_t dev, unsigned int gi, nvmlGpmSample_t s)
     return gpm.sample;
 }
 
-static nvmlReturn_t take_of_card(nvmlDevice_t dev, nvmlGpmSample_t s)
+static nvmlReturn_t take_of_gpu(nvmlDevice_t dev, nvmlGpmSample_t s)
 {
     (void)dev, (void)s;
     gpm.taken++;
@@ -70,9 +70,9 @@ static nvmlReturn_t get(nvmlGpmMetricsGet_t *g)
 }
 
 static struct driver d;
-static struct known_card known;
+static struct cached_gpu known;
 static struct slice slice;
-static struct card card;
+static struct gpu gpu;
 
 static int begin(void **state)
 {
@@ -83,11 +83,11 @@ static int begin(void **state)
                                   .nvmlGpmSampleAlloc = alloc,
                                   .nvmlGpmSampleFree = release,
                                   .nvmlGpmMigSampleGet = take,
-                                  .nvmlGpmSampleGet = take_of_card,
+                                  .nvmlGpmSampleGet = take_of_gpu,
                                   .nvmlGpmMetricsGet = get } };
-    known = (struct known_card){ .uuid = "GPU-1" };
+    known = (struct cached_gpu){ .uuid = "GPU-1" };
     slice = (struct slice){ .gi = 3, .ci = 0, .full = true, .uuid = "MIG-1" };
-    card = (struct card){ .uuid = "GPU-1", .mig_now = true, .slices = &slice, .slice_count = 1 };
+    gpu = (struct gpu){ .uuid = "GPU-1", .mig_now = true, .slices = &slice, .slice_count = 1 };
     return 0;
 }
 
@@ -101,7 +101,7 @@ static int end(void **state)
 
 static void look_at(int64_t seconds)
 {
-    driver_add_activity(&d, NULL, &known, &card, seconds * CLOCK_SECOND);
+    driver_add_activity(&d, NULL, &known, &gpu, seconds * CLOCK_SECOND);
 }
 
 static void the_second_look_tells(void **state)
@@ -174,7 +174,7 @@ static void what_is_shared_is_nobodys(void **state)
     assert_int_equal(gpm.taken, 0);
 }
 
-static void a_card_or_a_library_without_it_is_asked_once(void **state)
+static void a_gpu_or_a_library_without_it_is_asked_once(void **state)
 {
     (void)state;
     gpm.there = 0;
@@ -188,7 +188,7 @@ static void a_card_or_a_library_without_it_is_asked_once(void **state)
     assert_int_equal(gpm.taken, 0);
 }
 
-static void a_card_that_promises_and_cannot_is_left_alone(void **state)
+static void a_gpu_that_promises_and_cannot_is_left_alone(void **state)
 {
     (void)state;
     gpm.sample = NVML_ERROR_NOT_SUPPORTED;
@@ -223,27 +223,27 @@ static void more_of_it_is_for_monitoring(void **state)
     look_at(10);
     look_at(12);
     assert_int_equal(slice.load_percent, 12);
-    assert_true(meters_get(&slice.meters, METER_DRAM_PPM, &n));
+    assert_true(telemetry_get(&slice.meters, TELEMETRY_DRAM_PPM, &n));
     assert_int_equal(n, 123456);
-    assert_true(meters_get(&slice.meters, METER_PCIE_SENT_BYTES, &n));
+    assert_true(telemetry_get(&slice.meters, TELEMETRY_PCIE_SENT_BYTES, &n));
     assert_int_equal(n, 12945300); /* MiB a second */
-    assert_false(meters_get(&slice.meters, METER_FP64_PPM, &n));
+    assert_false(telemetry_get(&slice.meters, TELEMETRY_FP64_PPM, &n));
 }
 
-static void whole_cards_are_asked_where_that_is_wanted(void **state)
+static void whole_gpus_are_asked_where_that_is_wanted(void **state)
 {
     (void)state;
     uint64_t n = 0;
     gpm.load = 20;
-    card.mig_now = false;
-    card.slice_count = 0;
+    gpu.mig_now = false;
+    gpu.slice_count = 0;
     look_at(10);
     look_at(12);
     assert_int_equal(gpm.taken, 0);
-    d.card_activity = true;
+    d.gpu_activity = true;
     look_at(14);
     look_at(16);
-    assert_true(meters_get(&card.meters, METER_GRAPHICS_PPM, &n));
+    assert_true(telemetry_get(&gpu.meters, TELEMETRY_GRAPHICS_PPM, &n));
     assert_int_equal(n, 200000);
 }
 
@@ -258,11 +258,11 @@ int main(void)
         WITH_LIBRARY(after_a_long_gap_nothing_is_known),
         WITH_LIBRARY(another_slice_with_the_same_id_begins_anew),
         WITH_LIBRARY(what_is_shared_is_nobodys),
-        WITH_LIBRARY(a_card_or_a_library_without_it_is_asked_once),
-        WITH_LIBRARY(a_card_that_promises_and_cannot_is_left_alone),
+        WITH_LIBRARY(a_gpu_or_a_library_without_it_is_asked_once),
+        WITH_LIBRARY(a_gpu_that_promises_and_cannot_is_left_alone),
         WITH_LIBRARY(a_metric_that_fails_or_is_no_number_is_none),
         WITH_LIBRARY(more_of_it_is_for_monitoring),
-        WITH_LIBRARY(whole_cards_are_asked_where_that_is_wanted),
+        WITH_LIBRARY(whole_gpus_are_asked_where_that_is_wanted),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -87,16 +87,16 @@ static void a_missing_capability_is_made(void **state)
     assert_int_equal(driver_node_make(root, &node, &e), 0);
 }
 
-static void a_card_has_the_owner_and_mode_of_the_module(void **state)
+static void a_gpu_has_the_owner_and_mode_of_the_module(void **state)
 {
     (void)state; /* unused */
-    static const struct grant_node card = {
+    static const struct grant_node gpu = {
         .path = "/dev/nvidia3", .major = 195, .minor = 3, .mode = 0666
     };
     need_mknod();
     struct err e = ERR_INIT;
-    assert_int_equal(driver_node_make(root, &card, &e), 1);
-    must_be(card.path, 195, 3, 0660, 44);
+    assert_int_equal(driver_node_make(root, &gpu, &e), 1);
+    must_be(gpu.path, 195, 3, 0660, 44);
 }
 
 static void what_is_there_stays(void **state)
@@ -120,22 +120,22 @@ static void who_holds_is_waited_for(void **state)
     (void)state; /* unused */
     struct err e = ERR_INIT;
     auto_free char *path = file_under(root, "/act.alive");
-    assert_int_equal(driver_child_wait_alone(path, 0, &e), 0);
-    int one = driver_child_hold(path, &e);
-    int other = driver_child_hold(path, &e);
+    assert_int_equal(driver_child_wait_unlocked(path, 0, &e), 0);
+    int one = driver_child_lock(path, &e);
+    int other = driver_child_lock(path, &e);
     assert_true(one >= 0 && other >= 0);
-    assert_int_equal(driver_child_wait_alone(path, 0, &e), -EBUSY);
+    assert_int_equal(driver_child_wait_unlocked(path, 0, &e), -EBUSY);
     (void)close(one);
-    assert_int_equal(driver_child_wait_alone(path, 0, &e), -EBUSY);
+    assert_int_equal(driver_child_wait_unlocked(path, 0, &e), -EBUSY);
     (void)close(other);
-    assert_int_equal(driver_child_wait_alone(path, 0, &e), 0);
+    assert_int_equal(driver_child_wait_unlocked(path, 0, &e), 0);
 }
 
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_missing_capability_is_made),
-        cmocka_unit_test(a_card_has_the_owner_and_mode_of_the_module),
+        cmocka_unit_test(a_gpu_has_the_owner_and_mode_of_the_module),
         cmocka_unit_test(what_is_there_stays),
         cmocka_unit_test(who_holds_is_waited_for),
     };

@@ -32,9 +32,9 @@ static void sim(const char *words)
 {
     auto_free char *line = text_fmt("%s/divvy-sim %s >/dev/null", bin, words);
     char *argv[] = { "sh", "-c", line, NULL };
-    struct run r = { .argv = argv, .keep_bytes = 1024 };
-    AUTO(run_end) struct run_end end = RUN_END_INIT;
-    if (run_wait(&r, &end, NULL) < 0 || end.status != 0)
+    struct subprocess r = { .argv = argv, .keep_bytes = 1024 };
+    AUTO(subprocess_result) struct subprocess_result end = SUBPROCESS_RESULT_INIT;
+    if (subprocess_run(&r, &end, NULL) < 0 || end.status != 0)
         fail_msg("divvy-sim %s: status %d: %s", words, end.status, end.said);
 }
 
@@ -72,26 +72,26 @@ static struct snapshot look(struct driver *d)
     return s;
 }
 
-static int step(struct driver *d, struct step *s, struct err *e)
+static int step(struct driver *d, struct mig_step *s, struct err *e)
 {
     *e = (struct err)ERR_INIT;
     return driver_step(d, s, s, e);
 }
 
-static int turn(struct driver *d, const struct card *c, bool on, struct err *e)
+static int turn(struct driver *d, const struct gpu *c, bool on, struct err *e)
 {
-    struct step s;
-    step_init(&s, on ? STEP_MIG_ON : STEP_MIG_OFF, c);
+    struct mig_step s;
+    mig_step_init(&s, on ? STEP_MIG_ON : STEP_MIG_OFF, c);
     return step(d, &s, e);
 }
 
-static struct step about(const struct card *c, enum step_kind kind, const char *profile,
-                         uint32_t start)
+static struct mig_step about(const struct gpu *c, enum mig_step_kind kind, const char *profile,
+                             uint32_t start)
 {
-    struct step s;
-    const struct profile *p = board_profile_by_name(&c->board, profile);
+    struct mig_step s;
+    const struct profile *p = gpu_model_profile_by_name(&c->gpu_model, profile);
     assert_non_null(p);
-    step_init(&s, kind, c);
+    mig_step_init(&s, kind, c);
     s.profile_id = p->id;
     s.start = start;
     s.units = p->units;
@@ -100,13 +100,14 @@ static struct step about(const struct card *c, enum step_kind kind, const char *
 }
 
 /* Both instances of a slice. */
-static struct step cut(struct driver *d, const struct card *c, const char *profile, uint32_t start)
+static struct mig_step cut(struct driver *d, const struct gpu *c, const char *profile,
+                           uint32_t start)
 {
     struct err e;
-    struct step gi = about(c, STEP_GI_CREATE, profile, start);
+    struct mig_step gi = about(c, STEP_GI_CREATE, profile, start);
     if (step(d, &gi, &e) < 0)
         fail_msg("%s", e.text);
-    struct step ci = about(c, STEP_CI_CREATE, profile, start);
+    struct mig_step ci = about(c, STEP_CI_CREATE, profile, start);
     if (step(d, &ci, &e) < 0)
         fail_msg("%s", e.text);
     assert_int_equal(ci.gi, gi.gi);
@@ -127,34 +128,34 @@ static void test_no_library_is_said(void **state)
     assert_null(d);
 }
 
-static void test_boards_are_asked_of_the_driver(void **state)
+static void test_gpu_models_are_asked_of_the_driver(void **state)
 {
     (void)state;
     AUTO_PTR(driver_close) struct driver *d = open_driver();
     AUTO(snapshot) struct snapshot s = look(d);
-    assert_int_equal(s.card_count, 4);
-    const struct card *a100 = &s.cards[0];
-    assert_string_equal(a100->board.name, "NVIDIA A100-SXM4-80GB");
-    assert_int_equal(a100->health, CARD_OK);
+    assert_int_equal(s.gpu_count, 4);
+    const struct gpu *a100 = &s.gpus[0];
+    assert_string_equal(a100->gpu_model.name, "NVIDIA A100-SXM4-80GB");
+    assert_int_equal(a100->health, GPU_OK);
     assert_true(a100->mig_capable);
     assert_false(a100->mig_now);
-    assert_int_equal(a100->board.units, 8);
-    assert_int_equal(a100->board.slices, 7);
-    assert_int_equal(a100->board.profile_count, 7);
-    assert_int_equal(a100->board.activation, MIG_BY_RESET);
-    const struct profile *p = board_profile_by_name(&a100->board, "3g.40gb");
+    assert_int_equal(a100->gpu_model.units, 8);
+    assert_int_equal(a100->gpu_model.slices, 7);
+    assert_int_equal(a100->gpu_model.profile_count, 7);
+    assert_int_equal(a100->gpu_model.activation, MIG_BY_RESET);
+    const struct profile *p = gpu_model_profile_by_name(&a100->gpu_model, "3g.40gb");
     assert_int_equal(p->id, 9);
     assert_int_equal(p->units, 4);
     assert_int_equal(p->start_count, 2);
     assert_int_equal(p->starts[1], 4);
-    assert_int_equal(s.cards[2].board.activation, MIG_IMMEDIATE);
-    assert_int_equal(s.cards[3].board.activation, MIG_NONE);
-    assert_int_equal(s.cards[3].board.profile_count, 0);
-    assert_true(a100->known & KNOW_TEMPERATURE && a100->known & KNOW_POWER);
-    assert_true(a100->known & KNOW_LOAD && a100->known & KNOW_PROCESSES);
+    assert_int_equal(s.gpus[2].gpu_model.activation, MIG_IMMEDIATE);
+    assert_int_equal(s.gpus[3].gpu_model.activation, MIG_NONE);
+    assert_int_equal(s.gpus[3].gpu_model.profile_count, 0);
+    assert_true(a100->known & KNOWN_TEMPERATURE && a100->known & KNOWN_POWER);
+    assert_true(a100->known & KNOWN_LOAD && a100->known & KNOWN_PROCESSES);
     assert_int_equal(a100->peer_count, 3);
-    assert_int_equal(card_peer(a100, s.cards[3].bus_id)->path, 10);
-    assert_int_equal(card_peer(a100, s.cards[3].bus_id)->nvlinks, 0);
+    assert_int_equal(gpu_peer(a100, s.gpus[3].bus_id)->path, 10);
+    assert_int_equal(gpu_peer(a100, s.gpus[3].bus_id)->nvlinks, 0);
 }
 
 static void test_a_slice_is_cut_and_read_back(void **state)
@@ -163,16 +164,16 @@ static void test_a_slice_is_cut_and_read_back(void **state)
     AUTO_PTR(driver_close) struct driver *d = open_driver();
     AUTO(snapshot) struct snapshot before = look(d);
     struct err e;
-    struct card *c = &before.cards[0];
+    struct gpu *c = &before.gpus[0];
     assert_int_equal(turn(d, c, true, &e), 0);
-    struct step made = cut(d, c, "2g.20gb", 4);
-    struct step bare = about(c, STEP_GI_CREATE, "1g.10gb", 2);
+    struct mig_step made = cut(d, c, "2g.20gb", 4);
+    struct mig_step bare = about(c, STEP_GI_CREATE, "1g.10gb", 2);
     assert_int_equal(step(d, &bare, &e), 0);
 
     AUTO(snapshot) struct snapshot s = look(d);
-    c = &s.cards[0];
-    assert_true(c->mig_now && c->known & KNOW_SLICES);
-    assert_false(c->known & KNOW_LOAD);
+    c = &s.gpus[0];
+    assert_true(c->mig_now && c->known & KNOWN_SLICES);
+    assert_false(c->known & KNOWN_LOAD);
     assert_int_equal(c->slice_count, 2);
     assert_int_equal(c->slices[0].start, 2);
     assert_int_equal(c->slices[0].ci, NOT_AN_INSTANCE);
@@ -188,24 +189,24 @@ static void test_a_slice_is_cut_and_read_back(void **state)
     assert_true(slice->mem_known && slice->mem_total_bytes > UINT64_C(19) << 30);
 
     assert_int_equal(step(d, &bare, &e), -EEXIST);
-    struct step over = about(c, STEP_GI_CREATE, "3g.40gb", 4);
+    struct mig_step over = about(c, STEP_GI_CREATE, "3g.40gb", 4);
     assert_int_equal(step(d, &over, &e), -ENOSPC);
-    struct step nowhere = about(c, STEP_GI_CREATE, "3g.40gb", 3);
+    struct mig_step nowhere = about(c, STEP_GI_CREATE, "3g.40gb", 3);
     assert_int_equal(step(d, &nowhere, &e), -ENOTSUP);
-    struct step early = about(c, STEP_GI_DESTROY, "2g.20gb", 4);
+    struct mig_step early = about(c, STEP_GI_DESTROY, "2g.20gb", 4);
     assert_int_equal(step(d, &early, &e), -EBUSY);
 
-    struct step twice = made;
+    struct mig_step twice = made;
     twice.gi = twice.ci = NOT_AN_INSTANCE;
     assert_int_equal(step(d, &twice, &e), -EEXIST);
-    struct step ci[STEP_REVERSE_MAX];
-    assert_int_equal(step_reverse(&made, false, ci), 1);
+    struct mig_step ci[MIG_STEP_REVERSE_MAX];
+    assert_int_equal(mig_step_reverse(&made, false, ci), 1);
     assert_int_equal(step(d, &ci[0], &e), 0);
     assert_int_equal(step(d, &ci[0], &e), -ENOENT);
     assert_int_equal(step(d, &early, &e), 0);
     assert_int_equal(step(d, &early, &e), -ENOENT);
-    struct step rest[STEP_REVERSE_MAX];
-    assert_int_equal(step_reverse(&bare, false, rest), 1);
+    struct mig_step rest[MIG_STEP_REVERSE_MAX];
+    assert_int_equal(mig_step_reverse(&bare, false, rest), 1);
     assert_int_equal(step(d, &rest[0], &e), 0);
     assert_int_equal(turn(d, c, false, &e), 0);
 }
@@ -216,40 +217,40 @@ static void test_smaller_compute_instances_are_seen(void **state)
     AUTO_PTR(driver_close) struct driver *d = open_driver();
     AUTO(snapshot) struct snapshot before = look(d);
     struct err e;
-    struct card *c = &before.cards[2];
+    struct gpu *c = &before.gpus[2];
     assert_int_equal(turn(d, c, true, &e), 0);
-    struct step gi = about(c, STEP_GI_CREATE, "3g.40gb", 4);
+    struct mig_step gi = about(c, STEP_GI_CREATE, "3g.40gb", 4);
     assert_int_equal(step(d, &gi, &e), 0);
-    struct step ci = about(c, STEP_CI_CREATE, "3g.40gb", 4);
+    struct mig_step ci = about(c, STEP_CI_CREATE, "3g.40gb", 4);
     ci.ci_profile_id = 0;
     ci.ci_slices = 1;
     ci.ci_start = 1;
     assert_int_equal(step(d, &ci, &e), 0);
     AUTO(snapshot) struct snapshot s = look(d);
-    c = &s.cards[2];
+    c = &s.gpus[2];
     assert_int_equal(c->slice_count, 1);
     assert_false(c->slices[0].full);
     assert_int_equal(c->slices[0].ci_start, 1);
     assert_int_equal(c->slices[0].ci_slices, 1);
-    const struct profile *p = board_profile_by_name(&c->board, "3g.40gb");
+    const struct profile *p = gpu_model_profile_by_name(&c->gpu_model, "3g.40gb");
     assert_true(p->ci_count >= 3);
     assert_int_equal(profile_full_ci(p)->slices, 3);
 }
 
-static void test_a_lost_card_hides_no_other(void **state)
+static void test_a_lost_gpu_hides_no_other(void **state)
 {
     (void)state;
     AUTO_PTR(driver_close) struct driver *d = open_driver();
     AUTO(snapshot) struct snapshot before = look(d);
     sim("fault gpu0 lost");
     AUTO(snapshot) struct snapshot s = look(d);
-    assert_int_equal(s.card_count, 4);
-    assert_int_equal(s.cards[0].health, CARD_LOST);
-    assert_string_equal(s.cards[0].uuid, before.cards[0].uuid);
+    assert_int_equal(s.gpu_count, 4);
+    assert_int_equal(s.gpus[0].health, GPU_LOST);
+    assert_string_equal(s.gpus[0].uuid, before.gpus[0].uuid);
     for (size_t i = 1; i < 4; i++)
-        assert_int_equal(s.cards[i].health, CARD_OK);
+        assert_int_equal(s.gpus[i].health, GPU_OK);
     struct err e;
-    assert_int_equal(turn(d, &before.cards[0], true, &e), -ENODEV);
+    assert_int_equal(turn(d, &before.gpus[0], true, &e), -ENODEV);
 }
 
 static void test_a_lie_is_found_out(void **state)
@@ -258,19 +259,19 @@ static void test_a_lie_is_found_out(void **state)
     AUTO_PTR(driver_close) struct driver *d = open_driver();
     AUTO(snapshot) struct snapshot s = look(d);
     struct err e;
-    struct card *c = &s.cards[0];
+    struct gpu *c = &s.gpus[0];
     assert_int_equal(turn(d, c, true, &e), 0);
-    struct step gi = about(c, STEP_GI_CREATE, "3g.40gb", 0);
+    struct mig_step gi = about(c, STEP_GI_CREATE, "3g.40gb", 0);
     assert_int_equal(step(d, &gi, &e), 0);
     sim("fault gpu0 destroy-lies");
-    struct step back[STEP_REVERSE_MAX];
-    assert_int_equal(step_reverse(&gi, false, back), 1);
+    struct mig_step back[MIG_STEP_REVERSE_MAX];
+    assert_int_equal(mig_step_reverse(&gi, false, back), 1);
     assert_int_equal(step(d, &back[0], &e), -EIO);
     assert_string_equal(e.text, "cannot destroy gpu0/3g.40gb@0: the driver says that it did, and "
                                 "it is still there");
     sim("fault gpu0 none");
     sim("fault gpu0 create-fails:1");
-    struct step second = about(c, STEP_GI_CREATE, "3g.40gb", 4);
+    struct mig_step second = about(c, STEP_GI_CREATE, "3g.40gb", 4);
     assert_int_equal(step(d, &second, &e), -ENOSPC);
     assert_int_equal(step(d, &second, &e), 0);
 }
@@ -281,26 +282,26 @@ static void test_a_pending_mode_becomes_current_by_a_reset(void **state)
     AUTO_PTR(driver_close) struct driver *d = open_driver();
     AUTO(snapshot) struct snapshot s = look(d);
     struct err e;
-    struct step reset;
+    struct mig_step reset;
     sim("fault gpu0 reset-required");
-    assert_int_equal(turn(d, &s.cards[0], true, &e), -EAGAIN);
-    step_init(&reset, STEP_RESET, &s.cards[0]);
+    assert_int_equal(turn(d, &s.gpus[0], true, &e), -EAGAIN);
+    mig_step_init(&reset, STEP_RESET, &s.gpus[0]);
     assert_int_equal(step(d, &reset, &e), 0);
     AUTO(snapshot) struct snapshot after = look(d);
-    assert_true(after.cards[0].mig_now && after.cards[0].mig_pending);
-    assert_int_equal(turn(d, &s.cards[3], true, &e), -ENOTSUP);
+    assert_true(after.gpus[0].mig_now && after.gpus[0].mig_pending);
+    assert_int_equal(turn(d, &s.gpus[3], true, &e), -ENOTSUP);
 }
 
-static void test_a_card_in_use_keeps_its_mode(void **state)
+static void test_a_gpu_in_use_keeps_its_mode(void **state)
 {
     (void)state;
     AUTO_PTR(driver_close) struct driver *d = open_driver();
     AUTO(snapshot) struct snapshot s = look(d);
     struct err e;
     sim("fault gpu0 in-use");
-    assert_int_equal(turn(d, &s.cards[0], true, &e), -EBUSY);
+    assert_int_equal(turn(d, &s.gpus[0], true, &e), -EBUSY);
     AUTO(snapshot) struct snapshot after = look(d);
-    assert_false(after.cards[0].mig_now || after.cards[0].mig_pending);
+    assert_false(after.gpus[0].mig_now || after.gpus[0].mig_pending);
 }
 
 static nvmlReturn_t (*set_mig_mode)(nvmlDevice_t, unsigned int, nvmlReturn_t *);
@@ -328,78 +329,78 @@ static void test_a_mode_that_was_stored_is_not_taken_for_none(void **state)
         d->lib.nvmlDeviceSetMigMode = lost_meanwhile;
         mode_calls = 0;
         mode_lost_at = cases[i].lost_at;
-        assert_int_equal(turn(d, &s.cards[0], true, &e), cases[i].code);
+        assert_int_equal(turn(d, &s.gpus[0], true, &e), cases[i].code);
         d->lib.nvmlDeviceSetMigMode = set_mig_mode;
         AUTO(snapshot) struct snapshot after = look(d);
-        assert_int_equal(after.cards[0].mig_pending, cases[i].code == -EIO);
+        assert_int_equal(after.gpus[0].mig_pending, cases[i].code == -EIO);
         sim("fault gpu0 none");
-        assert_int_equal(turn(d, &after.cards[0], false, &e), 0);
+        assert_int_equal(turn(d, &after.gpus[0], false, &e), 0);
     }
 }
 
-#define SIGNS (KNOW_ECC | KNOW_REMAP | KNOW_RECOVERY | KNOW_SLOWDOWN)
+#define SIGNS (KNOWN_ECC | KNOWN_REMAP | KNOWN_RECOVERY | KNOWN_SLOWDOWN)
 
-static void test_a_card_tells_of_its_own_health(void **state)
+static void test_a_gpu_tells_of_its_own_health(void **state)
 {
     (void)state;
     AUTO_PTR(driver_close) struct driver *d = open_driver();
     sim("fault gpu0 ecc:2 remap-pending remap-failed power-brake");
     AUTO(snapshot) struct snapshot s = look(d);
-    const struct card_signs *a = &s.cards[0].signs;
-    assert_int_equal(s.cards[0].known & SIGNS, SIGNS & ~KNOW_RECOVERY); /* the driver is too old */
+    const struct health_indicators *a = &s.gpus[0].indicators;
+    assert_int_equal(s.gpus[0].known & SIGNS, SIGNS & ~KNOWN_RECOVERY); /* the driver is too old */
     assert_int_equal(a->ecc_uncorrected, 2);
     assert_int_equal(a->rows_uncorrectable, 1);
     assert_true(a->remap_pending && a->remap_failed);
     assert_true(a->slowdown & NVML_CLOCKS_HW_POWER_BRAKE);
-    assert_int_equal(s.cards[1].known & SIGNS, SIGNS & ~KNOW_RECOVERY);
-    assert_int_equal(s.cards[1].signs.ecc_uncorrected, 0);
-    assert_false(s.cards[1].signs.remap_pending);
+    assert_int_equal(s.gpus[1].known & SIGNS, SIGNS & ~KNOWN_RECOVERY);
+    assert_int_equal(s.gpus[1].indicators.ecc_uncorrected, 0);
+    assert_false(s.gpus[1].indicators.remap_pending);
     struct err e;
-    assert_int_equal(turn(d, &s.cards[0], true, &e), 0);
-    struct step made = cut(d, &s.cards[0], "2g.20gb", 0);
-    (void)cut(d, &s.cards[0], "1g.10gb", 2);
+    assert_int_equal(turn(d, &s.gpus[0], true, &e), 0);
+    struct mig_step made = cut(d, &s.gpus[0], "2g.20gb", 0);
+    (void)cut(d, &s.gpus[0], "1g.10gb", 2);
     auto_free char *words = text_fmt("fault gpu0 sram:3@%u", made.gi);
     sim(words);
     AUTO(snapshot) struct snapshot after = look(d);
-    const struct card *c = &after.cards[0];
+    const struct gpu *c = &after.gpus[0];
     assert_int_equal(c->known & SIGNS,
-                     KNOW_ECC | KNOW_SLOWDOWN); /* rows: not while it has slices */
-    assert_int_equal(c->signs.ecc_uncorrected, 5);
+                     KNOWN_ECC | KNOWN_SLOWDOWN); /* rows: not while it has slices */
+    assert_int_equal(c->indicators.ecc_uncorrected, 5);
     assert_true(c->slices[0].sram_known && c->slices[1].sram_known);
     assert_int_equal(c->slices[0].sram_uncorrected, 3);
     assert_int_equal(c->slices[1].sram_uncorrected, 0);
 }
 
-static uint64_t meter(const struct meters *m, enum meter_kind which)
+static uint64_t meter(const struct telemetry *m, enum telemetry_kind which)
 {
     uint64_t n = UINT64_MAX;
-    return meters_get(m, which, &n) ? n : UINT64_MAX;
+    return telemetry_get(m, which, &n) ? n : UINT64_MAX;
 }
 
-static void test_a_card_measures_what_it_has_meters_for(void **state)
+static void test_a_gpu_measures_what_it_has_meters_for(void **state)
 {
     (void)state;
     AUTO_PTR(driver_close) struct driver *d = open_driver();
     AUTO(snapshot) struct snapshot s = look(d);
-    const struct meters *a100 = &s.cards[0].meters, *geforce = &s.cards[3].meters;
-    assert_int_equal(meter(a100, METER_SM_MHZ), 210); /* idle */
-    assert_int_equal(meter(a100, METER_MEM_MHZ), 1593);
-    assert_int_equal(meter(a100, METER_MEM_TEMPERATURE_C), 36);
-    assert_int_equal(meter(a100, METER_PCIE_REPLAYS), 0);
-    assert_int_equal(meter(a100, METER_ENCODER_PERCENT), 0);
-    assert_int_equal(meter(a100, METER_MEM_LOAD_PERCENT), 0);
-    assert_int_equal(meter(a100, METER_GRAPHICS_PPM), UINT64_MAX);
-    assert_int_equal(meter(geforce, METER_MEM_TEMPERATURE_C), UINT64_MAX); /* no such sensor */
+    const struct telemetry *a100 = &s.gpus[0].meters, *geforce = &s.gpus[3].meters;
+    assert_int_equal(meter(a100, TELEMETRY_SM_MHZ), 210); /* idle */
+    assert_int_equal(meter(a100, TELEMETRY_MEM_MHZ), 1593);
+    assert_int_equal(meter(a100, TELEMETRY_MEM_TEMPERATURE_C), 36);
+    assert_int_equal(meter(a100, TELEMETRY_PCIE_REPLAYS), 0);
+    assert_int_equal(meter(a100, TELEMETRY_ENCODER_PERCENT), 0);
+    assert_int_equal(meter(a100, TELEMETRY_MEM_LOAD_PERCENT), 0);
+    assert_int_equal(meter(a100, TELEMETRY_GRAPHICS_PPM), UINT64_MAX);
+    assert_int_equal(meter(geforce, TELEMETRY_MEM_TEMPERATURE_C), UINT64_MAX); /* no such sensor */
     struct err e;
-    assert_int_equal(turn(d, &s.cards[0], true, &e), 0);
+    assert_int_equal(turn(d, &s.gpus[0], true, &e), 0);
     AUTO(snapshot) struct snapshot after = look(d);
-    a100 = &after.cards[0].meters;
-    assert_int_equal(meter(a100, METER_ENCODER_PERCENT), UINT64_MAX);
-    assert_int_equal(meter(a100, METER_MEM_LOAD_PERCENT), UINT64_MAX);
-    assert_true(meter(a100, METER_ENERGY_MJ) != UINT64_MAX);
+    a100 = &after.gpus[0].meters;
+    assert_int_equal(meter(a100, TELEMETRY_ENCODER_PERCENT), UINT64_MAX);
+    assert_int_equal(meter(a100, TELEMETRY_MEM_LOAD_PERCENT), UINT64_MAX);
+    assert_true(meter(a100, TELEMETRY_ENERGY_MJ) != UINT64_MAX);
 }
 
-static void test_an_event_tells_card_and_xid(void **state)
+static void test_an_event_tells_gpu_and_xid(void **state)
 {
     (void)state;
     AUTO_PTR(driver_close) struct driver *d = open_driver();
@@ -410,12 +411,12 @@ static void test_an_event_tells_card_and_xid(void **state)
     sim("fault gpu1 xid:31");
     assert_int_equal(driver_wait_event(d, NULL, 0, 5000, &ev, &e), 1);
     assert_int_equal(ev.xid, 31);
-    assert_string_equal(ev.uuid, s.cards[1].uuid);
+    assert_string_equal(ev.uuid, s.gpus[1].uuid);
     sim("fault gpu0 xid:79"); /* it says nothing of itself any more */
     assert_int_equal(driver_wait_event(d, NULL, 0, 5000, &ev, &e), 1);
     assert_int_equal(ev.xid, 79);
-    assert_string_equal(ev.uuid, s.cards[0].uuid);
-    assert_string_equal(ev.bus_id, s.cards[0].bus_id);
+    assert_string_equal(ev.uuid, s.gpus[0].uuid);
+    assert_string_equal(ev.bus_id, s.gpus[0].bus_id);
 }
 
 #define EXCLUSIVE_PROCESS 3u /* as NVML counts */
@@ -426,29 +427,29 @@ static void test_settings_are_set_back_and_read_back(void **state)
     AUTO_PTR(driver_close) struct driver *d = open_driver();
     AUTO(snapshot) struct snapshot s = look(d);
     struct err e = ERR_INIT;
-    unsigned int both = KNOW_COMPUTE_MODE | KNOW_APP_CLOCKS;
-    assert_int_equal(s.cards[0].known & both, both);
-    assert_int_equal(s.cards[3].known & both, KNOW_COMPUTE_MODE); /* a board without */
-    struct driver_restore r = { .known = both, .settings = s.cards[0].settings, .unlock = true };
-    memcpy(r.uuid, s.cards[0].uuid, sizeof r.uuid);
+    unsigned int both = KNOWN_COMPUTE_MODE | KNOWN_APP_CLOCKS;
+    assert_int_equal(s.gpus[0].known & both, both);
+    assert_int_equal(s.gpus[3].known & both, KNOWN_COMPUTE_MODE); /* a board without */
+    struct driver_restore r = { .known = both, .settings = s.gpus[0].settings, .unlock = true };
+    memcpy(r.uuid, s.gpus[0].uuid, sizeof r.uuid);
     r.settings.compute_mode = EXCLUSIVE_PROCESS;
     r.settings.app_sm_mhz = 900;
     if (driver_restore(d, &r, &e) < 0)
         fail_msg("%s", e.text);
     AUTO(snapshot) struct snapshot after = look(d);
-    assert_int_equal(after.cards[0].settings.compute_mode, EXCLUSIVE_PROCESS);
-    assert_int_equal(after.cards[0].settings.app_sm_mhz, 900);
+    assert_int_equal(after.gpus[0].settings.compute_mode, EXCLUSIVE_PROCESS);
+    assert_int_equal(after.gpus[0].settings.app_sm_mhz, 900);
     r.settings.app_sm_mhz = 99999;
     assert_true(driver_restore(d, &r, &e) < 0);
     assert_non_null(strstr(e.text, "application clocks"));
-    memcpy(r.uuid, s.cards[3].uuid, sizeof r.uuid);
+    memcpy(r.uuid, s.gpus[3].uuid, sizeof r.uuid);
     assert_int_equal(driver_restore(d, &r, &e), -ENOTSUP);
     (void)snprintf(r.uuid, sizeof r.uuid, "GPU-none");
     assert_true(driver_restore(d, &r, &e) < 0);
     assert_non_null(strstr(e.text, "cannot be reached"));
 }
 
-static bool a_board(const char *name, uint32_t pci_device_id, struct board *ret, void *arg)
+static bool a_gpu_model(const char *name, uint32_t pci_device_id, struct gpu_model *ret, void *arg)
 {
     int *asked = arg;
     assert_string_equal(name, "NVIDIA A100-SXM4-40GB");
@@ -470,22 +471,22 @@ static void cut_on(const char *version)
     AUTO(snapshot) struct snapshot before = look(d);
     struct err e;
     assert_string_equal(before.driver_version, version);
-    assert_int_equal(turn(d, &before.cards[0], true, &e), 0);
+    assert_int_equal(turn(d, &before.gpus[0], true, &e), 0);
     AUTO(snapshot) struct snapshot on = look(d);
-    const struct profile *p = board_profile_by_name(&on.cards[0].board, "2g.10gb");
+    const struct profile *p = gpu_model_profile_by_name(&on.gpus[0].gpu_model, "2g.10gb");
     assert_non_null(p);
     assert_int_equal(p->id, 14);
     assert_int_equal(p->start_count, 3);
-    assert_non_null(board_profile_by_name(&on.cards[0].board, "1g.5gb+me"));
-    assert_int_equal(on.cards[0].board.units, 8);
-    struct step made = cut(d, &on.cards[0], "2g.10gb", 4);
+    assert_non_null(gpu_model_profile_by_name(&on.gpus[0].gpu_model, "1g.5gb+me"));
+    assert_int_equal(on.gpus[0].gpu_model.units, 8);
+    struct mig_step made = cut(d, &on.gpus[0], "2g.10gb", 4);
     AUTO(snapshot) struct snapshot s = look(d);
-    assert_int_equal(s.cards[0].slice_count, 1);
-    assert_true(s.cards[0].slices[0].full);
-    assert_string_equal(s.cards[0].slices[0].uuid, made.uuid);
-    assert_true(s.cards[0].known & KNOW_MEMORY && s.cards[0].known & KNOW_TEMPERATURE);
-    struct step back[STEP_REVERSE_MAX];
-    assert_int_equal(step_reverse(&made, false, back), 1);
+    assert_int_equal(s.gpus[0].slice_count, 1);
+    assert_true(s.gpus[0].slices[0].full);
+    assert_string_equal(s.gpus[0].slices[0].uuid, made.uuid);
+    assert_true(s.gpus[0].known & KNOWN_MEMORY && s.gpus[0].known & KNOWN_TEMPERATURE);
+    struct mig_step back[MIG_STEP_REVERSE_MAX];
+    assert_int_equal(mig_step_reverse(&made, false, back), 1);
     assert_int_equal(step(d, &back[0], &e), 0);
     sim("down");
 }
@@ -505,19 +506,19 @@ static void test_geometry_that_is_not_told_is_asked_of_the_caller(void **state)
     int asked = 0;
     struct driver *d = NULL;
     struct err e = ERR_INIT;
-    struct driver_options o = { .board = a_board, .board_arg = &asked };
+    struct driver_options o = { .gpu_model = a_gpu_model, .gpu_model_arg = &asked };
     sim("up --driver=535.309.01 a100-40gb");
     AUTO(snapshot) struct snapshot s = SNAPSHOT_INIT;
     assert_int_equal(driver_open(&o, &d, &e), 0);
     s = look(d);
     assert_int_equal(asked, 1);
-    assert_int_equal(s.cards[0].board.profile_count, 1);
-    assert_int_equal(s.cards[0].board.activation, MIG_BY_RESET);
+    assert_int_equal(s.gpus[0].gpu_model.profile_count, 1);
+    assert_int_equal(s.gpus[0].gpu_model.activation, MIG_BY_RESET);
     /* With MIG on the driver tells, and that is believed rather. */
-    assert_int_equal(turn(d, &s.cards[0], true, &e), 0);
+    assert_int_equal(turn(d, &s.gpus[0], true, &e), 0);
     snapshot_done(&s);
     s = look(d);
-    assert_true(s.cards[0].board.profile_count >= 5);
+    assert_true(s.gpus[0].gpu_model.profile_count >= 5);
     assert_int_equal(asked, 1);
     driver_close(d);
     sim("down");
@@ -528,7 +529,7 @@ static void test_geometry_that_is_not_told_is_asked_of_the_caller(void **state)
 static struct driver_child *start_child(enum driver_child_kind kind)
 {
     char *const argv[] = { program_invocation_name, "--child",
-                           (char *)(uintptr_t)driver_child_word(kind), NULL };
+                           (char *)(uintptr_t)driver_child_kind_name(kind), NULL };
     struct driver_child *c = NULL;
     struct err e = ERR_INIT;
     if (driver_child_start(argv, &c, &e) < 0)
@@ -556,18 +557,18 @@ static void test_a_child_answers_in_the_order_asked(void **state)
     uint64_t first, second;
     AUTO_PTR(driver_close) struct driver *d = open_driver();
     AUTO(snapshot) struct snapshot direct = look(d);
-    assert_int_equal(driver_child_ask_snapshot(c, NULL, 0, &first, &e), 0);
-    struct step s;
-    step_init(&s, STEP_MIG_ON, &direct.cards[2]);
-    assert_int_equal(driver_child_ask_step(c, &s, &second, &e), 0);
+    assert_int_equal(driver_child_request_snapshot(c, NULL, 0, &first, &e), 0);
+    struct mig_step s;
+    mig_step_init(&s, STEP_MIG_ON, &direct.gpus[2]);
+    assert_int_equal(driver_child_request_step(c, &s, &second, &e), 0);
     assert_true(driver_child_busy_since(c) > 0);
 
     assert_int_equal(answer(c, &r, &e), 1);
     assert_int_equal(r.kind, DRIVER_REPLY_SNAPSHOT);
     assert_int_equal(r.seq, first);
     assert_int_equal(r.code, 0);
-    assert_int_equal(r.snapshot.card_count, 4);
-    assert_int_equal(r.snapshot.cards[0].board.profile_count, 7);
+    assert_int_equal(r.snapshot.gpu_count, 4);
+    assert_int_equal(r.snapshot.gpus[0].gpu_model.profile_count, 7);
     assert_string_equal(r.snapshot.driver_version, direct.driver_version);
     driver_reply_done(&r);
     assert_int_equal(answer(c, &r, &e), 1);
@@ -578,10 +579,10 @@ static void test_a_child_answers_in_the_order_asked(void **state)
     assert_int_equal(driver_child_busy_since(c), 0);
 
     /* The board does not travel again, and is there nevertheless. */
-    assert_int_equal(driver_child_ask_snapshot(c, NULL, 0, NULL, &e), 0);
+    assert_int_equal(driver_child_request_snapshot(c, NULL, 0, NULL, &e), 0);
     assert_int_equal(answer(c, &r, &e), 1);
-    assert_int_equal(r.snapshot.cards[0].board.profile_count, 7);
-    assert_true(r.snapshot.cards[2].mig_now);
+    assert_int_equal(r.snapshot.gpus[0].gpu_model.profile_count, 7);
+    assert_true(r.snapshot.gpus[2].mig_now);
     driver_reply_done(&r);
     assert_int_equal(driver_child_stop(c, 30000), 0);
 }
@@ -594,39 +595,39 @@ static void test_failures_travel_with_their_words(void **state)
     struct err e = ERR_INIT;
     AUTO_PTR(driver_close) struct driver *d = open_driver();
     AUTO(snapshot) struct snapshot direct = look(d);
-    struct step s;
-    step_init(&s, STEP_MIG_ON, &direct.cards[3]);
-    assert_int_equal(driver_child_ask_step(c, &s, NULL, &e), 0);
+    struct mig_step s;
+    mig_step_init(&s, STEP_MIG_ON, &direct.gpus[3]);
+    assert_int_equal(driver_child_request_step(c, &s, NULL, &e), 0);
     assert_int_equal(answer(c, &r, &e), 1);
     assert_int_equal(r.code, -ENOTSUP);
     assert_string_equal(r.err.text, "cannot turn MIG on for gpu3: the card has no MIG");
     driver_reply_done(&r);
-    assert_int_equal(driver_child_ask_release(c, NULL, &e), 0);
+    assert_int_equal(driver_child_request_release(c, NULL, &e), 0);
     assert_int_equal(answer(c, &r, &e), 1);
     assert_int_equal(r.kind, DRIVER_REPLY_RELEASED);
     assert_int_equal(driver_child_stop(c, 30000), 0);
 }
 
-static void test_a_card_that_hangs_is_known_and_left_out(void **state)
+static void test_a_gpu_that_hangs_is_known_and_left_out(void **state)
 {
     (void)state;
     struct driver_child *c = start_child(DRIVER_CHILD_WATCH);
     struct driver_reply r;
     struct err e = ERR_INIT;
-    assert_int_equal(driver_child_ask_snapshot(c, NULL, 0, NULL, &e), 0);
+    assert_int_equal(driver_child_request_snapshot(c, NULL, 0, NULL, &e), 0);
     assert_int_equal(answer(c, &r, &e), 1);
     struct driver_skip hung = { .index = -1 };
-    memcpy(hung.uuid, r.snapshot.cards[0].uuid, sizeof hung.uuid);
+    memcpy(hung.uuid, r.snapshot.gpus[0].uuid, sizeof hung.uuid);
     driver_reply_done(&r);
 
     sim("fault gpu0 hang");
-    assert_int_equal(driver_child_ask_snapshot(c, NULL, 0, NULL, &e), 0);
+    assert_int_equal(driver_child_request_snapshot(c, NULL, 0, NULL, &e), 0);
     const struct driver_skip *at = NULL;
     while (!(at && (strcmp(at->uuid, hung.uuid) == 0 || at->index == 0))) {
         struct pollfd p = { .fd = driver_child_fd(c), .events = POLLIN };
         assert_int_equal(poll(&p, 1, 30000), 1);
         assert_int_equal(driver_child_read(c, &r, &e), 0);
-        at = driver_child_at(c, NULL);
+        at = driver_child_current_gpu(c, NULL);
     }
     struct driver_skip skip = *at;
     pid_t pid = driver_child_abandon(c);
@@ -634,13 +635,13 @@ static void test_a_card_that_hangs_is_known_and_left_out(void **state)
         assert_int_equal(waitpid(pid, NULL, 0), pid);
 
     c = start_child(DRIVER_CHILD_WATCH);
-    assert_int_equal(driver_child_ask_snapshot(c, &skip, 1, NULL, &e), 0);
+    assert_int_equal(driver_child_request_snapshot(c, &skip, 1, NULL, &e), 0);
     assert_int_equal(answer(c, &r, &e), 1);
     assert_int_equal(r.code, 0);
-    assert_int_equal(r.snapshot.card_count, 4);
+    assert_int_equal(r.snapshot.gpu_count, 4);
     int unresponsive = 0;
     for (size_t i = 0; i < 4; i++)
-        unresponsive += r.snapshot.cards[i].health == CARD_UNRESPONSIVE;
+        unresponsive += r.snapshot.gpus[i].health == GPU_UNRESPONSIVE;
     assert_int_equal(unresponsive, 1);
     driver_reply_done(&r);
     assert_int_equal(driver_child_stop(c, 30000), 0);
@@ -652,7 +653,7 @@ static void test_a_watching_child_sends_events(void **state)
     struct driver_child *c = start_child(DRIVER_CHILD_WATCH);
     struct driver_reply r;
     struct err e = ERR_INIT;
-    assert_int_equal(driver_child_ask_watch(c, 100, NULL, 0, NULL, &e), 0);
+    assert_int_equal(driver_child_request_watch(c, 100, NULL, 0, NULL, &e), 0);
     assert_int_equal(answer(c, &r, &e), 1);
     assert_int_equal(r.kind, DRIVER_REPLY_SNAPSHOT);
     driver_reply_done(&r);
@@ -674,17 +675,17 @@ static void test_a_child_that_let_go_is_silent_until_asked(void **state)
     struct driver_reply r;
     struct err e = ERR_INIT;
     uint64_t released;
-    assert_int_equal(driver_child_ask_watch(c, 1, NULL, 0, NULL, &e), 0);
+    assert_int_equal(driver_child_request_watch(c, 1, NULL, 0, NULL, &e), 0);
     assert_int_equal(answer(c, &r, &e), 1);
     driver_reply_done(&r);
-    assert_int_equal(driver_child_ask_release(c, &released, &e), 0);
+    assert_int_equal(driver_child_request_release(c, &released, &e), 0);
     do {
         assert_int_equal(answer(c, &r, &e), 1);
         driver_reply_done(&r);
     } while (r.kind != DRIVER_REPLY_RELEASED);
     assert_int_equal(r.seq, released);
     uint64_t asked;
-    assert_int_equal(driver_child_ask_snapshot(c, NULL, 0, &asked, &e), 0);
+    assert_int_equal(driver_child_request_snapshot(c, NULL, 0, &asked, &e), 0);
     assert_int_equal(answer(c, &r, &e), 1);
     assert_int_equal(r.seq, asked); /* and none of its own before */
     driver_reply_done(&r);
@@ -700,7 +701,7 @@ static void test_a_child_may_have_children(void **state)
     (void)signal(SIGCHLD, SIG_IGN);
     struct driver_child *c = start_child(DRIVER_CHILD_ACT);
     (void)signal(SIGCHLD, SIG_DFL);
-    assert_int_equal(driver_child_ask_release(c, NULL, &e), 0);
+    assert_int_equal(driver_child_request_release(c, NULL, &e), 0);
     assert_int_equal(answer(c, &r, &e), 1);
     auto_free char *path = text_fmt("/proc/%d/status", (int)driver_child_pid(c));
     auto_free char *status = NULL;
@@ -727,11 +728,11 @@ static void test_a_child_that_died_is_noticed(void **state)
 
 static int set_up(void)
 {
-    const char *folder = getenv("DIVVY_TEST_BIN");
-    auto_free char *lib = text_fmt("%s/sim/lib/libnvidia-ml.so.1", folder ? folder : "");
-    if (!folder || access(lib, R_OK) < 0)
+    const char *dir = getenv("DIVVY_TEST_BIN");
+    auto_free char *lib = text_fmt("%s/sim/lib/libnvidia-ml.so.1", dir ? dir : "");
+    if (!dir || access(lib, R_OK) < 0)
         return -1;
-    bin = text_dup(folder);
+    bin = text_dup(dir);
     machine = text_dup("/tmp/divvy-test-XXXXXX");
     if (!mkdtemp(machine))
         return -1;
@@ -744,8 +745,8 @@ static int set_up(void)
 
 static void make_reset(void)
 {
-    const char *folder = getenv("DIVVY_TEST_BIN");
-    reset_argv[0] = text_fmt("%s/divvy-sim", folder ? folder : "");
+    const char *dir = getenv("DIVVY_TEST_BIN");
+    reset_argv[0] = text_fmt("%s/divvy-sim", dir ? dir : "");
     reset_argv[1] = text_dup("reset");
     reset_argv[2] = text_dup("{uuid}");
 }
@@ -779,7 +780,7 @@ static int carry_out(const char *lines, struct err *e)
 {
     struct driver_options o = { .reset_argv = reset_argv };
     *e = (struct err)ERR_INIT;
-    return memory_limit_lines(&o, lines, e);
+    return memory_limit_apply_lines(&o, lines, e);
 }
 
 static void limits_there(unsigned count)
@@ -797,7 +798,7 @@ static void test_a_cgroup_is_held_to_its_memory_where_the_driver_can(void **stat
     sim("up rtx4090:2 --driver 615.71.09");
     struct driver *d = open_driver();
     struct snapshot s = look(d);
-    const char *one = s.cards[0].uuid, *other = s.cards[1].uuid;
+    const char *one = s.gpus[0].uuid, *other = s.gpus[1].uuid;
     auto_free char *both =
         text_fmt("%s 1073741824 %s\n%s 2147483648 %s\n", one, cgroup, other, cgroup);
     auto_free char *none = text_fmt("%s 0 /sys/fs/cgroup/gone\n* 0 %s\n", one, cgroup);
@@ -821,7 +822,7 @@ static void test_a_driver_without_limits_says_so(void **state)
     auto_free char *cgroup = new_cgroup();
     struct driver *d = open_driver();
     struct snapshot s = look(d);
-    auto_free char *set = text_fmt("%s 1073741824 %s", s.cards[0].uuid, cgroup);
+    auto_free char *set = text_fmt("%s 1073741824 %s", s.gpus[0].uuid, cgroup);
     auto_free char *clear = text_fmt("* 0 %s", cgroup);
     assert_int_equal(carry_out(set, &e), -ENOTSUP);
     assert_int_equal(carry_out(clear, &e), 0);
@@ -834,18 +835,18 @@ int main(int argc, char **argv)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_no_library_is_said),
-        cmocka_unit_test_setup_teardown(test_boards_are_asked_of_the_driver, up, down),
+        cmocka_unit_test_setup_teardown(test_gpu_models_are_asked_of_the_driver, up, down),
         cmocka_unit_test_setup_teardown(test_a_slice_is_cut_and_read_back, up, down),
         cmocka_unit_test_setup_teardown(test_smaller_compute_instances_are_seen, up, down),
-        cmocka_unit_test_setup_teardown(test_a_lost_card_hides_no_other, up, down),
+        cmocka_unit_test_setup_teardown(test_a_lost_gpu_hides_no_other, up, down),
         cmocka_unit_test_setup_teardown(test_a_lie_is_found_out, up, down),
         cmocka_unit_test_setup_teardown(test_a_pending_mode_becomes_current_by_a_reset, up, down),
-        cmocka_unit_test_setup_teardown(test_a_card_in_use_keeps_its_mode, up, down),
+        cmocka_unit_test_setup_teardown(test_a_gpu_in_use_keeps_its_mode, up, down),
         cmocka_unit_test_setup_teardown(test_a_mode_that_was_stored_is_not_taken_for_none, up,
                                         down),
-        cmocka_unit_test_setup_teardown(test_a_card_tells_of_its_own_health, up, down),
-        cmocka_unit_test_setup_teardown(test_a_card_measures_what_it_has_meters_for, up, down),
-        cmocka_unit_test_setup_teardown(test_an_event_tells_card_and_xid, up, down),
+        cmocka_unit_test_setup_teardown(test_a_gpu_tells_of_its_own_health, up, down),
+        cmocka_unit_test_setup_teardown(test_a_gpu_measures_what_it_has_meters_for, up, down),
+        cmocka_unit_test_setup_teardown(test_an_event_tells_gpu_and_xid, up, down),
         cmocka_unit_test_setup_teardown(test_settings_are_set_back_and_read_back, up, down),
         cmocka_unit_test_teardown(test_a_cgroup_is_held_to_its_memory_where_the_driver_can, down),
         cmocka_unit_test_setup_teardown(test_a_driver_without_limits_says_so, up, down),
@@ -853,7 +854,7 @@ int main(int argc, char **argv)
         cmocka_unit_test(test_geometry_that_is_not_told_is_asked_of_the_caller),
         cmocka_unit_test_setup_teardown(test_a_child_answers_in_the_order_asked, up, down),
         cmocka_unit_test_setup_teardown(test_failures_travel_with_their_words, up, down),
-        cmocka_unit_test_setup_teardown(test_a_card_that_hangs_is_known_and_left_out, up, down),
+        cmocka_unit_test_setup_teardown(test_a_gpu_that_hangs_is_known_and_left_out, up, down),
         cmocka_unit_test_setup_teardown(test_a_watching_child_sends_events, up, down),
         cmocka_unit_test_setup_teardown(test_a_child_that_let_go_is_silent_until_asked, up, down),
         cmocka_unit_test_setup_teardown(test_a_child_may_have_children, up, down),

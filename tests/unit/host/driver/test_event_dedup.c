@@ -9,7 +9,7 @@
 
 #include "host/driver/event_dedup.h"
 
-static struct reports *r;
+static struct event_dedup *r;
 
 static int start(void **state)
 {
@@ -36,14 +36,14 @@ static struct driver_event xid(uint64_t number, pid_t pid)
 
 static void add(struct driver_event ev)
 {
-    reports_add(r, &ev);
+    event_dedup_add(r, &ev);
 }
 
 /* How many are given out at that moment. */
 static int given(int64_t at_us, struct driver_event *ret_last)
 {
     int n = 0;
-    while (reports_next(r, at_us, ret_last))
+    while (event_dedup_next(r, at_us, ret_last))
         n++;
     return n;
 }
@@ -70,9 +70,9 @@ static void the_second_source_may_be_two_seconds_late(void **state)
     add(xid(79, 0));
     assert_int_equal(given(CLOCK_SECOND, &ev), 1);
     add(xid(79, 4711));
-    assert_int_equal(given(CLOCK_SECOND + REPORTS_SAME_US, &ev), 0);
+    assert_int_equal(given(CLOCK_SECOND + EVENT_DEDUP_WINDOW_US, &ev), 0);
     add(xid(79, 0));
-    assert_int_equal(given(CLOCK_SECOND + REPORTS_SAME_US + 1, &ev), 1);
+    assert_int_equal(given(CLOCK_SECOND + EVENT_DEDUP_WINDOW_US + 1, &ev), 1);
 }
 
 static void others_are_reports_of_their_own(void **state)
@@ -108,12 +108,12 @@ static void there_is_an_end_to_what_can_wait(void **state)
 {
     (void)state;
     struct driver_event ev;
-    for (uint64_t i = 1; i <= REPORTS_MAX; i++) {
-        assert_true(reports_has_room(r));
+    for (uint64_t i = 1; i <= EVENT_DEDUP_MAX; i++) {
+        assert_true(event_dedup_has_room(r));
         add(xid(i, 0));
     }
-    assert_false(reports_has_room(r));
-    assert_int_equal(given(CLOCK_SECOND, &ev), REPORTS_MAX);
+    assert_false(event_dedup_has_room(r));
+    assert_int_equal(given(CLOCK_SECOND, &ev), EVENT_DEDUP_MAX);
 }
 
 #define STORY(f) cmocka_unit_test_setup_teardown(f, start, end)
@@ -124,11 +124,11 @@ static void a_fatal_report_is_no_duplicate_of_a_milder_one(void **state)
     (void)state;
     for (int milder = EVENT_UNRATED; milder <= EVENT_NONFATAL; milder++, ev.xid++) {
         ev.severity = (enum event_severity)milder;
-        reports_add(r, &ev);
-        assert_true(reports_next(r, 1, &out));
+        event_dedup_add(r, &ev);
+        assert_true(event_dedup_next(r, 1, &out));
         ev.severity = EVENT_ERROR;
-        reports_add(r, &ev);
-        assert_true(reports_next(r, 2, &out));
+        event_dedup_add(r, &ev);
+        assert_true(event_dedup_next(r, 2, &out));
         assert_int_equal(out.severity, EVENT_ERROR);
     }
 }

@@ -88,7 +88,7 @@ static void end(pid_t pid)
     (void)waitpid(pid, NULL, 0);
 }
 
-static const struct card card = { .uuid = "GPU-1", .minor = 3 };
+static const struct gpu gpu = { .uuid = "GPU-1", .minor = 3 };
 
 static const struct opener *holder_of(const struct openers *h, pid_t pid)
 {
@@ -105,24 +105,24 @@ static void who_has_the_node_open_is_found_and_known_services_are_named(void **s
     AUTO(text) struct text t = TEXT_INIT;
     pid_t dcgm = start("nv-hostengine", "/dev/nvidia3");
     pid_t other = start("python3", "/dev/nvidia4");
-    openers_find(root, &card, NOT_AN_INSTANCE, &h);
+    openers_find(root, &gpu, NOT_AN_INSTANCE, &h);
     const struct opener *found = holder_of(&h, dcgm);
     assert_non_null(found);
     assert_string_equal(found->node, "nvidia3");
     assert_false(found->listed);
     assert_null(holder_of(&h, other));
-    assert_ptr_equal(openers_first(&h), found);
+    assert_ptr_equal(openers_first_blocking(&h), found);
     assert_true(openers_block(&h));
-    assert_true(openers_has(root, &card, NOT_AN_INSTANCE, dcgm));
-    assert_false(openers_has(root, &card, NOT_AN_INSTANCE, other));
-    opener_add_text(&t, found, NULL, NULL);
+    assert_true(openers_pid_has_open(root, &gpu, NOT_AN_INSTANCE, dcgm));
+    assert_false(openers_pid_has_open(root, &gpu, NOT_AN_INSTANCE, other));
+    opener_format(&t, found, NULL, NULL);
     auto_free char *expected =
         text_fmt("pid %d nv-hostengine (uid %u) has /dev/nvidia3 open: DCGM; 'systemctl stop "
                  "nvidia-dcgm' ends it",
                  (int)dcgm, (unsigned)geteuid());
     assert_string_equal(t.buf, expected);
     end(dcgm);
-    assert_false(openers_has(root, &card, NOT_AN_INSTANCE, dcgm));
+    assert_false(openers_pid_has_open(root, &gpu, NOT_AN_INSTANCE, dcgm));
     end(other);
 }
 
@@ -132,19 +132,19 @@ static void an_instance_is_asked_alone(void **state)
     AUTO(openers) struct openers h = OPENERS_INIT;
     pid_t there = start("python3", "/dev/nvidia-caps/nvidia-cap67");
     pid_t elsewhere = start("python3", "/dev/nvidia-caps/nvidia-cap90");
-    pid_t card_only = start("python3", "/dev/nvidia3");
-    openers_find(root, &card, 7, &h);
+    pid_t gpu_only = start("python3", "/dev/nvidia3");
+    openers_find(root, &gpu, 7, &h);
     assert_non_null(holder_of(&h, there));
     assert_null(holder_of(&h, elsewhere));
-    assert_null(holder_of(&h, card_only));
+    assert_null(holder_of(&h, gpu_only));
     openers_done(&h);
-    openers_find(root, &card, NOT_AN_INSTANCE, &h);
+    openers_find(root, &gpu, NOT_AN_INSTANCE, &h);
     assert_non_null(holder_of(&h, there));
     assert_non_null(holder_of(&h, elsewhere));
-    assert_non_null(holder_of(&h, card_only));
+    assert_non_null(holder_of(&h, gpu_only));
     end(there);
     end(elsewhere);
-    end(card_only);
+    end(gpu_only);
 }
 
 static void what_the_driver_lists_is_there_too_and_once(void **state)
@@ -153,7 +153,7 @@ static void what_the_driver_lists_is_there_too_and_once(void **state)
     AUTO(openers) struct openers h = OPENERS_INIT;
     pid_t pid = start("train", "/dev/nvidia3");
     struct gpu_process listed[] = { { .pid = pid, .gi = 7 }, { .pid = INT32_MAX, .gi = 9 } };
-    struct card c = card;
+    struct gpu c = gpu;
     c.processes = listed;
     c.process_count = 2;
     openers_find(root, &c, NOT_AN_INSTANCE, &h);
@@ -161,7 +161,7 @@ static void what_the_driver_lists_is_there_too_and_once(void **state)
     assert_true(holder_of(&h, pid)->listed);
     assert_string_equal(holder_of(&h, pid)->node, "nvidia3");
     AUTO(text) struct text t = TEXT_INIT;
-    opener_add_text(&t, holder_of(&h, INT32_MAX), NULL, NULL);
+    opener_format(&t, holder_of(&h, INT32_MAX), NULL, NULL);
     assert_string_equal(t.buf, "pid 2147483647 (gone, or hidden)");
     openers_done(&h);
     openers_find(root, &c, 9, &h);
@@ -191,10 +191,10 @@ static void a_job_is_told_by_its_mark(void **state)
         _exit(1);
     }
     assert_int_equal(read(ready[0], &byte, 1), 1);
-    openers_find(root, &card, NOT_AN_INSTANCE, &h);
+    openers_find(root, &gpu, NOT_AN_INSTANCE, &h);
     assert_non_null(holder_of(&h, pid));
     assert_string_equal(holder_of(&h, pid)->job, "41.2");
-    opener_add_text(&t, holder_of(&h, pid), NULL, NULL);
+    opener_format(&t, holder_of(&h, pid), NULL, NULL);
     assert_non_null(strstr(t.buf, ", job #41 has /dev/nvidia3 open"));
     end(pid);
     (void)close(ready[0]);
@@ -206,7 +206,7 @@ static void persistence_alone_blocks_nothing_before_the_driver_says_so(void **st
     (void)state;
     AUTO(openers) struct openers h = OPENERS_INIT;
     pid_t pid = start("nvidia-persistenced", "/dev/nvidia3");
-    openers_find(root, &card, NOT_AN_INSTANCE, &h);
+    openers_find(root, &gpu, NOT_AN_INSTANCE, &h);
     assert_int_equal(h.count, 1);
     assert_string_equal(h.list[0].service->stop, "systemctl stop nvidia-persistenced");
     assert_false(openers_block(&h));
@@ -220,8 +220,9 @@ static void divvy_and_the_caller_are_not_in_their_own_way(void **state)
     auto_free char *node = text_fmt("%s/dev/nvidia3", root);
     auto_close int mine = open(node, O_RDONLY | O_CLOEXEC);
     pid_t pid = start("divvyd", "/dev/nvidia3");
-    pid_t child = start("divvyd-watch", "/dev/nvidia3"); /* as host/driver/ipc/child.c calls itself */
-    openers_find(root, &card, NOT_AN_INSTANCE, &h);
+    pid_t child =
+        start("divvyd-watch", "/dev/nvidia3"); /* as host/driver/ipc/child.c calls itself */
+    openers_find(root, &gpu, NOT_AN_INSTANCE, &h);
     assert_int_equal(h.count, 0);
     end(pid);
     end(child);
@@ -234,13 +235,13 @@ static void the_display_module_is_named(void **state)
     AUTO(text) struct text t = TEXT_INIT;
     put("/proc/modules", "nvidia_uvm 1 0 - Live 0x0\nnvidia_drm 69632 4 - Live 0x0\n");
     put("/sys/module/nvidia_drm/parameters/modeset", "N\n");
-    openers_find(root, &card, NOT_AN_INSTANCE, &h);
+    openers_find(root, &gpu, NOT_AN_INSTANCE, &h);
     assert_false(h.drm);
     put("/sys/module/nvidia_drm/parameters/modeset", "Y\n");
     openers_done(&h);
-    openers_find(root, &card, NOT_AN_INSTANCE, &h);
+    openers_find(root, &gpu, NOT_AN_INSTANCE, &h);
     assert_true(h.drm);
-    openers_add_notes(&t, &h);
+    openers_format_notes(&t, &h);
     assert_non_null(strstr(t.buf, "rmmod nvidia_drm"));
     put("/sys/module/nvidia_drm/parameters/modeset", "N\n"); /* for those that follow */
 }
@@ -252,11 +253,11 @@ static int look_as_nobody(void)
     AUTO(text) struct text t = TEXT_INIT;
     if (chmod(root, 0755) < 0 || setuid(65534) < 0)
         return 1;
-    openers_find(root, &card, NOT_AN_INSTANCE, &h);
-    openers_add_notes(&t, &h);
+    openers_find(root, &gpu, NOT_AN_INSTANCE, &h);
+    openers_format_notes(&t, &h);
     if (!h.hidden || openers_block(&h) || t.len)
         return 2;
-    openers_add_sentence(&t, &h, NULL, NULL);
+    openers_format_summary(&t, &h, NULL, NULL);
     return t.len && strstr(t.buf, "cannot be looked into; root sees") ? 0 : 3;
 }
 
@@ -294,8 +295,8 @@ static int look_without_ptrace(void)
     AUTO(text) struct text t = TEXT_INIT;
     if (drop_ptrace() < 0)
         return 1;
-    openers_find(root, &card, NOT_AN_INSTANCE, &h);
-    openers_add_notes(&t, &h);
+    openers_find(root, &gpu, NOT_AN_INSTANCE, &h);
+    openers_format_notes(&t, &h);
     bool told = t.len && strstr(t.buf, "may have the card open") && strstr(t.buf, "CAP_SYS_PTRACE");
     return h.hidden && openers_block(&h) && told ? 0 : 2;
 }
@@ -307,7 +308,7 @@ static void whom_root_cannot_look_into_may_be_a_holder(void **state)
     pid_t other = start("python3", "/dev/nvidia4");
     int status = status_of(look_without_ptrace);
     AUTO(openers) struct openers h = OPENERS_INIT;
-    openers_find(root, &card, NOT_AN_INSTANCE, &h);
+    openers_find(root, &gpu, NOT_AN_INSTANCE, &h);
     end(other);
     assert_int_equal(status, 0);
     assert_false(openers_block(&h));

@@ -9,7 +9,7 @@
 
 #define GIB (UINT64_C(1) << 30)
 
-static const struct board a100 = {
+static const struct gpu_model a100 = {
     .profile_count = 4,
     .profiles = {
         { .id = 19, .name = "1g.10gb", .slices = 1, .units = 1, .mem_bytes = 10 * GIB },
@@ -40,7 +40,7 @@ static void placements_do_not_overlap(void **state)
     struct slice slices[] = { { .gi = 1, .profile_id = 9, .ci_slices = 2 },
                               { .gi = 2, .profile_id = 5, .ci_slices = 4 },
                               { .gi = 1, .ci = 1, .profile_id = 9, .ci_slices = 1 } };
-    struct card c = { .board = a100, .slices = slices, .slice_count = 3 };
+    struct gpu c = { .gpu_model = a100, .slices = slices, .slice_count = 3 };
     (void)state;
     assert_true(infer_placements(&c));
     assert_int_equal(slices[0].start, 4);

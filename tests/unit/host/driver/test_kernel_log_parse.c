@@ -78,10 +78,10 @@ static void records_have_numbers(void **state)
 {
     (void)state;
     uint64_t n = 0;
-    assert_true(kernel_line_number("6,1203,98765432,-;usb 1-1: new device", &n));
+    assert_true(kernel_line_sequence("6,1203,98765432,-;usb 1-1: new device", &n));
     assert_int_equal(n, 1203);
-    assert_false(kernel_line_number(" DEVICE=+usb:1-1", &n));
-    assert_false(kernel_line_number("6;x", &n));
+    assert_false(kernel_line_sequence(" DEVICE=+usb:1-1", &n));
+    assert_false(kernel_line_sequence("6;x", &n));
 }
 
 static void severity_and_switch_errors_are_read(void **state)

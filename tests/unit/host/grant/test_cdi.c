@@ -21,23 +21,23 @@
 
 /* ---- a machine: gpu0 is cut in two, gpu1 is whole ---- */
 
-static void name_card(struct card *c, uint32_t ordinal, const char *uuid)
+static void name_gpu(struct gpu *c, uint32_t ordinal, const char *uuid)
 {
     c->ordinal = ordinal;
     c->minor = ordinal;
     (void)snprintf(c->uuid, sizeof c->uuid, "%s", uuid);
 }
 
-static void add_profile(struct board *b, uint32_t id, const char *name)
+static void add_profile(struct gpu_model *b, uint32_t id, const char *name)
 {
     struct profile *p = &b->profiles[b->profile_count++];
     p->id = id;
     (void)snprintf(p->name, sizeof p->name, "%s", name);
 }
 
-static void cut(struct card *c, uint32_t profile, uint32_t gi, uint32_t start, const char *uuid)
+static void cut(struct gpu *c, uint32_t profile, uint32_t gi, uint32_t start, const char *uuid)
 {
-    struct slice *s = card_add_slice(c);
+    struct slice *s = gpu_add_slice(c);
     *s = (struct slice){ .gi = gi, .profile_id = profile, .start = start, .full = true };
     (void)snprintf(s->uuid, sizeof s->uuid, "%s", uuid);
 }
@@ -45,14 +45,14 @@ static void cut(struct card *c, uint32_t profile, uint32_t gi, uint32_t start, c
 static void make_inventory(struct inventory *ret)
 {
     AUTO(snapshot) struct snapshot s = SNAPSHOT_INIT;
-    struct card *c = snapshot_add_card(&s);
-    name_card(c, 0, "GPU-11111111-2222-3333-4444-555555555555");
+    struct gpu *c = snapshot_add_gpu(&s);
+    name_gpu(c, 0, "GPU-11111111-2222-3333-4444-555555555555");
     c->mig_now = true;
-    add_profile(&c->board, 14, "2g.20gb");
-    add_profile(&c->board, 20, "1g.10gb+me");
+    add_profile(&c->gpu_model, 14, "2g.20gb");
+    add_profile(&c->gpu_model, 20, "1g.10gb+me");
     cut(c, 14, 3, 4, "MIG-aaaaaaaa-0000-5000-8000-000000000003");
     cut(c, 20, 9, 0, "MIG-bbbbbbbb-0000-5000-8000-000000000009");
-    name_card(snapshot_add_card(&s), 1, "GPU-99999999-2222-3333-4444-555555555555");
+    name_gpu(snapshot_add_gpu(&s), 1, "GPU-99999999-2222-3333-4444-555555555555");
     inventory_from_snapshot(&s, ret);
 }
 
@@ -254,14 +254,14 @@ static void a_slice_is_its_parent_and_two_capabilities(void **state)
                         "nvidia-caps/nvidia-cap85=511:85");
 }
 
-static void a_card_that_is_cut_is_not_there_as_a_whole(void **state)
+static void a_gpu_that_is_cut_is_not_there_as_a_whole(void **state)
 {
     struct world *w = *state;
     auto_json json_t *spec = cdi_spec(&w->inv, &w->facts, CDI_KIND);
     assert_string_equal(device_nodes(spec, "gpu0"), "-");
-    assert_string_equal(device_nodes(spec, w->inv.cards[0].card.uuid), "-");
+    assert_string_equal(device_nodes(spec, w->inv.gpus[0].gpu.uuid), "-");
     assert_string_equal(device_nodes(spec, "gpu1"), "nvidia1=195:1");
-    assert_string_equal(device_nodes(spec, w->inv.cards[1].card.uuid), "nvidia1=195:1");
+    assert_string_equal(device_nodes(spec, w->inv.gpus[1].gpu.uuid), "nvidia1=195:1");
 }
 
 static void nvidias_names_are_known(void **state)
@@ -304,16 +304,16 @@ static void half_a_slice_is_left_out(void **state)
     auto_json json_t *spec = cdi_spec(&w->inv, &w->facts, CDI_KIND);
     assert_string_equal(device_nodes(spec, "gpu0:1g.10gb.me:0"), "-");
     assert_string_not_equal(device_nodes(spec, "gpu0:2g.20gb:4"), "-");
-    w->inv.cards[0].card.slices[0].ci = NOT_AN_INSTANCE; /* about to be cut, or to go */
+    w->inv.gpus[0].gpu.slices[0].ci = NOT_AN_INSTANCE; /* about to be cut, or to go */
     auto_json json_t *less = cdi_spec(&w->inv, &w->facts, CDI_KIND);
     assert_string_equal(device_nodes(less, "MIG-aaaaaaaa-0000-5000-8000-000000000003"), "-");
 }
 
-static void a_card_in_trouble_is_left_out(void **state)
+static void a_gpu_in_trouble_is_left_out(void **state)
 {
     struct world *w = *state;
-    w->inv.cards[0].card.health = CARD_LOST;
-    w->inv.cards[1].card.minor = UINT32_MAX;
+    w->inv.gpus[0].gpu.health = GPU_LOST;
+    w->inv.gpus[1].gpu.minor = UINT32_MAX;
     assert_null(cdi_spec(&w->inv, &w->facts, CDI_KIND));
 }
 
@@ -373,17 +373,17 @@ static void put(int root, const char *path, const char *content)
 static void facts_are_read_below_the_drivers_root(void **state)
 {
     (void)state; /* none is needed */
-    char folder[] = "/tmp/divvy-cdi-XXXXXX";
-    static const char *const folders[] = { "proc", "proc/driver", "proc/driver/nvidia-caps", "usr",
-                                           "usr/lib" };
-    assert_non_null(mkdtemp(folder));
-    auto_close int root = open(folder, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-    for (size_t i = 0; i < sizeof folders / sizeof *folders; i++)
-        assert_int_equal(mkdirat(root, folders[i], 0755), 0);
+    char dir[] = "/tmp/divvy-cdi-XXXXXX";
+    static const char *const dirs[] = { "proc", "proc/driver", "proc/driver/nvidia-caps", "usr",
+                                        "usr/lib" };
+    assert_non_null(mkdtemp(dir));
+    auto_close int root = open(dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    for (size_t i = 0; i < sizeof dirs / sizeof *dirs; i++)
+        assert_int_equal(mkdirat(root, dirs[i], 0755), 0);
     struct err e = ERR_INIT;
     struct cdi_facts f = CDI_FACTS_INIT;
     put(root, "proc/devices", "Character devices:\n  1 mem\n\nBlock devices:\n195 nvidia\n");
-    assert_int_equal(cdi_facts_read(folder, "570.1", &f, &e), -ENODEV);
+    assert_int_equal(cdi_facts_read(dir, "570.1", &f, &e), -ENODEV);
     assert_int_equal(unlinkat(root, "proc/devices", 0), 0);
     put(root, "proc/devices", "Character devices:\n195 nvidia\n510 nvidia-uvm\n511 nvidia-caps\n");
     put(root, "usr/lib/libcuda.so.570.1", "");
@@ -391,7 +391,7 @@ static void facts_are_read_below_the_drivers_root(void **state)
     put(root, "usr/lib/libc.so.6", "");
     assert_int_equal(symlinkat("libcuda.so.570.1", root, "usr/lib/libcuda.so.1"), 0);
     assert_int_equal(symlinkat("/etc/passwd", root, "usr/lib/libout.so.570.1"), 0);
-    assert_int_equal(cdi_facts_read(folder, "570.1", &f, &e), 0);
+    assert_int_equal(cdi_facts_read(dir, "570.1", &f, &e), 0);
     assert_int_equal(f.numbers.nvidia_major, 195);
     assert_int_equal(f.numbers.uvm_major, 510);
     assert_int_equal(f.numbers.caps_major, 511);
@@ -400,23 +400,23 @@ static void facts_are_read_below_the_drivers_root(void **state)
     assert_string_equal(f.files[4].path, "/usr/lib64/libcuda.so.1");
     assert_string_equal(f.files[4].real, "/usr/lib/libcuda.so.570.1");
     assert_string_equal(f.files[5].path, "/usr/lib64/libcuda.so.570.1");
-    assert_string_equal(f.driver_root, folder);
+    assert_string_equal(f.driver_root, dir);
     cdi_facts_done(&f);
     bool has_openat2 = syscall(SYS_openat2, -1, "", NULL, 0) < 0 && errno != ENOSYS;
     if (!has_openat2)
-        assert_int_equal(file_remove_tree(AT_FDCWD, folder, &e), 0);
+        assert_int_equal(file_remove_tree(AT_FDCWD, dir, &e), 0);
     host_require(has_openat2, "openat2");
     /* As a container sees the node: "/" in links is the node's, and so are paths of the file. */
     assert_int_equal(symlinkat("/usr/lib/libcuda.so.570.1", root, "usr/lib/libcuda.so"), 0);
     assert_int_equal(setenv("DIVVY_CDI_ROOT", "/", 1), 0);
-    assert_int_equal(cdi_facts_read(folder, "570.1", &f, &e), 0);
+    assert_int_equal(cdi_facts_read(dir, "570.1", &f, &e), 0);
     assert_int_equal(unsetenv("DIVVY_CDI_ROOT"), 0);
     assert_int_equal(f.file_count, 9);
     assert_string_equal(f.files[6].path, "/usr/lib64/libcuda.so");
     assert_string_equal(f.files[6].real, "/usr/lib/libcuda.so.570.1");
     assert_string_equal(f.driver_root, "/");
     cdi_facts_done(&f);
-    assert_int_equal(file_remove_tree(AT_FDCWD, folder, &e), 0);
+    assert_int_equal(file_remove_tree(AT_FDCWD, dir, &e), 0);
 }
 
 #define WITH_WORLD(test) cmocka_unit_test_setup_teardown(test, set_up, tear_down)
@@ -425,11 +425,11 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         WITH_WORLD(a_slice_is_its_parent_and_two_capabilities),
-        WITH_WORLD(a_card_that_is_cut_is_not_there_as_a_whole),
+        WITH_WORLD(a_gpu_that_is_cut_is_not_there_as_a_whole),
         WITH_WORLD(nvidias_names_are_known),
         WITH_WORLD(every_container_gets_the_control_nodes),
         WITH_WORLD(half_a_slice_is_left_out),
-        WITH_WORLD(a_card_in_trouble_is_left_out),
+        WITH_WORLD(a_gpu_in_trouble_is_left_out),
         WITH_WORLD(a_root_elsewhere_shows_in_host_paths_alone),
         WITH_WORLD(libraries_are_mounted_and_the_toolkit_makes_the_cache),
         cmocka_unit_test(kinds_are_checked),

@@ -28,23 +28,24 @@ static char capabilities[] = "config 1\nmonitor 2\n"
                              "gpu2/gi33/access 300\ngpu2/gi33/ci0/access 301\n"
                              "gpu21/gi3/access 900\ngpu21/gi3/ci0/access 901";
 
-static const struct grant_numbers numbers = {
+static const struct device_numbers numbers = {
     .nvidia_major = 195, .uvm_major = 510, .caps_major = 511, .capabilities = capabilities
 };
 
-static void make_card(struct card *c)
+static void make_gpu(struct gpu *c)
 {
-    auto_free struct board *b = board_a100_80gb();
-    *c = (struct card){ .uuid = "GPU-1", .ordinal = 0, .minor = 2, .mig_now = true, .board = *b };
+    auto_free struct gpu_model *b = gpu_model_a100_80gb();
+    *c =
+        (struct gpu){ .uuid = "GPU-1", .ordinal = 0, .minor = 2, .mig_now = true, .gpu_model = *b };
 }
 
-static struct part slice(const struct card *c, uint32_t gi, uint32_t start, const char *uuid)
+static struct allocation slice(const struct gpu *c, uint32_t gi, uint32_t start, const char *uuid)
 {
-    const struct profile *p = board_profile_by_name(&c->board, "2g.20gb");
+    const struct profile *p = gpu_model_profile_by_name(&c->gpu_model, "2g.20gb");
     struct slice s = { .gi = gi, .profile_id = p->id, .start = start, .units = p->units };
     s.full = true;
     (void)snprintf(s.uuid, sizeof s.uuid, "%s", uuid);
-    return part_of_slice(c, &s, 1);
+    return allocation_of_slice(c, &s, 1);
 }
 
 /* "/dev/nvidia2 195:2 666, …" */
@@ -59,44 +60,44 @@ static void must_be(const struct grant *g, const char *expected)
 
 /* ---- parts ---- */
 
-static void a_card_is_one_node(void **state)
+static void a_gpu_is_one_node(void **state)
 {
     (void)state;
-    struct card c;
+    struct gpu c;
     AUTO(grant) struct grant g = GRANT_INIT;
-    make_card(&c);
+    make_gpu(&c);
     c.mig_now = false;
-    struct part whole = part_of_card(&c);
-    assert_int_equal(grant_part(&numbers, &c, &whole, &g, NULL), 0);
+    struct allocation whole = allocation_of_gpu(&c);
+    assert_int_equal(grant_allocation(&numbers, &c, &whole, &g, NULL), 0);
     must_be(&g, "/dev/nvidia2 195:2 666");
 }
 
-static void a_slice_is_its_card_and_two_capabilities(void **state)
+static void a_slice_is_its_gpu_and_two_capabilities(void **state)
 {
     (void)state;
-    struct card c;
+    struct gpu c;
     AUTO(grant) struct grant g = GRANT_INIT;
-    make_card(&c);
-    struct part one = slice(&c, 3, 0, ONE), two = slice(&c, 5, 2, TWO);
-    assert_int_equal(grant_part(&numbers, &c, &one, &g, NULL), 0);
+    make_gpu(&c);
+    struct allocation one = slice(&c, 3, 0, ONE), two = slice(&c, 5, 2, TWO);
+    assert_int_equal(grant_allocation(&numbers, &c, &one, &g, NULL), 0);
     must_be(&g, "/dev/nvidia2 195:2 666, /dev/nvidia-caps/nvidia-cap30 511:30 444, "
                 "/dev/nvidia-caps/nvidia-cap31 511:31 444");
     /* A second one adds what is its own. */
-    assert_int_equal(grant_part(&numbers, &c, &two, &g, NULL), 0);
+    assert_int_equal(grant_allocation(&numbers, &c, &two, &g, NULL), 0);
     must_be(&g, "/dev/nvidia2 195:2 666, /dev/nvidia-caps/nvidia-cap30 511:30 444, "
                 "/dev/nvidia-caps/nvidia-cap31 511:31 444, "
                 "/dev/nvidia-caps/nvidia-cap48 511:48 444, "
                 "/dev/nvidia-caps/nvidia-cap49 511:49 444");
 }
 
-static void refused(const struct grant_numbers *n, const struct card *c, const struct part *p,
+static void refused(const struct device_numbers *n, const struct gpu *c, const struct allocation *p,
                     const char *why)
 {
     struct err e = ERR_INIT;
     AUTO(grant) struct grant g = GRANT_INIT;
-    grant_common(&numbers, &g);
+    grant_common_nodes(&numbers, &g);
     size_t before = g.count;
-    assert_int_equal(grant_part(n, c, p, &g, &e), -ENODEV);
+    assert_int_equal(grant_allocation(n, c, p, &g, &e), -ENODEV);
     assert_string_equal(e.text, why);
     assert_int_equal(g.count, before);
 }
@@ -104,14 +105,15 @@ static void refused(const struct grant_numbers *n, const struct card *c, const s
 static void what_cannot_be_given_whole_is_not_given(void **state)
 {
     (void)state;
-    struct card c;
-    make_card(&c);
-    struct part p = slice(&c, 3, 0, ONE), whole = part_of_card(&c);
-    struct grant_numbers some = numbers;
+    struct gpu c;
+    make_gpu(&c);
+    struct allocation p = slice(&c, 3, 0, ONE), whole = allocation_of_gpu(&c);
+    struct device_numbers some = numbers;
     c.mig_now = false;
     refused(&numbers, &c, &p, "gpu0 has MIG off: its slice cannot be given out");
     c.mig_now = true;
-    struct part later = part_to_cut(&c, board_profile_by_name(&c.board, "2g.20gb"), 4, 2);
+    struct allocation later =
+        allocation_of_planned_slice(&c, gpu_model_profile_by_name(&c.gpu_model, "2g.20gb"), 4, 2);
     refused(&numbers, &c, &later, "this slice of gpu0 is not cut yet");
     p.ci = 7;
     refused(&numbers, &c, &p, "the driver lists no capability gpu2/gi3/ci7/access");
@@ -132,31 +134,31 @@ static void what_cannot_be_given_whole_is_not_given(void **state)
 static void every_holder_gets_the_control_nodes(void **state)
 {
     (void)state;
-    struct grant_numbers some = numbers;
+    struct device_numbers some = numbers;
     AUTO(grant) struct grant all = GRANT_INIT;
     AUTO(grant) struct grant less = GRANT_INIT;
-    grant_common(&numbers, &all);
+    grant_common_nodes(&numbers, &all);
     must_be(&all, "/dev/nvidiactl 195:255 666, /dev/nvidia-uvm 510:0 666, "
                   "/dev/nvidia-uvm-tools 510:1 666");
     some.uvm_major = 0;
-    grant_common(&some, &less);
+    grant_common_nodes(&some, &less);
     must_be(&less, "/dev/nvidiactl 195:255 666");
     AUTO(grant) struct grant storage = GRANT_INIT;
     some.fs_major = 507;
     some.fs_count = 2;
-    grant_common(&some, &storage);
+    grant_common_nodes(&some, &storage);
     must_be(&storage, "/dev/nvidiactl 195:255 666, /dev/nvidia-fs0 507:0 666, "
                       "/dev/nvidia-fs1 507:1 666");
 }
 
-static void capabilities_are_those_of_the_card_or_of_one_instance(void **state)
+static void capabilities_are_those_of_the_gpu_or_of_one_instance(void **state)
 {
     (void)state;
-    struct card c;
+    struct gpu c;
     AUTO(grant) struct grant one = GRANT_INIT;
     AUTO(grant) struct grant all = GRANT_INIT;
     AUTO(grant) struct grant none = GRANT_INIT;
-    make_card(&c);
+    make_gpu(&c);
     grant_capabilities(&numbers, &c, 3, &one);
     must_be(&one, "/dev/nvidia-caps/nvidia-cap30 511:30 444, "
                   "/dev/nvidia-caps/nvidia-cap31 511:31 444, "
@@ -164,13 +166,14 @@ static void capabilities_are_those_of_the_card_or_of_one_instance(void **state)
     grant_capabilities(&numbers, &c, NOT_AN_INSTANCE, &all);
     assert_int_equal(all.count, 7);
     assert_string_equal(all.nodes[6].path, "/dev/nvidia-caps/nvidia-cap301");
-    grant_capabilities(&(struct grant_numbers){ .nvidia_major = 195 }, &c, 3, &none);
+    grant_capabilities(&(struct device_numbers){ .nvidia_major = 195 }, &c, 3, &none);
     assert_int_equal(none.count, 0);
 }
 
 /* ---- words ---- */
 
-static void told(const struct part *parts, size_t count, enum job_bind how, const char *expected)
+static void told(const struct allocation *parts, size_t count, enum job_bind how,
+                 const char *expected)
 {
     AUTO(text) struct text t = TEXT_INIT;
     char **env = NULL;
@@ -185,9 +188,9 @@ static void told(const struct part *parts, size_t count, enum job_bind how, cons
 static void programs_are_told_of_their_parts_alone(void **state)
 {
     (void)state;
-    struct card c;
-    make_card(&c);
-    struct part parts[] = { slice(&c, 3, 0, ONE), slice(&c, 5, 2, TWO) };
+    struct gpu c;
+    make_gpu(&c);
+    struct allocation parts[] = { slice(&c, 3, 0, ONE), slice(&c, 5, 2, TWO) };
     told(parts, 2, BIND_UUID,
          "A=1 CUDA_VISIBLE_DEVICES=" ONE "," TWO " NVIDIA_VISIBLE_DEVICES=" ONE "," TWO
          " CUDA_DEVICE_ORDER=PCI_BUS_ID");
@@ -202,16 +205,16 @@ static void programs_are_told_of_their_parts_alone(void **state)
 static void names_are_addresses_in_the_letters_of_cdi(void **state)
 {
     (void)state;
-    struct card c;
+    struct gpu c;
     AUTO(text) struct text t = TEXT_INIT;
-    make_card(&c);
-    struct part whole = part_of_card(&c), cut = slice(&c, 3, 4, ONE);
-    struct part media = cut, odd = cut, small = cut;
+    make_gpu(&c);
+    struct allocation whole = allocation_of_gpu(&c), cut = slice(&c, 3, 4, ONE);
+    struct allocation media = cut, odd = cut, small = cut;
     (void)snprintf(media.profile, sizeof media.profile, "1g.10gb+me");
     (void)snprintf(odd.profile, sizeof odd.profile, "1g 10gb");
     small.ci_start = 1;
     small.ci_slices = 1;
-    const struct part *const parts[] = { &whole, &cut, &media, &odd, &small };
+    const struct allocation *const parts[] = { &whole, &cut, &media, &odd, &small };
     for (size_t i = 0; i < sizeof parts / sizeof *parts; i++) {
         text_add(&t, i ? " " : "");
         grant_cdi_name(&t, parts[i]);
@@ -222,9 +225,9 @@ static void names_are_addresses_in_the_letters_of_cdi(void **state)
 
 /* ---- numbers, from a folder ---- */
 
-static void put(const char *root, const char *folder, const char *name, const char *text)
+static void put(const char *root, const char *directory, const char *name, const char *text)
 {
-    auto_free char *path = file_under(root, folder);
+    auto_free char *path = file_under(root, directory);
     assert_int_equal(file_mkdirs(path, 0755, NULL), 0);
     auto_close int dir = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     assert_int_equal(file_replace(dir, name, text, strlen(text), 0644, NULL), 0);
@@ -235,34 +238,34 @@ static void numbers_are_read_below_the_drivers_root(void **state)
     (void)state;
     char root[] = "/tmp/divvy-grant-XXXXXX";
     struct err e = ERR_INIT;
-    AUTO(grant_numbers) struct grant_numbers n = GRANT_NUMBERS_INIT;
+    AUTO(device_numbers) struct device_numbers n = DEVICE_NUMBERS_INIT;
     assert_non_null(mkdtemp(root));
-    assert_int_equal(grant_numbers_read(root, &n, &e), -ENOENT);
+    assert_int_equal(device_numbers_read(root, &n, &e), -ENOENT);
     put(root, "/proc", "devices", "Character devices:\n  1 mem\n\nBlock devices:\n195 nvidia\n");
-    assert_int_equal(grant_numbers_read(root, &n, &e), -ENODEV);
+    assert_int_equal(device_numbers_read(root, &n, &e), -ENODEV);
     assert_non_null(strstr(e.text, "no NVIDIA driver is loaded"));
     assert_int_equal(n.nvidia_major, 0);
     put(root, "/proc", "devices",
         "Character devices:\n195 nvidia-frontend\n195 nvidiactl\n234 nvidia-caps-imex-channels\n"
         "511 nvidia-caps\n\nBlock devices:\n510 nvidia-uvm\n");
     e = (struct err)ERR_INIT;
-    assert_int_equal(grant_numbers_read(root, &n, &e), 0);
+    assert_int_equal(device_numbers_read(root, &n, &e), 0);
     assert_string_equal(e.text, "");
     assert_int_equal(n.nvidia_major, 195);
     assert_int_equal(n.caps_major, 511);
     assert_int_equal(n.uvm_major, 0);
     assert_null(n.capabilities);
     put(root, "/proc/driver/nvidia-caps", "mig-minors", capabilities);
-    assert_int_equal(grant_numbers_read(root, &n, &e), 0);
+    assert_int_equal(device_numbers_read(root, &n, &e), 0);
     assert_string_equal(n.capabilities, capabilities);
     assert_false(n.imex || n.fs_count);
-    grant_numbers_done(&n);
+    device_numbers_done(&n);
     put(root, "/proc", "devices",
         "Character devices:\n195 nvidia\n234 nvidia-caps-imex-channels\n507 nvidia-fs\n");
     put(root, "/dev/nvidia-caps-imex-channels", "channel0", "");
     put(root, "/dev", "nvidia-fs0", "");
     put(root, "/dev", "nvidia-fs1", "");
-    assert_int_equal(grant_numbers_read(root, &n, &e), 0);
+    assert_int_equal(device_numbers_read(root, &n, &e), 0);
     assert_int_equal(n.fs_major, 507);
     assert_int_equal(n.fs_count, 2);
     assert_true(n.imex && n.imex_major == 234);
@@ -272,11 +275,11 @@ static void numbers_are_read_below_the_drivers_root(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_card_is_one_node),
-        cmocka_unit_test(a_slice_is_its_card_and_two_capabilities),
+        cmocka_unit_test(a_gpu_is_one_node),
+        cmocka_unit_test(a_slice_is_its_gpu_and_two_capabilities),
         cmocka_unit_test(what_cannot_be_given_whole_is_not_given),
         cmocka_unit_test(every_holder_gets_the_control_nodes),
-        cmocka_unit_test(capabilities_are_those_of_the_card_or_of_one_instance),
+        cmocka_unit_test(capabilities_are_those_of_the_gpu_or_of_one_instance),
         cmocka_unit_test(programs_are_told_of_their_parts_alone),
         cmocka_unit_test(names_are_addresses_in_the_letters_of_cdi),
         cmocka_unit_test(numbers_are_read_below_the_drivers_root),

@@ -61,10 +61,10 @@ static void a_file_is_asked_for_its_own(void **state)
     assert_true(fd >= 0);
     assert_int_equal(unlink(path), 0);
     assert_int_equal(fstatfs(fd, &fs), 0);
-    bool comes = mount_brings_names(fd);
+    bool comes = fsync_covers_parent_dirs(fd);
     if (fs.f_type != EXT4_SUPER_MAGIC)
         assert_int_equal(comes, fs.f_type == XFS_SUPER_MAGIC);
-    assert_false(mount_brings_names(-1));
+    assert_false(fsync_covers_parent_dirs(-1));
 }
 
 int main(void)

@@ -54,7 +54,7 @@ static void fill_spec(struct jobdir_spec *s)
     s->driver_root = text_dup("/run/driver");
     s->cgroup_root = text_dup("/divvy");
     s->attach_socket = text_dup("/run/divvy/jobs/41.2.sock");
-    s->gate = true;
+    s->device_filter = true;
     struct jobdir_task *t = jobdir_spec_add_task(s);
     strv_add(&t->env, "CUDA_VISIBLE_DEVICES=MIG-1");
     *jobdir_task_add_device(t) =
@@ -64,7 +64,7 @@ static void fill_spec(struct jobdir_spec *s)
     };
 }
 
-static int make_folder(void)
+static int make_dir(void)
 {
     AUTO(jobdir_spec) struct jobdir_spec s;
     struct err e = ERR_INIT;
@@ -98,7 +98,7 @@ static void write_raw(int dir, const char *name, const char *text)
 static void spec_comes_back_as_it_was_written(void **state)
 {
     (void)state;
-    auto_close int dir = make_folder();
+    auto_close int dir = make_dir();
     AUTO(jobdir_spec) struct jobdir_spec s = { .job_id = 0 };
     struct err e = ERR_INIT;
     assert_int_equal(jobdir_read_spec(dir, &s, &e), 0);
@@ -117,14 +117,14 @@ static void spec_comes_back_as_it_was_written(void **state)
     assert_string_equal(s.tasks[0].limits.cpus, "0-3,8");
     assert_null(s.tasks[0].limits.mems);
     assert_int_equal(s.tasks[0].limits.cpu_milli, 2500);
-    assert_true(s.gate);
+    assert_true(s.device_filter);
     assert_false(s.new_privileges);
 }
 
-static void folder_is_made_once_and_only_for_its_owner(void **state)
+static void dir_is_made_once_and_only_for_its_owner(void **state)
 {
     (void)state;
-    auto_close int dir = make_folder();
+    auto_close int dir = make_dir();
     AUTO(jobdir_spec) struct jobdir_spec s;
     struct stat st;
     fill_spec(&s);
@@ -137,7 +137,7 @@ static void folder_is_made_once_and_only_for_its_owner(void **state)
 static void spec_of_a_later_release_is_read_or_refused_by_its_v(void **state)
 {
     (void)state;
-    auto_close int dir = make_folder();
+    auto_close int dir = make_dir();
     AUTO(jobdir_spec) struct jobdir_spec s = { .job_id = 0 };
     struct err e = ERR_INIT;
     auto_free char *text = NULL;
@@ -160,7 +160,7 @@ static void spec_of_a_later_release_is_read_or_refused_by_its_v(void **state)
 static void state_follows_the_files_and_the_lock(void **state)
 {
     (void)state;
-    auto_close int dir = make_folder();
+    auto_close int dir = make_dir();
     struct err e = ERR_INIT;
     auto_close int lock = -1;
     assert_int_equal(jobdir_claim(dir, &lock, &e), 0);
@@ -180,7 +180,7 @@ static void state_follows_the_files_and_the_lock(void **state)
 static void lock_is_for_one_and_asking_does_not_take_it(void **state)
 {
     (void)state;
-    auto_close int dir = make_folder();
+    auto_close int dir = make_dir();
     auto_close int first = -1;
     auto_close int second = -1;
     assert_int_equal(jobdir_claim(dir, &first, NULL), 0);
@@ -193,7 +193,7 @@ static void lock_is_for_one_and_asking_does_not_take_it(void **state)
 static void what_has_started_is_never_claimed_again(void **state)
 {
     (void)state;
-    auto_close int dir = make_folder();
+    auto_close int dir = make_dir();
     auto_close int lock = -1;
     write_raw(dir, "started", ""); /* torn by a power cut: it says "started" all the same */
     assert_int_equal(jobdir_claim(dir, &lock, NULL), -EALREADY);
@@ -206,7 +206,7 @@ static void what_has_started_is_never_claimed_again(void **state)
 static void started_and_exit_come_back(void **state)
 {
     (void)state;
-    auto_close int dir = make_folder();
+    auto_close int dir = make_dir();
     struct err e = ERR_INIT;
     struct jobdir_started s;
     struct jobdir_started_task task;
@@ -236,29 +236,29 @@ static void started_and_exit_come_back(void **state)
 static void signals_are_taken_once_and_in_order(void **state)
 {
     (void)state;
-    auto_close int dir = make_folder();
+    auto_close int dir = make_dir();
     struct job_signal s = { .signal = 0 };
     assert_false(jobdir_take_signal(dir, &s));
     static const char *const words[] = { "USR1", "programs:USR2", "shell:KILL" };
     for (size_t i = 0; i < 3; i++) {
         assert_int_equal(job_signal_parse(words[i], &s, NULL), 0);
         s.step = i == 1 ? 7 : JOB_SIGNAL_NO_STEP;
-        assert_int_equal(jobdir_signal(dir, &s, NULL), 0);
+        assert_int_equal(jobdir_write_signal(dir, &s, NULL), 0);
     }
     write_raw(dir, "signal-0", "rubbish");
     assert_true(jobdir_take_signal(dir, &s));
     assert_true(s.signal == SIGUSR1 && s.spares_shells && s.step == JOB_SIGNAL_NO_STEP);
     assert_true(jobdir_take_signal(dir, &s));
-    assert_true(s.signal == SIGUSR2 && s.to == WARNING_PROGRAMS && s.step == 7);
+    assert_true(s.signal == SIGUSR2 && s.to == SIGNAL_TARGET_PROGRAMS && s.step == 7);
     assert_true(jobdir_take_signal(dir, &s));
-    assert_true(s.signal == SIGKILL && s.to == WARNING_SHELL && !s.spares_shells);
+    assert_true(s.signal == SIGKILL && s.to == SIGNAL_TARGET_SHELL && !s.spares_shells);
     assert_false(jobdir_take_signal(dir, &s));
 }
 
 static void stop_says_why(void **state)
 {
     (void)state;
-    auto_close int dir = make_folder();
+    auto_close int dir = make_dir();
     assert_int_equal(jobdir_read_stop(dir, NULL), JOBDIR_STOP_NONE);
     assert_int_equal(jobdir_stop(dir, JOBDIR_STOP_PREEMPT, NULL, NULL), 0);
     assert_int_equal(jobdir_read_stop(dir, NULL), JOBDIR_STOP_PREEMPT);
@@ -277,7 +277,7 @@ static void assert_notice(int dir, int signal, int64_t grace_us)
 static void stop_may_leave_time_for_a_checkpoint(void **state)
 {
     (void)state;
-    auto_close int dir = make_folder();
+    auto_close int dir = make_dir();
     struct jobdir_notice n = { .signal = SIGUSR1, .grace_us = CLOCK_MINUTE };
     assert_int_equal(jobdir_stop(dir, JOBDIR_STOP_PREEMPT, &n, NULL), 0);
     assert_notice(dir, SIGUSR1, CLOCK_MINUTE);
@@ -293,12 +293,12 @@ static void stop_may_leave_time_for_a_checkpoint(void **state)
 static void a_note_is_read_once_and_stays(void **state)
 {
     (void)state;
-    auto_close int dir = make_folder();
+    auto_close int dir = make_dir();
     int64_t last_us = 0;
     assert_false(jobdir_has_note(dir));
     assert_null(jobdir_read_note(dir, &last_us));
     for (int i = 0; i < 2; i++) { /* the same words again are another one */
-        assert_int_equal(jobdir_note(dir, "this job has 6.1 GiB", NULL), 0);
+        assert_int_equal(jobdir_write_note(dir, "this job has 6.1 GiB", NULL), 0);
         auto_free char *text = jobdir_read_note(dir, &last_us);
         assert_string_equal(text, "this job has 6.1 GiB");
         assert_null(jobdir_read_note(dir, &last_us));
@@ -313,7 +313,7 @@ static void a_note_is_read_once_and_stays(void **state)
 static void a_stop_may_have_words_for_the_output(void **state)
 {
     (void)state;
-    auto_close int dir = make_folder();
+    auto_close int dir = make_dir();
     struct jobdir_notice n = { .note = "this job was ended" };
     assert_int_equal(jobdir_stop(dir, JOBDIR_STOP_MEMORY, &n, NULL), 0);
     n.note[0] = '\0';
@@ -347,7 +347,7 @@ static void count_garbage(void *user, const char *name)
 static void scan_tells_attempts_from_garbage(void **state)
 {
     (void)state;
-    close(make_folder());
+    close(make_dir());
     const char *const others[] = { ".new-7.1", "041.1", "41", "41.", "x.1", "41.2.3", "0.1" };
     for (size_t i = 0; i < sizeof others / sizeof *others; i++) {
         auto_free char *path = text_fmt("%s/%s", jobs, others[i]);
@@ -362,7 +362,7 @@ static void scan_tells_attempts_from_garbage(void **state)
 static void removing_is_done_once_and_may_be_repeated(void **state)
 {
     (void)state;
-    close(make_folder());
+    close(make_dir());
     int again = -1;
     assert_int_equal(jobdir_remove(jobs, 41, 2, NULL), 0);
     assert_int_equal(jobdir_remove(jobs, 41, 2, NULL), 0);
@@ -371,7 +371,7 @@ static void removing_is_done_once_and_may_be_repeated(void **state)
     assert_int_equal(mkdir(jobs, 0700), 0);
 }
 
-static void a_folder_put_away_is_no_attempt(void **state)
+static void a_dir_put_away_is_no_attempt(void **state)
 {
     (void)state;
     for (int i = 0; i < 2; i++) { /* one that was made anew takes the place of the first */
@@ -379,9 +379,9 @@ static void a_folder_put_away_is_no_attempt(void **state)
         int again = -1;
         uint64_t id;
         uint32_t attempt;
-        close(make_folder());
-        assert_int_equal(jobdir_put_away(jobs, 41, 2, &gone, NULL), 0);
-        assert_true(jobdir_parse_put_away(gone, &id, &attempt));
+        close(make_dir());
+        assert_int_equal(jobdir_move_to_trash(jobs, 41, 2, &gone, NULL), 0);
+        assert_true(jobdir_parse_trash_name(gone, &id, &attempt));
         assert_int_equal(id, 41);
         assert_int_equal(attempt, 2);
         assert_string_equal(gone, ".new-gone-41.2");
@@ -392,11 +392,11 @@ static void a_folder_put_away_is_no_attempt(void **state)
         assert_int_equal(seen.garbage, 1);
     }
     char *none = NULL;
-    assert_int_equal(jobdir_put_away(jobs, 41, 2, &none, NULL), -ENOENT);
+    assert_int_equal(jobdir_move_to_trash(jobs, 41, 2, &none, NULL), -ENOENT);
     assert_null(none);
     uint64_t id;
     uint32_t attempt;
-    assert_false(jobdir_parse_put_away(".new-41.2", &id, &attempt)); /* a torn jobdir_create's */
+    assert_false(jobdir_parse_trash_name(".new-41.2", &id, &attempt)); /* a torn jobdir_create's */
     assert_int_equal(jobdir_remove_leftover(jobs, ".new-gone-41.2", NULL), 0);
     assert_int_equal(rmdir(jobs), 0); /* nothing is left in it */
     assert_int_equal(mkdir(jobs, 0700), 0);
@@ -405,7 +405,7 @@ static void a_folder_put_away_is_no_attempt(void **state)
 static void only_leftovers_are_removed_as_such(void **state)
 {
     (void)state;
-    close(make_folder());
+    close(make_dir());
     auto_free char *made = text_fmt("%s/.new-7.1", jobs);
     auto_free char *gone = text_fmt("%s/.new-gone-7.1", jobs);
     assert_int_equal(mkdir(made, 0700), 0);
@@ -425,9 +425,9 @@ static void process_is_told_from_another_with_its_pid(void **state)
     (void)state;
     struct jobdir_process me = { .pid = getpid(), .start_ticks = jobdir_start_ticks(getpid()) };
     assert_true(me.start_ticks > 0);
-    assert_true(jobdir_process_lives(&me));
+    assert_true(jobdir_process_is_alive(&me));
     me.start_ticks++;
-    assert_false(jobdir_process_lives(&me));
+    assert_false(jobdir_process_is_alive(&me));
 }
 
 #define WITH_JOBS(f) cmocka_unit_test_setup_teardown(f, make_jobs, remove_jobs)
@@ -436,7 +436,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         WITH_JOBS(spec_comes_back_as_it_was_written),
-        WITH_JOBS(folder_is_made_once_and_only_for_its_owner),
+        WITH_JOBS(dir_is_made_once_and_only_for_its_owner),
         WITH_JOBS(spec_of_a_later_release_is_read_or_refused_by_its_v),
         WITH_JOBS(state_follows_the_files_and_the_lock),
         WITH_JOBS(lock_is_for_one_and_asking_does_not_take_it),
@@ -450,7 +450,7 @@ int main(void)
         WITH_JOBS(scan_tells_attempts_from_garbage),
         WITH_JOBS(only_leftovers_are_removed_as_such),
         WITH_JOBS(removing_is_done_once_and_may_be_repeated),
-        WITH_JOBS(a_folder_put_away_is_no_attempt),
+        WITH_JOBS(a_dir_put_away_is_no_attempt),
         cmocka_unit_test(process_is_told_from_another_with_its_pid),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -15,11 +15,11 @@
 #include "kubernetes/transport/log_once.h"
 
 struct world {
-    char folder[32];
+    char dir[32];
     struct loop loop;
     struct grpc_server *kubelet;
     unsigned kubelets, registrations;
-    struct grpc_question *list;
+    struct grpc_client_call *list;
     struct endpoint *endpoint;
 };
 
@@ -29,14 +29,14 @@ static void asked(void *arg, struct grpc_call *c, const char *path, const void *
     (void)message, (void)len;
     assert_string_equal(path, "/v1beta1.Registration/Register");
     w->registrations++;
-    grpc_answer(c, "", 0);
+    grpc_respond(c, "", 0);
 }
 
 /* The socket of the one before stays under another name, so that this one has another inode. */
 static void start_kubelet(struct world *w)
 {
-    auto_free char *path = text_fmt("%s/kubelet.sock", w->folder),
-                   *old = text_fmt("%s/old%u", w->folder, w->kubelets++);
+    auto_free char *path = text_fmt("%s/kubelet.sock", w->dir),
+                   *old = text_fmt("%s/old%u", w->dir, w->kubelets++);
     grpc_server_close(w->kubelet);
     (void)rename(path, old); /* the first has none before it */
     assert_int_equal(grpc_serve(&w->loop, path, asked, w, &w->kubelet, NULL), 0);
@@ -60,49 +60,50 @@ static void listed(void *arg, enum grpc_status status, const char *text, const v
 /* It registers, and the kubelet has its list. */
 static void until_known(struct world *w, unsigned registrations)
 {
-    auto_free char *path = text_fmt("%s/divvy-gpu.sock", w->folder);
+    auto_free char *path = text_fmt("%s/divvy-gpu.sock", w->dir);
     const struct grpc_request r = { .socket = path,
                                     .path = "/v1beta1.DevicePlugin/ListAndWatch",
                                     .message = "",
                                     .timeout_us = CLOCK_MINUTE };
     while (w->registrations < registrations)
-        loop_turn(&w->loop);
-    assert_int_equal(grpc_ask(&w->loop, &r, listed, w, &w->list, NULL), 0);
-    while (!endpoint_is_known(w->endpoint))
-        loop_turn(&w->loop);
+        loop_iterate(&w->loop);
+    assert_int_equal(grpc_client_call_start(&w->loop, &r, listed, w, &w->list, NULL), 0);
+    while (!endpoint_is_registered(w->endpoint))
+        loop_iterate(&w->loop);
     assert_int_equal(w->registrations, registrations);
 }
 
 static void test_each_kubelet_is_told_once(void **state)
 {
     (void)state;
-    struct world w = { .folder = "/tmp/endpoint-XXXXXX" };
-    assert_non_null(mkdtemp(w.folder));
+    struct world w = { .dir = "/tmp/endpoint-XXXXXX" };
+    assert_non_null(mkdtemp(w.dir));
     assert_int_equal(loop_open(&w.loop, NULL), 0);
     start_kubelet(&w);
     assert_int_equal(
-        endpoint_new(&w.loop, w.folder, "nvidia.com/gpu", nobody_asks, NULL, &w.endpoint, NULL), 0);
+        endpoint_new(&w.loop, w.dir, "nvidia.com/gpu", nobody_asks, NULL, &w.endpoint, NULL), 0);
     until_known(&w, 1);
-    endpoint_look(w.endpoint);
-    assert_true(endpoint_is_known(w.endpoint));
+    endpoint_check_registration(w.endpoint);
+    assert_true(endpoint_is_registered(w.endpoint));
 
     start_kubelet(&w); /* found by a look */
-    endpoint_look(w.endpoint);
-    assert_false(endpoint_is_known(w.endpoint));
-    grpc_question_drop(take_ptr(w.list));
+    endpoint_check_registration(w.endpoint);
+    assert_false(endpoint_is_registered(w.endpoint));
+    grpc_client_call_cancel(take_ptr(w.list));
     until_known(&w, 2);
 
     start_kubelet(&w); /* found since the list of the old one has ended */
-    grpc_question_drop(take_ptr(w.list));
+    grpc_client_call_cancel(take_ptr(w.list));
     until_known(&w, 3);
-    endpoint_look(w.endpoint); /* pods would find no devices while it registers again */
-    assert_true(endpoint_is_known(w.endpoint));
+    endpoint_check_registration(
+        w.endpoint); /* pods would find no devices while it registers again */
+    assert_true(endpoint_is_registered(w.endpoint));
 
-    grpc_question_drop(w.list);
+    grpc_client_call_cancel(w.list);
     endpoint_free(w.endpoint);
     grpc_server_close(w.kubelet);
     loop_close(&w.loop);
-    assert_int_equal(file_remove_tree(AT_FDCWD, w.folder, NULL), 0);
+    assert_int_equal(file_remove_tree(AT_FDCWD, w.dir, NULL), 0);
 }
 
 /* Also a long one, of which the memory ends within a character. */
@@ -110,11 +111,11 @@ static void a_trouble_that_stays_is_told_once(void **state)
 {
     char last[6] = "";
     (void)state;
-    assert_true(once_new(last, sizeof last, "abcdä"));
-    assert_false(once_new(last, sizeof last, "abcdä"));
-    assert_true(once_new(last, sizeof last, "abc"));
-    assert_true(once_new(last, sizeof last, ""));
-    assert_false(once_new(last, sizeof last, ""));
+    assert_true(log_once_is_new(last, sizeof last, "abcdä"));
+    assert_false(log_once_is_new(last, sizeof last, "abcdä"));
+    assert_true(log_once_is_new(last, sizeof last, "abc"));
+    assert_true(log_once_is_new(last, sizeof last, ""));
+    assert_false(log_once_is_new(last, sizeof last, ""));
 }
 
 int main(void)

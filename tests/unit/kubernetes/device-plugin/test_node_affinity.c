@@ -23,9 +23,9 @@ static bool fits(const char *pod, const char *node)
     auto_json json_t *spec = json_loads(pod, 0, NULL), *there = json_loads(node, 0, NULL);
     assert_non_null(spec);
     assert_non_null(there);
-    auto_json json_t *kept = fits_keep(spec);
-    assert_int_equal(fits_node(kept, there), fits_node(spec, there));
-    return fits_node(kept, there);
+    auto_json json_t *kept = node_affinity_extract(spec);
+    assert_int_equal(node_affinity_matches(kept, there), node_affinity_matches(spec, there));
+    return node_affinity_matches(kept, there);
 }
 
 static void test_a_pod_selects_nodes(void **state)

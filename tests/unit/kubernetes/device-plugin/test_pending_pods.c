@@ -21,17 +21,17 @@ static struct loop loop;
 /* ---- the API server ---- */
 
 static struct {
-    apiserver_news_fn *news;
+    apiserver_event_fn *news;
     void *listener;
-    apiserver_told_fn *told; /* NULL: nothing is asked */
+    apiserver_response_fn *told; /* NULL: nothing is asked */
     void *asker;
     char asked[256], deleted[256];
     json_t *body;
 } api;
 
-struct apiserver_watch *apiserver_follow_matching(struct apiserver *a, const char *path,
-                                                  const char *match, apiserver_news_fn *news,
-                                                  void *arg)
+struct apiserver_watch *apiserver_watch_start_matching(struct apiserver *a, const char *path,
+                                                       const char *match, apiserver_event_fn *news,
+                                                       void *arg)
 {
     (void)a, (void)path, (void)match;
     api.news = news;
@@ -39,12 +39,12 @@ struct apiserver_watch *apiserver_follow_matching(struct apiserver *a, const cha
     return NULL;
 }
 
-void apiserver_unfollow(struct apiserver_watch *w)
+void apiserver_watch_stop(struct apiserver_watch *w)
 {
     (void)w;
 }
 
-void apiserver_drop(struct apiserver_call *c)
+void apiserver_cancel(struct apiserver_call *c)
 {
     (void)c;
 }
@@ -55,8 +55,8 @@ const char *apiserver_namespace(const struct apiserver *a)
     return "divvy";
 }
 
-struct apiserver_call *apiserver_ask(struct apiserver *a, const char *method, const char *path,
-                                     const json_t *body, apiserver_told_fn *told, void *arg)
+struct apiserver_call *apiserver_request(struct apiserver *a, const char *method, const char *path,
+                                         const json_t *body, apiserver_response_fn *told, void *arg)
 {
     (void)a;
     if (strcmp(method, "DELETE") == 0) { /* nobody waits for its answer */
@@ -75,7 +75,7 @@ struct apiserver_call *apiserver_ask(struct apiserver *a, const char *method, co
 /* `code` 0: it keeps what it was sent. */
 static void api_answers(const char *asked, int code)
 {
-    apiserver_told_fn *told = api.told;
+    apiserver_response_fn *told = api.told;
     auto_json json_t *kept = json_incref(api.body);
     assert_non_null(told);
     assert_string_equal(api.asked, asked);
@@ -83,7 +83,7 @@ static void api_answers(const char *asked, int code)
     told(api.asker, code, kept, "");
 }
 
-static void pod(enum apiserver_news news, const char *uid)
+static void pod(enum apiserver_event news, const char *uid)
 {
     auto_json json_t *object =
         json_pack("{s:{s:s,s:s,s:s},s:{s:[{s:{s:{s:s}}}]},s:{s:[{s:s,s:s}]}}", "metadata", "uid",
@@ -97,13 +97,14 @@ static void pod(enum apiserver_news news, const char *uid)
 /* ---- divvyd ---- */
 
 static struct {
-    ask_told_fn *told;
+    divvyd_response_fn *told;
     void *asker;
     char *asked, *body;
 } divvyd;
 
-struct ask *ask_divvyd(struct loop *l, const char *root, const char *method, const char *path,
-                       const char *json, int64_t timeout_us, ask_told_fn *told, void *arg)
+struct divvyd_call *divvyd_call_start(struct loop *l, const char *root, const char *method,
+                                      const char *path, const char *json, int64_t timeout_us,
+                                      divvyd_response_fn *told, void *arg)
 {
     (void)l, (void)root, (void)timeout_us;
     free(divvyd.asked);
@@ -112,10 +113,10 @@ struct ask *ask_divvyd(struct loop *l, const char *root, const char *method, con
     divvyd.body = text_dup(json ? json : "");
     divvyd.told = told;
     divvyd.asker = arg;
-    return (struct ask *)&divvyd; /* nobody looks into it */
+    return (struct divvyd_call *)&divvyd; /* nobody looks into it */
 }
 
-void ask_drop(struct ask *a)
+void divvyd_call_cancel(struct divvyd_call *a)
 {
     (void)a;
 }
@@ -123,8 +124,8 @@ void ask_drop(struct ask *a)
 static void divvyd_answers(const char *asked, const char *json)
 {
     while (!divvyd.told)
-        loop_turn(&loop);
-    ask_told_fn *told = divvyd.told;
+        loop_iterate(&loop);
+    divvyd_response_fn *told = divvyd.told;
     assert_string_equal(divvyd.asked, asked);
     divvyd.told = NULL;
     told(divvyd.asker, 0, json);
@@ -149,29 +150,29 @@ static void test_a_slice_that_was_cut_for_one_pod_serves_no_other(void **state)
                         .node = node,
                         .settings = { .strategy = STRATEGY_MIXED, .cut_after_us = 1 } };
     AUTO(inventory) struct inventory inv = { 0 };
-    struct inventory_card *c = inventory_add(&inv, board_a100_80());
+    struct inventory_gpu *c = inventory_add(&inv, gpu_model_a100_80());
     c->pool = POOL_KUBERNETES;
-    card_turn(c, true);
+    gpu_turn(c, true);
     assert_int_equal(loop_open(&loop, NULL), 0);
-    struct waiting *w = waiting_new(&p);
-    pod(APISERVER_IS, "first");
-    pod(APISERVER_IS, "second");
+    struct pending_pods *w = pending_pods_new(&p);
+    pod(APISERVER_UPDATED, "first");
+    pod(APISERVER_UPDATED, "second");
     divvyd_shows(&inv);
     api_answers("GET /api/v1/nodes/n1", -EACCES); /* it decides without */
     api_answers(LEASES, 0);
     divvyd_answers("POST /v1/layout", "{\"outcome\":\"done\"}");
 
-    (void)card_cut(c, "1g.10gb", 0, 0); /* the scheduler has not seen it yet */
+    (void)gpu_cut(c, "1g.10gb", 0, 0); /* the scheduler has not seen it yet */
     divvyd_shows(&inv);
     api_answers("GET /api/v1/nodes/n1", -EACCES);
-    pod(APISERVER_GONE, "second"); /* while its Lease is written */
+    pod(APISERVER_DELETED, "second"); /* while its Lease is written */
     assert_string_equal(api.deleted, "");
     api_answers(LEASES, 0);
     assert_string_equal(api.deleted,
                         "/apis/coordination.k8s.io/v1/namespaces/divvy/leases/divvy-second");
     assert_null(divvyd.told);
 
-    waiting_free(w);
+    pending_pods_free(w);
     json_decref(api.body);
     free(divvyd.asked);
     free(divvyd.body);
@@ -213,10 +214,10 @@ static void test_requests_add_up_as_in_the_scheduler(void **state)
     for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
         auto_free char *text = text_fmt("{'initContainers':[%s],'containers':[%s]%s}",
                                         cases[i].init, cases[i].containers, cases[i].more);
-        auto_json json_t *spec = parse(text), *requests = requests_of(spec);
+        auto_json json_t *spec = parse(text), *requests = pod_requests_of(spec);
         double total = json_number_value(json_object_get(requests, "r"));
         assert_int_equal((int)total, cases[i].total);
-        assert_int_equal(requests_fit(requests, node), cases[i].total <= 3);
+        assert_int_equal(pod_requests_fit(requests, node), cases[i].total <= 3);
     }
 }
 
@@ -236,7 +237,7 @@ static void test_only_unschedulable_pods_count(void **state)
                                         "status':'False','reason':'%s'}]}}",
                                         cases[i][0], cases[i][1], cases[i][2]);
         auto_json json_t *object = parse(text);
-        assert_int_equal(requests_are_unmet(object), i == 0);
+        assert_int_equal(pod_is_unschedulable(object), i == 0);
     }
 }
 

@@ -30,30 +30,30 @@
 
 /* ---- what divvyd says ---- */
 
-static char *slice(unsigned gpu, unsigned start, const char *profile, const char *more)
+static char *slice(unsigned whole, unsigned start, const char *profile, const char *more)
 {
     return text_fmt(
         "{\"address\":\"gpu%u/%s@%u\",\"profile\":\"%s\",\"gi\":%u,\"ci\":0,\"full\":true,"
         "\"uuid\":\"MIG-%u-%u\",\"leaving\":false%s}",
-        gpu, profile, start, profile, start + 7, gpu, start, more);
+        whole, profile, start, profile, start + 7, whole, start, more);
 }
 
-static char *card(unsigned gpu, const char *pool, const char *slices, const char *more)
+static char *gpu(unsigned whole, const char *pool, const char *slices, const char *more)
 {
     return text_fmt(
         "{\"gpu\":%u,\"uuid\":\"GPU-%u\",\"board\":{\"name\":\"NVIDIA A100\"},\"pool\":\"%s\","
         "\"mig_now\":%s,\"slices\":[%s],\"numa_node\":%u,\"quarantine\":null,"
         "\"reserved\":null%s}",
-        gpu, gpu, pool, slices[0] ? "true" : "false", slices, gpu / 2, more);
+        whole, whole, pool, slices[0] ? "true" : "false", slices, whole / 2, more);
 }
 
 #define WELL ",\"health\":\"ok\",\"processes\":[]"
 
-static struct devices cards_of(const char *cards)
+static struct devices gpus_of(const char *gpus)
 {
     struct err e = ERR_INIT;
     struct devices d = DEVICES_INIT;
-    auto_free char *json = text_fmt("{\"taken_boot_us\":1000,\"cards\":[%s]}", cards);
+    auto_free char *json = text_fmt("{\"taken_boot_us\":1000,\"cards\":[%s]}", gpus);
     assert_int_equal(devices_read(json, &d, &e), 0);
     return d;
 }
@@ -64,10 +64,10 @@ static struct devices server(void)
     auto_free char *a = slice(0, 0, "2g.20gb", ""), *b = slice(0, 4, "1g.10gb", ""),
                    *c = slice(0, 5, "1g.10gb", "");
     auto_free char *slices = text_fmt("%s,%s,%s", a, b, c);
-    auto_free char *first = card(0, "kubernetes", slices, WELL),
-                   *second = card(1, "kubernetes", "", WELL);
+    auto_free char *first = gpu(0, "kubernetes", slices, WELL),
+                   *second = gpu(1, "kubernetes", "", WELL);
     auto_free char *both = text_fmt("%s,%s", first, second);
-    return cards_of(both);
+    return gpus_of(both);
 }
 
 static struct pods nobody = PODS_INIT;
@@ -92,20 +92,21 @@ static const char *resource(const struct devices *d, const char *id)
 static void test_items_are_told_apart(void **state)
 {
     (void)state;
-    AUTO(items)
-    struct items list = items_of("{\"x\": [ {\"a\":[1,2]} ,\"],\\\"\", 3 ]}", "x");
-    assert_string_equal(items_next(&list), "{\"a\":[1,2]} ");
-    assert_string_equal(items_next(&list), "\"],\\\"\"");
-    assert_string_equal(items_next(&list), "3 ");
-    assert_null(items_next(&list));
-    AUTO(items)
-    struct items none = items_of("{\"x\": [ ]}", "x"), word = items_of("{\"x\": 7}", "x");
-    assert_null(items_next(&none));
+    AUTO(json_items)
+    struct json_items list = json_items_at_path("{\"x\": [ {\"a\":[1,2]} ,\"],\\\"\", 3 ]}", "x");
+    assert_string_equal(json_items_next(&list), "{\"a\":[1,2]} ");
+    assert_string_equal(json_items_next(&list), "\"],\\\"\"");
+    assert_string_equal(json_items_next(&list), "3 ");
+    assert_null(json_items_next(&list));
+    AUTO(json_items)
+    struct json_items none = json_items_at_path("{\"x\": [ ]}", "x"),
+                      word = json_items_at_path("{\"x\": 7}", "x");
+    assert_null(json_items_next(&none));
     assert_non_null(none.text);
-    assert_null(items_next(&word));
+    assert_null(json_items_next(&word));
     char object[] = "{\"a\": [1,{\"b\":2}], \"b\" : \"},{\", \"d\":null }";
     const char *v[4];
-    items_members(object, (const char *const[]){ "b", "a", "c", "d" }, v, 4);
+    json_item_members(object, (const char *const[]){ "b", "a", "c", "d" }, v, 4);
     assert_string_equal(v[0], "\"},{\"");
     assert_string_equal(v[1], "[1,{\"b\":2}]");
     assert_string_equal(v[2], "null");
@@ -135,7 +136,7 @@ static void test_each_strategy_has_its_names(void **state)
         AUTO(devices) struct devices d = server();
         AUTO(text) struct text remark = TEXT_INIT;
         struct settings s = { .strategy = cases[i].strategy };
-        devices_name(&d, &nobody, &s, &remark);
+        devices_assign_resources(&d, &nobody, &s, &remark);
         assert_string_equal(resource(&d, "MIG-0-4"), cases[i].small);
         assert_string_equal(resource(&d, "MIG-0-0"), cases[i].large);
         assert_string_equal(resource(&d, "GPU-1"), cases[i].whole);
@@ -148,54 +149,54 @@ static void test_a_plus_becomes_a_dot_and_names_can_be_given(void **state)
     (void)state;
     auto_free char *media = slice(0, 0, "1g.10gb+me", ""), *plain = slice(0, 4, "1g.10gb", "");
     auto_free char *slices = text_fmt("%s,%s", media, plain);
-    auto_free char *one = card(0, "kubernetes", slices, WELL);
-    AUTO(devices) struct devices d = cards_of(one);
+    auto_free char *one = gpu(0, "kubernetes", slices, WELL);
+    AUTO(devices) struct devices d = gpus_of(one);
     AUTO(text) struct text remark = TEXT_INIT;
     struct resource_name small = { .slice = true,
                                    .pattern = (char *)"1g.10gb",
                                    .name = (char *)"small" };
     struct settings s = { .strategy = STRATEGY_MIXED, .names = &small, .name_count = 1 };
-    devices_name(&d, &nobody, &s, &remark);
+    devices_assign_resources(&d, &nobody, &s, &remark);
     assert_string_equal(resource(&d, "MIG-0-0"), "nvidia.com/mig-1g.10gb.me");
     assert_string_equal(resource(&d, "MIG-0-4"), "nvidia.com/small");
 }
 
-static void test_only_cards_of_kubernetes_count(void **state)
+static void test_only_gpus_of_kubernetes_count(void **state)
 {
     (void)state;
-    auto_free char *one = card(0, "queue", "", WELL), *two = card(1, "slurm", "", WELL);
+    auto_free char *one = gpu(0, "queue", "", WELL), *two = gpu(1, "slurm", "", WELL);
     auto_free char *both = text_fmt("%s,%s", one, two);
-    AUTO(devices) struct devices d = cards_of(both), none = DEVICES_INIT;
-    devices_keep(&d, &none, &nobody);
+    AUTO(devices) struct devices d = gpus_of(both), none = DEVICES_INIT;
+    devices_carry_over(&d, &none, &nobody);
     assert_int_equal(d.count, 0);
     assert_int_equal(devices_read("{\"error\":{}}", &d, NULL), -EPROTO);
 }
 
-static void test_a_card_that_goes_to_another_pool_leaves_first(void **state)
+static void test_a_gpu_that_goes_to_another_pool_leaves_first(void **state)
 {
     (void)state;
     AUTO(devices) struct devices before = server();
     AUTO(text) struct text remark = TEXT_INIT, left = TEXT_INIT;
     struct settings s = { .strategy = STRATEGY_MIXED };
-    devices_name(&before, &nobody, &s, &remark);
-    auto_free char *one = card(1, "queue", "", WELL);
-    AUTO(devices) struct devices now = cards_of(one);
-    devices_keep(&now, &before, &nobody);
-    devices_name(&now, &nobody, &s, &remark);
+    devices_assign_resources(&before, &nobody, &s, &remark);
+    auto_free char *one = gpu(1, "queue", "", WELL);
+    AUTO(devices) struct devices now = gpus_of(one);
+    devices_carry_over(&now, &before, &nobody);
+    devices_assign_resources(&now, &nobody, &s, &remark);
     assert_string_equal(resource(&now, "GPU-1"), "nvidia.com/gpu");
     assert_int_equal(devices_offered(&now, "nvidia.com/gpu"), 0);
-    devices_leave(&now, &left);
+    devices_withdraw(&now, &left);
     assert_string_equal(left.buf, "gpu1");
-    devices_name(&now, &nobody, &s, &remark);
+    devices_assign_resources(&now, &nobody, &s, &remark);
     assert_string_equal(resource(&now, "GPU-1"), "");
-    devices_again(&now, &nobody);
+    devices_prune(&now, &nobody);
     assert_int_equal(now.count, 0);
 }
 
 static void test_who_is_ill_takes_nobody_new(void **state)
 {
     static const struct {
-        const char *card, *slice;
+        const char *gpu, *slice;
         bool healthy;
     } cases[] = {
         { WELL, "", true },
@@ -209,8 +210,8 @@ static void test_who_is_ill_takes_nobody_new(void **state)
     (void)state;
     for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
         auto_free char *s = slice(0, 0, "1g.10gb", cases[i].slice);
-        auto_free char *c = card(0, "kubernetes", s, cases[i].card);
-        AUTO(devices) struct devices d = cards_of(c);
+        auto_free char *c = gpu(0, "kubernetes", s, cases[i].gpu);
+        AUTO(devices) struct devices d = gpus_of(c);
         assert_int_equal(d.count, 1);
         assert_int_equal(d.list[0].healthy, cases[i].healthy);
     }
@@ -220,20 +221,20 @@ static void test_what_a_pod_has_stays_listed_under_its_name(void **state)
 {
     (void)state;
     AUTO(devices) struct devices before = server();
-    AUTO(devices) struct devices now = cards_of("");
+    AUTO(devices) struct devices now = gpus_of("");
     AUTO(pods) struct pods pods = holder("ml/a", SMALL, "MIG-0-4", 1);
     AUTO(text) struct text remark = TEXT_INIT;
     struct settings s = { .strategy = STRATEGY_SINGLE };
-    devices_keep(&now, &before, &pods);
-    devices_name(&now, &pods, &s, &remark);
+    devices_carry_over(&now, &before, &pods);
+    devices_assign_resources(&now, &pods, &s, &remark);
     assert_int_equal(now.count, 1);
     assert_string_equal(resource(&now, "MIG-0-4"), SMALL);
     assert_false(now.list[0].healthy);
     /* The same after a restart, when no list was there before. */
-    AUTO(devices) struct devices first = cards_of(""), none = DEVICES_INIT;
-    devices_keep(&first, &none, &pods);
+    AUTO(devices) struct devices first = gpus_of(""), none = DEVICES_INIT;
+    devices_carry_over(&first, &none, &pods);
     assert_string_equal(resource(&first, "MIG-0-4"), SMALL);
-    devices_again(&first, &nobody);
+    devices_prune(&first, &nobody);
     assert_int_equal(first.count, 0);
 }
 
@@ -241,22 +242,22 @@ static void test_what_was_just_given_stays_until_the_kubelet_has_said_to_whom(vo
 {
     (void)state;
     AUTO(devices) struct devices before = server();
-    AUTO(devices) struct devices now = cards_of("");
+    AUTO(devices) struct devices now = gpus_of("");
     struct pods early = { .asked_us = 60 * CLOCK_SECOND }, late = { .asked_us = 63 * CLOCK_SECOND };
     devices_find(&before, "MIG-0-4")->given_us = 60 * CLOCK_SECOND;
-    devices_keep(&now, &before, &early);
+    devices_carry_over(&now, &before, &early);
     assert_int_equal(now.count, 1);
-    devices_again(&now, &late);
+    devices_prune(&now, &late);
     assert_int_equal(now.count, 0);
 }
 
-static void test_slices_of_a_card_that_does_not_answer_stay(void **state)
+static void test_slices_of_a_gpu_that_does_not_answer_stay(void **state)
 {
     (void)state;
     AUTO(devices) struct devices before = server();
-    auto_free char *lost = card(0, "kubernetes", "", ",\"health\":\"lost\"");
-    AUTO(devices) struct devices now = cards_of(lost);
-    devices_keep(&now, &before, &nobody);
+    auto_free char *lost = gpu(0, "kubernetes", "", ",\"health\":\"lost\"");
+    AUTO(devices) struct devices now = gpus_of(lost);
+    devices_carry_over(&now, &before, &nobody);
     assert_int_equal(now.count, 3);
     assert_false(devices_find(&now, "MIG-0-0")->healthy);
     assert_null(devices_find(&now, "GPU-0"));
@@ -268,7 +269,7 @@ static void test_the_list_tells_health_and_numa_node(void **state)
     AUTO(devices) struct devices d = server();
     AUTO(text) struct text remark = TEXT_INIT, list = TEXT_INIT;
     struct settings s = { .strategy = STRATEGY_MIXED };
-    devices_name(&d, &nobody, &s, &remark);
+    devices_assign_resources(&d, &nobody, &s, &remark);
     devices_find(&d, "MIG-0-5")->healthy = false;
     message_list(&d, SMALL, &list);
     Kubelet__DeviceList *m =
@@ -290,22 +291,22 @@ static void test_what_divvyd_wants_back_is_offered_until_it_leaves(void **state)
     auto_free char *a = slice(0, 4, "1g.10gb", ",\"leaving\":true"),
                    *b = slice(0, 5, "1g.10gb", ""), *c = slice(0, 6, "1g.10gb", "");
     auto_free char *slices = text_fmt("%s,%s,%s", a, b, c);
-    auto_free char *one = card(0, "kubernetes", slices, WELL ",\"changing\":true");
-    AUTO(devices) struct devices now = cards_of(one);
+    auto_free char *one = gpu(0, "kubernetes", slices, WELL ",\"changing\":true");
+    AUTO(devices) struct devices now = gpus_of(one);
     AUTO(text) struct text remark = TEXT_INIT, left = TEXT_INIT;
     struct settings s = { .strategy = STRATEGY_MIXED };
-    devices_keep(&now, &before, &nobody);
-    devices_name(&now, &nobody, &s, &remark);
+    devices_carry_over(&now, &before, &nobody);
+    devices_assign_resources(&now, &nobody, &s, &remark);
     assert_true(devices_find(&now, "MIG-0-4")->healthy);
     assert_int_equal(devices_offered(&now, SMALL), 1);
     assert_string_equal(resource(&now, "MIG-0-6"), ""); /* new: the change may be undone */
     assert_string_equal(remark.buf, "");
-    assert_true(devices_leaving(&now));
-    devices_leave(&now, &left);
+    assert_true(devices_need_withdrawal(&now));
+    devices_withdraw(&now, &left);
     assert_string_equal(left.buf, "gpu0/1g.10gb@4");
-    assert_false(devices_leaving(&now));
-    AUTO(devices) struct devices later = cards_of(one);
-    devices_keep(&later, &now, &nobody);
+    assert_false(devices_need_withdrawal(&now));
+    AUTO(devices) struct devices later = gpus_of(one);
+    devices_carry_over(&later, &now, &nobody);
     assert_false(devices_find(&later, "MIG-0-4")->healthy);
     assert_true(devices_find(&later, "MIG-0-5")->healthy);
 }
@@ -313,19 +314,19 @@ static void test_what_divvyd_wants_back_is_offered_until_it_leaves(void **state)
 static struct devices shares_of(const char *shared, const struct devices *before)
 {
     auto_free char *more = text_fmt(WELL ",\"shared\":%s", shared);
-    auto_free char *json = card(0, "kubernetes", "", more);
+    auto_free char *json = gpu(0, "kubernetes", "", more);
     auto_free char *all = text_fmt("{\"taken_boot_us\":1000,\"cards\":[%s]}", json);
-    struct devices d = cards_of(json);
-    shares_split(&d, all, UINT64_C(6) << 30);
-    devices_keep(&d, before, &nobody);
-    devices_name(&d, &nobody, &(struct settings){ .strategy = STRATEGY_MIXED },
-                 &(struct text)TEXT_INIT);
+    struct devices d = gpus_of(json);
+    gpu_shares_split(&d, all, UINT64_C(6) << 30);
+    devices_carry_over(&d, before, &nobody);
+    devices_assign_resources(&d, &nobody, &(struct settings){ .strategy = STRATEGY_MIXED },
+                             &(struct text)TEXT_INIT);
     return d;
 }
 
 #define SHARED(open) "{\"open\":" open ",\"room_bytes\":13000000000}"
 
-static void test_shares_leave_before_their_card_is_something_else(void **state)
+static void test_shares_leave_before_their_gpu_is_something_else(void **state)
 {
     static const char *const after[] = { "null",
                                          SHARED("false") }; /* nobody has one; somebody does */
@@ -337,9 +338,9 @@ static void test_shares_leave_before_their_card_is_something_else(void **state)
         AUTO(devices) struct devices now = shares_of(after[i], &first);
         assert_int_equal(devices_offered(&now, "divvy/gpu-6gb"), 0);
         assert_true(devices_find(&now, "GPU-0::1")->healthy); /* a pod may be on its way */
-        assert_true(devices_leaving(&now));
+        assert_true(devices_need_withdrawal(&now));
         assert_int_equal(devices_offered(&now, "nvidia.com/gpu"), 0);
-        devices_leave(&now, &left);
+        devices_withdraw(&now, &left);
         assert_string_equal(left.buf, "gpu0/shared.6gb, gpu0/shared.6gb");
         AUTO(devices) struct devices last = shares_of("null", &now);
         assert_null(devices_find(&last, "GPU-0::1"));
@@ -353,8 +354,8 @@ static void test_a_node_tells_its_numbers_and_who_is_on_the_way(void **state)
     struct err e = ERR_INIT;
     auto_free char *name = NULL;
     auto_json json_t *node = json_pack("{s:{s:{s:s}}}", "status", "allocatable", SMALL, "7");
-    assert_int_equal(node_offers(node, SMALL), 7);
-    assert_int_equal(node_offers(node, "nvidia.com/gpu"), 0);
+    assert_int_equal(node_allocatable(node, SMALL), 7);
+    assert_int_equal(node_allocatable(node, "nvidia.com/gpu"), 0);
     assert_int_equal(node_name("n1.example", &name, &e), 0);
     assert_string_equal(name, "n1.example");
     assert_int_equal(node_name("n1/status", &name, &e), -EINVAL);
@@ -370,7 +371,7 @@ static void test_a_node_tells_its_numbers_and_who_is_on_the_way(void **state)
             json_pack("{s:[{s:{s:s,s:s},s:{s:[{s:{s:{s:s}}}]},s:{s:s}}]}", "items", "metadata",
                       "namespace", "ml", "name", "a", "spec", cases[i].containers, "resources",
                       "limits", cases[i].resource, "1", "status", "startTime", cases[i].began);
-        auto_free char *awaited = node_awaits(pods);
+        auto_free char *awaited = node_unadmitted_pod(pods);
         assert_true(text_same(awaited, cases[i].awaited));
     }
 }
@@ -473,21 +474,21 @@ static void prefers(const struct devices *d, char **available, size_t count, cha
     prefers_as(&s, d, available, count, must, size, expected);
 }
 
-static void test_slices_fill_a_card_and_cards_stay_together(void **state)
+static void test_slices_fill_a_gpu_and_gpus_stay_together(void **state)
 {
     (void)state;
-    AUTO(text) struct text cards = TEXT_INIT;
-    for (unsigned gpu = 0; gpu < 2; gpu++) {
-        auto_free char *a = slice(gpu, 0, "1g.10gb", ""), *b = slice(gpu, 1, "1g.10gb", "");
+    AUTO(text) struct text gpus = TEXT_INIT;
+    for (unsigned whole = 0; whole < 2; whole++) {
+        auto_free char *a = slice(whole, 0, "1g.10gb", ""), *b = slice(whole, 1, "1g.10gb", "");
         auto_free char *slices = text_fmt("%s,%s", a, b);
-        auto_free char *c = card(gpu, "kubernetes", slices, WELL);
-        text_addf(&cards, "%s,", c);
+        auto_free char *c = gpu(whole, "kubernetes", slices, WELL);
+        text_addf(&gpus, "%s,", c);
     }
-    for (unsigned gpu = 3; gpu < 6; gpu++) { /* 3 is on node 1, 4 and 5 are on node 2 */
-        auto_free char *c = card(gpu, "kubernetes", "", WELL);
-        text_addf(&cards, "%s%s", c, gpu < 5 ? "," : "");
+    for (unsigned whole = 3; whole < 6; whole++) { /* 3 is on node 1, 4 and 5 are on node 2 */
+        auto_free char *c = gpu(whole, "kubernetes", "", WELL);
+        text_addf(&gpus, "%s%s", c, whole < 5 ? "," : "");
     }
-    AUTO(devices) struct devices d = cards_of(cards.buf);
+    AUTO(devices) struct devices d = gpus_of(gpus.buf);
     char *slices[] = { (char *)"MIG-0-0", (char *)"MIG-0-1", (char *)"MIG-1-1" };
     char *whole[] = { (char *)"GPU-3", (char *)"GPU-4", (char *)"GPU-5" };
     prefers(&d, slices, 3, NULL, 1, "MIG-1-1"); /* gpu0 stays free */
@@ -522,14 +523,14 @@ static void test_a_pod_gets_a_lease_once(void **state)
     AUTO(pods) struct pods pods = holder("ml/a", SMALL, "MIG-0-4", 10);
     AUTO(pod_leases) struct pod_leases none = { .list = NULL }, has = lease("MIG-0-4/ml/a");
     size_t at = 0;
-    struct pod_next next = pods_next(&pods, &none, &d, &at);
+    struct pod_next next = pods_next_step(&pods, &none, &d, &at);
     assert_int_equal(next.step, POD_LEASE);
     assert_string_equal(next.device->address, "gpu0/1g.10gb@4");
-    assert_int_equal(pods_next(&pods, &none, &d, &at).step,
+    assert_int_equal(pods_next_step(&pods, &none, &d, &at).step,
                      POD_DONE); /* one that fails is not repeated */
     at = 0;
     assert_int_equal(has.count, 1);
-    assert_int_equal(pods_next(&pods, &has, &d, &at).step, POD_DONE);
+    assert_int_equal(pods_next_step(&pods, &has, &d, &at).step, POD_DONE);
 }
 
 static void test_a_lease_ends_when_nobody_is_left(void **state)
@@ -539,16 +540,16 @@ static void test_a_lease_ends_when_nobody_is_left(void **state)
     AUTO(pod_leases) struct pod_leases l = lease("MIG-0-4/ml/a");
     struct pods pods = { .asked_us = 0 };
     size_t at = 0;
-    assert_int_equal(pods_next(&pods, &l, &d, &at).step, POD_DONE); /* the kubelet is away */
+    assert_int_equal(pods_next_step(&pods, &l, &d, &at).step, POD_DONE); /* the kubelet is away */
     pods.asked_us = 2000;
-    assert_true(pods_need_look(&pods, &l, &d));
-    assert_int_equal(pods_next(&pods, &l, &d, &at).step, POD_DONE);
+    assert_true(pods_need_inventory_refresh(&pods, &l, &d));
+    assert_int_equal(pods_next_step(&pods, &l, &d, &at).step, POD_DONE);
     d.taken_us = 3000;
     devices_find(&d, "MIG-0-4")->user = 4711;
-    assert_int_equal(pods_next(&pods, &l, &d, &at).step, POD_DONE);
+    assert_int_equal(pods_next_step(&pods, &l, &d, &at).step, POD_DONE);
     devices_find(&d, "MIG-0-4")->user = 0;
-    struct pod_next next = pods_next(&pods, &l, &d, &at);
-    assert_int_equal(next.step, POD_GIVE_BACK);
+    struct pod_next next = pods_next_step(&pods, &l, &d, &at);
+    assert_int_equal(next.step, POD_RELEASE);
     assert_int_equal(next.lease.number, 4);
     assert_int_equal(l.count, 0);
 }
@@ -560,8 +561,8 @@ static void test_the_next_pod_waits_for_the_lease_of_the_last(void **state)
     AUTO(pods) struct pods pods = holder("ml/b", SMALL, "MIG-0-4", 10);
     AUTO(pod_leases) struct pod_leases l = lease("MIG-0-4/ml/a");
     size_t at = 0;
-    assert_int_equal(pods_next(&pods, &l, &d, &at).step, POD_GIVE_BACK);
-    assert_int_equal(pods_next(&pods, &l, &d, &at).step, POD_LEASE);
+    assert_int_equal(pods_next_step(&pods, &l, &d, &at).step, POD_RELEASE);
+    assert_int_equal(pods_next_step(&pods, &l, &d, &at).step, POD_LEASE);
 }
 
 static void test_names_of_pods_that_are_too_long_differ_at_their_end(void **state)
@@ -623,23 +624,23 @@ static void test_a_long_refusal_is_handed_on(void **state)
     struct sockaddr_un at = { .sun_family = AF_UNIX };
     auto_free char *said = NULL;
     assert_non_null(mkdtemp(root));
-    auto_free char *path = text_fmt("%s" PLACE_SOCKET, root),
-                   *folder = text_fmt("%s/run/divvy", root);
+    auto_free char *path = text_fmt("%s" PATH_DAEMON_SOCKET, root),
+                   *dir = text_fmt("%s/run/divvy", root);
     auto_free char *answer = text_fmt("HTTP/1.1 409 Conflict\r\nConnection: close\r\n\r\n"
                                       "{\"error\":{\"message\":\"gpu0 is in use%2000s\"}}",
                                       "by pid 7");
     auto_close int server = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0);
     text_fit(at.sun_path, sizeof at.sun_path, path);
-    assert_int_equal(file_mkdirs(folder, 0700, NULL), 0);
+    assert_int_equal(file_mkdirs(dir, 0700, NULL), 0);
     assert_int_equal(bind(server, (const struct sockaddr *)&at, sizeof at), 0);
     assert_int_equal(listen(server, 1), 0);
     assert_int_equal(loop_open(&loop, NULL), 0);
-    (void)ask_divvyd(&loop, root, "POST", "/v1/leases", "{}", CLOCK_MINUTE, refused, &said);
+    (void)divvyd_call_start(&loop, root, "POST", "/v1/leases", "{}", CLOCK_MINUTE, refused, &said);
     int fd = accept(server, NULL, NULL);
     assert_int_equal(file_write_all(fd, answer, strlen(answer), NULL), 0);
     (void)shutdown(fd, SHUT_WR);
     while (!said)
-        loop_turn(&loop);
+        loop_iterate(&loop);
     assert_true(text_starts(said, "gpu0 is in use"));
     (void)close(fd);
     loop_close(&loop);
@@ -653,37 +654,37 @@ static void saw(void *arg)
     *(bool *)arg = true;
 }
 
-static void test_folders_are_looked_at_where_inotify_has_no_room(void **state)
+static void test_dirs_are_looked_at_where_inotify_has_no_room(void **state)
 {
     (void)state;
     struct loop loop;
     struct rlimit had;
     bool seen = false;
-    struct folders f = { .changed = saw, .arg = &seen };
+    struct dir_watch f = { .changed = saw, .arg = &seen };
     assert_int_equal(loop_open(&loop, NULL), 0);
     assert_int_equal(getrlimit(RLIMIT_NOFILE, &had), 0);
     const struct rlimit none = { .rlim_cur = 0, .rlim_max = had.rlim_max };
     assert_int_equal(setrlimit(RLIMIT_NOFILE, &none), 0);
-    folders_watch(&f, &loop, (const char *const[]){ "/tmp", NULL });
+    dir_watch_start(&f, &loop, (const char *const[]){ "/tmp", NULL });
     assert_int_equal(setrlimit(RLIMIT_NOFILE, &had), 0);
     assert_int_equal(f.watch.fd, -1);
     while (!seen)
-        loop_turn(&loop);
-    folders_leave(&f);
+        loop_iterate(&loop);
+    dir_watch_stop(&f);
     loop_close(&loop);
 }
 
-static void test_a_folder_that_was_made_again_is_another_one(void **state)
+static void test_a_dir_that_was_made_again_is_another_one(void **state)
 {
     (void)state;
     char path[] = "/tmp/folder-XXXXXX";
     assert_non_null(mkdtemp(path));
     auto_close int fd = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-    assert_true(folder_is_at(fd, path));
+    assert_true(dir_is_at(fd, path));
     assert_int_equal(rmdir(path), 0);
-    assert_false(folder_is_at(fd, path));
+    assert_false(dir_is_at(fd, path));
     assert_int_equal(mkdir(path, 0700), 0);
-    assert_false(folder_is_at(fd, path));
+    assert_false(dir_is_at(fd, path));
     assert_int_equal(rmdir(path), 0);
 }
 
@@ -693,27 +694,27 @@ int main(void)
         cmocka_unit_test(test_items_are_told_apart),
         cmocka_unit_test(test_each_strategy_has_its_names),
         cmocka_unit_test(test_a_plus_becomes_a_dot_and_names_can_be_given),
-        cmocka_unit_test(test_only_cards_of_kubernetes_count),
-        cmocka_unit_test(test_a_card_that_goes_to_another_pool_leaves_first),
+        cmocka_unit_test(test_only_gpus_of_kubernetes_count),
+        cmocka_unit_test(test_a_gpu_that_goes_to_another_pool_leaves_first),
         cmocka_unit_test(test_who_is_ill_takes_nobody_new),
         cmocka_unit_test(test_what_a_pod_has_stays_listed_under_its_name),
         cmocka_unit_test(test_what_was_just_given_stays_until_the_kubelet_has_said_to_whom),
-        cmocka_unit_test(test_slices_of_a_card_that_does_not_answer_stay),
+        cmocka_unit_test(test_slices_of_a_gpu_that_does_not_answer_stay),
         cmocka_unit_test(test_the_list_tells_health_and_numa_node),
         cmocka_unit_test(test_what_divvyd_wants_back_is_offered_until_it_leaves),
-        cmocka_unit_test(test_shares_leave_before_their_card_is_something_else),
+        cmocka_unit_test(test_shares_leave_before_their_gpu_is_something_else),
         cmocka_unit_test(test_a_node_tells_its_numbers_and_who_is_on_the_way),
         cmocka_unit_test(test_a_container_gets_cdi_names),
         cmocka_unit_test(test_older_ways_to_name_devices_work),
-        cmocka_unit_test(test_slices_fill_a_card_and_cards_stay_together),
+        cmocka_unit_test(test_slices_fill_a_gpu_and_gpus_stay_together),
         cmocka_unit_test(test_a_pod_gets_a_lease_once),
         cmocka_unit_test(test_a_lease_ends_when_nobody_is_left),
         cmocka_unit_test(test_the_next_pod_waits_for_the_lease_of_the_last),
         cmocka_unit_test(test_names_of_pods_that_are_too_long_differ_at_their_end),
         cmocka_unit_test(test_a_container_starts_when_all_is_there),
         cmocka_unit_test(test_a_long_refusal_is_handed_on),
-        cmocka_unit_test(test_folders_are_looked_at_where_inotify_has_no_room),
-        cmocka_unit_test(test_a_folder_that_was_made_again_is_another_one),
+        cmocka_unit_test(test_dirs_are_looked_at_where_inotify_has_no_room),
+        cmocka_unit_test(test_a_dir_that_was_made_again_is_another_one),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -12,11 +12,11 @@
 #include "lib/gpu_models.h"
 #include "kubernetes/device-plugin/slice_demand.h"
 
-static struct inventory_card *card_in(struct inventory *inv)
+static struct inventory_gpu *gpu_in(struct inventory *inv)
 {
-    struct inventory_card *c = inventory_add(inv, board_a100_80());
+    struct inventory_gpu *c = inventory_add(inv, gpu_model_a100_80());
     c->pool = POOL_KUBERNETES;
-    c->card.mig_now = true;
+    c->gpu.mig_now = true;
     return c;
 }
 
@@ -58,11 +58,11 @@ static void assert_no_layout(const struct inventory *inv, const char *profile)
 static void test_the_fewest_idle_slices_go(void **state)
 {
     AUTO(inventory) struct inventory inv = { 0 };
-    struct inventory_card *c = card_in(&inv);
+    struct inventory_gpu *c = gpu_in(&inv);
     (void)state;
-    (void)card_cut(c, "2g.20gb", 0, 0);
-    (void)card_cut(c, "1g.10gb", 4, 41);
-    (void)card_cut(c, "1g.10gb", 5, 0);
+    (void)gpu_cut(c, "2g.20gb", 0, 0);
+    (void)gpu_cut(c, "1g.10gb", 4, 41);
+    (void)gpu_cut(c, "1g.10gb", 5, 0);
     assert_no_layout(&inv, "1g.10gb"); /* there is one */
     auto_free char *layout = layout_for(&inv, "3g.40gb");
     assert_null(strstr(layout, "2g.20gb"));
@@ -74,10 +74,10 @@ static void test_the_fewest_idle_slices_go(void **state)
 static void test_what_somebody_has_stays(void **state)
 {
     AUTO(inventory) struct inventory inv = { 0 };
-    struct inventory_card *c = card_in(&inv);
+    struct inventory_gpu *c = gpu_in(&inv);
     (void)state;
-    (void)card_cut(c, "2g.20gb", 0, 41);
-    (void)card_cut(c, "1g.10gb", 4, 42);
+    (void)gpu_cut(c, "2g.20gb", 0, 41);
+    (void)gpu_cut(c, "1g.10gb", 4, 42);
     assert_no_layout(&inv, "3g.40gb");
     auto_free char *layout = layout_for(&inv, "2g.20gb");
     assert_non_null(strstr(layout, "1g.10gb@4"));
@@ -88,12 +88,12 @@ static void test_what_somebody_has_stays(void **state)
 static void test_what_no_job_would_have_cut_away_stays(void **state)
 {
     AUTO(inventory) struct inventory inv = { 0 };
-    struct inventory_card *c = card_in(&inv);
-    struct inventory_part *slice = card_cut(c, "4g.40gb", 0, 0);
+    struct inventory_gpu *c = gpu_in(&inv);
+    struct inventory_allocation *slice = gpu_cut(c, "4g.40gb", 0, 0);
     (void)state;
     slice->adopted = slice->in_use = true;
     assert_no_layout(&inv, "7g.80gb");
-    c->laid_out = true;
+    c->has_layout = true;
     auto_free char *layout = layout_for(&inv, "7g.80gb");
     assert_non_null(strstr(layout, "7g.80gb"));
     assert_null(strstr(layout, "4g.40gb"));
@@ -103,7 +103,7 @@ static void test_a_sick_slice_serves_no_pod(void **state)
 {
     AUTO(inventory) struct inventory inv = { 0 };
     (void)state;
-    card_cut(card_in(&inv), "3g.40gb", 0, 0)->health.state = HEALTH_SICK;
+    gpu_cut(gpu_in(&inv), "3g.40gb", 0, 0)->health.state = HEALTH_SICK;
     auto_free char *layout = layout_for(&inv, "3g.40gb");
     assert_non_null(strstr(layout, "3g.40gb@0"));
     assert_non_null(strstr(layout, "- 3g.40gb\n"));
@@ -114,11 +114,11 @@ static void test_a_pod_gets_all_that_its_containers_need(void **state)
     AUTO(inventory) struct inventory inv = { 0 };
     AUTO(text) struct text layout = TEXT_INIT;
     struct demand d = { .count = 0 };
-    struct inventory_card *c = card_in(&inv);
+    struct inventory_gpu *c = gpu_in(&inv);
     (void)state;
-    (void)card_cut(c, "1g.10gb", 0, 0);
-    (void)card_cut(c, "1g.10gb", 1, 0);
-    (void)card_cut(c, "3g.40gb", 4, 41);
+    (void)gpu_cut(c, "1g.10gb", 0, 0);
+    (void)gpu_cut(c, "1g.10gb", 1, 0);
+    (void)gpu_cut(c, "3g.40gb", 4, 41);
     demand_add(&d, "cpu", 8);
     demand_add(&d, "nvidia.com/mig-1g.10gb", 1);
     demand_add(&d, "nvidia.com/mig-1g.10gb", 1);
@@ -140,14 +140,14 @@ static void test_what_is_cut_for_one_pod_is_not_for_the_next(void **state)
     AUTO(inventory) struct inventory inv = { 0 };
     AUTO(text) struct text layout = TEXT_INIT;
     struct demand own = { .count = 0 }, first = { .count = 0 };
-    struct inventory_card *c = card_in(&inv);
+    struct inventory_gpu *c = gpu_in(&inv);
     (void)state;
-    (void)card_cut(c, "3g.40gb", 0, 0);
+    (void)gpu_cut(c, "3g.40gb", 0, 0);
     demand_add(&own, "nvidia.com/mig-3g.40gb", 1);
     demand_add(&first, "nvidia.com/mig-3g.40gb", 1);
     demand_add(&first, "nvidia.com/mig-4g.40gb", 1);
     assert_null(demand_missing(&inv, &own));
-    demand_join(&own, &first);
+    demand_merge(&own, &first);
     assert_string_equal(demand_missing(&inv, &own), "3g.40gb");
     assert_true(demand_has(&own, "4g.40gb"));
     assert_true(demand_layout(&inv, &own, "3g.40gb", &layout));
@@ -160,15 +160,15 @@ static void test_what_is_cut_for_one_pod_is_not_for_the_next(void **state)
 }
 
 /* One card is cut and in use; the other is whole, and may be cut. */
-static struct inventory_card *whole_beside_busy(struct inventory *inv)
+static struct inventory_gpu *whole_beside_busy(struct inventory *inv)
 {
-    (void)card_cut(card_in(inv), "4g.40gb", 0, 41);
-    struct inventory_card *whole = card_in(inv);
-    whole->card.mig_now = whole->card.mig_pending = false;
+    (void)gpu_cut(gpu_in(inv), "4g.40gb", 0, 41);
+    struct inventory_gpu *whole = gpu_in(inv);
+    whole->gpu.mig_now = whole->gpu.mig_pending = false;
     return whole;
 }
 
-static void test_mig_is_turned_on_where_no_other_card_has_room(void **state)
+static void test_mig_is_turned_on_where_no_other_gpu_has_room(void **state)
 {
     AUTO(inventory) struct inventory inv = { 0 };
     (void)state;
@@ -179,18 +179,18 @@ static void test_mig_is_turned_on_where_no_other_card_has_room(void **state)
     assert_non_null(strstr(large, "mode: auto"));
 }
 
-static void test_a_card_that_stays_whole_is_not_cut(void **state)
+static void test_a_gpu_that_stays_whole_is_not_cut(void **state)
 {
     const struct holder pod = { .kind = HOLDER_LEASE };
     (void)state;
     for (int why = 0; why < 7; why++) {
         AUTO(inventory) struct inventory inv = { 0 };
-        struct inventory_card *c = whole_beside_busy(&inv);
+        struct inventory_gpu *c = whole_beside_busy(&inv);
         c->mode = why == 0 ? MODE_WHOLE : why == 1 ? MODE_SHARED : MODE_AUTO;
-        c->no_turn = why == 2;
-        c->mode_stays = why == 3;
-        c->laid_out = why == 4;
-        c->card.mig_capable = why != 5;
+        c->mig_needs_reboot = why == 2;
+        c->mig_mode_blocked = why == 3;
+        c->has_layout = why == 4;
+        c->gpu.mig_capable = why != 5;
         if (why == 6)
             c->holder = pod;
         assert_no_layout(&inv, "4g.40gb");
@@ -200,16 +200,16 @@ static void test_a_card_that_stays_whole_is_not_cut(void **state)
 static void test_a_pod_must_fit_as_a_whole(void **state)
 {
     AUTO(inventory) struct inventory inv = { 0 };
-    struct inventory_card *c = card_in(&inv);
+    struct inventory_gpu *c = gpu_in(&inv);
     struct demand two = { .kinds = { { "3g.40gb", 2 } }, .count = 1 };
     struct demand mixed = { .kinds = { { "7g.80gb", 1 }, { "1g.10gb", 1 } }, .count = 2 };
     (void)state;
-    (void)card_cut(c, "1g.10gb", 0, 0);
+    (void)gpu_cut(c, "1g.10gb", 0, 0);
     assert_true(demand_may_fit(&inv, &two));
     assert_false(demand_may_fit(&inv, &mixed));
-    (void)card_cut(c, "1g.10gb", 4, 41);
+    (void)gpu_cut(c, "1g.10gb", 4, 41);
     assert_false(demand_may_fit(&inv, &two));
-    (void)card_in(&inv);
+    (void)gpu_in(&inv);
     assert_true(demand_may_fit(&inv, &two));
     assert_true(demand_may_fit(&inv, &mixed));
     struct demand similar = { .kinds = { { "3g.39gb", 1 } }, .count = 1 };
@@ -227,8 +227,8 @@ int main(void)
         cmocka_unit_test(test_a_sick_slice_serves_no_pod),
         cmocka_unit_test(test_a_pod_gets_all_that_its_containers_need),
         cmocka_unit_test(test_what_is_cut_for_one_pod_is_not_for_the_next),
-        cmocka_unit_test(test_mig_is_turned_on_where_no_other_card_has_room),
-        cmocka_unit_test(test_a_card_that_stays_whole_is_not_cut),
+        cmocka_unit_test(test_mig_is_turned_on_where_no_other_gpu_has_room),
+        cmocka_unit_test(test_a_gpu_that_stays_whole_is_not_cut),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -166,7 +166,7 @@ static void test_a_claim_is_over_when_nobody_has_devices_by_it(void **state)
     (void)state;
     for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
         auto_json json_t *object = json_loads(rows[i].json, 0, NULL);
-        assert_int_equal(claim_is_over(object, &name), rows[i].over);
+        assert_int_equal(claim_is_released(object, &name), rows[i].over);
     }
 }
 
@@ -181,8 +181,8 @@ static void test_an_answer_has_all_claims(void **state)
     char *cdi[] = { word("divvy/gpu=gpu0") };
     AUTO(text) struct text t = TEXT_INIT;
     (void)state;
-    claims_add_result("u1", &c, cdi, NULL, &t);
-    claims_add_result("u2", &c, cdi, "gpu0 is lost", &t);
+    claims_add_prepare_result("u1", &c, cdi, NULL, &t);
+    claims_add_prepare_result("u2", &c, cdi, "gpu0 is lost", &t);
     Dra__Results *m = dra__results__unpack(NULL, t.len, (const uint8_t *)t.buf);
     assert_non_null(m);
     assert_int_equal(m->n_claims, 2);

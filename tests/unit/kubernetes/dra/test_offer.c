@@ -16,9 +16,9 @@
 
 static const struct offer_rules all = { .counters = true, .taints = true };
 
-static struct inventory_card *card_in(struct inventory *inv, struct board b)
+static struct inventory_gpu *gpu_in(struct inventory *inv, struct gpu_model b)
 {
-    struct inventory_card *c = inventory_add(inv, b);
+    struct inventory_gpu *c = inventory_add(inv, b);
     c->pool = POOL_KUBERNETES;
     return c;
 }
@@ -34,7 +34,7 @@ static const struct offer *offered(const struct offers *o, const char *name)
 /* ---- what can stand together ---- */
 
 struct walk {
-    const struct inventory_card *card;
+    const struct inventory_gpu *gpu;
     const struct offers *offers;
     uint32_t left[COUNTERS_MAX];
     size_t sets;
@@ -43,7 +43,7 @@ struct walk {
 static bool counters_admit(const struct walk *w, const struct offer *o)
 {
     for (uint32_t i = 0; i < w->offers->counter_count; i++)
-        if (offer_takes(w->card, o, i) > w->left[i])
+        if (offer_counter_usage(w->gpu, o, i) > w->left[i])
             return false;
     return true;
 }
@@ -51,13 +51,14 @@ static bool counters_admit(const struct walk *w, const struct offer *o)
 static void take(struct walk *w, const struct offer *o, bool back)
 {
     for (uint32_t i = 0; i < w->offers->counter_count; i++)
-        w->left[i] += back ? offer_takes(w->card, o, i) : 0 - offer_takes(w->card, o, i);
+        w->left[i] +=
+            back ? offer_counter_usage(w->gpu, o, i) : 0 - offer_counter_usage(w->gpu, o, i);
 }
 
 /* Every set that the planner has, once: at each the counters admit the same further slices. */
 static void walk(struct walk *w, const struct occupancy *o, uint32_t from)
 {
-    const struct board *b = &w->card->card.board;
+    const struct gpu_model *b = &w->gpu->gpu.gpu_model;
     w->sets++;
     for (uint32_t i = 0; i < w->offers->count; i++) {
         const struct offer *next = &w->offers->list[i];
@@ -74,20 +75,20 @@ static void walk(struct walk *w, const struct occupancy *o, uint32_t from)
     }
 }
 
-static void test_the_counters_admit_what_the_planner_does_on_every_board(void **state)
+static void test_the_counters_admit_what_the_planner_does_on_every_gpu_model(void **state)
 {
-    AUTO(field_words) struct field_words keys = { 0 };
+    AUTO(field_strings) struct field_strings keys = { 0 };
     size_t cut = 0;
     (void)state;
-    assert_int_equal(board_keys(&keys, NULL), 0);
+    assert_int_equal(gpu_model_keys(&keys, NULL), 0);
     for (size_t i = 0; i < keys.count; i++) {
         AUTO(inventory) struct inventory inv = { 0 };
         struct offers o;
         struct occupancy nothing = { 0 };
-        auto_free struct board *b = mem_new(sizeof *b);
-        assert_int_equal(board_find(keys.words[i], b, NULL), 0);
-        struct walk w = { .card = card_in(&inv, *b), .offers = &o };
-        offers_of_card(w.card, &all, &o);
+        auto_free struct gpu_model *b = mem_new(sizeof *b);
+        assert_int_equal(gpu_model_find(keys.words[i], b, NULL), 0);
+        struct walk w = { .gpu = gpu_in(&inv, *b), .offers = &o };
+        offers_of_gpu(w.gpu, &all, &o);
         size_t places = 1;
         for (uint32_t k = 0; k < b->profile_count; k++)
             places += b->profiles[k].start_count;
@@ -107,9 +108,9 @@ static void test_an_a100_has_compute_memory_and_engines(void **state)
 {
     AUTO(inventory) struct inventory inv = { 0 };
     struct offers o;
-    const struct inventory_card *c = card_in(&inv, board_a100_80());
+    const struct inventory_gpu *c = gpu_in(&inv, gpu_model_a100_80());
     (void)state;
-    offers_of_card(c, &all, &o);
+    offers_of_gpu(c, &all, &o);
     assert_int_equal(o.count, 26);
     assert_int_equal(o.counter_count, 12);
     assert_string_equal(o.counters[7].name, "memory-7");
@@ -117,11 +118,11 @@ static void test_an_a100_has_compute_memory_and_engines(void **state)
     assert_int_equal(o.counters[8].total, 7);
     const struct offer *two = offered(&o, "2g-20gb-4");
     assert_non_null(two);
-    assert_int_equal(offer_takes(c, two, 3), 0);
-    assert_int_equal(offer_takes(c, two, 4), 1);
-    assert_int_equal(offer_takes(c, two, 5), 1);
-    assert_int_equal(offer_takes(c, two, 8), 2);
-    assert_int_equal(offer_takes(c, offered(&o, "card"), 8), 7);
+    assert_int_equal(offer_counter_usage(c, two, 3), 0);
+    assert_int_equal(offer_counter_usage(c, two, 4), 1);
+    assert_int_equal(offer_counter_usage(c, two, 5), 1);
+    assert_int_equal(offer_counter_usage(c, two, 8), 2);
+    assert_int_equal(offer_counter_usage(c, offered(&o, "card"), 8), 7);
 }
 
 /* The scheduler takes the first one: a small slice shall not lie where only a large one can. */
@@ -133,7 +134,7 @@ static void test_places_that_leave_the_most_room_come_first(void **state)
     AUTO(inventory) struct inventory inv = { 0 };
     struct offers o;
     (void)state;
-    offers_of_card(card_in(&inv, board_a100_80()), &all, &o);
+    offers_of_gpu(gpu_in(&inv, gpu_model_a100_80()), &all, &o);
     for (size_t i = 0; i < sizeof first / sizeof *first; i++) {
         const struct offer *one = offered(&o, first[i][0]);
         assert_non_null(one);
@@ -148,14 +149,14 @@ static void test_what_is_there_for_good_takes_its_part_from_the_counters(void **
 {
     AUTO(inventory) struct inventory inv = { 0 };
     struct offers o;
-    struct inventory_card *c = card_in(&inv, board_a100_80());
+    struct inventory_gpu *c = gpu_in(&inv, gpu_model_a100_80());
     (void)state;
-    card_cut(c, "1g.10gb", 0, 0)->adopted = true;
-    card_cut(c, "2g.20gb", 2, 41);
-    (void)card_cut(c, "1g.10gb", 6, 0);
-    offers_of_card(c, &all, &o);
+    gpu_cut(c, "1g.10gb", 0, 0)->adopted = true;
+    gpu_cut(c, "2g.20gb", 2, 41);
+    (void)gpu_cut(c, "1g.10gb", 6, 0);
+    offers_of_gpu(c, &all, &o);
     assert_true(offered(&o, "1g-10gb-0")->stays);
-    assert_int_equal(offer_takes(c, offered(&o, "1g-10gb-0"), 0), 0);
+    assert_int_equal(offer_counter_usage(c, offered(&o, "1g-10gb-0"), 0), 0);
     assert_null(offered(&o, "1g-20gb-0"));
     assert_null(offered(&o, "2g-20gb-2"));
     assert_null(offered(&o, "card"));
@@ -172,13 +173,13 @@ static void test_without_counters_only_what_exists_is_offered(void **state)
     struct offers o;
     static const struct offer_rules none = { .taints = true };
     (void)state;
-    offers_of_card(card_in(&inv, board_a100_80()), &none, &o);
+    offers_of_gpu(gpu_in(&inv, gpu_model_a100_80()), &none, &o);
     assert_int_equal(o.count, 1);
     assert_string_equal(o.list[0].name, "card");
-    struct inventory_card *c = &inv.cards[0];
-    (void)card_cut(c, "1g.10gb", 0, 0);
-    (void)card_cut(c, "2g.20gb", 2, 0);
-    offers_of_card(c, &none, &o);
+    struct inventory_gpu *c = &inv.gpus[0];
+    (void)gpu_cut(c, "1g.10gb", 0, 0);
+    (void)gpu_cut(c, "2g.20gb", 2, 0);
+    offers_of_gpu(c, &none, &o);
     assert_int_equal(o.count, 2);
     assert_int_equal(o.counter_count, 0);
     assert_non_null(offered(&o, "1g-10gb-0"));
@@ -189,11 +190,11 @@ static void test_a_layout_is_offered_as_it_is(void **state)
 {
     AUTO(inventory) struct inventory inv = { 0 };
     struct offers o;
-    struct inventory_card *c = card_in(&inv, board_a100_80());
+    struct inventory_gpu *c = gpu_in(&inv, gpu_model_a100_80());
     (void)state;
-    c->laid_out = true;
-    (void)card_cut(c, "3g.40gb", 4, 0);
-    offers_of_card(c, &all, &o);
+    c->has_layout = true;
+    (void)gpu_cut(c, "3g.40gb", 4, 0);
+    offers_of_gpu(c, &all, &o);
     assert_int_equal(o.count, 1);
     assert_string_equal(o.list[0].name, "3g-40gb-4");
 }
@@ -206,38 +207,38 @@ static void test_what_a_claim_has_is_offered_to_the_end(void **state)
     struct offers o;
     const uint64_t leases[] = { 7 };
     struct offer_rules rules = { .leases = leases, .lease_count = 1 };
-    struct inventory_card *c = card_in(&inv, board_a100_80());
+    struct inventory_gpu *c = gpu_in(&inv, gpu_model_a100_80());
     (void)state;
-    card_cut(c, "2g.20gb", 2, 0)->holder = (struct holder){ .kind = HOLDER_LEASE, .lease_id = 7 };
-    (void)card_cut(c, "1g.10gb", 6, 0);
+    gpu_cut(c, "2g.20gb", 2, 0)->holder = (struct holder){ .kind = HOLDER_LEASE, .lease_id = 7 };
+    (void)gpu_cut(c, "1g.10gb", 6, 0);
     c->pool = POOL_QUEUE;
     c->health.state = HEALTH_LOST;
-    offers_of_card(c, &rules, &o);
+    offers_of_gpu(c, &rules, &o);
     assert_int_equal(o.count, 1);
     assert_string_equal(o.list[0].name, "2g-20gb-2");
     assert_true(o.list[0].held);
-    assert_int_equal(o.list[0].state, OFFER_SICK);
+    assert_int_equal(o.list[0].state, OFFER_UNHEALTHY);
     rules.counters = true;
-    offers_of_card(c, &rules, &o);
+    offers_of_gpu(c, &rules, &o);
     assert_int_equal(o.count, 1);
-    assert_int_equal(offer_takes(c, &o.list[0], 2), 1);
+    assert_int_equal(offer_counter_usage(c, &o.list[0], 2), 1);
 }
 
 static void test_a_sick_slice_takes_what_lies_over_it_along(void **state)
 {
     AUTO(inventory) struct inventory inv = { 0 };
     struct offers o;
-    struct inventory_card *c = card_in(&inv, board_a100_80());
+    struct inventory_gpu *c = gpu_in(&inv, gpu_model_a100_80());
     struct offer_rules rules = all;
     (void)state;
-    card_cut(c, "1g.10gb", 5, 0)->health.state = HEALTH_SICK;
-    offers_of_card(c, &rules, &o);
-    assert_int_equal(offered(&o, "1g-10gb-5")->state, OFFER_SICK);
-    assert_int_equal(offered(&o, "3g-40gb-4")->state, OFFER_SICK);
-    assert_int_equal(offered(&o, "card")->state, OFFER_SICK);
-    assert_int_equal(offered(&o, "3g-40gb-0")->state, OFFER_WELL);
+    gpu_cut(c, "1g.10gb", 5, 0)->health.state = HEALTH_SICK;
+    offers_of_gpu(c, &rules, &o);
+    assert_int_equal(offered(&o, "1g-10gb-5")->state, OFFER_UNHEALTHY);
+    assert_int_equal(offered(&o, "3g-40gb-4")->state, OFFER_UNHEALTHY);
+    assert_int_equal(offered(&o, "card")->state, OFFER_UNHEALTHY);
+    assert_int_equal(offered(&o, "3g-40gb-0")->state, OFFER_HEALTHY);
     rules.taints = false;
-    offers_of_card(c, &rules, &o);
+    offers_of_gpu(c, &rules, &o);
     assert_null(offered(&o, "1g-10gb-5"));
     assert_non_null(offered(&o, "1g-10gb-6"));
 }
@@ -250,15 +251,15 @@ static void test_nobody_new_comes_while_nothing_can_be_cut(void **state)
     struct offer_rules rules = {
         .counters = true, .taints = true, .closed = true, .leases = leases, .lease_count = 1
     };
-    struct inventory_card *c = card_in(&inv, board_a100_80());
+    struct inventory_gpu *c = gpu_in(&inv, gpu_model_a100_80());
     (void)state;
-    card_cut(c, "2g.20gb", 2, 41)->holder = (struct holder){ .kind = HOLDER_LEASE, .lease_id = 7 };
-    offers_of_card(c, &rules, &o);
+    gpu_cut(c, "2g.20gb", 2, 41)->holder = (struct holder){ .kind = HOLDER_LEASE, .lease_id = 7 };
+    offers_of_gpu(c, &rules, &o);
     assert_int_equal(o.count, 26);
     for (uint32_t i = 0; i < o.count; i++)
         assert_int_equal(o.list[i].state, OFFER_CLOSED);
     rules.taints = false; /* then they cannot be told from others, and only what is held stays */
-    offers_of_card(c, &rules, &o);
+    offers_of_gpu(c, &rules, &o);
     assert_int_equal(o.count, 1);
     assert_string_equal(o.list[0].name, "2g-20gb-2");
 }
@@ -267,16 +268,16 @@ static void test_nobody_new_comes_while_nothing_can_be_cut(void **state)
 
 static void test_each_offer_has_a_name_that_is_found_again(void **state)
 {
-    AUTO(field_words) struct field_words keys = { 0 };
+    AUTO(field_strings) struct field_strings keys = { 0 };
     (void)state;
-    assert_int_equal(board_keys(&keys, NULL), 0);
+    assert_int_equal(gpu_model_keys(&keys, NULL), 0);
     for (size_t i = 0; i < keys.count; i++) {
         AUTO(inventory) struct inventory inv = { 0 };
         struct offers o;
-        auto_free struct board *b = mem_new(sizeof *b);
-        assert_int_equal(board_find(keys.words[i], b, NULL), 0);
-        const struct inventory_card *c = card_in(&inv, *b);
-        offers_of_card(c, &all, &o);
+        auto_free struct gpu_model *b = mem_new(sizeof *b);
+        assert_int_equal(gpu_model_find(keys.words[i], b, NULL), 0);
+        const struct inventory_gpu *c = gpu_in(&inv, *b);
+        offers_of_gpu(c, &all, &o);
         for (uint32_t k = 0; k < o.count; k++) {
             const struct profile *p = o.list[k].profile;
             AUTO(text) struct text part = TEXT_INIT;
@@ -284,9 +285,9 @@ static void test_each_offer_has_a_name_that_is_found_again(void **state)
                 p ? text_fmt("gpu0/%s@%u", p->name, o.list[k].start) : text_dup("gpu0");
             assert_int_equal(strspn(o.list[k].name, "abcdefghijklmnopqrstuvwxyz0123456789-"),
                              strlen(o.list[k].name));
-            struct part found;
+            struct allocation found;
             assert_int_equal(offer_find(c, o.list[k].name, &found, NULL), 0);
-            part_add_text(&part, &found);
+            allocation_add_text(&part, &found);
             assert_string_equal(part.buf, want);
         }
     }
@@ -295,22 +296,22 @@ static void test_each_offer_has_a_name_that_is_found_again(void **state)
 static void test_a_name_that_is_none_is_refused(void **state)
 {
     AUTO(inventory) struct inventory inv = { 0 };
-    struct part part;
+    struct allocation part;
     struct err e = ERR_INIT;
     (void)state;
-    assert_int_equal(offer_find(card_in(&inv, board_a30()), "1g-10gb-0", &part, &e), -ENOENT);
+    assert_int_equal(offer_find(gpu_in(&inv, gpu_model_a30()), "1g-10gb-0", &part, &e), -ENOENT);
     assert_string_equal(e.text, "gpu0 has no slice 1g-10gb-0");
 }
 
 /* ---- objects ---- */
 
-static json_t *objects_of(const struct inventory_card *c, bool apart)
+static json_t *objects_of(const struct inventory_gpu *c, bool apart)
 {
     struct offers o;
-    const struct slices_form form = { .node = "n1", .node_uid = "u-1", .apart = apart };
+    const struct resource_slices_format form = { .node = "n1", .node_uid = "u-1", .apart = apart };
     json_t *list = json_array();
-    offers_of_card(c, &all, &o);
-    slices_of_card(c, &o, &form, list);
+    offers_of_gpu(c, &all, &o);
+    resource_slices_of_gpu(c, &o, &form, list);
     return list;
 }
 
@@ -328,12 +329,12 @@ static char *at(json_t *j, const char *const *path)
         assert_string_equal(got_, want);                                                           \
     } while (0)
 
-static void test_a_card_is_one_object_with_counters_and_devices(void **state)
+static void test_a_gpu_is_one_object_with_counters_and_devices(void **state)
 {
     AUTO(inventory) struct inventory inv = { 0 };
-    struct inventory_card *c = card_in(&inv, board_a30());
+    struct inventory_gpu *c = gpu_in(&inv, gpu_model_a30());
     (void)state;
-    card_cut(c, "1g.6gb", 3, 0)->health.state = HEALTH_SICK;
+    gpu_cut(c, "1g.6gb", 3, 0)->health.state = HEALTH_SICK;
     auto_json json_t *list = objects_of(c, false);
     assert_int_equal(json_array_size(list), 1);
     json_t *o = json_array_get(list, 0);
@@ -353,50 +354,50 @@ static void test_counters_can_stand_apart(void **state)
 {
     AUTO(inventory) struct inventory inv = { 0 };
     (void)state;
-    auto_json json_t *list = objects_of(card_in(&inv, board_a30()), true);
+    auto_json json_t *list = objects_of(gpu_in(&inv, gpu_model_a30()), true);
     assert_int_equal(json_array_size(list), 2);
     assert_at(list, "2", "0", "spec", "pool", "resourceSliceCount");
     assert_at(list, "", "0", "spec", "devices");
     assert_at(list, "", "1", "spec", "sharedCounters");
-    assert_true(slices_have_counters(json_array_get(list, 1)));
+    assert_true(resource_slices_have_counters(json_array_get(list, 1)));
 }
 
 static void test_a_change_is_known_by_its_sum(void **state)
 {
     AUTO(inventory) struct inventory inv = { 0 };
-    struct inventory_card *c = card_in(&inv, board_a30());
+    struct inventory_gpu *c = gpu_in(&inv, gpu_model_a30());
     (void)state;
     auto_json json_t *before = objects_of(c, false), *same = objects_of(c, false);
     json_t *kept = json_array_get(same, 0);
     (void)json_object_del(json_object_get(kept, "spec"), "sharedCounters"); /* as a server may */
-    assert_true(slices_same(json_array_get(before, 0), kept));
+    assert_true(resource_slices_equal(json_array_get(before, 0), kept));
     c->health.state = HEALTH_SICK;
     auto_json json_t *after = objects_of(c, false);
-    assert_false(slices_same(json_array_get(before, 0), json_array_get(after, 0)));
+    assert_false(resource_slices_equal(json_array_get(before, 0), json_array_get(after, 0)));
 }
 
 static void test_a_sample_has_all_that_may_be_dropped(void **state)
 {
     (void)state;
     for (int apart = 0; apart < 2; apart++) {
-        const struct slices_form form = { .node = "n1", .node_uid = "", .apart = apart };
-        auto_json json_t *sample = slices_sample(&form);
-        assert_true(slices_have_counters(sample));
-        assert_true(slices_have_taints(sample));
+        const struct resource_slices_format form = { .node = "n1", .node_uid = "", .apart = apart };
+        auto_json json_t *sample = resource_slices_sample(&form);
+        assert_true(resource_slices_have_counters(sample));
+        assert_true(resource_slices_have_taints(sample));
         (void)json_object_clear(json_object_get(sample, "spec"));
-        assert_false(slices_have_counters(sample));
-        assert_false(slices_have_taints(sample));
+        assert_false(resource_slices_have_counters(sample));
+        assert_false(resource_slices_have_taints(sample));
     }
 }
 
 static void test_each_profile_has_a_class_with_nvidias_name(void **state)
 {
-    const struct board a30 = board_a30(), a100 = board_a100_80();
+    const struct gpu_model a30 = gpu_model_a30(), a100 = gpu_model_a100_80();
     (void)state;
     auto_json json_t *list = json_array();
-    slices_add_classes(&a30, list);
-    slices_add_classes(&a100, list);
-    slices_add_classes(&a30, list);
+    device_classes_add(&a30, list);
+    device_classes_add(&a100, list);
+    device_classes_add(&a30, list);
     assert_int_equal(json_array_size(list), 1 + 5 + 7);
     assert_at(list, "\"nvidia.com/gpu\"", "0", "spec", "extendedResourceName");
     assert_at(list, "\"nvidia.com/mig-1g.6gb.me\"", "2", "spec", "extendedResourceName");
@@ -406,7 +407,7 @@ static void test_each_profile_has_a_class_with_nvidias_name(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_the_counters_admit_what_the_planner_does_on_every_board),
+        cmocka_unit_test(test_the_counters_admit_what_the_planner_does_on_every_gpu_model),
         cmocka_unit_test(test_an_a100_has_compute_memory_and_engines),
         cmocka_unit_test(test_places_that_leave_the_most_room_come_first),
         cmocka_unit_test(test_what_is_there_for_good_takes_its_part_from_the_counters),
@@ -417,7 +418,7 @@ int main(void)
         cmocka_unit_test(test_nobody_new_comes_while_nothing_can_be_cut),
         cmocka_unit_test(test_each_offer_has_a_name_that_is_found_again),
         cmocka_unit_test(test_a_name_that_is_none_is_refused),
-        cmocka_unit_test(test_a_card_is_one_object_with_counters_and_devices),
+        cmocka_unit_test(test_a_gpu_is_one_object_with_counters_and_devices),
         cmocka_unit_test(test_counters_can_stand_apart),
         cmocka_unit_test(test_a_change_is_known_by_its_sum),
         cmocka_unit_test(test_a_sample_has_all_that_may_be_dropped),

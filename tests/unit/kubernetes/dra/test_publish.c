@@ -13,16 +13,16 @@
 /* ---- the API server ---- */
 
 static struct {
-    apiserver_news_fn *news;
+    apiserver_event_fn *news;
     void *listener;
-    apiserver_told_fn *told; /* NULL: nothing is asked */
+    apiserver_response_fn *told; /* NULL: nothing is asked */
     void *asker;
     char method[8];
     json_t *body;
 } api;
 
-struct apiserver_watch *apiserver_follow(struct apiserver *a, const char *path,
-                                         apiserver_news_fn *news, void *arg)
+struct apiserver_watch *apiserver_watch_start(struct apiserver *a, const char *path,
+                                              apiserver_event_fn *news, void *arg)
 {
     (void)a, (void)path;
     api.news = news;
@@ -30,18 +30,18 @@ struct apiserver_watch *apiserver_follow(struct apiserver *a, const char *path,
     return NULL;
 }
 
-void apiserver_unfollow(struct apiserver_watch *w)
+void apiserver_watch_stop(struct apiserver_watch *w)
 {
     (void)w;
 }
 
-void apiserver_drop(struct apiserver_call *c)
+void apiserver_cancel(struct apiserver_call *c)
 {
     (void)c;
 }
 
-struct apiserver_call *apiserver_ask(struct apiserver *a, const char *method, const char *path,
-                                     const json_t *body, apiserver_told_fn *told, void *arg)
+struct apiserver_call *apiserver_request(struct apiserver *a, const char *method, const char *path,
+                                         const json_t *body, apiserver_response_fn *told, void *arg)
 {
     (void)a, (void)path;
     assert_null(api.told);
@@ -56,7 +56,7 @@ struct apiserver_call *apiserver_ask(struct apiserver *a, const char *method, co
 /* It does what it was asked for, and gives back what it was sent. */
 static void answer(const char *method)
 {
-    apiserver_told_fn *told = api.told;
+    apiserver_response_fn *told = api.told;
     auto_json json_t *kept = json_incref(api.body);
     assert_non_null(told);
     assert_string_equal(api.method, method);
@@ -82,22 +82,22 @@ static void test_what_others_delete_is_not_made_again_at_once(void **state)
 {
     (void)state;
     struct loop loop;
-    const struct publisher_user user = { .known = known, .serves = serves };
+    const struct publisher_callbacks user = { .known = known, .serves = serves };
     assert_int_equal(loop_open(&loop, NULL), 0);
     struct publisher *p = publish_new(&loop, NULL, "n1", false, &user);
     answer("GET");  /* the node */
     answer("POST"); /* the sample */
-    api.news(api.listener, APISERVER_ALL, NULL);
+    api.news(api.listener, APISERVER_LIST_END, NULL);
     publish_set(p, json_pack("[{s:{s:s,s:{s:s}},s:{s:{s:s}}}]", "metadata", "name", "gpu0",
                              "annotations", "gpu.divvy/sum", "1", "spec", "pool", "name", "gpu0"));
     for (int i = 0; i < 2; i++) {
         answer("POST");
         assert_true(publish_is_done(p));
         auto_json json_t *object = json_incref(api.body);
-        api.news(api.listener, APISERVER_GONE, object);
+        api.news(api.listener, APISERVER_DELETED, object);
         assert_null(api.told);
         while (!api.told)
-            loop_turn(&loop);
+            loop_iterate(&loop);
     }
     publish_free(p);
     json_decref(api.body);

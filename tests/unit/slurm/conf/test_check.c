@@ -15,14 +15,14 @@
 enum file { CONF, GRES, CGROUP, PLUGSTACK, FILES };
 
 /* gpu0 and gpu1, both A100. */
-enum cards {
+enum gpus {
     WHOLE,
     CUT, /* gpu0 into 1g.10gb and 2g.20gb */
 };
 
 struct node {
-    enum cards cards;
-    enum card_pool pool;
+    enum gpus gpus;
+    enum gpu_pool pool;
     const char *files[FILES];
 };
 
@@ -145,14 +145,14 @@ static void make(const struct node *n, int pool, struct slurm_site *ret)
                                 .cgroup_name = text_dup("cgroup.conf"),
                                 .plugstack_name = text_dup("plugstack.conf"),
                                 .hybrid = true };
-    ret->numbers = (struct grant_numbers){ .nvidia_major = 195,
-                                           .caps_major = 511,
-                                           .capabilities = text_dup(capabilities) };
+    ret->numbers = (struct device_numbers){ .nvidia_major = 195,
+                                            .caps_major = 511,
+                                            .capabilities = text_dup(capabilities) };
     for (int i = 0; i < 2; i++)
-        inventory_add(&ret->inv, board_a100_80())->pool = pool ? (enum card_pool)pool : n->pool;
-    if (n->cards == CUT) {
-        (void)card_cut(&ret->inv.cards[0], "1g.10gb", 0, 0);
-        (void)card_cut(&ret->inv.cards[0], "2g.20gb", 2, 0);
+        inventory_add(&ret->inv, gpu_model_a100_80())->pool = pool ? (enum gpu_pool)pool : n->pool;
+    if (n->gpus == CUT) {
+        (void)gpu_cut(&ret->inv.gpus[0], "1g.10gb", 0, 0);
+        (void)gpu_cut(&ret->inv.gpus[0], "2g.20gb", 2, 0);
     }
     strv_add(&ret->missing, "/dev/nvidia2");
     strv_add(&ret->missing, "/usr/libexec/divvy/gone/slice.so");

@@ -17,26 +17,26 @@
 /* gpu0 is cut on demand, gpu1 Slurm's own. */
 static void make(struct inventory *inv)
 {
-    *inv = (struct inventory){ .card_count = 0 };
+    *inv = (struct inventory){ .gpu_count = 0 };
     for (int i = 0; i < 2; i++) {
-        struct inventory_card *c = inventory_add(inv, board_a100_80());
+        struct inventory_gpu *c = inventory_add(inv, gpu_model_a100_80());
         c->pool = POOL_SLURM;
         c->mode = i ? MODE_WHOLE : MODE_AUTO;
     }
 }
 
 /* A slice that a job of Slurm's has. */
-static void lease(struct inventory_card *c, const char *profile, uint32_t start)
+static void lease(struct inventory_gpu *c, const char *profile, uint32_t start)
 {
-    (void)card_cut(c, profile, start, 0);
-    c->slices[c->card.slice_count - 1].holder = (struct holder){ .kind = HOLDER_LEASE };
+    (void)gpu_cut(c, profile, start, 0);
+    c->slices[c->gpu.slice_count - 1].holder = (struct holder){ .kind = HOLDER_LEASE };
 }
 
 static char *gres_of(const struct inventory *inv)
 {
     AUTO(slurm_counts) struct slurm_counts c = SLURM_COUNTS_INIT;
     struct text t = TEXT_INIT;
-    slurm_count(inv, &c);
+    slurm_count_gres(inv, &c);
     slurm_add_gres(&t, &c);
     return text_take(&t);
 }
@@ -54,24 +54,24 @@ static void what_is_held_leaves_room_for_the_others(void **state)
     make(&inv);
     must_be(&inv, "gpu:a100:1,unit:mem:8,unit:none:0,mig:1g.10gb:7,mig:1g.20gb:4,mig:2g.20gb:3,"
                   "mig:3g.40gb:2,mig:4g.40gb:1,mig:7g.80gb:1,mig:none:0");
-    lease(&inv.cards[0], "3g.40gb", 4);
-    (void)card_cut(&inv.cards[0], "1g.10gb", 0, 0); /* idle: it goes when room is wanted */
+    lease(&inv.gpus[0], "3g.40gb", 4);
+    (void)gpu_cut(&inv.gpus[0], "1g.10gb", 0, 0); /* idle: it goes when room is wanted */
     must_be(&inv, "gpu:a100:1,unit:mem:8,unit:none:0,mig:1g.10gb:4,mig:1g.20gb:2,mig:2g.20gb:2,"
                   "mig:3g.40gb:2,mig:4g.40gb:1,mig:7g.80gb:0,mig:none:7");
 }
 
-static void a_sick_card_has_nothing_to_give(void **state)
+static void a_sick_gpu_has_nothing_to_give(void **state)
 {
     (void)state;
     AUTO(inventory) struct inventory inv;
     make(&inv);
-    lease(&inv.cards[0], "2g.20gb", 0);
-    inv.cards[0].health.state = HEALTH_SICK;
+    lease(&inv.gpus[0], "2g.20gb", 0);
+    inv.gpus[0].health.state = HEALTH_SICK;
     must_be(&inv, "gpu:a100:1,unit:mem:0,unit:none:8,mig:1g.10gb:0,mig:1g.20gb:0,mig:2g.20gb:1,"
                   "mig:3g.40gb:0,mig:4g.40gb:0,mig:7g.80gb:0,mig:none:17");
-    inv.cards[0].health.state = HEALTH_OK;
-    inv.cards[0].slices[0].holder = (struct holder){ .kind = HOLDER_NOBODY };
-    inv.cards[0].slices[0].health.state = HEALTH_SICK; /* and a sick slice keeps its place */
+    inv.gpus[0].health.state = HEALTH_OK;
+    inv.gpus[0].slices[0].holder = (struct holder){ .kind = HOLDER_NOBODY };
+    inv.gpus[0].slices[0].health.state = HEALTH_SICK; /* and a sick slice keeps its place */
     auto_free char *gres = gres_of(&inv);
     assert_int_equal(slurm_gres_sum(gres, "mig", "7g.80gb"), 0);
     assert_int_equal(slurm_gres_sum(gres, "mig", "3g.40gb"), 1);
@@ -90,15 +90,15 @@ static void the_total_never_changes(void **state)
         make(&inv);
         while (start < 7) {
             const char *name = profiles[dice_below(&d, 4)];
-            const struct profile *p = board_profile_by_name(&inv.cards[0].card.board, name);
+            const struct profile *p = gpu_model_profile_by_name(&inv.gpus[0].gpu.gpu_model, name);
             if (profile_starts_at(p, start) && start + p->units <= 8) {
-                (void)card_cut(&inv.cards[0], name, start, dice_below(&d, 2) ? 41 : 0);
+                (void)gpu_cut(&inv.gpus[0], name, start, dice_below(&d, 2) ? 41 : 0);
                 start += p->units;
             } else {
                 start++;
             }
         }
-        inv.cards[0].quarantined = dice_below(&d, 5) == 0;
+        inv.gpus[0].quarantined = dice_below(&d, 5) == 0;
         auto_free char *gres = gres_of(&inv);
         assert_int_equal(slurm_gres_sum(gres, "mig", NULL), 18);
         assert_int_equal(slurm_gres_sum(gres, "unit", NULL), 8);
@@ -106,21 +106,21 @@ static void the_total_never_changes(void **state)
     }
 }
 
-static void a_card_that_goes_to_another_scheduler_changes_no_total(void **state)
+static void a_gpu_that_goes_to_another_scheduler_changes_no_total(void **state)
 {
     (void)state;
     AUTO(inventory) struct inventory inv;
     make(&inv);
-    inv.cards[0].pool = POOL_QUEUE;
-    (void)card_cut(&inv.cards[0], "2g.20gb", 0, 41); /* a job of the queue's */
+    inv.gpus[0].pool = POOL_QUEUE;
+    (void)gpu_cut(&inv.gpus[0], "2g.20gb", 0, 41); /* a job of the queue's */
     must_be(&inv, "gpu:a100:1,unit:mem:0,unit:none:8,mig:1g.10gb:0,mig:1g.20gb:0,mig:2g.20gb:0,"
                   "mig:3g.40gb:0,mig:4g.40gb:0,mig:7g.80gb:0,mig:none:18");
     AUTO(slurm_counts) struct slurm_counts c = SLURM_COUNTS_INIT;
     AUTO(text) struct text could = TEXT_INIT;
-    slurm_count(&inv, &c);
-    slurm_add_could_be(&could, &c);
+    slurm_count_gres(&inv, &c);
+    slurm_add_placeholder_gres(&could, &c);
     assert_int_equal(could.len, 0); /* nobody waits for it */
-    inv.cards[0].pool = POOL_SLURM; /* and back, before that job has ended */
+    inv.gpus[0].pool = POOL_SLURM;  /* and back, before that job has ended */
     must_be(&inv, "gpu:a100:1,unit:mem:6,unit:none:2,mig:1g.10gb:5,mig:1g.20gb:3,mig:2g.20gb:2,"
                   "mig:3g.40gb:1,mig:4g.40gb:0,mig:7g.80gb:0,mig:none:7");
 }
@@ -129,9 +129,9 @@ static void what_slurmctld_shows_is_what_it_was_told(void **state)
 {
     (void)state;
     static const char told[] = "gpu:h100:1,unit:mem:8,mig:1g.10gb:4,mig:7g.80gb:0,mig:none:7";
-    assert_true(slurm_gres_holds("gpu:h100:1(S:0),unit:mem:8,mig:1g.10gb:4,mig:none:2", told));
-    assert_false(slurm_gres_holds("gpu:h100:1,unit:mem:8,mig:1g.10gb:7,mig:7g.80gb:1", told));
-    assert_false(slurm_gres_holds("", told));
+    assert_true(slurm_gres_matches("gpu:h100:1(S:0),unit:mem:8,mig:1g.10gb:4,mig:none:2", told));
+    assert_false(slurm_gres_matches("gpu:h100:1,unit:mem:8,mig:1g.10gb:7,mig:7g.80gb:1", told));
+    assert_false(slurm_gres_matches("", told));
 }
 
 static void a_file_for_several_nodes_leaves_the_others_alone(void **state)
@@ -142,7 +142,7 @@ static void a_file_for_several_nodes_leaves_the_others_alone(void **state)
     struct slurm_file files[SLURM_FILES_MAX];
     struct slurm_host n = { .name = "node[3-4]", .cpus = 1, .mem_mib = 1, .plugin = "slice.so" };
     make(&inv);
-    slurm_count(&inv, &c);
+    slurm_count_gres(&inv, &c);
     slurm_write_files(&n, &inv, &c, files);
     assert_non_null(strstr(files[0].text, "\nNodeName=node[3-4] CPUs=1 "));
     assert_non_null(strstr(files[0].text, "\nNodeName=could-be NodeHostname=node3 "));
@@ -153,7 +153,7 @@ static void a_file_for_several_nodes_leaves_the_others_alone(void **state)
 }
 
 /* Else slurmctld does not start: it looks for job_submit.lua and for a node could-be. */
-static void whole_cards_alone_need_no_more_than_slurm_has(void **state)
+static void whole_gpus_alone_need_no_more_than_slurm_has(void **state)
 {
     (void)state;
     AUTO(inventory) struct inventory inv;
@@ -162,9 +162,9 @@ static void whole_cards_alone_need_no_more_than_slurm_has(void **state)
     struct slurm_file files[SLURM_FILES_MAX];
     struct slurm_host n = { .name = "node1", .cpus = 1, .mem_mib = 1, .plugin = "slice.so" };
     make(&inv);
-    for (size_t i = 0; i < inv.card_count; i++)
-        inv.cards[i].mode = MODE_WHOLE;
-    slurm_count(&inv, &c);
+    for (size_t i = 0; i < inv.gpu_count; i++)
+        inv.gpus[i].mode = MODE_WHOLE;
+    slurm_count_gres(&inv, &c);
     slurm_write_files(&n, &inv, &c, files);
     for (const struct slurm_file *f = files; f->name; f++) {
         assert_string_not_equal(f->name, "job_submit.lua");
@@ -222,10 +222,11 @@ static void a_crash_leaves_nothing_behind(void **state)
                                  "7|PENDING|BadConstraints|gres:mig:1g.10gb:1\n"
                                  "9|PENDING|BadConstraints|gres:gpu:9\n"
                                  "11|PENDING|Resources|gres:mig:1g.10gb:1\n";
-    static const struct slurm_job_act wanted[] = {
-        { SLURM_RETURN, 2 }, { SLURM_REQUEUE, 3 }, { SLURM_RETURN, 6 }, { SLURM_RELEASE, 7 }
-    };
-    AUTO(slurm_acts) struct slurm_acts acts = SLURM_ACTS_INIT;
+    static const struct slurm_action wanted[] = { { SLURM_RETURN_LEASE, 2 },
+                                                  { SLURM_REQUEUE, 3 },
+                                                  { SLURM_RETURN_LEASE, 6 },
+                                                  { SLURM_RELEASE, 7 } };
+    AUTO(slurm_actions) struct slurm_actions acts = SLURM_ACTIONS_INIT;
     auto_json json_t *j = json_pack("{s:[{s:{s:s, s:n}, s:i, s:b}]}", "leases", "holder", "kind",
                                     "hand", "id", "since_wall_us", 1, "used", 0);
     json_t *list = json_object_get(j, "leases");
@@ -236,7 +237,7 @@ static void a_crash_leaves_nothing_behind(void **state)
     add_lease(list, "5", 100 * CLOCK_SECOND, false);
     add_lease(list, "6", 1, true);
     add_lease(list, "8", 1, false);
-    slurm_jobs_judge(squeue, j, "node1", 100 * CLOCK_SECOND + 1, &acts);
+    slurm_jobs_reconcile(squeue, j, "node1", 100 * CLOCK_SECOND + 1, &acts);
     assert_int_equal(acts.count, 4);
     for (size_t i = 0; i < 4; i++) {
         assert_int_equal(acts.list[i].kind, wanted[i].kind);
@@ -250,15 +251,15 @@ static void a_requeued_job_returns_its_lease(void **state)
     static const char squeue[] = "1|PENDING|BeginTime|gres:mig:1g.10gb:1|n/a|1|\n"
                                  "2|RUNNING|None|gres:mig:1g.10gb:1|node1|2|node[1-3]\n"
                                  "3|RUNNING|None|gres:mig:1g.10gb:1|node1|3|node[1,20]\n";
-    AUTO(slurm_acts) struct slurm_acts acts = SLURM_ACTS_INIT;
+    AUTO(slurm_actions) struct slurm_actions acts = SLURM_ACTIONS_INIT;
     auto_json json_t *j = json_pack("{s:[]}", "leases");
     add_lease(json_object_get(j, "leases"), "1", 1, true);
     add_lease(json_object_get(j, "leases"), "2", 1, true);
     add_lease(json_object_get(j, "leases"), "3", 1, true);
-    slurm_jobs_judge(squeue, j, "node2", 2, &acts);
+    slurm_jobs_reconcile(squeue, j, "node2", 2, &acts);
     assert_int_equal(acts.count, 2);
     for (size_t i = 0; i < 2; i++) {
-        assert_int_equal(acts.list[i].kind, SLURM_RETURN);
+        assert_int_equal(acts.list[i].kind, SLURM_RETURN_LEASE);
         assert_int_equal(acts.list[i].job, 2 * i + 1);
     }
 }
@@ -267,11 +268,12 @@ static void a_profile_of_two_models_costs_the_fewer_units(void **state)
 {
     (void)state;
     static const struct profile_row wide = { "1g.10gb", 15, 9, 1, 2, 9856, 0, 0, 0, 4, "aceg" };
-    AUTO(inventory) struct inventory inv = { .card_count = 0 };
+    AUTO(inventory) struct inventory inv = { .gpu_count = 0 };
     AUTO(slurm_counts) struct slurm_counts c = SLURM_COUNTS_INIT;
-    inventory_add(&inv, board_a100_80())->pool = POOL_SLURM;
-    inventory_add(&inv, board_of("A100-40GB", MIG_BY_RESET, 40, 8, 7, &wide, 1))->pool = POOL_SLURM;
-    slurm_count(&inv, &c);
+    inventory_add(&inv, gpu_model_a100_80())->pool = POOL_SLURM;
+    inventory_add(&inv, gpu_model_of("A100-40GB", MIG_BY_RESET, 40, 8, 7, &wide, 1))->pool =
+        POOL_SLURM;
+    slurm_count_gres(&inv, &c);
     assert_int_equal(c.rows[0].now, 11);
     assert_int_equal(c.rows[0].units, 1);
 }
@@ -284,8 +286,8 @@ static void constant_counts_ignore_the_jobs_of_slurm(void **state)
     AUTO(text) struct text t = TEXT_INIT;
     make(&inv);
     auto_free char *empty = gres_of(&inv);
-    lease(&inv.cards[0], "1g.10gb", 2);
-    slurm_count(&inv, &c);
+    lease(&inv.gpus[0], "1g.10gb", 2);
+    slurm_count_gres(&inv, &c);
     slurm_add_gres(&t, &c);
     assert_string_equal(t.buf, empty);
 }
@@ -311,12 +313,12 @@ static void waiting_time_is_owed_once(void **state)
     (void)state;
     auto_json json_t *l =
         json_pack("{s:s, s:i, s:i}", "state", "waiting", "since_wall_us", 0, "expected_us", 1);
-    assert_int_equal(slurm_minutes_owed(l, 0, 9 * CLOCK_SECOND), 0);
-    assert_int_equal(slurm_minutes_owed(l, 9 * CLOCK_SECOND, 14 * CLOCK_SECOND), 1);
-    assert_int_equal(slurm_minutes_owed(l, 14 * CLOCK_SECOND, CLOCK_MINUTE), 0);
-    assert_int_equal(slurm_minutes_owed(l, CLOCK_MINUTE, CLOCK_HOUR), 59);
+    assert_int_equal(slurm_time_extension_minutes(l, 0, 9 * CLOCK_SECOND), 0);
+    assert_int_equal(slurm_time_extension_minutes(l, 9 * CLOCK_SECOND, 14 * CLOCK_SECOND), 1);
+    assert_int_equal(slurm_time_extension_minutes(l, 14 * CLOCK_SECOND, CLOCK_MINUTE), 0);
+    assert_int_equal(slurm_time_extension_minutes(l, CLOCK_MINUTE, CLOCK_HOUR), 59);
     json_put_text(l, "state", "held");
-    assert_int_equal(slurm_minutes_owed(l, 0, CLOCK_HOUR), 0);
+    assert_int_equal(slurm_time_extension_minutes(l, 0, CLOCK_HOUR), 0);
     auto_free char *name = slurm_job_name("41|RUNNING|None||n|40_0\n40|RUNNING|None||n|40_1\n", 40);
     assert_string_equal(name, "40_1");
 }
@@ -331,12 +333,12 @@ int main(void)
         cmocka_unit_test(waiting_time_is_owed_once),
         cmocka_unit_test(its_line_may_go_on_in_the_next),
         cmocka_unit_test(what_is_held_leaves_room_for_the_others),
-        cmocka_unit_test(a_sick_card_has_nothing_to_give),
+        cmocka_unit_test(a_sick_gpu_has_nothing_to_give),
         cmocka_unit_test(the_total_never_changes),
-        cmocka_unit_test(a_card_that_goes_to_another_scheduler_changes_no_total),
+        cmocka_unit_test(a_gpu_that_goes_to_another_scheduler_changes_no_total),
         cmocka_unit_test(what_slurmctld_shows_is_what_it_was_told),
         cmocka_unit_test(a_file_for_several_nodes_leaves_the_others_alone),
-        cmocka_unit_test(whole_cards_alone_need_no_more_than_slurm_has),
+        cmocka_unit_test(whole_gpus_alone_need_no_more_than_slurm_has),
         cmocka_unit_test(one_value_of_a_file_changes_and_nothing_else),
         cmocka_unit_test(a_crash_leaves_nothing_behind),
     };

@@ -57,14 +57,14 @@ static void names_in_brackets_are_counted_out(void **state)
     };
     for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
         AUTO(text) struct text t = TEXT_INIT;
-        assert_false(slurm_each_name(rows[i].list, gather, &t));
+        assert_false(slurm_hostlist_for_each(rows[i].list, gather, &t));
         assert_string_equal(t.buf, rows[i].names);
     }
-    assert_true(slurm_names_have("node[1-3]", "node2"));
-    assert_false(slurm_names_have("node[1-3]", "node4"));
+    assert_true(slurm_hostlist_has("node[1-3]", "node2"));
+    assert_false(slurm_hostlist_has("node[1-3]", "node4"));
     assert_true(
-        slurm_names_have("r[1-9999999]n[01-40],login", "r4711n07")); /* nobody counts them */
-    assert_false(slurm_names_have("node[01-12]", "node7"));
+        slurm_hostlist_has("r[1-9999999]n[01-40],login", "r4711n07")); /* nobody counts them */
+    assert_false(slurm_hostlist_has("node[01-12]", "node7"));
 }
 
 static bool count(const char *name, void *arg)
@@ -78,10 +78,10 @@ static void a_list_without_end_ends(void **state)
 {
     (void)state;
     size_t n = 0;
-    assert_false(slurm_each_name("n[1-999999999]m[1-999999999]", count, &n));
-    assert_int_equal(n, SLURM_NAMES_MAX);
-    assert_false(slurm_each_name("n[0-999999999][]", count, &n));
-    assert_int_equal(n, SLURM_NAMES_MAX);
+    assert_false(slurm_hostlist_for_each("n[1-999999999]m[1-999999999]", count, &n));
+    assert_int_equal(n, SLURM_HOSTLIST_MAX);
+    assert_false(slurm_hostlist_for_each("n[0-999999999][]", count, &n));
+    assert_int_equal(n, SLURM_HOSTLIST_MAX);
 }
 
 static void what_is_counted_is_told_apart(void **state)
@@ -109,7 +109,7 @@ static void what_is_counted_is_told_apart(void **state)
     assert_false(slurm_type_is_slice("rtx4090"));
 }
 
-static void cards_are_called_as_people_call_them(void **state)
+static void gpus_are_called_as_people_call_them(void **state)
 {
     (void)state;
     static const char *const rows[][2] = {
@@ -119,7 +119,7 @@ static void cards_are_called_as_people_call_them(void **state)
     };
     for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
         AUTO(text) struct text t = TEXT_INIT;
-        struct board b = { .key = "" };
+        struct gpu_model b = { .key = "" };
         memcpy(b.name, rows[i][0], strlen(rows[i][0]) + 1);
         slurm_add_type(&t, &b);
         assert_string_equal(t.buf, rows[i][1]);
@@ -133,7 +133,7 @@ int main(void)
         cmocka_unit_test(names_in_brackets_are_counted_out),
         cmocka_unit_test(a_list_without_end_ends),
         cmocka_unit_test(what_is_counted_is_told_apart),
-        cmocka_unit_test(cards_are_called_as_people_call_them),
+        cmocka_unit_test(gpus_are_called_as_people_call_them),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -61,14 +61,14 @@ static void exits_are_status_and_signal(void **state)
 static void times_have_the_form_of_their_command(void **state)
 {
     (void)state;
-    SAYS("0:02", slurm_add_span(&t, S(2)));
-    SAYS("10:00", slurm_add_span(&t, S(600)));
-    SAYS("1:00:00", slurm_add_span(&t, S(3600)));
-    SAYS("1-00:00:00", slurm_add_span(&t, S(86400)));
-    SAYS("00:01:27", slurm_add_clock(&t, S(87)));
-    SAYS("1-00:00:05", slurm_add_clock(&t, S(86405)));
-    SAYS("2026-12-24T02:24:41", slurm_add_moment(&t, S(1798079081LL), "Unknown"));
-    SAYS("Unknown", slurm_add_moment(&t, 0, "Unknown"));
+    SAYS("0:02", slurm_add_squeue_duration(&t, S(2)));
+    SAYS("10:00", slurm_add_squeue_duration(&t, S(600)));
+    SAYS("1:00:00", slurm_add_squeue_duration(&t, S(3600)));
+    SAYS("1-00:00:00", slurm_add_squeue_duration(&t, S(86400)));
+    SAYS("00:01:27", slurm_add_sacct_duration(&t, S(87)));
+    SAYS("1-00:00:05", slurm_add_sacct_duration(&t, S(86405)));
+    SAYS("2026-12-24T02:24:41", slurm_add_timestamp(&t, S(1798079081LL), "Unknown"));
+    SAYS("Unknown", slurm_add_timestamp(&t, 0, "Unknown"));
     SAYS("500M", slurm_add_size(&t, 500u << 20));
     SAYS("2G", slurm_add_size(&t, 2ull << 30));
     SAYS("0", slurm_add_size(&t, 0));
@@ -113,11 +113,11 @@ static void accounting_knows_no_completing(void **state)
     (void)state;
     struct reason why = { .count = 1, .clauses[0].code = REASON_CANCELLED };
     struct job_view v = { .state = JOB_ENDING, .why = &why };
-    assert_int_equal(slurm_accounted(&v), JOB_CANCELLED);
+    assert_int_equal(slurm_sacct_state(&v), JOB_CANCELLED);
     why.count = 0;
-    assert_int_equal(slurm_accounted(&v), JOB_RUNNING);
+    assert_int_equal(slurm_sacct_state(&v), JOB_RUNNING);
     v.state = JOB_OOM;
-    assert_int_equal(slurm_accounted(&v), JOB_OOM);
+    assert_int_equal(slurm_sacct_state(&v), JOB_OOM);
 }
 
 static void tres_are_cpus_memory_and_gpus(void **state)
@@ -128,7 +128,7 @@ static void tres_are_cpus_memory_and_gpus(void **state)
                           .request = { .kind = REQUEST_SLICES, .count = 2, .profile = "1g.10gb" } };
     SAYS("cpu=4,mem=2G,node=1,billing=4,gres/gpu=2", slurm_add_tres(&t, &v));
     SAYS("gpu:1g.10gb:2", slurm_add_request(&t, &v.request));
-    v.request = (struct request){ .kind = REQUEST_CARDS, .count = 1, .card = "h100" };
+    v.request = (struct request){ .kind = REQUEST_GPUS, .count = 1, .gpu = "h100" };
     SAYS("gpu:h100:1", slurm_add_request(&t, &v.request));
     v.request = (struct request){ .kind = REQUEST_NOTHING };
     SAYS("", slurm_add_request(&t, &v.request));
@@ -154,11 +154,11 @@ static void moments_of_the_past(void **state)
         { "01:00", 1798074000 },
     };
     for (size_t i = 0; i < sizeof all / sizeof *all; i++) {
-        assert_int_equal(slurm_moment_parse(all[i].words, now, &at, NULL), 0);
+        assert_int_equal(slurm_timestamp_parse(all[i].words, now, &at, NULL), 0);
         assert_int_equal(at, S(all[i].s));
     }
-    assert_int_equal(slurm_moment_parse("soon", now, &at, NULL), -EINVAL);
-    assert_int_equal(slurm_moment_parse("now-1moon", now, &at, NULL), -EINVAL);
+    assert_int_equal(slurm_timestamp_parse("soon", now, &at, NULL), -EINVAL);
+    assert_int_equal(slurm_timestamp_parse("now-1moon", now, &at, NULL), -EINVAL);
 }
 
 int main(void)

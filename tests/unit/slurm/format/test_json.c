@@ -86,7 +86,7 @@ static void each_key_is_there_and_no_other(void **state)
     };
     struct slurm_node machine = { .host = "node1", .gres = TEXT_INIT, .gres_used = TEXT_INIT };
     auto_json json_t *job = slurm_json_job(&row);
-    auto_json json_t *accounted = slurm_json_accounted(&row, true);
+    auto_json json_t *accounted = slurm_json_sacct_job(&row, true);
     auto_json json_t *node = slurm_json_node(&machine);
     has_just(job, job_keys);
     has_just(accounted, accounted_keys);
@@ -102,20 +102,20 @@ static void how_a_job_ended(void **state)
                           .reason = "cancelled by ann",
                           .exit = { .kind = EXIT_SIGNAL, .value = 9 } };
     struct slurm_job row = { .v = &v, .host = "node1", .group = students };
-    auto_json json_t *killed = slurm_json_accounted(&row, true);
+    auto_json json_t *killed = slurm_json_sacct_job(&row, true);
     assert_string_equal(word_at(killed, "exit_code", "status"), "SIGNALED");
     assert_int_equal(json_array_size(json_object_get(killed, "steps")), 0); /* it never began */
     v.state = JOB_CANCELLED;
     v.exit = (struct job_exit){ .kind = EXIT_CODE, .value = 0 };
-    auto_json json_t *cancelled = slurm_json_accounted(&row, true);
+    auto_json json_t *cancelled = slurm_json_sacct_job(&row, true);
     assert_string_equal(word_at(cancelled, "exit_code", "status"), "SUCCESS");
     assert_string_equal(json_string_value(json_object_get(cancelled, "kill_request_user")), "ann");
     assert_string_equal(word_at(cancelled, "state", "current"), "CANCELLED");
     v.reason = "cancelled: it could no longer end by its deadline (22:00)";
-    auto_json json_t *late = slurm_json_accounted(&row, true);
+    auto_json json_t *late = slurm_json_sacct_job(&row, true);
     assert_true(json_is_null(json_object_get(late, "kill_request_user")));
     v.exit.kind = EXIT_OOM;
-    auto_json json_t *large = slurm_json_accounted(&row, true);
+    auto_json json_t *large = slurm_json_sacct_job(&row, true);
     auto_json json_t *listed = slurm_json_job(&row);
     assert_string_equal(word_at(large, "exit_code", "status"), "SIGNALED");
     assert_int_equal(json_integer_value(json_object_get(listed, "exit_code")), 125); /* as 0:125 */

@@ -17,7 +17,7 @@ static struct job_view running = { .id = 1,
                                    .state = JOB_RUNNING,
                                    .needs_cpu_milli = 4000,
                                    .limit_us = 600 * CLOCK_SECOND,
-                                   .request = { .kind = REQUEST_CARDS, .count = 1, .card = "h100" },
+                                   .request = { .kind = REQUEST_GPUS, .count = 1, .gpu = "h100" },
                                    .start_wall_us = 100 * CLOCK_SECOND };
 
 static const char *students(gid_t gid)
@@ -26,7 +26,7 @@ static const char *students(gid_t gid)
     return "students";
 }
 
-static char *row_of(struct slurm_form *f, const struct job_view *v, bool batch)
+static char *row_of(struct slurm_format *f, const struct job_view *v, bool batch)
 {
     struct text t = TEXT_INIT;
     struct slurm_job row = { .v = v,
@@ -34,23 +34,24 @@ static char *row_of(struct slurm_form *f, const struct job_view *v, bool batch)
                              .group = students,
                              .now_wall_us = 102 * CLOCK_SECOND,
                              .batch = batch };
-    slurm_form_row(f, &row, &t);
+    slurm_format_row(f, &row, &t);
     return text_take(&t);
 }
 
-static char *titles_of(const struct slurm_form *f)
+static char *titles_of(const struct slurm_format *f)
 {
     struct text t = TEXT_INIT;
-    slurm_form_titles(f, &t);
+    slurm_format_header(f, &t);
     return text_take(&t);
 }
 
 static void squeue_s_columns(void **state)
 {
     (void)state;
-    AUTO(slurm_form) struct slurm_form f = SLURM_FORM_INIT;
+    AUTO(slurm_format) struct slurm_format f = SLURM_FORMAT_INIT;
     AUTO(text) struct text unknown = TEXT_INIT;
-    slurm_form_letters("%.18i %.9P %.8j %.8u %.2t %.10M %.6D %R", slurm_queue_fields, &f, &unknown);
+    slurm_format_parse_letters("%.18i %.9P %.8j %.8u %.2t %.10M %.6D %R", slurm_squeue_fields, &f,
+                               &unknown);
     auto_free char *titles = titles_of(&f);
     auto_free char *row = row_of(&f, &running, false);
     assert_string_equal(titles,
@@ -64,9 +65,10 @@ static void squeue_s_columns(void **state)
 static void text_between_the_letters_stays(void **state)
 {
     (void)state;
-    AUTO(slurm_form) struct slurm_form f = SLURM_FORM_INIT;
+    AUTO(slurm_format) struct slurm_format f = SLURM_FORMAT_INIT;
     AUTO(text) struct text unknown = TEXT_INIT;
-    slurm_form_letters("\"%i\",%.3j|%8j|%% %l %C %b %+ end", slurm_queue_fields, &f, &unknown);
+    slurm_format_parse_letters("\"%i\",%.3j|%8j|%% %l %C %b %+ end", slurm_squeue_fields, &f,
+                               &unknown);
     auto_free char *row = row_of(&f, &running, false);
     assert_string_equal(row, "\"1\",tra|train   |% 10:00 4 gres:gpu:h100:1  end\n");
     assert_string_equal(unknown.buf, "+");
@@ -75,9 +77,10 @@ static void text_between_the_letters_stays(void **state)
 static void names_have_twenty_places(void **state)
 {
     (void)state;
-    AUTO(slurm_form) struct slurm_form f = SLURM_FORM_INIT;
+    AUTO(slurm_format) struct slurm_format f = SLURM_FORMAT_INIT;
     AUTO(text) struct text unknown = TEXT_INIT;
-    slurm_form_names("JobArrayID:12,State:.8,reason,nosuch", ':', slurm_queue_fields, &f, &unknown);
+    slurm_format_parse_names("JobArrayID:12,State:.8,reason,nosuch", ':', slurm_squeue_fields, &f,
+                             &unknown);
     auto_free char *titles = titles_of(&f);
     auto_free char *row = row_of(&f, &running, false);
     assert_string_equal(titles, "JOBID          STATEREASON              \n");
@@ -88,13 +91,13 @@ static void names_have_twenty_places(void **state)
 static void sacct_s_table(void **state)
 {
     (void)state;
-    AUTO(slurm_form) struct slurm_form f = SLURM_FORM_INIT;
+    AUTO(slurm_format) struct slurm_format f = SLURM_FORMAT_INIT;
     AUTO(text) struct text unknown = TEXT_INIT;
     struct job_view stopped = running;
     stopped.state = JOB_CANCELLED;
     stopped.reason = "cancelled by ann";
-    slurm_form_names("JobID,JobName,Partition,Account,AllocCPUS,State,ExitCode", '%',
-                     slurm_account_fields, &f, &unknown);
+    slurm_format_parse_names("JobID,JobName,Partition,Account,AllocCPUS,State,ExitCode", '%',
+                             slurm_sacct_fields, &f, &unknown);
     f.accounting = true;
     auto_free char *titles = titles_of(&f);
     auto_free char *row = row_of(&f, &stopped, false);
@@ -111,14 +114,14 @@ static void sacct_s_table(void **state)
 static void sacct_s_values_for_programs(void **state)
 {
     (void)state;
-    AUTO(slurm_form) struct slurm_form f = SLURM_FORM_INIT;
+    AUTO(slurm_format) struct slurm_format f = SLURM_FORMAT_INIT;
     AUTO(text) struct text unknown = TEXT_INIT;
     struct job_view task = running;
     task.id = 13;
     task.array_id = 5;
     task.array_index = 1;
-    slurm_form_names("jobidraw,JobID,state%20,nodelist%-256", '%', slurm_account_fields, &f,
-                     &unknown);
+    slurm_format_parse_names("jobidraw,JobID,state%20,nodelist%-256", '%', slurm_sacct_fields, &f,
+                             &unknown);
     f.accounting = true;
     f.delimiter = "^|^";
     f.delimiter_ends = true;
@@ -131,11 +134,11 @@ static void sacct_s_values_for_programs(void **state)
 static void a_character_is_never_cut(void **state)
 {
     (void)state;
-    AUTO(slurm_form) struct slurm_form f = SLURM_FORM_INIT;
+    AUTO(slurm_format) struct slurm_format f = SLURM_FORMAT_INIT;
     AUTO(text) struct text unknown = TEXT_INIT;
     struct job_view v = running;
     v.name = "größer";
-    slurm_form_letters("%.4j|%.8j", slurm_queue_fields, &f, &unknown);
+    slurm_format_parse_letters("%.4j|%.8j", slurm_squeue_fields, &f, &unknown);
     auto_free char *row = row_of(&f, &v, false);
     assert_string_equal(row, "größ|  größer\n");
 }
@@ -143,7 +146,7 @@ static void a_character_is_never_cut(void **state)
 static void sinfo_s_node(void **state)
 {
     (void)state;
-    AUTO(slurm_form) struct slurm_form f = SLURM_FORM_INIT;
+    AUTO(slurm_format) struct slurm_format f = SLURM_FORMAT_INIT;
     AUTO(text) struct text unknown = TEXT_INIT;
     AUTO(text) struct text t = TEXT_INIT;
     struct slurm_node n = { .host = "node1",
@@ -153,9 +156,9 @@ static void sinfo_s_node(void **state)
                             .gpus_used = 1,
                             .gres = TEXT_INIT,
                             .gres_used = TEXT_INIT };
-    slurm_form_letters("%9P %.5a %.10l %.6D %.6t %N %C", slurm_node_fields, &f, &unknown);
-    slurm_form_titles(&f, &t);
-    slurm_form_row(&f, &n, &t);
+    slurm_format_parse_letters("%9P %.5a %.10l %.6D %.6t %N %C", slurm_sinfo_fields, &f, &unknown);
+    slurm_format_header(&f, &t);
+    slurm_format_row(&f, &n, &t);
     assert_string_equal(t.buf, "PARTITION AVAIL  TIMELIMIT  NODES  STATE NODELIST CPUS(A/I/O/T)\n"
                                "queue*       up   infinite      1    mix node1 7/57/0/64\n");
     n.gpus_used = 2;
@@ -168,14 +171,14 @@ static void sinfo_s_node(void **state)
 static void every_field_of_slurm_has_its_column(void **state)
 {
     (void)state;
-    AUTO(slurm_form) struct slurm_form queue = SLURM_FORM_INIT;
-    AUTO(slurm_form) struct slurm_form accounts = SLURM_FORM_INIT;
-    AUTO(slurm_form) struct slurm_form all = SLURM_FORM_INIT;
+    AUTO(slurm_format) struct slurm_format queue = SLURM_FORMAT_INIT;
+    AUTO(slurm_format) struct slurm_format accounts = SLURM_FORMAT_INIT;
+    AUTO(slurm_format) struct slurm_format all = SLURM_FORMAT_INIT;
     AUTO(text) struct text unknown = TEXT_INIT;
-    slurm_form_letters("%i|%W|%X|%g|%A", slurm_queue_fields, &queue, &unknown);
-    slurm_form_names("jobid,MaxVMSize,AveCPU,group", '%', slurm_account_fields, &accounts,
-                     &unknown);
-    slurm_form_names("ALL", '%', slurm_account_fields, &all, &unknown);
+    slurm_format_parse_letters("%i|%W|%X|%g|%A", slurm_squeue_fields, &queue, &unknown);
+    slurm_format_parse_names("jobid,MaxVMSize,AveCPU,group", '%', slurm_sacct_fields, &accounts,
+                             &unknown);
+    slurm_format_parse_names("ALL", '%', slurm_sacct_fields, &all, &unknown);
     accounts.delimiter = "|";
     auto_free char *one = row_of(&queue, &running, false);
     auto_free char *other = row_of(&accounts, &running, true);

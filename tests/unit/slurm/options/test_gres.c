@@ -11,17 +11,17 @@
 #include "slurm/options/gres.h"
 
 /* "2 1g.10gb of a100 + lscratch:20", "2 cards", "no GPU", or why not. */
-static char *reads(const char *words, enum gres_form form)
+static char *reads(const char *words, enum gres_syntax form)
 {
-    struct gres_ask a = { .line = 2, .option = "gres" };
+    struct gres_request a = { .line = 2, .option = "gres" };
     AUTO(text) struct text others = TEXT_INIT;
     struct err e = ERR_INIT;
     struct text t = TEXT_INIT;
-    if (gres_read(words, form, &a, &others, &e) < 0)
+    if (gres_parse(words, form, &a, &others, &e) < 0)
         return text_dup(e.text);
     if (a.count)
         text_addf(&t, "%u %s%s%s", a.count, a.profile[0] ? a.profile : "cards",
-                  a.card[0] ? " of " : "", a.card);
+                  a.gpu[0] ? " of " : "", a.gpu);
     else
         text_addf(&t, "no GPU");
     if (others.len)

@@ -25,7 +25,7 @@ static char *read_line(const char *line, char **ret_told)
     auto_free char *note = NULL;
     struct err e = ERR_INIT;
     if (script_parse_sbatch("s.sh", text, strlen(text), &found, &e) < 0 ||
-        sbatch_words("s.sh", &found, false, &words, &note, &e) < 0)
+        sbatch_translate("s.sh", &found, false, &words, &note, &e) < 0)
         return text_dup(e.text);
     struct text t = TEXT_INIT;
     for (size_t i = 0; i < words.count; i++) {
@@ -108,7 +108,7 @@ static void the_command_line_counts_before_the_script(void **state)
     AUTO(script_options) struct script_options ours_now = SCRIPT_OPTIONS_INIT;
     AUTO(text) struct text t = TEXT_INIT;
     auto_free char *note = NULL;
-    assert_int_equal(sbatch_words("s.sh", &found, false, &ours_now, &note, NULL), 0);
+    assert_int_equal(sbatch_translate("s.sh", &found, false, &ours_now, &note, NULL), 0);
     for (size_t i = 0; i < ours_now.count; i++)
         text_addf(&t, "%s ", ours_now.argv[i]);
     assert_string_equal(t.buf,
@@ -118,16 +118,16 @@ static void the_command_line_counts_before_the_script(void **state)
 static void an_option_has_one_word_or_two(void **state)
 {
     (void)state;
-    assert_int_equal(sbatch_length((char *[]){ "--mem", "4G", NULL }), 2);
-    assert_int_equal(sbatch_length((char *[]){ "--mem=4G", NULL }), 1);
-    assert_int_equal(sbatch_length((char *[]){ "-c4", NULL }), 1);
-    assert_int_equal(sbatch_length((char *[]){ "--exclusive", "x", NULL }), 1);
-    assert_int_equal(sbatch_length((char *[]){ "--nosuch", "x", NULL }), 0);
-    assert_int_equal(sbatch_length((char *[]){ "train.sh", NULL }), 0);
-    assert_string_equal(sbatch_flag("--test"), "test-only"); /* or it would be submitted */
-    assert_string_equal(sbatch_flag("-W"), "wait");
-    assert_null(sbatch_flag("--time"));
-    assert_null(sbatch_flag(""));
+    assert_int_equal(sbatch_option_arg_count((char *[]){ "--mem", "4G", NULL }), 2);
+    assert_int_equal(sbatch_option_arg_count((char *[]){ "--mem=4G", NULL }), 1);
+    assert_int_equal(sbatch_option_arg_count((char *[]){ "-c4", NULL }), 1);
+    assert_int_equal(sbatch_option_arg_count((char *[]){ "--exclusive", "x", NULL }), 1);
+    assert_int_equal(sbatch_option_arg_count((char *[]){ "--nosuch", "x", NULL }), 0);
+    assert_int_equal(sbatch_option_arg_count((char *[]){ "train.sh", NULL }), 0);
+    assert_string_equal(sbatch_submit_flag("--test"), "test-only"); /* or it would be submitted */
+    assert_string_equal(sbatch_submit_flag("-W"), "wait");
+    assert_null(sbatch_submit_flag("--time"));
+    assert_null(sbatch_submit_flag(""));
 }
 
 static void counterparts_are_understood(void **state)
@@ -162,7 +162,7 @@ static void counterparts_are_understood(void **state)
     becomes("-n 4 --ntasks-per-node=4 -e x", "--error=x --srun=4");
 }
 
-static void gpus_are_cards_or_slices(void **state)
+static void gpus_are_gpus_or_slices(void **state)
 {
     (void)state;
     becomes("--gres=gpu:2", "--gpus=2");
@@ -297,12 +297,12 @@ static void what_means_nothing_here_is_named(void **state)
 static void an_option_of_sbatch_leads_to_ours(void **state)
 {
     (void)state;
-    assert_string_equal(sbatch_nearest("--cpus-per-task=4"), "cpus");
-    assert_string_equal(sbatch_nearest("-c"), "cpus");
-    assert_string_equal(sbatch_nearest("--gres"), "gpus");
-    assert_null(sbatch_nearest("--partition=a"));
-    assert_null(sbatch_nearest("--frobnicate"));
-    assert_null(sbatch_nearest("-"));
+    assert_string_equal(sbatch_suggest_divvy_option("--cpus-per-task=4"), "cpus");
+    assert_string_equal(sbatch_suggest_divvy_option("-c"), "cpus");
+    assert_string_equal(sbatch_suggest_divvy_option("--gres"), "gpus");
+    assert_null(sbatch_suggest_divvy_option("--partition=a"));
+    assert_null(sbatch_suggest_divvy_option("--frobnicate"));
+    assert_null(sbatch_suggest_divvy_option("-"));
 }
 
 int main(void)
@@ -312,7 +312,7 @@ int main(void)
         cmocka_unit_test(what_sbatch_does_not_know_is_told_with_what_was_meant),
         cmocka_unit_test(the_command_line_counts_before_the_script),
         cmocka_unit_test(an_option_has_one_word_or_two),
-        cmocka_unit_test(gpus_are_cards_or_slices),
+        cmocka_unit_test(gpus_are_gpus_or_slices),
         cmocka_unit_test(no_gpu_is_left_out),
         cmocka_unit_test(gpus_for_each_task_and_for_all_agree),
         cmocka_unit_test(gpus_of_sockets_are_counted),

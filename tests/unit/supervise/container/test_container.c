@@ -200,7 +200,7 @@ static char *run_line(struct world *w)
 {
     char **words = NULL;
     struct err e = ERR_INIT;
-    assert_int_equal(container_run_words(&w->spec, 0, &w->host, &words, &e), 0);
+    assert_int_equal(container_run_argv(&w->spec, 0, &w->host, &words, &e), 0);
     return line_of(words);
 }
 
@@ -274,7 +274,7 @@ static void a_script_takes_the_place_of_the_command(void **state)
     has(line, " debian:12 /proc/self/fd/3 train.py");
 }
 
-static void a_task_without_a_card_gets_nothing_of_the_drivers(void **state)
+static void a_task_without_a_gpu_gets_nothing_of_the_drivers(void **state)
 {
     struct world *w = *state;
     free(w->spec.tasks[0].devices[0].path);
@@ -296,18 +296,18 @@ static void apptainer_gets_the_same(void **state)
     auto_free char *line = run_line(w);
     assert_string_equal(line, "/usr/bin/apptainer exec --cleanenv --userns --nv "
                               "--bind=/home/a --pwd=/home/a debian:12 python3 train.py");
-    assert_null(container_clear_words(&w->spec, 0, &w->host));
-    assert_null(container_inside_words(&w->spec, 0, &w->host));
+    assert_null(container_remove_argv(&w->spec, 0, &w->host));
+    assert_null(container_exec_argv(&w->spec, 0, &w->host));
 }
 
-static void a_colon_in_the_folder_is_refused(void **state)
+static void a_colon_in_the_dir_is_refused(void **state)
 {
     struct world *w = *state;
     char **words = NULL;
     struct err e = ERR_INIT;
     free((char *)w->spec.job.cwd);
     w->spec.job.cwd = text_dup("/home/a:b");
-    assert_int_equal(container_run_words(&w->spec, 0, &w->host, &words, &e), -EINVAL);
+    assert_int_equal(container_run_argv(&w->spec, 0, &w->host, &words, &e), -EINVAL);
     assert_null(words);
     has(e.text, "/home/a:b has a colon");
 }
@@ -315,8 +315,8 @@ static void a_colon_in_the_folder_is_refused(void **state)
 static void it_is_entered_and_cleared_by_its_name(void **state)
 {
     struct world *w = *state;
-    auto_free char *clear = line_of(container_clear_words(&w->spec, 0, &w->host));
-    auto_free char *inside = line_of(container_inside_words(&w->spec, 0, &w->host));
+    auto_free char *clear = line_of(container_remove_argv(&w->spec, 0, &w->host));
+    auto_free char *inside = line_of(container_exec_argv(&w->spec, 0, &w->host));
     assert_string_equal(clear, "/usr/bin/podman --remote=false --cgroup-manager=cgroupfs rm "
                                "--force --ignore divvy-41.2-0");
     assert_string_equal(inside, "/usr/bin/podman --remote=false --cgroup-manager=cgroupfs exec "
@@ -359,9 +359,9 @@ int main(void)
         WITH_WORLD(other_hosts_take_other_words),
         WITH_WORLD(what_the_user_says_stands),
         WITH_WORLD(a_script_takes_the_place_of_the_command),
-        WITH_WORLD(a_task_without_a_card_gets_nothing_of_the_drivers),
+        WITH_WORLD(a_task_without_a_gpu_gets_nothing_of_the_drivers),
         WITH_WORLD(apptainer_gets_the_same),
-        WITH_WORLD(a_colon_in_the_folder_is_refused),
+        WITH_WORLD(a_colon_in_the_dir_is_refused),
         WITH_WORLD(it_is_entered_and_cleared_by_its_name),
         WITH_WORLD(nothing_in_the_environment_leads_elsewhere),
     };

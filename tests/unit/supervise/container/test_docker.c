@@ -68,7 +68,7 @@ static char *run_words(const struct world *w)
 {
     struct text t = TEXT_INIT;
     char **words = NULL;
-    assert_int_equal(docker_run_words(&w->spec, 0, &w->host, "/usr/bin/docker", &words, NULL), 0);
+    assert_int_equal(docker_run_argv(&w->spec, 0, &w->host, "/usr/bin/docker", &words, NULL), 0);
     for (char **word = words; *word; word++)
         text_addf(&t, "%s ", *word);
     strv_free(words);
@@ -175,13 +175,13 @@ static void what_cannot_hold_a_container_is_refused(void **state)
     static const char fine[] = "WARNING: x\n{\"ServerVersion\":\"28.2\",\"CgroupDriver\":"
                                "\"cgroupfs\",\"InitCommit\":{\"ID\":\"de40\"},"
                                "\"CDISpecDirs\":[\"/etc/cdi\",\"/var/run/cdi\"]}\n";
-    assert_int_equal(docker_judge(&w->spec, systemd, &ret, &e), -ENOTSUP);
+    assert_int_equal(docker_parse_info(&w->spec, systemd, &ret, &e), -ENOTSUP);
     assert_has(e.text, "native.cgroupdriver=cgroupfs");
-    assert_int_equal(docker_judge(&w->spec, rootless, &ret, &e), -ENOTSUP);
-    assert_int_equal(docker_judge(&w->spec, silent, &ret, &e), -EIO);
+    assert_int_equal(docker_parse_info(&w->spec, rootless, &ret, &e), -ENOTSUP);
+    assert_int_equal(docker_parse_info(&w->spec, silent, &ret, &e), -EIO);
     assert_has(e.text, "/run/docker.sock: Cannot connect");
-    assert_int_equal(docker_judge(&w->spec, "no words", &ret, &e), -EIO);
-    assert_int_equal(docker_judge(&w->spec, fine, &ret, &e), 0);
+    assert_int_equal(docker_parse_info(&w->spec, "no words", &ret, &e), -EIO);
+    assert_int_equal(docker_parse_info(&w->spec, fine, &ret, &e), 0);
     assert_true(ret.init);
     assert_false(ret.cdi); /* divvyd keeps none */
     static const struct {
@@ -195,11 +195,11 @@ static void what_cannot_hold_a_container_is_refused(void **state)
     for (size_t i = 0; i < sizeof inits / sizeof *inits; i++) {
         auto_free char *info = text_fmt(
             "{\"ServerVersion\":\"28.2\",\"CgroupDriver\":\"cgroupfs\",%s}", inits[i].said);
-        assert_int_equal(docker_judge(&w->spec, info, &ret, &e), 0);
+        assert_int_equal(docker_parse_info(&w->spec, info, &ret, &e), 0);
         assert_int_equal(ret.init, inits[i].init);
     }
     w->spec.docker.cdi = text_dup("/var/run/cdi");
-    assert_int_equal(docker_judge(&w->spec, fine, &ret, &e), 0);
+    assert_int_equal(docker_parse_info(&w->spec, fine, &ret, &e), 0);
     assert_true(ret.cdi);
 }
 
@@ -209,24 +209,24 @@ static void what_cannot_hold_a_container_is_refused(void **state)
 static void only_what_root_alone_can_exchange_is_mounted(void **state)
 {
     (void)state; /* none is needed */
-    char folder[] = "/tmp/divvy-docker-XXXXXX";
-    assert_non_null(mkdtemp(folder));
-    auto_free char *below = text_fmt("%s/a", folder);
-    auto_free char *link = text_fmt("%s/l", folder);
-    auto_free char *comma = text_fmt("%s/x,readonly=0", folder);
+    char dir[] = "/tmp/divvy-docker-XXXXXX";
+    assert_non_null(mkdtemp(dir));
+    auto_free char *below = text_fmt("%s/a", dir);
+    auto_free char *link = text_fmt("%s/l", dir);
+    auto_free char *comma = text_fmt("%s/x,readonly=0", dir);
     char *source = NULL;
     assert_int_equal(mkdir(below, 0755), 0);
     assert_int_equal(mkdir(comma, 0755), 0);
     assert_int_equal(symlink("/usr/bin", link), 0);
-    assert_int_equal(docker_source(below, &source, NULL), 0);
+    assert_int_equal(docker_safe_mount_source(below, &source, NULL), 0);
     assert_string_equal(source, "/tmp"); /* everybody writes there */
     free(take_ptr(source));
-    assert_int_equal(docker_source(link, &source, NULL), 0);
+    assert_int_equal(docker_safe_mount_source(link, &source, NULL), 0);
     assert_string_equal(source, "/usr/bin");
     free(take_ptr(source));
-    assert_int_equal(docker_source(comma, &source, NULL), -EINVAL);
-    assert_int_equal(docker_source("/tmp/not/there", &source, NULL), -EACCES);
-    assert_int_equal(file_remove_tree(AT_FDCWD, folder, NULL), 0);
+    assert_int_equal(docker_safe_mount_source(comma, &source, NULL), -EINVAL);
+    assert_int_equal(docker_safe_mount_source("/tmp/not/there", &source, NULL), -EACCES);
+    assert_int_equal(file_remove_tree(AT_FDCWD, dir, NULL), 0);
 }
 
 static void where_the_user_may_not_go_nothing_is_mounted(void **state)

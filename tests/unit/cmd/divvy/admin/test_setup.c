@@ -18,7 +18,7 @@ static void read_back(char *const *groups, struct divvyd_config *ret)
         fail_msg("%s", e.text);
 }
 
-static void first_file_touches_no_card(void **state)
+static void first_file_touches_no_gpu(void **state)
 {
     struct divvyd_config c;
     (void)state;
@@ -58,8 +58,8 @@ static void a_shared_server_has_limits_and_a_trial_has_none(void **state)
     assert_int_equal(c.long_jobs.per_user_ppm, PPM / 2);
     assert_int_equal(c.long_jobs.over_us, 4 * CLOCK_HOUR);
     assert_int_equal(c.idle.then, IDLE_WARN);
-    doubts_add(&c, 0, &c.remarks);
-    assert_int_equal(c.remarks.count, 0);
+    config_lint(&c, 0, &c.config_warnings);
+    assert_int_equal(c.config_warnings.count, 0);
     divvyd_config_done(&c);
     auto_free char *text = setup_config_text(NULL, false);
     assert_int_equal(divvyd_config_parse("divvy.yaml", text, strlen(text), &c, NULL), 0);
@@ -94,7 +94,7 @@ static void what_is_commented_out_is_right(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(first_file_touches_no_card),
+        cmocka_unit_test(first_file_touches_no_gpu),
         cmocka_unit_test(each_group_is_an_account),
         cmocka_unit_test(a_shared_server_has_limits_and_a_trial_has_none),
         cmocka_unit_test(what_is_commented_out_is_right),

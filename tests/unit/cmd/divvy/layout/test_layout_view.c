@@ -17,7 +17,7 @@ static void expect(const char *kept, const char *wanted)
     assert_string_equal(t.buf, wanted);
 }
 
-static void a_card_without_its_layout_is_told_with_the_reason(void **state)
+static void a_gpu_without_its_layout_is_told_with_the_reason(void **state)
 {
     (void)state;
     expect("[{\"gpu\": 0, \"restoring\": true}]", "gpu0 does not have its layout back yet\n");
@@ -27,7 +27,7 @@ static void a_card_without_its_layout_is_told_with_the_reason(void **state)
            "gpu1 does not have its layout back: it has no MIG\n");
 }
 
-static void a_card_that_has_it_needs_no_word(void **state)
+static void a_gpu_that_has_it_needs_no_word(void **state)
 {
     (void)state;
     expect("[{\"gpu\": 0}]", "");
@@ -36,8 +36,8 @@ static void a_card_that_has_it_needs_no_word(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_card_without_its_layout_is_told_with_the_reason),
-        cmocka_unit_test(a_card_that_has_it_needs_no_word),
+        cmocka_unit_test(a_gpu_without_its_layout_is_told_with_the_reason),
+        cmocka_unit_test(a_gpu_that_has_it_needs_no_word),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

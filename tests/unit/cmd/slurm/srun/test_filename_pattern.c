@@ -9,18 +9,18 @@
 #include "base/cleanup.h"
 #include "cmd/slurm/srun/filename_pattern.h"
 
-static const struct srun_names names = { .job = 43,
-                                         .array = 41,
-                                         .index = 2,
-                                         .step = 5,
-                                         .process = 7,
-                                         .host = "node1",
-                                         .user = "ann",
-                                         .name = "sweep" };
+static const struct srun_pattern_values names = { .job = 43,
+                                                  .array = 41,
+                                                  .index = 2,
+                                                  .step = 5,
+                                                  .process = 7,
+                                                  .host = "node1",
+                                                  .user = "ann",
+                                                  .name = "sweep" };
 
 static void check(const char *words, const char *path)
 {
-    auto_free char *got = srun_file_name(words, &names);
+    auto_free char *got = srun_expand_pattern(words, &names);
     assert_string_equal(got, path);
 }
 
@@ -51,14 +51,14 @@ static void other_signs_stay(void **state)
 static void some_words_are_no_names(void **state)
 {
     (void)state;
-    assert_null(srun_file_of(NULL, 0));
-    assert_null(srun_file_of("all", 1));
-    assert_string_equal(srun_file_of("none", 1), "/dev/null");
-    assert_string_equal(srun_file_of("1", 0), "/dev/null");
-    assert_null(srun_file_of("1", 1));
-    assert_string_equal(srun_file_of("1.log", 1), "1.log");
-    assert_true(srun_names_step("a-%2s"));
-    assert_false(srun_names_step("a-%%s-%j"));
+    assert_null(srun_pattern_for_task(NULL, 0));
+    assert_null(srun_pattern_for_task("all", 1));
+    assert_string_equal(srun_pattern_for_task("none", 1), "/dev/null");
+    assert_string_equal(srun_pattern_for_task("1", 0), "/dev/null");
+    assert_null(srun_pattern_for_task("1", 1));
+    assert_string_equal(srun_pattern_for_task("1.log", 1), "1.log");
+    assert_true(srun_pattern_has_step("a-%2s"));
+    assert_false(srun_pattern_has_step("a-%%s-%j"));
 }
 
 int main(void)

@@ -12,13 +12,13 @@
 
 #define FOUR "GPU-a,GPU-b,GPU-c,GPU-d"
 
-static void sees(const struct srun_gpus *g, uint32_t process, uint32_t count, const char *cards)
+static void sees(const struct srun_gpus *g, uint32_t process, uint32_t count, const char *gpus)
 {
-    struct attach_cards c;
+    struct attach_gpus c;
     struct err e = ERR_INIT;
-    int r = srun_share(g, process, count, 4, &c, &e);
-    auto_free char *found = r == 0 && c.all ? srun_cards(FOUR, &c) : NULL;
-    assert_string_equal(r < 0 ? e.text : found ? found : "all", cards);
+    int r = srun_bind_gpus(g, process, count, 4, &c, &e);
+    auto_free char *found = r == 0 && c.all ? srun_visible_devices(FOUR, &c) : NULL;
+    assert_string_equal(r < 0 ? e.text : found ? found : "all", gpus);
 }
 
 static void each_process_has_its_own(void **state)
@@ -69,15 +69,15 @@ static void lists_have_other_things_too(void **state)
 {
     (void)state;
     uint32_t n = 9;
-    assert_true(srun_read_gpus("tmpdisk:10,gpu:a100:2", &n) && n == 2);
-    assert_true(srun_read_gpus("gres/gpu=3", &n) && n == 3);
-    assert_true(srun_read_gpus("gpu", &n) && n == 1);
-    assert_true(srun_read_gpus("gpu:0", &n) && n == 0);
+    assert_true(srun_parse_gpu_count("tmpdisk:10,gpu:a100:2", &n) && n == 2);
+    assert_true(srun_parse_gpu_count("gres/gpu=3", &n) && n == 3);
+    assert_true(srun_parse_gpu_count("gpu", &n) && n == 1);
+    assert_true(srun_parse_gpu_count("gpu:0", &n) && n == 0);
     n = 9;
-    assert_true(srun_read_gpus("none", &n) && n == 0);
-    assert_false(srun_read_gpus("tmpdisk:10", &n));
-    assert_int_equal(srun_count_cards(FOUR), 4);
-    assert_int_equal(srun_count_cards("") + srun_count_cards(NULL), 0);
+    assert_true(srun_parse_gpu_count("none", &n) && n == 0);
+    assert_false(srun_parse_gpu_count("tmpdisk:10", &n));
+    assert_int_equal(srun_count_gpus(FOUR), 4);
+    assert_int_equal(srun_count_gpus("") + srun_count_gpus(NULL), 0);
 }
 
 int main(void)

@@ -15,12 +15,12 @@
         "srun", __VA_ARGS__, NULL                                                                  \
     }
 #define COUNT(...) (int)(sizeof(ARGS(__VA_ARGS__)) / sizeof(char *)) - 1
-#define PARSE(w, ...) words_parse(COUNT(__VA_ARGS__), ARGS(__VA_ARGS__), w, NULL)
+#define PARSE(w, ...) srun_options_parse(COUNT(__VA_ARGS__), ARGS(__VA_ARGS__), w, NULL)
 
 static void the_command_begins_at_the_first_word(void **state)
 {
     (void)state;
-    AUTO(words) struct words w;
+    AUTO(srun_options) struct srun_options w;
     assert_int_equal(PARSE(&w, "-n2", "--overlap", "-o", "log", "./train", "-n", "9"), 0);
     assert_int_equal(w.tasks, 2);
     assert_true(w.overlap);
@@ -33,7 +33,7 @@ static void the_command_begins_at_the_first_word(void **state)
 static void what_means_nothing_here_is_named_once_a_word(void **state)
 {
     (void)state;
-    AUTO(words) struct words w;
+    AUTO(srun_options) struct srun_options w;
     assert_int_equal(PARSE(&w, "--mpi=pmix", "-c", "4", "-l", "--exclusive", "-N1", "true"), 0);
     assert_string_equal(w.left_out.buf, "--mpi, --cpus-per-task");
     assert_true(w.label);
@@ -43,7 +43,7 @@ static void what_means_nothing_here_is_named_once_a_word(void **state)
 static void gpus_of_a_step_are_said_in_many_ways(void **state)
 {
     (void)state;
-    AUTO(words) struct words w, each;
+    AUTO(srun_options) struct srun_options w, each;
     assert_int_equal(PARSE(&w, "--gres=gpu:a100:2", "--gpu-bind=single:1", "--export=NONE", "true"),
                      0);
     assert_true(w.gpus.said && w.gpus.step == 2 && !w.gpus.per_task);
@@ -59,9 +59,9 @@ static void gpus_of_a_step_are_said_in_many_ways(void **state)
 
 static void refused(int argc, char **argv, const char *said)
 {
-    AUTO(words) struct words w;
+    AUTO(srun_options) struct srun_options w;
     struct err e = ERR_INIT;
-    assert_int_equal(words_parse(argc, argv, &w, &e), -22);
+    assert_int_equal(srun_options_parse(argc, argv, &w, &e), -22);
     if (!strstr(e.text, said))
         fail_msg("'%s' has no '%s'", e.text, said);
 }
@@ -83,7 +83,7 @@ static void what_cannot_be_is_refused_in_words(void **state)
 static void the_version_needs_no_command(void **state)
 {
     (void)state;
-    AUTO(words) struct words w;
+    AUTO(srun_options) struct srun_options w;
     assert_int_equal(PARSE(&w, "-V"), 0);
     assert_true(w.version);
 }

@@ -29,7 +29,7 @@ static void begin(struct scene *s, uint32_t number, uint32_t count)
 static void writes(struct scene *s, const char *words)
 {
     assert_int_equal(write(s->into, words, strlen(words)), strlen(words));
-    label_take(&s->label);
+    label_forward(&s->label);
 }
 
 static void shows(struct scene *s, const char *words)
@@ -84,13 +84,13 @@ static void a_look_takes_so_much_and_no_more(void **state)
 {
     (void)state;
     struct scene s;
-    static char lines[3 * LABEL_TAKE_MAX];
+    static char lines[3 * LABEL_FORWARD_MAX];
     begin(&s, 0, 1);
     assert_true(fcntl(s.into, F_SETPIPE_SZ, sizeof lines) >= (int)sizeof lines);
     memset(lines, '\n', sizeof lines);
     assert_int_equal(write(s.into, lines, sizeof lines), sizeof lines);
-    label_take(&s.label);
-    assert_int_equal(left_in_pipe(&s), 2 * LABEL_TAKE_MAX);
+    label_forward(&s.label);
+    assert_int_equal(left_in_pipe(&s), 2 * LABEL_FORWARD_MAX);
     end(&s); /* and this takes the rest */
     assert_int_equal(lseek(fileno(s.out), 0, SEEK_END), (off_t)(4 * sizeof lines));
     (void)fclose(s.out);

@@ -12,7 +12,7 @@
 #include "base/parse/json_fields.h"
 
 /* Two cards as an H100 is; the second has slices. The third belongs to the queue. */
-#define BOARD                                                                                      \
+#define GPU_MODEL                                                                                  \
     "\"mig_capable\":true,\"mem_total_bytes\":85520809984,\"board\":{\"name\":\"NVIDIA H100 80GB " \
     "HBM3\",\"cc_major\":9,\"cc_minor\":0,\"profiles\":["                                          \
     "{\"name\":\"1g.10gb+me\",\"slices\":1,\"mem_bytes\":10468982784,\"sms\":16,"                  \
@@ -21,13 +21,14 @@
     "\"copy_engines\":3,\"decoders\":3,\"encoders\":0,\"jpegs\":3,\"ofas\":0}]}"
 #define SLICE(profile, ci)                                                                         \
     "{\"profile\":\"" profile "\",\"full\":true,\"ci_slices\":" #ci ",\"uuid\":\"MIG-" profile "\"}"
-#define WHOLE "{\"pool\":\"kubernetes\",\"mig_now\":false,\"slices\":[]," BOARD "}"
+#define WHOLE "{\"pool\":\"kubernetes\",\"mig_now\":false,\"slices\":[]," GPU_MODEL "}"
 #define CUT                                                                                        \
     "{\"pool\":\"kubernetes\",\"mig_now\":true,\"slices\":[" SLICE("1g.10gb+me", 1) "," SLICE(     \
-        "3g.40gb", 3) ",{\"profile\":\"1c.3g.40gb\",\"full\":false,\"ci_slices\":1}]," BOARD "}"
-#define OTHER "{\"pool\":\"queue\",\"mig_now\":false,\"slices\":[]," BOARD "}"
-#define SERVER(cards)                                                                              \
-    "{\"driver_version\":\"550.54.15\",\"cuda_version\":\"12.4\",\"cards\":[" cards "]}"
+        "3g.40gb", 3) ",{\"profile\":\"1c.3g.40gb\",\"full\":false,\"ci_slices\":1}]," GPU_MODEL   \
+                      "}"
+#define OTHER "{\"pool\":\"queue\",\"mig_now\":false,\"slices\":[]," GPU_MODEL "}"
+#define SERVER(gpus)                                                                               \
+    "{\"driver_version\":\"550.54.15\",\"cuda_version\":\"12.4\",\"cards\":[" gpus "]}"
 
 static void assert_labels(json_t *take, const char *expected)
 {
@@ -185,7 +186,7 @@ static void assert_patch(const char *labels, const char *notes, const char *want
 #define NOTED(text) "\"gpu.divvy/feature-labels\":\"" text "\""
 #define NFD(text) "\"nfd.node.kubernetes.io/feature-labels\":\"cpu-model.id," text "\""
 
-static void test_labels_follow_the_cards(void **state)
+static void test_labels_follow_the_gpus(void **state)
 {
     (void)state;
     assert_patch("\"color\":\"red\"", "", COUNT("2") "," FAMILY,
@@ -233,7 +234,7 @@ int main(void)
         cmocka_unit_test(test_single_describes_what_a_gpu_is_there),
         cmocka_unit_test(test_what_is_not_known_has_no_label),
         cmocka_unit_test(test_each_generation_has_its_name),
-        cmocka_unit_test(test_labels_follow_the_cards),
+        cmocka_unit_test(test_labels_follow_the_gpus),
         cmocka_unit_test(test_labels_of_others_stay),
         cmocka_unit_test(test_gpu_feature_discovery_has_the_node_for_itself),
     };

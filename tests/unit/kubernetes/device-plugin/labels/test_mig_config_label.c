@@ -25,16 +25,16 @@
 
 static struct {
     struct loop loop;
-    apiserver_news_fn *news;
+    apiserver_event_fn *news;
     void *listener;
     struct timer answers; /* what was written is kept */
-    apiserver_told_fn *told;
+    apiserver_response_fn *told;
     void *writer;
     char state[32];
 } api;
 
-struct apiserver_watch *apiserver_follow(struct apiserver *a, const char *path,
-                                         apiserver_news_fn *news, void *arg)
+struct apiserver_watch *apiserver_watch_start(struct apiserver *a, const char *path,
+                                              apiserver_event_fn *news, void *arg)
 {
     (void)a;
     (void)path;
@@ -43,12 +43,12 @@ struct apiserver_watch *apiserver_follow(struct apiserver *a, const char *path,
     return NULL;
 }
 
-void apiserver_unfollow(struct apiserver_watch *w)
+void apiserver_watch_stop(struct apiserver_watch *w)
 {
     (void)w;
 }
 
-void apiserver_drop(struct apiserver_call *c)
+void apiserver_cancel(struct apiserver_call *c)
 {
     (void)c;
 }
@@ -59,8 +59,8 @@ static void has_written(void *arg)
     api.told(api.writer, 0, NULL, "");
 }
 
-struct apiserver_call *apiserver_ask(struct apiserver *a, const char *method, const char *path,
-                                     const json_t *body, apiserver_told_fn *told, void *arg)
+struct apiserver_call *apiserver_request(struct apiserver *a, const char *method, const char *path,
+                                         const json_t *body, apiserver_response_fn *told, void *arg)
 {
     const json_t *labels = apiserver_value(body, "metadata.labels");
     (void)a;
@@ -80,14 +80,14 @@ static void put_label(const char *wish, const char *state, const char *done)
     auto_json json_t *node = json_pack("{s:{s:{s:s,s:s},s:{s:s}}}", "metadata", "labels",
                                        "nvidia.com/mig.config", wish, "nvidia.com/mig.config.state",
                                        state, "annotations", "gpu.divvy/mig.config", done);
-    api.news(api.listener, APISERVER_IS, node);
+    api.news(api.listener, APISERVER_UPDATED, node);
 }
 
 /* ---- divvyd ---- */
 
 struct world {
     struct plugin plugin;
-    struct label *label;
+    struct mig_config_label *label;
     char root[32];
     int divvyd;
 };
@@ -97,10 +97,10 @@ static void begin(struct world *w)
     struct sockaddr_un at = { .sun_family = AF_UNIX };
     *w = (struct world){ .root = "/tmp/label-XXXXXX" };
     assert_non_null(mkdtemp(w->root));
-    auto_free char *path = text_fmt("%s" PLACE_SOCKET, w->root),
-                   *folder = text_fmt("%s/run/divvy", w->root);
+    auto_free char *path = text_fmt("%s" PATH_DAEMON_SOCKET, w->root),
+                   *dir = text_fmt("%s/run/divvy", w->root);
     text_fit(at.sun_path, sizeof at.sun_path, path);
-    assert_int_equal(file_mkdirs(folder, 0700, NULL), 0);
+    assert_int_equal(file_mkdirs(dir, 0700, NULL), 0);
     w->divvyd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
     assert_int_equal(bind(w->divvyd, (const struct sockaddr *)&at, sizeof at), 0);
     assert_int_equal(listen(w->divvyd, 8), 0);
@@ -109,13 +109,13 @@ static void begin(struct world *w)
     w->plugin.loop = &api.loop;
     w->plugin.settings.root = w->root;
     w->plugin.settings.layouts = (char *)(uintptr_t) "/dev/null";
-    w->label = label_new(&w->plugin);
+    w->label = mig_config_label_new(&w->plugin);
 }
 
 static void end(struct world *w)
 {
-    label_free(w->label);
-    loop_stop(&api.loop, &api.answers);
+    mig_config_label_free(w->label);
+    loop_cancel_timer(&api.loop, &api.answers);
     loop_close(&api.loop);
     (void)close(w->divvyd);
     assert_int_equal(file_remove_tree(AT_FDCWD, w->root, NULL), 0);
@@ -128,12 +128,12 @@ static void next(struct world *w, const char *asked, unsigned status, const char
     size_t len = 0;
     int fd;
     while ((fd = accept4(w->divvyd, NULL, NULL, SOCK_CLOEXEC | SOCK_NONBLOCK)) < 0)
-        loop_turn(&api.loop);
+        loop_iterate(&api.loop);
     while (!strstr(said, "\r\n\r\n")) {
         ssize_t n = recv(fd, said + len, sizeof said - len - 1, 0);
         len += n > 0 ? (size_t)n : 0;
         if (n < 0)
-            loop_turn(&api.loop);
+            loop_iterate(&api.loop);
     }
     said[strlen(asked)] = '\0';
     assert_string_equal(said, asked);
@@ -147,7 +147,7 @@ static void next(struct world *w, const char *asked, unsigned status, const char
 static void until(const char *state)
 {
     while (strcmp(api.state, state) != 0)
-        loop_turn(&api.loop);
+        loop_iterate(&api.loop);
 }
 
 /* ---- what happens ---- */

@@ -10,29 +10,29 @@
 #include "sim/lib/cuda/visible_devices.h"
 
 /* gpu0 slow and whole, gpu1 fast and cut into (1,0), (1,1) and (5,0), gpu2 cut into nothing. */
-static struct visible_card cards[3];
-static struct visible_world world;
+static struct visible_gpu gpus[3];
+static struct visible_machine world;
 
 static void build(uint32_t branch)
 {
-    memset(cards, 0, sizeof cards);
+    memset(gpus, 0, sizeof gpus);
     for (uint32_t i = 0; i < 3; i++) {
-        cards[i].ordinal = i;
-        cards[i].speed = i == 1 ? 9 : 5;
-        (void)snprintf(cards[i].uuid, sizeof cards[i].uuid, "GPU-%u234abcd", i);
+        gpus[i].ordinal = i;
+        gpus[i].speed = i == 1 ? 9 : 5;
+        (void)snprintf(gpus[i].uuid, sizeof gpus[i].uuid, "GPU-%u234abcd", i);
     }
     static const struct {
         uint32_t gi, ci;
     } parts[] = { { 1, 0 }, { 1, 1 }, { 5, 0 } };
-    cards[1].mig = cards[2].mig = true;
-    cards[1].part_count = 3;
+    gpus[1].mig = gpus[2].mig = true;
+    gpus[1].part_count = 3;
     for (uint32_t i = 0; i < 3; i++) {
-        struct visible_part *p = &cards[1].parts[i];
+        struct visible_mig_device *p = &gpus[1].parts[i];
         p->gi = parts[i].gi;
         p->ci = parts[i].ci;
         (void)snprintf(p->uuid, sizeof p->uuid, "MIG-%u%u99", p->gi, p->ci);
     }
-    world = (struct visible_world){ .branch = branch, .card_count = 3, .cards = cards };
+    world = (struct visible_machine){ .branch = branch, .gpu_count = 3, .gpus = gpus };
 }
 
 /* What a process sees, as "0 1/5/0": whole cards by number, slices as card/gi/ci. */
@@ -45,7 +45,7 @@ static const char *see(uint32_t branch, const char *list, const char *order)
     text[0] = '\0';
     for (size_t i = 0; i < count; i++) {
         char one[40];
-        if (found[i].gi == VISIBLE_CARD)
+        if (found[i].gi == VISIBLE_WHOLE_GPU)
             (void)snprintf(one, sizeof one, "%s%u", i ? " " : "", found[i].ordinal);
         else
             (void)snprintf(one, sizeof one, "%s%u/%u/%u", i ? " " : "", found[i].ordinal,
@@ -73,7 +73,7 @@ static void one_of_each_instance_from_570_on(void **state)
     assert_string_equal(see(570, "MIG-1199,MIG-1099,GPU-0", NULL), "1/1/1 0");
 }
 
-static void ordinals_count_cards_in_the_order_asked(void **state)
+static void ordinals_count_gpus_in_the_order_asked(void **state)
 {
     (void)state;
     assert_string_equal(see(550, "0", "PCI_BUS_ID"), "0");
@@ -124,7 +124,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(one_slice_and_nothing_beside_it_before_570),
         cmocka_unit_test(one_of_each_instance_from_570_on),
-        cmocka_unit_test(ordinals_count_cards_in_the_order_asked),
+        cmocka_unit_test(ordinals_count_gpus_in_the_order_asked),
         cmocka_unit_test(prefixes_must_fit_one_alone),
         cmocka_unit_test(the_old_form_names_instance_ids),
         cmocka_unit_test(the_list_ends_at_its_first_fault),

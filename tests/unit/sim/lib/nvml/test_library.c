@@ -39,17 +39,17 @@ static void *symbol(const char *name)
 static int put_up(void **state)
 {
     (void)state;
-    static const uint32_t cards[3] = { 0, 0, 1 };
-    struct sim_board boards[2] = { sim_a100(), sim_hopper() };
-    struct machine_plan plan = {
-        .boards = boards, .board_count = 2, .cards = cards, .card_count = 3
+    static const uint32_t gpus[3] = { 0, 0, 1 };
+    struct sim_gpu_model gpu_models[2] = { sim_a100(), sim_hopper() };
+    struct machine_spec plan = {
+        .gpu_models = gpu_models, .gpu_model_count = 2, .gpus = gpus, .gpu_count = 3
     };
     (void)snprintf(dir, sizeof dir, "/tmp/divvy-test-nvml-XXXXXX");
     assert_non_null(mkdtemp(dir));
     assert_int_equal(chmod(dir, 0755), 0);
     assert_int_equal(setenv("DIVVY_SIM", dir, 1), 0);
     assert_int_equal(unsetenv("DIVVY_DRIVER_ROOT"), 0);
-    assert_int_equal(machine_make(dir, &plan, NULL), 0);
+    assert_int_equal(machine_create(dir, &plan, NULL), 0);
     assert_int_equal(machine_open(dir, &machine, NULL), 0);
     library = dlopen(getenv("DIVVY_NVML"), RTLD_NOW | RTLD_LOCAL);
     assert_non_null(library);
@@ -81,9 +81,9 @@ static void changed(void)
     assert_int_equal(machine_edit_commit(&edit), 0);
 }
 
-static void fault(uint32_t card, const char *words)
+static void fault(uint32_t gpu, const char *words)
 {
-    assert_int_equal(sim_fault_set(change(), card, words, NULL), 0);
+    assert_int_equal(sim_fault_set(change(), gpu, words, NULL), 0);
     changed();
 }
 
@@ -94,7 +94,7 @@ static void driver(const char *version)
     changed();
 }
 
-static nvmlDevice_t card(unsigned int index)
+static nvmlDevice_t gpu(unsigned int index)
 {
     nvmlDevice_t device = NULL;
     assert_int_equal(
@@ -164,20 +164,20 @@ static void a_driver_that_is_not_there_is_not_loaded(void **state)
 {
     (void)state;
     unsigned int minor;
-    nvmlDevice_t device = card(0);
+    nvmlDevice_t device = gpu(0);
     assert_int_equal(machine_remove(dir, NULL), 0);
     assert_int_equal(CALL(nvmlDeviceGetMinorNumber, (nvmlDevice_t, unsigned int *), device, &minor),
                      NVML_ERROR_DRIVER_NOT_LOADED);
     assert_int_equal(CALL(nvmlShutdown, (void)), NVML_SUCCESS);
     assert_int_equal(CALL(nvmlInit_v2, (void)), NVML_ERROR_DRIVER_NOT_LOADED);
-    static const uint32_t cards[1] = { 0 };
-    struct sim_board board = sim_a100();
-    struct machine_plan plan = {
-        .boards = &board, .board_count = 1, .cards = cards, .card_count = 1
+    static const uint32_t gpus[1] = { 0 };
+    struct sim_gpu_model gpu_model = sim_a100();
+    struct machine_spec plan = {
+        .gpu_models = &gpu_model, .gpu_model_count = 1, .gpus = gpus, .gpu_count = 1
     };
-    assert_int_equal(machine_make(dir, &plan, NULL), 0);
+    assert_int_equal(machine_create(dir, &plan, NULL), 0);
     assert_int_equal(CALL(nvmlInit_v2, (void)), NVML_SUCCESS);
-    (void)card(0);
+    (void)gpu(0);
 }
 
 static void rubbish_is_no_handle(void **state)
@@ -185,13 +185,12 @@ static void rubbish_is_no_handle(void **state)
     (void)state;
     unsigned int minor;
     int local;
-    void *bad[] = { NULL, &local, (void *)(uintptr_t)1,
-                    (char *)card(0) + 1 - 1 + (1ULL << 44) * 9 };
+    void *bad[] = { NULL, &local, (void *)(uintptr_t)1, (char *)gpu(0) + 1 - 1 + (1ULL << 44) * 9 };
     for (size_t i = 0; i < sizeof bad / sizeof bad[0]; i++)
         assert_int_equal(
             CALL(nvmlDeviceGetMinorNumber, (nvmlDevice_t, unsigned int *), bad[i], &minor),
             NVML_ERROR_INVALID_ARGUMENT);
-    assert_int_equal(CALL(nvmlDeviceGetMinorNumber, (nvmlDevice_t, unsigned int *), card(0), NULL),
+    assert_int_equal(CALL(nvmlDeviceGetMinorNumber, (nvmlDevice_t, unsigned int *), gpu(0), NULL),
                      NVML_ERROR_INVALID_ARGUMENT);
 }
 
@@ -201,18 +200,18 @@ static void texts_need_their_room(void **state)
     char uuid[96];
     nvmlDevice_t same = NULL;
     assert_int_equal(
-        CALL(nvmlDeviceGetUUID, (nvmlDevice_t, char *, unsigned int), card(1), uuid, 40),
+        CALL(nvmlDeviceGetUUID, (nvmlDevice_t, char *, unsigned int), gpu(1), uuid, 40),
         NVML_ERROR_INSUFFICIENT_SIZE);
     assert_int_equal(
-        CALL(nvmlDeviceGetUUID, (nvmlDevice_t, char *, unsigned int), card(1), uuid, 41),
+        CALL(nvmlDeviceGetUUID, (nvmlDevice_t, char *, unsigned int), gpu(1), uuid, 41),
         NVML_SUCCESS);
     assert_int_equal(CALL(nvmlDeviceGetHandleByUUID, (const char *, nvmlDevice_t *), uuid, &same),
                      NVML_SUCCESS);
-    assert_ptr_equal(same, card(1));
+    assert_ptr_equal(same, gpu(1));
     assert_int_equal(CALL(nvmlDeviceGetHandleByPciBusId_v2, (const char *, nvmlDevice_t *),
                           "0000:0E:00.0", &same),
                      NVML_SUCCESS);
-    assert_ptr_equal(same, card(1));
+    assert_ptr_equal(same, gpu(1));
     assert_int_equal(CALL(nvmlDeviceGetHandleByPciBusId_v2, (const char *, nvmlDevice_t *),
                           "0000:FF:00.0", &same),
                      NVML_ERROR_NOT_FOUND);
@@ -223,7 +222,7 @@ static void a_wrong_tag_is_answered_as_its_branch_does(void **state)
     (void)state;
     nvmlMemory_v2_t memory = { .version = NVML_TAG(nvmlMemory_v2_t, 2) };
     assert_int_equal(memory.version, 0x02000028);
-#define ASK() CALL(nvmlDeviceGetMemoryInfo_v2, (nvmlDevice_t, nvmlMemory_v2_t *), card(0), &memory)
+#define ASK() CALL(nvmlDeviceGetMemoryInfo_v2, (nvmlDevice_t, nvmlMemory_v2_t *), gpu(0), &memory)
     assert_int_equal(ASK(), NVML_SUCCESS);
     assert_int_equal(memory.total, memory.reserved + memory.used + memory.free);
     memory.version = 2;
@@ -236,7 +235,7 @@ static void a_wrong_tag_is_answered_as_its_branch_does(void **state)
 static nvmlReturn_t profile(unsigned int index, nvmlGpuInstanceProfileInfo_v2_t *info)
 {
     return CALL(nvmlDeviceGetGpuInstanceProfileInfoV,
-                (nvmlDevice_t, unsigned int, nvmlGpuInstanceProfileInfo_v2_t *), card(0), index,
+                (nvmlDevice_t, unsigned int, nvmlGpuInstanceProfileInfo_v2_t *), gpu(0), index,
                 info);
 }
 
@@ -248,7 +247,7 @@ static void one_symbol_fills_two_structures(void **state)
         nvmlGpuInstanceProfileInfo_v2_t asked;
         nvmlGpuInstanceProfileInfo_v3_t given;
     } three = { .given.version = 0x03000098 };
-    enable(card(0));
+    enable(gpu(0));
     assert_int_equal(profile(2, &two), NVML_SUCCESS);
     assert_int_equal(two.id, 9);
     assert_int_equal(two.memorySizeMB, 40192);
@@ -274,14 +273,14 @@ static void geometry_is_told_with_mig_off_since_550(void **state)
     nvmlFieldValue_t field = { .fieldId = 199 };
     assert_int_equal(profile(0, &info), NVML_SUCCESS);
     assert_int_equal(
-        CALL(nvmlDeviceGetFieldValues, (nvmlDevice_t, int, nvmlFieldValue_t *), card(0), 1, &field),
+        CALL(nvmlDeviceGetFieldValues, (nvmlDevice_t, int, nvmlFieldValue_t *), gpu(0), 1, &field),
         NVML_SUCCESS);
     assert_int_equal(field.nvmlReturn, NVML_SUCCESS);
     assert_int_equal(field.value.uiVal, 1);
     driver("535.261.03");
     assert_int_equal(profile(0, &info), NVML_ERROR_NOT_SUPPORTED);
     assert_int_equal(
-        CALL(nvmlDeviceGetFieldValues, (nvmlDevice_t, int, nvmlFieldValue_t *), card(0), 1, &field),
+        CALL(nvmlDeviceGetFieldValues, (nvmlDevice_t, int, nvmlFieldValue_t *), gpu(0), 1, &field),
         NVML_SUCCESS);
     assert_int_equal(field.nvmlReturn, NVML_ERROR_NOT_SUPPORTED);
 }
@@ -291,10 +290,10 @@ static void handles_end_with_their_instance(void **state)
     (void)state;
     nvmlGpuInstance_t gi, again;
     nvmlComputeInstance_t ci;
-    nvmlDevice_t mig = sliced(card(0), &gi, &ci), fresh = NULL;
+    nvmlDevice_t mig = sliced(gpu(0), &gi, &ci), fresh = NULL;
     char before[96], after[96];
     unsigned int id;
-    assert_ptr_not_equal(mig, card(0));
+    assert_ptr_not_equal(mig, gpu(0));
     assert_ptr_not_equal((void *)gi, (void *)ci);
     assert_int_equal(CALL(nvmlDeviceGetUUID, (nvmlDevice_t, char *, unsigned int), mig, before, 96),
                      NVML_SUCCESS);
@@ -305,11 +304,11 @@ static void handles_end_with_their_instance(void **state)
     assert_int_equal(CALL(nvmlGpuInstanceDestroy, (nvmlGpuInstance_t), gi), NVML_SUCCESS);
     assert_int_equal(CALL(nvmlGpuInstanceDestroy, (nvmlGpuInstance_t), gi),
                      NVML_ERROR_INVALID_ARGUMENT);
-    assert_int_equal(cut(card(0), 9, &again), NVML_SUCCESS);
+    assert_int_equal(cut(gpu(0), 9, &again), NVML_SUCCESS);
     assert_int_equal(cut_ci(again, 2, &ci), NVML_SUCCESS);
     assert_int_equal(CALL(nvmlGpuInstanceDestroy, (nvmlGpuInstance_t), gi),
                      NVML_ERROR_INVALID_ARGUMENT);
-    assert_int_equal(mig_device(card(0), 0, &fresh), NVML_SUCCESS);
+    assert_int_equal(mig_device(gpu(0), 0, &fresh), NVML_SUCCESS);
     assert_int_equal(
         CALL(nvmlDeviceGetUUID, (nvmlDevice_t, char *, unsigned int), fresh, after, 96),
         NVML_SUCCESS);
@@ -323,7 +322,7 @@ static void a_mig_device_knows_its_own(void **state)
     (void)state;
     nvmlGpuInstance_t gi;
     nvmlComputeInstance_t ci;
-    nvmlDevice_t mig = sliced(card(0), &gi, &ci), parent = NULL;
+    nvmlDevice_t mig = sliced(gpu(0), &gi, &ci), parent = NULL;
     nvmlDeviceAttributes_t attributes;
     nvmlUtilization_t busy;
     unsigned int value = 9;
@@ -340,7 +339,7 @@ static void a_mig_device_knows_its_own(void **state)
     assert_int_equal(CALL(nvmlDeviceGetDeviceHandleFromMigDeviceHandle,
                           (nvmlDevice_t, nvmlDevice_t *), mig, &parent),
                      NVML_SUCCESS);
-    assert_ptr_equal(parent, card(0));
+    assert_ptr_equal(parent, gpu(0));
     assert_int_equal(CALL(nvmlDeviceGetAttributes_v2, (nvmlDevice_t, nvmlDeviceAttributes_t *), mig,
                           &attributes),
                      NVML_SUCCESS);
@@ -353,10 +352,10 @@ static void a_mig_device_knows_its_own(void **state)
         CALL(nvmlDeviceGetUtilizationRates, (nvmlDevice_t, nvmlUtilization_t *), mig, &busy),
         NVML_ERROR_NOT_SUPPORTED);
     assert_int_equal(
-        CALL(nvmlDeviceGetUtilizationRates, (nvmlDevice_t, nvmlUtilization_t *), card(0), &busy),
+        CALL(nvmlDeviceGetUtilizationRates, (nvmlDevice_t, nvmlUtilization_t *), gpu(0), &busy),
         NVML_ERROR_NOT_SUPPORTED);
-    assert_int_equal(mig_device(card(0), 1, &parent), NVML_ERROR_NOT_FOUND);
-    assert_int_equal(mig_device(card(0), 7, &parent), NVML_ERROR_INVALID_ARGUMENT);
+    assert_int_equal(mig_device(gpu(0), 1, &parent), NVML_ERROR_NOT_FOUND);
+    assert_int_equal(mig_device(gpu(0), 7, &parent), NVML_ERROR_INVALID_ARGUMENT);
 }
 
 static nvmlReturn_t processes(nvmlDevice_t device, unsigned int *count, nvmlProcessInfo_v2_t *infos)
@@ -370,19 +369,19 @@ static void processes_hold_what_they_run_on(void **state)
     (void)state;
     nvmlGpuInstance_t gi;
     nvmlComputeInstance_t ci;
-    nvmlDevice_t mig = sliced(card(0), &gi, &ci);
+    nvmlDevice_t mig = sliced(gpu(0), &gi, &ci);
     nvmlReturn_t activation;
     nvmlProcessInfo_v2_t infos[4];
     nvmlProcessInfo_v1_t old[2] = { { 0 }, { .pid = 77 } };
     unsigned int count = 0;
-    struct sim_use use = { .card = 0, .gi = 2, .ci = 0, .memory_bytes = 1 << 20 };
+    struct sim_use use = { .gpu = 0, .gi = 2, .ci = 0, .memory_bytes = 1 << 20 };
     assert_int_equal(processes(mig, &count, NULL), NVML_SUCCESS);
     assert_int_equal(count, 0);
     assert_int_equal(sim_use_set(machine, &use, 1, NULL), 0);
     assert_int_equal(processes(mig, &count, NULL), NVML_ERROR_INSUFFICIENT_SIZE);
     assert_int_equal(count, 1);
     count = 4;
-    assert_int_equal(processes(card(0), &count, infos), NVML_SUCCESS);
+    assert_int_equal(processes(gpu(0), &count, infos), NVML_SUCCESS);
     assert_int_equal(count, 1);
     assert_int_equal(infos[0].pid, getpid());
     assert_int_equal(infos[0].gpuInstanceId, 2);
@@ -394,11 +393,11 @@ static void processes_hold_what_they_run_on(void **state)
     assert_int_equal(old[0].pid, getpid());
     assert_int_equal(old[1].pid, 77); /* 16 bytes a record, not 24 */
     count = 4;
-    assert_int_equal(processes(card(1), &count, infos), NVML_SUCCESS);
+    assert_int_equal(processes(gpu(1), &count, infos), NVML_SUCCESS);
     assert_int_equal(count, 0);
     assert_int_equal(CALL(nvmlComputeInstanceDestroy, (nvmlComputeInstance_t), ci),
                      NVML_ERROR_IN_USE);
-    assert_int_equal(set_mig(card(0), 0, &activation), NVML_SUCCESS);
+    assert_int_equal(set_mig(gpu(0), 0, &activation), NVML_SUCCESS);
     assert_int_equal(activation, NVML_ERROR_IN_USE);
     assert_int_equal(sim_use_set(machine, NULL, 0, NULL), 0);
     assert_int_equal(CALL(nvmlComputeInstanceDestroy, (nvmlComputeInstance_t), ci), NVML_SUCCESS);
@@ -409,7 +408,7 @@ static void old_calls_write_no_more_than_old_structures(void **state)
     (void)state;
     nvmlGpuInstance_t gi;
     nvmlComputeInstance_t ci;
-    nvmlDevice_t mig = sliced(card(0), &gi, &ci);
+    nvmlDevice_t mig = sliced(gpu(0), &gi, &ci);
     unsigned char room[80];
     static const struct {
         const char *name;
@@ -437,21 +436,21 @@ static void the_second_create_fails_as_told(void **state)
     (void)state;
     nvmlGpuInstance_t gi;
     unsigned int left = 9;
-    enable(card(0));
+    enable(gpu(0));
     fault(0, "create-fails:2");
-    assert_int_equal(cut(card(0), 19, &gi), NVML_SUCCESS);
-    assert_int_equal(cut(card(0), 19, &gi), NVML_ERROR_INSUFFICIENT_RESOURCES);
+    assert_int_equal(cut(gpu(0), 19, &gi), NVML_SUCCESS);
+    assert_int_equal(cut(gpu(0), 19, &gi), NVML_ERROR_INSUFFICIENT_RESOURCES);
     assert_int_equal(CALL(nvmlDeviceGetGpuInstanceRemainingCapacity,
-                          (nvmlDevice_t, unsigned int, unsigned int *), card(0), 19, &left),
+                          (nvmlDevice_t, unsigned int, unsigned int *), gpu(0), 19, &left),
                      NVML_SUCCESS);
     assert_int_equal(left, 6);
-    assert_int_equal(cut(card(0), 19, &gi), NVML_SUCCESS);
+    assert_int_equal(cut(gpu(0), 19, &gi), NVML_SUCCESS);
 }
 
-static void a_lost_card_hides_no_other(void **state)
+static void a_lost_gpu_hides_no_other(void **state)
 {
     (void)state;
-    nvmlDevice_t device = card(1), none;
+    nvmlDevice_t device = gpu(1), none;
     unsigned int minor = 9;
     fault(1, "lost");
     assert_int_equal(CALL(nvmlDeviceGetHandleByIndex_v2, (unsigned int, nvmlDevice_t *), 1, &none),
@@ -460,9 +459,8 @@ static void a_lost_card_hides_no_other(void **state)
                      NVML_ERROR_GPU_IS_LOST);
     assert_int_equal(CALL(nvmlDeviceGetFanSpeedRPM, (nvmlDevice_t, void *), device, NULL),
                      NVML_ERROR_GPU_IS_LOST);
-    assert_int_equal(
-        CALL(nvmlDeviceGetMinorNumber, (nvmlDevice_t, unsigned int *), card(2), &minor),
-        NVML_SUCCESS);
+    assert_int_equal(CALL(nvmlDeviceGetMinorNumber, (nvmlDevice_t, unsigned int *), gpu(2), &minor),
+                     NVML_SUCCESS);
     assert_int_equal(minor, 2);
 }
 
@@ -480,19 +478,19 @@ static void events_come_in_order_and_once(void **state)
     fault(0, "xid:31"); /* before anybody asked */
     assert_int_equal(CALL(nvmlEventSetCreate, (nvmlEventSet_t *), &set), NVML_SUCCESS);
     assert_int_equal(CALL(nvmlDeviceRegisterEvents,
-                          (nvmlDevice_t, unsigned long long, nvmlEventSet_t), card(0),
+                          (nvmlDevice_t, unsigned long long, nvmlEventSet_t), gpu(0),
                           nvmlEventTypeXidCriticalError | nvmlEventMigConfigChange, set),
                      NVML_SUCCESS);
     assert_int_equal(CALL(nvmlDeviceRegisterEvents,
-                          (nvmlDevice_t, unsigned long long, nvmlEventSet_t), card(0),
+                          (nvmlDevice_t, unsigned long long, nvmlEventSet_t), gpu(0),
                           nvmlEventTypeClock, set),
                      NVML_ERROR_NOT_SUPPORTED);
     assert_int_equal(next_event(set, &data), NVML_ERROR_TIMEOUT);
     fault(1, "xid:48"); /* another card's */
     fault(0, "xid:48");
-    enable(card(0));
+    enable(gpu(0));
     assert_int_equal(next_event(set, &data), NVML_SUCCESS);
-    assert_ptr_equal(data.device, card(0));
+    assert_ptr_equal(data.device, gpu(0));
     assert_int_equal(data.eventType, nvmlEventTypeXidCriticalError);
     assert_int_equal(data.eventData, 48);
     assert_int_equal(data.gpuInstanceId, NVML_NO_INSTANCE);
@@ -512,7 +510,7 @@ static void a_slow_listener_loses_only_the_oldest(void **state)
     char words[16];
     assert_int_equal(CALL(nvmlEventSetCreate, (nvmlEventSet_t *), &set), NVML_SUCCESS);
     assert_int_equal(CALL(nvmlDeviceRegisterEvents,
-                          (nvmlDevice_t, unsigned long long, nvmlEventSet_t), card(0),
+                          (nvmlDevice_t, unsigned long long, nvmlEventSet_t), gpu(0),
                           nvmlEventTypeXidCriticalError, set),
                      NVML_SUCCESS);
     for (unsigned int i = 0; i < SIM_EVENTS_MAX + 10; i++) {
@@ -544,7 +542,7 @@ static nvmlReturn_t remapped(nvmlDevice_t device, unsigned int ret[4])
                 device, &ret[0], &ret[1], &ret[2], &ret[3]);
 }
 
-static void errors_are_counted_by_card_and_slice(void **state)
+static void errors_are_counted_by_gpu_and_slice(void **state)
 {
     (void)state;
     nvmlGpuInstance_t gi;
@@ -556,30 +554,30 @@ static void errors_are_counted_by_card_and_slice(void **state)
     char words[32];
     fault(0, "ecc:2");
     fault(0, "remap-pending");
-    assert_int_equal(remapped(card(0), rows), NVML_SUCCESS);
+    assert_int_equal(remapped(gpu(0), rows), NVML_SUCCESS);
     assert_int_equal(rows[0] + 10 * rows[1] + 100 * rows[2] + 1000 * rows[3], 110);
-    enable(card(0));
-    assert_int_equal(cut(card(0), 14, &gi), NVML_SUCCESS);
+    enable(gpu(0));
+    assert_int_equal(cut(gpu(0), 14, &gi), NVML_SUCCESS);
     assert_int_equal(cut_ci(gi, 1, &ci), NVML_SUCCESS);
     assert_int_equal(
         CALL(nvmlGpuInstanceGetInfo, (nvmlGpuInstance_t, nvmlGpuInstanceInfo_t *), gi, &info),
         NVML_SUCCESS);
     (void)snprintf(words, sizeof words, "sram:3@%u", info.id);
     fault(0, words);
-    assert_int_equal(mig_device(card(0), 0, &mig), NVML_SUCCESS);
+    assert_int_equal(mig_device(gpu(0), 0, &mig), NVML_SUCCESS);
     assert_int_equal(errors_in(mig, NVML_ECC_VOLATILE, NVML_ECC_IN_SRAM), 3);
     assert_int_equal(errors_in(mig, NVML_ECC_VOLATILE, NVML_ECC_IN_DRAM),
                      1000 + NVML_ERROR_NOT_SUPPORTED);
-    assert_int_equal(errors_in(card(0), NVML_ECC_AGGREGATE, NVML_ECC_IN_DRAM), 2);
+    assert_int_equal(errors_in(gpu(0), NVML_ECC_AGGREGATE, NVML_ECC_IN_DRAM), 2);
     assert_int_equal(CALL(nvmlDeviceGetTotalEccErrors,
-                          (nvmlDevice_t, unsigned int, unsigned int, unsigned long long *), card(0),
+                          (nvmlDevice_t, unsigned int, unsigned int, unsigned long long *), gpu(0),
                           NVML_ECC_UNCORRECTED, NVML_ECC_VOLATILE, &n),
                      NVML_SUCCESS);
     assert_int_equal(n, 5);
-    assert_int_equal(remapped(card(0), rows), NVML_ERROR_NOT_SUPPORTED); /* it has instances */
+    assert_int_equal(remapped(gpu(0), rows), NVML_ERROR_NOT_SUPPORTED); /* it has instances */
     nvmlRowRemapperHistogramValues_t banks;
     assert_int_equal(CALL(nvmlDeviceGetRowRemapperHistogram,
-                          (nvmlDevice_t, nvmlRowRemapperHistogramValues_t *), card(0), &banks),
+                          (nvmlDevice_t, nvmlRowRemapperHistogramValues_t *), gpu(0), &banks),
                      NVML_SUCCESS);
     assert_int_equal(banks.max, 639);
     assert_int_equal(banks.high, 1);
@@ -594,24 +592,24 @@ static unsigned int recovery_of(nvmlDevice_t device)
     return f.nvmlReturn == NVML_SUCCESS ? f.value.uiVal : 1000U + (unsigned int)f.nvmlReturn;
 }
 
-static void a_card_says_what_it_wants_and_why_it_is_slow(void **state)
+static void a_gpu_says_what_it_wants_and_why_it_is_slow(void **state)
 {
     (void)state;
     unsigned long long why = 0;
     fault(0, "recovery:drain-and-reset");
-    assert_int_equal(recovery_of(card(0)), 1000 + NVML_ERROR_NOT_SUPPORTED);
+    assert_int_equal(recovery_of(gpu(0)), 1000 + NVML_ERROR_NOT_SUPPORTED);
     driver("570.86.15");
-    assert_int_equal(recovery_of(card(0)), NVML_GPU_RECOVERY_DRAIN_AND_RESET);
+    assert_int_equal(recovery_of(gpu(0)), NVML_GPU_RECOVERY_DRAIN_AND_RESET);
     fault(0, "hot");
     assert_int_equal(CALL(nvmlDeviceGetCurrentClocksEventReasons,
-                          (nvmlDevice_t, unsigned long long *), card(0), &why),
+                          (nvmlDevice_t, unsigned long long *), gpu(0), &why),
                      NVML_SUCCESS);
     assert_int_equal(why, NVML_CLOCKS_GPU_IDLE | NVML_CLOCKS_HW_SLOWDOWN |
                               NVML_CLOCKS_HW_THERMAL_SLOWDOWN);
 }
 
 /* Runs `look` as a user who owns nothing; its result is the exit status. */
-static int as_stranger(int (*look)(void))
+static int as_unmanaged(int (*look)(void))
 {
     int status;
     pid_t child = fork();
@@ -623,7 +621,7 @@ static int as_stranger(int (*look)(void))
 }
 
 /* The first of three is closed to him: the second is his first. */
-static int sees_two_cards(void)
+static int sees_two_gpus(void)
 {
     nvmlDevice_t device;
     unsigned int count = 0, index = 99, minor = 99;
@@ -643,7 +641,7 @@ static int sees_two_cards(void)
 static int sees_no_mig_device(void)
 {
     nvmlDevice_t mig;
-    return mig_device(card(0), 0, &mig) == NVML_ERROR_NOT_FOUND ? 0 : 1;
+    return mig_device(gpu(0), 0, &mig) == NVML_ERROR_NOT_FOUND ? 0 : 1;
 }
 
 /* Of two MIG devices only the second may be used: it is the caller's first. */
@@ -651,9 +649,9 @@ static int sees_the_other_as_the_first(void)
 {
     nvmlDevice_t mig;
     unsigned int gi = 99, index = 99;
-    if (mig_device(card(0), 0, &mig) != NVML_SUCCESS ||
-        mig_device(card(0), 1, &mig) != NVML_ERROR_NOT_FOUND ||
-        mig_device(card(0), 0, &mig) != NVML_SUCCESS)
+    if (mig_device(gpu(0), 0, &mig) != NVML_SUCCESS ||
+        mig_device(gpu(0), 1, &mig) != NVML_ERROR_NOT_FOUND ||
+        mig_device(gpu(0), 0, &mig) != NVML_SUCCESS)
         return 1;
     if (CALL(nvmlDeviceGetGpuInstanceId, (nvmlDevice_t, unsigned int *), mig, &gi) !=
             NVML_SUCCESS ||
@@ -666,9 +664,9 @@ static int may_not_change_it(void)
 {
     nvmlReturn_t activation;
     nvmlGpuInstance_t gi;
-    if (set_mig(card(0), 0, &activation) != NVML_ERROR_NO_PERMISSION)
+    if (set_mig(gpu(0), 0, &activation) != NVML_ERROR_NO_PERMISSION)
         return 1;
-    return cut(card(0), 19, &gi) == NVML_ERROR_NO_PERMISSION ? 0 : 2;
+    return cut(gpu(0), 19, &gi) == NVML_ERROR_NO_PERMISSION ? 0 : 2;
 }
 
 static void put_node(const char *name, mode_t mode)
@@ -685,21 +683,21 @@ static void what_may_not_be_opened_does_not_show(void **state)
     nvmlGpuInstance_t gi;
     nvmlComputeInstance_t ci;
     host_require_root();
-    (void)sliced(card(1), &gi, &ci);
+    (void)sliced(gpu(1), &gi, &ci);
     auto_free char *root = file_under(dir, "/closed");
     auto_free char *caps = file_under(dir, "/closed/dev/nvidia-caps");
     assert_int_equal(file_mkdirs(caps, 0755, NULL), 0);
     assert_int_equal(setenv("DIVVY_DRIVER_ROOT", root, 1), 0);
     put_node("/closed/dev/nvidia0", 0600);
     put_node("/closed/dev/nvidia1", 0666);
-    assert_int_equal(as_stranger(sees_two_cards), 0);
-    assert_int_equal(as_stranger(may_not_change_it), 0);
-    assert_int_equal(as_stranger(sees_no_mig_device), 1);
+    assert_int_equal(as_unmanaged(sees_two_gpus), 0);
+    assert_int_equal(as_unmanaged(may_not_change_it), 0);
+    assert_int_equal(as_unmanaged(sees_no_mig_device), 1);
     put_node("/closed/dev/nvidia-caps/nvidia-cap156", 0400); /* 3 + 135 * 1 + 9 * 2 */
-    assert_int_equal(as_stranger(sees_no_mig_device), 0);
-    assert_int_equal(cut(card(1), 14, &gi), NVML_SUCCESS);
+    assert_int_equal(as_unmanaged(sees_no_mig_device), 0);
+    assert_int_equal(cut(gpu(1), 14, &gi), NVML_SUCCESS);
     assert_int_equal(cut_ci(gi, 1, &ci), NVML_SUCCESS);
-    assert_int_equal(as_stranger(sees_the_other_as_the_first), 0);
+    assert_int_equal(as_unmanaged(sees_the_other_as_the_first), 0);
 }
 
 static void gpm_is_for_hopper(void **state)
@@ -707,19 +705,19 @@ static void gpm_is_for_hopper(void **state)
     (void)state;
     nvmlGpmSupport_t support = { .version = 1 };
     nvmlGpmSample_t one = NULL, two = NULL;
-    struct sim_use use = { .card = 2, .gi = 2, .ci = 0, .load_percent = 60 };
+    struct sim_use use = { .gpu = 2, .gi = 2, .ci = 0, .load_percent = 60 };
     nvmlGpuInstance_t gi;
     nvmlComputeInstance_t ci;
     assert_int_equal(
-        CALL(nvmlGpmQueryDeviceSupport, (nvmlDevice_t, nvmlGpmSupport_t *), card(0), &support),
+        CALL(nvmlGpmQueryDeviceSupport, (nvmlDevice_t, nvmlGpmSupport_t *), gpu(0), &support),
         NVML_SUCCESS);
     assert_int_equal(support.isSupportedDevice, 0);
-    (void)sliced(card(2), &gi, &ci);
+    (void)sliced(gpu(2), &gi, &ci);
     assert_int_equal(sim_use_set(machine, &use, 1, NULL), 0);
     assert_int_equal(CALL(nvmlGpmSampleAlloc, (nvmlGpmSample_t *), &one), NVML_SUCCESS);
     assert_int_equal(CALL(nvmlGpmSampleAlloc, (nvmlGpmSample_t *), &two), NVML_SUCCESS);
 #define TAKE(s)                                                                                    \
-    CALL(nvmlGpmMigSampleGet, (nvmlDevice_t, unsigned int, nvmlGpmSample_t), card(2), 2, s)
+    CALL(nvmlGpmMigSampleGet, (nvmlDevice_t, unsigned int, nvmlGpmSample_t), gpu(2), 2, s)
     assert_int_equal(TAKE(one), NVML_SUCCESS);
     assert_int_equal(TAKE(two), NVML_SUCCESS);
 #undef TAKE
@@ -757,7 +755,7 @@ static void the_internal_table_is_handed_out_for_its_name(void **state)
     assert_int_equal(((nvmlReturn_t(*)(unsigned int, nvmlDevice_t *, int))(uintptr_t)table[81])(
                          1, &device, 0x22),
                      NVML_SUCCESS);
-    assert_ptr_equal(device, card(1));
+    assert_ptr_equal(device, gpu(1));
 }
 
 int main(void)
@@ -778,9 +776,9 @@ int main(void)
         cmocka_unit_test_setup_teardown(old_calls_write_no_more_than_old_structures, put_up,
                                         take_down),
         cmocka_unit_test_setup_teardown(the_second_create_fails_as_told, put_up, take_down),
-        cmocka_unit_test_setup_teardown(a_lost_card_hides_no_other, put_up, take_down),
-        cmocka_unit_test_setup_teardown(errors_are_counted_by_card_and_slice, put_up, take_down),
-        cmocka_unit_test_setup_teardown(a_card_says_what_it_wants_and_why_it_is_slow, put_up,
+        cmocka_unit_test_setup_teardown(a_lost_gpu_hides_no_other, put_up, take_down),
+        cmocka_unit_test_setup_teardown(errors_are_counted_by_gpu_and_slice, put_up, take_down),
+        cmocka_unit_test_setup_teardown(a_gpu_says_what_it_wants_and_why_it_is_slow, put_up,
                                         take_down),
         cmocka_unit_test_setup_teardown(events_come_in_order_and_once, put_up, take_down),
         cmocka_unit_test_setup_teardown(a_slow_listener_loses_only_the_oldest, put_up, take_down),
