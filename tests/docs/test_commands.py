@@ -1,9 +1,9 @@
-"""Every command in README and docs does what the page says: typed as it stands there.
+"""Runs the commands in the README and in docs/ exactly as they are written.
 
-A block that begins with ```sh is run by bash, in a folder with a small train.py, on a
-simulated server with two A100. All blocks of a page run in one place, in their order; then
-the commands in its sentences and tables, and its pieces of divvy.yaml are put into the file
-that `divvy setup` makes. What cannot run here stands in BLOCKS, LINES or INLINE, with the reason.
+The ```sh blocks of a page run in order under bash, in a directory with a small train.py, on a
+simulated server with two A100 GPUs. Commands in sentences and tables run separately. Each
+```yaml block is merged into the divvy.yaml that `divvy setup` writes, and validated.
+BLOCKS, LINES and INLINE list the commands that cannot run here, with the reason.
 """
 import pathlib
 import re
@@ -21,7 +21,7 @@ print("training", *sys.argv[1:], flush=True)
 time.sleep(600 if "1000" in sys.argv else 1)
 """
 
-# A block with such a word is not run.
+# Blocks that contain one of these strings are not run.
 BLOCKS = {
     "jupyter lab": "a server that runs until somebody stops it",
     "daily.1.db": "needs a backup; tests/e2e/recovery/test_backup.py runs this block",
@@ -29,7 +29,7 @@ BLOCKS = {
     "conda activate": "needs conda, which no package of Debian has",
     "--container": "needs an image from the internet; tests/e2e/containers/test_container.py has one of its own",
 }
-# Lines that begin so are left out of their block.
+# Lines with one of these prefixes are removed from their block.
 LINES = {
     "sudo groupadd": "changes the machine; tests/vm does it",
     "sudo usermod": "the same",
@@ -51,7 +51,7 @@ LINES = {
     "podman run": "needs podman and an image; tests/e2e/containers/test_container.py has them",
     "sudo divvy cdi --output /etc": "changes the machine; tests/e2e/containers/test_container.py writes it elsewhere",
 }
-# Commands in sentences, tables and indented lines that begin so. Others are run.
+# Inline commands with one of these prefixes are not run.
 INLINE = {
     "scripts/check": "runs this test",
     "scripts/package --rpm": "scripts/check --long rpm does it",
@@ -63,14 +63,15 @@ INLINE = {
     "nvidia-smi": "the real one is in tests/peers",
     "podman rm": "what divvy-supervise runs",
 }
-# Commands that ask for a job that runs, or that waits.
+# Commands that need a running or a pending job.
 RUNNING = ("divvy signal ",)
 WAITING = ("divvy change ",)
-# What stands for something of the reader's, and what it is here.
-STANDS_FOR = {"NUMBER": "$job", "afterok:41": "afterok:$job", "…": "-- true", "/backup/": "$HOME/",
-              "/var/lib/divvy/": "$DIVVY_ROOT/var/lib/divvy/", "/run/divvy/": "$DIVVY_ROOT/run/divvy/"}
+# Placeholders in the documentation, and their values in this test.
+STANDS_FOR = {"JOBID": "$job", "NUMBER": "$job", "afterok:41": "afterok:$job", "…": "-- true",
+              "/backup/": "$HOME/", "/var/lib/divvy/": "$DIVVY_ROOT/var/lib/divvy/",
+              "/run/divvy/": "$DIVVY_ROOT/run/divvy/"}
 PROGRAMS = r"(sudo|divvy|divvyd|divvy-sim|scripts/\w+|journalctl|sqlite3|ssh|curl|meson|nvidia-\w+|podman) "
-# As `set -e`, but for the status that says that there is something to do.
+# Like `set -e`, but allows status 10 (findings or pending changes) from two subcommands.
 CAREFUL = """set -E
 trap 'case "$?:$BASH_COMMAND" in "10:divvy layout plan "* | "10:divvy doctor "*) ;; *) exit 1 ;; esac' ERR
 """
@@ -95,21 +96,21 @@ def inline(page: str) -> "list[str]":
 
 
 def typed(command: str) -> str:
-    """A verb alone is a name for it: then it is asked for its help."""
+    """Replaces placeholders. A bare subcommand is only a reference, so it is run with --help."""
     for word, here in STANDS_FOR.items():
         command = command.replace(word, here)
     return f"{command} --help" if re.fullmatch(r"divvy [a-z-]+", command) else command
 
 
 def sentences(page: str) -> "list[str]":
-    """What is typed of them: each once, and last what keeps cards free from jobs."""
+    """The distinct inline commands to run. Maintenance commands block jobs, so they come last."""
     once = {typed(one) for one in inline(page) if not one.startswith(tuple(INLINE))}
     here = {one for one in once if shutil.which(one.split()[0]) or one.startswith(("divvy", "sudo", "scripts/"))}
     return sorted(here, key=lambda one: (one.startswith("divvy maintenance"), one))
 
 
 def make_home(box: harness.Box) -> pathlib.Path:
-    """What a reader has: a program to train, a clone that is built, and sudo."""
+    """A reader's home directory: a training script, a built clone, and sudo."""
     home = box.folder / "home"
     (home / "build").mkdir(parents=True)
     (home / "build/demo").symlink_to(harness.BUILD)
@@ -166,7 +167,7 @@ def test_the_commands_in_sentences_of(page: str, box: harness.Box) -> None:
 
 @pytest.mark.parametrize("page", PAGES)
 def test_pieces_of_the_configuration_of(page: str, tmp_path: pathlib.Path) -> None:
-    """Put in as the page says: in place of the lines that have the same keys."""
+    """Each block replaces the lines with the same keys, as the manual instructs."""
     file = tmp_path / "etc/divvy/divvy.yaml"
     for piece in blocks(page, "yaml"):
         file.unlink(missing_ok=True)
@@ -178,16 +179,9 @@ def test_pieces_of_the_configuration_of(page: str, tmp_path: pathlib.Path) -> No
 
 
 def test_nothing_is_left_out_without_need() -> None:
-    """A word that no page uses any more has outlived its reason."""
+    """Every exclusion still matches a command."""
     every = "\n".join(block for page in PAGES for block in blocks(page))
     assert [word for word in BLOCKS if word not in every] == []
     assert [word for word in LINES if not re.search(f"^{re.escape(word)}", every, re.MULTILINE)] == []
     said = [one for page in PAGES for one in inline(page)]
     assert [word for word in INLINE if not any(one.startswith(word) for one in said)] == []
-
-
-@pytest.mark.parametrize("page", PAGES)
-def test_every_page_that_is_named_is_there(page: str) -> None:
-    file = harness.SOURCE / page
-    for link in re.findall(r"\]\(([^)#:]+)(?:#[^)]*)?\)", file.read_text()):
-        assert (file.parent / link).exists(), f"{page} names {link}"

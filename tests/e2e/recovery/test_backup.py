@@ -23,7 +23,7 @@ def damage(divvy):
 
 
 def restore_as_documented(divvy):
-    manual = (harness.SOURCE / "docs/admin/install.md").read_text()
+    manual = (harness.SOURCE / "docs/admin/upgrade-and-backup.md").read_text()
     stop, *steps, start = re.search(r"### Restore the database\s+```sh\n(.*?)```", manual, re.S)[1].splitlines()
     assert (stop, start) == ("sudo systemctl stop divvyd", "sudo systemctl start divvyd")
     harness.run("sh", "-ec", "\n".join(steps).replace("sudo ", "").replace("/var/", f"{divvy.root}/var/"))
