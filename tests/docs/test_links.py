@@ -1,0 +1,53 @@
+"""Links between pages resolve, and both READMEs list every page and show the same commands."""
+import pathlib
+import re
+
+import pytest
+
+from harness import SOURCE
+
+DOCS = sorted((SOURCE / "docs").rglob("*.md"))
+READMES = [SOURCE / "README.md", SOURCE / "README.zh-CN.md"]
+FENCED = re.compile(r"^ *```.*?^ *```$", re.MULTILINE | re.DOTALL)
+
+
+def page_name(page: pathlib.Path) -> str:
+    return str(page.relative_to(SOURCE))
+
+
+def links(page: pathlib.Path) -> "list[tuple[pathlib.Path, str]]":
+    """The relative links of a page, as (file, anchor)."""
+    found = re.findall(r"\]\(([^)#:]*)(?:#([^)]*))?\)", FENCED.sub("", page.read_text()))
+    return [((page.parent / path if path else page).resolve(), anchor) for path, anchor in found]
+
+
+def anchors(page: pathlib.Path) -> "list[str]":
+    """The anchors that GitHub and GitLab generate for the headings."""
+    headings = re.findall(r"^#+ (.*)$", FENCED.sub("", page.read_text()), re.MULTILINE)
+    return [re.sub(r"[^\w -]", "", heading.lower()).replace(" ", "-") for heading in headings]
+
+
+def commands(page: pathlib.Path) -> "list[str]":
+    """Shell blocks and indented commands, without their comments."""
+    text = page.read_text()
+    lines = "".join(re.findall(r"^```sh\n(.*?)^```$", text, re.MULTILINE | re.DOTALL)).splitlines()
+    lines += re.findall(r"^    (\S.*)$", FENCED.sub("", text), re.MULTILINE)
+    return [line.split(" # ")[0].strip() for line in lines]
+
+
+@pytest.mark.parametrize("page", [*sorted(SOURCE.glob("*.md")), *DOCS], ids=page_name)
+def test_links_resolve(page: pathlib.Path) -> None:
+    assert [f"{file}#{anchor}" for file, anchor in links(page)
+            if not file.exists() or (anchor and anchor not in anchors(file))] == []
+
+
+@pytest.mark.parametrize("readme", READMES, ids=page_name)
+def test_the_readme_lists_every_page(readme: pathlib.Path) -> None:
+    linked = {file for file, _ in links(readme)}
+    assert [page_name(page) for page in DOCS if page.resolve() not in linked] == []
+
+
+def test_the_translation_has_the_same_commands() -> None:
+    """test_commands.py runs only the English ones."""
+    english, chinese = map(commands, READMES)
+    assert english and chinese == english
