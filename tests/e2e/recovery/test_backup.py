@@ -1,5 +1,7 @@
 """The daily backup, and the manual's steps for restoring it."""
+import contextlib
 import re
+import sqlite3
 
 import harness
 from harness import until
@@ -97,3 +99,42 @@ def test_without_a_backup_an_empty_database_keeps_running_jobs(box, machine):
     assert (divvy.show(job)["state"], gpu_pids(box)) == ("running", before)
     divvy.run("requeue", job)
     until(lambda: output.read_text() == "7\n7\n", "the task runs again with its index")
+
+
+def test_a_restore_reverts_everything_but_running_jobs(box):
+    """Restores a copy that was made while divvyd ran, as sqlite3's .backup command makes it."""
+    box.machine.up("a100-80gb:3")
+    divvy, runs = box.divvy, box.folder / "runs"
+    divvy.configure("mode_hold: 0s\ncards: {default: {pool: queue, mode: auto}}\n")
+    divvy.start()
+    ran = divvy.submit("--hold", *PROBE[:3], "sh", "-c", f"echo run >>{runs}")
+    cancelled = divvy.submit("--hold", *PROBE)
+    state = divvy.root / "var/lib/divvy"
+    (state / "backup").mkdir(exist_ok=True)
+    with contextlib.closing(sqlite3.connect(state / "divvy.db")) as live, \
+            contextlib.closing(sqlite3.connect(state / "backup/daily.1.db")) as copy:
+        live.backup(copy)
+
+    divvy.run("release", ran)
+    divvy.run("cancel", cancelled)
+    unknown = divvy.submit("--slice", "1g.10gb", *PROBE[:3], "true")
+    assert divvy.wait(ran)["state"] == divvy.wait(unknown)["state"] == "completed"
+    divvy.run("lease", "gpu1")
+    lease, = divvy.json("lease")["leases"]
+    divvy.run("mode", "gpu2", "whole")
+    divvy.run("pool", "gpu2", "off")
+    until(lambda: not list(state.glob("jobs/*.1")), "the job directories are removed")
+
+    damage(divvy)
+    restore_as_documented(divvy)
+    assert divvy.show(ran)["state"] == divvy.show(cancelled)["state"] == "pending"
+    assert divvy.run("show", unknown, check=False).returncode != 0
+    assert divvy.json("lease")["leases"] == []
+    gpu2 = divvy.json("gpus")["cards"][2]
+    assert (gpu2["pool"], gpu2["mode"]) == ("queue", "auto")
+    until(lambda: "divvy slice" in " ".join(divvy.run("status").stdout.split()), "status reports the idle slice")
+    divvy.run("lease", "gpu1")
+    assert divvy.json("lease")["leases"][0]["id"] > lease["id"]
+    divvy.run("release", ran)
+    assert divvy.wait(ran)["state"] == "completed"
+    assert runs.read_text() == "run\nrun\n"

@@ -1,4 +1,5 @@
 """A power cut, as a disk sees it: what was not brought to it is not in the copy that is mounted afterwards."""
+import contextlib
 import json
 import os
 import pathlib
@@ -93,3 +94,25 @@ def test_start_and_end_are_on_the_disk_when_they_count(disk):
     assert not (found / "jobs/7.1/exit").exists()
     found = disk.after_cut(ended)
     assert json.loads((found / "jobs/7.1/exit").read_text())["job"]["kind"] == "exited"
+
+
+def test_an_acknowledged_submission_survives_a_power_cut(disk, box, machine):
+    divvy, state = box.divvy, box.divvy.root / "var/lib/divvy"
+    (disk.top / "a").mkdir(mode=0o755)
+    state.mkdir(parents=True)
+    disk.sync()
+
+    @contextlib.contextmanager
+    def serving(directory):
+        subprocess.run(["mount", "--bind", directory, state], check=True)
+        try:
+            yield divvy.start()
+        finally:
+            divvy.end()
+            subprocess.run(["umount", state], check=True)
+
+    with serving(disk.top / "a"):
+        jobs = [divvy.submit("--hold", "--output", "/dev/null", "--", "true") for _ in range(3)]
+        subprocess.run(["cp", "--sparse=always", disk.image, disk.folder / "cut"], check=True)
+    with serving(disk.after_cut(disk.folder / "cut")):
+        assert [divvy.show(job)["state"] for job in jobs] == ["pending"] * 3

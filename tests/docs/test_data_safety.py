@@ -1,0 +1,122 @@
+"""Every data-safety claim in the manual is backed by a test.
+
+CLAIMS maps a quotation from a page to the test functions that prove it. The tests here fail
+if a quotation or a function no longer exists, or if a page makes a claim that is not listed.
+Functions are found by name anywhere under tests/, in Python or C.
+"""
+import re
+
+import pytest
+
+from harness import SOURCE
+
+RESTORE_KEEPS = "test_a_restore_keeps_every_running_job_and_reuses_no_id"
+RESTORE_REVERTS = "test_a_restore_reverts_everything_but_running_jobs"
+FULL_DISK = "test_jobs_leases_and_gpus_can_be_controlled"
+UPGRADE = "test_the_store_opens_whole_and_its_job_goes_on"
+DOWNGRADE = "test_the_release_can_have_its_server_back"
+REMOVAL = "test_a_removal_waits_for_jobs_and_a_purge_leaves_them_their_folder"
+BACKUP_PAGE = "docs/admin/upgrade-and-backup.md"
+
+CLAIMS = {
+    BACKUP_PAGE: {
+        "Running jobs continue. No accepted job is lost or started twice":
+            ["test_a_job_outlives_the_daemon", "test_killed_anywhere", "what_a_killed_writer_acknowledged_is_there"],
+        "The change is completed or rolled back at the next start":
+            ["test_killed_anywhere", "test_killed_between_any_two_steps"],
+        "Pending jobs stay queued. Running jobs end as `lost`, or are requeued":
+            ["test_a_reboot_keeps_the_queue_and_ends_what_ran"],
+        "A submission is on disk before it is acknowledged":
+            ["test_an_acknowledged_submission_survives_a_power_cut", "test_a_torn_wal_leaves_whole_transactions"],
+        "so are the start and exit records of a job": ["test_start_and_end_are_on_the_disk_when_they_count"],
+        "New jobs are rejected, and no accepted job is lost": ["test_a_full_disk_refuses_and_loses_nothing"],
+        "divvyd refuses to start and does not modify the file":
+            ["test_a_damaged_store_is_refused_and_left_alone", "test_a_store_that_was_cut_short"],
+
+        "divvyd checks its database and copies it": [RESTORE_KEEPS],
+        "The three most recent copies are kept": ["three_private_copies_are_kept_whatever_the_date"],
+        "A damaged database never replaces a good copy": ["a_damaged_database_replaces_no_copy"],
+        "A copy is made only if twice the size of the database": ["test_a_backup_does_not_fill_a_small_disk"],
+        "which is safe while divvyd runs": [RESTORE_REVERTS],
+
+        "Running jobs continue, including those submitted after the backup":
+            [RESTORE_KEEPS, "test_a_backup_that_is_put_back_starts_nothing_twice"],
+        "no job ID or lease ID is reused": [RESTORE_KEEPS, RESTORE_REVERTS],
+        "The job is queued again": [RESTORE_REVERTS],
+        "The job is `lost`": [RESTORE_KEEPS],
+        "The job is unknown": [RESTORE_REVERTS],
+        "Its running tasks continue as individual jobs": [RESTORE_KEEPS],
+        "The change is undone": [RESTORE_REVERTS],
+        "The slice is treated as created by another program": [RESTORE_REVERTS],
+        "It creates an empty database and adopts the running jobs":
+            ["test_without_a_backup_an_empty_database_keeps_running_jobs"],
+
+        "New jobs and leases are rejected, and pending jobs do not start":
+            [FULL_DISK, "test_a_full_disk_refuses_a_lease_and_loses_none"],
+        "You can still cancel and signal jobs, end leases and take GPUs out of service":
+            [FULL_DISK, "test_a_job_can_be_cancelled_after_a_restart"],
+        "Time limits and memory limits are still enforced": [FULL_DISK, "test_the_gpu_memory_limit_is_enforced"],
+
+        "Running jobs continue, and pending jobs stay queued":
+            [UPGRADE, "test_todays_divvyd_takes_over_while_jobs_run"],
+        "The new release reads the database of every earlier release": [UPGRADE],
+        "Before divvyd migrates the database to a new format, it saves a copy":
+            ["an_older_store_is_backed_up_and_brought_forward"],
+        "A failed migration leaves the database unchanged": ["a_migration_that_fails_changes_nothing"],
+        "Opens the current database": [DOWNGRADE],
+        "Rejects the current database": [DOWNGRADE, "test_a_store_from_the_future_is_left_alone"],
+    },
+    "docs/admin/install.md": {
+        "Running jobs continue during a reload": ["test_a_changed_file_is_reported_until_it_is_reloaded"],
+        "the previous configuration stays in effect": ["test_a_rejected_file_leaves_the_previous_configuration"],
+        "The package cannot be removed while jobs are running": [REMOVAL],
+        "purging deletes both": [REMOVAL],
+    },
+    "docs/admin/operations.md": {
+        "After a reboot or a driver upgrade, divvyd recreates the same slices":
+            ["test_kept_over_a_reboot", "test_kept_over_a_driver_that_is_loaded_anew"],
+        "`divvy-layout.service` restores the layout": ["test_restored_over_a_reboot_without_a_daemon"],
+        "divvyd completes the change after the reboot": ["test_a_reboot_is_asked_for_once_and_gone_on_with"],
+        "The GPU returns to service after a reset or a reboot": ["test_a_reboot_clears_what_a_reset_does"],
+        "deletes no old jobs or usage records until the date is corrected or a week has passed":
+            ["test_a_wrong_date_deletes_no_history", "a_corrected_date_is_accepted_at_once",
+             "a_new_date_is_accepted_after_a_week_of_uptime"],
+    },
+    "docs/admin/troubleshooting.md": {},
+    "README.md": {},
+}
+CLAIM_WORDS = re.compile(r"surviv|jobs continue|is not lost|no \w+ (job )?is lost|after (a|the) (reboot|crash)", re.I)
+
+
+def text(page: str) -> str:
+    return " ".join((SOURCE / page).read_text().split())
+
+
+@pytest.mark.parametrize("page", CLAIMS)
+def test_every_listed_claim_is_in_its_page(page: str) -> None:
+    assert [claim for claim in CLAIMS[page] if claim not in text(page)] == []
+
+
+def test_every_listed_test_exists() -> None:
+    defined = set()
+    for file in (*SOURCE.glob("tests/**/*.py"), *SOURCE.glob("tests/**/*.c")):
+        defined.update(re.findall(r"^(?:def|static void) (\w+)\(", file.read_text(), re.MULTILINE))
+    listed = [tests for claims in CLAIMS.values() for tests in claims.values()]
+    assert all(listed)
+    assert {test for tests in listed for test in tests} - defined == set()
+
+
+def test_every_guarantee_of_the_backup_page_is_listed() -> None:
+    """Guarantees are the table rows and list items before the release notes, except lists of paths."""
+    guide, _ = (SOURCE / BACKUP_PAGE).read_text().split("\n## Changes since ", 1)
+    items = re.findall(r"^(?:\| .*|- [^`].*)$(?!\n\|---)", guide, re.MULTILINE)
+    assert len(items) > 20
+    assert [item for item in items if not any(claim in item for claim in CLAIMS[BACKUP_PAGE])] == []
+
+
+@pytest.mark.parametrize("page", CLAIMS)
+def test_every_sentence_that_sounds_like_a_claim_is_listed(page: str) -> None:
+    rest = text(page)
+    for claim in CLAIMS[page]:
+        rest = rest.replace(claim, "")
+    assert [sentence for sentence in rest.split(". ") if CLAIM_WORDS.search(sentence)] == []
