@@ -1,39 +1,42 @@
-"""Manual pages: the formatter has nothing to say about them (lintian asks the same)."""
-import pathlib
+"""The manual pages format without warnings, as lintian requires, and cover the command line."""
 import re
 import shutil
 import subprocess
 
 import pytest
 
-PAGES = sorted((pathlib.Path(__file__).resolve().parents[2] / "man").glob("*.[1-8]"))
+import harness
+
+MAN = harness.SOURCE / "man"
+PAGES = sorted(MAN.glob("*.[1-8]"))
 
 
 @pytest.mark.skipif(not shutil.which("groff"), reason="groff is not here")
 @pytest.mark.parametrize("page", PAGES, ids=lambda page: page.name)
-def test_a_page_is_understood(page):
-    said = subprocess.run(["groff", "-mandoc", "-ww", "-z", "-Tutf8", "-K", "utf8", page],
+def test_page_formats_without_warnings(page):
+    result = subprocess.run(["groff", "-mandoc", "-ww", "-z", "-Tutf8", "-K", "utf8", page],
                           capture_output=True, text=True, check=True)
-    assert said.stderr == ""
+    assert result.stderr == ""
 
 
 @pytest.mark.skipif(not shutil.which("groff"), reason="groff is not here")
 @pytest.mark.parametrize("page, lines", [
-    ("divvy.1", ("(‘-’ is standard input)", "‘trap : USR1’.", "10 to 15")),
-    ("divvy.yaml.5", ('("exec-opts": ["native.cgroupdriver=cgroupfs"] in',)),
+    ("divvy.1", ("10 to 15",)),
+    ("divvy-submit.1", ("(‘-’ is standard input)", "‘trap : USR1’", "‘cut -d | -f2’")),
+    ("divvy.yaml.5", ('"exec-opts": ["native.cgroupdriver=cgroupfs"]',)),
 ])
-def test_quotes_stand_around_what_is_quoted(page, lines):
+def test_quoted_punctuation_is_rendered(page, lines):
     done = subprocess.run(["groff", "-mandoc", "-Tutf8", "-K", "utf8", "-P-cbou", "-rLL=78n",
-                           PAGES[0].parent / page], capture_output=True, text=True, check=True)
+                           MAN / page], capture_output=True, text=True, check=True)
     words = " ".join(done.stdout.replace("\u2010\n", "").split())
     for line in lines:
         assert line in words
 
 
-def test_libdivvy_is_described_as_its_header_has_it():
+def test_libdivvy_page_matches_the_header():
     """Each function with its parameters, and each code that they return."""
-    header = (PAGES[0].parents[1] / "src/libdivvy/divvy.h").read_text()
-    page = (PAGES[0].parent / "libdivvy.3").read_text()
+    header = (harness.SOURCE / "src/libdivvy/divvy.h").read_text()
+    page = (MAN / "libdivvy.3").read_text()
     declared = re.findall(r"^(?:int|void) (divvy_\w+)\(([^)]*)\)", header, re.MULTILINE)
     assert len(declared) == 4
     for name, parameters in declared:
@@ -42,10 +45,40 @@ def test_libdivvy_is_described_as_its_header_has_it():
     assert set(re.findall(r"-E[A-Z0-9]+", header)) == set(re.findall(r"^\.It Dv (-E\w+)", page, re.MULTILINE))
 
 
-def test_every_verb_has_a_synopsis():
-    """What `divvy --help` lists stands in divvy(1) with its options."""
-    source = PAGES[0].parents[1] / "src/cmd/divvy/subcommand_table.c"
-    verbs = set(re.findall(r'^\s*\{ "([a-z-]+)", verb_', source.read_text(), re.M))
-    synopsis = (PAGES[0].parent / "divvy.1").read_text().split(".Sh DESCRIPTION")[0]
-    told = set(re.findall(r"[a-z-]+", " ".join(re.findall(r"^\.Cm (.*)$", synopsis, re.M))))
-    assert "replay" in verbs and not verbs - told - {"help", "version"}
+def help_text(*subcommand):
+    return harness.run(harness.PROGRAMS / "divvy", *subcommand, "--help").stdout
+
+
+def subcommands():
+    """The indented "NAME  summary" lines of `divvy --help`, under any headings."""
+    names = set(re.findall(r"^ {2,4}([a-z][a-z-]*) +\S", help_text(), re.M)) - {"divvy"}
+    assert {"submit", "maintenance", "mig-parted", "replay"} <= names
+    return sorted(names)
+
+
+def test_every_subcommand_has_a_page_that_the_overview_lists():
+    overview = (MAN / "divvy.1").read_text()
+    assert [name for name in subcommands() if not (MAN / f"divvy-{name}.1").exists()] == []
+    assert [name for name in subcommands() if f".It Xr divvy-{name} 1" not in overview] == []
+
+
+def test_every_long_option_is_on_the_page_of_its_subcommand():
+    missing = []
+    for name in subcommands():
+        options = re.findall(r"^ {2,8}(?:-\w, )?--([a-z][\w-]*)", help_text(name), re.M)
+        documented = re.findall(r"\bFl -([\w-]+)", (MAN / f"divvy-{name}.1").read_text())
+        assert options or name == "help", name
+        missing += [f"{name} --{option}" for option in options if option not in documented]
+    assert missing == []
+
+
+def test_references_to_divvy_pages_resolve():
+    for page in PAGES:
+        for name, section in re.findall(r"\bXr (\S*divvy\S*|layout) (\d)", page.read_text()):
+            assert MAN / f"{name}.{section}" in PAGES, f"{page.name} refers to {name}({section})"
+
+
+def test_every_page_is_installed():
+    """divvy-sim.1 is installed together with the simulator."""
+    installed = re.findall(r"'(\S+\.[1-8])'", (MAN / "meson.build").read_text())
+    assert {page.name for page in PAGES} == {*installed, "divvy-sim.1"}
