@@ -2,7 +2,7 @@
 k8s_site.py - the reference server k8s-site: a node that had NVIDIA's device plugin and its settings.
 
 It has two A100, the driver's libraries in /usr/lib64, no container toolkit, nvidia-uvm not loaded,
-and a kubelet with --root-dir. Divvy is installed only by the commands of docs/admin/kubernetes.md.
+and a kubelet with --root-dir. Divvy is installed only by the commands of docs/admin/kubernetes*.md.
 """
 import http.client
 import json
@@ -28,8 +28,8 @@ PROBE = "test -c /dev/nvidia-uvm; ldconfig -p | busybox grep -q libcuda.so.1; ex
 
 
 def guide_block(words):
-    """The one code block of the guide that contains these words."""
-    text = (harness.SOURCE / "docs/admin/kubernetes.md").read_text()
+    """The one code block of the two guides that contains these words."""
+    text = "".join((harness.SOURCE / "docs/admin" / page).read_text() for page in ("kubernetes.md", "kubernetes-dra.md"))
     block, = [block for block in re.findall(r"^```\w+\n(.*?)^```$", text, re.M | re.S) if words in block]
     return block.replace("gpu01", NODE)
 
