@@ -3,87 +3,87 @@ info:
   title: Divvy
   version: "1"
   description: |
-    What divvyd answers on its unix socket, ROOT/run/divvy/divvyd.sock, in HTTP/1.1:
+    The HTTP/1.1 API that divvyd serves on its Unix socket, ROOT/run/divvy/divvyd.sock:
 
         curl --unix-socket /run/divvy/divvyd.sock http://divvy/v1/jobs
 
-    Programs and plugins can use libdivvy, a small C library: docs/reference/api.md.
+    Programs and plugins can use libdivvy, a small C library; see docs/reference/api.md.
 
-    Who calls is told by the kernel (SO_PEERCRED and SO_PEERGROUPS of the connection), never by
-    the message. Users act on their own jobs; operators (root, divvyd's own user, and members of
-    the group that divvy.yaml names under `operators`) on all jobs and on cards. With a private
-    root only its own user and root get in, and both are operators.
+    The caller is identified by the connection's SO_PEERCRED and SO_PEERGROUPS, never by the
+    request. Users can act on their own jobs. Operators (root, the user that runs divvyd, and
+    members of the `operators` group in divvy.yaml) can act on all jobs and GPUs. A private instance
+    accepts only its owner and root, and both are operators.
 
-    Web pages get 403, whatever they ask: requests with the header Origin or Sec-Fetch-*, and those
-    whose Host has a dot and is not 127.0.0.1. Any plain name (divvy, localhost) works, with a port
-    or without.
+    Requests from web pages are rejected with 403. These are requests with an Origin or Sec-Fetch-*
+    header, or with a Host that contains a dot and is not 127.0.0.1. Any plain host name, such as
+    divvy or localhost, is accepted with or without a port.
 
-    Within /v1 things are only ever added. Request fields and parameters that divvyd does not know
-    are refused; clients must ignore answer fields that they do not know. Sizes are bytes, times
-    are microseconds (wall clock since 1970 UTC where the name says wall, CLOCK_BOOTTIME of this
-    boot where it says boot), parts of a card are ppm. What is not known is null.
+    Changes within /v1 are additive. Unknown request fields and parameters are rejected, and clients
+    must ignore unknown response fields. Sizes are in bytes and times in microseconds. Timestamps
+    named `wall` count from 1970 UTC, and those named `boot` use CLOCK_BOOTTIME of the current boot.
+    Fractions of a GPU are in parts per million (ppm). Unknown values are null. In names, `card` is
+    a GPU, `board` is a GPU model, and `part` is a GPU, slice or share.
 
-    Writing requests are answered after they are on disk. That of a user whom Divvy has never met
-    waits up to 25 seconds for the machine's user directory to tell who that is; a job that cannot be
-    charged to anybody without it gets 503. A body has at most 1 MiB; a longer one gets 413 while it
-    is still sent, and the connection ends. A request that is not whole after 10 seconds is dropped,
-    and so is a connection that is idle for as long. A user who is not an operator has at most 128
-    connections. What is no HTTP at all is answered by
-    libmicrohttpd, in HTML.
+    Write requests return after the change is on disk. The first one from an unknown user waits up
+    to 25 seconds for the user directory; a job that cannot be assigned to an account without it is
+    rejected with 503. A request body is limited to 1 MiB; a larger one is rejected with 413 during
+    the upload, and the connection is closed. Incomplete requests and idle connections are dropped
+    after 10 seconds. A user who is not an operator can have 128 connections. Input that is not HTTP
+    receives an HTML response from libmicrohttpd.
 servers:
   - url: http://divvy
-    description: any host name without a dot does, and 127.0.0.1
+    description: Any host name without a dot is accepted, as is 127.0.0.1
 paths:
   /metrics:
     get:
       operationId: getMetrics
-      summary: What Prometheus is told (docs/admin/monitoring.md)
+      summary: Get Prometheus metrics (see docs/admin/monitoring.md)
       parameters:
         - name: dcgm
           in: query
-          description: "1: also the series of dcgm-exporter, as with dcgm_names: on in divvy.yaml"
+          description: With 1, include dcgm-exporter's series, as the dcgm_names setting does
           schema: {type: string, enum: ["0", "1"]}
       responses:
         "200":
-          description: "families that begin with divvy_, and DCGM_FI_ where asked for, in Prometheus' text format 0.0.4"
+          description: The divvy_ metrics, and the DCGM_FI_ metrics if enabled, in Prometheus text format 0.0.4
           content: {text/plain: {schema: {type: string}}}
         default: {$ref: "#/components/responses/Error"}
   /v1/status:
     get:
       operationId: getStatus
-      summary: The daemon, the driver, and how many jobs are in which state
+      summary: Get the status of the daemon and driver, and job counts by state
       responses:
         "200":
-          description: the daemon as it is now
+          description: The current status
           content: {application/json: {schema: {$ref: "#/components/schemas/Status"}}}
         default: {$ref: "#/components/responses/Error"}
   /v1/inventory:
     get:
       operationId: getInventory
-      summary: The cards, their slices, who holds them, and what they can be cut into
+      summary: List GPUs with their slices, holders and MIG profiles
       parameters:
         - name: fresh
           in: query
           schema: {type: string, enum: ["true", "false"]}
-          description: true asks the driver first; else the cards are as last seen, at most some seconds ago
+          description: With true, poll the driver first. Otherwise the data can be a few seconds old
       responses:
         "200":
-          description: all cards, by ordinal
+          description: All GPUs, ordered by index
           content: {application/json: {schema: {$ref: "#/components/schemas/Inventory"}}}
         default: {$ref: "#/components/responses/Error"}
   /v1/shares:
     get:
       operationId: getShares
-      summary: The share tree, what was used, and who goes first
+      summary: Get the fair-share tree with usage and ranks
       responses:
         "200":
-          description: each account, followed by its users and the accounts below it
+          description: Each account, followed by its users and subaccounts
           content: {application/json: {schema: {$ref: "#/components/schemas/Shares"}}}
         default: {$ref: "#/components/responses/Error"}
   /v1/cards/{gpu}:
     patch:
       operationId: setCard
-      summary: Pool or mode of a card (operators)
+      summary: Set the pool or mode of a GPU (operators)
       parameters:
         - {$ref: "#/components/parameters/Gpu"}
       requestBody:
@@ -91,61 +91,61 @@ paths:
         content: {application/json: {schema: {$ref: "#/components/schemas/CardChange"}}}
       responses:
         "200":
-          description: it is so, and on disk
+          description: The change is committed
           content: {application/json: {schema: {$ref: "#/components/schemas/Done"}}}
         default: {$ref: "#/components/responses/Error"}
   /v1/maintenance:
     get:
       operationId: getMaintenance
-      summary: Where maintenance stands
+      summary: Get the maintenance status
       responses:
         "200":
-          description: as it is now
+          description: The current state
           content: {application/json: {schema: {$ref: "#/components/schemas/Maintenance"}}}
         default: {$ref: "#/components/responses/Error"}
     post:
       operationId: changeMaintenance
-      summary: Begin or end maintenance, plan it, or cancel a plan (operators)
+      summary: Begin, end or plan maintenance, or cancel a plan (operators)
       requestBody:
         required: true
         content: {application/json: {schema: {$ref: "#/components/schemas/MaintenanceOrder"}}}
       responses:
         "200":
-          description: it is on disk; ask for it until the phase is away, or none
+          description: The request is committed. Poll until the phase is `away` or `none`
           content: {application/json: {schema: {$ref: "#/components/schemas/Maintenance"}}}
         default: {$ref: "#/components/responses/Error"}
   /v1/health:
     get:
       operationId: getHealth
-      summary: How the cards and their slices are, why, and what happened to them
+      summary: Get the health and health events of GPUs and slices
       responses:
         "200":
-          description: as it is now
+          description: The current state
           content: {application/json: {schema: {$ref: "#/components/schemas/Health"}}}
         default: {$ref: "#/components/responses/Error"}
     post:
       operationId: changeHealth
-      summary: Put cards back to work, or take them out (operators)
+      summary: Return GPUs to service or quarantine them (operators)
       requestBody:
         required: true
         content: {application/json: {schema: {$ref: "#/components/schemas/HealthOrder"}}}
       responses:
         "200":
-          description: it is on disk
+          description: The change is committed
           content: {application/json: {schema: {$ref: "#/components/schemas/Health"}}}
         default: {$ref: "#/components/responses/Error"}
   /v1/reload:
     post:
       operationId: reload
-      summary: Apply a changed divvy.yaml (operators)
+      summary: Reload divvy.yaml (operators)
       description: |
-        An invalid file is refused with 400. Otherwise divvyd finishes the requests in progress and
-        closes all connections; new ones are served after the reload. If the file cannot be applied
-        on this machine, the previous configuration stays in force, and `GET /v1/daemon` has the
-        warning `config_changed` with the reason.
+        An invalid file is rejected with 400. Otherwise divvyd completes the requests in progress
+        and closes all connections; new connections are served after the reload. If the file cannot
+        be applied on this host, the previous configuration remains active, and `GET /v1/status`
+        reports the warning `config_changed` with the reason.
       responses:
         "200":
-          description: the reload has started, or the file is unchanged
+          description: The reload has started, or the file is unchanged
           content:
             application/json:
               schema:
@@ -157,10 +157,10 @@ paths:
   /v1/leases:
     get:
       operationId: listLeases
-      summary: What others than jobs have of the cards
+      summary: List leases
       responses:
         "200":
-          description: by number
+          description: All leases, ordered by ID
           content:
             application/json:
               schema:
@@ -171,288 +171,289 @@ paths:
         default: {$ref: "#/components/responses/Error"}
     post:
       operationId: makeLease
-      summary: Give a card or a slice to somebody outside the queue (operators, and `lease_users` of divvy.yaml)
+      summary: Lease a GPU or slice outside the queue (operators and `lease_users`)
       description: |
-        Answered when its slice is there, or refused at once. Asked again with the same `kind` and
-        `id` of the holder it is the same lease; without `id` each request makes a new one, and
-        one whose client leaves before the answer is given back.
+        The request returns when the slice exists, or is rejected immediately. Repeating it with the
+        same holder `kind` and `id` returns the same lease. Without `id`, each request creates a new
+        lease, which is released if the client disconnects before the response.
       requestBody:
         required: true
         content: {application/json: {schema: {$ref: "#/components/schemas/LeaseOrder"}}}
       responses:
         "200":
-          description: it is on disk, and its slice is there
+          description: The lease is committed and its slice exists
           content: {application/json: {schema: {$ref: "#/components/schemas/Lease"}}}
         default: {$ref: "#/components/responses/Error"}
   /v1/leases/confine:
     post:
       operationId: confineStep
-      summary: Keep the caller's own Slurm step from cards that Divvy gives out, but for its own slices
+      summary: Restrict the caller's Slurm step to its own slices on the GPUs that Divvy manages
       description: |
-        For the start of a job that another scheduler runs: the caller must be a process of its
-        step, before the user's code runs. Without a lease of that kind and id all of these cards
-        are closed to it. What the scheduler itself has closed stays closed.
+        Call this when a job of another scheduler starts, from a process of the step and before any
+        user code runs. If there is no lease with this kind and id, access to all GPUs that Divvy
+        manages is denied. Devices that the scheduler has denied remain denied.
       requestBody:
         required: true
         content: {application/json: {schema: {$ref: "#/components/schemas/LeaseStep"}}}
       responses:
         "200":
-          description: it holds from now on
+          description: The restriction is in effect
           content:
             application/json:
               schema:
                 type: object
                 required: [lease, env, isolation, isolation_why]
                 properties:
-                  lease: {type: integer, nullable: true, description: null where this job has none}
-                  env: {type: array, items: {type: string}, description: what its tasks are told}
+                  lease: {type: integer, nullable: true, description: Null if the job has no lease}
+                  env: {type: array, items: {type: string}, description: Environment variables for the step's tasks}
                   isolation: {type: string, enum: [bpf, v1, none]}
-                  isolation_why: {type: string, nullable: true, description: why it is none}
+                  isolation_why: {type: string, nullable: true, description: The reason why there is no isolation}
                   other_gpus:
                     type: array
-                    description: the GPUs that Divvy leaves to the scheduler
+                    description: The GPUs that Divvy leaves to the scheduler
                     items: {type: object, required: [minor, uuid], properties: {minor: {type: integer}, uuid: {type: string}}}
         default: {$ref: "#/components/responses/Error"}
   /v1/leases/return:
     post:
       operationId: returnLease
-      summary: Give back the lease of another scheduler's job; done, too, where it has none
+      summary: Release the lease of another scheduler's job; succeeds if there is none
       requestBody:
         required: true
         content: {application/json: {schema: {$ref: "#/components/schemas/LeaseKey"}}}
       responses:
         "200":
-          description: on disk
+          description: The change is committed
           content: {application/json: {schema: {$ref: "#/components/schemas/Done"}}}
         default: {$ref: "#/components/responses/Error"}
   /v1/offers:
     post:
       operationId: offerParts
-      summary: Tell which parts another scheduler may give to somebody at any moment (operators, and `lease_users` of divvy.yaml)
+      summary: Declare the devices that another scheduler can allocate at any time (operators and `lease_users`)
       description: |
-        For a scheduler that gives out what stands on a list and asks nobody, as a kubelet does. In
-        place of what the same kind told before. A slice that is offered is not destroyed. Where a
-        new layout has no room for it, it is `leaving` in the inventory: take it off the list,
-        then tell the shorter one. Without another request it counts for `for_ms`.
+        This is for schedulers, such as the kubelet, that allocate from a device list without
+        consulting Divvy. The offer replaces the previous one of the same kind and expires after
+        `for_ms`. An offered slice is not destroyed. If a new layout has no room for it, the
+        inventory marks it as `leaving`; remove it from the scheduler's list, and then send a new
+        offer without it.
       requestBody:
         required: true
         content: {application/json: {schema: {$ref: "#/components/schemas/Offer"}}}
       responses:
         "200":
-          description: it is on disk
+          description: The change is committed
           content: {application/json: {schema: {$ref: "#/components/schemas/Done"}}}
         default: {$ref: "#/components/responses/Error"}
   /v1/leases/{id}:
     get:
       operationId: getLease
-      summary: One lease
+      summary: Get a lease
       parameters: [{$ref: "#/components/parameters/Id"}]
       responses:
         "200":
-          description: as it is now
+          description: The current state
           content: {application/json: {schema: {$ref: "#/components/schemas/Lease"}}}
         default: {$ref: "#/components/responses/Error"}
     delete:
       operationId: endLease
-      summary: Give it back (operators, who made it, and who it is for); its slice stays for the next
+      summary: End a lease and keep its slice for reuse (operators, creator and holder)
       parameters: [{$ref: "#/components/parameters/Id"}]
       responses:
         "200":
-          description: on disk
+          description: The change is committed
           content: {application/json: {schema: {$ref: "#/components/schemas/Done"}}}
         default: {$ref: "#/components/responses/Error"}
   /v1/leases/{id}/grant:
     get:
       operationId: getGrant
-      summary: What its holder is told and may open (operators, who made it, and who it is for)
+      summary: Get the environment and devices of a lease (operators, creator and holder)
       parameters: [{$ref: "#/components/parameters/Id"}]
       responses:
         "200":
-          description: for the start of a program or a container
+          description: The settings needed to start a program or container
           content: {application/json: {schema: {$ref: "#/components/schemas/Grant"}}}
         default: {$ref: "#/components/responses/Error"}
   /v1/layout:
     get:
       operationId: getLayout
-      summary: The last change of layouts, and what cards keep
+      summary: Get the latest layout change and the persistent layouts
       responses:
         "200":
-          description: as it is now
+          description: The current state
           content: {application/json: {schema: {$ref: "#/components/schemas/Layout"}}}
         default: {$ref: "#/components/responses/Error"}
     post:
       operationId: changeLayout
-      summary: Change what cards are cut into (operators)
+      summary: Change the layout of GPUs (operators)
       description: |
-        Answered when the change is on disk; it may go on for long, and goes on when divvyd is
-        killed. Ask for it again until its outcome is not open. What can never be is refused at
-        once: then its outcome is refused, and the cards say why.
+        The request returns when it is committed. The change can take a long time, and resumes if
+        divvyd is killed. Poll until `outcome` is no longer `open`. An infeasible layout immediately
+        has the outcome `refused`, with the reasons in `cards`.
       requestBody:
         required: true
         content: {application/json: {schema: {$ref: "#/components/schemas/LayoutOrder"}}}
       responses:
         "200":
-          description: the change as it is now
+          description: The current state of the change
           content: {application/json: {schema: {$ref: "#/components/schemas/Layout"}}}
         default: {$ref: "#/components/responses/Error"}
   /v1/layout/stop:
     post:
       operationId: stopLayout
-      summary: Call the open change off; what was done of the plan under way is undone (operators)
+      summary: Cancel the layout change in progress and roll back its current plan (operators)
       responses:
         "200":
-          description: it is asked to stop
+          description: Cancellation was requested
           content: {application/json: {schema: {$ref: "#/components/schemas/Done"}}}
         default: {$ref: "#/components/responses/Error"}
   /v1/usage:
     get:
       operationId: getUsage
-      summary: What was handed out on some days, and how much of it lay idle
+      summary: Report allocated and idle GPU time for a range of days
       parameters:
         - name: by
           in: query
-          description: what a line is about
+          description: The grouping key
           schema: {type: string, enum: [user, account, profile, card], default: user}
         - name: from
           in: query
-          description: the first day, local to the server; default today
+          description: The first day, in the server's time zone. The default is today
           schema: {type: string, format: date}
         - name: to
           in: query
-          description: the day after the last; default the day after `from`
+          description: The day after the last day. The default is the day after `from`
           schema: {type: string, format: date}
       responses:
         "200":
-          description: a line for each
+          description: One line per group
           content: {application/json: {schema: {$ref: "#/components/schemas/Usage"}}}
         default: {$ref: "#/components/responses/Error"}
   /v1/history:
     get:
       operationId: listHistory
-      summary: Attempts that ended, in the order in which they did, in pages
+      summary: List finished attempts in order of completion, with pagination
       parameters:
         - name: user
           in: query
-          description: only of this user, by name
+          description: Filter by user name
           schema: {type: string, maxLength: 32}
         - name: account
           in: query
-          description: only of this account
+          description: Filter by account
           schema: {type: string, maxLength: 64}
         - name: from
           in: query
-          description: ended at this time or later; microseconds since 1970 UTC
+          description: Earliest end time (inclusive), in microseconds since 1970 UTC
           schema: {type: integer, minimum: 0}
         - name: to
           in: query
-          description: ended before this time
+          description: Latest end time (exclusive)
           schema: {type: integer, minimum: 0}
         - name: after
           in: query
-          description: the `next` of the page before
+          description: The `next` value of the previous page
           schema: {type: integer, minimum: 0}
         - name: limit
           in: query
           schema: {type: integer, minimum: 1, maximum: 10000, default: 10000}
       responses:
         "200":
-          description: a page
+          description: One page of results
           content: {application/json: {schema: {$ref: "#/components/schemas/History"}}}
         default: {$ref: "#/components/responses/Error"}
   /v1/jobs:
     get:
       operationId: listJobs
-      summary: Jobs by ascending number, in pages; without what only owners see
+      summary: List jobs by ascending ID, with pagination and without owner-only fields
       description: |
-        A long list is made once for all who ask within ten times the time that it took, a second
-        at most. It is never older than the last other answer that the same user got. Of jobs
-        that ended, the newest 10000 that match are listed; `older` says that there are more.
+        A long list is cached for ten times as long as it took to build, up to one second. It is
+        never older than the last other response to the same user. Only the newest 10000 matching
+        finished jobs are listed, and `older` indicates that there are more.
       parameters:
         - name: user
           in: query
-          description: only of this user, by name
+          description: Filter by user name
           schema: {type: string, maxLength: 32}
         - name: uid
           in: query
-          description: only of this user, by number
+          description: Filter by UID
           schema: {type: integer, minimum: 0, maximum: 4294967294}
         - name: account
           in: query
-          description: only of this account
+          description: Filter by account
           schema: {type: string, maxLength: 64}
         - name: state
           in: query
           description: |
-            States separated by commas; or active (the default), ended, all.
+            Comma-separated states, or `active` (the default), `ended` or `all`.
           schema: {type: string}
         - name: after
           in: query
-          description: only larger numbers; the `next` of the page before
+          description: List only higher job IDs. Pass the `next` value of the previous page
           schema: {type: integer, minimum: 0}
         - name: limit
           in: query
           schema: {type: integer, minimum: 1, maximum: 10000, default: 10000}
         - name: fold
           in: query
-          description: tasks of an array that wait alike are answered as one job, with `indices`
+          description: Combine similar pending tasks of an array into one job with `indices`
           schema: {type: boolean, default: false}
         - name: details
           in: query
           description: |
-            Each job has all that `GET /v1/jobs/{id}` tells, but for its `script`, and for why it
-            waits where 64 are in line before it. Such a page may have fewer jobs than `limit`, and
-            still a next one.
+            Include all fields of `GET /v1/jobs/{id}` except `script`, and except the pending reason
+            of a job that has 64 jobs ahead of it. A page can then contain fewer than `limit` jobs
+            even if more follow.
           schema: {type: boolean, default: false}
       responses:
         "200":
-          description: a page
+          description: One page of results
           content: {application/json: {schema: {$ref: "#/components/schemas/JobList"}}}
         default: {$ref: "#/components/responses/Error"}
     post:
       operationId: submitJob
-      summary: Queue a job
+      summary: Submit a job
       requestBody:
         required: true
         content: {application/json: {schema: {$ref: "#/components/schemas/JobSpec"}}}
       responses:
         "201":
-          description: the job is on disk
+          description: The job is committed
           content: {application/json: {schema: {$ref: "#/components/schemas/Submitted"}}}
         default: {$ref: "#/components/responses/Error"}
   /v1/batch:
     post:
       operationId: submitJobs
-      summary: Queue many jobs in one transaction
+      summary: Submit several jobs in one transaction
       description: |
-        Each is checked as if it came alone, and what is wrong with one of them
-        refuses all: then there are no `ids`, and `refused` tells which and why.
-        A limit that the first of them use up ends it: `ids` has those before.
+        Each job is validated as if it were submitted alone. If any job is invalid, all are
+        rejected: `ids` is empty, and `refused` identifies the job and the reason. If a limit is
+        reached partway, `ids` lists the jobs accepted up to that point.
       requestBody:
         required: true
         content: {application/json: {schema: {$ref: "#/components/schemas/JobBatch"}}}
       responses:
         "200":
-          description: those that have a number are on disk
+          description: The jobs listed in `ids` are committed
           content: {application/json: {schema: {$ref: "#/components/schemas/SubmittedBatch"}}}
         default: {$ref: "#/components/responses/Error"}
   /v1/jobs/{id}:
     get:
       operationId: getJob
-      summary: One job; its owner and operators see command, directory, output and script as well
+      summary: Get a job; its owner and operators also see the command, directory, output and script
       parameters:
         - {$ref: "#/components/parameters/Id"}
       responses:
         "200":
-          description: the job as it is now
+          description: The current state of the job
           content: {application/json: {schema: {$ref: "#/components/schemas/Job"}}}
         default: {$ref: "#/components/responses/Error"}
     patch:
       operationId: changeJob
-      summary: Change a job that waits, or the time limit of one that runs (its owner, and operators)
+      summary: Modify a pending job, or the time limit of a running job (owner and operators)
       description: |
-        The job is as if it had been submitted so, and keeps its place in the queue. The number of
-        an array means all of its tasks that wait. Of a running job only `limit_us` can be changed;
-        only operators can give it more time than it has.
+        The job behaves as if it had been submitted with the new values, and keeps its position in
+        the queue. An array ID selects all pending tasks. For a running job, only `limit_us` can be
+        changed, and only operators can increase it.
       parameters:
         - {$ref: "#/components/parameters/Id"}
       requestBody:
@@ -460,15 +461,15 @@ paths:
         content: {application/json: {schema: {$ref: "#/components/schemas/JobChange"}}}
       responses:
         "200":
-          description: it is changed
+          description: The job was modified
           content: {application/json: {schema: {$ref: "#/components/schemas/Done"}}}
         default: {$ref: "#/components/responses/Error"}
   /v1/jobs/{id}/again:
     post:
       operationId: submitAgain
-      summary: Submit a job once more as it was, running, waiting or ended (its owner)
+      summary: Resubmit a pending, running or finished job (owner)
       description: |
-        Without its begin, deadline, dependency and hold, which were about another time.
+        The begin time, deadline, dependency and hold are not copied.
       parameters:
         - {$ref: "#/components/parameters/Id"}
       requestBody:
@@ -476,85 +477,86 @@ paths:
         content: {application/json: {schema: {$ref: "#/components/schemas/JobAgain"}}}
       responses:
         "201":
-          description: it is in the queue, under a new number
+          description: The job was queued under a new ID
           content: {application/json: {schema: {$ref: "#/components/schemas/Submitted"}}}
         default: {$ref: "#/components/responses/Error"}
   /v1/jobs/{id}/wait:
     get:
       operationId: waitForJob
-      summary: One job, answered when it has come so far, or when the time is over
+      summary: Wait until a job reaches a state or the timeout expires
       parameters:
         - {$ref: "#/components/parameters/Id"}
         - name: until
           in: query
-          description: starting (its supervisor was asked to start it), started (it runs), ended
+          description: "`starting` (its supervisor was requested), `started` (it is running) or `ended`"
           schema: {type: string, enum: [starting, started, ended], default: ended}
         - name: timeout_ms
           in: query
-          description: then the job is answered as it is; look at its state, and ask again
+          description: After this time the job is returned in its current state. Check the state and repeat
           schema: {type: integer, minimum: 0, maximum: 60000, default: 60000}
       responses:
         "200":
-          description: the job as it is now
+          description: The current state of the job
           content: {application/json: {schema: {$ref: "#/components/schemas/Job"}}}
         default: {$ref: "#/components/responses/Error"}
   /v1/jobs/{id}/why:
     get:
       operationId: whyJob
-      summary: Why a job waits, or how it ended
+      summary: Explain why a job is pending or how it ended
       parameters:
         - {$ref: "#/components/parameters/Id"}
       responses:
         "200":
-          description: the reasons, in words
+          description: The explanation
           content: {application/json: {schema: {$ref: "#/components/schemas/Why"}}}
         default: {$ref: "#/components/responses/Error"}
   /v1/events:
     get:
       operationId: listen
-      summary: Changes of cards, slices and leases (long poll)
+      summary: Wait for changes to GPUs, slices and leases (long poll)
       description: |
-        Returns the events after number `after`. If there are none yet, it waits for the next one, or
-        until `timeout_ms` is over. Start with `after=0`, then pass the `last` of each answer.
+        Returns the events after sequence number `after`. If there are none, the request waits for
+        the next event or until `timeout_ms` expires. Start with `after=0`, then pass the `last`
+        value of each response.
 
-        divvyd keeps only the newest events, and none across a restart. `missed: true` means that
+        divvyd retains only the newest events, and none across a restart. `missed: true` means that
         events after `after` are no longer available: read `/v1/inventory` and `/v1/leases` again,
-        then continue from `last`. The answer to `after=0` is always of this kind.
+        then continue from `last`. The response to `after=0` is always of this kind.
 
-        Event numbers always increase, also across restarts. They may skip values.
+        Sequence numbers always increase, even across restarts, and can skip values.
       parameters:
         - name: after
           in: query
-          description: "number of the last event you have; 0: none"
+          description: The sequence number of the last event received, or 0
           schema: {type: integer, minimum: 0, default: 0}
         - name: timeout_ms
           in: query
-          description: how long to wait for an event
+          description: How long to wait for an event
           schema: {type: integer, minimum: 0, maximum: 60000, default: 60000}
       responses:
         "200":
-          description: the new events, oldest first
+          description: The new events, oldest first
           content: {application/json: {schema: {$ref: "#/components/schemas/Events"}}}
         default: {$ref: "#/components/responses/Error"}
   /v1/cancel:
     post:
       operationId: cancelJobs
-      summary: End many jobs in one transaction, so that none starts in the room of another
+      summary: Cancel several jobs in one transaction, so that none starts on resources freed by another
       description: |
-        In the order given. Whoever may not end one of them, or is too late for it, finds it in
-        `failed`; the others end.
+        Jobs are cancelled in the given order. Jobs that the caller may not cancel or that have
+        already ended are listed in `failed`; the others are still cancelled.
       requestBody:
         required: true
         content: {application/json: {schema: {$ref: "#/components/schemas/ManyTasks"}}}
       responses:
         "200":
-          description: they have been asked to end, and may still be running
+          description: Cancellation was requested. The jobs may still be running
           content: {application/json: {schema: {$ref: "#/components/schemas/ManyDone"}}}
         default: {$ref: "#/components/responses/Error"}
   /v1/jobs/{id}/cancel:
     post:
       operationId: cancelJob
-      summary: End a job, or take it out of the queue (its owner, and operators)
+      summary: Cancel a pending or running job (owner and operators)
       parameters:
         - {$ref: "#/components/parameters/Id"}
       requestBody:
@@ -562,13 +564,13 @@ paths:
         content: {application/json: {schema: {$ref: "#/components/schemas/Tasks"}}}
       responses:
         "200":
-          description: it has been asked to end, and may still be running
+          description: Cancellation was requested. The job may still be running
           content: {application/json: {schema: {$ref: "#/components/schemas/Done"}}}
         default: {$ref: "#/components/responses/Error"}
   /v1/jobs/{id}/hold:
     post:
       operationId: holdJob
-      summary: Keep a job that waits from starting (its owner, and operators)
+      summary: Hold a pending job (owner and operators)
       parameters:
         - {$ref: "#/components/parameters/Id"}
       requestBody:
@@ -576,13 +578,13 @@ paths:
         content: {application/json: {schema: {$ref: "#/components/schemas/Tasks"}}}
       responses:
         "200":
-          description: it waits until it is released
+          description: The job is held
           content: {application/json: {schema: {$ref: "#/components/schemas/Done"}}}
         default: {$ref: "#/components/responses/Error"}
   /v1/jobs/{id}/release:
     post:
       operationId: releaseJob
-      summary: Let a job that is held start (its owner, and operators; what an operator holds, operators alone)
+      summary: Release a held job (owner and operators; only operators can release an operator's hold)
       parameters:
         - {$ref: "#/components/parameters/Id"}
       requestBody:
@@ -590,13 +592,13 @@ paths:
         content: {application/json: {schema: {$ref: "#/components/schemas/Tasks"}}}
       responses:
         "200":
-          description: it is in line again
+          description: The job is eligible to start
           content: {application/json: {schema: {$ref: "#/components/schemas/Done"}}}
         default: {$ref: "#/components/responses/Error"}
   /v1/jobs/{id}/requeue:
     post:
       operationId: requeueJob
-      summary: End a job that runs and put it back into the queue (its owner, and operators)
+      summary: Terminate a running job and return it to the queue (owner and operators)
       parameters:
         - {$ref: "#/components/parameters/Id"}
       requestBody:
@@ -604,13 +606,13 @@ paths:
         content: {application/json: {schema: {$ref: "#/components/schemas/Requeue"}}}
       responses:
         "200":
-          description: it has been asked to end, and then starts again from the queue
+          description: Termination was requested. The job will then be requeued
           content: {application/json: {schema: {$ref: "#/components/schemas/Done"}}}
         default: {$ref: "#/components/responses/Error"}
   /v1/jobs/{id}/signal:
     post:
       operationId: signalJob
-      summary: Send a signal to what runs of a job (its owner, and operators)
+      summary: Send a signal to a running job (owner and operators)
       parameters:
         - {$ref: "#/components/parameters/Id"}
       requestBody:
@@ -618,7 +620,7 @@ paths:
         content: {application/json: {schema: {$ref: "#/components/schemas/Signal"}}}
       responses:
         "200":
-          description: its supervisor has been asked to send it
+          description: The request was passed to the job's supervisor
           content: {application/json: {schema: {$ref: "#/components/schemas/Done"}}}
         default: {$ref: "#/components/responses/Error"}
 components:
@@ -632,13 +634,13 @@ components:
       name: gpu
       in: path
       required: true
-      description: the card's ordinal, N of gpuN
+      description: The GPU index, N in gpuN
       schema: {type: integer, minimum: 0}
   responses:
     Error:
       description: |
-        400 invalid; 403 forbidden; 404 not_found; 405 method; 409 conflict, or already (it had
-        ended before); 413 too_large; 429 limit; 500 internal; 503 no_space or unavailable.
+        400 invalid; 403 forbidden; 404 not_found; 405 method; 409 conflict, or already (the job had
+        already ended); 413 too_large; 429 limit; 500 internal; 503 no_space or unavailable.
       content: {application/json: {schema: {$ref: "#/components/schemas/Error"}}}
   schemas:
     Error:
@@ -653,7 +655,7 @@ components:
               type: string
               enum: [invalid, forbidden, not_found, method, conflict, already, too_large, limit,
                      internal, no_space, unavailable]
-            message: {type: string, description: "one sentence: what, why, and what would work"}
+            message: {type: string, description: "One sentence with the error, its cause and a remedy"}
     Nothing:
       type: object
       additionalProperties: false
@@ -661,7 +663,7 @@ components:
       type: object
       required: [note]
       properties:
-        note: {type: string, nullable: true, description: a remark for the caller}
+        note: {type: string, nullable: true, description: An informational message}
     Tasks:
       type: object
       additionalProperties: false
@@ -671,14 +673,14 @@ components:
           nullable: true
           maxLength: 4096
           description: >-
-            tasks of the array that begins with this job, as in 3-9; without it, the job or the
-            whole array
+            Task indexes, such as 3-9, of the array that starts with this job. The default is the
+            job or the whole array
     Requeue:
       type: object
       additionalProperties: false
       properties:
-        indices: {type: string, nullable: true, maxLength: 4096, description: as in Tasks}
-        hold: {type: boolean, default: false, description: it waits there until it is released}
+        indices: {type: string, nullable: true, maxLength: 4096, description: As in Tasks}
+        hold: {type: boolean, default: false, description: Hold the job after it is requeued}
     Signal:
       type: object
       additionalProperties: false
@@ -692,18 +694,19 @@ components:
           nullable: true
           enum: [all, programs, shell, null]
           description: >-
-            as `signal_to` of a job; null: every process except shells that have no trap for it
+            As `signal_to` in JobSpec. Null selects every process except shells that do not trap the
+            signal
         step:
           type: integer
           nullable: true
           minimum: 0
           maximum: 2147483647
-          description: "number of a step of srun, from 0: its processes alone"
+          description: Signal only the processes of this srun step, counted from 0
         indices:
           type: string
           nullable: true
           maxLength: 4096
-          description: as in Tasks; without it, the job or all running tasks of the array
+          description: As in Tasks. The default is the job or all running tasks of the array
     Submitted:
       type: object
       required: [id, note]
@@ -712,13 +715,13 @@ components:
         note:
           type: string
           nullable: true
-          description: a remark for the submitter, as that 10G takes a profile with 9.5 GiB
+          description: An informational message, for example that 10G selects a profile with 9.5 GiB
         cards:
           type: array
           items: {type: string}
           description: >-
-            where the server has several kinds of card: the kind that the job has, or those of
-            which it may get one; empty where all cards are alike, and for a job without a GPU
+            The GPU type that the job has, or the types that it can receive. Empty if the server has
+            only one type or the job has no GPU
     JobBatch:
       type: object
       required: [jobs]
@@ -732,7 +735,7 @@ components:
         env:
           type: array
           items: {type: string}
-          description: the environment of jobs that have none of their own
+          description: The environment of jobs that do not specify one
     SubmittedBatch:
       type: object
       required: [ids, notes, refused]
@@ -740,22 +743,22 @@ components:
         ids:
           type: array
           items: {type: integer, minimum: 1}
-          description: of the first jobs, in their order; all of them, when none was refused
+          description: The IDs of the accepted jobs, in order. They are a prefix of the request
         notes:
           type: array
           items: {type: string, nullable: true}
-          description: a remark on each of these, as in Submitted
+          description: The note for each accepted job, as in Submitted
         cards:
           type: array
           items: {type: array, items: {type: string}}
-          description: the kinds of card of each of these, as in Submitted
+          description: The GPU types of each accepted job, as in Submitted
         refused:
           type: object
           nullable: true
           required: [index, code, message]
           properties:
-            index: {type: integer, minimum: 0, description: which of the jobs; later ones were not tried}
-            code: {type: integer, description: a negative errno}
+            index: {type: integer, minimum: 0, description: The index of the rejected job. Later jobs were not attempted}
+            code: {type: integer, description: A negative errno}
             message: {type: string}
     State:
       type: string
@@ -764,11 +767,11 @@ components:
     Pool:
       type: string
       enum: ["off", queue, slurm, kubernetes]
-      description: who may hand a card out
+      description: The scheduler that allocates the GPU
     Mode:
       type: string
       enum: [whole, slices, auto, shared]
-      description: what a card may become; shared by several jobs at the same time
+      description: How the GPU can be divided. With `shared`, several jobs use it at once
     CardChange:
       type: object
       additionalProperties: false
@@ -781,18 +784,18 @@ components:
       required: [action, gpus]
       additionalProperties: false
       properties:
-        action: {type: string, enum: [clear, out], description: "clear: they are well; out: they take no jobs until they are cleared"}
+        action: {type: string, enum: [clear, out], description: "`clear` marks the GPUs as healthy. `out` quarantines them until they are cleared"}
         gpus: {type: array, minItems: 1, items: {type: integer}}
     HealthState:
       type: string
       enum: [ok, unwatched, suspect, degraded, sick, lost]
-      description: "sick and lost parts take no jobs"
+      description: GPUs and slices that are `sick` or `lost` accept no jobs
     Health:
       type: object
       required: [quarantine, resets, cards]
       properties:
-        quarantine: {type: boolean, description: "divvy.yaml: sick cards and slices take no jobs"}
-        resets: {type: boolean, description: "divvy.yaml: an empty card that needs a reset gets one"}
+        quarantine: {type: boolean, description: From divvy.yaml. Whether unhealthy GPUs and slices are quarantined}
+        resets: {type: boolean, description: From divvy.yaml. Whether an idle GPU that needs a reset is reset automatically}
         cards:
           type: array
           items:
@@ -806,10 +809,10 @@ components:
               cause: {type: string, nullable: true, description: "xid, ecc, remap_pending, remap_failed, recovery, hot, power, silent, gone, by_hand, unreported, fabric, sxid, retire_pending"}
               since_wall_us: {type: integer, nullable: true}
               reason: {type: string, nullable: true}
-              cleared_by: {type: string, nullable: true, description: "the least that clears it"}
+              cleared_by: {type: string, nullable: true, description: The minimum action that clears the state}
               takes_jobs: {type: boolean}
-              asks: {type: boolean, description: "it stays in use until somebody clears it or takes it out: too many cards fell ill at once"}
-              trouble: {type: string, nullable: true, description: "why it could not be reset"}
+              asks: {type: boolean, description: "Too many GPUs failed at once, so this one stays in service until an operator clears or quarantines it"}
+              trouble: {type: string, nullable: true, description: The reason why the GPU could not be reset}
               slices:
                 type: array
                 items:
@@ -824,73 +827,73 @@ components:
                     cleared_by: {type: string, nullable: true}
               events:
                 type: array
-                description: the last 50, the newest first
+                description: The last 50 events, newest first
                 items:
                   type: object
                   required: [wall_us, where, gi, kind, number, text, pid, job, user, counts,
                              over_wall_us, over]
                   properties:
                     wall_us: {type: integer}
-                    where: {type: string, description: "the card, where the slice is not there any more"}
+                    where: {type: string, description: "The slice's address, or the GPU's if the slice no longer exists"}
                     gi: {type: integer, nullable: true, description: "GPU instance"}
-                    kind: {type: string, description: as cause}
-                    number: {type: integer, description: "of an XID, of errors, or of what the driver asks for"}
+                    kind: {type: string, description: Same values as `cause`}
+                    number: {type: integer, description: "The XID, the error count or the driver's recovery action"}
                     text: {type: string}
                     pid: {type: integer, nullable: true}
-                    job: {type: integer, nullable: true, description: "that ran there"}
+                    job: {type: integer, nullable: true, description: The job that was running on the device}
                     user: {type: string, nullable: true}
-                    counts: {type: boolean, description: "until something clears it"}
+                    counts: {type: boolean, description: The event affects health until it is cleared}
                     over_wall_us: {type: integer, nullable: true}
-                    over: {type: string, nullable: true, description: "what cleared it, or who"}
+                    over: {type: string, nullable: true, description: The action or user that cleared the event}
     MaintenanceOrder:
       type: object
       additionalProperties: false
       required: [action]
       properties:
         action: {type: string, enum: [begin, end, plan, cancel, try, refuse, pass]}
-        gpus: {type: array, maxItems: 64, nullable: true, items: {type: integer, minimum: 0}, description: "begin, plan: these; none: all. try: one that is out; refuse: one that is out, or idle and is taken out; pass: one that was cut, filled and cleared"}
-        verify: {type: boolean, default: false, description: "end: cards stay out until they were tried and are put back into their pool"}
-        from_wall_us: {type: integer, nullable: true, minimum: 0, maximum: 31556952000000000, description: "plan: when it begins"}
-        until_wall_us: {type: integer, nullable: true, minimum: 0, maximum: 31556952000000000, description: "plan: when it ends"}
-        reason: {type: string, nullable: true, maxLength: 200, description: "plan: what for; refuse: why"}
-        id: {type: integer, nullable: true, minimum: 0, description: "cancel: which plan; try: a held job, which starts on that card now"}
+        gpus: {type: array, maxItems: 64, nullable: true, items: {type: integer, minimum: 0}, description: "For `begin` and `plan`, the GPUs (all by default). For `try`, one that is out of service. For `refuse`, one that is out of service, or an idle one to take out. For `pass`, one that passed the partitioning test"}
+        verify: {type: boolean, default: false, description: "For `end`, keep GPUs out of service until they are verified and returned to their pool"}
+        from_wall_us: {type: integer, nullable: true, minimum: 0, maximum: 31556952000000000, description: "For `plan`, the start of the window"}
+        until_wall_us: {type: integer, nullable: true, minimum: 0, maximum: 31556952000000000, description: "For `plan`, the end of the window"}
+        reason: {type: string, nullable: true, maxLength: 200, description: "For `plan`, the purpose. For `refuse`, the failure"}
+        id: {type: integer, nullable: true, minimum: 0, description: "For `cancel`, the plan ID. For `try`, a held job to start on the GPU now"}
     Maintenance:
       type: object
       required: [phase, who, gpus, services_stopped, ending, trouble, holders, out, planned]
       properties:
         phase: {type: string, enum: [none, draining, stopping, waiting, away, returning, starting]}
         who: {type: string, nullable: true}
-        gpus: {type: array, items: {type: integer}, description: "while they return, those that have not yet"}
-        services_stopped: {type: integer, description: "so many of divvy.yaml's list"}
-        ending: {type: boolean, description: its end was asked for}
-        trouble: {type: string, nullable: true, description: why it does not go on}
-        holders: {type: array, items: {type: string}, description: "draining: who is on the cards; waiting: who has them open"}
+        gpus: {type: array, items: {type: integer}, description: "The GPUs in maintenance. In phase `returning`, those that have not yet returned"}
+        services_stopped: {type: integer, description: The number of configured services that are stopped}
+        ending: {type: boolean, description: The end of maintenance was requested}
+        trouble: {type: string, nullable: true, description: The reason why maintenance is blocked}
+        holders: {type: array, items: {type: string}, description: "In phase `draining`, the holders of the GPUs. In phase `waiting`, the processes that have them open"}
         out:
           type: array
-          description: cards that did not come back; another end tries them again
+          description: GPUs that did not return to service. Repeating `end` retries them
           items:
             type: object
             required: [gpu, uuid, why]
             properties:
               gpu: {type: integer}
               uuid: {type: string}
-              why: {type: string, description: and what would bring it back}
-              untried: {type: boolean, description: "it is well, and waits to be tried: its end was asked for with verify"}
+              why: {type: string, description: The cause and the remedy}
+              untried: {type: boolean, description: The GPU is healthy and awaits the verification requested with `end`}
         planned: {type: array, items: {$ref: "#/components/schemas/MaintenanceWindow"}}
         new:
           type: array
-          description: an idle card of each kind that nobody has cut, filled and cleared here with this driver
+          description: One idle GPU of each model that has not passed the partitioning test with this driver
           items:
             type: object
             required: [gpu, kind]
             properties:
               gpu: {type: integer}
-              kind: {type: string, description: "its model and the driver"}
+              kind: {type: string, description: The GPU model and driver version}
     MaintenanceWindow:
       type: object
       description: |
-        No job starts on the cards that might still be there when it begins; when it is over they
-        take jobs again.
+        No job starts on the GPUs if it could still be running when the window begins. The GPUs
+        return to service after the window.
       required: [id, from_wall_us, until_wall_us, who, reason, begun, gpus, holders]
       properties:
         id: {type: integer, minimum: 1}
@@ -900,26 +903,26 @@ components:
         reason: {type: string, nullable: true}
         begun: {type: boolean}
         gpus: {type: array, items: {type: integer}}
-        holders: {type: array, items: {type: string}, description: who may still be there when it begins}
+        holders: {type: array, items: {type: string}, description: Holders that may still be present when the window begins}
     LayoutOrder:
       type: object
       additionalProperties: false
-      description: one of text, make and unmake
+      description: Specify one of `text`, `make` and `unmake`
       properties:
-        text: {type: string, nullable: true, maxLength: 524288, description: a layout file}
-        file: {type: string, nullable: true, maxLength: 4096, description: "its name, for messages"}
-        label: {type: string, nullable: true, maxLength: 256, description: which of its layouts}
-        make: {type: string, nullable: true, maxLength: 128, description: "gpu0/2g.20gb@4, or without a place"}
-        unmake: {type: string, nullable: true, maxLength: 128, description: address of a slice}
-        pool: {allOf: [{$ref: "#/components/schemas/Pool"}], nullable: true, description: "only cards of this pool are touched, whatever the file names"}
-        wait: {type: boolean, default: false, description: wait for cards that are in use}
-        agreed: {type: boolean, default: false, description: "idle slices may be destroyed, MIG modes turned"}
-        move_idle: {type: boolean, default: false, description: idle slices may be made again elsewhere}
+        text: {type: string, nullable: true, maxLength: 524288, description: The content of a layout file}
+        file: {type: string, nullable: true, maxLength: 4096, description: "The file name, for messages"}
+        label: {type: string, nullable: true, maxLength: 256, description: The label of the layout to apply}
+        make: {type: string, nullable: true, maxLength: 128, description: "A slice to create, such as gpu0/2g.20gb@4. The placement is optional"}
+        unmake: {type: string, nullable: true, maxLength: 128, description: The address of a slice to destroy}
+        pool: {allOf: [{$ref: "#/components/schemas/Pool"}], nullable: true, description: "Change only GPUs in this pool, regardless of the file"}
+        wait: {type: boolean, default: false, description: Wait for GPUs that are in use}
+        agreed: {type: boolean, default: false, description: Allow destroying idle slices and changing MIG modes}
+        move_idle: {type: boolean, default: false, description: Allow moving idle slices}
     Layout:
       type: object
       required: [id, who, outcome, reason, wait, changed, step, steps_done, steps, cards, kept, reboots]
       properties:
-        id: {type: integer, description: "0: there was no change yet"}
+        id: {type: integer, description: "0 if there has been no change"}
         who: {type: string, nullable: true}
         outcome:
           type: string
@@ -927,10 +930,10 @@ components:
           enum: [open, done, partly, in use, no reset, refused, failed, stopped, needs reboot]
         reason: {type: string, nullable: true}
         wait: {type: boolean}
-        label: {type: string, nullable: true, description: "which layout of its file, where that has several"}
-        pool: {type: string, nullable: true, description: the pool to whose cards it was limited}
-        changed: {type: integer, description: cards that are done}
-        step: {type: string, nullable: true, description: the one that is under way}
+        label: {type: string, nullable: true, description: "The selected layout, if the file has several"}
+        pool: {type: string, nullable: true, description: The pool to which the change is restricted}
+        changed: {type: integer, description: The number of GPUs completed}
+        step: {type: string, nullable: true, description: The step in progress}
         steps_done: {type: integer}
         steps: {type: integer}
         cards:
@@ -945,32 +948,32 @@ components:
                 type: string
                 enum: [as wanted, to do, needs reboot, busy, needs reset, unreachable, impossible, invalid]
               why: {type: string, nullable: true}
-              nearest: {type: string, nullable: true, description: what would fit}
+              nearest: {type: string, nullable: true, description: A similar layout that would fit}
               warning: {type: string, nullable: true}
         reboots:
           type: array
-          description: cards whose new MIG mode is stored and waits for a reboot of the machine
+          description: GPUs with a pending MIG mode that needs a reboot
           items:
             type: object
             required: [gpu, uuid, mig, who, steps]
             properties:
               gpu: {type: integer}
               uuid: {type: string}
-              mig: {type: boolean, description: the mode that is stored}
-              who: {type: string, nullable: true, description: asked for it}
-              steps: {type: integer, description: that follow by themselves after the reboot}
+              mig: {type: boolean, description: The pending MIG mode}
+              who: {type: string, nullable: true, description: The user who requested the change}
+              steps: {type: integer, description: The number of steps that will run automatically after the reboot}
         found:
           type: array
-          description: cards with slices that another program made, which keep whole jobs away
+          description: GPUs with slices that another program created, which block whole-GPU jobs
           items:
             type: object
             required: [gpu, slices]
             properties:
               gpu: {type: integer}
-              slices: {type: array, items: {type: string}, description: "addresses: gpu0/2g.20gb@4"}
+              slices: {type: array, items: {type: string}, description: "Slice addresses, such as gpu0/2g.20gb@4"}
         gone:
           type: array
-          description: slices that another program removed within a day
+          description: Slices that another program destroyed in the last day
           items:
             type: object
             required: [address, wall_us]
@@ -980,10 +983,10 @@ components:
         pool_warnings:
           type: object
           additionalProperties: {type: string}
-          description: the `warning` of each current offer, by its `kind`
+          description: The `warning` of each current offer, keyed by its `kind`
         kept:
           type: array
-          description: cards of mode slices that keep a layout
+          description: GPUs in mode `slices` that have a persistent layout
           items:
             type: object
             required: [gpu, uuid, slices, restoring, changed, trouble, identities]
@@ -1001,11 +1004,11 @@ components:
                     slices: {type: integer}
                     uuid: {type: string}
               restoring: {type: boolean}
-              changed: {type: boolean, description: another program changed its slices}
-              trouble: {type: string, nullable: true, description: why it has not got them back}
+              changed: {type: boolean, description: Another program changed the slices}
+              trouble: {type: string, nullable: true, description: The reason why the slices have not been restored}
               identities:
                 type: array
-                description: slices whose UUID changed when they were made again
+                description: Slices whose UUID changed when they were re-created
                 items:
                   type: object
                   required: [address, old, new]
@@ -1022,16 +1025,16 @@ components:
           type: string
           enum: [nothing, cards, slices, need]
           description: |
-            nothing: no GPU. cards: `count` whole cards for one task. slices: `count` tasks with a
-            slice of `profile` each. need: `count` tasks, each with the smallest thing that has
-            `mem_bytes` and `compute_ppm`.
+            `nothing`: no GPU. `cards`: `count` whole GPUs for one task. `slices`: `count` tasks,
+            each with a slice of `profile`. `need`: `count` tasks, each with the smallest allocation
+            that provides `mem_bytes` and `compute_ppm`.
         count: {type: integer, minimum: 0, maximum: 128, default: 1}
         profile: {type: string, maxLength: 31, nullable: true}
         mem_bytes: {type: integer, minimum: 0, default: 0}
         compute_ppm: {type: integer, minimum: 0, maximum: 1000000, default: 0}
-        or_7g: {type: boolean, default: false, description: a card's full slice is as good}
-        spread: {type: boolean, default: false, description: tasks on different cards}
-        exact: {type: boolean, default: false, description: not a byte less than mem_bytes}
+        or_7g: {type: boolean, default: false, description: Also accept a slice that spans the whole GPU}
+        spread: {type: boolean, default: false, description: Place the tasks on different GPUs}
+        exact: {type: boolean, default: false, description: Do not accept less than `mem_bytes`}
     LeaseKey:
       type: object
       required: [kind, id]
@@ -1046,62 +1049,64 @@ components:
       properties:
         kind: {type: string, example: slurm}
         id: {type: string, example: "4711"}
-        parts: {type: array, maxItems: 128, items: {type: integer, minimum: 0, maximum: 127}, description: "indexes of the lease's parts that this step gets; by default all"}
+        parts: {type: array, maxItems: 128, items: {type: integer, minimum: 0, maximum: 127}, description: Indexes into the lease's `parts` that this step receives. The default is all}
     Offer:
       type: object
       required: [kind, parts]
       additionalProperties: false
       properties:
         kind: {type: string, example: kubernetes}
-        parts: {type: array, maxItems: 1024, items: {type: string}, description: "UUIDs of slices and cards; for a card that is offered in shares also its UUID with `::` after it"}
-        warning: {type: string, maxLength: 511, description: shown before a layout change removes an offered part}
+        parts: {type: array, maxItems: 1024, items: {type: string}, description: "UUIDs of slices and GPUs. For a GPU offered as shares, also its UUID followed by `::`"}
+        warning: {type: string, maxLength: 511, description: A warning to show before a layout change removes an offered device}
         containers:
           type: object
-          description: "for metric labels: the containers that share a lease, as NAMESPACE/POD/CONTAINER, by the ID of its holder"
+          description: >-
+            For metric labels, the containers that share a lease, as NAMESPACE/POD/CONTAINER, keyed
+            by holder ID
           additionalProperties: {type: array, maxItems: 1024, items: {type: string}}
         for_ms: {type: integer, minimum: 1, maximum: 600000, default: 60000}
     LeaseOrder:
       type: object
       additionalProperties: false
-      description: What is wanted, as `part` or as `request`; one of them.
+      description: Specify the resource with either `part` or `request`
       properties:
         holder:
           type: object
           nullable: true
           additionalProperties: false
           required: [kind]
-          description: without it, a lease by hand for nobody who is named
+          description: The default is a manual lease without a named holder
           properties:
-            kind: {type: string, maxLength: 16, pattern: "^[a-z0-9-]+$", description: "hand, slurm, kubernetes, vm; slurm and kubernetes have the cards of their pools"}
-            id: {type: string, nullable: true, maxLength: 128, description: its number there}
+            kind: {type: string, maxLength: 16, pattern: "^[a-z0-9-]+$", description: "`hand` (manual), `slurm`, `kubernetes` or `vm`. `slurm` and `kubernetes` use the GPUs of their pools"}
+            id: {type: string, nullable: true, maxLength: 128, description: The holder's ID in its own scheduler}
             user: {type: string, nullable: true, maxLength: 32}
-            uid: {type: integer, nullable: true, minimum: 0, description: who is charged; none is, without it}
+            uid: {type: integer, nullable: true, minimum: 0, description: "The user to charge. Without it, nobody is charged"}
             account: {type: string, nullable: true, maxLength: 64}
-            name: {type: string, nullable: true, maxLength: 128, description: of the job or pod}
+            name: {type: string, nullable: true, maxLength: 128, description: The name of the job or pod}
         part: {type: string, nullable: true, maxLength: 63, description: "gpu3, gpu0/2g.20gb@4"}
         request: {allOf: [{$ref: "#/components/schemas/Request"}], nullable: true}
-        card: {type: string, nullable: true, maxLength: 63, description: kinds of card that will do}
-        also: {type: array, maxItems: 7, items: {$ref: "#/components/schemas/Request"}, description: "Slurm slices only: further profiles, granted together with `request`; parts are listed in the order of the requests"}
-        wait: {type: boolean, default: false, description: "Slurm slices only: if they are not free, the lease is returned in state `waiting` and granted in order of arrival. It is dropped when no GPU has been able to serve it for a minute"}
-        expected_us: {type: integer, minimum: 0, description: "Slurm slices only: the job's time limit, used to choose the placement that a waiting lease reserves"}
+        card: {type: string, nullable: true, maxLength: 63, description: Acceptable GPU types}
+        also: {type: array, maxItems: 7, items: {$ref: "#/components/schemas/Request"}, description: "Slurm slices only. Additional profiles, allocated together with `request`. `parts` follows the order of the requests"}
+        wait: {type: boolean, default: false, description: "Slurm slices only. If the slices are not free, the lease is returned in state `waiting` and granted in order of arrival. It is dropped if no GPU has been able to serve it for a minute"}
+        expected_us: {type: integer, minimum: 0, description: "Slurm slices only. The job's time limit, used to choose the placement that a waiting lease reserves"}
         until_wall_us: {type: integer, nullable: true, minimum: 1, maximum: 31556952000000000}
-        duration_us: {type: integer, nullable: true, minimum: 1, description: "instead of until_wall_us: elapsed time, which setting the clock does not change"}
-        end: {type: boolean, default: false, description: its user's programs on it are ended when its time is over; only operators say so for others}
+        duration_us: {type: integer, nullable: true, minimum: 1, description: An alternative to `until_wall_us` that is not affected by changes to the system clock}
+        end: {type: boolean, default: false, description: Terminate the holder's processes on the device when the lease expires. Only operators can set this for another user}
         while:
           type: object
           nullable: true
           additionalProperties: false
-          description: it lasts as long as this process or cgroup; one of them
+          description: Tie the lease to the lifetime of either a process or a cgroup
           properties:
             pid: {type: integer, nullable: true, minimum: 1}
-            cgroup: {type: string, nullable: true, maxLength: 1024, description: as /proc/PID/cgroup has it}
+            cgroup: {type: string, nullable: true, maxLength: 1024, description: The path as shown in /proc/PID/cgroup}
         reason: {type: string, nullable: true, maxLength: 200}
     Lease:
       type: object
       required: [id, state, holder, reason, by, by_uid, since_wall_us, until_wall_us, charged_wall_us, end, while, part, request, card, parts]
       properties:
         id: {type: integer, minimum: 1}
-        state: {type: string, enum: [preparing, held, waiting], description: "waiting: its slice went away, as with a reboot, and is made again"}
+        state: {type: string, enum: [preparing, held, waiting], description: "In state `waiting`, the slice is not available yet, or is being re-created, for example after a reboot"}
         holder:
           type: object
           required: [kind, id, user, uid, account, name]
@@ -1110,18 +1115,18 @@ components:
             id: {type: string, nullable: true}
             user: {type: string, nullable: true}
             uid: {type: integer, nullable: true}
-            account: {type: string, nullable: true, description: who is charged}
+            account: {type: string, nullable: true, description: The account that is charged}
             name: {type: string, nullable: true}
         reason: {type: string, nullable: true}
-        by: {type: string, description: who asked for it}
+        by: {type: string, description: The user who created the lease}
         by_uid: {type: integer}
         since_wall_us: {type: integer}
         until_wall_us: {type: integer, nullable: true}
-        duration_us: {type: integer, nullable: true, description: "if set, until_wall_us moves when the clock is set"}
-        charged_wall_us: {type: integer, description: it was paid for up to then}
-        overdue: {type: boolean, description: "its time is over, and something still uses it"}
+        duration_us: {type: integer, nullable: true, description: "If set, `until_wall_us` moves when the system clock is changed"}
+        charged_wall_us: {type: integer, description: Usage has been charged up to this time}
+        overdue: {type: boolean, description: The lease has expired but is still in use}
         end: {type: boolean}
-        used: {type: boolean, description: "a process of its holder was told of it (/v1/leases/confine)"}
+        used: {type: boolean, description: A process of the holder has received the lease through /v1/leases/confine}
         while:
           type: object
           nullable: true
@@ -1130,14 +1135,14 @@ components:
             start_ticks: {type: integer}
             boot: {type: string}
             cgroup: {type: string}
-        part: {type: string, nullable: true, description: what was named}
+        part: {type: string, nullable: true, description: The GPU or slice that was requested by address}
         request: {allOf: [{$ref: "#/components/schemas/Request"}], nullable: true}
         card: {type: string, nullable: true}
         parts: {type: array, items: {$ref: "#/components/schemas/Placed"}}
         also: {type: array, items: {$ref: "#/components/schemas/Request"}}
         wait: {type: boolean}
-        expected_us: {type: integer, description: "0: no time limit is known"}
-        trouble: {type: string, nullable: true, description: why it has no slice}
+        expected_us: {type: integer, description: "0 if the time limit is unknown"}
+        trouble: {type: string, nullable: true, description: The reason why the lease has no slice}
     Grant:
       type: object
       required: [env, nodes, cdi]
@@ -1145,7 +1150,7 @@ components:
         env: {type: array, items: {type: string}, description: "CUDA_VISIBLE_DEVICES=…"}
         nodes:
           type: array
-          description: device nodes that it may open
+          description: Device nodes that the holder can open
           items:
             type: object
             required: [path, major, minor, write]
@@ -1154,12 +1159,12 @@ components:
               major: {type: integer}
               minor: {type: integer}
               write: {type: boolean}
-        cdi: {type: array, items: {type: string}, description: "names for a container runtime: divvy/gpu=gpu0:2g.20gb:4"}
+        cdi: {type: array, items: {type: string}, description: "CDI device names, such as divvy/gpu=gpu0:2g.20gb:4"}
     Shares:
       type: object
       required: [half_life_us, shares]
       properties:
-        half_life_us: {type: integer, description: "after so long, what was used counts half"}
+        half_life_us: {type: integer, description: The half-life of recorded usage}
         shares: {type: array, items: {$ref: "#/components/schemas/Share"}}
     Share:
       type: object
@@ -1167,181 +1172,183 @@ components:
                  level_fairness, factor, rank, running_ppm, running, waiting]
       properties:
         account: {type: string}
-        parent: {type: string, nullable: true, description: "the account above; null: none"}
-        user: {type: string, nullable: true, description: "null: the account itself"}
+        parent: {type: string, nullable: true, description: "The parent account, or null at the top level"}
+        user: {type: string, nullable: true, description: Null for the account itself}
         inside: {type: string, enum: [users, fifo, las]}
         depth: {type: integer, minimum: 0}
         weight: {type: number, minimum: 0}
-        share: {type: number, minimum: 0, description: part among its siblings}
-        used_card_us: {type: integer, minimum: 0, description: "card·µs, decayed"}
-        usage: {type: number, minimum: 0, description: part of what its siblings used}
-        level_fairness: {type: number, nullable: true, description: "share / usage; null: nothing used"}
-        factor: {type: number, minimum: 0, description: "1 for whoever goes first"}
-        rank: {type: integer, nullable: true, description: "1 goes first; null: nobody is in it yet"}
-        running_ppm: {type: integer, minimum: 0, description: of a card as charged}
+        share: {type: number, minimum: 0, description: Fraction of the weights among its siblings}
+        used_card_us: {type: integer, minimum: 0, description: Decayed usage in GPU microseconds}
+        usage: {type: number, minimum: 0, description: Fraction of the usage among its siblings}
+        level_fairness: {type: number, nullable: true, description: "share / usage, or null if there is no usage"}
+        factor: {type: number, minimum: 0, description: The fair-share factor; 1 for the first rank}
+        rank: {type: integer, nullable: true, description: Rank 1 is scheduled first. Null if the account has no users yet}
+        running_ppm: {type: integer, minimum: 0, description: "Current allocation as charged, in millionths of a GPU"}
         running: {type: integer, minimum: 0}
         waiting: {type: integer, minimum: 0}
     JobChange:
       type: object
       minProperties: 1
       description: |
-        Keys of JobSpec, with their new values; null is what the job has when the key is not named
-        at submission. These can be changed: `account`, `append`, `begin_wall_us`, `card`,
-        `cpu_milli`, `deadline_wall_us`, `dependency`, `keep_invalid`, `limit_us`, `mem_bytes`,
-        `name`, `nice`, `no_requeue`, `on_end`, `on_start`, `qos`, `request`, `requeue_on_fault`,
-        `signal`, `signal_before_us`, `signal_to`, `tell_once`. Of `array` only how many of its tasks
-        may run at a time: `%4`, or `%0` for all.
+        JobSpec keys with their new values. Null restores the submission default. These keys can be
+        changed: `account`, `append`, `begin_wall_us`, `card`, `cpu_milli`, `deadline_wall_us`,
+        `dependency`, `keep_invalid`, `limit_us`, `mem_bytes`, `name`, `nice`, `no_requeue`,
+        `on_end`, `on_start`, `qos`, `request`, `requeue_on_fault`, `signal`, `signal_before_us`,
+        `signal_to`, `tell_once`. For `array`, only the limit on concurrent tasks can be changed:
+        `%4`, or `%0` for no limit.
     JobAgain:
       type: object
-      description: as JobChange, or empty; `array` names the tasks of an array that are wanted
+      description: As JobChange, but it can be empty, and `array` selects the tasks to resubmit
     JobSpec:
       type: object
       additionalProperties: false
       required: [name, cwd, argv]
       properties:
         name: {type: string, maxLength: 128}
-        account: {type: string, maxLength: 64, nullable: true, description: "null: the user's own"}
-        qos: {type: string, maxLength: 32, nullable: true, description: "class of jobs; null: the default"}
-        nice: {type: integer, minimum: 0, maximum: 2147483645, default: 0, description: it starts after its owner's other jobs that have less}
+        account: {type: string, maxLength: 64, nullable: true, description: Null selects the user's own account}
+        qos: {type: string, maxLength: 32, nullable: true, description: Null selects the default QOS}
+        nice: {type: integer, minimum: 0, maximum: 2147483645, default: 0, description: The job is scheduled after its owner's jobs that have a lower value}
         request: {$ref: "#/components/schemas/Request"}
         card:
           type: string
           nullable: true
           maxLength: 63
           description: >-
-            the kinds of card that it may run on: a100, or a100,h100-80gb. A job gets one model of
-            a list; otherwise models are mixed only if no single one has enough GPUs.
-            Null: divvy.yaml's default_card, else any
-        together: {type: boolean, default: false, description: one task has all slices}
-        limit_us: {type: integer, minimum: 0, maximum: 315619200000000, default: 0, description: "0: the default limit; ten years at most"}
+            Acceptable GPU types, such as a100 or a100,h100-80gb. A job receives one model from a
+            list; otherwise models are mixed only if no single model has enough GPUs. Null selects
+            `default_card` from divvy.yaml, or else any type
+        together: {type: boolean, default: false, description: One task receives all slices}
+        limit_us: {type: integer, minimum: 0, maximum: 315619200000000, default: 0, description: "The time limit, up to ten years. 0 selects the default"}
         argv:
           type: array
           minItems: 1
           maxItems: 4096
           items: {type: string}
-          description: with a script, its path and its arguments
+          description: The command or, with `script`, the script's path and arguments
         env:
           type: array
           nullable: true
           maxItems: 4096
           items: {type: string}
-          description: NAME=value each; 128 KiB at most
-        cwd: {type: string, maxLength: 4096, description: absolute}
+          description: NAME=value entries, up to 128 KiB in total
+        cwd: {type: string, maxLength: 4096, description: An absolute path}
         output:
           type: string
           nullable: true
           maxLength: 4096
-          description: "file for output and error; %j is the job's number, %t the task's"
+          description: The file for standard output and error. %j is the job ID and %t the task number
         script: {type: string, nullable: true, maxLength: 1048576}
         container:
           type: object
           nullable: true
           required: [image]
           additionalProperties: false
-          description: it runs in this container; without it, on the host
+          description: The container to run in. By default, the job runs on the host
           properties:
             image: {type: string, minLength: 1, maxLength: 512}
             runtime:
               type: string
               nullable: true
               enum: [podman, apptainer, docker, null]
-              description: "null: the first that the machine has; docker only where divvy.yaml allows it"
+              description: Null selects the first installed runtime. Docker must be enabled in divvy.yaml
             args:
               type: array
               nullable: true
               maxItems: 256
               items: {type: string}
-              description: more options for the runtime, 16 KiB at most
+              description: Additional runtime options, up to 16 KiB
             env:
               type: array
               nullable: true
               items: {type: string}
-              description: names of variables of env that go into the container
-        bind: {type: string, nullable: true, enum: [uuid, index, none, null], description: "default: as `bind` in divvy.yaml, else uuid"}
+              description: Names of the job's environment variables to pass into the container
+        bind: {type: string, nullable: true, enum: [uuid, index, none, null], description: "The default is `bind` from divvy.yaml, or else `uuid`"}
         mem_bytes:
           type: integer
           nullable: true
           minimum: 0
-          description: a task that uses more memory ends as one; null or 0, no limit
+          description: The memory limit of each task. Null or 0 selects the default from `task_limits` in divvy.yaml
         cpu_milli:
           type: integer
           nullable: true
           minimum: 0
           maximum: 65536000
-          description: "CPU time of a task, 1000: that of one CPU; null or 0, no limit"
+          description: >-
+            The CPU time of each task, where 1000 is one CPU. Null or 0 selects the default from
+            `task_limits`
         signal:
           type: string
           nullable: true
           description: >-
-            USR1, INT, …: sent to every process of the job some time before its limit; refused
-            without a limit
-        signal_before_us: {type: integer, nullable: true, minimum: 0, maximum: 315619200000000, description: "null: 60 seconds"}
+            A signal, such as USR1, to send to the job before its time limit. Rejected if the job
+            has no time limit
+        signal_before_us: {type: integer, nullable: true, minimum: 0, maximum: 315619200000000, description: Null means 60 seconds}
         signal_to:
           type: string
           nullable: true
           enum: [all, programs, shell, null]
           default: all
           description: >-
-            who gets it: every process; what the script runs (steps of srun, else all but its
-            shells); or the script's own shell alone
+            The recipients of `signal`: every process; the script's programs (srun steps, or else
+            all processes except shells); or only the script's shell
         array:
           type: string
           nullable: true
           maxLength: 4096
-          description: "as many jobs as it has indices: 0-99%4 (at most 4 at a time), 1,3,5-9:2"
+          description: Array indexes, such as 1,3,5-9:2, or 0-99%4 for at most 4 tasks at a time
         dependency:
           type: string
           nullable: true
           maxLength: 4096
           description: >-
-            after, afterok, afternotok, afterany with jobs, as in afterok:41:42_7, or singleton;
-            several with , (all) or ? (one of them)
+            `after`, `afterok`, `afternotok` or `afterany` with job IDs, as in afterok:41:42_7, or
+            `singleton`. Join conditions with `,` (all) or `?` (any)
         keep_invalid:
           type: boolean
           default: false
-          description: it stays in the queue when its dependency cannot be met any more
-        begin_wall_us: {type: integer, nullable: true, minimum: 0, description: it starts no earlier}
+          description: Keep the job in the queue if its dependency becomes impossible
+        begin_wall_us: {type: integer, nullable: true, minimum: 0, description: The earliest start time}
         deadline_wall_us:
           type: integer
           nullable: true
           minimum: 0
-          description: it has ended by then, or is not started any more
-        hold: {type: boolean, default: false, description: it waits until it is released}
-        no_requeue: {type: boolean, default: false, description: it is never started a second time}
+          description: The job must end by this time, or it is not started
+        hold: {type: boolean, default: false, description: Submit the job in the held state}
+        no_requeue: {type: boolean, default: false, description: Never start the job a second time}
         error:
           type: string
           nullable: true
-          description: file for standard error alone; null, where the output goes
-        submit_dir: {type: string, nullable: true, description: "where it was submitted; null, in cwd"}
+          description: The file for standard error. Null selects `output`
+        submit_dir: {type: string, nullable: true, description: The submission directory. Null means `cwd`}
         srun_tasks:
           type: integer
           nullable: true
           minimum: 0
           maximum: 128
           description: >-
-            the command runs once, in the first task, and srun in it starts so many processes by
-            default; null or 0, the command runs in every task
+            Run the command once, in the first task, and let srun start this many processes by
+            default. With null or 0, the command runs in every task
         on_start:
           type: string
           nullable: true
           maxLength: 4096
           description: >-
-            run with sh -c when the job runs, as a job of its own (of the same owner, without a
-            card, a minute long at most) that finds DIVVY_EVENT, DIVVY_JOB_ID, DIVVY_STATE and
-            more in its environment
-        on_end: {type: string, nullable: true, maxLength: 4096, description: the same when it has ended}
+            A command to run with sh -c when the job starts. It is a separate job with the same
+            owner, no GPU and a one-minute limit. Its environment includes DIVVY_EVENT, DIVVY_JOB_ID
+            and DIVVY_STATE
+        on_end: {type: string, nullable: true, maxLength: 4096, description: "Like `on_start`, but run after the job has ended"}
         tell_once:
           type: boolean
           default: false
           description: >-
-            of an array, on_start runs with its first task alone and on_end when all have ended, with
-            DIVVY_ARRAY_ID, DIVVY_ARRAY_TASKS and DIVVY_ARRAY_FAILED in its environment
-        append: {type: boolean, default: false, description: the output file is not emptied first}
+            For an array, run `on_start` only for the first task and `on_end` after all tasks have
+            ended, with DIVVY_ARRAY_ID, DIVVY_ARRAY_TASKS and DIVVY_ARRAY_FAILED in the environment
+        append: {type: boolean, default: false, description: Append to the output file instead of truncating it}
         keep_going: {type: boolean, default: false}
         requeue_on_fault:
           type: boolean
           default: false
-          description: it goes back to the queue when a card failed under it, five attempts at most
+          description: Requeue the job after a GPU failure, for at most five attempts
         keep_on_hangup: {type: boolean, default: false}
         attached: {type: boolean, default: false}
         pty: {type: boolean, default: false}
@@ -1353,21 +1360,21 @@ components:
         gpu: {type: integer}
         task: {type: integer}
         kind: {type: string, enum: [card, slice, share]}
-        whole: {type: boolean, description: "`kind` is card"}
+        whole: {type: boolean, description: True if `kind` is `card`}
         compute_ppm: {type: integer}
         mem_ppm: {type: integer}
-        mem_bytes: {type: integer, description: "of a share: what is promised of the card's memory"}
-        uuid: {type: string, description: "of the slice, or of the whole card; \"\" until it is cut"}
+        mem_bytes: {type: integer, description: "For a share, its memory limit"}
+        uuid: {type: string, description: The UUID of the slice or whole GPU. Empty until the slice is created}
         profile_id: {type: integer}
-        profile: {type: string, description: "2g.20gb; of a share: shared.6gb"}
-        start: {type: integer, description: first memory unit}
+        profile: {type: string, description: "A MIG profile such as 2g.20gb, or a share such as shared.6gb"}
+        start: {type: integer, description: The first memory unit}
         units: {type: integer}
         gi: {type: integer}
         ci: {type: integer}
-        ci_start: {type: integer, description: "of a compute instance that does not fill its GPU instance: first compute slice inside it"}
+        ci_start: {type: integer, description: "For a compute instance that is smaller than its GPU instance, its first compute slice"}
         ci_slices: {type: integer}
         generation: {type: integer}
-        address: {type: string, description: "of a lease's part: gpu0/2g.20gb@4"}
+        address: {type: string, description: "For a lease, the address, such as gpu0/2g.20gb@4"}
     Exit:
       type: object
       required: [kind, value]
@@ -1375,19 +1382,19 @@ components:
         kind:
           type: string
           enum: [none, exited, signaled, oom, timeout, cancelled, not started, lost, interrupted]
-        value: {type: integer, description: the exit code, or the signal}
-        task: {type: integer, description: the first task that failed}
+        value: {type: integer, description: The exit code or signal number}
+        task: {type: integer, description: The first task that failed}
         ended_boot_us: {type: integer}
         ended_wall_us: {type: integer}
         mem_peak_bytes: {type: integer, nullable: true}
         cpu_us: {type: integer, nullable: true}
-        gpu_mem_peak_bytes: {type: integer, nullable: true, description: "most that its processes had on its cards, looked at every 2 s"}
-        gpu_load_percent: {type: integer, nullable: true, description: "mean activity of its cards and slices; null if one of them does not report it"}
+        gpu_mem_peak_bytes: {type: integer, nullable: true, description: "Peak GPU memory of the job's processes, sampled every 2 seconds"}
+        gpu_load_percent: {type: integer, nullable: true, description: Mean utilization of the job's GPUs and slices. Null if any of them does not report it}
         text: {type: string}
     Clause:
       type: object
       required: [code]
-      description: "a part of a reason; later versions may have more codes"
+      description: One component of a reason. Later versions can add codes
       properties:
         code:
           type: string
@@ -1411,31 +1418,33 @@ components:
                  cut_busy, mig_on_busy, mig_off_busy, part_used, cut_never, sum, profile_max, overlap,
                  beside, arrangement, no_profile, ci_size, ci_whole, ci_start, ci_crowded,
                  profile_start, slice_unknown, reset_first, card_ill, card_no_mig, slices_hidden]
-        gpu: {type: integer, description: "of gpuN"}
-        job: {type: integer, nullable: true, description: "whose it is; null: of others"}
-        array_id: {type: integer, description: "present if `job` or `holder` is an unfinished array task"}
-        array_index: {type: integer, description: "the index of that task"}
-        count: {type: integer, description: "jobs that go before it; tasks; or so many more that are not listed; an exit code, a signal or an XID"}
-        asks: {type: integer, description: "in bytes of memory, thousandths of a CPU, or as `limit` says"}
+        gpu: {type: integer, description: "The GPU index, N in gpuN"}
+        job: {type: integer, nullable: true, description: The job that the clause refers to. Null if it refers to other holders}
+        array_id: {type: integer, description: Present if `job` or `holder` is an unfinished array task}
+        array_index: {type: integer, description: The index of that task}
+        count: {type: integer, description: "Depending on `code`, the number of jobs ahead, of tasks or of omitted items, or an exit code, signal or XID"}
+        asks: {type: integer, description: "The requested amount, in bytes of memory, thousandths of a CPU, or the unit of `limit`"}
         used: {type: integer}
         max: {type: integer}
-        each: {type: integer, description: "for one task"}
+        each: {type: integer, description: The amount per task}
         from_wall_us: {type: integer, nullable: true}
-        until_wall_us: {type: integer, nullable: true, description: "null: without a time limit, or until it is released"}
+        until_wall_us: {type: integer, nullable: true, description: "Null if there is no time limit, or until the resource is released"}
         length_us: {type: integer, nullable: true}
         limit:
           type: string
           enum: [compute, memory, cards, slices, running, pending, submits, time]
-          description: "what a limit counts: compute and memory in millionths of a card, time in µs"
-        scope: {type: string, enum: [account, class, server, long], description: "whose limit; long: of jobs that are neither short nor attached"}
-        name: {type: string, nullable: true, description: "of that account or class"}
+          description: >-
+            The limited resource. Compute and memory are in millionths of a GPU, and time is in
+            microseconds
+        scope: {type: string, enum: [account, class, server, long], description: "The scope of the limit. `class` is a QOS, and `long` covers jobs that are neither short nor interactive"}
+        name: {type: string, nullable: true, description: The name of the account or QOS}
         user: {type: string, nullable: true}
-        rival: {type: string, nullable: true, description: "the limit holds while this user waits"}
+        rival: {type: string, nullable: true, description: The limit applies while this user is waiting}
         profile: {type: string, nullable: true}
         text: {type: string, nullable: true}
         request: {$ref: "#/components/schemas/Request"}
-        card: {type: string, nullable: true, description: "stands beside request, as in a job"}
-        together: {type: boolean, description: the same}
+        card: {type: string, nullable: true, description: "Accompanies `request`, as in Job"}
+        together: {type: boolean, description: "Accompanies `request`, as in Job"}
         holder:
           type: object
           required: [kind, user, name, pid]
@@ -1456,108 +1465,113 @@ components:
         id: {type: integer, minimum: 1}
         user: {type: string}
         uid: {type: integer}
-        gid: {type: integer, description: the group of whoever submitted it}
+        gid: {type: integer, description: The GID of the submitting process}
         account: {type: string, nullable: true}
-        qos: {type: string, nullable: true, description: class of jobs}
+        qos: {type: string, nullable: true, description: The job's QOS}
         name: {type: string}
         state: {$ref: "#/components/schemas/State"}
-        reason: {type: string, nullable: true, description: "why it waits or ended so, in words"}
+        reason: {type: string, nullable: true, description: A human-readable explanation of why the job is pending or how it ended}
         reason_code:
           type: string
           nullable: true
-          description: "why it waits or ended so: the code of the first of reason_facts; null: it runs or has completed, or only words are known"
+          description: >-
+            The code of the first element of `reason_facts`. Null if the job is running or has
+            completed, or if the reason is known only as text
         reason_facts:
           type: array
           nullable: true
-          description: "what `reason` says, for programs: first what is the matter, then who has what is missing, and what would help; of one that ended also what `exit` says, where `reason` is null"
+          description: >-
+            The structured form of `reason`. The cause comes first, followed by the holders of the
+            missing resources and by suggestions. For a finished job with a null `reason`, it
+            describes `exit`
           items: {$ref: "#/components/schemas/Clause"}
-        asks: {type: string, description: the request in words}
+        asks: {type: string, description: A human-readable form of `request`}
         request: {$ref: "#/components/schemas/Request"}
         card:
           type: string
           nullable: true
-          description: "the kinds of card that it may run on, as in a100,h100; null: any"
-        together: {type: boolean, description: one task has all slices}
-        nice: {type: integer, description: it starts after its owner's other jobs that have less}
+          description: Acceptable GPU types, such as a100,h100. Null means any
+        together: {type: boolean, description: One task receives all slices}
+        nice: {type: integer, description: The job is scheduled after its owner's jobs that have a lower value}
         port:
           type: integer
           nullable: true
-          description: "a TCP port of this machine that no other job has while this one runs, in its DIVVY_PORT; null: none"
+          description: The job's DIVVY_PORT, a TCP port that no other running job is assigned. Null if there is none
         board:
           type: string
           nullable: true
-          description: "the kind of card that it has or had; null: none, or all cards are alike"
+          description: The model of the job's GPUs. Null if it has no GPU or the server has only one model
         place: {type: array, items: {$ref: "#/components/schemas/Placed"}}
         addresses:
           type: array
           items: {type: string, nullable: true}
-          description: "the place in words: gpu0/2g.20gb@4"
-        attempt: {type: integer, description: "0: never started"}
+          description: The addresses of `place`, such as gpu0/2g.20gb@4
+        attempt: {type: integer, description: "0 if the job has never started"}
         tasks: {type: integer}
-        srun_tasks: {type: integer, nullable: true, description: "as submitted; Slurm's --ntasks"}
+        srun_tasks: {type: integer, nullable: true, description: As submitted. It corresponds to Slurm's --ntasks}
         limit_us: {type: integer, nullable: true}
         submit_wall_us: {type: integer, nullable: true}
         start_wall_us: {type: integer, nullable: true}
         end_wall_us: {type: integer, nullable: true}
         expected_start_wall_us: {type: integer, nullable: true}
-        expected_place: {type: string, nullable: true, description: "where it is expected to start: gpu0/3g.40gb@4"}
+        expected_place: {type: string, nullable: true, description: "The expected placement, such as gpu0/3g.40gb@4"}
         preempted:
           type: object
           nullable: true
           required: [times, wall_us, by, user]
-          description: stopped so that others could start; null if it never was
+          description: Null if the job was never preempted
           properties:
-            times: {type: integer, description: how many of its attempts; in a history that one}
-            wall_us: {type: integer, nullable: true, description: when the last was}
-            by: {type: integer, nullable: true, description: the job that the last made room for}
-            user: {type: string, nullable: true, description: whose that was}
+            times: {type: integer, description: "The number of preempted attempts. In History, it refers only to that attempt"}
+            wall_us: {type: integer, nullable: true, description: The time of the last preemption}
+            by: {type: integer, nullable: true, description: The job that caused the last preemption}
+            user: {type: string, nullable: true, description: The owner of that job}
         begin_wall_us: {type: integer, nullable: true}
         deadline_wall_us: {type: integer, nullable: true}
         hold: {type: string, nullable: true, enum: [user, operator, null]}
-        dependency: {type: string, nullable: true, description: "as submitted; only of one job"}
+        dependency: {type: string, nullable: true, description: As submitted. Present only when a single job is requested}
         array:
           type: object
           nullable: true
           required: [id, index, running_max, tasks, indices, all]
-          description: the array that it is a task of
+          description: The array to which the job belongs
           properties:
-            id: {type: integer, description: of its first task}
+            id: {type: integer, description: The job ID of the first task}
             index: {type: integer}
             running_max: {type: integer, nullable: true}
-            tasks: {type: integer, description: "above 1: so many of which this is the first"}
-            indices: {type: string, nullable: true, description: theirs}
-            all: {type: string, nullable: true, description: "as submitted; only of one job"}
+            tasks: {type: integer, description: "The number of tasks that this entry represents, starting with this one"}
+            indices: {type: string, nullable: true, description: The indexes of those tasks}
+            all: {type: string, nullable: true, description: As submitted. Present only when a single job is requested}
         exit: {nullable: true, allOf: [{$ref: "#/components/schemas/Exit"}]}
-        exit_status: {type: integer, nullable: true, description: what `divvy wait` exits with}
+        exit_status: {type: integer, nullable: true, description: The exit status of `divvy wait`}
         attached: {type: boolean}
-        needs_mem_bytes: {type: integer, nullable: true, description: "what it counts for of the machine's memory, all its tasks together; before it has a place, at least; of one that ended, what it had; null: nothing"}
-        needs_cpu_milli: {type: integer, nullable: true, description: "the same; 1000: one CPU"}
-        mem_bytes: {type: integer, nullable: true, description: "limit of each task: as asked for, or what holds by its share of a card"}
-        cpu_milli: {type: integer, nullable: true, description: "the same; 1000: the time of one CPU"}
-        pids: {type: integer, nullable: true, description: processes and threads of each task}
-        cpus: {type: string, nullable: true, description: "where its tasks may run, \"0-7,16\""}
+        needs_mem_bytes: {type: integer, nullable: true, description: "The host memory accounted to all tasks of the job. It is a lower bound before placement, and the final value for a finished job. Null if there is none"}
+        needs_cpu_milli: {type: integer, nullable: true, description: "Like `needs_mem_bytes`, for CPU time. 1000 is one CPU"}
+        mem_bytes: {type: integer, nullable: true, description: "The memory limit of each task, as requested or derived from its GPUs"}
+        cpu_milli: {type: integer, nullable: true, description: "Like `mem_bytes`, for CPU time. 1000 is one CPU"}
+        pids: {type: integer, nullable: true, description: The limit on processes and threads of each task}
+        cpus: {type: string, nullable: true, description: "The CPUs on which the tasks can run, such as 0-7,16"}
         enforced:
           type: array
           nullable: true
           items: {type: string}
-          description: "limits that hold now: memory, cpu, cpus, pids; null: it does not run"
-        isolation: {type: string, nullable: true, description: "what keeps it away from other cards"}
-        isolation_why: {type: string, nullable: true, description: why that is none}
+          description: The limits being enforced, out of memory, cpu, cpus and pids. Null if the job is not running
+        isolation: {type: string, nullable: true, description: The mechanism that blocks access to other GPUs}
+        isolation_why: {type: string, nullable: true, description: The reason why there is no isolation}
         sharing:
           type: string
           nullable: true
           enum: ["shared, cooperative", "shared, memory held"]
-          description: "while it has a share of a card: how that is shared"
+          description: How the GPU is shared, while the job holds a share
         share_used_bytes:
           type: integer
           nullable: true
-          description: "what it has of that card's memory; null if the driver does not tell"
-        output: {type: string, nullable: true, description: owner and operators only}
-        error_output: {type: string, nullable: true, description: "where standard error goes if not to output; owner and operators only"}
-        outputs: {type: array, items: {type: string, nullable: true}, description: owner and operators only}
-        cwd: {type: string, nullable: true, description: owner and operators only}
-        argv: {type: array, nullable: true, items: {type: string}, description: owner and operators only}
-        script: {type: string, nullable: true, description: owner and operators only}
+          description: The job's memory usage on the shared GPU. Null if the driver does not report it
+        output: {type: string, nullable: true, description: Visible only to the owner and operators}
+        error_output: {type: string, nullable: true, description: "The file for standard error, if it differs from `output`. Visible only to the owner and operators"}
+        outputs: {type: array, items: {type: string, nullable: true}, description: Visible only to the owner and operators}
+        cwd: {type: string, nullable: true, description: Visible only to the owner and operators}
+        argv: {type: array, nullable: true, items: {type: string}, description: Visible only to the owner and operators}
+        script: {type: string, nullable: true, description: Visible only to the owner and operators}
     ManyTasks:
       type: object
       additionalProperties: false
@@ -1572,7 +1586,7 @@ components:
             required: [id]
             properties:
               id: {type: integer, minimum: 1}
-              indices: {type: string, description: "tasks of the array that begins with this job, as in 3-9; without it all of them"}
+              indices: {type: string, description: "Task indexes, such as 3-9, of the array that starts with this job. The default is the job or the whole array"}
     ManyDone:
       type: object
       required: [done, notes, failed]
@@ -1586,28 +1600,29 @@ components:
             required: [id, code, message]
             properties:
               id: {type: integer}
-              code: {type: integer, description: "a negative errno"}
+              code: {type: integer, description: A negative errno}
               message: {type: string}
     JobList:
       type: object
       required: [jobs, next]
       properties:
         jobs: {type: array, items: {$ref: "#/components/schemas/Job"}}
-        next: {type: integer, nullable: true, description: "give it as `after` for the next page"}
-        older: {type: boolean, description: "there are more than the newest 10000 that ended and match; only these are listed"}
+        next: {type: integer, nullable: true, description: Pass this as `after` to get the next page}
+        older: {type: boolean, description: "More than 10000 finished jobs match, and only the newest are listed"}
     Held:
       type: object
       description: |
-        Card hours: a slice counts with its share of the card (the larger of compute and memory).
-        `seen` is the part of `held` in which divvyd looked at the processes there, `idle` the part
-        of that without any; null where nothing was seen. `measured` is the part of `seen` and
-        `outside` for which the card told how busy it was there (whole cards do, slices of Hopper and later), `busy` that
-        time weighted with it, so an hour at 30 % is 0.3; null where nothing was measured.
+        GPU hours. A slice counts as its fraction of the GPU, by compute or memory, whichever is
+        larger. `seen` is the portion of `held` during which divvyd monitored processes, and `idle`
+        is the portion of `seen` with no process, or null if nothing was monitored. `measured` is
+        the portion of `seen` and `outside` for which utilization was reported (whole GPUs, and
+        slices on Hopper and later). `busy` is that time weighted by utilization, so an hour at 30%
+        is 0.3, or null if nothing was measured.
       required: [parts, asked_card_hours, held_card_hours, compute_card_hours, memory_card_hours,
                  seen_card_hours, idle_card_hours, measured_card_hours, busy_card_hours]
       properties:
-        parts: {type: integer, description: slices and whole cards}
-        asked_card_hours: {type: number, description: time limit times share}
+        parts: {type: integer, description: The number of slices and whole GPUs}
+        asked_card_hours: {type: number, description: The time limit multiplied by the GPU fraction}
         held_card_hours: {type: number}
         compute_card_hours: {type: number}
         memory_card_hours: {type: number}
@@ -1621,7 +1636,7 @@ components:
       properties:
         by: {type: string, enum: [user, account, profile, card]}
         from: {type: string, format: date}
-        to: {type: string, format: date, description: not in it}
+        to: {type: string, format: date, description: Exclusive}
         lines:
           type: array
           items:
@@ -1630,8 +1645,8 @@ components:
               - type: object
                 required: [key]
                 properties:
-                  key: {type: string, description: "a user, an account, 2g.20gb or whole, gpu0"}
-                  outside_card_hours: {type: number, description: "used by programs that were started without Divvy; not in `held`"}
+                  key: {type: string, description: "A user, an account, a profile (such as 2g.20gb or whole) or a GPU (such as gpu0)"}
+                  outside_card_hours: {type: number, description: "Usage by unmanaged processes, which is not included in `held`"}
     History:
       type: object
       required: [jobs, next]
@@ -1646,7 +1661,7 @@ components:
                 properties:
                   qos: {type: string, nullable: true}
                   usage: {$ref: "#/components/schemas/Held"}
-        next: {type: integer, nullable: true, description: "give it as `after` for the next page"}
+        next: {type: integer, nullable: true, description: Pass this as `after` to get the next page}
     Why:
       type: object
       required: [id, summary, terms, sooner, ahead, holders]
@@ -1656,7 +1671,7 @@ components:
         reason_facts:
           type: array
           nullable: true
-          description: "what `summary` says, for programs, as in a job"
+          description: The structured form of `summary`, as in Job
           items: {$ref: "#/components/schemas/Clause"}
         terms:
           type: array
@@ -1669,21 +1684,23 @@ components:
               facts:
                 type: array
                 nullable: true
-                description: "what `text` says, for programs; null: only words are known"
+                description: The structured form of `text`. Null if only text is available
                 items: {$ref: "#/components/schemas/Clause"}
-        sooner: {type: array, items: {type: string}, description: what would start it sooner}
+        sooner: {type: array, items: {type: string}, description: Changes that would let the job start sooner}
         ahead:
           type: object
           nullable: true
           required: [own, account, others, first]
-          description: "who goes before it by the order, as shares are now; null: it is in no line"
+          description: >-
+            The jobs ahead of this one under the current fair-share values. Null if the job is not
+            in the scheduling order
           properties:
-            own: {type: integer, description: "jobs of the same user in the same account, where each user has a share"}
-            account: {type: integer, description: "others in its account"}
-            others: {type: integer, description: "of other accounts"}
+            own: {type: integer, description: "Jobs of the same user and account, if users have individual shares"}
+            account: {type: integer, description: Other jobs of the same account}
+            others: {type: integer, description: Jobs of other accounts}
             first:
               type: array
-              description: the first of them, in their order
+              description: The first of these jobs, in order
               items:
                 type: object
                 required: [job, user, account, name, expected_start_wall_us]
@@ -1695,19 +1712,19 @@ components:
                   expected_start_wall_us: {type: integer, nullable: true}
         holders:
           type: array
-          description: who has the cards
+          description: The holders of the GPUs
           items:
             type: object
             required: [where, job, user, name, since_wall_us, until_wall_us, pids]
             properties:
               where: {type: string, description: "gpu0, or gpu0/2g.20gb@4"}
-              job: {type: integer, nullable: true, description: "null: a process that does not belong to a job"}
-              lease: {type: integer, description: "the lease's ID, if a lease holds it"}
+              job: {type: integer, nullable: true, description: Null for an unmanaged process}
+              lease: {type: integer, description: "The lease ID, if the holder is a lease"}
               user: {type: string, nullable: true}
-              name: {type: string, description: of the job or of the process}
+              name: {type: string, description: The name of the job or process}
               since_wall_us: {type: integer, nullable: true}
-              until_wall_us: {type: integer, nullable: true, description: by its time limit at the latest}
-              pids: {type: array, items: {type: integer}, description: "of a job first the one that it started as, then those that the driver lists"}
+              until_wall_us: {type: integer, nullable: true, description: The latest end according to the time limit}
+              pids: {type: array, items: {type: integer}, description: "For a job, its initial process, followed by the processes that the driver lists"}
     Status:
       type: object
       required: [version, pid, root, private_root, started_wall_us, driver_version, driver_trouble,
@@ -1720,70 +1737,72 @@ components:
         private_root: {type: boolean}
         started_wall_us: {type: integer, nullable: true}
         driver_version: {type: string, nullable: true}
-        driver_trouble: {type: string, nullable: true, description: why it does not answer}
+        driver_trouble: {type: string, nullable: true, description: The reason why the driver is not responding}
         directory_trouble:
           type: string
           nullable: true
-          description: what the machine's user directory leaves unanswered; what it said before holds
+          description: The user directory's failure, if any. Cached results are used in the meantime
         isolation: {type: string, nullable: true}
-        isolation_why: {type: string, nullable: true, description: why not more}
+        isolation_why: {type: string, nullable: true, description: The reason why stronger isolation is unavailable}
         jobs:
           type: object
-          description: how many are in each state
+          description: The number of jobs in each state
           additionalProperties: {type: integer}
         expected_starts:
           type: object
           description: >-
-            jobs that were told an expected start and then started, and how far off the first
-            word was; those that never started are not among them
+            The error of the first start estimate, over all jobs that received an estimate and then
+            started
           required: [count, late, mean_off_us, p90_off_us, by_size]
           properties:
             count: {type: integer}
-            late: {type: integer, description: began more than 10 s later than was said}
-            mean_off_us: {type: integer, nullable: true, description: "earlier and later alike; null: none yet"}
-            p90_off_us: {type: integer, nullable: true, description: "nine in ten were off by at most this; null: by more than a day, or none yet"}
+            late: {type: integer, description: Jobs that started more than 10 seconds after their estimate}
+            mean_off_us: {type: integer, nullable: true, description: The mean absolute error. Null if there is no data}
+            p90_off_us: {type: integer, nullable: true, description: The 90th percentile of the error. Null if it exceeds a day or there is no data}
             by_size:
               type: array
-              description: off by at most 10 s, 1 min, 5 min, 15 min, 1 h, 4 h, 1 d; and by more
+              description: >-
+                Job counts for errors of up to 10 s, 1 min, 5 min, 15 min, 1 h, 4 h and 1 d, and for
+                larger errors
               items: {type: integer}
         node:
           type: object
-          description: of the machine, beside its cards; null is not counted
+          description: Host resources. Null means that the resource is not accounted
           required: [mem_bytes, mem_used_bytes, cpu_milli, cpu_used_milli]
           properties:
-            mem_bytes: {type: integer, nullable: true, description: what jobs can be given}
-            mem_used_bytes: {type: integer, nullable: true, description: "what running ones were given, used or not"}
-            cpu_milli: {type: integer, nullable: true, description: "1000: one CPU"}
+            mem_bytes: {type: integer, nullable: true, description: Memory available for jobs in total}
+            mem_used_bytes: {type: integer, nullable: true, description: "Memory allocated to running jobs, whether or not it is used"}
+            cpu_milli: {type: integer, nullable: true, description: "1000 is one CPU"}
             cpu_used_milli: {type: integer, nullable: true}
         cards: {type: integer}
-        cards_queue: {type: integer, description: in pool queue}
-        cards_trouble: {type: integer, description: not healthy, or quarantined}
+        cards_queue: {type: integer, description: GPUs in pool `queue`}
+        cards_trouble: {type: integer, description: GPUs that are unhealthy or quarantined}
         warnings:
           type: array
           description: >-
-            what in the configuration works and is hardly meant, as divvyd --check tells; and
-            monitors that were stopped and do not start again
+            Settings that are valid but probably mistakes, as reported by divvyd --check, and
+            monitoring services that failed to restart
           items: {$ref: "#/components/schemas/Warning"}
     Warning:
       type: object
       required: [code, text]
       properties:
-        code: {type: string, description: "stays as it is: time_without_unit, one_user_holds_all, class_never_preempted, rule_never_acts, card_differs, monitor_stopped, card_undecided"}
-        text: {type: string, description: a sentence with what would be better}
+        code: {type: string, description: "A stable identifier, such as time_without_unit, one_user_holds_all, class_never_preempted, rule_never_acts, card_differs, monitor_stopped, card_undecided or config_changed"}
+        text: {type: string, description: A sentence that includes a recommendation}
     Hold:
       type: object
       required: [kind, name, user]
       properties:
         kind: {type: string, enum: [job, lease, foreign, unknown]}
-        name: {type: string, description: "of the job; \"\" for a process"}
+        name: {type: string, description: The job name. Empty for a process}
         user: {type: string, nullable: true}
         job: {type: integer}
         attempt: {type: integer}
-        lease: {type: integer, description: "the lease's ID, if kind is lease"}
+        lease: {type: integer, description: "The lease ID, if the holder is a lease"}
         task: {type: integer}
         since_boot_us: {type: integer, nullable: true}
-        until_boot_us: {type: integer, nullable: true, description: by its time limit at the latest}
-        pid: {type: integer, nullable: true, description: "of a job: its task's first process, null before it has started; else one of the processes that no job owns"}
+        until_boot_us: {type: integer, nullable: true, description: The latest end according to the time limit}
+        pid: {type: integer, nullable: true, description: "For a job, the task's first process, or null before it has started. Otherwise, one of the unmanaged processes"}
     Slice:
       type: object
       required: [address, profile, profile_id, gi, ci, start, units, full, uuid, mem_total_bytes,
@@ -1794,28 +1813,28 @@ components:
         profile_id: {type: integer}
         gi: {type: integer}
         ci: {type: integer, nullable: true}
-        start: {type: integer, description: first memory unit}
-        units: {type: integer, description: memory units}
+        start: {type: integer, description: The first memory unit}
+        units: {type: integer, description: The number of memory units}
         ci_profile_id: {type: integer}
-        ci_start: {type: integer, description: first compute slice inside the GPU instance}
+        ci_start: {type: integer, description: The first compute slice within the GPU instance}
         ci_slices: {type: integer}
-        full: {type: boolean, description: the compute instance fills its GPU instance}
+        full: {type: boolean, description: The compute instance fills its GPU instance}
         uuid: {type: string}
-        generation: {type: integer, description: "Divvy's own count; MIG UUIDs come back after a re-cut"}
-        leaving: {type: boolean, description: "a new layout waits for it to be free: nobody new gets it"}
-        in_use: {type: boolean, description: "a process that is not a job has it open, or another scheduler offers it: it serves, and is not destroyed for now"}
-        adopted: {type: boolean, description: "was there before Divvy, and is never destroyed unless named"}
+        generation: {type: integer, description: "Divvy's own counter, needed because a re-created slice can have the same UUID"}
+        leaving: {type: boolean, description: "A layout change is waiting for the slice, so it is not allocated again"}
+        in_use: {type: boolean, description: "A process outside any job has the slice open, or another scheduler offers it. It stays in service and is not destroyed for now"}
+        adopted: {type: boolean, description: "Divvy did not create the slice, and destroys it only on explicit request"}
         health_state: {$ref: "#/components/schemas/HealthState"}
-        health_cause: {type: string, nullable: true, description: "as in Health"}
-        health_number: {type: integer, description: "of an XID, of errors, or of what the driver asks for"}
-        health_since: {type: integer, nullable: true, description: "µs since 1970"}
+        health_cause: {type: string, nullable: true, description: As `cause` in Health}
+        health_number: {type: integer, description: "The XID, the error count or the driver's recovery action"}
+        health_since: {type: integer, nullable: true, description: Microseconds since 1970}
         health_reason: {type: string, nullable: true}
         hold: {nullable: true, allOf: [{$ref: "#/components/schemas/Hold"}]}
         mem_total_bytes: {type: integer, nullable: true}
         mem_used_bytes: {type: integer, nullable: true}
-        load_percent: {type: integer, nullable: true, description: "how much of the time something ran on it, if the card reports it (GPM: Hopper and later)"}
-        load_since_boot_us: {type: integer, nullable: true, description: since when that is}
-        sram_uncorrected: {type: integer, nullable: true, description: "errors in its own part of the chip that could not be corrected, since the driver was loaded or the card was reset"}
+        load_percent: {type: integer, nullable: true, description: "Utilization, if the GPU reports it (GPM, on Hopper and later)"}
+        load_since_boot_us: {type: integer, nullable: true, description: The start of the interval that `load_percent` covers}
+        sram_uncorrected: {type: integer, nullable: true, description: Uncorrectable SRAM errors of this slice since the last driver load or GPU reset}
         meters: {$ref: "#/components/schemas/Meters"}
     Process:
       type: object
@@ -1824,24 +1843,24 @@ components:
         pid: {type: integer}
         uid: {type: integer, nullable: true}
         name: {type: string}
-        start_ticks: {type: integer, description: "field 22 of /proc/PID/stat; 0: not readable"}
+        start_ticks: {type: integer, description: "Field 22 of /proc/PID/stat, or 0 if it is unreadable"}
         mem_bytes: {type: integer, nullable: true}
         gi: {type: integer, nullable: true}
         ci: {type: integer, nullable: true}
         graphics: {type: boolean}
-        load_percent: {type: integer, description: "its GPU utilization; present if the GPU has several processes and the driver reports it"}
-        stranger: {type: boolean, description: "no job, lease or line of divvy.yaml accounts for it; absent when nobody has decided"}
-        job: {type: integer, description: "of a stranger: the job that started it, and does not have this card or slice"}
+        load_percent: {type: integer, description: The process's GPU utilization. Present if the GPU has several processes and the driver reports it}
+        stranger: {type: boolean, description: "The process is unmanaged, meaning that no job, lease or divvy.yaml entry covers it. Absent if it has not been classified"}
+        job: {type: integer, description: "For an unmanaged process, the job that started it but does not hold this GPU or slice"}
     Profile:
       type: object
       required: [id, name, slices, units, mem_bytes, starts]
       properties:
-        id: {type: integer, description: what nvidia-smi prints}
+        id: {type: integer, description: The profile ID that nvidia-smi shows}
         name: {type: string}
         slices: {type: integer}
         units: {type: integer}
-        mem_bytes: {type: integer, description: "usable; differs by driver"}
-        starts: {type: array, items: {type: integer}, description: allowed first memory units}
+        mem_bytes: {type: integer, description: "Usable memory, which depends on the driver"}
+        starts: {type: array, items: {type: integer}, description: The valid first memory units}
         index: {type: integer, description: NVML_GPU_INSTANCE_PROFILE_*}
         sms: {type: integer}
         copy_engines: {type: integer}
@@ -1849,8 +1868,8 @@ components:
         encoders: {type: integer}
         jpegs: {type: integer}
         ofas: {type: integer}
-        max: {type: integer, description: at most so many on an empty card}
-        order: {type: array, items: {type: integer}, description: as the driver itself picks}
+        max: {type: integer, description: The maximum number of instances on an empty GPU}
+        order: {type: array, items: {type: integer}, description: The driver's own placement order}
         unconfirmed: {type: boolean}
         compute_instances:
           type: array
@@ -1865,19 +1884,19 @@ components:
               sms: {type: integer}
               max: {type: integer}
     Board:
-      description: a GPU model; null is what the driver does not report
+      description: A GPU model. Values that the driver does not report are null
       type: object
       required: [name, units, slices, mem_bytes, profiles]
       properties:
         name: {type: string}
-        units: {type: integer, description: memory units}
-        slices: {type: integer, description: compute slices}
+        units: {type: integer, description: The number of memory units}
+        slices: {type: integer, description: The number of compute slices}
         mem_bytes: {type: integer, nullable: true}
         activation:
           type: string
           enum: [none, reset, immediate, not told]
-          description: how a change of the MIG mode becomes current
-        key: {type: string, description: "its board file; \"\" when asked of a driver"}
+          description: How a MIG mode change takes effect
+        key: {type: string, description: The name of the GPU model file. Empty if the data comes from the driver}
         sms: {type: integer, nullable: true}
         pci_device_id: {type: integer, nullable: true}
         arch: {type: integer, nullable: true}
@@ -1910,7 +1929,7 @@ components:
       required: [gpu, uuid, bus_id, health, trouble, board, mig_capable, mig_now, mig_pending, pool,
                  mode]
       properties:
-        gpu: {type: integer, description: N of gpuN}
+        gpu: {type: integer, description: "The GPU index, N in gpuN"}
         uuid: {type: string}
         bus_id: {type: string}
         health: {type: string, enum: [ok, lost, unresponsive, reset required, hidden]}
@@ -1918,50 +1937,50 @@ components:
         board: {$ref: "#/components/schemas/Board"}
         mig_capable: {type: boolean}
         mig_now: {type: boolean}
-        mig_pending: {type: boolean, description: after the next reset}
-        index: {type: integer, description: "NVML's at this moment; not stable"}
-        minor: {type: integer, nullable: true, description: N of /dev/nvidiaN}
-        xid_last: {type: integer, description: "the last XID error seen; 0: none"}
+        mig_pending: {type: boolean, description: The MIG mode after the next reset}
+        index: {type: integer, description: "The current NVML index, which is not stable"}
+        minor: {type: integer, nullable: true, description: N in /dev/nvidiaN}
+        xid_last: {type: integer, description: "The last XID error, or 0"}
         owners_known: {type: boolean}
-        quarantine: {type: string, nullable: true, description: why it takes no jobs}
+        quarantine: {type: string, nullable: true, description: The reason why the GPU accepts no jobs}
         health_state: {$ref: "#/components/schemas/HealthState"}
-        health_cause: {type: string, nullable: true, description: "as in Health"}
-        health_number: {type: integer, description: "of an XID, of errors, or of what the driver asks for"}
-        health_since: {type: integer, nullable: true, description: "µs since 1970"}
+        health_cause: {type: string, nullable: true, description: As `cause` in Health}
+        health_number: {type: integer, description: "The XID, the error count or the driver's recovery action"}
+        health_since: {type: integer, nullable: true, description: Microseconds since 1970}
         health_reason: {type: string, nullable: true}
-        laid_out: {type: boolean, description: "its slices are those of a layout: jobs use them, and cut nothing"}
-        no_turn: {type: boolean, description: "its MIG mode changes with a reboot alone; till then it serves as it is"}
-        slices_fixed: {type: boolean, description: "only its MIG devices can be listed: they cannot be changed, and placements are inferred"}
-        mem_unattributed: {type: boolean, description: "memory can be in use by no listed process (NUMA GPU, container, WSL2)"}
-        mig_refused: {type: boolean, description: the driver denied or does not support the last MIG change}
-        mode_stays: {type: boolean, description: "its MIG mode cannot change for now; in_the_way says why"}
-        changing: {type: boolean, description: its layout is being changed; the slices that stay serve on}
-        no_cuts: {type: boolean, description: "a new layout waits for it, or a cut failed: nothing is cut meanwhile"}
-        in_the_way: {type: string, nullable: true, description: "why its mode or slices cannot be changed for now: the process that has it open, or what failed"}
-        reserved: {type: string, nullable: true, description: why it takes no new jobs for a while}
+        laid_out: {type: boolean, description: The slices belong to a persistent layout. Jobs use them but do not change them}
+        no_turn: {type: boolean, description: "The MIG mode can change only with a reboot. Until then, the GPU serves jobs in its current mode"}
+        slices_fixed: {type: boolean, description: "Only the MIG devices can be listed. They cannot be changed, and their placements are inferred"}
+        mem_unattributed: {type: boolean, description: "Memory can be in use without a listed process (NUMA GPU, container or WSL2)"}
+        mig_refused: {type: boolean, description: The driver denied or does not support the last MIG change}
+        mode_stays: {type: boolean, description: The MIG mode cannot be changed at present; see `in_the_way`}
+        changing: {type: boolean, description: A layout change is in progress. Unaffected slices stay in service}
+        no_cuts: {type: boolean, description: "No slices are created, because a layout change is waiting or a creation failed"}
+        in_the_way: {type: string, nullable: true, description: The process or failure that currently prevents changes to the mode or slices}
+        reserved: {type: string, nullable: true, description: The reason why the GPU temporarily accepts no new jobs}
         planned:
           type: array
-          description: "maintenance that is planned of it: the next 4, by when they begin"
+          description: The next 4 planned maintenance windows, ordered by start time
           items:
             type: object
             required: [from_wall_us, until_wall_us]
             properties:
               from_wall_us: {type: integer}
               until_wall_us: {type: integer}
-        idle_since_boot_us: {type: integer, description: "0: in use, or not known"}
+        idle_since_boot_us: {type: integer, description: "0 if the GPU is in use or the time is unknown"}
         hold: {nullable: true, allOf: [{$ref: "#/components/schemas/Hold"}]}
         pool: {$ref: "#/components/schemas/Pool"}
-        mode: {type: string, enum: [whole, slices, auto], description: "whole for a card in mode shared, too: `shared` tells them apart"}
+        mode: {type: string, enum: [whole, slices, auto], description: "A GPU in mode `shared` is reported as `whole`, with a non-null `shared` field"}
         shared:
           type: object
           nullable: true
-          description: "of a card in mode shared, and until the last share of it has ended; else null"
+          description: Set while the GPU is in mode `shared` or still has shares, and null otherwise
           required: [open, words, memory_held, room_bytes, promised_bytes, shares]
           properties:
-            open: {type: boolean, description: "it is in mode shared, and gives new shares"}
+            open: {type: boolean, description: The GPU is in mode `shared` and accepts new shares}
             words: {type: string, enum: ["shared, cooperative", "shared, memory held"]}
-            memory_held: {type: boolean, description: "the driver refuses a job more than it was promised"}
-            room_bytes: {type: integer, description: "memory that can be promised in all"}
+            memory_held: {type: boolean, description: The driver enforces the memory limits}
+            room_bytes: {type: integer, description: The total memory available for shares}
             promised_bytes: {type: integer}
             shares:
               type: array
@@ -1969,16 +1988,16 @@ components:
                 type: object
                 required: [mem_bytes, hold]
                 properties:
-                  mem_bytes: {type: integer, description: "what this holder is promised"}
-                  used_bytes: {type: integer, nullable: true, description: "what its programs have; null if the driver does not tell"}
+                  mem_bytes: {type: integer, description: The holder's memory limit}
+                  used_bytes: {type: integer, nullable: true, description: The holder's memory usage. Null if the driver does not report it}
                   hold: {nullable: true, allOf: [{$ref: "#/components/schemas/Hold"}]}
         temperature_c: {type: integer, nullable: true}
         power_mw: {type: integer, nullable: true}
         power_limit_mw: {type: integer, nullable: true}
         load_percent: {type: integer, nullable: true}
-        compute_mode: {type: integer, nullable: true, description: "NVML's: 0 default, 2 prohibited, 3 exclusive process"}
-        app_sm_mhz: {type: integer, nullable: true, description: application clock of the multiprocessors}
-        app_mem_mhz: {type: integer, nullable: true, description: and of the memory}
+        compute_mode: {type: integer, nullable: true, description: "The NVML compute mode (0 default, 2 prohibited, 3 exclusive process)"}
+        app_sm_mhz: {type: integer, nullable: true, description: The SM application clock}
+        app_mem_mhz: {type: integer, nullable: true, description: The memory application clock}
         mem_total_bytes: {type: integer, nullable: true}
         mem_used_bytes: {type: integer, nullable: true}
         numa_node: {type: integer, nullable: true}
@@ -1986,14 +2005,14 @@ components:
         meters: {$ref: "#/components/schemas/Meters"}
         peers:
           type: array
-          description: how far the other cards are
+          description: The topology relative to the other GPUs
           items:
             type: object
             required: [bus_id, nvlinks, path]
             properties:
               bus_id: {type: string}
-              nvlinks: {type: integer, description: links that lead there}
-              path: {type: integer, description: "nvmlGpuTopologyLevel_t: 0 is nearest"}
+              nvlinks: {type: integer, description: The number of NVLinks to the peer}
+              path: {type: integer, description: "An nvmlGpuTopologyLevel_t value, where 0 is the closest"}
         slices: {type: array, nullable: true, items: {$ref: "#/components/schemas/Slice"}}
         processes: {type: array, nullable: true, items: {$ref: "#/components/schemas/Process"}}
     Events:
@@ -2001,71 +2020,73 @@ components:
       required: [events, last, missed]
       properties:
         events: {type: array, items: {$ref: "#/components/schemas/Event"}}
-        last: {type: integer, description: "`after` of the next request"}
-        missed: {type: boolean, description: "events were lost: read the inventory and the leases again"}
+        last: {type: integer, description: Pass this as `after` in the next request}
+        missed: {type: boolean, description: Events were lost. Read the inventory and the leases again}
     Event:
       type: object
       description: |
         Fields by kind:
 
-        * `card` (a card changed): gpu, uuid, present, health, pool, mode, mig_now, quarantine
-        * `slices` (created or removed on a card): gpu, uuid, created, removed
+        * `card` (a GPU changed): gpu, uuid, present, health, pool, mode, mig_now, quarantine
+        * `slices` (slices were created or destroyed): gpu, uuid, created, removed
         * `lease`: lease, change
-        * `fault` (reported by the driver or the kernel): gpu, uuid, parts, gi, ci, fault, code, pid
-        * `health` (a card or slice has another state): gpu, uuid, part, health_state, health_reason
-        * `layout` (a change of layouts was asked for, or is over): outcome
-        * `stranger` (a process uses a card or slice that Divvy did not give it): gpu, uuid, parts,
-          gi, ci, pid, uid, user, program, job, change
+        * `fault` (reported by the driver or kernel): gpu, uuid, parts, gi, ci, fault, code, pid
+        * `health` (a health state changed): gpu, uuid, part, health_state, health_reason
+        * `layout` (a layout change was requested or has finished): outcome
+        * `stranger` (an unmanaged process): gpu, uuid, parts, gi, ci, pid, uid, user, program, job,
+          change
       required: [number, wall_us, kind]
       properties:
         number: {type: integer}
-        wall_us: {type: integer, description: when it happened}
+        wall_us: {type: integer, description: The time of the event}
         kind: {type: string, enum: [card, slices, lease, fault, health, layout, stranger]}
-        gpu: {type: integer, description: N of gpuN}
-        uuid: {type: string, description: the card's}
-        part: {type: string, description: "the address of the card or slice"}
+        gpu: {type: integer, description: "The GPU index, N in gpuN"}
+        uuid: {type: string, description: The GPU's UUID}
+        part: {type: string, description: The address of the GPU or slice}
         health_state: {$ref: "#/components/schemas/HealthState"}
         health_reason: {type: string, nullable: true}
-        present: {type: boolean, description: the driver lists the card}
-        health: {type: string, description: as in Card}
+        present: {type: boolean, description: The driver lists the GPU}
+        health: {type: string, description: As in Card}
         pool: {$ref: "#/components/schemas/Pool"}
         mode: {$ref: "#/components/schemas/Mode"}
         mig_now: {type: boolean}
-        quarantine: {type: string, nullable: true, description: why it takes no jobs}
+        quarantine: {type: string, nullable: true, description: The reason why the GPU accepts no jobs}
         created: {type: array, items: {$ref: "#/components/schemas/EventSlice"}}
         removed: {type: array, items: {$ref: "#/components/schemas/EventSlice"}}
-        change: {type: string, description: "granted, lost (its slice disappeared, and Divvy creates it again) or ended. Of a stranger: seen, warned, ended (it was sent SIGTERM) or gone"}
+        change: {type: string, description: "For a lease, `granted`, `lost` (its slice disappeared and is being re-created) or `ended`. For an unmanaged process, `seen`, `warned`, `ended` (it was sent SIGTERM) or `gone`"}
         lease: {$ref: "#/components/schemas/Lease"}
-        outcome: {type: string, description: as in Layout}
-        parts: {type: array, items: {type: string}, description: "addresses of the affected card or slices"}
-        gi: {type: integer, nullable: true, description: "GPU instance; null: the whole card"}
-        ci: {type: integer, nullable: true, description: "compute instance; null: all of them"}
+        outcome: {type: string, description: As in Layout}
+        parts: {type: array, items: {type: string}, description: The addresses of the affected GPU or slices}
+        gi: {type: integer, nullable: true, description: "The GPU instance, or null for the whole GPU"}
+        ci: {type: integer, nullable: true, description: "The compute instance, or null for all"}
         fault: {type: string, description: "xid, ecc, …"}
         code: {type: integer, description: XID number}
-        pid: {type: integer, nullable: true, description: the process named in the report}
-        uid: {type: integer, nullable: true, description: "of the owner of the process; null: not known"}
-        user: {type: string, nullable: true, description: "the name of this user, or the number"}
-        program: {type: string, description: as the process calls itself}
-        job: {type: integer, nullable: true, description: the job that started it}
+        pid: {type: integer, nullable: true, description: The process named in the report}
+        uid: {type: integer, nullable: true, description: "The UID of the process, or null if it is unknown"}
+        user: {type: string, nullable: true, description: "The user name, or else the UID"}
+        program: {type: string, description: The name that the process reports}
+        job: {type: integer, nullable: true, description: The job that started the process}
     EventSlice:
       type: object
       required: [address, uuid, generation]
       properties:
         address: {type: string}
         uuid: {type: string}
-        generation: {type: integer, description: as in Slice}
+        generation: {type: integer, description: As in Slice}
     Meters:
       type: object
-      description: "for monitoring; what the driver does not tell is not there. Ratios are in millionths: what was busy between the last two looks, on Hopper and later"
+      description: >-
+        Monitoring data. Values that the driver does not report are omitted. Ratios are in
+        millionths and give the activity between the last two polls, on Hopper and later
       properties:
         sm_mhz: {type: integer}
         mem_mhz: {type: integer}
         mem_temperature_c: {type: integer}
-        mem_reserved_bytes: {type: integer, description: what the driver keeps for itself}
-        mem_load_percent: {type: integer, description: of the time in which memory was read or written}
+        mem_reserved_bytes: {type: integer, description: Memory reserved by the driver}
+        mem_load_percent: {type: integer, description: The percentage of time during which memory was read or written}
         encoder_percent: {type: integer}
         decoder_percent: {type: integer}
-        energy_mj: {type: integer, description: since the driver was loaded}
+        energy_mj: {type: integer, description: Energy used since the driver was loaded}
         pcie_replays: {type: integer}
         graphics_ppm: {type: integer}
         sm_ppm: {type: integer}
@@ -2075,8 +2096,8 @@ components:
         fp64_ppm: {type: integer}
         fp32_ppm: {type: integer}
         fp16_ppm: {type: integer}
-        pcie_sent_bytes: {type: integer, description: in a second}
-        pcie_received_bytes: {type: integer, description: in a second}
+        pcie_sent_bytes: {type: integer, description: Per second}
+        pcie_received_bytes: {type: integer, description: Per second}
         ecc_corrected: {type: integer}
         ecc_corrected_lifetime: {type: integer}
         ecc_uncorrected_lifetime: {type: integer}
@@ -2092,23 +2113,23 @@ components:
         throttle_board_limit_ns: {type: integer}
         throttle_low_utilization_ns: {type: integer}
         throttle_reliability_ns: {type: integer}
-        nvlink_bytes: {type: integer, description: "per second, both directions of all links"}
+        nvlink_bytes: {type: integer, description: "Per second, summed over both directions of all links"}
     Signs:
       type: object
-      description: "what the driver says of the card's own health; null where it does not"
+      description: Health indicators reported by the driver. Unsupported values are null
       required: [ecc_uncorrected, rows_correctable, rows_uncorrectable, remap_pending, remap_failed,
                  recovery, slowdown]
       properties:
-        ecc_uncorrected: {type: integer, nullable: true, description: "memory errors that could not be corrected, since the driver was loaded or the card was reset"}
-        rows_correctable: {type: integer, nullable: true, description: "rows of memory that were replaced after errors that could be corrected; not told while the card has slices, as the next three"}
-        rows_uncorrectable: {type: integer, nullable: true, description: and after errors that could not}
-        remap_pending: {type: boolean, nullable: true, description: a row is replaced with the next reset}
-        remap_failed: {type: boolean, nullable: true, description: a row could not be replaced}
-        recovery: {type: integer, nullable: true, description: "what the driver wants done: 0 nothing, 1 reset, 2 reboot, 3 drain peer-to-peer traffic, 4 drain and reset; from driver 570 on"}
-        slowdown: {type: integer, nullable: true, description: "why its clocks are low: bits as nvmlDeviceGetCurrentClocksEventReasons has them"}
-        retire_pending: {type: boolean, nullable: true, description: faulty pages are retired with the next reboot}
-        fabric: {type: string, nullable: true, description: "NVLink fabric registration: pending, failed or ready"}
-        unreported: {type: boolean, nullable: true, description: "neither the driver nor the kernel's log would tell divvyd of an error"}
+        ecc_uncorrected: {type: integer, nullable: true, description: Uncorrectable memory errors since the last driver load or GPU reset}
+        rows_correctable: {type: integer, nullable: true, description: Rows remapped after correctable errors. This and the next three fields are not reported while the GPU has slices}
+        rows_uncorrectable: {type: integer, nullable: true, description: Rows remapped after uncorrectable errors}
+        remap_pending: {type: boolean, nullable: true, description: A row will be remapped at the next reset}
+        remap_failed: {type: boolean, nullable: true, description: A row remapping has failed}
+        recovery: {type: integer, nullable: true, description: "The recovery action that the driver requests (0 none, 1 reset, 2 reboot, 3 drain peer-to-peer traffic, 4 drain and reset). It requires driver 570 or later"}
+        slowdown: {type: integer, nullable: true, description: "The clock throttle reasons, as the bit mask of nvmlDeviceGetCurrentClocksEventReasons"}
+        retire_pending: {type: boolean, nullable: true, description: Faulty pages will be retired at the next reboot}
+        fabric: {type: string, nullable: true, description: "The NVLink fabric registration, which is pending, failed or ready"}
+        unreported: {type: boolean, nullable: true, description: Neither the driver nor the kernel log would report an error to divvyd}
     Inventory:
       type: object
       required: [taken_boot_us, taken_wall_us, driver_version, from_daemon, cards]
@@ -2116,7 +2137,7 @@ components:
         taken_boot_us: {type: integer}
         taken_wall_us: {type: integer}
         driver_version: {type: string}
-        cuda_version: {type: string, nullable: true, description: "the newest that the driver runs, as in 12.4"}
+        cuda_version: {type: string, nullable: true, description: "The newest CUDA version that the driver supports, such as 12.4"}
         from_daemon: {type: boolean}
-        stops_services: {type: boolean, description: "divvy.yaml names monitors that are stopped while a MIG mode is changed"}
+        stops_services: {type: boolean, description: divvy.yaml lists services that are stopped during a MIG mode change}
         cards: {type: array, items: {$ref: "#/components/schemas/Card"}}
