@@ -6,11 +6,15 @@ that says which points it passes, and how often. Then it is told once for the
 first of these passes and once for the last (DIVVY_KILL_PASSES=3: the first three
 and the last), with the process that passes there killed.
 
+DIVVY_KILL_SAMPLE=1, as in plain scripts/check, runs a sample: each point is killed
+in one scenario, and each scenario is killed at least once. DIVVY_SEED draws another.
+
 By hand, one of them:  tests/lib/kill_one.py STORY POINT[:PASS]
 """
 import concurrent.futures
 import functools
 import os
+import random
 import re
 import time
 
@@ -23,7 +27,8 @@ from kill_world import World, points
 from kill_runner import tell
 
 FEW = ("WATCH_LOOK", "WATCH_TOLD")  # passed often, and one is like another: first and last
-WORKERS = 3 * (os.cpu_count() or 1)  # most of a telling is waiting
+SAMPLE = bool(os.environ.get("DIVVY_KILL_SAMPLE"))  # then other test files run at the same time
+WORKERS = 2 if SAMPLE else 3 * (os.cpu_count() or 1)  # most of a telling is waiting
 PASSES = int(os.environ.get("DIVVY_KILL_PASSES") or 1)
 
 
@@ -38,6 +43,19 @@ def passes_to_kill(story, point, count):
     return sorted({*range(1, min(count, most) + 1), count})
 
 
+def sample(kills):
+    """Reduces {story: [(point, pass)]} to one kill per point, and at least one per story."""
+    chance = random.Random(int(os.environ.get("DIVVY_SEED") or 1))
+    chosen = {story: [] for story in kills}
+    for point in points():
+        candidates = [(story, kill) for story in kills for kill in kills[story] if kill[0] == point]
+        chance.shuffle(candidates)
+        if candidates:
+            story, kill = min(candidates, key=lambda candidate: len(chosen[candidate[0]]))
+            chosen[story].append(kill)
+    return {story: chosen[story] or [chance.choice(kills[story])] for story in kills}
+
+
 @pytest.fixture(scope="module")
 def tellings(request):
     """{story: {(point, pass): future}} of the stories of this run: one pool, so that nobody waits for a slow one."""
@@ -45,9 +63,10 @@ def tellings(request):
               if getattr(item, "originalname", "") == "test_killed_anywhere"]
     with concurrent.futures.ThreadPoolExecutor(WORKERS) as pool:
         peace = {story: pool.submit(in_peace, story) for story in chosen}
-        yield {story: {(point, n): pool.submit(tell, story, (point, n))
-                       for point, count in peace[story].result().items()
-                       for n in passes_to_kill(story, point, count)} for story in chosen}
+        kills = {story: [(point, n) for point, count in peace[story].result().items()
+                         for n in passes_to_kill(story, point, count)] for story in chosen}
+        yield {story: {kill: pool.submit(tell, story, kill) for kill in its_kills}
+               for story, its_kills in (sample(kills) if SAMPLE else kills).items()}
 
 
 def killed_everywhere(story, futures):
@@ -86,6 +105,8 @@ def test_killed_anywhere(story, tellings, died):
 def test_every_point_was_killed_at(tellings, died):
     if not tellings:
         pytest.skip("the stories were not told in this run")
+    if SAMPLE:  # a single run may take another path and miss its point
+        died = {point for story in tellings for point in in_peace(story)}
     elsewhere = {name for name in points() if name.startswith("APPLY_")}  # test_layout_kill.py
     assert sorted(set(points()) - died - elsewhere) == []
 
