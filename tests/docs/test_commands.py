@@ -37,7 +37,7 @@ LINES = {
     "sudo systemctl": "needs systemd; tests/vm has it",
     "sudo sh -c 'setsid divvyd": "writes to /var/log; the fixture starts divvyd",
     "sudo apt install": "changes the machine; tests/vm installs the packages",
-    "scripts/prepare package": "builds packages, as scripts/check does",
+    "scripts/prepare package": "builds packages, as scripts/check --all does",
     "meson setup": "builds all of it once more, as scripts/check does",
     "sudo meson install": "changes the machine; the packages are made with it",
     "sudo divvy lease gpu1 --for anna": "needs that user; tests/e2e/sharing/test_leases.py has others",

@@ -40,7 +40,7 @@ def prepare(tmp_path):
     ('ID=ubuntu\nVERSION_ID="26.04"\n', {"clang-format", "libclang-rt-dev"}, set()),
 ])
 def test_packages_are_installed_under_the_names_of_the_release(prepare, release, wanted, unwanted):
-    done, words = prepare(release)
+    done, words = prepare(release, "all")
     assert (done.returncode, done.stderr) == (0, "")
     assert wanted | {"update", "install", "meson", "python3-typeshed"} <= set(words)
     assert not unwanted & set(words)
@@ -50,6 +50,12 @@ def test_the_demo_installs_no_test_tools_and_uses_sudo(prepare):
     done, words = prepare(JAMMY, "demo", uid=1000)
     assert done.returncode == 0 and "meson" in done.stdout
     assert words.count("sudo") == 2 and "meson" in words and "podman" not in words
+
+
+def test_plain_check_installs_no_linters_or_packaging_tools(prepare):
+    plain, lint, everything = (set(prepare(JAMMY, task)[1]) for task in ("check", "lint", "all"))
+    assert {"python3-pytest", "podman"} <= plain and plain | lint < everything
+    assert not {"clang", "clang-format", "clang-tidy", "mypy", "debhelper", "lintian"} & plain
 
 
 def test_only_missing_packages_are_installed(prepare):

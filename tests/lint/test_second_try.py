@@ -39,7 +39,7 @@ def check(tmp_path):
         (tmp_path / folder).mkdir(parents=True)
     for path in filter(pathlib.Path.is_file, (ROOT / "tests").iterdir()):
         shutil.copy(path, tmp_path / "tests")
-    for name in ("again", "count"):
+    for name in ("again", "count", "pytest-parallel"):
         shutil.copy(ROOT / "scripts" / name, tmp_path / "scripts")
 
     def run(stages, **files):
@@ -57,11 +57,11 @@ def last(said):
     return said.splitlines()[-1]
 
 
-BESIDE = "py_beside stories none '' tests/test_*.py"
+PARALLEL = "py_parallel stories none tests/test_*.py"
 
 
 def test_a_story_that_passes_the_second_time_counts_as_passed_and_is_named_twice(check, tmp_path):
-    status, said = check(BESIDE, test_quick="def test_plain():\n    pass\n", test_luck='''
+    status, said = check(PARALLEL, test_quick="def test_plain():\n    pass\n", test_luck='''
 @pytest.mark.parametrize("what", ["a / b::c [d]"])
 def test_busy(what):
     in_time(not first("busy"), "too late")
@@ -77,7 +77,7 @@ def test_busy_and_untidy(tidy):
     in_time(not first("untidy"), "not there")
 ''')
     assert (status, last(said)) == (0, "3 passed, 0 failed, 0 skipped")
-    lines = [line for line in said.splitlines() if "passed at the second try: " in line]
+    lines = [line for line in said.splitlines() if "passed on retry: " in line]
     assert len(lines) == 4 and lines[:2] == lines[2:]
     assert "test_luck::test_busy[a / b::c [d]] (build/check/stories/test_luck.log): harness.Failed: not within 0 s: too late" in lines[0]
     assert "too late" in (tmp_path / "build/check/stories/test_luck.log").read_text()
@@ -99,7 +99,7 @@ def test_there_is_nothing_to_see_alone():
 
 
 def test_a_wrong_value_is_not_retried(check):
-    status, said = check(BESIDE, test_wrong='''
+    status, said = check(PARALLEL, test_wrong='''
 def test_right_the_second_time():
     assert not first("value")
 
@@ -117,11 +117,11 @@ def slow_teardown():
 def test_wrong_and_late(slow_teardown):
     assert not first("both")
 ''')
-    assert status == 1 and last(said).startswith("0 passed, ") and "second try" not in said
+    assert status == 1 and last(said).startswith("0 passed, ") and "on retry" not in said
 
 
 def test_an_unlisted_skip_is_a_failure(check):
-    status, said = check(BESIDE, test_import='pytest.importorskip("absent", reason="absent is not here")', test_skips='''
+    status, said = check(PARALLEL, test_import='pytest.importorskip("absent", reason="absent is not here")', test_skips='''
 @pytest.mark.parametrize("reason", ["the host lacks: cgroup v1", "Divvy has no isolation"])
 def test_skip(reason):
     pytest.skip(reason)
@@ -130,8 +130,9 @@ def test_skip(reason):
     assert "this skip: Divvy has no isolation\n" in said and "this skip: absent is not here\n" in said
 
 
-def test_a_run_that_was_broken_off_has_failed(check):
-    status, said = check("py_tests stories none tests/test_end.py", test_end='''
+@pytest.mark.parametrize("runner", ["py_tests", "py_parallel"])
+def test_a_run_that_was_broken_off_has_failed(check, runner):
+    status, said = check(f"{runner} stories none tests/test_end.py", test_end='''
 def test_first():
     pass
 
@@ -140,6 +141,18 @@ def test_last():
     pytest.exit("no more of this")
 ''')
     assert status == 1 and " 1 failed" in last(said) and "no more of this" in said
+
+
+def test_a_pytest_process_that_is_killed_fails_the_run(check):
+    status, said = check(PARALLEL, test_plain="def test_plain():\n    pass\n",
+                         test_killed="import os\nos.kill(os.getpid(), 9)\n")
+    assert (status, last(said)) == (1, "1 passed, 1 failed, 0 skipped")
+    assert "tests/test_killed.py: pytest exited with" in said
+
+
+def test_every_slow_file_exists():
+    names = re.findall(r"^[^#\n].*", (ROOT / "tests/slow-files").read_text(), re.M)
+    assert names and [name for name in names if not (ROOT / "tests" / name).exists()] == []
 
 
 FAULTS = [
@@ -157,7 +170,7 @@ FAULTS = [
 
 def test_a_fault_gets_no_second_try(check):
     """Whether it stands in the failure, in what was printed, or in divvyd's log."""
-    status, said = check(BESIDE, test_faults=f'''
+    status, said = check(PARALLEL, test_faults=f'''
 @pytest.mark.parametrize("n, fault", enumerate({FAULTS!r}))
 def test_fault(n, fault):
     if first(f"fault{{n}}"):
@@ -171,7 +184,7 @@ def test_log(box):
         pytest.fail("not within 30 s")
 ''')
     assert (status, last(said)) == (1, f"0 passed, {len(FAULTS) + 1} failed, 0 skipped")
-    assert "second try" not in said
+    assert "on retry" not in said
 
 
 def test_a_run_gives_three_a_second_try(check):
@@ -183,7 +196,7 @@ def test_busy(n):
     two_stages = "py_tests one none tests/test_one.py; py_tests two none tests/test_two.py"
     status, said = check(two_stages, test_one=busy.format(2, "one"), test_two=busy.format(2, "two"))
     assert (status, last(said)) == (1, "2 passed, 2 failed, 0 skipped")
-    assert "2 stories failed and 1 may have a second try" in said
+    assert "2 tests timed out, but only 1 may be retried" in said
 
 
 def test_the_invariants_that_it_knows_are_there():
