@@ -3,7 +3,7 @@
  *
  * "Every process may be killed at any instruction" is a promise that only a
  * kill can check, and one that comes by chance checks little. So the places
- * that matter have names, and tests/e2e/test_kill.py kills at each of them in
+ * that matter have names, and tests/e2e/recovery/test_kill.py kills at each of them in
  * each of its stories. A point that no story passes fails that test.
  *
  *     store_commit(s, e);
@@ -70,7 +70,7 @@
     X(SUPERVISE_LETGO)   /* the tasks run */                                                       \
     X(SUPERVISE_OVER)    /* nothing lives; `exit` is not written */                                \
     X(SUPERVISE_EXIT)    /* `exit` is on disk */                                                   \
-    /* a change without divvyd: tests/e2e/test_layout_kill.py kills at these */                    \
+    /* a change without divvyd: tests/e2e/layout/test_layout_kill.py kills at these */             \
     X(APPLY_PLANNED)     /* the journal has the plan, nothing is begun */                          \
     X(APPLY_BEGUN)       /* journaled as begun, not done */                                        \
     X(APPLY_DONE)        /* done, and not journaled as done */                                     \
