@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/hash.h"
 #include "base/text.h"
 
 /* splitmix64's finisher: job ids are dense, so the bits must be spread. */
@@ -18,10 +19,7 @@ static uint64_t spread(uint64_t x)
 /* FNV-1a, 64 bit. */
 static uint64_t name_key(const char *name)
 {
-    uint64_t h = UINT64_C(0xcbf29ce484222325);
-    for (; *name; name++)
-        h = (h ^ (unsigned char)*name) * UINT64_C(0x100000001b3);
-    return h;
+    return hash_add(HASH_INIT, name, strlen(name));
 }
 
 void map_done(struct map *m)

@@ -3,6 +3,7 @@
 #include <inttypes.h>
 #include <string.h>
 
+#include "base/hash.h"
 #include "base/text.h"
 #include "base/parse/json_fields.h"
 
@@ -159,9 +160,7 @@ static json_t *owner(const struct resource_slices_format *form)
 static char *sum_of(const json_t *spec)
 {
     auto_free char *words = json_dumps(spec, JSON_COMPACT | JSON_SORT_KEYS);
-    uint64_t sum = UINT64_C(14695981039346656037);
-    for (const char *c = words; c && *c; c++)
-        sum = (sum ^ (unsigned char)*c) * UINT64_C(1099511628211);
+    uint64_t sum = hash_add(HASH_INIT, words, words ? strlen(words) : 0);
     return text_fmt("%016" PRIx64, sum);
 }
 

@@ -6,6 +6,7 @@
 #include <sys/stat.h>
 
 #include "base/file.h"
+#include "base/hash.h"
 #include "base/text.h"
 #include "config/yaml_fields.h"
 
@@ -194,14 +195,13 @@ static uint64_t add_file(uint64_t sum, const char *path)
         return 0;
     const uint64_t facts[] = { (uint64_t)st.st_ino, (uint64_t)st.st_size,
                                (uint64_t)st.st_mtim.tv_sec, (uint64_t)st.st_mtim.tv_nsec };
-    for (size_t i = 0; i < sizeof facts / sizeof *facts; i++)
-        sum = (sum ^ facts[i]) * UINT64_C(1099511628211);
+    sum = hash_add(sum, facts, sizeof facts);
     return sum ? sum : 1;
 }
 
 uint64_t web_config_stamp(const char *path, const struct web_config *w)
 {
-    uint64_t sum = add_file(UINT64_C(14695981039346656037), path);
+    uint64_t sum = add_file(HASH_INIT, path);
     return add_file(add_file(add_file(sum, w->cert_file), w->key_file), w->client_ca_file);
 }
 

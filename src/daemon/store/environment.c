@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "base/hash.h"
 #include "base/text.h"
 #include "daemon/store/db.h"
 
@@ -13,10 +14,7 @@ static void join(char *const *env, struct text *ret)
 
 static int64_t hash_bytes(const char *data, size_t len)
 {
-    uint64_t h = UINT64_C(0xcbf29ce484222325); /* FNV-1a; collisions only cost a comparison */
-    for (size_t i = 0; i < len; i++)
-        h = (h ^ (unsigned char)data[i]) * UINT64_C(0x100000001b3);
-    return (int64_t)h;
+    return (int64_t)hash_add(HASH_INIT, data, len); /* a collision only costs a comparison */
 }
 
 static int find(struct store *s, int64_t hash, const struct text *t, int64_t *ret_id, struct err *e)

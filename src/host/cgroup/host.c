@@ -8,6 +8,7 @@
 #include <sys/vfs.h>
 
 #include "base/cleanup.h"
+#include "base/hash.h"
 #include "host/cgroup/cgroupfs.h"
 
 #define DEFAULT_MOUNT "/sys/fs/cgroup"
@@ -85,8 +86,6 @@ char *cgroup_root_for(const char *divvy_root)
 {
     if (!divvy_root || !divvy_root[0] || text_same(divvy_root, "/"))
         return text_dup("/divvy");
-    uint64_t hash = 14695981039346656037u; /* FNV-1a */
-    for (const char *p = divvy_root; *p; p++)
-        hash = (hash ^ (unsigned char)*p) * 1099511628211u;
+    uint64_t hash = hash_add(HASH_INIT, divvy_root, strlen(divvy_root));
     return text_fmt("/divvy-%012llx", (unsigned long long)(hash & 0xffffffffffffu));
 }
