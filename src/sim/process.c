@@ -12,6 +12,7 @@
 
 #include "base/cleanup.h"
 #include "base/clock.h"
+#include "base/proc.h"
 #include "base/text.h"
 #include "host/nvml/nvml.h"
 #include "sim/memory_limits.h"
@@ -43,17 +44,13 @@ static bool read_small(const char *path, char *buf, size_t size)
 
 bool sim_process_start_time(pid_t pid, uint64_t *ret_ticks)
 {
-    char path[48], buf[1024];
+    char path[48];
+    struct proc_stat st;
     /* The main thread's file: qemu-user makes up the start time in a process's own stat. */
     (void)snprintf(path, sizeof path, "/proc/%d/task/%d/stat", (int)pid, (int)pid); /* fits */
-    if (!read_small(path, buf, sizeof buf))
+    if (!proc_stat_read(AT_FDCWD, path, &st))
         return false;
-    char *at = strrchr(buf, ')'); /* the name in front may hold anything */
-    for (int field = 2; at && field < 22; field++)
-        at = strchr(at + 1, ' ');
-    if (!at)
-        return false;
-    *ret_ticks = strtoull(at + 1, NULL, 10);
+    *ret_ticks = st.start_ticks;
     return true;
 }
 

@@ -7,6 +7,7 @@
 
 #include "base/cleanup.h"
 #include "base/file.h"
+#include "base/proc.h"
 #include "base/text.h"
 
 struct relation {
@@ -22,15 +23,12 @@ struct family {
 static void add(struct family *f, int proc, const char *name)
 {
     auto_free char *path = text_fmt("%s/stat", name);
-    auto_free char *stat = NULL;
-    if (file_read(proc, path, 8192, &stat, NULL, NULL) < 0)
-        return;                         /* gone meanwhile */
-    const char *p = strrchr(stat, ')'); /* then " S 1234": the state, the parent */
-    if (!p || strlen(p) < 5)
-        return;
+    struct proc_stat st;
+    if (!proc_stat_read(proc, path, &st))
+        return; /* it has exited */
     ARRAY_ROOM(f->all, f->alloc, f->count + 1);
-    f->all[f->count++] = (struct relation){ .pid = (pid_t)strtol(name, NULL, 10),
-                                            .parent = (pid_t)strtol(p + 4, NULL, 10) };
+    f->all[f->count++] =
+        (struct relation){ .pid = (pid_t)strtol(name, NULL, 10), .parent = st.parent };
 }
 
 static bool is_below(const struct family *f, pid_t parent, pid_t top)

@@ -10,13 +10,13 @@
 
 #include "base/file.h"
 #include "base/log.h"
+#include "base/proc.h"
 #include "daemon/attempts/attempts.h"
 #include "daemon/gpus/gpus.h"
 #include "daemon/jobs/jobs.h"
 #include "core/sharing/attribution.h"
 #include "core/messages/reason.h"
 
-#define PROC_FILE_MAX 65536
 /* One that was idle each time it ran is not put back for ever. */
 #define REQUEUES_MAX 3
 #define DEFAULT_CPU_PERCENT 5
@@ -32,16 +32,10 @@ enum look {
 /* CPU time of one process; false: it is gone. */
 static bool cpu_of_pid(pid_t pid, int64_t *sum_us)
 {
-    auto_free char *path = text_fmt("/proc/%d/stat", (int)pid);
-    auto_free char *text = NULL;
-    uint64_t user = 0, system = 0;
-    if (file_read(AT_FDCWD, path, PROC_FILE_MAX, &text, NULL, NULL) < 0)
+    struct proc_stat st;
+    if (!proc_stat_of(pid, &st))
         return false;
-    const char *end = strrchr(text, ')'); /* the name may have any character inside */
-    if (!end || sscanf(end + 1, " %*c %*d %*d %*d %*d %*d %*u %*u %*u %*u %*u %" SCNu64 " %" SCNu64,
-                       &user, &system) != 2)
-        return false;
-    *sum_us += (int64_t)((user + system) * CLOCK_SECOND / (uint64_t)sysconf(_SC_CLK_TCK));
+    *sum_us += (int64_t)(st.cpu_ticks * CLOCK_SECOND / (uint64_t)sysconf(_SC_CLK_TCK));
     return true;
 }
 

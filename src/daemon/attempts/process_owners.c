@@ -8,6 +8,7 @@
 #include <string.h>
 
 #include "base/file.h"
+#include "base/proc.h"
 #include "daemon/attempts/attempts.h"
 #include "daemon/gpus/gpus.h"
 #include "daemon/jobs/jobs.h"
@@ -37,13 +38,8 @@ static struct job *by_cgroup(const struct daemon *d, pid_t pid)
 
 static pid_t parent_of(pid_t pid)
 {
-    auto_free char *path = text_fmt("/proc/%d/stat", (int)pid);
-    auto_free char *text = NULL;
-    if (file_read(AT_FDCWD, path, PROC_FILE_MAX, &text, NULL, NULL) < 0)
-        return 0;
-    const char *end = strrchr(text, ')'); /* the name may have any character inside */
-    int parent = 0;
-    return end && sscanf(end + 1, " %*c %d", &parent) == 1 ? parent : 0;
+    struct proc_stat st;
+    return proc_stat_of(pid, &st) ? st.parent : 0;
 }
 
 /* A supervisor adopts whatever its job leaves behind, so the line of ancestors leads to it. */

@@ -4,6 +4,7 @@
 #include <string.h>
 #include <sys/stat.h>
 
+#include "base/proc.h"
 #include "base/text.h"
 #include "host/driver/process_details.h"
 #include "host/driver/state.h"
@@ -29,29 +30,16 @@ struct records {
 static void look_up(struct gpu_process *p)
 {
     char path[64];
-    char buf[1024];
     struct stat st;
     p->uid = (uid_t)-1;
     (void)snprintf(path, sizeof path, "/proc/%d", (int)p->pid);
     if (stat(path, &st) == 0)
         p->uid = st.st_uid;
-    (void)snprintf(path, sizeof path, "/proc/%d/stat", (int)p->pid);
-    auto_close int fd = open(path, O_RDONLY | O_CLOEXEC);
-    ssize_t n = fd < 0 ? -1 : read(fd, buf, sizeof buf - 1);
-    if (n <= 0)
+    struct proc_stat fields;
+    if (!proc_stat_of(p->pid, &fields))
         return;
-    buf[n] = '\0';
-    char *open_paren = strchr(buf, '(');
-    char *close_paren = strrchr(buf, ')'); /* a name may have brackets in it */
-    if (!open_paren || !close_paren || close_paren < open_paren)
-        return;
-    (void)snprintf(p->name, sizeof p->name, "%.*s", (int)(close_paren - open_paren - 1),
-                   open_paren + 1);
-    unsigned long long start;
-    if (sscanf(close_paren + 1,
-               " %*c %*d %*d %*d %*d %*d %*u %*u %*u %*u %*u %*u %*u %*d %*d %*d %*d %*d %*d %llu",
-               &start) == 1)
-        p->start_ticks = start;
+    (void)snprintf(p->name, sizeof p->name, "%.*s", (int)sizeof p->name - 1, fields.name);
+    p->start_ticks = fields.start_ticks;
 }
 
 static struct gpu_process *find(struct gpu *c, pid_t pid, uint32_t gi, uint32_t ci)

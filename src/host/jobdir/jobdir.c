@@ -14,6 +14,7 @@
 #include "base/disk.h"
 #include "base/file.h"
 #include "base/killpoint.h"
+#include "base/proc.h"
 #include "host/jobdir/fsync_policy.h"
 #include "host/jobdir/status_json.h"
 #include "host/jobdir/spare_files.h"
@@ -497,14 +498,8 @@ int jobdir_scan(const char *jobs, jobdir_each_fn each, jobdir_garbage_fn garbage
 
 uint64_t jobdir_start_ticks(pid_t pid)
 {
-    auto_free char *path = text_fmt("/proc/%d/stat", (int)pid);
-    auto_free char *stat = NULL;
-    if (file_read(AT_FDCWD, path, 8192, &stat, NULL, NULL) < 0)
-        return 0;
-    const char *p = strrchr(stat, ')'); /* a name may hold blanks and brackets */
-    for (int field = 2; p && field < 22; field++)
-        p = strchr(p + 1, ' ');
-    return p ? strtoull(p, NULL, 10) : 0; /* 0 also for what is no number */
+    struct proc_stat st;
+    return proc_stat_of(pid, &st) ? st.start_ticks : 0;
 }
 
 bool jobdir_process_is_alive(const struct jobdir_process *p)

@@ -1,0 +1,47 @@
+#include "base/proc.h"
+
+#include <fcntl.h>
+#include <inttypes.h>
+#include <stdio.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "base/cleanup.h"
+
+bool proc_stat_parse(const char *text, struct proc_stat *ret)
+{
+    struct proc_stat st;
+    uint64_t user, system;
+    /* The name can contain spaces and parentheses, so it ends at the last parenthesis. */
+    const char *name = strchr(text, '('), *end = strrchr(text, ')');
+    if (!name || !end || end < name)
+        return false;
+    /* Fields 4 (ppid), 14 (utime), 15 (stime) and 22 (starttime). */
+    if (sscanf(end + 1,
+               " %*c %d %*s %*s %*s %*s %*s %*s %*s %*s %*s %" SCNu64 " %" SCNu64
+               " %*s %*s %*s %*s %*s %*s %" SCNu64,
+               &st.parent, &user, &system, &st.start_ticks) != 4)
+        return false;
+    st.cpu_ticks = user + system;
+    (void)snprintf(st.name, sizeof st.name, "%.*s", (int)(end - name - 1), name + 1); /* fits */
+    *ret = st;
+    return true;
+}
+
+bool proc_stat_read(int dir, const char *path, struct proc_stat *ret)
+{
+    char text[1024]; /* enough for the first 22 fields */
+    auto_close int fd = openat(dir, path, O_RDONLY | O_CLOEXEC);
+    ssize_t n = fd < 0 ? -1 : read(fd, text, sizeof text - 1);
+    if (n <= 0)
+        return false;
+    text[n] = '\0';
+    return proc_stat_parse(text, ret);
+}
+
+bool proc_stat_of(pid_t pid, struct proc_stat *ret)
+{
+    char path[sizeof "/proc/-2147483648/stat"];
+    (void)snprintf(path, sizeof path, "/proc/%d/stat", (int)pid); /* fits */
+    return proc_stat_read(AT_FDCWD, path, ret);
+}
