@@ -169,16 +169,6 @@ static const char *find_variable(char *const *env, const char *name, size_t len)
     return NULL;
 }
 
-/* Any text but control characters other than newline and tab: functions exported by shells have those. */
-static bool is_utf8(const char *s)
-{
-    auto_free char *copy = text_dup(s);
-    for (char *p = copy; *p; p++)
-        if ((unsigned char)*p < 0x20 || *p == 0x7f)
-            *p = ' ';
-    return text_is_printable(copy);
-}
-
 struct env_list {
     char **v;
     struct text left_out;
@@ -190,7 +180,7 @@ static void add_variable(struct env_list *l, const char *variable)
     size_t len = strcspn(variable, "=");
     if (!variable[len] || !len)
         return; /* no assignment: execve takes such things, nobody can use them */
-    if (!is_utf8(variable)) {
+    if (!text_is_utf8(variable)) {
         auto_free char *name = text_fmt("%s%.*s", l->left_out.len ? ", " : "", (int)len, variable);
         text_add(&l->left_out, name);
         return;
@@ -503,17 +493,17 @@ static int read_order(const struct job_options *o, const struct submit_context *
 static int check_words(const struct job_spec *s, struct err *e)
 {
     for (size_t i = 0; s->argv && s->argv[i]; i++)
-        if (!is_utf8(s->argv[i]))
+        if (!text_is_utf8(s->argv[i]))
             return err_set(e, -EINVAL,
                            "argument %zu of the command is not UTF-8; put it into a script and "
                            "submit that",
                            i);
-    if (!is_utf8(s->cwd) || (s->output && !is_utf8(s->output)) ||
-        (s->error && !is_utf8(s->error)) || (s->submit_dir && !is_utf8(s->submit_dir)))
+    if (!text_is_utf8(s->cwd) || (s->output && !text_is_utf8(s->output)) ||
+        (s->error && !text_is_utf8(s->error)) || (s->submit_dir && !text_is_utf8(s->submit_dir)))
         return err_set(e, -EINVAL,
                        "the working directory or the output file has a name that is not UTF-8; "
                        "choose another with --chdir or --output");
-    if (s->script && !is_utf8(s->script))
+    if (s->script && !text_is_utf8(s->script))
         return err_set(e, -EINVAL,
                        "the script is not UTF-8 text in line %u; save it as UTF-8, or convert it: "
                        "iconv -f ENCODING -t UTF-8 OLD > NEW",
