@@ -3,25 +3,18 @@
 #include <string.h>
 
 #include "base/cleanup.h"
+#include "client/render/table.h"
 
 #define WIDTH 80u
 #define WIDTH_MAX 100u /* longer lines are hard to read */
-
-/* Columns of a word; what follows the first byte of a character has none. */
-static size_t columns(const char *s, size_t len)
-{
-    size_t n = 0;
-    for (size_t i = 0; i < len; i++)
-        n += ((unsigned char)s[i] & 0xc0u) != 0x80;
-    return n;
-}
 
 /* Broken at blanks; `at` columns of the first line are taken, the next ones begin with `indent`. */
 static void add_wrapped(struct text *t, const char *words, size_t width, size_t at, size_t indent)
 {
     for (bool first = true; *words; first = false) {
         size_t len = strcspn(words, " ");
-        size_t wide = columns(words, len);
+        auto_free char *word = text_fmt("%.*s", (int)len, words);
+        size_t wide = text_display_width(word);
         if (!first && at + 1 + wide > width) {
             text_addf(t, "\n%*s", (int)indent, "");
             at = indent;
