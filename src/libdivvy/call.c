@@ -13,8 +13,8 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "base/http_codec.h"
 #include "base/paths.h"
-#include "libdivvy/response_head.h"
 #include "libdivvy/divvy.h"
 
 #define AGAIN_MS 5 /* while divvyd has a long line of connections to accept */
@@ -155,11 +155,11 @@ static ssize_t receive(const struct call *c, char *buf, size_t size)
 /* The body, which the caller frees, and its status. */
 static int read_answer(const struct call *c, unsigned *ret_status, char **ret)
 {
-    char head[RESPONSE_HEAD_MAX];
-    struct response_head h;
+    char head[HTTP_HEAD_MAX];
+    struct http_head h;
     size_t len = 0;
     int r;
-    while ((r = response_head_parse(head, len, &h)) == 0) {
+    while ((r = http_parse_head(head, len, DIVVY_ANSWER_MAX, &h)) == 0) {
         ssize_t n = receive(c, head + len, sizeof head - len);
         if (n < 0)
             return (int)n;
@@ -190,16 +190,8 @@ static int read_answer(const struct call *c, unsigned *ret_status, char **ret)
 /* divvyd's own sentence, with a code for it. */
 static int refused(const struct call *c, unsigned status, const char *body)
 {
-    static const struct {
-        unsigned status;
-        int code;
-    } codes[] = { { 400, -EINVAL }, { 403, -EACCES }, { 404, -ENOENT },
-                  { 409, -EBUSY },  { 413, -E2BIG },  { 429, -EDQUOT } };
-    int code = -EREMOTEIO;
+    int code = http_status_errno(status);
     char word[16];
-    for (size_t i = 0; i < sizeof codes / sizeof *codes; i++)
-        if (codes[i].status == status)
-            code = codes[i].code;
     if (divvy_value(body, "error.code", word, sizeof word) > 0 && strcmp(word, "already") == 0)
         code = -EALREADY;
     int r = divvy_value(body, "error.message", c->why, c->why_size);
@@ -214,16 +206,6 @@ static bool is_word(const char *text, char first, char last)
         if (*p < first || *p > last)
             return false;
     return *text;
-}
-
-/* *ret: the caller frees it. Its size, or -ENOMEM. */
-static int make_request(const char *method, const char *path, const char *json, char **ret)
-{
-    return asprintf(ret,
-                    "%s %s HTTP/1.1\r\nHost: divvy\r\nConnection: close\r\n"
-                    "%sContent-Length: %zu\r\n\r\n%s",
-                    method, path, json ? "Content-Type: application/json\r\n" : "",
-                    json ? strlen(json) : 0, json ? json : "");
 }
 
 static int ask(const struct call *c, const struct sockaddr_un *address, const char *request,
@@ -258,7 +240,7 @@ int divvy_call(struct divvy *d, const char *method, const char *path, const char
     if (!is_word(method, 'A', 'Z') || *path != '/' || !is_word(path, '!', '~'))
         return say(why, why_size, -EINVAL,
                    "the method has to be one like GET, and the path one like /v1/jobs");
-    int len = make_request(method, path, json, &request);
+    int len = http_format_request(method, path, json, false, &request);
     if (len < 0)
         return say(why, why_size, -ENOMEM, "there is no memory for the request");
     c.fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);

@@ -22,6 +22,6 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     if (r < 0)
         assert(e.code == r && e.text[0]);
     else
-        assert(r == HTTP_DONE && a.status >= 200 && a.status <= 599);
+        assert(r == HTTP_DONE && a.head.status >= 200 && a.head.status <= 599);
     return 0;
 }

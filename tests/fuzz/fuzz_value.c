@@ -5,16 +5,7 @@
 #include <string.h>
 
 #include "fuzz.h"
-#include "libdivvy/response_head.h"
 #include "libdivvy/divvy.h"
-
-static void read_head(const char *text, size_t len)
-{
-    struct response_head h;
-    if (response_head_parse(text, len, &h) == 1)
-        assert(h.status >= 200 && h.status <= 599 && h.size <= len &&
-               h.body_length <= DIVVY_ANSWER_MAX);
-}
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
@@ -23,7 +14,6 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         return 0;
     if (size)
         memcpy(text, data, size);
-    read_head(text, size);
     const char *json = text + strlen(text) + 1;
     int len = divvy_value(json, text, NULL, 0);
     if (len >= 0) {

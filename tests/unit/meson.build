@@ -1,7 +1,7 @@
 # The directories mirror src/ and plugins/. A row is a directory, the modules that its tests link,
 # and the NAME of each test_NAME.c. Tests print TAP, so each cmocka case is counted.
 unit_tests = [
-  ['base', base_dep, ['proc', 'hash', 'clock', 'err', 'fds', 'file', 'heap', 'map', 'secure_path', 'subprocess',
+  ['base', base_dep, ['http_codec', 'proc', 'hash', 'clock', 'err', 'fds', 'file', 'heap', 'map', 'secure_path', 'subprocess',
     'text']],
   ['base/parse', parse_dep, ['json_fields', 'shell_quote', 'string_table', 'suggest', 'text_file',
     'time_parse']],

@@ -17,8 +17,8 @@ struct divvyd_call {
     struct loop *loop;
     struct watch watch;
     struct timer timer;
-    struct text request;
-    size_t sent;
+    char *request;
+    size_t size, sent; /* bytes of the request */
     struct http_response answer;
     divvyd_response_fn *told;
     void *arg;
@@ -49,7 +49,7 @@ void divvyd_call_cancel(struct divvyd_call *a)
     loop_unwatch(a->loop, &a->watch);
     if (a->watch.fd >= 0)
         (void)close(a->watch.fd);
-    text_done(&a->request);
+    free(a->request);
     http_response_done(&a->answer);
     free(a);
 }
@@ -78,14 +78,14 @@ static int code_of(unsigned status)
 static void answered(struct divvyd_call *a)
 {
     char why[ERR_TEXT_MAX];
-    if (a->answer.status < 300) {
+    if (a->answer.head.status < 300) {
         finish(a, 0, a->answer.body.buf);
         return;
     }
     int r = divvy_value(a->answer.body.buf, "error.message", why, sizeof why);
     if (r < 0 && r != -ENOSPC) /* of a long one the beginning will do */
         text_fit(why, sizeof why, "divvyd refused it without a word");
-    finish(a, code_of(a->answer.status), why);
+    finish(a, code_of(a->answer.head.status), why);
 }
 
 static void ready(void *arg, uint32_t events)
@@ -93,11 +93,10 @@ static void ready(void *arg, uint32_t events)
     struct divvyd_call *a = arg;
     struct err e = ERR_INIT;
     char buf[16384];
-    if (a->sent < a->request.len && events & EPOLLOUT) {
-        ssize_t n =
-            send(a->watch.fd, a->request.buf + a->sent, a->request.len - a->sent, MSG_NOSIGNAL);
+    if (a->sent < a->size && events & EPOLLOUT) {
+        ssize_t n = send(a->watch.fd, a->request + a->sent, a->size - a->sent, MSG_NOSIGNAL);
         a->sent += n > 0 ? (size_t)n : 0;
-        if (a->sent == a->request.len || (n < 0 && errno != EAGAIN))
+        if (a->sent == a->size || (n < 0 && errno != EAGAIN))
             loop_watch(a->loop, &a->watch, EPOLLIN); /* who is turned away gets an answer, too */
         return;
     }
@@ -132,15 +131,13 @@ struct divvyd_call *divvyd_call_start(struct loop *l, const char *root, const ch
     *a = (struct divvyd_call){ .loop = l,
                                .watch = { .fd = -1, .ready = ready, .arg = a },
                                .timer = { .due = late, .arg = a },
-                               .request = TEXT_INIT,
                                .answer = HTTP_RESPONSE_INIT(ANSWER_MAX),
                                .told = told,
                                .arg = arg };
-    text_addf(&a->request, "%s %s HTTP/1.1\r\nHost: divvy\r\nConnection: close\r\n", method, path);
-    if (json)
-        text_addf(&a->request, "Content-Type: application/json\r\n");
-    text_addf(&a->request, "Content-Length: %zu\r\n\r\n%s", json ? strlen(json) : 0,
-              json ? json : "");
+    int size = http_format_request(method, path, json, false, &a->request);
+    if (size < 0)
+        abort(); /* out of memory, as in base/text.h */
+    a->size = (size_t)size;
     if (dial(a, root) < 0) {
         loop_after(l, &a->timer, 0); /* told in the loop, as all others are */
         return a;

@@ -167,11 +167,11 @@ static int read_answer(struct client *c, int64_t until_us, struct http_response 
     return r < 0 ? err_wrap(e, -EREMOTEIO, "divvyd at %s", c->path) : 0;
 }
 
-static int send_request(struct client *c, const struct text *request)
+static int send_request(struct client *c, const char *request)
 {
-    size_t sent = 0;
-    while (sent < request->len) {
-        ssize_t n = send(c->fd, request->buf + sent, request->len - sent, MSG_NOSIGNAL);
+    size_t sent = 0, len = strlen(request);
+    while (sent < len) {
+        ssize_t n = send(c->fd, request + sent, len - sent, MSG_NOSIGNAL);
         if (n < 0 && errno == EINTR)
             continue;
         if (n < 0)
@@ -182,8 +182,8 @@ static int send_request(struct client *c, const struct text *request)
 }
 
 /* One try on the connection there is. -EPIPE: it was closed, and nothing was answered. */
-static int exchange(struct client *c, const struct text *request, int timeout_ms,
-                    struct http_response *a, struct err *e)
+static int exchange(struct client *c, const char *request, int timeout_ms, struct http_response *a,
+                    struct err *e)
 {
     int64_t until_us = clock_now().boot_us + (int64_t)timeout_ms * 1000;
     int r = client_dial(c, e);
@@ -193,37 +193,18 @@ static int exchange(struct client *c, const struct text *request, int timeout_ms
     (void)send_request(c, request);
     r = read_answer(c, until_us, a, e);
     c->used_boot_us = clock_now().boot_us;
-    if (r < 0 || a->closes)
+    if (r < 0 || a->head.closes)
         hang_up(c);
     return r;
-}
-
-static void add_request(struct text *t, const char *method, const char *path, const char *body)
-{
-    text_addf(t, "%s %s HTTP/1.1\r\nHost: divvy\r\n", method, path);
-    if (body)
-        text_addf(t, "Content-Type: application/json\r\nContent-Length: %zu\r\n", strlen(body));
-    else if (!text_same(method, "GET"))
-        text_add(t, "Content-Length: 0\r\n");
-    text_add(t, "\r\n");
-    text_add(t, body ? body : "");
 }
 
 /* What the daemon refused, in its own words, with a code of ours. */
 static int refused(unsigned status, json_t *json, struct err *e)
 {
-    static const struct {
-        unsigned status;
-        int code;
-    } codes[] = { { 400, -EINVAL }, { 403, -EACCES }, { 404, -ENOENT },
-                  { 409, -EBUSY },  { 413, -E2BIG },  { 429, -EDQUOT } };
     json_t *error = json_object_get(json, "error");
     const char *message = json_string_value(json_object_get(error, "message"));
     const char *word = json_string_value(json_object_get(error, "code"));
-    int code = -EREMOTEIO;
-    for (size_t i = 0; i < sizeof codes / sizeof *codes; i++)
-        if (codes[i].status == status)
-            code = codes[i].code;
+    int code = http_status_errno(status);
     if (code == -EBUSY && text_same(word, "already"))
         code = -EALREADY;
     if (!message)
@@ -235,8 +216,8 @@ static int take_answer(const struct http_response *a, json_t **ret, struct err *
 {
     auto_json json_t *json = NULL;
     int r = json_parse(a->body.buf, a->body.len, "divvyd's answer", &json, e);
-    if (a->status >= 300)
-        return refused(a->status, json, e);
+    if (a->head.status >= 300)
+        return refused(a->head.status, json, e);
     if (r < 0)
         return err_wrap(e, -EREMOTEIO, "divvyd and divvy have incompatible versions");
     if (ret)
@@ -248,15 +229,16 @@ static int take_answer(const struct http_response *a, json_t **ret, struct err *
 static int ask(struct client *c, const char *method, const char *path, const char *body,
                int timeout_ms, struct http_response *a, struct err *e)
 {
-    AUTO(text) struct text request = TEXT_INIT;
-    add_request(&request, method, path, body);
+    auto_free char *request = NULL;
+    if (http_format_request(method, path, body, true, &request) < 0)
+        return err_set(e, -ENOMEM, "there is no memory for the request");
     bool reading = text_same(method, "GET");
     bool reused = c->fd >= 0 && c->used_boot_us;
     if (reused && !reading && clock_now().boot_us - c->used_boot_us > STALE_US)
         hang_up(c);
-    int r = exchange(c, &request, timeout_ms, a, e);
+    int r = exchange(c, request, timeout_ms, a, e);
     if (r == -EPIPE && reading && reused)
-        r = exchange(c, &request, timeout_ms, a, e);
+        r = exchange(c, request, timeout_ms, a, e);
     if (r == -EPIPE)
         return err_set(e, -EREMOTEIO, "divvyd closed the connection without an answer; %s",
                        reading ? "try again" : "check with 'divvy queue' whether it was done");
@@ -280,7 +262,7 @@ int client_get_text(struct client *c, const char *path, int timeout_ms, struct t
 {
     AUTO(http_response) struct http_response a = HTTP_RESPONSE_INIT(CLIENT_RESPONSE_MAX);
     int r = ask(c, "GET", path, NULL, timeout_ms, &a, e);
-    if (r == 0 && a.status >= 300)
+    if (r == 0 && a.head.status >= 300)
         return take_answer(&a, NULL, e);
     if (r == 0)
         text_addn(ret, a.body.buf, a.body.len);

@@ -18,7 +18,6 @@
 
 #include <cmocka.h>
 
-#include "libdivvy/response_head.h"
 #include "libdivvy/divvy.h"
 
 #define LONG 5000000 /* bytes, more than a socket holds */
@@ -287,40 +286,6 @@ static void without_memory_it_says_so(void **state)
     }
 }
 
-static int read_head(const char *text)
-{
-    struct response_head h;
-    return response_head_parse(text, strlen(text), &h);
-}
-
-static void heads_of_answers(void **state)
-{
-    (void)state;
-    assert_int_equal(read_head("HTTP/1.1 200 OK\r\nContent-Length: 5\r\n\r"), 0);
-    assert_int_equal(read_head("HTTP/1.1 200 OK\r\nContent-Length: 5\r\n\r\n"), 1);
-    assert_int_equal(read_head("HTTP/1.1 200\r\nA: b\r\ncontent-length:67108864\r\n\r\nx"), 1);
-    assert_int_equal(read_head("HTTP/1.1 200 OK\r\nContent-Length: 67108865\r\n\r\n"), -EFBIG);
-    static const char *const bad[] = {
-        "\r\n\r\n",
-        "HTTP/1.1 200 OK\r\n\r\n",
-        "HTTP/1.1 100 Continue\r\nContent-Length: 5\r\n\r\n",
-        "HTTP/1.1 600 OK\r\nContent-Length: 5\r\n\r\n",
-        "HTTP/1.1 20 OK\r\nContent-Length: 5\r\n\r\n",
-        "HTTP/2.0 200 OK\r\nContent-Length: 5\r\n\r\n",
-        "HTTP/1.1 200 OK\r\nContent-Length:\r\n\r\n",
-        "HTTP/1.1 200 OK\r\nContent-Length: -5\r\n\r\n",
-        "HTTP/1.1 200 OK\r\nContent-Length: 5\r\nContent-Length: 5\r\n\r\n",
-        "HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n",
-    };
-    for (size_t i = 0; i < sizeof bad / sizeof *bad; i++)
-        assert_int_equal(read_head(bad[i]), -EPROTO);
-    char endless[RESPONSE_HEAD_MAX];
-    struct response_head h;
-    memset(endless, 'x', sizeof endless);
-    assert_int_equal(response_head_parse(endless, sizeof endless - 1, &h), 0);
-    assert_int_equal(response_head_parse(endless, sizeof endless, &h), -EPROTO);
-}
-
 static int make_root(void **state)
 {
     char path[64];
@@ -357,7 +322,6 @@ int main(void)
         cmocka_unit_test_teardown(a_request_is_one_line, end_server),
         cmocka_unit_test_teardown(the_dir_of_a_private_divvy, end_server),
         cmocka_unit_test_teardown(without_memory_it_says_so, end_server),
-        cmocka_unit_test(heads_of_answers),
     };
     return cmocka_run_group_tests(tests, make_root, remove_root);
 }
