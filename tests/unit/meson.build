@@ -5,7 +5,7 @@ unit_tests = [
     'text']],
   ['base/parse', parse_dep, ['json_fields', 'shell_quote', 'string_table', 'suggest', 'text_file',
     'time_parse']],
-  ['core/gpu', config_dep, ['allocation', 'counted_gpus', 'gpu_address', 'gpu_model',
+  ['core/gpu', config_dep, ['gres_list', 'allocation', 'counted_gpus', 'gpu_address', 'gpu_model',
     'gpu_model_match', 'gpu_request', 'holder', 'inventory', 'mig_step']],
   ['core/health', [health_dep, proto_dep], ['evaluate', 'xid']],
   ['core/job', proto_dep, ['api_views', 'array', 'charge', 'config_warning', 'dependency',

@@ -6,6 +6,7 @@
 
 #include "base/text.h"
 #include "core/gpu/gpu_model_match.h"
+#include "core/gpu/gres_list.h"
 #include "core/gpu/gres_type.h"
 #include "core/replay/trace.h"
 
@@ -55,38 +56,38 @@ static void apply_total(uint32_t total, struct request *r)
         *r = (struct request){ .kind = REQUEST_GPUS, .count = total };
 }
 
+static void add_entry(bool mig, const struct gres_entry *g, struct request *typed, uint32_t *total)
+{
+    auto_free char *type = text_fmt("%.*s", gres_span_len(g->type), g->type.s);
+    add_gpus(mig, type[0] ? type : NULL, g->count < UINT32_MAX ? (uint32_t)g->count : UINT32_MAX,
+             typed, total);
+}
+
 void trace_parse_tres(const char *tres, struct request *r)
 {
-    auto_free char *words = text_dup(tres);
-    char *save = NULL;
+    struct gres_entry g;
     uint32_t total = 0;
     *r = (struct request){ .kind = REQUEST_NOTHING };
-    for (char *w = strtok_r(words, ",", &save); w; w = strtok_r(NULL, ",", &save)) {
-        char *count = w, *type = strsep(&count, "="), *name = strsep(&type, ":");
-        bool mig = text_starts(name, "gres/mig");
-        bool usage = text_starts(name, "gres/gpu") && (strstr(name, "mem") || strstr(name, "util"));
-        if (count && !usage && (mig || text_starts(name, "gres/gpu")))
-            add_gpus(mig, type, (uint32_t)strtoul(count, NULL, 10), r, &total);
+    for (const char *at = tres; gres_next(&at, &g);) {
+        auto_free char *name = text_fmt("%.*s", gres_span_len(g.name), g.name.s);
+        bool mig = text_starts(name, "mig");
+        bool gpu = text_starts(name, "gpu") && !strstr(name, "mem") && !strstr(name, "util");
+        if (g.prefixed && gres_span_len(g.count_text) && (mig || gpu))
+            add_entry(mig, &g, r, &total);
     }
     apply_total(total, r);
 }
 
 void trace_parse_gres(const char *gres, struct request *r)
 {
-    auto_free char *words = text_dup(gres);
-    char *save = NULL;
+    struct gres_entry g;
     uint32_t total = 0;
     *r = (struct request){ .kind = REQUEST_NOTHING };
-    for (char *w = strtok_r(words, ",", &save); w; w = strtok_r(NULL, ",", &save)) {
-        const char *name = strsep(&w, ":"), *type = NULL;
-        uint64_t count = 1;
-        if (w && text_starts(name, "PER_"))
-            name = strsep(&w, ":");
-        for (const char *field; (field = strsep(&w, ":"));)
-            if (text_parse_u64(field, 0, UINT32_MAX, "count", &count, NULL) < 0)
-                type = field;
-        if (text_same(name, "gpu") || text_same(name, GPU_PLUGIN_ID))
-            add_gpus(false, type, (uint32_t)count, r, &total);
+    for (const char *at = gres; gres_next(&at, &g);) {
+        if (text_starts(g.name.s, "PER_") && *g.name.end == ':') /* "PER_NODE:gpu:2" */
+            at = g.name.end + 1;
+        else if (gres_span_is(g.name, "gpu") || gres_span_is(g.name, GPU_PLUGIN_ID))
+            add_entry(false, &g, r, &total);
     }
     apply_total(total, r);
 }

@@ -6,52 +6,22 @@
 #include <strings.h>
 
 #include "base/cleanup.h"
+#include "core/gpu/gres_list.h"
 
-static bool is_number(const char *s, size_t len)
+static void copy(char *ret, size_t size, struct gres_span span)
 {
-    size_t digits = strspn(s, "0123456789");
-    return digits && (digits == len || (digits + 1 == len && strchr("kKmMgGtTpP", s[digits])));
-}
-
-static uint64_t number(const char *s)
-{
-    char *end;
-    uint64_t n = strtoull(s, &end, 10);
-    static const char suffixes[] = "kmgtp";
-    const char *suffix = *end ? strchr(suffixes, tolower((unsigned char)*end)) : NULL;
-    return suffix ? n << (10 * (suffix - suffixes + 1)) : n;
-}
-
-static void copy(char *ret, size_t size, const char *s, size_t len)
-{
-    auto_free char *one = text_fmt("%.*s", (int)len, s);
+    auto_free char *one = text_fmt("%.*s", gres_span_len(span), span.s);
     text_fit(ret, size, one);
 }
 
 bool slurm_gres_next(const char **at, struct slurm_gres *ret)
 {
-    const char *p = *at + strspn(*at, ", ");
-    if (!*p)
+    struct gres_entry g;
+    if (!gres_next(at, &g))
         return false;
-    *ret = (struct slurm_gres){ .count = 1 };
-    size_t len = strcspn(p, ",(");
-    for (size_t from = 0, k = 0; from <= len; k++) {
-        size_t n = strcspn(p + from, ":=,(");
-        const char *word = p + from;
-        if (k == 0)
-            copy(ret->name, sizeof ret->name, word, n);
-        else if (from + n == len && is_number(word, n)) /* in gpu:3090:2 the first is a type */
-            ret->count = number(word);
-        else if (n == strlen("no_consume") && strncasecmp(word, "no_consume", n) == 0)
-            ret->no_consume = true;
-        else if (n)
-            copy(ret->type, sizeof ret->type, word, n);
-        from += n + 1;
-    }
-    p += len;
-    if (*p == '(') /* the sockets that it is near to */
-        p += strcspn(p, ")");
-    *at = p + (*p != '\0');
+    *ret = (struct slurm_gres){ .count = g.count, .no_consume = g.no_consume };
+    copy(ret->name, sizeof ret->name, g.name);
+    copy(ret->type, sizeof ret->type, g.type);
     return true;
 }
 

@@ -9,6 +9,7 @@
 #include <strings.h>
 
 #include "base/cleanup.h"
+#include "core/gpu/gres_list.h"
 #include "core/gpu/gres_type.h"
 #include "core/gpu/gpu_request.h"
 
@@ -54,60 +55,42 @@ bool gres_is_gpu(const char *word, size_t len)
     return false;
 }
 
+static bool name_is_one_of(const struct gres_entry *g, const char *const *words)
+{
+    return is_one_of(g->name.s, (size_t)gres_span_len(g->name), words);
+}
+
 bool gres_requests_gpu(const char *words)
 {
     static const char *const gpu[] = { "gpu", "gpus", "mig", "shard", "mps", "vgpu", NULL };
-    for (const char *p = words; *p; p += strcspn(p, ","), p += *p == ',') {
-        bool marked = strncasecmp(p, "gres", 4) == 0 && (p[4] == '/' || p[4] == ':');
-        const char *name = p + (marked ? 5 : 0);
-        size_t n = strcspn(name, ":=,");
-        if (is_one_of(name, n, gpu) && (marked || name[n] == ':' || name[n] == '='))
+    struct gres_entry g;
+    for (const char *at = words; gres_next(&at, &g);)
+        if (name_is_one_of(&g, gpu) && (g.prefixed || g.name.end < g.text.end))
             return true;
-    }
     return false;
 }
 
-/* ---- one thing of a list ---- */
+/* ---- one entry of a list ---- */
 
-struct item {
-    const char *s, *end;  /* as it stands */
-    const char *name_end; /* "gpu"; with GRES_COUNT there is no name */
-    const char *type, *type_end;
-    uint32_t count;
-};
-
-static bool is_name(const struct item *i, const char *const *words)
+/* Stricter than the tokenizer: a type is one field, and "40g" is a type, not a count. */
+static int check_count(struct gres_entry *g, struct err *e)
 {
-    return is_one_of(i->s, (size_t)(i->name_end - i->s), words);
-}
-
-static int read_count(const char *s, const char *end, uint32_t *ret, struct err *e)
-{
-    uint64_t n = 0;
-    auto_free char *number = text_fmt("%.*s", (int)(end - s), s);
-    if (!number[0] || number[strspn(number, "0123456789")])
-        return err_set(e, -EINVAL, "'%.32s' is not a number of GPUs; write #SBATCH --gpus=1",
-                       number);
-    int r = text_parse_u64(number, 0, REQUEST_TASKS_MAX, "number of GPUs", &n, e);
-    if (r == 0)
-        *ret = (uint32_t)n;
-    return r < 0 ? -EINVAL : 0;
-}
-
-/* "TYPE:COUNT", "TYPE", "COUNT", "TYPE=COUNT" or nothing. */
-static int read_type(struct item *i, const char *s, struct err *e)
-{
-    const char *at = i->end;
-    while (at > s && at[-1] != ':' && at[-1] != '=')
-        at--;
-    bool number = at < i->end && strspn(at, "0123456789") == (size_t)(i->end - at);
-    i->count = 1;
-    i->type = s;
-    i->type_end = i->end;
-    if (at == s && !number)
+    if (g->scaled || g->no_consume) {
+        g->type.end = g->text.end;
+        g->count = 1;
+    } else if (gres_span_len(g->count_text)) {
+        auto_free char *number = text_fmt("%.*s", gres_span_len(g->count_text), g->count_text.s);
+        int r = text_parse_u64(number, 0, REQUEST_TASKS_MAX, "number of GPUs", &g->count, e);
+        return r < 0 ? -EINVAL : 0;
+    }
+    const char *last = g->type.end;
+    while (last > g->type.s && last[-1] != ':' && last[-1] != '=')
+        last--;
+    if (last == g->type.s)
         return 0;
-    i->type_end = at > s ? at - 1 : s;
-    return read_count(at, i->end, &i->count, e);
+    int len = (int)(g->type.end - last);
+    return err_set(e, -EINVAL, "'%.*s' is not a number of GPUs; write #SBATCH --gpus=1",
+                   len < 32 ? len : 32, last);
 }
 
 static int copy(const char *s, const char *end, char ret[GRES_TOKEN_MAX], struct err *e)
@@ -119,25 +102,26 @@ static int copy(const char *s, const char *end, char ret[GRES_TOKEN_MAX], struct
 }
 
 /* "a100_mig_1g.10gb": a slice of such a card. */
-static int take_type(const struct item *i, struct gres_request *ret, struct err *e)
+static int take_type(const struct gres_entry *i, struct gres_request *ret, struct err *e)
 {
-    const char *profile = gres_type_profile(i->type, i->type_end);
-    bool slice = profile < i->type_end;
-    if (!slice && (gres_type_has_mig(i->s, i->name_end) || gres_type_has_mig(i->type, i->type_end)))
+    const char *profile = gres_type_profile(i->type.s, i->type.end);
+    bool slice = profile < i->type.end;
+    if (!slice &&
+        (gres_type_has_mig(i->name.s, i->name.end) || gres_type_has_mig(i->type.s, i->type.end)))
         return err_set(e, -EINVAL,
                        "%.*s does not say which slice; write its profile, as in " SLICE_LINE
                        " (divvy profiles lists them)",
-                       (int)(i->end - i->s), i->s);
-    int r = copy(profile, i->type_end, ret->profile, e);
+                       gres_span_len(i->text), i->text.s);
+    int r = copy(profile, i->type.end, ret->profile, e);
     for (char *p = ret->profile; *p; p++)
         *p = (char)tolower((unsigned char)*p);
     return r < 0 ? r
-                 : copy(i->type, slice ? gres_type_model_end(i->type, profile) : profile, ret->gpu,
-                        e);
+                 : copy(i->type.s, slice ? gres_type_model_end(i->type.s, profile) : profile,
+                        ret->gpu, e);
 }
 
 /* The larger slice serves both. */
-static int refuse_two(const struct item *i, const struct gres_request *a,
+static int refuse_two(const struct gres_entry *i, const struct gres_request *a,
                       const struct gres_request *b, struct err *e)
 {
     bool first = strtoul(a->profile, NULL, 10) >= strtoul(b->profile, NULL, 10);
@@ -149,10 +133,10 @@ static int refuse_two(const struct item *i, const struct gres_request *a,
     return err_set(e, -EINVAL,
                    "a job has GPUs of one kind; write one of them, as in #SBATCH --gres=%.*s, or "
                    "submit a job for each kind",
-                   (int)(i->end - i->s), i->s);
+                   gres_span_len(i->text), i->text.s);
 }
 
-static int take_gpu(const struct item *i, struct gres_request *ret, struct err *e)
+static int take_gpu(const struct gres_entry *i, struct gres_request *ret, struct err *e)
 {
     struct gres_request one = *ret;
     if (!i->count)
@@ -160,7 +144,7 @@ static int take_gpu(const struct item *i, struct gres_request *ret, struct err *
     int r = take_type(i, &one, e);
     if (r < 0)
         return r;
-    one.count = i->count;
+    one.count = (uint32_t)i->count;
     if (ret->count)
         return refuse_two(i, ret, &one, e);
     *ret = one;
@@ -168,37 +152,43 @@ static int take_gpu(const struct item *i, struct gres_request *ret, struct err *
 }
 
 /* Parts of a GPU that Slurm counts without saying how large they are. */
-static int refuse_part(const struct item *i, struct err *e)
+static int refuse_part(const struct gres_entry *i, struct err *e)
 {
     return err_set(
         e, -EINVAL,
         "%.*s asks for a part of a GPU without saying how much of it; write #DIVVY --gpu-mem 10G "
         "for the smallest part with this much memory, or #DIVVY --slice 1g.10gb for a slice",
-        (int)(i->end - i->s), i->s);
+        gres_span_len(i->text), i->text.s);
 }
 
-static int read_item(struct item *i, struct gres_request *ret, struct text *others, struct err *e)
+static int read_entry(struct gres_entry g, struct gres_request *ret, struct text *others,
+                      struct err *e)
 {
-    static const char *const gpu[] = { "gpu", "gpus", NULL }, *const mig[] = { "mig", NULL },
-                             *const parts[] = { "shard",  "mps",     "vgpu", "gpu_mem",
-                                                "gpumem", "gpu-mem", NULL };
-    const char *prefixes[] = { "gres/", "gres:" };
-    for (size_t k = 0; k < 2; k++)
-        if (strncasecmp(i->s, prefixes[k], strlen(prefixes[k])) == 0)
-            i->s += strlen(prefixes[k]);
-    i->name_end = i->s + strcspn(i->s, ":=,");
-    const char *rest = i->name_end < i->end ? i->name_end + 1 : i->end;
-    if (is_name(i, parts))
-        return refuse_part(i, e);
-    if (!is_name(i, gpu) && !is_name(i, mig)) {
-        if (!gres_is_gpu(i->s, (size_t)(i->name_end - i->s))) {
-            text_addf(others, "%s%.*s", others->len ? "," : "", (int)(i->end - i->s), i->s);
+    static const char *const gpu[] = { "gpu", "gpus", "mig", NULL }, *const parts[] = {
+        "shard", "mps", "vgpu", "gpu_mem", "gpumem", "gpu-mem", NULL
+    };
+    if (name_is_one_of(&g, parts))
+        return refuse_part(&g, e);
+    if (!name_is_one_of(&g, gpu)) {
+        struct gres_span name = g.name;
+        if (!gres_is_gpu(name.s, (size_t)gres_span_len(name))) {
+            text_addf(others, "%s%.*s", others->len ? "," : "", gres_span_len(g.text), g.text.s);
             return 0;
         }
-        rest = i->s; /* "1g.10gb:1", "a100:2": the kind alone */
+        g = gres_parse_unnamed(g.text); /* "1g.10gb:1", "a100:2": the name is the type */
+        g.name = name;
     }
-    int r = read_type(i, rest, e);
-    return r < 0 ? r : take_gpu(i, ret, e);
+    int r = check_count(&g, e);
+    return r < 0 ? r : take_gpu(&g, ret, e);
+}
+
+static int read_unnamed(struct gres_span text, struct gres_request *ret, struct err *e)
+{
+    if (!gres_span_len(text))
+        return err_set(e, -EINVAL, "how many GPUs? As in --gpus=1");
+    struct gres_entry g = gres_parse_unnamed(text);
+    int r = check_count(&g, e);
+    return r < 0 ? r : take_gpu(&g, ret, e);
 }
 
 int gres_parse(const char *words, enum gres_syntax form, struct gres_request *ret,
@@ -207,17 +197,16 @@ int gres_parse(const char *words, enum gres_syntax form, struct gres_request *re
     struct gres_request ask = *ret;
     int r = 0;
     ask.count = 0;
-    for (const char *next = words; r == 0 && next;) {
-        struct item i = { .s = next, .end = strchrnul(next, ',') };
-        next = *i.end ? i.end + 1 : NULL;
-        if (i.s == i.end)
-            r = form == GRES_COUNT ? err_set(e, -EINVAL, "how many GPUs? As in --gpus=1") : 0;
-        else if (form == GRES_LIST)
-            r = read_item(&i, &ask, others, e);
-        else
-            r = read_type(&i, i.s, e);
-        if (r == 0 && form == GRES_COUNT)
-            r = take_gpu(&i, &ask, e);
+    if (form == GRES_LIST) {
+        struct gres_entry g;
+        while (r == 0 && gres_next(&words, &g))
+            r = read_entry(g, &ask, others, e);
+    } else {
+        for (const char *next = words; r == 0 && next;) {
+            struct gres_span text = { next, strchrnul(next, ',') };
+            next = *text.end ? text.end + 1 : NULL;
+            r = read_unnamed(text, &ask, e);
+        }
     }
     if (r == 0)
         *ret = ask;

@@ -6,34 +6,20 @@
 #include <string.h>
 
 #include "base/text.h"
-
-/* The number behind the last ':' or '=', or the word itself; 1: there is none. */
-static uint32_t count_of(const char *word, size_t len)
-{
-    size_t at = len;
-    while (at > 0 && word[at - 1] != ':' && word[at - 1] != '=')
-        at--;
-    bool number = at < len && strspn(word + at, "0123456789") >= len - at;
-    unsigned long n = number ? strtoul(word + at, NULL, 10) : 1;
-    return n < UINT16_MAX ? (uint32_t)n : UINT16_MAX; /* refused soon */
-}
+#include "core/gpu/gres_list.h"
 
 bool srun_parse_gpu_count(const char *words, uint32_t *ret)
 {
     uint32_t sum = 0;
     bool found = false;
-    for (const char *p = words; *p; p += *p == ',') {
-        size_t len = strcspn(p, ",");
-        bool marked = text_starts(p, "gres/") || text_starts(p, "gres:");
-        const char *name = p + (marked ? 5 : 0);
-        size_t rest = len - (marked ? 5 : 0);
-        size_t n = strcspn(name, ":=,");
-        if ((n == 3 && (text_starts(name, "gpu") || text_starts(name, "mig"))) ||
-            (n == 4 && text_starts(name, "gpus"))) {
-            found = true;
-            sum += count_of(name, rest);
-        }
-        p += len;
+    struct gres_entry g;
+    for (const char *at = words; gres_next(&at, &g);) {
+        if (!gres_span_is(g.name, "gpu") && !gres_span_is(g.name, "gpus") &&
+            !gres_span_is(g.name, "mig"))
+            continue;
+        found = true;
+        /* In gpu:40g the last field is a type. A huge count is refused later. */
+        sum += g.scaled ? 1 : g.count < UINT16_MAX ? (uint32_t)g.count : UINT16_MAX;
     }
     if (strcmp(words, "none") == 0)
         found = true;

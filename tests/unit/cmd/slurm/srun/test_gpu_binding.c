@@ -71,6 +71,7 @@ static void lists_have_other_things_too(void **state)
     uint32_t n = 9;
     assert_true(srun_parse_gpu_count("tmpdisk:10,gpu:a100:2", &n) && n == 2);
     assert_true(srun_parse_gpu_count("gres/gpu=3", &n) && n == 3);
+    assert_true(srun_parse_gpu_count("GPU:2", &n) && n == 2);
     assert_true(srun_parse_gpu_count("gpu", &n) && n == 1);
     assert_true(srun_parse_gpu_count("gpu:0", &n) && n == 0);
     n = 9;
