@@ -64,7 +64,7 @@ def wrong(found, doors):
         allowed = reach(room, doors)
         if module_of(header, doors) not in allowed:
             yield (f'{path}:{number}: {room} may not include "{header}"; '
-                   f"its doors are {', '.join(sorted(allowed - {room}))}")
+                   f"it may include {', '.join(sorted(allowed - {room}))}")
 
 
 def test_the_table_names_rooms_that_exist():
@@ -74,8 +74,10 @@ def test_the_table_names_rooms_that_exist():
 
 
 def test_plugins_nested_directories_and_relative_paths_are_checked(tmp_path):
-    forbidden = {"plugins/slurm/a.c": "<daemon/store/store.h>", "plugins/kubernetes/a.c": '"dra/claims.h"',
-                 "src/sim/lib/nvml/a.c": '"../../../store/store.h"', "src/cli/a.c": '"kubernetes/transport/loop.h"'}
+    forbidden = {"plugins/slurm/a.c": "<daemon/store/store.h>",
+                 "plugins/kubernetes/transport/a.c": '"../dra/claims.h"',
+                 "src/sim/lib/nvml/a.c": '"../../../daemon/store/store.h"',
+                 "src/cmd/divvy/jobs/a.c": '"kubernetes/transport/loop.h"'}
     allowed = {"src/daemon/store/store.h": "<stdio.h>", "plugins/kubernetes/transport/loop.h": "<stdio.h>",
                "plugins/kubernetes/dra/claims.h": '"kubernetes/transport/loop.h"'}
     for name, header in {**forbidden, **allowed}.items():
@@ -87,8 +89,9 @@ def test_plugins_nested_directories_and_relative_paths_are_checked(tmp_path):
 def test_the_table_is_strict():
     doors = table()
     assert list(wrong([("x.c", 1, "supervise", "daemon/store/store.h")], doors))
+    assert list(wrong([("x.c", 1, "supervise", "core/sched/sched.h")], doors))
     assert list(wrong([("x.c", 1, "base", "core/job/job.h")], doors))
-    assert list(wrong([("x.c", 1, "plan", "host/driver/driver.h")], doors))
+    assert list(wrong([("x.c", 1, "core/plan", "host/driver/driver.h")], doors))
     assert not list(wrong([("x.c", 1, "daemon", "core/job/job.h")], doors))
 
 
@@ -101,7 +104,7 @@ def test_every_include_goes_through_a_door():
 
 def test_those_who_decide_know_no_calendar():
     """Dates are for people: words/ makes them, in the time zone of whoever reads."""
-    files = [path for room in ("plan", "sched") for path in (ROOT / "src" / room).glob("*.[ch]")]
+    files = [path for room in ("core/plan", "core/sched") for path in (ROOT / "src" / room).glob("*.[ch]")]
     assert len(files) > 40
     assert [path.name for path in files if "<time.h>" in path.read_text()] == []
 

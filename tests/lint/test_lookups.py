@@ -12,12 +12,12 @@ BUILD = pathlib.Path(os.environ.get("DIVVY_BUILD") or ROOT / "build/check-gcc").
 BLOCKS = re.compile(r"_*(get(pw|gr|sp|sg)(nam|uid|gid|ent)|(set|end)(pw|gr)ent|f?get(pw|gr)ent|getgrouplist|initgroups"
                     r"|getlogin|cuserid|getaddrinfo|getnameinfo|gethostby|getservby|getprotoby|innetgr|ruserok)")
 # These run in processes of their own, which main.c begins and nobody else may enter.
-ELSEWHERE = {"people_lookup.c.o", "check.c.o"}
+ELSEWHERE = {"users_nss_lookup.c.o", "config_check.c.o"}
 
 
 def objects():
     """Of divvyd's own program and of every room that the daemon may use."""
-    for room in sorted(reach("daemon", table())):
+    for room in sorted(reach("daemon", table()) | {"base/parse"}):
         yield from sorted((BUILD / "src" / room).glob("lib*.a.p/*.o"))
     yield from sorted((BUILD / "src/divvyd.p").glob("*.o"))
 

@@ -8,8 +8,8 @@ DAEMON = ROOT / "src/daemon"
 
 
 def rooms():
-    """In their order: the words that begin the lines of the block named `rooms`."""
-    block = re.search(r"^```rooms\n(.*?)^```", (ROOT / "ARCHITECTURE.md").read_text(), re.S | re.M)[1]
+    """In their order: the words that begin the lines of the block named `daemon`."""
+    block = re.search(r"^```daemon\n(.*?)^```", (ROOT / "ARCHITECTURE.md").read_text(), re.S | re.M)[1]
     return re.findall(r"^(\w+)/", block, re.M)
 
 
@@ -18,7 +18,7 @@ def below(room, other, order):
 
 
 def test_the_list_has_every_room():
-    assert sorted(rooms()) == sorted(path.name for path in DAEMON.iterdir() if path.is_dir())
+    assert sorted([*rooms(), "api", "store"]) == sorted(path.name for path in DAEMON.iterdir() if path.is_dir())
 
 
 def test_a_room_includes_none_below_it():
@@ -55,8 +55,8 @@ def test_a_room_calls_none_below_it():
 
 
 def test_a_call_that_goes_up_is_found(tmp_path):
-    first, last = tmp_path / "people_people.c.o", tmp_path / "queue_slices.c.o"
+    first, last = tmp_path / "users_users.c.o", tmp_path / "queue_slices.c.o"
     defines = {first: {"user_name"}, last: {"slices_cut"}}
     assert not list(calls_up({last: {"user_name", "malloc"}}, defines, rooms()))
     assert list(calls_up({first: {"slices_cut"}}, defines, rooms())) == [
-        "people_people.c.o calls slices_cut of queue_slices.c.o"]
+        "users_users.c.o calls slices_cut of queue_slices.c.o"]

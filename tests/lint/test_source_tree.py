@@ -1,0 +1,53 @@
+"""The shape of the source tree, and the paths and functions that the developer pages name."""
+import pathlib
+import re
+
+import pytest
+
+from test_includes import ROOT, includes, table
+
+LAYERS = "base core config host slurm doctor libdivvy client sim daemon supervise cmd".split()
+FILES_MAX = 42
+SOURCES = [path for top in ("src", "plugins") for path in (ROOT / top).rglob("*.[ch]")]
+PAGES = ["ARCHITECTURE.md", "CONTRIBUTING.md"]
+
+
+def test_src_has_only_the_layers():
+    assert sorted(path.name for path in (ROOT / "src").iterdir() if path.is_dir()) == sorted(LAYERS)
+
+
+def test_no_directory_is_crowded():
+    directories = [path.parent for path in SOURCES]
+    assert [str(one) for one in set(directories) if directories.count(one) > FILES_MAX] == []
+
+
+def test_no_layer_includes_a_later_one():
+    def layer(name):
+        return [*LAYERS, "plugins"].index(name.split("/")[0])
+
+    assert [f"{path}:{line}" for path, line, module, header in includes() if layer(header) > layer(module)] == []
+
+
+def test_no_program_depends_on_another():
+    assert [one for needs in table().values() for one in needs if one.startswith("cmd/")] == []
+
+
+def test_unit_tests_mirror_the_source_and_are_built():
+    unit = ROOT / "tests/unit"
+    rows = re.findall(r"\['([\w/-]+)', .*?dep\]?,\s+\[(.*?)\]\]", (unit / "meson.build").read_text(), re.S)
+    built = {pathlib.Path(directory, f"test_{name}.c") for directory, names in rows for name in re.findall(r"\w+", names)}
+    assert {path.relative_to(unit) for path in unit.rglob("*.c")} == built
+    assert [directory for directory, _ in rows
+            if not (ROOT / "src" / directory).is_dir() and not (ROOT / "plugins" / directory).is_dir()] == []
+
+
+@pytest.mark.parametrize("page", PAGES)
+def test_named_paths_exist(page):
+    paths = re.findall(r"`((?:src|plugins|tests|docs|man)/[\w./-]*)`", (ROOT / page).read_text())
+    assert paths and [path for path in paths if not (ROOT / path).exists()] == []
+
+
+def test_named_functions_exist():
+    defined = {name for path in SOURCES for name in re.findall(r"^\w.*?\b(\w+)\(", path.read_text(), re.M)}
+    named = set(re.findall(r"`([a-z]+(?:_[a-z]+)+)`", (ROOT / "ARCHITECTURE.md").read_text()))
+    assert named and named - defined == set()
