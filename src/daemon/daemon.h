@@ -1,18 +1,17 @@
 /*
- * daemon.h - divvyd: compare wanted with actual, take one step, repeat.
+ * daemon.h - top-level state of divvyd, shared by all of its modules.
  *
- * Three truths: the hardware (driver_workers.h), the store, the job folders. The
- * loop holds a picture of all three in memory. Whatever happens (a request, a
- * snapshot, an exit, a timer) changes the picture and writes the change into
- * the open transaction; at the end of the turn (loop.c) the transaction is
- * committed, and only then is anything answered, sent or started. A commit
- * that fails throws the picture away and reads it again, as a start does.
+ * divvyd is a reconciliation loop over three sources of truth: the hardware
+ * (gpus/driver_workers.h), the database and the job directories. It keeps an in-memory copy of all
+ * three. Every event (a request, a snapshot, an exit, a timer) updates that state and writes the
+ * change to the open transaction. At the end of the loop iteration (loop.c) the transaction is
+ * committed, and only then are responses sent and processes started. If the commit fails, the
+ * in-memory state is discarded and reloaded, as at startup.
  *
- * Each folder is a room with a header that says what it does; their list, in the
- * order in which they may call each other, stands in ARCHITECTURE.md. Here is what all
- * of them need. main.c opens and closes the rooms, loop.c tells them what happened.
+ * Each subdirectory is a module; ARCHITECTURE.md lists them in dependency order. main.c opens and
+ * closes the modules, and loop.c dispatches events to them.
  *
- * All of it runs in one thread. Nothing here blocks but the commit.
+ * Everything runs in one thread, and only the commit blocks.
  */
 #ifndef DIVVY_DAEMON_DAEMON_H
 #define DIVVY_DAEMON_DAEMON_H
@@ -27,7 +26,7 @@
 #include "core/metrics/duration_histogram.h"
 #include "daemon/store/store.h"
 
-/* Where this Divvy lives; all owned. */
+/* Paths of this instance. All strings are owned. */
 struct paths {
     char *root;        /* "/" or a private root */
     char *config;      /* ROOT/etc/divvy/divvy.yaml */
@@ -36,17 +35,17 @@ struct paths {
     char *run;         /* ROOT/run/divvy */
     char *attach;      /* ROOT/run/divvy/jobs */
     char *socket;      /* ROOT/run/divvy/divvyd.sock */
-    char *driver_root; /* where /dev and /proc of the driver stand */
+    char *driver_root; /* root of the driver's /dev and /proc */
     char *self;        /* this program */
     char *supervisor;  /* divvy-supervise */
-    char *srun;        /* folder of the srun that jobs find */
+    char *srun;        /* directory of the srun that jobs use */
     char *cdi;         /* the CDI specification to keep up to date; NULL: none */
 };
 
 struct daemon {
     struct paths paths;
     struct divvyd_config config;
-    bool private_root; /* not root: own uid only, no user switch */
+    bool private_root; /* not root: runs only its own user's jobs */
     int64_t started_wall_us;
     sd_event *event;
     sd_event_source *turn, *api_io, *api_timer, *wake_timer, *poll_timer, *wall_timer,
@@ -58,16 +57,16 @@ struct daemon {
     struct sched *sched;
     struct notify *notify;
     struct handlers *answers;
-    struct trash bin; /* folders to be removed */
+    struct trash bin; /* job directories awaiting removal */
     struct launcher launcher;
     struct systemd_units *units; /* NULL: supervisors are started by divvyd itself */
     char **child_options;
-    enum isolation isolation; /* what the gate gives here */
+    enum isolation isolation; /* what the device filter achieves on this host */
     char isolation_why[ERR_TEXT_MAX];
     struct cgroup_host cgroup_host;
-    char *cgroup_root; /* "": no cgroups; isolation_why or tracking tells */
+    char *cgroup_root; /* "": no cgroups; see isolation_why */
 
-    /* What each room knows, behind its header. */
+    /* Private state of each module. */
     struct gpus *gpus;
     struct jobs *jobs;
     struct user_resolver *people;
@@ -78,36 +77,36 @@ struct daemon {
     struct unmanaged_state *unmanaged;
     struct health_tracker *health;
     struct maintenance *maintenance;
-    struct windows *windows;    /* maintenance that is planned */
-    struct blockers *obstacles; /* NULL: none were met */
+    struct windows *windows;    /* planned maintenance */
+    struct blockers *obstacles; /* NULL: none encountered yet */
     struct mode_services *mode_services;
     struct reconfig_state *changes;
     struct reload *reload;
     struct housekeeping *housekeeping;
 
     struct cdi_driver *cdi_driver; /* NULL: no CDI specification is kept */
-    char *cdi_written;             /* what the specification was made of; NULL: it is not there */
-    struct duration_histogram cycles, commits; /* how long they took, since the start */
-    bool serves;                               /* the API is answered */
-    int64_t serve_boot_us;                     /* from then on at the latest, cards or not */
+    char *cdi_written;             /* inputs of the current specification; NULL: none written */
+    struct duration_histogram cycles, commits; /* durations since startup */
+    bool serves;                               /* API requests are being accepted */
+    int64_t serve_boot_us; /* deadline for accepting them, even if the GPUs are unknown */
 
-    /* What this turn has to do. */
+    /* Work pending for this loop iteration. */
     bool schedule;
-    bool go_on;     /* this turn did its part of many things: others are answered first */
-    bool poll_soon; /* something of a dead supervisor is being killed */
-    struct orphan_attempt *orphans; /* attempts that the store knows nothing of */
+    bool go_on;     /* a batch was cut short: serve other events, then continue */
+    bool poll_soon; /* poll again shortly, e.g. while killing a dead supervisor's tasks */
+    struct orphan_attempt *orphans; /* running attempts that are not in the database */
     size_t orphan_count, orphan_alloc;
-    const char *paused; /* why no job is started for now; static text, or NULL */
+    const char *paused; /* why job starts are paused; static text, or NULL */
 };
 
 /* ---- loop.c ---- */
-/* Who says what of an inventory that is made. */
+/* The modules' contributions to a rebuilt inventory. */
 extern const struct inventory_callbacks daemon_inventory_callbacks;
 int daemon_loop_open(struct daemon *d, struct err *e);
-/* Every room reads the store, or forgets what it knows of it. */
+/* Loads every module's state from the database, or discards it. */
 int daemon_load_state(struct daemon *d, struct err *e);
 void daemon_unload_state(struct daemon *d);
-/* The children saw the cards: every room is told, in its order. */
+/* Passes a new GPU snapshot to every module, in order. Takes ownership of it. */
 void daemon_on_snapshot(struct daemon *d, struct snapshot *take);
 
 #endif

@@ -1,11 +1,15 @@
 /*
- * attempts.h - what runs: job folders, supervisors, and what attempts do with their cards.
+ * attempts.h - execution of jobs: job directories, supervisors, monitoring and cleanup.
  *
- * attempts.c begins and ends them. Before: gpu_binding.c, cgroup_limits.c and container.c fill the folder,
- * launcher_client.h or systemd_units.h starts the supervisor. Meanwhile: process_owners.c, usage_samples.c and idle_accounting.c look
- * at what they do. After: gpu_faults.h judges why one failed, gpu_cleanup.c sets the cards right for the
- * next owner, trash.h removes the folder. output_note.c has its output say something.
- * recover.c has what a restart finds and nobody expected.
+ * An attempt is one run of a job. attempts.c starts and ends attempts, and recover.c handles
+ * unexpected state found after a restart. The other files, by phase:
+ *
+ *     before   gpu_binding.c, cgroup_limits.c and container.c fill in the job directory;
+ *              launcher_client.h or systemd_units.h starts the supervisor
+ *     during   process_owners.c, usage_samples.c and idle_accounting.c track GPU usage;
+ *              output_note.c writes notices to the job's output
+ *     after    gpu_faults.h finds the cause of a failure; gpu_cleanup.c restores the GPUs
+ *              for the next job; trash.h removes the job directory
  */
 #ifndef DIVVY_DAEMON_ATTEMPTS_ATTEMPTS_H
 #define DIVVY_DAEMON_ATTEMPTS_ATTEMPTS_H
@@ -29,154 +33,156 @@ struct orphan_attempt {
 
 /* ---- attempts.c ---- */
 
-/* Compares the folder with the picture and moves the job where it stands. */
+/* Reads the job directory and advances the job's state to match it. */
 void attempt_reconcile(struct job *j);
-/* To be told of changes in its folder, which is there. */
+/* Watches the job directory, which must exist, with inotify. */
 void attempt_watch(struct job *j);
-/* Folders of attempts that the store does not know, or knows as ended. */
+/* At startup: reconciles all job directories, including those of unknown or ended attempts. */
 void attempts_sweep(struct daemon *d);
-/* After the commit. */
+/* Runs the job's deferred actions (launch, stop, removal). Call after the commit. */
 void attempt_run_actions(struct job *j);
-/* Its supervisor could not be started. Nothing happens unless it is still to start. */
+/* Fails a job whose supervisor could not be started. Does nothing if it has started after all. */
 void attempt_start_failed(struct job *j, const struct err *why);
-/* A snapshot came: are the slices of ended attempts free? */
+/* After a snapshot: releases the allocations of ended attempts whose GPUs are vacant. */
 void attempts_release_ended(struct daemon *d);
 
 /* ---- recover.c ---- */
 
-/* A card or slice of this place that is gone, so that nothing can be bound to it; NULL: none is. */
+/* Returns an item of the placement whose GPU or slice no longer exists, or NULL. */
 const struct placement_item *recover_find_missing(const struct daemon *d,
                                                   const struct placement *p);
-/* Ends what runs on slices that another program has removed, as if their card had failed. */
+/* Stops jobs whose slice another program has destroyed, as if their GPU had failed. */
 void recover_slices(struct daemon *d);
-/* Removes the folder of an attempt that never began and cannot be read. True: it is to be made again. */
+/* Removes the unreadable directory of an attempt that never started. True: create it again. */
 bool recover_corrupt_dir(struct daemon *d, uint64_t job_id, uint32_t attempt);
 /*
- * A folder of which the store knows nothing, as after an older store was put
- * back. The job is recreated from the directory if necessary, and takes the attempt up. Only an
- * attempt that contradicts the database, or cannot be read, is stopped.
+ * Handles a job directory that is not in the database, as after a restore from backup. The job is
+ * recreated from the directory if necessary, and adopts the attempt. Only an attempt that
+ * contradicts the database, or cannot be read, is stopped.
  */
 void recover_unknown(struct daemon *d, uint64_t job_id, uint32_t attempt);
 /* After a restore, the time limit in the job's directory is newer than the database's. */
 void recover_time_limit(struct job *j);
 /* True for a vanished attempt whose GPU another job holds by now, so it must not be cleaned up. */
 bool recover_superseded(const struct job *j);
-/* Removes what recover_unknown told to end, once it has. */
+/* Removes the attempts that recover_unknown stopped, once they have exited. */
 void recover_orphans(struct daemon *d);
-/* Files of an attempt that is over; the folder last. */
+/* Removes the files of an ended attempt, the job directory last. */
 int attempt_remove_files(struct daemon *d, uint64_t job_id, uint32_t attempt, struct err *e);
-/* For the bin: what a supervisor that was killed after the end left besides its folder. */
+/* Callback for trash.h: removes the cgroup of a supervisor that was killed after the job ended. */
 void attempt_remove_remnants(void *user, uint64_t job_id, uint32_t attempt);
 
 /* ---- gpu_binding.c ---- */
 
-/* Fills tasks, environment and devices of `spec` from its place. */
+/* Fills in the tasks, environment and devices of `spec` from the job's placement. */
 int bind_tasks(struct daemon *d, const struct job *j, struct jobdir_spec *spec, struct err *e);
 
 /* ---- cgroup_limits.c ---- */
 
-/* Fills the limits of one task of `spec` from its place. */
+/* Fills in the cgroup limits of one task from the placement. */
 void limits_bind(struct daemon *d, struct jobdir_spec *s, uint32_t task, const struct placement *p);
 
 /* ---- gpu_memory_limits.c ---- */
 
-/* Has the driver hold a task to its shares, on cards where it can. */
+/* Requests driver-enforced memory limits for a task's GPU shares, on GPUs that support them. */
 void gpu_memory_limits_bind(const struct daemon *d, struct jobdir_spec *s, uint32_t task,
                             const struct placement *p);
-/* The driver held an attempt to its shares: then it can, also where nobody tries it any more. */
+/* If the driver enforced this attempt's limits, marks its GPUs as supporting them. */
 void gpu_memory_limits_learn(const struct daemon *d, const struct attempt *a);
-/* divvyd as the program of host/driver/memory_limit.h. The caller ends it with strv_free. */
+/* The argv that runs divvyd as the helper of host/driver/memory_limit.h. Free with strv_free. */
 char **gpu_memory_limits_program(const struct daemon *d, const char *lines);
-/* Removes the empty cgroups of a supervisor that died, and what limits it may have left first. */
+/* Clears the GPU memory limits that a dead supervisor left, then removes its empty cgroups. */
 void gpu_memory_limits_remove(const struct daemon *d, struct cgroup *take);
-/* The same for those that had to stay, as their card did not answer; now one does. */
+/* Retries that for cgroups which had to be kept because their GPU did not respond. */
 void gpu_memory_limits_sweep(struct daemon *d);
 
 /* ---- container.c ---- */
 
 /*
- * Can a container be run at all for this user? -ENOTSUP, -EPERM with a sentence.
- * Names docker as its runtime where that is allowed and there is no other.
+ * Checks that this user can run the job's container; -ENOTSUP or -EPERM with a message if not.
+ * Selects Docker if it is allowed and no other runtime is installed.
  */
 int container_check(const struct daemon *d, struct job_spec *s, uid_t uid, struct err *e);
 /*
- * How docker makes it, and the driver's files that a container needs; those that
- * cannot be found are left out. Its tasks are bound already.
+ * Adds the Docker settings and the driver files that the container needs, omitting files that
+ * cannot be found. Call after bind_tasks.
  */
 void container_bind(const struct daemon *d, struct jobdir_spec *s);
-/* Removes what an earlier divvyd left: until the cards are known it may be wrong. */
+/* Removes the previous divvyd's CDI specification, which may be out of date. */
 void cdi_open(struct daemon *d);
-/* Writes the specification anew when cards or slices are not as it says. */
+/* Rewrites the CDI specification if the GPUs, slices or driver have changed. */
 void cdi_update(struct daemon *d);
 void cdi_done(struct daemon *d);
 
 /* ---- docker_cleanup.c ---- */
 
 /*
- * Is nothing left of the containers that docker's daemon made for an attempt
- * whose supervisor died, and nothing on its way? `dir` is its folder. Begins to
- * remove them if not; to be asked again soon. Jobs without any: true at once.
+ * Returns true once the Docker containers of an attempt whose supervisor died are gone and none is
+ * being created. Otherwise starts removing them; call again soon. `dir` is the job directory.
+ * Returns true at once for jobs that do not use Docker.
  */
 bool docker_cleanup_poll(struct job *j, int dir);
 void docker_cleanup_done(struct attempt *a);
 
 /* ---- process_owners.c ---- */
 
-/* Finds the live job of each process that the last snapshot showed, by its cgroup or ancestors. */
+/* Maps each GPU process in the last snapshot to its job, by cgroup or by ancestry. */
 void process_owners_resolve(struct daemon *d);
 
 /* ---- usage_samples.c ---- */
 
-/* With a fresh snapshot: what each attempt has of its cards now. */
+/* After a snapshot: samples each attempt's GPU memory and utilization. */
 void samples_take(struct daemon *d);
-/* Before divvyd ends: writes down what was seen, and commits. */
+/* Before divvyd exits: saves the samples and commits. */
 void samples_save(struct daemon *d);
-/* Memory that a job's processes have on one card; false where the driver does not tell one's. */
+/*
+ * GPU memory used by a job's processes on one GPU. False if the driver does not report all of it.
+ */
 bool samples_memory(const struct gpu_record *m, uint64_t job_id, uint64_t *ret_bytes);
-/* How busy this part of what j holds was since j has it; false: not told. */
+/* Utilization of one of the job's allocations, measured since the job started. False if unknown. */
 bool samples_utilization(const struct job *j, const struct placement_item *item,
                          uint32_t *ret_percent);
-/* Into the exit of an attempt that ended. */
+/* Copies peak memory and mean utilization into the attempt's exit record. */
 void samples_fill_exit(struct attempt *a);
 
 /* ---- idle_accounting.c ---- */
 
-/* Counts, for every running attempt, what it used of what it holds since the last snapshot. */
+/* Adds each running attempt's busy and idle GPU time since the last snapshot. */
 void idle_accounting_update(struct daemon *d, struct now taken);
 
 /* ---- idle_timeout.c ---- */
 
 /*
- * A running job was looked at, the last time at `since_us`; `seen`: nothing was
- * missed in between. Warns its owner, and ends or requeues it, as divvy.yaml's
- * `idle` says. What was not seen is held against nobody: the clock begins anew.
+ * Applies the `idle` policy of divvy.yaml to a running job: warns its owner, then cancels or
+ * requeues it. `since_us` is the time of the previous check. `seen` is false if observation had a
+ * gap; the idle timer then restarts.
  */
 void idle_timeout_check(struct job *j, int64_t since_us, int64_t until_us, bool seen);
-/* What its owner is warned of; NULL: nothing. The caller frees. */
+/* The job's current idle warning, or NULL. The caller frees it. */
 char *idle_warning_text(const struct job *j, int64_t now_us);
 
 /* ---- output_note.c ---- */
 
-/* Has the output of a running job say it: "divvy: TEXT". */
+/* Writes "divvy: TEXT" to the output of a running job. */
 void attempt_note(const struct job *j, const char *text);
 /* Does its last note, which may be from an earlier divvyd, contain the text `topic`? */
 bool attempt_has_note(const struct job *j, const char *topic);
-/* What it said is not true any more. */
+/* Withdraws the last note, which no longer applies. */
 void attempt_drop_note(const struct job *j);
-/* What the output is to say of a job that is told to end; "": nothing. */
+/* Sets the note for the output of a job that is being stopped. Leaves it empty if there is none. */
 void attempt_end_note(const struct job *j, struct jobdir_notice *n);
 
 /* ---- gpu_cleanup.c ---- */
 
-/* With a fresh snapshot: keeps in mind how cards look that nobody has. */
+/* After a snapshot: records the settings and memory use of GPUs that have no job. */
 void gpu_cleanup_record_baseline(struct daemon *d);
 /*
- * Of an attempt whose processes are gone: true when its cards are as the next
- * owner may find them, or take no more jobs. False: something is being set back
- * or waited for; asked again when that is answered, and with each snapshot.
+ * For an attempt whose processes have exited: returns true once its GPUs are clean for the next
+ * job, or quarantined. Returns false while settings are being restored or memory is being freed;
+ * call again after the restore and after each snapshot.
  */
 bool gpu_cleanup_poll(struct job *j, int64_t waited_us);
-/* The answer of `act`; `what` NULL: it went away. */
+/* Handles the `act` worker's reply to a restore. `what` is NULL if the worker died. */
 void gpu_cleanup_on_restored(struct daemon *d, int code, const struct driver_restore *what,
                              const struct err *why);
 

@@ -18,8 +18,8 @@
 struct daemon;
 
 /*
- * Once per attempt, after s->gate and s->place are set: resolves s->job.bind, and removes from the
- * job's environment what was meant for the job that submitted it.
+ * Once per attempt, after s->device_filter and s->place are set: resolves s->job.bind, and removes
+ * from the job's environment what was meant for the job that submitted it.
  */
 void gpu_env_prepare(const struct daemon *d, struct jobdir_spec *s);
 

@@ -1,14 +1,13 @@
 /*
- * gpu_faults.h - inside daemon/: was it the job that failed, or what it ran on?
+ * gpu_faults.h - tells application failures from GPU failures.
  *
- * The driver tells of errors as "XID" events. Some are a program's own (it read
- * where it may not), others the card's. An event of a card names the GPU instance
- * where it can: then it is about the job on that slice and no other, and else about
- * all that run on the card. It is noted at their attempts, and explains an end that
- * follows soon; what fails hours later failed by itself.
+ * The driver reports errors as XID events. Some are caused by the program (such as an illegal
+ * memory access), others by the hardware. An XID that names a GPU instance affects only the job on
+ * that slice; otherwise it affects all jobs on the GPU. It is recorded in their attempts, and
+ * explains an exit that follows within FAULTS_WINDOW_US.
  *
- * Time that was lost to a fault is not charged, and the administrator's program
- * is told; a job that wants it is tried again.
+ * Time lost to a hardware fault is not charged, the administrator's event hook is called, and the
+ * job is requeued if it asked for that.
  */
 #ifndef DIVVY_DAEMON_ATTEMPTS_GPU_FAULTS_H
 #define DIVVY_DAEMON_ATTEMPTS_GPU_FAULTS_H
@@ -20,34 +19,34 @@
 struct daemon;
 struct job;
 
-/* So often is a job tried at most when its cards fail under it. */
+/* Maximum attempts of a job whose GPUs keep failing. */
 #define FAULTS_ATTEMPTS_MAX 5
 
-/* An end so long after a fault is still its doing: programs wait for each other before they give up. */
+/* An exit this long after a fault is still attributed to it: distributed jobs time out slowly. */
 #define FAULTS_WINDOW_US (15 * CLOCK_MINUTE)
 
-/* Is this the card's doing (its memory, its bus, its links), not a program's? NVIDIA's Xid catalog. */
+/* Is this a hardware error (memory, bus, links)? Source: NVIDIA's Xid catalog. */
 bool faults_is_hardware_xid(uint64_t xid);
 
-/* Is anything of that place what the event is about? */
+/* Does the fault affect any allocation of the placement? */
 bool faults_affects_placement(const struct placement *p, const struct fault *f);
 
 /*
- * Is it about that job, which has started? What the driver says of one program on a card that is
- * shared is about its job alone, and about nobody while it does not say whose program that was.
+ * Does the fault affect this job, which must have started? On a shared GPU, an application error
+ * affects only the job of the process that the driver names, and no job if it names none.
  */
 bool faults_affects_job(const struct job *j, const struct fault *f);
 
-/* Did that fault end an attempt which ended then? Both are boot times. */
+/* Did this fault cause an exit at `ended_boot_us`? */
 bool faults_caused_exit(const struct attempt_fault *f, int64_t ended_boot_us);
 
-/* An XID: notes it at the attempts that are concerned. */
+/* Records an XID in the affected attempts. */
 void faults_record(struct daemon *d, const struct fault *f);
 
 /*
- * With the snapshot that came after the end of j's attempt: the fault and the end may be told in
- * any order. Sets `faulted`, and `requeue` where it is to be tried again. A card or slice
- * that failed is added to `why`, and so is an error that its program caused.
+ * Classifies the exit of j's attempt. Call after the first snapshot that follows the exit, because
+ * the fault and the exit can be reported in either order. Sets `faulted`, and `requeue` if the job
+ * is to be retried. Adds the failed GPU or slice, or the application error, to `why`.
  */
 void faults_classify_exit(struct job *j, struct reason *why);
 

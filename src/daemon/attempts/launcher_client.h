@@ -1,11 +1,10 @@
 /*
- * launcher_client.h - how divvyd starts supervisors: by asking its launcher.
+ * launcher_client.h - starts supervisors through the launcher process.
  *
- * src/supervise/launcher.h says what that is and why. Where none can be had,
- * or the last one died a moment ago, the supervisor is started directly, at a
- * higher price. Nothing here says whether a supervisor lives: job folders do.
- * When a launcher dies, every folder is looked at, and one that it did not get
- * to is asked for again.
+ * src/supervise/launcher.h describes the launcher. If it cannot be started, or has just died, the
+ * supervisor is spawned directly, which is slower. Whether a supervisor is alive is known only from
+ * its job directory. When the launcher dies, all job directories are checked and unserved requests
+ * are repeated.
  */
 #ifndef DIVVY_DAEMON_ATTEMPTS_LAUNCHER_CLIENT_H
 #define DIVVY_DAEMON_ATTEMPTS_LAUNCHER_CLIENT_H
@@ -17,14 +16,14 @@
 struct daemon;
 
 struct launcher {
-    int fd;              /* -1: none runs */
-    sd_event_source *io; /* tells when it dies */
-    int64_t again_us;    /* CLOCK_BOOTTIME: none is started before */
+    int fd;              /* -1: not running */
+    sd_event_source *io; /* detects its exit */
+    int64_t again_us;    /* CLOCK_BOOTTIME of the earliest restart */
 };
 
-/* A supervisor for the folder. It outlives this process, and is a session of its own. */
+/* Starts a supervisor for the job directory, in its own session. It outlives divvyd. */
 int launcher_start(struct daemon *d, const char *dir, struct err *e);
-/* The launcher ends by itself; what it started does not. */
+/* Disconnects. The launcher then exits, and its supervisors keep running. */
 void launcher_close(struct launcher *l);
 
 #endif

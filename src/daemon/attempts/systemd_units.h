@@ -1,16 +1,14 @@
 /*
- * systemd_units.h - supervisors started by the service manager.
+ * systemd_units.h - starts supervisors as systemd units.
  *
- * Where systemd is PID 1, an attempt is a unit of its own,
- * divvy-job@ID.ATTEMPT.service in divvy.slice (dist/systemd): born from PID 1
- * with nothing of divvyd's hardening, in a cgroup that was delegated to it, and
- * visible to systemctl and journalctl. divvyd only asks for it; everything
- * after that, recovery included, is the job folder's, as without systemd.
+ * Where systemd is PID 1, each attempt runs as divvy-job@ID.ATTEMPT.service in divvy.slice
+ * (dist/systemd). It inherits none of divvyd's hardening, gets a delegated cgroup, and is visible
+ * to systemctl and journalctl. divvyd only requests the unit. Everything after that, including
+ * recovery, goes through the job directory, as it does without systemd.
  *
- * Invariants: nothing here waits for an answer. An attempt is asked for once at
- * a time. "No" fails its start with the manager's words; "not now" (a machine
- * that is shutting down, a bus that went away) leaves it STARTING, to be asked
- * for again by attempt_reconcile.
+ * Invariants: no call blocks on a reply, and an attempt has at most one pending request. A
+ * permanent error fails the start with systemd's message. A transient one (shutdown, lost bus)
+ * leaves the job STARTING, and attempt_reconcile repeats the request.
  */
 #ifndef DIVVY_DAEMON_ATTEMPTS_SYSTEMD_UNITS_H
 #define DIVVY_DAEMON_ATTEMPTS_SYSTEMD_UNITS_H
@@ -23,16 +21,16 @@ struct daemon;
 struct job;
 
 /*
- * Decides by `launch:` of divvy.yaml whether d->units is there. `auto`: where
- * systemd runs, the root is "/" and the template unit is installed. With
- * `systemd` -ENOTSUP and the one that is missing.
+ * Sets d->units according to `launch:` in divvy.yaml. `auto` uses units if systemd is running, the
+ * root is "/" and the template unit is installed. `systemd` fails with -ENOTSUP and names the unmet
+ * condition.
  */
 int systemd_units_open(struct daemon *d, struct err *e);
 void systemd_units_close(struct daemon *d);
 
 /*
- * Asks for the unit of j's attempt. Where nobody can be asked (a bus that is
- * being restarted) the log says so, and attempt_reconcile has it asked again.
+ * Requests the unit of j's attempt. If systemd is unreachable, logs that; attempt_reconcile
+ * retries.
  */
 void systemd_units_start(struct job *j);
 
@@ -45,7 +43,7 @@ void systemd_units_suspect_shutdown(struct daemon *d);
 bool systemd_units_paused(const struct daemon *d);
 void systemd_units_poll(struct daemon *d);
 
-/* The root of the attempts' cgroups as their spec names it (cgroup.h). Borrowed. */
+/* The cgroup root to put in an attempt's spec (cgroup.h). Borrowed. */
 const char *systemd_units_cgroup_root(const struct daemon *d);
 
 #endif

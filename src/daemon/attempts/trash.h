@@ -1,11 +1,10 @@
 /*
- * trash.h - folders of attempts that are over, until there is time to remove them.
+ * trash.h - deferred removal of the job directories of ended attempts.
  *
- * Removing a folder costs more than all else that divvyd does at the end of a
- * short job, and nobody waits for it. So the folder loses its name at once, with
- * which it means nothing to anybody any more, and is removed when no attempt
- * has ended for a second; or, where they never cease to end, when TRASH_MAX later
- * ones are there. What a killed divvyd left is taken up by the next one's sweep.
+ * Removing the directory costs more than everything else that divvyd does when a short job ends,
+ * and nothing depends on it. So the directory is renamed at once, and removed when no attempt has
+ * ended for a second or when TRASH_MAX newer ones are waiting. If divvyd is killed, the next one's
+ * startup sweep finds the leftovers.
  */
 #ifndef DIVVY_DAEMON_ATTEMPTS_TRASH_H
 #define DIVVY_DAEMON_ATTEMPTS_TRASH_H
@@ -17,25 +16,25 @@
 
 #define TRASH_MAX 2000 /* about 16 KiB of disk each */
 
-/* The attempt is over for good: what else there may be of it goes, too. */
+/* Removes any other remnants of an ended attempt. */
 typedef void (*trash_remove_fn)(void *user, uint64_t job_id, uint32_t attempt);
 
 struct trash {
-    const char *jobs; /* the folder above; borrowed */
+    const char *jobs; /* the parent directory; borrowed */
     trash_remove_fn last;
     void *user;
     char **names;           /* a ring of TRASH_MAX, owned; NULL until the first */
-    size_t first, count;    /* the oldest, and how many */
-    sd_event_source *timer; /* NULL: closed, and everything is removed at once */
+    size_t first, count;    /* index of the oldest entry, and number of entries */
+    sd_event_source *timer; /* NULL: closed; directories are then removed at once */
 };
 
-/* `last` is called before a folder is removed. */
+/* `last` is called before each directory is removed. */
 int trash_open(struct trash *b, sd_event *event, const char *jobs, trash_remove_fn last, void *user,
                struct err *e);
-/* What is in it stays on disk. */
+/* Directories that are still queued stay on disk. */
 void trash_close(struct trash *b);
 
-/* The name of a folder below `jobs`, of jobdir_move_to_trash or jobdir_scan. Takes it. */
+/* Queues a directory under `jobs`, named by jobdir_move_to_trash or jobdir_scan. Takes the name. */
 void trash_add(struct trash *b, char *take_name);
 
 #endif

@@ -1,8 +1,8 @@
 /*
- * commit.h - a turn's transaction, and the answers that wait for it.
+ * commit.h - one database transaction per loop iteration, and replies deferred until it commits.
  *
- * Whoever changes something writes it first, and answers by owing: what is owed leaves
- * after the commit, or as a refusal when the store kept nothing.
+ * A request handler writes its change and defers its reply. The reply is sent after the commit, or
+ * replaced by an error if the commit fails.
  *
  *     if (!commit_begin_write(d))
  *         return commit_write_error(d, e);
@@ -10,7 +10,7 @@
  *     …
  *     commit_defer_reply(d, &(struct deferred_reply){ .request = req, .kind = DEFERRED_OK });
  *
- * When the store takes no write, nothing is tried for a second.
+ * After a failed write the daemon is "stalled": it tries no other write for one second.
  */
 #ifndef DIVVY_DAEMON_COMMIT_COMMIT_H
 #define DIVVY_DAEMON_COMMIT_COMMIT_H
@@ -31,24 +31,25 @@ void commit_open(struct daemon *d);
 void commit_close(struct daemon *d);
 
 /*
- * Begins the turn's transaction unless it is open. False: the store takes no write now. Who has
- * seen something that comes once need not keep it: then the turn fails, and all is read again.
+ * Begins this iteration's transaction unless it is already open. Returns false if the database is
+ * not writable now. The caller need not remember a one-time event in that case: the iteration fails
+ * and all state is reloaded.
  */
 bool commit_begin_write(struct daemon *d);
 /*
- * The same for what a job's folder tells a divvyd that comes back as well: it is
- * committed with the next write, some milliseconds later at the latest. Until
- * then no hook is run.
+ * Like commit_begin_write, for facts that a restarted divvyd could also read from the job
+ * directory. They are committed with the next urgent write, or after a few milliseconds. No hook
+ * runs until then.
  */
 bool commit_begin_lazy_write(struct daemon *d);
-/* After commit_begin_write said no: -ENOSPC, with a sentence for whoever asked. */
+/* Call after commit_begin_write failed. Returns -ENOSPC with a message for the client. */
 int commit_write_error(const struct daemon *d, struct err *e);
 /*
  * commit_begin_write for a new job or lease, which must not consume the space that is reserved for
  * controlling running work. -ENOSPC, with the cause, also while the disk is full.
  */
 int commit_begin_admission(struct daemon *d, struct err *e);
-/* Why the store took no write the last time; "". */
+/* The last write error, or "". */
 const char *commit_last_error(const struct daemon *d);
 
 enum deferred_reply_kind {
@@ -60,7 +61,7 @@ enum deferred_reply_kind {
     DEFERRED_ERROR
 };
 
-/* An answer to be given after the commit. */
+/* A reply to send after the commit. */
 struct deferred_reply {
     struct api_request *request;
     enum deferred_reply_kind kind;
@@ -71,26 +72,26 @@ struct deferred_reply {
     struct err err;
 };
 
-/* Takes over what it owns. */
+/* Takes ownership of the reply's note, json and jobs. */
 void commit_defer_reply(struct daemon *d, const struct deferred_reply *o);
 void commit_defer_error(struct daemon *d, struct api_request *req, const struct err *e);
 
 /* ---- for loop.c ---- */
 
-/* Is anything written that must be on disk before the turn goes on? */
+/* Must the open transaction be committed before the iteration continues? */
 bool commit_due(const struct daemon *d);
-/* When that is so (boot time); INT64_MAX: nothing is written. */
+/* Boot time at which the commit is due; INT64_MAX if no transaction is open. */
 int64_t commit_due_us(const struct daemon *d);
-/* Before commit_stall: says it in the log, and not again each second. */
+/* Logs a write error, suppressing repeats. Call before commit_stall. */
 void commit_log(struct daemon *d, const char *what, const struct err *why);
-/* The store took no write: nothing is tried for a while. */
+/* Records a write error and suspends writes for a second. */
 void commit_stall(struct daemon *d, const struct err *why);
-/* Until then (boot time); 0: it takes them. */
+/* Boot time at which the stall ends; 0 if not stalled. */
 int64_t commit_stalled_us(const struct daemon *d);
 
 typedef void deferred_reply_fn(struct daemon *d, struct deferred_reply *o);
 size_t deferred_reply_count(const struct daemon *d);
-/* Gives every answer; with `failed`, what was written was not kept, and all are refusals. */
+/* Sends all deferred replies. If `failed` is set, the commit failed and all become errors. */
 void deferred_replies_send(struct daemon *d, deferred_reply_fn *answer, const struct err *failed);
 
 #endif

@@ -1,11 +1,11 @@
 /*
- * feed.h - inside events/: what happened lately, by number.
+ * feed.h - ring buffer of recent events, addressed by sequence number. Private to events/.
  *
- * Numbers follow each other without a gap. Only the newest are kept; whoever asks for
- * events behind one that is gone, or that never was in this feed, is told that he missed some.
+ * Numbers are consecutive, and only the newest events are kept. A request for the events after a
+ * number that was evicted, or never belonged to this feed, gets "missed": true.
  *
  *     struct feed *f = feed_new(1000);
- *     feed_add(f, event);                  // is 1001
+ *     feed_add(f, event);                  // gets number 1001
  *     feed_has(f, 1000) -> true
  *     feed_text(f, 1000, &len)             // {"events": […], "last": 1001, "missed": false}
  */
@@ -22,19 +22,19 @@
 
 struct feed;
 
-/* An empty one, as if `last` had been its last event. */
+/* Creates an empty feed whose next event gets number `last` + 1. */
 struct feed *feed_new(uint64_t last);
 void feed_free(struct feed *f); /* NULL is fine */
 
 uint64_t feed_last(const struct feed *f);
 
-/* The next event; its `number` is put in. */
+/* Appends an event and sets its `number`. */
 void feed_add(struct feed *f, json_t *take_event);
 
-/* Is there anything to tell somebody who knows all up to `after`? */
+/* Is there anything to report to a listener that has seen all events up to `after`? */
 bool feed_has(const struct feed *f, uint64_t after);
 
-/* What he is told: a JSON object as text, also where there is nothing new. The caller frees it. */
+/* Returns the response for that listener as JSON text, even if empty. The caller frees it. */
 char *feed_text(const struct feed *f, uint64_t after, size_t *ret_len);
 
 #endif

@@ -1,16 +1,15 @@
 /*
- * driver_workers.h - the two children that hold the driver, kept alive and watched.
+ * driver_workers.h - worker processes that make all driver calls, so that divvyd never blocks.
  *
- * `watch` takes snapshots and tells events; `act` carries out one step at a
- * time. A third, `probe`, lives for one question: does a card that stopped
- * answering answer again? The loop never waits for any of them. When a call
- * on a card takes longer than the configured limit, the child is abandoned,
- * the card is `unresponsive` and left out of every later snapshot until a
- * probe gets through to it; the other cards go on.
+ * `watch` takes snapshots and reports events. `act` executes one MIG step at a time. A short-lived
+ * third worker, `probe`, checks whether an unresponsive GPU has recovered. Dead workers are
+ * restarted. If a call on a GPU exceeds the configured limit, the worker is abandoned, and the GPU
+ * is marked `unresponsive` and skipped in snapshots until a probe succeeds. Other GPUs are not
+ * affected.
  *
  *     driver_workers_open(&c, event, &settings, &events, ctx, e);
- *     driver_workers_step(&c, step, e);      // answer: events.step
- *     driver_workers_refresh(&c);            // answer: events.snapshot
+ *     driver_workers_step(&c, step, e);      // result: events.step
+ *     driver_workers_refresh(&c);            // result: events.snapshot
  */
 #ifndef DIVVY_DAEMON_GPUS_DRIVER_WORKERS_H
 #define DIVVY_DAEMON_GPUS_DRIVER_WORKERS_H
@@ -21,29 +20,29 @@
 
 struct driver_workers_settings {
     const char *program;       /* path of divvyd */
-    char *const *options;      /* its options for a child (--nvml …); NULL-terminated */
-    int64_t call_limit_us;     /* a driver call past this marks its card unresponsive */
-    int64_t step_limit_us;     /* the same for a step that resets a card, which takes long */
-    int64_t snapshot_every_us; /* without being asked */
+    char *const *options;      /* options for a worker (--nvml …); NULL-terminated */
+    int64_t call_limit_us;     /* a longer driver call marks its GPU unresponsive */
+    int64_t step_limit_us;     /* the same for slow steps: resets and MIG mode changes */
+    int64_t snapshot_every_us; /* interval of unrequested snapshots */
     bool paused;               /* nothing is started before driver_workers_resume */
-    int64_t probe_every_us;    /* how often a silent card is tried again */
-    uint64_t logged; /* so far the kernel's log was read before; 0: begin with what comes */
+    int64_t probe_every_us;    /* how often an unresponsive GPU is probed */
+    uint64_t logged;           /* kernel log position to resume from; 0: only new messages */
 };
 
-/* What the children report; called from the loop. */
+/* Callbacks, invoked from the event loop. */
 struct driver_workers_events {
-    /* All cards. Taken over by the callee (snapshot_done). */
+    /* A snapshot of all GPUs. The callee owns it (snapshot_done). */
     void (*snapshot)(void *ctx, struct snapshot *take);
-    /* No snapshot could be taken at all: no driver, wrong versions. */
+    /* No snapshot could be taken, e.g. because the driver is missing or its versions mismatch. */
     void (*no_driver)(void *ctx, const struct err *why);
-    /* The step that was asked: code as driver_step. -ETIMEDOUT: it never came back. */
+    /* The result of a step, with the codes of driver_step. -ETIMEDOUT: the outcome is unknown. */
     void (*step)(void *ctx, int code, const struct mig_step *done, const struct err *why);
-    /* A card's settings were set back, or could not be; `what` NULL: nobody knows, ask again. */
+    /* The result of restoring a GPU's settings. `what` NULL: unknown, so request it again. */
     void (*restored)(void *ctx, int code, const struct driver_restore *what, const struct err *why);
     void (*event)(void *ctx, const struct driver_event *ev);
-    /* `watch` has let go of NVML and stays away from it until the next snapshot is asked. */
+    /* `watch` has released NVML, and does not use it until the next snapshot request. */
     void (*released)(void *ctx);
-    /* A card stopped answering (or answers again). `card` names it by whatever is known. */
+    /* A GPU stopped or resumed responding. `gpu` has whichever identifiers are known. */
     void (*silent)(void *ctx, const struct driver_skip *gpu, bool silent);
 };
 
@@ -61,58 +60,57 @@ struct driver_workers {
     sd_event *event;
     sd_event_source *tick;
     struct driver_worker watch, act, probe;
-    struct driver_skip *silent; /* cards left out */
+    struct driver_skip *silent; /* unresponsive GPUs, skipped in snapshots */
     size_t silent_count, silent_alloc;
-    struct driver_skip probed; /* what `probe` is asking about */
-    struct driver_skip *known; /* every card of the last snapshot, for the probe's skip list */
+    struct driver_skip probed; /* the GPU that `probe` is checking */
+    struct driver_skip *known; /* all GPUs of the last snapshot, for the probe's skip list */
     size_t known_count;
     int64_t probed_boot_us;   /* last try */
     int64_t starting_boot_us; /* `watch` was last seen initializing NVML; 0: never */
-    int64_t heard_boot_us;    /* the last word of `watch` */
-    uint64_t logged;          /* so far the kernel's log was read */
-    bool skipped;             /* some of it was not, and is not to be */
+    int64_t heard_boot_us;    /* last message from `watch` */
+    uint64_t logged;          /* position in the kernel log */
+    bool skipped;             /* part of the kernel log was skipped on purpose */
     bool told_no_log;
-    bool paused;             /* none runs, and none is started */
-    bool step_open;          /* a step was sent and nothing came back yet */
-    bool step_is_long;       /* it changes a mode, or resets: step_limit_us holds for it */
-    bool release_open;       /* `watch` was asked to let go and did not say so yet */
-    bool refresh_open;       /* a snapshot was asked and did not come yet */
-    int64_t refresh_boot_us; /* when */
-    bool refresh_again;      /* asked once more meanwhile */
-    int64_t
-        restart_boot_us; /* not before this: a child that dies at once is not restarted in a loop */
+    bool paused;             /* no worker runs or is restarted */
+    bool step_open;          /* a step is awaiting its result */
+    bool step_is_long;       /* a mode change or reset, so step_limit_us applies */
+    bool release_open;       /* a release request to `watch` is pending */
+    bool refresh_open;       /* a snapshot request is pending */
+    int64_t refresh_boot_us; /* when it was sent */
+    bool refresh_again;      /* another was requested in the meantime */
+    int64_t restart_boot_us; /* earliest restart, to avoid a crash loop */
 };
 
-/* Starts both children. Strings and arrays of `settings` are borrowed until driver_workers_close. */
+/* Starts `watch` and `act`. Borrows the strings and arrays in `settings` until closed. */
 int driver_workers_open(struct driver_workers *c, sd_event *event,
                         const struct driver_workers_settings *settings,
                         const struct driver_workers_events *events, void *ctx, struct err *e);
 void driver_workers_close(struct driver_workers *c);
 
-/* Asks for a snapshot that is taken after this call. Calls in between are one. */
+/* Requests a snapshot taken after this call. Requests are coalesced. */
 void driver_workers_refresh(struct driver_workers *c);
-/* The same, unless one is on its way that was asked for at `since_boot_us` or later. */
+/* The same, unless a pending request was made at `since_boot_us` or later. */
 void driver_workers_refresh_since(struct driver_workers *c, int64_t since_boot_us);
 
-/* Is `act` there? It is started again within a second. */
+/* Is `act` running? If not, it is restarted within a second. */
 bool driver_workers_can_step(const struct driver_workers *c);
-/* Hands a step to `act`. -EBUSY while one is open; -EPIPE when there is no child now. */
+/* Sends a step to `act`. -EBUSY while another is pending; -EPIPE if the worker is not running. */
 int driver_workers_step(struct driver_workers *c, const struct mig_step *s, struct err *e);
 
-/* Asks `act` to set a card's settings back. Answer: events.restored. -EPIPE, -EAGAIN: not now. */
+/* Asks `act` to restore a GPU's settings; see events.restored. -EPIPE, -EAGAIN: retry later. */
 int driver_workers_restore(struct driver_workers *c, const struct driver_restore *what,
                            struct err *e);
 
-/* How far the kernel's log was read; 0: not yet. */
+/* The position in the kernel log; 0 if none of it has been read. */
 uint64_t driver_workers_kmsg_position(const struct driver_workers *c);
 
-/* Ends all children: nothing here holds a card or the library until driver_workers_resume. */
+/* Stops all workers, so that no GPU or driver library is open until driver_workers_resume. */
 void driver_workers_pause(struct driver_workers *c);
 void driver_workers_resume(struct driver_workers *c);
 
 /*
- * Asks `watch` to let go of NVML until the next snapshot is asked: before a
- * reset or a mode change. Answer: events.released, at once when no watcher runs.
+ * Asks `watch` to release NVML until the next snapshot request, as needed before a reset or a MIG
+ * mode change. Calls events.released when done, or at once if `watch` is not running.
  */
 void driver_workers_release(struct driver_workers *c);
 

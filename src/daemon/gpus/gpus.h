@@ -1,10 +1,10 @@
 /*
- * gpus.h - what is known of cards and slices, and who has them.
+ * gpus.h - the daemon's records of GPUs and slices, and the inventory built from them.
  *
- * The store knows them, each snapshot of the children (driver_workers.h) shows them, and steps
- * that were carried out bring the picture up to date. gpus_current_inventory makes an inventory of it
- * when somebody asks and something has changed: what other rooms have to say of it is
- * said in the order that loop.c has.
+ * Records are loaded from the database, and updated by snapshots from the driver workers
+ * (driver_workers.h) and by completed MIG steps. gpus_current_inventory rebuilds the inventory on
+ * demand if anything has changed. Other modules add holders and restrictions to it through
+ * callbacks, in the order given in loop.c.
  */
 #ifndef DIVVY_DAEMON_GPUS_GPUS_H
 #define DIVVY_DAEMON_GPUS_GPUS_H
@@ -22,7 +22,7 @@ struct daemon;
 #define GPU_XIDS_MAX 16
 
 struct gpu_xid {
-    uint64_t generation; /* of the slice; 0: the card */
+    uint64_t generation; /* of the slice; 0: the whole GPU */
     uint64_t xid;        /* 0: none */
 };
 
@@ -34,37 +34,40 @@ struct share_overuse {
     uint64_t used_bytes, limit_bytes;
 };
 
-/* What the daemon remembers of a card beside its last snapshot. */
+/* The daemon's record of one GPU. */
 struct gpu_record {
     struct gpu_row row;
-    struct config_gpu said;  /* what divvy.yaml said when its pool and mode were decided last */
-    struct gpu last;         /* as it was last seen, brought up to date by steps */
-    uint64_t *owners;        /* job of each process of `last`; 0: none of ours */
+    struct config_gpu said;  /* the values in divvy.yaml when its pool and mode were last set */
+    struct gpu last;         /* the last snapshot, updated by completed steps */
+    uint64_t *owners;        /* job ID of each process in `last`; 0: not a job's */
     bool present;            /* in the last snapshot */
     bool seen;               /* `last` was filled at least once */
-    bool silent;             /* does not answer the driver */
+    bool silent;             /* unresponsive: a driver call timed out */
     bool quarantine_stays;   /* it answered while quarantined, so a later hang is not the cause */
     bool fell_off;           /* the driver reported it lost when it last listed it */
-    bool changing;           /* a step on it is under way: what it shows may be half of it */
-    int64_t changed_boot_us; /* a step on it was answered then: older snapshots say nothing of it */
-    int64_t idle_since_boot_us; /* 0: somebody holds it */
-    bool was_held;              /* since this daemon looks at it */
-    bool idle_known;            /* its memory was seen with nobody on it */
-    uint64_t idle_used_bytes;   /* and so much of it was in use then */
-    int64_t restore_boot_us;    /* `act` was asked to set its settings back then; 0: it is not */
-    bool share_limits_enforced; /* the driver holds a cgroup to its memory: tried by shares/ */
-    struct gpu_lock lock;       /* held while the card is in pool queue */
-    char lock_error[160];       /* why it is not held; "" */
-    bool has_persistent_layout; /* an administrator's, with its mode (layouts/) */
-    struct gpu_model *file;     /* its board's file, once it was looked for; or NULL */
+    bool changing;           /* a step is in progress, so snapshots may show a partial state */
+    int64_t changed_boot_us; /* when the last step completed; older snapshots are ignored */
+    int64_t idle_since_boot_us; /* 0: it has a holder */
+    bool was_held;              /* had a holder since this divvyd started */
+    bool idle_known;            /* idle_used_bytes is valid */
+    uint64_t idle_used_bytes;   /* memory in use when it had no processes */
+    int64_t restore_boot_us;    /* when a settings restore was requested; 0: none pending */
+    bool share_limits_enforced; /* the driver enforces cgroup memory limits; probed by sharing/ */
+    struct gpu_lock lock;       /* held while the GPU is in pool queue */
+    char lock_error[160];       /* why the lock could not be taken, or "" */
+    bool has_persistent_layout; /* an administrator's layout fixes its slices and mode (layouts/) */
+    struct gpu_model *file;     /* its GPU model file, loaded on demand; or NULL */
     bool file_searched;
-    enum gpu_health told;              /* what the log said of it last; GPU_OK at first */
-    struct gpu_xid xids[GPU_XIDS_MAX]; /* the last of each part, newest first */
+    enum gpu_health told;              /* last health state logged; initially GPU_OK */
+    struct gpu_xid xids[GPU_XIDS_MAX]; /* last XID of the GPU and of each slice, newest first */
     struct share_overuse overuse;      /* the last that left other jobs less than their shares */
     int64_t busy_boot_us;              /* when it was last seen under load while shared; 0: never */
 };
 
-/* Of an inventory that is made (loop.c): how the card will be, who has what, what else there is. */
+/*
+ * Called while the inventory is rebuilt (loop.c). `expect` applies pending reconfigurations to a
+ * GPU, `hold` sets the holders, and `mark` adds all other annotations.
+ */
 struct inventory_callbacks {
     void (*expect)(const struct daemon *d, struct gpu *c);
     void (*hold)(struct daemon *d);
@@ -73,128 +76,133 @@ struct inventory_callbacks {
 
 /* ---- accessors.c ---- */
 
-/* `events` are copied. gpus_load comes after it, gpus_done before gpus_close. */
+/* Copies `events`. Call order: gpus_open, gpus_load, gpus_done, gpus_close. */
 void gpus_open(struct daemon *d, const struct inventory_callbacks *events);
 void gpus_close(struct daemon *d);
-/* All that the store knows, by ordinal; also those that are gone. */
+/* All GPUs in the database, in ordinal order, including those that have disappeared. */
 size_t gpus_count(const struct daemon *d);
 /* Is it in the inventory? A GPU of pool off that vanished is not, unless it failed. */
 bool gpus_is_listed(const struct gpu_record *m);
 struct gpu_record *gpus_at(const struct daemon *d, size_t i);
-/* The inventory that was made last: gpus_current_inventory makes it anew where something has changed. */
+/* The inventory as last built, which may be stale. See gpus_current_inventory. */
 struct inventory *gpus_cached_inventory(const struct daemon *d);
-uint64_t gpus_inventory_generation(const struct daemon *d); /* how often it was made */
-/* It is made again when somebody asks. */
+uint64_t gpus_inventory_generation(const struct daemon *d); /* number of rebuilds */
+/* Marks the inventory for a rebuild on next use. */
 void gpus_invalidate(struct daemon *d);
 bool gpus_is_stale(const struct daemon *d);
-/* Was there a snapshot since the start, and when was the last one taken? */
+/* Whether a snapshot has arrived since startup, and when the last one was taken. */
 bool gpus_have_snapshot(const struct daemon *d);
 struct now gpus_snapshot_time(const struct daemon *d);
 void gpus_forget_snapshot(struct daemon *d);
 const char *gpus_driver_version(const struct daemon *d); /* "": not known yet */
-/* Why the driver says nothing at all; NULL: it does. */
+/* Why the driver is unavailable, or NULL. */
 const char *gpus_driver_error(const struct daemon *d);
-/* It says nothing. True: that is new. */
+/* Records that the driver is unavailable. Returns true if it was available before. */
 bool gpus_set_driver_error(struct daemon *d, const char *why);
-/* Who holds the driver (driver_workers.h). */
+/* See driver_workers.h. */
 struct driver_workers *gpus_driver_workers(const struct daemon *d);
 
 /* ---- gpus.c ---- */
 
 int gpus_load(struct daemon *d, struct err *e);
 void gpus_done(struct daemon *d);
-/* Takes what the driver showed into the picture; whose the processes are is not known yet. */
+/* Updates the records from a snapshot, and frees it. Process owners are resolved later. */
 void gpus_apply_snapshot(struct daemon *d, struct snapshot *take);
-/* Slices that came or went by other hands, into the store. */
+/* Saves slices that other programs created or destroyed to the database. */
 void gpus_reconcile(struct daemon *d);
-/* -EAGAIN: there was no snapshot yet; waiting helps only where the driver gives no reason. */
+/* Returns -EAGAIN for "no snapshot yet", with the driver's error if there is one. */
 int gpus_no_snapshot_error(const struct daemon *d, struct err *e);
 void gpus_set_unresponsive(struct daemon *d, const struct driver_skip *gpu, bool silent);
-/* A step was carried out: the picture and the store's slices follow. */
+/* Updates the GPU's record and the database after a completed step. */
 void gpus_step_done(struct daemon *d, const struct mig_step *s, uint64_t job_id);
 struct gpu_record *gpus_find(const struct daemon *d, const char *uuid);
-/* What the store has of a living slice; NULL: nothing. */
+/* The database row of an existing slice, or NULL. */
 struct slice_row *gpus_slice(const struct daemon *d, const char *uuid, uint32_t gi, uint32_t ci);
 int gpus_set_pool_and_mode(struct daemon *d, uint32_t ordinal, int pool, int mode, struct err *e);
 void gpus_quarantine(struct daemon *d, const char *uuid, const char *why);
-/* And back. */
+/* Returns a quarantined GPU to service. */
 void gpus_end_quarantine(struct daemon *d, struct gpu_record *m);
-/* No reset works on it: till the machine is rebooted its MIG mode is not turned for a job. */
+/* For a GPU that cannot be reset: stops changing its MIG mode for jobs until the next reboot. */
 void gpus_block_mig_mode_change(struct daemon *d, const char *uuid);
-/* Only who holds a card's lock changes it. -EBUSY: who else does. It is kept while needed. */
+/*
+ * Takes the lock that is required to change a GPU, and keeps it while needed. -EBUSY names the
+ * current holder.
+ */
 int gpus_lock(struct daemon *d, struct gpu_record *m, struct err *e);
 /* Records that Divvy created this slice for a job, if it was taken for another program's. */
 void gpus_claim_slice(struct daemon *d, const struct gpu_record *m, const struct slice *s,
                       uint64_t job_id);
-/* The generation of a living slice; 0: not known. */
+/* The generation of an existing slice; 0 if unknown. */
 uint64_t gpus_slice_generation(const struct daemon *d, const char *gpu_uuid, uint32_t gi,
                                uint32_t ci);
-/* Is a process of its card on that part? */
+/* Is the process, which must be on the same GPU, on this allocation? */
 bool gpus_process_on_allocation(const struct gpu_process *p, const struct placement_item *item);
 /*
- * Is a process of that card on one of these parts? Where the driver does not tell on which slice
- * it is, any part of its card will do.
+ * Is this GPU process on any allocation of the placement? If the driver does not report its slice,
+ * any allocation on that GPU matches.
  */
 bool gpus_process_in_placement(const struct placement *place, const char *gpu_uuid,
                                const struct gpu_process *p);
-/* The card that this place has a share of; NULL: it has none. */
+/* The GPU of which this placement holds a share, or NULL. */
 const struct inventory_gpu *gpus_shared_by(const struct daemon *d, const struct placement *p);
-/* The job of a process on that card; 0: of none, or nobody knows. */
+/* The job ID of a process on that GPU; 0 if none or unknown. */
 uint64_t gpus_job_of_process(const struct daemon *d, const char *gpu_uuid, pid_t pid);
 /*
- * Is nobody's program on any part of this place of that job, by a snapshot younger than `since`?
- * Who shares a card with others has to be gone himself.
+ * Does a snapshot taken after `since_boot_us` show no job's process on the placement? On a shared
+ * GPU, only the processes of `job_id` count.
  */
 bool gpus_placement_is_vacant(const struct daemon *d, const struct placement *p, uint64_t job_id,
                               int64_t since_boot_us);
 
-/* The board of its kind, with what its file knows beside the driver. */
+/* Completes the GPU's model with the data in its GPU model file. */
 void gpus_fill_model(const struct daemon *d, struct inventory_gpu *c);
 
 /* ---- inventory.c ---- */
 
-/* What there is and who has it, with all that has changed until now. Valid until the next change. */
+/* The GPUs, slices and holders, rebuilt if stale. Valid until the next change. */
 const struct inventory *gpus_current_inventory(struct daemon *d);
-/* Something of that has changed: it is made again when somebody asks, and jobs are scheduled. */
+/* Invalidates the inventory and requests a scheduling cycle. */
 void gpus_changed(struct daemon *d);
 
 /* ---- gpu_events.c ---- */
 
-/* Tells listeners (events/) which cards and slices are others than when they were told last. */
+/* Emits an event (events/) for each GPU whose state or slices changed since the last call. */
 void gpus_emit_changes(struct daemon *d);
-/* And what happened to one. */
+/* Emits a fault event. */
 void gpus_emit_fault(struct daemon *d, const struct fault *f);
 
 /* ---- manual_changes.c ---- */
 
-/* Slices that others made on a card which whole jobs want, too: addresses with blanks between. */
+/* Appends the space-separated addresses of manually created slices that block whole-GPU jobs. */
 void gpus_format_manual_slices(const struct daemon *d, const struct gpu_record *m,
                                struct text *ret);
-/* The same of all cards, and slices that others removed within a day. New references. */
+/* The same for all GPUs; and slices that were manually removed in the last day. New references. */
 json_t *gpus_manual_slices_json(const struct daemon *d);
 json_t *gpus_removed_slices_json(const struct daemon *d);
 
 /* ---- gpu_config.c ---- */
 
-/* What the file said when this card's pool and mode were decided last; from the store. */
+/* Reads from the database what divvy.yaml said when this GPU's pool and mode were last set. */
 int gpu_config_load_applied(struct store *s, const char *uuid, struct config_gpu *ret,
                             struct err *e);
-/* They were decided just now, whoever did it: the file as it is was known then. */
+/* Saves the file's current values. Call whenever the GPU's pool or mode is set. */
 void gpu_config_save_applied(struct daemon *d, struct gpu_record *m);
-/* The card is seen for the first time since the start: with gpus_managed it becomes as the file says. */
+/*
+ * With gpus_managed, applies the file's pool and mode. Call when first seeing a GPU after startup.
+ */
 void gpu_config_apply(struct daemon *d, struct gpu_record *m);
-/* May an operator give it this pool or mode (-1: as it is)? -EPERM names the file that decides. */
+/* May an operator set this pool or mode (-1: unchanged)? -EPERM if divvy.yaml manages them. */
 int gpu_config_check_override(const struct daemon *d, const struct gpu_record *m, int pool,
                               int mode, struct err *e);
-/* Asks about a card that does not follow a file which was changed. */
+/* Warns if the file's settings for a GPU have changed and are not in effect. */
 void gpu_config_add_warnings(const struct divvyd_config *c, const struct gpu_row *row,
                              const struct config_gpu *said, struct config_warnings *ret);
 
 /* ---- xids.c ---- */
 
-/* The driver told of an error. */
+/* Records an XID as the latest of its GPU or slice. */
 void gpus_record_xid(struct daemon *d, const struct fault *f);
-/* The last one of a slice, by its generation, or of the card as a whole (0); 0: none. */
+/* The last XID of the slice with this generation, or of the whole GPU for 0. Returns 0 if none. */
 uint64_t gpus_last_xid(const struct daemon *d, const char *uuid, uint64_t generation);
 
 #endif

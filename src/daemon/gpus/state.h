@@ -1,4 +1,6 @@
-/* state.h - what the files of cards/ share. Nobody else includes it. */
+/*
+ * state.h - private state of the gpus module. Include it only within gpus/.
+ */
 #ifndef DIVVY_DAEMON_GPUS_STATE_H
 #define DIVVY_DAEMON_GPUS_STATE_H
 
@@ -11,36 +13,36 @@ struct gpus {
     struct inventory_callbacks events;
     struct gpu_record **list; /* by ordinal */
     size_t count, alloc;
-    struct slice_row *slices; /* living ones */
+    struct slice_row *slices; /* existing slices */
     size_t slice_count, slice_alloc;
     char driver_version[32], cuda_version[16];
-    char trouble[ERR_TEXT_MAX]; /* why the driver says nothing; "": fine */
-    bool came;                  /* a snapshot, at least one since the start */
-    struct now taken;           /* the last one */
+    char trouble[ERR_TEXT_MAX]; /* why the driver is unavailable, or "" */
+    bool came;                  /* a snapshot has arrived since startup */
+    struct now taken;           /* time of the last snapshot */
     struct inventory inventory;
-    uint64_t inventories; /* how often it was made */
-    uint64_t told_at;     /* gpu_events.c looked when it was made so often */
-    json_t *told;         /* cards and slices as listeners know them; NULL: nobody listens */
-    bool stale;           /* it has to be made again */
-    bool compared;        /* with the store, since the start */
-    json_t *gone;         /* slices that others removed (manual_changes.c); NULL: none */
+    uint64_t inventories; /* number of rebuilds */
+    uint64_t told_at;     /* value of `inventories` when gpu_events.c last ran */
+    json_t *told;         /* GPUs and slices as last published; NULL: no listeners */
+    bool stale;           /* the inventory needs a rebuild */
+    bool compared;        /* slices were reconciled with the database since startup */
+    json_t *gone;         /* manually removed slices (manual_changes.c); NULL: none */
     struct gpu_volatile_state *kept;
     size_t kept_count;
 };
 
-/* ---- volatile_state.c: cards that are forgotten, and loaded anew ---- */
+/* ---- volatile_state.c: state that survives a reload from the database ---- */
 
 void volatile_state_save(struct gpus *c);
 void volatile_state_restore(const struct gpus *c, struct gpu_record *m);
 
 /* ---- manual_changes.c ---- */
 
-/* A slice is not there any more, and not by us: its address goes into `told`. */
+/* Records a slice that another program removed, and appends its address to `told`. */
 void manual_changes_slice_removed(struct daemon *d, const struct gpu_record *m,
                                   const struct slice_row *row, struct text *told);
 void manual_changes_add_address(struct text *t, const struct gpu_record *m,
                                 const struct slice_row *row);
-/* What others removed from a card and made on it; each may be empty. */
+/* Reports the slices that other programs removed and created. Either list may be empty. */
 void manual_changes_notify(struct daemon *d, const struct gpu_record *m, const struct text *gone,
                            const struct text *found);
 

@@ -1,54 +1,56 @@
-/* state.h - what the files of jobs/ share. Nobody else includes it. */
+/*
+ * state.h - private state of the jobs module. Include it only within jobs/.
+ */
 #ifndef DIVVY_DAEMON_JOBS_STATE_H
 #define DIVVY_DAEMON_JOBS_STATE_H
 
 #include "daemon/daemon.h"
 #include "daemon/jobs/jobs.h"
 
-#define PORT_FIRST 25000 /* below those that the kernel gives to clients, and torchrun's 29500 */
+#define PORT_FIRST 25000 /* below the ephemeral range and torchrun's 29500 */
 #define PORTS 4000
 
-/* Which ports cannot be given now; the first is PORT_FIRST. */
+/* Ports that are unavailable, indexed by port - PORT_FIRST. */
 struct ports {
-    bool used[PORTS];  /* a job has it */
-    bool heard[PORTS]; /* some other program listened there at the last look */
+    bool used[PORTS];  /* assigned to a job */
+    bool heard[PORTS]; /* another program was listening at the last scan */
     int64_t sampled_boot_us;
 };
 
 struct jobs {
     struct map all;             /* id -> struct job */
     struct map waits;           /* id of a job or of an array's first task -> struct eligibility */
-    bool eligibility_stale;     /* somebody's waits are to be looked at in this turn */
+    bool eligibility_stale;     /* some entry of `waits` must be re-evaluated */
     int64_t next_wall_us;       /* the next begin or deadline; INT64_MAX: none */
     uint64_t ended[JOB_STATES]; /* since the start */
     struct estimate_accuracy promises;
     struct ports ports;
     struct job_counts *tally;     /* all rows */
-    struct map counts_by_account; /* interned name -> the first row of it */
-    struct job **active;          /* those with an attempt, oldest attempt first */
+    struct map counts_by_account; /* interned account name -> its first row */
+    struct job **active;          /* jobs with an attempt, oldest attempt first */
     size_t active_count, active_alloc;
-    struct job **todo; /* those with launch, stop or remove set */
+    struct job **todo; /* jobs with deferred actions */
     size_t todo_count, todo_alloc;
 };
 
 /* ---- jobs.c ---- */
 
-/* Tells the scheduler of one that waits. */
+/* Adds a job to the scheduler. */
 void jobs_queue(const struct job *j);
 
 /* ---- ports.c ---- */
 
-/* It has j->port already. */
+/* Marks j->port as used. */
 void port_reserve(const struct job *j);
 void port_release(struct job *j);
-/* Adds those where somebody listens, by a file like /proc/net/tcp. */
+/* Marks the listening ports found in a file in /proc/net/tcp format. */
 void ports_read(struct ports *p, const char *path);
-/* The first free one, counted from the job's number, so that one that was just left rests. */
+/* Returns a free port, or 0. The search starts at the job ID, to avoid immediate reuse. */
 uint32_t ports_choose(const struct ports *p, uint64_t id);
 
 /* ---- eligibility.c ---- */
 
-/* It is looked at in this turn. */
+/* Schedules `w` for re-evaluation in this loop iteration. */
 void eligibility_invalidate(struct daemon *d, struct eligibility *w);
 
 #endif

@@ -1,5 +1,5 @@
 /*
- * queue.h - what comes into the queue, and what is done for the job whose turn it is.
+ * queue.h - job submission, job control requests, and starting the jobs that the scheduler picks.
  */
 #ifndef DIVVY_DAEMON_QUEUE_QUEUE_H
 #define DIVVY_DAEMON_QUEUE_QUEUE_H
@@ -12,66 +12,69 @@ struct job;
 struct plan;
 struct sched_decision;
 
-/* Submits the jobs that tell owners of this turn (notify/notify.h). Before the commit. */
+/* Submits this iteration's owner hooks as jobs (notify/notify.h). Call before the commit. */
 void owner_hooks_submit(struct daemon *d);
 
-/* ---- job_slices.c: a job that is PREPARING ---- */
+/* ---- job_slices.c: jobs in state PREPARING ---- */
 
-/* Begins to make its slices; it starts when they are there, and else goes back to the queue. */
+/* Starts creating the job's slices. The job starts when they exist, or is requeued on failure. */
 void job_slices_create(struct job *j, const struct plan *p);
-/* Takes up what was begun when the last daemon ended. */
+/* Resumes slice creation that the previous divvyd left unfinished. */
 void job_slices_resume(struct daemon *d);
 
 /* ---- schedule.c ---- */
 
-/* Starts what can start. */
+/* Runs one scheduling cycle and starts the selected jobs. */
 void jobs_schedule(struct daemon *d);
-/* Begins with one that is pending; false: it could not be written. */
+/* Begins a new attempt of a pending job. Returns false if the write failed. */
 bool jobs_start(struct daemon *d, const struct sched_decision *s);
 
 /* ---- maintenance_test_job.c ---- */
 
-/* As maintenance_op_change; a held job is started here on a card that is out. */
+/* Wraps maintenance_op_change, adding the action that tests a quarantined GPU with a held job. */
 void test_job_op_maintenance(void *ctx, struct api_request *req, const struct api_caller *who,
                              const struct maintenance_request *o);
 
-/* ---- submit.c: ops of api.h ---- */
+/* ---- submit.c: operations of api.h ---- */
 
 void submit_op(void *ctx, struct api_request *req, const struct api_caller *who,
                struct job_spec *take_spec);
 void submit_op_many(void *ctx, struct api_request *req, const struct api_caller *who,
                     struct job_spec *take_specs, size_t count);
 /*
- * Names of the kinds of card that a job may run on: the one that it has or that alone would do,
- * else all that would; the first that can start it counts. NULL: no GPU, or all cards are alike.
+ * The GPU types that a job may run on: the type that it has been given, or else all that could
+ * serve it. NULL if it needs no GPU or all GPUs are of one type.
  */
 json_t *submit_gpu_types(const struct daemon *d, uint64_t id);
-/* Adds to what its owner is told (or NULL; owned) that he has a share of a card, if it runs on one. */
+/* If the job got a GPU share, appends a note on that to *note (owned, or NULL). */
 void submit_note_share(const struct daemon *d, uint64_t id, char **note);
 /* Appends leases_advice, if the job has to wait. */
 void submit_note_lease(const struct daemon *d, uint64_t id, char **note);
-/* The same of each of these, with [] for NULL. */
+/* submit_gpu_types for each of `ids`, with [] in place of NULL. */
 json_t *submit_gpu_types_of(const struct daemon *d, const json_t *ids);
-/* The kind that a place is of; NULL: none, or all cards are alike. Lives until the inventory changes. */
+/*
+ * The GPU type of a placement. NULL if it has no GPU or mixed types, or all GPUs are of one type.
+ * Valid until the inventory changes.
+ */
 const char *submit_placement_gpu_type(const struct daemon *d, const struct placement *p);
 /*
- * Writes a job whose spec is checked, puts it into the queue, and gives its number, of an
- * array the first task's. The turn is writing (commit_begin_write).
+ * Saves a checked job and adds it to the queue. *ret_id is its job ID, or an array's first.
+ * Requires an open transaction (commit_begin_write).
  */
 int submit_enqueue(struct daemon *d, const struct job_submitter *by, const struct job_spec *s,
                    uint64_t *ret_id, struct err *e);
 
-/* Fills in what nobody named, and refuses what cannot be, as for a new job of `who`. */
+/* Fills in defaults and validates `s` as a new job submitted by `who`. */
 int submit_check(struct daemon *d, const struct api_caller *who, struct job_spec *s, struct err *e);
 
-/* ---- update.c: ops of api.h ---- */
+/* ---- update.c: operations of api.h ---- */
 
 void queue_op_change(void *ctx, struct api_request *req, const struct api_caller *who, uint64_t id,
                      json_t *take_change);
 void queue_op_resubmit(void *ctx, struct api_request *req, const struct api_caller *who,
                        uint64_t id, json_t *take_change);
 
-/* ---- job_actions.c: ops of api.h ---- */
+/* ---- job_actions.c: operations of api.h ---- */
 
 void queue_op_act(void *ctx, struct api_request *req, const struct api_caller *who, uint64_t id,
                   enum job_action what, const char *indices);

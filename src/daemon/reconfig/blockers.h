@@ -1,22 +1,20 @@
 /*
- * blockers.h - what keeps a card from being changed for now.
+ * blockers.h - temporary obstacles to reconfiguring a GPU.
  *
- * A monitor that has gpu0 open keeps its MIG mode from being turned, and a cut can
- * fail for reasons of one card. Either is written here, and blockers_mark says so in
- * the inventory: then plan/ takes the next card that can be changed, and the card
- * itself goes on serving as it is. An obstacle ends by itself:
+ * A monitor that has a GPU open prevents a MIG mode change, and a reconfiguration can fail on one
+ * GPU for other reasons. Either is recorded here, and blockers_mark flags it in the inventory. The
+ * planner then picks another GPU, and the blocked one keeps serving in its current layout. A
+ * blocker clears by itself:
  *
- *     somebody has it open      when he has closed it: he alone is looked at, often
- *     the driver refused, and
- *     nobody was found          the change is tried again after 5 s, then 10 s, 20 s
- *     something else failed     and so on, up to 10 minutes; once it is done all is well
+ *     a process has the GPU open    when it closes the GPU; only that process is polled
+ *     any other failure             the change is retried after 5 s, 10 s, 20 s and so on,
+ *                                   up to 10 minutes, until it succeeds
  *
- * After a change that is not permitted or not supported (a container, a vGPU guest), only
- * requests for a slice try again; requests for memory get the whole GPU.
+ * After a change that is not permitted or not supported (a container, a vGPU guest), only requests
+ * for a slice try again; requests for memory get the whole GPU.
  *
- * With mode_services.h somebody who stays is met only when they are stopped, and may be
- * one of them: then it is tried again, too. Nothing of it is stored: a divvyd that starts
- * looks again.
+ * With mode_services.h, a blocking process is found only after the services were stopped and may be
+ * one of them, so the change is also retried with backoff. Blockers are not saved across restarts.
  */
 #ifndef DIVVY_DAEMON_RECONFIG_BLOCKERS_H
 #define DIVVY_DAEMON_RECONFIG_BLOCKERS_H
@@ -25,30 +23,30 @@
 
 struct daemon;
 
-/* What of a card stays as it is. */
+/* What cannot be changed on the GPU. */
 enum blocker_scope {
-    BLOCKER_MIG_MODE = 0, /* its MIG mode; slices can be cut where it is on */
+    BLOCKER_MIG_MODE = 0, /* its MIG mode; slices can still be created if MIG is on */
     BLOCKER_SLICE,        /* one GPU instance, which cannot be destroyed */
-    BLOCKER_WHOLE_GPU,    /* all of it */
+    BLOCKER_WHOLE_GPU,    /* anything */
 };
 
-/* What a step that failed with this code says of its card. */
+/* The scope implied by a step that failed with `code`. */
 enum blocker_scope blocker_scope_of(const struct mig_step *failed, int code);
-/* After so many failures (1: the first) a change is tried again after this time. */
+/* The retry delay after this many consecutive failures (1 or more). */
 int64_t blocker_backoff_us(uint32_t failures);
 
 void blockers_done(struct daemon *d);
 
 /*
- * Before a plan is begun: who has the cards open whose MIG mode it turns? True: somebody
- * has, which is known from here on, so another place is to be sought.
+ * Before starting a plan, looks for processes that have a GPU open whose MIG mode it changes.
+ * Returns true if there is one: the blocker is recorded, and the caller must plan again.
  */
 bool blockers_check_plan(struct daemon *d, const struct plan *p);
-/* A plan failed and was undone: its card is passed over until that may have changed. */
+/* Blocks the GPU of a plan that failed and was rolled back. */
 void blockers_on_plan_failed(struct daemon *d, const struct apply *a);
-/* A plan was done: what had failed there before is forgotten. */
+/* Clears the blockers that a completed plan has overcome. */
 void blockers_on_plan_done(struct daemon *d, const struct plan *done);
-/* Says in the inventory what stays. */
+/* Flags the blocked GPUs and slices in the inventory. */
 void blockers_mark(struct daemon *d);
 
 #endif

@@ -1,17 +1,17 @@
 /*
- * mode_services.h - divvy.yaml's mode_services: monitors that have every card open, and
- * are stopped for the seconds in which a card is changed that must be nobody's.
+ * mode_services.h - stops monitoring services during a MIG mode change (mode_services in
+ * divvy.yaml).
  *
- *     a plan is to turn a MIG mode   each is asked for whether it runs; those that do are
- *                                    written down, and only then stopped, one by one
- *     no plan needs that any more    they are started again, last stopped first
+ * Monitors keep every GPU open, but a mode change needs exclusive access for a few seconds. Before
+ * it, each service is queried; the running ones are recorded in the database, then stopped one by
+ * one. When no plan needs exclusive access any more, they are restarted in reverse order.
  *
- * Invariants. What was stopped stands in the store from before it is stopped until it is
- * started, so the next divvyd starts it after a kill. Only what ran is stopped and started,
- * and what runs by then is not started again. A service that does not stop is left to run:
- * the driver says whether it is in the way. One that does not start is tried again.
+ * Invariants: a service is recorded from before it is stopped until it runs again, so the next
+ * divvyd restarts it after a crash. Only services that were running are stopped and restarted, and
+ * one that is already running again is left alone. If a stop fails, the change is tried anyway. A
+ * failed start is retried.
  *
- * They are called as maintenance's are: COMMAND is-active|stop|start SERVICE.
+ * Services are controlled as for maintenance: COMMAND is-active|stop|start SERVICE.
  */
 #ifndef DIVVY_DAEMON_RECONFIG_MODE_SERVICES_H
 #define DIVVY_DAEMON_RECONFIG_MODE_SERVICES_H
@@ -24,45 +24,45 @@ enum service_state {
     SERVICE_UNKNOWN = 0,
     SERVICE_RUNNING,
     SERVICE_STOPPED,
-    SERVICE_STUCK, /* it does neither; asked again later */
+    SERVICE_STUCK, /* a stop or start failed; queried again later */
 };
 
 struct mode_service {
     char *name;
-    bool owed; /* it is to be started again */
+    bool owed; /* must be restarted */
     enum service_state state;
-    char *trouble; /* why it does not start again; NULL: nothing is known against it */
+    char *trouble; /* why it failed to restart, or NULL */
 };
 
 enum service_action {
     SERVICE_NO_ACTION = 0,  /* nothing is left to do */
-    SERVICE_QUERY,          /* whether it runs */
-    SERVICE_RECORD_RESTART, /* write down that all that run are owed */
+    SERVICE_QUERY,          /* check whether it is running */
+    SERVICE_RECORD_RESTART, /* mark all running services for a restart */
     SERVICE_STOP,
     SERVICE_START,
-    SERVICE_CLEAR_RESTART, /* it runs: it is owed no more */
+    SERVICE_CLEAR_RESTART, /* it is running again: clear its mark */
 };
 
-/* What to do next, and with which (*ret_at), so that they are stopped (`away`), or back. */
+/* The next action, and its service (*ret_at), to stop all services (`away`) or restore them. */
 enum service_action mode_service_next(const struct mode_service *list, size_t count, bool away,
                                       size_t *ret_at);
 
 int mode_services_open(struct daemon *d, struct err *e);
-/* Those that are stopped are started: nobody may come who would. Waits for that. */
+/* Restarts any stopped services, since divvyd may not run again. Blocks until done. */
 void mode_services_close(struct daemon *d);
 
-/* Before the commit: writes down what is owed. */
+/* Before the commit: saves the list of services to restart. */
 void mode_services_tick(struct daemon *d);
-/* After it: calls the next one. True: that failed at once, and another turn is to follow. */
+/* After the commit: runs the next command. True: it failed at once, so iterate again. */
 bool mode_services_run(struct daemon *d);
-/* The commit failed. */
+/* Marks the list as unsaved. */
 void mode_services_on_commit_failed(struct daemon *d);
 
-/* Are all out of the way, as far as they can be? */
+/* Have all services been stopped, apart from those that failed to stop? */
 bool mode_services_all_stopped(const struct daemon *d);
-/* Is nothing stopped, and nothing on its way? */
+/* Have all services been restarted, with no command running? */
 bool mode_services_all_restored(const struct daemon *d);
-/* Adds each that was stopped and does not start again, with the reason, until it runs. */
+/* Adds a warning, with the error, for each service that has failed to restart. */
 void mode_services_add_warnings(const struct daemon *d, struct config_warnings *ret);
 
 #endif

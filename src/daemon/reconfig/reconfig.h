@@ -1,19 +1,20 @@
 /*
- * reconfig.h - slices that are made and MIG modes that are turned, one step at a time.
+ * reconfig.h - crash-safe execution of MIG reconfiguration plans.
  *
- * A cut is a plan on its way through `act`: journaled before and after each step, read
- * back, undone in reverse when a step fails, gone on with after a crash. It lives with
- * whoever needs it, a job's attempt, a layout or a lease, who is told when it is over.
+ * A `struct reconfig` is a plan being executed by the `act` worker. Each step is journaled before
+ * and after, and verified. If a step fails, the plan is rolled back in reverse order; after a
+ * crash, it is resumed. The struct is embedded in its owner (a job attempt, a layout change or a
+ * lease), which gets a callback when it finishes.
  *
- *     if (reconfig_begin_for(d, &l->cut, &plan, "alice", over))     // in this turn's transaction
- *         …                                                    // over(d, &l->cut), some turns later
+ *     if (reconfig_begin_for(d, &l->cut, &plan, "alice", over))  // in the current transaction
+ *         …                                                      // over(d, &l->cut) comes later
  *
- * Invariants. One step is under way at a time, of the oldest cut that has one. It is in the
- * store as sent before `act` gets it; when its answer is lost the next snapshot tells what
- * became of it (reconfig_recover), and no step is begun before.
+ * Invariants: only one step runs at a time, from the oldest plan that has one. A step is committed
+ * as "sent" before `act` receives it. If its result is lost, the next snapshot determines the
+ * outcome (reconfig_recover), and no other step starts until then.
  *
- * blockers.h: cards that cannot be changed for now. mode_services.h: monitors that are
- * stopped meanwhile.
+ * See also blockers.h (GPUs that cannot be changed now) and mode_services.h (monitors that are
+ * stopped during a change).
  */
 #ifndef DIVVY_DAEMON_RECONFIG_RECONFIG_H
 #define DIVVY_DAEMON_RECONFIG_RECONFIG_H
@@ -27,82 +28,89 @@ struct reconfig;
 struct daemon;
 struct metrics_steps;
 
-/* A lease's cut has this and its number for `who`, in the journal, too; all others are layouts'. */
+/*
+ * Values of `who` in the journal. A lease uses this prefix and its ID; any value not defined here
+ * belongs to a layout change.
+ */
 #define JOURNAL_OWNER_LEASE "lease "
-/* The same of a reset because of a fault, with the card's UUID. */
+/* Prefix for a reset after a fault, followed by the GPU's UUID. */
 #define JOURNAL_OWNER_HEALTH "health "
-/* The same for reconfig_clean_up. */
+/* Used by reconfig_clean_up. */
 #define JOURNAL_OWNER_CLEANUP "cleanup after a hang"
 
-/* It is closed in the journal, and may be freed or begun again. */
+/* Called once the journal entry is closed. `c` may be freed or reused. */
 typedef void reconfig_finished_fn(struct daemon *d, struct reconfig *c);
 typedef bool reconfig_match_fn(const struct journal_row *row, void *arg);
 
 struct reconfig {
     struct apply apply;
-    bool open;        /* it is not over: `apply` is set */
-    uint64_t plan_id; /* its journal; 0: there never was one */
-    bool cancelled;   /* it is undone as soon as the step under way is answered */
-    bool guessed;     /* a reset's answer got lost, and only the MIG mode says that it was done */
-    uint64_t job_id;  /* whose slices these are; 0: nobody's who waits in the queue */
-    reconfig_finished_fn *over; /* whatever came of it */
+    bool open;        /* in progress; `apply` is valid */
+    uint64_t plan_id; /* its journal entry; 0: never journaled */
+    bool cancelled;   /* roll back as soon as the current step completes */
+    bool guessed;     /* a reset's result was lost, and its success inferred from the MIG mode */
+    uint64_t job_id;  /* the job that needs the slices; 0: not for a job */
+    reconfig_finished_fn *over; /* called on success and on failure */
 };
 
-/* Before whoever has cuts is loaded. */
+/* Call before loading any module that owns a reconfiguration. */
 void reconfig_open(struct daemon *d);
 void reconfig_close(struct daemon *d);
 /* Resumes an open cleanup from the journal, and drops it from memory. */
 int reconfig_load(struct daemon *d, struct err *e);
 void reconfig_unload(struct daemon *d);
-/* The picture is thrown away, all cuts with it: what is under way is looked up. */
+/* Call when the in-memory state is discarded. The next snapshot resolves any running step. */
 void reconfig_reset_state(struct daemon *d);
 
-/* ---- one ---- */
+/* ---- one reconfiguration ---- */
 
-/* `who` asked for it, and tells whose it is after a restart. False: the store takes nothing now. */
+/*
+ * Starts a plan. `who` identifies its owner after a restart. False: the database is not writable.
+ */
 bool reconfig_begin_for(struct daemon *d, struct reconfig *c, const struct plan *p, const char *who,
                         reconfig_finished_fn *over);
-/* The same for a job's attempt; the turn is writing. */
+/* The same for a job's attempt. Requires an open transaction. */
 void reconfig_begin_job(struct daemon *d, struct reconfig *c, const struct plan *p, uint64_t job_id,
                         uint32_t attempt, reconfig_finished_fn *over);
-/* The same for one that others began, who may be in the middle of a step; `a` is taken over when
- * it returns true. */
+/*
+ * The same for a plan that another process began, possibly in the middle of a step. Takes ownership
+ * of `a` if it returns true.
+ */
 bool reconfig_adopt(struct daemon *d, struct reconfig *c, const struct apply *a, const char *who,
                     reconfig_finished_fn *over);
-/* Takes up the one that was open when the last daemon ended. 1; 0: `mine` said so of none. */
+/* Resumes the open journal entry that `mine` matches. Returns 1, or 0 if none matches. */
 int reconfig_resume(struct daemon *d, struct reconfig *c, reconfig_match_fn *mine, void *arg,
                     reconfig_finished_fn *over, struct err *e);
 void reconfig_cancel(struct daemon *d, struct reconfig *c);
-/* Whoever has it in memory is about to free it. The store keeps it. */
+/* Unregisters `c` before its owner frees it. The journal entry stays. */
 void reconfig_forget(struct daemon *d, struct reconfig *c);
-/* What a failed one teaches: the card's mode does not turn, or something was in the way. */
+/* Records a failed plan: the GPU's MIG mode cannot be changed, or something blocked the step. */
 void reconfig_record_failure(struct daemon *d, const struct apply *a);
-/* What was created becomes the place of the task that it was created for. */
+/* Copies the IDs and UUIDs of the created slices into the matching placement items. */
 void reconfig_fill_placement(const struct daemon *d, const struct reconfig *c, struct placement *p);
 
-/* ---- all ---- */
+/* ---- all reconfigurations ---- */
 
-/* What became of steps since the start. */
+/* Counts of completed and failed steps since startup. */
 const struct metrics_steps *reconfig_step_metrics(const struct daemon *d);
-/* Every open one in turn; begin with *i 0, NULL ends. None may end meanwhile. */
+/* Iterates over the open ones. Start with *i = 0; NULL at the end. None may finish meanwhile. */
 struct reconfig *reconfig_next(const struct daemon *d, size_t *i);
-/* Is any of them about this card? NULL: is there any at all? */
+/* Does any open plan touch this GPU? With a NULL UUID: is any plan open? */
 bool reconfig_affects_gpu(const struct daemon *d, const char *gpu_uuid);
-/* Is a plan of a job under way on this card? */
+/* Is a job's plan in progress on this GPU? */
 bool reconfig_for_job_on_gpu(const struct daemon *d, const char *gpu_uuid);
-/* Is any plan still to take a step for which a card must be nobody else's? */
+/* Does any open plan have a remaining step that needs exclusive access to its GPU? */
 bool reconfig_needs_exclusive_access(const struct daemon *d);
-/* Is it not known what became of a step? Then nothing that a card shows is anybody's yet. */
+/* Is the outcome of a step unknown? Until it is resolved, new slices cannot be attributed. */
 bool reconfig_outcome_unknown(const struct daemon *d);
 
 /* ---- a turn ---- */
 
-/* As the card will be when every cut under way is through, or undone. */
+/* Updates `c` to its state after all open plans have completed or rolled back. */
 void reconfig_predict_gpu(const struct daemon *d, struct gpu *c);
-/* An inventory is made: lets go of cards that others hand out and nobody here needs any more. */
+/* During an inventory rebuild: unlocks GPUs outside pool queue that divvyd no longer needs. */
 void reconfig_unlock(struct daemon *d);
 
-/* With a fresh snapshot: were steps done whose answer got lost? */
+/* After a snapshot: determines the outcome of steps whose result was lost. */
 void reconfig_recover(struct daemon *d);
 /*
  * After reconfig_recover. A plan cannot be rolled back on a GPU that hangs. Once the GPU answers, this
@@ -110,15 +118,15 @@ void reconfig_recover(struct daemon *d);
  * steps to examine are kept in memory only.
  */
 void reconfig_clean_up(struct daemon *d);
-/* No step is begun until this is taken back. */
+/* While paused, no new step is started. */
 void reconfig_pause(struct daemon *d, bool pause);
-/* Journals the next step of the oldest plan, when `act` is free. Before the commit. */
+/* Before the commit: journals the next step of the oldest plan, if `act` is free. */
 void reconfig_prepare(struct daemon *d);
-/* Is one to be handed over? */
+/* Is a journaled step waiting to be sent? */
 bool reconfig_prepared(const struct daemon *d);
-/* Hands it over. After the commit. */
+/* After the commit: sends that step to `act`. */
 void reconfig_send(struct daemon *d);
-/* `watch` has let go of the driver: a step that needs the card for itself may go. */
+/* Call when `watch` has released the driver, so that a step needing exclusive access can run. */
 void reconfig_on_driver_released(struct daemon *d);
 void reconfig_on_step_result(struct daemon *d, int code, const struct mig_step *done,
                              const struct err *why);
