@@ -221,7 +221,10 @@ static bool anybody_there(struct daemon *d)
         const struct gpu_record *c = gpus_at(d, i);
         if (!maintenance_has(m, c->row.uuid) || !c->present)
             continue;
-        openers_find(d->paths.driver_root, &c->last, NOT_AN_INSTANCE, &h);
+        struct gpu seen = c->last;
+        if (gpus_driver_error(d))
+            seen.process_count = 0; /* the list is stale; open device nodes are still found */
+        openers_find(d->paths.driver_root, &seen, NOT_AN_INSTANCE, &h);
         block = block || openers_block(&h);
         add_there(d, &c->last, &h, list);
     }

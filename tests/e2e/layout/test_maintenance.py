@@ -236,6 +236,16 @@ def test_a_card_that_is_gone_stays_out_and_the_other_comes_back(box, told):
 UPGRADE = ["570.86.15", "3g.40gb=3g.39gb", "uuids"]
 
 
+def test_maintenance_without_a_driver_does_not_wait_for_processes_that_ended(box, told):
+    job = box.divvy.submit("--gpus", "1", "--", harness.PROGRAMS / "divvy-probe", "--seconds", "600")
+    harness.until(lambda: any(card["processes"] for card in box.divvy.json("gpus")["cards"]), "it is listed")
+    box.machine.sim("answer", "all", "nvmlDeviceGetCount_v2=DRIVER_NOT_LOADED")
+    harness.until(lambda: "Not Loaded" in box.divvy.run("status", check=False).stdout, "the driver is gone")
+    box.divvy.run("cancel", job)
+    box.divvy.run("maintenance", "begin")
+    assert phase(box) == "away"
+
+
 @pytest.mark.smoke
 def test_an_upgrade_is_told_in_all_its_parts(box, told):
     """The module is not loaded yet; then names and UUIDs are others, and the slices the same."""
