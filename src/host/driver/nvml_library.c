@@ -5,6 +5,7 @@
 #include <fcntl.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/stat.h>
 
 #include "base/cleanup.h"
 #include "base/file.h"
@@ -176,12 +177,29 @@ static int load(struct library *lib, const char *path, const char *driver_root, 
     return err_set(e, -ELIBBAD, "%s cannot be loaded: %s", name, why ? why : "no reason given");
 }
 
+/* The inode that the loaded library's path names now; 0: unknown. */
+static ino_t installed_inode(const struct library *lib)
+{
+    Dl_info info;
+    struct stat st;
+    if (!dladdr(dlsym(lib->so, "nvmlInit_v2"), &info) || stat(info.dli_fname, &st) < 0)
+        return 0;
+    return st.st_ino;
+}
+
+bool library_replaced(const struct library *lib)
+{
+    ino_t inode = lib->inode ? installed_inode(lib) : 0;
+    return inode && inode != lib->inode;
+}
+
 int library_open(struct library *lib, const char *path, const char *driver_root, struct err *e)
 {
     struct library fresh = { .so = NULL };
     int code = load(&fresh, path, driver_root, e);
     if (code < 0)
         return code;
+    fresh.inode = installed_inode(&fresh);
     const char *missing = resolve(&fresh);
     if (missing)
         code =

@@ -10,6 +10,7 @@
 #define DIVVY_HOST_DRIVER_NVML_LIBRARY_H
 
 #include <stdbool.h>
+#include <sys/types.h>
 
 #include "base/err.h"
 #include "host/nvml/nvml.h"
@@ -127,7 +128,8 @@
     F(nvmlEventSetFree, (nvmlEventSet_t))
 
 struct library {
-    void *so; /* NULL: not open */
+    void *so;    /* NULL: not open */
+    ino_t inode; /* of the loaded file; 0: unknown */
     const char *(*nvmlErrorString)(nvmlReturn_t);
 #define DECLARE(name, arguments) nvmlReturn_t(*name) arguments;
     LIBRARY_REQUIRED(DECLARE)
@@ -141,6 +143,9 @@ struct library {
 /* Opens the library at `path` (NULL: "libnvidia-ml.so.1") and starts NVML. Codes: driver_open's. */
 int library_open(struct library *lib, const char *path, const char *driver_root, struct err *e);
 void library_close(struct library *lib);
+
+/* True if the path of the open library now names another file, as after a driver upgrade. */
+bool library_replaced(const struct library *lib);
 
 /* NVML's words for a code, never NULL. */
 const char *library_error_text(const struct library *lib, nvmlReturn_t code);

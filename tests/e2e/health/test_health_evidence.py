@@ -3,6 +3,7 @@ import concurrent.futures
 import json
 import os
 import sys
+import shutil
 
 import pytest
 
@@ -193,6 +194,33 @@ def test_jobs_wait_while_no_gpu_can_work(box, fault, reason, finding):
     assert finding in findings(box)
     box.machine.sim("fault", "all", "none")
     assert divvy.wait(job)["state"] == "completed"
+
+
+@pytest.mark.parametrize("version", ["550.163.01", "580.95.05"])
+def test_jobs_wait_after_a_driver_upgrade_until_the_module_is_reloaded(box, version):
+    """Installing the same version again changes nothing."""
+    box.machine.up("--driver", "550.163.01", "rtx3090")
+    library, new = box.folder / "libnvidia-ml.so.1", box.folder / "new"
+    for copy in (library, new):
+        shutil.copy(box.machine.env["DIVVY_NVML"], copy)
+    divvy = box.divvy
+    divvy.configure(CONFIG)
+    divvy.start(env={"DIVVY_NVML": str(library)})
+    running = divvy.submit("--gpus", "1", "--", "sh", "-c", f"until [ -e {box.folder}/done ]; do sleep 0.1; done")
+    divvy.wait_state(running, "running")
+    waiting = submit(divvy, "--gpus", "1")
+    box.machine.sim("install", version)
+    new.rename(library)
+    (box.folder / "done").touch()
+    assert divvy.wait(running)["state"] == "completed"
+    if version != "550.163.01":
+        until(lambda: "different versions" in divvy.run("status", check=False).stdout, "status names the mismatch")
+        assert divvy.json("show", waiting)["state"] == "pending"
+        assert "different versions" in divvy.run("why", waiting).stdout
+        assert divvy.wait(divvy.submit("--", "true"))["state"] == "completed"
+        box.machine.sim("reload")
+    assert divvy.wait(waiting)["state"] == "completed"
+    assert gpu(divvy)["quarantine"] is None
 
 
 def test_a_fatal_switch_error_makes_all_gpus_suspect(box):

@@ -156,6 +156,9 @@ static void say_snapshot(struct server *s, uint64_t seq, const struct driver_ski
     struct err e = ERR_INIT;
     AUTO(snapshot) struct snapshot snap = SNAPSHOT_INIT;
     KILLPOINT(WATCH_LOOK);
+    /* Jobs get the new library. Only opening it shows whether it fits the kernel module. */
+    if (s->d && library_replaced(&s->d->lib))
+        s->d->unloaded = true;
     int code = need_driver(s, &e);
     if (code == 0)
         code = driver_snapshot(s->d, skip, n, &snap, &e);
