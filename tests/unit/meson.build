@@ -35,7 +35,7 @@ unit_tests = [
   ['doctor/kubernetes', doctor_kubernetes_dep, ['check']],
   ['libdivvy', libdivvy_dep, ['divvy', 'json_value']],
   ['client/command', submit_dep, ['job_filter', 'name_check']],
-  ['client/render', submit_dep, ['fairshare_view', 'gpus_view', 'job_format', 'job_name',
+  ['client/render', submit_dep, ['doctor_view', 'fairshare_view', 'gpus_view', 'job_format', 'job_name',
     'profiles_view', 'queue_summary', 'queue_view', 'table']],
   ['client/rpc', rpc_dep, ['http', 'reason_format']],
   ['client/submit', submit_dep, ['command_check', 'gpu_launcher', 'job_options', 'job_spec']],

@@ -23,3 +23,10 @@ def test_the_line_is_named(box, divvy, encoding, word):
         done = harness.run(harness.PROGRAMS / program, *arguments, path, env=divvy.env, check=False)
         assert done.returncode, command
         assert re.search(r"(input:|line )3\b.*save it as UTF-8", done.stderr), (command, done.stderr)
+
+
+def test_a_script_with_a_c1_control_character_is_valid_utf8(box, divvy):
+    script, output = box.folder / "job.sh", box.folder / "out"
+    script.write_bytes("#!/bin/sh\necho 'a\u0080b'\n".encode())
+    assert divvy.wait(divvy.submit("-o", output, script))["state"] == "completed"
+    assert output.read_bytes() == b"a\xc2\x80b\n"
