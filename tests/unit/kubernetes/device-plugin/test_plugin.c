@@ -626,9 +626,10 @@ static void test_a_long_refusal_is_handed_on(void **state)
     assert_non_null(mkdtemp(root));
     auto_free char *path = text_fmt("%s" PATH_DAEMON_SOCKET, root),
                    *dir = text_fmt("%s/run/divvy", root);
-    auto_free char *answer = text_fmt("HTTP/1.1 409 Conflict\r\nConnection: close\r\n\r\n"
-                                      "{\"error\":{\"message\":\"gpu0 is in use%2000s\"}}",
-                                      "by pid 7");
+    auto_free char *body =
+        text_fmt("{\"error\":{\"message\":\"gpu0 is in use%2000s\"}}", "by pid 7");
+    auto_free char *answer =
+        text_fmt("HTTP/1.1 409 Conflict\r\nContent-Length: %zu\r\n\r\n%s", strlen(body), body);
     auto_close int server = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0);
     text_fit(at.sun_path, sizeof at.sun_path, path);
     assert_int_equal(file_mkdirs(dir, 0700, NULL), 0);
