@@ -796,6 +796,10 @@ components:
       properties:
         quarantine: {type: boolean, description: From divvy.yaml. Whether unhealthy GPUs and slices are quarantined}
         resets: {type: boolean, description: From divvy.yaml. Whether an idle GPU that needs a reset is reset automatically}
+        driver_problem:
+          type: string
+          nullable: true
+          description: Why the driver cannot be reached. If set, `cards` has the last known states
         cards:
           type: array
           items:
@@ -807,6 +811,7 @@ components:
               uuid: {type: string}
               state: {$ref: "#/components/schemas/HealthState"}
               cause: {type: string, nullable: true, description: "xid, ecc, remap_pending, remap_failed, recovery, hot, power, silent, gone, by_hand, unreported, fabric, sxid, retire_pending"}
+              number: {type: integer, description: "The detail of the cause, as in an event: the XID, for example"}
               since_wall_us: {type: integer, nullable: true}
               reason: {type: string, nullable: true}
               cleared_by: {type: string, nullable: true, description: The minimum action that clears the state}
@@ -822,6 +827,7 @@ components:
                     where: {type: string, description: "gpu0/2g.20gb@4"}
                     state: {$ref: "#/components/schemas/HealthState"}
                     cause: {type: string, nullable: true}
+                    number: {type: integer}
                     since_wall_us: {type: integer, nullable: true}
                     reason: {type: string, nullable: true}
                     cleared_by: {type: string, nullable: true}

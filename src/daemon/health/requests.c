@@ -25,6 +25,7 @@ static void put_health(json_t *j, const struct health *h)
     format_health(&t, h);
     json_put_text(j, "state", health_state_name(h->state));
     json_put_text(j, "cause", h->state == HEALTH_OK ? NULL : fault_kind_name(h->cause));
+    json_put_u64(j, "number", h->number);
     json_put(j, "since_wall_us", moment(h->since_wall_us));
     json_put_text(j, "reason", t.len ? t.buf : NULL);
     json_put_text(j, "cleared_by",
@@ -115,6 +116,7 @@ json_t *health_op_show(void *ctx)
             json_add(gpus, gpu_health_to_json(d, gpus_at(d, i)));
     json_put_bool(j, "quarantine", d->config.health.quarantine);
     json_put_bool(j, "resets", d->config.health.resets);
+    json_put_text(j, "driver_problem", gpus_driver_error(d));
     json_put(j, "cards", gpus);
     return j;
 }

@@ -215,6 +215,7 @@ def test_jobs_wait_after_a_driver_upgrade_until_the_module_is_reloaded(box, vers
     assert divvy.wait(running)["state"] == "completed"
     if version != "550.163.01":
         until(lambda: "different versions" in divvy.run("status", check=False).stdout, "status names the mismatch")
+        assert "last known states" in divvy.run("health").stderr
         assert divvy.json("show", waiting)["state"] == "pending"
         assert "different versions" in divvy.run("why", waiting).stdout
         assert divvy.wait(divvy.submit("--", "true"))["state"] == "completed"
