@@ -70,8 +70,19 @@ def test_groups_that_come_later_go_into_a_file_that_nobody_has_changed(tmp_path)
     at_once = (tmp_path / "at-once/etc/divvy/divvy.yaml").read_text()
     assert file.read_text() == at_once and f'"{other}": {{' in at_once
     file.write_text(at_once + "# mine\n")
-    assert "it is yours" in set_up(tmp_path, "--group", grp.getgrall()[2].gr_name).stdout
+    assert "it has been edited, so it was left alone" in set_up(tmp_path, "--group", grp.getgrall()[2].gr_name).stdout
     assert file.read_text() == at_once + "# mine\n"
+
+
+@pytest.mark.parametrize("name", ["divvy-25951cfe.yaml", "divvy-first-reload.yaml"])
+def test_groups_are_added_to_an_unmodified_file_of_an_earlier_release(tmp_path, name):
+    group = grp.getgrgid(os.getgid()).gr_name
+    before = (harness.SOURCE / "tests/e2e/admin/earlier_setup" / name).read_text()
+    file = tmp_path / "etc/divvy/divvy.yaml"
+    file.parent.mkdir(parents=True)
+    file.write_text(before)
+    assert f"{group} added under accounts:" in set_up(tmp_path, "--group", group).stdout
+    assert file.read_text().startswith(before.partition("# Without accounts")[0])
 
 
 def test_a_group_that_is_not_there_is_refused_before_anything_is_made(tmp_path):
@@ -148,6 +159,12 @@ def test_units_are_right(units):
     said = harness.run("systemd-analyze", "verify", "--man=no", *units.iterdir(), check=False)
     assert said.returncode == 0, said.stderr
     assert said.stderr == ""
+
+
+def test_slurmd_waits_for_divvyd_at_boot():
+    unit = (UNITS / "divvyd.service").read_text()
+    assert "slurmd.service" in " ".join(re.findall(r"^Before=(.*)$", unit, re.M)).split()
+    assert "\nType=notify\n" in unit
 
 
 def test_divvyd_is_hardened(units):
