@@ -9,8 +9,8 @@
 #include "base/parse/suggest.h"
 
 #define SHARE_MAX 1000000.0
-#define USER_PENDING 20000 /* so many jobs of one user wait where nothing else is said */
-#define GPUS_MAX 100000.0  /* of one server, and some */
+#define USER_PENDING 20000 /* default limit on one user's pending jobs */
+#define GPUS_MAX 100000.0  /* far more than any server has */
 
 static const struct field_choice insides[] = {
     { "users", INSIDE_USERS }, { "fifo", INSIDE_FIFO }, { "las", INSIDE_LAS }, { NULL }
@@ -60,11 +60,11 @@ static int need_map(const struct yaml_node *n, const char *what, struct err *e)
                           yaml_node_kind_name(n->kind));
 }
 
-/* ---- limits ---------------------------------------------------------------- */
+/* ---- limits ---- */
 
-/* A number of cards, "2.5", as ppm of one. */
-static int read_gpus_worth(const struct yaml_node *n, const struct field *f, void *place,
-                           struct err *e)
+/* Reads a number of GPUs, such as "2.5", as ppm of one GPU. */
+static int read_gpu_count_ppm(const struct yaml_node *n, const struct field *f, void *place,
+                              struct err *e)
 {
     (void)f;
     double x;
@@ -74,7 +74,7 @@ static int read_gpus_worth(const struct yaml_node *n, const struct field *f, voi
     return r;
 }
 
-/* A number of cards, or "50%" of them; its place is all of the limits. */
+/* Reads a number of GPUs or a percentage. `place` is the whole struct limits. */
 static int read_compute(const struct yaml_node *n, const struct field *f, void *place,
                         struct err *e)
 {
@@ -82,7 +82,7 @@ static int read_compute(const struct yaml_node *n, const struct field *f, void *
     size_t len = n->kind == YAML_IS_SCALAR ? strlen(n->text) : 0;
     uint64_t percent;
     if (!len || n->text[len - 1] != '%')
-        return read_gpus_worth(n, f, &l->compute_ppm, e);
+        return read_gpu_count_ppm(n, f, &l->compute_ppm, e);
     auto_free char *number = text_fmt("%.*s", (int)len - 1, n->text);
     if (text_parse_u64(number, 1, 100, "compute", &percent, NULL) < 0)
         return yaml_node_fail(n, e, "compute: '%.64s' is not a part; write 1%% to 100%%, like 50%%",
@@ -113,7 +113,7 @@ static int read_slices(const struct yaml_node *n, const struct field *f, void *p
     return r;
 }
 
-/* "60/h": so many in that time. */
+/* Reads a submission rate such as "60/h". */
 static int read_rate(const struct yaml_node *n, const struct field *f, void *place, struct err *e)
 {
     (void)f;
@@ -143,7 +143,7 @@ static int read_rate(const struct yaml_node *n, const struct field *f, void *pla
 #define AT(member) offsetof(struct limits, member)
 static const struct field limit_fields[] = {
     { "compute", read_compute, 0 },
-    { "memory", read_gpus_worth, AT(mem_ppm) },
+    { "memory", read_gpu_count_ppm, AT(mem_ppm) },
     { "cards", field_u64, AT(gpus), .max = UINT32_MAX },
     { "slices", read_slices, 0 },
     { "running", field_u64, AT(running), .max = UINT32_MAX },
@@ -165,7 +165,7 @@ int config_read_limits(const struct yaml_node *n, const struct field *f, void *p
                           "works only for all users of this server: user_limits: {compute: 50%%}");
 }
 
-/* ---- accounts -------------------------------------------------------------- */
+/* ---- accounts ---- */
 
 static int read_share(const struct yaml_node *n, const struct field *f, void *place, struct err *e)
 {
@@ -230,7 +230,7 @@ int config_read_accounts(const struct yaml_node *n, const struct field *f, void 
     return r;
 }
 
-/* ---- classes --------------------------------------------------------------- */
+/* ---- QOS ---- */
 
 static int read_strv(const struct yaml_node *n, const struct field *f, void *place, struct err *e)
 {
@@ -292,7 +292,7 @@ static const struct field qos_fields[] = {
 };
 #undef AT
 
-static int read_class(const struct yaml_node *n, struct divvyd_config *c, struct err *e)
+static int read_qos(const struct yaml_node *n, struct divvyd_config *c, struct err *e)
 {
     if (!qos_is_name(n->key))
         return yaml_node_fail_key(n, e,
@@ -313,11 +313,11 @@ int config_read_qos(const struct yaml_node *n, const struct field *f, void *plac
         return yaml_node_fail(n, e, "qos: %zu classes are too many; at most %u work", n->count,
                               QOS_MAX - 1);
     for (const struct yaml_node *k = n->first; k && r >= 0; k = k->next)
-        r = read_class(k, place, e);
+        r = read_qos(k, place, e);
     return r;
 }
 
-/* ---- order, charge --------------------------------------------------------- */
+/* ---- order, charge ---- */
 
 static int read_weight(const struct yaml_node *n, const struct field *f, void *place, struct err *e)
 {
@@ -327,7 +327,7 @@ static int read_weight(const struct yaml_node *n, const struct field *f, void *p
 #define AT(member) offsetof(struct config_priority_weights, member)
 static const struct field order_fields[] = {
     { "share", read_weight, AT(share) },           { "age", read_weight, AT(age) },
-    { "size", read_weight, AT(size), .min = 1 }, /* may be below 0 */
+    { "size", read_weight, AT(size), .min = 1 }, /* min = 1 allows negative weights */
     { "age_max", field_duration, AT(age_max_us) }, { NULL },
 };
 #undef AT
@@ -377,7 +377,7 @@ int config_read_charge(const struct yaml_node *n, const struct field *f, void *p
     return r;
 }
 
-/* ---- the whole ------------------------------------------------------------- */
+/* ---- cross-references ---- */
 
 static const struct yaml_node *find(const struct yaml_node *root, const char *map, const char *name,
                                     const char *key)
@@ -406,7 +406,7 @@ static int check_parent(const struct yaml_node *root, const struct divvyd_config
     return 0;
 }
 
-/* An account below which others stand could not say in which order its own jobs go with theirs. */
+/* An account with sub-accounts must use fair-share; FIFO and LAS cannot order a subtree. */
 static int check_inside(const struct yaml_node *root, const struct divvyd_config *c,
                         const struct config_account *a, struct err *e)
 {
@@ -419,13 +419,14 @@ static int check_inside(const struct yaml_node *root, const struct divvyd_config
         up->name, a->name);
 }
 
-static bool class_known(const struct divvyd_config *c, const char *name)
+static bool qos_exists(const struct divvyd_config *c, const char *name)
 {
     return strcmp(name, QOS_DEFAULT) == 0 || divvyd_config_qos(c, name);
 }
 
-/* Does it push out that one, or one that does, and so on? */
-static bool reaches(const struct divvyd_config *c, const struct qos *from, const struct qos *to)
+/* True if `from` preempts `to`, directly or through other QOS. */
+static bool preempts_transitively(const struct divvyd_config *c, const struct qos *from,
+                                  const struct qos *to)
 {
     const struct qos *reached[QOS_MAX + 1] = { from };
     size_t count = 1;
@@ -445,17 +446,17 @@ static bool reaches(const struct divvyd_config *c, const struct qos *from, const
     return false;
 }
 
-static int check_words(const struct yaml_node *root, const struct divvyd_config *c,
-                       const struct qos *q, struct err *e)
+static int check_qos_references(const struct yaml_node *root, const struct divvyd_config *c,
+                                const struct qos *q, struct err *e)
 {
     for (char **w = q->preempts; w && *w; w++) {
         const struct yaml_node *at = find(root, "qos", q->name, "preempts");
-        if (!class_known(c, *w))
+        if (!qos_exists(c, *w))
             return yaml_node_fail(at, e, "preempts: there is no class '%.64s' in qos", *w);
         if (strcmp(*w, q->name) == 0)
             return yaml_node_fail(at, e, "preempts: %s cannot preempt its own jobs", q->name);
         const struct qos *other = divvyd_config_qos(c, *w);
-        if (other && qos_may_preempt(q, other) && reaches(c, other, q))
+        if (other && qos_may_preempt(q, other) && preempts_transitively(c, other, q))
             return yaml_node_fail(at, e,
                                   "preempts: %s preempts %s, and that preempts %s, so neither "
                                   "would ever end; remove one of them from the other's list",
@@ -478,8 +479,8 @@ int accounts_qos_config_check(const struct yaml_node *root, const struct divvyd_
             r = check_inside(root, c, &c->accounts[i], e);
     }
     for (size_t i = 0; i < c->qos_count && r >= 0; i++)
-        r = check_words(root, c, &c->qos[i], e);
-    if (r >= 0 && !class_known(c, c->default_qos))
+        r = check_qos_references(root, c, &c->qos[i], e);
+    if (r >= 0 && !qos_exists(c, c->default_qos))
         return yaml_node_fail(yaml_node_get(root, "default_qos"), e,
                               "default_qos: there is no class '%.64s' in qos", c->default_qos);
     return r;

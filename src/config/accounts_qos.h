@@ -1,6 +1,5 @@
 /*
- * accounts_qos.h - the keys of divvy.yaml that say who gets how much: accounts,
- * limits, classes of jobs, the order of the queue and what cards cost.
+ * accounts_qos.h - the divvy.yaml keys for accounts, limits, QOS, job priority and GPU charges.
  *
  *     accounts:
  *       lab:  {share: 3, limits: {cards: 6}}
@@ -12,8 +11,8 @@
  *     order:  {share: 1, age: 0.2, age_max: 7d}
  *     charge: {A100-SXM4-80GB: 1, A30: 0.3}
  *
- * The readers are rows of the table in divvyd_config.c; each takes the whole
- * configuration as its place.
+ * The readers are called from the field table in divvyd_config.c. Except for config_read_limits,
+ * their `place` is the whole struct divvyd_config.
  */
 #ifndef DIVVY_CONFIG_ACCOUNTS_QOS_H
 #define DIVVY_CONFIG_ACCOUNTS_QOS_H
@@ -23,14 +22,14 @@
 
 #define CONFIG_NAME_MAX 32u /* bytes of an account name */
 #define CONFIG_ACCOUNTS_MAX 2000u
-#define CONFIG_DEPTH_MAX 16u /* accounts below accounts */
-#define CONFIG_LAS_MAX 8u    /* thresholds */
+#define CONFIG_DEPTH_MAX 16u /* levels of sub-accounts */
+#define CONFIG_LAS_MAX 8u    /* thresholds for least attained service */
 
-/* In which order the jobs of an account go among themselves. */
+/* The order of jobs within an account. */
 enum config_account_order {
-    INSIDE_USERS = 0, /* each user has a share of his own */
-    INSIDE_FIFO,      /* first come, first served, whose they are does not matter */
-    INSIDE_LAS,       /* least attained service: jobs that had little so far go first */
+    INSIDE_USERS = 0, /* fair-share between its users */
+    INSIDE_FIFO,      /* first come, first served, regardless of user */
+    INSIDE_LAS,       /* least attained service: jobs with the least GPU time go first */
 };
 
 struct config_user_fairshare {
@@ -41,41 +40,41 @@ struct config_user_fairshare {
 struct config_account {
     char *name;
     char *parent;                /* NULL: none */
-    struct field_strings users;  /* user names; "*" is everybody who is in no other account */
+    struct field_strings users;  /* user names; "*" matches users in no other account */
     struct field_strings groups; /* Unix groups */
-    double share;                /* weight against its siblings; 0: after all others */
+    double share;                /* fair-share weight among its siblings; 0: lowest priority */
     int inside;                  /* enum config_account_order */
-    struct config_user_fairshare *user_shares; /* users not named have 1 */
+    struct config_user_fairshare *user_shares; /* the default weight is 1 */
     size_t user_share_count, user_share_alloc;
-    struct limits limits;      /* of all jobs of it and of the accounts below it */
-    struct limits user_limits; /* of each user's jobs in it and below */
+    struct limits limits;      /* for all jobs in it and its sub-accounts together */
+    struct limits user_limits; /* for each user in it and its sub-accounts */
 };
 
-/* Weights of what decides between the users and accounts that wait in one tier. */
+/* Weights of the priority factors that order jobs of equal QOS priority. */
 struct config_priority_weights {
-    double share; /* times the fair share factor, 0 to 1 */
-    double age;   /* times waited / age_max, at most 1 */
-    double size;  /* times the part of all cards that the job takes; below 0: small ones first */
+    double share; /* weight of the fair-share factor (0 to 1) */
+    double age;   /* weight of waiting time / age_max, capped at 1 */
+    double size;  /* weight of the job's fraction of all GPUs; negative favours small jobs */
     int64_t age_max_us;
 };
 
 struct config_charge {
-    char *gpu_model; /* the card's name as the driver says it, "NVIDIA " may be left out */
+    char *gpu_model; /* the model name that the driver reports; "NVIDIA " is optional */
     double factor;
 };
 
 field_read_fn config_read_accounts, config_read_qos, config_read_priority_weights, config_read_las,
     config_read_charge;
 /*
- * To a struct limits. Where the field has `min` 1, compute may be a part of all cards, "50%": that
- * is for each user of the server, since it holds only while somebody else waits.
+ * Reads a struct limits. If the field's `min` is 1, `compute` may be a percentage of all GPUs. Only
+ * the server-wide user_limits allows that, because it applies only while another user waits.
  */
 field_read_fn config_read_limits;
 
 struct divvyd_config;
 void accounts_qos_config_init(struct divvyd_config *c);
 void accounts_qos_config_done(struct divvyd_config *c);
-/* What can only be seen when all is read: parents, classes that are named. -EINVAL. */
+/* Checks references between accounts and QOS, after the whole file is read. -EINVAL. */
 int accounts_qos_config_check(const struct yaml_node *root, const struct divvyd_config *c,
                               struct err *e);
 

@@ -125,7 +125,7 @@ static int read_gpu(const struct yaml_node *n, struct divvyd_config *c, struct e
     return 0;
 }
 
-/* "default" first, wherever it stands: the others begin from it. */
+/* Reads "default" first, wherever it appears, because the other entries inherit from it. */
 static int read_gpus(const struct yaml_node *n, const struct field *f, void *place, struct err *e)
 {
     (void)f;
@@ -162,8 +162,9 @@ static int read_cdi(const struct yaml_node *n, const struct field *f, void *plac
                           *word);
 }
 
-/* A choice of two, into a bool. */
-static int read_either(const struct yaml_node *n, const struct field *f, void *place, struct err *e)
+/* Reads one of two choices into a bool. */
+static int read_bool_choice(const struct yaml_node *n, const struct field *f, void *place,
+                            struct err *e)
 {
     int value = 0;
     int r = field_enum(n, f, &value, e);
@@ -172,8 +173,8 @@ static int read_either(const struct yaml_node *n, const struct field *f, void *p
     return r;
 }
 
-/* Words for a kind of card, as `--card` takes them. */
-static int read_gpu_kind(const struct yaml_node *n, const struct field *f, void *place,
+/* Reads GPU types in the syntax of --card. */
+static int read_gpu_type(const struct yaml_node *n, const struct field *f, void *place,
                          struct err *e)
 {
     struct err why = ERR_INIT;
@@ -196,7 +197,7 @@ static const struct field_choice near_words[] = {
     { "auto", TASK_LIMIT_AUTO }, { "near", TASK_LIMIT_SHARE }, { "none", TASK_LIMIT_NONE }, { NULL }
 };
 
-/* "auto", "none" or a number. Its place is the whole of task_limits. */
+/* Reads "auto", "none" or a number. `place` is the whole struct config_task_limits. */
 static int read_pids(const struct yaml_node *n, const struct field *f, void *place, struct err *e)
 {
     static const struct field number = { .max = 4194304, .min = 16 };
@@ -219,7 +220,7 @@ static const struct field task_limits_fields[] = {
     { NULL },
 };
 
-/* "auto" and "off"; anything else is for the caller to read. */
+/* Handles "auto" and "off". Returns false if the caller must read a value. */
 static bool read_count(const struct yaml_node *n, int *ret)
 {
     *ret = COUNT_EXPLICIT;
@@ -280,9 +281,9 @@ static const struct field node_fields[] = {
 };
 
 static const struct field between_fields[] = {
-    { "settings", read_either, offsetof(struct config_between_owners, keep_settings),
+    { "settings", read_bool_choice, offsetof(struct config_between_owners, keep_settings),
       .choices = settings_words },
-    { "shared_memory", read_either, offsetof(struct config_between_owners, keep_shm),
+    { "shared_memory", read_bool_choice, offsetof(struct config_between_owners, keep_shm),
       .choices = shm_words },
     { NULL },
 };
@@ -324,9 +325,9 @@ static int read_xids(const struct yaml_node *n, const struct field *f, void *pla
 }
 
 static const struct field health_fields[] = {
-    { "quarantine", read_either, offsetof(struct config_health, quarantine),
+    { "quarantine", read_bool_choice, offsetof(struct config_health, quarantine),
       .choices = switch_words },
-    { "resets", read_either, offsetof(struct config_health, resets), .choices = switch_words },
+    { "resets", read_bool_choice, offsetof(struct config_health, resets), .choices = switch_words },
     { "ignore_xids", read_xids, 0 },
     { "fatal_xids", read_xids, 0 },
     { NULL },
@@ -346,7 +347,8 @@ static const struct field idle_fields[] = {
     { NULL },
 };
 
-static int read_part(const struct yaml_node *n, const struct field *f, void *place, struct err *e)
+static int read_fraction(const struct yaml_node *n, const struct field *f, void *place,
+                         struct err *e)
 {
     (void)f;
     double part;
@@ -356,7 +358,7 @@ static int read_part(const struct yaml_node *n, const struct field *f, void *pla
     return 0;
 }
 
-/* What is deleted by a number of unknown unit does not come back. */
+/* Deletion is irreversible, so a time without a unit disables it and causes a warning. */
 static int read_retention(const struct yaml_node *n, const struct field *f, void *place,
                           struct err *e)
 {
@@ -369,12 +371,13 @@ static int read_retention(const struct yaml_node *n, const struct field *f, void
 }
 
 static const struct field keep_fields[] = {
-    { "part", read_part, offsetof(struct config_short_job_reserve, part_ppm), .required = true },
+    { "part", read_fraction, offsetof(struct config_short_job_reserve, part_ppm),
+      .required = true },
     { "for", field_duration, offsetof(struct config_short_job_reserve, for_us), .required = true },
     { NULL },
 };
 
-/* The sign is required: a bare 1 could mean one GPU or all of them. */
+/* The % is required: a bare 1 could mean one GPU or all of them. */
 static int read_percent(const struct yaml_node *n, const struct field *f, void *place,
                         struct err *e)
 {
@@ -413,8 +416,8 @@ static const struct field config_fields[] = {
     { "operators", field_string, AT(operators) },
     { "lease_users", field_string_list, AT(lease_users) },
     { "isolation", field_enum, AT(isolation), .choices = isolations },
-    { "bind", read_either, AT(bind_auto), .choices = bind_words },
-    { "pam", read_either, AT(pam), .choices = switch_words },
+    { "bind", read_bool_choice, AT(bind_auto), .choices = bind_words },
+    { "pam", read_bool_choice, AT(pam), .choices = switch_words },
     { "task_limits", field_map, AT(task_limits), .sub = task_limits_fields },
     { "node", field_map, AT(node), .sub = node_fields },
     { "between_owners", field_map, AT(between), .sub = between_fields },
@@ -424,12 +427,12 @@ static const struct field config_fields[] = {
     { "mode_hold", field_duration, AT(mode_hold_us) },
     { "mode_services", field_string_list, AT(mode_services) },
     { "default_time", field_duration, AT(default_time_us) },
-    { "default_card", read_gpu_kind, AT(default_gpu) },
+    { "default_card", read_gpu_type, AT(default_gpu) },
     { "max_time", field_duration, AT(max_time_us) },
     { "kill_wait", field_duration, AT(kill_wait_us) },
     { "driver_timeout", field_duration, AT(driver_timeout_us) },
     { "slice_activity", field_bool, AT(slice_activity) },
-    { "dcgm_names", read_either, AT(dcgm_names), .choices = switch_words },
+    { "dcgm_names", read_bool_choice, AT(dcgm_names), .choices = switch_words },
     { "dcgm_counters", field_path, AT(dcgm_counters) },
     { "dcgm_host_label", field_enum, AT(dcgm_lowercase_host), .choices = host_labels },
     { "retention", read_retention, AT(retention_us) },
@@ -446,8 +449,8 @@ static const struct field config_fields[] = {
     { "default_qos", field_string, AT(default_qos) },
     { "order", config_read_priority_weights, 0 },
     { "las", config_read_las, 0 },
-    { "preempt_las", read_either, AT(preempt_las), .choices = switch_words },
-    { "preempt_shares", read_either, AT(preempt_shares), .choices = switch_words },
+    { "preempt_las", read_bool_choice, AT(preempt_las), .choices = switch_words },
+    { "preempt_shares", read_bool_choice, AT(preempt_shares), .choices = switch_words },
     { "charge", config_read_charge, 0 },
     { NULL },
 };

@@ -91,7 +91,7 @@ static int read_profile_engines(const struct yaml_node *n, const struct field *f
     return 0;
 }
 
-/* One kind of compute instance: [slices, sms, max] or [slices, sms, max, rev1]. */
+/* Reads a compute instance profile: [slices, sms, max] or [slices, sms, max, rev1]. */
 static int read_ci(const struct yaml_node *n, struct ci_profile *ret, struct err *e)
 {
     if (n->kind != YAML_IS_LIST || n->count < 3 || n->count > 4)
@@ -112,7 +112,7 @@ static int read_ci(const struct yaml_node *n, struct ci_profile *ret, struct err
     }
     if (index < 0)
         return yaml_node_fail(n->first, e, "no compute instance has %u slices", (unsigned)slices);
-    *ret = (struct ci_profile){ .id = (uint32_t)index, /* equal on every board seen */
+    *ret = (struct ci_profile){ .id = (uint32_t)index, /* equal to the index on all known models */
                                 .index = (uint32_t)index,
                                 .slices = (uint32_t)slices,
                                 .sms = (uint32_t)sms,
@@ -136,7 +136,7 @@ static int read_compute(const struct yaml_node *n, const struct field *f, void *
     return 0;
 }
 
-/* Which fields are not sure is for readers of the file; the program keeps that some are. */
+/* The list of unconfirmed fields is documentation; only whether it is empty is kept. */
 static int read_unconfirmed(const struct yaml_node *n, const struct field *f, void *place,
                             struct err *e)
 {
@@ -188,7 +188,7 @@ static const struct field profile_fields[] = {
     { NULL },
 };
 
-/* The card may run past its last compute slice's unit, but no instance past the card's end. */
+/* Checks that the profile's placements and compute instances fit the GPU. */
 static int check_profile(const struct yaml_node *n, const struct gpu_model *b, struct profile *p,
                          struct err *e)
 {
@@ -250,7 +250,7 @@ static int read_profile(const struct yaml_node *n, struct gpu_model *b, struct e
     return 0;
 }
 
-/* Last in the table of mig: the profiles are checked against units and slices. */
+/* Runs after the other keys of `mig`, because profiles are checked against units and slices. */
 static int read_profiles(const struct yaml_node *mig, struct gpu_model *b, struct err *e)
 {
     const struct yaml_node *list = yaml_node_get(mig, "profiles");
@@ -265,7 +265,7 @@ static int read_profiles(const struct yaml_node *mig, struct gpu_model *b, struc
     return 0;
 }
 
-static int later(const struct yaml_node *n, const struct field *f, void *place, struct err *e)
+static int skip_field(const struct yaml_node *n, const struct field *f, void *place, struct err *e)
 {
     (void)n;
     (void)f;
@@ -281,7 +281,7 @@ static const struct field mig_fields[] = {
       .required = true },
     { "slices", field_u32, offsetof(struct gpu_model, slices), .min = 1, .max = CI_SLICES_MAX,
       .required = true },
-    { "profiles", later, 0, .required = true },
+    { "profiles", skip_field, 0, .required = true },
     { NULL },
 };
 
@@ -376,15 +376,15 @@ static const struct field gpu_model_fields[] = {
     { "fan", field_bool, offsetof(struct gpu_model, fan) },
     { "min_driver", field_chars, offsetof(struct gpu_model, min_driver), .size = 24 },
     { "mig", read_mig, 0 },
-    { "answers", later, 0 },     /* read by divvy-sim */
-    { "memory_kind", later, 0 }, /* read by divvy-sim */
+    { "answers", skip_field, 0 },     /* read by divvy-sim */
+    { "memory_kind", skip_field, 0 }, /* read by divvy-sim */
     { "unconfirmed", read_unconfirmed, offsetof(struct gpu_model, unconfirmed) },
     { NULL },
 };
 
 static int read_root(const struct yaml_tree *t, struct gpu_model *ret, struct err *e)
 {
-    struct gpu_model *b = mem_new(sizeof *b); /* some 20 KiB: not for the stack of every caller */
+    struct gpu_model *b = mem_new(sizeof *b); /* about 20 KiB, too large for some callers' stacks */
     int r = field_read_map(t->root, gpu_model_fields, b, e);
     if (r >= 0)
         *ret = *b;
@@ -410,7 +410,7 @@ int gpu_model_read(const char *path, struct gpu_model *ret, struct err *e)
     return r < 0 ? r : gpu_model_parse(path, text, len, ret, e);
 }
 
-/* Asked once: it cannot change, and reading all boards would ask for each. */
+/* Cached, because it cannot change and is needed for every model file. */
 static bool in_build_tree(void)
 {
     static enum { NOT_ASKED = 0, INSIDE, OUTSIDE } where;
@@ -423,7 +423,7 @@ static bool in_build_tree(void)
     return where == INSIDE;
 }
 
-/* The source tree counts only for a program that stands in its build tree. */
+/* The source tree is searched only if the program runs from its build tree. */
 static char *search_path(void)
 {
     const char *env = getenv("DIVVY_BOARDS");
@@ -435,7 +435,7 @@ static char *search_path(void)
 
 typedef int dir_fn(const char *dir, void *arg, struct err *e);
 
-/* Calls f for each directory of the search path until it says something other than 0. */
+/* Calls f for each directory of the search path until it returns nonzero. */
 static int each_dir(dir_fn *f, void *arg, struct err *e)
 {
     auto_free char *path = search_path();
@@ -455,7 +455,7 @@ static int add_keys(const char *dir, void *arg, struct err *e)
     struct field_strings *keys = arg;
     auto_dir DIR *d = opendir(dir);
     if (!d)
-        return 0; /* one of several places; gpu_model_keys complains when all are empty */
+        return 0; /* gpu_model_keys fails only if all directories are empty */
     struct dirent *entry;
     while ((entry = readdir(d))) {
         size_t len = strlen(entry->d_name);
@@ -472,7 +472,7 @@ static int by_name(const void *a, const void *b)
     return strcmp(*(char *const *)a, *(char *const *)b);
 }
 
-static void drop_doubles(struct field_strings *keys)
+static void drop_duplicates(struct field_strings *keys)
 {
     size_t kept = 0;
     for (size_t i = 0; i < keys->count; i++) {
@@ -490,7 +490,7 @@ int gpu_model_keys(struct field_strings *ret, struct err *e)
     int r = each_dir(add_keys, &keys, e);
     if (r >= 0 && keys.words) {
         qsort(keys.words, keys.count, sizeof *keys.words, by_name);
-        drop_doubles(&keys);
+        drop_duplicates(&keys);
         *ret = keys;
         return 0;
     }
@@ -590,8 +590,8 @@ int gpu_model_find_device(const char *name, uint32_t pci_device_id, struct gpu_m
     return r;
 }
 
-/* Compute instances are told of GPU instances that are there; the file knows them of all. */
-static void know_parts(struct gpu_model *own, const struct gpu_model *b)
+/* The driver lists compute instance profiles only for existing GPU instances; the file has all. */
+static void merge_ci_profiles(struct gpu_model *own, const struct gpu_model *b)
 {
     for (uint32_t i = 0; i < own->profile_count; i++) {
         struct profile *p = &own->profiles[i];
@@ -606,7 +606,7 @@ static void know_parts(struct gpu_model *own, const struct gpu_model *b)
 void gpu_model_merge_file(struct gpu_model *own, const struct gpu_model *file)
 {
     memcpy(own->key, file->key, sizeof own->key);
-    know_parts(own, file);
+    merge_ci_profiles(own, file);
     if (!own->pci_device_id)
         own->pci_device_id = file->pci_device_id;
 }

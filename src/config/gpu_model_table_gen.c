@@ -1,8 +1,7 @@
 /*
- * model-table-gen FILE... - a step of the build: board files as C (gpu_model_builtin.h).
+ * model-table-gen FILE... - build tool that converts GPU model files to C (gpu_model_builtin.h).
  *
- * It is linked with the readers of the program itself, and with a table that is
- * empty, so that what it prints is what they say.
+ * It links Divvy's own parser with an empty cache, so its output matches run-time parsing.
  */
 #include <fcntl.h>
 #include <stdio.h>
@@ -14,7 +13,7 @@
 #include "config/gpu_model_file.h"
 #include "config/gpu_model_builtin.h"
 
-#define GAP 8 /* as many zeros are cheaper to write than another run */
+#define GAP 8 /* up to this many zeros are cheaper than starting a new run */
 
 const struct gpu_model_builtin gpu_model_table[] = { { .text = NULL } };
 

@@ -10,7 +10,7 @@ static bool is_config_map(const struct yaml_node *root)
     return kind && text_same(kind->text, "ConfigMap");
 }
 
-/* "mig-configs:" at the beginning of a line. */
+/* True if a line begins with one of `keys` and a colon. */
 static bool has_key(const char *text, const char *const *keys)
 {
     for (; *keys; keys++) {

@@ -1,5 +1,5 @@
 /*
- * kubernetes_configmap.h - files that stand in a Kubernetes ConfigMap, as the GPU operator has them:
+ * kubernetes_configmap.h - extracts a YAML file from a ConfigMap, as the GPU Operator stores it.
  *
  *     kind: ConfigMap
  *     data:
@@ -7,7 +7,8 @@
  *         version: v1
  *         mig-configs: …
  *
- * What reads such a file takes the ConfigMap as well, and faults name its lines.
+ * Parsers can then accept either the file or its ConfigMap. Errors cite the ConfigMap's line
+ * numbers.
  */
 #ifndef DIVVY_CONFIG_KUBERNETES_CONFIGMAP_H
 #define DIVVY_CONFIG_KUBERNETES_CONFIGMAP_H
@@ -15,8 +16,9 @@
 #include "config/yaml.h"
 
 /*
- * Where *t is a ConfigMap, the tree of the first file in it that has one of `keys` (ends with NULL)
- * on top takes its place. -EINVAL: there is none, or it cannot be read; *t is as it was.
+ * If *t is a ConfigMap, replaces it with the first embedded file that has one of `keys`
+ * (NULL-terminated) at its top level. Returns -EINVAL and keeps *t if there is none or it is
+ * invalid.
  */
 int configmap_unwrap(struct yaml_tree **t, const char *const *keys, struct err *e);
 

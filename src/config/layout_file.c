@@ -12,7 +12,7 @@
 #include "config/mig_parted.h"
 #include "core/gpu/gpu_address.h"
 
-#define PIECE_FORMS "write 2g.20gb, 2g.20gb@4 or 1c.3g.40gb@4.0"
+#define SLICE_FORMS "write 2g.20gb, 2g.20gb@4 or 1c.3g.40gb@4.0"
 
 static bool is_profile(const char *word, size_t len)
 {
@@ -49,7 +49,7 @@ int layout_slice_parse(const char *word, struct layout_slice *ret, struct err *e
     const char *at = strchr(word, '@');
     size_t len = at ? (size_t)(at - word) : strlen(word);
     if (!is_profile(word, len) || (at && !parse_at(at, &p)))
-        return err_set(e, -EINVAL, "'%.64s' is not a slice; " PIECE_FORMS, word);
+        return err_set(e, -EINVAL, "'%.64s' is not a slice; " SLICE_FORMS, word);
     memcpy(p.profile, word, len);
     *ret = p;
     return 0;
@@ -118,7 +118,7 @@ static int read_slices(const struct yaml_node *n, const struct field *f, void *p
 {
     struct layout_rule *w = place;
     int r = 0;
-    (void)f; /* the whole wish is filled */
+    (void)f; /* `place` is the whole rule */
     w->has_slices = true;
     if (n->kind == YAML_IS_SCALAR)
         return yaml_node_fail(
@@ -128,30 +128,31 @@ static int read_slices(const struct yaml_node *n, const struct field *f, void *p
     return r;
 }
 
-static int read_claim(const struct yaml_node *n, struct layout_rule *w, struct err *e)
+static int read_selector(const struct yaml_node *n, struct layout_rule *w, struct err *e)
 {
-    struct layout_selector claim = { .line = n->line, .column = n->column };
+    struct layout_selector selector = { .line = n->line, .column = n->column };
     struct err why = ERR_INIT;
     const char *word;
     int r = yaml_node_text(n, &word, e);
     if (r < 0)
         return r;
-    if (layout_selector_parse(word, &claim, &why) < 0)
+    if (layout_selector_parse(word, &selector, &why) < 0)
         return yaml_node_fail(n, e, "%s", why.text);
-    *layout_add_selector(w) = claim;
+    *layout_add_selector(w) = selector;
     return 0;
 }
 
-static int read_claims(const struct yaml_node *n, const struct field *f, void *place, struct err *e)
+static int read_selectors(const struct yaml_node *n, const struct field *f, void *place,
+                          struct err *e)
 {
-    (void)f; /* the whole wish is filled */
+    (void)f; /* `place` is the whole rule */
     if (n->kind == YAML_IS_MAP)
         return yaml_node_fail(n, e, "card must be a card or a list of cards, not a map");
     if (n->kind == YAML_IS_SCALAR)
-        return read_claim(n, place, e);
+        return read_selector(n, place, e);
     int r = n->first ? 0 : yaml_node_fail(n, e, "card must name at least one card");
     for (const struct yaml_node *c = n->first; r == 0 && c; c = c->next)
-        r = read_claim(c, place, e);
+        r = read_selector(c, place, e);
     return r;
 }
 
@@ -160,7 +161,7 @@ static int read_mode(const struct yaml_node *n, const struct field *f, void *pla
     struct layout_rule *w = place;
     struct err why = ERR_INIT;
     const char *word;
-    (void)f; /* the whole wish is filled */
+    (void)f; /* `place` is the whole rule */
     int r = yaml_node_text(n, &word, e);
     if (r < 0)
         return r;
@@ -170,7 +171,7 @@ static int read_mode(const struct yaml_node *n, const struct field *f, void *pla
     return 0;
 }
 
-/* Looked at when the slices are read, wherever it stands. */
+/* Checks only the type; take_uuids reads the values after the slices. */
 static int read_uuids(const struct yaml_node *n, const struct field *f, void *place, struct err *e)
 {
     (void)f, (void)place;
@@ -179,7 +180,7 @@ static int read_uuids(const struct yaml_node *n, const struct field *f, void *pl
                : yaml_node_fail(n, e, "uuids must be a list, one for each of the slices");
 }
 
-/* What each slice was when the file was saved. */
+/* Reads the UUID that each slice had when the file was saved. */
 static int take_uuids(const struct yaml_node *n, struct layout_rule *w, struct err *e)
 {
     if (!n)
@@ -200,19 +201,19 @@ static int take_uuids(const struct yaml_node *n, struct layout_rule *w, struct e
     return 0;
 }
 
-static const struct field wish_fields[] = {
-    { "card", read_claims, 0, .required = true },
+static const struct field rule_fields[] = {
+    { "card", read_selectors, 0, .required = true },
     { "mode", read_mode, 0 },
     { "slices", read_slices, 0 },
     { "uuids", read_uuids, 0 },
     { NULL },
 };
 
-static int read_wish(const struct yaml_node *n, struct layout_rule *w, struct err *e)
+static int read_rule(const struct yaml_node *n, struct layout_rule *w, struct err *e)
 {
     w->line = n->line;
     w->column = n->column;
-    int r = field_read_map(n, wish_fields, w, e);
+    int r = field_read_map(n, rule_fields, w, e);
     if (r < 0)
         return r;
     if (!w->has_mode && !w->has_slices)
@@ -224,8 +225,8 @@ static int read_wish(const struct yaml_node *n, struct layout_rule *w, struct er
     return take_uuids(yaml_node_get(n, "uuids"), w, e);
 }
 
-/* What is said twice in the file itself; two names of one card show only on the cards. */
-static int check_claims(const struct layout *l, struct err *e)
+/* Finds literal duplicates. Two different names for one GPU are detected by layout_assign. */
+static int check_duplicate_selectors(const struct layout *l, struct err *e)
 {
     for (size_t i = 0; i < l->rule_count; i++)
         for (size_t k = 0; k < l->rules[i].claim_count; k++) {
@@ -248,13 +249,13 @@ static int read_gpus(const struct yaml_node *n, const struct field *f, void *pla
 {
     struct layout *l = place;
     int r = 0;
-    (void)f; /* the whole layout is filled */
+    (void)f; /* `place` is the whole layout */
     if (n->kind != YAML_IS_LIST)
         return yaml_node_fail(n, e, "cards must be a list: '- card: gpu0' and so on");
     if (n->count > LAYOUT_RULES_MAX)
         return yaml_node_fail(n, e, "more than %u entries in one file", LAYOUT_RULES_MAX);
     for (const struct yaml_node *c = n->first; r == 0 && c; c = c->next)
-        r = read_wish(c, layout_add_rule(l), e);
+        r = read_rule(c, layout_add_rule(l), e);
     return r;
 }
 
@@ -269,7 +270,7 @@ int layout_from_tree(const struct yaml_tree *t, struct layout *ret, struct err *
     l.file = text_dup(t->file);
     int r = field_read_map(t->root, layout_fields, &l, e);
     if (r == 0)
-        r = check_claims(&l, e);
+        r = check_duplicate_selectors(&l, e);
     if (r < 0)
         return r;
     *ret = l;
@@ -351,7 +352,7 @@ static bool is_exported(const struct gpu *c)
     return c->health == GPU_OK && (c->uuid[0] || c->bus_id[0]);
 }
 
-/* "2g.20gb@4"; false for what no file can ask for. */
+/* Appends "2g.20gb@4". False for an unknown profile, which a file cannot name. */
 static bool add_slice(struct text *t, const struct gpu *c, const struct slice *s)
 {
     AUTO(text) struct text address = TEXT_INIT;
@@ -362,15 +363,15 @@ static bool add_slice(struct text *t, const struct gpu *c, const struct slice *s
     return true;
 }
 
-/* What is to be written: jobs may have changed what a card is now, not what it may become. */
-static const char *mode_word(const struct inventory_gpu *c, bool cut)
+/* Keeps `auto` and `shared`: jobs change a GPU's current MIG state, but not its mode. */
+static const char *exported_mode(const struct inventory_gpu *c, bool partitioned)
 {
     if (c->owners_known && (c->mode == MODE_AUTO || c->mode == MODE_SHARED))
         return gpu_mode_name(c->mode);
-    return gpu_mode_name(cut ? MODE_SLICES : MODE_WHOLE);
+    return gpu_mode_name(partitioned ? MODE_SLICES : MODE_WHOLE);
 }
 
-/* One line for each slice: what it is, or its UUID. */
+/* Appends one line per slice, with its placement or its UUID. */
 static void add_lines(struct text *t, const struct inventory_gpu *c,
                       const struct layout_write_options *how, bool uuids)
 {
@@ -387,11 +388,11 @@ void layout_add_gpu(struct text *t, const struct inventory_gpu *c,
                     const struct layout_write_options *how)
 {
     AUTO(text) struct text slices = TEXT_INIT;
-    bool cut = c->gpu.mig_now || how->with;
+    bool partitioned = c->gpu.mig_now || how->with;
     text_addf(t, "  - card: %s # gpu%u, %s\n", c->gpu.uuid[0] ? c->gpu.uuid : c->gpu.bus_id,
               c->gpu.ordinal, gpu_model_short_name(&c->gpu.gpu_model));
-    text_addf(t, "    mode: %s\n", mode_word(c, cut));
-    if (!cut)
+    text_addf(t, "    mode: %s\n", exported_mode(c, partitioned));
+    if (!partitioned)
         return;
     add_lines(&slices, c, how, false);
     if (how->with)
@@ -423,7 +424,7 @@ json_t *layout_export_json(const struct inventory *inv)
         json_t *gpu = json_object();
         json_t *slices = json_array();
         json_put_text(gpu, "card", c->uuid[0] ? c->uuid : c->bus_id);
-        json_put_text(gpu, "mode", mode_word(&inv->gpus[i], c->mig_now));
+        json_put_text(gpu, "mode", exported_mode(&inv->gpus[i], c->mig_now));
         for (size_t k = 0; k < c->slice_count; k++) {
             AUTO(text) struct text slice = TEXT_INIT;
             if (add_slice(&slice, c, &c->slices[k]))

@@ -1,5 +1,5 @@
 /*
- * layout_file.h - layout files into struct layout. layout(5) describes them:
+ * layout_file.h - reading and writing of layout files; see layout(5).
  *
  *     cards:
  *       - card: gpu0
@@ -9,8 +9,7 @@
  *       - card: a30
  *         mode: whole
  *
- * What can be known without a board is checked here: forms, counts, one card
- * named twice. What a board has is not.
+ * The parser checks syntax, counts and duplicate GPUs, but not whether a GPU supports the profiles.
  */
 #ifndef DIVVY_CONFIG_LAYOUT_FILE_H
 #define DIVVY_CONFIG_LAYOUT_FILE_H
@@ -19,13 +18,13 @@
 #include "base/parse/json_fields.h"
 #include "core/gpu/layout.h"
 
-/* -ENOENT, -EINVAL with file:line:column, -EFBIG. The caller ends `ret` with layout_done. */
+/* Returns -ENOENT, -EFBIG, or -EINVAL with file:line:column. Release `ret` with layout_done. */
 int layout_read(const char *path, struct layout *ret, struct err *e);
 
 /* The same from text; `file` names it in messages. */
 int layout_parse(const char *file, const char *text, size_t len, struct layout *ret, struct err *e);
 
-/* The same from a tree that was read. */
+/* The same from a parsed YAML tree. */
 int layout_from_tree(const struct yaml_tree *t, struct layout *ret, struct err *e);
 
 /* The layouts of one file: one, or one for each label of a mig-parted file. */
@@ -40,44 +39,43 @@ struct layout_list {
     }
 
 void layout_list_done(struct layout_list *l);
-/* A new empty one at the end; valid until the next addition. */
+/* Appends an empty layout. The pointer is valid until the next addition. */
 struct layout *layout_list_add(struct layout_list *l);
 
 /*
- * Reads a layout file or, told by its first keys, a mig-parted file. "-" is
- * standard input. Codes as layout_read; the caller ends `ret`.
+ * Reads a layout file or a mig-parted file, which is recognised by its top-level keys. "-" is
+ * standard input. Fails like layout_read. Release `ret` with layout_list_done.
  */
 int layout_list_read(const char *path, struct layout_list *ret, struct err *e);
 int layout_list_parse(const char *file, const char *text, size_t len, struct layout_list *ret,
                       struct err *e);
 
-/* "2g.20gb", "2g.20gb@4" or "1c.3g.40gb@4.0" of a node; count 1. */
+/* Parses "2g.20gb", "2g.20gb@4" or "1c.3g.40gb@4.0", with count 1 and the position of `n`. */
 int layout_read_slice(const struct yaml_node *n, const char *word, struct layout_slice *ret,
                       struct err *e);
 
-/* The same from a word alone; -EINVAL without a place. */
+/* The same without a node. -EINVAL, without line and column. */
 int layout_slice_parse(const char *word, struct layout_slice *ret, struct err *e);
 
 /*
- * Appends the file that asks for what the cards are now, in exact placements.
- * Cards that do not answer and profiles that are not known are left out.
- * `uuids`: with what each slice is, so that whoever restores it can tell what
- * has changed.
+ * Appends a layout file that describes the GPUs' current slices at exact positions. Omits unhealthy
+ * GPUs and unknown profiles. With `uuids`, records each slice's UUID, so that a restore can report
+ * which have changed.
  */
 void layout_add_export(struct text *t, const struct inventory *inv, bool uuids);
 
-/* How one card of it is written. */
+/* Options for writing one GPU's rule. */
 struct layout_write_options {
-    size_t without;   /* this slice of the card is left out; SIZE_MAX: none */
-    const char *with; /* and this one added, "2g.20gb@4"; NULL: none */
+    size_t without;   /* index of a slice to omit; SIZE_MAX: none */
+    const char *with; /* a slice to add, such as "2g.20gb@4", or NULL */
     bool uuids;
 };
 
-/* Appends the wish for one card, to stand below "cards:". */
+/* Appends the rule for one GPU, as an item of "cards:". */
 void layout_add_gpu(struct text *t, const struct inventory_gpu *c,
                     const struct layout_write_options *how);
 
-/* The same as JSON, which is a layout file, too. New reference. */
+/* Like layout_add_export, but as JSON, which is also a valid layout file. New reference. */
 json_t *layout_export_json(const struct inventory *inv);
 
 #endif

@@ -10,7 +10,7 @@ static bool is_below(uint64_t limit, uint64_t all)
     return limit != LIMIT_NONE && (!all || limit < all);
 }
 
-/* Do his jobs end, or is something left for others? */
+/* True if these limits bound job duration or leave some GPUs for others. */
 static bool bounds(const struct limits *l, uint64_t gpus)
 {
     return l->time_us > 0 || is_below(l->gpus, gpus) || is_below(l->compute_ppm, gpus * PPM) ||
@@ -26,8 +26,8 @@ static bool account_bounds(const struct divvyd_config *c, const struct config_ac
     return false;
 }
 
-/* Without accounts everybody has one of his own, with no limits. */
-static bool an_account_is_open(const struct divvyd_config *c, uint64_t gpus)
+/* Without configured accounts, each user gets an unlimited account. */
+static bool has_unbounded_account(const struct divvyd_config *c, uint64_t gpus)
 {
     for (size_t i = 0; i < c->account_count; i++) {
         const struct config_account *a = &c->accounts[i];
@@ -37,7 +37,7 @@ static bool an_account_is_open(const struct divvyd_config *c, uint64_t gpus)
     return !c->account_count;
 }
 
-static bool a_class_is_open(const struct divvyd_config *c, uint64_t gpus)
+static bool has_unbounded_qos(const struct divvyd_config *c, uint64_t gpus)
 {
     for (size_t i = 0; i < c->qos_count; i++)
         if (!bounds(&c->qos[i].limits, gpus) && !bounds(&c->qos[i].user_limits, gpus))
@@ -45,8 +45,8 @@ static bool a_class_is_open(const struct divvyd_config *c, uint64_t gpus)
     return !divvyd_config_qos(c, QOS_DEFAULT);
 }
 
-/* How a job is preempted is up to its own class, which says "never" by default. */
-static void add_dead_classes(const struct divvyd_config *c, struct config_warnings *ret)
+/* A job's own QOS decides how it is preempted, and the default is "never". */
+static void warn_unpreemptible_qos(const struct divvyd_config *c, struct config_warnings *ret)
 {
     for (size_t i = 0; i < c->qos_count; i++) {
         const struct qos *q = &c->qos[i];
@@ -62,8 +62,8 @@ static void add_dead_classes(const struct divvyd_config *c, struct config_warnin
     }
 }
 
-/* What looks at jobs that no job can be: each ends by max_time before. */
-static void add_late_rules(const struct divvyd_config *c, struct config_warnings *ret)
+/* Warns about thresholds that no job can reach within max_time. */
+static void warn_unreachable_rules(const struct divvyd_config *c, struct config_warnings *ret)
 {
     const struct {
         const char *key, *why;
@@ -87,35 +87,37 @@ static void add_late_rules(const struct divvyd_config *c, struct config_warnings
 
 void config_lint(const struct divvyd_config *c, uint64_t gpus, struct config_warnings *ret)
 {
-    add_dead_classes(c, ret);
-    add_late_rules(c, ret);
+    warn_unpreemptible_qos(c, ret);
+    warn_unreachable_rules(c, ret);
     if (!c->max_time_us && !c->preempt_shares && !bounds(&c->limits, gpus) &&
-        !bounds(&c->user_limits, gpus) && an_account_is_open(c, gpus) && a_class_is_open(c, gpus))
+        !bounds(&c->user_limits, gpus) && has_unbounded_account(c, gpus) &&
+        has_unbounded_qos(c, gpus))
         config_warnings_add(
             ret, "one_user_holds_all",
             "one user can keep every card for ever, because jobs have no time limit; on a "
             "shared server write max_time: 7d, and user_limits: {compute: 50%%}");
 }
 
-static void add_gpu(uint32_t ordinal, const char *what, const char *is, const char *says,
-                    struct config_warnings *ret)
+static void warn_gpu_differs(uint32_t ordinal, const char *what, const char *is,
+                             const char *configured, struct config_warnings *ret)
 {
     config_warnings_add(
         ret, "card_differs",
         "gpu%u has %s %s; divvy.yaml says %s, but only to new cards. To change this one: "
         "divvy %s gpu%u %s; to let the file decide at each start: cards: {managed: yes}",
-        ordinal, what, is, says, what, ordinal, says);
+        ordinal, what, is, configured, what, ordinal, configured);
 }
 
-void config_lint_gpu(uint32_t ordinal, const struct config_gpu *is, const struct config_gpu *said,
-                     const struct config_gpu *says, struct config_warnings *ret)
+void config_lint_gpu(uint32_t ordinal, const struct config_gpu *is,
+                     const struct config_gpu *previous, const struct config_gpu *configured,
+                     struct config_warnings *ret)
 {
-    if (says->pool != said->pool && says->pool != is->pool)
-        add_gpu(ordinal, "pool", gpu_pool_name((enum gpu_pool)is->pool),
-                gpu_pool_name((enum gpu_pool)says->pool), ret);
-    if (says->mode != said->mode && says->mode != is->mode)
-        add_gpu(ordinal, "mode", gpu_mode_name((enum gpu_mode)is->mode),
-                gpu_mode_name((enum gpu_mode)says->mode), ret);
+    if (configured->pool != previous->pool && configured->pool != is->pool)
+        warn_gpu_differs(ordinal, "pool", gpu_pool_name((enum gpu_pool)is->pool),
+                         gpu_pool_name((enum gpu_pool)configured->pool), ret);
+    if (configured->mode != previous->mode && configured->mode != is->mode)
+        warn_gpu_differs(ordinal, "mode", gpu_mode_name((enum gpu_mode)is->mode),
+                         gpu_mode_name((enum gpu_mode)configured->mode), ret);
 }
 
 static bool names_gpu(const struct divvyd_config *c, const struct gpu *gpu)

@@ -1,7 +1,7 @@
 /*
- * lint.h - what a divvy.yaml allows as a whole and hardly anybody wants on a
- * shared server. Single values that are doubtful stand in the configuration's own
- * remarks when it is read.
+ * lint.h - warnings about combinations of divvy.yaml settings that are probably unintended.
+ *
+ * Warnings about single values are collected during parsing, in divvyd_config.config_warnings.
  */
 #ifndef DIVVY_CONFIG_LINT_H
 #define DIVVY_CONFIG_LINT_H
@@ -10,24 +10,29 @@
 #include "core/gpu/inventory.h"
 
 /*
- * Can one user hold every card for ever (code one_user_holds_all)? He can where his jobs need
- * not end, no limit leaves anything to others, and nobody may push him out. `cards` are
- * those of the queue; 0: not known, and then any limit is taken for one that does.
- * And does a class preempt another one that is never preempted (class_never_preempted), or a rule
- * look at jobs that run longer than any may (rule_never_acts)?
+ * Adds these warnings:
+ *
+ *     one_user_holds_all     no time limit, resource limit or preemption stops one user
+ *                            from holding every GPU indefinitely
+ *     class_never_preempted  a QOS lists a non-preemptible QOS in `preempts`
+ *     rule_never_acts        a time threshold is not below max_time
+ *
+ * `gpus` is the number of GPUs in the queue. If it is 0 (unknown), any limit counts as sufficient.
  */
 void config_lint(const struct divvyd_config *c, uint64_t gpus, struct config_warnings *ret);
 
 /*
- * The file speaks of new cards. Was it changed since this one got its pool and mode, in a way that
- * the card does not follow (code card_differs)? `said` is what it said then, `says` what it does.
+ * Adds card_differs if the file's pool or mode for a known GPU was edited without effect, since it
+ * applies only to new GPUs. `is` is the GPU's actual setting, `previous` the file's setting when
+ * the GPU was first seen, and `configured` the file's setting now.
  */
-void config_lint_gpu(uint32_t ordinal, const struct config_gpu *is, const struct config_gpu *said,
-                     const struct config_gpu *says, struct config_warnings *ret);
+void config_lint_gpu(uint32_t ordinal, const struct config_gpu *is,
+                     const struct config_gpu *previous, const struct config_gpu *configured,
+                     struct config_warnings *ret);
 
 /*
- * Does it name cards or boards, and none of them is here (codes card_absent, charge_absent,
- * default_card_absent)? One file may serve many machines: one name that fits is enough.
+ * Adds card_absent, charge_absent or default_card_absent if that key matches no GPU here. One file
+ * may serve many machines, so a single match is enough.
  */
 void config_lint_absent_gpus(const struct divvyd_config *c, const struct inventory *inv,
                              struct config_warnings *ret);

@@ -5,15 +5,17 @@
 
 #include "config/yaml_fields.h"
 
-#define NVIDIA 0x10deu /* the vendor, as PCI numbers it */
+#define NVIDIA 0x10deu /* PCI vendor ID */
 
 struct entry {
-    struct layout_rule *wish;
+    struct layout_rule *rule;
     const struct yaml_node *devices; /* mig-devices */
     bool enabled;
 };
 
-/* "0x20B010DE" or in decimal; a subsystem behind ":" is nothing that a card tells here. */
+/*
+ * Reads "0x20B010DE" or its decimal form. A ":subsystem" suffix cannot be checked and is rejected.
+ */
 static int read_filter(const struct yaml_node *n, struct layout_rule *w, struct err *e)
 {
     const char *word;
@@ -53,24 +55,24 @@ static int read_filters(const struct yaml_node *n, const struct field *f, void *
 {
     struct entry *entry = place;
     int r = 0;
-    (void)f; /* the whole entry is filled */
+    (void)f; /* `place` is the whole entry */
     if (n->kind == YAML_IS_SCALAR)
-        return read_filter(n, entry->wish, e);
+        return read_filter(n, entry->rule, e);
     for (const struct yaml_node *c = n->first; r == 0 && c; c = c->next)
-        r = read_filter(c, entry->wish, e);
+        r = read_filter(c, entry->rule, e);
     return r;
 }
 
-static void add_claim(struct layout_rule *w, const struct yaml_node *n,
-                      enum layout_selector_kind kind, uint64_t ordinal)
+static void add_selector(struct layout_rule *w, const struct yaml_node *n,
+                         enum layout_selector_kind kind, uint64_t ordinal)
 {
-    struct layout_selector *claim = layout_add_selector(w);
+    struct layout_selector *selector = layout_add_selector(w);
     auto_free char *word = text_fmt("%llu", (unsigned long long)ordinal);
-    claim->kind = kind;
-    claim->ordinal = (uint32_t)ordinal;
-    claim->line = n->line;
-    claim->column = n->column;
-    memcpy(claim->word, kind == SELECTOR_ALL ? "all" : word,
+    selector->kind = kind;
+    selector->ordinal = (uint32_t)ordinal;
+    selector->line = n->line;
+    selector->column = n->column;
+    memcpy(selector->word, kind == SELECTOR_ALL ? "all" : word,
            kind == SELECTOR_ALL ? sizeof "all" : strlen(word) + 1);
 }
 
@@ -80,9 +82,9 @@ static int read_devices(const struct yaml_node *n, const struct field *f, void *
     struct entry *entry = place;
     uint64_t ordinal;
     int r = 0;
-    (void)f; /* the whole entry is filled */
+    (void)f; /* `place` is the whole entry */
     if (n->kind == YAML_IS_SCALAR && strcmp(n->text, "all") == 0) {
-        add_claim(entry->wish, n, SELECTOR_ALL, 0);
+        add_selector(entry->rule, n, SELECTOR_ALL, 0);
         return 0;
     }
     if (n->kind != YAML_IS_LIST)
@@ -91,7 +93,7 @@ static int read_devices(const struct yaml_node *n, const struct field *f, void *
         r = c->quoted ? yaml_node_fail(c, e, "a device is a number without quotes")
                       : yaml_node_u64(c, 0, 99999, &ordinal, e);
         if (r == 0)
-            add_claim(entry->wish, c, SELECTOR_ORDINAL, ordinal);
+            add_selector(entry->rule, c, SELECTOR_ORDINAL, ordinal);
     }
     return r;
 }
@@ -99,7 +101,7 @@ static int read_devices(const struct yaml_node *n, const struct field *f, void *
 static int read_enabled(const struct yaml_node *n, const struct field *f, void *place,
                         struct err *e)
 {
-    (void)f; /* the whole entry is filled */
+    (void)f; /* `place` is the whole entry */
     return yaml_node_bool(n, &((struct entry *)place)->enabled, e);
 }
 
@@ -144,7 +146,7 @@ static int read_profile(const struct yaml_node *n, struct layout_rule *w, struct
 
 static int read_profiles(const struct yaml_node *at, struct entry *entry, struct err *e)
 {
-    struct layout_rule *w = entry->wish;
+    struct layout_rule *w = entry->rule;
     int r = 0;
     w->has_mode = true;
     w->mode = entry->enabled ? MODE_SLICES : MODE_WHOLE;
@@ -161,7 +163,7 @@ static int read_profiles(const struct yaml_node *at, struct entry *entry, struct
 
 static int read_entry(const struct yaml_node *n, struct layout_rule *w, struct err *e)
 {
-    struct entry entry = { .wish = w };
+    struct entry entry = { .rule = w };
     w->line = n->line;
     w->column = n->column;
     int r = field_read_map(n, entry_fields, &entry, e);
@@ -189,7 +191,7 @@ static int read_label(const struct yaml_node *n, struct layout_list *list, struc
 static int read_labels(const struct yaml_node *n, const struct field *f, void *place, struct err *e)
 {
     int r = 0;
-    (void)f; /* the whole list is filled */
+    (void)f; /* `place` is the whole list */
     if (n->kind != YAML_IS_MAP || !n->count)
         return yaml_node_fail(n, e, "mig-configs must be a map of at least one label");
     for (const struct yaml_node *c = n->first; r == 0 && c; c = c->next)

@@ -12,7 +12,7 @@
 
 #define STATE_GPUS_MAX 256
 
-static bool is_told(const struct gpu *c)
+static bool is_exported(const struct gpu *c)
 {
     return c->health == GPU_OK && c->uuid[0];
 }
@@ -34,15 +34,15 @@ static json_t *entry(bool enabled, json_t *take_devices, json_t *take_slices)
     return j;
 }
 
-/* {"1g.5gb": 2}, by the names of the compute instances. */
-static json_t *count_slices(const struct gpu *c, size_t *unsaid)
+/* Counts slices by compute instance profile name: {"1g.5gb": 2}. */
+static json_t *count_slices(const struct gpu *c, size_t *omitted)
 {
     json_t *counts = json_object();
     for (size_t i = 0; i < c->slice_count; i++) {
         AUTO(text) struct text address = TEXT_INIT;
         if (c->slices[i].ci == NOT_AN_INSTANCE ||
             !gpu_model_profile_by_id(&c->gpu_model, c->slices[i].profile_id)) {
-            *unsaid += 1;
+            *omitted += 1;
             continue;
         }
         address_add_text(&address, c, &c->slices[i]);
@@ -54,38 +54,39 @@ static json_t *count_slices(const struct gpu *c, size_t *unsaid)
     return counts;
 }
 
-/* Cards that are alike. */
-struct alike {
+/* GPUs with the same MIG mode and slice counts. */
+struct gpu_group {
     bool enabled;
     json_t *slices;
     bool gpus[STATE_GPUS_MAX];
 };
 
-static size_t group_gpus(const struct inventory *inv, struct alike *groups, size_t *unsaid)
+static size_t group_gpus(const struct inventory *inv, struct gpu_group *groups, size_t *omitted)
 {
     size_t n = 0;
     for (size_t i = 0; i < inv->gpu_count && i < STATE_GPUS_MAX; i++) {
         const struct gpu *c = &inv->gpus[i].gpu;
-        if (!is_told(c))
+        if (!is_exported(c))
             continue;
-        json_t *slices = c->mig_now ? count_slices(c, unsaid) : json_object();
+        json_t *slices = c->mig_now ? count_slices(c, omitted) : json_object();
         size_t g = 0;
         while (g < n && (groups[g].enabled != c->mig_now || !json_equal(groups[g].slices, slices)))
             g++;
         if (g == n)
-            groups[n++] = (struct alike){ .enabled = c->mig_now, .slices = json_incref(slices) };
+            groups[n++] =
+                (struct gpu_group){ .enabled = c->mig_now, .slices = json_incref(slices) };
         groups[g].gpus[i] = true;
         json_decref(slices);
     }
     return n;
 }
 
-/* The device ids of a group, each once; of all cards where it is NULL. */
+/* The distinct PCI IDs of the selected GPUs, or of all if `gpus` is NULL. */
 static json_t *ids_of(const struct inventory *inv, const bool *gpus)
 {
     json_t *ids = json_array();
     for (size_t i = 0; i < inv->gpu_count && i < STATE_GPUS_MAX; i++) {
-        bool there = !is_told(&inv->gpus[i].gpu) || (gpus && !gpus[i]);
+        bool there = !is_exported(&inv->gpus[i].gpu) || (gpus && !gpus[i]);
         auto_free char *word = id_word(&inv->gpus[i].gpu);
         for (size_t k = 0; !there && k < json_array_size(ids); k++)
             there = strcmp(json_string_value(json_array_get(ids, k)), word) == 0;
@@ -104,8 +105,8 @@ static bool has_id(const json_t *ids, const struct gpu *c)
     return false;
 }
 
-/* "all" where every card of these ids is in the group, else their numbers. */
-static json_t *devices_of(const struct inventory *inv, const struct alike *g, const json_t *ids)
+/* Returns "all" if the group has every GPU with these PCI IDs, otherwise a list of ordinals. */
+static json_t *devices_of(const struct inventory *inv, const struct gpu_group *g, const json_t *ids)
 {
     json_t *numbers = json_array();
     bool all = true;
@@ -114,7 +115,7 @@ static json_t *devices_of(const struct inventory *inv, const struct alike *g, co
         if (g->gpus[i])
             json_add(numbers, json_integer(c->ordinal));
         else
-            all = all && !(is_told(c) && has_id(ids, c));
+            all = all && !(is_exported(c) && has_id(ids, c));
     }
     if (!all)
         return numbers;
@@ -122,7 +123,7 @@ static json_t *devices_of(const struct inventory *inv, const struct alike *g, co
     return json_string("all");
 }
 
-static json_t *group_entry(const struct inventory *inv, struct alike *g, bool filtered)
+static json_t *group_entry(const struct inventory *inv, struct gpu_group *g, bool filtered)
 {
     json_t *ids = ids_of(inv, g->gpus);
     json_t *j = entry(g->enabled, devices_of(inv, g, ids), g->slices);
@@ -142,14 +143,14 @@ static json_t *spec_of(json_t *take_configs)
     return j;
 }
 
-json_t *mig_state_export(const struct inventory *inv, const char *label, size_t *ret_unsaid)
+json_t *mig_state_export(const struct inventory *inv, const char *label, size_t *ret_omitted)
 {
-    auto_free struct alike *groups = mem_new(STATE_GPUS_MAX * sizeof *groups);
+    auto_free struct gpu_group *groups = mem_new(STATE_GPUS_MAX * sizeof *groups);
     auto_json json_t *all_ids = ids_of(inv, NULL);
     json_t *list = json_array();
     json_t *configs = json_object();
-    *ret_unsaid = 0;
-    size_t n = group_gpus(inv, groups, ret_unsaid);
+    *ret_omitted = 0;
+    size_t n = group_gpus(inv, groups, ret_omitted);
     for (size_t g = 0; g < n; g++)
         json_add(list, group_entry(inv, &groups[g], n > 1 && json_array_size(all_ids) > 1));
     json_put(configs, label, list);
@@ -158,7 +159,7 @@ json_t *mig_state_export(const struct inventory *inv, const char *label, size_t 
 
 /* ---- generate ---- */
 
-/* Adds the device to the label's entry of these slices, made when there is none. */
+/* Adds the GPU's PCI ID to the label's entry for these slices, creating the entry if needed. */
 static void add_to_label(json_t *configs, const char *label, json_t *take_slices,
                          const struct gpu *c, bool filtered)
 {
@@ -198,8 +199,8 @@ static void add_profile(json_t *configs, const struct gpu *c, const struct profi
     add_to_label(configs, label, slices, c, filtered);
 }
 
-/* Of the profiles with so many compute slices the one that fits most often. */
-static const struct profile *commonest(const struct gpu_model *b, uint32_t slices)
+/* Among the profiles with this many compute slices, the one that allows the most instances. */
+static const struct profile *densest_profile(const struct gpu_model *b, uint32_t slices)
 {
     const struct profile *best = NULL;
     for (uint32_t i = 0; i < b->profile_count; i++)
@@ -210,10 +211,12 @@ static const struct profile *commonest(const struct gpu_model *b, uint32_t slice
 
 static void add_balanced(json_t *configs, const struct gpu *c, bool filtered)
 {
-    const struct profile *one = commonest(&c->gpu_model, 1), *two = commonest(&c->gpu_model, 2);
-    const struct profile *three = c->gpu_model.slices >= 7 ? commonest(&c->gpu_model, 3) : NULL;
+    const struct profile *one = densest_profile(&c->gpu_model, 1),
+                         *two = densest_profile(&c->gpu_model, 2);
+    const struct profile *three =
+        c->gpu_model.slices >= 7 ? densest_profile(&c->gpu_model, 3) : NULL;
     if (!one || !two || (c->gpu_model.slices >= 7 && !three))
-        return; /* no such parts to balance */
+        return; /* the model lacks the profiles of all-balanced */
     json_t *slices = json_object();
     json_put_u64(slices, one->name, 2);
     json_put_u64(slices, two->name, 1);
@@ -222,16 +225,16 @@ static void add_balanced(json_t *configs, const struct gpu *c, bool filtered)
     add_to_label(configs, "all-balanced", slices, c, filtered);
 }
 
-static bool can_be_cut(const struct inventory_gpu *c)
+static bool has_profiles(const struct inventory_gpu *c)
 {
-    return is_told(&c->gpu) && c->gpu.mig_capable && c->gpu.gpu_model.profile_count;
+    return is_exported(&c->gpu) && c->gpu.mig_capable && c->gpu.gpu_model.profile_count;
 }
 
-static bool differ(const struct inventory *inv)
+static bool has_mixed_models(const struct inventory *inv)
 {
     const struct gpu *first = NULL;
     for (size_t i = 0; i < inv->gpu_count; i++) {
-        if (!can_be_cut(&inv->gpus[i]))
+        if (!has_profiles(&inv->gpus[i]))
             continue;
         first = first ? first : &inv->gpus[i].gpu;
         if (first->gpu_model.pci_device_id != inv->gpus[i].gpu.gpu_model.pci_device_id)
@@ -244,14 +247,14 @@ json_t *mig_state_generate(const struct inventory *inv)
 {
     json_t *configs = json_object();
     json_t *off = json_array(), *on = json_array();
-    bool filtered = differ(inv);
+    bool filtered = has_mixed_models(inv);
     json_add(off, entry(false, json_string("all"), NULL));
     json_add(on, entry(true, json_string("all"), json_object()));
     json_put(configs, "all-disabled", off);
     json_put(configs, "all-enabled", on);
     for (size_t i = 0; i < inv->gpu_count; i++) {
         const struct gpu *c = &inv->gpus[i].gpu;
-        if (!can_be_cut(&inv->gpus[i]))
+        if (!has_profiles(&inv->gpus[i]))
             continue;
         for (uint32_t p = 0; p < c->gpu_model.profile_count; p++)
             add_profile(configs, c, &c->gpu_model.profiles[p], filtered);
@@ -262,7 +265,7 @@ json_t *mig_state_generate(const struct inventory *inv)
 
 /* ---- YAML ---- */
 
-/* Plain where no reader could take it for anything but a word; "1g.5gb" is one, 0x10 is not. */
+/* Quotes a string if YAML could read it as another type: 0x10, but not 1g.5gb. */
 static void add_word(struct text *t, const char *word)
 {
     bool plain = word[0] && strncmp(word, "0x", 2) != 0 &&
@@ -353,7 +356,7 @@ static json_t *ci_state(const struct profile *p, const struct slice *s)
     return j;
 }
 
-/* The GPU instance that begins at slice `i`, and how many entries of the list are its. */
+/* Describes the GPU instance of slice `i`. *ret_count is the number of slices that belong to it. */
 static json_t *gi_state(const struct gpu *c, size_t i, size_t *ret_count)
 {
     const struct slice *s = &c->slices[i];
@@ -384,7 +387,7 @@ json_t *mig_state_checkpoint(const struct inventory *inv)
         json_t *device = json_object();
         json_t *gis = json_array();
         size_t n = 1;
-        if (!is_told(c)) {
+        if (!is_exported(c)) {
             json_decref(device);
             json_decref(gis);
             continue;
@@ -404,10 +407,10 @@ json_t *mig_state_checkpoint(const struct inventory *inv)
 
 /* ---- from a checkpoint ---- */
 
-struct restoring {
+struct restore_context {
     const char *file;
     const struct gpu *gpu;
-    struct layout_rule *wish;
+    struct layout_rule *rule;
     struct err *e;
 };
 
@@ -419,14 +422,15 @@ static const struct profile *by_index(const struct gpu_model *b, uint64_t index)
     return NULL;
 }
 
-/* NVML_COMPUTE_INSTANCE_PROFILE_*: 1, 2, 3, 4, 7, 8 and 6 slices, and 1 of another kind. */
+/* Compute slices by NVML_COMPUTE_INSTANCE_PROFILE_* index; the last is 1_SLICE_REV1. */
 static uint32_t ci_slices(uint64_t index)
 {
     static const uint32_t slices[] = { 1, 2, 3, 4, 7, 8, 6, 1 };
     return index < sizeof slices / sizeof *slices ? slices[index] : 0;
 }
 
-static int add_ci(const struct restoring *r, const struct profile *p, uint32_t start, json_t *j)
+static int add_ci(const struct restore_context *r, const struct profile *p, uint32_t start,
+                  json_t *j)
 {
     struct fields f;
     fields_open(&f, j, "a compute instance", r->e);
@@ -439,9 +443,9 @@ static int add_ci(const struct restoring *r, const struct profile *p, uint32_t s
         return err_set(r->e, -ENOTSUP,
                        "%s: compute instances of kind %" PRIu64 " do not exist in a %s", r->file,
                        index, p->name);
-    if (r->wish->piece_count == LAYOUT_SLICES_MAX)
+    if (r->rule->piece_count == LAYOUT_SLICES_MAX)
         return err_set(r->e, -EINVAL, "%s: more slices than any card has", r->file);
-    struct layout_slice *piece = layout_add_slice(r->wish);
+    struct layout_slice *piece = layout_add_slice(r->rule);
     *piece = (struct layout_slice){ .count = 1, .start = start, .ci_start = LAYOUT_ANYWHERE };
     if (slices == p->slices)
         (void)snprintf(piece->profile, sizeof piece->profile, "%s", p->name);
@@ -451,7 +455,7 @@ static int add_ci(const struct restoring *r, const struct profile *p, uint32_t s
     return 0;
 }
 
-static int add_gi(const struct restoring *r, json_t *j)
+static int add_gi(const struct restore_context *r, json_t *j)
 {
     struct fields f, at;
     fields_open(&f, j, "a GPU instance", r->e);
@@ -491,13 +495,13 @@ static int add_device(const char *file, json_t *j, const struct inventory *inv, 
                        "file to restore the others",
                        file, uuid);
     struct layout_rule *w = layout_add_rule(l);
-    struct layout_selector *claim = layout_add_selector(w);
-    claim->kind = SELECTOR_UUID;
-    (void)snprintf(claim->word, sizeof claim->word, "%s", uuid);
+    struct layout_selector *selector = layout_add_selector(w);
+    selector->kind = SELECTOR_UUID;
+    (void)snprintf(selector->word, sizeof selector->word, "%s", uuid);
     w->has_mode = true;
     w->mode = mode ? MODE_SLICES : MODE_WHOLE;
     w->has_slices = mode;
-    struct restoring r = { .file = file, .gpu = &c->gpu, .wish = w, .e = e };
+    struct restore_context r = { .file = file, .gpu = &c->gpu, .rule = w, .e = e };
     for (size_t i = 0; mode && code == 0 && i < json_array_size(gis); i++)
         code = add_gi(&r, json_array_get(gis, i));
     return code;

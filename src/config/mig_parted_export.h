@@ -1,9 +1,8 @@
 /*
- * mig_parted_export.h - what the cards are, in the formats of NVIDIA's mig-parted.
+ * mig_parted_export.h - GPU state in the formats of NVIDIA's mig-parted.
  *
- * Three of them: the configuration that export gives (what the cards are now,
- * counts without places), the one that generate-config gives (all that these
- * cards could be), and a checkpoint (exact places). All are JSON values;
+ * There are three: `export` (current slice counts), `generate-config` (the standard configurations
+ * that these GPUs support) and `checkpoint` (exact placements). All are built as JSON;
  * mig_state_add_yaml writes the first two as the YAML that mig_parted.h reads.
  */
 #ifndef DIVVY_CONFIG_MIG_PARTED_EXPORT_H
@@ -15,29 +14,28 @@
 #include "core/gpu/layout.h"
 
 /*
- * What the cards are now, under one label: cards alike in one entry. New
- * reference. GPU instances without a compute instance have no words in this
- * format: they are left out, and counted in `ret_unsaid`.
+ * The current configuration under one label, with identical GPUs in one entry. New reference. The
+ * format cannot express a GPU instance without a compute instance, so those are omitted and counted
+ * in `ret_omitted`.
  */
-json_t *mig_state_export(const struct inventory *inv, const char *label, size_t *ret_unsaid);
+json_t *mig_state_export(const struct inventory *inv, const char *label, size_t *ret_omitted);
 
 /*
- * all-disabled, all-enabled, all-PROFILE for each profile that the cards have,
- * and all-balanced. New reference.
+ * The labels all-disabled, all-enabled, all-balanced, and all-PROFILE for each supported profile.
+ * New reference.
  */
 json_t *mig_state_generate(const struct inventory *inv);
 
-/* Maps, lists, words, numbers and truth as block YAML. */
+/* Appends a JSON value as block-style YAML. */
 void mig_state_add_yaml(struct text *t, const json_t *j);
 
 /* New reference. */
 json_t *mig_state_checkpoint(const struct inventory *inv);
 
 /*
- * A checkpoint as a layout with exact places, for the cards that are here: it
- * knows profiles by NVML's enumeration, and `inv` has their boards. `file` is
- * for messages. -EINVAL with the field, -ENODEV for a card that is not here,
- * -ENOTSUP for a profile that its card does not have.
+ * Converts a checkpoint to a layout with exact placements. Checkpoints use NVML's profile indexes,
+ * which are resolved through the models in `inv`. `file` is for messages. Returns -EINVAL for an
+ * invalid field, -ENODEV for a missing GPU, or -ENOTSUP for an unsupported profile.
  */
 int mig_state_from_checkpoint(const char *file, json_t *j, const struct inventory *inv,
                               struct layout *ret, struct err *e);

@@ -41,12 +41,12 @@ static void add_word(struct field_strings *w, char *take_word)
     w->words[w->count++] = take_word;
 }
 
-/* Scripts stand here: newlines and the like are allowed. */
+/* Arguments may be scripts, so newlines and other control characters are allowed. */
 static int read_args(const struct yaml_node *n, const struct field *f, void *place, struct err *e)
 {
     struct field_strings *words = place;
     int r = 0;
-    (void)f; /* nothing of it is needed */
+    (void)f;
     if (n->kind != YAML_IS_LIST)
         return yaml_node_fail(n, e, "args must be a list: [\"-c\", \"true\"]");
     if (n->count > WORDS_MAX)
@@ -64,7 +64,7 @@ static int read_envs(const struct yaml_node *n, const struct field *f, void *pla
 {
     struct field_strings *words = place;
     int r = 0;
-    (void)f; /* nothing of it is needed */
+    (void)f;
     if (n->kind != YAML_IS_MAP)
         return yaml_node_fail(n, e, "envs must be a map of names and values");
     if (n->count > WORDS_MAX)
@@ -85,7 +85,7 @@ static int read_command(const struct yaml_node *n, const struct field *f, void *
 {
     char **command = place;
     const char *word;
-    (void)f; /* nothing of it is needed */
+    (void)f;
     int r = yaml_node_text(n, &word, e);
     if (r == 0 && !word[0])
         return yaml_node_fail(n, e, "command is empty");
@@ -139,7 +139,7 @@ static int read_point(const struct yaml_node *n, struct mig_hooks *h, struct err
 static int read_points(const struct yaml_node *n, const struct field *f, void *place, struct err *e)
 {
     int r = 0;
-    (void)f; /* all of them are filled */
+    (void)f; /* `place` is the whole struct mig_hooks */
     if (n->kind != YAML_IS_MAP)
         return yaml_node_fail(n, e, "hooks must be a map of lists");
     for (const struct yaml_node *c = n->first; r == 0 && c; c = c->next)

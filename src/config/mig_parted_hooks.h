@@ -1,15 +1,14 @@
 /*
- * mig_parted_hooks.h - the hooks file of NVIDIA's mig-parted.
+ * mig_parted_hooks.h - parser for the hooks file of NVIDIA's mig-parted.
  *
  *     version: v1
  *     hooks:
  *       apply-start:
  *         - {workdir: /etc, command: /bin/bash, args: ["-c", "…"], envs: {A: b}}
  *
- * apply-start comes before anything is changed, pre-apply-mode before a MIG
- * mode and pre-apply-config before slices are, and apply-exit at the end,
- * however it ended. The hooks of a point run in the order of the file. A point
- * or key that the original would pass over in silence is refused.
+ * apply-start runs before any change, pre-apply-mode before a MIG mode change, pre-apply-config
+ * before slices change, and apply-exit at the end, even after a failure. Hooks run in file order.
+ * Unknown hook names and keys, which mig-parted ignores, are errors.
  */
 #ifndef DIVVY_CONFIG_MIG_PARTED_HOOKS_H
 #define DIVVY_CONFIG_MIG_PARTED_HOOKS_H
@@ -20,7 +19,7 @@ enum mig_hook_point { MIG_HOOK_START = 0, MIG_HOOK_MODE, MIG_HOOK_CONFIG, MIG_HO
 #define MIG_HOOK_POINTS 4
 
 struct mig_hook {
-    char *workdir; /* NULL: where the caller is */
+    char *workdir; /* NULL: the current directory */
     char *command;
     struct field_strings args;
     struct field_strings envs; /* "NAME=value" */
@@ -41,7 +40,7 @@ void mig_hooks_done(struct mig_hooks *h);
 /* "apply-start", "pre-apply-mode", … */
 const char *mig_hook_name(enum mig_hook_point p);
 
-/* -ENOENT, -EINVAL with file:line:column, -EFBIG. The caller ends `ret`. */
+/* Returns -ENOENT, -EFBIG, or -EINVAL with file:line:column. Release `ret` with mig_hooks_done. */
 int mig_hooks_read(const char *path, struct mig_hooks *ret, struct err *e);
 int mig_hooks_parse(const char *file, const char *text, size_t len, struct mig_hooks *ret,
                     struct err *e);

@@ -37,7 +37,7 @@ struct sched_policy policy_from_config(const struct divvyd_config *c)
     return p;
 }
 
-static struct sched_account_config branch_of(const struct config_account *a)
+static struct sched_account_config account_config_of(const struct config_account *a)
 {
     static const enum sched_account_policy insides[] = { [INSIDE_USERS] = ACCOUNT_POLICY_USERS,
                                                          [INSIDE_FIFO] = ACCOUNT_POLICY_FIFO,
@@ -61,13 +61,14 @@ void policy_accounts_init(struct policy_accounts *b, const struct divvyd_config 
     b->count = c->account_count;
     b->list = mem_new((b->count + 1) * sizeof *b->list);
     for (size_t i = 0; i < b->count; i++)
-        b->list[i] = branch_of(&c->accounts[i]);
+        b->list[i] = account_config_of(&c->accounts[i]);
 }
 
 void policy_accounts_done(struct policy_accounts *b)
 {
     for (size_t i = 0; i < b->count; i++)
-        free((struct sched_user_weight *)b->list[i].users); /* made above; others only look */
+        /* allocated above; const only for the scheduler */
+        free((struct sched_user_weight *)b->list[i].users);
     free(b->list);
     *b = (struct policy_accounts){ .count = 0 };
 }

@@ -1,12 +1,13 @@
 /*
- * sched_policy.h - what divvy.yaml says of the queue, as sched/ takes it. divvyd and
- * `divvy replay` read it through here, so that a replay is of the same queue.
+ * sched_policy.h - converts divvy.yaml to the scheduler's configuration.
+ *
+ * divvyd and `divvy replay` both use it, so a replay schedules as the daemon would.
  *
  *     struct sched_policy p = policy_from_config(&config);
  *     struct sched *s = sched_new(&p);
  *     policy_load(s, &config);
  *
- * Who wants the accounts themselves takes them as branches:
+ * To get only the accounts:
  *
  *     struct policy_accounts b;
  *     policy_accounts_init(&b, &config);
@@ -18,13 +19,12 @@
 #include "core/sched/sched.h"
 
 /*
- * Order, times, thresholds, what is kept; where the file is silent, its defaults.
- * Of the machine what the file says in numbers: "auto" is not counted, and is
- * for the caller to fill in who knows a machine.
+ * Returns priority weights, times, thresholds and reserves. Host resources are set only if the file
+ * gives numbers; for "auto", the caller fills them in.
  */
 struct sched_policy policy_from_config(const struct divvyd_config *c);
 
-/* Limits, accounts and classes into a queue without jobs. Nothing of `c` is kept. */
+/* Loads limits, accounts and QOS into a scheduler that has no jobs. Keeps no pointers into `c`. */
 void policy_load(struct sched *s, const struct divvyd_config *c);
 
 /* The accounts, in the order of the file. Names and limits are borrowed from the configuration. */

@@ -18,7 +18,7 @@ struct reader {
     const char *begin; /* of the line */
     const char *p;
     const char *end; /* of the line, without newline and carriage return */
-    bool command;    /* not only options: what a shell would do counts */
+    bool command;    /* the line is a command, so check it for shell syntax */
     struct script_options *ret;
 };
 
@@ -59,8 +59,8 @@ static bool is_blank(char c)
     return c == ' ' || c == '\t';
 }
 
-/* The blank that web pages and word processors put between words that belong together. */
-static bool is_hard_blank(const char *p, const char *end)
+/* U+00A0, which often comes with text copied from web pages and word processors. */
+static bool is_no_break_space(const char *p, const char *end)
 {
     return end - p >= 2 && p[0] == '\xc2' && p[1] == '\xa0';
 }
@@ -115,11 +115,11 @@ static int read_plain(struct reader *r, struct text *word, struct err *e)
 {
     if (expands(r))
         return fail_expansion(r, e);
-    if (is_hard_blank(r->p, r->end) && touches_option(r, word))
+    if (is_no_break_space(r->p, r->end) && touches_option(r, word))
         return fail(r, r->p, e,
                     "this blank is one of a web page or word processor, which separates no words; "
                     "type it again");
-    if (is_hard_blank(r->p, r->end))
+    if (is_no_break_space(r->p, r->end))
         warn(r, "a no-break space (U+00A0) does not separate words; retype it if it should");
     if (*r->p == '\\' && ++r->p == r->end)
         return fail(r, r->p - 1, e,
@@ -219,7 +219,7 @@ static bool is_directive(const struct reader *r)
            (len == mark || is_blank(r->begin[mark]));
 }
 
-/* "  #SBATCH --time 1h" and "# SBATCH --time 1h" */
+/* Matches "  #SBATCH --time 1h" and "# SBATCH --time 1h". */
 static bool has_blanks_before(const struct reader *r)
 {
     size_t word = strlen(r->mark) - 1;
@@ -231,7 +231,7 @@ static bool has_blanks_before(const struct reader *r)
     return is_blank(*p) && (p = skip_blanks(p, r->end)) < r->end && *p == '-';
 }
 
-/* "#sbatch --time 1h", or a hard blank behind the mark: nobody writes that and means a comment. */
+/* Detects mistyped directives, such as "#sbatch --time 1h" or a no-break space after the marker. */
 static bool is_nearly_directive(const struct reader *r)
 {
     if (has_blanks_before(r))
@@ -239,7 +239,7 @@ static bool is_nearly_directive(const struct reader *r)
     size_t mark = strlen(r->mark);
     size_t len = (size_t)(r->end - r->begin);
     return len > mark + 1 && strncasecmp(r->begin, r->mark, mark) == 0 &&
-           (is_blank(r->begin[mark]) || is_hard_blank(r->begin + mark, r->end)) &&
+           (is_blank(r->begin[mark]) || is_no_break_space(r->begin + mark, r->end)) &&
            memchr(r->begin + mark, '-', len - mark);
 }
 

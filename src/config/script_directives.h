@@ -1,20 +1,18 @@
 /*
- * script_directives.h - the options that a job script carries in its first lines.
+ * script_directives.h - parses the #DIVVY and #SBATCH lines at the top of a job script.
  *
  *     #!/bin/sh
  *     #DIVVY --slice 2g.20gb --time 2h
  *     #DIVVY --name "my run"      # quotes and comments as in a shell
- *     python3 train.py            <- reading stops here
+ *     python3 train.py            <- parsing stops here
  *
- * Only lines that begin with "#DIVVY" and a blank count ("##DIVVY" switches
- * one off), and only before the first line that is neither empty nor a
- * comment. Words are split as a shell would: 'single' and "double" quotes,
- * backslash, and # begins a comment. Nothing is expanded: a $ or ` that a
- * shell would act on is refused rather than passed on unseen.
+ * A directive begins with "#DIVVY" and whitespace ("##DIVVY" disables it) and must precede the
+ * first command. Words are split as in a shell, with single and double quotes, backslashes and #
+ * comments. Nothing is expanded, so a $ or ` that a shell would expand is an error.
  *
  *     AUTO(script_options) struct script_options o = SCRIPT_OPTIONS_INIT;
  *     r = script_parse("train.sh", text, len, &o, e);
- *     // o.argv is {"--slice", "2g.20gb", ..., NULL}; o.lines[i] tells where each stood
+ *     // o.argv is {"--slice", "2g.20gb", ..., NULL}
  */
 #ifndef DIVVY_CONFIG_SCRIPT_DIRECTIVES_H
 #define DIVVY_CONFIG_SCRIPT_DIRECTIVES_H
@@ -28,14 +26,14 @@
 #define SCRIPT_ARGS_MAX 1024u
 
 struct script_options {
-    char **argv;  /* the words, then NULL; argv itself is NULL when there are none */
+    char **argv;  /* NULL-terminated, or NULL if there are no words */
     size_t count; /* words, without the NULL */
     size_t alloc;
-    unsigned *lines; /* count of them: the line of each word, from 1 */
+    unsigned *lines; /* the line number of each word, from 1 */
     size_t lines_alloc;
     bool interpreter;    /* the first line is "#!..." */
-    unsigned near_line;  /* the first that is nearly one, as "#divvy --gpus 1"; 0: none */
-    unsigned late_line;  /* the first #DIVVY line that came too late to count; 0: none */
+    unsigned near_line;  /* first mistyped directive, such as "#divvy --gpus 1"; 0: none */
+    unsigned late_line;  /* first directive after a command, which is ignored; 0: none */
     const char *warning; /* static text about the first suspicious word; NULL: none */
     unsigned warning_line;
 };
@@ -47,23 +45,27 @@ struct script_options {
 
 void script_options_done(struct script_options *o);
 
-/* One more word, which is theirs from then on. `line` 0: of a command line. */
+/* Appends a word and takes ownership of it. `line` is 0 for a word from the command line. */
 void script_options_add(struct script_options *o, unsigned line, char *take_word);
 
 /*
- * Reads the options out of a script's text. -EINVAL with file:line:column for
- * an open quote, a trailing backslash, a $ or `, a NUL byte or more than
- * SCRIPT_ARGS_MAX words; -EFBIG above SCRIPT_BYTES_MAX. `ret` must be
- * initialised, is filled on success only, and is script_options_done's.
+ * Parses the #DIVVY lines of a script. Returns -EINVAL for an unclosed quote, a trailing backslash,
+ * a $ or `, a NUL byte or more than SCRIPT_ARGS_MAX words, and -EFBIG above SCRIPT_BYTES_MAX. `ret`
+ * must be initialised and is filled only on success; release it with script_options_done.
  */
 int script_parse(const char *file, const char *text, size_t len, struct script_options *ret,
                  struct err *e);
 
-/* The words of one line, as behind #DIVVY; `line` is its number in messages. */
+/*
+ * Splits one command line by the same rules, and checks it for shell operators. `line` is for
+ * messages.
+ */
 int script_split_args(const char *file, unsigned line, const char *text, size_t len,
                       struct script_options *ret, struct err *e);
 
-/* The same of a script's #SBATCH lines; slurm/options/sbatch.h makes options of ours of them. */
+/*
+ * Like script_parse, for #SBATCH lines. slurm/options/sbatch.h translates them to Divvy's options.
+ */
 int script_parse_sbatch(const char *file, const char *text, size_t len, struct script_options *ret,
                         struct err *e);
 

@@ -1,8 +1,8 @@
 /*
  * shell_syntax.h - detects shell operators in a command that no shell will run.
  *
- * The words of a batch line go to the program as they are. "a > b" cannot do what its author
- * meant, "find -exec cat {} ;" does, and "cut -d | -f2" probably does. Pure.
+ * The words of a batch line are passed to the program unchanged. "a > b" cannot do what its author
+ * meant, "find -exec cat {} ;" does, and "cut -d | -f2" probably does.
  */
 #ifndef DIVVY_CONFIG_SHELL_SYNTAX_H
 #define DIVVY_CONFIG_SHELL_SYNTAX_H

@@ -11,7 +11,7 @@ static const struct field end_fields[] = {
     { NULL },
 };
 
-/* {after: 10m}, or the time alone. */
+/* Reads {after: 10m}, or just the time. */
 static int read_end(const struct yaml_node *n, const struct field *f, void *place, struct err *e)
 {
     struct config_unmanaged *s = place;
@@ -38,8 +38,9 @@ int config_read_unmanaged(const struct yaml_node *n, const struct field *f, void
     if (n->kind == YAML_IS_SCALAR)
         return field_enum(n, &action, &s->action, e);
     int r = field_read_map(n, fields, s, e);
-    const struct yaml_node *said = r >= 0 ? yaml_node_get(n, "action") : NULL;
-    if (said && !yaml_node_is_null(said)) /* it wins, wherever it stands */
-        r = field_enum(said, &action, &s->action, e);
+    const struct yaml_node *action_node = r >= 0 ? yaml_node_get(n, "action") : NULL;
+    if (action_node &&
+        !yaml_node_is_null(action_node)) /* `action` overrides `end`, in either order */
+        r = field_enum(action_node, &action, &s->action, e);
     return r;
 }

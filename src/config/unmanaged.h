@@ -1,11 +1,10 @@
 /*
- * unmanaged.h - divvy.yaml's strangers: programs on the cards for which no job and no
- * lease accounts.
+ * unmanaged.h - the policy for GPU processes outside any job or lease (`strangers` in divvy.yaml).
  *
- *     strangers: report                               # the default: name them
+ *     strangers: report                               # the default: only report them
  *     strangers: {end: {after: 10m}, expected: [gdm, netdata]}
  *
- * `end` alone is enough to have them ended; `action: report` beside it switches that off.
+ * `end` enables termination, unless `action: report` is also given.
  */
 #ifndef DIVVY_CONFIG_UNMANAGED_H
 #define DIVVY_CONFIG_UNMANAGED_H
@@ -15,12 +14,12 @@
 enum config_unmanaged_action { UNMANAGED_REPORT = 0, UNMANAGED_END };
 
 struct config_unmanaged {
-    int action;           /* enum config_unmanaged_action */
-    int64_t end_after_us; /* their owner is told, and so much later they are ended; 10 min */
-    struct field_strings expected; /* users and programs that are none */
+    int action;                    /* enum config_unmanaged_action */
+    int64_t end_after_us;          /* from warning the owner to termination; default 10 min */
+    struct field_strings expected; /* exempt users and program names */
 };
 
-/* A struct config_unmanaged, from a map or one word. */
+/* Reads a struct config_unmanaged from a map or a single action name. */
 field_read_fn config_read_unmanaged;
 
 #endif

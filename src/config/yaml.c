@@ -15,7 +15,7 @@
 struct level {
     struct yaml_node *node;
     struct map seen; /* keys of this map, to find duplicates */
-    char *key;       /* read, waiting for its value */
+    char *key;       /* the key whose value comes next */
     unsigned key_line;
     unsigned key_column;
 };
@@ -31,7 +31,7 @@ struct builder {
 
 static void node_free(struct yaml_node *n)
 {
-    while (n) { /* depth is bounded by YAML_DEPTH_MAX, width is walked */
+    while (n) { /* recurses on depth, which YAML_DEPTH_MAX bounds, and iterates over siblings */
         struct yaml_node *next = n->next;
         node_free(n->first);
         free(n->key);
@@ -60,9 +60,9 @@ static int fail_at(const char *file, unsigned line, unsigned column, struct err 
                    va_list args)
 {
     char sentence[ERR_TEXT_MAX];
-    /* All callers have begun `args`, which the analyzer does not always see. */
+    /* Every caller has called va_start, which the analyzer does not always see. */
     /* NOLINTNEXTLINE(clang-analyzer-valist.Uninitialized) */
-    (void)vsnprintf(sentence, sizeof sentence, fmt, args); /* cut when too long: fine */
+    (void)vsnprintf(sentence, sizeof sentence, fmt, args); /* truncation is acceptable */
     return err_set(e, -EINVAL, "%s:%u:%u: %s", file, line, column, sentence);
 }
 
@@ -103,10 +103,9 @@ static int fail_mark(const struct builder *b, yaml_mark_t mark, struct err *e, c
 }
 
 /*
- * Where text was copied from a page, blanks may be characters that only look like one: in this
- * line, or in the one before.
+ * Finds a no-break space, common in text copied from web pages, in this line or the previous one.
  */
-static bool has_false_blank(const struct builder *b, yaml_mark_t mark, yaml_mark_t *ret)
+static bool find_no_break_space(const struct builder *b, yaml_mark_t mark, yaml_mark_t *ret)
 {
     const char *line = b->tree->text;
     for (size_t i = 0; i <= mark.line && *line; i++) {
@@ -141,7 +140,7 @@ static int fail_parser(const struct builder *b, struct err *e)
                        line_at(b->tree->text, p->problem_offset), problem);
     if (p->buffer.pointer < p->buffer.last && *p->buffer.pointer == '\t')
         return fail_mark(b, mark, e, "a tab; YAML is indented with spaces alone");
-    if (has_false_blank(b, mark, &mark) || has_false_blank(b, p->context_mark, &mark))
+    if (find_no_break_space(b, mark, &mark) || find_no_break_space(b, p->context_mark, &mark))
         return fail_mark(b, mark, e,
                          "no blank, but a character that looks like one (U+00A0); type "
                          "it again");
@@ -169,7 +168,7 @@ static void append(struct yaml_node *up, struct yaml_node *n)
     up->count++;
 }
 
-/* Hangs a node where the parser stands. The tree owns it from here on. */
+/* Attaches a node at the parser's position. The tree takes ownership. */
 static int node_add(struct builder *b, struct yaml_node *n, const yaml_char_t *anchor,
                     yaml_mark_t mark, struct err *e)
 {
@@ -190,7 +189,7 @@ static int node_add(struct builder *b, struct yaml_node *n, const yaml_char_t *a
             map_put_name(&up->seen, n->key, n);
     }
     if (anchor) {
-        (void)map_remove_name(&b->anchors, n->anchor); /* the last one of a name counts */
+        (void)map_remove_name(&b->anchors, n->anchor); /* a redefined anchor replaces the old one */
         map_put_name(&b->anchors, n->anchor, n);
     }
     if (++b->tree->nodes > YAML_NODES_MAX)
@@ -209,7 +208,7 @@ static int check_scalar(const struct builder *b, const yaml_event_t *ev, struct 
     return 0;
 }
 
-static void take_out(struct yaml_node *map, struct yaml_node *n)
+static void unlink_child(struct yaml_node *map, struct yaml_node *n)
 {
     struct yaml_node *before = NULL;
     for (struct yaml_node *c = map->first; c != n; c = c->next)
@@ -232,9 +231,9 @@ static int add_key(struct builder *b, const yaml_event_t *ev, struct err *e)
     if (first && !b->lenient)
         return fail_mark(b, ev->start_mark, e, "%s is already in line %u; write it once", text,
                          first->key_line);
-    if (first) {                                /* an alias may still name it */
-        (void)map_remove_name(&up->seen, text); /* it is there */
-        take_out(up->node, first);
+    if (first) { /* keep the node, because an alias may still refer to it */
+        (void)map_remove_name(&up->seen, text); /* known to be present */
+        unlink_child(up->node, first);
         first->next = b->tree->idle;
         b->tree->idle = first;
     }
@@ -267,7 +266,7 @@ static int add_scalar(struct builder *b, const yaml_event_t *ev, struct err *e)
 
 /* ---- aliases --------------------------------------------------------------- */
 
-/* What is below `from`, again below `to`; places stay those of the text. */
+/* Deep-copies the children of `from` to `to`, keeping their source positions. */
 static int copy_children(struct builder *b, const struct yaml_node *from, struct yaml_node *to,
                          size_t depth, yaml_mark_t mark, struct err *e)
 {
@@ -312,7 +311,7 @@ static int add_alias(struct builder *b, const yaml_event_t *ev, struct err *e)
     return r < 0 ? r : copy_children(b, from, n, b->depth, ev->start_mark, e);
 }
 
-/* Its entries go into the map of this level, where that has none of the same name. */
+/* Moves the entries of `from` into this level's map, except for keys that it already has. */
 static int merge_map(const struct builder *b, struct level *l, struct yaml_node *from,
                      struct err *e)
 {
@@ -336,14 +335,14 @@ static int merge_map(const struct builder *b, struct level *l, struct yaml_node 
     return 0;
 }
 
-/* "<<: *name", or a list of such. */
+/* Handles "<<: *name", or a list of such aliases. */
 static int merge(const struct builder *b, struct level *l, struct err *e)
 {
     struct yaml_node *from = l->node->kind == YAML_IS_MAP ? map_get_name(&l->seen, "<<") : NULL;
     int r = 0;
     if (!from)
         return 0;
-    take_out(l->node, from);
+    unlink_child(l->node, from);
     from->next = b->tree->idle;
     b->tree->idle = from;
     if (from->kind != YAML_IS_LIST)
@@ -381,7 +380,7 @@ static void close_level(struct builder *b)
     free(l->key);
 }
 
-/* 1: the document is complete. */
+/* Returns 1 when the document is complete. */
 static int take_event(struct builder *b, const yaml_event_t *ev, struct err *e)
 {
     int r = 0;
@@ -492,7 +491,7 @@ int yaml_tree_read_lenient(const char *path, struct yaml_tree **ret_tree, struct
     return read_file(path, true, ret_tree, e);
 }
 
-/* How far the first line of a block is indented, and where the block ends. */
+/* Finds the end of a block: the first non-empty line indented by at most `outside` spaces. */
 static const char *block_end(const char *at, size_t outside)
 {
     const char *end = at;
@@ -517,7 +516,7 @@ int yaml_tree_parse_embedded(const struct yaml_node *n, struct yaml_tree **ret_t
     for (unsigned i = 0; i < n->line; i++) {
         at = strchrnul(at, '\n');
         at += *at == '\n';
-        text_add(&t, "\n"); /* what stands there has the same line in both */
+        text_add(&t, "\n"); /* pad so that line numbers match the outer file */
     }
     const char *end = block_end(at, n->key ? n->key_column - 1 : 0);
     text_addn(&t, at, (size_t)(end - at));
@@ -555,7 +554,7 @@ int yaml_node_text(const struct yaml_node *n, const char **ret_text, struct err 
     return 0;
 }
 
-/* Takes over the text of a parser of text.h and puts the place in front. */
+/* Prefixes an error from a base/text.h parser with the node's position. */
 static int fail_value(const struct yaml_node *n, const struct err *why, struct err *e)
 {
     return yaml_node_fail(n, e, "%s", why->text);
@@ -631,7 +630,7 @@ int yaml_node_size(const struct yaml_node *n, uint64_t *ret_bytes, struct err *e
     return text_parse_size(text, name_of(n), ret_bytes, &why) < 0 ? fail_value(n, &why, e) : 0;
 }
 
-/* Does it say itself what its numbers are? "90s", "1:30:00" and "7-0" do. */
+/* True if the unit is unambiguous, as in "90s", "1:30:00" and "7-0". */
 static bool has_unit(const char *time)
 {
     const char *colon = strchr(time, ':');
@@ -641,8 +640,8 @@ static bool has_unit(const char *time)
     return colon && strchr(colon + 1, ':');
 }
 
-/* "12:00" may have been meant as hours, "400" as anything. */
-static void ask_unit(const struct yaml_node *n, const char *text, const char *meanwhile)
+/* Warns about an ambiguous time: "12:00" may have meant hours, and "400" anything. */
+static void warn_missing_unit(const struct yaml_node *n, const char *text, const char *meanwhile)
 {
     const char *colon = strchr(text, ':');
     int first = (int)strcspn(text, ":");
@@ -669,7 +668,7 @@ int yaml_node_duration_or_warn(const struct yaml_node *n, const char *meanwhile,
         return fail_value(n, &why, e);
     if (!*ret_us || has_unit(text))
         return 0;
-    ask_unit(n, text, meanwhile);
+    warn_missing_unit(n, text, meanwhile);
     return 1;
 }
 

@@ -1,16 +1,11 @@
 /*
- * yaml.h - a YAML file as a tree that remembers where each word stood.
+ * yaml.h - a YAML parser whose nodes keep their source positions for error messages.
  *
- * People write these files, so every complaint about them must point at a
- * line and a column. libyaml's own tree forgets that; this one is built from
- * its events.
+ * The tree is built from libyaml's events and supports a small subset: one document of maps, lists
+ * and scalars. Aliases are expanded to copies, and "<<" merges maps. An empty file is an empty map.
  *
- * What is read is deliberately small: one document, plain maps, lists, scalars
- * and aliases, whose value stands in the tree as often as it is named ("<<" puts
- * the entries of another map into this one). Refused, with file:line:column: tags,
- * keys that are no scalars, the same key twice in one map, NUL bytes, more than
- * 1 MiB, 32 levels or 20000 nodes, aliases counted in full.
- * An empty file is an empty map.
+ * These are errors: tags, non-scalar keys, duplicate keys, NUL bytes, and more than 1 MiB, 32
+ * levels or 20000 nodes after expanding aliases.
  *
  *     AUTO_PTR(yaml_tree_free) struct yaml_tree *t = NULL;
  *     r = yaml_tree_read("/etc/divvy/divvy.yaml", &t, e);
@@ -38,15 +33,15 @@ struct yaml_node {
     enum yaml_node_kind kind;
     unsigned line;    /* of the node itself, from 1 */
     unsigned column;  /* in characters, from 1 */
-    const char *file; /* as it was named by the caller; lives in the tree */
+    const char *file; /* file name for messages; owned by the tree */
     struct yaml_tree *tree;
-    char *key;               /* its key when it stands in a map, else NULL */
-    unsigned key_line;       /* where that key stands; 0 outside a map */
+    char *key;               /* its key in a map, otherwise NULL */
+    unsigned key_line;       /* position of the key; 0 outside a map */
     unsigned key_column;     /* from 1 */
     char *text;              /* scalars: valid UTF-8, no NUL inside; else NULL */
     char *anchor;            /* "&name" before it, else NULL */
     bool quoted;             /* the scalar was quoted or a block: never null or a number */
-    bool literal;            /* it was a block that begins with "|": its lines are the file's */
+    bool literal;            /* a "|" block, whose lines correspond to the file's */
     struct yaml_node *first; /* children in the order of the file */
     struct yaml_node *last;
     struct yaml_node *next; /* next child of the same parent */
@@ -55,14 +50,15 @@ struct yaml_node {
 
 struct yaml_tree {
     char *file;
-    char *text;             /* what was read */
+    char *text;             /* the source text */
     struct yaml_node *root; /* never NULL */
-    struct yaml_node *idle; /* what a "<<" named and a map had itself */
+    /* nodes unlinked by merges or duplicate keys, kept until the tree is freed */
+    struct yaml_node *idle;
     size_t nodes;
-    struct config_warnings config_warnings; /* what was read from it and is to be asked about */
+    struct config_warnings config_warnings; /* collected while values are read */
 };
 
-/* Reads a file. -ENOENT when it is not there, -EINVAL for its content, -EFBIG. Caller frees. */
+/* Reads a file. Returns -ENOENT, -EFBIG, or -EINVAL for invalid content. Caller frees. */
 int yaml_tree_read(const char *path, struct yaml_tree **ret_tree, struct err *e);
 
 /* The same from memory; `file` is only for messages. */
@@ -70,15 +66,15 @@ int yaml_tree_parse(const char *file, const char *text, size_t len, struct yaml_
                     struct err *e);
 
 /*
- * For a file that a Go program reads, too: the last of duplicate keys counts, tags are ignored, and
- * so is all after the first document.
+ * For files that Go programs also read: the last duplicate key wins, and tags and everything after
+ * the first document are ignored.
  */
 int yaml_tree_read_lenient(const char *path, struct yaml_tree **ret_tree, struct err *e);
 
 void yaml_tree_free(struct yaml_tree *t);
 DEFINE_AUTO_PTR(struct yaml_tree, yaml_tree_free);
 
-/* Sets "file:line:column: sentence" for the node (its key when `at_key`) and returns -EINVAL. */
+/* Set the error "file:line:column: message" at the node or at its key, and return -EINVAL. */
 int yaml_node_fail(const struct yaml_node *n, struct err *e, const char *fmt, ...)
     __attribute__((format(printf, 3, 4)));
 int yaml_node_fail_key(const struct yaml_node *n, struct err *e, const char *fmt, ...)
@@ -88,18 +84,17 @@ int yaml_node_fail_key(const struct yaml_node *n, struct err *e, const char *fmt
 const struct yaml_node *yaml_node_get(const struct yaml_node *n, const char *key);
 
 /*
- * The tree of a file that stands as a text in this one, as in Kubernetes' ConfigMaps. Its places are
- * those of this file where the text is a block of lines; else its name says where it stands.
+ * Parses a scalar as a YAML file, as found in ConfigMaps. For a "|" block, positions refer to the
+ * outer file; otherwise the key is added to the file name.
  */
 int yaml_tree_parse_embedded(const struct yaml_node *n, struct yaml_tree **ret_tree, struct err *e);
 
-/* True for an empty plain scalar, "~" and "null": a key that stands there without a value. */
+/* True for a missing value: an empty plain scalar, "~" or "null". */
 bool yaml_node_is_null(const struct yaml_node *n);
 
 /*
- * Scalars as values. Each refuses another kind of node and a bad value with
- * the place and, where the node has a key, its name; -EINVAL. Text is
- * borrowed from the tree.
+ * Scalar converters. Each returns -EINVAL, with the position and key, for a non-scalar or an
+ * invalid value. Text is borrowed from the tree.
  */
 int yaml_node_text(const struct yaml_node *n, const char **ret_text, struct err *e);
 int yaml_node_u64(const struct yaml_node *n, uint64_t min, uint64_t max, uint64_t *ret_n,
@@ -109,9 +104,9 @@ int yaml_node_double(const struct yaml_node *n, double min, double max, double *
 int yaml_node_bool(const struct yaml_node *n, bool *ret_b, struct err *e); /* true/false/yes/no */
 int yaml_node_size(const struct yaml_node *n, uint64_t *ret_bytes, struct err *e); /* "10G" */
 /*
- * "10m". A number without a unit is minutes, as in Slurm, and hardly anybody means that: the tree's
- * remarks ask for it (code time_without_unit). The second form says there what holds
- * `meanwhile`, and returns 1 in that case.
+ * Parse a duration such as "10m". As in Slurm, a bare number is minutes; that is rarely intended,
+ * so it adds the warning time_without_unit to the tree. The second form appends `meanwhile` to the
+ * warning and then returns 1.
  */
 int yaml_node_duration(const struct yaml_node *n, int64_t *ret_us, struct err *e);
 int yaml_node_duration_or_warn(const struct yaml_node *n, const char *meanwhile, int64_t *ret_us,

@@ -1,19 +1,18 @@
 /*
- * yaml_fields.h - a map of a YAML file into a struct, by a table.
+ * yaml_fields.h - table-driven parsing of a YAML map into a struct.
  *
- * The table names each key, how its value is read, where it goes and what
- * range it has. A key that is in no table is refused at its line and column,
- * with the nearest known key; so is a required one that is missing.
+ * The table gives each key's reader, offset and range. An unknown key is an error that suggests the
+ * closest known key. A missing required key is also an error.
  *
  *     static const struct field power_fields[] = {
- *         {"idle", field_u32, offsetof(struct power, idle_w), .max = 5000},
- *         {"limit", field_u32, offsetof(struct power, limit_w), .max = 5000, .required = true},
- *         {NULL},
+ *         { "idle", field_u32, offsetof(struct power, idle_w), .max = 5000 },
+ *         { "limit", field_u32, offsetof(struct power, limit_w), .required = true },
+ *         { NULL },
  *     };
  *     r = field_read_map(node, power_fields, &power, e);
  *
- * A key without a value ("accounts:") counts as not written. What is not
- * written leaves its place in the struct as it was: put defaults there first.
+ * A key without a value ("accounts:") counts as absent. Absent keys leave the struct unchanged, so
+ * set defaults first.
  */
 #ifndef DIVVY_CONFIG_YAML_FIELDS_H
 #define DIVVY_CONFIG_YAML_FIELDS_H
@@ -22,7 +21,7 @@
 
 struct field;
 
-/* Reads one value to `place` (ret struct + offset). -EINVAL with line and column. */
+/* Reads one value into `place`, which is the struct plus the field's offset. -EINVAL. */
 typedef int field_read_fn(const struct yaml_node *n, const struct field *f, void *place,
                           struct err *e);
 
@@ -43,7 +42,7 @@ struct field {
     bool required;
 };
 
-/* A growing list of words; owned. */
+/* A growable list of owned strings. */
 struct field_strings {
     char **words;
     size_t count;
@@ -52,8 +51,8 @@ struct field_strings {
 void field_strings_done(struct field_strings *w);
 
 /*
- * Reads `map` into `ret`. On failure `ret` may be half filled; the caller
- * throws it away (strings that were read are owned by it all the same).
+ * Reads `map` into `ret`. After a failure `ret` may be partly filled, and the caller must still
+ * free its strings.
  */
 int field_read_map(const struct yaml_node *map, const struct field *fields, void *ret,
                    struct err *e);

@@ -10,7 +10,7 @@
 #include "core/gpu/gpu_address.h"
 #include "core/gpu/gpu_request.h"
 
-static struct allocation part_on(const struct gpu *c, enum allocation_kind kind)
+static struct allocation allocation_on(const struct gpu *c, enum allocation_kind kind)
 {
     struct allocation p = {
         .kind = kind, .ordinal = c->ordinal, .gi = NOT_AN_INSTANCE, .ci = NOT_AN_INSTANCE
@@ -21,7 +21,7 @@ static struct allocation part_on(const struct gpu *c, enum allocation_kind kind)
 
 struct allocation allocation_of_gpu(const struct gpu *c)
 {
-    struct allocation p = part_on(c, ALLOCATION_GPU);
+    struct allocation p = allocation_on(c, ALLOCATION_GPU);
     memcpy(p.uuid, c->uuid, sizeof p.uuid);
     p.compute_ppm = p.mem_ppm = PPM;
     return p;
@@ -30,7 +30,7 @@ struct allocation allocation_of_gpu(const struct gpu *c)
 struct allocation allocation_of_planned_slice(const struct gpu *c, const struct profile *profile,
                                               uint32_t start, uint32_t units)
 {
-    struct allocation p = part_on(c, ALLOCATION_SLICE);
+    struct allocation p = allocation_on(c, ALLOCATION_SLICE);
     p.profile_id = profile->id;
     memcpy(p.profile, profile->name, sizeof p.profile);
     p.start = start;
@@ -45,7 +45,7 @@ struct allocation allocation_of_slice(const struct gpu *c, const struct slice *s
 {
     const struct profile *profile = gpu_model_profile_by_id(&c->gpu_model, s->profile_id);
     struct allocation p = profile ? allocation_of_planned_slice(c, profile, s->start, s->units)
-                                  : part_on(c, ALLOCATION_SLICE);
+                                  : allocation_on(c, ALLOCATION_SLICE);
     AUTO(text) struct text name = TEXT_INIT;
     slice_add_profile(&name, c, s);
     (void)snprintf(p.profile, sizeof p.profile, "%s", name.buf); /* names fit */
@@ -56,9 +56,10 @@ struct allocation allocation_of_slice(const struct gpu *c, const struct slice *s
     p.ci = s->ci;
     if (s->ci != NOT_AN_INSTANCE && !s->full) {
         p.ci_start = s->ci_start;
-        p.ci_slices = s->ci_slices ? s->ci_slices : 1; /* not told by every driver */
+        p.ci_slices = s->ci_slices ? s->ci_slices : 1; /* some drivers do not report it */
     }
-    if (p.ci_slices && profile && p.ci_slices < profile->slices) { /* others have the rest */
+    /* only a fraction of the GPU instance */
+    if (p.ci_slices && profile && p.ci_slices < profile->slices) {
         p.compute_ppm = p.compute_ppm * p.ci_slices / profile->slices;
         p.mem_ppm = p.mem_ppm * p.ci_slices / profile->slices;
     }
@@ -67,7 +68,7 @@ struct allocation allocation_of_slice(const struct gpu *c, const struct slice *s
     return p;
 }
 
-/* As much as was asked for, in the way of a profile's name: 6gb, 1.5gb, 512mb. */
+/* Names a share by its size, in the style of a profile name: 6gb, 1.5gb, 512mb. */
 static void name_share(char *ret, size_t size, uint64_t mem_bytes)
 {
     uint64_t mib = mem_bytes >> 20;
@@ -81,7 +82,7 @@ static void name_share(char *ret, size_t size, uint64_t mem_bytes)
 
 struct allocation allocation_of_share(const struct gpu *c, uint64_t mem_bytes)
 {
-    struct allocation p = part_on(c, ALLOCATION_SHARE);
+    struct allocation p = allocation_on(c, ALLOCATION_SHARE);
     uint64_t total = c->gpu_model.mem_bytes;
     name_share(p.profile, sizeof p.profile, mem_bytes);
     memcpy(p.uuid, c->uuid, sizeof p.uuid);
@@ -101,7 +102,7 @@ bool allocation_conflicts(const struct allocation *a, const struct allocation *b
     if (a->kind == ALLOCATION_SHARE && b->kind == ALLOCATION_SHARE)
         return false;
     if (a->kind == ALLOCATION_SHARE || b->kind == ALLOCATION_SHARE)
-        return true; /* a card is shared as it is, or cut */
+        return true; /* a GPU is either shared or partitioned */
     if (a->gi != NOT_AN_INSTANCE && a->gi == b->gi && a->ci != b->ci)
         return false; /* two compute instances share a GPU instance */
     return a->start < b->start + b->units && b->start < a->start + a->units;
@@ -128,7 +129,7 @@ bool allocation_parse_share(const char *word, uint32_t *ret_ordinal, uint64_t *r
         return false;
     const char *size = number + len + strlen("/shared.");
     const char *unit = size + strspn(size, "0123456789.");
-    double mib = strtod(size, NULL) * (*unit == 'g' ? 1024 : 1); /* 0 where there is no number */
+    double mib = strtod(size, NULL) * (*unit == 'g' ? 1024 : 1); /* 0 if there is no number */
     if ((strcmp(unit, "gb") != 0 && strcmp(unit, "mb") != 0) || mib < 1 || mib > 1 << 30)
         return false;
     *ret_ordinal = (uint32_t)strtoul(number, NULL, 10);
@@ -151,7 +152,7 @@ void allocation_put_json(json_t *j, const struct allocation *p)
     json_put_text(j, "card_uuid", p->gpu_uuid);
     json_put_u64(j, "gpu", p->ordinal);
     json_put_text(j, "kind", kind_words[p->kind]);
-    json_put_bool(j, "whole", whole); /* what `kind` was called before there could be more */
+    json_put_bool(j, "whole", whole); /* predates `kind`; kept for older readers */
     json_put_u64(j, "compute_ppm", p->compute_ppm);
     json_put_u64(j, "mem_ppm", p->mem_ppm);
     json_put_text(j, "uuid", p->uuid);
@@ -174,7 +175,7 @@ void allocation_put_json(json_t *j, const struct allocation *p)
     json_put_u64(j, "generation", p->generation);
 }
 
-/* Places that were written before there were kinds say only whether it is the whole card. */
+/* Records written before `kind` existed have only `whole`. */
 static enum allocation_kind get_kind(struct fields *f)
 {
     const char *word = fields_text(f, "kind", FIELD_OPTIONAL, 16);

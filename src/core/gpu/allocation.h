@@ -1,21 +1,18 @@
 /*
- * allocation.h - what can be handed out: a whole card, a MIG slice of one, or a share of
- * one that several jobs use at the same time.
+ * allocation.h - a unit of GPU allocation: a whole GPU, a MIG slice or a GPU share.
  *
- * Whoever asks what a part is called, how large it is, or whether two can be
- * held at the same time asks here, and need not know its kind. A part is a value:
- * it has no pointers and is copied by assignment.
+ * Callers get the name and size of an allocation, and whether two conflict, without knowing its
+ * kind. An allocation has no pointers and is copied by assignment.
  *
- * Before a slice is cut, a part says where it will lie (card, profile, start);
- * afterwards it has instances and a UUID, too. The driver gives the UUID of a
- * slice again to the next one in the same place, so only `generation` tells
- * the two apart.
+ * A planned slice has only a position (GPU, profile, start). Once created, it also has instance IDs
+ * and a UUID. The driver reuses the UUID for the next slice at the same position, so only
+ * `generation` distinguishes the two.
  *
- * A share is a promise of memory, and no place: one job has at most one of a card, so
- * card and job say which it is. Compute time goes round among those who have work.
+ * A share is an amount of memory without a position. A job has at most one share per GPU, so the
+ * GPU and the job identify it. The driver time-slices compute between shares.
  *
- *     struct allocation p = allocation_of_slice(&card, &card.slices[0], generation);
- *     allocation_add_text(&t, &p);                                  // "gpu0/2g.20gb@4"
+ *     struct allocation a = allocation_of_slice(&gpu, &gpu.slices[0], generation);
+ *     allocation_add_text(&t, &a);     // "gpu0/2g.20gb@4"
  */
 #ifndef DIVVY_CORE_GPU_ALLOCATION_H
 #define DIVVY_CORE_GPU_ALLOCATION_H
@@ -32,53 +29,54 @@ struct allocation {
     enum allocation_kind kind;
     char gpu_uuid[GPU_UUID_SIZE];
     uint32_t ordinal;                /* gpuN */
-    uint32_t profile_id;             /* of the GPU instance; a slice's, as all down to ci */
-    char profile[PROFILE_NAME_SIZE]; /* a share's says how much it is: "shared.6gb" */
-    uint32_t start, units;           /* memory units of the card */
-    uint32_t gi, ci;                 /* NOT_AN_INSTANCE until it is cut */
-    uint32_t ci_start, ci_slices;    /* compute slices of one that does not fill its GPU instance */
-    uint64_t generation;             /* 0 until it is cut, and where no store counts them */
-    char uuid[GPU_UUID_SIZE];        /* MIG- or GPU-; "" until it is cut */
-    uint64_t mem_bytes;            /* a share's: what its holder is promised of the card's memory */
-    uint32_t compute_ppm, mem_ppm; /* how much of the card it is */
+    uint32_t profile_id;             /* of the GPU instance; slices only */
+    char profile[PROFILE_NAME_SIZE]; /* for a share, its size: "shared.6gb" */
+    uint32_t start, units;           /* position and size in memory units */
+    uint32_t gi, ci;                 /* NOT_AN_INSTANCE until the slice is created */
+    uint32_t ci_start, ci_slices; /* set if the compute instance is smaller than its GPU instance */
+    uint64_t generation;          /* 0 until the slice is created, or without a database */
+    char uuid[GPU_UUID_SIZE];     /* MIG-... or GPU-...; "" until the slice is created */
+    uint64_t mem_bytes;           /* shares only: the memory limit */
+    uint32_t compute_ppm, mem_ppm; /* fraction of the GPU */
 };
 
-/* A part that one task has. */
+/* An allocation assigned to one task of a job. */
 struct placement_item {
     union {
-        struct allocation; /* its members are ours, too: -fms-extensions */
+        struct allocation; /* embeds its members (-fms-extensions) */
         struct allocation part;
     };
-    uint32_t task; /* whole cards of one job all belong to task 0 */
+    uint32_t task; /* all whole GPUs of a job belong to task 0 */
 };
 
 struct allocation allocation_of_gpu(const struct gpu *c);
-/* A slice that is there. The parts of a board that nobody knows are 0. */
+/* An existing slice. compute_ppm and mem_ppm are 0 if the GPU model lacks its profile. */
 struct allocation allocation_of_slice(const struct gpu *c, const struct slice *s,
                                       uint64_t generation);
-/* One that is still to be cut. */
+/* A slice that has not been created yet. */
 struct allocation allocation_of_planned_slice(const struct gpu *c, const struct profile *p,
                                               uint32_t start, uint32_t units);
 
 /*
- * Memory that is promised to one of those who share the card. What goes by the part of a card
- * that somebody has (charges, CPUs, limits on compute) goes by the part of its memory.
+ * A share of `mem_bytes`. Its memory fraction is also used as its compute fraction, which
+ * determines charges, default CPUs and compute limits.
  */
 struct allocation allocation_of_share(const struct gpu *c, uint64_t mem_bytes);
 
 /*
- * Can the two not be held at the same time? A part excludes itself, but for shares: any two of them
- * can be, as long as all promises of the card together fit it (core/gpu/sharing.h).
+ * True if the two cannot be held at the same time. An allocation conflicts with itself, except that
+ * shares never conflict: their total is checked against the GPU's capacity instead
+ * (core/gpu/sharing.h).
  */
 bool allocation_conflicts(const struct allocation *a, const struct allocation *b);
 
-/* "gpu0/2g.20gb@4"; "gpu1" for a whole card; "gpu2/shared.6gb". */
+/* Appends the address: "gpu0/2g.20gb@4", "gpu1" or "gpu2/shared.6gb". */
 void allocation_add_text(struct text *t, const struct allocation *p);
 
-/* Reads "gpu2/shared.6gb", as allocation_add_text writes a share. False: it is something else. */
+/* Parses the address of a share, such as "gpu2/shared.6gb". False for anything else. */
 bool allocation_parse_share(const char *word, uint32_t *ret_ordinal, uint64_t *ret_mem_bytes);
 
-/* The keys of a part, into an object that may have others; read back from one that is open. */
+/* Write the allocation's keys into an existing object, and read them back. */
 void allocation_put_json(json_t *j, const struct allocation *p);
 void allocation_get_json(struct fields *f, struct allocation *ret);
 

@@ -2,7 +2,7 @@
 
 #include <stdio.h>
 
-static uint32_t read_part(const char *name, int *ret_end)
+static uint32_t parse_prefix(const char *name, int *ret_end)
 {
     unsigned int n = 0;
     *ret_end = 0;
@@ -12,12 +12,12 @@ static uint32_t read_part(const char *name, int *ret_end)
 const char *compute_instance_parent_profile(const char *name)
 {
     int end;
-    return read_part(name, &end) ? name + end : name;
+    return parse_prefix(name, &end) ? name + end : name;
 }
 
 uint32_t compute_instance_slices(const char *name, const struct profile *p)
 {
     int end;
-    uint32_t n = read_part(name, &end);
+    uint32_t n = parse_prefix(name, &end);
     return p && n < p->slices ? n : 0;
 }

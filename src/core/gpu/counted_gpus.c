@@ -22,8 +22,8 @@ void counted_gpus_copy(const struct counted_gpus *b, struct counted_gpus *ret)
     *ret = copy;
 }
 
-/* The first that ends later than this. */
-static size_t place_of(const struct counted_gpus *b, int64_t until_us)
+/* Index of the first hold that ends after `until_us`. */
+static size_t upper_bound(const struct counted_gpus *b, int64_t until_us)
 {
     size_t low = 0, high = b->count;
     while (low < high) {
@@ -40,7 +40,7 @@ bool counted_gpus_hold(struct counted_gpus *b, const struct counted_gpus_hold *h
 {
     if (h->gpus > b->free)
         return false;
-    size_t at = place_of(b, h->until_boot_us);
+    size_t at = upper_bound(b, h->until_boot_us);
     ARRAY_ROOM(b->holds, b->alloc, b->count + 1);
     memmove(&b->holds[at + 1], &b->holds[at], (b->count - at) * sizeof *b->holds);
     b->holds[at] = *h;

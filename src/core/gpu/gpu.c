@@ -31,7 +31,7 @@ void gpu_copy(const struct gpu *c, struct gpu *ret)
     ret->process_alloc = c->process_count;
 }
 
-static int by_place(const void *a, const void *b)
+static int by_position(const void *a, const void *b)
 {
     const struct slice *x = a;
     const struct slice *y = b;
@@ -45,7 +45,7 @@ static int by_place(const void *a, const void *b)
 void gpu_sort_slices(struct gpu *c)
 {
     if (c->slice_count > 1)
-        qsort(c->slices, c->slice_count, sizeof *c->slices, by_place);
+        qsort(c->slices, c->slice_count, sizeof *c->slices, by_position);
 }
 
 void snapshot_done(struct snapshot *s)

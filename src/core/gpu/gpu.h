@@ -1,14 +1,12 @@
 /*
- * gpu.h - a physical GPU as the driver shows it at one moment, and the
- * snapshot of all of them.
+ * gpu.h - the state of a physical GPU as the driver reports it, and a snapshot of all GPUs.
  *
- * Nothing of Divvy's own is in here but the ordinal: who may use a card and
- * who holds a slice stand in inventory.h. A card's identity is its UUID. A
- * slice's identity is (card UUID, GI id, CI id) plus a generation that the
- * store hands out, because MIG UUIDs come back after a re-cut.
+ * Pools, modes and holders are Divvy's own state and are in inventory.h. A GPU is identified by its
+ * UUID. A slice is identified by (GPU UUID, GI ID, CI ID) plus a generation from the database,
+ * because the driver reuses MIG UUIDs after a reconfiguration.
  *
- * A value that the driver did not give is absent: its bit in `known` is not
- * set, and it is shown as "n/a", never as 0.
+ * If the driver did not report a value, its bit in `known` is clear and it is shown as "n/a", never
+ * as 0.
  */
 #ifndef DIVVY_CORE_GPU_GPU_H
 #define DIVVY_CORE_GPU_GPU_H
@@ -24,14 +22,14 @@
 
 #define GPU_UUID_SIZE 96
 #define GPU_BUS_ID_SIZE 32
-#define NOT_AN_INSTANCE UINT32_MAX /* GI or CI id that is none */
+#define NOT_AN_INSTANCE UINT32_MAX /* no GI or CI ID */
 
 enum gpu_health {
     GPU_OK = 0,
-    GPU_LOST,           /* fell off the bus, or was here and is not enumerated any more */
-    GPU_UNRESPONSIVE,   /* a driver call on it passed its limit */
-    GPU_RESET_REQUIRED, /* the driver wants a reset before anything else */
-    GPU_HIDDEN,         /* enumerated, and this caller may not open it */
+    GPU_LOST,           /* fell off the bus, or is no longer enumerated */
+    GPU_UNRESPONSIVE,   /* a driver call timed out */
+    GPU_RESET_REQUIRED, /* the driver requires a reset */
+    GPU_HIDDEN,         /* enumerated, but this process may not open it */
 };
 
 enum gpu_known_field {
@@ -44,7 +42,7 @@ enum gpu_known_field {
     KNOWN_NUMA = 1 << 6,
     KNOWN_SLICES = 1 << 7, /* MIG is on and the instances could be listed */
     KNOWN_COMPUTE_MODE = 1 << 8,
-    KNOWN_APP_CLOCKS = 1 << 9, /* both of them */
+    KNOWN_APP_CLOCKS = 1 << 9, /* both SM and memory clocks */
     KNOWN_ECC = 1 << 10,
     KNOWN_REMAP = 1 << 11,
     KNOWN_RECOVERY = 1 << 12,
@@ -53,7 +51,7 @@ enum gpu_known_field {
     KNOWN_RETIRED = 1 << 15,
 };
 
-/* What the driver wants done with a card after a fault, by its own numbers. */
+/* The recovery action that the driver recommends after a fault. The values are NVML's. */
 enum gpu_recovery {
     RECOVERY_NONE = 0,
     RECOVERY_RESET,
@@ -73,19 +71,19 @@ enum gpu_fabric {
     FABRIC_READY,
 };
 
-/* What a card says of its own health; each with a bit in `known`. */
+/* Health indicators reported by a GPU. Each has a bit in `known`. */
 struct health_indicators {
-    uint64_t ecc_uncorrected; /* errors since the driver was loaded, or the card was reset */
-    uint32_t rows_correctable, rows_uncorrectable; /* rows of memory that were replaced */
+    uint64_t ecc_uncorrected; /* errors since the last driver load or GPU reset */
+    uint32_t rows_correctable, rows_uncorrectable; /* remapped memory rows */
     bool remap_pending, remap_failed;
     bool retire_pending;    /* faulty pages await retirement (GPUs before Ampere) */
-    enum gpu_fabric fabric; /* needs no bit */
+    enum gpu_fabric fabric; /* has no bit in `known` */
     uint32_t recovery;      /* enum gpu_recovery; later drivers may have more */
-    uint64_t slowdown;      /* why its clocks are low: bits as NVML's clocks event reasons */
-    bool unreported;        /* neither the driver nor the kernel's log would tell of an error */
+    uint64_t slowdown;      /* throttle reasons, as NVML's clocks event bits */
+    bool unreported;        /* errors cannot be detected: no driver events and no kernel log */
 };
 
-/* What was set on a card, and stays when the process that set it is gone. */
+/* GPU settings that outlive the process that set them. */
 struct gpu_settings {
     uint32_t compute_mode; /* NVML_COMPUTEMODE_*: 0 default, 2 prohibited, 3 exclusive process */
     uint32_t app_sm_mhz, app_mem_mhz; /* application clocks */
@@ -95,25 +93,23 @@ struct gpu_settings {
 enum process_ownership {
     OWNERSHIP_UNKNOWN = 0,
     OWNERSHIP_MANAGED,
-    OWNERSHIP_EXEMPT, /* yes, and it takes the part from nobody, as a display server or a monitor */
+    OWNERSHIP_EXEMPT, /* accounted for and does not occupy the GPU: a display server or monitor */
     OWNERSHIP_UNMANAGED,
 };
 
-/* A process that the driver lists on a card. */
+/* A process that the driver lists on a GPU. */
 struct gpu_process {
     pid_t pid;
-    uid_t uid; /* (uid_t)-1: gone or not readable */
-    uint64_t
-        start_ticks; /* field 22 of /proc/PID/stat; 0: not readable. pid and this are one process */
-    uint64_t mem_bytes; /* UINT64_MAX: not told */
-    uint32_t gi, ci;    /* NOT_AN_INSTANCE on a card without MIG */
+    uid_t uid;            /* (uid_t)-1: gone or not readable */
+    uint64_t start_ticks; /* field 22 of /proc/PID/stat, to detect PID reuse; 0: unreadable */
+    uint64_t mem_bytes;   /* UINT64_MAX: not reported */
+    uint32_t gi, ci;      /* NOT_AN_INSTANCE without MIG */
     bool graphics;
     bool load_known;
-    uint32_t load_percent; /* its part of the GPU's utilization in the last few seconds */
-    enum process_ownership ownership; /* as daemon/strangers/ decided */
-    uint64_t
-        job_id; /* of a stranger: the job that started it, and does not have this part; 0: none */
-    char name[64]; /* comm; "" when not readable */
+    uint32_t load_percent;            /* its GPU utilization over the last few seconds */
+    enum process_ownership ownership; /* set by divvyd's check for unmanaged processes */
+    uint64_t job_id; /* if unmanaged: the job that started it outside its allocation; 0: none */
+    char name[64];   /* comm; "" when not readable */
 };
 
 /* A compute instance in a GPU instance, or a GPU instance without any (ci NOT_AN_INSTANCE). */
@@ -127,38 +123,38 @@ struct slice {
     char uuid[GPU_UUID_SIZE];     /* "" without a compute instance */
     bool mem_known;
     uint64_t mem_total_bytes, mem_used_bytes;
-    /* How much of the time something ran on it, where the card tells (GPM), and since when. */
+    /* Utilization and the start of its sampling interval, on GPUs that support GPM. */
     bool load_known;
     uint32_t load_percent;
     int64_t load_since_boot_us;
     bool sram_known;
-    uint64_t sram_uncorrected; /* errors in its own part of the chip, counted as the card's */
+    uint64_t sram_uncorrected; /* uncorrected SRAM errors in this slice; also counted for the GPU */
     struct telemetry meters;
 };
 
 #define GPU_PEERS_MAX 15u
 
-/* How another card is reached from this one. */
+/* The link from this GPU to another. */
 struct gpu_peer {
     char bus_id[GPU_BUS_ID_SIZE];
     uint32_t
-        nvlinks;   /* direct ones, or as many as both have to the switches; 0: none, or off (MIG) */
+        /* direct links, or links that both have to NVSwitches; 0: none, or disabled by MIG */
+        nvlinks;
     uint32_t path; /* PCIe: 0 same board, 10 one switch, 20 several, 30 host bridge, 40 NUMA
                          node, 50 between nodes (NVML_TOPOLOGY_*) */
 };
 
 struct gpu {
-    char uuid[GPU_UUID_SIZE];     /* "" for a card that gave none (lost at start) */
+    char uuid[GPU_UUID_SIZE];     /* "" if the GPU was already lost at startup */
     char bus_id[GPU_BUS_ID_SIZE]; /* "00000000:07:00.0", as NVML writes it */
-    uint32_t index;               /* NVML's, at this moment; not stable */
-    uint32_t minor;               /* N of /dev/nvidiaN; UINT32_MAX: not told */
-    uint32_t ordinal; /* gpuN; once per UUID, given by whoever keeps a store, else PCI order */
+    uint32_t index;               /* current NVML index; not stable */
+    uint32_t minor;               /* N of /dev/nvidiaN; UINT32_MAX: not reported */
+    uint32_t ordinal; /* N of gpuN; fixed per UUID by the database, otherwise PCI order */
     enum gpu_health health;
-    char trouble[160]; /* why it is not GPU_OK, for a person; "" when it is */
-    struct gpu_model
-        gpu_model; /* geometry; profile_count 0 where the driver does not tell it now */
+    char trouble[160];          /* message that explains `health`; "" if GPU_OK */
+    struct gpu_model gpu_model; /* profile_count is 0 if the driver does not list profiles now */
     bool mig_capable;
-    bool mig_now, mig_pending; /* mode current, and after the next reset */
+    bool mig_now, mig_pending; /* MIG mode now, and after the next reset */
     /* Only its MIG devices can be listed: they cannot be changed, and placements are inferred. */
     bool slices_fixed;
     bool mem_unattributed; /* see gpu_memory_attributable */
@@ -185,17 +181,18 @@ struct gpu {
  */
 bool gpu_memory_attributable(const struct gpu *c);
 
-/* What lies between two cards; an unknown pair counts as the farthest. */
+/* The PCIe distance assumed for two GPUs whose link is unknown. */
 #define GPU_PATH_FARTHEST 50u
 
-/* The entry about the other card, or NULL. */
+/* The link to the GPU at `bus_id`, or NULL. */
 const struct gpu_peer *gpu_peer(const struct gpu *c, const char *bus_id);
 
-/* What the driver said, all cards in PCI order. */
+/* The driver's view of all GPUs at one time, in PCI order. */
 struct snapshot {
     struct now taken;
     char driver_version[32];
-    char cuda_version[16]; /* the newest that the driver runs, as in "12.4"; "": not told */
+    /* newest version the driver supports, such as "12.4"; "": not reported */
+    char cuda_version[16];
     char nvml_version[32];
     struct gpu *gpus;
     size_t gpu_count, gpu_alloc;
@@ -209,7 +206,7 @@ struct snapshot {
 void gpu_done(struct gpu *c);
 /* Deep copy; `ret` need not be initialised. */
 void gpu_copy(const struct gpu *c, struct gpu *ret);
-/* The order of its slices everywhere: by where they begin, then by instances. */
+/* Sorts the slices into their canonical order: by start, then GI, then CI. */
 void gpu_sort_slices(struct gpu *c);
 void snapshot_done(struct snapshot *s);
 void snapshot_copy(const struct snapshot *s, struct snapshot *ret);
@@ -219,12 +216,12 @@ struct gpu *snapshot_gpu(const struct snapshot *s, const char *uuid);
 struct gpu *snapshot_gpu_by_ordinal(const struct snapshot *s, uint32_t ordinal);
 struct slice *gpu_slice(const struct gpu *c, uint32_t gi, uint32_t ci);
 
-/* New zeroed entry at the end; valid until the next addition. */
+/* Append an entry with default values. The pointer is valid until the next addition. */
 struct gpu *snapshot_add_gpu(struct snapshot *s);
 struct slice *gpu_add_slice(struct gpu *c);
 struct gpu_process *gpu_add_process(struct gpu *c);
 
-/* Sorts cards by PCI address and gives ordinals 0, 1, … in that order. */
+/* Sorts the GPUs by PCI address and numbers them from 0. */
 void snapshot_assign_ordinals(struct snapshot *s);
 
 /* "ok", "lost", "unresponsive", "reset required", "hidden". */

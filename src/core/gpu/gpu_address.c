@@ -24,7 +24,7 @@ static bool scan_number(const char **p, uint32_t *ret)
     return true;
 }
 
-/* Letters, digits and what stands between them in "1g.10gb+me" and "1g.24gb-me". */
+/* Length of a profile name such as "1g.10gb+me" or "1g.24gb-me". */
 static size_t profile_len(const char *p)
 {
     size_t n = 0;
@@ -80,7 +80,7 @@ void slice_add_profile(struct text *t, const struct gpu *c, const struct slice *
     const struct ci_profile *ci = part ? profile_ci_by_id(p, s->ci_profile_id) : NULL;
     if (!p)
         text_addf(t, "profile-%u", s->profile_id);
-    else if (part && !ci) /* the driver was not asked yet how it calls it */
+    else if (part && !ci) /* compute instance profiles have not been queried yet */
         text_addf(t, "%uc.%s", s->ci_slices, p->name);
     else
         text_add(t, ci ? ci->name : p->name);

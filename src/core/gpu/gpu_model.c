@@ -79,7 +79,7 @@ char *gpu_model_profiles_text(const struct gpu_model *b)
     return text_take(&t);
 }
 
-static uint32_t part_ppm(uint32_t part, uint32_t whole)
+static uint32_t fraction_ppm(uint32_t part, uint32_t whole)
 {
     if (!whole || part >= whole)
         return 1000000;
@@ -88,10 +88,10 @@ static uint32_t part_ppm(uint32_t part, uint32_t whole)
 
 uint32_t profile_compute_ppm(const struct gpu_model *b, const struct profile *p)
 {
-    return part_ppm(p->slices, b->slices);
+    return fraction_ppm(p->slices, b->slices);
 }
 
 uint32_t profile_mem_ppm(const struct gpu_model *b, const struct profile *p)
 {
-    return part_ppm(p->units, b->units);
+    return fraction_ppm(p->units, b->units);
 }

@@ -1,17 +1,16 @@
 /*
- * gpu_model.h - the geometry of a GPU model: how a card of it can be cut.
+ * gpu_model.h - a GPU model and the MIG profiles that it supports.
  *
- * A board is measured in memory units (8 on A100, H100 and B200 class, 4 on
- * A30, 12 on RTX PRO 6000) and compute slices (7, or 4). A profile is a kind
- * of GPU instance: so many compute slices, a run of `units` memory units that
- * may begin only at the listed starts, and a part of the media engines.
+ * A GPU is measured in memory units (8 on A100, H100 and B200, 4 on A30, 12 on RTX PRO 6000) and
+ * compute slices (7 or 4). A profile is a type of GPU instance: a number of compute slices, `units`
+ * contiguous memory units that must begin at one of the listed starts, and some of the media
+ * engines.
  *
- * Boards are asked of the driver at run time (driver/), or read from a board
- * file where there is no hardware (config/). Both give this struct; nothing
- * in it is computed from names. What nobody told is 0 and said so below.
+ * Models are queried from the driver at run time or, without hardware, read from a GPU model file
+ * (config/gpu_model_file.h). Nothing is derived from names. Unknown values are 0.
  *
- * Source of the numbers: nvmlDeviceGetGpuInstanceProfileInfoV and
- * nvmlDeviceGetGpuInstancePossiblePlacements_v2, or boards/README.md.
+ * Sources: nvmlDeviceGetGpuInstanceProfileInfoV, nvmlDeviceGetGpuInstancePossiblePlacements_v2 and
+ * boards/README.md.
  */
 #ifndef DIVVY_CORE_GPU_GPU_MODEL_H
 #define DIVVY_CORE_GPU_GPU_MODEL_H
@@ -29,22 +28,22 @@
 #define GPU_MODEL_KEY_SIZE 32
 #define GPU_MODEL_OTHER_PCI_IDS_MAX 8
 
-/* How a change of the MIG mode becomes current. */
+/* How a change of MIG mode takes effect. */
 enum mig_activation {
-    MIG_NONE = 0,           /* the card cannot be cut */
-    MIG_BY_RESET,           /* Ampere: the driver resets the card; kept over a reboot */
-    MIG_IMMEDIATE,          /* Hopper and later: at once; lost on a reboot */
-    MIG_ACTIVATION_UNKNOWN, /* capable, and the driver does not say which (field 184 missing) */
+    MIG_NONE = 0,           /* no MIG support */
+    MIG_BY_RESET,           /* Ampere: needs a GPU reset; persists across reboots */
+    MIG_IMMEDIATE,          /* Hopper and later: immediate; lost on reboot */
+    MIG_ACTIVATION_UNKNOWN, /* supported, but the driver does not say how (no field 184) */
 };
 
-/* A kind of compute instance inside a GPU instance. */
+/* A compute instance profile within a GPU instance. */
 struct ci_profile {
     uint32_t id;                  /* what nvmlGpuInstanceCreateComputeInstance takes */
     uint32_t index;               /* NVML_COMPUTE_INSTANCE_PROFILE_* */
     uint32_t slices;              /* compute slices */
-    uint32_t sms;                 /* multiprocessors; 0: not told */
+    uint32_t sms;                 /* multiprocessors; 0: not reported */
     uint32_t max;                 /* how many fit in one GPU instance */
-    char name[PROFILE_NAME_SIZE]; /* "1c.3g.40gb"; the full one is called like its profile */
+    char name[PROFILE_NAME_SIZE]; /* "1c.3g.40gb"; a full one has the GPU instance profile's name */
 };
 
 struct profile {
@@ -56,50 +55,49 @@ struct profile {
     uint64_t mem_bytes;           /* usable memory; differs by driver, never compare for equality */
     uint32_t sms;
     uint32_t copy_engines, decoders, encoders, jpegs, ofas;
-    uint32_t max; /* at most so many on an empty card */
+    uint32_t max; /* maximum instances on an empty GPU */
     uint32_t start_count;
     uint8_t starts[GPU_MODEL_UNITS_MAX]; /* allowed first memory units, ascending */
     uint32_t order_count;
     uint8_t
-        order[GPU_MODEL_UNITS_MAX]; /* starts as the driver itself picks them; 0 entries: unknown.
-                                        Only the simulated driver needs it. */
+        /* starts in the driver's order of preference, if known; used only by the simulator */
+        order[GPU_MODEL_UNITS_MAX];
     uint32_t ci_count;
     struct ci_profile cis[PROFILE_CI_MAX];
-    bool unconfirmed; /* some number of it is inferred, not seen on hardware */
+    bool unconfirmed; /* some values are inferred, not observed on hardware */
 };
 
 struct gpu_model {
-    char key[GPU_MODEL_KEY_SIZE];   /* "a100-80gb"; "" when asked of a driver */
-    char name[GPU_MODEL_NAME_SIZE]; /* "NVIDIA A100-SXM4-80GB", as NVML says it */
+    char key[GPU_MODEL_KEY_SIZE];   /* "a100-80gb"; "" if queried from the driver */
+    char name[GPU_MODEL_NAME_SIZE]; /* "NVIDIA A100-SXM4-80GB", as NVML reports it */
     enum mig_activation activation;
-    uint32_t units;     /* memory units; 0 when it cannot be cut */
-    uint32_t slices;    /* compute slices of a cut card */
-    uint64_t mem_bytes; /* total memory of the card */
-    uint32_t sms;       /* multiprocessors of the whole card; 0: not told */
+    uint32_t units;     /* memory units; 0 without MIG support */
+    uint32_t slices;    /* compute slices in MIG mode */
+    uint64_t mem_bytes; /* total memory */
+    uint32_t sms;       /* multiprocessors of the whole GPU; 0: not reported */
     uint32_t profile_count;
     struct profile profiles[GPU_MODEL_PROFILES_MAX];
-    /* What a simulated card needs beyond that; 0 or "" when asked of a driver. */
-    uint32_t
-        other_pci_ids[GPU_MODEL_OTHER_PCI_IDS_MAX]; /* other device ids that are cut the same way */
+    /* The rest is mainly for the simulator; 0 or "" if queried from the driver. */
+    uint32_t other_pci_ids[GPU_MODEL_OTHER_PCI_IDS_MAX]; /* other devices with the same profiles */
     uint32_t also_count;
     uint32_t pci_device_id;      /* device << 16 | vendor, as nvmlPciInfo_t has it */
     uint32_t arch;               /* NVML_DEVICE_ARCH_* */
-    uint32_t cc_major, cc_minor; /* compute capability; a driver tells it, too */
+    uint32_t cc_major, cc_minor; /* compute capability; also queried from the driver */
     uint32_t power_idle_mw, power_limit_mw;
-    uint32_t copy_engines, decoders, encoders, jpegs, ofas; /* of the whole card */
-    uint64_t reserved_bytes; /* what the driver keeps of mem_bytes for itself */
+    uint32_t copy_engines, decoders, encoders, jpegs, ofas; /* of the whole GPU */
+    uint64_t reserved_bytes; /* the part of mem_bytes that the driver reserves */
     uint32_t brand;          /* NVML_BRAND_*; 0 unknown */
     uint32_t cores_per_sm;
     uint32_t clock_idle_mhz, clock_max_mhz, clock_memory_mhz; /* multiprocessors, memory */
     uint32_t temp_slowdown_c, temp_shutdown_c;
-    uint32_t pcie_gen, pcie_width; /* highest link */
+    uint32_t pcie_gen, pcie_width; /* maximum link */
     bool ecc;                      /* memory with ECC */
-    bool fan;                      /* a fan of its own */
+    bool fan;                      /* has its own fan */
     char min_driver[24];
     bool unconfirmed;
 };
 
-/* NULL when there is none. The name is matched by board_name_matches. */
+/* Return NULL if there is no such profile. Names are compared with profile_name_matches. */
 const struct profile *gpu_model_profile_by_id(const struct gpu_model *b, uint32_t id);
 const struct profile *gpu_model_profile_by_name(const struct gpu_model *b, const char *name);
 
@@ -110,25 +108,21 @@ const struct ci_profile *profile_ci_by_id(const struct profile *p, uint32_t id);
 bool profile_starts_at(const struct profile *p, uint32_t start);
 
 /*
- * Is `asked` another spelling of `name`? Case does not matter, and neither
- * does a "MIG " in front, as nvidia-smi prints. Suffixes (+me, +gfx, -me)
- * must agree. Memory numbers must agree exactly: 1g.5gb is not 1g.10gb.
+ * True if `asked` is a spelling of the profile `name`. Case and the "MIG " prefix that nvidia-smi
+ * prints are ignored. Suffixes (+me, +gfx, -me) and sizes must match exactly: 1g.5gb is not
+ * 1g.10gb.
  */
 bool profile_name_matches(const char *name, const char *asked);
 
 /*
- * "A100-SXM4-80GB has 1g.10gb, 1g.10gb+me, …": the sentence that every refusal of a
- * profile ends with. Caller frees.
+ * "A100-SXM4-80GB has 1g.10gb, 1g.10gb+me, …", for errors about an unknown profile. Caller frees.
  */
 char *gpu_model_profiles_text(const struct gpu_model *b);
 
-/* The board's name without "NVIDIA " in front; inside b->name, not to be freed. */
+/* The name without its "NVIDIA " prefix. Points into b->name. */
 const char *gpu_model_short_name(const struct gpu_model *b);
 
-/*
- * The part of the whole card that a profile is, in ppm (1,000,000 is all of
- * it): compute slices of all compute slices, memory units of all memory units.
- */
+/* The profile's fraction of the GPU's compute slices or memory units, in parts per million. */
 uint32_t profile_compute_ppm(const struct gpu_model *b, const struct profile *p);
 uint32_t profile_mem_ppm(const struct gpu_model *b, const struct profile *p);
 

@@ -11,78 +11,78 @@
 #define GIGA UINT64_C(1000000000)
 #define GIBI (UINT64_C(1) << 30)
 
-/* Letters and digits without anything between; `s` NULL: there is no more. */
-struct word_part {
+/* A run of letters and digits. `s` is NULL at the end of the input. */
+struct token {
     const char *s;
     size_t len;
 };
 
-static struct word_part next_part(const char *s, const char *end)
+static struct token next_token(const char *s, const char *end)
 {
     while (s < end && !isalnum((unsigned char)*s))
         s++;
-    struct word_part p = { .s = s };
+    struct token p = { .s = s };
     while (s + p.len < end && isalnum((unsigned char)s[p.len]))
         p.len++;
-    return p.len ? p : (struct word_part){ .s = NULL };
+    return p.len ? p : (struct token){ .s = NULL };
 }
 
-static bool part_is(struct word_part p, const char *word)
+static bool token_is(struct token p, const char *word)
 {
     return strlen(word) == p.len && strncasecmp(p.s, word, p.len) == 0;
 }
 
-/* Makers and families: they tell no board from another. */
-static bool says_nothing(struct word_part p)
+/* Vendor and brand names do not distinguish models. */
+static bool is_brand(struct token p)
 {
-    return part_is(p, "nvidia") || part_is(p, "geforce") || part_is(p, "tesla");
+    return token_is(p, "nvidia") || token_is(p, "geforce") || token_is(p, "tesla");
 }
 
-/* "rtx4090" is two parts of a name that has a blank there. */
-static bool in_name(struct word_part p, const char *name)
+/* A token may span several tokens of the name: "rtx4090" matches "RTX 4090". */
+static bool in_name(struct token p, const char *name)
 {
     const char *end = name + strlen(name);
-    for (struct word_part first = next_part(name, end); first.s;
-         first = next_part(first.s + first.len, end)) {
+    for (struct token first = next_token(name, end); first.s;
+         first = next_token(first.s + first.len, end)) {
         size_t at = 0;
-        struct word_part n = first;
+        struct token n = first;
         while (n.s && at + n.len <= p.len && strncasecmp(p.s + at, n.s, n.len) == 0) {
             at += n.len;
             if (at == p.len)
                 return true;
-            n = next_part(n.s + n.len, end);
+            n = next_token(n.s + n.len, end);
         }
     }
     return false;
 }
 
-/* "80gb", as makers count it, or as computers do. */
-static bool is_memory(struct word_part p, uint64_t mem_bytes)
+/* Matches a size such as "80gb", in decimal or binary units. */
+static bool is_memory(struct token p, uint64_t mem_bytes)
 {
     char *unit;
     uint64_t n = isdigit((unsigned char)*p.s) ? strtoull(p.s, &unit, 10) : 0;
     if (!n || n > 10000)
         return false;
-    struct word_part rest = { .s = unit, .len = p.len - (size_t)(unit - p.s) };
-    if (!part_is(rest, "g") && !part_is(rest, "gb") && !part_is(rest, "gib"))
+    struct token rest = { .s = unit, .len = p.len - (size_t)(unit - p.s) };
+    if (!token_is(rest, "g") && !token_is(rest, "gb") && !token_is(rest, "gib"))
         return false;
     return mem_bytes >= n * GIGA / 100 * 94 && mem_bytes <= n * GIBI / 100 * 103;
 }
 
-/* Names of SXM cards seldom say so; those of the others do. */
-static bool is_sxm(struct word_part p, const char *name)
+/* SXM models rarely have SXM in their name, but PCIe and NVL models are named as such. */
+static bool is_sxm(struct token p, const char *name)
 {
-    const struct word_part pcie = { "pcie", 4 }, nvl = { "nvl", 3 };
+    const struct token pcie = { "pcie", 4 }, nvl = { "nvl", 3 };
     bool sxm = p.len >= 3 && p.len <= 4 && strncasecmp(p.s, "sxm", 3) == 0;
     return sxm && (p.len == 3 || isdigit((unsigned char)p.s[3])) && !in_name(pcie, name) &&
            !in_name(nvl, name);
 }
 
-static bool means(const struct gpu_model *b, const char *word, const char *end)
+static bool pattern_matches(const struct gpu_model *b, const char *word, const char *end)
 {
     bool any = false;
-    for (struct word_part p = next_part(word, end); p.s; p = next_part(p.s + p.len, end)) {
-        if (says_nothing(p))
+    for (struct token p = next_token(word, end); p.s; p = next_token(p.s + p.len, end)) {
+        if (is_brand(p))
             continue;
         any = true;
         if (!in_name(p, b->name) && !is_memory(p, b->mem_bytes) && !is_sxm(p, b->name))
@@ -97,16 +97,16 @@ bool gpu_model_matches(const struct gpu_model *b, const char *words)
         return true;
     for (const char *end; *words; words = *end ? end + 1 : end) {
         end = strchrnul(words, ',');
-        if (means(b, words, end))
+        if (pattern_matches(b, words, end))
             return true;
     }
     return false;
 }
 
-static bool names_something(const char *word, const char *end)
+static bool has_model_token(const char *word, const char *end)
 {
-    for (struct word_part p = next_part(word, end); p.s; p = next_part(p.s + p.len, end))
-        if (!says_nothing(p))
+    for (struct token p = next_token(word, end); p.s; p = next_token(p.s + p.len, end))
+        if (!is_brand(p))
             return true;
     return false;
 }
@@ -117,7 +117,7 @@ int gpu_model_patterns_check(const char *words, const char *what, struct err *e)
     for (const char *end = words; n == 0 || *end; n++) {
         const char *word = n ? end + 1 : words;
         end = strchrnul(word, ',');
-        if (!text_is_printable(words) || !names_something(word, end))
+        if (!text_is_printable(words) || !has_model_token(word, end))
             return err_set(e, -EINVAL,
                            "%s: '%.64s' does not name a card; write it like a100, h100-80gb or "
                            "a100,rtx4090",

@@ -1,20 +1,16 @@
 /*
- * gpu_model_match.h - which boards does a word mean?
+ * gpu_model_match.h - matching of GPU types, such as "a100", against GPU models.
  *
- * People and Slurm's files name cards in many ways: "a100", "A100", "rtx_4090",
- * "h100-80gb", "NVIDIA A100-SXM4-80GB". A word means a board when each of its
- * parts is one of the board's name, the size of its memory, or how it is built
- * in (SXM). Capitals, blanks and signs between parts do not matter; whole parts
- * do: "l40" is not an L40S, and "a100" is every A100.
+ * Users and Slurm files name GPUs in many ways: "a100", "rtx_4090", "h100-80gb", "NVIDIA
+ * A100-SXM4-80GB". A pattern matches a model if each of its tokens is a token of the model's name,
+ * its memory size or its form factor (SXM). Case and separators are ignored, but tokens must match
+ * whole: "l40" does not match an L40S, and "a100" matches every A100. Commas separate alternatives:
+ * "a100,h100".
  *
- * Several words are separated by commas: "a100,h100" means either.
+ *     gpu_model_matches(&gpu->gpu_model, "a100");
  *
- *     gpu_model_matches(&card->board, "a100");
- *
- * Whoever reads an option of another program (--gres=gpu:a100:2) need not ask
- * here: he puts the word into `card` of the job's request (REQUEST_GPU_TYPE_SIZE),
- * and divvyd refuses one that no card of the machine has, with those that there
- * are. gpu_model_patterns_check says whether it can be such a word at all.
+ * Option parsers (--gres=gpu:a100:2) only copy the pattern into request.gpu and can validate it
+ * with gpu_model_patterns_check. divvyd rejects a pattern that matches none of its GPUs.
  */
 #ifndef DIVVY_CORE_GPU_GPU_MODEL_MATCH_H
 #define DIVVY_CORE_GPU_GPU_MODEL_MATCH_H
@@ -23,15 +19,15 @@
 
 #define GPU_MODEL_PATTERNS_MAX 8 /* separated by commas */
 
-/* Is the board meant by one of these words? "" means every board. */
+/* True if any of the comma-separated patterns matches. "" matches every model. */
 bool gpu_model_matches(const struct gpu_model *b, const char *words);
 
-/* -EINVAL with a sentence that begins with `what`: these cannot name boards. */
+/* Checks the syntax of a pattern list. -EINVAL, with a message that begins with `what`. */
 int gpu_model_patterns_check(const char *words, const char *what, struct err *e);
 
 /*
- * The boards of a machine that are meant, each once, those with the least memory
- * first. Returns how many there are; at most `max` are written. Borrowed from `inv`.
+ * Lists the distinct matching models in `inv`, smallest memory first. Returns their number and
+ * writes at most `max`. The pointers are borrowed from `inv`.
  */
 size_t gpu_models_matching(const struct inventory *inv, const char *words,
                            const struct gpu_model **ret, size_t max);

@@ -92,7 +92,7 @@ static uint32_t dominant(const struct gpu_model *b, const struct profile *p)
     return compute > mem ? compute : mem;
 }
 
-/* Enough memory, or short of it by no more than the slack. */
+/* True if `has` covers the request, allowing REQUEST_SLACK_PERCENT unless --exact is set. */
 static bool mem_enough(const struct request *r, uint64_t has, bool *ret_rounded)
 {
     *ret_rounded = false;
@@ -113,7 +113,7 @@ static bool profile_serves(const struct request *r, const struct gpu_model *b,
         return profile_name_matches(p->name, compute_instance_parent_profile(r->profile));
     case REQUEST_GPUS:
         return r->or_7g && p->units == b->units && p->slices == b->slices;
-    case REQUEST_BY_SIZE: /* both parts are rounded: one ppm apart is the same fraction */
+    case REQUEST_BY_SIZE: /* both fractions are rounded, so allow a difference of 1 ppm */
         return profile_compute_ppm(b, p) + 1 >= r->compute_ppm &&
                mem_enough(r, p->mem_bytes, ret_rounded);
     case REQUEST_NOTHING:

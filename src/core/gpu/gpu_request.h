@@ -1,13 +1,13 @@
 /*
- * gpu_request.h - what a job asks for, and what that comes to on a board.
+ * gpu_request.h - a job's GPU request, and the profiles that satisfy it on a GPU model.
  *
- * Three kinds: N whole cards for one task; N slices of a profile for N tasks, or for one;
- * or a need (memory, and a fraction of a card's compute), again for N tasks,
- * which is met by the smallest thing that is enough. Where possible, all of it
- * is of cards of one kind (the same board); `card` says of which, where that
- * matters (core/gpu/gpu_model_match.h). Time limits are not part
- * of a request: requests that are equal here have the same shape, and a
- * scheduling cycle asks for each shape once.
+ * A request is for N whole GPUs for one task; N slices of a profile, for N tasks or for one; or a
+ * size (memory and a fraction of compute) for each of N tasks, which gets the smallest allocation
+ * that suffices. Where possible, all allocations are on GPUs of one model, which `gpu` can restrict
+ * (core/gpu/gpu_model_match.h).
+ *
+ * The time limit is not part of a request. Equal requests have the same "shape", and a scheduling
+ * cycle tries each shape once.
  */
 #ifndef DIVVY_CORE_GPU_GPU_REQUEST_H
 #define DIVVY_CORE_GPU_GPU_REQUEST_H
@@ -28,28 +28,28 @@ enum request_kind {
 
 struct request {
     enum request_kind kind;
-    uint32_t count; /* cards of one task, or tasks with one slice each; 1 to REQUEST_TASKS_MAX */
+    uint32_t count;                  /* whole GPUs, slices or tasks; 1 to REQUEST_TASKS_MAX */
     char profile[PROFILE_NAME_SIZE]; /* REQUEST_SLICES, else "" */
-    uint64_t mem_bytes;              /* REQUEST_BY_SIZE; 0: no matter */
-    uint32_t compute_ppm;            /* REQUEST_BY_SIZE; 0: no matter */
-    bool or_7g;                      /* a card's full slice is as good as a whole card */
-    bool spread;                     /* tasks on different cards */
-    bool together;                   /* REQUEST_SLICES: one task has them all */
-    bool exact;                      /* a size slightly above a profile's memory does not take it */
-    char gpu[REQUEST_GPU_TYPE_SIZE]; /* a board's name, or several: "a100,h100"; "": any */
+    uint64_t mem_bytes;              /* REQUEST_BY_SIZE; 0: any */
+    uint32_t compute_ppm;            /* REQUEST_BY_SIZE; 0: any */
+    bool or_7g;                      /* a slice that spans a GPU may replace a whole GPU */
+    bool spread;                     /* put each task on a different GPU */
+    bool together;                   /* REQUEST_SLICES: all slices go to one task */
+    bool exact;                      /* do not apply REQUEST_SLACK_PERCENT */
+    char gpu[REQUEST_GPU_TYPE_SIZE]; /* GPU types, such as "a100,h100"; "": any */
 };
 
-/* A profile (or the whole card, profile NULL) that is enough for one task. */
+/* A profile that satisfies one task. A NULL profile means the whole GPU. */
 struct request_fit {
     const struct profile *profile;
-    uint32_t dominant_ppm; /* the larger of its memory and compute part */
-    bool rounded;          /* taken although up to REQUEST_SLACK_PERCENT short of the size asked */
+    uint32_t dominant_ppm; /* the larger of its memory and compute fractions */
+    bool rounded;          /* up to REQUEST_SLACK_PERCENT smaller than requested */
 };
 
-/* "10G" takes 1g.10gb with its 9.5 GiB: a size this far above still counts as that profile. */
+/* A request may exceed a profile's memory by this much, so that 10G gets 1g.10gb (9.5 GiB). */
 #define REQUEST_SLACK_PERCENT 6
 
-/* -EINVAL with a sentence: fields contradict each other or are out of range. */
+/* Returns -EINVAL if fields contradict each other, or -ERANGE if one is out of range. */
 int request_check(const struct request *r, struct err *e);
 
 /* Parses "PROFILE[:N]" into kind, profile and count. -EINVAL, -ERANGE. */
@@ -58,12 +58,10 @@ int request_parse_slice(const char *s, struct request *r, struct err *e);
 int request_parse_fraction(const char *s, const char *what, uint32_t *ret_ppm, struct err *e);
 
 /*
- * All ways in which one task of `r` can be met on a card of this board, best
- * first: by dominant share, then by compute, then by profile id, which puts a
- * plain profile before its +me, +gfx and -me forms on every board. With
- * REQUEST_BY_SIZE the whole card is the last resort. Returns the number written
- * to `ret`, at most GPU_MODEL_PROFILES_MAX + 1; 0: this board cannot serve it, or
- * is not one that the request names.
+ * Lists the ways to satisfy one task of `r` on this model, best first: by dominant fraction, then
+ * compute slices, then profile ID, which puts a plain profile before its +me, +gfx and -me
+ * variants. For REQUEST_BY_SIZE the whole GPU comes last. Returns the number written to `ret`; 0 if
+ * the model cannot satisfy the request or is not of the requested type.
  */
 size_t request_fits(const struct request *r, const struct gpu_model *b,
                     struct request_fit ret[GPU_MODEL_PROFILES_MAX + 1]);
@@ -74,7 +72,7 @@ void request_add_text(struct text *t, const struct request *r);
 bool request_same(const struct request *a, const struct request *b);
 uint64_t request_hash(const struct request *r);
 
-/* How many processes it starts; whole cards are one task with all of them. */
+/* The number of tasks that the request starts. Whole GPUs all go to one task. */
 uint32_t request_tasks(const struct request *r);
 
 #endif

@@ -1,8 +1,8 @@
 /*
- * gres_type.h - "a100_mig_1g.10gb": how Slurm's files and accounts name a slice of a card.
+ * gres_type.h - parsing of Slurm GRES types that name a MIG slice, such as "a100_mig_1g.10gb".
  *
- *     const char *profile = gres_type_profile(type, end);        // "1g.10gb"; `end`: no slice
- *     const char *card = gres_type_model_end(type, profile);      // behind "a100"
+ *     const char *profile = gres_type_profile(type, end);         // "1g.10gb"
+ *     const char *model_end = gres_type_model_end(type, profile); // after "a100"
  */
 #ifndef DIVVY_CORE_GPU_GRES_TYPE_H
 #define DIVVY_CORE_GPU_GRES_TYPE_H
@@ -12,10 +12,10 @@
 /* Where the profile begins between `s` and `end`; `end` when there is none. */
 const char *gres_type_profile(const char *s, const char *end);
 
-/* Behind what names the card, without signs and without "mig". */
+/* The end of the model name, excluding trailing separators and "mig". */
 const char *gres_type_model_end(const char *s, const char *end);
 
-/* Is one of its parts the word mig? */
+/* True if one of the tokens is "mig". */
 bool gres_type_has_mig(const char *s, const char *end);
 
 #endif

@@ -1,10 +1,9 @@
 /*
- * health.h - how a card or a slice is, and what can happen to one.
+ * health.h - health states of GPUs and slices, and the faults that cause them.
  *
- * What happened is a struct fault: the driver tells it, the kernel's log does, or a
- * counter has grown. What follows from all of it is a struct health, for the card and
- * for each of its slices; health/ decides, and nobody else. An inventory has it beside
- * who holds the part.
+ * A struct fault is an event: a driver report, a kernel log line or an increased error counter. A
+ * struct health is the resulting state of a GPU or slice. Only core/health computes it; the
+ * inventory stores it next to the holder.
  *
  *     struct health h = { .state = HEALTH_SICK, .cause = FAULT_XID, .number = 79 };
  *     if (!health_accepts_jobs(h.state))
@@ -21,26 +20,26 @@
 
 enum health_state {
     HEALTH_OK = 0,
-    HEALTH_UNWATCHED, /* it works, and nobody would tell if it did not */
-    HEALTH_SUSPECT,   /* something was seen that a person should look at */
-    HEALTH_DEGRADED,  /* it works, slower or until its next reset */
-    HEALTH_SICK,      /* takes no job until something clears it */
-    HEALTH_LOST,      /* does not answer, or is not there */
+    HEALTH_UNWATCHED, /* working, but errors cannot be detected */
+    HEALTH_SUSPECT,   /* working, but an administrator should investigate */
+    HEALTH_DEGRADED,  /* working, but throttled or awaiting a reset */
+    HEALTH_SICK,      /* accepts no jobs until the fault is cleared */
+    HEALTH_LOST,      /* unresponsive or missing */
 };
 
 enum fault_kind {
     FAULT_NONE = 0,
-    FAULT_XID, /* number */
-    FAULT_ECC, /* number: errors that could not be corrected, since the driver was loaded */
-    FAULT_REMAP_PENDING,  /* rows of memory are replaced with the next reset */
-    FAULT_REMAP_FAILED,   /* and there are none left to replace them */
-    FAULT_RECOVERY,       /* number: what the driver asks for (enum gpu_recovery) */
-    FAULT_HOT,            /* slower, because it is too hot */
-    FAULT_POWER,          /* slower, because its power is braked from outside */
-    FAULT_UNRESPONSIVE,   /* the driver does not answer for it */
-    FAULT_GONE,           /* fell off the bus, or is not listed any more */
-    FAULT_MANUAL,         /* an administrator took it out */
-    FAULT_UNREPORTED,     /* nobody would tell of its errors */
+    FAULT_XID,            /* number: the XID */
+    FAULT_ECC,            /* number: uncorrected errors since the driver was loaded */
+    FAULT_REMAP_PENDING,  /* memory rows will be remapped at the next reset */
+    FAULT_REMAP_FAILED,   /* row remapping failed: no spare rows are left */
+    FAULT_RECOVERY,       /* number: the action that the driver recommends (enum gpu_recovery) */
+    FAULT_HOT,            /* thermal throttling */
+    FAULT_POWER,          /* throttled by the external power brake */
+    FAULT_UNRESPONSIVE,   /* driver calls time out */
+    FAULT_GONE,           /* fell off the bus, or is no longer enumerated */
+    FAULT_MANUAL,         /* quarantined by an administrator */
+    FAULT_UNREPORTED,     /* errors cannot be detected */
     FAULT_FABRIC,         /* number: FABRIC_PENDING or FABRIC_FAILED */
     FAULT_SXID,           /* number: a fatal error of an NVSwitch in this machine */
     FAULT_RETIRE_PENDING, /* faulty memory pages are retired with the next reboot */
@@ -59,27 +58,27 @@ struct fault {
     uint64_t number;
     enum xid_action action;
     char gpu_uuid[GPU_UUID_SIZE];
-    uint32_t gi, ci; /* NOT_AN_INSTANCE: the whole card */
-    pid_t pid;       /* of the process that it names; 0: none */
-    int64_t wall_us; /* when it happened, or was seen first */
+    uint32_t gi, ci; /* NOT_AN_INSTANCE: the whole GPU */
+    pid_t pid;       /* the process named in the report; 0: none */
+    int64_t wall_us; /* when it happened or was first seen */
 };
 
 struct health {
     enum health_state state;
     enum fault_kind cause;
     uint64_t number;       /* of the cause */
-    int64_t since_wall_us; /* 0: it has always been so */
+    int64_t since_wall_us; /* 0: the state has never changed */
 };
 
 /* "ok", "unwatched", "suspect", "degraded", "sick", "lost". */
 const char *health_state_name(enum health_state s);
-/* NULL: ok. One of a later version: suspect. */
+/* NULL gives HEALTH_OK. An unknown name, from a later version, gives HEALTH_SUSPECT. */
 enum health_state health_state_from_name(const char *word);
 bool health_accepts_jobs(enum health_state s);
 
-/* "xid", "ecc", "remap_pending" …: in JSON, the store and metrics. */
+/* "xid", "ecc", "remap_pending", …, as used in JSON, the database and metrics. */
 const char *fault_kind_name(enum fault_kind k);
-/* NULL, or one of a later version: none. */
+/* NULL or an unknown name gives FAULT_NONE. */
 enum fault_kind fault_kind_from_name(const char *word);
 
 /* Whether this XID is a fault only if the kernel log marks the report as fatal (NVLink 5). */

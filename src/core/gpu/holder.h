@@ -1,11 +1,10 @@
 /*
- * holder.h - who has a part of a card.
+ * holder.h - the job, lease or process that occupies an allocation.
  *
- * There is one holder for each part, and one sentence for each holder: whoever
- * names him to a person uses holder_add_text. A holder is a value; planning copies
- * whole inventories with their holders.
+ * Each allocation has one holder, and all messages describe it with holder_add_text. A holder has
+ * no pointers, so the planner can copy whole inventories.
  *
- *     holder_add_text(&t, &part->holder, inv->now);     // "#41 alice train, 2h13m"
+ *     holder_add_text(&t, &slice->holder, inv->now);     // "#41 alice train, 2h13m"
  */
 #ifndef DIVVY_CORE_GPU_HOLDER_H
 #define DIVVY_CORE_GPU_HOLDER_H
@@ -19,10 +18,10 @@
 
 enum holder_kind {
     HOLDER_NOBODY = 0,
-    HOLDER_JOB,       /* an attempt of ours has it, or is about to */
-    HOLDER_LEASE,     /* somebody whom Divvy does not run has it (core/proto/lease.h) */
-    HOLDER_UNMANAGED, /* a process that no job owns is on it */
-    HOLDER_UNKNOWN,   /* no daemon to say whose it is, and a process is on it */
+    HOLDER_JOB,       /* a job attempt that is running or starting */
+    HOLDER_LEASE,     /* a lease (core/proto/lease.h) */
+    HOLDER_UNMANAGED, /* a process outside any job or lease */
+    HOLDER_UNKNOWN,   /* a process whose owner is unknown because divvyd is not running */
 };
 
 struct holder {
@@ -32,26 +31,26 @@ struct holder {
         uint64_t lease_id; /* HOLDER_LEASE */
     };
     uint32_t attempt, task;
-    char user[33]; /* a stranger's: his number */
+    char user[33]; /* the UID for an unmanaged process */
     char name[JOB_NAME_MAX + 1];
-    int64_t since_boot_us; /* HOLDER_UNMANAGED: when it was started; 0: not known */
-    int64_t until_boot_us; /* its time limit; 0: no limit */
-    pid_t pid; /* HOLDER_JOB: its task's first process, 0: none yet. Else one that is there */
+    int64_t since_boot_us; /* start time; 0: unknown */
+    int64_t until_boot_us; /* end of the time limit; 0: unlimited */
+    pid_t pid; /* HOLDER_JOB: the task's first process, or 0; otherwise any of its processes */
 };
 
 /* "job", "foreign". */
 const char *holder_kind_name(enum holder_kind k);
-/* HOLDER_UNKNOWN for NULL and words that are not known. */
+/* Returns HOLDER_UNKNOWN for NULL or an unknown name. */
 enum holder_kind holder_kind_parse(const char *word);
 
-/* Is it known when he goes: has he a time limit? Strangers never have. */
+/* True for a job or lease with a time limit. */
 bool holder_has_limit(const struct holder *h);
-/* May he still be there at that time, as far as time limits tell? */
+/* True if there is a holder and its time limit, if any, ends after `at_boot_us`. */
 bool holder_may_remain_at(const struct holder *h, int64_t at_boot_us);
 
 /*
- * "#41 alice train, 2h13m" of a job; "lease 7 alice train, 2h13m"; "pid 812 python3, not a Divvy job" of any other
- * process. Nothing for nobody. `now` 0: without how long he has had it.
+ * Appends "#41 alice train, 2h13m", "lease 7 alice train, 2h13m" or "pid 812 python3, not a Divvy
+ * job"; nothing for HOLDER_NOBODY. A zero `now` omits the duration.
  */
 void holder_add_text(struct text *t, const struct holder *h, struct now now);
 

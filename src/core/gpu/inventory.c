@@ -62,7 +62,7 @@ static void hold_unknown(struct holder *h, const struct gpu_process *p)
     memcpy(h->name, p->name, sizeof p->name);
 }
 
-/* Marks what the processes that the driver lists are on: the card where no slice is known. */
+/* Marks each process as the holder of its slice, or of the GPU if the slice is unknown. */
 static void hold_by_processes(struct inventory_gpu *c)
 {
     for (size_t i = 0; i < c->gpu.process_count; i++) {
@@ -109,8 +109,7 @@ struct inventory_gpu *inventory_gpu_by_uuid(const struct inventory *inv, const c
 struct inventory_allocation *inventory_allocation(const struct inventory_gpu *c, size_t i)
 {
     if (i == 0)
-        return (struct inventory_allocation *)(uintptr_t)&c
-            ->part; /* as const as the card is for the caller */
+        return (struct inventory_allocation *)(uintptr_t)&c->part; /* drops const, as strchr does */
     if (i <= c->gpu.slice_count)
         return &c->slices[i - 1];
     i -= c->gpu.slice_count;
@@ -142,7 +141,7 @@ static bool closed_by(const struct inventory_gpu *c, enum gpu_closed_reason why)
         return c->quarantined;
     case CLOSED_RESERVED:
         return c->reserved[0] != '\0';
-    case CLOSED_MODE: /* where only a reboot turns it, the card serves as it is till then */
+    case CLOSED_MODE: /* usable in its current mode if the change needs a reboot */
         return c->gpu.mig_now != c->gpu.mig_pending && !c->mig_needs_reboot;
     }
     return false;

@@ -1,10 +1,9 @@
 /*
- * inventory.h - the cards as Divvy manages them: what the driver shows, who
- * may hand a card out, and who holds what.
+ * inventory.h - all GPUs with their driver state, pool, mode and holders.
  *
- * The daemon makes one from a snapshot and the store; without a daemon it is
- * made from a snapshot alone, and then owners are unknown. It is what `divvy
- * gpus` draws and what plan/ and sched/ decide on.
+ * divvyd builds the inventory from a driver snapshot and the database. Without divvyd it is built
+ * from a snapshot alone, and the owners of processes are unknown. It is the input of `divvy gpus`,
+ * core/plan and core/sched.
  */
 #ifndef DIVVY_CORE_GPU_INVENTORY_H
 #define DIVVY_CORE_GPU_INVENTORY_H
@@ -22,47 +21,47 @@ const char *gpu_pool_name(enum gpu_pool p);
 int gpu_pool_parse(const char *word, enum gpu_pool *ret, struct err *e);
 const char *gpu_mode_name(enum gpu_mode m);
 int gpu_mode_parse(const char *word, enum gpu_mode *ret, struct err *e);
-/* May a card of that mode have slices? */
+/* True if a GPU in this mode may have slices. */
 static inline bool gpu_mode_allows_slices(enum gpu_mode m)
 {
     return m == MODE_SLICES || m == MODE_AUTO;
 }
 
-/* Why nothing new can start on a card, whoever is there. */
+/* Why no job can start on a GPU, regardless of its holders. */
 enum gpu_closed_reason {
     GPU_OPEN = 0,
-    CLOSED_POOL,       /* others hand it out, or nobody does */
-    CLOSED_HEALTH,     /* `card.health` and `card.trouble` say more */
-    CLOSED_QUARANTINE, /* `quarantine` */
-    CLOSED_RESERVED,   /* for a while: `reserved` */
-    CLOSED_MODE,       /* until a reset that turns its MIG mode */
+    CLOSED_POOL,       /* not in the pool `queue` */
+    CLOSED_HEALTH,     /* see `gpu.health` and `gpu.trouble` */
+    CLOSED_QUARANTINE, /* see `quarantine` */
+    CLOSED_RESERVED,   /* temporary; see `reserved` */
+    CLOSED_MODE,       /* a MIG mode change is waiting for a reset */
 };
 
-/* Who has a part of a card, and what Divvy knows of that part beside what the driver shows. */
+/* Divvy's state for one GPU, slice or share. */
 struct inventory_allocation {
     struct holder holder;
-    struct health health;    /* as health/ decided; ok where nobody did */
-    char health_reason[128]; /* the same in words; "" */
-    uint64_t generation;     /* ours; 0: no store, or the whole card */
-    bool adopted; /* found, not made by Divvy: used when idle, never destroyed unless named */
-    bool leaving; /* it is to be destroyed: nobody new gets it */
-    bool in_use;  /* a process has it open: it serves, and cannot be destroyed for now */
+    struct health health;    /* from core/health; ok if not evaluated */
+    char health_reason[128]; /* `health` as a message, or "" */
+    uint64_t generation;     /* 0 for a whole GPU, or without a database */
+    bool adopted;            /* not created by Divvy: used when idle, destroyed only on request */
+    bool leaving;            /* about to be destroyed; not given to new jobs */
+    bool in_use;             /* open in some process: usable, but cannot be destroyed now */
 };
 
 #define SHARE_USED_UNKNOWN UINT64_MAX
 
-/* One of those who use a card at the same time, each with memory that he is promised. */
+/* One share of a shared GPU. */
 struct inventory_share {
     union {
         struct inventory_allocation;
         struct inventory_allocation part;
     };
-    uint64_t mem_bytes;    /* counts while there is a holder */
-    uint64_t used_bytes;   /* that its holder's programs have of it; SHARE_USED_UNKNOWN */
+    uint64_t mem_bytes;    /* the memory limit; counts only while there is a holder */
+    uint64_t used_bytes;   /* in use by the holder's processes, or SHARE_USED_UNKNOWN */
     uint64_t excess_bytes; /* in use beyond mem_bytes, and so not available to new jobs */
 };
 
-/* Maintenance that is planned: from when to when an administrator has the card. */
+/* A period of scheduled maintenance on a GPU. */
 struct maintenance_window {
     int64_t from_wall_us, until_wall_us;
 };
@@ -74,35 +73,35 @@ struct inventory_gpu {
     enum gpu_pool pool;
     enum gpu_mode mode;
     bool owners_known; /* false without a daemon */
-    bool quarantined;  /* takes nothing; `quarantine` says why */
+    bool quarantined;  /* accepts no jobs; `quarantine` says why */
     char quarantine[160];
     bool quarantine_withheld; /* unhealthy, but in service because too many GPUs failed at once */
-    bool has_layout; /* its slices are an administrator's: jobs use them, and cut nothing */
-    bool
-        mig_needs_reboot; /* its MIG mode changes with a reboot alone; till then it serves as it is */
-    bool mig_mode_blocked; /* the same for now: a process has it open, or a change failed */
+    /* an administrator's layout is in force: jobs use its slices and create none */
+    bool has_layout;
+    bool mig_needs_reboot; /* a MIG mode change needs a reboot; usable until then */
+    bool mig_mode_blocked; /* MIG mode cannot change now: the GPU is open, or a change failed */
     bool mig_refused;      /* the driver denied or does not support the last MIG change */
-    bool changing;         /* its layout is being changed; what stays of it serves on */
+    bool changing;         /* being reconfigured; unaffected slices remain usable */
     bool
-        reconfig_paused; /* for a while nothing is cut: a new layout waits for it, or a cut failed */
+        /* no slices are created for now: a layout is pending, or a creation failed */
+        reconfig_paused;
     char in_the_way
-        [200];          /* of a change that is not tried for now: who has it open, or what failed */
-    char reserved[160]; /* why it takes nobody new for a while (maintenance, a new layout); "" */
+        [200]; /* what blocks a reconfiguration: the process using the GPU, or the last error */
+    char reserved[160]; /* why it temporarily accepts no jobs (maintenance, a new layout), or "" */
     struct maintenance_window
-        planned[GPU_MAINTENANCE_WINDOWS_MAX]; /* the next ones; for people, not for plan/ */
+        planned[GPU_MAINTENANCE_WINDOWS_MAX]; /* upcoming; for display, not for planning */
     uint32_t planned_count;
-    int64_t idle_since_boot_us; /* when its last holder left; 0: in use, or not known */
+    int64_t idle_since_boot_us; /* when its last holder left; 0: in use or unknown */
     union {
-        struct inventory_allocation; /* the whole card as a part: its members are ours, too */
+        struct inventory_allocation; /* the whole GPU; embeds its members */
         struct inventory_allocation part;
     };
-    struct inventory_allocation *slices; /* card.slice_count of them, same order */
-    /* There are some in mode `shared`, and until the last of them has gone in any other. */
+    struct inventory_allocation *slices; /* parallel to gpu.slices */
+    /* Created in mode `shared`. After a mode change they remain until their holders finish. */
     struct inventory_share *shares;
     size_t share_count, share_alloc;
-    bool
-        share_limits_enforced; /* the driver holds each of them to his promise (core/gpu/sharing.h) */
-    bool busy; /* its shares keep it under load: one more would slow them all down */
+    bool share_limits_enforced; /* the driver enforces memory limits (core/gpu/sharing.h) */
+    bool busy;                  /* under high load; another share would slow all of them down */
 };
 
 struct inventory {
@@ -110,11 +109,12 @@ struct inventory {
     char driver_version[32];
     char cuda_version[16];
     bool from_daemon;
-    bool stops_services; /* monitors that have a card open are stopped before its mode changes */
+    /* monitoring services that have a GPU open are stopped for a mode change */
+    bool stops_services;
     struct inventory_gpu *gpus;
     size_t gpu_count;
-    struct counted_gpus *
-        counted_gpus; /* cards that are only counted (core/gpu/counted_gpus.h); owned; NULL: none */
+    struct counted_gpus
+        *counted_gpus; /* for replays (core/gpu/counted_gpus.h); owned; may be NULL */
 };
 
 void inventory_done(struct inventory *inv);
@@ -123,29 +123,32 @@ void inventory_from_snapshot(const struct snapshot *s, struct inventory *ret);
 struct inventory_gpu *inventory_gpu(const struct inventory *inv, uint32_t ordinal);
 struct inventory_gpu *inventory_gpu_by_uuid(const struct inventory *inv, const char *uuid);
 /*
- * All parts of a card: 0 is the card itself, then its slices as `card.slices` has them, then the
- * shares of it; NULL ends.
+ * Iterates over a GPU's allocations: index 0 is the whole GPU, then come its slices in the order of
+ * `gpu.slices`, then its shares. Returns NULL past the end.
  */
 struct inventory_allocation *inventory_allocation(const struct inventory_gpu *c, size_t i);
-/* What that is called: "gpu0", "gpu0/2g.20gb@4", "gpu0/shared.6gb". */
+/* Appends the address of allocation `i`: "gpu0", "gpu0/2g.20gb@4" or "gpu0/shared.6gb". */
 void inventory_add_address(struct text *t, const struct inventory_gpu *c, size_t i);
-/* Can anything new start on this card? GPU_OPEN, or the first that keeps it closed. */
+/* Returns the first reason why no job can start on this GPU, or GPU_OPEN. */
 enum gpu_closed_reason inventory_gpu_closed(const struct inventory_gpu *c);
-/* And what keeps it closed beside that: the next one after `last`; GPU_OPEN: nothing else. */
+/* Returns the next reason after `last`, or GPU_OPEN if there is none. */
 enum gpu_closed_reason inventory_gpu_closed_next(const struct inventory_gpu *c,
                                                  enum gpu_closed_reason last);
-/* One more who shares it. */
+/* Adds a share with this limit and holder. */
 void inventory_add_share(struct inventory_gpu *c, uint64_t mem_bytes, const struct holder *h);
-/* What those are promised who share it and are still there at that time; INT64_MIN: now. */
+/* The sum of the limits of the shares that may still be held at that time; INT64_MIN: now. */
 uint64_t inventory_share_limits_bytes(const struct inventory_gpu *c, int64_t at_boot_us);
 /* The same plus their excess: the memory that a new share cannot have. */
 uint64_t inventory_committed_bytes(const struct inventory_gpu *c, int64_t at_boot_us);
 /* The excess of all current shares. */
 uint64_t inventory_excess_bytes(const struct inventory_gpu *c);
-/* He has that part. Where its slice vanished, as when the driver was loaded anew, he has the card. */
+/*
+ * Records `h` as the holder of `item`. If the slice has vanished, as after a driver reload, `h`
+ * holds the whole GPU.
+ */
 void inventory_set_holder(struct inventory *inv, const struct placement_item *item,
                           const struct holder *h);
-/* True while nobody holds the card or any slice of it. */
+/* True if neither the GPU nor any of its slices or shares has a holder. */
 bool inventory_gpu_free(const struct inventory_gpu *c);
 
 #endif

@@ -116,19 +116,19 @@ static bool is_gpu_model(const char *word, const struct gpu_model *b)
            strcasecmp(word, gpu_model_short_name(b)) == 0;
 }
 
-bool layout_selector_matches(const struct layout_selector *claim, const struct gpu *c)
+bool layout_selector_matches(const struct layout_selector *selector, const struct gpu *c)
 {
-    switch (claim->kind) {
+    switch (selector->kind) {
     case SELECTOR_ALL:
         return true;
     case SELECTOR_ORDINAL:
-        return c->ordinal == claim->ordinal;
+        return c->ordinal == selector->ordinal;
     case SELECTOR_UUID:
-        return strcasecmp(c->uuid, claim->word) == 0;
+        return strcasecmp(c->uuid, selector->word) == 0;
     case SELECTOR_BUS_ID:
-        return same_bus(c->bus_id, claim->word);
+        return same_bus(c->bus_id, selector->word);
     case SELECTOR_GPU_MODEL:
-        return is_gpu_model(claim->word, &c->gpu_model);
+        return is_gpu_model(selector->word, &c->gpu_model);
     }
     return false;
 }
@@ -156,7 +156,8 @@ bool layout_rule_matches_model(const struct layout_rule *w, const struct gpu_mod
     return false;
 }
 
-static const struct layout_selector *claim_on(const struct layout_rule *w, const struct gpu *c)
+static const struct layout_selector *matching_selector(const struct layout_rule *w,
+                                                       const struct gpu *c)
 {
     if (!layout_rule_matches_model(w, &c->gpu_model))
         return NULL;
@@ -169,47 +170,47 @@ static const struct layout_selector *claim_on(const struct layout_rule *w, const
     return NULL;
 }
 
-static int check_here(const struct layout *l, const struct layout_selector *claim,
-                      const struct inventory *inv, struct err *e)
+static int check_selector_exists(const struct layout *l, const struct layout_selector *selector,
+                                 const struct inventory *inv, struct err *e)
 {
-    if (claim->kind == SELECTOR_ALL || claim->kind == SELECTOR_GPU_MODEL)
+    if (selector->kind == SELECTOR_ALL || selector->kind == SELECTOR_GPU_MODEL)
         return 0;
     for (size_t i = 0; i < inv->gpu_count; i++)
-        if (layout_selector_matches(claim, &inv->gpus[i].gpu))
+        if (layout_selector_matches(selector, &inv->gpus[i].gpu))
             return 0;
     AUTO(text) struct text all = TEXT_INIT;
     for (size_t i = 0; i < inv->gpu_count; i++)
         text_addf(&all, "%sgpu%u", i ? ", " : "", inv->gpus[i].gpu.ordinal);
     return err_set(e, -EINVAL, "%s:%u:%u: there is no card %s here; there is %s", l->file,
-                   claim->line, claim->column, claim->word, all.len ? all.buf : "none");
+                   selector->line, selector->column, selector->word, all.len ? all.buf : "none");
 }
 
 static int assign_gpu(const struct layout *l, const struct gpu *c,
-                      const struct layout_rule **ret_wish, struct err *e)
+                      const struct layout_rule **ret_rule, struct err *e)
 {
     const struct layout_selector *first = NULL;
-    *ret_wish = NULL;
+    *ret_rule = NULL;
     for (size_t i = 0; i < l->rule_count; i++) {
-        const struct layout_selector *claim = claim_on(&l->rules[i], c);
-        if (!claim)
+        const struct layout_selector *selector = matching_selector(&l->rules[i], c);
+        if (!selector)
             continue;
         if (first && !l->last_wins)
             return err_set(e, -EINVAL, "%s:%u:%u: gpu%u is already in line %u; name each card once",
-                           l->file, claim->line, claim->column, c->ordinal, first->line);
-        first = claim;
-        *ret_wish = &l->rules[i];
+                           l->file, selector->line, selector->column, c->ordinal, first->line);
+        first = selector;
+        *ret_rule = &l->rules[i];
     }
     return 0;
 }
 
 int layout_assign(const struct layout *l, const struct inventory *inv,
-                  const struct layout_rule **ret_wishes, struct err *e)
+                  const struct layout_rule **ret_rules, struct err *e)
 {
     int r = 0;
     for (size_t i = 0; r == 0 && i < l->rule_count; i++)
         for (size_t k = 0; r == 0 && !l->rules[i].device_count && k < l->rules[i].claim_count; k++)
-            r = check_here(l, &l->rules[i].claims[k], inv, e);
+            r = check_selector_exists(l, &l->rules[i].claims[k], inv, e);
     for (size_t i = 0; r == 0 && i < inv->gpu_count; i++)
-        r = assign_gpu(l, &inv->gpus[i].gpu, &ret_wishes[i], e);
+        r = assign_gpu(l, &inv->gpus[i].gpu, &ret_rules[i], e);
     return r;
 }

@@ -28,7 +28,7 @@ bool mig_step_changes_mode(const struct mig_step *s)
     return s->kind == STEP_MIG_ON || s->kind == STEP_MIG_OFF;
 }
 
-/* Back to the current mode, unless it is current still; then to the stored one, where it differs. */
+/* Restores the current MIG mode if it changed, then the pending mode if that differed. */
 static size_t reverse_mode(const struct mig_step *s, bool only_stored,
                            struct mig_step ret[MIG_STEP_REVERSE_MAX])
 {
@@ -68,7 +68,7 @@ size_t mig_step_reverse(const struct mig_step *s, bool only_stored,
         back.gi = NOT_AN_INSTANCE;
     if (back.kind == STEP_CI_CREATE) {
         back.ci = NOT_AN_INSTANCE;
-        back.gi = NOT_AN_INSTANCE; /* its GPU instance may have been made again meanwhile */
+        back.gi = NOT_AN_INSTANCE; /* its GPU instance may have been recreated since */
         back.uuid[0] = '\0';
     }
     ret[0] = back;
@@ -174,7 +174,7 @@ int mig_step_from_json(json_t *j, struct mig_step *ret, struct err *e)
     s.ci_slices = read_u32(&f, "ci_slices", 0);
     s.ci = read_u32(&f, "ci", NOT_AN_INSTANCE);
     fields_copy(&f, "uuid", FIELD_OPTIONAL, s.uuid, sizeof s.uuid);
-    /* What was written without them had one mode, current and stored: the other one. */
+    /* In older records, both the current and pending modes were the opposite of the step's. */
     s.was_on = fields_bool(&f, "was_on", s.kind == STEP_MIG_OFF);
     s.was_pending = fields_bool(&f, "was_pending", s.was_on);
     int code = fields_close(&f, FIELDS_LENIENT);

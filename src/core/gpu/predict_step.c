@@ -17,7 +17,7 @@ static void set_mode(struct gpu *c, bool on)
     c->known = on ? c->known | KNOWN_SLICES : c->known & ~(unsigned int)KNOWN_SLICES;
 }
 
-/* Is `s` of the GPU instance that the step is about? Placement is its identity. */
+/* True if `s` belongs to the step's GPU instance, which is identified by its placement. */
 static bool same_instance(const struct slice *s, const struct mig_step *step)
 {
     return s->start == step->start && s->profile_id == step->profile_id;
@@ -52,8 +52,11 @@ static void fill_ci(struct gpu *c, struct slice *s, const struct mig_step *step)
     memcpy(s->uuid, step->uuid, sizeof s->uuid);
 }
 
-/* The slice of the instance that this compute instance is, or may become; NULL: the instance is missing. */
-static struct slice *room_for_ci(struct gpu *c, const struct mig_step *step, bool *ret_other)
+/*
+ * The slice that is or can become this compute instance. If NULL, *ret_other says whether the GPU
+ * instance exists with other compute instances.
+ */
+static struct slice *slice_for_ci(struct gpu *c, const struct mig_step *step, bool *ret_other)
 {
     *ret_other = false;
     for (size_t i = 0; i < c->slice_count; i++) {
@@ -70,7 +73,7 @@ static struct slice *room_for_ci(struct gpu *c, const struct mig_step *step, boo
 static void create_ci(struct gpu *c, const struct mig_step *step)
 {
     bool other;
-    struct slice *s = room_for_ci(c, step, &other);
+    struct slice *s = slice_for_ci(c, step, &other);
     if (!s && other) {
         s = gpu_add_slice(c);
         s->profile_id = step->profile_id;

@@ -1,9 +1,8 @@
 /*
- * predict_step.h - a card as it will be when a step is done.
+ * predict_step.h - the effect of a MIG step on a struct gpu, without calling the driver.
  *
- * Lets a plan that is still being carried out be seen as if it were finished,
- * so that the next decision builds on it, and lets a snapshot be brought up to
- * date by the answer to a step. Doing a step twice changes nothing.
+ * Used to plan on top of a reconfiguration that is still running, and to update a snapshot from the
+ * result of a step. Applying a step is idempotent.
  */
 #ifndef DIVVY_CORE_GPU_PREDICT_STEP_H
 #define DIVVY_CORE_GPU_PREDICT_STEP_H
@@ -11,10 +10,9 @@
 #include "core/gpu/mig_step.h"
 
 /*
- * Changes `c` as the step would. An instance that is created has the step's gi
- * and ci, which are NOT_AN_INSTANCE while the step is only planned. A step
- * that is about something which is not there (or there already) does nothing.
- * A reset takes all instances away and makes the stored mode (was_pending) current.
+ * Applies the step to `c`. A new instance gets the step's gi and ci, which are NOT_AN_INSTANCE
+ * while the step is only planned. Destroying a missing instance or creating an existing one does
+ * nothing. A reset removes all instances and activates the pending mode (was_pending).
  */
 void gpu_predict_step(struct gpu *c, const struct mig_step *s);
 

@@ -2,14 +2,14 @@
 
 #include "core/gpu/gpu_model_match.h"
 
-#define LEAST_SPARE (UINT64_C(256) << 20)
+#define MIN_HEADROOM_BYTES (UINT64_C(256) << 20)
 
 uint64_t sharing_capacity_bytes(const struct gpu *c)
 {
     uint64_t total = c->gpu_model.mem_bytes, kept = c->gpu_model.reserved_bytes;
     (void)telemetry_get(&c->meters, TELEMETRY_MEM_RESERVED_BYTES,
-                        &kept); /* else as the board says */
-    uint64_t spare = total / 50 > LEAST_SPARE ? total / 50 : LEAST_SPARE;
+                        &kept); /* else the model's value */
+    uint64_t spare = total / 50 > MIN_HEADROOM_BYTES ? total / 50 : MIN_HEADROOM_BYTES;
     return total > kept + spare ? total - kept - spare : 0;
 }
 

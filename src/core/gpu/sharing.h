@@ -1,11 +1,10 @@
 /*
- * sharing.h - how much memory of a card can be promised to those who share it, and what
- * is said of such a card.
+ * sharing.h - the memory capacity of a shared GPU, and which requests it can serve.
  *
- * A card without slices can be used by several jobs at the same time. Each is promised memory,
- * and all promises together fit the card; compute time is the driver's to give. Nobody is
- * isolated there: a fault of one can end all, and what holds a job to its promise is either
- * the driver or somebody who looks (memory held, cooperative).
+ * Several jobs can use a GPU without MIG at the same time. Each has a memory limit, and the limits
+ * together fit the GPU; the driver time-slices compute. There is no fault isolation: one job's
+ * fault can terminate all. Limits are enforced either by the driver ("memory held") or by divvyd's
+ * polling ("cooperative").
  */
 #ifndef DIVVY_CORE_GPU_SHARING_H
 #define DIVVY_CORE_GPU_SHARING_H
@@ -14,19 +13,18 @@
 #include "core/gpu/gpu_request.h"
 
 /*
- * What all who share the card can be promised together: its memory without what the driver
- * keeps, and without 2 % (256 MiB at least) for what programs take beside their own.
- * 0: its memory is not known.
+ * The total memory available to shares: the GPU's memory minus the driver's reservation and 2% (at
+ * least 256 MiB) of headroom for per-process overhead. 0 if the memory size is unknown.
  */
 uint64_t sharing_capacity_bytes(const struct gpu *c);
 
 /*
- * Could a task of that request have a share of the card, if nobody else had one? A share is
- * promised memory, and no compute.
+ * True if one task of `r` could get a share of this GPU when it is empty. A share guarantees memory
+ * only, so a request for compute does not qualify.
  */
 bool sharing_can_serve(const struct inventory_gpu *c, const struct request *r);
 
-/* "shared, memory held": the driver refuses more; "shared, cooperative": who takes more is ended. */
+/* "shared, memory held" if the driver enforces the limits, otherwise "shared, cooperative". */
 const char *sharing_mode_text(bool share_limits_enforced);
 
 #endif

@@ -1,9 +1,8 @@
 /*
- * telemetry.h - what a card or a slice measures of itself, beside what everybody is shown.
+ * telemetry.h - optional measurements of a GPU or slice: clocks, energy, unit activity.
  *
- * Clocks, energy, and how busy the parts of the chip were: for monitoring, nothing is
- * decided by it. Each is a whole number; ratios are in millionths. What the driver does not
- * tell is not there, and never 0.
+ * These values are for monitoring. All are integers, and ratios are in parts per million. A value
+ * that the driver does not report is absent, not 0.
  *
  *     telemetry_set(&c->meters, TELEMETRY_SM_MHZ, 1410);
  *     if (telemetry_get(&c->meters, TELEMETRY_ENERGY_MJ, &mj))
@@ -22,13 +21,13 @@ enum telemetry_kind {
     TELEMETRY_SM_MHZ = 0,
     TELEMETRY_MEM_MHZ,
     TELEMETRY_MEM_TEMPERATURE_C,
-    TELEMETRY_MEM_RESERVED_BYTES, /* by the driver; not in what is used */
+    TELEMETRY_MEM_RESERVED_BYTES, /* reserved by the driver; not counted as used */
     TELEMETRY_MEM_LOAD_PERCENT,   /* of the time in which memory was read or written */
     TELEMETRY_ENCODER_PERCENT,
     TELEMETRY_DECODER_PERCENT,
     TELEMETRY_ENERGY_MJ, /* since the driver was loaded */
     TELEMETRY_PCIE_REPLAYS,
-    /* Between the last two looks, where the card has such counters (GPM: Hopper and later). */
+    /* Averages between the last two polls, on GPUs with GPM (Hopper and later). */
     TELEMETRY_GRAPHICS_PPM,
     TELEMETRY_SM_PPM,
     TELEMETRY_OCCUPANCY_PPM,
@@ -37,7 +36,7 @@ enum telemetry_kind {
     TELEMETRY_FP64_PPM,
     TELEMETRY_FP32_PPM,
     TELEMETRY_FP16_PPM,
-    TELEMETRY_PCIE_SENT_BYTES, /* in a second */
+    TELEMETRY_PCIE_SENT_BYTES, /* per second */
     TELEMETRY_PCIE_RECEIVED_BYTES,
     /* Of whole GPUs; sampled every few seconds. */
     TELEMETRY_ECC_CORRECTED,
@@ -65,14 +64,14 @@ struct telemetry {
 };
 
 void telemetry_set(struct telemetry *m, enum telemetry_kind which, uint64_t value);
-/* False where it is not known; *ret stays. */
+/* Returns false and leaves *ret unchanged if the value is absent. */
 bool telemetry_get(const struct telemetry *m, enum telemetry_kind which, uint64_t *ret);
-/* The one takes over what the other knows. */
+/* Copies every value present in `more` into `m`. */
 void telemetry_merge(struct telemetry *m, const struct telemetry *more);
 
-/* {"sm_mhz": 1410, …} with those that are known. New reference. */
+/* Returns {"sm_mhz": 1410, …} with the values that are present. New reference. */
 json_t *telemetry_to_json(const struct telemetry *m);
-/* `j` may be NULL: nothing is known. -EINVAL. */
+/* A NULL `j` gives no values. -EINVAL. */
 int telemetry_from_json(json_t *j, struct telemetry *ret, struct err *e);
 
 #endif

@@ -4,8 +4,8 @@
 
 #include "core/health/xid.h"
 
-#define TOGETHER_US (30 * CLOCK_SECOND) /* XIDs of one event come so close to each other */
-#define TWICE_US (2 * CLOCK_SECOND)     /* and the same one by two ways */
+#define RELATED_XID_US (30 * CLOCK_SECOND) /* XIDs this close together belong to one event */
+#define DUPLICATE_US (2 * CLOCK_SECOND)    /* reports this close together are duplicates */
 
 static void worsen(struct health *h, enum health_state state, enum fault_kind cause,
                    uint64_t number, int64_t since_wall_us)
@@ -28,20 +28,20 @@ static bool is_on(const struct health_fault *f, const struct slice *sl)
            (x->ci == NOT_AN_INSTANCE || sl->ci == NOT_AN_INSTANCE || x->ci == sl->ci);
 }
 
-static bool same_part(const struct health_fault *a, const struct health_fault *b)
+static bool same_instance(const struct health_fault *a, const struct health_fault *b)
 {
     return a->fault.gi == b->fault.gi && a->fault.ci == b->fault.ci &&
            a->slice_gone == b->slice_gone;
 }
 
-/* Has the same card told this number, too, right before or after? */
+/* True if the GPU also reported XID `number` shortly before or after `f`. */
 static bool came_with(const struct health_input *s, const struct fault *f, uint64_t number)
 {
     for (size_t i = 0; i < s->fault_count; i++) {
         const struct fault *other = &s->faults[i].fault;
         int64_t apart = other->wall_us - f->wall_us;
-        if (other->kind == FAULT_XID && other->number == number && apart <= TOGETHER_US &&
-            apart >= -TOGETHER_US)
+        if (other->kind == FAULT_XID && other->number == number && apart <= RELATED_XID_US &&
+            apart >= -RELATED_XID_US)
             return true;
     }
     return false;
@@ -55,7 +55,7 @@ static enum xid_class own_class(const struct fault *f)
     return f->action == XID_FORCED && class != XID_REBOOT ? XID_RESET : class;
 }
 
-/* An error of two bits is followed by what became of it. */
+/* A double-bit ECC error is followed by an XID that says whether it was contained. */
 static enum xid_class class_of(const struct health_input *s, const struct fault *f)
 {
     bool double_bit = f->number == 48 || (f->number == 171 && came_with(s, f, 48));
@@ -65,24 +65,25 @@ static enum xid_class class_of(const struct health_input *s, const struct fault 
     return own_class(f);
 }
 
-/* Did somebody's program meet one of its own kind of faults on the part of `of`, within a day? */
-static bool met_there(const struct health_input *s, const struct health_fault *f,
-                      const struct health_fault *of)
+/* True if `f` hit a known user's program on the same GPU or slice as `of` in the last day. */
+static bool is_program_fault_on(const struct health_input *s, const struct health_fault *f,
+                                const struct health_fault *of)
 {
-    if (f->fault.kind != FAULT_XID || f->uid == (uid_t)-1 || !same_part(f, of) ||
+    if (f->fault.kind != FAULT_XID || f->uid == (uid_t)-1 || !same_instance(f, of) ||
         f->fault.wall_us <= s->now_wall_us - CLOCK_DAY)
         return false;
     enum xid_class class = class_of(s, &f->fault);
     return class == XID_PROGRAM || class == XID_CONTAINED;
 }
 
-static size_t people_on_part_of(const struct health_input *s, const struct health_fault *of)
+static size_t users_with_faults_on(const struct health_input *s, const struct health_fault *of)
 {
     size_t count = 0;
     for (size_t i = 0; i < s->fault_count; i++) {
-        bool counts = met_there(s, &s->faults[i], of);
+        bool counts = is_program_fault_on(s, &s->faults[i], of);
         for (size_t k = 0; k < i && counts; k++)
-            counts = s->faults[k].uid != s->faults[i].uid || !met_there(s, &s->faults[k], of);
+            counts =
+                s->faults[k].uid != s->faults[i].uid || !is_program_fault_on(s, &s->faults[k], of);
         count += counts;
     }
     return count;
@@ -95,7 +96,7 @@ static enum health_state state_by_xid(const struct health_input *s, const struct
         break;
     case XID_PROGRAM:
     case XID_CONTAINED:
-        return people_on_part_of(s, f) >= HEALTH_SUSPECT_USERS ? HEALTH_SUSPECT : HEALTH_OK;
+        return users_with_faults_on(s, f) >= HEALTH_SUSPECT_USERS ? HEALTH_SUSPECT : HEALTH_OK;
     case XID_RESET:
         return HEALTH_SICK;
     case XID_REBOOT:
@@ -106,13 +107,13 @@ static enum health_state state_by_xid(const struct health_input *s, const struct
     return HEALTH_OK;
 }
 
-/* What one fault makes of the part that it is about. */
+/* The state that one fault implies for its GPU or slice. */
 static enum health_state state_by(const struct health_input *s, const struct health_fault *f)
 {
     switch (f->fault.kind) {
     case FAULT_XID:
         return state_by_xid(s, f);
-    case FAULT_ECC: /* those of a slice are inside the chip; those of the memory were dealt with */
+    case FAULT_ECC: /* slice errors are in SRAM; DRAM errors have already been handled */
         return names_slice(&f->fault) ? HEALTH_SICK : HEALTH_SUSPECT;
     case FAULT_HOT:
     case FAULT_POWER:
@@ -144,8 +145,8 @@ static enum health_state state_by(const struct health_input *s, const struct hea
 static bool confined_to_slice(const struct health_fault *f)
 {
     const struct xid *x = xid_find(f->fault.kind == FAULT_XID ? f->fault.number : 0);
-    bool ruins = f->fault.kind == FAULT_XID && (x->class == XID_RESET || x->class == XID_REBOOT);
-    return names_slice(&f->fault) && (!ruins || x->confined_to_slice);
+    bool disables = f->fault.kind == FAULT_XID && (x->class == XID_RESET || x->class == XID_REBOOT);
+    return names_slice(&f->fault) && (!disables || x->confined_to_slice);
 }
 
 static void worsen_by(struct health *h, const struct health_input *s, const struct health_fault *f)
@@ -153,8 +154,8 @@ static void worsen_by(struct health *h, const struct health_input *s, const stru
     worsen(h, state_by(s, f), f->fault.kind, f->fault.number, f->fault.wall_us);
 }
 
-/* A part of it is of no use, and the rest works on until it is reset. */
-static void carry(struct health *gpu, const struct health *part)
+/* An unusable slice degrades its GPU, which otherwise keeps working until a reset. */
+static void degrade_for_slice(struct health *gpu, const struct health *part)
 {
     if (!health_accepts_jobs(part->state))
         worsen(gpu, HEALTH_DEGRADED, part->cause, part->number, part->since_wall_us);
@@ -172,14 +173,14 @@ void health_evaluate(const struct health_input *s, struct health *ret_gpu,
             worsen_by(&gone, s, f);
     }
     *ret_gpu = whole;
-    carry(ret_gpu, &gone);
+    degrade_for_slice(ret_gpu, &gone);
     for (size_t i = 0; i < s->gpu->slice_count; i++) {
         struct health *h = &ret_slices[i];
         *h = (struct health){ .state = HEALTH_OK };
         for (size_t k = 0; k < s->fault_count; k++)
             if (confined_to_slice(&s->faults[k]) && is_on(&s->faults[k], &s->gpu->slices[i]))
                 worsen_by(h, s, &s->faults[k]);
-        carry(ret_gpu, h);
+        degrade_for_slice(ret_gpu, h);
         if (!health_accepts_jobs(whole.state) && whole.state >= h->state)
             *h = whole;
     }
@@ -268,6 +269,6 @@ bool health_same_event(const struct fault *a, const struct fault *b)
     int64_t apart = a->wall_us > b->wall_us ? a->wall_us - b->wall_us : b->wall_us - a->wall_us;
     bool one_slice = !names_slice(a) || !names_slice(b) || (a->gi == b->gi && a->ci == b->ci);
     bool one_process = !a->pid || !b->pid || a->pid == b->pid;
-    return a->kind == b->kind && a->number == b->number && apart <= TWICE_US && one_slice &&
+    return a->kind == b->kind && a->number == b->number && apart <= DUPLICATE_US && one_slice &&
            one_process && strcmp(a->gpu_uuid, b->gpu_uuid) == 0;
 }

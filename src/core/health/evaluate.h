@@ -1,14 +1,14 @@
 /*
- * evaluate.h - how a card and each of its slices are, by what was told of them. Pure.
+ * evaluate.h - computes the health of a GPU and its slices from their faults. Does no I/O.
  *
- * As small as the fault: what names a slice and keeps to it costs that slice alone, and
- * the card goes on with the others till it is empty. What a program did wrong costs
- * nobody anything, unless three people met it on one part within a day.
+ * A fault that is confined to a slice disables only that slice; the others stay in service until
+ * the GPU is empty. A fault caused by a program has no effect, unless three users have one on the
+ * same GPU or slice within a day.
  *
- *     struct health card, slices[8];
- *     struct health_input s = { .card = c, .faults = list, .fault_count = n, .now_wall_us = … };
- *     health_evaluate(&s, &card, slices);
- *     if (health_cleared_by(&card) == CLEARED_BY_RESET)
+ *     struct health gpu, slices[8];
+ *     struct health_input s = { .gpu = c, .faults = list, .fault_count = n, .now_wall_us = … };
+ *     health_evaluate(&s, &gpu, slices);
+ *     if (health_cleared_by(&gpu) == CLEARED_BY_RESET)
  *         …
  */
 #ifndef DIVVY_CORE_HEALTH_EVALUATE_H
@@ -16,58 +16,58 @@
 
 #include "core/gpu/health.h"
 
-#define HEALTH_SUSPECT_USERS                                                                       \
-    3u /* so many met a program's fault on one part in a day: it is suspect */
+#define HEALTH_SUSPECT_USERS 3u /* users with program faults in a day that make a device suspect */
 #define HEALTH_THROTTLE_MIN_US                                                                     \
-    (10 * CLOCK_SECOND) /* heat or a brake that is over sooner costs nothing */
+    (10 * CLOCK_SECOND) /* shorter thermal or power throttling is ignored */
 #define HEALTH_MASS_FAILURE_WINDOW_US                                                              \
-    (10 * CLOCK_MINUTE) /* cards that fall ill within this time do so at once */
+    (10 * CLOCK_MINUTE) /* failures within this time count as simultaneous */
 
 struct health_fault {
     struct fault fault;
-    uid_t uid;       /* whose program ran there; (uid_t)-1: nobody's that is known */
-    bool slice_gone; /* the slice that it names is not there any more */
+    uid_t uid;       /* the user whose program ran there; (uid_t)-1: unknown */
+    bool slice_gone; /* the slice that it names no longer exists */
 };
 
-/* All that counts now: what happened and was not cleared, and what the card says (indicators.h). */
+/* A GPU's active faults: uncleared events and current indicators (indicators.h). */
 struct health_input {
     const struct gpu *gpu;
-    const struct health_fault *faults; /* by time */
+    const struct health_fault *faults; /* in chronological order */
     size_t fault_count;
     int64_t now_wall_us;
 };
 
-/* `ret_slices` has room for all of the card's, in their order. */
+/* `ret_slices` must have one entry for each slice of the GPU. */
 void health_evaluate(const struct health_input *s, struct health *ret_gpu,
                      struct health *ret_slices);
 
-/* Does it count until something clears it? A program's fault does for a day. */
+/* True if the fault lasts until it is cleared. Program faults expire after a day instead. */
 bool health_fault_persists(const struct fault *f);
-/* Is it over when the card was reset? */
+/* True if a GPU reset clears the fault. */
 bool health_fault_ends_with_reset(const struct fault *f);
 
 /* Whether this recovery action (enum gpu_recovery) takes a GPU out of service. */
 bool health_recovery_disables(uint64_t action);
 
 enum health_cleared {
-    CLEARED_BY_ITSELF = 0, /* as soon as its sign is gone */
+    CLEARED_BY_ITSELF = 0, /* when the indicator clears */
     CLEARED_BY_RESET,
     CLEARED_BY_REBOOT,
     CLEARED_BY_OPERATOR,
 };
 
-/* The least that clears it; a person always can. */
+/* The least drastic action that clears the state. An operator always can. */
 enum health_cleared health_cleared_by(const struct health *h);
 
 /*
- * May one more card be taken out? `others` were within HEALTH_MASS_FAILURE_WINDOW_US, of `cards`. The first
- * always; when more than a third would go at once, it is less likely that the cards are ill.
+ * True if one more of `gpus` GPUs may be quarantined, when `others` already were within
+ * HEALTH_MASS_FAILURE_WINDOW_US. The first always may. If more than a third fail at once, the cause
+ * is probably not the GPUs.
  */
 bool health_may_quarantine(size_t others, size_t gpus);
 /* Whether no job can run after this fault, so that the limit above does not apply. */
 bool health_fault_is_conclusive(const struct fault *f);
 
-/* Are these two reports of one event, as the driver and the kernel's log tell it? */
+/* True if both describe one event, as when the driver and the kernel log each report it. */
 bool health_same_event(const struct fault *a, const struct fault *b);
 
 #endif

@@ -4,7 +4,7 @@
 
 #include "core/health/evaluate.h"
 
-/* Bits of gpu_signs.slowdown, as NVML has them. */
+/* NVML's bits in health_indicators.slowdown. */
 #define SLOW_BY_HEAT (0x20u | 0x40u)
 #define SLOW_BY_BRAKE 0x80u
 
@@ -20,8 +20,8 @@ struct health_baseline health_baseline_of(const struct gpu *c)
     return p;
 }
 
-/* 1: it says so; 0: it says that it is not so; -1: it says nothing of it. */
-static int told(const struct gpu *c, unsigned int known, bool so)
+/* Returns 1 if the condition holds, 0 if not, and -1 if the GPU does not report it. */
+static int if_known(const struct gpu *c, unsigned int known, bool so)
 {
     return c->known & known ? so : -1;
 }
@@ -38,9 +38,9 @@ static int recovery(const struct gpu *c, const struct health_baseline *p, uint64
     return c->known & KNOWN_RECOVERY ? wants : c->health == GPU_OK ? 0 : -1;
 }
 
-/* Of the card as a whole. */
-static int ask(const struct gpu *c, const struct health_baseline *p, enum fault_kind kind,
-               uint64_t *ret_number)
+/* Whether the whole GPU shows this kind of fault: 1, 0, or -1 if unknown. */
+static int indicator_state(const struct gpu *c, const struct health_baseline *p,
+                           enum fault_kind kind, uint64_t *ret_number)
 {
     const struct health_indicators *s = &c->indicators;
     *ret_number = 0;
@@ -52,20 +52,20 @@ static int ask(const struct gpu *c, const struct health_baseline *p, enum fault_
     case FAULT_RECOVERY:
         return recovery(c, p, ret_number);
     case FAULT_REMAP_FAILED:
-        return told(c, KNOWN_REMAP, s->remap_failed && !p->indicators.remap_failed);
+        return if_known(c, KNOWN_REMAP, s->remap_failed && !p->indicators.remap_failed);
     case FAULT_REMAP_PENDING:
-        return told(c, KNOWN_REMAP, s->remap_pending && !p->indicators.remap_pending);
+        return if_known(c, KNOWN_REMAP, s->remap_pending && !p->indicators.remap_pending);
     case FAULT_HOT:
-        return told(c, KNOWN_SLOWDOWN, (s->slowdown & SLOW_BY_HEAT) != 0);
+        return if_known(c, KNOWN_SLOWDOWN, (s->slowdown & SLOW_BY_HEAT) != 0);
     case FAULT_POWER:
-        return told(c, KNOWN_SLOWDOWN, (s->slowdown & SLOW_BY_BRAKE) != 0);
+        return if_known(c, KNOWN_SLOWDOWN, (s->slowdown & SLOW_BY_BRAKE) != 0);
     case FAULT_ECC:
         *ret_number = s->ecc_uncorrected;
-        return told(c, KNOWN_ECC, s->ecc_uncorrected > p->indicators.ecc_uncorrected);
+        return if_known(c, KNOWN_ECC, s->ecc_uncorrected > p->indicators.ecc_uncorrected);
     case FAULT_UNREPORTED:
-        return told(c, KNOWN_REPORTS, s->unreported);
+        return if_known(c, KNOWN_REPORTS, s->unreported);
     case FAULT_RETIRE_PENDING:
-        return told(c, KNOWN_RETIRED, s->retire_pending);
+        return if_known(c, KNOWN_RETIRED, s->retire_pending);
     case FAULT_FABRIC:
         *ret_number = s->fabric;
         return c->health != GPU_OK ? -1 : s->fabric == FABRIC_PENDING || s->fabric == FABRIC_FAILED;
@@ -81,11 +81,11 @@ static int ask(const struct gpu *c, const struct health_baseline *p, enum fault_
 
 static bool is_broken(const struct slice *s, const struct health_baseline *p)
 {
-    uint64_t pardoned = 0;
+    uint64_t baseline = 0;
     for (size_t i = 0; i < p->slice_count; i++)
         if (p->slices[i].gi == s->gi && p->slices[i].ci == s->ci)
-            pardoned = p->slices[i].errors;
-    return s->sram_known && s->sram_uncorrected > pardoned;
+            baseline = p->slices[i].errors;
+    return s->sram_known && s->sram_uncorrected > baseline;
 }
 
 size_t health_indicator_faults(const struct gpu *c, const struct health_baseline *p,
@@ -96,7 +96,7 @@ size_t health_indicator_faults(const struct gpu *c, const struct health_baseline
     memcpy(f.gpu_uuid, c->uuid, sizeof f.gpu_uuid);
     for (int kind = FAULT_NONE; kind < FAULT_KINDS; kind++) {
         f.kind = (enum fault_kind)kind;
-        if (ask(c, p, f.kind, &f.number) == 1)
+        if (indicator_state(c, p, f.kind, &f.number) == 1)
             ret[n++] = f;
     }
     f.kind = FAULT_ECC;
@@ -119,10 +119,10 @@ bool health_indicator_cleared(const struct gpu *c, const struct health_baseline 
         const struct slice *s = gpu_slice(c, f->gi, f->ci);
         return c->health == GPU_OK && !(s && is_broken(s, p));
     }
-    int now = ask(c, p, f->kind, &number);
+    int now = indicator_state(c, p, f->kind, &number);
     bool other = f->kind == FAULT_RECOVERY || f->kind == FAULT_FABRIC ? number != f->number
                                                                       : number < f->number;
-    return now == 0 || (now == 1 && other); /* fewer errors than before are new ones */
+    return now == 0 || (now == 1 && other); /* a lower count means that the counter was reset */
 }
 
 bool health_indicator_needs_reset(const struct fault *f)

@@ -1,11 +1,13 @@
 /*
- * indicators.h - what a card says of its own health, as faults that hold as long as it says so.
+ * indicators.h - converts a GPU's health indicators to faults that last while they are reported.
  *
- *     struct fault signs[HEALTH_INDICATORS_MAX];
- *     size_t n = health_indicator_faults(card, &pardon, now_us, signs);   // remap_pending, hot …
- *     …                                                        // with a later look at the card:
- *     if (health_indicator_cleared(card, &pardon, &signs[0]) && health_indicator_needs_reset(&signs[0]))
- *         …                                                    // somebody has reset it
+ *     struct fault f[HEALTH_INDICATORS_MAX];
+ *     size_t n = health_indicator_faults(gpu, &baseline, now_us, f);   // remap_pending, hot, …
+ *
+ * After a later poll:
+ *
+ *     if (health_indicator_cleared(gpu, &baseline, &f[0]) && health_indicator_needs_reset(&f[0]))
+ *         …   // the GPU has been reset
  */
 #ifndef DIVVY_CORE_HEALTH_INDICATORS_H
 #define DIVVY_CORE_HEALTH_INDICATORS_H
@@ -13,9 +15,9 @@
 #include "core/gpu/health.h"
 
 #define HEALTH_INDICATORS_MAX 64u
-#define HEALTH_BASELINE_SLICES_MAX 56u /* as many slices as a card can have */
+#define HEALTH_BASELINE_SLICES_MAX 56u /* the most slices that a GPU can have */
 
-/* What was there when a person said that the card is well: only more of it counts. */
+/* The indicators when an operator last cleared the GPU. Only increases count as faults. */
 struct health_baseline {
     struct health_indicators indicators;
     struct slice_baseline {
@@ -27,13 +29,13 @@ struct health_baseline {
 
 struct health_baseline health_baseline_of(const struct gpu *c);
 
-/* All that hold now. */
+/* Stores the faults that the GPU shows now, and returns their number. */
 size_t health_indicator_faults(const struct gpu *c, const struct health_baseline *p,
                                int64_t now_wall_us, struct fault ret[HEALTH_INDICATORS_MAX]);
-/* Does the card tell now that this one is over? A card that tells nothing of it does not. */
+/* True if the GPU reports that this fault is over. False if the indicator is unavailable. */
 bool health_indicator_cleared(const struct gpu *c, const struct health_baseline *p,
                               const struct fault *f);
-/* Only a reset or a reboot ends it. */
+/* True if only a reset or a reboot clears the fault. */
 bool health_indicator_needs_reset(const struct fault *f);
 
 #endif

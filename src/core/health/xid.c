@@ -2,7 +2,7 @@
 
 #include <stddef.h>
 
-/* What is not here is for a person to look at. */
+/* XIDs that are not listed have the class XID_INVESTIGATE. */
 static const struct xid list[] = {
     { 8, 8, XID_PROGRAM, .words = "GPU stopped processing" },
     { 11, 11, XID_PROGRAM, .words = "invalid or corrupted push buffer" },

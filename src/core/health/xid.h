@@ -1,8 +1,8 @@
 /*
- * xid.h - what the driver's error numbers mean for whoever shares the card.
+ * xid.h - classification of NVIDIA XID errors.
  *
- * The classes follow what NVIDIA's XID catalog tells people to do at once. A number that
- * it does not have, or has no advice for, is something that a person should look at.
+ * The classes follow the immediate action in NVIDIA's XID catalog. An XID that the catalog lacks,
+ * or gives no advice for, has the class XID_INVESTIGATE.
  *
  *     xid_find(79)->class;     // XID_REBOOT
  *     xid_find(31)->words;     // "GPU memory page fault"
@@ -14,20 +14,20 @@
 #include <stdint.h>
 
 enum xid_class {
-    XID_NOTE = 0,    /* tells what was done, or comes with another one that says more */
-    XID_PROGRAM,     /* a program did something wrong, and ended */
-    XID_CONTAINED,   /* the card did, and it cost one program alone */
-    XID_RESET,       /* the card, or one slice of it, is of no use before a reset */
-    XID_REBOOT,      /* the same, and only a reboot helps */
-    XID_INVESTIGATE, /* for a person */
+    XID_NOTE = 0,    /* informational, or accompanies a more specific XID */
+    XID_PROGRAM,     /* caused by a program, which was terminated */
+    XID_CONTAINED,   /* a GPU error that affected only one program */
+    XID_RESET,       /* the GPU or slice is unusable until a reset */
+    XID_REBOOT,      /* the GPU is unusable until a reboot */
+    XID_INVESTIGATE, /* an administrator should investigate */
 };
 
 struct xid {
-    uint32_t first, last; /* one meaning for all of these numbers */
+    uint32_t first, last; /* inclusive range of XIDs */
     enum xid_class class;
-    bool confined_to_slice; /* where it names a GPU instance, the others work on */
-    bool of_gpu;       /* no program could have done it: who ran there may run again elsewhere */
-    const char *words; /* as the catalog calls it; "": it does not */
+    bool confined_to_slice; /* if it names a GPU instance, the others keep working */
+    bool of_gpu;            /* not caused by a program, so affected jobs may be retried elsewhere */
+    const char *words;      /* description from the catalog, or "" */
 };
 
 /* Never NULL. */

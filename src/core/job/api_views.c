@@ -14,7 +14,7 @@
 #include "core/job/job_fields.h"
 #include "core/job/job_json.h"
 
-#define TEXT_FIELD_MAX (2u << 20) /* of an answer: a script is the longest */
+#define TEXT_FIELD_MAX (2u << 20) /* in a response; the longest field is a script */
 
 static void put_time(json_t *j, const char *key, int64_t wall_us)
 {
@@ -51,7 +51,7 @@ static json_t *array_to_json(const struct job_view *v)
     return j;
 }
 
-static void put_order(json_t *j, const struct job_view *v)
+static void put_start_conditions(json_t *j, const struct job_view *v)
 {
     json_put_text(j, "hold", v->hold ? job_hold_name(v->hold) : NULL);
     json_put_text(j, "dependency", v->dependency);
@@ -64,13 +64,13 @@ static json_t *addresses(const struct placement *p)
     for (size_t i = 0; i < p->count; i++) {
         AUTO(text) struct text t = TEXT_INIT;
         allocation_add_text(&t, &p->items[i].part);
-        json_t *address = json_string(t.buf); /* NULL: a driver named a profile in no UTF-8 */
+        json_t *address = json_string(t.buf); /* NULL if the profile name is not UTF-8 */
         json_add(list, address ? address : json_null());
     }
     return list;
 }
 
-static void put_asks(json_t *j, const struct request *r)
+static void put_request(json_t *j, const struct request *r)
 {
     AUTO(text) struct text asks = TEXT_INIT;
     request_add_text(&asks, r);
@@ -78,13 +78,13 @@ static void put_asks(json_t *j, const struct request *r)
     json_put(j, "request", request_to_json(r));
 }
 
-/* A job alone counts as an array of one, as far as file names go. */
+/* In file names, a plain job counts as an array of one. */
 static uint64_t job_view_array(const struct job_view *v)
 {
     return v->array_id ? v->array_id : v->id;
 }
 
-/* The files that it writes: one, or one for each task. */
+/* The job's output files: one, or one per task. */
 static json_t *outputs(const struct job_view *v)
 {
     json_t *list = json_array();
@@ -167,7 +167,7 @@ json_t *job_view_to_json(const struct job_view *v, enum job_visibility whom)
     json_put_text(j, "reason", v->reason);
     json_put_text(j, "reason_code", v->why ? reason_first_code_name(v->why) : NULL);
     json_put(j, "reason_facts", v->why ? reason_to_json(v->why) : json_null());
-    put_asks(j, &v->request);
+    put_request(j, &v->request);
     json_put(j, "place", placement_to_json(&v->place));
     json_put(j, "addresses", addresses(&v->place));
     json_put_text(j, "board", v->gpu_model);
@@ -178,7 +178,7 @@ json_t *job_view_to_json(const struct job_view *v, enum job_visibility whom)
     put_time(j, "expected_start_wall_us", v->expected_start_wall_us);
     json_put_text(j, "expected_place", v->expected_placement);
     json_put(j, "preempted", preempted_to_json(&v->preempted));
-    put_order(j, v);
+    put_start_conditions(j, v);
     bool ended = v->exit.kind != EXIT_NONE;
     json_put(j, "exit", ended ? exit_to_json(&v->exit) : json_null());
     json_put(j, "exit_status", ended ? json_integer(job_exit_status(&v->exit)) : json_null());
@@ -194,7 +194,7 @@ json_t *job_view_to_json(const struct job_view *v, enum job_visibility whom)
     return j;
 }
 
-/* A list of strings as an argv whose strings stay the JSON's. */
+/* Converts a JSON array of strings to an argv that borrows the strings. */
 static char **borrow_strv(json_t *list)
 {
     size_t n = json_array_size(list);
@@ -231,7 +231,7 @@ static int read_array(json_t *j, struct job_view *v, struct err *e)
     return fields_close(&f, FIELDS_LENIENT);
 }
 
-static void read_view_order(struct fields *f, struct job_view *v)
+static void read_start_conditions(struct fields *f, struct job_view *v)
 {
     v->dependency = fields_text(f, "dependency", FIELD_OPTIONAL, TEXT_FIELD_MAX);
     const char *hold = fields_text(f, "hold", FIELD_OPTIONAL, 32);
@@ -239,7 +239,7 @@ static void read_view_order(struct fields *f, struct job_view *v)
         fields_fail(f, "'%s' is not a hold that this version knows", hold);
 }
 
-static void read_view_words(struct fields *f, struct job_view *v)
+static void read_view_fields(struct fields *f, struct job_view *v)
 {
     job_fields_get(f, v, JOB_FORM_VIEW);
     job_fields_get(f, v, JOB_FORM_OWNER);
@@ -266,8 +266,8 @@ int job_view_from_json(json_t *j, struct job_view *ret, struct err *e)
     struct job_view v = { .id = 0 };
     fields_open(&f, j, "job", e);
     read_view_state(&f, &v);
-    read_view_words(&f, &v);
-    read_view_order(&f, &v);
+    read_view_fields(&f, &v);
+    read_start_conditions(&f, &v);
     json_t *array = fields_object(&f, "array", FIELD_OPTIONAL);
     json_t *preempted = fields_object(&f, "preempted", FIELD_OPTIONAL);
     json_t *request = fields_object(&f, "request", FIELD_REQUIRED);
@@ -322,8 +322,8 @@ enum job_visibility job_filter_visibility(const struct job_filter *f, uid_t owne
     return f->details && (f->sees_all || f->viewer == owner) ? JOB_VIEW_PRIVATE : JOB_VIEW_PUBLIC;
 }
 
-/* What nobody can say is null: without any, or beyond the last size that is told apart. */
-static json_t *promises_to_json(const struct estimate_accuracy *p)
+/* Statistics are null without samples, as is a percentile in the last, unbounded bucket. */
+static json_t *estimates_to_json(const struct estimate_accuracy *p)
 {
     json_t *j = json_object();
     json_t *jobs = json_array();
@@ -339,7 +339,7 @@ static json_t *promises_to_json(const struct estimate_accuracy *p)
     return j;
 }
 
-static int read_promises(json_t *j, struct estimate_accuracy *ret, struct err *e)
+static int read_estimates(json_t *j, struct estimate_accuracy *ret, struct err *e)
 {
     struct fields f;
     struct estimate_accuracy p = { .late = 0 };
@@ -358,7 +358,7 @@ static int read_promises(json_t *j, struct estimate_accuracy *ret, struct err *e
     return r;
 }
 
-/* What is not counted is null, and so is what is used of it. */
+/* Both values are null for a resource that is not tracked. */
 static json_t *node_to_json(const struct daemon_view *v)
 {
     json_t *j = json_object();
@@ -397,7 +397,7 @@ json_t *daemon_view_to_json(const struct daemon_view *v)
     for (int s = 0; s < JOB_STATES; s++)
         json_put_u64(jobs, job_state_name((enum job_state)s), v->jobs[s]);
     json_put(j, "jobs", jobs);
-    json_put(j, "expected_starts", promises_to_json(&v->promises));
+    json_put(j, "expected_starts", estimates_to_json(&v->promises));
     json_put(j, "node", node_to_json(v));
     json_put_u64(j, "cards", v->gpus);
     json_put_u64(j, "cards_queue", v->gpus_queue);
@@ -441,7 +441,7 @@ int daemon_view_from_json(json_t *j, struct daemon_view *ret, struct err *e)
     if (code == 0)
         code = read_job_counts(jobs, v.jobs, e);
     if (code == 0 && promises)
-        code = read_promises(promises, &v.promises, e);
+        code = read_estimates(promises, &v.promises, e);
     if (code == 0 && node)
         code = read_node(node, &v, e);
     if (code < 0)

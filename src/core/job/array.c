@@ -57,7 +57,7 @@ static int ascending(const void *a, const void *b)
     return x < y ? -1 : x > y;
 }
 
-static void each_once(struct job_array *a)
+static void sort_unique(struct job_array *a)
 {
     size_t kept = 1;
     if (!a->count)
@@ -79,7 +79,7 @@ static int read_items(char *words, struct job_array *a, struct err *e)
         if (r < 0)
             return r;
     }
-    each_once(a);
+    sort_unique(a);
     return 0;
 }
 
@@ -112,14 +112,14 @@ int64_t job_array_position(const struct job_array *a, uint32_t index)
     return at ? at - a->indices : -1;
 }
 
-/* How many from `indices` on follow each other by the same step. */
-static size_t run_of(const uint32_t *indices, size_t count, uint32_t *ret_step)
+/* Length of the evenly spaced run at the start of `indices`. */
+static size_t run_length(const uint32_t *indices, size_t count, uint32_t *ret_step)
 {
     size_t n = 1;
     *ret_step = count > 1 ? indices[1] - indices[0] : 1;
     while (n < count && indices[n] - indices[n - 1] == *ret_step)
         n++;
-    if (*ret_step != 1 && n < 3) /* two that are far from each other are no range */
+    if (*ret_step != 1 && n < 3) /* two non-adjacent indices are not a range */
         n = 1;
     return n;
 }
@@ -128,7 +128,7 @@ void job_array_add_text(struct text *t, const uint32_t *indices, size_t count)
 {
     for (size_t i = 0, n; i < count; i += n) {
         uint32_t step;
-        n = run_of(indices + i, count - i, &step);
+        n = run_length(indices + i, count - i, &step);
         text_addf(t, i ? ",%u" : "%u", indices[i]);
         if (n == 2 && step != 1)
             text_addf(t, ",%u", indices[i + 1]);
@@ -144,15 +144,15 @@ char *job_array_output(const char *output, uint64_t array_id, uint32_t index)
     struct text t = TEXT_INIT;
     if (!output)
         return NULL;
-    struct filename_specifier sign;
-    for (const char *p = output; *p; p += sign.len) {
-        sign = filename_specifier(p);
-        if (sign.letter == 'A')
-            text_addf(&t, "%0*" PRIu64, sign.width, array_id);
-        else if (sign.letter == 'a')
-            text_addf(&t, "%0*u", sign.width, index);
+    struct filename_specifier spec;
+    for (const char *p = output; *p; p += spec.len) {
+        spec = filename_specifier(p);
+        if (spec.letter == 'A')
+            text_addf(&t, "%0*" PRIu64, spec.width, array_id);
+        else if (spec.letter == 'a')
+            text_addf(&t, "%0*u", spec.width, index);
         else
-            text_addn(&t, p, sign.len);
+            text_addn(&t, p, spec.len);
     }
     return text_take(&t);
 }

@@ -1,26 +1,23 @@
 /*
- * charge.h - what using a part of a card costs.
+ * charge.h - the fair-share cost of an allocation, and the decay of past usage.
  *
- * A charge is the dominant share of what was held, in ppm of a card, times
- * the time it was held, in µs. A single attempt's is kept as an exact integer
- * in ppm·µs: a card for an hour is 3.6e15, so 63 bits hold 2,500 card-hours,
- * more than one attempt may run; sums over attempts, which also decay, are
- * doubles in card·µs.
+ * A charge is the allocation's dominant fraction of a GPU, in ppm, multiplied by the time held, in
+ * µs. The charge of one attempt is an exact integer in ppm·µs: one GPU-hour is 3.6e15, so 63 bits
+ * hold 2,500 GPU-hours. Sums over attempts decay, and are doubles in GPU·µs.
  */
 #ifndef DIVVY_CORE_JOB_CHARGE_H
 #define DIVVY_CORE_JOB_CHARGE_H
 
 #include "core/job/job.h"
 
-/* The larger of compute and memory part, summed over what was placed. ppm of a card. */
+/* The larger of the compute and memory fractions, summed over the placement, in ppm of a GPU. */
 uint64_t charge_dominant_ppm(const struct placement *p);
 uint64_t charge_compute_ppm(const struct placement *p);
 uint64_t charge_mem_ppm(const struct placement *p);
 
 /*
- * Usage after decay: usage × 2^(-elapsed / half_life). Both in µs; half_life 0
- * means no decay; a negative elapsed (a clock that was set back) counts as 0,
- * so usage never grows by it. Unit of usage: card·µs, as double.
+ * Returns usage × 2^(-elapsed / half_life). A half-life of 0 disables decay. A negative elapsed
+ * time (the clock was set back) counts as 0, so usage never grows.
  */
 double charge_decay(double usage_gpu_us, int64_t elapsed_us, int64_t half_life_us);
 

@@ -1,13 +1,11 @@
 /*
- * config_warning.h - what Divvy accepts and asks about: settings that are allowed and
- * that hardly anybody means.
+ * config_warning.h - warnings about settings that are valid but probably unintended.
  *
- * A remark never stops anything. Each has a code, which scripts may look for and
- * which stays as it is, and a sentence for people with what would be better.
- * `divvyd --check`, the log and `divvy status` tell the same ones.
+ * A warning is never fatal. Each has a stable code for scripts and a message that suggests a fix.
+ * `divvyd --check`, the log and `divvy status` report the same warnings.
  *
  *     struct config_warnings r = CONFIG_WARNINGS_INIT;
- *     config_warnings_add(&r, "time_without_unit", "retention: 30 what? …");
+ *     config_warnings_add(&r, "time_without_unit", "retention: 30 has no unit …");
  *     config_warnings_done(&r);
  */
 #ifndef DIVVY_CORE_JOB_CONFIG_WARNING_H
@@ -18,7 +16,8 @@
 
 #include "base/text.h"
 
-#define CONFIG_WARNING_FILE_CHANGED "config_changed" /* divvy.yaml is not in force */
+/* divvy.yaml differs from the loaded configuration */
+#define CONFIG_WARNING_FILE_CHANGED "config_changed"
 
 struct config_warning {
     char *code; /* "time_without_unit": lower case, digits and _ */
@@ -36,13 +35,15 @@ struct config_warnings {
 
 void config_warnings_add(struct config_warnings *r, const char *code, const char *fmt, ...)
     __attribute__((format(printf, 3, 4)));
-/* Copies those of `from` behind those in `r`. */
+/* Appends copies of the warnings in `from`. */
 void config_warnings_add_all(struct config_warnings *r, const struct config_warnings *from);
 void config_warnings_done(struct config_warnings *r);
 
-/* [{"code": …, "text": …}, …]; the caller's. */
+/* Returns [{"code": …, "text": …}, …]. New reference. */
 json_t *config_warnings_to_json(const struct config_warnings *r);
-/* Their sentences, a line each. Whatever else is in `list` is passed over; NULL is an empty one. */
+/*
+ * Appends each message in the JSON `list` as a line. Skips malformed entries; `list` may be NULL.
+ */
 void config_warnings_add_lines(struct text *t, const json_t *list);
 
 #endif

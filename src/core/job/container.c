@@ -54,7 +54,7 @@ bool job_container_is_docker(const struct job_container *c)
     return c->image && text_same(c->runtime, DOCKER);
 }
 
-/* Divvy sets these, or they would take the container out of the job. */
+/* Options that Divvy sets itself, or that would let the container escape the job. */
 static const char *const reserved[] = {
     "--name",        "--replace",       "--rm",           "--detach",  "--cgroups", "--restart",
     "--cgroup-conf", "--cgroup-parent", "--preserve-fds", "--cidfile",
@@ -96,7 +96,7 @@ static int check_args(char *const *args, struct err *e)
     return 0;
 }
 
-/* What root's daemon may be told by somebody who is not root. */
+/* The Docker daemon runs as root, so only options that grant no privileges are allowed. */
 static int check_docker_arg(const char *arg, struct err *e)
 {
     static const char *const known[] = { "--entrypoint=",  "--env=",      "--network=none",
@@ -115,7 +115,7 @@ static int check_docker_arg(const char *arg, struct err *e)
                    arg);
 }
 
-/* "/data:/data" or "/data:/data:ro": a name alone would be a volume of the daemon's. */
+/* Requires "/data:/data" or "/data:/data:ro"; a bare name would be a Docker-managed volume. */
 static int check_docker_volume(const char *volume, struct err *e)
 {
     const char *to = strchr(volume, ':');

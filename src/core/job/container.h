@@ -1,10 +1,9 @@
 /*
- * container.h - the container that a job runs in, as it was asked for.
+ * container.h - a job's container settings and their validation.
  *
- * The words are checked here alone, so that the command, the API and the
- * supervisor agree on what cannot be: an image or an argument that would be
- * taken for something else, and options that would lead the container out of
- * the job (another cgroup, another name, the background).
+ * The CLI, the API and the supervisor share these checks. They reject an image or argument that the
+ * runtime would misparse, and options that would let the container escape the job (another cgroup,
+ * another name, detaching).
  */
 #ifndef DIVVY_CORE_JOB_CONTAINER_H
 #define DIVVY_CORE_JOB_CONTAINER_H
@@ -15,26 +14,26 @@
 
 #define CONTAINER_IMAGE_MAX 512u
 #define CONTAINER_ARGS_MAX 256u
-#define CONTAINER_BYTES_MAX 16384u /* of all arguments, or of all names, together */
+#define CONTAINER_BYTES_MAX 16384u /* total size of `args`, and of `env` */
 
-/* Strings are owned; image NULL: the job runs on the host itself. */
+/* Strings are owned. A NULL image means that the job runs on the host. */
 struct job_container {
-    char *image;   /* as the runtime takes it: a name, or a file */
-    char *runtime; /* "podman", "apptainer" or "docker"; NULL: the first that is there */
-    char **args;   /* more words for the runtime, each an option; or NULL */
-    char **env;    /* names of the job's variables that go in, beside the task's; or NULL */
+    char *image;   /* an image name or a file */
+    char *runtime; /* "podman", "apptainer" or "docker"; NULL: the first one installed */
+    char **args;   /* extra options for the runtime, or NULL */
+    char **env;    /* names of further job variables to pass into the container, or NULL */
 };
 
 void job_container_done(struct job_container *c);
 
 /*
- * -EINVAL with a sentence. docker makes its containers as root: of its options
- * only those that lead to nothing that their user could not reach are taken.
+ * Returns -EINVAL for invalid settings. Docker creates containers as root, so it accepts only
+ * options that give the user no additional access.
  */
 int job_container_check(const struct job_container *c, struct err *e);
 bool job_container_is_docker(const struct job_container *c);
 
-/* The runtimes that a user starts himself, in the order of preference; ends with NULL. docker comes after them. */
+/* The rootless runtimes in order of preference, NULL-terminated. Docker is tried after them. */
 extern const char *const container_runtimes[];
 
 #endif

@@ -50,7 +50,7 @@ static int read_delay(const char *word, struct depend *d, struct err *e)
     return r;
 }
 
-/* "41" or "42_7", and "+10" behind it. */
+/* Parses "41" or "42_7", optionally followed by "+10". */
 static int read_job(char *word, struct depend *d, struct err *e)
 {
     uint64_t index = 0;

@@ -1,13 +1,13 @@
 /*
- * dependency.h - what a job waits for: other jobs, to start or to end in some way.
+ * dependency.h - parsing and evaluation of --dependency, in Slurm's syntax.
  *
- *     afterok:41:42_7,afterany:43     all of them (,)
- *     afterok:41?afternotok:42        one of them (?)
- *     after:41+10                     ten minutes after it has started
- *     singleton                       earlier jobs of the same user and name
+ *     afterok:41:42_7,afterany:43     all must be satisfied (,)
+ *     afterok:41?afternotok:42        any may be satisfied (?)
+ *     after:41+10                     ten minutes after job 41 starts
+ *     singleton                       after earlier jobs with the same user and name
  *
- * A number alone means the whole array where it is an array's, else the job;
- * 42_7 is one task. Dependencies are on jobs that exist, so there is no cycle.
+ * The ID of an array means all its tasks; 42_7 is one task. A dependency must name an existing job,
+ * so cycles cannot occur.
  */
 #ifndef DIVVY_CORE_JOB_DEPENDENCY_H
 #define DIVVY_CORE_JOB_DEPENDENCY_H
@@ -15,14 +15,14 @@
 #include "base/cleanup.h"
 #include "base/text.h"
 
-#define DEPEND_MAX 64           /* of one job */
-#define DEPEND_TEXT_MAX 4096    /* bytes, as they are written */
+#define DEPEND_MAX 64           /* per job */
+#define DEPEND_TEXT_MAX 4096    /* bytes in a specification */
 #define DEPEND_DELAY_MAX 525600 /* minutes: a year */
 
 enum depend_kind {
-    DEPEND_AFTER = 0,  /* it has started, be it in the queue again, or will not any more */
-    DEPEND_AFTEROK,    /* it has completed */
-    DEPEND_AFTERNOTOK, /* it has ended in any other way */
+    DEPEND_AFTER = 0,  /* the job has started at least once, or has ended */
+    DEPEND_AFTEROK,    /* it completed successfully */
+    DEPEND_AFTERNOTOK, /* it ended unsuccessfully */
     DEPEND_AFTERANY,   /* it has ended */
     DEPEND_SINGLETON,
 };
@@ -30,44 +30,44 @@ enum depend_kind {
 struct depend {
     enum depend_kind kind;
     uint64_t id;            /* 0: singleton */
-    int64_t index;          /* of a task of the array `id`; -1: all of it */
-    uint32_t delay_minutes; /* DEPEND_AFTER: met so long after that; 0: at once */
-    /* For who judges it, not written down: when the delay is over, wall clock; 0: not known yet. */
+    int64_t index;          /* task index in the array `id`; -1: the whole job or array */
+    uint32_t delay_minutes; /* DEPEND_AFTER only; 0: no delay */
+    /* Set during evaluation, not stored: when the delay ends; 0: not known yet. */
     int64_t due_wall_us;
-    bool dropped; /* and it counts from an end: what it names never started */
+    bool dropped; /* the delay counts from the end of a job that never started */
 };
 
 struct depend_list {
     struct depend *items;
     size_t count, alloc;
-    bool any; /* one is enough */
+    bool any; /* true for '?', false for ',' */
 };
 
 void depend_list_done(struct depend_list *l);
 
-/* -EINVAL, -E2BIG with what is wrong and what would work. */
+/* Returns -EINVAL, -ERANGE or -E2BIG for an invalid specification. */
 int depend_parse(const char *words, struct depend_list *ret, struct err *e);
 const char *depend_kind_name(enum depend_kind k);
-/* As depend_parse reads it. */
+/* Append the syntax that depend_parse accepts. */
 void depend_add_text(struct text *t, const struct depend *d);
 void depend_list_add_text(struct text *t, const struct depend_list *l);
 
-/* How it is with what a dependency names: a job, a task, or all tasks of an array. */
+/* The states of the jobs that one dependency names: a job, a task or a whole array. */
 struct depend_counts {
-    uint64_t count;     /* jobs that it names; 0: none is known any more */
-    uint64_t unstarted; /* of them: that have never started */
-    uint64_t live;      /* that have not ended */
-    uint64_t not_ok;    /* that ended otherwise than completed */
-    uint64_t dropped;   /* that ended without having started */
-    /* The last of them to start for the first time, or to end without, did so then; 0: none has. */
+    uint64_t count;     /* total; 0: no longer in the database */
+    uint64_t unstarted; /* never started */
+    uint64_t live;      /* not ended */
+    uint64_t not_ok;    /* ended unsuccessfully */
+    uint64_t dropped;   /* ended without starting */
+    /* The latest time at which one first started, or ended without starting; 0: none has. */
     int64_t begun_wall_us;
 };
 
 enum depend_status { DEPEND_WAITS, DEPEND_MET, DEPEND_NEVER };
 
-/* `f` is about at least one job. Not for DEPEND_SINGLETON. */
+/* `f` must count at least one job. Not for DEPEND_SINGLETON. */
 enum depend_status depend_evaluate(enum depend_kind kind, const struct depend_counts *f);
-/* The same with its delay, of which it takes note in `d`: `due_wall_us` and `dropped`. */
+/* Like depend_evaluate, but applies the delay and sets d->due_wall_us and d->dropped. */
 enum depend_status depend_evaluate_with_delay(struct depend *d, const struct depend_counts *f,
                                               int64_t now_wall_us);
 

@@ -1,22 +1,22 @@
 #include "core/job/estimate_accuracy.h"
 
-static const int64_t sizes[ESTIMATE_ERROR_BUCKETS] = { 10 * CLOCK_SECOND, CLOCK_MINUTE,
-                                                       5 * CLOCK_MINUTE,  15 * CLOCK_MINUTE,
-                                                       CLOCK_HOUR,        4 * CLOCK_HOUR,
-                                                       CLOCK_DAY,         INT64_MAX };
+static const int64_t bounds_us[ESTIMATE_ERROR_BUCKETS] = { 10 * CLOCK_SECOND, CLOCK_MINUTE,
+                                                           5 * CLOCK_MINUTE,  15 * CLOCK_MINUTE,
+                                                           CLOCK_HOUR,        4 * CLOCK_HOUR,
+                                                           CLOCK_DAY,         INT64_MAX };
 
 uint32_t estimate_error_bucket(int64_t off_us)
 {
     uint32_t i = 0;
     int64_t size = off_us < 0 ? -off_us : off_us;
-    while (i < ESTIMATE_ERROR_BUCKETS - 1 && size > sizes[i])
+    while (i < ESTIMATE_ERROR_BUCKETS - 1 && size > bounds_us[i])
         i++;
     return i;
 }
 
 bool estimate_error_is_late(int64_t off_us)
 {
-    return off_us > sizes[0];
+    return off_us > bounds_us[0];
 }
 
 void estimate_accuracy_add(struct estimate_accuracy *p, int64_t off_us)
@@ -46,7 +46,7 @@ int64_t estimate_accuracy_bound_us(const struct estimate_accuracy *p, uint32_t p
     for (uint32_t i = 0; all && i < ESTIMATE_ERROR_BUCKETS; i++) {
         n += p->jobs[i];
         if (n * 100 >= all * percent)
-            return sizes[i];
+            return bounds_us[i];
     }
     return 0;
 }

@@ -1,13 +1,14 @@
 /*
- * filename_pattern.h - signs in the names of a job's files: "%j", "%3a", "%%".
+ * filename_pattern.h - tokenizer for specifiers in output file names: "%j", "%3a", "%%".
  *
  *     for (const char *p = name; *p; p += s.len) {
- *         s = filename_specifier(p);              // letter 0: the character at p, and no sign
- *         if (s.letter == 'j') text_addf(&t, "%0*" PRIu64, s.width, id); …
+ *         s = filename_specifier(p);          // letter 0: a literal character
+ *         if (s.letter == 'j')
+ *             text_addf(&t, "%0*" PRIu64, s.width, id);
  *     }
  *
- * Numbers take a width up to 10, as in Slurm: "%3a" is 007. What each letter means is said by
- * whoever knows it. Pure.
+ * As in Slurm, a width of up to 10 pads with zeros: "%3a" gives 007. The caller defines the meaning
+ * of each letter.
  */
 #ifndef DIVVY_CORE_JOB_FILENAME_PATTERN_H
 #define DIVVY_CORE_JOB_FILENAME_PATTERN_H
@@ -20,7 +21,7 @@ struct filename_specifier {
     size_t len;  /* at least 1 */
 };
 
-/* `p` is not empty. */
+/* Reads the token at `p`, which must not be empty. */
 struct filename_specifier filename_specifier(const char *p);
 
 #endif

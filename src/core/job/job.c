@@ -16,7 +16,7 @@
 #define NO (-1)
 #define BY_VERDICT (-2)
 
-/* Rows: state; columns: event. The table of ARCHITECTURE.md. */
+/* The state transition table. Rows are states and columns are events. */
 static const int next_state[JOB_STATES][JOB_EVENTS] = {
     /*                  PLACE          READY         UNREADY      STARTED      STOP        EXITED      VANISHED    CLEARED     REQUEUE      DROP */
     [JOB_PENDING] = { JOB_PREPARING, NO, NO, NO, NO, NO, NO, NO, NO, BY_VERDICT },
@@ -109,7 +109,7 @@ int exit_kind_parse(const char *word, enum exit_kind *ret)
     return 0;
 }
 
-/* As the shell and timeout(1) do; 125 to 127 as docker and env(1) do. */
+/* Follows the shell and timeout(1); 125 to 127 follow docker and env(1). */
 int job_exit_status(const struct job_exit *x)
 {
     switch (x->kind) {
@@ -197,27 +197,27 @@ char *job_output_path(const char *output, uint64_t id, uint32_t task)
     struct text t = TEXT_INIT;
     if (!output)
         return NULL;
-    struct filename_specifier sign;
-    for (const char *p = output; *p; p += sign.len) {
-        sign = filename_specifier(p);
-        if (sign.letter == 'j')
-            text_addf(&t, "%0*" PRIu64, sign.width, id);
-        else if (sign.letter == 't')
-            text_addf(&t, "%0*u", sign.width, task);
-        else if (sign.letter == '%')
+    struct filename_specifier spec;
+    for (const char *p = output; *p; p += spec.len) {
+        spec = filename_specifier(p);
+        if (spec.letter == 'j')
+            text_addf(&t, "%0*" PRIu64, spec.width, id);
+        else if (spec.letter == 't')
+            text_addf(&t, "%0*u", spec.width, task);
+        else if (spec.letter == '%')
             text_add(&t, "%");
         else
-            text_addn(&t, p, sign.len);
+            text_addn(&t, p, spec.len);
     }
     return text_take(&t);
 }
 
 bool job_output_by_task(const char *output)
 {
-    struct filename_specifier sign;
-    for (const char *p = output; p && *p; p += sign.len) {
-        sign = filename_specifier(p);
-        if (sign.letter == 't')
+    struct filename_specifier spec;
+    for (const char *p = output; p && *p; p += spec.len) {
+        spec = filename_specifier(p);
+        if (spec.letter == 't')
             return true;
     }
     return false;
@@ -242,7 +242,7 @@ static int check_label(const char *s, size_t max, const char *what, struct err *
     return 0;
 }
 
-/* JSON holds UTF-8 alone, and half a name would name another file. */
+/* JSON can carry only UTF-8, and altering a name would refer to a different file. */
 static int check_utf8(const struct job_spec *s, struct err *e)
 {
     for (size_t i = 0; s->argv && s->argv[i]; i++)
@@ -266,7 +266,7 @@ static int check_utf8(const struct job_spec *s, struct err *e)
     return 0;
 }
 
-static int check_tell(const char *command, const char *option, struct err *e)
+static int check_notify_command(const char *command, const char *option, struct err *e)
 {
     if (!command)
         return 0;
@@ -276,8 +276,8 @@ static int check_tell(const char *command, const char *option, struct err *e)
     return text_is_utf8(command) ? 0 : err_set(e, -EINVAL, "%s: the command is not UTF-8", option);
 }
 
-/* When it may start: what does not need to know what time it is. */
-static int check_order(const struct job_spec *s, struct err *e)
+/* Checks arrays, dependencies and deadlines, as far as possible without the current time. */
+static int check_start_conditions(const struct job_spec *s, struct err *e)
 {
     AUTO(job_array) struct job_array array = { .indices = NULL };
     AUTO(depend_list) struct depend_list depend = { .items = NULL };
@@ -296,7 +296,7 @@ static int check_order(const struct job_spec *s, struct err *e)
     return 0;
 }
 
-/* What srun starts beside the script, the script's container would have to let out. */
+/* srun cannot start steps from inside the script's container. */
 static int check_srun(const struct job_spec *s, struct err *e)
 {
     if (s->srun_tasks && s->container.image && request_tasks(&s->request) > 1)
@@ -340,12 +340,12 @@ int job_spec_check(const struct job_spec *s, struct err *e)
     if (r == 0 && s->limit_us)
         r = job_warn_signal_check(&s->warning, s->limit_us, e);
     if (r == 0)
-        r = check_order(s, e);
+        r = check_start_conditions(s, e);
     if (r == 0)
         r = job_container_check(&s->container, e);
     if (r == 0)
-        r = check_tell(s->on_start, "--on-start", e);
+        r = check_notify_command(s->on_start, "--on-start", e);
     if (r == 0)
-        r = check_tell(s->on_end, "--on-end", e);
+        r = check_notify_command(s->on_end, "--on-end", e);
     return r < 0 ? r : request_check(&s->request, e);
 }

@@ -1,10 +1,9 @@
 /*
- * job.h - a job, its attempts, and the only ways it may change state.
+ * job.h - jobs, their attempts and their state machine.
  *
- * A job is what was submitted; every start of it is an attempt, numbered from
- * 1. Folders, journal and exits are keyed ID.ATTEMPT. Holds, dependencies and
- * waits are reasons of PENDING, not states. job_next_state is the one function
- * that knows the transitions; ARCHITECTURE.md shows the same table.
+ * A job is a submission; each start of it is an attempt, numbered from 1. Job directories, the
+ * journal and exit records are keyed by ID.ATTEMPT. Holds, dependencies and waits for resources are
+ * reasons for PENDING, not separate states. job_next_state defines all transitions.
  */
 #ifndef DIVVY_CORE_JOB_JOB_H
 #define DIVVY_CORE_JOB_JOB_H
@@ -25,23 +24,22 @@
 #define JOB_ARGS_MAX 4096           /* arguments of a command */
 #define JOB_COMMAND_MAX 131072      /* bytes of all arguments together */
 #define JOB_CPU_MILLI_MAX 65536000
-#define JOB_NICE_MAX 2147483645         /* as in Slurm */
-#define JOB_MEM_MIN 1048576             /* less than a MiB starts nothing */
-#define JOB_MEM_ALL (UINT64_C(1) << 50) /* all that the machine has for jobs */
-#define JOB_MEM_ALL_TEXT "1024T"        /* the same, as it is typed */
-#define JOB_TIME_LIMIT_MAX                                                                         \
-    (3653 * CLOCK_DAY) /* the longest that may be asked for here, or no limit */
+#define JOB_NICE_MAX 2147483645               /* as in Slurm */
+#define JOB_MEM_MIN 1048576                   /* no process can start with less */
+#define JOB_MEM_ALL (UINT64_C(1) << 50)       /* requests all memory available to jobs */
+#define JOB_MEM_ALL_TEXT "1024T"              /* JOB_MEM_ALL as an option value */
+#define JOB_TIME_LIMIT_MAX (3653 * CLOCK_DAY) /* the longest finite time limit */
 #define JOB_TIME_LIMIT_MAX_TEXT "3653d"
 #define JOB_ENV_MAX 131072 /* bytes of the environment */
-#define JOB_BATCH_MAX 256  /* jobs in one request: what a turn of the loop may take */
+#define JOB_BATCH_MAX 256  /* jobs per request; bounds the work in one loop iteration */
 
 enum job_state {
     JOB_PENDING = 0,
-    JOB_PREPARING, /* its attempt is committed and slices are being cut */
+    JOB_PREPARING, /* the attempt is committed and its slices are being created */
     JOB_STARTING,  /* the supervisor was asked to start it */
     JOB_RUNNING,
-    JOB_ENDING,    /* over or told to be; its tree is being cleared */
-    JOB_COMPLETED, /* from here on: ended */
+    JOB_ENDING,    /* exited or being terminated; its processes are being cleaned up */
+    JOB_COMPLETED, /* this and the following states are final */
     JOB_FAILED,
     JOB_CANCELLED,
     JOB_TIMEOUT,
@@ -52,44 +50,43 @@ enum job_state {
 };
 
 enum job_event {
-    JOB_EV_PLACE,    /* a place was found, the attempt committed */
-    JOB_EV_READY,    /* its slices are there */
-    JOB_EV_UNREADY,  /* they could not be cut: back to the queue */
+    JOB_EV_PLACE,    /* a placement was found and the attempt committed */
+    JOB_EV_READY,    /* its slices exist */
+    JOB_EV_UNREADY,  /* they could not be created; the job returns to the queue */
     JOB_EV_STARTED,  /* the supervisor wrote `started` */
-    JOB_EV_STOP,     /* cancel, time limit or preemption: the tree is told to end */
+    JOB_EV_STOP,     /* cancellation, time limit or preemption: its processes are signalled */
     JOB_EV_EXITED,   /* the supervisor wrote `exit` */
-    JOB_EV_VANISHED, /* the supervisor is gone and left no exit */
-    JOB_EV_CLEARED,  /* nothing of it runs any more: the verdict becomes the state */
-    JOB_EV_REQUEUE,  /* cleared, and to be tried again */
-    JOB_EV_DROP,     /* ended before it ever started: cancelled while pending or preparing */
+    JOB_EV_VANISHED, /* the supervisor died without writing `exit` */
+    JOB_EV_CLEARED,  /* no process is left; the verdict becomes the state */
+    JOB_EV_REQUEUE,  /* no process is left, and the job returns to the queue */
+    JOB_EV_DROP,     /* ended while pending or preparing */
     JOB_EVENTS,
 };
 
 /*
- * The state after `ev`. `verdict` is the final state that the attempt earned
- * (JOB_COMPLETED and later); it is read for CLEARED and DROP alone.
- * -EINVAL, and `ret` untouched, when the event cannot happen in that state.
+ * Computes the state after `ev`. `verdict` is the attempt's final state (JOB_COMPLETED or later)
+ * and is used only for CLEARED and DROP. Returns -EINVAL if the event is invalid in state `from`.
  */
 int job_next_state(enum job_state from, enum job_event ev, enum job_state verdict,
                    enum job_state *ret, struct err *e);
 
 bool job_state_ended(enum job_state s);
-/* PENDING … "pending", lower case as shown to people and in the API. */
+/* The lower-case name used in output and the API, such as "pending". */
 const char *job_state_name(enum job_state s);
 int job_state_parse(const char *word, enum job_state *ret);
 const char *job_event_name(enum job_event ev);
 
-/* How a process ended, as the supervisor found it. */
+/* How an attempt ended, as recorded by the supervisor. */
 enum exit_kind {
     EXIT_NONE = 0,    /* not ended, or never started */
     EXIT_CODE,        /* value: 0 to 255 */
     EXIT_SIGNAL,      /* value: the signal */
-    EXIT_OOM,         /* its memory limit killed it */
-    EXIT_TIMEOUT,     /* its time limit killed it */
-    EXIT_CANCELLED,   /* killed because it was asked to be */
+    EXIT_OOM,         /* killed for exceeding its memory limit */
+    EXIT_TIMEOUT,     /* killed at its time limit */
+    EXIT_CANCELLED,   /* killed on request */
     EXIT_NOT_STARTED, /* exec or set-up failed; `text` says why */
-    EXIT_LOST,        /* nobody saw it end */
-    EXIT_INTERRUPTED, /* the machine went down, or its unit was stopped; `text` says which */
+    EXIT_LOST,        /* its exit was not observed */
+    EXIT_INTERRUPTED, /* the host shut down or its systemd unit was stopped; see `text` */
 };
 
 struct job_exit {
@@ -99,18 +96,18 @@ struct job_exit {
     int64_t ended_boot_us, ended_wall_us;
     uint64_t mem_peak_bytes; /* 0: not known */
     int64_t cpu_us;          /* 0: not known */
-    /* As divvyd saw it every few seconds. */
-    uint64_t gpu_mem_peak_bytes; /* of all its processes, on all its cards; 0: not known */
-    bool gpu_load_known;         /* whole cards tell it, and slices of some */
-    uint32_t gpu_load_percent;   /* mean, of the whole time and all it held */
+    /* Sampled by divvyd every few seconds. */
+    uint64_t gpu_mem_peak_bytes; /* total over its processes and GPUs; 0: not known */
+    bool gpu_load_known;         /* available for whole GPUs, and for slices on some models */
+    uint32_t gpu_load_percent;   /* mean over its run time and allocations */
     char text[256];
 };
 
 const char *exit_kind_name(enum exit_kind k);
 int exit_kind_parse(const char *word, enum exit_kind *ret);
-/* What `divvy run` and `divvy wait` exit with: the code, 128 + signal, 124 for a time-out … */
+/* The exit status of `divvy run` and `divvy wait`: the code, 128 + signal, 124 for a timeout, … */
 int job_exit_status(const struct job_exit *x);
-/* The final state that an exit earns by itself. */
+/* The final state that this exit implies by default. */
 enum job_state job_exit_final_state(const struct job_exit *x);
 
 struct placement {
@@ -121,31 +118,30 @@ struct placement {
 void placement_done(struct placement *p);
 void placement_copy(const struct placement *p, struct placement *ret);
 struct placement_item *placement_add(struct placement *p);
-/* "gpu0/2g.20gb@4, gpu1/2g.20gb@0", or "gpu0, gpu1" for whole cards. */
+/* Appends "gpu0/2g.20gb@4, gpu1/2g.20gb@0", or "gpu0, gpu1" for whole GPUs. */
 void placement_add_text(struct text *t, const struct placement *p);
 
-/* Who keeps a job from starting. An owner cannot release what an operator holds. */
+/* Who put a job on hold. The owner cannot release an operator's hold. */
 enum job_hold { JOB_HOLD_NONE = 0, JOB_HOLD_USER, JOB_HOLD_OPERATOR };
 const char *job_hold_name(enum job_hold h); /* "", "user", "operator" */
 int job_hold_parse(const char *word, enum job_hold *ret);
 
-/* What can be asked of a job that is there. */
+/* Operations on an existing job. */
 enum job_action {
     JOB_ACTION_CANCEL,
     JOB_ACTION_HOLD,
     JOB_ACTION_RELEASE,
     JOB_ACTION_REQUEUE,
-    JOB_ACTION_REQUEUE_HOLD, /* and it stays in the queue until it is released */
-    JOB_ACTION_SIGNAL,       /* which one is told beside it */
+    JOB_ACTION_REQUEUE_HOLD, /* requeue, then hold */
+    JOB_ACTION_SIGNAL,       /* the signal is passed separately */
 };
 
-/* BIND_DEFAULT: as divvy.yaml says; it has no word, and is left out of JSON. */
+/* BIND_DEFAULT uses the setting in divvy.yaml. It has no name and is omitted from JSON. */
 enum job_bind { BIND_DEFAULT = 0, BIND_UUID, BIND_INDEX, BIND_NONE };
 
 /*
- * What is known of a job from its first moment to its last, whoever tells it: embedded
- * in the store's rows, the daemon's jobs and the API's views, and copied as a whole.
- * Whose the strings are is said where it is embedded.
+ * The attributes that a job has throughout its life. Embedded in database rows, the daemon's jobs
+ * and API views, and copied as a whole. The embedding struct defines who owns the strings.
  */
 struct job_attrs {
     uint64_t id;
@@ -154,35 +150,35 @@ struct job_attrs {
     const char *user, *account, *qos, *name;
     struct request request;
     int64_t limit_us;   /* wall time limit; 0: none */
-    uint64_t mem_bytes; /* of the machine, for each task: as it was asked for; 0: it was not */
-    uint32_t cpu_milli; /* the same; 1000: one CPU */
-    uint32_t port;      /* of this machine, for it alone while it runs; 0: none */
-    uint32_t nice;      /* how far behind its owner's other jobs; 0: by its turn */
-    /* Of the machine, all its tasks together, as it is counted; 0: none. Kept when it has ended. */
+    uint64_t mem_bytes; /* requested host memory per task; 0: not requested */
+    uint32_t cpu_milli; /* requested CPUs per task; 1000 is one CPU */
+    uint32_t port;      /* TCP port reserved for it while it runs; 0: none */
+    uint32_t nice;      /* lowers its priority among its owner's jobs; 0: normal */
+    /* Host resources accounted to all its tasks together; 0: none. Kept after it ends. */
     uint64_t needs_mem_bytes, needs_cpu_milli;
-    uint32_t srun_tasks; /* the command runs once, and srun in it as many; 0: it knows no srun */
+    uint32_t srun_tasks; /* the command runs once and srun starts this many tasks; 0: no srun */
     uint32_t array_index;
-    uint64_t array_id;                       /* of the array's first task; 0: no array */
-    int64_t submit_wall_us;                  /* 0 in all three: not */
-    int64_t begin_wall_us, deadline_wall_us; /* not before, and no longer than */
+    uint64_t array_id;                       /* job ID of the array's first task; 0: not an array */
+    int64_t submit_wall_us;                  /* this and the next two: 0 if unset */
+    int64_t begin_wall_us, deadline_wall_us; /* earliest start and latest end */
     enum job_state state;
     enum job_hold hold;
-    bool attached; /* a `divvy run` */
+    bool attached; /* started by `divvy run` */
 };
 
-/* Its members are the embedding struct's, too (-fms-extensions): j->id, j->facts.id */
+/* Embeds the members (-fms-extensions), so both j->id and j->facts.id work. */
 #define JOB_ATTRS                                                                                  \
     union {                                                                                        \
         struct job_attrs;                                                                          \
         struct job_attrs facts;                                                                    \
     }
 
-/* What it runs, and where: for its owner and operators. */
+/* The command and its files. Visible only to the owner and operators. */
 struct job_command {
     char **argv;        /* NULL-terminated, at least one */
     const char *cwd;    /* absolute */
-    const char *output; /* file for output and error, or NULL: attached, nothing kept */
-    const char *error;  /* file for error alone; NULL: where output goes */
+    const char *output; /* file for stdout and stderr; NULL for an attached job */
+    const char *error;  /* separate file for stderr, or NULL */
     const char *script; /* text of a submitted script, or NULL */
 };
 
@@ -193,32 +189,33 @@ struct job_command {
     }
 
 /*
- * What was submitted: what is known of the job from then on, and what only a start needs.
- * Strings are owned; NULL where it says so. Plain members have a line in job_fields.c.
+ * A submission: the job's attributes and everything needed to start it. Strings are owned, and may
+ * be NULL where noted. Each scalar member has an entry in job_fields.c.
  */
 struct job_spec {
-    JOB_ATTRS; /* but for what it gets by being submitted: number, user, state, time, array's place */
+    JOB_ATTRS; /* except those assigned on submission: ID, user, state, time, array position */
     JOB_COMMAND;
-    struct job_warn_signal warning; /* a signal before that limit */
+    struct job_warn_signal warning; /* signal to send before the time limit */
     char **env;                     /* NULL-terminated "NAME=value" */
-    const char *submit_dir;         /* where it was submitted; NULL: in cwd */
+    const char *submit_dir;         /* directory it was submitted from; NULL: same as cwd */
     struct job_container container; /* image NULL: none */
-    const char *array;              /* its indices, as in core/job/array.h; NULL: one job */
+    const char *array;              /* indices (core/job/array.h); NULL: not an array */
     const char *dependency;         /* as in core/job/dependency.h; NULL: none */
     enum job_bind bind;
-    const char *on_start, *on_end; /* for sh -c: told of it by a job of its own; NULL: nothing */
-    bool notify_once;      /* on_start with an array's first task, on_end when all have ended */
-    bool append;           /* its output goes behind what the file has */
-    bool keep_invalid;     /* it stays when its dependency cannot be met any more */
-    bool no_requeue;       /* it is never started a second time */
-    bool keep_going;       /* a failed task does not end the others */
-    bool keep_on_hangup;   /* a lost client does not end an attached job */
-    bool requeue_on_fault; /* tried again when its card failed under it */
+    /* notification commands, run by sh -c as separate jobs; may be NULL */
+    const char *on_start, *on_end;
+    bool notify_once;    /* for an array: on_start for the first task only, on_end after the last */
+    bool append;         /* append to the output file instead of truncating it */
+    bool keep_invalid;   /* stay pending if the dependency can never be satisfied */
+    bool no_requeue;     /* never start it a second time */
+    bool keep_going;     /* a failed task does not terminate the others */
+    bool keep_on_hangup; /* an attached job survives the loss of its client */
+    bool requeue_on_fault; /* requeue it after a GPU failure */
     bool pty;
-    bool notify_only; /* it runs what another one's on_start or on_end says; not in JSON */
+    bool notify_only; /* this job runs another's on_start or on_end command; not in JSON */
 };
 
-/* What a job is to tell its owner, as bits; or that it does nothing but that. */
+/* The notification settings of a job_spec, as bits. */
 enum job_notify_flags {
     JOB_NOTIFY_START = 1 << 0,
     JOB_NOTIFY_END = 1 << 1,
@@ -228,15 +225,15 @@ enum job_notify_flags {
 int job_notify_flags(const struct job_spec *s);
 
 void job_spec_done(struct job_spec *s);
-/* Sizes, UTF-8, required fields, request_check. -EINVAL or -E2BIG with a sentence. */
+/* Validates sizes, UTF-8, required fields and the GPU request. Returns a negative errno. */
 int job_spec_check(const struct job_spec *s, struct err *e);
 
 /*
- * The file that task `task` of job `id` writes: %j becomes the job's number, %t
- * the task's, %% a percent sign; other signs stay. NULL stays NULL. Caller frees.
+ * Expands %j (job ID), %t (task) and %% in an output file name; other specifiers are kept. Returns
+ * NULL for NULL. Caller frees.
  */
 char *job_output_path(const char *output, uint64_t id, uint32_t task);
-/* True when each task has a file of its own (%t is in it). */
+/* True if the name contains %t, so that each task has its own file. */
 bool job_output_by_task(const char *output);
 
 #endif

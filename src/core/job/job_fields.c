@@ -15,28 +15,29 @@
 
 enum type { TEXT, CHARS, U32, U64, I64, FLAG };
 
-/* Where a fact is. */
+/* The forms in which a field appears. */
 enum {
-    ASKED = 1 << 0,  /* people ask for it: in what is submitted */
-    ALWAYS = 1 << 1, /* there also where it is 0, false or null */
-    SEEN = 1 << 2,   /* everybody may see it */
-    OWNER = 1 << 3,  /* its owner and operators may */
-    KEPT = 1 << 4,   /* for the queue, in the store's column `facts`; no TEXT */
-    NEEDED = 1 << 5, /* without it a spec, or a view for everybody, is refused */
-    NUMBER = 1 << 6, /* 0 is a value, and not "none" */
-    SHOWN = 1 << 7,  /* with SEEN: `divvy show` has a row for it, under its key */
+    IN_SPEC = 1 << 0,  /* part of a submission */
+    ALWAYS = 1 << 1,   /* written even if 0, false or null */
+    PUBLIC = 1 << 2,   /* visible to everyone */
+    OWNER = 1 << 3,    /* visible to the owner and operators */
+    STORED = 1 << 4,   /* stored in the database column `facts`; not for TEXT */
+    REQUIRED = 1 << 5, /* must be present in a spec or public view */
+    NUMBER = 1 << 6,   /* 0 is a value, not "none" */
+    SHOWN = 1 << 7,    /* with PUBLIC: `divvy show` prints it under its key */
 };
 
 struct job_field {
     const char *key;
     enum type type;
     size_t offset, size;
-    int64_t max; /* a number's greatest value, a text's bytes */
+    int64_t max; /* maximum value, or maximum length in bytes */
     unsigned where;
-    int (*check)(const char *words, const char *what, struct err *e); /* of what people type */
+    /* validates an option value */
+    int (*check)(const char *words, const char *what, struct err *e);
 };
 
-/* Its type, offset and size. Those of facts and command are the same in spec and view. */
+/* Type, offset and size of a member. Attribute and command offsets are equal in spec and view. */
 #define AT(member)                                                                                 \
     _Generic(((struct job_spec *)0)->member, const char *                                          \
              : TEXT, char *                                                                        \
@@ -48,47 +49,48 @@ struct job_field {
         offsetof(struct job_spec, member), sizeof(((struct job_spec *)0)->member)
 
 static const struct job_field table[] = {
-    { "id", AT(id), INT64_MAX, SEEN | NEEDED },
-    { "user", AT(user), 0, SEEN | NEEDED },
-    { "uid", AT(uid), UINT32_MAX, SEEN | NEEDED | NUMBER },
-    { "gid", AT(gid), UINT32_MAX, SEEN | NUMBER },
-    { "name", AT(name), JOB_NAME_MAX, ASKED | ALWAYS | SEEN | NEEDED },
-    { "account", AT(account), JOB_ACCOUNT_MAX, ASKED | ALWAYS | SEEN },
-    { "qos", AT(qos), JOB_QOS_MAX, ASKED | SEEN },
-    { "card", AT(request.gpu), 0, ASKED | SEEN | KEPT, gpu_model_patterns_check },
-    { "together", AT(request.together), 0, ASKED | SEEN | KEPT },
-    { "nice", AT(nice), JOB_NICE_MAX, ASKED | SEEN | KEPT | NUMBER | SHOWN },
-    { "srun_tasks", AT(srun_tasks), REQUEST_TASKS_MAX, ASKED | SEEN | KEPT },
-    { "port", AT(port), UINT16_MAX, SEEN | KEPT | SHOWN },
-    { "limit_us", AT(limit_us), TEXT_DURATION_MAX_US, ASKED | ALWAYS | SEEN },
-    { "mem_bytes", AT(mem_bytes), INT64_MAX, ASKED | SEEN },
-    { "cpu_milli", AT(cpu_milli), JOB_CPU_MILLI_MAX, ASKED | SEEN },
-    { "needs_mem_bytes", AT(needs_mem_bytes), INT64_MAX, SEEN | KEPT },
-    { "needs_cpu_milli", AT(needs_cpu_milli), INT64_MAX, SEEN | KEPT },
-    { "submit_wall_us", AT(submit_wall_us), FIELD_WALL_MAX_US, SEEN },
-    { "begin_wall_us", AT(begin_wall_us), FIELD_WALL_MAX_US, ASKED | SEEN },
-    { "deadline_wall_us", AT(deadline_wall_us), FIELD_WALL_MAX_US, ASKED | SEEN },
-    { "attached", AT(attached), 0, ASKED | ALWAYS | SEEN },
+    { "id", AT(id), INT64_MAX, PUBLIC | REQUIRED },
+    { "user", AT(user), 0, PUBLIC | REQUIRED },
+    { "uid", AT(uid), UINT32_MAX, PUBLIC | REQUIRED | NUMBER },
+    { "gid", AT(gid), UINT32_MAX, PUBLIC | NUMBER },
+    { "name", AT(name), JOB_NAME_MAX, IN_SPEC | ALWAYS | PUBLIC | REQUIRED },
+    { "account", AT(account), JOB_ACCOUNT_MAX, IN_SPEC | ALWAYS | PUBLIC },
+    { "qos", AT(qos), JOB_QOS_MAX, IN_SPEC | PUBLIC },
+    { "card", AT(request.gpu), 0, IN_SPEC | PUBLIC | STORED, gpu_model_patterns_check },
+    { "together", AT(request.together), 0, IN_SPEC | PUBLIC | STORED },
+    { "nice", AT(nice), JOB_NICE_MAX, IN_SPEC | PUBLIC | STORED | NUMBER | SHOWN },
+    { "srun_tasks", AT(srun_tasks), REQUEST_TASKS_MAX, IN_SPEC | PUBLIC | STORED },
+    { "port", AT(port), UINT16_MAX, PUBLIC | STORED | SHOWN },
+    { "limit_us", AT(limit_us), TEXT_DURATION_MAX_US, IN_SPEC | ALWAYS | PUBLIC },
+    { "mem_bytes", AT(mem_bytes), INT64_MAX, IN_SPEC | PUBLIC },
+    { "cpu_milli", AT(cpu_milli), JOB_CPU_MILLI_MAX, IN_SPEC | PUBLIC },
+    { "needs_mem_bytes", AT(needs_mem_bytes), INT64_MAX, PUBLIC | STORED },
+    { "needs_cpu_milli", AT(needs_cpu_milli), INT64_MAX, PUBLIC | STORED },
+    { "submit_wall_us", AT(submit_wall_us), FIELD_WALL_MAX_US, PUBLIC },
+    { "begin_wall_us", AT(begin_wall_us), FIELD_WALL_MAX_US, IN_SPEC | PUBLIC },
+    { "deadline_wall_us", AT(deadline_wall_us), FIELD_WALL_MAX_US, IN_SPEC | PUBLIC },
+    { "attached", AT(attached), 0, IN_SPEC | ALWAYS | PUBLIC },
 
-    { "cwd", AT(cwd), 4096, ASKED | ALWAYS | OWNER | NEEDED },
-    { "output", AT(output), 4096, ASKED | ALWAYS | OWNER },
-    { "error_output", AT(error), 4096, OWNER }, /* "error" is why the API refuses something */
-    { "script", AT(script), 1 << 20, ASKED | ALWAYS | OWNER },
+    { "cwd", AT(cwd), 4096, IN_SPEC | ALWAYS | OWNER | REQUIRED },
+    { "output", AT(output), 4096, IN_SPEC | ALWAYS | OWNER },
+    /* in responses, "error" is the API's error message */
+    { "error_output", AT(error), 4096, OWNER },
+    { "script", AT(script), 1 << 20, IN_SPEC | ALWAYS | OWNER },
 
-    { "error", AT(error), 4096, ASKED },
-    { "submit_dir", AT(submit_dir), 4096, ASKED },
-    { "array", AT(array), JOB_ARRAY_TEXT_MAX, ASKED },
-    { "dependency", AT(dependency), DEPEND_TEXT_MAX, ASKED },
-    { "on_start", AT(on_start), JOB_NOTIFY_COMMAND_MAX, ASKED },
-    { "on_end", AT(on_end), JOB_NOTIFY_COMMAND_MAX, ASKED },
-    { "tell_once", AT(notify_once), 0, ASKED },
-    { "append", AT(append), 0, ASKED },
-    { "keep_invalid", AT(keep_invalid), 0, ASKED },
-    { "no_requeue", AT(no_requeue), 0, ASKED },
-    { "keep_going", AT(keep_going), 0, ASKED | ALWAYS },
-    { "keep_on_hangup", AT(keep_on_hangup), 0, ASKED | ALWAYS },
-    { "requeue_on_fault", AT(requeue_on_fault), 0, ASKED | ALWAYS },
-    { "pty", AT(pty), 0, ASKED | ALWAYS },
+    { "error", AT(error), 4096, IN_SPEC },
+    { "submit_dir", AT(submit_dir), 4096, IN_SPEC },
+    { "array", AT(array), JOB_ARRAY_TEXT_MAX, IN_SPEC },
+    { "dependency", AT(dependency), DEPEND_TEXT_MAX, IN_SPEC },
+    { "on_start", AT(on_start), JOB_NOTIFY_COMMAND_MAX, IN_SPEC },
+    { "on_end", AT(on_end), JOB_NOTIFY_COMMAND_MAX, IN_SPEC },
+    { "tell_once", AT(notify_once), 0, IN_SPEC },
+    { "append", AT(append), 0, IN_SPEC },
+    { "keep_invalid", AT(keep_invalid), 0, IN_SPEC },
+    { "no_requeue", AT(no_requeue), 0, IN_SPEC },
+    { "keep_going", AT(keep_going), 0, IN_SPEC | ALWAYS },
+    { "keep_on_hangup", AT(keep_on_hangup), 0, IN_SPEC | ALWAYS },
+    { "requeue_on_fault", AT(requeue_on_fault), 0, IN_SPEC | ALWAYS },
+    { "pty", AT(pty), 0, IN_SPEC | ALWAYS },
 };
 #define FIELDS (sizeof table / sizeof *table)
 
@@ -98,10 +100,10 @@ static_assert(offsetof(struct job_spec, facts) == 0 && offsetof(struct job_view,
 
 static bool is_in(const struct job_field *t, enum job_form form)
 {
-    static const unsigned where[] = { [JOB_FORM_SPEC] = ASKED,
-                                      [JOB_FORM_VIEW] = SEEN,
+    static const unsigned where[] = { [JOB_FORM_SPEC] = IN_SPEC,
+                                      [JOB_FORM_VIEW] = PUBLIC,
                                       [JOB_FORM_OWNER] = OWNER,
-                                      [JOB_FORM_ROW] = KEPT };
+                                      [JOB_FORM_ROW] = STORED };
     return t->where & where[form];
 }
 
@@ -170,7 +172,7 @@ const char *job_fields_show(const struct job_view *v, size_t *i, struct text *t)
 
 /* ---- reading ---- */
 
-/* A view may be that of a later release: its numbers are taken as they are. */
+/* A view may come from a later release, so its numbers are not range-checked. */
 static void get_number(struct fields *f, const struct job_field *t, void *at, enum field_need need,
                        bool view)
 {
@@ -185,10 +187,10 @@ static void get_number(struct fields *f, const struct job_field *t, void *at, en
 static void get_field(struct fields *f, const struct job_field *t, void *at, enum job_form form)
 {
     bool view = is_view(form);
-    bool needed = t->where & NEEDED && form != JOB_FORM_OWNER;
+    bool needed = t->where & REQUIRED && form != JOB_FORM_OWNER;
     enum field_need need = needed ? FIELD_REQUIRED : FIELD_OPTIONAL;
     if (t->type == TEXT) {
-        assert(form != JOB_FORM_ROW); /* nobody would own it */
+        assert(form != JOB_FORM_ROW); /* the string would have no owner */
         const char *s = fields_text(f, t->key, need, view ? SIZE_MAX : (size_t)t->max);
         *(const char **)at = view ? s : text_dup(s);
     } else if (t->type == CHARS) {
@@ -210,11 +212,11 @@ void job_fields_get(struct fields *f, void *job, enum job_form form)
 void job_fields_free(struct job_spec *s)
 {
     for (const struct job_field *t = table; t < table + FIELDS; t++)
-        if (t->type == TEXT && t->where & ASKED)
+        if (t->type == TEXT && t->where & IN_SPEC)
             free((char *)*(const char **)((char *)s + t->offset));
 }
 
-/* ---- what people type ---- */
+/* ---- option values ---- */
 
 static const struct job_field *find(const char *key)
 {

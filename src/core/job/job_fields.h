@@ -1,13 +1,12 @@
 /*
- * job_fields.h - the plain facts of a job: a line in one table for each.
+ * job_fields.h - table-driven serialisation of a job's scalar fields.
  *
- * A line has the fact's key in JSON, where it lies in the structs, its limit, and who may
- * see it. Whoever writes or reads jobs goes through the table: the job as it is submitted
- * (and in its folder), what the API tells, what the store keeps beside its columns, and the
- * options of `divvy submit` (client/submit/job_options.c), each of which names the fact that it fills. So
- * a new fact is a member in core/job/job.h and a line in job_fields.c. What is more than one
- * number, text or flag (a request, a signal, an array) has readers of its own in job_json.c
- * and api_views.c.
+ * One table gives each field's JSON key, struct offset, limit and visibility. It drives the
+ * submission format (also used in the job directory), API responses, the JSON column in the
+ * database, and the options of `divvy submit` (client/submit/job_options.c).
+ *
+ * To add a field, add a member in core/job/job.h and an entry in job_fields.c. Compound values
+ * (requests, signals, arrays) have their own code in job_json.c and api_views.c.
  *
  *     job_fields_put(json, &spec, JOB_FORM_SPEC);
  *     job_field_parse("nice", "10", "--nice", &spec, e);
@@ -20,29 +19,29 @@
 
 struct job_view;
 
-/* Who writes or reads, and what `job` is then. */
+/* Selects the set of fields and the type that `job` points to. */
 enum job_form {
-    JOB_FORM_SPEC,  /* struct job_spec, as it is submitted; its strings are owned */
-    JOB_FORM_VIEW,  /* struct job_view, for everybody; strings are borrowed from the JSON */
-    JOB_FORM_OWNER, /* the same, what only owner and operators get to see */
-    JOB_FORM_ROW,   /* struct job_attrs: what the store keeps without a column of its own */
+    JOB_FORM_SPEC,  /* struct job_spec: a submission; strings are owned */
+    JOB_FORM_VIEW,  /* struct job_view: public fields; strings are borrowed from the JSON */
+    JOB_FORM_OWNER, /* struct job_view: fields for the owner and operators */
+    JOB_FORM_ROW,   /* struct job_attrs: fields without a database column of their own */
 };
 
-/* In a view what is not there is null; in the other forms it is left out, or has its zero. */
+/* Unset fields are null in a view. In other forms they are omitted or written as zero. */
 void job_fields_put(json_t *j, const void *job, enum job_form form);
-/* What is absent becomes 0, "" or NULL. Values out of range fail `f`; in a view all are taken. */
+/* Absent fields become 0, "" or NULL. Except in a view, an out-of-range value fails `f`. */
 void job_fields_get(struct fields *f, void *job, enum job_form form);
 /*
- * The next fact from line *i on (0 at first) that `divvy show` tells in a row of its own: its
- * key, and its value appended to `t`. What is 0, false or none is passed over. NULL: no more.
+ * Iterates over the extra fields that `divvy show` prints; start with *i = 0. Returns the next key
+ * and appends its value to `t`, or returns NULL at the end. Skips unset fields.
  */
 const char *job_fields_show(const struct job_view *v, size_t *i, struct text *t);
 /* Frees the strings of a spec. */
 void job_fields_free(struct job_spec *s);
 
 /*
- * The fact `key` from what somebody typed; `words` is "" for a flag. -EINVAL or -ERANGE with
- * a sentence that begins with `what` ("--nice"). There is such a line (asserted).
+ * Sets the field `key`, which must exist, from an option value; `words` is "" for a flag. Returns
+ * -EINVAL or -ERANGE, with a message that begins with `what` ("--nice").
  */
 int job_field_parse(const char *key, const char *words, const char *what, struct job_spec *ret,
                     struct err *e);

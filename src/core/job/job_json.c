@@ -64,7 +64,7 @@ static int read_request(json_t *j, enum fields_rule rule, struct request *ret, s
     r.or_7g = fields_bool(&f, "or_7g", false);
     r.spread = fields_bool(&f, "spread", false);
     r.exact = fields_bool(&f, "exact", false);
-    r.together = ret->together; /* as with card: it stands beside the request */
+    r.together = ret->together; /* like "card", it is a key of the enclosing object */
     memcpy(r.gpu, ret->gpu, sizeof r.gpu);
     int code = fields_close(&f, rule);
     if (code == 0)
@@ -142,7 +142,7 @@ int exit_from_json(json_t *j, struct job_exit *ret, struct err *e)
     const char *word = fields_text(&f, "kind", FIELD_REQUIRED, 32);
     if (word && exit_kind_parse(word, &x.kind) < 0)
         fields_fail(&f, "'kind' is not a way to end: %s", word);
-    int most = x.kind == EXIT_SIGNAL ? SIGRTMAX : 255; /* what wait(2) can tell */
+    int most = x.kind == EXIT_SIGNAL ? SIGRTMAX : 255; /* the range that wait(2) can report */
     x.value = (int)fields_i64(&f, "value", FIELD_OPTIONAL, 0, most, 0);
     x.task = (int)fields_i64(&f, "task", FIELD_OPTIONAL, 0, REQUEST_TASKS_MAX, 0);
     x.ended_boot_us = fields_i64(&f, "ended_boot_us", FIELD_OPTIONAL, 0, INT64_MAX, 0);
@@ -182,7 +182,7 @@ static int read_container(json_t *j, enum fields_rule rule, struct job_container
     return fields_close(&f, rule);
 }
 
-/* What is left out where it is nothing, so that an older reader takes what has none of it. */
+/* Unset optional fields are omitted, so that older readers accept jobs that do not use them. */
 json_t *job_spec_to_json(const struct job_spec *s, bool with_env)
 {
     json_t *j = json_object();

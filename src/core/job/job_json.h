@@ -1,12 +1,11 @@
 /*
- * job_json.h - JSON forms of requests, specs, places and exits.
+ * job_json.h - JSON forms of requests, job specs, placements and exits.
  *
- * Used by the API (bodies and answers), the store (one column each) and the
- * job folder. Sizes are bytes, times µs, parts ppm; what is not known, and what
- * is not cut yet, is null.
+ * Used by the API, the database (one column each) and the job directory. Sizes are bytes, times µs
+ * and fractions ppm. Unknown values, and the IDs of slices not yet created, are null.
  *
- * A request has no key for `card`: readers of an earlier release take no more keys
- * than they know. It stands beside `request` in everything that has one.
+ * The GPU type ("card") is a sibling of "request" rather than a key in it, because earlier releases
+ * reject unknown keys in a request.
  */
 #ifndef DIVVY_CORE_JOB_JOB_JSON_H
 #define DIVVY_CORE_JOB_JOB_JSON_H
@@ -17,16 +16,16 @@
 json_t *request_to_json(const struct request *r);
 json_t *placement_to_json(const struct placement *p);
 json_t *exit_to_json(const struct job_exit *x);
-/* Without the environment unless `with_env`: the store keeps that apart, once per content. */
+/* Includes the environment only if `with_env`; the database stores it separately, deduplicated. */
 json_t *job_spec_to_json(const struct job_spec *s, bool with_env);
 
 /*
- * Strict readers for requests and specs (they come from users), open ones for the others.
- * A request's `card`, which stands beside it, is left as it is in `ret`.
+ * Requests and specs come from users, so unknown keys are errors; placements and exits ignore them.
+ * request_from_json keeps ret->gpu and ret->together.
  */
 int request_from_json(json_t *j, struct request *ret, struct err *e);
 int job_spec_from_json(json_t *j, struct job_spec *ret, struct err *e);
-/* Ignores fields that it does not know: for files that another release may have written. */
+/* Ignores unknown keys, for files that another release may have written. */
 int job_spec_from_json_lenient(json_t *j, struct job_spec *ret, struct err *e);
 int placement_from_json(json_t *j, struct placement *ret, struct err *e);
 int exit_from_json(json_t *j, struct job_exit *ret, struct err *e);

@@ -1,12 +1,11 @@
 /*
- * limits.h - how much an account, a user or a class of jobs may have.
+ * limits.h - resource limits of an account, user or QOS.
  *
- * Some limits are about what runs at the same time (a job waits for them),
- * some about handing in (a job is refused). Each is LIMIT_NONE where nothing
- * is limited; 0 means none at all.
+ * Limits on running jobs make a job wait; limits on submission reject it. LIMIT_NONE means
+ * unlimited, and 0 allows nothing.
  *
  *     struct limits l = LIMITS_NONE;
- *     l.cards = 4;
+ *     l.gpus = 4;
  */
 #ifndef DIVVY_CORE_JOB_LIMITS_H
 #define DIVVY_CORE_JOB_LIMITS_H
@@ -17,14 +16,14 @@
 #define LIMIT_NONE UINT64_MAX
 #define LIMIT_SLICES_MAX 16u
 
-/* Which of them; the first ones are waited for. */
+/* Kinds before LIMIT_PENDING make a job wait. */
 enum limit_kind {
     LIMIT_COMPUTE = 0,
     LIMIT_MEMORY,
     LIMIT_GPUS,
     LIMIT_SLICES,
     LIMIT_RUNNING,
-    LIMIT_PENDING, /* from here on: a refusal */
+    LIMIT_PENDING, /* this and the following kinds reject a submission */
     LIMIT_SUBMITS,
     LIMIT_TIME,
     LIMIT_KINDS,
@@ -36,16 +35,16 @@ struct limit_slices {
 };
 
 struct limits {
-    uint64_t compute_ppm, mem_ppm; /* of one card, summed over all running jobs */
-    uint64_t gpus;                 /* whole cards held by running jobs */
-    uint64_t running;              /* jobs that hold something, or run without a GPU */
-    uint64_t pending;              /* jobs that wait, held ones too */
-    uint64_t submits;              /* so many at once, and then one each submits_per_us / submits */
-    int64_t submits_per_us;        /* above 0 where submits is limited */
+    uint64_t compute_ppm, mem_ppm; /* ppm of one GPU, summed over running jobs */
+    uint64_t gpus;                 /* whole GPUs held by running jobs */
+    uint64_t running;              /* running jobs, with or without a GPU */
+    uint64_t pending;              /* pending jobs, including held ones */
+    uint64_t submits;              /* token bucket: burst size, refilled once per submits_per_us */
+    int64_t submits_per_us;        /* positive if `submits` is limited */
     int64_t time_us;               /* wall time of each job; 0: no limit */
     struct limit_slices slices[LIMIT_SLICES_MAX];
     uint32_t slice_count;
-    uint32_t compute_part_ppm; /* of all cards, while somebody else waits (sched.h); 0: none */
+    uint32_t compute_part_ppm; /* fraction of all GPUs while another user waits; 0: no limit */
 };
 
 #define LIMITS_NONE                                                                                \
@@ -54,7 +53,7 @@ struct limits {
         .running = LIMIT_NONE, .pending = LIMIT_NONE, .submits = LIMIT_NONE                        \
     }
 
-/* Is anything limited? */
+/* True if any limit is set. */
 bool limits_any(const struct limits *l);
 
 #endif

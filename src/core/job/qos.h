@@ -1,13 +1,11 @@
 /*
- * qos.h - classes of jobs: what is urgent, what it costs, what may push what out.
+ * qos.h - quality of service (QOS): the priority, cost, limits and preemption rules of a job.
  *
- * Every job belongs to one class (--qos). A class of higher priority goes
- * first, whatever the shares say. Where nothing is configured there is one
- * class, "normal", and it changes nothing.
+ * Every job has one QOS (--qos). Priority takes precedence over fair-share. Without configuration
+ * there is a single QOS, "normal", which has no effect.
  *
- * A class lists the classes whose running jobs it may push out (`preempts`);
- * how a job is pushed out is up to its own class (`preempt`): most of what is
- * preempted is scavenging, and knows best how it wants to go.
+ * `preempts` lists the QOS whose jobs this one may preempt. How a job is preempted is set by its
+ * own QOS (`preempt`).
  */
 #ifndef DIVVY_CORE_JOB_QOS_H
 #define DIVVY_CORE_JOB_QOS_H
@@ -16,29 +14,29 @@
 #include "core/job/limits.h"
 
 #define QOS_NAME_MAX 32u /* bytes */
-#define QOS_MAX 64u      /* classes */
+#define QOS_MAX 64u      /* QOS definitions */
 #define QOS_DEFAULT "normal"
 #define QOS_GRACE_MAX_US CLOCK_DAY
 
-/* How a job of this class goes when another needs its place. */
+/* What happens when a job of this QOS is preempted. */
 enum qos_preempt {
-    PREEMPT_NEVER = 0, /* it is not pushed out, whoever names its class */
-    PREEMPT_REQUEUE,   /* SIGTERM, then SIGKILL; back to its place in the queue */
-    PREEMPT_CANCEL,    /* the same, and it ends as preempted */
-    PREEMPT_SIGNAL,    /* `signal` first, `grace` to write a checkpoint; then as a requeue */
+    PREEMPT_NEVER = 0, /* not preemptible, even if listed in `preempts` */
+    PREEMPT_REQUEUE,   /* SIGTERM, then SIGKILL; it keeps its queue position */
+    PREEMPT_CANCEL,    /* SIGTERM, then SIGKILL; it ends as preempted */
+    PREEMPT_SIGNAL,    /* `signal`, then `grace_us` to checkpoint, then requeue */
 };
 
 struct qos {
     char *name;
     uint32_t priority;         /* the tier: higher goes first */
-    double charge;             /* what it pays is multiplied by this; 0 or more */
+    double charge;             /* usage multiplier; 0 or more */
     struct limits limits;      /* of all its jobs together */
     struct limits user_limits; /* of each user's jobs in it */
-    char **preempts;           /* names of classes; NULL: none */
+    char **preempts;           /* QOS names, or NULL */
     int preempt;               /* enum qos_preempt */
     int signal;                /* PREEMPT_SIGNAL */
-    int64_t grace_us;          /* between that signal and SIGTERM; to QOS_GRACE_MAX_US */
-    /* Who may use it: members of any of these; all NULL: everybody. */
+    int64_t grace_us;          /* from that signal to SIGTERM; at most QOS_GRACE_MAX_US */
+    /* Access list: a match in any of the three suffices. All NULL: everyone. */
     char **accounts, **groups, **users;
 };
 
@@ -48,12 +46,12 @@ void qos_done(struct qos *q);
 /* 1 to QOS_NAME_MAX letters, digits, '.', '_' and '-', not beginning with '-' or '.'. */
 bool qos_is_name(const char *s);
 
-/* "never", "requeue", "cancel", "signal:USR1". NULL-safe for unknown signals. Caller frees. */
+/* Returns "never", "requeue", "cancel" or "signal:USR1". Caller frees. */
 char *qos_preempt_text(const struct qos *q);
-/* The same read. -EINVAL with what works. */
+/* The inverse of qos_preempt_text. -EINVAL. */
 int qos_preempt_parse(const char *word, int *ret_preempt, int *ret_signal, struct err *e);
 
-/* May jobs of `q` push out jobs of the class `other`? */
+/* True if jobs of `q` may preempt jobs of `other`. */
 bool qos_may_preempt(const struct qos *q, const struct qos *other);
 
 #endif

@@ -9,7 +9,7 @@
 #include "base/parse/json_fields.h"
 #include "core/job/job_json.h"
 
-/* ---- which facts a code has -------------------------------------------------- */
+/* ---- the facts of each code ---- */
 
 enum {
     GPU = 1 << 0,
@@ -31,9 +31,9 @@ enum {
     HOLDER = 1 << 16,
     REQUEST = 1 << 17,
 };
-#define A_LIMIT (KIND | ASKS | USED | MAX | NAME | USER | RIVAL | PROFILE | FROM | LENGTH)
-#define A_JOB (JOB | TEXT | COUNT | LENGTH | FROM)
-#define IN_LINE (JOB | USER | NAME | TEXT | REQUEST | FROM | COUNT)
+#define LIMIT_FACTS (KIND | ASKS | USED | MAX | NAME | USER | RIVAL | PROFILE | FROM | LENGTH)
+#define JOB_FACTS (JOB | TEXT | COUNT | LENGTH | FROM)
+#define QUEUED_JOB_FACTS (JOB | USER | NAME | TEXT | REQUEST | FROM | COUNT)
 
 static const struct {
     const char *word;
@@ -55,8 +55,8 @@ static const struct {
     [REASON_DEPENDENCY_ANY] = { "dependency_any", TEXT },
     [REASON_ARRAY] = { "array", MAX },
     [REASON_DEADLINE] = { "deadline", FROM | UNTIL | LENGTH },
-    [REASON_LIMIT] = { "limit", A_LIMIT | JOB },
-    [REASON_OVER_LIMIT] = { "over_limit", A_LIMIT },
+    [REASON_LIMIT] = { "limit", LIMIT_FACTS | JOB },
+    [REASON_OVER_LIMIT] = { "over_limit", LIMIT_FACTS },
     [REASON_MEMORY] = { "memory", ASKS | USED | MAX },
     [REASON_CPUS] = { "cpus", ASKS | USED | MAX },
     [REASON_JOBS] = { "jobs", USED },
@@ -64,12 +64,12 @@ static const struct {
     [REASON_CPUS_NEVER] = { "cpus_never", ASKS | MAX },
     [REASON_MEMORY_ASKED] = { "memory_asked", USED | ASKS | MAX | EACH | COUNT },
     [REASON_CPUS_ASKED] = { "cpus_asked", ASKS | MAX | EACH | COUNT },
-    [REASON_TO_START] = { "to_start", A_JOB },
-    [REASON_TO_COMPLETE] = { "to_complete", A_JOB },
-    [REASON_TO_FAIL] = { "to_fail", A_JOB },
-    [REASON_TO_END] = { "to_end", A_JOB },
-    [REASON_SINGLETON] = { "namesake", A_JOB },
-    [REASON_DROPPED] = { "dropped", A_JOB },
+    [REASON_TO_START] = { "to_start", JOB_FACTS },
+    [REASON_TO_COMPLETE] = { "to_complete", JOB_FACTS },
+    [REASON_TO_FAIL] = { "to_fail", JOB_FACTS },
+    [REASON_TO_END] = { "to_end", JOB_FACTS },
+    [REASON_SINGLETON] = { "namesake", JOB_FACTS },
+    [REASON_DROPPED] = { "dropped", JOB_FACTS },
     [REASON_NO_GPU] = { "no_card", 0 },
     [REASON_NO_GPU_OPEN] = { "no_card_open", 0 },
     [REASON_UNKNOWN_GPU] = { "unknown_card", REQUEST },
@@ -127,8 +127,8 @@ static const struct {
     [REASON_STARTS] = { "starts", FROM | TEXT },
     [REASON_EXPECTED] = { "expected", FROM | TEXT },
     [REASON_MADE_ROOM] = { "made_room", FROM | JOB | USER | COUNT },
-    [REASON_AHEAD] = { "ahead", IN_LINE },
-    [REASON_RESERVED_FOR] = { "kept_for", IN_LINE },
+    [REASON_AHEAD] = { "ahead", QUEUED_JOB_FACTS },
+    [REASON_RESERVED_FOR] = { "kept_for", QUEUED_JOB_FACTS },
     [REASON_USES] = { "uses", HOLDER | FROM | UNTIL },
     [REASON_CANCELLED] = { "cancelled", USER },
     [REASON_REQUEUED] = { "requeued", USER },
@@ -175,7 +175,7 @@ static const struct {
     [REASON_SLICES_HIDDEN] = { "slices_hidden", 0 },
 };
 
-/* Of numbers, 0 is null where `never_zero`; texts are null when empty. */
+/* Empty strings are written as null, and so is 0 if `never_zero` is set. */
 static const struct fact {
     unsigned int bit;
     const char *key;
@@ -217,7 +217,7 @@ static const char *const limit_words[LIMIT_KINDS] = {
 static const char *const scope_words[] = { "account", "class", "server", "long" };
 #define SCOPES (sizeof scope_words / sizeof *scope_words)
 
-/* ---- making one -------------------------------------------------------------- */
+/* ---- construction ---- */
 
 void reason_add(struct reason *r, const struct reason_clause *c)
 {
@@ -257,7 +257,7 @@ const char *reason_first_code_name(const struct reason *r)
     return r->count ? reason_code_name(r->clauses[0].code) : NULL;
 }
 
-/* ---- JSON -------------------------------------------------------------------- */
+/* ---- JSON ---- */
 
 static json_t *holder_to_json(const struct holder *h)
 {
@@ -344,7 +344,7 @@ static void read_fact(struct fields *f, struct reason_clause *c, const struct fa
     memcpy(at, &n, sizeof n);
 }
 
-/* Its place in a list of words; the first where it is not there. */
+/* Returns the index of the value in `words`. An unknown value fails `f` and gives 0. */
 static unsigned int read_word(struct fields *f, const char *key, const char *const *words, size_t n)
 {
     const char *word = fields_text(f, key, FIELD_REQUIRED, 32);
@@ -394,7 +394,7 @@ static int read_clause(json_t *j, struct reason_clause *c, struct err *e)
 
 int reason_from_json(json_t *list, struct reason *ret, struct err *e)
 {
-    if (!list || json_is_null(list)) { /* as with most jobs, and a reason is large */
+    if (!list || json_is_null(list)) { /* the common case; avoids copying the large struct */
         ret->count = 0;
         return 0;
     }

@@ -43,16 +43,16 @@ int signal_parse(const char *word, int *ret, struct err *e)
                    word);
 }
 
-static const char *const whom[] = { "all", "programs", "shell" };
+static const char *const target_names[] = { "all", "programs", "shell" };
 
 const char *signal_target_name(enum signal_target to)
 {
-    return whom[to];
+    return target_names[to];
 }
 
 int signal_target_parse(const char *word, enum signal_target *ret, struct err *e)
 {
-    int i = STRING_TABLE_FIND(word, whom);
+    int i = STRING_TABLE_FIND(word, target_names);
     if (i < 0)
         return err_set(e, -EINVAL,
                        "'%.32s' is not a receiver of the signal; write all, programs or shell",

@@ -1,8 +1,8 @@
 /*
- * warn_signal.h - the signal that a job wants before its time limit, and signals by name.
+ * warn_signal.h - the warning signal sent before a job's time limit, and signal names.
  *
  *     struct job_warn_signal w;
- *     job_warn_signal_parse("USR1@60s", &w, e);   // SIGUSR1 a minute before the end
+ *     job_warn_signal_parse("USR1@60s", &w, e);   // SIGUSR1 a minute before the limit
  */
 #ifndef DIVVY_CORE_JOB_WARN_SIGNAL_H
 #define DIVVY_CORE_JOB_WARN_SIGNAL_H
@@ -11,30 +11,32 @@
 
 #include "base/err.h"
 
-/* "USR1", "SIGUSR1" in any case, or a number from 1 to 31. -EINVAL with what works. */
+/* Parses "USR1", "SIGUSR1" (in any case) or a number. -EINVAL if the signal is unsupported. */
 int signal_parse(const char *word, int *ret, struct err *e);
-/* "USR1"; NULL: it has no name here. */
+/* Returns a name such as "USR1", or NULL for an unsupported signal. */
 const char *signal_to_name(int sig);
 
-/* Of a script that was written for Slurm the shell has no part in what is for its programs. */
+/*
+ * Which processes get a signal. As in Slurm, the batch shell and its programs are separate targets.
+ */
 enum signal_target {
-    SIGNAL_TARGET_ALL = 0, /* every process of the job */
-    SIGNAL_TARGET_PROGRAMS, /* what the script runs: steps of srun, or where there are none all others */
-    SIGNAL_TARGET_SHELL, /* the process that runs the script or command, alone */
+    SIGNAL_TARGET_ALL = 0,  /* every process of the job */
+    SIGNAL_TARGET_PROGRAMS, /* srun steps or, if there are none, every process but the shell */
+    SIGNAL_TARGET_SHELL,    /* only the process that runs the script or command */
 };
 const char *signal_target_name(enum signal_target to); /* "all", "programs", "shell" */
 int signal_target_parse(const char *word, enum signal_target *ret, struct err *e);
 
-/* A signal some time before the limit ends the job. */
+/* A signal that is sent `before_us` before the time limit. */
 struct job_warn_signal {
     int signal; /* 0: none */
     enum signal_target to;
     int64_t before_us;
 };
 
-/* "SIGNAL@TIME", "programs:SIGNAL@TIME" …; without @TIME it is 60 seconds. -EINVAL, -ERANGE. */
+/* Parses "[TARGET:]SIGNAL[@TIME]". TIME defaults to 60 seconds. -EINVAL, -ERANGE. */
 int job_warn_signal_parse(const char *text, struct job_warn_signal *ret, struct err *e);
-/* Does it make sense with this limit (0: none)? -EINVAL with a sentence. */
+/* Checks the signal's lead time against the time limit (0: none). -EINVAL. */
 int job_warn_signal_check(const struct job_warn_signal *w, int64_t limit_us, struct err *e);
 
 #endif

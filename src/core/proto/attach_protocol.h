@@ -1,54 +1,47 @@
 /*
- * attach_protocol.h - what `divvy run` and `divvy attach` say to divvy-supervise.
+ * attach_protocol.h - the protocol between divvy-supervise and `divvy run`, `divvy attach` or srun.
  *
- * A SOCK_SEQPACKET unix socket, made by the supervisor, 0600 and the user's;
- * the peer's uid (SO_PEERCRED) must be the job's or 0. A message is one
- * packet: a struct attach_header and then its body, both in host order, since
- * both ends are on one machine. Unknown types are ignored, unknown versions
- * refused with ATTACH_ERROR.
+ * The supervisor listens on a SOCK_SEQPACKET Unix socket with mode 0600, owned by the job's user.
+ * The peer's UID (SO_PEERCRED) must be that user's or 0. Each message is one packet: a struct
+ * attach_header followed by a body, in host byte order. Unknown types are ignored; unknown versions
+ * are rejected with ATTACH_ERROR.
  *
  *     client                          supervisor
  *     HELLO {version, flags, rows, columns}
- *           with fds 0, 1, 2 unless ATTACH_PTY
+ *       with fds 0, 1, 2 unless ATTACH_PTY
  *                                     WELCOME {version}, or ERROR text and close
- *     DATA bytes, END_OF_INPUT        DATA bytes            (with a pty only)
+ *     DATA bytes, END_OF_INPUT        DATA bytes (only with a pty)
  *     WINDOW {rows, columns}
  *     SIGNAL {signal}
  *                                     NOTE text, for standard error
  *                                     EXIT json (exit_to_json), then close
  *
- *     ENTER {version, flags, rows, columns, task}, then strings: the value of
- *           TERM or "", and the command's arguments, each with its NUL
- *           with fds 0, 1, 2 unless ATTACH_PTY
- *                                     as above; EXIT tells of the command
+ *     MORE bytes: leading strings of the next ENTER, if one packet is too small
+ *     ENTER {version, flags, rows, columns, task}, then NUL-terminated strings:
+ *       the value of TERM or "", and the command's arguments;
+ *       with fds 0, 1, 2 unless ATTACH_PTY
+ *                                     as above; EXIT describes the command
+ *                                     BUSY before ERROR: the client may retry
  *
- *     MORE bytes: strings that the next ENTER begins with, when one packet
- *           cannot hold them
- *                                     BUSY before ERROR: later it may work
+ *     STEP_NUMBER                     STEP_NUMBER {number}, then close: the number
+ *                                     of the step that the client will start
  *
- * With ATTACH_STEP the strings of ENTER are: "" or which of the job's cards it
- * is to see, the folder to run in, the number of arguments, the arguments, and
- * then a whole environment. The task is then a wish: with ATTACH_EXCLUSIVE a free
- * task is taken (BUSY: there is none), else the one with the fewest steps; with
- * ATTACH_EXACT_TASK it is that task, whoever has it. While ATTACH_STEP_CONTINUES was the
- * last word of a process, no other process begins a step.
+ * HELLO attaches to the job itself. Only a job submitted as attached accepts it, from one client at
+ * a time, and its command is not executed until the first HELLO. If the client disconnects before
+ * EXIT, the job gets SIGHUP and then SIGTERM, unless job_spec.keep_on_hangup is set.
  *
- *     STEP_NUMBER                     STEP_NUMBER {number}, then close: of the
- *                                     step that this client is about to start
+ * ENTER runs an additional command in a running job, with a task's cgroup, device filter,
+ * environment and user. The job outlives the command, and the command is killed when the job ends.
+ * If the client disconnects, the command gets only SIGHUP.
  *
- * Cards are "ALL:FROM:COUNT" (struct attach_gpus) of a job that has one task.
- * Its step has ALL cards, which no other that asks has; with ATTACH_EXCLUSIVE it
- * waits for them (BUSY).
+ * With ATTACH_STEP, the strings of ENTER are a GPU selection or "", the working directory, the
+ * argument count, the arguments and a complete environment. `task` is then only a preference:
+ * ATTACH_EXCLUSIVE takes a free task (BUSY if there is none); otherwise the task with the fewest
+ * steps is used. ATTACH_EXACT_TASK forces `task`, even if it is in use. While a process's latest
+ * message has ATTACH_STEP_CONTINUES, no other process can begin a step.
  *
- * HELLO attaches to the job itself, one client at a time, and only to a job
- * that was submitted to be attached. ENTER runs one more command inside a job
- * that runs: in the cgroup of a task, under its gate, with its environment and
- * as its user. Its end does not end the job, the job's end kills it.
- *
- * The payload is held before exec until the HELLO of the first client. A
- * client that goes away without having had EXIT is lost: the job gets HUP,
- * then TERM, unless it keeps on (job_spec.keep_on_hangup). A command that was
- * entered with gets HUP alone.
+ * The GPU selection is "ALL:FROM:COUNT" (struct attach_gpus), for a job with one task. The step
+ * gets ALL GPUs that no other step has selected; with ATTACH_EXCLUSIVE it waits for them (BUSY).
  */
 #ifndef DIVVY_CORE_PROTO_ATTACH_PROTOCOL_H
 #define DIVVY_CORE_PROTO_ATTACH_PROTOCOL_H
@@ -56,8 +49,8 @@
 #include <stdint.h>
 
 #define ATTACH_VERSION 1
-#define ATTACH_BODY_MAX 16384     /* bytes in one packet after the head */
-#define ATTACH_STRINGS_MAX 524288 /* of all strings of an ENTER together */
+#define ATTACH_BODY_MAX 16384     /* bytes per packet after the header */
+#define ATTACH_STRINGS_MAX 524288 /* total bytes in the strings of an ENTER */
 
 enum attach_type {
     ATTACH_HELLO = 1,
@@ -101,7 +94,7 @@ struct attach_enter {
     uint32_t task;
 };
 
-/* A process sees `count` of `all` cards of its step, from the one at `from`. All 0: all of the job. */
+/* A process sees `count` of its step's `all` GPUs, starting at `from`. All zero: the job's GPUs. */
 struct attach_gpus {
     uint32_t all, from, count;
 };

@@ -28,12 +28,12 @@ void findings_done(struct findings *f)
     *f = (struct findings)FINDINGS_INIT;
 }
 
-static char *words_of(const char *fmt, va_list args) __attribute__((format(printf, 1, 0)));
-static char *words_of(const char *fmt, va_list args)
+static char *vformat(const char *fmt, va_list args) __attribute__((format(printf, 1, 0)));
+static char *vformat(const char *fmt, va_list args)
 {
     char *words = NULL;
     if (vasprintf(&words, fmt, args) < 0)
-        return text_dup(fmt); /* no memory: better than nothing */
+        return text_dup(fmt); /* out of memory: keep the unformatted text */
     return words;
 }
 
@@ -43,7 +43,7 @@ struct finding *finding_add(struct findings *f, const char *fmt, ...)
     ARRAY_ROOM(f->list, f->alloc, f->count + 1);
     struct finding *x = &f->list[f->count++];
     va_start(args, fmt);
-    *x = (struct finding){ .what = words_of(fmt, args) };
+    *x = (struct finding){ .what = vformat(fmt, args) };
     va_end(args);
     return x;
 }
@@ -52,7 +52,7 @@ void finding_why(struct finding *x, const char *fmt, ...)
 {
     va_list args;
     va_start(args, fmt);
-    auto_free char *more = words_of(fmt, args);
+    auto_free char *more = vformat(fmt, args);
     va_end(args);
     char *all = x->why ? text_fmt("%s %s", x->why, more) : text_dup(more);
     free(x->why);
@@ -63,7 +63,7 @@ void finding_next(struct finding *x, const char *fmt, ...)
 {
     va_list args;
     va_start(args, fmt);
-    auto_free char *command = words_of(fmt, args);
+    auto_free char *command = vformat(fmt, args);
     va_end(args);
     strv_add(&x->next, command);
 }
@@ -75,7 +75,7 @@ static void drop_sudo(struct finding *x)
             memmove(x->next[i], x->next[i] + strlen(SUDO), strlen(x->next[i] + strlen(SUDO)) + 1);
 }
 
-/* Of a file as it is read; of a machine the worst first. */
+/* Findings in a file are ordered by line; others by descending severity. */
 static bool comes_later(const struct finding *a, const struct finding *b)
 {
     if (a->file && b->file)
@@ -83,7 +83,7 @@ static bool comes_later(const struct finding *a, const struct finding *b)
     return a->severity < b->severity;
 }
 
-/* In place, and stable: lists are short. */
+/* A stable insertion sort; the lists are short. */
 void findings_finalize(struct findings *f, bool root)
 {
     for (size_t i = 0; i < f->count; i++) {

@@ -1,7 +1,7 @@
 /*
- * doctor_finding.h - what is wrong, why, and the exact next command.
+ * doctor_finding.h - a finding of `divvy doctor`: a problem, its cause and commands that fix it.
  *
- *     struct finding *x = finding_add(ret, "gpu0 waits for a reset");
+ *     struct finding *x = finding_add(ret, "gpu0 needs a reset");
  *     finding_why(x, "its MIG mode was changed, …");
  *     finding_next(x, "sudo nvidia-smi --gpu-reset -i 0");
  */
@@ -13,19 +13,19 @@
 #include "base/text.h"
 
 enum severity {
-    SEVERITY_NOTE = 0, /* it works, and will surprise somebody */
+    SEVERITY_NOTE = 0, /* works, but may be unexpected */
     SEVERITY_TROUBLE,  /* something does not work */
     SEVERITY_BROKEN,   /* no GPU program works */
 };
 
 struct finding {
-    const char *id; /* "mig-empty"; stays for scripts */
+    const char *id; /* stable ID for scripts, such as "mig-empty" */
     enum severity severity;
     char *what;    /* one sentence, without a full stop */
-    char *why;     /* sentences; NULL: nothing to add */
-    char **next;   /* commands, in order; NULL: there is none */
-    char *file;    /* where it stands, in a file that was given; NULL */
-    unsigned line; /* 0: it is missing there */
+    char *why;     /* explanation, or NULL */
+    char **next;   /* commands to run in order, or NULL */
+    char *file;    /* the checked file that has the problem, or NULL */
+    unsigned line; /* 0: the problem is a missing line */
 };
 
 struct findings {
@@ -40,16 +40,16 @@ struct findings {
 
 void findings_done(struct findings *f);
 
-/* At the end of the list; valid until the next one. */
+/* Appends a finding. The pointer is valid until the next addition. */
 struct finding *finding_add(struct findings *f, const char *fmt, ...)
     __attribute__((format(printf, 2, 3)));
 void findings_drop_last(struct findings *f);
-/* Appends to what is there, with a blank between. */
+/* Appends to the explanation, separated by a space. */
 void finding_why(struct finding *x, const char *fmt, ...) __attribute__((format(printf, 2, 3)));
-/* One command. Those that need root begin with "sudo ". */
+/* Appends a command. One that needs root must begin with "sudo ". */
 void finding_next(struct finding *x, const char *fmt, ...) __attribute__((format(printf, 2, 3)));
 
-/* The worst first, those of a file by line; else as they came. For root commands lose their sudo. */
+/* Sorts by descending severity, or by line within a file. If `root`, strips "sudo ". */
 void findings_finalize(struct findings *f, bool root);
 
 /* "note", "trouble", "broken". */

@@ -1,9 +1,8 @@
 /*
- * fairshare_report.h - the share tree as divvyd tells it and `divvy shares` draws it.
+ * fairshare_report.h - the fair-share tree that divvyd reports and `divvy shares` prints.
  *
- * Rows stand in the order of the tree: an account, its users, the accounts
- * below it. Strings are borrowed; of a view that a reader made they belong to
- * its `json`.
+ * Rows are in depth-first order: an account, its users, then its sub-accounts. Strings are
+ * borrowed; in a parsed report they belong to `json`.
  */
 #ifndef DIVVY_CORE_PROTO_FAIRSHARE_REPORT_H
 #define DIVVY_CORE_PROTO_FAIRSHARE_REPORT_H
@@ -12,18 +11,18 @@
 
 struct fairshare_row {
     const char *account;
-    const char *parent;   /* NULL: top */
+    const char *parent;   /* NULL: a top-level account */
     const char *user;     /* NULL: the account itself */
     const char *inside;   /* "users", "fifo" or "las" */
-    uint32_t depth;       /* accounts above it; a user stands one below his account */
+    uint32_t depth;       /* number of ancestors; a user is one level below their account */
     double weight;        /* as configured */
-    double share;         /* its part among its siblings, 0 to 1 */
+    double share;         /* weight normalised among its siblings, 0 to 1 */
     double used_gpu_us;   /* decayed */
-    double usage;         /* its part of what its siblings used, 0 to 1 */
+    double usage;         /* usage normalised among its siblings, 0 to 1 */
     double level;         /* level fairness: share / usage; INFINITY: nothing used (null in JSON) */
-    double factor;        /* 0 to 1, 1 for whoever goes first */
-    uint32_t rank;        /* among all who share, 1 goes first; 0: nobody is in it yet */
-    uint64_t running_ppm; /* of a card, as charged */
+    double factor;        /* 0 to 1; 1 is the highest priority */
+    uint32_t rank;        /* position in the fair-share order, from 1; 0: no members yet */
+    uint64_t running_ppm; /* running allocations as charged, in ppm of a GPU */
     uint32_t running, pending;
 };
 
@@ -31,7 +30,7 @@ struct fairshare_report {
     struct fairshare_row *rows; /* owned */
     size_t count, alloc;
     int64_t half_life_us;
-    json_t *json; /* owner of the strings, where a reader made it; else NULL */
+    json_t *json; /* owns the strings of a parsed report; otherwise NULL */
 };
 
 void fairshare_report_done(struct fairshare_report *v);

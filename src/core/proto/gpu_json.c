@@ -38,7 +38,7 @@ static json_t *slice_to_json(const struct gpu *c, const struct slice *s)
     return j;
 }
 
-/* Both figures or none: half of the pair would show the other as 0. */
+/* Requires both values; otherwise the missing one would be shown as 0. */
 static bool read_memory(struct fields *f, uint64_t *ret_total, uint64_t *ret_used)
 {
     uint64_t total = fields_u64(f, "mem_total_bytes", FIELD_OPTIONAL, 0, INT64_MAX, UINT64_MAX);
@@ -165,7 +165,7 @@ static void read_readings(struct fields *f, struct gpu *c)
     }
     if (read_memory(f, &c->mem_total_bytes, &c->mem_used_bytes))
         c->known |= KNOWN_MEMORY;
-    /* -1, too, is none: so the kernel writes it */
+    /* The kernel reports -1 for no NUMA node. */
     c->numa_node = (int32_t)fields_i64(f, "numa_node", FIELD_OPTIONAL, -1, INT32_MAX, -1);
     if (c->numa_node >= 0)
         c->known |= KNOWN_NUMA;
@@ -357,7 +357,7 @@ int snapshot_from_json(json_t *j, struct snapshot *ret, struct err *e)
     return code;
 }
 
-static json_t *hold_to_json(const struct holder *h)
+static json_t *holder_to_json(const struct holder *h)
 {
     if (h->kind == HOLDER_NOBODY)
         return json_null();
@@ -383,7 +383,7 @@ static json_t *hold_to_json(const struct holder *h)
     return j;
 }
 
-static int hold_from_json(json_t *j, struct holder *h, struct err *e)
+static int holder_from_json(json_t *j, struct holder *h, struct err *e)
 {
     struct fields f;
     if (!j)
@@ -438,7 +438,7 @@ static void put_health(json_t *j, const struct inventory_allocation *p)
     json_put_text(j, "health_reason", p->health_reason[0] ? p->health_reason : NULL);
 }
 
-static void read_part_health(struct fields *f, struct inventory_allocation *p)
+static void read_allocation_health(struct fields *f, struct inventory_allocation *p)
 {
     p->health.state = health_state_from_name(fields_text(f, "health_state", FIELD_OPTIONAL, 32));
     p->health.cause = fault_kind_from_name(fields_text(f, "health_cause", FIELD_OPTIONAL, 32));
@@ -447,7 +447,7 @@ static void read_part_health(struct fields *f, struct inventory_allocation *p)
     fields_copy(f, "health_reason", FIELD_OPTIONAL, p->health_reason, sizeof p->health_reason);
 }
 
-/* Null where nobody has or gets a share. */
+/* Null unless the GPU is in mode `shared` or still has shares. */
 static json_t *shared_to_json(const struct inventory_gpu *c)
 {
     if (c->mode != MODE_SHARED && !c->share_count)
@@ -465,7 +465,7 @@ static json_t *shared_to_json(const struct inventory_gpu *c)
         json_put(share, "used_bytes", json_null());
         if (c->shares[i].used_bytes != SHARE_USED_UNKNOWN)
             json_put_u64(share, "used_bytes", c->shares[i].used_bytes);
-        json_put(share, "hold", hold_to_json(&c->shares[i].holder));
+        json_put(share, "hold", holder_to_json(&c->shares[i].holder));
         json_add(shares, share);
     }
     json_put(j, "shares", shares);
@@ -492,7 +492,7 @@ static int read_shared(json_t *j, struct inventory_gpu *c, struct err *e)
         json_t *hold = fields_object(&f, "hold", FIELD_OPTIONAL);
         code = fields_close(&f, FIELDS_LENIENT);
         if (code == 0)
-            code = hold_from_json(hold, &h, e);
+            code = holder_from_json(hold, &h, e);
         if (code == 0) {
             inventory_add_share(c, mem_bytes, &h);
             c->shares[c->share_count - 1].used_bytes = used_bytes;
@@ -506,7 +506,7 @@ static json_t *inventory_gpu_to_json(const struct inventory_gpu *c)
     json_t *j = gpu_to_json(&c->gpu);
     json_t *slices = json_object_get(j, "slices");
     json_put_text(j, "pool", gpu_pool_name(c->pool));
-    /* What reads older answers knows no other word for a card that is not cut. */
+    /* Older clients do not know the mode `shared`, so it is reported as `whole`. */
     json_put_text(j, "mode", gpu_mode_name(c->mode == MODE_SHARED ? MODE_WHOLE : c->mode));
     json_put(j, "shared", shared_to_json(c));
     json_put_bool(j, "owners_known", c->owners_known);
@@ -522,7 +522,7 @@ static json_t *inventory_gpu_to_json(const struct inventory_gpu *c)
     json_put_text(j, "reserved", c->reserved[0] ? c->reserved : NULL);
     json_put(j, "planned", windows_to_json(c));
     json_put_i64(j, "idle_since_boot_us", c->idle_since_boot_us);
-    json_put(j, "hold", hold_to_json(&c->holder));
+    json_put(j, "hold", holder_to_json(&c->holder));
     for (size_t i = 0; i < c->gpu.slice_count; i++) {
         json_t *s = json_array_get(slices, i);
         json_put_u64(s, "generation", c->slices[i].generation);
@@ -530,7 +530,7 @@ static json_t *inventory_gpu_to_json(const struct inventory_gpu *c)
         json_put_bool(s, "adopted", c->slices[i].adopted);
         json_put_bool(s, "leaving", c->slices[i].leaving);
         json_put_bool(s, "in_use", c->slices[i].in_use);
-        json_put(s, "hold", hold_to_json(&c->slices[i].holder));
+        json_put(s, "hold", holder_to_json(&c->slices[i].holder));
     }
     return j;
 }
@@ -547,21 +547,21 @@ json_t *inventory_to_json(const struct inventory *inv)
     return j;
 }
 
-static int read_holds(json_t *slices, struct inventory_gpu *c, struct err *e)
+static int read_slice_states(json_t *slices, struct inventory_gpu *c, struct err *e)
 {
     c->slices = mem_new(c->gpu.slice_count * sizeof *c->slices);
     for (size_t i = 0; i < c->gpu.slice_count; i++) {
         struct fields f;
         fields_open(&f, json_array_get(slices, i), "slice", e);
         c->slices[i].generation = fields_u64(&f, "generation", FIELD_OPTIONAL, 0, INT64_MAX, 0);
-        read_part_health(&f, &c->slices[i]);
+        read_allocation_health(&f, &c->slices[i]);
         c->slices[i].adopted = fields_bool(&f, "adopted", false);
         c->slices[i].leaving = fields_bool(&f, "leaving", false);
         c->slices[i].in_use = fields_bool(&f, "in_use", false);
         json_t *hold = fields_object(&f, "hold", FIELD_OPTIONAL);
         int code = fields_close(&f, FIELDS_LENIENT);
         if (code == 0)
-            code = hold_from_json(hold, &c->slices[i].holder, e);
+            code = holder_from_json(hold, &c->slices[i].holder, e);
         if (code < 0)
             return code;
     }
@@ -584,7 +584,7 @@ static int inventory_gpu_from_json(json_t *j, struct inventory_gpu *c, struct er
     c->owners_known = fields_bool(&f, "owners_known", false);
     c->quarantined = fields_text(&f, "quarantine", FIELD_OPTIONAL, sizeof c->quarantine - 1);
     fields_copy(&f, "quarantine", FIELD_OPTIONAL, c->quarantine, sizeof c->quarantine);
-    read_part_health(&f, &c->part);
+    read_allocation_health(&f, &c->part);
     c->has_layout = fields_bool(&f, "laid_out", false);
     c->mig_needs_reboot = fields_bool(&f, "no_turn", false);
     c->mig_mode_blocked = fields_bool(&f, "mode_stays", false);
@@ -600,12 +600,12 @@ static int inventory_gpu_from_json(json_t *j, struct inventory_gpu *c, struct er
     json_t *slices = fields_array(&f, "slices", FIELD_OPTIONAL, 256);
     code = fields_close(&f, FIELDS_LENIENT);
     if (code == 0)
-        code = hold_from_json(hold, &c->holder, e);
+        code = holder_from_json(hold, &c->holder, e);
     if (code == 0)
         code = read_shared(shared, c, e);
     if (code == 0)
         code = read_windows(planned, c, e);
-    return code < 0 ? code : read_holds(slices, c, e);
+    return code < 0 ? code : read_slice_states(slices, c, e);
 }
 
 int inventory_from_json(json_t *j, struct inventory *ret, struct err *e)

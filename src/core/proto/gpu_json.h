@@ -1,9 +1,9 @@
 /*
- * gpu_json.h - JSON forms of cards, snapshots and inventories.
+ * gpu_json.h - JSON forms of GPUs, snapshots and inventories.
  *
- * One form serves three readers: the messages between divvyd and its driver
- * children, `divvy gpus --json`, and the API. Sizes are bytes, times µs, and
- * what is not known is null. Readers accept fields that they do not know.
+ * The same form is used between divvyd and its driver worker processes, by `divvy gpus --json` and
+ * in the API. Sizes are bytes, times are µs and unknown values are null. Parsers ignore unknown
+ * fields.
  */
 #ifndef DIVVY_CORE_PROTO_GPU_JSON_H
 #define DIVVY_CORE_PROTO_GPU_JSON_H
@@ -16,7 +16,7 @@ json_t *gpu_to_json(const struct gpu *c);
 json_t *snapshot_to_json(const struct snapshot *s);
 json_t *inventory_to_json(const struct inventory *inv);
 
-/* `ret` is filled only on success; then the caller ends it with its _done. -EINVAL. */
+/* On success, fill `ret`, which the caller releases with the matching _done. -EINVAL. */
 int gpu_from_json(json_t *j, struct gpu *ret, struct err *e);
 int snapshot_from_json(json_t *j, struct snapshot *ret, struct err *e);
 int inventory_from_json(json_t *j, struct inventory *ret, struct err *e);

@@ -61,8 +61,8 @@ static json_t *profile_to_json(const struct profile *p)
     return j;
 }
 
-/* A board file tells all of it; a driver leaves 0 where it is silent. */
-static uint64_t told(const struct gpu_model *b, uint64_t n)
+/* In a GPU model file 0 is a real value; from the driver it means unknown. */
+static uint64_t value_or_unknown(const struct gpu_model *b, uint64_t n)
 {
     return n || b->key[0] ? n : UINT64_MAX;
 }
@@ -80,11 +80,11 @@ json_t *gpu_model_to_json(const struct gpu_model *b)
     json_put_text(j, "activation", activation_words[b->activation]);
     json_put_u64(j, "units", b->units);
     json_put_u64(j, "slices", b->slices);
-    json_put_u64(j, "mem_bytes", told(b, b->mem_bytes));
-    json_put_u64(j, "reserved_bytes", told(b, b->reserved_bytes));
+    json_put_u64(j, "mem_bytes", value_or_unknown(b, b->mem_bytes));
+    json_put_u64(j, "reserved_bytes", value_or_unknown(b, b->reserved_bytes));
     put_flag(j, "ecc", b, b->ecc);
     put_flag(j, "fan", b, b->fan);
-#define PUT(field) json_put_u64(j, #field, told(b, b->field));
+#define PUT(field) json_put_u64(j, #field, value_or_unknown(b, b->field));
     GPU_MODEL_NUMBERS(PUT)
 #undef PUT
     if (b->cc_major)

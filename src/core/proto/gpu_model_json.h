@@ -1,9 +1,8 @@
 /*
- * gpu_model_json.h - the JSON form of a board: a GPU model and what it can be cut into.
+ * gpu_model_json.h - the JSON form of a GPU model and its MIG profiles.
  *
- * It stands in that of a card (core/proto/gpu_json.h), in `divvy profiles --json`, and in
- * the messages between divvyd and its driver children. Sizes are bytes; null is what a
- * driver does not tell. Readers accept fields that they do not know.
+ * Used within the form of a GPU (core/proto/gpu_json.h) and by `divvy profiles --json`. Sizes are
+ * bytes, and values that the driver does not report are null. The parser ignores unknown fields.
  */
 #ifndef DIVVY_CORE_PROTO_GPU_MODEL_JSON_H
 #define DIVVY_CORE_PROTO_GPU_MODEL_JSON_H

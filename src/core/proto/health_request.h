@@ -1,5 +1,5 @@
 /*
- * health_request.h - what POST /v1/health asks for.
+ * health_request.h - the body of POST /v1/health, which quarantines GPUs or clears their faults.
  */
 #ifndef DIVVY_CORE_PROTO_HEALTH_REQUEST_H
 #define DIVVY_CORE_PROTO_HEALTH_REQUEST_H
@@ -9,8 +9,8 @@
 #define HEALTH_GPUS_MAX 64u
 
 enum health_action {
-    HEALTH_CLEAR = 0,  /* a person has looked: the cards are well */
-    HEALTH_QUARANTINE, /* they take no jobs until they are cleared */
+    HEALTH_CLEAR = 0,  /* an operator declares the GPUs healthy */
+    HEALTH_QUARANTINE, /* the GPUs accept no jobs until they are cleared */
 };
 
 struct health_request {
@@ -19,7 +19,7 @@ struct health_request {
     size_t count; /* at least 1 */
 };
 
-/* {"action": "clear", "gpus": [0, 1]} or {"action": "out", "gpus": [2]}, strictly. -EINVAL. */
+/* Parses {"action": "clear" or "out", "gpus": [0, 1]}. Unknown keys are errors. -EINVAL. */
 int health_request_from_json(json_t *j, struct health_request *ret, struct err *e);
 
 #endif

@@ -37,7 +37,7 @@ json_t *health_indicators_to_json(const struct gpu *c)
     return j;
 }
 
-/* UINT64_MAX: not told. */
+/* Returns UINT64_MAX if the value is absent. */
 static uint64_t read_number(struct fields *f, const char *key, uint64_t max)
 {
     return fields_u64(f, key, FIELD_OPTIONAL, 0, max, UINT64_MAX);

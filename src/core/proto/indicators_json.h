@@ -1,6 +1,7 @@
 /*
- * indicators_json.h - what a card says of its own health (struct health_indicators) as JSON: one
- * object, in which null stands for what the driver did not tell.
+ * indicators_json.h - the JSON form of a GPU's health indicators (struct health_indicators).
+ *
+ * Values that the driver did not report are null.
  */
 #ifndef DIVVY_CORE_PROTO_INDICATORS_JSON_H
 #define DIVVY_CORE_PROTO_INDICATORS_JSON_H
@@ -10,7 +11,7 @@
 
 json_t *health_indicators_to_json(const struct gpu *c);
 
-/* Fills c->signs and their bits in c->known. `j` may be NULL: nothing is known. */
+/* Fills c->indicators and their bits in c->known. A NULL `j` sets nothing. */
 int health_indicators_from_json(json_t *j, struct gpu *c, struct err *e);
 
 #endif

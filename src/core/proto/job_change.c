@@ -24,7 +24,7 @@ bool job_change_has_only(const json_t *change, const char *key)
     return json_object_size(change) == 1 && job_change_has(change, key);
 }
 
-/* Its tasks stay; "%4" of the change takes the place of what is behind them. */
+/* Keeps the array's indices and replaces its %LIMIT. */
 static int merge_array(json_t *job, const char *limit, struct err *e)
 {
     const char *all = json_string_value(json_object_get(job, "array"));
@@ -60,7 +60,7 @@ static int merge(json_t *job, json_t *change, struct err *e)
         if (STRING_TABLE_FIND(key, keys) < 0)
             return err_set(e, -EINVAL, "'%.64s' of a job cannot be changed", key);
         if (json_is_null(value))
-            (void)json_object_del(job, key); /* it need not be there */
+            (void)json_object_del(job, key); /* the key may be absent */
         else
             json_put(job, key, json_incref(value));
     }
@@ -76,7 +76,8 @@ int job_change_apply(const struct job_spec *s, json_t *change, struct job_spec *
     if (r < 0)
         return r;
     ret->notify_only = s->notify_only;
-    if (s->srun_tasks && s->srun_tasks == request_tasks(&s->request)) /* one for each */
+    /* keep one srun task per allocation */
+    if (s->srun_tasks && s->srun_tasks == request_tasks(&s->request))
         ret->srun_tasks = request_tasks(&ret->request);
     return 0;
 }

@@ -1,10 +1,9 @@
 /*
- * job_change.h - what can be changed of a job that was submitted.
+ * job_change.h - changes to a submitted job, for `divvy change`.
  *
- * A change is an object with the keys of a submission that are to be different; null is
- * what the job would have if nobody had named the key. All else stays as it was, so the
- * same checks hold for the result as for a new job. What it runs, and where, is no part of it,
- * and of an array only how many of its tasks may run at a time: "%4", or "%0" for all.
+ * A change is a JSON object with the submission keys to replace; null restores the default. The
+ * result is validated like a new job. The command and its directory cannot be changed. For an
+ * array, only the limit on running tasks can: "%4", or "%0" for no limit.
  *
  *     {"limit_us": 7200000000, "dependency": null}
  */
@@ -15,14 +14,14 @@
 #include "base/parse/json_fields.h"
 
 /*
- * `s` with the change; the caller ends `ret`, which has of the facts only what is submitted.
- * -EINVAL: a key that cannot be changed, or a value that no job can have.
+ * Stores `s` with the change applied in `ret`, which has only the submitted attributes and which
+ * the caller releases. Returns -EINVAL for an immutable key or an invalid value.
  */
 int job_change_apply(const struct job_spec *s, json_t *change, struct job_spec *ret, struct err *e);
 
-/* Does it have this key? */
+/* True if the change has this key. */
 bool job_change_has(const json_t *change, const char *key);
-/* Is this key all that it has? */
+/* True if this is its only key. */
 bool job_change_has_only(const json_t *change, const char *key);
 
 #endif

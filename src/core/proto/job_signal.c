@@ -7,17 +7,17 @@
 
 #include "base/text.h"
 
-/* What a job cannot act on, and so no signal before its time limit. */
+/* These kill or stop a job, so they are allowed here but not as warning signals. */
 static const struct {
     int signal;
     const char *word;
-} harder[] = { { SIGKILL, "KILL" }, { SIGSTOP, "STOP" }, { SIGTSTP, "TSTP" } };
+} stop_signals[] = { { SIGKILL, "KILL" }, { SIGSTOP, "STOP" }, { SIGTSTP, "TSTP" } };
 
-static const char *word_of(int sig)
+static const char *signal_name(int sig)
 {
-    for (size_t i = 0; i < sizeof harder / sizeof *harder; i++)
-        if (harder[i].signal == sig)
-            return harder[i].word;
+    for (size_t i = 0; i < sizeof stop_signals / sizeof *stop_signals; i++)
+        if (stop_signals[i].signal == sig)
+            return stop_signals[i].word;
     return signal_to_name(sig);
 }
 
@@ -25,10 +25,11 @@ static int parse_signal(const char *word, int *ret, struct err *e)
 {
     uint64_t number = 0;
     const char *bare = strncasecmp(word, "SIG", 3) == 0 ? word + 3 : word;
-    (void)text_parse_u64(word, 1, 31, "signal", &number, NULL); /* 0: it is a name */
-    for (size_t i = 0; i < sizeof harder / sizeof *harder; i++)
-        if (number ? harder[i].signal == (int)number : strcasecmp(bare, harder[i].word) == 0) {
-            *ret = harder[i].signal;
+    (void)text_parse_u64(word, 1, 31, "signal", &number, NULL); /* stays 0 for a name */
+    for (size_t i = 0; i < sizeof stop_signals / sizeof *stop_signals; i++)
+        if (number ? stop_signals[i].signal == (int)number
+                   : strcasecmp(bare, stop_signals[i].word) == 0) {
+            *ret = stop_signals[i].signal;
             return 0;
         }
     return signal_parse(word, ret, e);
@@ -53,7 +54,7 @@ int job_signal_parse(const char *text, struct job_signal *ret, struct err *e)
 
 void job_signal_put(json_t *object, const struct job_signal *s)
 {
-    json_put_text(object, "signal", word_of(s->signal));
+    json_put_text(object, "signal", signal_name(s->signal));
     if (!s->spares_shells)
         json_put_text(object, "to", signal_target_name(s->to));
     if (s->step != JOB_SIGNAL_NO_STEP)

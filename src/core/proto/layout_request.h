@@ -1,13 +1,10 @@
 /*
- * layout_request.h - a change of layouts that somebody asks of divvyd, and what
- * became of it.
+ * layout_request.h - the body of POST /v1/layout, and the outcome of a layout change.
  *
- * An order is one of three: a layout file's text (with the file's name for
- * messages, and the label where it has several layouts), one slice to be made,
- * or one to be destroyed. It is what POST /v1/layout carries and what the
- * store keeps until the order is over.
+ * A request has exactly one of: the text of a layout file, a slice to create, or a slice to
+ * destroy. The database stores it until it finishes.
  *
- *     AUTO(layout_order) struct layout_request o = LAYOUT_REQUEST_INIT;
+ *     AUTO(layout_request) struct layout_request o = LAYOUT_REQUEST_INIT;
  *     r = layout_request_from_json(body, &o, e);
  */
 #ifndef DIVVY_CORE_PROTO_LAYOUT_REQUEST_H
@@ -20,15 +17,15 @@
 
 struct layout_request {
     char *text;   /* of a layout file; NULL with make or unmake */
-    char *file;   /* its name; NULL: "the layout" */
-    char *label;  /* NULL: it has one layout */
-    char *make;   /* "gpu0/2g.20gb@4", or without a place */
-    char *unmake; /* the address of a slice */
-    bool of_pool; /* only cards of `pool`; others are not touched, whatever it names */
+    char *file;   /* file name for messages; NULL: "the layout" */
+    char *label;  /* selects one of several layouts in the file, or NULL */
+    char *make;   /* slice to create: "gpu0/2g.20gb@4"; the position is optional */
+    char *unmake; /* address of the slice to destroy */
+    bool of_pool; /* change only GPUs in `pool`, whatever the layout selects */
     enum gpu_pool pool;
-    bool wait;      /* for who is in the way; new jobs stay away meanwhile */
-    bool agreed;    /* idle slices may be destroyed, MIG modes may be turned */
-    bool move_idle; /* idle slices may be made again elsewhere */
+    bool wait;      /* wait for current holders, and start no new jobs meanwhile */
+    bool agreed;    /* the user allows destroying idle slices and changing MIG mode */
+    bool move_idle; /* idle slices may be recreated at other positions */
 };
 
 #define LAYOUT_REQUEST_INIT                                                                        \
@@ -39,25 +36,27 @@ struct layout_request {
 void layout_request_done(struct layout_request *o);
 /* New reference. */
 json_t *layout_request_to_json(const struct layout_request *o);
-/* Strictly. -EINVAL: not exactly one of text, make and unmake, or too long. */
+/*
+ * Returns -EINVAL for unknown keys, oversized values, or not exactly one of text, make and unmake.
+ */
 int layout_request_from_json(json_t *j, struct layout_request *ret, struct err *e);
 
-/* How an order ended. */
+/* The outcome of a layout request. */
 enum layout_outcome {
-    LAYOUT_OPEN = 0, /* it has not */
+    LAYOUT_OPEN = 0, /* still in progress */
     LAYOUT_DONE,
-    LAYOUT_PARTLY,   /* some cards; others were in use */
-    LAYOUT_IN_USE,   /* nothing was changed: in use */
-    LAYOUT_NO_RESET, /* a card needs a reset that it did not get */
-    LAYOUT_REFUSED,  /* not agreed to, unreachable, or never possible: the cards say which */
-    LAYOUT_FAILED,   /* a step failed and all was undone, or not: `reason` */
-    LAYOUT_STOPPED,  /* somebody called it off */
-    LAYOUT_REBOOT,   /* no reset works on a card: the rest follows by itself after a reboot */
+    LAYOUT_PARTLY,   /* applied to some GPUs; others were in use */
+    LAYOUT_IN_USE,   /* nothing changed because the GPUs were in use */
+    LAYOUT_NO_RESET, /* a GPU needs a reset that could not be done */
+    LAYOUT_REFUSED,  /* unconfirmed, unreachable or impossible; see each GPU's result */
+    LAYOUT_FAILED,   /* a step failed; `reason` says whether the rollback succeeded */
+    LAYOUT_STOPPED,  /* cancelled by a user */
+    LAYOUT_REBOOT,   /* a GPU cannot be reset; the change resumes after a reboot */
 };
 
 /* "open", "done", "partly", "in use", "no reset", "refused", "failed", "stopped", "needs reboot". */
 const char *layout_outcome_name(enum layout_outcome o);
-/* -EINVAL for what is none of these. */
+/* Returns -EINVAL for any other name. */
 int layout_outcome_parse(const char *word, enum layout_outcome *ret, struct err *e);
 
 #endif

@@ -42,9 +42,9 @@ const char *lease_state_name(enum lease_state s)
     return states[s];
 }
 
-/* ---- what is asked for ---- */
+/* ---- requests ---- */
 
-/* It stands in messages, and tells whose cards it takes. */
+/* The kind appears in messages and selects the pool, so its characters are restricted. */
 static bool is_kind(const char *s)
 {
     return s[0] && strspn(s, "abcdefghijklmnopqrstuvwxyz0123456789-") == strlen(s);
@@ -122,7 +122,8 @@ size_t lease_gpu_requests(const struct lease_request *o, struct request ret[LEAS
     return o->also_count + 1;
 }
 
-static int read_while(json_t *j, enum fields_rule strict, struct lease_lifetime *w, struct err *e)
+static int read_lifetime(json_t *j, enum fields_rule strict, struct lease_lifetime *w,
+                         struct err *e)
 {
     struct fields f;
     if (!j)
@@ -130,7 +131,7 @@ static int read_while(json_t *j, enum fields_rule strict, struct lease_lifetime 
     fields_open(&f, j, "while", e);
     w->pid = (pid_t)fields_i64(&f, "pid", FIELD_OPTIONAL, 1, INT32_MAX, 0);
     fields_copy(&f, "cgroup", FIELD_OPTIONAL, w->cgroup, sizeof w->cgroup);
-    if (strict != FIELDS_STRICT) { /* divvyd finds them itself */
+    if (strict != FIELDS_STRICT) { /* only in stored leases; divvyd looks them up for a request */
         w->start_ticks = fields_u64(&f, "start_ticks", FIELD_OPTIONAL, 0, INT64_MAX, 0);
         fields_copy(&f, "boot", FIELD_OPTIONAL, w->boot, sizeof w->boot);
     }
@@ -141,9 +142,9 @@ static int read_while(json_t *j, enum fields_rule strict, struct lease_lifetime 
     return fields_close(&f, strict);
 }
 
-/* What both forms have. The rest of them is open in `f`. */
-static int read_order(struct fields *f, enum fields_rule strict, struct lease_request *o,
-                      struct err *e)
+/* Reads the fields common to a request and a lease, then closes `f`. */
+static int read_request_fields(struct fields *f, enum fields_rule strict, struct lease_request *o,
+                               struct err *e)
 {
     char gpu[REQUEST_GPU_TYPE_SIZE] = "";
     json_t *holder = fields_object(f, "holder", FIELD_OPTIONAL);
@@ -164,7 +165,7 @@ static int read_order(struct fields *f, enum fields_rule strict, struct lease_re
     if (r == 0)
         r = read_holder(holder, strict, o, e);
     if (r == 0)
-        r = read_while(lives, strict, &o->lives, e);
+        r = read_lifetime(lives, strict, &o->lives, e);
     if (r == 0 && request)
         r = request_from_json(request, &o->request, e);
     for (; r == 0 && o->also_count < json_array_size(also); o->also_count++)
@@ -223,7 +224,7 @@ int lease_request_from_json(json_t *j, struct lease_request *ret, struct err *e)
     struct fields f;
     struct lease_request o = { .until_wall_us = 0 };
     fields_open(&f, j, "lease", e);
-    int r = read_order(&f, FIELDS_STRICT, &o, e);
+    int r = read_request_fields(&f, FIELDS_STRICT, &o, e);
     if (r == 0)
         r = check(&o, e);
     if (r == 0 && (o.wait || o.also_count || o.expected_us))
@@ -233,7 +234,7 @@ int lease_request_from_json(json_t *j, struct lease_request *ret, struct err *e)
     return r;
 }
 
-/* ---- what came of it ---- */
+/* ---- leases ---- */
 
 static void put_text(json_t *j, const char *key, const char *s)
 {
@@ -252,7 +253,7 @@ static json_t *holder_json(const struct lease_request *o)
     return j;
 }
 
-static json_t *while_json(const struct lease_lifetime *w)
+static json_t *lifetime_json(const struct lease_lifetime *w)
 {
     if (!w->pid && !w->cgroup[0])
         return json_null();
@@ -293,7 +294,7 @@ json_t *lease_to_json(const struct lease *l)
     json_put_i64(j, "charged_wall_us", l->charged_wall_us);
     json_put_bool(j, "end", l->end);
     json_put_bool(j, "used", l->used);
-    json_put(j, "while", while_json(&l->lives));
+    json_put(j, "while", lifetime_json(&l->lives));
     put_text(j, "part", l->part);
     json_put(j, "request",
              l->request.kind == REQUEST_NOTHING ? json_null() : request_to_json(&l->request));
@@ -330,7 +331,7 @@ int lease_from_json(json_t *j, struct lease *ret, struct err *e)
     l.used = fields_bool(&f, "used", false);
     l.charged_wall_us = fields_i64(&f, "charged_wall_us", FIELD_OPTIONAL, 0, INT64_MAX, 0);
     json_t *parts = fields_array(&f, "parts", FIELD_REQUIRED, REQUEST_TASKS_MAX);
-    int r = read_order(&f, FIELDS_LENIENT, &l.order, e);
+    int r = read_request_fields(&f, FIELDS_LENIENT, &l.order, e);
     if (r == 0)
         r = placement_from_json(parts, &l.place, e);
     if (r == 0)

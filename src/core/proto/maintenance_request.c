@@ -39,7 +39,7 @@ static int read_action(const char *word, struct maintenance_request *o, struct e
     return 0;
 }
 
-/* What is said must belong to the action, and what it needs must be said. */
+/* Each action requires some fields and forbids the others. */
 static int check(const struct maintenance_request *o, struct err *e)
 {
     bool plan = o->action == MAINTENANCE_PLAN;

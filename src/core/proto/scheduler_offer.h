@@ -1,7 +1,7 @@
 /*
- * scheduler_offer.h - parts that another scheduler may give to somebody at any moment.
+ * scheduler_offer.h - the devices that another scheduler advertises and may allocate at any time.
  *
- * It is what POST /v1/offers carries, and what the store keeps of it.
+ * This is the body of POST /v1/offers, which the database also stores.
  */
 #ifndef DIVVY_CORE_PROTO_SCHEDULER_OFFER_H
 #define DIVVY_CORE_PROTO_SCHEDULER_OFFER_H
@@ -9,16 +9,19 @@
 #include "core/proto/lease.h"
 
 #define OFFER_DEVICES_MAX 1024u
-#define OFFER_CONTAINERS_MAX 1024u /* of one lease */
-#define OFFER_SHARES "::"          /* after the UUID of a card */
+#define OFFER_CONTAINERS_MAX 1024u /* per lease */
+#define OFFER_SHARES "::"          /* suffix of a GPU's UUID */
 #define OFFER_MAX_US (10 * CLOCK_MINUTE)
 
 struct offer {
-    char kind[LEASE_KIND_SIZE]; /* whose list it is: "kubernetes" */
-    char **parts;       /* UUIDs of cards and slices; NULL-terminated. GPU-…:: too, where a
-                                   card is offered in shares */
-    int64_t for_us;     /* unless it is told again */
-    char warning[512];  /* why removing a part is unsafe at present; "": it is safe. Not stored */
+    char kind[LEASE_KIND_SIZE]; /* the scheduler: "kubernetes" */
+    /*
+     * UUIDs of GPUs and slices, NULL-terminated; a GPU offered as shares also appears with
+     * OFFER_SHARES
+     */
+    char **parts;
+    int64_t for_us;     /* the offer expires after this time unless it is renewed */
+    char warning[512];  /* why removing a device is unsafe now, or "". Not stored */
     json_t *containers; /* of shared leases: {holder ID: ["NAMESPACE/POD/CONTAINER"]}. Not stored */
 };
 
@@ -28,7 +31,10 @@ struct offer {
     }
 void offer_done(struct offer *o);
 
-/* {"kind": "kubernetes", "parts": ["MIG-…"], "for_ms": 60000}, strictly. -EINVAL. */
+/*
+ * Parses {"kind": "kubernetes", "parts": ["MIG-…"], "for_ms": 60000}. Rejects unknown keys.
+ * -EINVAL.
+ */
 int offer_from_json(json_t *j, struct offer *ret, struct err *e);
 /* New reference. */
 json_t *offer_to_json(const struct offer *o);

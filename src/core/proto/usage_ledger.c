@@ -70,7 +70,7 @@ void ledger_add_usage(struct ledger *l, const char *key, const struct usage_tota
     usage_totals_add(&line->sum, h);
 }
 
-static int most_had(const void *a, const void *b)
+static int by_usage_descending(const void *a, const void *b)
 {
     const struct ledger_line *x = *(struct ledger_line *const *)a;
     const struct ledger_line *y = *(struct ledger_line *const *)b;
@@ -83,7 +83,7 @@ static int most_had(const void *a, const void *b)
 void ledger_sort(struct ledger *l)
 {
     if (l->count)
-        qsort(l->lines, l->count, sizeof *l->lines, most_had);
+        qsort(l->lines, l->count, sizeof *l->lines, by_usage_descending);
 }
 
 /* ---- JSON ---- */
@@ -93,7 +93,7 @@ static void put_hours(json_t *j, const char *key, double gpu_us)
     json_put(j, key, json_real(round(gpu_us / HOUR_US * 1e6) / 1e6));
 }
 
-/* Nothing known is no number. */
+/* Writes null if nothing was observed (`of` is 0). */
 static void put_known_hours(json_t *j, const char *key, double part, double of)
 {
     if (of > 0)
@@ -200,7 +200,7 @@ static int32_t day_number(const struct tm *t)
     return (t->tm_year + 1900) * 10000 + (t->tm_mon + 1) * 100 + t->tm_mday;
 }
 
-/* Noon of a day: no change of summer time is near it. Days out of range are carried over. */
+/* Noon avoids daylight saving transitions. mktime normalises out-of-range days. */
 static struct tm noon_of(int32_t day)
 {
     return (struct tm){ .tm_year = day / 10000 - 1900,
@@ -228,7 +228,7 @@ int32_t day_next(int32_t day)
 {
     struct tm t = noon_of(day);
     t.tm_mday++;
-    (void)mktime(&t); /* carries over into month and year */
+    (void)mktime(&t); /* normalises the month and year */
     return day_number(&t);
 }
 
@@ -251,7 +251,8 @@ int day_parse(const char *text, const char *what, int32_t *ret, struct err *e)
     bool formed = strlen(text) == 10 && digits(text, 4) && text[4] == '-' && digits(text + 5, 2) &&
                   text[7] == '-' && digits(text + 8, 2);
     int32_t day =
-        formed ? atoi(text) * 10000 + atoi(text + 5) * 100 + atoi(text + 8) : 0; /* digits */
+        /* validated above */
+        formed ? atoi(text) * 10000 + atoi(text + 5) * 100 + atoi(text + 8) : 0;
     if (!day_exists(day))
         return err_set(e, -EINVAL, "%s: '%.32s' is not a day; write it as 2026-11-30", what, text);
     *ret = day;
@@ -261,7 +262,7 @@ int day_parse(const char *text, const char *what, int32_t *ret, struct err *e)
 int month_parse(const char *text, int32_t *ret_from, int32_t *ret_to, struct err *e)
 {
     bool formed = strlen(text) == 7 && digits(text, 4) && text[4] == '-' && digits(text + 5, 2);
-    int32_t from = formed ? atoi(text) * 10000 + atoi(text + 5) * 100 + 1 : 0; /* digits */
+    int32_t from = formed ? atoi(text) * 10000 + atoi(text + 5) * 100 + 1 : 0; /* validated above */
     if (!day_exists(from))
         return err_set(e, -EINVAL, "'%.32s' is not a month; write it as 2026-11", text);
     *ret_from = from;

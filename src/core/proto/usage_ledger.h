@@ -1,21 +1,19 @@
 /*
- * usage_ledger.h - what was handed out, to whom, and whether it was used.
+ * usage_ledger.h - GPU time allocated and used, by user, account, profile or GPU (`divvy usage`).
  *
- * The unit is card·µs: a whole card for a microsecond is 1, a slice counts
- * with its dominant share (core/job/charge.h). What was held is booked by local
- * day, so that a month is the sum of its days; a piece that spans midnight is
- * cut there.
+ * The unit is GPU·µs. A slice counts with its dominant fraction (core/job/charge.h). Usage is
+ * booked by local day and split at midnight, so a month is the sum of its days.
  *
- *   asked  share × time limit of the attempt (what it held, where it named none)
- *   held   share × time from its place to its end
- *   seen   the part of `held` in which divvyd looked at the processes there
- *   idle   the part of `seen` in which there was none
- *   measured  the part of `seen` and `outside` for which the card told how busy it was there
- *   busy   of `measured`, each moment weighted with that: an hour at 30 % is 0.3
- *   outside  share × time that programs used which nobody started with Divvy; not in `held`
+ *     asked     fraction × time limit (equal to `held` without a limit)
+ *     held      fraction × time from placement to end
+ *     seen      the part of `held` in which divvyd polled the process list
+ *     idle      the part of `seen` without any process
+ *     measured  the part of `seen` and `outside` with utilization readings
+ *     busy      `measured` weighted by utilization: an hour at 30% counts as 0.3
+ *     outside   fraction × time used by unmanaged processes; not in `held`
  *
- * What was not seen is not known: idle/seen is the idle part, and no number
- * at all where seen is 0; the same for busy/measured.
+ * The idle ratio is idle/seen and utilization is busy/measured. Each is unknown if its denominator
+ * is 0.
  *
  *     AUTO(ledger) struct ledger l = LEDGER_INIT;
  *     ledger_add_usage(&l, "alice", &(struct usage_totals){ .parts = 1, .held = 3.6e9 });
@@ -26,11 +24,11 @@
 #include "base/map.h"
 #include "base/parse/json_fields.h"
 
-/* Sums; card·µs but for `parts`. */
+/* Totals in GPU·µs, except for `parts`. */
 struct usage_totals {
-    uint64_t parts; /* slices and whole cards handed out; counted on the day of their end */
+    uint64_t parts; /* number of allocations, counted on the day they end */
     double asked, held;
-    double compute, mem; /* the two shares that `held` is the larger of */
+    double compute, mem; /* like `held`, but for the compute and memory fractions separately */
     double seen, idle;
     double measured, busy;
     double outside;
@@ -53,7 +51,7 @@ struct ledger_line {
 
 struct ledger {
     enum ledger_by by;
-    int32_t from_day, to_day; /* days as in day_of; `to` is not in it */
+    int32_t from_day, to_day; /* as from day_of; to_day is exclusive */
     struct ledger_line **lines;
     size_t count, alloc;
     struct map by_key;
@@ -65,29 +63,29 @@ struct ledger {
     }
 
 void ledger_done(struct ledger *l);
-/* Adds to the line of `key`, which is made where it is missing. */
+/* Adds `h` to the line for `key`, creating the line if needed. */
 void ledger_add_usage(struct ledger *l, const char *key, const struct usage_totals *h);
-/* Who had most first, held or outside; then by key. */
+/* Sorts by held + outside, descending, then by key. */
 void ledger_sort(struct ledger *l);
 
 /* {"by", "from", "to", "lines": […]}: a line is usage_totals_to_json with its "key"
  * and "outside_card_hours". */
 json_t *ledger_to_json(const struct ledger *l);
-/* `ret` is ledger_done's. -EINVAL. */
+/* Release `ret` with ledger_done. -EINVAL. */
 int ledger_from_json(json_t *j, struct ledger *ret, struct err *e);
 
 /* ---- days ---- */
 
 /*
- * A local day as the number 20261130. day_begin gives its first moment (µs
- * since 1970 UTC), day_next the day after it. Read TZ through localtime.
+ * Local days, encoded as numbers such as 20261130. day_begin returns the start of the day in µs
+ * since the epoch, and day_next the following day. They use the time zone in TZ.
  */
 int32_t day_of(int64_t wall_us);
 int64_t day_begin(int32_t day);
 int32_t day_next(int32_t day);
-/* "2026-11-30", exactly. -EINVAL names `what`. */
+/* Parses exactly "YYYY-MM-DD". -EINVAL, with a message that begins with `what`. */
 int day_parse(const char *text, const char *what, int32_t *ret, struct err *e);
-/* "2026-10": its first day, and the first of the month after it. */
+/* Parses "2026-10" into its first day and the first day of the next month. */
 int month_parse(const char *text, int32_t *ret_from, int32_t *ret_to, struct err *e);
 void day_text(int32_t day, char ret[11]);
 

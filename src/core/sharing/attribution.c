@@ -2,7 +2,7 @@
 
 #include <string.h>
 
-/* An empty MIG instance reports some memory as used. More than this is a program's. */
+/* An empty MIG instance reports some memory as used. More than this indicates a process. */
 #define EMPTY_SLICE_BYTES (UINT64_C(256) << 20)
 
 /* The processes on one allocation. */

@@ -1,10 +1,11 @@
 /*
- * attribution.h - which part of a GPU's memory and utilization belongs to a job.
+ * attribution.h - attribution of a GPU's memory use and utilization to a job.
  *
- * Pure. Jobs are killed on these values, so each can be unknown. The driver may refuse a query,
- * list the PIDs of another namespace (containers), or list an MPS server in place of its clients.
+ * Jobs are killed on the basis of these values, so each can be explicitly unknown. The driver may
+ * refuse a query, list the PIDs of another namespace (containers), or list an MPS server in place
+ * of its clients. Does no I/O.
  *
- *     struct attribution a = attribution_of(&card, owners, &part, job_id);
+ *     struct attribution a = attribution_of(&gpu, owners, &allocation, job_id);
  *     if (a.load_known && a.load_percent == 0) …
  */
 #ifndef DIVVY_CORE_SHARING_ATTRIBUTION_H
@@ -31,9 +32,9 @@ struct attribution {
 struct attribution attribution_of(const struct gpu *c, const uint64_t *owners,
                                   const struct allocation *part, uint64_t job_id);
 
-/* Does its PID name a local process? If not, its owner is unknown. */
+/* True if its PID names a local process. Otherwise its owner is unknown. */
 bool process_is_resolved(const struct gpu_process *p);
-/* By its name, which any program can take. */
+/* Checks only the process name, which any program can imitate. */
 bool process_is_mps_server(const struct gpu_process *p);
 
 #endif

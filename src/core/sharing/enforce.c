@@ -3,20 +3,20 @@
 #include "base/clock.h"
 
 #define MIB ((uint64_t)1 << 20)
-/* What a program's context takes changes with the driver, and its own count is rounded. */
+/* Tolerance: CUDA context size varies by driver, and programs round their own accounting. */
 #define SPARE_BYTES (256 * MIB)
-#define SPARE_OF 50 /* or 1 in 50, which is 2 % */
-#define FULL_OF 50
+#define SPARE_DIVISOR 50 /* or 2% of the limit, if that is more */
+#define FULL_DIVISOR 50
 
-/* Readings come about every second: half a one is allowed for. */
-#define TELL_US (2 * CLOCK_SECOND - CLOCK_SECOND / 2)
-#define END_US (10 * CLOCK_SECOND - CLOCK_SECOND / 2)
-/* After a longer gap nobody knows what was in between. */
+/* Readings arrive about once a second, so allow half a second of jitter. */
+#define WARN_US (2 * CLOCK_SECOND - CLOCK_SECOND / 2)
+#define TERMINATE_US (10 * CLOCK_SECOND - CLOCK_SECOND / 2)
+/* A longer gap between readings restarts the timers. */
 #define GAP_US (5 * CLOCK_SECOND)
 
 uint64_t enforce_threshold_bytes(uint64_t share_limit_bytes)
 {
-    uint64_t spare = share_limit_bytes / SPARE_OF;
+    uint64_t spare = share_limit_bytes / SPARE_DIVISOR;
     uint64_t most;
     spare = spare > SPARE_BYTES ? spare : SPARE_BYTES;
     return __builtin_add_overflow(share_limit_bytes, spare, &most) ? UINT64_MAX : most;
@@ -32,7 +32,7 @@ static bool is_over(const struct enforce_job *s)
     return s->known && s->held_bytes > enforce_threshold_bytes(s->share_limit_bytes);
 }
 
-static enum enforce_action look_at(struct enforce_job *s, int64_t now_us)
+static enum enforce_action check_job(struct enforce_job *s, int64_t now_us)
 {
     struct enforce_record *r = &s->record;
     if (!is_over(s) || now_us - r->seen_us > GAP_US)
@@ -42,11 +42,12 @@ static enum enforce_action look_at(struct enforce_job *s, int64_t now_us)
         return ENFORCE_WITHIN_LIMIT;
     if (!r->over_us)
         r->over_us = now_us;
-    if (!r->told_us && now_us - r->over_us >= TELL_US) {
+    if (!r->told_us && now_us - r->over_us >= WARN_US) {
         r->told_us = now_us;
         return ENFORCE_WARN;
     }
-    return r->told_us && now_us - r->told_us >= END_US ? ENFORCE_TERMINATE : ENFORCE_OVER_LIMIT;
+    return r->told_us && now_us - r->told_us >= TERMINATE_US ? ENFORCE_TERMINATE
+                                                             : ENFORCE_OVER_LIMIT;
 }
 
 static uint64_t excess(const struct enforce_job *s)
@@ -54,12 +55,12 @@ static uint64_t excess(const struct enforce_job *s)
     return s->held_bytes - s->share_limit_bytes;
 }
 
-/* While somebody is ending, what he has is as good as free. */
-static void make_room(struct enforce_job *seats, size_t count)
+/* Does nothing if an offender is already terminating, because its memory will soon be free. */
+static void terminate_worst(struct enforce_job *jobs, size_t count)
 {
     struct enforce_job *worst = NULL;
     for (size_t i = 0; i < count; i++) {
-        struct enforce_job *s = &seats[i];
+        struct enforce_job *s = &jobs[i];
         if (s->word == ENFORCE_TERMINATE || (s->ending && is_over(s)))
             return;
         if (s->word != ENFORCE_WITHIN_LIMIT && (!worst || excess(s) > excess(worst)))
@@ -95,11 +96,11 @@ const struct enforce_process *enforce_most_grown_process(const struct enforce_pr
     return worst;
 }
 
-void enforce_check(const struct enforce_gpu *c, struct enforce_job *seats, size_t count,
+void enforce_check(const struct enforce_gpu *c, struct enforce_job *jobs, size_t count,
                    int64_t now_us)
 {
     for (size_t i = 0; i < count; i++)
-        seats[i].word = look_at(&seats[i], now_us);
-    if (c->total_bytes && c->free_bytes < c->total_bytes / FULL_OF)
-        make_room(seats, count);
+        jobs[i].word = check_job(&jobs[i], now_us);
+    if (c->total_bytes && c->free_bytes < c->total_bytes / FULL_DIVISOR)
+        terminate_worst(jobs, count);
 }

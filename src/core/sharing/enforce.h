@@ -1,20 +1,18 @@
 /*
- * enforce.h - does everybody who shares a card keep to the memory that he was promised?
+ * enforce.h - the policy that enforces memory limits on a shared GPU.
  *
- * Pure: what the processes of each job hold now goes in, a word for each comes out, and the
- * caller keeps in between what is known of him. Called with each reading of a card, about
- * every second:
+ * The caller passes each job's current usage with every reading, about once a second, and gets an
+ * action for each job. It keeps the jobs' records between calls. Does no I/O.
  *
- *     enforce_check(&card, seats, count, now_us);
- *     switch (seats[i].word) …
+ *     enforce_check(&gpu, jobs, count, now_us);
+ *     switch (jobs[i].word) …
  *
- * Who holds more than his promise and a little is told after two seconds and ended ten later,
- * unless he gave it back. On a card that is all but full the others would fail meanwhile: there
- * whoever is furthest over is ended at once, one with each reading.
+ * A job that exceeds its limit plus a tolerance is warned after two seconds, and terminated ten
+ * seconds later unless its usage drops. On a nearly full GPU other jobs would fail in that time, so
+ * the job that is furthest over its limit is terminated at once, one per reading.
  *
- * Invariants. Nobody within his promise is told or ended, whatever the others do. What is not
- * known is held against nobody, and the time begins anew after it. One word a reading; END is
- * said again until he is `ending`.
+ * Invariants: a job within its limit is never warned or terminated. Unknown usage is not a
+ * violation and restarts the timers. ENFORCE_TERMINATE is repeated until the job is `ending`.
  */
 #ifndef DIVVY_CORE_SHARING_ENFORCE_H
 #define DIVVY_CORE_SHARING_ENFORCE_H
@@ -25,27 +23,27 @@
 #include <sys/types.h>
 
 enum enforce_action {
-    ENFORCE_WITHIN_LIMIT = 0, /* within his promise, or nobody can say */
-    ENFORCE_OVER_LIMIT,       /* over it, and nothing is due */
-    ENFORCE_WARN,             /* he is to be told now */
-    ENFORCE_TERMINATE,        /* he is to be ended now */
+    ENFORCE_WITHIN_LIMIT = 0, /* or usage is unknown */
+    ENFORCE_OVER_LIMIT,       /* over the limit, but no action is due */
+    ENFORCE_WARN,             /* warn the job now */
+    ENFORCE_TERMINATE,        /* terminate the job now */
 };
 
-/* What is known of a job's time on a card; all 0 at first. */
+/* A job's violation record on one GPU. Initially zero. */
 struct enforce_record {
-    int64_t over_us; /* the first of the readings running that showed him over; 0: he is not */
-    int64_t told_us; /* 0: not told */
+    int64_t over_us; /* first of the consecutive readings over the limit; 0: within it */
+    int64_t told_us; /* time of the warning; 0: not warned */
     int64_t seen_us; /* the last reading */
 };
 
-/* A job on a card that others share. */
+/* A job with a share of the GPU. */
 struct enforce_job {
     uint64_t share_limit_bytes;
-    bool known; /* the driver told how much each of his processes holds */
+    bool known; /* the driver reported the usage of all its processes */
     uint64_t held_bytes;
-    bool ending; /* he is being ended already, for whatever reason */
+    bool ending; /* already being terminated, for any reason */
     struct enforce_record record;
-    enum enforce_action word; /* the answer */
+    enum enforce_action word; /* output: the action to take */
 };
 
 struct enforce_gpu {
@@ -53,13 +51,13 @@ struct enforce_gpu {
     uint64_t free_bytes;
 };
 
-/* The most that a job may hold before it counts as more than was promised. */
+/* The limit plus the tolerance. Usage above this is a violation. */
 uint64_t enforce_threshold_bytes(uint64_t share_limit_bytes);
 
-void enforce_check(const struct enforce_gpu *c, struct enforce_job *seats, size_t count,
+void enforce_check(const struct enforce_gpu *c, struct enforce_job *jobs, size_t count,
                    int64_t now_us);
 
-/* When a job that was told will be ended, if it gives nothing back. */
+/* When a warned job will be terminated unless its usage drops. */
 int64_t enforce_deadline_us(const struct enforce_record *r);
 
 /* The GPU memory of one process of a job. */
