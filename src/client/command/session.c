@@ -1,17 +1,19 @@
-/* How a call of `divvy` begins, whichever of its two programs takes it. */
+/* Startup code shared by the static `divvy` and by `divvy-all`. */
 #include "client/command/subcommand.h"
 
 #include <string.h>
 
-/* "--root DIR" or "--root=DIR" at argv[*i], which is then its last word. */
-static bool take(const char *option, int argc, char **argv, int *i, char **ret)
+#include "client/rpc/reason_format.h"
+
+/* Parses "--root DIR" or "--root=DIR" at argv[*i], and leaves *i at the last argument consumed. */
+static bool parse_option(const char *option, int argc, char **argv, int *i, char **ret)
 {
     size_t len = strlen(option);
-    bool behind = text_starts(argv[*i], option) && argv[*i][len] == '=';
-    if (!behind && (strcmp(argv[*i], option) != 0 || *i + 1 >= argc))
+    bool has_equals = text_starts(argv[*i], option) && argv[*i][len] == '=';
+    if (!has_equals && (strcmp(argv[*i], option) != 0 || *i + 1 >= argc))
         return false;
     free(*ret);
-    *ret = text_dup(behind ? argv[*i] + len + 1 : argv[++*i]);
+    *ret = text_dup(has_equals ? argv[*i] + len + 1 : argv[++*i]);
     return true;
 }
 
@@ -21,11 +23,21 @@ int session_parse_global_options(struct session *s, int argc, char **argv)
     for (; i < argc && argv[i][0] == '-'; i++) {
         if (strcmp(argv[i], "--json") == 0)
             s->json = true;
-        else if (!take("--root", argc, argv, &i, &s->root) &&
-                 !take("--host", argc, argv, &i, &s->hosts))
+        else if (!parse_option("--root", argc, argv, &i, &s->root) &&
+                 !parse_option("--host", argc, argv, &i, &s->hosts))
             break;
     }
     return i;
+}
+
+void session_select_wording(const struct session *s)
+{
+    /* These subcommands print reasons as messages on standard error, never in a table. */
+    static const char *const in_messages[] = { "run", "submit", "wait", "logs", "attach" };
+    bool standard = s->screen.tty && !text_same(s->subcommand, "verify"); /* its JSON quotes them */
+    for (size_t i = 0; i < sizeof in_messages / sizeof *in_messages; i++)
+        standard = standard || text_same(s->subcommand, in_messages[i]);
+    client_set_wording(standard ? WORDING_STANDARD : WORDING_RELEASED);
 }
 
 void session_done(struct session *s)

@@ -1,9 +1,9 @@
 /*
- * subcommand.h - what all verbs of `divvy` share: how they begin, fail and end.
+ * subcommand.h - option parsing, error reporting and exit statuses of `divvy` subcommands.
  *
- * A verb is one file with one function `int verb_…(struct session *, int argc,
- * char **argv)`, which parses its own options with argp, talks to the daemon,
- * prints, and returns an exit status. subcommand_table.c holds the table.
+ * A subcommand is a function `int subcommand_NAME(struct session *, int argc, char **argv)`. It
+ * parses its options with argp, sends requests to divvyd, prints the result and returns an exit
+ * status. cmd/divvy/subcommand_table.c lists them all.
  */
 #ifndef DIVVY_CLIENT_COMMAND_SUBCOMMAND_H
 #define DIVVY_CLIENT_COMMAND_SUBCOMMAND_H
@@ -13,106 +13,126 @@
 #include "client/render/screen.h"
 #include "client/rpc/client.h"
 
-/* Exit statuses; the manual page lists the same. */
+/* Exit statuses, as documented in divvy(1). */
 enum status {
     STATUS_OK = 0,
     STATUS_REFUSED = 1,        /* refused, or failed */
-    STATUS_USAGE = 2,          /* options or arguments that cannot be */
-    STATUS_NO_DAEMON = 3,      /* divvyd does not answer */
-    STATUS_NOT_FOUND = 4,      /* no such job or card */
-    STATUS_FORBIDDEN = 5,      /* not for this user */
+    STATUS_USAGE = 2,          /* invalid options or arguments */
+    STATUS_NO_DAEMON = 3,      /* divvyd is unreachable */
+    STATUS_NOT_FOUND = 4,      /* no such job or GPU */
+    STATUS_FORBIDDEN = 5,      /* permission denied */
     STATUS_DIVVY_FAILED = 125, /* run, wait, submit --wait: Divvy failed, not the job */
 };
 
 struct session {
-    char *root; /* --root; NULL: DIVVY_ROOT, else "/" */
-    char *
-        hosts; /* --host: servers to ask instead of this one (cmd/divvy/remote_hosts.h); NULL: this one */
+    char *root;  /* --root; NULL: DIVVY_ROOT, else "/" */
+    char *hosts; /* --host: remote servers (cmd/divvy/remote_hosts.h); NULL: local */
     bool json;
     struct screen screen;
     const char *subcommand;
-    int own_failure; /* STATUS_DIVVY_FAILED: every failure of ours has this status; 0: by its kind */
+    int own_failure; /* exit status for all of Divvy's own failures; 0: chosen by error code */
     /*
-     * The name of whoever calls, or NULL where he has none. NULL in main_static.c's
-     * program, which asks no name service and hands over what needs one: to
-     * `hand_over`, which prints why it failed, if it returns at all.
+     * `caller_name` returns the calling user's name, or NULL if they have none. The pointer is NULL
+     * in the static program (main_static.c), which cannot use NSS. When a name is needed there,
+     * call `hand_over` to exec divvy-all; it returns only on failure, after printing the error.
      */
     const char *(*caller_name)(void);
     int (*hand_over)(const struct session *s);
-    char **argv; /* of main, for hand_over; NULL where that is */
+    char **argv; /* main's argv, for hand_over; NULL if hand_over is NULL */
 };
 
-/* Takes --root, --host and --json in front of the verb; the index of what follows them. */
+/*
+ * Parses --root, --host and --json before the subcommand. Returns the index of the next argument.
+ */
 int session_parse_global_options(struct session *s, int argc, char **argv);
 void session_done(struct session *s);
-/* Called by another program's name: a link nvidia-mig-parted is that verb. */
+/* Selects the wording of reasons for this process. Call it once `screen` and `subcommand` are set. */
+void session_select_wording(const struct session *s);
+/*
+ * Returns true if invoked through a link named nvidia-mig-parted, which means `divvy mig-parted`.
+ */
 bool session_is_mig_parted(int argc, char **argv);
 
 typedef int (*subcommand_fn)(struct session *s, int argc, char **argv);
 
+/* The sections of `divvy help`, as in divvy(1). */
+enum subcommand_group {
+    SUBCOMMANDS_BASIC,
+    SUBCOMMANDS_JOBS,
+    SUBCOMMANDS_REPORTS,
+    SUBCOMMANDS_GPUS,
+    SUBCOMMANDS_ADMIN,
+    SUBCOMMANDS_INTEGRATION,
+    SUBCOMMANDS_HELP,
+    SUBCOMMAND_GROUPS,
+};
+
 struct subcommand {
     const char *name;
     subcommand_fn run;
+    enum subcommand_group group;
     const char *summary;
 };
 
 extern const struct subcommand subcommands[]; /* ends with name NULL */
 
-subcommand_fn subcommand_find(const char *name); /* NULL: there is none */
+subcommand_fn subcommand_find(const char *name); /* NULL: not found */
 /*
- * The verb that was meant, or NULL; `of_job`: a job's number follows. One that ends or changes
- * something is meant by its counterpart elsewhere and by a slip of one letter, never by a guess.
+ * Returns the subcommand that the user probably meant, or NULL. `of_job`: a job ID follows. A
+ * destructive subcommand is suggested only for its equivalent in another tool or for a one-letter
+ * typo.
  */
 const char *subcommand_suggest(const char *name, bool of_job);
-/* A sentence for what people look for and no verb does ("modify"); NULL: none. */
+/* Returns advice for a common guess that is not a subcommand ("modify"), or NULL. */
 const char *subcommand_advice(const char *name);
 
-/* How a verb is called. */
+/* The options, arguments and help text of a subcommand. */
 struct subcommand_syntax {
-    const struct argp_option *options; /* its own; NULL: none */
-    argp_parser_t parser;              /* of its own options and arguments; NULL: none */
-    const char *args;                  /* "ID...", as argp has it; NULL: none */
+    const struct argp_option *options; /* besides the common ones; NULL: none */
+    argp_parser_t parser;              /* for `options` and the arguments; NULL: none */
+    const char *args;                  /* argp's args_doc, such as "ID..."; NULL: none */
     const char *doc;
     unsigned flags; /* ARGP_IN_ORDER, or 0 */
 };
 
 /*
- * Parses a verb's options: its own, and --root, --json, --help. `arg` goes to
- * the parser as state->input. On bad options prints and exits with
- * STATUS_USAGE (or own_failure). Parsers refuse with subcommand_reject_args, never with
- * argp_error, which is silent here.
+ * Parses a subcommand's options together with --root, --json and --help. The parser receives `arg`
+ * as state->input. On invalid options, prints an error and exits with STATUS_USAGE (or
+ * own_failure). Parsers must use subcommand_reject_args, because argp_error is silenced.
  */
 void subcommand_parse(struct session *s, const struct subcommand_syntax *words, int argc,
                       char **argv, void *arg);
 
-/* For parsers: prints "divvy: text" and exits as bad options do. */
+/* For parsers: prints "divvy: text" and exits with a usage error. */
 void subcommand_reject_args(const char *fmt, ...) __attribute__((format(printf, 1, 2), noreturn));
 
-/* For parsers: a user's or an account's name of less than `size` bytes. */
+/*
+ * For parsers: copies a user or account name. Rejects it if it is empty or does not fit in `size`.
+ */
 void subcommand_parse_name(char *ret, size_t size, const char *name);
 
 /*
- * A list for these names came out empty: is one of them a slip? "" is none. Says so and
- * returns that status, else STATUS_OK; in doubt there is no slip.
+ * Call this when a list filtered by these names is empty ("": no filter). If a name is unknown,
+ * prints an error and returns its status. Otherwise, or in doubt, returns STATUS_OK.
  */
 int subcommand_check_names(const struct session *s, struct client *c, const char *user,
                            const char *account);
 
-/* Who says what the following print: "divvy", or the command that stands in for it. */
+/* The prefix of the messages below: "divvy", or the name of the emulated Slurm command. */
 extern const char *subcommand_message_prefix;
 
-/* Prints "divvy: text" to standard error and returns the status of that kind of failure. */
+/* Prints "divvy: text" to stderr and returns the exit status for the error code. */
 int subcommand_fail(const struct session *s, const struct err *e);
-/* The same for failures that argp does not see. */
+/* Prints a usage error found after option parsing, and returns the exit status. */
 int subcommand_usage_error(const struct session *s, const char *fmt, ...)
     __attribute__((format(printf, 2, 3)));
-/* "divvy: text" for what is worth knowing and no failure. */
+/* Prints a warning or notice as "divvy: text" to stderr. */
 void subcommand_note(const char *fmt, ...) __attribute__((format(printf, 1, 2)));
 
-/* Connects; on failure prints, and *ret_status is what to return. */
+/* Connects to divvyd. On failure, prints the error, sets *ret_status and returns NULL. */
 struct client *subcommand_connect(const struct session *s, int *ret_status);
 
-/* Writes to standard output; STATUS_REFUSED when that fails (a full disk). */
+/* Writes to stdout. Returns STATUS_REFUSED if that fails, for example on a full disk. */
 int subcommand_print(const struct text *t);
 int subcommand_print_json(json_t *j);
 

@@ -1,13 +1,15 @@
+/* One-sentence status messages for jobs, and a heuristic for jobs that need a GPU. */
 #include "client/render/job_format.h"
 
 #include <inttypes.h>
 #include <string.h>
 
 #include "base/cleanup.h"
+#include "core/messages/reason.h"
 #include "core/messages/share_usage.h"
 
 /* "#41 ", "#41_7 " */
-static void add_number(struct text *t, const struct job_view *v)
+static void add_id(struct text *t, const struct job_view *v)
 {
     text_add(t, "#");
     job_view_add_id(t, v);
@@ -16,23 +18,20 @@ static void add_number(struct text *t, const struct job_view *v)
 
 void job_format_pending(struct text *t, const struct job_view *v)
 {
-    add_number(t, v);
-    if (v->reason && text_starts(v->reason, "waits ")) /* it says so itself */
-        text_add(t, v->reason);
-    else
-        text_addf(t, "waits%s%s", v->reason ? ": " : "", v->reason ? v->reason : "");
+    add_id(t, v);
+    format_wait_predicate(t, v->reason ? v->reason : "", v->wording);
 }
 
 static void add_time_limit(struct text *t, const struct job_view *v)
 {
-    text_add(t, "was ended by its time limit");
+    text_add(t, "reached its time limit");
     if (v->limit_us) {
         text_add(t, " of ");
         text_add_limit(t, v->limit_us);
     }
 }
 
-/* Why it was cancelled, preempted or lost is its reason; else the supervisor's text. */
+/* For a cancelled, preempted or lost job: its reason, or else the supervisor's text. */
 static void add_reason(struct text *t, const struct job_view *v)
 {
     const char *word = job_state_name(v->state);
@@ -49,13 +48,13 @@ void job_format_end(struct text *t, const struct job_view *v)
     const char *more = x->text[0] ? ": " : "";
     if (!job_state_ended(v->state) || v->state == JOB_COMPLETED)
         return;
-    add_number(t, v);
+    add_id(t, v);
     if (x->kind == EXIT_NOT_STARTED) {
         text_addf(t, "could not be started%s%s", more, x->text);
     } else if (v->state == JOB_TIMEOUT) {
         add_time_limit(t, v);
     } else if (v->state == JOB_OOM) {
-        if (v->reason) /* of a card: how much it had, and was promised */
+        if (v->reason) /* GPU memory: the reason has the usage and the limit */
             text_addf(t, "was killed: %s", v->reason);
         else
             text_add(t, "exceeded its RAM limit and was killed; raise it with --mem");
@@ -93,7 +92,7 @@ void job_format_status(struct text *t, const struct job_view *v)
         job_format_end(t, v);
         return;
     }
-    add_number(t, v);
+    add_id(t, v);
     text_add(t, doing[v->state]);
     if (v->place.count && !job_state_ended(v->state)) {
         text_add(t, " on ");
@@ -110,7 +109,7 @@ void job_format_no_gpu_hint(struct text *t, uint64_t id)
     text_addf(t, "#%" PRIu64 " runs without a GPU; for one: --gpus 1 or --gpu-mem 18G", id);
 }
 
-/* ---- does it want a GPU? ---- */
+/* ---- detecting jobs that need a GPU ---- */
 
 #define NAME_END " \t\n;|&()<>\"'"
 
@@ -122,7 +121,7 @@ static bool is_one_of(const char *name, size_t len, const char *const *list)
     return false;
 }
 
-/* "/usr/bin/python3.11": by its last part, and any version of python. */
+/* Matches the base name, with any Python version: "/usr/bin/python3.11". */
 static bool wants_gpu(const char *word, size_t len)
 {
     static const char *const names[] = { "torchrun",  "accelerate",   "deepspeed", "ipython",
@@ -137,8 +136,8 @@ static bool wants_gpu(const char *word, size_t len)
     return is_one_of(name, len, names);
 }
 
-/* Programs that run the one in their arguments. */
-static bool passes_on(const char *word, size_t len)
+/* Programs that execute their arguments. */
+static bool is_wrapper(const char *word, size_t len)
 {
     static const char *const names[] = { "env",      "time",  "nice",  "exec",   "srun",
                                          "mpirun",   "conda", "mamba", "uv",     "micromamba",
@@ -150,15 +149,15 @@ static bool passes_on(const char *word, size_t len)
     return is_one_of(name, len - (size_t)(name - word), names);
 }
 
-/* The first program of a command, behind settings, options and programs that pass on. */
+/* Checks the first program of a command, skipping assignments, options and wrappers. */
 static bool command_wants_gpu(const char *p)
 {
-    bool passed = false; /* then options and their values may come first */
+    bool passed = false; /* after a wrapper, options and values may come first */
     while (*p && *p != '\n' && *p != '#') {
         size_t len = strcspn(p, NAME_END);
         if (len && wants_gpu(p, len))
             return true;
-        if (len && passes_on(p, len))
+        if (len && is_wrapper(p, len))
             passed = true;
         else if (len && !passed && !memchr(p, '=', len))
             return false;
@@ -192,7 +191,7 @@ static bool is_shell(const char *word)
 bool job_seems_to_need_gpu(char *const *argv, const char *script)
 {
     AUTO(text) struct text line = TEXT_INIT;
-    if (script) /* which may be one of Python's */
+    if (script) /* it may be a Python script */
         return (text_starts(script, "#!") && command_wants_gpu(script + 2)) ||
                text_wants_gpu(script);
     for (size_t i = 0; argv[i]; i++) {

@@ -1,3 +1,4 @@
+/* Formats the job table of `divvy queue` and the job details of `divvy show`. */
 #include "client/render/queue_view.h"
 
 #include <inttypes.h>
@@ -10,8 +11,9 @@
 #include "client/render/table.h"
 #include "core/job/array.h"
 #include "core/job/job_fields.h"
+#include "core/messages/reason.h"
 
-/* "pending" is the state; for people it waits. */
+/* The state "pending" is displayed as "waiting". */
 static const char *state_word(const struct job_view *v)
 {
     return v->state == JOB_PENDING ? "waiting" : job_state_name(v->state);
@@ -35,8 +37,19 @@ static int64_t state_since(const struct job_view *v)
     return v->submit_wall_us;
 }
 
+/* Piped output keeps the released wording. */
+static const char *memory_kill_text(const struct job_view *v)
+{
+    /* Only a GPU memory kill has a reason, which gives the usage and the limit. */
+    bool gpu = v->state == JOB_OOM && v->reason;
+    if (v->wording == WORDING_STANDARD)
+        return gpu ? "GPU memory limit exceeded" : "RAM limit exceeded";
+    return gpu ? "its share of a card" : "its memory limit";
+}
+
 void job_add_end(struct text *t, const struct job_view *v)
 {
+    bool standard = v->wording == WORDING_STANDARD;
     const struct job_exit *x = &v->exit;
     switch (x->kind) {
     case EXIT_NONE:
@@ -48,11 +61,10 @@ void job_add_end(struct text *t, const struct job_view *v)
         text_addf(t, "killed by signal %d (%s)", x->value, strsignal(x->value));
         break;
     case EXIT_OOM:
-        /* Of a card there is a reason, too: how much it had, and was promised. */
-        text_add(t, v->state == JOB_OOM && v->reason ? "its share of a card" : "its memory limit");
+        text_add(t, memory_kill_text(v));
         break;
     case EXIT_TIMEOUT:
-        text_add(t, "its time limit");
+        text_add(t, standard ? "reached its time limit" : "its time limit");
         if (v->limit_us) {
             text_add(t, " of ");
             text_add_limit(t, v->limit_us);
@@ -65,7 +77,8 @@ void job_add_end(struct text *t, const struct job_view *v)
         text_addf(t, "could not be started%s%s", x->text[0] ? ": " : "", x->text);
         break;
     case EXIT_LOST:
-        text_addf(t, "nobody saw it end%s%s", x->text[0] ? ": " : "", x->text);
+        text_addf(t, "%s%s%s", standard ? "exit status unknown" : "nobody saw it end",
+                  x->text[0] ? ": " : "", x->text);
         break;
     case EXIT_INTERRUPTED:
         text_add(t, x->text[0] ? x->text : "interrupted");
@@ -73,7 +86,7 @@ void job_add_end(struct text *t, const struct job_view *v)
     }
 }
 
-/* Not twice: a reason begins with "cancelled" where the end says no more than that. */
+/* Avoids "cancelled: cancelled by bob". */
 static void add_end_and_reason(struct text *t, const struct job_view *v)
 {
     bool reason = v->reason && v->state != JOB_COMPLETED;
@@ -83,12 +96,12 @@ static void add_end_and_reason(struct text *t, const struct job_view *v)
         text_addf(t, "%s%s", t->len ? ": " : "", v->reason);
 }
 
-/* The columns before it say that it waits, and for what: "waits for 2g.20gb: gpu0 until ...". */
+/* Strips the prefix "waits for 2g.20gb: ", which repeats the preceding columns. */
 static const char *reason_alone(const struct job_view *v)
 {
     AUTO(text) struct text begin = TEXT_INIT;
-    text_add(&begin, "waits for ");
-    request_add_text(&begin, &v->request);
+    text_add(&begin, v->wording == WORDING_STANDARD ? "waiting for " : "waits for ");
+    format_request(&begin, &v->request, v->wording);
     text_add(&begin, ": ");
     return v->reason + (text_starts(v->reason, begin.buf) ? begin.len : 0);
 }
@@ -147,7 +160,7 @@ void queue_table_add(struct queue_table *q, const struct job_view *v, int64_t no
     AUTO(text) struct text id = TEXT_INIT;
     AUTO(text) struct text name = TEXT_INIT;
     job_name_add_with_args(&name, v->name, v->argv);
-    request_add_text(&asks, &v->request);
+    format_request(&asks, &v->request, v->wording);
     screen_add_elapsed(&since, state_since(v), now_wall_us);
     add_where_or_why(&where, v, now_wall_us);
     job_view_add_id(&id, v);
@@ -220,7 +233,7 @@ static void row_time(struct table *t, const char *what, int64_t wall_us, int64_t
     row(t, what, words.buf);
 }
 
-static void rows_who(struct table *t, const struct job_view *v)
+static void rows_request(struct table *t, const struct job_view *v)
 {
     AUTO(text) struct text who = TEXT_INIT;
     AUTO(text) struct text asks = TEXT_INIT;
@@ -229,10 +242,10 @@ static void rows_who(struct table *t, const struct job_view *v)
     if (v->account)
         text_addf(&who, ", account %s", v->account);
     if (v->qos && v->qos[0])
-        text_addf(&who, ", class %s", v->qos);
+        text_addf(&who, ", QOS %s", v->qos);
     row(t, "user", who.buf);
-    request_add_text(&asks, &v->request);
-    text_add(&asks, v->request.spread ? ", on different cards" : "");
+    format_request(&asks, &v->request, v->wording);
+    text_add(&asks, v->request.spread ? ", on different GPUs" : "");
     text_add(&asks, v->request.exact ? ", exactly" : "");
     text_add(&asks, v->request.or_7g ? ", or full slices" : "");
     row(t, "asks", asks.buf);
@@ -241,11 +254,11 @@ static void rows_who(struct table *t, const struct job_view *v)
     row(t, "limit", v->limit_us ? limit.buf : "none");
 }
 
-/* What was asked for and what the kernel took of it are two things. */
+/* Marks a limit that was requested but that the kernel does not enforce. */
 static void add_limit(struct text *t, const struct job_view *v, const char *words, int bit)
 {
     text_addf(t, "%s%s%s", t->len ? ", " : "", words,
-              v->enforced >= 0 && !(v->enforced & bit) ? " (not held here)" : "");
+              v->enforced >= 0 && !(v->enforced & bit) ? " (not enforced)" : "");
 }
 
 static void rows_limits(struct table *t, const struct job_view *v)
@@ -274,7 +287,7 @@ static void rows_limits(struct table *t, const struct job_view *v)
     row(t, "may use", limits.buf);
 }
 
-/* What it counts for, beside its place. */
+/* The RAM and CPUs that the scheduler counts for the job. */
 static void row_needs(struct table *t, const struct job_view *v)
 {
     AUTO(text) struct text needs = TEXT_INIT;
@@ -299,7 +312,7 @@ static void row_sharing(struct table *t, const struct job_view *v)
     row(t, "sharing", words);
 }
 
-static void rows_where(struct table *t, const struct job_view *v)
+static void rows_placement(struct table *t, const struct job_view *v)
 {
     for (size_t i = 0; i < v->place.count; i++) {
         const struct placement_item *p = &v->place.items[i];
@@ -312,7 +325,7 @@ static void rows_where(struct table *t, const struct job_view *v)
     }
     row(t, "card", v->gpu_model);
     if (v->sharing) {
-        row_sharing(t, v); /* nothing keeps those apart who share a card */
+        row_sharing(t, v); /* jobs on a shared GPU are not isolated */
     } else if (v->isolation) {
         auto_free char *words = text_fmt("%s%s%s", v->isolation, v->isolation_why ? ": " : "",
                                          v->isolation_why ? v->isolation_why : "");
@@ -341,8 +354,8 @@ static void rows_times(struct table *t, const struct job_view *v, int64_t now_wa
     }
 }
 
-/* Those that the table of facts has a row for. */
-static void rows_facts(struct table *t, const struct job_view *v)
+/* The generic fields of core/job/job_fields.h. */
+static void rows_fields(struct table *t, const struct job_view *v)
 {
     AUTO(text) struct text words = TEXT_INIT;
     const char *what;
@@ -370,7 +383,7 @@ static void row_gpu_use(struct table *t, const struct job_view *v)
         text_add(&used, "at most ");
         text_add_size(&used, x->gpu_mem_peak_bytes);
     } else {
-        text_add(&used, "n/a (never seen on its card)");
+        text_add(&used, "n/a (never seen on its GPU)");
     }
     if (x->gpu_load_known)
         text_addf(&used, ", busy for %u%% of the time", (unsigned)x->gpu_load_percent);
@@ -409,7 +422,7 @@ static void rows_end(struct table *t, const struct job_view *v)
     row_gpu_use(t, v);
 }
 
-/* `words` as it was asked for: one file, or one for each task. */
+/* `words` is a file name pattern, which expands to one file or to one per task. */
 static void rows_file(struct table *t, const struct job_view *v, const char *label,
                       const char *words)
 {
@@ -446,11 +459,11 @@ void job_draw(const struct job_view *v, int64_t now_wall_us, const struct screen
     screen_add(s, ret, state_colour(v->state), state_word(v));
     text_add(ret, "\n");
     row(&t, "reason", v->reason);
-    rows_who(&t, v);
-    rows_facts(&t, v);
+    rows_request(&t, v);
+    rows_fields(&t, v);
     row_needs(&t, v);
     rows_limits(&t, v);
-    rows_where(&t, v);
+    rows_placement(&t, v);
     rows_times(&t, v, now_wall_us);
     row_preempted(&t, v, now_wall_us);
     rows_end(&t, v);

@@ -1,3 +1,4 @@
+/* Entry point of the complete `divvy` program: help, version and subcommand dispatch. */
 #include "client/command/subcommand.h"
 
 #include <locale.h>
@@ -12,19 +13,52 @@
 #include "base/parse/shell_quote.h"
 #include "client/submit/command_check.h"
 
+static const char *const group_titles[SUBCOMMAND_GROUPS] = {
+    [SUBCOMMANDS_BASIC] = "Getting started",
+    [SUBCOMMANDS_JOBS] = "Managing jobs",
+    [SUBCOMMANDS_REPORTS] = "Accounting and reports",
+    [SUBCOMMANDS_GPUS] = "Managing GPUs",
+    [SUBCOMMANDS_ADMIN] = "Administration",
+    [SUBCOMMANDS_INTEGRATION] = "Integration",
+    [SUBCOMMANDS_HELP] = "Help",
+};
+
+/* Bash completion reads these lines: keep the indent and the lowercase summary. */
+static void add_entry(struct text *t, const char *name, const char *summary)
+{
+    text_addf(t, "  %-12s %s\n", name, summary);
+}
+
+static void add_group(struct text *t, enum subcommand_group group)
+{
+    text_addf(t, "\n%s:\n", group_titles[group]);
+    for (const struct subcommand *v = subcommands; v->name; v++) {
+        if (v->group != group)
+            continue;
+        if (v->run != subcommand_slurm) {
+            add_entry(t, v->name, v->summary);
+            continue;
+        }
+        add_entry(t, "slurm check", v->summary);
+        add_entry(t, "slurm conf", "generate the Slurm configuration for on-demand slices");
+        add_entry(t, "slurm sync", "keep Slurm informed of the slices that can be created");
+    }
+}
+
 static void add_subcommands(struct text *t)
 {
-    text_add(t, "divvy divides the GPUs of this server among the people and jobs that share it.\n\n"
-                "  divvy [--root DIR] VERB [OPTIONS]\n"
-                "  divvy --host SERVER,... gpus|queue [OPTIONS]\n\n");
-    for (const struct subcommand *v = subcommands; v->name; v++)
-        text_addf(t, "  %-10s %s\n", v->name, v->summary);
-    text_add(t, "\n  divvy submit --slice 2g.20gb --time 2h -- python3 train.py\n"
+    text_add(t, "divvy shares the GPUs of this server among users and jobs.\n\n"
+                "  divvy [--root DIR] SUBCOMMAND [OPTIONS]\n"
+                "  divvy --host SERVER,... gpus|queue [OPTIONS]\n");
+    for (int group = 0; group < SUBCOMMAND_GROUPS; group++)
+        add_group(t, (enum subcommand_group)group);
+    text_add(t, "\nExamples:\n"
+                "  divvy submit --slice 2g.20gb --time 2h -- python3 train.py\n"
                 "  divvy run --gpu-mem 10G -- nvidia-smi -L\n\n"
-                "'divvy VERB --help' lists the options of a verb; man divvy has the details.\n"
-                "Exit status: 0 done, 1 refused or failed, 2 usage, 3 divvyd does not answer,\n"
-                "4 no such job or card, 5 not for this user, 10 to 15 see man 5 layout.\n"
-                "run and wait exit as the job did.\n");
+                "'divvy SUBCOMMAND --help' lists its options; 'man divvy' has the details.\n"
+                "Exit status: 0 success, 1 refused or failed, 2 usage, 3 divvyd unreachable,\n"
+                "4 no such job or GPU, 5 permission denied, 10 to 15 see man 5 layout.\n"
+                "run and wait exit with the job's status.\n");
 }
 
 int subcommand_help(struct session *s, int argc, char **argv)
@@ -33,8 +67,8 @@ int subcommand_help(struct session *s, int argc, char **argv)
     if (argc > 1 && argv[1][0] != '-') {
         subcommand_fn run = subcommand_find(argv[1]);
         if (!run || run == subcommand_help)
-            return subcommand_usage_error(s, "there is no verb '%.32s'; 'divvy help' lists them",
-                                          argv[1]);
+            return subcommand_usage_error(
+                s, "there is no subcommand '%.32s'; 'divvy help' lists them", argv[1]);
         char *help[] = { argv[1], (char *)"--help", NULL };
         s->subcommand = argv[1];
         return run(s, 2, help);
@@ -46,7 +80,7 @@ int subcommand_help(struct session *s, int argc, char **argv)
 int subcommand_version(struct session *s, int argc, char **argv)
 {
     AUTO(text) struct text t = TEXT_INIT;
-    struct subcommand_syntax words = { .doc = "The version of this command." };
+    struct subcommand_syntax words = { .doc = "Prints the version of divvy." };
     subcommand_parse(s, &words, argc, argv, NULL);
     if (s->json)
         text_addf(&t, "{\"version\": \"%s\"}\n", DIVVY_VERSION);
@@ -55,7 +89,7 @@ int subcommand_version(struct session *s, int argc, char **argv)
     return subcommand_print(&t);
 }
 
-/* "divvy python3 train.py": a command where the verb belongs. */
+/* Detects "divvy python3 train.py": a command in place of the subcommand. */
 static bool is_command(const char *word)
 {
     auto_free char *cwd = getcwd(NULL, 0);
@@ -69,12 +103,12 @@ static int refuse_command(const struct session *s, char *const *words, size_t n)
     shell_quote_args(&t, words, n);
     return subcommand_usage_error(
         s,
-        "there is no verb '%.32s'. To run a command on a GPU: divvy run --gpus 1 %s; "
-        "to put it into the queue: divvy submit --gpus 1 %s",
+        "there is no subcommand '%.32s'. To run a command on a GPU: divvy run --gpus 1 %s; to "
+        "submit it as a batch job: divvy submit --gpus 1 %s",
         words[0], t.buf, t.buf);
 }
 
-/* words[0] is the verb that there is not. Numbers of jobs behind it go on into the hint. */
+/* words[0] is the unknown subcommand. Job IDs that follow it are repeated in the suggestion. */
 static int unknown_subcommand(const struct session *s, char *const *words, size_t n)
 {
     AUTO(text) struct text t = TEXT_INIT;
@@ -84,16 +118,18 @@ static int unknown_subcommand(const struct session *s, char *const *words, size_
         of_jobs = of_jobs && words[i][0] >= '1' && words[i][0] <= '9';
     const char *near = subcommand_suggest(name, of_jobs);
     if (subcommand_advice(name))
-        return subcommand_usage_error(s, "there is no verb '%.32s'; %s", name,
+        return subcommand_usage_error(s, "there is no subcommand '%.32s'; %s", name,
                                       subcommand_advice(name));
     if (!near && is_command(name))
         return refuse_command(s, words, n);
     if (!near)
-        return subcommand_usage_error(s, "there is no verb '%.32s'; 'divvy help' lists them", name);
+        return subcommand_usage_error(s, "there is no subcommand '%.32s'; 'divvy help' lists them",
+                                      name);
     text_addf(&t, "divvy %s", near);
     if (of_jobs)
         shell_quote_args(&t, words + 1, n - 1);
-    return subcommand_usage_error(s, "there is no verb '%.32s'; did you mean '%s'?", name, t.buf);
+    return subcommand_usage_error(s, "there is no subcommand '%.32s'; did you mean '%s'?", name,
+                                  t.buf);
 }
 
 static int dispatch(struct session *s, int argc, char **argv)
@@ -109,11 +145,12 @@ static int dispatch(struct session *s, int argc, char **argv)
     if (strcmp(word, "--version") == 0 || strcmp(word, "-V") == 0)
         word = "version";
     s->subcommand = word;
+    session_select_wording(s);
     if (strcmp(word, "--root") == 0 || strcmp(word, "--host") == 0)
         return subcommand_usage_error(s, "%s needs a value", word);
     if (word[0] == '-')
         return subcommand_usage_error(
-            s, "there is no option '%.32s' before the verb; 'divvy help' lists verbs", word);
+            s, "there is no option '%.32s' before the subcommand; see 'divvy help'", word);
     subcommand_fn run = subcommand_find(word);
     if (s->hosts && run != subcommand_help && run != subcommand_version)
         return hosts_run(s, argc - at, argv + at);
@@ -121,7 +158,7 @@ static int dispatch(struct session *s, int argc, char **argv)
         return unknown_subcommand(s, argv + at, (size_t)(argc - at));
     char *alone[] = { argv[0], NULL };
     int status = at < argc ? run(s, argc - at, argv + at) : run(s, 1, alone);
-    return at < argc ? status : STATUS_USAGE; /* no verb at all: the list, and not a success */
+    return at < argc ? status : STATUS_USAGE; /* no subcommand: print the help, but fail */
 }
 
 static const char *caller_name(void)
@@ -133,7 +170,7 @@ static const char *caller_name(void)
 int main(int argc, char **argv)
 {
     struct session s = { .caller_name = caller_name };
-    /* Not LC_NUMERIC: "0.25" is a fraction everywhere. Without a locale, plain ASCII. */
+    /* LC_NUMERIC stays "C", so that "0.25" always parses. Without a locale, output is ASCII. */
     (void)setlocale(LC_CTYPE, "");
     (void)setlocale(LC_TIME, "");
     (void)signal(SIGPIPE, SIG_IGN);

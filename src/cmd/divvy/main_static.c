@@ -1,11 +1,10 @@
 /*
- * `divvy`, where it can be linked statically: the verbs that scripts call by
- * the hundred, and for everything else divvy-all, which knows all verbs.
+ * The statically linked `divvy`. It implements the subcommands that scripts call in bulk, and
+ * executes divvy-all for all others.
  *
- * Of what a submit costs, half was to load and relocate shared libraries that
- * other verbs need. So this program links nothing that asks a name service or
- * loads a driver, which static glibc cannot do; a call that needs that after
- * all is handed over whole, before it has done anything.
+ * Loading and relocating the shared libraries of the other subcommands took half the time of a
+ * submit. Static glibc cannot use NSS or load a driver, so this program links no code that does. A
+ * call that turns out to need either is passed to divvy-all before it has any effect.
  */
 #include "client/command/subcommand.h"
 
@@ -23,7 +22,7 @@ static const struct {
               { "run", subcommand_run },
               { "wait", subcommand_wait } };
 
-/* Beside this program, or where it was installed. */
+/* Executes divvy-all from this program's directory, or else from its installed location. */
 static int hand_over(const struct session *s)
 {
     char self[4096];
@@ -31,10 +30,10 @@ static int hand_over(const struct session *s)
     self[n > 0 ? n : 0] = '\0';
     char *slash = strrchr(self, '/');
     auto_free char *beside = text_fmt("%.*s" ALL, slash ? (int)(slash - self) + 1 : 0, self);
-    (void)signal(SIGPIPE, SIG_DFL); /* as it was when this program began */
-    (void)execv(beside, s->argv);   /* comes back only when it fails, as the next */
+    (void)signal(SIGPIPE, SIG_DFL); /* restore the disposition at startup */
+    (void)execv(beside, s->argv);   /* execv returns only on failure */
     (void)execv(DIVVY_LIBEXECDIR "/" ALL, s->argv);
-    subcommand_note("cannot start " DIVVY_LIBEXECDIR "/" ALL ", which belongs to it: %s",
+    subcommand_note("cannot execute " DIVVY_LIBEXECDIR "/" ALL ", which is part of divvy: %s",
                     strerror(errno));
     return STATUS_REFUSED;
 }
@@ -55,10 +54,11 @@ int main(int argc, char **argv)
     subcommand_fn run = ours ? find(argv[at]) : NULL;
     int status;
     (void)signal(SIGPIPE, SIG_IGN); /* cannot fail */
-    json_object_seed(1);            /* or it opens /dev/urandom: against whom? */
+    json_object_seed(1);            /* avoids opening /dev/urandom; the JSON is trusted */
     if (run) {
         s.subcommand = argv[at];
         s.screen = screen_of_stdout();
+        session_select_wording(&s);
         status = run(&s, argc - at, argv + at);
     } else {
         status = hand_over(&s);

@@ -1,4 +1,4 @@
-/* Why a job ended, or goes back to the queue. */
+/* Reasons why a job ended or was requeued. */
 #include <inttypes.h>
 #include <string.h>
 
@@ -6,7 +6,7 @@
 #include "core/messages/timestamp.h"
 #include "core/messages/formatter.h"
 
-/* ---- what was done ----------------------------------------------------------- */
+/* ---- actions ---- */
 
 static void say_done(struct reason_formatter *s, const struct reason_clause *c)
 {
@@ -16,8 +16,10 @@ static void say_done(struct reason_formatter *s, const struct reason_clause *c)
 
 static void say_retried(struct reason_formatter *s, const struct reason_clause *c)
 {
-    text_add(s->t,
-             c->code == REASON_RETRIED ? "tried again" : "waits, and is tried again every minute");
+    text_add(s->t, c->code == REASON_RETRIED
+                       ? WORDED(s->wording, "tried again", "retried")
+                       : WORDED(s->wording, "waits, and is tried again every minute",
+                                "retrying every minute"));
 }
 
 static void say_preempted(struct reason_formatter *s, const struct reason_clause *c)
@@ -28,9 +30,9 @@ static void say_preempted(struct reason_formatter *s, const struct reason_clause
         text_addf(s->t, " (%s)", c->text);
 }
 
-/* ---- what led to it ---------------------------------------------------------- */
+/* ---- causes ---- */
 
-/* True: something was done for it, which was said before. */
+/* Adds the separator and returns true if an action precedes this cause. */
 static bool follows(struct reason_formatter *s, const struct reason_clause *c)
 {
     bool after = c > s->reason->clauses;
@@ -53,15 +55,19 @@ static void say_signal(struct reason_formatter *s, const struct reason_clause *c
 static void say_out_of_memory(struct reason_formatter *s, const struct reason_clause *c)
 {
     (void)follows(s, c);
-    text_add(s->t, "it used more memory than its limit");
+    text_add(s->t, WORDED(s->wording, "it used more memory than its limit",
+                          "it exceeded its RAM limit; raise it with --mem"));
 }
 
 static void say_over_share(struct reason_formatter *s, const struct reason_clause *c)
 {
     (void)follows(s, c);
-    text_add(s->t, "it had ");
+    text_add(s->t, WORDED(s->wording, "it had ", "GPU memory limit exceeded: it used "));
     text_add_size(s->t, c->used);
-    text_addf(s->t, " of gpu%" PRIu64 "'s memory and was promised ", c->gpu);
+    text_addf(s->t,
+              WORDED(s->wording, " of gpu%" PRIu64 "'s memory and was promised ",
+                     " on gpu%" PRIu64 " with a limit of "),
+              c->gpu);
     text_add_size(s->t, c->max);
 }
 
@@ -75,18 +81,18 @@ static void say_time_limit(struct reason_formatter *s, const struct reason_claus
     }
 }
 
-/* Somebody else's words, and what to say without them. */
+/* A cause that carries text from elsewhere, with a default for when the text is empty. */
 static void say_text(struct reason_formatter *s, const struct reason_clause *c)
 {
-    static const char *const words[REASON_CODES] = {
-        [REASON_NOT_STARTED] = "it could not be started",
-        [REASON_LOST] = "nobody saw it end",
-        [REASON_INTERRUPTED] = "it was interrupted",
-        [REASON_NEVER] = "a dependency can never be met",
+    static const struct phrase words[REASON_CODES] = {
+        [REASON_NOT_STARTED] = { "it could not be started", NULL },
+        [REASON_LOST] = { "nobody saw it end", "its exit was not recorded" },
+        [REASON_INTERRUPTED] = { "it was interrupted", NULL },
+        [REASON_NEVER] = { "a dependency can never be met", NULL },
     };
     bool after = follows(s, c);
     bool whole = c->text[0] && (after || c->code == REASON_INTERRUPTED || c->code == REASON_NEVER);
-    text_add(s->t, whole ? c->text : words[c->code]);
+    text_add(s->t, whole ? c->text : phrase_text(&words[c->code], s->wording));
     if (c->text[0] && !whole)
         text_addf(s->t, ": %s", c->text);
 }
@@ -134,7 +140,8 @@ static void say_idle(struct reason_formatter *s, const struct reason_clause *c)
 static void say_deadline_lost(struct reason_formatter *s, const struct reason_clause *c)
 {
     (void)follows(s, c);
-    text_add(s->t, "it could no longer end by its deadline (");
+    text_add(s->t, WORDED(s->wording, "it could no longer end by its deadline (",
+                          "it could no longer finish by its deadline ("));
     format_date(s->t, c->until_wall_us, s->now);
     text_add(s->t, ")");
 }
@@ -142,10 +149,13 @@ static void say_deadline_lost(struct reason_formatter *s, const struct reason_cl
 static void say_uncut(struct reason_formatter *s, const struct reason_clause *c)
 {
     (void)follows(s, c);
-    text_addf(s->t, "%s: %s",
-              c->code == REASON_RECONFIG_FAILED ? "its slices could not be cut"
-                                                : "MIG is on after a reboot of this machine",
-              c->text);
+    text_addf(
+        s->t, "%s: %s",
+        c->code == REASON_RECONFIG_FAILED
+            ? WORDED(s->wording, "its slices could not be cut", "its slices could not be created")
+            : WORDED(s->wording, "MIG is on after a reboot of this machine",
+                     "enabling MIG requires a reboot"),
+        c->text);
 }
 
 const format_clause_fn end_formatters[REASON_CODES] = {

@@ -1,5 +1,6 @@
 /*
- * formatter.h - inside words/: a sentence on the way, clause by clause.
+ * formatter.h - the state and helpers for formatting a reason clause by clause. Private to
+ * core/messages.
  */
 #ifndef DIVVY_CORE_MESSAGES_FORMATTER_H
 #define DIVVY_CORE_MESSAGES_FORMATTER_H
@@ -7,14 +8,32 @@
 #include "base/text.h"
 #include "core/job/reason.h"
 
+/*
+ * Selects one of two string literals. Never change `released`. As format strings, both must have
+ * the same conversions; the compiler checks each.
+ */
+#define WORDED(w, released, standard) ((w) == WORDING_STANDARD ? (standard) : (released))
+
+/* The same pair as a table entry. */
+struct phrase {
+    const char *released;
+    const char *standard; /* NULL: the same as `released` */
+};
+
+static inline const char *phrase_text(const struct phrase *p, enum wording w)
+{
+    return w == WORDING_STANDARD && p->standard ? p->standard : p->released;
+}
+
 struct reason_formatter {
     struct text *t;
     const struct reason *reason;
+    enum wording wording;
     struct now now;
-    uint32_t gpus; /* named so far, with what is the matter with each */
+    uint32_t gpus; /* number of GPUs listed so far by formatter_add_gpu */
 };
 
-/* `c` is one of the reason's, so those before and after it may be looked at. */
+/* Appends one clause. `c` points into the reason, so its neighbours may be read. */
 typedef void (*format_clause_fn)(struct reason_formatter *s, const struct reason_clause *c);
 
 struct job_label {
@@ -24,24 +43,28 @@ struct job_label {
 /* "#62", or "#60_2" for an array task. `id` is the job that the clause or its holder names. */
 struct job_label formatter_job_label(const struct reason_clause *c, uint64_t id);
 
-/* "": 1 of them; else "s". */
+/* The plural suffix: "" if n is 1, otherwise "s". */
 const char *formatter_plural(uint64_t n);
-/* The clause after that one, where it has this code; else NULL. */
+/* Returns the clause after `c` if it has this code, otherwise NULL. */
 const struct reason_clause *formatter_next_clause(const struct reason_formatter *s,
                                                   const struct reason_clause *c,
                                                   enum reason_code code);
-/* "gpu0, gpu1" of the REASON_GPU_FITS after that one; how many they are. */
+/* Appends "gpu0, gpu1" for the REASON_GPU_FITS clauses after `c`, and returns their number. */
 uint32_t formatter_add_fitting_gpus(struct reason_formatter *s, const struct reason_clause *c);
-/* ": gpu0" of the first card, "; gpu1" of the others. */
+/* Appends ": gpu0" for the first GPU in the text, and "; gpu1" for each later one. */
 void formatter_add_gpu(struct reason_formatter *s, const struct reason_clause *c);
 
-/* refusal_reason.c: of what cannot be had, now or ever. NULL: said elsewhere, or by another clause. */
+/*
+ * Formatters by code. An entry is NULL if another table or another clause handles the code.
+ *
+ * refusal_reason.c: requests that cannot be satisfied, now or ever.
+ */
 extern const format_clause_fn refusal_formatters[REASON_CODES];
-/* queue_reason.c: what `divvy why` tells of the queue and the cards. NULL: as above. */
+/* queue_reason.c: the details in `divvy why`. */
 extern const format_clause_fn queue_formatters[REASON_CODES];
-/* end_reason.c: why it ended or goes back to the queue. NULL: as above. */
+/* end_reason.c: why a job ended or was requeued. */
 extern const format_clause_fn end_formatters[REASON_CODES];
-/* layout_reason.c: why a card cannot have the slices of a layout. NULL: as above. */
+/* layout_reason.c: why a layout cannot be applied to a GPU. */
 extern const format_clause_fn layout_formatters[REASON_CODES];
 
 #endif

@@ -1,18 +1,24 @@
 /*
- * health.h - what is the matter with a card or a slice, and what clears it.
+ * health.h - the text for the health of a GPU or slice, and for the action that clears a fault.
  *
  *     "XID 109 (context switch timeout)", "a reset"
+ *
+ * The functions without a wording parameter use the released wording (see reason.h).
  */
 #ifndef DIVVY_CORE_MESSAGES_HEALTH_H
 #define DIVVY_CORE_MESSAGES_HEALTH_H
 
 #include "base/text.h"
 #include "core/health/evaluate.h"
+#include "core/job/reason.h"
 
-/* Nothing where it is well. */
+/* Appends nothing if the state is HEALTH_OK. */
+void format_health_as(struct text *t, const struct health *h, enum wording w);
 void format_health(struct text *t, const struct health *h);
-/* "XID 31 (GPU memory page fault)", "it is too hot": as it stands in a history. */
+/* One event in the fault history, such as "XID 31 (GPU memory page fault)". */
+void format_fault_as(struct text *t, enum fault_kind kind, uint64_t number, enum wording w);
 void format_fault(struct text *t, enum fault_kind kind, uint64_t number);
+/* The value of `cleared_by` in JSON. */
 const char *health_cleared_by_text(enum health_cleared by);
 
 #endif

@@ -1,8 +1,9 @@
-/* What `divvy why` tells of one that waits: its start, who goes before it, who has the cards. */
+/* The details in `divvy why`: the start estimate, the jobs ahead, and the holders of the GPUs. */
 #include <inttypes.h>
 
 #include "core/messages/timestamp.h"
 #include "core/messages/formatter.h"
+#include "core/messages/reason.h"
 
 static void say_starts(struct reason_formatter *s, const struct reason_clause *c)
 {
@@ -13,9 +14,14 @@ static void say_starts(struct reason_formatter *s, const struct reason_clause *c
     text_add_duration(s->t, in_us > 0 ? in_us : 0);
     text_addf(s->t, "%s, on %s",
               c->code == REASON_EXPECTED
-                  ? ", if running jobs use their whole time and nobody else goes first"
-                  : " at the latest, if running jobs keep to their time limits and no job "
-                    "before it in line asks for the same",
+                  ? WORDED(s->wording,
+                           ", if running jobs use their whole time and nobody else goes first",
+                           ", if running jobs use their full time and no other job goes first")
+                  : WORDED(s->wording,
+                           " at the latest, if running jobs keep to their time limits and no job "
+                           "before it in line asks for the same",
+                           " at the latest, if running jobs end within their time limits and no "
+                           "job ahead of it needs the same resources"),
               c->text);
 }
 
@@ -36,14 +42,15 @@ static void say_ahead(struct reason_formatter *s, const struct reason_clause *c)
     text_addf(s->t, "%s%s (%s%s%s, %s, ", c > s->reason->clauses ? ", " : "",
               formatter_job_label(c, c->job).text, c->user, c->name[0] ? " of " : "", c->name,
               c->text);
-    request_add_text(s->t, &c->request);
+    format_request(s->t, &c->request, s->wording);
     if (c->from_wall_us > s->now.wall_us) {
         text_add(s->t, ", about ");
         format_date(s->t, c->from_wall_us, s->now);
     }
     text_add(s->t, ")");
     if (c->code == REASON_RESERVED_FOR)
-        text_add(s->t, ", which has a reservation there that nobody may delay");
+        text_add(s->t, WORDED(s->wording, ", which has a reservation there that nobody may delay",
+                              ", whose reservation there must not be delayed"));
     else if (c->count)
         text_addf(s->t, " and %" PRIu64 " more", c->count);
 }
@@ -59,7 +66,7 @@ static void add_until(struct reason_formatter *s, const struct reason_clause *c)
     if (c->until_wall_us > s->now.wall_us)
         format_date(s->t, c->until_wall_us, s->now);
     else
-        text_add(s->t, "any moment now");
+        text_add(s->t, WORDED(s->wording, "any moment now", "about now"));
     text_add(s->t, ": ");
 }
 
@@ -78,7 +85,8 @@ static void say_uses(struct reason_formatter *s, const struct reason_clause *c)
         if (h->name[0])
             text_addf(s->t, " (%s)", h->name);
     } else {
-        text_addf(s->t, "no Divvy job: %s%s%s", h->name[0] ? h->name : "a process", of, h->user);
+        text_addf(s->t, WORDED(s->wording, "no Divvy job: %s%s%s", "unmanaged: %s%s%s"),
+                  h->name[0] ? h->name : "a process", of, h->user);
     }
     if (c->from_wall_us && c->from_wall_us <= s->now.wall_us) {
         text_add(s->t, ", ");

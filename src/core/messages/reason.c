@@ -1,3 +1,4 @@
+/* Reasons why a job is pending, and the entry points of the formatter. */
 #include "core/messages/reason.h"
 
 #include <inttypes.h>
@@ -43,7 +44,7 @@ void formatter_add_gpu(struct reason_formatter *s, const struct reason_clause *c
     text_addf(s->t, "%sgpu%" PRIu64, s->gpus++ ? "; " : ": ", c->gpu);
 }
 
-/* ---- what is the matter ------------------------------------------------------ */
+/* ---- main clauses ---- */
 
 static void say_told(struct reason_formatter *s, const struct reason_clause *c)
 {
@@ -53,42 +54,54 @@ static void say_told(struct reason_formatter *s, const struct reason_clause *c)
 
 static void say_waits(struct reason_formatter *s, const struct reason_clause *c)
 {
-    text_add(s->t, "waits for ");
-    request_add_text(s->t, &c->request);
+    text_add(s->t, WORDED(s->wording, "waits for ", "waiting for "));
+    format_request(s->t, &c->request, s->wording);
 }
 
 static void say_next(struct reason_formatter *s, const struct reason_clause *c)
 {
-    request_add_text(s->t, &c->request);
-    text_add(s->t, " can be had: starts next");
+    format_request(s->t, &c->request, s->wording);
+    text_add(s->t,
+             WORDED(s->wording, " can be had: starts next", " available: the job starts next"));
     if (c->count)
-        text_addf(s->t, ", unless the %" PRIu64 " ahead in %s take%s it first", c->count, c->name,
-                  c->count == 1 ? "s" : "");
+        text_addf(s->t,
+                  WORDED(s->wording, ", unless the %" PRIu64 " ahead in %s take%s it first",
+                         ", unless the %" PRIu64 " ahead of it in %s get%s the GPUs first"),
+                  c->count, c->name, c->count == 1 ? "s" : "");
 }
 
-/* The cards that fit it follow. */
+/* The following clauses list the suitable GPUs. */
 static void say_kept(struct reason_formatter *s, const struct reason_clause *c)
 {
     if (!c->job) {
-        text_add(s->t, "what would do is kept for others");
+        text_add(s->t, WORDED(s->wording, "what would do is kept for others",
+                              "the suitable GPUs are reserved for other jobs"));
         return;
     }
     uint32_t gpus = formatter_add_fitting_gpus(s, c);
-    text_addf(s->t, " would do, but %s kept for %s", gpus == 1 ? "is" : "are",
-              formatter_job_label(c, c->job).text);
+    text_addf(s->t,
+              WORDED(s->wording, " would do, but %s kept for %s",
+                     " could run it, but %s reserved for %s"),
+              gpus == 1 ? "is" : "are", formatter_job_label(c, c->job).text);
 }
 
 static void say_machine_kept(struct reason_formatter *s, const struct reason_clause *c)
 {
-    text_addf(s->t, "the machine has room for it now, but that is kept for %s",
+    text_addf(s->t,
+              WORDED(s->wording, "the machine has room for it now, but that is kept for %s",
+                     "the free CPUs and RAM are reserved for %s"),
               formatter_job_label(c, c->job).text);
 }
 
 static void say_maintenance(struct reason_formatter *s, const struct reason_clause *c)
 {
     bool later = c->from_wall_us > s->now.wall_us;
-    text_addf(s->t, "gpu%" PRIu64 " would do, but maintenance ", c->gpu);
-    text_add(s->t, later ? "begins there at " : "goes on there until ");
+    text_addf(s->t,
+              WORDED(s->wording, "gpu%" PRIu64 " would do, but maintenance ",
+                     "gpu%" PRIu64 " could run it, but maintenance "),
+              c->gpu);
+    text_add(s->t, later ? WORDED(s->wording, "begins there at ", "starts there at ")
+                         : WORDED(s->wording, "goes on there until ", "lasts there until "));
     format_timestamp(s->t, later ? c->from_wall_us : c->until_wall_us, s->now);
 }
 
@@ -111,12 +124,13 @@ static void say_held_owner(struct reason_formatter *s, const struct reason_claus
 static void say_held_operator(struct reason_formatter *s, const struct reason_clause *c)
 {
     (void)c; /* it has no facts */
-    text_add(s->t, "held by an operator, who alone can release it");
+    text_add(s->t, WORDED(s->wording, "held by an operator, who alone can release it",
+                          "held by an operator; only an operator can release it"));
 }
 
 static void say_begins(struct reason_formatter *s, const struct reason_clause *c)
 {
-    text_add(s->t, "begins at ");
+    text_add(s->t, WORDED(s->wording, "begins at ", "deferred until "));
     format_date(s->t, c->from_wall_us, s->now);
 }
 
@@ -131,11 +145,14 @@ static void add_delay(struct reason_formatter *s, const struct reason_clause *c)
 {
     add_minutes(s->t, c);
     text_addf(s->t, " after #%s %s: at ", c->text,
-              c->code == REASON_DROPPED ? "was cancelled" : "began");
+              c->code == REASON_DROPPED ? "was cancelled" : WORDED(s->wording, "began", "started"));
     format_date(s->t, c->from_wall_us, s->now);
 }
 
-/* Terms of a dependency follow each other; what begins then and what is waited for are apart. */
+/*
+ * One term of a dependency. The verb is repeated where a term with a known start time follows one
+ * that is still awaited, or the reverse.
+ */
 static void say_term(struct reason_formatter *s, const struct reason_clause *c)
 {
     static const char *const how[REASON_CODES] = {
@@ -151,7 +168,8 @@ static void say_term(struct reason_formatter *s, const struct reason_clause *c)
     if (!first)
         text_add(s->t, all->code == REASON_DEPENDENCY_ANY ? " or " : ", ");
     if (first || due != (c[-1].from_wall_us != 0))
-        text_add(s->t, due ? "begins " : "waits for ");
+        text_add(s->t, due ? WORDED(s->wording, "begins ", "starts ")
+                           : WORDED(s->wording, "waits for ", "waiting for "));
     if (due) {
         add_delay(s, c);
     } else {
@@ -168,113 +186,135 @@ static void say_term(struct reason_formatter *s, const struct reason_clause *c)
 
 static void say_array(struct reason_formatter *s, const struct reason_clause *c)
 {
-    text_addf(s->t, "at most %" PRIu64 " tasks of its array run at a time", c->max);
+    text_addf(s->t,
+              WORDED(s->wording, "at most %" PRIu64 " tasks of its array run at a time",
+                     "its array may run only %" PRIu64 " tasks at a time"),
+              c->max);
 }
 
 static void say_deadline(struct reason_formatter *s, const struct reason_clause *c)
 {
-    text_add(s->t, "waits for an earlier place than the next one, about ");
+    text_add(s->t, WORDED(s->wording, "waits for an earlier place than the next one, about ",
+                          "waiting for an earlier start than the estimate of "));
     format_date(s->t, c->from_wall_us, s->now);
-    text_add(s->t, ": for its deadline ");
+    text_add(s->t, WORDED(s->wording, ": for its deadline ", ": to meet its deadline of "));
     format_date(s->t, c->until_wall_us, s->now);
     text_add(s->t, " it must start by ");
     format_date(s->t, c->until_wall_us - c->length_us, s->now);
-    text_add(s->t, ", or is cancelled then");
+    text_add(s->t, WORDED(s->wording, ", or is cancelled then", ", or it will be cancelled"));
 }
 
 /* ---- limits ------------------------------------------------------------------ */
 
-static void add_scope(struct text *t, const struct reason_clause *c)
+static void add_scope(struct reason_formatter *s, const struct reason_clause *c)
 {
     if (c->user[0])
-        text_addf(t, "%s %s ", c->user, c->scope == SCOPE_SERVER ? "on" : "in");
+        text_addf(s->t, "%s %s ", c->user, c->scope == SCOPE_SERVER ? "on" : "in");
     switch (c->scope) {
     case SCOPE_ACCOUNT:
-        text_add(t, c->name);
+        text_add(s->t, c->name);
         break;
     case SCOPE_QOS:
-        text_addf(t, "class %s", c->name);
+        text_addf(s->t, WORDED(s->wording, "class %s", "QOS %s"), c->name);
         break;
     case SCOPE_SERVER:
-        text_add(t, "this server");
+        text_add(s->t, "this server");
         break;
     case SCOPE_LONG:
-        text_add(t, "everything over ");
-        text_add_limit(t, c->length_us);
-        text_add(t, " (the rest is kept for shorter and attached jobs)");
+        text_add(s->t, WORDED(s->wording, "everything over ", "jobs longer than "));
+        text_add_limit(s->t, c->length_us);
+        text_add(s->t, WORDED(s->wording, " (the rest is kept for shorter and attached jobs)",
+                              " (the rest is reserved for short and interactive jobs)"));
         break;
     }
 }
 
-static void add_worth(struct text *t, const struct reason_clause *c, const char *of)
-{
-    text_addf(t, " may have the %s of %.4g card%s ", of, (double)c->max / PPM,
-              c->max == PPM ? "" : "s");
-    if (c->rival[0])
-        text_addf(t, "while %s waits", c->rival);
-    else
-        text_add(t, "at a time");
-    text_addf(t, ", has %.4g, and this asks for %.4g", (double)c->used / PPM,
-              (double)c->asks / PPM);
-}
-
-static void add_counted(struct text *t, const struct reason_clause *c, const char *what)
+static void add_worth(struct reason_formatter *s, const struct reason_clause *c, const char *of)
 {
     text_addf(
-        t, " may have %" PRIu64 " %s%s%s%s at a time, has %" PRIu64 ", and this asks for %" PRIu64,
-        c->max, what, formatter_plural(c->max), c->profile[0] ? " " : "", c->profile, c->used,
-        c->asks);
+        s->t,
+        WORDED(s->wording, " may have the %s of %.4g card%s ", " may use the %s of %.4g GPU%s "),
+        of, (double)c->max / PPM, c->max == PPM ? "" : "s");
+    if (c->rival[0])
+        text_addf(s->t, WORDED(s->wording, "while %s waits", "while %s is waiting"), c->rival);
+    else
+        text_add(s->t, WORDED(s->wording, "at a time", "in total"));
+    text_addf(
+        s->t,
+        WORDED(s->wording, ", has %.4g, and this asks for %.4g", "; %.4g in use, %.4g requested"),
+        (double)c->used / PPM, (double)c->asks / PPM);
 }
 
-static void add_long_jobs(struct text *t, const struct reason_clause *c)
+static void add_counted(struct reason_formatter *s, const struct reason_clause *c, const char *what)
 {
-    text_addf(t, "%s's jobs longer than ", c->user);
-    text_add_limit(t, c->length_us);
-    text_addf(t, " may use %.4g GPU%s in total (long_jobs)", (double)c->max / PPM,
+    text_addf(s->t,
+              WORDED(s->wording,
+                     " may have %" PRIu64 " %s%s%s%s at a time, has %" PRIu64
+                     ", and this asks for %" PRIu64,
+                     " may use %" PRIu64 " %s%s%s%s at a time; %" PRIu64 " in use, %" PRIu64
+                     " requested"),
+              c->max, what, formatter_plural(c->max), c->profile[0] ? " " : "", c->profile, c->used,
+              c->asks);
+}
+
+static void add_long_jobs(struct reason_formatter *s, const struct reason_clause *c)
+{
+    text_addf(s->t, "%s's jobs longer than ", c->user);
+    text_add_limit(s->t, c->length_us);
+    text_addf(s->t, " may use %.4g GPU%s in total (long_jobs)", (double)c->max / PPM,
               c->max == PPM ? "" : "s");
     if (c->code == REASON_LIMIT && c->job)
-        text_addf(t, ", and %s goes first", formatter_job_label(c, c->job).text);
+        text_addf(s->t, ", and %s goes first", formatter_job_label(c, c->job).text);
     else
-        text_addf(t, " and use %.4g; this one needs %.4g%s", (double)c->used / PPM,
+        text_addf(s->t, " and use %.4g; this one needs %.4g%s", (double)c->used / PPM,
                   (double)c->asks / PPM, c->asks > c->max ? ", so it runs after them" : "");
 }
 
-static void add_limit(struct text *t, const struct reason_clause *c)
+static void add_limit(struct reason_formatter *s, const struct reason_clause *c)
 {
     if (c->scope == SCOPE_LONG && c->user[0]) {
-        add_long_jobs(t, c);
+        add_long_jobs(s, c);
         return;
     }
-    add_scope(t, c);
+    add_scope(s, c);
     switch (c->limit) {
     case LIMIT_COMPUTE:
-        add_worth(t, c, "compute");
+        add_worth(s, c, "compute");
         break;
     case LIMIT_MEMORY:
-        add_worth(t, c, "memory");
+        add_worth(s, c, "memory");
         break;
     case LIMIT_GPUS:
-        add_counted(t, c, "whole card");
+        add_counted(s, c, WORDED(s->wording, "whole card", "whole GPU"));
         break;
     case LIMIT_SLICES:
-        add_counted(t, c, "slice");
+        add_counted(s, c, "slice");
         break;
     case LIMIT_RUNNING:
-        text_addf(t, " may run %" PRIu64 " job%s at a time and runs %" PRIu64, c->max,
-                  formatter_plural(c->max), c->used);
+        text_addf(s->t,
+                  WORDED(s->wording, " may run %" PRIu64 " job%s at a time and runs %" PRIu64,
+                         " may run %" PRIu64 " job%s at a time; %" PRIu64 " running"),
+                  c->max, formatter_plural(c->max), c->used);
         break;
     case LIMIT_PENDING:
-        text_addf(t, " may have %" PRIu64 " job%s waiting and has %" PRIu64, c->max,
-                  formatter_plural(c->max), c->used);
+        text_addf(s->t,
+                  WORDED(s->wording, " may have %" PRIu64 " job%s waiting and has %" PRIu64,
+                         " may have %" PRIu64 " pending job%s and has %" PRIu64),
+                  c->max, formatter_plural(c->max), c->used);
         break;
     case LIMIT_SUBMITS:
-        text_addf(t, " may hand in %" PRIu64 " jobs in ", c->max);
-        text_add_limit(t, c->length_us);
-        text_addf(t, " and has handed in %" PRIu64, c->used);
+        text_addf(s->t,
+                  WORDED(s->wording, " may hand in %" PRIu64 " jobs in ",
+                         " may submit %" PRIu64 " jobs in "),
+                  c->max);
+        text_add_limit(s->t, c->length_us);
+        text_addf(s->t,
+                  WORDED(s->wording, " and has handed in %" PRIu64, " and has submitted %" PRIu64),
+                  c->used);
         break;
     case LIMIT_TIME:
-        text_add(t, " may run a job for ");
-        text_add_limit(t, (int64_t)c->max);
+        text_add(s->t, " may run a job for ");
+        text_add_limit(s->t, (int64_t)c->max);
         break;
     case LIMIT_KINDS:
         break;
@@ -283,24 +323,28 @@ static void add_limit(struct text *t, const struct reason_clause *c)
 
 static void say_limit(struct reason_formatter *s, const struct reason_clause *c)
 {
-    text_add(s->t, "waits for a limit: ");
-    add_limit(s->t, c);
+    text_add(s->t, WORDED(s->wording, "waits for a limit: ", "limit reached: "));
+    add_limit(s, c);
 }
 
 static void say_over_limit(struct reason_formatter *s, const struct reason_clause *c)
 {
-    add_limit(s->t, c);
+    add_limit(s, c);
     if (c->limit == LIMIT_SUBMITS) {
-        text_add(s->t, "; the next one in ");
+        text_add(s->t, WORDED(s->wording, "; the next one in ", "; try again in "));
         text_add_limit(s->t, c->from_wall_us - s->now.wall_us + CLOCK_SECOND);
     } else if (c->limit == LIMIT_PENDING) {
-        text_add(s->t, "; some have to start or be cancelled first");
+        text_add(s->t, WORDED(s->wording, "; some have to start or be cancelled first",
+                              "; wait for some to start, or cancel them"));
     } else if (c->limit == LIMIT_TIME) {
-        text_add(s->t, " at most; say how long it needs with --time");
+        text_add(s->t, WORDED(s->wording, " at most; say how long it needs with --time",
+                              " at most; set a shorter limit with --time"));
     } else {
-        text_add(s->t, ": it could never start");
+        text_add(s->t,
+                 WORDED(s->wording, ": it could never start", ", so the job could never start"));
         if (c->scope == SCOPE_LONG) {
-            text_add(s->t, " but as one of those, with --time of at most ");
+            text_add(s->t, WORDED(s->wording, " but as one of those, with --time of at most ",
+                                  " unless its --time is at most "));
             text_add_limit(s->t, c->length_us);
         }
     }
@@ -309,16 +353,18 @@ static void say_over_limit(struct reason_formatter *s, const struct reason_claus
 static void say_room_by(struct reason_formatter *s, const struct reason_clause *c)
 {
     if (!c->until_wall_us) {
-        text_addf(s->t, "; %s has no time limit, so nobody can say when there is room",
+        text_addf(s->t,
+                  WORDED(s->wording, "; %s has no time limit, so nobody can say when there is room",
+                         "; the start time is unknown because %s has no time limit"),
                   formatter_job_label(c, c->job).text);
         return;
     }
-    text_add(s->t, "; room by ");
+    text_add(s->t, WORDED(s->wording, "; room by ", "; below the limit by "));
     format_timestamp(s->t, c->until_wall_us, s->now);
     text_addf(s->t, ", when %s ends at the latest", formatter_job_label(c, c->job).text);
 }
 
-/* ---- the machine's memory and CPUs --------------------------------------------- */
+/* ---- node RAM and CPUs ---- */
 
 static void add_amount(struct text *t, bool memory, uint64_t n)
 {
@@ -328,9 +374,25 @@ static void add_amount(struct text *t, bool memory, uint64_t n)
         text_addf(t, "%g", (double)n / 1000);
 }
 
+/* "waiting for CPUs: needs 4, with 6 of 8 already allocated" */
+static void add_node_shortage(struct text *t, const struct reason_clause *c, bool memory)
+{
+    text_addf(t, "waiting for %s: needs ", memory ? "RAM" : "CPUs");
+    add_amount(t, memory, c->asks);
+    text_add(t, ", with ");
+    add_amount(t, memory, c->used < c->max ? c->used : c->max);
+    text_add(t, " of ");
+    add_amount(t, memory, c->max);
+    text_add(t, " already allocated");
+}
+
 static void say_machine(struct reason_formatter *s, const struct reason_clause *c)
 {
     bool memory = c->code == REASON_MEMORY;
+    if (s->wording == WORDING_STANDARD) {
+        add_node_shortage(s->t, c, memory);
+        return;
+    }
     text_add(s->t, "waits for ");
     add_amount(s->t, memory, c->asks);
     text_add(s->t, memory ? " of the machine's memory: " : " of the machine's CPUs: ");
@@ -345,11 +407,14 @@ static void say_machine(struct reason_formatter *s, const struct reason_clause *
 
 static void say_jobs(struct reason_formatter *s, const struct reason_clause *c)
 {
-    text_addf(s->t, "%" PRIu64 " job%s without a GPU %s running, the most at once here", c->used,
-              formatter_plural(c->used), c->used == 1 ? "is" : "are");
+    text_addf(
+        s->t,
+        WORDED(s->wording, "%" PRIu64 " job%s without a GPU %s running, the most at once here",
+               "%" PRIu64 " job%s without a GPU %s running, which is the limit on this server"),
+        c->used, formatter_plural(c->used), c->used == 1 ? "is" : "are");
 }
 
-/* Of what the clause before this one is about. */
+/* A job that holds the resource named in the previous clause. */
 static void say_job_has(struct reason_formatter *s, const struct reason_clause *c)
 {
     enum reason_code of = c > s->reason->clauses ? c[-1].code : REASON_JOBS;
@@ -362,7 +427,7 @@ static void say_job_has(struct reason_formatter *s, const struct reason_clause *
     if (!c->until_wall_us) {
         text_add(s->t, " without a time limit");
     } else if (c->until_wall_us <= s->now.wall_us) {
-        text_add(s->t, " and ends any moment now");
+        text_add(s->t, WORDED(s->wording, " and ends any moment now", " and is about to end"));
     } else {
         text_add(s->t, " until ");
         format_timestamp(s->t, c->until_wall_us, s->now);
@@ -372,9 +437,12 @@ static void say_job_has(struct reason_formatter *s, const struct reason_clause *
 static void say_machine_never(struct reason_formatter *s, const struct reason_clause *c)
 {
     bool memory = c->code == REASON_MEMORY_NEVER;
-    text_add(s->t, "asks for ");
+    text_add(s->t, WORDED(s->wording, "asks for ", "requests "));
     add_amount(s->t, memory, c->asks);
-    text_add(s->t, memory ? " of memory, and this machine has " : " CPUs, and this machine has ");
+    text_add(s->t, memory ? WORDED(s->wording, " of memory, and this machine has ",
+                                   " of RAM, but this server has ")
+                          : WORDED(s->wording, " CPUs, and this machine has ",
+                                   " CPUs, but this server has "));
     add_amount(s->t, memory, c->max);
     text_add(s->t, " for jobs");
 }
@@ -383,14 +451,20 @@ static void say_machine_asked(struct reason_formatter *s, const struct reason_cl
 {
     bool memory = c->code == REASON_MEMORY_ASKED;
     const char *option = memory ? "--mem" : "--cpus";
-    text_add(s->t, "this machine has ");
+    text_add(s->t, WORDED(s->wording, "this machine has ", "this server has "));
     add_amount(s->t, memory, c->max);
-    text_add(s->t, memory ? " of memory" : c->max == 1000 ? " CPU" : " CPUs");
-    text_add(s->t, " for jobs, and this asks for ");
+    text_add(s->t, memory           ? WORDED(s->wording, " of memory", " of RAM")
+                   : c->max == 1000 ? " CPU"
+                                    : " CPUs");
+    text_add(s->t, WORDED(s->wording, " for jobs, and this asks for ",
+                          " for jobs, but the job requests "));
     add_amount(s->t, memory, c->asks);
-    if (memory && c->used) { /* of it, GPU memory */
-        text_add(s->t,
-                 " with --mem and --gpu-mem together, because the GPU uses the machine's memory");
+    if (memory && c->used) { /* `used` is the GPU memory within the total */
+        text_add(
+            s->t,
+            WORDED(s->wording,
+                   " with --mem and --gpu-mem together, because the GPU uses the machine's memory",
+                   " with --mem and --gpu-mem together, because the GPU uses the server's RAM"));
         return;
     }
     if (c->count <= 1) {
@@ -401,19 +475,22 @@ static void say_machine_asked(struct reason_formatter *s, const struct reason_cl
     add_amount(s->t, memory, c->each);
 }
 
-/* ---- who has it ---------------------------------------------------------------- */
+/* ---- GPU states and holders ---- */
 
 static void say_gpu(struct reason_formatter *s, const struct reason_clause *c)
 {
-    static const char *const words[REASON_CODES] = {
-        [REASON_GPU_FREE] = " is free",
-        [REASON_GPU_RESERVED_FOR_IT] = " is free and kept for it",
-        [REASON_GPU_HEALTH] = " is ",
-        [REASON_GPU_MIG_ON] = " waits for a reset that turns MIG on",
-        [REASON_GPU_MIG_OFF] = " waits for a reset that turns MIG off",
+    static const struct phrase words[REASON_CODES] = {
+        [REASON_GPU_FREE] = { " is free", NULL },
+        [REASON_GPU_RESERVED_FOR_IT] = { " is free and kept for it",
+                                         " is free and reserved for it" },
+        [REASON_GPU_HEALTH] = { " is ", NULL },
+        [REASON_GPU_MIG_ON] = { " waits for a reset that turns MIG on",
+                                " needs a reset to enable MIG" },
+        [REASON_GPU_MIG_OFF] = { " waits for a reset that turns MIG off",
+                                 " needs a reset to disable MIG" },
     };
     formatter_add_gpu(s, c);
-    text_add(s->t, words[c->code]);
+    text_add(s->t, phrase_text(&words[c->code], s->wording));
     if (c->code == REASON_GPU_HEALTH)
         text_add(s->t, c->text);
 }
@@ -422,22 +499,30 @@ static void say_gpu_shut(struct reason_formatter *s, const struct reason_clause 
 {
     formatter_add_gpu(s, c);
     text_addf(s->t, " %s (%s)",
-              c->code == REASON_GPU_CLOSED ? "takes no jobs" : "cannot be changed now", c->text);
+              c->code == REASON_GPU_CLOSED
+                  ? WORDED(s->wording, "takes no jobs", "is not accepting jobs")
+                  : WORDED(s->wording, "cannot be changed now", "cannot be reconfigured now"),
+              c->text);
 }
 
 static void add_holder(struct reason_formatter *s, const struct reason_clause *c)
 {
     const struct holder *h = &c->holder;
     if (h->kind != HOLDER_JOB && h->kind != HOLDER_LEASE) {
-        text_addf(s->t, " has pid %d%s%s, which is no job", (int)h->pid, h->name[0] ? " " : "",
-                  h->name);
+        text_addf(s->t,
+                  WORDED(s->wording, " has pid %d%s%s, which is no job",
+                         " is used by unmanaged process %d%s%s"),
+                  (int)h->pid, h->name[0] ? " " : "", h->name);
         return;
     }
+    text_add(s->t, WORDED(s->wording, "", " is in use"));
     if (c->until_wall_us > s->now.wall_us) {
         text_add(s->t, " until ");
         format_timestamp(s->t, c->until_wall_us, s->now);
     } else {
-        text_add(s->t, c->until_wall_us ? " any moment now" : " without a time limit");
+        text_add(s->t, c->until_wall_us
+                           ? WORDED(s->wording, " any moment now", " but about to be freed")
+                           : " without a time limit");
     }
     const char *whose =
         h->user[0] || h->kind == HOLDER_JOB ? h->user : h->name; /* a pod has no user */
@@ -452,7 +537,7 @@ static void say_gpu_held(struct reason_formatter *s, const struct reason_clause 
 {
     const struct reason_clause *before = c > s->reason->clauses ? c - 1 : c;
     if (before->code == REASON_GPU_SHARED && before->gpu == c->gpu)
-        text_add(s->t, ", the longest");
+        text_add(s->t, WORDED(s->wording, ", the longest", "; the last share to end"));
     else
         formatter_add_gpu(s, c);
     add_holder(s, c);
@@ -462,10 +547,12 @@ static void say_gpu_held(struct reason_formatter *s, const struct reason_clause 
 
 static void say_more_gpus(struct reason_formatter *s, const struct reason_clause *c)
 {
-    text_addf(s->t, "; and %" PRIu64 " more cards", c->count);
+    text_addf(s->t,
+              WORDED(s->wording, "; and %" PRIu64 " more cards", "; and %" PRIu64 " more GPUs"),
+              c->count);
 }
 
-/* One sentence for all who follow each other. */
+/* Consecutive clauses form one list. */
 static void say_job_before(struct reason_formatter *s, const struct reason_clause *c)
 {
     bool first = c == s->reason->clauses || c[-1].code != REASON_JOB_BEFORE;
@@ -474,7 +561,10 @@ static void say_job_before(struct reason_formatter *s, const struct reason_claus
         return;
     if (c->count)
         text_addf(s->t, " and %" PRIu64 " more", c->count);
-    text_add(s->t, first && !c->count ? " goes there first" : " go there first");
+    text_add(s->t,
+             first && !c->count
+                 ? WORDED(s->wording, " goes there first", " has an earlier reservation there")
+                 : WORDED(s->wording, " go there first", " have earlier reservations there"));
 }
 
 static void say_service(struct reason_formatter *s, const struct reason_clause *c)
@@ -486,15 +576,17 @@ static void say_service(struct reason_formatter *s, const struct reason_clause *
 static void say_no_end(struct reason_formatter *s, const struct reason_clause *c)
 {
     (void)c;
-    text_add(s->t, ": what is in the way has no time limit");
+    text_add(s->t, WORDED(s->wording, ": what is in the way has no time limit",
+                          ": the current holders have no time limit"));
 }
 
-/* ---- what would help ----------------------------------------------------------- */
+/* ---- advice ---- */
 
 static void say_no_limit(struct reason_formatter *s, const struct reason_clause *c)
 {
     (void)c;
-    text_add(s->t, ", and this has no time limit");
+    text_add(s->t, WORDED(s->wording, ", and this has no time limit",
+                          ", and this job has no time limit"));
 }
 
 static void say_shorter(struct reason_formatter *s, const struct reason_clause *c)
@@ -537,7 +629,7 @@ static const format_clause_fn says[REASON_CODES] = {
     [REASON_CPUS_ASKED] = say_machine_asked,
     [REASON_GPU_FREE] = say_gpu,
     [REASON_GPU_RESERVED_FOR_IT] = say_gpu,
-    [REASON_GPU_FITS] = NULL, /* say_kept names them */
+    [REASON_GPU_FITS] = NULL, /* listed by say_kept */
     [REASON_GPU_HELD] = say_gpu_held,
     [REASON_GPU_HEALTH] = say_gpu,
     [REASON_GPU_CLOSED] = say_gpu_shut,
@@ -554,11 +646,22 @@ static const format_clause_fn says[REASON_CODES] = {
     [REASON_SHORTER] = say_shorter,
 };
 
-void format_reason(struct text *t, const struct reason *r, struct now now)
+void format_request(struct text *t, const struct request *r, enum wording w)
+{
+    if (w == WORDING_RELEASED || r->kind != REQUEST_GPUS) {
+        request_add_text(t, r);
+        return;
+    }
+    text_addf(t, "%u whole GPU%s", r->count, formatter_plural(r->count));
+    if (r->gpu[0])
+        text_addf(t, " (%s)", r->gpu);
+}
+
+void format_reason_as(struct text *t, const struct reason *r, enum wording w, struct now now)
 {
     static const format_clause_fn *const all[] = { says, refusal_formatters, queue_formatters,
                                                    end_formatters, layout_formatters };
-    struct reason_formatter s = { .t = t, .reason = r, .now = now };
+    struct reason_formatter s = { .t = t, .reason = r, .wording = w, .now = now };
     for (uint32_t i = 0; i < r->count; i++) {
         enum reason_code code = r->clauses[i].code;
         format_clause_fn say = NULL;
@@ -569,13 +672,33 @@ void format_reason(struct text *t, const struct reason *r, struct now now)
     }
 }
 
-void format_wait_reason(struct text *t, uint64_t id, const struct reason *r, struct now now)
+void format_reason(struct text *t, const struct reason *r, struct now now)
+{
+    format_reason_as(t, r, WORDING_RELEASED, now);
+}
+
+void format_wait_predicate(struct text *t, const char *reason, enum wording w)
+{
+    if (text_starts(reason, "waits "))
+        text_add(t, reason);
+    else if (text_starts(reason, "waiting "))
+        text_addf(t, "is %s", reason);
+    else
+        text_addf(t, "%s%s%s", WORDED(w, "waits", "is waiting"), reason[0] ? ": " : "", reason);
+}
+
+void format_wait_reason(struct text *t, uint64_t id, const struct reason *r, enum wording w,
+                        struct now now)
 {
     AUTO(text) struct text why = TEXT_INIT;
-    format_reason(&why, r, now);
-    const char *words = why.len ? why.buf : "waits for its turn";
-    bool sentence = text_starts(words, "waits ") || text_starts(words, "asks ");
-    text_addf(t, "#%" PRIu64 " %s%s", id, sentence ? "" : "waits: ", words);
+    format_reason_as(&why, r, w, now);
+    text_addf(t, "#%" PRIu64 " ", id);
+    if (!why.len)
+        text_add(t, WORDED(w, "waits for its turn", "is waiting for its turn"));
+    else if (text_starts(why.buf, WORDED(w, "asks ", "requests ")))
+        text_add(t, why.buf);
+    else
+        format_wait_predicate(t, why.buf, w);
 }
 
 void format_reason_to_buffer(char *ret, size_t size, const struct reason *r, struct now now)
@@ -588,6 +711,6 @@ void format_reason_to_buffer(char *ret, size_t size, const struct reason *r, str
 int format_reason_to_err(struct err *e, int code, const struct reason *r, struct now now)
 {
     AUTO(text) struct text t = TEXT_INIT;
-    format_reason(&t, r, now);
+    format_reason_as(&t, r, WORDING_STANDARD, now);
     return err_set(e, code, "%s", t.buf);
 }

@@ -1,9 +1,13 @@
 /*
- * reason.h - the sentence for a reason (core/job/reason.h).
+ * reason.h - the text for a reason (core/job/reason.h), in two wordings.
  *
- *     "waits for 2 whole cards: gpu1 until 16:40 (#58 carol); gpu0 is free and kept for it"
+ *     released  "waits for 2 whole cards: gpu1 until 16:40 (#58 carol)"
+ *     standard  "waiting for 2 whole GPUs: gpu1 is in use until 16:40 (#58 carol)"
  *
- * Times are in the time zone of the process. Without clauses there is nothing to say.
+ * Scripts match the released wording, so it never changes. It goes to JSON, the database, hook
+ * variables, piped tables and the Slurm-compatible commands. The standard wording is for people:
+ * terminals and error messages. Times are in the time zone of the calling process. A reason
+ * without clauses produces no text.
  */
 #ifndef DIVVY_CORE_MESSAGES_REASON_H
 #define DIVVY_CORE_MESSAGES_REASON_H
@@ -11,12 +15,20 @@
 #include "base/text.h"
 #include "core/job/reason.h"
 
+void format_reason_as(struct text *t, const struct reason *r, enum wording w, struct now now);
+/* Appends the released wording. */
 void format_reason(struct text *t, const struct reason *r, struct now now);
-/* The same as a sentence of its own: "#62 waits for ...", "#62 waits: held until 16:40". */
-void format_wait_reason(struct text *t, uint64_t id, const struct reason *r, struct now now);
-/* As much of it as fits into a buffer. */
+/* Writes the released wording to a buffer, truncated to fit. */
 void format_reason_to_buffer(char *ret, size_t size, const struct reason *r, struct now now);
-/* Sets the sentence as an error's and returns `code`, as err_set does. */
+/* Sets the standard wording as the error text and returns `code`, as err_set does. */
 int format_reason_to_err(struct err *e, int code, const struct reason *r, struct now now);
+
+/* A complete sentence: "#62 is waiting for ...", "#62 is waiting: held until 16:40". */
+void format_wait_reason(struct text *t, uint64_t id, const struct reason *r, enum wording w,
+                        struct now now);
+/* That sentence without the job ID, from a reason that is already text ("": unknown). */
+void format_wait_predicate(struct text *t, const char *reason, enum wording w);
+/* "2 whole GPUs (a100)". The released wording is that of request_add_text. */
+void format_request(struct text *t, const struct request *r, enum wording w);
 
 #endif

@@ -1,7 +1,7 @@
 /*
- * share_usage.h - what somebody has of a shared card's memory, beside what he was promised.
+ * share_usage.h - the text for the memory usage of a GPU share, compared with its limit.
  *
- *     "3.1 GiB of 4.0 GiB", "6.1 GiB, more than the 4.0 GiB promised"
+ *     "3.1 GiB of 4.0 GiB", "6.1 GiB, over its limit of 4.0 GiB"
  */
 #ifndef DIVVY_CORE_MESSAGES_SHARE_USAGE_H
 #define DIVVY_CORE_MESSAGES_SHARE_USAGE_H

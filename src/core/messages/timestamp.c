@@ -1,3 +1,4 @@
+/* Local times in messages. */
 #include "core/messages/timestamp.h"
 
 #include <time.h>

@@ -1,4 +1,4 @@
-/* Why a job waits, told term by term. */
+/* Builds the `divvy why` explanation of a pending job, one labelled row at a time. */
 #include "base/strv.h"
 #include "daemon/handlers/state.h"
 #include "daemon/gpus/gpus.h"
@@ -47,7 +47,7 @@ static void why_share(const struct sched_explanation *x, struct why_view *v)
     why_view_add(v, "share", "%s", t.buf);
 }
 
-/* Terms that weigh nothing are left out. */
+/* Terms with zero weight are omitted. */
 static void why_points(const struct sched_explanation *x, struct why_view *v)
 {
     const struct sched_priority_weights *o = &x->order;
@@ -74,7 +74,7 @@ static void why_terms(const struct sched_explanation *x, struct why_view *v)
         return;
     AUTO(text) struct text had = TEXT_INIT;
     text_add_duration(&had, (int64_t)x->attained_gpu_us);
-    why_view_add(v, "service", "has had %s of a card: queue %u", had.buf, x->level + 1);
+    why_view_add(v, "service", "has had %s of a GPU: queue %u", had.buf, x->level + 1);
 }
 
 static void why_sooner(const struct sched_explanation *x, struct why_view *v)
@@ -105,13 +105,13 @@ static void why_place(struct daemon *d, const struct job *j, const struct sched_
                       bool blocked, struct now now, struct why_view *v)
 {
     if (blocked)
-        why_view_add(v, "order", "not in line as long as that is so");
+        why_view_add(v, "order", "not eligible to start until that changes");
     else
         why_queue(d, j, x, now, v);
     why_terms(x, v);
 }
 
-/* What became of it before. */
+/* Adds earlier preemptions and the result of the last attempt. */
 static void why_before(struct daemon *d, const struct job *j, struct now now, struct why_view *v)
 {
     struct job_view view = { .attempt = j->attempts };
@@ -159,7 +159,7 @@ void why_pending(struct daemon *d, const struct job *j, struct why_view *v)
     bool blocked = eligibility_reason(j, &x.reason);
     bool late = !blocked && eligibility_misses_deadline(j, &x, now, &x.reason);
     request_add_text(&asks, &j->request);
-    format_wait_reason(&summary, j->id, &x.reason, now);
+    format_wait_reason(&summary, j->id, &x.reason, WORDING_RELEASED, now);
     v->summary = handlers_scratch_copy(d, summary.buf);
     why_add_array_tasks(d, &x.reason);
     v->facts = reason_to_json(&x.reason);

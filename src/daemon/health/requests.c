@@ -1,4 +1,4 @@
-/* What people are told of ill cards, and what they say of them. */
+/* API handlers that show GPU health and let operators change it. */
 #include <errno.h>
 #include <string.h>
 
@@ -10,14 +10,14 @@
 #include "core/job/config_warning.h"
 #include "core/messages/health.h"
 
-#define EVENTS_TOLD 50u /* of each card */
+#define EVENTS_SHOWN 50u /* per GPU */
 
-static json_t *moment(int64_t wall_us)
+static json_t *timestamp_json(int64_t wall_us)
 {
     return wall_us ? json_integer(wall_us) : json_null();
 }
 
-/* ---- what is told ---- */
+/* ---- status ---- */
 
 static void put_health(json_t *j, const struct health *h)
 {
@@ -26,13 +26,13 @@ static void put_health(json_t *j, const struct health *h)
     json_put_text(j, "state", health_state_name(h->state));
     json_put_text(j, "cause", h->state == HEALTH_OK ? NULL : fault_kind_name(h->cause));
     json_put_u64(j, "number", h->number);
-    json_put(j, "since_wall_us", moment(h->since_wall_us));
+    json_put(j, "since_wall_us", timestamp_json(h->since_wall_us));
     json_put_text(j, "reason", t.len ? t.buf : NULL);
     json_put_text(j, "cleared_by",
                   h->state == HEALTH_OK ? NULL : health_cleared_by_text(health_cleared_by(h)));
 }
 
-/* `s` NULL: the card's. */
+/* The address of the slice, or of the GPU if `s` is NULL. */
 static char *address_of(const struct gpu *c, const struct slice *s)
 {
     AUTO(text) struct text t = TEXT_INIT;
@@ -41,7 +41,7 @@ static char *address_of(const struct gpu *c, const struct slice *s)
     return text_dup(t.buf);
 }
 
-struct telling {
+struct event_list {
     const struct daemon *d;
     const struct gpu *gpu;
     json_t *list;
@@ -49,12 +49,12 @@ struct telling {
 
 static int add_event(const struct fault_row *row, void *arg)
 {
-    const struct telling *told = arg;
+    const struct event_list *events = arg;
     const struct fault *f = &row->fault;
     AUTO(text) struct text what = TEXT_INIT;
     const struct slice *s =
-        health_fault_slice_gone(told->d, row) ? NULL : health_fault_slice(told->d, f);
-    auto_free char *where = address_of(told->gpu, s);
+        health_fault_slice_gone(events->d, row) ? NULL : health_fault_slice(events->d, f);
+    auto_free char *where = address_of(events->gpu, s);
     json_t *j = json_object();
     format_fault(&what, f->kind, f->number);
     json_put_i64(j, "wall_us", f->wall_us);
@@ -67,9 +67,9 @@ static int add_event(const struct fault_row *row, void *arg)
     json_put(j, "job", row->job_id ? json_integer((json_int_t)row->job_id) : json_null());
     json_put_text(j, "user", row->user[0] ? row->user : NULL);
     json_put_bool(j, "counts", row->lasts && !row->over_wall_us);
-    json_put(j, "over_wall_us", moment(row->over_wall_us));
+    json_put(j, "over_wall_us", timestamp_json(row->over_wall_us));
     json_put_text(j, "over", row->over[0] ? row->over : NULL);
-    json_add(told->list, j);
+    json_add(events->list, j);
     return 0;
 }
 
@@ -91,7 +91,7 @@ static json_t *gpu_health_to_json(struct daemon *d, const struct gpu_record *m)
     struct err e = ERR_INIT;
     const struct health_record *p = health_record_of(d, m->row.uuid);
     json_t *j = json_object();
-    struct telling told = { .d = d, .gpu = &m->last, .list = json_array() };
+    struct event_list events = { .d = d, .gpu = &m->last, .list = json_array() };
     json_put_u64(j, "gpu", m->row.ordinal);
     json_put_text(j, "uuid", m->row.uuid);
     put_health(j, &p->health);
@@ -100,9 +100,9 @@ static json_t *gpu_health_to_json(struct daemon *d, const struct gpu_record *m)
     json_put_bool(j, "asks", p->asks);
     json_put_text(j, "trouble", p->trouble[0] ? p->trouble : NULL);
     json_put(j, "slices", slices_to_json(p, &m->last));
-    if (store_each_fault_of(d->store, m->row.uuid, EVENTS_TOLD, add_event, &told, &e) < 0)
-        log_line(LOG_ERROR, "the store's faults: %s", e.text);
-    json_put(j, "events", told.list);
+    if (store_each_fault_of(d->store, m->row.uuid, EVENTS_SHOWN, add_event, &events, &e) < 0)
+        log_line(LOG_ERROR, "cannot read GPU faults from the database: %s", e.text);
+    json_put(j, "events", events.list);
     return j;
 }
 
@@ -127,15 +127,14 @@ void health_add_warnings(const struct daemon *d, struct config_warnings *ret)
         const struct health_record *p = d->health->list[i];
         const struct gpu_record *m = gpus_find(d, p->uuid);
         if (m && p->asks)
-            config_warnings_add(
-                ret, "card_undecided",
-                "gpu%u is sick and still takes jobs, because many cards fell ill at once; "
-                "'divvy health' asks what to do",
-                m->row.ordinal);
+            config_warnings_add(ret, "card_undecided",
+                                "gpu%u is sick but still accepts jobs, because many GPUs failed at "
+                                "once; run 'divvy health' to decide",
+                                m->row.ordinal);
     }
 }
 
-/* ---- what is said ---- */
+/* ---- operator actions ---- */
 
 static struct gpu_record *gpu_of(const struct daemon *d, uint32_t ordinal)
 {
@@ -152,7 +151,7 @@ void health_return_to_service(struct daemon *d, uint32_t ordinal, const char *wh
         health_clear(d, m->row.uuid, who);
 }
 
-static void take_out(struct daemon *d, const struct gpu_record *m, const char *who)
+static void quarantine_gpu(struct daemon *d, const struct gpu_record *m, const char *who)
 {
     struct fault f = { .kind = FAULT_MANUAL,
                        .gi = NOT_AN_INSTANCE,
@@ -160,7 +159,7 @@ static void take_out(struct daemon *d, const struct gpu_record *m, const char *w
                        .wall_us = clock_now().wall_us };
     struct health_record *p = health_record_of(d, m->row.uuid);
     text_fit(f.gpu_uuid, sizeof f.gpu_uuid, m->row.uuid);
-    log_line(LOG_NOTE, "gpu%u was taken out by %s", m->row.ordinal, who);
+    log_line(LOG_NOTE, "gpu%u was quarantined by %s", m->row.ordinal, who);
     p->quarantined_wall_us = f.wall_us;
     p->asks = false;
     health_fault(d, &f);
@@ -172,12 +171,12 @@ static int change(struct daemon *d, const char *who, const struct health_request
         return commit_write_error(d, e);
     for (size_t i = 0; i < o->count; i++)
         if (!gpu_of(d, o->gpus[i]))
-            return err_set(e, -ENOENT, "there is no gpu%u here; divvy gpus shows what there is",
+            return err_set(e, -ENOENT, "there is no gpu%u here; divvy gpus lists the GPUs",
                            o->gpus[i]);
     for (size_t i = 0; i < o->count; i++) {
         const struct gpu_record *m = gpu_of(d, o->gpus[i]);
         if (o->action == HEALTH_QUARANTINE)
-            take_out(d, m, who);
+            quarantine_gpu(d, m, who);
         else
             health_clear(d, m->row.uuid, who);
     }

@@ -1,6 +1,6 @@
 /*
- * A job on a card that did not come back from maintenance: it takes nobody else, and an operator
- * wants to see whether it works. The job was submitted held, and starts there and nowhere else.
+ * Runs an operator's test job on a GPU that is quarantined after maintenance. The job is submitted
+ * held, and can start only on that GPU.
  */
 #include "daemon/queue/queue.h"
 
@@ -26,8 +26,11 @@ static int find_place(struct daemon *d, const struct job *j, const struct invent
     open.quarantined = false;
     alone.gpus = &open;
     alone.gpu_count = 1;
-    if (place_request(&alone, &j->request, &rules, &ret->place, &ret->plan, &why) != PLACE_NOW)
-        return format_reason_to_err(e, -EBUSY, &why, inv->now);
+    if (place_request(&alone, &j->request, &rules, &ret->place, &ret->plan, &why) != PLACE_NOW) {
+        char text[ERR_TEXT_MAX]; /* in the released wording, because it can become a `reason` */
+        format_reason_to_buffer(text, sizeof text, &why, inv->now);
+        return err_set(e, -EBUSY, "%s", text);
+    }
     ret->job_id = j->id;
     return 0;
 }
@@ -59,10 +62,10 @@ static int try_gpu(struct daemon *d, const struct maintenance_request *o, struct
     if (!j || j->state != JOB_PENDING || !j->hold)
         return err_set(e, -EINVAL, "job %" PRIu64 " is not held", o->id);
     if (!gpu || !maintenance_is_quarantined(d, gpu->gpu.uuid))
-        return err_set(e, -EINVAL,
-                       "gpu%u is not out after maintenance; jobs start there by their "
-                       "turn",
-                       o->gpus[0]);
+        return err_set(
+            e, -EINVAL,
+            "gpu%u is not quarantined after maintenance; jobs start there in queue order",
+            o->gpus[0]);
     return commit_begin_write(d) ? start(d, j, gpu, e) : commit_write_error(d, e);
 }
 

@@ -117,6 +117,20 @@ def test_the_list_of_verbs(box, machine):
     assert status(box.divvy) == 2
 
 
+def test_help_groups_subcommands_like_the_manual():
+    shown = harness.run(harness.PROGRAMS / "divvy", "--help").stdout
+    groups = {title: re.findall(r"^  (\S+(?: \S+)?)  ", lines, re.M)
+              for title, lines in re.findall(r"^(\w[\w ]*):\n((?:  .*\n)+)", shown, re.M) if title != "Examples"}
+    assert next(iter(groups.items())) == ("Getting started", ["gpus", "submit", "run", "queue", "logs", "cancel"])
+    assert {"slurm check", "slurm conf", "slurm sync"} <= set(groups["Integration"])
+
+    manual = (harness.SOURCE / "man/divvy.1").read_text().split(".Sh SUBCOMMANDS\n")[1].split("\n.Sh ")[0]
+    documented = [(section.splitlines()[0], re.findall(r"^\.It Xr divvy-(\S+) 1", section, re.M))
+                  for section in manual.split(".Ss ")[1:]]
+    assert [(title, list(dict.fromkeys(entry.split()[0] for entry in entries)))
+            for title, entries in groups.items()] == documented
+
+
 @pytest.mark.parametrize("words, meant", [
     (["subnit"], "divvy submit"), (["squeue"], "divvy queue"), (["sbatch"], "divvy submit"),
     (["submit", "--slcie", "1g.10gb", "--", "true"], "--slice"), (["queue", "--mien"], "--mine"),
@@ -369,7 +383,7 @@ def test_who_waits_without_a_terminal_is_told_once(divvy, box):
     line = waiting.stderr.readline()
     (box.folder / "go").touch()
     said, rest = waiting.communicate(timeout=harness.PATIENCE)
-    assert re.match(r"divvy(?: run)?: #\d+ waits.*\n$", line) and said == "ran\n" and rest == ""
+    assert re.match(r"divvy(?: run)?: #\d+ is waiting.*\n$", line) and said == "ran\n" and rest == ""
     assert waiting.returncode == 0
 
 
@@ -389,10 +403,10 @@ def test_control_c_while_waiting_leaves_the_queue(divvy):
     blocker = divvy.submit("--gpus", "2", "-o", "/dev/null", "--", "sleep", "60")
     divvy.wait_state(blocker, "running")
     screen = Terminal(divvy, "run", "--gpus", "1", "--", "true")
-    screen.until(r"#\d+ waits")
+    screen.until(r"#\d+ is waiting")
     screen.type("\x03")
     assert screen.end() == 130
-    assert "taken out of the queue" in screen.seen
+    assert "removed from the queue" in screen.seen
     waiting = [job for job in divvy.json("queue")["jobs"] if job["id"] != blocker]
     assert waiting == []
     divvy.run("cancel", blocker)
@@ -557,10 +571,10 @@ def test_cancelling_many_starts_none_of_them(divvy, tmp_path, words):
     (["--user", "nobody-has-this-name"], 4, "nobody-has-this-name"),
     (["--user", ""], 2, "the name is empty"), (["--account", ""], 2, "the name is empty"),
     (["--mine", "--state", ""], 2, "'' is not a state"),
-    (["--mine", "--user", "root"], 2, "--mine and --user each say whose"),
+    (["--mine", "--user", "root"], 2, "--mine cannot be combined with --user"),
     (["--mine", "--state", "waiting,failed"], 2, "have already ended"),
     (["--mine", "--state", "wating"], 2, "did you mean waiting?"),
-    (["1", "--waiting"], 2, "either job numbers, or")])
+    (["1", "--waiting"], 2, "either job IDs, or")])
 def test_cancel_by_a_filter_that_cannot_be(divvy, words, code, sentence):
     job = divvy.submit("--hold", "-o", "/dev/null", "--", "true")
     refused = divvy.run("cancel", *words, check=False)
@@ -575,7 +589,7 @@ def test_what_names_no_card_changes_none(divvy, cards):
     if cards == "gpu0,":
         assert done.returncode == 0 and pools == ["off", "queue"]
     else:
-        assert done.returncode == 2 and "is not a card; cards are called gpu0" in done.stderr
+        assert done.returncode == 2 and "is not a GPU; use gpu0" in done.stderr
         assert pools == ["queue", "queue"], "nothing is half done"
 
 

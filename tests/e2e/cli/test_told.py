@@ -1,6 +1,8 @@
 """What a job's owner is told without asking: why nothing comes, how it ended, what it lacks."""
 import subprocess
 
+import pytest
+
 import harness
 
 
@@ -29,8 +31,8 @@ def test_logs_end_with_how_the_job_ended(divvy):
     told = divvy.run("logs", failed)
     assert (told.stdout, told.stderr) == ("half\n", f"divvy: #{failed} failed with exit status 3\n")
     late = ended(divvy, "--time", "1s", "--", "sleep", "60")
-    assert divvy.run("logs", "-f", late).stderr == f"divvy: #{late} was ended by its time limit of 1s\n"
-    assert divvy.run("why", late).stdout == f"#{late} was ended by its time limit of 1s\n"
+    assert divvy.run("logs", "-f", late).stderr == f"divvy: #{late} reached its time limit of 1s\n"
+    assert divvy.run("why", late).stdout == f"#{late} reached its time limit of 1s\n"
     lost = ended(divvy, "--on-start", "true", "--", "./never-made")
     assert f"#{lost} could not be started: cannot run ./never-made" in divvy.run("logs", lost).stderr
 
@@ -52,9 +54,31 @@ def test_logs_of_a_job_that_waits_say_why_nothing_comes(divvy):
     job = divvy.run("submit", "--hold", "--", "echo", "at last").stdout.strip()
     with subprocess.Popen([divvy.client, "logs", "-f", job], env=divvy.env, text=True,
                           stdout=subprocess.PIPE, stderr=subprocess.PIPE) as follower:
-        assert follower.stderr.readline().startswith(f"divvy: #{job} waits: held")
+        assert follower.stderr.readline().startswith(f"divvy: #{job} is waiting: held")
         divvy.run("release", job)
         assert follower.communicate(timeout=harness.PATIENCE) == ("at last\n", "")
+
+
+@pytest.mark.parametrize("appears", [True, False])
+def test_following_a_running_job_waits_for_its_output_file(divvy, appears):
+    output, hidden = divvy.root / "late.log", divvy.root / "hidden.log"
+    job = divvy.submit("--output", output, "--", "sh", "-c", "echo early; exec sleep 600")
+    divvy.wait_state(job, "running")
+    harness.until(lambda: output.exists() and output.read_text(), "the job has written its output")
+    output.rename(hidden)
+    assert divvy.run("logs", job, check=False).returncode != 0
+    with subprocess.Popen([divvy.client, "logs", "-f", str(job)], env=divvy.env, text=True,
+                          stdout=subprocess.PIPE, stderr=subprocess.PIPE) as follower:
+        try:
+            with pytest.raises(subprocess.TimeoutExpired):
+                follower.wait(timeout=0.5)
+            if appears:
+                hidden.rename(output)
+                assert follower.stdout.readline() == "early\n"
+        finally:
+            divvy.run("cancel", job)
+        errors = follower.communicate(timeout=harness.PATIENCE)[1]
+    assert (follower.returncode == 0, f"cannot open {output}" in errors) == (appears, not appears)
 
 
 def test_an_empty_output_is_no_riddle(divvy):

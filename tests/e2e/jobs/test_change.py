@@ -37,7 +37,7 @@ def test_another_kind_of_card_for_the_same_request(divvy):
     job = divvy.submit("--hold", "--slice", "1g.10gb", "--", "true")
     divvy.run("change", job, "--card", "a100")
     assert divvy.show(job)["card"] == "a100" and "1g.10gb" in divvy.show(job)["asks"]
-    assert "no card here is called h100" in refused(divvy, 1, "change", job, "--card", "h100")
+    assert "no GPU model matches 'h100'" in refused(divvy, 1, "change", job, "--card", "h100")
     divvy.run("change", job, "--card", "none")
     assert not divvy.show(job).get("card")
 
@@ -48,7 +48,7 @@ def test_what_a_new_job_could_not_have_is_refused_and_nothing_changes(divvy):
     assert "1g.11gb" in refused(divvy, 1, "change", job, "--slice", "1g.11gb")
     assert "--env" in refused(divvy, 2, "change", job, "--env", "A=1")
     assert "which job" in refused(divvy, 2, "change", "--time", "1h")
-    assert "what is to be changed" in refused(divvy, 2, "change", job)
+    assert "nothing to change" in refused(divvy, 2, "change", job)
     assert "no job 99" in refused(divvy, 4, "change", 99, "--time", "1h")
     assert divvy.ask("PATCH", f"/v1/jobs/{job}", {"argv": ["false"]})[0] == 400
     assert divvy.ask("PATCH", f"/v1/jobs/{job}", {})[0] == 400

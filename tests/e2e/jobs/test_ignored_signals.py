@@ -50,7 +50,7 @@ def test_a_waiting_job_survives_them_and_a_closed_terminal(box, divvy):
     master, terminal = os.openpty()
     process = start(box, DIVVY, "run", "--gpus", "1", "--", "sh", "-c", "divvy-probe >out",
                     stdout=terminal, stderr=subprocess.PIPE)
-    assert "waits" in process.stderr.readline()
+    assert "is waiting" in process.stderr.readline()
     os.close(terminal)
     os.close(master)
     send_ignored(process.pid)

@@ -225,6 +225,6 @@ def test_who_submits_before_the_cards_are_known_waits_for_them(box, machine):
     harness.until((divvy.root / "run/divvy/divvyd.sock").exists, "there is a socket")
     job = divvy.submit("--gpus", "2", "--", "true")
     refused = divvy.run("submit", "--gpus", "3", "--", "true", check=False)
-    assert refused.stderr.startswith("divvy: this server gives 2 whole cards to jobs, not 3")
+    assert refused.stderr.startswith("divvy: this server has 2 whole GPUs for jobs, not 3")
     machine.sim("fault", "gpu0", "none")
     assert divvy.wait(job)["state"] == "completed"

@@ -54,9 +54,9 @@ def test_more_than_one_kind_has_is_refused(mixed):
     divvy = mixed()
     refused = divvy.run("submit", "--gpus", "3", "--card", "a100,rtx4090", "--", "true", check=False)
     assert refused.returncode != 0
-    assert f"at most 2 whole cards of one kind to a job, not 3 (2 x {A100}, 2 x {RTX})" in refused.stderr
+    assert f"at most 2 whole GPUs of one type for a job, not 3 (2 x {A100}, 2 x {RTX})" in refused.stderr
     refused = divvy.run("submit", "--gpus", "1", "--card", "h100", "--", "true", check=False)
-    assert f"no card here is called h100; there is {A100}, {RTX}" in refused.stderr
+    assert f"no GPU model matches 'h100'; --card takes a model, and this server has {A100}, {RTX}" in refused.stderr
 
 
 def test_the_usual_card_is_taken_by_those_that_name_none(mixed):

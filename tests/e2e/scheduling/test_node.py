@@ -62,9 +62,9 @@ def test_cpus_are_counted_too_and_tasks_each(box, machine):
 
 
 @pytest.mark.parametrize("words, said", [
-    (("--mem", "2G"), "this machine has 1.0 GiB of memory for jobs, and this asks for 2.0 GiB with --mem"),
-    (("--slice", "1g.10gb:3", "--mem", "400M"), "asks for 1.2 GiB: 3 tasks with --mem 400 MiB"),
-    (("--cpus", "9"), "this machine has 8 CPUs for jobs, and this asks for 9 with --cpus"),
+    (("--mem", "2G"), "this server has 1.0 GiB of RAM for jobs, but the job requests 2.0 GiB with --mem"),
+    (("--slice", "1g.10gb:3", "--mem", "400M"), "requests 1.2 GiB: 3 tasks with --mem 400 MiB"),
+    (("--cpus", "9"), "this server has 8 CPUs for jobs, but the job requests 9 with --cpus"),
 ])
 def test_more_than_the_machine_has_is_refused(box, machine, words, said):
     divvy = counting(box)

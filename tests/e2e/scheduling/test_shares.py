@@ -89,14 +89,14 @@ def test_what_a_limit_forbids_for_ever_is_refused(start):
     divvy = start("user_limits: {cards: 1, submits: 2/1h, max_time: 2h}\ndefault_time: 1h\n")
     refused = divvy.run("submit", "--gpus", "2", "--", "true", user=ALICE, check=False)
     assert refused.returncode != 0
-    assert "may have 1 whole card at a time" in refused.stderr
+    assert "may use 1 whole GPU at a time" in refused.stderr
     refused = divvy.run("submit", "--gpus", "1", "--time", "3h", "--", "true", user=ALICE,
                         check=False)
     assert "may run a job for 2h at most" in refused.stderr
     for _ in range(2):
         submit(divvy, ALICE, "--gpus", "1", command=("true",))
     refused = divvy.run("submit", "--gpus", "1", "--", "true", user=ALICE, check=False)
-    assert "may hand in 2 jobs in 1h and has handed in 2; the next one in" in refused.stderr
+    assert "may submit 2 jobs in 1h and has submitted 2; try again in" in refused.stderr
     submit(divvy, BOB, "--gpus", "1", command=("true",))
 
 
@@ -127,10 +127,10 @@ def test_a_class_goes_first_for_those_who_may_use_it(start):
     plain, urgent = divvy.wait(plain), divvy.wait(urgent)
     assert urgent["qos"] == "urgent" and urgent["start_wall_us"] < plain["start_wall_us"]
     refused = divvy.run("submit", "--qos", "urgent", "--", "true", user=ALICE, check=False)
-    assert f"{ALICE} may not use the class urgent in nlp, only: normal, spare" \
+    assert f"{ALICE} may not use the QOS urgent in nlp, only: normal, spare" \
         in refused.stderr
     unknown = divvy.run("submit", "--qos", "rush", "--", "true", user=ALICE, check=False)
-    assert f"there is no class 'rush'; {ALICE} may use: normal, spare" in unknown.stderr
+    assert f"there is no QOS 'rush'; {ALICE} may use: normal, spare" in unknown.stderr
 
 
 def test_usage_classes_and_limits_outlive_a_killed_daemon(start):
@@ -183,7 +183,7 @@ def test_a_part_is_kept_for_short_and_interactive_jobs(start):
     seen = divvy.run("run", "--gpus", "1", "--", "sh", "-c", "echo $DIVVY_JOB_ID")
     assert seen.stdout.strip().isdigit(), "who sits before it does not wait"
     refused = divvy.run("submit", "--gpus", "2", "--time", "1h", "--", "true", check=False)
-    assert "it could never start but as one of those, with --time of at most 10m" in refused.stderr
+    assert "could never start unless its --time is at most 10m" in refused.stderr
     divvy.kill()
     divvy.start()
     harness.until(lambda: divvy.json("status")["cards_queue"] == 2, "both cards are seen")

@@ -94,7 +94,7 @@ def test_its_output_says_once_that_it_has_too_much_and_how_it_ended(box: harness
                             user=65534 if os.geteuid() == 0 else None)
     harness.until(lambda: held(box.divvy) > 6 * 1024, "it has its memory")
     look(box.divvy)
-    assert "it has 6.1 GiB, more than the 4.0 GiB promised" in box.divvy.run("show", over).stdout
+    assert "it has 6.1 GiB, over its limit of 4.0 GiB" in box.divvy.run("show", over).stdout
     follow(box.divvy, clock, lambda: box.divvy.show(over)["reason"] is not None)
     harness.until(lambda: "divvy" in out.read_text(), "it was told")
     box.divvy.kill()

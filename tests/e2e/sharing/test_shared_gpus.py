@@ -1,5 +1,7 @@
 """Cards without slices that several jobs use at the same time."""
 import json
+import os
+import pwd
 import subprocess
 
 import pytest
@@ -42,7 +44,7 @@ def promised(divvy):
 def test_jobs_share_a_card_as_long_as_their_promises_fit_it(shared):
     divvy = shared("rtx4090:1")
     one, note = submit(divvy, "--gpu-mem", "6G")
-    assert note == "you get 6.0 GiB of gpu0, which other jobs can use, too (shared, cooperative)"
+    assert note == "GPU memory: 6.0 GiB of gpu0, which other jobs can also use (shared, cooperative)"
     two, _ = submit(divvy, "--gpu-mem", "12G")
     assert divvy.show(one)["sharing"] == "shared, cooperative"
     assert "isolation" not in divvy.run("show", one).stdout
@@ -50,7 +52,7 @@ def test_jobs_share_a_card_as_long_as_their_promises_fit_it(shared):
     three, note = submit(divvy, "--gpu-mem", "6G")
     assert note is None and divvy.json("why", three)["summary"] == (
         f"#{three} waits for 6.0 GiB: gpu0 is shared and has promised 18.0 GiB of 23.2 GiB, the longest "
-        "without a time limit (#1 root) and 1 more")
+        f"without a time limit (#1 {pwd.getpwuid(os.getuid()).pw_name}) and 1 more")
     whole, _ = submit(divvy, "--gpus", "1")
     divvy.run("cancel", one)
     assert cards(divvy, three) == ["gpu0/shared.6gb"]
@@ -82,7 +84,7 @@ def test_a_share_is_memory_and_nothing_else(shared):
     divvy = shared("rtx4090:1")
     refused = divvy.run("submit", "--gpu-compute", "0.5", "--", "true", check=False)
     assert refused.returncode != 0
-    assert "gpu0 is shared, and a share of it is memory: say how much you need with --gpu-mem" in refused.stderr
+    assert "gpu0 is shared by memory: request an amount, such as --gpu-mem" in refused.stderr
     refused = divvy.run("submit", "--gpu-mem", "30G", "--", "true", check=False)
     assert refused.returncode != 0
     refused = divvy.run("submit", "--gpu-mem", "6G", "--tasks", "2", "--", "true", check=False)
@@ -94,7 +96,7 @@ def test_a_slice_that_is_filled_goes_before_a_share(shared):
     fills, note = submit(divvy, "--gpu-mem", "9.5G")
     assert cards(divvy, fills)[0].startswith("gpu1/1g.10gb@") and note is None
     wastes, note = submit(divvy, "--gpu-mem", "6G")
-    assert cards(divvy, wastes) == ["gpu0/shared.6gb"] and note.startswith("you get 6.0 GiB of gpu0")
+    assert cards(divvy, wastes) == ["gpu0/shared.6gb"] and note.startswith("GPU memory: 6.0 GiB of gpu0")
 
 
 def test_who_does_nothing_with_his_share_is_warned_and_his_neighbour_is_not(shared):

@@ -1,3 +1,4 @@
+/* `divvy submit`: submits a command, a script, a batch file or a copy of an earlier job. */
 #include <inttypes.h>
 #include <string.h>
 
@@ -6,6 +7,7 @@
 #include "client/command/job_ids.h"
 #include "client/submit/submission.h"
 #include "core/job/array.h"
+#include "core/messages/reason.h"
 
 #define KEY_QUIET 'q'
 #define KEY_WAIT 'W'
@@ -16,26 +18,24 @@ struct submit_call {
     struct submission submission;
     bool quiet, wait;
     const char *batch;    /* a file of jobs; NULL: none */
-    struct job_ids again; /* the job that is submitted once more; else none */
+    struct job_ids again; /* --again: the job to resubmit */
 };
 
 static const struct argp_option own_options[] = {
-    { NULL, 0, NULL, 0, "How to submit:", 4 },
+    { NULL, 0, NULL, 0, "Submission:", 4 },
     { "batch", KEY_BATCH, "FILE", 0,
       "one job for each line of this file (-: standard input), as in --time 2h -- ./train.sh 1",
       4 },
-    { "again", KEY_AGAIN, "ID", 0,
-      "the job of that number once more, as it was; other options here change it", 4 },
+    { "again", KEY_AGAIN, "ID", 0, "resubmit this job; other options override its settings", 4 },
     { "wait", KEY_WAIT, NULL, 0, "wait until the job has ended, and exit with its status", 4 },
-    { "quiet", KEY_QUIET, NULL, 0, "print only the job number (the default without a terminal)",
-      4 },
+    { "quiet", KEY_QUIET, NULL, 0, "print only the job ID (the default without a terminal)", 4 },
     { 0 },
 };
 
 static const char doc[] =
-    "Puts a command or a script into the queue and prints its job number.\vA script may have "
-    "options in #DIVVY lines; those on the command line win. The script is copied: later changes "
-    "of the file do not affect the job.\n\n"
+    "Submits a command or a script as a batch job and prints its job ID.\vA script may set options "
+    "in #DIVVY lines; the command line overrides them. The script is copied, so later changes to "
+    "the file do not affect the job.\n\n"
     "  divvy submit --slice 2g.20gb --time 2h -- python3 train.py\n"
     "  divvy submit --gpu-mem 18G train.sh data/";
 
@@ -60,7 +60,7 @@ static error_t parse(int key, char *arg, struct argp_state *state)
     }
 }
 
-/* " on A100-SXM4-80GB": where there are several kinds, which it gets, or the first of which. */
+/* Appends " on A100-SXM4-80GB": the GPU models that the job may get, if the server has several. */
 static void add_gpus(struct text *t, const json_t *gpus)
 {
     size_t n = json_array_size(gpus);
@@ -70,7 +70,7 @@ static void add_gpus(struct text *t, const json_t *gpus)
     }
 }
 
-/* "/home/a/divvy-7.out"; of an array "/home/a/divvy-7_0.out and so on". */
+/* "/home/a/divvy-7.out", or for an array "/home/a/divvy-7_0.out and so on". */
 static void add_output(struct text *t, const struct job_spec *spec, uint64_t id)
 {
     AUTO(job_array) struct job_array a = { .indices = NULL };
@@ -90,8 +90,8 @@ static json_t *submitted_to_json(const struct client_submitted *job)
     return j;
 }
 
-static int tell(const struct session *s, const struct submit_call *c, const struct job_spec *spec,
-                const struct client_submitted *job)
+static int print_submitted(const struct session *s, const struct submit_call *c,
+                           const struct job_spec *spec, const struct client_submitted *job)
 {
     AUTO(text) struct text t = TEXT_INIT;
     if (s->json) {
@@ -102,7 +102,7 @@ static int tell(const struct session *s, const struct submit_call *c, const stru
         text_addf(&t, "%" PRIu64 "\n", job->id);
     } else {
         text_addf(&t, "#%" PRIu64 " %s asks for ", job->id, spec->name);
-        request_add_text(&t, &spec->request);
+        format_request(&t, &spec->request, WORDING_STANDARD);
         add_gpus(&t, job->gpus);
         text_addf(&t, "%s%s; output in ", spec->array ? ", array " : "",
                   spec->array ? spec->array : "");
@@ -125,7 +125,7 @@ static int wait_for_one(const struct session *s, struct client *c, uint64_t id)
     return status;
 }
 
-/* All tasks of an array, and then as the first that failed. */
+/* Waits for the job, or for all tasks of an array. Returns the status of the first failure. */
 static int wait_for_end(const struct session *s, struct client *c, uint64_t id)
 {
     AUTO(job_ids) struct job_ids jobs = { .subcommand = "submit" };
@@ -142,20 +142,17 @@ static int submit_batch(const struct session *s, struct submit_call *call)
 {
     if (call->submission.command)
         return subcommand_usage_error(
-            s,
-            "--batch takes the commands from %.200s, and there is one here, too: "
-            "%.64s",
-            call->batch, call->submission.command[0]);
+            s, "--batch reads the commands from %.200s; remove the command %.64s", call->batch,
+            call->submission.command[0]);
     if (call->wait)
         return subcommand_usage_error(
-            s, "--wait waits for one job; divvy wait takes the numbers that --batch "
-               "prints");
+            s, "--wait cannot be combined with --batch; pass the printed job IDs to divvy wait");
     int status = batch_submit(s, call->batch, &call->submission);
     job_options_done(&call->submission.options);
     return status;
 }
 
-/* Its new number; the rest is as it was. */
+/* Resubmits a job and prints the new job ID. */
 static int submit_again(const struct session *s, struct submit_call *call)
 {
     AUTO(client_submitted) struct client_submitted job = { .id = 0 };
@@ -165,10 +162,10 @@ static int submit_again(const struct session *s, struct submit_call *call)
     const struct job_id_arg *id = &call->again.items[0];
     int status = STATUS_OK;
     if (call->submission.command || call->again.count > 1)
-        return subcommand_usage_error(s,
-                                      "--again runs what the job ran: one number, and no command");
+        return subcommand_usage_error(s, "--again takes one job ID and no command");
     if (change_is_relative(&call->submission.options))
-        return subcommand_usage_error(s, "--time: write the whole limit, as in 4h");
+        return subcommand_usage_error(s,
+                                      "--time: with --again, give an absolute limit, such as 4h");
     const char *array = take_ptr(call->submission.options.values[OPT_ARRAY].words);
     if (array && id->indices && array[0] != '%')
         return subcommand_usage_error(s,
@@ -230,7 +227,7 @@ int subcommand_submit(struct session *s, int argc, char **argv)
     if (c)
         status = submission_send(s, c, &spec, &job);
     if (status == STATUS_OK)
-        status = tell(s, &call, &spec, &job);
+        status = print_submitted(s, &call, &spec, &job);
     if (status == STATUS_OK && !call.quiet)
         submission_warn_no_gpu(&spec, job.id);
     return status == STATUS_OK && call.wait ? wait_for_end(s, c, job.id) : status;

@@ -1,14 +1,15 @@
+/* `divvy why`: explains why a job is pending. */
 #include <string.h>
 
 #include "client/command/job_ids.h"
 #include "client/render/job_format.h"
 #include "client/render/table.h"
+#include "core/messages/reason.h"
 
-static const char doc[] =
-    "Why a job waits: who is ahead, who has the cards, and what would start it "
-    "sooner.";
+static const char doc[] = "Explains why a job is waiting: the jobs ahead of it, the holders of the "
+                          "GPUs, and what would start it sooner.";
 
-/* A sentence that goes on in the next line where the terminal ends. */
+/* Appends a sentence, wrapped to the terminal width. */
 static void draw_line(const char *words, const struct screen *s, struct text *ret)
 {
     AUTO(table) struct table t = TABLE_INIT;
@@ -19,34 +20,38 @@ static void draw_line(const char *words, const struct screen *s, struct text *re
 }
 
 /* The summary starts with the job ID; the queue shows an array task as 60_2. */
-static void draw_summary(struct client *c, const struct why_view *v, const struct screen *s,
-                         struct text *ret)
+static void draw_summary(const struct job_view *job, const struct why_view *v,
+                         const struct screen *s, struct text *ret)
 {
     AUTO(text) struct text t = TEXT_INIT;
-    struct job_view job = { .id = 0 };
-    if (v->summary[0] == '#' && client_job(c, v->id, &job, NULL) == 0) {
+    if (v->summary[0] == '#' && job) {
         text_add(&t, "#");
-        job_view_add_id(&t, &job);
+        job_view_add_id(&t, job);
         text_add(&t, v->summary + strcspn(v->summary, " "));
     }
     draw_line(t.len ? t.buf : v->summary, s, ret);
-    job_view_done(&job);
 }
 
 static void draw(struct client *c, const struct why_view *v, const struct screen *s,
                  struct text *ret)
 {
     AUTO(table) struct table t = TABLE_INIT;
-    AUTO(text) struct text sooner = TEXT_INIT;
+    AUTO(text) struct text sooner = TEXT_INIT, request = TEXT_INIT;
+    struct job_view job = { .id = 0 };
+    bool found = client_job(c, v->id, &job, NULL) == 0;
+    if (found)
+        format_request(&request, &job.request, job.wording);
     t.untitled = true;
     table_column(&t, "", 0);
     table_column(&t, "", 0);
     table_column(&t, "", TABLE_WRAP);
-    draw_summary(c, v, s, ret);
+    draw_summary(found ? &job : NULL, v, s, ret);
+    job_view_done(&job);
     for (size_t i = 0; i < v->term_count; i++) {
         table_cell(&t, "");
         table_cell(&t, v->terms[i].what);
-        table_cell(&t, v->terms[i].text);
+        table_cell(&t,
+                   found && text_same(v->terms[i].what, "asks") ? request.buf : v->terms[i].text);
     }
     table_draw(&t, s, ret);
     for (size_t i = 0; v->sooner && v->sooner[i]; i++)
@@ -55,7 +60,7 @@ static void draw(struct client *c, const struct why_view *v, const struct screen
         draw_line(sooner.buf, s, ret);
 }
 
-/* Of a job that has started: in the words of people, where the summary has those of states. */
+/* For a job that has started, prints a full sentence instead of the summary's state name. */
 static void draw_started(struct client *c, const struct why_view *v, const struct screen *s,
                          struct text *ret)
 {
@@ -67,8 +72,8 @@ static void draw_started(struct client *c, const struct why_view *v, const struc
     job_view_done(&job);
 }
 
-static int tell(const struct session *s, struct client *c, const struct job_id_arg *id,
-                struct text *ret)
+static int explain(const struct session *s, struct client *c, const struct job_id_arg *id,
+                   struct text *ret)
 {
     struct err e = ERR_INIT;
     struct why_view v = { .id = 0 };
@@ -87,5 +92,5 @@ static int tell(const struct session *s, struct client *c, const struct job_id_a
 
 int subcommand_why(struct session *s, int argc, char **argv)
 {
-    return job_ids_for_each(s, argc, argv, "why", doc, tell);
+    return job_ids_for_each(s, argc, argv, "why", doc, explain);
 }

@@ -1,4 +1,4 @@
-/* What a layout changes, card by card, as a screen and as JSON. */
+/* Formats the planned changes of a layout per GPU, as text and as JSON. */
 #include <inttypes.h>
 #include <pwd.h>
 #include <string.h>
@@ -6,24 +6,25 @@
 #include "client/render/gpus_view.h"
 #include "cmd/divvy/layout/layout.h"
 #include "client/render/table.h"
+#include "core/messages/reason.h"
 #include "core/proto/gpu_json.h"
 
 const char *layout_user_name(uid_t uid, void *arg)
 {
-    (void)arg; /* the system knows */
+    (void)arg; /* unused */
     const struct passwd *user = getpwuid(uid);
     return user ? user->pw_name : NULL;
 }
 
 /* "2g.20gb@4", "1c.3g.40gb@4.0" */
-static void add_place(struct text *t, const struct layout_slice_change *l)
+static void add_placement(struct text *t, const struct layout_slice_change *l)
 {
     text_addf(t, "%s@%u", l->profile, l->start);
     if (l->ci_start != LAYOUT_ANYWHERE)
         text_addf(t, ".%u", l->ci_start);
 }
 
-/* How many lines from here on are made alike: they are drawn as one. */
+/* Counts the consecutive slices from `i` that are created with one profile. They share a row. */
 static size_t run_of(const struct layout_change *ch, size_t i)
 {
     size_t n = 1;
@@ -39,7 +40,7 @@ struct drawing {
     const struct inventory_gpu *gpu;
     const struct screen *screen;
     struct table *table;
-    bool named; /* the card's name stands already */
+    bool named; /* the GPU's name has been printed */
 };
 
 static void row(struct drawing *d, const char *what, enum colour c, const char *rest)
@@ -63,10 +64,10 @@ static void draw_lines(struct drawing *d, const struct layout_change *ch)
         const struct layout_slice_change *l = &ch->lines[i];
         AUTO(text) struct text t = TEXT_INIT;
         size_t n = run_of(ch, i);
-        add_place(&t, l);
+        add_placement(&t, l);
         if (n > 1) {
             text_add(&t, n > 2 ? " … " : ", ");
-            add_place(&t, &ch->lines[i + n - 1]);
+            add_placement(&t, &ch->lines[i + n - 1]);
         }
         if (n > 2)
             text_addf(&t, "  (%zu)", n);
@@ -79,7 +80,7 @@ static void draw_lines(struct drawing *d, const struct layout_change *ch)
     }
 }
 
-static void draw_turn(struct drawing *d, const struct layout_change *ch)
+static void draw_mode_change(struct drawing *d, const struct layout_change *ch)
 {
     if (ch->turn < 0)
         return;
@@ -91,7 +92,10 @@ static void draw_turn(struct drawing *d, const struct layout_change *ch)
 static void draw_refusal(struct drawing *d, const struct layout_change *ch)
 {
     AUTO(text) struct text t = TEXT_INIT;
-    text_add(&t, ch->why);
+    if (d->screen->tty && ch->refusal.count && ch->verdict != LAYOUT_NEEDS_REBOOT)
+        format_reason_as(&t, &ch->refusal, WORDING_STANDARD, clock_now());
+    else
+        text_add(&t, ch->why);
     if (ch->nearest[0])
         text_addf(&t, ". What fits: %s", ch->nearest);
     bool passes = ch->verdict == LAYOUT_BUSY || ch->verdict == LAYOUT_NEEDS_REBOOT;
@@ -99,7 +103,7 @@ static void draw_refusal(struct drawing *d, const struct layout_change *ch)
         passes ? COLOUR_WAIT : COLOUR_BAD, t.buf);
 }
 
-/* Who is on it, one a line, and what else holds it. */
+/* Adds a row for each process on the GPU, and a note on anything else that keeps it open. */
 static void draw_holders(struct drawing *d, const struct openers *h)
 {
     AUTO(text) struct text notes = TEXT_INIT;
@@ -124,14 +128,14 @@ static void draw_gpu(struct drawing *d, const struct layout_change *ch)
     if (ch->verdict > LAYOUT_TO_DO)
         draw_refusal(d, ch);
     else
-        draw_turn(d, ch);
+        draw_mode_change(d, ch);
     if (h)
         draw_holders(d, h);
     if (ch->verdict == LAYOUT_TO_DO)
         draw_lines(d, ch);
 }
 
-static void draw_sum(const struct layout_work *w, struct text *ret)
+static void draw_summary(const struct layout_work *w, struct text *ret)
 {
     size_t gpus = 0, steps = 0, ready = 0;
     AUTO(text) struct text names = TEXT_INIT;
@@ -144,13 +148,13 @@ static void draw_sum(const struct layout_work *w, struct text *ret)
         if (ch->verdict == LAYOUT_TO_DO)
             text_addf(&names, "%sgpu%u", ready++ ? ", " : "", w->inv.gpus[i].gpu.ordinal);
     }
-    text_addf(ret, "%zu card%s, %zu step%s", gpus, gpus == 1 ? "" : "s", steps,
+    text_addf(ret, "%zu GPU%s, %zu step%s", gpus, gpus == 1 ? "" : "s", steps,
               steps == 1 ? "" : "s");
     int status = layout_work_status(w);
     bool never = status == LAYOUT_STATUS_INVALID || status == LAYOUT_STATUS_IMPOSSIBLE;
     text_addf(ret, "%s\n", steps && !never ? "; running jobs are not touched." : ".");
     if (never)
-        text_add(ret, "Nothing is changed, because one card cannot have the layout in the file.\n");
+        text_add(ret, "Nothing is changed, because one GPU cannot have the layout in the file.\n");
     if (status == LAYOUT_STATUS_BUSY && ready)
         text_addf(ret, "Now: %s. The rest when it is free: divvy layout apply --wait\n", names.buf);
 }
@@ -168,7 +172,7 @@ void layout_draw(const struct layout_work *w, const struct screen *s, struct tex
             draw_gpu(&d, &w->changes[i]);
     }
     table_draw(&t, s, ret);
-    draw_sum(w, ret);
+    draw_summary(w, ret);
 }
 
 static json_t *lines_json(const struct inventory_gpu *c, const struct layout_change *ch)
@@ -178,13 +182,13 @@ static json_t *lines_json(const struct inventory_gpu *c, const struct layout_cha
         const struct layout_slice_change *l = &ch->lines[i];
         AUTO(text) struct text t = TEXT_INIT;
         text_addf(&t, "gpu%u/", c->gpu.ordinal);
-        add_place(&t, l);
+        add_placement(&t, l);
         json_t *j = json_object();
         json_put_text(j, "fate", layout_action_name(l->fate));
         json_put_text(j, "address", t.buf);
         if (l->slice != SIZE_MAX)
             json_put_text(j, "uuid", c->gpu.slices[l->slice].uuid);
-        (void)json_array_append_new(list, j); /* out of memory: a short list */
+        (void)json_array_append_new(list, j); /* out of memory: the list is shorter */
     }
     return list;
 }
@@ -213,7 +217,7 @@ json_t *layout_json(const struct layout_work *w)
         json_put(gpu, "steps", plan_to_json(&ch->steps));
         if (w->holders)
             json_put(gpu, "holders", openers_json(&w->holders[i], layout_user_name, NULL));
-        (void)json_array_append_new(list, gpu); /* out of memory: a short list */
+        (void)json_array_append_new(list, gpu); /* out of memory: the list is shorter */
     }
     json_put(j, "cards", list);
     return j;

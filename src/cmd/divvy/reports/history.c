@@ -1,3 +1,4 @@
+/* `divvy history`: lists finished attempts as a table, CSV or JSON. */
 #include <inttypes.h>
 #include <string.h>
 #include <time.h>
@@ -7,6 +8,8 @@
 #include "client/command/date_range.h"
 #include "client/render/table.h"
 #include "client/command/subcommand.h"
+#include "client/rpc/reason_format.h"
+#include "core/messages/reason.h"
 
 #define HOUR_US 3.6e9
 
@@ -16,9 +19,10 @@ struct history_call {
     bool csv;
 };
 
-static const char doc[] = "Jobs that have ended, oldest first, one line for each attempt.\vWithout "
-                          "--from: the last seven days. 'divvy replay' reads the output of --csv. "
-                          "usage_retention in divvy.yaml(5) says how long this is kept.";
+static const char doc[] =
+    "Lists finished jobs, oldest first, with one line for each attempt.\vThe default period is the "
+    "last seven days. 'divvy replay' reads the output of --csv. usage_retention in divvy.yaml(5) "
+    "sets how long records are kept.";
 
 static const struct argp_option options[] = {
     FILTER_OPTIONS('M'),
@@ -52,7 +56,7 @@ static void time_csv(struct text *t, int64_t wall_us)
         text_addf(t, ".%06uZ", (unsigned)(wall_us % CLOCK_SECOND));
 }
 
-/* In a trace, a job that names nothing had a card: so 0 is written where it had none. */
+/* In a trace, an empty request means one GPU, so a job without a GPU needs an explicit 0. */
 static void request_csv(struct text *t, const struct request *r)
 {
     if (r->kind == REQUEST_GPUS || r->kind == REQUEST_NOTHING)
@@ -68,7 +72,7 @@ static void request_csv(struct text *t, const struct request *r)
         text_addf(t, "%.6f", r->compute_ppm / 1e6);
 }
 
-/* Of the machine, as it was asked for. */
+/* The requested RAM and CPUs. */
 static void machine_csv(struct text *t, const struct job_view *v)
 {
     if (v->mem_bytes)
@@ -117,14 +121,14 @@ static void row_table(struct table *t, const struct job_view *v, json_t *j, int6
     AUTO(text) struct text state = TEXT_INIT;
     json_t *usage = json_object_get(j, "usage");
     double seen = json_number_value(json_object_get(usage, "seen_card_hours"));
-    request_add_text(&asks, &v->request);
+    format_request(&asks, &v->request, v->wording);
     text_add(&state, state_word(v));
     text_add_duration(&ran,
                       v->end_wall_us > v->start_wall_us ? v->end_wall_us - v->start_wall_us : 0);
     screen_add_timestamp(&ended, v->end_wall_us, now_us);
     if (v->attempt > 1)
         text_addf(&state, ", attempt %u", v->attempt);
-    table_cellf(t, "%" PRIu64, v->id); /* alone, so that divvy show takes it */
+    table_cellf(t, "%" PRIu64, v->id); /* the bare ID, which divvy show accepts */
     table_cell(t, v->user);
     table_cell(t, v->account);
     table_cell(t, v->name);
@@ -140,9 +144,9 @@ static void row_table(struct table *t, const struct job_view *v, json_t *j, int6
         table_cell(t, "n/a");
 }
 
-/* ---- all of them ---- */
+/* ---- the list ---- */
 
-static void head(struct table *t)
+static void add_columns(struct table *t)
 {
     static const struct {
         const char *title;
@@ -161,11 +165,11 @@ static void head(struct table *t)
         table_column(t, columns[i].title, columns[i].flags);
 }
 
-/* What goes out, page by page: a year of a busy server is millions of rows. */
+/* Output is written page by page: a year on a busy server has millions of rows. */
 struct output {
     const struct session *session;
     bool csv;
-    bool week; /* no other time was named */
+    bool week; /* the default period applies */
     struct table table;
     size_t rows;
 };
@@ -190,10 +194,12 @@ static int write_rows(struct output *o, json_t *list, struct text *ret, struct e
         int r = job_view_from_json(j, &v, e);
         if (r < 0)
             return r;
-        if (o->csv)
+        if (o->csv) {
             row_csv(ret, &v, j);
-        else
+        } else {
+            client_format_job_reason(&v);
             row_table(&o->table, &v, j, now_us);
+        }
         job_view_done(&v);
     }
     if (!o->csv && json_array_size(list)) {
@@ -237,7 +243,7 @@ static int print(struct session *s, struct client *c, struct history_filter *f, 
     AUTO(text) struct text t = TEXT_INIT;
     struct err e = ERR_INIT;
     int status = STATUS_OK;
-    head(&o.table);
+    add_columns(&o.table);
     if (csv)
         text_add(&t, csv_head);
     for (int more = 1; more > 0 && status == STATUS_OK;) {
@@ -265,7 +271,7 @@ int subcommand_history(struct session *s, int argc, char **argv)
     subcommand_parse(s, &words, argc, argv, &call);
     if (call.csv && s->json)
         return subcommand_usage_error(s, "choose either --csv or --json");
-    /* A period of days is cut at midnight; without one, the last seven days up to this moment. */
+    /* Date ranges start and end at midnight. The default is the seven days up to now. */
     bool days = call.period.by_month || call.period.by_day;
     if (!date_range_apply_defaults(&call.period, 19700101, 99991231))
         return subcommand_usage_error(s, "--to is before --from");

@@ -1,4 +1,4 @@
-/* client/render/gpus_view.h: the picture of ux, and what must never be missing from it. */
+/* client/render/gpus_view.h: the terminal diagram and the piped columns. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -71,7 +71,7 @@ static void fill_readings(struct gpu *c, uint64_t used_gib, uint64_t total_gib)
     c->power_mw = 212000;
 }
 
-/* Card 0 of the picture in ux: three slices, a free unit. */
+/* GPU 0 of the example: three slices and a free unit. */
 static void make_cut_gpu(struct inventory_gpu *c)
 {
     *c = (struct inventory_gpu){ .pool = POOL_QUEUE, .mode = MODE_AUTO, .owners_known = true };
@@ -148,13 +148,13 @@ static void expect_within(const struct inventory *inv, const struct screen *s, c
         fail_msg("no '%s' in %s", wanted, got.buf);
 }
 
-static void test_the_picture(void **state)
+static void test_diagram(void **state)
 {
     (void)state;
     AUTO(inventory) struct inventory inv;
     make_server(&inv);
     expect(&inv, &terminal,
-           "GPU  CARD              POOL   SHARING         MEMORY  LOAD  °C    W  HEALTH\n"
+           "GPU  MODEL             POOL   SHARING         MEMORY  LOAD  °C    W  HEALTH\n"
            "0    A100-SXM4-80GB    queue  slices   51.0/80.0 GiB   n/a  41  212  ok\n"
            "     0        1        2        3        4        5        6        7\n"
            "     ├ 2g.20gb ───────┤├1g.10gb┤├·free··┤├ 3g.40gb ─────────────────────────┤\n"
@@ -162,7 +162,7 @@ static void test_the_picture(void **state)
            "1    A100-SXM4-80GB    queue  whole    71.0/80.0 GiB   98%  41  212  ok\n"
            "     #58 carol 12m\n"
            "2    GeForce RTX 4090  off    whole     1.0/24.0 GiB   n/a  41  212  ok\n"
-           "     pid 8121 python3 (dave) is not a Divvy job (no MIG on this card)\n");
+           "     pid 8121 python3 (dave) is not a Divvy job (no MIG on this GPU)\n");
 }
 
 static void test_without_utf8(void **state)
@@ -185,7 +185,7 @@ static void test_columns_for_scripts(void **state)
     (void)state;
     AUTO(inventory) struct inventory inv;
     make_server(&inv);
-    inv.gpus[0].gpu.slices[0].load_known = true; /* as H100 and later tell it */
+    inv.gpus[0].gpu.slices[0].load_known = true; /* as reported by H100 and later */
     inv.gpus[0].gpu.slices[0].load_percent = 80;
     expect(
         &inv, &file,
@@ -205,7 +205,7 @@ static void test_columns_for_scripts(void **state)
         " ok      GPU-cccc  pid 8121 python3 (dave) is not a Divvy job\n");
 }
 
-static void test_those_who_share_a_gpu_are_named_with_what_they_were_promised(void **state)
+static void test_shares_are_listed_with_their_limits(void **state)
 {
     (void)state;
     AUTO(inventory) struct inventory inv;
@@ -232,7 +232,7 @@ static void test_those_who_share_a_gpu_are_named_with_what_they_were_promised(vo
                                      "takes no new"));
 }
 
-static void test_what_each_uses_of_a_shared_gpu_stands_beside_its_promise(void **state)
+static void test_share_usage_is_shown_with_its_limit(void **state)
 {
     (void)state;
     AUTO(inventory) struct inventory inv;
@@ -244,14 +244,14 @@ static void test_what_each_uses_of_a_shared_gpu_stands_beside_its_promise(void *
     c->gpu.process_count = 0;
     c->gpu.gpu_model.mem_bytes = 24 * GIB;
     inventory_add_share(c, 6 * GIB, &alice);
-    inventory_add_share(c, 12 * GIB, &bob); /* of him it is not known */
+    inventory_add_share(c, 12 * GIB, &bob); /* unknown for this holder */
     c->shares[0].used_bytes = 5 * GIB / 2;
     expect_within(&inv, &terminal,
                   "\n       2.5 GiB of 6.0 GiB  #41 alice serve 2h13m\n"
                   "       12.0 GiB  #57 bob train-7b 41m\n");
     c->shares[0].used_bytes = 8 * GIB;
     expect_within(&inv, &terminal,
-                  "\n       8.0 GiB, more than the 6.0 GiB promised  #41 alice serve 2h13m\n");
+                  "\n       8.0 GiB, over its limit of 6.0 GiB  #41 alice serve 2h13m\n");
     c->shares[0].used_bytes = 5 * GIB / 2;
     expect_within(&inv, &file, " share        2560       6144   n/a ");
     expect_within(&inv, &file, " share         n/a      12288   n/a ");
@@ -269,7 +269,7 @@ static void test_a_holder_without_room_gets_a_line(void **state)
     assert_non_null(strstr(got.buf, "\n     gpu0/1g.10gb@2  #43 dorothea sweep 3m\n"));
 }
 
-static void test_a_lost_gpu_says_why_and_hides_nobody(void **state)
+static void test_a_lost_gpu_shows_its_reason_and_others_are_listed(void **state)
 {
     (void)state;
     AUTO(inventory) struct inventory inv;
@@ -312,7 +312,7 @@ static void test_planned_maintenance(void **state)
     screen_add_timestamp(&begun, w.until_wall_us, inv.now.wall_us);
     text_add(&begun, "\n");
     expect_within(&inv, &terminal, begun.buf);
-    expect_within(&inv, &file, begun.buf); /* takes nobody, though it is idle */
+    expect_within(&inv, &file, begun.buf); /* idle, but accepts no jobs */
 }
 
 static void test_details_fit_a_terminal(void **state)
@@ -355,7 +355,7 @@ static void test_owners_unknown(void **state)
     assert_null(strstr(got.buf, "0.0/0.0"));
 }
 
-static void test_parts_of_an_instance(void **state)
+static void test_compute_instances(void **state)
 {
     (void)state;
     AUTO(inventory) struct inventory inv;
@@ -386,17 +386,17 @@ static void test_parts_of_an_instance(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_the_picture),
+        cmocka_unit_test(test_diagram),
         cmocka_unit_test(test_without_utf8),
         cmocka_unit_test(test_columns_for_scripts),
-        cmocka_unit_test(test_those_who_share_a_gpu_are_named_with_what_they_were_promised),
-        cmocka_unit_test(test_what_each_uses_of_a_shared_gpu_stands_beside_its_promise),
+        cmocka_unit_test(test_shares_are_listed_with_their_limits),
+        cmocka_unit_test(test_share_usage_is_shown_with_its_limit),
         cmocka_unit_test(test_a_holder_without_room_gets_a_line),
-        cmocka_unit_test(test_a_lost_gpu_says_why_and_hides_nobody),
+        cmocka_unit_test(test_a_lost_gpu_shows_its_reason_and_others_are_listed),
         cmocka_unit_test(test_planned_maintenance),
         cmocka_unit_test(test_details_fit_a_terminal),
         cmocka_unit_test(test_owners_unknown),
-        cmocka_unit_test(test_parts_of_an_instance),
+        cmocka_unit_test(test_compute_instances),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

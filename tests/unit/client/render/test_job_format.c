@@ -1,4 +1,4 @@
-/* client/render/job_format.h: a job in a sentence. */
+/* client/render/job_format.h: one-sentence status messages. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -35,7 +35,7 @@ static void an_end_is_told_with_its_cause(void **state)
     expect_end(JOB_FAILED, (struct job_exit){ .kind = EXIT_SIGNAL, .value = 9 }, "gpu0 failed",
                "#7 was killed by signal 9 (Killed): gpu0 failed");
     expect_end(JOB_TIMEOUT, (struct job_exit){ .kind = EXIT_TIMEOUT }, NULL,
-               "#7 was ended by its time limit of 2s");
+               "#7 reached its time limit of 2s");
     expect_end(JOB_CANCELLED, (struct job_exit){ .kind = EXIT_CANCELLED }, "cancelled by bob",
                "#7 was cancelled by bob");
     expect_end(JOB_LOST, (struct job_exit){ .kind = EXIT_LOST }, "the machine went down",
@@ -82,8 +82,7 @@ static void what_it_does_is_said_as_a_person_would(void **state)
     v.share_used_bytes = (UINT64_C(4) << 30) + 1;
     expect_now(v, "#7 is running on gpu0/shared.4gb and has 4.0 GiB of 4.0 GiB");
     v.share_used_bytes = UINT64_C(6) << 30;
-    expect_now(v, "#7 is running on gpu0/shared.4gb and has 6.0 GiB, more than the 4.0 GiB "
-                  "promised");
+    expect_now(v, "#7 is running on gpu0/shared.4gb and has 6.0 GiB, over its limit of 4.0 GiB");
     v.share_used_bytes = SHARE_USED_UNKNOWN;
     expect_now(v, "#7 is running on gpu0/shared.4gb");
     expect_now((struct job_view){ .id = 7, .state = JOB_PREPARING, .place = place },
@@ -93,7 +92,7 @@ static void what_it_does_is_said_as_a_person_would(void **state)
     expect_now(
         (struct job_view){
             .id = 7, .state = JOB_TIMEOUT, .place = place, .limit_us = 2 * CLOCK_SECOND },
-        "#7 was ended by its time limit of 2s");
+        "#7 reached its time limit of 2s");
     expect_now(
         (struct job_view){ .id = 8, .array_id = 7, .array_index = 1, .state = JOB_COMPLETED },
         "#7_1 has completed");

@@ -57,7 +57,7 @@ static enum place_verdict possible(const struct inventory *inv, const struct req
     struct reason why;
     enum place_verdict verdict = place_possible(inv, r, NULL, &why);
     if (verdict == PLACE_NEVER)
-        (void)format_reason_to_err(e, -EINVAL, &why, inv->now); /* read from e */
+        format_reason_to_buffer(e->text, sizeof e->text, &why, inv->now);
     return verdict;
 }
 

@@ -49,7 +49,7 @@ static enum place_verdict ask(struct asked *a, struct request r)
     struct reason why;
     enum place_verdict verdict = place_request(&a->inv, &r, &a->rules, &a->place, &a->plan, &why);
     if (verdict != PLACE_NOW)
-        (void)format_reason_to_err(&a->e, -EAGAIN, &why, a->now); /* read from a->e */
+        format_reason_to_buffer(a->e.text, sizeof a->e.text, &why, a->now);
     return verdict;
 }
 

@@ -366,7 +366,7 @@ static void more_than_the_machine_has_is_refused(void **state)
     struct request two = ask_slices("1g.10gb", 2);
     struct sched_job job = { .account = "nlp", .request = two, .mem_bytes = 64 * GIB };
     assert_int_equal(hand_in(&job, &e), -EINVAL);
-    assert_string_equal(e.text, "this machine has 100.0 GiB of memory for jobs, and this asks for "
+    assert_string_equal(e.text, "this server has 100.0 GiB of RAM for jobs, but the job requests "
                                 "128.0 GiB: 2 tasks with --mem 64.0 GiB");
     job.mem_bytes = 50 * GIB;
     assert_int_equal(hand_in(&job, &e), 0);
@@ -374,7 +374,7 @@ static void more_than_the_machine_has_is_refused(void **state)
     job.request = one;
     job.cpu_milli = 16500;
     assert_int_equal(hand_in(&job, &e), -EINVAL);
-    assert_string_equal(e.text, "this machine has 16 CPUs for jobs, and this asks for 16.5 with "
+    assert_string_equal(e.text, "this server has 16 CPUs for jobs, but the job requests 16.5 with "
                                 "--cpus");
 }
 

@@ -578,16 +578,17 @@ static void what_could_never_start_is_refused(void **state)
     limit_account("lab", NULL, &l, NULL);
     assert_int_equal(admit("lab", ALICE, ask_gpus(2), CLOCK_HOUR, &e), 0);
     assert_int_equal(admit("lab", ALICE, ask_gpus(3), CLOCK_HOUR, &e), -EDQUOT);
-    assert_string_equal(e.text, "lab may have 2 whole cards at a time, has 0, and this asks for 3: "
-                                "it could never start");
+    assert_string_equal(
+        e.text,
+        "lab may use 2 whole GPUs at a time; 0 in use, 3 requested, so the job could never start");
     assert_int_equal(admit("lab", ALICE, ask_gpus(1), 3 * CLOCK_HOUR, &e), -EDQUOT);
-    assert_string_equal(e.text, "lab may run a job for 2h at most; say how long it needs with "
+    assert_string_equal(e.text, "lab may run a job for 2h at most; set a shorter limit with "
                                 "--time");
     assert_int_equal(admit("lab", ALICE, ask_gpus(1), 0, &e), -EDQUOT);
     submit(1, "lab", ALICE, ask_gpus(1));
     assert_int_equal(admit("lab", ALICE, ask_gpus(1), CLOCK_HOUR, &e), -EDQUOT);
-    assert_string_equal(e.text, "lab may have 1 job waiting and has 1; some have to start or be "
-                                "cancelled first");
+    assert_string_equal(
+        e.text, "lab may have 1 pending job and has 1; wait for some to start, or cancel them");
     cycle();
     assert_int_equal(admit("lab", ALICE, ask_gpus(1), CLOCK_HOUR, &e), 0);
     assert_int_equal(admit("guests", CAROL, ask_gpus(4), 0, &e), 0);
@@ -624,8 +625,8 @@ static void a_part_is_kept_for_short_and_attached_jobs(void **state)
     cycle();
     assert_starts(3);
     assert_int_equal(admit("lab", ALICE, ask_gpus(3), CLOCK_HOUR, &e), -EDQUOT);
-    assert_non_null(strstr(e.text, "asks for 3: it could never start but as one of those, with "
-                                   "--time of at most 30m"));
+    assert_non_null(strstr(
+        e.text, "3 requested, so the job could never start unless its --time is at most 30m"));
     assert_int_equal(admit("lab", ALICE, ask_gpus(3), 30 * CLOCK_MINUTE, &e), 0);
 }
 
@@ -642,8 +643,9 @@ static void jobs_are_handed_in_no_faster_than_allowed(void **state)
         submit(id, "lab", ALICE, ask_gpus(1));
     }
     assert_int_equal(admit("lab", ALICE, ask_gpus(1), 0, &e), -EDQUOT);
-    assert_string_equal(e.text, "alice on this server may hand in 3 jobs in 1m and has handed in "
-                                "3; the next one in 21s");
+    assert_string_equal(
+        e.text,
+        "alice on this server may submit 3 jobs in 1m and has submitted 3; try again in 21s");
     assert_int_equal(admit("lab", BOB, ask_gpus(1), 0, &e), 0);
     pass(20 * CLOCK_SECOND);
     assert_int_equal(admit("lab", ALICE, ask_gpus(1), 0, &e), 0);

@@ -40,7 +40,7 @@ const struct inventory *gpus_current_inventory(struct daemon *of)
 int gpus_no_snapshot_error(const struct daemon *of, struct err *e)
 {
     (void)of;
-    return err_set(e, -EAGAIN, "the cards are not known yet");
+    return err_set(e, -EAGAIN, "the GPUs are not known yet");
 }
 
 const char *gpu_env_advice(const struct daemon *of, const struct job_spec *job)
@@ -217,7 +217,7 @@ static void what_may_not_or_cannot_be_is_refused_and_gets_no_number(void **state
     s = spec_of(gpus(1));
     s.limit_us = 3 * CLOCK_DAY;
     refused(ALICE, s, -EINVAL, "a job may run at most 2d here");
-    refused(ALICE, spec_of(gpus(3)), -EINVAL, "this server gives 2 whole cards to jobs, not 3");
+    refused(ALICE, spec_of(gpus(3)), -EINVAL, "this server has 2 whole GPUs for jobs, not 3");
     s = spec_of(gpus(1));
     s.dependency = text_dup("afterok:7");
     refused(ALICE, s, -EINVAL, "there is no job 7");
@@ -235,8 +235,8 @@ static void whoever_gets_another_size_or_a_limit_is_told(void **state)
     s.limit_us = 0;
     submit(ALICE, s);
     assert_string_equal(said.text, "you get a 1g.10gb slice, which has 9.5 GiB; add --exact if you "
-                                   "need all 10.0 GiB. #1 ends after 1h, the default time limit; "
-                                   "to choose another: --time");
+                                   "need all 10.0 GiB. time limit of #1: 1h (default; "
+                                   "set it with --time)");
 }
 
 static void of_many_those_before_the_first_refusal_come_in(void **state)

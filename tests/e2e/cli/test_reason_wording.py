@@ -1,0 +1,35 @@
+"""People read reasons in the standard wording; scripts get the released text."""
+import json
+
+import harness
+
+
+def on_terminal(divvy, *args):
+    return harness.on_terminal([divvy.client, *args], divvy.env, columns=200)
+
+
+def test_a_pending_reason_is_reworded_only_on_a_terminal(divvy):
+    gpus = divvy.json("status")["cards_queue"]
+    divvy.submit("--gpus", gpus, "--", "sleep", "600")
+    job = divvy.submit("--gpus", "2", "--", "true")
+    harness.until(lambda: "until" in (divvy.show(job)["reason"] or ""), "the first job runs")
+    released = "waits for 2 whole cards"
+
+    assert divvy.show(job)["reason"].startswith(released)
+    assert json.loads(on_terminal(divvy, "show", "--json", job))["reason"].startswith(released)
+    assert divvy.run("why", job).stdout.startswith(f"#{job} {released}")
+    assert "2 whole cards" in divvy.run("queue").stdout
+    for args in ("why", job), ("show", job), ("queue",):
+        assert "is in use" not in divvy.run(*args).stdout
+        screen = on_terminal(divvy, *args)
+        assert "2 whole GPUs" in screen and "is in use" in screen and "whole card" not in screen, screen
+    assert on_terminal(divvy, "why", job).startswith(f"#{job} is waiting for 2 whole GPUs")
+
+
+def test_a_health_reason_is_reworded_only_on_a_terminal(divvy):
+    divvy.run("health", "out", "gpu0")
+    released = "an administrator took it out"
+    assert divvy.json("health")["cards"][0]["reason"] == released
+    assert released in divvy.run("health").stdout
+    screen = on_terminal(divvy, "health", "gpu0")
+    assert "quarantined by an operator" in screen and released not in screen, screen
