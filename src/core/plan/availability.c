@@ -1,3 +1,4 @@
+/* Counts of free GPUs and slices, and the time at which the next one becomes free. */
 #include "core/plan/availability.h"
 
 #include <stdlib.h>
@@ -11,10 +12,10 @@ void availability_done(struct availability *o)
     free(o->rows);
 }
 
-/* ---- one card ---- */
+/* ---- one GPU ---- */
 
-/* Idle ones that stay as they are, and count as taken for all others. */
-static uint32_t stay_idle(const struct search_gpu *c, const struct profile *p)
+/* Counts idle instances of `p` that must not be destroyed. They block all other profiles. */
+static uint32_t count_fixed_idle(const struct search_gpu *c, const struct profile *p)
 {
     uint32_t n = 0;
     for (size_t i = 0; i < c->piece_count; i++) {
@@ -27,8 +28,8 @@ static uint32_t stay_idle(const struct search_gpu *c, const struct profile *p)
     return n;
 }
 
-/* All placements of a profile are of one size, so taking the first that fit is best. */
-static uint32_t to_be_made(const struct search_gpu *c, const struct profile *p)
+/* All placements of a profile have the same size, so first fit is optimal. */
+static uint32_t count_creatable(const struct search_gpu *c, const struct profile *p)
 {
     struct occupancy o = c->busy;
     uint32_t n = 0;
@@ -48,13 +49,15 @@ uint32_t availability_count_free(const struct search_gpu *c, const struct profil
         return 0;
     if (!p)
         return c->free && !c->no_whole && search_gpu_offers_whole(c) && (!c->mig || c->may_turn);
-    return search_gpu_offers_slices(c) && !c->no_slices ? stay_idle(c, p) + to_be_made(c, p) : 0;
+    return search_gpu_offers_slices(c) && !c->no_slices
+               ? count_fixed_idle(c, p) + count_creatable(c, p)
+               : 0;
 }
 
-/* ---- all cards ---- */
+/* ---- all GPUs ---- */
 
-static bool has_kind(const struct availability *o, const struct gpu_model *b,
-                     const struct profile *p)
+static bool has_row(const struct availability *o, const struct gpu_model *b,
+                    const struct profile *p)
 {
     for (size_t i = 0; i < o->count; i++)
         if (gpu_types_equal(o->rows[i].gpu_model, b) &&
@@ -65,7 +68,7 @@ static bool has_kind(const struct availability *o, const struct gpu_model *b,
 
 static void add_row(struct availability *o, const struct gpu_model *b, const struct profile *p)
 {
-    if (has_kind(o, b, p))
+    if (has_row(o, b, p))
         return;
     ARRAY_ROOM(o->rows, o->alloc, o->count + 1);
     o->rows[o->count++] =
@@ -87,7 +90,7 @@ static void list_rows(struct availability *o, const struct inventory *inv)
     }
 }
 
-/* The same profile on another card of that kind, whose driver may list them in another order. */
+/* Finds the same profile on another GPU of that type, where the list order may differ. */
 static const struct profile *same_profile(const struct search_gpu *c, const struct profile *p)
 {
     return gpu_model_profile_by_id(c->gpu_model, p->id);
@@ -106,8 +109,11 @@ static uint32_t free_of(const struct search_space *s, const struct availability_
     return n;
 }
 
-/* True: a row is still without a moment. `first`: whoever is there is there, past his limit or not. */
-static bool look_at(struct availability *o, const struct search_space *s, int64_t at_us, bool first)
+/*
+ * Returns true while some row has no time yet. With `first`, holders past their limit still count.
+ */
+static bool update_rows(struct availability *o, const struct search_space *s, int64_t at_us,
+                        bool first)
 {
     bool open = false;
     for (size_t i = 0; i < o->count; i++) {
@@ -131,9 +137,9 @@ static int by_time(const void *a, const void *b)
     return x < y ? -1 : x > y;
 }
 
-static struct release_times all_moments(const struct inventory *inv,
-                                        const struct place_rules *rules, struct now now,
-                                        const struct place_lookahead *a)
+static struct release_times candidate_times(const struct inventory *inv,
+                                            const struct place_rules *rules, struct now now,
+                                            const struct place_lookahead *a)
 {
     struct release_times m = release_times_list(inv, rules ? rules->bans : NULL, now);
     ARRAY_ROOM(m.list, m.alloc, m.count + a->also_count);
@@ -149,7 +155,7 @@ struct availability availability_compute(const struct inventory *inv,
                                          const struct place_lookahead *a)
 {
     struct availability o = { .rows = NULL };
-    AUTO(release_times) struct release_times m = all_moments(inv, rules, now, a);
+    AUTO(release_times) struct release_times m = candidate_times(inv, rules, now, a);
     list_rows(&o, inv);
     bool open = o.count > 0;
     for (size_t i = 0; open && i <= m.count; i++) {
@@ -161,7 +167,7 @@ struct availability availability_compute(const struct inventory *inv,
         AUTO(search_space) struct search_space s = SEARCH_SPACE_INIT;
         search_space_init(&s, inv, &then,
                           (struct search_view){ .at_boot_us = i ? at_us : INT64_MIN });
-        open = look_at(&o, &s, at_us, i == 0);
+        open = update_rows(&o, &s, at_us, i == 0);
     }
     return o;
 }

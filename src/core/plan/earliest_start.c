@@ -1,3 +1,4 @@
+/* Search for the earliest start that respects other reservations. */
 #include "core/plan/earliest_start.h"
 
 #include <stdlib.h>
@@ -7,15 +8,15 @@
 #include "core/plan/release_times.h"
 #include "core/plan/search.h"
 
-struct look {
+struct query {
     const struct inventory *inv;
     const struct request *request;
     struct place_rules rules;
     const struct place_lookahead *ahead;
 };
 
-/* NULL for `ret`: only whether it fits. */
-static bool fits_at(const struct look *l, int64_t at_us, bool beside_others, struct placement *ret)
+/* With a NULL `ret`, only tests whether the request fits. */
+static bool fits_at(const struct query *l, int64_t at_us, bool beside_others, struct placement *ret)
 {
     struct place_rules rules = l->rules;
     struct plan plan;
@@ -26,7 +27,7 @@ static bool fits_at(const struct look *l, int64_t at_us, bool beside_others, str
         return false;
     if (ret) {
         search_space_result(&s, ret, &plan);
-        plan_done(&plan); /* by then there will be other steps */
+        plan_done(&plan); /* the steps will differ by then */
     }
     return true;
 }
@@ -38,8 +39,9 @@ static int by_time(const void *a, const void *b)
     return x < y ? -1 : x > y;
 }
 
-/* Those of use, ascending, each once. */
-static void all_moments(struct release_times *m, const struct place_lookahead *a, struct now now)
+/* Reduces the list to the relevant times, ascending and without duplicates. */
+static void candidate_times(struct release_times *m, const struct place_lookahead *a,
+                            struct now now)
 {
     size_t n = 0;
     ARRAY_ROOM(m->list, m->alloc, m->count + a->also_count);
@@ -53,14 +55,17 @@ static void all_moments(struct release_times *m, const struct place_lookahead *a
     m->count = n;
 }
 
-/* The first at which it would fit without the others; m->count: at none. What fits stays so. */
-static size_t first_alone(const struct look *l, const struct release_times *m)
+/*
+ * Returns the index of the first time at which the request fits without reservations, or m->count.
+ * A request that fits once fits at all later times, so binary search works.
+ */
+static size_t first_alone(const struct query *l, const struct release_times *m)
 {
     size_t low = 0, high = m->count;
     if (!m->count || !fits_at(l, m->list[m->count - 1], false, NULL))
         return m->count;
     if (l->ahead->from_us)
-        return 0; /* it is not far from there */
+        return 0; /* the answer is close to from_us */
     for (high--; low < high;) {
         size_t mid = low + (high - low) / 2;
         if (fits_at(l, m->list[mid], false, NULL))
@@ -76,8 +81,8 @@ static bool room_at(const struct place_lookahead *a, int64_t at_us, const struct
     return !a->room || a->room(a->arg, at_us, p);
 }
 
-/* Beside the others, and with room for it besides. */
-static bool goes_at(const struct look *l, int64_t at_us, struct placement *ret)
+/* Tests the request against the reservations and the caller's `room` check. */
+static bool can_start_at(const struct query *l, int64_t at_us, struct placement *ret)
 {
     if (!room_at(l->ahead, at_us, NULL) || !fits_at(l, at_us, true, ret))
         return false;
@@ -92,11 +97,11 @@ bool place_earliest(const struct inventory *inv, const struct request *r,
                     const struct place_lookahead *a, struct placement *ret_place,
                     int64_t *ret_when_boot_us)
 {
-    struct look l = { .inv = inv, .request = r, .rules = *rules, .ahead = a };
+    struct query l = { .inv = inv, .request = r, .rules = *rules, .ahead = a };
     AUTO(release_times) struct release_times m = release_times_list(inv, rules->bans, now);
-    all_moments(&m, a, now);
+    candidate_times(&m, a, now);
     for (size_t i = first_alone(&l, &m); i < m.count; i++)
-        if (goes_at(&l, m.list[i], ret_place)) {
+        if (can_start_at(&l, m.list[i], ret_place)) {
             *ret_when_boot_us = m.list[i];
             return true;
         }

@@ -1,3 +1,4 @@
+/* Filters on GPU types for the placement search. */
 #include "core/plan/gpu_types.h"
 
 #include <string.h>

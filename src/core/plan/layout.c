@@ -1,3 +1,4 @@
+/* Planning of the MIG steps that bring one GPU to a desired layout. */
 #include "core/plan/layout.h"
 
 #include <assert.h>
@@ -14,7 +15,7 @@ static const char *const verdict_words[] = {
     "as wanted",   "to do",       "needs reboot", "busy",
     "needs reset", "unreachable", "impossible",   "invalid"
 };
-static const char *const fate_words[] = { "keep", "destroy", "create", "move away", "move here" };
+static const char *const action_words[] = { "keep", "destroy", "create", "move away", "move here" };
 
 const char *layout_verdict_name(enum layout_verdict v)
 {
@@ -23,7 +24,7 @@ const char *layout_verdict_name(enum layout_verdict v)
 
 const char *layout_action_name(enum layout_action f)
 {
-    return fate_words[f];
+    return action_words[f];
 }
 
 void layout_change_done(struct layout_change *ch)
@@ -33,12 +34,12 @@ void layout_change_done(struct layout_change *ch)
     *ch = (struct layout_change)LAYOUT_CHANGE_INIT;
 }
 
-/* One card on its way to an answer. */
+/* The working state for one GPU. */
 struct planning {
     const struct inventory_gpu *from;
     const struct gpu *gpu;
     const struct gpu_model *gpu_model;
-    const struct layout_rule *wish;
+    const struct layout_rule *rule;
     struct solve_gi have[SOLVE_MAX];
     size_t have_count;
     struct wanted want;
@@ -56,7 +57,7 @@ static void refuse(struct planning *p, enum layout_verdict v, enum reason_code c
     reason_add(&p->ret->refusal, &c);
 }
 
-/* ---- what is there ---- */
+/* ---- existing instances ---- */
 
 static bool in_use(const struct inventory_gpu *c, size_t slice)
 {
@@ -71,7 +72,7 @@ static void add_have(struct planning *p, size_t slice)
     const struct slice *last = gi ? &p->gpu->slices[gi->index] : s;
     if (!gi || last->gi != s->gi || last->start != s->start) {
         if (p->have_count == SOLVE_MAX)
-            return; /* no card has as many */
+            return; /* more than any GPU has */
         gi = &p->have[p->have_count++];
         *gi = (struct solve_gi){ .profile = gpu_model_profile_by_id(p->gpu_model, s->profile_id),
                                  .start = s->start,
@@ -88,7 +89,7 @@ static void add_have(struct planning *p, size_t slice)
                            .index = slice };
 }
 
-/* ---- who is in the way ---- */
+/* ---- blocking holders ---- */
 
 static void add_user(struct planning *p, const char *where, const struct holder *h)
 {
@@ -104,8 +105,8 @@ static void add_blocker(struct planning *p, size_t slice)
     add_user(p, where.buf, &p->from->slices[slice].holder);
 }
 
-/* Everybody on the card is in the way of a change of its mode. False: nobody is there. */
-static bool refuse_turn(struct planning *p, enum reason_code code)
+/* Every holder on the GPU blocks a MIG mode change. Returns false if there is none. */
+static bool refuse_mode_change(struct planning *p, enum reason_code code)
 {
     auto_free char *gpu = text_fmt("gpu%u", p->gpu->ordinal);
     if (inventory_gpu_free(p->from))
@@ -202,7 +203,10 @@ static void create_ci(struct planning *p, const struct solve_gi *gi, uint32_t st
     p->ret->created++;
 }
 
-/* What is in the way of nothing stays; inside what stays compute instances may change. */
+/*
+ * Destroys the GPU instances that the solution drops, and the dropped compute instances within the
+ * others.
+ */
 static void destroy_all(struct planning *p)
 {
     int away[GPU_MODEL_PROFILES_MAX] = { 0 };
@@ -249,7 +253,7 @@ static bool ci_there(const struct planning *p, size_t have, uint32_t ci)
     return false;
 }
 
-/* How many of this profile moved away and were not made again yet. */
+/* Counts the instances of this profile that are destroyed in order to be re-created elsewhere. */
 static uint32_t moved_away(const struct planning *p, const struct profile *profile)
 {
     uint32_t n = 0;
@@ -299,10 +303,10 @@ static int by_place(const void *a, const void *b)
     uint32_t cy = y->ci_start == LAYOUT_ANYWHERE ? 0 : y->ci_start;
     if (cx != cy)
         return cx < cy ? -1 : 1;
-    return x->slice < y->slice ? -1 : x->slice > y->slice; /* what goes before what comes */
+    return x->slice < y->slice ? -1 : x->slice > y->slice; /* existing slices before new ones */
 }
 
-/* ---- answers ---- */
+/* ---- verdicts ---- */
 
 static void finish(struct planning *p)
 {
@@ -316,7 +320,7 @@ static void finish(struct planning *p)
     r->verdict = r->steps.count ? LAYOUT_TO_DO : LAYOUT_AS_WANTED;
 }
 
-/* The most of it that fits, without touching what is busy. */
+/* Finds the largest part of the layout that fits without touching busy slices. */
 static void offer_nearest(struct planning *p)
 {
     struct solve_result r;
@@ -332,7 +336,7 @@ static void offer_nearest(struct planning *p)
     (void)snprintf(p->ret->nearest, sizeof p->ret->nearest, "%s", t.buf);
 }
 
-/* Two wanted at places of their own that cover the same units. */
+/* Reports two desired instances whose fixed positions overlap. */
 static bool add_overlap(struct planning *p)
 {
     for (size_t i = 0; i < p->want.count; i++)
@@ -350,7 +354,7 @@ static bool add_overlap(struct planning *p)
     return false;
 }
 
-/* One that is there, of a profile nobody knows here, so that nothing is ever done to it. */
+/* Reports an existing instance with an unknown profile, which is never modified. */
 static bool add_unknown(struct planning *p)
 {
     for (size_t h = 0; h < p->have_count; h++)
@@ -391,7 +395,7 @@ static void refuse_busy(struct planning *p)
     offer_nearest(p);
 }
 
-static void turn_on(struct planning *p)
+static void enable_mig(struct planning *p)
 {
     bool on = p->gpu->mig_now && p->gpu->mig_pending;
     if (on)
@@ -399,7 +403,7 @@ static void turn_on(struct planning *p)
     p->ret->turn = 1;
     (void)plan_add(&p->ret->steps, STEP_MIG_ON, p->gpu);
     if (!p->gpu->mig_now)
-        (void)refuse_turn(p, REASON_MIG_ON_BUSY);
+        (void)refuse_mode_change(p, REASON_MIG_ON_BUSY);
 }
 
 static void plan_slices(struct planning *p)
@@ -407,7 +411,7 @@ static void plan_slices(struct planning *p)
     bool on = p->gpu->mig_now;
     for (size_t i = 0; on && i < p->gpu->slice_count; i++)
         add_have(p, i);
-    int code = wanted_instances_resolve(p->gpu_model, p->wish, &p->want, &p->ret->refusal);
+    int code = wanted_instances_resolve(p->gpu_model, p->rule, &p->want, &p->ret->refusal);
     (void)snprintf(p->ret->warning, sizeof p->ret->warning, "%s", p->want.warning);
     if (code < 0) {
         p->ret->verdict = LAYOUT_INVALID;
@@ -424,7 +428,7 @@ static void plan_slices(struct planning *p)
         refuse_busy(p);
         return;
     }
-    turn_on(p);
+    enable_mig(p);
     if (p->ret->verdict != LAYOUT_AS_WANTED)
         return;
     destroy_all(p);
@@ -437,7 +441,7 @@ static void plan_whole(struct planning *p)
     if (!p->gpu->mig_capable || (!p->gpu->mig_now && !p->gpu->mig_pending))
         return;
     p->ret->turn = 0;
-    if (p->gpu->mig_now && refuse_turn(p, REASON_MIG_OFF_BUSY))
+    if (p->gpu->mig_now && refuse_mode_change(p, REASON_MIG_OFF_BUSY))
         return;
     for (size_t i = 0; p->gpu->mig_now && i < p->gpu->slice_count; i++)
         add_have(p, i);
@@ -453,7 +457,7 @@ static void plan_whole(struct planning *p)
     finish(p);
 }
 
-/* What is in the way of looking at all. */
+/* Refuses a GPU whose state rules out any planning. */
 static bool refuse_gpu(struct planning *p, int mig)
 {
     const struct gpu *c = p->gpu;
@@ -475,7 +479,7 @@ void layout_plan(const struct inventory_gpu *c, const struct layout_rule *w,
     int mig = layout_rule_mig_mode(w);
     *ret = (struct layout_change){ .turn = -1 };
     *p = (struct planning){
-        .from = c, .gpu = &c->gpu, .gpu_model = &c->gpu.gpu_model, .wish = w, .ret = ret
+        .from = c, .gpu = &c->gpu, .gpu_model = &c->gpu.gpu_model, .rule = w, .ret = ret
     };
     if (mig < 0 || refuse_gpu(p, mig))
         return;
@@ -484,7 +488,7 @@ void layout_plan(const struct inventory_gpu *c, const struct layout_rule *w,
     else if (w->has_slices)
         plan_slices(p);
     else {
-        turn_on(p);
+        enable_mig(p);
         if (ret->verdict == LAYOUT_AS_WANTED)
             finish(p);
     }

@@ -1,18 +1,16 @@
 /*
- * layout.h - from what a card is to what somebody wants of it: by which steps,
- * or why not.
+ * layout.h - the steps from a GPU's current slices to a desired layout, or why there are none.
  *
- * Pure. One card at a time: wishes for different cards have nothing to do with
- * each other. The answer is exact (core/plan/layout_solver.h): nothing that is busy is
- * touched, the fewest idle slices are destroyed and moved, and what is free
- * afterwards holds the most. A card that is as wanted gets an empty plan.
+ * Pure. Each GPU is planned independently. The result is optimal (core/plan/layout_solver.h): busy
+ * slices are never touched, the fewest idle slices are destroyed or moved, and the remaining space
+ * is as usable as possible. A GPU that already matches gets an empty plan.
  *
  *     AUTO(layout_change) struct layout_change ch = LAYOUT_CHANGE_INIT;
- *     layout_plan(&inv.cards[i], wish, &ch);
+ *     layout_plan(&inv.gpus[i], rule, &ch);
  *     if (ch.verdict == LAYOUT_TO_DO) … ch.steps …
  *
- * Profiles are the board's, found by id, by name, or by another tool's spelling
- * of it: as many slices, the same suffix, and a size that differs by rounding.
+ * A profile of the GPU model is found by ID, by name, or by another tool's name for it: the same
+ * number of slices, the same suffix, and a size that differs only by rounding.
  */
 #ifndef DIVVY_CORE_PLAN_LAYOUT_H
 #define DIVVY_CORE_PLAN_LAYOUT_H
@@ -24,14 +22,17 @@
 /* From best to worst. */
 enum layout_verdict {
     LAYOUT_AS_WANTED = 0,
-    LAYOUT_TO_DO, /* `steps` leads there now */
-    LAYOUT_NEEDS_REBOOT, /* its mode is stored and waits for a reboot (host/apply/pending_reboot.h); never a
-                            plan's answer, which knows only the card */
-    LAYOUT_BUSY,         /* somebody is in the way: `refusal` says who */
-    LAYOUT_NEEDS_RESET, /* the card asks for a reset before anything else */
-    LAYOUT_UNREACHABLE, /* lost, or not to be opened */
-    LAYOUT_IMPOSSIBLE,  /* no arrangement on an empty card of this board holds it */
-    LAYOUT_INVALID,     /* the board has no such profile, place or MIG at all */
+    LAYOUT_TO_DO, /* `steps` can be applied now */
+    /*
+     * the MIG mode is pending until a reboot; set by host/apply/pending_reboot.h, never by
+     * layout_plan
+     */
+    LAYOUT_NEEDS_REBOOT,
+    LAYOUT_BUSY,        /* blocked by the holders listed in `refusal` */
+    LAYOUT_NEEDS_RESET, /* the GPU must be reset first */
+    LAYOUT_UNREACHABLE, /* the GPU is lost or cannot be opened */
+    LAYOUT_IMPOSSIBLE,  /* does not fit even on an empty GPU of this model */
+    LAYOUT_INVALID,     /* the model lacks the profile, the position or MIG itself */
 };
 
 enum layout_action {
@@ -42,27 +43,26 @@ enum layout_action {
     LAYOUT_ACTION_MOVE_HERE
 };
 
-/* What becomes of one slice. */
+/* The change to one slice. */
 struct layout_slice_change {
     enum layout_action fate;
-    size_t slice; /* of the card: KEEP, DESTROY, MOVE_AWAY; else SIZE_MAX */
+    size_t slice; /* index on the GPU for KEEP, DESTROY and MOVE_AWAY; otherwise SIZE_MAX */
     char profile[PROFILE_NAME_SIZE];
     uint32_t start;
-    uint32_t ci_start; /* of a smaller compute instance; LAYOUT_ANYWHERE: it has all */
-    bool busy;         /* one that is there */
+    uint32_t ci_start; /* LAYOUT_ANYWHERE: the compute instance fills the GPU instance */
+    bool busy;         /* existing slices only */
 };
 
 struct layout_change {
     enum layout_verdict verdict;
-    struct reason refusal; /* nothing for the first two */
-    char why
-        [ERR_TEXT_MAX]; /* its words, once whoever shows them has made them (core/messages/reason.h) */
-    char nearest[256]; /* BUSY, IMPOSSIBLE: what would fit; "" when nothing does */
-    char warning[256]; /* another spelling was understood; "" */
-    bool offered; /* BUSY, only until another scheduler has taken it off its list; never a plan's
-                     answer */
-    int turn;     /* 1: MIG on, 0: off, -1: as it is */
-    uint32_t destroyed, moved, created, kept; /* slices; moved: GPU instances */
+    struct reason refusal;  /* empty for AS_WANTED and TO_DO */
+    char why[ERR_TEXT_MAX]; /* `refusal` as text; filled by the caller (core/messages/reason.h) */
+    char nearest[256];      /* BUSY, IMPOSSIBLE: the part that would fit; "" if none */
+    char warning[256];      /* a profile was matched under another name; or "" */
+    /* BUSY only until another scheduler stops offering the GPU; never set by layout_plan */
+    bool offered;
+    int turn;                                 /* MIG mode change: 1 enable, 0 disable, -1 none */
+    uint32_t destroyed, moved, created, kept; /* slices; `moved` counts GPU instances */
     struct layout_slice_change *lines;
     size_t line_count, line_alloc;
     struct plan steps; /* TO_DO */
@@ -75,7 +75,7 @@ struct layout_change {
 
 void layout_change_done(struct layout_change *ch);
 
-/* `ret` is filled in any case; the caller ends it. The wish's pieces stay as they are. */
+/* Always fills `ret`, which the caller frees. Does not modify the rule. */
 void layout_plan(const struct inventory_gpu *c, const struct layout_rule *w,
                  struct layout_change *ret);
 
@@ -85,8 +85,8 @@ const char *layout_verdict_name(enum layout_verdict v);
 const char *layout_action_name(enum layout_action f);
 
 /*
- * The board's profile that `word` means: by name, or by another spelling, and
- * then *ret_other is true. NULL: none.
+ * Returns the model's profile named `word`, or NULL. Sets *ret_other if it matched under another
+ * name.
  */
 const struct profile *layout_find_profile(const struct gpu_model *b, const char *word,
                                           bool *ret_other);

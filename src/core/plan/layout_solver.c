@@ -1,14 +1,15 @@
+/* Exhaustive search for the best arrangement of MIG instances on one GPU. */
 #include "core/plan/layout_solver.h"
 
 #include <stdlib.h>
 #include <string.h>
 
-/* Smaller is better, first field first. */
+/* Costs are compared in this order; lower is better. */
 enum { COST_BUSY, COST_LEFT_UNITS, COST_LEFT, COST_DESTROYED, COST_MOVED, COST_ROOM, COSTS };
 
-/* How a wanted instance sits in one that is there. */
+/* How the compute instances of a desired GPU instance fit into an existing one. */
 struct inside {
-    bool fits; /* its compute instances find places */
+    bool fits; /* all of them have a position */
     uint32_t busy_lost, destroyed;
     uint32_t starts[SOLVE_CIS];
     uint32_t kept[SOLVE_CIS];
@@ -22,14 +23,14 @@ struct solving {
     uint32_t starts[SOLVE_MAX];
     uint32_t left_units, left;
     uint32_t best[COSTS];
-    struct inside inside[SOLVE_MAX][SOLVE_MAX + 1]; /* [wanted][there]; the last: in a new one */
+    struct inside inside[SOLVE_MAX][SOLVE_MAX + 1]; /* [desired][existing]; last: a new one */
     struct solve_result *ret;
 };
 
 /* ---- compute instances inside one GPU instance ---- */
 
-struct seating {
-    const struct solve_gi *want, *have; /* have NULL: a new one */
+struct ci_search {
+    const struct solve_gi *want, *have; /* have NULL: a new GPU instance */
     uint32_t taken;                     /* compute slices, a bit mask */
     uint32_t starts[SOLVE_CIS];
     struct inside *best;
@@ -37,7 +38,7 @@ struct seating {
 
 bool solve_ci_starts_at(const struct profile *p, uint32_t slices, uint32_t start)
 {
-    uint32_t step = slices == 3 ? 4 : slices; /* three slices lie in steps of four */
+    uint32_t step = slices == 3 ? 4 : slices; /* three slices are aligned to four */
     return slices && start % step == 0 && start + slices <= p->slices;
 }
 
@@ -48,7 +49,7 @@ static bool same_ci(const struct solve_gi *gi, const struct solve_ci *want,
            (want->id == have->id || want->slices == gi->profile->slices);
 }
 
-static void seat_compare(struct seating *s)
+static void compare_cis(struct ci_search *s)
 {
     struct inside now = { .fits = true };
     memcpy(now.starts, s->starts, sizeof now.starts);
@@ -68,10 +69,10 @@ static void seat_compare(struct seating *s)
         *best = now;
 }
 
-static void seat(struct seating *s, uint32_t i)
+static void place_cis(struct ci_search *s, uint32_t i)
 {
     if (i == s->want->ci_count) {
-        seat_compare(s);
+        compare_cis(s);
         return;
     }
     const struct solve_ci *ci = &s->want->cis[i];
@@ -85,26 +86,26 @@ static void seat(struct seating *s, uint32_t i)
             continue;
         s->taken |= mask << at;
         s->starts[i] = at;
-        seat(s, i + 1);
+        place_cis(s, i + 1);
         s->taken &= ~(mask << at);
     }
 }
 
-static void seat_all(struct solving *s)
+static void place_all_cis(struct solving *s)
 {
     for (size_t w = 0; w < s->want_count; w++)
         for (size_t h = 0; h <= s->have_count; h++) {
             const struct solve_gi *have = h < s->have_count ? &s->have[h] : NULL;
             if (have && have->profile != s->wants[w].profile)
                 continue;
-            struct seating seating = { .want = &s->wants[w],
-                                       .have = have,
-                                       .best = &s->inside[w][have ? h : SOLVE_MAX] };
-            seat(&seating, 0);
+            struct ci_search ci_search = { .want = &s->wants[w],
+                                           .have = have,
+                                           .best = &s->inside[w][have ? h : SOLVE_MAX] };
+            place_cis(&ci_search, 0);
         }
 }
 
-/* ---- GPU instances on the card ---- */
+/* ---- GPU instances on the GPU ---- */
 
 static size_t find_have(const struct solving *s, size_t want)
 {
@@ -114,10 +115,10 @@ static size_t find_have(const struct solving *s, size_t want)
     return SOLVE_MAX;
 }
 
-/* Instances that go, and are wanted elsewhere. */
+/* Counts instances that are destroyed and re-created at another position. */
 static uint32_t count_moved(const struct solving *s, const uint32_t *kept)
 {
-    int balance[GPU_MODEL_PROFILES_MAX] = { 0 }; /* gone ones less those left to be made */
+    int balance[GPU_MODEL_PROFILES_MAX] = { 0 }; /* destroyed minus re-created so far */
     uint32_t moved = 0;
     for (size_t h = 0; h < s->have_count; h++)
         if (s->have[h].profile && kept[h] == SOLVE_MAX)
@@ -132,7 +133,7 @@ static uint32_t count_moved(const struct solving *s, const uint32_t *kept)
     return moved;
 }
 
-static void lose(const struct solve_gi *gi, uint32_t *cost)
+static void add_loss_cost(const struct solve_gi *gi, uint32_t *cost)
 {
     uint32_t busy = 0;
     for (uint32_t i = 0; i < gi->ci_count; i++)
@@ -184,11 +185,11 @@ static void compare(struct solving *s, const struct occupancy *o)
     }
     for (size_t h = 0; h < s->have_count; h++)
         if (s->have[h].profile && kept[h] == SOLVE_MAX)
-            lose(&s->have[h], cost);
+            add_loss_cost(&s->have[h], cost);
     cost[COST_MOVED] = count_moved(s, kept);
     cost[COST_ROOM] = s->ret->found && !cheaper(cost, s->best) &&
                               memcmp(cost, s->best, COST_ROOM * sizeof *cost) != 0
-                          ? 0 /* worse in any case */
+                          ? 0 /* already worse, so skip the computation */
                           : GPU_MODEL_PROFILES_MAX * GPU_MODEL_UNITS_MAX -
                                 occupancy_free_placements(o, s->gpu_model);
     if (!s->ret->found || cheaper(cost, s->best))
@@ -244,7 +245,7 @@ static int by_number(uint32_t a, uint32_t b)
     return a < b ? -1 : a > b;
 }
 
-/* The hardest to place first; equal ones side by side, with their compute instances in order. */
+/* Sorts the hardest to place first, with identical instances adjacent. */
 static int by_size(const void *a, const void *b)
 {
     const struct solve_gi *x = a, *y = b;
@@ -301,7 +302,7 @@ void solve(const struct gpu_model *b, struct solve_gi *wants, size_t want_count,
     for (size_t h = 0; h < have_count; h++)
         if (!have[h].profile)
             occupancy_add_units(&o, have[h].start, have[h].units);
-    seat_all(s);
+    place_all_cis(s);
     descend(s, 0, &o);
     free(s);
 }

@@ -1,3 +1,4 @@
+/* Backtracking search that places slices of several profiles together. */
 #include "core/plan/multi_request.h"
 
 #include <stdlib.h>
@@ -48,7 +49,7 @@ static struct occupancy used_on(const struct inventory_gpu *c, const struct rese
     return o;
 }
 
-/* place_request has the last word on health, modes and fixed layouts. */
+/* place_request makes the final decision on health, modes and fixed layouts. */
 static bool place_pick(const struct inventory *inv, const struct place_rules *rules,
                        const struct pick *p, struct placement *ret_place, struct plan *ret_plan)
 {

@@ -1,3 +1,4 @@
+/* Resource accounting and fragmentation scores for one MIG GPU. */
 #include "core/plan/occupancy.h"
 
 #include <string.h>
@@ -81,7 +82,7 @@ void occupancy_subtract(struct occupancy *o, const struct occupancy *less)
         o->instances[i] = (uint8_t)beyond(o->instances[i], less->instances[i]);
 }
 
-/* What is left of each sum; UINT32_MAX where the board tells no limit. */
+/* The remainder of each counted resource; UINT32_MAX if the GPU model gives no limit. */
 struct left {
     uint32_t slices, decoders, encoders, jpegs, ofas;
 };
@@ -133,9 +134,9 @@ uint32_t occupancy_free_placements(const struct occupancy *o, const struct gpu_m
     return room;
 }
 
-#define SLICES 8u /* compute slices that are told apart */
+#define SLICES 8u /* the most compute slices that are tracked */
 
-/* Every place that is free and needs 1 to 8 compute slices, by where it begins. */
+/* All free placements that need 1 to 8 compute slices, indexed by start. */
 struct places {
     uint32_t counts[GPU_MODEL_UNITS_MAX];
     struct {
@@ -146,14 +147,14 @@ struct places {
 static void add_place(struct places *f, const struct profile *p, uint32_t start)
 {
     if (!p->slices || p->slices > SLICES)
-        return; /* no board has such a profile */
+        return; /* no GPU model has such a profile */
     uint32_t n = f->counts[start];
     f->lists[start][n].units = (uint8_t)p->units;
     f->lists[start][n].slices = (uint8_t)p->slices;
     f->counts[start]++;
 }
 
-/* Returns what they are worth, summed over the profiles, and lists them. */
+/* Lists the free placements and returns their value, summed over all profiles. */
 static uint32_t list_places(const struct occupancy *o, const struct gpu_model *b,
                             struct places *ret)
 {
@@ -176,9 +177,9 @@ static uint32_t list_places(const struct occupancy *o, const struct gpu_model *b
 }
 
 /*
- * The most units that can be filled from some unit on, plus FILLED: a byte for each number of
- * compute slices that are left, from 1 (the lowest byte) to 8. All eight at once, since this is
- * most of what it costs to place a request.
+ * Eight bytes, one for each number of remaining compute slices from 1 (the lowest byte) to 8. Each
+ * holds FILLED plus the most memory units that can be filled from a given unit on. All eight are
+ * computed at once because this dominates the cost of placing a request.
  */
 typedef uint64_t filled;
 
@@ -186,7 +187,7 @@ typedef uint64_t filled;
 #define FILLED 0x40u
 #define TOPS (EACH << 7)
 
-/* The greater of each pair of bytes; none has its top bit set. */
+/* Bytewise maximum. No byte may have its top bit set. */
 static filled greater(filled a, filled b)
 {
     uint64_t tops = ((a | TOPS) - b) & TOPS; /* set where a is not less */
@@ -194,7 +195,9 @@ static filled greater(filled a, filled b)
     return (a & mask) | (b & ~mask);
 }
 
-/* What a place fills with that behind it; bytes of too few slices are less than FILLED. */
+/*
+ * The units filled by a placement followed by `after`. Bytes with too few slices stay below FILLED.
+ */
 static filled fill_place(uint32_t units, uint32_t slices, filled after)
 {
     uint64_t exact = (uint64_t)FILLED << (8 * (slices - 1));

@@ -1,3 +1,4 @@
+/* Entry points of the placement search. */
 #include "core/plan/place.h"
 
 #include <stdio.h>
@@ -13,7 +14,7 @@
 #include "core/plan/search.h"
 
 static const struct search_view now_view = { .nobody = false, .at_boot_us = INT64_MIN };
-static const struct search_view nobody_view = { .nobody = true, .at_boot_us = INT64_MIN };
+static const struct search_view idle_view = { .nobody = true, .at_boot_us = INT64_MIN };
 
 enum place_verdict place_possible(const struct inventory *inv, const struct request *r,
                                   const struct place_rules *rules, struct reason *ret_why)
@@ -21,14 +22,14 @@ enum place_verdict place_possible(const struct inventory *inv, const struct requ
     if (inv->counted_gpus)
         return place_counted_possible(inv->counted_gpus, r, ret_why);
     AUTO(search_space) struct search_space s = SEARCH_SPACE_INIT;
-    search_space_init(&s, inv, rules, nobody_view);
+    search_space_init(&s, inv, rules, idle_view);
     uint32_t served = search_take(&s, r);
     if (served == search_task_count(r))
         return PLACE_LATER;
     if (!ret_why)
         return PLACE_NEVER;
     AUTO(search_space) struct search_space fresh = SEARCH_SPACE_INIT;
-    search_space_init(&fresh, inv, rules, nobody_view);
+    search_space_init(&fresh, inv, rules, idle_view);
     gpu_types_filter_requested(&fresh, r);
     rejection_explain_never(&fresh, r, served, ret_why);
     return PLACE_NEVER;
@@ -45,7 +46,7 @@ void place_apply_default_type(const struct inventory *inv, const char *usual, st
     struct request with = *r;
     if (!usual || r->gpu[0] || r->kind == REQUEST_NOTHING || inv->counted_gpus)
         return;
-    (void)snprintf(with.gpu, sizeof with.gpu, "%s", usual); /* whoever reads it checks its size */
+    (void)snprintf(with.gpu, sizeof with.gpu, "%s", usual); /* length checked when it was read */
     if (place_mixes_models(inv, &with) && !place_mixes_models(inv, r))
         return; /* one model of another name is better than a mix */
     if (place_possible(inv, &with, NULL, NULL) != PLACE_NEVER)
@@ -58,7 +59,7 @@ size_t place_list_gpu_types(const struct inventory *inv, const struct request *r
     size_t served = 0, n = gpu_models_matching(inv, r->gpu, ret, inv->gpu_count);
     for (size_t i = 0; i < n; i++) {
         AUTO(search_space) struct search_space s = SEARCH_SPACE_INIT;
-        search_space_init(&s, inv, NULL, nobody_view);
+        search_space_init(&s, inv, NULL, idle_view);
         gpu_types_keep_only(&s, ret[i]);
         if (search_take(&s, r) == search_task_count(r))
             ret[served++] = ret[i];
@@ -98,7 +99,7 @@ uint32_t place_count_tasks(const struct inventory *inv, const struct request *r,
     return search_take(&s, r);
 }
 
-/* Takes for the request as things are at that moment. */
+/* Runs the search on the expected state at that time. */
 static bool serves_at(struct search_space *s, const struct inventory *inv, const struct request *r,
                       const struct place_rules *rules, int64_t at)
 {
@@ -122,7 +123,9 @@ size_t place_soonest_gpus(const struct inventory *inv, const struct request *r,
     AUTO(release_times)
     struct release_times t = release_times_list(inv, rules ? rules->bans : NULL, now);
     *ret_when_boot_us = INT64_MAX;
-    /* What is possible stays possible as more is free, so the first moment can be halved for. */
+    /*
+     * Freeing resources never makes a request unplaceable, so binary search finds the first time.
+     */
     size_t low = 0, high = t.count;
     while (low < high) {
         size_t mid = low + (high - low) / 2;

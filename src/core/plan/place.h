@@ -1,24 +1,23 @@
 /*
- * place.h - where does a request go, and by which steps?
+ * place.h - placement of a request on GPUs, and the MIG steps that it needs.
  *
- * Pure: no I/O, no clock, no random number. The same question to the same
- * inventory gives the same answer. A place is exact (card, profile, first
- * memory unit); what is busy is never touched; idle slices are reused first,
- * and destroyed only where that makes room. By, in this order: smallest fit by
- * dominant share; reuse before create before destroy; on a card the place that
- * leaves the most room (fewest possible placements lost, summed over the
- * board's profiles), and of the cards the one that loses the least of its worth
- * to those who may come (core/plan/occupancy.h); the lowest ordinal and start.
+ * Pure and deterministic: no I/O, clock or random numbers. A placement is exact (GPU, profile,
+ * first memory unit). Busy slices are never touched. Idle slices are reused first, and destroyed
+ * only to make room. The criteria, in order:
+ * - the smallest fit by dominant share;
+ * - reuse before create, and create before destroy;
+ * - within a GPU, the position that eliminates the fewest placements over all profiles;
+ * - among GPUs, the one whose score drops least (core/plan/occupancy.h);
+ * - the lowest ordinal and position.
  *
- * A card in mode `shared` gives a need of memory a share, as long as all promises fit it, and
- * never more than one to a job. A slice goes before it where at most a quarter of the slice would
- * lie idle; else the share, which wastes nothing.
+ * A GPU in mode `shared` serves a memory request with a share, as long as the sum of the limits
+ * fits. A job gets at most one share of a GPU. A slice is preferred if at most a quarter of it
+ * would be unused; otherwise the share is, because it wastes nothing.
  *
- * MIG modes: an `auto` card is turned when nobody holds it. A card in mode `slices`
- * or `whole` is only ever turned towards that mode. Who wants a card left in the
- * mode that it has says so by what is kept of it (struct reserved_capacity). Of several
- * whole cards the best connected are taken (core/plan/topology.h). All that a request
- * gets is of one kind of card, unless place_mixes_models.
+ * The MIG mode of an `auto` GPU may be switched while the GPU has no holder. A GPU in mode `slices`
+ * or `whole` is only switched towards that mode. To prevent a switch, pass a struct
+ * reserved_capacity. For several whole GPUs, the best-connected set is chosen
+ * (core/plan/topology.h). A request gets GPUs of one type, unless place_mixes_models.
  */
 #ifndef DIVVY_CORE_PLAN_PLACE_H
 #define DIVVY_CORE_PLAN_PLACE_H
@@ -27,59 +26,57 @@
 #include "core/plan/occupancy.h"
 #include "core/plan/plan.h"
 
-/* What the caller forbids on a card, beside what the inventory already says. */
+/* Restrictions that the caller puts on a GPU, in addition to those in the inventory. */
 enum gpu_restriction {
     RESTRICT_NONE = 0,
-    RESTRICT_ALL,      /* reserved (draining), or not managed by the queue: takes nothing */
+    RESTRICT_ALL,      /* reserved (draining), or not managed by the queue: unusable */
     RESTRICT_RECONFIG, /* idle slices may be used, nothing may be destroyed or created */
 };
 
-/* What of a card is kept for others, though nobody holds it yet. */
+/* Capacity of a GPU that is reserved for other jobs but not yet held. */
 struct reserved_capacity {
-    bool whole;            /* it is not to be had whole */
-    bool slices;           /* nor slices of it */
-    struct occupancy more; /* units that nothing may lie on, and sums beside what is held now */
-    uint64_t shared_bytes; /* of a card that is shared: promised beside what is promised now */
+    bool whole;            /* the GPU must not be allocated whole */
+    bool slices;           /* slices of it must not be allocated */
+    struct occupancy more; /* blocked units, and counters beyond the current holdings */
+    uint64_t shared_bytes; /* shared GPU: memory reserved beyond the current shares */
 };
 
 struct place_rules {
-    const enum gpu_restriction *bans;     /* one per inventory card, in its order; NULL: none */
-    const struct reserved_capacity *kept; /* the same */
-    bool no_shares;     /* leases: nobody could tell whose a program on the card is */
+    const enum gpu_restriction *bans;     /* one per GPU, in inventory order; NULL: none */
+    const struct reserved_capacity *kept; /* likewise */
+    bool no_shares;     /* for leases, whose processes could not be attributed on a shared GPU */
     bool avoid_busy;    /* a share prefers a quiet GPU to the tightest fit */
     bool slices_of_all; /* ignore pools (layout tools); false: POOL_QUEUE only */
 };
 
-/* Why a request does not go anywhere now. */
+/* The result of a placement attempt. */
 enum place_verdict {
-    PLACE_NOW = 0, /* goes now */
-    PLACE_LATER,   /* would go on this server when others end */
-    PLACE_NEVER,   /* no card of this server can ever serve it */
+    PLACE_NOW = 0, /* fits now */
+    PLACE_LATER,   /* fits once other holders end */
+    PLACE_NEVER,   /* no GPU of this server can ever serve it */
 };
 
 /*
- * Looks for a place of the whole request (all tasks, all cards). On PLACE_NOW
- * fills `ret_place` (gi, ci, uuid and generation set for reused slices) and
- * `ret_plan` (empty when nothing is to be cut), which the caller ends. On the
- * others fills `ret_why`: the reason, and what would work. Without it (NULL) it
- * is quicker.
+ * Places the whole request (all tasks and GPUs). On PLACE_NOW, fills `ret_place` (with gi, ci, uuid
+ * and generation set for reused slices) and `ret_plan` (empty if no MIG step is needed); the caller
+ * frees both. Otherwise fills `ret_why` with the reason and the alternatives. Passing NULL for
+ * `ret_why` is faster.
  */
 enum place_verdict place_request(const struct inventory *inv, const struct request *r,
                                  const struct place_rules *rules, struct placement *ret_place,
                                  struct plan *ret_plan, struct reason *ret_why);
 
 /*
- * How many of its tasks (cards, where it asks for whole ones) would have a place now: all of them
- * where place_request says PLACE_NOW. What a card serves does not depend on the other cards, so
- * with all but one banned this is that card's part, and the parts add up. Not for counted cards.
+ * Returns how many tasks (or whole GPUs) could be placed now; this is all of them if place_request
+ * returns PLACE_NOW. Each GPU's contribution is independent of the others, so banning all but one
+ * gives that GPU's count, and the counts add up. Does not support counted GPUs.
  */
 uint32_t place_count_tasks(const struct inventory *inv, const struct request *r,
                            const struct place_rules *rules);
 
 /*
- * Could this server serve the request if nobody used it? Cards that are lost
- * count, cards in other pools do not. PLACE_LATER or PLACE_NEVER, with the
- * reason for the latter: this is what a submit is refused with.
+ * Checks whether an idle server could serve the request. Lost GPUs count; GPUs in other pools do
+ * not. Returns PLACE_LATER, or PLACE_NEVER with the reason that a submission is rejected with.
  */
 enum place_verdict place_possible(const struct inventory *inv, const struct request *r,
                                   const struct place_rules *rules, struct reason *ret_why);
@@ -88,27 +85,25 @@ enum place_verdict place_possible(const struct inventory *inv, const struct requ
 bool place_mixes_models(const struct inventory *inv, const struct request *r);
 
 /*
- * Names the usual kind of card (divvy.yaml's default_card; NULL: none) in a request that names
- * none. Where that can never serve it, any may: the request stays as it is.
+ * Gives a request without a GPU type the default type (default_card in divvy.yaml; NULL: none).
+ * Leaves the request unchanged if that type can never serve it.
  */
 void place_apply_default_type(const struct inventory *inv, const char *usual, struct request *r);
 
 /*
- * The kinds of card of which one could serve the request if nobody used this
- * server, those with the least memory first: what it gets is of one of them.
- * `ret` has room for gpu_count, and borrows from `inv`. Returns how many; 0 for counted cards
- * and for a mix.
+ * Lists the GPU types that could each serve the request on an idle server, least memory first.
+ * `ret` must hold gpu_count entries, which are borrowed from `inv`. Returns their number; 0 for
+ * counted GPUs and for a mix of types.
  */
 size_t place_list_gpu_types(const struct inventory *inv, const struct request *r,
                             const struct gpu_model **ret);
 
 /*
- * When would it go, if those who hold what is in the way end at their limits?
- * Fills `ret_gpus` (inventory indices, room for gpu_count) with the cards
- * that free soonest and together serve the request, and `ret_when_boot_us`.
- * Returns the number of cards, 0 when some holder has no limit on every
- * choice (then *ret_when is INT64_MAX) or it is PLACE_NEVER. This is the
- * reservation of one of whom nobody can say when he starts; sched/ names the others by place_earliest.
+ * Finds the GPUs that together can serve the request soonest, assuming that holders end at their
+ * time limits. Fills `ret_gpus` (inventory indices; must hold gpu_count) and `ret_when_boot_us`,
+ * and returns the number of GPUs. Returns 0, with INT64_MAX as the time, if every choice has a
+ * holder without a time limit or the verdict is PLACE_NEVER. core/sched uses this for jobs with an
+ * unknown start time, and place_earliest for the others.
  */
 size_t place_soonest_gpus(const struct inventory *inv, const struct request *r,
                           const struct place_rules *rules, struct now now, size_t *ret_gpus,

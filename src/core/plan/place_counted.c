@@ -1,3 +1,4 @@
+/* Placement on GPUs that are modelled only as a count. */
 #include "core/plan/place_counted.h"
 
 static uint32_t gpus_of(const struct request *r)
@@ -5,7 +6,7 @@ static uint32_t gpus_of(const struct request *r)
     return r->kind == REQUEST_GPUS ? r->count : 0;
 }
 
-static void tell(struct reason *ret, struct reason_clause c)
+static void set_reason(struct reason *ret, struct reason_clause c)
 {
     if (!ret)
         return;
@@ -17,13 +18,13 @@ enum place_verdict place_counted_possible(const struct counted_gpus *b, const st
                                           struct reason *ret_why)
 {
     if (r->kind != REQUEST_GPUS && r->kind != REQUEST_NOTHING) {
-        tell(ret_why, (struct reason_clause){ .code = REASON_NO_SLICES });
+        set_reason(ret_why, (struct reason_clause){ .code = REASON_NO_SLICES });
         return PLACE_NEVER;
     }
     if (gpus_of(r) <= b->gpus)
         return PLACE_LATER;
-    tell(ret_why,
-         (struct reason_clause){ .code = REASON_FEW_GPUS, .asks = gpus_of(r), .max = b->gpus });
+    set_reason(ret_why, (struct reason_clause){
+                            .code = REASON_FEW_GPUS, .asks = gpus_of(r), .max = b->gpus });
     return PLACE_NEVER;
 }
 
@@ -43,8 +44,8 @@ enum place_verdict place_counted_request(const struct counted_gpus *b, const str
     if (place_counted_possible(b, r, ret_why) == PLACE_NEVER)
         return PLACE_NEVER;
     if (gpus_of(r) > b->free) {
-        tell(ret_why,
-             (struct reason_clause){ .code = REASON_BUSY, .request = *r, .count = b->free });
+        set_reason(ret_why,
+                   (struct reason_clause){ .code = REASON_BUSY, .request = *r, .count = b->free });
         return PLACE_LATER;
     }
     fill(ret_place, gpus_of(r));

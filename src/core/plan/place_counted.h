@@ -1,6 +1,6 @@
 /*
- * place_counted.h - inside plan/: the questions of place.h about cards that are only
- * counted (core/gpu/counted_gpus.h).
+ * place_counted.h - place.h for GPUs that are modelled only as a count (core/gpu/counted_gpus.h).
+ * Private to core/plan.
  */
 #ifndef DIVVY_CORE_PLAN_PLACE_COUNTED_H
 #define DIVVY_CORE_PLAN_PLACE_COUNTED_H
@@ -8,7 +8,7 @@
 #include "core/gpu/counted_gpus.h"
 #include "core/plan/place.h"
 
-/* As place_possible; slices and needs are never had of cards without geometry. */
+/* Like place_possible. Requests for slices or by size are always PLACE_NEVER. */
 enum place_verdict place_counted_possible(const struct counted_gpus *b, const struct request *r,
                                           struct reason *ret_why);
 /* As place_request, with an empty plan. */

@@ -1,3 +1,4 @@
+/* Lists of MIG steps and their JSON form. */
 #include "core/plan/plan.h"
 
 #include <errno.h>

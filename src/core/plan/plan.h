@@ -1,8 +1,8 @@
 /*
- * plan.h - an ordered list of steps from the present layout to a wanted one.
+ * plan.h - an ordered list of MIG steps from the current layout to a desired one.
  *
  *     AUTO(plan) struct plan p = PLAN_INIT;
- *     struct mig_step *s = plan_add(&p, STEP_GI_CREATE, card);
+ *     struct mig_step *s = plan_add(&p, STEP_GI_CREATE, gpu);
  *     s->profile_id = …;
  */
 #ifndef DIVVY_CORE_PLAN_PLAN_H
@@ -23,7 +23,7 @@ struct plan {
 void plan_done(struct plan *p);
 /* Deep copy; `ret` need not be initialised. */
 void plan_copy(const struct plan *p, struct plan *ret);
-/* A new step at the end, as mig_step_init leaves it; valid until the next addition. */
+/* Appends a step initialised by mig_step_init. The pointer is valid until the next addition. */
 struct mig_step *plan_add(struct plan *p, enum mig_step_kind kind, const struct gpu *c);
 void plan_add_step(struct plan *p, const struct mig_step *s);
 

@@ -1,3 +1,4 @@
+/* Reasons why a request cannot be placed. */
 #include "core/plan/rejection.h"
 
 #include <stdio.h>
@@ -11,7 +12,7 @@
 #include "core/plan/gpu_types.h"
 #include "core/plan/search.h"
 
-#define NAMED_MAX 4 /* cards, holders or boards that one reason names */
+#define NAMED_MAX 4 /* the most GPUs, holders or models listed in one reason */
 
 static struct reason_clause about(enum reason_code code, const struct request *asks)
 {
@@ -30,8 +31,8 @@ static void add_gpu(struct reason *r, enum reason_code code, const struct search
     add_text(r, (struct reason_clause){ .code = code, .gpu = c->from->gpu.ordinal }, text);
 }
 
-/* Not to be had at all, or not what was asked for by name. */
-static bool is_out(const struct search_gpu *c)
+/* True if the GPU is unavailable or not of the requested type. */
+static bool is_excluded(const struct search_gpu *c)
 {
     return c->closed || c->left_out;
 }
@@ -46,11 +47,11 @@ static bool same_geometry(const struct gpu_model *a, const struct gpu_model *b)
     return true;
 }
 
-/* Is the board of card `i` one that no open card before it has? */
+/* True if no earlier eligible GPU has the same model as GPU `i`. */
 static bool first_of_gpu_model(const struct search_space *s, size_t i)
 {
     for (size_t k = 0; k < i; k++)
-        if (!is_out(&s->gpus[k]) && same_geometry(s->gpus[k].gpu_model, s->gpus[i].gpu_model))
+        if (!is_excluded(&s->gpus[k]) && same_geometry(s->gpus[k].gpu_model, s->gpus[i].gpu_model))
             return false;
     return true;
 }
@@ -59,7 +60,7 @@ static void add_gpu_models(struct reason *r, const struct search_space *s)
 {
     int named = 0;
     for (size_t i = 0; i < s->gpu_count && named < NAMED_MAX; i++) {
-        if (is_out(&s->gpus[i]) || !first_of_gpu_model(s, i))
+        if (is_excluded(&s->gpus[i]) || !first_of_gpu_model(s, i))
             continue;
         auto_free char *profiles = gpu_model_profiles_text(s->gpus[i].gpu_model);
         add_text(r, (struct reason_clause){ .code = REASON_PROFILES }, profiles);
@@ -73,7 +74,7 @@ static bool gpu_model_serves(const struct search_gpu *c, const struct request *r
     return request_fits(r, c->gpu_model, fits) > 0;
 }
 
-/* Can the card give anything that serves one task: fits, in a mode that gives it? */
+/* True if the GPU can serve one task: something fits, and its mode allows that allocation. */
 static bool gpu_serves(const struct search_gpu *c, const struct request *r)
 {
     struct request_fit fits[GPU_MODEL_PROFILES_MAX + 1];
@@ -85,7 +86,7 @@ static bool gpu_serves(const struct search_gpu *c, const struct request *r)
     return false;
 }
 
-/* "2g.20gb" into 2 and 20; false when it is written otherwise. */
+/* Parses "2g.20gb" into 2 and 20. Returns false for any other form. */
 static bool profile_numbers(const char *name, unsigned int *ret_slices, unsigned int *ret_gb)
 {
     return sscanf(name, "%2ug.%4ugb", ret_slices, ret_gb) == 2;
@@ -103,7 +104,7 @@ static unsigned int apart(unsigned int a, unsigned int b)
     return a > b ? a - b : b - a;
 }
 
-/* The profile most like the one asked, over all open cards; NULL: nothing to compare with. */
+/* Returns the profile closest to the requested one among the eligible GPUs, or NULL. */
 static const struct profile *nearest(const struct search_space *s, const char *asked,
                                      unsigned int *ret_gb)
 {
@@ -115,7 +116,7 @@ static const struct profile *nearest(const struct search_space *s, const char *a
         return NULL;
     for (size_t i = 0; i < s->gpu_count; i++) {
         const struct gpu_model *b = s->gpus[i].gpu_model;
-        for (uint32_t k = 0; !is_out(&s->gpus[i]) && k < b->profile_count; k++) {
+        for (uint32_t k = 0; !is_excluded(&s->gpus[i]) && k < b->profile_count; k++) {
             unsigned int has_slices, has_gb;
             if (!profile_numbers(b->profiles[k].name, &has_slices, &has_gb))
                 continue;
@@ -148,7 +149,7 @@ static void refuse_need(const struct search_space *s, const struct request *asks
 {
     const struct search_gpu *largest = NULL;
     for (size_t i = 0; i < s->gpu_count; i++)
-        if (!is_out(&s->gpus[i]) &&
+        if (!is_excluded(&s->gpus[i]) &&
             (!largest || s->gpus[i].gpu_model->mem_bytes > largest->gpu_model->mem_bytes))
             largest = &s->gpus[i];
     if (!largest)
@@ -160,55 +161,56 @@ static void refuse_need(const struct search_space *s, const struct request *asks
     add_text(r, c, gpu_model_short_name(largest->gpu_model));
 }
 
-/* Those whose board could serve it. */
+/* Lists the GPUs whose model could serve the request. */
 static void add_gpus(struct reason *r, const struct search_space *s, const struct request *asks)
 {
     int named = 0;
     for (size_t i = 0; i < s->gpu_count && named < NAMED_MAX; i++) {
-        if (is_out(&s->gpus[i]) || !gpu_model_serves(&s->gpus[i], asks))
+        if (is_excluded(&s->gpus[i]) || !gpu_model_serves(&s->gpus[i], asks))
             continue;
         add_gpu(r, REASON_GPU_FITS, &s->gpus[i], "");
         named++;
     }
 }
 
-/* Slices that were there before Divvy stay, and so may be what is in the way for ever. */
+/* Slices of a fixed layout or of another program are never destroyed, so they can block forever. */
 static void add_kept(struct reason *r, const struct search_space *s, const struct request *asks)
 {
     for (size_t i = 0; i < s->gpu_count; i++) {
         const struct search_gpu *c = &s->gpus[i];
-        if (is_out(c) || !(c->keeps || c->from->has_layout) || !gpu_serves(c, asks))
+        if (is_excluded(c) || !(c->keeps || c->from->has_layout) || !gpu_serves(c, asks))
             continue;
         add_gpu(r, c->from->has_layout ? REASON_GPU_LAYOUT : REASON_GPU_FOUND, c, "");
         return;
     }
 }
 
-/* What of each kind could serve it. */
-static void add_kinds(struct reason *r, const struct search_space *s, const struct request *asks)
+/* Lists, for each type, the number of GPUs that could serve the request. */
+static void add_gpu_types(struct reason *r, const struct search_space *s,
+                          const struct request *asks)
 {
     for (size_t i = 0; i < s->gpu_count; i++) {
         const struct gpu_model *b = s->gpus[i].gpu_model;
         uint32_t before = 0, all = 0;
         for (size_t k = 0; k < s->gpu_count; k++) {
-            bool counts = !is_out(&s->gpus[k]) && gpu_serves(&s->gpus[k], asks) &&
+            bool counts = !is_excluded(&s->gpus[k]) && gpu_serves(&s->gpus[k], asks) &&
                           gpu_types_equal(s->gpus[k].gpu_model, b);
             before += counts && k < i;
             all += counts;
         }
-        if (!all || before || is_out(&s->gpus[i]) || !gpu_serves(&s->gpus[i], asks))
+        if (!all || before || is_excluded(&s->gpus[i]) || !gpu_serves(&s->gpus[i], asks))
             continue;
         add_text(r, (struct reason_clause){ .code = REASON_GPU_TYPE, .count = all },
                  gpu_model_short_name(b));
     }
 }
 
-/* Do cards of more than one kind serve it, of which it must choose one? */
-static bool kinds_serve(const struct search_space *s, const struct request *r)
+/* True if several GPU types can serve the request and it must use only one of them. */
+static bool several_types_serve(const struct search_space *s, const struct request *r)
 {
     const struct gpu_model *first = NULL;
     for (size_t i = 0; i < s->gpu_count; i++) {
-        if (is_out(&s->gpus[i]) || !gpu_serves(&s->gpus[i], r))
+        if (is_excluded(&s->gpus[i]) || !gpu_serves(&s->gpus[i], r))
             continue;
         if (first && !gpu_types_equal(first, s->gpus[i].gpu_model))
             return !search_mixes_models(s->inventory, r, s->rules);
@@ -220,14 +222,14 @@ static bool kinds_serve(const struct search_space *s, const struct request *r)
 static void refuse_count(const struct search_space *s, const struct request *asks, uint32_t served,
                          struct reason *r)
 {
-    bool kinds = kinds_serve(s, asks), whole = asks->kind == REQUEST_GPUS;
+    bool kinds = several_types_serve(s, asks), whole = asks->kind == REQUEST_GPUS;
     struct reason_clause c = about(whole ? REASON_FEW_WHOLE : REASON_FEW_SLICES, asks);
     c.max = served;
     if (whole && kinds)
         c.code = REASON_FEW_OF_ONE_TYPE;
     reason_add(r, &c);
     if (whole && kinds)
-        add_kinds(r, s, asks);
+        add_gpu_types(r, s, asks);
     if (whole)
         return;
     add_gpus(r, s, asks);
@@ -235,7 +237,7 @@ static void refuse_count(const struct search_space *s, const struct request *ask
         reason_add(r, &(struct reason_clause){ .code = REASON_ONE_GPU_TYPE });
 }
 
-/* Cards are there, and none of those that it names. */
+/* The server has GPUs, but none of the requested type. */
 static void refuse_gpu(const struct search_space *s, const struct request *asks, struct reason *r)
 {
     struct reason_clause c = about(REASON_UNKNOWN_GPU, asks);
@@ -255,19 +257,19 @@ static void refuse_gpu(const struct search_space *s, const struct request *asks,
     }
 }
 
-/* Only cards that are shared are left for it, and a share needs to know how much memory. */
+/* Only shared GPUs remain, and a share requires an amount of memory. */
 static bool refuse_compute(const struct search_space *s, const struct request *asks,
                            struct reason *r)
 {
     for (size_t i = 0; i < s->gpu_count; i++)
-        if (!is_out(&s->gpus[i]) && search_gpu_withholds_whole(&s->gpus[i], asks)) {
+        if (!is_excluded(&s->gpus[i]) && search_gpu_withholds_whole(&s->gpus[i], asks)) {
             add_gpu(r, REASON_SHARE_MEMORY, &s->gpus[i], "");
             return true;
         }
     return false;
 }
 
-/* Boards would do, but the administrator's modes do not. */
+/* The GPU models could serve the request, but the configured modes do not allow it. */
 static void refuse_mode(const struct search_space *s, const struct request *asks, struct reason *r)
 {
     struct reason_clause c = about(REASON_MODE, asks);
@@ -284,12 +286,12 @@ void rejection_explain_never(const struct search_space *s, const struct request 
     for (size_t i = 0; i < s->gpu_count; i++) {
         const struct search_gpu *c = &s->gpus[i];
         open += !c->closed;
-        named += !is_out(c);
-        /* Parts of an instance are there, or they are not: nobody cuts them for a job. */
+        named += !is_excluded(c);
+        /* Partial compute instances are never created for a job; they must already exist. */
         bool part =
             asks->profile[0] && compute_instance_parent_profile(asks->profile) != asks->profile;
-        gpu_models += !is_out(c) && gpu_model_serves(c, asks) && (served || !part);
-        serving += !is_out(c) && gpu_serves(c, asks);
+        gpu_models += !is_excluded(c) && gpu_model_serves(c, asks) && (served || !part);
+        serving += !is_excluded(c) && gpu_serves(c, asks);
     }
     ret->count = 0;
     if (!s->gpu_count)
@@ -327,7 +329,7 @@ static struct reason_clause held_by(enum reason_code code, const struct search_g
     return held;
 }
 
-/* Each once; the last that is named tells how many more there are. */
+/* Lists each holder once. The last clause counts those that were omitted. */
 static void add_holders(struct reason *r, const struct search_gpu *c)
 {
     const struct inventory_gpu *from = c->from;
@@ -366,8 +368,8 @@ static void add_closed(struct reason *r, const struct search_gpu *c)
                 c, "");
 }
 
-/* Nobody has anything of it, and a part of it is of no use. */
-static bool is_sick_alone(const struct inventory_gpu *c)
+/* True if the GPU has no holder but has an unhealthy slice. */
+static bool is_idle_and_unhealthy(const struct inventory_gpu *c)
 {
     bool sick = false;
     for (size_t i = 0; i < c->gpu.slice_count; i++)
@@ -375,8 +377,8 @@ static bool is_sick_alone(const struct inventory_gpu *c)
     return sick && inventory_gpu_free(c);
 }
 
-/* It has something left, and not enough. */
-static void add_promised(struct reason *r, const struct search_gpu *c)
+/* A shared GPU with too little unallocated memory. */
+static void add_share_totals(struct reason *r, const struct search_gpu *c)
 {
     uint64_t promised = inventory_share_limits_bytes(c->from, INT64_MIN);
     reason_add(r, &(struct reason_clause){ .code = REASON_GPU_SHARED,
@@ -398,8 +400,8 @@ static void add_state(struct reason *r, const struct search_gpu *c, const struct
         struct reason_clause held = held_by(REASON_GPU_TAKEN, c, &from->holder);
         reason_add(r, &held);
     } else if (search_gpu_offers_share(c, asks) && !c->free)
-        add_promised(r, c);
-    else if (is_sick_alone(from))
+        add_share_totals(r, c);
+    else if (is_idle_and_unhealthy(from))
         add_gpu(r, REASON_GPU_FIXED, c, "a slice of it is sick");
     else if (!c->free)
         add_holders(r, c);
@@ -420,7 +422,7 @@ static void add_state(struct reason *r, const struct search_gpu *c, const struct
 void rejection_explain_later(const struct search_space *s, const struct request *asks,
                              uint32_t served, struct reason *ret)
 {
-    bool alike = asks->count > 1 && kinds_serve(s, asks);
+    bool alike = asks->count > 1 && several_types_serve(s, asks);
     struct reason_clause busy = about(alike ? REASON_BUSY_ONE_TYPE : REASON_BUSY, asks);
     int named = 0;
     busy.count = served;

@@ -1,3 +1,4 @@
+/* The times at which holders reach their time limits. */
 #include "core/plan/release_times.h"
 
 #include <stdlib.h>

@@ -1,10 +1,10 @@
 /*
- * release_times.h - when may something become possible that is not possible now?
+ * release_times.h - the future times at which resources become free.
  *
- * Holders end at their limits. Between two of these moments nothing changes, so
- * whoever looks ahead need ask about the moments alone.
+ * Holders end at their time limits. Nothing changes between two such times, so a lookahead needs to
+ * examine only these.
  *
- *     AUTO(moments) struct release_times m = release_times_list(inv, NULL, now);
+ *     AUTO(release_times) struct release_times m = release_times_list(inv, NULL, now);
  */
 #ifndef DIVVY_CORE_PLAN_RELEASE_TIMES_H
 #define DIVVY_CORE_PLAN_RELEASE_TIMES_H
@@ -12,11 +12,11 @@
 #include "core/plan/place.h"
 
 struct release_times {
-    int64_t *list; /* boot time, ascending; the first is now, without those past their limits */
+    int64_t *list; /* boot times, ascending; the first is now, when overdue holders count as gone */
     size_t count, alloc;
 };
 
-/* `bans`: what ends on a card that takes nothing is of no use; NULL: all cards count. */
+/* Skips GPUs that `bans` marks RESTRICT_ALL. `bans` may be NULL. */
 struct release_times release_times_list(const struct inventory *inv,
                                         const enum gpu_restriction *bans, struct now now);
 void release_times_done(struct release_times *m);

@@ -1,3 +1,4 @@
+/* Greedy choice of the best allocation for each task of a request. */
 #include "core/plan/search.h"
 
 #include <assert.h>
@@ -16,24 +17,24 @@
 
 enum way { WAY_REUSE = 0, WAY_COMPLETE, WAY_CREATE, WAY_DESTROY, WAY_TURN };
 
-/* One thing that could be taken; fields from `dominant` on are its merit, smaller is better. */
+/* A candidate allocation. The fields from `dominant` on rank it; lower is better. */
 struct choice {
-    struct search_gpu *gpu;        /* NULL: nothing yet */
-    const struct profile *profile; /* NULL: the whole card, or a share */
+    struct search_gpu *gpu;        /* NULL: no candidate yet */
+    const struct profile *profile; /* NULL: the whole GPU, or a share */
     bool share;
-    uint32_t ci; /* compute slices of a part of an instance; 0: all */
+    uint32_t ci; /* compute slices of a partial compute instance; 0: all */
     size_t piece;
-    size_t slice;     /* of a piece that has several */
-    uint32_t destroy; /* bits of pieces */
+    size_t slice;     /* index within a GPU instance that has several */
+    uint32_t destroy; /* bit mask of instances to destroy */
     uint32_t dominant;
     uint32_t gpu_mib; /* see least_gpu */
     uint32_t fit;
     enum way way;
     uint32_t destroyed;
-    uint32_t worth;     /* occupancy_score lost; 0 while places of one card are compared */
-    uint32_t later;     /* see lost_later; only of cards that lose as much */
-    uint32_t lost;      /* places lost, occupancy_free_placements; 0 while cards are compared */
-    uint32_t lost_idle; /* the same when idle pieces count as taken */
+    uint32_t worth;     /* drop in occupancy_score; 0 when comparing within one GPU */
+    uint32_t later;     /* see lost_later; computed only to break ties */
+    uint32_t lost;      /* drop in occupancy_free_placements; 0 when comparing GPUs */
+    uint32_t lost_idle; /* the same with idle instances counted as occupied */
     uint32_t ordinal;
     uint32_t start;
 };
@@ -71,8 +72,8 @@ static uint32_t room_left(const struct search_gpu *c, const struct occupancy *o,
     return occupancy_free_placements(&with, c->gpu_model);
 }
 
-/* What others will have beside it, from some moment on, leaves nothing for it? */
-static bool is_kept(const struct search_gpu *c, const struct search_instance *p)
+/* True if reservations for other jobs rule out this instance. */
+static bool is_reserved(const struct search_gpu *c, const struct search_instance *p)
 {
     if (c->reserved_units & occupancy_mask(p->profile, p->start))
         return true;
@@ -80,13 +81,13 @@ static bool is_kept(const struct search_gpu *c, const struct search_instance *p)
            !occupancy_fits(&c->busy, c->gpu_model, p->profile, p->start);
 }
 
-static void offer_pieces(struct choice *best, struct choice base)
+static void offer_existing(struct choice *best, struct choice base)
 {
     struct search_gpu *c = base.gpu;
     for (size_t i = 0; i < c->piece_count; i++) {
         const struct search_instance *p = &c->pieces[i];
         if (p->state != SEARCH_INSTANCE_IDLE || p->profile != base.profile || p->count != 1 ||
-            is_kept(c, p))
+            is_reserved(c, p))
             continue;
         const struct slice *s = &c->from->gpu.slices[p->first];
         bool bare = slice_is_bare(s);
@@ -100,7 +101,7 @@ static void offer_pieces(struct choice *best, struct choice base)
     }
 }
 
-/* Such slices are an administrator's: they are used, and never cut for a job. */
+/* Partial compute instances come from an administrator's layout. Jobs use but never create them. */
 static void offer_ci(struct choice *best, struct choice base)
 {
     const struct search_gpu *c = base.gpu;
@@ -108,11 +109,11 @@ static void offer_ci(struct choice *best, struct choice base)
         const struct search_instance *p = &c->pieces[i];
         bool idle = p->state == SEARCH_INSTANCE_IDLE;
         if (p->state == SEARCH_INSTANCE_DESTROYED || p->profile != base.profile ||
-            (idle && is_kept(c, p)))
+            (idle && is_reserved(c, p)))
             continue;
         for (size_t k = 0; k < p->count; k++) {
             uint32_t has = c->from->gpu.slices[p->first + k].ci_slices;
-            if (!(p->free >> k & 1) || (has ? has : 1) != base.ci) /* not told by every driver */
+            if (!(p->free >> k & 1) || (has ? has : 1) != base.ci) /* some drivers report 0 */
                 continue;
             base.piece = i;
             base.slice = k;
@@ -121,7 +122,7 @@ static void offer_ci(struct choice *best, struct choice base)
             base.lost =
                 idle && !p->kept ? c->room - room_left(c, &c->busy, p->profile, p->start) : 0;
             offer(best, &base);
-            break; /* those beside it are as good */
+            break; /* the others are equivalent */
         }
     }
 }
@@ -135,41 +136,41 @@ static struct occupancy without(const struct search_gpu *c, uint32_t destroy)
     return o;
 }
 
-static bool may_go(const struct search_instance *p)
+static bool is_destroyable(const struct search_instance *p)
 {
     return p->state == SEARCH_INSTANCE_IDLE && !p->kept;
 }
 
-static uint32_t idle_pieces(const struct search_gpu *c)
+static uint32_t idle_instances(const struct search_gpu *c)
 {
     uint32_t idle = 0;
     for (size_t i = 0; i < c->piece_count; i++)
-        if (may_go(&c->pieces[i]))
+        if (is_destroyable(&c->pieces[i]))
             idle |= UINT32_C(1) << i;
     return idle;
 }
 
-/* Idle pieces that lie where the new one would. */
+/* Returns the idle instances that overlap these units. */
 static uint32_t in_the_way(const struct search_gpu *c, uint32_t units)
 {
     uint32_t bits = 0;
     for (size_t i = 0; i < c->piece_count; i++)
-        if (may_go(&c->pieces[i]) &&
+        if (is_destroyable(&c->pieces[i]) &&
             (occupancy_mask(c->pieces[i].profile, c->pieces[i].start) & units))
             bits |= UINT32_C(1) << i;
     return bits;
 }
 
 /*
- * The fewest idle pieces to destroy so that the profile fits at `start`: those in its way, and,
- * where sums (compute slices, engines) are short, the subset of the others that is smallest and
- * leaves the most room. Exact: there are at most a dozen others, so all subsets are tried.
+ * Finds the fewest idle instances to destroy so that the profile fits at `start`. Overlapping ones
+ * must go. If compute slices or engines are still short, it adds the smallest subset of the others,
+ * preferring the one that leaves the most room. There are at most a dozen, so it tries all subsets.
  */
 static bool fewest_to_destroy(const struct choice *c, uint32_t start, uint32_t *ret_destroy)
 {
     const struct search_gpu *gpu = c->gpu;
     uint32_t forced = in_the_way(gpu, occupancy_mask(c->profile, start));
-    uint32_t others = idle_pieces(gpu) & ~forced;
+    uint32_t others = idle_instances(gpu) & ~forced;
     uint32_t best = UINT32_MAX;
     uint32_t best_room = 0;
     uint32_t subset = 0;
@@ -186,7 +187,7 @@ static bool fewest_to_destroy(const struct choice *c, uint32_t start, uint32_t *
                 best_room = room;
             }
             if (subset == 0)
-                break; /* nothing beyond what is in the way */
+                break; /* the overlapping ones suffice */
         }
         subset = (subset - others) & others;
     } while (subset);
@@ -218,8 +219,8 @@ static void offer_new(struct choice *best, struct choice base)
 }
 
 /*
- * Where several kinds are named, or memory says what is enough, an equal part of the card with the
- * least memory will do: what is small leaves the large card to others. 0: it does not matter.
+ * If the request names GPU types or an amount of memory, prefer the GPU with the least memory, so
+ * that small jobs leave large GPUs free. Returns 0 if the size does not matter.
  */
 static uint32_t least_gpu(const struct request *r, const struct gpu_model *b)
 {
@@ -242,7 +243,7 @@ static bool whole_choice(struct search_gpu *c, const struct request *r, struct c
     return true;
 }
 
-/* A new instance cannot be better than one of the same fit that is there. */
+/* A new instance cannot beat an existing one with the same fit. */
 static bool reused(const struct choice *best, const struct choice *base)
 {
     return best->gpu && best->dominant == base->dominant && best->gpu_mib <= base->gpu_mib &&
@@ -250,9 +251,9 @@ static bool reused(const struct choice *best, const struct choice *base)
 }
 
 /*
- * A need that a part of some card is enough for does not take a whole one just
- * because that is to be had sooner: it would keep far more than it asked for.
- * Cards that are kept for somebody count: else keeping one would let more go.
+ * If a slice or share could serve a request by size, it does not get a whole GPU merely because one
+ * is free sooner; that would waste most of the GPU. Reserved GPUs count too, since otherwise
+ * reserving a GPU would allow more placements.
  */
 static bool parts_are_enough(const struct search_space *s, const struct request *r)
 {
@@ -271,7 +272,7 @@ static bool parts_are_enough(const struct search_space *s, const struct request 
     return false;
 }
 
-static uint32_t worth_lost(const struct choice *c)
+static uint32_t score_lost(const struct choice *c)
 {
     const struct search_gpu *gpu = c->gpu;
     struct occupancy with = gpu->busy;
@@ -281,8 +282,11 @@ static uint32_t worth_lost(const struct choice *c)
     return occupancy_score(&gpu->busy, gpu->gpu_model) - occupancy_score(&with, gpu->gpu_model);
 }
 
-/* `o` is what may not be touched of the card, and perhaps a piece more. */
-static uint32_t worth_later(const struct search_gpu *c, const struct occupancy *o,
+/*
+ * Averages the score of `o` now and after each busy instance ends. `o` may include the candidate
+ * `more`.
+ */
+static uint32_t score_later(const struct search_gpu *c, const struct occupancy *o,
                             const struct choice *more)
 {
     uint32_t sum = LATER_NOW * occupancy_score(o, c->gpu_model);
@@ -305,8 +309,8 @@ static uint32_t worth_later(const struct search_gpu *c, const struct occupancy *
 }
 
 /*
- * What the card loses of its worth on an average of now, counted five times, and of when one of
- * its slices has gone: of two cards that lose as much now, one may get back more.
+ * Returns the GPU's average score loss over the present (weighted five times) and the states after
+ * one of its slices ends. Of two GPUs with the same loss now, one may recover more.
  */
 static uint32_t lost_later(const struct choice *c)
 {
@@ -314,10 +318,10 @@ static uint32_t lost_later(const struct choice *c)
     assert(gpu);
     struct occupancy with = gpu->busy;
     occupancy_add(&with, gpu->gpu_model, c->profile, c->start);
-    return LATER_MAX + worth_later(gpu, &gpu->busy, NULL) - worth_later(gpu, &with, c);
+    return LATER_MAX + score_later(gpu, &gpu->busy, NULL) - score_later(gpu, &with, c);
 }
 
-static bool same_pieces(const struct search_gpu *a, const struct search_gpu *b)
+static bool same_instances(const struct search_gpu *a, const struct search_gpu *b)
 {
     bool same =
         a->piece_count == b->piece_count && strcmp(a->gpu_model->name, b->gpu_model->name) == 0;
@@ -335,12 +339,12 @@ static bool equal_so_far(const struct choice *a, const struct choice *b)
            a->way == b->way && a->destroyed == b->destroyed && a->worth == b->worth;
 }
 
-/* Looks further where two cards are equal so far. It is dear, and seldom needed. */
-static void look_later(struct choice *best, struct choice *here)
+/* Breaks a tie between two GPUs. This is expensive and rarely needed. */
+static void break_tie(struct choice *best, struct choice *here)
 {
     if (!here->worth || !equal_so_far(best, here))
         return;
-    if (same_pieces(best->gpu, here->gpu)) {
+    if (same_instances(best->gpu, here->gpu)) {
         here->later = best->later;
         return;
     }
@@ -349,7 +353,9 @@ static void look_later(struct choice *best, struct choice *here)
     here->later = lost_later(here);
 }
 
-/* The best place of a profile on one card, by room; and that one against other cards', by worth. */
+/*
+ * Picks the best position on one GPU by free placements, then compares it with other GPUs by score.
+ */
 static void offer_profile(struct choice *best, const struct choice *base)
 {
     struct choice here = { .gpu = NULL };
@@ -358,14 +364,14 @@ static void offer_profile(struct choice *best, const struct choice *base)
         return;
     }
     if (base->gpu->mig)
-        offer_pieces(&here, *base);
+        offer_existing(&here, *base);
     if (!reused(best, base) && !reused(&here, base))
         offer_new(&here, *base);
     if (!here.gpu)
         return;
-    here.worth = worth_lost(&here);
-    here.lost = here.lost_idle = 0; /* fewer places of another kind are no merit of a card */
-    look_later(best, &here);
+    here.worth = score_lost(&here);
+    here.lost = here.lost_idle = 0; /* not comparable between GPU types */
+    break_tie(best, &here);
     offer(best, &here);
 }
 
@@ -382,7 +388,7 @@ static void offer_gpu(struct choice *best, struct search_gpu *c, const struct re
         if (best->gpu && fits[i].dominant_ppm > best->dominant)
             return;
         if (fits[i].dominant_ppm < PPM || fits[rank].dominant_ppm < PPM)
-            rank = i; /* all of a card is all of a card, in one piece or as a slice */
+            rank = i; /* a whole GPU and a full-size slice rank the same */
         struct choice whole;
         if (fits[i].profile && !whole_only && !c->no_slices && search_gpu_offers_slices(c)) {
             struct choice base = { .gpu = c,
@@ -418,7 +424,7 @@ static void offer_share(struct choice *best, struct search_gpu *c, const struct 
     offer(best, &share);
 }
 
-/* At most a quarter of the slice would lie idle: it is worth that to have it alone. */
+/* True if at most a quarter of the slice would be unused, an acceptable price for isolation. */
 static bool fills(const struct request *r, const struct choice *c)
 {
     return c->profile && r->mem_bytes >= c->profile->mem_bytes / 4 * 3;
@@ -461,7 +467,7 @@ static uint32_t take_tasks(struct search_space *s, const struct request *r, bool
     return r->count;
 }
 
-static int by_merit(const void *a, const void *b)
+static int by_rank(const void *a, const void *b)
 {
     return better(a, b) ? -1 : better(b, a);
 }
@@ -475,7 +481,7 @@ static int by_ordinal(const void *a, const void *b)
     return first < second ? -1 : first > second;
 }
 
-/* In their own order: a job's first device is its lowest card. */
+/* Assigns in ordinal order, so a job's first device is its lowest GPU. */
 static void take_whole_gpus(struct search_space *s, struct choice *picked, size_t n)
 {
     qsort(picked, n, sizeof *picked, by_ordinal);
@@ -483,7 +489,7 @@ static void take_whole_gpus(struct search_space *s, struct choice *picked, size_
         search_assign_whole(s, picked[i].gpu, 0);
 }
 
-/* The list is in order of merit; of equally good sets the first is taken. */
+/* The list is sorted best first. The first of equally good sets wins. */
 static void take_best_connected(struct search_space *s, const struct choice *list, size_t n,
                                 size_t want)
 {
@@ -503,7 +509,7 @@ static void take_best_connected(struct search_space *s, const struct choice *lis
     take_whole_gpus(s, picked, want);
 }
 
-static uint32_t of_kind(const struct choice *list, size_t n, const struct gpu_model *kind)
+static uint32_t count_of_type(const struct choice *list, size_t n, const struct gpu_model *kind)
 {
     uint32_t same = 0;
     for (size_t i = 0; i < n; i++)
@@ -511,14 +517,17 @@ static uint32_t of_kind(const struct choice *list, size_t n, const struct gpu_mo
     return same;
 }
 
-/* Leaves those of which there are enough of their kind. *ret_most: how many there are of one. */
+/*
+ * Keeps the GPUs whose type has at least `want` candidates. *ret_most: the largest count of one
+ * type.
+ */
 static size_t drop_few(struct choice *list, size_t n, uint32_t want, uint32_t *ret_most)
 {
     size_t kept = 0;
     auto_free struct choice *all = mem_dup(list, (n + 1) * sizeof *list);
     *ret_most = 0;
     for (size_t i = 0; i < n; i++) {
-        uint32_t same = of_kind(all, n, all[i].gpu->gpu_model);
+        uint32_t same = count_of_type(all, n, all[i].gpu->gpu_model);
         *ret_most = same > *ret_most ? same : *ret_most;
         if (same >= want)
             list[kept++] = all[i];
@@ -526,7 +535,7 @@ static size_t drop_few(struct choice *list, size_t n, uint32_t want, uint32_t *r
     return kept;
 }
 
-static size_t only_first_kind(struct choice *list, size_t n)
+static size_t only_first_type(struct choice *list, size_t n)
 {
     size_t kept = 0;
     for (size_t i = 0; i < n; i++)
@@ -546,10 +555,12 @@ static uint32_t take_gpus(struct search_space *s, const struct request *r, bool 
         n = drop_few(list, n, r->count, &most);
     if (n < r->count)
         return most;
-    qsort(list, n, sizeof *list, by_merit);
-    /* the least one that is named; too many to compare */
+    qsort(list, n, sizeof *list, by_rank);
+    /*
+     * Keep only the best type if the request names types, or if there are too many GPUs to compare.
+     */
     if (!mixed && (r->gpu[0] || n > TOPOLOGY_GPUS_MAX))
-        n = only_first_kind(list, n);
+        n = only_first_type(list, n);
     if (r->count < n && r->count <= TOPOLOGY_GPUS_MAX) {
         take_best_connected(s, list, n, r->count);
         return r->count;
@@ -558,7 +569,7 @@ static uint32_t take_gpus(struct search_space *s, const struct request *r, bool 
     return r->count;
 }
 
-/* One card, where a slice that is all of it is as good: whatever changes the least. */
+/* Takes a whole GPU or a full-size slice, whichever needs the least reconfiguration. */
 static uint32_t take_gpu_or_7g(struct search_space *s, const struct request *r)
 {
     struct choice best = { .gpu = NULL };
@@ -579,10 +590,10 @@ static uint32_t take_gpu_or_7g(struct search_space *s, const struct request *r)
     return 1;
 }
 
-/* ---- of one kind -------------------------------------------------------------- */
+/* ---- one GPU type ---- */
 
-/* From the first kind that serves all of it; else the most that one would. */
-static uint32_t take_of_one_kind(struct search_space *s, const struct request *r, bool parts_only)
+/* Uses the first type that serves all tasks. Otherwise returns the most that any type serves. */
+static uint32_t take_of_one_type(struct search_space *s, const struct request *r, bool parts_only)
 {
     uint32_t most = 0;
     size_t bytes = s->gpu_count * sizeof *s->gpus;
@@ -611,7 +622,7 @@ static uint32_t take_request(struct search_space *s, const struct request *r, bo
         return r->or_7g && r->count == 1 ? take_gpu_or_7g(s, r) : take_gpus(s, r, mixed);
     bool parts_only = parts_are_enough(s, r);
     return !mixed && r->count > 1 && gpu_types_several_eligible(s)
-               ? take_of_one_kind(s, r, parts_only)
+               ? take_of_one_type(s, r, parts_only)
                : take_tasks(s, r, parts_only);
 }
 

@@ -1,22 +1,24 @@
 /*
- * search.h - the best thing to take, for each task of a request.
+ * search.h - the choice of the best allocation for each task of a request.
  *
- * One task after the other takes the best of what there is, by, in this order:
- * the smaller fit (dominant share, then the order of request_fits); reuse
- * before create before destroy before turning a card's MIG mode; fewer idle
- * pieces destroyed; on one card, the place that leaves the most room
- * (occupancy_free_placements); of several cards, the one that loses the least of its worth
- * (occupancy_score), and of equal ones the one that loses the least when one of
- * its slices has gone; the lower ordinal and start. Several whole cards are chosen together, the best
- * connected ones first, then with the fewest mode changes and destroyed pieces.
+ * Tasks are placed one at a time. The criteria, in order:
+ * - the smaller fit (dominant share, then the order of request_fits);
+ * - reuse, then create, then destroy, then a MIG mode change;
+ * - fewer idle instances destroyed;
+ * - within a GPU, the position that leaves the most room (occupancy_free_placements);
+ * - among GPUs, the smallest drop in occupancy_score, now and then after one slice has ended;
+ * - the lower ordinal and position.
  *
- * What needs memory alone can also have a share of a card that is shared (place.h): of those the
- * one with the least memory, then the one on which the least can be promised afterwards.
+ * Several whole GPUs are chosen together: the best-connected set, then the one with the fewest mode
+ * changes and destroyed instances.
  *
- * Unless search_mixes_models, all of it is of one kind of card (core/plan/gpu_types.h): the one on which the first
- * task would go, or else the next that serves every task. Where the request
- * names several kinds, or says how much memory is enough, an equal part of the
- * card with the least memory goes first: what is small leaves the largest one.
+ * A request for memory alone can also get a share of a shared GPU (place.h). The GPU with the least
+ * memory is preferred, then the one with the least memory left afterwards.
+ *
+ * Unless search_mixes_models, all tasks get one GPU type (core/plan/gpu_types.h): the best type for
+ * the first task, or else the next one that serves every task. If the request names several types
+ * or an amount of memory, the GPU with the least memory is preferred among equal fractions, so that
+ * small jobs leave the largest GPUs free.
  */
 #ifndef DIVVY_CORE_PLAN_SEARCH_H
 #define DIVVY_CORE_PLAN_SEARCH_H
@@ -24,9 +26,8 @@
 #include "core/plan/search_space.h"
 
 /*
- * Takes for the whole request. Returns how many tasks (cards for whole cards)
- * were served; fewer than search_task_count means that not all fit, and then the
- * stock is of no further use.
+ * Assigns resources for the whole request and returns the number of tasks (or whole GPUs) served.
+ * If that is less than search_task_count, the request does not fit and `s` must be discarded.
  */
 uint32_t search_take(struct search_space *s, const struct request *r);
 uint32_t search_task_count(const struct request *r);

@@ -1,3 +1,4 @@
+/* The search's view of the GPUs, and the conversion of its result into a placement and a plan. */
 #include "core/plan/search_space.h"
 
 #include <stdlib.h>
@@ -22,7 +23,7 @@ static enum gpu_closed_reason closed_for(const struct inventory_gpu *c,
     return ban == RESTRICT_ALL && (why == GPU_OPEN || why == CLOSED_MODE) ? CLOSED_RESERVED : why;
 }
 
-static void account_piece(struct search_gpu *c, const struct search_instance *p, bool busy)
+static void account_instance(struct search_gpu *c, const struct search_instance *p, bool busy)
 {
     struct occupancy *both[2] = { &c->all, busy ? &c->busy : NULL };
     for (int i = 0; i < 2; i++) {
@@ -34,10 +35,10 @@ static void account_piece(struct search_gpu *c, const struct search_instance *p,
 }
 
 /*
- * Slices of one GPU instance lie side by side in the card's list. Planned ones have no id yet, so
- * it is the first unit that tells them apart.
+ * The slices of one GPU instance are adjacent in the GPU's list. Planned instances have no ID yet,
+ * so they are distinguished by their first unit.
  */
-static size_t add_piece(struct search_gpu *c, size_t first, struct search_view view)
+static size_t add_instance(struct search_gpu *c, size_t first, struct search_view view)
 {
     const struct gpu *gpu = &c->from->gpu;
     const struct slice *s = &gpu->slices[first];
@@ -61,7 +62,7 @@ static size_t add_piece(struct search_gpu *c, size_t first, struct search_view v
     p.state = busy ? SEARCH_INSTANCE_BUSY : SEARCH_INSTANCE_IDLE;
     if (c->piece_count < SEARCH_INSTANCES_MAX / 2)
         c->pieces[c->piece_count++] = p;
-    account_piece(c, &p, busy || p.kept);
+    account_instance(c, &p, busy || p.kept);
     c->keeps = c->keeps || p.kept;
     c->free = c->free && !busy;
     return first + p.count;
@@ -87,7 +88,7 @@ static void add_shares(struct search_gpu *c, struct search_view view)
     c->left_bytes = room > committed ? room - committed : 0;
 }
 
-static void keep(struct search_gpu *c, const struct reserved_capacity *k)
+static void apply_reservation(struct search_gpu *c, const struct reserved_capacity *k)
 {
     c->left_bytes -= k->shared_bytes < c->left_bytes ? k->shared_bytes : c->left_bytes;
     c->no_whole = k->whole;
@@ -115,14 +116,14 @@ static void open_gpu(struct search_gpu *c, const struct inventory *inv, size_t i
     c->whole_only = !view.nobody && !c->mig && c->from->mode == MODE_AUTO &&
                     (c->from->mig_refused || c->from->mig_needs_reboot);
     if (c->closed)
-        return; /* nobody looks further */
+        return; /* the remaining fields are not read */
     c->held = hold_counts(&c->from->holder, view);
     c->free = !c->held;
     for (size_t i = 0; c->mig && i < c->from->gpu.slice_count;)
-        i = add_piece(c, i, view);
+        i = add_instance(c, i, view);
     add_shares(c, view);
     if (rules && rules->kept && !view.nobody)
-        keep(c, &rules->kept[index]);
+        apply_reservation(c, &rules->kept[index]);
     c->may_turn = may_turn(c, view);
     c->room = occupancy_free_placements(&c->busy, c->gpu_model);
 }
@@ -169,7 +170,7 @@ bool search_gpu_withholds_whole(const struct search_gpu *c, const struct request
     return c->from->mode == MODE_SHARED && r->kind == REQUEST_BY_SIZE && !r->mem_bytes;
 }
 
-static void add_taking(struct search_space *s, struct search_assignment t)
+static void add_assignment(struct search_space *s, struct search_assignment t)
 {
     ARRAY_ROOM(s->assignments, s->assignment_alloc, s->assignment_count + 1);
     s->assignments[s->assignment_count++] = t;
@@ -177,8 +178,8 @@ static void add_taking(struct search_space *s, struct search_assignment t)
     t.gpu->free = false;
 }
 
-/* Nobody has anything of it where it is cut. */
-static void uncut(struct search_gpu *c)
+/* Disables MIG and destroys all instances. None of them may be held. */
+static void disable_mig(struct search_gpu *c)
 {
     if (c->mig) {
         c->turn = MIG_SWITCH_OFF;
@@ -190,17 +191,18 @@ static void uncut(struct search_gpu *c)
 
 void search_assign_whole(struct search_space *s, struct search_gpu *c, uint32_t task)
 {
-    uncut(c);
+    disable_mig(c);
     c->held = true;
-    add_taking(s, (struct search_assignment){ .gpu = c, .whole = true, .task = task });
+    add_assignment(s, (struct search_assignment){ .gpu = c, .whole = true, .task = task });
 }
 
 void search_assign_share(struct search_space *s, struct search_gpu *c, uint64_t mem_bytes,
                          uint32_t task)
 {
-    uncut(c);
+    disable_mig(c);
     c->left_bytes -= mem_bytes;
-    add_taking(s, (struct search_assignment){ .gpu = c, .share_bytes = mem_bytes, .task = task });
+    add_assignment(s,
+                   (struct search_assignment){ .gpu = c, .share_bytes = mem_bytes, .task = task });
 }
 
 void search_assign_instance(struct search_space *s, struct search_gpu *c, size_t piece,
@@ -211,7 +213,7 @@ void search_assign_instance(struct search_space *s, struct search_gpu *c, size_t
     if (!p->kept)
         occupancy_add(&c->busy, c->gpu_model, p->profile, p->start);
     c->room = occupancy_free_placements(&c->busy, c->gpu_model);
-    add_taking(s, (struct search_assignment){ .gpu = c, .piece = piece, .task = task });
+    add_assignment(s, (struct search_assignment){ .gpu = c, .piece = piece, .task = task });
 }
 
 void search_assign_ci(struct search_space *s, struct search_gpu *c, size_t piece, size_t slice,
@@ -221,9 +223,9 @@ void search_assign_ci(struct search_space *s, struct search_gpu *c, size_t piece
     p->free &= ~(UINT32_C(1) << slice);
     if (p->state == SEARCH_INSTANCE_IDLE && !p->kept)
         occupancy_add(&c->busy, c->gpu_model, p->profile, p->start);
-    p->state = SEARCH_INSTANCE_BUSY; /* nothing is to be done with it */
+    p->state = SEARCH_INSTANCE_BUSY; /* needs no MIG step */
     c->room = occupancy_free_placements(&c->busy, c->gpu_model);
-    add_taking(
+    add_assignment(
         s, (struct search_assignment){ .gpu = c, .piece = piece, .slice = slice, .task = task });
 }
 
@@ -307,8 +309,8 @@ static void write_gpu(const struct search_gpu *c, struct plan *plan)
             write_create(c, &c->pieces[i], plan);
 }
 
-/* What it will have: the slice that is there, or one that is cut for it. */
-static struct allocation taken_part(const struct search_assignment *t)
+/* Returns the allocation: a GPU, a share, an existing slice or a planned one. */
+static struct allocation assigned_allocation(const struct search_assignment *t)
 {
     const struct inventory_gpu *from = t->gpu->from;
     if (t->whole)
@@ -322,10 +324,10 @@ static struct allocation taken_part(const struct search_assignment *t)
     return allocation_of_planned_slice(&from->gpu, p->profile, p->start, p->units);
 }
 
-static void write_taking(const struct search_assignment *t, struct placement *place)
+static void write_assignment(const struct search_assignment *t, struct placement *place)
 {
     struct placement_item *item = placement_add(place);
-    item->part = taken_part(t);
+    item->part = assigned_allocation(t);
     item->task = t->task;
 }
 
@@ -335,7 +337,7 @@ void search_space_result(const struct search_space *s, struct placement *ret_pla
     *ret_place = (struct placement){ .items = NULL };
     *ret_plan = (struct plan)PLAN_INIT;
     for (size_t i = 0; i < s->assignment_count; i++)
-        write_taking(&s->assignments[i], ret_place);
+        write_assignment(&s->assignments[i], ret_place);
     for (size_t i = 0; i < s->gpu_count; i++)
         write_gpu(&s->gpus[i], ret_plan);
 }

@@ -1,16 +1,13 @@
 /*
- * search_space.h - the cards as a search sees them: what is there to be given.
+ * search_space.h - the working state of one placement search.
  *
- * Made from an inventory for one question and thrown away. Each card knows
- * whether it is open to the question and if not, why; whether its MIG mode may
- * be turned; its GPU instances as pieces (idle, busy, taken by this question,
- * to be destroyed for it); and two occupancies: of what may not be touched,
- * and of everything. core/plan/search.h takes from it; the takings become a place
- * and a plan.
+ * It is built from an inventory for one request and then discarded. For each GPU it records whether
+ * the search may use it (and if not, why), whether its MIG mode may change, its GPU instances
+ * (`pieces`: idle, busy, assigned or to be destroyed) and two occupancies. core/plan/search.h makes
+ * assignments in it, and those become a placement and a plan.
  *
- * Invariants: a busy piece never changes state; `busy` is the sum of what may
- * not be touched (busy, taken and kept pieces), `all` that of all but destroyed
- * ones.
+ * Invariants: a busy instance never changes state. `busy` is the sum of the instances that must not
+ * be touched (busy, assigned and kept), and `all` the sum of all that are not destroyed.
  */
 #ifndef DIVVY_CORE_PLAN_SEARCH_SPACE_H
 #define DIVVY_CORE_PLAN_SEARCH_SPACE_H
@@ -23,17 +20,17 @@
 enum search_instance_state {
     SEARCH_INSTANCE_IDLE = 0,
     SEARCH_INSTANCE_BUSY,
-    SEARCH_INSTANCE_ASSIGNED,  /* by this question: reused, or made for it */
-    SEARCH_INSTANCE_DESTROYED, /* for this question */
+    SEARCH_INSTANCE_ASSIGNED,  /* reused or created by this search */
+    SEARCH_INSTANCE_DESTROYED, /* by this search */
 };
 
-/* A GPU instance with whatever is in it. */
+/* A GPU instance with its compute instances. */
 struct search_instance {
-    const struct profile *profile; /* NULL: the board does not know it; then it is busy */
+    const struct profile *profile; /* NULL: unknown profile, treated as busy */
     uint32_t start, units;
-    size_t first, count; /* its slices in the card's list; count 0: to be made */
-    uint32_t free;       /* bits of those that nobody has, where it has several */
-    bool kept;           /* found, not made by Divvy: may be reused, never destroyed */
+    size_t first, count; /* its slices in the GPU's list; count 0: to be created */
+    uint32_t free;       /* bit mask of its free slices, if it has several */
+    bool kept;           /* not created by Divvy: may be reused, never destroyed */
     enum search_instance_state state;
 };
 
@@ -43,34 +40,34 @@ struct search_gpu {
     const struct inventory_gpu *from;
     const struct gpu_model *gpu_model;
     size_t index;                  /* in the inventory */
-    enum gpu_closed_reason closed; /* CLOSED_RESERVED: by the rules of this question, too */
-    bool left_out;                 /* not of the kind that the question is about: gpu_types.h */
+    enum gpu_closed_reason closed; /* CLOSED_RESERVED also results from the rules */
+    bool left_out;                 /* excluded by GPU type (gpu_types.h) */
     bool whole_only;          /* MIG cannot be enabled: a request for memory gets the whole GPU */
     bool reconfig_paused;     /* RESTRICT_RECONFIG, or an administrator's layout */
-    bool no_whole, no_slices; /* kept for others: place_kept */
+    bool no_whole, no_slices; /* from struct reserved_capacity */
     bool keeps_more;
     uint32_t reserved_units;
-    bool held;                   /* as a whole: by its holder, or by this question */
-    bool free;                   /* nobody holds it or a slice of it */
-    bool keeps;                  /* has pieces that are kept, so its mode stays */
-    bool may_turn;               /* its MIG mode may be turned now, should that help */
-    bool mig;                    /* MIG is on, counting `turn` */
-    bool used;                   /* this question has taken something of it */
-    enum search_mig_switch turn; /* what this question does to its mode */
+    bool held;                   /* held whole, by a holder or by this search */
+    bool free;                   /* neither the GPU nor a slice of it is held */
+    bool keeps;                  /* has kept instances, so its MIG mode is fixed */
+    bool may_turn;               /* its MIG mode may be switched now */
+    bool mig;                    /* MIG is enabled, taking `turn` into account */
+    bool used;                   /* this search has assigned part of it */
+    enum search_mig_switch turn; /* the mode change that this search plans */
     uint32_t room;               /* occupancy_free_placements of `busy` */
-    bool no_share;               /* the question is not about shares */
+    bool no_share;               /* the rules forbid shares */
     bool avoided;                /* a share goes here only if no quieter GPU has room */
-    uint64_t left_bytes;         /* of a card that is shared: what can still be promised */
+    uint64_t left_bytes;         /* shared GPU: memory still available for shares */
     struct occupancy busy, all;
     size_t piece_count;
     struct search_instance pieces[SEARCH_INSTANCES_MAX];
 };
 
-/* What one task (or one card of the only task) was given. */
+/* The allocation for one task, or for one GPU of a multi-GPU task. */
 struct search_assignment {
     struct search_gpu *gpu;
-    size_t piece; /* of the card; not for whole cards and shares */
-    size_t slice; /* of a piece that has several */
+    size_t piece; /* index into gpu->pieces; not for whole GPUs and shares */
+    size_t slice; /* index within a GPU instance that has several */
     bool whole;
     uint64_t share_bytes; /* a share; 0: none */
     uint32_t task;
@@ -90,22 +87,22 @@ struct search_space {
         .gpus = NULL                                                                               \
     }
 
-/* The cards now, later, or as if nobody were there. */
+/* Selects the state to search: now, a future time, or an idle server. */
 struct search_view {
-    bool nobody;        /* nobody holds anything, nothing is ill, reserved or waited for */
-    int64_t at_boot_us; /* holders whose time is up by then are gone; INT64_MIN: none */
+    bool nobody;        /* idle server: no holders, faults, reservations or pending changes */
+    int64_t at_boot_us; /* holders whose limit has passed by then are gone; INT64_MIN: none */
 };
 
 void search_space_init(struct search_space *s, const struct inventory *inv,
                        const struct place_rules *rules, struct search_view view);
 void search_space_done(struct search_space *s);
 
-/* Are whole cards, slices given from this card at all (mode, MIG capability)? */
+/* True if the GPU's mode and MIG capability allow whole allocations, or slices, at all. */
 bool search_gpu_offers_whole(const struct search_gpu *c);
 bool search_gpu_offers_slices(const struct search_gpu *c);
-/* Could one task have a share of it, if nobody else had (core/gpu/sharing.h)? */
+/* True if one task could get a share of the idle GPU (core/gpu/sharing.h). */
 bool search_gpu_offers_share(const struct search_gpu *c, const struct request *r);
-/* The whole card is not for who asks for nothing but a part of its compute, where it is shared. */
+/* True if the GPU is shared and the request is only for a fraction of its compute. */
 bool search_gpu_withholds_whole(const struct search_gpu *c, const struct request *r);
 
 /* A GPU instance without a compute instance, and none planned either. */
@@ -114,17 +111,17 @@ bool slice_is_bare(const struct slice *s);
 void search_assign_whole(struct search_space *s, struct search_gpu *c, uint32_t task);
 void search_assign_share(struct search_space *s, struct search_gpu *c, uint64_t mem_bytes,
                          uint32_t task);
-/* Reuses a piece that is there. */
+/* Reuses an existing GPU instance. */
 void search_assign_instance(struct search_space *s, struct search_gpu *c, size_t piece,
                             uint32_t task);
-/* Reuses one of the slices that a piece is divided into. */
+/* Reuses one compute instance of a subdivided GPU instance. */
 void search_assign_ci(struct search_space *s, struct search_gpu *c, size_t piece, size_t slice,
                       uint32_t task);
-/* Makes a new one, after destroying the pieces whose bits are set in `destroy`. */
+/* Creates an instance, after destroying those whose bits are set in `destroy`. */
 void search_assign_new(struct search_space *s, struct search_gpu *c, const struct profile *p,
                        uint32_t start, uint32_t destroy, uint32_t task);
 
-/* The takings as a place and a plan, both initialised by this. */
+/* Converts the assignments into a placement and a plan. Initialises both. */
 void search_space_result(const struct search_space *s, struct placement *ret_place,
                          struct plan *ret_plan);
 

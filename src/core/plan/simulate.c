@@ -1,3 +1,4 @@
+/* Application of plans and job events to an in-memory inventory. */
 #include "core/plan/simulate.h"
 
 #include <assert.h>
@@ -14,7 +15,7 @@ static size_t slice_at(const struct inventory_gpu *c, uint32_t start)
     return SIZE_MAX;
 }
 
-/* A GPU instance with all that is in it. */
+/* Removes a GPU instance with all its compute instances. */
 static void remove_slices(struct inventory_gpu *c, uint32_t start, uint32_t units)
 {
     size_t n = 0;
@@ -62,7 +63,7 @@ static void add_slice(struct inventory_gpu *c, const struct mig_step *step)
                                         .full = true };
 }
 
-static void turn(struct inventory_gpu *c, bool on)
+static void set_mig_mode(struct inventory_gpu *c, bool on)
 {
     c->gpu.mig_now = c->gpu.mig_pending = on;
     if (on)
@@ -70,7 +71,7 @@ static void turn(struct inventory_gpu *c, bool on)
 }
 
 /* Compute instances come and go with their GPU instance. */
-static uint32_t carry_step(struct inventory *inv, const struct mig_step *step)
+static uint32_t apply_step(struct inventory *inv, const struct mig_step *step)
 {
     struct inventory_gpu *c = inventory_gpu_by_uuid(inv, step->gpu_uuid);
     assert(c);
@@ -78,7 +79,7 @@ static uint32_t carry_step(struct inventory *inv, const struct mig_step *step)
     case STEP_MIG_ON:
     case STEP_MIG_OFF:
         assert(inventory_gpu_free(c));
-        turn(c, step->kind == STEP_MIG_ON);
+        set_mig_mode(c, step->kind == STEP_MIG_ON);
         return 1;
     case STEP_GI_DESTROY:
         remove_slices(c, step->start, step->units);
@@ -99,11 +100,11 @@ uint32_t simulate_steps(struct inventory *inv, const struct plan *plan)
 {
     uint32_t n = 0;
     for (size_t i = 0; i < plan->count; i++)
-        n += carry_step(inv, &plan->steps[i]);
+        n += apply_step(inv, &plan->steps[i]);
     return n;
 }
 
-static void carry_hold(struct inventory *inv, const struct placement_item *item,
+static void apply_hold(struct inventory *inv, const struct placement_item *item,
                        const struct holder *hold)
 {
     struct inventory_gpu *c = inventory_gpu_by_uuid(inv, item->gpu_uuid);
@@ -135,11 +136,11 @@ uint32_t simulate_job_start(struct inventory *inv, const struct placement *place
     }
     uint32_t n = simulate_steps(inv, plan);
     for (size_t i = 0; i < place->count; i++)
-        carry_hold(inv, &place->items[i], hold);
+        apply_hold(inv, &place->items[i], hold);
     return n;
 }
 
-/* Those who have left it are forgotten. */
+/* Removes the shares that have no holder. */
 static void drop_shares(struct inventory_gpu *c)
 {
     size_t n = 0;
@@ -158,7 +159,7 @@ static void end_hold(struct holder *h, uint64_t job_id)
 void simulate_job_end(struct inventory *inv, uint64_t job_id, int64_t now_us)
 {
     if (inv->counted_gpus)
-        (void)counted_gpus_release(inv->counted_gpus, job_id); /* a job without cards holds none */
+        (void)counted_gpus_release(inv->counted_gpus, job_id); /* a job without GPUs holds none */
     for (size_t i = 0; i < inv->gpu_count; i++) {
         struct inventory_gpu *c = &inv->gpus[i];
         bool was_free = inventory_gpu_free(c);

@@ -1,10 +1,9 @@
 /*
- * simulate.h - what an inventory would be after a plan: a decision carried out on
- * cards in memory, as apply/ and a job do it on real ones.
+ * simulate.h - the effect of a plan or a job on an inventory in memory.
  *
- * For whoever looks ahead: a replay, and the reservations of sched/. The
- * inventory must own its slices. Steps that place/ has just made for this
- * inventory always can be carried out (asserted).
+ * It mirrors what host/apply and a job do to real GPUs. Replays and the reservations in core/sched
+ * use it to look ahead. The inventory must own its slices. Steps that place.h has just planned for
+ * this inventory are always applicable, which is asserted.
  */
 #ifndef DIVVY_CORE_PLAN_SIMULATE_H
 #define DIVVY_CORE_PLAN_SIMULATE_H
@@ -12,14 +11,18 @@
 #include "core/job/job.h"
 #include "core/plan/plan.h"
 
-/* The steps alone. Returns how many of them change a card: instances made and destroyed, modes. */
+/*
+ * Applies the steps. Returns the number of GPU instances created or destroyed, plus mode changes.
+ */
 uint32_t simulate_steps(struct inventory *inv, const struct plan *plan);
-/* The steps, then the job's holds on what was placed. Returns what simulate_steps does. */
+/*
+ * Applies the steps and makes the job the holder of the placement. Returns as simulate_steps does.
+ */
 uint32_t simulate_job_start(struct inventory *inv, const struct placement *place,
                             const struct plan *plan, const struct holder *hold);
-/* The job holds nothing any more; what it leaves empty is idle since then. */
+/* Releases the job's allocations. A GPU that becomes empty is idle from `now_us`. */
 void simulate_job_end(struct inventory *inv, uint64_t job_id, int64_t now_us);
-/* Deep copy of cards, slices and holds; processes are left out. inventory_done ends it. */
+/* Deep copy of GPUs, slices and holders, without processes. Free it with inventory_done. */
 void simulate_copy_inventory(const struct inventory *inv, struct inventory *ret);
 
 #endif

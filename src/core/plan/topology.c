@@ -1,3 +1,4 @@
+/* Choice of the best-connected set of GPUs. */
 #include "core/plan/topology.h"
 
 #include <stdlib.h>
@@ -6,14 +7,14 @@
 #include "base/cleanup.h"
 #include "base/text.h"
 
-/* Better is smaller, field by field. */
+/* Compared field by field; lower is better. */
 struct score {
-    uint32_t links_missing; /* LINKS_MOST less the NVLinks, summed over pairs */
+    uint32_t links_missing; /* LINKS_MOST minus the NVLinks, summed over pairs */
     uint32_t path;
     uint32_t far; /* pairs on different NUMA nodes */
     uint32_t cost;
-    uint32_t torn_links; /* NVLinks of the chosen ones to all in the list */
-    uint32_t torn_near;  /* the nearer those are by PCIe, the more */
+    uint32_t torn_links; /* NVLinks from the chosen GPUs to all candidates */
+    uint32_t torn_near;  /* likewise for PCIe proximity; higher when closer */
 };
 
 #define LINKS_MOST 64u
@@ -22,7 +23,7 @@ struct choosing {
     const struct gpu *const *gpus;
     const uint32_t *costs;
     size_t n, want;
-    uint32_t links[TOPOLOGY_GPUS_MAX], near[TOPOLOGY_GPUS_MAX]; /* of each card to all others */
+    uint32_t links[TOPOLOGY_GPUS_MAX], near[TOPOLOGY_GPUS_MAX]; /* from each GPU to all others */
     size_t chosen[TOPOLOGY_GPUS_MAX];
     bool mixed; /* a set may combine models */
     bool any;
@@ -46,7 +47,7 @@ static uint32_t path_of(const struct gpu_peer *p)
     return p && p->path < GPU_PATH_FARTHEST ? p->path : GPU_PATH_FARTHEST;
 }
 
-/* Of sets as good inside, the one with the fewest links to all others has the fewest to the rest. */
+/* Among sets with equal internal links, the lowest total also has the fewest links to the rest. */
 static void sum_links(struct choosing *c)
 {
     for (size_t i = 0; i < c->n; i++)
@@ -62,7 +63,7 @@ static bool same_gpu_model(const struct choosing *c, size_t i, size_t k)
     return strcmp(c->gpus[i]->gpu_model.name, c->gpus[k]->gpu_model.name) == 0;
 }
 
-/* Adds what card `i` costs beside the first `count` chosen ones. */
+/* Adds the cost of GPU `i` relative to the first `count` chosen GPUs. */
 static void add_gpu(const struct choosing *c, size_t i, size_t count, struct score *s)
 {
     s->cost += c->costs[i];
@@ -101,7 +102,9 @@ static void offer(struct choosing *c, const struct score *s)
     memcpy(c->best_chosen, c->chosen, sizeof c->best_chosen);
 }
 
-/* All sets that go on from the first `count`; scores only grow, so a worse one is dropped early. */
+/*
+ * Tries all sets that extend the first `count`. Scores only grow, so worse sets are pruned early.
+ */
 static void try_all(struct choosing *c, size_t from, size_t count, struct score so_far)
 {
     if (count == c->want) {

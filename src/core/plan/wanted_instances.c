@@ -1,3 +1,4 @@
+/* Resolution of the slices in a layout rule to the instances of a GPU model. */
 #include "core/plan/wanted_instances.h"
 
 #include <ctype.h>
@@ -8,7 +9,7 @@
 #include <strings.h>
 
 /* "2c.3g.40gb+me": compute slices (0: all), slices, GB and the suffix. */
-struct spelling {
+struct profile_name {
     uint32_t ci_slices, slices, gb;
     const char *rest;
 };
@@ -26,9 +27,9 @@ static bool scan(const char **p, char unit, uint32_t *ret)
     return true;
 }
 
-static bool spell(const char *word, struct spelling *ret)
+static bool parse_profile_name(const char *word, struct profile_name *ret)
 {
-    struct spelling s = { .ci_slices = 0 };
+    struct profile_name s = { .ci_slices = 0 };
     const char *p = strncasecmp(word, "MIG ", 4) == 0 ? word + 4 : word;
     if (scan(&p, 'c', &s.ci_slices) && *p++ != '.')
         return false;
@@ -41,8 +42,8 @@ static bool spell(const char *word, struct spelling *ret)
 }
 
 /*
- * Rounded another way, or before a board was for sale: 7g.79gb is 7g.80gb, 3g.95gb and 7g.189gb
- * are a GB200's 3g.93gb and 7g.186gb; 1g.5gb is not 1g.6gb.
+ * Tolerates sizes that were rounded differently or published before a GPU's release: 7g.79gb is
+ * 7g.80gb, and 3g.95gb and 7g.189gb are the GB200's 3g.93gb and 7g.186gb. 1g.5gb is not 1g.6gb.
  */
 static bool same_size(uint32_t a, uint32_t b)
 {
@@ -54,13 +55,13 @@ static bool same_size(uint32_t a, uint32_t b)
 const struct profile *layout_find_profile(const struct gpu_model *b, const char *word,
                                           bool *ret_other)
 {
-    struct spelling s, own;
+    struct profile_name s, own;
     *ret_other = false;
     const struct profile *p = gpu_model_profile_by_name(b, word);
-    if (p || !spell(word, &s))
+    if (p || !parse_profile_name(word, &s))
         return p;
     for (uint32_t i = 0; i < b->profile_count; i++) {
-        if (!spell(b->profiles[i].name, &own) || own.slices != s.slices ||
+        if (!parse_profile_name(b->profiles[i].name, &own) || own.slices != s.slices ||
             strcasecmp(own.rest, s.rest) != 0)
             continue;
         if (own.gb == s.gb) {
@@ -70,13 +71,13 @@ const struct profile *layout_find_profile(const struct gpu_model *b, const char 
         if (!p && same_size(own.gb, s.gb))
             p = &b->profiles[i];
     }
-    *ret_other = p && spell(p->name, &own) && own.gb != s.gb;
+    *ret_other = p && parse_profile_name(p->name, &own) && own.gb != s.gb;
     return p;
 }
 
 /*
- * The id of a compute instance of so many slices, fewer than all. Drivers tell them only of a GPU
- * instance that is there; until then it is the ids that all boards share.
+ * Finds the profile ID of a partial compute instance. The driver reports these only for an existing
+ * GPU instance; until then, use the IDs that all GPU models share.
  */
 static bool find_ci(const struct profile *p, uint32_t slices, uint32_t *ret_id)
 {
@@ -91,8 +92,8 @@ static bool find_ci(const struct profile *p, uint32_t slices, uint32_t *ret_id)
     return slices > 0;
 }
 
-/* One piece of the wish, understood. */
-struct reading {
+/* One resolved slice entry of the rule. */
+struct entry {
     const struct gpu_model *gpu_model;
     const struct layout_slice *piece;
     const struct profile *profile;
@@ -106,7 +107,7 @@ static int refuse(struct reason *why, const struct reason_clause *c)
     return -EINVAL;
 }
 
-/* About a profile, and a number of slices or a place. */
+/* Adds a clause with a profile and a slice count or position. */
 static int refuse_profile(struct reason *why, enum reason_code code, const char *profile,
                           uint32_t asks)
 {
@@ -115,36 +116,37 @@ static int refuse_profile(struct reason *why, enum reason_code code, const char 
     return refuse(why, &c);
 }
 
-static int no_profile(const struct reading *r, struct reason *why)
+static int no_profile(const struct entry *r, struct reason *why)
 {
     auto_free char *all = gpu_model_profiles_text(r->gpu_model);
     const struct profile *near = NULL;
-    struct spelling s, own;
+    struct profile_name s, own;
     struct reason_clause c = { .code = r->gpu_model->profile_count ? REASON_NO_PROFILE
                                                                    : REASON_VERBATIM };
     text_fit(c.text, sizeof c.text, all);
     text_fit(c.name, sizeof c.name, r->piece->profile);
-    for (uint32_t i = 0; spell(r->piece->profile, &s) && i < r->gpu_model->profile_count; i++) {
+    for (uint32_t i = 0;
+         parse_profile_name(r->piece->profile, &s) && i < r->gpu_model->profile_count; i++) {
         const struct profile *p = &r->gpu_model->profiles[i];
-        if (spell(p->name, &own) && own.slices == s.slices && strcasecmp(own.rest, s.rest) == 0 &&
-            (!near || p->units < near->units))
+        if (parse_profile_name(p->name, &own) && own.slices == s.slices &&
+            strcasecmp(own.rest, s.rest) == 0 && (!near || p->units < near->units))
             near = p;
     }
     text_fit(c.profile, sizeof c.profile, near ? near->name : "");
     return refuse(why, &c);
 }
 
-static void warn(struct reading *r)
+static void warn(struct entry *r)
 {
     struct wanted *w = r->ret;
     size_t len = strlen(w->warning);
     (void)snprintf(w->warning + len, sizeof w->warning - len, "%s%s is called %s here",
-                   len ? "; " : "", r->piece->profile, r->profile->name); /* a longer one is cut */
+                   len ? "; " : "", r->piece->profile, r->profile->name); /* may truncate */
 }
 
-static int understand(struct reading *r, struct reason *why)
+static int resolve_entry(struct entry *r, struct reason *why)
 {
-    struct spelling s = { .ci_slices = 0 };
+    struct profile_name s = { .ci_slices = 0 };
     bool other;
     r->profile = layout_find_profile(r->gpu_model, r->piece->profile, &other);
     if (!r->profile)
@@ -152,7 +154,8 @@ static int understand(struct reading *r, struct reason *why)
     if (other)
         warn(r);
     const struct profile *p = r->profile;
-    (void)spell(r->piece->profile, &s); /* an odd name of the board's own has no parts */
+    (void)parse_profile_name(r->piece->profile,
+                             &s); /* a nonstandard name has no compute instance prefix */
     if (s.ci_slices >= p->slices)
         s.ci_slices = s.ci_slices == p->slices ? 0 : s.ci_slices;
     const struct ci_profile *full = profile_full_ci(p);
@@ -165,7 +168,7 @@ static int understand(struct reading *r, struct reason *why)
     return 0;
 }
 
-static int check_place(const struct reading *r, struct reason *why)
+static int check_place(const struct entry *r, struct reason *why)
 {
     const struct profile *p = r->profile;
     AUTO(text) struct text all = TEXT_INIT;
@@ -195,8 +198,8 @@ static uint32_t slices_used(const struct solve_gi *gi)
     return used;
 }
 
-/* Can this compute instance join those that are wanted in `gi`? Tried, since starts are coarse. */
-static bool may_join(const struct reading *r, const struct solve_gi *gi)
+/* Checks whether this compute instance fits into `gi`. Alignment matters, so it runs the solver. */
+static bool may_join(const struct entry *r, const struct solve_gi *gi)
 {
     struct solve_gi with = *gi;
     struct solve_result result;
@@ -209,12 +212,12 @@ static bool may_join(const struct reading *r, const struct solve_gi *gi)
     return result.found;
 }
 
-static void add_gi(struct reading *r)
+static void add_gi(struct entry *r)
 {
     struct wanted *w = r->ret;
     w->asked[r->profile - r->gpu_model->profiles]++;
     if (w->count == SOLVE_MAX)
-        return; /* the sums are beyond any board */
+        return; /* the totals exceed every GPU model */
     struct solve_gi *gi = &w->gis[w->count++];
     *gi = (struct solve_gi){
         .profile = r->profile, .start = r->piece->start, .units = r->profile->units, .ci_count = 1
@@ -222,7 +225,7 @@ static void add_gi(struct reading *r)
     gi->cis[0] = r->ci;
 }
 
-static int add_part(struct reading *r, struct reason *why)
+static int add_part(struct entry *r, struct reason *why)
 {
     for (size_t i = 0; i < r->ret->count; i++)
         if (may_join(r, &r->ret->gis[i])) {
@@ -237,7 +240,7 @@ static int add_part(struct reading *r, struct reason *why)
     return 0;
 }
 
-static int add_piece(struct reading *r, struct reason *why)
+static int add_piece(struct entry *r, struct reason *why)
 {
     int code = check_place(r, why);
     for (uint32_t n = 0; code == 0 && n < r->piece->count; n++) {
@@ -249,10 +252,12 @@ static int add_piece(struct reading *r, struct reason *why)
     return code;
 }
 
-/* Placed before free ones and large before small, so that parts are packed alike in any order. */
+/*
+ * Fixed positions first, then large before small, so that packing does not depend on input order.
+ */
 static int by_packing(const void *a, const void *b)
 {
-    const struct reading *x = a, *y = b;
+    const struct entry *x = a, *y = b;
     bool free_x = x->piece->start == LAYOUT_ANYWHERE, free_y = y->piece->start == LAYOUT_ANYWHERE;
     if (free_x != free_y)
         return free_x - free_y;
@@ -268,12 +273,12 @@ static int by_packing(const void *a, const void *b)
 int wanted_instances_resolve(const struct gpu_model *b, const struct layout_rule *w,
                              struct wanted *ret, struct reason *why)
 {
-    auto_free struct reading *list = mem_new((w->piece_count + 1) * sizeof *list);
+    auto_free struct entry *list = mem_new((w->piece_count + 1) * sizeof *list);
     int code = 0;
     *ret = (struct wanted){ .count = 0 };
     for (size_t i = 0; code == 0 && i < w->piece_count; i++) {
-        list[i] = (struct reading){ .gpu_model = b, .piece = &w->pieces[i], .ret = ret };
-        code = understand(&list[i], why);
+        list[i] = (struct entry){ .gpu_model = b, .piece = &w->pieces[i], .ret = ret };
+        code = resolve_entry(&list[i], why);
     }
     if (code == 0)
         qsort(list, w->piece_count, sizeof *list, by_packing);

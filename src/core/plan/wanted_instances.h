@@ -1,6 +1,6 @@
 /*
- * wanted_instances.h - the pieces of a wish as GPU instances of one board, and whether
- * they can be there at all. Inside plan/layout.
+ * wanted_instances.h - the slices of a layout rule as GPU instances of one GPU model, with basic
+ * feasibility checks. Private to the layout planner.
  */
 #ifndef DIVVY_CORE_PLAN_WANTED_INSTANCES_H
 #define DIVVY_CORE_PLAN_WANTED_INSTANCES_H
@@ -11,27 +11,28 @@
 struct wanted {
     struct solve_gi gis[SOLVE_MAX];
     size_t count;
-    uint32_t asked[GPU_MODEL_PROFILES_MAX]; /* GPU instances; may be more than `gis` has room for */
+    /* GPU instances per profile; may exceed the size of `gis` */
+    uint32_t asked[GPU_MODEL_PROFILES_MAX];
     char warning[256];
 };
 
 /*
- * Smaller compute instances of one profile are put into as few GPU instances as
- * hold them, unless their place is said. -EINVAL: the board has no such thing;
- * what it has is added to `why`.
+ * Packs partial compute instances of one profile into as few GPU instances as possible, unless
+ * their position is given. Returns -EINVAL if the model lacks a profile or position, and adds the
+ * alternatives to `why`.
  */
 int wanted_instances_resolve(const struct gpu_model *b, const struct layout_rule *w,
                              struct wanted *ret, struct reason *why);
 
 /*
- * Sums that are beyond the board: memory units, compute slices, engines,
- * instances of a profile. -ENOSPC, with the arithmetic added to `why` (or NULL). What
- * passes may still have no arrangement.
+ * Checks the totals against the model: memory units, compute slices, engines and instances per
+ * profile. Returns -ENOSPC and adds the numbers to `why` (may be NULL). A layout that passes may
+ * still have no valid arrangement.
  */
 int wanted_instances_check_totals(const struct gpu_model *b, const struct wanted *w,
                                   struct reason *why);
 
-/* "2×3g.40gb + 1g.10gb": so many of each, in the board's order, largest first. */
+/* Formats counts indexed like b->profiles, largest profile first: "2×3g.40gb + 1g.10gb". */
 void wanted_instances_format(struct text *t, const struct gpu_model *b, const uint32_t *counts);
 
 #endif
